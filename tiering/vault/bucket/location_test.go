@@ -38,7 +38,7 @@ func TestRefusedAddresses(t *testing.T) {
 
 // TestCredentials: they come from the environment, then from the file. Errors name what is wrong.
 func TestCredentials(t *testing.T) {
-	server := s3test.Start(t)
+	server := s3test.StartReal(t)
 	file := filepath.Join(t.TempDir(), "credentials")
 	text := "[backup]\naws_access_key_id = " + s3test.AccessKey + "\naws_secret_access_key = " + s3test.SecretKey + "\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -71,7 +71,7 @@ func TestCredentials(t *testing.T) {
 // TestRegion: the server names the region of the bucket if the address does not. A wrong one is an error with the right address.
 func TestRegion(t *testing.T) {
 	t.Setenv("VGW_REGION", "eu-north-1")
-	server := s3test.Start(t)
+	server := s3test.StartReal(t)
 	address, _, _ := strings.Cut(server.Address("tarn"), "?")
 	address += "?endpoint=" + server.Endpoint
 	if _, err := Open(t.Context(), address); err != nil {

@@ -4,36 +4,26 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"github.com/tarnlake/tarn/tiering/vault/s3test"
 )
 
-func lockFiles(t *testing.T, server *s3test.Server) []string {
+func allKeys(t *testing.T, s *Store) (keys []string) {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(server.Dir, "tarn", lockFolder, "*"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return files
-}
-
-// backdate makes all locks older.
-func backdate(t *testing.T, server *s3test.Server, by time.Duration) {
-	t.Helper()
-	for _, file := range lockFiles(t, server) {
-		at := time.Now().Add(-by)
-		if err := os.Chtimes(file, at, at); err != nil {
-			t.Fatal(err)
+	for o := range s.client.ListObjectsIter(t.Context(), s.bucket, minio.ListObjectsOptions{Recursive: true}) {
+		if o.Err != nil {
+			t.Fatal(o.Err)
 		}
+		keys = append(keys, o.Key)
 	}
+	return keys
 }
 
 // TestStaleLock: the lock of a dead process ends after a while, and not before.
@@ -43,20 +33,20 @@ func TestStaleLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	next := openStore(t, server, "tarn")
-	backdate(t, server, staleAfter/2)
+	server.Backdate(staleAfter / 2)
 	if _, err := next.Lock(true); !errors.Is(err, vault.ErrInUse) {
 		t.Errorf("a lock that is a minute old: %v", err)
 	}
-	backdate(t, server, staleAfter+time.Minute)
+	server.Backdate(staleAfter + time.Minute)
 	unlock, err := next.Lock(true)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if files := lockFiles(t, server); len(files) != 1 {
+	if files := allKeys(t, next); len(files) != 1 {
 		t.Errorf("the locks are %v; want only the new one", files)
 	}
 	unlock()
-	if files := lockFiles(t, server); len(files) > 0 {
+	if files := allKeys(t, next); len(files) > 0 {
 		t.Errorf("%v is left", files)
 	}
 }
@@ -87,7 +77,7 @@ func TestRenewal(t *testing.T) {
 	}
 	defer unlock()
 
-	backdate(t, server, staleAfter+time.Minute)
+	server.Backdate(staleAfter + time.Minute)
 	renew <- struct{}{}
 	renew <- struct{}{} // the first renewal has ended
 	if _, err := openStore(t, server, "tarn").Lock(false); !errors.Is(err, vault.ErrInUse) {

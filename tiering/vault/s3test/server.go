@@ -1,11 +1,11 @@
-// Package s3test starts a real S3 server for tests, with a proxy that makes it fail.
+// Package s3test starts an S3 server for tests, with a proxy that makes it fail.
 //
 //	server := s3test.Start(t)
 //	store, err := bucket.Open(ctx, server.Address("nightly"))
 //	server.Fail(func(r *http.Request) s3test.Fault { return s3test.Reset })
 //
-// The server is Versity's gateway over a directory. make test-s3 builds it and sets TARN_S3_SERVER to its path; without that variable the
-// tests are skipped.
+// The server is gofakes3, in memory. "make test-s3" runs the same tests on a real server: it builds Versity's gateway,
+// and sets TARN_S3_SERVER to its path.
 package s3test
 
 import (
@@ -40,34 +40,72 @@ const (
 // Server is a running server with one bucket. It ends with the test.
 type Server struct {
 	Endpoint string // proxy URL: http://127.0.0.1:PORT
-	Dir      string // directory that holds the bucket's objects as files
+
+	// Backdate makes all objects older, compared with those that are written later.
+	Backdate func(by time.Duration)
+
 	proxy
 }
 
 // Start starts a server whose proxy listens on loopback.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	program := os.Getenv(Program)
-	if program == "" {
-		t.Skip("this test needs an S3 server: make test-s3")
-	}
 	t.Setenv("AWS_ACCESS_KEY_ID", AccessKey)
 	t.Setenv("AWS_SECRET_ACCESS_KEY", SecretKey)
 	t.Setenv("AWS_SESSION_TOKEN", "")
 
-	root := t.TempDir()
-	s := &Server{Dir: filepath.Join(root, bucketName)}
-	if err := os.Mkdir(s.Dir, 0o700); err != nil {
-		t.Fatal(err)
+	s := &Server{}
+	if program := os.Getenv(Program); program != "" {
+		s.startProgram(t, program)
+	} else {
+		s.startFake(t)
 	}
-	socket := "@tarn-s3-" + rand.Text()
-	s.server = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		var dialer net.Dialer
-		return dialer.DialContext(ctx, "unix", socket)
-	}}
-	s.run(t, exec.Command(program, "--quiet", "--access", AccessKey, "--secret", SecretKey, "--port", socket, "--health", healthPath, "posix", root))
 	s.Endpoint = s.start(t)
 	return s
+}
+
+// StartReal is Start for tests of signatures and regions, which the fake ignores. It skips them without a real server.
+func StartReal(t testing.TB) *Server {
+	t.Helper()
+	if os.Getenv(Program) == "" {
+		t.Skip("needs a real S3 server: make test-s3")
+	}
+	return Start(t)
+}
+
+// startProgram starts Versity's gateway, which stores each object as a file.
+func (s *Server) startProgram(t testing.TB, program string) {
+	t.Helper()
+	root := t.TempDir()
+	if err := os.Mkdir(filepath.Join(root, bucketName), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	s.Backdate = func(by time.Duration) {
+		if err := backdateFiles(root, by); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	socket := "@tarn-s3-" + rand.Text()
+	s.server = transportTo("unix", socket)
+	s.run(t, exec.Command(program, "--quiet", "--access", AccessKey, "--secret", SecretKey, "--port", socket, "--health", healthPath, "posix", root))
+}
+
+func backdateFiles(root string, by time.Duration) error {
+	return filepath.Walk(root, func(path string, info os.FileInfo, err error) error {
+		if err != nil {
+			return err
+		}
+		return os.Chtimes(path, time.Time{}, info.ModTime().Add(-by))
+	})
+}
+
+// transportTo returns a transport that sends all requests to one address.
+func transportTo(network, address string) *http.Transport {
+	return &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		var dialer net.Dialer
+		return dialer.DialContext(ctx, network, address)
+	}}
 }
 
 // Address returns the address of a folder in the bucket, as bucket.Open takes it.
