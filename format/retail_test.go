@@ -15,26 +15,13 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/csv"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
-
-// dataDir returns a folder of the shared test data, or skips the test.
-func dataDir(t testing.TB, name string) string {
-	t.Helper()
-	root := os.Getenv("TARN_TEST_DATA")
-	if root == "" {
-		root = filepath.Join("..", "..", "shared", "data")
-	}
-	dir := filepath.Join(root, name)
-	if _, err := os.Stat(dir); err != nil {
-		t.Skipf("no test data: %v (set TARN_TEST_DATA)", err)
-	}
-	return dir
-}
 
 // retail returns the rows of the shop's files as batches of odd lengths.
 func retail(t testing.TB) (*schema.Schema, []arrow.RecordBatch) {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dataDir(t, "retail"), "by-day", "*.csv"))
+	files, err := filepath.Glob(filepath.Join(kit.Data(t, "retail"), "by-day", "*.csv"))
 	if err != nil || len(files) == 0 {
 		t.Skip("no retail files")
 	}

@@ -6,14 +6,15 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // ancestors returns a version's snapshot and its ancestors, newest first.
 func ancestors(table *Table, version int64) (found []snapshotJSON) {
 	var metadata struct{ Snapshots []snapshotJSON }
 	_, text, err := table.Metadata(version, false)
-	must(0, err)
-	must(0, json.Unmarshal(text, &metadata))
+	kit.Must(0, err)
+	kit.Must(0, json.Unmarshal(text, &metadata))
 	for id := version; ; id = found[len(found)-1].Parent {
 		i := slices.IndexFunc(metadata.Snapshots, func(s snapshotJSON) bool { return s.ID == id })
 		if i < 0 {

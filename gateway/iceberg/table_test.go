@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/twmb/avro/ocf"
 	"github.com/zeebo/xxh3"
 )
@@ -85,7 +86,7 @@ func (h *history) alter(columns ...string) {
 // table returns the table after retention has dropped some versions, and the entries that only they had.
 func (h *history) table(t *testing.T, dropped func(version int64) bool) *Table {
 	t.Helper()
-	return must(New("lake", h.ledger(dropped)))
+	return kit.Must(New("lake", h.ledger(dropped)))
 }
 
 func (h *history) ledger(dropped func(version int64) bool) wire.Ledger {
@@ -100,15 +101,8 @@ func (h *history) ledger(dropped func(version int64) bool) wire.Ledger {
 
 func none(int64) bool { return false }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func expanded(t *Table, version int64) (all []Manifest) {
-	for _, m := range must(t.Manifests(version)) {
+	for _, m := range kit.Must(t.Manifests(version)) {
 		all = append(all, t.Expand(m, version))
 	}
 	return all
@@ -200,7 +194,7 @@ func checkVersion(t *testing.T, h *history, table *Table, version int64) {
 	var metadata struct {
 		Snapshots []struct{ Summary map[string]string }
 	}
-	if err != nil || json.Unmarshal(text, &metadata) != nil || must(table.FindMetadata(name)) != version {
+	if err != nil || json.Unmarshal(text, &metadata) != nil || kit.Must(table.FindMetadata(name)) != version {
 		t.Fatalf("metadata %s: %v", name, err)
 	}
 	summary := metadata.Snapshots[len(metadata.Snapshots)-1].Summary
@@ -252,7 +246,7 @@ func TestFieldIDs(t *testing.T) {
 // records reads a file of Avro with another library.
 func records(t *testing.T, file []byte) (all []string) {
 	t.Helper()
-	r := must(ocf.NewReader(bytes.NewReader(file)))
+	r := kit.Must(ocf.NewReader(bytes.NewReader(file)))
 	for {
 		var record any
 		err := r.Decode(&record)
@@ -276,7 +270,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 
 	hash := xxh3.New()
 	for _, version := range []int64{3, 4} {
-		manifests := must(table.Manifests(version))
+		manifests := kit.Must(table.Manifests(version))
 		var summaries []Summary
 		for _, m := range expanded(table, version) {
 			d := Details{Size: 99, Vector: 44}
@@ -291,7 +285,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 			hash.Write(file)
 		}
 
-		list := must(table.ManifestList(version, manifests, summaries))
+		list := kit.Must(table.ManifestList(version, manifests, summaries))
 		if got := records(t, list); len(got) != 2 || !strings.Contains(got[0], "existing_rows_count:2000") || !strings.Contains(got[0], "lower_bound:[255 106]") {
 			t.Errorf("manifest list: %v", got)
 		}
@@ -304,7 +298,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 }
 
 func FuzzNames(f *testing.F) {
-	table := must(New("lake", randomHistory(1).Ledger))
+	table := kit.Must(New("lake", randomHistory(1).Ledger))
 	manifests, files := names(table, table.Newest())
 	for _, name := range slices.Concat(manifests, files, []string{HintedName(3), table.ListName(1, table.Schema(1))}) {
 		f.Add(name)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestTransactions groups random histories into transactions, and expires their middle versions and some whole transactions.
@@ -31,7 +32,7 @@ func TestTransactions(t *testing.T) {
 		thinned := h.table(t, isExpired)
 		for _, versions := range h.Transactions {
 			checkVersion(t, h, thinned, versions.Last)
-			if !slices.Equal(must(whole.Manifests(versions.Last)), must(thinned.Manifests(versions.Last))) {
+			if !slices.Equal(kit.Must(whole.Manifests(versions.Last)), kit.Must(thinned.Manifests(versions.Last))) {
 				t.Errorf("seed %d: retention changes the manifests of %v", seed, versions)
 			}
 		}
@@ -58,7 +59,7 @@ func checkTransaction(t *testing.T, h *history, table *Table, versions wire.Vers
 	}
 
 	for v := versions.First; v < versions.Last; v++ {
-		_, hasList := table.FindList(table.ListName(v, must(table.SchemaAt(v))))
+		_, hasList := table.FindList(table.ListName(v, kit.Must(table.SchemaAt(v))))
 		if _, _, err := table.Metadata(v, false); err == nil || hasList {
 			t.Errorf("version %d of %v is readable", v, versions)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestUpdate compares a table that follows partial ledgers with one that is built from the complete ledger.
@@ -30,7 +31,7 @@ func TestUpdate(t *testing.T) {
 			partial := h.ledger(isExpired)
 			partial.Partial = true
 			partial.Entries = slices.DeleteFunc(partial.Entries, func(e wire.Entry) bool { return max(e.Since, e.Until) <= table.Newest() })
-			table = must(table.Update(partial))
+			table = kit.Must(table.Update(partial))
 			for _, version := range []int64{table.Newest(), table.Kept[random.IntN(len(table.Kept))].First, table.Newest()} {
 				checkEqual(t, table, h.table(t, isExpired), version)
 			}
@@ -59,7 +60,7 @@ func checkEqual(t *testing.T, got, want *Table, version int64) {
 	if !slices.Equal(got.EntriesOf(0, math.MaxUint64), want.EntriesOf(0, math.MaxUint64)) || got.EntryBytes() != want.EntryBytes() {
 		t.Fatalf("the entries differ at version %d", got.Newest())
 	}
-	if manifests := must(got.Manifests(version)); !slices.Equal(manifests, must(want.Manifests(version))) {
+	if manifests := kit.Must(got.Manifests(version)); !slices.Equal(manifests, kit.Must(want.Manifests(version))) {
 		t.Fatalf("version %d has wrong manifests: %v", version, manifests)
 	}
 	_, a, _ := got.Metadata(version, false)

@@ -13,13 +13,14 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
-func typeOf(text string) arrow.DataType { return must(schema.ParseType(text)) }
+func typeOf(text string) arrow.DataType { return kit.Must(schema.ParseType(text)) }
 
 func arrayFrom(typ, values string) arrow.Array {
 	a, _, err := array.FromJSON(memory.DefaultAllocator, typeOf(typ), strings.NewReader("["+values+"]"))
-	return must(a, err)
+	return kit.Must(a, err)
 }
 
 func boundsOf(a arrow.Array) (lower, upper []byte) {
@@ -65,7 +66,7 @@ func TestNestedValues(t *testing.T) {
 	const values = `null, {"l": [4294967295, null], "m": [{"key": -1, "value": 7}]}, {"l": [], "m": null}`
 	stored := arrayFrom("struct<l: list<uint32>, m: map<tinyint, duration[s]>>", values)
 	want := arrayFrom("struct<l: list<int64>, m: map<int32, int64>>", values)
-	if got := must(ToFile(array.NewSlice(stored, 1, 3))); !array.Equal(got, array.NewSlice(want, 1, 3)) {
+	if got := kit.Must(ToFile(array.NewSlice(stored, 1, 3))); !array.Equal(got, array.NewSlice(want, 1, 3)) {
 		t.Errorf("%s: %v", got.DataType(), got)
 	}
 }
@@ -73,7 +74,7 @@ func TestNestedValues(t *testing.T) {
 func TestJSONAndIntervalsAreStrings(t *testing.T) {
 	stored := arrayFrom("STRUCT(j JSON[], i INTERVAL)", `{"j": ["[1]", null], "i": {"months": -1, "nanoseconds": 1000}}`)
 	want := arrayFrom("STRUCT(j VARCHAR[], i VARCHAR)", `{"j": ["[1]", null], "i": "-1 month 00:00:00.000001"}`)
-	if got := must(ToFile(stored)); !array.Equal(got, want) {
+	if got := kit.Must(ToFile(stored)); !array.Equal(got, want) {
 		t.Errorf("%s: %v", got.DataType(), got)
 	}
 }
@@ -121,13 +122,13 @@ func TestPartitionValues(t *testing.T) {
 		{"int64", "bucket(16, a)", "34", "bucket[16] 3"},
 	} {
 		s := numberSchemas([]wire.SchemaInfo{schemaOf(1, "1 a "+c.typ)}, 2, numbering{})[0]
-		by := must(schema.ParseTransform(s.Stored, c.by))
+		by := kit.Must(schema.ParseTransform(s.Stored, c.by))
 		numbering := schema.NewNumbering(by)
-		must(numbering.Codes(arrayFrom(c.typ, c.value)))
+		kit.Must(numbering.Codes(arrayFrom(c.typ, c.value)))
 
 		got := ""
 		for _, p := range newSpec(s.Stored, []schema.Transform{by, by}) {
-			key := must(p.key(s, numbering.Values()[0]))
+			key := kit.Must(p.key(s, numbering.Values()[0]))
 			switch p.resultType(s).ID() {
 			case arrow.STRING:
 				got += fmt.Sprint(p.transform, " ", string(key))

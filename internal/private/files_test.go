@@ -6,13 +6,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // prepare runs a script in a new directory, which it returns.
 func prepare(t *testing.T, script string) string {
 	needRoot(t)
 	cmd := exec.Command("sh", "-ec", script)
-	cmd.Dir = must(filepath.EvalSymlinks(t.TempDir()))
+	cmd.Dir = kit.Must(filepath.EvalSymlinks(t.TempDir()))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v: %s", script, err, out)
 	}
@@ -47,10 +49,10 @@ func TestDirRefusesWhatOthersCanChange(t *testing.T) {
 		root := prepare(t, "mkdir victim; "+script)
 		dir, err := Dir(root+"/a/cache", "spool")
 		wantError(t, script, err, want)
-		if err == nil && dir != must(filepath.EvalSymlinks(root+"/a/cache/spool")) {
+		if err == nil && dir != kit.Must(filepath.EvalSymlinks(root+"/a/cache/spool")) {
 			t.Errorf("%s: %s", script, dir)
 		}
-		if len(must(os.ReadDir(root+"/victim"))) > 0 {
+		if len(kit.Must(os.ReadDir(root+"/victim"))) > 0 {
 			t.Errorf("%s: a link was followed", script)
 		}
 	}

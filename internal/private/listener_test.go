@@ -13,17 +13,11 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
 	"golang.org/x/sys/unix"
 )
 
 const stranger = 54321
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 func needRoot(t *testing.T) {
 	if os.Geteuid() != 0 {
@@ -59,27 +53,27 @@ func connect(t *testing.T, uid int, host string, l net.Listener) *net.TCPConn {
 
 	file := os.NewFile(uintptr(fd), "socket")
 	defer file.Close()
-	conn := must(net.FileConn(file))
+	conn := kit.Must(net.FileConn(file))
 	t.Cleanup(func() { conn.Close() })
 	return conn.(*net.TCPConn)
 }
 
 func listen(t *testing.T, addr string) net.Listener {
 	needRoot(t)
-	l := must(net.Listen("tcp", addr))
+	l := kit.Must(net.Listen("tcp", addr))
 	t.Cleanup(func() { l.Close() })
 	return l
 }
 
 func accept(t *testing.T, l net.Listener) net.Conn {
-	conn := must(l.Accept())
+	conn := kit.Must(l.Accept())
 	t.Cleanup(func() { conn.Close() })
 	return conn
 }
 
 func TestPeersAreKnownByTheirSockets(t *testing.T) {
 	hosts := []string{"127.0.0.1", "127.8.9.10", "::1", "::ffff:127.0.0.1"}
-	for _, a := range must(net.InterfaceAddrs()) {
+	for _, a := range kit.Must(net.InterfaceAddrs()) {
 		if ip := a.(*net.IPNet).IP; ip.IsGlobalUnicast() {
 			hosts = append(hosts, ip.String())
 		}
@@ -90,7 +84,7 @@ func TestPeersAreKnownByTheirSockets(t *testing.T) {
 			l := listen(t, ":0")
 			for uid, admitted := range map[int]bool{0: true, 1002: true, stranger: false} {
 				client := connect(t, uid, host, l)
-				conn := accept(t, must(ParseUsers("root, 1002")).Identify(l))
+				conn := accept(t, kit.Must(ParseUsers("root, 1002")).Identify(l))
 				err := Refusal(conn.LocalAddr())
 				if admitted != (err == nil) || !admitted && !strings.Contains(err.Error(), fmt.Sprint("--allow-users ", uid)) {
 					t.Errorf("user %d: %v", uid, err)
@@ -121,7 +115,7 @@ func TestDisconnectedPeersAreRefused(t *testing.T) {
 		},
 		"root connects from its port": func(c *net.TCPConn) {
 			reset(c)
-			next := must((&net.Dialer{LocalAddr: c.LocalAddr()}).Dial("tcp", c.RemoteAddr().String()))
+			next := kit.Must((&net.Dialer{LocalAddr: c.LocalAddr()}).Dial("tcp", c.RemoteAddr().String()))
 			t.Cleanup(func() { next.Close() })
 		},
 	} {
@@ -165,7 +159,7 @@ func TestParseUsers(t *testing.T) {
 		t.Errorf("an unknown user: %v", err)
 	}
 	pipe, _ := net.Pipe()
-	if must(ParseUsers("all")).check(pipe) != nil || must(ParseUsers("")).check(pipe) == nil {
+	if kit.Must(ParseUsers("all")).check(pipe) != nil || kit.Must(ParseUsers("")).check(pipe) == nil {
 		t.Error("an unidentified peer must be admitted by all, and only by all")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/test/kit"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
@@ -95,18 +96,6 @@ func (r *rig) send(ctx context.Context, bytes int) grpc.ClientStream {
 	return stream
 }
 
-// await polls until a condition holds that depends on gRPC's goroutines.
-func await(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for range 3000 {
-		if ok() {
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	t.Fatalf("it did not happen that %s", what)
-}
-
 // isFree reports whether no message holds memory.
 func (r *rig) isFree() bool {
 	runtime.GC()
@@ -125,7 +114,7 @@ func TestMessagesWait(t *testing.T) {
 	if got := <-r.received; got != size {
 		t.Errorf("a message of %d bytes arrived with %d", size, got)
 	}
-	await(t, "four messages wait", func() bool { return r.memory.waiting.Load() == 4 })
+	kit.Await(t, "four messages wait", func() bool { return r.memory.waiting.Load() == 4 })
 	if len(r.received) != 0 {
 		t.Error("a second message was received without memory for it")
 	}
@@ -141,7 +130,7 @@ func TestMessagesWait(t *testing.T) {
 	for _, s := range streams {
 		s.CloseSend()
 	}
-	await(t, "all memory is free", r.isFree)
+	kit.Await(t, "all memory is free", r.isFree)
 }
 
 // TestClientsLeave: a client that leaves while its message waits, arrives or is used gives its
@@ -152,9 +141,9 @@ func TestClientsLeave(t *testing.T) {
 	r.send(ctx, maxMessage/2)
 	<-r.received
 	r.send(ctx, maxMessage-100)
-	await(t, "the second message waits", func() bool { return r.memory.waiting.Load() == 1 })
+	kit.Await(t, "the second message waits", func() bool { return r.memory.waiting.Load() == 1 })
 	cancel()
-	await(t, "all memory is free", r.isFree)
+	kit.Await(t, "all memory is free", r.isFree)
 }
 
 // TestUsedMessages keep their memory until the garbage collector has run, which a waiting message starts.
@@ -164,7 +153,7 @@ func TestUsedMessages(t *testing.T) {
 	stream := r.send(t.Context(), maxMessage-100)
 	<-r.received
 	r.proceed <- struct{}{}
-	await(t, "the message is used", func() bool { return r.memory.used.Load() == 1 })
+	kit.Await(t, "the message is used", func() bool { return r.memory.used.Load() == 1 })
 	if r.memory.messages.Used() < maxMessage-100 {
 		t.Error("its memory is free before a collection")
 	}
@@ -210,15 +199,15 @@ func TestUnreadResponses(t *testing.T) {
 	}
 
 	first := echo()
-	await(t, "the response counts", func() bool { return r.memory.unread.Used() > maxMessage })
+	kit.Await(t, "the response counts", func() bool { return r.memory.unread.Used() > maxMessage })
 	if err := first.RecvMsg(&flight.FlightData{}); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the response is free", func() bool { return r.memory.unread.Used() == 0 })
+	kit.Await(t, "the response is free", func() bool { return r.memory.unread.Used() == 0 })
 
 	echo()
 	echo()
-	await(t, "the connection is closed", func() bool { return r.conn.GetState() != connectivity.Ready })
+	kit.Await(t, "the connection is closed", func() bool { return r.conn.GetState() != connectivity.Ready })
 }
 
 // TestSlowMessages: a message that does not arrive loses its memory when another one waits.

@@ -11,16 +11,10 @@ import (
 	"testing"
 
 	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/twmb/avro"
 	"github.com/twmb/avro/ocf"
 )
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 // vectorOf frames a 64-bit roaring bitmap as a deletion vector.
 func vectorOf(bitmaps []byte) []byte {
@@ -29,12 +23,12 @@ func vectorOf(bitmaps []byte) []byte {
 }
 
 func bitmapsOf(high byte, rows ...uint32) []byte {
-	return append([]byte{1, 0, 0, 0, 0, 0, 0, 0, high, 0, 0, 0}, must(roaring.BitmapOf(rows...).ToBytes())...)
+	return append([]byte{1, 0, 0, 0, 0, 0, 0, 0, high, 0, 0, 0}, kit.Must(roaring.BitmapOf(rows...).ToBytes())...)
 }
 
 func TestDeletionVectors(t *testing.T) {
 	blob := vectorOf(bitmapsOf(0, 1, 70_000))
-	if got := must(decodeVector(blob)).ToArray(); !slices.Equal(got, []uint32{1, 70_000}) {
+	if got := kit.Must(decodeVector(blob)).ToArray(); !slices.Equal(got, []uint32{1, 70_000}) {
 		t.Errorf("got %v", got)
 	}
 	for i := range blob {
@@ -60,21 +54,21 @@ func FuzzDeletionVector(f *testing.F) {
 
 // manifestOf returns a manifest with an added, an existing and a deleted file.
 func manifestOf() []byte {
-	entry := must(avro.Parse(`{"type": "record", "name": "e", "fields": [{"name": "status", "type": "int"}, {"name": "sequence_number", "type": ["null", "long"]},
+	entry := kit.Must(avro.Parse(`{"type": "record", "name": "e", "fields": [{"name": "status", "type": "int"}, {"name": "sequence_number", "type": ["null", "long"]},
 		{"name": "data_file", "type": {"type": "record", "name": "f", "fields": [{"name": "file_path", "type": "string"}]}}]}`))
 	var file bytes.Buffer
-	w := must(ocf.NewWriter(&file, entry))
+	w := kit.Must(ocf.NewWriter(&file, entry))
 	for status, sequence := range []any{int64(3), nil, int64(2)} {
-		must(0, w.Encode(map[string]any{"status": int32(status), "sequence_number": sequence, "data_file": map[string]any{"file_path": "abc"[status:]}}))
+		kit.Must(0, w.Encode(map[string]any{"status": int32(status), "sequence_number": sequence, "data_file": map[string]any{"file_path": "abc"[status:]}}))
 	}
-	must(0, w.Close())
+	kit.Must(0, w.Close())
 	return file.Bytes()
 }
 
 func TestManifestHasLiveFilesWithInheritedSequences(t *testing.T) {
 	file := manifestOf()
 	m := Manifest{Bytes: int64(len(file)), sequence: 7}
-	if live := must(ReadManifest(file, m)); len(live) != 2 || live[0].Sequence != 3 || live[1].Sequence != 7 || live[1].URL != "bc" {
+	if live := kit.Must(ReadManifest(file, m)); len(live) != 2 || live[0].Sequence != 3 || live[1].Sequence != 7 || live[1].URL != "bc" {
 		t.Errorf("got %+v", live)
 	}
 	for n := range file {
@@ -108,15 +102,15 @@ func TestSmallListsCannotExhaustMemory(t *testing.T) {
 		`{"name": "x", "type": "int"}`: int32(0),
 	} {
 		var file bytes.Buffer
-		entry := must(avro.Parse(`{"type": "record", "name": "e", "fields": [{"name": "manifest_path", "type": "string"}, ` + field + `]}`))
-		w := must(ocf.NewWriter(&file, entry, ocf.WithCodec(ocf.DeflateCodec(1))))
+		entry := kit.Must(avro.Parse(`{"type": "record", "name": "e", "fields": [{"name": "manifest_path", "type": "string"}, ` + field + `]}`))
+		w := kit.Must(ocf.NewWriter(&file, entry, ocf.WithCodec(ocf.DeflateCodec(1))))
 		for range 23 {
-			must(0, w.Encode(map[string]any{"manifest_path": strings.Repeat("a", 3<<20), "x": value}))
+			kit.Must(0, w.Encode(map[string]any{"manifest_path": strings.Repeat("a", 3<<20), "x": value}))
 			if _, isArray := value.([]any); isArray {
 				break
 			}
 		}
-		must(0, w.Close())
+		kit.Must(0, w.Close())
 		if _, err := ReadList(file.Bytes()); !errors.Is(err, errTooLarge) {
 			t.Errorf("%s: %v", field, err)
 		}
@@ -125,7 +119,7 @@ func TestSmallListsCannotExhaustMemory(t *testing.T) {
 
 func TestHeaderIsLimited(t *testing.T) {
 	var file bytes.Buffer
-	must(0, must(ocf.NewWriter(&file, must(avro.Parse(`{"type": "int", "note": "`+strings.Repeat("x", maxHeaderBytes)+`"}`)))).Close())
+	kit.Must(0, kit.Must(ocf.NewWriter(&file, kit.Must(avro.Parse(`{"type": "int", "note": "`+strings.Repeat("x", maxHeaderBytes)+`"}`)))).Close())
 	if _, err := ReadList(file.Bytes()); err == nil || !strings.Contains(err.Error(), "header has more than") {
 		t.Errorf("got %v", err)
 	}

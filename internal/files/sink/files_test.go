@@ -2,7 +2,6 @@ package sink_test
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -10,12 +9,13 @@ import (
 	"github.com/tarnlake/tarn/internal/files/sink"
 	"github.com/tarnlake/tarn/internal/files/source"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestFilesRoundTrip takes every real Parquet and Avro file that source reads
 // through every format and back.
 func TestFilesRoundTrip(t *testing.T) {
-	dir := testData(t, "formats")
+	dir := kit.Data(t, "formats")
 	files, err := source.Expand([]string{filepath.Join(dir, "parquet"), filepath.Join(dir, "avro", "*.avro"), filepath.Join(dir, "events")})
 	if err != nil {
 		t.Fatal(err)
@@ -55,21 +55,4 @@ func tryFile(path string) (*schema.Schema, []arrow.RecordBatch) {
 		batches = append(batches, b)
 	}
 	return s.Schema(), batches
-}
-
-// testData returns a folder of the shared test data, which is no part of the
-// repository.
-func testData(t testing.TB, folder string) string {
-	t.Helper()
-	root := os.Getenv("TARN_TEST_DATA")
-	for dir, _ := os.Getwd(); root == "" && dir != "/"; dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			root = filepath.Join(dir, "..", "shared", "data")
-		}
-	}
-	path := filepath.Join(root, folder)
-	if _, err := os.Stat(path); err != nil {
-		t.Skipf("the shared test data is missing: %v", err)
-	}
-	return path
 }

@@ -5,11 +5,13 @@ import (
 	"context"
 	"os"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // BenchmarkCSV reads all of retail, some 48 MB, as one file in memory.
 func BenchmarkCSV(b *testing.B) {
-	files, err := Expand([]string{testData(b, "retail/by-day")})
+	files, err := Expand([]string{kit.Data(b, "retail/by-day")})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -28,7 +30,7 @@ func BenchmarkCSV(b *testing.B) {
 }
 
 func BenchmarkNDJSON(b *testing.B) {
-	data, err := os.ReadFile(testData(b, "formats/events/githubEvents.json"))
+	data, err := os.ReadFile(kit.Data(b, "formats/events/githubEvents.json"))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -36,7 +38,7 @@ func BenchmarkNDJSON(b *testing.B) {
 }
 
 func BenchmarkAvro(b *testing.B) {
-	data, err := os.ReadFile(testData(b, "formats/events/airlineStats_data.avro"))
+	data, err := os.ReadFile(kit.Data(b, "formats/events/airlineStats_data.avro"))
 	if err != nil {
 		b.Fatal(err)
 	}

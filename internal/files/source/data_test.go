@@ -3,31 +3,12 @@ package source
 import (
 	"bytes"
 	"context"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/schema"
 )
-
-// testData returns a folder of the shared test data, which is no part of the
-// repository.
-func testData(t testing.TB, folder string) string {
-	t.Helper()
-	root := os.Getenv("TARN_TEST_DATA")
-	for dir, _ := os.Getwd(); root == "" && dir != "/"; dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			root = filepath.Join(dir, "..", "shared", "data")
-		}
-	}
-	path := filepath.Join(root, folder)
-	if _, err := os.Stat(path); err != nil {
-		t.Skipf("the shared test data is missing: %v", err)
-	}
-	return path
-}
 
 // readAll opens text under a name and returns its rows as batches.
 func readText(t testing.TB, name, text string, opts Options) (*Source, []arrow.RecordBatch, error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 var update = flag.Bool("update", false, "write the tables of docs/reference/file-formats.md anew")
@@ -23,7 +24,7 @@ func TestFormats(t *testing.T) {
 	for _, c := range []struct{ mark, folder, pattern string }{
 		{"parquet", "formats/parquet", "*.parquet"}, {"avro", "formats/avro", "*.avro*"}, {"avro-schemas", "formats/avro/schemas", "*/*.avro"}, {"events", "formats/events", "*"},
 	} {
-		folder := testData(t, c.folder)
+		folder := kit.Data(t, c.folder)
 		files, err := filepath.Glob(filepath.Join(folder, c.pattern))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("%s: %v, %v; want files", c.folder, files, err)

@@ -11,12 +11,13 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestJSONSuite refuses every n_ file and takes every y_ file, each as a .json
 // document.
 func TestJSONSuite(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join(testData(t, "formats/json-test-suite"), "[yn]_*.json"))
+	files, err := filepath.Glob(filepath.Join(kit.Data(t, "formats/json-test-suite"), "[yn]_*.json"))
 	if err != nil || len(files) < 200 {
 		t.Fatalf("%d files, %v; want more than 200", len(files), err)
 	}

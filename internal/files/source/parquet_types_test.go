@@ -19,6 +19,7 @@ import (
 	pqschema "github.com/apache/arrow-go/v18/parquet/schema"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // oneColumn writes a Parquet file of one column with those values.
@@ -193,7 +194,7 @@ func TestInt96Column(t *testing.T) {
 
 // TestEarlyEnd: a page that ends too early is an error, not the end of the rows.
 func TestEarlyEnd(t *testing.T) {
-	s, err := Open(context.Background(), filepath.Join(testData(t, "duckdb/parquet"), "page_size_corruption.parquet"), Options{})
+	s, err := Open(context.Background(), filepath.Join(kit.Data(t, "duckdb/parquet"), "page_size_corruption.parquet"), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -205,7 +206,7 @@ func TestEarlyEnd(t *testing.T) {
 
 // TestVariants reads the variants of Iceberg's tests as text.
 func TestVariants(t *testing.T) {
-	folder := testData(t, "duckdb/parquet")
+	folder := kit.Data(t, "duckdb/parquet")
 	for name, want := range map[string]string{
 		"variant_array_array_string_and_integer": `["[[\"string\",\"iceberg\",34],[34,null],[],[\"string\",\"iceberg\"],34]"]`,
 		"variant_shredded_object2":               `["{\"a\":null,\"d\":\"iceberg\"}"]`,

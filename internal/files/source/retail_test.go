@@ -8,12 +8,13 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestRetail reads every day of the retail set under the schema inferred from
 // its first day, and counts what its README says.
 func TestRetail(t *testing.T) {
-	files, err := Expand([]string{testData(t, "retail/by-day")})
+	files, err := Expand([]string{kit.Data(t, "retail/by-day")})
 	if err != nil {
 		t.Fatal(err)
 	}
