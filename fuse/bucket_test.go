@@ -19,16 +19,10 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"golang.org/x/sys/unix"
 )
-
-func orPanic[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 // bucketLake is a client of a node with the bucket photos.
 type bucketLake struct {
@@ -45,12 +39,12 @@ func startLake(t *testing.T) bucketLake {
 
 func newBucketLake(t *testing.T) bucketLake {
 	l := startLake(t)
-	orPanic(0, client.Do(t.Context(), l.c, wire.ActionCreateBucket, wire.AlterBucket{Name: "photos"}))
+	kit.Must(0, client.Do(t.Context(), l.c, wire.ActionCreateBucket, wire.AlterBucket{Name: "photos"}))
 	return l
 }
 
 func (l bucketLake) dial(as client.Option) bucketLake {
-	l.c = orPanic(client.Dial(l.Context(), l.node.Addr(), as))
+	l.c = kit.Must(client.Dial(l.Context(), l.node.Addr(), as))
 	l.Cleanup(func() { l.c.Close() })
 	return l
 }
@@ -61,7 +55,7 @@ func (l bucketLake) mount(refresh time.Duration) string {
 }
 
 func (l bucketLake) put(key, content string) {
-	orPanic(l.c.PutObject(l.Context(), "photos", wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: key}}, strings.NewReader(content), nil))
+	kit.Must(l.c.PutObject(l.Context(), "photos", wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: key}}, strings.NewReader(content), nil))
 }
 
 func (l bucketLake) change(op wire.ObjectOp, keys ...string) {
@@ -70,13 +64,13 @@ func (l bucketLake) change(op wire.ObjectOp, keys ...string) {
 		for _, key := range some {
 			changes = append(changes, wire.ObjectChange{Op: op, Object: wire.Object{Key: key}})
 		}
-		orPanic(l.c.ChangeObjects(l.Context(), "photos", changes...))
+		kit.Must(l.c.ChangeObjects(l.Context(), "photos", changes...))
 	}
 }
 
 func (l bucketLake) sql(text string) (rows [][]string) {
-	for batch, err := range orPanic(l.c.SQL(l.Context(), text)).Batches() {
-		for i := range int(orPanic(batch, err).NumRows()) {
+	for batch, err := range kit.Must(l.c.SQL(l.Context(), text)).Batches() {
+		for i := range int(kit.Must(batch, err).NumRows()) {
 			var row []string
 			for _, column := range batch.Columns() {
 				if blobs, is := column.(*array.Binary); is {
@@ -95,7 +89,7 @@ func etagOf(content []byte) string { return fmt.Sprintf("%x", md5.Sum(content)) 
 
 // listed returns the ETag of each key.
 func (l bucketLake) listed() map[string]string {
-	page := orPanic(client.Call(l.Context(), l.c, wire.ActionListObjects, wire.ListObjects{Bucket: "photos", Limit: wire.MaxListed}))
+	page := kit.Must(client.Call(l.Context(), l.c, wire.ActionListObjects, wire.ListObjects{Bucket: "photos", Limit: wire.MaxListed}))
 	etags := map[string]string{}
 	for _, o := range page.Objects {
 		etags[o.Key] = o.ETag
@@ -128,11 +122,11 @@ func (l bucketLake) replayed() map[string]string {
 func walked(dir string) (etags, paths map[string]string) {
 	etags = map[string]string{}
 	paths = map[string]string{}
-	orPanic(0, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+	kit.Must(0, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
 			key := make([]byte, wire.MaxKeyBytes)
-			key = key[:orPanic(unix.Getxattr(path, "user.tarn.key", key))]
-			etags[string(key)] = etagOf(orPanic(os.ReadFile(path)))
+			key = key[:kit.Must(unix.Getxattr(path, "user.tarn.key", key))]
+			etags[string(key)] = etagOf(kit.Must(os.ReadFile(path)))
 			paths[string(key)] = strings.TrimPrefix(path, dir+"/")
 		}
 		return err
@@ -141,7 +135,7 @@ func walked(dir string) (etags, paths map[string]string) {
 }
 
 func namesIn(dir string) (names []string) {
-	for _, e := range orPanic(os.ReadDir(dir)) {
+	for _, e := range kit.Must(os.ReadDir(dir)) {
 		names = append(names, e.Name())
 	}
 	return names
@@ -183,9 +177,9 @@ func TestOneLake(t *testing.T) {
 	}
 
 	vault := t.TempDir()
-	orPanic(client.Call(t.Context(), l.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}))
+	kit.Must(client.Call(t.Context(), l.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}))
 	other := startLake(t)
-	orPanic(client.Call(t.Context(), other.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}))
+	kit.Must(client.Call(t.Context(), other.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}))
 	listed := l.listed()
 	for name, got := range map[string]map[string]string{
 		"SQL": l.queried(), "the mount": mounted, "the change feed": l.replayed(), "the restored listing": other.listed(), "the restored content": other.queried(),
@@ -201,19 +195,19 @@ func TestOpenObjectKeepsItsContent(t *testing.T) {
 	old := strings.Repeat("0123456789abcdefg", 200_000)
 	l.put("k", old)
 	dir := l.mount(time.Hour) // the kernel keeps the old inode
-	f := orPanic(os.Open(dir + "/k"))
+	f := kit.Must(os.Open(dir + "/k"))
 	defer f.Close()
 
 	l.put("k", "new")
-	if got := string(orPanic(os.ReadFile(dir + "/k"))); got != "new" {
+	if got := string(kit.Must(os.ReadFile(dir + "/k"))); got != "new" {
 		t.Errorf("after an overwrite the name has %d bytes", len(got))
 	}
 	l.change(wire.DeleteObject, "k")
 	if _, err := os.Open(dir + "/k"); !errors.Is(err, syscall.ENOENT) {
 		t.Errorf("after a delete: %v", err)
 	}
-	orPanic(client.Call(t.Context(), l.c, wire.ActionExpire, wire.Expire{All: true}))
-	if got := string(orPanic(io.ReadAll(f))); got != old || orPanic(f.Stat()).Size() != int64(len(old)) {
+	kit.Must(client.Call(t.Context(), l.c, wire.ActionExpire, wire.Expire{All: true}))
+	if got := string(kit.Must(io.ReadAll(f))); got != old || kit.Must(f.Stat()).Size() != int64(len(old)) {
 		t.Errorf("the open file has changed; it has %d bytes", len(got))
 	}
 	if err := os.WriteFile(dir+"/new", nil, 0o644); !errors.Is(err, syscall.EROFS) {
@@ -232,13 +226,13 @@ func TestLargeFolder(t *testing.T) {
 	}
 	l.change(wire.PutObject, keys...)
 
-	d := orPanic(os.Open(l.mount(0) + "/d"))
+	d := kit.Must(os.Open(l.mount(0) + "/d"))
 	defer d.Close()
 	for range 2 {
-		if got := slices.Sorted(slices.Values(orPanic(d.Readdirnames(0)))); !slices.Equal(got, want) {
+		if got := slices.Sorted(slices.Values(kit.Must(d.Readdirnames(0)))); !slices.Equal(got, want) {
 			t.Fatalf("%d names, first %q; want %d", len(got), got[:min(len(got), 3)], len(want))
 		}
-		orPanic(d.Seek(0, io.SeekStart))
+		kit.Must(d.Seek(0, io.SeekStart))
 	}
 }
 
@@ -249,8 +243,8 @@ func TestRightsInMountedBuckets(t *testing.T) {
 	}
 	l.sql("CREATE USER ana")
 	l.sql("GRANT USAGE ON SCHEMA photos TO ana")
-	token := orPanic(client.Call(t.Context(), l.c, wire.ActionCreateToken, wire.CreateToken{Name: "laptop", Role: "ana"})).Text
-	dir := l.dial(client.WithToken(token, orPanic(l.c.Authorities(t.Context())))).mount(0)
+	token := kit.Must(client.Call(t.Context(), l.c, wire.ActionCreateToken, wire.CreateToken{Name: "laptop", Role: "ana"})).Text
+	dir := l.dial(client.WithToken(token, kit.Must(l.c.Authorities(t.Context())))).mount(0)
 	if names := namesIn(filepath.Dir(dir)); names != nil {
 		t.Errorf("without a grant, the buckets are %q", names)
 	}
@@ -266,10 +260,10 @@ func TestRightsInMountedBuckets(t *testing.T) {
 		}
 	}
 
-	f := orPanic(os.Open(dir + "/ana/1"))
+	f := kit.Must(os.Open(dir + "/ana/1"))
 	defer f.Close()
 	_, err := f.ReadAt(make([]byte, 1), 0)
-	orPanic(0, err)
+	kit.Must(0, err)
 	l.sql("REVOKE SELECT ON photos.objects FROM ana")
 	for deadline := time.Now().Add(time.Minute); err == nil && time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		_, err = f.ReadAt(make([]byte, 1), 0)
@@ -284,7 +278,7 @@ func TestOpenObjectsAreLimited(t *testing.T) {
 	l.put("k", strings.Repeat("x", 200_000))
 	path := l.mount(time.Hour) + "/k"
 	for range maxOpenObjects {
-		defer orPanic(os.Open(path)).Close()
+		defer kit.Must(os.Open(path)).Close()
 	}
 	if _, err := os.Open(path); !errors.Is(err, syscall.ENFILE) {
 		t.Errorf("one more file: %v", err)

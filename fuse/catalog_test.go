@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 type clock struct {
@@ -58,7 +59,7 @@ func TestLongOutageRevokesParts(t *testing.T) {
 	l := shopLake()
 	at := &clock{now: epoch}
 	c := newCatalog(t.Context(), l, time.Second, at.Now)
-	_, e, _ := must(c.table(t.Context(), "log")).root.entries.Min()
+	_, e, _ := kit.Must(c.table(t.Context(), "log")).root.entries.Min()
 	l.setDown(fault.Errorf(fault.Unavailable, "down"))
 	for _, step := range []struct {
 		wait        time.Duration

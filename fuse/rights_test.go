@@ -10,20 +10,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 // mountAsUser mounts a real node as the user bob, who may read table t. run runs statements as the administrator.
 func mountAsUser(t *testing.T) (dir string, admin *client.Client, run func(script string)) {
@@ -32,25 +25,15 @@ func mountAsUser(t *testing.T) (dir string, admin *client.Client, run func(scrip
 	admin = node.Client
 	run = func(script string) {
 		for text := range strings.SplitSeq(script, ";") {
-			for _, err := range must(admin.SQL(t.Context(), text)).Batches() {
-				must(0, err)
+			for _, err := range kit.Must(admin.SQL(t.Context(), text)).Batches() {
+				kit.Must(0, err)
 			}
 		}
 	}
 	run(`CREATE TABLE t (id BIGINT, country VARCHAR, email VARCHAR) PARTITION BY (country); ALTER TABLE t ALTER email SET TAG pii;
 		INSERT INTO t VALUES (1, 'DE', 'secret1'), (2, 'secret', 'secret2'), (3, 'DE', 'secret3'); CREATE USER bob; GRANT SELECT ON t TO bob`)
-	token := must(client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "laptop", Role: "bob"}))
-	return mountLake(t, testnode.Dial(t, node.Addr(), client.WithToken(token.Text, must(admin.Authorities(t.Context())))), Options{Logger: quiet}), admin, run
-}
-
-// eventually waits for a condition. The limit only ends a test that hangs.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for begun := time.Now(); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(begun) > time.Minute {
-			t.Fatal("waited in vain for", what)
-		}
-	}
+	token := kit.Must(client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "laptop", Role: "bob"}))
+	return mountLake(t, testnode.Dial(t, node.Addr(), client.WithToken(token.Text, kit.Must(admin.Authorities(t.Context())))), Options{Logger: quiet}), admin, run
 }
 
 // TestRevocationDropsCachedPages reads only open files after each revocation, so no request of a program tells the mount about it.
@@ -68,21 +51,21 @@ func TestRevocationDropsCachedPages(t *testing.T) {
 		{"ALTER USER bob NOLOGIN", "ALTER USER bob LOGIN", syscall.EACCES},
 	} {
 		var paths []string
-		eventually(t, "all files before "+change.revoke, func() bool {
-			paths = slices.Concat(must(filepath.Glob(dir+"/t/*/*")), must(filepath.Glob(dir+"/.csv/t/*/*")), must(filepath.Glob(dir+"/.at/2/t/*/*")))
+		kit.Await(t, "all files before "+change.revoke, func() bool {
+			paths = slices.Concat(kit.Must(filepath.Glob(dir+"/t/*/*")), kit.Must(filepath.Glob(dir+"/.csv/t/*/*")), kit.Must(filepath.Glob(dir+"/.at/2/t/*/*")))
 			return len(paths) == 8
 		})
 		var open []*os.File
 		for _, path := range paths {
-			must(os.ReadFile(path))
-			f := must(os.Open(path))
+			kit.Must(os.ReadFile(path))
+			f := kit.Must(os.Open(path))
 			defer f.Close()
 			open = append(open, f)
 		}
 
 		run(change.revoke)
 		for _, f := range open {
-			eventually(t, "the effect of "+change.revoke, func() bool {
+			kit.Await(t, "the effect of "+change.revoke, func() bool {
 				_, err := f.ReadAt(make([]byte, 1), 0)
 				return err != nil
 			})
@@ -100,21 +83,21 @@ func TestPurgeRevokesFiles(t *testing.T) {
 	trees := []string{dir + "/.csv/t/country=DE/*", dir + "/.at/2/.csv/t/country=DE/*"}
 	var open []*os.File
 	for _, tree := range trees {
-		f := must(os.Open(must(filepath.Glob(tree))[0]))
+		f := kit.Must(os.Open(kit.Must(filepath.Glob(tree))[0]))
 		defer f.Close()
-		must(f.ReadAt(make([]byte, 1), 0))
+		kit.Must(f.ReadAt(make([]byte, 1), 0))
 		open = append(open, f)
 	}
 
-	must(client.Call(t.Context(), admin, wire.ActionPurge, wire.Purge{Table: "t", Column: "email", Values: []string{"secret1"}}))
+	kit.Must(client.Call(t.Context(), admin, wire.ActionPurge, wire.Purge{Table: "t", Column: "email", Values: []string{"secret1"}}))
 	for _, f := range open {
-		eventually(t, "the revocation of "+f.Name(), func() bool {
+		kit.Await(t, "the revocation of "+f.Name(), func() bool {
 			_, err := f.ReadAt(make([]byte, 1), 0)
 			return err != nil
 		})
 	}
-	eventually(t, "version 2 without the purged row", func() bool {
-		paths := must(filepath.Glob(trees[1]))
+	kit.Await(t, "version 2 without the purged row", func() bool {
+		paths := kit.Must(filepath.Glob(trees[1]))
 		if len(paths) != 1 {
 			return false
 		}
@@ -126,12 +109,12 @@ func TestPurgeRevokesFiles(t *testing.T) {
 // contents returns the sorted directories and contents of the files below root. It fails if a name or a file has the word secret.
 func contents(t *testing.T, root string) (all []string) {
 	t.Helper()
-	must(0, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+	kit.Must(0, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		data := string(must(os.ReadFile(path)))
-		if size := must(d.Info()).Size(); strings.Contains(path+data, "secret") || size != int64(len(data)) {
+		data := string(kit.Must(os.ReadFile(path)))
+		if size := kit.Must(d.Info()).Size(); strings.Contains(path+data, "secret") || size != int64(len(data)) {
 			t.Errorf("%s, listed with %d bytes: %q", path, size, data)
 		}
 		all = append(all, strings.TrimPrefix(filepath.Dir(path), root)+" "+data)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 func TestCachedDownloadsAreAudited(t *testing.T) {
@@ -28,10 +29,10 @@ func TestCachedDownloadsAreAudited(t *testing.T) {
 
 	for user, file := range files {
 		l.newToken(user, "reader")
-		key := must(client.Call(t.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: user}))
-		must(l.s3(l.Gateway, key.ID, key.Secret, "").get(file))
+		key := kit.Must(client.Call(t.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: user}))
+		kit.Must(l.s3(l.Gateway, key.ID, key.Secret, "").get(file))
 
-		entries := must(client.Call(t.Context(), l.admin, wire.ActionAudit, wire.ReadAudit{Newest: true})).Entries
+		entries := kit.Must(client.Call(t.Context(), l.admin, wire.ActionAudit, wire.ReadAudit{Newest: true})).Entries
 		if !slices.ContainsFunc(entries, func(e wire.AuditEntry) bool { return e.User == user && e.Change == "read" && e.Columns == "id" }) {
 			t.Errorf("the audit log lacks the download of %s: %+v", file, entries)
 		}

@@ -7,19 +7,20 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 func TestTablesOfBucketsHaveNoFiles(t *testing.T) {
 	l := newTestLake(t)
 	l.create("t")
-	must(0, client.Do(t.Context(), l.admin, wire.ActionCreateBucket, wire.AlterBucket{Name: "photos"}))
-	must(l.admin.PutObject(t.Context(), "photos", wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: "k"}}, strings.NewReader("x"), nil))
+	kit.Must(0, client.Do(t.Context(), l.admin, wire.ActionCreateBucket, wire.AlterBucket{Name: "photos"}))
+	kit.Must(l.admin.PutObject(t.Context(), "photos", wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: "k"}}, strings.NewReader("x"), nil))
 
 	if keys := l.ana().list("", true); len(keys) != 1 || !strings.HasPrefix(keys[0], "t/") {
 		t.Errorf("the bucket lake has %q", keys)
 	}
 	r := newGateway(l.admin, wire.Hello{}, Config{}).readerFor(wire.User{})
-	if tables := must(r.list(t.Context())).Tables; len(tables) != 1 {
+	if tables := kit.Must(r.list(t.Context())).Tables; len(tables) != 1 {
 		t.Errorf("the Iceberg catalog has %d tables", len(tables))
 	}
 	for _, table := range []string{"photos.objects", "photos.objects$versions", "photos.objects$chunks"} {

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -25,11 +26,11 @@ const photos = "photos"
 // newBucketLake returns a lake with a gateway that writes, and the owner of the bucket photos.
 func newBucketLake(t *testing.T) (*testLake, testUser) {
 	l := newTestLake(t)
-	l.own = testnode.Dial(t, l.node.Addr(), client.WithToken(l.newToken("s3", "write-gateway"), must(l.admin.Authorities(t.Context()))))
+	l.own = testnode.Dial(t, l.node.Addr(), client.WithToken(l.newToken("s3", "write-gateway"), kit.Must(l.admin.Authorities(t.Context()))))
 	l.Gateway = l.startGateway()
 	l.sql("CREATE USER olga IN ROLE writer")
 	olga := l.login("olga")
-	must(0, olga.MakeBucket(t.Context(), photos, minio.MakeBucketOptions{}))
+	kit.Must(0, olga.MakeBucket(t.Context(), photos, minio.MakeBucketOptions{}))
 	return l, olga
 }
 
@@ -64,12 +65,12 @@ func wantRefusal(t *testing.T, err error, code, text string) {
 
 func TestRightsOnBuckets(t *testing.T) {
 	l, olga := newBucketLake(t)
-	must(0, olga.put("private/a", "secret"))
+	kit.Must(0, olga.put("private/a", "secret"))
 	l.script("CREATE USER bob; CREATE USER eve; GRANT USAGE ON SCHEMA photos TO bob; GRANT SELECT, INSERT ON photos.objects TO bob")
 	l.sql("CREATE POLICY p ON photos.objects TO bob USING (key LIKE 'bob/%')")
 	bob := l.login("bob")
-	must(0, bob.put("bob/a", "mine"))
-	if must(bob.read("bob/a")) != "mine" {
+	kit.Must(0, bob.put("bob/a", "mine"))
+	if kit.Must(bob.read("bob/a")) != "mine" {
 		t.Error("bob has read other bytes")
 	}
 
@@ -86,10 +87,10 @@ func TestRightsOnBuckets(t *testing.T) {
 		}
 	}
 
-	l.own = testnode.Dial(t, l.node.Addr(), client.WithToken(l.newToken("iceberg", "gateway"), must(l.admin.Authorities(t.Context()))))
+	l.own = testnode.Dial(t, l.node.Addr(), client.WithToken(l.newToken("iceberg", "gateway"), kit.Must(l.admin.Authorities(t.Context()))))
 	l.Gateway = l.startGateway()
 	for _, user := range []testUser{l.reconnect(olga), l.reconnect(bob)} {
-		must(user.read("bob/a"))
+		kit.Must(user.read("bob/a"))
 		wantRefusal(t, user.put("bob/c", ""), "AccessDenied", "--role write-gateway")
 		wantRefusal(t, user.MakeBucket(t.Context(), "other", minio.MakeBucketOptions{}), "AccessDenied", "--role write-gateway")
 	}
@@ -97,7 +98,7 @@ func TestRightsOnBuckets(t *testing.T) {
 
 func (c s3Client) buckets() string {
 	var names []string
-	for _, b := range must(c.ListBuckets(c.Context())) {
+	for _, b := range kit.Must(c.ListBuckets(c.Context())) {
 		names = append(names, b.Name)
 	}
 	return fmt.Sprint(names)
@@ -108,8 +109,8 @@ func TestTemporaryKeysReachNoBucket(t *testing.T) {
 	l.create("t")
 	l.append("t", 0, 3, "a")
 	file := olga.list(".csv/t/", true)[0]
-	must(0, olga.copy(Bucket, file, "t.csv"))
-	if got := must(olga.read("t.csv")); got != "id,p\n0,a\n1,a\n2,a\n" {
+	kit.Must(0, olga.copy(Bucket, file, "t.csv"))
+	if got := kit.Must(olga.read("t.csv")); got != "id,p\n0,a\n1,a\n2,a\n" {
 		t.Errorf("the copy of a table's file has %q", got)
 	}
 
@@ -123,20 +124,20 @@ func TestTemporaryKeysReachNoBucket(t *testing.T) {
 
 func TestPresignedUploadCannotCopy(t *testing.T) {
 	_, olga := newBucketLake(t)
-	must(0, olga.put("private", "secret"))
-	url := must(olga.PresignedPutObject(t.Context(), photos, "public", time.Hour)).String()
+	kit.Must(0, olga.put("private", "secret"))
+	url := kit.Must(olga.PresignedPutObject(t.Context(), photos, "public", time.Hour)).String()
 	for source, want := range map[string]int{"photos/private": http.StatusForbidden, "": http.StatusOK} {
-		r := must(http.NewRequest(http.MethodPut, url, strings.NewReader("upload")))
+		r := kit.Must(http.NewRequest(http.MethodPut, url, strings.NewReader("upload")))
 		if source != "" {
 			r.Header.Set("X-Amz-Copy-Source", source)
 		}
-		answer := must(http.DefaultClient.Do(r))
+		answer := kit.Must(http.DefaultClient.Do(r))
 		answer.Body.Close()
 		if answer.StatusCode != want {
 			t.Errorf("with the source %q: %s", source, answer.Status)
 		}
 	}
-	if got := must(olga.read("public")); got != "upload" {
+	if got := kit.Must(olga.read("public")); got != "upload" {
 		t.Errorf("the object has %q", got)
 	}
 }
@@ -145,7 +146,7 @@ func TestPresignedUploadCannotCopy(t *testing.T) {
 func TestChunkSignaturesOfAnotherLibrary(t *testing.T) {
 	l, olga := newBucketLake(t)
 	options := &minio.Options{Creds: credentials.NewStaticV4(olga.key.ID, olga.key.Secret, ""), Region: "tarn", TrailingHeaders: true}
-	c := must(minio.New(strings.TrimPrefix(l.URL(), "http://"), options))
+	c := kit.Must(minio.New(strings.TrimPrefix(l.URL(), "http://"), options))
 	content := strings.Repeat("0123456789", 700_000)
 	for key, o := range map[string]minio.PutObjectOptions{
 		"md5": {SendContentMd5: true}, "trailer": {Checksum: minio.ChecksumSHA256}, "unsigned": {Checksum: minio.ChecksumCRC32C, DisableContentSha256: true},
@@ -153,7 +154,7 @@ func TestChunkSignaturesOfAnotherLibrary(t *testing.T) {
 	} {
 		if _, err := c.PutObject(t.Context(), photos, key, strings.NewReader(content), int64(len(content)), o); err != nil {
 			t.Errorf("%s: %v", key, err)
-		} else if got := must(olga.read(key)); got != content {
+		} else if got := kit.Must(olga.read(key)); got != content {
 			t.Errorf("%s has %d other bytes", key, len(got))
 		}
 	}
@@ -163,22 +164,22 @@ func TestChunkSignaturesOfAnotherLibrary(t *testing.T) {
 func openGateway(t *testing.T, cfg Config) (*Gateway, *client.Client) {
 	t.Parallel()
 	node := testnode.Start(t, daemon.Config{NoMerge: true})
-	lake := testnode.Dial(t, node.Addr(), client.WithConnection(must(node.Connect())))
-	must(0, client.Do(t.Context(), lake, wire.ActionCreateBucket, wire.AlterBucket{Name: photos}))
+	lake := testnode.Dial(t, node.Addr(), client.WithConnection(kit.Must(node.Connect())))
+	kit.Must(0, client.Do(t.Context(), lake, wire.ActionCreateBucket, wire.AlterBucket{Name: photos}))
 	cfg.Listen = ":0"
 	cfg.Logger = quiet
-	g := must(Start(t.Context(), lake, cfg))
+	g := kit.Must(Start(t.Context(), lake, cfg))
 	t.Cleanup(g.Close)
 	return g, lake
 }
 
 // send sends a PUT, closes its half of the connection, and returns the response.
 func send(g *Gateway, length int, headers, body string) string {
-	conn := must(net.Dial("tcp", strings.TrimPrefix(g.URL(), "http://")))
+	conn := kit.Must(net.Dial("tcp", strings.TrimPrefix(g.URL(), "http://")))
 	defer conn.Close()
 	fmt.Fprintf(conn, "PUT /photos/a HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: %d\r\n%s\r\n%s", length, headers, body)
 	if length > len(body) {
-		must(0, conn.(*net.TCPConn).CloseWrite())
+		kit.Must(0, conn.(*net.TCPConn).CloseWrite())
 	}
 	response, _ := io.ReadAll(conn)
 	return string(response)
@@ -204,7 +205,7 @@ func TestFailedUploadsLeaveNothing(t *testing.T) {
 			}
 		}
 	}
-	if b := must(client.Call(t.Context(), lake, wire.ActionGetBucket, wire.BucketName{Name: photos})); b.Objects != 0 || b.Bytes != 0 {
+	if b := kit.Must(client.Call(t.Context(), lake, wire.ActionGetBucket, wire.BucketName{Name: photos})); b.Objects != 0 || b.Bytes != 0 {
 		t.Errorf("the bucket has %d objects and %d bytes", b.Objects, b.Bytes)
 	}
 }
@@ -244,7 +245,7 @@ func TestWritesAreLogged(t *testing.T) {
 	l, olga := newBucketLake(t)
 	var log bytes.Buffer
 	g := newGateway(l.own, wire.Hello{}, Config{AccessLog: &log, Logger: quiet})
-	url := must(olga.PresignedPutObject(t.Context(), photos, "a", time.Hour))
+	url := kit.Must(olga.PresignedPutObject(t.Context(), photos, "a", time.Hour))
 	r := httptest.NewRequest(http.MethodPut, url.RequestURI(), strings.NewReader("x"))
 	r.Host = url.Host
 	g.ServeHTTP(httptest.NewRecorder(), r)
@@ -254,7 +255,7 @@ func TestWritesAreLogged(t *testing.T) {
 		}
 	}
 
-	entries := must(client.Call(t.Context(), l.admin, wire.ActionAudit, wire.ReadAudit{Newest: true})).Entries
+	entries := kit.Must(client.Call(t.Context(), l.admin, wire.ActionAudit, wire.ReadAudit{Newest: true})).Entries
 	var changes []string
 	for _, e := range entries {
 		if e.User == "olga" && e.Object == "photos.objects" {

@@ -27,6 +27,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -38,9 +39,9 @@ func TestSnapshots(t *testing.T) {
 	l.append("t", 100_000, 100_100, "a", "b/c")
 	l.sql("DELETE FROM t WHERE id % 20 <> 0") // more positions than a block has
 	l.sql("ALTER TABLE t ADD COLUMN n INTEGER")
-	must(l.admin.AlterTable(t.Context(), wire.AlterTable{Name: "t", Widen: &wire.Widen{Column: "id", Type: "decimal(12,1)"}}))
-	must(l.admin.RollbackTable(t.Context(), "t", expr.At{Version: 2}))
-	must(l.admin.AlterTable(t.Context(), wire.AlterTable{Name: "t", RenameTo: "u"}))
+	kit.Must(l.admin.AlterTable(t.Context(), wire.AlterTable{Name: "t", Widen: &wire.Widen{Column: "id", Type: "decimal(12,1)"}}))
+	kit.Must(l.admin.RollbackTable(t.Context(), "t", expr.At{Version: 2}))
+	kit.Must(l.admin.AlterTable(t.Context(), wire.AlterTable{Name: "t", RenameTo: "u"}))
 
 	loaded := l.load("u")
 	if len(loaded.Metadata.Snapshots) != 8 {
@@ -62,7 +63,7 @@ func TestSnapshots(t *testing.T) {
 	other := l.vended(l.startGateway(), loaded)
 	list := loaded.Metadata.Snapshots[3].List
 	for _, key := range []string{one.avro(list)[1]["manifest_path"].(string), list, loaded.Location} {
-		if !bytes.Equal(must(one.get(key)), must(other.get(key))) {
+		if !bytes.Equal(kit.Must(one.get(key)), kit.Must(other.get(key))) {
 			t.Errorf("two gateways have other bytes for %s", key)
 		}
 	}
@@ -104,7 +105,7 @@ func TestListings(t *testing.T) {
 	}
 
 	old := c.list(".csv/t@2/p=b", true)[0]
-	if got := must(l.s3(l.startGateway(), l.key.ID, l.key.Secret, "").get(strings.Replace(old, "@2", "", 1))); string(got) != "id,p\n1,b c\n4,b c\n7,b c\n" {
+	if got := kit.Must(l.s3(l.startGateway(), l.key.ID, l.key.Secret, "").get(strings.Replace(old, "@2", "", 1))); string(got) != "id,p\n1,b c\n4,b c\n7,b c\n" {
 		t.Errorf("a file of an earlier listing has %q", got)
 	}
 	c.wantCode(strings.Replace(old, "@2", "@3", 1), "NoSuchKey")
@@ -122,7 +123,7 @@ func TestVersionInsideTransaction(t *testing.T) {
 	l.transaction("COMMENT ON TABLE t IS 'new'; ALTER TABLE t ADD COLUMN n INTEGER; DELETE FROM t WHERE id = 1")
 
 	c.list("t@5/", true)
-	must(c.get(old))
+	kit.Must(c.get(old))
 	for _, prefix := range []string{"t@3/", "t@4/"} {
 		objects := slices.Collect(c.ListObjectsIter(t.Context(), Bucket, minio.ListObjectsOptions{Prefix: prefix}))
 		wantRefusal(t, objects[0].Err, "InvalidArgument", "use version 5")
@@ -155,7 +156,7 @@ func TestTransactionSummaries(t *testing.T) {
 			if got := last.Summary["operation"] + " " + last.Summary["added-records"]; got != want || last.Parent != parent {
 				t.Errorf("%s: %s after %d; want %s after %d", statements, got, last.Parent, want, parent)
 			}
-			must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
+			kit.Must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
 		}
 		l.sql("DROP TABLE t")
 	}
@@ -168,14 +169,14 @@ func TestPagesHaveOneVersion(t *testing.T) {
 	l.append("t", 0, 8, "a", "b", "c", "d")
 	want := l.ana().list("t/", true)
 
-	v1 := must(l.ana().Core.ListObjects(Bucket, "t/", "", "", 2))
-	v2 := must(l.ana().ListObjectsV2(Bucket, "t/", "", "", "", 2))
+	v1 := kit.Must(l.ana().Core.ListObjects(Bucket, "t/", "", "", 2))
+	v2 := kit.Must(l.ana().ListObjectsV2(Bucket, "t/", "", "", "", 2))
 	l.sql("DELETE FROM t WHERE id < 4")
 	other := l.s3(l.startGateway(), l.key.ID, l.key.Secret, "")
 	for name, second := range map[string][]minio.ObjectInfo{
-		"token":    must(other.ListObjectsV2(Bucket, "t/", "", v2.NextContinuationToken, "", 2)).Contents,
-		"marker":   must(other.Core.ListObjects(Bucket, "t/", v1.NextMarker, "", 2)).Contents,
-		"last key": must(l.ana().Core.ListObjects(Bucket, "t/", want[1], "", 2)).Contents,
+		"token":    kit.Must(other.ListObjectsV2(Bucket, "t/", "", v2.NextContinuationToken, "", 2)).Contents,
+		"marker":   kit.Must(other.Core.ListObjects(Bucket, "t/", v1.NextMarker, "", 2)).Contents,
+		"last key": kit.Must(l.ana().Core.ListObjects(Bucket, "t/", want[1], "", 2)).Contents,
 	} {
 		if len(second) != 2 || second[0].Key != want[2] || second[1].Key != want[3] {
 			t.Errorf("after the %s: %v; want %q", name, second, want[2:])
@@ -206,11 +207,11 @@ func TestAnotherLake(t *testing.T) {
 
 		c := l.s3(l.Gateway, anyone, anyone, "")
 		values, _ := c.scan(l.load("t").Metadata.Snapshots[1].List)
-		values = append(values, c.column(must(c.get(c.list("t/", true)[0])), 0)...)
+		values = append(values, c.column(kit.Must(c.get(c.list("t/", true)[0])), 0)...)
 		if got := fmt.Sprint(values); got != fmt.Sprint([]int{first, first}) {
 			t.Errorf("Iceberg and S3 have %s; want %d", got, first)
 		}
-		must(0, l.node.Close())
+		kit.Must(0, l.node.Close())
 	}
 }
 
@@ -221,7 +222,7 @@ func TestRefusals(t *testing.T) {
 	file := l.ana().list("t/", true)[0]
 	loaded := l.load("t")
 	vended := l.vended(l.Gateway, loaded)
-	must(vended.get(loaded.Location))
+	kit.Must(vended.get(loaded.Location))
 
 	l.s3(l.Gateway, l.key.ID, "wrong", "").wantCode(file, "SignatureDoesNotMatch")
 	l.s3(l.Gateway, "AKIAIOSFODNN7EXAMPLE", "wrong", "").wantCode(file, "InvalidAccessKeyId")
@@ -229,12 +230,12 @@ func TestRefusals(t *testing.T) {
 	vended.wantCode(file, "AccessDenied")
 	vended.wantCode(l.load("u").Location, "AccessDenied")
 
-	must(0, l.admin.DropTable(t.Context(), "t"))
+	kit.Must(0, l.admin.DropTable(t.Context(), "t"))
 	l.aSecondLater()
 	vended.wantCode(loaded.Location, "NoSuchKey")
 	l.ana().wantCode(file, "NoSuchKey")
 
-	must(0, client.Do(t.Context(), l.admin, wire.ActionRevokeToken, wire.Revoke{Name: "ana"}))
+	kit.Must(0, client.Do(t.Context(), l.admin, wire.ActionRevokeToken, wire.Revoke{Name: "ana"}))
 	l.ana().wantCode("v/part.parquet", "InvalidAccessKeyId") // at once, because the node is asked
 	l.aSecondLater()
 	vended.wantCode(loaded.Location, "InvalidAccessKeyId")
@@ -253,7 +254,7 @@ func TestCatalog(t *testing.T) {
 	var login struct {
 		Token string `json:"access_token"`
 	}
-	must(0, json.Unmarshal([]byte(answer), &login))
+	kit.Must(0, json.Unmarshal([]byte(answer), &login))
 
 	for _, c := range []struct {
 		request, form string
@@ -301,7 +302,7 @@ func TestCatalog(t *testing.T) {
 // TestWithoutTokens: the gateway of a node that is alone serves everyone on its machine, and nobody else.
 func TestAccessLogHasTheReasonOfEachRefusal(t *testing.T) {
 	l := newTestLake(t)
-	must(client.Call(t.Context(), l.admin, wire.ActionRevokeToken, wire.Revoke{Name: "ana"}))
+	kit.Must(client.Call(t.Context(), l.admin, wire.ActionRevokeToken, wire.Revoke{Name: "ana"}))
 	var log bytes.Buffer
 	g := newGateway(l.own, wire.Hello{}, Config{AccessLog: &log, Logger: quiet})
 	for _, c := range []struct{ method, target, token, want string }{
@@ -323,26 +324,26 @@ func TestAccessLogHasTheReasonOfEachRefusal(t *testing.T) {
 
 func TestWithoutTokens(t *testing.T) {
 	node := testnode.Start(t, daemon.Config{NoMerge: true})
-	lake := testnode.Dial(t, node.Addr(), client.WithConnection(must(node.Connect())))
+	lake := testnode.Dial(t, node.Addr(), client.WithConnection(kit.Must(node.Connect())))
 	if _, err := Start(t.Context(), lake, Config{Listen: "0.0.0.0:0", PlainHTTP: true}); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("on all addresses: %v", err)
 	}
 
-	g := must(Start(t.Context(), lake, Config{Listen: ":0"}))
+	g := kit.Must(Start(t.Context(), lake, Config{Listen: ":0"}))
 	defer g.Close()
 	for host, want := range map[string]int{"localhost:9000": http.StatusOK, "[::1]": http.StatusOK, "example.com": http.StatusForbidden} {
-		r := must(http.NewRequest(http.MethodGet, g.URL()+"/lake", nil))
+		r := kit.Must(http.NewRequest(http.MethodGet, g.URL()+"/lake", nil))
 		r.Host = host
-		answer := must(http.DefaultClient.Do(r))
+		answer := kit.Must(http.DefaultClient.Do(r))
 		answer.Body.Close()
 		if answer.StatusCode != want || !strings.HasPrefix(g.URL(), "http://127.0.0.1:") {
 			t.Errorf("%s at %s: %s", host, g.URL(), answer.Status)
 		}
 	}
 
-	r := must(http.NewRequest(http.MethodGet, g.URL()+"/lake", nil))
+	r := kit.Must(http.NewRequest(http.MethodGet, g.URL()+"/lake", nil))
 	r.Header.Set("Sec-Fetch-Site", "cross-site")
-	answer := must(http.DefaultClient.Do(r))
+	answer := kit.Must(http.DefaultClient.Do(r))
 	answer.Body.Close()
 	if answer.StatusCode != http.StatusForbidden {
 		t.Errorf("from a web page: %s", answer.Status)
@@ -357,19 +358,19 @@ func TestCertificateIsReloaded(t *testing.T) {
 
 	cfg := Config{Listen: "127.0.0.1:0", CertFile: filepath.Join(t.TempDir(), "cert"), KeyFile: filepath.Join(t.TempDir(), "key"), Logger: quiet}
 	write := func(path, kind string, der []byte) {
-		must(0, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
+		kit.Must(0, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
 	}
 	renew := func(serial int64) (writeKey func()) {
-		key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+		key := kit.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 		template := &x509.Certificate{SerialNumber: big.NewInt(serial)}
-		write(cfg.CertFile, "CERTIFICATE", must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)))
-		return func() { write(cfg.KeyFile, "PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(key))) }
+		write(cfg.CertFile, "CERTIFICATE", kit.Must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)))
+		return func() { write(cfg.KeyFile, "PRIVATE KEY", kit.Must(x509.MarshalPKCS8PrivateKey(key))) }
 	}
 	renew(1)()
-	g := must(Start(t.Context(), l.own, cfg))
+	g := kit.Must(Start(t.Context(), l.own, cfg))
 	defer g.Close()
 	serial := func() int64 {
-		conn := must(tls.Dial("tcp", strings.TrimPrefix(g.URL(), "https://"), &tls.Config{InsecureSkipVerify: true}))
+		conn := kit.Must(tls.Dial("tcp", strings.TrimPrefix(g.URL(), "https://"), &tls.Config{InsecureSkipVerify: true}))
 		defer conn.Close()
 		return conn.ConnectionState().PeerCertificates[0].SerialNumber.Int64()
 	}

@@ -24,18 +24,12 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/twmb/avro/ocf"
 )
 
 var quiet = slog.New(slog.DiscardHandler)
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 // testLake is a cluster of one node without merges, with a gateway and the user ana.
 type testLake struct {
@@ -55,20 +49,20 @@ func newTestLake(t *testing.T) *testLake {
 	l := &testLake{T: t, node: testnode.StartSecured(t, daemon.Config{NoMerge: true})}
 	l.admin = l.node.Client
 	l.token = l.newToken("ana", "reader")
-	l.key = must(client.Call(t.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: "ana"}))
-	l.own = testnode.Dial(t, l.node.Addr(), client.WithToken(l.newToken("gw", "gateway"), must(l.admin.Authorities(t.Context()))))
+	l.key = kit.Must(client.Call(t.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: "ana"}))
+	l.own = testnode.Dial(t, l.node.Addr(), client.WithToken(l.newToken("gw", "gateway"), kit.Must(l.admin.Authorities(t.Context()))))
 	l.Gateway = l.startGateway()
 	return l
 }
 
 func (l *testLake) newToken(name, role string) string {
-	return must(client.Call(l.Context(), l.admin, wire.ActionCreateToken, wire.CreateToken{Name: name, Role: role})).Text
+	return kit.Must(client.Call(l.Context(), l.admin, wire.ActionCreateToken, wire.CreateToken{Name: name, Role: role})).Text
 }
 
 // startGateway returns a gateway that knows nothing yet.
 func (l *testLake) startGateway() *Gateway {
 	now := func() time.Time { return time.Now().Add(time.Duration(l.ahead.Load())) }
-	g := must(Start(l.Context(), l.own, Config{Listen: "127.0.0.1:0", Logger: quiet, now: now}))
+	g := kit.Must(Start(l.Context(), l.own, Config{Listen: "127.0.0.1:0", Logger: quiet, now: now}))
 	l.Cleanup(g.Close)
 	return g
 }
@@ -76,26 +70,26 @@ func (l *testLake) startGateway() *Gateway {
 func (l *testLake) aSecondLater() { l.ahead.Add(int64(recently)) }
 
 func (l *testLake) sql(text string) {
-	for _, err := range must(l.admin.SQL(l.Context(), text)).Batches() {
-		must(0, err)
+	for _, err := range kit.Must(l.admin.SQL(l.Context(), text)).Batches() {
+		kit.Must(0, err)
 	}
 }
 
 // create creates a table with the columns id and p, partitioned by p.
 // transaction commits statements, which are separated by semicolons.
 func (l *testLake) transaction(statements string) {
-	tx := must(l.admin.Begin(l.Context()))
+	tx := kit.Must(l.admin.Begin(l.Context()))
 	for text := range strings.SplitSeq(statements, ";") {
-		for _, err := range must(l.admin.SQL(tx.In(l.Context()), text)).Batches() {
-			must(0, err)
+		for _, err := range kit.Must(l.admin.SQL(tx.In(l.Context()), text)).Batches() {
+			kit.Must(0, err)
 		}
 	}
-	must(0, tx.Commit(l.Context()))
+	kit.Must(0, tx.Commit(l.Context()))
 }
 
 func (l *testLake) create(table string) {
 	fields := []schema.Field{{Name: "id", Type: arrow.PrimitiveTypes.Uint32, Nullable: true}, {Name: "p", Type: arrow.BinaryTypes.String, Nullable: true}}
-	must(l.admin.CreateTable(l.Context(), wire.CreateTable{Name: table, Fields: fields, PartitionBy: []string{"p"}}))
+	kit.Must(l.admin.CreateTable(l.Context(), wire.CreateTable{Name: table, Fields: fields, PartitionBy: []string{"p"}}))
 }
 
 // append adds the ids from first to end-1, in turn to each of some partitions.
@@ -105,7 +99,7 @@ func (l *testLake) append(table string, first, end int, partitions ...string) {
 		b.Field(0).(*array.Uint32Builder).Append(uint32(id))
 		b.Field(1).(*array.StringBuilder).Append(partitions[id%len(partitions)])
 	}
-	must(l.admin.Append(l.Context(), table, b.NewRecordBatch()))
+	kit.Must(l.admin.Append(l.Context(), table, b.NewRecordBatch()))
 }
 
 // s3Client is a client of another library.
@@ -116,7 +110,7 @@ type s3Client struct {
 
 func (l *testLake) s3(g *Gateway, id, secret, session string) s3Client {
 	options := &minio.Options{Creds: credentials.NewStaticV4(id, secret, session), Region: "tarn", MaxRetries: 1}
-	return s3Client{l.T, *must(minio.NewCore(strings.TrimPrefix(g.URL(), "http://"), options))}
+	return s3Client{l.T, *kit.Must(minio.NewCore(strings.TrimPrefix(g.URL(), "http://"), options))}
 }
 
 func (l *testLake) ana() s3Client { return l.s3(l.Gateway, l.key.ID, l.key.Secret, "") }
@@ -132,8 +126,8 @@ func (c s3Client) get(key string) ([]byte, error) {
 
 func (c s3Client) list(prefix string, recursive bool) (keys []string) {
 	for o := range c.ListObjectsIter(c.Context(), Bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: recursive, MaxKeys: 2}) {
-		keys = append(keys, must(o.Key, o.Err))
-		if !strings.HasSuffix(o.Key, "/") && int64(len(must(c.get(o.Key)))) != o.Size {
+		keys = append(keys, kit.Must(o.Key, o.Err))
+		if !strings.HasSuffix(o.Key, "/") && int64(len(kit.Must(c.get(o.Key)))) != o.Size {
 			c.Errorf("%s does not have the %d bytes of its listing", o.Key, o.Size)
 		}
 	}
@@ -149,7 +143,7 @@ func (c s3Client) wantCode(key, code string) {
 
 // column returns the values of a column of a Parquet file as text.
 func (c s3Client) column(file []byte, i int) (values []string) {
-	table := must(pqarrow.ReadTable(c.Context(), bytes.NewReader(file), nil, pqarrow.ArrowReadProperties{}, memory.DefaultAllocator))
+	table := kit.Must(pqarrow.ReadTable(c.Context(), bytes.NewReader(file), nil, pqarrow.ArrowReadProperties{}, memory.DefaultAllocator))
 	for _, a := range table.Column(i).Data().Chunks() {
 		for row := range a.Len() {
 			values = append(values, a.ValueStr(row))
@@ -159,13 +153,13 @@ func (c s3Client) column(file []byte, i int) (values []string) {
 }
 
 func (c s3Client) avro(key string) (all []map[string]any) {
-	r := must(ocf.NewReader(bytes.NewReader(must(c.get(key)))))
+	r := kit.Must(ocf.NewReader(bytes.NewReader(kit.Must(c.get(key)))))
 	for {
 		var record map[string]any
 		if err := r.Decode(&record); err == io.EOF {
 			return all
 		} else {
-			all = append(all, must(record, err))
+			all = append(all, kit.Must(record, err))
 		}
 	}
 }
@@ -177,7 +171,7 @@ func (c s3Client) scan(manifestList string) (values, paths []string) {
 		for _, entry := range c.avro(manifest["manifest_path"].(string)) {
 			f := entry["data_file"].(map[string]any)
 			path := f["file_path"].(string)
-			file := must(c.get(path))
+			file := kit.Must(c.get(path))
 			first := c.column(file, 0)
 			if f["file_size_in_bytes"] != int64(len(file)) || f["record_count"] != int64(len(first)) {
 				c.Errorf("%v has %d bytes and %d rows", f, len(file), len(first))
@@ -203,14 +197,14 @@ func (c s3Client) scan(manifestList string) (values, paths []string) {
 // rest calls the catalog, and returns the status and the answer.
 func rest(g *Gateway, token, request, form string) (int, string) {
 	method, path, _ := strings.Cut(request, " ")
-	r := must(http.NewRequest(method, g.URL()+"/v1/"+path, strings.NewReader(form)))
+	r := kit.Must(http.NewRequest(method, g.URL()+"/v1/"+path, strings.NewReader(form)))
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	answer := must(http.DefaultClient.Do(r))
+	answer := kit.Must(http.DefaultClient.Do(r))
 	defer answer.Body.Close()
-	return answer.StatusCode, string(must(io.ReadAll(answer.Body)))
+	return answer.StatusCode, string(kit.Must(io.ReadAll(answer.Body)))
 }
 
 type loadedTable struct {
@@ -243,7 +237,7 @@ func (l *testLake) vended(g *Gateway, t loadedTable) s3Client {
 // values returns the sorted values of the column id in a version.
 func (l *testLake) values(table string, version int) (values []string) {
 	for batch, err := range l.admin.Scan(l.Context(), &expr.Query{Table: table, At: expr.At{Version: int64(version)}}) {
-		for row := range int(must(batch, err).NumRows()) {
+		for row := range int(kit.Must(batch, err).NumRows()) {
 			values = append(values, strings.Clone(batch.Column(0).ValueStr(row)))
 		}
 	}
@@ -252,7 +246,7 @@ func (l *testLake) values(table string, version int) (values []string) {
 
 func TestGatewayRoleGetsCA(t *testing.T) {
 	l := newTestLake(t)
-	want := must(l.admin.Authorities(t.Context()))
+	want := kit.Must(l.admin.Authorities(t.Context()))
 	if got, err := l.own.Authorities(t.Context()); err != nil || string(got) != string(want) {
 		t.Errorf("got %s, %v; want %s", got, err, want)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestGatewayFollowsChanges compares a gateway that applies changes with one that fetches everything.
@@ -30,7 +31,7 @@ func TestGatewayFollowsChanges(t *testing.T) {
 		if want := l.describe(newReader()); !slices.Equal(got, want) {
 			t.Fatalf("step %d: got %q; want %q", step, got, want)
 		}
-		if must(follower.newest(t.Context(), wire.GetLedger{Name: "t"})).Partial {
+		if kit.Must(follower.newest(t.Context(), wire.GetLedger{Name: "t"})).Partial {
 			partial++
 		}
 	}
@@ -48,13 +49,13 @@ func (l *testLake) changeRandomly(random *rand.Rand) {
 	case 4:
 		l.sql(fmt.Sprintf("ALTER TABLE t ADD c%d INT", random.Uint32()))
 	case 5:
-		must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
+		kit.Must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
 	case 6:
 		l.sql("ALTER TABLE t RENAME TO old")
 		l.sql("CREATE TABLE t CLONE old")
 		l.sql("DROP TABLE old")
 	case 7, 8:
-		commits := must(l.admin.History(l.Context(), "t"))
+		commits := kit.Must(l.admin.History(l.Context(), "t"))
 		_, _ = l.admin.RollbackTable(l.Context(), "t", expr.At{Version: commits[random.IntN(len(commits))].Version}) // it may be the newest
 	default:
 		l.append("t", 0, 6, "a", fmt.Sprint("b", random.IntN(3)))
@@ -63,10 +64,10 @@ func (l *testLake) changeRandomly(random *rand.Rand) {
 
 // describe returns the S3 paths, live entries and manifests of the table t.
 func (l *testLake) describe(r reader) []string {
-	t := must(r.newest(l.Context(), wire.GetLedger{Name: "t"}))
-	v := must(r.version(l.Context(), t, t.Newest()))
+	t := kit.Must(r.newest(l.Context(), wire.GetLedger{Name: "t"}))
+	v := kit.Must(r.version(l.Context(), t, t.Newest()))
 	live := slices.DeleteFunc(t.EntriesOf(0, math.MaxUint64), func(e wire.Entry) bool { return e.Until != 0 })
-	return append(v.parts.Keys(), fmt.Sprint(live, must(t.Manifests(t.Newest()))))
+	return append(v.parts.Keys(), fmt.Sprint(live, kit.Must(t.Manifests(t.Newest()))))
 }
 
 // TestGatewayForgetsPurgedRows compares an old version in a running gateway with a new gateway.
@@ -76,14 +77,14 @@ func TestGatewayForgetsPurgedRows(t *testing.T) {
 	l.append("t", 0, 6, "a", "b")
 	newReader := func() reader { return newGateway(l.admin, wire.Hello{}, Config{}).readerFor(wire.User{}) }
 	old := func(r reader) string {
-		table := must(r.newest(t.Context(), wire.GetLedger{Name: "t"}))
-		return fmt.Sprint(table.Lineage, must(r.version(t.Context(), table, 2)).parts.Keys(), must(table.Manifests(2)))
+		table := kit.Must(r.newest(t.Context(), wire.GetLedger{Name: "t"}))
+		return fmt.Sprint(table.Lineage, kit.Must(r.version(t.Context(), table, 2)).parts.Keys(), kit.Must(table.Manifests(2)))
 	}
 	running := newReader()
 	before := old(running)
 
-	must(client.Call(t.Context(), l.admin, wire.ActionPurge, wire.Purge{Table: "t", Column: "id", Values: []string{"1"}}))
-	for must(client.Call(t.Context(), l.admin, wire.ActionReceipts, wire.None{})).Receipts[0].State == wire.PurgeRunning {
+	kit.Must(client.Call(t.Context(), l.admin, wire.ActionPurge, wire.Purge{Table: "t", Column: "id", Values: []string{"1"}}))
+	for kit.Must(client.Call(t.Context(), l.admin, wire.ActionReceipts, wire.None{})).Receipts[0].State == wire.PurgeRunning {
 		time.Sleep(50 * time.Millisecond)
 	}
 	want := old(newReader())

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -38,7 +39,7 @@ type testUser struct {
 
 func (l *testLake) login(user string) testUser {
 	token := l.newToken("of-"+user, user)
-	key := must(client.Call(l.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: "of-" + user}))
+	key := kit.Must(client.Call(l.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: "of-" + user}))
 	return l.reconnect(testUser{token: token, key: key})
 }
 
@@ -65,7 +66,7 @@ func (l *testLake) objects(u testUser) map[string][]byte {
 
 	all := map[string][]byte{}
 	for _, key := range keys {
-		all[key] = must(u.get(key))
+		all[key] = kit.Must(u.get(key))
 	}
 	return all
 }
@@ -119,7 +120,7 @@ func TestRevocationEndsDownloads(t *testing.T) {
 	bob := l.login("bob")
 	for _, change := range [][2]string{revocations[0], revocations[3]} {
 		download, info, _, err := bob.GetObject(t.Context(), Bucket, bob.list(".csv/t/", true)[0], minio.GetObjectOptions{})
-		must(0, err)
+		kit.Must(0, err)
 		l.script(change[0])
 		l.aSecondLater()
 		if n, err := io.Copy(io.Discard, download); err == nil {
@@ -194,7 +195,7 @@ func TestTwoUsersReadOneTable(t *testing.T) {
 			loaded := l.loadAs(ana.token, "t")
 			l.Gateway = l.startGateway()
 			for key, want := range objects[0] {
-				if strings.Contains(key, ".iceberg/") && !bytes.Equal(must(l.vended(l.Gateway, loaded).get(key)), want) {
+				if strings.Contains(key, ".iceberg/") && !bytes.Equal(kit.Must(l.vended(l.Gateway, loaded).get(key)), want) {
 					t.Errorf("%s differs on another gateway", key)
 				}
 			}
@@ -239,7 +240,7 @@ func TestStaleListingFillsNoCache(t *testing.T) {
 	want := l.objects(ana)
 
 	frozen := time.Now()
-	l.Gateway = must(Start(t.Context(), l.own, Config{Listen: "127.0.0.1:0", Logger: quiet, now: func() time.Time { return frozen }}))
+	l.Gateway = kit.Must(Start(t.Context(), l.own, Config{Listen: "127.0.0.1:0", Logger: quiet, now: func() time.Time { return frozen }}))
 	defer l.Close()
 	ana = l.reconnect(ana)
 	eva = l.reconnect(eva)
@@ -250,7 +251,7 @@ func TestStaleListingFillsNoCache(t *testing.T) {
 		if got, err := eva.get(key); err == nil && !bytes.Equal(got, want[key]) {
 			t.Errorf("%s has other bytes after a grant", key)
 		}
-		if got := must(ana.get(key)); !bytes.Equal(got, want[key]) {
+		if got := kit.Must(ana.get(key)); !bytes.Equal(got, want[key]) {
 			t.Errorf("%s has other bytes for the other user", key)
 		}
 	}
@@ -276,7 +277,7 @@ func TestFilteredTableFollowsChanges(t *testing.T) {
 	}
 
 	l.sql("ALTER POLICY own ON t USING (true)")
-	page := must(ana.ListObjectsV2(Bucket, "t/", "", "", "", 1))
+	page := kit.Must(ana.ListObjectsV2(Bucket, "t/", "", "", "", 1))
 	l.sql("ALTER POLICY own ON t USING (id > 0)")
 	if _, err := ana.ListObjectsV2(Bucket, "t/", "", page.NextContinuationToken, "", 1); err == nil || !strings.Contains(err.Error(), "have changed") {
 		t.Errorf("the next page after a change of the policy: %v", err)
@@ -306,11 +307,11 @@ func TestFilteredFilesAfterRollback(t *testing.T) {
 func TestNodeRefusesOtherRestrictions(t *testing.T) {
 	l, ana, bob := newSharedLake(t, "")
 	ctx := t.Context()
-	trusted := must(l.admin.Authorities(ctx))
+	trusted := kit.Must(l.admin.Authorities(ctx))
 	c := testnode.Dial(t, l.node.Addr(), client.WithToken(ana.token, trusted))
-	own := must(c.Ledger(ctx, wire.GetLedger{Name: "t"}))
-	other := must(testnode.Dial(t, l.node.Addr(), client.WithToken(bob.token, trusted)).Ledger(ctx, wire.GetLedger{Name: "t"}))
-	segments := must(l.admin.WatchTable(ctx, wire.WatchTable{Name: "t"})).Added
+	own := kit.Must(c.Ledger(ctx, wire.GetLedger{Name: "t"}))
+	other := kit.Must(testnode.Dial(t, l.node.Addr(), client.WithToken(bob.token, trusted)).Ledger(ctx, wire.GetLedger{Name: "t"}))
+	segments := kit.Must(l.admin.WatchTable(ctx, wire.WatchTable{Name: "t"})).Added
 	mixed := segments[0].ID
 	hidden := segments[1].ID
 
@@ -328,7 +329,7 @@ func TestNodeRefusesOtherRestrictions(t *testing.T) {
 		t.Errorf("accepted %v calls; want %v", got, want)
 	}
 
-	listed := must(c.WatchTable(ctx, wire.WatchTable{Name: "t"}))
+	listed := kit.Must(c.WatchTable(ctx, wire.WatchTable{Name: "t"}))
 	if len(listed.Added) != 1 || listed.Table.Rows+listed.Table.Bytes > 0 {
 		t.Fatalf("%+v", listed)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -37,8 +38,8 @@ func TestSecondSiteSnapshots(t *testing.T) {
 		for _, text := range step.statements {
 			primary.sql(text)
 		}
-		must(client.Call(t.Context(), primary.admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: i == 0}))
-		must(client.Call(t.Context(), site.admin, wire.ActionFollow, wire.FollowBackups{Vault: vault}))
+		kit.Must(client.Call(t.Context(), primary.admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: i == 0}))
+		kit.Must(client.Call(t.Context(), site.admin, wire.ActionFollow, wire.FollowBackups{Vault: vault}))
 
 		for range 2 { // expiry must not change the snapshot
 			snapshots := site.load("t").Metadata.Snapshots
@@ -46,7 +47,7 @@ func TestSecondSiteSnapshots(t *testing.T) {
 			if got := fmt.Sprint(last.Summary["operation"], " ", last.Summary["added-records"], " ", last.Parent == int64(i)); got != step.want {
 				t.Errorf("%q: %s; want %s", step.statements, got, step.want)
 			}
-			must(client.Call(t.Context(), site.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
+			kit.Must(client.Call(t.Context(), site.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
 		}
 	}
 }
