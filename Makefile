@@ -93,7 +93,7 @@ unit: ## the tests of the main module; SHORT=-short gives random tests fewer rou
 
 kernel-tiers: ## encodings and segments with scalar and AVX2 kernels; other tests use the best kernels of the CPU
 	for tier in scalar avx2; do \
-	  TARN_KERN=$$tier $(GOTEST) -count=1 -short $(if $(SHORT),-skip 'Flipped|Damage|Goroutines|Retail|Copy|Unexpanded') ./format ./format/codec || exit 1; \
+	  TARN_KERN=$$tier $(GOTEST) -count=1 -short $(if $(SHORT),-run 'RoundTripEveryType|Chains|View') ./format ./format/codec || exit 1; \
 	done
 
 plain: ## the build without SIMD kernels

@@ -9,21 +9,22 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/zeebo/xxh3"
 )
 
 // TestEveryFlippedByte changes each byte of a small file of all types, one at a
-// time. Reading or verifying must fail.
+// time. Reading or verifying must fail. The short form takes a sample of the bytes.
 func TestEveryFlippedByte(t *testing.T) {
 	s := allTypes(t)
 	file, _ := write(t, s, Options{}, batchOf(s, 3, 6, true))
-	checkFlips(t, file)
+	checkFlips(t, file, kit.Size(29, 1))
 }
 
 func TestEveryFlippedByteOfIndexes(t *testing.T) {
 	s := smallSchema(t)
 	file, _ := write(t, s, allIndexes(s), batchOf(s, 2, 20, true))
-	checkFlips(t, file)
+	checkFlips(t, file, 1)
 }
 
 // TestEveryFlippedByteOfDictionaries takes all bytes only in a long test: each
@@ -49,13 +50,10 @@ func TestEveryFlippedByteOfDictionaries(t *testing.T) {
 	}
 }
 
-func checkFlips(t *testing.T, file []byte) {
+func checkFlips(t *testing.T, file []byte, step int) {
 	t.Helper()
-	flips := []byte{0x01, 0x80, 0xff}
-	if testing.Short() {
-		flips = flips[:1]
-	}
-	for at := range file {
+	flips := kit.Size([]byte{0x01}, []byte{0x01, 0x80, 0xff})
+	for at := 0; at < len(file); at += step {
 		for _, flip := range flips {
 			file[at] ^= flip
 			_, err := readAll(file)

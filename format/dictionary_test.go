@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -14,6 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // textSchema has one column, t, of strings or bytes.
@@ -122,12 +124,10 @@ var dictionaryCases = []struct {
 // TestDictionaries writes columns with and without dictionaries, and reads them
 // back in every way.
 func TestDictionaries(t *testing.T) {
+	types := []arrow.DataType{arrow.BinaryTypes.String, arrow.BinaryTypes.Binary}
 	for _, c := range dictionaryCases {
-		for _, typ := range []arrow.DataType{arrow.BinaryTypes.String, arrow.BinaryTypes.Binary} {
+		for _, typ := range kit.Size(types[:1], types) {
 			t.Run(c.name+" "+typ.Name(), func(t *testing.T) {
-				if testing.Short() && typ.ID() == arrow.BINARY {
-					t.Skip("strings are enough for a short test")
-				}
 				s := textSchema(typ)
 				batch := c.column.batch(s, c.rows)
 				r := open(t, checkRoundTrip(t, s, Options{}, batch))
@@ -326,4 +326,23 @@ func TestDictionariesArePrefetched(t *testing.T) {
 	if err != nil || cols[0].shared == nil || cols[0].shared != cols[1].shared {
 		t.Errorf("got %v; want one dictionary for a column asked for twice", err)
 	}
+}
+
+var writtenDictionaryCases struct {
+	sync.Once
+	files [][]byte
+}
+
+// dictionaryCaseFiles returns a segment of strings for each of dictionaryCases. Tests share them, because writing them
+// takes seconds.
+func dictionaryCaseFiles(t *testing.T) [][]byte {
+	written := &writtenDictionaryCases
+	written.Do(func() {
+		s := textSchema(arrow.BinaryTypes.String)
+		for _, c := range dictionaryCases {
+			file, _ := write(t, s, Options{}, c.column.batch(s, c.rows))
+			written.files = append(written.files, file)
+		}
+	})
+	return written.files
 }

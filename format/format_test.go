@@ -16,6 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 var testInfo = Info{Segment: "s-1", Table: "7", Properties: map[string]string{"table_name": "sales", "partition.country": "=DE"}}
@@ -142,7 +143,7 @@ func concatenate(t *testing.T, dt arrow.DataType, parts []arrow.Array) arrow.Arr
 func TestRoundTripEveryType(t *testing.T) {
 	s := allTypes(t)
 	for seed := range uint64(moods) {
-		for _, n := range []int{0, 1, 2, 100, 1024, 3000} {
+		for _, n := range kit.Size([]int{0, 1, 2, 100, 1100}, []int{0, 1, 2, 100, 1024, 3000}) {
 			for _, nulls := range []bool{false, true} {
 				t.Run(fmt.Sprintf("seed=%d/rows=%d/nulls=%v", seed, n, nulls), func(t *testing.T) {
 					checkRoundTrip(t, s, Options{Profile: Profile((seed + 1) % 3)}, batchIn(s, seed, n, nulls, moods))

@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 var blobSchema = &schema.Schema{ID: 1, Fields: []schema.Field{
@@ -89,8 +90,9 @@ func TestFramedAndPlainBlocks(t *testing.T) {
 }
 
 func TestValueIsReadWithoutItsNeighbours(t *testing.T) {
-	values := randomBlobs(3, 2000, 8<<10)
-	values[1000] = []byte("the wanted value")
+	values := randomBlobs(3, kit.Size(100, 2000), 8<<10)
+	middle := int32(len(values) / 2)
+	values[middle] = []byte("the wanted value")
 	file, _ := write(t, blobSchema, Options{}, blobBatch(values))
 	counter := &counting{ReaderAt: bytes.NewReader(file)}
 	r, err := Open(counter, int64(len(file)))
@@ -102,7 +104,7 @@ func TestValueIsReadWithoutItsNeighbours(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := columns[0].Take(t.Context(), []int32{1000}); err != nil || string(got.(*array.Binary).Value(0)) != "the wanted value" || counter.bytes > 3*frameBytes {
+	if got, err := columns[0].Take(t.Context(), []int32{middle}); err != nil || string(got.(*array.Binary).Value(0)) != "the wanted value" || counter.bytes > 3*frameBytes {
 		t.Errorf("got %v, %v after reading %d of %d bytes", got, err, counter.bytes, len(file))
 	}
 }

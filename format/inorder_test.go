@@ -8,6 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 func TestInOrderPutsInOrder(t *testing.T) {
@@ -72,7 +73,7 @@ func TestInOrderFails(t *testing.T) {
 // TestGoroutinesMakeTheSameBytes writes columns of every type, with every
 // index, on one goroutine and on several.
 func TestGoroutinesMakeTheSameBytes(t *testing.T) {
-	s := allTypes(t)
+	s := kit.Size(smallSchema, allTypes)(t)
 	for i := range s.Fields {
 		s.Fields[i].Nullable = true
 	}
@@ -80,7 +81,7 @@ func TestGoroutinesMakeTheSameBytes(t *testing.T) {
 	batches := []arrow.RecordBatch{batchIn(s, 3, n, true, moods), batchIn(s, 4, n, false, moods), batchIn(s, 5, 5000, true, moods)}
 	opts := allIndexes(s)
 	want, _ := write(t, s, opts, batches...)
-	for _, opts.Goroutines = range []int{1, 2, 3, 64} {
+	for _, opts.Goroutines = range kit.Size([]int{2, 64}, []int{1, 2, 3, 64}) {
 		if got, _ := write(t, s, opts, batches...); !bytes.Equal(got, want) {
 			t.Errorf("%d goroutines write other bytes than one", opts.Goroutines)
 		}

@@ -132,9 +132,9 @@ func notNull(fields []arrow.Field) []arrow.Field {
 // TestDecodePagesOfDictionaries compares pages with shared dictionaries that
 // are decoded elsewhere with the arrays of the reader.
 func TestDecodePagesOfDictionaries(t *testing.T) {
-	for _, c := range dictionaryCases {
+	for i, file := range dictionaryCaseFiles(t) {
+		c := dictionaryCases[i]
 		s := textSchema(arrow.BinaryTypes.String)
-		file, _ := write(t, s, Options{}, c.column.batch(s, c.rows))
 		r := open(t, file)
 		stored := storedDictionaries(t, r)
 		if (len(stored[0]) > 0) != (c.values > 0) {

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // expand returns an array of DecodeUnexpanded as DecodePages gives it.
@@ -36,14 +37,10 @@ func TestDecodeUnexpanded(t *testing.T) {
 	var files [][]byte
 	for seed := range uint64(moods) {
 		s := allTypes(t)
-		file, _ := write(t, s, Options{}, batchIn(s, seed, 1500, seed%2 == 0, moods))
+		file, _ := write(t, s, Options{}, batchIn(s, seed, kit.Size(300, 1500), seed%2 == 0, moods))
 		files = append(files, file)
 	}
-	for _, c := range dictionaryCases {
-		s := textSchema(arrow.BinaryTypes.String)
-		file, _ := write(t, s, Options{}, c.column.batch(s, c.rows))
-		files = append(files, file)
-	}
+	files = append(files, dictionaryCaseFiles(t)...)
 
 	seen := map[arrow.Type]bool{}
 	for i, file := range files {

@@ -64,6 +64,9 @@ func TestExchangeFaults(t *testing.T) {
 		}
 		frames := countFrames(t, p, l, opts)
 		for node, count := range frames {
+			if testing.Short() && node != "n1" { // n1 has the segment with two blocks
+				continue
+			}
 			for frame := range count {
 				if late := count - 1 - frame; frame > 2 && late > 1 && frame != count/2 || testing.Short() && frame != 1 && late > 0 {
 					continue

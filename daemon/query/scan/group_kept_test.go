@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // numberGroup is a group of TestKeptPartials.
@@ -51,7 +52,7 @@ func TestDistinctByGroup(t *testing.T) {
 
 // TestKeptPartials groups blocks whose keys are too far apart for vectorized aggregation. The reference is a map.
 func TestKeptPartials(t *testing.T) {
-	const rows = 4*format.BlockRows + 99
+	rows := kit.Size(2, 4)*format.BlockRows + 99
 	for _, distinct := range []int64{40, 9_000, 400_000} { // the last one has about as many groups as rows
 		l := newLake(t, "a int64", "b int64", "n int64")
 		l.cache = format.NewCache(64 << 20)
@@ -90,13 +91,14 @@ func TestKeptPartials(t *testing.T) {
 			"ORDER BY a, b":                     byKey,
 			"ORDER BY total DESC, a, b LIMIT 9": bySum[:9],
 		} {
+			text := eval.Convert(want, numberGroup.String)
 			for _, opts := range []Options{{}, {MemoryBytes: 100 << 20, Pool: NewPool(400<<20, 4)}, {Pool: NewPool(1<<30, 1)}} {
 				query := "SELECT a, b, count(*), sum(n) AS total FROM t GROUP BY a, b " + query
 				got, err := l.query(parse(t, query), opts)
 				if err != nil {
 					t.Fatalf("%s: %v", query, err)
 				}
-				if text := eval.Convert(want, numberGroup.String); !slices.Equal(got, text) {
+				if !slices.Equal(got, text) {
 					t.Fatalf("%d keys: %s\n got %d rows: %q\nwant %d rows: %q", distinct, query, len(got), clip(got), len(text), clip(text))
 				}
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // sharedRows makes rows whose text repeats in blocks in many ways: in all of
@@ -49,7 +50,7 @@ func TestSharedDictionaries(t *testing.T) {
 	large.cache = format.NewCache(8 << 20)
 	rng := rand.New(rand.NewPCG(38, 1))
 	for range 2 {
-		rows := sharedRows(rng, large, 3*format.BlockRows+700)
+		rows := sharedRows(rng, large, kit.Size(2, 3)*format.BlockRows+700)
 		large.addAll(t, slices.Values([]arrow.RecordBatch{rows}), format.Options{})
 		for from := int64(0); from < rows.NumRows(); from += 50_000 {
 			few := rows.NewSlice(from, min(from+50_000, rows.NumRows()))

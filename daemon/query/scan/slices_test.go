@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // terms returns "n + 1, n + 2, …".
@@ -172,13 +173,13 @@ func TestSmallQueries(t *testing.T) {
 // TestLostNodes lets two of three nodes end while they work. No other node may get their fragments.
 func TestLostNodes(t *testing.T) {
 	l := far(t, 0)
-	for _, query := range farQueries {
+	for i, query := range farQueries {
 		p := mustPlan(t, l, query, Options{BatchRows: 5000})
 		want, _, _, err := storedBatches(p, l, format.PageAbilities)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for frame := range 3 {
+		for _, frame := range kit.Size([]int{i % 3}, []int{0, 1, 2}) {
 			all := newNodes(l, Options{BatchRows: 5000}, inTurn(3))
 			all.fault = func(string, []byte) nodeFault { return nodeFault{ends, frame} }
 			checkSame(t, fmt.Sprintf("%s: lost at frame %d", query, frame), p, l, all, want)

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 	"pgregory.net/rapid"
 )
 
@@ -172,7 +173,7 @@ func TestMoves(t *testing.T) {
 func TestMergesThatLag(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := newLedger(1<<20, 1)
-		n := rapid.IntRange(fanIn, 3000).Draw(t, "segments")
+		n := rapid.IntRange(fanIn, kit.Size(800, 3000)).Draw(t, "segments")
 		for range n {
 			l.ingest("a", rapid.Int64Range(100, 900).Draw(t, "bytes"))
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/tarnlake/tarn/internal/files/sink"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/zeebo/xxh3"
 )
@@ -374,7 +375,7 @@ func TestPlainChunksFromCodes(t *testing.T) {
 // TestBlocks reads files of several blocks: whole ones, one with deleted rows, and one without any.
 func TestBlocks(t *testing.T) {
 	c := startLake(t)
-	createTable(t, c, "t", orders(6*format.BlockRows+100))
+	createTable(t, c, "t", orders(kit.Size(2, 6)*format.BlockRows+100))
 	checkTable(t, c, "t")
 	run(t, c, "DELETE FROM t WHERE id BETWEEN 65000 AND 131071")
 	checkTable(t, c, "t")

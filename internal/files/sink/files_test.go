@@ -27,6 +27,9 @@ func TestFilesRoundTrip(t *testing.T) {
 			continue // refused, or empty: the tests of source tell which
 		}
 		read++
+		if testing.Short() && batches[0].NumRows() > 200 {
+			batches = []arrow.RecordBatch{batches[0].NewSlice(0, 200)}
+		}
 		for _, format := range sink.Formats() {
 			if format == "table" {
 				continue

@@ -18,6 +18,7 @@ import (
 	"github.com/apache/arrow-go/v18/parquet/compress"
 	"github.com/apache/arrow-go/v18/parquet/pqarrow"
 	"github.com/tarnlake/tarn/internal/files/source/dialect"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/twmb/avro"
 	"github.com/twmb/avro/ocf"
 )
@@ -214,7 +215,7 @@ func TestDamage(t *testing.T) {
 			if err := readHostile(t, name, data); err != nil {
 				t.Fatalf("intact: %v", err)
 			}
-			for i := range data {
+			for i := 0; i < len(data); i += kit.Size(7, 1) {
 				_ = readHostile(t, name, data[:i]) // a stream may end between two messages
 				flipped := bytes.Clone(data)
 				flipped[i] ^= 1 << (i % 8)
@@ -231,8 +232,9 @@ func TestDamage(t *testing.T) {
 func TestDamagedPages(t *testing.T) {
 	data := seedParquet(compress.Codecs.Uncompressed)
 	footer := len(data) - 8 - int(binary.LittleEndian.Uint32(data[len(data)-8:]))
+	flips := []byte{0x01, 0x02, 0x10, 0x7f, 0xff}
 	for i := range footer {
-		for _, flip := range []byte{0x01, 0x02, 0x10, 0x7f, 0xff} {
+		for _, flip := range kit.Size([]byte{flips[i%len(flips)]}, flips) {
 			damaged := bytes.Clone(data)
 			damaged[i] ^= flip
 			text := fmt.Sprint(readHostile(t, "x.parquet", damaged))
