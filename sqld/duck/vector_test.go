@@ -9,12 +9,14 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestVectors reads values of all types that are copied to DuckDB, from batches that begin in the middle of
 // their memory. Every 11th value is null.
 func TestVectors(t *testing.T) {
 	const rows = 7000
+	db := open(t, Options{MemoryBytes: 256 << 20, Threads: 1}).db
 	decimal := func(precision int32) arrow.DataType { return &arrow.Decimal128Type{Precision: precision, Scale: 1} }
 	text := func(i int) string { return strings.Repeat(string(rune('a'+i%26)), i%30) }
 	for _, test := range []struct {
@@ -61,7 +63,8 @@ func TestVectors(t *testing.T) {
 				}
 			}
 
-			c := open(t, Options{MemoryBytes: 256 << 20, Threads: 1})
+			c := kit.Must(db.Connect(t.Context()))
+			defer c.Close()
 			if _, err := c.AddTable("t", sliced(test.t, b.NewArray())); err != nil {
 				t.Fatal(err)
 			}

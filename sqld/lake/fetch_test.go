@@ -2,7 +2,6 @@ package lake
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -11,23 +10,8 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/sqld/duck"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
-
-// startNode starts a node, and returns a client for it.
-func startNode(t *testing.T) *client.Client {
-	t.Helper()
-	node, err := daemon.Start(t.Context(), daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { node.Close() })
-	c, err := client.Dial(t.Context(), node.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	return c
-}
 
 // afterFetch runs a statement on the node once, between the fetch of a query's tables and their scans.
 type afterFetch struct {
@@ -45,7 +29,7 @@ func (a *afterFetch) Extend(ctx context.Context, _ *duck.Conn, _ string) (err er
 
 func TestQueryStartsAgainAfterAReplacement(t *testing.T) {
 	t.Parallel()
-	c := startNode(t)
+	c := testnode.Start(t, daemon.Config{}).Client
 	db, err := duck.Open(duck.Options{MemoryBytes: 64 << 20})
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +59,7 @@ func TestQueryStartsAgainAfterAReplacement(t *testing.T) {
 
 func TestFetchTables(t *testing.T) {
 	t.Parallel()
-	c := startNode(t)
+	c := testnode.Start(t, daemon.Config{}).Client
 	const all = "AB a aB abc shop.a"
 	for name := range strings.FieldsSeq(all) {
 		if _, err := c.SQL(t.Context(), `CREATE TABLE "`+name+`" (id BIGINT)`); err != nil {

@@ -6,15 +6,17 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/sqld/duck"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // TestTargetIsReadByJoinKeys runs the queries of DML statements, and counts the rows that pass the filter of the target's scan.
 func TestTargetIsReadByJoinKeys(t *testing.T) {
 	t.Parallel()
-	c := startNode(t)
+	c := testnode.Start(t, daemon.Config{}).Client
 	db, err := duck.Open(duck.Options{MemoryBytes: 64 << 20})
 	if err != nil {
 		t.Fatal(err)

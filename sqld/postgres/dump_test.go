@@ -15,7 +15,7 @@ func TestDumpWarnsAboutTopicsAndFeeds(t *testing.T) {
 	if err != nil {
 		t.Skip("pg_dump is not installed")
 	}
-	l := serveNode(t, startNode(t), nil)
+	l := servePort(t, dialerOf(startNode(t)), nil)
 	_, err = l.dial(t, "").PgConn().Exec(t.Context(), `CREATE TABLE plain (id bigint); CREATE TABLE raw WITH (topic = 'raw');
 		CREATE TABLE typed (id bigint) WITH (topic = 'json', changes = '1 day'); INSERT INTO typed VALUES (4711)`).ReadAll()
 	if err != nil {
@@ -51,7 +51,7 @@ func TestDumpOmitsBuckets(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	l := serveNode(t, n, nil)
+	l := servePort(t, dialerOf(n), nil)
 	out, err := exec.CommandContext(t.Context(), pgDump, l.url("sslmode=disable")).CombinedOutput()
 	if err != nil || strings.Contains(string(out), "photos.objects") || !strings.Contains(string(out), `omits bucket "photos"`) {
 		t.Errorf("pg_dump: %v\n%s", err, out)
@@ -68,7 +68,7 @@ func TestDumpOfViewsAndTasks(t *testing.T) {
 	if err != nil {
 		t.Skip("pg_dump is not installed")
 	}
-	l := serveNode(t, startNode(t), nil)
+	l := servePort(t, dialerOf(startNode(t)), nil)
 	c := l.dial(t, "").PgConn()
 	_, err = c.Exec(t.Context(), `CREATE TABLE t (id bigint); CREATE MATERIALIZED VIEW filled AS SELECT * FROM t;
 		CREATE VIEW plain AS SELECT * FROM filled; CREATE MATERIALIZED VIEW dependent AS SELECT * FROM plain;

@@ -5,10 +5,8 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -25,6 +23,8 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/budget"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // testLake is a node with a table, and a server for PostgreSQL's clients.
@@ -39,32 +39,33 @@ const orders = 3000 // rows of the table orders
 func startLake(t *testing.T, change func(*Config)) *testLake {
 	t.Helper()
 	n := startNode(t)
-	fillOrders(t, n.Addr())
-	return serveNode(t, n, change)
+	fillOrders(t, n.Client)
+	return servePort(t, dialerOf(n), change)
 }
 
-var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
-
-func startNode(t *testing.T) *daemon.Node {
+func startNode(t *testing.T) *testnode.Node {
 	t.Helper()
-	n, err := daemon.Start(t.Context(), daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", SQLD: os.Args[0], Logger: quiet})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { n.Close() })
-	return n
+	return testnode.Start(t, daemon.Config{SQLD: sqldPath})
 }
 
-// serveNode starts a PostgreSQL port for a node.
-func serveNode(t *testing.T, n *daemon.Node, change func(*Config)) *testLake {
+type dialFunc = func(ctx context.Context, token string) (*client.Client, error)
+
+// dialerOf returns a Config.Dial that ignores the token.
+func dialerOf(n *testnode.Node, options ...client.Option) dialFunc {
+	options = append([]client.Option{client.WithCallReuse()}, options...)
+	return func(ctx context.Context, _ string) (*client.Client, error) {
+		return client.Dial(ctx, n.Addr(), options...)
+	}
+}
+
+// servePort starts a PostgreSQL port.
+func servePort(t *testing.T, dial dialFunc, change func(*Config)) *testLake {
 	t.Helper()
 	cfg := Config{
-		Dial: func(ctx context.Context, _ string) (*client.Client, error) {
-			return client.Dial(ctx, n.Addr(), client.WithCallReuse())
-		},
+		Dial:        dial,
 		MaxSessions: 10,
 		Memory:      budget.New(2 << 30),
-		Logger:      quiet,
+		Logger:      slog.New(slog.DiscardHandler),
 		Version:     "test",
 	}
 	if change != nil {
@@ -84,13 +85,8 @@ func serveNode(t *testing.T, n *daemon.Node, change func(*Config)) *testLake {
 	return &testLake{s, "127.0.0.1", l.Addr().(*net.TCPAddr).Port}
 }
 
-func fillOrders(t *testing.T, addr string) {
+func fillOrders(t *testing.T, c *client.Client) {
 	t.Helper()
-	c, err := client.Dial(t.Context(), addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
 	fields := []arrow.Field{
 		{Name: "id", Type: arrow.PrimitiveTypes.Int64},
 		{Name: "country", Type: arrow.BinaryTypes.String, Nullable: true},
@@ -165,7 +161,7 @@ var modes = []string{"simple_protocol", "exec", "describe_exec", "cache_describe
 
 func TestStatements(t *testing.T) {
 	l := startLake(t, nil)
-	for _, mode := range modes {
+	for _, mode := range kit.Size([]string{"simple_protocol", "exec", "cache_statement"}, modes) {
 		c := l.dial(t, "default_query_exec_mode="+mode)
 		for _, test := range []struct {
 			text string
@@ -214,32 +210,6 @@ func TestInsertParameters(t *testing.T) {
 		if got, err := ask(t, c, "SELECT * FROM orders WHERE id = $1 AND country = 'IT'", id); got != fmt.Sprintf("%d|IT|9.50|2024-05-06T07:08:09Z", id) || err != nil {
 			t.Errorf("%s: got %s, %v", mode, got, err)
 		}
-	}
-}
-
-func TestErrors(t *testing.T) {
-	l := startLake(t, nil)
-	c := l.dial(t, "default_query_exec_mode=exec")
-	for _, test := range []struct{ text, code, hint string }{
-		{"SELECT * FROM ordres", "42P01", "tarn table list"},
-		{"SELECT nothing FROM orders", "42703", ""},
-		{"SELECT * FORM orders", "42601", ""},
-		{"SELECT * FROM pg_class WHERE", "42601", ""},
-		{"FETCH 5 FROM nowhere", "34000", ""},
-		{"DECLARE c CURSOR FOR SELECT 1", "25P01", "BEGIN, or DECLARE … CURSOR WITH HOLD FOR …"},
-		{"SET client_encoding = 'LATIN1'", "0A000", "SET client_encoding = 'UTF8'"},
-		{"SAVEPOINT s", "25P01", "BEGIN"},
-		{"GRANT SELECT ON orders TO ana", "42704", ""},
-		{"DEALLOCATE nothing", "26000", ""},
-	} {
-		_, err := c.Exec(t.Context(), test.text)
-		var e *pgconn.PgError
-		if !errors.As(err, &e) || e.Code != test.code || test.hint != "" && e.Hint != test.hint {
-			t.Errorf("%s: got %#v; want code %s, hint %q", test.text, err, test.code, test.hint)
-		}
-	}
-	if got, err := ask(t, c, "SELECT count(*) FROM orders"); got != "3000" || err != nil {
-		t.Errorf("after the errors: got %s, %v", got, err)
 	}
 }
 

@@ -3,33 +3,20 @@ package postgres
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
-
-func call[Request, Response any](t *testing.T, n *daemon.Node, action wire.Action[Request, Response], req Request) {
-	t.Helper()
-	c, err := client.Dial(t.Context(), n.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if _, err := client.Call(t.Context(), c, action, req); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // TestStandby: a session reports a standby cluster in all the ways that drivers ask, and becomes writable with the promotion.
 func TestStandby(t *testing.T) {
 	primary := startNode(t)
 	standby := startNode(t)
 	vault := t.TempDir()
-	fillOrders(t, primary.Addr())
-	call(t, primary, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
-	port := serveNode(t, standby, nil)
+	fillOrders(t, primary.Client)
+	testnode.Call(t, primary.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	port := servePort(t, dialerOf(standby), nil)
 	early := port.dial(t, "target_session_attrs=primary")
-	call(t, standby, wire.ActionFollow, wire.FollowBackups{Vault: vault})
+	testnode.Call(t, standby.Client, wire.ActionFollow, wire.FollowBackups{Vault: vault})
 	if _, err := early.Exec(t.Context(), "CREATE TABLE t (a int)"); err == nil {
 		t.Error("the standby accepted a write")
 	}
@@ -60,6 +47,6 @@ func TestStandby(t *testing.T) {
 		t.Fatal(err)
 	}
 	check("on", readOnlyTransaction)
-	call(t, standby, wire.ActionPromote, wire.Promote{})
+	testnode.Call(t, standby.Client, wire.ActionPromote, wire.Promote{})
 	check("off", "")
 }

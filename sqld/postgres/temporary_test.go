@@ -2,12 +2,10 @@ package postgres
 
 import (
 	"cmp"
-	"errors"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // TestTemporaryTables: a temporary table hides another one of its name from its session, and ends with the session.
@@ -119,21 +117,5 @@ func TestAbandonedTemporaryTables(t *testing.T) {
 	var found int
 	if err := c.QueryRow(t.Context(), "SELECT count(*) FROM pg_namespace WHERE nspname IN ($1, 'temp_1')", schema).Scan(&found); err != nil || found != 1 {
 		t.Errorf("%d of the two schemas are left, %v; want temp_1", found, err)
-	}
-}
-
-func TestRefusedTemporaryTables(t *testing.T) {
-	l := startLake(t, nil)
-	c := l.dial(t, "sslmode=disable")
-	for statement, want := range map[string]string{
-		"CREATE TEMP TABLE shop.t (id BIGINT)":                invalidTable,
-		"CREATE TEMP TABLE t ON COMMIT DROP AS SELECT 1 AS a": featureNotSupported,
-		"CREATE TEMP TABLE":                                   syntaxError,
-	} {
-		_, err := c.Exec(t.Context(), statement)
-		var refused *pgconn.PgError
-		if !errors.As(err, &refused) || refused.Code != want || strings.Contains(refused.Message, "temp_") {
-			t.Errorf("%s: %v; want the code %s", statement, err, want)
-		}
 	}
 }

@@ -47,9 +47,9 @@ func until(t *testing.T, c *pgx.Conn, query, want string) {
 // TestTerminateAfterCommit ends a session whose write has committed, before the port has the node's response.
 func TestTerminateAfterCommit(t *testing.T) {
 	n := startNode(t)
-	observer := serveNode(t, n, nil).dial(t, "")
+	observer := servePort(t, dialerOf(n), nil).dial(t, "")
 	var hold sync.Mutex
-	l := serveNode(t, n, func(cfg *Config) {
+	l := servePort(t, dialerOf(n), func(cfg *Config) {
 		cfg.Dial = func(ctx context.Context, _ string) (*client.Client, error) {
 			conn, err := net.Dial("tcp", n.Addr())
 			if err != nil {

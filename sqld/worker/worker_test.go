@@ -19,6 +19,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/statement/sidecar"
 	"github.com/tarnlake/tarn/sqld/duck"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // TestMain is also tarn-sqld for these tests, as with the failpoint SkipStatementCheck.
@@ -53,17 +55,11 @@ type testNode struct {
 }
 
 func startNode(t *testing.T, memoryBytes int64) *testNode {
-	n := &testNode{T: t, dir: t.TempDir()}
-	quiet := slog.New(slog.DiscardHandler)
-	node, err := daemon.Start(t.Context(), daemon.Config{Dir: n.dir, Listen: "127.0.0.1:0", Logger: quiet})
-	n.must(err)
-	t.Cleanup(func() { node.Close() })
-	n.client, err = client.Dial(t.Context(), node.Addr())
-	n.must(err)
-	t.Cleanup(func() { n.client.Close() })
-
+	node := testnode.Start(t, daemon.Config{})
+	n := &testNode{T: t, dir: node.Config.Dir, client: node.Client}
 	n.sidecar = sidecar.New(sidecar.Config{
-		Path: os.Args[0], SpillDir: filepath.Join(n.dir, "sqld"), SpillBytes: 1 << 30, MemoryBytes: memoryBytes, Logger: quiet,
+		Path: os.Args[0], SpillDir: filepath.Join(n.dir, "sqld"), SpillBytes: 1 << 30, MemoryBytes: memoryBytes,
+		Logger:  slog.New(slog.DiscardHandler),
 		Recheck: func(auth.Principal) error { return nil },
 		Serve: func(l net.Listener) {
 			from, _ := l.Accept()
@@ -75,13 +71,6 @@ func startNode(t *testing.T, memoryBytes int64) *testNode {
 	})
 	t.Cleanup(n.sidecar.Close)
 	return n
-}
-
-func (n *testNode) must(err error) {
-	n.Helper()
-	if err != nil {
-		n.Fatal(err)
-	}
 }
 
 // ask returns the raw bytes of a result, in which strings are readable, or the error.
@@ -106,18 +95,18 @@ func (n *testNode) hold(ctx context.Context, user, text string) {
 			return ctx.Err()
 		})
 	}()
-	n.must(<-begun)
+	kit.NoError(n.T, <-begun)
 }
 
 // TestEscapedStatements: without the check, a statement finds all that its own user has in tarn-sqld, and nothing of another user.
 func TestEscapedStatements(t *testing.T) {
 	n := startNode(t, 1<<30)
 	_, err := n.client.Execute(t.Context(), wire.Statement{SQL: "CREATE TABLE notes (body VARCHAR)"})
-	n.must(err)
+	kit.NoError(t, err)
 	tx, err := n.client.Begin(t.Context())
-	n.must(err)
+	kit.NoError(t, err)
 	_, err = n.client.Execute(tx.In(t.Context()), wire.Statement{SQL: "INSERT INTO notes VALUES ('secret row')"})
-	n.must(err)
+	kit.NoError(t, err)
 
 	for _, user := range []string{"ana", "ben"} {
 		n.ask(user, "CALL enable_logging('QueryLog')")
@@ -167,7 +156,7 @@ func TestConfinement(t *testing.T) {
 	}
 	n := startNode(t, 1<<30)
 	key := filepath.Join(n.dir, "key")
-	n.must(os.WriteFile(key, []byte("secret"), 0o644))
+	kit.NoError(t, os.WriteFile(key, []byte("secret"), 0o644))
 
 	for _, path := range []string{key, fmt.Sprintf("/proc/%d/environ", os.Getpid()), "/etc/passwd"} {
 		if got := n.ask("ben", "FROM read_blob('"+path+"')"); !strings.Contains(got, "Permission denied") {
