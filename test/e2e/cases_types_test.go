@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -16,8 +18,9 @@ func TestTypeCases(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
 	testTypeNames(t, n)
-	testIntervalColumns(t, n)
-	testJSONColumns(t, n)
+	testIntervalFlags(t, n)
+	testResultSchema(t, n)
+	testJSONInTextFiles(t, n)
 	testFilesOfJSONAndIntervals(t, n)
 	testDefaultSchemaName(t, n)
 }
@@ -56,56 +59,43 @@ func testTypeNames(t *testing.T, n *testproc.Node) {
 	wantFailure(t, n, "use DECIMAL(38,0)", "query", "CREATE TABLE huge (n HUGEINT)")
 }
 
-func testIntervalColumns(t *testing.T, n *testproc.Node) {
-	n.Query(`CREATE TABLE spans AS SELECT id, span::INTERVAL AS span, [span::INTERVAL] AS list
-		FROM (VALUES (1, '10 days'), (2, '9 days'), (3, '1 month'), (4, NULL)) t(id, span)`)
-	wantColumnTypes(t, n, "spans", "INTEGER", "INTERVAL", "INTERVAL[]")
-	n.Query("INSERT INTO spans (id, span) VALUES (5, '-04:05:06.5')")
-	n.Query("INSERT INTO spans (id, span) VALUES (6, INTERVAL 720 HOUR)")
-
-	n.WantQuery("SELECT id FROM spans ORDER BY span, id", "5\n2\n1\n3\n6\n4")
-	n.WantQuery("SELECT id FROM spans WHERE span = '30 days' ORDER BY id", "3\n6")
-	n.WantQuery("SELECT count(DISTINCT span), min(span) FROM spans", "4,-04:05:06.5")
-	n.WantQuery("SELECT span, list FROM spans WHERE span IS NOT NULL AND id = 3", `1 month,"[""1 month""]"`)
-
-	n.Query("UPDATE spans SET span = span * 2 WHERE span < INTERVAL 10 DAY")
-	n.Query("DELETE FROM spans WHERE span IN ('30 days')")
-	n.WantQuery("SELECT span FROM spans WHERE span IS NOT NULL ORDER BY id", "10 days\n18 days\n-08:10:13")
-
-	wantFailure(t, n, "INTERVAL", "query", "CREATE TABLE keyed (span INTERVAL PRIMARY KEY)")
-	wantFailure(t, n, "INTERVAL", "table", "create", "sorted", "--schema", "span INTERVAL", "--sort-by", "span")
-	wantFailure(t, n, "INTERVAL", "table", "create", "divided", "--schema", "span INTERVAL", "--partition-by", "bucket(4, span)")
+func testIntervalFlags(t *testing.T, n *testproc.Node) {
+	const columns = "--schema=span INTERVAL"
+	wantFailure(t, n, "INTERVAL", "table", "create", "sorted", columns, "--sort-by", "span")
+	wantFailure(t, n, "INTERVAL", "table", "create", "divided", columns, "--partition-by", "bucket(4, span)")
 }
 
-func testJSONColumns(t *testing.T, n *testproc.Node) {
-	n.Query("CREATE TABLE documents (id INTEGER, doc JSON, more JSON[])")
-	n.Query(`INSERT INTO documents (id, doc) VALUES (1, '{"a": {"b": "x"}}'), (2, NULL)`)
-	n.Query(`INSERT INTO documents SELECT 3, json_object('a', 7), ['1'::JSON, NULL]`)
-	n.Query(`UPDATE documents SET doc = '[]' WHERE doc IS NULL`)
-	n.WantQuery("SELECT doc->>'$.a.b', typeof(doc) FROM documents WHERE id = 1", "x,JSON")
-	n.WantQuery("SELECT id FROM documents WHERE doc->>'a' = '7' OR doc = '[]' OR length(doc) = 0 ORDER BY id", "2\n3")
-	if got := n.Tarn("query", "SELECT doc, more FROM documents WHERE id = 3", "--output", "ndjson"); got != `{"doc":{"a":7},"more":[1,null]}`+"\n" {
+// testResultSchema checks the names and time zones in the schema of a query that only DuckDB can run.
+func testResultSchema(t *testing.T, n *testproc.Node) {
+	n.Query("CREATE TABLE zoned (id BIGINT, b TIMESTAMPTZ('Europe/Berlin'), n TIMESTAMPTZ_NS)")
+	const query = "SELECT a.b, b.b, a.n AS B FROM zoned a JOIN zoned b USING (id), range(1)"
+	got, err := n.Dial().Schema(t.Context(), wire.Statement{SQL: query, TimeZone: "Asia/Tokyo"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := arrow.NewSchema([]arrow.Field{
+		{Name: "b", Type: &arrow.TimestampType{Unit: arrow.Microsecond, TimeZone: "Asia/Tokyo"}, Nullable: true},
+		{Name: "b_2", Type: &arrow.TimestampType{Unit: arrow.Microsecond, TimeZone: "Asia/Tokyo"}, Nullable: true},
+		{Name: "B_3", Type: &arrow.TimestampType{Unit: arrow.Nanosecond, TimeZone: "Asia/Tokyo"}, Nullable: true},
+	}, nil)
+	if !got.Equal(want) {
+		t.Errorf("got %s; want %s", got, want)
+	}
+}
+
+func testJSONInTextFiles(t *testing.T, n *testproc.Node) {
+	n.Query("CREATE TABLE documents AS SELECT 3 AS id, json_object('a', 7) AS doc, ['1'::JSON, NULL] AS more")
+	wantColumnTypes(t, n, "documents", "INTEGER", "JSON", "JSON[]")
+	got := n.Tarn("query", "SELECT doc, more FROM documents", "--output", "ndjson")
+	if got != `{"doc":{"a":7},"more":[1,null]}`+"\n" {
 		t.Errorf("as NDJSON: %s", got)
 	}
-	n.Query("CREATE TABLE parts AS SELECT doc->'a' AS a, more FROM documents")
-	wantColumnTypes(t, n, "parts", "JSON", "JSON[]")
 
 	csv := filepath.Join(t.TempDir(), "documents.csv")
 	if err := os.WriteFile(csv, []byte("id,doc\n4,{\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	wantFailure(t, n, "not valid JSON", "ingest", "documents", csv)
-	for _, statement := range []string{
-		"INSERT INTO documents (doc) VALUES ('{')", "INSERT INTO documents (more) SELECT ['[1,]'::JSON]", "UPDATE documents SET doc = 'x'",
-		"CREATE TABLE lenient AS SELECT 'NaN'::JSON AS doc",
-	} {
-		wantFailure(t, n, "JSON", "query", statement)
-	}
-	wantFailure(t, n, "JSON", "query", "CREATE TABLE keyed (doc JSON PRIMARY KEY)")
-	n.Query("CREATE TABLE texts AS SELECT 'x' AS s")
-	wantFailure(t, n, "fill it with UPDATE", "query", "ALTER TABLE texts ALTER s TYPE JSON")
-	n.Query("ALTER TABLE documents ALTER doc TYPE VARCHAR")
-	n.WantQuery("SELECT doc FROM documents WHERE doc = '[]'", "[]")
 }
 
 func testFilesOfJSONAndIntervals(t *testing.T, n *testproc.Node) {

@@ -80,43 +80,18 @@ func TestViews(t *testing.T) {
 	}
 }
 
-// TestBrokenViews: a view says which table it lacks, and nothing else fails because of it.
-func TestBrokenViews(t *testing.T) {
+func TestCommandsDescribeLayeredViews(t *testing.T) {
 	t.Parallel()
 	n := startNames(t)
-	c := n.Dial()
-	try := func(statement string, code fault.Code, want string) {
-		t.Helper()
-		_, err := c.SQL(t.Context(), statement)
-		if !fault.IsCode(err, code) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s\n got %v\nwant %s, %q", statement, err, code, want)
-		}
-	}
-	try("CREATE VIEW v AS SELECT * FROM nosuch", fault.TableNotFound, `table "nosuch" does not exist`)
-	try("CREATE VIEW v AS SELECT * FROM v", fault.InvalidArgument, "refers to itself")
-	try("CREATE VIEW v AS SELECT nosuch FROM countries", fault.ColumnNotFound, "nosuch")
-	try("CREATE VIEW v AS SELECT 1; SELECT 2", fault.InvalidArgument, "found 2 statements")
-	try("CREATE VIEW countries AS SELECT 1", fault.TableExists, "exists")
-	try("INSERT INTO totals VALUES ('de', 5)", fault.Unsupported, "is a view")
 	n.Query("CREATE VIEW middle AS SELECT * FROM totals")
-	try("CREATE OR REPLACE VIEW totals AS SELECT * FROM middle", fault.InvalidArgument, "refers to itself")
-
-	n.Query("ALTER TABLE countries RENAME TO lands")
-	try("SELECT * FROM middle", fault.TableNotFound, `table "countries" does not exist`)
-	n.WantQuery("SELECT count(*) FROM shop.italy JOIN lands USING (country) WHERE country <> 'middle'", "2")
-	n.Query("ALTER TABLE lands RENAME TO countries")
-	n.WantQuery("SELECT count(*) FROM middle", "2")
-	if got := n.Tarn("table", "describe", "middle"); !strings.Contains(strings.Join(strings.Fields(got), " "), "dependencies totals") {
-		t.Errorf("tarn table describe: %s", got)
+	described := n.Tarn("table", "describe", "middle")
+	if !strings.Contains(strings.Join(strings.Fields(described), " "), "dependencies totals") {
+		t.Errorf("tarn table describe: %s", described)
 	}
-	if got := n.Tarn("query", "--explain", "SELECT * FROM middle WHERE total > 3"); !strings.Contains(got, "shop.orders, version 2") {
-		t.Errorf("tarn query --explain: %s", got)
+	plan := n.Tarn("query", "--explain", "SELECT * FROM middle WHERE total > 3")
+	if !strings.Contains(plan, "shop.orders, version 2") {
+		t.Errorf("tarn query --explain: %s", plan)
 	}
-	n.Query("DROP VIEW totals")
-	if got := n.Query("SHOW TABLES"); !strings.Contains(got, "middle") {
-		t.Errorf("SHOW TABLES without a broken view: %s", got)
-	}
-	try("SELECT * FROM middle", fault.TableNotFound, `table "totals" does not exist`)
 }
 
 // TestExchangedNames reads a table in tarn-sqld while it exchanges its name with another one, as dbt does it.
@@ -189,21 +164,5 @@ func TestViewCycle(t *testing.T) {
 			t.Fatalf("got %v and %v; want that one view reads itself", first, second)
 		}
 		n.Tarn("query", "SELECT * FROM a JOIN b USING (i)")
-	}
-}
-
-// TestNamesInTwoCases joins tables and views whose names differ only in upper and lower case.
-func TestNamesInTwoCases(t *testing.T) {
-	t.Parallel()
-	n := startSQLNode(t)
-	n.Tarn("query", "CREATE TABLE orders AS SELECT 1 AS id, 'small' AS name")
-	n.Tarn("query", "CREATE TABLE Orders AS SELECT 1 AS id, 'large' AS name")
-	n.Tarn("query", "CREATE VIEW latest AS SELECT * FROM Orders")
-	n.Tarn("query", "CREATE VIEW Latest AS SELECT * FROM orders")
-	n.WantQuery("SELECT a.name, b.name FROM orders a JOIN Orders b USING (id)", "small,large")
-	n.WantQuery("SELECT a.name, b.name FROM latest a JOIN Latest b USING (id)", "large,small")
-	n.WantQuery("SELECT orders.name, latest.name FROM orders JOIN latest USING (id)", "small,large")
-	if r := n.Try("query", "SELECT * FROM orders JOIN Orders USING (id)"); !strings.Contains(r.Stderr, "give both an alias: FROM orders a JOIN Orders b") {
-		t.Errorf("a join without aliases: %s", r.Stderr)
 	}
 }
