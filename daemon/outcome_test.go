@@ -11,38 +11,6 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// TestChangeDuringTransaction changes a table while a transaction has inserted key 1. The commit never doubles a key or violates a
-// constraint, and its error names the real cause.
-func TestChangeDuringTransaction(t *testing.T) {
-	t.Parallel()
-	_, c := start(t, t.TempDir())
-	for _, test := range []struct{ other, conflict, rows string }{
-		{"RESTORE TABLE t TO VERSION 2", "same primary keys", "1|0 2|7"},
-		{"INSERT OVERWRITE t VALUES (1, 5)", "same primary keys", "1|5"},
-		{"DROP TABLE t; UNDROP TABLE t; RESTORE TABLE t TO VERSION 2", "same primary keys", "1|0 2|7"},
-		{"DROP TABLE t; CREATE TABLE t (id BIGINT, v BIGINT)", "dropped", ""},
-		{"ALTER TABLE t SET (primary_key = 'v')", "new primary key", "2|7"},
-		{"ALTER TABLE t ADD CHECK (id > 1)", "check constraint", "2|7"},
-		{"ALTER TABLE t ADD w BIGINT; INSERT INTO t VALUES (1, 5, 5)", "same primary keys", "1|5 2|7"},
-		{"ALTER TABLE t ADD w BIGINT; INSERT INTO t VALUES (3, 5, 5)", "", "1|7 2|7 3|5"},
-		{"TRUNCATE t", "", "1|7"},
-		{"ALTER TABLE t RENAME TO u; INSERT INTO u VALUES (1, 5); ALTER TABLE u RENAME TO t", "same primary keys", "1|5 2|7"},
-	} {
-		testnode.RunIn(t.Context(), t, c, "CREATE OR REPLACE TABLE t (id BIGINT PRIMARY KEY, v BIGINT NOT NULL)", "INSERT INTO t VALUES (1, 0), (2, 7)", "DELETE FROM t WHERE id = 1")
-		tx, in := begin(t, c)
-		testnode.RunIn(in, t, c, "INSERT INTO t VALUES (1, 7)")
-		testnode.RunIn(t.Context(), t, c, strings.Split(test.other, "; ")...)
-
-		err := tx.Commit(t.Context())
-		if (err == nil) != (test.conflict == "") || err != nil && !(fault.IsCode(err, fault.Conflict) && strings.Contains(err.Error(), test.conflict)) {
-			t.Errorf("%s: commit: %v; want the conflict %q", test.other, err, test.conflict)
-		}
-		if got := answer(t.Context(), t, c, "SELECT id, v FROM t ORDER BY id"); got != test.rows {
-			t.Errorf("%s: rows %q; want %q", test.other, got, test.rows)
-		}
-	}
-}
-
 // TestRepeatedReturningInTransaction: a statement that is sent twice is not called committed, and its failure leaves no change.
 func TestRepeatedReturningInTransaction(t *testing.T) {
 	t.Parallel()

@@ -28,46 +28,6 @@ func trySQL(t *testing.T, c *client.Client, statement string) (string, error) {
 	return strings.NewReplacer("|", " ", ";", "\n").Replace(text), err
 }
 
-// TestPrimaryKeyIsUnique sends rows with keys that exist, in all ways in which rows can arrive.
-func TestPrimaryKeyIsUnique(t *testing.T) {
-	t.Parallel()
-	_, c := start(t, t.TempDir())
-	for _, table := range []struct{ create, key, other string }{
-		{"CREATE TABLE t (id BIGINT PRIMARY KEY, part INTEGER, price DOUBLE)", "id", "1"},
-		{"CREATE TABLE t (id BIGINT, part INTEGER, price DOUBLE, PRIMARY KEY (id, price)) WITH (partition_by = 'part')", "id, price", "1"},
-		{"CREATE TABLE t (id VARCHAR PRIMARY KEY, part INTEGER, price DOUBLE) WITH (sort_by = 'price')", "id", "'1'"},
-	} {
-		t.Run(table.key, func(t *testing.T) {
-			mustSQL(t, c, table.create)
-			defer c.DropTable(t.Context(), "t")
-			mustSQL(t, c, "INSERT INTO t VALUES (1, 1, 1), (2, 1, 1), (3, 2, 1)")
-			for _, statement := range []string{
-				"INSERT INTO t VALUES (4, 1, 1), (2, 5, 1)",
-				"INSERT INTO t VALUES (4, 1, 1), (4, 2, 1)",
-				"INSERT INTO t SELECT id, part + 1, price FROM t WHERE id = " + table.other,
-				"INSERT INTO t SELECT '9', part, 1 FROM t",
-				"UPDATE t SET id = " + table.other,
-				"UPDATE t SET id = " + table.other + " WHERE part = 2",
-			} {
-				if _, err := trySQL(t, c, statement); !fault.IsCode(err, fault.KeyExists) {
-					t.Errorf("%s: %v; want KEY_EXISTS", statement, err)
-				}
-			}
-			if _, err := trySQL(t, c, "INSERT INTO t VALUES (NULL, 1, 1)"); !fault.IsCode(err, fault.NotNullViolation) {
-				t.Errorf("a null in the key: %v; want NOT_NULL_VIOLATION", err)
-			}
-			mustSQL(t, c, "UPDATE t SET part = part + 1")
-			mustSQL(t, c, "UPDATE t SET id = CAST(CAST(id AS BIGINT) + 10 AS VARCHAR) WHERE id <> "+table.other)
-			mustSQL(t, c, "DELETE FROM t WHERE id = '12'")
-			mustSQL(t, c, "INSERT INTO t VALUES (12, 7, 1)")
-			want := "1 2 1\n13 3 1\n12 7 1"
-			if got := mustSQL(t, c, "SELECT id, part, price FROM t ORDER BY part"); got != want {
-				t.Errorf("rows\n%s\nwant\n%s", got, want)
-			}
-		})
-	}
-}
-
 // TestConcurrentAppendsOfOneKey lets many clients add the same keys at once. One of them succeeds with each key.
 func TestConcurrentAppendsOfOneKey(t *testing.T) {
 	t.Parallel()

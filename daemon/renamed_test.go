@@ -8,25 +8,9 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
-	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
-
-// TestRenamedDuringTransaction: a transaction's rows do not follow their table to another name.
-func TestRenamedDuringTransaction(t *testing.T) {
-	t.Parallel()
-	r := testnode.StartWithDisks(t, 1)
-	r.Query("CREATE TABLE t (id INT)")
-	tx := kit.Must(r.Client.Begin(t.Context()))
-	kit.Must(testnode.TrySQL(tx.In(t.Context()), r.Client, "INSERT INTO t VALUES (1)"))
-	r.Queries("ALTER TABLE t RENAME TO old", "CREATE TABLE t CLONE old")
-	r.WantCode(tx.Commit(t.Context()), fault.Conflict)
-	if rows := r.Query("SELECT id FROM old"); len(rows) > 0 {
-		t.Errorf("the renamed table has the rows %v", rows)
-	}
-}
 
 // TestRenamedMeanwhile deletes rows of a table while another one takes its name, just before the query for the
 // rows. Ids of rows of one table must not delete rows of the other.

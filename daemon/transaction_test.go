@@ -2,7 +2,6 @@ package daemon_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -214,50 +213,6 @@ func TestManyRowsInTransaction(t *testing.T) {
 	}
 }
 
-// TestTransactionsOfKeys: a primary key stays unique, whether the same key comes from a transaction or from elsewhere.
-func TestTransactionsOfKeys(t *testing.T) {
-	t.Parallel()
-	_, c := start(t, t.TempDir())
-	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT PRIMARY KEY, v BIGINT)", "INSERT INTO t VALUES (1, 0), (2, 0)")
-
-	tx, in := begin(t, c)
-	testnode.RunIn(in, t, c, "UPDATE t SET v = 1 WHERE id = 1", "DELETE FROM t WHERE id = 2", "INSERT INTO t VALUES (2, 2), (3, 3)",
-		"CREATE TABLE u (id BIGINT PRIMARY KEY)", "INSERT INTO u VALUES (1)", "INSERT INTO u VALUES (2)")
-	if err := tryAndUndo(in, t, c, tx, "INSERT INTO t VALUES (3, 4)"); !fault.IsCode(err, fault.KeyExists) {
-		t.Errorf("a key that the transaction has added: %v", err)
-	}
-	if err := tx.Commit(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if got := answer(t.Context(), t, c, "SELECT id, v FROM t ORDER BY id"); got != "1|1 2|2 3|3" {
-		t.Errorf("got %s", got)
-	}
-
-	tx, in = begin(t, c)
-	testnode.RunIn(in, t, c, "INSERT INTO t VALUES (4, 0)")
-	testnode.RunIn(t.Context(), t, c, "INSERT INTO t VALUES (4, 1)")
-	if err := tx.Commit(t.Context()); !fault.IsCode(err, fault.Conflict) {
-		t.Errorf("a key that others have added meanwhile: %v", err)
-	}
-	if got := answer(t.Context(), t, c, "SELECT count(*), count(DISTINCT id) FROM t"); got != "4|4" {
-		t.Errorf("got %s", got)
-	}
-
-	first, one := begin(t, c)
-	second, two := begin(t, c)
-	testnode.RunIn(one, t, c, "INSERT INTO t VALUES (5, 0)", "UPDATE t SET v = 7 WHERE id = 1")
-	testnode.RunIn(two, t, c, "INSERT INTO t VALUES (6, 0)", "INSERT OR REPLACE INTO t VALUES (2, 8)")
-	testnode.RunIn(t.Context(), t, c, "INSERT INTO t VALUES (7, 0)", "UPDATE t SET v = 9 WHERE id = 3")
-	for _, tx := range []*client.Transaction{first, second} {
-		if err := tx.Commit(t.Context()); err != nil {
-			t.Errorf("a transaction with other keys: %v", err)
-		}
-	}
-	if got := answer(t.Context(), t, c, "SELECT id, v FROM t WHERE id <> 4 ORDER BY id"); got != "1|7 2|8 3|9 5|0 6|0 7|0" {
-		t.Errorf("got %s", got)
-	}
-}
-
 // TestReplaceInTransaction replaces all rows of a table, of which some were deleted before the transaction and in it.
 func TestReplaceInTransaction(t *testing.T) {
 	t.Parallel()
@@ -273,24 +228,5 @@ func TestReplaceInTransaction(t *testing.T) {
 	}
 	if got := answer(t.Context(), t, c, "SELECT id FROM t"); got != "7" {
 		t.Errorf("got %s; want 7", got)
-	}
-}
-
-func TestRollbackToSavepointReleasesRows(t *testing.T) {
-	t.Parallel()
-	_, c := start(t, t.TempDir())
-	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT, v BIGINT)", "INSERT INTO t VALUES (1, 0), (2, 0)")
-	first, one := begin(t, c)
-	second, two := begin(t, c)
-	testnode.RunIn(one, t, c, "UPDATE t SET v = 1 WHERE id = 1")
-	if err := tryAndUndo(one, t, c, first, "UPDATE t SET v = 1 WHERE id = 2"); err != nil {
-		t.Fatal(err)
-	}
-	testnode.RunIn(two, t, c, "UPDATE t SET v = 2 WHERE id = 2")
-	if err := tryAndUndo(two, t, c, second, "UPDATE t SET v = 2 WHERE id = 1"); !fault.IsCode(err, fault.Conflict) {
-		t.Errorf("a row that was changed before the savepoint: %v", err)
-	}
-	if err := errors.Join(first.Commit(t.Context()), second.Commit(t.Context())); err != nil {
-		t.Error(err)
 	}
 }

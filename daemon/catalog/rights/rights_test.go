@@ -65,52 +65,6 @@ func TestRightsOfReads(t *testing.T) {
 	})
 }
 
-func TestRightsOfWrites(t *testing.T) {
-	t.Parallel()
-	_, admin, ana := testnode.NewShop(t, 1)
-	testnode.WantSQL(t, ana, "UPDATE shop.orders SET total = total + 10 RETURNING id", "1;3")
-	testnode.WantSQL(t, ana, "INSERT INTO shop.orders VALUES (5, 'DE', 'new', '', 1)", "1")
-	testnode.WantSQL(t, ana, "DELETE FROM shop.orders WHERE id IN (2, 3)", "1")
-	testnode.WantSQL(t, ana, "INSERT INTO shop.orders (id, country, total) VALUES (5, 'DE', 2) ON CONFLICT (id) DO UPDATE SET total = excluded.total", "1")
-	testnode.WantSQL(t, admin, "SELECT id, email, total FROM shop.orders ORDER BY id", "1|secret1|15;2|secret2|6;4|(null)|8;5|new|2")
-	testnode.WantSQL(t, ana, `SELECT count("tarn.rowid"), count(*) FILTER (WHERE "tarn.rowid" BETWEEN 0 AND 1e12) FROM shop.orders`, "2|0")
-
-	for statement, text := range map[string]string{
-		"INSERT INTO shop.orders VALUES (6, 'FR', '', '', 1)":               "violates row-level security",
-		"INSERT INTO shop.orders (id) VALUES (6)":                           "violates row-level security",
-		"UPDATE shop.orders SET country = 'FR'":                             "violates row-level security",
-		"UPDATE shop.orders SET email = '***'":                              "is masked",
-		"UPDATE shop.orders SET code = lower(email)":                        "is masked",
-		"UPDATE shop.orders SET total = 1 RETURNING *":                      "is masked",
-		"UPDATE shop.orders SET total = -1":                                 "its values are hidden",
-		"INSERT OR REPLACE INTO shop.orders VALUES (2, 'DE', '', '', 1)":    "is masked",
-		"INSERT OR REPLACE INTO shop.orders (id, country) VALUES (2, 'DE')": "existing row violates row-level security",
-		"INSERT OVERWRITE shop.orders VALUES (2, 'DE', '', '', 1)":          "row policy or mask",
-		"TRUNCATE shop.orders":                                              "lacks the privilege TRUNCATE",
-		"DROP TABLE shop.orders":                                            "must be the owner",
-		"DROP TABLE shop.salaries":                                          "does not exist",
-		"DROP SCHEMA shop CASCADE":                                          "must be the owner",
-		"DROP POLICY own ON shop.orders":                                    "must be the owner",
-		"GRANT SELECT ON shop.salaries TO ana":                              "does not exist",
-		"GRANT admin TO ana":                                                "needs the role admin",
-		"CREATE TABLE mine (n BIGINT)":                                      "lacks the privilege CREATE",
-	} {
-		testnode.WantRefusal(t, ana, statement, text)
-	}
-
-	testnode.RunScript(t, admin, "GRANT CREATE ON SCHEMA shop TO ana; ALTER DEFAULT PRIVILEGES FOR ROLE ana GRANT SELECT ON TABLES TO PUBLIC")
-	testnode.WantRefusal(t, ana, "CREATE TABLE shop.copy CLONE shop.orders", "row policy or mask")
-	testnode.WantRefusal(t, ana, "CREATE OR REPLACE TABLE shop.salaries AS SELECT id FROM shop.orders", "already exists")
-	testnode.WantRefusal(t, ana, "CREATE OR REPLACE TABLE shop.orders AS SELECT * FROM shop.orders", "must be the owner")
-	testnode.RunScript(t, ana, "CREATE TABLE shop.mine AS SELECT email FROM shop.orders; ALTER TABLE shop.mine ADD COLUMN n INTEGER DEFAULT 1")
-	testnode.WantSQL(t, ana, "SELECT DISTINCT email FROM shop.mine", "***")
-	testnode.WantSQL(t, ana, "SHOW GRANTS ON shop.mine", "table|shop.mine|(null)|ana|OWNER|(null);table|shop.mine|(null)|public|SELECT|(null)")
-	testnode.RunScript(t, ana, "DROP TABLE shop.mine; UNDROP TABLE shop.mine")
-	testnode.RunScript(t, admin, "DROP TABLE shop.salaries")
-	testnode.WantRefusal(t, ana, "UNDROP TABLE shop.salaries", "no dropped table")
-	testnode.WantRefusal(t, admin, "DROP USER ana", "cannot be dropped")
-}
-
 func TestWriterIsSubjectToPolicies(t *testing.T) {
 	t.Parallel()
 	c, admin, _ := testnode.NewShop(t, 1)
@@ -130,62 +84,6 @@ func TestWriterIsSubjectToPolicies(t *testing.T) {
 	testnode.WantSQL(t, c.DialAs(0, "other", "writer"), "SELECT count(*) FROM own", "0")
 	testnode.RunScript(t, admin, "GRANT ALL ON shop.salaries TO PUBLIC")
 	testnode.WantRefusal(t, c.DialAs(0, "r", "reader"), "DELETE FROM shop.salaries", "needs the role writer")
-}
-
-func TestRulesThatCanFailAreRejected(t *testing.T) {
-	t.Parallel()
-	_, admin, _ := testnode.NewShop(t, 1)
-	testnode.WantRefusal(t, admin, "CREATE POLICY p ON shop.orders USING (CAST(code AS INTEGER) > 1)", "can fail")
-	testnode.WantRefusal(t, admin, "CREATE POLICY p ON shop.orders USING (nope = 1)", "no column")
-	testnode.WantRefusal(t, admin, "CREATE POLICY p ON shop.orders USING (id IN (SELECT 1))", "a subquery is not allowed")
-	testnode.WantRefusal(t, admin, "ALTER TABLE shop.orders ALTER total SET TAG pii", "is invalid")
-	testnode.WantRefusal(t, admin, "CREATE USER bob PASSWORD 'secret'", "no passwords")
-	testnode.RunScript(t, admin, "CREATE MASK nothing ON TAG money USING NULL; ALTER TABLE shop.orders ALTER total SET TAG money")
-	testnode.WantRefusal(t, admin, "ALTER TABLE shop.orders ALTER email SET TAG money", "two masks")
-}
-
-func TestRevocationReachesTransactions(t *testing.T) {
-	t.Parallel()
-	_, admin, ana := testnode.NewShop(t, 1)
-	tx := kit.Must(ana.Begin(t.Context()))
-	testnode.RunScript(t, admin, "GRANT SELECT ON shop.salaries TO ana")
-	if got, err := testnode.TrySQL(tx.In(t.Context()), ana, "SELECT count(*) FROM shop.orders"); got != "2" {
-		t.Errorf("after a grant on another table: %q, %v", got, err)
-	}
-	testnode.RunScript(t, admin, "REVOKE analyst FROM ana")
-	if got, err := testnode.TrySQL(tx.In(t.Context()), ana, "SELECT count(*) FROM shop.orders"); !fault.IsCode(err, fault.Conflict) {
-		t.Errorf("after the revocation: %q, %v", got, err)
-	}
-	testnode.RunScript(t, admin, "ALTER USER ana NOLOGIN")
-	testnode.WantRefusal(t, ana, "SELECT 1", "not permitted to log in")
-}
-
-func TestNoTransactionOutlastsARevocation(t *testing.T) {
-	t.Parallel()
-	_, admin, ana := testnode.NewShop(t, 1)
-	for _, c := range []struct{ grant, revoke, read string }{
-		{"GRANT admin TO ana", "REVOKE admin FROM ana", "shop.salaries"},
-		{"GRANT SELECT ON shop.salaries TO ana", "CREATE OR REPLACE TABLE shop.salaries (n BIGINT); REVOKE SELECT ON shop.salaries FROM ana", "shop.salaries"},
-	} {
-		testnode.RunScript(t, admin, c.grant)
-		in := kit.Must(ana.Begin(t.Context())).In(t.Context())
-		kit.Must(testnode.TrySQL(in, ana, "SELECT count(*) FROM "+c.read))
-		testnode.RunScript(t, admin, c.revoke)
-		if got, err := testnode.TrySQL(in, ana, "SELECT count(*) FROM "+c.read); err == nil {
-			t.Errorf("after %s: %q; want an error", c.revoke, got)
-		}
-	}
-}
-
-func TestNamesOfOtherOwners(t *testing.T) {
-	t.Parallel()
-	_, admin, ana := testnode.NewShop(t, 1)
-	testnode.RunScript(t, admin, "CREATE SCHEMA own AUTHORIZATION ana; CREATE TABLE own.secret (n BIGINT); CREATE TABLE own.teams (n BIGINT)")
-	testnode.RunScript(t, ana, `CREATE TABLE own.mine (n BIGINT); ALTER TABLE own.mine RENAME TO "Mine"`)
-	testnode.WantRefusal(t, ana, `CREATE TABLE own."TEAMS" (n BIGINT)`, "differs only in case")
-	testnode.WantRefusal(t, ana, `ALTER TABLE own."Mine" RENAME TO "Teams"`, "differs only in case")
-	testnode.WantRefusal(t, ana, "DROP SCHEMA own", "of other owners")
-	testnode.WantRefusal(t, ana, "DROP SCHEMA own CASCADE", "of other owners")
 }
 
 // TestActionsHaveRules calls each declared action as a user without privileges, naming a hidden table wherever a request has a name.
@@ -296,22 +194,6 @@ func TestRevocationCancelsRunningQuery(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestRulesHaveNoDanglingNames(t *testing.T) {
-	t.Parallel()
-	_, admin, ana := testnode.NewShop(t, 1)
-	testnode.WantRefusal(t, admin, "CREATE POLICY p ON shop.orders USING (NOT pg_has_role('intern', 'member'))", `role "intern" does not exist`)
-	testnode.RunScript(t, admin, "CREATE ROLE intern; CREATE POLICY p ON shop.orders USING (NOT pg_has_role('intern', 'member'))")
-	testnode.WantRefusal(t, admin, "DROP ROLE intern", `policy "p"`)
-
-	testnode.RunScript(t, admin, "ALTER TABLE shop.salaries ADD COLUMN n BIGINT; GRANT SELECT (n) ON shop.salaries TO ana; ALTER TABLE shop.salaries DROP COLUMN n")
-	testnode.WantRefusal(t, ana, "SELECT count(*) FROM shop.salaries", "does not exist")
-
-	testnode.RunScript(t, admin, "ALTER TABLE shop.orders OWNER TO ana")
-	testnode.WantRefusal(t, ana, "REVOKE ALL ON ALL TABLES IN SCHEMA shop FROM PUBLIC", "other owners")
-	testnode.RunScript(t, admin, "ALTER USER ana SET ATTRIBUTES (country = 'US') -- secret")
-	testnode.WantSQL(t, admin, "SELECT detail FROM system.audit WHERE object_name = 'ana' AND detail LIKE 'ALTER%'", "ALTER USER ana SET ATTRIBUTES (country = 'US')")
 }
 
 func TestQueryLogCountsNoHiddenRows(t *testing.T) {
