@@ -38,7 +38,7 @@ type Record struct {
 	SQL      string
 	Want     []string // the lines after ----
 
-	header, result, end int // indexes of the command's line, of the line after the SQL, and of the line after the record
+	header, result, end int // line indexes: of the command, after the SQL, and after the record
 }
 
 // Read parses a file.
