@@ -45,6 +45,9 @@ export CGO_CFLAGS ?= -O2 $(if $(DEBUG),-g)
 JOBS   := $(shell echo $$(($$(nproc) + 1)))
 GOTEST  = $(GO) test -p $(JOBS) -timeout 60m $(JSON)
 
+# Tests that link DuckDB. The linker gold needs half the time.
+DUCKTEST = CGO_ENABLED=1 $(GOTEST) -count=1 $(if $(shell command -v ld.gold),-ldflags=-extldflags=-fuse-ld=gold)
+
 # The race detector runs on the plain build, so two sets of flags cover all three builds.
 GORACE = GOEXPERIMENT= CGO_ENABLED=1 $(GOTEST) -race -short
 
@@ -124,10 +127,10 @@ failpoints: ## faults built in on purpose, and that the simulation catches each 
 	$(GO) test -tags $(TAGS),failpoint -count=1 -timeout 60m -v -run TestFailpoints ./daemon/sim
 
 sqld-tests: sql ## the tests of tarn-sqld, and the SQL scripts
-	cd sqld && CGO_ENABLED=1 $(GOTEST) -count=1 $(SHORT) ./...
+	cd sqld && $(DUCKTEST) $(SHORT) ./...
 
 e2e: sql ## the real binaries on real data, answers compared with DuckDB
-	cd test/e2e && CGO_ENABLED=1 $(GOTEST) -count=1 -parallel $(JOBS) $(SHORT) $(E2EFLAGS) ./...
+	cd test/e2e && $(DUCKTEST) -parallel $(JOBS) $(SHORT) $(E2EFLAGS) ./...
 
 test-spill: sql ## a sort, a group and a join over 2.5 GiB of rows with memory limits of 256 MiB, completed and killed; needs 8 GiB of disk space
 	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld TARN_SPILL_MIB=2560 $(GO) test -timeout 60m -count=1 -v -run '^TestSpill$$' ./...
