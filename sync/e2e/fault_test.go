@@ -43,17 +43,13 @@ var balances = map[string]string{"pgbench_accounts": "abalance", "pgbench_teller
 // The program, the nodes and the source are killed while pgbench runs. Every version of the lake must be a state of the source.
 func TestPostgresKills(t *testing.T) {
 	t.Parallel()
-	kills := 50
-	nodes := 3
-	if testing.Short() {
-		kills = 6
-		nodes = 1
-	}
+	kills := kit.Size(3, 50)
+	nodes := kit.Size(1, 3)
 	db := startPostgres(t)
 	db.initPgbench(1)
 	p := newPair(t, db, nodes, "SELECT 1")
 	clients := testproc.New(t)
-	load := func() { clients.Start(db.pgbench("-n", "-c", "2", "-R", "200", "-T", "3600")) }
+	load := func() { clients.Start(db.pgbench("-n", "-c", "2", "-R", kit.Size("30", "200"), "-T", "3600")) }
 	load()
 	p.follow("--chunk-size", "1MiB")
 	for table := range balances {

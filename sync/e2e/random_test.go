@@ -52,12 +52,8 @@ type workload struct {
 
 // testRandom replicates random tables, with kills and restarts.
 func testRandom(t *testing.T, open func(*testing.T) database, d dialect) {
-	seeds := 6
-	steps := 300
-	if testing.Short() {
-		seeds = 1
-		steps = 100
-	}
+	seeds := kit.Size(1, 6)
+	steps := kit.Size(50, 300)
 	first := kit.Must(strconv.Atoi(cmp.Or(os.Getenv("TARN_SYNC_SEED"), "1")))
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

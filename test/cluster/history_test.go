@@ -214,6 +214,7 @@ func TestHistories(t *testing.T) {
 		clients.Go(func() {
 			for ctx.Err() == nil {
 				h.append(ctx, 2*who, writer, who%tables)
+				pace()
 			}
 		})
 		clients.Go(func() {
@@ -221,6 +222,7 @@ func TestHistories(t *testing.T) {
 				within, cancel := context.WithTimeout(ctx, appendWithin)
 				_ = h.read(within, 2*who+1, reader, who%tables) // what fails says nothing
 				cancel()
+				pace()
 			}
 		})
 	}

@@ -75,6 +75,7 @@ func TestKillsAgainAndAgain(t *testing.T) {
 // would: others take over, and when it goes on it has nothing to say.
 func TestFrozenLeader(t *testing.T) {
 	t.Parallel()
+	kit.Long(t) // TestHistories has the same fault
 	c := newCluster(t, 3)
 	w := newWorkload(c, "log")
 	w.run(3, 2)

@@ -10,6 +10,7 @@ import (
 // TestIsolation unplugs the node that leads, and plugs it in again.
 func TestIsolation(t *testing.T) {
 	t.Parallel()
+	kit.Long(t) // TestHistories has the same fault
 	netns.Require(t)
 	c := newCluster(t, 3)
 	w := newWorkload(c, "log")

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -122,11 +123,15 @@ func (w *workload) run(writers, readers int) {
 				} else {
 					w.look(ctx, cl)
 				}
+				pace()
 			}
 		})
 	}
 	w.t.Cleanup(w.halt)
 }
+
+// pace limits the rate of a client under -short, so that a wait for an election does not keep all cores busy.
+func pace() { time.Sleep(kit.Size(100*time.Millisecond, 0)) }
 
 // appendWithin is when a writer gives a batch up: its outcome is unknown then.
 const appendWithin = 15 * time.Second

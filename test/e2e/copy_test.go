@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -73,10 +72,7 @@ func TestCopyLoadsEachObjectOnce(t *testing.T) {
 }
 
 func testKilledCopy(t *testing.T, bucket string, create func(*testing.T, *testproc.Node) func(string, []byte) error) {
-	objects, err := strconv.Atoi(cmp.Or(os.Getenv("TARN_COPY_OBJECTS"), "3000"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	objects := envInt(t, "TARN_COPY_OBJECTS", kit.Size(1200, 3000))
 	n := testproc.Start(t)
 	put := create(t, n)
 	var puts errgroup.Group
@@ -179,7 +175,7 @@ func TestObjectContentInSQL(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
 	put := createInbox(t, n)
-	large := make([]byte, wire.MaxContentBytes)
+	large := make([]byte, kit.Size(5<<20, wire.MaxContentBytes))
 	rand.NewChaCha8([32]byte{}).Read(large)
 	if err := cmp.Or(put("small", []byte("text")), put("empty", nil), put("large", large)); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestExpressions compares the engine with DuckDB on random expressions that mix all types, at their edge values and in several
@@ -24,7 +25,7 @@ import (
 func TestExpressions(t *testing.T) {
 	t.Parallel()
 	seed := envInt(t, "TARN_DIFF_SEED", 1)
-	queries := 8 * envInt(t, "TARN_DIFF_QUERIES", diffQueries())
+	queries := 8 * envInt(t, "TARN_DIFF_QUERIES", kit.Size(100, 1000))
 	only := envInt(t, "TARN_DIFF_ONLY", -1)
 	d := newEdgeDiffer(t)
 

@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // shape is a column whose values look like one kind of real data, so that one
@@ -167,7 +168,8 @@ func (m *shapeMaker) sentence() string {
 // one whose segments end where vectors, zones and words of masks do.
 func shapeTables(rng *rand.Rand) []*diffTable {
 	large := &diffTable{name: "large", columns: shapeColumns()}
-	large.batches = shapeBatches(rng, true, format.BlockRows+4321, format.BlockRows+1024, format.BlockRows, 5000, 1)
+	rows := kit.Size(4096, format.BlockRows)
+	large.batches = shapeBatches(rng, true, format.BlockRows+4321, rows+1024, rows, 5000, 1)
 	edges := &diffTable{name: "edges", columns: shapeColumns()}
 	edges.batches = shapeBatches(rng, false, 1, 2, 63, 64, 65, 0, 1023, 1024, 1025, 2048, 4095, 4096, 8192, 8193)
 	for i, t := range []*diffTable{large, edges} {

@@ -26,6 +26,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -37,7 +38,7 @@ import (
 func TestDifferentialStatements(t *testing.T) {
 	t.Parallel()
 	duration, _ := time.ParseDuration(os.Getenv("TARN_DIFF_FOR"))
-	seeds := &seedRange{last: uint64(2 * diffQueries())}
+	seeds := &seedRange{last: kit.Size[uint64](30, 2000)}
 	workers := 1
 	switch seed := uint64(envInt(t, "TARN_DIFF_SEED", 0)); {
 	case duration > 0:

@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // diffColumns are the columns of every table of TestDifferential. All of
@@ -74,7 +75,7 @@ func (t *diffTable) ids(names ...string) (ids []int32) {
 func diffTables(rng *rand.Rand) []*diffTable {
 	m := &rowMaker{Rand: rng, schema: &schema.Schema{ID: 1, Fields: diffFields()}}
 	many := &diffTable{name: "many", partitionBy: []string{"p"}, sortBy: []string{"seq"}}
-	many.batches = m.batches(10, 100_000, 700, 300) // more than a block in one partition
+	many.batches = m.batches(10, kit.Size(5000, 100_000), 700, 300) // long: more than a block in one partition
 	parts := &diffTable{name: "parts", partitionBy: []string{"truncate(100, k)", "bucket(3, s)"}}
 	parts.batches = m.batches(6, 900, 500)
 	small := &diffTable{name: "small", partitionBy: []string{"p"}} // segments of which most values are the bounds

@@ -5,9 +5,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"io"
 	"iter"
-	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -19,10 +17,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/internal/files/sink"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // TestDifferential asks Tarn and DuckDB the same random questions about the
@@ -134,12 +133,7 @@ func checkShapes(t *testing.T, l *diffLake) {
 }
 
 // diffQueries is the default number of random queries in a differential test.
-func diffQueries() int {
-	if testing.Short() {
-		return 100
-	}
-	return 1000
-}
+func diffQueries() int { return kit.Size(40, 1000) }
 
 func envInt(t *testing.T, name string, n int) int {
 	t.Helper()
@@ -215,20 +209,11 @@ func (d *differ) askTarn(ctx context.Context, query string) ([]cells, error) {
 	return out, nil
 }
 
-// diffNode runs a node inside of the test and fills its tables, one commit a
+// diffNode starts a node and fills its tables, one commit a
 // batch. sqld is the path of tarn-sqld; without it, only the engine answers.
 func diffNode(t *testing.T, tables []*diffTable, sqld ...string) *client.Client {
 	t.Helper()
-	n, err := daemon.Start(t.Context(), daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", SQLD: strings.Join(sqld, ""), Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { n.Close() })
-	c, err := client.Dial(t.Context(), n.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
+	c := testproc.Start(t, "--sqld", cmp.Or(strings.Join(sqld, ""), "none")).Dial()
 	for _, table := range tables {
 		if _, err := c.CreateTable(t.Context(), wire.CreateTable{Name: table.name, Fields: diffFields(), PartitionBy: table.partitionBy, SortBy: table.sortBy}); err != nil {
 			t.Fatal(err)

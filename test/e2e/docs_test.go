@@ -43,7 +43,10 @@ func TestDocs(t *testing.T) {
 			continue
 		}
 		ran++
-		t.Run(filepath.Base(file), func(t *testing.T) { runDocument(t, script.String()) })
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			t.Parallel()
+			runDocument(t, script.String())
+		})
 	}
 	if ran == 0 {
 		t.Error("no document has an example to run")

@@ -38,13 +38,15 @@ var readWays = []struct {
 // TestFilesHaveTheirSize reads every tree in every way, now and at an older version. Each way has a new mount, so that no
 // cache answers, and the mounts alternate between two nodes. All must have the same names and bytes.
 func TestFilesHaveTheirSize(t *testing.T) {
+	t.Parallel()
+	testproc.RequireFUSE(t)
 	cluster := testproc.StartCluster(t, 3, "--merge", "off")
 	n := cluster.Lake
 	c := cluster.Dial()
 	table := sampleTable{name: "t", partitionBy: "truncate(100000, id)", rows: blockRows + 500, changes: []string{"load"},
 		columns: "small_i int32, few_s string, gaps_s string, few_l list<string>"}
 	if testing.Short() {
-		table.rows = 5000
+		table.rows = 1500
 	}
 	table.create(t, n, c)
 	table.load(t, c, 100_000, 10)

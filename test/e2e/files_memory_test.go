@@ -12,20 +12,19 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/internal/generate"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // TestFilesWithManyReaders reads 64 files at once, 16 of each format. The memory of the mount stays within its limit and 64 MiB.
 func TestFilesWithManyReaders(t *testing.T) {
+	kit.Long(t) // the files must be several times larger than the memory of a mount
 	t.Parallel()
+	testproc.RequireFUSE(t)
 	const segments = 16
 	const overhead = 64 << 20
 	limit := int64(128 << 20)
 	rows := int64(3 * blockRows)
-	if testing.Short() {
-		limit = 32 << 20
-		rows = blockRows / 2
-	}
 	n := testproc.Start(t, "--merge", "off")
 	loadLines(t, n, segments, rows)
 	dir, pid := n.StartMount("--memory-limit", fmt.Sprintf("%dMiB", limit>>20))

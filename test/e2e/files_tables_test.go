@@ -48,7 +48,6 @@ var typeTables = []sampleTable{
 	{name: "maps", columns: "s map<string, int64>, i map<int32, string>, l map<string, list<string>>, m map<string, map<int64, struct<a: float64>>>"},
 	{name: "one_row", columns: "s string, few_s string, l list<int32>", rows: 1},
 	{name: "partitions", columns: "country string, i int32, s string", partitionBy: "country", changes: []string{"load"}},
-	{name: "blocks", columns: "drifting_s string, few_l list<string>", rows: blockRows + 1001},
 }
 
 // changedTables have segments from before and after each kind of change.
@@ -79,8 +78,9 @@ var changedTables = []sampleTable{
 		"UPDATE %s SET few_s = 'new', i = NULL WHERE id %% 4 = 1", "UPDATE %s SET country = 'FR' WHERE id < 20", "widen|i|int64", "add|s string", "load"}},
 }
 
-// largeTables have three blocks. The short form leaves them out.
+// largeTables have several blocks. The short form leaves them out.
 var largeTables = []sampleTable{
+	{name: "blocks", columns: "drifting_s string, few_l list<string>", rows: blockRows + 1001},
 	{name: "more_blocks", columns: "b bool, small_d decimal(12,2), s string, few_s string, drifting_s string, gaps_s string, few_l list<string>", rows: 2*blockRows + 1001},
 	{name: "changed_blocks", columns: "small_i int16, few_s string, drifting_s string", rows: 2*blockRows + 1001, changes: []string{
 		fmt.Sprintf("DELETE FROM %%s WHERE id < %d OR id %%%% 5 = 0", blockRows), "widen|small_i|string", "add|l list<int32>"}},

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -26,6 +27,7 @@ type sampleLake struct {
 // every kind of change. The readers of Python and JavaScript need "make test-files".
 func TestFilesInEveryReader(t *testing.T) {
 	t.Parallel()
+	testproc.RequireFUSE(t)
 	l := startSampleLake(t)
 	controls := l.writeControls(t)
 	for _, r := range fileReaders {
@@ -204,9 +206,7 @@ func openDuck(t *testing.T) *sql.DB {
 // checkFilters lets DuckDB look for the least and the greatest value and the nulls of each column. It skips row groups by their
 // statistics, so it finds fewer rows in the files than in a copy if those are wrong.
 func (l *sampleLake) checkFilters(t *testing.T) {
-	if testing.Short() {
-		t.Skip("hundreds of queries: make test-files runs them")
-	}
+	kit.Long(t)
 	db := openDuck(t)
 	for _, table := range l.tables {
 		files := duckFiles(treeDir(l.mount, "parquet", table.name))

@@ -26,6 +26,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -41,7 +42,7 @@ const (
 // fuzzSettings returns how long the test runs, and with which seed: TARN_FUZZ_FOR=10m
 // TARN_FUZZ_SEED=7. A seed gives each worker the same requests again.
 func fuzzSettings(t *testing.T) (span time.Duration, seed uint64, long bool) {
-	span = 8 * time.Second
+	span = kit.Size(3*time.Second, 8*time.Second)
 	seed = 1
 	if s := os.Getenv("TARN_FUZZ_FOR"); s != "" {
 		d, err := time.ParseDuration(s)
@@ -66,6 +67,7 @@ func fuzzSettings(t *testing.T) (span time.Duration, seed uint64, long bool) {
 // No process ends, the node stays within its memory, and another user can log in and gets answers to small queries. The long form,
 // make fuzz-node, also wants each of these answers within a second.
 func TestFuzzNode(t *testing.T) {
+	t.Parallel()
 	span, seed, long := fuzzSettings(t)
 	t.Logf("TARN_FUZZ_SEED=%d", seed)
 	n, nobody := startAllPorts(t, "--memory-limit", fuzzLimit, "--s3-memory", fuzzGateway, "--trash-for", "1s", "--profiles", profiles())
@@ -87,7 +89,9 @@ func TestFuzzNode(t *testing.T) {
 		most = math.MaxInt64
 	}
 	stopWatching := startWatcher(n, nobody.named(n, "bob", "reader"), patience)
-	yieldProcessors(t)
+	if long { // the priority also applies to all later tests, and to their nodes
+		yieldProcessors(t)
+	}
 	var sent atomic.Int64
 	var all sync.WaitGroup
 	all.Go(func() { watchMemory(ctx, n) })
@@ -219,7 +223,7 @@ func TestWatchAnswers(t *testing.T) {
 	t.Parallel()
 	var v visitor
 	if json.Unmarshal([]byte(os.Getenv("TARN_WATCH")), &v) != nil {
-		t.Skip("TestFuzzNode runs it")
+		return // not a child of TestFuzzNode
 	}
 	patience, err := time.ParseDuration(os.Getenv("TARN_WATCH_PATIENCE"))
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // hiddenPorts has an adapter for each port. An adapter connects a client, and returns the function that sends one random request.
@@ -57,10 +59,7 @@ func TestHiddenValuesDoNotMatter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	requests := uint64(1000)
-	if testing.Short() {
-		requests = 30
-	}
+	requests := kit.Size(20, uint64(1000))
 	plain := startTwin(t, false)
 	secret := startTwin(t, true)
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -63,7 +65,7 @@ func TestHostileQueries(t *testing.T) {
 		`SELECT ` + strings.Repeat("coalesce(upper(s), ", 150) + "s" + strings.Repeat(")", 150) + ` FROM wide LIMIT 1`,
 		`SELECT ` + strings.Repeat("n + ", 150) + `n AS x FROM wide ORDER BY x` + strings.Repeat(", x", 20_000) + ` LIMIT 1`,
 	} {
-		if testing.Short() && i%3 != 0 {
+		if testing.Short() && !slices.Contains([]int{0, 4, 9}, i) { // too many keys, too much memory, deep nesting
 			continue
 		}
 		err := readAll(t.Context(), c, query)
@@ -116,15 +118,18 @@ func TestPausedReaders(t *testing.T) {
 	}
 }
 
-// TestSmallQueriesPass starts 200 large queries, of which one would take minutes for all. count(*) is
+// TestSmallQueriesPass starts many large queries, of which one would take minutes for all. count(*) is
 // answered before any of them has ended.
 func TestSmallQueriesPass(t *testing.T) {
+	t.Parallel()
 	n := startWide(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	var ended atomic.Int32
 	c := n.Dial()
-	for range 200 {
+	large := kit.Size[int32](40, 200)
+	small := kit.Size(3, 20)
+	for range large {
 		running.Go(func() {
 			err := readAll(ctx, c, `SELECT `+repeated("sum(n %% (%d + 1) + length(s))", 1000)+` FROM wide GROUP BY n % 5`)
 			ended.Add(1)
@@ -133,11 +138,11 @@ func TestSmallQueriesPass(t *testing.T) {
 			}
 		})
 	}
-	for range 20 {
+	for range small {
 		n.WantQuery("SELECT count(*) FROM wide", "70000")
 	}
-	if got := ended.Load(); got > 100 {
-		t.Errorf("%d of 200 large queries had ended before 20 small ones; want them to be still running", got)
+	if got := ended.Load(); got > large/2 {
+		t.Errorf("%d of %d large queries had ended before %d small ones; want them to be running", got, large, small)
 	}
 	cancel()
 	running.Wait()

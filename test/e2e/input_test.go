@@ -23,7 +23,8 @@ func TestJSONSuite(t *testing.T) {
 		t.Fatalf("%d files, %v", len(files), err)
 	}
 	n := testproc.Start(t)
-	for i, path := range files {
+	for i := 0; i < len(files); i += kit.Size(8, 1) {
+		path := files[i]
 		name := filepath.Base(path)
 		r := n.Try("ingest", fmt.Sprintf("t%d", i), path, "--create", "--format", "json")
 		if taken := r.Status == 0; taken != strings.HasPrefix(name, "y_") {
@@ -46,7 +47,7 @@ func TestDamagedFiles(t *testing.T) {
 		filepath.Join(dir, "parquet", "alltypes_plain.parquet"), filepath.Join(dir, "parquet", "nested_lists.snappy.parquet"),
 		filepath.Join(dir, "avro", "weather-zstd.avro"), filepath.Join(dir, "avro", "weather-snappy.avro"),
 	}
-	for round := range 40 {
+	for round := range kit.Size(12, 40) {
 		path := good[round%len(good)]
 		b, err := os.ReadFile(path)
 		if err != nil {
@@ -103,8 +104,7 @@ func TestDamagedSegments(t *testing.T) {
 	}
 	os.Chmod(segment, 0o644)
 	rng := rand.New(rand.NewPCG(1, 1))
-	noticed := 0
-	for range 12 {
+	for range kit.Size(3, 12) {
 		broken := append([]byte{}, whole...)
 		broken[rng.IntN(len(broken))] ^= 0x10
 		if err := os.WriteFile(segment, broken, 0o644); err != nil {
@@ -117,12 +117,9 @@ func TestDamagedSegments(t *testing.T) {
 		}
 		if v := n.Try("segment", "verify", "t"); v.Status == 0 {
 			t.Errorf("verify found nothing in a damaged segment: %s", v.Stdout)
-		} else {
-			noticed++
 		}
 		n.Kill()
 	}
-	t.Logf("verify noticed %d of 12 flips", noticed)
 }
 
 func TestFailedIngestChangesNothing(t *testing.T) {
@@ -160,6 +157,7 @@ func TestFailedIngestChangesNothing(t *testing.T) {
 // node: both stay under the limit. TARN_MEMORY_TEST=full makes it 512 MiB and
 // 2 GiB; otherwise it is 512 MiB and 700 MiB, enough to see growth.
 func TestMemory(t *testing.T) {
+	kit.Long(t)
 	t.Parallel()
 	const limit = 512 << 20
 	size := int64(700 << 20)

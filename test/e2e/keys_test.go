@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -57,20 +58,14 @@ var keyModel = porcupine.Model{
 // porcupine find an order of all calls that explains their answers.
 func TestUpsertsAreLinearizable(t *testing.T) {
 	t.Parallel()
-	keys := int64(1000)
-	span := time.Minute
-	if testing.Short() {
-		keys = 50
-		span = 3 * time.Second
-	}
+	keys := kit.Size[int64](20, 1000)
+	calls := kit.Size[int64](15, 1000) // of each client
 	n := testproc.Start(t)
 	c := n.Dial()
 	if _, err := c.SQL(t.Context(), "CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT)"); err != nil {
 		t.Fatal(err)
 	}
 
-	ctx, cancel := context.WithTimeout(t.Context(), span)
-	defer cancel()
 	began := time.Now()
 	var mu sync.Mutex
 	var history []porcupine.Operation
@@ -78,7 +73,7 @@ func TestUpsertsAreLinearizable(t *testing.T) {
 	for who := range 20 {
 		clients.Go(func() {
 			rng := rand.New(rand.NewPCG(uint64(who), 5))
-			for call := int64(1); ctx.Err() == nil; call++ {
+			for call := int64(1); call <= calls; call++ {
 				op := keyOperation{[]string{"upsert", "upsert", "delete", "read"}[rng.IntN(4)], rng.Int64N(keys), call*100 + int64(who)}
 				at := int64(time.Since(began))
 				got, err := op.run(t.Context(), c)

@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -16,23 +14,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
-
-// killRounds is how often the node is killed. The full 200 rounds take about a minute.
-func killRounds(t *testing.T) int {
-	if s := os.Getenv("TARN_KILL_ROUNDS"); s != "" {
-		n, err := strconv.Atoi(s)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return n
-	}
-	if testing.Short() {
-		return 40
-	}
-	return 200
-}
 
 // TestKill appends from several writers while the node is killed again and
 // again. A row is acknowledged when Append returns without an error; rows of
@@ -44,12 +28,15 @@ func TestKill(t *testing.T) {
 	n.Tarn("table", "create", "log", "--schema", "batch int64, line int64", "--partition-by", "bucket(2, line)", "--flush-interval", "5ms")
 	var ledger ledger
 	rng := rand.New(rand.NewPCG(7, 7))
-	for range killRounds(t) {
+	rounds := envInt(t, "TARN_KILL_ROUNDS", kit.Size(6, 200))
+	for range rounds {
+		before := ledger.ackedCount()
 		ctx, cancel := context.WithCancel(t.Context())
 		var writers sync.WaitGroup
 		for range 4 {
 			writers.Go(func() { ledger.write(ctx, t, n.Addr) })
 		}
+		kit.Await(t, "an acknowledged append", func() bool { return ledger.ackedCount() > before })
 		time.Sleep(time.Duration(rng.IntN(120)) * time.Millisecond) // chooses the moment, waits for nothing
 		n.Kill()
 		cancel()
@@ -58,9 +45,6 @@ func TestKill(t *testing.T) {
 	}
 	ledger.check(t, n)
 	n.Tarn("segment", "verify", "log")
-	if len(ledger.acked) < killRounds(t) {
-		t.Errorf("only %d appends were acknowledged in %d rounds: the test shows little", len(ledger.acked), killRounds(t))
-	}
 	t.Logf("%d batches acknowledged, %d of unknown outcome", len(ledger.acked), len(ledger.unknown))
 }
 
@@ -70,6 +54,12 @@ type ledger struct {
 	next    int64
 	acked   []int64
 	unknown []int64
+}
+
+func (l *ledger) ackedCount() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.acked)
 }
 
 const rowsPerBatch = 7

@@ -8,6 +8,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestRandomChanges runs random statements that change rows in Tarn and in DuckDB. Each must change as many
@@ -23,15 +25,13 @@ func TestRandomChanges(t *testing.T) {
 	defer db.Close()
 	d := &differ{tarn: n.Dial(), duck: db}
 
-	statements := 4000
-	if testing.Short() {
-		statements = 1000
-	}
+	statements := kit.Size(150, 4000)
+	perTable := kit.Size(50, 200)
 	g := &changes{Rand: rand.New(rand.NewPCG(7, 7))}
 	for i := range statements {
-		if i%200 == 0 {
-			d.createChanged(t, fmt.Sprint("t", i/200), []string{"", "b", "bucket(4, id)"}[i/200%3])
-			g.table = fmt.Sprint("t", i/200)
+		if i%perTable == 0 {
+			d.createChanged(t, fmt.Sprint("t", i/perTable), []string{"", "b", "bucket(4, id)"}[i/perTable%3])
+			g.table = fmt.Sprint("t", i/perTable)
 		}
 		statement := g.statement()
 		if g.IntN(4) == 0 && !strings.Contains(statement, "BY SOURCE") { // for which DuckDB 1.5 returns values of no row
@@ -276,10 +276,7 @@ func TestRandomTransactions(t *testing.T) {
 	d.createChanged(t, "plain", "b")
 	d.createKeyed(t, "keyed", "id")
 
-	transactions := 120
-	if testing.Short() {
-		transactions = 40
-	}
+	transactions := kit.Size(12, 120)
 	for range transactions {
 		d.transaction(t, g)
 		for _, table := range []string{"plain", "keyed"} {
@@ -356,7 +353,7 @@ func TestRandomUpserts(t *testing.T) {
 	for i, key := range []string{"id", "b, id"} {
 		g.table = fmt.Sprint("t", i)
 		d.createKeyed(t, g.table, key)
-		for range 100 {
+		for range kit.Size(20, 100) {
 			d.changeReturning(t, g.upsert(key)+" RETURNING *, a + id")
 			d.compareChanged(t, g.table)
 		}

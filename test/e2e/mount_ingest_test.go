@@ -21,10 +21,9 @@ const rowsPerDrop = 50
 // TestMountTakesEachFileOnce has four writers put files into the drop box,
 // while first the node of the mount is killed, and then the mount itself.
 func TestMountTakesEachFileOnce(t *testing.T) {
-	files := 1000
-	if testing.Short() {
-		files = 80
-	}
+	t.Parallel()
+	testproc.RequireFUSE(t)
+	files := kit.Size(40, 1000)
 	c := testproc.StartCluster(t, 3)
 	n := c.Lake
 	n.Tarn("table", "create", "drops", "--schema", "file int64, n int64")

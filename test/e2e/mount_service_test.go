@@ -24,8 +24,9 @@ type mountPoint struct {
 }
 
 func newMountPoint(t *testing.T, n *testproc.Lake) *mountPoint {
-	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
-		t.Skip("mounting needs /dev/fuse and root")
+	testproc.RequireFUSE(t)
+	if os.Geteuid() != 0 {
+		t.Skip("needs root, for mounts in the background")
 	}
 	m := &mountPoint{t: t, n: n, dir: t.TempDir(), cache: t.TempDir(), log: filepath.Join(t.TempDir(), "log")}
 	t.Cleanup(func() {

@@ -2,9 +2,9 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -14,29 +14,24 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // mountQueries is how many queries each engine runs: `make test-mount` wants 200.
 func mountQueries(t *testing.T) int {
-	text := os.Getenv("TARN_MOUNT_QUERIES")
-	if text == "" {
-		return 6
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
+	return envInt(t, "TARN_MOUNT_QUERIES", 6)
 }
 
 // engine runs a query and returns its rows as lines of CSV.
 type engine func(query string) ([]string, error)
 
-// TestMountShowsOneVersion queries a mounted table while each commit changes 40
+// TestMountShowsOneVersion queries a mounted table while each commit changes many
 // partitions, and nodes are killed. An answer has all rows of a commit or none.
 // Errors are right, too, but at least half of the queries have an answer.
 func TestMountShowsOneVersion(t *testing.T) {
+	t.Parallel()
+	testproc.RequireFUSE(t)
 	c := testproc.StartCluster(t, 3)
 	c.Tarn("table", "create", "books", "--schema", "part int64, batch int64", "--partition-by", "part")
 	dir := c.Mount()
@@ -64,7 +59,10 @@ func TestMountShowsOneVersion(t *testing.T) {
 		close(done)
 	}()
 	for i := 0; !within(done, 2*time.Second); i++ {
-		c.Nodes[i%len(c.Nodes)].Restart()
+		n := c.Nodes[i%len(c.Nodes)]
+		n.Kill()
+		within(done, time.Second) // the length of the outage
+		n.Start()
 	}
 	cancel()
 	writer.Wait()
@@ -91,7 +89,7 @@ func within(done <-chan struct{}, d time.Duration) bool {
 	}
 }
 
-const bookParts = 40
+func bookParts() int64 { return kit.Size[int64](5, 40) }
 
 // writeBooks commits a batch every second until ctx ends. Each has a row for each
 // partition. After an error the batch may be there or not.
@@ -106,7 +104,7 @@ func writeBooks(ctx context.Context, c *client.Client) {
 func appendBook(ctx context.Context, c *client.Client, batch int64) error {
 	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{
 		{Name: "part", Type: arrow.PrimitiveTypes.Int64}, {Name: "batch", Type: arrow.PrimitiveTypes.Int64}}, nil))
-	for i := range int64(bookParts) {
+	for i := range bookParts() {
 		b.Field(0).(*array.Int64Builder).Append(batch/10 + i) // now and then a new partition
 		b.Field(1).(*array.Int64Builder).Append(batch)
 	}
@@ -132,8 +130,8 @@ func readBooks(t *testing.T, table string, ask engine) {
 		answers++
 		batches, sizes, _ := strings.Cut(rows[0], ",")
 		versions[batches] = true
-		if sizes != "40,40" {
-			t.Errorf("%s: the smallest and the largest of %s batches have %s rows; want 40,40", table, batches, sizes)
+		if want := fmt.Sprintf("%d,%[1]d", bookParts()); sizes != want {
+			t.Errorf("%s: the smallest and the largest of %s batches have %s rows; want %s", table, batches, sizes, want)
 		}
 	}
 

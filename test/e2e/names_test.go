@@ -37,7 +37,7 @@ func TestViews(t *testing.T) {
 	host, port := servePostgres(t, n)
 	psql := func(text string, flags ...string) string {
 		flags = append(flags, "-X", "-A", "-h", host, "-p", port, "-U", "ana", "lake", "-c", text)
-		out, err := exec.CommandContext(t.Context(), "psql", flags...).CombinedOutput()
+		out, err := exec.CommandContext(t.Context(), psqlProgram(t), flags...).CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", text, err, out)
 		}

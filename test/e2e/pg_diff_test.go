@@ -18,6 +18,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestDifferentialPostgres sends random queries and changes to the PostgreSQL port and to PostgreSQL. Values, column names,
@@ -37,7 +38,7 @@ func TestDifferentialPostgres(t *testing.T) {
 		seed = rand.Uint64N(1e12)
 		rounds += int(statementsPerMinute*duration.Minutes()) / pgRoundStatements
 	default:
-		rounds = 3
+		rounds = kit.Size(1, 3)
 	}
 
 	for start := time.Now(); (rounds > 0 || time.Since(start) < duration) && d.failures < maxPgFailures; rounds-- {

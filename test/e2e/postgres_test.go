@@ -63,13 +63,20 @@ func TestEverydaySQLInPsql(t *testing.T) {
 	}))
 }
 
+// psqlProgram returns the path of psql, or skips the test.
+func psqlProgram(t *testing.T) string {
+	t.Helper()
+	path, err := exec.LookPath("psql")
+	if err != nil {
+		t.Skip("needs psql: apt-get install postgresql-client")
+	}
+	return path
+}
+
 // comparePsql has psql run statements, and compares the answers with those of the Go client.
 func comparePsql(t *testing.T, n *testproc.Node, statements []string) {
 	t.Helper()
-	psql, err := exec.LookPath("psql")
-	if err != nil {
-		t.Skip("psql is not installed: apt-get install postgresql-client")
-	}
+	psql := psqlProgram(t)
 	var script strings.Builder
 	for _, statement := range statements {
 		script.WriteString(strings.TrimRight(statement, "; \n") + ";\n\\echo " + endOfStatement + "\n")
@@ -131,7 +138,7 @@ func TestPsqlCopy(t *testing.T) {
 	if err := os.WriteFile(file, []byte("id,name\n1,\"a, b\"\n2,\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "psql", "-X", "-v", "ON_ERROR_STOP=1", "-h", host, "-p", port, "-U", "ana", "lake")
+	cmd := exec.CommandContext(t.Context(), psqlProgram(t), "-X", "-v", "ON_ERROR_STOP=1", "-h", host, "-p", port, "-U", "ana", "lake")
 	cmd.Stdin = strings.NewReader("CREATE TABLE t (id BIGINT, name VARCHAR);\n\\copy t from '" + file + "' csv header\nCOPY t (id) FROM stdin;\n3\n4\n\\.\nSELECT 5;\n")
 	if out, err := cmd.CombinedOutput(); err != nil || strings.Count(string(out), "COPY 2\n") != 2 {
 		t.Errorf("psql: %v\n%s", err, out)
@@ -142,10 +149,7 @@ func TestPsqlCopy(t *testing.T) {
 // TestPsqlViews runs the commands of psql that describe views and schemas.
 func TestPsqlViews(t *testing.T) {
 	t.Parallel()
-	psql, err := exec.LookPath("psql")
-	if err != nil {
-		t.Skip("psql is not installed: apt-get install postgresql-client")
-	}
+	psql := psqlProgram(t)
 	n := startSQLNode(t)
 	n.Tarn("query", "CREATE TABLE orders (id BIGINT NOT NULL, total DECIMAL(10,2))")
 	n.Tarn("query", "CREATE SCHEMA shop")

@@ -21,6 +21,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/ipc"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -171,12 +172,14 @@ func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=96m"); err != nil {
-		t.Skipf("cannot mount a small disk: %v", err)
+		t.Skipf("needs root, to mount a small disk: %v", err)
 	}
 	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
 	n := testproc.NewNode(t)
-	n.Dir = dir
+	n.Dir = filepath.Join(dir, "lake")
 	n.Start()
+	kit.Await(t, "the node's reserve", func() bool { return exists(filepath.Join(n.Dir, "raft", "ballast")) })
+	kit.Must(0, os.WriteFile(filepath.Join(dir, "filler"), make([]byte, kit.Size(56<<20, 0)), 0o600))
 	n.Tarn("table", "create", "t", "--schema", "id int64, noise string")
 	rows := 0
 	for round := range 200 {

@@ -33,13 +33,22 @@ const (
 	retailDistinct = `count(*), count(distinct "InvoiceNo"), count(distinct "StockCode"), count(distinct "CustomerID"), count(distinct "Country"), sum("Quantity")`
 )
 
-// loadRetail ingests the days, one commit a file.
+// loadRetail ingests the days, one commit a file. The short form has only the first days.
 func loadRetail(t *testing.T) (*testproc.Node, []string) {
 	dir := kit.Data(t, "retail", "by-day")
 	files, err := filepath.Glob(filepath.Join(dir, "*.csv"))
 	if err != nil || len(files) != 305 {
 		t.Fatalf("%d files, %v; want 305", len(files), err)
 	}
+	if testing.Short() {
+		dir = t.TempDir()
+		files = files[:8]
+		for i, file := range files {
+			files[i] = filepath.Join(dir, filepath.Base(file))
+			kit.Must(0, os.WriteFile(files[i], kit.Must(os.ReadFile(file)), 0o600))
+		}
+	}
+
 	n := testproc.Start(t)
 	n.Tarn("ingest", "retail", files[0], "--create", "--partition-by", `month("InvoiceDate")`, "--sort-by", "InvoiceDate", "--key", "first")
 	n.Tarn("table", "alter", "retail", "set", "retain-versions=1000") // otherwise a slow load loses old versions that need space
@@ -54,8 +63,9 @@ func TestRetail(t *testing.T) {
 	t.Run("Go client", func(t *testing.T) { retailClient(t, n.For(t)) })
 	t.Run("another Flight client", func(t *testing.T) { retailFlight(t, n.For(t)) })
 	t.Run("a version a day", func(t *testing.T) { retailVersions(t, n.For(t), files) })
-	t.Run("again", func(t *testing.T) { retailAgain(t, n.For(t)) })
+	t.Run("again", func(t *testing.T) { retailAgain(t, n.For(t), files) })
 	t.Run("mounted", func(t *testing.T) {
+		kit.Long(t) // the known answers are for all days
 		m := n.For(t).Mount()
 		t.Run("Parquet by DuckDB", func(t *testing.T) { retailDuck(t, m) })
 		t.Run("CSV by sort and awk", func(t *testing.T) { retailAwk(t, m) })
@@ -68,6 +78,7 @@ func TestRetail(t *testing.T) {
 }
 
 func retailCLI(t *testing.T, n *testproc.Lake) {
+	kit.Long(t) // the known answers are for all days
 	n.WantQuery("SELECT "+retailDistinct+" FROM retail", retailCounts)
 	n.WantQuery(`SELECT sum("Quantity" * "UnitPrice"), min("InvoiceDate"), max("InvoiceDate") FROM retail`,
 		retailRevenue+","+retailFirst+","+retailLast)
@@ -82,6 +93,7 @@ func retailCLI(t *testing.T, n *testproc.Lake) {
 }
 
 func retailClient(t *testing.T, n *testproc.Lake) {
+	kit.Long(t) // the known answers are for all days
 	c := n.Dial()
 	q := &expr.Query{
 		Table: "retail",
@@ -113,6 +125,7 @@ func retailClient(t *testing.T, n *testproc.Lake) {
 
 // retailFlight uses arrow-go's client and bare SQL: nothing of ours.
 func retailFlight(t *testing.T, n *testproc.Lake) {
+	kit.Long(t) // the known answers are for all days
 	c, err := flight.NewClientWithMiddleware(n.Addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
@@ -188,9 +201,13 @@ func csvRows(t *testing.T, file string) int64 {
 	return int64(strings.Count(string(b), "\n")) - 1
 }
 
-func retailAgain(t *testing.T, n *testproc.Lake) {
-	n.Tarn("ingest", "retail", kit.Data(t, "retail", "by-day"), "--key", "first")
-	n.WantQuery("SELECT count(*) FROM retail", fmt.Sprint(retailRows))
+func retailAgain(t *testing.T, n *testproc.Lake, files []string) {
+	rows := int64(0)
+	for _, file := range files {
+		rows += csvRows(t, file)
+	}
+	n.Tarn("ingest", "retail", filepath.Dir(files[0]), "--key", "first")
+	n.WantQuery("SELECT count(*) FROM retail", fmt.Sprint(rows))
 }
 
 func retailDuck(t *testing.T, mnt string) {

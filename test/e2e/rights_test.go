@@ -109,10 +109,7 @@ func TestRightsAgreeWithPostgreSQL(t *testing.T) {
 	}
 
 	allowed := 0
-	sets := 1000
-	if testing.Short() {
-		sets = 25
-	}
+	sets := kit.Size(6, 1000)
 	for seed := range uint64(sets) {
 		r := rand.New(rand.NewPCG(seed, 44))
 		script := `DROP TABLE IF EXISTS s.t; REVOKE g0, g1 FROM u0, u1; REVOKE g0 FROM g1; REVOKE ALL ON SCHEMA s FROM u0, u1, g0, g1, PUBLIC;

@@ -1,20 +1,22 @@
 package e2e
 
 import (
+	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 func awaitAnswer(t *testing.T, c *pgx.Conn, query, want string) {
 	t.Helper()
-	for patience := time.Now().Add(time.Minute); !strings.Contains(textAnswer(t, c, query), want); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(patience) {
-			t.Fatalf("%s = %q, want %q", query, textAnswer(t, c, query), want)
+	kit.Until(t, func() error {
+		if got := textAnswer(t, c, query); !strings.Contains(got, want) {
+			return fmt.Errorf("%s = %q, want %q", query, got, want)
 		}
-	}
+		return nil
+	})
 }
 
 // Windows need tarn-sqld, which calls the node back as the owner.

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
@@ -141,9 +140,7 @@ func searchTexts(t *testing.T, c *client.Client, column, words, language string)
 
 // TestSearchQuality computes nDCG@10 for the 225 queries of the Cranfield collection, with binary judgements.
 func TestSearchQuality(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-search runs it")
-	}
+	kit.Long(t)
 	t.Parallel()
 	judgements, err := os.ReadFile(kit.Data(t, "cranfield", "cranqrel"))
 	if err != nil {
@@ -215,9 +212,7 @@ func naiveTop(texts [][]string, query string) []float64 {
 
 // TestSearchOnThreeNodes compares scores with naiveTop: in small segments without indexes, after a merge, and without one node.
 func TestSearchOnThreeNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-search runs it")
-	}
+	kit.Long(t)
 	texts := slices.Repeat(cranfield(t, "cran.all.1400"), 6)
 	cluster := testproc.StartCluster(t, 3, "--merge", "off")
 	c := cluster.Dial()
@@ -251,9 +246,8 @@ func TestSearchOnThreeNodes(t *testing.T) {
 		n.Kill()
 		n.Start("--merge", "on")
 	}
-	for isMerged := regexp.MustCompile(`bm25 in [1-4] segment`); !isMerged.MatchString(plan()); {
-		time.Sleep(200 * time.Millisecond)
-	}
+	isMerged := regexp.MustCompile(`bm25 in [1-4] segment`)
+	kit.Await(t, "the merges", func() bool { return isMerged.MatchString(plan()) })
 	compare("after merges")
 	cluster.Nodes[2].Kill()
 	compare("without a node")

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -17,9 +17,6 @@ type terminal struct {
 	t      *testing.T
 	socket string
 }
-
-// patience is how long a screen may take to show something. Tests end with the screen, not with the time.
-const patience = time.Minute
 
 // openShell runs "tarn sql" in a terminal of that width, with 24 rows. The home directory keeps the history.
 func openShell(t *testing.T, n *testproc.Node, home string, width int, env ...string) *terminal {
@@ -34,9 +31,7 @@ func openShell(t *testing.T, n *testproc.Node, home string, width int, env ...st
 func openTerminal(t *testing.T, width int, command ...string) *terminal {
 	t.Helper()
 	if _, err := exec.LookPath("tmux"); err != nil {
-		if out, err := exec.Command("apt-get", "install", "-y", "-qq", "tmux").CombinedOutput(); err != nil {
-			t.Skipf("this test needs tmux, which cannot be installed: %v\n%s", err, out)
-		}
+		t.Skip("needs tmux")
 	}
 
 	term := &terminal{t, filepath.Join(t.TempDir(), "tmux")}
@@ -88,15 +83,15 @@ func (x *terminal) screen() string {
 // waitFor waits until the screen shows these texts in this order, and returns it.
 func (x *terminal) waitFor(texts ...string) string {
 	x.t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
-		screen := x.screen()
-		if containsInOrder(screen, texts) {
-			return screen
+	var screen string
+	kit.Until(x.t, func() error {
+		screen = x.screen()
+		if !containsInOrder(screen, texts) {
+			return fmt.Errorf("the screen does not show %q:\n%s", texts, screen)
 		}
-		if time.Now().After(end) {
-			x.t.Fatalf("the screen does not show %q:\n%s", texts, screen)
-		}
-	}
+		return nil
+	})
+	return screen
 }
 
 func containsInOrder(screen string, texts []string) bool {
@@ -204,14 +199,9 @@ func TestShellCancel(t *testing.T) {
 // waitForEnd waits until the shell has ended, and its terminal with it.
 func (x *terminal) waitForEnd() {
 	x.t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
-		if exec.Command("tmux", "-S", x.socket, "list-sessions").Run() != nil {
-			return
-		}
-		if time.Now().After(end) {
-			x.t.Fatalf("the shell has not ended:\n%s", x.screen())
-		}
-	}
+	kit.Await(x.t, "the end of the shell", func() bool {
+		return exec.Command("tmux", "-S", x.socket, "list-sessions").Run() != nil
+	})
 }
 
 // TestShellChart draws bars that fill the width of the terminal.

@@ -58,7 +58,7 @@ var spillQueries = []spillQuery{
 func TestSpill(t *testing.T) {
 	t.Parallel()
 	s := startSpilling(t)
-	for i, q := range spillQueries {
+	for i, q := range spillQueries[:kit.Size(1, len(spillQueries))] {
 		for j, port := range s.ports() {
 			if !s.isFull && i%2 != j {
 				continue

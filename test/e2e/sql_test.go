@@ -31,7 +31,7 @@ func startShop(t *testing.T, flags ...string) (n *testproc.Node, dir string) {
 	t.Helper()
 	n = startSQLNode(t, flags...)
 	dir = filepath.Join(t.TempDir(), "shop")
-	n.Tarn("generate", dir, "--rows", "40000", "--file-rows", "9000")
+	n.Tarn("generate", dir, "--rows", kit.Size("4000", "40000"), "--file-rows", kit.Size("900", "9000"))
 	for _, table := range shopTables {
 		n.Tarn("ingest", table, filepath.Join(dir, table), "--create")
 	}
@@ -154,10 +154,7 @@ func TestKilledSQLD(t *testing.T) {
 	c := n.Dial()
 	statement := "SELECT count(*), sum(l.quantity) FROM order_lines l JOIN orders o USING (order_id) JOIN products p USING (product_id), range(1)"
 	want := answerOf(t, c, statement)
-	rounds := 30
-	if testing.Short() {
-		rounds = 8
-	}
+	rounds := kit.Size(3, 30)
 	var answered, failed atomic.Int64
 	ctx, cancel := context.WithCancel(t.Context())
 	var askers sync.WaitGroup
@@ -177,7 +174,7 @@ func TestKilledSQLD(t *testing.T) {
 			}
 		})
 	}
-	for range rounds {
+	for round := 0; round < rounds || failed.Load() == 0 && round < 30; round++ {
 		before := answered.Load()
 		for answered.Load() == before && !t.Failed() {
 			time.Sleep(time.Millisecond) // it works again
@@ -221,7 +218,7 @@ func TestHungryQuery(t *testing.T) {
 		_, err := (&differ{tarn: c}).askTarn(ctx, "SELECT a.order_id, list(b.page ORDER BY c.page) FROM orders a, clicks b, clicks c GROUP BY ALL")
 		hungry <- err
 	}()
-	for range 20 {
+	for range kit.Size(3, 20) {
 		if got := answerOf(t, c, "SELECT count(*) FROM orders o FULL JOIN orders p USING (order_id)"); got != answerOf(t, c, "SELECT count(*) FROM orders") {
 			t.Fatalf("got %s", got)
 		}
@@ -299,6 +296,7 @@ func (d *differ) compareSQLD(t *testing.T, q *diffQuery) {
 // TestSQLOnThreeNodes: a cluster gives the answers of a single node. Every node answers a join, although only one has
 // tarn-sqld, which reads with the rights of a token that may only read. When that is revoked, it reads no more.
 func TestSQLOnThreeNodes(t *testing.T) {
+	t.Parallel()
 	c := testproc.NewCluster(t, func(n *testproc.Node) {
 		program := testproc.SQLD
 		if n.Name != "n1" {

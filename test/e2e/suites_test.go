@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -74,15 +75,16 @@ var sqlSuites = []sqlSuite{
 // TARN_SQL_SCALE=1, as in "make test-sql", sets the scale factor. Then the queries also run on three nodes and
 // in psql.
 func TestSQLSuites(t *testing.T) {
-	scale, err := strconv.ParseFloat(cmp.Or(os.Getenv("TARN_SQL_SCALE"), "0.1"), 64)
+	t.Parallel()
+	scale, err := strconv.ParseFloat(cmp.Or(os.Getenv("TARN_SQL_SCALE"), kit.Size("0.01", "0.1")), 64)
 	if err != nil {
 		t.Fatalf("TARN_SQL_SCALE: %v", err)
 	}
 	thorough := os.Getenv("TARN_SQL_SCALE") != ""
 	for _, s := range sqlSuites {
 		t.Run(s.name, func(t *testing.T) {
-			if testing.Short() && !s.always && !thorough {
-				t.Skip("make test-sql runs it")
+			if !s.always && !thorough {
+				kit.Long(t)
 			}
 			s.run(t, scale, thorough)
 		})

@@ -5,23 +5,20 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // untilAnswer repeats a query until it has the wanted result.
 func untilAnswer(t *testing.T, c *pgx.Conn, query, want string) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		got := textAnswer(t, c, query)
-		if got == want {
-			return
+	kit.Until(t, func() error {
+		if got := textAnswer(t, c, query); got != want {
+			return fmt.Errorf("%s = %q, want %q", query, got, want)
 		}
-		if time.Now().After(end) {
-			t.Fatalf("%s = %q, want %q", query, got, want)
-		}
-	}
+		return nil
+	})
 }
 
 func TestSystemTablesOnPostgresPort(t *testing.T) {

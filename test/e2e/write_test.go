@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -63,6 +64,7 @@ func TestWritesLikeDuckDB(t *testing.T) {
 // TestWritersAndReaders: a statement that writes has the rights and the name of its caller, also where
 // tarn-sqld runs its query.
 func TestWritersAndReaders(t *testing.T) {
+	t.Parallel()
 	c := testproc.StartCluster(t, 3, "--sqld", testproc.SQLD)
 	c.Tarn("query", "CREATE TABLE t (id BIGINT, name VARCHAR)")
 	ca := filepath.Join(t.TempDir(), "ca.pem")
@@ -98,6 +100,7 @@ func TestWritersAndReaders(t *testing.T) {
 // TestWritesOutliveNodes kills nodes while clients write with SQL. Each statement has its effect once, or not
 // at all if its client was not told that it has.
 func TestWritesOutliveNodes(t *testing.T) {
+	t.Parallel()
 	c := testproc.StartCluster(t, 3)
 	first := c.Dial()
 	for _, s := range []string{
@@ -136,8 +139,20 @@ func TestWritesOutliveNodes(t *testing.T) {
 			}
 		})
 	}
-	for i := range 6 {
-		c.Nodes[i%3].Restart()
+	finished := func() int {
+		mu.Lock()
+		defer mu.Unlock()
+		return len(done)
+	}
+	awaitProgress := func() {
+		before := finished()
+		kit.Await(t, "more statements", func() bool { return finished() >= before+10 })
+	}
+	for i := range kit.Size(2, 6) {
+		awaitProgress()
+		c.Nodes[i%3].Kill()
+		awaitProgress()
+		c.Nodes[i%3].Start()
 	}
 	close(stop)
 	writers.Wait()

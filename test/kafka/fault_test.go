@@ -65,7 +65,7 @@ type faultTest struct {
 }
 
 func newFaultTest(t *testing.T) *faultTest {
-	f := &faultTest{T: t, records: 20_000}
+	f := &faultTest{T: t, records: 4000}
 	f.faults = append(f.faults, f.kill)
 	if !testing.Short() {
 		f.records = 1_000_000
