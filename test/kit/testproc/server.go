@@ -12,7 +12,6 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/test/kit"
-	"github.com/tarnlake/tarn/test/kit/netns"
 )
 
 // The absolute paths of the programs under test. "make sql" builds them.
@@ -47,7 +46,8 @@ func (c *Config) ServerCommand(flags ...string) *exec.Cmd {
 	args = append(args, c.Flags...)
 	args = append(args, flags...)
 	if c.Namespace != "" {
-		args = append([]string{netns.Command(), "netns", "exec", c.Namespace}, args...)
+		// "ip netns exec" would also copy the mount namespace, and so keep the FUSE mounts of other tests alive.
+		args = append([]string{"nsenter", "--net=/run/netns/" + c.Namespace}, args...)
 	}
 
 	tuning := "test"
