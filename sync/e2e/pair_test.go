@@ -39,6 +39,9 @@ type pair struct {
 
 func newPair(t testing.TB, db database, nodes int, statements string) *pair {
 	p := &pair{startLake(t, nodes), db, testproc.New(t)}
+	if !p.nodes[0].Production {
+		p.cli.Env = append(p.cli.Env, "TARN_TUNING=test") // for tarn-sync
+	}
 	p.exec(statements)
 	return p
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/sync/cdc"
 )
 
@@ -214,7 +215,9 @@ func (r *Replication) fail(c *commit, failed *cdc.TableError) {
 }
 
 // surveyInterval is the longest time until a new source table is noticed.
-const surveyInterval = 3 * time.Second
+var surveyInterval = 3 * time.Second
+
+func init() { tuning.InTests(&surveyInterval, 500*time.Millisecond) }
 
 // watchTables returns errReplan when the plan changes. Tables that wait for a copy do not end a session with a running copy.
 func (s *session) watchTables(ctx context.Context) error {

@@ -234,8 +234,14 @@ func (c *cluster) wantParity(table string) {
 func (c *cluster) verify(n *testproc.Node, table string) {
 	c.t.Helper()
 	cl := c.dialAt(n.Addr)
-	c.until("copies that are all whole", func(ctx context.Context) bool {
-		report, err := cl.VerifySegments(ctx, wire.VerifySegments{Table: table})
-		return err == nil && report.Checked > 0 && len(report.Problems) == 0
+	kit.Until(c.t, func() error {
+		report, err := cl.VerifySegments(c.t.Context(), wire.VerifySegments{Table: table})
+		if err != nil {
+			return err
+		}
+		if report.Checked == 0 || len(report.Problems) > 0 {
+			return fmt.Errorf("not all copies are whole: %+v", report)
+		}
+		return nil
 	})
 }
