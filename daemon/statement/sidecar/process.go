@@ -30,6 +30,7 @@ import (
 	"github.com/tarnlake/tarn/internal/inherit"
 	"github.com/tarnlake/tarn/internal/supervise"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
@@ -244,9 +245,13 @@ func dial(conn net.Conn) (*grpc.ClientConn, error) {
 		grpc.WithContextDialer(take),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithIdleTimeout(0), // there is no second connection
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: startTimeout}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.ForceCodecV2(wire.Codec())),
 	)
 }
+
+// startTimeout limits the start of tarn-sqld. On an overloaded machine, it exceeds gRPC's default of 20 seconds.
+const startTimeout = 5 * time.Minute
 
 // maxMessage is the maximum message size from tarn-sqld, as in package client. Only a single large row can reach it.
 const maxMessage = 256 << 20
