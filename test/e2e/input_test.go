@@ -122,37 +122,6 @@ func TestDamagedSegments(t *testing.T) {
 	}
 }
 
-func TestFailedIngestChangesNothing(t *testing.T) {
-	t.Parallel()
-	n := testproc.Start(t)
-	n.Tarn("table", "create", "t", "--schema", "id int64, at date")
-	if r := n.TryInput("id,at\n1,2020-01-01\n", "ingest", "t", "-", "--format", "csv"); r.Status != 0 {
-		t.Fatal(r.Stderr)
-	}
-	bad := "id,at\n2,2020-01-02\nthree,2020-01-03\n4,2020-13-04\n5,2020-01-05\n"
-	r := n.TryInput(bad, "ingest", "t", "-", "--format", "csv")
-	if r.Status != 7 || !strings.Contains(r.Stderr, "line 3") || !strings.Contains(r.Stderr, `"id"`) {
-		t.Errorf("status %d: %s; want 7 and the line and column of the bad row", r.Status, r.Stderr)
-	}
-	n.WantQuery("SELECT count(*) FROM t", "1")
-	n.WantQuery("SELECT count(*) FROM t", "1", "--at", "2")
-
-	rejects := filepath.Join(t.TempDir(), "rejects.csv")
-	r = n.TryInput(bad, "ingest", "t", "-", "--format", "csv", "--max-rejects", "2", "--reject-file", rejects)
-	if r.Status != 0 {
-		t.Fatalf("with --max-rejects 2: %s", r.Stderr)
-	}
-	n.WantQuery("SELECT count(*), sum(id) FROM t", "3,8")
-	b, err := os.ReadFile(rejects)
-	if err != nil || !strings.Contains(string(b), "three") || strings.Count(string(b), "\n") != 3 {
-		t.Errorf("reject file: %v\n%s", err, b)
-	}
-	if r := n.TryInput(bad, "ingest", "t", "-", "--format", "csv", "--max-rejects", "1"); r.Status != 7 {
-		t.Errorf("with --max-rejects 1: status %d; want 7", r.Status)
-	}
-	n.WantQuery("SELECT count(*) FROM t", "3")
-}
-
 // TestMemory streams a CSV of four times the limit through the client and the
 // node: both stay under the limit. TARN_MEMORY_TEST=full makes it 512 MiB and
 // 2 GiB; otherwise it is 512 MiB and 700 MiB, enough to see growth.

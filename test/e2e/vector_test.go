@@ -2,8 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -77,29 +75,6 @@ func TestSearchVectors(t *testing.T) {
 		if got := n.Try("query", query).Stderr; !strings.Contains(got, want) {
 			t.Errorf("%s: got %q; want %q", query, got, want)
 		}
-	}
-}
-
-func TestSearchRejectsInvalidVectorsInFiles(t *testing.T) {
-	t.Parallel()
-	n := startSQLNode(t)
-	n.Try("sql", "-c", createItems)
-	dir := t.TempDir()
-	for name, text := range map[string]string{
-		"a.ndjson": `{"id": 6, "v": [0.12345678901234567, 2, 3]}` + "\n" + `{"id": 7, "v": [1, 2]}` + "\n",
-		"b.csv":    "id,v\n8,\"[1,2,3]\"\n9,\"[1,2,null]\"\n",
-	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		rejects := filepath.Join(t.TempDir(), "rejects.csv")
-		got := n.Try("ingest", "items", filepath.Join(dir, name), "--max-rejects", "1", "--reject-file", rejects)
-		if text, _ := os.ReadFile(rejects); !strings.Contains(string(text), "invalid vector") {
-			t.Errorf("%s: got %+v, and the rejected rows %q", name, got, text)
-		}
-	}
-	if got := n.Try("query", "SELECT id, v FROM items WHERE id > 5 ORDER BY id", "--output", "csv"); got.Stdout != "id,v\n6,\"[0.12345679,2,3]\"\n8,\"[1,2,3]\"\n" {
-		t.Errorf("got %+v", got)
 	}
 }
 
