@@ -362,63 +362,62 @@ func damageLast(r *testnode.Node, place string) {
 
 // TestBackupUnderLoad: while clients write, a backup has exactly one version of each table, row by row.
 func TestBackupUnderLoad(t *testing.T) {
-	testnode.Virtual(t, func(t *testing.T) {
-		r := testnode.NewManual(t, daemon.Config{MergeTarget: 16 << 10})
-		r.AddDisks(2)
-		r.Start()
-		tables := []string{"a", "b", "c"}
-		for _, table := range tables {
-			r.Query("CREATE TABLE " + table + " (id BIGINT, country VARCHAR, note VARCHAR)")
-			keep := &wire.TableOptions{RetainVersions: 1 << 30} // also if they need much space
-			if _, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: table, Options: keep}); err != nil {
-				t.Fatal(err)
-			}
+	t.Parallel()
+	r := testnode.NewManual(t, daemon.Config{MergeTarget: 16 << 10})
+	r.AddDisks(2)
+	r.Start()
+	tables := []string{"a", "b", "c"}
+	for _, table := range tables {
+		r.Query("CREATE TABLE " + table + " (id BIGINT, country VARCHAR, note VARCHAR)")
+		keep := &wire.TableOptions{RetainVersions: 1 << 30} // also if they need much space
+		if _, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: table, Options: keep}); err != nil {
+			t.Fatal(err)
 		}
+	}
 
-		ctx, stop := context.WithCancel(t.Context())
-		var writers sync.WaitGroup
-		for w, table := range tables {
-			writers.Go(func() {
-				for i := 0; ctx.Err() == nil; i++ {
-					change := fmt.Sprintf("INSERT INTO %s VALUES (%d, 'DE', 'n%d'), (%d, 'FR', 'x')", table, 10*i, i%9, 10*i+1+w)
-					if i%7 == 6 {
-						change = fmt.Sprintf("DELETE FROM %s WHERE id < %d", table, 5*i)
-					}
-					if _, err := r.Client.SQL(ctx, change); err != nil && ctx.Err() == nil {
-						t.Errorf("%s: %v", change, err)
-						return
-					}
+	ctx, stop := context.WithCancel(t.Context())
+	var writers sync.WaitGroup
+	for w, table := range tables {
+		writers.Go(func() {
+			for i := 0; ctx.Err() == nil; i++ {
+				change := fmt.Sprintf("INSERT INTO %s VALUES (%d, 'DE', 'n%d'), (%d, 'FR', 'x')", table, 10*i, i%9, 10*i+1+w)
+				if i%7 == 6 {
+					change = fmt.Sprintf("DELETE FROM %s WHERE id < %d", table, 5*i)
 				}
-			})
-		}
-
-		place := t.TempDir()
-		for n := range 4 {
-			time.Sleep(200 * time.Millisecond)
-			if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place, New: true}); err != nil {
-				t.Fatal(err)
-			}
-			v, err := vault.Open(vault.Dir(place))
-			if err != nil {
-				t.Fatal(err)
-			}
-			b, err := backup.Vault{Vault: v, Keys: keystore.Plain(nil)}.Find(t.Context(), "")
-			if err != nil {
-				t.Fatal(err)
-			}
-			site := testnode.StartWithDisks(t, 1)
-			if _, err := client.Call(t.Context(), site.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place}); err != nil {
-				t.Fatal(err)
-			}
-			for _, table := range b.Tables {
-				const rows = "SELECT id, country, note FROM %s ORDER BY id, country, note"
-				want := r.Query(fmt.Sprintf(rows, fmt.Sprintf("%s AS OF VERSION %d", table.Name, table.Version)))
-				if got := site.Query(fmt.Sprintf(rows, table.Name)); !slices.Equal(got, want) {
-					t.Errorf("backup %d, table %s: %d rows; version %d has %d", n, table.Name, len(got), table.Version, len(want))
+				if _, err := r.Client.SQL(ctx, change); err != nil && ctx.Err() == nil {
+					t.Errorf("%s: %v", change, err)
+					return
 				}
 			}
+		})
+	}
+
+	place := t.TempDir()
+	for n := range 4 {
+		time.Sleep(200 * time.Millisecond)
+		if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place, New: true}); err != nil {
+			t.Fatal(err)
 		}
-		stop()
-		writers.Wait()
-	})
+		v, err := vault.Open(vault.Dir(place))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := backup.Vault{Vault: v, Keys: keystore.Plain(nil)}.Find(t.Context(), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		site := testnode.StartWithDisks(t, 1)
+		if _, err := client.Call(t.Context(), site.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place}); err != nil {
+			t.Fatal(err)
+		}
+		for _, table := range b.Tables {
+			const rows = "SELECT id, country, note FROM %s ORDER BY id, country, note"
+			want := r.Query(fmt.Sprintf(rows, fmt.Sprintf("%s AS OF VERSION %d", table.Name, table.Version)))
+			if got := site.Query(fmt.Sprintf(rows, table.Name)); !slices.Equal(got, want) {
+				t.Errorf("backup %d, table %s: %d rows; version %d has %d", n, table.Name, len(got), table.Version, len(want))
+			}
+		}
+	}
+	stop()
+	writers.Wait()
 }

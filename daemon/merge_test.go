@@ -76,54 +76,53 @@ func answersOfVersions(r *testnode.Node) (answers []string) {
 // TestMergeUnderIngest merges while several clients write and read. Every version keeps
 // its rows, and few segments are left in the end.
 func TestMergeUnderIngest(t *testing.T) {
-	testnode.Virtual(t, func(t *testing.T) {
-		r := testnode.StartMerging(t, 1, 16<<10)
-		makeTable(t, r.Client)
-		var wg sync.WaitGroup
-		const writers = 4
-		const commits = 60
-		var next atomic.Int64
-		for range writers {
-			wg.Go(func() {
-				c, err := testnode.TryDial(t, r.Addr())
-				if err != nil {
+	t.Parallel()
+	r := testnode.StartMerging(t, 1, 16<<10)
+	makeTable(t, r.Client)
+	var wg sync.WaitGroup
+	const writers = 4
+	const commits = 60
+	var next atomic.Int64
+	for range writers {
+		wg.Go(func() {
+			c, err := testnode.TryDial(t, r.Addr())
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			defer c.Close()
+			for range commits {
+				if _, err := c.Append(t.Context(), "t", tenFrom(int(next.Add(10)-10))); err != nil {
 					t.Error(err)
-					return
-				}
-				defer c.Close()
-				for range commits {
-					if _, err := c.Append(t.Context(), "t", tenFrom(int(next.Add(10)-10))); err != nil {
-						t.Error(err)
-					}
-				}
-			})
-		}
-		done := make(chan struct{})
-		var reader sync.WaitGroup
-		reader.Go(func() {
-			for {
-				select {
-				case <-done:
-					return
-				default:
-					checkSnapshots(r)
 				}
 			}
 		})
-		wg.Wait()
-		close(done)
-		reader.Wait()
-		untilMerged(r, 1)
-		checkRows(r, writers*commits*10)
-		checkSnapshots(r)
-		table, err := r.Engine.Catalog.View().Table("t")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n := len(table.Segments()); n > 40 {
-			t.Errorf("%d segments are left of %d commits", n, writers*commits)
+	}
+	done := make(chan struct{})
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		for {
+			select {
+			case <-done:
+				return
+			default:
+				checkSnapshots(r)
+			}
 		}
 	})
+	wg.Wait()
+	close(done)
+	reader.Wait()
+	untilMerged(r, 1)
+	checkRows(r, writers*commits*10)
+	checkSnapshots(r)
+	table, err := r.Engine.Catalog.View().Table("t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := len(table.Segments()); n > 40 {
+		t.Errorf("%d segments are left of %d commits", n, writers*commits)
+	}
 }
 
 // checkSnapshots compares the rows of every version with the appends.

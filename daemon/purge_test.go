@@ -195,40 +195,39 @@ func checkPurge(r *testnode.Node) {
 
 // TestPurgeRewritesOnlyItsStripes also runs queries and deletions during the purge.
 func TestPurgeRewritesOnlyItsStripes(t *testing.T) {
-	testnode.Virtual(t, func(t *testing.T) {
-		r := testnode.StartMerging(t, 6, 4<<10)
-		r.Query("CREATE TABLE t (id BIGINT, mail VARCHAR) WITH (sort_by = 'id', flush_interval = '5ms')")
-		for batch := range 60 {
-			var values []string
-			for id := 20 * batch; id < 20*batch+20; id++ {
-				values = append(values, fmt.Sprintf("(%d, '%x')", id, buckettest.RandomContent(byte(id), 40+id/256)))
-			}
-			r.Query("INSERT INTO t VALUES " + strings.Replace(strings.Join(values, ", "), "(30, '", "(30, '"+person+"'), (-1, '", 1))
+	t.Parallel()
+	r := testnode.StartMerging(t, 6, 4<<10)
+	r.Query("CREATE TABLE t (id BIGINT, mail VARCHAR) WITH (sort_by = 'id', flush_interval = '5ms')")
+	for batch := range 60 {
+		var values []string
+		for id := 20 * batch; id < 20*batch+20; id++ {
+			values = append(values, fmt.Sprintf("(%d, '%x')", id, buckettest.RandomContent(byte(id), 40+id/256)))
 		}
-		untilMerged(r, 4)
-		r.Engine.StopMerging()
-		before := stripesOf(r)
+		r.Query("INSERT INTO t VALUES " + strings.Replace(strings.Join(values, ", "), "(30, '", "(30, '"+person+"'), (-1, '", 1))
+	}
+	untilMerged(r, 4)
+	r.Engine.StopMerging()
+	before := stripesOf(r)
 
-		var clients sync.WaitGroup
-		clients.Go(func() {
-			for id := 31; id < 71; id++ {
-				r.Query(fmt.Sprint("DELETE FROM t WHERE id = ", id))
-				r.Want("SELECT count(*) FROM t WHERE id > 30 AND length(mail) > 1", fmt.Sprint(1199-id))
-			}
-		})
-		runPurge(r, wire.PurgeDone, "t", "mail", person)
-		clients.Wait()
-		wantErased(r)
-		r.Want("SELECT count(*) FROM t", "1160")
-
-		after := stripesOf(r)
-		replaced := slices.DeleteFunc(slices.Clone(before), func(old catalog.Location) bool {
-			return slices.ContainsFunc(after, func(at catalog.Location) bool { return at.ID == old.ID })
-		})
-		if len(before) < 2 || len(after) != len(before) || len(replaced) != 1 {
-			t.Errorf("%d of %d stripes were replaced, and %d are left; want only one to be replaced", len(replaced), len(before), len(after))
+	var clients sync.WaitGroup
+	clients.Go(func() {
+		for id := 31; id < 71; id++ {
+			r.Query(fmt.Sprint("DELETE FROM t WHERE id = ", id))
+			r.Want("SELECT count(*) FROM t WHERE id > 30 AND length(mail) > 1", fmt.Sprint(1199-id))
 		}
 	})
+	runPurge(r, wire.PurgeDone, "t", "mail", person)
+	clients.Wait()
+	wantErased(r)
+	r.Want("SELECT count(*) FROM t", "1160")
+
+	after := stripesOf(r)
+	replaced := slices.DeleteFunc(slices.Clone(before), func(old catalog.Location) bool {
+		return slices.ContainsFunc(after, func(at catalog.Location) bool { return at.ID == old.ID })
+	})
+	if len(before) < 2 || len(after) != len(before) || len(replaced) != 1 {
+		t.Errorf("%d of %d stripes were replaced, and %d are left; want only one to be replaced", len(replaced), len(before), len(after))
+	}
 }
 
 func TestPurgeOfPartitionAndChangedColumn(t *testing.T) {

@@ -19,33 +19,32 @@ import (
 
 // TestNoLostUpdate increments own and common rows through three nodes, beside upserts and merges.
 func TestNoLostUpdate(t *testing.T) {
-	testnode.Virtual(t, func(t *testing.T) {
-		cluster := newQuietCluster(t, 3)
-		first := cluster.Dial(0)
-		testnode.CreateAccounts(t, first, "t", 1000)
-		var wg sync.WaitGroup
-		for i := range 9 {
-			c := cluster.Dial(i % 3)
-			wg.Go(func() {
-				for round := range 6 {
-					if got := testnode.Execute(t, c, "UPDATE t SET n = n + 1 WHERE id = %d", i); got != "1" {
-						t.Errorf("%s rows were updated; want 1", got)
-					}
-					testnode.Execute(t, c, "UPDATE t SET n = n + 1 WHERE id = %d", 10+i%2)
-					testnode.Execute(t, c, "DELETE FROM t WHERE id = %d", 100+10*i+round)
-					testnode.Execute(t, c, "INSERT INTO t VALUES (%d, 1, 0) ON CONFLICT DO NOTHING", 1000+round)
-					upsert(t, c, "t", testnode.Accounts(3, func(row int) int { return 500 + round + row }))
+	t.Parallel()
+	cluster := newQuietCluster(t, 3)
+	first := cluster.Dial(0)
+	testnode.CreateAccounts(t, first, "t", 1000)
+	var wg sync.WaitGroup
+	for i := range 9 {
+		c := cluster.Dial(i % 3)
+		wg.Go(func() {
+			for round := range 6 {
+				if got := testnode.Execute(t, c, "UPDATE t SET n = n + 1 WHERE id = %d", i); got != "1" {
+					t.Errorf("%s rows were updated; want 1", got)
 				}
-			})
-		}
-		wg.Wait()
-
-		for of, want := range map[string]int{"sum(n)": 2*9*6 + 6, "count(*)": 1000 - 9*6 + 6, "count(DISTINCT id)": 1000 - 9*6 + 6} {
-			if got := testnode.Execute(t, first, "SELECT %s FROM t", of); got != fmt.Sprint(want) {
-				t.Errorf("%s is %s; want %d", of, got, want)
+				testnode.Execute(t, c, "UPDATE t SET n = n + 1 WHERE id = %d", 10+i%2)
+				testnode.Execute(t, c, "DELETE FROM t WHERE id = %d", 100+10*i+round)
+				testnode.Execute(t, c, "INSERT INTO t VALUES (%d, 1, 0) ON CONFLICT DO NOTHING", 1000+round)
+				upsert(t, c, "t", testnode.Accounts(3, func(row int) int { return 500 + round + row }))
 			}
+		})
+	}
+	wg.Wait()
+
+	for of, want := range map[string]int{"sum(n)": 2*9*6 + 6, "count(*)": 1000 - 9*6 + 6, "count(DISTINCT id)": 1000 - 9*6 + 6} {
+		if got := testnode.Execute(t, first, "SELECT %s FROM t", of); got != fmt.Sprint(want) {
+			t.Errorf("%s is %s; want %d", of, got, want)
 		}
-	})
+	}
 }
 
 // TestConflictsAreByRow commits small and large statements after their segment has lost other rows, and after it was merged.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"sync"
 	"testing"
 
@@ -26,6 +28,7 @@ const mixedSchema = testnode.ShopScript + `;
 	CREATE TABLE accounts (id BIGINT PRIMARY KEY, balance BIGINT) WITH (changes = '1 day');
 	INSERT INTO accounts VALUES (1, 100), (2, 0);
 	CREATE TABLE events (id BIGINT) WITH (topic = 'json');
+	CREATE TABLE notes (body TEXT, v FLOAT[2]);
 	CREATE TABLE copied (id BIGINT);
 	CREATE TABLE people (name TEXT);
 	CREATE TABLE runs (n BIGINT);
@@ -42,7 +45,7 @@ type mixedWorkload struct {
 	gateway *gateway.Gateway
 }
 
-// TestMixedWorkload uses all features of an encrypted cluster at once. It is the node test of "make race", so it runs
+// TestMixedWorkload uses the features of an encrypted cluster at once. It is the node test of "make race", so it runs
 // in real time, where background jobs overlap with requests. Two nodes have one voter, so a slow machine
 // causes no election.
 func TestMixedWorkload(t *testing.T) {
@@ -51,7 +54,9 @@ func TestMixedWorkload(t *testing.T) {
 	receiver := webhooktest.NewReceiver(t, w.Nodes[0].Client, hook)
 
 	rounds := kit.Size(5, 40)
-	features := []func(int){w.ingest, w.transfer, w.produce, w.copyObject, w.runTask, w.readAsUser, w.backUp, w.monitor}
+	features := []func(int){
+		w.ingest, w.transfer, w.produce, w.copyObject, w.search, w.runTask, w.readAsUser, w.backUp, w.archive, w.monitor,
+	}
 	var running sync.WaitGroup
 	for _, feature := range features {
 		running.Go(func() {
@@ -88,6 +93,10 @@ func startMixedWorkload(t *testing.T) *mixedWorkload {
 	w.token = testnode.Call(t, first.Client, wire.ActionCreateToken, wire.CreateToken{Name: "app", Role: "writer"}).Text
 	w.ana = w.DialAs(1, "laptop", "ana")
 	w.bucket = buckettest.Create(t, w.Nodes[1].Client, wire.BucketOptions{})
+	shelf := wire.AddVault{Name: "shelf", Place: filepath.Join(w.vault, "shelf"), Durable: true}
+	kit.NoError(t, os.Mkdir(shelf.Place, 0o700))
+	kit.NoError(t, os.Mkdir(filepath.Join(w.vault, "backups"), 0o700))
+	testnode.Call(t, first.Client, wire.ActionAddVault, shelf)
 	w.kafka = kafkatest.Dial(t, first)
 	kit.WantEqual(t, "the Kafka login", w.kafka.Login(w.token), 0)
 	cfg := gateway.Config{Listen: "127.0.0.1:0"}
@@ -125,6 +134,7 @@ func (w *mixedWorkload) produce(round int) {
 	kit.WantEqual(w.T, "the offset", w.kafka.Produce("events", kafkatest.Anonymous, records), fmt.Sprint(round))
 	fetched, _, _ := w.kafka.Consume("events", 0, 1<<20)
 	kit.WantEqual(w.T, "the fetched records", len(fetched), round+1)
+	w.get("http://" + w.node(round).HTTPAddr() + "/registry/subjects")
 	w.node(round).Want("SELECT count(*) FROM events", fmt.Sprint(round+1))
 }
 
@@ -148,7 +158,29 @@ func (w *mixedWorkload) readAsUser(round int) {
 	testnode.WantSQL(w.T, w.ana, "SELECT id, email FROM shop.orders ORDER BY id", "1|***;3|***")
 }
 
-func (w *mixedWorkload) backUp(int) { w.Nodes[0].BackUpTo(w.vault) }
+func (w *mixedWorkload) backUp(int) { w.Nodes[0].BackUpTo(filepath.Join(w.vault, "backups")) }
+
+func (w *mixedWorkload) search(round int) {
+	n := w.node(round)
+	word := fmt.Sprint("word", round)
+	n.Query(fmt.Sprintf("INSERT INTO notes VALUES ('%s', '[%d, 1]')", word, round))
+	n.Want(fmt.Sprintf("SELECT body FROM notes ORDER BY bm25(body, '%s') DESC LIMIT 1", word), word)
+	n.Want(fmt.Sprintf("SELECT body FROM notes ORDER BY approx_distance(v, [%d, 1]) LIMIT 1", round), word)
+}
+
+func (w *mixedWorkload) archive(round int) {
+	n := w.Nodes[0]
+	if round == 0 {
+		n.Query("CREATE TABLE history (at DATE) WITH (storage_policy = 'hot for 1 year, then vault shelf')")
+	}
+	n.Query(fmt.Sprintf("INSERT INTO history VALUES (DATE '%d-01-01')", 1980+round))
+	w.Until("archived rows", func() bool {
+		for _, each := range w.Nodes {
+			each.Archiver.Wake()
+		}
+		return archivedRows(n) == int64(round+1)
+	})
+}
 
 func (w *mixedWorkload) monitor(round int) {
 	n := w.node(round)

@@ -21,34 +21,33 @@ func skippingClock(f *testnode.FakeClock) clock.Config {
 
 // TestTaskRunsOnceWithFailingLeaders advances the clock of all nodes to the next run, and sometimes stops the leader during that run.
 func TestTaskRunsOnceWithFailingLeaders(t *testing.T) {
-	testnode.Virtual(t, func(t *testing.T) {
-		runs := 200
-		if testing.Short() {
-			runs = 20
-		}
-		f := &testnode.FakeClock{}
-		c := &testnode.Cluster{T: t, Config: daemon.Config{Clock: skippingClock(f)}}
-		c.Form(3)
-		testnode.RunScript(t, c.Dial(0), "CREATE TABLE log (n BIGINT); CREATE TASK tick SCHEDULE '0 * * * *' AS INSERT INTO log SELECT count(*) FROM log")
+	t.Parallel()
+	runs := 200
+	if testing.Short() {
+		runs = 20
+	}
+	f := &testnode.FakeClock{}
+	c := &testnode.Cluster{T: t, Config: daemon.Config{Clock: skippingClock(f)}}
+	c.Form(3)
+	testnode.RunScript(t, c.Dial(0), "CREATE TABLE log (n BIGINT); CREATE TASK tick SCHEDULE '0 * * * *' AS INSERT INTO log SELECT count(*) FROM log")
 
-		task := func() *catalog.Task { return c.Running().Engine.Catalog.View().Tasks[0] }
-		for run := int64(1); run <= int64(runs); run++ {
-			leader := c.Leader()
-			missed := time.Duration(run%3) * time.Hour // they collapse into this run
-			f.Passed.Add(int64(c.Nodes[leader].Clock.Now().Truncate(time.Hour).Add(time.Hour + time.Minute + missed).Sub(c.Nodes[leader].Clock.Now())))
-			for c.Nodes[leader].Engine.Catalog.View().Tasks[0].LastRun().Number < run && c.Nodes[leader].Engine.Catalog.Leads() {
-				c.Nodes[leader].API.Tasks.Wake.Send()
-				time.Sleep(200 * time.Microsecond)
-			}
-			if run%10 == 5 {
-				time.Sleep(time.Duration(run) * 50 * time.Microsecond)
-				cfg := c.SameAddresses(leader)
-				c.Stop(leader)
-				c.StartWith(leader, cfg)
-			}
-			c.Until(fmt.Sprint("run ", run), func() bool { return task().LastRun().Number == run && !task().IsRunning() })
-			kit.WantEqual(t, "error", task().LastRun().Error, "")
+	task := func() *catalog.Task { return c.Running().Engine.Catalog.View().Tasks[0] }
+	for run := int64(1); run <= int64(runs); run++ {
+		leader := c.Leader()
+		missed := time.Duration(run%3) * time.Hour // they collapse into this run
+		f.Passed.Add(int64(c.Nodes[leader].Clock.Now().Truncate(time.Hour).Add(time.Hour + time.Minute + missed).Sub(c.Nodes[leader].Clock.Now())))
+		for c.Nodes[leader].Engine.Catalog.View().Tasks[0].LastRun().Number < run && c.Nodes[leader].Engine.Catalog.Leads() {
+			c.Nodes[leader].API.Tasks.Wake.Send()
+			time.Sleep(200 * time.Microsecond)
 		}
-		testnode.WantSQL(t, c.Dial(0), "SELECT count(*), count(DISTINCT n), max(n) + 1 FROM log", fmt.Sprintf("%d|%[1]d|%[1]d", runs))
-	})
+		if run%10 == 5 {
+			time.Sleep(time.Duration(run) * 50 * time.Microsecond)
+			cfg := c.SameAddresses(leader)
+			c.Stop(leader)
+			c.StartWith(leader, cfg)
+		}
+		c.Until(fmt.Sprint("run ", run), func() bool { return task().LastRun().Number == run && !task().IsRunning() })
+		kit.WantEqual(t, "error", task().LastRun().Error, "")
+	}
+	testnode.WantSQL(t, c.Dial(0), "SELECT count(*), count(DISTINCT n), max(n) + 1 FROM log", fmt.Sprintf("%d|%[1]d|%[1]d", runs))
 }

@@ -1,7 +1,7 @@
 // Package testnode runs nodes in the process of a test:
 //
 //	n := testnode.Start(t, daemon.Config{})
-//	testnode.RunScript(t, n.Client, "CREATE TABLE t AS SELECT 7 AS x")
+//	testnode.RunScript(t, n.Client, "CREATE TABLE t (x INT); INSERT INTO t VALUES (7)")
 //	n.Stop()
 //	n.Start()
 //	testnode.WantSQL(t, n.Client, "SELECT x FROM t", "7")

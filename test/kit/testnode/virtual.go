@@ -34,37 +34,55 @@ func Virtual(t *testing.T, test func(*testing.T)) {
 	emptyPools()
 	defer emptyPools()
 
-	watchdog := time.AfterFunc(kit.Patience, func() {
-		debug.SetTraceback("all")
-		panic(t.Name() + " hangs. Virtual time stands still while a goroutine spins, or waits for a mutex or a socket.")
-	})
-	defer watchdog.Stop()
+	var ticks atomic.Int64
+	defer watchClock(t.Name(), &ticks)()
 
 	now := time.Now()
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(now))
 		t.Cleanup(func() { time.Sleep(time.Hour) }) // so that only leaked goroutines remain, which fail the test
 		t.Cleanup(network.Close)
-		runCleanupsInBubble(t)
+		tickInBubble(t, &ticks)
 		test(t)
 	})
 }
 
-// runCleanupsInBubble runs the garbage collector's cleanups until the test ends. It polls, because nothing outside a
-// bubble may wake one of its goroutines.
-func runCleanupsInBubble(t *testing.T) {
+// maxVirtualTime ends a test that waits forever while its nodes idle.
+const maxVirtualTime = 30 * time.Minute
+
+// tickInBubble counts ticks, and runs the garbage collector's cleanups, until the test's nodes have stopped. It polls,
+// because nothing outside a bubble may wake one of its goroutines.
+func tickInBubble(t *testing.T, ticks *atomic.Int64) {
 	var due sync.Map
 	enqueue := func(f func()) { due.Store(&f, f) }
 	cleanup.Executor.Store(&enqueue)
 	t.Cleanup(func() { cleanup.Executor.Store(nil) })
+
+	ctx, stop := context.WithTimeout(context.Background(), maxVirtualTime)
+	t.Cleanup(stop)
 	go func() {
-		for retry.Sleep(t.Context(), 10*time.Millisecond) == nil {
+		for retry.Sleep(ctx, 10*time.Millisecond) == nil {
+			ticks.Add(1)
 			for key, f := range due.Range {
 				due.Delete(key)
 				f.(func())()
 			}
 		}
 	}()
+}
+
+// watchClock ends the process with all stacks if ticks does not change for kit.Patience of real time.
+func watchClock(test string, ticks *atomic.Int64) (stop func()) {
+	ctx, stop := context.WithCancel(context.Background())
+	go func() {
+		for last := int64(-1); retry.Sleep(ctx, kit.Patience) == nil; last = ticks.Load() {
+			if ticks.Load() == last {
+				debug.SetTraceback("all")
+				panic(test + " hangs; virtual time stops while a goroutine spins, or waits for a mutex or a socket")
+			}
+		}
+	}()
+	return stop
 }
 
 // emptyPools empties each sync.Pool. Pooled zstd coders have channels, which must not leave their synctest bubble.
