@@ -16,7 +16,7 @@ export CGO_ENABLED ?= 0
 # Recursive makes inherit the choice.
 ifndef TARN_GO
 ifneq ($(filter-out help clean,$(or $(MAKECMDGOALS),build)),)
-export TARN_GO := $(shell tools/toolchain.sh $(GO) $(if $(findstring command,$(origin GOTOOLCHAIN)),$(GOTOOLCHAIN)))
+export TARN_GO := $(shell tools/toolchain.sh $(GO) $(if $(findstring command,$(origin GOTOOLCHAIN)),$(GOTOOLCHAIN)) || echo error tools/toolchain.sh failed)
 endif
 endif
 ifeq ($(firstword $(TARN_GO)),error)
@@ -64,9 +64,9 @@ NODES := ./daemon ./daemon/sim ./daemon/bucket ./daemon/kafka ./daemon/matview .
 CONCURRENT := ./daemon/catalog/replica ./daemon/api ./daemon/auth ./daemon/cluster/gossip ./daemon/cluster/peer \
   ./daemon/query/ordered ./daemon/query/quota ./daemon/statement/sidecar ./daemon/storage/repair ./daemon/storage/shards \
   ./daemon/write/ingest ./daemon/write/merge ./daemon/write/transaction ./fuse ./fuse/dropbox ./gateway ./tiering \
-  ./tiering/blockcache ./tiering/vault ./internal/job ./internal/progress ./internal/share ./internal/files/source/pipe
+  ./tiering/blockcache ./tiering/vault ./client ./internal/job ./internal/progress ./internal/share ./internal/files/source/pipe
 
-.PHONY: build sql sync env test long unit kernel-tiers plain kern quick race race-libraries race-workload race-all sqld-tests sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-s3-suite test-mount test-files test-engines test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
+.PHONY: build sql sync env test long unit kernel-tiers plain kern quick race race-libraries race-workload race-all sqld-tests sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-s3-suite test-mount test-files test-engines test-cluster cluster-tests bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
 
 build: ## bin/tarn
 	@$(BUILD) bin/tarn -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' ./cmd/tarn
@@ -82,10 +82,10 @@ env: ## the build settings, for your own go commands: eval "$(make env)"
 
 # The seed of the property tests is fixed, so that the result depends only on the commit. make long draws new seeds.
 test: sql ## a short form of every kind of test, and a summary
-	@$(IN_MEMORY) SHORT=-short RAPID_SEED=1 $(SUITES) -jobs 2 unit e2e cluster-short kafka-short sync-short sqld-tests python-short kernel-tiers
+	@$(IN_MEMORY) SHORT=-short RAPID_SEED=1 $(SUITES) -jobs 2 unit e2e cluster-tests kafka-tests sync-tests sqld-tests python-short kernel-tiers
 
-long: sql ## all tests in their full form, on a real disk; the race detector on all packages; the plain build
-	@$(SUITES) unit kernel-tiers plain race-all sqld-tests e2e python-long differential differential-tiers test-s3
+long: sql ## the tests of make test in their full form, on a real disk; the race detector on all packages; the plain build
+	@$(SUITES) unit kernel-tiers plain race-all sqld-tests e2e cluster-tests kafka-tests sync-tests python-long differential differential-tiers test-s3
 
 quick: ## vet and the main module's short tests, without the node integration tests and the simulation
 	$(GO) vet ./...
@@ -96,7 +96,8 @@ unit: ## the tests of the main module; SHORT=-short gives random tests fewer rou
 
 kernel-tiers: ## encodings and segments with scalar and AVX2 kernels; other tests use the best kernels of the CPU
 	for tier in scalar avx2; do \
-	  TARN_KERN=$$tier $(GOTEST) -count=1 -short $(if $(SHORT),-run 'RoundTripEveryType|Chains|View') ./format ./format/codec || exit 1; \
+	  TARN_KERN=$$tier $(GOTEST) -count=1 -short $(if $(SHORT),-run 'RoundTripEveryType|Chains|View') ./format || exit 1; \
+	  TARN_KERN=$$tier $(GOTEST) -count=1 -short $(if $(SHORT),-skip 'Flipped|Damage') ./format/codec || exit 1; \
 	done
 
 plain: ## the build without SIMD kernels
@@ -105,7 +106,7 @@ plain: ## the build without SIMD kernels
 kern: ## the kernels, timed on every tier
 	$(GO) test -run '^$$' -bench . -benchtime 50ms ./format/kern
 
-race: deps ## the concurrent libraries, and one workload over all features, under the race detector
+race: deps ## the concurrent libraries, and one mixed workload on a cluster, under the race detector
 	@$(IN_MEMORY) RAPID_SEED=1 $(SUITES) race-libraries race-workload
 
 race-libraries:
@@ -164,7 +165,7 @@ test-dbt: sql bin/tools/installed ## dbt's models and snapshots, built twice; in
 test-tools: sql tools ## dbt, ODBC and Apache Superset on a lake; installs them (1.2 GiB). PICTURE=docs/guides/superset.png writes the picture of docs/guides/bi-tools.md
 	cd test/e2e && CGO_ENABLED=1 TARN_TOOLS=$(CURDIR)/bin/tools/bin TARN_SUPERSET=$(CURDIR)/bin/superset/bin TARN_PICTURE=$(abspath $(PICTURE)) TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 30m -count=1 -v -run 'TestDBT|TestODBC|TestSuperset' ./...
 
-.PHONY: test-sync sync-short bench-sync
+.PHONY: test-sync sync-tests bench-sync
 SYNC_TESTS = cd sync && TARN_BIN=$(CURDIR)/bin/tarn $(1) $(GO) test -timeout 120m -count=1 -parallel 2
 SYNC_SERVERS = TARN_PG_BIN=$(SERVERS)/postgres/bin TARN_MYSQL=$(SERVERS)/mysql/bin
 # PostgreSQL does not run as root, so the servers are in a directory that every user can reach.
@@ -173,8 +174,8 @@ SERVERS ?= /var/tmp/tarn-servers
 test-sync: sync sql $(SERVERS)/installed ## tarn sync with PostgreSQL 18 and MySQL 9, which it installs: traps, random tables, 50 kills; FLAGS='-run NAME' narrows it down
 	$(call SYNC_TESTS,$(SYNC_SERVERS)) $(FLAGS) ./...
 
-sync-short: sync sql
-	$(call SYNC_TESTS,) $(JSON) -short ./...
+sync-tests: sync sql
+	$(call SYNC_TESTS,) $(JSON) $(SHORT) ./...
 
 SYNC_PAGE := docs/internals/benchmarks-sync.md
 bench-sync: sync java-tools bin/jars/kafka.installed $(SERVERS)/installed ## the lag of tarn sync, catching up beside Debezium, the first copy, and a large transaction (6 minutes); writes its page, unless WORK=regexp narrows it down
@@ -188,7 +189,7 @@ $(SERVERS)/installed:
 	micromamba create --quiet --yes --prefix $(SERVERS)/mysql --channel conda-forge mysql-server=9.6.0 mysql-client=9.6.0
 	touch $@
 
-.PHONY: test-kafka kafka-short bench-streams
+.PHONY: test-kafka kafka-tests bench-streams
 KAFKA_TESTS = cd test/kafka && TARN_BIN=$(CURDIR)/bin/tarn $(1) $(GO) test -timeout 60m -count=1
 KAFKA_JARS  = TARN_KAFKA_JARS=$(CURDIR)/bin/jars/kafka
 KAFKA_TOOLS = $(if $(shell command -v kcat),,kcat) $(if $(wildcard /usr/lib/postgresql/*/bin/initdb),,postgresql)
@@ -205,8 +206,8 @@ bin/python/kafka.installed: | bin/python/bin/pip
 	bin/python/bin/pip install -q --disable-pip-version-check 'confluent-kafka[avro,json,protobuf,schemaregistry]' standardwebhooks
 	touch $@
 
-kafka-short: build
-	$(call KAFKA_TESTS,) $(JSON) -short .
+kafka-tests: build
+	$(call KAFKA_TESTS,) $(JSON) $(SHORT) .
 
 bench-streams: build java-tools bin/jars/kafka.installed ## producers beside Apache Kafka, the latency on three nodes, and 200 topics (12 minutes); WORK=regexp FOR=10s narrow it down; PROFILES=dir
 	$(call KAFKA_TESTS,$(KAFKA_JARS) TARN_BENCH_FOR=$(FOR) TARN_BENCH_PROFILES=$(abspath $(PROFILES))) -run '^$$' -bench '$(or $(WORK),.)' -benchtime 1x .
@@ -240,8 +241,8 @@ test-s3-suite: build bin/versitygw bin/python/installed ## the conformance suite
 test-cluster: sql ## real nodes in network namespaces: killed, frozen, cut off, wiped, filled, replaced; a bank whose totals are checked; needs root
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 60m -count=1 -v ./...
 
-cluster-short: build
-	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GOTEST) -count=1 -short ./...
+cluster-tests: build
+	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GOTEST) -count=1 $(SHORT) ./...
 
 bench-cluster: build ## what a cluster costs and gives on this machine; writes docs/internals/benchmarks-cluster.md; needs root
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GO) test -timeout 60m -count=1 -v -run '^TestMeasure$$' -measure ../../docs/internals ./...

@@ -31,6 +31,10 @@ if ((minor == simd)); then
   exit
 fi
 
+if [ -z "$chosen" ] && [ -t 2 ] && ! GOTOOLCHAIN=$pinned GOPROXY=off "$go" version &>/dev/null; then
+  echo "Downloading $pinned for the SIMD kernels." >&2
+fi
+
 # This overrides GOTOOLCHAIN=local, which is the default of many distributions and container images.
 if [ -z "$chosen" ] && [[ $(GOTOOLCHAIN=$pinned "$go" version 2>/dev/null) == *" $pinned "* ]]; then
   echo "simd $pinned"

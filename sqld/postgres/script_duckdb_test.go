@@ -34,7 +34,8 @@ func TestDuckDBChanges(t *testing.T) {
 	count := map[string]int{}
 	for _, path := range logicFiles(t, root) {
 		records := kit.Must(sqllogic.Read(filepath.Join(root, path))).Records
-		if testing.Short() && (len(records) > 40 || strings.Contains(sqlOf(records), "0000")) {
+		hasManyRows := strings.Contains(sqlOf(records), "0000") // as in range(10000)
+		if testing.Short() && (len(records) > 40 || hasManyRows) {
 			continue
 		}
 

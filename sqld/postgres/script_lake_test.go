@@ -20,11 +20,12 @@ type scriptLake struct {
 	generation int                        // counts the calls of clear, to make statement ids unique
 }
 
+// scriptConfig has no merges, because scripts name versions, and a merge would take one at any time.
 func scriptConfig(hasSQLD bool) daemon.Config {
 	if hasSQLD {
-		return daemon.Config{SQLD: sqldPath}
+		return daemon.Config{NoMerge: true, SQLD: sqldPath}
 	}
-	return daemon.Config{}
+	return daemon.Config{NoMerge: true}
 }
 
 // startScriptLake starts a node without logins.
