@@ -5,7 +5,7 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from pyiceberg.exceptions import ValidationException
+from pyiceberg.exceptions import CommitFailedException, ValidationException
 from pyiceberg.table import Table
 
 from adapter import Engine
@@ -59,6 +59,22 @@ def test_stale_append_succeeds_with_a_retry(lake: Lake) -> None:
     assert send(stale, append_of(stale, 2)).status_code == 409
     stale.append(ids(2))
     assert stored(lake, name) == [1, 2]
+
+
+def test_racing_appends_store_the_acknowledged_rows(lake: Lake) -> None:
+    name = new_table(lake)
+    tables = [load(lake, name) for _ in range(4)]
+
+    def append(key: int) -> bool:
+        try:
+            tables[key].append(ids(key))
+        except CommitFailedException:
+            return False
+        return True
+
+    with ThreadPoolExecutor(len(tables)) as pool:
+        acknowledged = [key for key, ok in enumerate(pool.map(append, range(len(tables)))) if ok]
+    assert acknowledged and stored(lake, name) == acknowledged
 
 
 def test_rollback_of_an_engine_is_a_conflict(lake: Lake) -> None:
