@@ -130,7 +130,14 @@ failpoints: ## faults built in on purpose, and that the simulation catches each 
 sqld-tests: sql ## the tests of tarn-sqld, and the SQL scripts
 	cd sqld && $(DUCKTEST) $(SHORT) ./...
 
-e2e: sql ## the real binaries on real data, answers compared with DuckDB
+# Without root, the tests of the shell are skipped if tmux is missing.
+.PHONY: tmux
+tmux:
+	@if ! command -v tmux >/dev/null && [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
+	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq tmux >/dev/null; \
+	fi
+
+e2e: sql tmux ## the real binaries on real data, answers compared with DuckDB
 	cd test/e2e && $(DUCKTEST) -parallel $(JOBS) $(SHORT) $(E2EFLAGS) ./...
 
 test-spill: sql ## a sort, a group and a join over 2.5 GiB of rows with memory limits of 256 MiB, completed and killed; needs 8 GiB of disk space

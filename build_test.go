@@ -54,7 +54,7 @@ func TestMakeBuild(t *testing.T) {
 		{name: "newer", env: "RELEASE=go1.27.3 ONLINE=1", args: "build", want: pinned},
 		{name: "newer and local", env: "RELEASE=go1.27.3 ONLINE=1 GOTOOLCHAIN=local", args: "build", want: pinned},
 		{name: "newer by choice", env: "RELEASE=go1.27.3 ONLINE=1", args: "build GOTOOLCHAIN=local", want: scalar},
-		{name: "newer and offline", env: "RELEASE=go1.27.3", args: "build", want: `.* scalar kernels.\n` + scalar},
+		{name: "newer and offline", env: "RELEASE=go1.27.3", args: "build", want: `.*available.*scalar.*\n` + scalar},
 		{name: "env", env: "RELEASE=go1.27.3 ONLINE=1", args: "env", want: `export GOTOOLCHAIN=go1.26.8 .*=simd .*`},
 		{name: "older", env: "RELEASE=go1.24.4 ONLINE=1", args: "build", want: pinned},
 		{name: "too old", env: "RELEASE=go1.19.8", args: "build", want: refuse + `this is Go 1.19.8.*`, fails: true},

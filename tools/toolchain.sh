@@ -36,13 +36,13 @@ if [ -z "$chosen" ] && [ -t 2 ] && ! GOTOOLCHAIN=$pinned GOPROXY=off "$go" versi
 fi
 
 # This overrides GOTOOLCHAIN=local, which is the default of many distributions and container images.
-if [ -z "$chosen" ] && [[ $(GOTOOLCHAIN=$pinned "$go" version 2>/dev/null) == *" $pinned "* ]]; then
+if [ -z "$chosen" ] && answer=$(GOTOOLCHAIN=$pinned "$go" version 2>&1) && [[ $answer == *"version $pinned "* ]]; then
   echo "simd $pinned"
   exit
 fi
 
 ((minor >= oldest)) || refuse "this is Go $version"
 if [ -z "$chosen" ]; then
-  echo "Cannot download $pinned for the SIMD kernels, so Go $version builds the slower scalar kernels." >&2
+  echo "Cannot use $pinned (${answer##*$'\n'}), so Go $version builds the slower scalar kernels." >&2
 fi
 echo scalar

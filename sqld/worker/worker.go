@@ -57,7 +57,8 @@ func run(o duck.Options) error {
 		return fmt.Errorf("no inherited connection: without \"serve\", this program must be started by a node: %w", err)
 	}
 
-	node, err := client.Dial(context.Background(), "127.0.0.1:0", client.WithConnection(toNode))
+	patience := client.WithDialTimeout(time.Minute) // a busy node is slow, and a dead node closes the connection
+	node, err := client.Dial(context.Background(), "127.0.0.1:0", client.WithConnection(toNode), patience)
 	if err != nil {
 		return err
 	}

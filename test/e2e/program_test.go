@@ -177,6 +177,7 @@ func TestFullDisk(t *testing.T) {
 	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
 	n := testproc.NewNode(t)
 	n.Dir = filepath.Join(dir, "lake")
+	n.Production = true // an early expiry of versions would release the reserve
 	n.Start()
 	kit.Await(t, "the node's reserve", func() bool { return exists(filepath.Join(n.Dir, "raft", "ballast")) })
 	kit.Must(0, os.WriteFile(filepath.Join(dir, "filler"), make([]byte, kit.Size(56<<20, 0)), 0o600))

@@ -78,7 +78,8 @@ func Read(path string) (*File, error) {
 func (f *File) add(r *Record, header int) {
 	r.Position = fmt.Sprintf("%s:%d", f.Path, header+1)
 	r.header = header
-	r.end = header + slices.Index(f.lines[header:], "")
+	isBlank := func(line string) bool { return strings.TrimSpace(line) == "" }
+	r.end = header + slices.IndexFunc(f.lines[header:], isBlank)
 	r.result = r.end
 	if i := slices.Index(f.lines[header+1:r.end], separator); i >= 0 {
 		r.result = header + 1 + i
