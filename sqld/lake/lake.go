@@ -165,7 +165,7 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separ
 
 	a.relations = &relations{
 		engine: e, conn: a.conn, scans: &a.scans, parameters: s.Parameters, zone: s.TimeZone, now: s.Now,
-		all: withView(slices.Concat(list.Tables, list.Views), s.View), schemas: list.Schemas,
+		all: withView(slices.Concat(list.Tables, list.Views), s.View), schemas: list.Schemas, sizes: map[string]int{},
 		tables: map[int64]*table{}, names: map[string]string{}, uses: map[string]int{}, broken: map[string]error{},
 		sources:  map[string]pushdown.Source{},
 		separate: separate && !listsTables(a.rewrite.original), // the catalog would list each relation

@@ -39,6 +39,7 @@ func (r *relations) resolveNames(ctx context.Context, w *rewrite) error {
 		if err != nil {
 			return err
 		}
+		w.references += 1 + r.sizes[relation]
 		rename(w, ref, relation)
 		if source, ok := r.sources[relation]; ok && ref.Role == syntax.Source {
 			source.Name = ref.Table

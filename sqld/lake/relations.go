@@ -27,6 +27,7 @@ type relations struct {
 	tables map[int64]*table  // by number in plans
 	names  map[string]string // a relation of each table version and view
 	uses   map[string]int    // number of relations, by name in lower case
+	sizes  map[string]int    // rewrite.references of each view
 	broken map[string]error  // views that cannot be read, or are being defined
 
 	sources map[string]pushdown.Source // by the name of a relation

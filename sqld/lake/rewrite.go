@@ -23,6 +23,8 @@ type rewrite struct {
 	text     *pushdown.Text   // shares the tokens of both
 	undo     []string         // pairs of an edit and its original, as DuckDB prints them
 	refusal  error            // a necessary edit is impossible; DuckDB's own errors take precedence
+
+	references int // to tables and views, after the expansion of all views
 }
 
 // newRewrite scans a single statement.

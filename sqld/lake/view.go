@@ -64,6 +64,10 @@ func (r *relations) addOwnerView(ctx context.Context, name string) (string, erro
 	return r.addReference(ctx, name, info)
 }
 
+// maxViewReferences limits the expansion of a view. Layers of views multiply it, and DuckDB cannot be interrupted while
+// it binds them, which it does for every listing of columns.
+const maxViewReferences = 4096
+
 func (r *relations) defineView(ctx context.Context, name string, v *wire.View) error {
 	w, err := newRewrite(v.Query)
 	if err != nil {
@@ -72,6 +76,11 @@ func (r *relations) defineView(ctx context.Context, name string, v *wire.View) e
 	if err := r.resolveNames(ctx, w); err != nil {
 		return err
 	}
+	if w.references > maxViewReferences {
+		return fault.Errorf(fault.LimitExceeded, "it expands to more than %d tables and views", maxViewReferences).
+			WithHint("replace a view that it reads repeatedly by a materialized view")
+	}
+	r.sizes[name] = w.references
 	if err := keepLiterals(r.conn, w, 0, nil); err != nil {
 		return err
 	}
