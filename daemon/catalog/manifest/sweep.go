@@ -128,14 +128,27 @@ func (s *Store) remove(d Dir, names, except []string) error {
 		if _, keep := slices.BinarySearch(except, name); keep {
 			continue
 		}
-		if err := d.remove(name); err != nil {
+		if err := s.removeCopy(d, name); err != nil {
 			return err
 		}
-		s.mu.Lock()
-		delete(s.intact[d], name)
-		s.mu.Unlock()
 	}
 	return nil
+}
+
+// removeCopy forgets a copy before it deletes the file, so that a concurrent reader does not report damage.
+func (s *Store) removeCopy(d Dir, name string) error {
+	s.mu.Lock()
+	intact, known := s.intact[d][name]
+	delete(s.intact[d], name)
+	s.mu.Unlock()
+
+	err := d.remove(name)
+	if err != nil && known { // the next sweep tries again
+		s.mu.Lock()
+		s.intact[d][name] = intact
+		s.mu.Unlock()
+	}
+	return err
 }
 
 // Erase is a durable Sweep of one directory, which Config.Dirs need not return. It returns the manifests that only readers of older states
