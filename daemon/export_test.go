@@ -52,6 +52,8 @@ func (n *Node) Roots() *auth.Roots             { return n.network.roots() }
 func (n *Node) Certificate() *x509.Certificate { return n.network.renewer.Certificate().Leaf }
 func (n *Node) SavedKeysIndex() uint64         { return n.network.keys.Load() }
 
+func (n *Node) CheckConnection(p auth.Peer) error { return n.network.checkConnection(p) }
+
 func (n *Node) Admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, error) {
 	return n.admit(ctx, r)
 }

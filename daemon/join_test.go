@@ -4,10 +4,14 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -67,6 +71,40 @@ func TestReturnUnderALeaderThatJoinedLater(t *testing.T) {
 
 		c.StartWith(1, absent)
 		wantAgedRows(c.Nodes[1])
+	})
+}
+
+// TestUnknownNodeMayBeTheLeader covers a running node that has missed a join during a partition.
+func TestUnknownNodeMayBeTheLeader(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		c := testnode.NewCluster(t, 3)
+		unknown := auth.Peer{Identity: auth.Identity{Role: auth.Node, Name: uuid.NewString()}}
+		n := c.Nodes[2]
+		n.WantCode(n.CheckConnection(unknown), fault.Unauthenticated)
+
+		c.Stop(0)
+		c.Stop(1)
+		kit.Until(t, func() error { return n.CheckConnection(unknown) })
+		n.WantCode(n.Guard().Check(unknown), fault.Unauthenticated)
+	})
+}
+
+// TestJoinWithASnapshotOfARetiredAuthority joins a lake whose only snapshots predate a rotation.
+func TestJoinWithASnapshotOfARetiredAuthority(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		c := &testnode.Cluster{T: t, Config: daemon.Config{SnapshotEvery: 4096}}
+		c.Form(1)
+		first := c.Nodes[0]
+		first.RunAll("CREATE TABLE t (x INT); INSERT INTO t VALUES (7)")
+		kit.NoError(t, first.Engine.Catalog.EraseBefore(c.View(0).Index()))
+
+		testnode.Call(t, first.Client, wire.ActionRotate, wire.RotateAuthority{})
+		newAdmin(c, "root")
+		testnode.Call(t, first.Dial(), wire.ActionRotate, wire.RotateAuthority{Finish: true, Force: true})
+		kit.WantEqual(t, "an outdated certificate", c.View(0).Trust().NodeIsOutdated(first.Certificate()), false)
+
+		c.Join(1)
+		c.Nodes[1].Want("SELECT x FROM t", "7")
 	})
 }
 

@@ -167,8 +167,13 @@ var emptyState = catalog.NewState()
 // roots returns the trusted certificate authorities from the catalog or, until the catalog has any, from the node's certificate
 // file. During the start it adds the authorities saved with the known peers, because the catalog may predate a rotation.
 func (w *network) roots() *auth.Roots {
-	t := w.view().Trust()
-	if saved, known := w.known.Trust(w.cluster); known && !w.ready() {
+	view := w.view()
+	saved, known := w.known.Trust(w.cluster)
+	if !known && w.known.IsAheadOf(view) { // the node has joined after this state
+		return w.own
+	}
+	t := view.Trust()
+	if known && !w.ready() {
 		t.Cluster = w.cluster
 		t.CAs = slices.Concat(saved.CAs, t.CAs)
 	}
@@ -235,13 +240,17 @@ func (w *network) check(p auth.Peer) error {
 	}
 }
 
-// checkConnection is check for a connection instead of a call. A starting node accepts Raft's connections from nodes
-// that its last snapshot lacks, because only the leader can update its catalog, and the leader may be such a node.
+// checkConnection is check for a connection instead of a call. A node that has been stopped or cut off accepts Raft's
+// connections from nodes that its catalog lacks, because only the leader can update that, and may be such a node.
 func (w *network) checkConnection(p auth.Peer) error {
-	if err := w.check(p); !fault.IsCode(err, fault.Unavailable) {
+	err := w.check(p)
+	if err == nil || fault.IsCode(err, fault.PermissionDenied) {
 		return err
 	}
-	return nil
+	if leader := w.catalog.Load().Leader(); leader == "" || leader == p.Name {
+		return nil
+	}
+	return err
 }
 
 const rejoinHint = "to use the machine again, start it in an empty directory with a new join token: tarn cluster token; its old disks can be added with --disk"

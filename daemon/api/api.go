@@ -179,7 +179,7 @@ func adminParts(c Config, a *auditor) []part {
 		&holds{catalog: e.Catalog},
 		grants{e.Catalog},
 		&tokens{catalog: e.Catalog, self: c.Node, peers: c.Peers},
-		&rotation{catalog: e.Catalog, self: c.Node, peers: c.Peers},
+		&rotation{catalog: e.Catalog, peers: c.Peers},
 		&encryption{e},
 	}
 }

@@ -19,7 +19,6 @@ import (
 // rotation replaces the gossip key and the certificate authority.
 type rotation struct {
 	catalog *replica.Catalog
-	self    string       // UUID of this node
 	peers   *peer.Client // nil without a cluster
 }
 
@@ -206,13 +205,13 @@ func (s *rotation) untilApplied(ctx context.Context, index uint64) error {
 	return s.untilNodes(ctx, func(p peer.Pong) bool { return p.Index >= index }, "has not received the new key; the old key is still valid")
 }
 
-// untilNodes waits until the ping response of every node, except lost nodes, satisfies wanted. otherwise is the error text for
+// untilNodes waits until the ping response of every node that is not lost, also this one, satisfies wanted. otherwise is the error text for
 // a node that times out.
 func (s *rotation) untilNodes(ctx context.Context, wanted func(peer.Pong) bool, otherwise string) error {
 	ctx, cancel := context.WithTimeout(ctx, rekeyStep)
 	defer cancel()
 	for _, node := range s.catalog.View().Topology.Nodes() {
-		if node.ID != s.self && node.State != catalog.NodeLost && !awaitPong(ctx, s.peers, node.ID, wanted) {
+		if node.State != catalog.NodeLost && !awaitPong(ctx, s.peers, node.ID, wanted) {
 			return fault.Errorf(fault.Unavailable, "node %s %s", node.Name, otherwise).WithHint("tarn node list, then try again")
 		}
 	}
