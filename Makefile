@@ -92,7 +92,7 @@ quick: ## vet and the main module's short tests, without the node integration te
 	$(GOTEST) -short $$($(GO) list ./... | grep -vxF "$$($(GO) list $(NODES))")
 
 unit: ## the tests of the main module; SHORT=-short gives random tests fewer rounds
-	$(GOTEST) -parallel $(JOBS) $(SHORT) $(NODES) ./...
+	GOGC=300 $(GOTEST) -parallel $(JOBS) $(SHORT) $(NODES) ./...
 
 kernel-tiers: ## encodings and segments with scalar and AVX2 kernels; other tests use the best kernels of the CPU
 	for tier in scalar avx2; do \

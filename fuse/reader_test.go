@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestScripts runs the steps of one process on a table with the partitions a, b and c, or y/a, y/b and z/a:
@@ -154,10 +156,11 @@ func TestRandomTraversals(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			failures := 0
-			for seed := range uint64(200) {
+			seeds := kit.Size(50, 200)
+			for seed := range uint64(seeds) {
 				failures += w.run(t, seed)
 			}
-			if name == "timeouts" && failures < 100 {
+			if name == "timeouts" && failures < seeds/2 {
 				t.Errorf("only %d globs have failed", failures)
 			}
 		})

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 func TestEpochsOfOneNodeCloseEachOther(t *testing.T) {
@@ -608,7 +609,8 @@ func TestOldVersionsAreThinned(t *testing.T) {
 	defer func(fanout int) { btree.Fanout = fanout }(btree.Fanout)
 	btree.Fanout = 64 // it builds the trees of thousands of versions
 	w, e, table := ready(t, wire.TableOptions{RetainVersions: 10})
-	for i := range uint32(30 * 60 * 6) { // 30 hours, one in ten seconds
+	hours := kit.Size(9, 30)
+	for i := range uint32(hours * 60 * 6) { // one in ten seconds
 		cmd := commitOf(e, table, i+1)
 		cmd.Time = testStart.Add(time.Duration(i+1) * 10 * time.Second)
 		w.must(cmd)
@@ -621,10 +623,10 @@ func TestOldVersionsAreThinned(t *testing.T) {
 	}
 	w.must(expire)
 	h, err := w.s.History("t")
-	if want := 24 + 6*60 + 16*6; err != nil || len(h) < want-30 || len(h) > want+3 {
+	if want := hours - 6 + 6*60 + 16*6; err != nil || len(h) < want-30 || len(h) > want+3 {
 		t.Errorf("%d versions are kept, %v; want some %d", len(h), err, want)
 	}
-	for age := time.Duration(0); age < 29*time.Hour; age += time.Minute {
+	for age := time.Duration(0); age < time.Duration(hours-1)*time.Hour; age += time.Minute {
 		at := expr.At{Time: last.Add(-age).Truncate(spacing(age))}
 		got, err := w.s.Snapshot("t", at)
 		want, _ := full.Snapshot("t", at)

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 func encoded(t tester, s *State) []byte {
@@ -175,7 +176,8 @@ func TestDamagedSnapshots(t *testing.T) {
 		}
 	}
 	for i := range want {
-		for bit := range 8 {
+		for offset := range kit.Size(1, 8) {
+			bit := (i + offset) % 8
 			b := bytes.Clone(want)
 			b[i] ^= 1 << bit
 			s, err := DecodeState(bytes.NewReader(b))
