@@ -79,6 +79,7 @@ func TestMergeUnderIngest(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartMerging(t, 1, 16<<10)
 	makeTable(t, r.Client)
+	alterOptions(r, wire.TableOptions{RetainVersions: 1000})
 	var wg sync.WaitGroup
 	const writers = 4
 	const commits = 60
@@ -159,6 +160,7 @@ func TestMergeFormsStripes(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := testnode.StartMerging(t, 6, 4<<10)
 		makeTable(t, r.Client)
+		alterOptions(r, wire.TableOptions{RetainVersions: 1000})
 		appendRows(r, 0, 800)
 		untilMerged(r, 4)
 		r.Until("every shard to be where it belongs", testnode.IsRepaired)

@@ -140,7 +140,7 @@ func putInterrupted(r *testnode.Node, interrupt func()) error {
 
 func wantEmptyBucket(r *testnode.Node) {
 	r.T.Helper()
-	buckettest.Bucket{r.T, r.Client}.WantKeys("", "")
+	buckettest.Bucket{T: r.T, Client: r.Client}.WantKeys("", "")
 	wantChunks(r, 0)
 	r.Until("the upload's files to be discarded", func(*catalog.State) bool { return len(r.SegmentFiles()) == 0 })
 }

@@ -120,7 +120,8 @@ func TestIdempotentProducers(t *testing.T) {
 	// A batch that was overtaken is never acknowledged, and a producer that is newer than the deletion has no gaps.
 	steps(kafkatest.Sender{ID: 8, Epoch: 0, Sequence: math.MaxInt32 - 2}, outOfOrder)
 	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed("x=1"))
-	steps(kafkatest.Sender{k.Do(&kmsg.InitProducerIDRequest{}).(*kmsg.InitProducerIDResponse).ProducerID + 1<<30, 0, 2}, outOfOrder)
+	unknown := k.Do(&kmsg.InitProducerIDRequest{}).(*kmsg.InitProducerIDResponse).ProducerID + 1<<30
+	steps(kafkatest.Sender{ID: unknown, Sequence: 2}, outOfOrder)
 
 	// Retries that overlap their first attempts.
 	var sent []kmsg.Request

@@ -74,8 +74,9 @@ func checkViewModel(t *testing.T, seed uint64, changes int) {
 	m := &viewModel{cluster: &cluster{t: t, disks: 1, small: "256m", cache: "16MiB"}, rng: rand.New(rand.NewPCG(seed, 0))}
 	m.form(3)
 	m.lake = m.dial()
-	m.run("CREATE TABLE t (id INT PRIMARY KEY, at TIMESTAMP, k TEXT, x SMALLINT, p DECIMAL(9,2), f DOUBLE)")
-	m.run("CREATE TABLE d (k TEXT, region TEXT)")
+	const history = " WITH (retain_versions = 1000)" // checkStored reads the versions that views have read
+	m.run("CREATE TABLE t (id INT PRIMARY KEY, at TIMESTAMP, k TEXT, x SMALLINT, p DECIMAL(9,2), f DOUBLE)" + history)
+	m.run("CREATE TABLE d (k TEXT, region TEXT)" + history)
 	m.run("INSERT INTO d VALUES ('a', 'north'), ('b', 'north'), ('c', NULL)")
 	m.run(m.insert(50))
 	for _, v := range modelViews {
