@@ -39,9 +39,13 @@ func NewCluster(t testing.TB, size int) *Cluster {
 	return c
 }
 
-// StartSecured returns the node of a new cluster of one, which has logins.
+// StartSecured returns the node of a new cluster of one, which has logins. By default it allows vaults in the test's
+// temporary directories.
 func StartSecured(t testing.TB, cfg daemon.Config) *Node {
 	t.Helper()
+	if cfg.VaultRoots == nil {
+		cfg.VaultRoots = []string{filepath.Dir(t.TempDir())}
+	}
 	c := &Cluster{T: t, Config: cfg}
 	c.Form(1)
 	return c.Nodes[0]
