@@ -93,10 +93,10 @@ func startMixedWorkload(t *testing.T) *mixedWorkload {
 	w.token = testnode.Call(t, first.Client, wire.ActionCreateToken, wire.CreateToken{Name: "app", Role: "writer"}).Text
 	w.ana = w.DialAs(1, "laptop", "ana")
 	w.bucket = buckettest.Create(t, w.Nodes[1].Client, wire.BucketOptions{})
-	shelf := wire.AddVault{Name: "shelf", Place: filepath.Join(w.vault, "shelf"), Durable: true}
-	kit.NoError(t, os.Mkdir(shelf.Place, 0o700))
+	tape := wire.AddVault{Name: "tape", Place: filepath.Join(w.vault, "tape"), Durable: true}
+	kit.NoError(t, os.Mkdir(tape.Place, 0o700))
 	kit.NoError(t, os.Mkdir(filepath.Join(w.vault, "backups"), 0o700))
-	testnode.Call(t, first.Client, wire.ActionAddVault, shelf)
+	testnode.Call(t, first.Client, wire.ActionAddVault, tape)
 	w.kafka = kafkatest.Dial(t, first)
 	kit.WantEqual(t, "the Kafka login", w.kafka.Login(w.token), 0)
 	cfg := gateway.Config{Listen: "127.0.0.1:0"}
@@ -171,7 +171,7 @@ func (w *mixedWorkload) search(round int) {
 func (w *mixedWorkload) archive(round int) {
 	n := w.Nodes[0]
 	if round == 0 {
-		n.Query("CREATE TABLE history (at DATE) WITH (storage_policy = 'hot for 1 year, then vault shelf')")
+		n.Query("CREATE TABLE history (at DATE) WITH (storage_policy = 'hot for 1 year, then vault tape')")
 	}
 	n.Query(fmt.Sprintf("INSERT INTO history VALUES (DATE '%d-01-01')", 1980+round))
 	w.Until("archived rows", func() bool {

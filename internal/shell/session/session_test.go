@@ -3,24 +3,13 @@ package session
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 func TestSession(t *testing.T) {
-	n, err := daemon.Start(t.Context(), daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
-	c, err := client.Dial(t.Context(), n.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-
-	s := New(c)
+	s := New(testnode.Start(t, daemon.Config{}).Client)
 	for _, test := range []struct {
 		text string
 		rows bool

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/netns"
 )
 
@@ -71,7 +72,7 @@ func (c *Cluster) Join(n *Node) {
 	c.T.Helper()
 	member := c.Running()[0]
 	flags, err := JoinFlags(c.T.Context(), member.Dial(), member.Addr)
-	check(c.T, err)
+	kit.NoError(c.T, err)
 	n.Cert = c.Cert
 	n.Start(flags...)
 }
@@ -79,7 +80,7 @@ func (c *Cluster) Join(n *Node) {
 // AwaitVoters waits until the running nodes have their replicas of the catalog, and their votes.
 func (c *Cluster) AwaitVoters() {
 	c.T.Helper()
-	check(c.T, AwaitVoters(c.T.Context(), c.Dial(), len(c.Running())))
+	kit.NoError(c.T, AwaitVoters(c.T.Context(), c.Dial(), len(c.Running())))
 }
 
 // Running returns the nodes that are running.

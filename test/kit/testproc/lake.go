@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // Lake is a test's access to running nodes: the command line, the Go client and the mount.
@@ -32,7 +33,7 @@ func (l *Lake) For(t testing.TB) *Lake {
 func (l *Lake) Dial() *client.Client {
 	l.T.Helper()
 	c, err := Dial(l.T.Context(), l.Addr, l.Cert)
-	check(l.T, err)
+	kit.NoError(l.T, err)
 	l.T.Cleanup(func() { c.Close() })
 	return c
 }
@@ -68,7 +69,7 @@ func (l *Lake) TryInput(input string, args ...string) Result {
 	cmd.Stderr = &stderr
 	err := cmd.Run()
 	if _, hasRun := errors.AsType[*exec.ExitError](err); !hasRun {
-		check(l.T, err)
+		kit.NoError(l.T, err)
 	}
 	return Result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }

@@ -57,7 +57,7 @@ func StartSecured(t testing.TB, flags ...string) *Node {
 func (n *Node) secure() {
 	n.T.Helper()
 	cert, err := n.InitCluster()
-	check(n.T, err)
+	kit.NoError(n.T, err)
 	n.Cert = n.WriteFile("admin.pem", string(kit.Must(os.ReadFile(cert)))) // a copy, because tests wipe Dir
 }
 
@@ -94,7 +94,7 @@ func (n *Node) launch(flags ...string) {
 func (n *Node) awaitReady() {
 	n.T.Helper()
 	_, http, err := Ready(n.child)
-	check(n.T, err)
+	kit.NoError(n.T, err)
 	n.HTTP = http
 }
 

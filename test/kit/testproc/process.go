@@ -45,13 +45,6 @@ func (p *Process) cleanUp() {
 	p.Kill()
 }
 
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // Log returns the output of all runs.
 func (p *Process) Log() string {
 	if p.child == nil {
@@ -64,7 +57,7 @@ func (p *Process) Log() string {
 func (p *Process) WriteFile(name, text string) string {
 	p.t.Helper()
 	path := filepath.Join(p.TempDir, name)
-	check(p.t, os.WriteFile(path, []byte(text), 0o600))
+	kit.NoError(p.t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
@@ -73,7 +66,7 @@ func (p *Process) Start(cmd *exec.Cmd) {
 	p.t.Helper()
 	p.Kill()
 	child, err := Spawn(cmd)
-	check(p.t, err)
+	kit.NoError(p.t, err)
 	p.earlier = p.Log()
 	p.Begin = len(p.earlier)
 	p.child = child
@@ -95,7 +88,7 @@ func (p *Process) Await(text string) {
 func (p *Process) Match(pattern string) []string {
 	p.t.Helper()
 	found, err := p.child.Match(p.Begin-len(p.earlier), pattern)
-	check(p.t, err)
+	kit.NoError(p.t, err)
 	return found
 }
 
@@ -105,7 +98,7 @@ func (p *Process) ExitCode() int { return p.child.ExitCode() }
 // Signal sends a signal to the running process.
 func (p *Process) Signal(signal os.Signal) {
 	p.t.Helper()
-	check(p.t, p.child.cmd.Process.Signal(signal))
+	kit.NoError(p.t, p.child.cmd.Process.Signal(signal))
 }
 
 // Kill ends the process with SIGKILL, if it is running.

@@ -44,7 +44,7 @@ func (p *Process) PeakMiB() float64 { return float64(p.PeakBytes()) / (1 << 20) 
 func MemoryBytes(t testing.TB, pid int, figure string) int64 {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	check(t, err)
+	kit.NoError(t, err)
 	for line := range strings.Lines(string(status)) {
 		var kib int64
 		if _, err := fmt.Sscanf(line, figure+": %d kB", &kib); err == nil {
