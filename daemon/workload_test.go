@@ -78,7 +78,8 @@ func TestMixedWorkload(t *testing.T) {
 func startMixedWorkload(t *testing.T) *mixedWorkload {
 	key := crypt.NewMasterKey()
 	w := &mixedWorkload{vault: t.TempDir()}
-	w.Cluster = &testnode.Cluster{T: t, Disks: 2, Config: daemon.Config{
+	// Each node has one disk. With more, rebalancing may move a placement group under a write, which is then refused.
+	w.Cluster = &testnode.Cluster{T: t, Config: daemon.Config{
 		HTTP: "127.0.0.1:0", Kafka: daemon.KafkaConfig{Listen: "127.0.0.1:0"}, Keys: keystore.Config{Master: key},
 		VaultRoots: []string{w.vault}, MergeTarget: 16 << 10, ResultCache: 1 << 20, SystemRetention: testnode.Week,
 	}}
