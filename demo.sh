@@ -159,14 +159,17 @@ table_name() { # ROOT FILE
 
 # --- both tours -------------------------------------------------------------
 
-# time_travel TABLE [COLUMN]: the table now, and as it was after its first file.
+# time_travel TABLE [COLUMN]: the table now, and in its oldest version with rows.
+# A slow load outlasts its first versions, so this stops their expiry before it picks one.
 time_travel() {
-  local what='count(*)'
+  local what='count(*)' oldest
   [ -z "${2:-}" ] || what="count(*), sum($2)"
-  say 'Each commit is a version, which can still be read.'
+  say 'Each commit is a version, and retained versions can still be read.'
+  run "tarn table alter $1 set retain-versions=100000"
+  oldest=$(tarn table history "$1" --output csv | awk -F, 'NR > 1 && $1 > 1 && !found++ {print $1}')
   run "tarn table history $1"
   run "tarn query 'SELECT $what FROM \"$1\"'"
-  run "tarn query 'SELECT $what FROM \"$1\"' --at 2"
+  run "tarn query 'SELECT $what FROM \"$1\"' --at $oldest"
 }
 
 look_at_files() {
@@ -187,7 +190,7 @@ look_at_files() {
   [ -z "$input" ] || table=$("$bin" table list --output csv | sed -n '2s/,.*//p')
   run "ls $mnt"
   run "find $mnt/$table -name '*.parquet' | sort"
-  run "find $mnt/.csv/$table -name '*.csv' | sort | head -n 1 | xargs head -n 4"
+  run "find $mnt/.csv/$table -name '*.csv' | sort | sed -n 1p | xargs head -n 4"
   if [ -z "$input" ]; then
     run "cat $mnt/.csv/orders/*/*.csv | grep -v ^order_id | awk -F, '{cents += \$NF * 100} END {printf \"%d orders, %.2f in total\\n\", NR, cents / 100}'"
   fi
