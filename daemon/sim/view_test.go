@@ -125,6 +125,10 @@ func (w *work) auditView(ctx context.Context, l *process, state *catalog.State, 
 
 	infos := matview.List(ctx, state, time.Now())
 	info := infos[slices.IndexFunc(infos, func(v wire.MaterializedViewInfo) bool { return v.Name == name })]
+	if info.Sources == "" {
+		w.c.check.fail("I35", "view %s exists without the versions of its sources", name)
+		return nil
+	}
 	then := strings.Replace(viewQueries[name], "plain", strings.Replace(info.Sources, "@", " AS OF VERSION ", 1), 1)
 	compare("stored", plan("SELECT * FROM "+name, scan.Overlay{}), plan(then, scan.Overlay{}))
 	if view.Options.View.IsAdditive() && err == nil {
