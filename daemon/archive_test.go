@@ -219,24 +219,7 @@ func archivedContext(r *testnode.Node, mode string) context.Context {
 
 func answerWith(r *testnode.Node, mode, query string) string {
 	r.T.Helper()
-	res, err := r.Client.SQL(archivedContext(r, mode), query)
-	if err != nil {
-		r.T.Fatal(err)
-	}
-	var rows []string
-	for b, err := range res.Batches() {
-		if err != nil {
-			r.T.Fatal(err)
-		}
-		for i := range int(b.NumRows()) {
-			var cells []string
-			for _, c := range b.Columns() {
-				cells = append(cells, c.ValueStr(i))
-			}
-			rows = append(rows, fmt.Sprint(cells))
-		}
-	}
-	return strings.Join(rows, "\n")
+	return bracketedRows(archivedContext(r, mode), r, query)
 }
 
 // TestBucketVault: rows are backed up to an encrypted bucket, archived there and restored, while some requests fail.

@@ -1,6 +1,7 @@
 package daemon_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -19,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -69,22 +71,19 @@ func checkRows(r *testnode.Node, rows int) {
 
 func firstRow(r *testnode.Node, text string) string {
 	r.T.Helper()
-	res, err := r.Client.SQL(r.T.Context(), text)
-	if err != nil {
-		r.T.Fatal(err)
+	row, _, _ := strings.Cut(bracketedRows(r.T.Context(), r, text), "\n")
+	return row
+}
+
+// bracketedRows returns a line such as "[1 a]" for each row of a statement.
+func bracketedRows(ctx context.Context, r *testnode.Node, text string) string {
+	r.T.Helper()
+	rows, err := testnode.TryRows(ctx, r.Client, wire.Statement{SQL: text})
+	kit.NoError(r.T, err)
+	for i, row := range rows {
+		rows[i] = fmt.Sprint(strings.Split(row, "|"))
 	}
-	out := ""
-	for b, err := range res.Batches() {
-		if err != nil {
-			r.T.Fatal(err)
-		}
-		var row []string
-		for i := range int(b.NumCols()) {
-			row = append(row, b.Column(i).ValueStr(0))
-		}
-		out = fmt.Sprint(row)
-	}
-	return out
+	return strings.Join(rows, "\n")
 }
 
 func redundancyOf(r *testnode.Node) string {

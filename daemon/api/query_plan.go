@@ -188,29 +188,33 @@ func (s *queries) prepare(ctx context.Context, size int, parse func() (*sql.Stat
 	defer done()
 
 	p.Statement, err = parse()
-	if err == nil && p.Show != nil {
+	if err != nil {
+		return p, err
+	}
+	if p.Show != nil {
 		p.result, err = s.show(ctx, p.Show)
 		if err != nil && p.Show.Kind == sql.ShowColumns { // perhaps a view or a system table
 			p.Refusal = err
 			return p, nil
 		}
 	}
-	if err == nil && p.Query != nil && !p.Query.SQL && wire.IsURL(p.Query.Table) {
+	if err != nil || p.Query == nil {
+		return p, err
+	}
+	if !p.Query.SQL && wire.IsURL(p.Query.Table) {
 		p.files, err = s.external.Plan(ctx, p.Query)
 		return p, err
 	}
 	// A trusted query stays in the engine, because tarn-sqld would read with the caller's rights.
-	if err == nil && p.Query != nil && p.Source.NoPushdown && !access.IsTrusted(ctx) {
+	if p.Source.NoPushdown && !access.IsTrusted(ctx) {
 		p.Refusal = sql.Lacks("a query without pushdown")
 		return p, nil
 	}
-	if err == nil && p.Query != nil {
-		if p.Explain != nil && !p.Explain.Analyze {
-			evict = nil
-		}
-		p.plan, p.pinned, p.Refusal = s.plan(ctx, p.Query, evict)
+	if p.Explain != nil && !p.Explain.Analyze {
+		evict = nil
 	}
-	return p, err
+	p.plan, p.pinned, p.Refusal = s.plan(ctx, p.Query, evict)
+	return p, nil
 }
 
 // travelsToVersion reports whether a query reads all rows of a committed version that it names. Differences and single segments may

@@ -18,9 +18,8 @@ func (m *Mutex) Lock() { _ = m.LockContext(context.Background()) }
 
 // LockContext locks m, or returns the cause if ctx ends first.
 func (m *Mutex) LockContext(ctx context.Context) error {
-	m.init.Do(func() { m.held = make(chan struct{}, 1) })
 	select {
-	case m.held <- struct{}{}:
+	case m.slot() <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -29,3 +28,18 @@ func (m *Mutex) LockContext(ctx context.Context) error {
 
 // Unlock unlocks m, which must be locked.
 func (m *Mutex) Unlock() { <-m.held }
+
+// TryLock locks m if it is unlocked, and reports whether it did.
+func (m *Mutex) TryLock() bool {
+	select {
+	case m.slot() <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (m *Mutex) slot() chan struct{} {
+	m.init.Do(func() { m.held = make(chan struct{}, 1) })
+	return m.held
+}

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/test/kit"
 )
 
-func awaitAnswer(t *testing.T, c *pgx.Conn, query, want string) {
+func untilAnswerContains(t *testing.T, c *pgx.Conn, query, want string) {
 	t.Helper()
 	kit.Until(t, func() error {
 		if got := textAnswer(t, c, query); !strings.Contains(got, want) {
@@ -30,15 +30,15 @@ func TestTasksAndViewsRunAsTheirOwners(t *testing.T) {
 		script := `CREATE TASK task_# SCHEDULE '@yearly' AS INSERT INTO log SELECT '#', rank() OVER (ORDER BY x) FROM pay; EXECUTE TASK task_#;
 			CREATE MATERIALIZED VIEW view_# REFRESH EVERY 1 SECOND AS SELECT *, rank() OVER (ORDER BY place) FROM log;
 			CREATE MATERIALIZED VIEW manual_# AS SELECT *, rank() OVER (ORDER BY x) FROM pay; SELECT 'done'`
-		awaitAnswer(t, c, strings.ReplaceAll(script, "#", name), "done")
+		untilAnswerContains(t, c, strings.ReplaceAll(script, "#", name), "done")
 	}
-	awaitAnswer(t, admin, "SELECT count(*) FROM view_a, view_b, view_c", "216")
+	untilAnswerContains(t, admin, "SELECT count(*) FROM view_a, view_b, view_c", "216")
 
-	awaitAnswer(t, etl, "CREATE VIEW plain AS SELECT x FROM pay; SELECT 'done'", "done")
-	awaitAnswer(t, admin, "CREATE MATERIALIZED VIEW leak AS SELECT * FROM plain", "could replace it")
-	awaitAnswer(t, admin, "ALTER TABLE pay ADD y INTEGER; SELECT 'done'", "done")
-	awaitAnswer(t, etl, "REFRESH MATERIALIZED VIEW manual_a", "only the owner")
+	untilAnswerContains(t, etl, "CREATE VIEW plain AS SELECT x FROM pay; SELECT 'done'", "done")
+	untilAnswerContains(t, admin, "CREATE MATERIALIZED VIEW leak AS SELECT * FROM plain", "could replace it")
+	untilAnswerContains(t, admin, "ALTER TABLE pay ADD y INTEGER; SELECT 'done'", "done")
+	untilAnswerContains(t, etl, "REFRESH MATERIALIZED VIEW manual_a", "only the owner")
 	lake.Tarn("token", "revoke", "token-writer")
-	awaitAnswer(t, admin, "EXECUTE TASK task_c; SELECT 'done'", "done")
-	awaitAnswer(t, admin, "SELECT error FROM system.task_history WHERE task = 'task_c'", "revoked")
+	untilAnswerContains(t, admin, "EXECUTE TASK task_c; SELECT 'done'", "done")
+	untilAnswerContains(t, admin, "SELECT error FROM system.task_history WHERE task = 'task_c'", "revoked")
 }

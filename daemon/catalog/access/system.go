@@ -11,7 +11,8 @@ import (
 // checkSystem protects the stored form of the system tables: only nodes change it, and only administrators read it. A gateway in
 // the node's process has the role of a node, and must not serve it.
 func checkSystem(ctx context.Context, name string, n Need) error {
-	if !wire.IsSystemTable(name) || auth.IsNode(ctx) || (wire.IsUploads(name) && IsTrusted(ctx)) {
+	trustedUpload := wire.IsUploads(name) && IsTrusted(ctx)
+	if !wire.IsSystemTable(name) || auth.IsNode(ctx) || trustedUpload {
 		return nil
 	}
 	if caller, _ := auth.PrincipalOf(ctx); n.role != auth.Reader || caller.Role == auth.Node {

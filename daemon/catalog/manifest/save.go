@@ -10,7 +10,8 @@ import (
 // Save makes the named manifests durable in Config.Dirs and in more, and returns the error of each directory that still lacks any.
 // It also writes new manifests, and replaces damaged copies. A manifest without an intact local copy is fetched from another node.
 func (s *Store) Save(names []string, more ...Dir) map[Dir]error {
-	defer s.lock()()
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	dirs := slices.DeleteFunc(slices.Clone(s.cfg.Dirs()), func(d Dir) bool { return slices.Contains(more, d) })
 	dirs = append(dirs, more...)
 	failed := s.list(dirs)
@@ -42,11 +43,6 @@ func (s *Store) saveRest(dirs []Dir, failed map[Dir]error) {
 		s.mu.Unlock()
 		_ = s.copyTo(targets, name, failed) // the caller does not need it
 	}
-}
-
-func (s *Store) lock() (unlock func()) {
-	s.writing <- struct{}{}
-	return func() { <-s.writing }
 }
 
 // list reads the names in new directories, and forgets the directories that have left.

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/internal/lru"
 )
 
@@ -43,7 +44,7 @@ type Store struct {
 
 	cfg     Config
 	cache   *lru.Cache[pageKey, any]
-	writing chan struct{} // a lock; the simulation's clock would stand still while goroutines wait for a mutex
+	writing longlock.Mutex
 
 	mu     sync.Mutex
 	held   map[string][]byte       // manifests that are in no directory yet
@@ -54,7 +55,7 @@ type Store struct {
 // NewStore returns a Store. It reads no file.
 func NewStore(cfg Config) *Store {
 	return &Store{
-		Unsaved: job.NewSignal(), cfg: cfg, cache: lru.New[pageKey, any](cmp.Or(cfg.CacheBytes, 32<<20)), writing: make(chan struct{}, 1),
+		Unsaved: job.NewSignal(), cfg: cfg, cache: lru.New[pageKey, any](cmp.Or(cfg.CacheBytes, 32<<20)),
 		held: map[string][]byte{}, intact: map[Dir]map[string]bool{},
 	}
 }

@@ -82,7 +82,8 @@ func (s *span) isWithin(o *span) bool {
 // Sweep deletes the manifests that neither this process nor a stored state needs. newest is the set of the current state. stored
 // returns the manifests that a directory must keep for Raft snapshots and checkpoints; if it fails, the directory is skipped.
 func (s *Store) Sweep(newest Set, stored func(Dir) ([]string, error)) (errs error) {
-	defer s.lock()()
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	s.cache.RemoveFunc(func(key pageKey) bool { // they pin old manifests
 		return newest.all == nil || key.history != newest.all.history || key.oldest < newest.all.first
 	})
@@ -117,7 +118,8 @@ func (s *Store) release(held []string, pinned map[string]bool) {
 
 // Drop deletes all manifests in a directory that Config.Dirs no longer returns.
 func (s *Store) Drop(d Dir) error {
-	defer s.lock()()
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	names, err := d.Names()
 	return errors.Join(err, s.remove(d, names, nil))
 }
@@ -154,7 +156,8 @@ func (s *Store) removeCopy(d Dir, name string) error {
 // Erase is a durable Sweep of one directory, which Config.Dirs need not return. It returns the manifests that only readers of older states
 // need, including manifests that the directory lacks, because Save may yet write them.
 func (s *Store) Erase(d Dir, newest Set, stored func() ([]string, error)) ([]string, error) {
-	defer s.lock()()
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	pinned := s.pinned(newest)
 	entries, err := d.FS.ReadDir(d.Path)
 	if tiering.IsNotExist(err) {

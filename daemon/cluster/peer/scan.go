@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/internal/progress"
 	"google.golang.org/grpc"
 )
@@ -149,7 +150,7 @@ func answerWork(stream grpc.ServerStream, serve func(ctx context.Context, reques
 	if _, err := decode[empty](in, maxFragment); err != nil {
 		return err
 	}
-	out := newHeartbeatStream(stream)
+	out := &heartbeatStream{stream: stream}
 	defer out.beat(stream.Context())()
 	if err := serve(stream.Context(), in.DataBody, &out.meter, out.send); err != nil {
 		return err
@@ -159,18 +160,14 @@ func answerWork(stream grpc.ServerStream, serve func(ctx context.Context, reques
 
 // heartbeatStream is a gRPC stream that also sends heartbeats with the call's progress. It is safe for concurrent use.
 type heartbeatStream struct {
-	sending chan struct{} // has an element during a send
+	sending longlock.Mutex
 	stream  grpc.ServerStream
 	meter   progress.Meter // each message has its rows
 }
 
-func newHeartbeatStream(stream grpc.ServerStream) *heartbeatStream {
-	return &heartbeatStream{sending: make(chan struct{}, 1), stream: stream}
-}
-
 func (b *heartbeatStream) send(body []byte) error {
-	b.sending <- struct{}{}
-	defer func() { <-b.sending }()
+	b.sending.Lock()
+	defer b.sending.Unlock()
 	h := workHeader{CPU: b.meter.CPU()}
 	h.Rows, h.Expected = b.meter.Rows()
 	f, err := newFrame(h, body)
@@ -201,7 +198,8 @@ func (b *heartbeatStream) beat(ctx context.Context) (stop func()) {
 	}()
 	return func() {
 		cancel()
-		if len(b.sending) == 0 { // otherwise a send hangs, and ends with the stream
+		if b.sending.TryLock() { // otherwise a send hangs, and ends with the stream
+			b.sending.Unlock()
 			<-done
 		}
 	}
