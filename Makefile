@@ -16,7 +16,7 @@ export CGO_ENABLED ?= 0
 # Recursive makes inherit the choice.
 ifndef TARN_GO
 ifneq ($(filter-out help clean,$(or $(MAKECMDGOALS),build)),)
-export TARN_GO := $(shell tools/toolchain.sh $(GO) $(if $(findstring command,$(origin GOTOOLCHAIN)),$(GOTOOLCHAIN)) || echo error tools/toolchain.sh failed)
+export TARN_GO := $(shell deploy/build/toolchain.sh $(GO) $(if $(findstring command,$(origin GOTOOLCHAIN)),$(GOTOOLCHAIN)) || echo error deploy/build/toolchain.sh failed)
 endif
 endif
 ifeq ($(firstword $(TARN_GO)),error)
@@ -28,20 +28,20 @@ endif
 export GOEXPERIMENT ?= $(filter simd,$(TARN_GO))
 
 # go build with a progress display: $(BUILD) OUTPUT FLAGS PACKAGE
-BUILD := '$(CURDIR)/tools/build.sh' $(GO)
+BUILD := '$(CURDIR)/deploy/build/build.sh' $(GO)
 
 # All programs, tests and checkouts share one set of flags, and so compile each package once.
 # docs/decisions/0160-build-time.md has the gain of each flag. DEBUG=1 keeps DWARF, for a debugger.
 TAGS := netgo,osusergo,arrow_json_stdlib,duckdb_arrow
 # Packages outside Tarn's hot paths are compiled without inlining.
 COLD := apache/arrow-go/v18/arrow/compute apache/arrow-go/v18/arrow/scalar miekg/dns minio/minio-go/v7 tinylib/msgp prometheus/procfs \
-  reeflective pelletier spf13 jedib0t vbauerster tarnlake/tarn/internal/cli tarnlake/tarn/daemon/storage/offline tarnlake/tarn/daemon/cluster/health
+  reeflective pelletier spf13 jedib0t vbauerster tarnlake/tarn/cmd/tarn/internal/cli tarnlake/tarn/daemon/storage/offline tarnlake/tarn/daemon/cluster/health
 override GOFLAGS += -trimpath -buildvcs=false -vet=off -tags=$(TAGS) '-toolexec=env GOGC=400 GOMEMLIMIT=2GiB' \
   $(if $(DEBUG),,-gcflags=all=-dwarf=false $(foreach p,$(COLD),'-gcflags=github.com/$(p)/...=-dwarf=false -l'))
 export GOFLAGS
 export CGO_CFLAGS ?= -O2 $(if $(DEBUG),-g)
 
-# One job more than the core count, because some tests wait. tools/suites sets JSON.
+# One job more than the core count, because some tests wait. test/suites sets JSON.
 JOBS   := $(shell echo $$(($$(nproc) + 1)))
 GOTEST  = $(GO) test -p $(JOBS) -timeout 60m $(JSON)
 
@@ -52,19 +52,19 @@ DUCKTEST = CGO_ENABLED=1 $(GOTEST) -count=1 $(if $(shell command -v ld.gold),-ld
 GORACE = GOEXPERIMENT= CGO_ENABLED=1 $(GOTEST) -race -short
 
 # Runs targets, and prints one summary; see docs/internals/testing.md.
-SUITES := $(GO) run ./tools/suites
+SUITES := $(GO) run ./test/suites
 
 # Short tests keep their files in memory if /dev/shm has 4 GiB free and may hold programs.
 IN_MEMORY = $(shell findmnt -bnT /dev/shm -o AVAIL,OPTIONS 2>/dev/null | tail -1 | awk '$$1 >= 2^32 && !/noexec/ { print "TMPDIR=/dev/shm" }')
 
 # The packages whose tests run whole nodes. They are the slowest, and start first.
-NODES := ./daemon ./daemon/sim ./daemon/bucket ./daemon/kafka ./daemon/matview ./daemon/task ./daemon/catalog/rights
+NODES := ./daemon ./test/sim ./daemon/service/bucket ./daemon/port/kafka ./daemon/service/matview ./daemon/service/task ./daemon/catalog/rights
 
 # The libraries whose tests run under the race detector in make race.
-CONCURRENT := ./daemon/catalog/replica ./daemon/api ./daemon/auth ./daemon/cluster/gossip ./daemon/cluster/peer \
-  ./daemon/query/ordered ./daemon/query/quota ./daemon/statement/sidecar ./daemon/storage/repair ./daemon/storage/shards \
-  ./daemon/write/ingest ./daemon/write/merge ./daemon/write/transaction ./fuse ./fuse/dropbox ./gateway ./tiering \
-  ./tiering/blockcache ./tiering/vault ./client ./internal/job ./internal/progress ./internal/share ./internal/files/source/pipe
+CONCURRENT := ./daemon/catalog/replica ./daemon/port/flight ./daemon/auth ./daemon/cluster/gossip ./daemon/cluster/peer \
+  ./daemon/query/ordered ./daemon/query/quota ./daemon/sql/sidecar ./daemon/storage/repair ./daemon/storage/shards \
+  ./daemon/write/ingest ./daemon/write/merge ./daemon/write/transaction ./fuse ./fuse/dropbox ./daemon/port/gateway ./tiering \
+  ./tiering/blockcache ./tiering/vault ./client ./internal/job ./internal/progress ./internal/share ./format/files/source/pipe
 
 .PHONY: build sql sync env test long unit kernel-tiers plain kern quick race race-libraries race-workload race-all sqld-tests sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-s3-suite test-mount test-files test-engines test-cluster cluster-tests bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
 
@@ -72,10 +72,10 @@ build: ## bin/tarn
 	@$(BUILD) bin/tarn -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' ./cmd/tarn
 
 sql: deps build ## bin/tarn-sqld, for joins and all other SQL; installs a C compiler if there is none
-	@cd sqld && CGO_ENABLED=1 $(BUILD) ../bin/tarn-sqld -ldflags '$(if $(DEBUG),,-s -w)' .
+	@cd cmd/tarn-sqld && CGO_ENABLED=1 $(BUILD) ../../bin/tarn-sqld -ldflags '$(if $(DEBUG),,-s -w)' .
 
 sync: build ## bin/tarn-sync, which "tarn sync" starts
-	@cd sync && $(BUILD) ../bin/tarn-sync -ldflags '$(if $(DEBUG),,-s -w)' .
+	@cd cmd/tarn-sync && $(BUILD) ../../bin/tarn-sync -ldflags '$(if $(DEBUG),,-s -w)' .
 
 env: ## the build settings, for your own go commands: eval "$(make env)"
 	@echo "export $${GOTOOLCHAIN:+GOTOOLCHAIN=$$GOTOOLCHAIN }CGO_ENABLED=$$CGO_ENABLED CGO_CFLAGS=\"$$CGO_CFLAGS\" GOEXPERIMENT=$$GOEXPERIMENT GOFLAGS=\"$$GOFLAGS\""
@@ -120,15 +120,15 @@ race-all: deps ## all short tests of the main module under the race detector
 
 # Each seed is a process with one core, because a simulated cluster keeps little more than one busy.
 sim: ## simulated clusters: SEEDS=n of them, from FROM=n on, TIERS=1 for those with two tiers, PURGE=1 with a purge; or SEED=n alone, and REPEATS=n more times; logs are in bin/sim
-	$(GO) test -c -o bin/sim.test ./daemon/sim
+	$(GO) test -c -o bin/sim.test ./test/sim
 	TARN_SIM_SEED='$(SEED)' TARN_SIM_SEEDS='$(SEEDS)' TARN_SIM_FROM='$(FROM)' TARN_SIM_TIERS='$(TIERS)' TARN_SIM_REPEATS='$(REPEATS)' \
 	  $(if $(SEED),,GOMAXPROCS=1) bin/sim.test -test.parallel $$(nproc) -test.run '^Test$(if $(PURGE),Purge)Seeds$$' $(if $(SEED),-test.v)
 
 failpoints: ## faults built in on purpose, and that the simulation catches each of them
-	$(GO) test -tags $(TAGS),failpoint -count=1 -timeout 60m -v -run TestFailpoints ./daemon/sim
+	$(GO) test -tags $(TAGS),failpoint -count=1 -timeout 60m -v -run TestFailpoints ./test/sim
 
 sqld-tests: sql ## the tests of tarn-sqld, and the SQL scripts
-	cd sqld && $(DUCKTEST) $(SHORT) ./...
+	cd cmd/tarn-sqld && $(DUCKTEST) $(SHORT) ./...
 
 # Without root, the tests of the shell are skipped if tmux is missing.
 .PHONY: tmux
@@ -173,7 +173,7 @@ test-tools: sql tools ## dbt, ODBC and Apache Superset on a lake; installs them 
 	cd test/e2e && CGO_ENABLED=1 TARN_TOOLS=$(CURDIR)/bin/tools/bin TARN_SUPERSET=$(CURDIR)/bin/superset/bin TARN_PICTURE=$(abspath $(PICTURE)) TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 30m -count=1 -v -run 'TestDBT|TestODBC|TestSuperset' ./...
 
 .PHONY: test-sync sync-tests bench-sync
-SYNC_TESTS = cd sync && TARN_BIN=$(CURDIR)/bin/tarn $(1) $(GO) test -timeout 120m -count=1 -parallel 2
+SYNC_TESTS = cd cmd/tarn-sync && TARN_BIN=$(CURDIR)/bin/tarn $(1) $(GO) test -timeout 120m -count=1 -parallel 2
 SYNC_SERVERS = TARN_PG_BIN=$(SERVERS)/postgres/bin TARN_MYSQL=$(SERVERS)/mysql/bin
 # PostgreSQL does not run as root, so the servers are in a directory that every user can reach.
 NEED_MICROMAMBA = @command -v micromamba >/dev/null || { echo 'this needs micromamba: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html'; exit 1; }
@@ -258,16 +258,16 @@ steady: build ## three nodes for an hour, with ten appends a second: disk space,
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GO) test -timeout 90m -count=1 -v -run '^TestSteady$$' -steady 1h ./...
 
 scale: ## the tables of docs/internals/scale.md: placement, repair, nines, metadata, gossip; minutes, for 1,000 nodes
-	$(GO) run ./tools/scale -write docs/internals/scale.md
+	cd bench && $(GO) run ./scale -write ../docs/internals/scale.md
 
 lint: ## gofmt, vet, staticcheck, import order, documented exports, vocabulary
 	@! gofmt -l . | grep . || { echo 'run: gofmt -w .'; exit 1; }
 	$(GO) vet ./...
-	cd sync && $(GO) vet ./...
+	cd cmd/tarn-sync && $(GO) vet ./...
 	GOGC=200 $(GO) run $(STATICCHECK) $(CHECKS) ./...
-	cd sync && GOGC=200 $(GO) run $(STATICCHECK) $(CHECKS) ./...
-	$(GO) test -run 'TestImportOrder|TestExportedDocs' .
-	$(GO) run ./tools/lint check
+	cd cmd/tarn-sync && GOGC=200 $(GO) run $(STATICCHECK) $(CHECKS) ./...
+	$(GO) test -run 'TestImportOrder|TestExportedDocs' ./test/lint
+	$(GO) run ./test/figures check
 
 figures: ## sizes of functions, packages and binaries, and start-up time; BASE=commit adds a column for that commit
 	@set -e; base=; \
@@ -275,7 +275,7 @@ figures: ## sizes of functions, packages and binaries, and start-up time; BASE=c
 	  base=$$(mktemp -d); trap 'git worktree remove --force '$$base EXIT; \
 	  git worktree add --quiet --detach $$base '$(BASE)'; \
 	fi; \
-	$(GO) run ./tools/lint -base "$$base" figures
+	$(GO) run ./test/figures -base "$$base" figures
 
 # Go would look for a smaller input that reaches the same code for up to a
 # minute, each time one reaches new code: all of FUZZTIME, for some targets.
@@ -287,8 +287,8 @@ fuzz: ## every fuzz target for FUZZTIME each
 	done
 
 demo: build sql ## a guided tour; INPUT=path/to/files uses your own, ROWS=n changes the size
-	@$(BUILD) bin/produce ./tools/produce
-	INPUT='$(INPUT)' ROWS='$(ROWS)' ./demo.sh
+	@$(BUILD) bin/produce ./docs/demo/produce
+	INPUT='$(INPUT)' ROWS='$(ROWS)' ./docs/demo/demo.sh
 
 # With BASE there are no peers, so the benchmark program needs no cgo.
 ifdef BASE
@@ -351,7 +351,7 @@ endif
 
 test-views: build ## 10,000 random changes beside materialized views on three nodes that are killed, and 200 runs of a task with failing leaders; SEED=n is the first of 10 seeds; needs root
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn TARN_VIEW_CHANGES=10000 TARN_VIEW_SEED=$(or $(SEED),1) $(GO) test -count=1 -timeout 60m -parallel $(JOBS) -v -run TestViewsEqualTheirQueries .
-	$(GO) test -count=1 -run TestTaskRunsOnce ./daemon/task
+	$(GO) test -count=1 -run TestTaskRunsOnce ./daemon/service/task
 
 SEARCH_PAGE := docs/internals/benchmarks-search.md
 .PHONY: bench-search test-search

@@ -13,12 +13,12 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/bench/engine"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/internal/files/sink"
-	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/generate"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // dataSet is a table that all engines get with the same rows in the same order.

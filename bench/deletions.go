@@ -7,9 +7,9 @@ import (
 	"os"
 	"time"
 
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/bench/result"
-	"github.com/tarnlake/tarn/expr"
 )
 
 // filteredSum is a query that sums 1% of the rows, scattered over the table.

@@ -8,7 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/internal/files/sink"
+	"github.com/tarnlake/tarn/format/files/sink"
 )
 
 // numbers is a data set with three small integer columns, like sensor data: run ascends, place repeats every 15,626 rows, and

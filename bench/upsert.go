@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/bench/result"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/format/files/source"
 )
 
 // The data of the workloads that change rows: a table with a primary key, and files of 100,000 unordered rows, of which 90%

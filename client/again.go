@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 	"iter"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // AuditLog yields the pages of the audit log after an entry number, or with 0 from its start. The caller needs the privilege SELECT on system.audit.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // mute is a connection to a node that loses the answers: what the node sends after hush never arrives.

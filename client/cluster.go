@@ -6,9 +6,9 @@ import (
 	"crypto/x509"
 	"time"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Clock returns the time of the catalog's newest change and the nodes' wall-clock time, to detect clock skew.

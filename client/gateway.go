@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 	"google.golang.org/grpc/metadata"
 )
 

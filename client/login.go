@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"google.golang.org/grpc/metadata"
 )
 

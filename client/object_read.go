@@ -6,8 +6,8 @@ import (
 	"iter"
 	"sync"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // HeadObject returns the metadata of an object version. The error is fault.TableNotFound for a missing bucket; a missing object is a Refusal.

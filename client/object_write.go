@@ -8,8 +8,8 @@ import (
 	"io"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
 )

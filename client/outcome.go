@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // resolveTimeout limits the wait for the outcome of an unanswered write. It applies even after the call's context has ended.

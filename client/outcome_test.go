@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc/metadata"
 )
 

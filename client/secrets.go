@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 )

@@ -18,11 +18,11 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )

@@ -3,8 +3,8 @@ package client
 import (
 	"context"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Stripe returns a stripe's shards and their disks. id is a stripe id, a segment id or a file name.

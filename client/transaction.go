@@ -3,8 +3,8 @@ package client
 import (
 	"context"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"google.golang.org/grpc/metadata"
 )
 

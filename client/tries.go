@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // errSilent is recorded for a connection that has not received any data yet.

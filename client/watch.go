@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Watch returns the tables that changed after a cursor, or all tables for the zero cursor. It includes every commit that was

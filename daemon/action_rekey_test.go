@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 

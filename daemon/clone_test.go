@@ -4,9 +4,9 @@ import (
 	"os"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
-	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 

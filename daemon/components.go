@@ -4,11 +4,11 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/tarnlake/tarn/daemon/api"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/engine"
-	"github.com/tarnlake/tarn/daemon/jobs/archive"
-	"github.com/tarnlake/tarn/daemon/jobs/backup"
+	"github.com/tarnlake/tarn/daemon/port/flight"
+	"github.com/tarnlake/tarn/daemon/service/archive"
+	"github.com/tarnlake/tarn/daemon/service/backup"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 )
 
@@ -17,7 +17,7 @@ import (
 type Components struct {
 	ID       *nodedir.Dir
 	Engine   *engine.Engine
-	API      *api.Server
+	API      *flight.Server
 	Archiver *archive.Archiver
 	Backups  *backup.Service
 	Clock    *clock.Guard

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func TestConsoleLinkWorksOnceForTenMinutes(t *testing.T) {

@@ -30,21 +30,21 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/tarnlake/tarn/daemon/api"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/engine"
-	"github.com/tarnlake/tarn/daemon/jobs/archive"
-	"github.com/tarnlake/tarn/daemon/jobs/backup"
-	"github.com/tarnlake/tarn/daemon/jobs/leader"
-	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
+	"github.com/tarnlake/tarn/daemon/engine/leader"
+	"github.com/tarnlake/tarn/daemon/port/flight"
 	"github.com/tarnlake/tarn/daemon/query/scan"
-	"github.com/tarnlake/tarn/daemon/statement/sidecar"
+	"github.com/tarnlake/tarn/daemon/service/archive"
+	"github.com/tarnlake/tarn/daemon/service/backup"
+	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
+	"github.com/tarnlake/tarn/daemon/sql/sidecar"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/internal/cpu"
@@ -222,8 +222,8 @@ type Node struct {
 
 	scanMemory *scan.Pool    // limit for all queries together
 	parts      *format.Cache // segment read cache
-	meters     api.Meters
-	api        *api.Server
+	meters     flight.Meters
+	api        *flight.Server
 
 	backups   *backup.Service
 	archiver  *archive.Archiver
@@ -239,7 +239,7 @@ type Node struct {
 	links    consoleLinks
 	broker   broker
 
-	work        *api.Work // see drain
+	work        *flight.Work // see drain
 	stop        context.CancelFunc
 	cancelStart context.CancelCauseFunc // cancels the start; see refuseForeign
 
@@ -271,7 +271,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 
 	n := &Node{cfg: cfg, started: time.Now(), clock: clock.New(cfg.Clock), end: make(chan struct{}), metrics: &metrics{prometheus.NewRegistry()}}
-	n.work = api.NewWork()
+	n.work = flight.NewWork()
 	n.linkParts()
 	n.scanMemory, n.parts = ReadMemory(cfg.MemoryLimit, cpu.Count())
 	n.parts.Lend(cfg.ResultCache)

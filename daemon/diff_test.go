@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/write/merge"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 

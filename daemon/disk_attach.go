@@ -10,12 +10,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/api"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/port/flight"
 	"github.com/tarnlake/tarn/daemon/storage/diskcheck"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
 	"golang.org/x/sys/unix"
 )
@@ -78,7 +78,7 @@ func (ds *disks) checkAttach(p peer.AttachDisk) error {
 				WithHint("mount the disk elsewhere and make an empty directory on it")
 		}
 	}
-	if err := api.CheckReplacementSize(p.Instead, p.Needs, space.Total); err != nil {
+	if err := flight.CheckReplacementSize(p.Instead, p.Needs, space.Total); err != nil {
 		return err
 	}
 	m, err := tiering.Mount(tiering.OSFS{}, p.Path, ds.n.id.Cluster)

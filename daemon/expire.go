@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/expr"
 )
 
 // deleteOldRows deletes the rows that have outlived their table's storage policy, or the retention of the system tables.

@@ -3,8 +3,8 @@ package daemon_test
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )

@@ -13,13 +13,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/api"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/port/flight"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
@@ -176,7 +176,7 @@ func newJoinKey(ctx context.Context, master crypt.Master, at string) (*ecdsa.Pri
 // admit adds a node with a valid join token to the cluster; see auth.ServeJoins.
 func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, error) {
 	if !n.serving.Load() {
-		return auth.JoinAnswer{}, api.ErrStarting
+		return auth.JoinAnswer{}, flight.ErrStarting
 	}
 
 	view, err := n.engine.Catalog.Read(ctx)

@@ -6,9 +6,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/kafka"
-	"github.com/tarnlake/tarn/daemon/topic"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/port/kafka"
+	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/internal/job"
 )
 

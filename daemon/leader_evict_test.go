@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
-	"github.com/tarnlake/tarn/daemon/jobs/leader"
+	"github.com/tarnlake/tarn/daemon/engine/leader"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 

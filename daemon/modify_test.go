@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // TestChangeRows deletes and changes rows with SQL. Old versions keep theirs.

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 

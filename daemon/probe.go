@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/api"
+	"github.com/tarnlake/tarn/daemon/port/flight"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -107,7 +107,7 @@ func (mo *monitor) logWait(ctx context.Context) {
 // localProblems returns the reasons why the node is not ready that it can find without other nodes.
 func (mo *monitor) localProblems() (why []string) {
 	if !mo.n.serving.Load() {
-		why = append(why, "serving: "+api.ErrStarting.Message)
+		why = append(why, "serving: "+flight.ErrStarting.Message)
 	}
 	if epoch := mo.n.ownEpoch(); epoch == 0 || mo.n.engine.Catalog.View().Epochs.Of(mo.n.id.Node) != epoch {
 		why = append(why, "epoch: the node has no open epoch and cannot accept rows")

@@ -10,16 +10,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/purge/purgetest"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
+	"github.com/tarnlake/tarn/test/kit/purgetest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/daemon/topic/registry"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/daemon/service/topic/registry"
 	"github.com/tarnlake/tarn/internal/private"
 )
 

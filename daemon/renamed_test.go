@@ -4,10 +4,10 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )

@@ -6,21 +6,21 @@ import (
 	"net"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/api"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
-	"github.com/tarnlake/tarn/daemon/purge"
-	"github.com/tarnlake/tarn/daemon/statement/relay"
-	"github.com/tarnlake/tarn/daemon/statement/sidecar"
+	"github.com/tarnlake/tarn/daemon/port/flight"
+	"github.com/tarnlake/tarn/daemon/service/purge"
+	"github.com/tarnlake/tarn/daemon/sql/relay"
+	"github.com/tarnlake/tarn/daemon/sql/sidecar"
 	"github.com/tarnlake/tarn/internal/inherit"
 	"github.com/tarnlake/tarn/internal/private"
 	"google.golang.org/grpc"
 )
 
 // newAPI returns the API server for the open engine.
-func (n *Node) newAPI() *api.Server {
-	cfg := api.Config{
+func (n *Node) newAPI() *flight.Server {
+	cfg := flight.Config{
 		Node: n.id.Node, Cluster: n.id.Cluster, Version: n.cfg.Version, Started: n.started,
 		MemoryLimit: n.cfg.MemoryLimit, ResultCache: n.cfg.ResultCache, SendTimeout: n.cfg.SendTimeout, Logger: n.cfg.Logger, Metrics: n.metrics.registry,
 		Engine: n.engine, Backups: n.backups, Archiver: n.archiver, Clock: n.clock, ScanMemory: n.scanMemory, Meters: &n.meters, Work: n.work,
@@ -37,7 +37,7 @@ func (n *Node) newAPI() *api.Server {
 		n.sidecar = n.newSidecar()
 		cfg.Relay = n.newRelay()
 	}
-	server := api.New(cfg)
+	server := flight.New(cfg)
 	if n.network != nil {
 		n.network.guard.Refused = server.Refused
 	}

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 

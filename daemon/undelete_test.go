@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/port/gateway"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
-	"github.com/tarnlake/tarn/gateway"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"

@@ -7,8 +7,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/ipc"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )

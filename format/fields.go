@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/internal/seeded"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // fields is a segment's schema in serialized form. Opening a file verifies all of it, but decodes a field only when it is used,

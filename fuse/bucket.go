@@ -9,8 +9,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/internal/files/part"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/format/files/part"
 )
 
 // bucketsName is the directory with a subdirectory for each bucket. The directory of a table never begins with a dot.

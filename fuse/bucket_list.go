@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"unicode/utf8"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
 	"golang.org/x/sync/singleflight"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/files/part"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/format/files/part"
 )
 
 // catalog caches the cluster's table list and each table's directory tree for at most maxAge. It also keeps data files that

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"syscall"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // errnos maps error codes to the errors of system calls. Other codes become

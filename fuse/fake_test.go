@@ -14,12 +14,12 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	segments "github.com/tarnlake/tarn/format"
-	"github.com/tarnlake/tarn/internal/files/part"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/format/files/part"
 )
 
 // fakeLake keeps tables in memory, every version of them.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/internal/files/part"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/format/files/part"
 	"golang.org/x/sys/unix"
 )
 

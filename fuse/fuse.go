@@ -20,12 +20,12 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format/files/part"
 	"github.com/tarnlake/tarn/fuse/dropbox"
-	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/tarnlake/tarn/internal/private"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/internal/files/part"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/format/files/part"
 )
 
 // listing is the cluster's tables at a cursor. It is immutable, and shares unchanged entries with its predecessor.

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 

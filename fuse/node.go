@@ -11,8 +11,8 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"github.com/tarnlake/tarn/format/files/part"
 	"github.com/tarnlake/tarn/fuse/dropbox"
-	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/zeebo/xxh3"
 	"golang.org/x/sys/unix"
 )

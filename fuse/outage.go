@@ -1,9 +1,9 @@
 package fuse
 
 import (
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/internal/files/part"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/format/files/part"
 )
 
 // unavailable names the placeholder partition and file (part-unavailable) that a table shows while the cluster cannot list it.

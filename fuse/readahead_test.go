@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 	"golang.org/x/sys/unix"
 )
 

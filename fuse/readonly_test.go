@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/tarnlake/tarn/internal/files/part"
+	"github.com/tarnlake/tarn/format/files/part"
 	"golang.org/x/sys/unix"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/format/files/part"
 	"github.com/tarnlake/tarn/fuse/dropbox"
-	"github.com/tarnlake/tarn/internal/files/part"
 )
 
 // Server serves one FUSE mount. It is safe for concurrent use.

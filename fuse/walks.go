@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/files/part"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/format/files/part"
 )
 
 // walks pins a snapshot for each traversal of a table. DuckDB lists a table's directory and then one partition after another. A

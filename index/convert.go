@@ -7,7 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/schema"
 )
 
 var errNoBounds = errors.New("the column has no usable min/max statistics")

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/ipc"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/bench/result"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
 )
 
 var formats = []string{"parquet", "csv", "ndjson", "arrow"}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/internal/files/sink"
+	"github.com/tarnlake/tarn/format/files/sink"
 	"github.com/tarnlake/tarn/internal/generate"
 )
 

@@ -8,13 +8,13 @@ import (
 	"runtime/debug"
 	"slices"
 
+	"github.com/tarnlake/tarn/bench/synthetic"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/sql"
-	"github.com/tarnlake/tarn/tools/synthetic"
 )
 
 var entryOperations = []operation{{"plan of a point query", readPause, planPointQuery}, idle}

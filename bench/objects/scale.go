@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/bench/engine"
-	"github.com/tarnlake/tarn/client/wire"
 )
 
 const tinyBytes = 1 << 10

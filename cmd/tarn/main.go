@@ -3,7 +3,7 @@
 //	tarn server --dir ./lake
 //	tarn query 'SELECT count(*) FROM orders'
 //
-// The commands are in package internal/cli.
+// The commands are in package cmd/tarn/internal/cli.
 package main
 
 import (
@@ -11,7 +11,7 @@ import (
 	"runtime"
 	_ "time/tzdata" // for machines without a time zone database
 
-	"github.com/tarnlake/tarn/internal/cli"
+	"github.com/tarnlake/tarn/cmd/tarn/internal/cli"
 )
 
 // version is set by the build: -ldflags "-X main.version=v1.2.3".

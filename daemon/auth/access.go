@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // AccessPrefix starts every access token.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // withToken returns s with an access token, and the token's text.

@@ -3,7 +3,7 @@ package auth
 import (
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // CheckAdminLeft returns fault.Conflict if the change from s to next removes the last valid certificate or token with the role

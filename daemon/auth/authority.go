@@ -10,8 +10,8 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // Certificate lifetimes. Certificates are backdated by an hour, because some clocks are behind.

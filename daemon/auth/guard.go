@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc/codes"
 )

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // joinPort lets nodes join over loopback.

@@ -11,9 +11,9 @@
 // the State, and nodes keep their own keys.
 package auth
 
-import "github.com/tarnlake/tarn/client/credential"
+import "github.com/tarnlake/tarn/api/credential"
 
-// Types that clients use as well are defined in client/credential.
+// Types that clients use as well are defined in api/credential.
 type (
 	Role     = credential.Role
 	Identity = credential.Identity
@@ -31,7 +31,7 @@ const (
 	Gateway = credential.Gateway
 )
 
-// Key and certificate functions that clients use as well, re-exported from client/credential.
+// Key and certificate functions that clients use as well, re-exported from api/credential.
 var (
 	NewRoots       = credential.NewRoots
 	NewKey         = credential.NewKey

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // Refusals logs rejected connections and calls. The rate is limited, so that an attack cannot fill the disk: after refusalBurst

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"time"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // The authority of a running cluster is replaced in three steps, so that each side of a connection

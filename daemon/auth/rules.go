@@ -5,8 +5,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
 	"google.golang.org/grpc"
 )
 

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Signatures of S3 need a secret that both sides know, but the state has only hashes of tokens. So all secrets are derived from State.S3Root:

@@ -5,7 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/api/credential"
 	"net"
 	"time"
 )

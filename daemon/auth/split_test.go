@@ -16,8 +16,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // port is a running splitter on loopback.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // State has a cluster's certificate authorities, keys, tokens and client certificates. It is immutable: methods are pure functions that

@@ -10,7 +10,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // tokenKind is the text format of access tokens or join tokens: a prefix, then the base32 of a version byte, the fields and a CRC-32C. So

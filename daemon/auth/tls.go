@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // The protocols on a node's port, negotiated with ALPN.

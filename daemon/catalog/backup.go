@@ -7,11 +7,11 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&ApplyBackup{}, &NoteBackup{}) }

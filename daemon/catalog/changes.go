@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 )
 
 // ChangesSince returns the segment entries that the snapshot has and an earlier version v lacks, and the reverse, in table order. A

@@ -5,9 +5,9 @@ import (
 	"sort"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&SetClock{}, &AdvanceClock{}) }

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // TestSetClock commits one version with a clock that is a year ahead, and more with the right one.

@@ -4,9 +4,9 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // Command is one entry of the Raft log: a catalog change with its time, author and deduplication ids. The JSON names are part of the disk

@@ -9,8 +9,8 @@ import (
 	"io"
 	"reflect"
 
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/zeebo/xxh3"
 )
 

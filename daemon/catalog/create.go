@@ -3,13 +3,13 @@ package catalog
 import (
 	"strings"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/schema"
 )
 
 func init() { register(&CreateTable{}, &ReserveTable{}) }

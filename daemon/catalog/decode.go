@@ -8,10 +8,10 @@ import (
 	"io"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
-	"github.com/tarnlake/tarn/schema"
 	"github.com/zeebo/xxh3"
 )
 

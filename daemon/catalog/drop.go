@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&DropTable{}, &UndropTable{}, &PurgeDropped{}) }

@@ -3,8 +3,8 @@ package catalog
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // withSegments returns a world with the table t, which has one segment from each of n commits.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // withTable returns a world with an open epoch of the storage node, and a table.

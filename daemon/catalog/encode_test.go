@@ -10,11 +10,11 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/klauspost/compress/zstd"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/test/kit"
 )
 

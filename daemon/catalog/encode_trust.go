@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // trustRecord is the Raft snapshot record for the cluster id, the certificate authorities, the gossip keys, the S3 root secret and the

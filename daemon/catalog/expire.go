@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 )
 

@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // The reader of a change feed may know only a table's name and a version. So a name must not repeat a version that its feed has had:

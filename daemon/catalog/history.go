@@ -3,8 +3,8 @@ package catalog
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Entries returns a table's newest snapshot, its retained versions and their segment entries, in order. The table is found by

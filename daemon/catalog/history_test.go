@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // merged returns a commit that replaces segments of this size.

@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // resolveIndexes returns the table options with their column names spelled as in the schema s. It rejects index and key columns that do

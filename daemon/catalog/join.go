@@ -1,9 +1,9 @@
 package catalog
 
 import (
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&CreateJoin{}, &RevokeJoin{}, &AdmitNode{}) }

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // TestHolds: a statement keeps merges away from the version that it reads, and a merge keeps everybody away from its

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // Keyed describes the earlier commit that used an idempotency key.

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/fault"
 )
 
 var testProvider = wire.Provider{Issuer: "https://id.example.com", ClientID: "tarn", Lifetime: time.Hour}

@@ -3,8 +3,8 @@ package catalog
 import (
 	"cmp"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // A materialized view is a table with wire.TableOptions.View. Package matview writes its rows and its positions.

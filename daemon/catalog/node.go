@@ -3,9 +3,9 @@ package catalog
 import (
 	"time"
 
-	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&RegisterNode{}, &SetNodeState{}, &RemoveNode{}) }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 var misnomers = []string{" ", "x\ny", "\x1b[31mred", "-x", "*", "a b", "a/b", "é", ".", strings.Repeat("x", 65)}

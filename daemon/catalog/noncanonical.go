@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // checkNoncanonical rejects a commit if a numeric column was converted to text after the input was parsed: the rows would have

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // Origin is the table metadata in a segment file, with which a recovery finds the rows that its checkpoint lacks. It is written before the commit, so

@@ -3,8 +3,8 @@ package catalog
 import (
 	"testing"
 
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // TestMergedIsBounded: rows that are merged for ever do not make what segments

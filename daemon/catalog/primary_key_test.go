@@ -3,7 +3,7 @@ package catalog
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // TestKeysAt: new rows of a table with a primary key are rejected if a version has added rows since their keys were

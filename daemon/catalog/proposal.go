@@ -1,7 +1,7 @@
 package catalog
 
 import (
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 

@@ -3,8 +3,8 @@ package catalog
 import (
 	"fmt"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&UpgradeProtocol{}) }

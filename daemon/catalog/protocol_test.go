@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // speaking registers a node of a build.

@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // A purge must find the copies of a table's rows, and must not touch an unrelated table that has taken a name. So the catalog records

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&BeginPurge{}, &AdvancePurge{}) }

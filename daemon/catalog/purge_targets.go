@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Match says how a purge finds the rows of a table.

@@ -1,8 +1,8 @@
 package catalog
 
 import (
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&ReplaceDisk{}) }

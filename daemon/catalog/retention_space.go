@@ -1,6 +1,6 @@
 package catalog
 
-import "github.com/tarnlake/tarn/client/wire"
+import "github.com/tarnlake/tarn/api/wire"
 
 // fileBlock is the file system's allocation unit.
 const fileBlock = 4096

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&ChangeRights{}) }

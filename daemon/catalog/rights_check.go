@@ -3,10 +3,10 @@ package catalog
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // DDL is authorized here, when it is applied, because a name may mean another table by then: CREATE OR REPLACE TABLE t AS … may run for

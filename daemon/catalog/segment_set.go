@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // A table version has one Tree of its segments for each kind of search. Kinds with the same order share a tree.

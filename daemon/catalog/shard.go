@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&PlaceShards{}, &MissShards{}, &QuarantineShard{}, &ReadmitShards{}) }

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Snapshot is one table at one version, with everything that a scan needs. It is immutable and safe

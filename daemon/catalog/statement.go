@@ -3,7 +3,7 @@ package catalog
 import (
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // A client that gets no answer to a DDL statement or a COMMIT repeats it, perhaps on another node. So the state remembers the

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/tiering"
 	"pgregory.net/rapid"
 )

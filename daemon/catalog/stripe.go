@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 

@@ -3,9 +3,9 @@ package catalog
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // GRANT, REVOKE and CREATE POLICY cannot name a table that CREATE OR REPLACE has dropped. So the current rules of its successor apply

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // A replica is a table with the position wire.SyncLock. See docs/decisions/0270-sync.md.

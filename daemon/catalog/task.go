@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&CreateTask{}, &AlterTask{}, &StartTask{}, &FinishTask{}) }

@@ -6,11 +6,11 @@ import (
 	"sort"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // A commit and the merges after it have the same rows. Together they are a period, and any of its versions answers a query for any

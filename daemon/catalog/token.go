@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&CreateToken{}, &RevokeToken{}, &IssueCertificate{}, &RevokeCertificate{}) }

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/span"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // A topic is a table whose rows have offsets. Package topic assigns them, and keeps the bounds of the partitions in positions. The rules

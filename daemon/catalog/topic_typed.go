@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // AppliedPrefix, with a partition number, is the position of a typed topic that holds the offset of the first record that has become neither

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&Transaction{}) }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/schema"
 )
 
 // order is the sort order of a Tree. Ties are in table order (compareSegments), which is also the zero value.

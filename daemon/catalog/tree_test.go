@@ -8,10 +8,10 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/schema"
 )
 
 func randomEntry(r *rand.Rand) *Segment {

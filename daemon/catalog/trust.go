@@ -1,10 +1,10 @@
 package catalog
 
 import (
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&InitTrust{}, &RotateAuthority{}, &SetGossipKeys{}, &SetS3Root{}) }

@@ -28,9 +28,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // TableID identifies a table forever. The name of a dropped table may be used again, its id is not.

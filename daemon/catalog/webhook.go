@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
 )
 
 func init() { register(&CreateWebhook{}, &DropWebhook{}, &SkipWebhook{}) }

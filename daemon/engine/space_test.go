@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/daemon/write/merge"
-	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/tiering"
 )
 

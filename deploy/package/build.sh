@@ -32,11 +32,11 @@ put 644 share/tarn/etc $here/etc/{tarn.toml,sync.toml,mount.env}
 put 600 share/tarn/etc $here/etc/tarn.env
 put 644 share/tarn docs/operations/{alerts.yml,dashboard.json}
 put 644 share/doc/tarn LICENSE CHANGELOG.md
-go run ./tools/dist notices cmd/tarn sqld sync | write share/doc/tarn/THIRD-PARTY-NOTICES
+go run ./deploy/dist notices cmd/tarn cmd/tarn-sqld cmd/tarn-sync | write share/doc/tarn/THIRD-PARTY-NOTICES
 bin/tarn completion bash | write share/bash-completion/completions/tarn
 bin/tarn completion zsh | write share/zsh/site-functions/_tarn
 bin/tarn completion fish | write share/fish/vendor_completions.d/tarn.fish
-go run ./tools/dist man bin "$usr/share/man/man1" "$VERSION"
+go run ./deploy/dist man bin "$usr/share/man/man1" "$VERSION"
 gzip -9n "$usr"/share/man/man1/*
 
 # tarn-sqld needs C and C++ libraries as new as those that it was linked with.

@@ -12,12 +12,12 @@ import (
 	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/files/load"
-	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/client/load"
+	"github.com/tarnlake/tarn/format/files/source"
 )
 
 // job is one attempt to load a spooled file. It reads the file without the mutex, because nothing else changes a file that is

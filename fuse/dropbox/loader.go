@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 

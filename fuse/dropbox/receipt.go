@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 

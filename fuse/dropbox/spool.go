@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/zeebo/xxh3"

@@ -9,7 +9,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // childVariable is the environment variable that marks a background mount process. Such a process writes its startup result to

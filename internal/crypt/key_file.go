@@ -14,7 +14,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // MasterKey is a master key from a key file.

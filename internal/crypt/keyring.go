@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/lru"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // Master is a source of master keys. It is consulted at each call, so a changed key needs no restart. It is safe for concurrent use.

@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // Ring is the stored form of all keys of a lake, encrypted with the master key. It is immutable and has no secret in plain text. The zero

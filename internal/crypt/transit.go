@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 const transitPrefix = "transit:"

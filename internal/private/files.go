@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // Dir creates the directory base/names… durably with mode 0700, if it does not exist, and returns its path without symbolic

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/test/kit"
 	"golang.org/x/sys/unix"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/test/kit"
 	"google.golang.org/grpc"

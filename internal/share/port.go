@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // PortConfig has the limits of a Port. Both are lowered to an eighth of the process's limit on open files.

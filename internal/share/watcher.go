@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // User is an authenticated user. The zero value is the only user of a node without logins.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 const day = 24 * time.Hour

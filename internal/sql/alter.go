@@ -1,9 +1,9 @@
 package sql
 
 import (
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Alter is ALTER TABLE, ALTER VIEW or COMMENT ON. Its actions take effect together or not at all.

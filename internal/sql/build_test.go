@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // generated returns the queries of a DML statement, with all assigned values as the computed values.

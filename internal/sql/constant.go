@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 

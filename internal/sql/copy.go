@@ -3,8 +3,8 @@ package sql
 import (
 	"strings"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Copy is COPY between a table or query and files in a bucket. Exactly one of Table and Query is set.

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // Default is a column's parsed default: a function, or else a constant expression.

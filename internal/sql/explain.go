@@ -1,8 +1,8 @@
 package sql
 
 import (
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // explain parses EXPLAIN [ANALYZE] [(option, …)] query. Statements that write are refused, so that EXPLAIN never changes rows.

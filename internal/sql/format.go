@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 )
 
 // Format returns q as SQL text that Parse reads back as an equal query.

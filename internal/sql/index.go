@@ -1,6 +1,6 @@
 package sql
 
-import "github.com/tarnlake/tarn/client/wire"
+import "github.com/tarnlake/tarn/api/wire"
 
 // Index is CREATE INDEX, which requests fast point lookups on the listed columns.
 type Index struct {

@@ -3,8 +3,8 @@ package sql
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Insert is INSERT INTO or INSERT OVERWRITE. Its rows come from either Rows or Source.

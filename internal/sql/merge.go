@@ -3,7 +3,7 @@ package sql
 import (
 	"cmp"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Merge is MERGE INTO, which applies a source's rows to a table:

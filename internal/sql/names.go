@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // qualifiedName reads the name of a table or view, and the schema in front of it, if there is one.

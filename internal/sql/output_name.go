@@ -6,9 +6,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // An output column without an alias is named as in DuckDB, after its expression:

@@ -6,8 +6,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
 )
 
 // parameter parses $n into a literal with the parameter's value and type.

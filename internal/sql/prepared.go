@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/lru"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )

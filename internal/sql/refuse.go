@@ -3,8 +3,8 @@ package sql
 import (
 	"strings"
 
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 func unsupported(name string) *fault.Error {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 	"pgregory.net/rapid"
 )
 

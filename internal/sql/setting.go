@@ -3,9 +3,9 @@ package sql
 import (
 	"fmt"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Setting is SET, RESET or SHOW of a session setting. A node keeps no sessions: it validates the value, and the client sends it with

@@ -5,10 +5,10 @@ import (
 	"math"
 	"strings"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // Show is a statement that the node answers from its catalog.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // TestParse says what is understood, by the canonical text of the result.

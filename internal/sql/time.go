@@ -3,8 +3,8 @@ package sql
 import (
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
 )
 
 // ParseTime reads a point in time: 2006-01-02, 2006-01-02 15:04:05 (a

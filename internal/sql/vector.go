@@ -7,8 +7,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
 )
 
 // The engine has no list values, except for the constant in a call of a distance function. That constant is one literal, whose text has

@@ -19,7 +19,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // NotStarted is the exit status of a worker that cannot start. Such a worker is not restarted.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/internal/bank"
+	"github.com/tarnlake/tarn/test/kit/bank"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 

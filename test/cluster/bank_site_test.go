@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/internal/bank"
+	"github.com/tarnlake/tarn/test/kit/bank"
 )
 
 // sites are a bank's backups, and the second site that follows them.

@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/bank"
 	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/bank"
 	"github.com/tarnlake/tarn/test/kit/netns"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )

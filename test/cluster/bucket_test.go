@@ -11,12 +11,12 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/objecthistory"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/netns"
+	"github.com/tarnlake/tarn/test/kit/objecthistory"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/test/kit"
 )
 

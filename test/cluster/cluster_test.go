@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/netns"
 	"github.com/tarnlake/tarn/test/kit/testproc"

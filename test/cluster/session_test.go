@@ -7,9 +7,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/bank"
+	"github.com/tarnlake/tarn/test/kit/bank"
 )
 
 // session is a connection through Flight or the PostgreSQL protocol.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // TestWriteCases shares one node among the writes that need more than a SQL script.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/internal/files/sink"
-	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/format/files/source"
 )
 
 // A corpusTable is what Tarn read, as its NDJSON says it.

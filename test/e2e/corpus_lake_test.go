@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/internal/files/sink"
-	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
-	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/test/kit"
 )
 

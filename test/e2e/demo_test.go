@@ -10,18 +10,20 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // checkout is a directory in which the demo runs as in a fresh clone.
 func checkout(t *testing.T) string {
 	t.Helper()
-	script, err := os.ReadFile(filepath.Join("..", "..", "demo.sh"))
+	script, err := os.ReadFile(kit.Path("docs/demo/demo.sh"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "demo.sh"), script, 0o755); err != nil {
+	kit.NoError(t, os.MkdirAll(filepath.Join(dir, "docs/demo"), 0o755))
+	if err := os.WriteFile(filepath.Join(dir, "docs/demo/demo.sh"), script, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Mkdir(filepath.Join(dir, "bin"), 0o755); err != nil {
@@ -36,7 +38,7 @@ func checkout(t *testing.T) string {
 // demo runs the demo without a terminal and checks that it leaves nothing.
 func demo(t *testing.T, dir string, env ...string) string {
 	t.Helper()
-	cmd := exec.Command(filepath.Join(dir, "demo.sh"))
+	cmd := exec.Command(filepath.Join(dir, "docs/demo/demo.sh"))
 	cmd.Env = append(os.Environ(), env...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -75,7 +77,7 @@ func TestDemo(t *testing.T) {
 func TestDemoLinkLogsInOnce(t *testing.T) {
 	t.Parallel()
 	dir := checkout(t)
-	term := openTerminal(t, 200, "sh", "-c", `trap : INT; INPUT= ROWS=4000 "$0"; echo "ended with $?"; read -r line`, filepath.Join(dir, "demo.sh"))
+	term := openTerminal(t, 200, "sh", "-c", `trap : INT; INPUT= ROWS=4000 "$0"; echo "ended with $?"; read -r line`, filepath.Join(dir, "docs/demo/demo.sh"))
 	link := regexp.MustCompile(`http://\S+/login\?code=\w+`).FindString(term.waitFor("The console", "/login?code="))
 	for _, want := range []int{http.StatusOK, http.StatusUnauthorized} {
 		jar, _ := cookiejar.New(nil)
@@ -122,7 +124,7 @@ func TestDemoLeavesOthersAlone(t *testing.T) {
 	if err := os.MkdirAll(mine, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command(filepath.Join(dir, "demo.sh")).CombinedOutput()
+	out, err := exec.Command(filepath.Join(dir, "docs/demo/demo.sh")).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "move it away") {
 		t.Errorf("got %v: %s; want a refusal", err, out)
 	}

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/sql"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // diffLake is the tables as segments in memory, one a batch, scanned without

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 

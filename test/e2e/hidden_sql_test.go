@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
 )
 
 func probePostgres(t *testing.T, u twinUser) func(prober) reply {

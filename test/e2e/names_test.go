@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 

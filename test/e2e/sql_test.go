@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )

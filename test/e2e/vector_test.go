@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 const createItems = `CREATE TABLE items (id INTEGER PRIMARY KEY, kind TEXT, v FLOAT[3]);

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/tiering"
 )
 

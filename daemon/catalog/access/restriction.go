@@ -6,8 +6,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // RestrictionID identifies the caller's restriction on a table; see wire.TableInfo.Restriction. It differs between clusters and after

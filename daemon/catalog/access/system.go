@@ -3,9 +3,9 @@ package access
 import (
 	"context"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // checkSystem protects the stored form of the system tables: only nodes change it, and only administrators read it. A gateway in

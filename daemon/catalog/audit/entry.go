@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Entry is an entry of the audit log. Before it is in a Log, Times is 0 for an event that is never merged with others.

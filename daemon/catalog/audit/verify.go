@@ -3,8 +3,8 @@ package audit
 import (
 	"iter"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Verified describes an intact hash chain.

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
 )
 
 // maxYears limits the duration of a legal hold, because the date of a locked hold cannot be corrected.

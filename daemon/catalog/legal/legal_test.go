@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
 )
 
 var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)

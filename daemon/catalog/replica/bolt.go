@@ -7,7 +7,7 @@ import (
 	"hash/fnv"
 	"io"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // bbolt keeps two meta pages, the newest and the one before it. If the newer one fails its

@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"golang.org/x/sys/unix"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // TestDamagedVote: a term or a vote that a disk has changed, cut, or put under

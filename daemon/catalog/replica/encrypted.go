@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // Peers forwards proposals and read index requests to the Raft leader, and fetches manifests. All calls return when ctx ends.

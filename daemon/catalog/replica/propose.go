@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // callTimeout is how long a Raft proposal or a linearizable read is retried. A cluster with a majority of its voters elects a leader much

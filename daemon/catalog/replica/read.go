@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func testConfig(dir string) Config {

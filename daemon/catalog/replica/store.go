@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"

@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Access is what one subject may do with one table or view.

@@ -3,9 +3,9 @@ package rights
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // CheckReadsAudit rejects a subject that may not read system.audit. The built-in roles reader and writer do not include that privilege.

@@ -3,7 +3,7 @@ package rights
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // ForFeed returns the rules of a table's change feed, which has the same field ids. A role that may read any column may also read the

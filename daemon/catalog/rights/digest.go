@@ -5,8 +5,8 @@ import (
 	"encoding/hex"
 	"encoding/json"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // RestrictionID identifies the part of a table that the subject may read, in all versions. It is "" for the whole table. Subjects

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // UserFor returns the name of an account's user, which may not exist yet. A user keeps its name if the provider renames the account.

@@ -1,9 +1,9 @@
 package rights
 
 import (
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // A subject who obtains the keyed_hash of a value of its choice can test a guess of any masked value. Two rules prevent that. A subject

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // Add adds the roles, schema rules, default privileges and masks of a backup that s lacks. Existing rules stay unchanged.

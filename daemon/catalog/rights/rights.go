@@ -13,8 +13,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // State has the rules that belong to no single table or view. Its JSON is part of the disk format. Methods that change it are

@@ -12,7 +12,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // Limits of the registry, which every node keeps in memory.

@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/google/uuid"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // Meta is the metadata that a node gossips about itself:

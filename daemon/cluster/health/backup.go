@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // A schedule is overdue after two intervals, but not before minOverdue, because a run takes time. The alert TarnBackupOverdue

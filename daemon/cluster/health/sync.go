@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // The alerts TarnSyncBehind and TarnSyncHeldLog have the same limits.

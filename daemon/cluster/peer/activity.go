@@ -3,7 +3,7 @@ package peer
 import (
 	"context"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // activity is the gRPC method name for requests about a node's running work.

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
 	"google.golang.org/grpc"
 )

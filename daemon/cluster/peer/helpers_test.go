@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
-	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc"
 )
 

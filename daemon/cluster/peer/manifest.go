@@ -3,7 +3,7 @@ package peer
 import (
 	"context"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 const readManifest = "Manifest"

@@ -3,8 +3,8 @@ package peer
 import (
 	"context"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // gRPC method names for administration.

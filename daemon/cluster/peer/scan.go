@@ -8,7 +8,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/internal/progress"
 	"google.golang.org/grpc"

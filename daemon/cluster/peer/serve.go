@@ -8,8 +8,8 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
-	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc"
 )
 

@@ -4,11 +4,11 @@ import (
 	"context"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/progress"
 	"google.golang.org/grpc"

@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"

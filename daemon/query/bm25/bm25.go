@@ -16,7 +16,7 @@ package bm25
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/index"
 )
 

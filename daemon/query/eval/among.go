@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"

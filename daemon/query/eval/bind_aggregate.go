@@ -4,7 +4,7 @@ import (
 	"math/big"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 )
 
 // Aggregated binds the values that an aggregate consumes, in the type in which it computes. grouped means that the query has GROUP BY

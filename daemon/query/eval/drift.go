@@ -1,7 +1,7 @@
 package eval
 
 import (
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/index"
 )
 

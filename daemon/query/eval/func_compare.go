@@ -3,7 +3,7 @@ package eval
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 )
 
 // commonOperands binds the operands of e with their common type.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // finiteRows returns the rows of a date or timestamp vector that are neither null nor infinite.

@@ -4,13 +4,13 @@ import (
 	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/index"
 )
 
 // An H3 cell index (https://h3geo.org/docs/library/index/cell) has, from the most significant bit: the byte 8, a resolution of 4 bits, a
 // base cell of 7 bits, and 15 digits of 3 bits. The digits beyond the resolution are 7. The functions return null for any other first byte.
-// sqld/duck/h3.sql has the same functions for DuckDB.
+// cmd/tarn-sqld/duck/h3.sql has the same functions for DuckDB.
 const (
 	h3First           = 8 << 56
 	h3End             = 9 << 56

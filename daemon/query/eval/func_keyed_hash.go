@@ -6,8 +6,8 @@ import (
 	"encoding/hex"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // hashBytes is the length of a keyed hash before it is written in hexadecimal.

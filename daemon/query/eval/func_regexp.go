@@ -5,7 +5,7 @@ import (
 	"regexp/syntax"
 	"strings"
 
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 )
 
 // maxRegexp limits the bytes of a regular expression, and its terms after repetitions are expanded. Compiling and matching take

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 )
 
 // timeField is a specifier of strftime, or literal text.

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
-	"github.com/tarnlake/tarn/schema/tzdb"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/schema/tzdb"
 )
 
 var zonedMicros = &arrow.TimestampType{Unit: arrow.Microsecond, TimeZone: "UTC"}

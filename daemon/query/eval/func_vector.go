@@ -7,11 +7,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/ivf"
 	"github.com/tarnlake/tarn/format/kern"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // Distance is a bound call of a distance function; see expr.IsDistance.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/schema/tzdb"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema/tzdb"
 )
 
 // The engine has no values of type INTERVAL. It recognizes constants with one unit where they shift or bucket a timestamp:

@@ -4,7 +4,7 @@ import (
 	"math/bits"
 
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 )
 
 // joinIndex numbers the distinct keys of the small side of a join, from 0. Keys with a null are left out. It is immutable.

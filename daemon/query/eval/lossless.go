@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
 )
 
 // DuckDB's casts from VARCHAR drop nanoseconds, and an offset that the type lacks. For string literals and parameters, Tarn

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/schema"
 )
 
 // Casts from VARCHAR, with DuckDB's grammars. They are more lenient than those of loaded files.

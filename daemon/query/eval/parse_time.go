@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/schema"
-	"github.com/tarnlake/tarn/schema/tzdb"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/schema/tzdb"
 )
 
 // parseTemporal casts text to the temporal type t. A timestamp without an offset is in the given zone; nil: UTC.

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/schema/tzdb"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/schema"
-	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
 // Zone maps, indexes and the filters on encoded data need a plain column on one side of a comparison. So casts and constant

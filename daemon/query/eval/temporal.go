@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/schema"
-	"github.com/tarnlake/tarn/schema/tzdb"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/schema/tzdb"
 )
 
 // instant is a point in time since 1970, a time of day since midnight, or a duration. Seconds and nanoseconds are separate

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/schema"
-	"github.com/tarnlake/tarn/schema/tzdb"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/schema/tzdb"
 )
 
 // TextOf returns a function that formats value i of v like a cast to VARCHAR in UTC.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/api/schema"
 )
 
 // Hugeint is DuckDB's 128-bit integer, the type of a sum of integers. Arrow represents it as DECIMAL(38,0), but arithmetic

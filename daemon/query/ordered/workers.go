@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/query/quota"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // Sized is a result that reports its memory use in bytes.

@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/query/quota"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // openPool returns a query without a limit of its own.

@@ -3,7 +3,7 @@ package quota
 import (
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // pauseTime is how long sending a result to the client may block before the query counts as paused, and is evicted first.

@@ -19,7 +19,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // Pool holds the workers and the memory that all queries of a node share. Total query memory is bounded by the pool's limit

@@ -2,8 +2,8 @@ package scan
 
 import (
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/expr"
 )
 
 // argExtreme is arg_min(value, key) or arg_max(value, key). It ignores rows with a null in either argument. Of equal keys, the

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 func TestNthSmallest(t *testing.T) {

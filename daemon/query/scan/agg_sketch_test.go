@@ -3,8 +3,8 @@ package scan
 import (
 	"testing"
 
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/expr"
 )
 
 // TestHashes compares with the results of DuckDB's hash().

@@ -4,8 +4,8 @@ import (
 	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/expr"
 )
 
 // variance is the variance or standard deviation of a sample or population. Rows are added by Welford's method, and states are

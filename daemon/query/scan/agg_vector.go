@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/format/kern"
 )
 

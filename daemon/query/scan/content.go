@@ -2,9 +2,9 @@ package scan
 
 import (
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // The column content of a bucket is an expression over other columns, like a masked column. So no zone map or index applies to it, and

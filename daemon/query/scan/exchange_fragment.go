@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/index"
 )
 

@@ -3,8 +3,8 @@ package scan
 import (
 	"context"
 
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/format/ivf"
 )
 

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/internal/sql"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // TestPruneAcrossTypesAndZones checks that parameters, constants of other types and every session zone prune, and keep the

@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // TestRandomQueries compares the scan with the reference, on random rows of all types and

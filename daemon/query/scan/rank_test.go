@@ -15,11 +15,11 @@ import (
 	"github.com/blevesearch/snowballstem"
 	"github.com/blevesearch/snowballstem/english"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/sql"
 )

@@ -3,9 +3,9 @@ package scan
 import (
 	"slices"
 
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // A query's expr.Restriction is applied when the query is bound:

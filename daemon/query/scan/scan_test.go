@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // shop is the table of most tests here: three segments.

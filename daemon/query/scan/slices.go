@@ -5,11 +5,11 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // A worker processes a whole block at once, unless its rows are wide. For

@@ -7,9 +7,9 @@ import (
 	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // Part is a portion of a query result: an Arrow batch or, if the caller can decode it, a block's encoded pages as they are on

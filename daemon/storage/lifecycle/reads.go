@@ -13,10 +13,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/crypt"
-	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 

@@ -8,11 +8,11 @@ import (
 	"weak"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/tiering"
 )
 

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/internal/crypt"
 )

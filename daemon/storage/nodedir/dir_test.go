@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // TestDiskIsLocked expects that only one node can lock a disk, and that it can do so

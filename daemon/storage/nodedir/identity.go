@@ -23,8 +23,8 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
-	"github.com/tarnlake/tarn/fault"
 	"golang.org/x/sys/unix"
 )
 

@@ -11,9 +11,9 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )

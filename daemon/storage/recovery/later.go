@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
 )

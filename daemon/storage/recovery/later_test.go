@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // lakeFiles models one table on disk: its committed segments, and the rows of each file.

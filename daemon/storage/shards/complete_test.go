@@ -4,9 +4,9 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
 )
 

@@ -6,8 +6,8 @@ import (
 	"io"
 	"syscall"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/zeebo/xxh3"
 	"golang.org/x/sys/unix"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // Each scan opens every unmerged segment, so a merge backlog causes backpressure. Above slowBacklog segments, the flush

@@ -3,8 +3,8 @@ package ingest
 import (
 	"testing"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
 )
 

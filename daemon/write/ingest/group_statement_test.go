@@ -9,12 +9,12 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // newKeyedTable returns a table (id, seq) with the ids 0 to 4 in one segment. Its group commits only when the test calls flush.

@@ -3,9 +3,9 @@ package ingest
 import (
 	"context"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // A table with a primary key has each key at most once, in every version. So all new rows take the same way:

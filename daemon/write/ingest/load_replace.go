@@ -2,9 +2,9 @@ package ingest
 
 import (
 	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // replacedRange tracks the rows that match the condition of a replace-mode load. Only the first attempt to commit scans the table.

@@ -2,9 +2,9 @@ package ingest
 
 import (
 	"github.com/RoaringBitmap/roaring/v2"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // overwrite describes a load that replaces all rows of its table.

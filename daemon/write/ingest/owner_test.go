@@ -5,8 +5,8 @@ import (
 	"io"
 	"testing"
 
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // TestForward loses a forwarded append or its answer. The row is added once, and an error is definite only if the owner has answered.

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // Rewrite writes a segment again under a new id, without some of its rows. The other rows keep their columns, types and order. At least one row

@@ -17,10 +17,10 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/schema"
 	"github.com/zeebo/xxh3"
 )
 

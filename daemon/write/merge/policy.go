@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // The policy is tiered: within a partition, segments of similar size form a tier, and fanIn

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/test/kit"
 	"pgregory.net/rapid"
 )

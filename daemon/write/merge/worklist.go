@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // worklist follows the commits of the catalog, and keeps the partitions that have enough segments for a merge in the size tiers

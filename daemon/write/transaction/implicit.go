@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 )
 
 // DuckDB groups the rows of a fragment again, so the fragment may have finer groups than the block. A key or condition that the

@@ -3,7 +3,7 @@ package pushdown
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 )
 
 // A scalar subquery with aggregates that is correlated by equality conditions becomes a left join to its groups (Kim, TODS 1982):

@@ -3,7 +3,7 @@ package pushdown
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 )
 
 // filter adds to r the conjuncts of a block's WHERE that the engine can compute. It returns the pushed and the residual conjuncts.

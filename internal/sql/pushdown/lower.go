@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 )
 
 // The nodes scan the largest table of a relation, its root. The other inputs form small sides, which are read first and sent

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 

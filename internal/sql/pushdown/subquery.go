@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 )
 
 // subquery returns the relation and the columns of a block that the engine can run entirely, or nil. b may be nil. A plain block may

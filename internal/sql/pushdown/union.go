@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/api/expr"
 )
 
 // The engine runs a UNION ALL of small results with equal types, because planning it in DuckDB would cost more than the scans:

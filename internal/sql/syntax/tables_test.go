@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestTables covers the statements for which DuckDB has no syntax tree. TestOutline in sqld/duck compares queries with DuckDB.
+// TestTables covers the statements for which DuckDB has no syntax tree. TestOutline in cmd/tarn-sqld/duck compares queries with DuckDB.
 func TestTables(t *testing.T) {
 	for text, want := range map[string]string{
 		`FROM db.shop."Or""ders" AS o (a), x: 't'`:                                          `db.shop.Or"ders=o t=x`,

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/daemon/topic/code"
+	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/twmb/franz-go/pkg/kmsg"

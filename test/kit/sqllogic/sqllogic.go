@@ -7,7 +7,7 @@
 //	----
 //	1|Ada
 //
-// sqld/testdata/README.md says what the records of Tarn's scripts mean.
+// cmd/tarn-sqld/testdata/README.md says what the records of Tarn's scripts mean.
 package sqllogic
 
 import (

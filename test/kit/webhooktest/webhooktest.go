@@ -14,8 +14,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/test/kit"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"github.com/tarnlake/tarn/tiering/vault/s3test"

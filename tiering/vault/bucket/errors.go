@@ -9,7 +9,7 @@ import (
 	"net/http"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // explained reports whether an error already has a code and a hint.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/tiering/vault/s3test"
 	"github.com/tarnlake/tarn/tiering/vault/vaulttest"
 )

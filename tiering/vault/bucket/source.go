@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"golang.org/x/sync/errgroup"
 )

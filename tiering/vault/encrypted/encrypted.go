@@ -22,7 +22,7 @@ import (
 	"sync/atomic"
 
 	"filippo.io/age"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"filippo.io/age"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"github.com/tarnlake/tarn/tiering/vault/vaulttest"
 )

@@ -1,0 +1,187 @@
+package wire
+
+import (
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+)
+
+// Actions on buckets. Objects are read and written with ObjectCall.
+var (
+	ActionCreateBucket  = declareByGrants[AlterBucket, None]("tarn.bucket.create", credential.Writer, once, "create a bucket")
+	ActionAlterBucket   = declareByGrants[AlterBucket, None]("tarn.bucket.alter", credential.Writer, once, "change the options of a bucket")
+	ActionDropBucket    = declareByGrants[BucketName, None]("tarn.bucket.drop", credential.Writer, once, "drop an empty bucket")
+	ActionGetBucket     = declareByGrants[BucketName, Bucket]("tarn.bucket.get", credential.Reader, retry, "describe a bucket")
+	ActionListBuckets   = declareByGrants[None, BucketList]("tarn.bucket.list", credential.Reader, retry, "list buckets")
+	ActionListObjects   = declareByGrants[ListObjects, ObjectList]("tarn.bucket.objects", credential.Reader, retry, "list objects, versions or multipart uploads")
+	ActionListParts     = declareByGrants[ListParts, PartList]("tarn.bucket.parts", credential.Reader, retry, "list the parts of a multipart upload")
+	ActionRestoreObject = declareByGrants[RestoreObject, ObjectResult]("tarn.bucket.restore", credential.Writer, retry, "restore an archived object from its vault")
+)
+
+// TablesBucket is the name of the read-only bucket in which a gateway serves tables as files.
+const TablesBucket = "lake"
+
+// objectsTable is the suffix of the table that has a bucket's current objects.
+const objectsTable = ".objects"
+
+// BucketTable returns the name of a bucket's table, such as photos.objects.
+func BucketTable(bucket string) string { return bucket + objectsTable }
+
+// BucketOf is the inverse of BucketTable. It returns "" for a name of another form.
+func BucketOf(table string) string {
+	if bucket, is := strings.CutSuffix(table, objectsTable); is {
+		return bucket
+	}
+	return ""
+}
+
+// BucketOptions make a table a bucket. In AlterTable and AlterBucket, an empty string or nil means no change, and an empty list or map
+// removes the rules or tags.
+type BucketOptions struct {
+	Versioning string            `json:"versioning,omitempty"`  // VersioningEnabled or VersioningSuspended; "": never enabled
+	ObjectLock *DefaultRetention `json:"object_lock,omitempty"` // nil: off. It needs versioning, and cannot be turned off.
+	Lifecycle  []LifecycleRule   `json:"lifecycle,omitzero"`
+	Tags       map[string]string `json:"tags,omitzero"`
+}
+
+// LockText describes the object lock: "" if it is off, "on", or a default retention such as "COMPLIANCE for 30 days".
+func (o BucketOptions) LockText() string {
+	switch lock := o.ObjectLock; {
+	case lock == nil:
+		return ""
+	case lock.Mode == "":
+		return "on"
+	case lock.Years != 0:
+		return lock.Mode + " for " + fault.Count(lock.Years, "year")
+	default:
+		return lock.Mode + " for " + fault.Count(lock.Days, "day")
+	}
+}
+
+// Values of BucketOptions.Versioning, Retention.Mode and Object.LegalHold, as S3 spells them.
+const (
+	VersioningEnabled   = "Enabled"
+	VersioningSuspended = "Suspended"
+
+	Governance = "GOVERNANCE" // the bucket's owner can bypass it
+	Compliance = "COMPLIANCE" // nobody can shorten it
+
+	HoldOn  = "ON"
+	HoldOff = "OFF"
+)
+
+// DefaultRetention is the retention of new objects that name none. The zero value is no retention.
+type DefaultRetention struct {
+	Mode  string `json:"mode,omitempty"`
+	Days  int    `json:"days,omitempty"`
+	Years int    `json:"years,omitempty"`
+}
+
+// LifecycleRule expires the objects that match its filter, or moves the whole bucket to other tiers. Ages are in days; 0 means never.
+type LifecycleRule struct {
+	ID       string `json:"id,omitempty"`
+	Disabled bool   `json:"disabled,omitempty"`
+
+	Prefix      string            `json:"prefix,omitempty"`
+	Tags        map[string]string `json:"tags,omitempty"`
+	LargerThan  *int64            `json:"larger_than,omitempty"`  // bytes
+	SmallerThan *int64            `json:"smaller_than,omitempty"` // bytes
+
+	ExpireDays          int       `json:"expire_days,omitempty"`
+	ExpireDate          time.Time `json:"expire_date,omitzero"`
+	ExpireDeleteMarkers bool      `json:"expire_delete_markers,omitempty"` // that are the only version of their key
+	NoncurrentDays      int       `json:"noncurrent_days,omitempty"`
+	NewerNoncurrent     int       `json:"newer_noncurrent,omitempty"` // versions that NoncurrentDays keeps
+	AbortUploadDays     int       `json:"abort_upload_days,omitempty"`
+
+	Transitions []Transition `json:"transitions,omitempty"` // only in a rule without a filter
+}
+
+// HasFilter reports whether the rule applies to only some objects.
+func (r LifecycleRule) HasFilter() bool {
+	return r.Prefix != "" || len(r.Tags) > 0 || r.LargerThan != nil || r.SmallerThan != nil
+}
+
+// Transition moves objects of an age to a storage class: STANDARD_IA is the tier warm, GLACIER_IR is cold, and GLACIER and DEEP_ARCHIVE
+// are the cluster's vaults. The name of a tier is a storage class, too.
+type Transition struct {
+	Days         int    `json:"days"`
+	StorageClass string `json:"storage_class"`
+}
+
+// BucketName names a bucket.
+type BucketName struct {
+	Name string `json:"name"`
+}
+
+// AlterBucket creates a bucket, or changes its options.
+type AlterBucket struct {
+	Name    string        `json:"name"`
+	Options BucketOptions `json:"options,omitzero"`
+}
+
+// Bucket describes a bucket.
+type Bucket struct {
+	Name    string        `json:"name"`
+	Created time.Time     `json:"created"`
+	Options BucketOptions `json:"options,omitzero"`
+	Objects int64         `json:"objects"` // current objects
+	Bytes   int64         `json:"bytes"`   // stored content of all versions and uploads, without redundancy
+	IsOwn   bool          `json:"is_own"`  // the caller may alter and drop it
+
+	Restricted bool `json:"restricted,omitempty"` // the caller may not read all objects; Objects and Bytes are then zero
+}
+
+// BucketList has the buckets on which the caller has a privilege, sorted by name.
+type BucketList struct {
+	Buckets []Bucket `json:"buckets"`
+}
+
+// ContentColumn is the last column of ObjectFields. It is computed from the bucket's chunks, for objects of up to MaxContentBytes.
+const (
+	ContentColumn   = "content"
+	MaxContentBytes = 64 << 20
+)
+
+// ObjectFields returns the columns of a bucket's table. Its versions have the additional column is_delete_marker, and its uploads and parts
+// lack ContentColumn.
+func ObjectFields() []schema.Field {
+	text := arrow.BinaryTypes.String
+	long := arrow.PrimitiveTypes.Int64
+	pairs := arrow.MapOf(text, text)
+	return []schema.Field{
+		{Name: "key", Type: text},
+		{Name: "size", Type: long},
+		{Name: "etag", Type: text, Nullable: true},
+		{Name: "last_modified", Type: timestampType},
+		{Name: "version_id", Type: long, Nullable: true},
+		{Name: "sequence", Type: long},
+		{Name: "checksum_algorithm", Type: text, Nullable: true},
+		{Name: "checksum_type", Type: text, Nullable: true},
+		{Name: "checksum", Type: text, Nullable: true},
+		{Name: "content_type", Type: text, Nullable: true},
+		{Name: "metadata", Type: pairs, Nullable: true},
+		{Name: "tags", Type: pairs, Nullable: true},
+		{Name: "headers", Type: pairs, Nullable: true},
+		{Name: "lock_mode", Type: text, Nullable: true},
+		{Name: "retain_until", Type: timestampType, Nullable: true},
+		{Name: "legal_hold", Type: text, Nullable: true},
+		{Name: "parts", Type: text, Nullable: true},
+		{Name: "content_id", Type: long, Nullable: true},
+		{Name: ContentColumn, Type: arrow.BinaryTypes.Binary, Nullable: true},
+	}
+}
+
+// ChunkFields returns the columns of a bucket's chunks. Chunk number n of a content starts at byte n * ChunkBytes.
+func ChunkFields() []schema.Field {
+	return []schema.Field{
+		{Name: "content_id", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "number", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "last_modified", Type: timestampType},
+		{Name: "data", Type: arrow.BinaryTypes.Binary},
+	}
+}

@@ -1,0 +1,180 @@
+package wire
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/schema"
+)
+
+// Actions from which a gateway builds Iceberg metadata.
+var (
+	ActionLedger  = declareByGrants[GetLedger, Ledger]("tarn.table.ledger", credential.Reader, retry, "list the segments of all retained versions of a table")
+	ActionStored  = declareByGrants[GetStored, StoredList]("tarn.segment.stored", credential.Reader, retry, "describe segments, including their deleted rows")
+	ActionDeleted = declareByGrants[GetDeleted, DeletedRows]("tarn.segment.deleted", credential.Reader, retry, "get the deletion bitmap of a segment")
+)
+
+// GetLedger requests the segments in each retained version of a table; see Ledger.
+type GetLedger struct {
+	Name  string `json:"name,omitempty"`
+	Table string `json:"table,omitempty"` // id; it replaces the name
+	Known string `json:"known,omitempty"` // the Tag of a ledger that the caller has
+
+	// After is the Cursor of that ledger. If its version is still retained, the response is Partial.
+	After TableCursor `json:"after,omitzero"`
+}
+
+// Ledger lists the segments of each retained version of a table. If Tag equals GetLedger.Known, only the first three fields are
+// set.
+type Ledger struct {
+	Table string `json:"table"` // id
+	Name  string `json:"name"`
+	Tag   string `json:"tag"` // changes with the ledger
+
+	// Cluster is the cluster's UUID, and Lineage the id of its last catalog recovery. Table, schema and version numbers are
+	// unique only within both, because a recovery reuses the numbers of lost commits.
+	Cluster string `json:"cluster,omitempty"`
+	Lineage string `json:"lineage,omitempty"`
+
+	// Restriction is TableInfo.Restriction. If it is set, the ledger has one schema, and each entry is a file with only visible, live rows.
+	Restriction string `json:"restriction,omitempty"`
+
+	// A Partial ledger has only the entries that began or ended after GetLedger.After. The caller drops those that no kept version has.
+	Partial bool        `json:"partial,omitempty"`
+	Cursor  TableCursor `json:"cursor,omitzero"`
+
+	Schemas     []SchemaInfo       `json:"schemas,omitempty"` // all that the table ever had, by id
+	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
+	Kept        []Span             `json:"kept,omitempty"`    // in order
+	Commits     []Commit           `json:"commits,omitempty"` // the newest snapshots, back to the first time that is not retained; oldest first, at most 1,000
+	Entries     Entries            `json:"entries,omitempty"`
+
+	// Options has the PrimaryKey, Comment and Properties of the newest version. Its other fields are not set.
+	Options TableOptions `json:"options,omitzero"`
+
+	SnapshotIDs map[int64]int64 `json:"snapshot_ids,omitempty"` // of the retained versions that Iceberg engines have committed, by version
+	Checkpoints []Properties    `json:"checkpoints,omitempty"`  // of streaming jobs; see CheckpointPrefix
+
+	Transactions []VersionRange `json:"transactions,omitempty"` // the retained snapshots with several versions, in order
+}
+
+// VersionRange is an inclusive range of table versions.
+type VersionRange struct {
+	First int64 `json:"first"`
+	Last  int64 `json:"last"`
+}
+
+// Span is a range of table versions, First to Last, that share a schema.
+type Span struct {
+	First  int64 `json:"first"`
+	Last   int64 `json:"last"`
+	Schema int   `json:"schema"`
+}
+
+// Entry records that a segment belongs to table versions Since to Until-1. A segment gets a new entry when rows are deleted
+// from it, or when a rollback restores it.
+type Entry struct {
+	Segment uint64
+	Schema  int64 // schema version that the segment was written with
+	Added   int64 // table version that wrote the segment
+	Since   int64
+	Until   int64 // 0: the newest version has it
+	Rows    int64 // including deleted rows
+	Deleted int64
+	State   int64 // of a restricted caller's file: it identifies the deleted visible rows; 0: none
+}
+
+// Entries lists which table versions each segment belongs to. It is encoded as varints within JSON, because a table may have
+// millions of entries.
+type Entries []Entry
+
+func (e *Entry) numbers() [7]*int64 {
+	return [...]*int64{&e.Schema, &e.Added, &e.Since, &e.Until, &e.Rows, &e.Deleted, &e.State}
+}
+
+// MarshalJSON implements json.Marshaler.
+func (all Entries) MarshalJSON() ([]byte, error) {
+	var b []byte
+	for _, e := range all {
+		b = binary.AppendUvarint(b, e.Segment)
+		for _, n := range e.numbers() {
+			b = binary.AppendUvarint(b, uint64(*n))
+		}
+	}
+	return json.Marshal(b)
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (all *Entries) UnmarshalJSON(text []byte) error {
+	var b []byte
+	err := json.Unmarshal(text, &b)
+	next := func() uint64 {
+		v, n := binary.Uvarint(b)
+		if n <= 0 {
+			err = errors.New("a ledger entry is truncated")
+			return 0
+		}
+		b = b[n:]
+		return v
+	}
+
+	*all = nil
+	for len(b) > 0 && err == nil {
+		e := Entry{Segment: next()}
+		for _, n := range e.numbers() {
+			*n = int64(next())
+		}
+		*all = append(*all, e)
+	}
+	return err
+}
+
+// GetStored requests the metadata and zone maps of segments as written, that is, including rows deleted since, with the columns
+// of one schema version. See expr.Query.Stored.
+type GetStored struct {
+	Table    string   `json:"table"` // id
+	Schema   int      `json:"schema"`
+	Segments []string `json:"segments"`
+
+	Restriction string `json:"restriction,omitempty"` // of the Ledger; if it is set, the response has no zone maps
+}
+
+// MaxStoredZones limits the zone maps (segments times columns) that one GetStored request may ask for.
+const MaxStoredZones = 50_000
+
+// StoredList has the metadata and zone maps of the segments in a GetStored request, in the same order.
+type StoredList struct {
+	Segments []Stored `json:"segments"`
+}
+
+// Stored has a segment's metadata and zone maps as written, that is, including rows deleted since.
+type Stored struct {
+	Segment
+	Zones []Zone `json:"zones"` // of each column
+}
+
+// Zone is the zone map of a column in a segment; see index.Zone.
+type Zone struct {
+	Known bool   `json:"k,omitempty"`
+	Nulls int64  `json:"n,omitempty"`
+	Min   []byte `json:"a,omitzero"` // nil: no bound
+	Max   []byte `json:"z,omitzero"`
+}
+
+// GetDeleted requests a segment's deletion bitmap as of the table version Since.
+type GetDeleted struct {
+	Table   string `json:"table"` // id
+	Segment string `json:"segment"`
+	Since   int64  `json:"since"`
+}
+
+// DeletedRows is a segment's deletion bitmap, in the portable roaring format.
+type DeletedRows struct {
+	Bitmap []byte `json:"bitmap"`
+}
+
+// SegmentID returns the id of a segment as text, such as 00000001-0000002a.
+func SegmentID(segment uint64) string { return fmt.Sprintf("%08x-%08x", segment>>32, uint32(segment)) }

@@ -1,0 +1,44 @@
+package wire
+
+import (
+	"encoding/binary"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/api/credential"
+)
+
+// ActionResolve decides the outcome of a write that was not answered. Either it has been committed, or the catalog records that
+// it never will be. The request has the write's id, from NewID: a statement or load is batch 1 of the producer with its id.
+var ActionResolve = declareByGrants[Sent, Outcome]("tarn.write.resolve", credential.Writer, retry, "report that a write was committed, or prevent its commit")
+
+// Outcome is the final outcome of a write.
+type Outcome struct {
+	Committed bool  `json:"committed"`
+	Version   int64 `json:"version,omitempty"` // of the changed table
+	Deleted   int64 `json:"deleted,omitempty"` // rows that the version has deleted or replaced
+}
+
+// IsResolvable reports whether the action changes a table with one commit, so that ActionResolve can decide its outcome from
+// the id in StatementHeader.
+func (a ActionInfo) IsResolvable() bool {
+	return !a.Retry && a.Role == credential.Writer && (strings.HasPrefix(a.Name, "tarn.table.") || strings.HasPrefix(a.Name, "tarn.iceberg."))
+}
+
+// NewID returns the id for a write: a version 7 UUID, which sorts by the given time.
+func NewID(now time.Time) string {
+	id := uuid.New()
+	binary.BigEndian.PutUint64(id[:], uint64(max(0, now.UnixMilli()))<<16|0x7000|uint64(id[7]))
+	return id.String()
+}
+
+// TimeOfID returns the time in an id that begins with a result of NewID. ok is false for other ids.
+func TimeOfID(id string) (_ time.Time, ok bool) {
+	const length = 36
+	parsed, err := uuid.Parse(id[:min(len(id), length)])
+	if err != nil || len(id) < length || parsed.Version() != 7 {
+		return time.Time{}, false
+	}
+	return time.UnixMilli(int64(binary.BigEndian.Uint64(parsed[:]) >> 16)), true
+}

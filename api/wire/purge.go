@@ -1,0 +1,60 @@
+package wire
+
+import (
+	"time"
+
+	"github.com/tarnlake/tarn/api/credential"
+)
+
+// Actions that erase rows from all versions and files.
+var (
+	ActionPurge      = declare[Purge, PurgeReceipt]("tarn.table.purge", credential.Admin, once, "start erasing the rows with given values from all versions, files and vaults")
+	ActionCountPurge = declare[Purge, PurgeReceipt]("tarn.table.purge.count", credential.Admin, retry, "count the rows that a purge would erase")
+	ActionReceipts   = declare[None, PurgeReceiptList]("tarn.table.purge.receipts", credential.Admin, retry, "list the receipts of purges")
+)
+
+// MaxPurgeValues is the maximum number of values in a purge.
+const MaxPurgeValues = 100_000
+
+// Purge selects the rows in which a column has any of the values.
+type Purge struct {
+	Table  string   `json:"table"`
+	Column string   `json:"column"`
+	Values []string `json:"values"` // converted to the column's type like the text of an INSERT, in UTC
+}
+
+// The values of PurgeReceipt.State.
+const (
+	PurgeRunning = "running"
+	PurgeOpen    = "open" // the remaining steps wait for an operator, a node or a vault
+	PurgeDone    = "done"
+	PurgeRefused = "refused" // by a legal hold or an object lock, before any row was erased
+	PurgeDryRun  = "dry run"
+)
+
+// PurgeReceipt describes the progress of a purge. It has no values of rows.
+type PurgeReceipt struct {
+	ID        int64       `json:"id"`
+	Table     string      `json:"table"`
+	Column    string      `json:"column"`
+	Values    int         `json:"values"`
+	By        string      `json:"by,omitempty"`
+	Requested time.Time   `json:"requested"`
+	State     string      `json:"state"`
+	Repeats   string      `json:"repeats,omitempty"` // the backup whose restore has repeated an earlier purge
+	Stripes   int         `json:"stripes"`           // that were rewritten
+	Steps     []PurgeStep `json:"steps"`
+}
+
+// PurgeStep is the part of a purge that concerns one place, such as a table, a disk or a vault.
+type PurgeStep struct {
+	Place   string    `json:"place"`
+	Rows    int64     `json:"rows,omitempty"` // stored rows that were erased, including deleted rows and the inputs of merges
+	Done    time.Time `json:"done,omitzero"`  // zero: the step is open
+	Problem string    `json:"problem,omitempty"`
+}
+
+// PurgeReceiptList has the receipts of all purges, oldest first.
+type PurgeReceiptList struct {
+	Receipts []PurgeReceipt `json:"receipts"`
+}

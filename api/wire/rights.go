@@ -1,0 +1,116 @@
+package wire
+
+import (
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/api/expr"
+)
+
+// Privileges is a set of privileges on a table, view, column or schema. Its values are part of the disk format.
+type Privileges uint8
+
+// The privileges, as in PostgreSQL.
+const (
+	Select Privileges = 1 << iota
+	Insert
+	Update
+	Delete
+	Truncate
+	Usage
+	Create
+
+	ColumnPrivileges = Select | Insert | Update
+	PolicyCommands   = ColumnPrivileges | Delete
+	TablePrivileges  = PolicyCommands | Truncate
+	SchemaPrivileges = Usage | Create
+)
+
+// PrivilegeNames has the SQL keyword of each privilege, by bit number.
+var PrivilegeNames = []string{"SELECT", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "USAGE", "CREATE"}
+
+// Names returns the SQL keywords of the privileges.
+func (p Privileges) Names() (names []string) {
+	for bit, name := range PrivilegeNames {
+		if p&(1<<bit) != 0 {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// String returns a list such as "SELECT, INSERT".
+func (p Privileges) String() string { return strings.Join(p.Names(), ", ") }
+
+// Public is the role of which every caller is a member.
+const Public = "public"
+
+// CredentialOwner precedes the name of a writer's token or certificate in Rules.Owner. It has a space, so no role has such a name.
+const CredentialOwner = "token "
+
+// Rules are the access rules of a table, view or schema. They name columns by field id, so that they apply to all versions of a table.
+// They are immutable, and their JSON is part of the disk format.
+type Rules struct {
+	Owner       string   `json:"owner,omitempty"` // a role, or "token NAME" for a credential with the role writer; "": admin
+	Grants      []Grant  `json:"grants,omitempty"`
+	RowSecurity bool     `json:"row_security,omitempty"` // rows need a policy even if the table has none
+	Policies    []Policy `json:"policies,omitempty"`
+	Tags        []Tag    `json:"tags,omitempty"` // also of dropped columns, which old versions have
+}
+
+// Grant gives privileges to a role.
+type Grant struct {
+	Role       string     `json:"role"`
+	Field      int32      `json:"field,omitempty"` // 0: the whole object
+	Privileges Privileges `json:"privileges"`
+}
+
+// Policy is a row-level security policy. In Rules, the name of a column in its conditions is the column's field id.
+type Policy struct {
+	Name        string     `json:"name"`
+	Restrictive bool       `json:"restrictive,omitempty"`
+	Commands    Privileges `json:"commands"`
+	Roles       []string   `json:"roles"`
+	Using       *expr.Expr `json:"using,omitempty"`
+	Check       *expr.Expr `json:"check,omitempty"` // nil: Using
+}
+
+// Tag labels a column, so that a Mask applies to it.
+type Tag struct {
+	Field int32  `json:"field"`
+	Name  string `json:"name"`
+}
+
+// Mask replaces the values of all columns with a tag. A tag has at most one mask.
+type Mask struct {
+	Name   string     `json:"name"`
+	Tag    string     `json:"tag"`
+	Using  *expr.Expr `json:"using"`            // over the column MaskedValue
+	Except []string   `json:"except,omitempty"` // roles that see the values
+	Key    string     `json:"key,omitempty"`    // of keyed_hash; the node generates it
+}
+
+// Names that only policies and masks know.
+const (
+	MaskedValue   = "value"
+	CurrentUser   = "current_user"   // a function without arguments
+	UserAttribute = "user_attribute" // a function of a string literal
+	HasRole       = "pg_has_role"    // a function of a string literal
+	KeyedHash     = "keyed_hash"     // a function of a string
+)
+
+// Role is a user, or a group of users. Its JSON is part of the disk format.
+type Role struct {
+	Login      bool              `json:"login,omitempty"` // it is a user, who may have tokens and certificates
+	MemberOf   []string          `json:"member_of,omitempty"`
+	Attributes map[string]string `json:"attributes,omitempty"`
+	Limits     Limits            `json:"limits,omitzero"`
+	Account    Account           `json:"account,omitzero"` // of a user that a login has created; its groups are its memberships
+}
+
+// Limits restrict the statements of each member of a role. A zero field means no limit.
+type Limits struct {
+	Memory  int64         `json:"memory,omitempty"`  // bytes for a statement, on each node
+	Queries int           `json:"queries,omitempty"` // concurrent statements on each node
+	Timeout time.Duration `json:"timeout,omitempty"` // of a statement
+}

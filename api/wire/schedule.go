@@ -1,0 +1,56 @@
+package wire
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/tarnlake/tarn/api/credential"
+)
+
+// Actions on the schedules of backups and following.
+var (
+	ActionSchedules      = declare[None, ScheduleList]("tarn.backup.schedule.list", credential.Admin, retry, "list the schedules of backups and following")
+	ActionSetSchedule    = declare[Schedule, None]("tarn.backup.schedule.set", credential.Admin, once, "back up or follow at an interval")
+	ActionRemoveSchedule = declare[VaultName, None]("tarn.backup.schedule.remove", credential.Admin, once, "remove the schedule of a vault")
+)
+
+// Schedule makes the leader write a backup to a vault, or follow the vault, at an interval. A vault has at most one schedule. Its JSON
+// is part of the disk format.
+type Schedule struct {
+	Vault string        `json:"vault"`          // name or location; every node that may lead must reach it
+	Every time.Duration `json:"every"`          // between the starts of two runs
+	Keep  time.Duration `json:"keep,omitempty"` // older backups are pruned after each backup; 0: none
+
+	Follow         bool `json:"follow,omitempty"`          // apply the vault's newest backup, as a second site
+	AcceptSettings bool `json:"accept_settings,omitempty"` // with Follow: install vaults, storage policies and legal holds without confirmation
+}
+
+// ScheduleState is a schedule and the outcome of its runs. The times of runs are their starts; zero: no such run.
+type ScheduleState struct {
+	Schedule
+	Since       time.Time `json:"since"` // when the schedule was first set
+	LastRun     time.Time `json:"last_run,omitzero"`
+	LastSuccess time.Time `json:"last_success,omitzero"`
+	Error       string    `json:"error,omitempty"` // of the last run
+}
+
+// scheduleRetry is the longest time between a failed scheduled run and the next attempt.
+const scheduleRetry = time.Minute
+
+// NextRun returns when the next run is due.
+func (s ScheduleState) NextRun() time.Time {
+	if s.Error != "" {
+		return s.LastRun.Add(min(s.Every, scheduleRetry))
+	}
+	return cmp.Or(s.LastRun, s.Since).Add(s.Every)
+}
+
+// Age returns the time since the last successful run started, or else since the schedule was set.
+func (s ScheduleState) Age(now time.Time) time.Duration {
+	return max(now.Sub(cmp.Or(s.LastSuccess, s.Since)), 0)
+}
+
+// ScheduleList lists the schedules of a cluster, oldest first.
+type ScheduleList struct {
+	Schedules []ScheduleState `json:"schedules"`
+}

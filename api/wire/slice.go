@@ -1,0 +1,33 @@
+package wire
+
+import (
+	"iter"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/schema"
+)
+
+// Slices cuts a batch into slices of at most maxBytes, in the order of the rows. A single row
+// may be larger. Many Flight clients reject messages over 4 MiB, and large messages are slower.
+// A slice is valid until the next iteration.
+func Slices(batch arrow.RecordBatch, maxBytes int64) iter.Seq[arrow.RecordBatch] {
+	return func(yield func(arrow.RecordBatch) bool) { slice(batch, maxBytes, yield) }
+}
+
+// slice halves a batch until each part fits. Parts with the same number of rows may differ in
+// size, because rows do.
+func slice(batch arrow.RecordBatch, maxBytes int64, yield func(arrow.RecordBatch) bool) bool {
+	if batch.NumRows() <= 1 || schema.BatchBytes(batch) <= maxBytes {
+		return yield(batch)
+	}
+	middle := batch.NumRows() / 2
+	for _, bounds := range [][2]int64{{0, middle}, {middle, batch.NumRows()}} {
+		part := batch.NewSlice(bounds[0], bounds[1])
+		more := slice(part, maxBytes, yield)
+		part.Release()
+		if !more {
+			return false
+		}
+	}
+	return true
+}

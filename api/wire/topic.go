@@ -1,0 +1,89 @@
+package wire
+
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/schema"
+)
+
+// TopicOptions make a table a Kafka topic. The zero value is an ordinary table. In AlterTable, an empty field means no change, and Auto
+// resets a field.
+type TopicOptions struct {
+	Format     string `json:"format,omitempty"`     // TopicRaw, or one of TypedFormats
+	Partitions int64  `json:"partitions,omitempty"` // default 1; it can only grow
+	Cleanup    string `json:"cleanup,omitempty"`    // CleanupDelete (the default), CleanupCompact, or both with a comma
+
+	Retention          string `json:"retention,omitempty"`           // a duration, such as "7d"; default: forever
+	RetentionBytes     string `json:"retention_bytes,omitempty"`     // stored bytes for each partition; default: no limit
+	TombstoneRetention string `json:"tombstone_retention,omitempty"` // a duration; default 1 day
+	MaxBatchBytes      string `json:"max_batch_bytes,omitempty"`     // of a produced record batch; default and limit MaxTopicBatchBytes
+
+	// Config has the Kafka configurations that have no field, as in "segment.ms=600000,min.insync.replicas=2". In AlterTable it changes only
+	// the configurations that it names, and "segment.ms=" resets that configuration.
+	Config string `json:"config,omitempty"`
+
+	NewFields string `json:"new_fields,omitempty"` // of a typed topic: NewFieldsAdd (the default), NewFieldsIgnore or NewFieldsReject
+}
+
+// Values and limits of TopicOptions.
+const (
+	TopicRaw       = "raw" // the table has the records as bytes; see TopicFields
+	CleanupDelete  = "delete"
+	CleanupCompact = "compact"
+
+	NewFieldsAdd    = "add" // a field without a column adds the column
+	NewFieldsIgnore = "ignore"
+	NewFieldsReject = "reject" // its record is rejected
+
+	MaxTopicPartitions = 1000
+	MaxTopicBatchBytes = 8 << 20
+)
+
+// TypedFormats lists the formats of typed topics, whose records become rows.
+var TypedFormats = []string{"json", "avro", "protobuf", "debezium"}
+
+// IsTopic reports whether the table's rows are records: it is a raw topic, or the log of a typed topic.
+func (o TableOptions) IsTopic() bool { return o.Topic.Format == TopicRaw }
+
+// IsTypedTopic reports whether the table's rows are decoded from the records in its log; see LogSuffix.
+func (o TableOptions) IsTypedTopic() bool { return o.Topic.Format != "" && !o.IsTopic() }
+
+// ActionReplay applies a typed topic's rejected records again.
+var ActionReplay = declareByGrants[Replay, Replayed]("tarn.topic.replay", credential.Writer, once, "decode the rejected records of a topic again")
+
+// Replay names a typed topic. The replay fails with fault.Conflict if it could undo a direct write to the table, such as an UPDATE.
+type Replay struct {
+	Topic     string `json:"topic"`
+	Overwrite bool   `json:"overwrite,omitempty"` // replay despite direct writes
+}
+
+// Replayed counts the outcomes of a Replay.
+type Replayed struct {
+	Applied    int64 `json:"applied"`
+	Superseded int64 `json:"superseded"` // discarded, because a later record has the same primary key
+	Rejected   int64 `json:"rejected"`   // again
+}
+
+var timestampType = &arrow.TimestampType{Unit: arrow.Microsecond, TimeZone: "UTC"}
+
+// RejectFields returns the columns of a typed topic's rejected records.
+func RejectFields() []schema.Field {
+	return append(TopicFields()[:6], schema.Field{Name: "reason", Type: arrow.BinaryTypes.String}, schema.Field{Name: "rejected_at", Type: timestampType})
+}
+
+// TopicFields returns the columns of a raw topic. A record without a timestamp has null, and so have the last three columns if its
+// producer is not idempotent.
+func TopicFields() []schema.Field {
+	header := arrow.StructOf(arrow.Field{Name: "key", Type: arrow.BinaryTypes.String, Nullable: true}, arrow.Field{Name: "value", Type: arrow.BinaryTypes.Binary, Nullable: true})
+	return []schema.Field{
+		{Name: "partition", Type: arrow.PrimitiveTypes.Int32},
+		{Name: "offset", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "timestamp", Type: timestampType, Nullable: true},
+		{Name: "key", Type: arrow.BinaryTypes.Binary, Nullable: true},
+		{Name: "value", Type: arrow.BinaryTypes.Binary, Nullable: true},
+		{Name: "headers", Type: arrow.ListOf(header), Nullable: true},
+		{Name: "producer_id", Type: arrow.PrimitiveTypes.Int64, Nullable: true},
+		{Name: "producer_epoch", Type: arrow.PrimitiveTypes.Int32, Nullable: true},
+		{Name: "sequence", Type: arrow.PrimitiveTypes.Int32, Nullable: true},
+	}
+}

@@ -1,0 +1,145 @@
+package load
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// findOrCreateTable reads the table's schema. With Options.Create it creates a missing table.
+func (l *Loader) findOrCreateTable(ctx context.Context) error {
+	info, err := l.tables.Table(ctx, l.opts.Table, expr.At{})
+	switch {
+	case err == nil && l.opts.Create:
+		err = l.opts.NewTable.agree(info)
+	case fault.IsCode(err, fault.TableNotFound) && l.opts.Create:
+		info, err = l.createTable(ctx)
+	case fault.IsCode(err, fault.TableNotFound):
+		e := *fault.FromError(err)
+		e.Hint = strings.TrimPrefix(e.Hint+"\nadd --create to create the table from the files", "\n")
+		return &e
+	}
+	if err != nil {
+		return err
+	}
+	l.table = info
+	l.want = info.Schema.Schema()
+	return nil
+}
+
+// createTable creates a table with a schema that fits all files. If another client
+// has created it in the meantime, that table is used.
+func (l *Loader) createTable(ctx context.Context) (wire.TableInfo, error) {
+	fit, err := l.inferAll(ctx)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	if names := fit.maybeDataNames(); names != nil {
+		l.notice("the first row was used as the header: %s; use --header=false if it is data", strings.Join(names, ", "))
+	}
+	t := l.opts.NewTable
+	info, err := l.tables.CreateTable(ctx, wire.CreateTable{
+		Name: l.opts.Table, Fields: fit.schema().Fields, PartitionBy: t.PartitionBy, SortBy: t.SortBy,
+		Options: wire.TableOptions{Profile: t.Profile, Lookup: t.Lookup, Text: t.Text, PrimaryKey: t.PrimaryKey, SequenceBy: l.opts.SequenceBy},
+	})
+	if fault.IsCode(err, fault.TableExists) {
+		info, err = l.tables.Table(ctx, l.opts.Table, expr.At{})
+		if err == nil {
+			err = l.opts.NewTable.agree(info)
+		}
+		return info, err
+	}
+	if err == nil {
+		l.created = &wire.DropTable{Name: info.Name, ID: info.ID, IfVersion: info.Version}
+	}
+	return info, err
+}
+
+// undoCreate drops the table that this load created, unless the table has changed, so that a failed load leaves nothing behind.
+func (l *Loader) undoCreate(ctx context.Context) error {
+	if l.created == nil || l.result.Committed > 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer cancel()
+	return l.tables.DropTableIf(ctx, *l.created)
+}
+
+// agree checks that the options for a new table (partitioning, sort key, types and so on) match the table that already exists,
+// as they do when a load is repeated.
+func (n NewTable) agree(info wire.TableInfo) error {
+	s := info.Schema.Schema()
+	for _, c := range []struct {
+		flag       string
+		asked, has string
+	}{
+		{"partition-by", plainList(n.PartitionBy), plainList(sql.SplitList(info.PartitionText()))},
+		{"sort-by", plainList(n.SortBy), plainList(sql.SplitList(info.SortText()))},
+		{"primary-key", plainList(n.PrimaryKey), plainList(info.Options.PrimaryKey)},
+		{"lookup", plainList(n.Lookup), plainList(info.Options.Lookup)},
+		{"profile", n.Profile, info.Options.Profile},
+		{"text", plainList(n.Text), plainList(info.Options.Text)},
+	} {
+		if c.asked != "" && c.asked != c.has {
+			return differs(info.Name, "--"+c.flag+" "+c.asked, c.has)
+		}
+	}
+	for _, column := range slices.Sorted(maps.Keys(n.Types)) {
+		t := column + "=" + n.Types[column]
+		at := s.Index(column)
+		if at < 0 {
+			return fault.Errorf(fault.ColumnNotFound, "--types %s: table %s has no such column%s", t, info.Name, fault.DidYouMean(column, s.Names()))
+		}
+		typ, err := schema.ParseType(n.Types[column])
+		if err != nil {
+			return fault.Errorf(fault.InvalidArgument, "--types %s: %w", t, err)
+		}
+		if has := schema.TypeText(s.Fields[at].Type); has != schema.TypeText(typ) {
+			return differs(info.Name, "--types "+t, column+"="+has)
+		}
+	}
+	return nil
+}
+
+func differs(table, asked, has string) error {
+	if has == "" {
+		has = "none"
+	}
+	return fault.Errorf(fault.SchemaMismatch, "%s is only for a new table; table %s exists and has %s", asked, table, has).
+		WithHint("omit the flag, or drop the table: tarn table drop %s", table)
+}
+
+// plainList normalizes a list of expressions for comparison.
+func plainList(parts []string) string {
+	out := make([]string, len(parts))
+	for i, p := range parts {
+		p = strings.ToLower(strings.Join(strings.Fields(p), " "))
+		out[i] = strings.TrimSuffix(strings.ReplaceAll(strings.ReplaceAll(p, " ,", ","), ", ", ","), " asc")
+	}
+	return strings.Join(out, ", ")
+}
+
+// inferAll infers a schema from the beginning of each input file. A pipe cannot be reopened, so it stays open for the load.
+func (l *Loader) inferAll(ctx context.Context) (*schemaUnion, error) {
+	opts := l.opts.inferOptions()
+	if len(l.opts.Files) == 1 && readOnce(l.opts.Files[0]) {
+		l.limitRejects(&opts, l.opts.Files[0])
+		src, err := source.Open(ctx, l.opts.Files[0], opts)
+		if err != nil {
+			return nil, err
+		}
+		l.pipe = src
+		fit := &schemaUnion{}
+		return fit, fit.add(l.opts.Files[0], l.pipe)
+	}
+	return inferSchema(ctx, l.opts.Files, l.opts.Roots, opts, nil)
+}

@@ -1,0 +1,89 @@
+package login
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/private"
+)
+
+// Find returns the file of the saved login for the first of a cluster's addresses that has one. Otherwise it returns the file for a
+// new login, or "" without a home directory.
+func Find(getenv func(string) string, addrs string) (file string, exists bool) {
+	state := getenv("XDG_STATE_HOME")
+	if state == "" && getenv("HOME") == "" {
+		return "", false
+	}
+	dir := filepath.Join(cmp.Or(state, filepath.Join(getenv("HOME"), ".local", "state")), "tarn", "logins")
+	for addr := range strings.SplitSeq(addrs, ",") {
+		path := filepath.Join(dir, url.PathEscape(strings.TrimSpace(addr))+".json")
+		if _, err := os.Lstat(path); err == nil {
+			return path, true
+		}
+		file = cmp.Or(file, path)
+	}
+	return file, false
+}
+
+// load reads the saved login. It refuses a file that another user could have written.
+func (c Cluster) load() (l Login, _ error) {
+	path, err := private.Resolve(c.File)
+	var text []byte
+	if err == nil {
+		text, err = os.ReadFile(path)
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &l)
+	}
+	if err != nil {
+		return Login{}, fault.Errorf(fault.Unauthenticated, "reading the saved login: %w", err).WithHint("tarn login")
+	}
+	return l, nil
+}
+
+// save replaces the file atomically. The caller holds the lock.
+func (c Cluster) save(l Login) error {
+	f, err := os.CreateTemp(filepath.Dir(c.File), "new")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	if err := errors.Join(json.NewEncoder(f).Encode(l), f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), c.File)
+}
+
+func (c Cluster) remove() error { return os.Remove(c.File) }
+
+// locked runs f while no other process changes the file.
+func (c Cluster) locked(f func() error) error {
+	if _, err := private.Dir(filepath.Dir(c.File)); err != nil {
+		return err
+	}
+	lock, err := os.OpenFile(c.File+".lock", os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return fault.Errorf(fault.Unavailable, "locking %s: %w", lock.Name(), err)
+	}
+	return f()
+}
+
+// SavedAuthorities returns the CA certificates of the saved login.
+func (c Cluster) SavedAuthorities() ([]byte, error) {
+	l, err := c.load()
+	if err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "%s", fault.FromError(err).Message).WithHint("tarn login --ca FILE")
+	}
+	return []byte(l.CA), nil
+}

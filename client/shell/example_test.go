@@ -1,0 +1,21 @@
+package shell_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/shell"
+	"github.com/tarnlake/tarn/format/files/sink"
+)
+
+func ExampleShell_RunScript() {
+	s := shell.New(shell.Options{Printer: sink.Printer{Out: os.Stdout, Format: "table"}}) // with a Client, also for statements
+	err := s.RunScript(context.Background(), "report.sql", strings.NewReader("\\timing on\n\\graph\n"))
+	fmt.Println(err)
+	// Output:
+	// Timing is on.
+	// report.sql:2: unknown command \graph
+	//   try: \? lists the commands
+}

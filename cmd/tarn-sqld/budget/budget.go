@@ -1,0 +1,62 @@
+// Package budget divides the memory of "tarn-sqld serve" among the users of its ports:
+//
+//	rows        a third: open results and uploads. The least recently read result of the user with the most gives way.
+//	statements  an eighth: long statements while they are translated and run. They wait for their turn.
+package budget
+
+import (
+	"context"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/share"
+)
+
+// Flag is the setting that raises the budget, for hints.
+const Flag = "--memory of tarn-sqld serve"
+
+// Budget is the memory of one process. It is safe for concurrent use.
+type Budget struct{ rows, statements *share.Pool }
+
+// New returns the budget of a process whose memory limit is the given number of bytes.
+func New(bytes int64) *Budget {
+	rows := share.WithReserve(bytes / 3)
+	rows.EvictOwn = true
+	return &Budget{rows: share.NewPool(rows), statements: share.NewPool(share.WithReserve(bytes / 8))}
+}
+
+// shortStatement is the memory that a statement may use without waiting, in bytes.
+const shortStatement = 256 << 10
+
+// Statement waits until a user has the memory for a statement. The caller must call release.
+func (b *Budget) Statement(ctx context.Context, user string, bytes int64) (release func(), err error) {
+	if bytes <= shortStatement {
+		return func() {}, nil
+	}
+	lease, err := b.statements.Wait(ctx, user, bytes)
+	if err != nil {
+		return nil, err
+	}
+	return lease.Close, nil
+}
+
+// Rows is the memory of a result or an upload.
+type Rows struct{ *share.Lease }
+
+// Rows returns an empty lease, which the caller must close. evict must free the rows soon, and must not block.
+func (b *Budget) Rows(user string, evict func(reason error)) Rows {
+	return Rows{b.rows.Open(user, func() { evict(errEvicted) })}
+}
+
+// Hold sets the bytes of the rows, to which it adds the buffer of the call to the node. It fails with fault.LimitExceeded.
+func (r Rows) Hold(bytes int64) error {
+	if r.Set(client.SmallBufferBytes + bytes) {
+		return nil
+	}
+	return fault.Errorf(fault.LimitExceeded, "tarn-sqld has no memory for %d MiB of rows: open results and uploads have used this user's share", 1+bytes>>20).
+		WithHint("close cursors, use smaller batches, or raise %s", Flag)
+}
+
+// errEvicted has the code of a cancellation, because an evicted write may have been committed.
+var errEvicted = fault.Errorf(fault.Canceled, "the statement was canceled: other statements needed the memory of its unread rows").
+	WithHint("read results without pauses, keep fewer cursors open, or raise %s", Flag)

@@ -1,0 +1,407 @@
+// Package lake runs SQL over the tables of a Tarn cluster: DuckDB executes the statement, and the nodes scan the tables for it,
+// with filters and join keys pushed down.
+package lake
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/pushdown"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// Engine runs SQL statements in DuckDB. It is safe for concurrent use.
+type Engine struct {
+	db    *duck.DB
+	node  *client.Client
+	extra Extension // nil: none
+}
+
+// Extension adds its own tables and functions, such as PostgreSQL's system catalogs, to a statement's DuckDB connection.
+type Extension interface {
+	Extend(ctx context.Context, conn *duck.Conn, text string) error
+}
+
+// New returns an engine that runs SQL in db and reads the cluster's tables through node.
+func New(db *duck.DB, node *client.Client) *Engine { return &Engine{db: db, node: node} }
+
+// With returns an engine with an extension. The extension then supplies catalog metadata such as information_schema.
+func (e *Engine) With(x Extension) *Engine { return &Engine{e.db, e.node, x} }
+
+// List describes all tables, views and schemas.
+func (e *Engine) List(ctx context.Context) (wire.TableList, error) { return e.node.List(ctx) }
+
+// Sessions returns the PostgreSQL sessions that the caller may see.
+func (e *Engine) Sessions(ctx context.Context) (wire.SessionList, error) {
+	return client.Call(ctx, e.node, wire.ActionSessions, wire.None{})
+}
+
+// Rights returns the roles and rules that the caller may see.
+func (e *Engine) Rights(ctx context.Context) (wire.RightsList, error) {
+	return client.Call(ctx, e.node, wire.ActionRights, wire.None{})
+}
+
+// Answer is a statement's result.
+type Answer struct {
+	conn      *duck.Conn
+	statement *duck.Statement
+	rows      *duck.Rows
+	schema    *arrow.Schema
+	rewrite   *rewrite
+	generated bool // the user has not written this text, so errors do not quote it
+	prefix    syntax.Explain
+	plan      string // for EXPLAIN: the description of the nodes' scans
+	fetched   []wire.TableInfo
+	relations *relations
+	planner   *pushdown.Planner // nil without pushdown
+	columns   []duck.Column     // of the statement as written, if it has fragments
+	scans     scanErrors
+	cancel    context.CancelFunc
+}
+
+// maxStarts limits how often a statement starts while its tables are repeatedly replaced.
+const maxStarts = 10
+
+// Query starts a statement, reading each table at its latest version. It starts again if a table is replaced before the first row.
+// Scans use ctx, whose metadata identifies the caller. The caller must close the answer.
+func (e *Engine) Query(ctx context.Context, s wire.Forwarded) (*Answer, error) {
+	for starts := 1; ; starts++ {
+		a := &Answer{}
+		err := e.runOnce(ctx, a, s)
+		if err == nil {
+			return a, nil
+		}
+		err = a.explain(s, err) // before Close, which makes the remaining scans fail
+		a.Close()
+		isGone := fault.IsCode(err, fault.TableNotFound) || fault.IsCode(err, fault.VersionNotFound)
+		if !isGone || starts == maxStarts || !e.hasNewerTables(ctx, a, s) {
+			return nil, err
+		}
+	}
+}
+
+func (e *Engine) runOnce(ctx context.Context, a *Answer, s wire.Forwarded) (err error) {
+	ctx, a.cancel = context.WithCancel(ctx)
+	if err := e.prepare(ctx, a, s, !s.NoPushdown); err != nil {
+		return err
+	}
+	a.rows, err = a.statement.Run()
+	return err
+}
+
+// hasNewerTables reports whether a statement would now read other table versions than its failed answer.
+func (e *Engine) hasNewerTables(ctx context.Context, a *Answer, s wire.Forwarded) bool {
+	now, err := e.fetchTables(ctx, s)
+	return err == nil && !slices.EqualFunc(a.fetched, now.Tables, func(a, b wire.TableInfo) bool { return a.At() == b.At() })
+}
+
+// Schema returns the result schema of a statement without running it.
+func (e *Engine) Schema(ctx context.Context, s wire.Forwarded) (*arrow.Schema, error) {
+	a := &Answer{cancel: func() {}}
+	defer a.Close()
+	if err := e.prepare(ctx, a, s, false); err != nil {
+		return nil, a.explain(s, err)
+	}
+	return a.schema, nil
+}
+
+// Parameters returns the parameter types of a statement by number, as far as DuckDB can infer them.
+func (e *Engine) Parameters(ctx context.Context, s wire.Forwarded) map[int]arrow.DataType {
+	a := &Answer{cancel: func() {}}
+	defer a.Close()
+	if err := e.connect(ctx, a, s, false); err != nil {
+		return nil
+	}
+
+	var err error
+	a.statement, err = a.conn.Prepare(a.rewrite.edited.String())
+	if err != nil {
+		a.statement = nil
+		return nil
+	}
+
+	types := a.statement.Parameters()
+	for number, t := range types {
+		types[number], err = schema.ResultType(t)
+		if err != nil {
+			delete(types, number)
+		}
+	}
+	return types
+}
+
+// connect opens a connection with the relations that a statement reads, and edits the statement for DuckDB. separate gives each
+// table reference a relation of its own.
+func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separate bool) error {
+	list, err := e.fetchTables(ctx, s)
+	if err != nil {
+		return err
+	}
+	a.fetched = list.Tables
+	if err := a.parse(s, list); err != nil {
+		return err
+	}
+
+	a.conn, err = e.db.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	a.conn.SetParameters(s.Parameters)
+	if err := a.conn.SetTimeZone(s.TimeZone); err != nil {
+		return err
+	}
+
+	a.relations = &relations{
+		engine: e, conn: a.conn, scans: &a.scans, parameters: s.Parameters, zone: s.TimeZone, now: s.Now,
+		all: withView(slices.Concat(list.Tables, list.Views), s.View), schemas: list.Schemas, sizes: map[string]int{},
+		tables: map[int64]*table{}, names: map[string]string{}, uses: map[string]int{}, broken: map[string]error{},
+		sources:  map[string]pushdown.Source{},
+		separate: separate && !listsTables(a.rewrite.original), // the catalog would list each relation
+	}
+	if err := e.addRelations(ctx, a, s); err != nil {
+		return err
+	}
+	if err := a.conn.Begin(); err != nil {
+		return err
+	}
+	if s.ExactDecimals {
+		a.refuseRounding()
+	}
+	return keepLiterals(a.conn, a.rewrite, a.prefix.End, s.Parameters)
+}
+
+// parse scans the statement and its EXPLAIN prefix.
+func (a *Answer) parse(s wire.Forwarded, list wire.TableList) error {
+	text, err := asQuery(s.SQL, list)
+	if err != nil {
+		return err
+	}
+	a.rewrite, err = newRewrite(text)
+	if err != nil {
+		return err
+	}
+	if err := sql.CheckParameterSize(a.rewrite.original, s.Parameters); err != nil {
+		return err
+	}
+	a.generated = s.Generated || text != s.SQL
+
+	a.prefix, err = a.rewrite.original.Explain()
+	if err != nil {
+		return fault.Errorf(fault.Unsupported, "%w", err)
+	}
+	if a.prefix.End > 0 {
+		a.rewrite.replace(0, a.prefix.End, a.prefix.String())
+	}
+	return nil
+}
+
+// addRelations registers everything that a statement reads: tables and views of the lake, and the relations that the request or
+// the extension supplies.
+func (e *Engine) addRelations(ctx context.Context, a *Answer, s wire.Forwarded) error {
+	if err := a.relations.resolveNames(ctx, a.rewrite); err != nil {
+		return err
+	}
+	if s.Target != nil {
+		a.rewrite.restoreAs(wire.TargetTable, s.Target.Table)
+		if err := a.relations.addTarget(ctx, s.Target); err != nil {
+			return err
+		}
+	}
+	if s.Rows != nil {
+		if err := addReturned(a.conn, s.Rows); err != nil {
+			return err
+		}
+	}
+
+	switch {
+	case e.extra != nil:
+		return e.extra.Extend(ctx, a.conn, s.SQL)
+	case a.relations.listed:
+		return a.relations.addAll(ctx)
+	}
+	return nil
+}
+
+// prepare registers a statement's tables, plans the statement in DuckDB, and determines its result schema. push allows fragments.
+func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded, push bool) error {
+	err := e.plan(ctx, a, s, true, push)
+	if err == errPushdown {
+		a.reset()
+		err = e.plan(ctx, a, s, true, false)
+	}
+	if isKind(err, "Binder") && a.relations.copied { // a subquery in GROUP BY must equal the one in SELECT
+		a.reset()
+		err = e.plan(ctx, a, s, false, false)
+	}
+	if err != nil {
+		return err
+	}
+
+	columns := a.columns
+	if columns == nil {
+		columns, err = a.statement.Columns()
+		if err != nil {
+			return err
+		}
+	}
+
+	if cast := withCasts(a.rewrite.edited.String(), columns); cast != "" {
+		a.statement.Close()
+		a.statement, err = a.conn.Prepare(cast)
+		if err != nil {
+			return err
+		}
+	}
+
+	for i, c := range columns {
+		columns[i].Name = a.rewrite.restore(c.Name)
+	}
+	a.schema = e.schemaOf(columns)
+	return nil
+}
+
+// plan connects, pushes fragments, filters and join keys down to the nodes, chooses the join order, and prepares the statement.
+func (e *Engine) plan(ctx context.Context, a *Answer, s wire.Forwarded, separate, push bool) (err error) {
+	if err := e.connect(ctx, a, s, separate); err != nil {
+		return err
+	}
+
+	r := a.relations
+	query := func() string { return a.rewrite.edited.From(a.prefix.End).String() }
+	written := query()
+	planWritten := sync.OnceValue(func() []planNode { return parsePlan(a.conn.Plan(written)) })
+	pushed := false
+	if len(r.tables) > 0 && push && !r.listed && a.rewrite.refusal == nil {
+		pushed, err = e.pushDown(ctx, a, planWritten)
+	}
+
+	var plans []planNode
+	switch {
+	case err != nil:
+		return err
+	case len(r.tables) == 0:
+	case !pushed:
+		plans = planWritten()
+	case r.isPushed():
+		r.filterByImplied()
+	default:
+		plans = parsePlan(a.conn.Plan(query()))
+	}
+
+	e.push(ctx, plans, r)
+	inOrder := joinsOnText(plans) && e.orderJoins(ctx, a.conn, query(), r.tables)
+	if a.prefix.End > 0 {
+		a.plan = describe(r.tables, a.joinNotes(plans), inOrder)
+	}
+
+	a.statement, err = a.conn.Prepare(a.rewrite.edited.String())
+	if pushed && (err != nil || !a.keepsTypes()) {
+		return errPushdown
+	}
+	return cmp.Or(r.missing(ctx, err, a.rewrite), a.rewrite.refusal)
+}
+
+// Schema returns the result schema, in Tarn's types.
+func (a *Answer) Schema() *arrow.Schema { return a.schema }
+
+// Next returns the next rows, or io.EOF after the last ones. The caller must release them.
+func (a *Answer) Next() (arrow.RecordBatch, error) {
+	if a.plan != "" {
+		return a.takePlan(), nil
+	}
+
+	rows, err := a.rows.Next()
+	if err != nil {
+		return nil, a.scanError(err)
+	}
+
+	defer rows.Release()
+	values := make([]arrow.Array, rows.NumCols())
+	for i, c := range rows.Columns() {
+		values[i], err = resultValues(c, a.schema.Field(i).Type)
+		if err != nil {
+			return nil, fault.Errorf(fault.Unsupported, "column %q: %w", a.schema.Field(i).Name, err)
+		}
+		defer values[i].Release()
+	}
+
+	return array.NewRecordBatch(a.schema, values, rows.NumRows()), nil
+}
+
+// Close ends the statement, even if rows remain.
+func (a *Answer) Close() {
+	a.cancel()
+	a.reset()
+}
+
+// reset frees the statement, so that it can be planned again.
+func (a *Answer) reset() {
+	if a.rows != nil {
+		a.rows.Close()
+	}
+	if a.statement != nil {
+		a.statement.Close()
+	}
+	if a.conn != nil {
+		a.conn.Close()
+	}
+	if a.planner != nil {
+		a.planner.Close()
+	}
+	a.rows = nil
+	a.statement = nil
+	a.conn = nil
+	a.planner = nil
+	a.columns = nil
+}
+
+// scanErrors keeps the first scan error, because DuckDB passes on only its text.
+type scanErrors struct {
+	mu    sync.Mutex
+	first error
+}
+
+func (s *scanErrors) note(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.first == nil {
+		s.first = err
+	}
+}
+
+// scanError returns the error of the scan that has ended the statement, or else the error of DuckDB.
+func (a *Answer) scanError(err error) error {
+	if err == io.EOF {
+		return err
+	}
+	a.scans.mu.Lock()
+	defer a.scans.mu.Unlock()
+	if a.scans.first != nil {
+		return a.scans.first
+	}
+	if a.rewrite != nil {
+		err = a.rewrite.restoreError(err, !a.generated)
+	}
+	return faultOf(err)
+}
+
+// explain picks the most helpful error for a statement that failed to prepare.
+func (a *Answer) explain(s wire.Forwarded, err error) error {
+	isOther := !syntax.First(s.SQL).IsQuery()
+	if s.Refusal != nil && (isKind(err, "Parser") && (s.Refusal.Code != fault.Unsupported || isOther) || errors.Is(err, duck.ErrOnlyReads) && isOther) {
+		return s.Refusal // the node's parser recognizes common mistakes
+	}
+	return a.scanError(err)
+}

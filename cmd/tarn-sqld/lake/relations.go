@@ -1,0 +1,120 @@
+package lake
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/internal/sql/pushdown"
+)
+
+// relations are the tables and views that one statement has registered with DuckDB.
+type relations struct {
+	engine     *Engine
+	conn       *duck.Conn
+	scans      *scanErrors
+	parameters wire.Parameters
+	zone       string           // the session's time zone
+	now        time.Time        // the value of now() in views; zero: DuckDB's clock
+	all        []wire.TableInfo // see Engine.fetchTables
+	schemas    []string
+
+	tables map[int64]*table  // by number in plans
+	names  map[string]string // a relation of each table version and view
+	uses   map[string]int    // number of relations, by name in lower case
+	sizes  map[string]int    // rewrite.references of each view
+	broken map[string]error  // views that cannot be read, or are being defined
+
+	sources map[string]pushdown.Source // by the name of a relation
+	views   []view                     // in the order of their definition
+
+	separate bool // each reference to a table gets a relation of its own
+	copied   bool // a table has several relations
+	listed   bool // the statement reads DuckDB's catalog
+	hasUser  bool // see defineUser
+}
+
+// find returns the table or view with a name. If no name matches exactly, case is ignored.
+func (r *relations) find(name string) (wire.TableInfo, bool) {
+	i := slices.IndexFunc(r.all, func(t wire.TableInfo) bool { return t.Name == name })
+	if i < 0 {
+		i = slices.IndexFunc(r.all, func(t wire.TableInfo) bool { return strings.EqualFold(t.Name, name) })
+	}
+	return at(r.all, i), i >= 0
+}
+
+// relationOf returns the name of the relation that a reference reads, and registers the relation if it is new.
+func (r *relations) relationOf(ctx context.Context, ref reference) (string, error) {
+	switch {
+	case wire.IsURL(ref.info.Name):
+		return r.addFiles(ctx, ref)
+	case ref.TimeTravel != nil:
+		return r.addVersion(ctx, ref)
+	case isInformationView(ref.info.Name):
+		return ref.info.Name, r.addInformation(ref.info.Name)
+	case ref.info.View != nil:
+		return r.addView(ctx, ref.info)
+	}
+	return r.addReference(ctx, ref.info.Name, ref.info)
+}
+
+// addReference returns a relation for one more reference to a table version. key identifies the version.
+func (r *relations) addReference(ctx context.Context, key string, info wire.TableInfo) (string, error) {
+	known := r.names[key] != ""
+	if known && !r.separate {
+		return r.names[key], nil
+	}
+	r.copied = r.copied || known
+	r.names[key] = r.newName(key)
+	return r.names[key], r.addTable(ctx, r.names[key], &table{info: info, rows: info.Rows})
+}
+
+// newName returns a name for a relation that differs from all others, even if case is ignored: orders, then "orders (2)".
+func (r *relations) newName(name string) string {
+	r.uses[strings.ToLower(name)]++
+	if n := r.uses[strings.ToLower(name)]; n > 1 {
+		return fmt.Sprintf("%s (%d)", name, n) // table names have no spaces
+	}
+	return name
+}
+
+func (r *relations) addTable(ctx context.Context, name string, t *table) error {
+	number, err := r.conn.AddTable(name, r.engine.duckTable(ctx, t, r.scans))
+	if err != nil {
+		return fault.Errorf(fault.Unsupported, "table %q: %w", t.info.Name, err)
+	}
+	r.tables[number] = t
+	t.source.Info = t.info
+	r.sources[name] = pushdown.Source{Table: &t.source}
+	return nil
+}
+
+// filterable returns the filterable columns of the tables, by their number in plans; see table.filterable.
+func (r *relations) filterable() map[int64][]string {
+	names := map[int64][]string{}
+	for number, t := range r.tables {
+		if t.fragment == nil {
+			names[number] = t.filterable()
+		}
+	}
+	return names
+}
+
+// addAll registers the remaining tables and views, so that DuckDB's catalog lists them. It skips views that cannot be read.
+func (r *relations) addAll(ctx context.Context) error {
+	r.separate = false
+	for _, info := range r.all {
+		if r.uses[strings.ToLower(info.Name)] > 0 {
+			continue
+		}
+		if _, err := r.relationOf(ctx, reference{info: info}); err != nil && info.View == nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,81 @@
+package catalog
+
+import (
+	"cmp"
+	"hash/fnv"
+	"slices"
+
+	"github.com/tarnlake/tarn/api/wire"
+)
+
+// object is a table, view or schema with its OID.
+type object struct {
+	oid    int64
+	kind   string // as in pg_class: r for a table, v for a view and m for a materialized view; n for a schema
+	schema string
+	name   string // without the schema
+	info   wire.TableInfo
+
+	constraints []int64 // OIDs: the primary key's, and then the checks'
+}
+
+// newObjects returns the cluster's tables, views and schemas with their PostgreSQL OIDs.
+func newObjects(all wire.TableList) []object {
+	var found []object
+	schemas := slices.Clone(all.Schemas)
+	for _, info := range slices.Concat(all.Tables, all.Views) {
+		if wire.IsCompanion(info.Name) { // a dump with it could not be restored into Tarn; the login warns pg_dump
+			continue
+		}
+		o := object{kind: "r", info: info}
+		o.schema, o.name = wire.SplitName(info.Name)
+		if o.schema == "" {
+			o.schema = "public"
+		}
+		if info.View != nil {
+			o.kind = "v"
+		}
+		if info.Options.View != nil {
+			o.kind = "m"
+		}
+		found = append(found, o)
+	}
+	slices.Sort(schemas)
+	for _, name := range slices.Compact(schemas) {
+		found = append(found, object{kind: "n", name: name, info: wire.TableInfo{ID: "schema " + name}})
+	}
+	number(found)
+	return append(found, object{oid: 2200, kind: "n", name: wire.Public})
+}
+
+// firstOID is the first OID that PostgreSQL does not reserve.
+const firstOID = 16384
+
+// number assigns each table, view and schema an OID. It is a hash of the object's id, so it is the same in all sessions and on
+// all nodes.
+func number(all []object) {
+	slices.SortFunc(all, func(a, b object) int { return cmp.Compare(a.info.ID, b.info.ID) })
+	next := oids{}.next
+	for i, o := range all {
+		all[i].oid = next(o.info.ID)
+		all[i].constraints = []int64{next(o.info.ID + " key")}
+		for _, check := range o.info.Options.Checks {
+			all[i].constraints = append(all[i].constraints, next(o.info.ID+" check "+check.Name))
+		}
+	}
+}
+
+// oids is a set of assigned OIDs.
+type oids map[int64]bool
+
+// next assigns the first free OID from the hash of an id.
+func (taken oids) next(id string) int64 {
+	h := fnv.New32a()
+	_, _ = h.Write([]byte(id)) // never fails
+	n := firstOID + int64(h.Sum32()>>1)%(1<<30)
+	for taken[n] {
+		n++
+	}
+	taken[n] = true
+	return n
+}

@@ -1,0 +1,311 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// prepared is a statement that a client binds to parameters and executes, perhaps often.
+type prepared struct {
+	statement  syntax.Statement
+	parameters []value.Parameter
+	columns    []value.Type // as described to the client; nil: not described
+	size       int          // in session.held
+}
+
+const (
+	tokenBytes = 48   // of memory for each token
+	overhead   = 1024 // bytes of memory for a statement or a portal
+)
+
+func (s *session) parse(m *pgproto3.Parse) error {
+	if m.Name != "" && s.statements[m.Name] != nil {
+		return errorf(duplicateStatement, "prepared statement %q already exists", m.Name).WithHint("DEALLOCATE %s", m.Name)
+	}
+
+	all := dialect.Split(m.Query)
+	if len(all) > 1 {
+		return errorf(syntaxError, "cannot prepare multiple statements: found %d", len(all))
+	}
+
+	p := &prepared{}
+	if len(all) == 1 {
+		p.statement = all[0]
+	}
+
+	count := max(p.statement.Parameters(), len(m.ParameterOIDs))
+	if count > wire.MaxParameters {
+		return errorf(limitExceeded, "a statement can have at most %d parameters", wire.MaxParameters)
+	}
+	p.parameters = make([]value.Parameter, count)
+	for i, oid := range m.ParameterOIDs {
+		if oid != value.Unknown {
+			p.parameters[i].OID = oid
+		}
+	}
+
+	s.forget(m.Name)
+	size := overhead + len(m.Name) + len(m.Query) + tokenBytes*len(p.statement.Tokens) + 24*count
+	if err := s.hold(&p.size, size); err != nil {
+		return err
+	}
+	s.statements[m.Name] = p
+	s.conn.send(&pgproto3.ParseComplete{})
+	return nil
+}
+
+// hold charges the memory of a statement or portal to the session's limit.
+func (s *session) hold(size *int, bytes int) error {
+	if s.held+bytes > maxHeld {
+		return errorf(limitExceeded, "the prepared statements and cursors of this session need more than %d bytes", maxHeld).
+			WithHint("DEALLOCATE ALL")
+	}
+	s.held += bytes
+	*size = bytes
+	return nil
+}
+
+// forget removes a prepared statement, if there is one.
+func (s *session) forget(name string) {
+	if p := s.statements[name]; p != nil {
+		s.held -= p.size
+		delete(s.statements, name)
+	}
+}
+
+func (s *session) prepared(name string) (*prepared, error) {
+	p := s.statements[name]
+	if p == nil {
+		return nil, errorf(invalidStatementName, "prepared statement %q does not exist", name)
+	}
+	return p, nil
+}
+
+func (s *session) bind(m *pgproto3.Bind) error {
+	p, err := s.prepared(m.PreparedStatement)
+	if err != nil {
+		return err
+	}
+
+	parameters, err := s.decode(p, m)
+	if err != nil {
+		return err
+	}
+
+	if m.DestinationPortal != "" && s.portals[m.DestinationPortal] != nil {
+		return errorf(duplicateCursor, "cursor %q already exists", m.DestinationPortal)
+	}
+
+	s.closePortal(m.DestinationPortal)
+	bound, err := s.newPortal(p.statement, parameters, slices.Clone(m.ResultFormatCodes))
+	if err != nil {
+		return err
+	}
+	bound.expected = p.columns
+	if err := s.keep(m.DestinationPortal, bound, parameters); err != nil {
+		return err
+	}
+	s.conn.send(&pgproto3.BindComplete{})
+	return nil
+}
+
+// decode returns the parameter values of a Bind message.
+func (s *session) decode(p *prepared, m *pgproto3.Bind) (wire.Parameters, error) {
+	if len(m.Parameters) != len(p.parameters) {
+		return nil, errorf(protocolViolation, "the statement has %s; the client sent %d", fault.Count(len(p.parameters), "parameter"), len(m.Parameters))
+	}
+	if p.hasUnknownTypes() {
+		if err := s.study(p, func(ctx context.Context) error { return s.infer(ctx, p) }); err != nil {
+			return nil, err
+		}
+	}
+
+	zone := s.settings.zone()
+	values := make(wire.Parameters, len(m.Parameters))
+	for i, sent := range m.Parameters {
+		var err error
+		values[i], err = p.parameters[i].Decode(formatOf(m.ParameterFormatCodes, i), sent, zone)
+		if err != nil {
+			e := coded(err)
+			return nil, errorf(e.code, "parameter $%d: %s", i+1, e.message).WithHint("%s", e.hint)
+		}
+	}
+	return values, nil
+}
+
+func (p *prepared) hasUnknownTypes() bool {
+	return slices.ContainsFunc(p.parameters, func(t value.Parameter) bool { return t.OID == 0 })
+}
+
+// keep stores a portal or cursor under a name, and charges its memory to the session's limit.
+func (s *session) keep(name string, p *portal, parameters wire.Parameters) error {
+	size := overhead + len(name) + len(p.statement.Source()) + tokenBytes*len(p.statement.Tokens) + 2*len(p.formats)
+	for _, v := range parameters {
+		size += int(schema.Bytes(v))
+	}
+	if err := s.hold(&p.size, size); err != nil {
+		p.close()
+		return err
+	}
+	s.portals[name] = p
+	return nil
+}
+
+func (s *session) closePortal(name string) {
+	if p := s.portals[name]; p != nil {
+		p.close()
+		delete(s.portals, name)
+	}
+}
+
+// closePortals closes the portals that match. The portal of the running statement, such as COMMIT, stays open.
+func (s *session) closePortals(match func(*portal) bool) {
+	for name, p := range s.portals {
+		if p != s.running && match(p) {
+			s.closePortal(name)
+		}
+	}
+}
+
+func allPortals(*portal) bool { return true }
+
+// execute runs a portal. It first waits for the next message, because a statement that is followed by Sync ends its implicit
+// transaction. Clients expect no response before they send Sync or Flush.
+func (s *session) execute(m pgproto3.Execute) error {
+	p, err := s.portal(m.Portal)
+	if err != nil {
+		return err
+	}
+
+	if s.tx.status == idle || p.job.always { // COMMIT needs its Sync even if the session is terminated during the commit
+		s.next, err = s.receive()
+		if err != nil {
+			return err
+		}
+		s.tx.continues = !s.isSyncNext()
+		defer func() { s.tx.continues = false }()
+	}
+	return s.run(p, func() error { return p.execute(s.conn, int64(m.MaxRows)) })
+}
+
+func (s *session) portal(name string) (*portal, error) {
+	p := s.portals[name]
+	if p == nil {
+		return nil, errorf(invalidCursorName, "cursor %q does not exist", name)
+	}
+	return p, nil
+}
+
+func (s *session) closeNamed(m *pgproto3.Close) error {
+	if m.ObjectType == 'S' {
+		s.forget(m.Name)
+	} else {
+		s.closePortal(m.Name)
+	}
+	s.conn.send(&pgproto3.CloseComplete{})
+	return nil
+}
+
+func (s *session) describe(m *pgproto3.Describe) error {
+	if m.ObjectType == 'S' {
+		return s.describePrepared(m.Name)
+	}
+
+	p, err := s.portal(m.Name)
+	if err != nil {
+		return err
+	}
+	if p.job.open == nil || p.job.copy != nil {
+		s.conn.send(&pgproto3.NoData{})
+		return nil
+	}
+	return s.run(p, func() error { return p.describe(s.conn) })
+}
+
+// describePrepared sends a prepared statement's parameter types and result columns.
+func (s *session) describePrepared(name string) error {
+	p, err := s.prepared(name)
+	if err != nil {
+		return err
+	}
+
+	return s.study(p, func(ctx context.Context) error { return s.sendTypes(ctx, p) })
+}
+
+// study calls work, which analyzes a prepared statement without executing it, subject to cancel requests and
+// statement_timeout.
+func (s *session) study(p *prepared, work func(context.Context) error) error {
+	sample, err := s.newPortal(syntax.Statement{}, nil, nil)
+	if err != nil {
+		return err
+	}
+	defer sample.close()
+	sample.statement = p.statement
+	return s.run(sample, func() error { return work(sample.ctx) })
+}
+
+func (s *session) sendTypes(ctx context.Context, p *prepared) error {
+	if p.hasUnknownTypes() {
+		if err := s.infer(ctx, p); err != nil {
+			return err
+		}
+	}
+
+	description, err := s.describeWith(ctx, p, value.Parameter.Sample)
+	if err != nil && len(p.parameters) > 0 {
+		description, err = s.describeWith(ctx, p, value.Parameter.Null) // a sample may be invalid in its position, as in date_trunc('', at)
+	}
+	if err != nil {
+		return err
+	}
+
+	types := &pgproto3.ParameterDescription{}
+	for _, t := range p.parameters {
+		types.ParameterOIDs = append(types.ParameterOIDs, t.OID)
+	}
+	s.conn.send(types)
+	s.conn.send(description)
+	return nil
+}
+
+// describeWith plans a statement with placeholders for its parameters, and returns its result columns.
+func (s *session) describeWith(ctx context.Context, p *prepared, placeholder func(value.Parameter) arrow.Array) (message, error) {
+	if len(p.statement.Tokens) == 0 || !p.statement.ReturnsRows() {
+		return &pgproto3.NoData{}, nil
+	}
+
+	placeholders := make(wire.Parameters, len(p.parameters))
+	for i, t := range p.parameters {
+		placeholders[i] = placeholder(t)
+	}
+	work, err := s.plan(withoutVersionParameters(p.statement, p.parameters), placeholders)
+	if err != nil || work.schema == nil || work.copy != nil {
+		return &pgproto3.NoData{}, err
+	}
+
+	if !work.outside {
+		ctx, err = s.within(ctx)
+	}
+	if err := cmp.Or(s.tx.check(), err); err != nil {
+		return nil, err
+	}
+	found, err := work.schema(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p.columns, err = typesOf(found)
+	if err != nil {
+		return nil, err
+	}
+	return describeRows(found, nil)
+}

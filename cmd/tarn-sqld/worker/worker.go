@@ -1,0 +1,111 @@
+// Package worker is the process in which a node runs the statements of one user in DuckDB.
+//
+// It serves Arrow Flight to the node on one inherited connection, and reads tables from the node on another. It has no credentials,
+// except for an id that gives it the user's rights while a statement runs. It has no state, so it may be killed at any time.
+package worker
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/lake"
+	"github.com/tarnlake/tarn/internal/inherit"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"google.golang.org/grpc"
+)
+
+// maxStatement limits a message with a statement and its rows, in bytes. The node has already accounted for them.
+const maxStatement = 64 << 20
+
+// The file descriptors of the two connections inherited from the parent node.
+const (
+	serveFD = 3 // for calls of the node
+	nodeFD  = 4 // for calls to the node
+)
+
+// startBytes is DuckDB's memory limit until the first statement brings the user's share.
+const startBytes = 64 << 20
+
+// Main serves until the node closes its connection, and then exits. The node sets the limits in o.
+func Main(o duck.Options) {
+	if err := run(o); err != nil {
+		exit("tarn-sqld: %v", err)
+	}
+	os.Exit(0)
+}
+
+func run(o duck.Options) error {
+	debug.SetGCPercent(400) // blocks of rows are large and short-lived; collecting more often would cost a tenth of the CPU time
+	o.MemoryBytes = startBytes
+	o.Threads = runtime.GOMAXPROCS(0)
+	db, err := duck.Open(o)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+
+	toNode, err := inherit.Conn(nodeFD)
+	if err != nil {
+		return fmt.Errorf("no inherited connection: without \"serve\", this program must be started by a node: %w", err)
+	}
+
+	patience := client.WithDialTimeout(time.Minute) // a busy node is slow, and a dead node closes the connection
+	node, err := client.Dial(context.Background(), "127.0.0.1:0", client.WithConnection(toNode), patience)
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+
+	fromNode, err := inherit.Conn(serveFD)
+	if err != nil {
+		return err
+	}
+
+	s := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()), grpc.MaxRecvMsgSize(maxStatement))
+	flight.RegisterFlightServiceServer(s, &service{db: db, engine: lake.New(db, node)})
+	_ = s.Serve(inherit.Listener(fromNode)) // always ends with an error
+	s.Stop()
+	return nil
+}
+
+// Grace periods for a canceled statement. The longer period applies while an exit would also fail other statements.
+const (
+	graceAlone  = 3 * time.Second
+	graceShared = 30 * time.Second
+)
+
+// guardEnd exits the process if a statement keeps running after it was canceled, because DuckDB does not interrupt
+// a function that computes a single value. The caller must call ended.
+func (s *service) guardEnd(ctx context.Context, statement string) (ended func()) {
+	over := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		for waited := graceAlone; ; waited += graceAlone {
+			select {
+			case <-over:
+				return
+			case <-time.After(graceAlone):
+			}
+			if waited >= graceShared || s.isAlone() {
+				exit("a statement was still running %v after it was canceled: %.100q", waited, syntax.Redact(statement))
+			}
+		}
+	})
+	return func() {
+		stop()
+		close(over)
+	}
+}
+
+// exit ends the process. The node passes the reason on to the running statements, and starts a new process for the next one.
+func exit(format string, args ...any) {
+	fmt.Fprintf(os.Stderr, format+"\n", args...)
+	os.Exit(1)
+}

@@ -1,0 +1,84 @@
+package cdc
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/tarnlake/tarn/api/fault"
+)
+
+// Table is the definition of a source table. Its JSON is stored in the lake.
+type Table struct {
+	Name    string   `json:"name"`         // SCHEMA.TABLE
+	ID      string   `json:"id,omitempty"` // if set, it survives a rename, and the column ids are the same in all definitions with this id
+	Columns []Column `json:"columns"`
+	Key     []int    `json:"key,omitempty"` // column ids; without a key, the table is a multiset
+
+	// Detail is the source's own description. It changes if chunks of an earlier snapshot are no longer valid.
+	Detail json.RawMessage `json:"detail,omitempty"`
+
+	Rows     int64     `json:"-"` // an estimate, for the progress bar
+	Findings []Finding `json:"-"` // with an error, the table is not replicated
+}
+
+// Column is a column of a source table.
+type Column struct {
+	ID         int    `json:"id"` // kept by an Alter event, and never reused by it
+	Name       string `json:"name"`
+	SourceType string `json:"source_type"`
+	Type       string `json:"type"` // in the lake; see schema.ParseType
+
+	// Fill is the cell of the rows that existed when the column was added. It matters in the Alter event that adds the column.
+	Fill []byte `json:"-"`
+
+	// The user's choices. Sources do not set them.
+	IsOmitted bool `json:"omitted,omitempty"`
+	IsText    bool `json:"text,omitempty"` // the lake stores the cell as VARCHAR
+}
+
+// IsKey reports whether a column is part of the table's key.
+func (t Table) IsKey(c Column) bool { return slices.Contains(t.Key, c.ID) }
+
+// Problem returns the first finding that is an error, or nil.
+func (t Table) Problem() error {
+	for _, f := range t.Findings {
+		if f.IsError {
+			return fault.Errorf(fault.InvalidArgument, "%s", f.Message).WithHint("%s", f.Hint)
+		}
+	}
+	return nil
+}
+
+// Row has a cell for each column of a Table: nil for null, Unchanged, or bytes in a form that the source chooses, usually its text.
+// The changes in a log have the same bytes for the same value.
+type Row [][]byte
+
+// Unchanged is the cell of a large value that an update has not changed, and that the log omits.
+var Unchanged = []byte("unchanged")
+
+// IsUnchanged reports whether a cell is Unchanged, and not a value with the same bytes.
+func IsUnchanged(cell []byte) bool { return len(cell) == len(Unchanged) && &cell[0] == &Unchanged[0] }
+
+// TableError ends the replication of one table. All other tables continue.
+type TableError struct {
+	Table    string // SCHEMA.TABLE
+	Err      error
+	IsRecopy bool // a new copy corrects the table; otherwise it stops
+}
+
+// Error implements error.
+func (e *TableError) Error() string { return fmt.Sprintf("table %s: %v", e.Table, e.Err) }
+
+// Unwrap returns the cause.
+func (e *TableError) Unwrap() error { return e.Err }
+
+// Recopy returns the error for a change that only a new copy of a table can follow.
+func Recopy(table, format string, args ...any) error {
+	return &TableError{Table: table, Err: fmt.Errorf(format, args...), IsRecopy: true}
+}
+
+// LogLost returns the error for a position that the source's log no longer has.
+func LogLost(format string, args ...any) error {
+	return fault.Errorf(fault.VersionNotFound, format, args...).WithHint("restart with --recopy '*', which copies all tables again")
+}

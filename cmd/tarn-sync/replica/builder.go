@@ -1,0 +1,92 @@
+package replica
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/format/files/source"
+)
+
+// builder converts rows to record batches.
+type builder struct {
+	table   string // in the source, for errors
+	arrow   *array.RecordBuilder
+	columns []columnBuilder
+	bytes   int // of the cells since the last take
+}
+
+type columnBuilder struct {
+	array.Builder
+	cell   int
+	append func([]byte) error
+}
+
+// newBuilder returns a builder that parses text. cells has each field's index in a row; nil: its own index.
+func newBuilder(fields []schema.Field, cells []int) *builder {
+	columns := make([]arrow.Field, len(fields))
+	for i, f := range fields {
+		columns[i] = arrow.Field{Name: f.Name, Type: f.Type, Nullable: true}
+	}
+	b := &builder{arrow: array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema(columns, nil))}
+	for i, column := range b.arrow.Fields() {
+		b.columns = append(b.columns, columnBuilder{column, i, source.TextAppender(column)})
+		if cells != nil {
+			b.columns[i].cell = cells[i]
+		}
+	}
+	return b
+}
+
+// builder returns a builder for rows of the source.
+func (s *session) builder(t *table, l layout) *builder {
+	b := newBuilder(l.fields, l.cells)
+	b.table = t.Source
+	for i, c := range l.columns {
+		if !c.IsText {
+			b.columns[i].append = s.source.Appender(c, b.columns[i].Builder)
+		}
+	}
+	return b
+}
+
+// append adds a row. cdc.Unchanged becomes null. After an error the builder is invalid.
+func (b *builder) append(row cdc.Row) error {
+	for i := range b.columns {
+		c := &b.columns[i]
+		cell := row[c.cell]
+		b.bytes += len(cell) + 4
+		if cell == nil || cdc.IsUnchanged(cell) {
+			c.AppendNull()
+		} else if err := c.append(cell); err != nil {
+			name := b.arrow.Schema().Field(i).Name
+			cause := fault.FromError(err)
+			remedy := cmp.Or(cause.Hint, fmt.Sprintf("--text-columns %s.%s", b.table, name))
+			return fault.Errorf(fault.BadInput, "column %q: %s", name, cause.Message).WithHint("%s, or --exclude-columns %s.%s", remedy, b.table, name)
+		}
+	}
+	return nil
+}
+
+// take returns the rows since the last call.
+func (b *builder) take() arrow.RecordBatch {
+	b.bytes = 0
+	return b.arrow.NewRecordBatch()
+}
+
+// convert returns rows of the source as a record batch.
+func (s *session) convert(t *table, l layout, rows []cdc.Row) (arrow.RecordBatch, error) {
+	b := s.builder(t, l)
+	b.arrow.Reserve(len(rows))
+	for _, row := range rows {
+		if err := b.append(row); err != nil {
+			return nil, err
+		}
+	}
+	return b.take(), nil
+}

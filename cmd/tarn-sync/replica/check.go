@@ -1,0 +1,122 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/cmd/internal/replication"
+	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+)
+
+// Check prints what would keep the source from being replicated, or could harm it, and changes nothing. The error is
+// fault.InvalidArgument if a finding is an error.
+func (r *Replication) Check(ctx context.Context) error {
+	source, err := r.Connect(ctx, cdc.Options{URL: r.Config.Source, IsOnce: r.Config.Once})
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	tables, err := r.check(ctx, source)
+	if err == nil {
+		r.printf("%s can be replicated", fault.Count(len(tables), "table"))
+	}
+	return err
+}
+
+// check returns the selected tables.
+func (r *Replication) check(ctx context.Context, source cdc.Source) ([]cdc.Table, error) {
+	findings, err := source.Check(ctx, r.Config.Jobs)
+	if err != nil {
+		return nil, err
+	}
+	names, err := source.Names(ctx)
+	if err != nil {
+		return nil, err
+	}
+	findings = append(findings, r.checkPatterns(names)...)
+	tables, err := source.Describe(ctx, r.selected(names))
+	if err != nil {
+		return nil, err
+	}
+	findings = append(findings, r.checkTables(tables)...)
+	findings = append(findings, r.checkColumnPatterns(tables)...)
+
+	failures := 0
+	for _, f := range findings {
+		level := "warning"
+		if f.IsError {
+			level = "error"
+			failures++
+		}
+		r.printf("%s: %s", level, f.Message)
+		if f.Hint != "" {
+			r.printf("  try: %s", f.Hint)
+		}
+	}
+	if failures > 0 {
+		return nil, fault.Errorf(fault.InvalidArgument, "the source check found %s; nothing was changed", fault.Count(failures, "error"))
+	}
+	return tables, nil
+}
+
+func (r *Replication) selected(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !r.Config.Selects(name) })
+}
+
+// checkPatterns finds misspelled table names.
+func (r *Replication) checkPatterns(names []string) (findings []cdc.Finding) {
+	patterns := slices.Concat(r.Config.Tables, r.Config.ExcludeTables)
+	for _, column := range slices.Concat(r.Config.ExcludeColumns, r.Config.TextColumns) {
+		patterns = append(patterns, column[:strings.LastIndexByte(column, '.')])
+	}
+	for _, pattern := range patterns {
+		if !slices.ContainsFunc(names, func(name string) bool { return replication.MatchesTable([]string{pattern}, name) }) {
+			message := "no table matches " + pattern + fault.DidYouMean(pattern, names)
+			findings = append(findings, cdc.Finding{IsError: !strings.ContainsAny(pattern, "*?["), Message: message})
+		}
+	}
+	if len(r.selected(names)) == 0 {
+		findings = append(findings, cdc.Finding{IsError: true, Message: "no table is selected", Hint: "check the database in the URL, and --tables"})
+	}
+	return findings
+}
+
+func (r *Replication) checkTables(tables []cdc.Table) (findings []cdc.Finding) {
+	taken := map[string]string{}
+	for _, t := range tables {
+		findings = append(findings, t.Findings...)
+		t.Findings = nil
+		_, err := r.choose(t)
+		name := strings.ToLower(r.lakeName(t.Name))
+		if other := taken[name]; other != "" {
+			err = nameTaken(t.Name, other)
+		}
+		taken[name] = t.Name
+		if e := fault.FromError(err); err != nil {
+			findings = append(findings, cdc.Finding{IsError: true, Message: e.Message, Hint: e.Hint})
+		}
+	}
+	return findings
+}
+
+// checkColumnPatterns finds misspelled column names, which would let a column into the lake.
+func (r *Replication) checkColumnPatterns(tables []cdc.Table) (findings []cdc.Finding) {
+	for _, pattern := range slices.Concat(r.Config.ExcludeColumns, r.Config.TextColumns) {
+		hasMatch := func(t cdc.Table) bool {
+			columns, _ := replication.ColumnPatterns([]string{pattern}, t.Name)
+			return columns != nil && slices.ContainsFunc(t.Columns, func(c cdc.Column) bool { return replication.Matches(columns[0], c.Name) })
+		}
+		if !slices.ContainsFunc(tables, hasMatch) {
+			hasWildcard := strings.ContainsAny(pattern[strings.LastIndexByte(pattern, '.'):], "*?[")
+			findings = append(findings, cdc.Finding{IsError: !hasWildcard, Message: "no column of the selected tables matches " + pattern})
+		}
+	}
+	return findings
+}
+
+func nameTaken(table, other string) error {
+	return fault.Errorf(fault.InvalidArgument, "%s would have the same name in the lake as %s", table, other).
+		WithHint("--exclude-tables %s, and replicate it into another schema", table)
+}

@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/span"
+)
+
+func backupSchedule(conn *connection, out *output) *cobra.Command {
+	c := &cobra.Command{Use: "schedule", Short: "List and remove the schedules that --every has stored"}
+	c.AddCommand(scheduleList(conn, out),
+		nameCommand(conn, "remove VAULT", "Stop scheduled backups to a vault, or stop following it", "  tarn backup schedule remove cloud",
+			func(ctx context.Context, n *client.Client, vault string) error {
+				return client.Do(ctx, n, wire.ActionRemoveSchedule, wire.VaultName{Vault: vault})
+			}))
+	return group(c)
+}
+
+func scheduleList(conn *connection, out *output) *cobra.Command {
+	return out.formatFlag(&cobra.Command{
+		Use:     "list",
+		Short:   "List the schedules, with the outcome of their last run",
+		Example: "  tarn backup schedule list",
+		Args:    args(cobra.NoArgs),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			list, err := client.Call(ctx, n, wire.ActionSchedules, wire.None{})
+			if err != nil {
+				return err
+			}
+			s := list.Schedules
+			type row = wire.ScheduleState
+			return out.printList(
+				texts("vault", s, func(r row) string { return r.Vault }),
+				texts("task", s, func(r row) string { return scheduleTask(r.Schedule) }),
+				texts("every", s, func(r row) string { return span.Text(r.Every) }),
+				texts("keep", s, func(r row) string { return span.Text(r.Keep) }),
+				texts("error", s, func(r row) string { return r.Error }),
+				times("last_success", s, func(r row) time.Time { return r.LastSuccess }),
+				times("next_run", s, row.NextRun),
+			)
+		}),
+	})
+}
+
+func scheduleTask(s wire.Schedule) string {
+	if s.Follow {
+		return "follow"
+	}
+	return "backup"
+}
+
+// parseSchedule reads the flags --every and --keep. Without --every, the schedule's interval is 0.
+func parseSchedule(vault, every, keep string) (s wire.Schedule, err error) {
+	if every == "" && keep != "" {
+		return s, fault.Errorf(fault.InvalidArgument, "--keep needs --every").WithHint("to prune once: tarn backup prune %s --keep %s", vault, keep)
+	}
+
+	s.Vault = vault
+	s.Every, err = optionalSpan("every", every)
+	if err != nil {
+		return s, err
+	}
+	s.Keep, err = optionalSpan("keep", keep)
+	return s, err
+}
+
+// storeSchedule stores a schedule in the cluster, if it has an interval.
+func storeSchedule(ctx context.Context, n *client.Client, term *terminal, s wire.Schedule) error {
+	if s.Every == 0 {
+		return nil
+	}
+	if err := client.Do(ctx, n, wire.ActionSetSchedule, s); err != nil {
+		return err
+	}
+	fmt.Fprintf(term.stdout, "the cluster repeats this every %s: tarn backup schedule list\n", span.Text(s.Every))
+	return nil
+}

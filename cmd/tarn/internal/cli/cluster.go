@@ -1,0 +1,249 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon/storage/offline"
+)
+
+func clusterCommand(conn *connection, out *output) *cobra.Command {
+	c := conn.addFlags(&cobra.Command{Use: "cluster", Short: "Create a cluster, and manage join tokens, certificates and keys"})
+	c.AddCommand(clusterInit(out.terminal), clusterToken(conn, out), clusterRekey(conn), clusterClock(conn, out), clusterRotate(conn, out.terminal), clusterCA(conn, out.terminal), certCommand(conn, out))
+	return group(c)
+}
+
+func clusterToken(conn *connection, out *output) *cobra.Command {
+	var req wire.CreateJoinToken
+	var span string
+	c := &cobra.Command{
+		Use:     "token",
+		Short:   "Create a join token for new nodes",
+		Example: "  tarn cluster token --uses 3 --for 1h",
+		Args:    args(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			req.For, err = optionalSpan("for", span)
+			if err != nil {
+				return err
+			}
+			if req.Uses < 1 {
+				return fault.Errorf(fault.InvalidArgument, "--uses %d: must be 1 or more", req.Uses).WithHint("tarn cluster token --uses 1")
+			}
+			return conn.withClient(c.Context(), func(n *client.Client) error {
+				secret, err := client.Call(c.Context(), n, wire.ActionJoinToken, req)
+				if err != nil {
+					return err
+				}
+				return printSecret(out.terminal, secret)
+			})
+		},
+	}
+	c.Flags().IntVar(&req.Uses, "uses", 1, "`N` number of nodes that can join with the token")
+	c.Flags().StringVar(&span, "for", "", "`TIME` token lifetime, such as 1h (default 1d)")
+	c.AddCommand(joinTokenList(conn, out),
+		nameCommand(conn, "revoke ID", "Revoke a join token; nodes that already joined are not affected", "  tarn cluster token revoke 4x7qz3",
+			func(ctx context.Context, n *client.Client, id string) error {
+				return client.Do(ctx, n, wire.ActionRevokeJoin, wire.Revoke{Name: id})
+			}))
+	return c
+}
+
+func joinTokenList(conn *connection, out *output) *cobra.Command {
+	return out.formatFlag(&cobra.Command{
+		Use:     "list",
+		Short:   "List the join tokens",
+		Example: "  tarn cluster token list",
+		Args:    args(cobra.NoArgs),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			list, err := client.Call(ctx, n, wire.ActionListJoins, wire.None{})
+			if err != nil {
+				return err
+			}
+			s := list.Tokens
+			type row = wire.JoinToken
+			return out.printList(
+				texts("id", s, func(r row) string { return r.ID }),
+				numbers("uses", s, func(r row) int64 { return int64(r.Uses) }),
+				numbers("used", s, func(r row) int64 { return int64(len(r.Used)) }),
+				times("created", s, func(r row) time.Time { return r.Created }),
+				times("expires", s, func(r row) time.Time { return r.Expires }),
+			)
+		}),
+	})
+}
+
+func clusterRekey(conn *connection) *cobra.Command {
+	return &cobra.Command{
+		Use:   "rekey",
+		Short: "Rotate the gossip encryption key",
+		Long: `Rotate the key that encrypts gossip between nodes, for example after removing a
+node. All nodes must be up. No restart is needed.`,
+		Example: "  tarn cluster rekey",
+		Args:    args(cobra.NoArgs),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			return client.Do(ctx, n, wire.ActionRekey, wire.None{})
+		}),
+	}
+}
+
+func clusterClock(conn *connection, out *output) *cobra.Command {
+	var set bool
+	c := out.formatFlag(&cobra.Command{
+		Use:   "clock",
+		Short: "Show or reset the catalog clock",
+		Long: `Compare the catalog clock, which timestamps commits, with the clocks of the nodes.
+
+The catalog clock never runs backwards. If a node's clock briefly jumps a year ahead,
+new versions get that timestamp for a year, and old versions do not expire. After
+fixing the node clocks, reset the catalog clock with --set. This also corrects the
+timestamps of the affected versions.`,
+		Example: "  tarn cluster clock\n  tarn cluster clock --set",
+		Args:    args(cobra.NoArgs),
+		RunE:    conn.run(func(ctx context.Context, n *client.Client, _ []string) error { return showClock(ctx, out, n, set) }),
+	})
+	c.Flags().BoolVar(&set, "set", false, "reset the catalog clock to the time of the nodes")
+	return c
+}
+
+func showClock(ctx context.Context, out *output, n *client.Client, set bool) error {
+	ask := n.Clock
+	if set {
+		ask = n.SetClock
+	}
+	at, err := ask(ctx)
+	if err != nil {
+		return err
+	}
+	return out.printMessage(at, func() error {
+		return out.printPairs([]pair{{"catalog", at.Catalog.UTC().Format(time.DateTime)}, {"nodes", at.Nodes.UTC().Format(time.DateTime)}})
+	})
+}
+
+func clusterRotate(conn *connection, term *terminal) *cobra.Command {
+	var req wire.RotateAuthority
+	c := &cobra.Command{
+		Use:   "rotate-authority",
+		Short: "Rotate the certificate authority (CA) and all node keys",
+		Long: `Rotate the certificate authority (CA), all node keys and the gossip key, for example
+after a machine was stolen. No restart is needed, and reads and writes continue.
+
+  1. Run "tarn cluster rotate-authority". The cluster now trusts both the old
+     and the new CA.
+  2. Reissue each client certificate: tarn cluster cert issue NAME
+     Tokens stay valid, but their clients need the new --ca file, which
+     "tarn cluster ca" prints.
+  3. Run the command again with --finish. Nodes get new certificates, the old
+     CA is no longer trusted, all join tokens are revoked, and all S3 keys
+     change. The command lists the secrets that it cannot replace, such as
+     vault keys.
+
+If the command is interrupted, run it again. If the old key is compromised, use
+--finish --force to reject old client certificates immediately. DIR/node.pem on any
+node always works with --cert.`,
+		Example: "  tarn cluster rotate-authority\n  tarn cluster rotate-authority --finish",
+		Args:    args(cobra.NoArgs),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			r, err := client.Call(ctx, n, wire.ActionRotate, req)
+			if err != nil {
+				return err
+			}
+			return printRotation(term, r, req.Finish)
+		}),
+	}
+	c.Flags().BoolVar(&req.Finish, "finish", false, "reissue node certificates and stop trusting the old CA")
+	c.Flags().BoolVar(&req.Force, "force", false, "with --finish: proceed even if clients have old certificates")
+	return c
+}
+
+func printRotation(term *terminal, r wire.Rotation, finished bool) error {
+	if finished {
+		return printFinishedRotation(term, r.Exposed)
+	}
+	if len(r.Outdated) > 0 {
+		err := term.printLine("clients that need a new certificate: %s\nnext: tarn cluster cert issue NAME --role ROLE --out FILE", strings.Join(r.Outdated, ", "))
+		if err != nil {
+			return err
+		}
+	}
+	return term.printLine("clients with tokens need a new file for --ca: tarn cluster ca\nthen: tarn cluster rotate-authority --finish")
+}
+
+func printFinishedRotation(term *terminal, exposed []wire.ExposedSecret) error {
+	text := `the cluster keys are rotated, and the old CA is no longer trusted
+join tokens are revoked, and all S3 keys have changed: tarn token key NAME prints the new key
+if a node was stolen, these secrets are still exposed:`
+	for _, e := range exposed {
+		text += "\n  " + e.Secret + "\n    replace: " + e.Replace
+	}
+	return term.printLine("%s", text+`
+  your own keys on its machine (--sql-key, --s3-key) and its clients' tokens
+    replace: install new certificates; tarn token revoke NAME
+  credentials that the attacker has created since the theft
+    find: tarn audit list; tarn token list; tarn cluster cert list`)
+}
+
+func clusterCA(conn *connection, term *terminal) *cobra.Command {
+	return &cobra.Command{
+		Use:     "ca",
+		Short:   "Print the cluster's CA certificate, for --ca",
+		Example: "  tarn cluster ca --cert admin.pem > ca.pem",
+		Args:    args(cobra.NoArgs),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			pem, err := n.Authorities(ctx)
+			if err != nil {
+				return err
+			}
+			_, err = term.stdout.Write(pem)
+			return err
+		}),
+	}
+}
+
+func clusterInit(term *terminal) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "init --dir DIR",
+		Short: "Turn a single node into a cluster that other nodes can join",
+		Long: `Turn a single node into a cluster that other nodes can join. The node must be
+stopped, and keeps all its tables. If DIR is empty or missing, a new node is created.
+
+Afterwards the node requires TLS. The command writes an admin key and certificate to
+DIR/admin.pem. Keep this file secret, and pass it to commands with --cert or
+TARN_CERT.`,
+		Example: `  tarn cluster init --dir ./lake
+  tarn server --dir ./lake --listen 0.0.0.0:7460
+  tarn cluster token --cert ./lake/admin.pem`,
+		Args: args(cobra.NoArgs),
+	}
+	dir := c.Flags().String("dir", "", "`DIR` data directory of the node, created if missing")
+	_ = c.MarkFlagDirname("dir")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		if *dir == "" {
+			return fault.Errorf(fault.InvalidArgument, "--dir is missing").WithHint("tarn cluster init --dir DIR")
+		}
+		log, err := term.logger("warn")
+		if err != nil {
+			return err
+		}
+		master, err := term.masterKey(c)
+		if err != nil {
+			return err
+		}
+		privateFiles()
+		f, err := offline.InitCluster(c.Context(), master, *dir, log)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(term.stdout, "cluster %s\nfirst node %s\nadmin certificate %s\nnext: %s --listen HOST:PORT\n", f.Cluster, f.Node, f.Admin, serverLine(*dir, master))
+		if master != nil {
+			fmt.Fprintf(term.stdout, "the lake is encrypted, but %s is not: move it off this machine\n", f.Admin)
+		}
+		return nil
+	}
+	return masterKeyFlag(c)
+}

@@ -1,0 +1,473 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/pelletier/go-toml/v2"
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/internal/private"
+	"github.com/tarnlake/tarn/internal/span"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// serverFile is a node's configuration file. Every key is also a flag (--memory-limit for memory_limit) and an environment variable
+// (TARN_MEMORY_LIMIT). Flags override the environment, which overrides the file.
+type serverFile struct {
+	Dir            string   `toml:"dir"`
+	Name           string   `toml:"name"`
+	Disk           []string `toml:"disk"`
+	Listen         string   `toml:"listen"`
+	AllowUsers     string   `toml:"allow_users"`
+	HTTP           string   `toml:"http"`
+	HTTPHosts      string   `toml:"http_hosts"`
+	HTTPCert       string   `toml:"http_cert"`
+	HTTPKey        string   `toml:"http_key"`
+	Profiles       string   `toml:"profiles"`
+	MemoryLimit    any      `toml:"memory_limit"` // text, or a number of bytes
+	TrashFor       string   `toml:"trash_for"`
+	SendTimeout    string   `toml:"send_timeout"`
+	RepairRate     any      `toml:"repair_rate"` // text, or a number of bytes
+	Merge          string   `toml:"merge"`
+	MergeTarget    any      `toml:"merge_target"` // text, or a number of bytes
+	LogLevel       string   `toml:"log_level"`
+	Watermarks     string   `toml:"watermarks"`
+	StallAfter     string   `toml:"stall_after"`
+	SQLD           string   `toml:"sqld"`
+	SQLDMemory     any      `toml:"sqld_memory"`  // text, or a number of bytes
+	SQLDSpill      any      `toml:"sqld_spill"`   // text, or a number of bytes
+	ReadCache      any      `toml:"read_cache"`   // text, or a number of bytes
+	ResultCache    any      `toml:"result_cache"` // text, or a number of bytes
+	VaultRoots     string   `toml:"vault_roots"`
+	Gossip         string   `toml:"gossip"`
+	Advertise      string   `toml:"advertise"`
+	Zone           string   `toml:"zone"`
+	Join           string   `toml:"join"`
+	Kafka          string   `toml:"kafka"`
+	KafkaAdvertise string   `toml:"kafka_advertise"`
+	KafkaCert      string   `toml:"kafka_cert"`
+	KafkaKey       string   `toml:"kafka_key"`
+	Postgres       string   `toml:"postgres"`
+	FlightSQL      string   `toml:"flight_sql"`
+	SQLCert        string   `toml:"sql_cert"`
+	SQLKey         string   `toml:"sql_key"`
+	S3             string   `toml:"s3"`
+	S3Cert         string   `toml:"s3_cert"`
+	S3Key          string   `toml:"s3_key"`
+	S3PlainHTTP    string   `toml:"s3_plain_http"`
+	S3URL          string   `toml:"s3_url"`
+	S3Memory       any      `toml:"s3_memory"` // text, or a number of bytes
+	S3AccessLog    string   `toml:"s3_access_log"`
+
+	MasterKey        string `toml:"master_key"`
+	BackupKey        string `toml:"backup_key"`
+	EncryptedTempDir string `toml:"encrypted_temp_dir"`
+
+	SystemRetention string `toml:"system_retention"`
+	AuditRetention  string `toml:"audit_retention"`
+}
+
+// serverKeys lists the valid keys in a node's configuration file.
+var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "http_cert", "http_key", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention", "audit_retention", "vault_roots", "master_key", "backup_key", "encrypted_temp_dir", "gossip", "advertise", "zone", "join", "kafka", "kafka_advertise", "kafka_cert", "kafka_key", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
+
+// value returns a configuration key's value as text.
+func (f *serverFile) value(key string) string {
+	return map[string]string{
+		"dir": f.Dir, "name": f.Name, "listen": f.Listen, "allow_users": f.AllowUsers, "http": f.HTTP, "http_hosts": f.HTTPHosts, "profiles": f.Profiles,
+		"memory_limit": sizeText(f.MemoryLimit), "trash_for": f.TrashFor, "send_timeout": f.SendTimeout, "repair_rate": sizeText(f.RepairRate), "merge": f.Merge, "merge_target": sizeText(f.MergeTarget), "log_level": f.LogLevel, "watermarks": f.Watermarks, "stall_after": f.StallAfter,
+		"sqld": f.SQLD, "sqld_memory": sizeText(f.SQLDMemory), "sqld_spill": sizeText(f.SQLDSpill), "read_cache": sizeText(f.ReadCache), "result_cache": sizeText(f.ResultCache),
+		"system_retention": f.SystemRetention, "audit_retention": f.AuditRetention, "vault_roots": f.VaultRoots, "gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
+		"master_key": f.MasterKey, "backup_key": f.BackupKey, "encrypted_temp_dir": f.EncryptedTempDir,
+		"http_cert": f.HTTPCert, "http_key": f.HTTPKey,
+		"kafka": f.Kafka, "kafka_advertise": f.KafkaAdvertise, "kafka_cert": f.KafkaCert, "kafka_key": f.KafkaKey,
+		"postgres": f.Postgres, "flight_sql": f.FlightSQL, "sql_cert": f.SQLCert, "sql_key": f.SQLKey,
+		"s3": f.S3, "s3_cert": f.S3Cert, "s3_key": f.S3Key, "s3_plain_http": f.S3PlainHTTP, "s3_url": f.S3URL, "s3_memory": sizeText(f.S3Memory), "s3_access_log": f.S3AccessLog,
+	}[key]
+}
+
+func sizeText(v any) string {
+	if v == nil {
+		return ""
+	}
+	return fmt.Sprint(v)
+}
+
+// readConfig reads a configuration file. Unknown keys are reported with their line number.
+func readConfig(ctx context.Context, term *terminal, path string) (*serverFile, error) {
+	var file serverFile
+	return &file, readTOML(ctx, term, path, &file, serverKeys)
+}
+
+// readTOML decodes a configuration file with the given valid keys into a struct.
+func readTOML(ctx context.Context, term *terminal, path string, into any, keys []string) error {
+	f, err := term.openInput(ctx, path)
+	if err != nil {
+		return fault.Errorf(fault.InvalidArgument, "configuration: %w", err)
+	}
+	defer f.Close()
+	if err := toml.NewDecoder(f).DisallowUnknownFields().Decode(into); err != nil {
+		return configError(path, err, keys)
+	}
+	return nil
+}
+
+func configError(path string, err error, keys []string) error {
+	var unknown *toml.StrictMissingError
+	if errors.As(err, &unknown) && len(unknown.Errors) > 0 {
+		first := unknown.Errors[0]
+		line, _ := first.Position()
+		key := strings.Join(first.Key(), ".")
+		return fault.Errorf(fault.InvalidArgument, "%s:%d: unknown key %q%s", path, line, key, fault.DidYouMean(key, keys)).
+			WithHint("valid keys: %s", strings.Join(keys, ", "))
+	}
+	var syntax *toml.DecodeError
+	if errors.As(err, &syntax) {
+		line, column := syntax.Position()
+		reason := strings.TrimPrefix(syntax.Error(), "toml: ")
+		shown := syntax.String()
+		if strings.Contains(reason, "struct field") {
+			expected := cmp.Or(tomlTypes[reason[strings.LastIndexByte(reason, ' ')+1:]], "a quoted string")
+			shown = strings.ReplaceAll(shown, reason, "expected "+expected)
+			reason = fmt.Sprintf("the value of %s must be %s", strings.Join(syntax.Key(), "."), expected)
+		}
+		if slices.Contains(keys, "source") { // the excerpt could show the source's password
+			return fault.Errorf(fault.InvalidArgument, "%s:%d:%d: %s", path, line, column, reason)
+		}
+		return fault.Errorf(fault.InvalidArgument, "%s:%d:%d: %s\n%s", path, line, column, reason, shown)
+	}
+	return fault.Errorf(fault.InvalidArgument, "%s: %w", path, err)
+}
+
+// tomlTypes describes the Go types of configuration keys, other than strings.
+var tomlTypes = map[string]string{"[]string": "a list of quoted strings", "int": "a whole number", "bool": "true or false"}
+
+// minMemoryLimit is the least memory in which a node can load and scan, in bytes.
+const minMemoryLimit = 64 << 20
+
+// memoryLimit parses a memory limit: a size, or auto.
+func memoryLimit(text string) (int64, error) {
+	if text == "auto" {
+		return autoMemory(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)), nil
+	}
+	n, err := parseBytes(text)
+	if err == nil && n < minMemoryLimit {
+		err = fault.Errorf(fault.InvalidArgument, "%s is too little memory for a node", text).WithHint("use 64MiB or more, or auto")
+	}
+	return n, err
+}
+
+// autoMemory returns a quarter of the machine's or container's memory, leaving the rest for the page cache. Machines under 2 GiB get
+// 512 MiB, but at most half. If the memory size is unknown, it returns the daemon's default.
+func autoMemory(memory memlimit.Provider) int64 {
+	all, err := memory()
+	if err != nil {
+		return daemon.DefaultMemoryLimit
+	}
+	return int64(max(all/4, min(all/2, daemon.DefaultMemoryLimit), minMemoryLimit))
+}
+
+// setting returns the value of a key from the first source that has it: flag, environment, file, flag default.
+func setting(c *cobra.Command, term *terminal, file *serverFile, key string) string {
+	flag := c.Flags().Lookup(strings.ReplaceAll(key, "_", "-"))
+	if flag.Changed {
+		return flag.Value.String()
+	}
+	if v := term.getenv("TARN_" + strings.ToUpper(key)); v != "" {
+		return v
+	}
+	if v := file.value(key); v != "" {
+		return v
+	}
+	return flag.Value.String()
+}
+
+// diskSettings returns the disks from the first source that has any: flags, environment, file.
+func diskSettings(c *cobra.Command, term *terminal, file *serverFile) ([]nodedir.DiskConfig, error) {
+	given, _ := c.Flags().GetStringArray("disk")
+	if v := term.getenv("TARN_DISK"); len(given) == 0 && v != "" {
+		given = filepath.SplitList(v)
+	}
+	if len(given) == 0 {
+		given = file.Disk
+	}
+	return parseDisks(given)
+}
+
+// joinSettings returns address and token for joining a cluster. Both may stay in the
+// configuration, because a node that has joined ignores them.
+func joinSettings(c *cobra.Command, term *terminal, address string) (daemon.Join, error) {
+	given, _ := c.Flags().GetString("token")
+	if given == "" {
+		given = term.getenv("TARN_JOIN_TOKEN")
+	}
+	if given == "" {
+		return daemon.Join{Address: address}, nil
+	}
+	token, err := term.tokenText(c.Context(), given)
+	return daemon.Join{Address: address, Token: token}, err
+}
+
+// nodeConfig configures a node and its optional protocol servers.
+type nodeConfig struct {
+	daemon.Config
+	s3  *gatewayConfig
+	sql sqlPorts
+}
+
+// serverConfig combines flags, environment and configuration file.
+func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) {
+	file := &serverFile{}
+	if path, _ := c.Flags().GetString("config"); path != "" {
+		file, err = readConfig(c.Context(), term, path)
+		if err != nil {
+			return cfg, err
+		}
+	}
+	get := func(key string) string { return setting(c, term, file, key) }
+	cfg.Dir = get("dir")
+	if cfg.Dir == "" {
+		return cfg, fault.Errorf(fault.InvalidArgument, "--dir is missing").WithHint("give --dir DIR, or after a package installation --config /etc/tarn/tarn.toml")
+	}
+	cfg.Disks, err = diskSettings(c, term, file)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Name = get("name")
+	cfg.Listen = get("listen")
+	cfg.HTTP = get("http")
+	cfg.Version = buildVersion()
+	err = checkAddr("--listen", cfg.Listen)
+	if err != nil {
+		return cfg, err
+	}
+	if cfg.HTTP == "none" {
+		cfg.HTTP = ""
+	} else {
+		err = checkAddr("--http", cfg.HTTP)
+		if err != nil {
+			return cfg, err
+		}
+	}
+	cfg.Users, err = private.ParseUsers(get("allow_users"))
+	if err != nil {
+		return cfg, err
+	}
+	cfg.HTTPHosts = sql.SplitList(get("http_hosts"))
+	cfg.HTTPCert, err = portCertificate("--http", cfg.HTTP, get("http_cert"), get("http_key"))
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Profiles, err = isOn("profiles", get("profiles"))
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Gossip = get("gossip")
+	cfg.Advertise = get("advertise")
+	cfg.Zone = get("zone")
+	cfg.Join, err = joinSettings(c, term, get("join"))
+	if err != nil {
+		return cfg, err
+	}
+	cfg.MemoryLimit, err = memoryLimit(get("memory_limit"))
+	if err != nil {
+		return cfg, about("memory_limit", err)
+	}
+	cfg.TrashFor, err = span.Parse(get("trash_for"))
+	if err != nil {
+		return cfg, about("trash_for", err)
+	}
+	cfg.SendTimeout, err = span.Parse(get("send_timeout"))
+	if err != nil {
+		return cfg, about("send_timeout", err)
+	}
+	cfg.RepairRate, err = repairRate(get("repair_rate"))
+	if err != nil {
+		return cfg, about("repair_rate", err)
+	}
+	merge, err := isOn("merge", get("merge"))
+	if err != nil {
+		return cfg, err
+	}
+	cfg.NoMerge = !merge
+	cfg.MergeTarget, err = mergeTarget(get("merge_target"))
+	if err != nil {
+		return cfg, about("merge_target", err)
+	}
+	cfg.StallAfter, err = span.Parse(get("stall_after"))
+	if err != nil {
+		return cfg, about("stall_after", err)
+	}
+	cfg.Watermarks, cfg.LogReserve, err = daemon.ParseWatermarks(get("watermarks"))
+	if err != nil {
+		return cfg, about("watermarks", err)
+	}
+	cfg.SQLD = sqldPath(get("sqld"))
+	cfg.SQLDMemory, err = memoryLimit(get("sqld_memory"))
+	if err != nil {
+		return cfg, about("sqld_memory", err)
+	}
+	cfg.SQLDSpill, err = parseBytes(get("sqld_spill"))
+	if err != nil {
+		return cfg, about("sqld_spill", err)
+	}
+	if size := get("read_cache"); size != "none" {
+		cfg.ReadCache, err = parseBytes(size)
+		if err == nil && cfg.ReadCache < minReadCache {
+			err = fault.Errorf(fault.InvalidArgument, "%s is too small for the read cache", size)
+		}
+		if err != nil {
+			err = fault.FromError(err).WithHint("read_cache = 10GiB, or none")
+			return cfg, about("read_cache", err)
+		}
+	}
+	cfg.ResultCache, err = resultCacheSize(get("result_cache"), cfg.MemoryLimit)
+	if err != nil {
+		return cfg, about("result_cache", err)
+	}
+	cfg.SystemRetention, err = systemRetention(get("system_retention"))
+	if err != nil {
+		return cfg, about("system_retention", err)
+	}
+	cfg.AuditRetention, err = auditRetention(get("audit_retention"))
+	if err != nil {
+		return cfg, about("audit_retention", err)
+	}
+	cfg.VaultRoots = sql.SplitList(get("vault_roots"))
+	if err := cfg.VaultRoots.Check(); err != nil {
+		return cfg, about("vault_roots", err)
+	}
+	cfg.TempDir = get("encrypted_temp_dir")
+	if info, err := os.Stat(cfg.TempDir); cfg.TempDir != "" && (err != nil || !info.IsDir()) {
+		return cfg, fault.Errorf(fault.InvalidArgument, "encrypted_temp_dir: %s is not a directory", cfg.TempDir).WithHint("mount the encrypted volume, or create the directory")
+	}
+	cfg.Keys, err = keySettings(c, get, term.getenv)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Kafka, err = kafkaSettings(get)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.sql, err = sqlSettings(get, cfg.SQLD)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.s3, err = s3Settings(get)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Logger, err = term.logger(get("log_level"))
+	return cfg, err
+}
+
+// systemRetention parses the retention of the stored system tables. It returns 0 for none.
+func systemRetention(text string) (time.Duration, error) {
+	if text == "none" {
+		return 0, nil
+	}
+	return span.Parse(text)
+}
+
+// auditRetention parses the retention of system.audit. It returns 0 for forever.
+func auditRetention(text string) (time.Duration, error) {
+	if text == "forever" {
+		return 0, nil
+	}
+	d, err := span.Parse(text)
+	if err == nil && d < 24*time.Hour {
+		err = fault.Errorf(fault.InvalidArgument, "the audit log cannot be kept for less than a day").WithHint("give a time such as 365d, or forever")
+	}
+	return d, err
+}
+
+// minReadCache is the smallest read cache, in bytes: room for a few blocks.
+const minReadCache = 16 << 20
+
+// resultCacheSize parses the size of the result cache, which is part of the node's memory limit. Both are in bytes.
+func resultCacheSize(text string, memoryLimit int64) (int64, error) {
+	switch text {
+	case "auto":
+		return memoryLimit / 32, nil
+	case "0", "none":
+		return 0, nil
+	}
+	size, err := parseBytes(text)
+	if err == nil && size > memoryLimit/8 {
+		return 0, fault.Errorf(fault.InvalidArgument, "%s is more than an eighth of the memory limit", text).WithHint("raise --memory-limit")
+	}
+	return size, err
+}
+
+// sqldPath returns the path of tarn-sqld, which need not exist yet, or "" for none.
+func sqldPath(given string) string {
+	if given == "none" {
+		return ""
+	}
+	if given != "" {
+		return given
+	}
+	return besideSelf("tarn-sqld")
+}
+
+// besideSelf returns the path of a program in the directory of this program, or "" if that is unknown.
+func besideSelf(program string) string {
+	self, err := os.Executable()
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(filepath.Dir(self), program)
+}
+
+// repairRate parses a rate in bytes per second. It returns 0 for auto.
+func repairRate(text string) (int64, error) {
+	if text == "auto" {
+		return 0, nil
+	}
+	n, err := parseBytes(text)
+	if err == nil && n <= 0 {
+		err = fault.Errorf(fault.InvalidArgument, "%s is not a valid repair rate", text).WithHint("use auto, or 100MiB for 100 MiB per second")
+	}
+	return n, err
+}
+
+// Size limits of merged segments, in bytes. Small segments bloat the catalog. Large segments slow down repairs, because rebuilding a
+// shard reads its whole stripe.
+const minMergeTarget = 4 << 10
+const maxMergeTarget = 4 << 30
+
+func mergeTarget(text string) (int64, error) {
+	n, err := parseBytes(text)
+	if err == nil && (n < minMergeTarget || n > maxMergeTarget) {
+		err = fault.Errorf(fault.InvalidArgument, "%s is out of range for merged segments", text).WithHint("use 4KiB to 4GiB; the default is 256MiB")
+	}
+	return n, err
+}
+
+func isOn(key, text string) (bool, error) {
+	if text != "on" && text != "off" {
+		return false, fault.Errorf(fault.InvalidArgument, "%s %q is neither on nor off", key, text)
+	}
+	return text == "on", nil
+}
+
+func parseDisks(texts []string) (disks []nodedir.DiskConfig, err error) {
+	for _, text := range texts {
+		d, err := nodedir.ParseDisk(text)
+		if err != nil {
+			return nil, err
+		}
+		disks = append(disks, d)
+	}
+	return disks, nil
+}

@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/auth/openid"
+	"github.com/tarnlake/tarn/daemon/port/console"
+)
+
+func consoleCommand(conn *connection) *cobra.Command {
+	return conn.addFlags(&cobra.Command{
+		Use:   "console",
+		Short: "Print a login link for the web console",
+		Long: `Print a link that logs a browser in to the node's web console, with your rights.
+The link works once, and expires after ten minutes. It needs no quorum.
+
+The console is on the node's --http port. Beyond loopback, the node needs --http-cert.`,
+		Example: "  tarn console\n  xdg-open \"$(tarn console)\"",
+		Args:    args(cobra.NoArgs),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			link, err := client.Call(ctx, n, wire.ActionConsoleLink, wire.None{})
+			if err != nil {
+				return err
+			}
+			conn.term.note("this link works once, and expires after ten minutes%s", tunnelAdvice(ctx, n, link.URL))
+			return conn.term.printLine("%s", link.URL)
+		}),
+	})
+}
+
+// tunnelAdvice says how to open a loopback link of a node on another machine, or returns "".
+func tunnelAdvice(ctx context.Context, n *client.Client, link string) string {
+	console, err := url.Parse(link)
+	if err != nil || console.Scheme != "http" {
+		return ""
+	}
+	status, _ := n.Status(ctx) // after an error, no node is found
+	node, _ := knownNode(ctx, n, status.Node)
+	host, _, _ := net.SplitHostPort(node.Address)
+	if host == "" || net.ParseIP(host).IsLoopback() {
+		return ""
+	}
+	return fmt.Sprintf("; open it on node %s, or first run: ssh -L %s:%s %s", node.Name, console.Port(), console.Host, host)
+}
+
+// portCertificate loads the certificate of the port with a flag. It returns nil if the port has no TLS.
+func portCertificate(flag, addr, cert, key string) (*tls.Certificate, error) {
+	switch {
+	case cert == "" && key == "":
+		return nil, nil
+	case addr == "":
+		return nil, fault.Errorf(fault.InvalidArgument, "%s-cert and %[1]s-key cannot be used with %[1]s none", flag).WithHint("use %s HOST:PORT", flag)
+	}
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	if err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "%s-cert, %[1]s-key: %w", flag, err).WithHint("give both files in PEM format, readable by the node's user")
+	}
+	return &pair, nil
+}
+
+// addConsole makes a node serve the console. Call the result after the node has stopped.
+func addConsole(cfg *daemon.Config) (closeConsole func()) {
+	var node *daemon.Node
+	uploads, allowsRows := cfg.TempPath("uploads")
+	c := console.New(console.Config{
+		UploadDir: uploads, NoUploads: !allowsRows,
+		Redeem: func(code string) (console.Login, error) {
+			login, err := node.Redeem(code)
+			return console.Login(login), err
+		},
+		Provider: console.Provider{
+			Exists: func() bool { return node.HasProvider() },
+			LoginURL: func(ctx context.Context, r console.Redirect) (string, error) {
+				return node.LoginURL(ctx, openid.Redirect(r))
+			},
+			Exchange: func(ctx context.Context, r console.Redirect, code string) (console.Login, error) {
+				login, err := node.Exchange(ctx, openid.Redirect(r), code)
+				return console.Login(login), err
+			},
+		},
+	})
+	cfg.Console = func(n *daemon.Node) http.Handler {
+		node = n
+		c.RemoveUploads() // only now is the directory locked
+		return c
+	}
+	return c.Close
+}

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
+)
+
+func tableExpire(conn *connection, out *output) *cobra.Command {
+	var req wire.Expire
+	var olderThan string
+	var yes bool
+	c := &cobra.Command{
+		Use:   "expire TABLE | --all",
+		Short: "Delete old versions now, to free disk space",
+		Long: `Delete the old versions of a table now, before their retention ends, and dropped tables
+with the same name. Their files are removed immediately, so this cannot be undone.
+--all expires all tables, and also empties the trash. It works on a full disk, and
+needs the admin role. "tarn table list --old-versions" shows the size of old versions.
+
+Versions are kept if they are under a legal hold, or in use by a query, transaction or
+backup. Change feeds and readers' positions retain their unread versions, and the output
+lists them. With --force, such a feed restarts, and such a position is lost.`,
+		Example:           "  tarn table expire orders --older-than 1d\n  tarn table expire --all --yes",
+		Args:              args(cobra.MaximumNArgs(1)),
+		ValidArgsFunction: conn.completeTables(false),
+	}
+	c.Flags().BoolVar(&req.All, "all", false, "expire all tables, and empty the trash")
+	c.Flags().StringVar(&olderThan, "older-than", "", "`TIME` expire only versions that were superseded at least this long ago, and keep the trash")
+	c.Flags().BoolVar(&req.Force, "force", false, "also expire the versions that change feeds and positions retain")
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) (err error) {
+		req.Table = strings.Join(args, "")
+		if req.All == (req.Table != "") {
+			return fault.Errorf(fault.InvalidArgument, "specify either a table or --all").WithHint("tarn table list --old-versions")
+		}
+		req.OlderThan, err = optionalSpan("older-than", olderThan)
+		if err != nil {
+			return err
+		}
+		if !yes {
+			if err := confirmDeletion(out.terminal, "the old versions of "+cmp.Or(req.Table, "all tables")); err != nil {
+				return err
+			}
+		}
+
+		done, err := client.Call(ctx, n, wire.ActionExpire, req)
+		if err != nil {
+			return err
+		}
+		return printExpired(out, done)
+	})
+	return out.formatFlag(c)
+}
+
+func confirmDeletion(term *terminal, data string) error {
+	if !term.inTerminal {
+		return fault.Errorf(fault.InvalidArgument, "deleting %s requires confirmation", data).WithHint("add --yes")
+	}
+	if typed := term.prompt("This permanently deletes %s. Type yes to proceed: ", data); typed != "yes" {
+		return fault.Errorf(fault.InvalidArgument, "nothing was deleted: the confirmation was %q, not yes", typed)
+	}
+	return nil
+}
+
+func printExpired(out *output, done wire.Expired) error {
+	positions := ""
+	if len(done.Positions) > 0 {
+		positions = "; positions that retain versions (see --force): " + strings.Join(done.Positions, ", ")
+	}
+	if len(done.LostPositions) > 0 {
+		positions += "; lost positions: " + strings.Join(done.LostPositions, ", ")
+	}
+	err := out.printMessage(done, func() error {
+		return out.printDone("deleted %s and %s, freed %s; %s kept%s",
+			fault.Count(done.Versions, "old version"), fault.Count(done.Dropped, "dropped table"), health.Bytes(done.Bytes), fault.Count(done.Kept, "old version"), positions)
+	})
+	if err == nil && len(done.Unreached) > 0 {
+		return fault.Errorf(fault.Unavailable, "the versions have expired, but their files may still be on these nodes: %s", strings.Join(done.Unreached, ", ")).
+			WithHint("when the nodes are up: tarn table expire --all")
+	}
+	return err
+}
+
+func listOldVersions(ctx context.Context, out *output, n *client.Client) error {
+	list, err := client.Call(ctx, n, wire.ActionOldVersions, wire.GetTable{})
+	if err != nil {
+		return err
+	}
+	t := list.Tables
+	type row = wire.OldVersions
+	return out.printList(
+		texts("table", t, func(r row) string { return r.Table }),
+		numbers("old_versions", t, func(r row) int64 { return int64(r.Versions) }),
+		numbers("replaced_tables", t, func(r row) int64 { return int64(r.Replaced) }),
+		sizes("bytes", t, func(r row) int64 { return r.Bytes }),
+		times("since", t, func(r row) time.Time { return r.Since }),
+	)
+}
+
+// describeOldVersions returns the line of "tarn table describe" about a table's old versions. It is empty for a view.
+func describeOldVersions(ctx context.Context, n *client.Client, info wire.TableInfo) (pair, error) {
+	if info.View != nil || info.Restricted {
+		return pair{}, nil
+	}
+	list, err := client.Call(ctx, n, wire.ActionOldVersions, wire.GetTable{Name: info.Name})
+	if err != nil {
+		return pair{}, err
+	}
+	old := list.Tables[0]
+	text := health.Bytes(old.Bytes) + " in " + fault.Count(old.Versions, "version")
+	if old.Replaced > 0 {
+		text += " and " + fault.Count(old.Replaced, "replaced table")
+	}
+	return pair{"old versions", text}, nil
+}

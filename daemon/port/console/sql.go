@@ -1,0 +1,206 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"html/template"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/shell"
+	"github.com/tarnlake/tarn/client/shell/chart"
+	sqlsession "github.com/tarnlake/tarn/client/shell/session"
+	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// Limits of the results in a page. A download has none.
+const (
+	maxStatements = 100
+	gridRows      = 1000
+	gridCells     = 50_000
+	cellBytes     = 300
+	chartCells    = 100_000
+)
+
+func editor(v *visit) { v.render("sql", "SQL", data{"Editor": v.r.FormValue("sql")}) }
+
+// runSQL runs the selected text, or the whole text of the editor if nothing is selected.
+func runSQL(v *visit) {
+	ctx, cancel := context.WithCancel(v.r.Context())
+	defer cancel() // stops a query whose rows are left unread
+
+	form := v.r.PostForm
+	text := strings.ReplaceAll(cmp.Or(form.Get("selection"), form.Get("sql")), "\r\n", "\n")
+	view := form.Get("view")
+	statements := syntax.Split(text)
+	isQuery := len(statements) == 1 && statements[0].IsQuery()
+	d := data{
+		"Editor": form.Get("sql"), "Range": form.Get("range"), "SQL": text, "View": view,
+		"Statements": len(statements), "Repeatable": isQuery, "Command": "tarn sql -c " + shellWord(text),
+	}
+	started := time.Now()
+
+	var err error
+	switch {
+	case len(statements) == 0 || len(statements) > maxStatements:
+		err = fault.Errorf(fault.InvalidArgument, "the console runs 1 to %d statements at a time, not %d", maxStatements, len(statements)).
+			WithHint("tarn sql FILE")
+	case view == "table":
+		d["Results"], err = v.runScript(ctx, statements)
+	case !isQuery:
+		err = fault.Errorf(fault.InvalidArgument, "charts, plans and downloads need a single query; nothing was run")
+	case view == "chart":
+		d["Command"] = "tarn query --chart " + shellWord(text)
+		d["Chart"], err = chartOf(ctx, v.lake, text)
+	case view == "plan":
+		d["Command"] = "tarn sql -c " + shellWord("EXPLAIN "+text)
+		d["Results"], err = v.runScript(ctx, syntax.Split("EXPLAIN "+text))
+	default:
+		err = v.download(ctx, text, view)
+		if err == nil {
+			return
+		}
+	}
+	d["Err"] = err
+	d["Took"] = time.Since(started).Round(time.Millisecond / 10)
+	v.render("sql", "SQL", d)
+}
+
+// result is the outcome of one statement: rows, a text, or an error.
+type result struct {
+	SQL  string
+	Grid *grid
+	Text string
+	Err  error
+}
+
+// runScript runs statements in one SQL session, until one fails. It rolls back a transaction that stays open, and returns that as an error.
+func (v *visit) runScript(ctx context.Context, statements []syntax.Statement) (results []result, _ error) {
+	s := sqlsession.New(v.lake)
+	for _, statement := range statements {
+		r := result{SQL: statement.String()}
+		r.Err = r.execute(ctx, s, len(statements))
+		results = append(results, r)
+		if r.Err != nil {
+			break
+		}
+	}
+	if !s.Open() {
+		return results, nil
+	}
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sectionTime)
+	defer cancel()
+	_ = s.Close(ctx) // otherwise the transaction times out on the node
+	return results, fault.Errorf(fault.InvalidArgument, "the transaction was rolled back, because the statements ended without COMMIT")
+}
+
+// execute runs r.SQL, as one of so many statements.
+func (r *result) execute(ctx context.Context, s *sqlsession.Session, statements int) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // stops a query whose rows are left unread
+	rows, err := s.Execute(ctx, r.SQL)
+	if err != nil {
+		return err
+	}
+
+	switch {
+	case rows == nil || shell.IsRowCount(rows):
+		count, done, err := shell.RowCount(rows)
+		r.Text = shell.Outcome(rows, count, done)
+		return err
+	case shell.ReturnsText(r.SQL):
+		var lines strings.Builder
+		err = sink.Printer{Out: &lines}.PrintText(rows.Batches())
+		r.Text = lines.String()
+	default:
+		r.Grid, err = gridOf(rows, statements)
+	}
+	return err
+}
+
+// chartOf runs a query and draws it. A result without rows gives "".
+func chartOf(ctx context.Context, lake *client.Client, text string) (template.HTML, error) {
+	rows, err := lake.SQL(ctx, text)
+	if err != nil {
+		return "", err
+	}
+	var cells, size int64
+	empty := false
+	markup, err := chart.HTML(rows.Schema(), func(yield func(arrow.RecordBatch, error) bool) {
+		for batch, err := range rows.Batches() {
+			if err == nil {
+				for _, values := range batch.Columns() {
+					cells += int64(values.Len())
+					size += schema.Bytes(values)
+				}
+			}
+			if cells > chartCells || size > chartCells*cellBytes {
+				err = fault.Errorf(fault.InvalidArgument, "the result is too large for a chart: group its rows, or add LIMIT")
+			}
+			if !yield(batch, err) {
+				return
+			}
+		}
+		empty = cells == 0
+	})
+	if empty {
+		return "", nil
+	}
+	return template.HTML(markup), err // chart.HTML escapes all text
+}
+
+// download streams a result as a file. After a later failure it breaks the connection, so that the browser discards the file.
+func (v *visit) download(ctx context.Context, text, format string) error {
+	if format != "csv" && format != "parquet" {
+		return fault.Errorf(fault.InvalidArgument, "a download is csv or parquet, not %q", format)
+	}
+	rows, err := v.lake.SQL(client.Revocable(ctx), text)
+	if err != nil {
+		return err
+	}
+	v.w.Header().Set("Content-Type", "application/octet-stream")
+	v.w.Header().Set("Content-Disposition", "attachment; filename=result."+format)
+	if _, err := (sink.Printer{Out: revocableWriter{v.w, rows}, Format: format}).Print(rows.Schema(), rows.Batches(), -1); err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	return nil
+}
+
+// revocableWriter checks the user's access to a result before each 64 KiB, because Parquet buffers a whole row group.
+type revocableWriter struct {
+	out  io.Writer
+	rows *client.Result
+}
+
+// Write implements io.Writer.
+func (w revocableWriter) Write(p []byte) (written int, _ error) {
+	for chunk := range slices.Chunk(p, 64<<10) {
+		if err := w.rows.Reauthorize(); err != nil {
+			return written, err
+		}
+		n, err := w.out.Write(chunk)
+		written += n
+		if err != nil {
+			return written, err
+		}
+	}
+	return written, nil
+}
+
+// complete returns the completions for the text before and after the cursor, as JSON.
+func complete(v *visit) {
+	before := v.r.PostForm.Get("before")
+	start, found := v.completer.Complete(before+v.r.PostForm.Get("after"), len(before))
+	v.w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(v.w).Encode(data{"start": start, "found": found[:min(len(found), 12)]}) // the browser may have left
+}

@@ -1,0 +1,83 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// tableOrders has the orders of the list of tables, by the heading of their column. The default is the name.
+var tableOrders = map[string]func(a, b wire.TableInfo) int{
+	"Rows":       func(a, b wire.TableInfo) int { return cmp.Compare(b.Rows, a.Rows) },
+	"Size":       func(a, b wire.TableInfo) int { return cmp.Compare(b.Bytes, a.Bytes) },
+	"Partitions": func(a, b wire.TableInfo) int { return cmp.Compare(b.Partitions, a.Partitions) },
+	"Changed":    func(a, b wire.TableInfo) int { return b.Committed.Compare(a.Committed) },
+}
+
+func tables(v *visit) {
+	list := call(v, wire.ActionTableSizes, wire.None{})
+	v.calls.Wait()
+
+	filter := v.r.FormValue("filter")
+	all := slices.DeleteFunc(append(list.Data.Tables, list.Data.Views...), func(t wire.TableInfo) bool {
+		return !strings.Contains(strings.ToLower(t.Name), strings.ToLower(filter))
+	})
+	order := v.r.FormValue("order")
+	compare := tableOrders[order]
+	if compare == nil {
+		order = "Name"
+		compare = func(a, b wire.TableInfo) int { return cmp.Compare(a.Name, b.Name) }
+	}
+	slices.SortStableFunc(all, compare)
+	v.render("tables", "Tables", data{"Err": list.Err, "Filter": filter, "Order": order, "Tables": paginate(v, "tables", pageRows, all)})
+}
+
+func table(v *visit) {
+	name := wire.GetTable{Name: v.r.FormValue("name")}
+	info := call(v, wire.ActionGetTable, name)
+	v.calls.Wait()
+	if info.Err != nil {
+		v.fail(info.Err)
+		return
+	}
+
+	text := "SELECT " + previewColumns(info.Data) + " FROM " + sql.FormatTableName(info.Data.Name) + " LIMIT 10"
+	d := data{"Table": info.Data, "SQL": text, "Preview": fetch(v, func(ctx context.Context) (*grid, error) {
+		rows, err := v.lake.SQL(ctx, text)
+		if err != nil {
+			return nil, err
+		}
+		return gridOf(rows, 1)
+	})}
+	if info.Data.View == nil && !info.Data.Restricted {
+		d["History"] = fetchPage(v, "history", func(ctx context.Context) ([]wire.Commit, error) {
+			commits, err := v.lake.History(ctx, name.Name)
+			slices.Reverse(commits)
+			return commits, err
+		})
+		d["Cost"] = fetch(v, func(ctx context.Context) ([]wire.TierShare, error) {
+			report, err := client.Call(ctx, v.lake, wire.ActionTierReport, wire.None{})
+			return slices.DeleteFunc(report.Shares, func(s wire.TierShare) bool { return s.Table != info.Data.Name }), err
+		})
+		partitions := "SELECT partition_name, tier, row_count, bytes FROM system.partitions WHERE table_name = '" + info.Data.Name + "' ORDER BY 1 DESC, 2"
+		d["PartitionsSQL"] = partitions // a table name has no quotes
+		d["Partitions"] = fetchRecords(v, "partitions", partitions)
+	}
+	v.render("table", "Tables", d)
+}
+
+// previewColumns returns the select list of a preview, which omits the content of objects.
+func previewColumns(t wire.TableInfo) string {
+	switch {
+	case wire.IsChunks(t.Name):
+		return "content_id, number, last_modified"
+	case wire.IsOfBucket(t.Name, t.Options):
+		return "key, size, last_modified, content_type, etag"
+	}
+	return "*"
+}

@@ -1,0 +1,110 @@
+package flight
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+)
+
+// handler runs an action. body is the request in JSON.
+type handler func(ctx context.Context, body []byte) (any, error)
+
+// handlers has the handler of each action, by name.
+type handlers map[string]handler
+
+// handle registers the handler of an action. The compiler checks its request and response types.
+func handle[Request, Response any](h handlers, action wire.Action[Request, Response], f func(context.Context, Request) (Response, error)) {
+	h[action.Name] = func(ctx context.Context, body []byte) (any, error) {
+		var req Request
+		if err := decodeRequest(body, &req); err != nil {
+			return nil, err
+		}
+		return f(ctx, req)
+	}
+}
+
+func decodeRequest(body []byte, req any) error {
+	if err := checkSize(body); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(body, req); err != nil {
+		return fault.Errorf(fault.InvalidArgument, "the request is not valid JSON: %w", err)
+	}
+	return nil
+}
+
+// ListActions lists the declared actions.
+func (s *service) ListActions(_ *flight.Empty, stream flight.FlightService_ListActionsServer) error {
+	for _, a := range wire.Actions() {
+		if err := stream.Send(&flight.ActionType{Type: a.Name, Description: a.Description}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// DoAction runs one action. auth.Guard has already checked the caller's role against the declaration.
+func (s *service) DoAction(req *flight.Action, stream flight.FlightService_DoActionServer) error {
+	run, known := s.handlers[req.GetType()]
+	if !known {
+		return fault.Errorf(fault.Unsupported, "no action %q; known: %s", req.GetType(), strings.Join(slices.Sorted(maps.Keys(s.handlers)), ", "))
+	}
+	ctx := stream.Context()
+	a := wire.ActionNamed(req.GetType())
+	if a.IsGatewayWrite() {
+		ctx = auth.ForGatewayWrite(ctx)
+	}
+	res, err := run(ctx, req.GetBody())
+	if err != nil {
+		return err
+	}
+	if a.Role == credential.Admin && !a.Retry {
+		s.checkpoint(stream.Context())
+	}
+
+	body, err := wire.EncodeResponse(res)
+	if err != nil {
+		return err
+	}
+	return stream.Send(&flight.Result{Body: body})
+}
+
+// checkpoint saves the catalog after an administrative change, so that a recovery from disks does not undo a revocation or a legal hold.
+func (s *service) checkpoint(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_, _ = s.catalog.Read(ctx) // waits until this node has applied the change; some actions also work without a leader
+	s.saveCheckpoint()
+}
+
+// propose commits a command in the catalog, at most once for each statement id. A rejection is an error.
+func propose(ctx context.Context, c *replica.Catalog, cmd catalog.Command) (catalog.Result, error) {
+	id, err := statementID(ctx)
+	if err != nil {
+		return catalog.Result{}, err
+	}
+	cmd.Statement = id
+	return c.Change(ctx, cmd)
+}
+
+// resolve looks up a table version in the newest catalog state, and checks that the caller meets need p on it.
+func resolve(ctx context.Context, c *replica.Catalog, name string, at expr.At, p access.Need) (*catalog.Snapshot, error) {
+	view, at, err := c.ReadAt(ctx, name, at)
+	if err != nil {
+		return nil, err
+	}
+	return access.Resolve(ctx, view, name, at, p)
+}

@@ -1,0 +1,151 @@
+package activity
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// Entry is a finished statement.
+type Entry struct {
+	Started                           time.Time
+	User                              string
+	SQL                               string // without literals, once Log.Take has returned it
+	Plan                              Plan
+	Elapsed, CPU                      time.Duration
+	RowsRead, ResultRows, ResultBytes int64
+	Error                             *fault.Error // nil: success; it has no literals
+
+	prefix string
+	number int64
+}
+
+// ID returns the id that the statement had while it was running.
+func (e *Entry) ID() string { return queryID(e.prefix, e.number) }
+
+func (r *Registry) entryOf(q *Query, elapsed time.Duration, err error) *Entry {
+	e := &Entry{
+		Started: q.started, User: q.user, SQL: q.Text(), Elapsed: elapsed, CPU: q.Meter.CPU(),
+		ResultRows: q.rows.Load(), ResultBytes: q.bytes.Load(), prefix: r.prefix, number: q.number,
+	}
+	e.RowsRead, _ = q.Meter.Rows()
+	if p := q.plan.Load(); p != nil {
+		e.Plan = *p
+	}
+	if err != nil && !q.isCommitted.Load() {
+		e.Error = withoutValues(fault.FromError(err))
+	}
+	return e
+}
+
+// isValid reports whether the statement has succeeded, or has failed only in its execution.
+func (e *Entry) isValid() bool {
+	return e.Error == nil || e.Plan.Kind != "" && slices.Contains(executionErrors, e.Error.Code)
+}
+
+// redactInvalid returns the text for the log of a statement that is not valid. Names are kept only if the error shows that it parsed.
+func (e *Entry) redactInvalid() string {
+	if e.Plan.Kind != "" && e.Error.State != "" || slices.Contains(nameErrors, e.Error.Code) {
+		return RedactRejected(e.SQL)
+	}
+	return sql.RedactUnparsed(e.SQL)
+}
+
+// RedactRejected is syntax.RedactRejected, but keeps only the keywords of the query within a write. A node may reject a write before it
+// parses that query.
+func RedactRejected(text string) string {
+	text = syntax.RedactRejected(text)
+	if st := syntax.First(text); st.IsWrite() {
+		for _, t := range st.Tokens {
+			if t.Is("as") || t.Is("select") {
+				return text[:t.Start()] + sql.RedactUnparsed(text[t.Start():])
+			}
+		}
+	}
+	return text
+}
+
+// nameErrors are errors about the objects that a parsed statement names.
+var nameErrors = []fault.Code{
+	fault.TableNotFound, fault.TableExists, fault.ColumnNotFound, fault.VersionNotFound, fault.PermissionDenied, fault.Archived, fault.Held,
+}
+
+// executionErrors are the errors of valid statements.
+var executionErrors = []fault.Code{
+	fault.Canceled, fault.DeadlineExceeded, fault.LimitExceeded, fault.Conflict, fault.ReadOnly, fault.OutcomeUnknown,
+	fault.SchemaMismatch, fault.KeyExists, fault.NotNullViolation, fault.CheckViolation,
+}
+
+// withoutValues drops the message of an error that may quote literals or rows, such as a duplicate key.
+func withoutValues(e *fault.Error) *fault.Error {
+	kept := &fault.Error{Code: e.Code, State: e.State}
+	if e.Code == fault.Canceled || e.Code == fault.DeadlineExceeded {
+		kept.Message = clip(e.Message, maxMessage)
+	}
+	return kept
+}
+
+// Sizes in bytes.
+const (
+	maxMessage    = 256
+	entryOverhead = 256
+	maxLogBytes   = 16 << 20
+)
+
+// Log buffers finished statements until they are written. It drops statements while it has 16 MiB. It is safe for concurrent use.
+type Log struct {
+	Due     job.Signal   // is sent when a quarter of the buffer is used
+	Dropped atomic.Int64 // statements that were not stored
+
+	mu      sync.Mutex
+	entries []*Entry
+	bytes   int
+}
+
+// NewLog returns an empty buffer.
+func NewLog() *Log { return &Log{Due: job.NewSignal()} }
+
+func (l *Log) add(e *Entry) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.bytes >= maxLogBytes {
+		l.Dropped.Add(1)
+		return
+	}
+	wasDue := l.bytes >= maxLogBytes/4
+	l.entries = append(l.entries, e)
+	l.bytes += entryOverhead + len(e.SQL)
+	if !wasDue && l.bytes >= maxLogBytes/4 {
+		l.Due.Send()
+	}
+}
+
+// Take empties the buffer and returns its entries. Literals are removed here, so that queries do not wait for that.
+func (l *Log) Take() []*Entry {
+	l.mu.Lock()
+	entries := l.entries
+	l.entries = nil
+	l.bytes = 0
+	l.mu.Unlock()
+
+	redacted := map[string]string{}
+	for _, e := range entries {
+		if !e.isValid() {
+			e.SQL = e.redactInvalid()
+			continue
+		}
+		text, known := redacted[e.SQL]
+		if !known {
+			text = syntax.Redact(e.SQL)
+			redacted[e.SQL] = text
+		}
+		e.SQL = text
+	}
+	return entries
+}

@@ -1,0 +1,218 @@
+package flight
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/port/flight/activity"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
+)
+
+// event returns an event of a principal, which is zero if the caller is unknown. The query of a view that runs as its owner is
+// attributed to the view's reader.
+func (a *auditor) event(p auth.Principal, action string) audit.Entry {
+	e := audit.Entry{Time: a.engine.Catalog.Now(), Times: 1, Change: action}
+	if p.Name != "" {
+		e = audit.CallerOf(p).Attribute(e)
+		e.User = cmp.Or(p.For, e.User)
+	}
+	return e
+}
+
+// redacted returns the start of a statement, without literals.
+func redacted(text string) string {
+	const maxBytes = 4 << 10
+	return syntax.Redact(text[:min(len(text), maxBytes)])
+}
+
+// recordQuery records that a planned query reads tagged columns, if it does.
+func (a *auditor) recordQuery(ctx context.Context, view *catalog.State, t *catalog.Snapshot, q *expr.Query, p *scan.Plan) error {
+	tags := access.Tags(ctx, t)
+	if len(tags) == 0 || auth.IsNode(ctx) {
+		return nil
+	}
+	tags = slices.DeleteFunc(slices.Clone(tags), func(tag wire.Tag) bool { return !p.Reads(tag.Field) })
+	if len(tags) == 0 {
+		return nil
+	}
+	text := activity.Of(ctx).Text()
+	if text == "" { // such as a scan of tarn-sqld
+		text = sql.Format(q)
+	}
+	return a.recordRead(ctx, view, t, tags, redacted(text))
+}
+
+// recordColumns records that an operation other than a query reads the stored values of some columns, if they have tags.
+func (a *auditor) recordColumns(ctx context.Context, view *catalog.State, t *catalog.Snapshot, reads func(field int32) bool) error {
+	tags := slices.DeleteFunc(slices.Clone(access.Tags(ctx, t)), func(tag wire.Tag) bool { return !reads(tag.Field) })
+	if len(tags) == 0 {
+		return nil
+	}
+	return a.recordRead(ctx, view, t, tags, redacted(activity.Of(ctx).Text()))
+}
+
+// recordPartitions is recordColumns for a listing with partition values. Listings omit masked columns.
+func (a *auditor) recordPartitions(ctx context.Context, view *catalog.State, t *catalog.Snapshot) error {
+	return a.recordColumns(ctx, view, t, func(field int32) bool { return isPartitionedBy(t, field) && !access.Of(ctx, view, t).IsMasked(field) })
+}
+
+func isPartitionedBy(t *catalog.Snapshot, field int32) bool {
+	return slices.ContainsFunc(t.PartitionBy, func(p schema.Transform) bool { return p.FieldID == field })
+}
+
+// recordDownload handles wire.ActionAuditDownload.
+func (a *auditor) recordDownload(ctx context.Context, req wire.AuditDownload) (wire.None, error) {
+	view := a.engine.Catalog.View()
+	t, err := access.Resolve(ctx, view, "", expr.At{Table: req.Table}, access.Select)
+	if err != nil { // this node may be behind
+		view, err = a.engine.Catalog.Read(ctx)
+		if err == nil {
+			t, err = access.Resolve(ctx, view, "", expr.At{Table: req.Table}, access.Select)
+		}
+	}
+	if err != nil {
+		return wire.None{}, err
+	}
+	return wire.None{}, a.recordRead(ctx, view, t, access.Tags(ctx, t), "")
+}
+
+// recordRead records a read of the columns with some tags: one event for the stored values, and one for the masked values.
+func (a *auditor) recordRead(ctx context.Context, view *catalog.State, t *catalog.Snapshot, tags []wire.Tag, query string) error {
+	allowed := access.OfClient(ctx, view, t)
+	caller, _ := auth.PrincipalOf(ctx)
+	for _, action := range []string{audit.Read, audit.MaskedRead} {
+		var columns, names []string
+		for _, tag := range tags {
+			if allowed.HasOn(tag.Field, wire.Select) && allowed.IsMasked(tag.Field) == (action == audit.MaskedRead) {
+				columns = append(columns, columnName(t, tag.Field))
+				names = append(names, tag.Name)
+			}
+		}
+		if columns == nil {
+			continue
+		}
+
+		e := a.event(caller, action)
+		e.Object = t.Name
+		e.Version = int64(t.Version)
+		e.Columns = sortedList(columns)
+		e.Detail = "tag " + sortedList(names)
+		e.Query = query
+		if err := a.record(ctx, e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// columnName returns the name of a column, or the last name of a dropped column.
+func columnName(t *catalog.Snapshot, field int32) (name string) {
+	if i := t.Schema.ByID(field); i >= 0 {
+		return t.Schema.Fields[i].Name
+	}
+	newest := 0
+	for id, s := range t.Schemas {
+		if i := s.ByID(field); i >= 0 && id > newest {
+			newest = id
+			name = s.Fields[i].Name
+		}
+	}
+	return name
+}
+
+func sortedList(names []string) string {
+	slices.Sort(names)
+	return strings.Join(slices.Compact(names), ", ")
+}
+
+// countKill buffers the end of a query or session, unless the caller is its owner. It needs no quorum, like the kill.
+func (a *auditor) countKill(ctx context.Context, action, id, owner string) {
+	if owner == userOf(ctx) {
+		return
+	}
+	caller, _ := auth.PrincipalOf(ctx)
+	e := a.event(caller, action)
+	e.Object = id
+	e.Detail = "user " + owner
+	a.count(e)
+}
+
+// refusedStatement is a refusal with its statement, on the way to the end of the call.
+type refusedStatement struct {
+	error
+	text string
+}
+
+func (r refusedStatement) Unwrap() error { return r.error }
+
+// isRefusal reports whether an error denies access. For a user who does not see all tables, a missing table counts too, because it has
+// the same error as a hidden table.
+func isRefusal(p auth.Principal, err error) bool {
+	if err == nil {
+		return false
+	}
+	code := fault.FromError(err).Code
+	return code == fault.PermissionDenied || code == fault.Unauthenticated || code == fault.TableNotFound && p.Role.IsUser()
+}
+
+// withStatement adds the statement to a refusal.
+func withStatement(ctx context.Context, err error) error {
+	if p, _ := auth.PrincipalOf(ctx); isRefusal(p, err) {
+		return refusedStatement{err, activity.Of(ctx).Text()}
+	}
+	return err
+}
+
+// countRefusal buffers the error that has ended a call, if it is a refusal.
+func (a *auditor) countRefusal(ctx context.Context, p auth.Principal, err error) {
+	if !isRefusal(p, err) {
+		return
+	}
+	e := a.event(p, audit.Refusal)
+	e.Detail, _, _ = strings.Cut(fault.FromError(err).Message, "\n") // DuckDB quotes the statement in later lines
+	if at, ok := peer.FromContext(ctx); ok && p.Name == "" {
+		if tcp, ok := at.Addr.(*net.TCPAddr); ok {
+			e.Via = "address " + tcp.IP.String()
+		}
+	}
+	if refused, ok := errors.AsType[refusedStatement](err); ok {
+		e.Query = activity.RedactRejected(refused.text)
+	}
+	a.count(e)
+}
+
+func (a *auditor) interceptUnary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	res, err := handle(ctx, req)
+	a.endCall(ctx, err)
+	return res, err
+}
+
+func (a *auditor) interceptStream(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+	err := handle(srv, stream)
+	a.endCall(stream.Context(), err)
+	return err
+}
+
+// endCall counts a refusal. It ignores the calls of other nodes and of tarn-sqld, because their statement fails too.
+func (a *auditor) endCall(ctx context.Context, err error) {
+	if err != nil && !auth.IsPeerCall(ctx) && !auth.IsDelegated(ctx) {
+		p, _ := auth.PrincipalOf(ctx)
+		a.countRefusal(ctx, p, err)
+	}
+}

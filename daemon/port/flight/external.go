@@ -1,0 +1,63 @@
+package flight
+
+import (
+	"context"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/service/copy"
+	"google.golang.org/grpc/metadata"
+)
+
+// remotes handles the actions on remote S3 servers.
+type remotes struct{ *copy.Service }
+
+func (s remotes) register(h handlers) {
+	handle(h, wire.ActionSetRemote, s.SetRemote)
+	handle(h, wire.ActionRemoveRemote, s.RemoveRemote)
+	handle(h, wire.ActionRemotes, s.Remotes)
+}
+
+// sendFiles streams the rows of files in a bucket. end cancels ctx.
+func (s *queries) sendFiles(ctx context.Context, end context.CancelCauseFunc, files *copy.Scan, stream flight.FlightService_DoGetServer) error {
+	if err := sendVersion(stream, 0); err != nil {
+		return err
+	}
+	return s.sending.sendRows(ctx, end, func(out *sender) error {
+		w := wire.NewBatchWriter(timedStream{out, stream}, files.Schema, true)
+		if err := files.Run(ctx, end, func(rows arrow.RecordBatch) error { return sendBatch(w, rows) }); err != nil {
+			return err
+		}
+		return w.Close()
+	})
+}
+
+// loadedTables implements load.Tables for COPY.
+type loadedTables struct{ tables *tables }
+
+func (l loadedTables) Table(ctx context.Context, name string, at expr.At) (wire.TableInfo, error) {
+	return l.tables.getTable(ctx, wire.GetTable{Name: name, At: at})
+}
+
+func (l loadedTables) CreateTable(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {
+	return l.tables.createTable(withoutStatementID(ctx), req)
+}
+
+func (l loadedTables) AlterTable(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
+	return l.tables.alterTable(withoutStatementID(ctx), req)
+}
+
+func (l loadedTables) DropTableIf(ctx context.Context, req wire.DropTable) error {
+	_, err := l.tables.dropTable(withoutStatementID(ctx), req)
+	return err
+}
+
+// withoutStatementID returns the context for a statement with several changes. With its id, the second would count as a retry of the first.
+func withoutStatementID(ctx context.Context) context.Context {
+	headers, _ := metadata.FromIncomingContext(ctx)
+	headers = headers.Copy()
+	headers.Delete(wire.StatementHeader)
+	return metadata.NewIncomingContext(ctx, headers)
+}

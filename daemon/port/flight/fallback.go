@@ -1,0 +1,126 @@
+package flight
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/port/flight/activity"
+	"github.com/tarnlake/tarn/daemon/sql/relay"
+	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"google.golang.org/protobuf/proto"
+)
+
+// fallback sends statements that the engine does not support to tarn-sqld.
+type fallback struct {
+	relay    *relay.Relay // nil: this node never uses tarn-sqld
+	meters   *Meters
+	limitsOf func(context.Context) wire.Limits
+	sending  sendLimits
+}
+
+// query runs a statement in tarn-sqld (DuckDB) after the built-in engine has rejected it, and streams the result.
+func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, request wire.Forwarded, refusal error, stream flight.FlightService_DoGetServer) error {
+	statement, node, err := s.beyondEngine(ctx, request, refusal)
+	if err != nil {
+		return err
+	}
+
+	if err := sendVersion(stream, 0); err != nil { // there may be several tables
+		return err
+	}
+
+	query := activity.Of(ctx)
+	if !request.Generated {
+		query.SetPlan(activity.Plan{Kind: "tarn-sqld"})
+	}
+	ctx, forget := s.meters.share(ctx, s.meters.Of(ctx))
+	defer forget()
+	err = s.sending.sendRows(ctx, end, func(out *sender) error {
+		return s.relay.Query(ctx, node, statement, func(m *flight.FlightData) error {
+			if header, err := wire.VerifyMessage(m.DataHeader); err == nil && !request.Generated {
+				query.AddResult(header.Rows, 0)
+			}
+			return out.send(proto.Size(m), func() error { return stream.Send(m) })
+		})
+	})
+	if err != nil && statement.MemoryBytes > 0 && fault.FromError(err).State == fault.OutOfMemory {
+		return fault.FromError(err).WithHint("select fewer rows or columns; the max_memory of %s is %d MiB", userOf(ctx), statement.MemoryBytes>>20)
+	}
+	return err
+}
+
+// schema returns the serialized result schema of a statement that the built-in engine has rejected.
+func (s *fallback) schema(ctx context.Context, request wire.Forwarded, refusal error) ([]byte, error) {
+	request, node, err := s.beyondEngine(ctx, request, refusal)
+	if err != nil {
+		return nil, err
+	}
+	return s.relay.Schema(ctx, node, request)
+}
+
+// viewSchema returns the schema of a view, which may not be in the catalog yet.
+func (s *fallback) viewSchema(ctx context.Context, v *wire.View) ([]byte, error) {
+	request := wire.Forward(sql.Format(&expr.Query{Table: v.Name}))
+	request.View = v
+	request.Generated = true
+	return s.schema(ctx, request, sql.Lacks(fmt.Sprintf("view %q", v.Name)).WithHint("query its tables"))
+}
+
+// beyondEngine builds the tarn-sqld request for a statement that the built-in engine has rejected, and finds a node with
+// tarn-sqld. If the rejection has another cause than unsupported SQL, such as a lack of memory, it returns that error.
+func (s *fallback) beyondEngine(ctx context.Context, request wire.Forwarded, refusal error) (_ wire.Forwarded, node string, _ error) {
+	e := fault.FromError(refusal)
+	known := e.Code == fault.InvalidArgument || e.Code == fault.Unsupported || e.Code == fault.TableNotFound || e.Code == fault.ColumnNotFound
+	if request.SQL == "" || !known {
+		return wire.Forwarded{}, "", refusal
+	}
+	if s.relay == nil {
+		return wire.Forwarded{}, "", withoutSQLD(request.SQL, refusal, "disabled on this node (--sqld none)", "start the node without --sqld none")
+	}
+
+	node, ok := s.relay.Find(ctx)
+	switch {
+	case !ok:
+		return wire.Forwarded{}, "", withoutSQLD(request.SQL, refusal, "not installed", "make sql")
+	case node != "" && !mayAskOthers(ctx) && (request.Postgres == nil || request.Postgres.Probe == ""):
+		return wire.Forwarded{}, "", fault.Errorf(fault.Unsupported, "this statement needs tarn-sqld on the node of its transaction, because other nodes cannot see uncommitted changes").
+			WithHint("connect to node %s, which has tarn-sqld, or COMMIT first", node)
+	}
+	request.Refusal = e
+	request.MemoryBytes = s.limitsOf(ctx).Memory
+	return request, node, nil
+}
+
+// withoutSQLD returns the error for a statement that the engine has rejected while tarn-sqld is unavailable. state says why it is,
+// and remedy how to change that.
+func withoutSQLD(text string, refusal error, state, remedy string) error {
+	e := fault.FromError(refusal)
+	if e.Hint != "" {
+		remedy += "; otherwise: " + e.Hint
+	}
+	if feature, ok := errors.AsType[sql.Feature](refusal); ok {
+		return fault.Errorf(fault.Unsupported, "%s needs tarn-sqld, which is %s", string(feature), state).WithHint("%s", remedy)
+	}
+	if e.Code == fault.Unsupported && syntax.First(text).IsQuery() {
+		return e.WithHint("tarn-sqld, which runs all other queries, is %s: %s", state, remedy)
+	}
+	return refusal
+}
+
+// answerStatement runs a statement for a node that has no tarn-sqld. meter counts the rows read.
+func (s *fallback) answerStatement(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error {
+	if s.relay == nil {
+		return fault.Errorf(fault.Unsupported, "this node has no tarn-sqld")
+	}
+
+	ctx, end := s.meters.share(ctx, meter) // as if the client had called this node
+	defer end()
+	return s.relay.Answer(ctx, request, send)
+}

@@ -1,0 +1,103 @@
+package flight
+
+import (
+	"context"
+	"log/slog"
+	"runtime/debug"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/internal/cpu"
+	"google.golang.org/grpc"
+)
+
+// gate is the API's admission control: it rejects clients while the node starts, serializes retried calls that may have crashed
+// a node, and counts and logs errors.
+type gate struct {
+	ready      func() bool
+	work       *Work
+	scanMemory *scan.Pool
+	metrics    *metrics
+	logger     *slog.Logger
+}
+
+const (
+	doPut      = "/arrow.flight.protocol.FlightService/DoPut"
+	doExchange = "/arrow.flight.protocol.FlightService/DoExchange"
+)
+
+// guardUnary and guardStream convert a panic into an error of the call, and count and log
+// errors.
+func (s *gate) guardUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (res any, err error) {
+	defer func() { err = s.guard(ctx, info.FullMethod, recover(), err) }()
+	if err := s.checkStarted(info.FullMethod); err != nil {
+		return nil, err
+	}
+	leave, err := s.waitForTurn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	s.work.begin()
+	defer s.work.end()
+	return handle(ctx, req)
+}
+
+func (s *gate) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) (err error) {
+	cpu.GrowStack()
+	defer func() { err = s.guard(stream.Context(), info.FullMethod, recover(), err) }()
+	if err := s.checkStarted(info.FullMethod); err != nil {
+		return err
+	}
+	if info.FullMethod == doPut || info.FullMethod == doExchange { // they begin work for each batch, load or ticket, because their streams may be idle
+		return handle(srv, stream)
+	}
+	leave, err := s.waitForTurn(stream.Context())
+	if err != nil {
+		return err
+	}
+	defer leave()
+	s.work.begin()
+	defer s.work.end()
+	return handle(srv, stream)
+}
+
+// ErrStarting is the error of calls that arrive before the node has started.
+var ErrStarting = fault.Errorf(fault.Unavailable, client.Starting+": it is catching up with its cluster").WithHint("try again, or use another node")
+
+// checkStarted rejects clients until the node has started. Other nodes are served, because their own start may depend on this
+// node.
+func (s *gate) checkStarted(method string) error {
+	if s.ready() || strings.HasPrefix(method, "/"+peer.ServiceName+"/") {
+		return nil
+	}
+	return ErrStarting
+}
+
+// waitForTurn serializes the calls that may have crashed a node; see wire.SuspectHeader. The caller must call leave.
+func (s *gate) waitForTurn(ctx context.Context) (leave func(), err error) {
+	if !isSuspect(ctx) || headerOf(ctx, wire.LoginHeader) != "" { // an anonymous caller must not stall queries
+		return func() {}, nil
+	}
+	return s.scanMemory.Alone(ctx)
+}
+
+func (s *gate) guard(ctx context.Context, method string, panicked any, err error) error {
+	if panicked != nil {
+		s.logger.Error("panic in a call", "method", method, "panic", panicked, "stack", string(debug.Stack()))
+		err = fault.Errorf(fault.Internal, "internal error in the node: %v", panicked)
+	}
+	if err == nil {
+		return nil
+	}
+	e := fault.FromError(err)
+	s.metrics.errors.WithLabelValues(string(e.Code)).Inc()
+	if e.Code == fault.Internal && ctx.Err() == nil || e.Code == fault.Corrupt { // gRPC reports a disconnected client as internal
+		s.logger.Error("call failed", "method", method, "error", err)
+	}
+	return e
+}

@@ -1,0 +1,58 @@
+package flight
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+)
+
+// holds sets, lists and releases legal holds.
+type holds struct{ catalog *replica.Catalog }
+
+func (s *holds) register(h handlers) {
+	handle(h, wire.ActionSetHold, s.setHold)
+	handle(h, wire.ActionHolds, s.holds)
+	handle(h, wire.ActionReleaseHold, s.releaseHold)
+}
+
+// setHold sets or extends a legal hold.
+func (s *holds) setHold(ctx context.Context, req wire.SetHold) (wire.Hold, error) {
+	if wire.IsTemporary(req.Table) {
+		return wire.Hold{}, fault.Errorf(fault.Unsupported, "a temporary table cannot be held, because it ends with its session")
+	}
+	if _, err := propose(ctx, s.catalog, catalog.Command{Change: (*catalog.SetHold)(&req)}); err != nil {
+		return wire.Hold{}, err
+	}
+	view, err := s.catalog.Read(ctx)
+	if err != nil {
+		return wire.Hold{}, err
+	}
+
+	all := view.LegalHolds()
+	i := slices.IndexFunc(all, func(h wire.Hold) bool { return h.Name == req.Name })
+	if i < 0 {
+		return wire.Hold{}, fault.Errorf(fault.Conflict, "hold %q was released immediately after it was set", req.Name)
+	}
+	return all[i], nil
+}
+
+// holds lists the legal holds.
+func (s *holds) holds(ctx context.Context, _ wire.None) (wire.HoldList, error) {
+	view, err := s.catalog.Read(ctx)
+	if err != nil {
+		return wire.HoldList{}, err
+	}
+	hidden := func(h wire.Hold) bool { return !access.Allowed(ctx, view, h.Table, access.Read) }
+	return wire.HoldList{Holds: slices.DeleteFunc(view.LegalHolds(), hidden)}, nil
+}
+
+// releaseHold ends a legal hold.
+func (s *holds) releaseHold(ctx context.Context, req wire.ReleaseHold) (wire.None, error) {
+	_, err := propose(ctx, s.catalog, catalog.Command{Change: (*catalog.ReleaseHold)(&req)})
+	return wire.None{}, err
+}

@@ -1,0 +1,189 @@
+package flight
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/service/bucket"
+	"google.golang.org/grpc/mem"
+)
+
+// maxInlineBytes is the size up to which an object's content is sent with its metadata, which saves a round trip.
+const maxInlineBytes = 128 << 10
+
+type objectStream = flight.FlightService_DoExchangeServer
+
+// exchange serves a call with wire.ObjectHeader.
+func (s *buckets) exchange(stream objectStream) error {
+	ctx := auth.ForGatewayWrite(stream.Context())
+	if err := checkNoTransaction(ctx); err != nil {
+		return err
+	}
+	m, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	var call wire.ObjectCall
+	if err := decodeRequest(m.AppMetadata, &call); err != nil {
+		return err
+	}
+	ctx, err = s.redirect(ctx, &call)
+	if err != nil {
+		return err
+	}
+	if call.Open != nil {
+		return s.read(ctx, stream, &call)
+	}
+
+	end, err := s.writes.begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	var results []wire.ObjectResult
+	if call.HasMore {
+		results, err = s.upload(ctx, stream, &call, m.DataBody)
+	} else {
+		results, err = s.Change(ctx, call.Bucket, call.Changes, m.DataBody)
+	}
+	if err != nil {
+		return err
+	}
+	return sendObjectMessage(stream, wire.ObjectResults{Results: results, IsComplete: true})
+}
+
+func sendObjectMessage(stream objectStream, metadata any, content ...mem.Buffer) error {
+	m, err := wire.ObjectMessage(metadata, content...)
+	if err != nil {
+		return err
+	}
+	return stream.SendMsg(m)
+}
+
+var errOneChange = fault.Errorf(fault.InvalidArgument, "an upload has exactly one change")
+
+// upload receives the chunks after the first, and commits them.
+func (s *buckets) upload(ctx context.Context, stream objectStream, call *wire.ObjectCall, first []byte) ([]wire.ObjectResult, error) {
+	if len(call.Changes) != 1 {
+		return nil, errOneChange
+	}
+	u, err := s.BeginUpload(ctx, call.Bucket, call.Changes[0])
+	if err != nil {
+		return nil, err
+	}
+	held := s.writes.memory.Keep(ctx)
+	defer held.Close()
+	last, err := receiveChunks(ctx, stream, u, first, held.Add(wire.ChunkBytes))
+	if err != nil {
+		u.Abort()
+		return nil, err
+	}
+	if call.Bucket == wire.UploadsBucket { // the first key was authorized and redirected
+		last.Object.Key = call.Changes[0].Object.Key
+	}
+	return u.Commit(ctx, last)
+}
+
+// receiveChunks writes chunks until the message with the final change, which it returns. keepsBuffer allows it to hold a
+// chunk's memory between messages.
+func receiveChunks(ctx context.Context, stream objectStream, u *bucket.Upload, first []byte, keepsBuffer bool) (wire.ObjectChange, error) {
+	m := &wire.Piece{Content: first}
+	for {
+		if err := u.Write(ctx, m.Content); err != nil {
+			return wire.ObjectChange{}, err
+		}
+		if len(m.Metadata) > 0 {
+			break
+		}
+		if !keepsBuffer {
+			m.Content = nil
+		}
+		err := stream.RecvMsg(m)
+		if errors.Is(err, io.EOF) {
+			err = fault.Errorf(fault.BadInput, "the upload has ended before its last message; nothing was committed")
+		}
+		if err != nil {
+			return wire.ObjectChange{}, err
+		}
+	}
+
+	var last wire.ObjectCall
+	if err := decodeRequest(m.Metadata, &last); err != nil || len(last.Changes) != 1 {
+		return wire.ObjectChange{}, errOneChange
+	}
+	return last.Changes[0], nil
+}
+
+// read sends an object's metadata, and then the ranges that the client asks for.
+func (s *buckets) read(ctx context.Context, stream objectStream, call *wire.ObjectCall) error {
+	s.writes.work.begin()
+	o, err := s.Open(ctx, call.Bucket, *call.Open)
+	s.writes.work.end()
+	if err != nil {
+		return err
+	}
+	defer o.Close()
+
+	answer := wire.ObjectResults{Results: []wire.ObjectResult{o.ObjectResult}, IsComplete: true}
+	var content []mem.Buffer
+	switch {
+	case !call.WithContent || o.Refusal != "":
+	case o.Object.Size > maxInlineBytes || o.Object.IsArchived:
+		answer.IsComplete = false
+	default:
+		err = s.eachPiece(ctx, o, wire.ByteRange{Length: o.Object.Size}, func(piece mem.Buffer) error {
+			content = append(content, piece)
+			return nil
+		})
+	}
+	if err == nil {
+		err = sendObjectMessage(stream, answer, content...)
+	}
+	for err == nil && !answer.IsComplete {
+		err = s.sendRange(ctx, stream, o)
+	}
+	if errors.Is(err, io.EOF) || ctx.Err() != nil && endReason(ctx) == nil { // the client has closed the object
+		return nil
+	}
+	return err
+}
+
+func (s *buckets) sendRange(ctx context.Context, stream objectStream, o *bucket.Object) error {
+	m, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	var r wire.ByteRange
+	if err := decodeRequest(m.AppMetadata, &r); err != nil {
+		return err
+	}
+	if r.Offset < 0 || r.Length < 0 || r.Length > o.Object.Size-r.Offset {
+		return fault.Errorf(fault.InvalidArgument, "%d bytes at offset %d are not within the object", r.Length, r.Offset)
+	}
+
+	held := s.writes.memory.Keep(ctx)
+	defer held.Close()
+	if !held.Add(min(r.Length, wire.ChunkBytes)) {
+		return fault.Errorf(fault.LimitExceeded, "the node has no memory for another download").WithHint("read fewer objects at once, or raise --memory-limit of the node")
+	}
+	return s.eachPiece(ctx, o, r, func(piece mem.Buffer) error { return sendObjectMessage(stream, nil, piece) })
+}
+
+func (s *buckets) eachPiece(ctx context.Context, o *bucket.Object, r wire.ByteRange, f func(mem.Buffer) error) error {
+	s.writes.work.begin()
+	defer s.writes.work.end()
+	for piece, err := range o.Range(ctx, r.Offset, r.Length) {
+		if err == nil {
+			err = f(piece)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

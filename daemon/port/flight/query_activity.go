@@ -1,0 +1,91 @@
+package flight
+
+import (
+	"context"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/flight"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/port/flight/activity"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// track lists a client's statement in system.queries until end is called with its error. end returns the error for the client.
+// The statement must not run if overLimit is set.
+// The scans of tarn-sqld are not listed, because they are part of a listed statement.
+func (s *queries) track(ctx context.Context, cancel context.CancelCauseFunc) (_ context.Context, end func(error) error, overLimit error) {
+	if auth.IsDelegated(ctx) {
+		return ctx, func(err error) error { return err }, nil
+	}
+	ctx, q := s.registry.Begin(ctx, userOf(ctx), access.SessionOf(ctx), cancel)
+	stop, overLimit := s.enforceLimits(ctx, q, cancel)
+	forget := s.meters.byID.Keep(headerOf(ctx, wire.ProgressHeader), &q.Meter)
+	return ctx, func(err error) error {
+		// An interrupted wait reports Unavailable, which would make the client repeat a killed statement.
+		if err != nil && endReason(ctx) != nil && slices.Contains([]fault.Code{fault.Canceled, fault.Unavailable}, fault.FromError(err).Code) {
+			err = endReason(ctx)
+		}
+		stop()
+		forget()
+		s.registry.End(q, err)
+		return withStatement(ctx, err)
+	}, overLimit
+}
+
+// noteText records the SQL of a tracked statement.
+func noteText(ctx context.Context, d wire.Descriptor) {
+	if q := activity.Of(ctx); q != nil && d.Query == nil {
+		q.SetText(d.SQL)
+	} else if q != nil && scan.Check(d.Query) == nil {
+		q.SetText(sql.Format(d.Query))
+	}
+}
+
+// planOf summarizes a prepared statement for the query log.
+func planOf(p prepared) activity.Plan {
+	switch {
+	case p.Change != nil:
+		return activity.Plan{Kind: activity.Write}
+	case p.plan == nil || p.Refusal != nil:
+		return activity.Plan{Kind: "node"}
+	}
+	if p.plan.IsRestricted() {
+		return activity.Plan{Kind: "restricted scan"}
+	}
+	plan := activity.Plan{Kind: "scan", Table: p.pinned.Table, Read: len(p.plan.Segments()), Segments: p.plan.SegmentsBeforePruning()}
+	if p.isJoined {
+		plan.Kind = "join and scan"
+	}
+	if p.plain != nil {
+		plan.Kind = "materialized view"
+	}
+	return plan
+}
+
+// killResult is the result of KILL QUERY: the number of ended queries.
+func killResult() arrow.RecordBatch {
+	return resultOf(numberColumn("killed", []int64{1}, func(n int64) int64 { return n }))
+}
+
+// countedStream counts the rows and bytes of a statement's result.
+type countedStream struct {
+	contextStream
+	query *activity.Query
+}
+
+// SendMsg implements grpc.ServerStream. The senders of encoded messages count their rows themselves.
+func (s *countedStream) SendMsg(m any) error {
+	switch m := m.(type) {
+	case wire.Encoded:
+		s.query.AddResult(0, int64(m.Data.Len()))
+	case *flight.FlightData:
+		s.query.AddResult(0, int64(len(m.DataHeader)+len(m.DataBody)))
+	}
+	return s.ServerStream.SendMsg(m)
+}

@@ -1,0 +1,173 @@
+package flight
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/port/flight/activity"
+	"github.com/tarnlake/tarn/daemon/port/flight/resultcache"
+	"github.com/tarnlake/tarn/internal/sql"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/metadata"
+)
+
+// maxCachedRequest is the size in bytes up to which a request is looked up in the result cache.
+const maxCachedRequest = 64 << 10
+
+// cached is a statement's entry in the result cache. The zero value stands for a statement that bypasses the cache.
+type cached struct {
+	*resultcache.Entry
+	query   *sql.Cacheable
+	state   *catalog.State // in which sources were resolved
+	sources resultcache.Sources
+}
+
+// prepareCached is like prepare for the ticket or command of a client. If the result cache has the response to the call, it neither
+// parses nor plans the statement. ctx must be from withOneState. The caller must close the entry, even after an error.
+func (s *queries) prepareCached(ctx context.Context, request []byte, evict func(error)) (p prepared, c cached, err error) {
+	p, err = s.prepare(ctx, len(request), func() (*sql.Statement, error) {
+		d, err := descriptorOf(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		noteText(ctx, d)
+		s.streams.awaitFeeds(ctx, d.SQL)
+		if err := s.checkSchemaVersion(ctx, d.SchemaVersion); err != nil {
+			return nil, err
+		}
+		if len(request) <= maxCachedRequest && s.mayCache(ctx, d) {
+			c = s.lookUp(ctx, d.Statement)
+		}
+		if c.IsHit() {
+			return &sql.Statement{}, nil
+		}
+		return s.parseDescriptor(d)
+	}, evict)
+	return p, c, err
+}
+
+// mayCache reports whether a call may use the result cache. The scans of tarn-sqld belong to a statement that has used it already.
+func (s *queries) mayCache(ctx context.Context, d wire.Descriptor) bool {
+	isPlainSQL := d.Query == nil && d.At == (expr.At{}) && d.Postgres == nil && d.Repeat == 0
+	return s.results != nil && isPlainSQL && !d.NoResultCache && !d.NoPushdown && headerOf(ctx, wire.DelegateHeader) == "" && mayAskOthers(ctx)
+}
+
+// lookUp opens the entry of a statement, if it is a deterministic query.
+func (s *queries) lookUp(ctx context.Context, statement wire.Statement) (c cached) {
+	p, err := s.parsed.Prepare(statement)
+	if err != nil || p.Cacheable() == nil {
+		return cached{}
+	}
+	c.query = p.Cacheable()
+
+	c.state, err = s.state(ctx)
+	if err != nil {
+		return cached{}
+	}
+	var ok bool
+	c.sources, ok = resultcache.Resolve(ctx, c.state, c.query)
+	if !ok {
+		return cached{}
+	}
+
+	caller, _ := auth.PrincipalOf(ctx)
+	method, _ := grpc.Method(ctx)
+	isSchema := strings.HasSuffix(method, "/GetSchema")
+	key, err := json.Marshal([]any{isSchema, caller, acceptedPages(ctx), archivedOf(ctx), statement.TimeZone, statement.ExactDecimals, statement.Parameters})
+	if err != nil {
+		return cached{}
+	}
+	c.Entry = s.results.Open(string(key)+c.query.Text, c.sources)
+	return c
+}
+
+// store completes the entry of a statement that has succeeded. The engine has read the state of the lookup. tarn-sqld has read a
+// later state, so its result is stored only if the sources are still the same.
+func (s *queries) store(ctx context.Context, c cached) {
+	if c.Entry == nil {
+		return
+	}
+	if isFromEngine := c.Version != "" && c.Version != "0"; !isFromEngine {
+		state, err := s.engine.Catalog.Read(ctx)
+		if err != nil || state.Definitions() != c.state.Definitions() || !mayAskOthers(ctx) {
+			return
+		}
+		if sources, _ := resultcache.Resolve(ctx, state, c.query); !slices.Equal(sources, c.sources) {
+			return
+		}
+	}
+	c.Store()
+}
+
+// recordingStream copies a result to its cache entry while it is sent.
+type recordingStream struct {
+	grpc.ServerStream
+	entry *resultcache.Entry
+}
+
+// SetHeader implements grpc.ServerStream.
+func (s *recordingStream) SetHeader(headers metadata.MD) error {
+	for _, version := range headers.Get(wire.VersionHeader) {
+		s.entry.Version = version
+	}
+	return s.ServerStream.SetHeader(headers)
+}
+
+// SendMsg implements grpc.ServerStream.
+func (s *recordingStream) SendMsg(m any) error {
+	encoded, err := wire.Encode(m)
+	if err != nil {
+		return err
+	}
+	s.entry.Append(encoded.Data)
+	return s.ServerStream.SendMsg(encoded)
+}
+
+// sendCached sends a result from the cache. end cancels ctx.
+func (s *queries) sendCached(ctx context.Context, end context.CancelCauseFunc, e *resultcache.Entry, stream flight.FlightService_DoGetServer) error {
+	if err := stream.SetHeader(metadata.Pairs(wire.VersionHeader, e.Version)); err != nil {
+		return err
+	}
+
+	query := activity.Of(ctx)
+	query.SetPlan(activity.Plan{Kind: "result cache"})
+	query.AddResult(e.Rows, 0)
+	return s.sending.sendRows(ctx, end, func(out *sender) error {
+		for _, m := range e.Messages {
+			query.AddResult(0, int64(len(m)))
+			if err := (timedStream{out, stream}).SendMsg(wire.Encoded{Data: mem.BufferSlice{mem.SliceBuffer(m)}}); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+type stateKey struct{}
+
+// withOneState returns a context in which state reads the catalog at most once, because a read may cost a round trip to the leader.
+func (s *queries) withOneState(ctx context.Context) context.Context {
+	return context.WithValue(ctx, stateKey{}, sync.OnceValues(func() (*catalog.State, error) { return s.engine.Catalog.Read(ctx) }))
+}
+
+// withState returns a context in which state returns view.
+func withState(ctx context.Context, view *catalog.State) context.Context {
+	return context.WithValue(ctx, stateKey{}, func() (*catalog.State, error) { return view, nil })
+}
+
+// state returns the catalog state that a query reads.
+func (s *queries) state(ctx context.Context) (*catalog.State, error) {
+	if read, ok := ctx.Value(stateKey{}).(func() (*catalog.State, error)); ok {
+		return read()
+	}
+	return s.engine.Catalog.Read(ctx)
+}

@@ -1,0 +1,224 @@
+package flight
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/service/archive"
+	"github.com/tarnlake/tarn/daemon/service/copy"
+	"github.com/tarnlake/tarn/daemon/service/matview"
+	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// plan plans a query. The returned query is pinned to the version that it reads. evict cancels the call if other queries need
+// its memory; nil if the plan will not be run.
+func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*scan.Plan, *expr.Query, error) {
+	if err := scan.Check(q); err != nil {
+		return nil, nil, err
+	}
+	fixed := *q
+	fixed.Now = cmp.Or(q.Now, time.Now())
+	if wire.IsSystemTable(q.Table) && !auth.IsNode(ctx) {
+		s.revocations.watchName(ctx, s.engine.Catalog.ViewIn(ctx), q.Table, evict)
+		p, err := s.system.plan(ctx, &fixed, evict)
+		return p, &fixed, err
+	}
+	view, err := s.readFor(ctx, &fixed)
+	if err != nil {
+		return nil, nil, err
+	}
+	if v, ok := access.View(ctx, view, q.Table); ok && v.AsOwner {
+		s.revocations.watchName(ctx, view, v.Name, evict)
+		p, err := s.planOwnerView(ctx, v, &fixed, evict)
+		return p, &fixed, err
+	}
+	isCurrent := readsCurrent(&fixed)
+	if isCurrent && fixed.At == (expr.At{}) {
+		switch isReplaced, err := s.replaceOutdated(ctx, view, q.Table); {
+		case err != nil:
+			return nil, nil, err
+		case isReplaced:
+			return s.plan(s.withNewestState(ctx), q, evict)
+		}
+	}
+	if isCurrent {
+		fixed.At.Version = 0
+	}
+	snap, err := access.Query(ctx, view, &fixed)
+	if err == nil {
+		err = s.filtered.CheckSegments(ctx, view, snap, &fixed)
+	}
+	if err == nil && travelsToVersion(ctx, &fixed) {
+		err = view.TableStore.CheckComplete(snap)
+	}
+	if err == nil && evict != nil && q.Stored == 0 {
+		err = matview.CheckPopulated(view, snap)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	fixed.At = expr.At{Version: int64(snap.Version)}
+	opts := s.scanOptions(ctx, evict)
+	opts.SkipArchived = archivedOf(ctx) == wire.ArchivedSkip || evict == nil // it is not run
+	opts.Content = s.buckets.ContentFor(ctx, view, snap)
+	var p *scan.Plan
+	if isCurrent && snap.Options.View.IsAdditive() {
+		fixed.At.Source = q.At.Source
+		p, err = s.planCurrent(ctx, view, snap, &fixed, opts)
+	} else {
+		p, err = scan.New(ctx, snap, &fixed, opts)
+	}
+	if needed, is := errors.AsType[*scan.ArchivedError](err); is {
+		p, err = s.restored(ctx, &fixed, opts, needed)
+	}
+	if err == nil && evict != nil {
+		s.engine.Places.Reads.Count(snap, p.Opened)
+		s.revocations.watchScan(ctx, view, snap, evict)
+		err = s.auditor.recordQuery(ctx, view, snap, q, p)
+	}
+	return p, &fixed, err
+}
+
+// readFor returns the catalog state for a query, and adjusts the query's times to it; see replica.Catalog.ReadAt.
+func (s *queries) readFor(ctx context.Context, q *expr.Query) (view *catalog.State, err error) {
+	if q.At.Time.IsZero() && q.Except.Time.IsZero() {
+		return s.state(ctx)
+	}
+	if !q.Except.Time.IsZero() {
+		_, q.Except, err = s.engine.Catalog.ReadAt(ctx, q.Table, q.Except)
+	}
+	if err == nil {
+		view, q.At, err = s.engine.Catalog.ReadAt(ctx, q.Table, q.At)
+	}
+	return view, err
+}
+
+// restored replans a query that needs archived rows, after restoring the rows if the client has requested that.
+func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options, needed *scan.ArchivedError) (*scan.Plan, error) {
+	if archivedOf(ctx) == wire.ArchivedRestore {
+		if err := auth.CheckRole(ctx, auth.Writer, "restoring archived rows"); err != nil {
+			return nil, err
+		}
+		if _, err := s.archiver.RestoreSegments(ctx, needed.Segments, archive.DefaultFor, true, s.meters.Of(ctx)); err != nil {
+			return nil, err
+		}
+	}
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	snap, err := access.Query(ctx, view, q)
+	if err != nil {
+		return nil, err
+	}
+	p, err := scan.New(ctx, view.TableStore.WithRestored(snap), q, opts)
+	if needed, is := errors.AsType[*scan.ArchivedError](err); is {
+		if q.Restriction != nil { // the details name partitions and count rows
+			return nil, fault.Errorf(fault.Archived, "the query may need archived rows of table %q", snap.Name).WithHint("the owner can run: tarn tier restore %s", snap.Name)
+		}
+		return nil, cmp.Or[error](s.auditor.recordPartitions(ctx, view, snap), archive.Explain(view, snap, needed))
+	}
+	return p, err
+}
+
+// scanOptions returns a query's memory limits. It may use all query memory until other queries need some; then evict cancels it
+// (see quota.Config). A retried call that may have crashed a node gets a small separate pool.
+func (s *queries) scanOptions(ctx context.Context, evict func(error)) scan.Options {
+	opts := scan.Options{MemoryBytes: s.scanMemory.Limit(), Pool: s.scanMemory, User: userOf(ctx), Evict: evict, Meter: s.meters.Of(ctx)}
+	opts.RoleMemory = s.limitsOf(ctx).Memory
+	if isSuspect(ctx) {
+		opts.Pool = s.scanMemory.Suspects()
+		opts.MemoryBytes = opts.Pool.Limit()
+	}
+	return opts
+}
+
+// shortRequest is the size in bytes up to which a query is planned at once, bypassing the limit on concurrent planning.
+const shortRequest = 4 << 10
+
+// awaitPlanning limits how many long requests are planned concurrently, because hundreds would starve all other work. Call done
+// when the query is planned.
+func (s *queries) awaitPlanning(ctx context.Context, size int) (done func(), err error) {
+	if size <= shortRequest {
+		return func() {}, nil
+	}
+	turn, err := s.planning.Wait(ctx, share.CallerOf(ctx).User, 1)
+	if err != nil {
+		return nil, err
+	}
+	return turn.Close, nil
+}
+
+// prepared is a parsed statement, with its plan if the node's engine runs it. Otherwise Change, result, files or Refusal is set.
+type prepared struct {
+	*sql.Statement
+	plan   *scan.Plan
+	result arrow.RecordBatch // of Show, or of a UNION ALL
+	plain  *scan.Plan        // the plan that useView has replaced; nil: none
+	files  *copy.Scan    // instead of plan, for a query of a URL
+	pinned *expr.Query       // Query at the version that plan reads
+
+	isGenerated bool       // its rows go to a write, not to the client
+	isJoined    bool       // see planJoins
+	hidesView   bool       // the caller must not see the name of the view in plan
+	sides       []string   // for EXPLAIN
+	branches    []prepared // for the EXPLAIN of a UNION ALL
+
+	watchResult func() error // authorizes the RETURNING rows of a write, until they are sent; nil: not needed
+}
+
+// prepare parses and plans a request. size is its length in bytes.
+func (s *queries) prepare(ctx context.Context, size int, parse func() (*sql.Statement, error), evict func(error)) (p prepared, err error) {
+	done, err := s.awaitPlanning(ctx, size)
+	if err != nil {
+		return p, err
+	}
+	defer done()
+
+	p.Statement, err = parse()
+	if err != nil {
+		return p, err
+	}
+	if p.Show != nil {
+		p.result, err = s.show(ctx, p.Show)
+		if err != nil && p.Show.Kind == sql.ShowColumns { // perhaps a view or a system table
+			p.Refusal = err
+			return p, nil
+		}
+	}
+	if err != nil || p.Query == nil {
+		return p, err
+	}
+	if !p.Query.SQL && wire.IsURL(p.Query.Table) {
+		p.files, err = s.external.Plan(ctx, p.Query)
+		return p, err
+	}
+	// A trusted query stays in the engine, because tarn-sqld would read with the caller's rights.
+	if p.Source.NoPushdown && !access.IsTrusted(ctx) {
+		p.Refusal = sql.Lacks("a query without pushdown")
+		return p, nil
+	}
+	if p.Explain != nil && !p.Explain.Analyze {
+		evict = nil
+	}
+	p.plan, p.pinned, p.Refusal = s.plan(ctx, p.Query, evict)
+	return p, nil
+}
+
+// travelsToVersion reports whether a query reads all rows of a committed version that it names. Differences and single segments may
+// come from any version.
+func travelsToVersion(ctx context.Context, q *expr.Query) bool {
+	return q.At.Version != 0 && q.Except == (expr.At{}) && len(q.Segments) == 0 && replica.TransactionOf(ctx) == nil
+}

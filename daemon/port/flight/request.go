@@ -1,0 +1,111 @@
+package flight
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"unicode/utf8"
+
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// maxRequest is the maximum size of a JSON query or action, in bytes.
+const maxRequest = 16 << 20
+
+// maxElements limits the elements in a JSON request, counted by commas. An element such as null or "" takes a few bytes as
+// text, but up to 64 after parsing.
+const maxElements = 1 << 20
+
+// checkSize rejects a request that would need much more memory than its size after
+// parsing, because it has more objects than a query may have terms.
+func checkSize(request []byte) error {
+	if len(request) > maxRequest {
+		return fault.Errorf(fault.LimitExceeded, "the request has %d bytes; the limit is %d", len(request), maxRequest)
+	}
+	if bytes.Count(request, []byte("{")) > 3*expr.MaxNodes {
+		return fault.Errorf(fault.LimitExceeded, "the query has more than %d terms", expr.MaxNodes).WithHint("split the query")
+	}
+	if bytes.Count(request, []byte(",")) > maxElements {
+		return fault.Errorf(fault.LimitExceeded, "the request has more than %d elements", maxElements).WithHint("split the request")
+	}
+	return nil
+}
+
+// describedBy parses the query or statement in a descriptor.
+func (s *queries) describedBy(ctx context.Context, d *flight.FlightDescriptor) (*sql.Statement, error) {
+	if d == nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "the call has no flight descriptor").WithHint("give a table as path, or SQL as command")
+	}
+	if d.Type == flight.DescriptorPATH {
+		if len(d.Path) != 1 {
+			return nil, fault.Errorf(fault.InvalidArgument, "the descriptor path has %d elements; want only the table name", len(d.Path))
+		}
+		return &sql.Statement{Query: &expr.Query{Table: d.Path[0]}}, nil
+	}
+	return s.parseRequest(ctx, d.Cmd)
+}
+
+// parseRequest parses a ticket or command: plain SQL, or a wire.Descriptor in JSON. The result has no Source if tarn-sqld must
+// not run it.
+func (s *queries) parseRequest(ctx context.Context, request []byte) (*sql.Statement, error) {
+	d, err := descriptorOf(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	return s.parseDescriptor(d)
+}
+
+func (s *queries) parseDescriptor(d wire.Descriptor) (*sql.Statement, error) {
+	if d.Query != nil {
+		return &sql.Statement{Query: d.Query}, nil
+	}
+	if d.Postgres != nil {
+		return &sql.Statement{Source: d.Statement, Refusal: sql.Lacks("a query of PostgreSQL's system catalogs, or without tables,")}, nil
+	}
+
+	p, err := s.parsed.Prepare(d.Statement)
+	if err != nil {
+		return nil, err
+	}
+	st, err := p.Bind(d.Statement)
+	switch {
+	case err != nil || d.At == (expr.At{}):
+		return st, err
+	case st.Query == nil || st.Explain != nil:
+		return nil, cmp.Or(st.Refusal, error(fault.Errorf(fault.InvalidArgument, "%s cannot run at an old version", st.Verb)))
+	}
+	st.Query.At = d.At
+	return &sql.Statement{Query: st.Query}, nil
+}
+
+// descriptorOf decodes a ticket or command, and fills in the defaults from the call's headers.
+func descriptorOf(ctx context.Context, request []byte) (wire.Descriptor, error) {
+	d, err := decodeDescriptor(request)
+	d.TimeZone = cmp.Or(d.TimeZone, headerOf(ctx, wire.TimeZoneHeader))
+	d.ID = cmp.Or(d.ID, headerOf(ctx, wire.StatementHeader))
+	return d, err
+}
+
+func decodeDescriptor(request []byte) (d wire.Descriptor, err error) {
+	if !bytes.HasPrefix(bytes.TrimSpace(request), []byte("{")) {
+		d.SQL = string(request)
+		return d, nil
+	}
+	if err := checkSize(request); err != nil {
+		return d, err
+	}
+	if !utf8.Valid(request) { // which JSON would replace silently
+		return d, fault.Errorf(fault.InvalidArgument, "the query is not valid UTF-8")
+	}
+	if err := json.Unmarshal(request, &d); fault.IsCode(err, fault.LimitExceeded) {
+		return d, err
+	} else if err != nil {
+		return d, fault.Errorf(fault.InvalidArgument, "the request is neither SQL nor a query in JSON: %w", err).WithHint("get a ticket with GetFlightInfo")
+	}
+	return d, nil
+}

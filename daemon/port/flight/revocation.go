@@ -1,0 +1,171 @@
+package flight
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/service/copy"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+)
+
+// revocations cancels running scans and queries whose caller's access has changed. They share one timer, because most end before their
+// first check. It is safe for concurrent use.
+type revocations struct {
+	catalog *replica.Catalog
+
+	mu      sync.Mutex
+	running []authorized // not empty exactly while the timer runs
+}
+
+// authorized is a scan or query that ends with ctx.
+type authorized struct {
+	ctx    context.Context
+	reads  func() []wire.Read
+	cancel func(error)
+}
+
+// isRevocable reports whether a caller can lose privileges while its token or certificate stays valid.
+func isRevocable(ctx context.Context) bool {
+	p, guarded := auth.PrincipalOf(ctx)
+	return guarded && p.Issued() != auth.Admin
+}
+
+// baselineOf returns the baseline of a query that reads a catalog state. newest is the newest committed state at its start.
+func baselineOf(ctx context.Context, view, newest *catalog.State) access.Baseline {
+	if replica.TransactionOf(ctx) != nil {
+		return access.Baseline{Names: view, Rules: newest}
+	}
+	return access.Baseline{Names: view, Rules: view}
+}
+
+// watchScan watches the scan of a table that was authorized in a catalog state.
+func (r *revocations) watchScan(ctx context.Context, view *catalog.State, t *catalog.Snapshot, cancel func(error)) {
+	if isRevocable(ctx) {
+		start := baselineOf(ctx, view, r.catalog.View())
+		r.watch(authorized{ctx, func() []wire.Read { return start.TableReads(ctx, t) }, cancel})
+	}
+}
+
+// watchName watches the read of a view or system table, which is materialized during planning. cancel is nil if the plan is not run.
+func (r *revocations) watchName(ctx context.Context, view *catalog.State, name string, cancel func(error)) {
+	if cancel != nil && isRevocable(ctx) {
+		start := baselineOf(ctx, view, r.catalog.View())
+		r.watch(authorized{ctx, func() []wire.Read { return start.Reads(ctx, []string{name}) }, cancel})
+	}
+}
+
+// watchStatement watches a client's query, whose result may outlast its scans, and answers wire.ReadsHeader. For a write it only sets
+// p.watchResult, because a commit must not be canceled. newest is the newest committed state before planning.
+func (s *queries) watchStatement(ctx context.Context, p *prepared, c cached, newest *catalog.State, cancel func(error), stream grpc.ServerStream) (err error) {
+	if !isRevocable(ctx) || auth.IsDelegated(ctx) {
+		return nil
+	}
+	names := sourceNames(*p, c)
+	if len(names) == 0 {
+		return nil
+	}
+	view := s.engine.Catalog.ViewIn(ctx)
+	if slices.ContainsFunc(names, needsQuorum) {
+		view, err = s.state(ctx)
+	}
+	if err != nil {
+		return err
+	}
+
+	start := baselineOf(ctx, view, newest)
+	reads := func() []wire.Read { return start.Reads(ctx, names) }
+	if p.Change == nil {
+		s.revocations.watch(authorized{ctx, reads, cancel})
+	} else {
+		p.watchResult = func() error {
+			s.revocations.watch(authorized{ctx, reads, cancel})
+			return access.CheckReads(ctx, s.engine.Catalog.View(), reads())
+		}
+	}
+	if headerOf(ctx, wire.ReadsHeader) == "" {
+		return nil
+	}
+	text, err := json.Marshal(wire.ReadList{Reads: reads()})
+	if err != nil {
+		return err
+	}
+	return stream.SetHeader(metadata.Pairs(wire.ReadsHeader, string(text)))
+}
+
+// sourceNames returns the names of the tables and views whose rows a statement may return.
+func sourceNames(p prepared, c cached) (names []string) {
+	switch {
+	case c.query != nil:
+		return c.query.Inputs
+	case p.Query != nil && p.Refusal == nil:
+		return []string{p.Query.Table}
+	case p.Refusal != nil || p.Change != nil && p.Change.Returning != nil:
+		for _, t := range syntax.First(p.Source.SQL).Tables() {
+			names = append(names, cmp.Or(copy.TableOf(t.Name), wire.JoinName(t.Schema, t.Name)))
+		}
+	}
+	return names
+}
+
+// needsQuorum is false for system.queries, pg_stat_activity and the like, which help to diagnose a cluster without a quorum.
+func needsQuorum(name string) bool {
+	return !wire.IsSystemTable(name) && !strings.HasPrefix(name, "pg_")
+}
+
+// isDiagnostic reports whether a statement reads only sources that need no quorum. Access to an audit log can be revoked, so it needs one.
+func isDiagnostic(p prepared, c cached) bool {
+	names := sourceNames(p, c)
+	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool {
+		folded := strings.ToLower(name)
+		return needsQuorum(name) || folded == wire.AuditTable || wire.IsRestoredAudit(folded)
+	})
+}
+
+type withoutQuorumKey struct{}
+
+// withoutQuorum returns a context whose result is sent even if the node is cut off.
+func withoutQuorum(ctx context.Context) context.Context {
+	return context.WithValue(ctx, withoutQuorumKey{}, true)
+}
+
+// mustConfirmQuorum reports whether a long result depends on a current catalog.
+func mustConfirmQuorum(ctx context.Context) bool {
+	return isRevocable(ctx) && ctx.Value(withoutQuorumKey{}) == nil
+}
+
+func (r *revocations) watch(a authorized) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.running = append(r.running, a)
+	if len(r.running) == 1 {
+		time.AfterFunc(wire.ReadCheckInterval, r.check)
+	}
+}
+
+func (r *revocations) check() {
+	r.mu.Lock()
+	r.running = slices.DeleteFunc(r.running, func(a authorized) bool { return a.ctx.Err() != nil })
+	running := slices.Clone(r.running)
+	if len(running) > 0 {
+		time.AfterFunc(wire.ReadCheckInterval, r.check)
+	}
+	r.mu.Unlock()
+
+	for _, a := range running {
+		if err := access.CheckReads(a.ctx, r.catalog.View(), a.reads()); err != nil {
+			a.cancel(err)
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package flight
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/port/flight/activity"
+)
+
+// grants shows roles and access rules.
+type grants struct{ catalog *replica.Catalog }
+
+func (s grants) register(h handlers) {
+	handle(h, wire.ActionRights, s.list)
+	handle(h, wire.ActionExplainAccess, s.explain)
+	handle(h, wire.ActionCheckReads, s.checkReads)
+}
+
+func (s grants) checkReads(ctx context.Context, req wire.ReadList) (wire.None, error) {
+	view, err := s.catalog.Read(ctx)
+	if err != nil {
+		return wire.None{}, err
+	}
+	return wire.None{}, access.CheckReads(ctx, view, req.Reads)
+}
+
+func (s grants) list(ctx context.Context, _ wire.None) (wire.RightsList, error) {
+	view, err := s.catalog.Read(ctx)
+	if err != nil {
+		return wire.RightsList{}, err
+	}
+	var objects []rights.Object
+	for _, name := range append([]string{wire.Public}, access.Schemas(ctx, view)...) {
+		objects = append(objects, rights.Object{Type: "schema", Name: name, Rules: view.Rights.Schema(name)})
+	}
+	for _, t := range access.Tables(ctx, view, access.Describe) {
+		objects = append(objects, rights.Object{Type: "table", Name: t.Name, Rules: t.Rules, Columns: t.Schema})
+	}
+	for _, v := range access.Views(ctx, view) {
+		objects = append(objects, rights.Object{Type: "view", Name: v.Name, Rules: v.Rules})
+	}
+	if view.Rights.Audit != nil && access.CheckReadsAudit(ctx, view) == nil {
+		objects = append(objects, rights.Object{Type: "table", Name: wire.AuditTable, Rules: view.Rights.Audit})
+	}
+	return view.Rights.List(access.Caller(ctx, view), objects), nil
+}
+
+func (s grants) explain(ctx context.Context, req wire.ExplainAccess) (wire.Access, error) {
+	view, err := s.catalog.Read(ctx)
+	if err != nil {
+		return wire.Access{}, err
+	}
+	o := rights.Object{Name: req.Table}
+	if v, ok := access.View(ctx, view, req.Table); ok {
+		o.Rules = v.Rules
+		o.AsCaller = !v.AsOwner
+	} else if t, err := access.Resolve(ctx, view, req.Table, expr.At{}, access.Describe); err == nil {
+		o.Rules = t.Rules
+		o.Columns = t.Schema
+	} else {
+		return wire.Access{}, err
+	}
+
+	who := access.Caller(ctx, view)
+	if req.User != who.User && !who.Owns(o.Rules) {
+		return wire.Access{}, rights.Denied("permission denied: %s must be the owner of %q to see the access of other users", who.User, o.Name).
+			WithHint("tarn access explain %s %s", who.User, o.Name)
+	}
+	if req.User != who.User {
+		who, err = subjectNamed(view, req.User)
+	}
+	return view.Rights.Explain(who, o), err
+}
+
+// subjectNamed returns the subject of a user, a built-in role, or a token or certificate.
+func subjectNamed(view *catalog.State, name string) (rights.Subject, error) {
+	if who := view.Rights.Subject(name, credential.Role(name)); who.Roles != nil {
+		return who, nil
+	}
+	for _, t := range slices.Backward(view.Trust().AccessTokens()) {
+		if t.Name == name {
+			return view.Rights.Subject(name, t.Role), nil
+		}
+	}
+	for _, c := range view.Trust().ClientCertificates() {
+		if c.Name == name && !c.Revoked {
+			return view.Rights.Subject(name, c.Role), nil
+		}
+	}
+	return rights.Subject{}, fault.Errorf(fault.InvalidArgument, "there is no role, token or certificate %q", name).WithHint("SHOW ROLES, or tarn token list")
+}
+
+// limitsOf returns the limits of the caller's roles.
+func (s *queries) limitsOf(ctx context.Context) wire.Limits {
+	view := s.engine.Catalog.View()
+	if len(view.Rights.Roles) == 0 {
+		return wire.Limits{}
+	}
+	return view.Rights.Limits(access.Caller(ctx, view))
+}
+
+// enforceLimits rejects a statement beyond the caller's max_concurrent_queries, and cancels it after its statement_timeout. Call stop
+// when the statement ends.
+func (s *queries) enforceLimits(ctx context.Context, q *activity.Query, cancel context.CancelCauseFunc) (stop func() bool, err error) {
+	l := s.limitsOf(ctx)
+	if l.Queries > 0 && s.registry.Preceding(q) >= l.Queries {
+		err = fault.Errorf(fault.LimitExceeded, "%s has reached max_concurrent_queries (%d) on this node", userOf(ctx), l.Queries).
+			WithHint("try again later; tarn queries list")
+	}
+	if l.Timeout == 0 {
+		return func() bool { return false }, err
+	}
+	return time.AfterFunc(l.Timeout, func() {
+		cancel(fault.Errorf(fault.DeadlineExceeded, "the statement took longer than %v, the statement_timeout of %s", l.Timeout, userOf(ctx)).WithHint("SHOW ROLES"))
+	}).Stop, err
+}

@@ -1,0 +1,147 @@
+package flight
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/port/flight/filesizes"
+	"github.com/tarnlake/tarn/daemon/port/flight/filtered"
+	"github.com/tarnlake/tarn/daemon/port/flight/history"
+)
+
+// segments describes and verifies the segments of tables.
+type segments struct {
+	engine  *engine.Engine
+	queries *queries
+	cluster string // UUID
+
+	filtered *filtered.Service
+}
+
+func (s *segments) register(h handlers) {
+	s.filtered = filtered.New(func(ctx context.Context, view *catalog.State, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+		return s.queries.rows(withState(ctx, view), q)
+	}, s.queries.scanUnrestricted)
+	s.queries.filtered = s.filtered
+	handle(h, wire.ActionSegments, s.segments)
+	handle(h, wire.ActionSegment, s.verify)
+	handle(h, wire.ActionLayout, s.layout)
+	handle(h, wire.ActionKeep, s.keepVersions)
+
+	ledgers := history.Service{Cluster: s.cluster, Read: s.engine.Catalog.Read, Open: s.engine.Readers.OpenSegment, Filtered: s.filtered}
+	handle(h, wire.ActionLedger, ledgers.Ledger)
+	handle(h, wire.ActionStored, func(ctx context.Context, req wire.GetStored) (wire.StoredList, error) {
+		if _, err := s.queries.auditor.recordDownload(ctx, wire.AuditDownload{Table: req.Table}); err != nil { // zone maps have values
+			return wire.StoredList{}, err
+		}
+		return ledgers.Stored(ctx, req)
+	})
+	handle(h, wire.ActionDeleted, ledgers.Deleted)
+	watcher{s.engine.Catalog, ledgers, s.queries.auditor}.register(h)
+}
+
+func (s *segments) segments(ctx context.Context, req wire.GetTable) (wire.SegmentList, error) {
+	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Name, req.At)
+	if err != nil {
+		return wire.SegmentList{}, err
+	}
+
+	t, err := access.Resolve(ctx, view, req.Name, at, access.Read)
+	if err == nil {
+		err = s.queries.auditor.recordPartitions(ctx, view, t)
+	}
+	if err != nil {
+		return wire.SegmentList{}, err
+	}
+
+	commits, err := view.History(t.Name)
+	if err != nil {
+		return wire.SegmentList{}, err
+	}
+
+	all := t.Segments()
+	list := wire.SegmentList{Version: int64(t.Version), Segments: describeSegments(t, commits, all)}
+	for i, seg := range all {
+		list.Segments[i].Path = s.engine.Shards.Path(view, seg.ID)
+	}
+	return list, nil
+}
+
+// describeSegments converts segments of t to their API form, without paths.
+func describeSegments(t *catalog.Snapshot, commits []catalog.Commit, segments []*catalog.Segment) []wire.Segment {
+	all := make([]wire.Segment, len(segments))
+	for i, seg := range segments {
+		all[i] = filesizes.Describe(t, seg)
+		all[i].Committed = committed(commits, seg.Since())
+	}
+	return all
+}
+
+// committed returns the commit time of a version. For a version that has expired, or that a clone has from its source, it returns the time
+// of the next retained version.
+func committed(history []catalog.Commit, v catalog.Version) time.Time {
+	i, _ := slices.BinarySearchFunc(history, v, func(c catalog.Commit, v catalog.Version) int { return cmp.Compare(c.Version, v) })
+	return history[i].Time
+}
+
+// layout returns a segment's per-block row counts and sizes, for clients that present it as a Parquet, Arrow or text file.
+// layout forbids the caching of layouts in an encrypted lake, because they have values of rows and clients cache them in files.
+func (s *segments) layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
+	layout, err := s.measure(ctx, req)
+	layout.Measured = layout.Measured && s.engine.Shards.Keys == nil
+	return layout, err
+}
+
+func (s *segments) measure(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
+	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Table, req.At)
+	if err != nil {
+		return wire.Layout{}, err
+	}
+	t, err := access.Query(ctx, view, &expr.Query{Table: req.Table, At: at, Segments: []string{req.Segment}, Stored: req.Stored, RestrictionID: &req.Restriction})
+	if err != nil {
+		return wire.Layout{}, err
+	}
+	s.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true) // the rows are read next
+	switch f, err := s.filtered.Open(ctx, view, t); {
+	case err != nil:
+		return wire.Layout{}, err
+	case f != nil:
+		return f.Layout(ctx, req.Segment, req.Text)
+	}
+
+	segments, err := t.Named([]string{req.Segment})
+	if err != nil {
+		return wire.Layout{}, err
+	}
+	source := filesizes.Source{Open: s.engine.Readers.OpenSegment, Rows: s.queries.rows}
+	if req.Text {
+		return source.Text(ctx, t, segments[0])
+	}
+	if err := s.queries.auditor.recordColumns(ctx, view, t, func(int32) bool { return true }); err != nil { // it has the bounds of each block
+		return wire.Layout{}, err
+	}
+	return source.Columns(ctx, t, segments[0])
+}
+
+func (s *segments) keepVersions(ctx context.Context, req wire.KeepVersions) (wire.None, error) {
+	if len(req.Versions) > wire.MaxKeepVersions {
+		return wire.None{}, fault.Errorf(fault.LimitExceeded, "%d versions to keep; the limit is %d", len(req.Versions), wire.MaxKeepVersions)
+	}
+	for _, v := range req.Versions {
+		at := expr.At{Table: v.Table, Version: v.Version}
+		if t, err := access.Resolve(ctx, s.engine.Catalog.View(), "", at, access.Pin); err == nil { // otherwise the version has already expired
+			s.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true)
+		}
+	}
+	return wire.None{}, nil
+}

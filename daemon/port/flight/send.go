@@ -1,0 +1,143 @@
+package flight
+
+import (
+	"context"
+	"errors"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/query/ordered"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"google.golang.org/grpc/metadata"
+)
+
+// maxSend limits a sent message, because many clients accept at most 4 MiB.
+const maxSend = 3 << 20
+
+// suspectSendTimeout is the send timeout for calls that may have crashed a node. It is short, because they run one at a time.
+const suspectSendTimeout = 10 * time.Second
+
+// sendLimits are a node's limits for the results of clients.
+type sendLimits struct {
+	timeout     time.Duration                                 // of each send
+	readCatalog func(context.Context) (*catalog.State, error) // a linearizable read; nil: results need no quorum
+}
+
+// betweenNodes has no limits, because the receiving node applies them to its own client.
+var betweenNodes = sendLimits{timeout: math.MaxInt64}
+
+// sender limits the duration of each send on a stream. A client that starts a scan and
+// stops reading holds memory that other queries need. It is not safe for concurrent use.
+type sender struct {
+	sendLimits
+	ctx       context.Context
+	end       context.CancelCauseFunc
+	sent      int       // bytes
+	confirmed time.Time // when the local catalog was last known to be current
+}
+
+// sendRows calls run, which sends rows on the stream of a call, and returns its error. end cancels ctx. If the node calls end,
+// because a send exceeds its timeout or other queries need the memory, a blocked send is abandoned and sendRows returns the reason.
+// The caller must then end the gRPC call at once, which unblocks the send.
+func (l sendLimits) sendRows(ctx context.Context, end context.CancelCauseFunc, run func(*sender) error) error {
+	if isSuspect(ctx) {
+		l.timeout = min(l.timeout, suspectSendTimeout)
+	}
+	err := run(&sender{sendLimits: l, ctx: ctx, end: end, confirmed: time.Now()})
+	if reason := endReason(ctx); err != nil && reason != nil {
+		return reason
+	}
+	return err
+}
+
+// confirmQuorum updates the local catalog during a long result, at most once in wire.ReadCheckInterval. A node that is cut off would
+// otherwise miss a revocation. The result pauses during an election, and fails with fault.Unavailable if there is no quorum.
+func (s *sender) confirmQuorum() error {
+	now := time.Now()
+	if s.readCatalog == nil || now.Sub(s.confirmed) < wire.ReadCheckInterval || !mustConfirmQuorum(s.ctx) {
+		return nil
+	}
+	s.confirmed = now
+	_, err := s.readCatalog(replica.OutsideTransaction(s.ctx))
+	return err
+}
+
+// maxBuffered is the size in bytes up to which gRPC buffers a response without waiting for the client.
+const maxBuffered = 16 << 10
+
+// send calls write, which sends a message of the given size in bytes, and ends the query if that exceeds the send timeout. An
+// abandoned write continues in the background, so its message must stay valid.
+func (s *sender) send(bytes int, write func() error) error {
+	s.sent += bytes
+	if s.sent <= maxBuffered {
+		return write()
+	}
+	if err := s.confirmQuorum(); err != nil {
+		return err
+	}
+
+	timer := time.AfterFunc(s.timeout, func() {
+		s.end(fault.Errorf(fault.DeadlineExceeded, "the client received nothing for %v; the scan was ended to free its memory", s.timeout).
+			WithHint("read results without pauses, or raise --send-timeout of the node"))
+	})
+	defer timer.Stop()
+	done := make(chan error, 1)
+	go func() { done <- ordered.Guarded(write) }()
+
+	select {
+	case err := <-done:
+		return err
+	case <-s.ctx.Done():
+	}
+	if reason := endReason(s.ctx); reason != nil {
+		return reason
+	}
+	return <-done // the client has left, and write returns soon
+}
+
+// endReason returns the error with which the node has ended a call, or nil.
+func endReason(ctx context.Context) error {
+	if reason, ok := errors.AsType[*fault.Error](context.Cause(ctx)); ok {
+		return reason
+	}
+	return nil
+}
+
+// timedStream sends messages of type wire.Encoded with the timeout of a sender.
+type timedStream struct {
+	out    *sender
+	stream flight.FlightService_DoGetServer
+}
+
+// SendMsg is like the method of grpc.ServerStream.
+func (s timedStream) SendMsg(m any) error {
+	return s.out.send(m.(wire.Encoded).Data.Len(), func() error { return s.stream.SendMsg(m) })
+}
+
+func sendPart(w *wire.BatchWriter, part scan.Part) error {
+	if part.Batch == nil {
+		return w.WriteBlock(wire.Block{Rows: part.Rows, Pages: part.Pages, Mask: part.Mask, Dictionaries: part.Dictionaries})
+	}
+	return sendBatch(w, part.Batch)
+}
+
+func sendBatch(w *wire.BatchWriter, batch arrow.RecordBatch) error {
+	for part := range wire.Slices(batch, maxSend) {
+		if err := w.Write(part, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sendVersion tells the client which table version it reads; 0 if the result cannot be read again at one version.
+func sendVersion(stream flight.FlightService_DoGetServer, version int64) error {
+	return stream.SetHeader(metadata.Pairs(wire.VersionHeader, strconv.FormatInt(version, 10)))
+}

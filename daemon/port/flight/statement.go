@@ -1,0 +1,254 @@
+package flight
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/port/flight/activity"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/service/archive"
+	"github.com/tarnlake/tarn/daemon/service/task"
+	"github.com/tarnlake/tarn/daemon/sql/statement"
+	"github.com/tarnlake/tarn/internal/receive"
+	"github.com/tarnlake/tarn/internal/sql"
+	"google.golang.org/grpc/metadata"
+)
+
+// statements runs SQL statements that change tables.
+type statements struct {
+	engine        *engine.Engine
+	tables        *tables
+	queries       *queries
+	transactions  *transactions
+	archiver      *archive.Archiver
+	memory        *receive.Memory
+	meters        *Meters
+	metrics       *metrics
+	sending       sendLimits
+	checkLogSpace func() error
+	scheduler     *task.Scheduler
+}
+
+// change runs a SQL statement that changes tables, and sends its row count or its RETURNING rows. watchResult may be nil.
+func (s *statements) change(parsed *sql.Statement, watchResult func() error, stream flight.FlightService_DoGetServer) error {
+	ctx, sent, err := sentAs(stream.Context(), parsed.Source.ID)
+	if err != nil {
+		return err
+	}
+	end, err := beginWrite(ctx)
+	if err != nil {
+		return err
+	}
+	end = sync.OnceFunc(end)
+	defer end()
+	c := parsed.Change
+	ctx = audit.WithQuery(ctx, redacted(parsed.Source.SQL))
+
+	kept := s.memory.Keep(ctx)
+	defer kept.Close()
+	wanted := ctx
+	if c.Modified() != "" { // skipping archived rows would change the result, and they cannot be restored while the statement blocks merges
+		ctx = withArchived(ctx, wire.ArchivedFail)
+	}
+	node := s.runner(ctx)
+	node.Source = parsed.Source
+	node.Keep = kept.Add
+	isKnown := s.engine.Catalog.ViewIn(ctx).HasStatement(sent.Producer)
+	receipt, err := node.Run(ctx, c, sent)
+	for try := 0; fault.IsCode(err, fault.Archived) && archivedOf(wanted) == wire.ArchivedRestore && try < 3; try++ {
+		if needed, is := errors.AsType[*scan.ArchivedError](err); is {
+			if fault.IsCode(s.orHeld(ctx, c.Modified(), err), fault.Held) {
+				break
+			}
+			if _, err := s.archiver.RestoreSegments(ctx, needed.Segments, archive.DefaultFor, true, s.meters.Of(ctx)); err != nil {
+				return err
+			}
+			receipt, err = node.Run(ctx, c, sent)
+			continue
+		}
+		receipt, err = node.Run(wanted, c, sent) // tarn-sqld requests the rows, which are restored by now
+	}
+	if err != nil {
+		s.transactions.abort(ctx, err) // also if the client has canceled the statement
+		return s.fenceKilled(ctx, sent.BatchID, s.orHeld(ctx, c.Modified(), err))
+	}
+
+	if c.AlterTask != nil {
+		s.scheduler.Wake.Send()
+	}
+	if receipt != nil {
+		isKnown = receipt.Duplicate
+	}
+	if isReplay := isKnown && sent.Waited > 0; isReplay || !node.DryRun && replica.TransactionOf(ctx) == nil {
+		activity.Of(ctx).SetCommitted(isReplay)
+	}
+	if isExport := c.Copy != nil && c.Copy.Query != ""; receipt != nil && !receipt.Duplicate && !isExport {
+		s.metrics.committed(receipt.Rows)
+	}
+	end() // the client may leave the result unread
+	found, batches, err := node.Result(ctx, receipt)
+	if err == nil && watchResult != nil {
+		err = watchResult()
+	}
+	if err == nil {
+		err = s.sending.sendResult(ctx, stream, withCommand(found, parsed, node.Notice), batches...)
+	}
+	if err == nil || node.DryRun || replica.TransactionOf(ctx) != nil {
+		return err
+	}
+	return fault.ResultLost(err)
+}
+
+// bindCreate evaluates the defaults in a client's table definition. Only CREATE MATERIALIZED VIEW may define a view.
+func (s *statements) bindCreate(ctx context.Context, req wire.CreateTable) error {
+	if req.Options.View != nil {
+		return fault.Errorf(fault.InvalidArgument, "the option view cannot be set").WithHint("CREATE MATERIALIZED VIEW")
+	}
+	return s.runner(ctx).BindDefaults(ctx, req.Fields)
+}
+
+// register also handles the actions that may have defaults, whose SQL the node must evaluate first.
+func (s *statements) register(h handlers) {
+	handle(h, wire.ActionResolve, s.resolveWrite)
+	handle(h, wire.ActionCreateTable, func(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {
+		if err := s.bindCreate(ctx, req); err != nil {
+			return wire.TableInfo{}, err
+		}
+		return s.tables.createTable(ctx, req)
+	})
+	handle(h, wire.ActionAlterTable, func(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
+		req.ValidatedAt = 0
+		if err := s.runner(ctx).BindAlter(ctx, &req); err != nil {
+			return wire.TableInfo{}, err
+		}
+		return s.tables.alterTable(ctx, req)
+	})
+}
+
+// runner returns the executor for a call's SQL statement.
+func (s *statements) runner(ctx context.Context) *statement.Node {
+	return &statement.Node{
+		Ingester: s.engine.Ingester(), Query: s.queries.query, Scan: s.queries.rows,
+		Create: s.tables.createTable, CheckCreate: s.tables.checkCreate, Alter: s.tables.alterTable, Drop: s.tables.dropTable,
+		Clone: s.tables.cloneTable, Rollback: s.tables.rollbackTable, Undrop: s.tables.undropTable,
+		CheckView: s.tables.checkView, Atomically: s.atomically,
+		Services: statement.Services{
+			CopyFrom:           s.queries.external.Load,
+			CopyTo:             s.queries.external.Export,
+			CheckTask:          task.Check,
+			CreateMaterialized: s.queries.views.Create,
+			Refresh:            s.queries.views.Refresh,
+		},
+		Propose: func(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
+			return propose(ctx, s.engine.Catalog, cmd)
+		},
+		CheckCaller: checkWriter,
+		CheckSpace:  s.checkLogSpace,
+		DryRun:      headerOf(ctx, wire.DryRunHeader) != "",
+	}
+}
+
+// orHeld replaces an error about archived rows with a legal hold error if these rows are held, because restoring them would not
+// help.
+func (s *statements) orHeld(ctx context.Context, table string, err error) error {
+	needed, is := errors.AsType[*scan.ArchivedError](err)
+	if !is {
+		return err
+	}
+	view := s.engine.Catalog.View()
+	t, unknown := access.Resolve(ctx, view, table, expr.At{}, access.Write)
+	if unknown != nil || t.ID != needed.Table {
+		return err
+	}
+	return cmp.Or(view.CheckHeld(t.ID, needed.Segments), error(fault.FromError(err).WithHint("restore the archived rows: tarn tier restore %s --for 7d; or: --archived=restore", table)))
+}
+
+// sentAs identifies a statement by the id that the client has assigned. The returned context has the id as a header.
+func sentAs(ctx context.Context, id string) (context.Context, wire.Sent, error) {
+	if id == "" { // the client will not send the statement again
+		return ctx, wire.Sent{}, nil
+	}
+	if err := checkStatementID(id); err != nil {
+		return ctx, wire.Sent{}, err
+	}
+
+	waited, _ := time.ParseDuration(headerOf(ctx, wire.WaitedHeader)) // absent in the first attempt
+	md, _ := metadata.FromIncomingContext(ctx)
+	md = md.Copy()
+	md.Set(wire.StatementHeader, id)
+	return metadata.NewIncomingContext(ctx, md), wire.Sent{BatchID: wire.BatchID{Producer: scoped(ctx, id), Seq: 1}, Waited: waited}, nil
+}
+
+// schema returns the serialized result schema of a statement that changes tables, without running it.
+func (s *statements) schema(ctx context.Context, parsed *sql.Statement) ([]byte, error) {
+	node := s.runner(ctx)
+	node.Source = parsed.Source
+	found, err := node.Schema(ctx, parsed.Change)
+	if err != nil {
+		return nil, err
+	}
+	return flight.SerializeSchema(withCommand(found, parsed, ""), memory.DefaultAllocator), nil
+}
+
+// withCommand labels a write's result schema, so that clients need not read SQL.
+func withCommand(result *arrow.Schema, parsed *sql.Statement, notice string) *arrow.Schema {
+	labels := map[string]string{wire.CommandKey: parsed.Verb}
+	if notice != "" {
+		labels[wire.NoticeKey] = notice
+	}
+	if parsed.Change.Returning == nil {
+		labels[wire.RowCountKey] = "true"
+	}
+	return arrow.NewSchema(result.Fields(), new(arrow.MetadataFrom(labels)))
+}
+
+// queryUnheld runs a query over the segments that are not under a legal hold.
+func (s *statements) queryUnheld(request wire.Forwarded, out flight.FlightService_DoGetServer) error {
+	q, err := sql.Parse(request.SQL)
+	if err != nil {
+		return err
+	}
+	request.Target.Resolve(q)
+	view := s.engine.Catalog.View()
+	t, err := access.Query(out.Context(), view, q)
+	if err != nil {
+		return err
+	}
+
+	candidates, err := scan.New(out.Context(), t, &expr.Query{Table: t.Name, Where: q.Where}, scan.Options{SkipArchived: true})
+	if err != nil {
+		return err
+	}
+	for _, seg := range candidates.Segments() {
+		if !view.IsHeld(t.ID, seg) {
+			q.Segments = append(q.Segments, seg.ID.String())
+		}
+	}
+	if len(q.Segments) == 0 { // an empty list would mean all segments
+		q.Limit = new(int64)
+	}
+
+	ctx, end := context.WithCancelCause(out.Context())
+	defer end(nil)
+	p := prepared{Statement: &sql.Statement{Query: q}}
+	p.plan, p.pinned, err = s.queries.plan(ctx, q, end)
+	if err != nil {
+		return err
+	}
+	return s.queries.run(ctx, end, p, new(atomic.Bool), out)
+}

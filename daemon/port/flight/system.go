@@ -1,0 +1,339 @@
+package flight
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
+	"github.com/tarnlake/tarn/daemon/port/flight/systable"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/internal/receive"
+)
+
+// system gives queries the tables of the schema system, as their caller may see them.
+type system struct {
+	queries    *queries
+	activities *activities
+	memory     *receive.Memory        // accounts for the rows in memory
+	tables     map[string]systemTable // by name
+}
+
+// systemTable is a table of the schema system.
+type systemTable struct {
+	schema *schema.Schema
+	rows   func(context.Context) (arrow.RecordBatch, error) // nil: the rows are stored in the lake
+}
+
+// computed returns a system table whose rows are computed for each query.
+func computed[T any](t *systable.Table[T], list func(context.Context) ([]T, error)) systemTable {
+	return systemTable{t.Schema, func(ctx context.Context) (arrow.RecordBatch, error) {
+		rows, err := list(ctx)
+		return t.Batch(rows), err
+	}}
+}
+
+// listed returns a function that runs an action without arguments, and selects the rows in its response.
+func listed[Response, T any](h handlers, action wire.Action[wire.None, Response], rows func(Response) []T) func(context.Context) ([]T, error) {
+	return func(ctx context.Context) ([]T, error) {
+		if !action.ByGrants {
+			if err := auth.CheckRole(ctx, action.Role, "this system table"); err != nil {
+				return nil, err
+			}
+		}
+		response, err := h[action.Name](ctx, []byte("{}"))
+		if err != nil {
+			return nil, err
+		}
+		return rows(response.(Response)), nil
+	}
+}
+
+// newSystem returns the system tables.
+func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.Memory) *system {
+	return &system{queries: q, activities: a, memory: memory, tables: map[string]systemTable{
+		wire.QueryLogTable:          {schema: systable.QueryLog.Schema},
+		wire.AuditTable:             {schema: systable.Audit.Schema},
+		wire.MetricsTable:           {schema: systable.Metrics.Schema},
+		"system.queries":            computed(systable.Queries, listed(h, wire.ActionQueries, func(l wire.QueryList) []wire.RunningQuery { return l.Queries })),
+		"system.sessions":           computed(systable.Sessions, listed(h, wire.ActionSessions, func(l wire.SessionList) []wire.OpenSession { return l.Sessions })),
+		"system.jobs":               computed(systable.Jobs, listed(h, wire.ActionJobs, func(l wire.JobList) []wire.Job { return l.Jobs })),
+		"system.nodes":              computed(systable.Nodes, listed(h, wire.ActionNodes, func(l wire.NodeList) []wire.Node { return l.Nodes })),
+		"system.disks":              computed(systable.Disks, listed(h, wire.ActionDisks, func(l wire.DiskList) []wire.Disk { return l.Disks })),
+		"system.tables":             computed(systable.Tables, listed(h, wire.ActionListTables, func(l wire.TableList) []wire.TableInfo { return l.Tables })),
+		"system.buckets":            computed(systable.Buckets, q.listBuckets),
+		"system.roles":              computed(systable.Roles, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.RoleInfo { return l.Roles })),
+		"system.grants":             computed(systable.Grants, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.GrantInfo { return l.Grants })),
+		"system.policies":           computed(systable.Policies, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.PolicyInfo { return l.Policies })),
+		"system.tags":               computed(systable.Tags, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.TagInfo { return l.Tags })),
+		"system.masks":              computed(systable.Masks, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.MaskInfo { return l.Masks })),
+		"system.topics":             computed(systable.Topics, q.streams.partitions),
+		"system.consumer_offsets":   computed(systable.ConsumerOffsets, q.streams.offsets),
+		"system.change_feeds":       computed(systable.ChangeFeeds, q.streams.changeFeeds),
+		"system.webhooks":           computed(systable.Webhooks, listed(h, wire.ActionWebhooks, func(l wire.WebhookList) []wire.WebhookInfo { return l.Webhooks })),
+		"system.copy_jobs":          computed(systable.CopyJobs, q.external.Jobs),
+		"system.materialized_views": computed(systable.MaterializedViews, q.materializedViews),
+		"system.tasks":              computed(systable.Tasks, q.tasks),
+		"system.task_history":       computed(systable.TaskHistory, q.taskHistory),
+		"system.replication":        computed(systable.Replication, q.replications),
+		"system.subjects":           computed(systable.Subjects, func(ctx context.Context) ([]systable.SchemaVersion, error) { return listSubjects(ctx, c) }),
+		"system.partitions":         computed(systable.Partitions, q.partitions),
+		"system.positions":          computed(systable.Positions, q.positions),
+		"system.purges":             computed(systable.Purges, listed(h, wire.ActionReceipts, systable.PurgeSteps)),
+		"system.backups":            computed(systable.Backups, func(ctx context.Context) ([]systable.Backup, error) { return listBackups(ctx, c) }),
+	}}
+}
+
+// has reports whether a name belongs to a system table.
+func (s *system) has(name string) bool { return s.schemaOf(strings.ToLower(name)) != nil }
+
+// schemaOf returns the columns of a system table, or nil.
+func (s *system) schemaOf(name string) *schema.Schema {
+	if wire.IsRestoredAudit(name) && slices.Contains(s.queries.engine.Catalog.View().RestoredAuditLogs(), name) {
+		name = wire.AuditTable
+	}
+	return s.tables[name].schema
+}
+
+// systemRows is a system table as one caller sees it: a stored snapshot, or an empty snapshot and rows in memory.
+type systemRows struct {
+	*catalog.Snapshot
+	batches     []arrow.RecordBatch
+	restriction *expr.Restriction // of the stored snapshot; nil: none
+}
+
+func (r systemRows) isStored() bool { return r.ID != 0 }
+
+// empty returns a system table without rows.
+func (s *system) empty(name string) (systemRows, error) {
+	name = strings.ToLower(name)
+	columns := s.schemaOf(name)
+	if columns == nil {
+		return systemRows{}, fault.Errorf(fault.TableNotFound, "table %q does not exist", name).
+			WithHint("the system tables are %s", strings.Join(slices.Sorted(maps.Keys(s.tables)), ", "))
+	}
+	return systemRows{Snapshot: &catalog.Snapshot{Name: name, Schema: columns, Schemas: map[int]*schema.Schema{columns.ID: columns}}}, nil
+}
+
+// read returns the rows of a system table. Only a stored snapshot has versions.
+func (s *system) read(ctx context.Context, name string, at expr.At) (systemRows, error) {
+	r, err := s.empty(name)
+	if err != nil {
+		return r, err
+	}
+	if compute := s.tables[r.Name].rows; compute != nil {
+		batch, err := compute(ctx)
+		r.batches = append(r.batches, batch)
+		return r, cmp.Or(err, s.keep(ctx, batch))
+	}
+
+	if r.Name == wire.AuditTable || wire.IsRestoredAudit(r.Name) {
+		return s.readAudit(ctx, r, at)
+	}
+	if r.Name == wire.MetricsTable {
+		if err := auth.CheckRole(ctx, auth.Reader, r.Name); err != nil {
+			return r, err
+		}
+	}
+	stored, err := s.stored(ctx, r.Name, at)
+	switch {
+	case fault.IsCode(err, fault.TableNotFound): // nothing was written yet
+		return r, nil
+	case err != nil:
+		return r, err
+	case r.Name == wire.QueryLogTable && !viewerOf(ctx).IsAdmin:
+		r.restriction = &expr.Restriction{Where: expr.New(expr.Eq, expr.Col("user_name"), expr.Lit(expr.String, userOf(ctx)))}
+	}
+	r.Snapshot = stored
+	return r, nil
+}
+
+// keep reserves the memory of a batch until the call ends.
+func (s *system) keep(call context.Context, batch arrow.RecordBatch) error {
+	lease := s.memory.Keep(call)
+	context.AfterFunc(call, lease.Close)
+	if !lease.Add(schema.BatchBytes(batch)) {
+		return fault.Errorf(fault.LimitExceeded, "not enough memory for the rows of a system table or a view").
+			WithHint("run fewer queries at once, or raise --memory-limit of the node")
+	}
+	return nil
+}
+
+// stored returns a version of a stored system table, whatever the caller's role. For the newest version, all nodes first write
+// their buffered rows.
+func (s *system) stored(call context.Context, name string, at expr.At) (*catalog.Snapshot, error) {
+	at.Table = ""
+	if at == (expr.At{}) {
+		s.activities.broadcast(call, activityRequest{Flush: name})
+	}
+	return resolveStored(s.newest(call), name, at)
+}
+
+// resolveStored returns a version of a stored system table, with the node's own rights.
+func resolveStored(view *catalog.State, name string, at expr.At) (*catalog.Snapshot, error) {
+	return access.Resolve(auth.AsNode(context.Background()), view, name, at, access.Read)
+}
+
+// newest returns the newest catalog state, outside the call's transaction. Without a quorum it returns the state that this node has.
+func (s *system) newest(call context.Context) *catalog.State {
+	ctx, cancel := detached(call, activityTimeout)
+	defer cancel()
+	if view, err := s.queries.engine.Catalog.Read(ctx); err == nil {
+		return view
+	}
+	return s.queries.engine.Catalog.View()
+}
+
+// collect runs a query on a stored system table. The memory of its result is reserved until the call ends.
+func (s *system) collect(ctx context.Context, t *catalog.Snapshot, q *expr.Query) (batches []arrow.RecordBatch, _ error) {
+	q.Table = t.Name
+	p, err := scan.New(ctx, t, q, scan.Options{MemoryBytes: s.queries.scanMemory.Limit(), Pool: s.queries.scanMemory, User: userOf(ctx)})
+	if err != nil {
+		return nil, err
+	}
+	defer s.queries.engine.InUse.Begin(p.Version())(false)
+	for batch, err := range p.Run(ctx, s.queries.engine.Readers) {
+		if err == nil {
+			err = s.keep(ctx, batch)
+		}
+		if err != nil {
+			return nil, err
+		}
+		batch.Retain()
+		batches = append(batches, batch)
+	}
+	return batches, nil
+}
+
+// plan is queries.plan for a system table. It pins q to the version that it reads.
+func (s *system) plan(ctx context.Context, q *expr.Query, evict func(error)) (*scan.Plan, error) {
+	r, err := s.empty(q.Table)
+	if err == nil && evict != nil { // otherwise the plan is not run
+		r, err = s.read(ctx, q.Table, q.At)
+	}
+	switch hasVersion := q.At.IsPinned(); {
+	case err != nil:
+		return nil, err
+	case hasVersion && evict != nil && !r.isStored() || q.Except != (expr.At{}) || q.Stored != 0 || len(q.Segments) > 0:
+		return nil, fault.Errorf(fault.Unsupported, "%s has no old versions and no segments", r.Name).WithHint("query its current rows")
+	}
+
+	q.At = expr.At{Version: int64(r.Version)}
+	q.Restriction = r.restriction
+	opts := s.queries.scanOptions(ctx, evict)
+	if r.isStored() {
+		return scan.New(ctx, r.Snapshot, q, opts)
+	}
+	return scan.NewInMemory(ctx, r.Snapshot, r.batches, q, opts)
+}
+
+// describe returns a system table's columns and its number of rows, which tarn-sqld uses for count(*).
+func (s *system) describe(ctx context.Context, name string) (wire.TableInfo, error) {
+	r, err := s.read(ctx, name, expr.At{})
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	if r.restriction != nil {
+		return restrictedInfo(r.Snapshot), nil
+	}
+	info := tableInfo(r.Snapshot)
+	for _, batch := range r.batches {
+		info.Rows += batch.NumRows()
+	}
+	return info, nil
+}
+
+// listBuckets returns the rows of system.buckets. Unlike the action, it also works in a transaction.
+func (s *queries) listBuckets(ctx context.Context) ([]wire.Bucket, error) {
+	list, err := s.buckets.List(ctx, wire.None{})
+	return list.Buckets, err
+}
+
+// replications returns the rows of system.replication.
+func (s *queries) replications(ctx context.Context) ([]syncstate.Row, error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return syncstate.Rows(view, access.Caller(ctx, view), s.engine.Catalog.Now()), nil
+}
+
+// partitions returns the rows of system.partitions.
+func (s *queries) partitions(ctx context.Context) (rows []systable.Partition, _ error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range access.Tables(ctx, view, access.Read) {
+		if err := s.auditor.recordPartitions(ctx, view, t); err != nil {
+			return nil, err
+		}
+		positions := map[[2]string]int{} // in rows, by partition and tier
+		for seg := range t.All() {
+			key := [2]string{t.PartitionText(seg.Partition), "vault"}
+			if at, ok := view.Topology.Locate(seg.ID); ok {
+				key[1] = at.Group.Tier
+			}
+			if _, known := positions[key]; !known {
+				positions[key] = len(rows)
+				rows = append(rows, systable.Partition{Table: t.Name, Name: key[0], Tier: key[1]})
+			}
+			row := &rows[positions[key]]
+			row.Rows += seg.LiveRows()
+			row.Bytes += seg.Bytes + seg.DeletionBytes()
+			row.Segments++
+		}
+	}
+	return rows, ctx.Err()
+}
+
+// vaultTimeout limits the wait for the list of a vault's backups.
+const vaultTimeout = 10 * time.Second
+
+// listBackups returns the rows of system.backups, which only administrators see. A vault that cannot be read gets a row with the
+// problem.
+func listBackups(ctx context.Context, c Config) (rows []systable.Backup, _ error) {
+	if !viewerOf(ctx).IsAdmin {
+		return nil, nil
+	}
+	for _, vault := range backupVaults(c.Engine.Catalog.View()) {
+		limited, cancel := context.WithTimeout(ctx, vaultTimeout)
+		list, err := c.Backups.List(limited, wire.VaultName{Vault: vault})
+		cancel()
+		if err != nil {
+			list.Backups = []wire.Backup{{Problem: fault.FromError(err).Message}}
+		}
+		for _, b := range list.Backups {
+			rows = append(rows, systable.Backup{Backup: b, Vault: vault})
+		}
+	}
+	return rows, ctx.Err()
+}
+
+// backupVaults returns the vaults that the catalog knows.
+func backupVaults(view *catalog.State) (names []string) {
+	for _, v := range view.Vaults.All() {
+		if !v.Removed {
+			names = append(names, v.Name)
+		}
+	}
+	for _, s := range view.Vaults.Schedules() {
+		names = append(names, s.Vault)
+	}
+	if f := view.Following(); f != nil {
+		names = append(names, f.Vault)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

@@ -1,0 +1,274 @@
+package flight
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/service/matview"
+	"github.com/tarnlake/tarn/index"
+)
+
+// tables creates, changes and describes tables.
+type tables struct {
+	engine      *engine.Engine
+	queries     *queries  // reads the rows that a new constraint must hold for
+	fallback    *fallback // finds the columns of views
+	memoryLimit int64
+}
+
+func (s *tables) register(h handlers) {
+	handle(h, wire.ActionDropTable, s.dropTable)
+	handle(h, wire.ActionUndropTable, s.undropTable)
+	handle(h, wire.ActionRollback, s.rollbackTable)
+	handle(h, wire.ActionClone, s.cloneTable)
+	handle(h, wire.ActionListTables, s.listTables)
+	handle(h, wire.ActionTableSizes, s.listSizes)
+	handle(h, wire.ActionFindTables, s.findTables)
+	handle(h, wire.ActionGetTable, s.getTable)
+	handle(h, wire.ActionHistory, s.history)
+	handle(h, wire.ActionDiff, s.diffVersions)
+}
+
+func (s *tables) createTable(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {
+	if err := s.checkCreate(ctx, req); err != nil {
+		return wire.TableInfo{}, err
+	}
+	if err := s.checkRoom(catalog.SchemaBytes(req.Fields)); err != nil {
+		return wire.TableInfo{}, err
+	}
+	return s.commit(ctx, &catalog.CreateTable{CreateTable: req})
+}
+
+// commit proposes a change, and describes its table.
+func (s *tables) commit(ctx context.Context, c catalog.Change) (wire.TableInfo, error) {
+	r, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: c})
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	return s.describeResult(ctx, r)
+}
+
+// describeResult describes the table of a command's result as the caller sees it now. With IF NOT EXISTS it may be the table of
+// another user, and with a repeated statement id the table of another command.
+func (s *tables) describeResult(ctx context.Context, r catalog.Result) (wire.TableInfo, error) {
+	if r.Table == nil {
+		return wire.TableInfo{}, fault.Errorf(fault.InvalidArgument, "the statement id belongs to another command").
+			WithHint("send a new id in the header %s with each statement", wire.StatementHeader)
+	}
+	view := s.engine.Catalog.ViewIn(ctx)
+	if r.Duplicate && !access.Of(ctx, view, r.Table).IsVisible() {
+		return wire.TableInfo{}, fault.ResultLost(errors.New("your privileges on its table have been revoked since"))
+	}
+	return infoFor(ctx, view, r.Table), nil
+}
+
+func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
+	if err := cmp.Or(access.Authorize(ctx, req.Name, access.Alter), checkNewName(ctx, req.Name, req.RenameTo)); err != nil {
+		return wire.TableInfo{}, err
+	}
+	if req.Add != nil {
+		if err := checkZones(*req.Add); err != nil {
+			return wire.TableInfo{}, err
+		}
+		if err := checkTable(wire.CreateTable{Fields: []schema.Field{*req.Add}}); err != nil {
+			return wire.TableInfo{}, err
+		}
+	}
+	if req.Comment != nil {
+		if err := checkTable(wire.CreateTable{Options: wire.TableOptions{Comment: *req.Comment}}); err != nil {
+			return wire.TableInfo{}, err
+		}
+	}
+	if req.Widen != nil {
+		if to, err := schema.ParseType(req.Widen.Type); err == nil { // the catalog rejects others
+			if err := checkZones(schema.Field{Name: req.Widen.Column, Type: to}); err != nil {
+				return wire.TableInfo{}, err
+			}
+		}
+	}
+
+	if t, err := access.Resolve(ctx, s.engine.Catalog.View(), req.Name, expr.At{}, access.Alter); err == nil {
+		if err := checkChange(t, req); err != nil {
+			return wire.TableInfo{}, err
+		}
+		if changesColumns(req) {
+			if err := s.checkRoom(catalog.SchemaBytes(t.Schema.Fields)); err != nil {
+				return wire.TableInfo{}, err
+			}
+		}
+	}
+
+	if req.Options != nil {
+		if err := checkTable(wire.CreateTable{Options: *req.Options}); err != nil {
+			return wire.TableInfo{}, err
+		}
+		if err := s.checkStorageClass(ctx, req.Name, *req.Options); err != nil {
+			return wire.TableInfo{}, err
+		}
+	}
+
+	if typed, err := s.queries.streams.withFormat(ctx, req); err != nil {
+		return wire.TableInfo{}, err
+	} else if typed != nil {
+		return s.createTable(ctx, *typed)
+	}
+
+	r, err := s.proposeAlter(ctx, req)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	if r.Table == nil { // a view
+		return wire.TableInfo{Name: cmp.Or(req.RenameTo, req.Name)}, nil
+	}
+
+	return s.describeResult(ctx, r)
+}
+
+// checkNewName authorizes the new name of a table or view, if there is one. A permanent table cannot become temporary, because it
+// would then be dropped without a chance to undrop it.
+func checkNewName(ctx context.Context, name, to string) error {
+	if to == "" {
+		return nil
+	}
+	if wire.TemporarySchema(to) != wire.TemporarySchema(name) {
+		return fault.Errorf(fault.Unsupported, "%q cannot be moved into or out of a temporary schema", name).WithHint("copy it with CREATE TABLE … AS SELECT")
+	}
+	return access.Authorize(ctx, to, access.Alter)
+}
+
+// proposeAlter changes a table. It validates the rows against a new constraint first, and again if rows are added concurrently.
+func (s *tables) proposeAlter(ctx context.Context, req wire.AlterTable) (catalog.Result, error) {
+	const tries = 20
+	rows := &validation{s, map[catalog.SegmentID]bool{}}
+	for try := 1; ; try++ {
+		changed := req
+		if err := cmp.Or(s.checkNewKey(ctx, &changed), rows.run(ctx, &changed)); err != nil {
+			return catalog.Result{}, err
+		}
+		r, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: (*catalog.AlterTable)(&changed)})
+		if changed.ValidatedAt == req.ValidatedAt || try == tries || !fault.IsCode(err, fault.Conflict) {
+			return r, err
+		}
+	}
+}
+
+// checkNewKey checks that a new primary key is unique, and then sets ValidatedAt.
+func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) error {
+	if req.Options == nil || len(req.Options.PrimaryKey) == 0 {
+		return nil
+	}
+	t, err := resolve(ctx, s.engine.Catalog, req.Name, expr.At{}, access.Alter)
+	if err != nil || slices.Equal(t.Options.PrimaryKey, req.Options.PrimaryKey) {
+		return nil // the catalog reports the error
+	}
+	for _, name := range req.Options.PrimaryKey {
+		if i := t.Schema.Index(name); i < 0 || !index.Bounded(t.Schema.Fields[i].Type) {
+			return nil // likewise
+		}
+	}
+	req.ValidatedAt = int64(t.Version)
+	for seg := range t.InVaults() {
+		if seg.IsArchived() {
+			return fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
+		}
+	}
+	isKey := func(field int32) bool { return slices.Contains(req.Options.PrimaryKey, columnName(t, field)) }
+	if err := s.queries.auditor.recordColumns(ctx, s.engine.Catalog.ViewIn(ctx), t, isKey); err != nil { // the error quotes a duplicate
+		return err
+	}
+	return s.engine.Ingester().CheckKey(ctx, t, req.Options.PrimaryKey)
+}
+
+func (s *tables) dropTable(ctx context.Context, req wire.DropTable) (wire.None, error) {
+	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
+		return wire.None{}, err
+	}
+	drop := catalog.DropTable{Name: req.Name, IfVersion: catalog.Version(req.IfVersion)}
+	if req.IfVersion != 0 {
+		id, err := strconv.ParseInt(req.ID, 10, 64)
+		if err != nil {
+			return wire.None{}, fault.Errorf(fault.InvalidArgument, "table id %q is not a number", req.ID)
+		}
+		drop.ID = catalog.TableID(id)
+	}
+	_, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: &drop})
+	if err == nil {
+		s.engine.Sweeper.Sweep(context.WithoutCancel(ctx), s.engine.Catalog.View())
+	}
+	return wire.None{}, err
+}
+
+// undropTable restores a dropped table.
+func (s *tables) undropTable(ctx context.Context, req wire.UndropTable) (wire.TableInfo, error) {
+	if err := cmp.Or(access.Authorize(ctx, req.Name, access.Alter), checkNewName(ctx, req.Name, req.As)); err != nil {
+		return wire.TableInfo{}, err
+	}
+	return s.commit(ctx, &catalog.UndropTable{Name: req.Name, As: req.As})
+}
+
+// resolveNamed is resolve for a command that names its table. A table id in at would override the name, so that the rights on
+// another table were checked.
+func (s *tables) resolveNamed(ctx context.Context, name string, at expr.At, p access.Need) (*catalog.Snapshot, error) {
+	t, err := resolve(ctx, s.engine.Catalog, name, at, p)
+	if err == nil && at.Table != "" && t.Name != name {
+		return nil, fault.Errorf(fault.InvalidArgument, "table %q does not have the id %s", name, at.Table).WithHint("give only the version or the time")
+	}
+	return t, err
+}
+
+// rollbackTable rolls back a table to an earlier version.
+func (s *tables) rollbackTable(ctx context.Context, req wire.RollbackTable) (wire.TableInfo, error) {
+	before, err := s.resolveNamed(ctx, req.Name, req.To, access.Alter)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	return s.commit(ctx, &catalog.RollbackTable{Name: req.Name, To: before.Version})
+}
+
+// cloneSource returns the table version that a clone copies.
+func (s *tables) cloneSource(ctx context.Context, req wire.CloneTable) (*catalog.Snapshot, error) {
+	from, err := s.resolveNamed(ctx, req.Name, req.At, access.Read)
+	if err == nil {
+		err = matview.CheckPopulated(s.engine.Catalog.ViewIn(ctx), from)
+	}
+	if err != nil || req.At != (expr.At{}) || !from.Options.View.IsAdditive() {
+		return from, err
+	}
+	if err := s.queries.views.StorePending(ctx, from); err != nil {
+		return nil, err
+	}
+	return s.resolveNamed(ctx, req.Name, req.At, access.Read)
+}
+
+// cloneTable creates a zero-copy clone of a table.
+func (s *tables) cloneTable(ctx context.Context, req wire.CloneTable) (wire.TableInfo, error) {
+	if err := access.Authorize(ctx, req.As, access.Alter); err != nil {
+		return wire.TableInfo{}, err
+	}
+	from, err := s.cloneSource(ctx, req)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	if err := s.checkRoom(int64(len(from.Schemas)) * catalog.SchemaBytes(from.Schema.Fields)); err != nil {
+		return wire.TableInfo{}, err
+	}
+	clone := &catalog.CloneTable{Name: req.Name, As: req.As, At: from.Version}
+	if by := catalog.PolicyOf(from.Options); req.At != (expr.At{}) && by != nil && by.Delete > 0 {
+		clone.KeepOld = true
+	}
+	// The owner of the clone can remove its tags.
+	if err := s.queries.auditor.recordColumns(ctx, s.engine.Catalog.ViewIn(ctx), from, func(int32) bool { return true }); err != nil {
+		return wire.TableInfo{}, err
+	}
+	return s.commit(ctx, clone)
+}

@@ -1,0 +1,152 @@
+package flight
+
+import (
+	"context"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/service/bucket"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
+)
+
+// Limits for a table definition, because the catalog processes the whole definition in each change.
+const (
+	maxColumns = 10_000
+	maxKeys    = 64    // partition expressions, sort keys or primary key columns
+	maxIndexed = 1_000 // columns
+	maxDoc     = 4_000 // bytes of a comment or of a check's condition
+	maxChecks  = 1_000
+
+	// maxHistory limits the total number of columns in all schema versions of a table, because the catalog keeps them all.
+	maxHistory = 2_000_000
+)
+
+// checkTable rejects a table definition that exceeds a size limit.
+func checkTable(req wire.CreateTable) error {
+	for _, c := range []struct {
+		what    string
+		n, most int
+	}{
+		{"columns", len(req.Fields), maxColumns}, {"partition expressions", len(req.PartitionBy), maxKeys}, {"sort keys", len(req.SortBy), maxKeys},
+		{"lookup keys", len(req.Options.Lookup), maxIndexed}, {"text columns", len(req.Options.Text), maxIndexed},
+		{"primary key columns", len(req.Options.PrimaryKey), maxKeys}, {"check constraints", len(req.Options.Checks), maxChecks},
+		{"bytes in its comment", len(req.Options.Comment), maxDoc},
+	} {
+		if c.n > c.most {
+			return fault.Errorf(fault.LimitExceeded, "the table has %d %s; the limit is %d", c.n, c.what, c.most)
+		}
+	}
+
+	for _, f := range req.Fields {
+		if len(f.Doc) > maxDoc {
+			return fault.Errorf(fault.LimitExceeded, "column %q has a description of %d bytes; the limit is %d", f.Name, len(f.Doc), maxDoc)
+		}
+	}
+
+	if req.Options.Bucket != nil {
+		return bucket.CheckOptions(*req.Options.Bucket)
+	}
+	return nil
+}
+
+// checkChange rejects a schema change if the table has too many columns or schema versions.
+func checkChange(t *catalog.Snapshot, req wire.AlterTable) error {
+	columns := len(t.Schema.Fields)
+	if req.Add != nil && columns >= maxColumns {
+		return fault.Errorf(fault.LimitExceeded, "table %q has %d columns, which is the limit", t.Name, columns)
+	}
+	if changesColumns(req) && (t.Schema.ID+1)*(columns+1) > maxHistory {
+		return fault.Errorf(fault.LimitExceeded, "the %d columns of table %q have changed %d times, and the catalog keeps all former schemas", columns, t.Name, t.Schema.ID-1).
+			WithHint("create a new table with the final columns, and load the rows into it")
+	}
+	return nil
+}
+
+// changesColumns reports whether an ALTER TABLE creates a new schema version.
+func changesColumns(req wire.AlterTable) bool {
+	return req.Options == nil && req.RenameTo == "" && req.Comment == nil && req.Properties == nil && req.RefreshEvery == nil && req.DropConstraint == ""
+}
+
+// checkRoom rejects a new schema or view of the given size if all definitions together would exceed a quarter of the memory
+// limit. Every node keeps all definitions in memory.
+func (s *tables) checkRoom(bytes int64) error {
+	most := s.memoryLimit / 4
+	if s.engine.Catalog.View().DefinitionBytes()+bytes <= most {
+		return nil
+	}
+	return fault.Errorf(fault.LimitExceeded, "the columns of all tables, with their descriptions and former schemas, would take more than %d MiB of memory", most>>20).
+		WithHint("raise --memory-limit of all nodes, or drop tables that have many columns; dropped tables count until they expire: tarn table expire --help")
+}
+
+// checkZones rejects time zones that this machine does not know. The catalog itself
+// accepts them, because it must also open on a machine with an older time zone database.
+func checkZones(fields ...schema.Field) error {
+	for _, f := range fields {
+		if err := schema.CheckZones(f.Type); err != nil {
+			return fault.Errorf(fault.InvalidArgument, "column %q: %w", f.Name, err).
+				WithHint("name a zone as in TIMESTAMPTZ('Europe/Rome'), TIMESTAMPTZ('+02:00') or TIMESTAMPTZ for UTC")
+		}
+	}
+	return nil
+}
+
+// checkStorageClass rejects a tier or scheme for which there are too few disks, unless
+// the table has it already.
+func (s *tables) checkStorageClass(ctx context.Context, table string, o wire.TableOptions) error {
+	view := s.engine.Catalog.View()
+	if t, err := access.Resolve(ctx, view, table, expr.At{}, access.Alter); err == nil {
+		if by := catalog.PolicyOf(o); by != nil && len(by.Keep) > 0 && len(t.PartitionBy) == 0 {
+			return fault.Errorf(fault.InvalidArgument, "reads are counted by partition, but table %q is not partitioned", t.Name).WithHint("leave out: keep %s while read …", by.Keep[0].Tier)
+		}
+		o = catalog.MergeOptions(t.Options, o)
+		if t.Options.Scheme == o.Scheme && t.Options.Tier == o.Tier {
+			return nil
+		}
+	}
+	return repair.CheckStorageClass(view, o)
+}
+
+// checkCreate validates the parts of a new table definition that the catalog cannot check.
+func (s *tables) checkCreate(ctx context.Context, req wire.CreateTable) error {
+	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
+		return err
+	}
+	if !auth.HasRole(ctx, auth.Writer) { // the catalog would reject CREATE TABLE AS only after its query has run
+		view, err := s.engine.Catalog.Read(ctx)
+		if err == nil {
+			err = view.CheckCreates(access.Caller(ctx, view), req.Name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := checkTable(req); err != nil {
+		return err
+	}
+	if err := checkZones(req.Fields...); err != nil {
+		return err
+	}
+	if t, err := catalog.FutureTable(req, 0); err == nil { // the catalog reports other errors
+		if err := checkRules(t); err != nil {
+			return err
+		}
+	}
+	return s.checkStorageClass(ctx, req.Name, req.Options)
+}
+
+// checkView rejects a view whose query fails, or that would read itself.
+func (s *tables) checkView(ctx context.Context, v wire.CreateView) error {
+	if err := access.Authorize(ctx, v.Name, access.Alter); err != nil {
+		return err
+	}
+	if err := s.checkRoom(catalog.ViewBytes(v.Query)); err != nil {
+		return err
+	}
+	_, err := s.fallback.viewSchema(ctx, &wire.View{Name: v.Name, Columns: v.Columns, Query: v.Query})
+	return err
+}

@@ -1,0 +1,142 @@
+package flight
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/write/constraint"
+)
+
+// checkRules rejects a table whose defaults or check constraints cannot be evaluated.
+func checkRules(t *catalog.Snapshot) error {
+	if err := checkTable(wire.CreateTable{Fields: t.Schema.Fields, Options: t.Options}); err != nil {
+		return err
+	}
+	for _, f := range t.Schema.Fields {
+		if _, err := f.Defaults(memory.DefaultAllocator, 1, time.Now()); err != nil {
+			return fault.Errorf(fault.InvalidArgument, "table %q: %w", t.Name, err)
+		}
+	}
+	for _, c := range t.Options.Checks {
+		if n := len(c.Condition.String()); n > maxDoc {
+			return fault.Errorf(fault.LimitExceeded, "check constraint %q has %d bytes; the limit is %d", c.Name, n, maxDoc)
+		}
+	}
+	_, err := constraint.Bind(t.Name, t.Schema, t.Options.Checks)
+	return err
+}
+
+// validation verifies that a table's rows satisfy the constraints that an ALTER TABLE adds. After a write conflict it reads only
+// the new segments, so that it catches up with concurrent writers.
+type validation struct {
+	*tables
+	valid map[catalog.SegmentID]bool
+}
+
+// run validates the newest rows, and sets ValidatedAt if the request adds a constraint.
+func (v *validation) run(ctx context.Context, req *wire.AlterTable) error {
+	if req.RenameTo != "" || req.Options != nil {
+		return nil
+	}
+	view, err := v.engine.Catalog.Read(ctx)
+	if err != nil {
+		return err
+	}
+	t, err := access.Resolve(ctx, view, req.Name, expr.At{}, access.Alter)
+	if err != nil {
+		return nil // the catalog reports it, unless the name is a view
+	}
+	next, err := view.Preview(t.Name, *req)
+	if err != nil {
+		return nil // likewise, unless the statement is a retry
+	}
+	if err := checkRules(next); err != nil {
+		return err
+	}
+
+	added := next.ConstraintsAfter(t.Schema.ID)
+	if added.IsEmpty() || req.ValidatedAt != 0 {
+		return nil
+	}
+	req.ValidatedAt = int64(t.Version)
+	if req.Add != nil { // the table is empty
+		return nil
+	}
+	return v.scan(ctx, t, next, added)
+}
+
+// scan verifies the rows of t against constraints of its next definition.
+func (v *validation) scan(ctx context.Context, t, next *catalog.Snapshot, added catalog.Constraints) error {
+	read := columnsOf(next.Schema, added)
+	checks, err := constraint.Bind(t.Name, read, added.Checks)
+	if err != nil {
+		return err
+	}
+
+	q := &expr.Query{Table: t.Name, At: expr.At{Version: int64(t.Version)}}
+	for _, f := range read.Fields {
+		q.Select = append(q.Select, expr.Item{Expr: expr.Col(f.Name)})
+	}
+	for seg := range t.All() {
+		if !v.valid[seg.ID] {
+			q.Segments = append(q.Segments, seg.ID.String())
+		}
+	}
+	if len(q.Segments) == 0 {
+		return nil
+	}
+
+	for batch, err := range v.queries.rows(withArchived(ctx, wire.ArchivedFail), q) {
+		if err == nil {
+			err = verify(t.Name, read, checks, batch)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for seg := range t.All() {
+		v.valid[seg.ID] = seg.LiveRows() == seg.Rows // a rollback may bring deleted rows back
+	}
+	return nil
+}
+
+// columnsOf returns the columns that constraints read, or the first column if they read none.
+func columnsOf(s *schema.Schema, c catalog.Constraints) *schema.Schema {
+	read := &schema.Schema{Fields: slices.Clone(c.NotNull)}
+	for _, check := range c.Checks {
+		for _, name := range catalog.CheckedColumns(check) {
+			if read.Index(name) < 0 {
+				read.Fields = append(read.Fields, s.Fields[s.Index(name)])
+			}
+		}
+	}
+	if len(read.Fields) == 0 {
+		read.Fields = s.Fields[:1]
+	}
+	return read
+}
+
+// verify converts existing rows to the columns of s, and rejects rows that violate NOT NULL or a check.
+func verify(table string, s *schema.Schema, checks *constraint.Checks, batch arrow.RecordBatch) (err error) {
+	cols := make([]arrow.Array, len(s.Fields))
+	for i, f := range s.Fields {
+		cols[i], err = schema.ConvertThrough(memory.DefaultAllocator, batch.Column(i), []arrow.DataType{f.Type})
+		if err != nil {
+			return fault.Errorf(fault.InvalidArgument, "table %q: column %q: %w", table, f.Name, err)
+		}
+		if !f.Nullable && cols[i].NullN() > 0 {
+			return fault.Errorf(fault.NotNullViolation, "table %q: column %q cannot be NOT NULL, because it contains nulls", table, f.Name).
+				WithHint("UPDATE %s SET %[2]s = … WHERE %[2]s IS NULL", expr.Col(table), expr.Col(f.Name))
+		}
+	}
+	return checks.Verify(cols)
+}

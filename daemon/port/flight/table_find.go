@@ -1,0 +1,69 @@
+package flight
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+)
+
+// findTables handles wire.ActionFindTables.
+func (s *tables) findTables(ctx context.Context, req wire.FindTables) (list wire.TableList, _ error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return list, err
+	}
+
+	names := s.withDependencies(ctx, view, req.Names)
+	for _, name := range names {
+		isReplaced, err := s.queries.replaceOutdated(ctx, view, name)
+		if err != nil {
+			return list, err
+		}
+		if isReplaced {
+			view = s.engine.Catalog.View()
+		}
+	}
+	for _, name := range names {
+		if wire.IsSystemTable(name) {
+			info, err := s.queries.system.describe(ctx, name)
+			if err != nil {
+				return list, err
+			}
+			list.Tables = append(list.Tables, info)
+			continue
+		}
+		if v, ok := access.View(ctx, view, name); ok {
+			list.Views = append(list.Views, viewInfo(v))
+			continue
+		}
+		t, err := access.Resolve(ctx, view, name, expr.At{}, access.Describe)
+		if err != nil {
+			return list, err
+		}
+		list.Tables = append(list.Tables, currentInfo(ctx, view, t))
+	}
+	return list, nil
+}
+
+// withDependencies returns the sorted names of the tables and views that match names, and of their transitive dependencies.
+func (s *tables) withDependencies(ctx context.Context, view *catalog.State, names []string) []string {
+	found := map[string]bool{}
+	for i := 0; i < len(names); i++ {
+		if s.queries.system.has(names[i]) {
+			found[strings.ToLower(names[i])] = true
+		}
+		for _, name := range access.Matching(ctx, view, names[i]) {
+			if v, ok := access.View(ctx, view, name); ok && !found[name] {
+				names = append(names, v.Dependencies...)
+			}
+			found[name] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(found))
+}

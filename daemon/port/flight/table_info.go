@@ -1,0 +1,185 @@
+package flight
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/sql/statement"
+)
+
+func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInfo, error) {
+	if wire.IsURL(req.Name) && req.At == (expr.At{}) {
+		return s.queries.external.Describe(ctx, req.Name)
+	}
+	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Name, req.At)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	if v, ok := access.View(ctx, view, req.Name); ok && req.At.Table == "" {
+		return s.describeView(ctx, v)
+	}
+
+	t, err := access.Resolve(ctx, view, req.Name, at, access.Describe)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	info := infoFor(ctx, view, t)
+	if req.At == (expr.At{}) {
+		info = currentInfo(ctx, view, t)
+	}
+	info.Since = at.Since
+	return info, nil
+}
+
+// describeView describes a view with its current result columns.
+func (s *tables) describeView(ctx context.Context, v *wire.View) (wire.TableInfo, error) {
+	info := viewInfo(v)
+	if v.AsOwner {
+		columns, _, err := s.queries.runAsOwner(ctx, v, false)
+		if err == nil {
+			info.Schema = wire.SchemaInfo{ID: columns.ID, Fields: columns.Fields}
+		}
+		return info, err
+	}
+	found, err := s.fallback.viewSchema(ctx, v)
+	if err != nil {
+		return info, err
+	}
+	columns, err := flight.DeserializeSchema(found, memory.DefaultAllocator)
+	if err != nil {
+		return info, err
+	}
+	info.Schema.Fields, err = statement.FieldsOf(columns)
+	return info, err
+}
+
+func viewInfo(v *wire.View) wire.TableInfo {
+	shown := *v
+	shown.Rules = nil
+	return wire.TableInfo{Name: v.Name, ID: v.ID, Committed: v.Created, View: &shown}
+}
+
+func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return wire.TableList{}, err
+	}
+	var list wire.TableList
+	for _, t := range access.Tables(ctx, view, access.Describe) {
+		list.Tables = append(list.Tables, currentInfo(ctx, view, t))
+	}
+	for _, v := range access.Views(ctx, view) {
+		list.Views = append(list.Views, viewInfo(v))
+	}
+	list.Schemas = access.Schemas(ctx, view)
+	for _, d := range access.Dropped(ctx, view) {
+		list.Dropped = append(list.Dropped, wire.DroppedTable{
+			Name: d.Table.Name, ID: fmt.Sprint(d.Table.ID), Rows: d.Table.Commit.TotalRows, Bytes: d.Bytes, Time: d.Time, By: d.By, Until: d.Until,
+		})
+	}
+	return list, nil
+}
+
+// listSizes handles wire.ActionTableSizes. Columns are most of a listing's bytes and decoding time.
+func (s *tables) listSizes(ctx context.Context, _ wire.None) (wire.TableList, error) {
+	list, err := s.listTables(ctx, wire.None{})
+	for i := range list.Tables {
+		t := &list.Tables[i]
+		t.Schema = wire.SchemaInfo{}
+		t.PartitionBy = nil
+		t.SortBy = nil
+		t.Options = wire.TableOptions{}
+	}
+	return list, err
+}
+
+// infoFor describes a table as the caller sees it.
+func infoFor(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire.TableInfo {
+	a := access.Of(ctx, view, t)
+	if a.ReadsAll() {
+		return tableInfo(t)
+	}
+	info := restrictedInfo(t)
+	info.Schema.Fields = slices.Clone(info.Schema.Fields)
+	for i, f := range info.Schema.Fields {
+		info.Schema.Fields[i].Nullable = f.Nullable || a.IsMasked(f.ID)
+	}
+	return info
+}
+
+// restrictedInfo describes a table without its counts and sizes.
+func restrictedInfo(t *catalog.Snapshot) wire.TableInfo {
+	info := tableInfo(t.WithSegments(nil))
+	info.Restricted = true
+	info.Rows = 0
+	info.Options.Noncanonical = nil
+	return info
+}
+
+// tableInfo describes a table for a caller who may read all of it.
+func tableInfo(t *catalog.Snapshot) wire.TableInfo {
+	return wire.TableInfo{
+		Name: t.Name, ID: fmt.Sprint(t.ID),
+		Schema:      wire.SchemaInfo{ID: t.Schema.ID, Fields: t.Schema.Fields},
+		PartitionBy: t.PartitionBy, SortBy: t.SortBy, Options: t.Options,
+		Version: int64(t.Version), LastPurge: int64(t.LastPurge), Created: t.Created, Committed: t.Commit.Time,
+		Rows: t.Commit.TotalRows, Bytes: t.Bytes(), Segments: t.SegmentCount(), Partitions: t.Partitions(),
+	}
+}
+
+func (s *tables) history(ctx context.Context, req wire.GetTable) (wire.History, error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return wire.History{}, err
+	}
+
+	t, err := access.Resolve(ctx, view, req.Name, expr.At{}, access.Read)
+	if err != nil {
+		return wire.History{}, err
+	}
+	return historyOf(view, t)
+}
+
+func historyOf(view *catalog.State, t *catalog.Snapshot) (wire.History, error) {
+	commits, err := view.History(t.Name)
+	if err != nil {
+		return wire.History{}, err
+	}
+
+	validity := view.TableStore.Validity(t.ID)
+	h := wire.History{Commits: make([]wire.Commit, len(commits))}
+	for i, c := range commits {
+		h.Commits[i] = wire.Commit{
+			Version: int64(c.Version), Time: c.Time, Operation: c.Operation, Detail: c.Detail,
+			Rows: c.Rows, Deleted: c.Deleted, Bytes: c.Bytes, Segments: c.Segments, TotalRows: c.TotalRows, SchemaID: c.SchemaID, Key: unscoped(c.Key), By: c.By,
+			Snapshot: c.Snapshot, Validity: validity[i],
+		}
+		if c.Snapshot != nil {
+			h.Commits[i].Detail = c.Snapshot.String()
+		}
+	}
+
+	return h, nil
+}
+
+// diffVersions resolves the two table versions for a diff.
+func (s *tables) diffVersions(ctx context.Context, req wire.Diff) (wire.DiffVersions, error) {
+	from, err := resolve(ctx, s.engine.Catalog, req.Name, req.From, access.Select)
+	if err != nil {
+		return wire.DiffVersions{}, err
+	}
+	req.To.Table = fmt.Sprint(from.ID)
+	to, err := resolve(ctx, s.engine.Catalog, req.Name, req.To, access.Select)
+	if err != nil {
+		return wire.DiffVersions{}, err
+	}
+	return wire.DiffVersions{Table: fmt.Sprint(to.ID), From: int64(from.Version), To: int64(to.Version)}, nil
+}

@@ -1,0 +1,129 @@
+package flight
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/cluster/clock"
+	"github.com/tarnlake/tarn/daemon/port/flight/systable"
+	"github.com/tarnlake/tarn/daemon/service/task"
+	"github.com/tarnlake/tarn/daemon/sql/statement"
+	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+func newScheduler(s *statements, c *clock.Guard) *task.Scheduler {
+	now := func() (time.Time, error) { return c.Now(), c.Wrong() }
+	fence := func(ctx context.Context, t *catalog.Task, sent wire.Sent) (wire.Outcome, error) {
+		return s.resolveWrite(s.asOwnerOf(ctx, t), sent)
+	}
+	return &task.Scheduler{Catalog: s.engine.Catalog, Now: now, Execute: s.executeTask, Fence: fence, Wake: job.NewSignal()}
+}
+
+func (s *statements) asOwnerOf(ctx context.Context, t *catalog.Task) context.Context {
+	name, role := rights.OwnerOf(t.Rules())
+	return s.queries.asJob(ctx, "task", name, role)
+}
+
+// executeTask runs a task's statement like a client's, so it is in system.queries and the query log, and can be killed.
+func (s *statements) executeTask(ctx context.Context, t *catalog.Task, sent wire.Sent) (rows int64, err error) {
+	parsed, err := sql.ParseStatement(wire.Statement{SQL: t.Statement, TimeZone: t.TimeZone, ExactDecimals: t.ExactDecimals, ID: sent.Producer})
+	owner, role := rights.OwnerOf(t.Rules())
+	if err := cmp.Or(err, s.engine.Catalog.View().Trust().CheckOwner(s.engine.Catalog.Now(), owner, role)); err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithCancelCause(withHeader(s.asOwnerOf(ctx, t), wire.WaitedHeader, sent.Waited.String()))
+	defer cancel(nil)
+	ctx, end, err := s.queries.track(ctx, cancel)
+	defer func() {
+		err = end(err)
+		s.queries.auditor.endCall(ctx, err)
+	}()
+	if err != nil {
+		return 0, err
+	}
+
+	noteText(ctx, wire.Descriptor{Statement: parsed.Source})
+	run := func(_ wire.Forwarded, out flight.FlightService_DoGetServer) error { return s.change(parsed, nil, out) }
+	_, err = statement.Collect(ctx, run, wire.Forwarded{}, func(count arrow.RecordBatch) error {
+		for _, n := range count.Column(0).(*array.Int64).Int64Values() {
+			rows += n
+		}
+		return nil
+	})
+	return rows, err
+}
+
+// ownTasks returns the tasks that the caller owns. Statements and errors may contain values, so other users see nothing.
+func ownTasks(ctx context.Context, state *catalog.State) []*catalog.Task {
+	who := access.Caller(ctx, state)
+	return slices.DeleteFunc(slices.Clone(state.Tasks), func(t *catalog.Task) bool { return !who.Owns(t.Rules()) })
+}
+
+func (s *queries) tasks(ctx context.Context) ([]*catalog.Task, error) {
+	state, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return ownTasks(ctx, state), nil
+}
+
+// showTasks answers SHOW CREATE TASK, or SHOW CREATE ALL TASKS if name is "".
+func showTasks(ctx context.Context, state *catalog.State, name string) (arrow.RecordBatch, error) {
+	tasks := slices.DeleteFunc(ownTasks(ctx, state), func(t *catalog.Task) bool { return name != "" && t.Name != name })
+	if name != "" && len(tasks) == 0 {
+		return nil, catalog.NoTaskError(name)
+	}
+	definition := func(t *catalog.Task) string { return sql.FormatTask(t.Task, t.Owner, t.IsSuspended) }
+	return resultOf(textColumn("sql", catalog.Tasks(tasks).InDependencyOrder(), definition)), nil
+}
+
+func (s *queries) taskHistory(ctx context.Context) (all []systable.TaskRun, _ error) {
+	tasks, err := s.tasks(ctx)
+	for _, t := range tasks {
+		for _, r := range t.Runs {
+			all = append(all, systable.TaskRun{TaskRun: r, Task: t.Name})
+		}
+	}
+	return all, err
+}
+
+// taskJobs returns a row of system.jobs for each task that the caller owns.
+func taskJobs(ctx context.Context, state *catalog.State) (all []wire.Job) {
+	for _, t := range ownTasks(ctx, state) {
+		j := wire.Job{Name: "task " + t.Name, LeaderOnly: true, Running: t.IsRunning(), NextRun: task.NextRun(t), Failures: failuresOf(t)}
+		if runs := finishedRuns(t); len(runs) > 0 {
+			j.LastRun = runs[len(runs)-1].Started
+			j.Error = runs[len(runs)-1].Error
+		}
+		all = append(all, j)
+	}
+	return all
+}
+
+func finishedRuns(t *catalog.Task) []catalog.TaskRun {
+	if t.IsRunning() {
+		return t.Runs[:len(t.Runs)-1]
+	}
+	return t.Runs
+}
+
+// failuresOf counts the failed runs since a task's last success.
+func failuresOf(t *catalog.Task) (n int) {
+	for _, r := range slices.Backward(finishedRuns(t)) {
+		if r.Error == "" {
+			break
+		}
+		n++
+	}
+	return n
+}

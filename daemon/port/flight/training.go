@@ -1,0 +1,135 @@
+package flight
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// nameVersion handles wire.ActionNameVersion.
+func (s *queries) nameVersion(ctx context.Context, req wire.NameVersion) (named wire.NamedVersion, _ error) {
+	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Table, req.At)
+	if err != nil {
+		return named, err
+	}
+	t, err := access.Resolve(ctx, view, req.Table, expr.At{}, access.Write)
+	if err != nil {
+		return named, err
+	}
+	req.At = at
+	req.At.Table = fmt.Sprint(t.ID)
+	r, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.NameVersion{NameVersion: req}})
+	if err != nil {
+		return named, err
+	}
+	named = wire.NamedVersion{Name: req.Name, Version: int64(r.Version)}
+	for _, n := range s.engine.Catalog.View().TableStore.NamedVersions(t.ID, time.Time{}) {
+		if n.Name == named.Name && n.Version == named.Version {
+			named.Until = n.Until
+		}
+	}
+	return named, nil
+}
+
+// namedVersions handles wire.ActionNamedVersions.
+func (s *queries) namedVersions(ctx context.Context, req wire.GetTable) (list wire.NamedVersions, _ error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return list, err
+	}
+	t, err := access.Resolve(ctx, view, req.Name, expr.At{}, access.Select)
+	if err == nil {
+		list.Versions = view.TableStore.NamedVersions(t.ID, time.Now())
+	}
+	return list, err
+}
+
+// countBlocks handles wire.ActionCountBlocks.
+func (s *queries) countBlocks(ctx context.Context, req wire.Statement) (counts wire.BlockCounts, _ error) {
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	view, err := s.state(ctx)
+	if err != nil {
+		return counts, err
+	}
+	p, err := s.prepare(ctx, len(req.SQL), func() (*sql.Statement, error) { return sql.ParseStatement(req) }, end)
+	if err := cmp.Or(err, checkNumbered(ctx, view, p)); err != nil {
+		return counts, err
+	}
+	defer s.engine.InUse.Begin(p.plan.Version())(true)
+
+	t := p.plan.Snapshot()
+	counts.Query = *p.pinned
+	counts.IsVolatile = expr.Contains(p.pinned.Where, func(e *expr.Expr) bool {
+		return e.Op == expr.Call && e.Name == "now" || e.Op == expr.Column && expr.Clock(e.Name) != nil && t.Schema.Index(e.Name) < 0
+	})
+	counts.Query.At.Table = fmt.Sprint(t.ID)
+	counts.Query.Restriction = nil
+	counts.Query.RestrictionID = new(access.RestrictionID(ctx, view, view.TableStore.EvenDropped(t.ID)))
+	counts.Blocks, err = s.rowsByBlock(ctx, p.plan, *p.pinned)
+	return counts, err
+}
+
+// checkNumbered fails unless the rows of a statement can be read by number.
+func checkNumbered(ctx context.Context, view *catalog.State, p prepared) error {
+	const hint = "store the rows in a table first: CREATE TABLE NEW AS SELECT …"
+	isTable := p.plan != nil && !wire.IsSystemTable(p.Query.Table)
+	if isTable {
+		_, isView := access.View(ctx, view, p.Query.Table)
+		isTable = !isView && !p.plan.Snapshot().Options.View.IsAdditive()
+	}
+	switch {
+	case p.Refusal != nil && !fault.IsCode(p.Refusal, fault.Unsupported):
+		return p.Refusal
+	case p.Refusal != nil:
+		return fault.Errorf(fault.Unsupported, "a reader or take requires a table, and a filter that the node's engine supports: %s", fault.FromError(p.Refusal).Message).WithHint(hint)
+	case !isTable || p.Explain != nil:
+		return fault.Errorf(fault.Unsupported, "a reader or take requires a table, not a view or system table").WithHint(hint)
+	}
+	return p.plan.CheckTake()
+}
+
+// rowsByBlock counts the result rows of q, which is the query of p.
+func (s *queries) rowsByBlock(ctx context.Context, p *scan.Plan, q expr.Query) (blocks []wire.BlockCount, _ error) {
+	q.Select = []expr.Item{{Expr: expr.Col(wire.RowID)}}
+	if q.Restriction != nil {
+		q.Restriction = new(*q.Restriction)
+		q.Restriction.IDKey = nil
+	}
+	for _, seg := range p.Segments() {
+		counts := make([]int64, format.BlocksOf(seg.Rows))
+		if q.Where == nil && !p.IsRestricted() && seg.Deleted == nil {
+			for b := range counts {
+				counts[b] = min(seg.Rows-int64(b)*format.BlockRows, format.BlockRows)
+			}
+		} else {
+			for batch, err := range s.scanUnrestricted(ctx, p.Snapshot().WithSegments([]*catalog.Segment{seg}), &q) {
+				if err != nil {
+					return nil, scanError(ctx, err)
+				}
+				for _, id := range batch.Column(0).(*array.Int64).Int64Values() {
+					_, row := deletion.PlaceOf(id)
+					counts[row/format.BlockRows]++
+				}
+			}
+		}
+		for b, n := range counts {
+			if n > 0 {
+				blocks = append(blocks, wire.BlockCount{Segment: seg.ID.String(), Block: b, Rows: n})
+			}
+		}
+	}
+	return blocks, nil
+}

@@ -1,0 +1,145 @@
+package flight
+
+import (
+	"context"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/write/transaction"
+	"google.golang.org/grpc"
+)
+
+// transactions has the open transactions of the node. A client begins a transaction with an action and names it in a header
+// of later calls, which then read and change the transaction's own catalog state; see replica.Transaction.
+type transactions struct {
+	engine *engine.Engine
+	open   transaction.Open
+}
+
+func newTransactions(e *engine.Engine) *transactions {
+	s := &transactions{engine: e}
+	s.open = transaction.Open{Catalog: e.Catalog, Idle: transaction.DefaultIdle, CommitChanges: s.commitChanges, Keep: e.InUse.Keep}
+	s.open.Discard = func(changes []catalog.Command) { e.Ingester().DiscardChanges(changes) } // the ingester starts later
+	return s
+}
+
+func (s *transactions) register(h handlers) {
+	handle(h, wire.ActionBegin, s.beginTransaction)
+	handle(h, wire.ActionTransaction, s.stepTransaction)
+}
+
+// beginTransaction opens a transaction.
+func (s *transactions) beginTransaction(ctx context.Context, req wire.Begin) (t wire.Transaction, err error) {
+	t.ID, err = s.open.Begin(ctx, userOf(ctx))
+	if err == nil && req.Writer != "" {
+		s.open.SetWriter(ctx, userOf(ctx), t.ID, req.Writer)
+	}
+	return t, err
+}
+
+// stepTransaction commits or rolls back a transaction, or manages its savepoints.
+func (s *transactions) stepTransaction(ctx context.Context, req wire.TransactionStep) (wire.None, error) {
+	user := userOf(ctx)
+	if replica.TransactionOf(ctx) != nil {
+		return wire.None{}, fault.Errorf(fault.InvalidArgument, "a commit, rollback or savepoint call must not carry the transaction header").WithHint("leave out the header %s", wire.TransactionHeader)
+	}
+	switch {
+	case req.Do == wire.StepCommit:
+		return wire.None{}, s.open.Commit(ctx, user, req.ID)
+	case req.Do == wire.StepRollBack && req.Savepoint == "":
+		return wire.None{}, s.open.RollBack(ctx, user, req.ID)
+	case req.Do == wire.StepRollBack:
+		return wire.None{}, s.open.RollBackTo(user, req.ID, req.Savepoint)
+	case req.Do == wire.StepSave:
+		return wire.None{}, s.open.Save(user, req.ID, req.Savepoint)
+	case req.Do == wire.StepRelease:
+		return wire.None{}, s.open.Release(user, req.ID, req.Savepoint)
+	}
+	return wire.None{}, fault.Errorf(fault.InvalidArgument, "unknown transaction step %q; known: %s, %s, %s, %s", req.Do, wire.StepCommit, wire.StepRollBack, wire.StepSave, wire.StepRelease)
+}
+
+// commitChanges commits a transaction if its caller may still write.
+func (s *transactions) commitChanges(ctx context.Context, t *replica.Transaction, id string) error {
+	ingester := s.engine.Ingester()
+	if len(t.Changes()) == 0 {
+		return nil
+	}
+	if err := checkWriter(ctx); err != nil {
+		ingester.DiscardChanges(t.Changes())
+		return err
+	}
+	return ingester.CommitTransaction(ctx, t, id)
+}
+
+// withTransaction attaches the transaction that a call names, if any, to its context. Call leave when the call ends.
+func (s *transactions) withTransaction(ctx context.Context) (_ context.Context, leave func(), err error) {
+	id := headerOf(ctx, wire.TransactionHeader)
+	if id == "" {
+		return ctx, func() {}, nil
+	}
+	if err := s.awaitRevocations(ctx); err != nil {
+		if ctx.Err() == nil { // the call may be a write
+			s.abort(ctx, err)
+		}
+		return nil, nil, err
+	}
+	return s.open.Enter(ctx, userOf(ctx), id)
+}
+
+// awaitRevocations makes a linearizable read before a call in a transaction, whose privileges are checked against this node's newest
+// state. Otherwise a node that is cut off would miss a revocation. The scans of tarn-sqld rely on the read of their statement.
+func (s *transactions) awaitRevocations(ctx context.Context) error {
+	if !isRevocable(ctx) || auth.IsDelegated(ctx) {
+		return nil
+	}
+	_, err := s.engine.Catalog.Read(ctx)
+	return err
+}
+
+func (s *transactions) interceptUnary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	ctx, leave, err := s.withTransaction(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	return handle(ctx, req)
+}
+
+func (s *transactions) interceptStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+	ctx, leave, err := s.withTransaction(stream.Context())
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if ctx == stream.Context() {
+		return handle(srv, stream)
+	}
+
+	err = handle(srv, &contextStream{stream, ctx})
+	if aborts(ctx, info.FullMethod, err) {
+		s.abort(ctx, err)
+	}
+	return err
+}
+
+// abort aborts the call's transaction, if it has one.
+func (s *transactions) abort(ctx context.Context, failure error) {
+	s.open.Abort(userOf(ctx), headerOf(ctx, wire.TransactionHeader), failure)
+}
+
+// aborts reports whether a call's error aborts its transaction: the call is a failed write, or a client's failed SQL statement.
+// A result that the client abandons is no failure, and neither is a failed scan on behalf of tarn-sqld, or a stale plan.
+func aborts(ctx context.Context, method string, err error) bool {
+	switch {
+	case err == nil || ctx.Err() != nil || fault.FromError(err).State == wire.StalePlan:
+		return false
+	case strings.HasSuffix(method, "/DoGet"):
+		return headerOf(ctx, wire.DelegateHeader) == ""
+	}
+	return strings.HasSuffix(method, "/DoPut")
+}

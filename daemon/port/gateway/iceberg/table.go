@@ -1,0 +1,101 @@
+// Package iceberg presents a Tarn table as an Apache Iceberg table. It is a pure function from a ledger (the table's retained
+// versions and their segments) to metadata files, which are identical on every node.
+//
+//	t, err := iceberg.New(bucket, ledger)
+//	_, text, err := t.Metadata(version, false)     // names a manifest list for each version
+//	manifests, err := t.Manifests(version)         // the entries of that list
+//	body, summary, err := t.Manifest(m, files)     // one of them, after t.Expand
+//	list, err := t.ManifestList(version, manifests, summaries)
+//
+// A transaction is a snapshot, a segment is a data file, and its deleted rows are a delete file. Nothing is stored: each file can
+// be regenerated from its name (see name.go).
+//
+// In the other direction, Table.Change translates the commit of an engine into a change of the Tarn table (see commit.go).
+//
+// Source: the Iceberg Table Spec, versions 1 to 3. docs/decisions/0154-iceberg-from-the-ledger.md has the reasons.
+package iceberg
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+)
+
+// Table presents a Tarn table's retained versions as an Iceberg table. It is immutable.
+type Table struct {
+	wire.Ledger // without Entries
+
+	root    *trie
+	counts  *counts
+	bucket  string
+	schemas []*Schema // by id
+	spec    []partitionField
+}
+
+// New builds the Iceberg table from a complete ledger (a table's retained versions and their segments), which it takes over.
+// The table's file URLs point into the given S3 bucket.
+func New(bucket string, ledger wire.Ledger) (*Table, error) {
+	return (&Table{bucket: bucket}).Update(ledger)
+}
+
+// EntryBytes estimates the memory size of the table's entries.
+func (t *Table) EntryBytes() int { return 64 * (int(t.counts.entries) + t.counts.deltas.Len()) }
+
+// Newest returns the table's newest version number.
+func (t *Table) Newest() int64 { return t.Kept[len(t.Kept)-1].Last }
+
+// SnapshotID returns the snapshot id of a version: the id that an engine has committed, or else the version number.
+func (t *Table) SnapshotID(version int64) int64 { return cmp.Or(t.SnapshotIDs[version], version) }
+
+// versionOf is the inverse of SnapshotID. ok is false unless the version is retained.
+func (t *Table) versionOf(snapshot int64) (_ int64, ok bool) {
+	for version, id := range t.SnapshotIDs {
+		if id == snapshot {
+			return version, true
+		}
+	}
+	_, err := t.SchemaAt(snapshot)
+	return snapshot, err == nil && t.SnapshotID(snapshot) == snapshot
+}
+
+// current returns the schema of the newest version.
+func (t *Table) current() *Schema { return t.Schema(t.Kept[len(t.Kept)-1].Schema) }
+
+// Schema returns the schema with an id, or nil.
+func (t *Table) Schema(id int) *Schema {
+	i, found := slices.BinarySearchFunc(t.schemas, id, func(s *Schema, id int) int { return cmp.Compare(s.ID, id) })
+	if !found {
+		return nil
+	}
+	return t.schemas[i]
+}
+
+// SchemaAt returns the schema of a version. It fails with fault.VersionNotFound unless the version is retained.
+func (t *Table) SchemaAt(version int64) (*Schema, error) {
+	i := sort.Search(len(t.Kept), func(i int) bool { return t.Kept[i].Last >= version })
+	if i == len(t.Kept) || version < t.Kept[i].First {
+		return nil, fault.Errorf(fault.VersionNotFound, "table %q does not retain version %d", t.Name, version).WithHint("tarn table history %s", t.Name)
+	}
+	return t.Schema(t.Kept[i].Schema), nil
+}
+
+// EntriesOf returns the version history (wire.Entry) of the segments with ids from first to last.
+func (t *Table) EntriesOf(first, last uint64) (found []wire.Entry) {
+	for leaf := range t.root.leaves(first, last) {
+		from := sort.Search(len(leaf.entries), func(i int) bool { return leaf.entries[i].Segment >= first })
+		end := sort.Search(len(leaf.entries), func(i int) bool { return leaf.entries[i].Segment > last })
+		found = append(found, leaf.entries[from:max(from, end)]...)
+	}
+	return found
+}
+
+// ParseSegmentID parses the segment id at the start of text.
+func ParseSegmentID(text string) (segment uint64, ok bool) {
+	var epoch, n uint32
+	_, err := fmt.Sscanf(text, "%8x-%8x", &epoch, &n)
+	return uint64(epoch)<<32 | uint64(n), err == nil
+}

@@ -1,0 +1,217 @@
+// Package s3 implements the Amazon S3 protocol with path-style addressing:
+//
+//	q, err := s3.Parse(w, r)                       // selects the operation, or refuses it by name
+//	signature, err := s3.ParseSignature(r, "s3", now)
+//	…                                              // the caller finds the user, and verifies the signature
+//	err = q.Serve(s3.Backend{Lake: lake, Files: files, User: user, Signature: signature, Now: now})
+//
+// It serves the buckets of a cluster, and the read-only bucket wire.TablesBucket, whose objects a [Bucket] supplies. Source: the Amazon S3
+// API Reference.
+//
+//	operations.go                       the operations, with the parameters and headers that each accepts
+//	signature.go                        Signature Version 4
+//	body.go, chunked.go, checksum.go    request bodies, and their verification
+//	object.go, put.go, copy.go, …       one file for each group of operations
+//	files.go, page.go                   the bucket of table files
+package s3
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/retry"
+)
+
+// Region is the region that Tarn reports. Signatures may use any region.
+const Region = "tarn"
+
+// account is the owner of all buckets and objects, because rights are grants.
+const account = "tarn"
+
+// Backend is what an authenticated request may use.
+type Backend struct {
+	Lake      *client.Client // may call for User
+	Files     Bucket         // as User sees them
+	User      wire.User
+	Signature *Signature // verified; nil if the cluster has no tokens
+
+	Endpoint string // URL of the gateway
+	Now      time.Time
+}
+
+// Request is an S3 request with a supported operation.
+type Request struct {
+	Backend
+
+	w           http.ResponseWriter
+	http        *http.Request
+	header      http.Header // with the x-amz- parameters of a presigned URL
+	query       url.Values
+	bucket, key string
+	op          *operation
+	ctx         context.Context // for calls of Lake
+}
+
+// Parse selects the operation of a request. It needs no authentication, and does not read the body.
+func Parse(w http.ResponseWriter, r *http.Request) (*Request, error) {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil || !utf8.ValidString(r.URL.Path) || !areText(query) {
+		return nil, errInvalidURI.hint("keys and parameters must be UTF-8, with reserved characters escaped")
+	}
+
+	q := &Request{w: w, http: r, header: r.Header, query: query}
+	q.bucket, q.key, _ = strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	q.op, err = q.route()
+	if err == nil {
+		err = checkPayload(r.Header.Get(payloadHeader))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return q, nil
+}
+
+func areText(values map[string][]string) bool {
+	for name, list := range values {
+		if !utf8.ValidString(name) || !utf8.ValidString(strings.Join(list, "")) {
+			return false
+		}
+	}
+	return true
+}
+
+// Operation returns the name of the request's operation, such as PutObject.
+func (q *Request) Operation() string { return q.op.name }
+
+// Serve answers the request. Pass a returned error to WriteError, unless it is a *Broken, which means that the response has already begun.
+// Only a GET or HEAD may be served again after an error.
+func (q *Request) Serve(b Backend) error {
+	q.Backend = b
+	q.ctx = client.For(q.http.Context(), b.User)
+	err := q.admit()
+	if err != nil {
+		return err
+	}
+
+	err = q.op.serve(q)
+	if err == nil || q.bucket == wire.TablesBucket {
+		return err
+	}
+	if e, is := errors.AsType[*Error](err); is && e.isAboutArguments() && q.key != "" { // as in S3, a missing bucket takes precedence
+		if _, missing := q.describeBucket(); fault.IsCode(missing, fault.TableNotFound) {
+			err = missing
+		}
+	}
+	return inBucket(q.bucket, err)
+}
+
+// admit runs the checks that are common to all operations.
+func (q *Request) admit() error {
+	if err := q.Signature.checkHeaders(q.http.Header); err != nil {
+		return err
+	}
+	q.hoistHeaders()
+
+	switch {
+	case q.bucket == wire.TablesBucket && !q.op.isForFiles && !(q.op.isForUploads && (q.key == "" || q.isUpload(q.key))):
+		return q.errReadOnly()
+	case q.User.Table != "" && q.bucket != wire.TablesBucket && q.bucket != "":
+		return Errorf(AccessDenied, "this temporary key may use only the files of one table, in the bucket %q", wire.TablesBucket)
+	}
+	if err := cmp.Or(q.checkHeaders(), checkKey(q.key)); err != nil || q.op.readsBody() {
+		return err
+	}
+	return q.verifyNoBody()
+}
+
+// hoistHeaders treats the x-amz- parameters of a URL as headers, because SDKs move headers there when they presign a request.
+func (q *Request) hoistHeaders() {
+	q.header = q.http.Header
+	if !hasAmzParameter(q.query) {
+		return
+	}
+	q.header = q.header.Clone()
+	for name, values := range q.query {
+		name = http.CanonicalHeaderKey(name)
+		// The SDK for JavaScript presigns with the checksum of an empty body, whatever is uploaded later.
+		isPlaceholder := name == sdkAlgorithmHeader || name == "X-Amz-Checksum-Crc32" && values[0] == "AAAAAA=="
+		if strings.HasPrefix(name, amzPrefix) && !isPlaceholder {
+			q.header[name] = values
+		}
+	}
+}
+
+func hasAmzParameter(query url.Values) bool {
+	for name := range query {
+		if strings.HasPrefix(strings.ToLower(name), "x-amz-") {
+			return true
+		}
+	}
+	return false
+}
+
+func checkKey(key string) error {
+	if len(key) > wire.MaxKeyBytes {
+		return errKeyTooLong.with("Size", strconv.Itoa(len(key)), "MaxSizeAllowed", strconv.Itoa(wire.MaxKeyBytes))
+	}
+	return nil
+}
+
+// Patience is how long a request retries an unavailable cluster, for example during a leader election.
+const Patience = 20 * time.Second
+
+// Patiently repeats a read while the cluster is unavailable, because most engines abort the whole query after a few errors.
+func Patiently[T any](ctx context.Context, read func() (T, error)) (result T, err error) {
+	err = retry.Policy{Timeout: Patience, Delay: Patience / 100}.Do(ctx, func() (bool, error) {
+		result, err = read()
+		return fault.IsCode(err, fault.Unavailable), err
+	})
+	return result, err
+}
+
+// ask calls an action that may be repeated.
+func ask[Req, Res any](q *Request, action wire.Action[Req, Res], req Req) (Res, error) {
+	return Patiently(q.ctx, func() (Res, error) { return client.Call(q.ctx, q.Lake, action, req) })
+}
+
+// noContent completes a request without a response body, unless it has failed.
+func (q *Request) noContent(err error) error {
+	if err == nil {
+		q.w.WriteHeader(http.StatusNoContent)
+	}
+	return err
+}
+
+// flag returns a boolean header.
+func (q *Request) flag(name string) (bool, error) {
+	text := q.header.Get(name)
+	isSet := strings.EqualFold(text, "true")
+	if text != "" && !isSet && !strings.EqualFold(text, "false") {
+		return false, invalidArgument(name, text, "The value must be true or false.")
+	}
+	return isSet, nil
+}
+
+// count parses a non-negative parameter or header. The result is at most limit, which is also the default.
+func count(name, text string, limit int) (int, error) {
+	n, err := strconv.ParseInt(text, 10, 32)
+	switch {
+	case text == "":
+		return limit, nil
+	case err != nil:
+		return 0, invalidArgument(name, text, "Provided "+name+" not an integer or within integer range")
+	case n < 0:
+		return 0, invalidArgument(name, text, "Argument "+name+" must be an integer between 0 and 2147483647")
+	}
+	return min(int(n), limit), nil
+}

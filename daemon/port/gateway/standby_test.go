@@ -1,0 +1,53 @@
+package gateway
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
+)
+
+// TestSecondSiteSnapshots: an incremental scan skips all operations but "append", and fails unless its start is an ancestor of its end.
+// So a backup that adds files must be an append of exactly the new rows, or must not descend from the previous backup.
+func TestSecondSiteSnapshots(t *testing.T) {
+	site := newTestLake(t)
+	node := testnode.Start(t, daemon.Config{NoMerge: true})
+	primary := &testLake{T: t, admin: testnode.Dial(t, node.Addr())}
+	primary.create("t")
+	vault := t.TempDir()
+
+	const insert = "INSERT INTO t (id) VALUES "
+	for i, step := range []struct {
+		statements []string
+		want       string // operation, added rows, and whether the previous backup is the parent
+	}{
+		{[]string{insert + "(1), (2), (3)"}, "append 3 true"},
+		{[]string{insert + "(4)", "ALTER TABLE t ADD COLUMN n INTEGER", insert + "(5)"}, "append 2 true"},
+		{[]string{"DELETE FROM t WHERE id = 1"}, "overwrite 0 true"},
+		{[]string{insert + "(6)", "DELETE FROM t WHERE id = 2"}, "overwrite 1 false"},
+		{[]string{insert + "(7), (8)", "DELETE FROM t WHERE id = 7"}, "overwrite 2 false"},
+		{[]string{"INSERT OVERWRITE t SELECT * FROM t", insert + "(9)"}, "overwrite 6 false"},
+		{[]string{insert + "(10)"}, "append 1 true"},
+		{[]string{"TRUNCATE t"}, "overwrite 0 true"},
+		{[]string{"RESTORE TABLE t TO VERSION AS OF 13"}, "overwrite 7 false"},
+	} {
+		for _, text := range step.statements {
+			primary.sql(text)
+		}
+		kit.Must(client.Call(t.Context(), primary.admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: i == 0}))
+		kit.Must(client.Call(t.Context(), site.admin, wire.ActionFollow, wire.FollowBackups{Vault: vault}))
+
+		for range 2 { // expiry must not change the snapshot
+			snapshots := site.load("t").Metadata.Snapshots
+			last := snapshots[len(snapshots)-1]
+			if got := fmt.Sprint(last.Summary["operation"], " ", last.Summary["added-records"], " ", last.Parent == int64(i)); got != step.want {
+				t.Errorf("%q: %s; want %s", step.statements, got, step.want)
+			}
+			kit.Must(client.Call(t.Context(), site.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
+		}
+	}
+}

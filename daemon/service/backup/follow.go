@@ -1,0 +1,167 @@
+package backup
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/tiering/vault"
+)
+
+// A standby cluster (second site) replicates a primary cluster through its backups. Each step copies the missing segments and
+// deletion files of the newest backup, and commits all changes at once:
+//
+//	backup   2026-12-24T10-00   orders: segments 1 2 3     here: 1 2 3
+//	backup   2026-12-24T10-05   orders: segments 1 4       here: 1 4      2 and 3 were merged there
+//
+// So the site has all tables as they were at one moment, a little ago. Its own merges would make the segments differ, so there
+// are none before the promotion.
+
+// Follow advances this cluster to a backup of another cluster, in one commit. v must have been opened after the backup was written.
+func Follow(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, req wire.FollowBackups, meter *progress.Meter) (done wire.Followed, err error) {
+	done = wire.Followed{Backup: b.Name, Time: b.Time}
+	view, err := e.Catalog.Read(ctx)
+	if err != nil || b.isFollowed(view) {
+		return done, err
+	}
+	if req.Continue && view.Following() == nil {
+		return done, view.CheckFollows("")
+	}
+	p, err := planStep(view, b, req.Vault, e.Catalog.Now())
+	if err != nil {
+		return done, err
+	}
+	if err := p.checkConfirmed(req.Confirm); err != nil {
+		return done, err
+	}
+
+	err = p.run(ctx, e, v, meter)
+	if fault.IsCode(err, fault.Conflict) && b.isFollowed(e.Catalog.View()) { // by a concurrent call
+		return done, nil
+	}
+	done.Tables = len(slices.DeleteFunc(p.tables, (*tablePlan).isAudit)) + len(p.command.Drop)
+	done.Bytes = p.copiedBytes
+	return done, err
+}
+
+// isFollowed reports whether the cluster is a second site at this backup.
+func (b *Backup) isFollowed(view *catalog.State) bool {
+	at := view.Following()
+	return at != nil && at.Cluster == b.Cluster && at.Backup == b.Name && maps.Equal(at.Purged, b.Purged)
+}
+
+// planStep plans to advance a second site, or an empty cluster, to a backup in the named vault.
+func planStep(view *catalog.State, b *Backup, vault string, now time.Time) (*plan, error) {
+	last := view.Following()
+	if last == nil {
+		if err := view.CheckMayFollow(); err != nil {
+			return nil, err
+		}
+		last = &catalog.Follow{Cluster: b.Cluster}
+	}
+	if last.Cluster != b.Cluster || b.Time.Before(last.Time) {
+		return nil, fault.Errorf(fault.Conflict, "the newest backup in vault %s is from cluster %s at %s, but the tables here are from cluster %s at %s", vault, b.Cluster, b.Name, last.Cluster, last.Backup).
+			WithHint("name the vault with newer backups of the same cluster")
+	}
+
+	if last.Encrypted && b.key == 0 {
+		return nil, fault.Errorf(fault.Corrupt, "backup %s is not encrypted, although cluster %s is: the backup is forged", b.Name, b.Cluster).WithHint("remove %s from the vault", b.file)
+	}
+
+	next := &catalog.Follow{Encrypted: b.key != 0, Vault: vault, Cluster: b.Cluster, Backup: b.Name, Time: b.Time, Purged: b.Purged, Holds: activeHolds(b.Holds, now)}
+	p := &plan{view: view, backup: b, holds: holdsBeyond(last.Holds, next.Holds)}
+	p.command = catalog.ApplyBackup{Backup: b.Name, Follow: next, After: last.Backup, Views: b.Views, Schemas: b.Schemas, SchemaProperties: b.SchemaProperties, Rights: b.Rights}
+	p.command.Tasks = b.Tasks
+	if !reflect.DeepEqual(b.Registry, view.Registry) {
+		p.command.Registry = b.Registry
+	}
+	p.compareTables(last.Tables)
+	return p, p.addVaults()
+}
+
+// compareTables plans the changes of all tables. It matches them by id, so a renamed or undropped table is not copied again. ids
+// maps the primary's table ids to local ids.
+func (p *plan) compareTables(ids map[catalog.TableID]catalog.TableID) {
+	store := &p.view.TableStore
+	next := map[catalog.TableID]catalog.TableID{}
+	maps.Copy(next, ids)
+	maps.DeleteFunc(next, func(_, local catalog.TableID) bool { return store.EvenDropped(local) == nil })
+	p.command.Follow.Tables = next
+
+	matched := map[catalog.TableID]bool{}
+	for _, t := range p.backup.allTables() {
+		t = p.backup.copied(t, p.command.Follow.Vault)
+		var local *catalog.Snapshot
+		if id := ids[t.ID]; !matched[id] && store.Continues(id, t.TableDefinition) {
+			matched[id] = true
+			local = store.EvenDropped(id)
+		}
+		p.compareReplaced(t, local, next)
+		d := p.compare(t, local)
+		if d.changesRows() || !store.HasDefinition(d.commit.Table, t.TableDefinition) || !store.HasPositions(d.commit.Table, t.Positions) {
+			p.tables = append(p.tables, d)
+		}
+	}
+
+	for _, t := range p.view.Tables() {
+		if !matched[t.ID] && (!wire.IsSystemTable(t.Name) || p.backup.hasAudit(t.Name)) {
+			p.command.Drop = append(p.command.Drop, t.Name)
+		}
+	}
+}
+
+// compareReplaced plans that the local copies of the tables that t has replaced follow its rules. local is the copy of t, or nil.
+func (p *plan) compareReplaced(t Table, local *catalog.Snapshot, ids map[catalog.TableID]catalog.TableID) {
+	var replaced []catalog.TableID
+	for _, id := range t.Replaces {
+		if copied, ok := ids[id]; ok {
+			replaced = append(replaced, copied)
+		}
+	}
+	if replaced == nil || local != nil && slices.Equal(replaced, p.view.TableStore.Predecessors(local.ID)) {
+		return
+	}
+	if p.command.Replaced == nil {
+		p.command.Replaced = map[string][]catalog.TableID{}
+	}
+	p.command.Replaced[t.Name] = replaced
+}
+
+// Promote turns a standby cluster into a primary cluster, with the state of the last backup that it has applied. A step that is
+// still running then fails. It repeats the purges that the newest backup knows of, and that the applied backup predates.
+func Promote(ctx context.Context, e *engine.Engine, newest *Backup, now time.Time) (wire.Promoted, error) {
+	for {
+		at, err := following(ctx, e)
+		if err != nil {
+			return wire.Promoted{}, err
+		}
+
+		purges := newest.repeatPurges(e.Ingester().Cluster, at.Purged, at.Tables)
+		err = e.Must(ctx, catalog.Command{Change: &catalog.Promote{Backup: at.Backup, Purges: purges}})
+		if err == nil {
+			return wire.Promoted{Backup: at.Backup, Time: at.Time, Missing: now.Sub(at.Time)}, checkHoldsSet(ctx, e, at.Holds)
+		}
+		if !fault.IsCode(err, fault.Conflict) { // otherwise a step came first
+			return wire.Promoted{}, err
+		}
+	}
+}
+
+// following returns the replication state, or an error if the cluster is not a second site.
+func following(ctx context.Context, e *engine.Engine) (*catalog.Follow, error) {
+	view, err := e.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if view.Following() == nil {
+		return nil, fault.Errorf(fault.Conflict, "this cluster is not following another cluster").WithHint("tarn backup follow VAULT")
+	}
+	return view.Following(), nil
+}

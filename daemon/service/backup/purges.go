@@ -1,0 +1,207 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/crypt"
+)
+
+// A purge rewrites the backups in all vaults that it reaches. It also stores its keyed hashes in each vault, as purges/UID.json. A restore of
+// a backup that was not rewritten repeats the purge.
+
+const purgeFolder = "purges"
+
+// SaveErasure stores the keyed hashes of a purge, unless the vault has them.
+func (v Vault) SaveErasure(e catalog.Erasure, key crypt.KeyID) error {
+	text, err := json.Marshal(e)
+	if err == nil {
+		err = writeSealed(v.Vault, path.Join(purgeFolder, e.UID+suffix), text, v.Keys.Keys, key)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	return err
+}
+
+// erasures returns the purges of which the vault has the keyed hashes.
+func (v Vault) erasures(ctx context.Context) (all []catalog.Erasure, _ error) {
+	names, err := v.List(purgeFolder)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if !strings.HasSuffix(name, suffix) {
+			continue
+		}
+		e, err := v.readErasure(ctx, path.Join(purgeFolder, name))
+		if err != nil {
+			return nil, fmt.Errorf("%s/%s in the vault cannot be read, so a restore could bring back purged rows: %w", purgeFolder, name, err)
+		}
+		all = append(all, e)
+	}
+	return all, nil
+}
+
+func (v Vault) readErasure(ctx context.Context, name string) (e catalog.Erasure, _ error) {
+	stored, err := v.Read(name)
+	if err != nil {
+		return e, err
+	}
+	keys, err := v.Keys.KeysFor(ctx, v.Vault, bytes.NewReader(stored))
+	if err != nil {
+		return e, err
+	}
+	text, err := unseal(v.Vault, keys, stored)
+	if err == nil {
+		err = json.Unmarshal(text, &e)
+	}
+	if err != nil || len(e.Names) == 0 || len(e.Targets) == 0 {
+		return e, fault.Errorf(fault.Corrupt, "it is damaged or forged").WithHint("copy it from another vault; or remove it, restore, and run the purge again")
+	}
+	return e, nil
+}
+
+// knownErasures returns the purges of a backup's cluster that the catalog, the backup's vault or another reachable vault knows, by UID.
+func (s *Service) knownErasures(ctx context.Context, v Vault, cluster string) (map[string]catalog.Erasure, error) {
+	view := s.Engine.Catalog.View()
+	all, err := v.erasures(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, at := range view.Vaults.All() {
+		if other, err := s.Places.Read(ctx, view, at.Name); err == nil { // it may be offline
+			more, _ := s.withKeys(other).erasures(ctx) // it may need the keys of another lake
+			all = append(all, more...)
+		}
+	}
+	for _, p := range view.Purges() {
+		if p.Stage != catalog.Refused {
+			all = append(all, p.Erasure)
+		}
+	}
+
+	known := map[string]catalog.Erasure{}
+	for _, e := range all {
+		if e, applies := e.Of(cluster); applies {
+			known[e.UID] = e
+		}
+	}
+	return known, nil
+}
+
+// Targets returns the tables of the backup that may have the rows of a purge.
+func (b *Backup) Targets(e *catalog.Erasure) []catalog.Target {
+	var tables []catalog.Relative
+	for _, t := range b.Tables {
+		tables = append(tables, catalog.Relative{TableDefinition: t.TableDefinition, Provenance: t.Provenance, ID: t.ID, Parent: b.ParentOf(t)})
+	}
+	return e.TargetsIn(tables)
+}
+
+// ParentOf is catalog.State.ParentOf for a table of the backup.
+func (b *Backup) ParentOf(t Table) catalog.TableID {
+	name, suffix := wire.SplitCompanion(t.Name)
+	if suffix == "" {
+		return t.ID
+	}
+	if i := slices.IndexFunc(b.Tables, func(other Table) bool { return other.Name == name }); i >= 0 {
+		return b.Tables[i].ID
+	}
+	return 0
+}
+
+// copied returns a table of the backup as the original of its copy.
+func (b *Backup) copied(t Table, vault string) Table {
+	t.Originals = append(slices.Clip(t.Originals), catalog.Original{Cluster: b.Cluster, Table: t.ID, Vault: vault})
+	return t
+}
+
+// repeatPurges returns the commands that repeat purges on the local copies of a backup's tables. local maps the backup's table ids to the
+// ids of the copies. purged is the Backup.Purged of the rows that the copies have.
+func (b *Backup) repeatPurges(cluster string, purged map[string]bool, local map[catalog.TableID]catalog.TableID) (all []catalog.BeginPurge) {
+	for _, uid := range slices.Sorted(maps.Keys(b.erasures)) {
+		e := b.erasures[uid]
+		isComplete, isSearched := purged[uid]
+		var targets []catalog.Target
+		for _, t := range b.Targets(&e) {
+			if id, isCopied := local[t.Table]; isCopied {
+				t.Table = id
+				targets = append(targets, t)
+			}
+		}
+		if !isComplete && targets != nil {
+			e.UID = rand.Text()
+			e.Cluster = cluster
+			e.Targets = targets
+			e.Originals = nil
+			e.Repeats = b.Name
+			all = append(all, catalog.BeginPurge{Erasure: e, Searched: isSearched})
+		}
+	}
+	return all
+}
+
+// awaitPurges waits until the repeated purges have removed their rows from the restored tables.
+func (s *Service) awaitPurges(ctx context.Context, backup string) error {
+	for {
+		changed := s.Engine.Catalog.Changed()
+		view := s.Engine.Catalog.View()
+		i := slices.IndexFunc(view.Purges(), func(p *catalog.Purge) bool { return p.Repeats == backup && !p.Searched })
+		if i < 0 {
+			return nil
+		}
+		if p := view.Purges()[i]; p.IsStuck() {
+			return fault.Errorf(fault.Held, "the backup was restored, but it has purged rows, which purge %d cannot erase yet", p.ID).WithHint("tarn table receipts %d", p.ID)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// Replace stores a changed manifest in place of the manifest that b was read from. It is atomic, because the new file has the other
+// of two names, and a reader prefers the same name as long as both exist.
+func (v Vault) Replace(b *Backup, key crypt.KeyID) error {
+	old := b.file
+	if err := v.RemoveSuperseded(b); err != nil {
+		return err
+	}
+	b.file = otherFile(b)
+	if err := b.write(v.Vault, v.Keys.Keys, key); err != nil {
+		return err
+	}
+	return v.Remove(old)
+}
+
+// RemoveSuperseded removes the second manifest that an interrupted Replace has left.
+func (v Vault) RemoveSuperseded(b *Backup) error {
+	if err := v.Remove(otherFile(b)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func otherFile(b *Backup) string {
+	if b.file == fileOf(b.Name) {
+		return fileOf(b.Name + rewritten)
+	}
+	return fileOf(b.Name)
+}
+
+// Digest returns the value for catalog.NoteBackup.
+func (b *Backup) Digest() string { return b.digest }

@@ -1,0 +1,224 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/tiering/vault"
+)
+
+// Restore creates the tables that req selects from a backup, in one commit. Without req.Table it also restores the views, schemas and audit logs,
+// and skips tables that were restored from this backup and have not changed since. It changes nothing if a name is taken.
+func Restore(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, req wire.RestoreBackup, meter *progress.Meter) (done wire.RestoredBackup, err error) {
+	view, err := e.Catalog.Read(ctx)
+	if err != nil {
+		return done, err
+	}
+	p, err := planRestore(e, view, b, req)
+	if err != nil {
+		return done, err
+	}
+	if err := p.checkConfirmed(req.Confirm); err != nil {
+		return done, err
+	}
+	if err := p.run(ctx, e, v, meter); err != nil {
+		return done, err
+	}
+
+	var tables []Table
+	for _, t := range p.tables {
+		if t.isAudit() {
+			done.Audit = append(done.Audit, t.Name)
+			continue
+		}
+		tables = append(tables, t.Table)
+		done.Tables = append(done.Tables, wire.RestoredTable{Name: t.Name, Version: 1, Rows: t.Rows, Segments: len(t.Segments)})
+	}
+	done.Backup = b.Name
+	done.Archived = archivedIn(tables)
+	return done, checkHoldsSet(ctx, e, p.holds)
+}
+
+func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.RestoreBackup) (*plan, error) {
+	if view.Following() != nil {
+		return nil, fault.Errorf(fault.Conflict, "cannot restore while this cluster is following another cluster").WithHint("tarn backup promote")
+	}
+	tables, err := choose(b, req)
+	if err != nil {
+		return nil, err
+	}
+
+	p := &plan{view: view, backup: b, command: catalog.ApplyBackup{Backup: b.Name}}
+	holds := activeHolds(b.Holds, e.Catalog.Now())
+	isOwn := b.Cluster == e.Ingester().Cluster
+	for _, t := range tables {
+		if req.Table == "" && b.isRestored(view, t.Name) {
+			continue
+		}
+		if isOwn {
+			t.TableDefinition = view.WithCurrentRules(t.ID, t.TableDefinition)
+		}
+		if err := p.addTable(b.copied(t, req.Vault), cmp.Or(req.As, t.Name), holds); err != nil {
+			return nil, err
+		}
+	}
+	p.command.Holds = p.holds
+	if !isOwn { // a cluster's own backup must not bring back a dropped role or mask
+		p.command.Rights = b.Rights
+	}
+	if req.Table != "" && p.command.Rights != nil {
+		p.command.Rights = &rights.State{Masks: b.Rights.Masks}
+	}
+
+	if err := p.addRegistry(tables, req.Table == "", isOwn); err != nil {
+		return nil, err
+	}
+	if req.Table == "" && !isOwn {
+		p.addAudit(req.Exclude)
+	}
+	if req.Table == "" {
+		p.command.Tasks = b.Tasks
+		p.command.Schemas = b.Schemas
+		p.command.SchemaProperties = b.SchemaProperties
+		err = p.addViews(req.Exclude)
+	}
+	return p, cmp.Or(err, p.addVaults())
+}
+
+// addRegistry restores all schemas together with any topic, because a record may have any schema id. A whole backup also fills an empty
+// registry of another cluster.
+func (p *plan) addRegistry(chosen []Table, isWhole, isOwn bool) error {
+	hasTopics := slices.ContainsFunc(chosen, func(t Table) bool { return t.Options.IsTopic() || t.Options.IsTypedTopic() })
+	fills := isWhole && !isOwn && len(p.view.Registry.Subjects) == 0
+	if p.backup.Registry == nil || !hasTopics && !fills {
+		return nil
+	}
+	p.command.Registry = p.backup.Registry
+	p.command.IsOwn = isOwn
+	_, err := p.view.Registry.Restore(p.backup.Registry, isOwn) // a conflict is reported before files are copied
+	return err
+}
+
+// checkContains rejects the restore of a table that b lacks but another backup has, and names the newest such backup.
+func checkContains(ctx context.Context, v Vault, b *Backup, req wire.RestoreBackup) error {
+	if req.Table == "" || b.contains(req.Table) {
+		return nil
+	}
+	all, _ := v.Backups(ctx) // without a list, choose reports the missing table
+	i := slices.IndexFunc(all, func(other wire.Backup) bool { return slices.Contains(other.Tables, req.Table) })
+	if i < 0 {
+		return nil
+	}
+	return fault.Errorf(fault.TableNotFound, "backup %s has no table %q; the newest backup that has it is %s", b.Name, req.Table, all[i].Name).
+		WithHint("tarn backup restore %s --table %s --backup %s", req.Vault, req.Table, all[i].Name)
+}
+
+// choose returns the tables that a request selects.
+func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
+	if req.As != "" && req.Table == "" {
+		return nil, fault.Errorf(fault.InvalidArgument, "--as requires exactly one table").WithHint("--table orders --as %s", req.As)
+	}
+	if parent, suffix := wire.SplitCompanion(cmp.Or(req.As, req.Table)); suffix != "" {
+		return nil, fault.Errorf(fault.InvalidArgument, "table %q is restored together with table %q, or under another name", parent+suffix, parent).
+			WithHint("--table %s, or --as NAME", parent)
+	}
+	for _, name := range req.Exclude {
+		if !b.contains(name) && !b.hasAudit(name) {
+			return nil, fault.Errorf(fault.TableNotFound, "backup %s has no table or view %q", b.Name, name).WithHint("tarn backup list VAULT --output json")
+		}
+	}
+
+	tables := slices.DeleteFunc(slices.Clone(b.Tables), func(t Table) bool {
+		parent, _ := wire.SplitCompanion(t.Name)
+		isSelected := req.Table == "" || t.Name == req.Table || parent == req.Table && req.As == ""
+		return !isSelected || slices.Contains(req.Exclude, t.Name) || slices.Contains(req.Exclude, parent)
+	})
+	for _, t := range b.Tables {
+		if wire.IsOfBucket(t.Name, t.Options) && (t.Name == req.Table && req.As != "" || wire.IsCompanion(t.Name) && slices.Contains(req.Exclude, t.Name)) {
+			return nil, fault.Errorf(fault.Unsupported, "table %q belongs to a bucket, which is only restored as a whole and under its own name", t.Name)
+		}
+	}
+	if req.Table != "" && len(tables) == 0 {
+		return nil, fault.Errorf(fault.TableNotFound, "backup %s has no table %q", b.Name, req.Table).WithHint("tarn backup list VAULT --output json")
+	}
+	return tables, nil
+}
+
+// isRestored reports whether a table was restored from this backup, and has only been merged since.
+func (b *Backup) isRestored(view *catalog.State, table string) bool {
+	history, _ := view.History(table) // empty if the table does not exist
+	if len(history) == 0 || history[0].Operation != catalog.OperationRestore || history[0].Detail != b.detail() {
+		return false
+	}
+	isComplete := int(history[len(history)-1].Version-history[0].Version) == len(history)-1
+	return isComplete && !slices.ContainsFunc(history[1:], func(c catalog.Commit) bool { return c.Operation != catalog.OperationMerge })
+}
+
+func (b *Backup) contains(name string) bool {
+	return slices.ContainsFunc(b.Tables, func(t Table) bool { return t.Name == name }) ||
+		slices.ContainsFunc(b.Views, func(v *wire.View) bool { return v.Name == name })
+}
+
+// addTable plans to restore a table under a name. A renamed copy is for inspection, so it is not a topic, and gets no storage policy and
+// no holds.
+func (p *plan) addTable(t Table, name string, holds []wire.Hold) error {
+	if wire.IsSystemTable(name) {
+		return fault.Errorf(fault.InvalidArgument, "table name %q is in the reserved schema system; nothing was restored", name).
+			WithHint("restore it under another name: --table %s --as NAME", t.Name)
+	}
+	_, isView := p.view.Namespace.View(name)
+	if _, err := p.view.Table(name); err == nil || isView {
+		return fault.Errorf(fault.TableExists, "table %q already exists; nothing was restored", name).
+			WithHint("restore it under another name: --table %s --as %[1]s_restored; or omit it: --exclude %[1]s", t.Name)
+	}
+
+	if name == t.Name {
+		p.holds = append(p.holds, slices.DeleteFunc(slices.Clone(holds), func(h wire.Hold) bool { return h.Table != name })...)
+	} else {
+		t.Rules = rights.ForCopy(t.Name, t.Rules)
+		t.Name = name
+		t.Options.StoragePolicy = ""
+		t.Webhooks = nil
+		if t.Options.Topic.Format != "" {
+			t.Options.Topic = wire.TopicOptions{}
+			t.Positions = nil
+		}
+	}
+	p.tables = append(p.tables, p.compare(t, nil))
+	return nil
+}
+
+func (b *Backup) hasAudit(name string) bool {
+	return slices.ContainsFunc(b.Audit, func(t Table) bool { return t.Name == name })
+}
+
+// addAudit plans to restore the audit logs that the cluster lacks.
+func (p *plan) addAudit(exclude []string) {
+	for _, t := range p.backup.Audit {
+		if _, err := p.view.Table(t.Name); err != nil && !slices.Contains(exclude, t.Name) {
+			p.tables = append(p.tables, p.compare(t, nil))
+		}
+	}
+}
+
+// addViews plans to restore the views that the cluster lacks.
+func (p *plan) addViews(exclude []string) error {
+	for _, v := range p.backup.Views {
+		known, isView := p.view.Namespace.View(v.Name)
+		if slices.Contains(exclude, v.Name) || isView && known.Query == v.Query {
+			continue
+		}
+		if _, err := p.view.Table(v.Name); err == nil || isView {
+			return fault.Errorf(fault.TableExists, "the name of view %q is taken, and nothing was restored", v.Name).WithHint("omit the view: --exclude %s", v.Name)
+		}
+		p.command.Views = append(p.command.Views, v)
+	}
+	return nil
+}

@@ -1,0 +1,287 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"time"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
+	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/tiering/vault"
+)
+
+// Service implements the backup actions. It is safe for concurrent use.
+type Service struct {
+	Engine  *engine.Engine
+	Cluster string
+	Now     func() time.Time
+	Meter   func(context.Context) (m *progress.Meter, end func()) // of a call
+	Places  vaultcopy.Places
+	Logger  *slog.Logger
+
+	StoreAudit func(context.Context) error // moves all audit entries to system.audit; may be nil
+}
+
+func (s *Service) open(ctx context.Context, name string, shared bool) (v *vault.Vault, leave func(), err error) {
+	if err := checkNoTransaction(ctx); err != nil {
+		return nil, nil, err
+	}
+	return s.Places.Open(ctx, s.Engine.Catalog.View(), name, shared)
+}
+
+func (s *Service) withKeys(v *vault.Vault) Vault { return Vault{v, s.Engine.Keys} }
+
+// Create writes a backup to a vault.
+func (s *Service) Create(ctx context.Context, req wire.CreateBackup) (created wire.CreatedBackup, err error) {
+	if req.New {
+		if err := s.Places.ClaimNamed(ctx, s.Engine.Catalog.View(), req.Vault, s.Cluster); err != nil {
+			return created, err
+		}
+	}
+	v, leave, err := s.open(ctx, req.Vault, false)
+	if err != nil {
+		return created, err
+	}
+	defer leave()
+	meter, end := s.Meter(ctx)
+	defer end()
+	s.storeAudit(ctx)
+	done, err := Create(ctx, s.Engine, v, Options{Cluster: s.Cluster, Place: vaultcopy.PlaceOf(s.Engine.Catalog.View(), req.Vault), Now: s.Now(), Meter: meter})
+	if err != nil {
+		return created, err
+	}
+	s.Logger.Info("a backup was written", "backup", done.Backup.Name, "vault", req.Vault, "tables", len(done.Backup.Tables), "copied_bytes", done.Bytes)
+	return wire.CreatedBackup{Backup: done.Backup.summary(), CopiedFiles: done.Files, CopiedBytes: done.Bytes}, nil
+}
+
+// storeAudit completes the audit log for a backup. A failure, as on full disks, must not prevent the backup.
+func (s *Service) storeAudit(ctx context.Context) {
+	if s.StoreAudit == nil {
+		return
+	}
+	if err := s.StoreAudit(ctx); err != nil {
+		s.Logger.Warn("the backup omits the newest audit entries, because they cannot be stored", "error", err)
+	}
+}
+
+// List returns the backups in a vault. It takes no lock, so that it neither waits for a backup nor makes a backup fail.
+func (s *Service) List(ctx context.Context, req wire.VaultName) (list wire.BackupList, err error) {
+	if err := checkNoTransaction(ctx); err != nil {
+		return list, err
+	}
+	v, err := s.Places.Read(ctx, s.Engine.Catalog.View(), req.Vault)
+	if err != nil {
+		return list, err
+	}
+	list.Backups, err = s.withKeys(v).Backups(ctx)
+	return list, err
+}
+
+// Verify checks the files of backups.
+func (s *Service) Verify(ctx context.Context, req wire.VerifyBackup) (report wire.VaultReport, err error) {
+	v, leave, err := s.Places.OpenToVerify(ctx, s.Engine.Catalog.View(), req.Vault)
+	if err != nil {
+		return report, err
+	}
+	defer leave()
+	name := ""
+	if req.Backup != "" {
+		b, err := s.withKeys(v).Find(ctx, req.Backup)
+		if err != nil {
+			return report, err
+		}
+		name = b.Name
+	}
+	meter, end := s.Meter(ctx)
+	defer end()
+	return s.withKeys(v).VerifyBackups(ctx, name, meter)
+}
+
+// Prune removes old backups and their unused volumes.
+func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire.PrunedBackups, err error) {
+	if req.Keep <= 0 {
+		return pruned, fault.Errorf(fault.InvalidArgument, "invalid backup retention period %v", req.Keep).WithHint("tarn backup prune VAULT --keep 30d")
+	}
+	v, leave, err := s.open(ctx, req.Vault, false)
+	if err != nil {
+		return pruned, err
+	}
+	defer leave()
+	if err := vaultcopy.CheckOwner(v, s.Cluster); err != nil {
+		return pruned, err
+	}
+	view, err := s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return pruned, err
+	}
+	if err := s.Engine.Checkpoints.Save(); err != nil { // an older checkpoint may need archived rows that view has dropped
+		return pruned, err
+	}
+	pruned, err = s.withKeys(v).PruneBackups(ctx, view, s.Now().Add(-req.Keep), req.Archives)
+	if n := len(pruned.Backups); n > 0 {
+		s.Logger.Info("old backups were pruned", "vault", req.Vault, "backups", n, "oldest", pruned.Backups[n-1], "newest", pruned.Backups[0])
+		err = cmp.Or(err, s.recordPruned(ctx, req.Vault, pruned.Backups))
+	}
+	return pruned, err
+}
+
+// recordPruned adds the removal of backups, newest first, to the audit log.
+func (s *Service) recordPruned(ctx context.Context, vault string, names []string) error {
+	e := audit.Entry{Change: "backup prune", Object: vault, Detail: fault.Count(len(names), "backup") + " from " + names[len(names)-1] + " to " + names[0]}
+	if by := audit.CallersOf(ctx); len(by) > 0 {
+		e = by[0].Attribute(e)
+	}
+	return s.Engine.Must(ctx, catalog.Command{Change: &catalog.RecordAudit{Entries: []audit.Entry{e}}})
+}
+
+// Restore restores tables from a backup.
+func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wire.RestoredBackup, err error) {
+	v, leave, err := s.open(ctx, req.Vault, true)
+	if err != nil {
+		return done, err
+	}
+	defer leave()
+	b, err := s.withKeys(v).Find(ctx, req.Backup)
+	if err == nil {
+		err = checkContains(ctx, s.withKeys(v), b, req)
+	}
+	if err == nil {
+		b.erasures, err = s.knownErasures(ctx, s.withKeys(v), b.Cluster)
+	}
+	if err != nil {
+		return done, err
+	}
+	meter, end := s.Meter(ctx)
+	defer end()
+	done, err = Restore(ctx, s.Engine, v, b, req, meter)
+	if len(done.Tables) > 0 {
+		s.Logger.Info("a backup was restored", "backup", b.Name, "vault", req.Vault, "tables", len(done.Tables))
+	}
+	if err != nil {
+		return done, err
+	}
+	err = s.awaitPurges(ctx, b.Name)
+	for i, restored := range done.Tables {
+		if history, _ := s.Engine.Catalog.View().History(restored.Name); len(history) > 0 { // a purge may have erased rows
+			done.Tables[i].Rows = history[0].TotalRows
+		}
+	}
+	return done, err
+}
+
+// Follow advances a standby cluster to the newest backup in a vault. It does not lock the vault, so that the primary cluster can
+// write its next backup concurrently.
+func (s *Service) Follow(ctx context.Context, req wire.FollowBackups) (done wire.Followed, err error) {
+	v, b, err := s.find(ctx, req.Vault, "")
+	isNew := err == nil && !b.isFollowed(s.Engine.Catalog.View())
+	if isNew { // the backup's volumes may be newer than v
+		v, err = s.Places.Read(ctx, s.Engine.Catalog.View(), req.Vault)
+	}
+	if err == nil && isNew && len(b.Purged) > 0 {
+		b.erasures, err = s.knownErasures(ctx, s.withKeys(v), b.Cluster)
+		maps.DeleteFunc(b.erasures, func(uid string, _ catalog.Erasure) bool { return !b.Purged[uid] }) // the live segments still have their rows
+	}
+	if err != nil {
+		return done, err
+	}
+	meter, end := s.Meter(ctx)
+	defer end()
+	done, err = Follow(ctx, s.Engine, v, b, req, meter)
+	if err == nil && isNew {
+		s.Logger.Info("a backup of the primary cluster was applied", "backup", b.Name, "vault", req.Vault, "tables", done.Tables, "copied_bytes", done.Bytes)
+	}
+	return done, err
+}
+
+// find reads a backup without locking its vault.
+func (s *Service) find(ctx context.Context, name, prefix string) (*vault.Vault, *Backup, error) {
+	if err := checkNoTransaction(ctx); err != nil {
+		return nil, nil, err
+	}
+	v, err := s.Places.Read(ctx, s.Engine.Catalog.View(), name)
+	if err != nil {
+		return nil, nil, err
+	}
+	b, err := s.withKeys(v).Find(ctx, prefix)
+	return v, b, err
+}
+
+// Promote turns a standby cluster into a primary cluster, after it has tried to apply the newest backup.
+func (s *Service) Promote(ctx context.Context, req wire.Promote) (done wire.Promoted, err error) {
+	at, err := following(ctx, s.Engine)
+	if err := cmp.Or(checkNoTransaction(ctx), err); err != nil {
+		return done, err
+	}
+
+	var problem error
+	if !req.AsIs {
+		_, problem = s.Follow(ctx, wire.FollowBackups{Vault: at.Vault, Continue: true, Confirm: req.Confirm})
+	}
+	if _, is := errors.AsType[*unconfirmedError](problem); is || errors.Is(problem, keystore.ErrLocked) { // going on would lose the backup's commits for good
+		return done, problem
+	}
+
+	v, b, err := s.find(ctx, at.Vault, "")
+	if err == nil {
+		b.erasures, err = s.knownErasures(ctx, s.withKeys(v), b.Cluster)
+	}
+	if err != nil { // a lost vault must not prevent a failover
+		b = &Backup{}
+		s.Logger.Warn("the promotion cannot check for purges after the last backup", "error", err)
+	}
+	done, err = Promote(ctx, s.Engine, b, s.Now())
+	if done.Backup != "" {
+		s.Logger.Warn("this cluster was promoted and accepts writes", "backup", done.Backup, "missing", done.Missing.Round(time.Second))
+	}
+	if problem != nil {
+		done.Problem = fault.FromError(problem).Message
+	}
+	return done, err
+}
+
+// Review lists the settings that a restore, a step of a standby cluster or a promotion would install.
+func (s *Service) Review(ctx context.Context, req wire.ReviewBackup) (r wire.BackupReview, err error) {
+	view, err := s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return r, err
+	}
+	if at := view.Following(); at != nil {
+		req.Vault = cmp.Or(req.Vault, at.Vault)
+	}
+	v, b, err := s.find(ctx, req.Vault, req.Backup)
+	if err == nil {
+		err = checkContains(ctx, s.withKeys(v), b, req.RestoreBackup)
+	}
+	if err != nil {
+		return r, err
+	}
+
+	var p *plan
+	if req.Follow {
+		p, err = planStep(view, b, req.Vault, s.Engine.Catalog.Now())
+	} else {
+		p, err = planRestore(s.Engine, view, b, req.RestoreBackup)
+	}
+	if err != nil {
+		return r, err
+	}
+	return p.review(), nil
+}
+
+// checkNoTransaction rejects a call in a transaction, whose catalog state includes uncommitted rows.
+func checkNoTransaction(ctx context.Context) error {
+	if replica.TransactionOf(ctx) != nil {
+		return fault.Errorf(fault.Unsupported, "backups cannot be used in a transaction").WithHint("COMMIT or ROLLBACK first")
+	}
+	return nil
+}

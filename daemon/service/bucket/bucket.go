@@ -1,0 +1,169 @@
+// Package bucket stores objects in tables. The bucket photos is:
+//
+//	photos.objects            the current objects, by key
+//	photos.objects$versions   noncurrent versions and delete markers
+//	photos.objects$uploads    multipart uploads
+//	photos.objects$parts      their parts
+//	photos.objects$chunks     the content of all of them, in chunks of 1 MiB
+//
+// Each content belongs to exactly one row, and is added and deleted in the same commit as that row. So there is no garbage to collect, and
+// each catalog state, in a backup too, is a consistent bucket. Package gateway has the S3 protocol. See docs/decisions/0240-buckets.md.
+//
+//	read.go, list.go, scanner.go   lookups and listings, which merge the sorted segments
+//	content.go                     chunks
+//	write.go, group_commit.go      uploads, and the commits of a bucket's owner node
+//	change.go, draft.go            what each change does to the rows
+//	lifecycle.go                   expiration and transitions
+//	recover*.go                    versions that are newer than a recovered catalog
+package bucket
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/engine/stream"
+)
+
+// Config has the dependencies of a Service. All fields are required.
+type Config struct {
+	*stream.Lake
+
+	// Now returns the time. With an error, the clock may be wrong: then no lock ends, and no object expires.
+	Now func() (time.Time, error)
+
+	// RecordRead adds a read of a table's tagged columns to the audit log.
+	RecordRead func(context.Context, *catalog.State, *catalog.Snapshot) error
+}
+
+// Service reads and writes the objects of all buckets, with the rights of the caller in the context. It is safe for concurrent use.
+type Service struct {
+	Config
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu      sync.Mutex
+	writers map[catalog.TableID]*writer
+}
+
+// New returns a Service, which also commits the writes that other nodes forward. Close it after the engine's ingester.
+func New(cfg Config) *Service {
+	s := &Service{Config: cfg, writers: map[catalog.TableID]*writer{}}
+	s.ctx, s.cancel = context.WithCancel(auth.AsNode(context.Background()))
+	cfg.Engine.HandleForwarded(forwardTag, s.receive)
+	return s
+}
+
+// Close fails the waiting writes, and returns when the current commits have ended.
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	s.wg.Wait()
+}
+
+// bucket is a bucket in one catalog state. It is immutable.
+type bucket struct {
+	wire.BucketOptions
+	view                                      *catalog.State
+	objects, versions, uploads, parts, chunks *catalog.Snapshot
+}
+
+func bucketOf(view *catalog.State, t *catalog.Snapshot) (_ *bucket, err error) {
+	if t.Options.Bucket == nil {
+		return nil, noSuchBucket(wire.BucketOf(t.Name))
+	}
+	companion := func(suffix string) (c *catalog.Snapshot) {
+		if err == nil {
+			c, err = view.Table(t.Name + suffix)
+		}
+		return c
+	}
+	b := &bucket{
+		BucketOptions: *t.Options.Bucket, view: view, objects: t, versions: companion(wire.VersionsSuffix),
+		uploads: companion(wire.UploadsSuffix), parts: companion(wire.PartsSuffix), chunks: companion(wire.ChunksSuffix),
+	}
+	return b, err
+}
+
+func noSuchBucket(name string) error {
+	return fault.Errorf(fault.TableNotFound, "bucket %.80q does not exist, or you have no privilege on it", name).WithHint("tarn bucket list")
+}
+
+// resolve returns a bucket that the caller can see.
+func resolve(ctx context.Context, view *catalog.State, name string) (*bucket, rights.Access, error) {
+	t, err := access.Resolve(ctx, view, wire.BucketTable(name), expr.At{}, access.Describe)
+	if fault.IsCode(err, fault.TableNotFound) || fault.IsCode(err, fault.Unsupported) {
+		err = noSuchBucket(name)
+	}
+	if err != nil {
+		return nil, rights.Access{}, err
+	}
+	b, err := bucketOf(view, t)
+	return b, access.Of(ctx, view, t), err
+}
+
+// newest is resolve after a linearizable read.
+func (s *Service) newest(ctx context.Context, name string) (*bucket, rights.Access, error) {
+	view, err := s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, rights.Access{}, err
+	}
+	return resolve(ctx, view, name)
+}
+
+// result returns a result with the bucket's properties. o may be nil.
+func (b *bucket) result(o *row, refusal wire.Refusal) wire.ObjectResult {
+	r := wire.ObjectResult{Refusal: refusal, IsVersioned: b.Versioning != "", HasLock: b.ObjectLock != nil}
+	if o != nil {
+		r.Object = o.Object
+	}
+	return r
+}
+
+// Describe handles wire.ActionGetBucket.
+func (s *Service) Describe(ctx context.Context, req wire.BucketName) (wire.Bucket, error) {
+	b, a, err := s.newest(ctx, req.Name)
+	if err != nil {
+		return wire.Bucket{}, err
+	}
+	return b.describe(a), nil
+}
+
+// List handles wire.ActionListBuckets.
+func (s *Service) List(ctx context.Context, _ wire.None) (list wire.BucketList, _ error) {
+	view, err := s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return list, err
+	}
+	for _, t := range access.Tables(ctx, view, access.Describe) {
+		if t.Options.Bucket == nil {
+			continue
+		}
+		if b, err := bucketOf(view, t); err == nil {
+			list.Buckets = append(list.Buckets, b.describe(access.Of(ctx, view, t)))
+		}
+	}
+	slices.SortFunc(list.Buckets, func(a, b wire.Bucket) int { return strings.Compare(a.Name, b.Name) })
+	return list, nil
+}
+
+func (b *bucket) describe(a rights.Access) wire.Bucket {
+	info := wire.Bucket{Name: wire.BucketOf(b.objects.Name), Created: b.objects.Created, Options: b.BucketOptions, IsOwn: a.Manages()}
+	info.Restricted = !a.ReadsAll()
+	if !info.Restricted {
+		info.Objects = b.objects.Commit.TotalRows
+		info.Bytes = b.chunks.Bytes()
+	}
+	return info
+}

@@ -1,0 +1,142 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/policy"
+)
+
+// vaultClass is the storage class of objects in vaults, which need RestoreObject.
+const vaultClass = "GLACIER"
+
+// classOfTier has S3's storage class for each tier that is slower than hot. All of them can be read at once.
+var classOfTier = map[string]string{"warm": "STANDARD_IA", "cold": "GLACIER_IR", "archive": "GLACIER_IR"}
+
+// tierOfClass has the tier for each of S3's storage classes; "" stands for the vaults.
+var tierOfClass = map[string]string{"STANDARD_IA": "warm", "GLACIER_IR": "cold", vaultClass: "", "DEEP_ARCHIVE": ""}
+
+// classByAge returns the storage class that a bucket's options prescribe for an object that was written at a time.
+type classByAge func(modified time.Time) string
+
+func (s *Service) storageClasses(b *bucket) classByAge {
+	by := catalog.ChunkPolicy(b.objects.Options)
+	if by == nil {
+		return func(time.Time) string { return classOfTier[b.objects.Options.Tier] }
+	}
+	now, _ := s.Now()
+	return func(modified time.Time) string {
+		if d := by.At(now.Sub(modified), nil); d.Vaults == nil {
+			return classOfTier[d.Tier]
+		}
+		return vaultClass
+	}
+}
+
+// TableOptions validates a new bucket's options or a change of them, and returns the options for its table. Transitions become a storage
+// policy.
+func (s *Service) TableOptions(ctx context.Context, req wire.AlterBucket) (o wire.TableOptions, _ error) {
+	o.Bucket = &req.Options
+	if err := CheckOptions(req.Options); err != nil || req.Options.Lifecycle == nil {
+		return o, err
+	}
+	view, err := s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return o, err
+	}
+	if catalog.HasTransitions(req.Options.Lifecycle) {
+		o.StoragePolicy, err = storagePolicy(view, req.Options.Lifecycle)
+	} else if b, _, missing := resolve(ctx, view, req.Name); missing == nil && catalog.HasTransitions(b.Lifecycle) {
+		o.StoragePolicy = wire.Auto
+	}
+	return o, err
+}
+
+// Limits of a bucket's options.
+const (
+	maxRules       = 1000
+	maxOptionBytes = 256 << 10
+	maxDays        = 36_500
+)
+
+// CheckOptions rejects options that exceed a limit, and invalid rules.
+func CheckOptions(o wire.BucketOptions) error {
+	if text, err := json.Marshal(o); err != nil || len(text) > maxOptionBytes || len(o.Lifecycle) > maxRules {
+		return fault.Errorf(fault.InvalidArgument, "the options of a bucket have at most %d lifecycle rules and %d KiB", maxRules, maxOptionBytes>>10)
+	}
+	if lock := o.ObjectLock; lock != nil && *lock != (wire.DefaultRetention{}) {
+		if !isMode(lock.Mode) || lock.Mode == "" || !areDays(lock.Days, lock.Years) || lock.Years > maxDays/365 || (lock.Days == 0) == (lock.Years == 0) {
+			return fault.Errorf(fault.InvalidArgument, "a default retention needs the mode GOVERNANCE or COMPLIANCE, and either days or years, up to 100 years")
+		}
+	}
+	for i, r := range o.Lifecycle {
+		if problem := problemOfRule(r); problem != "" {
+			return fault.Errorf(fault.InvalidArgument, "lifecycle rule %d: %s", i+1, problem)
+		}
+	}
+	return nil
+}
+
+func areDays(days ...int) bool { return slices.Min(days) >= 0 && slices.Max(days) <= maxDays }
+
+func problemOfRule(r wire.LifecycleRule) string {
+	byAttributes := len(r.Tags) > 0 || r.LargerThan != nil || r.SmallerThan != nil
+	switch {
+	case !areDays(r.ExpireDays, r.NoncurrentDays, r.NewerNoncurrent, r.AbortUploadDays):
+		return "days must be from 1 to 36,500"
+	case r.ExpireDays+r.NoncurrentDays+r.AbortUploadDays+len(r.Transitions) == 0 && r.ExpireDate.IsZero() && !r.ExpireDeleteMarkers:
+		return "it has no action"
+	case r.NewerNoncurrent > 0 && r.NoncurrentDays == 0:
+		return "NewerNoncurrentVersions requires NoncurrentDays"
+	case byAttributes && (r.ExpireDeleteMarkers || r.AbortUploadDays > 0):
+		return "delete markers and uploads cannot be filtered by tags or size"
+	case len(r.Transitions) > 0 && r.HasFilter():
+		return "transitions apply to whole buckets, so their rule cannot have a filter"
+	case slices.ContainsFunc(r.Transitions, func(t wire.Transition) bool { return !areDays(t.Days) }):
+		return "the days of a transition must be from 0 to 36,500"
+	}
+	return ""
+}
+
+// storagePolicy translates the transitions of lifecycle rules, for example to "hot for 30 days, warm until 1 year, then vault tape".
+func storagePolicy(view *catalog.State, rules []wire.LifecycleRule) (string, error) {
+	var all []wire.Transition
+	for _, r := range rules {
+		if !r.Disabled {
+			all = append(all, r.Transitions...)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b wire.Transition) int { return cmp.Compare(a.Days, b.Days) })
+
+	by := &policy.Policy{Steps: []policy.Step{{Tier: tiering.Tiers[0]}}}
+	for _, t := range all {
+		tier, known := tierOfClass[t.StorageClass]
+		if !known {
+			tier = strings.ToLower(t.StorageClass)
+		}
+		if !known && !slices.Contains(tiering.Tiers, tier) || by.Vaults != nil {
+			return "", fault.Errorf(fault.InvalidArgument, "cannot move objects to the storage class %.40q", t.StorageClass).
+				WithHint("the classes are, in this order: STANDARD_IA (warm), GLACIER_IR (cold), ARCHIVE, and GLACIER or DEEP_ARCHIVE (the vaults)")
+		}
+		by.Steps[len(by.Steps)-1].Until = max(time.Duration(t.Days)*policy.Day, time.Hour)
+		if tier != "" {
+			by.Steps = append(by.Steps, policy.Step{Tier: tier})
+			continue
+		}
+		for _, v := range view.Vaults.All() {
+			by.Vaults = append(by.Vaults, v.Name)
+		}
+		if by.Vaults == nil {
+			return "", fault.Errorf(fault.InvalidArgument, "the storage class %s needs a vault, and the cluster has none", t.StorageClass).WithHint("tarn vault add NAME PLACE --durable")
+		}
+	}
+	return by.String(), nil
+}

@@ -1,0 +1,138 @@
+package copy
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/engine/stream"
+	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// The load history of table t is its companion t$files. An object's rows and its entry are one transaction. If two transactions load
+// the same object, the history's primary key rejects the second.
+
+// loadedFile is a row of the load history.
+type loadedFile struct {
+	object
+	url     string
+	number  int64
+	rows    int64
+	rejects []source.Reject
+}
+
+func (l *loader) history() string { return l.opts.Table + wire.FilesSuffix }
+
+// createHistory creates the load history if it is missing. A transaction could not write to a companion that it creates.
+func (l *loader) createHistory() error {
+	view, err := l.findTable(l.ctx)
+	if err != nil || view.HasName(l.history()) {
+		return err
+	}
+	return l.noteFiles(l.ctx)
+}
+
+func (l *loader) noteFiles(ctx context.Context) error {
+	_, err := l.s.Engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.NoteFiles{Table: l.table, Job: l.job}})
+	return err
+}
+
+// unloaded returns the objects of a page that need a load, and the load_number for their URLs.
+func (l *loader) unloaded(ctx context.Context, view *catalog.State, page []object) (pending []object, numbers map[string]int64, _ error) {
+	urls := make([]string, len(page))
+	for i, o := range page {
+		urls[i] = l.urlOf(o.key)
+	}
+	before, err := l.lastLoads(ctx, view, urls)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	numbers = map[string]int64{}
+	for i, o := range page {
+		switch last := before[urls[i]]; {
+		case last.number == 0 || last.etag != o.etag && l.opts.onChange == changeLoaded:
+			pending = append(pending, o)
+			numbers[urls[i]] = last.number + 1
+		case last.etag != o.etag && l.opts.onChange == changeFails:
+			return nil, nil, fault.Errorf(fault.BadInput, "%s was overwritten after its load into table %q", urls[i], l.opts.Table).
+				WithHint("add the option ON_CHANGE skip, or ON_CHANGE load; to load only this object again: DELETE FROM %s WHERE url = %s", l.history(), syntax.QuoteText(urls[i]))
+		}
+	}
+	return pending, numbers, nil
+}
+
+// lastLoads returns the number and the ETag of the last load of each URL. A URL without a load has the number 0.
+func (l *loader) lastLoads(ctx context.Context, view *catalog.State, urls []string) (map[string]loadedFile, error) {
+	last := map[string]loadedFile{}
+	if l.table == 0 || !view.HasName(l.history()) {
+		return last, nil
+	}
+	t, err := view.Table(l.history())
+	if err != nil {
+		return nil, err
+	}
+	for _, url := range urls {
+		last[url] = loadedFile{}
+	}
+
+	column := expr.Col("url")
+	inRange := expr.New(expr.And, expr.New(expr.Ge, column, expr.Str(slices.Min(urls))), expr.New(expr.Le, column, expr.Str(slices.Max(urls))))
+	for batch, err := range l.s.Rows(access.Trusted(ctx), stream.Query(t, inRange, column, expr.Col("load_number"), expr.Col("etag"))) {
+		if err != nil {
+			return nil, err
+		}
+		for row := range int(batch.NumRows()) {
+			url := batch.Column(0).ValueStr(row)
+			number := stream.NumberAt(batch.Column(1), row)
+			if known, isWanted := last[url]; isWanted && number > known.number {
+				last[strings.Clone(url)] = loadedFile{number: number, object: object{etag: strings.Clone(batch.Column(2).ValueStr(row))}}
+			}
+		}
+	}
+	return last, nil
+}
+
+// record adds files to the load history, in the transaction that has their rows.
+func (l *loader) record(ctx context.Context, files []loadedFile) error {
+	b := array.NewRecordBuilder(memory.DefaultAllocator, (&schema.Schema{Fields: wire.FileFields()}).Arrow())
+	now := arrow.Timestamp(l.s.Engine.Catalog.Now().UnixMicro())
+	for _, f := range files {
+		b.Field(0).(*array.StringBuilder).Append(f.url)
+		b.Field(1).(*array.Int64Builder).Append(f.number)
+		b.Field(2).(*array.StringBuilder).Append(f.etag)
+		b.Field(3).(*array.Int64Builder).Append(f.size)
+		appendRejects(b.Field(4).(*array.ListBuilder), f.rejects)
+		b.Field(5).(*array.Int64Builder).Append(int64(len(f.rejects)))
+		b.Field(6).(*array.Int64Builder).Append(f.rows)
+		b.Field(7).(*array.TimestampBuilder).Append(now)
+	}
+
+	put := wire.Put{Table: l.history(), Mode: wire.ModeAppend}
+	if _, err := l.s.Engine.Ingester().Change(access.Trusted(ctx), put, b.NewRecordBatch(), wire.Sent{}); err != nil {
+		return err
+	}
+	return l.noteFiles(ctx)
+}
+
+func appendRejects(list *array.ListBuilder, rejects []source.Reject) {
+	list.Append(rejects != nil)
+	b := list.ValueBuilder().(*array.StructBuilder)
+	for _, r := range rejects {
+		b.Append(true)
+		b.FieldBuilder(0).(*array.Int64Builder).Append(r.Line)
+		for i, text := range []string{r.Column, r.Reason, r.Text} {
+			b.FieldBuilder(i + 1).(*array.StringBuilder).Append(strings.ToValidUTF8(text, "\uFFFD"))
+		}
+	}
+}

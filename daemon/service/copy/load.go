@@ -1,0 +1,294 @@
+package copy
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client/load"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/constraint"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/transaction"
+	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// activeTransaction is PostgreSQL's SQLSTATE for a statement that cannot run in a transaction block.
+const activeTransaction fault.State = "25001"
+
+// Load runs COPY … FROM, and returns the number of loaded rows. Each batch of objects is one commit, which remains after an error.
+func (s *Service) Load(ctx context.Context, c *sql.Copy) (rows int64, _ error) {
+	if replica.TransactionOf(ctx) != nil {
+		return 0, fault.Errorf(fault.Unsupported, "COPY from a bucket cannot run inside a transaction, because it commits each batch of objects").
+			WithState(activeTransaction).WithHint("run it alone, in autocommit mode; or: INSERT INTO t SELECT * FROM 's3://…'")
+	}
+	l, err := s.newLoader(ctx, c.Table, c.URL, c.Options)
+	if err != nil {
+		return 0, err
+	}
+	defer l.close()
+
+	err = l.run()
+	switch {
+	case err != nil:
+	case l.matched == 0 && l.opts.watch == 0:
+		err = l.errNoMatch()
+	case l.matched == 0 && l.table == 0:
+		err = fault.FromError(l.errNoMatch()).WithHint("CREATE infers the columns from objects; to watch an empty prefix, create the table first")
+	case l.opts.watch > 0:
+		err = l.createJob(c)
+	}
+	return l.rows, l.withProgress(err)
+}
+
+// loader is one pass over the objects that match a URL.
+type loader struct {
+	*session
+	s     *Service
+	opts  loadOptions
+	table catalog.TableID // 0: it does not exist yet
+	job   uint64          // 0: a statement
+
+	matched, loaded int // objects
+	rows            int64
+	hasSkipped      bool // a batch without rows came before the table was created
+
+	rejects     []source.Reject // of the current object
+	rejectBytes int             // of the current commit
+}
+
+func (s *Service) newLoader(ctx context.Context, table, url string, options map[string]string) (*loader, error) {
+	opts, err := parseLoadOptions(options)
+	if err != nil {
+		return nil, err
+	}
+	n, err := s.begin(ctx, url)
+	if err != nil {
+		return nil, err
+	}
+
+	opts.Table = table
+	opts.Constraints = func(t wire.TableInfo) (source.Check, error) {
+		checks, err := constraint.Bind(t.Name, t.Schema.Schema(), t.Options.Checks)
+		return checks.Violations, err
+	}
+	if opts.isHive {
+		opts.Roots = n.roots()
+	}
+	return &loader{session: n, s: s, opts: opts}, nil
+}
+
+func (l *loader) run() error {
+	if _, err := l.findTable(l.ctx); err != nil {
+		return err
+	}
+	if err := l.loadPages(); err != nil || !l.hasSkipped {
+		return err
+	}
+	if l.table == 0 {
+		return fault.Errorf(fault.BadInput, "no object that matches %s has a row, so CREATE cannot infer the column types", l.urlOf(l.pattern)).
+			WithHint("create the table first, or run the statement again when an object has rows")
+	}
+	return l.loadPages()
+}
+
+func (l *loader) loadPages() error {
+	for page, err := range l.pages() {
+		if err == nil {
+			l.matched += len(page)
+			err = l.loadPage(page)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findTable authorizes the caller, and returns the newest catalog state. A caller with a row policy or mask is refused, because the load
+// history is shared with the table's other writers.
+func (l *loader) findTable(ctx context.Context) (*catalog.State, error) {
+	view, err := l.s.Engine.Catalog.Read(ctx)
+	if err := cmp.Or(err, auth.CheckRoleOrUser(ctx, auth.Writer, "COPY")); err != nil {
+		return nil, err
+	}
+	if wire.IsTemporary(l.opts.Table) {
+		return nil, fault.Errorf(fault.Unsupported, "a temporary table has no load history, so COPY from a bucket cannot load it").WithHint("INSERT INTO t SELECT * FROM 's3://…'")
+	}
+
+	t, err := access.Resolve(ctx, view, l.opts.Table, expr.At{}, access.Changing(wire.Insert))
+	switch {
+	case fault.IsCode(err, fault.TableNotFound) && l.table == 0 && l.opts.Create:
+		return view, nil
+	case fault.IsCode(err, fault.TableNotFound) && l.table == 0 && l.job == 0:
+		e := fault.FromError(err)
+		return nil, e.WithHint("%s", strings.TrimSpace("the option CREATE creates the table from the objects: COPY … FROM 's3://…' (CREATE)\n"+e.Hint))
+	case err != nil:
+		return nil, err
+	case l.table != 0 && t.ID != l.table:
+		return nil, fault.Errorf(fault.TableNotFound, "table %q was replaced during the load", t.Name)
+	case l.opts.watch > 0 && !access.Of(ctx, view, t).Manages():
+		return nil, access.Of(ctx, view, t).NeedsOwner(t.Name)
+	}
+	l.table = t.ID
+	return view, t.CheckNotTopic("COPY")
+}
+
+func (l *loader) loadPage(page []object) error {
+	view, err := l.findTable(l.ctx)
+	if err != nil {
+		return err
+	}
+	pending, numbers, err := l.unloaded(l.ctx, view, page)
+	for err == nil && len(pending) > 0 {
+		var b *batch
+		b, pending, err = l.nextBatch(pending)
+		if err == nil {
+			err = l.loadBatch(b, numbers)
+		}
+	}
+	return err
+}
+
+// loadBatch adapts the table to the objects, and commits their rows. numbers has the load_number of each.
+func (l *loader) loadBatch(b *batch, numbers map[string]int64) error {
+	if l.table == 0 && !b.revealsTypes(l.opts.Source) {
+		l.hasSkipped = true
+		return nil
+	}
+	opts := l.opts.Options
+	opts.Files = b.urls
+	opts.Source = b.reading(opts.Source)
+	opts.Create = l.table == 0
+	files, err := load.Prepare(l.ctx, l.s.Tables, opts, l.reject)
+	if err != nil {
+		return err
+	}
+
+	var loaded []loadedFile
+	err = l.createHistory()
+	if err == nil {
+		err = l.s.Atomically(l.ctx, func(ctx context.Context, _ *catalog.State) (err error) {
+			loaded, err = l.write(ctx, b, files, numbers)
+			return err
+		})
+	}
+	if err != nil {
+		_ = files.Undo(l.ctx) // at worst, an empty table remains
+		return err
+	}
+
+	l.loaded += len(loaded)
+	for _, f := range loaded {
+		l.rows += f.rows
+	}
+	return nil
+}
+
+// write adds the rows of a batch and their history to a transaction. It omits the objects that a concurrent statement has loaded.
+func (l *loader) write(ctx context.Context, b *batch, files load.Prepared, numbers map[string]int64) (loaded []loadedFile, _ error) {
+	view, err := l.findTable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	before, err := l.lastLoads(ctx, view, b.urls)
+	if err != nil {
+		return nil, err
+	}
+	put := wire.Put{Table: l.opts.Table, Mode: wire.ModeLoad}
+	if l.opts.Mode == wire.ModeUpsert {
+		put.Mode = wire.ModeUpsert
+	}
+	rows, _, err := l.s.Engine.Ingester().NewChange(ctx, put)
+	if err != nil {
+		return nil, err
+	}
+
+	l.rejectBytes = 0
+	for _, url := range b.urls {
+		if before[url].number >= numbers[url] {
+			continue
+		}
+		f := loadedFile{url: url, number: numbers[url], object: b.objects[url]}
+		if err := l.writeFile(ctx, rows, files, &f); err != nil {
+			rows.Abort()
+			return nil, transaction.Final(err)
+		}
+		loaded = append(loaded, f)
+	}
+	if _, err := rows.Commit(); err != nil || loaded == nil {
+		return nil, err
+	}
+	return loaded, l.record(ctx, loaded)
+}
+
+func (l *loader) writeFile(ctx context.Context, rows *ingest.Load, files load.Prepared, f *loadedFile) error {
+	l.rejects = nil
+	src, batches, err := files.Read(ctx, f.url)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	if err := l.s.CheckSpace(); err != nil {
+		return err
+	}
+
+	for batch, err := range batches {
+		if err == nil {
+			err = rows.Write(ctx, batch, 0)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if l.rejectBytes > maxRejectBytes {
+		return fault.Errorf(fault.BadInput, "%s: the rejected rows of one batch exceed %d MiB", f.url, maxRejectBytes>>20).WithHint("correct the objects, or load fewer at a time")
+	}
+	rows.Noncanonical = append(rows.Noncanonical, src.Noncanonical()...)
+	f.rows, _, _ = src.Progress()
+	f.rejects = l.rejects
+	return nil
+}
+
+// maxRejectBytes limits the rejected rows of a commit, which are kept in memory.
+const maxRejectBytes = 16 << 20
+
+func (l *loader) reject(r source.Reject) {
+	const overhead = 64
+	l.rejectBytes += overhead + len(r.Column) + len(r.Reason) + len(r.Text)
+	if l.rejectBytes <= maxRejectBytes {
+		l.rejects = append(l.rejects, r)
+	}
+}
+
+const loadHint = "correct or delete the object, or set options of COPY such as CREATE, EVOLVE, MAX_REJECTS, FORMAT, HEADER and DELIMITER"
+
+const headerHint = "set the option HEADER true if the first row has the column names; with HEADER false, a file needs all columns of the table, in their order"
+
+// withProgress adds to an error that earlier commits remain. An unknown outcome becomes an error after which clients repeat the statement,
+// because they could not resolve it with the statement's id.
+func (l *loader) withProgress(err error) error {
+	if err == nil {
+		return nil
+	}
+	hint := loadHint
+	if strings.Contains(fault.FromError(err).Hint, "--header") {
+		hint = headerHint
+	}
+	e := *fault.FromError(l.explain(err, hint))
+	switch {
+	case e.Code == fault.OutcomeUnknown:
+		return fault.Errorf(fault.Unavailable, "the outcome of the last batch of objects is unknown").WithHint("run the statement again: it skips the loaded objects")
+	case l.loaded > 0:
+		e.Message = fmt.Sprintf("after %s had been loaded, the next batch failed: %s", fault.Count(l.loaded, "object"), e.Message)
+	}
+	return &e
+}

@@ -1,0 +1,155 @@
+package copy
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client/load"
+	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/span"
+)
+
+// loadOptions are the options of COPY … FROM.
+type loadOptions struct {
+	load.Options
+	isHive   bool
+	onChange string        // for an object that was overwritten after its load
+	watch    time.Duration // 0: the statement creates no job
+}
+
+// Values of the option ON_CHANGE.
+const (
+	changeFails   = "error"
+	changeSkipped = "skip"
+	changeLoaded  = "load"
+)
+
+const minWatch = time.Second
+
+func parseLoadOptions(given map[string]string) (loadOptions, error) {
+	o := loadOptions{isHive: true}
+	csv := &o.Source.CSV
+	err := setOptions("COPY FROM", given, map[string]setter{
+		"format":    oneOf(&o.Source.Format, "csv", "tsv", "ndjson", "json", "parquet", "avro", "arrow"),
+		"encoding":  text(func(v string) { o.Source.Encoding = v }),
+		"header":    boolean(func(v bool) { csv.Header = &v }),
+		"pad":       boolean(func(v bool) { csv.Pad = &v }),
+		"skip":      count(func(v int64) { csv.Skip = new(int(v)) }),
+		"null":      text(func(v string) { csv.Null = []string{v} }),
+		"delimiter": character(&csv.Delimiter, false),
+		"quote":     character(&csv.Quote, true),
+		"escape":    character(&csv.Escape, true),
+		"comment":   character(&csv.Comment, true),
+
+		"hive":                  boolean(func(v bool) { o.isHive = v }),
+		"create":                boolean(func(v bool) { o.Create = v }),
+		"evolve":                boolean(func(v bool) { o.Evolve = v }),
+		"mode":                  oneOf(&o.Mode, wire.ModeAppend, wire.ModeUpsert),
+		"max_rejects":           count(func(v int64) { o.MaxRejects = v }),
+		"allow_mostly_rejected": boolean(func(v bool) { o.AllowMostlyRejected = v }),
+		"on_change":             oneOf(&o.onChange, changeFails, changeSkipped, changeLoaded),
+		"watch":                 interval(&o.watch),
+	})
+	o.onChange = cmp.Or(o.onChange, changeFails)
+	if err == nil && o.AllowMostlyRejected && o.MaxRejects == 0 {
+		err = fault.Errorf(fault.InvalidArgument, "COPY option ALLOW_MOSTLY_REJECTED requires MAX_REJECTS")
+	}
+	return o, cmp.Or(err, checkCSVOptions(o.Source.Format, given))
+}
+
+// checkCSVOptions rejects the options that a format would ignore. "" is any format.
+func checkCSVOptions(format string, given map[string]string) error {
+	for _, name := range []string{"header", "pad", "skip", "null", "delimiter", "quote", "escape", "comment"} {
+		if _, isGiven := given[name]; isGiven && format != "" && format != "csv" && format != "tsv" {
+			return fault.Errorf(fault.InvalidArgument, "COPY option %s is only for CSV, not for %s", strings.ToUpper(name), format)
+		}
+	}
+	return nil
+}
+
+// setter stores the value of an option. If the value is invalid, it returns what the option accepts.
+type setter func(value string) (want string)
+
+const maxValueBytes = 256
+
+func setOptions(statement string, given map[string]string, setters map[string]setter) error {
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		set := setters[name]
+		value := given[name]
+		if set == nil {
+			return fault.Errorf(fault.Unsupported, "%s does not support the option %.80s", statement, strings.ToUpper(name)).
+				WithHint("its options are %s", strings.ToUpper(strings.Join(slices.Sorted(maps.Keys(setters)), ", ")))
+		}
+		if len(value) > maxValueBytes {
+			return fault.Errorf(fault.InvalidArgument, "COPY option %s has more than %d bytes", strings.ToUpper(name), maxValueBytes)
+		}
+		if want := set(value); want != "" {
+			return fault.Errorf(fault.InvalidArgument, "COPY option %s is %q; want %s", strings.ToUpper(name), value, want)
+		}
+	}
+	return nil
+}
+
+func text(set func(string)) setter {
+	return func(value string) string {
+		set(value)
+		return ""
+	}
+}
+
+func oneOf(to *string, values ...string) setter {
+	return func(value string) string {
+		*to = strings.ToLower(value)
+		return unless(slices.Contains(values, *to), "one of "+strings.Join(values, ", "))
+	}
+}
+
+func boolean(set func(bool)) setter {
+	return func(value string) string {
+		i := slices.Index([]string{"false", "true", "off", "on", "0", "1"}, strings.ToLower(value))
+		set(i%2 == 1)
+		return unless(i >= 0, "true or false")
+	}
+}
+
+func count(set func(int64)) setter {
+	return func(value string) string {
+		n, err := strconv.ParseUint(value, 10, 31)
+		set(int64(n))
+		return unless(err == nil, "a whole number")
+	}
+}
+
+func character(to *rune, mayBeNone bool) setter {
+	return func(value string) string {
+		if mayBeNone && value == "none" {
+			*to = source.NoCharacter
+			return ""
+		}
+		value = strings.ReplaceAll(value, `\t`, "\t")
+		*to, _ = utf8.DecodeRuneInString(value)
+		return unless(len(value) == 1, "one ASCII character")
+	}
+}
+
+func interval(to *time.Duration) setter {
+	return func(value string) string {
+		d, err := span.Parse(value)
+		*to = d
+		return unless(err == nil && d >= minWatch, "an interval of at least a second, such as '1m'")
+	}
+}
+
+func unless(isValid bool, want string) string {
+	if isValid {
+		return ""
+	}
+	return want
+}

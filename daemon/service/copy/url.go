@@ -1,0 +1,90 @@
+package copy
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/format/files/source"
+)
+
+// location is a parsed URL of the form s3://BUCKET[@REMOTE]/PATTERN. It has no percent-encoding.
+type location struct {
+	bucket  string
+	remote  string // "": a bucket of this cluster
+	pattern string
+}
+
+const (
+	wildcards = `*?[\`
+	anyDepth  = "**"
+)
+
+// parseURL parses a URL. Its errors do not quote the URL, because it may contain a password.
+func parseURL(url string) (l location, _ error) {
+	host, pattern, _ := strings.Cut(strings.TrimPrefix(url, wire.URLScheme), "/")
+	bucket, remote, hasRemote := strings.Cut(host, "@")
+	_, badPattern := path.Match(pattern, "")
+	problem := ""
+	switch deep := strings.Count(pattern, anyDepth); {
+	case strings.Contains(host, ":") || strings.Contains(pattern, "?endpoint="):
+		problem = "cannot have credentials or an endpoint; an administrator names other servers with tarn remote set"
+	case !wire.IsURL(url) || bucket == "" || hasRemote && remote == "" || len(url) > 2*wire.MaxKeyBytes || badPattern != nil:
+		problem = "is malformed"
+	case deep > 1 || deep == 1 && !slices.Contains(strings.Split(pattern, "/"), anyDepth):
+		problem = "may have ** only once, and only between slashes"
+	case host == wire.TablesBucket:
+		problem = "names the gateway's bucket of tables; query the tables instead"
+	default:
+		return location{bucket, remote, pattern}, nil
+	}
+	return l, fault.Errorf(fault.InvalidArgument, "the URL %s", problem).WithHint("s3://BUCKET/PREFIX/*.csv, or s3://BUCKET@REMOTE/PREFIX/*.csv")
+}
+
+// TableOf returns the table whose rules apply to a URL, or "" for a remote and for any other text.
+func TableOf(url string) string {
+	if !wire.IsURL(url) {
+		return ""
+	}
+	if l, err := parseURL(url); err == nil && l.remote == "" {
+		return wire.BucketTable(l.bucket)
+	}
+	return ""
+}
+
+func (l location) urlOf(key string) string {
+	return wire.URLScheme + strings.TrimSuffix(l.bucket+"@"+l.remote, "@") + "/" + key
+}
+
+// prefix returns the pattern up to its first wildcard.
+func (l location) prefix() string {
+	return l.pattern[:strings.IndexAny(l.pattern+"*", wildcards)]
+}
+
+// roots returns the folder below which names such as country=IT become columns.
+func (l location) roots() []string { return []string{path.Dir(l.urlOf(l.prefix()))} }
+
+// matches reports whether the pattern matches a key, or one of its folders.
+func (l location) matches(key string) bool {
+	pattern := strings.Split(l.pattern, "/")
+	if last := len(pattern) - 1; pattern[last] == "" {
+		pattern[last] = "*"
+	}
+	return matchNames(pattern, strings.Split(key, "/"))
+}
+
+// matchNames matches the names between slashes. A name such as _SUCCESS or .staging matches only a pattern with the same first character.
+func matchNames(pattern, names []string) bool {
+	switch {
+	case len(pattern) == 0:
+		return !slices.ContainsFunc(names, source.IsAuxiliary)
+	case len(names) == 0:
+		return false
+	case pattern[0] == anyDepth:
+		return matchNames(pattern[1:], names) || !source.IsAuxiliary(names[0]) && matchNames(pattern, names[1:])
+	}
+	isMatch, _ := path.Match(pattern[0], names[0]) // parseURL has checked the pattern
+	return isMatch && (!source.IsAuxiliary(names[0]) || strings.HasPrefix(pattern[0], names[0][:1])) && matchNames(pattern[1:], names[1:])
+}

@@ -1,0 +1,169 @@
+package feed
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+)
+
+// writer appends the changes of some commits to a feed, within a transaction.
+type writer struct {
+	*Service
+	ctx  context.Context
+	view *catalog.State
+	feed *catalog.Feed
+	next int64        // offset
+	load *ingest.Load // nil: there was no change yet
+}
+
+// appendCommit appends the net changes of a commit, which consists of several versions if it is a transaction.
+func (w *writer) appendCommit(versions []catalog.Commit) error {
+	last := versions[len(versions)-1]
+	added, removed, err := w.view.Difference(w.feed.Source, versions)
+	if err != nil {
+		return err
+	}
+	rows := int64(0)
+	for _, seg := range added.Segments() {
+		rows += seg.LiveRows()
+	}
+
+	d := &diff{added: w.scan(added), removed: w.scan(removed), next: w.next}
+	d.emit = func(batch arrow.RecordBatch, changes []change) error { return w.write(last, batch, changes) }
+	if removed.SegmentCount() == 0 || rows == 0 {
+		err = d.withoutPairs()
+	} else {
+		err = w.pair(d, rows)
+	}
+	w.next = d.next
+	return err
+}
+
+// cacheBytes limits the added rows of a commit that stay in memory between the passes of a diff.
+const cacheBytes = 4 << 20
+
+// pair runs a diff that has rows on both sides, within the memory limit.
+func (w *writer) pair(d *diff, addedRows int64) error {
+	hashes := min(addedRows*bytesPerAddedRow, w.memory.Limit()/2)
+	lease, err := w.memory.Wait(w.ctx, "", hashes+cacheBytes)
+	if err != nil {
+		return err
+	}
+	defer lease.Close()
+
+	for _, name := range w.feed.Source.Options.PrimaryKey {
+		d.key = append(d.key, w.feed.Source.Schema.Index(name))
+	}
+	d.added = cached(d.added)
+	return d.withPairs(uint64((addedRows*bytesPerAddedRow + hashes - 1) / hashes))
+}
+
+type batches = iter.Seq2[arrow.RecordBatch, error]
+
+// scan returns all rows of a snapshot. Each iteration yields them in the same order.
+func (w *writer) scan(t *catalog.Snapshot) batches {
+	return func(yield func(arrow.RecordBatch, error) bool) {
+		if t.SegmentCount() == 0 {
+			return
+		}
+		ctx, evict := context.WithCancelCause(w.ctx)
+		defer evict(nil)
+		q := &expr.Query{Table: t.Name}
+		for _, f := range t.StoredFields() {
+			q.Select = append(q.Select, expr.Item{Expr: expr.Col(f.Name)})
+		}
+		p, err := scan.New(ctx, t, q, scan.Options{MemoryBytes: w.scans.Limit(), Pool: w.scans, Evict: evict})
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		p.Run(ctx, w.Engine.Readers)(yield)
+	}
+}
+
+// cached returns the same batches, from memory after the first complete iteration if they are small.
+func cached(all batches) batches {
+	var kept []arrow.RecordBatch
+	isComplete := false
+	return func(yield func(arrow.RecordBatch, error) bool) {
+		if isComplete {
+			for _, batch := range kept {
+				if !yield(batch, nil) {
+					return
+				}
+			}
+			return
+		}
+
+		kept = nil
+		bytes := int64(0)
+		for batch, err := range all {
+			if !yield(batch, err) || err != nil {
+				return
+			}
+			bytes += schema.BatchBytes(batch)
+			if bytes <= cacheBytes {
+				batch.Retain()
+				kept = append(kept, batch)
+			}
+		}
+		isComplete = bytes <= cacheBytes
+	}
+}
+
+// write appends some rows of a batch as changes of a commit.
+func (w *writer) write(commit catalog.Commit, batch arrow.RecordBatch, changes []change) (err error) {
+	if len(changes) == 0 {
+		return nil
+	}
+	if w.load == nil {
+		w.load, _, err = w.Engine.Ingester().NewLoad(w.ctx, w.feed.Table.Name, "")
+		if err != nil {
+			return err
+		}
+	}
+
+	columns := w.feed.Table.Schema.Arrow()
+	own := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema(columns.Fields()[:ownColumns], nil))
+	own.Reserve(len(changes))
+	rows := make([]int32, len(changes))
+	for i, c := range changes {
+		rows[i] = c.row
+		own.Field(0).(*array.StringBuilder).Append(c.kind)
+		own.Field(1).(*array.Int64Builder).Append(int64(commit.Version))
+		own.Field(2).(*array.TimestampBuilder).Append(arrow.Timestamp(commit.Time.UnixMicro()))
+		own.Field(3).(*array.Int64Builder).Append(c.offset)
+	}
+
+	taken, err := schema.TakeColumns(batch.Columns(), rows)
+	if err != nil {
+		return err
+	}
+	all := slices.Concat(own.NewRecordBatch().Columns(), taken)
+	return w.load.Write(w.ctx, array.NewRecordBatch(columns, all, int64(len(rows))), 0)
+}
+
+// ownColumns is the number of wire.FeedFields.
+const ownColumns = 4
+
+func (w *writer) commit() (err error) {
+	if w.load != nil {
+		_, err = w.load.Commit()
+	}
+	return err
+}
+
+func (w *writer) abort() {
+	if w.load != nil {
+		w.load.Abort()
+	}
+}

@@ -1,0 +1,238 @@
+// Package iceberg applies the commits of Iceberg engines, which a gateway has translated into wire.IcebergCommit:
+//
+//	PUT s3://lake/.iceberg/7/data/00000.parquet   an object of wire.UploadsBucket (uploads.go)
+//	POST /v1/namespaces/public/tables/t           one transaction: DDL, deleted rows, and the uploads' rows as segments (write.go)
+//
+// No file of an engine becomes part of a table. See docs/decisions/0250-iceberg-writes.md.
+package iceberg
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/service/copy"
+	"github.com/tarnlake/tarn/daemon/write/transaction"
+)
+
+// Service runs commits with the rights of the caller in the context. All fields are required. It is safe for concurrent use.
+type Service struct {
+	*copy.Service
+
+	// Transaction runs changes atomically, at most once for the caller's statement id; see transaction.Open.Run.
+	Transaction func(context.Context, func(context.Context) error) error
+
+	// PrepareCreate authorizes and validates a new table, and evaluates the defaults of its fields in place.
+	PrepareCreate func(context.Context, wire.CreateTable) error
+
+	// Alter applies a change as ALTER TABLE does.
+	Alter func(context.Context, wire.AlterTable) error
+}
+
+// maxTables limits the tables of a commit.
+const maxTables = 1000
+
+// Commit handles wire.ActionIcebergCommit.
+func (s *Service) Commit(ctx context.Context, req wire.IcebergCommit) (none wire.None, _ error) {
+	if len(req.Tables) > maxTables {
+		return none, fault.Errorf(fault.LimitExceeded, "the commit changes %d tables; the limit is %d", len(req.Tables), maxTables)
+	}
+	err := s.Transaction(ctx, func(ctx context.Context) error {
+		isDone, err := s.isCommitted(ctx, req)
+		for _, step := range []func(context.Context, wire.IcebergChange) error{s.require, s.rollBack, s.change} {
+			for i := 0; i < len(req.Tables) && err == nil && !isDone; i++ {
+				err = step(ctx, req.Tables[i])
+			}
+		}
+		if err != nil {
+			return transaction.Final(err) // the engine must see the new state before it tries again
+		}
+		return nil
+	})
+	if fault.IsCode(err, fault.BadInput) { // a concurrent attempt may have committed and deleted the uploads
+		if isDone, _ := s.isCommitted(ctx, req); isDone {
+			return none, nil
+		}
+	}
+	if err == nil {
+		s.deleteUploads(ctx, req)
+	}
+	return none, err
+}
+
+// isCommitted reports whether an earlier attempt was committed. All its writes then have their keys.
+func (s *Service) isCommitted(ctx context.Context, req wire.IcebergCommit) (bool, error) {
+	i := slices.IndexFunc(req.Tables, func(c wire.IcebergChange) bool { return c.Write != nil })
+	view, err := s.Engine.Catalog.Read(ctx)
+	if i < 0 || err != nil {
+		return false, err
+	}
+	c := req.Tables[i]
+	t, err := access.Resolve(ctx, view, c.Name, expr.At{Table: c.Table}, access.Describe)
+	if err != nil || c.Create != nil && t.Name != c.Name {
+		return false, nil // the commit creates the table, or reports the error
+	}
+
+	k, found := view.TableStore.CommittedKey(t.ID, keyOf(c.Write))
+	isRestart := c.Write.Checkpoint != nil && len(req.Tables) == 1
+	if found && (k.IsUndone() || k.Content != fmt.Sprint(c.Write.Snapshot.ID) && !isRestart) {
+		return false, fault.Errorf(fault.InvalidArgument, "table %q: snapshot %s has already committed the same files, as version %d", t.Name, k.Content, k.Version).
+			WithHint("write new files")
+	}
+	return found, nil
+}
+
+// require checks the snapshot that the engine asserts, now and again with the commit. This applies to appends too,
+// because they may depend on rows that the engine has read: a MERGE without a match is an append.
+func (s *Service) require(ctx context.Context, c wire.IcebergChange) error {
+	if c.Asserted == 0 {
+		return nil
+	}
+	tx := replica.TransactionOf(ctx)
+	t, err := access.Resolve(ctx, tx.State(), c.Name, expr.At{}, access.Describe)
+	if err != nil {
+		return err
+	}
+	requirement := catalog.SnapshotRequirement{Table: t.ID, After: catalog.Version(c.Asserted)}
+	tx.Requirements = append(tx.Requirements, requirement)
+	return tx.State().CheckRequirements(requirement)
+}
+
+func (s *Service) rollBack(ctx context.Context, c wire.IcebergChange) error {
+	if c.Rollback == nil {
+		return nil
+	}
+	to, err := access.Resolve(ctx, s.Engine.Catalog.ViewIn(ctx), c.Name, expr.At{Version: c.Rollback.To}, access.Alter)
+	if err := cmp.Or(s.checkTable(ctx, c), err); err != nil {
+		return err
+	}
+	return replica.TransactionOf(ctx).RollBackTable(ctx, &catalog.RollbackTable{
+		Name: c.Name, To: to.Version, IfVersion: catalog.Version(c.Rollback.From), ByEngine: true,
+	})
+}
+
+func (s *Service) change(ctx context.Context, c wire.IcebergChange) error {
+	prepare := s.checkTable
+	if c.Create != nil {
+		prepare = s.create
+	}
+	if err := prepare(ctx, c); err != nil {
+		return err
+	}
+	for _, a := range c.Alter {
+		a.Name = c.Name
+		a.ValidatedAt = 0
+		if err := s.Alter(ctx, a); err != nil {
+			return err
+		}
+	}
+	if c.Write == nil {
+		return nil
+	}
+	return s.write(ctx, c)
+}
+
+// checkTable verifies that the table is as the gateway has seen it.
+func (s *Service) checkTable(ctx context.Context, c wire.IcebergChange) error {
+	t, err := access.Resolve(ctx, s.Engine.Catalog.ViewIn(ctx), c.Name, expr.At{}, access.Describe)
+	switch {
+	case err != nil:
+		return err
+	case c.Table != "" && c.Table != fmt.Sprint(t.ID):
+		return fault.Errorf(fault.Conflict, "table %q was replaced concurrently", c.Name)
+	case c.Schema != 0 && c.Schema != t.Schema.ID:
+		return fault.Errorf(fault.Conflict, "table %q was altered concurrently", c.Name)
+	}
+	return nil
+}
+
+func (s *Service) create(ctx context.Context, c wire.IcebergChange) error {
+	create := &catalog.CreateTable{CreateTable: *c.Create}
+	create.Name = c.Name
+	if err := s.checkNew(ctx, create.CreateTable); err != nil {
+		return err
+	}
+	if c.Table != "" {
+		if err := s.checkStaged(ctx, c.Table); err != nil {
+			return err
+		}
+		create.Reserved = tableID(c.Table)
+	}
+	_, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: create})
+	return err
+}
+
+// checkNew rejects a table that is not a plain, new table.
+func (s *Service) checkNew(ctx context.Context, c wire.CreateTable) error {
+	if c.Replace || c.IfNotExists || wire.IsTemporary(c.Name) {
+		return fault.Errorf(fault.Unsupported, "an Iceberg commit creates only new, permanent tables")
+	}
+	if err := s.PrepareCreate(ctx, c); err != nil {
+		return err
+	}
+	view, err := s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return err
+	}
+	_, isView := view.Namespace.View(c.Name)
+	if _, err := view.Table(c.Name); err == nil || isView {
+		return catalog.ExistsError(c.Name)
+	}
+	return nil
+}
+
+// Stage returns the first version of a table that a later commit creates. The caller may then upload files for its id.
+func (s *Service) Stage(ctx context.Context, c wire.CreateTable) (*catalog.Snapshot, error) {
+	if err := s.checkNew(ctx, c); err != nil {
+		return nil, err
+	}
+	r, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.ReserveTable{}})
+	if err != nil {
+		return nil, err
+	}
+	t, err := catalog.FutureTable(c, r.Reserved)
+	if err != nil {
+		return nil, err
+	}
+	return t, s.markStaged(ctx, fmt.Sprint(t.ID))
+}
+
+// ChangeSchema handles wire.ActionIcebergNamespace.
+func (s *Service) ChangeSchema(ctx context.Context, req wire.ChangeSchema) (wire.None, error) {
+	var changes []catalog.Change
+	switch {
+	case wire.IsTemporary(req.Name):
+		return wire.None{}, fault.Errorf(fault.Unsupported, "schema %q is temporary", req.Name)
+	case req.Drop:
+		changes = append(changes, &catalog.DropSchema{Name: req.Name})
+	case req.Create:
+		changes = append(changes, &catalog.CreateSchema{Name: req.Name})
+	}
+	if len(req.Properties) > 0 {
+		changes = append(changes, &catalog.AlterSchema{Name: req.Name, Properties: req.Properties})
+	}
+	return wire.None{}, s.Transaction(ctx, func(ctx context.Context) error {
+		for _, c := range changes {
+			if _, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: c}); err != nil {
+				return transaction.Final(err)
+			}
+		}
+		return nil
+	})
+}
+
+// SchemaProperties handles wire.ActionSchemaProperties.
+func (s *Service) SchemaProperties(ctx context.Context, req wire.SchemaName) (wire.Properties, error) {
+	view, err := s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return view.PropertiesOf(access.Caller(ctx, view), req.Name)
+}

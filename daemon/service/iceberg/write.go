@@ -1,0 +1,160 @@
+package iceberg
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/format/files/icebergfile"
+	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/zeebo/xxh3"
+)
+
+// keyOf returns the idempotency key of a write. It is a hash of the file list, because a restarted job commits them with another snapshot id.
+func keyOf(w *wire.IcebergWrite) string {
+	var files []string
+	for _, f := range w.Files {
+		files = append(files, fmt.Sprintf("%q %d %d", f.URL, f.Bytes, f.Offset))
+	}
+	if files == nil {
+		return fmt.Sprint("iceberg snapshot ", w.Snapshot.ID)
+	}
+	slices.Sort(files)
+	return fmt.Sprintf("iceberg files %x", xxh3.HashString128(fmt.Sprint(files)).Bytes())
+}
+
+// write applies a snapshot to a table, within a transaction.
+type write struct {
+	*Service
+	*wire.IcebergWrite
+	ctx       context.Context
+	table     *catalog.Snapshot // before the rows change
+	reader    icebergfile.Reader
+	positions icebergfile.Positions
+}
+
+func (s *Service) write(ctx context.Context, c wire.IcebergChange) error {
+	t, err := resolveForWrite(ctx, s.Engine.Catalog.ViewIn(ctx), c.Name, "")
+	if err != nil {
+		return err
+	}
+	snapshot := &catalog.NewSnapshot{IcebergSnapshot: c.Write.Snapshot}
+	if c.Write.IsOrdered {
+		snapshot.After = catalog.Version(c.Write.Parent)
+	}
+	if err := cmp.Or(snapshot.Check(t), t.CheckNotTopic("an Iceberg commit"), s.CheckSpace()); err != nil {
+		return err
+	}
+
+	w := &write{Service: s, IcebergWrite: c.Write, ctx: ctx, table: t}
+	if w.IsOrdered && w.Checkpoint == nil && w.Parent != 0 {
+		if err := w.checkUnseenRows(); err != nil {
+			return err
+		}
+	}
+	if !w.Snapshot.IsCompaction && len(w.Files)+len(w.Removed)+len(w.Undeleted) > 0 {
+		if err := w.changeRows(); err != nil {
+			return err
+		}
+	}
+	moves, err := w.checkpointMoves()
+	if err == nil {
+		cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Key: keyOf(c.Write), Content: fmt.Sprint(snapshot.ID), Snapshot: snapshot, Positions: moves}
+		_, err = s.Engine.Ingester().Commit(ctx, cmd)
+	}
+	return err
+}
+
+// changeRows applies the files in the order of Iceberg's sequence numbers: equality deletes affect only older data files.
+func (w *write) changeRows() error {
+	uploads, err := w.OpenBucket(inUploads(w.ctx), wire.UploadsBucket)
+	if err != nil {
+		return err
+	}
+	defer uploads.Close()
+	w.reader = icebergfile.Reader{Memory: uploads.Memory(), Open: func(url string) (source.File, error) {
+		key, err := uploadKey(w.ctx, fmt.Sprint(w.table.ID), url)
+		if err != nil {
+			return nil, err
+		}
+		return uploads.Open(key, url)
+	}}
+
+	files, err := w.readPositions()
+	if err == nil {
+		err = w.deleteRows(files)
+	}
+	deletions := &deletion.Files{Open: w.Engine.Ingester().Open}
+	for i := 0; i < len(w.Undeleted) && err == nil; i++ {
+		err = w.restoreRows(w.Undeleted[i], deletions)
+	}
+	slices.SortStableFunc(files, func(a, b wire.IcebergFile) int {
+		return cmp.Or(cmp.Compare(a.Sequence, b.Sequence), cmp.Compare(b.Content, a.Content))
+	})
+	for len(files) > 0 && err == nil {
+		n := 1
+		for n < len(files) && files[n].Content == files[0].Content {
+			n++
+		}
+		if files[0].Content == wire.IcebergData {
+			err = w.load(w.rowsOf(files[:n]))
+		} else {
+			err = w.deleteKeys(files[:n])
+		}
+		files = files[n:]
+	}
+	return uploads.Explain(err)
+}
+
+// readPositions reads the position deletes, and returns the other files.
+func (w *write) readPositions() (others []wire.IcebergFile, _ error) {
+	for _, f := range w.Files {
+		if f.Content != wire.IcebergPositionDeletes {
+			others = append(others, f)
+		} else if err := w.reader.ReadPositions(w.ctx, f, &w.positions); err != nil {
+			return nil, err
+		}
+	}
+	return others, nil
+}
+
+func (w *write) columns() icebergfile.Columns {
+	return icebergfile.Columns{Want: w.table.Schema, Names: w.Columns}
+}
+
+// rowsOf yields the rows of data files, without their deleted positions.
+func (w *write) rowsOf(files []wire.IcebergFile) iter.Seq2[arrow.RecordBatch, error] {
+	return func(yield func(arrow.RecordBatch, error) bool) {
+		for _, f := range files {
+			for batch, err := range w.reader.Rows(w.ctx, f, w.columns(), w.positions.ByFile[f.URL]) {
+				if !yield(batch, err) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (w *write) load(rows iter.Seq2[arrow.RecordBatch, error]) error {
+	load, _, err := w.Engine.Ingester().NewLoad(w.ctx, w.table.Name, "")
+	if err != nil {
+		return err
+	}
+	for batch, err := range rows {
+		if err == nil {
+			err = load.Write(w.ctx, batch, 0)
+		}
+		if err != nil {
+			load.Abort()
+			return err
+		}
+	}
+	_, err = load.Commit()
+	return err
+}

@@ -1,0 +1,177 @@
+package matview_test
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
+	"github.com/tarnlake/tarn/test/kit/webhooktest"
+)
+
+const salesScript = `CREATE TABLE sales (at TIMESTAMPTZ, shop TEXT, amount INT, email TEXT);
+	INSERT INTO sales VALUES ('2026-03-28 10:10Z', 'a', 1, 'secret1'), ('2026-03-28 23:30Z', 'b', 2, 'secret2'), ('2026-03-29 10:50Z', 'a', 4, 'secret3');
+	CREATE MATERIALIZED VIEW daily AS SELECT CAST(at AS DATE) AS day, shop, sum(amount) AS total FROM sales GROUP BY 1, 2`
+
+func newSales(t *testing.T) (*testnode.Cluster, *client.Client) {
+	c := testnode.NewCluster(t, 1)
+	admin := c.Dial(0)
+	testnode.RunScript(t, admin, salesScript)
+	return c, admin
+}
+
+func wantPlan(t *testing.T, c *client.Client, zone, query, view string) {
+	t.Helper()
+	plan := ""
+	for batch, err := range kit.Must(c.Execute(t.Context(), wire.Statement{SQL: "EXPLAIN " + query, TimeZone: zone})).Batches() {
+		plan += kit.Must(batch, err).Column(1).ValueStr(1)
+	}
+	if _, used, _ := strings.Cut(plan, "materialized view "); strings.Split(used, ",")[0] != view {
+		t.Errorf("%s in the zone %q should use the view %q:\n%s", query, zone, view, plan)
+	}
+}
+
+func TestViewIsRefreshedInTheBackground(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		c, admin := newSales(t)
+		testnode.RunScript(t, admin, `ALTER MATERIALIZED VIEW daily SET (changes = '1 day');
+		CREATE MATERIALIZED VIEW top REFRESH EVERY 1 SECOND AS SELECT shop FROM daily ORDER BY total DESC LIMIT 1;
+		INSERT INTO sales VALUES ('2026-03-28 11:00Z', 'b', 8, NULL)`)
+		c.UntilSQL(admin, "SELECT _change_type, total FROM daily$changes ORDER BY total", "delete|2;insert|10")
+		c.UntilSQL(admin, "SELECT * FROM top", "b")
+
+		testnode.RunScript(t, admin, "ALTER TABLE sales RENAME amount TO price; INSERT INTO sales VALUES ('2026-03-28 11:00Z', 'b', 16, NULL)")
+		c.UntilSQL(admin, "SELECT failures, lag_ms > 0, error LIKE '%amount%' FROM system.jobs WHERE name = 'materialized view daily'", "1|true|true")
+		testnode.WantRefusal(t, admin, "SELECT * FROM daily", "amount")
+		testnode.RunScript(t, admin, "ALTER TABLE sales RENAME price TO amount")
+		testnode.WantSQL(t, admin, "SELECT sum(total) FROM daily", "31")
+		c.UntilSQL(admin, "SELECT failures, lag_ms FROM system.jobs WHERE name = 'materialized view daily'", "0|0")
+
+		testnode.RunScript(t, admin, "CREATE OR REPLACE TABLE sales AS SELECT at, shop, CAST(amount AS DOUBLE) / 2 AS amount FROM sales")
+		testnode.WantSQL(t, admin, "SELECT sum(total) FROM daily", "15.5")
+		testnode.RunScript(t, admin, "DROP MATERIALIZED VIEW top, daily")
+		c.Until("the source has no position", func() bool {
+			state := c.Running().Engine.Catalog.View()
+			return state.TableStore.PositionCount(kit.Must(state.Table("sales")).ID) == 0
+		})
+	})
+}
+
+func TestRebuildKeepsCommentsAndWebhooks(t *testing.T) {
+	t.Parallel()
+	_, admin := newSales(t)
+	testnode.RunScript(t, admin, `CREATE MATERIALIZED VIEW v WITH (changes = '1 day') AS SELECT * FROM sales; COMMENT ON COLUMN v.shop IS 'the city';
+		ALTER TABLE sales ADD x INT; REFRESH MATERIALIZED VIEW v`)
+	kit.WantEqual(t, "comment", kit.Must(admin.Table(t.Context(), "v", expr.At{})).Schema.Fields[1].Doc, "the city")
+
+	webhooktest.NewReceiver(t, admin, wire.CreateWebhook{WebhookName: wire.WebhookName{Table: "v", Name: "hook"}})
+	testnode.RunScript(t, admin, "ALTER TABLE sales ADD y INT")
+	testnode.WantRefusal(t, admin, "REFRESH MATERIALIZED VIEW v", "would drop its webhooks")
+	testnode.WantSQL(t, admin, "SELECT sum(amount) FROM v", "7")
+}
+
+func TestViewLimitCountsViewsWithNoData(t *testing.T) {
+	t.Parallel()
+	_, admin := newSales(t)
+	testnode.RunScript(t, admin, "CREATE TABLE t (x INT); CREATE MATERIALIZED VIEW late AS SELECT x FROM t WITH NO DATA")
+	for i := range 100 {
+		testnode.RunScript(t, admin, fmt.Sprintf("CREATE MATERIALIZED VIEW v%d AS SELECT x FROM t", i))
+	}
+	testnode.WantRefusal(t, admin, "REFRESH MATERIALIZED VIEW late", "limit of 100")
+	testnode.RunScript(t, admin, "CREATE OR REPLACE MATERIALIZED VIEW v0 AS SELECT x + 1 AS y FROM t")
+}
+
+// The read flushes the query log, so its newest segment is not in the snapshot of the refresh.
+func TestViewOfASystemTable(t *testing.T) {
+	t.Parallel()
+	admin := testnode.StartRecording(t, 48*time.Hour).Client
+	testnode.RunScript(t, admin, "CREATE TABLE t (x INT); CREATE MATERIALIZED VIEW v AS SELECT * FROM system.query_log; REFRESH MATERIALIZED VIEW v")
+	testnode.WantSQL(t, admin, "SELECT count(*) > 0 FROM v", "true")
+}
+
+func TestQuerySkipsAnUnreadableView(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	const query = "SELECT id, sum(x) FROM t GROUP BY id"
+	r.RunAll("CREATE TABLE t (id INT, x INT); INSERT INTO t VALUES (1, 1), (1, 2), (2, 4); CREATE MATERIALIZED VIEW v AS " + query)
+	state := kit.Must(r.Engine.Catalog.View().Table("v" + wire.StateSuffix))
+	for seg := range state.All() {
+		kit.NoError(t, os.Truncate(r.Engine.Shards.LocalDisks()[0].Path(catalog.SegmentFile(seg.ID).String()), 0))
+	}
+	r.Stop() // its caches have the segments
+	r.Start()
+	testnode.WantSQL(t, r.Client, query+" ORDER BY id", "1|3;2|4")
+}
+
+func TestViewAfterRecoveryFromDisks(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	const query = "SELECT id, sum(x) FROM t GROUP BY id"
+	r.RunAll("CREATE TABLE t (id INT, x INT); INSERT INTO t VALUES (1, 1); CREATE MATERIALIZED VIEW v AS " + query)
+	r.Checkpoint()
+	r.RunAll("INSERT INTO t VALUES (1, 2), (2, 4); REFRESH MATERIALIZED VIEW v")
+	r.Crash()
+	r.RecoverFromDisks()
+	testnode.LoadLaterRows(t, r.Client)
+	for range 2 {
+		testnode.WantSQL(t, r.Client, "SELECT * FROM v ORDER BY id", "1|3;2|4")
+		testnode.WantSQL(t, r.Client, query+" ORDER BY id", "1|3;2|4")
+		r.Query("REFRESH MATERIALIZED VIEW v")
+	}
+	wantPlan(t, r.Client, "", query, "v")
+}
+
+func TestClientsCannotDefineViewsByOptions(t *testing.T) {
+	t.Parallel()
+	_, admin := newSales(t)
+	info := kit.Must(admin.Table(t.Context(), "daily", expr.At{}))
+	_, err := client.Call(t.Context(), admin, wire.ActionCreateTable, wire.CreateTable{Name: "forged", Fields: info.Schema.Fields, Options: info.Options})
+	kit.WantEqual(t, "refused", err != nil && strings.Contains(err.Error(), "option view"), true)
+	kit.Must(client.Call(t.Context(), admin, wire.ActionAlterTable, wire.AlterTable{Name: "sales", Options: &info.Options}))
+	testnode.WantSQL(t, admin, "SELECT name FROM system.materialized_views", "daily")
+}
+
+func TestViewClearsItsErrorWhileAhead(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		c, admin := newSales(t)
+		testnode.RunScript(t, admin, `ALTER MATERIALIZED VIEW daily REFRESH EVERY 1 HOUR; INSERT INTO sales VALUES (NULL, 'b', 8, NULL);
+		CREATE MATERIALIZED VIEW totals INCREMENTAL AS SELECT shop, count(DISTINCT day) FROM daily GROUP BY 1; ALTER MATERIALIZED VIEW daily RENAME TO other`)
+		view := kit.Must(c.Running().Engine.Catalog.View().Table("totals"))
+		c.Until("the error is recorded", func() bool {
+			return c.Running().Engine.Catalog.View().TableStore.Position(view.ID, "$error").Value != ""
+		})
+		testnode.RunScript(t, admin, "ALTER MATERIALIZED VIEW other RENAME TO daily")
+		c.UntilSQL(admin, "SELECT failures FROM system.jobs WHERE name = 'materialized view totals'", "0")
+	})
+}
+
+// A restore assigns new table ids, so the new source gets the id of the replaced source.
+func TestViewAfterARestore(t *testing.T) {
+	t.Parallel()
+	vault := t.TempDir()
+	source := testnode.StartWithDisks(t, 1)
+	for _, statement := range []string{
+		"CREATE TABLE a (x INT)", "INSERT INTO a VALUES (1)", "CREATE MATERIALIZED VIEW v REFRESH EVERY 1 HOUR AS SELECT sum(x) FROM a",
+		"CREATE OR REPLACE TABLE a (x INT)", "INSERT INTO a VALUES (500)", "CREATE TASK t SCHEDULE '@daily' AS DELETE FROM a",
+	} {
+		source.Query(statement)
+	}
+	source.BackUpTo(vault)
+
+	c := &testnode.Cluster{T: t, Config: daemon.Config{VaultRoots: []string{vault}}}
+	c.Form(1)
+	admin := c.Dial(0)
+	kit.Must(client.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}))
+	testnode.WantSQL(t, admin, "SELECT * FROM v", "500")
+	testnode.RunScript(t, admin, "REFRESH MATERIALIZED VIEW v")
+	testnode.WantSQL(t, admin, "SELECT sum(x) FROM a", "500")
+	testnode.WantSQL(t, admin, "SELECT state FROM system.tasks", "suspended")
+}

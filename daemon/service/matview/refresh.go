@@ -1,0 +1,443 @@
+package matview
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+)
+
+// Refresh brings a view's stored rows up to date, in one commit. The caller must be allowed to alter the view. Its query runs as its owner.
+func (s *Service) Refresh(ctx context.Context, name string) error {
+	return s.refresh(refresh{outer: ctx, atomically: s.Transaction, isRequested: true}, name)
+}
+
+func (s *Service) refresh(r refresh, name string) error {
+	if err := s.CheckSpace(); err != nil {
+		return err
+	}
+	view, err := access.Resolve(r.outer, s.Engine.Catalog.View(), name, expr.At{}, access.Alter)
+	if err == nil && view.Options.View != nil && !r.keepsInputs {
+		s.replaceOutdatedInputs(r.outer, ownerOf(view), view.Options.View.Query)
+	}
+	isReplaced, err := s.refreshOnce(r, name)
+	if err != nil && r.outer.Err() == nil && errors.Is(err, errIncremental) {
+		r.isComplete = true
+		isReplaced, err = s.refreshOnce(r, name)
+	}
+	if err == nil && isReplaced {
+		s.fillState(r.outer, name)
+	}
+	return err
+}
+
+// StorePending refreshes an additive view after the additive views that it reads, so that a clone has the rows that a read returns.
+func (s *Service) StorePending(ctx context.Context, view *catalog.Snapshot) (err error) {
+	state := s.Engine.Catalog.View()
+	for _, t := range withSources(state, view) {
+		if !t.Options.View.IsAdditive() {
+			continue
+		}
+		err = cmp.Or(err, CheckPopulated(state, t))
+		if err == nil {
+			err = s.refreshLikeJob(ctx, t, refresh{})
+		}
+		if err != nil { // each view may have another owner
+			err = readError(ctx, state, t, err)
+		}
+	}
+	return err
+}
+
+// fillState computes the state of a new view, which exists only after the view's commit.
+func (s *Service) fillState(ctx context.Context, name string) {
+	view, err := s.Engine.Catalog.ViewIn(ctx).Table(name)
+	if err == nil && view.Options.View != nil && view.Options.View.State != nil { // otherwise it was dropped or replaced concurrently
+		s.refreshAfterCommit(ctx, view.ID)
+	}
+}
+
+// refreshAfterCommit refreshes a populated view when the transaction of ctx has committed, or at once without a transaction. The statement
+// can then no longer fail, so an error is recorded as for an automatic refresh, which also tries again.
+func (s *Service) refreshAfterCommit(ctx context.Context, id catalog.TableID) {
+	if tx := replica.TransactionOf(ctx); tx != nil {
+		tx.AfterCommit(func(ctx context.Context) { s.refreshAfterCommit(ctx, id) })
+		return
+	}
+	view, err := s.Engine.Catalog.View().TableByID(id)
+	if err != nil || !IsPopulated(s.Engine.Catalog.View(), view) {
+		return
+	}
+	_ = s.refreshLikeJob(ctx, view, refresh{}) // it records the error
+}
+
+// refreshLikeJob refreshes a view, and records and returns the error. Of ctx it uses only the cancellation.
+func (s *Service) refreshLikeJob(ctx context.Context, view *catalog.Snapshot, r refresh) error {
+	job, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	failure := s.refreshAsOwner(job, view, r)
+	if _, err := s.recordFailure(job, view, failure); err != nil {
+		s.Logger.Warn("cannot record the failure of a refresh", "view", view.Name, "failure", failure, "error", err)
+	}
+	return failure
+}
+
+func (s *Service) refreshAsOwner(ctx context.Context, view *catalog.Snapshot, r refresh) error {
+	name, role := rights.OwnerOf(view.Rules)
+	r.outer = s.AsJob(ctx, viaRefresh, name, role)
+	r.atomically = s.Transaction
+	return s.refresh(r, view.Name)
+}
+
+// Rebuild replaces all rows of a populated view and of its state, even if its sources seem unchanged. It runs as the view's owner.
+func (s *Service) Rebuild(ctx context.Context, view *catalog.Snapshot) error {
+	if !IsPopulated(s.Engine.Catalog.View(), view) {
+		return nil
+	}
+	return s.refreshAsOwner(ctx, view, refresh{isComplete: true, isForced: true})
+}
+
+// errIncremental marks the error of an incremental refresh. A deleted row may have caused it, so a full refresh follows.
+var errIncremental = errors.New("incremental refresh")
+
+// refresh is one attempt to refresh a view, within a transaction.
+type refresh struct {
+	outer       context.Context // of the statement
+	atomically  transactor
+	isRequested bool // by a statement
+	isScheduled bool // by the job; another refresh may have run since it became due
+	isComplete  bool // it must not use the changed rows
+	keepsInputs bool // outdated views among the inputs are not replaced first
+	isForced    bool // it must not be skipped
+
+	*work
+	view       *catalog.Snapshot
+	isReplaced bool
+}
+
+func (s *Service) refreshOnce(request refresh, name string) (isReplaced bool, _ error) {
+	err := request.atomically(request.outer, func(ctx context.Context) error {
+		ctx, evict := context.WithCancelCause(ctx)
+		defer evict(nil)
+		r := request
+		r.work = s.begin(ctx, s.Engine.Catalog.ViewIn(ctx), evict)
+		var err error
+		r.view, err = access.Resolve(ctx, r.catalog, name, expr.At{}, access.Alter)
+		if err == nil && r.view.Options.View == nil {
+			err = catalog.NotMaterializedError(name)
+		}
+		if err == nil && !(r.isScheduled && s.isWithinInterval(r.view.Options.View, progressOf(r.catalog, r.view))) {
+			err = r.run()
+		}
+		isReplaced = r.isReplaced
+		return err
+	})
+	return isReplaced, err
+}
+
+func (r *refresh) run() error {
+	v := r.view.Options.View
+	in, err := inputsOf(r.catalog, r.view)
+	if err != nil {
+		return err
+	}
+	p := progressOf(r.catalog, r.view)
+	switch {
+	case replica.TransactionOf(r.outer) != nil:
+		return r.runInTransaction(in, p)
+	case v.Mode == wire.ByGroup && r.isRequested && in.lagsBehind(endOfTime):
+		return r.runQuery()
+	case in.areAsIn(p) && !p.lacksState(v) && !r.isForced:
+		return r.skip(in, p)
+	case v.Mode == wire.Full || p.IsAhead && in.lagsBehind(p.Time): // stored rows would be older than the view
+		return r.runQuery()
+	}
+
+	d, err := r.analyze(v, in)
+	_, isFull := errors.AsType[notIncremental](err)
+	switch {
+	case isFull && v.Mode == wire.ByGroup && !v.Incremental: // for example, a joined table has grown too large
+		return r.runQuery()
+	case err != nil:
+		return r.explain(err)
+	case !d.fits(r.view):
+		return r.replaceView(d)
+	}
+
+	changes, err := r.deltaSince(d, p, d.source.Snapshot)
+	if r.isComplete || err != nil {
+		err = r.rebuild(d)
+	} else if err := r.applyDelta(d, changes); fault.IsCode(err, fault.Conflict) {
+		return err
+	} else if err != nil {
+		return errors.Join(errIncremental, err)
+	}
+	if err != nil {
+		return err
+	}
+	return r.record(r.view, in.progress(d.source.Snapshot, r.Engine.Catalog.Now()))
+}
+
+// explain completes an error of analyze.
+func (r *refresh) explain(err error) error {
+	if reason, isFull := errors.AsType[notIncremental](err); isFull {
+		return fault.Errorf(fault.InvalidArgument, "materialized view %q can no longer be maintained incrementally, because %s", r.view.Name, reason).
+			WithHint("restore its source, or run CREATE OR REPLACE MATERIALIZED VIEW")
+	}
+	return err
+}
+
+// runInTransaction is run in a client's transaction, whose snapshot the automatic refresh may have overtaken. A read of an additive view does
+// not depend on its stored rows, so these are updated after the commit. Other views are overwritten, which supersedes concurrent refreshes.
+func (r *refresh) runInTransaction(in *inputs, p progress) error {
+	v := r.view.Options.View
+	r.supersedes = true
+	if !v.IsAdditive() {
+		if in.areAsIn(p) && !in.lagsBehind(endOfTime) {
+			return nil
+		}
+		return r.runQuery()
+	}
+
+	d, err := r.analyze(v, in)
+	switch {
+	case err != nil:
+		return r.explain(err)
+	case !d.fits(r.view):
+		return r.replaceView(d)
+	}
+	r.refreshAfterCommit(r.outer, r.view.ID)
+	if p.IsUnpopulated {
+		return r.runQuery()
+	}
+	return r.checkQuery(d, p)
+}
+
+// checkQuery returns the error with which the refresh of an additive view would fail. It stores no rows.
+func (r *refresh) checkQuery(d *definition, p progress) error {
+	if d.inputs.areAsIn(p) {
+		return nil
+	}
+	if changes, err := r.deltaSince(d, p, d.source.Snapshot); err == nil {
+		if rows, _, err := r.additive(d, r.view, changes, d.source); err == nil && (rows.added == nil || firstError(rows.added) == nil) {
+			return nil
+		}
+	}
+	return firstError(r.scan(d.source, d.query, d.columns))
+}
+
+func firstError(rows batches) error {
+	for _, err := range rows {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// skip records a refresh without changes, which clears an old error and releases the source's versions before its last merges.
+func (r *refresh) skip(in *inputs, p progress) error {
+	source := in.table(p.Source)
+	hasFailed := r.catalog.TableStore.Position(r.view.ID, failurePosition).Value != ""
+	if !hasFailed && (source == nil || source.Version == p.Version) {
+		return nil
+	}
+	if !p.IsAhead {
+		p = in.progress(source, r.Engine.Catalog.Now())
+	}
+	return r.record(r.view, p)
+}
+
+// hasUncommitted reports whether the transaction of ctx has changed an input. The versions of the input may then differ after the commit.
+func hasUncommitted(ctx context.Context, in *inputs) bool {
+	tx := replica.TransactionOf(ctx)
+	return tx != nil && slices.ContainsFunc(in.tables, func(t *catalog.Snapshot) bool {
+		before, err := tx.Base().TableByID(t.ID)
+		return err != nil || before.Version != t.Version
+	})
+}
+
+func (r *refresh) applyDelta(d *definition, changes delta) (err error) {
+	var rows, state change
+	if d.mode == wire.ByGroup {
+		rows, err = r.byGroup(d, r.view, changes)
+	} else {
+		rows, state, err = r.additive(d, r.view, changes, d.source)
+	}
+	if err == nil && state.added != nil {
+		err = r.write(r.view.Name+wire.StateSuffix, state, false)
+	}
+	if err != nil {
+		return err
+	}
+	return r.write(r.view.Name, rows, false)
+}
+
+// rebuild computes a view from all rows of its source.
+func (r *refresh) rebuild(d *definition) error {
+	if d.state == nil {
+		return r.write(r.view.Name, change{added: r.scan(d.source, d.query, r.view.Schema)}, true)
+	}
+	name := r.view.Name + wire.StateSuffix
+	if err := r.write(name, change{added: r.scan(d.source, d.state.query(d.query.Where), d.state.columns)}, true); err != nil {
+		return err
+	}
+	t, err := r.Engine.Catalog.ViewIn(r.ctx).Table(name)
+	if err != nil {
+		return err
+	}
+	return r.write(r.view.Name, change{added: r.scan(relation{Snapshot: t}, newRollup(d).query(d.query), r.view.Schema)}, true)
+}
+
+// write changes a table. With overwrite, the added rows replace all rows.
+func (w *work) write(table string, c change, overwrite bool) error {
+	load, _, err := w.Engine.Ingester().NewStatement(access.Trusted(w.ctx), table, wire.Sent{}, access.Write)
+	if err != nil {
+		return err
+	}
+	if overwrite {
+		load.Overwrite(false)
+	}
+	return w.commit(load, c)
+}
+
+func (w *work) commit(load *ingest.Load, c change) error {
+	load.MarkUpdate()
+	err := load.Delete(c.deleted)
+	if c.added != nil && err == nil {
+		err = w.writeRows(load, c.added)
+	}
+	if err != nil {
+		load.Abort()
+		return err
+	}
+	_, err = load.Commit()
+	return err
+}
+
+func (w *work) writeRows(load *ingest.Load, rows batches) error {
+	columns := load.Table().Schema.Arrow()
+	for batch, err := range rows {
+		if err == nil {
+			err = load.Write(w.ctx, array.NewRecordBatch(columns, batch.Columns(), batch.NumRows()), 0)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// record moves the positions of a view and of its source. The move of the view's position rejects a concurrent refresh.
+func (w *work) record(view *catalog.Snapshot, p progress) error {
+	if w.supersedes { // a concurrent refresh may release the source's version
+		p.Source = 0
+		p.Version = 0
+	}
+	text, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	tables := &w.Engine.Catalog.ViewIn(w.ctx).TableStore
+	moves := []catalog.MovePosition{{Table: view.ID, Name: progressPosition, From: tables.Position(view.ID, progressPosition).Value, To: string(text), Supersedes: w.supersedes}}
+	if failure := tables.Position(view.ID, failurePosition); failure.Value != "" {
+		moves = append(moves, catalog.MovePosition{Table: view.ID, Name: failurePosition, From: failure.Value, Supersedes: w.supersedes})
+	}
+	if p.Source == 0 {
+		return w.Move(w.ctx, moves...)
+	}
+
+	reader := catalog.MovePosition{Table: p.Source, Name: fmt.Sprint(readerPrefix, view.ID), To: fmt.Sprint(p.Version), Retain: p.Version}
+	old := tables.Position(p.Source, reader.Name)
+	if old.Value == "" { // WITH NO DATA and transactions create views without this position
+		if err := w.checkViewCount(view.Name, p.Source); err != nil {
+			return err
+		}
+	}
+	if old.Lost { // it cannot move
+		moves = append(moves, catalog.MovePosition{Table: p.Source, Name: reader.Name, From: old.Value})
+	} else {
+		reader.From = old.Value
+	}
+	return w.Move(w.ctx, append(moves, reader)...)
+}
+
+// runQuery replaces a view's rows with the result of its query, which may run in tarn-sqld. Other columns replace the view.
+func (r *refresh) runQuery() error {
+	v := r.view.Options.View
+	return r.withResult(r.AsOwner(r.outer, r.view.Rules), r.view.Name, v, func(columns *schema.Schema, rows batches, p progress) error {
+		if !sameColumns(columns.Fields, r.view.Schema.Fields) {
+			return r.replaceWith(*v, columns, rows, p)
+		}
+		if err := r.write(r.view.Name, change{added: rows}, true); err != nil {
+			return err
+		}
+		return r.record(r.view, p)
+	})
+}
+
+// replaceView gives a view the columns and the mode that its query has now.
+func (r *refresh) replaceView(d *definition) error {
+	v := *r.view.Options.View
+	d.describe(&v)
+	p := d.inputs.progress(nil, r.Engine.Catalog.Now())
+	if hasUncommitted(r.outer, d.inputs) {
+		p = progress{Time: p.Time}
+	}
+	return r.replaceWith(v, d.columns, r.scan(d.source, d.query, d.columns), p)
+}
+
+// replaceWith replaces the view, and keeps its owner, column tags, comments, partition key, sort key and options.
+func (r *refresh) replaceWith(v wire.Materialized, columns *schema.Schema, rows batches, p progress) error {
+	if err := r.checkReplaceable(columns); err != nil {
+		return err
+	}
+	t := r.view
+	for _, f := range t.Schema.Fields {
+		if i := columns.Index(f.Name); i >= 0 {
+			columns.Fields[i].Doc = f.Doc
+		}
+	}
+
+	r.isReplaced = true
+	c := wire.CreateTable{Name: t.Name, Replace: true, SortBy: wire.SortKeys(t.Schema, t.SortBy), Options: t.Options}
+	for _, key := range t.PartitionBy {
+		c.PartitionBy = append(c.PartitionBy, key.Text(t.Schema))
+	}
+	c.Options.View = &v
+	return r.create(c, columns, rows, p)
+}
+
+// checkReplaceable rejects a replacement that the caller may not make, or that would drop a tag or a webhook.
+func (r *refresh) checkReplaceable(columns *schema.Schema) error {
+	t := r.view
+	if !access.Caller(r.ctx, r.catalog).Owns(t.Rules) {
+		return rights.Denied("only the owner can rebuild materialized view %q, whose columns have changed", t.Name)
+	}
+	for _, tag := range cmp.Or(t.Rules, &wire.Rules{}).Tags {
+		if i := t.Schema.ByID(tag.Field); i >= 0 && columns.Index(t.Schema.Fields[i].Name) < 0 {
+			return fault.Errorf(fault.SchemaMismatch, "the query of materialized view %q no longer has the tagged column %q", t.Name, t.Schema.Fields[i].Name).
+				WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and tag its columns again")
+		}
+	}
+	if feed, err := r.catalog.Table(t.Name + wire.FeedSuffix); err == nil && len(r.catalog.TableStore.Webhooks(feed.ID)) > 0 {
+		return fault.Errorf(fault.SchemaMismatch, "the columns of materialized view %q have changed, and a rebuild would drop its webhooks", t.Name).
+			WithState(fault.DependentObjects).WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and create its webhooks again")
+	}
+	return nil
+}

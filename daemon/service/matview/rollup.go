@@ -1,0 +1,104 @@
+package matview
+
+import (
+	"cmp"
+
+	"github.com/tarnlake/tarn/api/expr"
+)
+
+// rollup translates a resolved, grouped query on a source into a query on state rows.
+type rollup struct {
+	*state
+	buckets []*bucket // by key; nil: the key is no time bucket
+	failed  bool      // the state lacks a key or an aggregate
+}
+
+func newRollup(d *definition) *rollup {
+	r := &rollup{state: d.state}
+	for _, key := range r.keys {
+		r.buckets = append(r.buckets, bucketOf(key, d.source.Schema, d.query.TimeZone))
+	}
+	return r
+}
+
+// query returns q without its WHERE.
+func (r *rollup) query(q expr.Query) expr.Query {
+	out := sessionOf(&q)
+	out.SQL = q.SQL
+	out.Subquery = q.Subquery
+	out.Limit = q.Limit
+	out.Offset = q.Offset
+	for _, item := range q.Select {
+		out.Select = append(out.Select, expr.Item{Expr: r.translate(item.Expr), Name: item.Name})
+	}
+	for _, key := range q.GroupBy {
+		out.GroupBy = append(out.GroupBy, r.translate(key))
+	}
+	for _, key := range q.OrderBy {
+		key.Expr = r.translate(key.Expr)
+		out.OrderBy = append(out.OrderBy, key)
+	}
+
+	out.Having = r.translate(q.Having)
+	if len(q.GroupBy) > 0 {
+		out.Having = allOf(r.exists(), out.Having)
+	}
+	return out
+}
+
+// translate returns an expression over the source, which may be nil, as an expression over state rows.
+func (r *rollup) translate(e *expr.Expr) *expr.Expr {
+	if e == nil {
+		return nil
+	}
+	if i := indexOf(r.keys, e); i >= 0 {
+		return r.key(i)
+	}
+	for i, b := range r.buckets {
+		if coarser := b.coarsened(e, r.column(i)); coarser != nil {
+			return coarser
+		}
+	}
+	if e.Op.IsAggregate() {
+		if out := cmp.Or(r.aggregate(e), r.aggregateOfKeys(e)); out != nil {
+			return out
+		}
+	}
+	r.failed = r.failed || e.Op == expr.Column || e.Op.IsAggregate()
+
+	out := *e
+	out.Args = nil
+	for _, arg := range e.Args {
+		out.Args = append(out.Args, r.translate(arg))
+	}
+	return &out
+}
+
+// tryTranslate is like translate, but returns nil instead of failing.
+func (r rollup) tryTranslate(e *expr.Expr) *expr.Expr {
+	r.failed = false
+	if out := r.translate(e); !r.failed {
+		return out
+	}
+	return nil
+}
+
+// aggregateOfKeys translates a count, a minimum or a maximum of an expression of the keys, such as count(1). Otherwise it returns nil.
+func (r *rollup) aggregateOfKeys(e *expr.Expr) *expr.Expr {
+	if e.Op != expr.Count && e.Op != expr.Min && e.Op != expr.Max || e.Args[0].Op == expr.Star {
+		return nil
+	}
+	x := r.tryTranslate(e.Args[0])
+	rows := r.column(len(r.keys))
+	null := expr.Lit(expr.Null, "")
+	switch {
+	case x == nil:
+		return nil
+	case e.Op == expr.Count && !e.Distinct:
+		total := expr.New(expr.Sum, expr.New(expr.Case, expr.New(expr.IsNull, x), null, rows))
+		return call("coalesce", cast(total, r.types[len(r.keys)]), expr.Num("0"))
+	}
+	out := *e
+	out.Args = []*expr.Expr{expr.New(expr.Case, expr.New(expr.Gt, rows, expr.Num("0")), x, null)}
+	return &out
+}

@@ -1,0 +1,202 @@
+package purge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/storage/recovery"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// maxDrain is how long a purge waits for the queries and transactions that read replaced segments. They fail afterwards.
+const maxDrain = time.Minute
+
+// drain reports when this node's readers of the replaced segments have ended.
+func (s *Service) drain(ctx context.Context, p *catalog.Purge, r *run) error {
+	isRead := time.Since(r.since) < maxDrain && s.Engine.InUse.ReadSince(r.since, p.HasTarget)
+	if !p.IsOpen(catalog.NodeStep, s.Node) || isRead || s.Engine.MergesBefore(p.Index) {
+		return nil
+	}
+	return s.note(ctx, p, catalog.NodeStep, s.Node, nil)
+}
+
+// clean deletes the files of this node that are older than the end of the rewrites.
+func (s *Service) clean(ctx context.Context, p *catalog.Purge, r *run) error {
+	view := s.Engine.Catalog.View()
+	disks := slices.DeleteFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
+		return d.Node != s.Node || !p.IsOpen(catalog.DiskStep, d.ID) || d.State == catalog.DiskLost && !s.hasDisk(d.ID)
+	})
+	if len(disks) == 0 && !p.IsOpen(catalog.NodeStep, s.Node) || s.Engine.Rebuild.RunsBefore(p.Index) { // a rebuild may write a replaced shard
+		return nil
+	}
+
+	failure := cmp.Or(s.Engine.Catalog.EraseBefore(p.Index), s.Engine.Checkpoints.Save())
+	if failure == nil {
+		s.Engine.Sweeper.Reclaim(ctx, view)
+	}
+	var errs error
+	for _, d := range disks {
+		err := failure
+		if err == nil {
+			err = s.cleanDisk(ctx, p, r, d.ID)
+		}
+		errs = errors.Join(errs, s.note(ctx, p, catalog.DiskStep, d.ID, err))
+	}
+	if p.IsOpen(catalog.NodeStep, s.Node) {
+		errs = errors.Join(errs, s.note(ctx, p, catalog.NodeStep, s.Node, cmp.Or(failure, s.cleanNode(p, r))))
+	}
+	return errs
+}
+
+func (s *Service) hasDisk(id string) bool {
+	_, ok := s.Engine.Shards.LocalDisk(id)
+	return ok
+}
+
+func (s *Service) cleanNode(p *catalog.Purge, r *run) error {
+	for _, t := range p.Targets {
+		s.Engine.Places.Reads.Forget(t.Table)
+	}
+	manifests, err := s.Engine.EraseManifests(nil)
+	if err := errors.Join(err, s.SaveReads(), s.Engine.Readers.ClearBlocks()); err != nil {
+		return err
+	}
+	return r.awaitRemoval(s.Node, manifests, errManifestsInUse)
+}
+
+var errManifestsInUse = fault.Errorf(fault.Conflict, "a query or transaction still reads old manifests")
+
+func (s *Service) cleanDisk(ctx context.Context, p *catalog.Purge, r *run, id string) error {
+	if _, err := s.Engine.Sweeper.ReconcileDisk(ctx, id); err != nil {
+		return err
+	}
+	disk, ok := s.Engine.Shards.LocalDisk(id)
+	if !ok {
+		return fault.Errorf(fault.Unavailable, "the disk was removed from its node")
+	}
+	files, err := s.uncommittedFiles(ctx, p, disk) // before the trash is emptied, because they move there
+	if err == nil {
+		err = disk.Erase(recovery.CheckpointName(s.Engine.Checkpoints.Newest()))
+	}
+	if err != nil {
+		return err
+	}
+	manifests, err := s.Engine.EraseManifests(disk)
+	if err != nil {
+		return err
+	}
+	waiting := cmp.Or(r.awaitRemoval(id, slices.Collect(maps.Keys(files)), errUncommitted), r.awaitRemoval(id+" manifests", manifests, errManifestsInUse))
+	return cmp.Or(s.abandon(ctx, p, files, r.leftovers[id], time.Since(r.since)), waiting)
+}
+
+// How long uncommitted files may stay. Parity and chunks do not tell whose rows they have, so they may belong to an unrelated upload or merge.
+const (
+	maxUncommitted = 5 * time.Second
+	maxUncertain   = time.Hour
+)
+
+// abandon turns uncommitted files into garbage, which makes their commit fail.
+func (s *Service) abandon(ctx context.Context, p *catalog.Purge, limits map[string]time.Duration, files map[string]bool, waited time.Duration) error {
+	c := &catalog.NotePurge{ID: p.ID}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		file, _ := catalog.ParseShardFile(name) // it was parsed before
+		if waited >= limits[name] && s.Engine.Catalog.View().Epochs.IsOpen(file.ID.Epoch()) && !slices.Contains(p.Abandoned, file.ID) {
+			c.Abandon = append(c.Abandon, file.ID)
+		}
+	}
+	if c.Abandon == nil {
+		return nil
+	}
+	return s.Engine.Must(ctx, catalog.Command{Change: c})
+}
+
+var errUncommitted = fault.Errorf(fault.Conflict, "the disk has uncommitted files that may contain the rows").
+	WithHint("they are deleted within an hour, or when the node that wrote them restarts; after a recovery, see tarn recover --help")
+
+// awaitRemoval returns reason until each file that the first call for a place has listed is missing from a list. Later files lack the rows.
+func (r *run) awaitRemoval(place string, files []string, reason error) error {
+	before, isKnown := r.leftovers[place]
+	left := map[string]bool{}
+	for _, name := range files {
+		if before[name] || !isKnown {
+			left[name] = true
+		}
+	}
+	r.leftovers[place] = left
+	if len(left) > 0 {
+		return reason
+	}
+	return nil
+}
+
+// uncommittedFiles returns how long each file on a disk may stay that belongs to no stripe, and may have the rows of a purge.
+func (s *Service) uncommittedFiles(ctx context.Context, p *catalog.Purge, disk *tiering.Disk) (map[string]time.Duration, error) {
+	temporary, failed := disk.Temporary() // first, because these files move into the inventory
+	entries, err := disk.Inventory()
+	if failed != nil || err != nil {
+		return nil, errors.Join(failed, err)
+	}
+	view := s.Engine.Catalog.View()
+	f, err := newFinder(view, &p.Erasure, s.tablesIn(view, p))
+	if err != nil {
+		return nil, err
+	}
+	limits := map[string]time.Duration{}
+	for _, e := range append(temporary, entries...) {
+		file, unknown := catalog.ParseShardFile(e.Name)
+		if _, isCommitted := view.Topology.Locate(file.ID); unknown != nil || isCommitted {
+			continue
+		}
+		if limit := s.limitOf(ctx, f, disk, file, e.Size); limit > 0 {
+			limits[e.Name] = limit
+		}
+	}
+	return limits, nil
+}
+
+// limitOf returns how long an uncommitted file may stay, or 0 if it lacks the rows.
+func (s *Service) limitOf(ctx context.Context, f *finder, disk *tiering.Disk, file catalog.ShardFile, size int64) time.Duration {
+	stored, err := disk.Open(file.String())
+	if err != nil {
+		return maxUncertain
+	}
+	defer stored.Close()
+	r, err := shards.OpenReader(s.Engine.Shards.Keys, file.ID, stored, size)
+	if err != nil || file.Parity >= 0 {
+		return maxUncertain
+	}
+	switch has, err := f.mayHaveRows(ctx, r); {
+	case err != nil || has && wire.IsChunks(r.Info().Properties["table_name"]):
+		return maxUncertain
+	case has:
+		return maxUncommitted
+	}
+	return 0
+}
+
+// mayHaveRows reports whether a file that no version refers to may have the rows of the purge.
+func (f *finder) mayHaveRows(ctx context.Context, r *format.Reader) (bool, error) {
+	info := r.Info()
+	if info.Properties[deletion.Property] != "" {
+		return false, nil
+	}
+	for _, t := range f.tables {
+		if fmt.Sprint(t.ID) == info.Table && t.Match != catalog.MatchView {
+			rows, err := f.rowsIn(ctx, t, r)
+			return !rows.IsEmpty(), err
+		}
+	}
+	name, _ := wire.SplitCompanion(info.Properties["table_name"])
+	return name == f.Table && f.Repeats == "" || slices.ContainsFunc(f.Targets, func(t catalog.Target) bool { return fmt.Sprint(t.Table) == info.Table }), nil
+}

@@ -1,0 +1,203 @@
+// Package purge erases rows from all versions of a table, and from every file that has a copy:
+//
+//	receipt, err := s.Begin(ctx, wire.Purge{Table: "customers", Column: "email", Values: values})
+//	e.Jobs.Start(ctx, s.Jobs()...)
+//
+// The catalog has the keyed hashes of the values and the progress, so each step can be interrupted:
+//
+//	values.go    the keyed hashes
+//	find.go      the rows of a segment that have them
+//	search.go    the leader searches all versions, and moves the purge through its stages
+//	rewrite.go   a stripe is written again without these rows
+//	node.go      each node deletes the old files, Raft's log and caches
+//	vault.go     a node that reaches a vault rewrites its archived segments and volumes
+//	backups.go   and its backups
+//
+// See docs/decisions/0281-purge.md.
+package purge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
+	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/retry"
+)
+
+// Config has the dependencies of a Service.
+type Config struct {
+	Engine        *engine.Engine
+	Cluster, Node string // UUIDs
+	Places        vaultcopy.Places
+	TempDir       string // for a segment on its way to a vault; "": the system's
+
+	// Rebuild replaces all rows of a materialized view.
+	Rebuild func(context.Context, *catalog.Snapshot) error
+
+	// SaveReads writes the node's partition read counts to their file.
+	SaveReads func() error
+}
+
+// Service starts purges, and runs this node's part of them. It is safe for concurrent use.
+type Service struct {
+	Config
+	wake    job.Signal
+	runs    map[int64]*run // belongs to the job "purge"
+	failing sync.Map       // since when each failingStep has failed
+}
+
+// New returns a Service.
+func New(cfg Config) *Service {
+	return &Service{Config: cfg, wake: job.NewSignal(), runs: map[int64]*run{}}
+}
+
+// run is this process's progress with a purge.
+type run struct {
+	found     found
+	index     uint64                     // the Purge.Index to which the other fields apply
+	since     time.Time                  // when this node first saw that index
+	leftovers map[string]map[string]bool // by disk or node; see run.awaitRemoval
+}
+
+// Begin handles wire.ActionPurge.
+func (s *Service) Begin(ctx context.Context, req wire.Purge) (wire.PurgeReceipt, error) {
+	_, e, err := s.erasure(ctx, req)
+	if err == nil {
+		err = s.Engine.Must(ctx, catalog.Command{Statement: "purge " + e.UID, Change: &catalog.BeginPurge{Erasure: e}})
+	}
+	if err != nil {
+		return wire.PurgeReceipt{}, err
+	}
+	s.wake.Send()
+	view := s.Engine.Catalog.View()
+	return view.Receipt(view.Purges()[slices.IndexFunc(view.Purges(), func(p *catalog.Purge) bool { return p.UID == e.UID })]), nil
+}
+
+// Count handles wire.ActionCountPurge.
+func (s *Service) Count(ctx context.Context, req wire.Purge) (wire.PurgeReceipt, error) {
+	view, e, err := s.erasure(ctx, req)
+	if err != nil {
+		return wire.PurgeReceipt{}, err
+	}
+	defer s.Engine.InUse.Keep(view)()
+	dirty, err := s.search(ctx, view, &catalog.Purge{Erasure: e}, found{})
+	r := wire.PurgeReceipt{Table: e.Table, Column: e.Column, Values: len(e.Hashes) / catalog.HashBytes, State: wire.PurgeDryRun, Requested: s.Engine.Catalog.Now()}
+	r.Stripes = len(dirty.stripes)
+	r.Steps = dirty.steps
+	return r, err
+}
+
+// Receipts handles wire.ActionReceipts.
+func (s *Service) Receipts(ctx context.Context, _ wire.None) (list wire.PurgeReceiptList, _ error) {
+	view, err := s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return list, err
+	}
+	for _, p := range view.Purges() {
+		list.Receipts = append(list.Receipts, view.Receipt(p))
+	}
+	return list, nil
+}
+
+// Jobs returns the background jobs of a node. Vaults have their own job, because a vault may hang.
+func (s *Service) Jobs() []job.Job {
+	return []job.Job{
+		{Name: "purge", Pause: s.pause, Wake: s.wake, Retry: retry.Policy{Delay: 200 * time.Millisecond, MaxDelay: 5 * time.Second}, Run: s.each(s.step)},
+		{Name: "purge-vaults", Pause: s.pause, Retry: retry.Policy{Delay: time.Second, MaxDelay: 30 * time.Second}, Run: s.each(s.stepVaults)},
+	}
+}
+
+func (s *Service) pause() time.Duration {
+	view := s.Engine.Catalog.View()
+	if slices.ContainsFunc(view.Purges(), func(p *catalog.Purge) bool { return isUnfinished(p) && view.Receipt(p).State == wire.PurgeRunning }) {
+		return 100 * time.Millisecond
+	}
+	return 2 * time.Second
+}
+
+func isUnfinished(p *catalog.Purge) bool {
+	return p.Stage < catalog.Cleaning || !p.IsComplete() && p.Stage != catalog.Refused ||
+		p.Stage == catalog.Cleaning && p.HasOpen(catalog.NodeStep, catalog.DiskStep, catalog.BackupsStep, catalog.VolumesStep)
+}
+
+// each returns a function that takes a step of each unfinished purge. A conflict is no failure, because the next run sees the change.
+func (s *Service) each(step func(context.Context, *catalog.Purge) error) func(context.Context) error {
+	return func(ctx context.Context) (errs error) {
+		for _, p := range s.Engine.Catalog.View().Purges() {
+			if !isUnfinished(p) {
+				continue
+			}
+			if err := step(ctx, p); err != nil && !fault.IsCode(err, fault.Conflict) {
+				errs = errors.Join(errs, fmt.Errorf("purge %d: %w", p.ID, err))
+			}
+		}
+		return errs
+	}
+}
+
+// step does the next part of a purge that concerns the cluster's disks.
+func (s *Service) step(ctx context.Context, p *catalog.Purge) error {
+	r := cmp.Or(s.runs[p.ID], &run{found: found{}})
+	if r.index != p.Index {
+		*r = run{found: r.found, index: p.Index, since: time.Now(), leftovers: map[string]map[string]bool{}}
+	}
+	s.runs[p.ID] = r
+
+	var err error
+	switch p.Stage {
+	case catalog.Draining:
+		err = s.drain(ctx, p, r)
+	case catalog.Cleaning:
+		clear(r.found)
+		return s.clean(ctx, p, r)
+	}
+	if err != nil || !s.Engine.Catalog.Leads() {
+		return err
+	}
+	return s.lead(ctx, p, r)
+}
+
+type failingStep struct {
+	purge int64
+	kind  catalog.StepKind
+	id    string
+}
+
+// patience is how long a step may fail before the receipt shows its error.
+const patience = 15 * time.Second
+
+// note records the outcome of a step, and returns failure.
+func (s *Service) note(ctx context.Context, p *catalog.Purge, kind catalog.StepKind, id string, failure error) error {
+	key := failingStep{p.ID, kind, id}
+	c := &catalog.NotePurge{ID: p.ID, Index: p.Index, Kind: kind, Step: id, IsHeld: fault.IsCode(failure, fault.Held)}
+	if failure == nil {
+		s.failing.Delete(key)
+		return s.Engine.Must(ctx, catalog.Command{Change: c})
+	}
+
+	since, _ := s.failing.LoadOrStore(key, time.Now())
+	c.Problem = problemOf(failure)
+	isLasting := c.IsHeld || time.Since(since.(time.Time)) >= patience
+	if !isLasting || c.Problem == p.Problem(kind, id) || ctx.Err() != nil {
+		return failure
+	}
+	return cmp.Or(s.Engine.Must(ctx, catalog.Command{Change: c}), failure)
+}
+
+func problemOf(err error) string {
+	e := fault.FromError(err)
+	if e.Hint == "" {
+		return fmt.Sprintf("%.500s", e.Message)
+	}
+	return fmt.Sprintf("%.500s; %s", e.Message, e.Hint)
+}

@@ -1,0 +1,296 @@
+package purge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
+)
+
+// source is a segment to write again.
+type source struct {
+	id      catalog.SegmentID
+	table   catalog.TableID
+	reader  *format.Reader
+	purged  *roaring.Bitmap
+	deleted func(context.Context, *catalog.Segment) (*roaring.Bitmap, error) // returns the deleted rows of an entry
+}
+
+func (src source) isGone() bool { return int64(src.purged.GetCardinality()) == src.reader.Rows() }
+
+// rewrite is a catalog.RewriteSegments whose files are being written.
+type rewrite struct {
+	*Service
+	cmd     catalog.RewriteSegments
+	sources []source // of cmd.Segments
+	bytes   int64
+}
+
+// Limits for one catalog command. After a conflict, all its files are written again.
+const (
+	maxStripes = 32
+	maxBytes   = 64 << 20
+)
+
+// rewriteStripes replaces the stripes with purged rows. Their other segments are copied, because parity would give the old segments back.
+func (s *Service) rewriteStripes(ctx context.Context, view *catalog.State, p *catalog.Purge, d *dirty) error {
+	ids := slices.Sorted(maps.Keys(d.stripes))
+	for len(ids) > 0 {
+		w := &rewrite{Service: s, cmd: catalog.RewriteSegments{Purge: p.ID}}
+		var err error
+		for ; len(ids) > 0 && err == nil && w.cmd.Replaces < maxStripes && w.bytes < maxBytes; ids = ids[1:] {
+			err = w.addStripe(ctx, view, d.stripes[ids[0]], d.rows)
+		}
+		if err := w.commit(ctx, err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *rewrite) addStripe(ctx context.Context, view *catalog.State, at catalog.Location, rows map[catalog.SegmentID]*roaring.Bitmap) error {
+	var sources []source
+	for _, member := range at.Data {
+		seg, t, isReferenced := view.TableStore.SegmentOf(member.Segment)
+		if !isReferenced {
+			continue
+		}
+		r, err := w.Engine.Readers.OpenSegment(ctx, seg)
+		if err != nil {
+			return err
+		}
+		sources = append(sources, source{seg.ID, t.ID, r, cmp.Or(rows[seg.ID], roaring.New()), w.deletedRows})
+	}
+	return w.add(ctx, shards.StorageClass{Tier: at.Group.Tier, Scheme: at.Group.Scheme}, sources...)
+}
+
+// add writes segments as one stripe. It writes copies instead if one segment is left, or if a disk for the stripe is missing.
+func (w *rewrite) add(ctx context.Context, class shards.StorageClass, sources ...source) error {
+	w.cmd.Replaces++
+	for _, src := range sources {
+		if src.isGone() {
+			w.record(src, nil, catalog.Shard{})
+		}
+	}
+	sources = slices.DeleteFunc(sources, source.isGone)
+	if len(sources) > 1 && w.Engine.Shards.CanStripe(w.Engine.Catalog.View(), class) {
+		return w.writeStripe(ctx, class, sources)
+	}
+	for _, src := range sources {
+		if err := w.writeCopies(ctx, class.Tier, src); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *rewrite) record(src source, next *catalog.Segment, file catalog.Shard) {
+	if next != nil {
+		next.Bytes = file.Bytes
+		next.Hash = file.Hash
+	}
+	w.bytes += file.Bytes
+	w.sources = append(w.sources, src)
+	w.cmd.Segments = append(w.cmd.Segments, catalog.Rewritten{Old: src.id, New: next, Deletions: map[catalog.SegmentID]catalog.Deleted{}})
+}
+
+func (w *rewrite) writeStripe(ctx context.Context, class shards.StorageClass, sources []source) error {
+	stripe, err := w.Engine.Shards.BeginStripe(w.Engine.Catalog.View(), class, sources[0].id)
+	if err != nil {
+		return err
+	}
+	for _, src := range sources {
+		create := func(id catalog.SegmentID) (io.Writer, error) { return stripe, stripe.Create(src.table, id) }
+		if err := w.write(ctx, src, create, stripe.Commit); err != nil {
+			return errors.Join(err, stripe.Abort())
+		}
+	}
+	sealed, err := stripe.Seal(ctx)
+	if err == nil {
+		w.cmd.Stripes = append(w.cmd.Stripes, sealed)
+	}
+	return err
+}
+
+func (w *rewrite) writeCopies(ctx context.Context, tier string, src source) error {
+	var file *shards.Writer
+	create := func(id catalog.SegmentID) (_ io.Writer, err error) {
+		view := w.Engine.Catalog.View()
+		file, err = w.Engine.Shards.CreateMerged(view, tier, src.table, id)
+		if err != nil { // the storage policy moves it later
+			file, err = w.Engine.Shards.Create(view, src.table, id)
+		}
+		return file, err
+	}
+	err := w.write(ctx, src, create, func() (catalog.Shard, error) {
+		st, err := file.Commit()
+		if err != nil {
+			return catalog.Shard{}, err
+		}
+		w.cmd.Stripes = append(w.cmd.Stripes, st)
+		return st.Data[0], nil
+	})
+	if err != nil && file != nil {
+		err = errors.Join(err, file.Abort())
+	}
+	return err
+}
+
+// write writes the successor of a segment to the file that create returns.
+func (w *rewrite) write(ctx context.Context, src source, create func(catalog.SegmentID) (io.Writer, error), commit func() (catalog.Shard, error)) error {
+	id, err := w.Engine.Ingester().NewSegmentID()
+	if err != nil {
+		return err
+	}
+	to, err := create(id)
+	if err != nil {
+		return err
+	}
+	next, err := ingest.Rewrite(ctx, to, id, src.reader, src.purged)
+	if err != nil {
+		return err
+	}
+	file, err := commit()
+	w.record(src, next, file)
+	return err
+}
+
+// A rewrite that has lost against concurrent deletions tries again with a lease on its segments.
+const (
+	maxTries = 5
+	leaseFor = 2 * time.Second
+)
+
+// commit writes the deletion files and replaces the segments, unless there was a failure. It discards the files unless they may be committed.
+func (w *rewrite) commit(ctx context.Context, failure error) error {
+	for try := 1; failure == nil; try++ {
+		var rejected bool
+		failure = w.writeDeletions(ctx)
+		if failure == nil {
+			rejected, failure = w.Engine.Ingester().OfferRewrite(ctx, w.cmd)
+			if !rejected {
+				return failure
+			}
+		}
+		if try < maxTries && fault.IsCode(failure, fault.Conflict) {
+			failure = w.lease(ctx)
+		}
+	}
+	w.Engine.Ingester().Discard(w.cmd.Stripes)
+	return failure
+}
+
+// lease stops the deletions from the live segments until the commit.
+func (w *rewrite) lease(ctx context.Context) error {
+	view := w.Engine.Catalog.View()
+	w.cmd.Hold = "purge " + w.sources[0].id.String()
+	live := map[catalog.TableID][]catalog.SegmentID{}
+	for _, src := range w.sources {
+		if !view.TableStore.IsReferenced(src.id) {
+			return fault.Errorf(fault.Conflict, "segment %s has expired", src.id)
+		}
+		for t, seg := range view.TableStore.AllEntries(src.id) {
+			if _, dropped := view.TableByID(t.ID); dropped == nil && seg.Removed == 0 {
+				live[t.ID] = append(live[t.ID], seg.ID)
+			}
+		}
+	}
+	for table, segments := range live { // without a lease, the commit may still succeed
+		if _, err := w.Engine.Catalog.Propose(ctx, catalog.Command{Change: &catalog.HoldSegments{Table: table, ID: w.cmd.Hold, For: leaseFor, Segments: segments}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeDeletions writes a successor for each deletion file of the segments that has none yet.
+func (w *rewrite) writeDeletions(ctx context.Context) error {
+	view, err := w.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return err
+	}
+	entries := map[catalog.SegmentID]map[int]*catalog.Segment{} // by deletion file and source
+	for i, r := range w.cmd.Segments {
+		for _, seg := range view.TableStore.AllEntries(r.Old) {
+			if _, isKnown := r.Of(seg); isKnown {
+				continue
+			}
+			if entries[seg.DeletedFile()] == nil {
+				entries[seg.DeletedFile()] = map[int]*catalog.Segment{}
+			}
+			entries[seg.DeletedFile()][i] = seg
+		}
+	}
+
+	for _, file := range slices.Sorted(maps.Keys(entries)) {
+		if err := w.writeDeletion(ctx, file, entries[file]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *rewrite) writeDeletion(ctx context.Context, old catalog.SegmentID, entries map[int]*catalog.Segment) (err error) {
+	deltas := map[catalog.SegmentID]deletion.Delta{}
+	counts := map[int]int64{}
+	for i, seg := range entries {
+		var d deletion.Delta
+		d, counts[i], err = w.sources[i].deletedAfter(ctx, seg)
+		if err != nil {
+			return err
+		}
+		if counts[i] > 0 {
+			deltas[w.cmd.Segments[i].New.ID] = d
+		}
+	}
+
+	var file catalog.NewStripe
+	share := int64(0)
+	if len(deltas) > 0 {
+		file, err = w.Engine.Ingester().WriteDeleted(w.sources[slices.Min(slices.Collect(maps.Keys(entries)))].table, deltas)
+		if err != nil {
+			return err
+		}
+		w.cmd.Stripes = append(w.cmd.Stripes, file)
+		share = file.Data[0].Bytes / int64(len(deltas))
+	}
+	for i, rows := range counts {
+		w.cmd.Segments[i].Deletions[old] = catalog.Deleted{File: file.ID, Rows: rows, Bytes: share}
+	}
+	return nil
+}
+
+// deletedAfter returns the deleted rows of an entry, with the row numbers of the segment's successor.
+func (src source) deletedAfter(ctx context.Context, seg *catalog.Segment) (d deletion.Delta, count int64, _ error) {
+	before, err := src.deleted(ctx, seg)
+	if err != nil {
+		return d, 0, err
+	}
+	after := roaring.New()
+	for row := range roaring.Values(roaring.AndNot(before, src.purged)) {
+		after.Add(row - uint32(src.purged.Rank(row)))
+	}
+	d.Rows, err = index.NewRowNumbers(nil, after)
+	return d, int64(after.GetCardinality()), err
+}
+
+// deletedRows returns the deleted rows of a segment on the disks.
+func (s *Service) deletedRows(ctx context.Context, seg *catalog.Segment) (*roaring.Bitmap, error) {
+	rows, err := (&deletion.Files{Open: s.Engine.Readers.OpenSegment}).Rows(ctx, seg)
+	if err != nil || rows == nil {
+		return roaring.New(), err
+	}
+	return rows.Bitmap()
+}

@@ -1,0 +1,191 @@
+package purge
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"hash"
+	"maps"
+	"math/big"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/sql/assign"
+)
+
+type valueHash = [catalog.HashBytes]byte
+
+// valueSet tests values against the keyed hashes of a purge. It is not safe for concurrent use.
+type valueSet struct {
+	mac     hash.Hash
+	hashes  map[valueHash]bool
+	sum     []byte
+	matched map[valueHash]bool
+}
+
+func newValueSet(e *catalog.Erasure) *valueSet {
+	set := &valueSet{mac: hmac.New(sha256.New, e.Key), hashes: map[valueHash]bool{}, matched: map[valueHash]bool{}}
+	for h := range slices.Chunk(e.Hashes[:len(e.Hashes)/catalog.HashBytes*catalog.HashBytes], catalog.HashBytes) {
+		set.hashes[valueHash(h)] = true
+	}
+	return set
+}
+
+func (v *valueSet) hash(text []byte) valueHash {
+	v.mac.Reset()
+	v.mac.Write(text)
+	v.sum = v.mac.Sum(v.sum[:0])
+	return valueHash(v.sum)
+}
+
+func (v *valueSet) has(text []byte) bool {
+	h := v.hash(text)
+	if v.hashes[h] {
+		v.matched[h] = true
+	}
+	return v.hashes[h]
+}
+
+// each calls match with the index of each value of a that is in the set.
+func (v *valueSet) each(a arrow.Array, match func(i int)) {
+	textOf := schema.TextOf(a)
+	var text, previous []byte
+	isMatch := false
+	isKnown := false
+	for i := 0; i < a.Len() && textOf != nil; i++ {
+		if a.IsNull(i) {
+			continue
+		}
+		text = textOf(text[:0], i)
+		if !isKnown || !bytes.Equal(text, previous) { // sorted columns have runs
+			isMatch = v.has(text)
+			isKnown = true
+			previous = append(previous[:0], text...)
+		}
+		if isMatch {
+			match(i)
+		}
+	}
+}
+
+// erasure validates a request, and replaces its values by keyed hashes.
+func (s *Service) erasure(ctx context.Context, req wire.Purge) (view *catalog.State, e catalog.Erasure, err error) {
+	switch {
+	case replica.TransactionOf(ctx) != nil:
+		return nil, e, fault.Errorf(fault.Unsupported, "rows cannot be purged in a transaction").WithHint("COMMIT or ROLLBACK first")
+	case len(req.Values) == 0 || len(req.Values) > wire.MaxPurgeValues:
+		return nil, e, fault.Errorf(fault.InvalidArgument, "a purge needs 1 to %d values, not %d", wire.MaxPurgeValues, len(req.Values))
+	}
+	view, err = s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, e, err
+	}
+	t, err := tableOf(view, req.Table)
+	if err != nil {
+		return nil, e, err
+	}
+	column, err := columnOf(t, req.Column)
+	if err != nil {
+		return nil, e, err
+	}
+
+	e = catalog.Erasure{
+		UID: rand.Text(), Cluster: s.Cluster, Table: t.Name, Column: column.Name, Field: column.ID, Type: schema.ArrowText(column.Type),
+		Key: []byte(rand.Text()), Targets: []catalog.Target{{Table: t.ID}},
+	}
+	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
+		if i := t.Schemas[id].ByID(column.ID); i >= 0 {
+			e.Names = slices.Compact(append(e.Names, t.Schemas[id].Fields[i].Name))
+		}
+	}
+	e.Hashes, err = hashValues(&e, req.Values, column.Type)
+	return view, e, err
+}
+
+// tableOf returns the table with a name, or else the table that was dropped last with that name.
+func tableOf(view *catalog.State, name string) (*catalog.Snapshot, error) {
+	t, err := view.Table(name)
+	if dropped := view.TableStore.Dropped(); err != nil {
+		i := slices.IndexFunc(dropped, func(d catalog.Dropped) bool { return d.Table.Name == name })
+		if i < 0 {
+			return nil, err
+		}
+		t = dropped[i].Table
+	}
+
+	switch parent, suffix := wire.SplitCompanion(name); {
+	case wire.IsSystemTable(name):
+		return nil, fault.Errorf(fault.Unsupported, "system table %q cannot be purged", name)
+	case suffix != "":
+		return nil, fault.Errorf(fault.InvalidArgument, "table %q is purged together with table %q", name, parent).WithHint("tarn table purge %s", parent)
+	case t.Options.View != nil:
+		return nil, fault.Errorf(fault.InvalidArgument, "%q is a materialized view", name).WithHint("purge its source, which also rebuilds the view")
+	}
+	return t, nil
+}
+
+// columnOf returns the column with a name, or else the column that was dropped last with that name.
+func columnOf(t *catalog.Snapshot, name string) (f schema.Field, _ error) {
+	var names []string
+	for _, id := range slices.Backward(slices.Sorted(maps.Keys(t.Schemas))) {
+		for _, column := range t.Schemas[id].Fields {
+			isCandidate := id == t.Schema.ID || t.Schema.ByID(column.ID) < 0
+			if isCandidate && column.Name == name && f.ID == 0 {
+				f = column
+			}
+			if id == t.Schema.ID {
+				names = append(names, column.Name)
+			}
+		}
+	}
+
+	switch {
+	case f.ID == 0:
+		return f, fault.Errorf(fault.InvalidArgument, "table %q has no column %q%s", t.Name, name, fault.DidYouMean(name, names)).WithHint("tarn table describe %s", t.Name)
+	case t.Options.Bucket != nil && name != "key":
+		return f, fault.Errorf(fault.InvalidArgument, "objects are purged by key, not by column %q", name).WithHint("--column key")
+	case arrow.IsNested(f.Type.ID()) || arrow.IsFloating(f.Type.ID()):
+		return f, fault.Errorf(fault.Unsupported, "column %q has the type %s, whose values do not identify rows", name, schema.TypeText(f.Type)).WithHint("purge by a key column")
+	}
+	return f, nil
+}
+
+// hashValues returns the sorted, distinct hashes of values. An error does not quote a value, because logs may keep the error.
+func hashValues(e *catalog.Erasure, values []string, to arrow.DataType) ([]byte, error) {
+	set := newValueSet(e)
+	var hashes [][]byte
+	for i, value := range values {
+		b := array.NewStringBuilder(memory.DefaultAllocator)
+		b.Append(value)
+		typed, err := assign.To(b.NewArray(), to, time.UTC)
+		if err != nil || typed.IsNull(0) || isRounded(value, typed) {
+			return nil, fault.Errorf(fault.InvalidArgument, "value %d is not a valid %s, the type of column %q; nothing was purged", i+1, schema.TypeText(to), e.Column)
+		}
+		h := set.hash(schema.TextOf(typed)(nil, 0))
+		hashes = append(hashes, h[:])
+	}
+	slices.SortFunc(hashes, bytes.Compare)
+	return slices.Concat(slices.CompactFunc(hashes, bytes.Equal)...), nil
+}
+
+// isRounded reports whether the conversion of a text to a number has changed it, so that it would select other rows.
+func isRounded(text string, typed arrow.Array) bool {
+	if !assign.IsNumber(typed.DataType()) {
+		return false
+	}
+	given, ok := new(big.Rat).SetString(strings.TrimSpace(text))
+	stored, _ := new(big.Rat).SetString(string(schema.TextOf(typed)(nil, 0)))
+	return !ok || given.Cmp(stored) != 0
+}

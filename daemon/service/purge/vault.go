@@ -1,0 +1,257 @@
+package purge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/service/backup"
+	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/tiering/vault"
+)
+
+const offline = "the vault is offline, or connected to another node"
+
+// stepVaults does the open steps of the vaults that this node reaches.
+func (s *Service) stepVaults(ctx context.Context, p *catalog.Purge) (errs error) {
+	view := s.Engine.Catalog.View()
+	leads := s.Engine.Catalog.Leads()
+	if p.Stage != catalog.Cleaning {
+		return nil
+	}
+	if expired := slices.DeleteFunc(slices.Clone(p.Archived), view.TableStore.IsReferenced); len(expired) > 0 && leads {
+		return s.noteSearched(ctx, p, expired)
+	}
+
+	for _, v := range view.PurgedVaults() {
+		kind := catalog.BackupsStep
+		if !p.IsOpen(kind, v.ID) {
+			kind = catalog.VolumesStep
+		}
+		switch {
+		case !p.IsOpen(kind, v.ID) || vaultcopy.IsBucket(v) && !leads:
+		case s.Places.Reachable(ctx, v):
+			errs = errors.Join(errs, s.note(ctx, p, kind, v.ID, s.stepVault(ctx, p, v, kind)))
+		case leads && p.Problem(kind, v.ID) == "":
+			errs = errors.Join(errs, s.Engine.Must(ctx, catalog.Command{Change: &catalog.NotePurge{ID: p.ID, Index: p.Index, Kind: kind, Step: v.ID, Problem: offline}}))
+		}
+	}
+	return errs
+}
+
+func (s *Service) noteSearched(ctx context.Context, p *catalog.Purge, archived []catalog.SegmentID) error {
+	return s.Engine.Must(ctx, catalog.Command{Change: &catalog.NotePurge{ID: p.ID, Archived: archived}})
+}
+
+// vaultWork is a step of a purge in a vault.
+type vaultWork struct {
+	*Service
+	backup.Vault
+	at      catalog.Vault
+	view    *catalog.State
+	purge   *catalog.Purge
+	readers map[string]*vaultcopy.Reader // by vault name; "": this vault
+}
+
+func (s *Service) stepVault(ctx context.Context, p *catalog.Purge, at catalog.Vault, kind catalog.StepKind) error {
+	v, leave, err := s.Places.OpenPlace(ctx, at, false)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	view, err := s.Engine.Catalog.Read(ctx) // under the lock, so that it knows all archived files
+	if err != nil {
+		return err
+	}
+	w := &vaultWork{s, backup.Vault{Vault: v, Keys: s.Engine.Keys}, at, view, view.Purges()[p.ID-1], map[string]*vaultcopy.Reader{"": vaultcopy.NewReader(s.Engine.Keys, v)}}
+	if err := w.searchArchived(ctx); err != nil {
+		return err
+	}
+	if err := vaultcopy.CheckOwner(v, s.Cluster); err != nil {
+		return fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("purge the rows in that cluster")
+	}
+	if kind == catalog.BackupsStep {
+		return w.rewriteBackups(ctx)
+	}
+	return w.eraseFiles(ctx)
+}
+
+// readerOf returns a reader for a vault that has a segment of a backup, or an archived segment.
+func (w *vaultWork) readerOf(ctx context.Context, seg *catalog.Segment) (_ *vaultcopy.Reader, errs error) {
+	if !seg.IsArchived() || w.Has(vaultcopy.RefOf(seg.Archived.File, seg.Archived.Hash)) {
+		return w.readers[""], nil
+	}
+	for _, name := range seg.Archived.Vaults {
+		if r := w.readers[name]; r != nil {
+			return r, nil
+		}
+		v, err := w.Places.Read(ctx, w.view, name)
+		if err == nil {
+			w.readers[name] = vaultcopy.NewReader(w.Engine.Keys, v)
+			return w.readers[name], nil
+		}
+		errs = errors.Join(errs, err)
+	}
+	return nil, cmp.Or[error](errs, fault.Errorf(fault.Corrupt, "no vault has archived segment %s", seg.ID))
+}
+
+// source opens a segment in a vault. The caller must close file.
+func (w *vaultWork) source(ctx context.Context, table catalog.TableID, from vaultcopy.Source) (src source, file io.Closer, _ error) {
+	r, err := w.readerOf(ctx, from.Segment)
+	if err != nil {
+		return src, nil, err
+	}
+	src = source{id: from.Segment.ID, table: table, deleted: func(ctx context.Context, _ *catalog.Segment) (*roaring.Bitmap, error) {
+		return r.DeletedRows(ctx, from)
+	}}
+	src.reader, file, err = r.Open(ctx, from.File)
+	return src, file, err
+}
+
+// errRestarted means that a rewrite has returned the purge to its first stage.
+var errRestarted = fault.Errorf(fault.Conflict, "archived segments were rewritten")
+
+// searchArchived searches the archived segments in the vault. A segment with purged rows returns to the disks, and is archived again later.
+func (w *vaultWork) searchArchived(ctx context.Context) (restarted error) {
+	f, err := newFinder(w.view, &w.purge.Erasure, w.tablesIn(w.view, w.purge))
+	var clean []catalog.SegmentID
+	for _, id := range w.purge.Archived {
+		seg, _, ok := w.view.TableStore.SegmentOf(id)
+		if err != nil || !ok || !slices.Contains(seg.Archived.Vaults, w.at.Name) {
+			continue
+		}
+		var isClean bool
+		isClean, err = w.rewriteArchived(ctx, f, seg)
+		if isClean {
+			clean = append(clean, id)
+		} else {
+			restarted = errRestarted
+		}
+	}
+	if clean != nil {
+		err = cmp.Or(w.noteSearched(ctx, w.purge, clean), err)
+		w.purge = w.Engine.Catalog.View().Purges()[w.purge.ID-1]
+	}
+	return cmp.Or(err, restarted)
+}
+
+func (w *vaultWork) rewriteArchived(ctx context.Context, f *finder, seg *catalog.Segment) (isClean bool, _ error) {
+	src, file, err := w.source(ctx, 0, vaultcopy.SourceOf(seg))
+	if err != nil {
+		return false, err
+	}
+	defer file.Close()
+	src.purged = roaring.New()
+	for owner := range w.view.TableStore.AllEntries(seg.ID) {
+		src.table = owner.ID
+		for _, t := range f.tables {
+			if t.ID != owner.ID {
+				continue
+			}
+			rows, err := f.rowsIn(ctx, t, src.reader)
+			if err != nil {
+				return false, err
+			}
+			src.purged.Or(rows)
+		}
+	}
+	if src.purged.IsEmpty() {
+		return true, nil
+	}
+
+	to := &rewrite{Service: w.Service, cmd: catalog.RewriteSegments{Purge: w.purge.ID}}
+	err = w.view.CheckPurgeHolds(seg.ID)
+	if err == nil {
+		err = to.add(ctx, shards.StorageClass{}, src)
+	}
+	return false, to.commit(ctx, err)
+}
+
+// eraseFiles removes the files with purged rows, which nothing needs after all backups were rewritten.
+func (w *vaultWork) eraseFiles(ctx context.Context) error {
+	needed := map[vault.Ref]bool{}
+	w.view.EachInVaults(func(f catalog.FileHash) { needed[vaultcopy.RefOf(f.File, f.Hash)] = true })
+	backups, err := w.All(ctx)
+	if err != nil {
+		return err
+	}
+	e := w.purge.Erasure
+	for _, b := range backups {
+		e.Targets = b.Targets(&e)
+		for ref := range b.Files() {
+			needed[ref] = true
+		}
+	}
+
+	erased, err := w.withRows(ctx, &e, slices.DeleteFunc(w.Files(), func(ref vault.Ref) bool { return needed[ref] }))
+	if err == nil && slices.ContainsFunc(slices.Collect(maps.Keys(erased)), w.HasArchived) {
+		err = w.spareOtherBackups(ctx, erased)
+	}
+	if err == nil {
+		err = w.Engine.Checkpoints.Save() // an older checkpoint may need archived files
+	}
+	if err != nil {
+		return err
+	}
+	return w.Erase(erased)
+}
+
+// withRows returns the files that may have the rows of a purge. That includes damaged files.
+func (w *vaultWork) withRows(ctx context.Context, e *catalog.Erasure, files []vault.Ref) (map[vault.Ref]bool, error) {
+	f, err := newFinder(w.view, e, w.tablesIn(w.view, w.purge))
+	if err != nil {
+		return nil, err
+	}
+	found := map[vault.Ref]bool{}
+	for _, ref := range files {
+		name, unknown := catalog.ParseShardFile(ref.Base)
+		if unknown != nil {
+			continue
+		}
+		has := false
+		r, file, err := w.readers[""].Open(ctx, catalog.FileHash{File: name.ID, Hash: ref.Hash})
+		if err == nil {
+			has, err = f.mayHaveRows(ctx, r)
+			file.Close()
+		}
+		if err != nil && !errors.Is(err, format.ErrCorrupt) {
+			return nil, err
+		}
+		if has || err != nil {
+			found[ref] = true
+		}
+	}
+	return found, nil
+}
+
+// spareOtherBackups removes the archived files that the backups in other vaults need from a set.
+func (w *vaultWork) spareOtherBackups(ctx context.Context, erased map[vault.Ref]bool) error {
+	for _, at := range w.view.PurgedVaults() {
+		name := cmp.Or(at.Name, at.Place)
+		if w.purge.IsOpen(catalog.BackupsStep, at.ID) {
+			return fault.Errorf(fault.Conflict, "archived files stay until the backups in vault %s are rewritten", name)
+		}
+		v, err := w.Places.Read(ctx, w.view, name)
+		if err != nil {
+			return err
+		}
+		backups, err := backup.Vault{Vault: v, Keys: w.Engine.Keys}.All(ctx)
+		if err != nil {
+			return err
+		}
+		for _, b := range backups {
+			for ref := range b.Files() {
+				delete(erased, ref)
+			}
+		}
+	}
+	return nil
+}

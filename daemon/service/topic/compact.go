@@ -1,0 +1,142 @@
+package topic
+
+import (
+	"context"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/zeebo/xxh3"
+)
+
+// Compaction keeps the last record of each key, as Kafka's log cleaner does: it maps the keys of the records since the last compaction to
+// their last offsets, and then deletes the earlier records with these keys.
+
+const (
+	compactionStep = 100_000 // offsets in one scan for the key map
+	maxKeys        = 300_000 // in the key map, of about 50 bytes each; a step may exceed it
+
+	smallTopic = 1_000_000 // rows up to which any new record is worth a compaction, by default
+)
+
+// compact compacts the partitions of a topic that have expired tombstones, or enough new records to pay for a scan of their keys.
+func (s *Service) compact(ctx context.Context, t *Topic, now time.Time) error {
+	rejected, err := s.Rejected(ctx, t)
+	if err != nil {
+		return err
+	}
+	isDue := t.isCompactionDue()
+	for p := range t.Partitions {
+		isDirty := t.compacted(p) < t.End(p) && isDue
+		if !isDirty && t.expiredTombstones(p, now) == 0 || rejected[p] > 0 { // a replay needs all later records
+			continue
+		}
+		err := s.compactPartition(ctx, t.Table.ID, p, t.End(p), now)
+		if fault.IsCode(err, fault.Held) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isCompactionDue reports whether the share of new records exceeds the topic's dirty ratio.
+func (t *Topic) isCompactionDue() bool {
+	dirty := int64(0)
+	for p := range t.Partitions {
+		dirty += t.End(p) - t.compacted(p)
+	}
+	rows := t.Table.Commit.TotalRows
+	ratio, err := strconv.ParseFloat(catalog.SplitTopicConfig(t.Table.Options.Topic.Config)[catalog.DirtyRatioConfig], 64)
+	if err != nil { // it is not set
+		return rows <= smallTopic || 2*dirty >= rows
+	}
+	return float64(min(dirty, rows)) > ratio*float64(rows)
+}
+
+func (t *Topic) compacted(p int32) int64 { return max(t.offset(compactedPrefix, p), t.Start(p)) }
+
+// expiredTombstones returns the offset before which tombstones have expired, or 0. Their age counts from their first compaction, because
+// producers choose timestamps.
+func (t *Topic) expiredTombstones(p int32, now time.Time) int64 {
+	if now.Sub(t.position(agingPrefix, p).Moved) < t.TombstoneRetention {
+		return 0
+	}
+	return t.offset(agingPrefix, p)
+}
+
+// compactPartition compacts a partition up to at least the offset end.
+func (s *Service) compactPartition(ctx context.Context, id catalog.TableID, p int32, end int64, now time.Time) error {
+	for {
+		t, err := s.newest(ctx, id)
+		if err != nil {
+			return err
+		}
+		last, until, err := s.lastOffsets(ctx, t, p)
+		if err != nil {
+			return err
+		}
+		expired := t.expiredTombstones(p, now)
+		if err := s.deleteSuperseded(ctx, t, p, until, last, expired); err != nil {
+			return err
+		}
+		if err := s.Move(ctx, t.movesAfterCompaction(p, until, expired)...); err != nil || until >= end {
+			return err
+		}
+	}
+}
+
+func (t *Topic) movesAfterCompaction(p int32, until, expired int64) []catalog.MovePosition {
+	aging := t.move(agingPrefix, p, until)
+	if expired == until { // no tombstone is left
+		aging.To = ""
+	}
+	moves := []catalog.MovePosition{t.move(compactedPrefix, p, until)}
+	if expired != 0 || aging.From == "" && aging.To != "" {
+		moves = append(moves, aging)
+	}
+	return moves
+}
+
+// lastOffsets returns the last offset of each key from the previous compaction to the offset until.
+func (s *Service) lastOffsets(ctx context.Context, t *Topic, p int32) (last map[xxh3.Uint128]int64, until int64, _ error) {
+	last = map[xxh3.Uint128]int64{}
+	for until = t.compacted(p); until < t.End(p) && len(last) < maxKeys; {
+		first := until
+		until = min(t.End(p), first+compactionStep)
+		for batch, err := range s.Rows(ctx, t.query(and(between(p, first, until), hasKey), offsetColumn, keyColumn)) {
+			if err != nil {
+				return nil, 0, err
+			}
+			for i, offset := range batch.Column(0).(*array.Int64).Int64Values() {
+				key := hashKey(batch.Column(1).(*array.Binary).Value(i))
+				last[key] = max(last[key], offset)
+			}
+		}
+	}
+	return last, until, nil
+}
+
+// hasKey excludes the records from before the topic became compacted that have no key. They stay.
+var hasKey = expr.New(expr.Not, expr.New(expr.IsNull, keyColumn))
+
+// hashKey has a secret seed, so that no producer can delete another key's record by a collision.
+func hashKey(key []byte) xxh3.Uint128 { return xxh3.Hash128Seed(key, keySeed) }
+
+var keySeed = rand.Uint64()
+
+// deleteSuperseded deletes the records before the offset until whose keys have a later offset in last, and the tombstones before expired.
+func (s *Service) deleteSuperseded(ctx context.Context, t *Topic, p int32, until int64, last map[xxh3.Uint128]int64, expired int64) error {
+	where := and(between(p, 0, min(until, t.End(p)-1)), hasKey) // the last record stays, because some clients cannot skip a gap at the end
+	return s.Delete(ctx, t.Table, where, []*expr.Expr{offsetColumn, keyColumn, expr.New(expr.IsNull, valueColumn)}, func(columns []arrow.Array, row int) bool {
+		offset := columns[0].(*array.Int64).Value(row)
+		return offset < last[hashKey(columns[1].(*array.Binary).Value(row))] || offset < expired && columns[2].(*array.Boolean).Value(row)
+	})
+}

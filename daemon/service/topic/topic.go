@@ -1,0 +1,218 @@
+// Package topic stores Kafka topics as tables. A record is a row, and the bounds of the partitions and the offsets of consumer groups
+// are positions of the table:
+//
+//	start/3          the first offset of partition 3; absent: 0
+//	end/3            its next offset
+//	group/billing/3  the committed offset of the consumer group billing
+//
+// One node leads all partitions of a topic. It assigns offsets, and commits the rows together with the moves of end. So a second leader
+// only loses a commit, and a new leader needs no data. Package kafka has the protocol. See docs/decisions/0230-topics.md.
+package topic
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/engine/stream"
+	"github.com/tarnlake/tarn/daemon/service/feed"
+	"github.com/tarnlake/tarn/daemon/service/topic/code"
+	"github.com/tarnlake/tarn/daemon/service/topic/typed"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/lru"
+	"github.com/tarnlake/tarn/internal/share"
+	"github.com/zeebo/xxh3"
+)
+
+// Config has the dependencies of a Service. All fields are required.
+type Config struct {
+	*stream.Lake
+	Feeds  *feed.Service
+	Memory int64 // in bytes, for batches that wait for their commit; a quarter as much caches the newest batches
+}
+
+// Service appends to the topics that this node leads, and reads and cleans any topic. It is safe for concurrent use.
+type Service struct {
+	Config
+	waiting     *share.Pool // bytes of uncommitted batches
+	producerIDs atomic.Uint32
+	tail        *lru.Cache[tailKey, tailBatch]
+	converters  *lru.Cache[catalog.TableID, *converter]
+
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu        sync.Mutex
+	appenders map[catalog.TableID]*appender
+	watchers  map[catalog.TableID]map[chan struct{}]bool
+}
+
+// New returns a Service. Close it after the engine's ingester.
+func New(cfg Config) *Service {
+	s := &Service{
+		Config: cfg, waiting: share.NewPool(share.WithReserve(cfg.Memory)), tail: lru.New[tailKey, tailBatch](cfg.Memory / 4),
+		converters: lru.New[catalog.TableID, *converter](maxConverters),
+		appenders:  map[catalog.TableID]*appender{}, watchers: map[catalog.TableID]map[chan struct{}]bool{},
+	}
+	cfg.Feeds.Committed = s.wakeConsumers
+	s.producerIDs.Store(rand.Uint32())
+	s.ctx, s.cancel = context.WithCancel(auth.AsNode(context.Background()))
+	return s
+}
+
+// Close fails the waiting batches, and returns when the current commits have ended.
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	s.wg.Wait()
+}
+
+// Topic is a topic in one catalog state. It is immutable.
+type Topic struct {
+	Name   string
+	Table  *catalog.Snapshot // has the records and the positions
+	Source *catalog.Snapshot // whose grants and options apply: Table itself, a typed table, or the table of a change feed
+	Feed   *catalog.Feed     // nil: it is not a change feed
+	catalog.Topic
+	view *catalog.State
+}
+
+// Resolve returns a topic, if the caller meets a need on its table. The error has code.UnknownTopicOrPartition for a missing or hidden
+// table, and code.InvalidTopic for an ordinary table.
+func Resolve(ctx context.Context, view *catalog.State, name string, need access.Need) (*Topic, error) {
+	if source, isFeed := strings.CutSuffix(name, FeedSuffix); isFeed && view.HasFeed(source) {
+		return resolveFeed(ctx, view, source, need)
+	}
+	if _, isView := access.View(ctx, view, name); isView || wire.IsCompanion(name) {
+		return nil, code.Errorf(code.InvalidTopic, "%q is a view or a companion table, not a topic", name)
+	}
+	t, err := access.Resolve(ctx, view, name, expr.At{}, need)
+	if err == nil && need == Produce && t.Options.IsTypedTopic() {
+		_, err = access.Resolve(ctx, view, name, expr.At{}, needOfRecords(t))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return of(view, t)
+}
+
+// needOfRecords returns what the records of a typed topic can do to its table.
+func needOfRecords(t *catalog.Snapshot) access.Need {
+	if typed.DependsOnOrder(t) {
+		return access.Changing(wire.Insert | wire.Update | wire.Delete)
+	}
+	return access.Changing(wire.Insert)
+}
+
+// of returns the topic of a raw topic's table, a typed table, a log or a change feed.
+func of(view *catalog.State, t *catalog.Snapshot) (_ *Topic, err error) {
+	if wire.IsFeed(t.Name) {
+		f, err := view.Feed(t.Name)
+		if err != nil {
+			return nil, err
+		}
+		return ofFeed(view, f), nil
+	}
+
+	name, _ := wire.SplitCompanion(t.Name)
+	topic := &Topic{Name: name, Table: t, Source: t, view: view}
+	if name != t.Name {
+		topic.Source, err = view.Table(name)
+	} else if t.Options.IsTypedTopic() {
+		topic.Table, err = view.Table(name + wire.LogSuffix)
+	}
+	if err != nil || !topic.Table.Options.IsTopic() {
+		return nil, code.Errorf(code.InvalidTopic, "table %q is not a topic", t.Name)
+	}
+	topic.Topic, err = catalog.ParseTopic(topic.Table.Options.Topic)
+	return topic, err
+}
+
+// All returns the topics on which the caller meets a need, sorted by the names of their tables.
+func All(ctx context.Context, view *catalog.State, need access.Need) (all []*Topic) {
+	for _, table := range access.Topics(ctx, view, access.Describe) {
+		t, err := of(view, table)
+		if err == nil && need != access.Describe {
+			t, err = Resolve(ctx, view, t.Name, need)
+		}
+		if err == nil && t.Table == table {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+// ID returns the topic id. It changes after a recovery, which may rewind offsets.
+func (t *Topic) ID() [16]byte {
+	return xxh3.HashString128(fmt.Sprint(t.Table.ID, t.Table.Created.UnixNano(), " ", t.view.Recovery().ID)).Bytes()
+}
+
+// CheckPartition returns code.UnknownTopicOrPartition for a partition that the topic lacks.
+func (t *Topic) CheckPartition(p int32) error {
+	if p < 0 || p >= t.Partitions {
+		return code.Errorf(code.UnknownTopicOrPartition, "topic %q has no partition %d", t.Name, p)
+	}
+	return nil
+}
+
+// Prefixes of the positions that hold an offset for each partition.
+const (
+	startPrefix     = "start/"
+	endPrefix       = "end/"
+	compactedPrefix = "compacted/" // no two records before this offset have the same key
+	agingPrefix     = "aging/"     // the tombstones before this offset expire a retention period after its move
+)
+
+// Start returns a partition's first offset.
+func (t *Topic) Start(p int32) int64 { return t.offset(startPrefix, p) }
+
+// End returns the offset of a partition's next record.
+func (t *Topic) End(p int32) int64 { return t.offset(endPrefix, p) }
+
+func (t *Topic) position(prefix string, p int32) wire.Position {
+	return t.view.TableStore.Position(t.Table.ID, prefix+strconv.Itoa(int(p)))
+}
+
+func (t *Topic) offset(prefix string, p int32) int64 {
+	n, _ := strconv.ParseInt(t.position(prefix, p).Value, 10, 64) // 0 if it is absent
+	return n
+}
+
+// move returns the change of a partition's position, which fails if the position has moved since t.
+func (t *Topic) move(prefix string, p int32, to int64) catalog.MovePosition {
+	return catalog.MovePosition{Table: t.Table.ID, Name: prefix + strconv.Itoa(int(p)), From: t.position(prefix, p).Value, To: strconv.FormatInt(to, 10)}
+}
+
+// Leader returns the broker that leads all partitions of the topic, or nil.
+func (t *Topic) Leader() *catalog.Node { return owner(t.view, t.Table.ID, "") }
+
+// Coordinator returns the broker that coordinates a consumer group, or nil.
+func Coordinator(view *catalog.State, group string) *catalog.Node { return owner(view, 0, group) }
+
+func owner(view *catalog.State, table catalog.TableID, key string) *catalog.Node {
+	var ids []string
+	for _, n := range stream.Brokers(view) {
+		ids = append(ids, n.ID)
+	}
+	n, _ := view.Topology.Node(ingest.OwnerOf(ids, table, key))
+	return n
+}
+
+// CheckLeads returns code.NotLeaderOrFollower unless this node leads a topic.
+func (s *Service) CheckLeads(t *Topic) error {
+	if n := t.Leader(); n == nil || n.ID != s.Node {
+		return code.Errorf(code.NotLeaderOrFollower, "this node does not lead topic %q", t.Name)
+	}
+	return nil
+}

@@ -1,0 +1,72 @@
+package assign
+
+import (
+	"bytes"
+	"encoding/json"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/schema"
+)
+
+// toJSON converts values to JSON documents. A text must be a document already.
+func toJSON(a arrow.Array, zone *time.Location) (arrow.Array, error) {
+	if a.DataType().ID() != arrow.STRING {
+		a = toText(a, jsonFormatter(a, zone))
+	}
+	documents := array.NewExtensionArrayWithStorage(schema.JSON, a)
+	return documents, schema.CheckValues(documents)
+}
+
+// jsonFormatter formats values, including nulls, as DuckDB casts them to JSON.
+func jsonFormatter(a arrow.Array, zone *time.Location) formatter {
+	format := formatterOf(a, zone)
+	switch t := a.DataType(); {
+	case arrow.IsNested(t.ID()):
+		format = nestedJSON(a, zone)
+	case !IsNumber(t) && t.ID() != arrow.BOOL && !schema.IsJSON(t):
+		text := format
+		format = func(i int) string { return jsonString(text(i)) }
+	case t.ID() == arrow.DECIMAL128:
+		digits := schema.TextOf(a)
+		format = func(i int) string { return string(digits(nil, i)) }
+	}
+
+	return func(i int) string {
+		if a.IsNull(i) {
+			return "null"
+		}
+		return format(i)
+	}
+}
+
+func nestedJSON(a arrow.Array, zone *time.Location) formatter {
+	return nestedFormatter(a, nestedStyle{
+		comma: ",", colon: ":", equals: ":", name: jsonString,
+		element: func(a arrow.Array) formatter { return jsonFormatter(a, zone) },
+		key:     func(a arrow.Array) formatter { return jsonFormatter(toText(a, formatterOf(a, zone)), zone) },
+	})
+}
+
+func jsonString(text string) string {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(text) // a string is always valid
+	return string(bytes.TrimSpace(b.Bytes()))
+}
+
+// fromJSON returns documents as text for a column of another type: a string without its quotes, and null as a null.
+func fromJSON(a arrow.Array) arrow.Array {
+	documents := schema.Storage(a).(*array.String)
+	b := array.NewStringBuilder(mem)
+	for i := range a.Len() {
+		if a.IsNull(i) {
+			b.AppendNull()
+		} else {
+			appendElement(b, documents.Value(i))
+		}
+	}
+	return b.NewArray()
+}

@@ -1,0 +1,176 @@
+// Package relay sends SQL that the built-in engine does not support to a tarn-sqld, on this node or another node. So only one
+// node of a cluster needs tarn-sqld installed.
+package relay
+
+import (
+	"context"
+	"encoding/json"
+	"iter"
+	"slices"
+	"sync/atomic"
+
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/sql/sidecar"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+)
+
+// Relay routes statements to a tarn-sqld. It is safe for concurrent use.
+type Relay struct {
+	Own       *sidecar.Sidecar // this node's tarn-sqld
+	Delegates *auth.Delegates  // the callers for whom Own may read
+
+	// Others returns a new slice of the nodes that may have a tarn-sqld. Ask sends a request to the Answer method of such a
+	// node.
+	Others func() []string
+	Ask    func(ctx context.Context, node string, request []byte) iter.Seq2[[]byte, error]
+
+	last atomic.Value // string: the node where a tarn-sqld was last found
+}
+
+// request is the message with which a node asks another node to run a statement in its tarn-sqld.
+type request struct {
+	Statement wire.Forwarded  `json:"statement"`
+	Caller    auth.Principal  `json:"caller"`            // the statement uses this caller's rights, memory quota and process
+	Session   wire.SessionKey `json:"session,omitempty"` // of the caller
+	Schema    bool            `json:"schema,omitempty"`  // returns only the result schema
+	Probe     bool            `json:"probe,omitempty"`   // only checks that tarn-sqld is installed
+}
+
+// Find returns the node whose tarn-sqld can run a statement. "" is this node. ok is false if there is none.
+func (r *Relay) Find(ctx context.Context) (node string, ok bool) {
+	if r.Own.Installed() {
+		return "", true
+	}
+
+	nodes := r.Others()
+	if last := slices.Index(nodes, r.lastNode()); last > 0 {
+		nodes[0], nodes[last] = nodes[last], nodes[0]
+	}
+	for _, node := range nodes {
+		if r.has(ctx, node) {
+			r.last.Store(node)
+			return node, true
+		}
+	}
+	return "", false
+}
+
+func (r *Relay) lastNode() string {
+	node, _ := r.last.Load().(string)
+	return node
+}
+
+// has reports whether another node has a tarn-sqld.
+func (r *Relay) has(ctx context.Context, node string) bool {
+	for _, err := range r.ask(ctx, node, request{Probe: true}) {
+		return err == nil
+	}
+	return true
+}
+
+// Query runs a statement in the tarn-sqld of the given node (see Find), with the calling user's rights, and sends the rows to
+// out.
+func (r *Relay) Query(ctx context.Context, node string, statement wire.Forwarded, out func(*flight.FlightData) error) error {
+	caller, _ := auth.PrincipalOf(ctx)
+	if node == "" {
+		return r.query(ctx, caller, statement, out)
+	}
+
+	for frame, err := range r.ask(ctx, node, request{Statement: statement, Caller: caller}) {
+		if err != nil {
+			return err
+		}
+		m := &flight.FlightData{}
+		if err := proto.Unmarshal(frame, m); err != nil {
+			return fault.Errorf(fault.Internal, "invalid rows from tarn-sqld on node %s: %w", node, err)
+		}
+		if err := out(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Schema returns the result schema of a statement, as GetSchema does.
+func (r *Relay) Schema(ctx context.Context, node string, statement wire.Forwarded) ([]byte, error) {
+	caller, _ := auth.PrincipalOf(ctx)
+	if node == "" {
+		return r.schema(ctx, caller, statement)
+	}
+	var found []byte
+	for frame, err := range r.ask(ctx, node, request{Statement: statement, Caller: caller, Schema: true}) {
+		if err != nil {
+			return nil, err
+		}
+		found = frame
+	}
+	return found, nil
+}
+
+func (r *Relay) ask(ctx context.Context, node string, q request) iter.Seq2[[]byte, error] {
+	q.Session = access.SessionOf(ctx)
+	text, err := json.Marshal(q)
+	if err != nil {
+		return func(yield func([]byte, error) bool) { yield(nil, err) }
+	}
+	return r.Ask(ctx, node, text)
+}
+
+// Answer serves a request that another node has relayed to this node's tarn-sqld.
+func (r *Relay) Answer(ctx context.Context, text []byte, send func([]byte) error) error {
+	var q request
+	if err := json.Unmarshal(text, &q); err != nil {
+		return fault.Errorf(fault.InvalidArgument, "invalid relayed statement: %w", err)
+	}
+	ctx = metadata.AppendToOutgoingContext(ctx, wire.SessionHeader, string(q.Session))
+
+	switch {
+	case !r.Own.Installed():
+		return fault.Errorf(fault.Unsupported, "this node has no tarn-sqld")
+	case q.Probe:
+		return nil
+	case q.Schema:
+		found, err := r.schema(ctx, q.Caller, q.Statement)
+		if err != nil {
+			return err
+		}
+		return send(found)
+	}
+
+	return r.query(ctx, q.Caller, q.Statement, func(m *flight.FlightData) error {
+		frame, err := proto.Marshal(m)
+		if err != nil {
+			return err
+		}
+		return send(frame)
+	})
+}
+
+// query runs a statement in the tarn-sqld of this node.
+func (r *Relay) query(ctx context.Context, caller auth.Principal, statement wire.Forwarded, out func(*flight.FlightData) error) error {
+	id, done := r.Delegates.Begin(caller)
+	defer done()
+	return r.Own.Query(forOwn(ctx, id), caller, statement, out)
+}
+
+// forOwn returns the outgoing context for a call to the local tarn-sqld, with the caller's headers.
+func forOwn(ctx context.Context, delegate string) context.Context {
+	out := metadata.AppendToOutgoingContext(ctx, wire.DelegateHeader, delegate)
+	for _, header := range []string{wire.ProgressHeader, wire.TransactionHeader, wire.ArchivedHeader, wire.SessionHeader} {
+		for _, id := range metadata.ValueFromIncomingContext(ctx, header) {
+			out = metadata.AppendToOutgoingContext(out, header, id)
+		}
+	}
+	return out
+}
+
+func (r *Relay) schema(ctx context.Context, caller auth.Principal, statement wire.Forwarded) ([]byte, error) {
+	id, done := r.Delegates.Begin(caller)
+	defer done()
+	return r.Own.Schema(forOwn(ctx, id), caller, statement)
+}

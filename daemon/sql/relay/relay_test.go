@@ -1,0 +1,38 @@
+package relay
+
+import (
+	"context"
+	"iter"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tarnlake/tarn/daemon/sql/sidecar"
+)
+
+// TestFind expects a search that starts at the node that had a tarn-sqld last.
+func TestFind(t *testing.T) {
+	dir := t.TempDir()
+	with := &Relay{Own: sidecar.New(sidecar.Config{Path: dir})}
+	without := &Relay{Own: sidecar.New(sidecar.Config{Path: filepath.Join(dir, "missing")})}
+	if node, ok := with.Find(t.Context()); node != "" || !ok {
+		t.Errorf("with a local tarn-sqld: got %q, %v", node, ok)
+	}
+
+	r := &Relay{Own: without.Own, Others: func() []string { return []string{"a", "b", "c"} }}
+	for _, step := range []struct{ installed, asked, want string }{{"", "abc", ""}, {"c", "abc", "c"}, {"ac", "c", "c"}, {"b", "cb", "b"}} {
+		asked := ""
+		r.Ask = func(ctx context.Context, node string, request []byte) iter.Seq2[[]byte, error] {
+			asked += node
+			other := map[bool]*Relay{true: with, false: without}[strings.Contains(step.installed, node)]
+			return func(yield func([]byte, error) bool) {
+				if err := other.Answer(ctx, request, nil); err != nil {
+					yield(nil, err)
+				}
+			}
+		}
+		if node, ok := r.Find(t.Context()); node != step.want || ok != (node != "") || asked != step.asked {
+			t.Errorf("%+v: found %q, %v after asking %q", step, node, ok, asked)
+		}
+	}
+}

@@ -1,0 +1,188 @@
+package statement
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// alter runs ALTER TABLE, ALTER VIEW or COMMENT ON. If that takes several catalog changes, they are one transaction.
+func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
+	view, err := n.Ingester.Catalog.Read(ctx)
+	if err != nil {
+		return err
+	}
+	_, isView := access.View(ctx, view, a.Name)
+	t, missing := access.Resolve(ctx, view, a.Name, expr.At{}, access.Describe)
+	first := a.Actions[0].Changes[0]
+	switch {
+	case a.IfExists && !isView && missing != nil:
+		return nil
+	case a.Materialized && (isView || missing == nil && t.Options.View == nil):
+		return catalog.NotMaterializedError(a.Name)
+	case a.View && missing == nil && t.Options.View == nil:
+		return fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", a.Name).WithHint("write TABLE instead of VIEW")
+	case isView && first.Column != nil:
+		return fault.Errorf(fault.Unsupported, "the columns of view %q cannot have comments, defaults or constraints", a.Name)
+	case len(a.Actions) == 1 && len(a.Actions[0].Changes) == 1 && !fills(first):
+		return n.runAction(ctx, a.Name, a.Actions[0])
+	}
+
+	return n.Atomically(ctx, func(ctx context.Context) error {
+		for _, action := range a.Actions {
+			if err := n.runAction(ctx, a.Name, action); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// fills reports whether a change adds a column whose default the existing rows must receive.
+func fills(change wire.AlterTable) bool { return change.Add != nil && change.Add.HasDefault() }
+
+// RunAlter applies a change as ALTER TABLE does, so existing rows receive the default of a new column. ctx must have a transaction.
+func (n *Node) RunAlter(ctx context.Context, change wire.AlterTable) error {
+	n.now = time.Now().Truncate(time.Microsecond).UTC()
+	return n.runAction(ctx, change.Name, sql.Action{Changes: []wire.AlterTable{change}})
+}
+
+func (n *Node) runAction(ctx context.Context, name string, a sql.Action) error {
+	view, err := n.Ingester.Catalog.Read(ctx)
+	if err != nil {
+		return err
+	}
+	t, err := access.Resolve(ctx, view, name, expr.At{}, access.Alter)
+	switch {
+	case err != nil: // Alter reports it, unless the name is a view or the statement is a retry
+	case a.Optional && isDone(t, a.Changes[0]), hasType(t, a.Changes[0].Widen):
+		return nil
+	case a.AddsKey && len(t.Options.PrimaryKey) > 0:
+		return fault.Errorf(fault.InvalidArgument, "table %q already has the primary key (%s)", t.Name, strings.Join(t.Options.PrimaryKey, ", ")).
+			WithHint("to replace it: ALTER TABLE %s SET (primary_key = '…')", expr.Col(t.Name))
+	}
+
+	for _, change := range a.Changes {
+		change.Name = name
+		if err := n.runChange(ctx, t, change); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isDone reports whether the column that a change adds exists, or the column or constraint that it drops does not.
+func isDone(t *catalog.Snapshot, change wire.AlterTable) bool {
+	switch {
+	case change.Add != nil:
+		return t.Schema.Index(change.Add.Name) >= 0
+	case change.Drop != "":
+		return t.Schema.Index(change.Drop) < 0
+	case change.Field != nil:
+		i := t.Schema.Index(change.Field.Column)
+		if i < 0 {
+			return true
+		}
+		_, err := schema.AlterField(t.Schema.Fields[i].Type, change.Field.Path, "")
+		return errors.Is(err, schema.ErrNoField)
+	}
+	return !slices.Contains(catalog.ConstraintNames(t.Name, t.Options), change.DropConstraint)
+}
+
+// hasType reports whether the column of an ALTER COLUMN … TYPE, which may be nil, has its new type already.
+func hasType(t *catalog.Snapshot, change *wire.Widen) bool {
+	if change == nil {
+		return false
+	}
+	i := t.Schema.Index(change.Column)
+	to, err := schema.ParseType(change.Type)
+	return i >= 0 && err == nil && schema.TypeText(t.Schema.Fields[i].Type) == schema.TypeText(to)
+}
+
+// runChange applies one change to table t, which is nil for a view.
+func (n *Node) runChange(ctx context.Context, t *catalog.Snapshot, change wire.AlterTable) error {
+	if err := n.BindAlter(ctx, &change); err != nil {
+		return err
+	}
+	if t == nil || !fills(change) {
+		_, err := n.Alter(ctx, change)
+		return err
+	}
+
+	change.ValidatedAt = int64(t.Version)
+	if _, err := n.Alter(ctx, change); err != nil {
+		return err
+	}
+	return n.fill(ctx, t.Name)
+}
+
+// fill rewrites all rows of a table with the default of its last column, which the current transaction has added.
+func (n *Node) fill(ctx context.Context, table string) error {
+	if err := n.CheckSpace(); err != nil {
+		return err
+	}
+	load, _, err := n.newLoad(ctx, table, wire.Sent{}, access.Alter)
+	if err != nil {
+		return err
+	}
+	load.KeepsKeys = true
+	load.MarkUpdate()
+	if err := n.refill(ctx, load); err != nil {
+		load.Abort()
+		return err
+	}
+	_, err = load.Commit()
+	return err
+}
+
+func (n *Node) refill(ctx context.Context, load *ingest.Load) error {
+	t := load.Table()
+	last := len(t.Schema.Fields) - 1
+	q := &expr.Query{Table: t.Name, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}}}
+	for _, f := range t.Schema.Fields[:last] {
+		q.Select = append(q.Select, expr.Item{Expr: expr.Col(f.Name)})
+	}
+	if err := checkColumns(t); err != nil {
+		return err
+	}
+
+	for batch, err := range n.Scan(ctx, q) {
+		if err != nil {
+			return err
+		}
+		values, err := t.Schema.Fields[last].Defaults(mem, int(batch.NumRows()), n.now)
+		if err == nil {
+			err = load.Delete(batch.Column(0).(*array.Int64).Int64Values())
+		}
+		if err == nil {
+			err = load.Write(ctx, batchOf(t.Schema.Fields, slices.Concat(batch.Columns()[1:], []arrow.Array{values}), values.Len()), 0)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// clone runs CREATE TABLE … CLONE.
+func (n *Node) clone(ctx context.Context, c *sql.Clone) error {
+	_, err := n.Clone(ctx, c.CloneTable)
+	if c.IfNotExists && fault.IsCode(err, fault.TableExists) {
+		return nil
+	}
+	return err
+}

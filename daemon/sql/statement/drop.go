@@ -1,0 +1,117 @@
+package statement
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// drop runs DROP TABLE or DROP VIEW. Several objects are dropped in one transaction.
+func (n *Node) drop(ctx context.Context, d *sql.Drop) error {
+	dependents, err := n.dependents(ctx, d)
+	switch {
+	case err != nil:
+		return err
+	case d.Restrict && len(dependents) > 0:
+		return fault.Errorf(fault.InvalidArgument, "%s cannot be dropped with RESTRICT, because view %q depends on it", strings.Join(d.Names, ", "), dependents[0]).
+			WithHint("CASCADE drops dependent views, too")
+	case len(d.Names)+len(dependents) == 1:
+		return n.dropAll(ctx, d)
+	}
+
+	return n.Atomically(ctx, func(ctx context.Context) error {
+		if err := n.dropAll(ctx, d); err != nil {
+			return err
+		}
+		for _, name := range dependents {
+			_, isView := access.View(access.Trusted(ctx), n.Ingester.Catalog.ViewIn(ctx), name)
+			if err := n.dropAll(ctx, &sql.Drop{Names: []string{name}, View: isView, IfExists: true}); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// dependents returns the views that read a dropped object, directly or indirectly, if the statement has CASCADE or RESTRICT.
+func (n *Node) dependents(ctx context.Context, d *sql.Drop) (views []string, err error) {
+	if !d.Cascade && !d.Restrict {
+		return nil, nil
+	}
+	state, err := n.Ingester.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	gone := slices.DeleteFunc(slices.Clone(d.Names), func(name string) bool {
+		_, isView := access.View(ctx, state, name)
+		_, missing := access.Resolve(ctx, state, name, expr.At{}, access.Describe)
+		return !isView && missing != nil
+	})
+	views = readersOf(ctx, state, gone)
+	if d.Restrict && len(views) == 0 {
+		managed := slices.DeleteFunc(gone, func(name string) bool { return !state.AccessTo(access.Caller(ctx, state), name).Manages() })
+		if len(readersOf(access.Trusted(ctx), state, managed)) > 0 {
+			return nil, fault.Errorf(fault.InvalidArgument, "%s cannot be dropped with RESTRICT, because a view of another user depends on it", strings.Join(d.Names, ", ")).
+				WithState(fault.DependentObjects).WithHint("without RESTRICT, that view remains and fails")
+		}
+	}
+	return views, nil
+}
+
+// readersOf returns the views that the caller sees and that read one of the objects in gone, directly or indirectly.
+func readersOf(ctx context.Context, state *catalog.State, gone []string) []string {
+	named := len(gone)
+	gone = slices.Clip(gone)
+	all := access.Views(ctx, state)
+	for _, t := range access.Tables(ctx, state, access.Describe) {
+		if v := t.Options.View; v != nil {
+			all = append(all, &wire.View{Name: t.Name, Dependencies: v.Dependencies})
+		}
+	}
+	for i := 0; i < len(gone); i++ {
+		for _, v := range all {
+			reads := slices.ContainsFunc(v.Dependencies, func(name string) bool { return strings.EqualFold(name, gone[i]) })
+			if reads && !slices.Contains(gone, v.Name) {
+				gone = append(gone, v.Name)
+			}
+		}
+	}
+	return gone[named:]
+}
+
+func (n *Node) dropAll(ctx context.Context, d *sql.Drop) error {
+	for _, name := range d.Names {
+		err := access.Authorize(ctx, name, access.Alter)
+		switch {
+		case err != nil:
+		case d.Materialized && n.isOtherKind(ctx, name):
+			err = catalog.NotMaterializedError(name)
+		case d.View:
+			_, err = n.Propose(ctx, catalog.Command{Change: &catalog.DropView{Name: name, IfExists: d.IfExists}})
+		default:
+			_, err = n.Drop(ctx, wire.DropTable{Name: name})
+		}
+		if err != nil && !(d.IfExists && fault.IsCode(err, fault.TableNotFound)) {
+			return err
+		}
+	}
+	return nil
+}
+
+// isOtherKind reports whether the caller sees a table or view with this name that is not a materialized view.
+func (n *Node) isOtherKind(ctx context.Context, name string) bool {
+	view, err := n.Ingester.Catalog.Read(ctx)
+	if err != nil {
+		return false // the drop reports it
+	}
+	t, err := access.Resolve(ctx, view, name, expr.At{}, access.Describe)
+	return err == nil && t.Options.View == nil
+}

@@ -1,0 +1,92 @@
+package statement
+
+import (
+	"context"
+	"fmt"
+	"iter"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/format"
+)
+
+// block identifies a block by its segment's position in a table version.
+type block struct{ segment, number int }
+
+// Fetch returns all columns of the rows with the given distinct ids, in that order. scan is Node.Scan.
+func Fetch(ctx context.Context, scan func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error], t *catalog.Snapshot, ids []int64) ([]arrow.Array, error) {
+	if err := checkColumns(t); err != nil {
+		return nil, err
+	}
+	return (&Node{Scan: scan}).fetch(ctx, t, ids, nil)
+}
+
+// fetch returns all columns of the rows with the given distinct ids, in that order. r may be nil, and must hide none of these rows.
+func (n *Node) fetch(ctx context.Context, t *catalog.Snapshot, ids []int64, r *expr.Restriction) ([]arrow.Array, error) {
+	found, err := n.fetchSome(ctx, t, t.Schema.Fields, ids, r)
+	if err != nil {
+		return nil, err
+	}
+	if len(found.positions) != len(ids) {
+		return nil, fault.Errorf(fault.Archived, "%d of the conflicting rows of table %q cannot be read", len(ids)-len(found.positions), t.Name).
+			WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
+	}
+	return found.gather(len(ids))
+}
+
+// fetchSome returns columns of those rows with the given distinct ids that pass a restriction, which may be nil. It reads only the
+// blocks with these rows.
+func (n *Node) fetchSome(ctx context.Context, t *catalog.Snapshot, columns []schema.Field, ids []int64, r *expr.Restriction) (*scattered, error) {
+	positions := make(map[int64]int32, len(ids))
+	blocks := map[block]bool{}
+	for i, id := range ids {
+		positions[id] = int32(i)
+		segment, row := deletion.PlaceOf(id)
+		blocks[block{segment, int(row / format.BlockRows)}] = true
+	}
+
+	var found scattered
+	for b := range blocks {
+		for batch, err := range n.Scan(ctx, blockQuery(t, columns, b, r)) {
+			if err == nil {
+				err = addWanted(&found, batch, positions)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return &found, nil
+}
+
+// blockQuery returns the query for the ids and some columns of a block's rows.
+func blockQuery(t *catalog.Snapshot, columns []schema.Field, b block, r *expr.Restriction) *expr.Query {
+	q := &expr.Query{
+		Table: t.Name, At: expr.At{Version: int64(t.Version), Table: fmt.Sprint(t.ID)}, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}},
+		Segments: []string{t.SegmentAt(b.segment).ID.String()}, Blocks: &expr.Blocks{First: b.number, End: b.number + 1}, Restriction: r,
+	}
+	for _, f := range columns {
+		q.Select = append(q.Select, expr.Item{Expr: expr.Col(f.Name)})
+	}
+	return q
+}
+
+// addWanted adds the rows of a blockQuery whose ids have a position.
+func addWanted(found *scattered, batch arrow.RecordBatch, positions map[int64]int32) error {
+	var rows, at []int32
+	for row, id := range batch.Column(0).(*array.Int64).Int64Values() {
+		if position, ok := positions[id]; ok {
+			rows = append(rows, int32(row))
+			at = append(at, position)
+		}
+	}
+	columns, err := schema.TakeColumns(batch.Columns()[1:], rows)
+	found.add(columns, at)
+	return err
+}

@@ -1,0 +1,197 @@
+package statement
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+func (n *Node) insert(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
+	if err := n.CheckSpace(); err != nil {
+		return nil, err
+	}
+	need := insertNeed(i)
+	switch {
+	case i.Conflict != nil:
+		return n.untilCommitted(ctx, i.Table, sent, need, func(load *ingest.Load) (int64, error) { return n.upsert(ctx, load, i) })
+	case i.Overwrite:
+		return n.untilCommitted(ctx, i.Table, sent, need, func(load *ingest.Load) (int64, error) { return n.overwrite(ctx, load, i) })
+	case i.Rows != nil:
+		return n.insertValues(ctx, i, sent)
+	}
+
+	return n.insertAlone(ctx, i, sent)
+}
+
+// insertNeed returns what an INSERT needs of its caller. INSERT OVERWRITE refuses a caller with a row policy or mask.
+func insertNeed(i *sql.Insert) access.Need {
+	switch {
+	case i.Overwrite:
+		return access.Changing(wire.Insert | wire.Delete)
+	case i.Conflict == nil:
+		return access.Changing(wire.Insert).WithPolicies().WithColumns()
+	case i.Conflict.Set == nil && !i.Conflict.Replace:
+		return access.Changing(wire.Insert).WithPolicies()
+	}
+	return access.Changing(wire.Select | wire.Insert | wire.Update).WithPolicies()
+}
+
+// insertAlone runs INSERT as a load.
+func (n *Node) insertAlone(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
+	load, before, err := n.newLoad(ctx, i.Table, sent, insertNeed(i))
+	if err != nil || before != nil {
+		return before, err
+	}
+	return n.commit(ctx, load, n.insertInto(ctx, load, i))
+}
+
+// insertValues runs INSERT … VALUES as an append, so that concurrent statements share a commit.
+func (n *Node) insertValues(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
+	view, err := n.Ingester.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	t, err := access.Resolve(ctx, view, i.Table, expr.At{}, insertNeed(i))
+	if err != nil {
+		return nil, err
+	}
+	n.access = access.Of(ctx, view, t)
+	if !n.access.Has(wire.Insert) || n.access.IsRestricted() {
+		return n.insertAlone(ctx, i, sent)
+	}
+	if err := n.beginAnswer(ctx, t.Schema.Fields); err != nil {
+		return nil, err
+	}
+
+	rows, err := n.values(ctx, t, i)
+	if err == nil {
+		rows, err = n.inserted(ctx, t, rows)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	r, err := n.Ingester.AppendRetry(ctx, i.Table, rows, sent.BatchID, sent.Waited)
+	r.Rows = rows.NumRows() // also of a duplicate
+	n.repeatable = r.Duplicate && isRepeatable(t, i)
+	return &r, err
+}
+
+// isRepeatable reports whether each run of INSERT … VALUES has the same rows, because its values are constants that do not
+// depend on the time, and so are the defaults that it may use.
+func isRepeatable(t *catalog.Snapshot, i *sql.Insert) bool {
+	varies := func(f schema.Field) bool { return f.HasDefault() && f.Default.Value == "" }
+	if len(i.Rows[0]) < len(t.Schema.Fields) && slices.ContainsFunc(t.Schema.Fields, varies) {
+		return false
+	}
+	for _, e := range slices.Concat(i.Rows...) {
+		early, ok := e.Constant(time.Time{})
+		late, _ := e.Constant(time.Time{}.Add(25 * time.Hour))
+		if !ok || early != late {
+			return false
+		}
+	}
+	return true
+}
+
+// overwrite adds the rows of INSERT OVERWRITE to a load, and returns their number.
+func (n *Node) overwrite(ctx context.Context, load *ingest.Load, i *sql.Insert) (int64, error) {
+	readsView := slices.ContainsFunc(access.Views(ctx, n.Ingester.Catalog.ViewIn(ctx)), func(v *wire.View) bool { return i.Mentions(v.Name) })
+	load.Overwrite(readsView || i.Mentions(load.Table().Name))
+	err := n.insertInto(ctx, load, i)
+	return load.Rows(), err
+}
+
+// insertInto adds the rows of an INSERT to a load.
+func (n *Node) insertInto(ctx context.Context, load *ingest.Load, i *sql.Insert) error {
+	if err := n.beginAnswer(ctx, load.Table().Schema.Fields); err != nil {
+		return err
+	}
+	return n.eachProposed(ctx, load.Table(), i, func(rows arrow.RecordBatch) error {
+		rows, err := n.inserted(ctx, load.Table(), rows)
+		if err != nil {
+			return err
+		}
+		return load.Write(ctx, rows, 0)
+	})
+}
+
+// eachProposed calls f with the rows of an INSERT's VALUES or query, assigned to its target columns.
+func (n *Node) eachProposed(ctx context.Context, t *catalog.Snapshot, i *sql.Insert, f func(arrow.RecordBatch) error) error {
+	if i.Rows != nil {
+		rows, err := n.values(ctx, t, i)
+		if err == nil {
+			err = n.checkInserted(t, namesOf(rows.Schema()))
+		}
+		if err != nil {
+			return err
+		}
+		return f(rows)
+	}
+
+	result, err := n.run(ctx, n.generated(i.SourceQuery()))
+	if err != nil {
+		return n.withoutGenerated(err)
+	}
+	defer result.close()
+
+	names := i.Columns
+	if i.ByName {
+		names = namesOf(result.Schema())
+	}
+	fields, err := n.insertedColumns(t, names, result.Schema().NumFields())
+	if err == nil {
+		err = n.checkInserted(t, (&schema.Schema{Fields: fields}).Names())
+	}
+	if err != nil {
+		return err
+	}
+	return n.withoutGenerated(result.each(func(batch arrow.RecordBatch) error {
+		rows, err := n.assignRows(t, fields, batch)
+		if err != nil {
+			return err
+		}
+		return f(rows)
+	}))
+}
+
+// inserted completes new rows, and evaluates RETURNING for them. Omitted columns without a default are added only for RETURNING.
+func (n *Node) inserted(ctx context.Context, t *catalog.Snapshot, rows arrow.RecordBatch) (arrow.RecordBatch, error) {
+	rows, err := n.withDefaults(t, rows, n.answer != nil)
+	if err != nil {
+		return nil, err
+	}
+	return rows, n.answer.add(ctx, rows)
+}
+
+// withDefaults returns rows in the table's column order, with the defaults of omitted columns. nulls is whether to add the
+// columns without a default.
+func (n *Node) withDefaults(t *catalog.Snapshot, rows arrow.RecordBatch, nulls bool) (arrow.RecordBatch, error) {
+	var fields []schema.Field
+	var columns []arrow.Array
+	for _, f := range t.Schema.Fields {
+		switch given := rows.Schema().FieldIndices(f.Name); {
+		case len(given) > 0:
+			columns = append(columns, rows.Column(given[0]))
+		case nulls || f.HasDefault():
+			defaults, err := f.Defaults(mem, int(rows.NumRows()), n.now)
+			if err != nil {
+				return nil, err
+			}
+			columns = append(columns, defaults)
+		default:
+			continue
+		}
+		fields = append(fields, f)
+	}
+	return batchOf(fields, columns, int(rows.NumRows())), nil
+}

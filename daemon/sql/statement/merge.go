@@ -1,0 +1,195 @@
+package statement
+
+import (
+	"context"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/sql/assign"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+var mergePrivileges = map[sql.MergeAction]wire.Privileges{sql.MergeInsert: wire.Insert, sql.MergeUpdate: wire.Update, sql.MergeDelete: wire.Delete}
+
+// mergeChecks has the commands whose policies the new rows of an action must pass.
+var mergeChecks = map[sql.MergeAction]wire.Privileges{sql.MergeInsert: wire.Insert, sql.MergeUpdate: wire.Update | wire.Select}
+
+// merge runs MERGE.
+func (n *Node) merge(ctx context.Context, m *sql.Merge, sent wire.Sent) (*wire.Receipt, error) {
+	if err := n.CheckSpace(); err != nil {
+		return nil, err
+	}
+	privileges := wire.Select
+	for _, c := range m.Clauses {
+		privileges |= mergePrivileges[c.Action]
+	}
+	need := access.Changing(privileges).WithPolicies().WithColumns()
+	return n.untilCommitted(ctx, m.Table, sent, need, func(load *ingest.Load) (int64, error) { return n.mergeInto(ctx, load, m) })
+}
+
+// mergeInto adds the changes of a MERGE to a load, and returns the affected row count.
+func (n *Node) mergeInto(ctx context.Context, load *ingest.Load, m *sql.Merge) (count int64, err error) {
+	t := load.Table()
+	load.VerifiesPolicies = true
+	plans := make([]*rowPlan, len(m.Clauses))
+	values := make([][]sql.Expression, len(m.Clauses))
+	for i, c := range m.Clauses {
+		plans[i], err = n.planClause(ctx, t, m, c)
+		if err != nil {
+			return 0, err
+		}
+		values[i] = plans[i].computed
+	}
+	if err := n.beginAnswer(ctx, append(slices.Clip(t.Schema.Fields), mergeAction)); err != nil {
+		return 0, err
+	}
+
+	_, err = n.each(ctx, n.mergeRequest(m.Query(values)), func(batch arrow.RecordBatch) error {
+		count += batch.NumRows()
+		byClause := make([][]int32, len(m.Clauses))
+		for row, clause := range batch.Column(0).(*array.Int32).Int32Values() {
+			byClause[clause] = append(byClause[clause], int32(row))
+		}
+
+		rest := batch.Columns()[2:]
+		for i, rows := range byClause {
+			columns := append([]arrow.Array{batch.Column(1)}, rest[:len(values[i])]...)
+			rest = rest[len(values[i]):]
+			if err := n.applyClause(ctx, load, m.Clauses[i].Action, plans[i], columns, rows); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return count, err
+}
+
+func (n *Node) mergeRequest(query string) wire.Forwarded {
+	return inDuckDB(n.generated(query), "MERGE", "use INSERT … ON CONFLICT, UPDATE and DELETE")
+}
+
+// planClause plans the rows that a WHEN clause writes or returns. An ERROR clause computes only its message.
+func (n *Node) planClause(ctx context.Context, t *catalog.Snapshot, m *sql.Merge, c sql.WhenClause) (*rowPlan, error) {
+	unchanged := oldValues(m.Alias)
+	if !n.access.ReadsAll() {
+		unchanged = storedValues
+	}
+	switch {
+	case c.Action == sql.MergeError && !c.Message.IsEmpty():
+		return &rowPlan{computed: []sql.Expression{c.Message}}, nil
+	case c.Action == sql.MergeDelete && n.returning != nil:
+		return n.planRows(t, t.Schema.Fields, nil, unchanged)
+	case c.Action != sql.MergeUpdate && c.Action != sql.MergeInsert:
+		return &rowPlan{}, nil
+	}
+
+	set, err := n.assignmentsOf(ctx, t, m, c)
+	if err != nil {
+		return nil, err
+	}
+	check := n.checkAssignments
+	if c.Action == sql.MergeInsert {
+		unchanged = (*rowPlan).defaults
+		check = n.checkInsertedValues
+	}
+	plan, err := n.planRows(t, t.Schema.Fields, set, unchanged)
+	if err != nil {
+		return nil, err
+	}
+	return plan, check(t, set)
+}
+
+// assignmentsOf returns the assignments of a MERGE's UPDATE or INSERT, also if it does not name its columns.
+func (n *Node) assignmentsOf(ctx context.Context, t *catalog.Snapshot, m *sql.Merge, c sql.WhenClause) (set []sql.Assignment, err error) {
+	if c.Set != nil {
+		return c.Set, nil
+	}
+
+	var names []string
+	values := c.Values
+	if values == nil {
+		source, err := n.each(ctx, n.mergeRequest(m.SourceQuery()), func(arrow.RecordBatch) error { return nil })
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range namesOf(source) {
+			values = append(values, m.SourceColumn(name))
+		}
+		if c.ByName {
+			names = namesOf(source)
+		}
+	}
+
+	fields, err := targetColumns(t, names, len(values))
+	if err != nil && c.Values == nil {
+		return nil, fault.FromError(err).WithHint("%s copies all columns of the source by position, and %[1]s BY NAME by name; select or list the columns", c.Action)
+	}
+	for i, f := range fields {
+		set = append(set, sql.Assignment{Column: f.Name, Value: values[i]})
+	}
+	return set, err
+}
+
+// applyClause applies a WHEN clause to some rows of a result batch. columns has the row ids and then the clause's values.
+func (n *Node) applyClause(ctx context.Context, load *ingest.Load, action sql.MergeAction, plan *rowPlan, columns []arrow.Array, rows []int32) error {
+	if len(rows) == 0 {
+		return nil
+	}
+	columns, err := schema.TakeColumns(columns, rows)
+	if err != nil {
+		return err
+	}
+	if action == sql.MergeError {
+		return n.mergeError(columns[1:])
+	}
+	var stored []arrow.Array
+	if action != sql.MergeInsert {
+		stored, err = n.deleteMatched(ctx, load, plan.fields, columns[0], mergePrivileges[action])
+	}
+	if err != nil || plan.fields == nil {
+		return err
+	}
+
+	changed, err := plan.rows(slices.Concat(columns[1:], stored), len(rows))
+	if err == nil && action != sql.MergeDelete {
+		err = load.VerifyPolicy(mergeChecks[action], changed.Columns())
+	}
+	if err == nil {
+		err = n.answer.addMerged(ctx, changed, action)
+	}
+	if err != nil || action == sql.MergeDelete {
+		return err
+	}
+	return n.writeChanged(ctx, load, changed)
+}
+
+// deleteMatched deletes the rows that a WHEN clause updates or deletes. For a restricted caller, it returns their stored columns.
+func (n *Node) deleteMatched(ctx context.Context, load *ingest.Load, columns []schema.Field, rowIDs arrow.Array, command wire.Privileges) ([]arrow.Array, error) {
+	ids, err := n.plainIDs(ctx, load.Table(), rowIDs)
+	if err == nil {
+		err = load.Delete(ids)
+	}
+	if err != nil || n.access.ReadsAll() {
+		return nil, err
+	}
+	return n.fetchMatched(ctx, load.Table(), columns, ids, command)
+}
+
+// mergeError returns the error of WHEN … THEN ERROR. messages has one column, or none if the clause has no message.
+func (n *Node) mergeError(messages []arrow.Array) error {
+	if len(messages) == 0 || messages[0].IsNull(0) {
+		return fault.Errorf(fault.InvalidArgument, "a row matches a WHEN clause of MERGE whose action is ERROR")
+	}
+	text, err := assign.To(messages[0], arrow.BinaryTypes.String, n.now.Location())
+	if err != nil {
+		return err
+	}
+	return fault.Errorf(fault.InvalidArgument, "%s", text.ValueStr(0))
+}

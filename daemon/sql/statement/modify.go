@@ -1,0 +1,213 @@
+package statement
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// DELETE, UPDATE and MERGE read the rows that they change from one version of the table, with a query like those of clients.
+// The first column has their ids:
+//
+//	UPDATE orders SET price = 2 * price WHERE id = 7
+//	SELECT "tarn.rowid", id, (2 * price) FROM "target table" AS orders WHERE (id = 7)
+//
+// One commit deletes the old rows and adds the new rows. The statement restarts after a write conflict, or if a merge has moved its
+// rows to unknown positions. A restart after a merge blocks further merges, because they would starve a long statement.
+
+// maxConflicts limits the retries of a statement after write conflicts.
+const maxConflicts = 50
+
+// starvedAfter is the number of write conflicts after which a statement pauses the other writers of its table.
+const starvedAfter = 8
+
+// untilCommitted runs a statement that changes rows, and retries it after write conflicts. collect reads the affected rows and
+// returns their number.
+func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent, need access.Need, collect func(*ingest.Load) (rows int64, err error)) (*wire.Receipt, error) {
+	ctx, priority := n.Ingester.WithPriority(ctx)
+	lostToMerge := false
+	var read *catalog.Snapshot
+	for try := 0; ; try++ {
+		if try >= starvedAfter && read != nil && n.Ingester.OwnerElsewhere(read.ID) == "" {
+			priority.Take([]catalog.TableID{read.ID})
+		}
+		r, err := n.tryOnce(ctx, table, sent, need, func(load *ingest.Load) (int64, error) {
+			read = load.Table()
+			if lostToMerge {
+				if err := load.HoldMerges(ctx); err != nil {
+					return 0, err
+				}
+			}
+			return collect(load)
+		})
+		priority.Release()
+		if !fault.IsCode(err, fault.Conflict) || try == maxConflicts || replica.TransactionOf(ctx) != nil {
+			return r, n.withoutValues(table, err, fault.KeyExists, fault.Conflict)
+		}
+		lostToMerge = lostToMerge || read != nil && n.Ingester.Catalog.View().TableStore.MergedSince(read.ID, read.Version)
+		if retry.Sleep(ctx, time.Duration(min(try, 20))*5*time.Millisecond) != nil {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (n *Node) tryOnce(ctx context.Context, table string, sent wire.Sent, need access.Need, collect func(*ingest.Load) (rows int64, err error)) (*wire.Receipt, error) {
+	load, before, err := n.newLoad(ctx, table, sent, need)
+	if err != nil || before != nil {
+		return before, err
+	}
+	load.MarkUpdate()
+	n.target = &wire.Target{Table: load.Table().Name, Version: int64(load.Table().Version)}
+	err = checkColumns(load.Table())
+	var rows int64
+	if err == nil {
+		rows, err = collect(load)
+		if moved := n.checkName(ctx, load.Table(), err); moved != nil {
+			err = moved
+		}
+	}
+	if err == nil {
+		err = n.CheckCaller(ctx)
+	}
+	if err != nil || n.DryRun {
+		load.Abort()
+		return &wire.Receipt{Rows: rows}, err
+	}
+	load.Affected = rows
+	r, err := load.Commit()
+	if !r.Duplicate {
+		r.Rows = load.Affected
+	}
+	if need.Privileges()&wire.Insert != 0 {
+		err = n.orConflict(ctx, load.Table(), err)
+	}
+	return &r, err
+}
+
+// orConflict turns fault.KeyExists into fault.Conflict if t was changed concurrently. The new rows may have the key, so INSERT
+// … ON CONFLICT and MERGE must retry to see them.
+func (n *Node) orConflict(ctx context.Context, t *catalog.Snapshot, err error) error {
+	if !fault.IsCode(err, fault.KeyExists) {
+		return err
+	}
+	view, failed := n.Ingester.Catalog.Read(ctx)
+	if failed != nil {
+		return err
+	}
+	now, failed := view.TableByID(t.ID)
+	if failed != nil || now.Version == t.Version {
+		return err
+	}
+	e := fault.FromError(err)
+	return fault.Errorf(fault.Conflict, "%s", e.Message).WithHint("%s", e.Hint)
+}
+
+// checkName returns fault.Conflict if table t was renamed or dropped, or the version being read expired, during a DML
+// statement: its query may then have read the wrong table. err is that query's error.
+func (n *Node) checkName(ctx context.Context, t *catalog.Snapshot, err error) error {
+	if n.mayLag || err != nil {
+		if _, failed := n.Ingester.Catalog.Read(ctx); failed != nil {
+			return failed
+		}
+	}
+	view := n.Ingester.Catalog.ViewIn(ctx)
+	if now, failed := view.Table(t.Name); failed != nil || now.ID != t.ID {
+		return fault.Errorf(fault.Conflict, "table %q was renamed or dropped concurrently", t.Name)
+	}
+	if !fault.IsCode(err, fault.VersionNotFound) {
+		return nil
+	}
+	if _, expired := view.Snapshot(t.Name, expr.At{Version: int64(t.Version)}); expired != nil {
+		return fault.Errorf(fault.Conflict, "version %d of table %q has expired before it was read", t.Version, t.Name).
+			WithHint("keep more versions: tarn table alter %s set retain-versions=100", t.Name)
+	}
+	return nil
+}
+
+// modify runs DELETE, UPDATE or TRUNCATE.
+func (n *Node) modify(ctx context.Context, m *sql.Modify, sent wire.Sent) (*wire.Receipt, error) {
+	if m.Set != nil {
+		if err := n.CheckSpace(); err != nil {
+			return nil, err
+		}
+	}
+	return n.untilCommitted(ctx, m.Table, sent, needOf(m), func(load *ingest.Load) (int64, error) { return n.modifyRows(ctx, load, m) })
+}
+
+// modifyRows adds the changes of a DELETE, UPDATE or TRUNCATE to a load, and returns the affected row count.
+func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify) (count int64, err error) {
+	t := load.Table()
+	if m.Truncate && !slices.ContainsFunc(slices.Collect(t.InVaults()), (*catalog.Segment).IsArchived) { // otherwise the scan names the rows to restore
+		// An empty table may have tombstones in old versions, and a transaction's commit must detect a concurrent reload.
+		if t.SegmentCount() > 0 || len(t.Options.PrimaryKey) > 0 || replica.TransactionOf(ctx) != nil {
+			load.Truncate()
+		}
+		return t.Commit.TotalRows, nil
+	}
+
+	columns := n.returnedColumns(t.Schema.Fields)
+	if m.Set != nil {
+		columns = t.Schema.Fields
+		load.KeepsKeys = !assignsKey(t, m.Set)
+	}
+	if !n.access.ReadsAll() || !n.access.Has(needOf(m).Privileges()) {
+		return n.modifyRestricted(ctx, load, m, columns)
+	}
+
+	plan, err := n.planRows(t, columns, m.Set, oldValues(m.Alias))
+	if err != nil {
+		return 0, err
+	}
+	if err := n.beginAnswer(ctx, columns); err != nil {
+		return 0, err
+	}
+
+	_, err = n.each(ctx, n.generated(m.Query(plan.computed)), func(batch arrow.RecordBatch) error {
+		count += batch.NumRows()
+		if err := load.Delete(batch.Column(0).(*array.Int64).Int64Values()); err != nil || columns == nil {
+			return err
+		}
+		rows, err := plan.rows(batch.Columns()[1:], int(batch.NumRows()))
+		if err == nil {
+			err = n.answer.add(ctx, rows)
+		}
+		if err != nil || m.Set == nil {
+			return err
+		}
+		return load.Write(ctx, rows, 0)
+	})
+	return count, err
+}
+
+// checkColumns rejects a table with a column name that UPDATE, DELETE and MERGE reserve for their generated query, such as the
+// row id.
+func checkColumns(t *catalog.Snapshot) error {
+	for _, f := range t.Schema.Fields {
+		if name := strings.ToLower(f.Name); name == wire.RowID || strings.HasPrefix(name, wire.KeptMark) {
+			return fault.Errorf(fault.Unsupported, "rows of table %q cannot be changed, because it has a column %q", t.Name, f.Name).
+				WithHint("ALTER TABLE %s RENAME COLUMN %q TO …", expr.Col(t.Name), f.Name)
+		}
+	}
+	return nil
+}
+
+// assignsKey reports whether a SET clause assigns to a primary key column.
+func assignsKey(t *catalog.Snapshot, set []sql.Assignment) bool {
+	return slices.ContainsFunc(set, func(a sql.Assignment) bool {
+		i := t.Schema.Index(a.Column)
+		return i >= 0 && slices.Contains(t.Options.PrimaryKey, t.Schema.Fields[i].Name)
+	})
+}

@@ -1,0 +1,70 @@
+package statement
+
+import (
+	"context"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// checkSchema rejects a new table or view in a schema that does not exist. An empty name is accepted.
+func (n *Node) checkSchema(ctx context.Context, name string) error {
+	if name == "" {
+		return nil
+	}
+	view, err := n.Ingester.Catalog.Read(ctx)
+	if err != nil || view.Namespace.HasSchema(name) && view.SeesSchema(access.Caller(ctx, view), name) {
+		return err
+	}
+	return fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", name, fault.DidYouMean(name, access.Schemas(ctx, view))).
+		WithHint("CREATE SCHEMA %s", expr.Col(name))
+}
+
+// changeNames creates a view, or changes a task or a schema.
+func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
+	var change catalog.Change
+	var err error
+	switch {
+	case c.CreateView != nil:
+		return n.createView(ctx, c.CreateView)
+	case c.CreateMaterialized != nil:
+		v := c.CreateMaterialized.Options.View
+		v.TimeZone = n.Source.TimeZone
+		v.ExactDecimals = n.Source.ExactDecimals
+		n.Notice, err = n.CreateMaterialized(ctx, *c.CreateMaterialized, c.WithNoData)
+		return err
+	case c.CreateTask != nil:
+		c.CreateTask.ExactDecimals = n.Source.ExactDecimals
+		change = (*catalog.CreateTask)(c.CreateTask)
+		n.Notice, err = n.CheckTask(c.CreateTask.Task, n.Ingester.Catalog.Now())
+	case c.AlterTask != nil:
+		change = (*catalog.AlterTask)(c.AlterTask)
+	case c.CreateSchema != nil:
+		change = (*catalog.CreateSchema)(c.CreateSchema)
+		err = access.Authorize(ctx, c.CreateSchema.Name, access.Alter)
+	default:
+		change = (*catalog.DropSchema)(c.DropSchema)
+		err = access.AuthorizeSchema(ctx, c.DropSchema.Name)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = n.Propose(ctx, catalog.Command{Change: change})
+	return err
+}
+
+// createView validates and stores a view.
+func (n *Node) createView(ctx context.Context, v *wire.CreateView) error {
+	if err := n.CheckView(ctx, *v); err != nil {
+		return err
+	}
+	if err := n.CheckCaller(ctx); err != nil { // rights may have changed during the check
+		return err
+	}
+	_, err := n.Propose(ctx, catalog.Command{Change: &catalog.CreateView{CreateView: *v}})
+	return err
+}

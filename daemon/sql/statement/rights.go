@@ -1,0 +1,112 @@
+package statement
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+)
+
+// changeRights runs GRANT, CREATE POLICY and the other statements that change roles or access rules. It validates the expressions of
+// policies and masks. The catalog checks everything else, including the caller's rights.
+func (n *Node) changeRights(ctx context.Context, c wire.ChangeRights) error {
+	view, err := n.Ingester.Catalog.Read(ctx)
+	switch {
+	case err != nil:
+	case c.Rules != nil:
+		c.Rules, err = checkRules(ctx, view, *c.Rules)
+	case c.CreateMask != nil:
+		c.CreateMask = new(*c.CreateMask)
+		c.CreateMask.Key = rand.Text()
+		for _, t := range access.Tables(ctx, view, access.Alter) {
+			err = cmp.Or(err, checkTagged(ctx, t, c.CreateMask.Mask))
+		}
+	}
+	if err == nil {
+		_, err = n.Propose(ctx, catalog.Command{Change: (*catalog.ChangeRights)(&c)})
+	}
+	return err
+}
+
+// checkRules validates a new policy or tag, and returns the change with the exact names of its columns.
+func checkRules(ctx context.Context, view *catalog.State, c wire.AlterRules) (_ *wire.AlterRules, err error) {
+	t, unusable := access.Resolve(ctx, view, c.Name, expr.At{}, access.Alter)
+	switch {
+	case unusable != nil: // the catalog reports it, unless the name is a view or a schema
+	case c.CreatePolicy != nil:
+		c.CreatePolicy, err = checkPolicy(ctx, t, *c.CreatePolicy)
+	case c.AlterPolicy != nil:
+		c.AlterPolicy, err = checkPolicy(ctx, t, *c.AlterPolicy)
+	case c.Tags != nil && !c.Tags.Unset && t.Schema.Index(c.Tags.Column) >= 0:
+		for _, tag := range c.Tags.Names {
+			if m, ok := view.Rights.MaskOf(tag); ok {
+				err = cmp.Or(err, checkMask(ctx, t, t.Schema.Fields[t.Schema.Index(c.Tags.Column)].Name, m))
+			}
+		}
+	}
+	return &c, err
+}
+
+func checkPolicy(ctx context.Context, t *catalog.Snapshot, p wire.Policy) (_ *wire.Policy, err error) {
+	for _, condition := range []**expr.Expr{&p.Using, &p.Check} {
+		names := eval.Resolver{Table: t.Name, Schema: t.Schema}
+		*condition, err = names.Resolve(*condition)
+		if err != nil {
+			return nil, err
+		}
+		err = forAnyUser(*condition, func(e *expr.Expr) error {
+			return bind(ctx, t, expr.Num("1"), expr.Restriction{Where: rights.Superuser.Substitute(e)})
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return &p, nil
+}
+
+// checkTagged validates a mask for the columns of a table that have its tag.
+func checkTagged(ctx context.Context, t *catalog.Snapshot, m wire.Mask) (err error) {
+	for _, f := range t.Schema.Fields {
+		if t.Rules != nil && slices.Contains(t.Rules.Tags, wire.Tag{Field: f.ID, Name: m.Tag}) {
+			err = cmp.Or(err, checkMask(ctx, t, f.Name, m))
+		}
+	}
+	return err
+}
+
+func checkMask(ctx context.Context, t *catalog.Snapshot, column string, m wire.Mask) error {
+	return forAnyUser(m.Using, func(e *expr.Expr) error {
+		sample := wire.Mask{Using: e} // without the key, which an error may quote
+		return bind(ctx, t, expr.Col(column), expr.Restriction{Masks: map[string]*expr.Expr{column: rights.Superuser.Masked(sample, column)}})
+	})
+}
+
+// forAnyUser validates an expression whose attributes are not known yet. It must be valid for a sample value, or else for null.
+func forAnyUser(e *expr.Expr, validate func(*expr.Expr) error) error {
+	err := validate(expr.Rewrite(e, func(e *expr.Expr) *expr.Expr {
+		if e.Op == expr.Call && e.Name == wire.UserAttribute {
+			return expr.Str("1")
+		}
+		return e
+	}))
+	if err == nil || validate(e) == nil {
+		return nil
+	}
+	return err
+}
+
+// bind plans a query of one value under a restriction.
+func bind(ctx context.Context, t *catalog.Snapshot, value *expr.Expr, r expr.Restriction) error {
+	r.Now = time.Now()
+	_, err := scan.New(ctx, t.WithSegments(nil), &expr.Query{Table: t.Name, Select: []expr.Item{{Expr: value}}, Restriction: &r}, scan.Options{Validate: true})
+	return err
+}

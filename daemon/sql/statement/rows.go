@@ -1,0 +1,148 @@
+package statement
+
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/sql/assign"
+	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// assign converts values to the type of a table's column. Every value that a statement stores passes through it.
+func (n *Node) assign(t *catalog.Snapshot, f schema.Field, values arrow.Array) (arrow.Array, error) {
+	stored, err := assign.To(values, f.Type, n.now.Location())
+	return stored, misfit(t, f, err)
+}
+
+// misfit adds the column to an error about one of its values. err may be nil.
+func misfit(t *catalog.Snapshot, f schema.Field, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fault.Errorf(fault.SchemaMismatch, "table %q, column %q: %w", t.Name, f.Name, err).
+		WithHint("correct the value, or change the column's type; tarn table describe %s shows it", t.Name)
+}
+
+// assignRows assigns the columns of a query's result to table columns, by position.
+func (n *Node) assignRows(t *catalog.Snapshot, fields []schema.Field, batch arrow.RecordBatch) (_ arrow.RecordBatch, err error) {
+	columns := make([]arrow.Array, len(fields))
+	for i, f := range fields {
+		columns[i], err = n.assign(t, f, batch.Column(i))
+		if err != nil {
+			return nil, err
+		}
+	}
+	return batchOf(fields, columns, int(batch.NumRows())), nil
+}
+
+// rowPlan builds the new rows of an UPDATE, or of one clause of a MERGE or upsert. A query computes some of their values.
+type rowPlan struct {
+	node     *Node
+	table    *catalog.Snapshot
+	fields   []schema.Field
+	columns  []columnSource   // for each field
+	computed []sql.Expression // the values that the query must return
+}
+
+// columnSource returns a column's new values for n rows, given the query's values for them.
+type columnSource func(computed []arrow.Array, n int) (arrow.Array, error)
+
+// unassigned plans a column that a SET clause does not assign.
+type unassigned func(*rowPlan, schema.Field) columnSource
+
+// planRows plans rows with the given columns of a table. It rejects a SET clause that names an unknown column or assigns a
+// column twice.
+func (n *Node) planRows(t *catalog.Snapshot, fields []schema.Field, set []sql.Assignment, otherwise unassigned) (*rowPlan, error) {
+	assigned, err := targetColumns(t, columnsOf(set), len(set))
+	if err != nil {
+		return nil, err
+	}
+
+	p := &rowPlan{node: n, table: t, fields: fields}
+	for _, f := range fields {
+		if i := position(assigned, f); i >= 0 {
+			p.columns = append(p.columns, p.value(f, set[i].Value))
+		} else {
+			p.columns = append(p.columns, otherwise(p, f))
+		}
+	}
+	return p, nil
+}
+
+func columnsOf(set []sql.Assignment) []string {
+	names := make([]string, len(set))
+	for i, a := range set {
+		names[i] = a.Column
+	}
+	return names
+}
+
+// value plans a column that is assigned an expression.
+func (p *rowPlan) value(f schema.Field, e sql.Expression) columnSource {
+	if e.IsDefault() {
+		return p.defaults(f)
+	}
+	if c := p.node.constantOf(e); c != nil {
+		return p.constant(f, c)
+	}
+	at := p.compute(e)
+	return func(computed []arrow.Array, _ int) (arrow.Array, error) {
+		return p.node.assign(p.table, f, computed[at])
+	}
+}
+
+func (p *rowPlan) constant(f schema.Field, c *constant) columnSource {
+	return func(_ []arrow.Array, n int) (arrow.Array, error) {
+		value, err := p.node.evaluate(c, f.Type)
+		if err != nil {
+			return nil, misfit(p.table, f, err)
+		}
+		value, err = p.node.assign(p.table, f, value)
+		if err != nil {
+			return nil, err
+		}
+		return repeat(value, n)
+	}
+}
+
+// defaults plans a column that gets its default.
+func (p *rowPlan) defaults(f schema.Field) columnSource {
+	return func(_ []arrow.Array, n int) (arrow.Array, error) { return f.Defaults(mem, n, p.node.now) }
+}
+
+// oldValues plans columns that keep the values of the target table with this alias.
+func oldValues(alias string) unassigned {
+	return func(p *rowPlan, f schema.Field) columnSource {
+		at := p.compute(sql.OldValue(alias, f))
+		return func(computed []arrow.Array, _ int) (arrow.Array, error) {
+			if computed[at].DataType().ID() != arrow.STRING {
+				return p.node.assign(p.table, f, computed[at])
+			}
+			old, err := source.Convert(computed[at], f.Type) // see wire.KeptMark
+			return old, misfit(p.table, f, err)
+		}
+	}
+}
+
+// compute adds an expression to the query's values, and returns its index.
+func (p *rowPlan) compute(e sql.Expression) int {
+	p.computed = append(p.computed, e)
+	return len(p.computed) - 1
+}
+
+// rows returns n new rows, given the query's values for them. A constant is evaluated only if there is a row.
+func (p *rowPlan) rows(computed []arrow.Array, n int) (_ arrow.RecordBatch, err error) {
+	if n == 0 {
+		return noRows(p.fields), nil
+	}
+	columns := make([]arrow.Array, len(p.fields))
+	for i, source := range p.columns {
+		columns[i], err = source(computed, n)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return batchOf(p.fields, columns, n), nil
+}

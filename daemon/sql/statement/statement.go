@@ -1,0 +1,251 @@
+// Package statement executes SQL statements that change tables (DML and DDL):
+//
+//	parsed, err := sql.ParseStatement(wire.Statement{SQL: "INSERT INTO t SELECT …"})
+//	receipt, err := node.Run(ctx, parsed.Change, sent)
+//
+// A statement's query runs like a client query, but its rows go into the table without leaving the node. Each statement but COPY is
+// one commit, and is idempotent under its id; see wire.Sent.
+package statement
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// Services has the statements that the packages of daemon/service implement. They are registered here, because those
+// packages are above this one.
+type Services struct {
+	// CopyFrom loads files into a table. CopyTo writes the batches that each yields to files. Both return a row count.
+	CopyFrom func(ctx context.Context, c *sql.Copy) (int64, error)
+	CopyTo   func(ctx context.Context, c *sql.Copy, columns *arrow.Schema, each func(func(arrow.RecordBatch) error) error) (int64, error)
+
+	// CheckTask validates the definition of a task.
+	CheckTask func(task wire.Task, now time.Time) (notice string, _ error)
+
+	// CreateMaterialized creates a materialized view, and returns a notice. Refresh refreshes it.
+	CreateMaterialized func(ctx context.Context, view wire.CreateTable, withNoData bool) (string, error)
+	Refresh            func(ctx context.Context, view string) error
+}
+
+// Node executes one DML or DDL statement. Its fields are callbacks into the server node's catalog, ingester and query engine.
+type Node struct {
+	Ingester *ingest.Ingester
+	Create   func(context.Context, wire.CreateTable) (wire.TableInfo, error)
+	Alter    func(context.Context, wire.AlterTable) (wire.TableInfo, error)
+	Clone    func(context.Context, wire.CloneTable) (wire.TableInfo, error)
+	Rollback func(context.Context, wire.RollbackTable) (wire.TableInfo, error)
+	Undrop   func(context.Context, wire.UndropTable) (wire.TableInfo, error)
+	Drop     func(context.Context, wire.DropTable) (struct{}, error)
+
+	// Atomically calls run in a transaction, or under a savepoint of the current transaction. It may call run again.
+	Atomically func(ctx context.Context, run func(context.Context) error) error
+
+	// CheckCreate validates a table definition without changing the catalog.
+	CheckCreate func(context.Context, wire.CreateTable) error
+
+	// CheckCaller rejects a caller without write permission. It is called again before the commit.
+	CheckCaller func(context.Context) error
+
+	// DryRun only counts the rows that a statement would change.
+	DryRun bool
+
+	// CheckSpace rejects new rows while the catalog has no disk space.
+	CheckSpace func() error
+
+	// Propose commits a catalog command, once for each statement. CheckView rejects a view whose query is invalid.
+	Propose   func(context.Context, catalog.Command) (catalog.Result, error)
+	CheckView func(context.Context, wire.CreateView) error
+
+	Services
+
+	// Notice is a message for the user. Run sets it.
+	Notice string
+
+	// Source is the client's statement. Its parameters and time zone apply to all queries that the statement runs.
+	Source wire.Statement
+
+	// Query runs a query and sends its rows to out. With a refusal, it runs in tarn-sqld.
+	Query func(query wire.Forwarded, out flight.FlightService_DoGetServer) error
+
+	// Keep reserves memory until the statement ends; a negative size releases memory. It returns false if the budget is
+	// exhausted.
+	Keep func(bytes int64) bool
+
+	// Scan runs a query in the node's engine, and yields the stored types.
+	Scan func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
+
+	now        time.Time      // of the statement, in the session's time zone
+	target     *wire.Target   // the table version that the current attempt changes
+	access     rights.Access  // of the caller to the changed table
+	mayLag     bool           // a query may have read a newer catalog state than this node has
+	returning  *sql.Returning // nil: the statement returns the number of its rows
+	answer     *answer
+	repeatable bool // each run of the statement inserts and returns the same rows
+}
+
+// Run executes a statement. The receipt has the affected row count; it is nil for statements that write no rows.
+func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Receipt, error) {
+	if c.Transaction != "" {
+		return nil, transaction(c.Transaction)
+	}
+	if err := n.CheckCaller(ctx); err != nil {
+		return nil, err
+	}
+
+	if err := n.checkSchema(ctx, c.Schema); err != nil {
+		return nil, err
+	}
+	if n.DryRun && c.Modify == nil && c.Merge == nil {
+		return nil, fault.Errorf(fault.Unsupported, "a dry run is only possible with UPDATE, DELETE, MERGE and TRUNCATE").WithHint("run the query of the statement")
+	}
+
+	if c.Insert != nil || c.Modify != nil || c.Merge != nil || c.Create != nil || c.Copy != nil {
+		if err := n.checkClocks(ctx); err != nil {
+			return nil, err
+		}
+	}
+
+	zone, err := schema.LoadZone(n.Source.TimeZone)
+	if err != nil {
+		return nil, err
+	}
+	n.now = time.Now().Truncate(time.Microsecond).In(zone)
+
+	if !n.DryRun {
+		n.returning = c.Returning
+	}
+	switch {
+	case c.Insert != nil:
+		return n.insert(ctx, c.Insert, sent)
+	case c.Modify != nil:
+		return n.modify(ctx, c.Modify, sent)
+	case c.Merge != nil:
+		return n.merge(ctx, c.Merge, sent)
+	case c.Create != nil && c.Create.Query != "":
+		return n.createAs(ctx, c.Create, sent)
+	case c.Create != nil:
+		return nil, n.create(ctx, c.Create.Table)
+	case c.Alter != nil:
+		return nil, n.alter(ctx, c.Alter)
+	case c.Clone != nil:
+		return nil, n.clone(ctx, c.Clone)
+	case c.Rollback != nil:
+		_, err := n.Rollback(ctx, *c.Rollback)
+		return nil, err
+	case c.Undrop != nil:
+		_, err := n.Undrop(ctx, *c.Undrop)
+		return nil, err
+	case c.Index != nil:
+		return nil, n.createIndex(ctx, c.Index)
+	case c.Rights != nil:
+		return nil, n.changeRights(ctx, *c.Rights)
+	case c.Copy != nil:
+		return n.copyFiles(ctx, c.Copy)
+	case c.DropCopyJob != nil:
+		return nil, n.dropCopyJob(ctx, c.DropCopyJob)
+	case c.Drop != nil:
+		return nil, n.drop(ctx, c.Drop)
+	case c.Refresh != "":
+		return nil, n.Refresh(ctx, c.Refresh)
+	}
+	return nil, n.changeNames(ctx, c)
+}
+
+func (n *Node) create(ctx context.Context, t wire.CreateTable) error {
+	if err := n.BindDefaults(ctx, t.Fields); err != nil {
+		return err
+	}
+	_, err := n.Create(ctx, t)
+	return err
+}
+
+// transaction rejects BEGIN and COMMIT, which need a session.
+func transaction(word string) error {
+	return fault.Errorf(fault.Unsupported, "%s needs a session; a single statement commits at once", word).
+		WithHint(`tarn sql -c "BEGIN; …; COMMIT", psql, or Begin of the client libraries`)
+}
+
+// createAs runs CREATE TABLE … AS SELECT.
+func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wire.Receipt, error) {
+	if err := n.CheckSpace(); err != nil {
+		return nil, err
+	}
+
+	rows, err := n.run(ctx, n.request(c.Query))
+	if err != nil {
+		return nil, err
+	}
+	defer rows.close()
+
+	c.Table.Fields, err = FieldsOf(rows.Schema())
+	if err != nil {
+		return nil, err
+	}
+	if err := n.CheckCreate(ctx, c.Table); err != nil {
+		return nil, err
+	}
+
+	load, before, err := n.Ingester.NewTable(ctx, c.Table, sent)
+	if err != nil || before != nil {
+		return before, err
+	}
+	return n.commit(ctx, load, rows.each(func(batch arrow.RecordBatch) error {
+		stored, err := asStored(batch)
+		if err != nil {
+			return err
+		}
+		return load.Write(ctx, stored, 0)
+	}))
+}
+
+// newLoad begins the load of a statement that changes the rows of a table; see ingest.Ingester.NewStatement.
+func (n *Node) newLoad(ctx context.Context, table string, sent wire.Sent, need access.Need) (*ingest.Load, *wire.Receipt, error) {
+	load, before, err := n.Ingester.NewStatement(ctx, table, sent, need)
+	if load != nil {
+		n.access = load.Access()
+		load.ReadsRows = n.returning != nil
+	}
+	return load, before, err
+}
+
+// commit commits a load, unless writing its rows has failed with err.
+func (n *Node) commit(ctx context.Context, load *ingest.Load, err error) (*wire.Receipt, error) {
+	if err == nil {
+		err = n.CheckCaller(ctx)
+	}
+	if err != nil {
+		load.Abort()
+		return nil, err
+	}
+	r, err := load.Commit()
+	return &r, err
+}
+
+// countOf returns the affected row count as a one-row result, as DuckDB does.
+func countOf(r *wire.Receipt) arrow.RecordBatch {
+	b := array.NewInt64Builder(memory.DefaultAllocator)
+	defer b.Release()
+	if r != nil {
+		b.Append(r.Rows)
+	}
+	rows := b.NewArray()
+	return array.NewRecordBatch(countSchema, []arrow.Array{rows}, int64(rows.Len()))
+}
+
+// countSchema is the result schema for an affected row count.
+var countSchema = arrow.NewSchema([]arrow.Field{{Name: "count", Type: arrow.PrimitiveTypes.Int64}}, nil)

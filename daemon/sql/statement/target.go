@@ -1,0 +1,99 @@
+package statement
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/daemon/catalog"
+)
+
+// targetColumns resolves the columns that a statement assigns; nil names means all table columns. It fails unless there are
+// exactly given columns.
+func targetColumns(t *catalog.Snapshot, names []string, given int) (fields []schema.Field, err error) {
+	if names == nil {
+		fields = t.Schema.Fields
+	}
+	for _, name := range names {
+		i := t.Schema.Index(name)
+		if i < 0 {
+			return nil, missingColumn(t.Name, name, t.Schema.Fields)
+		}
+		if position(fields, t.Schema.Fields[i]) >= 0 {
+			return nil, fault.Errorf(fault.InvalidArgument, "column %q is assigned more than once", t.Schema.Fields[i].Name)
+		}
+		fields = append(fields, t.Schema.Fields[i])
+	}
+
+	if given != len(fields) {
+		return nil, wrongNumber(t, fields, given)
+	}
+	return fields, nil
+}
+
+// insertedColumns is targetColumns for an INSERT; see wire.Statement.ShortRows.
+func (n *Node) insertedColumns(t *catalog.Snapshot, names []string, given int) ([]schema.Field, error) {
+	if names == nil && n.Source.ShortRows && given < len(t.Schema.Fields) {
+		return t.Schema.Fields[:given:given], nil
+	}
+	return targetColumns(t, names, given)
+}
+
+// position returns the index of a column in a list, or -1.
+func position(fields []schema.Field, f schema.Field) int {
+	return slices.IndexFunc(fields, func(other schema.Field) bool { return other.ID == f.ID })
+}
+
+func missingColumn(table, name string, columns []schema.Field) error {
+	known := schema.Schema{Fields: columns}
+	return fault.Errorf(fault.ColumnNotFound, "table %q has no column %q%s", table, name, fault.DidYouMean(name, known.Names())).
+		WithHint("columns are %s", strings.Join(known.Names(), ", "))
+}
+
+func wrongNumber(t *catalog.Snapshot, fields []schema.Field, given int) error {
+	names := (&schema.Schema{Fields: fields}).Names()
+	return fault.Errorf(fault.InvalidArgument, "the statement gives %s for %s of table %q", fault.Count(given, "value"), fault.Count(len(names), "column"), t.Name).
+		WithHint("list the target columns: INSERT INTO %s (%s) …", t.Name, strings.Join(names, ", "))
+}
+
+func namesOf(s *arrow.Schema) []string {
+	names := make([]string, s.NumFields())
+	for i, f := range s.Fields() {
+		names[i] = f.Name
+	}
+	return names
+}
+
+// FieldsOf returns table columns for a query's result schema. Duplicate names get a numeric suffix.
+func FieldsOf(s *arrow.Schema) ([]schema.Field, error) {
+	names := schema.UniqueNames(namesOf(s))
+	fields := make([]schema.Field, s.NumFields())
+	for i, f := range s.Fields() {
+		t, err := schema.Canonical(f.Type)
+		if err != nil {
+			return nil, fault.Errorf(fault.Unsupported, "column %q: %w", f.Name, err)
+		}
+		fields[i] = schema.Field{Name: names[i], Type: t, Nullable: true}
+	}
+	return fields, nil
+}
+
+// asStored converts a query's rows to the columns that FieldsOf returns. Unlike assignment, it never rounds.
+func asStored(batch arrow.RecordBatch) (arrow.RecordBatch, error) {
+	names := schema.UniqueNames(namesOf(batch.Schema()))
+	fields := make([]arrow.Field, len(names))
+	columns := make([]arrow.Array, len(names))
+	for i, name := range names {
+		var err error
+		columns[i], err = schema.Canonicalize(memory.DefaultAllocator, batch.Column(i))
+		if err != nil {
+			return nil, fault.Errorf(fault.SchemaMismatch, "column %q: %w", name, err)
+		}
+		fields[i] = arrow.Field{Name: name, Type: columns[i].DataType(), Nullable: true}
+	}
+	return array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, batch.NumRows()), nil
+}

@@ -1,0 +1,182 @@
+package statement
+
+import (
+	"context"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// upserter runs INSERT … ON CONFLICT, INSERT OR REPLACE and INSERT OR IGNORE. The proposed rows are assigned to the table's
+// columns as in any INSERT, and then their primary keys are looked up.
+type upserter struct {
+	node   *Node
+	load   *ingest.Load
+	insert *sql.Insert
+	update *conflictUpdate // nil: DO NOTHING, or OR REPLACE before the first row
+
+	pending      [][]arrow.Array // batches of proposed rows, with all columns
+	pendingBytes int64
+}
+
+// lookupBytes is how many bytes of proposed rows share one lookup, which may read all keys of the table.
+const lookupBytes = 16 << 20
+
+// upsert adds the changes of an upsert to a load, and returns the affected row count.
+func (n *Node) upsert(ctx context.Context, load *ingest.Load, i *sql.Insert) (_ int64, err error) {
+	t := load.Table()
+	if err := i.CheckKey(wire.TableInfo{Name: t.Name, Options: t.Options}); err != nil {
+		return 0, err
+	}
+	if err := n.beginAnswer(ctx, t.Schema.Fields); err != nil {
+		return 0, err
+	}
+
+	load.VerifiesPolicies = true
+	load.ReadsRows = load.ReadsRows || !i.Conflict.Ignores() || i.Conflict.Key != nil
+	for _, name := range i.Conflict.Key { // as in PostgreSQL
+		if !n.access.HasOn(t.Schema.Fields[t.Schema.Index(name)].ID, wire.Select) {
+			return 0, n.access.Lacks(t.Name, wire.Select, name)
+		}
+	}
+	u := &upserter{node: n, load: load, insert: i}
+	if i.Conflict.Set != nil {
+		u.update, err = n.planUpdate(t, i, i.Conflict.Set)
+	}
+	if err == nil {
+		err = n.eachProposed(ctx, t, i, func(rows arrow.RecordBatch) error { return u.add(ctx, rows) })
+	}
+	if err == nil {
+		err = u.flush(ctx)
+	}
+	if err == nil && u.update != nil {
+		err = u.update.validate(ctx)
+	}
+	return load.Rows(), err
+}
+
+// add buffers proposed rows, which have the INSERT's target columns.
+func (u *upserter) add(ctx context.Context, rows arrow.RecordBatch) (err error) {
+	t := u.load.Table()
+	if u.insert.Conflict.Replace && u.update == nil {
+		var set []sql.Assignment
+		for _, name := range namesOf(rows.Schema()) {
+			set = append(set, sql.Assignment{Column: name, Value: sql.ExcludedValue(name)})
+		}
+		u.update, err = u.node.planUpdate(t, u.insert, set)
+	}
+	if err == nil {
+		rows, err = u.node.withDefaults(t, rows, true)
+	}
+	if err != nil || rows.NumRows() == 0 {
+		return err
+	}
+
+	u.pending = append(u.pending, rows.Columns())
+	u.pendingBytes += schema.BatchBytes(rows)
+	if u.pendingBytes < lookupBytes {
+		return nil
+	}
+	return u.flush(ctx)
+}
+
+// flush inserts the buffered rows, or updates the rows with their keys. The new rows keep the order of the proposed rows,
+// because ORMs match RETURNING to VALUES by position.
+func (u *upserter) flush(ctx context.Context) error {
+	if u.pending == nil {
+		return nil
+	}
+	proposed, err := schema.ConcatenateColumns(u.pending)
+	if err == nil {
+		err = u.load.VerifyPolicy(wire.Insert, proposed) // as in PostgreSQL, also the rows that have a conflict
+	}
+	if err != nil {
+		return err
+	}
+	u.pending = nil
+	u.pendingBytes = 0
+
+	fields := u.load.Table().Schema.Fields
+	count := proposed[0].Len()
+	ids, again, err := u.load.FindKeys(ctx, batchOf(fields, proposed, count))
+	if err != nil {
+		return err
+	}
+	var fresh, conflicting []int32
+	for row, id := range ids {
+		switch {
+		case u.update == nil && (id >= 0 || again[row]):
+		case id < 0: // the commit rejects a key that is proposed twice
+			fresh = append(fresh, int32(row))
+		default:
+			conflicting = append(conflicting, int32(row))
+		}
+	}
+
+	var written scattered
+	inserted, err := schema.TakeColumns(proposed, fresh)
+	written.add(inserted, fresh)
+	if err == nil && conflicting != nil {
+		err = u.updateRows(ctx, proposed, ids, conflicting, &written)
+	}
+	if err != nil || len(written.positions) == 0 {
+		return err
+	}
+
+	columns, err := written.gather(count)
+	if err != nil {
+		return err
+	}
+	rows := batchOf(fields, columns, len(written.positions))
+	if err := u.node.answer.add(ctx, rows); err != nil {
+		return err
+	}
+	return u.node.writeChanged(ctx, u.load, rows)
+}
+
+// updateRows applies DO UPDATE to the conflicting proposed rows: it deletes the existing rows, and adds their new values to
+// written. ids has the existing row's id for each proposed row.
+func (u *upserter) updateRows(ctx context.Context, proposed []arrow.Array, ids []int64, conflicting []int32, written *scattered) error {
+	excluded, err := schema.TakeColumns(proposed, conflicting)
+	if err != nil {
+		return err
+	}
+	visible, stored, err := u.existingRows(ctx, pick(ids, conflicting), excluded)
+	if err != nil {
+		return err
+	}
+
+	return u.update.apply(ctx, slices.Concat(visible, excluded), stored, func(updated arrow.RecordBatch, rows []int32) error {
+		if err := u.load.VerifyPolicy(wire.Update, updated.Columns()); err != nil {
+			return err
+		}
+		positions := pick(conflicting, rows)
+		written.add(updated.Columns(), positions)
+		return u.load.Delete(pick(ids, positions))
+	})
+}
+
+// existingRows returns the rows with these ids as the caller sees them, and as they are stored. excluded has the same keys, so it stands
+// for both if the update needs no other column.
+func (u *upserter) existingRows(ctx context.Context, ids []int64, excluded []arrow.Array) (visible, stored []arrow.Array, err error) {
+	n := u.node
+	t := u.load.Table()
+	switch {
+	case !n.access.ReadsAll():
+		stored, err = n.fetchMatched(ctx, t, t.Schema.Fields, ids, wire.Update)
+		if err != nil {
+			return nil, nil, err
+		}
+		visible, err = n.fetch(access.Trusted(ctx), t, ids, n.access.Restriction(t.Schema, n.now))
+		return visible, stored, err
+	case u.update.readsExisting:
+		stored, err = n.fetch(ctx, t, ids, nil)
+		return stored, stored, err
+	}
+	return excluded, excluded, nil
+}

@@ -1,0 +1,103 @@
+package icebergfile
+
+import (
+	"cmp"
+	"io"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/format/files/source"
+)
+
+// credentialAge is the age at which vended credentials are renewed. They usually last an hour, and at least 15 minutes.
+const credentialAge = 10 * time.Minute
+
+type localFile struct {
+	*os.File
+	size int64
+}
+
+func (f localFile) Size() int64 { return f.size }
+
+// open opens a file of the table. It downloads an object whole, because all its columns are read.
+func (c *restCatalog) open(address string) (_ source.File, err error) {
+	var file *os.File
+	switch scheme, path, _ := strings.Cut(address, ":"); {
+	case strings.HasPrefix(address, "/"):
+		file, err = os.Open(address)
+	case scheme == "file":
+		file, err = os.Open(path)
+	case scheme == "s3" || scheme == "s3a" || scheme == "s3n":
+		file, err = c.download(strings.TrimPrefix(path, "//"))
+	default:
+		return nil, fault.Errorf(fault.Unsupported, "%s: tarn ingest reads Iceberg tables only from S3 and from local files", address)
+	}
+	if err != nil {
+		return nil, fault.Errorf(fault.BadInput, "%s: %v", address, err)
+	}
+	size, err := file.Seek(0, io.SeekEnd)
+	return localFile{file, size}, err
+}
+
+// download copies an object to a temporary file without a name.
+func (c *restCatalog) download(path string) (*os.File, error) {
+	server, err := c.s3()
+	if err != nil {
+		return nil, err
+	}
+	bucket, key, _ := strings.Cut(path, "/")
+	object, err := server.GetObject(c.ctx, bucket, key, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, err
+	}
+	defer object.Close()
+
+	file, err := os.CreateTemp("", "tarn-iceberg-")
+	if err != nil {
+		return nil, err
+	}
+	err = os.Remove(file.Name())
+	if err == nil {
+		_, err = io.Copy(file, object)
+	}
+	if err != nil {
+		file.Close()
+	}
+	return file, err
+}
+
+// s3 returns an S3 client. It uses vended credentials, and falls back to the AWS environment variables and credentials file.
+func (c *restCatalog) s3() (*minio.Client, error) {
+	if time.Since(c.vended) > credentialAge {
+		if err := c.login(); err != nil {
+			return nil, err
+		}
+		if _, err := c.load(); err != nil {
+			return nil, err
+		}
+	}
+	if c.server != nil {
+		return c.server, nil
+	}
+
+	p := c.properties
+	endpoint, err := url.Parse(cmp.Or(p["s3.endpoint"], os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
+	if err != nil {
+		return nil, err
+	}
+	options := &minio.Options{Secure: endpoint.Scheme == "https", Region: cmp.Or(p["s3.region"], p["client.region"], os.Getenv("AWS_REGION"))}
+	options.Creds = credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})
+	if id := p["s3.access-key-id"]; id != "" {
+		options.Creds = credentials.NewStaticV4(id, p["s3.secret-access-key"], p["s3.session-token"])
+	}
+	if p["s3.path-style-access"] == "true" {
+		options.BucketLookup = minio.BucketLookupPath
+	}
+	c.server, err = minio.New(endpoint.Host, options)
+	return c.server, err
+}

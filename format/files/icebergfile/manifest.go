@@ -1,0 +1,200 @@
+package icebergfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/twmb/avro"
+	"github.com/twmb/avro/ocf"
+)
+
+// Limits of a manifest or manifest list, in bytes. Engines aim at manifests of 8 MiB, with blocks of 64 KiB.
+const (
+	MaxManifestBytes = 32 << 20
+	MaxEntryBytes    = 64 << 20 // of the result; see EntryBytes
+
+	maxHeaderBytes  = 2 << 20 // it has the schema of the table
+	maxBlockBytes   = 4 << 20
+	maxRecordBytes  = 32 << 20 // decoded
+	maxDecodedBytes = 1 << 30  // of all records
+)
+
+// EntryBytes estimates the memory of a manifest entry.
+func EntryBytes(f wire.IcebergFile) int {
+	const overhead = 300
+	return overhead + len(f.URL) + len(f.Format) + len(f.DataFile) + len(f.Partition) + 4*len(f.EqualityIDs)
+}
+
+// record is a decoded Avro record or JSON object. A missing or mistyped field reads as zero.
+type record map[string]any
+
+func recordOf(v any) record {
+	r, _ := v.(map[string]any)
+	return r
+}
+
+func (r record) text(name string) string {
+	text, _ := r[name].(string)
+	return strings.Clone(text)
+}
+
+func (r record) number(name string) int64 { return numberOf(r[name]) }
+
+func numberOf(v any) int64 {
+	switch v := v.(type) {
+	case int32:
+		return int64(v)
+	case float64:
+		return int64(v)
+	}
+	n, _ := v.(int64)
+	return n
+}
+
+var errTooLarge = errors.New("its entries need too much memory")
+
+// budget limits decoding. The size of a block does not, because it is compressed, and records and nulls need no bytes in it.
+type budget struct{ record, all int }
+
+func (b *budget) account(v any, _ *avro.SchemaNode) (any, error) {
+	bytes := 0
+	switch v := v.(type) {
+	case []any:
+		bytes = 24 + 32*len(v)
+	case map[string]any:
+		bytes = 336 + 64*len(v)
+	case string:
+		bytes = len(v)
+	case []byte:
+		bytes = len(v)
+	}
+	b.record += bytes
+	b.all += bytes
+	if b.record > maxRecordBytes || b.all > maxDecodedBytes {
+		return nil, errTooLarge
+	}
+	return v, nil
+}
+
+// eachRecord decodes an Avro object container file. visit returns the bytes that it keeps.
+func eachRecord(file []byte, visit func(record, *avro.SchemaNode) (int, error)) error {
+	var b budget
+	var accounted []avro.SchemaOpt
+	for _, name := range []string{"record", "array", "map", "string", "bytes"} {
+		accounted = append(accounted, avro.CustomType{AvroType: name, Decode: b.account})
+	}
+	header := &io.LimitedReader{R: bytes.NewReader(file), N: maxHeaderBytes}
+	r, err := ocf.NewReader(header, ocf.WithMaxBlockBytes(maxBlockBytes), ocf.WithMaxDecompressedBlockBytes(maxBlockBytes), ocf.WithSchemaOpts(accounted...))
+	if err != nil && header.N == 0 {
+		return fmt.Errorf("its header has more than %d MiB", maxHeaderBytes>>20)
+	}
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	header.N = int64(len(file))
+
+	root := r.Schema().Root()
+	for kept := 0; kept <= MaxEntryBytes; {
+		b.record = 0
+		var v any
+		err := r.Decode(&v)
+		if errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		n, err := visit(recordOf(v), root)
+		if err != nil {
+			return err
+		}
+		kept += n
+	}
+	return errTooLarge
+}
+
+// Manifest is an entry of a manifest list.
+type Manifest struct {
+	URL      string
+	Bytes    int64
+	spec     int64
+	sequence int64
+}
+
+// ReadList decodes a manifest list.
+func ReadList(file []byte) (all []Manifest, err error) {
+	err = eachRecord(file, func(r record, _ *avro.SchemaNode) (int, error) {
+		m := Manifest{r.text("manifest_path"), r.number("manifest_length"), r.number("partition_spec_id"), r.number("sequence_number")}
+		if m.URL == "" {
+			return 0, errors.New("an entry has no manifest_path")
+		}
+		all = append(all, m)
+		return EntryBytes(wire.IcebergFile{URL: m.URL}), nil
+	})
+	return all, err
+}
+
+// statusDeleted marks a manifest entry whose file is no longer in the table.
+const statusDeleted = 2
+
+// ReadManifest returns the live files of a manifest.
+func ReadManifest(file []byte, m Manifest) (live []wire.IcebergFile, err error) {
+	if int64(len(file)) != m.Bytes { // a file that ends after a block would look complete
+		return nil, fmt.Errorf("it has %d bytes, but %d in its manifest list", len(file), m.Bytes)
+	}
+	err = eachRecord(file, func(entry record, root *avro.SchemaNode) (int, error) {
+		r := recordOf(entry["data_file"])
+		f := fileOf(r)
+		f.Partition = partitionOf(m.spec, recordOf(r["partition"]), child(child(root, "data_file"), "partition"))
+		f.Sequence = m.sequence
+		if own := entry["sequence_number"]; own != nil {
+			f.Sequence = numberOf(own)
+		}
+		if f.URL == "" || f.Content < wire.IcebergData || f.Content > wire.IcebergEqualityDeletes {
+			return 0, errors.New("an entry has no file_path, or an unknown content")
+		}
+		if entry.number("status") != statusDeleted {
+			live = append(live, f)
+		}
+		return EntryBytes(f), nil
+	})
+	return live, err
+}
+
+func fileOf(r record) wire.IcebergFile {
+	f := wire.IcebergFile{
+		URL: r.text("file_path"), Content: int(r.number("content")), Format: strings.ToUpper(r.text("file_format")), Rows: r.number("record_count"),
+		Bytes: r.number("file_size_in_bytes"), DataFile: r.text("referenced_data_file"), Offset: r.number("content_offset"), Length: r.number("content_size_in_bytes"),
+	}
+	ids, _ := r["equality_ids"].([]any)
+	for _, id := range ids {
+		f.EqualityIDs = append(f.EqualityIDs, int32(numberOf(id)))
+	}
+	return f
+}
+
+func child(n *avro.SchemaNode, name string) *avro.SchemaNode {
+	for i := range n.Fields {
+		if n.Fields[i].Name == name {
+			return &n.Fields[i].Type
+		}
+	}
+	return &avro.SchemaNode{}
+}
+
+// partitionOf returns wire.IcebergFile.Partition. It omits the names of the fields, because they can change.
+func partitionOf(spec int64, values record, of *avro.SchemaNode) string {
+	if len(of.Fields) == 0 {
+		return ""
+	}
+	key := fmt.Append(nil, spec)
+	for _, f := range of.Fields {
+		key = fmt.Appendf(key, " %t %q", values[f.Name] == nil, fmt.Sprint(values[f.Name]))
+	}
+	return string(key)
+}

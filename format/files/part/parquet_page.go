@@ -1,0 +1,261 @@
+package part
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math/bits"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/format"
+)
+
+// Encodings of Parquet.
+const (
+	plain         = 0
+	rle           = 3
+	rleDictionary = 8
+)
+
+// chunk is a Parquet column chunk: one leaf column of one block, with an optional dictionary page and a data page. Its size
+// follows from the segment's size statistics, because nothing is compressed, and levels and dictionary codes are bit-packed.
+type chunk struct {
+	leaf *leaf
+	wire.LeafSize
+	base uint64 // first value of an integer dictionary; see useRange
+}
+
+func (c *chunk) dictionaryBytes() int {
+	if c.leaf.physical == typeInt64 {
+		return 8 * c.Distinct
+	}
+	return 4*c.Distinct + c.DistinctBytes
+}
+
+// sizes returns the dictionary page size and the data page size, including their headers.
+func (c *chunk) sizes() (dictionary, data int) {
+	if c.Distinct > 0 {
+		n := c.dictionaryBytes()
+		dictionary = len(pageHeader(true, n, c.Distinct, plain)) + n
+	}
+	n := c.dataBytes()
+	return dictionary, len(pageHeader(false, n, c.Entries, c.encoding())) + n
+}
+
+func (c *chunk) encoding() int32 {
+	if c.Distinct > 0 {
+		return rleDictionary
+	}
+	return plain
+}
+
+func (c *chunk) dataBytes() int {
+	n := levelBytes(c.leaf.maxRep, c.Entries, false) + levelBytes(c.leaf.maxDef, c.Entries, c.isFlat())
+	switch {
+	case c.Distinct > 0:
+		return n + 1 + packedBytes(c.Values, codeBits(c.Distinct))
+	case c.leaf.physical == typeBoolean:
+		return n + (c.Values+7)/8
+	case c.leaf.physical == typeByteArray:
+		return n + 4*c.Values + c.Bytes
+	}
+	return n + c.Values*c.leaf.plainWidth()
+}
+
+func (l *leaf) plainWidth() int {
+	switch l.physical {
+	case typeInt32, typeFloat:
+		return 4
+	case typeInt64, typeDouble:
+		return 8
+	}
+	return l.width
+}
+
+// isFlat reports whether all entries of a Parquet column chunk have the same definition level, because the column is not nested
+// and all or none of its values are null.
+func (c *chunk) isFlat() bool {
+	return c.leaf.maxDef == 1 && c.leaf.maxRep == 0 && (c.Values == 0 || c.Values == c.Entries)
+}
+
+// pageHeader returns the PageHeader of a dictionary page or a version 1 data page.
+func pageHeader(dictionary bool, size, n int, encoding int32) []byte {
+	c := compact{b: make([]byte, 0, 32)}
+	c.begin()
+	if dictionary {
+		c.i32(1, 2)
+	} else {
+		c.i32(1, 0)
+	}
+	c.i32(2, int32(size))
+	c.i32(3, int32(size))
+	if dictionary {
+		c.structure(7, func() {
+			c.i32(1, int32(n))
+			c.i32(2, encoding)
+		})
+	} else {
+		c.structure(5, func() {
+			c.i32(1, int32(n))
+			c.i32(2, encoding)
+			c.i32(3, rle)
+			c.i32(4, rle)
+		})
+	}
+	c.end()
+	return c.b
+}
+
+// levelBytes returns the encoded size of n Parquet definition or repetition levels with maximum most, including the length
+// prefix: one RLE run if they are all the same, otherwise bit-packed.
+func levelBytes(most, n int, same bool) int {
+	switch {
+	case most == 0:
+		return 0
+	case same:
+		return 4 + uvarintBytes(uint64(n)<<1) + 1
+	}
+	return 4 + packedBytes(n, bits.Len(uint(most)))
+}
+
+// packedBytes returns the size of n numbers in one bit-packed run of Parquet's hybrid encoding.
+func packedBytes(n, width int) int {
+	groups := (n + 7) / 8
+	return uvarintBytes(uint64(groups)<<1|1) + groups*width
+}
+
+func uvarintBytes(v uint64) int { return max(1, (bits.Len64(v)+6)/7) }
+
+// codeBits returns the bit width for the codes of an n-entry Parquet dictionary. It is at least 1, because some readers reject
+// 0.
+func codeBits(n int) int { return max(1, bits.Len(uint(n-1))) }
+
+// append encodes the column chunk. parts holds the leaf column's values for one block, in consecutive slices.
+func (c *chunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
+	var have wire.LeafSize
+	for _, l := range parts {
+		have.Entries += l.Entries
+		have.Values += l.Count()
+	}
+	if have.Entries != c.Entries || have.Values != c.Values {
+		return nil, fmt.Errorf("column chunk has %d values in %d entries; the segment layout predicts %d in %d", have.Values, have.Entries, c.Values, c.Entries)
+	}
+
+	switch {
+	case c.Distinct == 0:
+		return appendValues(c.appendLevels(b, parts), c.leaf, parts), nil
+	case c.leaf.physical == typeInt32:
+		return appendRange[uint32](b, c, parts)
+	case c.leaf.physical == typeInt64:
+		return appendRange[uint64](b, c, parts)
+	}
+	return c.appendTexts(b, parts)
+}
+
+// appendTexts encodes a string column chunk with a dictionary.
+func (c *chunk) appendTexts(b []byte, parts []schema.Leaf) ([]byte, error) {
+	scratch := format.Recycled.Allocate(4 * c.Values)
+	defer format.Recycled.Free(scratch)
+	codes := arrow.GetData[uint32](scratch)
+	d, ok := encodeTexts(codes, parts, c.Distinct)
+	if !ok || len(d.texts) != c.Distinct || d.bytes != c.DistinctBytes {
+		return nil, fmt.Errorf("the dictionary does not match the layout, which has %d distinct values in %d bytes", c.Distinct, c.DistinctBytes)
+	}
+	b = append(b, pageHeader(true, c.dictionaryBytes(), c.Distinct, plain)...)
+	for _, text := range d.texts {
+		b = appendText(b, text)
+	}
+	return appendCodes(c.appendLevels(b, parts), codes, 0, c.Distinct)
+}
+
+// appendLevels writes the data page header and the length-prefixed repetition and definition levels.
+func (c *chunk) appendLevels(b []byte, parts []schema.Leaf) []byte {
+	b = append(b, pageHeader(false, c.dataBytes(), c.Entries, c.encoding())...)
+	if most := c.leaf.maxRep; most > 0 {
+		var levels []uint8
+		for _, l := range parts {
+			levels = append(levels, l.Rep...)
+		}
+		b = le.AppendUint32(b, uint32(levelBytes(most, c.Entries, false)-4))
+		b, _ = appendPacked(b, levels, 0, uint8(most))
+	}
+
+	most := c.leaf.maxDef
+	if most == 0 {
+		return b
+	}
+	b = le.AppendUint32(b, uint32(levelBytes(most, c.Entries, c.isFlat())-4))
+	if c.isFlat() {
+		return append(binary.AppendUvarint(b, uint64(c.Entries)<<1), uint8(min(1, c.Values)))
+	}
+	levels := make([]uint8, 0, c.Entries)
+	for _, l := range parts {
+		if l.Def == nil {
+			l.Def = bytes.Repeat([]byte{uint8(most)}, l.Entries)
+		}
+		levels = append(levels, l.Def...)
+	}
+	b, _ = appendPacked(b, levels, 0, uint8(most))
+	return b
+}
+
+// appendPacked writes the differences between values and base as one bit-packed run of Parquet's hybrid encoding, lowest bit first. It
+// returns false if a difference exceeds most.
+func appendPacked[T uint8 | uint32 | uint64](b []byte, values []T, base, most T) (_ []byte, ok bool) {
+	width := codeBits(int(most) + 1)
+	groups := (len(values) + 7) / 8
+	b = binary.AppendUvarint(b, uint64(groups)<<1|1)
+	end := len(b) + groups*width
+	if width < 16 {
+		b = slices.Grow(b, groups*width+16)
+		whole := packGroups(b[len(b):cap(b)], values, base, most, width)
+		b = b[:len(b)+whole*width]
+		values = values[8*whole:]
+	}
+
+	word := uint64(0)
+	have := uint(0)
+	for _, v := range values {
+		if v-base > most {
+			return nil, false
+		}
+		word |= uint64(v-base) << (have & 63)
+		have += uint(width)
+		if have >= 32 {
+			b = le.AppendUint32(b, uint32(word))
+			word >>= 32
+			have -= 32
+		}
+	}
+	for ; len(b) < end; word >>= 8 {
+		b = append(b, byte(word))
+	}
+	return b, true
+}
+
+// packGroups is the fast path of appendPacked for groups of eight valid values with less than 16 bits, and returns the number of
+// groups. It needs 16 spare bytes in out. It multiplies, because shifts by a variable are slower.
+func packGroups[T uint8 | uint32 | uint64](out []byte, values []T, base, most T, width int) (n int) {
+	one := uint64(1) << width
+	four := uint64(1) << (4 * width)
+	for ; n < len(values)/8; n++ {
+		v := (*[8]T)(values[8*n:])
+		if v[0]-base > most || v[1]-base > most || v[2]-base > most || v[3]-base > most {
+			break
+		}
+		low := uint64(v[0]-base) + one*(uint64(v[1]-base)+one*(uint64(v[2]-base)+one*uint64(v[3]-base)))
+		group := (*[16]byte)(out[n*width:])
+		le.PutUint64(group[:], low)
+
+		if v[4]-base > most || v[5]-base > most || v[6]-base > most || v[7]-base > most {
+			break
+		}
+		carry, high := bits.Mul64(four, uint64(v[4]-base)+one*(uint64(v[5]-base)+one*(uint64(v[6]-base)+one*uint64(v[7]-base))))
+		le.PutUint64(group[:], low|high)
+		le.PutUint64(group[8:], carry)
+	}
+	return n
+}

@@ -1,0 +1,219 @@
+// Package part presents a segment as a Parquet, CSV, NDJSON or Arrow file. The file size is known in advance, and each piece of
+// a file (a block, or one column of a block) is rendered on demand.
+//
+//	files, err := part.NewFiles(part.Parquet, table.Schema.Schema())
+//	…
+//	size, known := files.Size(segment) // for a listing
+//	file, err := files.Open(ctx, lake, part.Part{…}, cache)
+//	…
+//	n, err := file.ReadAt(ctx, buffer, offset)
+//
+// Files are uncompressed, so the size of each piece follows from the segment's layout: stored statistics about value sizes.
+// Parquet and Arrow files are padded to an upper bound that is computed from the catalog.
+//
+// A file depends on nothing but the segment, its deleted rows, the table's columns and the reader's restriction, so it has
+// the same bytes on every node. See [Namer] for what keeps that true from release to release, and
+// docs/decisions/0152-files-without-rendering.md for the reasons.
+package part
+
+import (
+	"context"
+	"iter"
+	"sync"
+	"sync/atomic"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+)
+
+// Format is a file format. Its value is the extension of its files.
+type Format string
+
+// The formats. Arrow is the IPC file format, also called Feather 2.
+const (
+	Parquet Format = "parquet"
+	CSV     Format = "csv"
+	NDJSON  Format = "ndjson"
+	Arrow   Format = "arrow"
+)
+
+// Formats returns all formats.
+func Formats() []Format { return []Format{Parquet, CSV, NDJSON, Arrow} }
+
+func (f Format) isText() bool { return f == CSV || f == NDJSON }
+
+// Lake is the cluster API that rendering a segment as a file needs; *client.Client implements it. It must be safe for
+// concurrent use.
+type Lake interface {
+	// Layout returns a segment's row counts and value sizes per block.
+	Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error)
+
+	// Scan runs q. A batch is valid until the next iteration, unless it is retained. It may have the types that wire.Decoding in ctx allows.
+	Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error]
+}
+
+// Part is a segment as of one table version, including that version's deletions and columns.
+type Part struct {
+	Key     string // from Namer.Name
+	Table   string
+	Segment wire.Segment
+
+	// At returns a table version in which the segment has these rows and columns. It is called for each request.
+	At func(context.Context) expr.At
+
+	Stored int // see expr.Query.Stored
+
+	Restriction string // of the listing that has the segment; see wire.TableInfo.Restriction
+}
+
+// Empty returns a segment without rows. Its files expose the schema of an empty table.
+func Empty() wire.Segment {
+	return wire.Segment{ID: emptyID, Bounds: &schema.FileBounds{}, Text: &schema.TextSize{}}
+}
+
+const emptyID = "empty"
+
+// AddedOrEmpty returns the segments that changes add to a table's files. A table without segments gets Empty, because engines
+// treat a glob without matches as an error.
+func AddedOrEmpty(changes wire.TableChanges) []wire.Segment {
+	if changes.Table.Segments > 0 {
+		return changes.Added
+	}
+	empty := Empty()
+	empty.Committed = changes.Table.Committed
+	return []wire.Segment{empty}
+}
+
+// FilesOf returns a function that gives the file renderer for these columns in a format. Each renderer is created on first use.
+func FilesOf(columns wire.SchemaInfo) func(Format) (*Files, error) {
+	all := map[Format]func() (*Files, error){}
+	for _, f := range Formats() {
+		all[f] = sync.OnceValues(func() (*Files, error) { return NewFiles(f, columns.Schema()) })
+	}
+	return func(f Format) (*Files, error) { return all[f]() }
+}
+
+// Files renders a table's segments as files in one format. It is safe for concurrent use.
+type Files struct {
+	format  Format
+	columns *arrow.Schema
+	encoding
+
+	projection projection
+}
+
+func newFiles(format Format, s *schema.Schema) *Files {
+	return &Files{format: format, columns: s.Arrow(), projection: projection{expires: make([]atomic.Int64, len(s.Fields))}}
+}
+
+// encoding renders segments in one file format: Parquet, Arrow, or text (CSV and NDJSON).
+type encoding interface {
+	// size returns the file size for a segment, if it can be computed from the catalog.
+	size(wire.Segment) (size int64, known bool)
+
+	// plan computes the offset of each piece of a file.
+	plan(wire.Layout) (*plan, error)
+}
+
+// NewFiles returns a renderer that presents a table's segments as files in one format. It fails with fault.Unsupported if the
+// format cannot represent a column type in schema s.
+func NewFiles(format Format, s *schema.Schema) (*Files, error) {
+	f := newFiles(format, s)
+	var err error
+	switch format {
+	case Parquet:
+		f.encoding, err = newParquetFiles(f.columns, nil)
+	case Arrow:
+		f.encoding, err = newArrowFiles(f.columns)
+	case CSV, NDJSON:
+		f.encoding = newTextFiles(format, f.columns)
+	default:
+		err = fault.Errorf(fault.InvalidArgument, "unknown file format %q", format)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// NewNumberedFiles returns a Parquet renderer whose files have field ids at all nesting levels, as Iceberg requires. ids lists
+// the ids of all columns and their nested fields, elements, keys and values, in preorder.
+func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
+	f := newFiles(Parquet, s)
+	p, err := newParquetFiles(f.columns, ids)
+	if err != nil {
+		return nil, err
+	}
+	f.encoding = p
+	return f, nil
+}
+
+// Size returns the file size for a segment without contacting the cluster. If the size is not known, the file must be opened.
+// That applies to segments without size statistics, after a nested column changed type, and for CSV and NDJSON after rows were
+// deleted or columns were dropped or changed type.
+func (f *Files) Size(s wire.Segment) (size int64, known bool) { return f.size(s) }
+
+// Open opens a segment for reading as a file. It fetches the segment's size statistics unless they are cached, and renders a
+// small file at once. Besides the errors of File.Borrow, it fails with fault.Internal if the statistics do not match the
+// catalog.
+func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*File, error) {
+	const pieceBytes, fileBytes = 400, 1 << 10 // of the plan and the footer; estimates
+	pieces := p.Segment.Blocks
+	if !f.format.isText() {
+		pieces *= f.columns.NumFields()
+	}
+
+	e, err := cache.get(ctx, cache.plans, pieceKey{part: p.Key, format: f.format}, int64(fileBytes+pieces*pieceBytes), func(ctx context.Context, e *entry) {
+		var opened *file
+		err := guarded(p, func() (err error) {
+			opened, err = f.open(ctx, lake, p, cache)
+			return err
+		})
+		cache.plans.fill(e, opened, err)
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer cache.plans.release(e, e.bytes)
+	return &File{e.value.(*file), lake, p}, nil
+}
+
+// smallFile is the size up to which a file is rendered on open, because the kernel reads all of it anyway. Programs that use
+// mmap survive a failed open, but not a failed read.
+const smallFile = 256 << 10
+
+func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*file, error) {
+	layout := wire.Layout{Columns: make([]wire.ColumnLayout, f.columns.NumFields())}
+	if p.Segment.ID != emptyID {
+		var err error
+		layout, err = cache.layout(ctx, lake, p, f.format.isText())
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	plan, err := f.plan(layout)
+	if err != nil {
+		return nil, fault.Errorf(fault.Internal, "segment %s of table %q: %w", p.Segment.ID, p.Table, err)
+	}
+
+	needed := plan.end + int64(len(plan.footer))
+	size, known := f.Size(p.Segment)
+	if !known {
+		size = needed
+	}
+	if size < needed || size > needed && plan.footer == nil {
+		return nil, fault.Errorf(fault.Internal, "segment %s of table %q: its %s file has %d bytes, but was listed with %d", p.Segment.ID, p.Table, f.format, needed, size)
+	}
+
+	opened := &file{plan: plan, files: f, cache: cache, rows: layout.Rows, size: size, streams: map[int]stream{}}
+	if len(plan.pieces) == 1 && plan.end <= smallFile {
+		var none Loan
+		none, err = (&File{opened, lake, p}).borrowPiece(ctx, 0, 0, 0)
+		none.Return()
+	}
+	return opened, err
+}

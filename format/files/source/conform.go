@@ -1,0 +1,215 @@
+package source
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+)
+
+// conformer converts batches from a file's column types to the source's output schema.
+type conformer struct {
+	name    string
+	mem     *wire.Budget
+	schema  *arrow.Schema
+	now     time.Time   // for defaults
+	columns []conformed // by field of the schema
+}
+
+type conformed struct {
+	field schema.Field
+	from  int // column of the file, or -1: the default
+	cast  caster
+}
+
+// conformTo sets the source's output schema, and plans the conversion of the file's columns.
+func (s *Source) conformTo(file *arrow.Schema, opts Options) (*conformer, error) {
+	from, err := s.tidy(file, opts.Want)
+	if err != nil {
+		return nil, err
+	}
+	target := opts.Want
+	if target == nil {
+		target, err = s.fileSchema(file, from, opts)
+		if err != nil {
+			return nil, err
+		}
+	}
+	names := make([]string, from.NumFields())
+	for i := range names {
+		names[i] = from.Field(i).Name
+	}
+	positions, err := matchColumns(s.name, names, target, true)
+	if err != nil {
+		return nil, err
+	}
+	c := &conformer{name: s.name, mem: opts.Memory.budget(), schema: target.Arrow(), now: time.Now().UTC()}
+	for _, f := range target.Fields {
+		c.columns = append(c.columns, conformed{field: f, from: -1})
+	}
+	for i, p := range positions {
+		col := &c.columns[p]
+		col.from = i
+		col.cast = newCaster(from.Field(i).Type, col.field.Type)
+		if file.Field(i).Type.ID() == arrow.NULL { // fits any column
+			col.cast = nullsOf(col.field.Type)
+		}
+		if losesText(from.Field(i).Type, col.field.Type) {
+			s.spellingOf(col.field.Name).noncanonical = true
+		}
+		if col.cast == nil {
+			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is %s in the file and %s in the table, which cannot hold all values of the file",
+				s.name, names[i], schema.TypeText(from.Field(i).Type), schema.TypeText(col.field.Type))
+		}
+	}
+	s.schema = target
+	return c, nil
+}
+
+// losesText reports whether a cast produces integers, at any nesting depth, from values that the file may spell differently,
+// such as the string or decimal 17850.0.
+func losesText(from, to arrow.DataType) bool {
+	if arrow.IsInteger(to.ID()) {
+		d, isDecimal := from.(*arrow.Decimal128Type)
+		return !arrow.IsInteger(from.ID()) && from.ID() != arrow.NULL && !(isDecimal && d.Scale == 0)
+	}
+	outer, isNested := to.(arrow.NestedType)
+	if !isNested {
+		return false
+	}
+	for i, f := range outer.Fields() {
+		if t := childType(from, i, f.Name); t != nil && losesText(t, f.Type) {
+			return true
+		}
+	}
+	return false
+}
+
+// childType returns a nested type's child type; struct fields are matched by name. It returns nil for a missing struct field,
+// and from itself if from is not nested, such as a JSON string.
+func childType(from arrow.DataType, i int, name string) arrow.DataType {
+	switch t := from.(type) {
+	case *arrow.StructType:
+		f, _ := t.FieldByName(name)
+		return f.Type
+	case arrow.NestedType:
+		return t.Fields()[i].Type
+	}
+	return from
+}
+
+// tidy returns the file's schema with types that a table can store and with valid, unique column names.
+func (s *Source) tidy(from *arrow.Schema, table *schema.Schema) (*arrow.Schema, error) {
+	if from.NumFields() == 0 {
+		return nil, fault.Errorf(fault.BadInput, "%s: has no columns", s.name)
+	}
+	if from.NumFields() > maxColumns {
+		return nil, fault.Errorf(fault.LimitExceeded, "%s: has %d columns; the limit is %d", s.name, from.NumFields(), maxColumns)
+	}
+	names := make([]string, from.NumFields())
+	for i := range names {
+		names[i] = from.Field(i).Name
+	}
+	fields := make([]arrow.Field, len(names))
+	for i, name := range s.mendNames(names, table) {
+		t, err := schema.Canonical(from.Field(i).Type)
+		if err != nil {
+			return nil, fault.Errorf(fault.Unsupported, "%s: column %q: %w", s.name, name, err).
+				WithHint("omit the column, or write it as another type")
+		}
+		fields[i] = arrow.Field{Name: name, Type: t, Nullable: true}
+	}
+	return arrow.NewSchema(fields, nil), nil
+}
+
+// nullsOf returns a cast that produces an all-null array of type t.
+func nullsOf(t arrow.DataType) caster {
+	return func(a arrow.Array) (arrow.Array, error) { return array.MakeArrayOfNull(mem, t, a.Len()), nil }
+}
+
+// fileSchema returns the schema for a table created from the file. from holds the file's columns with canonical types.
+func (s *Source) fileSchema(file, from *arrow.Schema, opts Options) (*schema.Schema, error) {
+	out, err := schema.FromArrow(from)
+	if err != nil {
+		return nil, fault.Errorf(fault.Unsupported, "%s: %w", s.name, err)
+	}
+	types, err := overrides(s.name, opts.Types, out.Names())
+	if err != nil {
+		return nil, err
+	}
+	for i, f := range out.Fields {
+		why := "the file's own type"
+		if file.Field(i).Type.ID() == arrow.NULL {
+			why = NoValue
+		}
+		s.keepSampled(f.Name, sampledType(file.Field(i).Type, f.Type))
+		if t := types[f.Name]; t != nil {
+			s.keepSampled(f.Name, t)
+			out.Fields[i].Type, why = t, fmt.Sprintf("as asked; %s in the file", schema.TypeText(f.Type))
+		}
+		s.found(f.Name, schema.TypeText(out.Fields[i].Type), why)
+	}
+	return out, out.Validate()
+}
+
+// sampledType returns the table column type for a file column. It keeps arrow.Null within lists, because pandas writes a
+// list<null> if all lists are empty.
+func sampledType(file, stored arrow.DataType) arrow.DataType {
+	if file.ID() == arrow.NULL {
+		return file
+	}
+	switch stored := stored.(type) {
+	case *arrow.ListType:
+		if list, ok := file.(arrow.ListLikeType); ok && schema.Dimensions(stored) == 0 {
+			elem := sampledType(list.Elem(), stored.Elem())
+			return arrow.ListOfField(arrow.Field{Name: "item", Type: elem, Nullable: true})
+		}
+	case *arrow.StructType:
+		from, ok := file.(*arrow.StructType)
+		if !ok || from.NumFields() != stored.NumFields() {
+			return stored
+		}
+		fields := stored.Fields()
+		for i := range fields {
+			fields[i].Type = sampledType(from.Field(i).Type, fields[i].Type)
+		}
+		return arrow.StructOf(fields...)
+	}
+	return stored
+}
+
+// conform casts a batch from the file's column types to the output schema. firstRow is its first row's number, for error
+// messages.
+func (c *conformer) conform(batch arrow.RecordBatch, firstRow int64) (arrow.RecordBatch, error) {
+	cols := make([]arrow.Array, len(c.columns))
+	for i, col := range c.columns {
+		var err error
+		cols[i], err = c.column(col, batch)
+		if err != nil {
+			return nil, fault.Errorf(fault.BadInput, "%s: column %q, rows %d to %d: %w", c.name, col.field.Name, firstRow, firstRow+batch.NumRows()-1, err)
+		}
+	}
+	return array.NewRecordBatch(c.schema, cols, batch.NumRows()), nil
+}
+
+func (c *conformer) column(col conformed, batch arrow.RecordBatch) (arrow.Array, error) {
+	if col.from < 0 {
+		return col.field.Defaults(c.mem, int(batch.NumRows()), c.now)
+	}
+	a, err := schema.Canonicalize(c.mem, batch.Column(col.from))
+	if err != nil {
+		return nil, err
+	}
+	a, err = col.cast(a)
+	if err != nil {
+		return nil, err
+	}
+	if !col.field.Nullable && a.NullN() > 0 {
+		return nil, fmt.Errorf("%d of %d values are null, but the column is NOT NULL", a.NullN(), a.Len())
+	}
+	return a, nil
+}

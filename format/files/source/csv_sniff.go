@@ -1,0 +1,126 @@
+package source
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"io"
+	"slices"
+
+	"github.com/tarnlake/tarn/format/files/source/dialect"
+)
+
+// CSVOptions is a CSV dialect. Zero fields are inferred.
+type CSVOptions struct {
+	Delimiter rune     // one ASCII character; sniffed among , ; tab |
+	Quote     rune     // one ASCII character, or NoCharacter; sniffed among " ' and none
+	Escape    rune     // escapes a quote inside quotes; equal to Quote if quotes are doubled; sniffed among Quote and \
+	Comment   rune     // starts comment lines, or NoCharacter; sniffed among # and none
+	Parts     bool     // other files of the same export use \ as escape (see AnyEscapes), even if this file does not show it
+	Skip      *int     // lines above the header or the first row
+	Header    *bool    // whether the first row is column names
+	Pad       *bool    // whether rows may end early: the missing fields are null
+	Null      []string // texts that mean null; nil: the empty field, and in non-string columns also NULL, null, NA, N/A, #N/A, \N, None and -
+}
+
+// NoCharacter, as CSVOptions.Quote or CSVOptions.Comment, disables quoting or comments.
+const NoCharacter = dialect.None
+
+// NamesByLook is the reason (Finding.Why) reported when a CSV header was assumed only because the first row has no number, date
+// or empty cell. The guess may be wrong if all rows are text.
+const NamesByLook = dialect.ByLook
+
+// csvText is a CSV file's detected dialect and its sampled text, starting at the header or first row.
+type csvText struct {
+	*dialect.Table
+	sample []byte
+	whole  bool // the sample is the rest of the file
+}
+
+// sniffCSV reads the start of a CSV file and detects its dialect.
+func (s *Source) sniffCSV(format string, opts Options) (csvText, error) {
+	sample, whole, err := s.in.sample(coveredByLines)
+	if err != nil {
+		return csvText{}, err
+	}
+	t, err := dialect.Find(sample, whole, opts.dialect(format))
+	if err != nil {
+		return csvText{}, err
+	}
+	if t.OldLineEnds {
+		sample, err = s.in.endLines(sample, t.Quote, t.Escape)
+		s.found("", "old line ends", "carriage returns end lines")
+	}
+	for _, f := range t.Findings {
+		s.found("", f.Found, f.Why)
+	}
+	return csvText{Table: t, sample: sample[t.Start:], whole: whole}, err
+}
+
+// AnyEscapes reports whether one of the CSV files has a backslash before quotes as an escape. Then the other
+// files of the same export have the same dialect, although it may not be visible in them; set
+// CSVOptions.Parts. It reads the beginning of each file until it finds an escape, and ignores files that it
+// cannot read.
+func AnyEscapes(ctx context.Context, paths []string, opts Options) bool {
+	return slices.ContainsFunc(paths, func(path string) bool {
+		found := false
+		opts.Name = path
+		err := guard(path, func() (err error) {
+			found, err = hasEscapes(ctx, path, opts)
+			return err
+		})
+		return found && err == nil
+	})
+}
+
+func hasEscapes(ctx context.Context, path string, opts Options) (bool, error) {
+	in, err := openFile(ctx, path, opts)
+	if err != nil {
+		return false, err
+	}
+	defer in.close()
+	format, err := in.detect(path, opts.Format, opts.Encoding)
+	if err != nil || format != "csv" && format != "tsv" {
+		return false, err
+	}
+	sample, whole, err := in.sample(coveredByLines)
+	if err != nil || bytes.IndexByte(sample, '\\') < 0 {
+		return false, err
+	}
+	t, err := dialect.Find(sample, whole, opts.dialect(format))
+	return err == nil && t.Escape == '\\', err
+}
+
+func (o Options) dialect(format string) dialect.Options {
+	c := o.CSV
+	if format == "tsv" && c.Delimiter == 0 {
+		c.Delimiter = '\t'
+	}
+	out := dialect.Options{Delimiter: c.Delimiter, Quote: c.Quote, Escape: c.Escape, Comment: c.Comment, Parts: c.Parts, Skip: c.Skip, Header: c.Header, Pad: c.Pad, Look: new(guess).look}
+	if o.Want != nil {
+		out.Known = func(name string) bool { return o.Want.Index(name) >= 0 }
+	}
+	return out
+}
+
+func (g *guess) look(text []byte) dialect.Look {
+	switch g.classify(text) {
+	case kindNull, kindToken:
+		return dialect.Nothing
+	case kindBool:
+		return dialect.Bool
+	case kindDate, kindStamp, kindZoned:
+		return dialect.Time
+	case kindText:
+		return dialect.LookOfText(string(text))
+	}
+	return dialect.Number
+}
+
+// endLines replaces carriage returns outside of quotes by line feeds, in the sample and in the rest of the
+// file. It returns the new sample.
+func (in *input) endLines(sample []byte, quote, escape byte) ([]byte, error) {
+	all := io.MultiReader(bytes.NewReader(sample), in.head)
+	in.head = bufio.NewReaderSize(dialect.NewLineEnds(all, quote, escape), 64<<10)
+	return io.ReadAll(io.LimitReader(in.head, int64(len(sample))))
+}

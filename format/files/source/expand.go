@@ -1,0 +1,112 @@
+package source
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/fault"
+)
+
+// Expand returns the files that match the patterns, in order and without duplicates. A pattern is a file, "-"
+// for standard input, a directory, or a glob. A directory stands for all files below it, except those without
+// data, such as _SUCCESS, README, LICENSE and *.md. The files of a directory or a glob are sorted by path,
+// and names that begin with a dot are left out. A pattern without a match is an error.
+func Expand(patterns []string) ([]string, error) {
+	var files []string
+	seen := map[string]bool{}
+	for _, pattern := range patterns {
+		found, err := expandOne(pattern)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range found {
+			if !seen[f] {
+				files = append(files, f)
+				seen[f] = true
+			}
+		}
+	}
+	return files, nil
+}
+
+func expandOne(pattern string) ([]string, error) {
+	if pattern == "-" {
+		return []string{"-"}, nil
+	}
+	if info, err := os.Stat(pattern); err == nil {
+		if info.IsDir() {
+			return walk(pattern)
+		}
+		return []string{pattern}, nil // even if its name contains [ or *
+	}
+	matches, err := filepath.Glob(pattern)
+	if err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "pattern %q: %w", pattern, err)
+	}
+	var files []string
+	for _, m := range matches {
+		if hidden(m) && !hidden(pattern) {
+			continue
+		}
+		found, err := expandOne(m)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, found...)
+	}
+	if len(files) == 0 {
+		return nil, fault.Errorf(fault.BadInput, "%s: no such file", pattern).
+			WithHint("check the path; a quoted pattern such as 'data/*.csv' is expanded by tarn")
+	}
+	return files, nil
+}
+
+func walk(dir string) ([]string, error) {
+	var files []string
+	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case path != dir && IsAuxiliary(path) && d.IsDir():
+			return fs.SkipDir
+		case isFile(path, d) && !IsAuxiliary(path):
+			files = append(files, path)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fault.Errorf(fault.BadInput, "%s: %w", dir, err)
+	}
+	if len(files) == 0 {
+		return nil, fault.Errorf(fault.BadInput, "%s: no files in this directory", dir)
+	}
+	return files, nil
+}
+
+// isFile follows symbolic links to files, but not to directories, because these links may form a cycle.
+func isFile(path string, d fs.DirEntry) bool {
+	if d.Type()&fs.ModeSymlink == 0 {
+		return d.Type().IsRegular()
+	}
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// IsAuxiliary reports whether the load of a directory skips a file or directory, because it is hidden or has no data.
+func IsAuxiliary(path string) bool { return path != "" && (hidden(path) || marker(path)) }
+
+// marker reports whether a file name denotes metadata that a directory load skips, such as _SUCCESS, _delta_log, README or
+// LICENSE.
+func marker(path string) bool {
+	name := strings.ToUpper(filepath.Base(path))
+	if strings.HasPrefix(name, "_") || strings.HasSuffix(name, ".MD") {
+		return true
+	}
+	name = strings.TrimSuffix(name, ".TXT")
+	return slices.Contains([]string{"README", "LICENSE", "LICENCE", "COPYING", "NOTICE", "CHANGELOG", "MD5SUMS", "SHA256SUMS"}, name)
+}
+
+func hidden(path string) bool { return strings.HasPrefix(filepath.Base(path), ".") }

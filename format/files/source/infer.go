@@ -1,0 +1,296 @@
+package source
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/schema"
+)
+
+// kind is the lexical class of a field, such as integer or date.
+type kind int
+
+const (
+	kindNull    kind = iota // empty
+	kindToken               // a word that may stand for null, such as NA
+	kindBool                // true, false
+	kindInt                 // 17850
+	kindWhole               // 17850.0
+	kindDecimal             // 2.55, and whole numbers beyond int64
+	kindFloat               // 1e9, inf, nan
+	kindDate                // 2010-12-01
+	kindStamp               // 2010-12-01 08:26:00
+	kindZoned               // 2010-12-01T08:26:00Z
+	kindText
+	kinds
+)
+
+var kindNames = [kinds]string{"null", "null word", "bool", "integer", "whole number", "decimal", "float", "date", "timestamp", "timestamp with offset", "text"}
+
+// nullTokens are texts that mean null, unless the column is of type string.
+var nullTokens = []string{"NULL", "null", "NA", "N/A", "#N/A", `\N`, "None", "-"}
+
+// guess collects statistics about one column's sampled values, for type inference.
+type guess struct {
+	seen     [kinds]int64
+	first    [kinds]sighting
+	whole    int    // most digits before the point
+	frac     int    // most digits after it
+	fine     string // the first timestamp with more than six digits of fraction
+	far      string // the first date outside the range of int64 nanoseconds
+	bigInt   bool   // some integer is beyond int64
+	notFloat string // the first number that a float cannot represent
+}
+
+type sighting struct {
+	line int64
+	text string
+}
+
+// see records a sampled value and its line number for type inference.
+func (g *guess) see(text []byte, line int64) {
+	k := g.classify(text)
+	g.seen[k]++
+	if g.seen[k] == 1 {
+		g.first[k] = sighting{line, string(text[:min(len(text), 40)])}
+	}
+}
+
+func (g *guess) classify(text []byte) kind {
+	if len(text) == 0 {
+		return kindNull
+	}
+	if k, ok := g.classifyNumber(text); ok {
+		return k
+	}
+	if c := text[0]; len(text) >= 10 && (c == '-' || '0' <= c && c <= '9') {
+		if k, ok := g.classifyStamp(text); ok {
+			return k
+		}
+	}
+	switch {
+	case bytes.EqualFold(text, []byte("true")), bytes.EqualFold(text, []byte("false")):
+		return kindBool
+	case isFloatWord(text):
+		return kindFloat
+	case slices.Contains(nullTokens, string(text)):
+		return kindToken
+	}
+	return kindText
+}
+
+func isFloatWord(text []byte) bool {
+	word := bytes.TrimLeft(text, "-+")
+	return len(text)-len(word) <= 1 && (bytes.EqualFold(word, []byte("nan")) || bytes.EqualFold(word, []byte("inf")) || bytes.EqualFold(word, []byte("infinity")))
+}
+
+// classifyNumber distinguishes numbers from codes. A number with a leading zero (00123) or a plus sign (+49
+// 30…) is a code, and stays text. So is 12E5, because programs print one digit before the point (1.2E6), or a
+// sign in the exponent (12E+5).
+func (g *guess) classifyNumber(text []byte) (kind, bool) {
+	if c := text[len(text)-1]; text[0] == '+' || (c < '0' || c > '9') && c != '.' {
+		return 0, false
+	}
+	n, fixed := splitNumeral(text)
+	if !fixed {
+		i := bytes.IndexAny(text, "eE")
+		if i < 1 {
+			return 0, false
+		}
+		n, fixed = splitNumeral(text[:i])
+		if !fixed || len(n.whole) > 1 && len(n.frac) == 0 && isDigit(text[i+1]) {
+			return 0, false
+		}
+		_, isFloat := parseFloat(text, 64)
+		return kindFloat, isFloat
+	}
+	g.whole = max(g.whole, len(n.whole))
+	g.frac = max(g.frac, len(n.frac))
+	g.seeFloat(text, n)
+	if len(n.frac) == 1 && n.frac[0] == '0' {
+		if _, ok := parseInt64(text); ok {
+			return kindWhole, true
+		}
+	}
+	if len(n.whole) == len(text) || n.negative && len(n.whole)+1 == len(text) {
+		if _, ok := parseInt64(text); ok {
+			return kindInt, true
+		}
+		g.bigInt = true
+	}
+	return kindDecimal, true
+}
+
+// seeFloat records a number that a column of floats would reject.
+func (g *guess) seeFloat(text []byte, n numeral) {
+	if g.notFloat != "" || len(n.whole)+len(n.frac) <= sureDigits(64) {
+		return
+	}
+	if _, ok := parseFloat(text, 64); !ok {
+		g.notFloat = string(text[:min(len(text), 40)])
+	}
+}
+
+func (g *guess) classifyStamp(text []byte) (kind, bool) {
+	s, err := schema.ParseTimestamp(text, schema.FileSyntax)
+	if err != nil || s.Days != int64(int32(s.Days)) {
+		return 0, false
+	}
+	if g.fine == "" && s.Clock.Nanos%1000 != 0 {
+		g.fine = string(text)
+	}
+	if g.far == "" && (s.Days > maxNanoDays || s.Days < -maxNanoDays) {
+		g.far = string(text)
+	}
+	switch {
+	case bytes.IndexByte(text, ':') < 0:
+		return kindDate, true
+	case s.Zoned:
+		return kindZoned, true
+	}
+	return kindStamp, true
+}
+
+// only reports whether all sampled values other than nulls are of the given kinds, and at least one such value exists.
+func (g *guess) only(allowed ...kind) bool {
+	var in, all int64
+	for k := kindBool; k < kinds; k++ {
+		all += g.seen[k]
+		if slices.Contains(allowed, k) {
+			in += g.seen[k]
+		}
+	}
+	return in > 0 && in == all
+}
+
+// typed counts a column's sampled non-null values.
+func (g *guess) typed() (n int64) {
+	for k := kindBool; k < kinds; k++ {
+		n += g.seen[k]
+	}
+	return n
+}
+
+// maxNanoDays is the range of an int64 of nanoseconds in days from 1970, which is from 1677 to 2262.
+const maxNanoDays = 106_750
+
+// NoValue is the reason given when a column defaults to string because the sample has no value for it.
+const NoValue = "no value in the sample"
+
+// IsEmpty reports whether a type inference result says that a column had only nulls, empty lists or empty objects in the
+// sample. Another file may then decide the column's type.
+func IsEmpty(f Finding) bool {
+	why := f.Why
+	for strings.HasPrefix(why, elementsWhy) {
+		why = strings.TrimPrefix(why, elementsWhy)
+	}
+	return why == NoValue || why == noKeysWhy
+}
+
+// decide returns the narrowest type that holds all values of the sample exactly, and the reason.
+func (g *guess) decide() (arrow.DataType, string) {
+	all := fmt.Sprintf("all %s sampled values", count(g.typed()))
+	if g.typed() == 1 {
+		all = "the one sampled value"
+	}
+	if n := g.seen[kindToken]; n > 0 {
+		all += fmt.Sprintf("; %q (%s times) is null", g.first[kindToken].text, count(n))
+	}
+	switch {
+	case g.typed() == 0 && g.seen[kindToken] == 0:
+		return arrow.BinaryTypes.String, NoValue
+	case g.only(kindBool):
+		return arrow.FixedWidthTypes.Boolean, all
+	case g.only(kindInt):
+		return arrow.PrimitiveTypes.Int64, all
+	case g.only(kindInt, kindWhole):
+		return arrow.PrimitiveTypes.Int64, all + fmt.Sprintf("; they are whole, though written like %s", g.first[kindWhole].text)
+	case g.only(kindInt, kindWhole, kindDecimal):
+		return g.decideDecimal(all)
+	case g.only(kindInt, kindWhole, kindDecimal, kindFloat):
+		f := g.first[kindFloat]
+		if g.notFloat != "" {
+			return arrow.BinaryTypes.String, fmt.Sprintf("line %d has %s, and %s has more digits than a float holds", f.line, f.text, g.notFloat)
+		}
+		return arrow.PrimitiveTypes.Float64, fmt.Sprintf("line %d has %s", f.line, f.text)
+	case g.only(kindDate):
+		return arrow.FixedWidthTypes.Date32, all
+	case g.fine != "" && g.far != "" && (g.only(kindDate, kindStamp) || g.only(kindZoned)):
+		return arrow.BinaryTypes.String, fmt.Sprintf("%s needs nanoseconds, whose range excludes %s", g.fine, g.far)
+	case g.only(kindDate, kindStamp):
+		return &arrow.TimestampType{Unit: g.unit()}, all
+	case g.only(kindZoned):
+		return &arrow.TimestampType{Unit: g.unit(), TimeZone: "UTC"}, all + "; offsets are converted to UTC"
+	}
+	return arrow.BinaryTypes.String, g.whyText()
+}
+
+func (g *guess) unit() arrow.TimeUnit {
+	if g.fine != "" {
+		return arrow.Nanosecond
+	}
+	return arrow.Microsecond
+}
+
+// decideDecimal infers a decimal type for a sampled column, with spare digits for later rows: a scale of at least 3, as in
+// DECIMAL(18,3), at least two more integer digits than sampled, and a precision of 18 or 38.
+func (g *guess) decideDecimal(all string) (arrow.DataType, string) {
+	scale := max(3, g.frac)
+	if g.frac == 0 && g.bigInt {
+		scale = 0
+	}
+	why := fmt.Sprintf("%s; at most %d digits before and %d after the point", all, g.whole, g.frac)
+	for _, precision := range []int{18, 38} {
+		if g.whole+2+scale <= precision {
+			return &arrow.Decimal128Type{Precision: int32(precision), Scale: int32(scale)}, why
+		}
+	}
+	if g.whole+g.frac <= 38 {
+		return &arrow.Decimal128Type{Precision: 38, Scale: int32(g.frac)}, why
+	}
+	return arrow.BinaryTypes.String, why + ": more than a decimal holds"
+}
+
+// whyText explains why the column is a string, citing the first value that ruled out a narrower type.
+func (g *guess) whyText() string {
+	if t := g.first[kindText]; g.seen[kindText] > 0 {
+		if g.seen[kindText] == g.typed() {
+			return fmt.Sprintf("text, such as %q", t.text)
+		}
+		return fmt.Sprintf("line %d has %q", t.line, t.text)
+	}
+	var kinds []string
+	for k := kindBool; k < kindText; k++ {
+		if g.seen[k] > 0 {
+			kinds = append(kinds, fmt.Sprintf("%s (line %d: %s)", kindNames[k], g.first[k].line, g.first[k].text))
+		}
+	}
+	if len(kinds) == 0 {
+		return fmt.Sprintf("text, such as %q", g.first[kindToken].text)
+	}
+	return fmt.Sprintf("a mix of %s", join(kinds))
+}
+
+func join(words []string) string {
+	if len(words) == 1 {
+		return words[0]
+	}
+	out := words[0]
+	for _, w := range words[1 : len(words)-1] {
+		out += ", " + w
+	}
+	return out + " and " + words[len(words)-1]
+}
+
+// count formats 8192 as 8,192.
+func count(n int64) string {
+	s := strconv.FormatInt(n, 10)
+	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}

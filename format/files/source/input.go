@@ -1,0 +1,455 @@
+package source
+
+import (
+	"bufio"
+	"bytes"
+	"compress/bzip2"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/format/files/source/charset"
+	"github.com/tarnlake/tarn/format/files/source/pipe"
+)
+
+// input reads the bytes of a file or a stream, and detects compression, encoding and format.
+type input struct {
+	name    string
+	raw     *hashingReader // the bytes as they are in the file
+	head    *bufio.Reader  // the same bytes after decompression
+	at      io.ReaderAt    // nil for a stream
+	size    int64          // -1: not known
+	read    atomic.Int64   // bytes taken so far
+	why     string         // reason for the format
+	noSpool bool           // no temporary copy may be written
+	memory  Reservation
+	onClose []func() error
+
+	encoding    string // of text that is not UTF-8
+	whyEncoding string
+}
+
+const stdinName = "standard input"
+
+func openStdin(ctx context.Context, opts Options) (*Source, error) {
+	if opts.Name == "" {
+		opts.Name = stdinName
+	}
+	return open(ctx, newInput(interruptible(ctx, os.Stdin), opts.Name), "", opts)
+}
+
+// interruptible returns a reader whose reads fail when ctx is canceled, even while r is a pipe that blocks. The goroutine that
+// reads r may block longer.
+func interruptible(ctx context.Context, r io.Reader) *io.PipeReader {
+	out, in := io.Pipe()
+	go func() {
+		_, err := io.Copy(in, r)
+		in.CloseWithError(err)
+	}()
+	context.AfterFunc(ctx, func() { in.CloseWithError(ctx.Err()) })
+	return out
+}
+
+func openFile(ctx context.Context, path string, opts Options) (*input, error) {
+	if opts.Open != nil {
+		return openGiven(path, opts)
+	}
+	f, err := pipe.Open(ctx, path, opts.waiting)
+	if err != nil && ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	if err != nil {
+		return nil, fault.Errorf(fault.BadInput, "%w", err).WithHint("check the path; tarn reads files on this machine, not on the node")
+	}
+	info, err := f.Stat()
+	if err == nil && info.IsDir() {
+		err = fault.Errorf(fault.BadInput, "%s is a directory", opts.Name).WithHint("give the names of the files in it")
+	}
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	if !info.Mode().IsRegular() {
+		r := interruptible(ctx, f)
+		in := newInput(r, opts.Name)
+		in.onClose = append(in.onClose, f.Close, r.Close)
+		return in, nil
+	}
+	in := newInput(f, opts.Name)
+	in.onClose = append(in.onClose, f.Close)
+	in.size = info.Size()
+	in.at = f
+	return in, nil
+}
+
+func openGiven(path string, opts Options) (*input, error) {
+	f, err := opts.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	in := newInput(io.NewSectionReader(f, 0, f.Size()), opts.Name)
+	in.onClose = append(in.onClose, f.Close)
+	in.size = f.Size()
+	in.at = f
+	in.noSpool = true
+	return in, nil
+}
+
+func newInput(r io.Reader, name string) *input {
+	in := &input{name: name, size: -1}
+	in.raw = &hashingReader{r: r}
+	in.head = bufio.NewReaderSize(&countingReader{in.raw, &in.read}, 64<<10)
+	return in
+}
+
+type countingReader struct {
+	r io.Reader
+	n *atomic.Int64
+}
+
+func (c *countingReader) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	c.n.Add(int64(n))
+	return n, err
+}
+
+func (in *input) close() error {
+	var err error
+	for _, f := range slices.Backward(in.onClose) {
+		err = errors.Join(err, f())
+	}
+	in.onClose = nil
+	return err
+}
+
+var formats = []string{"csv", "tsv", "ndjson", "json", "parquet", "avro", "arrow"}
+
+var extensions = map[string]string{
+	".csv": "csv", ".tsv": "tsv", ".tab": "tsv", ".ndjson": "ndjson", ".jsonl": "ndjson", ".json": "json",
+	".parquet": "parquet", ".pq": "parquet", ".avro": "avro", ".arrow": "arrow", ".arrows": "arrow", ".ipc": "arrow", ".feather": "arrow",
+}
+
+// detect sets up decompression and returns the file format. It records the reason in in.why.
+func (in *input) detect(path, asked, encoding string) (string, error) {
+	head, err := in.peek()
+	if err != nil {
+		return "", err
+	}
+	if isZip(head) {
+		path, err = in.openZip()
+		if err != nil {
+			return "", err
+		}
+		head, err = in.peek()
+		if err != nil {
+			return "", err
+		}
+	}
+	for range maxPacked {
+		if packer := compression(head); packer != "" {
+			head, err = in.unpack(packer)
+			if err != nil {
+				return "", err
+			}
+		}
+	}
+	if err := refuse(in.name, head); err != nil {
+		return "", err
+	}
+	head, err = in.decode(head, asked, encoding)
+	if err != nil {
+		return "", err
+	}
+	if asked != "" {
+		if !slices.Contains(formats, asked) {
+			return "", fault.Errorf(fault.InvalidArgument, "unknown input format %q%s", asked, fault.DidYouMean(asked, formats)).
+				WithHint("formats are %s", strings.Join(formats, ", "))
+		}
+		in.why = "as asked"
+		return asked, nil
+	}
+	base := strings.ToLower(filepath.Base(path))
+	for _, packed := range []string{".gz", ".zst", ".bz2"} {
+		base = strings.TrimSuffix(base, packed)
+	}
+	if format, ok := extensions[filepath.Ext(base)]; ok {
+		in.why = "by the file's name"
+		return in.compare(format, head)
+	}
+	in.why = "by the first bytes"
+	return in.sniff(head)
+}
+
+// maxPacked limits the layers of compression. Some files are compressed twice by mistake.
+const maxPacked = 3
+
+// compare checks the format that the file extension suggests against the file's first bytes. Text with a binary format's
+// extension is an error, and so is the reverse. JSON is always read as JSON.
+func (in *input) compare(named string, head []byte) (string, error) {
+	switch is := magicFormat(head); {
+	case !isBinary(named):
+		if err := in.checkText(named, head); err != nil {
+			return "", err
+		}
+	case is != "" && is != named:
+		return "", in.looksLike(is, named)
+	case is == "" && len(head) > 0 && bytes.IndexByte(head, 0) < 0:
+		return "", fault.Errorf(fault.BadInput, "%s: is text, not a file of format %s", in.name, named).WithHint("--format %s", textFormat(head))
+	}
+
+	if (named == "csv" || named == "tsv") && in.startsWithObject() {
+		in.why = "its rows are JSON objects, despite the file name"
+		return "json", nil
+	}
+	return named, nil
+}
+
+// startsWithObject reports whether the first line is a JSON object, or the beginning of a list of objects.
+func (in *input) startsWithObject() bool {
+	text, _ := in.head.Peek(in.head.Size()) // the reader of the format will find the same error
+	text = bytes.TrimLeft(bytes.TrimPrefix(text, utf8BOM), " \t\r\n")
+	list, isList := bytes.CutPrefix(text, []byte("["))
+	if isList {
+		text = list
+	}
+
+	var object map[string]json.RawMessage
+	d := json.NewDecoder(bytes.NewReader(text))
+	if err := d.Decode(&object); err != nil {
+		return errors.Is(err, io.ErrUnexpectedEOF) && bytes.HasPrefix(text, []byte(`{"`)) // it is longer than the buffer
+	}
+	rest := bytes.TrimLeft(text[d.InputOffset():], " \t\r")
+	if isList {
+		rest = bytes.TrimLeft(rest, "\n")
+		return len(rest) > 0 && (rest[0] == ',' || rest[0] == ']')
+	}
+	return len(rest) == 0 || rest[0] == '\n'
+}
+
+func (in *input) peek() ([]byte, error) {
+	head, err := in.head.Peek(512)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("read: %w", err)
+	}
+	return head, nil
+}
+
+// magic has the first bytes of the binary formats.
+var magic = []struct{ prefix, format string }{
+	{"PAR1", "parquet"}, {"Obj\x01", "avro"}, {"ARROW1", "arrow"}, {"\xff\xff\xff\xff", "arrow"},
+}
+
+func magicFormat(head []byte) string {
+	for _, m := range magic {
+		if bytes.HasPrefix(head, []byte(m.prefix)) {
+			return m.format
+		}
+	}
+	return ""
+}
+
+func (in *input) sniff(head []byte) (string, error) {
+	if format := magicFormat(head); format != "" {
+		return format, nil
+	}
+	format := textFormat(head)
+	if err := in.checkText(format, head); err != nil {
+		return "", err
+	}
+	return format, in.checkNoBinary(head)
+}
+
+// textFormat guesses the format of a text file without a known extension.
+func textFormat(head []byte) string {
+	if text := bytes.TrimLeft(bytes.TrimPrefix(head, utf8BOM), " \t\r\n"); len(text) > 0 && (text[0] == '{' || text[0] == '[') {
+		return "json"
+	}
+	return "csv"
+}
+
+var utf8BOM = []byte("\xef\xbb\xbf")
+
+// checkText rejects a binary file that has the name of a text format.
+func (in *input) checkText(format string, head []byte) error {
+	if isBinary(format) {
+		return nil
+	}
+	for _, m := range magic {
+		if bytes.HasPrefix(head, []byte(m.prefix)) && bytes.IndexByte(head, 0) >= 0 {
+			return in.looksLike(m.format, format)
+		}
+	}
+	return nil
+}
+
+func (in *input) looksLike(is, named string) error {
+	return fault.Errorf(fault.BadInput, "%s: looks like a file of format %s, not %s", in.name, is, named).WithHint("--format %s", is)
+}
+
+// checkNoBinary rejects a file that is neither text nor of a known binary format.
+func (in *input) checkNoBinary(head []byte) error {
+	if bytes.IndexByte(head, 0) >= 0 {
+		return fault.Errorf(fault.BadInput, "%s: is not text: it has a zero byte among its first %d bytes", in.name, len(head)).
+			WithHint("set --format to one of %s", strings.Join(formats, ", "))
+	}
+	return nil
+}
+
+// decode switches the input to UTF-8, transcoding if necessary, and returns the first decoded bytes.
+func (in *input) decode(head []byte, format, encoding string) ([]byte, error) {
+	name, why := charset.Sniff(head)
+	if encoding != "" {
+		found := false
+		name, found = charset.Find(encoding)
+		if !found {
+			return nil, fault.Errorf(fault.InvalidArgument, "unknown encoding %q", encoding).WithHint("encodings are %s", charset.Names)
+		}
+		why = "as asked"
+	}
+	if name == "" || name == charset.UTF8 || isBinary(format) || magicFormat(head) != "" {
+		return head, nil
+	}
+	r, err := charset.NewReader(in.head, name)
+	if err != nil {
+		return nil, err
+	}
+	in.encoding = name
+	in.whyEncoding = why
+	in.head = bufio.NewReaderSize(r, 64<<10)
+	in.at = nil
+	return in.peek()
+}
+
+func isBinary(format string) bool {
+	return format == "parquet" || format == "avro" || format == "arrow"
+}
+
+func compression(head []byte) string {
+	switch {
+	case bytes.HasPrefix(head, []byte{0x1f, 0x8b}):
+		return "gzip"
+	case bytes.HasPrefix(head, []byte{0x28, 0xb5, 0x2f, 0xfd}):
+		return "zstd"
+	case bytes.HasPrefix(head, []byte("BZh")) && len(head) > 10 && bytes.HasPrefix(head[4:], []byte("1AY&SY")):
+		return "bzip2"
+	}
+	return ""
+}
+
+const maxZstdWindow = 128 << 20 // what zstd --long=27 makes
+
+func (in *input) zstdWindow() int { return in.memory.limit(maxZstdWindow, perWindowByte) }
+
+// unpack switches the input to its decompressed stream, and returns the first decompressed bytes.
+func (in *input) unpack(packer string) ([]byte, error) {
+	r, err := in.decompressor(packer)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", packer, err)
+	}
+	in.head = bufio.NewReaderSize(unpacked{r, packer, in}, 64<<10)
+	in.at = nil
+	return in.peek()
+}
+
+// unpacked wraps the errors of a decompressor to say that the stream is damaged.
+type unpacked struct {
+	r      io.Reader
+	packer string
+	in     *input
+}
+
+// packedError is the error for a compressed stream that is cut off.
+type packedError struct{ error }
+
+func (e packedError) Unwrap() error { return e.error }
+
+func (u unpacked) Read(p []byte) (int, error) {
+	n, err := u.r.Read(p)
+	switch {
+	case err == nil || err == io.EOF || errors.Is(err, context.Canceled):
+		return n, err
+	case errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded):
+		return n, errExceeds("the zstd window", u.in.zstdWindow())
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return n, packedError{fmt.Errorf("the %s stream is incomplete: %w", u.packer, err)}
+	}
+	return n, fmt.Errorf("the %s stream is damaged: %w", u.packer, err)
+}
+
+func (in *input) decompressor(packer string) (io.Reader, error) {
+	if packer == "gzip" {
+		return gzip.NewReader(in.head)
+	}
+	if packer == "bzip2" {
+		return bzip2.NewReader(in.head), nil
+	}
+	r, err := zstd.NewReader(in.head, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(uint64(in.zstdWindow())))
+	if err != nil {
+		return nil, err
+	}
+	in.onClose = append(in.onClose, func() error { r.Close(); return nil })
+	return r, nil
+}
+
+// randomAccess returns the input as an io.ReaderAt. A stream is first copied to an unlinked temporary file.
+func (in *input) randomAccess() (io.ReaderAt, int64, error) {
+	if in.at != nil {
+		return &countingReaderAt{in.at, &in.read, in.size}, in.size, nil
+	}
+	if in.noSpool {
+		return nil, 0, fault.Errorf(fault.Unsupported, "%s: a compressed Parquet or zip file cannot be read in place", in.name).WithHint("store it uncompressed, or load it with tarn ingest")
+	}
+	f, err := os.CreateTemp("", "tarn-spool-*")
+	if err != nil {
+		return nil, 0, in.spoolError(err)
+	}
+	in.onClose = append(in.onClose, f.Close)
+	if err := os.Remove(f.Name()); err != nil {
+		return nil, 0, in.spoolError(err)
+	}
+	n, err := io.Copy(f, in.head)
+	if err != nil {
+		return nil, 0, in.spoolError(err)
+	}
+	return f, n, nil
+}
+
+// spoolError explains a failure to write the temporary copy, such as a full or missing directory. Input errors are returned
+// unchanged.
+func (in *input) spoolError(err error) error {
+	var ofFile *fs.PathError
+	if !errors.As(err, &ofFile) {
+		return fmt.Errorf("spool: %w", err)
+	}
+	code := fault.FromError(err).Code
+	if code == fault.Internal {
+		code = fault.Unavailable
+	}
+	return fault.Errorf(code, "%s: a temporary copy cannot be written: %w", in.name, err).
+		WithHint("set TMPDIR to a directory with more space, or read the file uncompressed from a disk")
+}
+
+// countingReaderAt counts the bytes read, for progress. Bytes that are read twice do not count beyond the
+// size of the file.
+type countingReaderAt struct {
+	r    io.ReaderAt
+	n    *atomic.Int64
+	size int64
+}
+
+func (c *countingReaderAt) ReadAt(p []byte, off int64) (int, error) {
+	n, err := c.r.ReadAt(p, off)
+	c.n.Store(min(c.size, c.n.Load()+int64(n)))
+	return n, err
+}

@@ -1,0 +1,521 @@
+package source
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+)
+
+// JSON files have one of two forms:
+//
+//	lines     one value on each line; a bad line is one reject
+//	document  values of several lines, with a line end after each; if it is
+//	          a single array, its elements are the values, so that it can have
+//	          any size; an error ends the file, because the next value cannot
+//	          be found
+//
+// In both, an object may directly follow an object, as in {"a":1}{"a":2}, and a string may follow a string.
+//
+// A row is an object. The file has the single column "value" if less than half of the sample are objects, if
+// none of them has a key, or if more than half have a key twice.
+const valueColumn = "value"
+
+// jsonScanner reads one top-level JSON value at a time from NDJSON or from a JSON document.
+type jsonScanner struct {
+	w       *window
+	v       value
+	lines   bool
+	arrays  bool // top-level arrays are values, because there are several
+	inArray bool
+	comma   bool   // inArray: a comma must come before the next value
+	open    bool   // no line end yet after the last value
+	joins   byte   // first byte of a value that may directly follow the last one, or 0
+	rest    []byte // lines: the text after the last value
+	line    int64  // of the next value
+	start   int64  // line of the last value
+	raw     []byte
+	used    int // bytes of the last value
+}
+
+// errLine is the error for an NDJSON line that is not valid JSON. Scanning can continue with the next line.
+type errLine struct{ err error }
+
+func (e errLine) Error() string { return e.err.Error() }
+
+// next parses the next value into s.v, or returns io.EOF.
+func (s *jsonScanner) next() error {
+	s.used = 0
+	if s.lines {
+		return s.nextLine()
+	}
+	return s.nextInDocument()
+}
+
+func (s *jsonScanner) nextLine() error {
+	if len(s.rest) > 0 {
+		return s.parseLine(s.rest)
+	}
+	for {
+		i := bytes.IndexByte(s.w.rest(), '\n')
+		if i < 0 && !s.w.eof {
+			if err := s.w.more(); err != nil {
+				return fmt.Errorf("line %d: %w", s.line, err)
+			}
+			continue
+		}
+		if i < 0 && len(s.w.rest()) == 0 {
+			return io.EOF
+		}
+		line := s.w.rest()
+		if i >= 0 {
+			line = line[:i+1]
+		}
+		s.start = s.line
+		s.use(len(line))
+		if len(bytes.TrimLeft(line, " \t\r\n")) > 0 {
+			return s.parseLine(line)
+		}
+	}
+}
+
+func (s *jsonScanner) use(n int) {
+	s.line += int64(bytes.Count(s.w.rest()[:n], newline))
+	s.w.pos += n
+	s.used += n
+}
+
+// parseLine parses the first value of a line.
+func (s *jsonScanner) parseLine(line []byte) error {
+	s.raw = trimEOL(line)
+	s.rest = nil
+	n, err := s.v.parse(line, true)
+	if errors.Is(err, wire.ErrBudget) { // the row may be valid, so it must not be rejected
+		return err
+	}
+	if err != nil {
+		return errLine{err}
+	}
+	rest := bytes.TrimLeft(line[n:], " \t\r\n")
+	if len(rest) == 0 {
+		return nil
+	}
+	if rest[0] != s.v.joins() {
+		return errLine{errors.New("not JSON: text after the value")}
+	}
+	s.raw = line[:n]
+	s.rest = rest
+	return nil
+}
+
+// nextInDocument parses the next value in a multi-line JSON document. Errors include the line number, and end the scan.
+func (s *jsonScanner) nextInDocument() error {
+	line := s.line
+	c, err := s.skipSpace()
+	if err != nil {
+		return err
+	}
+	if s.open && s.line == line && c != s.joins {
+		return fmt.Errorf("line %d: not JSON: %q after the value", s.line, rune(c))
+	}
+	s.open = false
+	if !s.inArray && !s.arrays && c == '[' {
+		s.inArray = true
+		s.comma = false
+		s.use(1)
+		c, err = s.skipSpace()
+		if err != nil {
+			return err
+		}
+		if c == ']' {
+			return s.closeArray()
+		}
+	} else if s.inArray && c == ']' {
+		return s.closeArray()
+	}
+	if s.inArray && s.comma {
+		if c != ',' {
+			return fmt.Errorf("line %d: not JSON: %q instead of ',' or ']'", s.line, rune(c))
+		}
+		s.use(1)
+		_, err = s.skipSpace()
+		if err != nil {
+			return err
+		}
+	}
+	return s.document()
+}
+
+// skipSpace skips white space and returns the next byte, or io.EOF if the stream ends between values.
+func (s *jsonScanner) skipSpace() (byte, error) {
+	for {
+		rest := s.w.rest()
+		n := len(rest) - len(bytes.TrimLeft(rest, " \t\r\n"))
+		s.use(n)
+		if n < len(rest) {
+			return rest[n], nil
+		}
+		if s.w.eof {
+			if s.inArray {
+				return 0, fmt.Errorf("line %d: %w", s.line, errShort)
+			}
+			return 0, io.EOF
+		}
+		if err := s.w.more(); err != nil {
+			return 0, fmt.Errorf("line %d: %w", s.line, err)
+		}
+	}
+}
+
+func (s *jsonScanner) closeArray() error {
+	s.inArray = false
+	s.open = true
+	s.joins = 0
+	s.use(1)
+	return s.nextInDocument()
+}
+
+// document parses the JSON value at the current position, which may span lines, and reads more input as needed.
+func (s *jsonScanner) document() error {
+	for {
+		n, err := s.v.parse(s.w.rest(), s.w.eof)
+		if errors.Is(err, errShort) && !s.w.eof {
+			err = s.w.more()
+			if err == nil {
+				continue
+			}
+		}
+		if err != nil {
+			s.line += int64(bytes.Count(s.w.rest()[:min(n, len(s.w.rest()))], newline))
+			return fmt.Errorf("line %d: %w", s.line, err)
+		}
+		s.start = s.line
+		s.raw = s.w.rest()[:n]
+		s.comma = s.inArray
+		s.open = !s.inArray
+		s.joins = s.v.joins()
+		s.use(n)
+		return nil
+	}
+}
+
+// isLines reports whether a file is newline-delimited JSON: its first line is a complete value other than an array.
+func isLines(sample []byte, whole bool) bool {
+	text := bytes.TrimLeft(sample, " \t\r\n")
+	if len(text) == 0 || text[0] == '[' {
+		return false
+	}
+	line, _, found := bytes.Cut(text, newline)
+	if !found && !whole {
+		return false
+	}
+	s := jsonScanner{v: value{skims: true}}
+	err := s.parseLine(line)
+	for err == nil && len(s.rest) > 0 {
+		err = s.parseLine(s.rest)
+	}
+	return err == nil
+}
+
+// isDocument reports whether a file named as NDJSON is really a multi-line JSON document: its first value extends past the
+// first line or the sample.
+func isDocument(sample []byte, whole bool) bool {
+	text := bytes.TrimLeft(sample, " \t\r\n")
+	line, _, found := bytes.Cut(text, newline)
+	if !found {
+		return !whole
+	}
+	v := value{skims: true}
+	if _, err := v.parse(line, true); !errors.Is(err, errShort) {
+		return false
+	}
+	_, err := v.parse(text, whole)
+	return err == nil || errors.Is(err, errShort) && !whole
+}
+
+// hasArrays reports whether more values follow a document's leading array. Each array is then one row, instead of each element.
+func hasArrays(sample []byte) bool {
+	text := bytes.TrimLeft(sample, " \t\r\n")
+	if len(text) == 0 || text[0] != '[' {
+		return false
+	}
+	v := value{skims: true}
+	n, err := v.parse(text, false)
+	return err == nil && len(bytes.TrimLeft(text[n:], " \t\r\n")) > 0
+}
+
+// jsonReader reads JSON values into batches.
+type jsonReader struct {
+	scan     *jsonScanner
+	batch    *batchBuilder
+	columns  []jsonAppender
+	byKey    map[string]int // nil: each value is the single column of a row
+	fields   []schema.Field
+	at       []int32
+	maxRows  int
+	maxBytes int
+	rejects  *rejects
+}
+
+func (s *Source) startJSON(format string, opts Options) error {
+	sample, whole, err := s.in.sample(coveredByValues)
+	if err == nil && bytes.IndexByte(sample, '\n') < 0 && bytes.IndexByte(sample, '\r') >= 0 {
+		sample, err = s.in.endLines(sample, 0, 0)
+	}
+	if err != nil {
+		return err
+	}
+	lines := isLines(sample, whole) || format == "ndjson" && !isDocument(sample, whole)
+	s.found("", map[bool]string{true: "one value a line", false: "a JSON document"}[lines], "by the first value")
+	target := opts.Want
+	var byKey map[string]int
+	if target == nil {
+		target, byKey, err = s.jsonSchema(sample, whole, lines, opts)
+		if err != nil {
+			return err
+		}
+	} else {
+		byKey, err = s.wantedKeys(sample, whole, lines, target)
+		if err != nil {
+			return err
+		}
+	}
+	r := &jsonReader{batch: newBatchBuilder(target, opts.Memory), fields: target.Fields, byKey: byKey, maxBytes: opts.Memory.batchBytes(), rejects: s.rejects}
+	r.maxRows = r.batch.maxRows(opts)
+	for i, b := range r.batch.builders {
+		r.columns = append(r.columns, newJSONAppender(b, s.spellingOf(target.Fields[i].Name), nil))
+	}
+	r.at = make([]int32, len(r.columns))
+	w := s.in.windowAfter(sample, whole)
+	r.scan = &jsonScanner{w: w, v: value{memory: opts.Memory}, lines: lines, arrays: hasArrays(sample), line: 1}
+	s.schema = target
+	s.rows = r
+	return nil
+}
+
+// sampleShape collects type statistics for the sample's JSON rows. bad is the error for the first line that is not JSON.
+func sampleShape(sample []byte, whole, lines bool, memory Reservation) (root *shape, bad, err error) {
+	scan := &jsonScanner{w: &window{buf: sample, end: len(sample), eof: whole}, v: value{memory: memory}, lines: lines, arrays: hasArrays(sample), line: 1}
+	root = &shape{}
+	for {
+		err := scan.next()
+		var line errLine
+		switch {
+		case errors.As(err, &line) && bad == nil:
+			bad = fmt.Errorf("line %d: %w", scan.start, line.err)
+		case errors.As(err, &line):
+		case err == io.EOF, err != nil && !whole: // the sample cut a value off; other errors recur during reading
+			return root, bad, nil
+		case err != nil:
+			return root, bad, err
+		default:
+			root.see(&scan.v, 0, scan.start, 0)
+		}
+		if scan.v.paths > scan.v.maxPaths() {
+			return root, bad, fmt.Errorf("%w: the JSON values have more than %d different paths", wire.ErrBudget, scan.v.maxPaths())
+		}
+	}
+}
+
+// jsonSchema infers a schema from a JSON file's first rows. It also returns each object key's column index.
+func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*schema.Schema, map[string]int, error) {
+	root, bad, err := sampleShape(sample, whole, lines, s.in.memory)
+	if err != nil {
+		return nil, nil, err
+	}
+	if root.typed()+root.seen[nodeNull] == 0 && bad != nil {
+		return nil, nil, fmt.Errorf("no line is JSON; %w", bad)
+	}
+	if root.typed()+root.seen[nodeNull] == 0 && (lines || len(bytes.TrimSpace(sample)) == 0) {
+		return nil, nil, s.startEmpty(opts)
+	}
+	shapes := []*shape{root}
+	names := []string{valueColumn}
+	var byKey map[string]int
+	s.noRows = whole && root.typed()+root.seen[nodeNull] == 0
+	if root.haveKeys() {
+		shapes = nil
+		byKey = map[string]int{}
+		for i, key := range root.keys {
+			shapes = append(shapes, root.fields[key])
+			byKey[key] = i
+		}
+		for _, name := range slices.Sorted(maps.Keys(opts.Types)) { // keys that are not in the sample
+			if _, ok := byKey[name]; !ok {
+				byKey[name] = len(shapes)
+				shapes = append(shapes, &shape{})
+				root.keys = append(root.keys, name)
+			}
+		}
+		names = s.mendNames(append([]string(nil), root.keys...), nil)
+	}
+	if len(names) > maxColumns {
+		return nil, nil, fault.Errorf(fault.LimitExceeded, "%s: has more than %d columns", s.name, maxColumns)
+	}
+	types, err := overrides(s.name, opts.Types, names)
+	if err != nil {
+		return nil, nil, err
+	}
+	out := &schema.Schema{ID: 1}
+	for i, name := range names {
+		t := types[name]
+		why := "as asked"
+		if t == nil {
+			t, why = shapes[i].decide(1)
+			s.keepSampled(name, t)
+			t, err = schema.Canonical(t)
+		}
+		if err != nil {
+			return nil, nil, fault.Errorf(fault.Unsupported, "%s: column %q: %w", s.name, name, err)
+		}
+		s.found(name, schema.TypeText(t), why)
+		out.Fields = append(out.Fields, schema.Field{ID: int32(i + 1), Name: name, Type: t, Nullable: true})
+	}
+	return out, byKey, out.Validate()
+}
+
+// wantedKeys maps each JSON object key in the sample to a column index in the target table. Case matters only if several
+// columns match; keys that first appear after the sample must match exactly. A key that is not a valid column name is renamed
+// as in schema inference.
+func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schema) (map[string]int, error) {
+	root, _, err := sampleShape(sample, whole, lines, s.in.memory)
+	if err != nil {
+		return nil, err
+	}
+	whole = len(want.Fields) == 1 && want.Fields[0].Name == valueColumn && !root.haveKeys()
+	if bare := (!root.areRows() || whole) && root.typed()+root.seen[nodeNull] > 0; bare && len(want.Fields) == 1 {
+		return nil, nil
+	} else if bare && root.typed() > 0 {
+		return nil, fault.Errorf(fault.SchemaMismatch, "%s: some rows are not objects, but the table has %d columns", s.name, len(want.Fields))
+	}
+	byKey := map[string]int{}
+	for i, f := range want.Fields {
+		byKey[f.Name] = i
+	}
+	keys := root.keys
+	of := map[int]string{}
+	names := s.mendNames(slices.Clone(keys), want) // the same renaming as in inference
+	for k, key := range keys {
+		i := fieldNamed(want, names[k])
+		if i < 0 {
+			return nil, fault.Errorf(fault.SchemaMismatch, "%s: line %d: key %q is not a column of the table%s", s.name, root.fields[key].line(), key, fault.DidYouMean(key, want.Names())).
+				WithHint("add the column (tarn table alter … add '%s TYPE'), or remove the key from the file", key)
+		}
+		if other, ok := of[i]; ok {
+			return nil, fault.Errorf(fault.SchemaMismatch, "%s: keys %q and %q are both column %q", s.name, other, key, want.Fields[i].Name)
+		}
+		byKey[key] = i
+		of[i] = key
+	}
+	return byKey, nil
+}
+
+// areRows reports whether most sampled JSON values are objects. If so, each object is a row, and all other values are rejected.
+func (s *shape) areRows() bool { return 2*s.seen[nodeObject] > s.typed() }
+
+// haveKeys reports whether the JSON objects' keys can become columns, which requires that most objects have no duplicate key.
+func (s *shape) haveKeys() bool {
+	return s.areRows() && len(s.keys) > 0 && 2*s.repeated <= s.seen[nodeObject]
+}
+
+// line returns the first sample line with a value at this JSON path.
+func (s *shape) line() int64 {
+	var line int64
+	for k, n := range s.seen {
+		if n > 0 && (line == 0 || s.first[k].line < line) {
+			line = s.first[k].line
+		}
+	}
+	return line
+}
+
+func (r *jsonReader) close() error { return nil }
+
+func (r *jsonReader) next() (arrow.RecordBatch, error) {
+	for taken := 0; r.batch.rows < r.maxRows && taken < r.maxBytes; taken += r.scan.used {
+		err := r.scan.next()
+		if err == io.EOF {
+			break
+		}
+		var bad errLine
+		switch {
+		case errors.As(err, &bad):
+			err = r.reject("", bad.err)
+		case err == nil:
+			err = r.row()
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if r.batch.rows == 0 {
+		return nil, io.EOF
+	}
+	return r.batch.finish()
+}
+
+func (r *jsonReader) reject(column string, reason error) error {
+	return r.rejects.add(Reject{Line: r.scan.start, Column: column, Reason: reason.Error(), Text: string(r.scan.raw)})
+}
+
+// row adds the current JSON value to the batch as a row, or rejects it if it does not fit the schema.
+func (r *jsonReader) row() error {
+	column, err := r.fill(&r.scan.v)
+	r.batch.rows++
+	if err == nil {
+		r.rejects.accept(r.scan.start, r.scan.raw)
+		return nil
+	}
+	r.batch.bad = append(r.batch.bad, r.batch.rows-1)
+	return r.reject(column, err)
+}
+
+// fill appends a JSON row's fields to the column builders, exactly one value each. It returns the first error and its column.
+func (r *jsonReader) fill(v *value) (column string, err error) {
+	isRow := r.byKey == nil || v.nodes[0].kind == nodeObject
+	switch {
+	case r.byKey == nil:
+		clear(r.at)
+	case !isRow:
+		clear(r.at)
+		err = fmt.Errorf("%s %s is not an object", nodeNames[v.nodes[0].kind], quoted(v.nodes[0].raw))
+	default:
+		var bad errKey
+		if errors.As(locate(v, 0, r.byKey, r.at), &bad) {
+			column = bad.key
+			err = fmt.Errorf("key %q %s", bad.key, map[bool]string{true: keyTwice, false: "is not a column"}[bad.twice])
+		}
+	}
+	for i, add := range r.columns {
+		if cellErr := r.cell(v, i, add); cellErr != nil && err == nil {
+			column = r.fields[i].Name
+			err = cellErr
+		}
+	}
+	return column, err
+}
+
+const keyTwice = "appears twice"
+
+func (r *jsonReader) cell(v *value, i int, add jsonAppender) error {
+	missing := r.byKey != nil && r.at[i] == 0
+	switch {
+	case missing:
+		r.batch.omit(i)
+	case v.nodes[r.at[i]].kind == nodeNull:
+		r.batch.builders[i].AppendNull()
+	default:
+		return add(v, r.at[i])
+	}
+	if !r.fields[i].Nullable && !(missing && r.fields[i].HasDefault()) {
+		return errNull
+	}
+	return nil
+}

@@ -1,0 +1,99 @@
+package source
+
+import (
+	"fmt"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/schema"
+)
+
+// A JSON value has a declared type if it stands for a value of Avro or another format with a schema. It is then converted like a
+// column of that type in a file: the bytes "6869" become the string hi, and the double 0.1 is not a decimal.
+
+// QuotedJSON is the declared type of a JSON document inside a JSON string. With the declared type schema.JSON, the value itself is
+// the document.
+var QuotedJSON arrow.DataType = &schema.JSONType{ExtensionBase: schema.JSON.ExtensionBase}
+
+// castsByText reports whether parsing the JSON form of a declared type as type to has the result of the cast. For nested types
+// it considers only the outermost level.
+func castsByText(from, to arrow.DataType) bool {
+	_, fromClass, _ := unitOf(from)
+	_, toClass, _ := unitOf(to)
+	switch {
+	case from == QuotedJSON, from.ID() == arrow.STRING:
+		return to.ID() != arrow.BINARY && !schema.IsJSON(to) && !nested(to)
+	case schema.IsJSON(from), schema.IsJSON(to), from.ID() == arrow.NULL:
+		return true
+	case nested(from):
+		return from.ID() == to.ID() || to.ID() == arrow.STRING
+	case arrow.IsInteger(from.ID()):
+		return arrow.IsInteger(to.ID()) || to.ID() == arrow.DECIMAL128
+	case from.ID() == arrow.DECIMAL128:
+		return to.ID() == arrow.DECIMAL128 || arrow.IsFloating(to.ID())
+	case fromClass != "":
+		return fromClass == toClass
+	}
+	return arrow.TypeEqual(from, to)
+}
+
+// declaredChild returns the declared type of a struct's field, a list's "item", or a map's "key" or "value". It returns nil if
+// there is none.
+func declaredChild(declared arrow.DataType, name string) arrow.DataType {
+	switch t := declared.(type) {
+	case *arrow.MapType:
+		return declaredChild(t.Elem(), name)
+	case *arrow.ListType:
+		return t.Elem()
+	case *arrow.StructType:
+		f, _ := t.FieldByName(name)
+		return f.Type
+	}
+	return nil
+}
+
+// castAppender returns an appender that casts each value from its declared type, as an array of one value.
+func castAppender(b array.Builder, from arrow.DataType) jsonAppender {
+	if from == QuotedJSON {
+		from = arrow.BinaryTypes.String
+	}
+	if from.ID() == arrow.STRING && b.Type().ID() != arrow.BINARY {
+		add := newTextAppender(b, nil)
+		return func(v *value, i int32) error { return add(v.nodes[i].text) }
+	}
+
+	cast := valueCaster(from, b.Type())
+	add := newJSONAppender(b, nil, nil)
+	var result value
+	return func(v *value, i int32) error {
+		a, err := cast(v, i)
+		if err == nil {
+			_, err = result.parse(schema.JSONOf(a)(nil, 0), true)
+		}
+		if err != nil {
+			b.AppendNull()
+			return err
+		}
+		return add(&result, 0)
+	}
+}
+
+// valueCaster returns a function that reads a JSON value as type from, and casts it to an array of type to.
+func valueCaster(from, to arrow.DataType) func(*value, int32) (arrow.Array, error) {
+	cast := newCaster(from, to)
+	if cast == nil {
+		err := fmt.Errorf("type %s cannot be implicitly cast to %s", schema.TypeText(from), schema.TypeText(to))
+		return func(*value, int32) (arrow.Array, error) { return nil, err }
+	}
+
+	b := array.NewBuilder(mem, from)
+	add := newJSONAppender(b, nil, nil)
+	return func(v *value, i int32) (arrow.Array, error) {
+		err := add(v, i)
+		a := b.NewArray()
+		if err != nil {
+			return nil, err
+		}
+		return cast(a)
+	}
+}

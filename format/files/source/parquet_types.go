@@ -1,0 +1,352 @@
+package source
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/apache/arrow-go/v18/parquet"
+	"github.com/apache/arrow-go/v18/parquet/file"
+	"github.com/apache/arrow-go/v18/parquet/metadata"
+	"github.com/apache/arrow-go/v18/parquet/pqarrow"
+	pqschema "github.com/apache/arrow-go/v18/parquet/schema"
+	"github.com/tarnlake/tarn/api/schema"
+)
+
+// arrow-go rejects some columns, or reads them as the wrong type. So their types are changed before it reads the schema, and
+// the values are converted afterwards. For example, an INT96 is read as 12 bytes, which are then converted to a timestamp.
+
+// remedy is a workaround for a Parquet column that arrow-go misreads: the column's actual type, and the cast from the type that
+// arrow-go returns.
+type remedy struct {
+	t     arrow.DataType
+	cast  caster // nil: arrow-go is right
+	toMap bool   // t and cast follow from the list that arrow-go reads
+
+	leaves []arrow.DataType // for each leaf column: JSON or INTERVAL, which arrow-go reads as their storage, or nil
+}
+
+// remedyTypes patches the Parquet column types that arrow-go misreads, and returns each column's conversion to its actual type.
+func remedyTypes(pf *file.Reader) ([]remedy, error) {
+	meta := pf.MetaData()
+	root := meta.Schema.Root()
+	fields := make(pqschema.FieldList, root.NumFields())
+	remedies := make([]remedy, len(fields))
+	for i := range fields {
+		n, err := textNode(root.Field(i))
+		if err != nil {
+			return nil, err
+		}
+		fields[i], remedies[i], err = remedyOf(n)
+		if err != nil {
+			return nil, err
+		}
+		remedies[i].leaves = annotatedLeaves(root.Field(i))
+	}
+	changed, err := pqschema.NewGroupNode(root.Name(), root.RepetitionType(), fields, root.FieldID())
+	if err != nil {
+		return nil, err
+	}
+	meta.Schema = pqschema.NewSchema(changed)
+	return remedies, remedyDurations(meta.KeyValueMetadata(), remedies)
+}
+
+// remedyDurations makes arrow-go read durations as integers, which is their type in Parquet. Only the Arrow
+// schema that pandas and others add to a file shows that they are durations.
+func remedyDurations(meta metadata.KeyValueMetadata, remedies []remedy) error {
+	stored := meta.FindValue("ARROW:schema")
+	if stored == nil {
+		return nil
+	}
+	bytes, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(*stored, "="))
+	if err != nil {
+		return fmt.Errorf("the Arrow schema in the footer: %w", err)
+	}
+	origin, err := flight.DeserializeSchema(bytes, mem)
+	if err != nil || origin.NumFields() != len(remedies) {
+		return err
+	}
+	fields := origin.Fields()
+	found := false
+	for i, f := range fields {
+		if f.Type.ID() == arrow.DURATION {
+			fields[i].Type = arrow.PrimitiveTypes.Int64
+			remedies[i] = remedy{t: f.Type, cast: newCaster(arrow.PrimitiveTypes.Int64, f.Type)}
+			found = true
+		}
+	}
+	if found {
+		*stored = base64.StdEncoding.EncodeToString(flight.SerializeSchema(arrow.NewSchema(fields, nil), mem))
+	}
+	return nil
+}
+
+// remedied returns the schema that arrow-go reports for a Parquet file, with the misread column types corrected.
+func remedied(s *arrow.Schema, remedies []remedy) *arrow.Schema {
+	fields := s.Fields()
+	for i, r := range remedies {
+		if r.cast != nil {
+			fields[i].Type = r.t
+		}
+	}
+	return arrow.NewSchema(fields, nil)
+}
+
+// remedyOf returns a top-level column as arrow-go should read it, and the conversion to its actual type.
+func remedyOf(n pqschema.Node) (pqschema.Node, remedy, error) {
+	if g, ok := n.(*pqschema.GroupNode); ok && hasOptionalKeys(g) {
+		list, err := pqschema.NewGroupNodeLogical(g.Name(), g.RepetitionType(), pqschema.FieldList{g.Field(0)}, pqschema.NewListLogicalType(), g.FieldID())
+		return list, remedy{toMap: true}, err
+	}
+	p, ok := n.(*pqschema.PrimitiveNode)
+	if !ok || n.RepetitionType() == parquet.Repetitions.Repeated {
+		return n, remedy{}, nil
+	}
+	if clock, ok := p.LogicalType().(pqschema.TimeLogicalType); ok {
+		return n, clockRemedy(clock.TimeUnit()), nil
+	}
+	if p.PhysicalType() == parquet.Types.Int96 {
+		bytes, err := pqschema.NewPrimitiveNode(n.Name(), n.RepetitionType(), parquet.Types.FixedLenByteArray, n.FieldID(), int32(parquet.Int96SizeBytes))
+		return bytes, int96Remedy(arrow.Nanosecond), err
+	}
+	if d, ok := p.LogicalType().(pqschema.DecimalLogicalType); ok && p.PhysicalType() == parquet.Types.ByteArray && d.Precision() <= 38 {
+		t := &arrow.Decimal128Type{Precision: d.Precision(), Scale: d.Scale()}
+		bytes, err := pqschema.NewPrimitiveNode(n.Name(), n.RepetitionType(), parquet.Types.ByteArray, n.FieldID(), -1)
+		return bytes, remedy{t: t, cast: bytesDecimal(t)}, err
+	}
+	return n, remedy{}, nil
+}
+
+// hasOptionalKeys reports whether g is a map with optional keys. Some programs write such maps, although
+// Parquet does not allow them.
+func hasOptionalKeys(g *pqschema.GroupNode) bool {
+	if _, ok := g.LogicalType().(pqschema.MapLogicalType); !ok || g.NumFields() != 1 {
+		return false
+	}
+	pair, ok := g.Field(0).(*pqschema.GroupNode)
+	return ok && pair.NumFields() == 2 && pair.Field(0).RepetitionType() == parquet.Repetitions.Optional
+}
+
+// remedyNested adds the conversions for nested columns, which depend on the types that arrow-go has chosen.
+func remedyNested(s *arrow.Schema, remedies []remedy) {
+	for i, f := range s.Fields() {
+		switch {
+		case remedies[i].toMap:
+			pair := f.Type.(arrow.ListLikeType).Elem().(*arrow.StructType)
+			t := arrow.MapOf(pair.Field(0).Type, pair.Field(1).Type)
+			remedies[i] = remedy{t: t, cast: listToMap(t)}
+		case holdsVariant(f.Type):
+			t := withoutVariants(f.Type)
+			remedies[i] = remedy{t: t, cast: newCaster(f.Type, t)}
+		case slices.ContainsFunc(remedies[i].leaves, func(t arrow.DataType) bool { return t != nil }):
+			remedies[i] = leafRemedy(f.Type, remedies[i].leaves)
+		}
+	}
+}
+
+// annotatedLeaves returns remedy.leaves for a column.
+func annotatedLeaves(n pqschema.Node) (leaves []arrow.DataType) {
+	if g, ok := n.(*pqschema.GroupNode); ok {
+		for i := range g.NumFields() {
+			leaves = append(leaves, annotatedLeaves(g.Field(i))...)
+		}
+		return leaves
+	}
+	switch n.LogicalType().(type) {
+	case pqschema.JSONLogicalType:
+		return []arrow.DataType{schema.JSON}
+	case pqschema.IntervalLogicalType:
+		return []arrow.DataType{schema.Interval}
+	}
+	return []arrow.DataType{nil}
+}
+
+// leafRemedy returns the conversion that gives the leaf columns of read their annotated types.
+func leafRemedy(read arrow.DataType, leaves []arrow.DataType) remedy {
+	t, err := schema.Canonical(read)
+	if err != nil || schema.CountLeaves(t) != len(leaves) {
+		return remedy{}
+	}
+	t = replaceLeaves(t, func(leaf arrow.DataType) arrow.DataType {
+		leaf = cmp.Or(leaves[0], leaf)
+		leaves = leaves[1:]
+		return leaf
+	})
+	return remedy{t: t, cast: func(a arrow.Array) (arrow.Array, error) { return Convert(a, t) }}
+}
+
+// listToMap converts lists of pairs to maps.
+func listToMap(t *arrow.MapType) caster {
+	return func(a arrow.Array) (arrow.Array, error) {
+		pairs := a.(array.ListLike).ListValues().(*array.Struct)
+		if pairs.NullN() > 0 || pairs.Field(0).NullN() > 0 {
+			return nil, errors.New("a map key is null")
+		}
+		entries := relabel(pairs, t.Elem()).Data()
+		d := a.Data()
+		return array.MakeFromData(array.NewData(t, d.Len(), d.Buffers(), []arrow.ArrayData{entries}, d.NullN(), d.Offset())), nil
+	}
+}
+
+// textNode returns a Parquet schema node with STRING in place of the logical types JSON and ENUM, which arrow-go would read as
+// bytes.
+func textNode(n pqschema.Node) (pqschema.Node, error) {
+	if group, ok := n.(*pqschema.GroupNode); ok {
+		return textGroup(group)
+	}
+	switch n.LogicalType().(type) {
+	case pqschema.JSONLogicalType, pqschema.EnumLogicalType:
+		return pqschema.NewPrimitiveNodeLogical(n.Name(), n.RepetitionType(), pqschema.StringLogicalType{}, parquet.Types.ByteArray, -1, n.FieldID())
+	}
+	return n, nil
+}
+
+func textGroup(n *pqschema.GroupNode) (pqschema.Node, error) {
+	fields := make(pqschema.FieldList, n.NumFields())
+	changed := false
+	for i := range fields {
+		var err error
+		fields[i], err = textNode(n.Field(i))
+		if err != nil {
+			return nil, err
+		}
+		changed = changed || fields[i] != n.Field(i)
+	}
+	if !changed {
+		return n, nil
+	}
+	logical := n.LogicalType()
+	if logical.IsNone() {
+		logical = nil // as the library wants it for a group
+	}
+	return pqschema.NewGroupNodeLogical(n.Name(), n.RepetitionType(), fields, logical, n.FieldID())
+}
+
+// clockRemedy returns a cast that wraps Parquet TIME values into the range of one day, because some programs write 20:08:21 UTC
+// as -03:51:39.
+func clockRemedy(unit pqschema.TimeUnitType) remedy {
+	if unit == pqschema.TimeUnitMillis {
+		return remedy{t: arrow.FixedWidthTypes.Time32ms, cast: func(a arrow.Array) (arrow.Array, error) {
+			return withinDay(a, a.(*array.Time32).Time32Values(), secondsPerDay*1e3)
+		}}
+	}
+	t := arrow.FixedWidthTypes.Time64us
+	day := arrow.Time64(secondsPerDay * 1e6)
+	if unit == pqschema.TimeUnitNanos {
+		t = arrow.FixedWidthTypes.Time64ns
+		day *= 1000
+	}
+	return remedy{t: t, cast: func(a arrow.Array) (arrow.Array, error) { return withinDay(a, a.(*array.Time64).Time64Values(), day) }}
+}
+
+func withinDay[T arrow.Time32 | arrow.Time64](a arrow.Array, values []T, day T) (arrow.Array, error) {
+	if !slices.ContainsFunc(values, func(v T) bool { return v < 0 || v > day }) {
+		return a, nil
+	}
+	return convert(a, a.DataType(), func(b array.Builder, i int) error {
+		v := values[i]
+		if v < 0 || v > day {
+			v = (v%day + day) % day
+		}
+		appendCount(b, int64(v))
+		return nil
+	})
+}
+
+// bytesDecimal returns a cast from Parquet's variable-length, big-endian decimals to decimal128. An empty value means zero.
+func bytesDecimal(t *arrow.Decimal128Type) caster {
+	return func(a arrow.Array) (arrow.Array, error) {
+		return convert(a, t, func(b array.Builder, i int) error {
+			bytes := a.(*array.Binary).Value(i)
+			v := decimal128.Num{}
+			if len(bytes) > 0 && bytes[0] >= 0x80 {
+				v = decimal128.FromI64(-1)
+			}
+			for _, c := range bytes {
+				v = decimal128.New(v.HighBits()<<8|int64(v.LowBits()>>56), v.LowBits()<<8|uint64(c))
+			}
+			if len(bytes) > 16 || !v.FitsInPrecision(t.Precision) {
+				return fmt.Errorf("the %d bytes %x are not of type %s", len(bytes), bytes[:min(len(bytes), 20)], schema.TypeText(t))
+			}
+			b.(*array.Decimal128Builder).Append(v)
+			return nil
+		})
+	}
+}
+
+// int96Remedy returns a cast from Parquet's INT96 (a Julian day and the nanoseconds within it) to UTC timestamps in the given
+// unit.
+func int96Remedy(unit arrow.TimeUnit) remedy {
+	t := &arrow.TimestampType{Unit: unit, TimeZone: "UTC"}
+	return remedy{t: t, cast: func(a arrow.Array) (arrow.Array, error) {
+		return convert(a, t, func(b array.Builder, i int) error {
+			at := parquet.Int96(a.(*array.FixedSizeBinary).Value(i))
+			v, ok := int96In(at, unit)
+			if !ok && unit == arrow.Nanosecond {
+				return fmt.Errorf("INT96 timestamp %s is not of type %s: load the column as TIMESTAMPTZ", at, schema.TypeText(t))
+			}
+			if !ok {
+				return fmt.Errorf("INT96 timestamp %s is not of type %s", at, schema.TypeText(t))
+			}
+			b.(*array.TimestampBuilder).Append(arrow.Timestamp(v))
+			return nil
+		})
+	}}
+}
+
+func int96In(at parquet.Int96, unit arrow.TimeUnit) (int64, bool) {
+	const epoch = 2440588 // the Julian day of 1970-01-01
+	const second = 1e9
+	size := int64(unit.Multiplier())
+	nanos := int64(binary.LittleEndian.Uint64(at[:]))
+	days := int64(binary.LittleEndian.Uint32(at[8:])) - epoch
+	start, ok := inUnit(days*secondsPerDay, second, size)
+	rest, exact := inUnit(nanos, 1, size)
+	sum := start + rest
+	return sum, ok && exact && 0 <= nanos && nanos < secondsPerDay*second && sum >= start
+}
+
+const secondsPerDay = 24 * 60 * 60
+
+// chooseUnits sets each INT96 column's timestamp unit: the target column's unit, or else nanoseconds, or microseconds if the
+// first values do not fit, because nanoseconds end in 2262.
+func (s *Source) chooseUnits(fr *pqarrow.FileReader, remedies []remedy, rows int64, opts Options) {
+	root := fr.ParquetReader().MetaData().Schema.Root()
+	for i, r := range remedies {
+		if t, ok := r.t.(*arrow.TimestampType); !ok || t.Unit != arrow.Nanosecond {
+			continue
+		}
+		if want, ok := opts.wanted(root.Field(i).Name()).(*arrow.TimestampType); ok {
+			remedies[i] = int96Remedy(want.Unit)
+			continue
+		}
+		c, err := fr.GetColumn(s.ctx, i)
+		if err != nil {
+			continue // the error recurs during reading
+		}
+		if chunks, err := c.NextBatch(rows); err == nil && slices.ContainsFunc(chunks.Chunks(), func(a arrow.Array) bool { _, err := r.cast(a); return err != nil }) {
+			remedies[i] = int96Remedy(arrow.Microsecond)
+		}
+		c.Release()
+	}
+}
+
+// wanted returns the type that the caller wants for a column, or nil.
+func (o Options) wanted(column string) arrow.DataType {
+	if o.Want == nil {
+		t, _ := schema.ParseType(o.Types[column])
+		return t
+	}
+	if i := o.Want.Index(column); i >= 0 {
+		return o.Want.Fields[i].Type
+	}
+	return nil
+}

@@ -1,0 +1,464 @@
+// Package source reads CSV, NDJSON, JSON, Parquet, Avro and Arrow files into Arrow batches of canonical types. It explains what
+// it has inferred, reports bad rows with their line, and needs little memory for files of any size.
+//
+// The sample is the first bytes of a text file, from which the dialect and the types are inferred. A finding is one inferred
+// fact. A reject is a row that could not be read.
+//
+// The package does not connect to a cluster; see client.Load.
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"strings"
+	"sync/atomic"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/zeebo/xxh3"
+)
+
+// Limits that bound the memory of a source, because sizes stored in a file cannot be trusted.
+const (
+	sampleBytes  = 8 << 20  // text that types are inferred from
+	batchBytes   = 8 << 20  // a batch is cut at about this size
+	batchRows    = 65536    // and at this many rows
+	maxRowBytes  = 32 << 20 // one row or value of a text file
+	maxTextBytes = 64 << 10 // length of Reject.Text
+	maxColumns   = 10000
+)
+
+var mem = memory.NewGoAllocator()
+
+// Options are a source's settings. The zero value infers everything, and stops at the first bad row.
+type Options struct {
+	// Format is csv, tsv, ndjson, json, parquet, avro or arrow. If it is empty, the extension of the file
+	// decides, and then its first bytes. These also show if a file is compressed with gzip, zstd or bzip2, or
+	// is the only file of a zip archive.
+	Format string
+
+	// Want is the target schema. Columns are matched by name; case matters only if several names match. Text is parsed as the
+	// target types, and columns that the file lacks get their default. Extra columns in the file are an error. nil: the file's own
+	// schema, stored or inferred.
+	Want *schema.Schema
+
+	// Types overrides inferred column types by name, in the syntax of schema.ParseType. It cannot be combined with Want.
+	Types map[string]string
+
+	// Parts are the partition columns in the file's path, for Open. A column in the file itself takes precedence.
+	Parts []Part
+
+	// Encoding is the encoding of a text file, such as windows-1252. Empty: UTF-8, or UTF-16 if the first
+	// bytes show it.
+	Encoding string
+
+	// CSV is the dialect of csv and tsv. Zero fields are inferred.
+	CSV CSVOptions
+
+	// MaxRejects is the number of bad rows that may be skipped. Exceeding it is a BAD_INPUT error that names the file, line,
+	// column and reason.
+	MaxRejects int64
+
+	// OnReject, if not nil, receives each rejected row, including the row that exceeds MaxRejects. It is called by the
+	// goroutine that reads the batches.
+	OnReject func(Reject)
+
+	// Check, if not nil, finds rows that are rejected although they fit Want, such as rows that violate a constraint.
+	Check Check
+
+	// Hash enables Source.Hash.
+	Hash bool
+
+	// BatchRows is the largest number of rows in a batch; 0 means 65,536. A batch also ends at about 8 MiB.
+	BatchRows int
+
+	// Name is the name of the file in messages; empty means its path.
+	Name string
+
+	// OnWait, if not nil, is called if the file is a named pipe without a writer.
+	OnWait func(name string)
+
+	// Open, if not nil, opens paths instead of the file system. No temporary copy is then written, so Parquet must not be compressed as a whole.
+	Open func(path string) (File, error)
+
+	// FieldNames, if not nil, names the columns and nested fields of a Parquet or Avro file by their field ids, as Iceberg does. A field with
+	// the name "" is skipped, and so is a column with an id that Iceberg has reserved, unless it has a name. Other unknown ids are an error.
+	FieldNames map[int32]string
+
+	// Table, if not nil, is read instead of a file. Only Want, Types, Check and the options for rejects then apply.
+	Table *Table
+
+	// Memory, if not 0, lowers the limits of rows, blocks and batches.
+	Memory Reservation
+}
+
+// File is the result of Options.Open.
+type File interface {
+	io.ReaderAt
+	io.Closer
+	Size() int64
+}
+
+func (o Options) waiting() {
+	if o.OnWait != nil {
+		o.OnWait(o.Name)
+	}
+}
+
+// Reject is a row that could not be read.
+type Reject struct {
+	Line   int64  // where the row starts, from 1; for Avro and binary files the row
+	Column string // the first column that did not fit, or "" for the row as a whole
+	Reason string
+	Text   string // the verbatim row, truncated to 64 KiB
+}
+
+// Finding is one inferred property of a file or column, such as a delimiter or a type, with the reason for it.
+type Finding struct {
+	Column string // "" for the file itself
+	Found  string // "int64", "delimiter ','"
+	Why    string // "all 8,192 sampled values"
+}
+
+// String returns the finding as one line.
+func (f Finding) String() string {
+	if f.Column == "" {
+		return fmt.Sprintf("%s: %s", f.Found, f.Why)
+	}
+	return fmt.Sprintf("%s: %s: %s", f.Column, f.Found, f.Why)
+}
+
+// Source reads an input file as Arrow batches. Only one goroutine may call Batches and Close; Progress and Rejects are safe for
+// concurrent use.
+type Source struct {
+	ctx      context.Context
+	name     string
+	schema   *schema.Schema
+	findings []Finding
+	rows     reader
+	in       *input
+	rejects  *rejects
+	spelled  []*spelling // by column, in no order
+	sampled  map[string]arrow.DataType
+	rowsRead atomic.Int64
+	comments atomic.Int64
+	noRows   bool
+}
+
+// reader decodes one file format. next returns a batch in the output schema, which the caller owns, or io.EOF. It is not called
+// again after an error.
+type reader interface {
+	next() (arrow.RecordBatch, error)
+	close() error
+}
+
+// Open opens a file, or standard input for "-". The caller must close the source.
+func Open(ctx context.Context, path string, opts Options) (*Source, error) {
+	if opts.Table != nil {
+		return OpenReader(ctx, strings.NewReader(""), path, opts)
+	}
+	if path == "-" {
+		return openStdin(ctx, opts)
+	}
+	if len(opts.Parts) > 0 {
+		return openParts(ctx, path, opts)
+	}
+	if opts.Name == "" {
+		opts.Name = path
+	}
+	in, err := openFile(ctx, path, opts)
+	if err != nil {
+		return nil, err
+	}
+	return open(ctx, in, path, opts)
+}
+
+// OpenReader opens a stream as an input file, and does not close r. name's extension selects the format, and name appears in
+// messages unless Options.Name is set. Parquet and zip input is first copied to a temporary file, because it needs random
+// access.
+func OpenReader(ctx context.Context, r io.Reader, name string, opts Options) (*Source, error) {
+	if opts.Name == "" {
+		opts.Name = name
+	}
+	return open(ctx, newInput(r, opts.Name), name, opts)
+}
+
+func open(ctx context.Context, in *input, path string, opts Options) (*Source, error) {
+	s := &Source{ctx: ctx, name: opts.Name, in: in}
+	in.memory = opts.Memory
+	if opts.Hash {
+		in.raw.sum = xxh3.New()
+	}
+	s.rejects = &rejects{name: opts.Name, max: opts.MaxRejects, on: opts.OnReject, check: opts.Check}
+	if opts.BatchRows <= 0 {
+		opts.BatchRows = batchRows
+	}
+	err := guard(opts.Name, func() error { return s.start(path, opts) })
+	if err != nil {
+		in.close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *Source) start(path string, opts Options) error {
+	if opts.Want != nil && len(opts.Types) > 0 {
+		return fault.Errorf(fault.InvalidArgument, "column types cannot be specified for an existing table").
+			WithHint("tarn table alter TABLE widen COLUMN TYPE")
+	}
+	if opts.Table != nil {
+		return s.startTable(opts)
+	}
+	format, err := s.in.detect(path, opts.Format, opts.Encoding)
+	if err != nil {
+		return err
+	}
+	s.found("", format, s.in.why)
+	if s.in.encoding != "" {
+		s.found("", "encoding "+s.in.encoding, s.in.whyEncoding)
+	}
+	switch format {
+	case "csv", "tsv":
+		return s.startCSV(format, opts)
+	case "ndjson", "json":
+		return s.startJSON(format, opts)
+	case "parquet":
+		return s.startParquet(opts)
+	case "avro":
+		return s.startAvro(opts)
+	}
+	return s.startArrow(opts)
+}
+
+func (s *Source) found(column, what, why string) {
+	s.findings = append(s.findings, Finding{column, what, why})
+}
+
+// Schema returns the output schema: Options.Want, or else the file's schema with field ids from 1. The caller must not change
+// it.
+func (s *Source) Schema() *schema.Schema { return s.schema }
+
+// SampledType returns a column's type as seen in the sample. Nested fields without any value have the type arrow.Null:
+// {"a":null,"b":1} is a struct<a: null, b: int64>.
+func (s *Source) SampledType(column schema.Field) arrow.DataType {
+	if t := s.sampled[column.Name]; t != nil {
+		return t
+	}
+	return column.Type
+}
+
+func (s *Source) keepSampled(column string, t arrow.DataType) {
+	if s.sampled == nil {
+		s.sampled = map[string]arrow.DataType{}
+	}
+	s.sampled[column] = t
+}
+
+// Noncanonical returns the integer columns that the file spells in a non-canonical form, such as 17850.0. The result is
+// complete after the last batch.
+func (s *Source) Noncanonical() []string {
+	var names []string
+	for _, sp := range s.spelled {
+		if sp.noncanonical {
+			names = append(names, sp.column)
+		}
+	}
+	return names
+}
+
+func (s *Source) spellingOf(column string) *spelling {
+	sp := &spelling{column: column}
+	s.spelled = append(s.spelled, sp)
+	return sp
+}
+
+// NoRows reports whether the source is known to be empty, in which case its schema is meaningless.
+func (s *Source) NoRows() bool { return s.noRows }
+
+// Explain returns what was inferred and why: first for the file, then for each column.
+func (s *Source) Explain() []Finding { return s.findings }
+
+// Batches iterates over the file's rows, and can be used only once. The caller owns each batch, whose memory is never reused. An
+// error ends the iteration; it is a *fault.Error or the context's error.
+func (s *Source) Batches() iter.Seq2[arrow.RecordBatch, error] {
+	return func(yield func(arrow.RecordBatch, error) bool) {
+		for {
+			batch, err := s.next()
+			if err == io.EOF { // a wrapped io.EOF is an error: the file is truncated
+				return
+			}
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			s.rowsRead.Add(batch.NumRows())
+			if !yield(batch, nil) {
+				return
+			}
+		}
+	}
+}
+
+func (s *Source) next() (batch arrow.RecordBatch, err error) {
+	if err := s.ctx.Err(); err != nil {
+		return nil, err
+	}
+	err = guard(s.name, func() (err error) {
+		for err == nil && (batch == nil || batch.NumRows() == 0) {
+			batch, err = s.rows.next()
+			if err == nil {
+				batch, err = s.rejects.filter(batch)
+			}
+		}
+		return err
+	})
+	return batch, err
+}
+
+// isBug reports whether a panic comes from a failed assertion in Tarn.
+func isBug(p any) bool {
+	text, _ := p.(string)
+	return strings.HasPrefix(text, "BUG:")
+}
+
+// guard runs a decoder, and returns an error with the name of the file if the decoder fails or panics because
+// the file is damaged. Panics that begin with BUG are passed on.
+func guard(name string, f func() error) (err error) {
+	defer func() {
+		p := recover()
+		if p == nil {
+			return
+		}
+		if isBug(p) {
+			panic(p)
+		}
+		err = fault.Errorf(fault.BadInput, "%s: the file is damaged: %v", name, p)
+		if cause, _ := p.(error); errors.Is(cause, wire.ErrBudget) {
+			err = fault.Errorf(fault.BadInput, "%s: %w", name, cause)
+		}
+	}()
+	err = f()
+	var known *fault.Error
+	if err == nil || err == io.EOF || errors.As(err, &known) {
+		return err
+	}
+	if other := fault.FromError(err); other.Code != fault.Internal { // nothing is wrong with the file
+		return other
+	}
+	if truncated, ok := errors.AsType[cutOffError](err); ok {
+		return fault.Errorf(fault.BadInput, "%s: %w", name, truncated).WithHint("download, copy or export the file again")
+	}
+	if _, ok := errors.AsType[packedError](err); ok {
+		return fault.Errorf(fault.BadInput, "%s: %w", name, err).WithHint("download or copy the file again")
+	}
+	return fault.Errorf(fault.BadInput, "%s: %w", name, err)
+}
+
+// cutOffError is the error for a file that ends too early. Its value is the name of the file's format.
+type cutOffError string
+
+func (format cutOffError) Error() string {
+	return "the " + string(format) + " file is empty or cut off"
+}
+
+// cutOff replaces a decoder's error about the end of its input, unless the error comes from a decompressor.
+func cutOff(format string, err error) error {
+	_, isPacked := errors.AsType[packedError](err)
+	if !isPacked && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
+		return cutOffError(format)
+	}
+	return err
+}
+
+// Progress returns the number of rows so far, the bytes of the file that were read, and its size, or -1 if
+// that is unknown.
+func (s *Source) Progress() (rows, bytes, totalBytes int64) {
+	return s.rowsRead.Load(), s.in.read.Load(), s.in.size
+}
+
+// Rejects returns the number of rejected rows.
+func (s *Source) Rejects() int64 { return s.rejects.n.Load() }
+
+// Comments returns the number of lines skipped as comments with a comment character that was sniffed, not configured.
+func (s *Source) Comments() int64 { return s.comments.Load() }
+
+// Close closes the file. It may be called twice.
+func (s *Source) Close() error {
+	var err error
+	if s.rows != nil {
+		err = guard(s.name, s.rows.close)
+		s.rows = ended{}
+	}
+	return errors.Join(err, s.in.close())
+}
+
+// ended is a reader without rows, for an empty or closed file.
+type ended struct{}
+
+func (ended) next() (arrow.RecordBatch, error) { return nil, io.EOF }
+func (ended) close() error                     { return nil }
+
+// rejects counts rejected rows, and fails if there are too many.
+type rejects struct {
+	name string
+	max  int64
+	on   func(Reject)
+	n    atomic.Int64
+
+	check    Check
+	accepted []Reject // for check: the lines and texts of the current batch's rows
+	checked  int64    // rows in earlier batches
+}
+
+func (r *rejects) add(x Reject) error {
+	if len(x.Text) > maxTextBytes {
+		x.Text = x.Text[:maxTextBytes]
+	}
+	if r.on != nil {
+		r.on(x)
+	}
+	if r.n.Add(1) <= r.max {
+		return nil
+	}
+	err := rejectError(r.name, x)
+	if r.max > 0 {
+		err.Message = fmt.Sprintf("more than %d rejects; the last is at %s", r.max, err.Message)
+	}
+	return err
+}
+
+// rejectError returns the error for a bad row, with its file, line and column, the reason, and a hint that names a helpful
+// flag.
+func rejectError(file string, x Reject) *fault.Error {
+	where := fmt.Sprintf("%s: line %d", file, x.Line)
+	hint := "--max-rejects N skips up to N bad rows"
+	if x.Column != "" {
+		where += fmt.Sprintf(", column %q", x.Column)
+		hint = fmt.Sprintf("--types '%s=VARCHAR' gives the column another type; %s", x.Column, hint)
+	}
+	switch {
+	case strings.HasSuffix(x.Reason, notUTF8):
+		hint = "--encoding windows-1252, or the file's actual encoding"
+	case strings.Contains(x.Reason, "the quote that opens field"):
+		hint = "--quote none treats quotes as literal; " + hint
+	case strings.Contains(x.Reason, "closing quote"):
+		hint = `--escape '\' if a backslash escapes quotes, --quote none treats quotes as literal; ` + hint
+	case strings.Contains(x.Reason, "as comments do"):
+		hint = "--comment '#' or --comment none resolves the ambiguity; " + hint
+	case strings.HasPrefix(x.Reason, "has 1 field ") && x.Line <= maxTitleLine:
+		hint = fmt.Sprintf("--skip %d if that line is a title; %s", x.Line, hint)
+	case strings.HasSuffix(x.Reason, keyTwice):
+		hint = "remove one of the two values, or skip up to N bad rows: --max-rejects N"
+	}
+	return fault.Errorf(fault.BadInput, "%s: %s", where, x.Reason).WithHint("%s", hint)
+}
+
+// maxTitleLine is the highest line number at which a one-field CSV row is probably a title, so that the error hint suggests
+// --skip.
+const maxTitleLine = 20
