@@ -209,7 +209,7 @@ func enough(done, wanted int, took time.Duration) bool {
 	if wanted > 0 {
 		return done >= wanted
 	}
-	return done >= enoughRounds || done >= sessionRounds && took >= sessionTime
+	return done >= enoughRounds || (done >= sessionRounds && took >= sessionTime)
 }
 
 // round times a workload once on the old and once on the current binary, and compares their answers. The order alternates.

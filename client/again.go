@@ -21,7 +21,7 @@ func (c *Client) again(ctx context.Context, s *suspicion, f func(ctx context.Con
 		at := c.dialer.address()
 		reached := c.conn.GetState() == connectivity.Ready
 		repeatable, err := f(s.mark(ctx))
-		if !repeatable || !gone(ctx, err) && !c.passes(ctx, err) {
+		if !repeatable || (!gone(ctx, err) && !c.passes(ctx, err)) {
 			return err
 		}
 		if reached && lost(err) && !s.first() {

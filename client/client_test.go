@@ -114,7 +114,7 @@ func TestResultKeepsItsVersion(t *testing.T) {
 		append5(5)
 		first := idsOf(t, r)
 		again := idsOf(t, r)
-		if want := int(info.Rows); strings.HasSuffix(sql, "0") && len(first) != 0 || !strings.HasSuffix(sql, "0") && len(first) != want || !slices.Equal(first, again) {
+		if want := int(info.Rows); (strings.HasSuffix(sql, "0") && len(first) != 0) || (!strings.HasSuffix(sql, "0") && len(first) != want) || !slices.Equal(first, again) {
 			t.Errorf("%s: %v, then %v; the version has %d rows", sql, first, again, want)
 		}
 	}

@@ -80,7 +80,7 @@ func (r *ObjectReader) Range(offset, length int64) iter.Seq2[[]byte, error] {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		switch {
-		case offset < 0 || length < 0 || length > r.Object.Size-offset || r.isComplete && offset+length > int64(len(r.content)):
+		case offset < 0 || length < 0 || length > r.Object.Size-offset || (r.isComplete && offset+length > int64(len(r.content))):
 			yield(nil, fault.Errorf(fault.InvalidArgument, "%d bytes at offset %d are not within object %q", length, offset, r.Object.Key))
 		case length == 0:
 		case r.isComplete:

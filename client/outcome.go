@@ -26,7 +26,7 @@ func newWrite() *write {
 
 // note records and returns the result of an attempt that may have reached a node.
 func (w *write) note(err error) error {
-	w.inDoubt = w.inDoubt || err != nil && !isRejection(err)
+	w.inDoubt = w.inDoubt || (err != nil && !isRejection(err))
 	return err
 }
 

@@ -81,7 +81,7 @@ func TestLostAnswer(t *testing.T) {
 			m.die()
 
 			err = <-answer
-			if how == "alone" && !fault.IsCode(err, fault.OutcomeUnknown) || how != "alone" && err != nil {
+			if (how == "alone" && !fault.IsCode(err, fault.OutcomeUnknown)) || (how != "alone" && err != nil) {
 				t.Errorf("%s, %s: %v", name, how, err)
 			}
 			if name != "action" && counts(t, direct) != "1 of 1" {

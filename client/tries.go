@@ -70,7 +70,7 @@ func (t *tries) why(addr string, secure bool, ended error) *fault.Error {
 		return fault.Errorf(fault.Unavailable, "%w", err).WithHint("is the node frozen or out of memory? check its process and its log, then restart it")
 	case errors.As(err, &known):
 		return known
-	case errors.As(err, &notTLS) || secure && errors.Is(err, io.EOF):
+	case errors.As(err, &notTLS) || (secure && errors.Is(err, io.EOF)):
 		return fault.Errorf(fault.Unavailable, "the server does not speak TLS (%w)", err).WithHint("connect to a standalone node from its own machine, without --cert and --token")
 	case errors.As(err, &network) && network.Op == "dial" && secure: // a node of a cluster
 		return fault.Errorf(fault.Unavailable, "%w", err).WithHint("restart the cluster's nodes with their existing directories: tarn server --dir DIR, or systemctl start tarn; do not initialize or delete anything")

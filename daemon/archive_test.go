@@ -87,7 +87,7 @@ func TestArchive(t *testing.T) {
 		damageVolume(r, places["shelf"])
 		for _, want := range []int{1, 0} { // the first call repairs
 			report, err := client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "shelf"})
-			if err != nil || len(report.Problems) != want || want == 1 && !strings.Contains(report.Problems[0], "copied again from vault tape") {
+			if err != nil || len(report.Problems) != want || (want == 1 && !strings.Contains(report.Problems[0], "copied again from vault tape")) {
 				t.Errorf("verifying a vault: %+v, %v; want %d problems", report, err, want)
 			}
 		}

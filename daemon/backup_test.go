@@ -73,7 +73,7 @@ func TestBackup(t *testing.T) {
 	r.Query("INSERT INTO orders VALUES (400, 'IT', 'later')")
 	r.Query("DELETE FROM shop.keyed")
 	second, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
-	if err != nil || second.CopiedFiles > first.CopiedFiles/2 && second.CopiedFiles > 4 {
+	if err != nil || (second.CopiedFiles > first.CopiedFiles/2 && second.CopiedFiles > 4) {
 		t.Errorf("the second backup copied %d files, %v; the first one %d", second.CopiedFiles, err, first.CopiedFiles)
 	}
 	report, err := client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})

@@ -33,7 +33,7 @@ func ParseWatermarks(text string) (w tiering.Watermarks, logReserve int64, err e
 		if len(parts) == len(w) {
 			v, err = strconv.ParseFloat(strings.TrimSpace(parts[i]), 64)
 		}
-		if err != nil || !(v > 0 && v <= 100) || i > 0 && v < w[i-1] {
+		if err != nil || !(v > 0 && v <= 100) || (i > 0 && v < w[i-1]) {
 			return tiering.Watermarks{}, 0, fault.Errorf(fault.InvalidArgument, "invalid watermarks %q", text).
 				WithHint("give four ascending percentages, such as 85,90,93,95, or none")
 		}

@@ -41,7 +41,7 @@ func (n *Node) expiredRows(ctx context.Context, t *catalog.Snapshot) *expr.Expr 
 
 // expiredAudit is expiredRows for an audit log, which only loses the start of its hash chain. A second site follows the primary's retention.
 func (n *Node) expiredAudit(ctx context.Context, table string) *expr.Expr {
-	if n.cfg.AuditRetention == 0 || table != wire.AuditTable && n.engine.Catalog.View().Following() != nil {
+	if n.cfg.AuditRetention == 0 || (table != wire.AuditTable && n.engine.Catalog.View().Following() != nil) {
 		return nil
 	}
 	through, err := n.api.ExpireAudit(ctx, table, n.clock.Now().Add(-n.cfg.AuditRetention).Truncate(24*time.Hour))

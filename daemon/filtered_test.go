@@ -39,7 +39,7 @@ func TestFilteredFilesOfArchivedRows(t *testing.T) {
 			listed, err := ana.WatchTable(t.Context(), wire.WatchTable{Name: "t"})
 			_, ledgerErr := ana.Ledger(t.Context(), wire.GetLedger{Name: "t"})
 			if len(listed.Added) != want || fault.IsCode(err, fault.Archived) != (want == 0) || fault.IsCode(ledgerErr, fault.Archived) != (want == 0) ||
-				want < 2 && strings.Contains(fmt.Sprint(listed, err, ledgerErr), "secret") {
+				(want < 2 && strings.Contains(fmt.Sprint(listed, err, ledgerErr), "secret")) {
 				t.Errorf("%+v, %v, %v; want %d files", listed.Added, err, ledgerErr, want)
 			}
 		}

@@ -173,7 +173,7 @@ func (m *keyedModel) replace(t *testing.T, rows []keyedRow, load func(mode strin
 		next[key] = r
 	}
 	_, err := load(wire.ModeReplace)
-	if exists != fault.IsCode(err, fault.KeyExists) || !exists && err != nil {
+	if exists != fault.IsCode(err, fault.KeyExists) || (!exists && err != nil) {
 		t.Fatalf("%s: %v; want KEY_EXISTS: %v", m.last, err, exists)
 	}
 	if !exists {

@@ -432,7 +432,7 @@ func machineIP() net.IP {
 func gossipAdvertised(cfg Config, address string) string {
 	bind, port, err := net.SplitHostPort(cfg.Gossip)
 	host, _, _ := net.SplitHostPort(address)
-	if ip := net.ParseIP(bind); err != nil || port == "0" || bind != "" && (ip == nil || !ip.IsUnspecified()) {
+	if ip := net.ParseIP(bind); err != nil || port == "0" || (bind != "" && (ip == nil || !ip.IsUnspecified())) {
 		return ""
 	}
 	return net.JoinHostPort(host, port)

@@ -102,7 +102,7 @@ func TestSequencedTransactions(t *testing.T) {
 		_, upserted := c.Upsert(tx.In(t.Context()), "t", testnode.Accounts(1, func(int) int { return own }))
 		_, deleted := c.Delete(t.Context(), "t", testnode.Accounts(1, func(int) int { return other }))
 		err = cmp.Or(upserted, deleted, tx.Commit(t.Context()))
-		if own != other && err != nil || own == other && !fault.IsCode(err, fault.Conflict) {
+		if (own != other && err != nil) || (own == other && !fault.IsCode(err, fault.Conflict)) {
 			t.Errorf("keys %d and %d: %v", own, other, err)
 		}
 	}

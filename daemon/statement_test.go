@@ -53,7 +53,7 @@ func TestRepeatedInsert(t *testing.T) {
 		"INSERT INTO t VALUES ($2, $1, (SELECT count(*) FROM t))": fault.Unsupported, "DELETE FROM t WHERE s = ? OR id = ?": fault.Unsupported,
 	} {
 		_, err := c.Execute(t.Context(), wire.Statement{SQL: text, Parameters: values, Repeat: 2})
-		if (err == nil) != (want == "") || err != nil && !fault.IsCode(err, want) {
+		if (err == nil) != (want == "") || (err != nil && !fault.IsCode(err, want)) {
 			t.Errorf("%s: got %v; want code %q", text, err, want)
 		}
 	}

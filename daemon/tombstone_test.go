@@ -247,7 +247,7 @@ func TestTombstoneInTransaction(t *testing.T) {
 		tx := kit.Must(c.Begin(t.Context()))
 		kit.Must(c.Delete(tx.In(t.Context()), table, sequenced(test.deleted)))
 		upsert(t, c, table, sequenced(test.upserted))
-		if err := tx.Commit(t.Context()); (err != nil) != test.conflicts || err != nil && !fault.IsCode(err, fault.Conflict) {
+		if err := tx.Commit(t.Context()); (err != nil) != test.conflicts || (err != nil && !fault.IsCode(err, fault.Conflict)) {
 			t.Errorf("%s: %v; want a conflict: %v", table, err, test.conflicts)
 		}
 	}

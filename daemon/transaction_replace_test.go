@@ -18,7 +18,7 @@ func wantReloaded(t *testing.T, c *client.Client, tx *client.Transaction, code f
 	t.Helper()
 	err := tx.Commit(t.Context())
 	got := answer(t.Context(), t, c, "SELECT id FROM t ORDER BY id")
-	if got != ids || (err == nil) != (code == "") || err != nil && !fault.IsCode(err, code) {
+	if got != ids || (err == nil) != (code == "") || (err != nil && !fault.IsCode(err, code)) {
 		t.Errorf("got the ids %q and the error %v; want %q and %q", got, err, ids, code)
 	}
 }

@@ -114,7 +114,7 @@ func (c *Column) look() error {
 	}
 
 	_, nullable := c.r.typeOf(c.at.place)
-	if int64(c.nulls) != c.at.zone.Nulls || c.nulls > 0 && !nullable || used != c.at.encodings {
+	if int64(c.nulls) != c.at.zone.Nulls || (c.nulls > 0 && !nullable) || used != c.at.encodings {
 		return c.r.corruptPage(c.at, "the page has %d nulls and encodings %v, but the column meta records %d and %v", c.nulls, used.List(), c.at.zone.Nulls, c.at.encodings.List())
 	}
 
@@ -131,7 +131,7 @@ const (
 
 // keep stores a page's parsed structure, which took spent bytes, in the page's cache entry, so that later readers skip parsing.
 func (c *Column) keep(spent int64) {
-	if c.kept == nil || spent > int64(len(c.bytes))+openedSpare && !c.isHot(spent) {
+	if c.kept == nil || (spent > int64(len(c.bytes))+openedSpare && !c.isHot(spent)) {
 		return
 	}
 	known := c.opened

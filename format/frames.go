@@ -136,7 +136,7 @@ func errShortPage(n int) error { return fmt.Errorf("the page is too short for a 
 // framedType returns the type of a framed page's column.
 func (r *Reader) framedType(p pageAt) (arrow.DataType, error) {
 	typ, nullable := r.typeOf(p.place)
-	if typ.ID() != arrow.BINARY && schema.Dimensions(typ) == 0 || p.zone.Nulls > 0 && !nullable {
+	if (typ.ID() != arrow.BINARY && schema.Dimensions(typ) == 0) || (p.zone.Nulls > 0 && !nullable) {
 		return nil, r.corruptPage(p, "a framed page with %d nulls does not fit its column of type %s", p.zone.Nulls, typ)
 	}
 	return typ, nil

@@ -115,7 +115,7 @@ func TestIndexesOfASegment(t *testing.T) {
 			}
 			for i := range r.BlockRows(b) {
 				is := c.true(b*BlockRows + i)
-				if is && (found == index.NoRow || found >= index.Candidates && !m.Has(i)) || !is && found == index.Exact && m.Has(i) {
+				if (is && (found == index.NoRow || (found >= index.Candidates && !m.Has(i)))) || (!is && found == index.Exact && m.Has(i)) {
 					t.Fatalf("%s: row %d of block %d is %v, found %d", c.name, i, b, is, found)
 				}
 			}

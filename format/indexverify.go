@@ -31,7 +31,7 @@ func (r *Reader) newIndexCheck(ctx context.Context, place int, m *meta) (*indexC
 	f := r.field(place)
 	c := &indexCheck{columns: m.sections}
 	for _, s := range m.sections {
-		if s.id == sectionTokens && f.Type.ID() != arrow.STRING || s.id >= sectionValues && s.id <= sectionTokens && !index.Bounded(f.Type) {
+		if (s.id == sectionTokens && f.Type.ID() != arrow.STRING) || (s.id >= sectionValues && s.id <= sectionTokens && !index.Bounded(f.Type)) {
 			return nil, r.badIndex(place, s.id, fmt.Errorf("a column of type %s cannot have this index", f.Type))
 		}
 	}

@@ -13,7 +13,7 @@ import (
 func TestUnzeroed(t *testing.T) {
 	for _, size := range []int{0, 1, 63, 4096, zeroedBelow - 1, zeroedBelow, zeroedBelow + 1, 1<<20 + 3} {
 		b := Unzeroed.Allocate(size)
-		if len(b) != size || size > 0 && uintptr(unsafe.Pointer(&b[0]))%64 != 0 {
+		if len(b) != size || (size > 0 && uintptr(unsafe.Pointer(&b[0]))%64 != 0) {
 			t.Errorf("%d bytes: got %d at %p", size, len(b), b)
 		}
 		for i := range b {
@@ -46,7 +46,7 @@ func TestSizeClasses(t *testing.T) {
 		for _, size := range []int{size, 1 << bits.Len(uint(size)), 1<<bits.Len(uint(size)) + 1} {
 			class, bytes := classOf(size)
 			again, same := classOf(bytes)
-			if bytes < size || bytes > size+size/8 || again != class || same != bytes || sizes[class] != 0 && sizes[class] != bytes {
+			if bytes < size || bytes > size+size/8 || again != class || same != bytes || (sizes[class] != 0 && sizes[class] != bytes) {
 				t.Fatalf("%d bytes: class %d of %d bytes, which are in class %d of %d; that class had %d", size, class, bytes, again, same, sizes[class])
 			}
 			sizes[class] = bytes

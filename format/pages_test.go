@@ -116,7 +116,7 @@ func TestDecodePagesRefuses(t *testing.T) {
 	}
 	for _, test := range tests {
 		_, err := DecodePages(memory.DefaultAllocator, test.schema, test.rows, test.pages, nil, test.budget)
-		if !errors.Is(err, test.want) || errors.Is(err, ErrCorrupt) && errors.Is(err, ErrTooLarge) {
+		if !errors.Is(err, test.want) || (errors.Is(err, ErrCorrupt) && errors.Is(err, ErrTooLarge)) {
 			t.Errorf("%s: got %v; want %v", test.name, err, test.want)
 		}
 	}
@@ -185,7 +185,7 @@ func TestDictionariesRefused(t *testing.T) {
 		{"a small budget", s, stored, 1 << 10, ErrTooLarge},
 	} {
 		d, err := OpenDictionaries(test.schema, test.stored, test.budget)
-		if d != nil || !errors.Is(err, test.want) || errors.Is(err, ErrCorrupt) && errors.Is(err, ErrTooLarge) {
+		if d != nil || !errors.Is(err, test.want) || (errors.Is(err, ErrCorrupt) && errors.Is(err, ErrTooLarge)) {
 			t.Errorf("%s: got %v, %v; want %v", test.name, d, err, test.want)
 		}
 	}

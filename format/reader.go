@@ -390,7 +390,7 @@ func (r *Reader) decodeChecked(mem memory.Allocator, p pageAt, shared *codec.Sha
 		return nil, r.corruptPage(p, "%w", err)
 	}
 	used := d.Used()
-	if nulls := int64(a.NullN()); nulls != p.zone.Nulls || nulls > 0 && !nullable || used != p.encodings {
+	if nulls := int64(a.NullN()); nulls != p.zone.Nulls || (nulls > 0 && !nullable) || used != p.encodings {
 		a.Release()
 		return nil, r.corruptPage(p, "the page has %d nulls and encodings %v, but the column meta records %d and %v", nulls, used.List(), p.zone.Nulls, p.encodings.List())
 	}

@@ -63,7 +63,7 @@ func testRowsAlone(t *testing.T, file []byte) (met codec.Set) {
 				t.Fatalf("column %s, rows %v in %v: got %q; want %q", f.Name, rows, c.at.encodings.List(), got, want)
 			}
 		}
-		if c := column(); c.Open() != nil || c.Text() != nil && c.Text().IsPartial() {
+		if c := column(); c.Open() != nil || (c.Text() != nil && c.Text().IsPartial()) {
 			t.Fatalf("column %s cannot be searched after lookups", f.Name)
 		}
 	}

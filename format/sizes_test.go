@@ -119,7 +119,7 @@ func distinctIn(c *Column) (d codec.Distinct) {
 	codes.Gather(of, rows)
 	used := map[int64]bool{}
 	for i, code := range of {
-		if valid, _ := c.Validity(); valid != nil && valid[i/8]>>(i%8)&1 == 0 || used[code] {
+		if valid, _ := c.Validity(); (valid != nil && valid[i/8]>>(i%8)&1 == 0) || used[code] {
 			continue
 		}
 		used[code] = true

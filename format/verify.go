@@ -154,8 +154,8 @@ func (r *Reader) verifyPart(ctx context.Context, p part, checks []*indexCheck) e
 // index.ZoneOf computes today.
 func verifyZone(p part, a arrow.Array) error {
 	got, want := p.page.zone, index.ZoneOf(a)
-	lowOK := got.Min == nil || want.Min != nil && bytes.Compare(got.Min, want.Min) <= 0
-	highOK := got.Max == nil || want.Max != nil && bytes.Compare(got.Max, want.Max) >= 0
+	lowOK := got.Min == nil || (want.Min != nil && bytes.Compare(got.Min, want.Min) <= 0)
+	highOK := got.Max == nil || (want.Max != nil && bytes.Compare(got.Max, want.Max) >= 0)
 	if want.Nulls < want.Rows && (!lowOK || !highOK) {
 		return corrupt("page", int64(p.off), "values are outside the page's min/max bounds")
 	}

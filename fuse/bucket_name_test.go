@@ -21,14 +21,14 @@ func TestNamesOfKeysAreDistinct(t *testing.T) {
 			e.component += pieces[rng.IntN(len(pieces))]
 		}
 		name := nameOf(e.component, e.isBeside)
-		if other, taken := seen[name]; taken && other != e || name == "" || name == "." || name == ".." || len(name) > 255 || !utf8.ValidString(name) {
+		if other, taken := seen[name]; (taken && other != e) || name == "" || name == "." || name == ".." || len(name) > 255 || !utf8.ValidString(name) {
 			t.Fatalf("%+v has the name %q; so has %+v", e, name, other)
 		}
 		seen[name] = e
 
 		stem, isCut := stemOf(name)
 		component, isBeside, ok := componentOf(name)
-		if isCut && !strings.HasPrefix(e.component, stem) || !isCut && (!ok || entry{component, isBeside} != e) {
+		if (isCut && !strings.HasPrefix(e.component, stem)) || (!isCut && (!ok || entry{component, isBeside} != e)) {
 			t.Fatalf("the name %q does not lead to %+v", name, e)
 		}
 	}

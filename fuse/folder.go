@@ -82,7 +82,7 @@ func (f *folder) subdirectories() int {
 
 // hasSameNames reports whether two directories have the same listing, or are both nil.
 func (f *folder) hasSameNames(other *folder) bool {
-	return f == other || f != nil && other != nil && slices.Equal(f.entries.Keys(), other.entries.Keys())
+	return f == other || (f != nil && other != nil && slices.Equal(f.entries.Keys(), other.entries.Keys()))
 }
 
 // every reports whether test is true for f and all directories below it.

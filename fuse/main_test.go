@@ -144,7 +144,7 @@ func readRandom(f *os.File, size int64) ([]byte, error) {
 		want := min(piece, size-off)
 		buf := make([]byte, piece)
 		n, err := f.ReadAt(buf, off)
-		if int64(n) != want || err != nil && err != io.EOF {
+		if int64(n) != want || (err != nil && err != io.EOF) {
 			return nil, fmt.Errorf("pread at %d: %d bytes, %v; want %d", off, n, err, want)
 		}
 		copy(data[off:], buf[:n])

@@ -240,7 +240,7 @@ func TestHole(t *testing.T) {
 			t.Fatalf("%s: a hole at %d of %d bytes, %v", name, hole, len(all), err)
 		}
 		data, err := f.Seek(hole, unix.SEEK_DATA)
-		if sparse && (err != nil || data <= hole || len(bytes.Trim(all[hole:data], "\x00")) > 0) || !sparse && !errors.Is(err, unix.ENXIO) {
+		if (sparse && (err != nil || data <= hole || len(bytes.Trim(all[hole:data], "\x00")) > 0)) || (!sparse && !errors.Is(err, unix.ENXIO)) {
 			t.Errorf("%s: data at %d behind the hole at %d, %v", name, data, hole, err)
 		}
 	}

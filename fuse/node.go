@@ -196,7 +196,7 @@ func (d *dirNode) lookupHidden(ctx context.Context, name string, out *fuse.Entry
 func (d *dirNode) find(ctx context.Context, name string) (entry, error) {
 	if base, ok := strings.CutSuffix(name, extension(d.format)); ok {
 		e, err := d.view.find(ctx, d.path+"/"+base)
-		if e.part != nil || err != nil && err != syscall.ENOENT {
+		if e.part != nil || (err != nil && err != syscall.ENOENT) {
 			return e, err
 		}
 	}

@@ -73,8 +73,8 @@ func TestGlobAfterPolling(t *testing.T) {
 				files := globWith(list, "", g.listings)
 				failed := h.openFails()
 				got := strings.Join(files, " ")
-				isRight := got == c.after || got == c.before && g.switchAt == 2
-				if failed != (c.fails && g.switchAt == 2) || !failed && !isRight {
+				isRight := got == c.after || (got == c.before && g.switchAt == 2)
+				if failed != (c.fails && g.switchAt == 2) || (!failed && !isRight) {
 					t.Errorf("the glob finds %s; failed: %v", got, failed)
 				}
 				if got := strings.Join(globWith(list, "", g.listings), " "); got != c.after || h.openFails() {

@@ -37,7 +37,7 @@ type opendir struct {
 func (r *reader) list(req opendir) (f *folder, k *walk, ok bool) {
 	own := r.traces[req.thread]
 	k, isOwn := r.assign(own, req)
-	if req.newest == nil && (k == nil || k.isIdle(req)) || k == nil && r.mustWait(own, req) {
+	if (req.newest == nil && (k == nil || k.isIdle(req))) || (k == nil && r.mustWait(own, req)) {
 		return nil, nil, false
 	}
 
@@ -154,7 +154,7 @@ func (r *reader) helpedWalk(req opendir) *walk {
 // mustWait reports whether a listing starts a traversal while helpers may still serve an older snapshot. A helper's listing could
 // belong to either traversal, so the older traversal must end first.
 func (r *reader) mustWait(own *trace, req opendir) bool {
-	if req.newest.at(req.dir).subdirectories() == 0 || own != nil && own.keepsSnapshot(req) || r.mayBePair(req) {
+	if req.newest.at(req.dir).subdirectories() == 0 || (own != nil && own.keepsSnapshot(req)) || r.mayBePair(req) {
 		return false
 	}
 	k := r.find(func(k *walk) bool { return k.isRunning(req) && r.expectsHelpers(k, req) })
@@ -241,7 +241,7 @@ func (r *reader) expire(now time.Time, hasExited func(thread int) bool) bool {
 		isUnreported := t.isMixed && len(t.failed) == 0
 		hasEnded := hasExited(thread)
 		isOld := t.walk.hasExpired(now) && now.Sub(t.listedAt) >= lease
-		return isOld && (hasEnded || !t.mayResume()) || hasEnded && !isUnreported
+		return (isOld && (hasEnded || !t.mayResume())) || (hasEnded && !isUnreported)
 	})
 	return len(r.walks)+len(r.traces) == 0
 }
@@ -254,7 +254,7 @@ func (r *reader) allWalks(yield func(*walk) bool) {
 		}
 	}
 	for _, t := range r.traces {
-		if !yield(t.walk) || t.subtree != nil && !yield(t.subtree) {
+		if !yield(t.walk) || (t.subtree != nil && !yield(t.subtree)) {
 			return
 		}
 	}

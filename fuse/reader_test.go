@@ -202,7 +202,7 @@ func (w workload) run(t *testing.T, seed uint64) (failures int) {
 		h.thread = threads[i]
 		isMixed := !versions.has(starts[i], files)
 		failed := h.openFails()
-		if isMixed && !failed || failed && w.pause == 0 && !w.polls && !w.browses {
+		if (isMixed && !failed) || (failed && w.pause == 0 && !w.polls && !w.browses) {
 			t.Errorf("seed %d: the glob of %q finds %s; mixed: %v, failed: %v", seed, starts[i], files, isMixed, failed)
 		}
 		if failed {

@@ -68,7 +68,7 @@ func (t *trace) keepsSnapshot(req opendir) bool {
 // partitions. If the listing is the second of a pair after all, the newest snapshot is harmless as long as it has the same names.
 func (t *trace) isFinishedByHelpers(req opendir) bool {
 	k := t.walk
-	return t.start == k.start && (k.pending == 0 || !k.helpedAt.Before(t.listedAt) && t.listed[t.start].hasSameNames(req.newest.at(t.start)))
+	return t.start == k.start && (k.pending == 0 || (!k.helpedAt.Before(t.listedAt) && t.listed[t.start].hasSameNames(req.newest.at(t.start))))
 }
 
 // mayResume reports whether the thread alone can still complete the traversal.
@@ -86,7 +86,7 @@ func (t *trace) pinnedWalk(req opendir) *walk {
 	case isLate:
 	case !t.isUnpinned && !t.walk.hasExpired(req.now):
 		return t.walk
-	case k != nil && (k.contains(req) || req.dir == k.start && !k.isIdle(req)):
+	case k != nil && (k.contains(req) || (req.dir == k.start && !k.isIdle(req))):
 		return k
 	}
 	return nil
@@ -99,7 +99,7 @@ func (t *trace) expects(dir string) bool {
 	}
 	parent, name := splitDir(dir)
 	if _, isListed := t.listed[parent]; isListed {
-		return t.contains(dir) || parent == t.start && t.oldStart != nil && t.oldStart.get(name).ok()
+		return t.contains(dir) || (parent == t.start && t.oldStart != nil && t.oldStart.get(name).ok())
 	}
 	return !t.skipped[dir] && t.walk.snapshot.at(dir) != nil
 }
@@ -125,7 +125,7 @@ func (t *trace) add(req opendir, snapshot *folder, k *walk) {
 		t.subtree = nil
 	}
 	isRepeat := t.isRepeat(req)
-	t.isDoubled = isRepeat || t.isDoubled && !t.mayRepeat
+	t.isDoubled = isRepeat || (t.isDoubled && !t.mayRepeat)
 	t.mayRepeat = !isRepeat
 	t.last = req.dir
 	t.listedAt = req.now
@@ -136,7 +136,7 @@ func (t *trace) add(req opendir, snapshot *folder, k *walk) {
 	}
 
 	t.store(req.dir, snapshot)
-	isComplete := t.pending == 0 || isRepeat && t.oldStart != nil && t.pending+t.oldStart.subdirectories() == t.listed[t.start].subdirectories()
+	isComplete := t.pending == 0 || (isRepeat && t.oldStart != nil && t.pending+t.oldStart.subdirectories() == t.listed[t.start].subdirectories())
 	t.isMixed = isComplete && len(t.sources) > 1 && !slices.ContainsFunc(t.sources, t.matches)
 }
 

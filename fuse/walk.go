@@ -60,7 +60,7 @@ func (k *walk) serve(req opendir) {
 	}
 
 	hasFiles := l.folder != nil && l.folder.hasParts()
-	k.isLasting = k.isLasting || hasFiles && req.thread == k.owner && req.now.Sub(k.begun) < descentTime
+	k.isLasting = k.isLasting || (hasFiles && req.thread == k.owner && req.now.Sub(k.begun) < descentTime)
 	if k.isHelper(req.thread) {
 		l.toHelpers++
 		k.hasHelpers = true

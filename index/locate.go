@@ -166,7 +166,7 @@ const maxLookupKeys = 1024
 // ProbeLookup evaluates an equality or IN comparison with a Bloom filter, which may be nil, and a lookup index. It returns nil if
 // they cannot evaluate the comparison.
 func ProbeLookup(leaf *Pred, filter *Bloom, locator *Locator) (Probe, error) {
-	if leaf.Op != Eq && leaf.Op != In || len(leaf.Keys) > maxLookupKeys {
+	if (leaf.Op != Eq && leaf.Op != In) || len(leaf.Keys) > maxLookupKeys {
 		return nil, nil
 	}
 

@@ -52,7 +52,7 @@ func checkPostings(t *testing.T, x *TextIndex, block int, tokens [][]string, pre
 	for row, all := range tokens {
 		want := uint64(0)
 		for _, token := range all {
-			if accept == nil && token == prefix || accept != nil && strings.HasPrefix(token, prefix) && accept([]byte(token)) {
+			if (accept == nil && token == prefix) || (accept != nil && strings.HasPrefix(token, prefix) && accept([]byte(token))) {
 				want++
 			}
 		}

@@ -124,7 +124,7 @@ func negate(o outcomes) outcomes {
 func both(a, b outcomes) outcomes {
 	out := a & b & canTrue
 	out |= (a | b) & canFalse
-	if a&canNull != 0 && b&(canNull|canTrue) != 0 || b&canNull != 0 && a&(canNull|canTrue) != 0 {
+	if (a&canNull != 0 && b&(canNull|canTrue) != 0) || (b&canNull != 0 && a&(canNull|canTrue) != 0) {
 		out |= canNull
 	}
 	if a == 0 || b == 0 {

@@ -131,7 +131,7 @@ func TestPruneAgreesWithRows(t *testing.T) {
 				kept++
 			}
 		}
-		if verdict == None && kept > 0 || verdict == All && kept < len(rows) {
+		if (verdict == None && kept > 0) || (verdict == All && kept < len(rows)) {
 			t.Fatalf("got %s where %d of %d rows match", verdict.str(), kept, len(rows))
 		}
 	})

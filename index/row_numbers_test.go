@@ -32,7 +32,7 @@ func TestRowsSince(t *testing.T) {
 		{rows(1), nil, nil, false},
 	} {
 		got, ok, err := c.now.Since(c.before)
-		if err != nil || ok != c.ok || ok && !slices.Equal(got.ToArray(), c.want) {
+		if err != nil || ok != c.ok || (ok && !slices.Equal(got.ToArray(), c.want)) {
 			t.Errorf("%v since %v: %v, %v, %v; want %v, %v", c.now, c.before, got, ok, err, c.want, c.ok)
 		}
 	}

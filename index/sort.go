@@ -148,7 +148,7 @@ func adaptiveSort(keys []uint64) []int32 {
 		rows = rows[:last]
 	}
 
-	isBefore := func(a, b int32) bool { return keys[a] < keys[b] || keys[a] == keys[b] && a < b }
+	isBefore := func(a, b int32) bool { return keys[a] < keys[b] || (keys[a] == keys[b] && a < b) }
 	slices.SortFunc(removed, func(a, b int32) int { return cmp.Or(cmp.Compare(keys[a], keys[b]), cmp.Compare(a, b)) })
 	kept := len(rows)
 	rows = rows[:len(keys)]

@@ -158,7 +158,7 @@ func (w *termWalk) next(whole bool) error {
 	switch {
 	case n <= 0 || m <= 0:
 		return fmt.Errorf("an index term has invalid prefix or suffix lengths")
-	case shared > uint64(len(w.term)) || whole && shared > 0:
+	case shared > uint64(len(w.term)) || (whole && shared > 0):
 		return fmt.Errorf("a shared prefix of %d bytes exceeds the previous term of %d bytes", shared, len(w.term))
 	case size > uint64(len(w.rest)-n-m) || shared+size > maxTerm:
 		return fmt.Errorf("truncated index term: %d bytes expected, but only %d left", size, len(w.rest)-n-m)

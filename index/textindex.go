@@ -134,7 +134,7 @@ func (x *TextIndex) posting(p textPage, i int) (t PostingList, err error) {
 	c := cursor{b: p.data[from:to]}
 	t.repeats = c.packed(int(t.count), uint(p.widths.at(i)))
 	t.data = c.b
-	if c.err != nil || !t.isBitmap && len(t.data) != packedBytes(int(t.count), x.width) {
+	if c.err != nil || (!t.isBitmap && len(t.data) != packedBytes(int(t.count), x.width)) {
 		return t, fmt.Errorf("invalid posting list: %d bytes for %d rows", to-from, t.count)
 	}
 
@@ -147,7 +147,7 @@ func (x *TextIndex) list(t PostingList) (someRows, error) {
 	ids := packedUints{t.data, x.width}
 	for i := range out {
 		id := ids.at(i)
-		if id >= uint64(x.rows) || i > 0 && uint32(id) <= out[i-1] {
+		if id >= uint64(x.rows) || (i > 0 && uint32(id) <= out[i-1]) {
 			return nil, fmt.Errorf("invalid posting list: row %d is out of order, or not below %d", id, x.rows)
 		}
 		out[i] = uint32(id)

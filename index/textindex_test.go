@@ -130,7 +130,7 @@ func checkToken(t *testing.T, s *segment, x *TextIndex, token string, want []int
 	for b := range s.blocks() {
 		var m Mask
 		found, err := p.Block(b, &m)
-		if err != nil || found != NoRow && found != Exact {
+		if err != nil || (found != NoRow && found != Exact) {
 			t.Fatalf("%q: block %d: found %d, %v", token, b, found, err)
 		}
 		for i := range BlockRows {

@@ -334,7 +334,7 @@ func checkFound(t *testing.T, p *Pred, s *segment, counts *[5]int) {
 			case Candidates:
 				bad = got&canTrue != 0 && !m.Has(i)
 			case Exact:
-				bad = m.Has(i) && got != canTrue || !m.Has(i) && got&canTrue != 0
+				bad = (m.Has(i) && got != canTrue) || (!m.Has(i) && got&canTrue != 0)
 			}
 			if bad {
 				t.Fatalf("%s: block %d row %d is %03b, found %d, in mask %v", text(p), b, i, got, found, m.Has(i))
@@ -468,7 +468,7 @@ func TestZoneOfValues(t *testing.T) {
 				t.Errorf("column %d, %d rows: got %s; want %s", i, block.Len(), got, want)
 			}
 			for row, code := range scratch.codes[:block.Len()] {
-				if block.IsNull(row) != (int(code) == v.coder.null) || block.IsValid(row) && v.coder.keys != nil && string(v.coder.keys[code]) != string(keyAt(nil, block, row)) {
+				if block.IsNull(row) != (int(code) == v.coder.null) || (block.IsValid(row) && v.coder.keys != nil && string(v.coder.keys[code]) != string(keyAt(nil, block, row))) {
 					t.Fatalf("column %d: row %d has code %d", i, row, code)
 				}
 			}

@@ -67,7 +67,7 @@ func (c *ValuesCheck) listed(i int, arr arrow.Array, m *Mask) error {
 			if row < arr.Len() && !isNull && !wantNull {
 				key = AppendKey(key[:0], arr, row)
 			}
-			if row >= arr.Len() || isNull != wantNull || !isNull && !bytes.Equal(key, c.keys[i]) {
+			if row >= arr.Len() || isNull != wantNull || (!isNull && !bytes.Equal(key, c.keys[i])) {
 				return fmt.Errorf("the value directory wrongly lists value %d in row %d of block %d", i, row, c.block)
 			}
 		}

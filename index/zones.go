@@ -155,7 +155,7 @@ func (p *zoneParser) word(w string) bool {
 
 func (p *zoneParser) number() int64 {
 	n := 0
-	for n < len(p.b) && (p.b[n] == '-' || '0' <= p.b[n] && p.b[n] <= '9') {
+	for n < len(p.b) && (p.b[n] == '-' || ('0' <= p.b[n] && p.b[n] <= '9')) {
 		n++
 	}
 	v, err := strconv.ParseInt(string(p.b[:n]), 10, 64)

@@ -42,7 +42,7 @@ func TestZonesJSON(t *testing.T) {
 			t.Fatalf("got %s, %v; want %s", text, err, want)
 		}
 		parsed, ok := parseZones(text)
-		if !ok || len(parsed) != len(zones) || len(zones) > 0 && !reflect.DeepEqual(parsed, zones) {
+		if !ok || len(parsed) != len(zones) || (len(zones) > 0 && !reflect.DeepEqual(parsed, zones)) {
 			t.Fatalf("%s: got %v, %v; want %v", text, parsed, ok, zones)
 		}
 	}

@@ -70,7 +70,7 @@ func (t *Topology) best(shards []int, l limits, before func(a, b int) bool) int 
 			continue
 		}
 		over := t.overWith(shards, d, l)
-		if best == none || over < bestOver || over == bestOver && before(d, best) {
+		if best == none || over < bestOver || (over == bestOver && before(d, best)) {
 			best = d
 			bestOver = over
 		}

@@ -65,7 +65,7 @@ func (m decoded) Size() int64                             { return m.d.stripe.Si
 //
 // Copies have no checksums of blocks, so the caller must verify what is read from them.
 func (d *Decoder) ReadAt(ctx context.Context, slot int, p []byte, off int64) (int, error) {
-	if slot < 0 || slot >= d.stripe.Scheme.Data && !d.stripe.Scheme.Copies() {
+	if slot < 0 || (slot >= d.stripe.Scheme.Data && !d.stripe.Scheme.Copies()) {
 		panic("BUG: range of a parity shard")
 	}
 	if off < 0 {

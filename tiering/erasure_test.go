@@ -130,7 +130,7 @@ func (e encoded) checkRange(t *testing.T, d *Decoder, slot int) {
 	p := make([]byte, rand.IntN(size+10))
 	n, err := d.ReadAt(t.Context(), slot, p, int64(off))
 	want := e.files[slot][min(off, size):min(off+len(p), size)]
-	if wantErr := len(want) < len(p); (err != nil) != wantErr || wantErr && err != io.EOF {
+	if wantErr := len(want) < len(p); (err != nil) != wantErr || (wantErr && err != io.EOF) {
 		t.Fatalf("%v: slot %d of %d bytes, %d at %d: got %v", e.Scheme, slot, size, len(p), off, err)
 	}
 	if !bytes.Equal(p[:n], want) {

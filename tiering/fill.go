@@ -32,7 +32,7 @@ func (w Watermarks) Next(had Fill, percent float64) Fill {
 	level := FillOpen
 	for i, mark := range w {
 		at := Fill(i) + 1
-		if mark > 0 && (percent >= mark || at <= had && percent >= mark-fillHysteresis) {
+		if mark > 0 && (percent >= mark || (at <= had && percent >= mark-fillHysteresis)) {
 			level = at
 		}
 	}

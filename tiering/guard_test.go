@@ -107,7 +107,7 @@ func TestGuardReturns(t *testing.T) {
 				t.Errorf("%s is back: %v", op, err)
 			}
 			there, _ := d.disk.Has("a") // its rename was only late
-			if err := d.put("a"); there != errors.Is(err, fs.ErrExist) || !there && err != nil {
+			if err := d.put("a"); there != errors.Is(err, fs.ErrExist) || (!there && err != nil) {
 				t.Errorf("%s is back: the same shard again, which is there: %v: %v", op, there, err)
 			}
 			time.Sleep(StallRecovery)

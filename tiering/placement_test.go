@@ -546,7 +546,7 @@ func TestPlaceProperties(t *testing.T) {
 		}
 		g := Group{ID: rapid.Uint64().Draw(t, "id"), Scheme: rapid.SampledFrom(shipped).Draw(t, "scheme")}
 		g.Slots, err = top.AssignDisks(g)
-		if few := len(disks) < g.Scheme.Width(); few != errors.Is(err, ErrTooFewDisks) || !few && err != nil {
+		if few := len(disks) < g.Scheme.Width(); few != errors.Is(err, ErrTooFewDisks) || (!few && err != nil) {
 			t.Fatalf("%d disks for %v: got %v", len(disks), g.Scheme, err)
 		}
 		if err != nil {

@@ -180,7 +180,7 @@ func (b *balance) emptier(g Group) func(x, y int) bool {
 	return func(x, y int) bool {
 		fx := with(x)
 		fy := with(y)
-		return fx < fy || fx == fy && b.score(g.ID, x) < b.score(g.ID, y)
+		return fx < fy || (fx == fy && b.score(g.ID, x) < b.score(g.ID, y))
 	}
 }
 

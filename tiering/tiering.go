@@ -107,7 +107,7 @@ func checkName(name string) error {
 	ok := name != "" && len(name) <= 255 && name[0] != '.'
 	for i := 0; ok && i < len(name); i++ {
 		c := name[i]
-		ok = 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '_' || c == '.'
+		ok = ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || c == '-' || c == '_' || c == '.'
 	}
 	if !ok {
 		return fmt.Errorf("shard name %.80q: expected 1 to 255 characters from a-z, A-Z, 0-9, '-', '_' and '.', without a leading dot", name)

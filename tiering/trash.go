@@ -195,7 +195,7 @@ func (m *Disk) EmptyTrashAt(level Fill) (emptied int, err error) {
 	err = m.EmptyTrash(func(uint64) bool { // in the order of indexes
 		s, err := m.Space()
 		pressed = errors.Join(pressed, err)
-		if pressed != nil || m.Fill() < level && s.Free >= s.Reserve {
+		if pressed != nil || (m.Fill() < level && s.Free >= s.Reserve) {
 			return false
 		}
 		emptied++

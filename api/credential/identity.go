@@ -71,7 +71,7 @@ func IsName(text string) bool {
 }
 
 func isAlphanumeric(r rune) bool {
-	return '0' <= r && r <= '9' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z'
+	return ('0' <= r && r <= '9') || ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z')
 }
 
 // NameRule describes valid client and node names, for error hints.

@@ -41,7 +41,7 @@ func Check(q *Query) error {
 	if q.Table == "" {
 		return fmt.Errorf("the query names no table")
 	}
-	if q.Limit != nil && *q.Limit < 0 || q.Offset < 0 {
+	if (q.Limit != nil && *q.Limit < 0) || q.Offset < 0 {
 		return fmt.Errorf("LIMIT and OFFSET must not be negative")
 	}
 	if q.Take != nil && len(q.Segments) == 0 {
@@ -117,7 +117,7 @@ func (c *checker) check(e *Expr, depth int) {
 
 func (c *checker) checkNode(e *Expr) {
 	least, most := arity(e)
-	if n := len(e.Args); n < least || n > most || e.Op == Case && n%2 == 0 {
+	if n := len(e.Args); n < least || n > most || (e.Op == Case && n%2 == 0) {
 		c.fail("operator %q cannot have %d operands", e.Op, n)
 	}
 	switch e.Op {

@@ -151,7 +151,7 @@ func quoteName(s string) string {
 		return `"` + s + `"`
 	}
 	for i, r := range s {
-		letter := r == '_' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
+		letter := r == '_' || (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
 		if !letter && (i == 0 || r < '0' || r > '9') {
 			return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
 		}

@@ -100,7 +100,7 @@ func convertsNumber(from, to arrow.DataType) Exactness {
 		return someUnless(bitsOf(from) <= mantissaBits(to))
 	case to.ID() == arrow.DECIMAL128:
 		d := to.(*arrow.Decimal128Type)
-		if d.Scale < scale || from.ID() == arrow.DECIMAL128 && d.Precision < digits+scale {
+		if d.Scale < scale || (from.ID() == arrow.DECIMAL128 && d.Precision < digits+scale) {
 			return NoValues
 		}
 		return someUnless(d.Precision-d.Scale >= digits)

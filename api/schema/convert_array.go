@@ -226,7 +226,7 @@ func putTime(a arrow.Array, b array.Builder, to arrow.DataType) func(i int) bool
 // strings: the int32 5 becomes the decimal(12,2) 5.00, and then "5.00". A struct field that is dropped and added again is null.
 func ConvertThrough(mem memory.Allocator, a arrow.Array, types []arrow.DataType) (arrow.Array, error) {
 	last := types[len(types)-1]
-	if arrow.TypeEqual(a.DataType(), last) && !arrow.IsNested(last.ID()) || Widens(a.DataType(), last) {
+	if (arrow.TypeEqual(a.DataType(), last) && !arrow.IsNested(last.ID())) || Widens(a.DataType(), last) {
 		return WidenArray(mem, a, last)
 	}
 	for _, t := range types {

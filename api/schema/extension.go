@@ -43,5 +43,5 @@ func HoldsExtension(t arrow.DataType) bool {
 // holds reports whether is returns true for t or for a type within it.
 func holds(t arrow.DataType, is func(arrow.DataType) bool) bool {
 	nested, ok := t.(arrow.NestedType)
-	return is(t) || ok && slices.ContainsFunc(nested.Fields(), func(f arrow.Field) bool { return holds(f.Type, is) })
+	return is(t) || (ok && slices.ContainsFunc(nested.Fields(), func(f arrow.Field) bool { return holds(f.Type, is) }))
 }

@@ -36,7 +36,7 @@ func TestParseInterval(t *testing.T) {
 		"": "", "1": "", "1.5 days": "", "1e3 days": "", "1/2 hours": "", "1 fortnight": "", "00:60:00": "", "00:-1:00": "", "2147483648 days": "", "2562048 hours": "",
 	} {
 		v, ok := schema.ParseInterval(text)
-		if got := string(schema.AppendInterval(nil, int64(v.Months), int64(v.Days), v.Nanoseconds)); ok != (want != "") || ok && got != want {
+		if got := string(schema.AppendInterval(nil, int64(v.Months), int64(v.Days), v.Nanoseconds)); ok != (want != "") || (ok && got != want) {
 			t.Errorf("ParseInterval(%q): got %s, %v; want %q", text, got, ok, want)
 		}
 	}
@@ -64,7 +64,7 @@ func TestResultsKeepTypes(t *testing.T) {
 		}
 		for _, a := range []arrow.Array{in, result} {
 			stored, err := schema.Canonicalize(mem, a)
-			if err != nil || schema.TypeText(stored.DataType()) != c.text || c.values != "" && stored.String() != c.values {
+			if err != nil || schema.TypeText(stored.DataType()) != c.text || (c.values != "" && stored.String() != c.values) {
 				t.Errorf("Canonicalize(%s): got %v, %v; want %s of type %s", c.typ, stored, err, c.values, c.text)
 			}
 			if limit := schema.PlainBytes(a, 1<<20); limit < schema.Bytes(stored) {

@@ -14,7 +14,7 @@ type Mask []byte
 
 // Check returns an error if m is not a valid mask for the given row count.
 func (m Mask) Check(rows int) error {
-	if len(m) != (rows+7)/8 || rows%8 != 0 && m[len(m)-1]>>(rows%8) != 0 {
+	if len(m) != (rows+7)/8 || (rows%8 != 0 && m[len(m)-1]>>(rows%8) != 0) {
 		return fmt.Errorf("a row selection mask of %d bytes does not fit %d rows", len(m), rows)
 	}
 	return nil

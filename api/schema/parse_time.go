@@ -71,7 +71,7 @@ func ParseTimestamp(b []byte, syntax TimeSyntax) (t Timestamp, err error) {
 	t.Clock = clock
 	t.Zoned = len(rest) > 0
 	hasSeconds := len(b)-len(rest) > len("15:04")
-	short := sep == 't' || sep == 'T' && (spaces > 0 || !hasSeconds) || t.Zoned && !hasSeconds
+	short := sep == 't' || (sep == 'T' && (spaces > 0 || !hasSeconds)) || (t.Zoned && !hasSeconds)
 	if syntax.rejects(shortForms, short) || syntax.rejects(looseForms, spaces > 0) {
 		return t, ErrTimeSyntax
 	}
@@ -134,7 +134,7 @@ func takeDate(b []byte, syntax TimeSyntax) (days int64, rest []byte, err error) 
 	}
 	n := leadingDigits(b)
 	year := numberOf(b[:n])
-	if n < 4 || n > 12 || n > 4 && b[0] == '0' || negative && year == 0 || syntax.rejects(fileForms, negative || n > 4) {
+	if n < 4 || n > 12 || (n > 4 && b[0] == '0') || (negative && year == 0) || syntax.rejects(fileForms, negative || n > 4) {
 		return 0, nil, ErrTimeSyntax
 	}
 	if negative {
@@ -205,7 +205,7 @@ func takeClock(b []byte, syntax TimeSyntax) (c Clock, rest []byte, err error) {
 	}
 
 	b = afterSeconds
-	if len(b) == 0 || b[0] != '.' && b[0] != ',' {
+	if len(b) == 0 || (b[0] != '.' && b[0] != ',') {
 		return c, b, nil
 	}
 	n = leadingDigits(b[1:])
@@ -223,7 +223,7 @@ func takeClock(b []byte, syntax TimeSyntax) (c Clock, rest []byte, err error) {
 func parseOffset(b []byte, syntax TimeSyntax, afterSeconds bool) (int64, error) {
 	b, spaces := takeSpaces(b)
 	if len(b) == 0 || syntax.rejects(shortForms, spaces > 0) || syntax.rejects(looseForms, spaces > 1) ||
-		syntax.rejects(fileForms, b[0] == 'z' || spaces > 0 && !afterSeconds) {
+		syntax.rejects(fileForms, b[0] == 'z' || (spaces > 0 && !afterSeconds)) {
 		return 0, ErrTimeSyntax
 	}
 	if len(b) == 1 && (b[0] == 'Z' || b[0] == 'z') {
@@ -232,7 +232,7 @@ func parseOffset(b []byte, syntax TimeSyntax, afterSeconds bool) (int64, error) 
 
 	hours, rest, ok := takePair(b, b[0])
 	digits, colon := bytes.CutPrefix(rest, []byte{':'})
-	if !ok || b[0] != '+' && b[0] != '-' || len(digits) != 0 && len(digits) != 2 || leadingDigits(digits) != len(digits) {
+	if !ok || (b[0] != '+' && b[0] != '-') || (len(digits) != 0 && len(digits) != 2) || leadingDigits(digits) != len(digits) {
 		return 0, ErrTimeSyntax
 	}
 	full := colon && len(digits) == 2

@@ -32,7 +32,7 @@ func TestParseTimestamp(t *testing.T) {
 		for i, syntax := range []TimeSyntax{AsOfSyntax, LiteralSyntax, FileSyntax} {
 			ts, err := ParseTimestamp([]byte(c.text), syntax)
 			got := time.Unix(ts.Unix(), ts.Clock.Nanos).UTC().Format(time.RFC3339Nano)
-			if accept := c.syntaxes[i] != '-'; accept != (err == nil) || accept && got != c.want {
+			if accept := c.syntaxes[i] != '-'; accept != (err == nil) || (accept && got != c.want) {
 				t.Errorf("%q in syntax %d: %s, %v; want %q in %s", c.text, i, got, err, c.want, c.syntaxes)
 			}
 		}

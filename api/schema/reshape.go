@@ -86,7 +86,7 @@ func alterStruct(fields []arrow.Field, path []string, name string) (_ arrow.Data
 		err = errors.New("it is the only field of its struct")
 	case name == "":
 		fields = slices.Delete(fields, i, i+1)
-	case name == fields[i].Name || named(name) >= 0 && named(name) != i:
+	case name == fields[i].Name || (named(name) >= 0 && named(name) != i):
 		err = fmt.Errorf("the struct already has a field %q", name)
 	default:
 		fields[i].Name = name

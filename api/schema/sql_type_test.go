@@ -44,7 +44,7 @@ func TestSQLValues(t *testing.T) {
 			`{"m": [{"key": "k", "value": [1, null]}]}`, `{"m": [{"key": "k", "value": [1000, null]}]}`},
 	} {
 		got, err := SQLValues(memory.DefaultAllocator, values(test.from, test.value), tokyo)
-		if (err != nil) != (test.wants == "") || err == nil && !array.Equal(got, values(test.to, test.wants)) {
+		if (err != nil) != (test.wants == "") || (err == nil && !array.Equal(got, values(test.to, test.wants))) {
 			t.Errorf("%s of type %s: got %v, %v; want %q of type %s", test.value, test.from, got, err, test.wants, test.to)
 		}
 	}

@@ -85,7 +85,7 @@ func (t *taker) validity(a arrow.Array) (nulls int) {
 	bits := b.Bytes()
 	clear(bits)
 	for i, row := range t.rows {
-		if row < 0 || len(valid) > 0 && !bitutil.BitIsSet(valid, offset+int(row)) {
+		if row < 0 || (len(valid) > 0 && !bitutil.BitIsSet(valid, offset+int(row))) {
 			nulls++
 			continue
 		}

@@ -103,7 +103,7 @@ func (t Transform) check(dt arrow.DataType) error {
 	ok := false
 	switch t.Kind {
 	case Identity:
-		ok = isHashable(dt) && dt.ID() != arrow.FIXED_SIZE_BINARY || dt.ID() == arrow.BOOL || dt.ID() == arrow.FLOAT32 || dt.ID() == arrow.FLOAT64
+		ok = (isHashable(dt) && dt.ID() != arrow.FIXED_SIZE_BINARY) || dt.ID() == arrow.BOOL || dt.ID() == arrow.FLOAT32 || dt.ID() == arrow.FLOAT64
 	case Bucket:
 		ok = isHashable(dt)
 		if t.N > math.MaxInt32 {

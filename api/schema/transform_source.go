@@ -80,7 +80,7 @@ var pathStep = regexp.MustCompile(` *"(?:[^"\\]|\\.|"")*" *|[^."]+`)
 // setSource reads the path to a struct field, or else the name of a column. It reports whether s has it.
 func (t *Transform) setSource(s *Schema, text string) bool {
 	steps := pathStep.FindAllString(text, -1)
-	return strings.Join(steps, ".") == text && t.setSteps(s, steps) || t.setSteps(s, []string{text})
+	return (strings.Join(steps, ".") == text && t.setSteps(s, steps)) || t.setSteps(s, []string{text})
 }
 
 func (t *Transform) setSteps(s *Schema, steps []string) bool {

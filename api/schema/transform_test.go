@@ -109,7 +109,7 @@ func TestTransformOfStructField(t *testing.T) {
 	}
 	s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "s", Type: column}, {ID: 2, Name: "s.a.n", Type: arrow.PrimitiveTypes.Int64}}}
 	for text, want := range map[string]string{`S."A".n`: "s.a.n", `"s.a.n"`: `"s.a.n"`, "bucket(2, s.a.n)": "bucket(2, s.a.n)", "s.a": "", "s.b": "", "s.a.n.x": ""} {
-		if by, err := schema.ParseTransform(s, text); (err != nil) != (want == "") || err == nil && by.Text(s) != want {
+		if by, err := schema.ParseTransform(s, text); (err != nil) != (want == "") || (err == nil && by.Text(s) != want) {
 			t.Errorf("%s: got %s and %v, want %q", text, by.Text(s), err, want)
 		}
 	}

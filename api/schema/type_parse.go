@@ -217,7 +217,7 @@ func (p *typeParser) timestamp(name string, named *arrow.TimestampType) arrow.Da
 	if name == "TIMESTAMP" && !p.takeWords("WITHOUT", "TIME", "ZONE") && p.takeWords("WITH", "TIME", "ZONE") {
 		t.TimeZone = "UTC"
 	}
-	p.extended = p.extended || parameter && t.TimeZone != ""
+	p.extended = p.extended || (parameter && t.TimeZone != "")
 	return t
 }
 
@@ -254,7 +254,7 @@ func (p *typeParser) structType(depth int, open, colon, end string) arrow.DataTy
 	p.want(open)
 
 	var fields []arrow.Field
-	for len(fields) == 0 || p.take(",") && !p.sees(")") {
+	for len(fields) == 0 || (p.take(",") && !p.sees(")")) {
 		name := p.fieldName(colon != "")
 		p.want(colon)
 		fields = append(fields, arrow.Field{Name: name, Type: p.parse(depth + 1)})

@@ -71,7 +71,7 @@ func (s *typeScanner) want(mark string) {
 func (s *typeScanner) word() string {
 	rest := s.rest()
 	n := 0
-	for n < len(rest) && (identRune(rune(rest[n]), n) || rest[n] >= utf8.RuneSelf || n > 0 && rest[n] == '$') {
+	for n < len(rest) && (identRune(rune(rest[n]), n) || rest[n] >= utf8.RuneSelf || (n > 0 && rest[n] == '$')) {
 		n++
 	}
 	s.pos += n

@@ -29,7 +29,7 @@ func TestLoadZone(t *testing.T) {
 		"posix/Europe/Berlin": "", "right/UTC": "", "Local": "", "localtime": "", "Europe//Berlin": "", "Europe": "",
 	} {
 		zone, err := LoadZone(name)
-		if (err != nil) != (want == "") || err == nil && zone.String() != want {
+		if (err != nil) != (want == "") || (err == nil && zone.String() != want) {
 			t.Errorf("%q: got %v, %v; want %q", name, zone, err, want)
 		}
 	}

@@ -185,7 +185,7 @@ func (v *verifier) table(at int, t *table) bool {
 	defer func() { v.depth-- }()
 	for i, s := range t.slots {
 		pos, ok := v.field(at, i)
-		if !ok || pos != 0 && !v.slot(at, i, pos, s) {
+		if !ok || (pos != 0 && !v.slot(at, i, pos, s)) {
 			return false
 		}
 	}

@@ -256,7 +256,7 @@ func (p *Piece) read(data mem.BufferSlice) (err error) {
 	for r.Remaining() > 0 && err == nil {
 		tag, _ := binary.ReadUvarint(r)
 		switch size, invalid := binary.ReadUvarint(r); {
-		case invalid != nil || size > uint64(r.Remaining()) || tag != fieldMetadata<<3|2 && tag != fieldBody<<3|2:
+		case invalid != nil || size > uint64(r.Remaining()) || (tag != fieldMetadata<<3|2 && tag != fieldBody<<3|2):
 			return errors.New("the message is not a piece of content")
 		case tag == fieldMetadata<<3|2:
 			p.Metadata, err = take(r, int(size))

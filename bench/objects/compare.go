@@ -78,7 +78,7 @@ func (c *contender) run(ctx context.Context, s *server) error {
 func (w workload) evaluate(all []*contender, i int) string {
 	var best *contender
 	for _, c := range all[1:] {
-		if c.name == w.versus || w.versus == "" && (best == nil || c.millis[i] < best.millis[i]) {
+		if c.name == w.versus || (w.versus == "" && (best == nil || c.millis[i] < best.millis[i])) {
 			best = c
 		}
 	}

@@ -188,7 +188,7 @@ func (l *Loader) loadAll(ctx context.Context) error {
 	if err := l.evolveAll(ctx); err != nil {
 		return err
 	}
-	if l.opts.Atomic || l.opts.Mode == wire.ModeReplace && len(l.opts.Files) > 1 {
+	if l.opts.Atomic || (l.opts.Mode == wire.ModeReplace && len(l.opts.Files) > 1) {
 		return l.loadTogether(ctx)
 	}
 	for _, path := range l.opts.Files {
@@ -254,7 +254,7 @@ func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) 
 func (l *Loader) withSequenceCheck(next source.Check) source.Check {
 	name := cmp.Or(l.opts.SequenceBy, l.table.Options.SequenceBy)
 	at := l.want.Index(name)
-	if at < 0 || l.opts.MaxRejects == 0 || l.opts.Mode != wire.ModeUpsert && l.opts.Mode != wire.ModeDelete {
+	if at < 0 || l.opts.MaxRejects == 0 || (l.opts.Mode != wire.ModeUpsert && l.opts.Mode != wire.ModeDelete) {
 		return next
 	}
 	reason := fmt.Sprintf("has no value in the sequence column %q", name)
@@ -305,5 +305,5 @@ func (o Options) changes(once client.Once) client.Changes {
 // or a pipe.
 func readOnce(path string) bool {
 	info, err := os.Stat(path)
-	return path == "-" || err == nil && !info.Mode().IsRegular() && !info.IsDir()
+	return path == "-" || (err == nil && !info.Mode().IsRegular() && !info.IsDir())
 }

@@ -40,7 +40,7 @@ func splitCommand(text string) (name, arg string) {
 	name, arg, _ = strings.Cut(text, " ")
 	bare := strings.TrimRight(text, "; ")
 	switch {
-	case strings.HasPrefix(text, `\`) || len(text) > 1 && text[0] == '.' && text[1]|0x20 >= 'a' && text[1]|0x20 <= 'z':
+	case strings.HasPrefix(text, `\`) || (len(text) > 1 && text[0] == '.' && text[1]|0x20 >= 'a' && text[1]|0x20 <= 'z'):
 		return strings.TrimRight(name, ";"), strings.TrimRight(strings.TrimSpace(arg), "; ")
 	case strings.EqualFold(bare, "quit") || strings.EqualFold(bare, "exit") || strings.EqualFold(bare, "help"):
 		return strings.ToLower(bare), ""

@@ -52,7 +52,7 @@ func tokensAt(before string) []syntax.Token {
 
 	tokens := all[len(all)-1].Tokens
 	last := tokens[len(tokens)-1]
-	if last.End() != len(before)+len(letter) || last.Kind != syntax.Word && last.Kind != syntax.Quoted {
+	if last.End() != len(before)+len(letter) || (last.Kind != syntax.Word && last.Kind != syntax.Quoted) {
 		return nil
 	}
 	if n := len(tokens); n > 1 && tokens[n-2].Kind == syntax.Number && tokens[n-2].End() == last.Start() {
@@ -145,7 +145,7 @@ var tableWords = []string{"FROM", "JOIN", "INTO", "TABLE", "VIEW", "UPDATE", "DE
 // wantsTable reports whether a table name is expected after the tokens, as after FROM or a comma in the FROM list.
 func wantsTable(tokens []syntax.Token) bool {
 	last := tokens[len(tokens)-1]
-	if isOneOf(last, tableWords) || last.Is("EXISTS") && len(tokens) > 1 && tokens[len(tokens)-2].Is("IF") {
+	if isOneOf(last, tableWords) || (last.Is("EXISTS") && len(tokens) > 1 && tokens[len(tokens)-2].Is("IF")) {
 		return true
 	}
 	if !last.IsSymbol(",") {
@@ -182,7 +182,7 @@ type named struct {
 // tablesOf returns the tables that a statement names.
 func (n names) tablesOf(tokens []syntax.Token) (all []named) {
 	for i := range tokens {
-		if i == 0 || !isOneOf(tokens[i-1], tableWords) && !(tokens[i-1].IsSymbol(",") && wantsTable(tokens[:i])) {
+		if i == 0 || (!isOneOf(tokens[i-1], tableWords) && !(tokens[i-1].IsSymbol(",") && wantsTable(tokens[:i]))) {
 			continue
 		}
 

@@ -171,7 +171,7 @@ func (r *result) keep(batches iter.Seq2[arrow.RecordBatch, error], only bool) it
 					batch = kept
 				}
 			}
-			if !yield(batch, err) || only && r.more {
+			if !yield(batch, err) || (only && r.more) {
 				return
 			}
 		}

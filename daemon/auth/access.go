@@ -59,7 +59,7 @@ func (s State) WithToken(now time.Time, t AccessToken) (State, error) {
 	}
 	s = s.Pruned(now)
 	for _, other := range s.Tokens {
-		if other.ID == t.ID || other.Name == t.Name && !expired(other.Expires, now) {
+		if other.ID == t.ID || (other.Name == t.Name && !expired(other.Expires, now)) {
 			return s, fault.Errorf(fault.Conflict, "a token %s already exists", other.Name).WithHint("tarn token revoke %s, or use another name", other.Name)
 		}
 	}

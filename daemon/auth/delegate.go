@@ -110,10 +110,10 @@ func AsLocalClient(ctx context.Context) context.Context {
 func (s State) CheckOwner(now time.Time, name string, role Role) error {
 	isValid := role != Writer
 	for _, t := range s.Tokens {
-		isValid = isValid || t.Name == name && t.Role == role && !expired(t.Expires, now)
+		isValid = isValid || (t.Name == name && t.Role == role && !expired(t.Expires, now))
 	}
 	for _, c := range s.Certificates {
-		isValid = isValid || c.Name == name && c.Role == role && !c.Revoked && !expired(c.Expires, now)
+		isValid = isValid || (c.Name == name && c.Role == role && !c.Revoked && !expired(c.Expires, now))
 	}
 	if isValid {
 		return nil

@@ -68,7 +68,7 @@ func NewLoginToken(now time.Time, random io.Reader, user Role, life time.Duratio
 // WithLogin returns s with a new or extended login token. All login tokens of a user have the user's name.
 func (s State) WithLogin(now time.Time, t AccessToken) (State, error) {
 	old, isExtended := s.Tokens[t.ID]
-	if !t.Login || !t.Role.IsUser() || t.Expires.IsZero() || isExtended && !slices.Equal(old.Hash, t.Hash) {
+	if !t.Login || !t.Role.IsUser() || t.Expires.IsZero() || (isExtended && !slices.Equal(old.Hash, t.Hash)) {
 		return s, fault.Errorf(fault.InvalidArgument, "the login token is invalid")
 	}
 	s.Tokens = with(s.Tokens, t.ID, t)

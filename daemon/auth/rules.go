@@ -101,10 +101,10 @@ func allow(p Principal, least Role, byGrants bool, operation string) error {
 	if least == "" {
 		return fault.Errorf(fault.PermissionDenied, "there is no permission for %s", credential.Quote(operation))
 	}
-	if p.Role.May(least) || operation == doAction && p.Role.IsGateway() {
+	if p.Role.May(least) || (operation == doAction && p.Role.IsGateway()) {
 		return nil
 	}
-	if p.As.IsUser() && byGrants && (least == Reader || least == Writer && p.Via != ViaGateway && p.Via != ViaView) {
+	if p.As.IsUser() && byGrants && (least == Reader || (least == Writer && p.Via != ViaGateway && p.Via != ViaView)) {
 		return nil
 	}
 	if least == Writer && p.Via == ViaGateway && !p.GatewayWrites {

@@ -83,7 +83,7 @@ func (s State) AccessKey(now time.Time, caller Principal, idOrName string) (wire
 	}
 
 	for _, t := range s.Tokens {
-		if t.ID != idOrName && t.Name != idOrName || expired(t.Expires, now) {
+		if (t.ID != idOrName && t.Name != idOrName) || expired(t.Expires, now) {
 			continue
 		}
 		if refused := s.user(now, t.ID).Refusal; refused != "" {

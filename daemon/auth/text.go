@@ -85,7 +85,7 @@ func (k tokenKind) noun() string {
 	return noun
 }
 
-func notALetter(r rune) bool { return !(r >= 'a' && r <= 'z' || r >= '2' && r <= '7') }
+func notALetter(r rune) bool { return !((r >= 'a' && r <= 'z') || (r >= '2' && r <= '7')) }
 
 func (k tokenKind) bad(format string, args ...any) error {
 	return fault.Errorf(fault.InvalidArgument, "the %s %s", k.noun(), fmt.Sprintf(format, args...)).WithHint("copy the complete token again, or create a new one")

@@ -38,7 +38,7 @@ func (s *State) WithPlacement(newer *State, stripes []NewStripe) *State {
 	for _, st := range stripes {
 		now, exists := newer.Topology.groups.Get(st.Group)
 		old, isKnown := top.groups.Get(st.Group)
-		if !exists || isKnown && slices.Equal(old.Slots, now.Slots) {
+		if !exists || (isKnown && slices.Equal(old.Slots, now.Slots)) {
 			continue
 		}
 		g := &group{Group: now.Group}

@@ -55,7 +55,7 @@ func (s *State) record(c Change, before *State, r Result) {
 // isInternal reports whether an entry is about a temporary object, or about the stored form of a system table. A clone is not,
 // because its source may be permanent.
 func isInternal(e audit.Entry) bool {
-	if !wire.IsTemporary(e.Object) && !wire.IsSystemTable(e.Object) || e.Change == "table rights" || e.Change == "table clone" {
+	if (!wire.IsTemporary(e.Object) && !wire.IsSystemTable(e.Object)) || e.Change == "table rights" || e.Change == "table clone" {
 		return false
 	}
 	subject, _, _ := strings.Cut(e.Change, " ")

@@ -198,7 +198,7 @@ func (t *table) checkBucketCommit(c *CommitSegments) error {
 // checkBucketDrop rejects the drop of a bucket with objects if it has object lock, or if it must be empty.
 func (s *State) checkBucketDrop(t *table, ifEmpty bool) error {
 	versions, ok := s.findTable(t.name + wire.VersionsSuffix)
-	if t.options.Bucket == nil || t.newest.Commit.TotalRows == 0 && (!ok || versions.newest.Commit.TotalRows == 0) {
+	if t.options.Bucket == nil || (t.newest.Commit.TotalRows == 0 && (!ok || versions.newest.Commit.TotalRows == 0)) {
 		return nil
 	}
 	if ifEmpty || t.options.Bucket.ObjectLock != nil {

@@ -162,7 +162,7 @@ func CommitsAfter(history []Commit, v Version) iter.Seq[[]Commit] {
 
 // ChangesRows reports whether a version may have other rows than the previous version.
 func (c Commit) ChangesRows() bool {
-	return c.Operation == OperationRollback || c.Operation != OperationMerge && c.Rows+c.Deleted > 0
+	return c.Operation == OperationRollback || (c.Operation != OperationMerge && c.Rows+c.Deleted > 0)
 }
 
 // Difference returns the rows that consecutive versions of a table have added and removed, with the columns of t, its newest version. Both

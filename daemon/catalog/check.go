@@ -39,14 +39,14 @@ func (s *State) checkEntries(t *table) (files int, _ error) {
 	var last *Segment
 	for seg := range t.all.All() {
 		again := last != nil && last.ID == seg.ID
-		if last != nil && compareSegments(last, seg) >= 0 || again && (last.Removed == 0 || last.Removed > seg.Since()) {
+		if (last != nil && compareSegments(last, seg) >= 0) || (again && (last.Removed == 0 || last.Removed > seg.Since())) {
 			return 0, fmt.Errorf("segment %s is out of order after segment %s", seg.ID, last.ID)
 		}
 		if ref, _ := s.TableStore.segments.Get(seg.ID); !t.fits(seg) || ref.added != seg.Added {
 			return 0, fmt.Errorf("segment %s does not match its table", seg.ID)
 		}
 		for _, id := range seg.Files() {
-			if _, onDisks := s.Topology.Locate(id); !onDisks && !seg.IsArchived() || !slices.Contains(s.TableStore.tablesOf(id), t.id) {
+			if _, onDisks := s.Topology.Locate(id); (!onDisks && !seg.IsArchived()) || !slices.Contains(s.TableStore.tablesOf(id), t.id) {
 				return 0, fmt.Errorf("file %s is in no stripe, or is not referenced", id)
 			}
 		}
@@ -63,9 +63,9 @@ func (s *State) checkEntries(t *table) (files int, _ error) {
 func (t *table) fits(s *Segment) bool {
 	switch newest := t.newest.Version; {
 	case s.Added < 1 || s.Added > newest,
-		s.From != 0 && s.From <= s.Added || s.From > newest,
+		(s.From != 0 && s.From <= s.Added) || s.From > newest,
 		s.Removed != 0 && (s.Removed <= s.Since() || s.Removed > newest),
-		s.Deleted != nil && (s.Deleted.Version < s.Added || s.Deleted.Version > s.Since() || s.Deleted.File == 0 && !s.IsArchived()),
+		s.Deleted != nil && (s.Deleted.Version < s.Added || s.Deleted.Version > s.Since() || (s.Deleted.File == 0 && !s.IsArchived())),
 		s.Deleted != nil && (s.Deleted.Rows < 1 || s.Deleted.Rows > s.Rows):
 		return false
 	}
@@ -139,7 +139,7 @@ func (s *State) isValid(st *Stripe, live int, retired map[SegmentID]bool) bool {
 		}
 		live -= btoi(s.TableStore.IsReferenced(m.Segment) || retired[m.Segment])
 	}
-	return live == 0 && (len(st.Parity) == g.Scheme.Parity || g.Scheme.Copies() && len(st.Parity) == 0)
+	return live == 0 && (len(st.Parity) == g.Scheme.Parity || (g.Scheme.Copies() && len(st.Parity) == 0))
 }
 
 // hasValidShards reports whether the missing, moving and quarantined shards of a live stripe are possible in its placement group.

@@ -105,7 +105,7 @@ func (c *CommitSegments) kind() kind {
 }
 
 func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
-	if r.Table == nil || c.Operation == OperationMerge || (wire.IsFeed(r.Table.Name) || wire.IsChunks(r.Table.Name) || strings.HasSuffix(r.Table.Name, wire.StateSuffix)) && c.Restore == nil {
+	if r.Table == nil || c.Operation == OperationMerge || ((wire.IsFeed(r.Table.Name) || wire.IsChunks(r.Table.Name) || strings.HasSuffix(r.Table.Name, wire.StateSuffix)) && c.Restore == nil) {
 		return audit.Entry{}
 	}
 	commit := r.Table.Commit
@@ -189,7 +189,7 @@ func (c *CommitSegments) check() error {
 	if err := CheckText("transaction id", c.Txn, MaxIDBytes); err != nil {
 		return err
 	}
-	if len(c.Content) > MaxIDBytes || c.Content != "" && c.Key == "" {
+	if len(c.Content) > MaxIDBytes || (c.Content != "" && c.Key == "") {
 		return fault.Errorf(fault.InvalidArgument, "the content hash has more than %d bytes, or the commit has no idempotency key", MaxIDBytes)
 	}
 	if len(c.Key) > maxKeyBytes || len(c.Detail) > maxKeyBytes || len(c.Operation) > MaxIDBytes {
@@ -246,7 +246,7 @@ func (c *CommitSegments) committed(s *State) (Result, bool) {
 	var version Version
 	for _, id := range files {
 		ref, ok := s.TableStore.segments.Get(id)
-		if !ok || !s.TableStore.cameFrom(id, c.Table) || version != 0 && ref.added != version {
+		if !ok || !s.TableStore.cameFrom(id, c.Table) || (version != 0 && ref.added != version) {
 			return Result{}, false
 		}
 		version = ref.added

@@ -139,7 +139,7 @@ func (t *table) checkComplete(at *Snapshot) error {
 		last++
 	}
 	hasMoved := slices.ContainsFunc(t.positions.Values(), func(p position) bool { return p.Retain == 0 && p.Index == at.Commit.Index })
-	if commits[last].Version == at.Version || at.Commit.TotalRows == 0 && !hasMoved {
+	if commits[last].Version == at.Version || (at.Commit.TotalRows == 0 && !hasMoved) {
 		return nil
 	}
 	return fault.Errorf(fault.InvalidArgument, "version %d of table %q has only a part of a transaction's changes", at.Version, t.name).

@@ -73,7 +73,7 @@ func (c *SetCopyJob) apply(s *State) (Result, error) {
 	}
 
 	s.External.removeJobs(func(j CopyJob) bool {
-		return j.Table == c.Table && j.URL == c.URL || s.TableStore.tableEvenDropped(j.Table) == nil
+		return (j.Table == c.Table && j.URL == c.URL) || s.TableStore.tableEvenDropped(j.Table) == nil
 	})
 	if len(s.External.Jobs) >= maxCopyJobs {
 		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d copy jobs", maxCopyJobs).WithHint("SELECT * FROM system.copy_jobs")

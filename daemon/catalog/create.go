@@ -247,7 +247,7 @@ func newTable(c wire.CreateTable) (*table, error) {
 func checkTableName(name string) error {
 	in, table := wire.SplitName(name)
 	bad := strings.IndexFunc(withoutLevels(in)+table, func(r rune) bool {
-		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || r == '_' || r == '-' || r == '.')
+		return !(('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') || ('0' <= r && r <= '9') || r == '_' || r == '-' || r == '.')
 	})
 	if name == "" || len(name) > schema.MaxNameBytes || bad >= 0 || name[0] == '.' {
 		return fault.Errorf(fault.InvalidArgument, "table name %.80q: want 1 to %d letters, digits, '_', '-' or '.', without a leading '.'", name, schema.MaxNameBytes)

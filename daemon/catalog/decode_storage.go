@@ -28,7 +28,7 @@ func (d *decoder) takeStorage(r record) error {
 }
 
 func (d *decoder) takeNode(n *Node) error {
-	if _, twice := d.s.Topology.nodes.Set(n.ID, n); twice || n.ID == "" || n.State != NodeUp && n.State != NodeDown && n.State != NodeLost {
+	if _, twice := d.s.Topology.nodes.Set(n.ID, n); twice || n.ID == "" || (n.State != NodeUp && n.State != NodeDown && n.State != NodeLost) {
 		return fmt.Errorf("node %q in state %q is invalid or a duplicate", n.ID, n.State)
 	}
 	return nil
@@ -56,7 +56,7 @@ func (d *decoder) takeGroup(g groupRecord) error {
 	for _, slot := range g.Slots {
 		_, there := d.s.Topology.disks.Get(slot.Disk)
 		_, thereFrom := d.s.Topology.disks.Get(slot.From)
-		if !there || seen[slot.Disk] || slot.From != "" && (!thereFrom || seen[slot.From]) {
+		if !there || seen[slot.Disk] || (slot.From != "" && (!thereFrom || seen[slot.From])) {
 			return fmt.Errorf("placement group %d: slot %+v is invalid", g.ID, slot)
 		}
 		seen[slot.Disk] = true

@@ -50,7 +50,7 @@ func (c *DropTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	edit(&s.Namespace.tables).Delete(t.name)
-	return Result{Version: t.newest.Version}, s.drop(t, c.replaced, c.IfVersion != 0 && !t.hasRows() || wire.IsTemporary(t.name))
+	return Result{Version: t.newest.Version}, s.drop(t, c.replaced, (c.IfVersion != 0 && !t.hasRows()) || wire.IsTemporary(t.name))
 }
 
 // drop drops or purges a table whose name was removed.
@@ -113,7 +113,7 @@ func (*UndropTable) audit(_ *State, r Result) audit.Entry {
 func (c *UndropTable) apply(s *State) (Result, error) {
 	who := s.caller()
 	d, err := s.droppedNamed(c.Name)
-	if err != nil && who.Rank == "" || err == nil && !s.Rights.Access(who, d.name, s.EvenDropped(d.id).Rules).Manages() {
+	if (err != nil && who.Rank == "") || (err == nil && !s.Rights.Access(who, d.name, s.EvenDropped(d.id).Rules).Manages()) {
 		return Result{}, fault.Errorf(fault.TableNotFound, "there is no dropped table %q that %s owns", c.Name, who.User).WithHint("tarn table list --dropped")
 	}
 	if err != nil {

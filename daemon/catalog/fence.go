@@ -94,7 +94,7 @@ func (c *Fence) mayBeForgotten(s *State, sent time.Time) bool {
 
 	forgotten := !s.forgot.Before(sent)
 	s.TableStore.eachTable(func(t *table) bool {
-		forgotten = forgotten || c.Seq > 0 && !t.forgot.Before(sent)
+		forgotten = forgotten || (c.Seq > 0 && !t.forgot.Before(sent))
 		return !forgotten
 	})
 	return forgotten

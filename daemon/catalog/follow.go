@@ -83,7 +83,7 @@ func (s *State) CheckMayFollow() error {
 // checkFollowing rejects writes on a second site. It also rejects merges, because the next backup would copy their inputs again.
 // Archived segments may move to and from their vaults, because they keep their Source.
 func (s *State) checkFollowing(cmd Command) error {
-	if s.follow == nil || cmd.has(onFollower) && !mergesSources(cmd.Change) || s.changesSystemTable(cmd.Change) {
+	if s.follow == nil || (cmd.has(onFollower) && !mergesSources(cmd.Change)) || s.changesSystemTable(cmd.Change) {
 		return nil
 	}
 	return s.follow.readOnly()

@@ -129,7 +129,7 @@ func (c *SetGroup) checkSlots(s *State, old *group) error {
 
 // grows reports whether a placement group can change its scheme in place: only the number of copies can increase.
 func grows(from, to tiering.Scheme) bool {
-	return from == to || from.Data == 1 && to.Data == 1 && to.Parity > from.Parity
+	return from == to || (from.Data == 1 && to.Data == 1 && to.Parity > from.Parity)
 }
 
 func checkScheme(sc tiering.Scheme) error {

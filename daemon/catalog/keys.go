@@ -50,7 +50,7 @@ func (s *State) NodesWithoutKeyRing() []*Node {
 	return slices.DeleteFunc(s.Topology.Nodes(), func(n *Node) bool {
 		note := s.Keys.Nodes[n.ID]
 		hasRefused := note.Refused == s.Keys.Ring.Revision && n.State != NodeLost
-		return note.Revision == s.Keys.Ring.Revision || n.State != NodeUp && !hasRefused
+		return note.Revision == s.Keys.Ring.Revision || (n.State != NodeUp && !hasRefused)
 	})
 }
 

@@ -310,7 +310,7 @@ func (t *table) removal() string { return fmt.Sprintf("rows of table %q cannot b
 func (t *table) checkHeldRollback(now time.Time, to Version, ended, again []*Segment) error {
 	return t.checkHolds(now, t.removal(), func(h legalHold) bool {
 		lost := h.rows(ended)
-		return lost > h.rows(again) || lost > 0 && int64(to) < h.Since
+		return lost > h.rows(again) || (lost > 0 && int64(to) < h.Since)
 	})
 }
 

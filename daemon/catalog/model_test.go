@@ -280,7 +280,7 @@ func (m *machine) CreateView(t *rapid.T) {
 	replace := rapid.Bool().Draw(t, "replace")
 	_, isView := m.views[name]
 	r := m.apply(Command{Change: &CreateView{CreateView: wire.CreateView{Name: name, Query: query, Replace: replace}}})
-	if m.tables[name] != nil || isView && !replace {
+	if m.tables[name] != nil || (isView && !replace) {
 		if r.Err == nil || r.Err.Code != fault.TableExists {
 			t.Fatalf("create view %q twice: got %+v", name, r)
 		}
@@ -448,7 +448,7 @@ func (t *modelTable) losesBy(before modelVersion, to Version) bool {
 			again += 10 - rows.deleted
 		}
 	}
-	return lost > again || lost > 0 && to < t.held
+	return lost > again || (lost > 0 && to < t.held)
 }
 
 // Hold sets a legal hold on a table, or releases it.
@@ -562,7 +562,7 @@ func (m *machine) check(t *rapid.T, x *modelTxn, r Result) {
 	default:
 		x.version = table.version() + 1
 	}
-	if got := outcomeOf(r); got != x.outcome || x.outcome != "rejected" && r.Version != x.version {
+	if got := outcomeOf(r); got != x.outcome || (x.outcome != "rejected" && r.Version != x.version) {
 		t.Fatalf("commit %+v: got %s, %+v; want %s, version %d", c, got, r, x.outcome, x.version)
 	}
 	if x.outcome == "committed" {

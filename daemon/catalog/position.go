@@ -76,7 +76,7 @@ func (c *MovePosition) kind() kind {
 
 func (c *MovePosition) audit(_ *State, r Result) audit.Entry {
 	switch {
-	case r.Table.Options.IsTopic() || wire.IsFeed(r.Table.Name) || IsOwnPosition(c.Name) && c.Name != FilesPosition: // offsets
+	case r.Table.Options.IsTopic() || wire.IsFeed(r.Table.Name) || (IsOwnPosition(c.Name) && c.Name != FilesPosition): // offsets
 	case wire.IsSyncInternal(r.Table.Name):
 	case c.From == "":
 		return audit.Entry{Change: "position create", Object: r.Table.Name, Detail: c.Name}
@@ -215,7 +215,7 @@ func (t *table) checkRollbackPositions(to *Snapshot) error {
 // wasNewestAt reports whether a version is known to have had no successor at a Raft index.
 func (t *table) wasNewestAt(v Version, index uint64) bool {
 	i, found := findVersion(t.commits.View(), v+1)
-	return v == t.newest.Version || found && t.commits.View()[i].Index > index
+	return v == t.newest.Version || (found && t.commits.View()[i].Index > index)
 }
 
 // restorePositions replaces the positions of t, a copy of a table, with a backup's positions. Readers' positions are lost, because a
@@ -233,7 +233,7 @@ func (t *table) restorePositions(all []wire.Position, index uint64) error {
 func (t *table) setPositions(all []position) (err error) {
 	t.positions = newPositions()
 	for i, p := range all { // a former topic, or a table with a change feed, may have more than maxPositions
-		if i > 0 && p.Name <= all[i-1].Name || !encodable(p.Moved) {
+		if (i > 0 && p.Name <= all[i-1].Name) || !encodable(p.Moved) {
 			return fault.Errorf(fault.InvalidArgument, "position %.100q of table %q is invalid or out of order", p.Name, t.name)
 		}
 		err = cmp.Or(err, (&MovePosition{Name: p.Name, To: p.Value}).check())

@@ -15,7 +15,7 @@ func TestPositionRetainsVersions(t *testing.T) {
 	m := newMachine()
 	want := func(code fault.Code, c Change) {
 		t.Helper()
-		if r := m.apply(Command{Change: c}); (r.Err == nil) != (code == "") || r.Err != nil && r.Err.Code != code {
+		if r := m.apply(Command{Change: c}); (r.Err == nil) != (code == "") || (r.Err != nil && r.Err.Code != code) {
 			t.Fatalf("%+v: got %v; want %q", c, r.Err, code)
 		}
 	}

@@ -46,7 +46,7 @@ func requireValues(s *schema.Schema, columns []string) {
 
 // checkKeysAt rejects new rows whose primary keys were not checked against all current rows of the table.
 func (t *table) checkKeysAt(c *CommitSegments) error {
-	if len(t.options.PrimaryKey) == 0 && c.KeysAt == 0 || len(c.Segments) == 0 || c.Operation == OperationMerge || c.KeysAt == KeysKept {
+	if (len(t.options.PrimaryKey) == 0 && c.KeysAt == 0) || len(c.Segments) == 0 || c.Operation == OperationMerge || c.KeysAt == KeysKept {
 		return nil
 	}
 	if c.KeysAt > 0 && !t.mayHaveNewKeys(c.KeysAt) {

@@ -252,7 +252,7 @@ func (c *CommitSegments) checkPurges(s *State) error {
 			continue
 		}
 		isPending := func(id SegmentID) bool { _, is := slices.BinarySearch(p.Archived, id); return is }
-		if slices.ContainsFunc(c.Remove, isPending) || archives && !p.Searched && p.HasTarget(c.Table) {
+		if slices.ContainsFunc(c.Remove, isPending) || (archives && !p.Searched && p.HasTarget(c.Table)) {
 			return fault.Errorf(fault.Conflict, "rows cannot be archived or restored until purge %d has searched them", p.ID).WithHint("tarn table receipts %d", p.ID)
 		}
 	}

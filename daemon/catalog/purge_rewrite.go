@@ -255,6 +255,6 @@ func (s *State) checkPurgeHolds(t *table, seg *Segment) error {
 		}
 	}
 	return t.checkHolds(s.time, fmt.Sprintf("rows of table %q cannot be purged", t.name), func(h legalHold) bool {
-		return h.Covers(seg.Partition) || h.Version != 0 && seg.isIn(Version(h.Version))
+		return h.Covers(seg.Partition) || (h.Version != 0 && seg.isIn(Version(h.Version)))
 	})
 }

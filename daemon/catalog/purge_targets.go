@@ -133,7 +133,7 @@ func (f *family) consider(t Relative) {
 	isCopy := slices.ContainsFunc(f.sourcesOf(t), f.has)
 	isDerived := slices.ContainsFunc(t.Inputs, f.has)
 	isNamesake := t.Name == f.Table && t.Options.View == nil && f.Repeats == ""
-	if isCopy || isDerived || isNamesake || f.has(t.Parent) && !isLoadHistory(t.Name) {
+	if isCopy || isDerived || isNamesake || (f.has(t.Parent) && !isLoadHistory(t.Name)) {
 		f.add(t.ID)
 	}
 	target := f.find(t.ID)

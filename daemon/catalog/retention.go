@@ -168,8 +168,8 @@ func (s *selection) retain(files versionedFiles, now time.Time) {
 
 	oldest := s.currentAt(now.Add(-o.RetainFor))
 	for i := len(s.versions) - 2; i >= recent; i-- {
-		affordable := each[i] == 0 || i >= oldest && from[i] <= budget
-		s.kept[i] = s.kept[i] || affordable && (s.kept[i+1] || !s.isPartial(i))
+		affordable := each[i] == 0 || (i >= oldest && from[i] <= budget)
+		s.kept[i] = s.kept[i] || (affordable && (s.kept[i+1] || !s.isPartial(i)))
 	}
 }
 

@@ -229,10 +229,10 @@ func (l *lake) checkTime(t *rapid.T, name string, at time.Time) error {
 		}
 	}
 	age := l.now.Sub(at)
-	isInstant := age <= l.options.RetainFor && (at.Equal(at.Truncate(time.Hour)) || age <= 6*time.Hour && at.Equal(at.Truncate(time.Minute)))
+	isInstant := age <= l.options.RetainFor && (at.Equal(at.Truncate(time.Hour)) || (age <= 6*time.Hour && at.Equal(at.Truncate(time.Minute))))
 
 	got, err := l.s.Snapshot(name, expr.At{Time: at})
-	if err == nil && l.content(got) != want || err != nil && isInstant && want != "" {
+	if (err == nil && l.content(got) != want) || (err != nil && isInstant && want != "") {
 		t.Fatalf("%s as of %v: got %v, %v; want %q", name, at, got, err, want)
 	}
 	return err

@@ -35,7 +35,7 @@ func (s *State) AccessTo(who rights.Subject, name string) rights.Access {
 // tables, because the later error suggests other names.
 func (s *State) require(who rights.Subject, name string, isEnough func(rights.Access) bool) error {
 	a := s.AccessTo(who, name)
-	if isEnough(a) || who.Rank != "" && s.Namespace.kindOf(name) == "" {
+	if isEnough(a) || (who.Rank != "" && s.Namespace.kindOf(name) == "") {
 		return nil
 	}
 	return a.NeedsOwner(name)
@@ -106,7 +106,7 @@ func (s *State) setSchemaOwner(name, owner string) error {
 		return rights.Denied("permission denied: %s needs the role writer to create a schema", who.User).
 			WithHint("an administrator can run: CREATE SCHEMA %s AUTHORIZATION %s", name, who.User)
 	}
-	if wire.IsTemporary(name) || s.Namespace.HasSchema(name) || who.Owner == "" && owner == "" {
+	if wire.IsTemporary(name) || s.Namespace.HasSchema(name) || (who.Owner == "" && owner == "") {
 		return nil
 	}
 	rules, err := edited(s.Rights.Edit(name, &wire.Rules{Owner: who.Owner}, nil), func(e *rights.Editor) error {

@@ -50,7 +50,7 @@ func (c *SetSchedule) apply(s *State) (Result, error) {
 	}
 	state.Schedule = wire.Schedule(*c)
 
-	s.Vaults.removeSchedules(func(old wire.ScheduleState) bool { return old.Vault == c.Vault || old.Follow && c.Follow })
+	s.Vaults.removeSchedules(func(old wire.ScheduleState) bool { return old.Vault == c.Vault || (old.Follow && c.Follow) })
 	if len(s.Vaults.schedules) >= maxSchedules {
 		return Result{}, fault.Errorf(fault.Conflict, "the cluster already has %d backup schedules", maxSchedules).WithHint("tarn backup schedule list")
 	}

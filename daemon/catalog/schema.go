@@ -28,7 +28,7 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	switch {
 	case !c.IfNotExists && s.Namespace.HasSchema(c.Name) && s.SeesSchema(s.caller(), c.Name):
 		return Result{}, fault.Errorf(fault.TableExists, "schema %q already exists", c.Name).WithHint("CREATE SCHEMA IF NOT EXISTS %s", expr.Col(c.Name))
-	case created && s.SeesSchema(s.caller(), c.Name) || wire.IsDefaultSchema(c.Name):
+	case (created && s.SeesSchema(s.caller(), c.Name)) || wire.IsDefaultSchema(c.Name):
 		return Result{Duplicate: true}, nil
 	}
 	if err := cmp.Or(checkSchemaName(c.Name), s.setSchemaOwner(c.Name, c.Owner)); err != nil {

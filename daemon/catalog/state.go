@@ -200,7 +200,7 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 		named, missing := t.versionNamed(at.Name, s.time)
 		c, err = t.commitOf(Version(named.Version))
 		err = cmp.Or(missing, err)
-	case at.Name != "" || at.Version != 0 && !at.Time.IsZero():
+	case at.Name != "" || (at.Version != 0 && !at.Time.IsZero()):
 		err = fault.Errorf(fault.InvalidArgument, "the query has both a version and a time for table %q", name).WithHint("use only one of them")
 	case at.Version != 0:
 		c, err = t.commitOf(Version(at.Version))

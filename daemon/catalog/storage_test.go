@@ -171,7 +171,7 @@ func (r *clusterModel) Commit(t *rapid.T) {
 		holding += btoi(r.s.Topology.diskHolds(slot.Disk))
 	}
 	l, _ := r.s.Topology.Locate(st.ID)
-	if there := st.used(g.Scheme).Len() - l.Lost().Len(); there < min(2, holding) || !g.Scheme.Copies() && l.Lost() != 0 {
+	if there := st.used(g.Scheme).Len() - l.Lost().Len(); there < min(2, holding) || (!g.Scheme.Copies() && l.Lost() != 0) {
 		t.Fatalf("a stripe was acknowledged on %v, of group %+v", placed, g)
 	}
 }
@@ -358,7 +358,7 @@ func (r *clusterModel) checkData(t *rapid.T, g *group) {
 		for _, m := range l.Data {
 			data += m.Bytes
 			seg, in, ok := r.s.TableStore.SegmentOf(m.Segment)
-			if ok != r.s.TableStore.IsReferenced(m.Segment) || ok && (seg.ID != m.Segment || seg.Bytes != m.Bytes || in.ID != r.table.ID) {
+			if ok != r.s.TableStore.IsReferenced(m.Segment) || (ok && (seg.ID != m.Segment || seg.Bytes != m.Bytes || in.ID != r.table.ID)) {
 				t.Fatalf("segment %s is found as %+v, %v; want it if it is referred to: %v", m.Segment, seg, ok, r.s.TableStore.IsReferenced(m.Segment))
 			}
 		}

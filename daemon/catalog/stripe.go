@@ -114,7 +114,7 @@ func (top *Topology) durable(g *group, st NewStripe) (slots Slots, nodes int) {
 	on := map[string]bool{}
 	used := st.used(g.Scheme)
 	for i, disk := range st.Placed {
-		if disk == "" || !used.Has(i) || disk != g.Slots[i].Disk && disk != g.Slots[i].From || !top.diskHolds(disk) {
+		if disk == "" || !used.Has(i) || (disk != g.Slots[i].Disk && disk != g.Slots[i].From) || !top.diskHolds(disk) {
 			continue
 		}
 		d, _ := top.disks.Get(disk)

@@ -68,7 +68,7 @@ func (ts *TableStore) SyncStates() []*Snapshot { return ts.snapshotsOf(ts.syncSt
 // rulesOfCopy returns the rules for the new copy of a replica, to which the replica's masks and policies do not apply. Only its creator
 // and administrators may read the copy. A creator with the role writer owns nothing, but then no writer is restricted on the replica.
 func (s *State) rulesOfCopy(replica string, own *wire.Rules) *wire.Rules {
-	if _, exists := s.findTable(replica); !exists || s.caller().Owner == "" && !s.caller().IsAdmin() {
+	if _, exists := s.findTable(replica); !exists || (s.caller().Owner == "" && !s.caller().IsAdmin()) {
 		return own
 	}
 	return rights.OwnerOnly(own, nil)

@@ -131,7 +131,7 @@ func (ts *TableStore) SegmentOf(id SegmentID) (seg *Segment, in *Snapshot, ok bo
 		if next == nil { // it is a deletion file
 			return nil, nil, false
 		}
-		if !ok || seg.Removed != 0 && next.Removed == 0 {
+		if !ok || (seg.Removed != 0 && next.Removed == 0) {
 			seg = next
 			in = t.newest
 			ok = true

@@ -233,7 +233,7 @@ func (*StartTask) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *StartTask) apply(s *State) (Result, error) {
 	t, err := s.ownTask(c.Name)
-	if err != nil || t.ID != c.ID || t.IsRunning() || t.LastRun().Number+1 != c.Run.Number || t.IsSuspended && !t.IsRequested {
+	if err != nil || t.ID != c.ID || t.IsRunning() || t.LastRun().Number+1 != c.Run.Number || (t.IsSuspended && !t.IsRequested) {
 		return Result{}, fault.Errorf(fault.Conflict, "task %q was changed or started concurrently", c.Name)
 	}
 	t.Runs = slices.Concat(t.Runs[max(0, len(t.Runs)+1-maxTaskRuns):], []TaskRun{c.Run})

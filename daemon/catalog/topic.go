@@ -118,7 +118,7 @@ func withTopicLayout(c wire.CreateTable) (wire.CreateTable, error) {
 	if err := checkTopicOptions(c.Options); err != nil {
 		return c, err
 	}
-	if len(c.Fields) > 0 && !slices.EqualFunc(c.Fields, fields, isSame) || len(c.PartitionBy) > 0 || !isSorted {
+	if (len(c.Fields) > 0 && !slices.EqualFunc(c.Fields, fields, isSame)) || len(c.PartitionBy) > 0 || !isSorted {
 		return c, fault.Errorf(fault.InvalidArgument, "a raw topic has fixed columns and a fixed sort key, and no partition expressions").
 			WithHint("CREATE TABLE %s WITH (topic = 'raw')", c.Name)
 	}

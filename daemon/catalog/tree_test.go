@@ -110,7 +110,7 @@ func checkNode(t *testing.T, node *Tree) (height int) {
 	for i, child := range node.Children() {
 		h := checkNode(t, child)
 		children, entries := child.node().Items()
-		if fanout := len(children) + len(entries); i > 0 && h != height || fanout < max(2, btree.Fanout/4) || fanout > btree.Fanout {
+		if fanout := len(children) + len(entries); (i > 0 && h != height) || fanout < max(2, btree.Fanout/4) || fanout > btree.Fanout {
 			t.Fatalf("a node has height %d beside %d, and fanout %d", h, height, fanout)
 		}
 		height = h
@@ -136,7 +136,7 @@ func checkBounds(t *testing.T, b *Segment, entries []*Segment) {
 			t.Fatalf("partition %v does not begin with %v", seg.Partition, b.Partition)
 		}
 	}
-	if got, known := b.Zones.Of(1); b.LiveRows() != live || known != (want.Min != nil) || known && !reflect.DeepEqual(got, want) {
+	if got, known := b.Zones.Of(1); b.LiveRows() != live || known != (want.Min != nil) || (known && !reflect.DeepEqual(got, want)) {
 		t.Fatalf("bounds %+v with %d rows, want %+v with %d rows", got, b.LiveRows(), want, live)
 	}
 }

@@ -64,9 +64,9 @@ func (c *AddVault) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	old, exists := s.Vaults.byName.Get(v.Name)
-	isSame := exists && (v.ID != "" && old.ID == v.ID || v.ID == "" && old.Place == v.Place)
+	isSame := exists && ((v.ID != "" && old.ID == v.ID) || (v.ID == "" && old.Place == v.Place))
 	switch {
-	case !exists || isSame && old.Removed:
+	case !exists || (isSame && old.Removed):
 	case old.Removed:
 		if table := s.TableStore.refersTo(v.Name); table != "" {
 			return Result{}, fault.Errorf(fault.Conflict, "old or dropped versions of table %q have rows in a removed vault that was also named %q", table, v.Name).WithHint("choose another name")
@@ -86,7 +86,7 @@ func (c *AddVault) apply(s *State) (Result, error) {
 		v.Encrypted = old.Encrypted
 	}
 	v.Added = s.time
-	v.Durable = v.Durable || isSame && old.Durable
+	v.Durable = v.Durable || (isSame && old.Durable)
 	v.Encrypted = v.Encrypted || v.Key != ""
 	edit(&s.Vaults.byName).Set(v.Name, v)
 	return Result{}, nil

@@ -84,7 +84,7 @@ func (t *table) changesPartitions(f schema.Field, to arrow.DataType) bool {
 	return slices.ContainsFunc(t.partition, func(p schema.Transform) bool {
 		from := p.Path.TypeIn(f.Type)
 		next := p.Path.TypeIn(to)
-		return p.FieldID == f.ID && (from == nil || next == nil || !arrow.TypeEqual(from, next) && !schema.Widens(from, next))
+		return p.FieldID == f.ID && (from == nil || next == nil || (!arrow.TypeEqual(from, next) && !schema.Widens(from, next)))
 	})
 }
 

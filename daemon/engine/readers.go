@@ -162,7 +162,7 @@ func (c cachedSegment) Damaged(n int, err error) {
 }
 
 func segmentError(s *catalog.Segment, err error) error {
-	if errors.Is(err, format.ErrCorrupt) || errors.Is(err, crypt.ErrNoKey) && !fault.IsCode(err, fault.Unavailable) {
+	if errors.Is(err, format.ErrCorrupt) || (errors.Is(err, crypt.ErrNoKey) && !fault.IsCode(err, fault.Unavailable)) {
 		return fault.Errorf(fault.Corrupt, "segment %s: %w", s.ID, err)
 	}
 	return err

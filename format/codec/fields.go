@@ -141,7 +141,7 @@ func (p *part) take(v []byte, i int) (n int) {
 		if n > maxNumber {
 			return 0
 		}
-		p.zeroes = p.zeroes || n > 1 && v[0] == '0'
+		p.zeroes = p.zeroes || (n > 1 && v[0] == '0')
 	case partLetters:
 		for n < len(v) && v[n]-'a' < 26 {
 			x = x*26 + uint64(v[n]-'a'+1)

@@ -103,7 +103,7 @@ func (t *symbolText) Contains(m []kern.Mask, s []byte) {
 	rows := t.rows.finder(scratch)
 	end := 0
 	for at := range places(t.codes, &set) {
-		if at < end || t.escapes > 0 && t.escapesOther(at, place) {
+		if at < end || (t.escapes > 0 && t.escapesOther(at, place)) {
 			continue
 		}
 		row, to := rows.find(at)

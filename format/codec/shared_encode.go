@@ -120,7 +120,7 @@ func (b *SharedBuilder) number(s Strings, rows []uint32) (v blockValues, ok bool
 		if len(x) > 0 || !s.null(i) {
 			key := shortKeyOf(x)
 			e := &recent[key.slot()]
-			if e.key != key || len(x) > 16 && !bytes.Equal(b.keys[e.code].value, x) {
+			if e.key != key || (len(x) > 16 && !bytes.Equal(b.keys[e.code].value, x)) {
 				e.key = key
 				e.code, ok = b.see(&v, i, x)
 				if !ok {
@@ -210,7 +210,7 @@ func (v *blockValues) freshNumbers(all int) int { return packedCodes(all-v.from,
 // sharePays reports whether the block is smaller with the shared dictionary than with a local dictionary. It discounts the cost
 // of sharing, because later blocks can reuse the values.
 func (v *blockValues) sharePays(all int, more bool) bool {
-	if v.distinct == 1 && v.from < all || v.from == 0 && !more {
+	if (v.distinct == 1 && v.from < all) || (v.from == 0 && !more) {
 		return false // a single value needs no number, and a single block needs no shared dictionary
 	}
 	own := v.text/2 + v.codes(v.distinct)

@@ -199,7 +199,7 @@ func (v *deltaView[T]) vectorRange(k int) (lo, hi int64, wraps bool) {
 	down, up := v.reach(k)
 	lo = base + down*int64(v.unit)
 	hi = base + up*int64(v.unit)
-	if v.far || lo > base && down < 0 || hi < base && up > 0 || lo < from || hi > to {
+	if v.far || (lo > base && down < 0) || (hi < base && up > 0) || lo < from || hi > to {
 		return from, to, true
 	}
 	return lo, hi, false

@@ -90,7 +90,7 @@ func testView[T kern.Uint](t *testing.T, rng *rand.Rand, v []T, signed bool) {
 	}
 	x.Read(got, some)
 	for i := range want {
-		if read := i/kern.Vector == len(all)-1; read && got[i] != want[i] || !read && got[i] != 77 {
+		if read := i/kern.Vector == len(all)-1; (read && got[i] != want[i]) || (!read && got[i] != 77) {
 			t.Fatalf("%v: row %d is %d; want %d if it is read: %v", used.List(), i, got[i], want[i], read)
 		}
 	}

@@ -60,7 +60,7 @@ func checkExpand(t *testing.T, table *Symbols, codes, want []byte, ends []int32)
 		for least > 0 && int(ends[least-1])+octetRoom > room {
 			least--
 		}
-		if done < least-7 || done > 0 && out != before+int(ends[done-1]) || done == 0 && out != before {
+		if done < least-7 || (done > 0 && out != before+int(ends[done-1])) || (done == 0 && out != before) {
 			t.Fatalf("Expand of %d codes in %d bytes: did %d to %d; want %d or more", len(codes), room, done, out, least-7)
 		}
 		if !bytes.Equal(dst[before:out], want[:out-before]) {

@@ -39,7 +39,7 @@ func (f *file) path() string { return f.folder.path(f.name) }
 // busy reports whether the file has been accepted for loading. Its name and contents must then stay fixed, because its rows may
 // already be in the table, and the spool may hold their only copy while the cluster is down.
 func (f *file) busy() bool {
-	return f.loading || f.first != nil || f.mark == complete && (f.queued != nil || f.failures > 0)
+	return f.loading || f.first != nil || (f.mark == complete && (f.queued != nil || f.failures > 0))
 }
 
 // setMark sets the file's state (incomplete, complete or rejected), which is durable after the next fsync.

@@ -117,7 +117,7 @@ func (d *folder) rename(from, to string) error {
 	switch {
 	case f == nil:
 		return syscall.ENOENT
-	case f.busy() || replaced != nil && replaced.busy():
+	case f.busy() || (replaced != nil && replaced.busy()):
 		return syscall.EBUSY
 	}
 	if err := os.Rename(d.path(from), d.path(to)); err != nil {

@@ -159,7 +159,7 @@ func (j *job) begin(ctx context.Context, table wire.TableInfo) error {
 	}
 
 	commits, err := j.history(ctx)
-	if err != nil || len(commits) > 0 && commits[0].Version <= first.Version+1 {
+	if err != nil || (len(commits) > 0 && commits[0].Version <= first.Version+1) {
 		return err
 	}
 	return j.unknownOutcome("the table has had too many commits since version " + strconv.FormatInt(first.Version, 10) + " to remember it")

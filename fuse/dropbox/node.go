@@ -27,7 +27,7 @@ var (
 
 // admit allows access only for the mount's owner and root, because files are loaded with the mount's credentials.
 func (b *Box) admit(ctx context.Context) syscall.Errno {
-	if caller, ok := fuse.FromContext(ctx); !ok || caller.Uid != b.owner && caller.Uid != 0 {
+	if caller, ok := fuse.FromContext(ctx); !ok || (caller.Uid != b.owner && caller.Uid != 0) {
 		return syscall.EACCES
 	}
 	return 0

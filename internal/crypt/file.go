@@ -178,7 +178,7 @@ type File struct {
 // wrap ErrDamaged or ErrNoKey, or come from stored. k must not be nil.
 func (k *Keyring) Open(stored io.ReaderAt, size int64, number uint64) (*File, error) {
 	f := &File{frames: (size - headerSize + storedSize - 1) / storedSize, stored: size}
-	if last := size - f.offsetOf(f.frames-1); f.frames < 1 || last < tagSize || last == tagSize && f.frames > 1 { // only an empty file has an empty frame
+	if last := size - f.offsetOf(f.frames-1); f.frames < 1 || last < tagSize || (last == tagSize && f.frames > 1) { // only an empty file has an empty frame
 		return nil, fmt.Errorf("%w: it is truncated at %d bytes", ErrDamaged, size)
 	}
 	var header fileHeader

@@ -39,7 +39,7 @@ func newTransit(mountAndKey string, getenv func(string) string) (*transit, error
 		return nil, fault.Errorf(fault.InvalidArgument, "master key %s%s must name a mount and a key", transitPrefix, mountAndKey).WithHint("for example transit:transit/tarn")
 	}
 	server, err := url.Parse(getenv("VAULT_ADDR"))
-	if err != nil || server.Host == "" || server.Scheme != "https" && !(server.Scheme == "http" && isLoopback(server.Hostname())) {
+	if err != nil || server.Host == "" || (server.Scheme != "https" && !(server.Scheme == "http" && isLoopback(server.Hostname()))) {
 		return nil, fault.Errorf(fault.InvalidArgument, "master key %s needs VAULT_ADDR with an https:// address, or an http:// address on loopback", t.name()).
 			WithHint("for example VAULT_ADDR=https://vault.example.com:8200")
 	}
@@ -55,7 +55,7 @@ func newTransit(mountAndKey string, getenv func(string) string) (*transit, error
 
 func isLoopback(host string) bool {
 	addr, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && addr.IsLoopback()
+	return host == "localhost" || (err == nil && addr.IsLoopback())
 }
 
 // refuseDowngrade follows the redirect of a standby server only with TLS, because a request has the token and lake keys.

@@ -23,7 +23,7 @@ func prepare(t *testing.T, script string) string {
 
 func wantError(t *testing.T, script string, err error, want string) {
 	t.Helper()
-	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+	if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 		t.Errorf("%s: %v; want %q", script, err, want)
 	}
 }

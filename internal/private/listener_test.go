@@ -86,7 +86,7 @@ func TestPeersAreKnownByTheirSockets(t *testing.T) {
 				client := connect(t, uid, host, l)
 				conn := accept(t, kit.Must(ParseUsers("root, 1002")).Identify(l))
 				err := Refusal(conn.LocalAddr())
-				if admitted != (err == nil) || !admitted && !strings.Contains(err.Error(), fmt.Sprint("--allow-users ", uid)) {
+				if admitted != (err == nil) || (!admitted && !strings.Contains(err.Error(), fmt.Sprint("--allow-users ", uid))) {
 					t.Errorf("user %d: %v", uid, err)
 				}
 

@@ -25,7 +25,7 @@ func checkFields(data mem.BufferSlice, v any) error {
 		tag, _ := binary.ReadUvarint(r)
 		value, err := binary.ReadUvarint(r)
 		field, kind := protowire.DecodeTag(tag)
-		if err != nil || kind != protowire.VarintType && (kind != protowire.BytesType || value > uint64(r.Remaining())) {
+		if err != nil || (kind != protowire.VarintType && (kind != protowire.BytesType || value > uint64(r.Remaining()))) {
 			return fault.Errorf(fault.BadInput, "the message is not a valid Flight message")
 		}
 		if kind == protowire.BytesType && (!hasDescriptor || field != descriptorField) { // the fields of a descriptor count, too

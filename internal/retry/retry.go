@@ -27,7 +27,7 @@ func (p Policy) Do(ctx context.Context, try func() (again bool, err error)) erro
 	start := time.Now()
 	for attempt := 1; ; attempt++ {
 		again, err := try()
-		exhausted := attempt == p.Attempts || p.Timeout > 0 && time.Since(start) > p.Timeout
+		exhausted := attempt == p.Attempts || (p.Timeout > 0 && time.Since(start) > p.Timeout)
 		if !again || exhausted || Sleep(ctx, p.Backoff(attempt)) != nil {
 			return err
 		}

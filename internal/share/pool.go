@@ -107,7 +107,7 @@ func (l *Lease) resize(amount func() int64) (ok bool) {
 	var evicted []*Lease
 	p.mu.Lock()
 	change := max(amount(), 0) - l.amount
-	ok = l.place != nil && (change <= 0 || len(p.turns) == 0 && l.amount+change <= p.limits.Max)
+	ok = l.place != nil && (change <= 0 || (len(p.turns) == 0 && l.amount+change <= p.limits.Max))
 	for ok && change > 0 && !p.fits(l.account, change) {
 		victim := p.victim(l, change)
 		ok = victim != nil
@@ -144,7 +144,7 @@ func (p *Pool) victim(l *Lease, change int64) *Lease {
 	}
 
 	wanted := own.held + change
-	isLarger := largest.held > wanted || largest.held == wanted && p.limits.EvictOwn
+	isLarger := largest.held > wanted || (largest.held == wanted && p.limits.EvictOwn)
 	switch {
 	case isLarger:
 		return cmp.Or(largest.oldest(l, false), largest.oldest(l, true))

@@ -128,7 +128,7 @@ func (p *parser) datePart(name string) node {
 // partOf reads the last argument of EXTRACT or date_part, and returns the call that computes the part.
 func (p *parser) partOf(part token) node {
 	function := extracts[strings.ToLower(part.text)]
-	if part.kind != word && part.kind != str || function == "" {
+	if (part.kind != word && part.kind != str) || function == "" {
 		p.fail(Lacks("EXTRACT of "+upper(part.text)).WithHint("the built-in engine has %s", strings.Join(slices.Sorted(maps.Keys(extracts)), ", ")))
 	}
 	arg := p.expr()

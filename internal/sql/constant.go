@@ -81,7 +81,7 @@ func (r Range) frozenAt(now time.Time) Range {
 		if r.at(i+1).is("(") && r.at(i+2).is(")") {
 			length = 3
 		}
-		if !known || length == 1 && (!isReserved(t) || r.at(i+1).is("(")) {
+		if !known || (length == 1 && (!isReserved(t) || r.at(i+1).is("("))) {
 			return 0, ""
 		}
 		return length, build("CAST(%s AS %s)", snippet(syntax.QuoteText(now.Format(f.layout))), f.result)

@@ -205,7 +205,7 @@ func (p ddlParser) seesTableClause() bool {
 func (p ddlParser) tokensUntil(stop map[string]bool) []token {
 	start := p.pos
 	for depth := 0; !p.ended(); p.next() {
-		if depth == 0 && (p.sees(",") || p.sees(")") || p.sees(";") || p.pos > start && p.seesWord(stop)) {
+		if depth == 0 && (p.sees(",") || p.sees(")") || p.sees(";") || (p.pos > start && p.seesWord(stop))) {
 			break
 		}
 		depth += p.outline.Tokens[p.pos].Nesting()
@@ -233,7 +233,7 @@ func (p ddlParser) columnDefinition(o *wire.TableOptions) schema.Field {
 	for p.seesWord(constraints) {
 		name := p.constraintName()
 		clause := upper(p.at(0).text)
-		if seen[clause] && clause != "CHECK" || clause == "NULL" && seen["NOT"] || clause == "NOT" && seen["NULL"] {
+		if (seen[clause] && clause != "CHECK") || (clause == "NULL" && seen["NOT"]) || (clause == "NOT" && seen["NULL"]) {
 			p.fail(errorAt(p.text, p.at(0).start, p.at(0).end, "column %q has conflicting or repeated %s clauses", f.Name, clause))
 		}
 		seen[clause] = true
@@ -314,7 +314,7 @@ func (p ddlParser) check(name string) wire.Check {
 	p.expect(")")
 	p.refuseAggregate(condition, "in CHECK")
 	expr.Walk(condition, func(e *expr.Expr) bool {
-		if e.Op == expr.Call && e.Name == "now" || e.Op == expr.Column && expr.Clock(e.Name) != nil {
+		if (e.Op == expr.Call && e.Name == "now") || (e.Op == expr.Column && expr.Clock(e.Name) != nil) {
 			p.fail(Lacks(strings.ToLower(e.Name) + "()"))
 		}
 		if path := p.paths[e]; len(path) > 1 && !p.namesTable(path[len(path)-2]) {

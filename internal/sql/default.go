@@ -65,7 +65,7 @@ func (p ddlParser) checkConstant() error {
 	for i, t := range p.in {
 		name := upper(t.text)
 		isCall := t.isName() && i+1 < len(p.in) && p.in[i+1].is("(") && !constantSyntax[name]
-		if isCall || t.kind == word && variables[name] || t.kind == parameter || t.is(";") {
+		if isCall || (t.kind == word && variables[name]) || t.kind == parameter || t.is(";") {
 			found := t.text
 			if isCall {
 				found += "()"

@@ -257,7 +257,7 @@ func (p *parser) arithmetic(rule func() node, ops map[string]expr.Op) node {
 		p.next()
 		left = p.build(op, left, rule())
 	}
-	if t := p.at(0); t.kind == punct && refusedOperators[t.text] || t.is("DIV") {
+	if t := p.at(0); (t.kind == punct && refusedOperators[t.text]) || t.is("DIV") {
 		p.refuseOperator()
 	}
 	return left

@@ -134,10 +134,10 @@ func (p *parser) insertSource(i *Insert) {
 // isValues reports whether a query is only a VALUES list, without ORDER BY, UNION and so on.
 func isValues(r Range) bool {
 	at := 0
-	for (at == 0 && r.at(at).is("VALUES") || at > 0 && r.at(at).is(",")) && r.at(at+1).is("(") {
+	for ((at == 0 && r.at(at).is("VALUES")) || (at > 0 && r.at(at).is(","))) && r.at(at+1).is("(") {
 		at = r.closing(at+1) + 1
 	}
-	return at > 0 && (at == len(r.tokens) || at == len(r.tokens)-1 && r.at(at).is(","))
+	return at > 0 && (at == len(r.tokens) || (at == len(r.tokens)-1 && r.at(at).is(",")))
 }
 
 // rows parses VALUES (…), ….

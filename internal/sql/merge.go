@@ -185,7 +185,7 @@ func (p *parser) skipParentheses() {
 
 // skipVersion consumes an optional AS OF VERSION 2, AS OF TIMESTAMP '2024-05-06' or AT (VERSION => 2).
 func (p *parser) skipVersion() {
-	if p.accept("SINCE", "VERSION") || p.accept("AS", "OF", "VERSION") || p.accept("AS", "OF", "TIMESTAMP") || (p.sees("AT", "(", "VERSION") || p.sees("AT", "(", "TIMESTAMP")) && p.accept("AT") {
+	if p.accept("SINCE", "VERSION") || p.accept("AS", "OF", "VERSION") || p.accept("AS", "OF", "TIMESTAMP") || ((p.sees("AT", "(", "VERSION") || p.sees("AT", "(", "TIMESTAMP")) && p.accept("AT")) {
 		p.skip()
 	}
 }

@@ -93,7 +93,7 @@ func (p ddlParser) options(withValues bool, set func(name, value string) error) 
 
 func (p ddlParser) optionValue() string {
 	t := p.next()
-	if t.kind != str && t.kind != number && !t.isName() || !p.sees(",") && !p.sees(")") {
+	if (t.kind != str && t.kind != number && !t.isName()) || (!p.sees(",") && !p.sees(")")) {
 		p.fail(errorAt(p.text, t.start, t.end, "an option value must be a string in single quotes, as in sort_by = 'id'"))
 	}
 	return t.text

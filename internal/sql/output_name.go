@@ -112,7 +112,7 @@ func identifier(name string) string {
 		return syntax.QuoteName(name)
 	}
 	for i, r := range name {
-		if letter := r|0x20 >= 'a' && r|0x20 <= 'z' || r == '_'; !letter && (i == 0 || r < '0' || r > '9') {
+		if letter := (r|0x20 >= 'a' && r|0x20 <= 'z') || r == '_'; !letter && (i == 0 || r < '0' || r > '9') {
 			return syntax.QuoteName(name)
 		}
 	}
@@ -137,7 +137,7 @@ var standardTypes = map[string]string{
 // typeSpelling returns the spelling of the type t, which was written as the given tokens.
 func typeSpelling(tokens []token, t arrow.DataType) string {
 	name := tokens[0].text
-	if tokens[0].is("TIME") || tokens[0].is("TIMESTAMP") || tokens[0].is("DOUBLE") && len(tokens) > 1 {
+	if tokens[0].is("TIME") || tokens[0].is("TIMESTAMP") || (tokens[0].is("DOUBLE") && len(tokens) > 1) {
 		return schema.TypeText(t)
 	}
 	if tokens[0].is("JSON") { // a keyword

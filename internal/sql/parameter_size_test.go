@@ -33,7 +33,7 @@ func TestParameterSize(t *testing.T) {
 		{"INSERT INTO t VALUES (?)", nulls(5_000_000), true},
 	} {
 		_, err := ParseStatement(wire.Statement{SQL: test.statement, Parameters: wire.Parameters{test.value}})
-		if test.exceeds && !fault.IsCode(err, fault.LimitExceeded) || !test.exceeds && err != nil {
+		if (test.exceeds && !fault.IsCode(err, fault.LimitExceeded)) || (!test.exceeds && err != nil) {
 			t.Errorf("%.50s: %v", test.statement, err)
 		}
 	}

@@ -17,7 +17,7 @@ type Ping struct {
 // ParsePing parses SELECT literal [AS name]. It returns nil for other statements.
 func ParsePing(s syntax.Statement) *Ping {
 	hasAlias := len(s.Tokens) == 4 && s.Is(2, "as") && s.Tokens[3].Name() != "" && s.Tokens[3].Text[0] != '`'
-	if !s.Is(0, "select") || len(s.Tokens) != 2 && !hasAlias {
+	if !s.Is(0, "select") || (len(s.Tokens) != 2 && !hasAlias) {
 		return nil
 	}
 

@@ -115,7 +115,7 @@ func (p rightsParser) ruleExpr(kind string) *expr.Expr {
 
 // seesRuleFunction reports whether the next token starts a function that only policies and masks have.
 func (p *parser) seesRuleFunction() bool {
-	isCall := p.at(1).is("(") && (p.sees(wire.UserAttribute) || p.sees(wire.HasRole) || p.rule == "mask" && p.sees(wire.KeyedHash))
+	isCall := p.at(1).is("(") && (p.sees(wire.UserAttribute) || p.sees(wire.HasRole) || (p.rule == "mask" && p.sees(wire.KeyedHash)))
 	return p.rule != "" && (isCall || p.sees("CURRENT_USER") || p.sees("SESSION_USER") || p.sees("CURRENT_ROLE"))
 }
 

@@ -105,7 +105,7 @@ func (p *parser) parseGeneric(zone string) *Statement {
 	}
 	p.generic = true
 	s, err := p.anyStatement(wire.Statement{TimeZone: zone})
-	if err != nil || s.Query == nil && (s.Refusal == nil || p.readParameter) {
+	if err != nil || (s.Query == nil && (s.Refusal == nil || p.readParameter)) {
 		return nil
 	}
 	return s

@@ -19,7 +19,7 @@ func (p *parser) primary() node {
 		return p.parameter()
 	case t.is("("):
 		return p.bracketed()
-	case p.inDistance && (t.is("[") || t.is("ARRAY") && p.at(1).is("[")):
+	case p.inDistance && (t.is("[") || (t.is("ARRAY") && p.at(1).is("["))):
 		return p.vectorLiteral()
 	case t.is("CASE"):
 		return p.choice()
@@ -93,7 +93,7 @@ func (p *parser) typedLiteral() node {
 }
 
 func (p *parser) bracketed() node {
-	if open := p.pos; (p.subqueries || p.inDistance && p.inParts) && p.at(1).is("SELECT") {
+	if open := p.pos; (p.subqueries || (p.inDistance && p.inParts)) && p.at(1).is("SELECT") {
 		p.skip()
 		return node{e: &expr.Expr{Op: Subquery, Name: strconv.Itoa(open)}}
 	}

@@ -142,7 +142,7 @@ func (p *parser) rangeUntil(stop func() bool) Range {
 scan:
 	for ; !p.ended() && !p.sees(";") && !p.sees(")"); p.skip() {
 		switch last := p.all().at(p.pos - 1); {
-		case p.pos > start && p.at(0).isName() && (last.is(".") || last.is("AS") || last.is("DISTINCT") && p.sees("FROM")):
+		case p.pos > start && p.at(0).isName() && (last.is(".") || last.is("AS") || (last.is("DISTINCT") && p.sees("FROM"))):
 		case p.sees("CASE"):
 			cases++
 		case p.sees("END") && cases > 0:
@@ -153,7 +153,7 @@ scan:
 	}
 
 	r := p.since(start)
-	if last := r.at(len(r.tokens) - 1); r.IsEmpty() || cases > 0 || last.kind == punct && infix[last.text] || last.is("AND") || last.is("OR") {
+	if last := r.at(len(r.tokens) - 1); r.IsEmpty() || cases > 0 || (last.kind == punct && infix[last.text]) || last.is("AND") || last.is("OR") {
 		p.syntaxError()
 	}
 	return r
@@ -223,7 +223,7 @@ func (p *parser) checkScalar(r Range) {
 func (p *parser) checkNoStar(r Range) {
 	for i := range r.outsideSubqueries {
 		t := r.at(i)
-		if t.is("COLUMNS") && r.at(i+1).is("(") && !r.at(i-1).is("*") || t.is("*") && (i == 0 || r.at(i-1).is(".")) {
+		if (t.is("COLUMNS") && r.at(i+1).is("(") && !r.at(i-1).is("*")) || (t.is("*") && (i == 0 || r.at(i-1).is("."))) {
 			p.fail(errorAt(p.text, t.start, t.end, "%s is not allowed here", upper(t.text)).WithHint("name one column"))
 		}
 	}

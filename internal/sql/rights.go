@@ -164,7 +164,7 @@ func (p rightsParser) grantTarget(g *wire.GrantOn) {
 		g.On = wire.OnAllTables
 	case p.accept("FUTURE", "TABLES", "IN", "SCHEMA"):
 		g.On = wire.OnFuture
-	case p.sees("ALL") || p.at(1).isName() && !p.at(1).is("TO") && !p.at(1).is("FROM") && !p.accept("TABLE") && !p.accept("VIEW"):
+	case p.sees("ALL") || (p.at(1).isName() && !p.at(1).is("TO") && !p.at(1).is("FROM") && !p.accept("TABLE") && !p.accept("VIEW")):
 		p.refuseWord("privileges are on tables, views and schemas, and on {ALL | FUTURE} TABLES IN SCHEMA")
 	default:
 		g.On = wire.OnTables

@@ -96,7 +96,7 @@ func (p *parser) alias() string {
 		return p.name()
 	}
 	t := p.at(0)
-	if t.kind == quoted || t.kind == word && !expr.IsKeyword(t.text) && !t.is("OFFSET") && !p.seesAsOf() {
+	if t.kind == quoted || (t.kind == word && !expr.IsKeyword(t.text) && !t.is("OFFSET") && !p.seesAsOf()) {
 		return p.next().text
 	}
 	return ""
@@ -186,7 +186,7 @@ func (p *parser) checkQualifiers(table, alias string) {
 
 	for _, q := range p.qualifiers {
 		switch {
-		case strings.EqualFold(wire.JoinName(q.schema, q.table), table) || q.schema == "" && isTable(q.table):
+		case strings.EqualFold(wire.JoinName(q.schema, q.table), table) || (q.schema == "" && isTable(q.table)):
 		case q.column == nil:
 			p.fail(fault.Errorf(fault.InvalidArgument, "column qualifier %q is not the table in FROM", q.table).WithHint("remove the qualifier"))
 		case q.schema == "" || isTable(q.schema):
@@ -198,7 +198,7 @@ func (p *parser) checkQualifiers(table, alias string) {
 }
 
 func (p *parser) seesAsOf() bool {
-	return p.sees("AS", "OF") && (p.at(2).is("TIMESTAMP") || p.at(2).is("VERSION")) || p.sees("SINCE", "VERSION")
+	return (p.sees("AS", "OF") && (p.at(2).is("TIMESTAMP") || p.at(2).is("VERSION"))) || p.sees("SINCE", "VERSION")
 }
 
 // asOf reads AS OF TIMESTAMP 'time' and AS OF VERSION n, or SINCE VERSION n.
@@ -213,7 +213,7 @@ func (p *parser) asOf(q *expr.Query) {
 		return
 	}
 	var err error
-	isNumber := e.Op == expr.Literal && (e.Lit.Kind == expr.Number || e.Lit.Kind == expr.Typed && isDigits(e.Lit.Text))
+	isNumber := e.Op == expr.Literal && (e.Lit.Kind == expr.Number || (e.Lit.Kind == expr.Typed && isDigits(e.Lit.Text)))
 	switch {
 	case isSince && isNumber:
 		q.At.Since, err = positive(e.Lit.Text, "SINCE VERSION")
@@ -481,7 +481,7 @@ func (p *parser) count(clause string) *int64 {
 	}
 
 	n, err := strconv.ParseInt(lit.Text, 10, 64)
-	_ = p.accept("::", "BIGINT") || n <= math.MaxInt32 && p.accept("::", "INTEGER") // as SQLAlchemy sends it
+	_ = p.accept("::", "BIGINT") || (n <= math.MaxInt32 && p.accept("::", "INTEGER")) // as SQLAlchemy sends it
 	if err != nil || n < 0 || lit.Kind == expr.Bytes || lit.Type == "BLOB" {
 		p.fail(fault.Errorf(fault.InvalidArgument, "%s requires an integer that is not negative; got %s", clause, lit))
 	}

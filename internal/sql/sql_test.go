@@ -90,7 +90,7 @@ func TestParse(t *testing.T) {
 	} {
 		in := c.in
 		want := c.want
-		if !strings.Contains(in, "FROM t") && !strings.Contains(strings.ToLower(in), " from ") || strings.Contains(in, "FROM ts)") {
+		if (!strings.Contains(in, "FROM t") && !strings.Contains(strings.ToLower(in), " from ")) || strings.Contains(in, "FROM ts)") {
 			in, want = in+" FROM t", want+" FROM t"
 		}
 		q, err := Parse(in)

@@ -28,7 +28,7 @@ const (
 
 // is reports whether t is that keyword or operator.
 func (t token) is(text string) bool {
-	return t.kind == punct && t.text == text || t.kind == word && strings.EqualFold(t.text, text)
+	return (t.kind == punct && t.text == text) || (t.kind == word && strings.EqualFold(t.text, text))
 }
 
 // isName reports whether t can be an identifier.
@@ -38,7 +38,7 @@ func (t token) isName() bool { return t.kind == word || t.kind == quoted }
 func decode(t syntax.Token) token {
 	d := token{kind: t.Kind, text: t.Value(), start: t.Start(), end: t.End()}
 	badEscape := t.Kind == str && (!utf8.ValidString(d.text) || strings.Count(d.text, "\x00") != strings.Count(t.Text, "\x00"))
-	if badEscape || t.Kind == number && !isPlainNumber(t.Text) {
+	if badEscape || (t.Kind == number && !isPlainNumber(t.Text)) {
 		d.kind = punct
 		d.text = t.Text
 	}
@@ -119,7 +119,7 @@ func checkToken(text string, t syntax.Token) error {
 		return errorAt(text, t.Start(), t.End(), "empty identifier").WithHint("use single quotes for strings: ''")
 	case t.Kind != str && strings.ContainsRune(t.Text, 0):
 		return errorAt(text, t.Start(), t.End(), "NUL byte outside a string literal")
-	case t.Kind == parameter && t.Index() == 0 || t.IsSymbol("$"):
+	case (t.Kind == parameter && t.Index() == 0) || t.IsSymbol("$"):
 		return errorAt(text, t.Start(), t.End(), "invalid parameter").WithHint("parameters are ?, or $1, $2 and so on")
 	}
 	return nil

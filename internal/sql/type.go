@@ -12,7 +12,7 @@ import (
 
 // columnType reads the type of a table's column. It returns nil after an error.
 func (p *parser) columnType() arrow.DataType {
-	if p.sees("INTERVAL") && (p.at(1).is("(") || p.at(1).kind == word && intervalFields[upper(p.at(1).text)]) {
+	if p.sees("INTERVAL") && (p.at(1).is("(") || (p.at(1).kind == word && intervalFields[upper(p.at(1).text)])) {
 		p.fail(unsupported("INTERVAL with fields or a precision").WithHint("write only INTERVAL, which keeps months, days and microseconds"))
 	}
 	return p.typeName().Type
@@ -86,7 +86,7 @@ func (p *parser) typeText() (string, []int) {
 // bracketStep returns how t changes the nesting of brackets in a type. "<" is a bracket only after LIST, MAP or STRUCT.
 func bracketStep(t token, afterNested bool) int {
 	switch {
-	case t.is("(") || t.is("[") || t.is("<") && afterNested:
+	case t.is("(") || t.is("[") || (t.is("<") && afterNested):
 		return 1
 	case t.is(")") || t.is("]") || t.is(">"):
 		return -1

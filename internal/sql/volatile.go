@@ -69,7 +69,7 @@ func isVolatile(s syntax.Statement, i int) bool {
 	case "sample":
 		return s.Is(i-1, "using")
 	case "show", "describe", "desc", "summarize":
-		return i == 0 || s.IsSymbol(i-1, "(") || s.IsSymbol(i-1, ")") && name != "desc" || s.Is(i+1, "tables")
+		return i == 0 || s.IsSymbol(i-1, "(") || (s.IsSymbol(i-1, ")") && name != "desc") || s.Is(i+1, "tables")
 	}
 	if !s.IsSymbol(i+1, "(") {
 		return isTime && clocks[upper(name)]

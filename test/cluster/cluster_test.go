@@ -112,7 +112,7 @@ func (c *cluster) keepLogs() (at string) {
 // lastWarnings returns the last warnings and errors in a log, because CI keeps only the test output.
 func lastWarnings(log string) string {
 	lines := slices.DeleteFunc(strings.Split(log, "\n"), func(line string) bool {
-		return !strings.Contains(line, "level=WARN") && !strings.Contains(line, "level=ERROR") || strings.Contains(line, "msg=refused")
+		return (!strings.Contains(line, "level=WARN") && !strings.Contains(line, "level=ERROR")) || strings.Contains(line, "msg=refused")
 	})
 	return strings.Join(lines[max(0, len(lines)-5):], "\n")
 }

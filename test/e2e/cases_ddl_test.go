@@ -135,7 +135,7 @@ func testConstraintsInAppends(s ddlSession) {
 	var appends sync.WaitGroup
 	for id := range int64(8) {
 		appends.Go(func() {
-			if _, err := s.client.Append(s.ctx, "a", rowWithID(id)); (err != nil) != (id%2 == 1) || err != nil && !fault.IsCode(err, fault.CheckViolation) {
+			if _, err := s.client.Append(s.ctx, "a", rowWithID(id)); (err != nil) != (id%2 == 1) || (err != nil && !fault.IsCode(err, fault.CheckViolation)) {
 				s.Errorf("append of %d: %v", id, err)
 			}
 		})

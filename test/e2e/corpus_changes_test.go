@@ -54,7 +54,7 @@ func duckChanges(found map[string]string, file, duck any) {
 		}
 		return
 	}
-	if b, ok := duck.([]byte); ok && sameBytes(plainText(file), b) || duck == jsonText(file) {
+	if b, ok := duck.([]byte); (ok && sameBytes(plainText(file), b)) || duck == jsonText(file) {
 		return
 	}
 	if kind := duckChange(plainText(file), plainText(duck)); kind != "" {

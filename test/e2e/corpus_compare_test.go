@@ -72,7 +72,7 @@ func difference(got *corpusTable, err error, want *fileTable) (kind, detail stri
 		for j, cell := range row {
 			f := got.schema.Field(columns[j])
 			have := got.rows[i][columns[j]]
-			if want.text && !sameText(f.Type, have, cell) || !want.text && !sameValue(f.Type, have, cell) {
+			if (want.text && !sameText(f.Type, have, cell)) || (!want.text && !sameValue(f.Type, have, cell)) {
 				return "value", fmt.Sprintf("row %d, column %q (%s): %s; the file has %s", i+1, f.Name, f.Type, jsonText(have), jsonText(cell))
 			}
 		}
@@ -119,7 +119,7 @@ var madeUp = regexp.MustCompile(`^(column|C)\d+$|_\d+$`)
 
 // sameName passes over names that either engine made up.
 func sameName(a, b string) bool {
-	return a == b || strings.TrimSpace(a) == strings.TrimSpace(b) || madeUp.MatchString(a) && madeUp.MatchString(b)
+	return a == b || strings.TrimSpace(a) == strings.TrimSpace(b) || (madeUp.MatchString(a) && madeUp.MatchString(b))
 }
 
 // nullWords stand for null in columns other than string; see docs/reference/file-formats.md.
@@ -150,7 +150,7 @@ func sameText(t arrow.DataType, got, cell any) bool {
 // isCode tells a code from a number: 00123 and +49 are not 123 and 49.
 func isCode(text string) bool {
 	digits := strings.TrimPrefix(text, "-")
-	return strings.HasPrefix(text, "+") || len(digits) > 1 && digits[0] == '0' && '0' <= digits[1] && digits[1] <= '9'
+	return strings.HasPrefix(text, "+") || (len(digits) > 1 && digits[0] == '0' && '0' <= digits[1] && digits[1] <= '9')
 }
 
 // sameValue tells whether a value of a type is a value of a JSON or Parquet file.

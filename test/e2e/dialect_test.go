@@ -80,7 +80,7 @@ func compareRows(t *testing.T, name, got string, want []map[string]string) {
 	}
 	for i := range want {
 		for column, cell := range want[i] {
-			if v, ok := rows[i][column]; !ok || v == nil && cell != "" || v != nil && *v != cell {
+			if v, ok := rows[i][column]; !ok || (v == nil && cell != "") || (v != nil && *v != cell) {
 				t.Errorf("%s, row %d, column %q: got %s; want %q", name, i, column, got, cell)
 			}
 		}

@@ -96,7 +96,7 @@ func (a *asker) rows() *diffQuery {
 	if a.oneIn(6) {
 		items, q.approx = []string{"*"}, make([]bool, len(diffColumns))
 	}
-	for n := 1 + a.IntN(5); len(items) < n && q.approx == nil || len(items) > len(q.approx); {
+	for n := 1 + a.IntN(5); (len(items) < n && q.approx == nil) || len(items) > len(q.approx); {
 		item := a.item()
 		items, q.approx = append(items, a.named(item, len(items))), append(q.approx, item.approx)
 	}

@@ -227,7 +227,7 @@ func (d *statementDiffer) inDuckDB(s diffStatement) (o statementOutcome) {
 
 // difference compares two successful outcomes. Parameters change the names of columns.
 func (s diffStatement) difference(got, want statementOutcome, withNames bool) string {
-	sameColumn := func(a, b string) bool { return a == b || !withNames && lastWord(a) == lastWord(b) }
+	sameColumn := func(a, b string) bool { return a == b || (!withNames && lastWord(a) == lastWord(b)) }
 	if !s.isChange && !slices.EqualFunc(got.columns, want.columns, sameColumn) {
 		return fmt.Sprintf(" tarn %q\n duck %q", got.columns, want.columns)
 	}
@@ -241,7 +241,7 @@ func (s diffStatement) difference(got, want statementOutcome, withNames bool) st
 func (s diffStatement) floatAggregates(columns []string) []bool {
 	approx := append([]bool{false, false, s.largest != ""}, make([]bool, len(columns))...)
 	for i, c := range columns {
-		approx[i] = approx[i] || s.relational && strings.Contains(s.format, "avg(") && lastWord(c) == "DOUBLE"
+		approx[i] = approx[i] || (s.relational && strings.Contains(s.format, "avg(") && lastWord(c) == "DOUBLE")
 	}
 	return approx
 }

@@ -114,7 +114,7 @@ func (m *rowMaker) batches(nullRate int, sizes ...int) []arrow.RecordBatch {
 		b := array.NewRecordBuilder(memory.DefaultAllocator, m.schema.Arrow())
 		for range size {
 			for i, f := range m.schema.Fields {
-				if f.Name == "id" || m.IntN(nullRate) > 0 && f.Name != "z" {
+				if f.Name == "id" || (m.IntN(nullRate) > 0 && f.Name != "z") {
 					m.append(f.Name, b.Field(i))
 				} else {
 					b.Field(i).AppendNull()

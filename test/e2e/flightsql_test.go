@@ -82,7 +82,7 @@ func TestFlightSQL(t *testing.T) {
 		values.Field(0).(*array.Int64Builder).AppendValues(test.values, nil)
 		values.Field(1).(*array.Int64Builder).AppendValues(test.values, nil)
 		insert.SetParameters(values.NewRecordBatch())
-		if rows, err := insert.ExecuteUpdate(t.Context()); (err != nil) != slices.Contains(test.values, -1) || err == nil && rows != int64(len(test.values)) {
+		if rows, err := insert.ExecuteUpdate(t.Context()); (err != nil) != slices.Contains(test.values, -1) || (err == nil && rows != int64(len(test.values))) {
 			t.Errorf("INSERT of %v: %d rows, %v", test.values, rows, err)
 		}
 		f.want(test.want, f.info(c.Execute(t.Context(), "SELECT count(*) FROM shop.items")))

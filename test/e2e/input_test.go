@@ -65,7 +65,7 @@ func TestDamagedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := n.Try("ingest", fmt.Sprintf("d%d", round), bad, "--create")
-		if strings.Contains(r.Stderr, "panic") || strings.Contains(r.Stderr, "goroutine") || r.Status == 2 && strings.Contains(r.Stderr, "runtime") {
+		if strings.Contains(r.Stderr, "panic") || strings.Contains(r.Stderr, "goroutine") || (r.Status == 2 && strings.Contains(r.Stderr, "runtime")) {
 			t.Errorf("round %d: %s", round, r.Stderr)
 		}
 		if round%2 == 0 && r.Status == 0 && len(b) > 0 && filepath.Ext(path) == ".parquet" {

@@ -87,7 +87,7 @@ func dropFiles(t *testing.T, box string, writer, files int) {
 	name := func(file int) string { return filepath.Join(box, fmt.Sprintf("%04d.csv", file)) }
 	for file := writer; file < files; file += 4 {
 		earlier := file - files/4
-		for earlier >= 0 && !exists(name(earlier)+".done") || dropFile(name(file), file, writer%2 == 0) != nil {
+		for (earlier >= 0 && !exists(name(earlier)+".done")) || dropFile(name(file), file, writer%2 == 0) != nil {
 			if within(t.Context().Done(), 20*time.Millisecond) {
 				return
 			}

@@ -220,7 +220,7 @@ func (g *pgGenerator) expression(p pgType, depth int) string {
 
 	form := strings.TrimSpace(oneOf(g, strings.Split(p.forms, ";")...))
 	operand := g.orderedType()
-	if g.IntN(8) == 0 || !g.hasRow && strings.Contains(form, "t.id") {
+	if g.IntN(8) == 0 || (!g.hasRow && strings.Contains(form, "t.id")) {
 		form = oneOf(g, "coalesce(<T>, <T>)", "CASE WHEN <ok> THEN <T> ELSE <T> END", "nullif(<T>, <T>)", "greatest(<T>, <T>)")
 		operand = p
 	}

@@ -146,7 +146,7 @@ func (d *pgDiff) skipsError(st pgStatement, got pgResult) bool {
 				continue
 			}
 			isWider := got.err == nil && got.types[0] == pgtype.Int8OID && strings.Contains(want.err.Error(), "integer out of range")
-			return want.class() == "22" && got.err != nil || isWider
+			return (want.class() == "22" && got.err != nil) || isWider
 		}
 	}
 	return false

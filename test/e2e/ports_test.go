@@ -240,7 +240,7 @@ func wantNoRestart(n *testproc.Node) {
 		n.T.Fatalf("the node ended; its log:\n%s", tail(log))
 	}
 	for line := range strings.Lines(log) {
-		if strings.Contains(line, "panic") || strings.Contains(line, "process exited") || strings.Contains(line, "WARN") && strings.Contains(line, "tarn-sqld has ended") {
+		if strings.Contains(line, "panic") || strings.Contains(line, "process exited") || (strings.Contains(line, "WARN") && strings.Contains(line, "tarn-sqld has ended")) {
 			n.T.Fatalf("a process has ended or panicked: %.3000s\nthe log of the node:\n%s", line, tail(log))
 		}
 	}

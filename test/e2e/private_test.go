@@ -100,7 +100,7 @@ func TestSingleNodeIsPrivate(t *testing.T) {
 			"Iceberg":    u.get(n.Announced("S3 and Iceberg") + "/v1/namespaces"),
 			"profiles":   u.get("http://" + n.HTTP + "/debug/pprof/"),
 		} {
-			if admitted != (err == nil) || !admitted && !strings.Contains(err.Error(), "--allow-users 54321") {
+			if admitted != (err == nil) || (!admitted && !strings.Contains(err.Error(), "--allow-users 54321")) {
 				t.Errorf("user %d, %s: %v", u, port, err)
 			}
 		}

@@ -174,7 +174,7 @@ func TestKilledSQLD(t *testing.T) {
 			}
 		})
 	}
-	for round := 0; round < rounds || failed.Load() == 0 && round < 30; round++ {
+	for round := 0; round < rounds || (failed.Load() == 0 && round < 30); round++ {
 		before := answered.Load()
 		for answered.Load() == before && !t.Failed() {
 			time.Sleep(time.Millisecond) // it works again

@@ -208,7 +208,7 @@ func (q *question) knownRows(got string) (rows string, missing bool) {
 		if known {
 			rows += line
 		}
-		missing = missing || !known && q.needed.MatchString(line)
+		missing = missing || (!known && q.needed.MatchString(line))
 	}
 	return rows, missing
 }

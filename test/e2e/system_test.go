@@ -29,7 +29,7 @@ func TestSystemTablesOnPostgresPort(t *testing.T) {
 	pid := fmt.Sprint(victim.PgConn().PID())
 	want := func(query, want string) {
 		t.Helper()
-		if got := textAnswer(t, operator, query); !strings.Contains(got, want) || len(want) < 5 && got != want {
+		if got := textAnswer(t, operator, query); !strings.Contains(got, want) || (len(want) < 5 && got != want) {
 			t.Errorf("%s = %q, want %q", query, got, want)
 		}
 	}

@@ -77,7 +77,7 @@ func (r *rules) find(file, text string, prose bool) []rule {
 	words := splitName(text)
 	var broken []rule
 	for _, rule := range r.retired {
-		holds := func(e string) bool { return under(file, e) || text == e || prose && strings.Contains(text, e) }
+		holds := func(e string) bool { return under(file, e) || text == e || (prose && strings.Contains(text, e)) }
 		applies := (rule.prose || !prose) && (rule.in == "" || under(file, rule.in))
 		if applies && rule.match(words) && !slices.ContainsFunc(rule.except, holds) {
 			broken = append(broken, rule)

@@ -73,7 +73,7 @@ func (c *cluster) runPlan(plan []disturbance) {
 	var mends []repair
 	for next := 0; next < len(plan) || len(mends) > 0; {
 		slices.SortStableFunc(mends, func(a, b repair) int { return a.at.Compare(b.at) })
-		if next == len(plan) || len(mends) > 0 && mends[0].at.Before(start.Add(plan[next].at)) {
+		if next == len(plan) || (len(mends) > 0 && mends[0].at.Before(start.Add(plan[next].at))) {
 			time.Sleep(time.Until(mends[0].at))
 			mends[0].do()
 			mends = mends[1:]

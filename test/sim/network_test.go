@@ -69,7 +69,7 @@ func (n *network) pass(from *process, to *node) (*process, error) {
 	rough := n.rough
 	n.mu.Unlock()
 	there := to.running()
-	if cut || there == nil || !from.power.on() || rough && n.dice.oneIn(60) {
+	if cut || there == nil || !from.power.on() || (rough && n.dice.oneIn(60)) {
 		return nil, errCut
 	}
 	return there, nil

@@ -342,7 +342,7 @@ func (l *process) register(e *engine.Engine) error {
 func (l *process) retry(f func() error) error {
 	for {
 		err := f()
-		if err == nil || l.ctx.Err() != nil || !fault.FromError(err).Retryable() && !fault.IsCode(err, fault.OutcomeUnknown) {
+		if err == nil || l.ctx.Err() != nil || (!fault.FromError(err).Retryable() && !fault.IsCode(err, fault.OutcomeUnknown)) {
 			return err
 		}
 		l.step.Store("trying again after: " + err.Error())

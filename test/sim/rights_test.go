@@ -104,7 +104,7 @@ func (r *rightsWork) read(invariant, table string, acked []batchID) {
 		return
 	}
 	for _, b := range slices.AppendSeq(acked, maps.Keys(got)) {
-		if !r.granted || b.table != r.table || got[b] == nil && r.c.check.isErasing(b) {
+		if !r.granted || b.table != r.table || (got[b] == nil && r.c.check.isErasing(b)) {
 			continue
 		}
 		if rows := slices.Sorted(slices.Values(got[b])); !slices.Equal(rows, r.visible(b)) {

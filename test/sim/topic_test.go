@@ -261,7 +261,7 @@ func (t *topicWork) close() {
 	rng := rand.New(rand.NewPCG(t.c.seed, 530))
 	for p := range int32(topicPartitions) {
 		var r topicReader
-		t.c.until(time.Minute, func() bool { return !t.consume(rng, p, &r) && r.offset >= t.sent[p] || t.c.check.failed() })
+		t.c.until(time.Minute, func() bool { return (!t.consume(rng, p, &r) && r.offset >= t.sent[p]) || t.c.check.failed() })
 		if r.offset != t.sent[p] {
 			t.c.check.fail("I30", "partition %d has %d records; %d were acknowledged", p, r.offset, t.sent[p])
 		}

@@ -177,7 +177,7 @@ func (s *vaultOf) Lock(shared bool) (unlock func(), err error) {
 			delete(s.readers, l)
 		}
 	}
-	if s.alone != nil && s.alone.power.on() || !shared && len(s.readers) > 0 {
+	if (s.alone != nil && s.alone.power.on()) || (!shared && len(s.readers) > 0) {
 		return nil, vault.ErrInUse
 	}
 	s.alone = nil
@@ -331,7 +331,7 @@ func (k *checker) archivesKept() {
 		}
 		want := func(r vault.Ref) bool { return needed[r] }
 		damaged, err := v.Verify(want, func(vault.File) error { return nil })
-		if err != nil || len(damaged) > 0 && name != vaultNames[0] {
+		if err != nil || (len(damaged) > 0 && name != vaultNames[0]) {
 			k.fail("I17", "vault %s has %d damaged files: %v, %v", name, len(damaged), damaged, err)
 		}
 		if _, err := v.Prune(want, true); err != nil {

@@ -66,7 +66,7 @@ func TestReadsAreEqual(t *testing.T) {
 					p := make([]byte, rng.IntN(BlockBytes*3/2))
 					n, err := f.ReadAt(p, off)
 					want := data[min(off, int64(len(data))):min(off+int64(len(p)), int64(len(data)))]
-					if !bytes.Equal(p[:n], want) || (err != nil) != (n < len(p)) || err != nil && err != io.EOF {
+					if !bytes.Equal(p[:n], want) || (err != nil) != (n < len(p)) || (err != nil && err != io.EOF) {
 						t.Errorf("%d bytes at %d: got %d, %v; want %d", len(p), off, n, err, len(want))
 						return
 					}

@@ -360,7 +360,7 @@ func (v *Vault) Prune(wanted func(Ref) bool, archives bool) (removed int, err er
 	needed := v.onlyDamaged(wanted)
 	for volume, bytes := range total {
 		archive := isArchive(volume)
-		if 3*used[volume] >= bytes && len(keep[volume]) > 0 || needed[volume] || archive && !archives {
+		if (3*used[volume] >= bytes && len(keep[volume]) > 0) || needed[volume] || (archive && !archives) {
 			continue
 		}
 		err := v.rewrite(keep[volume], archive)

@@ -11,7 +11,7 @@ type scale struct{ low, high, step float64 }
 
 // newScale returns a vertical axis that covers low to high, with about the given number of tick intervals.
 func newScale(low, high float64, steps int) scale {
-	if low > 0 && low < high/2 || low == high && low > 0 {
+	if (low > 0 && low < high/2) || (low == high && low > 0) {
 		low = 0 // a baseline elsewhere exaggerates differences
 	}
 	if low == high {

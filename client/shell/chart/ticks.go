@@ -93,11 +93,11 @@ func firstTick(from time.Time, step interval) time.Time {
 // tickLabel formats a tick. It shows the year instead of January, and the day instead of midnight.
 func tickLabel(t time.Time, step interval) string {
 	switch {
-	case step.months >= 12 || step.months > 0 && t.Month() == time.January:
+	case step.months >= 12 || (step.months > 0 && t.Month() == time.January):
 		return fmt.Sprint(t.Year())
 	case step.months > 0:
 		return t.Format("Jan")
-	case step.days > 0 || t.Hour() == 0 && t.Minute() == 0 && t.Second() == 0:
+	case step.days > 0 || (t.Hour() == 0 && t.Minute() == 0 && t.Second() == 0):
 		return t.Format("Jan 2")
 	case step.span < time.Minute:
 		return t.Format("15:04:05")

@@ -71,7 +71,7 @@ func (s *Session) ExecuteStatement(ctx context.Context, request wire.Statement) 
 	request.NoResultCache = s.resultCache == "off"
 	request.Session = true
 	result, err := s.c.Execute(s.In(ctx), request)
-	if err != nil || result.TimeZone() == "" && result.ResultCache() == "" {
+	if err != nil || (result.TimeZone() == "" && result.ResultCache() == "") {
 		return result, err
 	}
 	s.timeZone = cmp.Or(result.TimeZone(), s.timeZone)

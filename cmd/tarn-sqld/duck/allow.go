@@ -104,7 +104,7 @@ func (c *Conn) checkName(k kind, path []string) error {
 		return ErrOnlyReads
 	}
 	o := objectNamed(k, path[len(path)-1])
-	if allowed()[o] || len(path) == 1 && c.defined[o] {
+	if allowed()[o] || (len(path) == 1 && c.defined[o]) {
 		return nil
 	}
 

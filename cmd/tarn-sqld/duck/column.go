@@ -80,7 +80,7 @@ func formOf(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) {
 	}
 
 	f.result, err = schema.ResultType(f.result)
-	if err != nil || f.cast && f.name == "" { // a union, or a struct without names, for example
+	if err != nil || (f.cast && f.name == "") { // a union, or a struct without names, for example
 		return asText, nil
 	}
 	return f, nil

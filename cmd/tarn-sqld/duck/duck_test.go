@@ -211,7 +211,7 @@ func TestRefused(t *testing.T) {
 	} {
 		got, err := query(c, test.text)
 		var e *Error
-		if !errors.As(err, &e) || test.kind != "" && e.Kind != test.kind {
+		if !errors.As(err, &e) || (test.kind != "" && e.Kind != test.kind) {
 			t.Errorf("%s: got %s, %#v; want an error of the kind %s", test.text, got, err, test.kind)
 		}
 	}

@@ -37,7 +37,7 @@ func checkNanoseconds(name string, values arrow.Array, rounds bool) error {
 	for _, leaf := range schema.Leaves(values, true) {
 		isTimestamp := leaf.Values.DataType().ID() == arrow.TIMESTAMP
 		switch {
-		case isTimestamp && !rounds || !losesDigits(leaf):
+		case (isTimestamp && !rounds) || !losesDigits(leaf):
 		case isTimestamp:
 			return fmt.Errorf("%s has nanoseconds, but the statement computes with microseconds; "+
 				"use epoch_ns(…) to keep them, or date_trunc('microsecond', …) to drop them", quoteName(name))

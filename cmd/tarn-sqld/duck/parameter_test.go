@@ -26,7 +26,7 @@ func wantAnswers(t *testing.T, connect func() *Conn, answers map[string]string) 
 	for text, want := range answers {
 		got, err := query(connect(), text)
 		problem, fails := strings.CutPrefix(want, "!")
-		if fails != (err != nil) || fails && !strings.Contains(err.Error(), problem) || !fails && got != want {
+		if fails != (err != nil) || (fails && !strings.Contains(err.Error(), problem)) || (!fails && got != want) {
 			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
 		}
 	}

@@ -93,7 +93,7 @@ func pivotColumns(s syntax.Statement, pivot int) (columns [][]int) {
 			joins--
 		case columns == nil && word == "JOIN":
 			joins++
-		case columns == nil && word == "ON" || columns != nil && s.IsSymbol(i, ","):
+		case (columns == nil && word == "ON") || (columns != nil && s.IsSymbol(i, ",")):
 			columns = append(columns, nil)
 		case columns != nil:
 			columns[len(columns)-1] = append(columns[len(columns)-1], i)

@@ -26,7 +26,7 @@ func (s *service) DoGetPrimaryKeys(ctx context.Context, ref flightsql.TableRef) 
 	var rows [][]any
 	for _, t := range all.Tables {
 		in, name := wire.SplitName(t.Name)
-		if !inCatalog(ref.Catalog) || name != ref.Table || ref.DBSchema != nil && wire.JoinName(*ref.DBSchema, name) != t.Name {
+		if !inCatalog(ref.Catalog) || name != ref.Table || (ref.DBSchema != nil && wire.JoinName(*ref.DBSchema, name) != t.Name) {
 			continue
 		}
 		for i, column := range t.Options.PrimaryKey {

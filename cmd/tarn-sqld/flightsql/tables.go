@@ -95,7 +95,7 @@ func (s *service) DoGetTables(ctx context.Context, req flightsql.GetTables) (*ar
 		in, name := wire.SplitName(t.Name)
 		in = cmp.Or(in, wire.DefaultSchema)
 		if !inCatalog(req.GetCatalog()) || !matches(req.GetDBSchemaFilterPattern(), in) || !matches(req.GetTableNameFilterPattern(), name) ||
-			len(req.GetTableTypes()) > 0 && !slices.Contains(req.GetTableTypes(), kind) {
+			(len(req.GetTableTypes()) > 0 && !slices.Contains(req.GetTableTypes(), kind)) {
 			continue
 		}
 		row := []any{catalog, in, name, kind}

@@ -74,7 +74,7 @@ func isOverflow(reason string) bool {
 func stateOf(e *duck.Error) fault.State {
 	reason, _, _ := strings.Cut(e.Message, "\n") // the rest quotes the statement
 	switch {
-	case e.Kind == "Out of Range" || e.Kind == "Conversion" && isOverflow(reason):
+	case e.Kind == "Out of Range" || (e.Kind == "Conversion" && isOverflow(reason)):
 		return fault.OutOfRange
 	case e.Kind == "Conversion":
 		return fault.InvalidText

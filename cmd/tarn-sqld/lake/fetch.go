@@ -27,7 +27,7 @@ func (e *Engine) fetchTables(ctx context.Context, s wire.Forwarded) (wire.TableL
 }
 
 func (e *Engine) needsAllTables(s syntax.Statement) bool {
-	return s.Is(0, "show") || e.extra == nil && listsTables(s)
+	return s.Is(0, "show") || (e.extra == nil && listsTables(s))
 }
 
 func tableNames(statements []syntax.Statement) (names []string) {

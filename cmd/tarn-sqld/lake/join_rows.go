@@ -82,7 +82,7 @@ func (f *matcher) pair(conditions []joinCondition, left, right []output) {
 			continue // it only removes rows
 		}
 		p := [2]place{at(left, c.Left.Index).values, at(right, c.Right.Index).values}
-		if p[0].table == 0 || p[1].table == 0 || len(pairs) > 0 && (p[0].table != pairs[0][0].table || p[1].table != pairs[0][1].table) {
+		if p[0].table == 0 || p[1].table == 0 || (len(pairs) > 0 && (p[0].table != pairs[0][0].table || p[1].table != pairs[0][1].table)) {
 			return
 		}
 		pairs = append(pairs, p)

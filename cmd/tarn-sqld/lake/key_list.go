@@ -37,7 +37,7 @@ type keyList struct {
 }
 
 func (l *keyList) overflows() bool {
-	return l.rows > l.limit || !l.isInteger && (l.rows > maxListedKeys || l.bytes > maxListedBytes)
+	return l.rows > l.limit || (!l.isInteger && (l.rows > maxListedKeys || l.bytes > maxListedBytes))
 }
 
 func (l *keyList) add(column arrow.Array) {

@@ -400,7 +400,7 @@ func (a *Answer) scanError(err error) error {
 // explain picks the most helpful error for a statement that failed to prepare.
 func (a *Answer) explain(s wire.Forwarded, err error) error {
 	isOther := !syntax.First(s.SQL).IsQuery()
-	if s.Refusal != nil && (isKind(err, "Parser") && (s.Refusal.Code != fault.Unsupported || isOther) || errors.Is(err, duck.ErrOnlyReads) && isOther) {
+	if s.Refusal != nil && ((isKind(err, "Parser") && (s.Refusal.Code != fault.Unsupported || isOther)) || (errors.Is(err, duck.ErrOnlyReads) && isOther)) {
 		return s.Refusal // the node's parser recognizes common mistakes
 	}
 	return a.scanError(err)

@@ -30,7 +30,7 @@ func timeTextOf(t syntax.Token, parameters wire.Parameters) (all timeText) {
 	value := at(parameters, t.Index()-1)
 	var text string
 	switch {
-	case t.Kind == syntax.Text || value != nil && value.DataType().ID() == arrow.STRING:
+	case t.Kind == syntax.Text || (value != nil && value.DataType().ID() == arrow.STRING):
 		text = constantText(t, parameters)
 	case value != nil && value.DataType().ID() == arrow.LIST && value.DataType().(*arrow.ListType).Elem().ID() == arrow.STRING:
 		text = value.ValueStr(0)

@@ -155,7 +155,7 @@ func listsTables(s syntax.Statement) bool {
 		prefix, _, isCompound := strings.Cut(name, "_")
 		isListing := isOne(name, "show", "describe", "desc") && (s.Is(i+1, "tables") || s.Is(i+1, "all") || len(s.Tokens) == 1)
 		isScalar := prefix == "pg" && s.IsSymbol(i+1, "(") && !strings.HasPrefix(name, "pg_get_") // such as pg_regex, from the PostgreSQL port
-		if isListing || name == "information_schema" || isCompound && !isScalar && isOne(prefix, "duckdb", "pg", "sqlite") {
+		if isListing || name == "information_schema" || (isCompound && !isScalar && isOne(prefix, "duckdb", "pg", "sqlite")) {
 			return true
 		}
 	}

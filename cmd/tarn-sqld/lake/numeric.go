@@ -29,5 +29,5 @@ func (a *Answer) mayHaveDecimals() bool {
 }
 
 func mayBeDecimal(t syntax.Token) bool {
-	return t.Kind == syntax.Number && strings.Contains(t.Text, ".") || slices.ContainsFunc([]string{"numeric", "decimal", "dec", "pg_numeric", "pg_numerics"}, t.Is)
+	return (t.Kind == syntax.Number && strings.Contains(t.Text, ".")) || slices.ContainsFunc([]string{"numeric", "decimal", "dec", "pg_numeric", "pg_numerics"}, t.Is)
 }

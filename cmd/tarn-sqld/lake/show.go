@@ -31,7 +31,7 @@ func asQuery(text string, list wire.TableList) (string, error) {
 		return allTables, nil
 	case s.Is(1, "tables") && len(s.Tokens) == 2:
 		return queryOf(namesOf(slices.Concat(list.Tables, list.Views))), nil
-	case !s.Is(1, "tables", "from") && !s.Is(1, "tables", "in") || len(s.Tokens) != 4:
+	case (!s.Is(1, "tables", "from") && !s.Is(1, "tables", "in")) || len(s.Tokens) != 4:
 		return text, nil
 	}
 
@@ -44,7 +44,7 @@ func asQuery(text string, list wire.TableList) (string, error) {
 	}
 	var names []string
 	for _, t := range slices.Concat(list.Tables, list.Views) {
-		if schema, name := wire.SplitName(t.Name); schema == in || schema == "" && in == wire.DefaultSchema {
+		if schema, name := wire.SplitName(t.Name); schema == in || (schema == "" && in == wire.DefaultSchema) {
 			names = append(names, name)
 		}
 	}

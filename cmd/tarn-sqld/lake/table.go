@@ -60,7 +60,7 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 	}
 
 	scan := func(numbers []int) iter.Seq2[arrow.RecordBatch, error] {
-		if len(numbers) == 0 && (t.filter == nil && !t.info.Restricted && t.info.Source == 0 && !t.info.Unpopulated || t.filter != nil && t.exact) {
+		if len(numbers) == 0 && ((t.filter == nil && !t.info.Restricted && t.info.Source == 0 && !t.info.Unpopulated) || (t.filter != nil && t.exact)) {
 			return onlyCount(t.rows)
 		}
 		q := t.query()

@@ -20,7 +20,7 @@ func (s *session) planCopy(st syntax.Statement, parameters wire.Parameters) (job
 	}
 	subject, rest := cut(st.From(1), "to", "from")
 	isInput := rest.Is(0, "from", "stdin")
-	if len(subject.Tokens) == 0 || !isInput && !rest.Is(0, "to", "stdout") {
+	if len(subject.Tokens) == 0 || (!isInput && !rest.Is(0, "to", "stdout")) {
 		return job{}, errorf(featureNotSupported, "COPY supports only STDIN, STDOUT and s3:// URLs").
 			WithHint(`\copy in psql reads and writes files; or load them with "tarn ingest"`)
 	}

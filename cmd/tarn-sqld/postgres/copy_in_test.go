@@ -94,7 +94,7 @@ func TestCopyInDefaultsAndChecks(t *testing.T) {
 	}
 	for data, code := range map[string]string{"1\n": "", "2\n-1\n": "23514"} {
 		_, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(data), "COPY t (n) FROM STDIN")
-		if (err == nil) != (code == "") || err != nil && codeOf(err) != code {
+		if (err == nil) != (code == "") || (err != nil && codeOf(err) != code) {
 			t.Errorf("%q: got %v; want %q", data, err, code)
 		}
 	}

@@ -143,7 +143,7 @@ func (o copyOptions) format(isInput bool) (*copyFormat, error) {
 	}
 	f.escape = cmp.Or(f.escape, f.quote)
 
-	if f.name == "csv" && f.delimiter == f.quote || f.name == "text" && strings.IndexByte(`\.abcdefghijklmnopqrstuvwxyz0123456789`, f.delimiter) >= 0 {
+	if (f.name == "csv" && f.delimiter == f.quote) || (f.name == "text" && strings.IndexByte(`\.abcdefghijklmnopqrstuvwxyz0123456789`, f.delimiter) >= 0) {
 		return nil, errorf(invalidParameter, "COPY delimiter cannot be %q", f.delimiter)
 	}
 	return f, nil

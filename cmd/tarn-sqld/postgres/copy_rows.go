@@ -109,7 +109,7 @@ func (r *copyRows) batch() (_ arrow.RecordBatch, end error) {
 		n, end = r.next()
 		size += n
 	}
-	if end != nil && end != io.EOF || r.row < first {
+	if (end != nil && end != io.EOF) || r.row < first {
 		return nil, end
 	}
 	batch, err := r.finish(first)

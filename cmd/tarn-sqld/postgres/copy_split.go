@@ -112,7 +112,7 @@ func (r *copyRows) splitCSV() (int, error) {
 
 func (r *copyRows) addCSV(cell []byte, hasQuotes bool) {
 	i := min(len(r.cells), len(r.fields)-1) // a row may have too many values
-	if string(cell) == r.format.null && (hasQuotes && r.forceNull[i] || !hasQuotes && !r.forceNotNull[i]) {
+	if string(cell) == r.format.null && ((hasQuotes && r.forceNull[i]) || (!hasQuotes && !r.forceNotNull[i])) {
 		cell = nil
 	}
 	r.add(cell)

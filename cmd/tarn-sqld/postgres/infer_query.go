@@ -105,10 +105,10 @@ func classify(st syntax.Statement, i int) (*occurrence, uint32) {
 		return nil, value.ArrayOf(value.OID)
 	case (after == "::" || after == "AS") && strings.HasPrefix(st.Word(i+2), "REG"): // an object's name, as in $1::regclass
 		o.derive = func(value.Parameter) value.Parameter { return value.Parameter{OID: value.Text} }
-	case after == "::" || before == "(" && st.Is(i-2, "cast"):
+	case after == "::" || (before == "(" && st.Is(i-2, "cast")):
 	case isQuantified(st, i):
 		o.derive = func(element value.Parameter) value.Parameter { return value.Parameter{OID: value.ArrayOf(element.OID)} }
-	case st.Is(i+1, "at", "time", "zone") || (after == "+" || after == "-") && st.Is(i+2, "interval"):
+	case st.Is(i+1, "at", "time", "zone") || ((after == "+" || after == "-") && st.Is(i+2, "interval")):
 		return nil, value.TimestampTZ
 	case st.IsSymbol(i-2, "#"): // a path after #> or #>>
 		return nil, value.TextArray
@@ -128,7 +128,7 @@ func classify(st syntax.Statement, i int) (*occurrence, uint32) {
 
 // spelling returns token i if it is a symbol or a word, the latter in upper case, and otherwise "".
 func spelling(st syntax.Statement, i int) string {
-	if i < 0 || i >= len(st.Tokens) || st.Tokens[i].Kind != syntax.Symbol && st.Tokens[i].Kind != syntax.Word {
+	if i < 0 || i >= len(st.Tokens) || (st.Tokens[i].Kind != syntax.Symbol && st.Tokens[i].Kind != syntax.Word) {
 		return ""
 	}
 	return strings.ToUpper(st.Tokens[i].Text)
@@ -190,7 +190,7 @@ func operandBefore(st syntax.Statement, end int) syntax.Statement {
 func operandAfter(st syntax.Statement, start int) syntax.Statement {
 	st = skip(st, start+1)
 	last := 0
-	if st.IsSymbol(1, "(") || len(st.Tokens) > 1 && st.Tokens[1].Kind == syntax.Text {
+	if st.IsSymbol(1, "(") || (len(st.Tokens) > 1 && st.Tokens[1].Kind == syntax.Text) {
 		last++
 	}
 	end := st.Closing(last) + 1
@@ -228,7 +228,7 @@ func classifyItem(st syntax.Statement, o *occurrence) (*occurrence, uint32) {
 		o.sibling = fields[position].String()
 		return o, 0
 	}
-	if st.Is(open-1, "in") || st.Is(open-1, "coalesce") || !isCall(st, open) && st.Closing(open) == open+2 {
+	if st.Is(open-1, "in") || st.Is(open-1, "coalesce") || (!isCall(st, open) && st.Closing(open) == open+2) {
 		return o, 0
 	}
 	if isCall(st, open) {

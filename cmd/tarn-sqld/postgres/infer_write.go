@@ -106,7 +106,7 @@ func (w *write) row(columns []string, values []syntax.Statement) {
 
 // assign records value number i of a row, and reports whether it is a parameter, with at most an alias.
 func (w *write) assign(columns []string, i int, v syntax.Statement) bool {
-	if len(v.Tokens) == 0 || v.Tokens[0].Index() == 0 || len(v.Tokens) > 1 && !v.Is(1, "as") {
+	if len(v.Tokens) == 0 || v.Tokens[0].Index() == 0 || (len(v.Tokens) > 1 && !v.Is(1, "as")) {
 		return false
 	}
 	a := assigned{parameter: v.Tokens[0].Index(), position: i}

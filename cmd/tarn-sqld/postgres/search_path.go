@@ -43,7 +43,7 @@ func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 	for _, name := range names {
 		schema, table := wire.SplitName(name)
 		place := slices.IndexFunc(path, func(p string) bool {
-			return strings.EqualFold(p, schema) || schema == "" && wire.IsDefaultSchema(p)
+			return strings.EqualFold(p, schema) || (schema == "" && wire.IsDefaultSchema(p))
 		})
 		if place < 0 && schema != "" {
 			continue

@@ -17,7 +17,7 @@ import (
 func (s *session) set(st syntax.Statement) (job, error) {
 	local := st.Is(1, "local")
 	rest := st.From(1)
-	if local || rest.Is(0, "session") && !rest.Is(1, "authorization") && !rest.Is(1, "characteristics") {
+	if local || (rest.Is(0, "session") && !rest.Is(1, "authorization") && !rest.Is(1, "characteristics")) {
 		rest = rest.From(1)
 	}
 
@@ -34,7 +34,7 @@ func (s *session) set(st syntax.Statement) (job, error) {
 	if given.IsSymbol(0, "=") || given.Is(0, "to") {
 		given = given.From(1)
 	}
-	if len(given.Tokens) == 1 && (given.Is(0, "default") || name == "timezone" && given.Is(0, "local")) {
+	if len(given.Tokens) == 1 && (given.Is(0, "default") || (name == "timezone" && given.Is(0, "local"))) {
 		return command("SET", func() error { return s.resetSetting(name, local) }), nil
 	}
 
@@ -186,7 +186,7 @@ func (s *session) setConfig(st syntax.Statement, parameters wire.Parameters) (_ 
 	})
 	st.Tokens = slices.Clone(st.Tokens)
 	for i, t := range st.Tokens {
-		if !st.IsSymbol(i+1, "(") || !t.Is("set_config") && !t.Is("current_setting") {
+		if !st.IsSymbol(i+1, "(") || (!t.Is("set_config") && !t.Is("current_setting")) {
 			continue
 		}
 

@@ -111,7 +111,7 @@ func oneOf(supported ...string) func(string) (string, error) {
 	return func(v string) (string, error) {
 		asBoolean, err := boolean(v)
 		for _, s := range supported {
-			if strings.EqualFold(v, s) || err == nil && asBoolean == s {
+			if strings.EqualFold(v, s) || (err == nil && asBoolean == s) {
 				return s, nil
 			}
 		}

@@ -69,7 +69,7 @@ func parseOptions(text string) (map[string]string, error) {
 			option += words[i]
 		}
 		name, v, ok := strings.Cut(option, "=")
-		if !ok || !strings.HasPrefix(name, "-c") && !strings.HasPrefix(name, "--") {
+		if !ok || (!strings.HasPrefix(name, "-c") && !strings.HasPrefix(name, "--")) {
 			return nil, errorf(syntaxError, "unsupported startup option %q", option).WithHint("PGOPTIONS='-c name=value'")
 		}
 		given[strings.ReplaceAll(strings.ToLower(name[2:]), "-", "_")] = strings.ReplaceAll(v, space, " ")

@@ -34,8 +34,8 @@ func countSignals(st syntax.Statement) (calls int, _ error) {
 			before -= 2
 		}
 		after := st.Closing(i+1) + 1
-		startsItem := before == 0 || st.IsSymbol(before, ",") || before == 1 && st.Is(1, "distinct")
-		if !inList || depth > 0 || !startsItem || !endsItem(st, after) && !endsItem(st, after+1) { // an alias may follow
+		startsItem := before == 0 || st.IsSymbol(before, ",") || (before == 1 && st.Is(1, "distinct"))
+		if !inList || depth > 0 || !startsItem || (!endsItem(st, after) && !endsItem(st, after+1)) { // an alias may follow
 			return 0, errorf(featureNotSupported, "%s is supported only as a whole column of the outermost SELECT", t.Name()).
 				WithHint("SELECT %s(pid) FROM pg_stat_activity WHERE …", t.Name())
 		}

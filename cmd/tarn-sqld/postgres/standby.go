@@ -18,7 +18,7 @@ func (s *session) setFixed(name, v string) {
 // checkStandby asks the node for the cluster's role if it may have changed: a standby may have been promoted, and a refused write may
 // mean that the cluster has become a standby. It does nothing within a transaction.
 func (s *session) checkStandby() {
-	if !s.isStandby() && !s.sawReadOnly || s.tx.status != idle {
+	if (!s.isStandby() && !s.sawReadOnly) || s.tx.status != idle {
 		return
 	}
 	user, err := s.node.WhoAmI(s.ctx)

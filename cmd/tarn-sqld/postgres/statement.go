@@ -117,7 +117,7 @@ func (s *session) columnTypes(ctx context.Context, st syntax.Statement) map[stri
 	seen := map[string]bool{}
 	for _, t := range st.Tables() {
 		table := st.Until(t.End).From(t.Start).String()
-		if seen[table] || t.Role != syntax.Source && t.Role != syntax.Target {
+		if seen[table] || (t.Role != syntax.Source && t.Role != syntax.Target) {
 			continue
 		}
 		seen[table] = true
@@ -128,7 +128,7 @@ func (s *session) columnTypes(ctx context.Context, st syntax.Statement) map[stri
 		for _, f := range columns.Fields() {
 			name := strings.ToLower(f.Name)
 			oid := value.TypeOf(f.Type).OID
-			if other, ok := types[name]; ok && other != oid || oid == value.JSON && !schema.IsJSON(f.Type) {
+			if other, ok := types[name]; (ok && other != oid) || (oid == value.JSON && !schema.IsJSON(f.Type)) {
 				oid = 0
 			}
 			types[name] = oid

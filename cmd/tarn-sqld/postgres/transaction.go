@@ -60,7 +60,7 @@ func (s *session) restart() {
 // within returns a context that runs calls to the node in the session's transaction. It begins that transaction on the node if
 // the statement is not its only one.
 func (s *session) within(ctx context.Context) (context.Context, error) {
-	if s.tx.node == nil && (s.tx.status == active || s.tx.status == idle && s.tx.continues) {
+	if s.tx.node == nil && (s.tx.status == active || (s.tx.status == idle && s.tx.continues)) {
 		begun, err := s.node.Begin(ctx)
 		if err != nil {
 			return nil, err

@@ -35,7 +35,7 @@ type service struct {
 func (s *service) begin(ctx context.Context, statement wire.Forwarded) (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if limit := statement.MemoryBytes + statement.OverdraftBytes; limit > s.memoryBytes || limit < s.memoryBytes && s.running == 0 { // requests may overtake each other
+	if limit := statement.MemoryBytes + statement.OverdraftBytes; limit > s.memoryBytes || (limit < s.memoryBytes && s.running == 0) { // requests may overtake each other
 		if err := s.db.SetLimits(statement.MemoryBytes/4*3, statement.OverdraftBytes, statement.SpillBytes); err != nil {
 			exit("cannot change the memory limit: %v", err)
 		}

@@ -80,7 +80,7 @@ func (a *alteration) setOptions(options []*ast.TableOption) error {
 func (a *alteration) apply(spec *ast.AlterTableSpec) error {
 	isPrimary := func(c *ast.Constraint) bool { return c != nil && c.Tp == ast.ConstraintPrimaryKey }
 	if spec.Tp == ast.AlterTableDropPrimaryKey || isPrimary(spec.Constraint) || slices.ContainsFunc(spec.NewConstraints, isPrimary) ||
-		spec.Tp == ast.AlterTableDropIndex && strings.EqualFold(spec.Name, "PRIMARY") {
+		(spec.Tp == ast.AlterTableDropIndex && strings.EqualFold(spec.Name, "PRIMARY")) {
 		return errKey
 	}
 	switch spec.Tp {
@@ -169,7 +169,7 @@ func (a *alteration) keepsValues(old, next attribute) bool {
 	case hasGenerated: // their expressions may depend on the type
 		return reflect.DeepEqual(old.dataType, next.dataType)
 	}
-	return old.keepsTextAs(next.dataType) || a.old.typed[old.ID] && old.keepsValuesAs(next.dataType)
+	return old.keepsTextAs(next.dataType) || (a.old.typed[old.ID] && old.keepsValuesAs(next.dataType))
 }
 
 func (a *alteration) place(p placement) error {
@@ -212,7 +212,7 @@ func (a *alteration) declared(def *ast.ColumnDef) (column attribute, value ast.E
 	charset := cmp.Or(t.GetCharset(), charsetOf(collation), a.Charset)
 	column.dataType = newType(types.TypeToStr(t.GetType(), charset), int64(t.GetFlen()), t.GetDecimal(), dialect.HasUnsignedFlag(t.GetFlag()), charset)
 	column.Labels = t.GetElems()
-	if column.lakeType() == "" || column.Kind == kindText && t.GetFlen() >= 0 || column.Kind == kindDecimal && column.Size == 0 {
+	if column.lakeType() == "" || (column.Kind == kindText && t.GetFlen() >= 0) || (column.Kind == kindDecimal && column.Size == 0) {
 		return column, nil, fmt.Errorf("the server has chosen the type of column %q", column.Name)
 	}
 	return column, value, nil

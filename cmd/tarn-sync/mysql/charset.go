@@ -39,13 +39,13 @@ const lossMark = "\xff"
 
 // hasUnassignedCodes reports whether a column can store codes that have no character.
 func hasUnassignedCodes(charset string) bool {
-	return charset == "ascii" || charset != "" && !slices.Contains(keyCharsets, charset)
+	return charset == "ascii" || (charset != "" && !slices.Contains(keyCharsets, charset))
 }
 
 // isLossy reports whether the server has replaced an unassigned code with ? or U+FFFD, given the number of question marks before the
 // conversion. A round trip would also reject the second code of a character. Only gb18030 has a code for U+FFFD.
 func isLossy(charset string, questionMarks int, converted []byte) bool {
-	return countQuestionMarks(converted) != questionMarks || charset != "gb18030" && bytes.ContainsRune(converted, utf8.RuneError)
+	return countQuestionMarks(converted) != questionMarks || (charset != "gb18030" && bytes.ContainsRune(converted, utf8.RuneError))
 }
 
 // countQuestionMarks takes UTF-8, or a character set with unassigned codes. In these the byte is never part of another character.

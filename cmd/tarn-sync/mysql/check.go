@@ -95,7 +95,7 @@ func (s *source) checkLog(ctx context.Context, f *findings, account string) erro
 		status, err = s.query(ctx, "SHOW MASTER STATUS")
 	}
 	f.reject(isDenied(err), account+" cannot read the status of the binary log", "GRANT REPLICATION CLIENT ON *.* TO "+account)
-	if isDenied(err) || len(status) == 0 && err == nil {
+	if isDenied(err) || (len(status) == 0 && err == nil) {
 		return nil
 	}
 	if err != nil {
@@ -110,7 +110,7 @@ func (s *source) checkLog(ctx context.Context, f *findings, account string) erro
 	case logged == "" && ignored == "":
 	case s.database == "":
 		f.reject(true, "binlog-do-db or binlog-ignore-db omits databases from the binary log", "name a logged database in the URL; or "+hint)
-	case logged != "" && !has(logged) || logged == "" && has(ignored):
+	case (logged != "" && !has(logged)) || (logged == "" && has(ignored)):
 		f.reject(true, "binlog-do-db or binlog-ignore-db omits the database "+s.database+" from the binary log", hint)
 	default:
 		f.warn(true, "binlog-do-db or binlog-ignore-db omits DDL and TRUNCATE of sessions that use another database from the binary log", hint)

@@ -28,7 +28,7 @@ func (a attribute) fillFor(value ast.ExprNode) (cell []byte, isKnown bool) {
 	var l literal
 	switch {
 	case a.IsGenerated || a.IsAutoIncrement:
-	case value == nil || isConstant && constant.Kind() == literals.KindNull:
+	case value == nil || (isConstant && constant.Kind() == literals.KindNull):
 		if !a.IsNotNull {
 			return nil, true
 		}
@@ -88,20 +88,20 @@ func (t dataType) convert(l literal) (cell string, ok bool) {
 	case t.is(kindInteger, kindDecimal, kindFloat, kindDouble, kindBit):
 		return t.convertNumber(l)
 	case t.is(kindEnum, kindSet):
-		return l.text, l.isString && (isASCII || t.Charset == "utf8mb4") && (slices.Contains(t.Labels, l.text) || t.Kind == kindSet && l.text == "")
+		return l.text, l.isString && (isASCII || t.Charset == "utf8mb4") && (slices.Contains(t.Labels, l.text) || (t.Kind == kindSet && l.text == ""))
 	case t.is(kindChar, kindVarchar, kindText):
 		fits := int64(utf8.RuneCountInString(l.text)) <= t.Size
 		if !t.isBinary() {
 			if t.Kind == kindChar {
 				l.text = strings.TrimRight(l.text, " ")
 			}
-			return l.text, fits && l.isString && (isASCII && t.Charset != "swe7" || t.Charset == "utf8mb4")
+			return l.text, fits && l.isString && ((isASCII && t.Charset != "swe7") || t.Charset == "utf8mb4")
 		}
 		size := 0
 		if t.Kind == kindChar {
 			size = int(t.Size)
 		}
-		return string(appendHex(nil, []byte(l.text), size)), fits && (l.isBytes || l.isString && isASCII)
+		return string(appendHex(nil, []byte(l.text), size)), fits && (l.isBytes || (l.isString && isASCII))
 	case plainTimes[t.Kind] == nil || l.isBytes:
 		return "", false
 	}
@@ -116,7 +116,7 @@ func (t dataType) convertNumber(l literal) (cell string, ok bool) {
 	if l.isBytes {
 		return new(big.Int).SetBytes([]byte(l.text)).String(), t.Kind == kindBit
 	}
-	if !plainNumber.MatchString(l.text) || t.Kind == kindBit && l.isString {
+	if !plainNumber.MatchString(l.text) || (t.Kind == kindBit && l.isString) {
 		return "", false
 	}
 	exact, _ := new(big.Rat).SetString(l.text)

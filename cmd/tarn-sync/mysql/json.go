@@ -116,7 +116,7 @@ func (p *jsonPrinter) container(c *cursor, width int, isObject bool) {
 			p.text = append(p.text, ": "...)
 			p.isInvalid = p.isInvalid || key.isInvalid
 		}
-		if typ := byte(c.little(1)); typ >= jsonLiteral && (typ <= jsonUint16 || width == 4 && typ <= jsonUint32) {
+		if typ := byte(c.little(1)); typ >= jsonLiteral && (typ <= jsonUint16 || (width == 4 && typ <= jsonUint32)) {
 			p.value(typ, c.take(uint64(width)))
 		} else {
 			p.value(typ, from(c.little(width)))

@@ -112,7 +112,7 @@ var validChunk = regexp.MustCompile(`^(-?\d+|_\w+ x'\w*')?\.\.(-?\d+|_\w+ x'\w*'
 func (r *reader) Read(ctx context.Context, t cdc.Table, chunk string, visit func(cdc.Row) error) error {
 	rel := relationOf(t)
 	bounds := validChunk.FindStringSubmatch(chunk)
-	if bounds == nil || chunk != ".." && len(rel.Key) == 0 {
+	if bounds == nil || (chunk != ".." && len(rel.Key) == 0) {
 		return cdc.Recopy(t.Name, "the chunk %.40q is not valid", chunk)
 	}
 	columns := slices.Repeat([]string{"NULL"}, len(rel.Columns))

@@ -103,12 +103,12 @@ func (l *log) query(ctx context.Context, e event) error {
 	switch {
 	case changesTable.MatchString(s.text):
 		mayBeTemporary := e.Flags&replication.LOG_EVENT_THREAD_SPECIFIC_F != 0
-		s.isAmbiguous = mayBeTemporary || l.hasConvertedLiterals(s) || !s.mode.HasStrictMode() && defaultExpression.MatchString(s.text)
+		s.isAmbiguous = mayBeTemporary || l.hasConvertedLiterals(s) || (!s.mode.HasStrictMode() && defaultExpression.MatchString(s.text))
 		var text []byte
 		charset := cmp.Or(l.charsets.byCollation[s.collation], binaryCharset)
 		text, err = l.charsets.appendUTF8(ctx, nil, []byte(s.text), charset)
 		if err == nil {
-			s.isAmbiguous = s.isAmbiguous || hasUnassignedCodes(charset) && isLossy(charset, countQuestionMarks([]byte(s.text)), text)
+			s.isAmbiguous = s.isAmbiguous || (hasUnassignedCodes(charset) && isLossy(charset, countQuestionMarks([]byte(s.text)), text))
 			s.text = string(text)
 			err = l.define(s)
 		}
@@ -147,7 +147,7 @@ func (s statement) mentions(name string) bool {
 func (l *log) define(s statement) error {
 	node, err := s.parse()
 	_, isDrop := node.(*ast.DropTableStmt)
-	if err != nil || s.isAmbiguous && !isDrop || strings.Contains(s.text, "/*T!") { // only the parser runs such a comment
+	if err != nil || (s.isAmbiguous && !isDrop) || strings.Contains(s.text, "/*T!") { // only the parser runs such a comment
 		return l.recopyAny(func(t *followed) bool {
 			return (strings.EqualFold(t.Schema, s.schema) || s.mentions(t.Schema)) && s.mentions(t.Name)
 		}, "this statement cannot be followed: %.100s", s.text)

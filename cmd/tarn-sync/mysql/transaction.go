@@ -101,7 +101,7 @@ func (l *log) replay(events []event) {
 func (l *log) control(text string) (bool, error) {
 	command, xid, _ := strings.Cut(strings.TrimPrefix(text, "XA "), " ")
 	switch isXA := strings.HasPrefix(text, "XA "); {
-	case text == "BEGIN" || isXA && command == "START":
+	case text == "BEGIN" || (isXA && command == "START"):
 		l.open.hasBegun = true
 		l.open.xid = xid
 	case text == "COMMIT":
@@ -116,7 +116,7 @@ func (l *log) control(text string) (bool, error) {
 		}
 		return true, err
 	default:
-		return isXA && command == "END" || command == "SAVEPOINT", nil
+		return (isXA && command == "END") || command == "SAVEPOINT", nil
 	}
 	return true, nil
 }
@@ -166,13 +166,13 @@ func (l *log) changeRows(ctx context.Context, typ replication.EventType, c *curs
 	c.take(c.little(2) - 2) // extra data
 	columns := c.packed()
 	switch {
-	case c.isInvalid || !isMapped || t != nil && columns != uint64(len(t.fields)):
+	case c.isInvalid || !isMapped || (t != nil && columns != uint64(len(t.fields))):
 		return errMalformed
 	case t == nil:
 		return nil
 	case typ == replication.PARTIAL_UPDATE_ROWS_EVENT:
 		return cdc.Recopy(t.fullName(), "a session has logged rows with binlog_row_value_options = PARTIAL_JSON")
-	case !hasAllColumns(c, columns) || typ == replication.UPDATE_ROWS_EVENTv2 && !hasAllColumns(c, columns):
+	case !hasAllColumns(c, columns) || (typ == replication.UPDATE_ROWS_EVENTv2 && !hasAllColumns(c, columns)):
 		return cdc.Recopy(t.fullName(), "a session has logged rows without binlog_row_image = FULL")
 	case !slices.Contains(l.open.changed, t):
 		l.open.changed = append(l.open.changed, t)

@@ -104,7 +104,7 @@ func canonicalCharset(name string) string {
 func (t dataType) is(kinds ...kind) bool { return slices.Contains(kinds, t.Kind) }
 
 func (t dataType) isBinary() bool {
-	return t.is(kindGeometry, kindVector) || t.Charset == binaryCharset && !t.is(kindEnum, kindSet)
+	return t.is(kindGeometry, kindVector) || (t.Charset == binaryCharset && !t.is(kindEnum, kindSet))
 }
 
 // String returns a text for messages.
@@ -150,17 +150,17 @@ func (t dataType) lakeType() string {
 // keepsTextAs reports whether all values have the same cells after a change of the type.
 func (t dataType) keepsTextAs(next dataType) bool {
 	const maxCharBytes = 4
-	keepsCharset := t.Charset == next.Charset || next.Charset == "utf8mb4" && t.Charset != binaryCharset
+	keepsCharset := t.Charset == next.Charset || (next.Charset == "utf8mb4" && t.Charset != binaryCharset)
 	switch {
 	case !keepsCharset || t.Scale != next.Scale:
 		return false
-	case next.Kind == kindText && (t.Kind == kindVarchar || t.Kind == kindText && t.Charset != next.Charset):
+	case next.Kind == kindText && (t.Kind == kindVarchar || (t.Kind == kindText && t.Charset != next.Charset)):
 		return t.Size*maxCharBytes <= next.Size
 	case t.Kind != next.Kind || len(t.Labels) > len(next.Labels):
 		return false
 	case t.IsUnsigned != next.IsUnsigned:
 		return t.IsUnsigned && t.Size < next.Size
-	case t.is(kindFloat, kindDouble) || t.Kind == kindChar && t.isBinary():
+	case t.is(kindFloat, kindDouble) || (t.Kind == kindChar && t.isBinary()):
 		return t.Size == next.Size
 	}
 	return t.Size <= next.Size && slices.Equal(t.Labels, next.Labels[:len(t.Labels)])

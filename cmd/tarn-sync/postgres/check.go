@@ -84,7 +84,7 @@ func (r *relation) findings(isOnce bool) (all []cdc.Finding) {
 	reject(!isFull && r.Key == nil && f.Deferrable, "has a deferrable primary key"+harm, full)
 	reject(!isFull && r.Key == nil && !f.Deferrable, "has no primary key"+harm, "add a primary key, or "+full)
 	for _, p := range r.Partitions {
-		hasIdentity := p.File == 0 || p.Identity == identityFull || p.Identity == "d" && r.Identity != "i" && r.Key != nil
+		hasIdentity := p.File == 0 || p.Identity == identityFull || (p.Identity == "d" && r.Identity != "i" && r.Key != nil)
 		reject(!hasIdentity, "has the partition "+p.Name+" without a matching replica identity"+harm, "ALTER TABLE "+p.Name+" REPLICA IDENTITY FULL")
 		reject(!p.IsLogged, "has the unlogged or foreign partition "+p.Name, "ALTER TABLE "+p.Name+" SET LOGGED")
 		isFull = isFull || p.Identity == identityFull
@@ -96,7 +96,7 @@ func (r *relation) findings(isOnce bool) (all []cdc.Finding) {
 		})
 	}
 	for _, a := range r.generated {
-		isIdentity := slices.Contains(r.Key, a.Number) || isFull && r.version >= publishesGenerated
+		isIdentity := slices.Contains(r.Key, a.Number) || (isFull && r.version >= publishesGenerated)
 		reject(isIdentity, fmt.Sprintf("has the generated column %q in its replica identity, but the log omits that column", a.Name), "use a key without generated columns")
 		all = append(all, cdc.Finding{
 			Message: fmt.Sprintf("the generated column %q of %s is omitted, because the log has only stored generated columns, from PostgreSQL 18 on", a.Name, r.fullName()),

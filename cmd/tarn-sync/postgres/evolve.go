@@ -85,7 +85,7 @@ func (a attribute) keepsValuesAs(b attribute) bool {
 			return false
 		}
 	}
-	return (a.Base == b.Base || isText(a.Base) && isText(b.Base)) && a.Dimensions == b.Dimensions && a.Fields == b.Fields
+	return (a.Base == b.Base || (isText(a.Base) && isText(b.Base))) && a.Dimensions == b.Dimensions && a.Fields == b.Fields
 }
 
 // hasLabel reports whether an enum column has the labels in a cell.

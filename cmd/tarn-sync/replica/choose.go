@@ -38,7 +38,7 @@ func (r *Replication) choose(t cdc.Table, inherited ...exclusion) (cdc.Table, er
 			return t, fault.Errorf(fault.Unsupported, "column %q of %s: %w", c.Name, t.Name, invalid)
 		}
 		c.IsOmitted = slices.ContainsFunc(omitted, matches) || slices.ContainsFunc(inherited, func(excludes exclusion) bool { return excludes(t, i) })
-		c.IsText = typ.ID() != arrow.STRING && (slices.ContainsFunc(texts, matches) || t.IsKey(*c) && (!schema.HasOrder(typ) || arrow.IsFloating(typ.ID())))
+		c.IsText = typ.ID() != arrow.STRING && (slices.ContainsFunc(texts, matches) || (t.IsKey(*c) && (!schema.HasOrder(typ) || arrow.IsFloating(typ.ID()))))
 		if c.IsOmitted && t.IsKey(*c) {
 			err = cmp.Or(err, excludeError("column %q of %s cannot be excluded, because it is part of the key", c.Name, t.Name))
 		}

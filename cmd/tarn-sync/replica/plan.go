@@ -138,7 +138,7 @@ func (s *session) planTable(t *table, found survey) step {
 	}
 
 	switch {
-	case problem != nil && (t.isActive() || t.State == wire.SyncStopped && t.Error != errorText(problem)):
+	case problem != nil && (t.isActive() || (t.State == wire.SyncStopped && t.Error != errorText(problem))):
 		return func(c *commit) { s.stop(c, t, problem, true) }
 	case problem == nil && t.State == wire.SyncStopped && (t.HasProblem || !hasSameColumns(definition, t.Definition)):
 		return func(c *commit) { c.leave(t, wire.SyncPending, "") }
@@ -229,7 +229,7 @@ func (s *session) watchTables(ctx context.Context) error {
 		}
 		s.mu.Lock()
 		isCopying := s.status.CopyPosition != ""
-		hasChanged := !isCopying && len(s.plan(found)) > 0 ||
+		hasChanged := (!isCopying && len(s.plan(found)) > 0) ||
 			slices.ContainsFunc(s.tables, func(t *table) bool {
 				return t.isActive() && t.State != wire.SyncPending && s.planTable(t, found) != nil
 			})

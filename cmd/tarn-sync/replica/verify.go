@@ -168,7 +168,7 @@ func (s *session) awaitPosition(ctx context.Context, position string) error {
 	commits := int64(0)
 	for heard := time.Now(); !s.status.IsOnce && !s.isDown; retry.Sleep(ctx, commitInterval) {
 		now, err := loadState(ctx, s.Lake, s.schema)
-		if err != nil || now.status.Position != "" && s.source.Includes(now.status.Position, position) {
+		if err != nil || (now.status.Position != "" && s.source.Includes(now.status.Position, position)) {
 			return err
 		}
 		if now.status.Commits != commits && now.status.Error == "" {

@@ -64,7 +64,7 @@ func isSecure(address string) bool {
 		return false
 	}
 	ip, _ := netip.ParseAddr(u.Hostname())
-	return u.Scheme == "https" || u.Scheme == "http" && (ip.IsLoopback() || u.Hostname() == "localhost")
+	return u.Scheme == "https" || (u.Scheme == "http" && (ip.IsLoopback() || u.Hostname() == "localhost"))
 }
 
 func (c *Client) discover(ctx context.Context, p wire.Provider) (*oidc.Provider, error) {

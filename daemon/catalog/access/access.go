@@ -101,7 +101,7 @@ func check(a rights.Access, name string, n Need) error {
 	case n == Pin:
 	case n.manages && !a.Manages():
 		return a.NeedsOwner(name)
-	case !a.IsVisible() || !a.Has(n.privileges) && !(n.columns && a.HasSome(n.privileges)):
+	case !a.IsVisible() || (!a.Has(n.privileges) && !(n.columns && a.HasSome(n.privileges))):
 		return a.Lacks(name, n.privileges, "")
 	case !n.restricted && a.IsRestricted():
 		return a.NeedsAll(name)
@@ -162,7 +162,7 @@ func checkUnchanged(ctx context.Context, t *catalog.Snapshot, n Need) error {
 	changed := (base.Rights != newest.Rights || before.Rules != now.Rules) && !reflect.DeepEqual(Of(ctx, base, before), Of(ctx, newest, now))
 	named, err := newest.Table(before.Name)
 	isReplaced := err == nil && named.ID != t.ID // GRANT and REVOKE no longer reach a dropped table
-	if changed || isReplaced && isRevoked(ctx, before.Name, n) {
+	if changed || (isReplaced && isRevoked(ctx, before.Name, n)) {
 		return fault.Errorf(fault.Conflict, "the privileges of %s on table %q have changed during the transaction", who.User, t.Name).
 			WithHint("ROLLBACK, and run the transaction again")
 	}

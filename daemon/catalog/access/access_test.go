@@ -45,7 +45,7 @@ func TestPrivileges(t *testing.T) {
 		ctx := callOf(t, role)
 		for _, p := range []Need{Read, Write, Alter, Pin} {
 			_, err := Resolve(ctx, view, "t", expr.At{}, p)
-			if may[p] && err != nil || !may[p] && !fault.IsCode(err, fault.PermissionDenied) && (role != auth.Gateway || !fault.IsCode(err, fault.TableNotFound)) {
+			if (may[p] && err != nil) || (!may[p] && !fault.IsCode(err, fault.PermissionDenied) && (role != auth.Gateway || !fault.IsCode(err, fault.TableNotFound))) {
 				t.Errorf("%s, %v: got %v; want allowed: %v", role, p, err, may[p])
 			}
 		}

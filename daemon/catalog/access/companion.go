@@ -20,7 +20,7 @@ func checkCompanion(ctx context.Context, a rights.Access, name string, n Need) e
 	case suffix == "" || IsTrusted(ctx):
 	case suffix == wire.StateSuffix && n.privileges&(wire.Insert|wire.Update|wire.Delete|wire.Truncate) != 0:
 		return fault.Errorf(fault.Unsupported, "table %q is maintained by materialized view %q", name, parent).WithHint("REFRESH MATERIALIZED VIEW %s", parent)
-	case n.privileges&(wire.Insert|wire.Update) != 0 || n.privileges&(wire.Delete|wire.Truncate) != 0 && suffix == wire.FeedSuffix:
+	case n.privileges&(wire.Insert|wire.Update) != 0 || (n.privileges&(wire.Delete|wire.Truncate) != 0 && suffix == wire.FeedSuffix):
 		return fault.Errorf(fault.Unsupported, "table %q is maintained by table %q, and does not accept this write", name, parent).WithHint("write to %s", parent)
 	case suffix != wire.FeedSuffix && n.privileges != 0 && a.IsRestricted():
 		return rights.Denied("permission denied for table %q: raw records cannot be filtered, but a row policy or mask of table %q applies to %s", name, parent, a.Who.User).

@@ -99,7 +99,7 @@ func CheckReads(ctx context.Context, view *catalog.State, reads []wire.Read) err
 	c := newChecker(ctx, view)
 	for _, read := range reads {
 		now := c.digest(read)
-		if now == noAccess || now != read.Access && now != fullAccess && now != missing {
+		if now == noAccess || (now != read.Access && now != fullAccess && now != missing) {
 			return rights.Denied("the privileges, policies or masks of %s have changed since the query began", c.caller.User).WithHint("run the query again")
 		}
 	}

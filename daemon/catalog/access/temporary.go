@@ -39,7 +39,7 @@ func AuthorizeSchema(ctx context.Context, name string) error {
 func Schemas(ctx context.Context, view *catalog.State) []string {
 	who := Caller(ctx, view)
 	return slices.DeleteFunc(view.Namespace.Schemas(), func(name string) bool {
-		return isForeign(ctx, name) && !auth.HasRole(ctx, auth.Admin) || !view.SeesSchema(who, name)
+		return (isForeign(ctx, name) && !auth.HasRole(ctx, auth.Admin)) || !view.SeesSchema(who, name)
 	})
 }
 

@@ -95,7 +95,7 @@ func (l Log) Fits(e Entry) bool {
 	a := accountOf(e)
 	used, _ := l.bytes.Get(a)
 	switch {
-	case used < maxRefusalBytes || e.Times > 0 && l.open.Contains(Key(normalized(e))):
+	case used < maxRefusalBytes || (e.Times > 0 && l.open.Contains(Key(normalized(e)))):
 		return true
 	case a[0] == refusals:
 		return false
@@ -179,7 +179,7 @@ func (l Log) IsLarge() bool {
 func (l *Log) Restore(e Entry) error {
 	isNext := l.sealed.Len() == 0 || e.Number == l.sealed.Max()+1
 	switch {
-	case e.Change == "" || e.Times < 1 || e.Number < 0 || e.Number > l.Head.Number || e.Number > 0 && !isNext:
+	case e.Change == "" || e.Times < 1 || e.Number < 0 || e.Number > l.Head.Number || (e.Number > 0 && !isNext):
 		return fmt.Errorf("audit entry %d is invalid", e.Number)
 	case e.Number == 0:
 		if _, isDoubled := l.open.Set(Key(e), e); isDoubled {

@@ -90,7 +90,7 @@ func TestAgainstAMap(t *testing.T) {
 func checkTree(t *testing.T, root *tree, want []int, key int) {
 	t.Helper()
 	at, has := slices.BinarySearch(want, key)
-	if _, rank, found := root.Find(key); rank != at || found != has || has && root.At(at) != key {
+	if _, rank, found := root.Find(key); rank != at || found != has || (has && root.At(at) != key) {
 		t.Fatalf("key %d has rank %d, %v; want %d, %v", key, rank, found, at, has)
 	}
 	if root.Entries != len(want) || !slices.Equal(collect(root, 0), want) || !slices.Equal(collect(root, key), want[at:]) {

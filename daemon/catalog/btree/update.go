@@ -40,7 +40,7 @@ func (n *Node[E, S]) updated(remove, add []E) []*Node[E, S] {
 
 // lowest returns the first entry of two sorted slices, which are not both empty.
 func (n *Node[E, S]) lowest(a, b []E) E {
-	if len(b) == 0 || len(a) > 0 && n.Layout.Compare(a[0], b[0]) < 0 {
+	if len(b) == 0 || (len(a) > 0 && n.Layout.Compare(a[0], b[0]) < 0) {
 		return a[0]
 	}
 	return b[0]
@@ -50,7 +50,7 @@ func (n *Node[E, S]) lowest(a, b []E) E {
 func (n *Node[E, S]) merged(entries, remove, add []E) []E {
 	out := make([]E, 0, len(entries)+len(add))
 	for len(remove)+len(add) > 0 {
-		removes := len(add) == 0 || len(remove) > 0 && n.Layout.Compare(remove[0], add[0]) < 0
+		removes := len(add) == 0 || (len(remove) > 0 && n.Layout.Compare(remove[0], add[0]) < 0)
 		i, found := slices.BinarySearchFunc(entries, n.lowest(remove, add), n.Layout.Compare)
 		out = append(out, entries[:i]...)
 		entries = entries[i:]

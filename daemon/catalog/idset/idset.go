@@ -67,7 +67,7 @@ func Runs[ID ~uint64](s Set) (all []Run[ID], err error) {
 		if len(all) > 0 {
 			last = uint64(all[len(all)-1].First) - gap
 		}
-		if gap == 0 || len(all) > 0 && gap >= uint64(all[len(all)-1].First) || more >= last {
+		if gap == 0 || (len(all) > 0 && gap >= uint64(all[len(all)-1].First)) || more >= last {
 			return nil, errors.New("a set of ids is out of order")
 		}
 		all = append(all, Run[ID]{ID(last - more), ID(last)})

@@ -286,7 +286,7 @@ func (w *boltPages) bucket(b []byte) error {
 
 func ordered(keys [][]byte, low, high []byte) error {
 	for i, k := range keys {
-		if i > 0 && bytes.Compare(keys[i-1], k) >= 0 || bytes.Compare(k, low) < 0 || high != nil && bytes.Compare(k, high) >= 0 {
+		if (i > 0 && bytes.Compare(keys[i-1], k) >= 0) || bytes.Compare(k, low) < 0 || (high != nil && bytes.Compare(k, high) >= 0) {
 			return fmt.Errorf("B-tree key %d is out of order", i)
 		}
 	}

@@ -22,7 +22,7 @@ func Staying(view *catalog.State, disks []*tiering.Disk) []*tiering.Disk {
 // isLeaving reports whether a disk is being removed from the cluster, or was removed.
 func isLeaving(view *catalog.State, disk string) bool {
 	d, known := view.Topology.Disk(disk)
-	return known && d.Leaves() || isRemoved(view, disk)
+	return (known && d.Leaves()) || isRemoved(view, disk)
 }
 
 func isRemoved(view *catalog.State, disk string) bool {

@@ -34,7 +34,7 @@ func TestHellos(t *testing.T) {
 		{raised, empty, fault.Unsupported},
 	} {
 		for _, err := range []error{test.a.CheckPeer(test.b), test.b.CheckPeer(test.a)} {
-			if test.want == "" && err != nil || test.want != "" && !fault.IsCode(err, test.want) {
+			if (test.want == "" && err != nil) || (test.want != "" && !fault.IsCode(err, test.want)) {
 				t.Errorf("%q and %q: %v; want %q", test.a, test.b, err, test.want)
 			}
 		}

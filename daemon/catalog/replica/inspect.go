@@ -279,7 +279,7 @@ func (x *inspection) entries(log checksummedLog) error {
 	if err := errors.Join(err1, err2); err != nil || last == 0 {
 		return err
 	}
-	if x.r.Snapshot == 0 && first > 1 || first > x.r.Snapshot+1 {
+	if (x.r.Snapshot == 0 && first > 1) || first > x.r.Snapshot+1 {
 		x.problem(fault.Errorf(fault.Corrupt, "the catalog's log begins at entry %d, and no snapshot reaches that far", first))
 		x.broken = true
 	}

@@ -139,7 +139,7 @@ func (c *Catalog) callLeader(ctx context.Context, leaderless time.Duration, ask 
 		if leader == "" { // during elections the state changes all the time
 			pause = time.Until(end)
 		}
-		if !waitFor(ctx, now, pause) || leader == "" && !time.Now().Before(end) {
+		if !waitFor(ctx, now, pause) || (leader == "" && !time.Now().Before(end)) {
 			return last
 		}
 	}

@@ -132,7 +132,7 @@ func (p *acks) count(self string, voters []string, a ack) (n int, news <-chan st
 	defer p.mu.Unlock()
 	for _, v := range voters {
 		given := p.of[v]
-		if v == self || given.term == a.term && given.probe >= a.probe {
+		if v == self || (given.term == a.term && given.probe >= a.probe) {
 			n++
 		}
 	}

@@ -56,7 +56,7 @@ func (m *Manifests) fromPeers(ctx context.Context, name string) iter.Seq[[]byte]
 		c := m.catalog
 		leader := c.Leader()
 		for i, s := range append([]Server{{Node: leader}}, c.Servers()...) {
-			if s.Node == "" || s.Node == c.cfg.Node || i > 0 && s.Node == leader {
+			if s.Node == "" || s.Node == c.cfg.Node || (i > 0 && s.Node == leader) {
 				continue
 			}
 			content, err := c.cfg.Peers.Manifest(ctx, s.Node, name)
@@ -115,7 +115,7 @@ func (m *Manifests) snapshotAfter(replayBytes int64) {
 func (m *Manifests) ScrubDisk(ctx context.Context, disk *tiering.Disk) {
 	dirs := m.Dirs()
 	for i, d := range dirs {
-		if d.Disk() == disk || i == 0 && len(dirs) > 1 && dirs[1].Disk() == disk {
+		if d.Disk() == disk || (i == 0 && len(dirs) > 1 && dirs[1].Disk() == disk) {
 			m.Scrub(ctx, d)
 		}
 	}

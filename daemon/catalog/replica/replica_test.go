@@ -181,7 +181,7 @@ func TestOutcomeUnknown(t *testing.T) {
 				if proposeErr == nil && readErr == nil {
 					continue
 				}
-				if proposeErr != nil && !isUnanswered(proposeErr) || readErr != nil && !fault.IsCode(readErr, fault.Unavailable) {
+				if (proposeErr != nil && !isUnanswered(proposeErr)) || (readErr != nil && !fault.IsCode(readErr, fault.Unavailable)) {
 					t.Errorf("while closing: got %v and %v; want UNAVAILABLE", proposeErr, readErr)
 				}
 				return

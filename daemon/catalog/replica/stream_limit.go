@@ -169,7 +169,7 @@ func (s *scanner) item() error {
 // counts, as in Raft's decoder.
 func (s *scanner) field(items int64) error {
 	switch b := s.head[0]; {
-	case s.seen == 0 && (b>>4 == 8 || b >= 0xde && b <= 0xdf): // the map of fields
+	case s.seen == 0 && (b>>4 == 8 || (b >= 0xde && b <= 0xdf)): // the map of fields
 		return nil
 	case s.seen == 0:
 		return errors.New("malformed InstallSnapshot request")

@@ -196,7 +196,7 @@ func (p *plan) undo(promotions []Change) {
 // shrinking plans to demote surplus Raft voters, first those that are down or in the fullest zones. It also demotes one of an even number
 // of voters if no other node could make it odd, because that voter only adds a possible failure. Then it balances zones.
 func (p *plan) shrinking() (changes []Change) {
-	for n := len(p.current()); n > p.target || n > 0 && n%2 == 0 && !p.mayGrow(); n-- {
+	for n := len(p.current()); n > p.target || (n > 0 && n%2 == 0 && !p.mayGrow()); n-- {
 		changes = append(changes, p.change(DemoteServer, p.leastNeeded()))
 	}
 	return append(changes, p.balanceZones()...)

@@ -168,7 +168,7 @@ func followPlan(t *rapid.T, servers []Server, nodes []Candidate, target int) {
 			free++
 		}
 	}
-	if left := Voters(servers, nodes); len(left) > 0 || n%2 == 0 || n > target || n < target && there >= target {
+	if left := Voters(servers, nodes); len(left) > 0 || n%2 == 0 || n > target || (n < target && there >= target) {
 		t.Fatalf("it does not come to rest: %d voters of %d, then %v", n, target, left)
 	}
 	for _, c := range nodes {

@@ -110,7 +110,7 @@ func (a Access) ReadsAll() bool { return a.Has(wire.Select) && !a.IsRestricted()
 
 // Manages reports whether the subject may alter, roll back and drop the table.
 func (a Access) Manages() bool {
-	return !a.noUsage && (a.IsOwner || a.Who.Rank == credential.Writer && !a.IsRestricted())
+	return !a.noUsage && (a.IsOwner || (a.Who.Rank == credential.Writer && !a.IsRestricted()))
 }
 
 // Restriction returns the part of a table version that the subject may read, or nil for all of it.

@@ -34,7 +34,7 @@ func (s *State) List(who Subject, objects []Object) (list wire.RightsList) {
 		s.listRules(&list, who, o)
 	}
 	for _, d := range s.Defaults {
-		if who.IsAdmin() || d.Creator != "" && (d.Creator == who.Owner || who.Is(d.Creator)) {
+		if who.IsAdmin() || (d.Creator != "" && (d.Creator == who.Owner || who.Is(d.Creator))) {
 			list.Grants = appendGrants(list.Grants, wire.GrantInfo{Type: "future tables", Object: d.Schema, Creator: d.Creator}, d.Grant)
 		}
 	}

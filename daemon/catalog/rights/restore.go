@@ -64,7 +64,7 @@ func (s *State) Admins() (users []string) {
 // CheckMemberships rejects memberships that no statement can create. A backup is not trusted.
 func (s *State) CheckMemberships() error {
 	for name, r := range s.Roles {
-		if !credential.Role(name).IsUser() && r.MemberOf != nil || slices.Contains(r.MemberOf, string(credential.Node)) {
+		if (!credential.Role(name).IsUser() && r.MemberOf != nil) || slices.Contains(r.MemberOf, string(credential.Node)) {
 			return invalid("the backup changes the memberships of a built-in role")
 		}
 	}

@@ -102,7 +102,7 @@ func (who Subject) IsAdmin() bool { return who.Rank == credential.Admin }
 
 // Owns reports whether the subject has the rights of an object's owner. rules may be nil.
 func (who Subject) Owns(rules *wire.Rules) bool {
-	return who.IsAdmin() || rules != nil && rules.Owner != "" && (rules.Owner == who.Owner || who.Is(rules.Owner))
+	return who.IsAdmin() || (rules != nil && rules.Owner != "" && (rules.Owner == who.Owner || who.Is(rules.Owner)))
 }
 
 // Limits returns the lowest limits among the subject's roles. Administrators have none, so that they can always change them.

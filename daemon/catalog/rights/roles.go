@@ -71,7 +71,7 @@ func (s *State) AlterRole(c wire.AlterRole) error {
 	if err := s.CheckRoles(c.Name); err != nil {
 		return err
 	}
-	if c.Name == Admin || isBuiltIn(c.Name) && (c.Login != nil || c.Attributes != nil) {
+	if c.Name == Admin || (isBuiltIn(c.Name) && (c.Login != nil || c.Attributes != nil)) {
 		return invalid("the built-in role %q cannot be altered", c.Name).WithHint("only the limits of reader, writer and public can be set")
 	}
 

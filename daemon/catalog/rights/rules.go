@@ -342,7 +342,7 @@ func (s *State) GrantDefault(who Subject, c wire.GrantOn) error {
 	}
 
 	for _, creator := range creators {
-		if !who.IsAdmin() && (creator == "" || creator != who.Owner && !who.Is(creator)) {
+		if !who.IsAdmin() && (creator == "" || (creator != who.Owner && !who.Is(creator))) {
 			return Denied("permission denied: %s may only set the default privileges of its own tables", who.User).WithHint("ALTER DEFAULT PRIVILEGES GRANT …")
 		}
 		for _, schema := range schemas {

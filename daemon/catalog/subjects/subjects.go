@@ -189,7 +189,7 @@ func (s *State) Check() error {
 	bytes := 0
 	for i, schema := range s.Schemas {
 		isBroken := func(r Reference) bool { return r.ID >= schema.ID || s.Schema(r.ID) == nil }
-		if i > 0 && schema.ID <= s.Schemas[i-1].ID || schema.ID > s.LastID || slices.ContainsFunc(schema.References, isBroken) {
+		if (i > 0 && schema.ID <= s.Schemas[i-1].ID) || schema.ID > s.LastID || slices.ContainsFunc(schema.References, isBroken) {
 			return damaged
 		}
 		bytes += len(schema.Text)
@@ -200,7 +200,7 @@ func (s *State) Check() error {
 
 	versions := 0
 	for i, subject := range s.Subjects {
-		if i > 0 && subject.Name <= s.Subjects[i-1].Name || slices.ContainsFunc(subject.Versions, func(v Version) bool { return s.Schema(v.ID) == nil }) {
+		if (i > 0 && subject.Name <= s.Subjects[i-1].Name) || slices.ContainsFunc(subject.Versions, func(v Version) bool { return s.Schema(v.ID) == nil }) {
 			return damaged
 		}
 		if len(subject.Versions) > MaxHistory {

@@ -86,7 +86,7 @@ func (r *Replication) readTable(view *catalog.State, p wire.Position) (t wire.Sy
 		return wire.SyncTable{Source: strings.TrimPrefix(p.Name, wire.SyncTablePrefix), State: wire.SyncStopped, Error: r.invalid(p)}
 	}
 	wasReplica := t.State == wire.SyncFollowing || !t.StaleSince.IsZero()
-	if t.State == wire.SyncDetached || wasReplica && !view.IsReplica(t.Name) { // tarn-sync may not have noticed yet
+	if t.State == wire.SyncDetached || (wasReplica && !view.IsReplica(t.Name)) { // tarn-sync may not have noticed yet
 		return wire.SyncTable{Name: t.Name, Source: t.Source, State: wire.SyncDetached}
 	}
 	return t

@@ -124,7 +124,7 @@ func advertised(cfg Config) (netip.AddrPort, error) {
 		return addrs[0], nil
 	}
 	host, _, _ := net.SplitHostPort(cfg.Bind)
-	if ip := net.ParseIP(host); cfg.Transport == nil && (host == "" || ip != nil && ip.IsUnspecified()) {
+	if ip := net.ParseIP(host); cfg.Transport == nil && (host == "" || (ip != nil && ip.IsUnspecified())) {
 		return netip.AddrPort{}, fault.Errorf(fault.InvalidArgument, "gossip listens on every address (%s), so the address for other nodes must be given", cfg.Bind).
 			WithHint("set the address to advertise, HOST:PORT")
 	}

@@ -473,7 +473,7 @@ func badOf(d *catalog.Disk, r DiskReport) wire.Problem {
 
 func (f Facts) fillOf(d *catalog.Disk, r DiskReport, reported bool) wire.Problem {
 	used := r.Total - r.Free
-	if !reported || r.Total <= 0 || float64(used) < float64(r.Total)/100*fillingPercent && r.Fill == tiering.FillOpen {
+	if !reported || r.Total <= 0 || (float64(used) < float64(r.Total)/100*fillingPercent && r.Fill == tiering.FillOpen) {
 		return wire.Problem{}
 	}
 

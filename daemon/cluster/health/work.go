@@ -75,7 +75,7 @@ func (f Facts) repairProgress() *wire.RepairProgress {
 // accepts reports whether rebuilt or moved shards can be written to a disk now: it is up or draining, and its node is up.
 func (f Facts) accepts(disk string) bool {
 	d := f.disk(disk)
-	if d == nil || d.State != catalog.DiskUp && d.State != catalog.DiskDraining {
+	if d == nil || (d.State != catalog.DiskUp && d.State != catalog.DiskDraining) {
 		return false
 	}
 	n := f.node(d.Node)

@@ -118,7 +118,7 @@ func step(t *rapid.T, c *testCluster, cfg Config, p *past) {
 func check(t *rapid.T, cfg Config, p *past, r Round, cmd catalog.SetNodeState) {
 	s := signOf(r, cmd.Node)
 	silent := func(s Sign) bool { return !s.Gossip && !s.Ping }
-	both := func(s Sign) bool { return s.Gossip && s.Ping || s.Node == r.Self }
+	both := func(s Sign) bool { return (s.Gossip && s.Ping) || s.Node == r.Self }
 	fail := func(why string) { t.Fatalf("%v: %+v: %s", r.Now, cmd, why) }
 	switch {
 	case cmd.Node == r.Self && cmd.State != catalog.NodeUp:

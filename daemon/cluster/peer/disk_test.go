@@ -90,7 +90,7 @@ func testRanges(t *testing.T, disk shards.Disk, file catalog.ShardFile, b []byte
 			got := make([]byte, r[1])
 			n, err := f.ReadAt(got, int64(r[0]))
 			want := b[min(r[0], len(b)):min(r[0]+r[1], len(b))]
-			if !bytes.Equal(got[:n], want) || (err == io.EOF) != (n < r[1]) || err != nil && err != io.EOF {
+			if !bytes.Equal(got[:n], want) || (err == io.EOF) != (n < r[1]) || (err != nil && err != io.EOF) {
 				t.Errorf("%d bytes at %d of %d: %d, %v", r[1], r[0], len(b), n, err)
 			}
 		})
@@ -346,7 +346,7 @@ func TestDownNodeIsNotCalled(t *testing.T) {
 	}
 
 	for _, down = range []bool{true, false} {
-		if _, err := f.ReadAt(make([]byte, 10), 0); errors.Is(err, shards.ErrUnreachable) != down || !down && err != nil {
+		if _, err := f.ReadAt(make([]byte, 10), 0); errors.Is(err, shards.ErrUnreachable) != down || (!down && err != nil) {
 			t.Errorf("down %v: got %v", down, err)
 		}
 	}

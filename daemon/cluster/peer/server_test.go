@@ -121,7 +121,7 @@ func TestWhoMayCall(t *testing.T) {
 		"newer":         {change(func(c *caller) { c.epoch = 9 }), true, true}, // than this node has heard
 	} {
 		ctx := test.caller.addTo(t.Context())
-		if err := invoke(ctx, c, ping, empty{}, nil); (err == nil) != test.ping || err != nil && !fault.IsCode(err, fault.Conflict) {
+		if err := invoke(ctx, c, ping, empty{}, nil); (err == nil) != test.ping || (err != nil && !fault.IsCode(err, fault.Conflict)) {
 			t.Errorf("%s: ping %v", name, err)
 		}
 		want := fault.Conflict
@@ -195,7 +195,7 @@ func TestStrangersAreRefused(t *testing.T) {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		err := dialTo(t, c).Invoke(ctx, method(ping), message(t, empty{}, nil), new(frame))
 		cancel()
-		if test.want == "" && (err != nil || len(met) > 0) || test.want != "" && (!fault.IsCode(err, test.want) || len(met) != 1 || <-met != test.hello) {
+		if (test.want == "" && (err != nil || len(met) > 0)) || (test.want != "" && (!fault.IsCode(err, test.want) || len(met) != 1 || <-met != test.hello)) {
 			t.Errorf("%q: %v; want %q, and that the node is told", test.hello, err, test.want)
 		}
 	}

@@ -239,7 +239,7 @@ func (l *term) candidates(view *catalog.State) (all []replica.Candidate) {
 		answers := l.answerStreak[n.ID] >= minStreak
 		all = append(all, replica.Candidate{
 			Node: n.ID, Zone: n.Zone, Gone: lost && !answers, Left: lost && !answers && n.Reason == catalog.OperatorSaid,
-			Up:       n.ID == l.Node || answers && !lost || waits,
+			Up:       n.ID == l.Node || (answers && !lost) || waits,
 			CaughtUp: n.ID == l.Node || l.caughtUp(n.ID, view),
 		})
 	}

@@ -59,7 +59,7 @@ func nodesOf(known []wire.Node, disks []wire.Disk, problems []wire.Problem) (nod
 	})
 	for _, n := range known {
 		isSilent := slices.ContainsFunc(problems, func(p wire.Problem) bool { return p.Code == "node_silent" && p.Node == n.Name })
-		if n.State == "up" && (isSilent || n.Held != "" || n.Gossip != "" && n.Gossip != "alive") {
+		if n.State == "up" && (isSilent || n.Held != "" || (n.Gossip != "" && n.Gossip != "alive")) {
 			n.State = "unreachable" // without a quorum, nobody can mark it as down
 		}
 		nodes = append(nodes, node{n, byNode[n.Name]})

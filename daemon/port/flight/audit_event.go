@@ -168,7 +168,7 @@ func isRefusal(p auth.Principal, err error) bool {
 		return false
 	}
 	code := fault.FromError(err).Code
-	return code == fault.PermissionDenied || code == fault.Unauthenticated || code == fault.TableNotFound && p.Role.IsUser()
+	return code == fault.PermissionDenied || code == fault.Unauthenticated || (code == fault.TableNotFound && p.Role.IsUser())
 }
 
 // withStatement adds the statement to a refusal.

@@ -57,7 +57,7 @@ func (h *locations) Place(seg *catalog.Segment) string { return h.named(h.assign
 func (h *locations) assign(seg *catalog.Segment, nodes []string) (node string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(nodes) == 0 || (h.isLookup || h.load[h.self]+seg.Bytes < minRemoteBytes) && slices.Contains(nodes, h.self) {
+	if len(nodes) == 0 || ((h.isLookup || h.load[h.self]+seg.Bytes < minRemoteBytes) && slices.Contains(nodes, h.self)) {
 		node = h.self
 	} else {
 		least := slices.MinFunc(nodes, func(a, b string) int { return cmp.Compare(h.load[a], h.load[b]) })

@@ -90,7 +90,7 @@ func countExpired(ctx context.Context, before, after *catalog.State, name string
 	for _, t := range access.Tables(ctx, before, access.Read) {
 		had, _ := before.History(t.Name)
 		has, err := after.History(t.Name)
-		if err != nil || name != "" && wire.BucketParent(name) != wire.BucketParent(t.Name) {
+		if err != nil || (name != "" && wire.BucketParent(name) != wire.BucketParent(t.Name)) {
 			continue
 		}
 		kept := sort.Search(len(has), func(i int) bool { return has[i].Version >= t.Version })

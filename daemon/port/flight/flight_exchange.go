@@ -32,7 +32,7 @@ func (s *service) DoExchange(stream flight.FlightService_DoExchangeServer) error
 	out := &exchangeStream{ServerStream: stream}
 	for {
 		request, err := stream.Recv()
-		if errors.Is(err, io.EOF) || grpcstatus.Code(err) == codes.Canceled && endReason(ctx) == nil { // the client has left, and no query has failed
+		if errors.Is(err, io.EOF) || (grpcstatus.Code(err) == codes.Canceled && endReason(ctx) == nil) { // the client has left, and no query has failed
 			return nil
 		}
 		if err == nil {

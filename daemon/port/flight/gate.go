@@ -96,7 +96,7 @@ func (s *gate) guard(ctx context.Context, method string, panicked any, err error
 	}
 	e := fault.FromError(err)
 	s.metrics.errors.WithLabelValues(string(e.Code)).Inc()
-	if e.Code == fault.Internal && ctx.Err() == nil || e.Code == fault.Corrupt { // gRPC reports a disconnected client as internal
+	if (e.Code == fault.Internal && ctx.Err() == nil) || e.Code == fault.Corrupt { // gRPC reports a disconnected client as internal
 		s.logger.Error("call failed", "method", method, "error", err)
 	}
 	return e

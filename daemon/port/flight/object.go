@@ -147,7 +147,7 @@ func (s *buckets) read(ctx context.Context, stream objectStream, call *wire.Obje
 	for err == nil && !answer.IsComplete {
 		err = s.sendRange(ctx, stream, o)
 	}
-	if errors.Is(err, io.EOF) || ctx.Err() != nil && endReason(ctx) == nil { // the client has closed the object
+	if errors.Is(err, io.EOF) || (ctx.Err() != nil && endReason(ctx) == nil) { // the client has closed the object
 		return nil
 	}
 	return err

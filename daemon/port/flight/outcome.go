@@ -37,7 +37,7 @@ func (s *statements) fence(ctx context.Context, req wire.Sent) (wire.Outcome, er
 // fences the write first. Otherwise the client would retry it.
 func (s *statements) fenceKilled(call context.Context, id wire.BatchID, err error) error {
 	reason := endReason(call)
-	if reason == nil || fault.FromError(reason).State != client.Killed && !fault.IsCode(reason, fault.DeadlineExceeded) {
+	if reason == nil || (fault.FromError(reason).State != client.Killed && !fault.IsCode(reason, fault.DeadlineExceeded)) {
 		return err
 	}
 	if !fault.IsCode(err, fault.OutcomeUnknown) || id.Producer == "" || replica.TransactionOf(call) != nil {
@@ -105,7 +105,7 @@ func (s *writes) scopedKey(ctx context.Context, put *wire.Put) (string, error) {
 	own := scopedTo(a.Who.Owner, put.Key)
 	_, hasOwn := view.TableStore.CommittedKey(t.ID, own)
 	_, hasShared := view.TableStore.CommittedKey(t.ID, shared)
-	if hasOwn || a.IsRestricted() && !hasShared {
+	if hasOwn || (a.IsRestricted() && !hasShared) {
 		return own, nil
 	}
 	return shared, nil

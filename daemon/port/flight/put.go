@@ -98,7 +98,7 @@ func putOf(d *flight.FlightDescriptor) (*wire.Descriptor, error) {
 	}
 
 	var desc wire.Descriptor
-	if err := json.Unmarshal(d.Cmd, &desc); err != nil || desc.Put == nil && desc.Write == nil {
+	if err := json.Unmarshal(d.Cmd, &desc); err != nil || (desc.Put == nil && desc.Write == nil) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the stream names no target table").WithHint("%s", hint)
 	}
 	switch {

@@ -111,7 +111,7 @@ func sourceNames(p prepared, c cached) (names []string) {
 		return c.query.Inputs
 	case p.Query != nil && p.Refusal == nil:
 		return []string{p.Query.Table}
-	case p.Refusal != nil || p.Change != nil && p.Change.Returning != nil:
+	case p.Refusal != nil || (p.Change != nil && p.Change.Returning != nil):
 		for _, t := range syntax.First(p.Source.SQL).Tables() {
 			names = append(names, cmp.Or(copy.TableOf(t.Name), wire.JoinName(t.Schema, t.Name)))
 		}

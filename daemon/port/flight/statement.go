@@ -94,7 +94,7 @@ func (s *statements) change(parsed *sql.Statement, watchResult func() error, str
 	if receipt != nil {
 		isKnown = receipt.Duplicate
 	}
-	if isReplay := isKnown && sent.Waited > 0; isReplay || !node.DryRun && replica.TransactionOf(ctx) == nil {
+	if isReplay := isKnown && sent.Waited > 0; isReplay || (!node.DryRun && replica.TransactionOf(ctx) == nil) {
 		activity.Of(ctx).SetCommitted(isReplay)
 	}
 	if isExport := c.Copy != nil && c.Copy.Query != ""; receipt != nil && !receipt.Duplicate && !isExport {

@@ -73,7 +73,7 @@ func (s *queries) countBlocks(ctx context.Context, req wire.Statement) (counts w
 	t := p.plan.Snapshot()
 	counts.Query = *p.pinned
 	counts.IsVolatile = expr.Contains(p.pinned.Where, func(e *expr.Expr) bool {
-		return e.Op == expr.Call && e.Name == "now" || e.Op == expr.Column && expr.Clock(e.Name) != nil && t.Schema.Index(e.Name) < 0
+		return (e.Op == expr.Call && e.Name == "now") || (e.Op == expr.Column && expr.Clock(e.Name) != nil && t.Schema.Index(e.Name) < 0)
 	})
 	counts.Query.At.Table = fmt.Sprint(t.ID)
 	counts.Query.Restriction = nil

@@ -215,7 +215,7 @@ func (g *Gateway) fail(r *request, err error) {
 	_, broken := errors.AsType[*s3.Broken](err)
 	status := catalogErrorOf(err).Code
 	r.reason = catalogErrorOf(err).Message
-	if r.Context().Err() == nil && (broken || status >= http.StatusInternalServerError && status != http.StatusNotImplemented) {
+	if r.Context().Err() == nil && (broken || (status >= http.StatusInternalServerError && status != http.StatusNotImplemented)) {
 		g.cfg.Logger.Warn("request failed", "method", r.Method, "path", r.URL.Path, "user", r.user.Name, "error", err)
 	}
 	switch {

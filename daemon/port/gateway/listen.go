@@ -55,7 +55,7 @@ func (g *Gateway) listen() (net.Listener, error) {
 
 func checkURL(text string) error {
 	u, err := url.Parse(text)
-	if text != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") != "") {
+	if text != "" && (err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || strings.Trim(u.Path, "/") != "") {
 		return fault.Errorf(fault.InvalidArgument, "%q is not a valid gateway URL", text).WithHint("write it like https://lake.example.com:9000, without a path")
 	}
 	return nil

@@ -123,7 +123,7 @@ func (r *call) decode(frame []byte) error {
 	if r.request.IsFlexible() { // no tagged field of the header is defined
 		body, ok = bytes.CutPrefix(body, []byte{0})
 	}
-	if !ok || a.key == kmsg.Produce && topicsIn(body, version) > maxElements {
+	if !ok || (a.key == kmsg.Produce && topicsIn(body, version) > maxElements) {
 		return fmt.Errorf("the request %s is malformed", a.key.Name())
 	}
 	if err := r.request.ReadFrom(body); err != nil {

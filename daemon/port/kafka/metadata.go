@@ -66,7 +66,7 @@ func (r *call) metadata(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, erro
 		res.Brokers = append(res.Brokers, brokerOf(n))
 	}
 
-	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
+	if req.Topics == nil || (req.Version == 0 && len(req.Topics) == 0) {
 		for _, t := range topic.All(r.ctx, view, access.Describe) {
 			res.Topics = append(res.Topics, describeTopic(t))
 		}

@@ -136,7 +136,7 @@ func MulInt(x, y int64) (int64, bool) {
 		return x * y, true
 	}
 	p := x * y
-	return p, x == 0 || p/x == y && !(x == -1 && y == math.MinInt64)
+	return p, x == 0 || (p/x == y && !(x == -1 && y == math.MinInt64))
 }
 
 var uintOps = map[expr.Op]func(x, y uint64) (uint64, bool){

@@ -117,7 +117,7 @@ func (b *Binder) summand(aggregate *expr.Expr, grouped bool) (Node, error) {
 	switch {
 	case aggregate.Op == expr.Sum && n.Typ().ID() == arrow.BOOL:
 		return b.Cast(n, integer)
-	case grouped || !ok || a.Op != expr.Add || !arrow.IsInteger(a.T.ID()) || !isConst(a.X) && !isConst(a.Y):
+	case grouped || !ok || a.Op != expr.Add || !arrow.IsInteger(a.T.ID()) || (!isConst(a.X) && !isConst(a.Y)):
 		return n, nil
 	}
 

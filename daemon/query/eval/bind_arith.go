@@ -43,7 +43,7 @@ func (b *Binder) arithmetic(e *expr.Expr) (Node, error) {
 // castsOperands reports whether numbers are cast to the result type t first. ArithNode aligns decimals itself, but a cast that
 // overflows must fail even if the other operand is null.
 func castsOperands(op expr.Op, t arrow.DataType, x, y Node) bool {
-	return !isDecimal(t) || op != expr.Mul && !(holds(t, x.Typ()) && holds(t, y.Typ()))
+	return !isDecimal(t) || (op != expr.Mul && !(holds(t, x.Typ()) && holds(t, y.Typ())))
 }
 
 func isDecimal(t arrow.DataType) bool { return t.ID() == arrow.DECIMAL128 && t != Hugeint }

@@ -54,7 +54,7 @@ func castable(x Node, to arrow.DataType) bool {
 		return f != Durations
 	case f == Timestamps && t == Timestamps: // DuckDB lacks some casts from nanoseconds
 		unit, hasUnit := unitOf(to)
-		return !isNanos(from) || !hasUnit || unit == arrow.Nanosecond || schema.IsZoned(to) || !schema.IsZoned(from) && unit != arrow.Second
+		return !isNanos(from) || !hasUnit || unit == arrow.Nanosecond || schema.IsZoned(to) || (!schema.IsZoned(from) && unit != arrow.Second)
 	case f == Timestamps && t == Times:
 		return from.ID() == arrow.TIMESTAMP && !schema.IsZoned(from) && (isNanos(from) || !isNanos(to))
 	case f == Blobs || f == UUIDs:
@@ -111,7 +111,7 @@ func castNumbers(x, out *Vec) bool {
 	}
 
 	values, scale := narrowDecimals(x)
-	if values == nil || to != PhysicalInt && to != PhysicalDec {
+	if values == nil || (to != PhysicalInt && to != PhysicalDec) {
 		return false
 	}
 	by, ok := TenTo(ScaleOf(out.Typ) - scale)

@@ -76,7 +76,7 @@ func mayRound(n Node, t arrow.DataType) bool {
 	dropped := ScaleOf(n.Typ()) - ScaleOf(t)
 	c, isConstant := n.(*ConstNode)
 	switch {
-	case t.ID() != arrow.DECIMAL128 || isConstant && c.V.Null(0):
+	case t.ID() != arrow.DECIMAL128 || (isConstant && c.V.Null(0)):
 		return false
 	case literalKindOf(n) == stringLiteral:
 		return schema.ExceedsScale(c.V.Strs[0], int(ScaleOf(t)))

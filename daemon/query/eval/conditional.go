@@ -33,7 +33,7 @@ func (b *Binder) bindCoalesce(e *expr.Expr) (Node, error) {
 func (b *Binder) bindNullIf(e *expr.Expr) (Node, error) {
 	nested := false
 	expr.Walk(e.Args[0], func(e *expr.Expr) bool {
-		nested = nested || e.Op == expr.Call && e.Name == "nullif"
+		nested = nested || (e.Op == expr.Call && e.Name == "nullif")
 		return !nested
 	})
 	if nested {

@@ -20,7 +20,7 @@ const (
 // fitsType reports whether a decimal type or Hugeint holds the unscaled value n.
 func fitsType(n decimal128.Num, t arrow.DataType) bool {
 	limit := Pow10[t.(*arrow.Decimal128Type).Precision]
-	return t == Hugeint || n.Less(limit) && n.Greater(limit.Negate())
+	return t == Hugeint || (n.Less(limit) && n.Greater(limit.Negate()))
 }
 
 // fitsInt64 reports whether n fits 64 bits.

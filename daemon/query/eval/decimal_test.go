@@ -36,7 +36,7 @@ func TestDecimals(t *testing.T) {
 		yd := decimal128.FromBigInt(y)
 
 		check := func(what string, got decimal128.Num, ok bool, want *big.Int) {
-			if ok != inRange(want, Hugeint) || ok && got.BigInt().Cmp(want) != 0 {
+			if ok != inRange(want, Hugeint) || (ok && got.BigInt().Cmp(want) != 0) {
 				t.Fatalf("%s of %v and %v: got %v, %v; want %v", what, x, y, got.BigInt(), ok, want)
 			}
 		}
@@ -80,7 +80,7 @@ func TestWideSums(t *testing.T) {
 		if sum.big().Cmp(want) != 0 {
 			t.Fatalf("sum: got %v; want %v", sum.big(), want)
 		}
-		if d, ok := sum.Decimal(DecimalType(38, 0)); ok != inRange(want, DecimalType(38, 0)) || ok && d.BigInt().Cmp(want) != 0 {
+		if d, ok := sum.Decimal(DecimalType(38, 0)); ok != inRange(want, DecimalType(38, 0)) || (ok && d.BigInt().Cmp(want) != 0) {
 			t.Fatalf("sum as decimal: got %v, %v; want %v", d.BigInt(), ok, want)
 		}
 		scale := rapid.Int32Range(0, 38).Draw(t, "scale")

@@ -38,7 +38,7 @@ func (b *Binder) postgresJSONField(e *expr.Expr) (Node, error) {
 
 	var path []jsonStep
 	of := e
-	for of == e || of.Op == expr.Call && of.Name == "pg_json_get" && len(of.Args) == 2 {
+	for of == e || (of.Op == expr.Call && of.Name == "pg_json_get" && len(of.Args) == 2) {
 		step, err := b.jsonStepArgument(of)
 		if err != nil {
 			return nil, err
@@ -98,7 +98,7 @@ func (b *Binder) jsonText(e, document *expr.Expr, path jsonPath, format func(str
 	if err != nil {
 		return nil, err
 	}
-	if IsNull(x) || x.Typ().ID() != arrow.STRING && !schema.IsJSON(x.Typ()) {
+	if IsNull(x) || (x.Typ().ID() != arrow.STRING && !schema.IsJSON(x.Typ())) {
 		return nil, unsupported(e, "needs a VARCHAR or JSON value")
 	}
 

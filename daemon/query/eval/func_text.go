@@ -123,7 +123,7 @@ func (b *Binder) splitPart(e *expr.Expr) (func(string) string, error) {
 // trimming returns the binder of trim, ltrim or rtrim. By default they remove Unicode's spaces, but not tabs or newlines.
 func trimming(trim func(string, func(rune) bool) string) stringMap {
 	return func(b *Binder, e *expr.Expr) (_ func(string) string, err error) {
-		removes := func(r rune) bool { return r == ' ' || r >= utf8.RuneSelf && unicode.Is(unicode.Zs, r) }
+		removes := func(r rune) bool { return r == ' ' || (r >= utf8.RuneSelf && unicode.Is(unicode.Zs, r)) }
 		if len(e.Args) == 2 {
 			var characters string
 			characters, err = b.textArgument(e, 1)

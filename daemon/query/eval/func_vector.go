@@ -113,7 +113,7 @@ func constantVector(call, e *expr.Expr, dimensions int) ([]float32, error) {
 	switch {
 	case literal.Kind == expr.Null:
 		return nil, nil
-	case typeName != want && (!expr.IsRanking(call) || e.Op == expr.Cast && typeName != "FLOAT[]" && typeName != "DOUBLE[]"):
+	case typeName != want && (!expr.IsRanking(call) || (e.Op == expr.Cast && typeName != "FLOAT[]" && typeName != "DOUBLE[]")):
 		return nil, refuseDistance(call, "needs a constant of type "+want).WithHint("cast the constant: $1::%s", want)
 	}
 

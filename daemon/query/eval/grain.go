@@ -46,7 +46,7 @@ func grainOf(n Node) (g grain, ok bool) {
 			continue
 		}
 		own, ok := grainOf(o)
-		if !ok || g.seconds > 0 && own.zone != g.zone {
+		if !ok || (g.seconds > 0 && own.zone != g.zone) {
 			return grain{}, false
 		}
 		g = grain{gcd(g.seconds, own.seconds), own.zone}

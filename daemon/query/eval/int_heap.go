@@ -15,7 +15,7 @@ type RowValue struct {
 // among equal values has the highest row.
 type IntHeap struct{ Values []RowValue }
 
-func (r RowValue) before(o RowValue) bool { return r.V < o.V || r.V == o.V && r.Row < o.Row }
+func (r RowValue) before(o RowValue) bool { return r.V < o.V || (r.V == o.V && r.Row < o.Row) }
 
 // Len implements heap.Interface.
 func (h *IntHeap) Len() int { return len(h.Values) }

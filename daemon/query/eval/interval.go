@@ -68,7 +68,7 @@ func (b *Binder) shift(e *expr.Expr) (_ Node, ok bool, _ error) {
 		operand = 1
 		by, ok = intervalOf(e.Args[0])
 	}
-	if !ok || e.Op != expr.Add && e.Op != expr.Sub {
+	if !ok || (e.Op != expr.Add && e.Op != expr.Sub) {
 		return nil, false, nil
 	}
 	if e.Op == expr.Sub {

@@ -41,7 +41,7 @@ func (p *jsonPath) find(document string) (value string, ok bool) {
 // descend reads a value, and returns its part at the remaining steps.
 func (p *jsonPath) descend(text string, at int, steps []jsonStep) (found string, end int) {
 	c, at := jsonToken(text, at)
-	if len(steps) == 0 || c != '{' && c != '[' {
+	if len(steps) == 0 || (c != '{' && c != '[') {
 		end = skipJSON(text, at)
 		if len(steps) == 0 && end != malformed {
 			found = text[at:end]
@@ -182,7 +182,7 @@ func jsonMember(text string, at int, closer byte) (key string, end int, more boo
 // jsonToken skips white space, and returns the next byte, or 0 at the end.
 func jsonToken(text string, at int) (c byte, start int) {
 	for ; uint(at) < uint(len(text)); at++ {
-		if c := text[at]; c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
+		if c := text[at]; c > ' ' || (c != ' ' && c != '\n' && c != '\t' && c != '\r') {
 			return c, at
 		}
 	}

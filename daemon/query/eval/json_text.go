@@ -42,7 +42,7 @@ func normalJSON(value string) string {
 			end = skipJSONString(value, at)
 			out = appendJSONString(out, unquoteJSON(value[at:end]))
 		case '[', ']', '{', '}', ':', ',':
-			if next, _ := jsonToken(value, end); c != ',' || next != ']' && next != '}' {
+			if next, _ := jsonToken(value, end); c != ',' || (next != ']' && next != '}') {
 				out = append(out, c)
 			}
 		default:

@@ -25,7 +25,7 @@ const (
 )
 
 // holdsKeys reports whether a table of the given size has room for more than n keys.
-func holdsKeys(size, n int) bool { return 4*n < size || 2*n < size && size >= sparseSlots }
+func holdsKeys(size, n int) bool { return 4*n < size || (2*n < size && size >= sparseSlots) }
 
 // lookupBatch is the number of keys that are looked up together. Each step of a lookup runs for all of them, without branches, so
 // that the processor overlaps their cache misses:

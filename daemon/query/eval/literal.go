@@ -67,7 +67,7 @@ func (b *Binder) number(e *expr.Expr) (Node, error) {
 	switch hasPoint := strings.Contains(text, "."); {
 	case !ok:
 		return nil, badLiteral(e)
-	case !n.plain || hasPoint && digits > MaxDigits:
+	case !n.plain || (hasPoint && digits > MaxDigits):
 		return b.Cast(stringOf(text), double)
 	case hasPoint:
 		return &ConstNode{V: constantOf(n.Digits, DecimalType(digits, int32(-n.Exp)))}, nil

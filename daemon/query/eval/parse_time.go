@@ -192,13 +192,13 @@ func (s *timeScanner) clock() (at instant) {
 	}
 
 	at.sec = hour*3600 + minute*60 + second
-	s.require(minute < 60 && second < 60 && (at.sec < secondsPerDay || at.sec == secondsPerDay && at.nsec < 1000))
+	s.require(minute < 60 && second < 60 && (at.sec < secondsPerDay || (at.sec == secondsPerDay && at.nsec < 1000)))
 	return at
 }
 
 // endsClock reports whether the text ends here, apart from an allowed time zone.
 func (s *timeScanner) endsClock() bool {
-	return s.rest == "" || s.allowsZone && strings.IndexAny(s.rest, "Z+- ") == 0
+	return s.rest == "" || (s.allowsZone && strings.IndexAny(s.rest, "Z+- ") == 0)
 }
 
 // fraction reads optional fractional seconds as nanoseconds, and ignores further digits.

@@ -67,7 +67,7 @@ func consumes(in *syntax.Inst) bool {
 // next returns the offset after the character at text[at:], or at if the instruction does not consume it.
 func (in *instruction) next(text string, at int) int {
 	r, size := utf8.DecodeRuneInString(text[at:])
-	if size > 0 && (r < utf8.RuneSelf && in.ascii[r] || r >= utf8.RuneSelf && in.MatchRune(r)) {
+	if size > 0 && ((r < utf8.RuneSelf && in.ascii[r]) || (r >= utf8.RuneSelf && in.MatchRune(r))) {
 		return at + size
 	}
 	return at

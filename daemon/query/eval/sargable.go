@@ -140,7 +140,7 @@ func (c *CastNode) comparePred(op expr.Op, k *Vec) *index.Pred {
 // mayOverflow reports whether a monotonic cast fails for large numbers, or for timestamps outside the years 1677 to 2262.
 func (c *CastNode) mayOverflow() bool {
 	from := c.X.Typ()
-	return isExact(c.T) && !holds(c.T, from) || FamilyOf(from) == Timestamps && isNanos(c.T) && !isNanos(from)
+	return (isExact(c.T) && !holds(c.T, from)) || (FamilyOf(from) == Timestamps && isNanos(c.T) && !isNanos(from))
 }
 
 // compareRange returns the comparison of x with a constant that equals its values in [first, end).
@@ -172,7 +172,7 @@ func (c *CastNode) keepsOrder(k *Vec) bool {
 	from := c.X.Typ()
 	switch {
 	case isExact(from):
-		return PhysicalOf(c.T) == PhysicalFloat || isExact(c.T) && ScaleOf(c.T) >= ScaleOf(from)
+		return PhysicalOf(c.T) == PhysicalFloat || (isExact(c.T) && ScaleOf(c.T) >= ScaleOf(from))
 	case FamilyOf(from) != FamilyOf(c.T) || !isTemporal(from):
 		return false
 	case schema.IsZoned(from) == schema.IsZoned(c.T) || c.zone == time.UTC:

@@ -87,7 +87,7 @@ func shortestSingle(f float32) float64 {
 	}
 	for _, toward := range []float32{0, 2 * f} {
 		midpoint := (exact + float64(math.Nextafter32(f, toward))) / 2
-		if n := len(significand(midpoint, allDigits)); n < length || n == length && midpoint == shortest {
+		if n := len(significand(midpoint, allDigits)); n < length || (n == length && midpoint == shortest) {
 			return exact
 		}
 	}

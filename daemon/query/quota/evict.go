@@ -44,7 +44,7 @@ func (p *Pool) victim(q *Query, bytes int64) (victim *Query) {
 		switch {
 		case other == q || other.evicted || other.bytes == 0 || other.cfg.Evict == nil:
 		case !paused && !(fair && other.user != q.user && other.user.bytes > share):
-		case victim == nil || paused && !wasPaused || paused == wasPaused && other.bytes > victim.bytes:
+		case victim == nil || (paused && !wasPaused) || (paused == wasPaused && other.bytes > victim.bytes):
 			victim = other
 			wasPaused = paused
 		}

@@ -50,7 +50,7 @@ func TestIntSet(t *testing.T) {
 		got := s.members()
 		slices.Sort(got)
 		for i, v := range got {
-			if !want[v] || i > 0 && v == got[i-1] {
+			if !want[v] || (i > 0 && v == got[i-1]) {
 				t.Fatalf("value %d is in the set, or twice", v)
 			}
 		}
@@ -80,7 +80,7 @@ func TestIntKeys(t *testing.T) {
 			}
 			for _, v := range values {
 				n, fresh := k.Number(v)
-				if known, ok := want[v]; ok == fresh || ok && known != n || !ok && int(n) != len(want) {
+				if known, ok := want[v]; ok == fresh || (ok && known != n) || (!ok && int(n) != len(want)) {
 					t.Fatalf("%d has number %d, fresh %v; known is %d, %v of %d", v, n, fresh, known, ok, len(want))
 				}
 				want[v] = n

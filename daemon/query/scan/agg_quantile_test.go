@@ -40,7 +40,7 @@ func TestStatisticsCountAsMemory(t *testing.T) {
 	l := far(t, 0)
 	for items, fits := range map[string]bool{"stddev(id), approx_count_distinct(s), arg_max(s, id)": true, "median(id)": false} {
 		_, err := l.query(parse(t, "SELECT "+items+" FROM t"), Options{MemoryBytes: 512 << 10})
-		if fits && err != nil || !fits && fault.FromError(err).Code != fault.LimitExceeded {
+		if (fits && err != nil) || (!fits && fault.FromError(err).Code != fault.LimitExceeded) {
 			t.Errorf("%s: got the error %v; want it to fit: %v", items, err, fits)
 		}
 	}

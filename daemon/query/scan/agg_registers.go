@@ -194,7 +194,7 @@ func (r *registers) arith(n *eval.ArithNode) (operand, bool) {
 
 	x, okX := r.add(n.X)
 	y, okY := r.add(n.Y)
-	if !okX || !okY || x.constant && y.constant {
+	if !okX || !okY || (x.constant && y.constant) {
 		return operand{}, false
 	}
 

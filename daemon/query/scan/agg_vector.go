@@ -281,7 +281,7 @@ func (t *vectorAgg) begin(p *Plan, b blockRows) (ok bool) {
 	t.rowCounts = cleared(t.rowCounts, t.codeCount)
 	t.states = extend(t.states, len(plan.inputs))
 	for i := range plan.inputs {
-		if !t.states[i].begin(&plan.inputs[i], b.Batch, t.codeCount) || plan.inputs[i].wantSum && !t.span(plan, i).sumsFit(b.N) {
+		if !t.states[i].begin(&plan.inputs[i], b.Batch, t.codeCount) || (plan.inputs[i].wantSum && !t.span(plan, i).sumsFit(b.N)) {
 			return false
 		}
 	}

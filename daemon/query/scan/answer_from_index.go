@@ -92,7 +92,7 @@ func countedColumn(p *Plan) (*eval.ColNode, bool) {
 	for _, a := range p.aggs {
 		arg, isCol := a.arg.(*eval.ColNode)
 		needsRows := !a.distinct && a.op != expr.Count && a.op != expr.Min && a.op != expr.Max
-		if needsRows || a.arg != nil && (!isCol || arg.Field != col.Field) {
+		if needsRows || (a.arg != nil && (!isCol || arg.Field != col.Field)) {
 			return nil, false
 		}
 	}
@@ -113,7 +113,7 @@ func onlyColumn(nodes ...eval.Node) (only *eval.ColNode) {
 		}
 		switch {
 		case col == nil && len(eval.SlotsOf(n)) == 0: // a constant
-		case col == nil || only != nil && col.Slot != only.Slot:
+		case col == nil || (only != nil && col.Slot != only.Slot):
 			return nil
 		case only == nil:
 			only = col
@@ -136,7 +136,7 @@ func groupsFromValues(ctx context.Context, p *Plan, r *format.Reader) (*partial,
 	}
 
 	values, err := valueDirectory(ctx, p, r, col)
-	if values == nil || err != nil || p.filter != nil && int64(values.Len()) > r.Rows()/rowsPerValue {
+	if values == nil || err != nil || (p.filter != nil && int64(values.Len()) > r.Rows()/rowsPerValue) {
 		return nil, err
 	}
 

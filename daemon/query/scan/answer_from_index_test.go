@@ -68,7 +68,7 @@ func TestCountsOfFailingFilters(t *testing.T) {
 		for _, opts := range []Options{{}, {NoPrune: true}} {
 			p := mustPlan(t, l, query, opts)
 			got, err := rowsOf(p, l)
-			if (want == "") != (err != nil) || err == nil && !slices.Equal(got, []string{want}) {
+			if (want == "") != (err != nil) || (err == nil && !slices.Equal(got, []string{want})) {
 				t.Errorf("%s, %+v: got %v, %v; want %q", query, opts, got, err, want)
 			}
 			if _, err := p.Explain(t.Context(), l, Exchange{}); err != nil {

@@ -442,7 +442,7 @@ func (p *Plan) setColumn(ctx context.Context, t task, s *selection, slot int, c 
 	}
 
 	mem := format.Unzeroed
-	if arena != nil || len(s.Rows) > 0 && eval.PhysicalOf(f.Type) == eval.PhysicalFloat { // convertColumn copies the selected rows
+	if arena != nil || (len(s.Rows) > 0 && eval.PhysicalOf(f.Type) == eval.PhysicalFloat) { // convertColumn copies the selected rows
 		mem = &s.scratch.arena
 	}
 

@@ -216,7 +216,7 @@ func (c *compiler) position(e *expr.Expr, clause string) (*expr.Expr, error) {
 func (c *compiler) having(e *expr.Expr) (*expr.Expr, error) {
 	plain, err := c.names.ResolveColumns(e)
 	switch {
-	case e == nil || len(c.names.Alias) == 0 || e.Op.IsAggregate() || err == nil && c.keyTexts[plain.String()]:
+	case e == nil || len(c.names.Alias) == 0 || e.Op.IsAggregate() || (err == nil && c.keyTexts[plain.String()]):
 		return plain, err
 	case c.names.Aliased(e) != nil:
 		return c.names.Repeat(c.names.Aliased(e))

@@ -194,7 +194,7 @@ func (c *remoteFragment) chunks(ctx context.Context, part *Plan) iter.Seq2[chunk
 			if err == nil {
 				it, any, err = in.chunk(frame)
 			}
-			if (any || err != nil) && !yield(it, err) || err != nil {
+			if ((any || err != nil) && !yield(it, err)) || err != nil {
 				return
 			}
 		}
@@ -350,7 +350,7 @@ func (r *replay) cut(it *chunk) error {
 
 	n := it.rows()
 	again := min(n, r.left)
-	if it.nth > 0 || it.block != nil && again < n {
+	if it.nth > 0 || (it.block != nil && again < n) {
 		return r.differs()
 	}
 

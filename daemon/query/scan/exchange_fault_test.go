@@ -68,7 +68,7 @@ func TestExchangeFaults(t *testing.T) {
 				continue
 			}
 			for frame := range count {
-				if late := count - 1 - frame; frame > 2 && late > 1 && frame != count/2 || testing.Short() && frame != 1 && late > 0 {
+				if late := count - 1 - frame; (frame > 2 && late > 1 && frame != count/2) || (testing.Short() && frame != 1 && late > 0) {
 					continue
 				}
 				for _, kind := range faultsAt(frame) {
@@ -211,7 +211,7 @@ func TestExchangeQueryFails(t *testing.T) {
 			if err != nil {
 				got = err.Error()
 			}
-			if !strings.HasPrefix(got, test.want) && !(err != nil && strings.Contains(got, test.want)) || err != nil && !fault.IsCode(err, fault.InvalidArgument) {
+			if (!strings.HasPrefix(got, test.want) && !(err != nil && strings.Contains(got, test.want))) || (err != nil && !fault.IsCode(err, fault.InvalidArgument)) {
 				t.Errorf("%s on %d nodes: got %s; want %s", test.query, count, got, test.want)
 			}
 			if len(all.failed) > 0 {

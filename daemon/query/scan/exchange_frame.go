@@ -219,7 +219,7 @@ func (r *frameReader) read(frame []byte) (it chunk, any bool, err error) {
 	number := binary.LittleEndian.Uint32(frame[4:])
 	it = chunk{kind: frameKind(frame[0]), nth: int(binary.LittleEndian.Uint32(frame[8:])), agg: int(binary.LittleEndian.Uint32(frame[12:]))}
 	switch {
-	case r.ended || number != r.next || (number == 0) != (it.kind == frameBegin) && it.kind != frameFailed:
+	case r.ended || number != r.next || ((number == 0) != (it.kind == frameBegin) && it.kind != frameFailed):
 		return it, false, badFrame("frame %d of kind %d instead of frame %d", number, it.kind, r.next)
 	case it.nth >= len(r.p.segments):
 		return it, false, badFrame("frame %d refers to segment %d of %d", number, it.nth, len(r.p.segments))
@@ -294,7 +294,7 @@ func (r *frameReader) block(body []byte) (*Part, error) {
 	dictionaries := le.Uint32(body[8:])
 	width := uint32(r.p.schema.NumFields())
 	masked := pages == width+1 && r.masks
-	if b.Rows == 0 || pages != width && !masked || dictionaries != 0 && dictionaries != width || len(body) < 12+4*int(pages+dictionaries) {
+	if b.Rows == 0 || (pages != width && !masked) || (dictionaries != 0 && dictionaries != width) || len(body) < 12+4*int(pages+dictionaries) {
 		return nil, badFrame("a block of %d rows, %d pages and %d dictionaries", b.Rows, pages, dictionaries)
 	}
 
@@ -351,7 +351,7 @@ func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 	}
 
 	one := it.kind == frameStates && len(r.p.keys) == 0
-	if n := batch.NumRows(); n == 0 || one && n != 1 {
+	if n := batch.NumRows(); n == 0 || (one && n != 1) {
 		return nil, badFrame("invalid batch size of %d rows", n)
 	}
 

@@ -86,7 +86,7 @@ func (p *Plan) assignments(s Exchange) (all []assignment, of []int) {
 }
 
 // isLocal reports whether all of a query's segments are assigned to the local node.
-func isLocal(all []assignment) bool { return len(all) == 0 || len(all) == 1 && all[0].node == "" }
+func isLocal(all []assignment) bool { return len(all) == 0 || (len(all) == 1 && all[0].node == "") }
 
 // RunExchange is the distributed form of RunStored: each node scans its own segments, and o opens the local segments. It
 // returns the same rows in the same order as RunStored. If a node fails, another node takes over, until all nodes have been
@@ -205,7 +205,7 @@ type sortPlace struct {
 
 func (a sortPlace) before(b sortPlace) bool {
 	c := bytes.Compare(a.key, b.key)
-	return c < 0 || c == 0 && a.nth < b.nth
+	return c < 0 || (c == 0 && a.nth < b.nth)
 }
 
 // sortedRows is a batch of sorted rows from one node in a distributed scan, with their sort keys.

@@ -57,7 +57,7 @@ func ignoresBlockOrder(p *Plan) bool {
 		return p.vectorAgg.anyOrder && len(p.keys) > 0
 	}
 	isOrdered := func(a *aggSpec) bool {
-		return !a.isSimple() || a.op != expr.Count && eval.PhysicalOf(a.arg.Typ()) == eval.PhysicalFloat
+		return !a.isSimple() || (a.op != expr.Count && eval.PhysicalOf(a.arg.Typ()) == eval.PhysicalFloat)
 	}
 	return p.grouped && sortsGroups(p) && !slices.ContainsFunc(p.aggs, isOrdered)
 }

@@ -52,7 +52,7 @@ func checkMask(t *testing.T, p *Plan, task task) {
 	for i := range task.rows {
 		is := truth.Has(i)
 		in := task.mask != nil && task.mask.Has(i)
-		if task.all && !is || task.mask != nil && is && !in || task.found == index.Exact && in && !is {
+		if (task.all && !is) || (task.mask != nil && is && !in) || (task.found == index.Exact && in && !is) {
 			t.Fatalf("%s: row %d of block %d of %s is %v; found %d, in its mask %v", p.q.Where, i, task.block, task.seg.ID, is, task.found, in)
 		}
 	}
@@ -62,8 +62,8 @@ func checkMask(t *testing.T, p *Plan, task task) {
 		t.Fatal(err)
 	}
 	left.materialize()
-	if want := truth.Rows(task.rows); some != (len(want) > 0) || some && left.N != len(want) ||
-		some && left.Rows != nil && !slices.Equal(left.Rows, want) {
+	if want := truth.Rows(task.rows); some != (len(want) > 0) || (some && left.N != len(want)) ||
+		(some && left.Rows != nil && !slices.Equal(left.Rows, want)) {
 		t.Fatalf("%s: block %d of %s, found %d: got %+v; want rows %v", p.q.Where, task.block, task.seg.ID, task.found, left, want)
 	}
 }

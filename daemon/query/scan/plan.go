@@ -191,7 +191,7 @@ func (p *Plan) Version() catalog.TableVersion {
 
 // Reads reports whether the query, its row policy or a mask uses a column.
 func (p *Plan) Reads(field int32) bool {
-	return p.readsContent && field == p.snap.ContentField() || slices.ContainsFunc(p.inputs, func(in input) bool { return in.field.ID == field })
+	return (p.readsContent && field == p.snap.ContentField()) || slices.ContainsFunc(p.inputs, func(in input) bool { return in.field.ID == field })
 }
 
 // SegmentsBeforePruning returns the number of segments that the query would read without its filter.

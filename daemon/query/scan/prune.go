@@ -225,7 +225,7 @@ func (p *Plan) olderTypesOf(schemaID int) olderTypes {
 // hasOtherKeys reports whether the index keys of a column with this type history differ from the keys of its current type.
 // Stored float16 keys may come from Arrow's own conversion, which is wrong below 2^-14.
 func hasOtherKeys(types []arrow.DataType, now arrow.DataType) bool {
-	return len(types) > 0 && (types[0].ID() == arrow.FLOAT16 || !schema.Widens(types[0], now) && len(types) > 1)
+	return len(types) > 0 && (types[0].ID() == arrow.FLOAT16 || (!schema.Widens(types[0], now) && len(types) > 1))
 }
 
 // zone converts an older segment's zone map to the column's current type.

@@ -174,7 +174,7 @@ func (c rankedCase) check(t *testing.T, docs []document, got []string) {
 		id, _ := strconv.Atoi(idText)
 		score, err := strconv.ParseFloat(scoreText, 64)
 		isRight := math.Abs(score-scores[id]) < 1e-9 && math.Abs(score-scores[want[i].id]) < 1e-9 && rankedFilters[c.where](id, score)
-		if err != nil || !isRight || score == 0 && id != want[i].id {
+		if err != nil || !isRight || (score == 0 && id != want[i].id) {
 			t.Fatalf("%s: row %d is %s; want %d|%v", c.sql(), i, row, want[i].id, scores[want[i].id])
 		}
 	}

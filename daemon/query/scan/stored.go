@@ -185,7 +185,7 @@ func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.
 
 // sameEncoding reports whether pages of the stored type can be decoded as the type t. A time zone is only a label.
 func sameEncoding(stored, t arrow.DataType) bool {
-	return arrow.TypeEqual(stored, t) || stored.ID() == arrow.TIMESTAMP && t.ID() == arrow.TIMESTAMP && eval.SameUnit(stored, t)
+	return arrow.TypeEqual(stored, t) || (stored.ID() == arrow.TIMESTAMP && t.ID() == arrow.TIMESTAMP && eval.SameUnit(stored, t))
 }
 
 // dictionaries remembers the segment whose string dictionaries were last sent with its encoded blocks, so that they are sent

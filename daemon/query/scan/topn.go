@@ -445,7 +445,7 @@ func (k *topKey) best(zoneOf zones) (best int64, has bool) {
 		exact = z.MaxExact
 	}
 
-	if !ok || z.Nulls > 0 && k.nullsFirst || bound == nil {
+	if !ok || (z.Nulls > 0 && k.nullsFirst) || bound == nil {
 		return minPrefix, false
 	}
 

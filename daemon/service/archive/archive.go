@@ -145,7 +145,7 @@ func (a *Archiver) serve(ctx context.Context, view *catalog.State, v catalog.Vau
 		missing.archived = nil
 	}
 	toRestore := wantedFrom(view, v.Name, a.Engine.Catalog.Now())
-	if missing.isEmpty() && len(toRestore) == 0 || vaultcopy.IsBucket(v) && !a.Engine.Catalog.Leads() || !a.Places.Reachable(ctx, v) {
+	if (missing.isEmpty() && len(toRestore) == 0) || (vaultcopy.IsBucket(v) && !a.Engine.Catalog.Leads()) || !a.Places.Reachable(ctx, v) {
 		return nil
 	}
 	var restored error
@@ -204,7 +204,7 @@ func (a *Archiver) archivable(ctx context.Context, view *catalog.State, tables [
 		}
 		a.eachOld(ctx, t, by, func(seg *catalog.Segment) {
 			isWanted := seg.Archived != nil && now.Before(seg.Archived.Until)
-			if seg.IsArchived() || !isWanted && view.CheckMayArchive(t.ID, seg, by.Vaults) == nil {
+			if seg.IsArchived() || (!isWanted && view.CheckMayArchive(t.ID, seg, by.Vaults) == nil) {
 				f(t, seg, by.Vaults)
 			}
 		})

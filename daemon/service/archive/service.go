@@ -269,7 +269,7 @@ func (a *Archiver) await(ctx context.Context, left map[catalog.SegmentID]*catalo
 			}
 		}
 		waited := time.Since(last).Round(time.Second)
-		if len(left) > 0 && (waited > patience || waited == shortly && !a.mayCome(ctx, names)) {
+		if len(left) > 0 && (waited > patience || (waited == shortly && !a.mayCome(ctx, names))) {
 			why := ""
 			for _, name := range names {
 				if p := a.problem(name); p != "" {

@@ -12,7 +12,7 @@ import (
 // usesVaults reports whether a table's storage policy may archive rows, or expire archived rows.
 func usesVaults(t *catalog.Snapshot) bool {
 	by := catalog.PolicyOf(t.Options)
-	return by != nil && (by.Vaults != nil || by.Delete > 0 && t.Totals().Archived > 0)
+	return by != nil && (by.Vaults != nil || (by.Delete > 0 && t.Totals().Archived > 0))
 }
 
 // sweepLargeTables archives one window of each large table. After progress, the next run starts at once.

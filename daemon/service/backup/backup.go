@@ -105,7 +105,7 @@ func describe(whole *catalog.State, cluster string, now time.Time) *Backup {
 func describeAudit(view *catalog.State, cluster string) (logs []Table) {
 	own := wire.RestoredAuditTable(cluster)
 	for _, t := range view.Tables() {
-		if t.Name == wire.AuditTable || wire.IsRestoredAudit(t.Name) && t.Name != own {
+		if t.Name == wire.AuditTable || (wire.IsRestoredAudit(t.Name) && t.Name != own) {
 			logs = append(logs, describeTable(view, t))
 		}
 		if t.Name == wire.AuditTable {

@@ -125,7 +125,7 @@ func (p *plan) compareReplaced(t Table, local *catalog.Snapshot, ids map[catalog
 			replaced = append(replaced, copied)
 		}
 	}
-	if replaced == nil || local != nil && slices.Equal(replaced, p.view.TableStore.Predecessors(local.ID)) {
+	if replaced == nil || (local != nil && slices.Equal(replaced, p.view.TableStore.Predecessors(local.ID))) {
 		return
 	}
 	if p.command.Replaced == nil {

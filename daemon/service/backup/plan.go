@@ -76,7 +76,7 @@ func (d *tablePlan) compareSegments() {
 	for _, seg := range d.Segments {
 		source := d.originOf(seg)
 		local := have[source.File]
-		if local == nil || seg.IsArchived() && !sameArchive(seg, local) {
+		if local == nil || (seg.IsArchived() && !sameArchive(seg, local)) {
 			d.missing = append(d.missing, seg)
 			continue
 		}

@@ -97,7 +97,7 @@ func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.Rest
 func (p *plan) addRegistry(chosen []Table, isWhole, isOwn bool) error {
 	hasTopics := slices.ContainsFunc(chosen, func(t Table) bool { return t.Options.IsTopic() || t.Options.IsTypedTopic() })
 	fills := isWhole && !isOwn && len(p.view.Registry.Subjects) == 0
-	if p.backup.Registry == nil || !hasTopics && !fills {
+	if p.backup.Registry == nil || (!hasTopics && !fills) {
 		return nil
 	}
 	p.command.Registry = p.backup.Registry
@@ -137,11 +137,11 @@ func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 
 	tables := slices.DeleteFunc(slices.Clone(b.Tables), func(t Table) bool {
 		parent, _ := wire.SplitCompanion(t.Name)
-		isSelected := req.Table == "" || t.Name == req.Table || parent == req.Table && req.As == ""
+		isSelected := req.Table == "" || t.Name == req.Table || (parent == req.Table && req.As == "")
 		return !isSelected || slices.Contains(req.Exclude, t.Name) || slices.Contains(req.Exclude, parent)
 	})
 	for _, t := range b.Tables {
-		if wire.IsOfBucket(t.Name, t.Options) && (t.Name == req.Table && req.As != "" || wire.IsCompanion(t.Name) && slices.Contains(req.Exclude, t.Name)) {
+		if wire.IsOfBucket(t.Name, t.Options) && ((t.Name == req.Table && req.As != "") || (wire.IsCompanion(t.Name) && slices.Contains(req.Exclude, t.Name))) {
 			return nil, fault.Errorf(fault.Unsupported, "table %q belongs to a bucket, which is only restored as a whole and under its own name", t.Name)
 		}
 	}
@@ -212,7 +212,7 @@ func (p *plan) addAudit(exclude []string) {
 func (p *plan) addViews(exclude []string) error {
 	for _, v := range p.backup.Views {
 		known, isView := p.view.Namespace.View(v.Name)
-		if slices.Contains(exclude, v.Name) || isView && known.Query == v.Query {
+		if slices.Contains(exclude, v.Name) || (isView && known.Query == v.Query) {
 			continue
 		}
 		if _, err := p.view.Table(v.Name); err == nil || isView {

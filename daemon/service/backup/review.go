@@ -103,7 +103,7 @@ func describeHold(h wire.Hold) string {
 
 // activeHolds returns the holds that a copy of the tables gets. Holds on versions are dropped, because a backup has no old versions.
 func activeHolds(holds []wire.Hold, now time.Time) []wire.Hold {
-	return slices.DeleteFunc(slices.Clone(holds), func(h wire.Hold) bool { return h.Version != 0 || !h.Until.IsZero() && !h.Until.After(now) })
+	return slices.DeleteFunc(slices.Clone(holds), func(h wire.Hold) bool { return h.Version != 0 || (!h.Until.IsZero() && !h.Until.After(now)) })
 }
 
 // holdsBeyond returns the holds that differ from all known holds.

@@ -183,7 +183,7 @@ func (d *draft) deleteVersion(c change) (*row, wire.Refusal) {
 		return nil, wire.AccessDenied
 	case old == nil:
 		return nil, wire.NoSuchVersion
-	case check(c.If, old) != "" || c.If.Noncurrent && old.table == d.objects:
+	case check(c.If, old) != "" || (c.If.Noncurrent && old.table == d.objects):
 		return nil, wire.PreconditionFailed
 	case old.LegalHold == wire.HoldOn || d.isRetained(c, old):
 		return nil, wire.ObjectLocked

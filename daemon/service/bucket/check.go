@@ -22,7 +22,7 @@ func checkChanges(changes []wire.ObjectChange, size int64) error {
 	switch {
 	case len(changes) == 0 || len(changes) > wire.MaxObjectChanges:
 		return fault.Errorf(fault.InvalidArgument, "the call has %d changes; want 1 to %d", len(changes), wire.MaxObjectChanges)
-	case size > 0 && (len(changes) > 1 || changes[0].Op != wire.PutObject && changes[0].Op != wire.PutPart):
+	case size > 0 && (len(changes) > 1 || (changes[0].Op != wire.PutObject && changes[0].Op != wire.PutPart)):
 		return fault.Errorf(fault.InvalidArgument, "only a single put or part can have content")
 	case size > wire.MaxPutBytes:
 		return errTooLarge

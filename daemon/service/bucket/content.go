@@ -116,7 +116,7 @@ func (c *contentReader) appendRows(found []place, seg *catalog.Segment, first, l
 	}
 	deleted, err := c.deleted.Chain(c.ctx, seg)
 	row := sort.Search(len(keys), func(i int) bool {
-		return keys[i].content > first.content || keys[i].content == first.content && keys[i].number >= first.number
+		return keys[i].content > first.content || (keys[i].content == first.content && keys[i].number >= first.number)
 	})
 	for ; row < len(keys) && keys[row].content == last.content && keys[row].number <= last.number; row++ {
 		if !deleted.Contains(uint32(row)) {

@@ -128,7 +128,7 @@ func (l lifecycle) any(o *row, isDue func(wire.LifecycleRule) bool) bool {
 func (l lifecycle) expiredUploads(uploads []*row) (changes []wire.ObjectChange) {
 	for _, u := range uploads {
 		hasRule := l.any(u, func(r wire.LifecycleRule) bool { return r.AbortUploadDays > 0 })
-		if !hasRule && l.hasPassed(abandonedDays, u.Modified) || l.any(u, func(r wire.LifecycleRule) bool { return l.hasPassed(r.AbortUploadDays, u.Modified) }) {
+		if (!hasRule && l.hasPassed(abandonedDays, u.Modified)) || l.any(u, func(r wire.LifecycleRule) bool { return l.hasPassed(r.AbortUploadDays, u.Modified) }) {
 			changes = append(changes, wire.ObjectChange{Op: wire.AbortUpload, Object: wire.Object{Key: u.Key}, Upload: u.Sequence})
 		}
 	}
@@ -152,7 +152,7 @@ func (l lifecycle) expiredVersions(versions []*row) (changes []wire.ObjectChange
 
 	top := versions[0]
 	isExpired := func(r wire.LifecycleRule) bool {
-		return l.hasPassed(r.ExpireDays, top.Modified) || !r.ExpireDate.IsZero() && !l.now.Before(r.ExpireDate) || top.IsDeleteMarker && r.ExpireDeleteMarkers
+		return l.hasPassed(r.ExpireDays, top.Modified) || (!r.ExpireDate.IsZero() && !l.now.Before(r.ExpireDate)) || (top.IsDeleteMarker && r.ExpireDeleteMarkers)
 	}
 	switch {
 	case !l.any(top, isExpired):

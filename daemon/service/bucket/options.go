@@ -122,7 +122,7 @@ func storagePolicy(view *catalog.State, rules []wire.LifecycleRule) (string, err
 		if !known {
 			tier = strings.ToLower(t.StorageClass)
 		}
-		if !known && !slices.Contains(tiering.Tiers, tier) || by.Vaults != nil {
+		if (!known && !slices.Contains(tiering.Tiers, tier)) || by.Vaults != nil {
 			return "", fault.Errorf(fault.InvalidArgument, "cannot move objects to the storage class %.40q", t.StorageClass).
 				WithHint("the classes are, in this order: STANDARD_IA (warm), GLACIER_IR (cold), ARCHIVE, and GLACIER or DEEP_ARCHIVE (the vaults)")
 		}

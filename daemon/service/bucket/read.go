@@ -151,7 +151,7 @@ func (o *Object) recheck(ctx context.Context) error {
 	before := o.bucket
 	view := o.s.Engine.Catalog.View()
 	t := view.EvenDropped(before.objects.ID)
-	if t == nil || t.Rules == before.objects.Rules && view.Rights == before.view.Rights {
+	if t == nil || (t.Rules == before.objects.Rules && view.Rights == before.view.Rights) {
 		return nil
 	}
 	a := access.Of(ctx, view, t)

@@ -96,7 +96,7 @@ func (s *scanner) read(n int) (rows []*row, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		if c == nil || len(rows) >= n && c.key != rows[len(rows)-1].Key {
+		if c == nil || (len(rows) >= n && c.key != rows[len(rows)-1].Key) {
 			break
 		}
 		next := &row{table: c.table, place: place{c.segment, uint32(c.block*format.BlockRows + c.row)}}

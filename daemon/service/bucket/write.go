@@ -146,7 +146,7 @@ func (u *Upload) Commit(ctx context.Context, c wire.ObjectChange) ([]wire.Object
 
 // isRejected reports whether a single change was definitely rejected.
 func isRejected(results []wire.ObjectResult, err error) bool {
-	return err == nil && results[0].Refusal != "" || err != nil && !fault.IsCode(err, fault.OutcomeUnknown)
+	return (err == nil && results[0].Refusal != "") || (err != nil && !fault.IsCode(err, fault.OutcomeUnknown))
 }
 
 func (u *Upload) commit(ctx context.Context, changes []wire.ObjectChange) ([]wire.ObjectResult, error) {

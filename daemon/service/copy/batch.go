@@ -33,7 +33,7 @@ func (n *session) nextBatch(objects []object) (_ *batch, rest []object, _ error)
 	requests.SetLimit(fetchers)
 	var small, total int64
 	for _, o := range objects {
-		if small >= fetchedBytes || total > 0 && total+o.size > batchBytes || total > 0 && failed.Err() != nil {
+		if small >= fetchedBytes || (total > 0 && total+o.size > batchBytes) || (total > 0 && failed.Err() != nil) {
 			break
 		}
 		url := n.urlOf(o.key)

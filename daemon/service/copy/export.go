@@ -49,7 +49,7 @@ func newExport(key string, given map[string]string) (*export, error) {
 	case err != nil:
 	case e.format == "":
 		err = fault.Errorf(fault.InvalidArgument, "cannot infer the format from the file extension").WithHint("add (FORMAT parquet), or csv, ndjson, json or arrow")
-	case e.compression == ".bz2" || e.compression == ".zip" || e.compression != "" && e.format == "parquet":
+	case e.compression == ".bz2" || e.compression == ".zip" || (e.compression != "" && e.format == "parquet"):
 		err = fault.Errorf(fault.Unsupported, "COPY TO cannot compress %s as %s", e.format, e.compression).WithHint("use .gz or .zst; Parquet is compressed internally")
 	case !hasHeader:
 		err = fault.Errorf(fault.Unsupported, "COPY TO always writes the header of a CSV file")
@@ -92,7 +92,7 @@ func (s *Service) Export(ctx context.Context, c *sql.Copy, columns *arrow.Schema
 	}
 	w.Close()
 
-	if failure := <-stored; err == nil || failure != nil && !errors.Is(failure, errAborted) {
+	if failure := <-stored; err == nil || (failure != nil && !errors.Is(failure, errAborted)) {
 		err = failure
 	}
 	if fault.IsCode(err, fault.OutcomeUnknown) { // a client could not resolve it with the statement's id

@@ -61,7 +61,7 @@ func (l *loader) unloaded(ctx context.Context, view *catalog.State, page []objec
 	numbers = map[string]int64{}
 	for i, o := range page {
 		switch last := before[urls[i]]; {
-		case last.number == 0 || last.etag != o.etag && l.opts.onChange == changeLoaded:
+		case last.number == 0 || (last.etag != o.etag && l.opts.onChange == changeLoaded):
 			pending = append(pending, o)
 			numbers[urls[i]] = last.number + 1
 		case last.etag != o.etag && l.opts.onChange == changeFails:

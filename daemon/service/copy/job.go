@@ -105,7 +105,7 @@ func (s *Service) runJob(ctx context.Context, j catalog.CopyJob, table string, n
 	}
 	s.runs.Store(j.ID, lastRun{time.Now(), now})
 	s.forgetDropped()
-	if note.Error == "" && j.Failures == 0 || ctx.Err() != nil {
+	if (note.Error == "" && j.Failures == 0) || ctx.Err() != nil {
 		return nil
 	}
 	_, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: note})

@@ -31,9 +31,9 @@ func parseURL(url string) (l location, _ error) {
 	switch deep := strings.Count(pattern, anyDepth); {
 	case strings.Contains(host, ":") || strings.Contains(pattern, "?endpoint="):
 		problem = "cannot have credentials or an endpoint; an administrator names other servers with tarn remote set"
-	case !wire.IsURL(url) || bucket == "" || hasRemote && remote == "" || len(url) > 2*wire.MaxKeyBytes || badPattern != nil:
+	case !wire.IsURL(url) || bucket == "" || (hasRemote && remote == "") || len(url) > 2*wire.MaxKeyBytes || badPattern != nil:
 		problem = "is malformed"
-	case deep > 1 || deep == 1 && !slices.Contains(strings.Split(pattern, "/"), anyDepth):
+	case deep > 1 || (deep == 1 && !slices.Contains(strings.Split(pattern, "/"), anyDepth)):
 		problem = "may have ** only once, and only between slashes"
 	case host == wire.TablesBucket:
 		problem = "names the gateway's bucket of tables; query the tables instead"
@@ -83,7 +83,7 @@ func matchNames(pattern, names []string) bool {
 	case len(names) == 0:
 		return false
 	case pattern[0] == anyDepth:
-		return matchNames(pattern[1:], names) || !source.IsAuxiliary(names[0]) && matchNames(pattern, names[1:])
+		return matchNames(pattern[1:], names) || (!source.IsAuxiliary(names[0]) && matchNames(pattern, names[1:]))
 	}
 	isMatch, _ := path.Match(pattern[0], names[0]) // parseURL has checked the pattern
 	return isMatch && (!source.IsAuxiliary(names[0]) || strings.HasPrefix(pattern[0], names[0][:1])) && matchNames(pattern[1:], names[1:])

@@ -90,7 +90,7 @@ func TestDiffAgreesWithItsModel(t *testing.T) {
 		for offset := range d.next {
 			kind := kinds[offset]
 			isUpdate := kind == wire.ChangePreimage+wire.ChangePostimage
-			if kind == "" || isUpdate && !isKeyed || isUnique && !isUpdate && kind != wire.ChangeInsert && kind != wire.ChangeDelete {
+			if kind == "" || (isUpdate && !isKeyed) || (isUnique && !isUpdate && kind != wire.ChangeInsert && kind != wire.ChangeDelete) {
 				t.Fatalf("offset %d has %q", offset, kind)
 			}
 			if offset > 0 && kinds[offset-1] == wire.ChangeInsert && kind != wire.ChangeInsert {

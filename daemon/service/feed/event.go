@@ -123,7 +123,7 @@ func (r *eventReader) add(batch arrow.RecordBatch) bool {
 		c.version = stream.NumberAt(batch.Column(1), row)
 		c.Millis = stream.NumberAt(batch.Column(2), row)
 		c.Key = keys[row]
-		c.matches = c.matches || matches.IsValid(row) && matches.Value(row)
+		c.matches = c.matches || (matches.IsValid(row) && matches.Value(row))
 		if kind := batch.Column(0).(*array.String).Value(row); kind == wire.ChangeDelete || kind == wire.ChangePreimage {
 			c.before = objects[row]
 		} else {

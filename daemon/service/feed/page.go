@@ -45,7 +45,7 @@ func (s *Service) CatchUp(ctx context.Context, table string) (*catalog.Feed, err
 		return now, err
 	}
 	return s.await(ctx, table, wire.MaxChangesWait, func(f *catalog.Feed) bool {
-		return !f.IsBroken && f.Reached >= now.Source.Version || f.Source.ID != now.Source.ID
+		return (!f.IsBroken && f.Reached >= now.Source.Version) || f.Source.ID != now.Source.ID
 	})
 }
 

@@ -103,7 +103,7 @@ func (w *write) checkUnseenRows() error {
 	}
 	if began := w.began(); err == nil {
 		then, err := view.Snapshot(w.table.Name, expr.At{Time: began})
-		if !began.After(parent.Commit.Time) || err == nil && everAdded(then) <= everAdded(parent) {
+		if !began.After(parent.Commit.Time) || (err == nil && everAdded(then) <= everAdded(parent)) {
 			return nil
 		}
 	}

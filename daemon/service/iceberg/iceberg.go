@@ -76,13 +76,13 @@ func (s *Service) isCommitted(ctx context.Context, req wire.IcebergCommit) (bool
 	}
 	c := req.Tables[i]
 	t, err := access.Resolve(ctx, view, c.Name, expr.At{Table: c.Table}, access.Describe)
-	if err != nil || c.Create != nil && t.Name != c.Name {
+	if err != nil || (c.Create != nil && t.Name != c.Name) {
 		return false, nil // the commit creates the table, or reports the error
 	}
 
 	k, found := view.TableStore.CommittedKey(t.ID, keyOf(c.Write))
 	isRestart := c.Write.Checkpoint != nil && len(req.Tables) == 1
-	if found && (k.IsUndone() || k.Content != fmt.Sprint(c.Write.Snapshot.ID) && !isRestart) {
+	if found && (k.IsUndone() || (k.Content != fmt.Sprint(c.Write.Snapshot.ID) && !isRestart)) {
 		return false, fault.Errorf(fault.InvalidArgument, "table %q: snapshot %s has already committed the same files, as version %d", t.Name, k.Content, k.Version).
 			WithHint("write new files")
 	}

@@ -114,7 +114,7 @@ func (s *Service) checkStaged(ctx context.Context, table string) error {
 	if err == nil {
 		defer o.Close()
 	}
-	if fault.IsCode(err, fault.TableNotFound) || err == nil && o.Refusal != "" {
+	if fault.IsCode(err, fault.TableNotFound) || (err == nil && o.Refusal != "") {
 		return fault.Errorf(fault.PermissionDenied, "table id %s does not exist, or you have no privilege on it", table).
 			WithHint("a staged table must be committed within %d days", uploadDays)
 	}

@@ -23,7 +23,7 @@ func (w *work) additive(d *definition, view *catalog.Snapshot, changes delta, so
 		return rows, state, err
 	}
 	old, next, ids, err := w.changedGroups(d, t, changes, source)
-	if err != nil || old == nil && next == nil {
+	if err != nil || (old == nil && next == nil) {
 		return rows, state, err
 	}
 
@@ -84,7 +84,7 @@ func (w *work) partials(d *definition, changes delta) (added, removed []arrow.Re
 func (w *work) changedGroups(d *definition, t *catalog.Snapshot, changes delta, source relation) (old, next []arrow.RecordBatch, ids []int64, _ error) {
 	s := d.state
 	added, removed, err := w.partials(d, changes)
-	if err != nil || added == nil && removed == nil {
+	if err != nil || (added == nil && removed == nil) {
 		return nil, nil, nil, err
 	}
 	keys := upTo(len(s.keys))

@@ -111,7 +111,7 @@ func bucketOf(key *expr.Expr, source *schema.Schema, zone string) *bucket {
 // coarsened returns e as a function of the bucket's start, if e is constant within each bucket. Otherwise, or for a nil bucket, it returns nil.
 func (b *bucket) coarsened(e, start *expr.Expr) *expr.Expr {
 	f, ok := timeFunctionOf(e)
-	if b == nil || !ok || e.Args[f.arg].Name != b.column.Name || !b.period.divides(f.period) || b.isLocal && (b.isOrigin || f.isOrigin) {
+	if b == nil || !ok || e.Args[f.arg].Name != b.column.Name || !b.period.divides(f.period) || (b.isLocal && (b.isOrigin || f.isOrigin)) {
 		return nil
 	}
 	return f.of(cast(start, b.column.Type))

@@ -130,7 +130,7 @@ func (w *work) withResult(ctx context.Context, name string, v *wire.Materialized
 		}
 		p := in.progress(in.soleSource(v), w.Engine.Catalog.Now())
 		switch readsAhead := in.lagsBehind(endOfTime); {
-		case hasUncommitted(ctx, in) || readsAhead && v.Mode == wire.Additive:
+		case hasUncommitted(ctx, in) || (readsAhead && v.Mode == wire.Additive):
 			p = progress{Time: p.Time}
 		case readsAhead:
 			p = in.progress(nil, p.Time)

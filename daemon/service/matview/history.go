@@ -55,7 +55,7 @@ func (w *work) deltaBetween(source relation, from, to catalog.Version) (d delta,
 	}
 	first, _ := slices.BinarySearchFunc(history, from+1, func(c catalog.Commit, v catalog.Version) int { return int(c.Version - v) })
 	end := first + int(to-from)
-	if end > len(history) || end > first && history[end-1].Version != to { // some versions have expired
+	if end > len(history) || (end > first && history[end-1].Version != to) { // some versions have expired
 		return d, errNeedsAllRows
 	}
 

@@ -126,7 +126,7 @@ func (in *inputs) add(query string, within []string) error {
 			return fault.Errorf(fault.InvalidArgument, "view %q depends on itself, or on more than %d nested views", within[0], maxNesting).WithState(fault.InvalidDefinition)
 		case wire.IsTemporary(name):
 			return fault.Errorf(fault.InvalidArgument, "a materialized view cannot read the temporary table %q", ref.Name).WithState(fault.InvalidDefinition)
-		case ref.Database != "" || wire.IsSystemSchema(ref.Schema) || wire.IsURL(ref.Name) || strings.HasPrefix(name, "pg_") && !in.catalog.HasName(name):
+		case ref.Database != "" || wire.IsSystemSchema(ref.Schema) || wire.IsURL(ref.Name) || (strings.HasPrefix(name, "pg_") && !in.catalog.HasName(name)):
 			in.volatile = unversioned(ref, within)
 		default:
 			if err := in.addNamed(name, append(slices.Clip(within), name)); err != nil {

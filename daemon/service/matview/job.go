@@ -41,7 +41,7 @@ func (s *Service) due(state *catalog.State, t *catalog.Snapshot) (tasks []stream
 func (s *Service) isDue(state *catalog.State, view *catalog.Snapshot) bool {
 	v := view.Options.View
 	next, _ := s.nextRefresh.Load(view.ID)
-	if next, waits := next.(time.Time); waits && time.Now().Before(next) || v.Mode == wire.Full && v.Every == 0 || !s.Owns(state, view.ID) {
+	if next, waits := next.(time.Time); (waits && time.Now().Before(next)) || (v.Mode == wire.Full && v.Every == 0) || !s.Owns(state, view.ID) {
 		return false
 	}
 	p := progressOf(state, view)

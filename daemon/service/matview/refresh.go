@@ -164,7 +164,7 @@ func (r *refresh) run() error {
 		return r.runQuery()
 	case in.areAsIn(p) && !p.lacksState(v) && !r.isForced:
 		return r.skip(in, p)
-	case v.Mode == wire.Full || p.IsAhead && in.lagsBehind(p.Time): // stored rows would be older than the view
+	case v.Mode == wire.Full || (p.IsAhead && in.lagsBehind(p.Time)): // stored rows would be older than the view
 		return r.runQuery()
 	}
 

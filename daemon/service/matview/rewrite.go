@@ -48,7 +48,7 @@ func (s *Service) Rewrite(ctx context.Context, state *catalog.State, plain *scan
 	for seg := range plain.Opened {
 		rows += seg.Rows
 	}
-	if q.Except != (expr.At{}) || q.Segments != nil || q.Stored != 0 || rows == 0 && len(q.GroupBy) == 0 {
+	if q.Except != (expr.At{}) || q.Segments != nil || q.Stored != 0 || (rows == 0 && len(q.GroupBy) == 0) {
 		return nil, nil
 	}
 

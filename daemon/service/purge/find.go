@@ -219,7 +219,7 @@ func (f *finder) usedBy(ctx context.Context, of table) (*roaring64.Bitmap, error
 	}
 	used := roaring64.New()
 	for _, t := range f.tables {
-		isOwner := strings.HasSuffix(t.Name, wire.UploadsSuffix) || of.Match == catalog.MatchChunks && t.Match != catalog.MatchChunks
+		isOwner := strings.HasSuffix(t.Name, wire.UploadsSuffix) || (of.Match == catalog.MatchChunks && t.Match != catalog.MatchChunks)
 		if t.parent != of.parent || !isOwner || !wire.IsOfBucket(t.Name, t.Options) {
 			continue
 		}

@@ -35,9 +35,9 @@ func (s *Service) drain(ctx context.Context, p *catalog.Purge, r *run) error {
 func (s *Service) clean(ctx context.Context, p *catalog.Purge, r *run) error {
 	view := s.Engine.Catalog.View()
 	disks := slices.DeleteFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
-		return d.Node != s.Node || !p.IsOpen(catalog.DiskStep, d.ID) || d.State == catalog.DiskLost && !s.hasDisk(d.ID)
+		return d.Node != s.Node || !p.IsOpen(catalog.DiskStep, d.ID) || (d.State == catalog.DiskLost && !s.hasDisk(d.ID))
 	})
-	if len(disks) == 0 && !p.IsOpen(catalog.NodeStep, s.Node) || s.Engine.Rebuild.RunsBefore(p.Index) { // a rebuild may write a replaced shard
+	if (len(disks) == 0 && !p.IsOpen(catalog.NodeStep, s.Node)) || s.Engine.Rebuild.RunsBefore(p.Index) { // a rebuild may write a replaced shard
 		return nil
 	}
 
@@ -177,7 +177,7 @@ func (s *Service) limitOf(ctx context.Context, f *finder, disk *tiering.Disk, fi
 		return maxUncertain
 	}
 	switch has, err := f.mayHaveRows(ctx, r); {
-	case err != nil || has && wire.IsChunks(r.Info().Properties["table_name"]):
+	case err != nil || (has && wire.IsChunks(r.Info().Properties["table_name"])):
 		return maxUncertain
 	case has:
 		return maxUncommitted
@@ -198,5 +198,5 @@ func (f *finder) mayHaveRows(ctx context.Context, r *format.Reader) (bool, error
 		}
 	}
 	name, _ := wire.SplitCompanion(info.Properties["table_name"])
-	return name == f.Table && f.Repeats == "" || slices.ContainsFunc(f.Targets, func(t catalog.Target) bool { return fmt.Sprint(t.Table) == info.Table }), nil
+	return (name == f.Table && f.Repeats == "") || slices.ContainsFunc(f.Targets, func(t catalog.Target) bool { return fmt.Sprint(t.Table) == info.Table }), nil
 }

@@ -126,8 +126,8 @@ func (s *Service) pause() time.Duration {
 }
 
 func isUnfinished(p *catalog.Purge) bool {
-	return p.Stage < catalog.Cleaning || !p.IsComplete() && p.Stage != catalog.Refused ||
-		p.Stage == catalog.Cleaning && p.HasOpen(catalog.NodeStep, catalog.DiskStep, catalog.BackupsStep, catalog.VolumesStep)
+	return p.Stage < catalog.Cleaning || (!p.IsComplete() && p.Stage != catalog.Refused) ||
+		(p.Stage == catalog.Cleaning && p.HasOpen(catalog.NodeStep, catalog.DiskStep, catalog.BackupsStep, catalog.VolumesStep))
 }
 
 // each returns a function that takes a step of each unfinished purge. A conflict is no failure, because the next run sees the change.

@@ -26,7 +26,7 @@ func (s *Service) lead(ctx context.Context, p *catalog.Purge, r *run) error {
 	}
 	p = view.Purges()[p.ID-1]
 	isDraining := func(n *catalog.Node) bool { return n.State == catalog.NodeUp && p.IsOpen(catalog.NodeStep, n.ID) }
-	if p.Stage == catalog.Draining && slices.ContainsFunc(view.Topology.Nodes(), isDraining) || view.TableStore.IsDeletingTables() {
+	if (p.Stage == catalog.Draining && slices.ContainsFunc(view.Topology.Nodes(), isDraining)) || view.TableStore.IsDeletingTables() {
 		return nil
 	}
 

@@ -37,7 +37,7 @@ func (s *Service) stepVaults(ctx context.Context, p *catalog.Purge) (errs error)
 			kind = catalog.VolumesStep
 		}
 		switch {
-		case !p.IsOpen(kind, v.ID) || vaultcopy.IsBucket(v) && !leads:
+		case !p.IsOpen(kind, v.ID) || (vaultcopy.IsBucket(v) && !leads):
 		case s.Places.Reachable(ctx, v):
 			errs = errors.Join(errs, s.note(ctx, p, kind, v.ID, s.stepVault(ctx, p, v, kind)))
 		case leads && p.Problem(kind, v.ID) == "":

@@ -47,9 +47,9 @@ func (s *salvager) prepare(ctx context.Context, b laterBucket, all []catalog.Lat
 	_, dropped := s.view.TableByID(s.later.TableID)
 	isLast := slices.ContainsFunc(all, func(t catalog.LaterTable) bool { return t.ID == s.later.ID })
 	switch {
-	case !b.isNew && dropped != nil || s.view.TableStore.IsDropped(s.later.TableID):
+	case (!b.isNew && dropped != nil) || s.view.TableStore.IsDropped(s.later.TableID):
 		return errDropped(b.table)
-	case !isLast || b.isNew && missing == nil && t.Created.Before(s.view.Recovery().Time):
+	case !isLast || (b.isNew && missing == nil && t.Created.Before(s.view.Recovery().Time)):
 		return fault.Errorf(fault.Conflict, "the later rows of table %q belong to another bucket with the name %q", s.later.Table, wire.BucketOf(b.table)).
 			WithHint("the bucket was dropped and created again; drop the recovered bucket first, or copy the rows with --as")
 	case missing == nil:

@@ -99,7 +99,7 @@ func (s *salvager) load(ctx context.Context, force bool) (wire.LoadedRows, error
 // isMaterialized reports whether the later rows belong to a materialized view that the recovered state has, or to the state of any view.
 func (s *salvager) isMaterialized() bool {
 	t, err := s.view.TableByID(s.later.TableID)
-	return err == nil && t.Options.View != nil || strings.HasSuffix(s.later.Table, wire.StateSuffix)
+	return (err == nil && t.Options.View != nil) || strings.HasSuffix(s.later.Table, wire.StateSuffix)
 }
 
 // table returns the table of the later rows. It creates a table that the recovered state lacks, with its old id.
@@ -177,7 +177,7 @@ func (s *salvager) checkRisks(t *catalog.Snapshot) error {
 		risks = append(risks, "has changed since the recovery, and its later rows could replace newer rows")
 	}
 	isWriters := func(p wire.Position) bool {
-		return p.Name == catalog.FilesPosition || p.Retain == 0 && !catalog.IsOwnPosition(p.Name)
+		return p.Name == catalog.FilesPosition || (p.Retain == 0 && !catalog.IsOwnPosition(p.Name))
 	}
 	if slices.ContainsFunc(s.view.TableStore.Positions(t.ID), isWriters) {
 		risks = append(risks, "has a writer's position, and that writer would write the later rows again")

@@ -48,7 +48,7 @@ func withSundayAsZero(text string) string {
 		switch first, last, _ := strings.Cut(day, "-"); {
 		case day == "7":
 			days[i] = "0"
-		case last == "7" || last == "SUN" && first != "SUN":
+		case last == "7" || (last == "SUN" && first != "SUN"):
 			days[i] = first + "-6,0"
 		}
 	}

@@ -154,7 +154,7 @@ func (s *Scheduler) sent(r catalog.TaskRun, isRetry bool) wire.Sent {
 func (s *Scheduler) outcomeOf(ctx context.Context, t *catalog.Task, r catalog.TaskRun, failure error) (string, error) {
 	outcome, err := s.Fence(ctx, t, s.sent(r, true))
 	switch {
-	case ctx.Err() != nil || err != nil && !s.Catalog.Leads():
+	case ctx.Err() != nil || (err != nil && !s.Catalog.Leads()):
 		return "", failure
 	case err != nil:
 		return fmt.Sprintf("the outcome is unknown: %.500s", fault.FromError(failure).Message), nil

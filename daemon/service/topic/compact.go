@@ -33,7 +33,7 @@ func (s *Service) compact(ctx context.Context, t *Topic, now time.Time) error {
 	isDue := t.isCompactionDue()
 	for p := range t.Partitions {
 		isDirty := t.compacted(p) < t.End(p) && isDue
-		if !isDirty && t.expiredTombstones(p, now) == 0 || rejected[p] > 0 { // a replay needs all later records
+		if (!isDirty && t.expiredTombstones(p, now) == 0) || rejected[p] > 0 { // a replay needs all later records
 			continue
 		}
 		err := s.compactPartition(ctx, t.Table.ID, p, t.End(p), now)
@@ -99,7 +99,7 @@ func (t *Topic) movesAfterCompaction(p int32, until, expired int64) []catalog.Mo
 		aging.To = ""
 	}
 	moves := []catalog.MovePosition{t.move(compactedPrefix, p, until)}
-	if expired != 0 || aging.From == "" && aging.To != "" {
+	if expired != 0 || (aging.From == "" && aging.To != "") {
 		moves = append(moves, aging)
 	}
 	return moves
@@ -137,6 +137,6 @@ func (s *Service) deleteSuperseded(ctx context.Context, t *Topic, p int32, until
 	where := and(between(p, 0, min(until, t.End(p)-1)), hasKey) // the last record stays, because some clients cannot skip a gap at the end
 	return s.Delete(ctx, t.Table, where, []*expr.Expr{offsetColumn, keyColumn, expr.New(expr.IsNull, valueColumn)}, func(columns []arrow.Array, row int) bool {
 		offset := columns[0].(*array.Int64).Value(row)
-		return offset < last[hashKey(columns[1].(*array.Binary).Value(row))] || offset < expired && columns[2].(*array.Boolean).Value(row)
+		return offset < last[hashKey(columns[1].(*array.Binary).Value(row))] || (offset < expired && columns[2].(*array.Boolean).Value(row))
 	})
 }

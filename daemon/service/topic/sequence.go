@@ -86,7 +86,7 @@ func (t *Topic) hasDeletedSince(since time.Time) bool {
 	if i, _ := slices.BinarySearchFunc(history, since, func(c catalog.Commit, t time.Time) int { return c.Time.Compare(t) }); i > 0 {
 		before = history[i-1].TotalDeleted
 	}
-	return t.Table.Commit.TotalDeleted > before || since.Before(t.Table.Created) && t.view.TableStore.WasDroppedAfter(t.Table.Name, since)
+	return t.Table.Commit.TotalDeleted > before || (since.Before(t.Table.Created) && t.view.TableStore.WasDroppedAfter(t.Table.Name, since))
 }
 
 // offsetOfRetry returns the offset that a batch got in its first attempt. It never acknowledges a batch that it does not find.

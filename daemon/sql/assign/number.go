@@ -127,7 +127,7 @@ func putNumber(out *eval.Vec, i int, text string) error {
 	switch {
 	case errors.Is(err, strconv.ErrSyntax):
 		return errSyntax
-	case err != nil || f == 0 && strings.ContainsAny(mantissa, "123456789"):
+	case err != nil || (f == 0 && strings.ContainsAny(mantissa, "123456789")):
 		return errRange
 	}
 	return putFloat(out, i, f)
@@ -219,7 +219,7 @@ func putFloat(out *eval.Vec, i int, f float64) error {
 func boolConverter(x *eval.Vec) converter {
 	isFloat := arrow.IsFloating(x.Typ.ID())
 	return func(out *eval.Vec, i int) error {
-		if isFloat && x.Floats[i] != 0 || !isFloat && unscaled(x, i).Sign() != 0 {
+		if (isFloat && x.Floats[i] != 0) || (!isFloat && unscaled(x, i).Sign() != 0) {
 			out.Bools.Set(i)
 		}
 		return nil

@@ -109,7 +109,7 @@ func (m moment) as(t arrow.DataType, zone *time.Location) (int64, error) {
 
 	unit := unitOf(t)
 	half := unit / 2
-	if m.seconds < 0 || isCalendar(t) && m.seconds < postgresEpoch {
+	if m.seconds < 0 || (isCalendar(t) && m.seconds < postgresEpoch) {
 		half = (unit - 1) / 2
 	}
 	v := decimal128.FromI64(m.seconds).Mul(decimal128.FromI64(billion / unit)).Add(decimal128.FromI64((m.nanos + half) / unit))

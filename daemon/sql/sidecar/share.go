@@ -134,7 +134,7 @@ func (s *scheduler) offer(t *ticket, ahead []*ticket) int64 {
 		return max(own.share, s.small)
 	case len(ahead) == 0 && t.demand == fairShare && free >= s.small:
 		return max(own.share, s.fair(t.user, free))
-	case own.stalled > 0 || t.nested && own.running > 0: // waiting could deadlock
+	case own.stalled > 0 || (t.nested && own.running > 0): // waiting could deadlock
 		return own.share
 	case s.mayUseReserve(t) && fitsReserve && !slices.ContainsFunc(ahead, s.mayUseReserve):
 		return s.small // delays nobody, because a full share leaves the reserve

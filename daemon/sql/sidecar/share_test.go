@@ -68,7 +68,7 @@ func TestSharesAreBounded(t *testing.T) {
 
 			free, _ := s.usage("")
 			shrunk := slices.ContainsFunc(open, func(t *ticket) bool { return t.share > s.active[t.user].share })
-			if free < 0 || shrunk || len(s.active) == 0 && len(s.queue) > 0 {
+			if free < 0 || shrunk || (len(s.active) == 0 && len(s.queue) > 0) {
 				t.Fatalf("of %d bytes: %+v, and %d statements wait", total, s.active, len(s.queue))
 			}
 		}

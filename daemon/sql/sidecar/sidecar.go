@@ -153,7 +153,7 @@ func (s *Sidecar) attempt(ctx context.Context, user auth.Principal, t *ticket, f
 	defer p.cpu.begin(progress.From(ctx), p.cpuTime)()
 
 	sent, err := f(p, t)
-	return sent || p.exited.Load() && !isOutOfMemory(err), err
+	return sent || (p.exited.Load() && !isOutOfMemory(err)), err
 }
 
 // isOutOfMemory reports whether DuckDB has reached its own memory limit.

@@ -32,7 +32,7 @@ func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
 	switch {
 	case a.IfExists && !isView && missing != nil:
 		return nil
-	case a.Materialized && (isView || missing == nil && t.Options.View == nil):
+	case a.Materialized && (isView || (missing == nil && t.Options.View == nil)):
 		return catalog.NotMaterializedError(a.Name)
 	case a.View && missing == nil && t.Options.View == nil:
 		return fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", a.Name).WithHint("write TABLE instead of VIEW")

@@ -29,11 +29,11 @@ func TestColumnLists(t *testing.T) {
 		fields, insertErr := targetColumns(orders, c.columns, len(c.columns))
 		_, updateErr := new(Node).planRows(orders, nil, set, nil)
 		for _, err := range []error{insertErr, updateErr} {
-			if (err == nil) != (c.want == "") || err != nil && !fault.IsCode(err, c.want) {
+			if (err == nil) != (c.want == "") || (err != nil && !fault.IsCode(err, c.want)) {
 				t.Errorf("%v: got %v; want code %q", c.columns, err, c.want)
 			}
 		}
-		if insertErr == nil && fields[0].Name != c.columns[0] || assignsKey(orders, set) != c.key {
+		if (insertErr == nil && fields[0].Name != c.columns[0]) || assignsKey(orders, set) != c.key {
 			t.Errorf("%v: wrong column order, or a key assignment is not %v", c.columns, c.key)
 		}
 	}

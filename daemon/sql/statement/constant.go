@@ -42,7 +42,7 @@ func (n *Node) constantOf(e sql.Expression) *constant {
 	case c.Literal.Kind == expr.String && schema.IsInterval(c.cast):
 		_, ok = schema.ParseInterval(c.Literal.Text) // DuckDB has its own rules for fractions
 	default:
-		ok = c.Literal.Kind == expr.Null || c.Literal.Kind == expr.String && isAssignmentCast(arrow.BinaryTypes.String, c.cast)
+		ok = c.Literal.Kind == expr.Null || (c.Literal.Kind == expr.String && isAssignmentCast(arrow.BinaryTypes.String, c.cast))
 	}
 	if !ok {
 		return nil

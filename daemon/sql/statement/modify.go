@@ -57,7 +57,7 @@ func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent,
 		if !fault.IsCode(err, fault.Conflict) || try == maxConflicts || replica.TransactionOf(ctx) != nil {
 			return r, n.withoutValues(table, err, fault.KeyExists, fault.Conflict)
 		}
-		lostToMerge = lostToMerge || read != nil && n.Ingester.Catalog.View().TableStore.MergedSince(read.ID, read.Version)
+		lostToMerge = lostToMerge || (read != nil && n.Ingester.Catalog.View().TableStore.MergedSince(read.ID, read.Version))
 		if retry.Sleep(ctx, time.Duration(min(try, 20))*5*time.Millisecond) != nil {
 			return nil, ctx.Err()
 		}

@@ -17,7 +17,7 @@ func (n *Node) checkSchema(ctx context.Context, name string) error {
 		return nil
 	}
 	view, err := n.Ingester.Catalog.Read(ctx)
-	if err != nil || view.Namespace.HasSchema(name) && view.SeesSchema(access.Caller(ctx, view), name) {
+	if err != nil || (view.Namespace.HasSchema(name) && view.SeesSchema(access.Caller(ctx, view), name)) {
 		return err
 	}
 	return fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", name, fault.DidYouMean(name, access.Schemas(ctx, view))).

@@ -187,7 +187,7 @@ func (n *Node) checkInsertedValues(t *catalog.Snapshot, set []sql.Assignment) er
 func (n *Node) checkReturned(columns []schema.Field, places []int) error {
 	for i, f := range columns {
 		switch {
-		case f.ID == 0 || places != nil && !slices.Contains(places, i):
+		case f.ID == 0 || (places != nil && !slices.Contains(places, i)):
 		case !n.access.HasOn(f.ID, wire.Select):
 			return n.access.Lacks(n.returning.Table, wire.Select, f.Name)
 		case n.access.IsMasked(f.ID):

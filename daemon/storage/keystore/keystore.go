@@ -122,7 +122,7 @@ func (s *Store) adopt(ctx context.Context) (revision int64, _ error) {
 // store decrypts a key ring, unless the node's ring supersedes it. It replaces the node's ring only if no key would be lost.
 func (s *Store) store(ctx context.Context, ring crypt.Ring) error {
 	own := s.Ring()
-	if ring.Equal(own) || ring.Revision < own.Revision && own.Covers(ring) {
+	if ring.Equal(own) || (ring.Revision < own.Revision && own.Covers(ring)) {
 		return nil
 	}
 	secrets, err := ring.Unwrap(ctx, s.cfg.Master)

@@ -61,7 +61,7 @@ func (s *Sweep) listTables(view *catalog.State, now time.Time) {
 	cursors := map[catalog.TableID]*cursor{}
 	for _, t := range view.Tables() {
 		switch {
-		case !t.IsLarge() || s.Tables != nil && !s.Tables(t):
+		case !t.IsLarge() || (s.Tables != nil && !s.Tables(t)):
 		case s.cursors[t.ID] != nil:
 			cursors[t.ID] = s.cursors[t.ID]
 		default:

@@ -299,11 +299,11 @@ func onlyOnDisks(view *catalog.State, t *catalog.Snapshot) *catalog.Snapshot {
 	}
 	by := catalog.PolicyOf(t.Options)
 	toVaults := by != nil && by.Vaults != nil
-	if len(view.Vaults.All()) == 0 || !toVaults && t.Totals().Archived == 0 {
+	if len(view.Vaults.All()) == 0 || (!toVaults && t.Totals().Archived == 0) {
 		return t
 	}
 	return t.WithSegments(slices.DeleteFunc(t.Segments(), func(seg *catalog.Segment) bool {
-		return seg.IsArchived() || toVaults && (seg.Archived != nil || len(view.Vaults.CopiesOf(seg.ID)) > 0)
+		return seg.IsArchived() || (toVaults && (seg.Archived != nil || len(view.Vaults.CopiesOf(seg.ID)) > 0))
 	}))
 }
 
@@ -320,7 +320,7 @@ func (p *Placer) updateRoom(view *catalog.State) {
 	passed := now.Sub(p.movedAt)
 	same := slices.Equal(policies, p.policies)
 	p.mu.Unlock()
-	if same && (passed >= 0 && passed < divideEvery || len(policies) == 0) {
+	if same && ((passed >= 0 && passed < divideEvery) || len(policies) == 0) {
 		return
 	}
 	moved, cutoffs := p.makeRoom(view)

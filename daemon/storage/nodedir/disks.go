@@ -281,7 +281,7 @@ func findShared(own string, disks []string, device func(dir string) (uint64, boo
 			continue
 		}
 		other, taken := first[at]
-		if !taken || other == "/" && !filepath.IsAbs(Relative(own, dir)) {
+		if !taken || (other == "/" && !filepath.IsAbs(Relative(own, dir))) {
 			first[at] = dir
 			continue
 		}

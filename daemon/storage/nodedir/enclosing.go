@@ -11,7 +11,7 @@ import (
 // these directories, so they cannot hold a vault or a further disk. dir is absolute and has no symbolic links.
 func Enclosing(dir string) string {
 	for ; dir != "/"; dir = filepath.Dir(dir) {
-		if exists(filepath.Join(dir, IdentityName)) && exists(filepath.Join(dir, LockName)) || exists(filepath.Join(dir, tiering.HeaderName)) {
+		if (exists(filepath.Join(dir, IdentityName)) && exists(filepath.Join(dir, LockName))) || exists(filepath.Join(dir, tiering.HeaderName)) {
 			return dir
 		}
 	}

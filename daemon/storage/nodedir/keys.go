@@ -81,7 +81,7 @@ func (id *Identity) OpenKeys(ctx context.Context, cfg keystore.Config, dir strin
 		searched.Disks = nil
 	}
 	store, err := searched.Unlock(ctx, cfg, dir)
-	if err != nil || store.Keys == nil || own != nil && id.Encrypted {
+	if err != nil || store.Keys == nil || (own != nil && id.Encrypted) {
 		return store, err
 	}
 	return store, id.WriteKeyRing(dir, store.Ring())

@@ -96,7 +96,7 @@ func RecoverFromCheckpoint(ctx context.Context, master crypt.Master, dir, file s
 	}
 
 	id := n.id
-	if t := s.Trust().Cluster; t != "" && t != id.Cluster || len(s.Topology.Nodes()) > 0 && !hasNode(s, id) {
+	if t := s.Trust().Cluster; (t != "" && t != id.Cluster) || (len(s.Topology.Nodes()) > 0 && !hasNode(s, id)) {
 		return done, fault.Errorf(fault.Conflict, "the checkpoint belongs to another cluster: it does not contain this node, %s of cluster %s", id.Node, id.Cluster)
 	}
 

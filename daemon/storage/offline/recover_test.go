@@ -23,7 +23,7 @@ func TestCheckReplica(t *testing.T) {
 		"empty":         {replica.Contents{State: state, Node: "n", Cluster: "c"}, fault.InvalidArgument},
 	} {
 		err := checkReplica(&c.replica, nodedir.Identity{Node: "n", Cluster: "c"})
-		if (err == nil) != (c.want == "") || err != nil && !fault.IsCode(err, c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !fault.IsCode(err, c.want)) {
 			t.Errorf("%s: got %v; want code %q", name, err, c.want)
 		}
 	}

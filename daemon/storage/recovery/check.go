@@ -71,7 +71,7 @@ func References(s *catalog.State, disk string) map[string]Reference {
 		s.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
 			for i, slot := range g.Slots {
 				m, used := at.Shard(g.Scheme, i)
-				if !used || slot.Disk != disk && slot.From != disk {
+				if !used || (slot.Disk != disk && slot.From != disk) {
 					continue
 				}
 				want[at.FileOf(g.Scheme, i).String()] = Reference{m, !slices.Contains(at.DisksOf(i), disk)}

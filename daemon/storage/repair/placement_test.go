@@ -85,7 +85,7 @@ func TestPlacementOfMerged(t *testing.T) {
 		c.place()
 		got := c.schemes("hot")
 		copies := tiering.Scheme{Data: 1, Parity: 2}
-		if got[copies] == 0 || got[step.merged] == 0 || len(got) > 2 || step.merged != copies && len(got) != 2 {
+		if got[copies] == 0 || got[step.merged] == 0 || len(got) > 2 || (step.merged != copies && len(got) != 2) {
 			t.Errorf("%d disks: groups of %v; want %s and %s", step.disks, got, copies, step.merged)
 		}
 		if want := StorageClassOf(c.view, wire.TableOptions{}).Scheme; want != step.merged {

@@ -88,7 +88,7 @@ func (r *Rebuilder) Pass(ctx context.Context, view *catalog.State) (placed int, 
 		default:
 			done = append(done, o.shard())
 		}
-		if len(done) == maxConfirmed || len(done) > 0 && len(outcomes) == 0 { // shards that arrive during a commit share the next one
+		if len(done) == maxConfirmed || (len(done) > 0 && len(outcomes) == 0) { // shards that arrive during a commit share the next one
 			err = r.confirm(ctx, done)
 			if err != nil {
 				stop()

@@ -56,7 +56,7 @@ func retierGroups(view *catalog.State) (all []catalog.Command) {
 			continue
 		}
 		to := successorOf(view, g, staying)
-		if to != "" && (!hasDisks || policy.Slower(g.Tier, to) && staying[to] >= g.Scheme.Width()) {
+		if to != "" && (!hasDisks || (policy.Slower(g.Tier, to) && staying[to] >= g.Scheme.Width())) {
 			all = append(all, catalog.Command{Change: &catalog.SetGroup{ID: g.ID, IfIndex: g.Index, Tier: to, Scheme: g.Scheme, Disks: slotsOf(g)}})
 		}
 	}

@@ -19,7 +19,7 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile, force boo
 	known := inStripe(view, f)
 	lingered := s.waiting.note(onDisk{m.ID(), f}, verdict == catalog.Wait && known)
 	forgotten := lingered && !known // its stripe was dropped and forgotten since
-	garbage := verdict == catalog.Trash || forgotten || verdict == catalog.Wait && failpoint.On(failpoint.CleanUnknown)
+	garbage := verdict == catalog.Trash || forgotten || (verdict == catalog.Wait && failpoint.On(failpoint.CleanUnknown))
 	if !garbage {
 		return
 	}

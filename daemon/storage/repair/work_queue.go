@@ -105,7 +105,7 @@ func (l *workQueue) next() (item, *catalog.State, bool) {
 		i := l.items[0]
 		l.items = l.items[1:]
 		a, begun := l.started[i.shard()]
-		if !begun || !a.again.IsZero() && !time.Now().Before(a.again) {
+		if !begun || (!a.again.IsZero() && !time.Now().Before(a.again)) {
 			l.started[i.shard()] = attempt{delay: a.delay}
 			return i, l.view, true
 		}

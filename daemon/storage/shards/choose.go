@@ -100,7 +100,7 @@ func weight(id catalog.SegmentID, g catalog.Group) uint64 {
 func (s *Store) groupsOf(view *catalog.State, tier string, kind tiering.Fill) []catalog.Group {
 	return slices.DeleteFunc(view.Topology.Groups(), func(g catalog.Group) bool {
 		full := func(slot catalog.Slot) bool { return s.Fill(slot.Disk) >= kind }
-		return g.Tier != tier || !g.Scheme.Copies() || kind == merged && slices.ContainsFunc(g.Slots, full)
+		return g.Tier != tier || !g.Scheme.Copies() || (kind == merged && slices.ContainsFunc(g.Slots, full))
 	})
 }
 
@@ -132,7 +132,7 @@ func (s *Store) open(view *catalog.State, disk string, kind tiering.Fill) bool {
 // failed or stalled recently.
 func (s *Store) avoids(disk string) bool {
 	m, here := s.LocalDisk(disk)
-	return s.failures.has(disk) || here && m.RecentlyStalled() != nil
+	return s.failures.has(disk) || (here && m.RecentlyStalled() != nil)
 }
 
 // isSlow reports whether a disk is slower than comparable disks.

@@ -411,7 +411,7 @@ func TestManyReaders(t *testing.T) {
 			for range 50 {
 				off := rng.IntN(len(contents[0]))
 				got := make([]byte, rng.IntN(len(contents[0])-off))
-				if _, err := seg.ReadAt(got, int64(off)); err != nil && !errors.Is(err, shards.ErrUnreachable) || err == nil && !bytes.Equal(got, contents[0][off:off+len(got)]) {
+				if _, err := seg.ReadAt(got, int64(off)); (err != nil && !errors.Is(err, shards.ErrUnreachable)) || (err == nil && !bytes.Equal(got, contents[0][off:off+len(got)])) {
 					t.Errorf("%d bytes at %d are wrong: %v", len(got), off, err)
 				}
 			}

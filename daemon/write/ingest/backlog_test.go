@@ -16,7 +16,7 @@ func TestBacklogWithoutRoom(t *testing.T) {
 	g.Backlog = func(catalog.TableID) int { return waiting }
 	check := func(want fault.Code) {
 		t.Helper()
-		if err := g.checkBacklog(1, "t"); err == nil && want != "" || err != nil && !fault.IsCode(err, want) {
+		if err := g.checkBacklog(1, "t"); (err == nil && want != "") || (err != nil && !fault.IsCode(err, want)) {
 			t.Errorf("with %d segments waiting: got %v; want %q", waiting, err, want)
 		}
 	}

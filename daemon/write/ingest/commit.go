@@ -145,7 +145,7 @@ func (g *Ingester) offer(ctx context.Context, id string, cmd catalog.Command, pr
 			return r, false, errOutcomeUnknown
 		case err == nil:
 			return r, !inDoubt && (r.Err != nil || r.Duplicate), nil
-		case !inDoubt && isFinal(err) || failpoint.On(failpoint.DiscardUnknown): // it was never proposed
+		case (!inDoubt && isFinal(err)) || failpoint.On(failpoint.DiscardUnknown): // it was never proposed
 			return r, true, err
 		}
 		g.Logger.Warn("commit outcome unknown; retrying", "txn", id, "error", err)

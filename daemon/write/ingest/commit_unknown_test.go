@@ -100,7 +100,7 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 				return r, err
 			})
 			late := tries[n-1].err == rejected // a rejection says nothing about the unanswered try before it
-			if fault.IsCode(err, fault.OutcomeUnknown) != late || !late && (err != nil || r.Err != nil) || n != len(tries) {
+			if fault.IsCode(err, fault.OutcomeUnknown) != late || (!late && (err != nil || r.Err != nil)) || n != len(tries) {
 				t.Errorf("got %v, %v after %d tries; want it done after %d, with an unknown outcome: %v", err, r.Err, n, len(tries), late)
 			}
 			if late {

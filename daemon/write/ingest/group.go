@@ -383,7 +383,7 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*reques
 			continue
 		}
 		cut, err := gr.cut(t, r)
-		if err != nil || r.batch.NumRows() == 0 && r.statement == nil {
+		if err != nil || (r.batch.NumRows() == 0 && r.statement == nil) {
 			gr.answer(r, wire.Receipt{Version: int64(t.Version)}, err)
 			continue
 		}

@@ -37,7 +37,7 @@ type fitting struct {
 
 // needsKeys reports whether the request needs a primary key lookup, if the table has a key.
 func (r fitting) needsKeys() bool {
-	return r.statement == nil || !r.statement.KeepsKeys && r.batch.NumRows() > 0
+	return r.statement == nil || (!r.statement.KeepsKeys && r.batch.NumRows() > 0)
 }
 
 // outcome says what a group commit's appends, upserts and deletes do when applied in order to one table version: which row owns

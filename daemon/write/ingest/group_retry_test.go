@@ -36,7 +36,7 @@ func TestForgottenProducer(t *testing.T) {
 		"sent a first time": {"new", 0, "", false},
 	} {
 		r, err := g.AppendRetry(t.Context(), "t", batch, wire.BatchID{Producer: try.producer, Seq: 1}, try.waited)
-		if r.Duplicate != try.duplicate || (err != nil || try.code != "") && !fault.IsCode(err, try.code) {
+		if r.Duplicate != try.duplicate || ((err != nil || try.code != "") && !fault.IsCode(err, try.code)) {
 			t.Errorf("%s: got %+v, %v; want duplicate %v, error %q", name, r, err, try.duplicate, try.code)
 		}
 	}

@@ -45,7 +45,7 @@ func (l *Load) isSmallStatement() bool {
 	for _, p := range l.writer.parts {
 		buffered += p.rows
 	}
-	changes := len(l.deleted.by) > 0 || l.rows > 0 && l.writer.change == catalog.ChangeUpdate
+	changes := len(l.deleted.by) > 0 || (l.rows > 0 && l.writer.change == catalog.ChangeUpdate)
 	return changes && int64(buffered) == l.rows && l.writer.held <= smallStatementBytes && len(l.deleted.by) <= smallStatementSegments
 }
 

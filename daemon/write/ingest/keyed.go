@@ -20,7 +20,7 @@ import (
 // primary key. It does nothing for other commits. The lock only saves retries: the catalog detects all conflicts.
 func (g *Ingester) lockTable(ctx context.Context, id catalog.TableID, deletes bool) (unlock func()) {
 	t, err := g.Catalog.View().TableByID(id)
-	if err != nil || len(t.Options.PrimaryKey) == 0 && !deletes || hasPriority(ctx, id) {
+	if err != nil || (len(t.Options.PrimaryKey) == 0 && !deletes) || hasPriority(ctx, id) {
 		return func() {}
 	}
 
@@ -63,7 +63,7 @@ func modeOf(put wire.Put) string {
 
 // checkMode rejects a mode that needs a primary key if the table has none.
 func checkMode(t *catalog.Snapshot, mode string) error {
-	if mode != wire.ModeUpsert && mode != wire.ModeDelete || len(t.Options.PrimaryKey) > 0 {
+	if (mode != wire.ModeUpsert && mode != wire.ModeDelete) || len(t.Options.PrimaryKey) > 0 {
 		return nil
 	}
 	return fault.Errorf(fault.InvalidArgument, "table %q has no primary key, which mode %q requires", t.Name, mode).

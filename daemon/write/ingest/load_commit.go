@@ -110,7 +110,7 @@ func (l *Load) needsKeys() bool {
 
 // lastWins reports whether the last row wins if several rows of the load have the same key.
 func (l *Load) lastWins() bool {
-	return l.mode == wire.ModeUpsert || l.mode == wire.ModeDelete || l.mode == wire.ModeReplace && l.overwrite == nil && len(l.table.Options.PrimaryKey) > 0
+	return l.mode == wire.ModeUpsert || l.mode == wire.ModeDelete || (l.mode == wire.ModeReplace && l.overwrite == nil && len(l.table.Options.PrimaryKey) > 0)
 }
 
 // prepare builds the load's commit command; see prepareCommit.

@@ -24,7 +24,7 @@ func (l *Load) Truncate() { l.overwrite = &overwrite{isTruncate: true} }
 
 // replacesTable reports whether the load replaces the whole table; see catalog.Commit.LastTruncate.
 func (l *Load) replacesTable() bool {
-	return l.overwrite != nil || l.mode == wire.ModeReplace && l.replaced == nil && len(l.table.PartitionBy) == 0
+	return l.overwrite != nil || (l.mode == wire.ModeReplace && l.replaced == nil && len(l.table.PartitionBy) == 0)
 }
 
 // guardEmptyReplace rejects a replacement of all rows by an empty input, which a failed export or pipe can cause. For a new table,

@@ -40,7 +40,7 @@ func TestForward(t *testing.T) {
 
 			id := wire.BatchID{Producer: "p", Seq: 1}
 			_, err := g.Append(t.Context(), table.Name, keyedRows(table, 5, c.id), id)
-			if calls != 1 || (err != nil || c.want != "") && !fault.IsCode(err, c.want) {
+			if calls != 1 || ((err != nil || c.want != "") && !fault.IsCode(err, c.want)) {
 				t.Errorf("%d calls, %v; want one, and %q", calls, err, c.want)
 			}
 			if now, _ := g.find(t.Context(), table.Name); now.Commit.TotalRows != 5+min(c.id, 1) {

@@ -256,7 +256,7 @@ func (f *partitionWriter) end(key string) error {
 // isBusy reports whether a background segment write of this size must wait, because too many writes are running.
 func (f *partitionWriter) isBusy(size int64) bool {
 	running := len(f.tasks)
-	return running >= smallTasks || running >= tasksPerLoad && f.taskBytes+size > smallTaskBytes
+	return running >= smallTasks || (running >= tasksPerLoad && f.taskBytes+size > smallTaskBytes)
 }
 
 // startTask starts a background write of a partition's buffered rows. It first waits for the oldest writes if too many are

@@ -95,7 +95,7 @@ func TestPartitionWriterIsBounded(t *testing.T) {
 					if err := f.add(fmt.Sprint(part), nil, batch); err != nil {
 						t.Fatal(err)
 					}
-					if f.open > f.maxOpen || f.held+f.taskBytes > f.memoryShare() || f.held < 0 || f.taskBytes < 0 || len(f.tasks) > smallTasks || len(f.tasks) > tasksPerLoad && f.taskBytes > smallTaskBytes {
+					if f.open > f.maxOpen || f.held+f.taskBytes > f.memoryShare() || f.held < 0 || f.taskBytes < 0 || len(f.tasks) > smallTasks || (len(f.tasks) > tasksPerLoad && f.taskBytes > smallTaskBytes) {
 						t.Fatalf("%+v: %d segments are open, %d bytes held, %d by %d tasks; may be %d, %d, %d", c, f.open, f.held, f.taskBytes, len(f.tasks), f.maxOpen, f.memoryShare(), smallTasks)
 					}
 				}
@@ -108,7 +108,7 @@ func TestPartitionWriterIsBounded(t *testing.T) {
 				rows += s.rows
 			}
 			slices.SortFunc(all, func(a, b written) int { return cmp.Or(cmp.Compare(a.rows, b.rows), cmp.Compare(a.bytes, b.bytes)) })
-			if want := int64(7 * c.times * c.rows); rows != want || before != nil && !slices.Equal(all, before) {
+			if want := int64(7 * c.times * c.rows); rows != want || (before != nil && !slices.Equal(all, before)) {
 				t.Errorf("%+v: segments of %v rows, together %d, before %v; want %d, and the same", c, all, rows, before, want)
 			}
 			before = all

@@ -26,7 +26,7 @@ import (
 // sequenceOf returns the sequence column, which orders changes to the same key, or nil.
 func sequenceOf(t *catalog.Snapshot, put wire.Put) (*schema.Field, error) {
 	name := cmp.Or(put.SequenceBy, t.Options.SequenceBy)
-	if name == "" || put.Mode != wire.ModeUpsert && put.Mode != wire.ModeDelete {
+	if name == "" || (put.Mode != wire.ModeUpsert && put.Mode != wire.ModeDelete) {
 		return nil, nil
 	}
 	if err := catalog.CheckSequence(t, name); err != nil {

@@ -445,7 +445,7 @@ func (c *transactionCommit) withLoadKeys(t *catalog.Snapshot, commits []*catalog
 	next := 0
 	for _, change := range c.t.Changes() {
 		load, _ := change.Change.(*catalog.CommitSegments)
-		if load == nil || load.Table != t.ID || load.Key == "" && load.Positions == nil {
+		if load == nil || load.Table != t.ID || (load.Key == "" && load.Positions == nil) {
 			continue
 		}
 		if next == len(commits) {

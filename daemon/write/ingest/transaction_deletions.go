@@ -18,7 +18,7 @@ type transactionDeletions struct {
 // add collects the rows that the transaction deleted from a segment. old and seg are the segment's catalog entries at the
 // transaction's start and end; old is nil for a new segment.
 func (d *transactionDeletions) add(old, seg *catalog.Segment) error {
-	if seg.Deleted == nil || old != nil && old.DeletedFile() == seg.DeletedFile() {
+	if seg.Deleted == nil || (old != nil && old.DeletedFile() == seg.DeletedFile()) {
 		return nil
 	}
 	inside := d.c.t.In(d.c.g.ctx) // only the transaction knows its files

@@ -40,7 +40,7 @@ func (d *transactionDeletions) guardReplacement(base *catalog.Snapshot, commits 
 		return nil
 	}
 	r, err := d.replacement(base)
-	if err != nil || !r.all && len(r.partitions)+len(r.ranges) == 0 {
+	if err != nil || (!r.all && len(r.partitions)+len(r.ranges) == 0) {
 		return err
 	}
 	commits[first].KeysAt = d.places.table.Version

@@ -77,7 +77,7 @@ func (w *Newest) add(k Key, place uint64, arrived int64, sequence Sequence) {
 		w.places = append(w.places, place)
 		w.arrived = append(w.arrived, arrived)
 		w.order = append(w.order, sequence)
-	case sequence.Less(w.order[n]) || sequence == w.order[n] && arrived < w.arrived[n]:
+	case sequence.Less(w.order[n]) || (sequence == w.order[n] && arrived < w.arrived[n]):
 		w.OutOfOrder = w.OutOfOrder || arrived > w.arrived[n]
 		w.lose(place)
 	default:

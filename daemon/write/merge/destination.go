@@ -27,7 +27,7 @@ func (known destinations) of(m *Merger, view *catalog.State, t *catalog.Snapshot
 
 	class := m.StorageClassOf(view, t)
 	to := destination{class: class, hasSpace: m.Shards.AcceptsMerged(view, class.Tier), lessSafe: m.lessSafe(view, class), owners: upNodes(view)}
-	if class.Scheme.Copies() && to.hasSpace || m.Shards.CanStripe(view, class) {
+	if (class.Scheme.Copies() && to.hasSpace) || m.Shards.CanStripe(view, class) {
 		to.width = class.Scheme.Data
 	}
 	known[key] = to

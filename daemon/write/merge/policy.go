@@ -111,7 +111,7 @@ const (
 // full returns the size in bytes from which a table's segments are no longer merged with other segments: 3/4 of the target size. A topic
 // has smaller segments, which saves one encoding of each record, unless compaction will shrink them.
 func (p Policy) full(t *catalog.Snapshot) int64 {
-	if wire.IsChunks(t.Name) || t.Options.IsTopic() && !strings.Contains(t.Options.Topic.Cleanup, wire.CleanupCompact) {
+	if wire.IsChunks(t.Name) || (t.Options.IsTopic() && !strings.Contains(t.Options.Topic.Cleanup, wire.CleanupCompact)) {
 		return min(p.Target*3/4, ingest.FullTopicSegment)
 	}
 	return p.Target * 3 / 4
@@ -204,7 +204,7 @@ func (p Policy) isDue(t *catalog.Snapshot, segments []*catalog.Segment) bool {
 	// If one merge can make a segment of that size, it waits for enough inputs, so that no second merge is needed.
 	enough := goal * 5 / 4
 	n := int64(len(segments))
-	return output >= enough || n >= topicFanIn && output*int64(maxInputsOf(t))/n < enough
+	return output >= enough || (n >= topicFanIn && output*int64(maxInputsOf(t))/n < enough)
 }
 
 // Next returns the next merge for size tiers [from, to), or nil. The partition and size tier with the most segments goes first.
@@ -213,7 +213,7 @@ func (p Policy) Next(t *catalog.Snapshot, from, to int) *Job {
 	most := 0
 	all := p.tierBuckets(t, from, to)
 	for at, segments := range all {
-		if n := len(segments); at.tier < FinalLevel && p.isDue(t, segments) && (n > most || n == most && at.before(best)) {
+		if n := len(segments); at.tier < FinalLevel && p.isDue(t, segments) && (n > most || (n == most && at.before(best))) {
 			best = at
 			most = n
 		}
@@ -241,7 +241,7 @@ func (p Policy) moveMisplaced(t *catalog.Snapshot, all map[tierBucket][]*catalog
 	for at, segments := range all {
 		misplaced := slices.DeleteFunc(slices.Clone(segments), func(s *catalog.Segment) bool {
 			wastesSpace := isUncompressed(t, s) && s.Bytes >= minUncompressed
-			return !wastesSpace && !hasManyDeleted(s) && (!mayMove || p.Placement(s.ID) != Misplaced) || s.Level == 0 && (p.WaitedLongEnough == nil || !p.WaitedLongEnough(s.ID))
+			return (!wastesSpace && !hasManyDeleted(s) && (!mayMove || p.Placement(s.ID) != Misplaced)) || (s.Level == 0 && (p.WaitedLongEnough == nil || !p.WaitedLongEnough(s.ID)))
 		})
 		if at.tier < FinalLevel && len(misplaced) > 0 {
 			inputs := p.cut(t, misplaced)

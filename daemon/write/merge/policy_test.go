@@ -70,7 +70,7 @@ func (l *ledger) step(t *rapid.T, from, to int) bool {
 			t.Fatalf("inputs are not in the order of commit")
 		}
 		for _, s := range p.Inputs {
-			if schema.PartitionKey(s.Partition) != schema.PartitionKey(p.Values) || l.policy.tier(l.t, s) != job.Tier || l.striped[s.ID] && !l.misplaced[s.ID] {
+			if schema.PartitionKey(s.Partition) != schema.PartitionKey(p.Values) || l.policy.tier(l.t, s) != job.Tier || (l.striped[s.ID] && !l.misplaced[s.ID]) {
 				t.Fatalf("segment %+v in a merge of tier %d of %v", s, job.Tier, p.Values)
 			}
 			i := slices.Index(l.t.Segments(), s)
@@ -213,7 +213,7 @@ func TestSplit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := Part{Inputs: []*catalog.Segment{{Rows: rapid.Int64Range(0, 1<<30).Draw(t, "rows"), Bytes: rapid.Int64Range(0, 1<<34).Draw(t, "bytes")}}}
 		perFile, files := split(p, 1<<20)
-		if rows := p.rows(); (files == 0) != (rows == 0) || perFile*files < rows || files > 0 && perFile*(files-1) >= rows {
+		if rows := p.rows(); (files == 0) != (rows == 0) || perFile*files < rows || (files > 0 && perFile*(files-1) >= rows) {
 			t.Fatalf("%d segments of %d rows for %d", files, perFile, rows)
 		}
 	})

@@ -54,7 +54,7 @@ func newTableSweeps(swept *catalog.State) *tableSweeps {
 func (s *tableSweeps) due(view *catalog.State, now time.Time) (tables []*catalog.Snapshot, wholeLake bool) {
 	for _, t := range view.TablesChangedSince(s.seen) {
 		before, err := s.seen.TableByID(t.ID)
-		wholeLake = wholeLake || err == nil && !sameStorage(before, t)
+		wholeLake = wholeLake || (err == nil && !sameStorage(before, t))
 		s.schedule(t.ID, now.Add(pollIntervalLarge+sweepInterval(t)))
 	}
 	s.seen = view

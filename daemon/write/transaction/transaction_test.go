@@ -45,7 +45,7 @@ func TestLifecycle(t *testing.T) {
 		{o.Commit(ctx, "ada", id), ""},
 		{o.RollBack(ctx, "ada", id), fault.Conflict},
 	} {
-		if (step.err == nil) != (step.want == "") || step.err != nil && !fault.IsCode(step.err, step.want) {
+		if (step.err == nil) != (step.want == "") || (step.err != nil && !fault.IsCode(step.err, step.want)) {
 			t.Errorf("step %d: got %v; want code %q", i, step.err, step.want)
 		}
 	}

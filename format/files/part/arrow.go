@@ -143,7 +143,7 @@ func checkLayout(layout wire.Layout, columns *arrow.Schema) error {
 	for i, c := range layout.Columns {
 		f := columns.Field(i)
 		fits := len(c.Nulls) == blocks && len(c.Min) == len(c.Max) && (c.Min == nil || len(c.Min) == blocks)
-		fits = fits && (c.Leaves == nil && !schema.HasLeaves(f.Type) || len(c.Leaves) == blocks && schema.HasLeaves(f.Type))
+		fits = fits && ((c.Leaves == nil && !schema.HasLeaves(f.Type)) || (len(c.Leaves) == blocks && schema.HasLeaves(f.Type)))
 		for _, leaves := range c.Leaves {
 			fits = fits && len(leaves) == schema.CountLeaves(f.Type)
 		}

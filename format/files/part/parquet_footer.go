@@ -103,7 +103,7 @@ func (p *placed) write(c *compact) {
 // plainBound converts a zone map's min or max (upper) from its key encoding (see index.AppendKey) to Parquet's plain encoding,
 // for column statistics. It returns nil if the value is unknown. t is the table column's type.
 func (l *leaf) plainBound(t arrow.DataType, key []byte, upper bool) []byte {
-	if len(key) == 0 && l.physical != typeByteArray || key == nil {
+	if (len(key) == 0 && l.physical != typeByteArray) || key == nil {
 		return nil
 	}
 	switch t.ID() {

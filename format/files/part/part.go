@@ -205,7 +205,7 @@ func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*fil
 	if !known {
 		size = needed
 	}
-	if size < needed || size > needed && plan.footer == nil {
+	if size < needed || (size > needed && plan.footer == nil) {
 		return nil, fault.Errorf(fault.Internal, "segment %s of table %q: its %s file has %d bytes, but was listed with %d", p.Segment.ID, p.Table, f.format, needed, size)
 	}
 

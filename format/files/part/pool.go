@@ -137,7 +137,7 @@ func (p *pool) takeNew(key pieceKey, bytes int64) *entry {
 // add evicts cache entries until the new entry fits, and adds it with one reference. It returns nil if too little can be
 // evicted yet.
 func (p *pool) add(key pieceKey, bytes int64) *entry {
-	for p.used > 0 && p.used+bytes > p.limit || p.readBytes > p.keep {
+	for (p.used > 0 && p.used+bytes > p.limit) || p.readBytes > p.keep {
 		oldest := p.evictable()
 		if oldest == nil {
 			return nil
@@ -162,7 +162,7 @@ func (p *pool) evictable() *entry {
 	switch {
 	case p.read.Len() > 0 && (unread == nil || time.Since(unread.Value.(*entry).idle) < abandoned):
 		return p.read.Front().Value.(*entry)
-	case unread != nil && (time.Since(unread.Value.(*entry).idle) >= grace || !p.blocked.IsZero() && time.Since(p.blocked) >= mostBlocked):
+	case unread != nil && (time.Since(unread.Value.(*entry).idle) >= grace || (!p.blocked.IsZero() && time.Since(p.blocked) >= mostBlocked)):
 		return unread.Value.(*entry)
 	}
 	return nil

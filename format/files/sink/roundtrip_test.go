@@ -115,7 +115,7 @@ func wantEqual(t failer, want, got []arrow.RecordBatch) {
 	for i, f := range want[0].Schema().Fields() {
 		w := column(t, want, i)
 		g := column(t, got, i)
-		if !arrow.TypeEqual(w.DataType(), g.DataType()) || w.String() != g.String() && !(schema.HoldsExtension(f.Type) && array.Equal(w, g)) {
+		if !arrow.TypeEqual(w.DataType(), g.DataType()) || (w.String() != g.String() && !(schema.HoldsExtension(f.Type) && array.Equal(w, g))) {
 			t.Fatalf("column %s (%s): got %s; want %s", f.Name, f.Type, g, w)
 		}
 	}

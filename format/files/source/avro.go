@@ -157,7 +157,7 @@ func (r *avroReader) next() (arrow.RecordBatch, error) {
 		if errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 			break
 		}
-		if err != nil && strings.Contains(err.Error(), "(raise WithMax") || errors.Is(err, zstd.ErrDecoderSizeExceeded) { // ocf has no error type
+		if (err != nil && strings.Contains(err.Error(), "(raise WithMax")) || errors.Is(err, zstd.ErrDecoderSizeExceeded) { // ocf has no error type
 			err = errExceeds("the Avro block", r.blockBytes())
 		}
 		if err != nil {

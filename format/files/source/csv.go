@@ -175,7 +175,7 @@ func guessColumns(n int, text csvText) []guess {
 		switch {
 		case !ok:
 			return guesses
-		case row.Broken != "" || n > 1 && dialect.IsBlank(row.Fields):
+		case row.Broken != "" || (n > 1 && dialect.IsBlank(row.Fields)):
 			continue
 		case header:
 			header = false
@@ -355,7 +355,7 @@ var errNull = errors.New("is null, but the column is NOT NULL")
 
 func (c *csvColumn) isNull(f field) bool {
 	if len(f.Text) == 0 {
-		return !c.text || !f.Quoted && !c.emptyOK
+		return !c.text || (!f.Quoted && !c.emptyOK)
 	}
 	if f.Quoted && (c.text || c.json) {
 		return false

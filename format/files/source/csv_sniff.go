@@ -80,7 +80,7 @@ func hasEscapes(ctx context.Context, path string, opts Options) (bool, error) {
 	}
 	defer in.close()
 	format, err := in.detect(path, opts.Format, opts.Encoding)
-	if err != nil || format != "csv" && format != "tsv" {
+	if err != nil || (format != "csv" && format != "tsv") {
 		return false, err
 	}
 	sample, whole, err := in.sample(coveredByLines)

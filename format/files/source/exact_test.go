@@ -143,7 +143,7 @@ func sameValue(a arrow.Array, i int, text string) bool {
 func sameFloat(v float64, text string, bits int) bool {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		word := strings.ToLower(strings.TrimLeft(text, "+-"))
-		return word == "nan" || strings.HasPrefix(word, "inf") && strings.HasPrefix(text, "-") == (v < 0)
+		return word == "nan" || (strings.HasPrefix(word, "inf") && strings.HasPrefix(text, "-") == (v < 0))
 	}
 	want, ok := new(big.Rat).SetString(text)
 	short, _ := new(big.Rat).SetString(strconv.FormatFloat(v, 'e', -1, bits))

@@ -49,7 +49,7 @@ func parseFloat(b []byte, bitSize int) (float64, bool) {
 func mantissaDigits(b []byte) (n int, ok bool) {
 	for _, c := range b {
 		switch {
-		case '1' <= c && c <= '9' || c == '0' && n > 0:
+		case ('1' <= c && c <= '9') || (c == '0' && n > 0):
 			n++
 		case c == '_' || c == 'x' || c == 'X' || c == 'p' || c == 'P':
 			return 0, false

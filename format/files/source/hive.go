@@ -67,7 +67,7 @@ func plainPrefix(glob string) string {
 
 func below(root, path string) bool {
 	rel, err := filepath.Rel(root, path)
-	return err == nil && rel != ".." && !strings.HasPrefix(rel, ".."+string(filepath.Separator)) || filepath.Dir(root) == root
+	return (err == nil && rel != ".." && !strings.HasPrefix(rel, ".."+string(filepath.Separator))) || filepath.Dir(root) == root
 }
 
 // PathParts returns the Hive partition columns (key=value directories) in a file's path, outermost first. Those at or above the

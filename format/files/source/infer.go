@@ -67,7 +67,7 @@ func (g *guess) classify(text []byte) kind {
 	if k, ok := g.classifyNumber(text); ok {
 		return k
 	}
-	if c := text[0]; len(text) >= 10 && (c == '-' || '0' <= c && c <= '9') {
+	if c := text[0]; len(text) >= 10 && (c == '-' || ('0' <= c && c <= '9')) {
 		if k, ok := g.classifyStamp(text); ok {
 			return k
 		}
@@ -92,7 +92,7 @@ func isFloatWord(text []byte) bool {
 // 30…) is a code, and stays text. So is 12E5, because programs print one digit before the point (1.2E6), or a
 // sign in the exponent (12E+5).
 func (g *guess) classifyNumber(text []byte) (kind, bool) {
-	if c := text[len(text)-1]; text[0] == '+' || (c < '0' || c > '9') && c != '.' {
+	if c := text[len(text)-1]; text[0] == '+' || ((c < '0' || c > '9') && c != '.') {
 		return 0, false
 	}
 	n, fixed := splitNumeral(text)
@@ -102,7 +102,7 @@ func (g *guess) classifyNumber(text []byte) (kind, bool) {
 			return 0, false
 		}
 		n, fixed = splitNumeral(text[:i])
-		if !fixed || len(n.whole) > 1 && len(n.frac) == 0 && isDigit(text[i+1]) {
+		if !fixed || (len(n.whole) > 1 && len(n.frac) == 0 && isDigit(text[i+1])) {
 			return 0, false
 		}
 		_, isFloat := parseFloat(text, 64)
@@ -116,7 +116,7 @@ func (g *guess) classifyNumber(text []byte) (kind, bool) {
 			return kindWhole, true
 		}
 	}
-	if len(n.whole) == len(text) || n.negative && len(n.whole)+1 == len(text) {
+	if len(n.whole) == len(text) || (n.negative && len(n.whole)+1 == len(text)) {
 		if _, ok := parseInt64(text); ok {
 			return kindInt, true
 		}

@@ -25,7 +25,7 @@ func TestParseLength(t *testing.T) {
 		{"00:00", arrow.Second, 0, false},
 		{"", arrow.Second, 0, false},
 	} {
-		if got, ok := parseLength(test.text, test.unit); ok != test.ok || ok && got != test.want {
+		if got, ok := parseLength(test.text, test.unit); ok != test.ok || (ok && got != test.want) {
 			t.Errorf("%q in %s: got %d, %v; want %d, %v", test.text, test.unit, got, ok, test.want, test.ok)
 		}
 	}

@@ -237,7 +237,7 @@ func isDocument(sample []byte, whole bool) bool {
 		return false
 	}
 	_, err := v.parse(text, whole)
-	return err == nil || errors.Is(err, errShort) && !whole
+	return err == nil || (errors.Is(err, errShort) && !whole)
 }
 
 // hasArrays reports whether more values follow a document's leading array. Each array is then one row, instead of each element.
@@ -272,7 +272,7 @@ func (s *Source) startJSON(format string, opts Options) error {
 	if err != nil {
 		return err
 	}
-	lines := isLines(sample, whole) || format == "ndjson" && !isDocument(sample, whole)
+	lines := isLines(sample, whole) || (format == "ndjson" && !isDocument(sample, whole))
 	s.found("", map[bool]string{true: "one value a line", false: "a JSON document"}[lines], "by the first value")
 	target := opts.Want
 	var byKey map[string]int

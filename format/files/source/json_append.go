@@ -65,7 +65,7 @@ func scalarAppender(b array.Builder, add appender) jsonAppender {
 	isBool := b.Type().ID() == arrow.BOOL
 	return func(v *value, i int32) error {
 		n := v.nodes[i]
-		if n.kind == nodeArray || n.kind == nodeObject || n.kind == nodeBool && !isBool || n.kind == nodeNumber && isBool {
+		if n.kind == nodeArray || n.kind == nodeObject || (n.kind == nodeBool && !isBool) || (n.kind == nodeNumber && isBool) {
 			b.AppendNull()
 			return misfitNode(n, b.Type())
 		}

@@ -83,7 +83,7 @@ func (s *shape) seeObject(v *value, i int32, line int64, depth int) {
 	if s.fields == nil {
 		s.fields = map[string]*shape{}
 	}
-	if depth >= maxShapedDepth || depth > 0 && len(s.keys) > maxNestedKeys {
+	if depth >= maxShapedDepth || (depth > 0 && len(s.keys) > maxNestedKeys) {
 		return
 	}
 	twice := false

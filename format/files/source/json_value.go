@@ -125,7 +125,7 @@ func (p *jsonParser) value(depth int) error {
 		return p.container(nodeArray, ']', depth)
 	case c == '"':
 		return p.string()
-	case c == '-' || '0' <= c && c <= '9':
+	case c == '-' || ('0' <= c && c <= '9'):
 		return p.number()
 	case c == 't':
 		return p.word("true", nodeBool)

@@ -69,7 +69,7 @@ func isCode(b []byte) bool {
 	if len(b) < 2 {
 		return false
 	}
-	return b[0] == '0' && isDigit(b[1]) || b[0] == '+' && (isDigit(b[1]) || b[1] == '.')
+	return (b[0] == '0' && isDigit(b[1])) || (b[0] == '+' && (isDigit(b[1]) || b[1] == '.'))
 }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }

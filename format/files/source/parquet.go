@@ -47,7 +47,7 @@ const maxParquetRows = 8192
 func isParquetCutOff(at io.ReaderAt, size int64) bool {
 	var magic [3]byte
 	_, err := at.ReadAt(magic[:], max(size-4, 0))
-	return size < 12 || err == nil && string(magic[:]) != "PAR"
+	return size < 12 || (err == nil && string(magic[:]) != "PAR")
 }
 
 // footerBytes returns the length of the footer, or 0 after an error, which recurs.
@@ -115,7 +115,7 @@ func (s *Source) startParquet(opts Options) error {
 	for g := range pf.NumRowGroups() {
 		r.total += pf.MetaData().RowGroup(g).NumRows()
 	}
-	if said := pf.NumRows(); said < 0 || said > 0 && r.total == 0 { // some writers store 0 for files that have rows
+	if said := pf.NumRows(); said < 0 || (said > 0 && r.total == 0) { // some writers store 0 for files that have rows
 		return fmt.Errorf("the footer says %d rows; the row groups have %d", said, r.total)
 	}
 	return nil

@@ -56,7 +56,7 @@ func TestParquetText(t *testing.T) {
 			}
 			for column, a := range batch.Columns() {
 				for i := range a.Len() {
-					if row := first + i; a.IsNull(i) != isNull(column, row) || a.IsValid(i) && a.ValueStr(i) != text(row) {
+					if row := first + i; a.IsNull(i) != isNull(column, row) || (a.IsValid(i) && a.ValueStr(i) != text(row)) {
 						t.Fatalf("%s: column %d, row %d is %q", encoding, column, row, a.ValueStr(i))
 					}
 				}
@@ -83,7 +83,7 @@ func TestParquetNumbers(t *testing.T) {
 	b := array.NewRecordBuilder(mem, arrow.NewSchema(fields, nil))
 	for _, field := range b.Fields() {
 		for row := range 5000 {
-			if row < 900 && row%7 == 0 || row/300 == 5 {
+			if (row < 900 && row%7 == 0) || row/300 == 5 {
 				field.AppendNull()
 			} else if err := field.AppendValueFromString(fmt.Sprint(row*row/9000 - 50)); err != nil {
 				t.Fatal(err)

@@ -30,7 +30,7 @@ func (in *input) sample(covered func(text []byte) int) (sample []byte, whole boo
 // coveredByLines returns the length of the complete CSV rows in a text, approximately: the dialect is not known yet.
 func coveredByLines(text []byte) int {
 	quote := bytes.LastIndexByte(text, '"')
-	opensField := quote == 0 || quote > 0 && bytes.IndexByte([]byte(",;\t|\n"), text[quote-1]) >= 0
+	opensField := quote == 0 || (quote > 0 && bytes.IndexByte([]byte(",;\t|\n"), text[quote-1]) >= 0)
 	if opensField && bytes.Count(text, []byte{'"'})%2 == 1 {
 		text = text[:quote]
 	}

@@ -90,7 +90,7 @@ func (t *Text) callAt(i int) (at span, isWindow bool) {
 func (t *Text) ignoresDuplicates(call span) bool {
 	s := t.Original
 	hasOneArgument := len(t.split(span{call.start + 2, min(s.Closing(call.start+1), call.end)}, ",")) == 1 // min(x, 3) is a list
-	return s.Is(call.start+2, "distinct") || (s.Is(call.start, "min") || s.Is(call.start, "max")) && hasOneArgument
+	return s.Is(call.start+2, "distinct") || ((s.Is(call.start, "min") || s.Is(call.start, "max")) && hasOneArgument)
 }
 
 // planGroups plans a grouped fragment. inputs are expressions whose columns must be keys.
@@ -104,14 +104,14 @@ func (x *split) planGroups(inputs []span) bool {
 	isKey := func(c *column) bool { return indexOf(known, c.value) >= 0 }
 
 	partial := !isSimple || len(x.rest)+len(unknown) > 0 || !all(raw, isKey)
-	if slices.ContainsFunc(x.items, func(it item) bool { return it.star }) || partial && !x.makePartial(&raw) {
+	if slices.ContainsFunc(x.items, func(it item) bool { return it.star }) || (partial && !x.makePartial(&raw)) {
 		return false
 	}
 	x.guessed = !all(raw, isKey)
 	x.recomputes = len(raw) > 0 || !all(keys, x.isPlainColumn)
 	x.r.grouped = true
 	x.addKeys(keys, known, raw)
-	if slices.Contains(x.r.groupBy, nil) || len(keys)+len(x.r.groupBy) > 0 && !slices.ContainsFunc(x.r.groupBy, isVariable) {
+	if slices.Contains(x.r.groupBy, nil) || (len(keys)+len(x.r.groupBy) > 0 && !slices.ContainsFunc(x.r.groupBy, isVariable)) {
 		return false
 	}
 

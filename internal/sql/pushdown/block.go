@@ -73,7 +73,7 @@ func (t *Text) queryIn(in span) *block {
 	for s.Is(in.start, "with") && i < in.end && !s.Is(i, "select") {
 		i = s.Closing(i) + 1
 	}
-	if in.isEmpty() || !s.Is(i, "select") || i > in.start && !s.IsSymbol(i-1, ")") || t.blockAt(i).end != in.end || t.blockAt(i).unusual {
+	if in.isEmpty() || !s.Is(i, "select") || (i > in.start && !s.IsSymbol(i-1, ")")) || t.blockAt(i).end != in.end || t.blockAt(i).unusual {
 		return nil
 	}
 	return t.blockAt(i)
@@ -118,14 +118,14 @@ func (b *block) parse() {
 func (b *block) hasEmptyOperand() bool {
 	s := b.text.Original
 	separates := func(i int) bool {
-		return s.IsSymbol(i, ",") || s.Is(i, "and") || s.Is(i, "in") && !s.IsSymbol(i-1, ".")
+		return s.IsSymbol(i, ",") || s.Is(i, "and") || (s.Is(i, "in") && !s.IsSymbol(i-1, "."))
 	}
 	for i := b.start; i < b.end; i++ {
 		clause, _ := b.clauseAt(i + 1)
 		_, joins := b.text.joinAt(i + 1)
 		opens := separates(i) || s.IsSymbol(i, "(") || slices.Contains([]string{"SELECT", "DISTINCT", "FROM", "WHERE", "BY", "ON"}, s.Word(i))
-		closes := clause != nil && clause != &b.from || joins > 0 || i+1 == b.end || s.IsSymbol(i+1, ")") || s.Is(i, "and") && clause != nil
-		if opens && separates(i+1) || separates(i) && closes {
+		closes := (clause != nil && clause != &b.from) || joins > 0 || i+1 == b.end || s.IsSymbol(i+1, ")") || (s.Is(i, "and") && clause != nil)
+		if (opens && separates(i+1)) || (separates(i) && closes) {
 			return true
 		}
 	}
@@ -201,7 +201,7 @@ func (b *block) isOutermost() bool {
 			return false
 		}
 	}
-	return depth == 0 && (!b.text.isView || len(b.text.Columns) >= len(b.items) && all(b.items, func(it item) bool { return !it.star }))
+	return depth == 0 && (!b.text.isView || (len(b.text.Columns) >= len(b.items) && all(b.items, func(it item) bool { return !it.star })))
 }
 
 func (t *Text) itemAt(at span) item {
@@ -217,7 +217,7 @@ func (t *Text) itemAt(at span) item {
 	last := s.Tokens[at.end-1]
 	_, end := t.pathAt(at.start)
 	switch {
-	case s.IsSymbol(at.start, "*") || s.IsSymbol(end, ".") && s.IsSymbol(end+1, "*"):
+	case s.IsSymbol(at.start, "*") || (s.IsSymbol(end, ".") && s.IsSymbol(end+1, "*")):
 		it.star = true
 	case s.Is(at.end-2, "as"):
 		it.alias = last.Value()
@@ -253,7 +253,7 @@ func (t *Text) split(in span, separator string) (parts []span) {
 	between := false
 	for i := in.start; i < in.end; i = s.Closing(i) + 1 {
 		switch {
-		case s.IsSymbol(i-1, ".") && !s.IsSymbol(i, ",") || s.Is(i-1, "as"):
+		case (s.IsSymbol(i-1, ".") && !s.IsSymbol(i, ",")) || s.Is(i-1, "as"):
 		case s.Is(i, "case"):
 			cases++
 		case s.Is(i, "end") && cases > 0:
@@ -318,7 +318,7 @@ func (t *Text) opensQuery(i int) bool { return t.Original.IsSymbol(i, "(") && t.
 // hasWindow reports whether the block calls a window function.
 func (b *block) hasWindow() (found bool) {
 	b.text.walk(b.span, func(i int, inSubquery bool) int {
-		found = found || !inSubquery && b.text.Original.Is(i, "over")
+		found = found || (!inSubquery && b.text.Original.Is(i, "over"))
 		return i + 1
 	})
 	return found || !b.windows.isEmpty()

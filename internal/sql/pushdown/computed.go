@@ -41,13 +41,13 @@ func (x *split) inputsOf(c *column) (inputs []*column) {
 		_, isOuter := x.scope.find(path[:1])
 		_, isAlias := aliased(o.block.items, path[:1])
 		isQualified := o.scope.hasTable(path[0]) && len(*o.scope.tables) == 1
-		ok = ok && (isInner && !o.scope.hasTable(path[0]) || isQualified && !isInner || len(path) == 1 && !isInner && !isOuter && !isAlias)
+		ok = ok && ((isInner && !o.scope.hasTable(path[0])) || (isQualified && !isInner) || (len(path) == 1 && !isInner && !isOuter && !isAlias))
 	})
 	for _, m := range alone.mentions(o.item.span) {
 		ok = ok && m.column.value != nil
 		inputs = append(inputs, m.column)
 	}
-	if !ok || x.computedIn != nil && x.computedIn != o.scope {
+	if !ok || (x.computedIn != nil && x.computedIn != o.scope) {
 		return nil
 	}
 	return inputs

@@ -39,7 +39,7 @@ func (s *scope) condition(e *expr.Expr, items []item) *expr.Expr {
 // isPlainValue reports whether a column is a column of an input or a literal, which cannot be invalid.
 func isPlainValue(c column) bool {
 	v := c.value
-	return v != nil && (v.Op == expr.Column || v.Op == expr.Cast && v.Name == "INTEGER" && v.Args[0].IsInteger())
+	return v != nil && (v.Op == expr.Column || (v.Op == expr.Cast && v.Name == "INTEGER" && v.Args[0].IsInteger()))
 }
 
 // factored returns a condition, preceded by the conjuncts that all its alternatives share. These may be join conditions.

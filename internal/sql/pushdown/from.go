@@ -145,7 +145,7 @@ func (p *Planner) join(r *relation, s *scope, in span) int {
 	s.columns = append(s.columns, columns...)
 	conditions, end := s.joinCondition(left, span{i, in.end})
 	needsCondition := keywords > 0 && !s.text.Original.Is(in.start, "cross")
-	if slices.Contains(conditions, nil) || needsCondition != (len(conditions) > 0) || !needsCondition && end != i {
+	if slices.Contains(conditions, nil) || needsCondition != (len(conditions) > 0) || (!needsCondition && end != i) {
 		return -1
 	}
 
@@ -275,7 +275,7 @@ func (p *Planner) source(t *Text, i int) (r *relation, columns []column, end int
 
 	r, columns = p.relationAt(t, i, name)
 	hasNames := alias != "" && s.IsSymbol(end-1, ")")
-	if r == nil || !t.isAlias(span{aliasAt, end}) || hasNames && !rename(columns, t.namesBefore(end)) {
+	if r == nil || !t.isAlias(span{aliasAt, end}) || (hasNames && !rename(columns, t.namesBefore(end))) {
 		return nil, nil, 0
 	}
 	for c := range columns {
@@ -302,7 +302,7 @@ func (t *Text) isAlias(in span) bool {
 		return false
 	}
 	names := span{in.start + 2, in.end - 1}
-	return in.end == in.start+1 || !names.isEmpty() && all(t.split(names, ","), func(name span) bool { return name.end == name.start+1 && t.isName(name.start) })
+	return in.end == in.start+1 || (!names.isEmpty() && all(t.split(names, ","), func(name span) bool { return name.end == name.start+1 && t.isName(name.start) }))
 }
 
 func skipTimeTravel(table syntax.Table, i int) int {
@@ -356,7 +356,7 @@ func (p *Planner) commonTable(t *Text, i int) (r *relation, columns []column) {
 	}
 
 	r, columns = p.subquery(t.queryIn(span{open + 1, s.Closing(open)}))
-	if r == nil || t.uses[i] > 1 && r.summarizes() || !rename(columns, names) {
+	if r == nil || (t.uses[i] > 1 && r.summarizes()) || !rename(columns, names) {
 		return nil, nil
 	}
 	return r, columns
@@ -384,7 +384,7 @@ func rename(columns []column, names []string) bool {
 	for i := range min(len(columns), len(names)) {
 		columns[i].name = names[i]
 	}
-	return len(names) == 0 || len(names) <= len(columns) && !hasDuplicateNames(columns)
+	return len(names) == 0 || (len(names) <= len(columns) && !hasDuplicateNames(columns))
 }
 
 // hasDuplicateNames reports whether DuckDB would rename a column of a subquery.

@@ -69,7 +69,7 @@ func (p *Planner) lower(ctx context.Context, r *relation, outputs []expr.Item, o
 // unwrap merges a relation that only filters or limits one subquery into that subquery.
 func (r *relation) unwrap(outputs []expr.Item) (*relation, []expr.Item) {
 	in := r.inputs[0]
-	if len(r.inputs) > 1 || in.sub == nil || r.grouped || (in.sub.limit != nil || in.sub.offset > 0) && (len(r.where)+len(r.orderBy) > 0 || !r.isPlain()) {
+	if len(r.inputs) > 1 || in.sub == nil || r.grouped || ((in.sub.limit != nil || in.sub.offset > 0) && (len(r.where)+len(r.orderBy) > 0 || !r.isPlain())) {
 		return r, outputs
 	}
 
@@ -300,7 +300,7 @@ func (l *lowering) local() (conditions []*expr.Expr) {
 	}
 	for _, c := range l.root.table.Implied {
 		isRange := len(c.Args) == 2 && c.Op != expr.Like && c.Op != expr.Call && c.Op != expr.Or && c.Args[1].Op == expr.Literal
-		if isRange && indexOf(conditions, c) < 0 || !expr.Contains(c, isFiltered) {
+		if (isRange && indexOf(conditions, c) < 0) || !expr.Contains(c, isFiltered) {
 			conditions = append(conditions, c)
 		}
 	}

@@ -150,7 +150,7 @@ func (p *Planner) pushBlocks(ctx context.Context, t *Text) {
 	for _, b := range blocks {
 		erased := !t.Edited.Is(b.start, "select")
 		ranks := len(t.rankingsIn(b.span)) > 0
-		if b.consumed || erased || p.streams && !ranks || ctx.Err() != nil || slices.ContainsFunc(named, b.within) && !ranks {
+		if b.consumed || erased || (p.streams && !ranks) || ctx.Err() != nil || (slices.ContainsFunc(named, b.within) && !ranks) {
 			continue
 		}
 		p.terms = 0
@@ -175,7 +175,7 @@ func (t *Text) dependsOnNames() bool {
 		case "DESCRIBE", "SHOW", "SUMMARIZE", "PIVOT", "UNPIVOT", "PIVOT_LONGER", "PIVOT_WIDER", "NATURAL":
 			return true
 		}
-		if s.Is(i, "columns") && s.IsSymbol(i+1, "(") || s.Is(i, "desc") && i == 0 {
+		if (s.Is(i, "columns") && s.IsSymbol(i+1, "(")) || (s.Is(i, "desc") && i == 0) {
 			return true
 		}
 	}

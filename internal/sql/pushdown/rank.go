@@ -25,7 +25,7 @@ func (t *Text) ranksAt(i int) bool {
 func (t *Text) isDeclaredAt(i int) bool {
 	s := t.Original
 	end := s.Closing(i+1) + 1
-	return s.Is(i-1, "as") || s.IsSymbol(i-1, ")") || s.Is(end, "as") && s.IsSymbol(end+1, "(")
+	return s.Is(i-1, "as") || s.IsSymbol(i-1, ")") || (s.Is(end, "as") && s.IsSymbol(end+1, "("))
 }
 
 // rankingsIn returns the calls of ranking functions in spans, outside their subqueries.

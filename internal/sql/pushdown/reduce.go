@@ -121,7 +121,7 @@ func (s *side) isMuchLarger(root *input) bool {
 func (l *lowering) sidesForKeys(e *expr.Expr) (sides []*side) {
 	for _, s := range slices.Backward(l.sides) { // a side probes only with earlier sides
 		isNeeded := expr.Contains(e, func(e *expr.Expr) bool { return e.Op == expr.Lookup && e.Table == s.id })
-		if isNeeded || s.filters() && !slices.ContainsFunc(s.probe, hasLookup) {
+		if isNeeded || (s.filters() && !slices.ContainsFunc(s.probe, hasLookup)) {
 			sides = append(sides, s)
 			e = expr.New(expr.And, append([]*expr.Expr{e}, s.probe...)...)
 		}

@@ -79,7 +79,7 @@ func (s *scope) resolveName(path []string, items []item) *expr.Expr {
 	if c, exists := s.find(path); c != nil && (s.p.whole == nil || isVariable(c.value)) { // a constant column is not a valid constant argument
 		s.read = append(s.read, c)
 		return s.repeat(c.value)
-	} else if exists || len(path) == 1 && s.hasTable(path[0]) {
+	} else if exists || (len(path) == 1 && s.hasTable(path[0])) {
 		return nil
 	}
 	if i, exists := aliased(items, path); i >= 0 && items[i].value != nil && items[i].value.Op != expr.Literal {
@@ -116,7 +116,7 @@ func (s *scope) hasTable(name string) bool {
 func aliased(items []item, path []string) (index int, exists bool) {
 	index = -1
 	for i, it := range items {
-		if len(path) != 1 || !strings.EqualFold(it.name, path[0]) || it.alias == "" && it.value != nil {
+		if len(path) != 1 || !strings.EqualFold(it.name, path[0]) || (it.alias == "" && it.value != nil) {
 			continue
 		}
 		if exists || it.alias == "" {
@@ -153,7 +153,7 @@ func equal(x, y *expr.Expr) bool {
 	if x == y || x == nil || y == nil {
 		return x == y
 	}
-	sameLiteral := x.Lit == y.Lit || x.Lit != nil && y.Lit != nil && *x.Lit == *y.Lit
+	sameLiteral := x.Lit == y.Lit || (x.Lit != nil && y.Lit != nil && *x.Lit == *y.Lit)
 	return x.Op == y.Op && (x.Name == y.Name || x.Op == expr.Literal) && x.Table == y.Table && x.Distinct == y.Distinct && sameLiteral && slices.EqualFunc(x.Args, y.Args, equal)
 }
 

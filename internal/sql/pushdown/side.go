@@ -105,7 +105,7 @@ func (r *relation) isFiltered() bool {
 		}
 	}
 	return slices.ContainsFunc(r.inputs, func(in *input) bool {
-		return in.table != nil && len(in.table.Implied) > 0 || in.sub != nil && in.kind != leftJoin
+		return (in.table != nil && len(in.table.Implied) > 0) || (in.sub != nil && in.kind != leftJoin)
 	})
 }
 
@@ -183,7 +183,7 @@ func (s *side) conditions() []*expr.Expr {
 	switch {
 	case s.kind == leftJoin:
 		return nil
-	case s.kind == antiJoin || s.kind == notIn && s.rows.NumRows() == 0:
+	case s.kind == antiJoin || (s.kind == notIn && s.rows.NumRows() == 0):
 		return []*expr.Expr{missing}
 	case s.kind == notIn && s.rows.Column(0).NullN() > 0:
 		return []*expr.Expr{no}

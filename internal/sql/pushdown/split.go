@@ -247,12 +247,12 @@ func (x *split) readsRows() (found bool) {
 		_, isColumn := x.scope.find(path[:1])
 		_, isAlias := aliased(x.items, path)
 		isTable := x.scope.hasTable(path[len(path)-1]) && !isColumn
-		found = found || isStar(start) && !isTable || !isStar(start) && isTable && !isAlias && len(x.mentions(span{start, start + 2*len(path) - 1})) == 0
+		found = found || (isStar(start) && !isTable) || (!isStar(start) && isTable && !isAlias && len(x.mentions(span{start, start + 2*len(path) - 1})) == 0)
 	})
 	for _, in := range x.remaining() {
 		x.text.walk(in, func(i int, inSubquery bool) int {
-			follows := s.IsSymbol(i-1, ",") || s.Is(i-1, "by") || s.IsSymbol(i-1, "(") && !s.Is(i-2, "count")
-			found = found || s.IsSymbol(i, "*") && follows && !inSubquery && !isStar(i)
+			follows := s.IsSymbol(i-1, ",") || s.Is(i-1, "by") || (s.IsSymbol(i-1, "(") && !s.Is(i-2, "count"))
+			found = found || (s.IsSymbol(i, "*") && follows && !inSubquery && !isStar(i))
 			return i + 1
 		})
 	}

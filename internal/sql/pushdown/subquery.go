@@ -72,7 +72,7 @@ func (s *scope) nameOf(it item) string {
 // star returns the columns of * or table.*. It is nil if the item has a modifier such as EXCLUDE.
 func (s *scope) star(it item) (columns []column) {
 	qualifier, end := s.text.pathAt(it.start)
-	if _, isColumn := s.find([]string{s.text.Original.Tokens[it.start].Value()}); isColumn || it.end != it.start+1 && (qualifier == nil || it.end != end+2) {
+	if _, isColumn := s.find([]string{s.text.Original.Tokens[it.start].Value()}); isColumn || (it.end != it.start+1 && (qualifier == nil || it.end != end+2)) {
 		return nil
 	}
 	for _, c := range s.columns {
@@ -119,7 +119,7 @@ func (s *scope) summarize(r *relation, b *block, columns []column) bool {
 	}
 
 	r.grouped = len(r.groupBy) > 0 || hasAggregate || !b.having.isEmpty()
-	if !isSimple || slices.Contains(r.groupBy, nil) || len(r.groupBy) > 0 && !slices.ContainsFunc(r.groupBy, isVariable) {
+	if !isSimple || slices.Contains(r.groupBy, nil) || (len(r.groupBy) > 0 && !slices.ContainsFunc(r.groupBy, isVariable)) {
 		return false
 	}
 	if r.grouped && slices.ContainsFunc(columns, func(c column) bool { return c.value == nil }) {
@@ -241,7 +241,7 @@ func (s *scope) afterGrouping(b *block, e *expr.Expr) *expr.Expr {
 			path := s.text.parts.Path(e)
 			c, isColumn := s.find(path)
 			i, isAlias := aliased(b.items, path)
-			ambiguous = ambiguous || isColumn && isAlias && (c == nil || i < 0 || s.resolve(b.items[i].value, nil) != c.value)
+			ambiguous = ambiguous || (isColumn && isAlias && (c == nil || i < 0 || s.resolve(b.items[i].value, nil) != c.value))
 		}
 		return !e.Op.IsAggregate()
 	})
@@ -260,7 +260,7 @@ func (s *scope) addTail(r *relation, b *block) bool {
 
 	for i, o := range tail.OrderBy {
 		tail.OrderBy[i].Expr = s.orderKey(b, o.Expr)
-		if key := tail.OrderBy[i].Expr; key == nil || (!r.grouped || b.distinct && b.groupBy.isEmpty()) && expr.Contains(key, isAggregate) || s.p.mustBind(key) {
+		if key := tail.OrderBy[i].Expr; key == nil || ((!r.grouped || (b.distinct && b.groupBy.isEmpty())) && expr.Contains(key, isAggregate)) || s.p.mustBind(key) {
 			return false
 		}
 	}

@@ -24,13 +24,13 @@ func (t *Text) branches(in span) (blocks []*block) {
 	s := t.Original
 	next := in.start
 	for i, part := range t.split(in, "union") {
-		if part.start != next || i > 0 && (!s.Is(part.start, "all") || s.Is(part.start+1, "with")) {
+		if part.start != next || (i > 0 && (!s.Is(part.start, "all") || s.Is(part.start+1, "with"))) {
 			return nil
 		}
 		next = part.end + 1
 		part.start += min(i, 1)
 		b := t.queryIn(part)
-		if b == nil || !b.tail.isEmpty() && t.unwrapped(part) == part {
+		if b == nil || (!b.tail.isEmpty() && t.unwrapped(part) == part) {
 			return nil
 		}
 		blocks = append(blocks, b)

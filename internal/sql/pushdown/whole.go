@@ -64,7 +64,7 @@ func (p *Planner) Whole(ctx context.Context, t *Text, first int) (queries []*exp
 	for _, b := range outermost {
 		p.whole = b
 		r, columns := p.subquery(b)
-		if r == nil || len(outermost) > 1 && !r.summarizes() {
+		if r == nil || (len(outermost) > 1 && !r.summarizes()) {
 			return nil, ErrNeedsDuckDB
 		}
 		planned = append(planned, nested{*r, columns})
@@ -98,7 +98,7 @@ func (p *Planner) Whole(ctx context.Context, t *Text, first int) (queries []*exp
 func (t *Text) isCoveredBy(blocks []*block) bool {
 	for i, token := range t.Original.Tokens {
 		startsHere := func(b *block) bool { return b.text == t && b.start == i }
-		if token.Is("select") && !slices.ContainsFunc(blocks, startsHere) || token.Is("with") && !t.isPlainWith(i) {
+		if (token.Is("select") && !slices.ContainsFunc(blocks, startsHere)) || (token.Is("with") && !t.isPlainWith(i)) {
 			return false
 		}
 	}
@@ -119,7 +119,7 @@ func (t *Text) isPlainWith(i int) bool {
 	}
 	seen := map[string]bool{}
 	for ; s.Is(i, "with") || s.IsSymbol(i, ","); i = s.Closing(i+3) + 1 {
-		if !s.Is(i+2, "as") || !s.IsSymbol(i+3, "(") || !s.Is(i+4, "select") && !s.Is(i+4, "with") || !t.isName(i+1) || seen[strings.ToLower(s.Tokens[i+1].Value())] {
+		if !s.Is(i+2, "as") || !s.IsSymbol(i+3, "(") || (!s.Is(i+4, "select") && !s.Is(i+4, "with")) || !t.isName(i+1) || seen[strings.ToLower(s.Tokens[i+1].Value())] {
 			return false
 		}
 		seen[strings.ToLower(s.Tokens[i+1].Value())] = true

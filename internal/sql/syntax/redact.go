@@ -47,7 +47,7 @@ func redact(text string, isRejected bool) string {
 		} else {
 			out.WriteString(text[t.from:t.to])
 		}
-		if t.IsSymbol(";") || precedesSecret(first, t) || isRejected && precedesValue(t) {
+		if t.IsSymbol(";") || precedesSecret(first, t) || (isRejected && precedesValue(t)) {
 			if !t.IsSymbol(";") || strings.Trim(text[end:], "; \t\r\n") != "" {
 				out.WriteString(" ?")
 			}
@@ -69,12 +69,12 @@ func (l *pivotList) isValue(t Token) bool {
 	switch {
 	case l.depth == 1 && l.last.IsSymbol("(") && (t.Is("select") || t.Is("from") || t.Is("with")): // a subquery
 		l.depth = 0
-	case l.depth > 0 || l.hasPivot && l.last.Is("in"):
+	case l.depth > 0 || (l.hasPivot && l.last.Is("in")):
 		l.depth += t.Nesting()
 	}
 	l.hasPivot = l.hasPivot || t.Is("pivot") || t.Is("pivot_wider")
 	l.last = t
-	return l.depth > 0 && (t.Kind == Quoted || t.Kind == Word && !t.Is("as"))
+	return l.depth > 0 && (t.Kind == Quoted || (t.Kind == Word && !t.Is("as")))
 }
 
 // isPlain reports whether a token is an unquoted ASCII word, or a common operator or punctuation mark.
@@ -89,7 +89,7 @@ var valueWords = WordSet("VALUES IN LIKE ILIKE BETWEEN")
 
 // precedesValue reports whether a value usually follows a token.
 func precedesValue(t Token) bool {
-	return t.Kind == Symbol && strings.ContainsAny(t.Text, "=<>") || t.Kind == Word && valueWords[strings.ToUpper(t.Text)]
+	return (t.Kind == Symbol && strings.ContainsAny(t.Text, "=<>")) || (t.Kind == Word && valueWords[strings.ToUpper(t.Text)])
 }
 
 var rowVerbs = WordSet("SELECT WITH FROM INSERT UPDATE DELETE MERGE")

@@ -53,7 +53,7 @@ func spaceLength(text string) int {
 		return min(strings.IndexByte(" \t\r\n\f\v", text[0])+1, 1)
 	}
 	r, n := utf8.DecodeRuneInString(text)
-	if 0x2000 <= r && r <= 0x200f || strings.ContainsRune("\u00a0\u202f\u205f\u2060\u3000\ufeff", r) {
+	if (0x2000 <= r && r <= 0x200f) || strings.ContainsRune("\u00a0\u202f\u205f\u2060\u3000\ufeff", r) {
 		return n
 	}
 	return 0
@@ -76,7 +76,7 @@ func scan(text string) (Kind, int) {
 		return Parameter, 1 + runEnd(text[1:], isDigit)
 	case c == '$':
 		return scanDollar(text)
-	case isDigit(c) || c == '.' && len(text) > 1 && isDigit(text[1]):
+	case isDigit(c) || (c == '.' && len(text) > 1 && isDigit(text[1])):
 		return Number, numberEnd(text)
 	case isLetter(c):
 		return Word, wordEnd(text)
@@ -196,7 +196,7 @@ func runEnd(text string, in func(byte) bool) int {
 }
 
 func isDigit(c byte) bool    { return '0' <= c && c <= '9' }
-func isLetter(c byte) bool   { return 'a' <= c|0x20 && c|0x20 <= 'z' || c == '_' || c >= utf8.RuneSelf }
+func isLetter(c byte) bool   { return ('a' <= c|0x20 && c|0x20 <= 'z') || c == '_' || c >= utf8.RuneSelf }
 func isWordByte(c byte) bool { return isLetter(c) || isDigit(c) || c == '$' }
 
 // isOperator reports whether c may be part of a longer operator, such as <= or !~*.

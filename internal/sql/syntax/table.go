@@ -93,7 +93,7 @@ func (s Statement) aliasAt(i int, role Role) (alias string, end int) {
 	switch {
 	case word == "AS" && s.isName(i+1):
 		i++
-	case !s.isName(i) || afterSource[word] || role == Target && afterTarget[word]:
+	case !s.isName(i) || afterSource[word] || (role == Target && afterTarget[word]):
 		return "", i
 	case word == "AT" && s.IsSymbol(i+1, "("), s.Is(i, "since", "version"), s.isNearest(i), (word == "APPROX" || word == "EXACT") && s.isNearest(i+1):
 		return "", i
@@ -107,7 +107,7 @@ func (s Statement) aliasAt(i int, role Role) (alias string, end int) {
 
 // isNearest reports whether the join condition NEAREST [n] BY … starts at token i.
 func (s Statement) isNearest(i int) bool {
-	return s.Is(i, "nearest") && (s.Is(i+1, "by") || s.Is(i+2, "by") && !afterSource[s.Word(i+1)])
+	return s.Is(i, "nearest") && (s.Is(i+1, "by") || (s.Is(i+2, "by") && !afterSource[s.Word(i+1)]))
 }
 
 // timeTravelAt returns the time travel clause at token i, or nil.
@@ -131,7 +131,7 @@ func (s Statement) timeTravelAt(i int) *TimeTravel {
 
 // operandEnd returns the index of the token after the operand at token i, such as -1, DATE '…', now() or $1::BIGINT.
 func (s Statement) operandEnd(i int) int {
-	if s.IsSymbol(i, "-") || s.Word(i) != "" && i+1 < len(s.Tokens) && (s.Tokens[i+1].Kind == Text || s.IsSymbol(i+1, "(")) {
+	if s.IsSymbol(i, "-") || (s.Word(i) != "" && i+1 < len(s.Tokens) && (s.Tokens[i+1].Kind == Text || s.IsSymbol(i+1, "("))) {
 		i++
 	}
 	i = s.Closing(i) + 1

@@ -86,7 +86,7 @@ var tableFunctions = WordSet("DUCKDB_TABLE_SAMPLE HISTOGRAM HISTOGRAM_VALUES PRA
 func (f *tableFinder) open(i int, role Role) {
 	inner := scope{start: i + 1}
 	switch {
-	case role == Source || role == Argument && f.IsSymbol(i, "("): // FROM (a JOIN b …), query_table('a')
+	case role == Source || (role == Argument && f.IsSymbol(i, "(")): // FROM (a JOIN b …), query_table('a')
 		inner.next = role
 	case role == Argument: // query_table(['a', 'b'])
 		inner.next = role
@@ -140,7 +140,7 @@ func (f *tableFinder) prefixLength(i int) int {
 		return 1
 	case i == 1 && f.isHistory():
 		return 1
-	case f.Is(i, "if", "exists") || f.isName(i) && f.IsSymbol(i+1, ":"): // FROM alias: t
+	case f.Is(i, "if", "exists") || (f.isName(i) && f.IsSymbol(i+1, ":")): // FROM alias: t
 		return 2
 	case f.Is(i-1, "join", "by") && f.IsSymbol(i+1, "("):
 		return f.Closing(i+1) + 1 - i
@@ -161,7 +161,7 @@ var (
 
 // startsQuery reports whether token i, in the place of a table name, is a keyword.
 func (f *tableFinder) startsQuery(i int) bool {
-	return queryWords[f.Word(i)] || f.Is(i, "values") && f.IsSymbol(i+1, "(")
+	return queryWords[f.Word(i)] || (f.Is(i, "values") && f.IsSymbol(i+1, "("))
 }
 
 // isAlias reports whether token i is a name after AS, where even keywords need no quotes.
@@ -214,7 +214,7 @@ func (f *tableFinder) keyword(i int) {
 			c.using = false // the next USING belongs to a join
 		}
 	case "PIVOT", "PIVOT_WIDER", "PIVOT_LONGER", "UNPIVOT":
-		if i == c.start || !f.IsSymbol(i+1, "(") && !f.Is(i+2, "nulls") { // not t PIVOT (…) or t UNPIVOT INCLUDE NULLS (…)
+		if i == c.start || (!f.IsSymbol(i+1, "(") && !f.Is(i+2, "nulls")) { // not t PIVOT (…) or t UNPIVOT INCLUDE NULLS (…)
 			c.next = Source
 		}
 	case "DESC", "DESCRIBE", "SHOW", "SUMMARIZE":
@@ -264,9 +264,9 @@ func (f *tableFinder) command(i int) {
 		c.afterComma = 0
 	case word == "UPDATE" && f.isUpdate(i):
 		c.next = Target
-	case f.Is(0, "refresh") && (i == 2 && !f.Is(3, "concurrently") || i == 3 && word == "CONCURRENTLY"):
+	case f.Is(0, "refresh") && ((i == 2 && !f.Is(3, "concurrently")) || (i == 3 && word == "CONCURRENTLY")):
 		c.next = Object
-	case isDefinition && (word == "TABLE" || word == "VIEW" && (i <= 2 || i == 3 && f.Is(2, "materialized")) || word == "TRUNCATE" && i == 0 || f.Is(i-1, "on", "column")):
+	case isDefinition && (word == "TABLE" || (word == "VIEW" && (i <= 2 || (i == 3 && f.Is(2, "materialized")))) || (word == "TRUNCATE" && i == 0) || f.Is(i-1, "on", "column")):
 		c.next = Object
 		if f.Is(0, "drop") || f.Is(0, "truncate") {
 			c.afterComma = Object
@@ -291,7 +291,7 @@ func (f *tableFinder) isClone(i int) bool {
 
 // isUpdate reports whether the word UPDATE at token i starts a statement, and is not a column name.
 func (f *tableFinder) isUpdate(i int) bool {
-	opens := i == f.scope().start || f.IsSymbol(i-1, ")") || f.Is(0, "explain") && i <= 2
+	opens := i == f.scope().start || f.IsSymbol(i-1, ")") || (f.Is(0, "explain") && i <= 2)
 	if !opens || !f.isName(i+1) {
 		return false
 	}

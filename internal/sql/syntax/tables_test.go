@@ -69,7 +69,7 @@ func FuzzOutline(f *testing.F) {
 			t.Errorf("%q: the prefix ends at token %d", text, e.End)
 		}
 		for _, table := range s.Tables() {
-			if table.Start >= table.End || table.End > len(s.Tokens) || table.TimeTravel != nil && table.TimeTravel.End > len(s.Tokens) {
+			if table.Start >= table.End || table.End > len(s.Tokens) || (table.TimeTravel != nil && table.TimeTravel.End > len(s.Tokens)) {
 				t.Errorf("%q: invalid token range in %+v", text, table)
 			}
 		}

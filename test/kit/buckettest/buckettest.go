@@ -107,7 +107,7 @@ func (b Bucket) List(req wire.ListObjects) (objects []wire.Object, prefixes []st
 	b.T.Helper()
 	for req.Bucket = Name; ; {
 		page, err := client.Call(b.T.Context(), b.Client, wire.ActionListObjects, req)
-		if n := len(page.Objects) + len(page.Prefixes); err != nil || page.IsTruncated && n != req.Limit {
+		if n := len(page.Objects) + len(page.Prefixes); err != nil || (page.IsTruncated && n != req.Limit) {
 			b.T.Fatalf("%+v: %d entries, %v", req, n, err)
 		}
 		objects = append(objects, page.Objects...)

@@ -75,7 +75,7 @@ func (h *History) Record(call Call, run func() (Answer, error)) (Answer, error) 
 		op.Return = began // the change is pending from its start
 	}
 
-	if answer.IsUnknown && call.Change != nil || !answer.IsUnknown && err == nil {
+	if (answer.IsUnknown && call.Change != nil) || (!answer.IsUnknown && err == nil) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.ops = append(h.ops, op)

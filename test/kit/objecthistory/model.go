@@ -72,7 +72,7 @@ func (b bucket) applyUntil(i int, isFirst bool, matches func(etag string) bool) 
 	tried := []string{b.etags[i]} // DELETEs are interchangeable
 	for n, c := range b.pending {
 		isConditional := c.If.Absent || c.If.ETag != ""
-		if c.Object.Key != keys[i] || !isFirst && !isConditional || !allows(c.If, b.etags[i]) || slices.Contains(tried, c.Object.ETag) {
+		if c.Object.Key != keys[i] || (!isFirst && !isConditional) || !allows(c.If, b.etags[i]) || slices.Contains(tried, c.Object.ETag) {
 			continue
 		}
 		tried = append(tried, c.Object.ETag)

@@ -23,7 +23,7 @@ var reference = porcupine.Model{
 			return answer.Seen == s, s
 		case c == nil:
 			return answer.Seen[i] == s[i], s
-		case c.If.Absent && s[i] != "" || c.If.ETag != "" && c.If.ETag != s[i]:
+		case (c.If.Absent && s[i] != "") || (c.If.ETag != "" && c.If.ETag != s[i]):
 			return answer.IsRefused || answer.IsUnknown, s
 		}
 		s[i] = call.Change.Object.ETag

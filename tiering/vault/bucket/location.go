@@ -71,7 +71,7 @@ func (at *location) setEndpoint(text string) error {
 	if err == nil && u.User != nil {
 		return secretInAddress()
 	}
-	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
+	if err != nil || u.Host == "" || (u.Scheme != "https" && u.Scheme != "http") || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
 		return invalid("the endpoint of bucket %s is not of the form https://HOST:PORT", at.bucket)
 	}
 	at.endpoint = u.Host

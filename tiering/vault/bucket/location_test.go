@@ -51,7 +51,7 @@ func TestCredentials(t *testing.T) {
 	check := func(what, address string, code fault.Code) {
 		t.Helper()
 		_, err := Open(t.Context(), address)
-		if code == "" && err != nil || code != "" && !fault.IsCode(err, code) || err != nil && strings.Contains(err.Error(), s3test.SecretKey) {
+		if (code == "" && err != nil) || (code != "" && !fault.IsCode(err, code)) || (err != nil && strings.Contains(err.Error(), s3test.SecretKey)) {
 			t.Errorf("%s: %v; want code %q", what, err, code)
 		}
 	}

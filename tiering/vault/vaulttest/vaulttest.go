@@ -196,7 +196,7 @@ func testConcurrentReaders(t *testing.T, open func() vault.Store) {
 				}
 				p := buf[:min(len(buf), len(content)-at)]
 				n, err := src.ReadAt(p, int64(at))
-				if n != len(p) || err != nil && err != io.EOF || !bytes.Equal(p, content[at:at+n]) {
+				if n != len(p) || (err != nil && err != io.EOF) || !bytes.Equal(p, content[at:at+n]) {
 					t.Errorf("reader %d: %d of %d bytes at %d, %v", i, n, len(p), at, err)
 				}
 			}
@@ -210,7 +210,7 @@ func testLocks(t *testing.T, open func() vault.Store) {
 	lock := func(shared, free bool) (unlock func()) {
 		t.Helper()
 		unlock, err := open().Lock(shared)
-		if free && err != nil || !free && !errors.Is(err, vault.ErrInUse) {
+		if (free && err != nil) || (!free && !errors.Is(err, vault.ErrInUse)) {
 			t.Fatalf("Lock(shared=%v) = %v; want success: %v", shared, err, free)
 		}
 		return unlock

@@ -86,8 +86,8 @@ func portable(text string) string { return dialect.Portable(syntax.First(text)).
 // such as INTERVAL 1 DAY, so that is replaced by its value.
 func portableDefault(f schema.Field) string {
 	st := syntax.First(f.Default.SQL)
-	isSimple := len(st.Tokens) == 1 || len(st.Tokens) == 2 && st.IsSymbol(0, "-")
-	if f.Default.Value == "" || isSimple && !arrow.IsNested(f.Type.ID()) {
+	isSimple := len(st.Tokens) == 1 || (len(st.Tokens) == 2 && st.IsSymbol(0, "-"))
+	if f.Default.Value == "" || (isSimple && !arrow.IsNested(f.Type.ID())) {
 		return portable(f.Default.SQL)
 	}
 	constant, err := f.Defaults(memory.DefaultAllocator, 1, time.Time{})

@@ -72,7 +72,7 @@ func NewName(st syntax.Statement) int {
 	if is(st, name, "materialized") {
 		name++
 	}
-	if !st.Is(0, "create") || !is(st, name, "table") && !is(st, name, "view") {
+	if !st.Is(0, "create") || (!is(st, name, "table") && !is(st, name, "view")) {
 		return 0
 	}
 	name++

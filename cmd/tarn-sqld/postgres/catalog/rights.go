@@ -102,7 +102,7 @@ func (r *rights) closure(name string) []string {
 	if slices.Contains(all, admin) {
 		return slices.Collect(maps.Keys(r.roles))
 	}
-	if name == wire.Public || name == reader || name == r.list.Caller.Name && r.list.ReadOnly {
+	if name == wire.Public || name == reader || (name == r.list.Caller.Name && r.list.ReadOnly) {
 		return all
 	}
 	return append(all, wire.Public)

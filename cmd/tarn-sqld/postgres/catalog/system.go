@@ -46,7 +46,7 @@ func tableOIDs(st syntax.Statement, _ Session) {
 // ownerOID returns the OID of the catalog with an alias, or else of the outermost catalog, for the column at token i.
 func ownerOID(st syntax.Statement, tables []syntax.Table, i int, alias string) int {
 	for _, t := range tables {
-		if alias != "" && (t.Alias == alias || t.Name == alias) || alias == "" && t.Start > i && depth(st, t.Start) == depth(st, i) {
+		if (alias != "" && (t.Alias == alias || t.Name == alias)) || (alias == "" && t.Start > i && depth(st, t.Start) == depth(st, i)) {
 			return catalogOIDs[t.Name]
 		}
 	}

@@ -72,7 +72,7 @@ func dropCollations(st syntax.Statement, _ Session) {
 func nameSeries(st syntax.Statement, _ Session) {
 	for i := len(st.Tokens) - 1; i >= 0; i-- { // inFrom counts the brackets before i, which are not changed yet
 		isTable := is(st, i, "generate_series", "(")
-		if !isTable && !is(st, i, "pg_string_to_array", "(") || !inFrom(st, i) {
+		if (!isTable && !is(st, i, "pg_string_to_array", "(")) || !inFrom(st, i) {
 			continue
 		}
 		end := closing(st, i+1)
@@ -212,7 +212,7 @@ func castTypes(st syntax.Statement, _ Session) {
 		if plain == "" {
 			continue
 		}
-		if is(st, i-1, "::") || is(st, i-1, "as") && is(st, i+1, ")") && is(st, opening(st, i+1)-1, "cast") {
+		if is(st, i-1, "::") || (is(st, i-1, "as") && is(st, i+1, ")") && is(st, opening(st, i+1)-1, "cast")) {
 			st.Tokens[i].Text = plain
 		}
 	}
@@ -256,7 +256,7 @@ func opening(st syntax.Statement, i int) int {
 // isText reports whether the tokens [first, end) are a string literal, a parameter or a cast to text.
 func isText(st syntax.Statement, first, end int) bool {
 	last := st.Tokens[end-1]
-	return end == first+1 && (last.Kind == syntax.Text || last.Kind == syntax.Parameter) || end > first+1 && is(st, end-2, "::") && (last.Is("text") || last.Is("varchar"))
+	return (end == first+1 && (last.Kind == syntax.Text || last.Kind == syntax.Parameter)) || (end > first+1 && is(st, end-2, "::") && (last.Is("text") || last.Is("varchar")))
 }
 
 // sessionWord reports whether token i is a session keyword, such as current_user.

@@ -102,7 +102,9 @@ func jsonbOperators(e *editor, i int, parameters wire.Parameters) {
 	if !e.isOneOf(i, "||", "@>", "<@") {
 		return
 	}
-	isJSON := func(s span) bool { return e.isJSON(s, parameters) || !e.IsSymbol(i, "||") && e.isObject(s, parameters) }
+	isJSON := func(s span) bool {
+		return e.isJSON(s, parameters) || (!e.IsSymbol(i, "||") && e.isObject(s, parameters))
+	}
 	if left, right := e.operands(span{i, i + 1}); isJSON(left) || isJSON(right) {
 		e.asCall(jsonMacros[e.spelling(i)], span{i, i + 1})
 		e.typeAsJSON(left, right)
@@ -161,7 +163,7 @@ func (e *editor) jsonbList(i int, isJSON func(span) bool) {
 // typeAsJSON casts the operands that are untyped strings or parameters.
 func (e *editor) typeAsJSON(operands ...span) {
 	for _, s := range operands {
-		if _, isText := e.text(s); isText || s.len() == 1 && e.isKind(s.start, syntax.Parameter) {
+		if _, isText := e.text(s); isText || (s.len() == 1 && e.isKind(s.start, syntax.Parameter)) {
 			e.wrap(s, "", "::json")
 		}
 	}
@@ -182,8 +184,8 @@ func (o *outline) isJSON(s span, parameters wire.Parameters) bool {
 		return schema.IsJSON(p.DataType())
 	}
 	isCall := o.isCall(s.start) && o.after(s.start+1) == s.end
-	return o.Is(s.end-1, "json") && o.IsSymbol(s.end-2, "::") || o.Is(s.start, "json") && o.isKind(s.start+1, syntax.Text) ||
-		isCall && (o.Is(s.end-3, "as", "json") || o.isOneOf(s.start, jsonFunctions...))
+	return (o.Is(s.end-1, "json") && o.IsSymbol(s.end-2, "::")) || (o.Is(s.start, "json") && o.isKind(s.start+1, syntax.Text)) ||
+		(isCall && (o.Is(s.end-3, "as", "json") || o.isOneOf(s.start, jsonFunctions...)))
 }
 
 // jsonFunctions return JSON.

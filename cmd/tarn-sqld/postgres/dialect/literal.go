@@ -85,7 +85,7 @@ func typeLiterals(st syntax.Statement, s Session) (syntax.Statement, error) {
 	var open []int
 	first := st.Parameters()
 	isContainer := func(i int) bool {
-		return probe.isDocumentOperand(i) || probe.isAmbiguous(i) && isArray(st.Tokens[i].Value())
+		return probe.isDocumentOperand(i) || (probe.isAmbiguous(i) && isArray(st.Tokens[i].Value()))
 	}
 	for i := range st.Tokens {
 		if probe.isAmbiguous(i) {
@@ -115,7 +115,7 @@ func typeLiterals(st syntax.Statement, s Session) (syntax.Statement, error) {
 // isAmbiguous reports whether token i is an untyped string that DuckDB would not read like PostgreSQL for some type.
 func (o *outline) isAmbiguous(i int) bool {
 	if !o.isKind(i, syntax.Text) || o.termFrom(i).len() != 1 || o.isOneOf(i-1, "like", "ilike", "escape", "to", "is", "~", "~*", "!~", "!~*") ||
-		o.Is(i+1, "as") && o.Is(i-2, "cast") || o.isColumnDefault(i) {
+		(o.Is(i+1, "as") && o.Is(i-2, "cast")) || o.isColumnDefault(i) {
 		return false
 	}
 	text := o.Tokens[i].Value()
@@ -140,7 +140,7 @@ func (o *outline) isDocumentOperand(i int) bool {
 		return false
 	}
 	_, right := o.equated(max(i-1, 0))
-	return right.start == i && right.len() > 0 || o.Is(i-2, "distinct", "from") || o.Is(o.parent[i]-1, "in") ||
+	return (right.start == i && right.len() > 0) || o.Is(i-2, "distinct", "from") || o.Is(o.parent[i]-1, "in") ||
 		o.isOneOf(i-1, "||", "@>", "<@", "<", "<=", ">", ">=") || o.isOneOf(i+1, "||", "@>", "<@", "=", "<>", "!=", "is", "in")
 }
 

@@ -27,7 +27,7 @@ func (o *outline) leftOperand(i int) (left span, operator int) {
 // quantifiedPatterns translates LIKE ANY(…) and ~ ANY(…), and likewise ALL.
 func quantifiedPatterns(e *editor, i int) {
 	like, isLike := likeOperators[e.keyword(i)]
-	if !isLike && !e.isRegexOperator(i) || !e.isQuantifier(i+1) || e.isOneOf(i+3, "pg_likes", "pg_regexes") {
+	if (!isLike && !e.isRegexOperator(i)) || !e.isQuantifier(i+1) || e.isOneOf(i+3, "pg_likes", "pg_regexes") {
 		return
 	}
 	patterns := e.inside(i + 2)
@@ -50,7 +50,7 @@ func quantifiedPatterns(e *editor, i int) {
 // matchOperators translates LIKE, SIMILAR TO and the regular expression operators.
 func matchOperators(e *editor, i int) {
 	_, isLike := likeOperators[e.keyword(i)]
-	if !isLike && !e.isRegexOperator(i) && !e.Is(i, "similar", "to") || e.isQuantifier(i+1) {
+	if (!isLike && !e.isRegexOperator(i) && !e.Is(i, "similar", "to")) || e.isQuantifier(i+1) {
 		return
 	}
 	left, operator := e.leftOperand(i)
@@ -119,7 +119,7 @@ func (e *editor) similarTo(operator, start int) {
 	escape, isConstant := e.text(clause)
 	text, isText := e.text(pattern)
 	switch {
-	case !isConstant || utf8.RuneCountInString(escape) > 1 || !isText && escape != `\`:
+	case !isConstant || utf8.RuneCountInString(escape) > 1 || (!isText && escape != `\`):
 		e.err = unsupported("SIMILAR TO … ESCAPE needs a constant pattern and one constant character").WithHint("escape with backslashes")
 	case escape != `\`:
 		e.replace(pattern.start, pattern.end, syntax.QuoteText(withBackslashes(text, escape)))

@@ -67,7 +67,7 @@ func (o *outline) matchBrackets() {
 		switch word := o.keyword(i); {
 		case t.Nesting() > 0 || word == "case":
 			open = i
-		case open >= 0 && (t.Nesting() < 0 || word == "end" && o.Is(open, "case")):
+		case open >= 0 && (t.Nesting() < 0 || (word == "end" && o.Is(open, "case"))):
 			o.closing[open] = i
 			open = o.parent[open]
 			o.parent[i] = open
@@ -98,7 +98,7 @@ func (o *outline) spelling(i int) string {
 
 // keyword is like spelling, but returns "" for a field or an alias.
 func (o *outline) keyword(i int) string {
-	if o.IsSymbol(i-1, ".") || o.Is(i-1, "as") && (o.Is(i, "case") || o.Is(i, "end")) {
+	if o.IsSymbol(i-1, ".") || (o.Is(i-1, "as") && (o.Is(i, "case") || o.Is(i, "end"))) {
 		return ""
 	}
 	return o.spelling(i)
@@ -132,7 +132,7 @@ func (o *outline) primaryEnd(i int) int {
 	switch end := o.typeEnd(i); {
 	case o.after(i) > i || o.isKind(i, syntax.Symbol):
 		return o.after(i)
-	case o.isOneOf(i, keywords...) || o.isAtTimeZone(i) || o.isAtTimeZone(i-1) || o.isAtTimeZone(i-2) || o.Is(i, "all") && !o.IsSymbol(i+1, "("):
+	case o.isOneOf(i, keywords...) || o.isAtTimeZone(i) || o.isAtTimeZone(i-1) || o.isAtTimeZone(i-2) || (o.Is(i, "all") && !o.IsSymbol(i+1, "(")):
 		return i
 	case o.Is(i, "interval") && o.isKind(end, syntax.Text):
 		return o.fieldsEnd(end + 1)
@@ -145,7 +145,7 @@ func (o *outline) primaryEnd(i int) int {
 // postfixEnd returns the end of the argument list, subscript, field or cast at token i, or i if there is none.
 func (o *outline) postfixEnd(i int) int {
 	switch {
-	case o.IsSymbol(i, "[") || o.IsSymbol(i, "(") && o.isName(i-1):
+	case o.IsSymbol(i, "[") || (o.IsSymbol(i, "(") && o.isName(i-1)):
 		return o.after(i)
 	case o.IsSymbol(i, "::") && o.isName(i+1):
 		return o.typeEnd(i + 1)
@@ -182,7 +182,7 @@ func (o *outline) typeEnd(i int) int {
 
 // fieldsEnd skips the fields of an interval, such as DAY TO SECOND.
 func (o *outline) fieldsEnd(i int) int {
-	for o.isOneOf(i, "year", "month", "day", "hour", "minute", "second") || o.Is(i, "to") && o.isOneOf(i-1, "year", "day", "hour", "minute") {
+	for o.isOneOf(i, "year", "month", "day", "hour", "minute", "second") || (o.Is(i, "to") && o.isOneOf(i-1, "year", "day", "hour", "minute")) {
 		i++
 	}
 	return i
@@ -192,7 +192,7 @@ func (o *outline) isAtTimeZone(i int) bool { return o.Is(i, "at", "time", "zone"
 
 // isTight reports whether token i is an operator that continues a chain.
 func (o *outline) isTight(i int) bool {
-	return o.isKind(i, syntax.Symbol) && strings.ContainsAny(o.Tokens[i].Text, "+-*/%^&|~@") || o.isPathOperator(i) || o.isPathOperator(i-1)
+	return (o.isKind(i, syntax.Symbol) && strings.ContainsAny(o.Tokens[i].Text, "+-*/%^&|~@")) || o.isPathOperator(i) || o.isPathOperator(i-1)
 }
 
 // chainBefore returns the start of the chain to which a term at token i belongs.

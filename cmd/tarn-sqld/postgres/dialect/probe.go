@@ -129,7 +129,7 @@ func (o *outline) columnTypes(s Session) map[string]uint32 {
 		endsTable[t.End] = true
 	}
 	for i := range o.Tokens {
-		isAlias := o.Is(i-1, "as") && !endsTable[i-1] || o.termUpTo(i).len() > 0 && o.termFrom(i).len() > 0 && !endsTable[i]
+		isAlias := (o.Is(i-1, "as") && !endsTable[i-1]) || (o.termUpTo(i).len() > 0 && o.termFrom(i).len() > 0 && !endsTable[i])
 		if !o.isName(i) || !isAlias {
 			continue
 		}

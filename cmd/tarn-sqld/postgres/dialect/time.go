@@ -56,14 +56,14 @@ func (e *editor) roundFraction(c cast, text string) {
 
 // isTimeTravel reports whether the term at token i selects a table version. It keeps all digits, because commit times have nanoseconds.
 func (o *outline) isTimeTravel(i int) bool {
-	return o.Is(i-2, "as", "of") || o.Is(i-3, "as", "of", "timestamp") || o.Is(i-2, "timestamp") && o.IsSymbol(i-1, "=>") ||
-		o.Is(0, "restore") || o.Is(0, "create") && o.Is(o.termUpTo(i).start-1, "clone")
+	return o.Is(i-2, "as", "of") || o.Is(i-3, "as", "of", "timestamp") || (o.Is(i-2, "timestamp") && o.IsSymbol(i-1, "=>")) ||
+		o.Is(0, "restore") || (o.Is(0, "create") && o.Is(o.termUpTo(i).start-1, "clone"))
 }
 
 // needsRespelling reports whether text is a boolean, a date, a timestamp or an interval that DuckDB rejects or reads differently.
 func needsRespelling(text string) bool {
 	_, isInterval := respellInterval(text)
-	return isInterval || strings.EqualFold(text, "on") || strings.EqualFold(text, "off") || isTimestamp(text) && strings.HasSuffix(text, " BC") || foreignZone(text) != ""
+	return isInterval || strings.EqualFold(text, "on") || strings.EqualFold(text, "off") || (isTimestamp(text) && strings.HasSuffix(text, " BC")) || foreignZone(text) != ""
 }
 
 // respell translates the string at token i for a type.

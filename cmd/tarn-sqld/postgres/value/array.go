@@ -76,7 +76,7 @@ func (d *Decoder) takeElement(b array.Builder, text []byte) (rest []byte, err er
 	quoted := false
 	literal := -1 // length of the element up to its last quote or escape, which is not trimmed
 	i := 0
-	for ; i < len(text) && (quoted || text[i] != ',' && text[i] != '}'); i++ {
+	for ; i < len(text) && (quoted || (text[i] != ',' && text[i] != '}')); i++ {
 		switch {
 		case text[i] == '"':
 			quoted = !quoted
@@ -136,7 +136,7 @@ func (d *Decoder) takeBinaryArray(b array.Builder, bounds, cells []byte) (_ []by
 			return nil, errLength
 		}
 		return rest, d.append(b, cell)
-	case order.Uint32(bounds) > uint32(len(cells)/4) || order.Uint32(bounds) == 0 && len(cells) > 0:
+	case order.Uint32(bounds) > uint32(len(cells)/4) || (order.Uint32(bounds) == 0 && len(cells) > 0):
 		return nil, errLength
 	case order.Uint32(bounds[4:]) > 1: // some drivers count from 0
 		return nil, errBounds

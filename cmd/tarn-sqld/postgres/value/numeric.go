@@ -42,7 +42,7 @@ func (d *digits) plain(text string) (string, error) {
 	all := whole + fraction
 	exponent, err := strconv.Atoi(power)
 	switch {
-	case all == "" || strings.Trim(all, "0123456789") != "" || scientific && err != nil:
+	case all == "" || strings.Trim(all, "0123456789") != "" || (scientific && err != nil):
 		return "", errSyntax
 	case exponent > maxExponent || exponent < -maxExponent:
 		return "", strconv.ErrRange

@@ -137,12 +137,12 @@ func parseZone(text string) (*time.Location, error) {
 // IsZoneName reports whether a zone is neither an abbreviation nor a POSIX offset. PostgreSQL reads these differently from DuckDB
 // and the time zone database: its CET has no daylight saving time, and its GMT+2 is west.
 func IsZoneName(zone string) bool {
-	return strings.Contains(zone, "/") || len(zone) > 4 && !strings.ContainsAny(zone, "+-") || slices.Contains([]string{"Z", "UTC", "GMT"}, strings.ToUpper(zone))
+	return strings.Contains(zone, "/") || (len(zone) > 4 && !strings.ContainsAny(zone, "+-")) || slices.Contains([]string{"Z", "UTC", "GMT"}, strings.ToUpper(zone))
 }
 
 // ParseOffset parses ±h, ±hhmm, ±h:mm or ±h:mm:ss into seconds.
 func ParseOffset(text string) (seconds int, ok bool) {
-	if text == "" || text[0] != '+' && text[0] != '-' {
+	if text == "" || (text[0] != '+' && text[0] != '-') {
 		return 0, false
 	}
 	fields := strings.Split(text[1:], ":")

@@ -89,7 +89,7 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
 		for _, sub := range c.Commands() {
-			if sub.Short == "" || !sub.HasSubCommands() && sub.Example == "" {
+			if sub.Short == "" || (!sub.HasSubCommands() && sub.Example == "") {
 				t.Errorf("%s has no short help or no example", sub.CommandPath())
 			}
 			walk(sub)

@@ -26,7 +26,7 @@ func TestParseEnd(t *testing.T) {
 		if req.For != 0 {
 			got = now.Add(req.For)
 		}
-		if (err == nil) == c.want.IsZero() || err == nil && !got.Equal(c.want) {
+		if (err == nil) == c.want.IsZero() || (err == nil && !got.Equal(c.want)) {
 			t.Errorf("--for %q --until %q: %v, %v; want %v", c.length, c.end, got, err, c.want)
 		}
 	}

@@ -273,7 +273,7 @@ func commitText(c load.Commit, opts load.Options) string {
 func rowsText(r wire.Receipt) string {
 	text := fault.Count(r.Rows, "row")
 	switch {
-	case r.Replaced > 0 || r.Deleted > 0 && r.Rows > 0:
+	case r.Replaced > 0 || (r.Deleted > 0 && r.Rows > 0):
 		return fmt.Sprintf("%s (%d replaced)", text, cmp.Or(r.Replaced, r.Deleted))
 	case r.Deleted > 0:
 		return fmt.Sprintf("%s deleted", fault.Count(r.Deleted, "row"))

@@ -145,7 +145,7 @@ func mountHelperCommand(conn *connection, out *output) *cobra.Command {
 		}
 
 		// mount -a does not recognize an fstab entry as mounted, because the kernel reports a different source.
-		if m, found := fuse.MountAt(args[1]); *fake || found && m.Addr == args[0] && m.State != fuse.Dead {
+		if m, found := fuse.MountAt(args[1]); *fake || (found && m.Addr == args[0] && m.State != fuse.Dead) {
 			return nil
 		}
 		if !*verbose {

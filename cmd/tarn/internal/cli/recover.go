@@ -52,7 +52,7 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 	_ = c.MarkFlagDirname("dir")
 	c.AddCommand(recoverRows(conn, out))
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if rejoin && (fromDisks || checkpoint != "") || fromDisks && checkpoint != "" {
+		if (rejoin && (fromDisks || checkpoint != "")) || (fromDisks && checkpoint != "") {
 			return fault.Errorf(fault.InvalidArgument, "--rejoin, --from-checkpoint and --from-disks cannot be combined")
 		}
 		if force && !rejoin {

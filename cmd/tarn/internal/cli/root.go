@@ -52,7 +52,7 @@ func run(ctx context.Context, args []string, term terminal) int {
 func systemError(err error) error {
 	var e *fault.Error
 	full := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-	if !full || errors.As(err, &e) && e.Code != fault.Internal {
+	if !full || (errors.As(err, &e) && e.Code != fault.Internal) {
 		return err
 	}
 	return fault.Errorf(fault.DiskFull, "%w", err).WithHint("free disk space, or write to another disk; the output is incomplete")

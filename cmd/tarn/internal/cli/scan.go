@@ -46,7 +46,7 @@ func scanCommand(conn *connection, out *output) *cobra.Command {
 		_ = c.RegisterFlagCompletionFunc(name, conn.completeColumns)
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if f.limit < 0 && c.Flags().Changed("limit") || f.offset < 0 {
+		if (f.limit < 0 && c.Flags().Changed("limit")) || f.offset < 0 {
 			return fault.Errorf(fault.InvalidArgument, "--limit and --offset must be 0 or more")
 		}
 		q, err := f.query(args[0])

@@ -46,12 +46,12 @@ func (r *Registry) entryOf(q *Query, elapsed time.Duration, err error) *Entry {
 
 // isValid reports whether the statement has succeeded, or has failed only in its execution.
 func (e *Entry) isValid() bool {
-	return e.Error == nil || e.Plan.Kind != "" && slices.Contains(executionErrors, e.Error.Code)
+	return e.Error == nil || (e.Plan.Kind != "" && slices.Contains(executionErrors, e.Error.Code))
 }
 
 // redactInvalid returns the text for the log of a statement that is not valid. Names are kept only if the error shows that it parsed.
 func (e *Entry) redactInvalid() string {
-	if e.Plan.Kind != "" && e.Error.State != "" || slices.Contains(nameErrors, e.Error.Code) {
+	if (e.Plan.Kind != "" && e.Error.State != "") || slices.Contains(nameErrors, e.Error.Code) {
 		return RedactRejected(e.SQL)
 	}
 	return sql.RedactUnparsed(e.SQL)

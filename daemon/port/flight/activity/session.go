@@ -57,7 +57,7 @@ func (s *session) setState(state wire.SessionState) {
 func (r *Registry) open(user string, key wire.SessionKey, state wire.SessionState) (*session, error) {
 	s := r.sessions[key]
 	switch {
-	case key == "" || len(key) > maxSessionText || s != nil && s.user != user:
+	case key == "" || len(key) > maxSessionText || (s != nil && s.user != user):
 		return nil, fault.Errorf(fault.InvalidArgument, "the header %s has no valid session key", wire.SessionHeader)
 	case s == nil && r.countSessions(user) >= maxUserSessions:
 		return nil, fault.Errorf(fault.LimitExceeded, "the user has %d sessions on this node", maxUserSessions).WithHint("close other sessions")

@@ -349,7 +349,7 @@ func (r CommitRequest) check(t *Table, isRollback bool) error {
 			failure string
 		}{
 			"assert-table-uuid":                 {strings.EqualFold(q.UUID, t.uuid()), "UUID does not match"},
-			"assert-ref-snapshot-id":            {q.Ref == "main" && isOnMain || q.Ref != "main" && q.Snapshot == nil, "branch " + q.Ref + " has changed"},
+			"assert-ref-snapshot-id":            {(q.Ref == "main" && isOnMain) || (q.Ref != "main" && q.Snapshot == nil), "branch " + q.Ref + " has changed"},
 			"assert-last-assigned-field-id":     {q.LastField == s.lastID, "last assigned field id changed"},
 			"assert-current-schema-id":          {q.Schema == icebergID(s.ID), "current schema changed"},
 			"assert-last-assigned-partition-id": {q.LastPartition == t.lastPartitionID(), "last assigned partition id changed"},

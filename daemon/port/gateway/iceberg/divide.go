@@ -120,7 +120,7 @@ func (t *Table) filesOf(leaf *trie, versions wire.VersionRange, s *Schema) iter.
 			if fileSchemas[e.Schema] == nil {
 				fileSchemas[e.Schema] = t.Schema(s.fileSchema(t.Schema(int(e.Schema))))
 			}
-			if !emit(File{Data, e, fileSchemas[e.Schema]}) || e.Deleted > 0 && !emit(File{deletes, e, fileSchemas[e.Schema]}) {
+			if !emit(File{Data, e, fileSchemas[e.Schema]}) || (e.Deleted > 0 && !emit(File{deletes, e, fileSchemas[e.Schema]})) {
 				return
 			}
 		}

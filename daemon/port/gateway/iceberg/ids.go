@@ -42,7 +42,7 @@ func (n numbering) choices(ids []int32) (map[int]int32, error) {
 	sorted := slices.Sorted(slices.Values(ids))
 	for i, id := range sorted {
 		switch {
-		case id > maxFieldID || i > 0 && id == sorted[i-1]:
+		case id > maxFieldID || (i > 0 && id == sorted[i-1]):
 			return nil, invalid("the field id %d is used twice, or is above %d", id, maxFieldID)
 		case id <= n.lastID:
 			return nil, unsupported("restoring a dropped field: a new field has the id %d, but needs an id above %d", id, n.lastID)

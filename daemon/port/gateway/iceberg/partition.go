@@ -81,7 +81,7 @@ func (t *Table) specJSON(s *Schema) []object {
 func (t *Table) partitionNames(s *Schema) (names []string) {
 	for _, p := range t.spec {
 		name := p.Name(s.Stored)
-		for slices.Contains(names, name) || s.Stored.Index(name) >= 0 && (p.Kind != schema.Identity || name != p.source(s).name) {
+		for slices.Contains(names, name) || (s.Stored.Index(name) >= 0 && (p.Kind != schema.Identity || name != p.source(s).name)) {
 			name += "_"
 		}
 		names = append(names, name)

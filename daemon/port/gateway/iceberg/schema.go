@@ -135,7 +135,7 @@ func evolves(from, to arrow.DataType) bool {
 	}
 	from = FileType(from)
 	to = FileType(to)
-	return primitiveName(from) == primitiveName(to) || !schema.IsUUID(to) && schema.Widens(from, to)
+	return primitiveName(from) == primitiveName(to) || (!schema.IsUUID(to) && schema.Widens(from, to))
 }
 
 func childrenEvolve(from, to arrow.DataType) bool {

@@ -93,7 +93,7 @@ type member struct {
 func (t *Table) FindManifest(name string) (m Manifest, ok bool) {
 	var first, last, hash uint64
 	_, err := fmt.Sscanf(name, manifestName, &m.kind, &m.format, &m.schema, &m.addedBy, &first, &last, &hash, new(string))
-	valid := m.format == 2 && (m.kind == Data || m.kind == PositionDeletes) || m.format == 3 && (m.kind == Data || m.kind == DeletionVector)
+	valid := (m.format == 2 && (m.kind == Data || m.kind == PositionDeletes)) || (m.format == 3 && (m.kind == Data || m.kind == DeletionVector))
 	if err != nil || !valid || t.Schema(m.schema) == nil {
 		return m, false
 	}

@@ -141,5 +141,5 @@ func unscaled(a *array.Decimal128, to arrow.DataType) (arrow.Array, error) {
 
 // withZeros multiplies v by 10^zeros, and reports whether the result fits in 38 digits.
 func withZeros(v decimal128.Num, zeros int32) (decimal128.Num, bool) {
-	return v.IncreaseScaleBy(zeros), v.Sign() == 0 || zeros < maxDigits && v.FitsInPrecision(maxDigits-zeros)
+	return v.IncreaseScaleBy(zeros), v.Sign() == 0 || (zeros < maxDigits && v.FitsInPrecision(maxDigits-zeros))
 }

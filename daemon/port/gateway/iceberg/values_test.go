@@ -89,7 +89,7 @@ func FuzzTextBounds(f *testing.F) {
 		text = strings.ToValidUTF8(text, "?")
 		b.Append(text)
 		lower, upper := boundsOf(b.NewArray())
-		if !utf8.Valid(lower) || !utf8.Valid(upper) || string(lower) > text || upper != nil && string(upper) < text {
+		if !utf8.Valid(lower) || !utf8.Valid(upper) || string(lower) > text || (upper != nil && string(upper) < text) {
 			t.Errorf("%q has the bounds %q and %q", text, lower, upper)
 		}
 	})

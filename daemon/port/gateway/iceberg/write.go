@@ -27,11 +27,11 @@ func (o *outcome) write(read ReadFile) (*wire.IcebergWrite, error) {
 	last := o.snapshots[len(o.snapshots)-1]
 	w := &wire.IcebergWrite{Snapshot: wire.IcebergSnapshot{ID: last.ID, Summary: wire.Properties{}, IsCompaction: true}, Columns: o.columnNames()}
 	for i, s := range o.snapshots {
-		if o.main != last.ID || i > 0 && s.Parent != o.snapshots[i-1].ID {
+		if o.main != last.ID || (i > 0 && s.Parent != o.snapshots[i-1].ID) {
 			return nil, unsupported("snapshots outside the branch main, as for write-audit-publish")
 		}
 		w.Snapshot.IsCompaction = w.Snapshot.IsCompaction && s.Summary["operation"] == "replace"
-		w.IsOrdered = w.IsOrdered || s.Summary["operation"] != "append" && s.Summary["operation"] != "replace"
+		w.IsOrdered = w.IsOrdered || (s.Summary["operation"] != "append" && s.Summary["operation"] != "replace")
 		maps.Copy(w.Snapshot.Summary, s.Summary)
 	}
 	maps.DeleteFunc(w.Snapshot.Summary, func(name, _ string) bool { return isCount(name) })

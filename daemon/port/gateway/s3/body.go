@@ -215,7 +215,7 @@ func (b *body) Read(p []byte) (int, error) {
 
 	switch {
 	case err != nil && err != io.EOF:
-	case b.size >= 0 && (b.read > b.size || err == io.EOF && b.read < b.size):
+	case b.size >= 0 && (b.read > b.size || (err == io.EOF && b.read < b.size)):
 		err = errLength
 	case b.read > wire.MaxPutBytes:
 		err = tooLarge(b.read)
@@ -244,7 +244,7 @@ func (b *body) verify(etag string) error {
 }
 
 func (b *body) takeTrailer() error {
-	if b.chunks == nil || !b.isTrailer && b.chunks.trailer == "" {
+	if b.chunks == nil || (!b.isTrailer && b.chunks.trailer == "") {
 		return nil
 	}
 	name, value, _ := strings.Cut(b.chunks.trailer, ":")

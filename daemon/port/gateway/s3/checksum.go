@@ -104,7 +104,7 @@ var errTwoChecksums = Errorf(InvalidRequest, "Expecting a single x-amz-checksum-
 func (q *Request) givenChecksum() (found *checksumAlgorithm, value string, _ error) {
 	for _, a := range algorithms {
 		values := q.header[a.header]
-		if len(values) > 1 || values != nil && found != nil {
+		if len(values) > 1 || (values != nil && found != nil) {
 			return nil, "", errTwoChecksums
 		}
 		if values != nil {

@@ -103,7 +103,7 @@ func (c *chunkReader) beginChunk() error {
 	}
 
 	switch size, err := strconv.ParseUint(digits, 16, 63); {
-	case err != nil || c.isSigned && len(c.signature) != signatureLength:
+	case err != nil || (c.isSigned && len(c.signature) != signatureLength):
 		return errCutOff.hint("the header of a chunk is malformed")
 	case size == 0:
 		return c.finish()
@@ -171,7 +171,7 @@ func (c *chunkReader) readTrailer(lines []string) error {
 			return errTrailer
 		}
 	}
-	if len(lines) > 1 || len(lines) > 0 && !c.hasTrailer {
+	if len(lines) > 1 || (len(lines) > 0 && !c.hasTrailer) {
 		return errTrailer
 	}
 

@@ -91,7 +91,7 @@ func FuzzChunks(f *testing.F) {
 				t.Errorf("%s: accepted %d other bytes, or the trailer %q", payload, len(content), trailer)
 			}
 			again, _, againErr := decodeChunks(payload, iotest.DataErrReader(bytes.NewReader([]byte(body))))
-			if (err == nil) != (againErr == nil) || err == nil && again != content {
+			if (err == nil) != (againErr == nil) || (err == nil && again != content) {
 				t.Errorf("%s: the result depends on the sizes of reads: %v, %v", payload, err, againErr)
 			}
 		}

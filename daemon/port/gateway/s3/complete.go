@@ -138,7 +138,7 @@ func (c *completion) readHeaders(q *Request) (err error) {
 	}
 	if a := c.checksum.algorithm; a != nil {
 		sum, parts, isComposite := strings.Cut(c.checksum.value, "-")
-		if _, isNumber := offset(parts); !a.isValid(sum) || isComposite && !isNumber {
+		if _, isNumber := offset(parts); !a.isValid(sum) || (isComposite && !isNumber) {
 			return invalidHeader(a.header)
 		}
 	}

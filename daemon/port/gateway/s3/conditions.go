@@ -15,11 +15,11 @@ func unquoted(etag string) string { return strings.Trim(strings.TrimSpace(etag),
 // precondition evaluates the conditional headers with a prefix, and returns the resulting status (RFC 9110, section 13.2.2).
 func precondition(o *wire.Object, h http.Header, prefix string) int {
 	match := h.Get(prefix + "If-Match")
-	if newer, valid := isNewer(o, h.Get(prefix+"If-Unmodified-Since")); match != "" && !matches(o, match) || match == "" && valid && newer {
+	if newer, valid := isNewer(o, h.Get(prefix+"If-Unmodified-Since")); (match != "" && !matches(o, match)) || (match == "" && valid && newer) {
 		return http.StatusPreconditionFailed
 	}
 	none := h.Get(prefix + "If-None-Match")
-	if newer, valid := isNewer(o, h.Get(prefix+"If-Modified-Since")); none != "" && matches(o, none) || none == "" && valid && !newer {
+	if newer, valid := isNewer(o, h.Get(prefix+"If-Modified-Since")); (none != "" && matches(o, none)) || (none == "" && valid && !newer) {
 		return http.StatusNotModified
 	}
 	return http.StatusOK
@@ -90,7 +90,7 @@ func rangeOf(o *wire.Object, h http.Header) span {
 	spec, isBytes := strings.CutPrefix(h.Get("Range"), "bytes=")
 	first, last, isRange := strings.Cut(spec, "-")
 	same := h.Get("If-Range")
-	if !isBytes || !isRange || same != "" && same != quoted(o.ETag) && same != o.Modified.UTC().Format(http.TimeFormat) {
+	if !isBytes || !isRange || (same != "" && same != quoted(o.ETag) && same != o.Modified.UTC().Format(http.TimeFormat)) {
 		return whole
 	}
 

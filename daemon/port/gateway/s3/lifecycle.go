@@ -82,7 +82,7 @@ func (r *lifecycleRule) selection() (*predicates, error) {
 	switch f := r.Filter; {
 	case f == nil:
 		return &predicates{Prefix: r.Prefix}, nil
-	case r.Prefix != nil && *r.Prefix != "" || f.count() > 1 || f.And != nil && f.count() > 0:
+	case (r.Prefix != nil && *r.Prefix != "") || f.count() > 1 || (f.And != nil && f.count() > 0):
 		return nil, errMalformedXML.hint("a rule with several conditions must have all of them in Filter and And")
 	default:
 		return cmp.Or(f.And, &f.predicates), nil
@@ -105,7 +105,7 @@ func (r *lifecycleRule) parse() (rule wire.LifecycleRule, _ error) {
 		return rule, errMalformedXML.hint("the status of a rule is Enabled or Disabled")
 	case e.Days != nil && e.Date != nil:
 		return rule, errMalformedXML.hint("an expiration has either Days or a Date")
-	case e.Days != nil && *e.Days < 1 || r.Noncurrent != nil && noncurrent.Days < 1 || r.Abort != nil && abort.Days < 1:
+	case (e.Days != nil && *e.Days < 1) || (r.Noncurrent != nil && noncurrent.Days < 1) || (r.Abort != nil && abort.Days < 1):
 		return rule, Errorf(InvalidArgument, "The days of an expiration must be a positive integer.")
 	}
 

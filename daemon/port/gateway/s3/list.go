@@ -166,7 +166,7 @@ func (q *Request) listVersions() error {
 	key := q.query.Get("key-marker")
 	id := q.query.Get("version-id-marker")
 	version, err := parseVersion(id)
-	if err != nil || version != nil && (key == "" || *version == unknownID) {
+	if err != nil || (version != nil && (key == "" || *version == unknownID)) {
 		return invalidArgument("version-id-marker", id, "A version-id marker must be a version id, and needs a key marker.")
 	}
 	l, page, err := q.list(keyListing{

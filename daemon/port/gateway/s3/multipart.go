@@ -39,11 +39,11 @@ func (q *Request) uploadChecksum() (c wire.Checksum, _ error) {
 	a, algorithmErr := q.algorithmIn(algorithmHeader)
 	kind, typeErr := q.checksumType()
 	switch err := cmp.Or(algorithmErr, typeErr); {
-	case err != nil || a == nil && kind == "":
+	case err != nil || (a == nil && kind == ""):
 		return c, err
 	case a == nil:
 		return c, Errorf(InvalidRequest, "The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
-	case kind == fullObject && a.polynomial == 0 || kind == composite && a == defaultAlgorithm:
+	case (kind == fullObject && a.polynomial == 0) || (kind == composite && a == defaultAlgorithm):
 		return c, Errorf(InvalidRequest, "The %s checksum type cannot be used with the %s checksum algorithm.", kind, strings.ToLower(a.name))
 	case a == defaultAlgorithm:
 		kind = fullObject

@@ -55,7 +55,7 @@ func (p *Page) Offer(key string) bool {
 // Enter reports whether the listing page needs the individual keys below a directory prefix. If the directory is rolled up into
 // a common prefix, Enter lists that prefix itself.
 func (p *Page) Enter(dir string) bool {
-	if p.Full || dir < p.After && !strings.HasPrefix(p.After, dir) {
+	if p.Full || (dir < p.After && !strings.HasPrefix(p.After, dir)) {
 		return false
 	}
 	if !strings.HasPrefix(dir, p.Prefix) {

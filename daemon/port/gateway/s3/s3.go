@@ -144,7 +144,7 @@ func (q *Request) hoistHeaders() {
 	for name, values := range q.query {
 		name = http.CanonicalHeaderKey(name)
 		// The SDK for JavaScript presigns with the checksum of an empty body, whatever is uploaded later.
-		isPlaceholder := name == sdkAlgorithmHeader || name == "X-Amz-Checksum-Crc32" && values[0] == "AAAAAA=="
+		isPlaceholder := name == sdkAlgorithmHeader || (name == "X-Amz-Checksum-Crc32" && values[0] == "AAAAAA==")
 		if strings.HasPrefix(name, amzPrefix) && !isPlaceholder {
 			q.header[name] = values
 		}

@@ -126,7 +126,7 @@ func TestRequests(t *testing.T) {
 		method, target, _ := strings.Cut(c.request, " ")
 		w, _ := serve(keys{"a", "lost"}, method, target, c.headers...)
 		got := w.Body.String()
-		if w.Code != c.status || got != c.body && !(strings.HasPrefix(got, "<?xml") && strings.Contains(got, c.body)) {
+		if w.Code != c.status || (got != c.body && !(strings.HasPrefix(got, "<?xml") && strings.Contains(got, c.body))) {
 			t.Errorf("%s %q: %d %s; want %d %s", c.request, c.headers, w.Code, got, c.status, c.body)
 		}
 	}

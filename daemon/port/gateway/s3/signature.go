@@ -284,7 +284,7 @@ func escape(s, keep string) string {
 	const digits = "0123456789ABCDEF"
 	out := make([]byte, 0, len(s))
 	for _, c := range []byte(s) {
-		if 'a' <= c|0x20 && c|0x20 <= 'z' || '0' <= c && c <= '9' || strings.IndexByte("-_.~", c) >= 0 || strings.IndexByte(keep, c) >= 0 {
+		if ('a' <= c|0x20 && c|0x20 <= 'z') || ('0' <= c && c <= '9') || strings.IndexByte("-_.~", c) >= 0 || strings.IndexByte(keep, c) >= 0 {
 			out = append(out, c)
 		} else {
 			out = append(out, '%', digits[c>>4], digits[c&15])

@@ -114,7 +114,7 @@ func (g *Group) identify(id string, instance *string) (*member, code.Code) {
 	switch static := g.withInstance(instance); {
 	case static != nil && static != m:
 		return nil, code.FencedInstanceID
-	case m == nil || instance != nil && static == nil:
+	case m == nil || (instance != nil && static == nil):
 		return nil, code.UnknownMemberID
 	}
 	return m, code.None

@@ -51,7 +51,7 @@ func (g *Group) Join(now time.Time, req *kmsg.JoinGroupRequest, from Client, new
 		r.LeaderID = "" // so that a former leader computes no assignment
 		r.Members = nil
 		m.answerJoin(r)
-	case !hasRestarted && isSame && (g.state == Completing || g.state == Stable && m.id != g.leader): // it has lost the response
+	case !hasRestarted && isSame && (g.state == Completing || (g.state == Stable && m.id != g.leader)): // it has lost the response
 		m.answerJoin(g.joinResponse(m))
 	default:
 		g.rebalance(now)
@@ -61,7 +61,7 @@ func (g *Group) Join(now time.Time, req *kmsg.JoinGroupRequest, from Client, new
 // sameTopics reports whether two consumer subscriptions have the same topics. Their other fields change when a consumer restarts.
 func sameTopics(a, b []byte) bool {
 	var x, y kmsg.ConsumerMemberMetadata
-	return bytes.Equal(a, b) || x.ReadFrom(a) == nil && y.ReadFrom(b) == nil && slices.Equal(slices.Sorted(slices.Values(x.Topics)), slices.Sorted(slices.Values(y.Topics)))
+	return bytes.Equal(a, b) || (x.ReadFrom(a) == nil && y.ReadFrom(b) == nil && slices.Equal(slices.Sorted(slices.Values(x.Topics)), slices.Sorted(slices.Values(y.Topics))))
 }
 
 // admit returns the member that a join request stands for, and adds it if it is new.
@@ -99,7 +99,7 @@ func (g *Group) admit(now time.Time, req *kmsg.JoinGroupRequest, session time.Du
 // supports reports whether a request has a protocol in common with all members except self, which may be nil.
 func (g *Group) supports(req *kmsg.JoinGroupRequest, self *member) bool {
 	others := slices.DeleteFunc(slices.Clone(g.members), func(m *member) bool { return m == self })
-	if req.ProtocolType == "" || len(others) > 0 && req.ProtocolType != g.protocolType {
+	if req.ProtocolType == "" || (len(others) > 0 && req.ProtocolType != g.protocolType) {
 		return false
 	}
 	return slices.ContainsFunc(req.Protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return allSupport(others, p.Name) })
@@ -146,7 +146,7 @@ func (g *Group) enter(now time.Time, state string) {
 
 // completeJoin begins the next generation once all members have joined.
 func (g *Group) completeJoin(now time.Time) {
-	if g.state != Preparing || len(g.pending) > 0 && len(g.members) > 0 || g.find(func(m *member) bool { return m.joined == nil }) != nil {
+	if g.state != Preparing || (len(g.pending) > 0 && len(g.members) > 0) || g.find(func(m *member) bool { return m.joined == nil }) != nil {
 		return
 	}
 	g.generation++

@@ -121,7 +121,7 @@ func TestRoots(t *testing.T) {
 		"s3://other/tarn/a?endpoint=https://minio":   "--vault-roots",
 	} {
 		store, err := roots.Store(t.Context(), catalog.Vault{Place: place})
-		if want == "" && store != vault.Dir(top+"/mnt/shelf") || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if (want == "" && store != vault.Dir(top+"/mnt/shelf")) || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("%s: %v, %v; want the error %q", place, store, err, want)
 		}
 	}

@@ -65,7 +65,7 @@ func (roots Roots) bucket(ctx context.Context, place string) (vault.Store, error
 	allows := func(root string) bool {
 		top, err := url.Parse(root)
 		return root == bucketPrefix ||
-			err == nil && top.Scheme == at.Scheme && top.Host == at.Host && top.Query().Encode() == at.Query().Encode() && isBelow(at.Path, top.Path)
+			(err == nil && top.Scheme == at.Scheme && top.Host == at.Host && top.Query().Encode() == at.Query().Encode() && isBelow(at.Path, top.Path))
 	}
 	if err == nil && !slices.ContainsFunc(roots, allows) { // bucket.Open rejects a malformed address
 		return nil, roots.refusal(bucketPrefix + at.Host + at.Path)

@@ -56,7 +56,7 @@ func checkTarget(req wire.CreateWebhook) error {
 	switch key := keyOf(req.Secret); {
 	case req.URL == "":
 		return fault.Errorf(fault.InvalidArgument, "a webhook needs a URL").WithHint("--url https://example.com/hooks/orders")
-	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":
+	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "":
 		return fault.Errorf(fault.InvalidArgument, "the target of a webhook must be an HTTP or HTTPS URL").WithHint("--url https://example.com/hooks/orders")
 	case len(key) < minKeyBytes || len(key) > maxKeyBytes:
 		return fault.Errorf(fault.InvalidArgument, "the secret must be %s and %d to %d bytes in base64", secretPrefix, minKeyBytes, maxKeyBytes).WithHint("omit it, and the node generates a secret")

@@ -114,7 +114,7 @@ func writeProtoTimestamp(w *writer, f []protoreflect.Value) error {
 func writeProtoDuration(w *writer, f []protoreflect.Value) error {
 	seconds := f[0].Int()
 	nanos := f[1].Int()
-	if nanos <= -1e9 || nanos >= 1e9 || seconds < 0 && nanos > 0 || seconds > 0 && nanos < 0 {
+	if nanos <= -1e9 || nanos >= 1e9 || (seconds < 0 && nanos > 0) || (seconds > 0 && nanos < 0) {
 		return fmt.Errorf("%d seconds and %d nanoseconds are not a valid duration", seconds, nanos)
 	}
 	w.seconds(seconds, nanos)

@@ -52,8 +52,8 @@ func (r *reader) readKey(data []byte, columns []schema.Field) (datum, error) {
 	}
 
 	key, err := r.readJSON(data)
-	isJSON := err == nil && (key.IsObject() || key.declared != nil || key.IsString() && !isBinary)
-	if isJSON || len(columns) > 1 || err != nil && !isBinary && bytes.HasPrefix(data, []byte(`{"`)) {
+	isJSON := err == nil && (key.IsObject() || key.declared != nil || (key.IsString() && !isBinary))
+	if isJSON || len(columns) > 1 || (err != nil && !isBinary && bytes.HasPrefix(data, []byte(`{"`))) {
 		return key, err
 	}
 

@@ -116,7 +116,7 @@ func newSchemaCache(config Config) *schemaCache {
 
 // checkFormat returns an error if the topic's values cannot have the schema's type.
 func (c *schemaCache) checkFormat(s *compiled) error {
-	if strings.EqualFold(s.schemaType, c.format) || c.format == Debezium && s.schemaType != ProtobufSchema {
+	if strings.EqualFold(s.schemaType, c.format) || (c.format == Debezium && s.schemaType != ProtobufSchema) {
 		return nil
 	}
 	return fmt.Errorf("the schema has type %s, but the topic has format %s", s.schemaType, c.format)

@@ -22,7 +22,7 @@ func mustParse(t *testing.T, schemaType, text string) parsed {
 func checkReads(t *testing.T, schemaType, template string, cases ...[3]string) {
 	for _, c := range cases {
 		err := mustParse(t, schemaType, fmt.Sprintf(template, c[1])).reads(mustParse(t, schemaType, fmt.Sprintf(template, c[0])))
-		if (err == nil) != (c[2] == "") || err != nil && !strings.Contains(err.Error(), c[2]) {
+		if (err == nil) != (c[2] == "") || (err != nil && !strings.Contains(err.Error(), c[2])) {
 			t.Errorf("writer %s, reader %s: got %v, want %q", c[0], c[1], err, c[2])
 		}
 	}

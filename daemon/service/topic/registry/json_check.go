@@ -136,7 +136,7 @@ func (c *jsonCheck) acceptsType(r, w subschema, t string) error {
 	if err := cmp.Or(c.checkValues(r, w), checkBounds(r, w, class), c.checkOpaque(r, w, slices.Concat(jsonOpaque[""], jsonOpaque[class]))); err != nil {
 		return err
 	}
-	if t != "object" && t != "array" || !r.hasAny("properties", "additionalProperties", "required", "items") && !r.hasAny(jsonEntangled...) {
+	if (t != "object" && t != "array") || (!r.hasAny("properties", "additionalProperties", "required", "items") && !r.hasAny(jsonEntangled...)) {
 		return nil
 	}
 	if _, isTuple := r.keywords()["items"].([]any); isTuple || r.hasAny(jsonEntangled...) || w.hasAny(jsonEntangled...) {
@@ -196,7 +196,7 @@ func checkBounds(r, w subschema, class string) error {
 			continue
 		}
 		order, ok := compareNumbers(limit, written)
-		if !ok || order != 0 && (order > 0) == strings.Contains(strings.ToLower(keyword), "min") {
+		if !ok || (order != 0 && (order > 0) == strings.Contains(strings.ToLower(keyword), "min")) {
 			return fmt.Errorf("%s has %s %v, which the data may violate", r.path, keyword, limit)
 		}
 	}

@@ -125,7 +125,7 @@ func (s subschema) target() (subschema, error) {
 	for _, name := range strings.Split(pointer, "/")[1:] {
 		target = target.child(pointerEscapes.Replace(name))
 	}
-	if err != nil || target.tree == nil || pointer != "" && pointer[0] != '/' {
+	if err != nil || target.tree == nil || (pointer != "" && pointer[0] != '/') {
 		return target, fmt.Errorf("%s: $ref %q cannot be resolved", s.path, ref)
 	}
 	return target, nil

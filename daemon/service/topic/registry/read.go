@@ -63,7 +63,7 @@ func (c *call) bodyOf(subject string, v subjects.Version) (schemaBody, error) {
 func (c *call) listed(s subjects.Subject) []subjects.Version {
 	deletedOnly := c.flag("deletedOnly") || c.flag("deleted_only")
 	withDeleted := deletedOnly || c.flag("deleted")
-	return slices.DeleteFunc(slices.Clone(s.Versions), func(v subjects.Version) bool { return v.Deleted && !withDeleted || !v.Deleted && deletedOnly })
+	return slices.DeleteFunc(slices.Clone(s.Versions), func(v subjects.Version) bool { return (v.Deleted && !withDeleted) || (!v.Deleted && deletedOnly) })
 }
 
 func noSubject(name string) error {

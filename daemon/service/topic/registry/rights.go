@@ -38,7 +38,7 @@ func (c *call) mayRead(subject string) bool {
 
 func (c *call) mayReadTopic(subject string) bool {
 	topic, ok := topicOf(subject)
-	return ok && (c.view.AccessTo(c.who, topic).IsVisible() || !c.view.HasName(topic) && c.view.CheckCreates(c.who, topic) == nil)
+	return ok && (c.view.AccessTo(c.who, topic).IsVisible() || (!c.view.HasName(topic) && c.view.CheckCreates(c.who, topic) == nil))
 }
 
 // mayReadOther reports whether the caller has a built-in role, or needs the subject for a reference from a topic's schema.

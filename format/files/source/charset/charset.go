@@ -64,7 +64,7 @@ func codePage(plain string) *charmap.Charmap {
 			continue
 		}
 		name := squeeze(page.String())
-		if name == plain || isPage && (name == "windows"+number || name == "ibmcodepage"+number) {
+		if name == plain || (isPage && (name == "windows"+number || name == "ibmcodepage"+number)) {
 			return page
 		}
 	}

@@ -106,7 +106,7 @@ func (o Options) characters() (d Dialect, err error) {
 		to    *byte
 	}{{"delimiter", o.Delimiter, &d.Delimiter}, {"quote", o.Quote, &d.Quote}, {"escape", o.Escape, &d.Escape}, {"comment", o.Comment, &d.Comment}} {
 		switch r := c.asked; {
-		case r == 0 || r == None && c.to != &d.Delimiter:
+		case r == 0 || (r == None && c.to != &d.Delimiter):
 		case r < 0 || r > 126 || r == '\n' || r == '\r':
 			return d, fault.Errorf(fault.InvalidArgument, "%s %q: expected one ASCII character that is not a line end", c.name, r)
 		default:
@@ -116,7 +116,7 @@ func (o Options) characters() (d Dialect, err error) {
 	if d.Delimiter != 0 && d.Delimiter == d.Quote {
 		return d, fault.Errorf(fault.InvalidArgument, "delimiter and quote are both %q", d.Quote)
 	}
-	if d.Escape == d.Quote || d.Quote == 0 && d.Escape == '"' {
+	if d.Escape == d.Quote || (d.Quote == 0 && d.Escape == '"') {
 		d.Escape = 0 // doubled quotes are always read
 	}
 	return d, nil

@@ -35,7 +35,7 @@ func FuzzFind(f *testing.F) {
 		}
 		wantAllRows(t, text, whole, table)
 		again, err := Find(text, whole, table.asked())
-		if err != nil || table.First != nil && (again.Delimiter != table.Delimiter && table.Delimiter != 0 || again.Quote != table.Quote || again.Escape != table.Escape || again.Start != table.Start) {
+		if err != nil || (table.First != nil && ((again.Delimiter != table.Delimiter && table.Delimiter != 0) || again.Quote != table.Quote || again.Escape != table.Escape || again.Start != table.Start)) {
 			t.Fatalf("%q: got %+v, %v; want %+v", text, again, err, table)
 		}
 	})
@@ -53,7 +53,7 @@ func wantAllRows(t *testing.T, text []byte, whole bool, table *Table) {
 		if !ok {
 			break
 		}
-		if row.At < end || table.Comment == 0 && row.At != end {
+		if row.At < end || (table.Comment == 0 && row.At != end) {
 			t.Fatalf("%q: a row begins at %d; want %d", rest, row.At, end)
 		}
 		end = s.at

@@ -50,12 +50,12 @@ func (s *Splitter) copyPlain(text []byte, quoted bool) int {
 
 // isSpecial reports whether c is a newline, the quote or the delimiter, which must be escaped to be literal.
 func (s *Splitter) isSpecial(c byte) bool {
-	return c == '\n' || s.Quote != 0 && c == s.Quote || s.Delimiter != 0 && c == s.Delimiter
+	return c == '\n' || (s.Quote != 0 && c == s.Quote) || (s.Delimiter != 0 && c == s.Delimiter)
 }
 
 // seeLone counts an unnecessary escape character before text[at]. The null marker \N does not count.
 func (s *Splitter) seeLone(text []byte, at int) {
-	if at == len(text) || at == 1 && string(text[at:]) == "N" {
+	if at == len(text) || (at == 1 && string(text[at:]) == "N") {
 		return
 	}
 	if s.Lone == 0 {

@@ -100,13 +100,13 @@ func newSniffer(o Options, asked Dialect, sample []byte, whole bool) *sniffer {
 func (n *sniffer) takeEscape(c *cut, sample []byte, whole bool) {
 	shown := bytes.Contains(sample, []byte{'\\', c.Quote})
 	part := n.opts.Parts && bytes.IndexByte(sample, '\\') >= 0
-	if c.Escape != 0 || c.Quote == 0 || n.opts.Escape != 0 || !shown && !part {
+	if c.Escape != 0 || c.Quote == 0 || n.opts.Escape != 0 || (!shown && !part) {
 		return
 	}
 	escaped := c.Dialect
 	escaped.Escape = '\\'
 	more := oddRows(sample, whole, escaped) - oddRows(sample, whole, c.Dialect)
-	if shown && more < 0 || part && more <= 0 && n.cut(escaped).fit >= c.fit {
+	if (shown && more < 0) || (part && more <= 0 && n.cut(escaped).fit >= c.fit) {
 		c.Escape = '\\'
 	}
 }
@@ -153,7 +153,7 @@ func (n *sniffer) withCR(best *cut) (other *sniffer, table *cut) {
 			panic("BUG: reading from memory failed: " + err.Error())
 		}
 		s := &sniffer{opts: n.opts, asked: n.asked, text: text, whole: n.whole}
-		if c := s.best(); c.Quote == d.Quote && c.Escape == d.Escape && (anyway || c.width > 1 && c.fit > best.fit) {
+		if c := s.best(); c.Quote == d.Quote && c.Escape == d.Escape && (anyway || (c.width > 1 && c.fit > best.fit)) {
 			other = s
 			table = c
 			best = c

@@ -63,7 +63,7 @@ func (n *sniffer) evaluate(rows []Row, width int) verdict {
 	var name, value string
 	for i, f := range first[:min(len(first), width)] {
 		switch l := n.opts.Look(f.Text); {
-		case l == Nothing || l == Word && below[i] <= Word:
+		case l == Nothing || (l == Word && below[i] <= Word):
 		case below[i] > Word && (l == Word || l == Time) && !alike(l, below[i]) && !recurs(rows[1:], i, f.Text):
 			names++
 			name = fmt.Sprintf("%s is above a column of %ss", quoted(f.Text), lookNames[below[i]])
@@ -130,7 +130,7 @@ func (n *sniffer) areYears(rows []Row, width int) bool {
 			continue
 		}
 		year, ok := parseYear(f.Text)
-		if !ok || last != 0 && year != last+1 && year != last-1 || len(rows) < 2 {
+		if !ok || (last != 0 && year != last+1 && year != last-1) || len(rows) < 2 {
 			return false
 		}
 		last = year

@@ -42,7 +42,7 @@ type cut struct {
 // has reports whether the row fits a table with width columns.
 func (r *Row) has(width int) bool {
 	n := len(r.Fields)
-	return r.Broken == "" && (n == width || n == width+1 && endsOpen(r.Fields))
+	return r.Broken == "" && (n == width || (n == width+1 && endsOpen(r.Fields)))
 }
 
 // best tries all candidate dialects, and returns the split of the sample with the highest score.
@@ -56,7 +56,7 @@ func (n *sniffer) best() *cut {
 			continue
 		}
 		c := n.quoting(delim)
-		if c.width > 1 && (best == nil || c.score > best.score || c.score == best.score && c.width > best.width) {
+		if c.width > 1 && (best == nil || c.score > best.score || (c.score == best.score && c.width > best.width)) {
 			best = c
 		}
 	}
@@ -64,7 +64,7 @@ func (n *sniffer) best() *cut {
 		return best
 	}
 	one := n.quoting(0)
-	if best == nil || best.score < goodScore && one.score > best.score || one.score == 1 && one.stray == 0 {
+	if best == nil || (best.score < goodScore && one.score > best.score) || (one.score == 1 && one.stray == 0) {
 		return one
 	}
 	return best
@@ -111,7 +111,7 @@ func (n *sniffer) quotesAllWords(c *cut) bool {
 
 // opens reports whether some field begins with a quote.
 func (n *sniffer) opens(quote, delim byte) bool {
-	return n.text[0] == quote || bytes.Contains(n.text, []byte{'\n', quote}) || delim != 0 && bytes.Contains(n.text, []byte{delim, quote})
+	return n.text[0] == quote || bytes.Contains(n.text, []byte{'\n', quote}) || (delim != 0 && bytes.Contains(n.text, []byte{delim, quote}))
 }
 
 // escaping tries backslash as the escape, if none is configured and a backslash precedes a quote, delimiter or line end. It is
@@ -119,13 +119,13 @@ func (n *sniffer) opens(quote, delim byte) bool {
 func (n *sniffer) escaping(d Dialect) *cut {
 	best := n.cut(d)
 	before := func(c byte) bool { return c != 0 && bytes.Contains(n.text, []byte{'\\', c}) }
-	if n.opts.Escape != 0 || !before(d.Quote) && !before(d.Delimiter) && !before('\n') {
+	if n.opts.Escape != 0 || (!before(d.Quote) && !before(d.Delimiter) && !before('\n')) {
 		return best
 	}
 	d.Escape = '\\'
 	c := n.cut(d)
 	odd := best.broken + best.stray
-	if c.broken+c.stray < odd && c.score >= best.score || c.broken+c.stray <= odd && c.fit > best.fit {
+	if (c.broken+c.stray < odd && c.score >= best.score) || (c.broken+c.stray <= odd && c.fit > best.fit) {
 		return c
 	}
 	return best
@@ -170,7 +170,7 @@ func (n *sniffer) findTable(c *cut) {
 			first[w] = i + 1
 		}
 	}
-	if c.Delimiter == 0 || len(first) == 1 && first[1] > 0 {
+	if c.Delimiter == 0 || (len(first) == 1 && first[1] > 0) {
 		if len(c.rows) > 0 {
 			n.measure(c, 1, 0)
 		}
@@ -219,7 +219,7 @@ func (n *sniffer) measure(c *cut, width, from int) {
 		}
 	}
 	score := good / max(1, float64(rows)+float64(above)/10)
-	if score > c.score || score == c.score && width > c.width {
+	if score > c.score || (score == c.score && width > c.width) {
 		c.width = width
 		c.from = from
 		c.fit = fit + from

@@ -232,7 +232,7 @@ func (s *Splitter) behindQuote(data []byte, end int) (int, error) {
 	}
 	rest := data[p:]
 	switch {
-	case len(rest) == 0 && s.atEnd, len(rest) > 0 && (rest[0] == s.Delimiter && s.Delimiter != 0 || rest[0] == '\n'):
+	case len(rest) == 0 && s.atEnd, len(rest) > 0 && ((rest[0] == s.Delimiter && s.Delimiter != 0) || rest[0] == '\n'):
 		return p, nil
 	case len(rest) == 0, len(rest) == 1 && rest[0] == '\r' && !s.atEnd:
 		return 0, ErrMore
@@ -316,7 +316,7 @@ func (s *Splitter) closingQuote(data []byte) (end int, escaped bool, err error) 
 		if i < 0 && s.atEnd {
 			return 0, false, Broken{s.neverCloses()}
 		}
-		if i < 0 || p+i+1 == len(data) && !s.atEnd {
+		if i < 0 || (p+i+1 == len(data) && !s.atEnd) {
 			return 0, false, ErrMore
 		}
 		p += i

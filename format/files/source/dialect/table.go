@@ -245,14 +245,14 @@ func (n *sniffer) takeShortRows(c *cut) {
 		}
 		return
 	}
-	if width < c.width || width == c.width+1 && endsOpen(rows[0].Fields) || c.stray > 0 {
+	if width < c.width || (width == c.width+1 && endsOpen(rows[0].Fields)) || c.stray > 0 {
 		return
 	}
 	short := 0
 	for i := range rows {
 		r := &rows[i]
 		switch {
-		case r.Broken != "" || len(r.Fields) > width && !r.has(width):
+		case r.Broken != "" || (len(r.Fields) > width && !r.has(width)):
 			return
 		case !r.has(width):
 			short++
