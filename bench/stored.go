@@ -72,7 +72,8 @@ func bytesCompact(data string) func(context.Context, *bench, work) (*result.Work
 			return nil, err
 		}
 		parquet := filepath.Join(dir, "rows.parquet")
-		if _, err := durableCopy(fmt.Sprintf("COPY (%s) TO '%s' (FORMAT parquet, COMPRESSION snappy)", set.duckSource(p.files), parquet), parquet, b.threads); err != nil {
+		_, err = durableCopy(fmt.Sprintf("COPY (%s) TO '%s' (FORMAT parquet, COMPRESSION snappy)", set.duckSource(p.files), parquet), parquet, b.threads)
+		if err != nil {
 			return nil, err
 		}
 		ours, err := bytesBelow(engine.Tarn.Files(engine.Place{Lake: lake})[0])

@@ -82,7 +82,8 @@ func TestSchema(t *testing.T) {
 	if err != nil || s.NumFields() != 2 || s.Field(1).Name != "n" || s.Field(1).Type.ID() != arrow.INT64 {
 		t.Errorf("got %v, %v; want the columns id and n", s, err)
 	}
-	if _, err := c.Schema(t.Context(), wire.Statement{SQL: "SELECT id FROM nowhere"}); !fault.IsCode(err, fault.TableNotFound) {
+	_, err = c.Schema(t.Context(), wire.Statement{SQL: "SELECT id FROM nowhere"})
+	if !fault.IsCode(err, fault.TableNotFound) {
 		t.Errorf("of an unknown table: got %v", err)
 	}
 }
@@ -114,7 +115,8 @@ func TestResultKeepsItsVersion(t *testing.T) {
 		append5(5)
 		first := idsOf(t, r)
 		again := idsOf(t, r)
-		if want := int(info.Rows); (strings.HasSuffix(sql, "0") && len(first) != 0) || (!strings.HasSuffix(sql, "0") && len(first) != want) || !slices.Equal(first, again) {
+		want := int(info.Rows)
+		if (strings.HasSuffix(sql, "0") && len(first) != 0) || (!strings.HasSuffix(sql, "0") && len(first) != want) || !slices.Equal(first, again) {
 			t.Errorf("%s: %v, then %v; the version has %d rows", sql, first, again, want)
 		}
 	}

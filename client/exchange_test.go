@@ -80,7 +80,8 @@ func TestCallIsReused(t *testing.T) {
 	const lookups = 300
 	for id := range lookups {
 		ctx, cancel := context.WithCancel(t.Context())
-		if got := answer(ctx, c, "SELECT id FROM log WHERE id = $1", id); !strings.HasSuffix(got, fmt.Sprintf(" 1 [%d]", id)) {
+		got := answer(ctx, c, "SELECT id FROM log WHERE id = $1", id)
+		if !strings.HasSuffix(got, fmt.Sprintf(" 1 [%d]", id)) {
 			t.Fatalf("id %d: %s", id, got)
 		}
 		cancel()

@@ -136,7 +136,8 @@ func TestLateAttempt(t *testing.T) {
 	}
 
 	for _, text := range []string{"INSERT INTO log VALUES (1)", "CREATE OR REPLACE TABLE log AS SELECT id FROM log", "DROP TABLE log", "ALTER TABLE log ADD a INT, ADD b INT"} {
-		if _, err := c.Execute(t.Context(), wire.Statement{SQL: text, ID: id}); !fault.IsCode(err, fault.Conflict) || hasChanged(t, c) {
+		_, err := c.Execute(t.Context(), wire.Statement{SQL: text, ID: id})
+		if !fault.IsCode(err, fault.Conflict) || hasChanged(t, c) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

@@ -26,7 +26,8 @@ func TestRekey(t *testing.T) {
 		old := c.Nodes[0].Engine.Catalog.View().Trust().GossipKeys[0]
 		c.Stop(2)
 		c.Until("it to be down", func() bool { return !allUp(c.Nodes[0]) })
-		if err := client.Do(t.Context(), c.Dial(0), wire.ActionRekey, wire.None{}); !fault.IsCode(err, fault.Unavailable) {
+		err := client.Do(t.Context(), c.Dial(0), wire.ActionRekey, wire.None{})
+		if !fault.IsCode(err, fault.Unavailable) {
 			t.Errorf("with a node away: got %v", err)
 		}
 		c.Start(2)
@@ -79,7 +80,8 @@ func TestRotateAuthority(t *testing.T) {
 		before := c.Running().Engine.Catalog.View().Trust()
 		at := c.Leader()
 		finish := wire.RotateAuthority{Finish: true}
-		if _, err := client.Call(t.Context(), c.Dial(at), wire.ActionRotate, finish); !fault.IsCode(err, fault.Conflict) {
+		_, err := client.Call(t.Context(), c.Dial(at), wire.ActionRotate, finish)
+		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("finished before it was begun: got %v; want CONFLICT", err)
 		}
 
@@ -87,7 +89,8 @@ func TestRotateAuthority(t *testing.T) {
 		if err != nil || len(r.Outdated) != 1 || r.Outdated[0] != "admin" {
 			t.Fatalf("got %+v, %v; want that the admin needs a new certificate", r, err)
 		}
-		if _, err := client.Call(t.Context(), c.Dial(at), wire.ActionRotate, finish); !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "admin") {
+		_, err = client.Call(t.Context(), c.Dial(at), wire.ActionRotate, finish)
+		if !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "admin") {
 			t.Errorf("with an old client: got %v; want CONFLICT and its name", err)
 		}
 		old := newAdmin(c, "root")
@@ -96,7 +99,8 @@ func TestRotateAuthority(t *testing.T) {
 		for _, n := range c.Nodes {
 			c.Until("the new authority on all nodes", func() bool { return n.SavedKeysIndex() >= index })
 		}
-		if err := c.Nodes[at].Engine.Must(t.Context(), catalog.Command{Change: &catalog.RotateAuthority{To: auth.RotateNodes}}); err != nil {
+		err = c.Nodes[at].Engine.Must(t.Context(), catalog.Command{Change: &catalog.RotateAuthority{To: auth.RotateNodes}})
+		if err != nil {
 			t.Fatal(err)
 		}
 		c.Stop(at)

@@ -44,14 +44,17 @@ func TestDiskReplaced(t *testing.T) {
 			t.Errorf("removing a disk in use: %v; want CONFLICT with what is left", err)
 		}
 		fresh := filepath.Join(t.TempDir(), "fresh")
-		if err := client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh}); !fault.IsCode(err, fault.InvalidArgument) {
+		err = client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh})
+		if !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("by a directory that is not there: %v; want INVALID_ARGUMENT", err)
 		}
 		fresh = t.TempDir()
-		if err := client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh}); err != nil {
+		err = client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh})
+		if err != nil {
 			t.Fatal(err)
 		}
-		if err := client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh}); err != nil { // again: no harm
+		err = client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh})
+		if err != nil { // again: no harm
 			t.Fatal(err)
 		}
 		appendRows(r, 100, 200)
@@ -66,7 +69,8 @@ func TestDiskReplaced(t *testing.T) {
 			}
 		}
 		checkRows(r, 200)
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove}); err != nil {
+		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove})
+		if err != nil {
 			t.Error(err)
 		}
 		r.Until("the node has let it go", func(*catalog.State) bool {
@@ -75,7 +79,8 @@ func TestDiskReplaced(t *testing.T) {
 		r.Stop()
 		r.Config.Disks = slices.Delete(r.Config.Disks, 1, 2)
 		r.Start()
-		if list, err := client.Call(t.Context(), r.Client, wire.ActionDisks, wire.None{}); err != nil || len(list.Disks) != 3 {
+		list, err := client.Call(t.Context(), r.Client, wire.ActionDisks, wire.None{})
+		if err != nil || len(list.Disks) != 3 {
 			t.Errorf("after a restart there are %d disks, %v; want 3 without the old one", len(list.Disks), err)
 		}
 		if got := r.Disk(fresh); got.ID != by.ID || got.State != "up" {
@@ -93,11 +98,13 @@ func TestDiskReplacedInPlace(t *testing.T) {
 		makeTable(t, r.Client)
 		appendRows(r, 0, 100)
 		spare := r.Disk(r.Config.Disks[3].Path)
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: spare.ID, Change: wire.DiskDrain}); err != nil {
+		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: spare.ID, Change: wire.DiskDrain})
+		if err != nil {
 			t.Fatal(err)
 		}
 		r.Until("an empty disk", func(view *catalog.State) bool { return slotsOn(view, spare.ID) == 0 })
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: spare.ID, Change: wire.DiskRemove}); err != nil {
+		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: spare.ID, Change: wire.DiskRemove})
+		if err != nil {
 			t.Fatal(err)
 		}
 		r.Until("the node has let it go", func(*catalog.State) bool {
@@ -123,14 +130,16 @@ func TestDiskReplacedInPlace(t *testing.T) {
 			if hint := fault.FromError(err).Hint; err == nil || !strings.Contains(hint, "tarn disk replace "+old.ID) {
 				t.Errorf("adding it: %v, %s; want the command that replaces the old disk", err, hint)
 			}
-			if err := client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: path}); err != nil {
+			err = client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: path})
+			if err != nil {
 				t.Fatal(err)
 			}
 			r.Until("nothing on the old disk", func(view *catalog.State) bool { return slotsOn(view, old.ID) == 0 && testnode.IsRepaired(view) })
 			if now := r.Disk(path); now.ID == old.ID || now.State != "up" || shardsIn(t, path) != 10 {
 				t.Errorf("the new disk is %+v with %d shards; want another one, up, with 10", now, shardsIn(t, path))
 			}
-			if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove}); err != nil {
+			err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove})
+			if err != nil {
 				t.Error(err)
 			}
 			checkRows(r, 100)
@@ -163,19 +172,23 @@ func TestDiskAdded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if again, err := client.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: fresh}); err != nil || again.ID != id.ID {
+		again, err := client.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: fresh})
+		if err != nil || again.ID != id.ID {
 			t.Errorf("again: disk %s, %v; want %s", again.ID, err, id.ID)
 		}
 		r.Until("places on the new disk", func(view *catalog.State) bool { return slotsOn(view, id.ID) > 0 && testnode.IsRepaired(view) })
 		appendRows(r, 100, 200)
 		checkRows(r, 200)
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: id.ID, Change: wire.DiskEvict}); err != nil {
+		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: id.ID, Change: wire.DiskEvict})
+		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: fresh}); !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "disk use") {
+		_, err = client.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: fresh})
+		if !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "disk use") {
 			t.Errorf("an evicted disk: %v; want CONFLICT and how to take it back", err)
 		}
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: id.ID, Change: wire.DiskUse}); err != nil {
+		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: id.ID, Change: wire.DiskUse})
+		if err != nil {
 			t.Fatal(err)
 		}
 		r.Stop()
@@ -198,10 +211,12 @@ func TestTierOfAKnownDisk(t *testing.T) {
 	r.Start()
 	cold := r.Disk(r.Config.Disks[1].Path)
 	_, err := client.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: cold.Path, Tier: "warm"})
-	if hint := fault.FromError(err).Hint; !fault.IsCode(err, fault.Conflict) || !strings.Contains(hint, "tarn disk set "+cold.ID+" tier=warm") {
+	hint := fault.FromError(err).Hint
+	if !fault.IsCode(err, fault.Conflict) || !strings.Contains(hint, "tarn disk set "+cold.ID+" tier=warm") {
 		t.Errorf("adding it: got %v, %s; want CONFLICT and the command", err, hint)
 	}
-	if id, err := client.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: cold.Path}); err != nil || id.ID != cold.ID {
+	id, err := client.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: cold.Path})
+	if err != nil || id.ID != cold.ID {
 		t.Errorf("adding it without a tier: %s, %v; want %s", id.ID, err, cold.ID)
 	}
 
@@ -237,7 +252,8 @@ func TestForeignDisksAreRejected(t *testing.T) {
 			if !fault.IsCode(err, fault.Conflict) {
 				t.Errorf("adding %s: %v; want CONFLICT", path, err)
 			}
-			if err := client.Do(t.Context(), to, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: mine.ID(), By: path}); !fault.IsCode(err, fault.Conflict) {
+			err = client.Do(t.Context(), to, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: mine.ID(), By: path})
+			if !fault.IsCode(err, fault.Conflict) {
 				t.Errorf("replacing a disk by %s: %v; want CONFLICT", path, err)
 			}
 			c.Stop(1)
@@ -271,11 +287,13 @@ func TestNodeReplaced(t *testing.T) {
 		c.Stop(gone)
 		c.Leader()
 		cl := c.Dial(at)
-		if err := client.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: id}); !fault.IsCode(err, fault.Conflict) || !strings.Contains(fmt.Sprint(err), "placement groups") {
+		err := client.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: id})
+		if !fault.IsCode(err, fault.Conflict) || !strings.Contains(fmt.Sprint(err), "placement groups") {
 			t.Errorf("removing a node in use: %v; want CONFLICT with what is left", err)
 		}
 		c.Join(3)
-		if err := client.Do(t.Context(), cl, wire.ActionReplaceNode, wire.ReplaceNode{Node: id, By: "node3"}); err != nil {
+		err = client.Do(t.Context(), cl, wire.ActionReplaceNode, wire.ReplaceNode{Node: id, By: "node3"})
+		if err != nil {
 			t.Fatal(err)
 		}
 		c.Until("nothing on the node that is gone", func() bool {
@@ -306,14 +324,17 @@ func TestEvictCostsRows(t *testing.T) {
 		r.Until("both copies", testnode.IsRepaired)
 		a := r.Disk(r.Config.Disks[0].Path)
 		b := r.Disk(r.Config.Disks[1].Path)
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: a.ID, Change: wire.DiskEvict}); err != nil {
+		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: a.ID, Change: wire.DiskEvict})
+		if err != nil {
 			t.Fatal(err)
 		}
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: b.ID, Change: wire.DiskEvict}); !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "5 stripes would lose") {
+		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: b.ID, Change: wire.DiskEvict})
+		if !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "5 stripes would lose") {
 			t.Errorf("losing the last copies: %v; want CONFLICT", err)
 		}
 		checkRows(r, 50)
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: b.ID, Change: wire.DiskEvict, Force: true}); err != nil {
+		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: b.ID, Change: wire.DiskEvict, Force: true})
+		if err != nil {
 			t.Fatal(err)
 		}
 		if got := redundancyOf(r); !strings.HasPrefix(got, "ROWS CANNOT BE READ") {

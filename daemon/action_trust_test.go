@@ -41,10 +41,12 @@ func TestAuditLog(t *testing.T) {
 	if err := etl.DropTable(t.Context(), "t"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := client.Call(t.Context(), etl, wire.ActionAudit, wire.ReadAudit{Newest: true}); !fault.IsCode(err, fault.PermissionDenied) {
+	_, err = client.Call(t.Context(), etl, wire.ActionAudit, wire.ReadAudit{Newest: true})
+	if !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("the log for a writer: got %v; want PERMISSION_DENIED", err)
 	}
-	if dropped, err := etl.DroppedTables(t.Context()); err != nil || len(dropped) != 1 || dropped[0].By != "etl" || dropped[0].Rows != 10 {
+	dropped, err := etl.DroppedTables(t.Context())
+	if err != nil || len(dropped) != 1 || dropped[0].By != "etl" || dropped[0].Rows != 10 {
 		t.Errorf("dropped tables: got %+v, %v", dropped, err)
 	}
 	if _, err := admin.UndropTable(t.Context(), wire.UndropTable{Name: "t"}); err != nil {
@@ -104,7 +106,8 @@ func TestRotationReplacesOrNamesEachSecret(t *testing.T) {
 		forged := kit.Must(thief.AccessKey(time.Now(), auth.Principal{Role: auth.Admin}, name))
 		issued := kit.Must(client.Call(ctx, own, wire.ActionAccessKey, wire.GetAccessKey{Token: name}))
 		for key, valid := range map[wire.AccessKey]bool{forged: false, issued: true} {
-			if user := kit.Must(own.Identify(ctx, wire.Claim{KeyID: key.ID, Secret: key.Secret})); valid != (user.Refusal == "") || forged == issued {
+			user := kit.Must(own.Identify(ctx, wire.Claim{KeyID: key.ID, Secret: key.Secret}))
+			if valid != (user.Refusal == "") || forged == issued {
 				t.Errorf("token %s: %+v; want valid: %v", name, user, valid)
 			}
 		}

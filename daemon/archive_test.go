@@ -45,13 +45,15 @@ func TestArchive(t *testing.T) {
 		places := map[string]string{}
 		for _, name := range []string{"tape", "shelf"} {
 			places[name] = filepath.Join(t.TempDir(), name)
-			if _, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: name, Place: places[name]}); !fault.IsCode(err, fault.Unavailable) {
+			_, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: name, Place: places[name]})
+			if !fault.IsCode(err, fault.Unavailable) {
 				t.Errorf("a directory that does not exist: %v", err)
 			}
 			if err := os.Mkdir(places[name], 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: name, Place: places[name], Encrypt: name == "tape"}); err != nil {
+			_, err = client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: name, Place: places[name], Encrypt: name == "tape"})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -110,7 +112,8 @@ func TestArchive(t *testing.T) {
 		if got := answerWith(r, wire.ArchivedSkip, all); got != "[6 615 new]" {
 			t.Errorf("without archived rows: %s", got)
 		}
-		if err := client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); !fault.IsCode(err, fault.Conflict) {
+		err = client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"})
+		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("removing a vault with rows: %v", err)
 		}
 		if got := answerWith(r, wire.ArchivedRestore, all); got != before {
@@ -131,7 +134,8 @@ func TestArchive(t *testing.T) {
 		r.Query("DELETE FROM t WHERE id = 5")
 		f.Passed.Store(int64(3680 * 24 * time.Hour))
 		untilArchived(r, 4)
-		if got := answerWith(r, wire.ArchivedRestore, "SELECT count(*), sum(id) FROM t WHERE id < 100"); got != "[4 7]" {
+		got := answerWith(r, wire.ArchivedRestore, "SELECT count(*), sum(id) FROM t WHERE id < 100")
+		if got != "[4 7]" {
 			t.Errorf("after a row was deleted between two archives: %s; want 4 rows", got)
 		}
 
@@ -148,7 +152,8 @@ func TestArchive(t *testing.T) {
 func checkBurntBuilding(r *testnode.Node, places map[string]string, query, want string) {
 	r.T.Helper()
 	backups := r.T.TempDir()
-	if _, err := client.Call(r.T.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: backups, New: true}); err != nil {
+	_, err := client.Call(r.T.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: backups, New: true})
+	if err != nil {
 		r.T.Fatal(err)
 	}
 	other := testnode.StartWithDisks(r.T, 1)
@@ -162,11 +167,13 @@ func checkBurntBuilding(r *testnode.Node, places map[string]string, query, want 
 		"an encrypted vault without its key": {Name: "x", Place: places["tape"]},
 		"a key for a plain vault":            {Name: "x", Place: places["shelf"], Encrypt: true},
 	} {
-		if _, err := client.Call(r.T.Context(), testnode.StartWithDisks(r.T, 1).Client, wire.ActionAddVault, add); !fault.IsCode(err, fault.InvalidArgument) {
+		_, err := client.Call(r.T.Context(), testnode.StartWithDisks(r.T, 1).Client, wire.ActionAddVault, add)
+		if !fault.IsCode(err, fault.InvalidArgument) {
 			r.T.Errorf("%s: %v; want INVALID_ARGUMENT", name, err)
 		}
 	}
-	if _, err := client.Call(r.T.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "second", Place: places["shelf"] + "/"}); !fault.IsCode(err, fault.Conflict) {
+	_, err = client.Call(r.T.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "second", Place: places["shelf"] + "/"})
+	if !fault.IsCode(err, fault.Conflict) {
 		r.T.Errorf("one place with two names: %v; want CONFLICT", err)
 	}
 }
@@ -250,7 +257,8 @@ func TestBucketVault(t *testing.T) {
 	if err != nil || added.Key == "" {
 		t.Fatalf("%+v, %v; want a key", added, err)
 	}
-	if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "cloud"}); err != nil {
+	_, err = client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "cloud"})
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -262,10 +270,12 @@ func TestBucketVault(t *testing.T) {
 	}
 
 	site := testnode.StartWithDisks(t, 1)
-	if _, err := client.Call(t.Context(), site.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place}); err == nil || !strings.Contains(err.Error(), "encrypted") {
+	_, err = client.Call(t.Context(), site.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place})
+	if err == nil || !strings.Contains(err.Error(), "encrypted") {
 		t.Errorf("without the key: %v", err)
 	}
-	if old, err := client.Call(t.Context(), site.Client, wire.ActionAddVault, wire.AddVault{Name: "old", Place: place, Key: added.Key}); err != nil || !old.Foreign {
+	old, err := client.Call(t.Context(), site.Client, wire.ActionAddVault, wire.AddVault{Name: "old", Place: place, Key: added.Key})
+	if err != nil || !old.Foreign {
 		t.Errorf("the vault of another cluster: %+v, %v; want one to read", old, err)
 	}
 	if _, err := site.Restore(wire.RestoreBackup{Vault: "old"}); err != nil {
@@ -274,7 +284,8 @@ func TestBucketVault(t *testing.T) {
 	if got := firstRow(site, all); got != before {
 		t.Errorf("after the building burnt down: %s; want %s", got, before)
 	}
-	if _, err := client.Call(t.Context(), site.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "old"}); !fault.IsCode(err, fault.Conflict) {
+	_, err = client.Call(t.Context(), site.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "old"})
+	if !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a backup to the vault of another cluster: %v; want CONFLICT", err)
 	}
 }
@@ -310,7 +321,8 @@ func TestHeldArchivedVersion(t *testing.T) {
 		f := &testnode.FakeClock{}
 		r := newArchivingNode(t, f, "hot for 1 year, then vault tape; delete after 20 years")
 		held := int64(r.Table().Version)
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t", Version: held}); err != nil {
+		_, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t", Version: held})
+		if err != nil {
 			t.Fatal(err)
 		}
 		f.Passed.Store(int64(21 * 365 * 24 * time.Hour))
@@ -319,7 +331,8 @@ func TestHeldArchivedVersion(t *testing.T) {
 			t.Fatalf("after 21 years: %s; want no rows", got)
 		}
 		alterOptions(r, wire.TableOptions{StoragePolicy: wire.Auto})
-		if err := client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); !fault.IsCode(err, fault.Held) {
+		err = client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"})
+		if !fault.IsCode(err, fault.Held) {
 			t.Errorf("removing a vault with rows of a held version: %v; want HELD", err)
 		}
 		alterOptions(r, wire.TableOptions{StoragePolicy: "hot for 1 year, then vault tape; delete after 20 years"})
@@ -350,7 +363,8 @@ func TestHeldRowsStayInNamedVaults(t *testing.T) {
 		r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
 		r.AddVault("mine")
 		hold := wire.SetHold{Name: "tax", Table: "t", For: 30 * 24 * time.Hour, Locked: true}
-		if h, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, hold); err != nil || !slices.Equal(h.Vaults, []string{"tape"}) {
+		h, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, hold)
+		if err != nil || !slices.Equal(h.Vaults, []string{"tape"}) {
 			t.Fatalf("%+v, %v; want a hold that names the vault of its archived rows", h, err)
 		}
 		hold.Vaults = []string{"mine"}
@@ -368,7 +382,8 @@ func TestHeldRowsStayInNamedVaults(t *testing.T) {
 		if err != nil || archivedRows(r) != 3 || !slices.ContainsFunc(list.Places, isExplained) {
 			t.Errorf("%+v, %v; want the new row on the disks because of the hold", list.Places, err)
 		}
-		if err := client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); !fault.IsCode(err, fault.Held) {
+		err = client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"})
+		if !fault.IsCode(err, fault.Held) {
 			t.Errorf("removing the vault of held rows: %v; want HELD", err)
 		}
 
@@ -383,10 +398,12 @@ func TestLostVault(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		f := &testnode.FakeClock{}
 		r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
-		if err := client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); err == nil || !strings.Contains(err.Error(), "tarn tier set t") {
+		err := client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"})
+		if err == nil || !strings.Contains(err.Error(), "tarn tier set t") {
 			t.Errorf("removing the vault of a policy: %v; want the command that changes the policy", err)
 		}
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: time.Hour, Wait: true}); err != nil {
+		_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: time.Hour, Wait: true})
+		if err != nil {
 			t.Fatal(err)
 		}
 		list, err := r.Client.Tiers(t.Context(), "t")
@@ -398,7 +415,8 @@ func TestLostVault(t *testing.T) {
 		if err := client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "tape", Place: t.TempDir(), Durable: true}); !fault.IsCode(err, fault.Conflict) {
+		_, err = client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "tape", Place: t.TempDir(), Durable: true})
+		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("another vault with the name of one that old versions need: %v; want CONFLICT", err)
 		}
 		r.AddVault("other")
@@ -420,7 +438,8 @@ func TestVaultsAreNotMistaken(t *testing.T) {
 		if err := os.Symlink(place, link); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "second", Place: link}); !fault.IsCode(err, fault.Conflict) {
+		_, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "second", Place: link})
+		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("a link to a vault as another one: %v; want CONFLICT", err)
 		}
 
@@ -431,10 +450,12 @@ func TestVaultsAreNotMistaken(t *testing.T) {
 		if err := os.CopyFS(place, os.DirFS(r.AddVault("other"))); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "tape"}); !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "right disk") {
+		_, err = client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "tape"})
+		if !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "right disk") {
 			t.Errorf("another disk in the place of a vault: %v; want UNAVAILABLE", err)
 		}
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "tape", Place: moved, Durable: true}); err != nil {
+		_, err = client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "tape", Place: moved, Durable: true})
+		if err != nil {
 			t.Fatal(err)
 		}
 		if got := answerWith(r, wire.ArchivedRestore, "SELECT sum(id) FROM t"); got != "[6]" {
@@ -464,7 +485,8 @@ func TestVaultForgets(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		f := &testnode.FakeClock{}
 		r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: time.Hour, Wait: true}); err != nil {
+		_, err := client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: time.Hour, Wait: true})
+		if err != nil {
 			t.Fatal(err)
 		}
 		view := r.Engine.Catalog.View()
@@ -489,7 +511,8 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 		follow := func(want string) {
 			t.Helper()
 			f.Passed.Add(int64(time.Second))
-			if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: backups, New: true}); err != nil {
+			_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: backups, New: true})
+			if err != nil {
 				t.Fatal(err)
 			}
 			if _, err := site.Follow(backups); err != nil {
@@ -502,7 +525,8 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 		follow("[6]")
 		r.Query("INSERT INTO t VALUES (10, DATE '2020-01-01')")
 		follow("[16]")
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t"}); err != nil {
+		_, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t"})
+		if err != nil {
 			t.Fatal(err)
 		}
 		if _, err := r.Client.SQL(t.Context(), "DELETE FROM t WHERE id = 1"); !fault.IsCode(err, fault.Held) {
@@ -513,7 +537,8 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 			t.Fatal(err)
 		}
 		site.AddVault("own") // because the other one belongs to the first cluster
-		if _, err := client.Call(t.Context(), site.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t", Vaults: []string{"own"}}); err != nil {
+		_, err = client.Call(t.Context(), site.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t", Vaults: []string{"own"}})
+		if err != nil {
 			t.Fatal(err)
 		}
 		alterOptions(site, wire.TableOptions{StoragePolicy: "hot for 1 year, then vault own"})
@@ -536,24 +561,28 @@ func TestArchiveOutlivesPrune(t *testing.T) {
 		r.AddVault("tape")
 		r.Query("CREATE TABLE t (id BIGINT, at DATE)")
 		r.Query(fmt.Sprintf("INSERT INTO t VALUES (1, DATE '%s'), (2, DATE '%[1]s')", r.Clock.Now().UTC().Format(time.DateOnly)))
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "tape"}); err != nil {
+		_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "tape"})
+		if err != nil {
 			t.Fatal(err)
 		}
 		alterOptions(r, wire.TableOptions{StoragePolicy: "hot for 1 year, then vault tape"})
 		f.Passed.Store(int64(10 * 365 * 24 * time.Hour))
 		untilArchived(r, 2)
 		other := t.TempDir()
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: other, New: true}); err != nil {
+		_, err = client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: other, New: true})
+		if err != nil {
 			t.Fatal(err)
 		}
 
 		r.Query("DROP TABLE t")
 		f.Passed.Add(int64(30 * 24 * time.Hour))
 		r.Until("the dropped table to be deleted", func(s *catalog.State) bool { return !s.TableStore.HasPurgeable() })
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "tape"}); err != nil {
+		_, err = client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "tape"})
+		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionPruneBackups, wire.PruneBackups{Vault: "tape", Keep: time.Hour}); err != nil {
+		_, err = client.Call(t.Context(), r.Client, wire.ActionPruneBackups, wire.PruneBackups{Vault: "tape", Keep: time.Hour})
+		if err != nil {
 			t.Fatal(err)
 		}
 		if _, err := r.Restore(wire.RestoreBackup{Vault: other}); err != nil {
@@ -583,13 +612,15 @@ func TestArchivedClones(t *testing.T) {
 
 		r.Query("DELETE FROM t WHERE id = 1")
 		alterOptions(r, wire.TableOptions{StoragePolicy: wire.Auto})
-		if _, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "trial", Options: &wire.TableOptions{StoragePolicy: wire.Auto}}); err != nil {
+		_, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "trial", Options: &wire.TableOptions{StoragePolicy: wire.Auto}})
+		if err != nil {
 			t.Fatal(err)
 		}
 		if err := client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.Client.RollbackTable(t.Context(), "t", expr.At{Version: archived}); !fault.IsCode(err, fault.Archived) {
+		_, err = r.Client.RollbackTable(t.Context(), "t", expr.At{Version: archived})
+		if !fault.IsCode(err, fault.Archived) {
 			t.Errorf("rollback to rows in a vault that was removed: %v; want ARCHIVED", err)
 		}
 	})

@@ -53,7 +53,8 @@ func TestAuditOfChanges(t *testing.T) {
 	testnode.WantAudit(t, admin, "action, object_name", "object_name LIKE 'system.%'", "table rights|system.audit|1;token create|system.x|1")
 	testnode.WantAudit(t, admin, "user_name, action", "action LIKE 'backup%'", "admin|backup create|2;admin|backup prune|1;admin|backup restore|1")
 	testnode.WantAudit(t, admin, "rows_added, rows_deleted", "query LIKE 'INSERT OR REPLACE%' AND action LIKE 'table%'", "1|1|1")
-	if all := kit.Must(testnode.TrySQL(t.Context(), ana, "SELECT * FROM system.audit")); strings.Contains(all, "secret1") || strings.Count(all, "'") > 2 { // only ana's attribute is quoted
+	all := kit.Must(testnode.TrySQL(t.Context(), ana, "SELECT * FROM system.audit"))
+	if strings.Contains(all, "secret1") || strings.Count(all, "'") > 2 { // only ana's attribute is quoted
 		t.Errorf("the audit log has a literal: %s", all)
 	}
 }
@@ -239,7 +240,8 @@ func TestAuditLogSurvivesDisasters(t *testing.T) {
 	third := testnode.StartWithDisks(t, 1)
 	logs := kit.Must(third.Restore(wire.RestoreBackup{Vault: vault})).Audit
 	second := wire.RestoredAuditTable(s.second.ID.Cluster)
-	if own := kit.Must(audit.Verify(third.Client.AuditLog(t.Context(), 0), wire.AuditLink{})); len(logs) != 2 || len(own.Restored) != 2 {
+	own := kit.Must(audit.Verify(third.Client.AuditLog(t.Context(), 0), wire.AuditLink{}))
+	if len(logs) != 2 || len(own.Restored) != 2 {
 		t.Errorf("restored %v, and the verification lists %v; want two audit logs", logs, own.Restored)
 	}
 	testnode.WantSQL(t, third.Client, "SELECT count(*) FROM "+second+" WHERE action = 'backup promote'", "1")
@@ -250,16 +252,19 @@ func TestAuditLogSurvivesDisasters(t *testing.T) {
 		}
 		kit.Must(audit.Verify(r.Client.RestoredAuditLog(t.Context(), first, 0), anchor))
 		testnode.WantSQL(t, r.Client, "SELECT object_name FROM "+first+" WHERE action = 'table create' ORDER BY number", "t;u")
-		if _, err := testnode.TrySQL(t.Context(), r.Client, "DELETE FROM "+first); !fault.IsCode(err, fault.PermissionDenied) {
+		_, err := testnode.TrySQL(t.Context(), r.Client, "DELETE FROM "+first)
+		if !fault.IsCode(err, fault.PermissionDenied) {
 			t.Errorf("a change of a restored audit log: %v", err)
 		}
 	}
 
 	tamper(third, "UPDATE "+first+" SET user_name = 'bob' WHERE number = 2")
-	if _, err := audit.Verify(third.Client.RestoredAuditLog(t.Context(), first, 0), anchor); !fault.IsCode(err, fault.Corrupt) {
+	_, err := audit.Verify(third.Client.RestoredAuditLog(t.Context(), first, 0), anchor)
+	if !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("an edited entry: %v", err)
 	}
-	if through := kit.Must(third.API.ExpireAudit(auth.AsNode(t.Context()), second, time.Now().Add(time.Hour))); through == 0 {
+	through := kit.Must(third.API.ExpireAudit(auth.AsNode(t.Context()), second, time.Now().Add(time.Hour)))
+	if through == 0 {
 		t.Error("a restored audit log never expires")
 	}
 }
@@ -295,7 +300,8 @@ func TestAuditOnFullDisks(t *testing.T) {
 	}
 	kit.Must(c.Nodes[0].Engine.Catalog.Change(t.Context(), catalog.Command{Change: flood}))
 	const other = "SELECT id, email FROM shop.orders"
-	if _, err := testnode.TrySQL(t.Context(), ana, other); !fault.IsCode(err, fault.DiskFull) || !strings.Contains(err.Error(), "audit entry") {
+	_, err := testnode.TrySQL(t.Context(), ana, other)
+	if !fault.IsCode(err, fault.DiskFull) || !strings.Contains(err.Error(), "audit entry") {
 		t.Errorf("a read without an entry: %v", err)
 	}
 	testnode.RunScript(t, ana, "SELECT id FROM shop.orders")

@@ -117,7 +117,8 @@ func TestFollowCommitsOnce(t *testing.T) {
 	step("DROP SCHEMA old", "CREATE SCHEMA new", "ALTER TABLE a ADD COLUMN y BIGINT", "INSERT INTO a VALUES (4, 4)", "DELETE FROM b",
 		"INSERT INTO b VALUES (5)", "DROP TABLE c", "CREATE TABLE v (x BIGINT)")
 
-	if done := step("ALTER TABLE a RENAME TO swap", "ALTER TABLE b RENAME TO a", "ALTER TABLE swap RENAME TO b", "UNDROP TABLE c"); done.Bytes != 0 {
+	done := step("ALTER TABLE a RENAME TO swap", "ALTER TABLE b RENAME TO a", "ALTER TABLE swap RENAME TO b", "UNDROP TABLE c")
+	if done.Bytes != 0 {
 		t.Errorf("renames and an undrop copied %d bytes", done.Bytes)
 	}
 	s.second.Stop()
@@ -138,12 +139,14 @@ func TestInterruptedStep(t *testing.T) {
 	if _, err := s.second.Follow(s.vault); !fault.IsCode(err, fault.Corrupt) || contentsOf(s.second) != want {
 		t.Errorf("%v, with\n%s\nwant CORRUPT, with\n%s", err, contentsOf(s.second), want)
 	}
-	if done, err := client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{}); err != nil || done.Problem == "" || contentsOf(s.second) != want {
+	done, err := client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{})
+	if err != nil || done.Problem == "" || contentsOf(s.second) != want {
 		t.Errorf("promotion: %+v, %v, with\n%s\nwant a problem, with\n%s", done, err, contentsOf(s.second), want)
 	}
 
 	s.second.Queries("DROP TABLE a", "DROP TABLE b")
-	if _, err := s.second.Restore(wire.RestoreBackup{Vault: s.vault}); !fault.IsCode(err, fault.Corrupt) || contentsOf(s.second) != "[]\n" {
+	_, err = s.second.Restore(wire.RestoreBackup{Vault: s.vault})
+	if !fault.IsCode(err, fault.Corrupt) || contentsOf(s.second) != "[]\n" {
 		t.Errorf("restore: %v, with\n%s\nwant CORRUPT and nothing", err, contentsOf(s.second))
 	}
 	if done, err := s.second.Restore(wire.RestoreBackup{Vault: s.vault, Exclude: []string{"z"}}); err != nil || len(done.Tables) != 1 {
@@ -183,7 +186,8 @@ func TestPromoteDuringStep(t *testing.T) {
 		t.Fatal(err)
 	}
 	store.before = sync.OnceFunc(func() {
-		if _, err := client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{AsIs: true}); err != nil {
+		_, err := client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{AsIs: true})
+		if err != nil {
 			t.Error(err)
 		}
 	})
@@ -221,7 +225,8 @@ func TestFollowCopiesDeletionsOnly(t *testing.T) {
 
 	copied, _ := s.second.Engine.Catalog.View().Table("t")
 	merge := &catalog.CommitSegments{Txn: "x", Table: copied.ID, Operation: catalog.OperationMerge, Remove: []catalog.SegmentID{copied.Segments()[0].ID}}
-	if err := s.second.Engine.Must(t.Context(), catalog.Command{Change: merge}); err == nil || !strings.Contains(err.Error(), "read-only") {
+	err := s.second.Engine.Must(t.Context(), catalog.Command{Change: merge})
+	if err == nil || !strings.Contains(err.Error(), "read-only") {
 		t.Errorf("a merge on the second site: %v", err)
 	}
 }
@@ -280,7 +285,8 @@ func TestLoadKeysFollowRows(t *testing.T) {
 	producers := view.TableStore.Loads(original.ID).Producers
 	promoted, _ := s.second.Engine.Catalog.View().Table("t")
 	last := producers[len(producers)-1] // of the INSERT
-	if _, ok := s.second.Engine.Catalog.View().TableStore.CommittedBatch(promoted.ID, wire.BatchID{Producer: last.Producer, Seq: last.Seq}); !ok {
+	_, ok := s.second.Engine.Catalog.View().TableStore.CommittedBatch(promoted.ID, wire.BatchID{Producer: last.Producer, Seq: last.Seq})
+	if !ok {
 		t.Errorf("the promoted site would commit batch %+v again", last)
 	}
 
@@ -307,7 +313,8 @@ func TestBackupOmitsOpenTransaction(t *testing.T) {
 	if b := r.BackUpTo(place); b.Rows != 0 {
 		t.Errorf("the backup has %d rows", b.Rows)
 	}
-	if b, err := client.Call(tx.In(t.Context()), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place}); err == nil {
+	b, err := client.Call(tx.In(t.Context()), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place})
+	if err == nil {
 		t.Errorf("a backup in the transaction has %d rows; want an error", b.Rows)
 	}
 }
@@ -332,7 +339,8 @@ func TestRenamedManifest(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if report, err := client.Call(t.Context(), s.primary.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "v"}); err != nil || len(report.Problems) != 1 {
+		report, err := client.Call(t.Context(), s.primary.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "v"})
+		if err != nil || len(report.Problems) != 1 {
 			t.Errorf("%s: verify: %+v, %v; want one problem", suffix, report, err)
 		}
 		_, restored := s.second.Restore(wire.RestoreBackup{Vault: "v"})
@@ -379,12 +387,14 @@ func TestSettingsNeedConfirmation(t *testing.T) {
 	s.step()
 	r.Query("CREATE TABLE u (x BIGINT)")
 	r.BackUpTo(s.vault)
-	if _, err := client.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{Vault: s.vault}); err != nil {
+	_, err = client.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{Vault: s.vault})
+	if err != nil {
 		t.Errorf("a step without new settings: %v", err)
 	}
 	r.Commit(&catalog.SetHold{Name: "later", Table: "u"})
 	r.BackUpTo(s.vault)
-	if _, err := client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{}); !fault.IsCode(err, fault.InvalidArgument) {
+	_, err = client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{})
+	if !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("a promotion with a new hold: %v", err)
 	}
 }

@@ -81,10 +81,12 @@ func TestBackup(t *testing.T) {
 		t.Errorf("%+v, %v; want intact files", report, err)
 	}
 
-	if _, err := client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}); !fault.IsCode(err, fault.TableExists) {
+	_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault})
+	if !fault.IsCode(err, fault.TableExists) {
 		t.Errorf("restoring over live tables: %v; want TABLE_EXISTS", err)
 	}
-	if _, err := client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name, Table: "orders", As: "was"}); err != nil {
+	_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name, Table: "orders", As: "was"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	if got := answersOf(r, "was"); got != before["orders"] {
@@ -98,7 +100,8 @@ func TestBackup(t *testing.T) {
 	if err != nil || len(done.Tables) != 3 {
 		t.Fatalf("%+v, %v", done, err)
 	}
-	if again, err := client.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name}); err != nil || len(again.Tables) > 0 {
+	again, err := client.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name})
+	if err != nil || len(again.Tables) > 0 {
 		t.Errorf("the same again: %+v, %v; want nothing to do", again, err)
 	}
 	for table, want := range before {
@@ -106,7 +109,8 @@ func TestBackup(t *testing.T) {
 			t.Errorf("%s in another cluster:\n%s\nwant\n%s", table, got, want)
 		}
 	}
-	if _, err := client.Call(t.Context(), other.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); !fault.IsCode(err, fault.Conflict) {
+	_, err = client.Call(t.Context(), other.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	if !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a backup into the vault of another cluster: %v", err)
 	}
 	if _, err := other.Client.SQL(t.Context(), "INSERT INTO shop.keyed VALUES (1, 'DE', 'again')"); err == nil {
@@ -131,7 +135,8 @@ func TestDamagedVault(t *testing.T) {
 	makeTable(t, r.Client)
 	appendRows(r, 0, 100)
 	vault := t.TempDir()
-	if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
+	_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	if err != nil {
 		t.Fatal(err)
 	}
 	volumes, err := filepath.Glob(filepath.Join(vault, "volumes", "*.tar"))
@@ -151,10 +156,12 @@ func TestDamagedVault(t *testing.T) {
 	if err != nil || len(report.Problems) != 1 {
 		t.Errorf("%+v, %v; want one problem", report, err)
 	}
-	if _, err := client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "t", As: "again"}); !fault.IsCode(err, fault.Corrupt) {
+	_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "t", As: "again"})
+	if !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("%v; want CORRUPT", err)
 	}
-	if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: filepath.Join(vault, "not", "mounted"), New: true}); !fault.IsCode(err, fault.Unavailable) {
+	_, err = client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: filepath.Join(vault, "not", "mounted"), New: true})
+	if !fault.IsCode(err, fault.Unavailable) {
 		t.Errorf("a vault that is not there: %v", err)
 	}
 	checkRows(r, 100)
@@ -173,7 +180,8 @@ func TestPruneBackups(t *testing.T) {
 		f.Passed.Store(int64(day) * int64(24*time.Hour))
 		r.Query("TRUNCATE t")
 		appendRows(r, 0, 50*(day+1))
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
+		_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -185,7 +193,8 @@ func TestPruneBackups(t *testing.T) {
 	if err != nil || len(list.Backups) != 2 || list.Backups[0].Rows != 200 || list.Backups[1].Rows != 150 {
 		t.Errorf("%+v, %v; want the backups of the last two days", list.Backups, err)
 	}
-	if report, err := client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault}); err != nil || len(report.Problems) > 0 {
+	report, err := client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
+	if err != nil || len(report.Problems) > 0 {
 		t.Errorf("%+v, %v", report, err)
 	}
 }
@@ -200,7 +209,8 @@ func TestFollow(t *testing.T) {
 	vault := t.TempDir()
 	backUp := func() {
 		t.Helper()
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
+		_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -244,7 +254,8 @@ func TestFollow(t *testing.T) {
 	r.Query("INSERT INTO orders VALUES (100, 'FR', 'new', 5)")
 	r.Query("DELETE FROM orders WHERE id = 7")
 	r.Query("CREATE TABLE more (id BIGINT PRIMARY KEY)")
-	if _, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "more"}); err != nil {
+	_, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "more"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	r.Query("INSERT INTO more VALUES (1), (2)")
@@ -276,7 +287,8 @@ func TestFollow(t *testing.T) {
 	if _, err := site.Client.SQL(t.Context(), "DELETE FROM more"); !fault.IsCode(err, fault.Held) {
 		t.Errorf("the site has forgotten a legal hold: %v", err)
 	}
-	if _, err := client.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{}); !fault.IsCode(err, fault.Conflict) {
+	_, err = client.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{})
+	if !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("promoting again: %v", err)
 	}
 }
@@ -319,7 +331,8 @@ func TestFollowReplacedTable(t *testing.T) {
 	}
 	site.Stop()
 	site.Start() // reads its catalog
-	if got := firstRow(site, "SELECT count(*), min(name) FROM a") + firstRow(site, "SELECT z FROM b"); got != "[1 new][5]" {
+	got := firstRow(site, "SELECT count(*), min(name) FROM a") + firstRow(site, "SELECT z FROM b")
+	if got != "[1 new][5]" {
 		t.Errorf("the site has %s; want the new tables", got)
 	}
 
@@ -327,17 +340,21 @@ func TestFollowReplacedTable(t *testing.T) {
 	r.Query("DROP TABLE b")
 	r.Query("CREATE TABLE z (x BIGINT)")
 	r.Query("INSERT INTO z VALUES (1)")
-	if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault}); err != nil {
+	_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault})
+	if err != nil {
 		t.Fatal(err)
 	}
 	damageLast(r, vault)
-	if _, err := client.Call(t.Context(), site.Client, wire.ActionFollow, wire.FollowBackups{Vault: vault}); !fault.IsCode(err, fault.Corrupt) {
+	_, err = client.Call(t.Context(), site.Client, wire.ActionFollow, wire.FollowBackups{Vault: vault})
+	if !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("a damaged volume: %v; want CORRUPT", err)
 	}
-	if done, err := client.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{}); err != nil || done.Problem == "" {
+	done, err := client.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{})
+	if err != nil || done.Problem == "" {
 		t.Errorf("%+v, %v; want the backup before, and why not the newest", done, err)
 	}
-	if got := firstRow(site, "SELECT count(*), min(name) FROM a") + firstRow(site, "SELECT z FROM b"); got != "[1 new][5]" {
+	got = firstRow(site, "SELECT count(*), min(name) FROM a") + firstRow(site, "SELECT z FROM b")
+	if got != "[1 new][5]" {
 		t.Errorf("after the promotion the site has %s; want the tables of the backup before", got)
 	}
 }
@@ -395,7 +412,8 @@ func TestBackupUnderLoad(t *testing.T) {
 	place := t.TempDir()
 	for n := range 4 {
 		time.Sleep(200 * time.Millisecond)
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place, New: true}); err != nil {
+		_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place, New: true})
+		if err != nil {
 			t.Fatal(err)
 		}
 		v, err := vault.Open(vault.Dir(place))
@@ -407,7 +425,8 @@ func TestBackupUnderLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 		site := testnode.StartWithDisks(t, 1)
-		if _, err := client.Call(t.Context(), site.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place}); err != nil {
+		_, err = client.Call(t.Context(), site.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place})
+		if err != nil {
 			t.Fatal(err)
 		}
 		for _, table := range b.Tables {

@@ -45,13 +45,16 @@ func TestRecoverFromCheckpoint(t *testing.T) {
 	if err := os.RemoveAll(nodedir.RaftDir(dir)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := offline.RecoverFromCheckpoint(t.Context(), nil, stoppedNode(t), file, yes); !fault.IsCode(err, fault.Conflict) {
+	_, err := offline.RecoverFromCheckpoint(t.Context(), nil, stoppedNode(t), file, yes)
+	if !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("with the checkpoint of another cluster: %v; want a conflict", err)
 	}
-	if _, err := offline.RecoverFromCheckpoint(t.Context(), nil, dir, file, func(offline.RecoveryPlan) (string, error) { return "x", nil }); !fault.IsCode(err, fault.InvalidArgument) {
+	_, err = offline.RecoverFromCheckpoint(t.Context(), nil, dir, file, func(offline.RecoveryPlan) (string, error) { return "x", nil })
+	if !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("with the wrong id: %v; want a refusal", err)
 	}
-	if done, err := offline.RecoverFromCheckpoint(t.Context(), nil, dir, file, yes); err != nil || done.Number != 1 || done.OldCatalog != "" || !done.LaterRows {
+	done, err := offline.RecoverFromCheckpoint(t.Context(), nil, dir, file, yes)
+	if err != nil || done.Number != 1 || done.OldCatalog != "" || !done.LaterRows {
 		t.Fatalf("%+v, %v", done, err)
 	}
 	found := fsck(t, dir)
@@ -96,7 +99,8 @@ func TestDamagedCheckpointIsPassedOver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(filepath.Dir(all[0]), "ffffffffffffffff.ckpt"), b[:len(b)/2], 0o644); err != nil {
+	err = os.WriteFile(filepath.Join(filepath.Dir(all[0]), "ffffffffffffffff.ckpt"), b[:len(b)/2], 0o644)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if s, err := offline.NewestCheckpoint(nil, dir, id); err != nil || s.Index() != whole.Index() {
@@ -131,7 +135,8 @@ func TestCheckpointsHaveNoKeys(t *testing.T) {
 	if got := found.Trust(); got.Cluster == "" || len(got.CAs[0].Key) > 0 || len(got.GossipKeys) > 0 {
 		t.Errorf("the checkpoint on the disk has %d bytes of the authority's key and %d gossip keys; want none", len(got.CAs[0].Key), len(got.GossipKeys))
 	}
-	if s, err := offline.NewestCheckpoint(nil, c.Dirs[0], id); err != nil || !reflect.DeepEqual(s.Trust().CAs, before.CAs) {
+	s, err := offline.NewestCheckpoint(nil, c.Dirs[0], id)
+	if err != nil || !reflect.DeepEqual(s.Trust().CAs, before.CAs) {
 		t.Errorf("with the node's directory: %v; want the authority as before", err)
 	}
 
@@ -171,7 +176,8 @@ func TestCheckpointsAreOnAllDisks(t *testing.T) {
 	if recovered.Index() >= view.Index() {
 		t.Fatalf("index %d; want one below %d", recovered.Index(), view.Index())
 	}
-	if err := recovery.NewCheckpointer(recovery.CheckpointConfig{View: func() *catalog.State { return recovered }, Disks: disks, Manifests: manifest.Offline(nil), Logger: slog.Default()}).Save(); err != nil {
+	err := recovery.NewCheckpointer(recovery.CheckpointConfig{View: func() *catalog.State { return recovered }, Disks: disks, Manifests: manifest.Offline(nil), Logger: slog.Default()}).Save()
+	if err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range disks() {
@@ -187,7 +193,8 @@ func TestRevocationIsCheckpointed(t *testing.T) {
 	c := testnode.NewCluster(t, 1)
 	admin := c.Dial(0)
 	saved := c.Nodes[0].Engine.Checkpoints.Newest
-	if _, err := client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "ann", Role: "reader"}); err != nil {
+	_, err := client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "ann", Role: "reader"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	created := len(saved().Trust().Tokens)
@@ -217,7 +224,8 @@ func TestNoCheckpointOnLeavingDisks(t *testing.T) {
 	}
 	set := func(state catalog.DiskState) {
 		t.Helper()
-		if _, err := n.Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.SetDiskState{Disk: leaving.ID(), State: state}}); err != nil {
+		_, err := n.Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.SetDiskState{Disk: leaving.ID(), State: state}})
+		if err != nil {
 			t.Fatal(err)
 		}
 		if err := n.Engine.Checkpoints.Save(); err != nil {
@@ -241,7 +249,8 @@ func TestCheckpointsWhileAllDisksDrain(t *testing.T) {
 	c.Form(1)
 	e := c.Nodes[0].Engine
 	disk := e.Shards.LocalDisks()[0]
-	if err := e.Must(t.Context(), catalog.Command{Change: &catalog.SetDiskState{Disk: disk.ID(), State: catalog.DiskDraining}}); err != nil {
+	err := e.Must(t.Context(), catalog.Command{Change: &catalog.SetDiskState{Disk: disk.ID(), State: catalog.DiskDraining}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	drained := recovery.CheckpointName(e.Catalog.View())

@@ -25,7 +25,8 @@ func TestClockJumpExpiresNothing(t *testing.T) {
 	r.AddDisks(1)
 	r.Start()
 	makeTable(t, r.Client)
-	if _, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Options: &wire.TableOptions{RetainVersions: 1, RetainFor: time.Hour}}); err != nil {
+	_, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Options: &wire.TableOptions{RetainVersions: 1, RetainFor: time.Hour}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range 5 {

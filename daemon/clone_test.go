@@ -19,7 +19,8 @@ func TestCloneTable(t *testing.T) {
 		appendRows(r, 0, 100)
 		before := r.VersionOf("t")
 		firstRow(r, "DELETE FROM t WHERE x % 10 = 9")
-		if info, err := r.Client.CloneTable(t.Context(), "t", "old", expr.At{Version: before}); err != nil || info.Rows != 100 {
+		info, err := r.Client.CloneTable(t.Context(), "t", "old", expr.At{Version: before})
+		if err != nil || info.Rows != 100 {
 			t.Fatalf("clone of version %d: %+v, %v; want 100 rows", before, info, err)
 		}
 		if info, err := r.Client.CloneTable(t.Context(), "t", "c", expr.At{}); err != nil || info.Rows != 90 {
@@ -45,7 +46,8 @@ func TestCloneTable(t *testing.T) {
 		if err := os.RemoveAll(nodedir.RaftDir(r.Config.Dir)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := offline.RecoverFromDisks(t.Context(), nil, r.Config.Dir, nil, func(s offline.RecoveryPlan) (string, error) { return s.Cluster, nil }); err != nil {
+		_, err = offline.RecoverFromDisks(t.Context(), nil, r.Config.Dir, nil, func(s offline.RecoveryPlan) (string, error) { return s.Cluster, nil })
+		if err != nil {
 			t.Fatal(err)
 		}
 		r.Start()

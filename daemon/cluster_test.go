@@ -251,10 +251,12 @@ func TestEvictedNodeIsLockedOut(t *testing.T) {
 		}
 
 		c.Stop(given)
-		if err := client.Do(t.Context(), c.Dial(at), wire.ActionEvictNode, wire.NodeName{Node: fmt.Sprintf("node%d", given)}); err != nil {
+		err = client.Do(t.Context(), c.Dial(at), wire.ActionEvictNode, wire.NodeName{Node: fmt.Sprintf("node%d", given)})
+		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := client.Call(t.Context(), thief, wire.ActionNodes, wire.None{}); !fault.IsCode(err, fault.PermissionDenied) {
+		_, err = client.Call(t.Context(), thief, wire.ActionNodes, wire.None{})
+		if !fault.IsCode(err, fault.PermissionDenied) {
 			t.Errorf("on the old connection: got %v; want PERMISSION_DENIED", err)
 		}
 		again, err := testnode.TryDial(t, c.Nodes[at].Addr(), client.WithCertificate(cert))

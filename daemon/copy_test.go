@@ -72,7 +72,8 @@ func TestCopyFrom(t *testing.T) {
 	testnode.WantRefusal(t, r.Client, from+"(MAX_REJECTS 1)", "bad.csv: line 5")
 	testnode.WantSQL(t, r.Client, from+"(MAX_REJECTS 2, DELIMITER '|')", "3")
 	testnode.WantSQL(t, r.Client, "SELECT url, row_count, reject_count FROM t$files WHERE reject_count > 0", "s3://photos/in/day=4/bad.csv|3|2")
-	if rejects := r.Query("SELECT rejects FROM t$files WHERE reject_count > 0")[0]; !strings.Contains(rejects, "six|f") || !strings.Contains(rejects, "100|h") {
+	rejects := r.Query("SELECT rejects FROM t$files WHERE reject_count > 0")[0]
+	if !strings.Contains(rejects, "six|f") || !strings.Contains(rejects, "100|h") {
 		t.Errorf("the rejects are %s", rejects)
 	}
 
@@ -203,7 +204,8 @@ func TestCopyRefusals(t *testing.T) {
 	testnode.WantRefusal(t, r.Client, "SELECT * FROM u", "u") // the failed load has dropped it
 
 	tx := kit.Must(r.Client.Begin(t.Context()))
-	if _, err := testnode.TrySQL(tx.In(t.Context()), r.Client, "COPY t FROM 's3://photos/*'"); err == nil || fault.FromError(err).State != "25001" {
+	_, err := testnode.TrySQL(tx.In(t.Context()), r.Client, "COPY t FROM 's3://photos/*'")
+	if err == nil || fault.FromError(err).State != "25001" {
 		t.Errorf("in a transaction: %v", err)
 	}
 }
@@ -287,7 +289,8 @@ func TestCopyJob(t *testing.T) {
 		job := r.Engine.Catalog.View().External.Jobs[0]
 		r.RunAll("DROP COPY JOB 's3://photos/in/*' ON u; DROP COPY JOB IF EXISTS 's3://photos/in/*' ON u")
 		testnode.WantSQL(t, r.Client, "SELECT count(*) FROM system.copy_jobs", "0")
-		if _, err := r.Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.NoteFiles{Table: job.Table, Job: job.ID}}); err == nil {
+		_, err := r.Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.NoteFiles{Table: job.Table, Job: job.ID}})
+		if err == nil {
 			t.Error("a run of a dropped job can commit")
 		}
 
@@ -345,7 +348,8 @@ func TestRightsOnRemotes(t *testing.T) {
 	ana := c.DialAs(0, "laptop", "ana")
 
 	remote := wire.Remote{Name: "old", Endpoint: server.URL, Region: "eu", KeyID: "id", Secret: "the secret", Readers: []string{"etl"}}
-	if err := client.Do(t.Context(), c.DialAs(0, "loader", "writer"), wire.ActionSetRemote, remote); !fault.IsCode(err, fault.PermissionDenied) {
+	err := client.Do(t.Context(), c.DialAs(0, "loader", "writer"), wire.ActionSetRemote, remote)
+	if !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("a writer sets a remote: %v", err)
 	}
 	kit.Must(0, client.Do(t.Context(), admin, wire.ActionSetRemote, remote))

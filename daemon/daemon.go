@@ -280,7 +280,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.stop = cancel
 	ctx, n.cancelStart = context.WithCancelCause(ctx)
 	defer func() {
-		if cause := context.Cause(ctx); err != nil && (fault.IsCode(cause, fault.Conflict) || fault.IsCode(cause, fault.Unsupported)) {
+		cause := context.Cause(ctx)
+		if err != nil && (fault.IsCode(cause, fault.Conflict) || fault.IsCode(cause, fault.Unsupported)) {
 			err = cause // more specific than "canceled"
 		}
 		n.cancelStart(nil)

@@ -221,10 +221,12 @@ func TestTimeTravelAndEvolution(t *testing.T) {
 	if _, err := c.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Add: &note}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Rename: &wire.Rename{From: "price", To: "amount"}}); err != nil {
+	_, err := c.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Rename: &wire.Rename{From: "price", To: "amount"}})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Widen: &wire.Widen{Column: "amount", Type: "decimal(20,2)"}}); err != nil {
+	_, err = c.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Widen: &wire.Widen{Column: "amount", Type: "decimal(20,2)"}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	wantRows(t, c, "SELECT id, amount, note FROM orders WHERE id = 7", "7|7.5|(null)")
@@ -388,7 +390,8 @@ func TestTablesHaveALimitTogether(t *testing.T) {
 		}
 	}
 
-	if _, err := c.CreateTable(t.Context(), wire.CreateTable{Name: "large", Fields: fields}); !fault.IsCode(err, fault.LimitExceeded) {
+	_, err := c.CreateTable(t.Context(), wire.CreateTable{Name: "large", Fields: fields})
+	if !fault.IsCode(err, fault.LimitExceeded) {
 		t.Errorf("the third table: %v; want LIMIT_EXCEEDED", err)
 	}
 	createOrders(t, c)
@@ -409,7 +412,8 @@ func TestNullColumns(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := arrow.NewSchema([]arrow.Field{{Name: "a", Type: arrow.Null, Nullable: true}, {Name: "s", Type: inner.DataType(), Nullable: true}}, nil)
-	if _, err := c.Append(t.Context(), "n", array.NewRecordBatch(s, []arrow.Array{array.NewNull(2), inner}, 2)); err != nil {
+	_, err = c.Append(t.Context(), "n", array.NewRecordBatch(s, []arrow.Array{array.NewNull(2), inner}, 2))
+	if err != nil {
 		t.Fatal(err)
 	}
 	wantRows(t, c, "SELECT * FROM n", `(null)|{"x":null,"y":1}`, `(null)|{"x":null,"y":2}`)

@@ -53,7 +53,8 @@ func TestDeletionChainExpires(t *testing.T) {
 		if _, err := client.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{All: true}); err != nil {
 			t.Fatal(err)
 		}
-		if gone := slices.DeleteFunc(slices.Clone(files), r.Engine.Catalog.View().TableStore.IsReferenced); len(gone) != want {
+		gone := slices.DeleteFunc(slices.Clone(files), r.Engine.Catalog.View().TableStore.IsReferenced)
+		if len(gone) != want {
 			t.Errorf("after %s: of the files %v, %v have expired; want %d", statement, files, gone, want)
 		}
 	}

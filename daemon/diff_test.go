@@ -52,7 +52,8 @@ func TestDiffVersions(t *testing.T) {
 	updated := r.VersionOf("t")
 	firstRow(r, "INSERT INTO t VALUES (7), (1000)")
 	table := r.Table()
-	if done, err := r.Merger().Run(t.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}}); err != nil || done.Version == 0 {
+	done, err := r.Merger().Run(t.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}})
+	if err != nil || done.Version == 0 {
 		t.Fatalf("the merge ended with %+v, %v", done, err)
 	}
 	merged := r.VersionOf("t")
@@ -82,7 +83,8 @@ func TestDiffVersions(t *testing.T) {
 	if got := changesBetween(r, first, r.VersionOf("t")); got != "" {
 		t.Errorf("after a rollback the difference is %s; want none", got)
 	}
-	if _, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Add: &schema.Field{Name: "note", Type: arrow.BinaryTypes.String, Nullable: true}}); err != nil {
+	_, err = r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Add: &schema.Field{Name: "note", Type: arrow.BinaryTypes.String, Nullable: true}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	if got := changesBetween(r, first, r.VersionOf("t")); got != "" {

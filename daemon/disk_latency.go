@@ -41,7 +41,8 @@ func latenciesBeside(view *catalog.State, m *tiering.Disk, reports map[string]he
 	own, ok := view.Topology.Disk(m.ID())
 	for _, r := range reports {
 		for _, other := range r.Disks {
-			if d, known := view.Topology.Disk(other.ID); ok && known && d.ID != own.ID && d.Tier == own.Tier && other.Sync > 0 {
+			d, known := view.Topology.Disk(other.ID)
+			if ok && known && d.ID != own.ID && d.Tier == own.Tier && other.Sync > 0 {
 				all = append(all, other.Sync)
 			}
 		}

@@ -14,7 +14,8 @@ import (
 
 func TestParseWatermarks(t *testing.T) {
 	t.Parallel()
-	if w, reserve, err := daemon.ParseWatermarks("85, 90,93,95"); err != nil || w != tiering.DefaultWatermarks || reserve != daemon.DefaultLogReserve {
+	w, reserve, err := daemon.ParseWatermarks("85, 90,93,95")
+	if err != nil || w != tiering.DefaultWatermarks || reserve != daemon.DefaultLogReserve {
 		t.Errorf("got %v, %d, %v; want the defaults", w, reserve, err)
 	}
 	if w, reserve, err := daemon.ParseWatermarks("none"); err != nil || w != (tiering.Watermarks{}) || reserve != 0 {

@@ -138,7 +138,8 @@ func TestDiskLost(t *testing.T) {
 			t.Errorf("with a disk gone: got %s; want %s", got, want)
 		}
 		appendRows(r, 200, 300)
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: gone.ID[:8], Change: wire.DiskEvict}); err != nil {
+		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: gone.ID[:8], Change: wire.DiskEvict})
+		if err != nil {
 			t.Fatal(err)
 		}
 		r.Until("one spare", func(*catalog.State) bool { return strings.HasPrefix(redundancyOf(r), "any 1 disk may be lost") })
@@ -154,7 +155,8 @@ func TestDiskLost(t *testing.T) {
 		if got := redundancyOf(r); got != "any 2 disks may be lost, but not a node" {
 			t.Errorf("redundancy at the end: %s", got)
 		}
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: gone.ID, Change: wire.DiskRemove}); err != nil {
+		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: gone.ID, Change: wire.DiskRemove})
+		if err != nil {
 			t.Error(err)
 		}
 	})
@@ -167,10 +169,12 @@ func TestDiskDrained(t *testing.T) {
 		makeTable(t, r.Client)
 		appendRows(r, 0, 100)
 		leaving := r.Disk(r.Config.Disks[0].Path)
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskRemove}); !fault.IsCode(err, fault.Conflict) {
+		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskRemove})
+		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("removing a disk in use: %v; want CONFLICT", err)
 		}
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskDrain}); err != nil {
+		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskDrain})
+		if err != nil {
 			t.Fatal(err)
 		}
 		appendRows(r, 100, 200)
@@ -185,7 +189,8 @@ func TestDiskDrained(t *testing.T) {
 			return testnode.IsRepaired(view)
 		})
 		checkRows(r, 200)
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskRemove}); err != nil {
+		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskRemove})
+		if err != nil {
 			t.Error(err)
 		}
 	})
@@ -208,14 +213,16 @@ func TestPlacementDuringRebuild(t *testing.T) {
 		}
 		leaving := r.Disk(r.Config.Disks[used].Path).ID
 		lost := r.Disk(r.Config.Disks[used+1].Path).ID
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving, Change: wire.DiskDrain}); err != nil {
+		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving, Change: wire.DiskDrain})
+		if err != nil {
 			t.Fatal(err)
 		}
 		r.Until("slots on their way", func(view *catalog.State) bool { return !testnode.IsRepaired(view) })
 		for !r.Engine.Repairing() {
 			time.Sleep(time.Millisecond)
 		}
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: lost, Change: wire.DiskEvict}); err != nil {
+		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: lost, Change: wire.DiskEvict})
+		if err != nil {
 			t.Fatal(err)
 		}
 		r.Until("other places", func(view *catalog.State) bool { return slotsOn(view, lost) == 0 })
@@ -325,7 +332,8 @@ func TestScrubRepairs(t *testing.T) {
 		if d := r.Disk(r.Config.Disks[0].Path); d.Scrub.Last.IsZero() || d.Scrub.LastBad != 5 {
 			t.Errorf("after a restart: %+v; want what the pass has found", d.Scrub)
 		}
-		if err := client.Do(t.Context(), r.Client, wire.ActionScrubDisk, wire.DiskName{ID: "nosuch"}); !fault.IsCode(err, fault.InvalidArgument) {
+		err := client.Do(t.Context(), r.Client, wire.ActionScrubDisk, wire.DiskName{ID: "nosuch"})
+		if !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("of no disk: %v", err)
 		}
 	})
@@ -355,7 +363,8 @@ func TestMovedShardsAreTrashed(t *testing.T) {
 		leaving := r.Disk(r.Config.Disks[0].Path)
 		n := r
 		n.Engine.ClearMoved(t.Context())
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskDrain}); err != nil {
+		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskDrain})
+		if err != nil {
 			t.Fatal(err)
 		}
 		r.Until("nothing left on the disk", func(view *catalog.State) bool {

@@ -282,11 +282,13 @@ func TestKeyRotation(t *testing.T) {
 		cfg.Join = daemon.Join{Address: c.Running().Addr(), Token: c.JoinToken()}
 		for _, wrong := range []crypt.Master{nil, next} {
 			cfg.Keys.Master = wrong
-			if err := testnode.New(t, cfg).TryStart(); !fault.IsCode(err, fault.InvalidArgument) || len(c.Running().Engine.Catalog.View().Topology.Nodes()) != 2 {
+			err := testnode.New(t, cfg).TryStart()
+			if !fault.IsCode(err, fault.InvalidArgument) || len(c.Running().Engine.Catalog.View().Topology.Nodes()) != 2 {
 				t.Fatalf("joining with the master key %v: %v", wrong, err)
 			}
 		}
-		if saved := kit.Must(os.ReadFile(filepath.Join(cfg.Dir, daemon.KeyName))); bytes.Contains(saved, []byte("plain")) {
+		saved := kit.Must(os.ReadFile(filepath.Join(cfg.Dir, daemon.KeyName)))
+		if bytes.Contains(saved, []byte("plain")) {
 			t.Errorf("the key of the join request is not encrypted: %s", saved)
 		}
 		cfg.Keys.Master = own
@@ -350,7 +352,8 @@ func TestEncryptedRecovery(t *testing.T) {
 	r.Query("CREATE TABLE later (x BIGINT)")
 	r.Query("INSERT INTO later VALUES (5)")
 	r.Stop()
-	if report := kit.Must(offline.Fsck(t.Context(), key, r.Config.Dir, nil)); len(report.Problems) > 0 || report.Disks[0].Shards == 0 {
+	report := kit.Must(offline.Fsck(t.Context(), key, r.Config.Dir, nil))
+	if len(report.Problems) > 0 || report.Disks[0].Shards == 0 {
 		t.Errorf("fsck: %+v", report)
 	}
 
@@ -389,7 +392,8 @@ func TestBackupsConvertLakes(t *testing.T) {
 	checkMarkers(r)
 	_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: second, New: true})
 	r.WantCode(err, fault.Conflict)
-	if problems := kit.Must(r.Client.Status(t.Context())).Health.Problems; !slices.ContainsFunc(problems, func(p wire.Problem) bool { return p.Code == "key_not_saved" }) {
+	problems := kit.Must(r.Client.Status(t.Context())).Health.Problems
+	if !slices.ContainsFunc(problems, func(p wire.Problem) bool { return p.Code == "key_not_saved" }) {
 		t.Errorf("problems before the key is confirmed: %v", problems)
 	}
 	confirmKey(t, r.Client, old)
@@ -422,7 +426,8 @@ func TestBackupsConvertLakes(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(second, keystore.Folder)); err != nil {
 		t.Fatal(err)
 	}
-	if report := testnode.Call(t, r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: second}); len(report.Problems) != 2 {
+	report := testnode.Call(t, r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: second})
+	if len(report.Problems) != 2 {
 		t.Errorf("without a key ring in the vault: %v", report.Problems)
 	}
 }
@@ -440,7 +445,8 @@ func TestArchivedRowsKeepTheirKeys(t *testing.T) {
 		backups := t.TempDir()
 		testnode.Call(t, r.Client, wire.ActionKeyRotate, wire.None{})
 		r.BackUpTo(backups)
-		if outdated := testnode.Call(t, r.Client, wire.ActionKeyStatus, wire.None{}).Outdated; len(outdated) != 1 || outdated[0].Place != "vault tape" {
+		outdated := testnode.Call(t, r.Client, wire.ActionKeyStatus, wire.None{}).Outdated
+		if len(outdated) != 1 || outdated[0].Place != "vault tape" {
 			t.Errorf("outdated after a rotation: %v; want the archive", outdated)
 		}
 		kit.Must(r.Archiver.Verify(t.Context(), "tape"))

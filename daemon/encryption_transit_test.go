@@ -75,7 +75,8 @@ func TestTransitMasterKey(t *testing.T) {
 	c.CreateNumbers(0)
 	underLoad(c, []int{0, 1, 2}, func() {
 		vault.post("transit/keys/tarn/rotate", "{}")
-		if status := testnode.Call(t, r.Client, wire.ActionKeyRotate, wire.None{}); status.MasterKey != "transit:transit/tarn version 2" || !status.Saved || status.Outdated != nil {
+		status := testnode.Call(t, r.Client, wire.ActionKeyRotate, wire.None{})
+		if status.MasterKey != "transit:transit/tarn version 2" || !status.Saved || status.Outdated != nil {
 			t.Errorf("after the rotation: %+v", status)
 		}
 	})
@@ -94,7 +95,8 @@ func TestTransitMasterKey(t *testing.T) {
 		t.Errorf("after a failed rotation: %+v", status)
 	}
 	c.Stop(2)
-	if err := testnode.New(t, c.ConfigOf(2)).TryStart(); !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "Vault is unreachable") {
+	err := testnode.New(t, c.ConfigOf(2)).TryStart()
+	if !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "Vault is unreachable") {
 		t.Errorf("a start while Vault is down: %v", err)
 	}
 }

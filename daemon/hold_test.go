@@ -23,7 +23,8 @@ func newHeldNode(t *testing.T) *testnode.Node {
 	r.Query("CREATE TABLE orders (id BIGINT PRIMARY KEY, country VARCHAR, at TIMESTAMP) WITH (partition_by = 'country')")
 	r.Query("INSERT INTO orders VALUES (1, 'DE', TIMESTAMP '2001-01-01 00:00:00'), (2, 'DE', TIMESTAMP '2001-01-01 00:00:00'), (3, 'DE', NULL)")
 	r.Query("INSERT INTO orders VALUES (11, 'FR', TIMESTAMP '2001-01-01 00:00:00'), (12, 'FR', NULL)")
-	if _, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case-4711", Table: "orders", Partition: "country=DE", Reason: "lawsuit of Miller"}); err != nil {
+	_, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case-4711", Table: "orders", Partition: "country=DE", Reason: "lawsuit of Miller"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	return r
@@ -70,7 +71,8 @@ func TestLegalHold(t *testing.T) {
 	r.Query("INSERT INTO orders VALUES (4, 'DE', NULL), (13, 'FR', NULL)")
 	r.Query("DELETE FROM orders WHERE id = 12")
 	r.Query("UPDATE orders SET at = NULL WHERE id = 13")
-	if err := client.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: "case-4711"}); err != nil {
+	err = client.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: "case-4711"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	r.Query("DELETE FROM orders WHERE id < 4")
@@ -78,7 +80,8 @@ func TestLegalHold(t *testing.T) {
 		t.Errorf("after the release the table has the rows %s; want 4 11 13", got)
 	}
 	r.Query("DROP TABLE orders")
-	if _, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "late", Table: "orders"}); !fault.IsCode(err, fault.TableNotFound) {
+	_, err = client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "late", Table: "orders"})
+	if !fault.IsCode(err, fault.TableNotFound) {
 		t.Errorf("a hold on a dropped table: %v", err)
 	}
 }
@@ -87,7 +90,8 @@ func TestLegalHold(t *testing.T) {
 func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := newHeldNode(t)
-		if _, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Options: &wire.TableOptions{StoragePolicy: "hot; delete after 10 years"}}); err != nil {
+		_, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Options: &wire.TableOptions{StoragePolicy: "hot; delete after 10 years"}})
+		if err != nil {
 			t.Fatal(err)
 		}
 		for i := range 10 {
@@ -101,7 +105,8 @@ func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 		}
 		version := r.VersionOf("orders")
 
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "all", Table: "orders"}); err != nil {
+		_, err = client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "all", Table: "orders"})
+		if err != nil {
 			t.Fatal(err)
 		}
 		r.Query("INSERT INTO orders VALUES (14, 'FR', TIMESTAMP '2001-01-01 00:00:00')")
@@ -109,7 +114,8 @@ func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := r.API.DeleteUnheld(auth.AsNode(t.Context()), held.Name, daemon.IsBefore(held, "at", time.Now())); err != nil {
+		err = r.API.DeleteUnheld(auth.AsNode(t.Context()), held.Name, daemon.IsBefore(held, "at", time.Now()))
+		if err != nil {
 			t.Errorf("the policy fails because of a hold: %v", err)
 		}
 		if err := r.Engine.Must(t.Context(), catalog.Command{Change: &catalog.PurgeDropped{}}); err != nil {
@@ -119,7 +125,8 @@ func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 			t.Errorf("with a hold on the table it has %s at version %d; want only the new row at %d", got, r.VersionOf("orders"), version+1)
 		}
 		for _, name := range []string{"all", "case-4711"} {
-			if err := client.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: name}); err != nil {
+			err := client.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: name})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -143,7 +150,8 @@ func TestHoldSurvivesRecovery(t *testing.T) {
 
 	_, err := r.Client.SQL(t.Context(), "DELETE FROM orders WHERE id = 1")
 	wantHeld(t, "after a recovery", err)
-	if err := client.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: "audit"}); !fault.IsCode(err, fault.Held) {
+	err = client.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: "audit"})
+	if !fault.IsCode(err, fault.Held) {
 		t.Errorf("release of a locked hold: %v", err)
 	}
 	if got := firstRow(r, "SELECT count(*) FROM orders AS OF VERSION 2"); got != "[3]" {

@@ -32,10 +32,12 @@ func TestLedgerOfArchivedRows(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if rows, err := index.RowNumbers(deleted).Bitmap(); err != nil || rows.GetCardinality() != 1 || rows.Maximum() >= 3 {
+		rows, err := index.RowNumbers(deleted).Bitmap()
+		if err != nil || rows.GetCardinality() != 1 || rows.Maximum() >= 3 {
 			t.Errorf("deleted: %v, %v", deleted, err)
 		}
-		if _, err := r.Client.Query(t.Context(), &expr.Query{Table: "t", Segments: []string{id}, Stored: 1}); !fault.IsCode(err, fault.Archived) {
+		_, err = r.Client.Query(t.Context(), &expr.Query{Table: "t", Segments: []string{id}, Stored: 1})
+		if !fault.IsCode(err, fault.Archived) {
 			t.Errorf("the rows: %v", err)
 		}
 	})
@@ -50,7 +52,8 @@ func TestGatewaysKeepOnlyRealVersions(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := fmt.Sprint(table.ID)
-	if err := r.Client.KeepVersions(t.Context(), []wire.TableVersion{{Table: id, Version: -1}, {Table: id, Version: 1}, {Table: "99", Version: 1}}); err != nil {
+	err = r.Client.KeepVersions(t.Context(), []wire.TableVersion{{Table: id, Version: -1}, {Table: id, Version: 1}, {Table: "99", Version: 1}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	if got := r.Engine.PinnedVersions(); !slices.Equal(got, []catalog.TableVersion{{Table: table.ID, Version: 1}}) {

@@ -114,7 +114,8 @@ func (m *keyedModel) change(t *testing.T) {
 			keys[m.key(r)] = true
 			m.rows[m.key(r)] = r
 		}
-		if added := len(m.rows) - before; err == nil && (int(got.Rows) != len(keys) || int(got.Replaced) != len(keys)-added) {
+		added := len(m.rows) - before
+		if err == nil && (int(got.Rows) != len(keys) || int(got.Replaced) != len(keys)-added) {
 			t.Errorf("%s: receipt %+v; want %d rows, %d of them new", m.last, got, len(keys), added)
 		}
 	case 2, 3:

@@ -266,7 +266,8 @@ func TestFsckFindsDamagedCheckpointBase(t *testing.T) {
 	for _, d := range manifestDirs(r) {
 		path := filepath.Join(d.Path, names[0])
 		flip(t, path, 100)
-		if got := fmt.Sprint(fsck(t, r.Config.Dir).Problems); !strings.Contains(got, path) || strings.Contains(got, "restore a backup") {
+		got := fmt.Sprint(fsck(t, r.Config.Dir).Problems)
+		if !strings.Contains(got, path) || strings.Contains(got, "restore a backup") {
 			t.Errorf("fsck found %s; want a problem with %s that needs no restore", got, path)
 		}
 	}

@@ -74,7 +74,8 @@ func TestRebuildWithoutDeletedRows(t *testing.T) {
 		evictCatalogOf(r)
 		r.RecoverFromDisks()
 		testnode.LoadLaterRows(t, r.Client)
-		if got := firstRow(r, "SELECT count(*), count(DISTINCT x), sum(CASE WHEN x % 10 = 5 THEN 1 ELSE 0 END) FROM t"); got != "[640 640 0]" {
+		got := firstRow(r, "SELECT count(*), count(DISTINCT x), sum(CASE WHEN x % 10 = 5 THEN 1 ELSE 0 END) FROM t")
+		if got != "[640 640 0]" {
 			t.Errorf("got %s; want 640 rows, each once", got)
 		}
 	})
@@ -86,7 +87,8 @@ func TestMergeCarriesDeletionsOver(t *testing.T) {
 	t.Parallel()
 	for _, sorted := range [][]string{nil, {"x"}} {
 		r := testnode.StartWithDisks(t, 1)
-		if _, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, SortBy: sorted}); err != nil {
+		_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, SortBy: sorted})
+		if err != nil {
 			t.Fatal(err)
 		}
 		for first := range 10 { // x of one segment are between those of others
@@ -214,7 +216,8 @@ func TestTransactionAfterMerges(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		for _, sorted := range [][]string{nil, {"x"}} {
 			r := testnode.StartMerging(t, 1, 16<<10)
-			if _, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, SortBy: sorted}); err != nil {
+			_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, SortBy: sorted})
+			if err != nil {
 				t.Fatal(err)
 			}
 			appendRows(r, 0, 70)

@@ -191,7 +191,8 @@ func TestMergeFormsStripes(t *testing.T) {
 		}
 		r.Start()
 		for _, m := range lost {
-			if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: m.Disk, Change: wire.DiskEvict}); err != nil {
+			err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: m.Disk, Change: wire.DiskEvict})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -226,7 +227,8 @@ func TestNodeIsUsedAgain(t *testing.T) {
 		})
 
 		for _, d := range disksOfNode(c.Nodes[0].Engine.Catalog.View(), away) {
-			if err := client.Do(t.Context(), c.Dial(0), wire.ActionSetDisk, wire.SetDisk{ID: d.ID, Change: wire.DiskUse}); err != nil {
+			err := client.Do(t.Context(), c.Dial(0), wire.ActionSetDisk, wire.SetDisk{ID: d.ID, Change: wire.DiskUse})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -279,7 +281,8 @@ func TestMergeByTable(t *testing.T) {
 			Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
 			Options: wire.TableOptions{FlushInterval: 5 * time.Millisecond, Scheme: "10+4"},
 		}
-		if _, err := r.Client.CreateTable(t.Context(), create); !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), "14 disks") {
+		_, err := r.Client.CreateTable(t.Context(), create)
+		if !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), "14 disks") {
 			t.Errorf("a scheme for 14 disks on 6: got %v", err)
 		}
 		create.Options.Scheme = "2+2"
@@ -291,10 +294,12 @@ func TestMergeByTable(t *testing.T) {
 		alterOptions(r, wire.TableOptions{Scheme: "3+2"})
 		appendRows(r, 400, 800)
 		untilMoved(r, "hot", "3+2")
-		if _, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Options: &wire.TableOptions{Tier: "cold"}}); !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), "5 disks") {
+		_, err = r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Options: &wire.TableOptions{Tier: "cold"}})
+		if !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), "5 disks") {
 			t.Errorf("a scheme for 5 disks on the 4 cold ones: got %v", err)
 		}
-		if _, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Options: &wire.TableOptions{Tier: "warm"}}); !fault.IsCode(err, fault.InvalidArgument) {
+		_, err = r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Options: &wire.TableOptions{Tier: "warm"}})
+		if !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("a tier without disks: got %v", err)
 		}
 		alterOptions(r, wire.TableOptions{Tier: "cold", Scheme: wire.Auto})

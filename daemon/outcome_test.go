@@ -21,10 +21,12 @@ func TestRepeatedReturningInTransaction(t *testing.T) {
 	if _, err := c.Execute(in, update); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Execute(in, update); !fault.IsCode(err, fault.Conflict) || strings.Contains(err.Error(), "already committed") {
+	_, err := c.Execute(in, update)
+	if !fault.IsCode(err, fault.Conflict) || strings.Contains(err.Error(), "already committed") {
 		t.Errorf("the second run: %v", err)
 	}
-	if err := tx.Commit(t.Context()); !fault.IsCode(err, fault.Conflict) || answer(t.Context(), t, c, "SELECT id FROM t") != "1" {
+	err = tx.Commit(t.Context())
+	if !fault.IsCode(err, fault.Conflict) || answer(t.Context(), t, c, "SELECT id FROM t") != "1" {
 		t.Errorf("commit: %v", err)
 	}
 }
@@ -47,7 +49,8 @@ func TestTemporaryTableIsPrivate(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
-	if _, err := c.AlterTable(own, wire.AlterTable{Name: "plain", RenameTo: name + "2"}); !fault.IsCode(err, fault.Unsupported) {
+	_, err := c.AlterTable(own, wire.AlterTable{Name: "plain", RenameTo: name + "2"})
+	if !fault.IsCode(err, fault.Unsupported) {
 		t.Errorf("moving a table into the temporary schema: %v", err)
 	}
 	info, err := c.Table(own, name, expr.At{})

@@ -59,7 +59,8 @@ func TestConcurrentAppendsOfOneKey(t *testing.T) {
 	for _, n := range won {
 		total += n
 	}
-	if got := mustSQL(t, c, "SELECT count(*), count(DISTINCT id) FROM t"); total != keys || got != fmt.Sprintf("%d %[1]d", keys) {
+	got := mustSQL(t, c, "SELECT count(*), count(DISTINCT id) FROM t")
+	if total != keys || got != fmt.Sprintf("%d %[1]d", keys) {
 		t.Errorf("%d successful statements, and the table has (rows, keys) %s; want %d", total, got, keys)
 	}
 }

@@ -162,7 +162,8 @@ func checkPurge(r *testnode.Node) {
 	r.Want("SELECT DISTINCT state FROM system.purges", "done")
 	testnode.Call(t, r.Client, wire.ActionUndropTable, wire.UndropTable{Name: "gone"})
 	r.Want("SELECT id FROM gone ORDER BY id", "3 6 9")
-	if report := testnode.Call(t, r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault}); report.Problems != nil {
+	report := testnode.Call(t, r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
+	if report.Problems != nil {
 		t.Errorf("the rewritten backups: %v", report.Problems)
 	}
 
@@ -252,7 +253,8 @@ func TestPurgeOfPartitionAndChangedColumn(t *testing.T) {
 			"needs 1 to":                    {Table: "u", Column: "id"},
 			"does not exist":                {Table: "v", Column: "id", Values: []string{"1"}},
 		} {
-			if _, err := client.Call(t.Context(), r.Client, wire.ActionPurge, req); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), marker) {
+			_, err := client.Call(t.Context(), r.Client, wire.ActionPurge, req)
+			if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), marker) {
 				t.Errorf("got %v; want %q", err, want)
 			}
 		}
@@ -305,7 +307,8 @@ func TestLegalHoldStopsPurge(t *testing.T) {
 		r := testnode.StartWithDisks(t, 1)
 		r.RunAll("CREATE TABLE t (mail VARCHAR, country VARCHAR) WITH (partition_by = 'country'); INSERT INTO t VALUES ('a', 'DE'), ('a', 'FR'), ('b', 'FR')")
 		testnode.Call(t, r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t", Partition: "country=DE"})
-		if receipt := runPurge(r, wire.PurgeRefused, "t", "mail", "a"); !strings.Contains(openSteps(receipt), `hold "case"`) {
+		receipt := runPurge(r, wire.PurgeRefused, "t", "mail", "a")
+		if !strings.Contains(openSteps(receipt), `hold "case"`) {
 			t.Errorf("the receipt does not name the hold: %+v", receipt)
 		}
 		runPurge(r, wire.PurgeDone, "t", "mail", "b")
@@ -322,7 +325,8 @@ func TestPurgeOfTopic(t *testing.T) {
 		k.Log("t", 0)
 
 		receipt := runPurge(r, wire.PurgeOpen, "t", "mail", person)
-		if open := openSteps(receipt); !strings.HasPrefix(open, "topic raw: the topic has no format") || strings.Count(open, "\n") != 1 {
+		open := openSteps(receipt)
+		if !strings.HasPrefix(open, "topic raw: the topic has no format") || strings.Count(open, "\n") != 1 {
 			t.Errorf("open steps: %s", open)
 		}
 		kit.WantEqual(t, "the log", k.Log("t", 0), `0:a={"mail":"a","n":1} 5:b={"mail":"b","n":3} end 6`)
@@ -418,7 +422,8 @@ func TestPurgeWaitsForNode(t *testing.T) {
 		r := c.Nodes[0]
 		r.RunAll("CREATE TABLE t (mail VARCHAR); INSERT INTO t VALUES ('a'), ('" + person + "')")
 		c.Stop(2)
-		if open := openSteps(runPurge(r, wire.PurgeOpen, "t", "mail", person)); strings.Count(open, "the node is down") != 2 {
+		open := openSteps(runPurge(r, wire.PurgeOpen, "t", "mail", person))
+		if strings.Count(open, "the node is down") != 2 {
 			t.Errorf("open steps: %s", open)
 		}
 		c.Start(2)

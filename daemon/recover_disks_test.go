@@ -69,7 +69,8 @@ func TestRecoveryWithoutCheckpoint(t *testing.T) {
 		}
 		r.Config.Disks = slices.DeleteFunc(r.Config.Disks, func(d nodedir.DiskConfig) bool { return slices.Contains(lost, d.Path) })
 		r.Config.Dir = t.TempDir()
-		if plan := r.RecoverFromDisks(); plan.Catalog.Last != 0 || plan.Catalog.Tables != 0 || laterText(plan) != "t+800~0-0" {
+		plan := r.RecoverFromDisks()
+		if plan.Catalog.Last != 0 || plan.Catalog.Tables != 0 || laterText(plan) != "t+800~0-0" {
 			t.Errorf("the plan is %+v; want no table, and 800 later rows", plan)
 		}
 		testnode.LoadLaterRows(t, r.Client)
@@ -97,7 +98,8 @@ func TestRebuildFromClusterDisks(t *testing.T) {
 			}
 		}
 		var seen offline.RecoveryPlan
-		if _, err := offline.RecoverFromDisks(t.Context(), nil, c.Dirs[0], disks, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil }); err != nil {
+		_, err := offline.RecoverFromDisks(t.Context(), nil, c.Dirs[0], disks, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
+		if err != nil {
 			t.Fatal(err)
 		}
 		if !seen.NoTrust || laterText(seen) != "t+300~0-0" || len(seen.Problems) > 0 {
@@ -147,14 +149,16 @@ func TestRecoveryAfterCleanStop(t *testing.T) {
 	}
 	before := content(t, dir)
 	wrong := func(offline.RecoveryPlan) (string, error) { return "yes", nil }
-	if _, err := offline.RecoverFromDisks(t.Context(), nil, dir, nil, wrong); !fault.IsCode(err, fault.InvalidArgument) {
+	_, err := offline.RecoverFromDisks(t.Context(), nil, dir, nil, wrong)
+	if !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("with the wrong id: %v; want a refusal", err)
 	}
 	if !maps.Equal(content(t, dir), before) {
 		t.Error("a recovery that was not confirmed has changed files")
 	}
 	var seen offline.RecoveryPlan
-	if _, err := offline.RecoverFromDisks(t.Context(), nil, dir, nil, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil }); err != nil {
+	_, err = offline.RecoverFromDisks(t.Context(), nil, dir, nil, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
+	if err != nil {
 		t.Fatal(err)
 	}
 	if !seen.Checkpoint || seen.NoTrust || seen.Catalog.Rows != 150+testnode.AgedRows || len(seen.Later) > 0 {
@@ -215,10 +219,12 @@ func TestRebuildInEmptyDirectory(t *testing.T) {
 	appendRows(r, 0, 50)
 	r.Stop()
 	r.Config.Dir = t.TempDir()
-	if _, err := offline.RecoverFromDisks(t.Context(), nil, r.Config.Dir, nil, yes); !fault.IsCode(err, fault.InvalidArgument) {
+	_, err := offline.RecoverFromDisks(t.Context(), nil, r.Config.Dir, nil, yes)
+	if !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("without a disk: %v; want a refusal", err)
 	}
-	if _, err := offline.RecoverFromDisks(t.Context(), nil, r.Config.Dir, []nodedir.DiskConfig{{Path: t.TempDir()}}, yes); !fault.IsCode(err, fault.InvalidArgument) {
+	_, err = offline.RecoverFromDisks(t.Context(), nil, r.Config.Dir, []nodedir.DiskConfig{{Path: t.TempDir()}}, yes)
+	if !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("with a directory that is no disk: %v; want a refusal", err)
 	}
 	if _, err := offline.RecoverFromDisks(t.Context(), nil, r.Config.Dir, r.Config.Disks, yes); err != nil {
@@ -273,7 +279,8 @@ func TestRebuildKeepsMetadata(t *testing.T) {
 		t.Fatal(err)
 	}
 	appendRows(r, 0, 50)
-	if _, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Add: &schema.Field{Name: "y", Type: arrow.BinaryTypes.String, Nullable: true}}); err != nil {
+	_, err = r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Add: &schema.Field{Name: "y", Type: arrow.BinaryTypes.String, Nullable: true}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	appendRows(r, 50, 100)

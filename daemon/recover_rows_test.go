@@ -59,14 +59,16 @@ func TestRecoveryGivesAStateThatExisted(t *testing.T) {
 	r.Crash()
 
 	plan := r.RecoverFromDisks()
-	if got, want := laterText(plan), "keyed+1~3-1 plain+2~1-3 wider+1~1-0 twice_6+1~1-0"; got != want || !plan.Checkpoint || len(plan.Others) > 0 {
+	got, want := laterText(plan), "keyed+1~3-1 plain+2~1-3 wider+1~1-0 twice_6+1~1-0"
+	if got != want || !plan.Checkpoint || len(plan.Others) > 0 {
 		t.Errorf("the plan is %+v, with %s; want %s", plan, got, want)
 	}
 	wantTables(r, "recovered", map[string]string{"keyed": "1|10 2|20", "plain": "1|10 2|20 3|30", "emptied": "", "wider": "1", "twice": "1"})
 
 	r.RunAll("UPDATE keyed SET v = 0 WHERE id = 1")
 	keyed := wire.LoadLaterRows{ID: plan.Later[0].ID}
-	if _, err := client.Call(t.Context(), r.Client, wire.ActionLoadLaterRows, keyed); !fault.IsCode(err, fault.Conflict) {
+	_, err = client.Call(t.Context(), r.Client, wire.ActionLoadLaterRows, keyed)
+	if !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a load over newer rows: %v; want a conflict", err)
 	}
 	keyed.Force = true
@@ -144,7 +146,8 @@ func TestLaterRowsWithDecreasingSequenceValues(t *testing.T) {
 			r.Want("SELECT s FROM t ORDER BY id", "10 1")
 		}
 		load.Force = test.needsForce
-		if done := kit.Must(client.Call(t.Context(), r.Client, wire.ActionLoadLaterRows, load)); done.Rows != test.loaded || done.Superseded != test.superseded {
+		done := kit.Must(client.Call(t.Context(), r.Client, wire.ActionLoadLaterRows, load))
+		if done.Rows != test.loaded || done.Superseded != test.superseded {
 			t.Errorf("%s: got %+v; want %d loaded and %d superseded rows", test.statements, done, test.loaded, test.superseded)
 		}
 		r.Want("SELECT s FROM t ORDER BY id", test.values)

@@ -71,7 +71,8 @@ func TestRecoverLostMajority(t *testing.T) {
 		if _, err := offline.Rejoin(t.Context(), nil, c.Dirs[0], false, yes); !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("the survivor rejoins: %v; want a refusal", err)
 		}
-		if _, err := offline.Rejoin(t.Context(), nil, c.Dirs[1], false, wrong); !fault.IsCode(err, fault.InvalidArgument) {
+		_, err = offline.Rejoin(t.Context(), nil, c.Dirs[1], false, wrong)
+		if !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("with the wrong id: %v; want a refusal", err)
 		}
 		if _, err := offline.Rejoin(t.Context(), nil, c.Dirs[1], false, yes); err != nil {
@@ -155,7 +156,8 @@ func TestRecoverRefuses(t *testing.T) {
 	}
 	dir := stoppedNode(t)
 	stop := errors.New("no")
-	if _, err := offline.Recover(t.Context(), nil, dir, func(offline.RecoveryPlan) (string, error) { return "", stop }); !errors.Is(err, stop) {
+	_, err := offline.Recover(t.Context(), nil, dir, func(offline.RecoveryPlan) (string, error) { return "", stop })
+	if !errors.Is(err, stop) {
 		t.Errorf("not confirmed: %v; want %v", err, stop)
 	}
 }

@@ -37,7 +37,8 @@ func TestRemovedRowsCanBeBroughtBack(t *testing.T) {
 	for range 200_000 {
 		b.Append(rand.Int64())
 	}
-	if _, err := r.Client.Append(t.Context(), "t", array.NewRecordBatch(tenFrom(0).Schema(), []arrow.Array{b.NewArray()}, 200_000)); err != nil {
+	_, err := r.Client.Append(t.Context(), "t", array.NewRecordBatch(tenFrom(0).Schema(), []arrow.Array{b.NewArray()}, 200_000))
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -126,7 +127,8 @@ func TestAsOfNow(t *testing.T) {
 	if _, err := sumAsOf(inside, r.Client, "t", time.Now()); !fault.IsCode(err, fault.VersionNotFound) {
 		t.Errorf("a commit after the transaction's snapshot: got %v; want VERSION_NOT_FOUND", err)
 	}
-	if _, err := sumAsOf(t.Context(), r.Client, "t", time.Now().Add(time.Hour)); err == nil || !strings.Contains(err.Error(), "future") {
+	_, err = sumAsOf(t.Context(), r.Client, "t", time.Now().Add(time.Hour))
+	if err == nil || !strings.Contains(err.Error(), "future") {
 		t.Errorf("in an hour: got %v; want an error about the future", err)
 	}
 }
@@ -167,7 +169,8 @@ func TestExpireOnFullDisks(t *testing.T) {
 		for _, m := range disks {
 			m.SetWatermarks(tiering.Watermarks{0, 0, 0, 1e-9}) // every disk is fuller than that
 		}
-		if err := c.AppendNumbers(0, 0, 1); !fault.IsCode(err, fault.DiskFull) || !strings.Contains(fault.FromError(err).Hint, "tarn table expire --all") {
+		err = c.AppendNumbers(0, 0, 1)
+		if !fault.IsCode(err, fault.DiskFull) || !strings.Contains(fault.FromError(err).Hint, "tarn table expire --all") {
 			t.Errorf("got %v; want DISK_FULL that names the command", err)
 		}
 
@@ -178,7 +181,8 @@ func TestExpireOnFullDisks(t *testing.T) {
 		if err := tx.Rollback(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := client.Call(ctx, admin, wire.ActionExpire, all); err != nil || got.Versions != 1 || got.Unreached != nil {
+		got, err := client.Call(ctx, admin, wire.ActionExpire, all)
+		if err != nil || got.Versions != 1 || got.Unreached != nil {
 			t.Errorf("got %+v, %v; want that its version expires", got, err)
 		}
 		for _, m := range disks {

@@ -16,7 +16,8 @@ func TestReturningTooMuch(t *testing.T) {
 	for range 7 {
 		rows(t, c, "INSERT INTO t SELECT id + 1, note FROM t")
 	}
-	if _, err := c.SQL(t.Context(), "DELETE FROM t RETURNING *"); !fault.IsCode(err, fault.LimitExceeded) || !strings.Contains(err.Error(), "nothing was changed") {
+	_, err := c.SQL(t.Context(), "DELETE FROM t RETURNING *")
+	if !fault.IsCode(err, fault.LimitExceeded) || !strings.Contains(err.Error(), "nothing was changed") {
 		t.Errorf("DELETE of 64 MB: %v; want LIMIT_EXCEEDED", err)
 	}
 	wantRows(t, c, "SELECT count(*) FROM t", "128")

@@ -67,7 +67,8 @@ func TestConflictsAreByRow(t *testing.T) {
 				loads = append(loads, load)
 			}
 			commit := func(row int, conflicts bool) {
-				if _, err := loads[row].Commit(); (err != nil || conflicts) && (!conflicts || !fault.IsCode(err, fault.Conflict)) {
+				_, err := loads[row].Commit()
+				if (err != nil || conflicts) && (!conflicts || !fault.IsCode(err, fault.Conflict)) {
 					t.Errorf("%d rows replace row %d: %v; want a conflict: %v", added, row, err, conflicts)
 				}
 			}
@@ -82,7 +83,8 @@ func TestConflictsAreByRow(t *testing.T) {
 			})
 			commit(2, true)
 			commit(3, false)
-			if got := firstRow(r, "SELECT count(*), sum(CASE WHEN id < 100 THEN id END) FROM t"); got != fmt.Sprintf("[%d 6]", 3+2*added) {
+			got := firstRow(r, "SELECT count(*), sum(CASE WHEN id < 100 THEN id END) FROM t")
+			if got != fmt.Sprintf("[%d 6]", 3+2*added) {
 				t.Errorf("got %s; want the ids 0, 2 and 4, and %d new rows", got, 2*added)
 			}
 		}
@@ -136,7 +138,8 @@ func TestOwnerCommitsChanges(t *testing.T) {
 		cluster.Stop(owner)
 		c := cluster.Dial((owner + 1) % 3)
 		testnode.Execute(t, c, "UPDATE t SET n = n + 1 WHERE id = 1")
-		if got := testnode.Execute(t, c, "SELECT sum(n) FROM t WHERE u = '%s' AND s = 'bc'", uuid); got != fmt.Sprint(updates) {
+		got := testnode.Execute(t, c, "SELECT sum(n) FROM t WHERE u = '%s' AND s = 'bc'", uuid)
+		if got != fmt.Sprint(updates) {
 			t.Errorf("the row was updated %s times; want %d", got, updates)
 		}
 	})

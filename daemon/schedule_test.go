@@ -113,7 +113,8 @@ func TestScheduledFollowAfterPromotion(t *testing.T) {
 	s := newSites(t)
 	s.step()
 	testnode.Call(t, s.second.Client, wire.ActionPromote, wire.Promote{AsIs: true})
-	if _, err := client.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{Vault: s.vault, Continue: true}); !fault.IsCode(err, fault.Conflict) {
+	_, err := client.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{Vault: s.vault, Continue: true})
+	if !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("got %v; want a conflict", err)
 	}
 	s.second.Queries("CREATE TABLE a (x BIGINT)")

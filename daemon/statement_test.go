@@ -28,10 +28,12 @@ func TestTextIsScannedOnce(t *testing.T) {
 			t.Errorf("%s with %v: got %v; want an invalid argument", text, values, err)
 		}
 	}
-	if _, err := c.SQL(t.Context(), "UPDATE t SET s = ? WHERE id = ? OR s = ?", "'; --", 2, "x' OR true --"); err != nil {
+	_, err := c.SQL(t.Context(), "UPDATE t SET s = ? WHERE id = ? OR s = ?", "'; --", 2, "x' OR true --")
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.SQL(t.Context(), "DELETE FROM t WHERE id NOT IN ? OR s IN ?", []int{1, 2, 3}, []string{"b"}); err != nil {
+	_, err = c.SQL(t.Context(), "DELETE FROM t WHERE id NOT IN ? OR s IN ?", []int{1, 2, 3}, []string{"b"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	wantRows(t, c, "SELECT s FROM t ORDER BY id", " ? ", "'; --", "c")

@@ -101,7 +101,8 @@ func TestSystemReplication(t *testing.T) {
 
 	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{IsOnce: true, Lag: time.Hour})
 	testnode.WantSQL(t, admin, "SELECT count(*), count(lag_seconds) FROM system.replication", "2|0")
-	if err := admin.MovePosition(t.Context(), wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: "shop"}); err != nil {
+	err := admin.MovePosition(t.Context(), wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: "shop"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	testnode.WantSQL(t, ana, states, "shop.orders|detached|(null)")

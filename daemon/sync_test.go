@@ -25,7 +25,8 @@ func replicate(t *testing.T, c *client.Client, from string, statements ...string
 	tx := kit.Must(c.Begin(t.Context()))
 	ctx := tx.In(t.Context())
 	move := func(ctx context.Context) {
-		if err := c.MovePosition(ctx, wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: from, To: "shop"}); err != nil {
+		err := c.MovePosition(ctx, wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: from, To: "shop"})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -136,7 +137,8 @@ func TestSyncTablesAreHidden(t *testing.T) {
 		"INSERT INTO shop.orders SELECT * FROM shop._tarn_sync_orders")
 	testnode.WantSQL(t, writer, "SELECT id, n FROM shop.orders", "3|30")
 	testnode.RunScript(t, writer, "CREATE TABLE shop._tarn_sync_gone AS SELECT * FROM shop.orders; DROP TABLE shop._tarn_sync_gone")
-	if err := writer.MovePosition(ctx, wire.MovePosition{Table: "shop._tarn_sync", Name: wire.SyncLog, To: "{}"}); err != nil {
+	err := writer.MovePosition(ctx, wire.MovePosition{Table: "shop._tarn_sync", Name: wire.SyncLog, To: "{}"})
+	if err != nil {
 		t.Fatal(err)
 	}
 

@@ -64,7 +64,8 @@ func TestSystemTablesOfCluster(t *testing.T) {
 		}
 		testnode.WantSQL(t, admin, "SELECT node, error_code FROM system.query_log WHERE id = '"+id+"'", "node1|CANCELED")
 		testnode.WantSQL(t, admin, "SELECT user_name, result_rows, result_bytes > 0, plan LIKE 'scan t: 1 of %' FROM system.query_log WHERE query = 'SELECT n FROM t WHERE n = ?'", "bob|1|true|true")
-		if log := kit.Must(testnode.TrySQL(ctx, admin, "SELECT * FROM system.query_log")); strings.Contains(log, "marker") || !strings.Contains(log, "INSERT INTO t VALUES (?)") {
+		log := kit.Must(testnode.TrySQL(ctx, admin, "SELECT * FROM system.query_log"))
+		if strings.Contains(log, "marker") || !strings.Contains(log, "INSERT INTO t VALUES (?)") {
 			t.Errorf("the log has a literal, or lacks the INSERT: %s", log)
 		}
 		testnode.WantSQL(t, bob, "SELECT user_name FROM system.query_log GROUP BY user_name", "bob")
@@ -75,7 +76,8 @@ func TestSystemTablesOfCluster(t *testing.T) {
 				t.Errorf("%s: %v", text, err)
 			}
 		}
-		if _, err := testnode.TrySQL(ctx, bob, "CREATE TABLE copied CLONE system.query_log"); !fault.IsCode(err, fault.PermissionDenied) {
+		_, err := testnode.TrySQL(ctx, bob, "CREATE TABLE copied CLONE system.query_log")
+		if !fault.IsCode(err, fault.PermissionDenied) {
 			t.Errorf("a writer cloned the log: %v", err)
 		}
 		byID := wire.CloneTable{Name: wire.QueryLogTable, As: "copied", At: expr.At{Table: kit.Must(bob.Table(ctx, "t", expr.At{})).ID, Version: 2}}
@@ -212,7 +214,8 @@ func TestEachSiteHasItsOwnLog(t *testing.T) {
 		kit.Must(site.Engine.Ingester().Append(auth.AsNode(t.Context()), wire.MetricsTable, systable.Metrics.Batch([]systable.Sample{old, recent}), wire.BatchID{}))
 		site.DeleteOldRows(auth.AsNode(t.Context()))
 		testnode.WantSQL(t, site.Client, "SELECT name FROM system.metrics WHERE node IS NULL", "recent")
-		if changes := kit.Must(client.Call(t.Context(), site.Client, wire.ActionWatch, wire.Cursor{})); len(changes.Tables) != 1 {
+		changes := kit.Must(client.Call(t.Context(), site.Client, wire.ActionWatch, wire.Cursor{}))
+		if len(changes.Tables) != 1 {
 			t.Errorf("a mount sees %d tables", len(changes.Tables))
 		}
 	}

@@ -172,7 +172,8 @@ func (r *tierRig) fill(name string, rows int) {
 // move gives a table a policy that moves it to a tier, and waits until nine tenths of it are there. The last rows that were loaded wait
 // for others, with which they would be merged.
 func (r *tierRig) move(name, tier string) {
-	if _, err := r.c.AlterTable(r.Context(), wire.AlterTable{Name: name, Options: &wire.TableOptions{StoragePolicy: "hot for 1 day, then " + tier}}); err != nil {
+	_, err := r.c.AlterTable(r.Context(), wire.AlterTable{Name: name, Options: &wire.TableOptions{StoragePolicy: "hot for 1 day, then " + tier}})
+	if err != nil {
 		r.Error(err)
 		return
 	}

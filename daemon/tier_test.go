@@ -45,7 +45,8 @@ func TestRowsMoveByAge(t *testing.T) {
 
 		now := r.Clock.Now().UTC()
 		fields := []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}, {Name: "ordered_at", Type: arrow.FixedWidthTypes.Timestamp_us}}
-		if _, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: fields, PartitionBy: []string{"month(ordered_at)"}}); err != nil {
+		_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: fields, PartitionBy: []string{"month(ordered_at)"}})
+		if err != nil {
 			t.Fatal(err)
 		}
 		for n := range 8 { // so many segments are merged at once
@@ -58,7 +59,8 @@ func TestRowsMoveByAge(t *testing.T) {
 		const query = "SELECT count(*), sum(x), min(ordered_at) FROM t"
 		before := firstRow(r, query)
 
-		if _, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Options: &wire.TableOptions{StoragePolicy: "hot for 1 month, frozen"}}); !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), "column 18") {
+		_, err = r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Options: &wire.TableOptions{StoragePolicy: "hot for 1 month, frozen"}})
+		if !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), "column 18") {
 			t.Errorf("a policy with a mistake: %v", err)
 		}
 		alterOptions(r, wire.TableOptions{StoragePolicy: "hot for 95 days, warm until 200 days, then cold; delete after 3 years"})
@@ -115,7 +117,8 @@ func checkTierReport(r *testnode.Node) {
 		r.T.Fatal(err)
 	}
 	for _, d := range disks.Disks {
-		if err := client.Do(r.T.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: d.ID, Change: wire.DiskDescribe, Cost: new(map[string]float64{"hot": 100, "warm": 20, "cold": 4}[d.Tier])}); err != nil {
+		err := client.Do(r.T.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: d.ID, Change: wire.DiskDescribe, Cost: new(map[string]float64{"hot": 100, "warm": 20, "cold": 4}[d.Tier])})
+		if err != nil {
 			r.T.Fatal(err)
 		}
 	}
@@ -165,7 +168,8 @@ func TestReadRowsStay(t *testing.T) {
 		}
 		r.Start()
 		fields := []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}, {Name: "day", Type: arrow.FixedWidthTypes.Date32}}
-		if _, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: fields, PartitionBy: []string{"x"}}); err != nil {
+		_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: fields, PartitionBy: []string{"x"}})
+		if err != nil {
 			t.Fatal(err)
 		}
 		for range 8 {
@@ -248,20 +252,23 @@ func TestDisksChangeTier(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := coldNode(t)
 		for _, d := range r.Config.Disks[2:] {
-			if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: r.Disk(d.Path).ID, Change: wire.DiskDescribe, Tier: "warm"}); err != nil {
+			err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: r.Disk(d.Path).ID, Change: wire.DiskDescribe, Tier: "warm"})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
 		untilTier(r, "warm")
 		checkRows(r, 800)
-		if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: r.Disk(r.Config.Disks[2].Path).ID, Change: wire.DiskDescribe, Tier: "frozen"}); !fault.IsCode(err, fault.InvalidArgument) {
+		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: r.Disk(r.Config.Disks[2].Path).ID, Change: wire.DiskDescribe, Tier: "frozen"})
+		if !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("a tier that does not exist: %v", err)
 		}
 
 		var drained []string
 		for _, d := range r.Config.Disks[2:] {
 			drained = append(drained, r.Disk(d.Path).ID)
-			if err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: drained[len(drained)-1], Change: wire.DiskDrain}); err != nil {
+			err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: drained[len(drained)-1], Change: wire.DiskDrain})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -384,7 +391,8 @@ func retailRows(t *testing.T) (all []arrow.RecordBatch) {
 func archiveAndRestore(r *testnode.Node, answers map[string]string) {
 	r.T.Helper()
 	for _, name := range []string{"tape", "shelf"} {
-		if _, err := client.Call(r.T.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: name, Place: r.T.TempDir()}); err != nil {
+		_, err := client.Call(r.T.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: name, Place: r.T.TempDir()})
+		if err != nil {
 			r.T.Fatal(err)
 		}
 	}
@@ -400,7 +408,8 @@ func archiveAndRestore(r *testnode.Node, answers map[string]string) {
 			r.T.Errorf("restored, %s: got %s; want %s", q, got, want)
 		}
 	}
-	if _, err := client.Call(r.T.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: 5 * 365 * 24 * time.Hour}); err != nil { // so that they stay
+	_, err := client.Call(r.T.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: 5 * 365 * 24 * time.Hour})
+	if err != nil { // so that they stay
 		r.T.Fatal(err)
 	}
 }
@@ -419,11 +428,13 @@ func TestRetailGrowsOld(t *testing.T) {
 	}
 	r.Start()
 	fields := []schema.Field{{Name: "quantity", Type: arrow.PrimitiveTypes.Int64}, {Name: "country", Type: arrow.BinaryTypes.String}, {Name: "sold_at", Type: &arrow.TimestampType{Unit: arrow.Second}}}
-	if _, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: fields, PartitionBy: []string{"month(sold_at)"}}); err != nil {
+	_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: fields, PartitionBy: []string{"month(sold_at)"}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	for _, rows := range year { // so many segments are merged at once
-		if _, err := r.Client.Load(t.Context(), "t", "", func(yield func(arrow.RecordBatch, error) bool) { yield(rows, nil) }); err != nil {
+		_, err := r.Client.Load(t.Context(), "t", "", func(yield func(arrow.RecordBatch, error) bool) { yield(rows, nil) })
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

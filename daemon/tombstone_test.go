@@ -137,7 +137,8 @@ func TestRecoveryLoadsNoRestoredTombstones(t *testing.T) {
 func mergeAll(r *testnode.Node) {
 	r.T.Helper()
 	table := r.Table()
-	if done, err := r.Merger().Run(r.T.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}}); err != nil || done.Version == 0 {
+	done, err := r.Merger().Run(r.T.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}})
+	if err != nil || done.Version == 0 {
 		r.T.Fatalf("the merge ended with %+v, %v", done, err)
 	}
 }
@@ -247,7 +248,8 @@ func TestTombstoneInTransaction(t *testing.T) {
 		tx := kit.Must(c.Begin(t.Context()))
 		kit.Must(c.Delete(tx.In(t.Context()), table, sequenced(test.deleted)))
 		upsert(t, c, table, sequenced(test.upserted))
-		if err := tx.Commit(t.Context()); (err != nil) != test.conflicts || (err != nil && !fault.IsCode(err, fault.Conflict)) {
+		err := tx.Commit(t.Context())
+		if (err != nil) != test.conflicts || (err != nil && !fault.IsCode(err, fault.Conflict)) {
 			t.Errorf("%s: %v; want a conflict: %v", table, err, test.conflicts)
 		}
 	}
@@ -271,7 +273,8 @@ func TestDeleteOfAnEmptyBatch(t *testing.T) {
 	testnode.CreateAccounts(t, c, "t", 1)
 	empty := array.NewRecordBatch(arrow.NewSchema(nil, nil), nil, 0)
 	_, err := c.Delete(t.Context(), "t", empty)
-	if err := errors.Join(err, c.Write(t.Context(), []client.TableWrite{{Table: "t", Mode: wire.ModeDelete, Rows: empty}})); err != nil {
+	err = errors.Join(err, c.Write(t.Context(), []client.TableWrite{{Table: "t", Mode: wire.ModeDelete, Rows: empty}}))
+	if err != nil {
 		t.Error(err)
 	}
 }

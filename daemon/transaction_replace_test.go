@@ -72,7 +72,8 @@ func TestTransactionReloadsPartition(t *testing.T) {
 		_, c := start(t, t.TempDir())
 		testnode.RunIn(t.Context(), t, c, partitionedTable, "INSERT INTO t VALUES (1, 2, 0), (2, 2, 0), (3, 2, 0)", "DELETE FROM t WHERE id = 1")
 		tx, in := begin(t, c)
-		if _, err := c.LoadChanges(in, "t", client.Changes{Mode: wire.ModeReplace, Where: test.where}, inBatches([]keyedRow{{1, test.part, 1}})); err != nil {
+		_, err := c.LoadChanges(in, "t", client.Changes{Mode: wire.ModeReplace, Where: test.where}, inBatches([]keyedRow{{1, test.part, 1}}))
+		if err != nil {
 			t.Fatal(err)
 		}
 		testnode.RunIn(t.Context(), t, c, strings.Split(test.concurrent, "; ")...)
@@ -113,7 +114,8 @@ func TestTransactionReloadsTableAndClone(t *testing.T) {
 	testnode.RunIn(t.Context(), t, c, partitionedTable, "INSERT INTO t VALUES (1, 1, 0)", "CREATE TABLE u CLONE t", "DELETE FROM t", "DELETE FROM u")
 	tx, in := begin(t, c)
 	for table, where := range map[string]string{"t": "id = 2", "u": "id <= 2"} {
-		if _, err := c.LoadChanges(in, table, client.Changes{Mode: wire.ModeReplace, Where: where}, inBatches([]keyedRow{{2, 1, 1}})); err != nil {
+		_, err := c.LoadChanges(in, table, client.Changes{Mode: wire.ModeReplace, Where: where}, inBatches([]keyedRow{{2, 1, 1}}))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

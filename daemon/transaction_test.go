@@ -220,7 +220,8 @@ func TestReplaceInTransaction(t *testing.T) {
 	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT, part BIGINT, value BIGINT)", "INSERT INTO t VALUES (1, 1, 1), (2, 1, 1), (3, 1, 1)", "DELETE FROM t WHERE id = 1")
 	tx, in := begin(t, c)
 	testnode.RunIn(in, t, c, "DELETE FROM t WHERE id = 2")
-	if _, err := c.LoadChanges(in, "t", client.Changes{Mode: wire.ModeReplace}, inBatches([]keyedRow{{7, 1, 1}})); err != nil {
+	_, err := c.LoadChanges(in, "t", client.Changes{Mode: wire.ModeReplace}, inBatches([]keyedRow{{7, 1, 1}}))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := tx.Commit(t.Context()); err != nil {

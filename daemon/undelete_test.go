@@ -56,7 +56,8 @@ func TestUndelete(t *testing.T) {
 			name string
 			want fault.Code // "": it comes back
 		}{{"1/" + name, fault.InvalidArgument}, {"2/" + name, ""}, {name, fault.InvalidArgument}} {
-			if _, err := offline.Undelete(m.Dir(), []string{c.name}); (c.want == "") != (err == nil) || (err != nil && !fault.IsCode(err, c.want)) {
+			_, err := offline.Undelete(m.Dir(), []string{c.name})
+			if (c.want == "") != (err == nil) || (err != nil && !fault.IsCode(err, c.want)) {
 				t.Errorf("again, as %s: %v; want %q", c.name, err, c.want)
 			}
 		}

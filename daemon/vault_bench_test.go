@@ -64,14 +64,16 @@ func BenchmarkVault(b *testing.B) {
 	r.node.Archiver.Places = places
 	r.node.Backups.Places = places
 	r.fill("t", tierRows/2)
-	if _, err := client.Call(b.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: "slow", Place: b.TempDir(), Durable: true}); err != nil {
+	_, err := client.Call(b.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: "slow", Place: b.TempDir(), Durable: true})
+	if err != nil {
 		b.Fatal(err)
 	}
 
 	backUp := func() time.Duration {
 		disk.begin()
 		begin := time.Now()
-		if _, err := client.Call(b.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: "slow"}); err != nil {
+		_, err := client.Call(b.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: "slow"})
+		if err != nil {
 			b.Fatal(err)
 		}
 		return time.Since(begin)
@@ -83,13 +85,15 @@ func BenchmarkVault(b *testing.B) {
 		b.ReportMetric(float64(backUp())/float64(full), "incremental")
 
 		disk.begin()
-		if _, err := client.Call(b.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: "slow", Table: "t", As: "again"}); err != nil {
+		_, err := client.Call(b.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: "slow", Table: "t", As: "again"})
+		if err != nil {
 			b.Fatal(err)
 		}
 		b.ReportMetric(disk.load(), "restore")
 
 		disk.begin()
-		if _, err := r.c.AlterTable(b.Context(), wire.AlterTable{Name: "again", Options: &wire.TableOptions{StoragePolicy: "hot for 1 day, then vault slow"}}); err != nil {
+		_, err = r.c.AlterTable(b.Context(), wire.AlterTable{Name: "again", Options: &wire.TableOptions{StoragePolicy: "hot for 1 day, then vault slow"}})
+		if err != nil {
 			b.Fatal(err)
 		}
 		for archived := false; !archived; time.Sleep(20 * time.Millisecond) {

@@ -24,7 +24,8 @@ func TestWatchContinuesOnAnotherNode(t *testing.T) {
 
 		other := c.Dial((first + 1) % 3)
 		for _, recovered := range []bool{false, true} {
-			if got, err := other.Watch(t.Context(), lake.Cursor); err != nil || got.Reset != recovered || len(got.Tables) != 1 || got.Tables[0].Rows != 10 {
+			got, err := other.Watch(t.Context(), lake.Cursor)
+			if err != nil || got.Reset != recovered || len(got.Tables) != 1 || got.Tables[0].Rows != 10 {
 				t.Errorf("tables: %+v, %v", got, err)
 			}
 			if got, err := other.WatchTable(t.Context(), wire.WatchTable{Name: "t", After: table.Cursor}); err != nil || got.Reset != recovered || len(got.Added) != 1 {
@@ -60,7 +61,8 @@ func TestWatchAndFindCheckAccess(t *testing.T) {
 			t.Errorf("another session's changes: %+v, %v", got, err)
 		}
 	}
-	if _, err := r.Client.WatchTable(t.Context(), wire.WatchTable{At: expr.At{Table: own.Tables[0].ID}}); !fault.IsCode(err, fault.PermissionDenied) {
+	_, err = r.Client.WatchTable(t.Context(), wire.WatchTable{At: expr.At{Table: own.Tables[0].ID}})
+	if !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("another session's segments: %v", err)
 	}
 	if got, err := r.Client.Find(t.Context(), name); err != nil || len(got.Tables) != 0 {

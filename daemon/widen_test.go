@@ -105,7 +105,8 @@ func (w *widening) widen(column int) bool {
 		return false
 	}
 	w.at[column]++
-	if _, err := w.Client.AlterTable(w.T.Context(), wire.AlterTable{Name: w.name, Widen: &wire.Widen{Column: c.name, Type: c.types[w.at[column]]}}); err != nil {
+	_, err := w.Client.AlterTable(w.T.Context(), wire.AlterTable{Name: w.name, Widen: &wire.Widen{Column: c.name, Type: c.types[w.at[column]]}})
+	if err != nil {
 		w.T.Fatal(err)
 	}
 	return true
@@ -143,7 +144,8 @@ func (w *widening) append(n int) {
 			}
 			fields[i] = arrow.Field{Name: c.name, Type: cols[i].DataType(), Nullable: true}
 		}
-		if _, err := w.Client.Append(w.T.Context(), name, array.NewRecordBatch(arrow.NewSchema(fields, nil), cols, int64(n))); err != nil {
+		_, err := w.Client.Append(w.T.Context(), name, array.NewRecordBatch(arrow.NewSchema(fields, nil), cols, int64(n)))
+		if err != nil {
 			w.T.Fatal(err)
 		}
 	}

@@ -177,7 +177,8 @@ func appendToTables(b *testing.B, tables int, columns string, rows arrow.RecordB
 	before := replica.View().Index()
 	measureWrites(b, len(clients), func(c, call int) {
 		first := int64(100*call) % rows.NumRows()
-		if _, err := clients[c].Append(b.Context(), fmt.Sprint("t", c%tables), rows.NewSlice(first, first+100)); err != nil {
+		_, err := clients[c].Append(b.Context(), fmt.Sprint("t", c%tables), rows.NewSlice(first, first+100))
+		if err != nil {
 			b.Error(err)
 		}
 	})

@@ -20,7 +20,8 @@ func changeOf(table, mode string, ids ...int) client.TableWrite {
 // wantWritten compares the ids in the tables a and b.
 func wantWritten(r *testnode.Node, want string) {
 	r.T.Helper()
-	if got := fmt.Sprint(r.Query("SELECT id FROM a ORDER BY id"), r.Query("SELECT id FROM b ORDER BY id")); got != want {
+	got := fmt.Sprint(r.Query("SELECT id FROM a ORDER BY id"), r.Query("SELECT id FROM b ORDER BY id"))
+	if got != want {
 		r.T.Fatalf("the tables have %s; want %s", got, want)
 	}
 }
@@ -72,7 +73,8 @@ func TestWriteTablesConcurrently(t *testing.T) {
 		writers.Go(func() {
 			for n := range 5 {
 				move := wire.MovePosition{Table: "a", Name: "source", From: fmt.Sprint(n), To: fmt.Sprint(n + 1)}
-				if err := r.Client.Write(t.Context(), []client.TableWrite{changeOf("a", "", n), changeOf("b", "", n)}, move); err != nil && !fault.IsCode(err, fault.Conflict) {
+				err := r.Client.Write(t.Context(), []client.TableWrite{changeOf("a", "", n), changeOf("b", "", n)}, move)
+				if err != nil && !fault.IsCode(err, fault.Conflict) {
 					t.Error(err)
 				}
 			}

@@ -190,7 +190,8 @@ func checkViews(t *testing.T, r *Reader, want arrow.Array) {
 		got := make([]int64, len(rows))
 		codes.Gather(got, rows)
 		for i, code := range got {
-			if row := b*BlockRows + i; want.IsValid(row) && !bytes.Equal(values.Data[values.Offsets[code]:values.Offsets[code+1]], value(row)) {
+			row := b*BlockRows + i
+			if want.IsValid(row) && !bytes.Equal(values.Data[values.Offsets[code]:values.Offsets[code+1]], value(row)) {
 				t.Fatalf("row %d: code %d is not its value", row, code)
 			}
 		}
@@ -277,7 +278,8 @@ func TestDictionaryTooSmall(t *testing.T) {
 	fewer := fewerTexts(t, d)
 	p := metas[0].pages[0]
 	page := file[p.off:p.end()]
-	if a, _, err := decodePage(memory.DefaultAllocator, page, fewer, arrow.BinaryTypes.String, BlockRows, r.budget); err == nil || !strings.Contains(err.Error(), "codes below 41 in a dictionary of only 40") {
+	a, _, err := decodePage(memory.DefaultAllocator, page, fewer, arrow.BinaryTypes.String, BlockRows, r.budget)
+	if err == nil || !strings.Contains(err.Error(), "codes below 41 in a dictionary of only 40") {
 		t.Errorf("got %v, %v; want an error about numbers", a, err)
 	}
 	c := &Column{r: r, at: pageAt{0, 0, p}, typ: arrow.BinaryTypes.String, bytes: page, shared: fewer}

@@ -56,7 +56,8 @@ func exampleFile(t *testing.T) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := w.Write(array.NewRecordBatch(s.Arrow(), []arrow.Array{ids.NewArray(), cities.NewArray()}, 4)); err != nil {
+	err = w.Write(array.NewRecordBatch(s.Arrow(), []arrow.Array{ids.NewArray(), cities.NewArray()}, 4))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := w.Close(); err != nil {

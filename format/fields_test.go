@@ -23,7 +23,8 @@ func TestFieldsComeBack(t *testing.T) {
 		t.Errorf("got %+v; want %+v", got, s)
 	}
 	for i, want := range s.Fields {
-		if typ, nullable := f.typeOf(uint32(i)); f.idOf(uint32(i)) != want.ID || typ != f.at(uint32(i)).Type || nullable != want.Nullable {
+		typ, nullable := f.typeOf(uint32(i))
+		if f.idOf(uint32(i)) != want.ID || typ != f.at(uint32(i)).Type || nullable != want.Nullable {
 			t.Errorf("field %d: got id %d, %v, nullable %v; want %+v", i, f.idOf(uint32(i)), typ, nullable, want)
 		}
 	}

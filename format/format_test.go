@@ -118,7 +118,8 @@ func checkRoundTrip(t *testing.T, s *schema.Schema, opts Options, batches ...arr
 		if !identical(want, got) {
 			t.Errorf("column %s %s, %d rows: values differ", f.Name, f.Type, want.Len())
 		}
-		if z := index.ZoneOf(want); z.Nulls != sum.Columns[i].Zone.Nulls || z.Rows != sum.Columns[i].Zone.Rows || !bytes.Equal(z.Min, sum.Columns[i].Zone.Min) {
+		z := index.ZoneOf(want)
+		if z.Nulls != sum.Columns[i].Zone.Nulls || z.Rows != sum.Columns[i].Zone.Rows || !bytes.Equal(z.Min, sum.Columns[i].Zone.Min) {
 			t.Errorf("column %s: zone %v; want %v", f.Name, sum.Columns[i].Zone, z)
 		}
 	}
@@ -401,7 +402,8 @@ func TestZones(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if want := index.ZoneOf(batch.Column(i)); fmt.Sprint(got) != fmt.Sprint(want) || fmt.Sprint(got) != fmt.Sprint(sum.Columns[i].Zone) {
+		want := index.ZoneOf(batch.Column(i))
+		if fmt.Sprint(got) != fmt.Sprint(want) || fmt.Sprint(got) != fmt.Sprint(sum.Columns[i].Zone) {
 			t.Errorf("column %s: got %v, summary %v; want %v", f.Name, got, sum.Columns[i].Zone, want)
 		}
 		if (got.Min == nil) != (sum.Columns[i].Zone.Min == nil) {

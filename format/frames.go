@@ -186,7 +186,8 @@ func (r *Reader) frameIndex(p pageAt) (*frameIndex, error) {
 		b := make([]byte, n)
 		at := int64(p.off) + int64(end-n)
 		unread = readFull(r.index, b, at)
-		if wrong := r.corruptPage(p, "checksum does not match"); unread == nil && !hasOwnChecksum(b) && !reread(r.file, b, at, wrong, hasOwnChecksum) {
+		wrong := r.corruptPage(p, "checksum does not match")
+		if unread == nil && !hasOwnChecksum(b) && !reread(r.file, b, at, wrong, hasOwnChecksum) {
 			unread = wrong
 		}
 		return b[:n-8], unread

@@ -54,7 +54,8 @@ func TestFramedPages(t *testing.T) {
 	whole := blobBatch(values)
 	for _, opts := range []Options{{}, {Streamed: 2}, {Streamed: 1, Profile: ProfileFast}} {
 		file := checkRoundTrip(t, blobSchema, opts, whole)
-		if split, _ := write(t, blobSchema, opts, whole.NewSlice(0, 1), whole.NewSlice(1, 31), whole.NewSlice(31, 60)); !bytes.Equal(split, file) {
+		split, _ := write(t, blobSchema, opts, whole.NewSlice(0, 1), whole.NewSlice(1, 31), whole.NewSlice(31, 60))
+		if !bytes.Equal(split, file) {
 			t.Errorf("%+v: the batch borders change the file", opts)
 		}
 		if _, err := Copy(t.Context(), new(bytes.Buffer), open(t, file), testInfo); err != nil {
@@ -73,7 +74,8 @@ func TestFramedPages(t *testing.T) {
 			}
 			for row, v := range values {
 				from := len(v) / 3
-				if got, err := c.ReadValue(make([]byte, frameBytes+ValueSlack), row, from, frameBytes); err != nil || !bytes.Equal(got, v[from:min(len(v), from+frameBytes)]) {
+				got, err := c.ReadValue(make([]byte, frameBytes+ValueSlack), row, from, frameBytes)
+				if err != nil || !bytes.Equal(got, v[from:min(len(v), from+frameBytes)]) {
 					t.Errorf("%+v: a range of row %d differs: %v", opts, row, err)
 				}
 			}
@@ -104,7 +106,8 @@ func TestValueIsReadWithoutItsNeighbours(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := columns[0].Take(t.Context(), []int32{middle}); err != nil || string(got.(*array.Binary).Value(0)) != "the wanted value" || counter.bytes > 3*frameBytes {
+	got, err := columns[0].Take(t.Context(), []int32{middle})
+	if err != nil || string(got.(*array.Binary).Value(0)) != "the wanted value" || counter.bytes > 3*frameBytes {
 		t.Errorf("got %v, %v after reading %d of %d bytes", got, err, counter.bytes, len(file))
 	}
 }

@@ -203,7 +203,8 @@ func TestIndexesOfOtherRows(t *testing.T) {
 				continue // it would not have been worth its bytes
 			}
 			lies++
-			if err := open(t, file.Bytes()).Verify(t.Context()); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "index of column") {
+			err = open(t, file.Bytes()).Verify(t.Context())
+			if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "index of column") {
 				t.Errorf("%s of %s: got %v; want ErrCorrupt", kind, s.Fields[id].Name, err)
 			}
 		}

@@ -103,7 +103,8 @@ func TestHeld(t *testing.T) {
 		}
 		held = append(held, w.Held())
 	}
-	if rows := schema.BatchBytes(batch); held[0] < rows || held[0] > rows+rows/10+1<<16 || held[1] >= held[0] || held[3]-held[1] < 8*BlockRows {
+	rows := schema.BatchBytes(batch)
+	if held[0] < rows || held[0] > rows+rows/10+1<<16 || held[1] >= held[0] || held[3]-held[1] < 8*BlockRows {
 		t.Errorf("after a block but for a row, and that row, twice: held %v bytes; want %d, less, and %d more at the end", held, rows, 8*BlockRows)
 	}
 }

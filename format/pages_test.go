@@ -209,7 +209,8 @@ func TestDictionariesRefused(t *testing.T) {
 		{"the column has none", none, 1 << 30, ErrCorrupt},
 		{"values beyond the budget", whole, least, ErrTooLarge},
 	} {
-		if _, err := DecodePages(memory.DefaultAllocator, s, BlockRows, pages, test.shared, test.budget); !errors.Is(err, test.want) {
+		_, err := DecodePages(memory.DefaultAllocator, s, BlockRows, pages, test.shared, test.budget)
+		if !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v; want %v", test.name, err, test.want)
 		}
 	}

@@ -60,7 +60,8 @@ func TestRetailRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if at := slices.IndexFunc(stats, func(c ColumnStats) bool { return c.Name == "CustomerID" }); stats[at].Nulls != 135_080 {
+	at := slices.IndexFunc(stats, func(c ColumnStats) bool { return c.Name == "CustomerID" })
+	if stats[at].Nulls != 135_080 {
 		t.Errorf("got %d rows without a customer; want 135080", stats[at].Nulls)
 	}
 	for _, c := range stats {
@@ -126,7 +127,8 @@ func BenchmarkOpenWide(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		if _, err := r.ReadBlock(context.Background(), memory.DefaultAllocator, 0, []int32{1, 7, 99, 1000, 2000, 3000, 4000, 5000, 6000, 9999}); err != nil {
+		_, err = r.ReadBlock(context.Background(), memory.DefaultAllocator, 0, []int32{1, 7, 99, 1000, 2000, 3000, 4000, 5000, 6000, 9999})
+		if err != nil {
 			b.Fatal(err)
 		}
 	}

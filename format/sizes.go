@@ -235,7 +235,8 @@ func checkSizes(a arrow.Array, stored Sizes) error {
 	if stored.Leaves != nil {
 		distinct = stored.Leaves[0].Distinct
 	}
-	if got := sizesOf(a, distinct); got.Text != stored.Text || !slices.Equal(got.Leaves, stored.Leaves) || distinct.Values > a.Len() {
+	got := sizesOf(a, distinct)
+	if got.Text != stored.Text || !slices.Equal(got.Leaves, stored.Leaves) || distinct.Values > a.Len() {
 		return fmt.Errorf("the stored export sizes are %v, but the values need %v", stored, got)
 	}
 	return nil

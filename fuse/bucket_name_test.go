@@ -21,7 +21,8 @@ func TestNamesOfKeysAreDistinct(t *testing.T) {
 			e.component += pieces[rng.IntN(len(pieces))]
 		}
 		name := nameOf(e.component, e.isBeside)
-		if other, taken := seen[name]; (taken && other != e) || name == "" || name == "." || name == ".." || len(name) > 255 || !utf8.ValidString(name) {
+		other, taken := seen[name]
+		if (taken && other != e) || name == "" || name == "." || name == ".." || len(name) > 255 || !utf8.ValidString(name) {
 			t.Fatalf("%+v has the name %q; so has %+v", e, name, other)
 		}
 		seen[name] = e

@@ -167,7 +167,8 @@ func TestOneLake(t *testing.T) {
 			t.Errorf("the key %q has the path %q; want %q", key, paths[key], path)
 		}
 	}
-	if root := namesIn(dir + "/../.."); !slices.Equal(root, []string{".arrow", ".at", ".buckets", ".csv", ".ndjson", ".status", "photos.objects$changes"}) {
+	root := namesIn(dir + "/../..")
+	if !slices.Equal(root, []string{".arrow", ".at", ".buckets", ".csv", ".ndjson", ".status", "photos.objects$changes"}) {
 		t.Errorf("the mount has %q", root)
 	}
 	for _, name := range []string{"gone", "a/b%", "100%", "\xff", long[:222] + "%" + strings.Repeat("0", 32), "../missing", "../../photos.objects", "../../.at/2/photos.objects"} {
@@ -251,7 +252,8 @@ func TestRightsInMountedBuckets(t *testing.T) {
 
 	l.sql("GRANT SELECT ON photos.objects TO ana")
 	l.sql("CREATE POLICY own ON photos.objects USING (key NOT LIKE '%secret')")
-	if _, paths := walked(dir); !maps.Equal(paths, map[string]string{"ana/1": "ana/1"}) || !slices.Equal(namesIn(dir), []string{"ana"}) {
+	_, paths := walked(dir)
+	if !maps.Equal(paths, map[string]string{"ana/1": "ana/1"}) || !slices.Equal(namesIn(dir), []string{"ana"}) {
 		t.Errorf("ana sees %q in %q", paths, namesIn(dir))
 	}
 	for _, name := range []string{"secret", "bob", "../../photos.objects"} {

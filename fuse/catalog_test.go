@@ -68,7 +68,8 @@ func TestLongOutageRevokesParts(t *testing.T) {
 	}{{maxOutage - 1, 0, 0}, {1, 1, syscall.EIO}, {maxOutage, 1, syscall.EIO}} {
 		at.advance(step.wait)
 		_, _ = c.list(t.Context())
-		if got := c.latest(); got.revocations != step.revocations || errnoOf(got.check(e.part)) != step.errno || got.Table("log") == nil {
+		got := c.latest()
+		if got.revocations != step.revocations || errnoOf(got.check(e.part)) != step.errno || got.Table("log") == nil {
 			t.Errorf("%+v: %d revocations, %v, tables %v", step, got.revocations, got.check(e.part), got.Dirs())
 		}
 	}

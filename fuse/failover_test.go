@@ -88,7 +88,8 @@ func TestHangingNodeDelaysOnce(t *testing.T) {
 		for range 100 {
 			time.Sleep(time.Second)
 			begun := time.Now()
-			if _, err := w.Watch(t.Context(), wire.Cursor{}); errnoOf(err) != syscall.ETIMEDOUT || time.Since(begun) > 0 {
+			_, err := w.Watch(t.Context(), wire.Cursor{})
+			if errnoOf(err) != syscall.ETIMEDOUT || time.Since(begun) > 0 {
 				t.Fatalf("a later call: %v after %s; want ETIMEDOUT at once", err, time.Since(begun))
 			}
 		}
@@ -104,7 +105,8 @@ func TestHangingNodeDelaysOnce(t *testing.T) {
 func TestAnotherNodeTakesOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &hangingLake{fakeLake: shopLake(), spare: true}
-		if rows, err := scanOrders(t, withFailover(t.Context(), l), func() { l.hangs.Store(true) }); rows != 3000 || err != nil {
+		rows, err := scanOrders(t, withFailover(t.Context(), l), func() { l.hangs.Store(true) })
+		if rows != 3000 || err != nil {
 			t.Errorf("%d rows, %v; want 3000", rows, err)
 		}
 	})
@@ -113,7 +115,8 @@ func TestAnotherNodeTakesOver(t *testing.T) {
 func TestSlowScansGoOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &hangingLake{fakeLake: shopLake(), slow: 10 * probeTimeout}
-		if rows, err := scanOrders(t, withFailover(t.Context(), l), func() {}); rows != 3000 || err != nil || l.scans.Load() != 1 {
+		rows, err := scanOrders(t, withFailover(t.Context(), l), func() {})
+		if rows != 3000 || err != nil || l.scans.Load() != 1 {
 			t.Errorf("%d rows of %d scans, %v; want 3000 of one", rows, l.scans.Load(), err)
 		}
 	})

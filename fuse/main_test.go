@@ -154,7 +154,8 @@ func readRandom(f *os.File, size int64) ([]byte, error) {
 
 // helperServe mounts a lake of one table at args[0] until it is killed.
 func helperServe(args []string) error {
-	if _, err := Mount(context.Background(), args[0], helperLake(), Options{CacheDir: args[1], Logger: quiet}); err != nil {
+	_, err := Mount(context.Background(), args[0], helperLake(), Options{CacheDir: args[1], Logger: quiet})
+	if err != nil {
 		return err
 	}
 	fmt.Println("mounted")

@@ -52,7 +52,8 @@ func changeRandomly(t *testing.T, c *client.Client, random *rand.Rand) {
 	name := fmt.Sprint("t", random.IntN(3))
 	run := func(text string) {
 		digit := func() string { return fmt.Sprint(random.IntN(3)) }
-		if result, err := c.SQL(t.Context(), strings.NewReplacer("$t", name, "$a", digit(), "$b", digit()).Replace(text)); err == nil {
+		result, err := c.SQL(t.Context(), strings.NewReplacer("$t", name, "$a", digit(), "$b", digit()).Replace(text))
+		if err == nil {
 			for range result.Batches() {
 			}
 		}

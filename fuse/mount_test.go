@@ -147,7 +147,8 @@ func TestXattrs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := string(buf[:n]), "user.tarn.table\x00user.tarn.segment\x00user.tarn.rows\x00user.tarn.version\x00user.tarn.checksum\x00"; got != want {
+	got, want := string(buf[:n]), "user.tarn.table\x00user.tarn.segment\x00user.tarn.rows\x00user.tarn.version\x00user.tarn.checksum\x00"
+	if got != want {
 		t.Errorf("attributes %q; want %q", got, want)
 	}
 	for attr, want := range map[string]string{
@@ -352,7 +353,8 @@ func TestNewCommitsShow(t *testing.T) {
 	}
 	l.add("log", 10)
 	l.create("another", nil, "a int64")
-	if got, want := names(t, filepath.Join(dir, "log")), []string{l.partName("log", 0) + ".parquet", l.partName("log", 1) + ".parquet"}; !slices.Equal(got, want) {
+	got, want := names(t, filepath.Join(dir, "log")), []string{l.partName("log", 0) + ".parquet", l.partName("log", 1) + ".parquet"}
+	if !slices.Equal(got, want) {
 		t.Errorf("after a commit log lists %q; want %q", got, want)
 	}
 	if got := names(t, dir); !slices.Contains(got, "another") {

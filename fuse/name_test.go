@@ -34,7 +34,8 @@ func TestOddNames(t *testing.T) {
 		t.Errorf("%d tables; want %d", got, want)
 	}
 	for _, name := range tables {
-		if parts, err := filepath.Glob(filepath.Join(dir, ".csv", globLiteral(name), "*.csv")); len(parts) != 1 && name != "values" {
+		parts, err := filepath.Glob(filepath.Join(dir, ".csv", globLiteral(name), "*.csv"))
+		if len(parts) != 1 && name != "values" {
 			t.Errorf("table %q has parts %q, %v", name, parts, err)
 		}
 	}

@@ -151,7 +151,8 @@ func TestFilteredFiles(t *testing.T) {
 	}
 
 	run("CREATE POLICY recent ON t USING (now() > TIMESTAMP '2000-01-01 00:00:00')")
-	if entries, err := os.ReadDir(dir + "/t"); !errors.Is(err, syscall.EACCES) || strings.Contains(fmt.Sprint(entries), "secret") {
+	entries, err := os.ReadDir(dir + "/t")
+	if !errors.Is(err, syscall.EACCES) || strings.Contains(fmt.Sprint(entries), "secret") {
 		t.Errorf("with a policy that depends on the time: %v, %v; want EACCES", entries, err)
 	}
 }

@@ -57,7 +57,8 @@ func TestMountDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Unmount()
-	if _, err := Mount(context.Background(), odd, l, opts); !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), "tarn umount") {
+	_, err = Mount(context.Background(), odd, l, opts)
+	if !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), "tarn umount") {
 		t.Errorf("second mount at one place: %v; want INVALID_ARGUMENT with a hint", err)
 	}
 	link := filepath.Join(dir, "link")
@@ -86,7 +87,8 @@ func TestMountNeedsTheLake(t *testing.T) {
 	l := shopLake()
 	l.setDown(fault.Errorf(fault.Unavailable, "nobody home"))
 	dir := filepath.Join(t.TempDir(), "m")
-	if _, err := Mount(context.Background(), dir, l, Options{CacheDir: t.TempDir()}); !fault.IsCode(err, fault.Unavailable) {
+	_, err := Mount(context.Background(), dir, l, Options{CacheDir: t.TempDir()})
+	if !fault.IsCode(err, fault.Unavailable) {
 		t.Errorf("mount without a node: %v; want UNAVAILABLE", err)
 	}
 	if mountsAt(t, dir) != 0 {

@@ -131,7 +131,8 @@ func (k *walk) isRunning(req opendir) bool {
 // openFile keeps the walk alive for a program that reads each partition before it lists the next, such as cp -r. Only the first
 // open of a file is progress.
 func (k *walk) openFile(dir string, p *tablePart, now time.Time) {
-	if f := k.served[dir].folder; f != nil && k.pending > 0 && f.get(p.name).ok() && !k.opened[p] && !k.hasExpired(now) {
+	f := k.served[dir].folder
+	if f != nil && k.pending > 0 && f.get(p.name).ok() && !k.opened[p] && !k.hasExpired(now) {
 		k.opened[p] = true
 		k.read = now
 	}

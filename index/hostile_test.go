@@ -39,7 +39,8 @@ func TestRowIDsOfZeroBits(t *testing.T) {
 	}
 	b[pagesFixed+24] = 0
 	b = reseal(b)
-	if _, err := OpenTextIndex(readFrom(b), uint64(len(b)), 5000); err == nil || !strings.Contains(err.Error(), "row id width of 0 bits") {
+	_, err := OpenTextIndex(readFrom(b), uint64(len(b)), 5000)
+	if err == nil || !strings.Contains(err.Error(), "row id width of 0 bits") {
 		t.Errorf("got %v; want an error of row id width of 0 bits", err)
 	}
 }

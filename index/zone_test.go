@@ -196,7 +196,8 @@ func TestMergeIsZoneOfBoth(t *testing.T) {
 		}
 	}
 	unknown := Zone{Rows: 2}
-	if z := ZoneOf(array.MakeArrayOfNull(memory.DefaultAllocator, arrow.PrimitiveTypes.Int8, 1)).Merge(unknown); z.Min != nil || z.Rows != 3 {
+	z := ZoneOf(array.MakeArrayOfNull(memory.DefaultAllocator, arrow.PrimitiveTypes.Int8, 1)).Merge(unknown)
+	if z.Min != nil || z.Rows != 3 {
 		t.Errorf("merged with a zone without bounds: got %v; want none", z)
 	}
 }

@@ -9,7 +9,8 @@ import (
 // Erase durably deletes the whole trash, the temporary files without a Writer, and the catalog checkpoints whose names sort before a name.
 // It is for purges.
 func (m *Disk) Erase(checkpoint string) error {
-	if err := errors.Join(m.RemoveLeftovers(), m.syncDir(filepath.Join(m.dir, tmpDir)), m.EmptyTrash(func(uint64) bool { return true })); err != nil {
+	err := errors.Join(m.RemoveLeftovers(), m.syncDir(filepath.Join(m.dir, tmpDir)), m.EmptyTrash(func(uint64) bool { return true }))
+	if err != nil {
 		return err
 	}
 

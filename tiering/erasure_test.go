@@ -58,7 +58,8 @@ func encode(t testing.TB, scheme Scheme, sizes ...int) encoded {
 	}
 	for i := range out {
 		b := out[i].Bytes()
-		if want := (Receipt{int64(len(b)), HashText(xxh3.Hash128(b))}); receipts[i] != want || s.Size(scheme.Data+i) != want.Size {
+		want := (Receipt{int64(len(b)), HashText(xxh3.Hash128(b))})
+		if receipts[i] != want || s.Size(scheme.Data+i) != want.Size {
 			t.Fatalf("%v %v: receipt %v, size %d; want %v", scheme, sizes, receipts[i], s.Size(scheme.Data+i), want)
 		}
 		files = append(files, b)
@@ -558,7 +559,8 @@ func TestRebuildChecksTheCatalogsHash(t *testing.T) {
 	if err != nil || got[0] != (Receipt{int64(len(e.files[3])), want}) {
 		t.Errorf("got %v, %v; want hash %s", got, err, want)
 	}
-	if _, err := d.Rebuild(t.Context(), []Output{{3, io.Discard, HashText(xxh3.Hash128(nil))}}); !errors.Is(err, ErrCorrupt) {
+	_, err = d.Rebuild(t.Context(), []Output{{3, io.Discard, HashText(xxh3.Hash128(nil))}})
+	if !errors.Is(err, ErrCorrupt) {
 		t.Errorf("another hash: got %v; want ErrCorrupt", err)
 	}
 }

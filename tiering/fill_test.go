@@ -112,7 +112,8 @@ func TestCheckRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	for bytes, fits := range map[int64]bool{0: true, 2_500: true, 3_000: false, 50_000: false, 1 << 62: false} {
-		if err := m.CheckSpace(FillNoRepair, bytes); (err == nil) != fits || (err != nil && !errors.Is(err, ErrDiskFull)) {
+		err := m.CheckSpace(FillNoRepair, bytes)
+		if (err == nil) != fits || (err != nil && !errors.Is(err, ErrDiskFull)) {
 			t.Errorf("%d bytes at 92 %%: %v; want that they fit: %v", bytes, err, fits)
 		}
 	}

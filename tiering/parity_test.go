@@ -32,7 +32,8 @@ func FuzzReadStripe(f *testing.F) {
 			tail := bytes.Clone(end[len(end)-tailSize:])
 			_, _ = decodeTail(tail, size)
 			le.PutUint64(tail[56:], xxh3.Hash(tail[:56]))
-			if got, err := decodeTail(tail, size); err == nil && (got.length > maxTrailer || got.at+got.length+tailSize != size) {
+			got, err := decodeTail(tail, size)
+			if err == nil && (got.length > maxTrailer || got.at+got.length+tailSize != size) {
 				t.Errorf("took a tail %+v of %d bytes", got, size)
 			}
 		}

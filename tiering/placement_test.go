@@ -226,7 +226,8 @@ func TestTopologyRefuses(t *testing.T) {
 			t.Errorf("%s: want an error", name)
 		}
 	}
-	if top, err := NewTopology([]Candidate{{ID: "a", Tier: "cold", Weight: 1}}, "hot"); err != nil || top.Groups(Scheme{1, 0}) != 0 {
+	top, err := NewTopology([]Candidate{{ID: "a", Tier: "cold", Weight: 1}}, "hot")
+	if err != nil || top.Groups(Scheme{1, 0}) != 0 {
 		t.Errorf("disks of another tier: got %v", err)
 	}
 }

@@ -110,7 +110,8 @@ func TestFits(t *testing.T) {
 				disks = append(disks, Candidate{ID: fmt.Sprint(node, i), Node: fmt.Sprint(node)})
 			}
 		}
-		if err := c.scheme.Fits(disks); (err == nil) != (c.why == "") || (err != nil && !strings.Contains(err.Error(), c.why)) {
+		err := c.scheme.Fits(disks)
+		if (err == nil) != (c.why == "") || (err != nil && !strings.Contains(err.Error(), c.why)) {
 			t.Errorf("%v on nodes of %v disks: got %v; want %q", c.scheme, c.nodes, err, c.why)
 		}
 	}

@@ -398,7 +398,8 @@ func TestCanonicalizeRefuses(t *testing.T) {
 			t.Errorf("%s: got %v, error %v; want one with %q", name, got != nil, err, c.want)
 		}
 	}
-	if got, err := schema.Canonicalize(mem, dictionary(big, 3, 0)); err != nil || len(got.(*array.String).Value(2)) != 1<<20 {
+	got, err := schema.Canonicalize(mem, dictionary(big, 3, 0))
+	if err != nil || len(got.(*array.String).Value(2)) != 1<<20 {
 		t.Errorf("3 MiB from 1 MiB: %v", err)
 	}
 }

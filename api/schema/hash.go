@@ -57,7 +57,8 @@ func appendIdentity(to []byte, c arrow.Array, i int) []byte {
 		return to
 	}
 
-	if width, fixed := c.DataType().(arrow.FixedWidthDataType); fixed && width.BitWidth()%8 == 0 && c.DataType().ID() != arrow.DICTIONARY {
+	width, fixed := c.DataType().(arrow.FixedWidthDataType)
+	if fixed && width.BitWidth()%8 == 0 && c.DataType().ID() != arrow.DICTIONARY {
 		size := width.BitWidth() / 8
 		at := (c.Data().Offset() + i) * size
 		return append(to, c.Data().Buffers()[1].Bytes()[at:at+size]...)

@@ -24,7 +24,8 @@ func TestAppendInterval(t *testing.T) {
 		if got := string(schema.AppendInterval(nil, v[0], v[1], v[2])); got != want {
 			t.Errorf("AppendInterval(%v): got %q; want %q", v, got, want)
 		}
-		if got, ok := schema.ParseInterval(want); !ok || [3]int64{int64(got.Months), int64(got.Days), got.Nanoseconds} != v {
+		got, ok := schema.ParseInterval(want)
+		if !ok || [3]int64{int64(got.Months), int64(got.Days), got.Nanoseconds} != v {
 			t.Errorf("ParseInterval(%q): got %v, %v; want %v", want, got, ok, v)
 		}
 	}
@@ -36,7 +37,8 @@ func TestParseInterval(t *testing.T) {
 		"": "", "1": "", "1.5 days": "", "1e3 days": "", "1/2 hours": "", "1 fortnight": "", "00:60:00": "", "00:-1:00": "", "2147483648 days": "", "2562048 hours": "",
 	} {
 		v, ok := schema.ParseInterval(text)
-		if got := string(schema.AppendInterval(nil, int64(v.Months), int64(v.Days), v.Nanoseconds)); ok != (want != "") || (ok && got != want) {
+		got := string(schema.AppendInterval(nil, int64(v.Months), int64(v.Days), v.Nanoseconds))
+		if ok != (want != "") || (ok && got != want) {
 			t.Errorf("ParseInterval(%q): got %s, %v; want %q", text, got, ok, want)
 		}
 	}

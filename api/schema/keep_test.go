@@ -35,7 +35,8 @@ func TestKeep(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if err := array.ValidateFull(got.Column(0)); err != nil || mask.Count() != len(rows) || got.NumRows() != int64(len(rows)) {
+				err = array.ValidateFull(got.Column(0))
+				if err != nil || mask.Count() != len(rows) || got.NumRows() != int64(len(rows)) {
 					t.Fatalf("kept %d rows (counted %d), %v; want %d", got.NumRows(), mask.Count(), err, len(rows))
 				}
 				if !array.ApproxEqual(got.Column(0), want, array.WithNaNsEqual(true), array.WithAbsTolerance(0)) {

@@ -446,7 +446,8 @@ func TestApplyRefuses(t *testing.T) {
 			t.Errorf("%v: got %v; want an error", tr, got)
 		}
 	}
-	if _, err := valuesOf((schema.Transform{Kind: schema.Identity}), array.MakeArrayOfNull(mem, arrow.ListOf(arrow.PrimitiveTypes.Int8), 1)); err == nil {
+	_, err := valuesOf((schema.Transform{Kind: schema.Identity}), array.MakeArrayOfNull(mem, arrow.ListOf(arrow.PrimitiveTypes.Int8), 1))
+	if err == nil {
 		t.Errorf("identity of a list: got no error")
 	}
 }

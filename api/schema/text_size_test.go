@@ -58,7 +58,8 @@ func TestNumbersAsText(t *testing.T) {
 		}
 
 		v := anyFloat(random)
-		if _, _, _, short := shortFloat(v); short && string(appendFloat(nil, v, 64)) != strconv.FormatFloat(v, 'f', -1, 64) {
+		_, _, _, short := shortFloat(v)
+		if short && string(appendFloat(nil, v, 64)) != strconv.FormatFloat(v, 'f', -1, 64) {
 			t.Fatalf("%v is written as %s", v, appendFloat(nil, v, 64))
 		}
 

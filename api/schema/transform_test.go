@@ -79,7 +79,8 @@ func TestParseTransformRefuses(t *testing.T) {
 		}
 	}
 	wide := &schema.Schema{ID: 1, Fields: []schema.Field{field(1, "d", &arrow.Decimal128Type{Precision: 38, Scale: 30})}}
-	if _, err := schema.ParseTransform(wide, "truncate(100000000, d)"); err == nil || !strings.Contains(err.Error(), "38 digits") {
+	_, err := schema.ParseTransform(wide, "truncate(100000000, d)")
+	if err == nil || !strings.Contains(err.Error(), "38 digits") {
 		t.Errorf("a step of 39 digits: got %v", err)
 	}
 	if _, err := schema.ParseTransform(wide, "truncate(99999999, d)"); err != nil {
@@ -109,7 +110,8 @@ func TestTransformOfStructField(t *testing.T) {
 	}
 	s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "s", Type: column}, {ID: 2, Name: "s.a.n", Type: arrow.PrimitiveTypes.Int64}}}
 	for text, want := range map[string]string{`S."A".n`: "s.a.n", `"s.a.n"`: `"s.a.n"`, "bucket(2, s.a.n)": "bucket(2, s.a.n)", "s.a": "", "s.b": "", "s.a.n.x": ""} {
-		if by, err := schema.ParseTransform(s, text); (err != nil) != (want == "") || (err == nil && by.Text(s) != want) {
+		by, err := schema.ParseTransform(s, text)
+		if (err != nil) != (want == "") || (err == nil && by.Text(s) != want) {
 			t.Errorf("%s: got %s and %v, want %q", text, by.Text(s), err, want)
 		}
 	}

@@ -114,7 +114,8 @@ func TestTypesThatAreNotStored(t *testing.T) {
 	for name, advice := range map[string]string{
 		"serial": "no sequences", "hugeint[]": "DECIMAL(38,0)", "time with time zone": "TIMESTAMPTZ", "enum('a')": "VARCHAR", "jsonb": "use JSON",
 	} {
-		if _, err := schema.ParseType(name); !errors.Is(err, schema.ErrTypeNotStored) || !strings.Contains(err.Error(), advice) {
+		_, err := schema.ParseType(name)
+		if !errors.Is(err, schema.ErrTypeNotStored) || !strings.Contains(err.Error(), advice) {
 			t.Errorf("%s: got %v; want the advice %q", name, err, advice)
 		}
 	}

@@ -70,7 +70,8 @@ func TestBatchWriter(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if d := r.LatestFlightDescriptor(); d.GetType() != flight.DescriptorCMD || string(d.GetCmd()) != "into a table" {
+		d := r.LatestFlightDescriptor()
+		if d.GetType() != flight.DescriptorCMD || string(d.GetCmd()) != "into a table" {
 			t.Errorf("keep %v: descriptor %v", keep, d)
 		}
 		for _, want := range []arrow.RecordBatch{batch, batch.NewSlice(13, 500), batch.NewSlice(3, 3)} {
@@ -88,7 +89,8 @@ func TestPinnedMemory(t *testing.T) {
 		values := make([]byte, size)
 		column := array.NewInt8Data(array.NewData(arrow.PrimitiveTypes.Int8, size, []*memory.Buffer{nil, memory.NewBufferBytes(values)}, nil, 0, 0))
 		w := &wired{t: t}
-		if err := NewBatchWriter(w, s, true).Write(array.NewRecordBatch(s, []arrow.Array{column}, int64(size)).NewSlice(0, 1024), nil); err != nil {
+		err := NewBatchWriter(w, s, true).Write(array.NewRecordBatch(s, []arrow.Array{column}, int64(size)).NewSlice(0, 1024), nil)
+		if err != nil {
 			t.Fatal(err)
 		}
 		if w.pinned != want {

@@ -114,7 +114,8 @@ func copyNamed(gateway, path, root string) (files []file, _ error) {
 	}
 	if strings.HasPrefix(path, "/lake/") {
 		files = append(files, file{path, int64(body.Len())})
-		if err := errors.Join(os.MkdirAll(filepath.Dir(root+path), 0o755), os.WriteFile(root+path, []byte(body.String()), 0o644)); err != nil {
+		err := errors.Join(os.MkdirAll(filepath.Dir(root+path), 0o755), os.WriteFile(root+path, []byte(body.String()), 0o644))
+		if err != nil {
 			return nil, err
 		}
 	}

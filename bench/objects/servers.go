@@ -108,7 +108,8 @@ func startGarage(ctx context.Context, s *server) error {
 		cmd.Env = append(cmd.Env, "RUST_LOG=error")
 		return cmd
 	}
-	if err := errors.Join(os.WriteFile(filepath.Join(s.dir, "garage.toml"), []byte(config), 0o600), s.start(garage("server"))); err != nil {
+	err := errors.Join(os.WriteFile(filepath.Join(s.dir, "garage.toml"), []byte(config), 0o600), s.start(garage("server")))
+	if err != nil {
 		return err
 	}
 	if err := retry(func() error { return garage("status").Run() }); err != nil {

@@ -130,7 +130,8 @@ func (l *lake) ingest(ctx context.Context, tables ...string) (stop func()) {
 	var wg sync.WaitGroup
 	for _, table := range tables {
 		wg.Go(func() {
-			if err := l.appendSamples(ctx, table, time.Second*time.Duration(len(tables))/batchesPerSecond); ctx.Err() == nil {
+			err := l.appendSamples(ctx, table, time.Second*time.Duration(len(tables))/batchesPerSecond)
+			if ctx.Err() == nil {
 				log.Fatal(err)
 			}
 		})

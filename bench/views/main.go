@@ -100,7 +100,8 @@ func readQueries() (queries []string, _ error) {
 // same time, because the source's merges and the machine's speed vary between two phases by more than the upkeep.
 func (l *lake) reportUpkeep(ctx context.Context, dir string) error {
 	const drop = "DROP MATERIALIZED VIEW upkeep"
-	if err := l.Drain(ctx, "CREATE OR REPLACE MATERIALIZED VIEW upkeep INCREMENTAL AS "+views[len(views)-1].definition); err != nil {
+	err := l.Drain(ctx, "CREATE OR REPLACE MATERIALIZED VIEW upkeep INCREMENTAL AS "+views[len(views)-1].definition)
+	if err != nil {
 		return err
 	}
 	twin, err := l.duplicate(ctx, dir)

@@ -153,7 +153,8 @@ func TestServerCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	for host, valid := range map[string]bool{"n1.example.com": true, "10.0.0.1": true, "example.com": false, credential.NodeName: false} {
-		if _, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: poolOf(t, s), CurrentTime: noon, DNSName: host}); (err == nil) != valid {
+		_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: poolOf(t, s), CurrentTime: noon, DNSName: host})
+		if (err == nil) != valid {
 			t.Errorf("host %s: %v", host, err)
 		}
 	}
@@ -192,7 +193,8 @@ func TestClientCertificatesAreListedAndRevoked(t *testing.T) {
 		t.Fatal(err)
 	}
 	who, err := listed.Recognize(peer)
-	if want := (Principal{Name: "etl", Role: Writer, Via: ViaCertificate, ID: record.Serial}); err != nil || who != want {
+	want := (Principal{Name: "etl", Role: Writer, Via: ViaCertificate, ID: record.Serial})
+	if err != nil || who != want {
 		t.Errorf("%+v, %v; want %+v", who, err, want)
 	}
 	_, err = listed.WithCertificate(noon, record)

@@ -397,7 +397,8 @@ func TestAFloodOfRefusalsIsFewLines(t *testing.T) {
 	for range 10 {
 		r.Note("a call", "192.0.2.1:5", errors.New("no"), "")
 	}
-	if got := strings.Count(out.String(), "\n"); got != refusalBurst+1 || !strings.Contains(out.String(), "left_out=990") {
+	got := strings.Count(out.String(), "\n")
+	if got != refusalBurst+1 || !strings.Contains(out.String(), "left_out=990") {
 		t.Errorf("%d lines a second later; want one more, for 990: %s", got, out.String())
 	}
 	now = now.Add(-time.Hour) // a clock set back must not silence it for an hour

@@ -61,7 +61,8 @@ var today = wire.Scope{Date: "20260301", Region: "tarn", Service: "s3"}
 func TestSigningKey(t *testing.T) {
 	then := time.Date(2012, 2, 15, 0, 0, 0, 0, time.UTC)
 	user := withSigningKey(then, wire.User{}, "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY", wire.Scope{Date: "20120215", Region: "us-east-1", Service: "iam"})
-	if got := hex.EncodeToString(user.SigningKey); got != "f4780e2d9f65fa895f9c67b32ce1baf0b0d8a43505a000a1a9e090d414db404d" {
+	got := hex.EncodeToString(user.SigningKey)
+	if got != "f4780e2d9f65fa895f9c67b32ce1baf0b0d8a43505a000a1a9e090d414db404d" {
 		t.Errorf("signing key %s", got)
 	}
 }
@@ -83,7 +84,8 @@ func TestIdentify(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, claim := range valid {
-		if user := c.Identify(noon, claim); user.Name != "writer" || user.Refusal != "" || (user.Table == "7") != (claim.Session != "") {
+		user := c.Identify(noon, claim)
+		if user.Name != "writer" || user.Refusal != "" || (user.Table == "7") != (claim.Session != "") {
 			t.Errorf("%s: %+v", name, user)
 		}
 		for when, user := range map[string]wire.User{"revoked": revoked.Identify(noon, claim), "expired": c.Identify(noon.Add(2*time.Hour), claim)} {
@@ -122,7 +124,8 @@ func FuzzIdentify(f *testing.F) {
 	c := newS3Cluster(f)
 	f.Add("tarn_session_a.1.2.x", keyID(c.ids[Reader]), "secret", "tarn_session_...")
 	f.Fuzz(func(t *testing.T, bearer, id, secret, session string) {
-		if user := c.Identify(noon, wire.Claim{Bearer: bearer, KeyID: id, Secret: secret, Session: session}); user.Refusal == "" {
+		user := c.Identify(noon, wire.Claim{Bearer: bearer, KeyID: id, Secret: secret, Session: session})
+		if user.Refusal == "" {
 			t.Errorf("accepted as %+v", user)
 		}
 	})

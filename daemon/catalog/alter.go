@@ -118,7 +118,8 @@ func (s *State) alterDefinition(t *table, a wire.AlterTable) (string, error) {
 	case a.DropConstraint != "":
 		return "drop constraint " + a.DropConstraint, t.dropConstraint(a.DropConstraint)
 	case a.Drop != "":
-		if err := cmp.Or(t.checkHeldColumn(s.time, a.Drop, "dropped"), t.checkUnprotected(a.Drop, "dropped")); err != nil {
+		err := cmp.Or(t.checkHeldColumn(s.time, a.Drop, "dropped"), t.checkUnprotected(a.Drop, "dropped"))
+		if err != nil {
 			return "", err
 		}
 	case a.Widen != nil:
@@ -126,7 +127,8 @@ func (s *State) alterDefinition(t *table, a wire.AlterTable) (string, error) {
 			return "", err
 		}
 	case a.Field != nil:
-		if err := cmp.Or(t.checkHeldColumn(s.time, a.Field.Column, "altered"), t.checkUnprotected(a.Field.Column, "changed to another type")); err != nil {
+		err := cmp.Or(t.checkHeldColumn(s.time, a.Field.Column, "altered"), t.checkUnprotected(a.Field.Column, "changed to another type"))
+		if err != nil {
 			return "", err
 		}
 	case a.Rename != nil:

@@ -66,7 +66,8 @@ func TestCreateTable(t *testing.T) {
 	if want := []schema.SortKey{{FieldID: 1}, {FieldID: 2, Desc: true}}; !slices.Equal(got.SortBy, want) {
 		t.Errorf("sort: got %v; want %v", got.SortBy, want)
 	}
-	if want := (wire.TableOptions{FlushInterval: time.Second, RetainVersions: 1000, RetainFor: 7 * 24 * time.Hour, Profile: "default"}); !reflect.DeepEqual(got.Options, want) {
+	want := (wire.TableOptions{FlushInterval: time.Second, RetainVersions: 1000, RetainFor: 7 * 24 * time.Hour, Profile: "default"})
+	if !reflect.DeepEqual(got.Options, want) {
 		t.Errorf("options: got %v; want %v", got.Options, want)
 	}
 	if got.Version != 1 || got.Commit.Operation != "create" || len(got.Segments()) != 0 {
@@ -448,7 +449,8 @@ func TestAlterTable(t *testing.T) {
 		t.Errorf("options: got %+v under schema %d", options.Options, options.Schema.ID)
 	}
 	for _, c := range [][2]string{{"6+3", "6+3"}, {"", "6+3"}, {wire.Auto, ""}} { // set, kept
-		if got := w.must(alter(wire.AlterTable{Options: &wire.TableOptions{Scheme: c[0]}})).Table.Options.Scheme; got != c[1] {
+		got := w.must(alter(wire.AlterTable{Options: &wire.TableOptions{Scheme: c[0]}})).Table.Options.Scheme
+		if got != c[1] {
 			t.Errorf("scheme set to %q: got %q; want %q", c[0], got, c[1])
 		}
 	}
@@ -456,7 +458,8 @@ func TestAlterTable(t *testing.T) {
 	if last.Schema != wide.Schema || last.Schemas[1] != table.Schema || last.Segments()[1].SchemaID != 1 {
 		t.Errorf("commit under an old schema: got %+v", last)
 	}
-	if before, err := w.s.Snapshot("t", expr.At{Version: 3}); err != nil || before.Schema.Index("note") != 3 || before.Schema.Fields[1].Name != "price" {
+	before, err := w.s.Snapshot("t", expr.At{Version: 3})
+	if err != nil || before.Schema.Index("note") != 3 || before.Schema.Fields[1].Name != "price" {
 		t.Errorf("version 3: got %v, %v; want the schema of then", before, err)
 	}
 }
@@ -540,7 +543,8 @@ func TestTimeTravel(t *testing.T) {
 		}
 	}
 	for _, at := range []expr.At{{Version: 5}, {Version: -1}, {Version: -1 << 63}} {
-		if _, err := w.s.Snapshot("t", at); !fault.IsCode(err, fault.VersionNotFound) || !strings.Contains(err.Error(), "1 to 4") {
+		_, err := w.s.Snapshot("t", at)
+		if !fault.IsCode(err, fault.VersionNotFound) || !strings.Contains(err.Error(), "1 to 4") {
 			t.Errorf("at %v: got %v; want VERSION_NOT_FOUND that says what is kept", at, err)
 		}
 	}
@@ -590,7 +594,8 @@ func TestRetention(t *testing.T) {
 		if w.s.Expirable(w.s.Time()) {
 			t.Errorf("%+v: there is more to expire", c.options)
 		}
-		if snap, err := w.s.Snapshot("t", expr.At{Version: int64(c.first)}); err != nil || len(snap.Segments()) != int(c.first)-1 {
+		snap, err := w.s.Snapshot("t", expr.At{Version: int64(c.first)})
+		if err != nil || len(snap.Segments()) != int(c.first)-1 {
 			t.Errorf("%+v: oldest kept version: got %v, %v", c.options, snap, err)
 		}
 	}

@@ -312,7 +312,8 @@ func (c *NoteBackup) audit(*State, Result) audit.Entry {
 }
 
 func (c *NoteBackup) apply(s *State) (Result, error) {
-	if err := cmp.Or(CheckText("vault id", c.Vault, MaxIDBytes), CheckText("manifest digest", c.Digest, MaxIDBytes)); err != nil {
+	err := cmp.Or(CheckText("vault id", c.Vault, MaxIDBytes), CheckText("manifest digest", c.Digest, MaxIDBytes))
+	if err != nil {
 		return Result{}, err
 	}
 	if c.Replaces != "" {

@@ -46,7 +46,8 @@ func (s *State) checkEntries(t *table) (files int, _ error) {
 			return 0, fmt.Errorf("segment %s does not match its table", seg.ID)
 		}
 		for _, id := range seg.Files() {
-			if _, onDisks := s.Topology.Locate(id); (!onDisks && !seg.IsArchived()) || !slices.Contains(s.TableStore.tablesOf(id), t.id) {
+			_, onDisks := s.Topology.Locate(id)
+			if (!onDisks && !seg.IsArchived()) || !slices.Contains(s.TableStore.tablesOf(id), t.id) {
 				return 0, fmt.Errorf("file %s is in no stripe, or is not referenced", id)
 			}
 		}
@@ -81,7 +82,8 @@ func (t *table) checkTrees() error {
 		}
 		live++
 		for _, tree := range t.live {
-			if same, _, found := tree.node().Find(seg); !found || same.Hash != seg.Hash || !reflect.DeepEqual(same.Deleted, seg.Deleted) {
+			same, _, found := tree.node().Find(seg)
+			if !found || same.Hash != seg.Hash || !reflect.DeepEqual(same.Deleted, seg.Deleted) {
 				return fmt.Errorf("segment %s differs between the trees", seg.ID)
 			}
 		}
@@ -116,7 +118,8 @@ func (s *State) checkStripes() error {
 	}
 
 	for _, d := range top.garbage.Values() {
-		if g, _ := top.groups.Get(d.Group); !s.isValid(&d.Stripe, 0, retired) || d.slots == 0 || d.slots&^d.used(g.Scheme) != 0 {
+		g, _ := top.groups.Get(d.Group)
+		if !s.isValid(&d.Stripe, 0, retired) || d.slots == 0 || d.slots&^d.used(g.Scheme) != 0 {
 			return fmt.Errorf("garbage stripe %s is invalid", d.ID)
 		}
 		shards += len(d.Data)

@@ -28,7 +28,8 @@ func TestSetClock(t *testing.T) {
 	if ahead := w.s.Time().Sub(now); ahead < 24*time.Hour {
 		t.Fatalf("the time of the cluster is %v ahead; want a year", ahead)
 	}
-	if again, err := DecodeState(bytes.NewReader(encoded(t, w.s))); err != nil || !bytes.Equal(encoded(t, again), encoded(t, w.s)) {
+	again, err := DecodeState(bytes.NewReader(encoded(t, w.s)))
+	if err != nil || !bytes.Equal(encoded(t, again), encoded(t, w.s)) {
 		t.Fatalf("the state is not restored: %v", err)
 	}
 

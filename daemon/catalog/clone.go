@@ -43,7 +43,8 @@ func (*CloneTable) audit(_ *State, r Result) audit.Entry {
 // that the entries keep their order and their commits.
 func (c *CloneTable) apply(s *State) (Result, error) {
 	who := s.caller()
-	if err := cmp.Or(checkTableName(c.As), s.require(who, c.Name, rights.Access.ReadsAll), s.CheckCreates(who, c.As)); err != nil {
+	err := cmp.Or(checkTableName(c.As), s.require(who, c.Name, rights.Access.ReadsAll), s.CheckCreates(who, c.As))
+	if err != nil {
 		return Result{}, err
 	}
 	if err := s.Namespace.checkFree(c.As); err != nil {
@@ -60,7 +61,8 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := cmp.Or(from.checkComplete(before), before.checkCopyable("a clone"), before.CheckNotBucket("a clone")); err != nil {
+	err = cmp.Or(from.checkComplete(before), before.checkCopyable("a clone"), before.CheckNotBucket("a clone"))
+	if err != nil {
 		return Result{}, err
 	}
 

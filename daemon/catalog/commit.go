@@ -303,7 +303,8 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 	if err := t.checkNoncanonical(c); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(t.checkTopicCommit(c), t.checkBucketCommit(c), t.checkWriter(c), t.checkKeysAt(c), c.Snapshot.Check(t.newest)); err != nil {
+	err := cmp.Or(t.checkTopicCommit(c), t.checkBucketCommit(c), t.checkWriter(c), t.checkKeysAt(c), c.Snapshot.Check(t.newest))
+	if err != nil {
 		return nil, err
 	}
 	return t, s.Topology.admitStripes(c.Stripes)
@@ -326,7 +327,8 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := s.TableStore.checkFreeOfHolds(s.time, &t, c.Hold, slices.Sorted(maps.Keys(changes)), c.Operation == OperationMerge); err != nil {
+	err = s.TableStore.checkFreeOfHolds(s.time, &t, c.Hold, slices.Sorted(maps.Keys(changes)), c.Operation == OperationMerge)
+	if err != nil {
 		return Result{}, err
 	}
 	for _, move := range c.Positions {

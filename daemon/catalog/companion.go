@@ -371,7 +371,8 @@ func (s *State) checkNotCompanion(name, operation string) error {
 // checkParentHolds rejects a commit that deletes rows of a companion whose parent has a legal hold.
 func (s *State) checkParentHolds(t *table) error {
 	name, suffix := wire.SplitCompanion(t.name)
-	if parent, exists := s.findTable(name); suffix != "" && suffix != wire.UploadsSuffix && suffix != wire.PartsSuffix && exists {
+	parent, exists := s.findTable(name)
+	if suffix != "" && suffix != wire.UploadsSuffix && suffix != wire.PartsSuffix && exists {
 		return parent.checkHolds(s.time, t.removal(), anyHold)
 	}
 	return nil

@@ -164,7 +164,8 @@ func (t *table) addCheck(s *schema.Schema, c wire.Check) (string, error) {
 // checkName generates a name for a check constraint, as PostgreSQL does: orders_price_check, or orders_check1.
 func (t *table) checkName(c wire.Check) string {
 	_, stem := wire.SplitName(t.name)
-	if columns := CheckedColumns(c); len(columns) == 1 && len(stem)+len(columns[0]) < schema.MaxNameBytes-len("__check9999") {
+	columns := CheckedColumns(c)
+	if len(columns) == 1 && len(stem)+len(columns[0]) < schema.MaxNameBytes-len("__check9999") {
 		stem += "_" + columns[0]
 	}
 	name := stem + "_check"

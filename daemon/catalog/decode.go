@@ -401,7 +401,8 @@ func (d *decoder) takeNames(r record) error {
 		}
 		return nil
 	case r.Schema != nil:
-		if _, twice := d.s.Namespace.schemas.Set(r.Schema.Name, schemaEntry{r.Schema.Token, r.Schema.Properties}); twice {
+		_, twice := d.s.Namespace.schemas.Set(r.Schema.Name, schemaEntry{r.Schema.Token, r.Schema.Properties})
+		if twice {
 			return fmt.Errorf("schema %q is a duplicate", r.Schema.Name)
 		}
 		return checkSchemaName(r.Schema.Name)

@@ -28,7 +28,8 @@ func (d *decoder) takeStorage(r record) error {
 }
 
 func (d *decoder) takeNode(n *Node) error {
-	if _, twice := d.s.Topology.nodes.Set(n.ID, n); twice || n.ID == "" || (n.State != NodeUp && n.State != NodeDown && n.State != NodeLost) {
+	_, twice := d.s.Topology.nodes.Set(n.ID, n)
+	if twice || n.ID == "" || (n.State != NodeUp && n.State != NodeDown && n.State != NodeLost) {
 		return fmt.Errorf("node %q in state %q is invalid or a duplicate", n.ID, n.State)
 	}
 	return nil

@@ -46,7 +46,8 @@ func (c *DropTable) apply(s *State) (Result, error) {
 	if c.IfVersion != 0 && (t.id != c.ID || t.newest.Version != c.IfVersion) {
 		return Result{}, fault.Errorf(fault.Conflict, "table %q has changed since version %d", t.name, c.IfVersion)
 	}
-	if err := cmp.Or(s.checkNotCompanion(t.name, "dropped"), s.checkBucketDrop(t, c.IsEmptyBucket)); err != nil && !c.copied {
+	err = cmp.Or(s.checkNotCompanion(t.name, "dropped"), s.checkBucketDrop(t, c.IsEmptyBucket))
+	if err != nil && !c.copied {
 		return Result{}, err
 	}
 	edit(&s.Namespace.tables).Delete(t.name)
@@ -55,7 +56,8 @@ func (c *DropTable) apply(s *State) (Result, error) {
 
 // drop drops or purges a table whose name was removed.
 func (s *State) drop(t *table, replaced, purge bool) error {
-	if err := cmp.Or(t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), anyHold), t.checkNoNames(s.time)); err != nil {
+	err := cmp.Or(t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), anyHold), t.checkNoNames(s.time))
+	if err != nil {
 		return err
 	}
 	s.TableStore.retireFeed(t)

@@ -28,7 +28,8 @@ func TestNoSlotWithoutADisk(t *testing.T) {
 		}
 	}
 	g := s.Topology.Groups()[0]
-	if err := try(Command{Change: &SetGroup{ID: 1, IfIndex: g.Index, Tier: "hot", Scheme: copies, Disks: []string{"", "d2"}}}); err == nil {
+	err := try(Command{Change: &SetGroup{ID: 1, IfIndex: g.Index, Tier: "hot", Scheme: copies, Disks: []string{"", "d2"}}})
+	if err == nil {
 		t.Errorf("taken: the slots are %+v now", s.Topology.Groups()[0].Slots)
 	}
 }

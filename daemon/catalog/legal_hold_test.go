@@ -190,7 +190,8 @@ func TestHeldVersion(t *testing.T) {
 		if kept != (err == nil) {
 			t.Fatalf("%s: %v; want the version: %v", when, err, kept)
 		}
-		if _, err := h.s.Snapshot("s.t", expr.At{Version: int64(deleted.Version) - 1}); !fault.IsCode(err, fault.VersionNotFound) {
+		_, err = h.s.Snapshot("s.t", expr.At{Version: int64(deleted.Version) - 1})
+		if !fault.IsCode(err, fault.VersionNotFound) {
 			t.Errorf("%s: the version before: %v; want it to be gone", when, err)
 		}
 		if kept && (at.Commit.TotalRows != 37 || len(at.Segments()) != len(want)) {
@@ -213,7 +214,8 @@ func TestHeldVersion(t *testing.T) {
 	if _, err := h.s.Snapshot("s.t", expr.At{Time: expire.Time.Add(-time.Hour)}); err != nil {
 		t.Errorf("an hour ago: %v; want the newest version of then", err)
 	}
-	if _, err := h.s.Snapshot("s.t", expr.At{Time: deleted.Table.Commit.Time}); !fault.IsCode(err, fault.VersionNotFound) {
+	_, err := h.s.Snapshot("s.t", expr.At{Time: deleted.Table.Commit.Time})
+	if !fault.IsCode(err, fault.VersionNotFound) {
 		t.Errorf("the time of the held version: %v; want it only by its number, because versions after it are gone", err)
 	}
 	h.s = reencoded(t, h.s)

@@ -45,7 +45,8 @@ func TestRenewalChangesOnlyTheExpiry(t *testing.T) {
 	if w.s.Rights != before.Rights || len(w.s.audit.All()) != len(before.audit.All()) || !w.s.Trust().HasToken(first.Token.Expires, first.Token.ID) {
 		t.Error("the renewal has changed the rights or the audit log, or has not extended the token")
 	}
-	if again := reencoded(t, w.s); !reflect.DeepEqual(again.Trust().Provider, &testProvider) || !reflect.DeepEqual(again.Rights.Roles, w.s.Rights.Roles) {
+	again := reencoded(t, w.s)
+	if !reflect.DeepEqual(again.Trust().Provider, &testProvider) || !reflect.DeepEqual(again.Rights.Roles, w.s.Rights.Roles) {
 		t.Error("a snapshot loses the provider or the account")
 	}
 

@@ -309,7 +309,8 @@ func (m *machine) Schema(t *rapid.T) {
 	inside := slices.ContainsFunc(modelNames, func(name string) bool { return strings.HasPrefix(name, "s.") && m.taken(name) })
 	_, kept := m.kept["s"]
 	if rapid.Bool().Draw(t, "create") {
-		if r := m.apply(Command{Change: &CreateSchema{Name: "s", IfNotExists: true}}); r.Err != nil || r.Duplicate != kept {
+		r := m.apply(Command{Change: &CreateSchema{Name: "s", IfNotExists: true}})
+		if r.Err != nil || r.Duplicate != kept {
 			t.Fatalf("create schema: got %+v; it was created before: %v", r, kept)
 		}
 		m.kept["s"] = struct{}{}
@@ -332,7 +333,8 @@ func (m *machine) checkNames(t *rapid.T) {
 		t.Fatalf("views: got %v; want %v", views, m.views)
 	}
 	_, kept := m.kept["s"]
-	if want := kept || m.taken("s.a") || m.taken("s.b"); m.s.Namespace.HasSchema("s") != want || len(m.s.Namespace.Schemas()) > 0 != want {
+	want := kept || m.taken("s.a") || m.taken("s.b")
+	if m.s.Namespace.HasSchema("s") != want || len(m.s.Namespace.Schemas()) > 0 != want {
 		t.Fatalf("schemas %v; want s: %v", m.s.Namespace.Schemas(), want)
 	}
 }
@@ -771,7 +773,8 @@ func (m *machine) checkTable(t *rapid.T, name string, table *modelTable) {
 	for producer, want := range table.versOf {
 		seq := table.seqs[producer]
 		v, ok := m.s.TableStore.CommittedBatch(table.id, wire.BatchID{Producer: producer, Seq: seq})
-		if _, next := m.s.TableStore.CommittedBatch(table.id, wire.BatchID{Producer: producer, Seq: seq + 1}); !ok || v != want || next {
+		_, next := m.s.TableStore.CommittedBatch(table.id, wire.BatchID{Producer: producer, Seq: seq + 1})
+		if !ok || v != want || next {
 			t.Fatalf("producer %q of %q: got %d, %v, next %v; want %d and no next", producer, name, v, ok, next, want)
 		}
 	}

@@ -159,7 +159,8 @@ func TestRepeatedNames(t *testing.T) {
 		}
 		w.s = s
 		_, alters := cmd.Change.(*AlterTable)
-		if again := w.must(withStatement(id, cmd)); !again.Duplicate || (alters && id != "b" && again.Table.ID != table.ID) {
+		again := w.must(withStatement(id, cmd))
+		if !again.Duplicate || (alters && id != "b" && again.Table.ID != table.ID) {
 			t.Errorf("statement %s again: %+v; want a duplicate", id, again)
 		}
 	}

@@ -25,7 +25,8 @@ func TestMergedIsBounded(t *testing.T) {
 		}
 		last = part + 1 // not the one that names the part
 	}
-	if size := len(Origin{Table: "t", Version: 1, Merged: m}.String()); size > 2*maxSetBytes*4/3+4096 || len(m.Older) < maxSetBytes/2 {
+	size := len(Origin{Table: "t", Version: 1, Merged: m}.String())
+	if size > 2*maxSetBytes*4/3+4096 || len(m.Older) < maxSetBytes/2 {
 		t.Errorf("the origin has %d bytes, of which %d are for what is older", size, len(m.Older))
 	}
 	oldest := NewSegmentID(1, 5)

@@ -173,7 +173,8 @@ func (s *selection) keepPositions(now time.Time) {
 		if p.Name == feedPosition {
 			keep = max(keep, feedRetention(o))
 		}
-		if i, found := findVersion(s.versions, Version(p.Retain)); found && !p.Lost && i >= max(s.newest(maxPositionLag), s.currentAt(now.Add(-keep))) {
+		i, found := findVersion(s.versions, Version(p.Retain))
+		if found && !p.Lost && i >= max(s.newest(maxPositionLag), s.currentAt(now.Add(-keep))) {
 			first = min(first, i)
 		}
 	}

@@ -115,7 +115,8 @@ func (s *State) addManualSteps(p *Purge) {
 		}
 	}
 	for _, o := range p.Originals {
-		if place := "vault " + o.Vault + " of cluster " + o.Cluster; o.Cluster != p.Cluster && p.step(ManualStep, place) == nil {
+		place := "vault " + o.Vault + " of cluster " + o.Cluster
+		if o.Cluster != p.Cluster && p.step(ManualStep, place) == nil {
 			add(place, "the table was restored from it; this cluster repeats the purge after a restore, but cannot rewrite that vault")
 		}
 	}

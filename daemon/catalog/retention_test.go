@@ -281,7 +281,8 @@ func TestReplacedTableIsAnOldVersion(t *testing.T) {
 	w.must(Command{Change: &ExpireVersions{}, Time: before.Add(29 * 24 * time.Hour)})
 
 	_, err := w.s.Snapshot("t", expr.At{Time: before})
-	if want := fmt.Sprintf("tarn table undrop %d --as", table.ID); err == nil || !strings.Contains(fault.FromError(err).Hint, want) {
+	want := fmt.Sprintf("tarn table undrop %d --as", table.ID)
+	if err == nil || !strings.Contains(fault.FromError(err).Hint, want) {
 		t.Errorf("as of a time before the replacement: got %v; want the hint %q", err, want)
 	}
 	w.must(Command{Change: &UndropTable{Name: fmt.Sprint(table.ID), As: "old"}})

@@ -84,7 +84,8 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 	if err := s.Rights.CheckRoles(c.Roles...); err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(c.Roles, func(role string) bool { return !credential.Role(role).IsUser() && role != wire.Public }); i >= 0 {
+	i := slices.IndexFunc(c.Roles, func(role string) bool { return !credential.Role(role).IsUser() && role != wire.Public })
+	if i >= 0 {
 		return fault.Errorf(fault.InvalidArgument, "the privileges of the built-in role %q cannot be changed", c.Roles[i]).WithHint("CREATE ROLE, and grant privileges to that role")
 	}
 
@@ -216,7 +217,8 @@ func (s *State) dropRoles(c wire.DropNames) error {
 		if missing != nil && c.IfExists {
 			continue
 		}
-		if err := cmp.Or(missing, s.Rights.DropRole(name), s.trust.CheckUnused(s.time, credential.Role(name)), s.forgetRole(name), s.forgetExternalRole(name), s.checkOwnsNoTask(name)); err != nil {
+		err := cmp.Or(missing, s.Rights.DropRole(name), s.trust.CheckUnused(s.time, credential.Role(name)), s.forgetRole(name), s.forgetExternalRole(name), s.checkOwnsNoTask(name))
+		if err != nil {
 			return err
 		}
 	}

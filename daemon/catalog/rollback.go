@@ -47,11 +47,13 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.Conflict, "table %q was changed concurrently, so it was not rolled back", c.Name)
 	}
 
-	if err := cmp.Or(old.newest.CheckNotTopic("a rollback"), old.newest.CheckNotBucket("a rollback"), old.newest.CheckNotMaterialized("a rollback"), old.checkRollbackPositions(before)); err != nil {
+	err = cmp.Or(old.newest.CheckNotTopic("a rollback"), old.newest.CheckNotBucket("a rollback"), old.newest.CheckNotMaterialized("a rollback"), old.checkRollbackPositions(before))
+	if err != nil {
 		return Result{}, err
 	}
 	before = s.TableStore.WithRestored(before)
-	if err := cmp.Or(old.checkRollback(before), old.checkRollbackConstraints(before), old.checkComplete(before), s.Vaults.checkKnown(before)); err != nil {
+	err = cmp.Or(old.checkRollback(before), old.checkRollbackConstraints(before), old.checkComplete(before), s.Vaults.checkKnown(before))
+	if err != nil {
 		return Result{}, err
 	}
 

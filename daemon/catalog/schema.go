@@ -111,7 +111,8 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 }
 
 func checkSchemaName(name string) error {
-	if err := checkTableName(withoutLevels(name)); err != nil || strings.Contains(name, ".") || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) {
+	err := checkTableName(withoutLevels(name))
+	if err != nil || strings.Contains(name, ".") || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) {
 		return fault.Errorf(fault.InvalidArgument, "schema name %.80q: want letters, digits, '_' or '-', with '~' between levels, and not a reserved schema name", name)
 	}
 	return nil

@@ -69,7 +69,8 @@ func TestCommitCreatesTable(t *testing.T) {
 	if r.Table.Name != "u" || r.Table.ID != id || r.Version != 2 || r.Table.Commit.TotalRows != 10 {
 		t.Errorf("got %+v; want table u with 10 rows", r.Table)
 	}
-	if again := w.refuse(commit(2, "a"), fault.TableExists); len(again.Duplicates) != 1 || again.Duplicates[0].Version != 2 {
+	again := w.refuse(commit(2, "a"), fault.TableExists)
+	if len(again.Duplicates) != 1 || again.Duplicates[0].Version != 2 {
 		t.Errorf("the same statement again: %+v; want it as a duplicate", again.Duplicates)
 	}
 	if other := w.refuse(commit(3, "b"), fault.TableExists); len(other.Duplicates) != 0 {

@@ -171,7 +171,8 @@ func (r *clusterModel) Commit(t *rapid.T) {
 		holding += btoi(r.s.Topology.diskHolds(slot.Disk))
 	}
 	l, _ := r.s.Topology.Locate(st.ID)
-	if there := st.used(g.Scheme).Len() - l.Lost().Len(); there < min(2, holding) || (!g.Scheme.Copies() && l.Lost() != 0) {
+	there := st.used(g.Scheme).Len() - l.Lost().Len()
+	if there < min(2, holding) || (!g.Scheme.Copies() && l.Lost() != 0) {
 		t.Fatalf("a stripe was acknowledged on %v, of group %+v", placed, g)
 	}
 }

@@ -117,7 +117,8 @@ func (c *CreateTask) audit(*State, Result) audit.Entry {
 
 func (c *CreateTask) apply(s *State) (Result, error) {
 	owner, err := c.owner(s)
-	if err := cmp.Or(err, checkTableName(c.Name), CheckText("task statement", c.Statement, maxTaskBytes), s.CheckCreates(s.caller(), c.Name), c.checkAfter(s)); err != nil {
+	err = cmp.Or(err, checkTableName(c.Name), CheckText("task statement", c.Statement, maxTaskBytes), s.CheckCreates(s.caller(), c.Name), c.checkAfter(s))
+	if err != nil {
 		return Result{}, err
 	}
 	_, exists := s.Tasks.find(c.Name)

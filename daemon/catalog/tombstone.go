@@ -83,7 +83,8 @@ func (t *table) isInherited(seg *Segment) bool {
 // expireInherited expires a clone's inherited tombstones in a selection, if the clone was created at or before a cutoff time. They also
 // expire with the clone's first version.
 func (s *selection) expireInherited(until time.Time) {
-	if first := s.versions[0]; first.Operation != operationClone || first.Time.After(until) || len(s.table.options.PrimaryKey) == 0 {
+	first := s.versions[0]
+	if first.Operation != operationClone || first.Time.After(until) || len(s.table.options.PrimaryKey) == 0 {
 		return
 	}
 	for seg := range s.table.removedTombstones() {

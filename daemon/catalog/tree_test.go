@@ -110,7 +110,8 @@ func checkNode(t *testing.T, node *Tree) (height int) {
 	for i, child := range node.Children() {
 		h := checkNode(t, child)
 		children, entries := child.node().Items()
-		if fanout := len(children) + len(entries); (i > 0 && h != height) || fanout < max(2, btree.Fanout/4) || fanout > btree.Fanout {
+		fanout := len(children) + len(entries)
+		if (i > 0 && h != height) || fanout < max(2, btree.Fanout/4) || fanout > btree.Fanout {
 			t.Fatalf("a node has height %d beside %d, and fanout %d", h, height, fanout)
 		}
 		height = h
@@ -136,7 +137,8 @@ func checkBounds(t *testing.T, b *Segment, entries []*Segment) {
 			t.Fatalf("partition %v does not begin with %v", seg.Partition, b.Partition)
 		}
 	}
-	if got, known := b.Zones.Of(1); b.LiveRows() != live || known != (want.Min != nil) || (known && !reflect.DeepEqual(got, want)) {
+	got, known := b.Zones.Of(1)
+	if b.LiveRows() != live || known != (want.Min != nil) || (known && !reflect.DeepEqual(got, want)) {
 		t.Fatalf("bounds %+v with %d rows, want %+v with %d rows", got, b.LiveRows(), want, live)
 	}
 }
@@ -164,10 +166,12 @@ func TestRetentionSkipsOldDeletions(t *testing.T) {
 	kept := &table{all: newTree(order{}, entries[3:]), commits: collections.ListOf([]Commit{{Version: 3}})}
 
 	sharing := slices.Collect(kept.sharingFiles(gone))
-	if got := unreferenced(gone, slices.Values(sharing)); len(sharing) != 1 || !slices.Equal(got, unreferenced(gone, kept.all.All())) {
+	got := unreferenced(gone, slices.Values(sharing))
+	if len(sharing) != 1 || !slices.Equal(got, unreferenced(gone, kept.all.All())) {
 		t.Errorf("%d entries share files, and %v are garbage", len(sharing), got)
 	}
-	if files := NewState().filesOf(kept, kept.retentionHorizon()); len(files) != 1 || files[0].bytes != kept.all.Totals().Bytes {
+	files := NewState().filesOf(kept, kept.retentionHorizon())
+	if len(files) != 1 || files[0].bytes != kept.all.Totals().Bytes {
 		t.Errorf("got %v; want one file with the space of all segments", files)
 	}
 }

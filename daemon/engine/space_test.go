@@ -210,7 +210,8 @@ func TestSpaceOfSteadyChanges(t *testing.T) {
 			}
 
 			for _, v := range known[len(known)-2*1000:] {
-				if old, err := s.cluster.State().Snapshot(s.table().Name, expr.At{Version: int64(v)}); err != nil || old.Commit.TotalRows != rows {
+				old, err := s.cluster.State().Snapshot(s.table().Name, expr.At{Version: int64(v)})
+				if err != nil || old.Commit.TotalRows != rows {
 					t.Fatalf("version %d: got %v, %v; want %d rows", v, old, err, rows)
 				}
 			}

@@ -79,7 +79,8 @@ func TestModuleWithoutLicense(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := linkedPackage{Dir: dir, Module: &struct{ Path, Version, Dir string }{"example.org/m", "v1.0.0", dir}}
-	if err := addNotices(map[string]map[string]string{}, p); err == nil || !strings.Contains(err.Error(), "example.org/m@v1.0.0") {
+	err := addNotices(map[string]map[string]string{}, p)
+	if err == nil || !strings.Contains(err.Error(), "example.org/m@v1.0.0") {
 		t.Errorf("got %v; want an error that names the module", err)
 	}
 }

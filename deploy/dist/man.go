@@ -26,7 +26,8 @@ func (m manual) write() error {
 	if err := m.writeCommand("A data lakehouse for your own hardware", "tarn"); err != nil {
 		return err
 	}
-	if err := m.writeCommand("Serve a Tarn cluster to PostgreSQL and Flight SQL clients", "tarn-sqld", "serve"); err != nil {
+	err := m.writeCommand("Serve a Tarn cluster to PostgreSQL and Flight SQL clients", "tarn-sqld", "serve")
+	if err != nil {
 		return err
 	}
 	return os.Rename(filepath.Join(m.dir, "tarn-sqld-serve.1"), filepath.Join(m.dir, "tarn-sqld.1")) // its only command for operators

@@ -139,7 +139,8 @@ func addNotices(modules map[string]map[string]string, p linkedPackage) error {
 			return err
 		}
 		for _, e := range entries {
-			if path := filepath.Join(dir, e.Name()); !e.IsDir() && noticeName.MatchString(e.Name()) && filepath.Ext(path) != ".go" {
+			path := filepath.Join(dir, e.Name())
+			if !e.IsDir() && noticeName.MatchString(e.Name()) && filepath.Ext(path) != ".go" {
 				modules[module][path[len(root)+1:]] = path
 			}
 		}

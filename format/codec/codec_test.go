@@ -306,7 +306,8 @@ func TestLayout(t *testing.T) {
 	if len(l.Nodes) != 1 || l.Nodes[0].Encoding != Packed || l.Nodes[0].Count != 3000 || len(l.Buffers) != 3 {
 		t.Errorf("got %+v; want one packed node and three buffers", l)
 	}
-	if last := l.Buffers[2]; last.Offset%64 != 0 || last.Offset+last.Bytes != len(b) || last.Bytes != 3*6*kern.VectorBytes {
+	last := l.Buffers[2]
+	if last.Offset%64 != 0 || last.Offset+last.Bytes != len(b) || last.Bytes != 3*6*kern.VectorBytes {
 		t.Errorf("packed data at %d, %d bytes of a page of %d", last.Offset, last.Bytes, len(b))
 	}
 	for n := range len(b) {
@@ -317,7 +318,8 @@ func TestLayout(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
-	if got := fmt.Sprint(Known.List()); got != "[raw constant packed dictionary runs zstd narrow split patched delta scaled sparse alp decimal fsst fields shared prefixed]" {
+	got := fmt.Sprint(Known.List())
+	if got != "[raw constant packed dictionary runs zstd narrow split patched delta scaled sparse alp decimal fsst fields shared prefixed]" {
 		t.Errorf("got %s", got)
 	}
 	if got := fmt.Sprint(Encoding(33), Shape(99), Wide); got != "encoding 33 shape 99 wide" {

@@ -15,7 +15,8 @@ import (
 // planRuns computes an integer column's run-length encoded size from the sizes of its run values and run lengths. If runs are
 // short, it does so only if the saved values are likely to outweigh the lengths.
 func planRuns[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
-	if guess := int(float64(plan.cost)*float64(s.runs)/float64(len(v))) + s.runs/4; s.runs > len(v)/4 && guess > plan.cost*15/16 {
+	guess := int(float64(plan.cost)*float64(s.runs)/float64(len(v))) + s.runs/4
+	if s.runs > len(v)/4 && guess > plan.cost*15/16 {
 		return
 	}
 	values, lengths := runsOf(e, v, s.runs)

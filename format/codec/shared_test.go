@@ -77,7 +77,8 @@ func TestSharedTexts(t *testing.T) {
 		if err == nil {
 			err = dec.Done()
 		}
-		if want := stringsFrom(blocks[i]); err != nil || !dec.Used().Has(Shared) || !slices.Equal(got.Offsets, want.Offsets) || !bytes.Equal(got.Data, want.Data) {
+		want := stringsFrom(blocks[i])
+		if err != nil || !dec.Used().Has(Shared) || !slices.Equal(got.Offsets, want.Offsets) || !bytes.Equal(got.Data, want.Data) {
 			t.Errorf("block %d: got other values in %v, %v", i, dec.Used().List(), err)
 		}
 	}

@@ -51,7 +51,8 @@ func viewPatched[T kern.Uint](d *Decoder, n node, signed bool) (intView, error) 
 	for k, p := range patches {
 		count := int(p & 0xfff)
 		extra := int(p >> 12)
-		if err := v.addPatches(k, min(kern.Vector, n.count-k*kern.Vector), places[:count], extras[:count*extra], extra); err != nil {
+		err := v.addPatches(k, min(kern.Vector, n.count-k*kern.Vector), places[:count], extras[:count*extra], extra)
+		if err != nil {
 			return nil, err
 		}
 		places = places[count:]

@@ -120,7 +120,8 @@ func testView[T kern.Uint](t *testing.T, rng *rand.Rand, v []T, signed bool) {
 		x.Within(masks, lo, hi)
 		for i, value := range want {
 			had := i >= kern.Vector || before[i/64]>>(i%64)&1 == 1
-			if got := masks[i/kern.Vector][i%kern.Vector/64]>>(i%64)&1 == 1; got != (had && lo <= value && value <= hi) {
+			got := masks[i/kern.Vector][i%kern.Vector/64]>>(i%64)&1 == 1
+			if got != (had && lo <= value && value <= hi) {
 				t.Fatalf("%v: row %d of %d within %d to %d: %v", used.List(), i, value, lo, hi, got)
 			}
 		}

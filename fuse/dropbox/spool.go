@@ -102,7 +102,8 @@ func (s *spool) acquire(ctx context.Context) (err error) {
 // prepare empties tmp, and checks that the filesystem preserves file modes, which store the file states.
 func (s *spool) prepare(mountDir string) error {
 	_, err := s.lock.WriteAt([]byte(mountDir+"\n"), 0)
-	if err := errors.Join(err, os.Chmod(s.dir, 0o700), os.RemoveAll(s.tmpDir()), os.Mkdir(s.tmpDir(), 0o700)); err != nil {
+	err = errors.Join(err, os.Chmod(s.dir, 0o700), os.RemoveAll(s.tmpDir()), os.Mkdir(s.tmpDir(), 0o700))
+	if err != nil {
 		return err
 	}
 

@@ -38,7 +38,8 @@ func TestStart(t *testing.T) {
 	if pid, err := Start(t.Context(), []string{"ready"}, log); err != nil || pid == 0 {
 		t.Errorf("ready: %d, %v", pid, err)
 	}
-	if _, err := Start(t.Context(), []string{"fail"}, log); !fault.IsCode(err, fault.Unavailable) || err.Error() != "no node\n  try: start one" {
+	_, err := Start(t.Context(), []string{"fail"}, log)
+	if !fault.IsCode(err, fault.Unavailable) || err.Error() != "no node\n  try: start one" {
 		t.Errorf("fail: %v", err)
 	}
 	if _, err := Start(t.Context(), []string{"exit"}, log); err == nil || !strings.Contains(err.Error(), "tail "+log) {

@@ -40,7 +40,8 @@ func TestRanges(t *testing.T) {
 			buffer := make([]byte, rng.IntN(size+10)+1)
 			p := buffer[:len(buffer)-1]
 			n, err := r.ReadAt(p, int64(from))
-			if want := content[from:min(size, from+len(p))]; !bytes.Equal(p[:n], want) || (n < len(p) && err != io.EOF) || buffer[len(p)] != 0 {
+			want := content[from:min(size, from+len(p))]
+			if !bytes.Equal(p[:n], want) || (n < len(p) && err != io.EOF) || buffer[len(p)] != 0 {
 				t.Fatalf("%d bytes at %d of %d: got %d bytes, %v", len(p), from, size, n, err)
 			}
 		}

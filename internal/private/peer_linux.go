@@ -66,7 +66,8 @@ func wasReset(conn *net.TCPConn) bool {
 // unmappedUser returns the id that the kernel reports for all users outside this process's user namespace, or -1 if the
 // namespace has all users.
 var unmappedUser = sync.OnceValue(func() int64 {
-	if ranges, _ := os.ReadFile("/proc/self/uid_map"); strings.Join(strings.Fields(string(ranges)), " ") == "0 0 4294967295" {
+	ranges, _ := os.ReadFile("/proc/self/uid_map")
+	if strings.Join(strings.Fields(string(ranges)), " ") == "0 0 4294967295" {
 		return -1
 	}
 	id := int64(65534)
@@ -150,7 +151,8 @@ func querySocket(local, remote netip.AddrPort) (socket, error) {
 	if _, err := unix.Read(fd, message); err != nil { // the kernel has answered during Sendto
 		return socket{}, fmt.Errorf("sock_diag: %w", err)
 	}
-	if _, err := binary.Decode(message, binary.NativeEndian, &r); err != nil || r.Header.Type != unix.SOCK_DIAG_BY_FAMILY {
+	_, err = binary.Decode(message, binary.NativeEndian, &r)
+	if err != nil || r.Header.Type != unix.SOCK_DIAG_BY_FAMILY {
 		return socket{}, errNoSocket
 	}
 	return socket{r.State, r.UID, r.Inode}, nil

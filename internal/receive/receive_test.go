@@ -118,7 +118,8 @@ func TestMessagesWait(t *testing.T) {
 	if len(r.received) != 0 {
 		t.Error("a second message was received without memory for it")
 	}
-	if err := r.conn.Invoke(t.Context(), "/test/get", &flight.FlightData{DataBody: make([]byte, 1000)}, &flight.FlightData{}); err != nil {
+	err := r.conn.Invoke(t.Context(), "/test/get", &flight.FlightData{DataBody: make([]byte, 1000)}, &flight.FlightData{})
+	if err != nil {
 		t.Errorf("a short call: %v", err)
 	}
 
@@ -177,7 +178,8 @@ func TestLongMessages(t *testing.T) {
 func TestManyFields(t *testing.T) {
 	r := newRig(t)
 	many := &flight.FlightData{FlightDescriptor: &flight.FlightDescriptor{Path: make([]string, CallBytes)}}
-	if err := r.conn.Invoke(t.Context(), "/test/get", many, &flight.FlightData{}); !fault.IsCode(err, fault.LimitExceeded) {
+	err := r.conn.Invoke(t.Context(), "/test/get", many, &flight.FlightData{})
+	if !fault.IsCode(err, fault.LimitExceeded) {
 		t.Errorf("%v; want LIMIT_EXCEEDED", err)
 	}
 	long := &flight.FlightData{FlightDescriptor: &flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: make([]byte, CallBytes)}, DataBody: []byte{1}}

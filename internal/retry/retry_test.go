@@ -44,7 +44,8 @@ func TestJitter(t *testing.T) {
 	for range 1000 {
 		delays = append(delays, p.Backoff(1000))
 	}
-	if low, high := slices.Min(delays), slices.Max(delays); low < time.Second/2 || high >= 3*time.Second/2 || high-low < time.Second/2 {
+	low, high := slices.Min(delays), slices.Max(delays)
+	if low < time.Second/2 || high >= 3*time.Second/2 || high-low < time.Second/2 {
 		t.Errorf("delays from %v to %v; want 0.5 to 1.5 s", low, high)
 	}
 }

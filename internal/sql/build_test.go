@@ -105,7 +105,8 @@ func TestRefusedClauses(t *testing.T) {
 		"TRUNCATE t, u":                                                    "several tables",
 		"MERGE INTO t USING u ON a WHEN MATCHED THEN UPDATE BY NAME SET *": "syntax error",
 	} {
-		if _, err := parseChange(text); err == nil || !strings.Contains(err.Error(), want) || fault.IsCode(err, fault.Internal) {
+		_, err := parseChange(text)
+		if err == nil || !strings.Contains(err.Error(), want) || fault.IsCode(err, fault.Internal) {
 			t.Errorf("%s\n got %v\nwant %q", text, err, want)
 		}
 	}

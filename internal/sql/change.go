@@ -123,7 +123,8 @@ func (p *parser) with() Range {
 		if !p.sees("(") {
 			p.syntaxError()
 		}
-		if verb := p.at(1); (verb.is("INSERT") || verb.is("UPDATE") || verb.is("DELETE") || verb.is("MERGE")) && p.at(2).isName() {
+		verb := p.at(1)
+		if (verb.is("INSERT") || verb.is("UPDATE") || verb.is("DELETE") || verb.is("MERGE")) && p.at(2).isName() {
 			p.fail(unsupported(upper(verb.text) + " in WITH").WithHint("run it as a statement of its own, in the same transaction"))
 		}
 		p.skip()

@@ -11,7 +11,8 @@ func (p *parser) explain(source wire.Statement) (*Statement, error) {
 	if err != nil {
 		return nil, fault.Errorf(fault.Unsupported, "%w", err).WithHint("EXPLAIN (ANALYZE, FORMAT json) SELECT …")
 	}
-	if explained := p.outline.From(prefix.End); explained.IsWrite() || explained.Is(0, "set") || explained.Is(0, "reset") {
+	explained := p.outline.From(prefix.End)
+	if explained.IsWrite() || explained.Is(0, "set") || explained.Is(0, "reset") {
 		return nil, unsupported("EXPLAIN of " + explained.Verb()).
 			WithHint("explain a SELECT with the same FROM and WHERE; tarn query --dry-run counts the rows that a statement would change")
 	}

@@ -129,7 +129,8 @@ func (p *parser) truncate() *Modify {
 
 // targetTable parses the name of a DML statement's table. ONLY always holds, because tables do not inherit.
 func (p *parser) targetTable() *Modify {
-	if next := p.at(1); p.sees("ONLY") && next.isName() && !isReserved(next) && !next.is("SET") && !next.is("USING") && !next.is("RETURNING") {
+	next := p.at(1)
+	if p.sees("ONLY") && next.isName() && !isReserved(next) && !next.is("SET") && !next.is("USING") && !next.is("RETURNING") {
 		p.next()
 	}
 	in, name := p.qualifiedName()

@@ -61,7 +61,8 @@ func (c *Cache) Prepare(source wire.Statement) (*Prepared, error) {
 		}),
 	}
 	const textCopies = 5 // as sent, numbered, decoded, in output names and in Cacheable
-	if bytes := preparedOverhead + textCopies*len(key.text) + len(key.zone) + tokenBytes*len(scanned.in); bytes <= maxPreparedBytes {
+	bytes := preparedOverhead + textCopies*len(key.text) + len(key.zone) + tokenBytes*len(scanned.in)
+	if bytes <= maxPreparedBytes {
 		c.statements.Put(key, p, int64(bytes))
 	}
 	return p, nil

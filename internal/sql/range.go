@@ -153,7 +153,8 @@ scan:
 	}
 
 	r := p.since(start)
-	if last := r.at(len(r.tokens) - 1); r.IsEmpty() || cases > 0 || (last.kind == punct && infix[last.text]) || last.is("AND") || last.is("OR") {
+	last := r.at(len(r.tokens) - 1)
+	if r.IsEmpty() || cases > 0 || (last.kind == punct && infix[last.text]) || last.is("AND") || last.is("OR") {
 		p.syntaxError()
 	}
 	return r

@@ -185,7 +185,8 @@ func formatSortKey(s *schema.Schema, k schema.SortKey) string {
 func formatOptions(o wire.TableOptions) string {
 	var options []string
 	for _, name := range OptionNames {
-		if value := optionText(o, name); name != "primary_key" && value != optionText(wire.DefaultTableOptions(), name) {
+		value := optionText(o, name)
+		if name != "primary_key" && value != optionText(wire.DefaultTableOptions(), name) {
 			options = append(options, name+" = "+expr.Str(value).String())
 		}
 	}

@@ -357,7 +357,8 @@ func TestFragments(t *testing.T) {
 		t.Errorf("ParseItems(*): got %v, %v; want none", items, err)
 	}
 	keys, err := ParseOrder("a DESC NULLS FIRST, b, 2")
-	if got := join(keys, func(o expr.Order) string { return orderText(o) }); err != nil || got != "a DESC NULLS FIRST, b, 2" {
+	got := join(keys, func(o expr.Order) string { return orderText(o) })
+	if err != nil || got != "a DESC NULLS FIRST, b, 2" {
 		t.Errorf("ParseOrder: got %s, %v", got, err)
 	}
 	groups, err := ParseExprs("t", "country, day(ts), 1")

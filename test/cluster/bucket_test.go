@@ -24,7 +24,8 @@ const photos = "photos"
 
 func (c *cluster) createBucket(o wire.BucketOptions) {
 	c.t.Helper()
-	if err := client.Do(c.t.Context(), c.dial(), wire.ActionCreateBucket, wire.AlterBucket{Name: photos, Options: o}); err != nil {
+	err := client.Do(c.t.Context(), c.dial(), wire.ActionCreateBucket, wire.AlterBucket{Name: photos, Options: o})
+	if err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -174,7 +175,8 @@ func TestObjectsOutliveANodeAndADisk(t *testing.T) {
 	n.Kill()
 	n.Disks[0] += "-new"
 	testproc.Restart(n)
-	if err := client.Do(t.Context(), cl, wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict}); err != nil {
+	err := client.Do(t.Context(), cl, wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict})
+	if err != nil {
 		t.Fatal(err)
 	}
 	c.untilWhole()

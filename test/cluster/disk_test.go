@@ -122,7 +122,8 @@ func TestWipedDisk(t *testing.T) {
 	n.Disks[1] += "-new"
 	testproc.Restart(n)
 	w.more(20)
-	if err := client.Do(t.Context(), c.dial(), wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict}); err != nil {
+	err := client.Do(t.Context(), c.dial(), wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict})
+	if err != nil {
 		t.Fatal(err)
 	}
 	c.untilWhole()

@@ -160,7 +160,8 @@ func (h *history) resolved() []porcupine.Operation {
 		a := op.Input.(appended)
 		op.Return = -1
 		for _, r := range h.ops {
-			if in, ok := r.Input.(read); ok && in.table == a.table && r.Output.(seen).batches.has(a.batch) && (op.Return < 0 || r.Return < op.Return) {
+			in, ok := r.Input.(read)
+			if ok && in.table == a.table && r.Output.(seen).batches.has(a.batch) && (op.Return < 0 || r.Return < op.Return) {
 				op.Return = r.Return
 			}
 		}

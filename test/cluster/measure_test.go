@@ -344,7 +344,8 @@ func (m *measured) rebuild(t *testing.T) {
 	away := c.Nodes[3]
 	lost := c.diskAt(away, away.Disks[0])
 	begin := time.Now()
-	if err := client.Do(t.Context(), cl, wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict}); err != nil {
+	err := client.Do(t.Context(), cl, wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict})
+	if err != nil {
 		t.Fatal(err)
 	}
 	c.untilWhole()

@@ -124,7 +124,8 @@ func fsck(n *testproc.Node) {
 	n.T.Helper()
 	out, _ := exec.Command(n.Program, "fsck", "--dir", n.Dir, "--output", "json").Output() // status 1 is for problems
 	var report offline.FsckReport
-	if err := json.Unmarshal(out, &report); err != nil || !report.Catalog.Intact || len(report.Disks) != len(n.Disks) || report.Disks[0].Shards == 0 {
+	err := json.Unmarshal(out, &report)
+	if err != nil || !report.Catalog.Intact || len(report.Disks) != len(n.Disks) || report.Disks[0].Shards == 0 {
 		n.T.Errorf("%s: tarn fsck: %v\n%s", n.Name, err, out)
 	}
 	for _, p := range report.Problems {

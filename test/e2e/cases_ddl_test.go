@@ -112,7 +112,8 @@ func testConstraintsInFiles(s ddlSession) {
 	wantFailure(s.T, s.node, "f_id_check", "ingest", "f", bad, "--mode", "replace")
 	rejects := s.file("rejects.csv", "")
 	s.node.Tarn("ingest", "f", bad, "--max-rejects", "1", "--reject-file", rejects)
-	if text, _ := os.ReadFile(rejects); !strings.Contains(string(text), `,4,,"violates check constraint ""f_id_check""`) || !strings.Contains(string(text), `"-6,2`) {
+	text, _ := os.ReadFile(rejects)
+	if !strings.Contains(string(text), `,4,,"violates check constraint ""f_id_check""`) || !strings.Contains(string(text), `"-6,2`) {
 		s.Errorf("rejected rows:\n%s", text)
 	}
 	s.want("SELECT * FROM f ORDER BY id", "1,,5;2,,5;3,new,1;4,new,5;5,new,1;7,new,3")
@@ -124,7 +125,8 @@ func testSequenceValuesInFiles(s ddlSession) {
 	wantFailure(s.T, s.node, `sequence column "seq"`, "ingest", "sequenced", s.file("keys.csv", "id\n1\n"), "--mode", "upsert")
 	rejects := s.file("rejects.csv", "")
 	s.node.Tarn("ingest", "sequenced", changes, "--mode", "upsert", "--max-rejects", "2", "--reject-file", rejects)
-	if text, _ := os.ReadFile(rejects); !strings.Contains(string(text), `,2,,"has no value in the sequence column ""seq""`) {
+	text, _ := os.ReadFile(rejects)
+	if !strings.Contains(string(text), `,2,,"has no value in the sequence column ""seq""`) {
 		s.Errorf("rejected rows:\n%s", text)
 	}
 	s.want("SELECT * FROM sequenced ORDER BY id", "1,5;2,3;3,3;4,3")
@@ -135,7 +137,8 @@ func testConstraintsInAppends(s ddlSession) {
 	var appends sync.WaitGroup
 	for id := range int64(8) {
 		appends.Go(func() {
-			if _, err := s.client.Append(s.ctx, "a", rowWithID(id)); (err != nil) != (id%2 == 1) || (err != nil && !fault.IsCode(err, fault.CheckViolation)) {
+			_, err := s.client.Append(s.ctx, "a", rowWithID(id))
+			if (err != nil) != (id%2 == 1) || (err != nil && !fault.IsCode(err, fault.CheckViolation)) {
 				s.Errorf("append of %d: %v", id, err)
 			}
 		})

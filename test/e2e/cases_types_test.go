@@ -118,7 +118,8 @@ func testFilesOfJSONAndIntervals(t *testing.T, n *testproc.Node) {
 	const want = `1 month 2 days 00:00:03.5,"[""1 day""]","{""a"": 1}","{""j"":[2],""s"":""x""}"` + "\n-00:00:00.000001,,,"
 	for _, format := range []string{"parquet", "arrow", "csv", "ndjson"} {
 		file = filepath.Join(dir, "copy."+format)
-		if err := os.WriteFile(file, []byte(n.Tarn("query", "SELECT * FROM loaded", "--output", format)), 0o600); err != nil {
+		err := os.WriteFile(file, []byte(n.Tarn("query", "SELECT * FROM loaded", "--output", format)), 0o600)
+		if err != nil {
 			t.Fatal(err)
 		}
 		n.Query("CREATE OR REPLACE TABLE reloaded AS SELECT * FROM loaded LIMIT 0")
@@ -137,7 +138,8 @@ func testDefaultSchemaName(t *testing.T, n *testproc.Node) {
 	for statement, want := range map[string]string{
 		"SHOW ALL TABLES": "public,plain,", "SHOW TABLES FROM public": "plain", "SHOW TABLES FROM main": "plain", `\dn`: "public",
 	} {
-		if got := n.Tarn("sql", "-c", statement, "--output", "csv"); !strings.Contains(got, want) || strings.Contains(got, "main") {
+		got := n.Tarn("sql", "-c", statement, "--output", "csv")
+		if !strings.Contains(got, want) || strings.Contains(got, "main") {
 			t.Errorf("%s: got %s; want %s", statement, got, want)
 		}
 	}

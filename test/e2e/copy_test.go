@@ -55,7 +55,8 @@ func createRemoteInbox(t *testing.T, n *testproc.Node) func(key string, content 
 		t.Fatal(err)
 	}
 	kit.Until(t, func() error { return s3.MakeBucket(t.Context(), "inbox", minio.MakeBucketOptions{}) })
-	if r := n.TryInput(password, "remote", "set", "old", "http://"+addr, "--access-key-id", user, "--secret-key-file", "-"); r.Status != 0 {
+	r := n.TryInput(password, "remote", "set", "old", "http://"+addr, "--access-key-id", user, "--secret-key-file", "-")
+	if r.Status != 0 {
 		t.Fatal(r.Stderr)
 	}
 	return func(key string, content []byte) error {
@@ -162,7 +163,8 @@ func TestFilesInSQL(t *testing.T) {
 	n.WantQuery("SELECT count(*) FROM shop.t", "3")
 	n.WantQuery("SELECT count(*) FROM 's3://inbox/in/' a, 's3://inbox/in/' b, 's3://inbox/names.csv', shop.v", "16")
 
-	if rows, err := flight.ExecuteUpdate(t.Context(), "COPY (SELECT 2 AS id, 20 AS n) TO 's3://inbox/in/day=2/x.parquet'"); rows != 1 {
+	rows, err := flight.ExecuteUpdate(t.Context(), "COPY (SELECT 2 AS id, 20 AS n) TO 's3://inbox/in/day=2/x.parquet'")
+	if rows != 1 {
 		t.Errorf("Flight SQL: %d, %v", rows, err)
 	}
 	n.WantQuery(join+"'a'", "43") // not from the result cache

@@ -64,7 +64,8 @@ func TestAggregateTypes(t *testing.T) {
 			if columns, err := duckColumns(d.duck, query); !slices.Equal(columnsOf(plan.Schema()), columns) {
 				t.Errorf("%s\n tarn: %q\n duck: %q %v", query, columnsOf(plan.Schema()), columns, err)
 			}
-			if problem := d.compareRows(t, "SELECT CAST("+fmt.Sprintf(form, c.name)+" AS VARCHAR) FROM edges GROUP BY id % 2 ORDER BY id % 2", false); problem != "" {
+			problem := d.compareRows(t, "SELECT CAST("+fmt.Sprintf(form, c.name)+" AS VARCHAR) FROM edges GROUP BY id % 2 ORDER BY id % 2", false)
+			if problem != "" {
 				t.Error(problem)
 			}
 		}
@@ -246,7 +247,8 @@ func (d *differ) compareExpression(t *testing.T, e string, row int) string {
 	}
 
 	query := fmt.Sprintf("SELECT CAST(%s AS VARCHAR) FROM edges WHERE id = %d", e, row)
-	if problem := d.compareRows(t, query, maySkipOperands.MatchString(e)); problem != "" || plan.Schema().Field(0).Type.ID() != arrow.BOOL {
+	problem := d.compareRows(t, query, maySkipOperands.MatchString(e))
+	if problem != "" || plan.Schema().Field(0).Type.ID() != arrow.BOOL {
 		return problem
 	}
 	return d.compareRows(t, "SELECT id FROM edges WHERE "+e+" ORDER BY id", true)

@@ -231,7 +231,8 @@ func (s diffStatement) difference(got, want statementOutcome, withNames bool) st
 	if !s.isChange && !slices.EqualFunc(got.columns, want.columns, sameColumn) {
 		return fmt.Sprintf(" tarn %q\n duck %q", got.columns, want.columns)
 	}
-	if problem := firstDifference(&diffQuery{ordered: s.ordered, approx: s.floatAggregates(want.columns)}, got.rows, want.rows); problem != "" {
+	problem := firstDifference(&diffQuery{ordered: s.ordered, approx: s.floatAggregates(want.columns)}, got.rows, want.rows)
+	if problem != "" {
 		return problem
 	}
 	return firstDifference(&diffQuery{approx: make([]bool, 1+len(allEdgeColumns))}, got.table, want.table)

@@ -215,7 +215,8 @@ func diffNode(t *testing.T, tables []*diffTable, sqld ...string) *client.Client 
 	t.Helper()
 	c := testproc.Start(t, "--sqld", cmp.Or(strings.Join(sqld, ""), "none")).Dial()
 	for _, table := range tables {
-		if _, err := c.CreateTable(t.Context(), wire.CreateTable{Name: table.name, Fields: diffFields(), PartitionBy: table.partitionBy, SortBy: table.sortBy}); err != nil {
+		_, err := c.CreateTable(t.Context(), wire.CreateTable{Name: table.name, Fields: diffFields(), PartitionBy: table.partitionBy, SortBy: table.sortBy})
+		if err != nil {
 			t.Fatal(err)
 		}
 		for _, b := range table.batches {

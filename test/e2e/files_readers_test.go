@@ -184,7 +184,8 @@ func readWithDuckDB(job readJob) (*cellTable, error) {
 	defer db.Close()
 
 	const options = "FORMAT parquet, COMPRESSION uncompressed, DICTIONARY_SIZE_LIMIT 0" // its dictionaries take -0.0 for 0.0
-	if _, err := db.Exec(fmt.Sprintf("COPY (FROM %s) TO %s (%s)", duckFiles(job.Dir), duckText(job.Out), options)); err != nil {
+	_, err = db.Exec(fmt.Sprintf("COPY (FROM %s) TO %s (%s)", duckFiles(job.Dir), duckText(job.Out), options))
+	if err != nil {
 		return nil, err
 	}
 	return readEach([]string{job.Out}, addParquetFile)

@@ -155,7 +155,8 @@ func (s sampleTable) load(t *testing.T, c *client.Client, first, rows int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Load(t.Context(), s.name, "", oneBatch(sampleRows(info.Schema.Schema().Arrow(), first, rows))); err != nil {
+	_, err = c.Load(t.Context(), s.name, "", oneBatch(sampleRows(info.Schema.Schema().Arrow(), first, rows)))
+	if err != nil {
 		t.Fatalf("loading %s: %v", s.name, err)
 	}
 }

@@ -181,7 +181,8 @@ func (l *sampleLake) checkTypes(t *testing.T) {
 	}
 	for _, table := range typeTables {
 		path := filepath.Join(t.TempDir(), "query.parquet")
-		if err := os.WriteFile(path, []byte(l.node.Tarn("scan", table.name, "--output", "parquet", "--limit", "1")), 0o600); err != nil {
+		err := os.WriteFile(path, []byte(l.node.Tarn("scan", table.name, "--output", "parquet", "--limit", "1")), 0o600)
+		if err != nil {
 			t.Fatal(err)
 		}
 		got := types(duckFiles(treeDir(l.mount, "parquet", table.name)))

@@ -33,7 +33,8 @@ func TestFlightSQL(t *testing.T) {
 	f := flightClient{t, c}
 
 	f.want("1 c1\n4 c1\n7 c1\n", f.info(c.Execute(t.Context(), "SELECT o.id, name FROM orders o JOIN shop.customers c ON o.customer = c.id WHERE c.id = 1 ORDER BY 1")))
-	if rows, err := c.ExecuteUpdate(t.Context(), "INSERT INTO orders VALUES (10, 1), (11, 2)"); rows != 2 || err != nil {
+	rows, err := c.ExecuteUpdate(t.Context(), "INSERT INTO orders VALUES (10, 1), (11, 2)")
+	if rows != 2 || err != nil {
 		t.Errorf("INSERT: %d rows, %v; want 2", rows, err)
 	}
 	f.want("7 1\n", f.info(c.Execute(t.Context(), "UPDATE orders SET customer = 1 WHERE id = 7 RETURNING *")))
@@ -42,7 +43,8 @@ func TestFlightSQL(t *testing.T) {
 	}
 	f.want("lake public orders TABLE\nlake shop customers TABLE\n", f.info(c.GetTables(t.Context(), &flightsql.GetTablesOpts{})))
 	f.want("lake public\nlake shop\n", f.info(c.GetDBSchemas(t.Context(), &flightsql.GetDBSchemasOpts{})))
-	if _, err := c.Execute(t.Context(), "SELECT * FROM nosuch"); err == nil || !strings.Contains(err.Error(), `table "nosuch" does not exist`) {
+	_, err = c.Execute(t.Context(), "SELECT * FROM nosuch")
+	if err == nil || !strings.Contains(err.Error(), `table "nosuch" does not exist`) {
 		t.Errorf("a missing table: %v", err)
 	}
 
@@ -82,7 +84,8 @@ func TestFlightSQL(t *testing.T) {
 		values.Field(0).(*array.Int64Builder).AppendValues(test.values, nil)
 		values.Field(1).(*array.Int64Builder).AppendValues(test.values, nil)
 		insert.SetParameters(values.NewRecordBatch())
-		if rows, err := insert.ExecuteUpdate(t.Context()); (err != nil) != slices.Contains(test.values, -1) || (err == nil && rows != int64(len(test.values))) {
+		rows, err := insert.ExecuteUpdate(t.Context())
+		if (err != nil) != slices.Contains(test.values, -1) || (err == nil && rows != int64(len(test.values))) {
 			t.Errorf("INSERT of %v: %d rows, %v", test.values, rows, err)
 		}
 		f.want(test.want, f.info(c.Execute(t.Context(), "SELECT count(*) FROM shop.items")))

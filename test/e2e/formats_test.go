@@ -61,7 +61,8 @@ func wantRefusal(t *testing.T, n *testproc.Node, r testproc.Result, name, table 
 	if !strings.Contains(r.Stderr, name) || strings.Contains(r.Stderr, "panic") || strings.Contains(r.Stderr, "BUG") {
 		t.Errorf("%s: the refusal does not name the file or is our own fault: %s", name, r.Stderr)
 	}
-	if out := n.Try("query", "SELECT count(*) FROM "+table, "--output", "csv"); out.Status == 0 && !strings.HasSuffix(strings.TrimSpace(out.Stdout), "\n0") {
+	out := n.Try("query", "SELECT count(*) FROM "+table, "--output", "csv")
+	if out.Status == 0 && !strings.HasSuffix(strings.TrimSpace(out.Stdout), "\n0") {
 		t.Errorf("%s: refused, and yet the table holds rows: %s", name, out.Stdout)
 	}
 }

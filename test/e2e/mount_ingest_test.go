@@ -70,7 +70,8 @@ func TestDropBoxDefaultsAndChecks(t *testing.T) {
 	n.Tarn(m.args("--ingest")...)
 
 	box := filepath.Join(m.dir, ".ingest", "drops")
-	if err := errors.Join(os.WriteFile(box+"/good.csv", []byte("n\n1\n"), 0o644), os.WriteFile(box+"/bad.csv", []byte("n\n2\n-1\n"), 0o644)); err != nil {
+	err := errors.Join(os.WriteFile(box+"/good.csv", []byte("n\n1\n"), 0o644), os.WriteFile(box+"/bad.csv", []byte("n\n2\n-1\n"), 0o644))
+	if err != nil {
 		t.Fatal(err)
 	}
 	kit.Await(t, "both receipts", func() bool { return exists(box+"/good.csv.done") && exists(box+"/bad.csv.rejected") })
@@ -123,7 +124,8 @@ func TestMountTakesEveryFormat(t *testing.T) {
 
 	formats := []string{"csv", "ndjson", "json", "parquet", "arrow"}
 	for _, format := range formats {
-		if err := os.WriteFile(box+"/a."+format, []byte(n.Tarn("query", "SELECT n FROM one", "--output", format)), 0o644); err != nil {
+		err := os.WriteFile(box+"/a."+format, []byte(n.Tarn("query", "SELECT n FROM one", "--output", format)), 0o644)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -131,7 +133,8 @@ func TestMountTakesEveryFormat(t *testing.T) {
 	// A killed writer is noticed also after a part was opened and closed.
 	script := `cd "$0"; cp ../../one/*.parquet copy.parquet; gzip < ../../.csv/one/*.csv > a.csv.gz
 		bash -c 'printf "n\n1\n"; kill -9 $$' > killed.csv; ls -A ../..`
-	if out, err := exec.Command("bash", "-c", script, box).CombinedOutput(); err != nil || !strings.Contains(string(out), ".ingest\n") {
+	out, err := exec.Command("bash", "-c", script, box).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), ".ingest\n") {
 		t.Fatalf("%v, %s", err, out)
 	}
 	kit.Await(t, "the receipts", func() bool {

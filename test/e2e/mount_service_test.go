@@ -83,7 +83,8 @@ func TestMountInBackground(t *testing.T) {
 	if !exists(m.dir+"/t") || exists(m.dir+"/.ingest") {
 		t.Error("the mount must have the table, and no drop box")
 	}
-	if r := n.Try(m.args()...); r.Status != 2 || !strings.Contains(r.Stderr, "already mounted") || !strings.Contains(r.Stderr, "try: tarn umount") {
+	r := n.Try(m.args()...)
+	if r.Status != 2 || !strings.Contains(r.Stderr, "already mounted") || !strings.Contains(r.Stderr, "try: tarn umount") {
 		t.Errorf("a second mount: %+v", r)
 	}
 

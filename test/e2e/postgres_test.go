@@ -46,7 +46,8 @@ func TestHungryClient(t *testing.T) {
 	c := connectTo(t, fmt.Sprintf("postgres://ana@%s:%s/lake", host, port))
 
 	var got int64
-	if err := c.QueryRow(t.Context(), "SELECT list_sum(range(1000000000))").Scan(&got); !strings.Contains(fmt.Sprint(err), "a statement has values that need") {
+	err := c.QueryRow(t.Context(), "SELECT list_sum(range(1000000000))").Scan(&got)
+	if !strings.Contains(fmt.Sprint(err), "a statement has values that need") {
 		t.Errorf("got %v", err)
 	}
 	if err := c.QueryRow(t.Context(), "SELECT 5").Scan(&got); err != nil || got != 5 {

@@ -112,7 +112,8 @@ func TestSingleNodeIsPrivate(t *testing.T) {
 	}
 
 	host, port := servePostgres(t, n) // a separate server has its own list
-	if err := localUser(1002).postgres(ctx, net.JoinHostPort(host, port)); err == nil || !strings.Contains(err.Error(), "--allow-users 1002") {
+	err := localUser(1002).postgres(ctx, net.JoinHostPort(host, port))
+	if err == nil || !strings.Contains(err.Error(), "--allow-users 1002") {
 		t.Errorf("tarn-sqld serve: %v", err)
 	}
 }

@@ -200,7 +200,8 @@ func TestFullDisk(t *testing.T) {
 	n.WantQuery("SELECT count(*), count(distinct id) FROM t", fmt.Sprintf("%d,%d", rows, rows))
 	n.Tarn("segment", "verify", "t")
 	fillUp(t, filepath.Join(dir, "of somebody else"))
-	if r := n.Try("table", "create", "u", "--schema", "id int64"); r.Status != 10 || !strings.Contains(r.Stderr, "tarn table expire --all") {
+	r := n.Try("table", "create", "u", "--schema", "id int64")
+	if r.Status != 10 || !strings.Contains(r.Stderr, "tarn table expire --all") {
 		t.Errorf("create on a disk without room: status %d; want 10 and the command that frees space: %s", r.Status, r.Stderr)
 	}
 	n.Tarn("table", "expire", "--all", "--yes")

@@ -90,7 +90,8 @@ func TestPushdown(t *testing.T) {
 		},
 	} {
 		for _, text := range statements {
-			if plan := explained(t, d, text); !strings.Contains(plan, place) || (place == inDuckDB && strings.Contains(plan, inFragment)) {
+			plan := explained(t, d, text)
+			if !strings.Contains(plan, place) || (place == inDuckDB && strings.Contains(plan, inFragment)) {
 				t.Errorf("%s: the plan lacks %q:\n%s", text, place, plan)
 			}
 			d.compareAsWritten(text)

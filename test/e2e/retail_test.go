@@ -107,7 +107,8 @@ func retailClient(t *testing.T, n *testproc.Lake) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if rows, sum := batch.Column(0).ValueStr(0), batch.Column(1).ValueStr(0); rows != retailUKRows || sum != retailUK {
+		rows, sum := batch.Column(0).ValueStr(0), batch.Column(1).ValueStr(0)
+		if rows != retailUKRows || sum != retailUK {
 			t.Errorf("got %s rows and %s; want %s and %s", rows, sum, retailUKRows, retailUK)
 		}
 	}

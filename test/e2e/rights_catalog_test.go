@@ -51,7 +51,8 @@ func TestCatalogsFollowRights(t *testing.T) {
 		{writer, `SELECT grantee, privilege_type FROM "writer".INFORMATION_SCHEMA.role_table_grants
 			WHERE grantor = current_role AND grantee != current_role AND table_schema = 'public' AND table_name = 'model'`, "analyst|SELECT"}, // from dbt
 	} {
-		if got := answerOrError(t, test.caller, test.query); got != test.want && !(strings.HasPrefix(got, "ERROR") && test.want != "" && strings.Contains(got, test.want)) {
+		got := answerOrError(t, test.caller, test.query)
+		if got != test.want && !(strings.HasPrefix(got, "ERROR") && test.want != "" && strings.Contains(got, test.want)) {
 			t.Errorf("%s\ngot:  %s\nwant: %s", test.query, got, test.want)
 		}
 	}

@@ -167,7 +167,8 @@ func TestNoCursorOutlastsARevocation(t *testing.T) {
 	} {
 		run := func(conn *pgx.Conn, script string) {
 			t.Helper()
-			if got := textAnswer(t, conn, strings.NewReplacer("$t", fmt.Sprint("t", i), "$v", fmt.Sprint("v", i)).Replace(script)); got != "" {
+			got := textAnswer(t, conn, strings.NewReplacer("$t", fmt.Sprint("t", i), "$v", fmt.Sprint("v", i)).Replace(script))
+			if got != "" {
 				t.Fatalf("%s: %s", script, got)
 			}
 		}
@@ -226,7 +227,8 @@ func testPortalAfterAPause(t *testing.T, last string) {
 		return rows, "the connection has failed"
 	}
 	open := func(name, query string, next pgproto3.FrontendMessage) {
-		if _, failure := exchange(&pgproto3.Parse{Query: query}, &pgproto3.Bind{DestinationPortal: name}, next); failure != "" {
+		_, failure := exchange(&pgproto3.Parse{Query: query}, &pgproto3.Bind{DestinationPortal: name}, next)
+		if failure != "" {
 			t.Fatal(failure)
 		}
 	}
@@ -237,11 +239,13 @@ func testPortalAfterAPause(t *testing.T, last string) {
 	time.Sleep(time.Second)
 
 	for _, name := range []string{"kept", "private"} {
-		if rows, failure := exchange(&pgproto3.Parse{Query: "FETCH ALL FROM " + name}, &pgproto3.Bind{}, &pgproto3.Execute{}); rows != 1 {
+		rows, failure := exchange(&pgproto3.Parse{Query: "FETCH ALL FROM " + name}, &pgproto3.Bind{}, &pgproto3.Execute{})
+		if rows != 1 {
 			t.Errorf("cursor %s has %d rows: %s", name, rows, failure)
 		}
 	}
-	if rows, failure := exchange(&pgproto3.Execute{Portal: last}); rows != 0 || !strings.Contains(failure, "have changed") {
+	rows, failure := exchange(&pgproto3.Execute{Portal: last})
+	if rows != 0 || !strings.Contains(failure, "have changed") {
 		t.Errorf("the portal has %d rows after a new policy: %s", rows, failure)
 	}
 }

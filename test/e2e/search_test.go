@@ -50,7 +50,8 @@ func TestSearch(t *testing.T) {
 		"SELECT (SELECT id FROM papers ORDER BY bm25(body, 'layer') DESC LIMIT 1) + 1":                                      "5",
 		"WITH bm25(x) AS (SELECT 7) SELECT x FROM bm25":                                                                     "7",
 	} {
-		if got := n.Try("query", query, "--output", "csv"); !strings.HasSuffix(strings.ReplaceAll(got.Stdout, ".0\n", "\n"), "\n"+want+"\n") {
+		got := n.Try("query", query, "--output", "csv")
+		if !strings.HasSuffix(strings.ReplaceAll(got.Stdout, ".0\n", "\n"), "\n"+want+"\n") {
 			t.Errorf("%s: got %+v; want %q", query, got, want)
 			continue
 		}
@@ -102,7 +103,8 @@ func TestSearchHidesRows(t *testing.T) {
 		textAnswer(t, admin, change)
 		for _, column := range []string{"team", "reverse(team)"} {
 			got := textAnswer(t, ana, "SELECT "+column+", bm25(body, 'flutter') AS s FROM papers ORDER BY s DESC LIMIT 5")
-			if want := fmt.Sprintf("a|%.12f", math.Ln2)[:12]; !strings.HasPrefix(got, want) || !strings.HasSuffix(got, "\na|0") {
+			want := fmt.Sprintf("a|%.12f", math.Ln2)[:12]
+			if !strings.HasPrefix(got, want) || !strings.HasSuffix(got, "\na|0") {
 				t.Errorf("%s after %s: got %q; want %s…", column, change, got, want)
 			}
 		}

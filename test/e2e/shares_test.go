@@ -39,7 +39,8 @@ func TestShares(t *testing.T) {
 	t.Parallel()
 	n, nobody := startAllPorts(t)
 	n.Tarn("table", "create", "base", "--schema", "id int64, k int64, s string")
-	if _, err := n.Dial().Append(t.Context(), "base", rowsOf(rand.New(rand.NewPCG(1, 1)), 0, sharedRows, 800)); err != nil {
+	_, err := n.Dial().Append(t.Context(), "base", rowsOf(rand.New(rand.NewPCG(1, 1)), 0, sharedRows, 800))
+	if err != nil {
 		t.Fatal(err)
 	}
 	bob := nobody.named(n, "bob", "reader")
@@ -123,7 +124,8 @@ func unreadResults(t *testing.T, ann, bob visitor) {
 	cursors := openSession(t, ann)
 	for i := range 16 {
 		for name, query := range map[string]string{"scan": "SELECT * FROM base", "joined": join} {
-			if _, err := cursors.Exec(t.Context(), fmt.Sprintf("DECLARE %s%d CURSOR WITH HOLD FOR %s", name, i, query)); err != nil {
+			_, err := cursors.Exec(t.Context(), fmt.Sprintf("DECLARE %s%d CURSOR WITH HOLD FOR %s", name, i, query))
+			if err != nil {
 				t.Log(err) // she may be refused
 			}
 		}

@@ -102,7 +102,8 @@ func TestSpillOfEncryptedLake(t *testing.T) {
 	if r := testproc.Start(t, flags...).Try("query", query); !strings.Contains(r.Stderr, "--encrypted-temp-dir") {
 		t.Errorf("without an encrypted directory: %+v", r)
 	}
-	if out := testproc.Start(t, append(flags, "--encrypted-temp-dir", t.TempDir())...).Tarn("query", query); !strings.Contains(out, "400000") {
+	out := testproc.Start(t, append(flags, "--encrypted-temp-dir", t.TempDir())...).Tarn("query", query)
+	if !strings.Contains(out, "400000") {
 		t.Errorf("with an encrypted directory: %s", out)
 	}
 }
@@ -220,7 +221,8 @@ func (s *spilling) interrupt(t *testing.T, port spillPort, q spillQuery, kill fu
 // worker returns the id of the tarn-sqld process that runs statements.
 func (s *spilling) worker() int {
 	for _, pid := range s.Children() {
-		if command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); bytes.Contains(command, []byte("--spill-dir")) {
+		command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+		if bytes.Contains(command, []byte("--spill-dir")) {
 			return pid
 		}
 	}

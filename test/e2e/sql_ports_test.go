@@ -81,7 +81,8 @@ func TestSQLPortsOfACluster(t *testing.T) {
 	if _, err := f.ExecuteUpdate(t.Context(), "DELETE FROM t"); err == nil {
 		t.Error("Flight SQL works without a token")
 	}
-	if rows, err := f.ExecuteUpdate(metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+token), "DELETE FROM t"); rows != 1 {
+	rows, err := f.ExecuteUpdate(metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+token), "DELETE FROM t")
+	if rows != 1 {
 		t.Errorf("DELETE: %d rows, %v; want 1", rows, err)
 	}
 }

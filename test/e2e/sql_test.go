@@ -219,7 +219,8 @@ func TestHungryQuery(t *testing.T) {
 		hungry <- err
 	}()
 	for range kit.Size(3, 20) {
-		if got := answerOf(t, c, "SELECT count(*) FROM orders o FULL JOIN orders p USING (order_id)"); got != answerOf(t, c, "SELECT count(*) FROM orders") {
+		got := answerOf(t, c, "SELECT count(*) FROM orders o FULL JOIN orders p USING (order_id)")
+		if got != answerOf(t, c, "SELECT count(*) FROM orders") {
 			t.Fatalf("got %s", got)
 		}
 	}
@@ -234,7 +235,8 @@ func TestHungryQuery(t *testing.T) {
 func TestHungryValue(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t, "--sqld-memory", "64MiB")
-	if r := n.Try("query", "SELECT list_sum(range(1000000000))"); r.Status == 0 || !strings.Contains(r.Stderr, "the limit of the process is 64 MiB") {
+	r := n.Try("query", "SELECT list_sum(range(1000000000))")
+	if r.Status == 0 || !strings.Contains(r.Stderr, "the limit of the process is 64 MiB") {
 		t.Errorf("a list of 8 GB: status %d, %s", r.Status, r.Stderr)
 	}
 	n.WantQuery("SELECT list_sum(range(10))", "45")
@@ -341,7 +343,8 @@ func TestLargeJoins(t *testing.T) {
 		t.Errorf("the plan is %s", plan)
 	}
 	n.WantQuery(join, "400")
-	if plan := n.Query("EXPLAIN SELECT count(*) FROM gifts g, people a, people b WHERE g.giver = a.id AND g.taker = b.id"); strings.Contains(plan, "order of the statement") {
+	plan := n.Query("EXPLAIN SELECT count(*) FROM gifts g, people a, people b WHERE g.giver = a.id AND g.taker = b.id")
+	if strings.Contains(plan, "order of the statement") {
 		t.Errorf("the plan of a join without text is %s", plan)
 	}
 }

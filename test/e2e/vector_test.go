@@ -88,14 +88,16 @@ func TestSearchWithVectorIndex(t *testing.T) {
 		"CREATE USER ana; GRANT SELECT ON items TO ana; CREATE POLICY own ON items TO ana USING (team = 1)")
 	ana := lake.connectAs(t, "ana")
 	const query = "SELECT id FROM items %s ORDER BY %s_distance(v, (SELECT v FROM items WHERE id = 7)), id LIMIT 4"
-	if plan := textAnswer(t, admin, "EXPLAIN SELECT id FROM items ORDER BY approx_distance(v, '["+strings.Repeat("1,", 63)+"1]') LIMIT 4"); !strings.Contains(plan, "vector index of v") {
+	plan := textAnswer(t, admin, "EXPLAIN SELECT id FROM items ORDER BY approx_distance(v, '["+strings.Repeat("1,", 63)+"1]') LIMIT 4")
+	if !strings.Contains(plan, "vector index of v") {
 		t.Error(plan)
 	}
 	for _, change := range []string{"SELECT 1", "DELETE FROM items WHERE id = 1989", "UPDATE items SET kind = 0 WHERE id = 3971", "ALTER TABLE items RENAME kind TO k; ALTER TABLE items RENAME k TO kind"} {
 		textAnswer(t, admin, change)
 		for _, where := range []string{"", "WHERE id > 100", "WHERE kind = 99 OR id < 4", "WHERE id = 5"} {
 			want := textAnswer(t, ana, fmt.Sprintf(query, where, "array"))
-			if got := textAnswer(t, ana, fmt.Sprintf(query, where, "approx")); got != want || strings.Trim(got, "0123456789\n") != "" {
+			got := textAnswer(t, ana, fmt.Sprintf(query, where, "approx"))
+			if got != want || strings.Trim(got, "0123456789\n") != "" {
 				t.Errorf("%s after %s: got %q; want %q", where, change, got, want)
 			}
 		}

@@ -92,7 +92,8 @@ func TestWritersAndReaders(t *testing.T) {
 	if h := c.Tarn("table", "history", "t", "--output", "csv"); strings.Count(h, ",walt") != 2 {
 		t.Errorf("history of t:\n%s\nwant two versions by walt", h)
 	}
-	if log := c.Tarn("audit", "list", "--output", "csv"); strings.Count(log, "walt") < 4 || strings.Contains(log, "sqld") {
+	log := c.Tarn("audit", "list", "--output", "csv")
+	if strings.Count(log, "walt") < 4 || strings.Contains(log, "sqld") {
 		t.Errorf("audit log:\n%s\nwant the changes of walt", log)
 	}
 }

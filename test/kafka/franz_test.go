@@ -89,7 +89,8 @@ func TestAdministration(t *testing.T) {
 	want(t, "more partitions", kit.Must(admin.UpdatePartitions(ctx, 3, "t")).Error(), nil)
 	want(t, "replacing", kit.Must(admin.AlterTopicConfigsState(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("604800000")}}, "t"))[0].Err, nil)
 	want(t, "altering", kit.Must(admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact,delete")}}, "t"))[0].Err, nil)
-	if got := n.Query("SHOW CREATE TABLE t"); !strings.Contains(got, "topic_partitions = '3', topic_cleanup = 'compact,delete', topic_retention = '7d'") {
+	got := n.Query("SHOW CREATE TABLE t")
+	if !strings.Contains(got, "topic_partitions = '3', topic_cleanup = 'compact,delete', topic_retention = '7d'") {
 		t.Errorf("the table is %s", got)
 	}
 
@@ -145,7 +146,8 @@ func TestTokensOverTLS(t *testing.T) {
 	nodes, token := startCluster(t, nil, 1, flags...)
 	c := connect(t, nodes[0].Broker(), secure, withToken(token), kgo.AllowAutoTopicCreation())
 	kit.Must(c.ProduceSync(patient(t), &kgo.Record{Topic: "t"}).First())
-	if err := connect(t, nodes[0].Broker(), secure, withToken("wrong")).Ping(patient(t)); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+	err := connect(t, nodes[0].Broker(), secure, withToken("wrong")).Ping(patient(t))
+	if !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		t.Errorf("a wrong token gets %v", err)
 	}
 }

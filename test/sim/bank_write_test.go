@@ -51,10 +51,12 @@ func writeBatches(ctx context.Context, l *process, t *bank.Transfer) error {
 	}
 
 	payer[0].Amount -= t.Amount
-	if _, err := e.Ingester().Change(ctx, wire.Put{Table: checking.Name, Mode: wire.ModeUpsert}, bankRecord(0, payer...), wire.Sent{}); err != nil {
+	_, err = e.Ingester().Change(ctx, wire.Put{Table: checking.Name, Mode: wire.ModeUpsert}, bankRecord(0, payer...), wire.Sent{})
+	if err != nil {
 		return err
 	}
-	if _, err := e.Ingester().Append(ctx, bank.Tables[bank.Journal], bankRecord(0, bank.Row{ID: t.ID, Amount: t.Amount}), wire.BatchID{}); err != nil {
+	_, err = e.Ingester().Append(ctx, bank.Tables[bank.Journal], bankRecord(0, bank.Row{ID: t.ID, Amount: t.Amount}), wire.BatchID{})
+	if err != nil {
 		return err
 	}
 	return runStatement(ctx, l, bank.Savings, func(load *ingest.Load) error { return addTo(ctx, l, load, t.Payee, t.Amount) })

@@ -366,7 +366,8 @@ func (k *checker) kept(view *catalog.State, writer, disk string, file catalog.Sh
 // countsOn reports whether a stripe needs a file on a disk.
 func countsOn(at catalog.Location, disk string, file catalog.ShardFile) bool {
 	for slot := range at.Group.Slots {
-		if _, used := at.Shard(at.Group.Scheme, slot); used && at.FileOf(at.Group.Scheme, slot) == file && slices.Contains(at.DisksOf(slot), disk) {
+		_, used := at.Shard(at.Group.Scheme, slot)
+		if used && at.FileOf(at.Group.Scheme, slot) == file && slices.Contains(at.DisksOf(slot), disk) {
 			return true
 		}
 	}

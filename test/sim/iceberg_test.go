@@ -94,7 +94,8 @@ func upload(ctx context.Context, l *process, b batchID, plan planner, snapshot i
 		return c, err
 	}
 	var file bytes.Buffer
-	if err := pqarrow.WriteTable(array.NewTableFromRecords(rows.Schema(), []arrow.RecordBatch{rows}), &file, 100, nil, pqarrow.DefaultWriterProps()); err != nil {
+	err = pqarrow.WriteTable(array.NewTableFromRecords(rows.Schema(), []arrow.RecordBatch{rows}), &file, 100, nil, pqarrow.DefaultWriterProps())
+	if err != nil {
 		return c, err
 	}
 

@@ -76,7 +76,8 @@ func (p peers) Manifest(_ context.Context, node, name string) ([]byte, error) {
 			return content, nil
 		}
 	}
-	if _, destroyed := c.manifests.destroyed.Load(name); destroyed && p.process.node == c.nodes[c.cfg.manifests.victim] {
+	_, destroyed := c.manifests.destroyed.Load(name)
+	if destroyed && p.process.node == c.nodes[c.cfg.manifests.victim] {
 		content, _ := c.manifests.content.Load(name)
 		return content.([]byte), nil
 	}
@@ -161,7 +162,8 @@ func (l *process) checkManifests(newest *catalog.State) error {
 			errs = errors.Join(errs, d.Verify(l.keys, name))
 		}
 		names, _ := d.Names()
-		if garbage := slices.DeleteFunc(names, func(name string) bool { return slices.Contains(needed, name) }); len(garbage) > 0 {
+		garbage := slices.DeleteFunc(names, func(name string) bool { return slices.Contains(needed, name) })
+		if len(garbage) > 0 {
 			errs = errors.Join(errs, fmt.Errorf("node %s keeps %d manifests that are garbage", l.node.id, len(garbage)))
 		}
 	}

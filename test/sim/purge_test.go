@@ -359,7 +359,8 @@ func (w *purgeWork) checkRestore(stale map[string][]byte) {
 
 	l := site.nodes[0].running()
 	name := slices.Sorted(maps.Keys(w.backups))[w.rng.IntN(len(w.backups))]
-	if _, err := l.backups().Restore(c.ctx, wire.RestoreBackup{Vault: backupPlace, Backup: name}); !site.check.must("restoring", err) {
+	_, err := l.backups().Restore(c.ctx, wire.RestoreBackup{Vault: backupPlace, Backup: name})
+	if !site.check.must("restoring", err) {
 		return
 	}
 	t, _ := l.catalog().View().Table(people)

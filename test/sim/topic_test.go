@@ -245,7 +245,8 @@ func (t *topicWork) checkBatch(p int32, r *topicReader, bytes []byte) {
 	}
 	for got := range b.Records {
 		var e event
-		if _, err := fmt.Sscanf(string(got.Value), eventFormat, &e.producer, new(int), new(int), &e.sequence); err != nil || e.sequence != r.next[e.producer] {
+		_, err := fmt.Sscanf(string(got.Value), eventFormat, &e.producer, new(int), new(int), &e.sequence)
+		if err != nil || e.sequence != r.next[e.producer] {
 			t.c.check.fail("I30", "partition %d has %q at offset %d; the next sequence numbers are %v", p, got.Value, r.offset, r.next)
 			return
 		}

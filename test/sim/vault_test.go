@@ -275,7 +275,8 @@ func (c *cluster) addVaults() error {
 		if l == nil {
 			return errors.New("nobody leads")
 		}
-		if _, err := l.propose(c.ctx, catalog.Command{Change: &catalog.AddVault{Name: name, Place: "/" + name}}); err != nil {
+		_, err := l.propose(c.ctx, catalog.Command{Change: &catalog.AddVault{Name: name, Place: "/" + name}})
+		if err != nil {
 			return err
 		}
 	}

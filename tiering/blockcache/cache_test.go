@@ -200,7 +200,8 @@ func TestIndexesStay(t *testing.T) {
 	c := openCache(t, path, 4)
 	slow, data := newSlowFile(1, 2*BlockBytes)
 	index := make([]byte, 1000)
-	if _, err := c.File(1, slow, int64(len(data))).ReadIndexAt(index, BlockBytes+5); err != nil || !bytes.Equal(index, data[BlockBytes+5:][:1000]) {
+	_, err := c.File(1, slow, int64(len(data))).ReadIndexAt(index, BlockBytes+5)
+	if err != nil || !bytes.Equal(index, data[BlockBytes+5:][:1000]) {
 		t.Fatalf("other bytes, or %v", err)
 	}
 	for range 2 {

@@ -119,7 +119,8 @@ func TestVolumes(t *testing.T) {
 		}
 	}
 	for n := 1; n <= 4; n++ {
-		if got, err := os.ReadFile(filepath.Join(to, "orders", fmt.Sprintf("%d.seg", n))); err != nil || !bytes.Equal(got, content(n)) {
+		got, err := os.ReadFile(filepath.Join(to, "orders", fmt.Sprintf("%d.seg", n)))
+		if err != nil || !bytes.Equal(got, content(n)) {
 			t.Errorf("tar extracted %d bytes of file %d, %v", len(got), n, err)
 		}
 	}
@@ -271,7 +272,8 @@ func TestUnreadableVolumes(t *testing.T) {
 		if v.Has(fileOf(t, 6).Ref()) {
 			t.Error("a file behind the end")
 		}
-		if err := os.Remove(strings.TrimSuffix(tars(t, dir)[0], ".tar") + ".json"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err := os.Remove(strings.TrimSuffix(tars(t, dir)[0], ".tar") + ".json")
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			t.Fatal(err)
 		}
 	}
@@ -325,7 +327,8 @@ func TestSameName(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := io.ReadAll(io.NewSectionReader(src, 0, src.Size())); err != nil || !bytes.Equal(got, content(n)) {
+		got, err := io.ReadAll(io.NewSectionReader(src, 0, src.Size()))
+		if err != nil || !bytes.Equal(got, content(n)) {
 			t.Errorf("file %d has %d bytes, %v", n, len(got), err)
 		}
 		src.Close()

@@ -212,7 +212,8 @@ func isCall(e any, name string) bool {
 
 // stringOf returns the value of a string literal, or of literals that the operator || joins.
 func stringOf(e any) (text string, ok bool) {
-	if operands := elements(member(e, "arguments")); isCall(e, "||") && member(e, "is_operator") == true && len(operands) == 2 {
+	operands := elements(member(e, "arguments"))
+	if isCall(e, "||") && member(e, "is_operator") == true && len(operands) == 2 {
 		left, leftOK := stringOf(member(operands[0], "expression"))
 		right, rightOK := stringOf(member(operands[1], "expression"))
 		return left + right, leftOK && rightOK

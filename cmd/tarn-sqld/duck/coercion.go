@@ -29,7 +29,8 @@ func (c *Conn) Coercions(query syntax.Statement) map[int]Coercion {
 		if i, ok := tokenOf(e); ok {
 			inPlan[i] = true
 		}
-		if path, _ := member(e, "qname", "path").([]any); e["type"] == "LOGICAL_GET" && !slices.Contains(path, StandIn) {
+		path, _ := member(e, "qname", "path").([]any)
+		if e["type"] == "LOGICAL_GET" && !slices.Contains(path, StandIn) {
 			arguments = append(arguments, typesIn(e["parameters"])...)
 		}
 		if operands, _ := e["children"].([]any); e["type"] == "OPERATOR_CAST" && len(operands) == 1 {
@@ -64,7 +65,8 @@ func noteCast(found map[int]Coercion, tokenOf func(any) (int, bool), operand any
 		found[i] = Coercion{Possible: types}
 	}
 
-	if elements, _ := member(operand, "children").([]any); len(types) > 1 && len(typesIn(member(operand, "return_type"))) > 1 {
+	elements, _ := member(operand, "children").([]any)
+	if len(types) > 1 && len(typesIn(member(operand, "return_type"))) > 1 {
 		for _, element := range elements {
 			noteCast(found, tokenOf, element, types)
 		}

@@ -101,7 +101,8 @@ func (c *Conn) SetTimeZone(zone string) error {
 	if zone == "" || zone == "UTC" {
 		return nil
 	}
-	if known, err := schema.LoadZone(zone); err != nil || run(c.conn, "SET SESSION TimeZone = "+quoteText(known.String())) != nil {
+	known, err := schema.LoadZone(zone)
+	if err != nil || run(c.conn, "SET SESSION TimeZone = "+quoteText(known.String())) != nil {
 		return &Error{Kind: "Invalid Input", Message: fmt.Sprintf("unknown time zone %q; use a name such as 'Europe/Berlin' from pg_timezone_names()", zone)}
 	}
 	return nil
@@ -263,7 +264,8 @@ func (s *Statement) Parameters() map[int]arrow.DataType {
 	for i := range duckdb.NParams(s.prepared) {
 		name := duckdb.ParameterName(s.prepared, i+1)
 		number, err := strconv.Atoi(name)
-		if kind := duckdb.ParamType(s.prepared, i+1); err != nil || kind == duckdb.TypeInvalid || kind == duckdb.TypeAny || kind == duckdb.TypeSQLNull {
+		kind := duckdb.ParamType(s.prepared, i+1)
+		if err != nil || kind == duckdb.TypeInvalid || kind == duckdb.TypeAny || kind == duckdb.TypeSQLNull {
 			continue
 		}
 		if f, err := formOf(options, duckdb.ParamLogicalType(s.prepared, i+1)); err == nil {

@@ -30,7 +30,8 @@ func (c *Conn) parsePivots(text string) ([]any, error) {
 
 	found := 0
 	eachObject(trees, func(node map[string]any) {
-		if entries := elements(node["entries"]); len(entries) > 0 && member(first(member(entries[0], "values")), "value") == marker {
+		entries := elements(node["entries"])
+		if len(entries) > 0 && member(first(member(entries[0], "values")), "value") == marker {
 			found++
 		}
 	})

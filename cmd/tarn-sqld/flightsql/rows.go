@@ -55,7 +55,8 @@ func (c *counting) withRows(stream grpc.ServerStream, call func(grpc.ServerStrea
 	defer h.Close()
 
 	err := call(&contextStream{stream, context.WithValue(ctx, heldKey{}, h)})
-	if reason, evicted := errors.AsType[*fault.Error](context.Cause(ctx)); evicted && err != nil && !fault.IsCode(err, fault.OutcomeUnknown) {
+	reason, evicted := errors.AsType[*fault.Error](context.Cause(ctx))
+	if evicted && err != nil && !fault.IsCode(err, fault.OutcomeUnknown) {
 		return reason
 	}
 	return err

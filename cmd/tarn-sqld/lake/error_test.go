@@ -69,7 +69,8 @@ func TestTextArgument(t *testing.T) {
 // TestOtherFunction: functions of other databases are named in those of DuckDB.
 func TestOtherFunction(t *testing.T) {
 	message := "Scalar Function with name TO_CHAR does not exist!\nDid you mean \"to_hours\"?\n\nLINE 1: SELECT"
-	if e := fault.FromError(faultOf(&duck.Error{Kind: "Catalog", Message: message})); !strings.Contains(e.Hint, "strftime") || e.Message != "there is no function TO_CHAR\nLINE 1: SELECT" {
+	e := fault.FromError(faultOf(&duck.Error{Kind: "Catalog", Message: message}))
+	if !strings.Contains(e.Hint, "strftime") || e.Message != "there is no function TO_CHAR\nLINE 1: SELECT" {
 		t.Errorf("got %q, %q", e.Message, e.Hint)
 	}
 	message = "Scalar Function with name foo does not exist!"

@@ -200,7 +200,8 @@ func (c *condition) compareLocal(op expr.Op, column *planExpr, v planValue) *exp
 
 	var bounds []*expr.Expr
 	add := func(op expr.Op, days int) {
-		if bound := instant(expr.Timestamp, time.UnixMicro(micros).UTC().AddDate(0, 0, days), "2006-01-02 15:04:05.000000"); bound != nil {
+		bound := instant(expr.Timestamp, time.UnixMicro(micros).UTC().AddDate(0, 0, days), "2006-01-02 15:04:05.000000")
+		if bound != nil {
 			bounds = append(bounds, expr.New(op, left, bound))
 		}
 	}

@@ -12,7 +12,8 @@ const binaryRow = "\x00\x02\x00\x00\x00\x08\x00\x00\x00\x00\x00\x00\x00\x07\x00\
 // TestCopyIn loads rows with COPY … FROM STDIN. A value that does not fit adds nothing.
 func TestCopyIn(t *testing.T) {
 	c := startLake(t, nil).dial(t, "default_query_exec_mode=exec")
-	if _, err := c.Exec(t.Context(), "CREATE TABLE t (id BIGINT NOT NULL, name VARCHAR, paid BOOLEAN, price DECIMAL(10,2), at TIMESTAMP, data BLOB)"); err != nil {
+	_, err := c.Exec(t.Context(), "CREATE TABLE t (id BIGINT NOT NULL, name VARCHAR, paid BOOLEAN, price DECIMAL(10,2), at TIMESTAMP, data BLOB)")
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -31,7 +32,8 @@ func TestCopyIn(t *testing.T) {
 		if _, err := c.Exec(t.Context(), "DROP TABLE t"); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Exec(t.Context(), "CREATE TABLE t (id BIGINT NOT NULL, name VARCHAR, paid BOOLEAN, price DECIMAL(10,2), at TIMESTAMP, data BLOB)"); err != nil {
+		_, err := c.Exec(t.Context(), "CREATE TABLE t (id BIGINT NOT NULL, name VARCHAR, paid BOOLEAN, price DECIMAL(10,2), at TIMESTAMP, data BLOB)")
+		if err != nil {
 			t.Fatal(err)
 		}
 		tag, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(test.data), test.copy)
@@ -76,10 +78,12 @@ func TestCopyIn(t *testing.T) {
 	for i := range 100_000 {
 		fmt.Fprintf(&many, "%d,name %d\n", i, i)
 	}
-	if _, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(many.String()+"x,y\n"), "COPY t (id, name) FROM STDIN CSV"); !strings.Contains(fmt.Sprint(err), "row 100001") {
+	_, err = c.PgConn().CopyFrom(t.Context(), strings.NewReader(many.String()+"x,y\n"), "COPY t (id, name) FROM STDIN CSV")
+	if !strings.Contains(fmt.Sprint(err), "row 100001") {
 		t.Errorf("a bad row at the end: %v", err)
 	}
-	if tag, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(many.String()), "COPY t (id, name) FROM STDIN CSV"); err != nil || tag.String() != "COPY 100000" {
+	tag, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(many.String()), "COPY t (id, name) FROM STDIN CSV")
+	if err != nil || tag.String() != "COPY 100000" {
 		t.Errorf("%s, %v; want all rows", tag, err)
 	}
 	if got, err := ask(t, c, "SELECT count(*), count(DISTINCT name) FROM t"); got != "100000|100000" || err != nil {
@@ -89,7 +93,8 @@ func TestCopyIn(t *testing.T) {
 
 func TestCopyInDefaultsAndChecks(t *testing.T) {
 	c := startLake(t, nil).dial(t, "default_query_exec_mode=exec")
-	if _, err := c.Exec(t.Context(), "CREATE TABLE t (n INT CHECK (n > 0), state VARCHAR NOT NULL DEFAULT 'new')"); err != nil {
+	_, err := c.Exec(t.Context(), "CREATE TABLE t (n INT CHECK (n > 0), state VARCHAR NOT NULL DEFAULT 'new')")
+	if err != nil {
 		t.Fatal(err)
 	}
 	for data, code := range map[string]string{"1\n": "", "2\n-1\n": "23514"} {

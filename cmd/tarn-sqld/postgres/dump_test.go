@@ -86,7 +86,8 @@ func TestDumpOfViewsAndTasks(t *testing.T) {
 		t.Errorf("pg_dump: %v\n%s", err, dump)
 	}
 	rules := 0
-	if err := l.dial(t, "").QueryRow(t.Context(), "SELECT count(*) FROM pg_rewrite").Scan(&rules); err != nil || rules != 0 {
+	err = l.dial(t, "").QueryRow(t.Context(), "SELECT count(*) FROM pg_rewrite").Scan(&rules)
+	if err != nil || rules != 0 {
 		t.Errorf("other clients see %d rules: %v", rules, err)
 	}
 }

@@ -43,10 +43,12 @@ func TestReadOnly(t *testing.T) {
 	}
 
 	c := l.dial(t, "default_transaction_read_only=on")
-	if _, err := c.CopyFrom(t.Context(), pgx.Identifier{"orders"}, []string{"id"}, pgx.CopyFromRows([][]any{{int64(-2)}})); codeOf(err) != readOnlyTransaction {
+	_, err := c.CopyFrom(t.Context(), pgx.Identifier{"orders"}, []string{"id"}, pgx.CopyFromRows([][]any{{int64(-2)}}))
+	if codeOf(err) != readOnlyTransaction {
 		t.Error("COPY writes in a read-only session")
 	}
-	if _, err := c.Exec(t.Context(), "COPY (DELETE FROM orders RETURNING id) TO STDOUT"); codeOf(err) != readOnlyTransaction {
+	_, err = c.Exec(t.Context(), "COPY (DELETE FROM orders RETURNING id) TO STDOUT")
+	if codeOf(err) != readOnlyTransaction {
 		t.Errorf("a DELETE inside COPY: %v", err)
 	}
 	if _, err := c.Exec(t.Context(), "SET default_transaction_read_only = maybe"); codeOf(err) != invalidParameter {

@@ -203,11 +203,13 @@ func TestInsertParameters(t *testing.T) {
 	for i, mode := range modes {
 		c := l.dial(t, "default_query_exec_mode="+mode)
 		id := int64(-i - 1)
-		if _, err := c.Exec(t.Context(), "INSERT INTO public.orders (country, id, total, placed) VALUES ($1, $2, $3, $4), ('FR', $2, NULL, NULL)", "IT", id, 9.5, placed); err != nil {
+		_, err := c.Exec(t.Context(), "INSERT INTO public.orders (country, id, total, placed) VALUES ($1, $2, $3, $4), ('FR', $2, NULL, NULL)", "IT", id, 9.5, placed)
+		if err != nil {
 			t.Errorf("%s: %v", mode, err)
 			continue
 		}
-		if got, err := ask(t, c, "SELECT * FROM orders WHERE id = $1 AND country = 'IT'", id); got != fmt.Sprintf("%d|IT|9.50|2024-05-06T07:08:09Z", id) || err != nil {
+		got, err := ask(t, c, "SELECT * FROM orders WHERE id = $1 AND country = 'IT'", id)
+		if got != fmt.Sprintf("%d|IT|9.50|2024-05-06T07:08:09Z", id) || err != nil {
 			t.Errorf("%s: got %s, %v", mode, got, err)
 		}
 	}
@@ -274,7 +276,8 @@ func TestCopy(t *testing.T) {
 		}
 	}
 	var b strings.Builder
-	if _, err := c.CopyTo(t.Context(), &b, "COPY orders (id) TO STDOUT"); strings.Count(b.String(), "\n") != orders || err != nil {
+	_, err := c.CopyTo(t.Context(), &b, "COPY orders (id) TO STDOUT")
+	if strings.Count(b.String(), "\n") != orders || err != nil {
 		t.Errorf("COPY orders: got %d bytes, %v", b.Len(), err)
 	}
 }
@@ -350,7 +353,8 @@ func TestLimits(t *testing.T) {
 func TestLongText(t *testing.T) {
 	c := startLake(t, func(c *Config) { c.Memory = budget.New(48 << 20) }).dial(t, "")
 	query := "SELECT list_transform(range(%d), lambda x: {" + strings.Repeat("a", 250) + ": true}) FROM range(%d)"
-	if _, err := c.Exec(t.Context(), fmt.Sprintf(query, 40_000, 1)); err == nil || !strings.Contains(err.Error(), "no memory for") {
+	_, err := c.Exec(t.Context(), fmt.Sprintf(query, 40_000, 1))
+	if err == nil || !strings.Contains(err.Error(), "no memory for") {
 		t.Errorf("one long value: %v", err)
 	}
 	if _, err := c.Exec(t.Context(), fmt.Sprintf(query, 40, 1000)); err != nil {
@@ -411,7 +415,8 @@ func TestDiscard(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, test := range []struct{ text, code string }{{"DISCARD TEMP", ""}, {"DISCARD ALL", "26000"}} {
-		if _, err := c.Exec(t.Context(), "CREATE TEMP TABLE lines (id BIGINT); COMMIT; "+test.text).ReadAll(); err != nil {
+		_, err := c.Exec(t.Context(), "CREATE TEMP TABLE lines (id BIGINT); COMMIT; "+test.text).ReadAll()
+		if err != nil {
 			t.Fatal(err)
 		}
 		if r := c.ExecPrepared(t.Context(), "s", nil, nil, nil).Read(); codeOf(r.Err) != test.code {

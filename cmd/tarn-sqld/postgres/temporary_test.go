@@ -43,13 +43,16 @@ func TestTemporaryTables(t *testing.T) {
 		t.Errorf("another session has %d orders, %v", theirs, err)
 	}
 	var schema string
-	if err := c.QueryRow(t.Context(), "SELECT schemaname FROM pg_tables WHERE tablename = 'larger'").Scan(&schema); err != nil {
+	err := c.QueryRow(t.Context(), "SELECT schemaname FROM pg_tables WHERE tablename = 'larger'").Scan(&schema)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := other.Exec(t.Context(), "DELETE FROM "+schema+".larger"); err == nil || !strings.Contains(err.Error(), "42501") {
+	_, err = other.Exec(t.Context(), "DELETE FROM "+schema+".larger")
+	if err == nil || !strings.Contains(err.Error(), "42501") {
 		t.Errorf("another session deletes the rows: %v", err)
 	}
-	if err := other.QueryRow(t.Context(), "SELECT count(*) FROM pg_class WHERE relname = 'larger'").Scan(&theirs); err != nil || theirs != 0 {
+	err = other.QueryRow(t.Context(), "SELECT count(*) FROM pg_class WHERE relname = 'larger'").Scan(&theirs)
+	if err != nil || theirs != 0 {
 		t.Errorf("another session lists the table: %d, %v", theirs, err)
 	}
 
@@ -115,7 +118,8 @@ func TestAbandonedTemporaryTables(t *testing.T) {
 		}
 	}
 	var found int
-	if err := c.QueryRow(t.Context(), "SELECT count(*) FROM pg_namespace WHERE nspname IN ($1, 'temp_1')", schema).Scan(&found); err != nil || found != 1 {
+	err = c.QueryRow(t.Context(), "SELECT count(*) FROM pg_namespace WHERE nspname IN ($1, 'temp_1')", schema).Scan(&found)
+	if err != nil || found != 1 {
 		t.Errorf("%d of the two schemas are left, %v; want temp_1", found, err)
 	}
 }

@@ -35,8 +35,10 @@ type service struct {
 func (s *service) begin(ctx context.Context, statement wire.Forwarded) (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if limit := statement.MemoryBytes + statement.OverdraftBytes; limit > s.memoryBytes || (limit < s.memoryBytes && s.running == 0) { // requests may overtake each other
-		if err := s.db.SetLimits(statement.MemoryBytes/4*3, statement.OverdraftBytes, statement.SpillBytes); err != nil {
+	limit := statement.MemoryBytes + statement.OverdraftBytes
+	if limit > s.memoryBytes || (limit < s.memoryBytes && s.running == 0) { // requests may overtake each other
+		err := s.db.SetLimits(statement.MemoryBytes/4*3, statement.OverdraftBytes, statement.SpillBytes)
+		if err != nil {
 			exit("cannot change the memory limit: %v", err)
 		}
 		debug.SetMemoryLimit(max(statement.MemoryBytes/4, minHeap)) // for the rows that come from the node

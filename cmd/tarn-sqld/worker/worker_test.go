@@ -41,7 +41,8 @@ func tryEscapes() {
 	}
 	socket, _ := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	defer syscall.Close(socket)
-	if err := syscall.Connect(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: 7460}); err != syscall.EACCES {
+	err := syscall.Connect(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: 7460})
+	if err != syscall.EACCES {
 		exit("a TCP connection: %v", err)
 	}
 }

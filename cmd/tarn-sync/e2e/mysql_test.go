@@ -177,7 +177,8 @@ func TestMySQLUnassignedCodes(t *testing.T) {
 	p.awaitState("filled", wire.SyncStopped, `column "v"`)
 
 	p.exec("SET sql_log_bin = 0; UPDATE unlogged SET v = x'98'")
-	if out, status := p.try(p.args("verify", "--tables", "unlogged")...); status == 0 || !strings.Contains(out, "does not assign") {
+	out, status := p.try(p.args("verify", "--tables", "unlogged")...)
+	if status == 0 || !strings.Contains(out, "does not assign") {
 		t.Errorf("verify: %v: %s; want an error for the unassigned code", status, out)
 	}
 }

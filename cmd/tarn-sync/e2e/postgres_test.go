@@ -279,7 +279,8 @@ func TestPostgresLifecycle(t *testing.T) {
 	first.Await("following 1 table")
 	p.await("SELECT * FROM shop.t", "1")
 	p.refuse([]string{"query", "DELETE FROM shop.t"}, "tarn sync detach shop.t")
-	if out := p.cli.Tarn("position", "list", wire.SyncStateName("shop"), "--output", "csv"); strings.Contains(out, "hunter2") || !strings.Contains(out, "owner@") {
+	out := p.cli.Tarn("position", "list", wire.SyncStateName("shop"), "--output", "csv")
+	if strings.Contains(out, "hunter2") || !strings.Contains(out, "owner@") {
 		t.Errorf("the lake has the password, or lacks the source: %s", out)
 	}
 
@@ -326,7 +327,8 @@ func TestDeleteRowsNeedsTransaction(t *testing.T) {
 	if err := deleteRows(t.Context(), wire.RowID); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("without a transaction: got %v", err)
 	}
-	if err := deleteRows(kit.Must(l.Begin(t.Context())).In(t.Context()), "n"); !fault.IsCode(err, fault.SchemaMismatch) {
+	err := deleteRows(kit.Must(l.Begin(t.Context())).In(t.Context()), "n")
+	if !fault.IsCode(err, fault.SchemaMismatch) {
 		t.Errorf("with another column: got %v", err)
 	}
 	l.await("SELECT n FROM t", "1")

@@ -34,7 +34,8 @@ func TestMariaDBIsRefused(t *testing.T) {
 
 func TestInvalidURLs(t *testing.T) {
 	for _, url := range []string{"mysql://db1/shop", "mysql://ana:hunter2%@db1", "mysql://ana@db1?tls=true", "mysql://ana@db1?ssl-mode=on", "mysql://ana@db1?ssl-mode=REQUIRED&ssl-ca=x"} {
-		if _, err := parseURL(url); !fault.IsCode(err, fault.InvalidArgument) || strings.Contains(err.Error(), "hunter2") {
+		_, err := parseURL(url)
+		if !fault.IsCode(err, fault.InvalidArgument) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v", url, err)
 		}
 	}
@@ -46,7 +47,8 @@ func TestEventsThatEndTheLog(t *testing.T) {
 		replication.INCIDENT_EVENT: fault.VersionNotFound, replication.ANONYMOUS_GTID_EVENT: fault.VersionNotFound,
 	} {
 		l := &log{open: &transaction{}}
-		if err := l.decode(t.Context(), event{EventHeader: replication.EventHeader{EventType: typ}}); !fault.IsCode(err, want) {
+		err := l.decode(t.Context(), event{EventHeader: replication.EventHeader{EventType: typ}})
+		if !fault.IsCode(err, want) {
 			t.Errorf("type %d: got %v; want %v", typ, err, want)
 		}
 	}

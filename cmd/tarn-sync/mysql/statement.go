@@ -191,7 +191,8 @@ func (l *log) recopyNamed(s statement, reason string, names ...*ast.TableName) e
 func (l *log) alter(s statement, n *ast.AlterTableStmt) error {
 	for _, spec := range n.Specs {
 		if spec.NewTable != nil {
-			if err := l.recopyNamed(s, "it was renamed, replaced or exchanged with a partition", n.Table, spec.NewTable); err != nil {
+			err := l.recopyNamed(s, "it was renamed, replaced or exchanged with a partition", n.Table, spec.NewTable)
+			if err != nil {
 				return err
 			}
 		}

@@ -79,7 +79,8 @@ func (l *log) resolve(xid string, commits bool) error {
 		l.include(t)
 		held = t.held
 	} else if commits {
-		if err := l.recopyAny(func(*followed) bool { return true }, "an XA transaction was prepared before the replication began"); err != nil {
+		err := l.recopyAny(func(*followed) bool { return true }, "an XA transaction was prepared before the replication began")
+		if err != nil {
 			return err
 		}
 	}

@@ -193,7 +193,8 @@ func blame(t *table, err error) error {
 		fault.InvalidArgument, fault.Unsupported, fault.BadInput, fault.SchemaMismatch, fault.TableExists, fault.ColumnNotFound,
 		fault.KeyExists, fault.NotNullViolation, fault.Held, fault.Archived, fault.PermissionDenied,
 	}
-	if _, isBlamed := err.(*cdc.TableError); isBlamed || err == nil || !slices.Contains(codes, fault.FromError(err).Code) {
+	_, isBlamed := err.(*cdc.TableError)
+	if isBlamed || err == nil || !slices.Contains(codes, fault.FromError(err).Code) {
 		return err
 	}
 	return &cdc.TableError{Table: t.Source, Err: err}

@@ -194,7 +194,8 @@ func (s *session) missingChunks(ctx context.Context, t *table, definition cdc.Ta
 		return nil, cdc.Recopy(t.Source, "the hidden table was dropped")
 	}
 	for _, p := range positions {
-		if n, err := strconv.Atoi(strings.TrimPrefix(p.Name, chunkPrefix)); err == nil && n >= 0 && n < len(t.Copy.Chunks) {
+		n, err := strconv.Atoi(strings.TrimPrefix(p.Name, chunkPrefix))
+		if err == nil && n >= 0 && n < len(t.Copy.Chunks) {
 			missing = append(missing, chunk{t, definition, n, mode})
 		}
 	}
@@ -210,11 +211,13 @@ func (s *session) copyChunk(ctx context.Context, reader cdc.Reader, c chunk) err
 	}
 	defer rollBack(ctx, tx)
 	ctx = tx.In(ctx)
-	if err := s.Lake.MovePosition(ctx, wire.MovePosition{Table: t.target(), Name: fmt.Sprint(chunkPrefix, c.number), From: t.Copy.ID}); err != nil {
+	err = s.Lake.MovePosition(ctx, wire.MovePosition{Table: t.target(), Name: fmt.Sprint(chunkPrefix, c.number), From: t.Copy.ID})
+	if err != nil {
 		return err
 	}
 	batches := s.read(ctx, reader, t, c.definition, t.Copy.Chunks[c.number])
-	if _, err := s.Lake.LoadChanges(ctx, t.target(), client.Changes{Mode: c.mode, Immutable: true}, batches); err != nil {
+	_, err = s.Lake.LoadChanges(ctx, t.target(), client.Changes{Mode: c.mode, Immutable: true}, batches)
+	if err != nil {
 		return blame(t, err)
 	}
 	return blame(t, tx.Commit(ctx))

@@ -75,7 +75,8 @@ func (c *commit) refill(t *table) error {
 	if err := c.redefine(old, layoutOf(t.Definition), from); err != nil {
 		return err
 	}
-	if err := c.exec(fmt.Sprintf("INSERT INTO %s SELECT * FROM %s", quoteTable(t.Name), quoteTable(t.target()))); err != nil {
+	err = c.exec(fmt.Sprintf("INSERT INTO %s SELECT * FROM %s", quoteTable(t.Name), quoteTable(t.target())))
+	if err != nil {
 		return err
 	}
 	return c.dropCopy(t)

@@ -133,7 +133,8 @@ func resolve(ctx context.Context, view *catalog.State, name string, at expr.At, 
 	if n != Pin && (who.Rank == "" || wire.IsSyncInternal(t.Name)) && !a.IsVisible() {
 		return nil, a, a.Lacks(name, n.privileges, "")
 	}
-	if err := cmp.Or(Authorize(ctx, t.Name, n), checkBucket(t, n), checkMaterialized(ctx, t, n), checkCompanion(ctx, a, t.Name, n), check(a, t.Name, n), checkUnchanged(ctx, t, n)); err != nil {
+	err = cmp.Or(Authorize(ctx, t.Name, n), checkBucket(t, n), checkMaterialized(ctx, t, n), checkCompanion(ctx, a, t.Name, n), check(a, t.Name, n), checkUnchanged(ctx, t, n))
+	if err != nil {
 		return nil, a, err
 	}
 	t, err = view.Snapshot(name, at) // its errors describe the table's history
@@ -184,7 +185,8 @@ func Recheck(ctx context.Context, view *catalog.State, t *catalog.Snapshot, n Ne
 		return nil
 	}
 	a := Of(ctx, view, now)
-	if err := cmp.Or(check(a, t.Name, n), checkUnchanged(ctx, t, n)); err != nil || !a.IsRestricted() || reflect.DeepEqual(a, before) {
+	err = cmp.Or(check(a, t.Name, n), checkUnchanged(ctx, t, n))
+	if err != nil || !a.IsRestricted() || reflect.DeepEqual(a, before) {
 		return err
 	}
 	return fault.Errorf(fault.Conflict, "the policies or masks of table %q have changed during the write", t.Name).WithHint("try again")

@@ -120,7 +120,8 @@ func TestVerifyDetectsAnEditOfEachField(t *testing.T) {
 		case *time.Time:
 			*field = field.Add(time.Microsecond)
 		}
-		if err := verify(entries, l.Ends, wire.AuditLink{}); err == nil || !strings.Contains(err.Error(), "was edited") {
+		err := verify(entries, l.Ends, wire.AuditLink{})
+		if err == nil || !strings.Contains(err.Error(), "was edited") {
 			t.Errorf("%s: %v", reflect.TypeFor[Entry]().Field(i).Name, err)
 		}
 	}

@@ -81,7 +81,8 @@ func TestAgainstAMap(t *testing.T) {
 			}
 			checkTree(t, r.root, want, rng.IntN(5000))
 		}
-		if err := restarting.set.Decode(manifest.Encode(restarting.code), restarting.code); err != nil || !slices.Equal(steady.set.Names(), restarting.set.Names()) {
+		err := restarting.set.Decode(manifest.Encode(restarting.code), restarting.code)
+		if err != nil || !slices.Equal(steady.set.Names(), restarting.set.Names()) {
 			t.Fatal("the replicas differ", err)
 		}
 	}

@@ -101,7 +101,8 @@ func TestRefusal(t *testing.T) {
 	if err.Error() != want || !fault.IsCode(err, fault.Held) || fault.FromError(err).Retryable() {
 		t.Errorf("got %s\nwant %s", err, want)
 	}
-	if text := (Hold{Until: year(2030), Locked: true, Reason: "tax"}).String(); !strings.HasPrefix(text, "until 2030-01-01, locked: tax") {
+	text := (Hold{Until: year(2030), Locked: true, Reason: "tax"}).String()
+	if !strings.HasPrefix(text, "until 2030-01-01, locked: tax") {
 		t.Errorf("the audit log has %q", text)
 	}
 }

@@ -23,7 +23,8 @@ func (r *Ref) Code(c *Codec) {
 	Int(c, &r.page)
 	Int(c, &r.oldest)
 	Int(c, &r.bytes)
-	if s := c.within; c.decoding && c.Require(s != nil && s.first <= r.oldest && r.oldest <= r.file && r.file < s.end()) {
+	s := c.within
+	if c.decoding && c.Require(s != nil && s.first <= r.oldest && r.oldest <= r.file && r.file < s.end()) {
 		if c.last == nil || c.last.first != r.oldest || c.last.end() != r.file+1 {
 			c.last = s.part(r.oldest, r.file+1)
 		}

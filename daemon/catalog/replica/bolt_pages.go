@@ -174,7 +174,8 @@ func (w *boltPages) tree(id uint64, low, high []byte, depth int, each func(key, 
 // element returns the n bytes to which element i of a bbolt page points.
 func element(b []byte, i int, at, n uint64) ([]byte, error) {
 	from := boltPageHead + uint64(i)*boltElement + at
-	if count := uint64(le.Uint16(b[10:])); from < boltPageHead+count*boltElement || from > uint64(len(b)) || n > uint64(len(b))-from {
+	count := uint64(le.Uint16(b[10:]))
+	if from < boltPageHead+count*boltElement || from > uint64(len(b)) || n > uint64(len(b))-from {
 		return nil, fmt.Errorf("B-tree element %d points outside its page", i)
 	}
 	return b[from : from+n : from+n], nil

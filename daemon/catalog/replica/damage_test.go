@@ -90,7 +90,8 @@ func TestFullDisk(t *testing.T) {
 		t.Errorf("the ballast after a drop: %v; want it given up", err)
 	}
 	free = 0 // and the ballast is gone
-	if _, err := c.Propose(t.Context(), catalog.Command{Change: &catalog.ExpireVersions{}, Time: time.Now()}); !fault.IsCode(err, fault.DiskFull) {
+	_, err := c.Propose(t.Context(), catalog.Command{Change: &catalog.ExpireVersions{}, Time: time.Now()})
+	if !fault.IsCode(err, fault.DiskFull) {
 		t.Errorf("a delete without any room: %v; want DISK_FULL", err)
 	}
 	free = 1 << 40

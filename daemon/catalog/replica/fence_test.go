@@ -95,7 +95,8 @@ func TestFencedStreams(t *testing.T) {
 func TestFencedStreamsOfWhoKnowsNothing(t *testing.T) {
 	a, _ := net.Pipe()
 	unknown := errors.New("not yet")
-	if _, err := FencedStreams(pipes{end: a}, func() (Hello, error) { return Hello{}, unknown }).Dial("b", time.Minute); !errors.Is(err, unknown) {
+	_, err := FencedStreams(pipes{end: a}, func() (Hello, error) { return Hello{}, unknown }).Dial("b", time.Minute)
+	if !errors.Is(err, unknown) {
 		t.Errorf("a stream before the lineage is known: %v; want %v", err, unknown)
 	}
 }

@@ -36,7 +36,8 @@ func TestOldAnswersAreNoPledge(t *testing.T) {
 	heartbeat := func(between func()) {
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			if err := l.AppendEntries("b", "b", &raft.AppendEntriesRequest{Term: 7}, new(raft.AppendEntriesResponse)); err != nil {
+			err := l.AppendEntries("b", "b", &raft.AppendEntriesRequest{Term: 7}, new(raft.AppendEntriesResponse))
+			if err != nil {
 				t.Error(err)
 			}
 		})

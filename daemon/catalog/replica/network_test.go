@@ -201,7 +201,8 @@ func TestAStaleLeaderDoesNotRead(t *testing.T) {
 		if s, err := old.Read(ctx); !fault.IsCode(err, fault.Unavailable) {
 			t.Errorf("cut off: got %v, %v; want UNAVAILABLE, before the caller gives up", s, err)
 		}
-		if _, err := old.ReadIndex(t.Context()); !errors.As(err, new(*NotLeader)) || !fault.IsCode(err, fault.Unavailable) {
+		_, err := old.ReadIndex(t.Context())
+		if !errors.As(err, new(*NotLeader)) || !fault.IsCode(err, fault.Unavailable) {
 			t.Errorf("ReadIndex: got %v; want that it does not lead", err)
 		}
 		name, ok := l.propose(t, t.Context(), c.leader(rest...).Catalog)

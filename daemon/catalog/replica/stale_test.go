@@ -102,7 +102,8 @@ func TestANodeThatStaysBehindSaysSo(t *testing.T) {
 		if name, ok := l.propose(t, t.Context(), leader.Catalog); !ok {
 			t.Fatalf("%s was not done", name)
 		}
-		if _, err := behind.Read(t.Context()); !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "behind") {
+		_, err := behind.Read(t.Context())
+		if !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "behind") {
 			t.Errorf("got %v; want UNAVAILABLE, for it is behind", err)
 		}
 		c.net.starve("")

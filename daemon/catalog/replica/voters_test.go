@@ -134,7 +134,8 @@ func TestVotersAtRandom(t *testing.T) {
 		if end != target && end%2 == 0 && start%2 != 0 {
 			t.Fatalf("it rests at %d voters", end)
 		}
-		if more := Voters(servers, nodes); len(more) > 0 && !(len(more) == 2 && more[0].Kind == PromoteServer && more[1].Kind == DemoteServer) {
+		more := Voters(servers, nodes)
+		if len(more) > 0 && !(len(more) == 2 && more[0].Kind == PromoteServer && more[1].Kind == DemoteServer) {
 			t.Fatalf("asked again: %v", more) // but for moves between zones, one at a time
 		}
 		for i := range nodes {

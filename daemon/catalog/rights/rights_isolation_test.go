@@ -51,7 +51,8 @@ func TestReplacedTableHasTheRulesOfItsSuccessor(t *testing.T) {
 	testnode.WantRefusal(t, etl, "UNDROP TABLE t", "no dropped table")
 	testnode.RunScript(t, admin, "UNDROP TABLE t")
 	testnode.WantSQL(t, etl, "SELECT mail FROM t", "***")
-	if _, err := etl.UndropTable(t.Context(), wire.UndropTable{Name: first, As: "mine"}); !fault.IsCode(err, fault.TableNotFound) {
+	_, err := etl.UndropTable(t.Context(), wire.UndropTable{Name: first, As: "mine"})
+	if !fault.IsCode(err, fault.TableNotFound) {
 		t.Errorf("the undrop of the first table: %v", err)
 	}
 	for _, name := range []string{"before_purge", "after_purge"} {
@@ -98,7 +99,8 @@ func TestIDsOfWritesBelongToTheirUser(t *testing.T) {
 
 	for user, want := range map[string]bool{"eve": false, "fra": true} {
 		caller := c.DialAs(0, "for-"+user, user)
-		if got := testnode.Call(t, caller, wire.ActionResolve, wire.Sent{BatchID: wire.BatchID{Producer: id, Seq: 1}}); got.Committed != want {
+		got := testnode.Call(t, caller, wire.ActionResolve, wire.Sent{BatchID: wire.BatchID{Producer: id, Seq: 1}})
+		if got.Committed != want {
 			t.Errorf("%s resolves the statement as %+v", user, got)
 		}
 		if kit.Must(caller.WhoAmI(t.Context())).Cluster != kit.Must(admin.Status(t.Context())).Cluster {
@@ -211,7 +213,8 @@ func TestExceptOfAnotherTable(t *testing.T) {
 	t.Parallel()
 	_, admin, _ := testnode.NewShop(t, 1)
 	other := kit.Must(admin.Table(t.Context(), "shop.salaries", expr.At{})).ID
-	if _, err := admin.Explain(t.Context(), &expr.Query{Table: "shop.orders", Except: expr.At{Table: other}}); !fault.IsCode(err, fault.InvalidArgument) {
+	_, err := admin.Explain(t.Context(), &expr.Query{Table: "shop.orders", Except: expr.At{Table: other}})
+	if !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("got %v; want a refusal", err)
 	}
 	if diff := kit.Must(admin.Diff(t.Context(), "shop.orders", expr.At{Version: 1}, expr.At{})); diff.To != 2 {

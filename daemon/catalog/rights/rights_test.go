@@ -27,7 +27,8 @@ func TestRightsOfReads(t *testing.T) {
 		testnode.WantSQL(t, ana, "SELECT a.id, b.email FROM shop.orders a JOIN shop.orders b ON a.id = b.id ORDER BY 1", "1|***;3|***")
 		testnode.WantSQL(t, ana, "SELECT name, row_count FROM system.tables", "shop.orders|(null)")
 		testnode.WantSQL(t, c.DialAs(1, "r", "reader"), "SELECT count(*) FROM shop.orders", "0")
-		if plan := kit.Must(testnode.TrySQL(t.Context(), ana, "EXPLAIN SELECT id FROM shop.orders WHERE id = 2")); strings.Contains(plan, "read ") {
+		plan := kit.Must(testnode.TrySQL(t.Context(), ana, "EXPLAIN SELECT id FROM shop.orders WHERE id = 2"))
+		if strings.Contains(plan, "read ") {
 			t.Errorf("the plan has counts: %s", plan)
 		}
 
@@ -71,7 +72,8 @@ func TestWriterIsSubjectToPolicies(t *testing.T) {
 	etl := c.DialAs(0, "etl", "writer")
 	testnode.WantRefusal(t, admin, "CREATE USER etl", "name of a token")
 	for _, name := range []string{"ana", "admin"} {
-		if _, err := client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: name, Role: "reader"}); !fault.IsCode(err, fault.Conflict) {
+		_, err := client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: name, Role: "reader"})
+		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("a reader's token with the name %s: %v", name, err)
 		}
 	}
@@ -108,7 +110,8 @@ func TestActionsHaveRules(t *testing.T) {
 				if !(a.ByGrants && role.IsUser()) && !fault.IsCode(err, fault.PermissionDenied) {
 					t.Errorf("%s as %s: %v; want a refusal", a.Name, role, err)
 				}
-				if text := fmt.Sprint(string(response), err); strings.Contains(text, "secret1") || strings.Contains(text, "email") || strings.Contains(string(response), "orders") {
+				text := fmt.Sprint(string(response), err)
+				if strings.Contains(text, "secret1") || strings.Contains(text, "email") || strings.Contains(string(response), "orders") {
 					t.Errorf("%s as %s reveals the table: %s", a.Name, role, text)
 				}
 			}

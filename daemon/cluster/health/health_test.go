@@ -627,7 +627,8 @@ func TestSince(t *testing.T) {
 		}
 	}
 	spoil(&f)
-	if p := Of(f).Problems; !slices.ContainsFunc(p, func(p wire.Problem) bool { return p.Since.Equal(now.Add(-time.Minute)) }) {
+	p := Of(f).Problems
+	if !slices.ContainsFunc(p, func(p wire.Problem) bool { return p.Since.Equal(now.Add(-time.Minute)) }) {
 		t.Errorf("got %+v; want a node that is down for a minute", p)
 	}
 }

@@ -48,7 +48,8 @@ func (s *diskCluster) want(t *testing.T, log ...string) {
 
 func (s *diskCluster) wantHeld(t *testing.T, disk, why string) {
 	t.Helper()
-	if i := slices.IndexFunc(s.pending, func(f PendingLoss) bool { return f.Disk == disk }); i < 0 || !strings.Contains(s.pending[i].Held, why) {
+	i := slices.IndexFunc(s.pending, func(f PendingLoss) bool { return f.Disk == disk })
+	if i < 0 || !strings.Contains(s.pending[i].Held, why) {
 		t.Errorf("pending losses are %+v; want %s to be held back because %q", s.pending, disk, why)
 	}
 }

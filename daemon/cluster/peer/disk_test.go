@@ -240,7 +240,8 @@ func TestCutShort(t *testing.T) {
 	}
 	c.Put("n2d1", catalog.SegmentFile(c.NewID("n1")), nil)
 	c.Put("n2d1", file, content(1, 500))
-	if _, err := f.ReadAt(make([]byte, 1000), 0); !errors.Is(err, tiering.ErrCorrupt) || errors.Is(err, shards.ErrUnreachable) {
+	_, err = f.ReadAt(make([]byte, 1000), 0)
+	if !errors.Is(err, tiering.ErrCorrupt) || errors.Is(err, shards.ErrUnreachable) {
 		t.Errorf("got %v; want %v", err, tiering.ErrCorrupt)
 	}
 }
@@ -272,7 +273,8 @@ func TestNodeGoesDown(t *testing.T) {
 			t.Errorf("%s: got %v; want %v", name, err, shards.ErrUnreachable)
 		}
 		c.nodes["n2"].empty()
-		if _, err := c.remote().Open(t.Context(), catalog.SegmentFile(c.NewID("n1"))); !errors.Is(err, shards.ErrUnreachable) {
+		_, err = c.remote().Open(t.Context(), catalog.SegmentFile(c.NewID("n1")))
+		if !errors.Is(err, shards.ErrUnreachable) {
 			t.Errorf("open: got %v; want %v", err, shards.ErrUnreachable)
 		}
 	}
@@ -346,7 +348,8 @@ func TestDownNodeIsNotCalled(t *testing.T) {
 	}
 
 	for _, down = range []bool{true, false} {
-		if _, err := f.ReadAt(make([]byte, 10), 0); errors.Is(err, shards.ErrUnreachable) != down || (!down && err != nil) {
+		_, err := f.ReadAt(make([]byte, 10), 0)
+		if errors.Is(err, shards.ErrUnreachable) != down || (!down && err != nil) {
 			t.Errorf("down %v: got %v", down, err)
 		}
 	}

@@ -133,7 +133,8 @@ func TestOnlyNodesCall(t *testing.T) {
 		"to another than was meant": {two, three, c.nodeCertificate(two), fault.Unauthenticated},
 		"somebody else's authority": {two, one, newCastle(t, one).nodeCertificate(two), fault.Unauthenticated},
 	} {
-		if err := c.ping(test.caller, test.node, test.cert); (err == nil) != (test.want == "") || (err != nil && !fault.IsCode(err, test.want)) {
+		err := c.ping(test.caller, test.node, test.cert)
+		if (err == nil) != (test.want == "") || (err != nil && !fault.IsCode(err, test.want)) {
 			t.Errorf("%s: got %v; want %q", name, err, test.want)
 		}
 	}

@@ -58,7 +58,8 @@ func TestPing(t *testing.T) {
 		t.Errorf("its clock shows %v", shows)
 	}
 	got.Clock = 0
-	if want := (Pong{Node: "n2", Epoch: 2, Version: "v1", Protocols: catalog.BuildProtocols(), Index: c.State().Index()}); !reflect.DeepEqual(got, want) || err != nil {
+	want := (Pong{Node: "n2", Epoch: 2, Version: "v1", Protocols: catalog.BuildProtocols(), Index: c.State().Index()})
+	if !reflect.DeepEqual(got, want) || err != nil {
 		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
 }
@@ -121,14 +122,16 @@ func TestWhoMayCall(t *testing.T) {
 		"newer":         {change(func(c *caller) { c.epoch = 9 }), true, true}, // than this node has heard
 	} {
 		ctx := test.caller.addTo(t.Context())
-		if err := invoke(ctx, c, ping, empty{}, nil); (err == nil) != test.ping || (err != nil && !fault.IsCode(err, fault.Conflict)) {
+		err := invoke(ctx, c, ping, empty{}, nil)
+		if (err == nil) != test.ping || (err != nil && !fault.IsCode(err, fault.Conflict)) {
 			t.Errorf("%s: ping %v", name, err)
 		}
 		want := fault.Conflict
 		if test.shard {
 			want = fault.ShardNotFound
 		}
-		if err := invoke(ctx, c, statShard, shardHeader{"n2d1", "00000001-00000001.seg"}, nil); !fault.IsCode(err, want) {
+		err = invoke(ctx, c, statShard, shardHeader{"n2d1", "00000001-00000001.seg"}, nil)
+		if !fault.IsCode(err, want) {
 			t.Errorf("%s: stat %v; want %s", name, err, want)
 		}
 		for stream, in := range map[string]any{

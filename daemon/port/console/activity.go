@@ -63,7 +63,8 @@ func backups(v *visit) {
 }
 
 func kill(v *visit) {
-	if err := client.Do(v.r.Context(), v.lake, wire.ActionKillQuery, wire.KillQuery{ID: v.r.PostFormValue("id")}); err != nil {
+	err := client.Do(v.r.Context(), v.lake, wire.ActionKillQuery, wire.KillQuery{ID: v.r.PostFormValue("id")})
+	if err != nil {
 		v.fail(err)
 		return
 	}

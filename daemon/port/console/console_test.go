@@ -91,7 +91,8 @@ func TestPaginate(t *testing.T) {
 
 func TestWithCommands(t *testing.T) {
 	got := withCommands("check <b>; then: tarn table drop <i>; or wait")
-	if want := `check &lt;b&gt;; then: <code class="command">tarn table drop &lt;i&gt;</code>; or wait`; string(got) != want {
+	want := `check &lt;b&gt;; then: <code class="command">tarn table drop &lt;i&gt;</code>; or wait`
+	if string(got) != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

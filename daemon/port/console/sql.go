@@ -170,7 +170,8 @@ func (v *visit) download(ctx context.Context, text, format string) error {
 	}
 	v.w.Header().Set("Content-Type", "application/octet-stream")
 	v.w.Header().Set("Content-Disposition", "attachment; filename=result."+format)
-	if _, err := (sink.Printer{Out: revocableWriter{v.w, rows}, Format: format}).Print(rows.Schema(), rows.Batches(), -1); err != nil {
+	_, err = (sink.Printer{Out: revocableWriter{v.w, rows}, Format: format}).Print(rows.Schema(), rows.Batches(), -1)
+	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
 	return nil

@@ -31,7 +31,8 @@ func TestHandlersUseAccess(t *testing.T) {
 				t.Fatal(err)
 			}
 			for n := range ast.Preorder(file) {
-				if call, ok := n.(*ast.CallExpr); ok && !strings.HasSuffix(name, "_test.go") && isDirectLookup(call, lookups) {
+				call, ok := n.(*ast.CallExpr)
+				if ok && !strings.HasSuffix(name, "_test.go") && isDirectLookup(call, lookups) {
 					t.Errorf("%s: %s bypasses package access", fset.Position(call.Pos()), types.ExprString(call))
 				}
 			}

@@ -165,7 +165,8 @@ func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.Added
 	if req.Tier != "" && facts.Tier != req.Tier {
 		return added, nodedir.OtherTier(facts.ID, req.Path, facts.Tier, req.Tier)
 	}
-	if d, ok := view.Topology.Disk(facts.ID); ok && d.Node == n.ID && d.State != catalog.DiskUp && d.State != catalog.DiskDown {
+	d, ok := view.Topology.Disk(facts.ID)
+	if ok && d.Node == n.ID && d.State != catalog.DiskUp && d.State != catalog.DiskDown {
 		return added, fault.Errorf(fault.Conflict, "%s is disk %s, which is %s", req.Path, d.ID, d.State).WithHint("tarn disk use %s", d.ID)
 	}
 	_, err = propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.AddDisk{Node: n.ID, Disk: facts}})

@@ -76,7 +76,8 @@ func (s *nodes) setMaintenance(ctx context.Context, req wire.SetMaintenance) (wi
 	if err != nil {
 		return wire.Maintenance{}, err
 	}
-	if _, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.SetMaintenance{Node: n.ID, For: req.For}}); err != nil {
+	_, err = propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.SetMaintenance{Node: n.ID, For: req.For}})
+	if err != nil {
 		return wire.Maintenance{}, err
 	}
 

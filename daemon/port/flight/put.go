@@ -202,7 +202,8 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 	}()
 
 	if put.Where != "" {
-		if err := s.statements.runner(ctx).ReplaceWhere(withArchived(ctx, wire.ArchivedFail), l, put.Where); err != nil {
+		err := s.statements.runner(ctx).ReplaceWhere(withArchived(ctx, wire.ArchivedFail), l, put.Where)
+		if err != nil {
 			return s.statements.orHeld(ctx, put.Table, err)
 		}
 	}

@@ -144,7 +144,8 @@ func (s *queries) sendCached(ctx context.Context, end context.CancelCauseFunc, e
 	return s.sending.sendRows(ctx, end, func(out *sender) error {
 		for _, m := range e.Messages {
 			query.AddResult(0, int64(len(m)))
-			if err := (timedStream{out, stream}).SendMsg(wire.Encoded{Data: mem.BufferSlice{mem.SliceBuffer(m)}}); err != nil {
+			err := (timedStream{out, stream}).SendMsg(wire.Encoded{Data: mem.BufferSlice{mem.SliceBuffer(m)}})
+			if err != nil {
 				return err
 			}
 		}

@@ -111,7 +111,8 @@ func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options
 		if err := auth.CheckRole(ctx, auth.Writer, "restoring archived rows"); err != nil {
 			return nil, err
 		}
-		if _, err := s.archiver.RestoreSegments(ctx, needed.Segments, archive.DefaultFor, true, s.meters.Of(ctx)); err != nil {
+		_, err := s.archiver.RestoreSegments(ctx, needed.Segments, archive.DefaultFor, true, s.meters.Of(ctx))
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -167,7 +168,7 @@ type prepared struct {
 	plan   *scan.Plan
 	result arrow.RecordBatch // of Show, or of a UNION ALL
 	plain  *scan.Plan        // the plan that useView has replaced; nil: none
-	files  *copy.Scan    // instead of plan, for a query of a URL
+	files  *copy.Scan        // instead of plan, for a query of a URL
 	pinned *expr.Query       // Query at the version that plan reads
 
 	isGenerated bool       // its rows go to a write, not to the client

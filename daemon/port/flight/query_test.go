@@ -108,7 +108,8 @@ func TestSendTimeoutKeepsError(t *testing.T) {
 
 func TestAuditResultsNeedAQuorum(t *testing.T) {
 	for table, want := range map[string]bool{"system.queries": true, "system.audit": false, "System.Audit": false, "orders": false} {
-		if got := isDiagnostic(prepared{Statement: &sql.Statement{Query: &expr.Query{Table: table}}}, cached{}); got != want {
+		got := isDiagnostic(prepared{Statement: &sql.Statement{Query: &expr.Query{Table: table}}}, cached{})
+		if got != want {
 			t.Errorf("%s is exempt from the quorum check: %v; want %v", table, got, want)
 		}
 	}

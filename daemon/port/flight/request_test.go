@@ -47,7 +47,8 @@ func TestLargeCommandOfPut(t *testing.T) {
 		"empty": `{"put":{"table":"t"},"query":{"segments":[""` + strings.Repeat(`,""`, maxElements+1) + `]}}`,
 		"bytes": `{"put":{"table":"` + strings.Repeat("t", maxRequest) + `"}}`,
 	} {
-		if _, err := putOf(&flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: []byte(cmd)}); !fault.IsCode(err, fault.LimitExceeded) {
+		_, err := putOf(&flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: []byte(cmd)})
+		if !fault.IsCode(err, fault.LimitExceeded) {
 			t.Errorf("%s: %.200v; want %s", name, err, fault.LimitExceeded)
 		}
 	}

@@ -64,7 +64,8 @@ func (s *status) whoAmI(ctx context.Context, _ wire.None) (wire.User, error) {
 // setClock returns the time of the catalog's commit clock. With req.Set, it first resets that clock to wall-clock time.
 func (s *status) setClock(ctx context.Context, req wire.SetClock) (wire.Clock, error) {
 	if req.Set {
-		if _, err := propose(ctx, s.catalog, catalog.Command{Change: &catalog.SetClock{To: s.clock.Accept()}}); err != nil {
+		_, err := propose(ctx, s.catalog, catalog.Command{Change: &catalog.SetClock{To: s.clock.Accept()}})
+		if err != nil {
 			return wire.Clock{}, err
 		}
 		s.logger.Info("the time of the catalog was set", "to", s.catalog.View().Time())

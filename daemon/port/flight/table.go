@@ -73,7 +73,8 @@ func (s *tables) describeResult(ctx context.Context, r catalog.Result) (wire.Tab
 }
 
 func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
-	if err := cmp.Or(access.Authorize(ctx, req.Name, access.Alter), checkNewName(ctx, req.Name, req.RenameTo)); err != nil {
+	err := cmp.Or(access.Authorize(ctx, req.Name, access.Alter), checkNewName(ctx, req.Name, req.RenameTo))
+	if err != nil {
 		return wire.TableInfo{}, err
 	}
 	if req.Add != nil {
@@ -267,7 +268,8 @@ func (s *tables) cloneTable(ctx context.Context, req wire.CloneTable) (wire.Tabl
 		clone.KeepOld = true
 	}
 	// The owner of the clone can remove its tags.
-	if err := s.queries.auditor.recordColumns(ctx, s.engine.Catalog.ViewIn(ctx), from, func(int32) bool { return true }); err != nil {
+	err = s.queries.auditor.recordColumns(ctx, s.engine.Catalog.ViewIn(ctx), from, func(int32) bool { return true })
+	if err != nil {
 		return wire.TableInfo{}, err
 	}
 	return s.commit(ctx, clone)

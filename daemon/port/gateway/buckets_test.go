@@ -152,7 +152,8 @@ func TestChunkSignaturesOfAnotherLibrary(t *testing.T) {
 		"md5": {SendContentMd5: true}, "trailer": {Checksum: minio.ChecksumSHA256}, "unsigned": {Checksum: minio.ChecksumCRC32C, DisableContentSha256: true},
 		"parts": {Checksum: minio.ChecksumFullObjectCRC32, PartSize: 5 << 20}, "default parts": {PartSize: 5 << 20},
 	} {
-		if _, err := c.PutObject(t.Context(), photos, key, strings.NewReader(content), int64(len(content)), o); err != nil {
+		_, err := c.PutObject(t.Context(), photos, key, strings.NewReader(content), int64(len(content)), o)
+		if err != nil {
 			t.Errorf("%s: %v", key, err)
 		} else if got := kit.Must(olga.read(key)); got != content {
 			t.Errorf("%s has %d other bytes", key, len(got))
@@ -205,7 +206,8 @@ func TestFailedUploadsLeaveNothing(t *testing.T) {
 			}
 		}
 	}
-	if b := kit.Must(client.Call(t.Context(), lake, wire.ActionGetBucket, wire.BucketName{Name: photos})); b.Objects != 0 || b.Bytes != 0 {
+	b := kit.Must(client.Call(t.Context(), lake, wire.ActionGetBucket, wire.BucketName{Name: photos}))
+	if b.Objects != 0 || b.Bytes != 0 {
 		t.Errorf("the bucket has %d objects and %d bytes", b.Objects, b.Bytes)
 	}
 }
@@ -236,7 +238,8 @@ func TestHeadersAreNotIgnored(t *testing.T) {
 
 func TestEmptyUploadGetsContinue(t *testing.T) {
 	g, _ := openGateway(t, Config{})
-	if got := send(g, 0, "Expect: 100-continue\r\n", ""); !strings.HasPrefix(got, "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n") {
+	got := send(g, 0, "Expect: 100-continue\r\n", "")
+	if !strings.HasPrefix(got, "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n") {
 		t.Errorf("got %s", got)
 	}
 }

@@ -67,7 +67,8 @@ func TestSnapshots(t *testing.T) {
 			t.Errorf("two gateways have other bytes for %s", key)
 		}
 	}
-	if got := fmt.Sprint(one.list(".iceberg/1/metadata/", true)); got != "[.iceberg/1/metadata/v8.metadata.json .iceberg/1/metadata/version-hint.text]" {
+	got := fmt.Sprint(one.list(".iceberg/1/metadata/", true))
+	if got != "[.iceberg/1/metadata/v8.metadata.json .iceberg/1/metadata/version-hint.text]" {
 		t.Errorf("listing: %s", got)
 	}
 }
@@ -105,7 +106,8 @@ func TestListings(t *testing.T) {
 	}
 
 	old := c.list(".csv/t@2/p=b", true)[0]
-	if got := kit.Must(l.s3(l.startGateway(), l.key.ID, l.key.Secret, "").get(strings.Replace(old, "@2", "", 1))); string(got) != "id,p\n1,b c\n4,b c\n7,b c\n" {
+	got := kit.Must(l.s3(l.startGateway(), l.key.ID, l.key.Secret, "").get(strings.Replace(old, "@2", "", 1)))
+	if string(got) != "id,p\n1,b c\n4,b c\n7,b c\n" {
 		t.Errorf("a file of an earlier listing has %q", got)
 	}
 	c.wantCode(strings.Replace(old, "@2", "@3", 1), "NoSuchKey")
@@ -153,7 +155,8 @@ func TestTransactionSummaries(t *testing.T) {
 		for range 2 {
 			snapshots := l.load("t").Metadata.Snapshots
 			last := snapshots[len(snapshots)-1]
-			if got := last.Summary["operation"] + " " + last.Summary["added-records"]; got != want || last.Parent != parent {
+			got := last.Summary["operation"] + " " + last.Summary["added-records"]
+			if got != want || last.Parent != parent {
 				t.Errorf("%s: %s after %d; want %s after %d", statements, got, last.Parent, want, parent)
 			}
 			kit.Must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
@@ -184,7 +187,8 @@ func TestPagesHaveOneVersion(t *testing.T) {
 	}
 
 	l.sql("DROP TABLE t")
-	if _, err := other.ListObjectsV2(Bucket, "t/", "", v2.NextContinuationToken, "", 2); err == nil || !strings.Contains(err.Error(), "dropped during the listing") {
+	_, err := other.ListObjectsV2(Bucket, "t/", "", v2.NextContinuationToken, "", 2)
+	if err == nil || !strings.Contains(err.Error(), "dropped during the listing") {
 		t.Errorf("the next page of a dropped table: %v", err)
 	}
 }
@@ -240,7 +244,8 @@ func TestRefusals(t *testing.T) {
 	l.aSecondLater()
 	vended.wantCode(loaded.Location, "InvalidAccessKeyId")
 	l.ana().wantCode(file, "InvalidAccessKeyId")
-	if status, answer := rest(l.Gateway, l.token, "GET config", ""); status != http.StatusUnauthorized || !strings.Contains(answer, "revoked") {
+	status, answer := rest(l.Gateway, l.token, "GET config", "")
+	if status != http.StatusUnauthorized || !strings.Contains(answer, "revoked") {
 		t.Errorf("a revoked token: %d %s", status, answer)
 	}
 }
@@ -288,7 +293,8 @@ func TestCatalog(t *testing.T) {
 		{"POST oauth/tokens", "grant_type=client_credentials&client_id=" + l.key.ID, 401, "invalid_client"},
 		{"POST oauth/tokens", "grant_type=password", 400, "unsupported_grant_type"},
 	} {
-		if status, answer := rest(l.Gateway, login.Token, c.request, c.form); status != c.status || !strings.Contains(answer, c.has) {
+		status, answer := rest(l.Gateway, login.Token, c.request, c.form)
+		if status != c.status || !strings.Contains(answer, c.has) {
 			t.Errorf("%s: %d %s; want %d %s", c.request, status, answer, c.status, c.has)
 		}
 	}
@@ -325,7 +331,8 @@ func TestAccessLogHasTheReasonOfEachRefusal(t *testing.T) {
 func TestWithoutTokens(t *testing.T) {
 	node := testnode.Start(t, daemon.Config{NoMerge: true})
 	lake := testnode.Dial(t, node.Addr(), client.WithConnection(kit.Must(node.Connect())))
-	if _, err := Start(t.Context(), lake, Config{Listen: "0.0.0.0:0", PlainHTTP: true}); !fault.IsCode(err, fault.InvalidArgument) {
+	_, err := Start(t.Context(), lake, Config{Listen: "0.0.0.0:0", PlainHTTP: true})
+	if !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("on all addresses: %v", err)
 	}
 

@@ -74,7 +74,8 @@ func (l *testLake) objects(u testUser) map[string][]byte {
 func (c s3Client) wantNone(objects map[string][]byte) {
 	c.Helper()
 	for key := range objects {
-		if _, err := c.get(key); !slices.Contains([]string{"NoSuchKey", "AccessDenied"}, minio.ToErrorResponse(err).Code) {
+		_, err := c.get(key)
+		if !slices.Contains([]string{"NoSuchKey", "AccessDenied"}, minio.ToErrorResponse(err).Code) {
 			c.Errorf("GET %s: %v; want a refusal", key, err)
 		}
 	}
@@ -279,12 +280,14 @@ func TestFilteredTableFollowsChanges(t *testing.T) {
 	l.sql("ALTER POLICY own ON t USING (true)")
 	page := kit.Must(ana.ListObjectsV2(Bucket, "t/", "", "", "", 1))
 	l.sql("ALTER POLICY own ON t USING (id > 0)")
-	if _, err := ana.ListObjectsV2(Bucket, "t/", "", page.NextContinuationToken, "", 1); err == nil || !strings.Contains(err.Error(), "have changed") {
+	_, err := ana.ListObjectsV2(Bucket, "t/", "", page.NextContinuationToken, "", 1)
+	if err == nil || !strings.Contains(err.Error(), "have changed") {
 		t.Errorf("the next page after a change of the policy: %v", err)
 	}
 
 	l.sql("ALTER POLICY own ON t USING (current_date > DATE '2000-01-01')")
-	if status, answer := rest(l.Gateway, ana.token, "GET namespaces/public/tables/t", ""); status != http.StatusForbidden || !strings.Contains(answer, "current time") {
+	status, answer := rest(l.Gateway, ana.token, "GET namespaces/public/tables/t", "")
+	if status != http.StatusForbidden || !strings.Contains(answer, "current time") {
 		t.Errorf("a policy that depends on the time: %d %s", status, answer)
 	}
 }
@@ -347,7 +350,8 @@ func TestRefusalIsNotShared(t *testing.T) {
 			return "", fault.Errorf(fault.TableNotFound, "hidden")
 		})
 		synctest.Wait()
-		if got, err := m.get(t.Context(), "key", forever, func(context.Context) (string, error) { return "files", nil }); got != "files" {
+		got, err := m.get(t.Context(), "key", forever, func(context.Context) (string, error) { return "files", nil })
+		if got != "files" {
 			t.Errorf("got %q, %v", got, err)
 		}
 	})

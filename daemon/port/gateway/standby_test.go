@@ -44,7 +44,8 @@ func TestSecondSiteSnapshots(t *testing.T) {
 		for range 2 { // expiry must not change the snapshot
 			snapshots := site.load("t").Metadata.Snapshots
 			last := snapshots[len(snapshots)-1]
-			if got := fmt.Sprint(last.Summary["operation"], " ", last.Summary["added-records"], " ", last.Parent == int64(i)); got != step.want {
+			got := fmt.Sprint(last.Summary["operation"], " ", last.Summary["added-records"], " ", last.Parent == int64(i))
+			if got != step.want {
 				t.Errorf("%q: %s; want %s", step.statements, got, step.want)
 			}
 			kit.Must(client.Call(t.Context(), site.admin, wire.ActionExpire, wire.Expire{Table: "t"}))

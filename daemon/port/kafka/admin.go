@@ -84,7 +84,8 @@ var errAssignment = code.Errorf(code.InvalidReplicaAssignment, "replicas cannot 
 
 // dryRun returns the error that a change by the caller would have.
 func (r *call) dryRun(change catalog.Change) error {
-	if _, _, result := r.Topics.Engine.Catalog.DryRun(catalog.Command{Change: change, By: audit.CallersOf(r.ctx)}); result.Err != nil {
+	_, _, result := r.Topics.Engine.Catalog.DryRun(catalog.Command{Change: change, By: audit.CallersOf(r.ctx)})
+	if result.Err != nil {
 		return result.Err
 	}
 	return nil
@@ -109,7 +110,8 @@ func (r *call) alterTopic(name string, onlyValidates bool, change func(t *topic.
 		return err
 	}
 	alter := wire.AlterTable{Name: name, Options: &wire.TableOptions{}}
-	if err := change(t, &alter.Options.Topic); err != nil || onlyValidates || alter.Options.Topic == (wire.TopicOptions{}) {
+	err = change(t, &alter.Options.Topic)
+	if err != nil || onlyValidates || alter.Options.Topic == (wire.TopicOptions{}) {
 		return err
 	}
 	return r.Do(r.ctx, wire.ActionAlterTable.Name, alter)

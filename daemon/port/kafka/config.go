@@ -67,7 +67,8 @@ func setConfig(o *wire.TopicOptions, name string, value *string) error {
 	text, err := c.optionFor(*cmp.Or(value, &c.standard))
 	var alone wire.TopicOptions
 	*c.option(&alone) = text
-	if _, invalid := catalog.ParseTopic(alone); err != nil || invalid != nil || (text == "" && value != nil && *value == "") {
+	_, invalid := catalog.ParseTopic(alone)
+	if err != nil || invalid != nil || (text == "" && value != nil && *value == "") {
 		return code.Errorf(code.InvalidConfig, "invalid value %.40q for %s: %v", *value, name, cmp.Or(invalid, err, errEmpty))
 	}
 	*c.option(o) = cmp.Or(text, wire.Auto)

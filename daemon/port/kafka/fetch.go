@@ -196,7 +196,8 @@ func (r *call) readWithin(req *kmsg.FetchRequest, parts []fetchable, limit int) 
 
 func (r *call) readPartition(f fetchable, limit int, usesTail bool) ([]byte, error) {
 	if usesTail {
-		if batches, err := r.Topics.ReadTail(f.topic, f.asked.Partition, f.asked.FetchOffset, limit); batches != nil || err != nil {
+		batches, err := r.Topics.ReadTail(f.topic, f.asked.Partition, f.asked.FetchOffset, limit)
+		if batches != nil || err != nil {
 			return batches, err
 		}
 	}

@@ -249,7 +249,8 @@ func TestTypedTopicRights(t *testing.T) {
 		as := c.DialAs(0, user, user)
 		testnode.WantSQL(t, as, "SELECT id FROM t", "1")
 		for _, statement := range []string{"SELECT count(*) FROM t$log", "SELECT reason FROM t$rejects", "CREATE TABLE copy CLONE t$log"} {
-			if got, err := testnode.TrySQL(t.Context(), as, statement); err == nil || !strings.Contains(err.Error(), user) {
+			got, err := testnode.TrySQL(t.Context(), as, statement)
+			if err == nil || !strings.Contains(err.Error(), user) {
 				t.Errorf("%s as %s: %s, %v", statement, user, got, err)
 			}
 		}
@@ -296,7 +297,8 @@ func TestReplayRefusesToUndoADirectWrite(t *testing.T) {
 
 			r.RunAll(write + "; ALTER TABLE t ALTER COLUMN n TYPE BIGINT")
 			k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(`3={"n": 3}`))
-			if _, err := client.Call(t.Context(), r.Client, wire.ActionReplay, wire.Replay{Topic: "t"}); !fault.IsCode(err, fault.Conflict) {
+			_, err := client.Call(t.Context(), r.Client, wire.ActionReplay, wire.Replay{Topic: "t"})
+			if !fault.IsCode(err, fault.Conflict) {
 				t.Fatalf("the replay was not refused: %v", err)
 			}
 			r.Want("SELECT count(*) FROM t WHERE n = 1000", "0")

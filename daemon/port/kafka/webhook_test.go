@@ -53,7 +53,8 @@ func TestWebhookConditionAndRights(t *testing.T) {
 	r.Want("umap[email:x id:1 n:1] map[email:x id:1 n:9]", "dmap[email:x id:1 m:9] map[]")
 
 	for _, statement := range []string{"ALTER TABLE t DROP COLUMN m", "ALTER TABLE t RESET (changes)", "CREATE OR REPLACE TABLE t (id BIGINT)"} {
-		if _, err := testnode.TrySQL(t.Context(), admin, statement); err == nil || !strings.Contains(err.Error(), `webhook "large"`) {
+		_, err := testnode.TrySQL(t.Context(), admin, statement)
+		if err == nil || !strings.Contains(err.Error(), `webhook "large"`) {
 			t.Errorf("%s: %v", statement, err)
 		}
 	}
@@ -63,7 +64,8 @@ func TestWebhookConditionAndRights(t *testing.T) {
 		"no privilege": {WebhookName: other, URL: "http://x", User: "eve"}, "missing": {WebhookName: other, URL: "http://x", Where: "missing > 1"},
 		"already has": {WebhookName: name, URL: "http://x"}, "whsec_": {WebhookName: other, URL: "http://x", Secret: "short"},
 	} {
-		if _, err := client.Call(t.Context(), admin, wire.ActionCreateWebhook, req); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := client.Call(t.Context(), admin, wire.ActionCreateWebhook, req)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v; want %q", req, err, want)
 		}
 	}

@@ -107,7 +107,8 @@ func (s *Scorer) Top(b *Block, candidates *index.Mask, k int, floor float64) []H
 			}
 			for ; word != 0; word &= word - 1 {
 				row := w<<6 + bits.TrailingZeros64(word)
-				if frequency := float64(int64(p.Frequency(row))); frequency < share*(frequency+s.norm(b.lengths.Of(row))) {
+				frequency := float64(int64(p.Frequency(row)))
+				if frequency < share*(frequency+s.norm(b.lengths.Of(row))) {
 					continue
 				}
 				best.offer(Hit{int32(row), s.sum(s.terms[i:], b, row, best.floor)}) // the row has no earlier term

@@ -177,7 +177,8 @@ func (b *Binder) intArgument(e *expr.Expr, i int, t arrow.DataType, lo, hi int64
 	if err != nil {
 		return 0, err
 	}
-	if c, ok := n.(*ConstNode); ok && !IsNull(n) && arrow.IsSignedInteger(n.Typ().ID()) && holds(t, n.Typ()) && within(c.V.Ints, lo, hi) {
+	c, ok := n.(*ConstNode)
+	if ok && !IsNull(n) && arrow.IsSignedInteger(n.Typ().ID()) && holds(t, n.Typ()) && within(c.V.Ints, lo, hi) {
 		return int(c.V.Ints[0]), nil
 	}
 	return 0, unsupported(e, "needs a constant of type %s from %d to %d as argument %d", TypeText(t), lo, hi, i+1)

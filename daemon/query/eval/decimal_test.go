@@ -80,7 +80,8 @@ func TestWideSums(t *testing.T) {
 		if sum.big().Cmp(want) != 0 {
 			t.Fatalf("sum: got %v; want %v", sum.big(), want)
 		}
-		if d, ok := sum.Decimal(DecimalType(38, 0)); ok != inRange(want, DecimalType(38, 0)) || (ok && d.BigInt().Cmp(want) != 0) {
+		d, ok := sum.Decimal(DecimalType(38, 0))
+		if ok != inRange(want, DecimalType(38, 0)) || (ok && d.BigInt().Cmp(want) != 0) {
 			t.Fatalf("sum as decimal: got %v, %v; want %v", d.BigInt(), ok, want)
 		}
 		scale := rapid.Int32Range(0, 38).Draw(t, "scale")

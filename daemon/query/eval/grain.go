@@ -20,7 +20,8 @@ type grain struct {
 
 // grainOver returns the grain of a function that depends only on the period of x, if x is a timestamp column.
 func grainOver(x Node, seconds int64, zone *time.Location) grain {
-	if c, ok := x.(*CastNode); ok && c.X.Typ().ID() == arrow.TIMESTAMP && schema.IsZoned(c.X.Typ()) == schema.IsZoned(c.T) && perSecond(c.X.Typ()) < perSecond(c.T) {
+	c, ok := x.(*CastNode)
+	if ok && c.X.Typ().ID() == arrow.TIMESTAMP && schema.IsZoned(c.X.Typ()) == schema.IsZoned(c.T) && perSecond(c.X.Typ()) < perSecond(c.T) {
 		x = c.X // only the unit changes
 	}
 	if _, ok := x.(*ColNode); !ok || x.Typ().ID() != arrow.TIMESTAMP {

@@ -36,7 +36,8 @@ func TestJSONGrammar(t *testing.T) {
 func TestDeepJSON(t *testing.T) {
 	const depth = 1 << 20
 	inner := strings.Repeat("[", depth) + strings.Repeat("]", depth)
-	if got, ok := (&jsonPath{steps: []jsonStep{{"a", byKey}}}).find(`{"a": ` + inner + "}"); !ok || normalJSON(got) != inner {
+	got, ok := (&jsonPath{steps: []jsonStep{{"a", byKey}}}).find(`{"a": ` + inner + "}")
+	if !ok || normalJSON(got) != inner {
 		t.Errorf("got %d bytes, valid: %v; want %d bytes", len(got), ok, len(inner))
 	}
 }

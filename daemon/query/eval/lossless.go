@@ -17,7 +17,8 @@ import (
 
 // preciseType returns the variant of t with nanoseconds if t has microseconds and the string literal n needs more, or else t.
 func preciseType(n Node, t arrow.DataType) arrow.DataType {
-	if unit, _ := unitOf(t); literalKindOf(n) != stringLiteral || unit != arrow.Microsecond || t.ID() == arrow.DURATION {
+	unit, _ := unitOf(t)
+	if literalKindOf(n) != stringLiteral || unit != arrow.Microsecond || t.ID() == arrow.DURATION {
 		return t
 	}
 

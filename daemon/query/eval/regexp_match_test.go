@@ -41,7 +41,8 @@ func TestMatcher(t *testing.T) {
 			}
 			found := m.find(text)
 			abandoned[m.steps < 0]++
-			if want := p.FindStringSubmatchIndex(text); found != (want != nil) || (found && !slices.Equal(m.groups, want)) {
+			want := p.FindStringSubmatchIndex(text)
+			if found != (want != nil) || (found && !slices.Equal(m.groups, want)) {
 				t.Fatalf("%q in %q: %v, %v; want %v", pattern, text, found, m.groups, want)
 			}
 		}

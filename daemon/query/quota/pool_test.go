@@ -27,13 +27,15 @@ func TestTakeWithinLimits(t *testing.T) {
 	pool := NewPool(1000, 1)
 	a := pool.Open(t.Context(), Config{Limit: 800})
 	b := pool.Open(t.Context(), Config{Limit: 800})
-	if err := a.Take(801, "groups"); !fault.IsCode(err, fault.LimitExceeded) || !strings.Contains(err.Error(), "its memory limit of 800 bytes") {
+	err := a.Take(801, "groups")
+	if !fault.IsCode(err, fault.LimitExceeded) || !strings.Contains(err.Error(), "its memory limit of 800 bytes") {
 		t.Errorf("more than its own limit: %v; want LIMIT_EXCEEDED", err)
 	}
 	if err := a.Take(700, "groups"); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.Take(400, "groups"); !fault.IsCode(err, fault.LimitExceeded) || !strings.Contains(err.Error(), "the running queries") {
+	err = b.Take(400, "groups")
+	if !fault.IsCode(err, fault.LimitExceeded) || !strings.Contains(err.Error(), "the running queries") {
 		t.Errorf("more than the pool has left: %v; want LIMIT_EXCEEDED", err)
 	}
 	if pool.Held() != 700 {

@@ -74,7 +74,8 @@ func (e *extreme[T]) improvements(groups []int32, n int, v *eval.Vec) []int32 {
 
 	values := e.values(v)
 	each(groups, n, v, func(g int32, i int) {
-		if best := rows[g]; (best < 0 && e.improves(g, values[i])) || (best >= 0 && e.order(values[i], values[best])*e.sign > 0) {
+		best := rows[g]
+		if (best < 0 && e.improves(g, values[i])) || (best >= 0 && e.order(values[i], values[best])*e.sign > 0) {
 			rows[g] = int32(i)
 		}
 	})

@@ -39,7 +39,8 @@ func TestCountsFromDirectories(t *testing.T) {
 		if err != nil || e.RowsRead != 0 {
 			t.Errorf("%s: %d rows are read, %v; want none", query, e.RowsRead, err)
 		}
-		if plan := strings.Join(e.Plan, "; "); !strings.Contains(plan, "answer 2 segments from their indexes, without reading rows") || strings.Contains(plan, "pruned") {
+		plan := strings.Join(e.Plan, "; ")
+		if !strings.Contains(plan, "answer 2 segments from their indexes, without reading rows") || strings.Contains(plan, "pruned") {
 			t.Errorf("%s: the plan is %s; want two segments answered and nothing pruned", query, plan)
 		}
 	}
@@ -50,7 +51,8 @@ func TestCountsFromDirectories(t *testing.T) {
 		`SELECT k, count(*) FROM t WHERE id > 5 GROUP BY k`,
 		`SELECT count(id) FROM t WHERE k = 3`,
 	} {
-		if e, err := mustPlan(t, l, query, Options{}).Explain(t.Context(), l, Exchange{}); err != nil || e.RowsRead == 0 {
+		e, err := mustPlan(t, l, query, Options{}).Explain(t.Context(), l, Exchange{})
+		if err != nil || e.RowsRead == 0 {
 			t.Errorf("%s: %d rows are read, %v; want some, the directory of k is not all it asks for", query, e.RowsRead, err)
 		}
 	}

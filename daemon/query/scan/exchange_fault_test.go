@@ -68,7 +68,8 @@ func TestExchangeFaults(t *testing.T) {
 				continue
 			}
 			for frame := range count {
-				if late := count - 1 - frame; (frame > 2 && late > 1 && frame != count/2) || (testing.Short() && frame != 1 && late > 0) {
+				late := count - 1 - frame
+				if (frame > 2 && late > 1 && frame != count/2) || (testing.Short() && frame != 1 && late > 0) {
 					continue
 				}
 				for _, kind := range faultsAt(frame) {
@@ -102,7 +103,8 @@ func countFrames(t *testing.T, p *Plan, l *lake, opts Options) map[string]int {
 	t.Helper()
 	all := newNodes(l, opts, inTurn(3))
 	counts := &counted{nodes: all, frames: map[string]int{}}
-	if _, _, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{Nodes: counts})); err != nil {
+	_, _, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{Nodes: counts}))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if len(counts.frames) != 2 {

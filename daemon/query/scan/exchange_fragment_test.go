@@ -215,7 +215,8 @@ func answerOf(t testing.TB, l *lake, query string, pages format.Features) answer
 		t.Fatal(err)
 	}
 	send := func(frame []byte) error { a.frames = append(a.frames, slices.Clone(frame)); return nil }
-	if err := fragment.serve(t.Context(), openLake{l}, send, func() (*Plan, error) { return fragment.planOn(t.Context(), l.snap, Options{}) }); err != nil {
+	err = fragment.serve(t.Context(), openLake{l}, send, func() (*Plan, error) { return fragment.planOn(t.Context(), l.snap, Options{}) })
+	if err != nil {
 		t.Fatal(err)
 	}
 	return a

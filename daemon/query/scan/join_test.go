@@ -74,7 +74,8 @@ func TestJoin(t *testing.T) {
 			if inner && column == "runs" { // the same rows, by a condition on the joined column
 				q.Where = expr.New(expr.Like, q.Select[0].Expr, expr.Str("n%"))
 			}
-			if got, err := l.query(q, Options{}); err != nil || wantErr != nil || len(want) < 7 || !slices.Equal(got, want) {
+			got, err := l.query(q, Options{})
+			if err != nil || wantErr != nil || len(want) < 7 || !slices.Equal(got, want) {
 				t.Errorf("%s, inner %v: got %v, %v; want %v, %v", column, inner, got, err, want, wantErr)
 			}
 		}
@@ -83,7 +84,8 @@ func TestJoin(t *testing.T) {
 
 func TestJoinRefusesDuplicateKeys(t *testing.T) {
 	side := smallSide(t, arrow.PrimitiveTypes.Int32, `{"key": 1, "name": "a"}, {"key": 1, "name": "b"}`)
-	if _, err := eval.DecodeJoins(map[string]expr.Join{"s": side}); err == nil || !strings.Contains(err.Error(), "not unique") {
+	_, err := eval.DecodeJoins(map[string]expr.Join{"s": side})
+	if err == nil || !strings.Contains(err.Error(), "not unique") {
 		t.Errorf("got %v; want that the keys are not unique", err)
 	}
 	side.Semi = true

@@ -320,7 +320,8 @@ func TestRankingErrors(t *testing.T) {
 	if _, err := l.query(q, Options{}); err == nil || !strings.Contains(err.Error(), wire.RankingRule) {
 		t.Errorf("some segments: got %v", err)
 	}
-	if _, err := l.query(q, Options{isFragment: true, statistics: []int64{1}}); err == nil || !strings.Contains(err.Error(), "1 statistics") {
+	_, err := l.query(q, Options{isFragment: true, statistics: []int64{1}})
+	if err == nil || !strings.Contains(err.Error(), "1 statistics") {
 		t.Errorf("a fragment with too few statistics: got %v", err)
 	}
 }

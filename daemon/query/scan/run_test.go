@@ -120,7 +120,8 @@ func TestBatchSizes(t *testing.T) {
 // TestLimitStopsReading checks that LIMIT opens no more segments than the workers prefetch.
 func TestLimitStopsReading(t *testing.T) {
 	l := numbers(t, 100, 10)
-	if _, err := rowsOf(mustPlan(t, l, `SELECT id FROM t LIMIT 5`, Options{Pool: NewPool(math.MaxInt64, 1)}), l); err != nil {
+	_, err := rowsOf(mustPlan(t, l, `SELECT id FROM t LIMIT 5`, Options{Pool: NewPool(math.MaxInt64, 1)}), l)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if got := len(l.opened); got > 10 {
@@ -147,7 +148,8 @@ func TestZonesAnswer(t *testing.T) {
 			t.Errorf("%s opened %d segments; want none", query, len(l.opened))
 		}
 	}
-	if _, err := rowsOf(mustPlan(t, l, `SELECT count(*) FROM t WHERE id >= 11`, Options{}), l); err != nil || len(l.opened) != 1 {
+	_, err := rowsOf(mustPlan(t, l, `SELECT count(*) FROM t WHERE id >= 11`, Options{}), l)
+	if err != nil || len(l.opened) != 1 {
 		t.Errorf("a filter that cuts one segment opened %d, %v; want 1", len(l.opened), err)
 	}
 }
@@ -247,7 +249,8 @@ func TestSegmentsOfQuery(t *testing.T) {
 		t.Errorf("got %s, %v; want 0, 1, 4, 5", got, err)
 	}
 	q.Segments = []string{"00000009-00000009"}
-	if _, err := l.query(q, Options{}); !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), "00000009-00000009 is not part of table t at version 7") {
+	_, err = l.query(q, Options{})
+	if !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), "00000009-00000009 is not part of table t at version 7") {
 		t.Errorf("got %v; want an error that names the segment", err)
 	}
 }
@@ -342,7 +345,8 @@ func TestCorruptSegment(t *testing.T) {
 	broken := openerFunc(func(context.Context, *catalog.Segment) (*format.Reader, error) {
 		return nil, fmt.Errorf("open: %w", format.ErrCorrupt)
 	})
-	if _, err := rowsWith(t.Context(), mustPlan(t, l, `SELECT s FROM t`, Options{}), broken); !fault.IsCode(err, fault.Corrupt) {
+	_, err := rowsWith(t.Context(), mustPlan(t, l, `SELECT s FROM t`, Options{}), broken)
+	if !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("got %v; want CORRUPT", err)
 	}
 }

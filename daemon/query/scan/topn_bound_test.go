@@ -76,7 +76,8 @@ func TestTopFailsAlways(t *testing.T) {
 	l := newLake(t, "name string", "s string")
 	l.addJSON(t, `[{"name": "a", "s": "1"}]`)
 	l.addJSON(t, `[{"name": "z", "s": "x"}]`)
-	if rows, err := l.query(parse(t, `SELECT name FROM t WHERE CAST(s AS BIGINT) > 0 ORDER BY name LIMIT 1`), Options{}); err == nil {
+	rows, err := l.query(parse(t, `SELECT name FROM t WHERE CAST(s AS BIGINT) > 0 ORDER BY name LIMIT 1`), Options{})
+	if err == nil {
 		t.Errorf("got %v; want an error for 'x'", rows)
 	}
 }
@@ -85,7 +86,8 @@ func TestTopFailsAlways(t *testing.T) {
 func TestInfiniteFloatSums(t *testing.T) {
 	l := newLake(t, "x DOUBLE")
 	l.addJSON(t, `[{"x":1e308},{"x":-1e308},{"x":0},{"x":0},{"x":1e308},{"x":-1e308},{"x":0},{"x":0}]`)
-	if rows, err := l.query(parse(t, `SELECT sum(x), avg(x) FROM t`), Options{}); err != nil || !slices.Equal(rows, []string{"0.0|0.0"}) {
+	rows, err := l.query(parse(t, `SELECT sum(x), avg(x) FROM t`), Options{})
+	if err != nil || !slices.Equal(rows, []string{"0.0|0.0"}) {
 		t.Errorf("got %v, %v; want zeros", rows, err)
 	}
 }

@@ -88,7 +88,8 @@ func (a *Archiver) saveKeys(ctx context.Context, view *catalog.State, open *vaul
 	if !view.Keys.IsEncrypted() || errors.Is(vaultcopy.CheckOwner(open, a.Cluster), vaultcopy.ErrForeign) {
 		return nil
 	}
-	if _, err := keystore.SaveToVault(open, view.Keys); err != nil || view.Keys.Archives[name] == view.Keys.Ring.Revision {
+	_, err := keystore.SaveToVault(open, view.Keys)
+	if err != nil || view.Keys.Archives[name] == view.Keys.Ring.Revision {
 		return err
 	}
 	return a.Engine.Must(ctx, catalog.Command{Change: &catalog.NoteArchiveKeyRing{Vault: name, Revision: view.Keys.Ring.Revision}})
@@ -158,7 +159,8 @@ func (a *Archiver) confirm(ctx context.Context, open *vault.Vault, v catalog.Vau
 			wanted[ref] = true
 		}
 	}
-	if _, err := open.Verify(func(r vault.Ref) bool { return wanted[r] }, func(vault.File) error { return ctx.Err() }); err != nil {
+	_, err := open.Verify(func(r vault.Ref) bool { return wanted[r] }, func(vault.File) error { return ctx.Err() })
+	if err != nil {
 		return err
 	}
 	return a.noteOrigins(ctx, open, v, all)

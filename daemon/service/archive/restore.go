@@ -24,7 +24,8 @@ func wantedFrom(view *catalog.State, name string, now time.Time) (all []inTable)
 		}
 		var segments []*catalog.Segment
 		for id, until := range wanted {
-			if seg := t.Segment(id); seg != nil && now.Before(until) && seg.IsArchived() && slices.Contains(seg.Archived.Vaults, name) {
+			seg := t.Segment(id)
+			if seg != nil && now.Before(until) && seg.IsArchived() && slices.Contains(seg.Archived.Vaults, name) {
 				segments = append(segments, seg)
 			}
 		}

@@ -27,7 +27,8 @@ func TestFind(t *testing.T) {
 		}
 	}
 	text, _ := v.Read(path.Join(folder, first+suffix))
-	if err := v.Write(path.Join(folder, damaged+suffix), bytes.Replace(text, []byte(first), []byte(damaged), 1)); err != nil {
+	err = v.Write(path.Join(folder, damaged+suffix), bytes.Replace(text, []byte(first), []byte(damaged), 1))
+	if err != nil {
 		t.Fatal(err)
 	}
 

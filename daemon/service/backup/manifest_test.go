@@ -31,7 +31,8 @@ func TestAuthenticatedManifest(t *testing.T) {
 	otherCluster.Cluster = "theirs"
 	otherVault := backupOf(2022)
 	otherVault.Vault = "that"
-	if err := errors.Join(v.Write("cluster.txt", []byte("ours")), v.Write("id.txt", []byte("this")), genuine.write(v, nil, 0), otherCluster.write(v, nil, 0), otherVault.write(v, nil, 0)); err != nil {
+	err := errors.Join(v.Write("cluster.txt", []byte("ours")), v.Write("id.txt", []byte("this")), genuine.write(v, nil, 0), otherCluster.write(v, nil, 0), otherVault.write(v, nil, 0))
+	if err != nil {
 		t.Fatal(err)
 	}
 	kit.Must(plain(v).read(t.Context(), genuine.Name))
@@ -40,7 +41,8 @@ func TestAuthenticatedManifest(t *testing.T) {
 	unsigned := backupOf(2024)
 	for b, mac := range map[*Backup][]byte{edited: v.MAC(kit.Must(json.Marshal(edited))), unsigned: nil} {
 		text := bytes.Replace(kit.Must(json.Marshal(b)), []byte("genuine"), []byte("forged"), 1)
-		if err := v.Write(fileOf(b.Name), kit.Must(json.Marshal(sealed{tiering.HashText(xxh3.Hash128(text)), mac, text}))); err != nil {
+		err := v.Write(fileOf(b.Name), kit.Must(json.Marshal(sealed{tiering.HashText(xxh3.Hash128(text)), mac, text})))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -66,7 +68,8 @@ func TestPruneIgnoresForgedBackups(t *testing.T) {
 		return view
 	}
 
-	if pruned, err := plain(v).PruneBackups(t.Context(), noted("of a manifest that was edited"), time.Now(), false); !fault.IsCode(err, fault.Conflict) || len(kit.Must(Names(v))) != 3 {
+	pruned, err := plain(v).PruneBackups(t.Context(), noted("of a manifest that was edited"), time.Now(), false)
+	if !fault.IsCode(err, fault.Conflict) || len(kit.Must(Names(v))) != 3 {
 		t.Errorf("without the last backup: %+v, %v; want CONFLICT", pruned, err)
 	}
 	if pruned := kit.Must(plain(v).PruneBackups(t.Context(), noted(last.digest), time.Now(), false)); !slices.Equal(pruned.Backups, []string{old.Name}) {

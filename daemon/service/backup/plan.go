@@ -133,7 +133,8 @@ func (p *plan) addVaults() error {
 		if !slices.Contains(needed, v.Name) {
 			continue
 		}
-		if err := p.addVault(catalog.Vault{Name: v.Name, Place: v.Place, Durable: v.Durable, Encrypted: v.Encrypted, ID: v.ID}); err != nil {
+		err := p.addVault(catalog.Vault{Name: v.Name, Place: v.Place, Durable: v.Durable, Encrypted: v.Encrypted, ID: v.ID})
+		if err != nil {
 			return err
 		}
 	}

@@ -74,7 +74,8 @@ func TestBucketOnSecondSite(t *testing.T) {
 	second.WantKeys(wire.ListVersions, "a a b b")
 	secondNode.Want("SELECT key, content FROM photos.objects", "a|"+base64Of("new"))
 	for _, content := range []string{"small", large} {
-		if _, err := secondNode.Client.PutObject(t.Context(), buckettest.Name, buckettest.Change(wire.PutObject, "c"), strings.NewReader(content), nil); !fault.IsCode(err, fault.ReadOnly) {
+		_, err := secondNode.Client.PutObject(t.Context(), buckettest.Name, buckettest.Change(wire.PutObject, "c"), strings.NewReader(content), nil)
+		if !fault.IsCode(err, fault.ReadOnly) {
 			t.Errorf("a PUT of %d bytes on the second site: %v", len(content), err)
 		}
 	}

@@ -157,7 +157,8 @@ func TestBucketFollowsItsModel(t *testing.T) {
 		chunks := 0
 		for key, versions := range m.keys {
 			for _, v := range versions {
-				if got := b.Get(key, &v.id); got != v.content && !(v.isMarker && got == "["+string(wire.IsDeleteMarker)+"]") {
+				got := b.Get(key, &v.id)
+				if got != v.content && !(v.isMarker && got == "["+string(wire.IsDeleteMarker)+"]") {
 					t.Errorf("version %d of %q is %q; want %+v", v.id, key, got, v)
 				}
 				chunks += min(len(v.content), 1)

@@ -87,7 +87,8 @@ func TestLargeObjects(t *testing.T) {
 	kit.Must(r.Client.PutObject(t.Context(), buckettest.Name, buckettest.Change(wire.PutObject, "known size"), iotest.HalfReader(strings.NewReader(content)), nil))
 	b.WantContent("known size", content)
 	piece := make([]byte, 100)
-	if _, err := open.ReadAt(piece, 9<<20-50); err != nil || string(piece) != buckettest.RandomContent(5, 33<<20+5)[9<<20-50:][:100] {
+	_, err := open.ReadAt(piece, 9<<20-50)
+	if err != nil || string(piece) != buckettest.RandomContent(5, 33<<20+5)[9<<20-50:][:100] {
 		t.Errorf("an open object has changed after an overwrite: %v", err)
 	}
 }
@@ -104,11 +105,13 @@ func TestFailedUploadsLeaveNothing(t *testing.T) {
 	put := buckettest.Change(wire.PutObject, "k")
 	for _, size := range []int64{0, 40 << 20} {
 		put.Object.Size = size
-		if _, err := r.Client.PutObject(t.Context(), buckettest.Name, put, io.MultiReader(strings.NewReader(content), iotest.ErrReader(cut)), nil); err != cut {
+		_, err := r.Client.PutObject(t.Context(), buckettest.Name, put, io.MultiReader(strings.NewReader(content), iotest.ErrReader(cut)), nil)
+		if err != cut {
 			t.Errorf("a cut body: %v", err)
 		}
 	}
-	if _, err := r.Client.PutObject(t.Context(), buckettest.Name, put, strings.NewReader(content), nil); !fault.IsCode(err, fault.BadInput) {
+	_, err := r.Client.PutObject(t.Context(), buckettest.Name, put, strings.NewReader(content), nil)
+	if !fault.IsCode(err, fault.BadInput) {
 		t.Errorf("a short body: %v", err)
 	}
 	put.If.Absent = true
@@ -154,7 +157,8 @@ func TestPutOnFullDisk(t *testing.T) {
 			t.Errorf("the disk fills during an upload: %v", err)
 		}
 		for _, size := range []int{1, 3 << 20} {
-			if _, err := r.Client.PutObject(t.Context(), buckettest.Name, buckettest.Change(wire.PutObject, "k"), bytes.NewReader(make([]byte, size)), nil); !fault.IsCode(err, fault.DiskFull) {
+			_, err := r.Client.PutObject(t.Context(), buckettest.Name, buckettest.Change(wire.PutObject, "k"), bytes.NewReader(make([]byte, size)), nil)
+			if !fault.IsCode(err, fault.DiskFull) {
 				t.Errorf("%d bytes: %v", size, err)
 			}
 		}
@@ -179,7 +183,8 @@ func TestRetentionEndsBeforeYear10000(t *testing.T) {
 	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{Versioning: wire.VersioningEnabled, ObjectLock: &wire.DefaultRetention{}})
 	put := buckettest.Change(wire.PutObject, "k")
 	put.Object.Retention = wire.Retention{Mode: wire.Governance, Until: time.Date(9999, 12, 31, 23, 0, 0, 0, time.FixedZone("", -3600))}
-	if _, err := r.Client.PutObject(t.Context(), buckettest.Name, put, strings.NewReader("x"), nil); err == nil || !strings.Contains(err.Error(), "before the year 10000") {
+	_, err := r.Client.PutObject(t.Context(), buckettest.Name, put, strings.NewReader("x"), nil)
+	if err == nil || !strings.Contains(err.Error(), "before the year 10000") {
 		t.Errorf("the year 10000 in UTC: %v", err)
 	}
 	put.Object.Retention.Until = put.Object.Retention.Until.Add(-time.Second)
@@ -205,7 +210,8 @@ func TestMultipartUpload(t *testing.T) {
 	putPart(upload, 2, "unused")
 	putPart(other, 1, "aborted")
 	b.WantKeys(wire.ListUploads, "k k")
-	if list := kit.Must(client.Call(t.Context(), r.Client, wire.ActionListParts, wire.ListParts{Bucket: buckettest.Name, Key: "k", Upload: upload, After: 1, Limit: 2})); !list.IsTruncated || list.Parts[1].Number != 7 {
+	list := kit.Must(client.Call(t.Context(), r.Client, wire.ActionListParts, wire.ListParts{Bucket: buckettest.Name, Key: "k", Upload: upload, After: 1, Limit: 2}))
+	if !list.IsTruncated || list.Parts[1].Number != 7 {
 		t.Errorf("the parts after the first: %+v", list)
 	}
 
@@ -284,7 +290,8 @@ func TestObjectLock(t *testing.T) {
 	if err := b.Alter(wire.BucketOptions{Versioning: wire.VersioningSuspended}); err == nil {
 		t.Error("versioning was suspended")
 	}
-	if err := errors.Join(b.Alter(wire.BucketOptions{Lifecycle: []wire.LifecycleRule{{NoncurrentDays: 1}}}), r.API.Buckets.Expire(auth.AsNode(t.Context()), time.Now().AddDate(0, 1, 0))); err != nil {
+	err := errors.Join(b.Alter(wire.BucketOptions{Lifecycle: []wire.LifecycleRule{{NoncurrentDays: 1}}}), r.API.Buckets.Expire(auth.AsNode(t.Context()), time.Now().AddDate(0, 1, 0)))
+	if err != nil {
 		t.Error(err)
 	}
 	for statement, text := range map[string]string{
@@ -302,7 +309,8 @@ func TestObjectLock(t *testing.T) {
 	} {
 		testnode.WantRefusal(t, r.Client, statement, text)
 	}
-	if _, err := client.Call(t.Context(), r.Client, wire.ActionRollback, wire.RollbackTable{Name: "photos.objects", To: expr.At{Version: 1}}); !fault.IsCode(err, fault.Unsupported) {
+	_, err = client.Call(t.Context(), r.Client, wire.ActionRollback, wire.RollbackTable{Name: "photos.objects", To: expr.At{Version: 1}})
+	if !fault.IsCode(err, fault.Unsupported) {
 		t.Errorf("a rollback: %v", err)
 	}
 	kit.WantEqual(t, "the locked version", b.Get("k", &locked.Version), "kept")
@@ -394,7 +402,8 @@ func TestArchivedObjects(t *testing.T) {
 	kit.Must(client.Call(t.Context(), r.Client, wire.ActionRestoreObject, restore))
 	archived(0)
 	b.WantContent("restored", "a")
-	if o := kit.Must(r.Client.HeadObject(t.Context(), buckettest.Name, restore.ObjectVersion)).Object; o.StorageClass != "GLACIER" || o.RestoredUntil.IsZero() {
+	o := kit.Must(r.Client.HeadObject(t.Context(), buckettest.Name, restore.ObjectVersion)).Object
+	if o.StorageClass != "GLACIER" || o.RestoredUntil.IsZero() {
 		t.Errorf("the restored object is %+v", o)
 	}
 
@@ -443,7 +452,8 @@ func TestBucketAsTable(t *testing.T) {
 	restored.WantContent("a", "two")
 	restored.WantContent("large", large)
 
-	if err := client.Do(t.Context(), r.Client, wire.ActionDropBucket, wire.BucketName{Name: buckettest.Name}); fault.FromError(err).State != fault.DependentObjects {
+	err := client.Do(t.Context(), r.Client, wire.ActionDropBucket, wire.BucketName{Name: buckettest.Name})
+	if fault.FromError(err).State != fault.DependentObjects {
 		t.Errorf("the drop of a bucket with objects: %v", err)
 	}
 	r.Query("DROP TABLE photos.objects")
@@ -504,10 +514,12 @@ func TestRightsOnBuckets(t *testing.T) {
 		t.Error(err)
 	}
 	writer := wire.User{ID: kit.Must(c.DialAs(0, "w", "writer").WhoAmI(t.Context())).ID}
-	if err := client.Do(client.For(t.Context(), writer), writing, wire.ActionCreateBucket, wire.AlterBucket{Name: "second"}); err != nil {
+	err := client.Do(client.For(t.Context(), writer), writing, wire.ActionCreateBucket, wire.AlterBucket{Name: "second"})
+	if err != nil {
 		t.Error(err)
 	}
-	if _, err := testnode.TrySQL(client.For(t.Context(), writer), writing, "CREATE TABLE t (a INT)"); !fault.IsCode(err, fault.PermissionDenied) {
+	_, err = testnode.TrySQL(client.For(t.Context(), writer), writing, "CREATE TABLE t (a INT)")
+	if !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("SQL through an object gateway: %v", err)
 	}
 }

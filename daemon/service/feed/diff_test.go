@@ -84,7 +84,8 @@ func TestDiffAgreesWithItsModel(t *testing.T) {
 		}
 
 		want := netChange(added, removed)
-		if got := netChange(gained, lost); !maps.Equal(got, want) || slices.ContainsFunc(gained, func(r row) bool { return slices.Contains(lost, r) }) {
+		got := netChange(gained, lost)
+		if !maps.Equal(got, want) || slices.ContainsFunc(gained, func(r row) bool { return slices.Contains(lost, r) }) {
 			t.Fatalf("gained %v and lost %v; want %v", gained, lost, want)
 		}
 		for offset := range d.next {

@@ -124,7 +124,8 @@ func (r *eventReader) add(batch arrow.RecordBatch) bool {
 		c.Millis = stream.NumberAt(batch.Column(2), row)
 		c.Key = keys[row]
 		c.matches = c.matches || (matches.IsValid(row) && matches.Value(row))
-		if kind := batch.Column(0).(*array.String).Value(row); kind == wire.ChangeDelete || kind == wire.ChangePreimage {
+		kind := batch.Column(0).(*array.String).Value(row)
+		if kind == wire.ChangeDelete || kind == wire.ChangePreimage {
 			c.before = objects[row]
 		} else {
 			c.after = objects[row]

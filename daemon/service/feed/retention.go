@@ -27,7 +27,8 @@ func (s *Service) Expire(ctx context.Context, f *catalog.Feed, now time.Time) er
 			return err
 		}
 	}
-	if err := s.Delete(ctx, f.Table, stream.Compare(offsetColumn, expr.Lt, start), nil, nil); !fault.IsCode(err, fault.Held) {
+	err = s.Delete(ctx, f.Table, stream.Compare(offsetColumn, expr.Lt, start), nil, nil)
+	if !fault.IsCode(err, fault.Held) {
 		return err
 	}
 	return nil

@@ -158,7 +158,8 @@ func lastIrregularChange(zone *time.Location, step int64) (last time.Time) {
 		if t.IsZero() {
 			break
 		}
-		if _, after := t.Zone(); after != before && ((t.Unix()+int64(before))%step != 0 || (t.Unix()+int64(after))%step != 0) {
+		_, after := t.Zone()
+		if after != before && ((t.Unix()+int64(before))%step != 0 || (t.Unix()+int64(after))%step != 0) {
 			last = t
 		}
 	}

@@ -94,7 +94,8 @@ func (s *Service) runDue(ctx context.Context, view *catalog.Snapshot) error {
 // recordFailure records the error of a refresh, if any, so that all nodes show it. It returns how long the view has had that error.
 func (s *Service) recordFailure(ctx context.Context, view *catalog.Snapshot, failure error) (time.Duration, error) {
 	state := s.Engine.Catalog.View()
-	if _, dropped := state.TableByID(view.ID); failure == nil || ctx.Err() != nil || dropped != nil || fault.IsCode(failure, fault.Conflict) {
+	_, dropped := state.TableByID(view.ID)
+	if failure == nil || ctx.Err() != nil || dropped != nil || fault.IsCode(failure, fault.Conflict) {
 		return 0, nil
 	}
 	old := state.TableStore.Position(view.ID, failurePosition)

@@ -53,7 +53,8 @@ func (s *Service) Pending(ctx context.Context, state *catalog.State, view *catal
 
 // readError returns the error for a reader of an additive view whose current rows cannot be computed.
 func readError(ctx context.Context, state *catalog.State, view *catalog.Snapshot, err error) error {
-	if code := fault.FromError(err).Code; ctx.Err() != nil || code == fault.Unavailable || code == fault.LimitExceeded || code == fault.VersionNotFound {
+	code := fault.FromError(err).Code
+	if ctx.Err() != nil || code == fault.Unavailable || code == fault.LimitExceeded || code == fault.VersionNotFound {
 		return err
 	}
 	cause := "only its owner can see the cause" // it may quote values

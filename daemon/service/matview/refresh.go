@@ -234,7 +234,8 @@ func (r *refresh) checkQuery(d *definition, p progress) error {
 		return nil
 	}
 	if changes, err := r.deltaSince(d, p, d.source.Snapshot); err == nil {
-		if rows, _, err := r.additive(d, r.view, changes, d.source); err == nil && (rows.added == nil || firstError(rows.added) == nil) {
+		rows, _, err := r.additive(d, r.view, changes, d.source)
+		if err == nil && (rows.added == nil || firstError(rows.added) == nil) {
 			return nil
 		}
 	}
@@ -294,7 +295,8 @@ func (r *refresh) rebuild(d *definition) error {
 		return r.write(r.view.Name, change{added: r.scan(d.source, d.query, r.view.Schema)}, true)
 	}
 	name := r.view.Name + wire.StateSuffix
-	if err := r.write(name, change{added: r.scan(d.source, d.state.query(d.query.Where), d.state.columns)}, true); err != nil {
+	err := r.write(name, change{added: r.scan(d.source, d.state.query(d.query.Where), d.state.columns)}, true)
+	if err != nil {
 		return err
 	}
 	t, err := r.Engine.Catalog.ViewIn(r.ctx).Table(name)
@@ -435,7 +437,8 @@ func (r *refresh) checkReplaceable(columns *schema.Schema) error {
 				WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and tag its columns again")
 		}
 	}
-	if feed, err := r.catalog.Table(t.Name + wire.FeedSuffix); err == nil && len(r.catalog.TableStore.Webhooks(feed.ID)) > 0 {
+	feed, err := r.catalog.Table(t.Name + wire.FeedSuffix)
+	if err == nil && len(r.catalog.TableStore.Webhooks(feed.ID)) > 0 {
 		return fault.Errorf(fault.SchemaMismatch, "the columns of materialized view %q have changed, and a rebuild would drop its webhooks", t.Name).
 			WithState(fault.DependentObjects).WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and create its webhooks again")
 	}

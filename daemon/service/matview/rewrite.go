@@ -23,7 +23,8 @@ import (
 func viewsOn(state *catalog.State, source catalog.TableID) (views []*catalog.Snapshot, orphans []catalog.MovePosition) {
 	for _, p := range state.TableStore.PositionsWith(source, readerPrefix) {
 		id, _ := strconv.ParseInt(strings.TrimPrefix(p.Name, readerPrefix), 10, 64) // no table has id 0
-		if view, err := state.TableByID(catalog.TableID(id)); err == nil && view.Options.View != nil && progressOf(state, view).Source == source {
+		view, err := state.TableByID(catalog.TableID(id))
+		if err == nil && view.Options.View != nil && progressOf(state, view).Source == source {
 			views = append(views, view)
 		} else {
 			orphans = append(orphans, catalog.MovePosition{Table: source, Name: p.Name, From: p.Value})
@@ -140,7 +141,8 @@ func (c candidate) hasIrregularBuckets(r *rollup, all relation) bool {
 		q.Select = selecting(r.column(i))
 		q.Where = expr.New(expr.Le, r.column(i), cast(expr.Str(until.AddDate(0, 0, 2).Format(time.DateOnly)), r.types[i]))
 		q.Limit = new(int64(1))
-		if found, err := c.collect(c.scan(all, q, &schema.Schema{Fields: r.columns.Fields[i : i+1]})); err != nil || found != nil {
+		found, err := c.collect(c.scan(all, q, &schema.Schema{Fields: r.columns.Fields[i : i+1]}))
+		if err != nil || found != nil {
 			return true
 		}
 	}

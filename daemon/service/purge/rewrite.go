@@ -208,7 +208,8 @@ func (w *rewrite) lease(ctx context.Context) error {
 		}
 	}
 	for table, segments := range live { // without a lease, the commit may still succeed
-		if _, err := w.Engine.Catalog.Propose(ctx, catalog.Command{Change: &catalog.HoldSegments{Table: table, ID: w.cmd.Hold, For: leaseFor, Segments: segments}}); err != nil {
+		_, err := w.Engine.Catalog.Propose(ctx, catalog.Command{Change: &catalog.HoldSegments{Table: table, ID: w.cmd.Hold, For: leaseFor, Segments: segments}})
+		if err != nil {
 			return err
 		}
 	}

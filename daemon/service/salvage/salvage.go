@@ -226,7 +226,8 @@ func (s *salvager) columnsIn(ctx context.Context, t *catalog.Snapshot) (map[int3
 			continue
 		}
 		added := nullable(f)
-		if err := s.engine.Must(ctx, catalog.Command{Change: &catalog.AlterTable{Name: t.Name, Add: &added}}); err != nil {
+		err := s.engine.Must(ctx, catalog.Command{Change: &catalog.AlterTable{Name: t.Name, Add: &added}})
+		if err != nil {
 			return nil, err
 		}
 	}

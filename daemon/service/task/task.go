@@ -112,7 +112,8 @@ func (s *Scheduler) run(ctx context.Context, t *catalog.Task, next catalog.TaskR
 	if !isResumed {
 		r = next
 		r.Statement = wire.NewID(s.Catalog.Now())
-		if _, err := s.Catalog.Change(ctx, catalog.Command{Change: &catalog.StartTask{Name: t.Name, ID: t.ID, Run: r}}); err != nil {
+		_, err := s.Catalog.Change(ctx, catalog.Command{Change: &catalog.StartTask{Name: t.Name, ID: t.ID, Run: r}})
+		if err != nil {
 			return err
 		}
 	}

@@ -83,7 +83,8 @@ func (s *Service) loadProducer(ctx context.Context, t *Topic, id int64) (*produc
 func (t *Topic) hasDeletedSince(since time.Time) bool {
 	history, _ := t.view.History(t.Table.Name) // the table exists
 	before := int64(0)
-	if i, _ := slices.BinarySearchFunc(history, since, func(c catalog.Commit, t time.Time) int { return c.Time.Compare(t) }); i > 0 {
+	i, _ := slices.BinarySearchFunc(history, since, func(c catalog.Commit, t time.Time) int { return c.Time.Compare(t) })
+	if i > 0 {
 		before = history[i-1].TotalDeleted
 	}
 	return t.Table.Commit.TotalDeleted > before || (since.Before(t.Table.Created) && t.view.TableStore.WasDroppedAfter(t.Table.Name, since))

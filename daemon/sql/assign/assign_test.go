@@ -51,7 +51,8 @@ func TestTo(t *testing.T) {
 		{`{1=[a]}`, "MAP(INT, VARCHAR[]) > JSON", `{"1":["a"]}`}, {`{"a": [1.5]}`, "JSON > STRUCT(a INT[])", "{'a': [2]}"}, {"{", "JSON", "error: not valid JSON"},
 	} {
 		got, err := through(t, c.text, c.types, zone)
-		if reason, fails := strings.CutPrefix(c.want, "error: "); fails != (err != nil) || (fails && !strings.Contains(err.Error(), reason)) || (!fails && got != c.want) {
+		reason, fails := strings.CutPrefix(c.want, "error: ")
+		if fails != (err != nil) || (fails && !strings.Contains(err.Error(), reason)) || (!fails && got != c.want) {
 			t.Errorf("%q as %s: got %q, %v; want %q", c.text, c.types, got, err, c.want)
 		}
 	}

@@ -61,7 +61,8 @@ func lengthOf(v arrow.MonthDayNanoInterval) (moment, bool) {
 
 // parseDuration parses 2 days 03:04:05, 1h30m, or a number of the column's units.
 func parseDuration(text string, to arrow.DataType) (moment, bool) {
-	if count, err := strconv.ParseInt(strings.TrimSuffix(text, to.(*arrow.DurationType).Unit.String()), 10, 64); err == nil {
+	count, err := strconv.ParseInt(strings.TrimSuffix(text, to.(*arrow.DurationType).Unit.String()), 10, 64)
+	if err == nil {
 		return momentOf(count, to), true
 	}
 	if v, ok := parseInterval(text); ok {

@@ -83,7 +83,8 @@ func (p *process) run(started chan<- error) {
 	p.exited.Store(true)
 	p.remove(dir)
 	level := slog.LevelInfo
-	if cause := p.cause.Load(); (cause == nil && err != nil) || (cause != nil && fault.IsCode(*cause, fault.LimitExceeded)) {
+	cause := p.cause.Load()
+	if (cause == nil && err != nil) || (cause != nil && fault.IsCode(*cause, fault.LimitExceeded)) {
 		level = slog.LevelWarn
 	}
 	p.cfg.Logger.Log(context.Background(), level, "tarn-sqld has ended", "pid", pid, "reason", p.reason())

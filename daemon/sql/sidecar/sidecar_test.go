@@ -127,7 +127,8 @@ func TestAnswers(t *testing.T) {
 	if err != nil || second != first {
 		t.Errorf("got %q, %v; want the same process again, %q", second, err, first)
 	}
-	if _, err := ask(t.Context(), s, "refuse"); !fault.IsCode(err, fault.ColumnNotFound) || fault.FromError(err).Hint != "look again" {
+	_, err = ask(t.Context(), s, "refuse")
+	if !fault.IsCode(err, fault.ColumnNotFound) || fault.FromError(err).Hint != "look again" {
 		t.Errorf("got %v; want the error of the process", err)
 	}
 }
@@ -156,7 +157,8 @@ func TestCrash(t *testing.T) {
 	if err != nil || after == before {
 		t.Errorf("got %q, %v; want an answer of another process than %q", after, err, before)
 	}
-	if _, err := ask(t.Context(), s, "kill"); !fault.IsCode(err, fault.Internal) || !strings.Contains(err.Error(), "(signal: killed)") {
+	_, err = ask(t.Context(), s, "kill")
+	if !fault.IsCode(err, fault.Internal) || !strings.Contains(err.Error(), "(signal: killed)") {
 		t.Errorf("got %v; want an error with the signal", err)
 	}
 	s.Close()

@@ -95,7 +95,8 @@ func (n *Node) plainIDs(ctx context.Context, t *catalog.Snapshot, column arrow.A
 	plain := make([]int64, len(ids))
 	for i, id := range ids {
 		plain[i] = cipher.Decrypt(id)
-		if segment, row := deletion.PlaceOf(plain[i]); segment < 0 || segment >= t.SegmentCount() || int64(row) >= t.SegmentAt(segment).Rows {
+		segment, row := deletion.PlaceOf(plain[i])
+		if segment < 0 || segment >= t.SegmentCount() || int64(row) >= t.SegmentAt(segment).Rows {
 			return nil, fault.Errorf(fault.Conflict, "the caller's privileges or the key of the row ids have changed")
 		}
 	}

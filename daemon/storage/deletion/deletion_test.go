@@ -24,7 +24,8 @@ func TestFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if counts, is, err := Count(t.Context(), r); !is || !maps.Equal(counts, map[catalog.SegmentID]Total{10: {Rows: 2}, 30: {Rows: 1}}) {
+	counts, is, err := Count(t.Context(), r)
+	if !is || !maps.Equal(counts, map[catalog.SegmentID]Total{10: {Rows: 2}, 30: {Rows: 1}}) {
 		t.Errorf("counts: %v, %v, %v", counts, is, err)
 	}
 

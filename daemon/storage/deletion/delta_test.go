@@ -43,7 +43,8 @@ func TestChain(t *testing.T) {
 		seg.Deleted = &catalog.Deleted{File: id, Rows: total, Base: baseFor(seg, total)}
 
 		files = Files{Open: files.Open}
-		if chain, err := files.Chain(t.Context(), seg); !chain.Contains(want.Minimum()) || !chain.Intersects(more) || chain.Contains(uint32(live[0])) {
+		chain, err := files.Chain(t.Context(), seg)
+		if !chain.Contains(want.Minimum()) || !chain.Intersects(more) || chain.Contains(uint32(live[0])) {
 			t.Fatalf("step %d: the chain has wrong rows, %v", step, err)
 		}
 		numbers, err := files.Rows(t.Context(), seg)

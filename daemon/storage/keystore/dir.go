@@ -83,7 +83,8 @@ func RingAbove(path string, id crypt.KeyID) (newest crypt.Ring) {
 			if !e.Type().IsRegular() || !strings.HasPrefix(e.Name(), "ring") {
 				continue
 			}
-			if ring, err := readRing(tiering.OSFS{}, filepath.Join(folder, e.Name())); err == nil && ring.Has(id) && ring.Revision > newest.Revision {
+			ring, err := readRing(tiering.OSFS{}, filepath.Join(folder, e.Name()))
+			if err == nil && ring.Has(id) && ring.Revision > newest.Revision {
 				newest = ring
 			}
 		}

@@ -68,7 +68,8 @@ func (id Identity) hasEncryptedCheckpoint(disk keystore.Dir) (found bool) {
 // only if the directory of an encrypted node has no key ring.
 func (id *Identity) OpenKeys(ctx context.Context, cfg keystore.Config, dir string) (*keystore.Store, error) {
 	own, _ := keystore.RingsIn(id.Cluster, keystore.In(dir)) // Unlock reports damage
-	if _, err := os.Stat(RaftDir(dir)); own == nil && cfg.Master != nil && id.Fresh && !id.Secured && errors.Is(err, fs.ErrNotExist) {
+	_, err := os.Stat(RaftDir(dir))
+	if own == nil && cfg.Master != nil && id.Fresh && !id.Secured && errors.Is(err, fs.ErrNotExist) {
 		ring, err := crypt.Ring{Cluster: id.Cluster}.Rotate(ctx, cfg.Master, nil)
 		if err != nil {
 			return nil, err

@@ -31,7 +31,8 @@ func TestCheckReplica(t *testing.T) {
 
 func TestConfirmationNeedsClusterID(t *testing.T) {
 	for typed, ok := range map[string]bool{"c1": true, "c": false, "": false, "yes": false} {
-		if err := checkConfirmation(func(RecoveryPlan) (string, error) { return typed, nil }, RecoveryPlan{Cluster: "c1"}); (err == nil) != ok {
+		err := checkConfirmation(func(RecoveryPlan) (string, error) { return typed, nil }, RecoveryPlan{Cluster: "c1"})
+		if (err == nil) != ok {
 			t.Errorf("%q: %v", typed, err)
 		}
 	}

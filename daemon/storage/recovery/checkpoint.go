@@ -37,7 +37,8 @@ func NewestName(m *tiering.Disk) (recovery, index uint64, ok bool) {
 // delete newer segments as garbage.
 func AheadOf(s *catalog.State, disks []*tiering.Disk) error {
 	for _, m := range disks {
-		if recovery, index, ok := NewestName(m); ok && (recovery > s.Recovery().Number || (recovery == s.Recovery().Number && index > s.Index())) {
+		recovery, index, ok := NewestName(m)
+		if ok && (recovery > s.Recovery().Number || (recovery == s.Recovery().Number && index > s.Index())) {
 			return fmt.Errorf("disk %s has a checkpoint of entry %d of recovery %d; the catalog ends with entry %d of recovery %d", m.Dir(), index, recovery, s.Index(), s.Recovery().Number)
 		}
 		files, err := m.Inventory()

@@ -331,7 +331,8 @@ func TestMoveToADeadNode(t *testing.T) {
 		if now := plan(); now.Slots[0] != (catalog.Slot{Disk: "n1d1"}) {
 			t.Errorf("%s: slot 0 is %+v; want it back on its old disk", name, now.Slots[0])
 		}
-		if now := plan(); now.Slots[0].Disk == to.Disk || now.Slots[0].From != "n1d1" || now.Slots[1].Disk != "n2d1" || now.Slots[2].Disk != "n3d1" {
+		now := plan()
+		if now.Slots[0].Disk == to.Disk || now.Slots[0].From != "n1d1" || now.Slots[1].Disk != "n2d1" || now.Slots[2].Disk != "n3d1" {
 			t.Errorf("%s: the slots are %+v; want the first one on its way to another disk than %s", name, now.Slots, to.Disk)
 		}
 		if h := HealthOf(r.State()); h.Lost != 0 {

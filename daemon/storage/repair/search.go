@@ -32,7 +32,8 @@ func tooFewReadable(view *catalog.State, at catalog.Location) bool {
 func (r *Rebuilder) search(ctx context.Context, view *catalog.State, i item) iter.Seq[method] {
 	return func(yield func(method) bool) {
 		for _, d := range view.Topology.Disks() {
-			if n, ok := view.Topology.Node(d.Node); !ok || n.State != catalog.NodeUp || d.State == catalog.DiskDown || d.ID == i.disk() {
+			n, ok := view.Topology.Node(d.Node)
+			if !ok || n.State != catalog.NodeUp || d.State == catalog.DiskDown || d.ID == i.disk() {
 				continue
 			}
 			f, err := r.Shards.OpenOn(ctx, d.ID, i.file(), i.want().Bytes)

@@ -213,7 +213,8 @@ func (s *Sweeper) reportMissing(ctx context.Context, view *catalog.State, there 
 					continue
 				}
 				for _, disk := range at.DisksOf(i) {
-					if files, listed := there[disk]; listed && !files[at.FileOf(g.Scheme, i)] && s.isMissing(disk, at.FileOf(g.Scheme, i)) {
+					files, listed := there[disk]
+					if listed && !files[at.FileOf(g.Scheme, i)] && s.isMissing(disk, at.FileOf(g.Scheme, i)) {
 						missed = append(missed, catalog.ShardAt{Stripe: at.ID, Slot: i, Disk: disk})
 					}
 				}

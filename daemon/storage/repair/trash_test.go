@@ -146,7 +146,8 @@ func TestGarbageInBatches(t *testing.T) {
 		return r.Try(cmd)
 	}
 	s.Sweep(t.Context(), r.State())
-	if want := []int{maxPerCommand, maxPerCommand, 1}; !slices.Equal(parts, want) || len(r.State().Topology.Garbage()) > 0 {
+	want := []int{maxPerCommand, maxPerCommand, 1}
+	if !slices.Equal(parts, want) || len(r.State().Topology.Garbage()) > 0 {
 		t.Errorf("commands for %v stripes, %d are left; want %v and none", parts, len(r.State().Topology.Garbage()), want)
 	}
 }
@@ -171,7 +172,8 @@ func TestTrashIsOneLogLine(t *testing.T) {
 			s.trashed.add()
 			time.Sleep(10 * time.Second)
 		}
-		if text := log.String(); strings.Count(text, "\n") != 2 || !strings.Contains(text, "files=20\n") || !strings.Contains(text, "files=6\n") {
+		text := log.String()
+		if strings.Count(text, "\n") != 2 || !strings.Contains(text, "files=20\n") || !strings.Contains(text, "files=6\n") {
 			t.Errorf("two minutes are in the log as\n%swant one line for 20 files, and one for 6", text)
 		}
 	})

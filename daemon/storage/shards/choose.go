@@ -47,7 +47,8 @@ func quorumOf(view *catalog.State, g catalog.Group, tierNodes int) quorum {
 func nodesOf(view *catalog.State, tier string) int {
 	nodes := map[string]bool{}
 	for _, d := range view.Topology.Disks() {
-		if n, ok := view.Topology.Node(d.Node); ok && n.State == catalog.NodeUp && d.State == catalog.DiskUp && d.Tier == tier {
+		n, ok := view.Topology.Node(d.Node)
+		if ok && n.State == catalog.NodeUp && d.State == catalog.DiskUp && d.Tier == tier {
 			nodes[d.Node] = true
 		}
 	}

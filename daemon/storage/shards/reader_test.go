@@ -127,7 +127,8 @@ func TestReadsOnElsewhere(t *testing.T) {
 		}
 	}
 	r.Down(three...)
-	if _, err := seg.ReadAt(make([]byte, 10), 0); !errors.Is(err, shards.ErrUnreachable) || !fault.IsCode(err, fault.Unavailable) {
+	_, err = seg.ReadAt(make([]byte, 10), 0)
+	if !errors.Is(err, shards.ErrUnreachable) || !fault.IsCode(err, fault.Unavailable) {
 		t.Errorf("all are down: got %v; want %s", err, fault.Unavailable)
 	}
 	if _, err := r.Store("n4").Open(r.State(), at.ID, bad.add); !errors.Is(err, shards.ErrUnreachable) {
@@ -163,7 +164,8 @@ func TestMissingFileIsReported(t *testing.T) {
 		t.Errorf("%q are reported; want %q", got, want)
 	}
 	r.Remove("n3d1", catalog.SegmentFile(at.ID))
-	if _, err := r.Store("n1").Open(r.State(), at.ID, nil); !tiering.IsNotExist(err) || errors.Is(err, shards.ErrUnreachable) {
+	_, err = r.Store("n1").Open(r.State(), at.ID, nil)
+	if !tiering.IsNotExist(err) || errors.Is(err, shards.ErrUnreachable) {
 		t.Errorf("got %v; want that it is nowhere", err)
 	}
 }
@@ -211,7 +213,8 @@ func segment(t *testing.T) ([]byte, []int64) {
 	}
 	column := array.NewInt64Builder(memory.DefaultAllocator)
 	column.AppendValues(values, nil)
-	if err := w.Write(array.NewRecordBatch(s.Arrow(), []arrow.Array{column.NewArray()}, int64(len(values)))); err != nil {
+	err = w.Write(array.NewRecordBatch(s.Arrow(), []arrow.Array{column.NewArray()}, int64(len(values))))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := w.Close(); err != nil {
@@ -411,7 +414,8 @@ func TestManyReaders(t *testing.T) {
 			for range 50 {
 				off := rng.IntN(len(contents[0]))
 				got := make([]byte, rng.IntN(len(contents[0])-off))
-				if _, err := seg.ReadAt(got, int64(off)); (err != nil && !errors.Is(err, shards.ErrUnreachable)) || (err == nil && !bytes.Equal(got, contents[0][off:off+len(got)])) {
+				_, err := seg.ReadAt(got, int64(off))
+				if (err != nil && !errors.Is(err, shards.ErrUnreachable)) || (err == nil && !bytes.Equal(got, contents[0][off:off+len(got)])) {
 					t.Errorf("%d bytes at %d are wrong: %v", len(got), off, err)
 				}
 			}

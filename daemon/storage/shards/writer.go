@@ -372,7 +372,8 @@ func (w *Writer) collect(slot int) {
 		w.drop(slot, c.async.err)
 		return
 	}
-	if got := c.async.receipt; c.local == nil && (got.Size != w.size || got.Hash != hashText(w.hash)) && !failpoint.On(failpoint.TrustReceipt) {
+	got := c.async.receipt
+	if c.local == nil && (got.Size != w.size || got.Hash != hashText(w.hash)) && !failpoint.On(failpoint.TrustReceipt) {
 		w.drop(slot, fmt.Errorf("%w: the disk received %d bytes with hash %s; %d bytes with hash %s were sent",
 			tiering.ErrCorrupt, got.Size, got.Hash, w.size, hashText(w.hash)))
 		return
@@ -460,7 +461,8 @@ func (w *Writer) awaitAsync() {
 	defer late.Stop()
 	hurry := false
 	for pending := w.pending(); len(pending) > 0; pending = w.pending() {
-		if i := slices.IndexFunc(pending, func(slot int) bool { return w.copies[slot].standby }); i >= 0 && w.enough(durable) == nil {
+		i := slices.IndexFunc(pending, func(slot int) bool { return w.copies[slot].standby })
+		if i >= 0 && w.enough(durable) == nil {
 			w.dropStandby(pending[i])
 			continue
 		}

@@ -78,7 +78,8 @@ func TestWriteToAllNodes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if want := (catalog.Shard{Segment: id, Bytes: int64(size), Hash: shardstest.Hash(b)}); !slices.Equal(st.Placed, three) || st.Data[0] != want {
+		want := (catalog.Shard{Segment: id, Bytes: int64(size), Hash: shardstest.Hash(b)})
+		if !slices.Equal(st.Placed, three) || st.Data[0] != want {
 			t.Errorf("placed %v as %v; want %v as %v", st.Placed, st.Data[0], three, want)
 		}
 		for i := range 3 {
@@ -207,7 +208,8 @@ func TestStallOfOneThatIsNeeded(t *testing.T) {
 			r.Group(copies(2), "n1d1", "n2d1")
 			r.Fault(hang("n2d1", step))
 			id := r.NewID("n1")
-			if _, err := write(r, "n1", id, content(1, 8<<20)); !errors.Is(err, shards.ErrUnreachable) || !fault.IsCode(err, fault.Unavailable) {
+			_, err := write(r, "n1", id, content(1, 8<<20))
+			if !errors.Is(err, shards.ErrUnreachable) || !fault.IsCode(err, fault.Unavailable) {
 				t.Errorf("%s hangs: got %v; want %s", step, err, fault.Unavailable)
 			}
 			synctest.Wait()
@@ -476,7 +478,8 @@ func TestSilentNodesAreAvoided(t *testing.T) {
 		}
 		began = time.Now()
 		for range 20 {
-			if st, err := write(r, "n1", r.NewID("n1"), content(1, 1000)); err != nil || strings.Join(st.Placed, " ") != "n1d2 n2d1 " {
+			st, err := write(r, "n1", r.NewID("n1"), content(1, 1000))
+			if err != nil || strings.Join(st.Placed, " ") != "n1d2 n2d1 " {
 				t.Fatalf("placed on %v, %v; want the two that answer", st.Placed, err)
 			}
 		}
@@ -495,7 +498,8 @@ func TestAvoidedDiskStandsBy(t *testing.T) {
 				r.Group(copies(3), three...)
 				wantPlaced := func(want string) {
 					t.Helper()
-					if st, err := write(r, "n1", r.NewID("n1"), content(1, 2<<20)); err != nil || strings.Join(st.Placed, " ") != want {
+					st, err := write(r, "n1", r.NewID("n1"), content(1, 2<<20))
+					if err != nil || strings.Join(st.Placed, " ") != want {
 						t.Errorf("%s fails, silently: %v: placed on %q, %v; want %q", step, isSilent, st.Placed, err, want)
 					}
 					synctest.Wait()
@@ -523,7 +527,8 @@ func TestStandbyCopyDelaysNothing(t *testing.T) {
 		r.Fault(hang("n3d1", shardstest.Write))
 		for i, size := range []int{1000, 1000, 8 << 20} {
 			began := time.Now()
-			if st, err := write(r, "n1", r.NewID("n1"), content(1, size)); err != nil || strings.Join(st.Placed, " ") != "n1d1 n2d1 " {
+			st, err := write(r, "n1", r.NewID("n1"), content(1, size))
+			if err != nil || strings.Join(st.Placed, " ") != "n1d1 n2d1 " {
 				t.Errorf("placed on %q, %v; want the disks that answer", st.Placed, err)
 			}
 			if took := time.Since(began); i > 0 && took > 0 {
@@ -568,11 +573,13 @@ func TestReadOnlyDiskIsPassedOver(t *testing.T) {
 		return nil
 	})
 	for range 3 {
-		if st, err := write(r, "n1", r.NewID("n1"), content(1, 1000)); err != nil || strings.Join(st.Placed, " ") != " n2d1 n3d1" {
+		st, err := write(r, "n1", r.NewID("n1"), content(1, 1000))
+		if err != nil || strings.Join(st.Placed, " ") != " n2d1 n3d1" {
 			t.Fatalf("placed on %v, %v; want the two others", st.Placed, err)
 		}
 	}
-	if m, _ := r.Store("n1").LocalDisk("n1d1"); !errors.Is(m.Suspect(), tiering.ErrSuspect) || !errors.Is(m.Suspect(), syscall.EROFS) {
+	m, _ := r.Store("n1").LocalDisk("n1d1")
+	if !errors.Is(m.Suspect(), tiering.ErrSuspect) || !errors.Is(m.Suspect(), syscall.EROFS) {
 		t.Errorf("the disk is suspect because of %v; want that it is read-only", m.Suspect())
 	}
 }

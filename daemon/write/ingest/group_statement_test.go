@@ -81,7 +81,8 @@ func TestStatementsShareACommit(t *testing.T) {
 		all = append(all, &request{batch: keyedRows(table, 5, c.id), id: wire.BatchID{Producer: fmt.Sprint(i), Seq: 1}, statement: s})
 	}
 
-	if now := flushAll(gr, all); now.Version != table.Version+1 || now.Commit.Deleted != 2 || now.Commit.TotalRows != 5 {
+	now := flushAll(gr, all)
+	if now.Version != table.Version+1 || now.Commit.Deleted != 2 || now.Commit.TotalRows != 5 {
 		t.Errorf("got %+v; want one version that replaces two rows", now.Commit)
 	}
 	for i, c := range cases {
@@ -89,7 +90,8 @@ func TestStatementsShareACommit(t *testing.T) {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}
-	if _, r, err := gr.g.NewStatement(t.Context(), "keyed", wire.Sent{BatchID: all[0].id}, access.Write); err != nil || r == nil || r.Rows != 1 {
+	_, r, err := gr.g.NewStatement(t.Context(), "keyed", wire.Sent{BatchID: all[0].id}, access.Write)
+	if err != nil || r == nil || r.Rows != 1 {
 		t.Errorf("a retry gets %+v, %v; want its own row count", r, err)
 	}
 }
@@ -102,7 +104,8 @@ func TestSequencedUpsertsShareACommit(t *testing.T) {
 		{mode: wire.ModeUpsert, batch: keyedRows(table, 6, 0, 1, 8)}, // only id 1 is newer
 		{mode: wire.ModeUpsert, batch: keyedRows(table, 4, 2, 9)},    // id 2 is older than the table's row
 	}
-	if now := flushAll(gr, all); now.Version != table.Version+1 || now.Commit.Deleted != 2 || now.Commit.TotalRows != 7 {
+	now := flushAll(gr, all)
+	if now.Version != table.Version+1 || now.Commit.Deleted != 2 || now.Commit.TotalRows != 7 {
 		t.Errorf("got %+v; want one version that replaces two rows and adds two", now.Commit)
 	}
 	for i, r := range all {

@@ -63,7 +63,8 @@ func TestLateForwardedUpsert(t *testing.T) {
 		late = change
 		return nil, io.EOF
 	}
-	if _, err := g.Change(t.Context(), wire.Put{Table: table.Name, Mode: wire.ModeUpsert}, keyedRows(table, 5, 9), wire.Sent{BatchID: wire.BatchID{Producer: "late", Seq: 1}}); err != nil {
+	_, err := g.Change(t.Context(), wire.Put{Table: table.Name, Mode: wire.ModeUpsert}, keyedRows(table, 5, 9), wire.Sent{BatchID: wire.BatchID{Producer: "late", Seq: 1}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	forgetProducers(t, g, table)

@@ -149,7 +149,8 @@ func (f *partitionWriter) add(key string, values []schema.PartitionValue, batch 
 func (f *partitionWriter) addClustered(key string, values []schema.PartitionValue, batch arrow.RecordBatch) error {
 	previous := f.current
 	f.current = key
-	if p := f.parts[previous]; p != nil && previous != key && !f.interleaved && (p.segment != nil || p.bytes >= passedBytes) {
+	p := f.parts[previous]
+	if p != nil && previous != key && !f.interleaved && (p.segment != nil || p.bytes >= passedBytes) {
 		f.passed[previous] = true
 		if err := f.end(previous); err != nil {
 			return err

@@ -93,7 +93,8 @@ func TestWriteEndsWithItsClients(t *testing.T) {
 func TestManyPartitionsHaveTheirOwnCommit(t *testing.T) {
 	g := newLoneIngester(t)
 	create := &wire.CreateTable{Name: "parts", PartitionBy: []string{"x"}, Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}}
-	if r, err := g.Catalog.Propose(t.Context(), catalog.Command{Change: &catalog.CreateTable{CreateTable: *create}}); err != nil || r.Err != nil {
+	r, err := g.Catalog.Propose(t.Context(), catalog.Command{Change: &catalog.CreateTable{CreateTable: *create}})
+	if err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
 	gr, table := queueOnly(t, g, "parts")

@@ -38,7 +38,8 @@ type Stager struct {
 // Stage begins a draft for a bucket's chunks. expected is their exact number, or 0. Call Finish or Abort.
 func (g *Ingester) Stage(t *catalog.Snapshot, class shards.StorageClass, expected int64) (*Stager, error) {
 	s := &Stager{g: g, table: t, class: class, draft: g.newDraft(t), expected: expected}
-	if width := int64(class.Scheme.Data); expected >= width*minStripedRows && g.Shards.CanStripe(g.Catalog.View(), class) {
+	width := int64(class.Scheme.Data)
+	if expected >= width*minStripedRows && g.Shards.CanStripe(g.Catalog.View(), class) {
 		s.striped = (expected + width*stagedRows - 1) / (width * stagedRows) * width
 	}
 	return s, g.checkBacklog(t.ID, t.Name)

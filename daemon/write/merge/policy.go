@@ -213,7 +213,8 @@ func (p Policy) Next(t *catalog.Snapshot, from, to int) *Job {
 	most := 0
 	all := p.tierBuckets(t, from, to)
 	for at, segments := range all {
-		if n := len(segments); at.tier < FinalLevel && p.isDue(t, segments) && (n > most || (n == most && at.before(best))) {
+		n := len(segments)
+		if at.tier < FinalLevel && p.isDue(t, segments) && (n > most || (n == most && at.before(best))) {
 			best = at
 			most = n
 		}

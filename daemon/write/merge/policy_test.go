@@ -213,7 +213,8 @@ func TestSplit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := Part{Inputs: []*catalog.Segment{{Rows: rapid.Int64Range(0, 1<<30).Draw(t, "rows"), Bytes: rapid.Int64Range(0, 1<<34).Draw(t, "bytes")}}}
 		perFile, files := split(p, 1<<20)
-		if rows := p.rows(); (files == 0) != (rows == 0) || perFile*files < rows || (files > 0 && perFile*(files-1) >= rows) {
+		rows := p.rows()
+		if (files == 0) != (rows == 0) || perFile*files < rows || (files > 0 && perFile*(files-1) >= rows) {
 			t.Fatalf("%d segments of %d rows for %d", files, perFile, rows)
 		}
 	})
@@ -255,7 +256,8 @@ func checkMergedLessOften(t *testing.T, format string) {
 		if got := l.t.SegmentCount(); got != want {
 			t.Errorf("%d segments of %d bytes are merged, want %d", got, bytes, want)
 		}
-		if inputs := l.policy.Next(l.t, 0, FinalLevel).Parts[0].Inputs; len(inputs) != want || l.policy.Backlog(l.t) > maxInputs {
+		inputs := l.policy.Next(l.t, 0, FinalLevel).Parts[0].Inputs
+		if len(inputs) != want || l.policy.Backlog(l.t) > maxInputs {
 			t.Errorf("segments of %d bytes: %d inputs and a backlog of %d", bytes, len(inputs), l.policy.Backlog(l.t))
 		}
 	}
@@ -268,7 +270,8 @@ func TestUncompressedSegmentsDoNotStay(t *testing.T) {
 	l.ingest("", minUncompressed-1)
 	l.add("", 1, minUncompressed)
 	large := l.add("", 0, minUncompressed)
-	if job := l.policy.Next(l.t, 0, FinalLevel); job == nil || !slices.Equal(job.Parts[0].Inputs, []*catalog.Segment{large}) {
+	job := l.policy.Next(l.t, 0, FinalLevel)
+	if job == nil || !slices.Equal(job.Parts[0].Inputs, []*catalog.Segment{large}) {
 		t.Errorf("got %+v, want a merge of the large level 0 segment", job)
 	}
 }

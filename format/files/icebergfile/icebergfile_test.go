@@ -68,7 +68,8 @@ func manifestOf() []byte {
 func TestManifestHasLiveFilesWithInheritedSequences(t *testing.T) {
 	file := manifestOf()
 	m := Manifest{Bytes: int64(len(file)), sequence: 7}
-	if live := kit.Must(ReadManifest(file, m)); len(live) != 2 || live[0].Sequence != 3 || live[1].Sequence != 7 || live[1].URL != "bc" {
+	live := kit.Must(ReadManifest(file, m))
+	if len(live) != 2 || live[0].Sequence != 3 || live[1].Sequence != 7 || live[1].URL != "bc" {
 		t.Errorf("got %+v", live)
 	}
 	for n := range file {

@@ -25,7 +25,8 @@ func orders(rows int) arrow.RecordBatch {
 	for i := range rows {
 		b.Field(0).(*array.Int64Builder).Append(int64(i))
 		b.Field(1).(*array.StringBuilder).Append([]string{"SE", "DE", "FR", "NO"}[random.IntN(4)])
-		if err := b.Field(2).AppendValueFromString(fmt.Sprintf("%d.%02d", random.IntN(10_000), random.IntN(100))); err != nil {
+		err := b.Field(2).AppendValueFromString(fmt.Sprintf("%d.%02d", random.IntN(10_000), random.IntN(100)))
+		if err != nil {
 			panic(err)
 		}
 		b.Field(3).(*array.Float64Builder).Append(float64(random.IntN(1000)) / 8)

@@ -417,7 +417,8 @@ func TestReadersShareLittleMemory(t *testing.T) {
 			for range 4 {
 				at := random.IntN(len(want))
 				got := make([]byte, min(random.IntN(1<<20), len(want)-at))
-				if _, err := files[0].ReadAt(t.Context(), got, int64(at)); err != nil || !bytes.Equal(got, want[at:at+len(got)]) {
+				_, err := files[0].ReadAt(t.Context(), got, int64(at))
+				if err != nil || !bytes.Equal(got, want[at:at+len(got)]) {
 					t.Errorf("%s: %d bytes at %d differ: %v", format, len(got), at, err)
 				}
 			}

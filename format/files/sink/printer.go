@@ -64,7 +64,8 @@ func (p Printer) PrintText(batches iter.Seq2[arrow.RecordBatch, error]) error {
 		}
 		texts := batch.Column(int(batch.NumCols()) - 1)
 		for row := range texts.Len() {
-			if _, err := io.WriteString(NewPrintableWriter(p.Out), strings.TrimRight(texts.ValueStr(row), "\n")+"\n"); err != nil {
+			_, err := io.WriteString(NewPrintableWriter(p.Out), strings.TrimRight(texts.ValueStr(row), "\n")+"\n")
+			if err != nil {
 				return err
 			}
 		}

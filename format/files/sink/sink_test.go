@@ -76,7 +76,8 @@ func TestEqualNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(out.Write(rows), out.Close()); err != nil || got.String() != "{\"a\":0,\"A_2\":1,\"a_3\":2}\n" {
+	err = errors.Join(out.Write(rows), out.Close())
+	if err != nil || got.String() != "{\"a\":0,\"A_2\":1,\"a_3\":2}\n" {
 		t.Errorf("got %s, %v", &got, err)
 	}
 }
@@ -217,7 +218,8 @@ func TestOtherTypes(t *testing.T) {
 	if _, err := sink.New("csv", &out, union, sink.Options{}); !fault.IsCode(err, fault.Unsupported) {
 		t.Errorf("a union: got %v; want UNSUPPORTED", err)
 	}
-	if _, err := sink.New("parket", &out, s, sink.Options{}); err == nil || !strings.Contains(err.Error(), `did you mean "parquet"?`) {
+	_, err = sink.New("parket", &out, s, sink.Options{})
+	if err == nil || !strings.Contains(err.Error(), `did you mean "parquet"?`) {
 		t.Errorf("parket: got %v; want a suggestion", err)
 	}
 }

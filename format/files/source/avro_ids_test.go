@@ -26,7 +26,8 @@ func TestAvroByFieldIDs(t *testing.T) {
 		t.Fatal(err)
 	}
 	entry := map[string]any{"key": int32(7), "value": map[string]any{"old": "x"}}
-	if err := errors.Join(w.Encode(map[string]any{"dropped": int32(1), "a_x20b": int64(0), "at": int64(0), "m": []any{entry}}), w.Close()); err != nil {
+	err = errors.Join(w.Encode(map[string]any{"dropped": int32(1), "a_x20b": int64(0), "at": int64(0), "m": []any{entry}}), w.Close())
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -51,7 +52,8 @@ func TestAvroByFieldIDs(t *testing.T) {
 	}
 
 	delete(names, 1)
-	if _, err := OpenReader(t.Context(), &file, "f.avro", Options{FieldNames: names}); err == nil || !strings.Contains(err.Error(), "field id 1") {
+	_, err = OpenReader(t.Context(), &file, "f.avro", Options{FieldNames: names})
+	if err == nil || !strings.Contains(err.Error(), "field id 1") {
 		t.Errorf("an unknown field id: got %v", err)
 	}
 }

@@ -201,7 +201,8 @@ func TestEncodings(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "--encoding windows-1252") {
 		t.Errorf("got %v; want a hint with --encoding", err)
 	}
-	if _, _, err := readText(t, "x.csv", "a\n", Options{Encoding: "latin"}); err == nil || !strings.Contains(err.Error(), "windows-1252") {
+	_, _, err = readText(t, "x.csv", "a\n", Options{Encoding: "latin"})
+	if err == nil || !strings.Contains(err.Error(), "windows-1252") {
 		t.Errorf("unknown encoding: got %v", err)
 	}
 }

@@ -100,7 +100,8 @@ func TestCSVBrokenFirstRow(t *testing.T) {
 	want := &schema.Schema{ID: 1, Fields: []schema.Field{
 		{ID: 1, Name: "id", Type: arrow.PrimitiveTypes.Int64, Nullable: true}, {ID: 2, Name: "name", Type: arrow.BinaryTypes.String, Nullable: true}}}
 	for _, opts := range []Options{{}, {Want: want}, {Want: want, MaxRejects: 5}} {
-		if _, _, err := readText(t, "x.csv", "\"1\"lost,row\nid,name\n1,a\n", opts); !fault.IsCode(err, fault.BadInput) {
+		_, _, err := readText(t, "x.csv", "\"1\"lost,row\nid,name\n1,a\n", opts)
+		if !fault.IsCode(err, fault.BadInput) {
 			t.Errorf("%+v: got %v; want BAD_INPUT", opts, err)
 		}
 	}

@@ -117,7 +117,8 @@ func openParts(ctx context.Context, path string, opts Options) (*Source, error) 
 		return p.Maybe && (opts.Want == nil || opts.Want.Index(p.Name) < 0)
 	})
 	s, lacking, err := openWith(ctx, path, opts, parts)
-	if sure := slices.DeleteFunc(slices.Clone(parts), func(p Part) bool { return p.Maybe }); err != nil && len(sure) < len(parts) {
+	sure := slices.DeleteFunc(slices.Clone(parts), func(p Part) bool { return p.Maybe })
+	if err != nil && len(sure) < len(parts) {
 		var again error
 		s, lacking, again = openWith(ctx, path, opts, sure)
 		if again == nil { // a file without a header that has all columns

@@ -272,7 +272,8 @@ func (in *input) sniff(head []byte) (string, error) {
 
 // textFormat guesses the format of a text file without a known extension.
 func textFormat(head []byte) string {
-	if text := bytes.TrimLeft(bytes.TrimPrefix(head, utf8BOM), " \t\r\n"); len(text) > 0 && (text[0] == '{' || text[0] == '[') {
+	text := bytes.TrimLeft(bytes.TrimPrefix(head, utf8BOM), " \t\r\n")
+	if len(text) > 0 && (text[0] == '{' || text[0] == '[') {
 		return "json"
 	}
 	return "csv"

@@ -197,7 +197,8 @@ func TestNoTemporarySpace(t *testing.T) {
 	}
 
 	full := (&input{name: "x.parquet"}).spoolError(&os.PathError{Op: "write", Path: "/tmp/tarn-spool-1", Err: syscall.ENOSPC})
-	if hint := fault.FromError(full).Hint; !fault.IsCode(full, fault.DiskFull) || fault.ExitCode(full) != 10 || !strings.Contains(hint, "TMPDIR") {
+	hint := fault.FromError(full).Hint
+	if !fault.IsCode(full, fault.DiskFull) || fault.ExitCode(full) != 10 || !strings.Contains(hint, "TMPDIR") {
 		t.Errorf("with a full directory: %v, %s; want DISK_FULL and TMPDIR", full, hint)
 	}
 }

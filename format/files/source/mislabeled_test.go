@@ -72,7 +72,8 @@ func TestMislabeledFiles(t *testing.T) {
 		{"x.parquet", "Obj\x01\x00", "format avro, not parquet", "--format avro"},
 	} {
 		_, _, err := readText(t, c.name, c.text, Options{})
-		if e := fault.FromError(err); err == nil || !strings.Contains(e.Message, c.want) || !strings.Contains(e.Hint, c.hint) {
+		e := fault.FromError(err)
+		if err == nil || !strings.Contains(e.Message, c.want) || !strings.Contains(e.Hint, c.hint) {
 			t.Errorf("%s: got %v; want %q and the hint %q", c.name, err, c.want, c.hint)
 		}
 	}

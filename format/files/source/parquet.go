@@ -188,7 +188,8 @@ func touchChunks(pf *file.Reader, size int64) error {
 			if err != nil {
 				return fmt.Errorf("row group %d, column %q: %w", g, pf.MetaData().Schema.Column(c).Path(), err)
 			}
-			if start, length := thrift.ChunkRange(chunk); start < 0 || length < 0 || start+length > size || start+length < start {
+			start, length := thrift.ChunkRange(chunk)
+			if start < 0 || length < 0 || start+length > size || start+length < start {
 				return fmt.Errorf("row group %d, column %q: bytes %d to %d are outside the file", g, chunk.PathInSchema(), start, start+length)
 			}
 			if _, err := pf.RowGroup(g).GetColumnPageReader(c); err != nil {

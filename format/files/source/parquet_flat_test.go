@@ -41,7 +41,8 @@ func TestParquetText(t *testing.T) {
 		}
 		props := parquet.NewWriterProperties(parquet.WithEncoding(encoding), parquet.WithDictionaryDefault(encoding == parquet.Encodings.Plain),
 			parquet.WithDictionaryPageSizeLimit(2000), parquet.WithDataPageSize(4000), parquet.WithBatchSize(100))
-		if err := pqarrow.WriteTable(table, f, 1100, props, pqarrow.NewArrowWriterProperties(pqarrow.WithStoreSchema())); err != nil {
+		err = pqarrow.WriteTable(table, f, 1100, props, pqarrow.NewArrowWriterProperties(pqarrow.WithStoreSchema()))
+		if err != nil {
 			t.Fatal(err)
 		}
 
@@ -56,7 +57,8 @@ func TestParquetText(t *testing.T) {
 			}
 			for column, a := range batch.Columns() {
 				for i := range a.Len() {
-					if row := first + i; a.IsNull(i) != isNull(column, row) || (a.IsValid(i) && a.ValueStr(i) != text(row)) {
+					row := first + i
+					if a.IsNull(i) != isNull(column, row) || (a.IsValid(i) && a.ValueStr(i) != text(row)) {
 						t.Fatalf("%s: column %d, row %d is %q", encoding, column, row, a.ValueStr(i))
 					}
 				}
@@ -102,7 +104,8 @@ func TestParquetNumbers(t *testing.T) {
 		}
 		props := parquet.NewWriterProperties(option, parquet.WithStoreDecimalAsInteger(true),
 			parquet.WithDictionaryPageSizeLimit(2000), parquet.WithDataPageSize(500), parquet.WithBatchSize(100))
-		if err := pqarrow.WriteTable(array.NewTableFromRecords(want.Schema(), []arrow.RecordBatch{want}), f, 2000, props, pqarrow.DefaultWriterProps()); err != nil {
+		err = pqarrow.WriteTable(array.NewTableFromRecords(want.Schema(), []arrow.RecordBatch{want}), f, 2000, props, pqarrow.DefaultWriterProps())
+		if err != nil {
 			t.Fatal(err)
 		}
 		s, err := Open(t.Context(), f.Name(), Options{BatchRows: 1300})

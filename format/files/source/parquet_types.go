@@ -332,7 +332,8 @@ func (s *Source) chooseUnits(fr *pqarrow.FileReader, remedies []remedy, rows int
 		if err != nil {
 			continue // the error recurs during reading
 		}
-		if chunks, err := c.NextBatch(rows); err == nil && slices.ContainsFunc(chunks.Chunks(), func(a arrow.Array) bool { _, err := r.cast(a); return err != nil }) {
+		chunks, err := c.NextBatch(rows)
+		if err == nil && slices.ContainsFunc(chunks.Chunks(), func(a arrow.Array) bool { _, err := r.cast(a); return err != nil }) {
 			remedies[i] = int96Remedy(arrow.Microsecond)
 		}
 		c.Release()

@@ -96,7 +96,8 @@ func TestReservation(t *testing.T) {
 		if _, err := largestBatch(t, name, c.content, 0); err != nil {
 			t.Errorf("%s without a reservation: %.200v", name, err)
 		}
-		if _, err := largestBatch(t, name, c.content, testReservation); err == nil || !strings.Contains(err.Error(), c.want) {
+		_, err := largestBatch(t, name, c.content, testReservation)
+		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %.200v; want %q", name, err, c.want)
 		}
 	}
@@ -104,17 +105,20 @@ func TestReservation(t *testing.T) {
 
 func TestReservationLimitsParquetFooter(t *testing.T) {
 	content := "PAR1" + strings.Repeat("\x00", 3<<20) + "\x00\x00\x30\x00PAR1"
-	if _, err := largestBatch(t, "a.parquet", content, testReservation); err == nil || !strings.Contains(err.Error(), "footer has more than 2 MiB") {
+	_, err := largestBatch(t, "a.parquet", content, testReservation)
+	if err == nil || !strings.Contains(err.Error(), "footer has more than 2 MiB") {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestReservationLimitsEmptyCells(t *testing.T) {
 	row := "{" + repeatNumbered(`"k%d":1,`, 399) + `"z":1}`
-	if rows, err := largestBatch(t, "a.ndjson", row+strings.Repeat("\n{}", 10000), testReservation); err != nil || rows != testReservation/perCell/400 {
+	rows, err := largestBatch(t, "a.ndjson", row+strings.Repeat("\n{}", 10000), testReservation)
+	if err != nil || rows != testReservation/perCell/400 {
 		t.Errorf("a batch of 400 columns has %d rows, %v", rows, err)
 	}
-	if _, err := largestBatch(t, "a.ndjson", `{"a":[`+row+strings.Repeat(",null", 100000)+"]}", testReservation); err == nil || !strings.Contains(err.Error(), "a batch needs more") {
+	_, err = largestBatch(t, "a.ndjson", `{"a":[`+row+strings.Repeat(",null", 100000)+"]}", testReservation)
+	if err == nil || !strings.Contains(err.Error(), "a batch needs more") {
 		t.Errorf("a list of null structs: %v", err)
 	}
 }

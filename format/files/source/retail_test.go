@@ -49,7 +49,8 @@ func TestRetail(t *testing.T) {
 		}
 		s.Close()
 	}
-	if got := []int64{rows, noCustomer, returns, quantity}; got[0] != 541909 || got[1] != 135080 || got[2] != 10624 || got[3] != 5176450 {
+	got := []int64{rows, noCustomer, returns, quantity}
+	if got[0] != 541909 || got[1] != 135080 || got[2] != 10624 || got[3] != 5176450 {
 		t.Errorf("rows, without customer, returns, quantity: got %v; want 541909, 135080, 10624, 5176450", got)
 	}
 	if got := revenue.ToString(3); got != "9747747.934" {

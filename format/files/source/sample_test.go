@@ -44,7 +44,8 @@ func TestUnreadableFiles(t *testing.T) {
 		{"x.orc", "ORC\x00", "ORC file", "orc.read_table"},
 	} {
 		_, _, err := readText(t, c.name, c.text, Options{})
-		if e := fault.FromError(err); err == nil || !strings.Contains(e.Message, c.message) || !strings.Contains(e.Hint, c.hint) {
+		e := fault.FromError(err)
+		if err == nil || !strings.Contains(e.Message, c.message) || !strings.Contains(e.Hint, c.hint) {
 			t.Errorf("%s, %q: %v; want %q and the hint %q", c.name, c.text, err, c.message, c.hint)
 		}
 	}

@@ -192,7 +192,8 @@ func (x *split) sortsBy(keys []*expr.Expr) bool {
 func (x *split) resolveKeys(keys []span) (known []*expr.Expr, unknown []span) {
 	for _, key := range keys {
 		value := x.scope.groupKey(x.block, key)
-		if columns := x.columnsOf([]span{x.expand(key)}); value != nil && len(columns) <= 1 && !expr.Contains(value, isAggregate) {
+		columns := x.columnsOf([]span{x.expand(key)})
+		if value != nil && len(columns) <= 1 && !expr.Contains(value, isAggregate) {
 			known = append(known, value)
 		} else {
 			unknown = append(unknown, x.expand(key))

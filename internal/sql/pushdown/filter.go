@@ -89,7 +89,8 @@ func (p *Planner) exists(r *relation, s *scope, part span) bool {
 	if side == nil {
 		return false
 	}
-	if columns := p.outputs(inner, b); columns == nil || !all(columns, isPlainValue) || !all(b.items, func(it item) bool { return it.alias == "" }) {
+	columns := p.outputs(inner, b)
+	if columns == nil || !all(columns, isPlainValue) || !all(b.items, func(it item) bool { return it.alias == "" }) {
 		return false
 	}
 	r.inputs = append(r.inputs, side)

@@ -26,7 +26,8 @@ func canMerge(aggregate *expr.Expr) bool { return !aggregate.Distinct && mergedB
 func (x *split) divide(at span) call {
 	s := x.text.Original
 	filter := min(s.Closing(at.start+1)+1, at.end)
-	if value := x.scope.resolve(x.text.parts.Expr(at.start, filter), nil); value != nil && canMerge(value) && s.Is(filter, "filter") {
+	value := x.scope.resolve(x.text.parts.Expr(at.start, filter), nil)
+	if value != nil && canMerge(value) && s.Is(filter, "filter") {
 		return call{span: at, value: value, remainder: span{filter, at.end}}
 	}
 

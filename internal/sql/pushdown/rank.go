@@ -79,7 +79,8 @@ func (b *block) keepsNames(star item) bool {
 func (x *split) excludeScores(star item) {
 	var names []string
 	for _, c := range x.calls {
-		if name := syntax.QuoteName(x.outputs[c.columns[0]].Name); !slices.Contains(names, name) && x.isScore(c.columns[0]) {
+		name := syntax.QuoteName(x.outputs[c.columns[0]].Name)
+		if !slices.Contains(names, name) && x.isScore(c.columns[0]) {
 			names = append(names, name)
 		}
 	}

@@ -74,7 +74,8 @@ func (p *Planner) sideLimit(ctx context.Context, l *lowering) (int64, error) {
 	dependsOnCount := func(s *side) bool {
 		return s.r.rows() > tinySideRows && !s.mayExceed(maxSideRows, l.root) && !s.r.isFiltered()
 	}
-	if count := l.root.table.query(); !p.SchemaOnly && slices.ContainsFunc(l.sides, dependsOnCount) && len(l.local()) > 0 {
+	count := l.root.table.query()
+	if !p.SchemaOnly && slices.ContainsFunc(l.sides, dependsOnCount) && len(l.local()) > 0 {
 		count.Select = []expr.Item{{Expr: expr.New(expr.Count, expr.New(expr.Star))}}
 		count.Where = expr.AllOf(l.local())
 		result, err := p.readAll(ctx, count)

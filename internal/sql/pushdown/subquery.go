@@ -72,7 +72,8 @@ func (s *scope) nameOf(it item) string {
 // star returns the columns of * or table.*. It is nil if the item has a modifier such as EXCLUDE.
 func (s *scope) star(it item) (columns []column) {
 	qualifier, end := s.text.pathAt(it.start)
-	if _, isColumn := s.find([]string{s.text.Original.Tokens[it.start].Value()}); isColumn || (it.end != it.start+1 && (qualifier == nil || it.end != end+2)) {
+	_, isColumn := s.find([]string{s.text.Original.Tokens[it.start].Value()})
+	if isColumn || (it.end != it.start+1 && (qualifier == nil || it.end != end+2)) {
 		return nil
 	}
 	for _, c := range s.columns {
@@ -260,7 +261,8 @@ func (s *scope) addTail(r *relation, b *block) bool {
 
 	for i, o := range tail.OrderBy {
 		tail.OrderBy[i].Expr = s.orderKey(b, o.Expr)
-		if key := tail.OrderBy[i].Expr; key == nil || ((!r.grouped || (b.distinct && b.groupBy.isEmpty())) && expr.Contains(key, isAggregate)) || s.p.mustBind(key) {
+		key := tail.OrderBy[i].Expr
+		if key == nil || ((!r.grouped || (b.distinct && b.groupBy.isEmpty())) && expr.Contains(key, isAggregate)) || s.p.mustBind(key) {
 			return false
 		}
 	}

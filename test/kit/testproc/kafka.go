@@ -33,7 +33,8 @@ offsets.topic.num.partitions=1
 group.initial.rebalance.delay.ms=0
 log.retention.ms=-1
 `, p.IP, p.TempDir))
-	if out, err := Java(t, "kafka.tools.StorageTool", "format", "--standalone", "-t", "q1Sh-9_ISia_zwGINzRvyQ", "-c", config).CombinedOutput(); err != nil {
+	out, err := Java(t, "kafka.tools.StorageTool", "format", "--standalone", "-t", "q1Sh-9_ISia_zwGINzRvyQ", "-c", config).CombinedOutput()
+	if err != nil {
 		t.Fatalf("cannot format Kafka's directory: %v\n%s", err, out)
 	}
 	p.Start(Java(t, "kafka.Kafka", config))

@@ -78,7 +78,8 @@ func TestWrongKey(t *testing.T) {
 		}
 	}
 	for _, key := range []string{"", "hush", NewKey()[:40]} {
-		if _, err := New(vault.Dir(dir), key); !fault.IsCode(err, fault.InvalidArgument) || (key != "" && strings.Contains(err.Error(), key)) {
+		_, err := New(vault.Dir(dir), key)
+		if !fault.IsCode(err, fault.InvalidArgument) || (key != "" && strings.Contains(err.Error(), key)) {
 			t.Errorf("key %q: %v", key, err)
 		}
 	}

@@ -109,7 +109,8 @@ func TestQualify(t *testing.T) {
 		{")", ")"},
 	} {
 		test.want = strings.ReplaceAll(test.want, "S.", `"s".`)
-		if got := Qualify(syntax.Split(test.text)[0], map[string]string{"a": "s", "pg_temp": "s"}).String(); got != test.want {
+		got := Qualify(syntax.Split(test.text)[0], map[string]string{"a": "s", "pg_temp": "s"}).String()
+		if got != test.want {
 			t.Errorf("%s\n got %s\nwant %s", test.text, got, test.want)
 		}
 	}

@@ -47,7 +47,8 @@ func (d *definer) dependencyTable() duck.Table {
 			continue
 		}
 		for _, name := range o.view().Dependencies {
-			if i := slices.IndexFunc(d.objects, func(o object) bool { return strings.EqualFold(o.info.Name, wire.JoinName(wire.SplitName(name))) }); i >= 0 {
+			i := slices.IndexFunc(d.objects, func(o object) bool { return strings.EqualFold(o.info.Name, wire.JoinName(wire.SplitName(name))) })
+			if i >= 0 {
 				rows = append(rows, []any{o.oid, d.objects[i].oid})
 			}
 		}

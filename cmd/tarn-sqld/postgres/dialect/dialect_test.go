@@ -111,7 +111,8 @@ func TestPortable(t *testing.T) {
 		`a !~ pg_similar('x') OR b LIKE 'x\'`:           `a NOT SIMILAR TO('x') OR b LIKE 'x\' ESCAPE ''`,
 		`if(year(d) > 1, X'00', NULL) = ANY([a[1], b])`: `CASE WHEN extract(year FROM d) > 1 THEN '\x00'::bytea ELSE NULL END = ANY(ARRAY[a[1], b])`,
 	} {
-		if got := Portable(syntax.First(text)).String(); strings.ReplaceAll(got, " ", "") != strings.ReplaceAll(want, " ", "") {
+		got := Portable(syntax.First(text)).String()
+		if strings.ReplaceAll(got, " ", "") != strings.ReplaceAll(want, " ", "") {
 			t.Errorf("%s\n got %s\nwant %s", text, got, want)
 		}
 	}

@@ -71,7 +71,8 @@ func quantifiedLiterals(e *editor, i int) {
 	}
 
 	list := e.arrayLiteral(text, syntax.QuoteText)
-	if values := strings.TrimSuffix(strings.TrimPrefix(list, "ARRAY["), "]"); values != "" && !strings.HasPrefix(values, "ARRAY") {
+	values := strings.TrimSuffix(strings.TrimPrefix(list, "ARRAY["), "]")
+	if values != "" && !strings.HasPrefix(values, "ARRAY") {
 		list = values
 		e.replace(i-1, i+1, map[bool]string{false: "IN", true: "NOT IN"}[e.Is(i, "all")])
 	}

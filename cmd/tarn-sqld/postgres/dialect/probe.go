@@ -134,7 +134,8 @@ func (o *outline) columnTypes(s Session) map[string]uint32 {
 			continue
 		}
 		name := o.referencedName(span{i, i + 1})
-		if aliased := o.termUpTo(i - 1); !o.isColumn(aliased) || o.referencedName(aliased) != name || o.chainUpTo(i-1) != aliased {
+		aliased := o.termUpTo(i - 1)
+		if !o.isColumn(aliased) || o.referencedName(aliased) != name || o.chainUpTo(i-1) != aliased {
 			delete(types, name)
 		}
 	}

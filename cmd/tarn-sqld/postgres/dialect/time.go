@@ -23,7 +23,8 @@ func timeZones(e *editor, i int) {
 	default:
 		return
 	}
-	if text, _ := e.text(zone); !strings.Contains(text, "/") && !strings.EqualFold(text, "UTC") && !e.Is(zone.start, "pg_time_zone") {
+	text, _ := e.text(zone)
+	if !strings.Contains(text, "/") && !strings.EqualFold(text, "UTC") && !e.Is(zone.start, "pg_time_zone") {
 		e.wrap(zone, "pg_time_zone(", ")")
 	}
 }

@@ -80,7 +80,8 @@ func TestParameterText(t *testing.T) {
 		if err != nil || !array.Equal(a, again) {
 			t.Errorf("%s %q: the binary format gives %v, %v; want %v", p.Name(), test.sent, again, err, a)
 		}
-		if null := p.Null(); !null.IsNull(0) || TypeOf(null.DataType()).OID != TypeOf(a.DataType()).OID || p.Sample().IsNull(0) {
+		null := p.Null()
+		if !null.IsNull(0) || TypeOf(null.DataType()).OID != TypeOf(a.DataType()).OID || p.Sample().IsNull(0) {
 			t.Errorf("%s: the null is %v, and the sample %v", p.Name(), null, p.Sample())
 		}
 	}

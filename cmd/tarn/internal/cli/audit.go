@@ -134,7 +134,8 @@ Verify each with --table.`,
 }
 
 func parseAnchor(text string) (anchor wire.AuditLink, _ error) {
-	if _, err := fmt.Sscanf(text, "%d:%s", &anchor.Number, &anchor.Hash); text != "" && (err != nil || len(anchor.Hash) != 64) {
+	_, err := fmt.Sscanf(text, "%d:%s", &anchor.Number, &anchor.Hash)
+	if text != "" && (err != nil || len(anchor.Hash) != 64) {
 		return anchor, fault.Errorf(fault.InvalidArgument, "invalid --anchor %q", text).WithHint("give NUMBER:HASH, as tarn audit verify prints it")
 	}
 	return anchor, nil

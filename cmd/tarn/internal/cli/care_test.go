@@ -22,7 +22,8 @@ func TestDoctor(t *testing.T) {
 	doctor := func(listen string) result { return c.run("doctor", "--dir", dir, "--listen", listen, "--http", "none") }
 	doctor("127.0.0.1:0").matches("disk: .* free", "fsync: ", "clock: ", "limits: ", "port: .* is free", "certificate: ")
 
-	if r := c.run("doctor", "--dir", dir, "--listen", "127.0.0.1:1", "--http", "127.0.0.1:1"); !strings.Contains(r.out, "also the port of --listen") {
+	r := c.run("doctor", "--dir", dir, "--listen", "127.0.0.1:1", "--http", "127.0.0.1:1")
+	if !strings.Contains(r.out, "also the port of --listen") {
 		t.Errorf("one port for two flags: %s%s", r.out, r.err)
 	}
 

@@ -159,7 +159,8 @@ func TestSegmentFiles(t *testing.T) {
 	c.write("1.csv", day1)
 	c.run("ingest", "orders", "@1.csv", "--create")
 	var list []struct{ Path string }
-	if err := json.Unmarshal([]byte(c.run("segment", "list", "orders", "--output", "json").out), &list); err != nil || len(list) != 1 {
+	err := json.Unmarshal([]byte(c.run("segment", "list", "orders", "--output", "json").out), &list)
+	if err != nil || len(list) != 1 {
 		t.Fatalf("%d segments, %v", len(list), err)
 	}
 	file, err := os.ReadFile(list[0].Path)

@@ -164,7 +164,8 @@ func (b bundleFiles) write(path string) error {
 	zip := gzip.NewWriter(&archive)
 	w := tar.NewWriter(zip)
 	for _, name := range slices.Sorted(maps.Keys(b)) {
-		if err := w.WriteHeader(&tar.Header{Name: "tarn-debug/" + name, Mode: 0o600, Size: int64(len(b[name])), ModTime: time.Now()}); err != nil {
+		err := w.WriteHeader(&tar.Header{Name: "tarn-debug/" + name, Mode: 0o600, Size: int64(len(b[name])), ModTime: time.Now()})
+		if err != nil {
 			return err
 		}
 		if _, err := w.Write(b[name]); err != nil {

@@ -219,7 +219,8 @@ func checkCertificates(cfg nodeConfig, id nodedir.Identity) (all []finding) {
 	if cfg.HTTPCert != nil {
 		all = append(all, checkValidity("the certificate of --http-cert", cfg.HTTPCert.Leaf, "replace the file, and restart the node"))
 	}
-	if host, _, _ := net.SplitHostPort(cfg.Listen); !id.Secured && cfg.Join.Address == "" && host != "localhost" && !net.ParseIP(host).IsLoopback() {
+	host, _, _ := net.SplitHostPort(cfg.Listen)
+	if !id.Secured && cfg.Join.Address == "" && host != "localhost" && !net.ParseIP(host).IsLoopback() {
 		all = append(all, finding{"certificate", findingError, "the node has no certificate, so it cannot listen on " + cfg.Listen,
 			"join a cluster with --join and --token; only for a new cluster: tarn cluster init --dir " + cfg.Dir})
 	}

@@ -40,7 +40,8 @@ The exit status is 0 if no problem is found, and 1 otherwise.`,
 		if err != nil {
 			return err
 		}
-		if err := out.printMessage(found, func() error { return printCheckup(out.stdout, found) }); err != nil || len(found.Problems) == 0 {
+		err = out.printMessage(found, func() error { return printCheckup(out.stdout, found) })
+		if err != nil || len(found.Problems) == 0 {
 			return err
 		}
 		return fault.Errorf(fault.Internal, "%s", fault.Count(len(found.Problems), "problem")).WithHint("each problem is listed with its fix")

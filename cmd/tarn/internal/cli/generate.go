@@ -75,7 +75,8 @@ func generateFiles(term *terminal, dir string, f generateFlags) error {
 		if err != nil {
 			return err
 		}
-		if err := term.printLine("%s: %s in %s, %s", table.Name, fault.Count(table.Rows, "row"), fault.Count(files, "file"), time.Since(started).Round(time.Millisecond)); err != nil {
+		err = term.printLine("%s: %s in %s, %s", table.Name, fault.Count(table.Rows, "row"), fault.Count(files, "file"), time.Since(started).Round(time.Millisecond))
+		if err != nil {
 			return err
 		}
 	}
@@ -86,7 +87,8 @@ func generateFiles(term *terminal, dir string, f generateFlags) error {
 // computed from the model of the shop, not from the files.
 func printAnswers(term *terminal, t generate.Totals) error {
 	revenue := schema.DecimalText(decimal128.FromI64(t.Revenue), 2)
-	if err := term.printLine("SELECT count(*), sum(total), count(return_of), count(*) - count(customer_id) FROM orders"); err != nil {
+	err := term.printLine("SELECT count(*), sum(total), count(return_of), count(*) - count(customer_id) FROM orders")
+	if err != nil {
 		return err
 	}
 	return term.printLine("correct result: %d,%s,%d,%d", t.Orders, revenue, t.Returns, t.Guests)

@@ -120,7 +120,8 @@ func TestNullColumnOfArrowFile(t *testing.T) {
 	a.AppendValues([]int64{1, 2}, nil)
 	var file bytes.Buffer
 	w := ipc.NewWriter(&file, ipc.WithSchema(s))
-	if err := errors.Join(w.Write(array.NewRecordBatch(s, []arrow.Array{a.NewArray(), array.NewNull(2)}, 2)), w.Close()); err != nil {
+	err := errors.Join(w.Write(array.NewRecordBatch(s, []arrow.Array{a.NewArray(), array.NewNull(2)}, 2)), w.Close())
+	if err != nil {
 		t.Fatal(err)
 	}
 	c.write("none.arrow", file.String())

@@ -294,14 +294,17 @@ func TestLoginRefusesIDTokens(t *testing.T) {
 		"belongs to another user":    {IDToken: stranger("bob"), Renew: ana.Token},
 		"ID token is refused":        {Renew: ana.Token},
 	} {
-		if _, err := anonymous.Login(t.Context(), req); !fault.IsCode(err, fault.Unauthenticated) || !strings.Contains(err.Error(), want) {
+		_, err := anonymous.Login(t.Context(), req)
+		if !fault.IsCode(err, fault.Unauthenticated) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v; want a refusal with %q", err, want)
 		}
 	}
-	if _, err := anonymous.Login(t.Context(), wire.Login{IDToken: stranger("etl")}); err == nil || !strings.Contains(err.Error(), "name of a token") {
+	_, err = anonymous.Login(t.Context(), wire.Login{IDToken: stranger("etl")})
+	if err == nil || !strings.Contains(err.Error(), "name of a token") {
 		t.Errorf("a login with the name of a writer's token: %v", err)
 	}
-	if _, err := anonymous.Tables(metadata.AppendToOutgoingContext(t.Context(), wire.LoginHeader, "{}")); !fault.IsCode(err, fault.Unauthenticated) {
+	_, err = anonymous.Tables(metadata.AppendToOutgoingContext(t.Context(), wire.LoginHeader, "{}"))
+	if !fault.IsCode(err, fault.Unauthenticated) {
 		t.Errorf("another call with the header of a login: %v", err)
 	}
 

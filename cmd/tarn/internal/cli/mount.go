@@ -140,7 +140,8 @@ func mountHelperCommand(conn *connection, out *output) *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		mount := mountCommand(conn, out)
 		mount.SetContext(c.Context())
-		if err := errors.Join(mount.ParseFlags([]string{"--background", "--addr", args[0]}), service.SetOptions(mount.Flags(), *options, *sloppy)); err != nil {
+		err := errors.Join(mount.ParseFlags([]string{"--background", "--addr", args[0]}), service.SetOptions(mount.Flags(), *options, *sloppy))
+		if err != nil {
 			return err
 		}
 

@@ -84,7 +84,8 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 			}
 		}
 		if done.LaterRows {
-			if err := term.printLine("when the node runs, list and load the later rows: tarn recover rows"); err != nil {
+			err := term.printLine("when the node runs, list and load the later rows: tarn recover rows")
+			if err != nil {
 				return err
 			}
 		}

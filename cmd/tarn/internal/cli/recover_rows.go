@@ -107,7 +107,8 @@ func discardLaterRows(ctx context.Context, n *client.Client, out *output, tables
 		}
 	}
 	if len(unloaded) > 0 && !yes {
-		if err := confirmDeletion(out.terminal, "the unloaded later rows of "+strings.Join(unloaded, ", ")); err != nil {
+		err := confirmDeletion(out.terminal, "the unloaded later rows of "+strings.Join(unloaded, ", "))
+		if err != nil {
 			return err
 		}
 	}

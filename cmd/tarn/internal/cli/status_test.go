@@ -55,7 +55,8 @@ voters    2 of 3 up, n1 leads
 	s.Health.Problems[0].Text = "disk \x1b[31m\nvotes  9 of 9"
 	s.Redundancy = "a\x9bb"
 	out.Reset()
-	if err := term.printPairs(statusPairs(s, "", now)); err != nil || strings.Contains(out.String(), "\x1b") || strings.Contains(out.String(), "\x9b") || strings.Contains(out.String(), "\nvotes  9") {
+	err := term.printPairs(statusPairs(s, "", now))
+	if err != nil || strings.Contains(out.String(), "\x1b") || strings.Contains(out.String(), "\x9b") || strings.Contains(out.String(), "\nvotes  9") {
 		t.Errorf("%v; words of others talk to the terminal: %q", err, out.String())
 	}
 	s.Health.Votes.Leader = ""
@@ -77,7 +78,8 @@ func TestStatusIsShort(t *testing.T) {
 	if err := term.printPairs(statusPairs(s, "", time.Now())); err != nil {
 		t.Fatal(err)
 	}
-	if lines := strings.Count(out.String(), "\n"); lines > 20 || strings.Count(out.String(), "answer") != 1 || !strings.Contains(out.String(), "and 95 more") {
+	lines := strings.Count(out.String(), "\n")
+	if lines > 20 || strings.Count(out.String(), "answer") != 1 || !strings.Contains(out.String(), "and 95 more") {
 		t.Errorf("%d lines; want at most 20, one answer, and how many problems are not listed:\n%s", lines, &out)
 	}
 }

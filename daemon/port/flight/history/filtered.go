@@ -69,7 +69,8 @@ func joined(entries []wire.Entry) (all []wire.Entry) {
 		return cmp.Or(cmp.Compare(a.Segment, b.Segment), cmp.Compare(a.Since, b.Since))
 	})
 	for _, e := range entries {
-		if last := len(all) - 1; last >= 0 && all[last].Segment == e.Segment && all[last].Until == e.Since && all[last].State == e.State {
+		last := len(all) - 1
+		if last >= 0 && all[last].Segment == e.Segment && all[last].Until == e.Since && all[last].State == e.State {
 			all[last].Until = e.Until
 			continue
 		}

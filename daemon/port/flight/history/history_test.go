@@ -12,7 +12,8 @@ import (
 // TestSpans expects a new span after a gap and after a schema change.
 func TestSpans(t *testing.T) {
 	got := spans([]catalog.Commit{{Version: 1, SchemaID: 1}, {Version: 2, SchemaID: 1}, {Version: 4, SchemaID: 1}, {Version: 5, SchemaID: 2}})
-	if want := []wire.Span{{First: 1, Last: 2, Schema: 1}, {First: 4, Last: 4, Schema: 1}, {First: 5, Last: 5, Schema: 2}}; !slices.Equal(got, want) {
+	want := []wire.Span{{First: 1, Last: 2, Schema: 1}, {First: 4, Last: 4, Schema: 1}, {First: 5, Last: 5, Schema: 2}}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %v; want %v", got, want)
 	}
 }

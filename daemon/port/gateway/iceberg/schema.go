@@ -139,7 +139,8 @@ func evolves(from, to arrow.DataType) bool {
 }
 
 func childrenEvolve(from, to arrow.DataType) bool {
-	if m, is := from.(*arrow.MapType); is && !arrow.TypeEqual(FileType(m.KeyType()), FileType(to.(*arrow.MapType).KeyType())) {
+	m, is := from.(*arrow.MapType)
+	if is && !arrow.TypeEqual(FileType(m.KeyType()), FileType(to.(*arrow.MapType).KeyType())) {
 		return false
 	}
 	before := childrenOf(from)

@@ -157,7 +157,8 @@ func TestSnapshots(t *testing.T) {
 
 		for _, span := range h.Kept { // a manifest of a dropped version is complete, or unknown
 			for _, m := range expanded(whole, span.First) {
-				if found, ok := thinned.FindManifest(whole.ManifestName(m.ManifestRef)); ok && !slices.Equal(fileNames(thinned, found), fileNames(whole, m)) {
+				found, ok := thinned.FindManifest(whole.ManifestName(m.ManifestRef))
+				if ok && !slices.Equal(fileNames(thinned, found), fileNames(whole, m)) {
 					t.Errorf("seed %d: %s has other files later", seed, whole.ManifestName(m.ManifestRef))
 				}
 			}
@@ -170,7 +171,8 @@ func checkVersion(t *testing.T, h *history, table *Table, version int64) {
 	deleted := map[uint64]int64{}
 	var files, rows int64
 	for _, m := range expanded(table, version) {
-		if found, ok := table.FindManifest(table.ManifestName(m.ManifestRef)); !ok || !slices.Equal(fileNames(table, found), fileNames(table, m)) {
+		found, ok := table.FindManifest(table.ManifestName(m.ManifestRef))
+		if !ok || !slices.Equal(fileNames(table, found), fileNames(table, m)) {
 			t.Fatalf("version %d: %s is not found", version, table.ManifestName(m.ManifestRef))
 		}
 		for _, f := range m.Files {
@@ -220,7 +222,8 @@ func TestManifestsAreReused(t *testing.T) {
 	for version := int64(4); version <= table.Newest(); version++ {
 		before, filesBefore := names(table, version-1)
 		after, filesAfter := names(table, version)
-		if made := slices.DeleteFunc(slices.Clone(after), func(name string) bool { return slices.Contains(before, name) }); len(made) > 2 || len(after) < 5 {
+		made := slices.DeleteFunc(slices.Clone(after), func(name string) bool { return slices.Contains(before, name) })
+		if len(made) > 2 || len(after) < 5 {
 			t.Errorf("version %d has %d manifests, and these are new: %q", version, len(after), made)
 		}
 		if version == table.Newest() && !slices.Equal(filesBefore, filesAfter) {
@@ -286,7 +289,8 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 		}
 
 		list := kit.Must(table.ManifestList(version, manifests, summaries))
-		if got := records(t, list); len(got) != 2 || !strings.Contains(got[0], "existing_rows_count:2000") || !strings.Contains(got[0], "lower_bound:[255 106]") {
+		got := records(t, list)
+		if len(got) != 2 || !strings.Contains(got[0], "existing_rows_count:2000") || !strings.Contains(got[0], "lower_bound:[255 106]") {
 			t.Errorf("manifest list: %v", got)
 		}
 		puffin, _ := table.Puffin(expanded(table, version)[1].Files[0], []byte("bitmap"))

@@ -13,7 +13,8 @@ import (
 // transactionOf returns the versions that were committed together with a version.
 func (t *Table) transactionOf(version int64) wire.VersionRange {
 	all := t.Transactions
-	if i := sort.Search(len(all), func(i int) bool { return all[i].Last >= version }); i < len(all) && all[i].First <= version {
+	i := sort.Search(len(all), func(i int) bool { return all[i].Last >= version })
+	if i < len(all) && all[i].First <= version {
 		return all[i]
 	}
 	return wire.VersionRange{First: version, Last: version}

@@ -51,7 +51,8 @@ func TestChunks(t *testing.T) {
 		}
 
 		for _, end := range []int{0, 3, 100, 65_600, len(example.body) - 1, len(example.body) - 2, len(example.body) - 4, len(example.body) - 40} {
-			if _, _, err := decodeChunks(payload, strings.NewReader(example.body[:end])); err == nil || ErrorOf(err).Code != IncompleteBody {
+			_, _, err := decodeChunks(payload, strings.NewReader(example.body[:end]))
+			if err == nil || ErrorOf(err).Code != IncompleteBody {
 				t.Errorf("%s, cut off after %d bytes: %v", payload, end, err)
 			}
 		}
@@ -69,7 +70,8 @@ func TestForgedChunks(t *testing.T) {
 		"other last chunk": strings.Replace(body, "2ca2aba2", "2ca2aba3", 1),
 		"other trailer":    strings.Replace(body, "sOO8", "tOO8", 1),
 	} {
-		if _, _, err := decodeChunks(signedTrailer, strings.NewReader(forged)); err == nil || ErrorOf(err).Code != errSignature.Code {
+		_, _, err := decodeChunks(signedTrailer, strings.NewReader(forged))
+		if err == nil || ErrorOf(err).Code != errSignature.Code {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

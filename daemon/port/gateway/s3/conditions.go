@@ -15,7 +15,8 @@ func unquoted(etag string) string { return strings.Trim(strings.TrimSpace(etag),
 // precondition evaluates the conditional headers with a prefix, and returns the resulting status (RFC 9110, section 13.2.2).
 func precondition(o *wire.Object, h http.Header, prefix string) int {
 	match := h.Get(prefix + "If-Match")
-	if newer, valid := isNewer(o, h.Get(prefix+"If-Unmodified-Since")); (match != "" && !matches(o, match)) || (match == "" && valid && newer) {
+	newer, valid := isNewer(o, h.Get(prefix+"If-Unmodified-Since"))
+	if (match != "" && !matches(o, match)) || (match == "" && valid && newer) {
 		return http.StatusPreconditionFailed
 	}
 	none := h.Get(prefix + "If-None-Match")

@@ -55,7 +55,8 @@ func TestRefusedLifecycleRules(t *testing.T) {
 		"<Expiration><Days>0</Days></Expiration>":                                  "positive",
 		"<Expiration><Days>1</Days><Date>2030-01-01T00:00:00Z</Date></Expiration>": "either Days or a Date",
 	} {
-		if _, err := parseRule("<Rule><Status>Enabled</Status>" + text + "</Rule>"); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := parseRule("<Rule><Status>Enabled</Status>" + text + "</Rule>")
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v; want %s", text, err, want)
 		}
 	}

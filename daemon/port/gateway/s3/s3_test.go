@@ -276,7 +276,8 @@ func TestSignature(t *testing.T) {
 }
 
 func TestUnknownOutcomeIsNoRefusal(t *testing.T) {
-	if e := ErrorOf(fault.Errorf(fault.OutcomeUnknown, "may be committed")); e.Code != InternalError || e.Message != "may be committed" {
+	e := ErrorOf(fault.Errorf(fault.OutcomeUnknown, "may be committed"))
+	if e.Code != InternalError || e.Message != "may be committed" {
 		t.Errorf("got %v", e)
 	}
 }

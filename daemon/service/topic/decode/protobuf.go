@@ -36,7 +36,8 @@ func compileProtobuf(s *Schema) (transcoder, error) {
 			return nil, err
 		}
 		m := dynamicpb.NewMessage(descriptor)
-		if err := (proto.UnmarshalOptions{RecursionLimit: maxDepth, AllowPartial: true}).Unmarshal(data, m); err != nil {
+		err = (proto.UnmarshalOptions{RecursionLimit: maxDepth, AllowPartial: true}).Unmarshal(data, m)
+		if err != nil {
 			return nil, fmt.Errorf("not a message of type %s: %w", descriptor.FullName(), err)
 		}
 		t := c.message(descriptor)

@@ -59,7 +59,8 @@ func TestCompression(t *testing.T) {
 		if err != nil {
 			t.Fatalf("compression %d: %v", i, err)
 		}
-		if r := slices.Collect(b.Records)[0]; !bytes.Equal(r.Value, value) || r.Key != nil || r.Timestamp != 5 || b.Headers != 1 {
+		r := slices.Collect(b.Records)[0]
+		if !bytes.Equal(r.Value, value) || r.Key != nil || r.Timestamp != 5 || b.Headers != 1 {
 			t.Errorf("compression %d changes the record", i)
 		}
 	}

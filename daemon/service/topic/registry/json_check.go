@@ -133,13 +133,15 @@ func (c *jsonCheck) acceptsType(r, w subschema, t string) error {
 	if !slices.Contains(r.types(), t) && !slices.Contains(r.types(), class) {
 		return fmt.Errorf("%s does not accept the type %s", r.path, t)
 	}
-	if err := cmp.Or(c.checkValues(r, w), checkBounds(r, w, class), c.checkOpaque(r, w, slices.Concat(jsonOpaque[""], jsonOpaque[class]))); err != nil {
+	err := cmp.Or(c.checkValues(r, w), checkBounds(r, w, class), c.checkOpaque(r, w, slices.Concat(jsonOpaque[""], jsonOpaque[class])))
+	if err != nil {
 		return err
 	}
 	if (t != "object" && t != "array") || (!r.hasAny("properties", "additionalProperties", "required", "items") && !r.hasAny(jsonEntangled...)) {
 		return nil
 	}
-	if _, isTuple := r.keywords()["items"].([]any); isTuple || r.hasAny(jsonEntangled...) || w.hasAny(jsonEntangled...) {
+	_, isTuple := r.keywords()["items"].([]any)
+	if isTuple || r.hasAny(jsonEntangled...) || w.hasAny(jsonEntangled...) {
 		return c.checkSame(r, w, strings.Join(jsonEntangled, ", ")+" or a list of items", r.with("type", t).tree, w.tree)
 	}
 

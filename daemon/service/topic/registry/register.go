@@ -142,7 +142,8 @@ func (c *call) register() (any, error) {
 
 func (c *call) addVersion(subject subjects.Subject, s candidate) (any, error) {
 	edit := subjects.Edit{Subject: &subject}
-	if i := slices.IndexFunc(c.state.Schemas, func(other *subjects.Schema) bool { return other.Digest == s.Digest }); i >= 0 {
+	i := slices.IndexFunc(c.state.Schemas, func(other *subjects.Schema) bool { return other.Digest == s.Digest })
+	if i >= 0 {
 		s.ID = c.state.Schemas[i].ID
 	} else {
 		s.ID = c.state.LastID + 1

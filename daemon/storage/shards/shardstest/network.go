@@ -138,7 +138,8 @@ func (l link) Trash(ctx context.Context, file catalog.ShardFile, index uint64) e
 	if err := l.cluster.net.before(ctx, l.id, Trash); err != nil {
 		return err
 	}
-	if view := l.cluster.State(); view.Verdict(l.id, file) != catalog.Trash && !view.OwnedBy(l.from, l.cluster.Epoch(l.from), file) {
+	view := l.cluster.State()
+	if view.Verdict(l.id, file) != catalog.Trash && !view.OwnedBy(l.from, l.cluster.Epoch(l.from), file) {
 		return fmt.Errorf("%w: shard %s is not garbage on its node", shards.ErrUnreachable, file)
 	}
 	return l.disk().Trash(ctx, file, index)
