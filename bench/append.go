@@ -18,8 +18,8 @@ import (
 
 const appends = 300
 
-// appendLatency times one writer's acknowledged appends of 100 rows, alternating with a plain fsync on the same disk as the
-// baseline.
+// appendLatency times one writer's acknowledged appends of 100 rows, alternating with a plain fsync on the same disk as
+// the baseline.
 func appendLatency(ctx context.Context, b *bench, w work) (*result.Work, error) {
 	dir, err := os.MkdirTemp(b.cache, "append")
 	if err != nil {
@@ -31,7 +31,12 @@ func appendLatency(ctx context.Context, b *bench, w work) (*result.Work, error) 
 		return nil, err
 	}
 	defer n.Close()
-	r := &result.Work{Data: "a table of one column", Rows: 100 * appends, Unit: "ms", Ours: result.Figure{Engine: "tarn"}}
+	r := &result.Work{
+		Data: "a table of one column",
+		Rows: 100 * appends,
+		Unit: "ms",
+		Ours: result.Figure{Engine: "tarn"},
+	}
 	sync := result.Figure{Engine: "one fsync"}
 	batch := hundredRows()
 	for range appends {
@@ -43,10 +48,14 @@ func appendLatency(ctx context.Context, b *bench, w work) (*result.Work, error) 
 		if _, err := n.Client.Append(ctx, "log", batch); err != nil {
 			return nil, err
 		}
-		sync.Runs, r.Ours.Runs = append(sync.Runs, millis(middle.Sub(start))), append(r.Ours.Runs, millis(time.Since(middle)))
+		sync.Runs, r.Ours.Runs = append(sync.Runs, millis(middle.Sub(start))),
+			append(r.Ours.Runs, millis(time.Since(middle)))
 	}
 	r.Ours.Median, sync.Median = result.Median(r.Ours.Runs), result.Median(sync.Runs)
-	r.Notes = []string{fmt.Sprintf("flush interval %s; the 99th of 100 takes %.1f ms, of fsyncs %.1f ms", flushInterval, result.Percentile(r.Ours.Runs, .99), result.Percentile(sync.Runs, .99))}
+	r.Notes = []string{
+		fmt.Sprintf("flush interval %s; the 99th of 100 takes %.1f ms, of fsyncs %.1f ms",
+			flushInterval, result.Percentile(r.Ours.Runs, .99), result.Percentile(sync.Runs, .99)),
+	}
 	r.Ours.Runs, sync.Runs = nil, nil // many, and summed up
 	r.Peers = []result.Figure{sync}
 	r.Compare()
@@ -86,7 +95,9 @@ func oneFsync(dir string) error {
 }
 
 func hundredRows() arrow.RecordBatch {
-	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}}, nil))
+	b := array.NewRecordBuilder(
+		memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}}, nil),
+	)
 	for i := range int64(100) {
 		b.Field(0).(*array.Int64Builder).Append(i)
 	}

@@ -12,8 +12,8 @@ import (
 	"syscall"
 )
 
-// buildCommit returns a program of a commit, which a make target builds. It builds the program in a temporary worktree and keeps it
-// beside the current one, as PROGRAM-COMMIT.
+// buildCommit returns a program of a commit, which a make target builds. It builds the program in a temporary worktree
+// and keeps it beside the current one, as PROGRAM-COMMIT.
 func (b *bench) buildCommit(ctx context.Context, revision, program, target string) (string, error) {
 	commit, err := git(ctx, "rev-parse", "--verify", "--short=12", revision+"^{commit}")
 	if err != nil {
@@ -51,8 +51,8 @@ func buildInWorktree(ctx context.Context, commit, program, target, bin string) e
 	return copyProgram(filepath.Join(tree, "bin", program), bin)
 }
 
-// ofMake reports whether an environment variable passes settings to a sub-make. The settings of make bench must not affect the
-// build of another commit.
+// ofMake reports whether an environment variable passes settings to a sub-make. The settings of make bench must not
+// affect the build of another commit.
 func ofMake(variable string) bool {
 	name, _, _ := strings.Cut(variable, "=")
 	return slices.Contains([]string{"MAKEFLAGS", "MFLAGS", "MAKELEVEL", "MAKEOVERRIDES", "VERSION", "GOFLAGS"}, name)

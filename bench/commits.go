@@ -20,16 +20,16 @@ type comparison struct {
 	broken      []string // works that failed
 }
 
-// Limits for a session, a series of benchmark rounds on one pair of processes. Each session starts new processes, because a
-// process can be faster than the next by chance, for example because of its memory layout.
+// Limits for a session, a series of benchmark rounds on one pair of processes. Each session starts new processes,
+// because a process can be faster than the next by chance, for example because of its memory layout.
 const (
 	sessionTime   = time.Second
 	sessionRounds = 3 // at least, however long they take
 	enoughRounds  = 100
 )
 
-// pass configures one pass over the workloads when comparing two commits: how often each is measured with new processes, and
-// the rule that flags it as slower.
+// pass configures one pass over the workloads when comparing two commits: how often each is measured with new
+// processes, and the rule that flags it as slower.
 type pass struct {
 	sessions int
 	picks    func(compare.Summary) bool
@@ -143,12 +143,14 @@ func (c *comparison) all(ctx context.Context, ws []work, p pass) (picked []work)
 			mark = p.mark
 			picked = append(picked, w)
 		}
-		fmt.Printf("%-22s %10.3f %10.3f %-3s %6.2f  %.2f to %.2f  %s\n", w.name, s.Before, s.Now, unit, s.Ratio, s.Low, s.High, mark)
+		fmt.Printf("%-22s %10.3f %10.3f %-3s %6.2f  %.2f to %.2f  %s\n",
+			w.name, s.Before, s.Now, unit, s.Ratio, s.Low, s.High, mark)
 	}
 	return picked
 }
 
-// measure times a workload on both binaries, with new processes for each session. It returns the timings and their unit.
+// measure times a workload on both binaries, with new processes for each session. It returns the timings and their
+// unit.
 func (c *comparison) measure(ctx context.Context, w work, sessions int) (all []*compare.Pairs, unit string, err error) {
 	for i := range sessions {
 		before, now, err := c.start(ctx, w, i%2 == 1)
@@ -187,7 +189,8 @@ func startBoth(ctx context.Context, w work, first, second *side) (a, b *trial, e
 	return a, b, nil
 }
 
-// session times a workload repeatedly on one pair of processes, the old and the current binary, and returns the timings.
+// session times a workload repeatedly on one pair of processes, the old and the current binary, and returns the
+// timings.
 func session(before, now *trial) (*compare.Pairs, error) {
 	if now.rounds == 0 {
 		if err := round(before, now, 0, &compare.Pairs{}); err != nil { // to warm up
@@ -204,7 +207,8 @@ func session(before, now *trial) (*compare.Pairs, error) {
 	return pairs, nil
 }
 
-// enough reports whether a pair of processes has been timed often enough: wanted rounds if set, else by count and elapsed time.
+// enough reports whether a pair of processes has been timed often enough: wanted rounds if set, else by count and
+// elapsed time.
 func enough(done, wanted int, took time.Duration) bool {
 	if wanted > 0 {
 		return done >= wanted
@@ -212,7 +216,8 @@ func enough(done, wanted int, took time.Duration) bool {
 	return done >= enoughRounds || (done >= sessionRounds && took >= sessionTime)
 }
 
-// round times a workload once on the old and once on the current binary, and compares their answers. The order alternates.
+// round times a workload once on the old and once on the current binary, and compares their answers. The order
+// alternates.
 func round(before, now *trial, i int, pairs *compare.Pairs) error {
 	order := []*trial{before, now}
 	if i%2 == 1 {

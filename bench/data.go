@@ -25,10 +25,11 @@ import (
 type dataSet struct {
 	name  string
 	files func(b *bench, rows int64) ([]string, error) // CSV or Parquet, to be read in order
-	times int                                          // how often the files are repeated at the default number of rows; less often with fewer
-	types []column                                     // column types that cannot be inferred from the files
-	rows  int64                                        // rows in the files, without repetition; 0: set by -rows
-	keys  []string                                     // lookup index columns; only Tarn has these indexes
+	// how often the files are repeated at the default number of rows; less often with fewer
+	times int
+	types []column // column types that cannot be inferred from the files
+	rows  int64    // rows in the files, without repetition; 0: set by -rows
+	keys  []string // lookup index columns; only Tarn has these indexes
 
 	partitionBy string // such as month(at); only loads are measured with it
 	profile     string // compression; "": the default
@@ -37,7 +38,13 @@ type dataSet struct {
 type column struct{ name, typ string }
 
 var dataSets = map[string]dataSet{
-	"lines":   {name: "lines", files: wholesaleCSV, times: 1, types: columnsOf(generate.Wholesale(seed, 0).Schema), keys: []string{"order_key", "part_key"}},
+	"lines": {
+		name:  "lines",
+		files: wholesaleCSV,
+		times: 1,
+		types: columnsOf(generate.Wholesale(seed, 0).Schema),
+		keys:  []string{"order_key", "part_key"},
+	},
 	"flights": {name: "flights", files: fetchFlights, times: 1, rows: 3_000_000},
 	"cremona": {name: "cremona", files: fetchCremona, times: 1, rows: 3_064_705,
 		// sha looks like an integer column for the first 300,000 rows.
@@ -45,7 +52,8 @@ var dataSets = map[string]dataSet{
 	"numbers": numbers,
 	"retail": {name: "retail", files: retailFiles, times: 20, rows: 541_909, types: []column{
 		{"InvoiceNo", "VARCHAR"}, {"StockCode", "VARCHAR"}, {"Description", "VARCHAR"}, {"Quantity", "BIGINT"},
-		{"InvoiceDate", "TIMESTAMP"}, {"UnitPrice", "DECIMAL(12,3)"}, {"CustomerID", "DECIMAL(8,1)"}, {"Country", "VARCHAR"},
+		{"InvoiceDate", "TIMESTAMP"}, {"UnitPrice", "DECIMAL(12,3)"}, {"CustomerID", "DECIMAL(8,1)"},
+		{"Country", "VARCHAR"},
 	}},
 }
 
@@ -63,7 +71,9 @@ func columnsOf(s *arrow.Schema) []column {
 // wholesaleCSV returns the CSV file of the generated order lines, writing it unless an earlier run has cached it.
 func wholesaleCSV(b *bench, rows int64) ([]string, error) {
 	file := filepath.Join(b.cache, fmt.Sprintf("lines-%d.csv", rows))
-	return []string{file}, b.writeOnce(file, func(f *os.File) error { return writeCSV(f, generate.Wholesale(seed, rows)) })
+	return []string{file}, b.writeOnce(file, func(f *os.File) error {
+		return writeCSV(f, generate.Wholesale(seed, rows))
+	})
 }
 
 // writeOnce writes a file of generated rows, unless an earlier run has written it.
@@ -104,7 +114,8 @@ func writeCSV(f *os.File, t generate.Table) error {
 func fetchFlights(b *bench, _ int64) ([]string, error) {
 	dir := filepath.Join(b.cache, "vega-datasets-3.2.1")
 	file := filepath.Join(dir, "package", "data", "flights-3m.parquet")
-	return []string{file}, once(file, dir, `npm pack --silent vega-datasets@3.2.1 && tar xzf *.tgz package/data/flights-3m.parquet`)
+	return []string{file}, once(file, dir,
+		`npm pack --silent vega-datasets@3.2.1 && tar xzf *.tgz package/data/flights-3m.parquet`)
 }
 
 // fetchCremona downloads a data set of 3,064,705 elliptic curves from a Debian package, and converts it to CSV.
@@ -152,7 +163,8 @@ func once(file, dir, script string) error {
 	return err
 }
 
-// load loads the files into a new lake in one commit through the Go client, and stops the node. It returns the number of rows.
+// load loads the files into a new lake in one commit through the Go client, and stops the node. It returns the number
+// of rows.
 func (d dataSet) load(ctx context.Context, b *bench, files []string, lake string) (rows int64, err error) {
 	if err := os.RemoveAll(lake); err != nil {
 		return 0, err
@@ -168,7 +180,11 @@ func (d dataSet) load(ctx context.Context, b *bench, files []string, lake string
 	}
 	want := first.Schema()
 	first.Close()
-	_, err = n.Client.CreateTable(ctx, wire.CreateTable{Name: d.name, Fields: want.Fields, Options: wire.TableOptions{Lookup: d.keys, Profile: d.profile}})
+	_, err = n.Client.CreateTable(ctx, wire.CreateTable{
+		Name:    d.name,
+		Fields:  want.Fields,
+		Options: wire.TableOptions{Lookup: d.keys, Profile: d.profile},
+	})
 	if err != nil {
 		return 0, err
 	}

@@ -13,13 +13,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// database is a set of tables that all engines load from the same Parquet files, with the same partitions and sort keys.
+// database is a set of tables that all engines load from the same Parquet files, with the same partitions and sort
+// keys.
 type database struct {
-	name       string
-	tables     []table
-	script     func(b *bench, dir string) ([]string, error) // DuckDB statements that define the tables; dir is for their inputs
-	presorted  bool                                         // write the files in key order, because a node sorts only within a segment
-	clickhouse bool                                         // ClickHouse is a peer
+	name   string
+	tables []table
+	// DuckDB statements that define the tables; dir is for their inputs
+	script     func(b *bench, dir string) ([]string, error)
+	presorted  bool // write the files in key order, because a node sorts only within a segment
+	clickhouse bool // ClickHouse is a peer
 }
 
 type table struct {
@@ -53,10 +55,19 @@ func (b *bench) prepareDatabase(ctx context.Context, d *database) (*loadedDataba
 		return db, nil
 	}
 	dir := filepath.Join(b.cache, fmt.Sprintf("%s-%d", d.name, b.rows))
-	db := &loadedDatabase{database: d, dir: dir, kinds: []engine.Kind{engine.TarnFlight, engine.DuckDB}, place: engine.Place{
-		Lake: filepath.Join(dir, "lake"), Duck: filepath.Join(dir, "duck.db"), Home: filepath.Join(dir, "clickhouse"),
-		Threads: b.threads, TarnBin: b.bin, Modules: b.modules,
-	}}
+	db := &loadedDatabase{
+		database: d,
+		dir:      dir,
+		kinds:    []engine.Kind{engine.TarnFlight, engine.DuckDB},
+		place: engine.Place{
+			Lake:    filepath.Join(dir, "lake"),
+			Duck:    filepath.Join(dir, "duck.db"),
+			Home:    filepath.Join(dir, "clickhouse"),
+			Threads: b.threads,
+			TarnBin: b.bin,
+			Modules: b.modules,
+		},
+	}
 	if d.clickhouse && b.modules != "" {
 		db.kinds = append(db.kinds, engine.MergeTree)
 	}
@@ -73,7 +84,8 @@ func (b *bench) prepareDatabase(ctx context.Context, d *database) (*loadedDataba
 	return db, nil
 }
 
-// fill loads Tarn's lake anew. The Parquet files and the peers' storage are kept from the last run if their script is unchanged.
+// fill loads Tarn's lake anew. The Parquet files and the peers' storage are kept from the last run if their script is
+// unchanged.
 func (db *loadedDatabase) fill(ctx context.Context, b *bench) error {
 	script, err := db.script(b, db.dir)
 	if err != nil {
@@ -208,7 +220,8 @@ func (db *loadedDatabase) count() error {
 // mostForLoading is the target CPU time for loading Parquet, as a multiple of DuckDB's.
 const mostForLoading = 1.2
 
-// loadParquet measures the CPU time of loading the dashboard's tables. Both engines sort the rows and make them durable.
+// loadParquet measures the CPU time of loading the dashboard's tables. Both engines sort the rows and make them
+// durable.
 func loadParquet(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 	db, err := b.prepareDatabase(ctx, shop)
 	if err != nil {
@@ -226,14 +239,22 @@ func loadParquet(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 		return nil, err
 	}
 
-	r := &result.Work{Data: db.name, Rows: db.rows, Unit: "s of CPU time", Ours: ours.figure, Peers: []result.Figure{duck.figure}, Overview: true}
+	r := &result.Work{
+		Data:     db.name,
+		Rows:     db.rows,
+		Unit:     "s of CPU time",
+		Ours:     ours.figure,
+		Peers:    []result.Figure{duck.figure},
+		Overview: true,
+	}
 	r.Compare()
 	r.Targets = []result.Target{result.Against(duck.figure.Engine, r.Peers[0].Ratio, 1/mostForLoading, 0)}
 	r.Notes = []string{fmt.Sprintf("%.2f times the CPU time of duckdb", r.Cost(duck.figure.Engine))}
 	return r, nil
 }
 
-// loadingCPU measures a load by the CPU time of this process, in which DuckDB runs, and of the processes that it starts and ends.
+// loadingCPU measures a load by the CPU time of this process, in which DuckDB runs, and of the processes that it starts
+// and ends.
 func loadingCPU(k engine.Kind, load func() error) *loading {
 	once := func() (time.Duration, error) {
 		before := usedCPU(unix.RUSAGE_SELF) + usedCPU(unix.RUSAGE_CHILDREN)

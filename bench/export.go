@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// export measures the throughput of reading a whole table through Flight, with node and client on the same cores. It counts the
-// decoded Arrow bytes, not the bytes on disk.
+// export measures the throughput of reading a whole table through Flight, with node and client on the same cores. It
+// counts the decoded Arrow bytes, not the bytes on disk.
 func export(ctx context.Context, b *bench, w work) (*result.Work, error) {
 	p, err := b.prepare(ctx, "lines", b.rows)
 	if err != nil {

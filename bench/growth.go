@@ -18,16 +18,25 @@ var growthQueries = []struct{ name, sql string }{
 	{"top", topSQL},
 }
 
-// growthMemory is the engines' memory limit when memory is measured. Tarn then caches no pages, so any growth comes from the
-// scans.
+// growthMemory is the engines' memory limit when memory is measured. Tarn then caches no pages, so any growth comes
+// from the scans.
 const growthMemory = 64 << 20
 
-// growth runs the same five scans on 1, 4 and 16 times the rows, and then measures each engine's peak memory under a tight
-// limit.
+// growth runs the same five scans on 1, 4 and 16 times the rows, and then measures each engine's peak memory under a
+// tight limit.
 func growth(ctx context.Context, b *bench, w work) (*result.Work, error) {
 	kinds := []engine.Kind{engine.Tarn, engine.DuckDB}
-	r := &result.Work{Data: "lines", Rows: 16 * b.growthBase, Unit: "ms", Ours: result.Figure{Engine: string(engine.Tarn)},
-		Notes: []string{fmt.Sprintf("times are those of engines with the memory that they take; memory is that of processes told to stay under %d MiB, Tarn without its cache of pages, which ask so often that as many rows are read at each size", growthMemory>>20)}}
+	r := &result.Work{
+		Data: "lines",
+		Rows: 16 * b.growthBase,
+		Unit: "ms",
+		Ours: result.Figure{Engine: string(engine.Tarn)},
+		Notes: []string{
+			fmt.Sprintf("times are those of engines with the memory that they take; memory is that of processes told "+
+				"to stay under %d MiB, Tarn without its cache of pages, "+
+				"which ask so often that as many rows are read at each size", growthMemory>>20),
+		},
+	}
 	curves := map[string]*result.Curve{}
 	for _, times := range []int64{1, 4, 16} {
 		p, err := b.prepare(ctx, "lines", times*b.growthBase)
@@ -49,9 +58,11 @@ func growth(ctx context.Context, b *bench, w work) (*result.Work, error) {
 	return r, nil
 }
 
-// growthOf measures an engine's time and peak memory at one table size, and adds them to each query's curve. For memory, each
-// query is repeated factor times as often, because uncollected garbage depends on a process's total work.
-func (b *bench) growthOf(ctx context.Context, k engine.Kind, p *prepared, factor int, curves map[string]*result.Curve) error {
+// growthOf measures an engine's time and peak memory at one table size, and adds them to each query's curve. For
+// memory, each query is repeated factor times as often, because uncollected garbage depends on a process's total work.
+func (b *bench) growthOf(
+	ctx context.Context, k engine.Kind, p *prepared, factor int, curves map[string]*result.Curve,
+) error {
 	times, _, err := b.growthPoints(ctx, k, p.place, b.runs)
 	if err != nil {
 		return err
@@ -73,9 +84,11 @@ func (b *bench) growthOf(ctx context.Context, k engine.Kind, p *prepared, factor
 	return nil
 }
 
-// growthPoints returns the milliseconds and peak megabytes of each query, in one process that repeats each query the given
-// number of times.
-func (b *bench) growthPoints(ctx context.Context, k engine.Kind, place engine.Place, often int) (times, peaks []float64, err error) {
+// growthPoints returns the milliseconds and peak megabytes of each query, in one process that repeats each query the
+// given number of times.
+func (b *bench) growthPoints(
+	ctx context.Context, k engine.Kind, place engine.Place, often int,
+) (times, peaks []float64, err error) {
 	e, err := engine.Start(ctx, k, place)
 	if err != nil {
 		return nil, nil, err
@@ -104,7 +117,8 @@ func (b *bench) growthPoints(ctx context.Context, k engine.Kind, place engine.Pl
 	return times, peaks, nil
 }
 
-// flatness returns the targets for 16 times the rows: at most 25% more memory, and at most 16 times the time (plus noise).
+// flatness returns the targets for 16 times the rows: at most 25% more memory, and at most 16 times the time (plus
+// noise).
 func flatness(curves []result.Curve) []result.Target {
 	var ts []result.Target
 	for _, c := range curves {

@@ -25,9 +25,11 @@ var floors = []struct {
 
 var kernelLine = regexp.MustCompile(`(?m)^Benchmark(\S+)\s.*?([\d.]+) (values/ns|MB/s)`)
 
-// kernels runs the Go benchmarks of the SIMD decoding kernels, whose data fits in the L1 cache, and reports their throughput.
+// kernels runs the Go benchmarks of the SIMD decoding kernels, whose data fits in the L1 cache, and reports their
+// throughput.
 func kernels(ctx context.Context, b *bench, _ work) (*result.Work, error) {
-	cmd := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", "^Benchmark(Packed|Decode|FSSTDecode)$/^(Unpack|Within|ALP64|prose)$",
+	cmd := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench",
+		"^Benchmark(Packed|Decode|FSSTDecode)$/^(Unpack|Within|ALP64|prose)$",
 		"-benchtime", "50ms", "-count", strconv.Itoa(b.runs), "-cpu", "1", "./format/kern", "./format/codec")
 	cmd.Dir, cmd.Env = "..", append(os.Environ(), "CGO_ENABLED=0", "GOEXPERIMENT=simd")
 	out, err := cmd.CombinedOutput()
@@ -49,13 +51,17 @@ func kernels(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 	for i, f := range floors {
 		runs := speeds[f.bench]
 		if len(runs) == 0 {
-			return nil, &unavailable{fmt.Errorf("no result for kernel benchmark %s: does the CPU support AVX-512?", f.bench)}
+			return nil, &unavailable{
+				fmt.Errorf("no result for kernel benchmark %s: does the CPU support AVX-512?", f.bench),
+			}
 		}
 		median := result.Median(runs)
 		if i == 0 {
 			r.Ours = result.Figure{Engine: "tarn", Median: median, Runs: runs}
 		}
-		r.Targets = append(r.Targets, result.Against(fmt.Sprintf("%g %s, %s", f.least, f.unit, f.what), median/f.least, 1, 0))
+		r.Targets = append(
+			r.Targets, result.Against(fmt.Sprintf("%g %s, %s", f.least, f.unit, f.what), median/f.least, 1, 0),
+		)
 		r.Notes = append(r.Notes, fmt.Sprintf("%s %.3g %s", f.what, median, f.unit))
 	}
 	return r, nil

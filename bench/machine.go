@@ -46,8 +46,8 @@ func fromFile(file, key string) string {
 // probeWords sizes the memory bandwidth probe at 256 MiB, more than any CPU cache.
 const probeWords = 32 << 20
 
-// readBandwidth measures memory read bandwidth in GB/s, as the best of five parallel sums over a large slice. It bounds the
-// speed of any scan from memory.
+// readBandwidth measures memory read bandwidth in GB/s, as the best of five parallel sums over a large slice. It bounds
+// the speed of any scan from memory.
 func readBandwidth(threads int) float64 {
 	words := make([]uint64, probeWords)
 	for i := range words {

@@ -1,10 +1,12 @@
-// Command bench benchmarks Tarn against other engines (its peers), in one run, on the same rows and with the same number of
-// threads. The engines are interleaved, so that machine noise affects all of them. A difference between their answers ends the
-// run.
+// Command bench benchmarks Tarn against other engines (its peers), in one run, on the same rows and with the same
+// number of threads. The engines are interleaved, so that machine noise affects all of them. A difference between their
+// answers ends the run.
 //
-// It writes one JSON file per workload (a work); ./report generates docs/benchmarks.md and docs/internals/benchmarks.md from these files.
+// It writes one JSON file per workload (a work); ./report generates docs/benchmarks.md and docs/internals/benchmarks.md
+// from these files.
 //
-// With -base COMMIT it benchmarks the current build against that baseline, and fails if any workload regresses by more than 10%.
+// With -base COMMIT it benchmarks the current build against that baseline, and fails if any workload regresses by more
+// than 10%.
 package main
 
 import (
@@ -48,20 +50,26 @@ type bench struct {
 }
 
 func main() {
-	kind, place := flag.String("engine", "", "run as this engine on -place (internal use)"), flag.String("place", "", "see -engine")
+	kind, place := flag.String("engine", "", "run as this engine on -place (internal use)"),
+		flag.String("place", "", "see -engine")
 	b := &bench{ready: map[string]*prepared{}, databases: map[*database]*loadedDatabase{}}
 	only := flag.String("work", "", "run only workloads whose name starts with one of these comma-separated prefixes")
-	base := flag.String("base", "", "compare the current binary with that of this `commit`, without peers, and write no results")
+	base := flag.String("base", "",
+		"compare the current binary with that of this `commit`, without peers, and write no results")
 	list := flag.Bool("list", false, "list the workloads and exit")
 	flag.Int64Var(&b.rows, "rows", generate.WholesaleRows, "rows of the generated table")
-	flag.Int64Var(&b.growthBase, "growth", 0, "rows of the smallest table of the growth workload (default a sixth of -rows)")
+	flag.Int64Var(&b.growthBase, "growth", 0,
+		"rows of the smallest table of the growth workload (default a sixth of -rows)")
 	flag.IntVar(&b.runs, "runs", 5, "warm runs of each engine; the median is reported")
 	flag.IntVar(&b.cold, "cold", 5, "cold runs of each engine; the median is reported, and 0 skips them")
 	flag.IntVar(&b.keys, "keys", 1000, "keys to look up per lookup workload over all warm runs; fewer for slow engines")
 	flag.IntVar(&b.threads, "threads", min(2, runtime.NumCPU()), "threads of each engine")
-	flag.BoolVar(&b.reuse, "reuse", false, "reuse the lake of the last run; valid only if the storage format is unchanged")
-	flag.StringVar(&b.profiles, "cpuprofile", "", "write a CPU profile of Tarn's warm runs of each workload into this `directory`")
-	flag.StringVar(&b.out, "out", "", "`directory` for the results (default results; with fewer rows, a directory in the cache)")
+	flag.BoolVar(&b.reuse, "reuse", false,
+		"reuse the lake of the last run; valid only if the storage format is unchanged")
+	flag.StringVar(&b.profiles, "cpuprofile", "",
+		"write a CPU profile of Tarn's warm runs of each workload into this `directory`")
+	flag.StringVar(&b.out, "out", "",
+		"`directory` for the results (default results; with fewer rows, a directory in the cache)")
 	flag.Parse()
 	err := error(nil)
 	switch {
@@ -151,14 +159,19 @@ func (b *bench) setUp() error {
 	if err := b.locatePrograms(); err != nil {
 		return err
 	}
-	b.run = result.Run{Date: time.Now().UTC().Truncate(time.Second), Machine: describe(b.threads), Versions: map[string]string{"go": runtime.Version()}}
+	b.run = result.Run{
+		Date:     time.Now().UTC().Truncate(time.Second),
+		Machine:  describe(b.threads),
+		Versions: map[string]string{"go": runtime.Version()},
+	}
 	b.run.Versions["tarn"] = b.tarnVersion()
 	b.findClickHouse()
 	if err := b.findDuckDB(); err != nil {
 		return err
 	}
 	m := b.run.Machine
-	b.say("%s, %d cores, %.0f GB; %d threads; memory reads %.1f GB/s with one core, %.1f with %d; load %.1f", m.CPU, m.Cores, m.MemoryGB, b.threads, m.ReadGBs1, m.ReadGBs, b.threads, m.LoadAverage)
+	b.say("%s, %d cores, %.0f GB; %d threads; memory reads %.1f GB/s with one core, %.1f with %d; load %.1f",
+		m.CPU, m.Cores, m.MemoryGB, b.threads, m.ReadGBs1, m.ReadGBs, b.threads, m.LoadAverage)
 	b.say("%v", b.run.Versions)
 	return nil
 }

@@ -11,12 +11,14 @@ import (
 	"github.com/tarnlake/tarn/format/files/sink"
 )
 
-// numbers is a data set with three small integer columns, like sensor data: run ascends, place repeats every 15,626 rows, and
-// value is random. Its 240 million rows exceed any CPU cache.
+// numbers is a data set with three small integer columns, like sensor data: run ascends, place repeats every 15,626
+// rows, and value is random. Its 240 million rows exceed any CPU cache.
 var numbers = dataSet{name: "numbers", files: numbersParquet, times: 20, rows: numberRows}
 
 var numbersSchema = arrow.NewSchema([]arrow.Field{
-	{Name: "run", Type: arrow.PrimitiveTypes.Int32}, {Name: "place", Type: arrow.PrimitiveTypes.Int32}, {Name: "value", Type: arrow.PrimitiveTypes.Int32},
+	{Name: "run", Type: arrow.PrimitiveTypes.Int32},
+	{Name: "place", Type: arrow.PrimitiveTypes.Int32},
+	{Name: "value", Type: arrow.PrimitiveTypes.Int32},
 }, nil)
 
 const (

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dropFromCache evicts the files below the paths from the page cache, and returns the fraction of their pages still resident.
-// It cannot evict a hypervisor's cache.
+// dropFromCache evicts the files below the paths from the page cache, and returns the fraction of their pages still
+// resident. It cannot evict a hypervisor's cache.
 func dropFromCache(paths []string) (left float64, err error) {
 	held, all := 0, 0
 	for _, path := range paths {
@@ -56,7 +56,9 @@ func resident(f *os.File, size int) (held, pages int, err error) {
 	}
 	defer unix.Munmap(m)
 	in := make([]byte, (size+os.Getpagesize()-1)/os.Getpagesize())
-	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(size), uintptr(unsafe.Pointer(&in[0])))
+	_, _, errno := unix.Syscall(
+		unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(size), uintptr(unsafe.Pointer(&in[0])),
+	)
 	if errno != 0 {
 		return 0, 0, errno
 	}

@@ -102,7 +102,10 @@ func (b *bench) partitionedResult(all []*loading) *result.Work {
 	r.Compare()
 	promised := fmt.Sprintf("%g × the time without partitions", mostForPartitions)
 	r.Targets = []result.Target{result.Against(promised, mostForPartitions*r.Peers[0].Ratio, 1, 0)}
-	r.Notes = []string{fmt.Sprintf("CPU time of Tarn's node and client %.1f s, without partitions %.1f s", result.Median(ours.cpu), result.Median(plain.cpu))}
+	r.Notes = []string{
+		fmt.Sprintf("CPU time of Tarn's node and client %.1f s, without partitions %.1f s",
+			result.Median(ours.cpu), result.Median(plain.cpu)),
+	}
 	return r
 }
 
@@ -118,7 +121,8 @@ func (b *bench) loadingTarn(ctx context.Context, set dataSet, file, dir string) 
 // loadingDuck returns the variant in which DuckDB writes Parquet files partitioned by month.
 func (b *bench) loadingDuck(set dataSet, files []string, dir string) *loading {
 	to := filepath.Join(dir, "parquet")
-	statement := fmt.Sprintf("COPY (SELECT *, date_trunc('month', \"at\")::DATE AS month %s) TO '%s' (FORMAT parquet, COMPRESSION zstd, PARTITION_BY (month))", set.duckSource(files), to)
+	statement := fmt.Sprintf("COPY (SELECT *, date_trunc('month', \"at\")::DATE AS month %s) TO '%s' (FORMAT "+
+		"parquet, COMPRESSION zstd, PARTITION_BY (month))", set.duckSource(files), to)
 	once := func() (time.Duration, error) {
 		defer os.RemoveAll(to)
 		return durableCopy(statement, to, b.threads)
@@ -127,16 +131,21 @@ func (b *bench) loadingDuck(set dataSet, files []string, dir string) *loading {
 }
 
 func (b *bench) startMergeTree(ctx context.Context, dir string) (*engine.Engine, error) {
-	return engine.Start(ctx, engine.MergeTree, engine.Place{Home: filepath.Join(dir, "clickhouse"), Threads: b.threads, Modules: b.modules})
+	return engine.Start(ctx, engine.MergeTree, engine.Place{
+		Home:    filepath.Join(dir, "clickhouse"),
+		Threads: b.threads,
+		Modules: b.modules,
+	})
 }
 
-// createMergeTree creates ClickHouse's table for the partitioned load. ClickHouse allows 100 partitions in one INSERT block.
-// Like the other engines, it does not sort or merge during the load, and syncs the rows to disk.
+// createMergeTree creates ClickHouse's table for the partitioned load. ClickHouse allows 100 partitions in one INSERT
+// block. Like the other engines, it does not sort or merge during the load, and syncs the rows to disk.
 const createMergeTree = `CREATE TABLE events (id Int64, at DateTime64(6), customer Int64, country String, device String, page String, amount Decimal(12, 2))
 	ENGINE = MergeTree PARTITION BY toYYYYMM(at) ORDER BY tuple() SETTINGS fsync_after_insert = 1, fsync_part_directory = 1`
 
 func (b *bench) loadingMergeTree(click *engine.Engine, file string) *loading {
-	insert := fmt.Sprintf("INSERT INTO events SELECT * FROM file('%s', CSVWithNames) SETTINGS max_insert_threads = %d", file, b.threads)
+	insert := fmt.Sprintf("INSERT INTO events SELECT * FROM file('%s', CSVWithNames) SETTINGS max_insert_threads = %d",
+		file, b.threads)
 	once := func() (time.Duration, error) {
 		if _, _, err := click.Ask(createMergeTree, "SYSTEM STOP MERGES events"); err != nil {
 			return 0, err

@@ -34,13 +34,14 @@ func (p *prepared) sampleKeys(column string) error {
 		return err
 	}
 	defer db.Close()
-	keys, err := db.Integers(fmt.Sprintf("SELECT DISTINCT %s AS k FROM %s ORDER BY hash(k) LIMIT %d", column, p.set.name, sampledKeys))
+	keys, err := db.Integers(fmt.Sprintf("SELECT DISTINCT %s AS k FROM %s ORDER BY hash(k) LIMIT %d",
+		column, p.set.name, sampledKeys))
 	p.keys[column] = keys
 	return err
 }
 
-// prepare loads a data set into each engine's storage. The other engines' files are cached between runs. Tarn's lake is rebuilt
-// unless -reuse is set, because its format may have changed.
+// prepare loads a data set into each engine's storage. The other engines' files are cached between runs. Tarn's lake is
+// rebuilt unless -reuse is set, because its format may have changed.
 func (b *bench) prepare(ctx context.Context, name string, rows int64) (*prepared, error) {
 	p, err := b.locate(name, rows, b.cache)
 	if err != nil {
@@ -71,10 +72,21 @@ func (b *bench) locate(name string, rows int64, parent string) (*prepared, error
 	}
 	dir := filepath.Join(parent, fmt.Sprintf("%s-%d", name, rows))
 	place := engine.Place{
-		Table: name, Lake: filepath.Join(dir, "lake"), Duck: filepath.Join(dir, "duck.db"), Parquet: filepath.Join(dir, "rows.parquet"),
-		Threads: b.threads, TarnBin: b.bin, Modules: b.modules,
+		Table:   name,
+		Lake:    filepath.Join(dir, "lake"),
+		Duck:    filepath.Join(dir, "duck.db"),
+		Parquet: filepath.Join(dir, "rows.parquet"),
+		Threads: b.threads,
+		TarnBin: b.bin,
+		Modules: b.modules,
 	}
-	return &prepared{keys: map[string][]int64{}, set: d, rows: rows, files: files, place: place}, os.MkdirAll(dir, 0o755)
+	return &prepared{
+		keys:  map[string][]int64{},
+		set:   d,
+		rows:  rows,
+		files: files,
+		place: place,
+	}, os.MkdirAll(dir, 0o755)
 }
 
 func (p *prepared) fill(ctx context.Context, b *bench) error {
@@ -139,7 +151,8 @@ func bytesBelow(path string) (sum int64, err error) {
 	return sum, err
 }
 
-// lock excludes concurrent runs, which would share the cached lakes and the cores. It is released when the process exits.
+// lock excludes concurrent runs, which would share the cached lakes and the cores. It is released when the process
+// exits.
 func (b *bench) lock() error {
 	f, err := os.OpenFile(filepath.Join(b.cache, "LOCK"), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {

@@ -24,8 +24,10 @@ type query struct {
 func (q query) text(k engine.Kind) string {
 	switch k {
 	case engine.DuckDB:
-		// Without the cast, DuckDB converts every row's TIMESTAMP to compare it with now(), at up to 35 times the CPU time.
-		return strings.NewReplacer(`"public".`, `"main".`, "now()", "now()::TIMESTAMP", "NOW()", "NOW()::TIMESTAMP").Replace(q.sql)
+		// Without the cast, DuckDB converts every row's TIMESTAMP to compare it with now(), at up to 35 times the CPU
+		// time.
+		return strings.NewReplacer(`"public".`, `"main".`, "now()", "now()::TIMESTAMP", "NOW()", "NOW()::TIMESTAMP").
+			Replace(q.sql)
 	case engine.MergeTree:
 		return strings.ReplaceAll(cmp.Or(q.clickhouse, q.sql), `"public".`, `"default".`)
 	}
@@ -57,7 +59,8 @@ func withoutLastColumn(rows engine.Answer) (out engine.Answer) {
 
 var daysAgo = regexp.MustCompile(`\{today-(\d+)\}`)
 
-// parseQueries parses queries that are separated by empty lines. It skips paragraphs without SQL, and replaces {today-N} with a date.
+// parseQueries parses queries that are separated by empty lines. It skips paragraphs without SQL, and replaces
+// {today-N} with a date.
 //
 //	-- name
 //	SELECT …

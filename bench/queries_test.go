@@ -22,7 +22,10 @@ FROM t WHERE d > '{today-2}';
 SELECT 3;
 `
 	got := parseQueries(script, time.Date(2024, time.March, 1, 12, 0, 0, 0, time.UTC))
-	want := []query{{"first", "SELECT 1\nFROM t WHERE d > '2024-02-28'", "SELECT 2\n FROM t"}, {"second", "SELECT 3", ""}}
+	want := []query{
+		{"first", "SELECT 1\nFROM t WHERE d > '2024-02-28'", "SELECT 2\n FROM t"},
+		{"second", "SELECT 3", ""},
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q; want %q", got, want)
 	}

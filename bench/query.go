@@ -86,8 +86,8 @@ func (q question) ask(p *prepared, round, lookups int) []string {
 	return sql
 }
 
-// The lookup benchmark warms up with fewLookups keys. Later rounds use the full number of keys, or as many as fit in longRound
-// if an engine is slow.
+// The lookup benchmark warms up with fewLookups keys. Later rounds use the full number of keys, or as many as fit in
+// longRound if an engine is slow.
 const (
 	fewLookups = 10
 	longRound  = 20 * time.Second
@@ -161,8 +161,8 @@ func (m *measurement) profile(ours *engine.Engine, name string) error {
 	return err
 }
 
-// round queries each engine once. The starting engine rotates, so that no engine always follows the same neighbor. The first
-// query is run twice and timed the second time, because the CPU caches still hold another engine's data.
+// round queries each engine once. The starting engine rotates, so that no engine always follows the same neighbor. The
+// first query is run twice and timed the second time, because the CPU caches still hold another engine's data.
 func (m *measurement) round(running []*engine.Engine, round int) error {
 	sql := m.question.ask(m.on, round, m.lookups)
 	answers, nanos := make([][]engine.Answer, len(running)), int64(0)
@@ -275,7 +275,8 @@ func (m *measurement) coldRun(ctx context.Context, k engine.Kind, round int) err
 
 func millis(d time.Duration) float64 { return d.Seconds() * 1000 }
 
-// result builds a workload's report from its timings: each engine's median, Tarn's speedups, and whether targets were met.
+// result builds a workload's report from its timings: each engine's median, Tarn's speedups, and whether targets were
+// met.
 func (m *measurement) result() *result.Work {
 	q := m.question
 	w := &result.Work{Data: q.data, Rows: m.on.rows, Threads: m.place.Threads, Unit: "ms", SQL: q.ask(m.on, 0, 1)[0]}
@@ -283,7 +284,13 @@ func (m *measurement) result() *result.Work {
 		w.Unit = "ms of CPU time"
 	}
 	for _, k := range m.kinds {
-		f := result.Figure{Engine: string(k), Median: result.Median(m.times[k]), Runs: m.times[k], Cold: result.Median(m.cold[k]), ColdRuns: m.cold[k]}
+		f := result.Figure{
+			Engine:   string(k),
+			Median:   result.Median(m.times[k]),
+			Runs:     m.times[k],
+			Cold:     result.Median(m.cold[k]),
+			ColdRuns: m.cold[k],
+		}
 		if k == engine.Tarn {
 			w.Ours = f
 		} else {
@@ -293,7 +300,8 @@ func (m *measurement) result() *result.Work {
 	w.Compare()
 	w.Notes = append(w.Notes, m.limit(w)...)
 	if q.keyColumn != "" {
-		w.Notes = append(w.Notes, fmt.Sprintf("ms are of one lookup; %d random keys were asked for in the %d runs", m.lookups*m.bench.runs, m.bench.runs))
+		w.Notes = append(w.Notes, fmt.Sprintf("ms are of one lookup; %d random keys were asked for in the %d runs",
+			m.lookups*m.bench.runs, m.bench.runs))
 	}
 	m.bench.run.Machine.ColdReally = m.wasCold
 	if m.bench.cold > 0 && !m.wasCold {
@@ -311,8 +319,8 @@ func (m *measurement) result() *result.Work {
 	return w
 }
 
-// limit compares Tarn's time with the time that memory bandwidth alone needs for the scanned bytes. The files are in the page
-// cache, so the disk is not the limit.
+// limit compares Tarn's time with the time that memory bandwidth alone needs for the scanned bytes. The files are in
+// the page cache, so the disk is not the limit.
 func (m *measurement) limit(w *result.Work) []string {
 	if m.read == 0 {
 		return nil
@@ -322,7 +330,10 @@ func (m *measurement) limit(w *result.Work) []string {
 		bandwidth = m.bench.run.Machine.ReadGBs1
 	}
 	least := float64(m.read) / bandwidth / 1e6
-	return []string{fmt.Sprintf("reads %.3f MB, which memory hands over in %.3f ms: %.0f%% of the limit", float64(m.read)/1e6, least, 100*least/w.Ours.Median)}
+	return []string{
+		fmt.Sprintf("reads %.3f MB, which memory hands over in %.3f ms: %.0f%% of the limit",
+			float64(m.read)/1e6, least, 100*least/w.Ours.Median),
+	}
 }
 
 // flightTarget returns the target for a scan through Flight: 1.3 times the in-process time, plus 1 ms.
@@ -331,5 +342,7 @@ func flightTarget(w *result.Work) []result.Target {
 	if !ok || f.Median == 0 {
 		return nil
 	}
-	return []result.Target{result.Against("1.3 × in process + 1 ms, through Flight", (1.3*w.Ours.Median+1)/f.Median, 1, 0)}
+	return []result.Target{
+		result.Against("1.3 × in process + 1 ms, through Flight", (1.3*w.Ours.Median+1)/f.Median, 1, 0),
+	}
 }

@@ -46,7 +46,11 @@ var (
 	wideLookup   = served{name: "lookup, ten columns of mixed types", sql: "SELECT * FROM customers WHERE id = $1"}
 	narrowLookup = served{name: "lookup, pgbench's table", sql: "SELECT * FROM accounts WHERE id = $1"}
 	selectOne    = served{name: "SELECT 1", sql: "SELECT 1"}
-	cachedResult = served{name: "cached result of ten rows", sql: "SELECT branch, count(*) FROM accounts WHERE id <= 100 GROUP BY 1 ORDER BY 1", cached: true}
+	cachedResult = served{
+		name:   "cached result of ten rows",
+		sql:    "SELECT branch, count(*) FROM accounts WHERE id <= 100 GROUP BY 1 ORDER BY 1",
+		cached: true,
+	}
 )
 
 // pgSession is a connection to a server that has servedTables.
@@ -145,7 +149,8 @@ func freeAddress() (string, error) {
 	return l.Addr().String(), l.Close()
 }
 
-// measure returns the CPU time of the client and the server in µs per execution, and the rows. The round selects the keys.
+// measure returns the CPU time of the client and the server in µs per execution, and the rows. The round selects the
+// keys.
 func (s *pgSession) measure(ctx context.Context, q served, round int) (measured, error) {
 	if s.hasResultCache {
 		if err := s.exec(ctx, fmt.Sprint("SET result_cache = ", q.cached)); err != nil {
@@ -163,12 +168,16 @@ func (s *pgSession) measure(ctx context.Context, q served, round int) (measured,
 	before, err := s.cpu()
 	for i := 0; i < servedPerRound && err == nil; i++ {
 		key := [][]byte{strconv.AppendInt(nil, 1+keys.Int64N(servedRows), 10)}
-		r := s.conn.ExecPrepared(context.Background(), q.name, key[:len(prepared.ParamOIDs)], nil, nil).Read() // watching ctx would cost CPU time
+		// watching ctx would cost CPU time
+		r := s.conn.ExecPrepared(context.Background(), q.name, key[:len(prepared.ParamOIDs)], nil, nil).Read()
 		rows = appendTextRows(rows, r.Rows)
 		err = r.Err
 	}
 	after, cpuErr := s.cpu()
-	return measured{value: 1000 * millis(after-before) / servedPerRound, answers: []engine.Answer{rows}}, errors.Join(err, cpuErr)
+	return measured{
+		value:   1000 * millis(after-before) / servedPerRound,
+		answers: []engine.Answer{rows},
+	}, errors.Join(err, cpuErr)
 }
 
 func (s *pgSession) cpu() (time.Duration, error) {
@@ -206,7 +215,8 @@ func (q served) trial(ctx context.Context, s *side) (*trial, error) {
 	return &trial{unit: "µs", once: once, same: sameRows, close: session.close}, nil
 }
 
-// serving returns the workload that compares statements with PostgreSQL. The first is a lookup, and the others must not cost more.
+// serving returns the workload that compares statements with PostgreSQL. The first is a lookup, and the others must not
+// cost more.
 func serving(name, title string, statements ...served) work {
 	run := func(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 		return b.compareServing(ctx, statements)
@@ -227,13 +237,21 @@ func (b *bench) compareServing(ctx context.Context, statements []served) (*resul
 	}
 	defer ours.close()
 
-	w := &result.Work{Data: "generated", Rows: servedRows, Unit: "µs of CPU time", SQL: statements[0].sql, Overview: true}
+	w := &result.Work{
+		Data:     "generated",
+		Rows:     servedRows,
+		Unit:     "µs of CPU time",
+		SQL:      statements[0].sql,
+		Overview: true,
+	}
 	for i, q := range statements {
 		tarn, postgres, err := q.medians(ctx, ours, peer, b.runs)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", q.name, err)
 		}
-		w.Notes = append(w.Notes, fmt.Sprintf("%s: %.0f µs, %.1f times the CPU time of PostgreSQL", q.name, tarn, tarn/postgres))
+		w.Notes = append(
+			w.Notes, fmt.Sprintf("%s: %.0f µs, %.1f times the CPU time of PostgreSQL", q.name, tarn, tarn/postgres),
+		)
 		if i == 0 {
 			w.Ours = result.Figure{Engine: string(engine.Tarn), Median: tarn}
 			w.Peers = []result.Figure{{Engine: "postgresql", Median: postgres}}

@@ -23,7 +23,8 @@ func (b *bench) show(r *result.Work) {
 		showQuery(q, r.Peers)
 	}
 	for _, t := range r.Targets {
-		fmt.Printf("    against %-22s %7.2f times; target %.3g%s: %s\n", t.Against, t.Ratio, t.Least, aimText(t.Aim), verdict(t))
+		fmt.Printf("    against %-22s %7.2f times; target %.3g%s: %s\n",
+			t.Against, t.Ratio, t.Least, aimText(t.Aim), verdict(t))
 	}
 	for _, n := range r.Notes {
 		fmt.Printf("    %s\n", n)

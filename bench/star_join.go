@@ -17,7 +17,8 @@ const (
 	mostShare    = 50 // target for one node, in percent of the cluster's CPU time
 )
 
-// starJoin measures how evenly a cluster divides the queries of the Star Schema Benchmark. All queries go to the same node.
+// starJoin measures how evenly a cluster divides the queries of the Star Schema Benchmark. All queries go to the same
+// node.
 func starJoin(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 	queries, err := ssbSuite.queries()
 	if err != nil {
@@ -64,11 +65,15 @@ func starJoin(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 		Data: db.name, Rows: db.rows, Unit: "% of CPU time",
 		Ours:    result.Figure{Engine: string(engine.TarnFlight), Median: result.Median(shares), Runs: shares},
 		Targets: []result.Target{result.Against("half of the CPU time, worst query", mostShare/most, 1, 0)},
-		Notes:   []string{fmt.Sprintf("%.0f to %.0f %% in the %d queries, over %d segments", slices.Min(shares), most, len(shares), starSegments)},
+		Notes: []string{
+			fmt.Sprintf("%.0f to %.0f %% in the %d queries, over %d segments",
+				slices.Min(shares), most, len(shares), starSegments),
+		},
 	}, nil
 }
 
-// busiestShare returns the largest share of a node in a query's CPU time, in percent, after one run that warms the nodes up.
+// busiestShare returns the largest share of a node in a query's CPU time, in percent, after one run that warms the
+// nodes up.
 func busiestShare(ctx context.Context, nodes []*engine.Node, sql string, runs int) (float64, error) {
 	if err := nodes[0].Drain(ctx, sql); err != nil {
 		return 0, err

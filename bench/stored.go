@@ -34,7 +34,9 @@ func bytesStored(data string) func(context.Context, *bench, work) (*result.Work,
 					return nil, err
 				}
 				if declared > 0 {
-					r.Notes = append(r.Notes, fmt.Sprintf("without the indexes of the two declared lookup keys, which no peer has here: %.1f MB", float64(declared)/1e6))
+					r.Notes = append(r.Notes, fmt.Sprintf(
+						"without the indexes of the two declared lookup keys, which no peer has here: %.1f MB",
+						float64(declared)/1e6))
 				}
 				r.Ours = result.Figure{Engine: string(k), Median: float64(n-declared) / 1e6}
 				continue
@@ -44,7 +46,8 @@ func bytesStored(data string) func(context.Context, *bench, work) (*result.Work,
 		r.Compare()
 		parquet, _ := r.Peer(string(engine.DuckParquet))
 		r.Targets = append(r.Targets, result.Against(string(engine.DuckParquet), parquet.Ratio, 1, 1/.85))
-		r.Notes = append(r.Notes, fmt.Sprintf("%.2f bytes a row; %.2f of the Parquet's bytes", r.Ours.Median*1e6/float64(p.rows), 1/parquet.Ratio))
+		r.Notes = append(r.Notes, fmt.Sprintf("%.2f bytes a row; %.2f of the Parquet's bytes",
+			r.Ours.Median*1e6/float64(p.rows), 1/parquet.Ratio))
 		return r, nil
 	}
 }
@@ -72,7 +75,11 @@ func bytesCompact(data string) func(context.Context, *bench, work) (*result.Work
 			return nil, err
 		}
 		parquet := filepath.Join(dir, "rows.parquet")
-		_, err = durableCopy(fmt.Sprintf("COPY (%s) TO '%s' (FORMAT parquet, COMPRESSION snappy)", set.duckSource(p.files), parquet), parquet, b.threads)
+		_, err = durableCopy(
+			fmt.Sprintf("COPY (%s) TO '%s' (FORMAT parquet, COMPRESSION snappy)", set.duckSource(p.files), parquet),
+			parquet,
+			b.threads,
+		)
 		if err != nil {
 			return nil, err
 		}
@@ -85,8 +92,13 @@ func bytesCompact(data string) func(context.Context, *bench, work) (*result.Work
 			return nil, err
 		}
 
-		r := &result.Work{Data: data, Rows: rows, Unit: "MB", Ours: result.Figure{Engine: string(engine.Tarn), Median: float64(ours) / 1e6},
-			Peers: []result.Figure{{Engine: snappyParquet, Median: float64(theirs) / 1e6}}}
+		r := &result.Work{
+			Data:  data,
+			Rows:  rows,
+			Unit:  "MB",
+			Ours:  result.Figure{Engine: string(engine.Tarn), Median: float64(ours) / 1e6},
+			Peers: []result.Figure{{Engine: snappyParquet, Median: float64(theirs) / 1e6}},
+		}
 		r.Compare()
 		r.Targets = append(r.Targets, result.Against(snappyParquet, r.Peers[0].Ratio, 1/.8, 1/.8))
 		r.Notes = append(r.Notes, fmt.Sprintf("%.2f of the Parquet's bytes", 1/r.Peers[0].Ratio))
@@ -196,7 +208,10 @@ func (b *bench) loadCSV(ctx context.Context, set dataSet) (*result.Work, error) 
 	r.Ours.Median, copied.Median = result.Median(r.Ours.Runs), result.Median(copied.Runs)
 	r.Peers = []result.Figure{copied}
 	r.Compare()
-	r.Notes = append(r.Notes, fmt.Sprintf("%.0f MB of CSV, %.0f MB/s", float64(info.Size())/1e6, float64(info.Size())/1e6/r.Ours.Median))
+	r.Notes = append(
+		r.Notes,
+		fmt.Sprintf("%.0f MB of CSV, %.0f MB/s", float64(info.Size())/1e6, float64(info.Size())/1e6/r.Ours.Median),
+	)
 	return r, nil
 }
 
@@ -225,7 +240,11 @@ func (d dataSet) ingest(ctx context.Context, b *bench, file, lake string) (time.
 }
 
 func (d dataSet) copyToParquet(files []string, parquet string, threads int) (time.Duration, error) {
-	return durableCopy(fmt.Sprintf("COPY (%s) TO '%s' (FORMAT parquet, COMPRESSION zstd)", d.duckSource(files), parquet), parquet, threads)
+	return durableCopy(
+		fmt.Sprintf("COPY (%s) TO '%s' (FORMAT parquet, COMPRESSION zstd)", d.duckSource(files), parquet),
+		parquet,
+		threads,
+	)
 }
 
 // durableCopy times a DuckDB COPY, including the fsync of the files that it writes at or below path.

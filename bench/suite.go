@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// suite is a workload of many queries over one database. Its metric is the CPU time of all of an engine's processes: for Tarn
-// the client, the node and tarn-sqld.
+// suite is a workload of many queries over one database. Its metric is the CPU time of all of an engine's processes:
+// for Tarn the client, the node and tarn-sqld.
 type suite struct {
 	database *database
 	queries  func() ([]query, error)
@@ -53,8 +53,8 @@ func (s suite) run(ctx context.Context, b *bench, _ work) (*result.Work, error) 
 	return s.result(db, medians), nil
 }
 
-// clockAttempts is the number of comparisons for a query that reads the clock. The engines read it at different times, so a
-// row may leave a time range between two of them.
+// clockAttempts is the number of comparisons for a query that reads the clock. The engines read it at different times,
+// so a row may leave a time range between two of them.
 const clockAttempts = 5
 
 // verify compares the engines' answers to all queries, which also warms the engines up. It reports every difference.
@@ -111,7 +111,8 @@ func measureCPU(engines []*engine.Engine, queries []query, runs int) (medians []
 	return medians, nil
 }
 
-// cleanupTime is the time after a query's last row in which an engine's CPU time still counts, because engines free memory then.
+// cleanupTime is the time after a query's last row in which an engine's CPU time still counts, because engines free
+// memory then.
 const cleanupTime = 3 * time.Millisecond
 
 // queryCPU returns the CPU time of a query. The engine produces all rows, but does not convert them for a comparison.
@@ -145,7 +146,10 @@ func (s suite) result(db *loadedDatabase, medians []result.Query) *result.Work {
 
 		mean := w.Cost(peer.Engine)
 		worst := w.Worst(peer.Engine).Cost(peer.Engine)
-		w.Notes = append(w.Notes, fmt.Sprintf("%.2f times the CPU time of %s (geometric mean), %.2f in the worst query", mean, kind, worst))
+		w.Notes = append(
+			w.Notes,
+			fmt.Sprintf("%.2f times the CPU time of %s (geometric mean), %.2f in the worst query", mean, kind, worst),
+		)
 		w.Targets = append(w.Targets, result.Against(peer.Engine+", geometric mean", 1/mean, 1/s.mean, 0))
 		if s.worst > 0 {
 			w.Targets = append(w.Targets, result.Against(peer.Engine+", worst query", 1/worst, 1/s.worst, 0))

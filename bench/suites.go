@@ -57,11 +57,21 @@ func testQueries(file string) func() ([]query, error) {
 
 // shop has the tables that the header of dashboard.sql describes.
 var shop = &database{name: "shop", script: shopScript, clickhouse: true, tables: []table{
-	{name: "orders", monthOf: "ordered_at", sortBy: "ordered_at", clickhouse: `order_id Int64, customer_id Nullable(Int64),
+	{
+		name:    "orders",
+		monthOf: "ordered_at",
+		sortBy:  "ordered_at",
+		clickhouse: `order_id Int64, customer_id Nullable(Int64),
 		ordered_at DateTime64(6), received_at DateTime64(6), country LowCardinality(String), channel LowCardinality(String),
-		coupon LowCardinality(Nullable(String)), return_of Nullable(Int64), lines Int32, total Decimal(12, 2)`},
-	{name: "order_lines", monthOf: "ordered_at", sortBy: "ordered_at", clickhouse: `order_id Int64, line Int32, ordered_at DateTime64(6),
-		country LowCardinality(String), product_id Int64, quantity Int32, unit_price Decimal(10, 2), discount_percent Int32`},
+		coupon LowCardinality(Nullable(String)), return_of Nullable(Int64), lines Int32, total Decimal(12, 2)`,
+	},
+	{
+		name:    "order_lines",
+		monthOf: "ordered_at",
+		sortBy:  "ordered_at",
+		clickhouse: `order_id Int64, line Int32, ordered_at DateTime64(6),
+		country LowCardinality(String), product_id Int64, quantity Int32, unit_price Decimal(10, 2), discount_percent Int32`,
+	},
 	{name: "products", clickhouse: `product_id Int64, sku String, name String, category LowCardinality(String), price Decimal(10, 2),
 		weight_kg Nullable(Float64), listed Date, tags Array(LowCardinality(String))`},
 	{name: "clicks", monthOf: "ts", sortBy: "ts", clickhouse: `click_id Int64, ts DateTime64(6), session Int64, customer_id Nullable(Int64),
@@ -80,17 +90,23 @@ func shopScript(b *bench, dir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = once(filepath.Join(dir, "generated"), dir, fmt.Sprintf("rm -rf partial && '%s' generate partial --rows %d && mv partial generated", bin, b.rows))
+	err = once(
+		filepath.Join(dir, "generated"),
+		dir,
+		fmt.Sprintf("rm -rf partial && '%s' generate partial --rows %d && mv partial generated", bin, b.rows),
+	)
 	if err != nil {
 		return nil, err
 	}
 
 	files := func(table string) string { return "'" + filepath.Join(dir, "generated", table, "*.parquet") + "'" }
 	return []string{
-		fmt.Sprintf(`SET VARIABLE shift = TIMESTAMP '%s' - greatest((SELECT max(ordered_at) FROM %s), (SELECT max("at") FROM %s))`,
+		fmt.Sprintf(`SET VARIABLE shift = TIMESTAMP '%s' - greatest((SELECT max(ordered_at) FROM %s), `+
+			`(SELECT max("at") FROM %s))`,
 			time.Now().UTC().Format(time.DateTime), files("orders"), files("clicks")),
 		"CREATE MACRO moved(t) AS t + getvariable('shift')",
-		"CREATE VIEW orders AS SELECT * REPLACE (moved(ordered_at) AS ordered_at, moved(received_at) AS received_at) FROM " + files("orders"),
+		"CREATE VIEW orders AS SELECT * REPLACE (moved(ordered_at) AS ordered_at, " +
+			"moved(received_at) AS received_at) FROM " + files("orders"),
 		"CREATE VIEW order_lines AS SELECT * REPLACE (moved(ordered_at) AS ordered_at) FROM " + files("order_lines"),
 		"CREATE VIEW products AS FROM " + files("products"),
 		`CREATE VIEW clicks AS SELECT click_id, moved("at") AS ts, session, customer_id, page, referrer, device.system AS os, device.mobile AS mobile,
@@ -100,7 +116,8 @@ func shopScript(b *bench, dir string) ([]string, error) {
 }
 
 var tpch = &database{name: "tpch", script: tpchScript, tables: []table{
-	{name: "region"}, {name: "nation"}, {name: "supplier"}, {name: "customer"}, {name: "part"}, {name: "partsupp"}, {name: "orders"}, {name: "lineitem"},
+	{name: "region"}, {name: "nation"}, {name: "supplier"}, {name: "customer"}, {name: "part"}, {name: "partsupp"},
+	{name: "orders"}, {name: "lineitem"},
 }}
 
 func tpchScript(b *bench, _ string) ([]string, error) {
@@ -111,13 +128,18 @@ func tpchScript(b *bench, _ string) ([]string, error) {
 func (b *bench) scaleFactor() float64 { return float64(b.rows) / generate.WholesaleRows }
 
 var ssb = &database{name: "ssb", script: ssbScript, presorted: true, tables: []table{
-	{name: "customer", sortBy: "c_custkey"}, {name: "supplier", sortBy: "s_suppkey"}, {name: "part", sortBy: "p_partkey"},
-	{name: "date", sortBy: "d_datekey"}, {name: "lineorder", sortBy: "lo_orderdate,lo_orderkey"},
+	{name: "customer", sortBy: "c_custkey"},
+	{name: "supplier", sortBy: "s_suppkey"},
+	{name: "part", sortBy: "p_partkey"},
+	{name: "date", sortBy: "d_datekey"},
+	{name: "lineorder", sortBy: "lo_orderdate,lo_orderkey"},
 }}
 
 func ssbScript(b *bench, _ string) ([]string, error) {
 	derive, err := testStatements("ssb_tables.sql")
-	return append([]string{"CREATE SCHEMA tpch", fmt.Sprintf("CALL dbgen(sf = %g, schema = 'tpch')", b.scaleFactor())}, derive...), err
+	return append(
+		[]string{"CREATE SCHEMA tpch", fmt.Sprintf("CALL dbgen(sf = %g, schema = 'tpch')", b.scaleFactor())}, derive...,
+	), err
 }
 
 // pageViews has the sort key of ClickBench.

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/internal/generate"
 )
 
-// side is the old or the current tarn binary in a comparison of two commits. It has its own lakes, because the storage format
-// may differ.
+// side is the old or the current tarn binary in a comparison of two commits. It has its own lakes, because the storage
+// format may differ.
 type side struct {
 	*bench                      // whose bin is this binary
 	name   string               // before or now
@@ -91,12 +91,14 @@ func (q question) trial(ctx context.Context, s *side) (*trial, error) {
 	return &trial{unit: "ms", once: once, same: same, close: e.Stop}, nil
 }
 
-// findKeys picks lookup keys from the rows with a rare word, which are spread over the table. Both binaries get the same keys.
+// findKeys picks lookup keys from the rows with a rare word, which are spread over the table. Both binaries get the
+// same keys.
 func (p *prepared) findKeys(e *engine.Engine, column string) error {
 	if p.keys[column] != nil {
 		return nil
 	}
-	_, answers, err := e.Ask(fmt.Sprintf("SELECT %s FROM %s WHERE comment LIKE '%%%s%%' ORDER BY %[1]s", column, p.set.name, generate.RareWord))
+	_, answers, err := e.Ask(fmt.Sprintf("SELECT %s FROM %s WHERE comment LIKE '%%%s%%' ORDER BY %[1]s",
+		column, p.set.name, generate.RareWord))
 	if err != nil {
 		return err
 	}
@@ -138,7 +140,8 @@ func storedTrial(data string) func(context.Context, *side) (*trial, error) {
 		if err != nil {
 			return nil, err
 		}
-		dirs, _ := filepath.Glob(filepath.Join(p.place.Lake, "*", "0", "data")) // each commit may name the folder of its disks differently
+		// each commit may name the folder of its disks differently
+		dirs, _ := filepath.Glob(filepath.Join(p.place.Lake, "*", "0", "data"))
 		if len(dirs) != 1 {
 			return nil, fmt.Errorf("%s has %d folders of segments; expected 1", p.place.Lake, len(dirs))
 		}

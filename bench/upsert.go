@@ -15,11 +15,12 @@ import (
 	"github.com/tarnlake/tarn/format/files/source"
 )
 
-// The data of the workloads that change rows: a table with a primary key, and files of 100,000 unordered rows, of which 90%
-// have existing keys.
+// The data of the workloads that change rows: a table with a primary key, and files of 100,000 unordered rows, of which
+// 90% have existing keys.
 const (
-	changedRows  = 100_000
-	customerRow  = `i::BIGINT AS id, 'customer ' || hash(i) %% 1000000 AS name, (hash(i + %d) %% 1000000)::BIGINT AS balance, DATE '2020-01-01' + (hash(i) %% 1500)::INTEGER AS since`
+	changedRows = 100_000
+	customerRow = `i::BIGINT AS id, 'customer ' || hash(i) %% 1000000 AS name, ` +
+		`(hash(i + %d) %% 1000000)::BIGINT AS balance, DATE '2020-01-01' + (hash(i) %% 1500)::INTEGER AS since`
 	readCustomer = `SELECT CAST(sum(balance) + count(*) AS BIGINT) FROM customers`
 )
 
@@ -83,7 +84,8 @@ func (b *bench) writeCustomers(dir string) (files []string, err error) {
 	for run := range loadRuns + 1 {
 		from := fmt.Sprintf("range(%d) t(i)", b.rows)
 		if run > 0 {
-			from = fmt.Sprintf("(SELECT DISTINCT hash(i * %d) %% %d AS i FROM range(%d) t(i))", 2*run+1, b.rows*10/9, changedRows)
+			from = fmt.Sprintf("(SELECT DISTINCT hash(i * %d) %% %d AS i FROM range(%d) t(i))",
+				2*run+1, b.rows*10/9, changedRows)
 		}
 		file := filepath.Join(dir, fmt.Sprintf("%d.parquet", run))
 		files = append(files, file)
@@ -103,7 +105,9 @@ type changing struct {
 }
 
 // inRounds returns a timed variant that upserts the next file in each round. Its answer must match the other engines'.
-func (c *changing) inRounds(name string, change func(file string) (took time.Duration, answer string, err error)) *loading {
+func (c *changing) inRounds(
+	name string, change func(file string) (took time.Duration, answer string, err error),
+) *loading {
 	round := 0
 	return &loading{figure: result.Figure{Engine: name}, once: func() (time.Duration, error) {
 		round++
@@ -139,7 +143,11 @@ func loadCustomers(ctx context.Context, n *engine.Node, file, mode string) error
 	}
 	defer src.Close()
 	if mode == "" {
-		_, err = n.Client.CreateTable(ctx, wire.CreateTable{Name: "customers", Fields: src.Schema().Fields, Options: wire.TableOptions{PrimaryKey: []string{"id"}}})
+		_, err = n.Client.CreateTable(ctx, wire.CreateTable{
+			Name:    "customers",
+			Fields:  src.Schema().Fields,
+			Options: wire.TableOptions{PrimaryKey: []string{"id"}},
+		})
 		if err != nil {
 			return err
 		}
@@ -214,7 +222,8 @@ func (c *changing) upsertClickHouse(ctx context.Context) (*loading, func(), erro
 	stop := func() { click.Stop() }
 	insert := "INSERT INTO customers SELECT * FROM file('%s', Parquet)"
 	_, _, err = click.Ask(
-		"CREATE TABLE customers (id Int64, name String, balance Int64, since Date32) ENGINE = ReplacingMergeTree ORDER BY id SETTINGS fsync_after_insert = 1, fsync_part_directory = 1",
+		"CREATE TABLE customers (id Int64, name String, balance Int64, since Date32) ENGINE = ReplacingMergeTree "+
+			"ORDER BY id SETTINGS fsync_after_insert = 1, fsync_part_directory = 1",
 		fmt.Sprintf(insert, c.files[0]), "OPTIMIZE TABLE customers FINAL")
 	if err != nil {
 		stop()

@@ -29,8 +29,8 @@ const (
 	wideOpens   = 21
 )
 
-// openWide opens a file of 10,000 columns cold, reads the page locations and bounds of ten columns, and counts the bytes read.
-// The peer is arrow-go's Parquet reader.
+// openWide opens a file of 10,000 columns cold, reads the page locations and bounds of ten columns, and counts the
+// bytes read. The peer is arrow-go's Parquet reader.
 func openWide(_ context.Context, b *bench, w work) (*result.Work, error) {
 	dir, err := os.MkdirTemp(b.cache, "wide")
 	if err != nil {
@@ -49,7 +49,13 @@ func openWide(_ context.Context, b *bench, w work) (*result.Work, error) {
 	if err := writeParquet(theirs, batch); err != nil {
 		return nil, err
 	}
-	r := &result.Work{Data: fmt.Sprintf("%d columns of int64", wideColumns), Rows: wideRows, Unit: "ms", Threads: 1, Ours: result.Figure{Engine: "tarn"}}
+	r := &result.Work{
+		Data:    fmt.Sprintf("%d columns of int64", wideColumns),
+		Rows:    wideRows,
+		Unit:    "ms",
+		Threads: 1,
+		Ours:    result.Figure{Engine: "tarn"},
+	}
 	peer := result.Figure{Engine: "arrow-go-parquet"}
 	var read, peerRead int64
 	for range wideOpens {
@@ -67,7 +73,9 @@ func openWide(_ context.Context, b *bench, w work) (*result.Work, error) {
 	r.Ours.Median, peer.Median = result.Median(r.Ours.Runs), result.Median(peer.Runs)
 	r.Peers = []result.Figure{peer}
 	r.Compare()
-	r.Targets = []result.Target{result.Against("2 ms", 2/r.Ours.Median, 1, 0), result.Against("1 MB read", 1e6/float64(read), 1, 0)}
+	r.Targets = []result.Target{
+		result.Against("2 ms", 2/r.Ours.Median, 1, 0), result.Against("1 MB read", 1e6/float64(read), 1, 0),
+	}
 	r.Notes = []string{fmt.Sprintf("%.3f MB read; Parquet %.3f MB", float64(read)/1e6, float64(peerRead)/1e6)}
 	return r, nil
 }
@@ -106,7 +114,12 @@ func writeParquet(path string, batch arrow.RecordBatch) error {
 	if err != nil {
 		return err
 	}
-	w, err := pqarrow.NewFileWriter(batch.Schema(), f, parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd)), pqarrow.DefaultWriterProps())
+	w, err := pqarrow.NewFileWriter(
+		batch.Schema(),
+		f,
+		parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd)),
+		pqarrow.DefaultWriterProps(),
+	)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,9 @@ import (
 //	list, err := client.Call(ctx, c, wire.ActionNodes, wire.None{})
 //
 // If the node is starting, or fails during an action with Retry set, Call repeats it on another node.
-func Call[Request, Response any](ctx context.Context, c *Client, action wire.Action[Request, Response], req Request) (res Response, err error) {
+func Call[Request, Response any](
+	ctx context.Context, c *Client, action wire.Action[Request, Response], req Request,
+) (res Response, err error) {
 	err = c.call(ctx, wire.ActionInfo(action), req, &res)
 	return res, err
 }

@@ -12,11 +12,13 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// again calls f, and retries it on another node if the current node stops or is unavailable: once for each address, as long as
-// f reports that it is repeatable. f must use the context that it gets.
+// again calls f, and retries it on another node if the current node stops or is unavailable: once for each address, as
+// long as f reports that it is repeatable. f must use the context that it gets.
 //
 // If a node dies during the call, the call may have crashed it. So the call is marked as suspect and retried only once.
-func (c *Client) again(ctx context.Context, s *suspicion, f func(ctx context.Context) (repeatable bool, err error)) error {
+func (c *Client) again(
+	ctx context.Context, s *suspicion, f func(ctx context.Context) (repeatable bool, err error),
+) error {
 	for left := len(c.dialer.addrs); ; left-- {
 		at := c.dialer.address()
 		reached := c.conn.GetState() == connectivity.Ready
@@ -25,7 +27,8 @@ func (c *Client) again(ctx context.Context, s *suspicion, f func(ctx context.Con
 			return err
 		}
 		if reached && lost(err) && !s.first() {
-			return fault.Errorf(fault.Unavailable, "the node at %s is the second node that died during this call; the call is not retried, because it may be the cause: %w", at, err).
+			return fault.Errorf(fault.Unavailable, "the node at %s is the second node that died during this call; "+
+				"the call is not retried, because it may be the cause: %w", at, err).
 				WithHint("narrow the query, and look for the cause in the node logs")
 		}
 		if left == 0 {
@@ -40,8 +43,8 @@ func (c *Client) again(ctx context.Context, s *suspicion, f func(ctx context.Con
 	}
 }
 
-// ended makes errors.Is find the error of ctx if ctx has ended, even if the stream or the node reported the cancellation with
-// another code. Other errors are returned unchanged.
+// ended makes errors.Is find the error of ctx if ctx has ended, even if the stream or the node reported the
+// cancellation with another code. Other errors are returned unchanged.
 func ended(ctx context.Context, err error) error {
 	why := ctx.Err()
 	if err == nil || why == nil || errors.Is(err, why) {
@@ -60,7 +63,8 @@ type suspicion struct{ atomic.Bool }
 // first records that a node has died during the call, and reports whether it is the first node to die.
 func (s *suspicion) first() bool { return !s.Swap(true) }
 
-// mark adds a header (wire.SuspectHeader) to ctx if a node has died during the call, so that the next node isolates the retry.
+// mark adds a header (wire.SuspectHeader) to ctx if a node has died during the call, so that the next node isolates the
+// retry.
 func (s *suspicion) mark(ctx context.Context) context.Context {
 	if s.Load() {
 		return metadata.AppendToOutgoingContext(ctx, wire.SuspectHeader, "1")
@@ -103,5 +107,6 @@ func (c *Client) passes(ctx context.Context, err error) bool {
 	return unable(err) && ctx.Err() == nil && len(c.dialer.addrs) > 1
 }
 
-// Killed is the state of the error of a query that KILL QUERY has ended. Unlike other cancellations by a node, it is not retried.
+// Killed is the state of the error of a query that KILL QUERY has ended. Unlike other cancellations by a node, it is
+// not retried.
 const Killed fault.State = "57014"

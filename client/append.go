@@ -29,14 +29,14 @@ func (c *Client) Append(ctx context.Context, table string, batch arrow.RecordBat
 	return c.change(ctx, wire.Put{Table: table, Mode: wire.ModeAppend}, batch)
 }
 
-// Upsert is Append for a table with a primary key: new rows replace existing rows with the same key. If several clients write a
-// key, the last commit wins.
+// Upsert is Append for a table with a primary key: new rows replace existing rows with the same key. If several clients
+// write a key, the last commit wins.
 func (c *Client) Upsert(ctx context.Context, table string, batch arrow.RecordBatch) (wire.Receipt, error) {
 	return c.change(ctx, wire.Put{Table: table, Mode: wire.ModeUpsert, Each: true}, batch)
 }
 
-// Delete deletes the rows with the primary keys in batch, which may have other columns, too. It is as fast and as safe as
-// Append.
+// Delete deletes the rows with the primary keys in batch, which may have other columns, too. It is as fast and as safe
+// as Append.
 func (c *Client) Delete(ctx context.Context, table string, batch arrow.RecordBatch) (wire.Receipt, error) {
 	return c.change(ctx, wire.Put{Table: table, Mode: wire.ModeDelete, Each: true}, batch)
 }
@@ -64,7 +64,8 @@ func (c *Client) change(ctx context.Context, put wire.Put, batch arrow.RecordBat
 			c.dialer.skip(at)
 		}
 		if !isTransient(ctx, err, attempt) || retry.Sleep(ctx, appendRetries.Backoff(attempt)) != nil {
-			outcome, err := c.resolve(ctx, w, fault.FromError(err)) // which may fence the producer, so it is never used again
+			// which may fence the producer, so it is never used again
+			outcome, err := c.resolve(ctx, w, fault.FromError(err))
 			return wire.Receipt{Version: outcome.Version, Seq: w.id.Seq, Duplicate: outcome.Committed}, err
 		}
 		waited = time.Since(w.began)
@@ -87,8 +88,9 @@ func isTransient(ctx context.Context, err error, attempt int) bool {
 
 var appendRetries = retry.Policy{Delay: 20 * time.Millisecond, MaxDelay: time.Second, Jitter: true}
 
-// producerStream is a DoPut stream for idempotent appends, with a producer id and the sequence number of its last batch. It
-// sends one batch at a time, so that the node sees the numbers in order and can treat a known number as a committed batch.
+// producerStream is a DoPut stream for idempotent appends, with a producer id and the sequence number of its last
+// batch. It sends one batch at a time, so that the node sees the numbers in order and can treat a known number as a
+// committed batch.
 type producerStream struct {
 	c       *Client
 	put     wire.Put
@@ -140,7 +142,9 @@ func (c *Client) returnStream(l *producerStream) {
 
 // send writes a batch to the stream, which it opens if necessary, and waits for the
 // receipt. waited is the time since the first try.
-func (l *producerStream) send(ctx context.Context, w *write, batch arrow.RecordBatch, waited time.Duration) (wire.Receipt, error) {
+func (l *producerStream) send(
+	ctx context.Context, w *write, batch arrow.RecordBatch, waited time.Duration,
+) (wire.Receipt, error) {
 	var r wire.Receipt
 	batch, err := plainFloats(batch)
 	if err != nil {
@@ -200,7 +204,9 @@ func (l *producerStream) hangUp() {
 	l.writer = nil
 }
 
-func newPutWriter(stream flight.FlightService_DoPutClient, s *arrow.Schema, put wire.Put, keep bool) (*wire.BatchWriter, error) {
+func newPutWriter(
+	stream flight.FlightService_DoPutClient, s *arrow.Schema, put wire.Put, keep bool,
+) (*wire.BatchWriter, error) {
 	cmd, err := json.Marshal(wire.Descriptor{Put: &put})
 	if err != nil {
 		return nil, err
@@ -213,7 +219,8 @@ func newPutWriter(stream flight.FlightService_DoPutClient, s *arrow.Schema, put 
 // putError returns the reason for a failed write. gRPC reports only that the stream has
 // ended; the reason has to be received.
 func putError(err error, stream flight.FlightService_DoPutClient) error {
-	if _, isStatus := status.FromError(err); !isStatus && !errors.Is(err, io.EOF) { // the batch cannot be encoded, and the node still waits
+	if _, isStatus := status.FromError(err); !isStatus && !errors.Is(err, io.EOF) {
+		// the batch cannot be encoded, and the node still waits
 		return err
 	}
 	for {

@@ -8,7 +8,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// WithArchived returns a context that sets how queries treat archived rows: wire.ArchivedFail, ArchivedSkip or ArchivedRestore.
+// WithArchived returns a context that sets how queries treat archived rows: wire.ArchivedFail, ArchivedSkip or
+// ArchivedRestore.
 func WithArchived(ctx context.Context, what string) (context.Context, error) {
 	switch what {
 	case wire.ArchivedFail:
@@ -16,5 +17,6 @@ func WithArchived(ctx context.Context, what string) (context.Context, error) {
 	case wire.ArchivedSkip, wire.ArchivedRestore:
 		return metadata.AppendToOutgoingContext(ctx, wire.ArchivedHeader, what), nil
 	}
-	return ctx, fault.Errorf(fault.InvalidArgument, "unknown mode %q for archived rows", what).WithHint("fail, skip or restore")
+	return ctx, fault.Errorf(fault.InvalidArgument, "unknown mode %q for archived rows", what).
+		WithHint("fail, skip or restore")
 }

@@ -176,7 +176,8 @@ func TestBlocksAreRows(t *testing.T) {
 			}
 			testhook.LimitBlocks(c, limit)
 			if got := collect(t, c, sql); !array.TableEqual(got, want) {
-				t.Errorf("%s, blocks of up to %d bytes: %d rows that differ from the %d of a plain client", sql, limit, got.NumRows(), want.NumRows())
+				t.Errorf("%s, blocks of up to %d bytes: %d rows that differ from the %d of a plain client",
+					sql, limit, got.NumRows(), want.NumRows())
 			}
 			c.Close()
 		}
@@ -207,7 +208,8 @@ func TestDictionariesAreRows(t *testing.T) {
 			}
 			testhook.LimitBlocks(c, limit)
 			if got := collect(t, c, sql); !array.TableEqual(got, want) {
-				t.Errorf("%s, blocks of up to %d bytes: %d rows that differ from the %d of a plain client", sql, limit, got.NumRows(), want.NumRows())
+				t.Errorf("%s, blocks of up to %d bytes: %d rows that differ from the %d of a plain client",
+					sql, limit, got.NumRows(), want.NumRows())
 			}
 			c.Close()
 		}

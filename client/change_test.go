@@ -116,7 +116,9 @@ func TestStatementOutlivesItsNode(t *testing.T) {
 	}
 
 	rows := 3
-	for _, statement := range []string{"INSERT INTO log VALUES (%d), (-%[1]d)", "INSERT INTO log SELECT id + %d FROM log WHERE id IN (1, 2)"} {
+	for _, statement := range []string{
+		"INSERT INTO log VALUES (%d), (-%[1]d)", "INSERT INTO log SELECT id + %d FROM log WHERE id IN (1, 2)",
+	} {
 		m := newMute(t, n.Addr())
 		c := dial(t, m.listener.Addr().String()+","+n.Addr())
 		want := fmt.Sprintf("%d of %[1]d", rows+2)

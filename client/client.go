@@ -5,9 +5,9 @@
 //	result, err := c.SQL(ctx, "SELECT * FROM orders")    // parsed by the node
 //	for batch, err := range result.Batches() { … }
 //
-// Every error is or wraps a *fault.Error with a code, a message and often a hint. If the context of a call has ended, errors.Is
-// also finds context.Canceled or context.DeadlineExceeded. A Client is safe for concurrent use. [Call] and [Do] run
-// administrative actions.
+// Every error is or wraps a *fault.Error with a code, a message and often a hint. If the context of a call has ended,
+// errors.Is also finds context.Canceled or context.DeadlineExceeded. A Client is safe for concurrent use. [Call] and
+// [Do] run administrative actions.
 //
 // If a node is down or partitioned from its cluster, the client fails over to the next address:
 //
@@ -17,9 +17,9 @@
 //   - Statements and commits are retried, because their ids make them take effect only once.
 //   - Other calls fail with fault.Unavailable.
 //
-// A write that fails has changed nothing, and never will, unless the code is fault.OutcomeUnknown. If the connection breaks or the
-// context ends during a write, the client takes up to five more seconds to find out whether it was committed, and to prevent a late
-// commit. So a canceled write may succeed.
+// A write that fails has changed nothing, and never will, unless the code is fault.OutcomeUnknown. If the connection
+// breaks or the context ends during a write, the client takes up to five more seconds to find out whether it was
+// committed, and to prevent a late commit. So a canceled write may succeed.
 package client
 
 import (
@@ -37,8 +37,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Client is connected to one node at a time. It starts with the first address that responds, and fails over to another address
-// if that node fails.
+// Client is connected to one node at a time. It starts with the first address that responds, and fails over to another
+// address if that node fails.
 type Client struct {
 	addr   string
 	dialer *dialer
@@ -92,12 +92,15 @@ func (c *Client) List(ctx context.Context) (wire.TableList, error) {
 	return Call(ctx, c, wire.ActionListTables, wire.None{})
 }
 
-// Find returns a consistent snapshot of some tables and views; see wire.FindTables. Its cost does not depend on the other tables.
+// Find returns a consistent snapshot of some tables and views; see wire.FindTables. Its cost does not depend on the
+// other tables.
 func (c *Client) Find(ctx context.Context, names ...string) (wire.TableList, error) {
 	if len(names) == 0 {
 		return wire.TableList{}, nil
 	}
-	return Call(ctx, c, wire.ActionFindTables, wire.FindTables{Names: slices.Compact(slices.Sorted(slices.Values(names)))})
+	return Call(ctx, c, wire.ActionFindTables, wire.FindTables{
+		Names: slices.Compact(slices.Sorted(slices.Values(names))),
+	})
 }
 
 // Table describes one version of a table, or a view. The zero At is the newest version.
@@ -121,18 +124,20 @@ func (c *Client) UndropTable(ctx context.Context, req wire.UndropTable) (wire.Ta
 	return Call(ctx, c, wire.ActionUndropTable, req)
 }
 
-// RollbackTable commits a new version of a table with the rows of an earlier version. Columns and options do not change.
+// RollbackTable commits a new version of a table with the rows of an earlier version. Columns and options do not
+// change.
 func (c *Client) RollbackTable(ctx context.Context, name string, to expr.At) (wire.TableInfo, error) {
 	return Call(ctx, c, wire.ActionRollback, wire.RollbackTable{Name: name, To: to})
 }
 
-// CloneTable creates a zero-copy clone of a table version, with its rows, columns and options. Later changes to either table do
-// not affect the other. The zero At is the newest version.
+// CloneTable creates a zero-copy clone of a table version, with its rows, columns and options. Later changes to either
+// table do not affect the other. The zero At is the newest version.
 func (c *Client) CloneTable(ctx context.Context, name, as string, at expr.At) (wire.TableInfo, error) {
 	return Call(ctx, c, wire.ActionClone, wire.CloneTable{Name: name, As: as, At: at})
 }
 
-// DropTable drops a table with all its versions. UndropTable can restore it for a week, unless a full disk needs the space.
+// DropTable drops a table with all its versions. UndropTable can restore it for a week, unless a full disk needs the
+// space.
 func (c *Client) DropTable(ctx context.Context, name string) error {
 	return c.DropTableIf(ctx, wire.DropTable{Name: name})
 }

@@ -50,7 +50,9 @@ func createLog(t *testing.T, c *client.Client) {
 }
 
 func ids(first, n int) arrow.RecordBatch {
-	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}}, nil))
+	b := array.NewRecordBuilder(
+		memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}}, nil),
+	)
 	for i := range n {
 		b.Field(0).(*array.Int64Builder).Append(int64(first + i))
 	}
@@ -110,13 +112,15 @@ func TestResultKeepsItsVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r.Version() != info.Version || r.Schema().NumFields() != 1 {
-			t.Errorf("%s: version %d, schema %v; want version %d and a column", sql, r.Version(), r.Schema(), info.Version)
+			t.Errorf("%s: version %d, schema %v; want version %d and a column",
+				sql, r.Version(), r.Schema(), info.Version)
 		}
 		append5(5)
 		first := idsOf(t, r)
 		again := idsOf(t, r)
 		want := int(info.Rows)
-		if (strings.HasSuffix(sql, "0") && len(first) != 0) || (!strings.HasSuffix(sql, "0") && len(first) != want) || !slices.Equal(first, again) {
+		if (strings.HasSuffix(sql, "0") && len(first) != 0) || (!strings.HasSuffix(sql, "0") && len(first) != want) ||
+			!slices.Equal(first, again) {
 			t.Errorf("%s: %v, then %v; the version has %d rows", sql, first, again, want)
 		}
 	}

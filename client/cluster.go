@@ -26,12 +26,19 @@ func (c *Client) SetClock(ctx context.Context) (wire.Clock, error) {
 // IssueCertificate creates a key and returns it with a certificate that the cluster issues.
 // The key never leaves this machine. life is how long the certificate is valid; 0 means a
 // year. Write the result to a file with credential.MarshalPEM.
-func (c *Client) IssueCertificate(ctx context.Context, name, role string, life time.Duration) (*tls.Certificate, error) {
+func (c *Client) IssueCertificate(
+	ctx context.Context, name, role string, life time.Duration,
+) (*tls.Certificate, error) {
 	key, csr, err := credential.NewRequest()
 	if err != nil {
 		return nil, err
 	}
-	issued, err := Call(ctx, c, wire.ActionIssueCert, wire.IssueCertificate{Name: name, Role: role, CSR: csr, For: life})
+	issued, err := Call(ctx, c, wire.ActionIssueCert, wire.IssueCertificate{
+		Name: name,
+		Role: role,
+		CSR:  csr,
+		For:  life,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -48,8 +55,10 @@ func (c *Client) checkIssued(cert *tls.Certificate) error {
 	if err != nil {
 		return err
 	}
-	if known := c.dialer.secrets.roots; known != nil && known.Cluster() != roots.Cluster() { // the authority may be newer
-		return fault.Errorf(fault.Unauthenticated, "the certificate belongs to cluster %s; this is cluster %s", roots.Cluster(), known.Cluster())
+	if known := c.dialer.secrets.roots; known != nil && known.Cluster() != roots.Cluster() {
+		// the authority may be newer
+		return fault.Errorf(fault.Unauthenticated, "the certificate belongs to cluster %s; this is cluster %s",
+			roots.Cluster(), known.Cluster())
 	}
 	_, err = roots.Verify(time.Now(), []*x509.Certificate{cert.Leaf}, x509.ExtKeyUsageClientAuth)
 	return err
@@ -59,10 +68,12 @@ func (c *Client) checkIssued(cert *tls.Certificate) error {
 func (c *Client) Authorities(ctx context.Context) ([]byte, error) {
 	roots := c.dialer.secrets.roots
 	if roots == nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "a connection without TLS has no certificate authority").WithHint("give --cert FILE; to give a standalone node certificates: tarn cluster init")
+		return nil, fault.Errorf(fault.InvalidArgument, "a connection without TLS has no certificate authority").
+			WithHint("give --cert FILE; to give a standalone node certificates: tarn cluster init")
 	}
 	now, err := Call(ctx, c, wire.ActionAuthorities, wire.None{})
-	if err != nil && !fault.IsCode(err, fault.PermissionDenied) { // the gateway role may not ask, and gets its configured CAs
+	if err != nil && !fault.IsCode(err, fault.PermissionDenied) {
+		// the gateway role may not ask, and gets its configured CAs
 		return nil, err
 	}
 	if len(now.Certificates) == 0 {

@@ -159,7 +159,8 @@ func calls(c *client.Client) map[string]func(context.Context) error {
 		name := methods.Type().Method(i).Name
 		method := methods.Method(i)
 		takes := method.Type()
-		if takes.NumIn() == 0 || takes.In(0) != reflect.TypeFor[context.Context]() || name == "Authorities" { // which needs TLS
+		if takes.NumIn() == 0 || takes.In(0) != reflect.TypeFor[context.Context]() || name == "Authorities" {
+			// which needs TLS
 			continue
 		}
 		all[name] = func(ctx context.Context) error {

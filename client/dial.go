@@ -56,11 +56,12 @@ func WithAllocator(mem memory.Allocator) Option {
 	}
 }
 
-// WithDialTimeout limits how long Dial waits for a node, and how long a call waits for a failover. The default is 5 seconds.
+// WithDialTimeout limits how long Dial waits for a node, and how long a call waits for a failover. The default is 5
+// seconds.
 func WithDialTimeout(d time.Duration) Option { return func(s *settings) { s.wait = d } }
 
-// WithConnection makes Dial use an existing connection, such as one inherited from a parent node. The address is then only a
-// label. If the connection breaks, all calls fail.
+// WithConnection makes Dial use an existing connection, such as one inherited from a parent node. The address is then
+// only a label. If the connection breaks, all calls fail.
 func WithConnection(conn net.Conn) Option { return func(s *settings) { s.conn = conn } }
 
 // DialFunc opens a connection, like net.Dialer.DialContext. It must be safe for concurrent use.
@@ -69,8 +70,8 @@ type DialFunc func(ctx context.Context, network, address string) (net.Conn, erro
 // WithDialer makes the client open its connections with dial, such as through a tunnel. TLS is added on top.
 func WithDialer(dial DialFunc) Option { return func(s *settings) { s.open = dial } }
 
-// WithSmallBuffers bounds the memory of an open result to SmallBufferBytes and the current batch, for servers that hold the results
-// of many users. Nodes then decode all blocks, so large results are slower.
+// WithSmallBuffers bounds the memory of an open result to SmallBufferBytes and the current batch, for servers that hold
+// the results of many users. Nodes then decode all blocks, so large results are slower.
 func WithSmallBuffers() Option { return func(s *settings) { s.small = true } }
 
 // SmallBufferBytes is the flow-control window of a result with WithSmallBuffers.
@@ -113,8 +114,15 @@ func Dial(ctx context.Context, addrs string, opts ...Option) (*Client, error) {
 		return nil, err
 	}
 	return &Client{
-		addr: addrs, dialer: d, conn: conn, mem: set.mem, blockMem: set.blockMem, maxBlock: maxBlockBytes, streams: map[wire.Put][]*producerStream{},
-		flight: flight.NewClientFromConn(conn, nil), reuse: set.reuse,
+		addr:     addrs,
+		dialer:   d,
+		conn:     conn,
+		mem:      set.mem,
+		blockMem: set.blockMem,
+		maxBlock: maxBlockBytes,
+		streams:  map[wire.Put][]*producerStream{},
+		flight:   flight.NewClientFromConn(conn, nil),
+		reuse:    set.reuse,
 	}, nil
 }
 
@@ -165,7 +173,8 @@ func newDialer(ctx context.Context, addrs []string, s secrets) (*dialer, error) 
 	return d, nil
 }
 
-// onlyHere rejects a non-loopback address. It accepts unknown host names, because connecting to them fails with a better error.
+// onlyHere rejects a non-loopback address. It accepts unknown host names, because connecting to them fails with a
+// better error.
 func onlyHere(ctx context.Context, addr string) error {
 	host, _, _ := net.SplitHostPort(addr) // parseAddrs has checked it
 	if host == "" {
@@ -174,7 +183,8 @@ func onlyHere(ctx context.Context, addr string) error {
 	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	for _, ip := range ips {
 		if !isHere(ip.Unmap()) {
-			return fault.Errorf(fault.InvalidArgument, "%s is not a loopback address, so the connection needs TLS", addr).
+			return fault.Errorf(fault.InvalidArgument, "%s is not a loopback address, so the connection needs TLS",
+				addr).
 				WithHint("give --cert FILE, or --token and --ca")
 		}
 	}
@@ -188,8 +198,8 @@ func (d *dialer) target() string { return scheme + ":///lake" }
 
 const scheme = "tarn"
 
-// options returns the gRPC dial options: try the node addresses in turn, and stay with the first node that answers until its
-// connection breaks.
+// options returns the gRPC dial options: try the node addresses in turn, and stay with the first node that answers
+// until its connection breaks.
 func (d *dialer) options() []grpc.DialOption {
 	options := []grpc.DialOption{
 		grpc.WithResolvers(d.list),
@@ -199,10 +209,14 @@ func (d *dialer) options() []grpc.DialOption {
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: connectTime}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.ForceCodecV2(wire.Codec())),
 		grpc.WithInitialWindowSize(wire.ReadAhead), grpc.WithInitialConnWindowSize(wire.ReadAhead),
-		grpc.WithReadBufferSize(wire.SocketBytes), grpc.WithWriteBufferSize(wire.SocketBytes), experimental.WithBufferPool(wire.Buffers()),
+		grpc.WithReadBufferSize(wire.SocketBytes), grpc.WithWriteBufferSize(wire.SocketBytes),
+		experimental.WithBufferPool(wire.Buffers()),
 	}
 	if d.secrets.secure() { // another machine may fail without closing the connection
-		options = append(options, grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 20 * time.Second, Timeout: 10 * time.Second}))
+		options = append(
+			options,
+			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 20 * time.Second, Timeout: 10 * time.Second}),
+		)
 	}
 	if d.small {
 		options = append(options, grpc.WithInitialWindowSize(SmallBufferBytes))
@@ -249,8 +263,8 @@ func (d *dialer) reach(ctx context.Context, addr string) (net.Conn, error) {
 	return d.given, nil
 }
 
-// heardConn calls heard when the peer first sends data or closes the connection. A successful dial proves nothing, because the
-// kernel accepts connections for a frozen process.
+// heardConn calls heard when the peer first sends data or closes the connection. A successful dial proves nothing,
+// because the kernel accepts connections for a frozen process.
 type heardConn struct {
 	net.Conn
 	heard func()
@@ -274,8 +288,8 @@ func (d *dialer) address() string {
 	return ""
 }
 
-// skip switches the client to the next node address, if from is still the current address, so that calls that fail together
-// switch only once. Other running calls continue on the old connection.
+// skip switches the client to the next node address, if from is still the current address, so that calls that fail
+// together switch only once. Other running calls continue on the old connection.
 func (d *dialer) skip(from string) {
 	d.moving.Lock()
 	defer d.moving.Unlock()
@@ -314,8 +328,8 @@ func (d *dialer) connect(call context.Context, conn *grpc.ClientConn) error {
 	}
 }
 
-// NextNode sends further calls to the next address given to Dial, and reports whether there is another address. Running calls
-// continue on the old connection. Use it when the current node hangs.
+// NextNode sends further calls to the next address given to Dial, and reports whether there is another address. Running
+// calls continue on the old connection. Use it when the current node hangs.
 func (c *Client) NextNode() bool {
 	c.dialer.skip(c.dialer.address())
 	return len(c.dialer.addrs) > 1

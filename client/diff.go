@@ -15,9 +15,9 @@ import (
 
 // Diff is the difference between two versions of a table.
 //
-// The node skips rows that both versions have in the same segment. A merge in between writes rows to another segment, so
-// they appear as removed and as added. The client leaves out such pairs of equal rows. For that it keeps a hash of 16 bytes
-// for each added row, at most for maxMoved rows.
+// The node skips rows that both versions have in the same segment. A merge in between writes rows to another segment,
+// so they appear as removed and as added. The client leaves out such pairs of equal rows. For that it keeps a hash of
+// 16 bytes for each added row, at most for maxMoved rows.
 type Diff struct {
 	From, To int64 // versions
 
@@ -68,13 +68,15 @@ func (c *Client) side(ctx context.Context, mark string, q expr.Query) (s side, e
 	return s, err
 }
 
-// Schema returns the schema of the diff rows: a column with "-" or "+" (wire.ChangeMark), then the later version's columns.
+// Schema returns the schema of the diff rows: a column with "-" or "+" (wire.ChangeMark), then the later version's
+// columns.
 func (d *Diff) Schema() *arrow.Schema {
 	fields := []arrow.Field{{Name: wire.ChangeMark, Type: arrow.BinaryTypes.String}}
 	return arrow.NewSchema(append(fields, d.added.rows.Schema().Fields()...), nil)
 }
 
-// Batches yields the rows removed between the two versions, and then the added rows. A batch is valid until the next iteration.
+// Batches yields the rows removed between the two versions, and then the added rows. A batch is valid until the next
+// iteration.
 func (d *Diff) Batches() iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		moved, err := d.moved()
@@ -124,14 +126,16 @@ func (d *Diff) Count() (removed, added int64, err error) {
 	return removed, added, nil
 }
 
-// moved counts the later version's candidate rows by hash, to recognize rows that a merge has only moved to another segment. It
-// returns nil if rows were only added or only removed.
+// moved counts the later version's candidate rows by hash, to recognize rows that a merge has only moved to another
+// segment. It returns nil if rows were only added or only removed.
 func (d *Diff) moved() (map[schema.RowHash]int32, error) {
 	if d.removed.size == 0 || d.added.size == 0 {
 		return nil, nil
 	}
 	if d.added.size > maxMoved {
-		return nil, fault.Errorf(fault.LimitExceeded, "between versions %d and %d, %d rows were added or moved by merges; the limit is %d", d.From, d.To, d.added.size, maxMoved).
+		return nil, fault.Errorf(fault.LimitExceeded,
+			"between versions %d and %d, %d rows were added or moved by merges; the limit is %d",
+			d.From, d.To, d.added.size, maxMoved).
 			WithHint("compare versions that are closer together")
 	}
 
@@ -147,9 +151,11 @@ func (d *Diff) moved() (map[schema.RowHash]int32, error) {
 	return moved, nil
 }
 
-// each yields one half of a diff, with "-" or "+" as the first column. differs selects rows by hash; nil selects all rows. It
-// returns false if yield did, or after an error.
-func (s side) each(as *arrow.Schema, differs func(schema.RowHash) bool, yield func(arrow.RecordBatch, error) bool) bool {
+// each yields one half of a diff, with "-" or "+" as the first column. differs selects rows by hash; nil selects all
+// rows. It returns false if yield did, or after an error.
+func (s side) each(
+	as *arrow.Schema, differs func(schema.RowHash) bool, yield func(arrow.RecordBatch, error) bool,
+) bool {
 	for batch, err := range s.rows.Batches() {
 		columns := []arrow.Array(nil)
 		if err == nil {
@@ -167,14 +173,17 @@ func (s side) each(as *arrow.Schema, differs func(schema.RowHash) bool, yield fu
 		for range columns[0].Len() {
 			marks.Append(s.mark)
 		}
-		if !yield(array.NewRecordBatch(as, append([]arrow.Array{marks.NewArray()}, columns...), int64(columns[0].Len())), nil) {
+		if !yield(
+			array.NewRecordBatch(as, append([]arrow.Array{marks.NewArray()}, columns...), int64(columns[0].Len())), nil,
+		) {
 			return false
 		}
 	}
 	return true
 }
 
-// chosen filters a batch down to the rows whose hash satisfies differs, and returns its columns. A nil differs keeps all rows.
+// chosen filters a batch down to the rows whose hash satisfies differs, and returns its columns. A nil differs keeps
+// all rows.
 func chosen(batch arrow.RecordBatch, differs func(schema.RowHash) bool) ([]arrow.Array, error) {
 	if differs == nil {
 		return batch.Columns(), nil

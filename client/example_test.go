@@ -29,7 +29,10 @@ func Example() {
 	}
 	defer c.Close()
 
-	fields := []schema.Field{{Name: "city", Type: arrow.BinaryTypes.String}, {Name: "people", Type: arrow.PrimitiveTypes.Int64}}
+	fields := []schema.Field{
+		{Name: "city", Type: arrow.BinaryTypes.String},
+		{Name: "people", Type: arrow.PrimitiveTypes.Int64},
+	}
 	if _, err := c.CreateTable(ctx, wire.CreateTable{Name: "cities", Fields: fields}); err != nil {
 		log.Fatal(err)
 	}
@@ -64,7 +67,11 @@ func startExampleNode(ctx context.Context) (node *daemon.Node, stop func()) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	node, err = daemon.Start(ctx, daemon.Config{Dir: dir, Listen: "127.0.0.1:0", Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
+	node, err = daemon.Start(ctx, daemon.Config{
+		Dir:    dir,
+		Listen: "127.0.0.1:0",
+		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
+	})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -14,11 +14,12 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// WithCallReuse makes consecutive queries with small results share a call, which makes a lookup by key cheaper. The node then learns
-// of a query's deadline only when it has passed. Writes and transactions always have their own calls.
+// WithCallReuse makes consecutive queries with small results share a call, which makes a lookup by key cheaper. The
+// node then learns of a query's deadline only when it has passed. Writes and transactions always have their own calls.
 func WithCallReuse() Option { return func(s *settings) { s.reuse = true } }
 
-// exchangeIdleTime is how long an unused DoExchange call stays open, because it counts toward the node's limit on calls.
+// exchangeIdleTime is how long an unused DoExchange call stays open, because it counts toward the node's limit on
+// calls.
 const exchangeIdleTime = time.Second
 
 // exchange is a DoExchange call, which runs one query at a time. Package wire describes the messages.
@@ -40,7 +41,8 @@ type resultStream interface {
 // get sends a ticket, in a reused call if that is possible. The caller must cancel ctx.
 func (c *Client) get(ctx context.Context, ticket []byte) (resultStream, error) {
 	headers, _ := metadata.FromOutgoingContext(ctx)
-	if !c.reuse || ctx.Err() != nil || slices.ContainsFunc(wire.DoGetHeaders, func(name string) bool { return headers[name] != nil }) {
+	if !c.reuse || ctx.Err() != nil ||
+		slices.ContainsFunc(wire.DoGetHeaders, func(name string) bool { return headers[name] != nil }) {
 		return c.flight.DoGet(ctx, &flight.Ticket{Ticket: ticket})
 	}
 
@@ -53,17 +55,20 @@ func (c *Client) get(ctx context.Context, ticket []byte) (resultStream, error) {
 			return nil, err
 		}
 	}
-	if err := call.stream.SendMsg(wire.Encoded{}.WithMetadata(ticket)); err != nil && err != io.EOF { // after io.EOF, Recv has the error
+	if err := call.stream.SendMsg(wire.Encoded{}.WithMetadata(ticket)); err != nil && err != io.EOF {
+		// after io.EOF, Recv has the error
 		return nil, err
 	}
 	return result, nil
 }
 
-// takeExchange returns the idle call if it has the same headers and is on the current connection, or else a call that is not started.
+// takeExchange returns the idle call if it has the same headers and is on the current connection, or else a call that
+// is not started.
 func (c *Client) takeExchange(headers metadata.MD) *exchange {
 	at := c.dialer.at.Load()
 	if idle := c.idle.Swap(nil); idle != nil && idle.expiry.Stop() {
-		if idle.at == at && c.conn.GetState() == connectivity.Ready && maps.EqualFunc(idle.headers, headers, slices.Equal) {
+		if idle.at == at && c.conn.GetState() == connectivity.Ready &&
+			maps.EqualFunc(idle.headers, headers, slices.Equal) {
 			return idle
 		}
 		idle.cancel()

@@ -59,8 +59,10 @@ func TestConcurrentReusedCallsMatchDoGet(t *testing.T) {
 			ctx := client.WithTimeZone(t.Context(), zone)
 			for id := range 30 {
 				for _, text := range []string{
-					"SELECT id, hour(to_timestamp(id)) FROM log WHERE id = $1", "SELECT id FROM log WHERE id < $1 * $1 * $1",
-					"SELECT id FROM log WHERE id >= $1", "SELECT missing FROM log WHERE id = $1", "SELECT CAST(id * 9 AS TINYINT) FROM log WHERE id = $1",
+					"SELECT id, hour(to_timestamp(id)) FROM log WHERE id = $1",
+					"SELECT id FROM log WHERE id < $1 * $1 * $1",
+					"SELECT id FROM log WHERE id >= $1", "SELECT missing FROM log WHERE id = $1",
+					"SELECT CAST(id * 9 AS TINYINT) FROM log WHERE id = $1",
 				} {
 					want := answer(ctx, plain, text, id)
 					if got := answer(ctx, c, text, id); got != want {
@@ -120,9 +122,13 @@ func TestRepeatedStatementFollowsCatalog(t *testing.T) {
 		}
 	}
 	for _, step := range [][2]string{
-		{"CREATE TABLE t (id INT)", "0 []"}, {"INSERT INTO t VALUES (7)", "[7]"}, {"ALTER TABLE t ADD note TEXT", "[7 (null)]"},
-		{"ALTER TABLE t RENAME TO u", string(fault.TableNotFound)}, {"CREATE TABLE t (note TEXT)", string(fault.ColumnNotFound)},
-		{"DROP TABLE t", string(fault.TableNotFound)}, {"ALTER TABLE u RENAME TO t", "[7 (null)]"},
+		{"CREATE TABLE t (id INT)", "0 []"},
+		{"INSERT INTO t VALUES (7)", "[7]"},
+		{"ALTER TABLE t ADD note TEXT", "[7 (null)]"},
+		{"ALTER TABLE t RENAME TO u", string(fault.TableNotFound)},
+		{"CREATE TABLE t (note TEXT)", string(fault.ColumnNotFound)},
+		{"DROP TABLE t", string(fault.TableNotFound)},
+		{"ALTER TABLE u RENAME TO t", "[7 (null)]"},
 	} {
 		if _, err := c.SQL(t.Context(), step[0]); err != nil {
 			t.Fatal(err)
@@ -138,13 +144,17 @@ func TestRepeatedStatementFollowsCatalog(t *testing.T) {
 
 func TestExchangeRejectsHeadersOfDoGet(t *testing.T) {
 	t.Parallel()
-	conn, err := grpc.NewClient(startNode(t, t.TempDir(), "127.0.0.1:0").Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient(
+		startNode(t, t.TempDir(), "127.0.0.1:0").Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	for _, name := range wire.DoGetHeaders {
-		stream, err := flight.NewClientFromConn(conn, nil).DoExchange(metadata.AppendToOutgoingContext(t.Context(), name, "1"))
+		stream, err := flight.NewClientFromConn(conn, nil).DoExchange(
+			metadata.AppendToOutgoingContext(t.Context(), name, "1"),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,8 +20,8 @@ func (c *Client) Hello(ctx context.Context) (wire.Hello, error) {
 	return Call(ctx, c, wire.ActionHello, wire.None{})
 }
 
-// WhoAmI returns the name of the caller, or of the user of For, and the id of its token or certificate. Both are empty on a node
-// without logins. It fails with fault.Unauthenticated if the credential was revoked or has expired.
+// WhoAmI returns the name of the caller, or of the user of For, and the id of its token or certificate. Both are empty
+// on a node without logins. It fails with fault.Unauthenticated if the credential was revoked or has expired.
 func (c *Client) WhoAmI(ctx context.Context) (wire.User, error) {
 	return Call(ctx, c, wire.ActionWhoAmI, wire.None{})
 }
@@ -36,7 +36,8 @@ func (c *Client) NewSession(ctx context.Context, req wire.NewSession) (wire.Sess
 	return Call(ctx, c, wire.ActionSession, req)
 }
 
-// KeepVersions keeps table versions from expiring for a minute, while external engines read them. It needs the gateway role.
+// KeepVersions keeps table versions from expiring for a minute, while external engines read them. It needs the gateway
+// role.
 func (c *Client) KeepVersions(ctx context.Context, versions []wire.TableVersion) error {
 	return Do(ctx, c, wire.ActionKeep, wire.KeepVersions{Versions: versions})
 }
@@ -46,8 +47,8 @@ func (c *Client) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 	return Call(ctx, c, wire.ActionLedger, req)
 }
 
-// Stored returns the metadata and zone maps of segments as written, that is, including rows deleted since. It fails with
-// fault.VersionNotFound if a segment is in no retained version.
+// Stored returns the metadata and zone maps of segments as written, that is, including rows deleted since. It fails
+// with fault.VersionNotFound if a segment is in no retained version.
 func (c *Client) Stored(ctx context.Context, req wire.GetStored) ([]wire.Stored, error) {
 	list, err := Call(ctx, c, wire.ActionStored, req)
 	return list.Segments, err

@@ -56,7 +56,10 @@ func startLiar(t *testing.T, l *liar) string {
 func sharedBlocks(t *testing.T) (*arrow.Schema, []wire.Block, []byte) {
 	t.Helper()
 	rows := repeated(0, 2*format.BlockRows)
-	s := &schema.Schema{ID: 1, Fields: []schema.Field{{ID: 1, Name: "city", Type: arrow.BinaryTypes.String, Nullable: true}}}
+	s := &schema.Schema{
+		ID:     1,
+		Fields: []schema.Field{{ID: 1, Name: "city", Type: arrow.BinaryTypes.String, Nullable: true}},
+	}
 	var file bytes.Buffer
 	w, err := format.NewWriter(&file, s, format.Info{}, format.Options{})
 	if err != nil {

@@ -25,7 +25,9 @@ import (
 // If no node can tell the outcome of the commit, the error is fault.OutcomeUnknown: either all
 // rows were added, or none. To repeat such a load safely, use a key. A second Load with the
 // same key adds nothing, and its receipt has Duplicate set.
-func (c *Client) Load(ctx context.Context, table, key string, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error) {
+func (c *Client) Load(
+	ctx context.Context, table, key string, batches iter.Seq2[arrow.RecordBatch, error],
+) (wire.Receipt, error) {
 	return c.LoadOnce(ctx, table, Once{Key: key}, batches)
 }
 
@@ -46,13 +48,16 @@ type Once struct {
 // source with another hash. Nothing was added.
 var ErrOtherContent = errors.New("other content was loaded with this key")
 
-// ErrUndone is wrapped by the error of a load whose key was used by a load that was rolled back since. Nothing was added.
+// ErrUndone is wrapped by the error of a load whose key was used by a load that was rolled back since. Nothing was
+// added.
 var ErrUndone = errors.New("the load with this key was rolled back")
 
 // LoadOnce is Load with a hash of the content, which the table stores with the key. A second
 // load with the same key adds nothing. It fails with ErrOtherContent if both loads have a
 // hash and the hashes differ.
-func (c *Client) LoadOnce(ctx context.Context, table string, once Once, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error) {
+func (c *Client) LoadOnce(
+	ctx context.Context, table string, once Once, batches iter.Seq2[arrow.RecordBatch, error],
+) (wire.Receipt, error) {
 	return c.LoadChanges(ctx, table, Changes{Once: once}, batches)
 }
 
@@ -60,21 +65,23 @@ func (c *Client) LoadOnce(ctx context.Context, table string, once Once, batches 
 type Changes struct {
 	Once
 
-	// Mode is wire.ModeUpsert, ModeDelete or ModeReplace. By default all rows are added, and a primary key that exists is
-	// an error.
+	// Mode is wire.ModeUpsert, ModeDelete or ModeReplace. By default all rows are added, and a primary key that exists
+	// is an error.
 	Mode string
 
 	// Where is a SQL condition for wire.ModeReplace, and SequenceBy a column for the other modes; see wire.Put.
 	Where      string
 	SequenceBy string
 
-	// Immutable promises that the memory of the batches is garbage-collected and never changes, even after they are released.
-	// They are then sent without a copy.
+	// Immutable promises that the memory of the batches is garbage-collected and never changes, even after they are
+	// released. They are then sent without a copy.
 	Immutable bool
 }
 
 // LoadChanges is LoadOnce for rows that replace or delete existing rows, in one commit.
-func (c *Client) LoadChanges(ctx context.Context, table string, how Changes, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error) {
+func (c *Client) LoadChanges(
+	ctx context.Context, table string, how Changes, batches iter.Seq2[arrow.RecordBatch, error],
+) (wire.Receipt, error) {
 	once := how.Once
 	call, cancel := context.WithCancel(ctx) // canceling before CloseSend commits nothing
 	defer cancel()
@@ -100,11 +107,12 @@ func (c *Client) Loaded(ctx context.Context, table string, once Once) (before wi
 	return before, true, once.compare(before)
 }
 
-// compare returns ErrOtherContent if an idempotency key is reused with a different content hash, and ErrUndone if its load was
-// rolled back. A missing hash matches any hash.
+// compare returns ErrOtherContent if an idempotency key is reused with a different content hash, and ErrUndone if its
+// load was rolled back. A missing hash matches any hash.
 func (o Once) compare(before wire.Receipt) error {
 	if before.Undone {
-		return fault.Errorf(fault.BadInput, "key %q, version %d: %w", o.Key, before.Version, ErrUndone).WithHint("use a new key to load the rows again")
+		return fault.Errorf(fault.BadInput, "key %q, version %d: %w", o.Key, before.Version, ErrUndone).
+			WithHint("use a new key to load the rows again")
 	}
 	if o.Hash == nil || before.Content == "" {
 		return nil
@@ -116,8 +124,20 @@ func (o Once) compare(before wire.Receipt) error {
 	return fault.Errorf(fault.BadInput, "key %q, version %d: %w", o.Key, before.Version, ErrOtherContent)
 }
 
-func (c *Client) load(ctx context.Context, table string, how Changes, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error) {
-	l := &load{c: c, put: wire.Put{Table: table, Mode: cmp.Or(how.Mode, wire.ModeLoad), Key: how.Key, Where: how.Where, SequenceBy: how.SequenceBy}, once: how.Once}
+func (c *Client) load(
+	ctx context.Context, table string, how Changes, batches iter.Seq2[arrow.RecordBatch, error],
+) (wire.Receipt, error) {
+	l := &load{
+		c: c,
+		put: wire.Put{
+			Table:      table,
+			Mode:       cmp.Or(how.Mode, wire.ModeLoad),
+			Key:        how.Key,
+			Where:      how.Where,
+			SequenceBy: how.SequenceBy,
+		},
+		once: how.Once,
+	}
 	l.keep = how.Immutable
 	l.put.ID = wire.NewID(time.Now())
 	ctx, cancel := context.WithCancel(ctx)
@@ -133,7 +153,8 @@ func (c *Client) load(ctx context.Context, table string, how Changes, batches it
 			return wire.Receipt{}, err
 		}
 	}
-	if l.stream == nil && (how.Mode == wire.ModeReplace || how.Where != "") { // even without input rows, the node deletes the rows that match Where, or refuses
+	if l.stream == nil && (how.Mode == wire.ModeReplace || how.Where != "") {
+		// even without input rows, the node deletes the rows that match Where, or refuses
 		if err := l.write(ctx, emptyBatch(arrow.NewSchema(nil, nil))); err != nil {
 			return wire.Receipt{}, err
 		}
@@ -296,5 +317,6 @@ func emptyBatch(s *arrow.Schema) arrow.RecordBatch {
 	return b.NewRecordBatch()
 }
 
-// maxPutBytes is the approximate message size for loads. Larger messages are no faster, and need more memory on both sides.
+// maxPutBytes is the approximate message size for loads. Larger messages are no faster, and need more memory on both
+// sides.
 const maxPutBytes = 2 << 20

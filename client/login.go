@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// WithTokenSource is like WithToken, for a token that may change. token is called concurrently, for each call. If it is nil, the
-// client has no credentials and can only call Login.
+// WithTokenSource is like WithToken, for a token that may change. token is called concurrently, for each call. If it is
+// nil, the client has no credentials and can only call Login.
 func WithTokenSource(token func() string, caPEM []byte) Option {
 	return func(s *settings) {
 		roots, err := credential.ParseCAs(caPEM)
@@ -22,7 +22,8 @@ func WithTokenSource(token func() string, caPEM []byte) Option {
 	}
 }
 
-// Login exchanges an OpenID Connect ID token for a login token. It fails with fault.Unauthenticated if the cluster refuses the user.
+// Login exchanges an OpenID Connect ID token for a login token. It fails with fault.Unauthenticated if the cluster
+// refuses the user.
 func (c *Client) Login(ctx context.Context, req wire.Login) (res wire.LoginResult, err error) {
 	header, err := json.Marshal(req)
 	if err != nil {

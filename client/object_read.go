@@ -10,7 +10,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// HeadObject returns the metadata of an object version. The error is fault.TableNotFound for a missing bucket; a missing object is a Refusal.
+// HeadObject returns the metadata of an object version. The error is fault.TableNotFound for a missing bucket; a
+// missing object is a Refusal.
 func (c *Client) HeadObject(ctx context.Context, bucket string, version wire.ObjectVersion) (wire.ObjectResult, error) {
 	r, err := c.openObject(ctx, wire.ObjectCall{Bucket: bucket, Open: &version})
 	if err != nil {
@@ -20,8 +21,8 @@ func (c *Client) HeadObject(ctx context.Context, bucket string, version wire.Obj
 	return r.ObjectResult, nil
 }
 
-// OpenObject is like HeadObject, and also gives the content. It stays readable until Close or the end of ctx, even if the object is
-// overwritten or deleted:
+// OpenObject is like HeadObject, and also gives the content. It stays readable until Close or the end of ctx, even if
+// the object is overwritten or deleted:
 //
 //	r, err := c.OpenObject(ctx, "photos", wire.ObjectVersion{Key: "cats/1.jpg"})
 //	…
@@ -72,16 +73,18 @@ type ObjectReader struct {
 // Close ends the call. It may be called repeatedly.
 func (r *ObjectReader) Close() { r.call.cancel() }
 
-// Range yields the bytes of a range within the object, in pieces of at most wire.ChunkBytes. The caller must not change a piece, nor keep it
-// after its iteration. After an error, or if the loop ends early, all further reads fail. The error is fault.Archived if the content
-// is in a vault.
+// Range yields the bytes of a range within the object, in pieces of at most wire.ChunkBytes. The caller must not change
+// a piece, nor keep it after its iteration. After an error, or if the loop ends early, all further reads fail. The
+// error is fault.Archived if the content is in a vault.
 func (r *ObjectReader) Range(offset, length int64) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		switch {
-		case offset < 0 || length < 0 || length > r.Object.Size-offset || (r.isComplete && offset+length > int64(len(r.content))):
-			yield(nil, fault.Errorf(fault.InvalidArgument, "%d bytes at offset %d are not within object %q", length, offset, r.Object.Key))
+		case offset < 0 || length < 0 || length > r.Object.Size-offset ||
+			(r.isComplete && offset+length > int64(len(r.content))):
+			yield(nil, fault.Errorf(fault.InvalidArgument, "%d bytes at offset %d are not within object %q",
+				length, offset, r.Object.Key))
 		case length == 0:
 		case r.isComplete:
 			yield(r.content[offset:offset+length], nil)

@@ -81,19 +81,24 @@ func (o *objectCall) commit(call wire.ObjectCall, content []byte) ([]wire.Object
 	}
 	r, _, err := o.results(len(call.Changes))
 	if err != nil && (lost(err) || o.ctx.Err() != nil || fault.IsCode(err, fault.Canceled)) {
-		return nil, fault.Errorf(fault.OutcomeUnknown, "the write to bucket %q received no response, and may still be committed: %w", call.Bucket, err)
+		return nil, fault.Errorf(fault.OutcomeUnknown,
+			"the write to bucket %q received no response, and may still be committed: %w", call.Bucket, err)
 	}
 	return r.Results, err
 }
 
-// ChangeObjects applies up to wire.MaxObjectChanges changes without content, and returns a result for each. Each change is atomic, but
-// after an error some of them may be committed. The error is fault.TableNotFound for a missing bucket.
-func (c *Client) ChangeObjects(ctx context.Context, bucket string, changes ...wire.ObjectChange) ([]wire.ObjectResult, error) {
+// ChangeObjects applies up to wire.MaxObjectChanges changes without content, and returns a result for each. Each change
+// is atomic, but after an error some of them may be committed. The error is fault.TableNotFound for a missing bucket.
+func (c *Client) ChangeObjects(
+	ctx context.Context, bucket string, changes ...wire.ObjectChange,
+) ([]wire.ObjectResult, error) {
 	return c.writeObjects(ctx, wire.ObjectCall{Bucket: bucket, Changes: changes}, nil)
 }
 
 // writeObjects sends a write of one message. It fails over only if a node has answered that it cannot commit.
-func (c *Client) writeObjects(ctx context.Context, call wire.ObjectCall, content []byte) (results []wire.ObjectResult, _ error) {
+func (c *Client) writeObjects(
+	ctx context.Context, call wire.ObjectCall, content []byte,
+) (results []wire.ObjectResult, _ error) {
 	err := c.again(ctx, new(suspicion), func(ctx context.Context) (bool, error) {
 		o, err := c.callObjects(ctx)
 		if err != nil {
@@ -111,10 +116,13 @@ func (c *Client) writeObjects(ctx context.Context, call wire.ObjectCall, content
 //	change := wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: "cats/1.jpg", Size: size}}
 //	r, err := c.PutObject(ctx, "photos", change, file, nil)
 //
-// change.Object.Size is the length of body, or 0 if it is unknown. At the end of body, PutObject sets Size, and ETag to the MD5, and calls finish unless it is nil. finish
-// may add a checksum. An error of body or finish is returned unchanged, and leaves nothing in the bucket. After fault.OutcomeUnknown the
-// write may be committed. Check the result's Refusal, too.
-func (c *Client) PutObject(ctx context.Context, bucket string, change wire.ObjectChange, body io.Reader, finish func(*wire.Object) error) (wire.ObjectResult, error) {
+// change.Object.Size is the length of body, or 0 if it is unknown. At the end of body, PutObject sets Size, and ETag to
+// the MD5, and calls finish unless it is nil. finish may add a checksum. An error of body or finish is returned
+// unchanged, and leaves nothing in the bucket. After fault.OutcomeUnknown the write may be committed. Check the
+// result's Refusal, too.
+func (c *Client) PutObject(
+	ctx context.Context, bucket string, change wire.ObjectChange, body io.Reader, finish func(*wire.Object) error,
+) (wire.ObjectResult, error) {
 	u := &upload{c: c, body: body, call: wire.ObjectCall{Bucket: bucket, Changes: []wire.ObjectChange{change}}}
 	defer u.close()
 	last, err := u.sendChunks(ctx, &u.call.Changes[0].Object)
@@ -208,7 +216,8 @@ func readChunk(body io.Reader, expected int64) (chunk *[]byte, isLast bool, err 
 	return chunk, false, nil
 }
 
-// ignoreEOF returns nil only for io.EOF itself. An error that wraps it, like io.ErrUnexpectedEOF, means that a body was cut off.
+// ignoreEOF returns nil only for io.EOF itself. An error that wraps it, like io.ErrUnexpectedEOF, means that a body was
+// cut off.
 func ignoreEOF(err error) error {
 	if err == io.EOF {
 		return nil

@@ -9,7 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// resolveTimeout limits the wait for the outcome of an unanswered write. It applies even after the call's context has ended.
+// resolveTimeout limits the wait for the outcome of an unanswered write. It applies even after the call's context has
+// ended.
 const resolveTimeout = 5 * time.Second
 
 // write tracks the attempts of one write. If one of them is in doubt, no later error shows that the write has failed.
@@ -40,7 +41,8 @@ func isRejection(err error) bool {
 	}
 }
 
-// resolve decides the outcome of a write whose last attempt has failed with err. It returns no error if the write was committed.
+// resolve decides the outcome of a write whose last attempt has failed with err. It returns no error if the write was
+// committed.
 func (c *Client) resolve(ctx context.Context, w *write, err error) (wire.Outcome, error) {
 	if !w.inDoubt {
 		return wire.Outcome{}, ended(ctx, err)
@@ -86,7 +88,8 @@ func lingering(ctx context.Context) context.Context {
 // notCommitted returns the error for a write that has failed with err, and can no longer be committed.
 func notCommitted(ctx context.Context, err error) error {
 	if fault.IsCode(err, fault.OutcomeUnknown) {
-		err = fault.Errorf(fault.Unavailable, "the node could not complete the write; nothing was committed").WithHint("run it again")
+		err = fault.Errorf(fault.Unavailable, "the node could not complete the write; nothing was committed").
+			WithHint("run it again")
 	}
 	return ended(ctx, err)
 }
@@ -97,5 +100,7 @@ func unknownOutcome(ctx context.Context, err error, hint string) error {
 	if e.Code == fault.OutcomeUnknown {
 		return e.WithHint("%s", cmp.Or(e.Hint, hint))
 	}
-	return fault.Errorf(fault.OutcomeUnknown, "the outcome is unknown: %w", cmp.Or(ctx.Err(), error(e.WithHint("").WithState("")))).WithHint("%s", hint)
+	return fault.Errorf(fault.OutcomeUnknown, "the outcome is unknown: %w",
+		cmp.Or(ctx.Err(), error(e.WithHint("").WithState("")))).
+		WithHint("%s", hint)
 }

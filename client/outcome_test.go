@@ -48,8 +48,8 @@ var writes = map[string]func(*testing.T, *client.Client) func(context.Context) e
 	},
 }
 
-// TestLostAnswer loses the answer to each kind of write after its commit. The client finds out the outcome from another address, even
-// if its context has ended. Without one it reports an unknown outcome, never a failure.
+// TestLostAnswer loses the answer to each kind of write after its commit. The client finds out the outcome from another
+// address, even if its context has ended. Without one it reports an unknown outcome, never a failure.
 func TestLostAnswer(t *testing.T) {
 	t.Parallel()
 	direct := dial(t, startNode(t, t.TempDir(), "127.0.0.1:0").Addr())
@@ -130,12 +130,18 @@ func TestLateAttempt(t *testing.T) {
 	c := dial(t, startNode(t, t.TempDir(), "127.0.0.1:0").Addr())
 	createLog(t, c)
 	id := wire.NewID(time.Now())
-	outcome, err := client.Call(t.Context(), c, wire.ActionResolve, wire.Sent{BatchID: wire.BatchID{Producer: id, Seq: 1}})
+	outcome, err := client.Call(t.Context(), c, wire.ActionResolve, wire.Sent{BatchID: wire.BatchID{
+		Producer: id,
+		Seq:      1,
+	}})
 	if err != nil || outcome.Committed {
 		t.Fatal(outcome, err)
 	}
 
-	for _, text := range []string{"INSERT INTO log VALUES (1)", "CREATE OR REPLACE TABLE log AS SELECT id FROM log", "DROP TABLE log", "ALTER TABLE log ADD a INT, ADD b INT"} {
+	for _, text := range []string{
+		"INSERT INTO log VALUES (1)", "CREATE OR REPLACE TABLE log AS SELECT id FROM log", "DROP TABLE log",
+		"ALTER TABLE log ADD a INT, ADD b INT",
+	} {
 		_, err := c.Execute(t.Context(), wire.Statement{SQL: text, ID: id})
 		if !fault.IsCode(err, fault.Conflict) || hasChanged(t, c) {
 			t.Errorf("%s: %v", text, err)

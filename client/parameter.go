@@ -68,7 +68,8 @@ var scalarTypes = map[reflect.Kind]arrow.DataType{
 	reflect.Float32: arrow.PrimitiveTypes.Float32, reflect.Float64: arrow.PrimitiveTypes.Float64,
 }
 
-// parameterType returns the column type for a Go type. Times have microseconds, for their wider range, unless nanos is set.
+// parameterType returns the column type for a Go type. Times have microseconds, for their wider range, unless nanos is
+// set.
 func parameterType(t reflect.Type, nanos bool) (arrow.DataType, error) {
 	switch {
 	case t == reflect.TypeFor[time.Time]() && nanos:

@@ -16,8 +16,17 @@ func TestPlainFloats(t *testing.T) {
 	t.Parallel()
 	batch := func(f string) arrow.RecordBatch {
 		s := arrow.NewSchema([]arrow.Field{
-			{Name: "f", Type: &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int8, ValueType: arrow.PrimitiveTypes.Float64}},
-			{Name: "s", Type: &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int8, ValueType: arrow.BinaryTypes.String}},
+			{
+				Name: "f",
+				Type: &arrow.DictionaryType{
+					IndexType: arrow.PrimitiveTypes.Int8,
+					ValueType: arrow.PrimitiveTypes.Float64,
+				},
+			},
+			{
+				Name: "s",
+				Type: &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int8, ValueType: arrow.BinaryTypes.String},
+			},
 		}, nil)
 		b, _, err := array.RecordFromJSON(memory.DefaultAllocator, s, strings.NewReader(`[{"f": `+f+`, "s": "x"}]`))
 		if err != nil {
@@ -30,7 +39,8 @@ func TestPlainFloats(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got.Column(0).DataType().ID() != arrow.FLOAT64 || got.Column(0).ValueStr(0) == "0" || got.Column(1).DataType().ID() != arrow.DICTIONARY {
+		if got.Column(0).DataType().ID() != arrow.FLOAT64 || got.Column(0).ValueStr(0) == "0" ||
+			got.Column(1).DataType().ID() != arrow.DICTIONARY {
 			t.Errorf("%s: got %v", f, got)
 		}
 	}

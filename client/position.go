@@ -14,8 +14,8 @@ import (
 //	err = c.MovePosition(tx.In(ctx), wire.MovePosition{Table: "orders", Name: "shop", From: "100", To: "200"})
 //	err = tx.Commit(ctx)
 //
-// It, or the commit, fails with fault.Conflict if the position is not at From. fault.VersionNotFound means that a version from
-// Retain on has expired.
+// It, or the commit, fails with fault.Conflict if the position is not at From. fault.VersionNotFound means that a
+// version from Retain on has expired.
 func (c *Client) MovePosition(ctx context.Context, move wire.MovePosition) error {
 	err := checkUTF8(move)
 	if err == nil {
@@ -31,7 +31,8 @@ func (c *Client) MovePosition(ctx context.Context, move wire.MovePosition) error
 func checkUTF8(moves ...wire.MovePosition) error {
 	for _, m := range moves {
 		if !utf8.ValidString(m.Name) || !utf8.ValidString(m.From) || !utf8.ValidString(m.To) {
-			return fault.Errorf(fault.InvalidArgument, "position %q: its name and values must be valid UTF-8", m.Name).WithHint("encode binary values in hexadecimal")
+			return fault.Errorf(fault.InvalidArgument, "position %q: its name and values must be valid UTF-8", m.Name).
+				WithHint("encode binary values in hexadecimal")
 		}
 	}
 	return nil

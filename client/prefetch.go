@@ -20,9 +20,10 @@ import (
 
 // Limits for the size of decoded blocks.
 const (
-	maxBlockBytes    = 256 << 20 // of one block; larger ones are sent as batches
-	maxPrefetchBytes = 64 << 20  // of all decoded blocks that wait, or of one larger block; also of the dictionaries of a segment
-	guessedBytes     = 16 << 20  // of a block, before the first one is decoded
+	maxBlockBytes = 256 << 20 // of one block; larger ones are sent as batches
+	// of all decoded blocks that wait, or of one larger block; also of the dictionaries of a segment
+	maxPrefetchBytes = 64 << 20
+	guessedBytes     = 16 << 20 // of a block, before the first one is decoded
 )
 
 // Size limits for the batches that a decoded block is split into. Nodes use the same limits for other clients.
@@ -67,11 +68,17 @@ func (d decoded) release() {
 	}
 }
 
-// decodeBlocks decodes a result's encoded blocks in parallel, starting with next, and delivers their rows in order. It always
-// cancels the call, and returns when all its goroutines have ended.
+// decodeBlocks decodes a result's encoded blocks in parallel, starting with next, and delivers their rows in order. It
+// always cancels the call, and returns when all its goroutines have ended.
 func (c *Client) decodeBlocks(rows *rows, next wire.Rows, out *delivery) error {
 	ctx := rows.ctx
-	p := &prefetcher{mem: c.blockMem, limit: c.maxBlock, rows: rows.RowReader, queue: make(chan *pending, cpu.Count()), memory: semaphore.NewWeighted(maxPrefetchBytes)}
+	p := &prefetcher{
+		mem:    c.blockMem,
+		limit:  c.maxBlock,
+		rows:   rows.RowReader,
+		queue:  make(chan *pending, cpu.Count()),
+		memory: semaphore.NewWeighted(maxPrefetchBytes),
+	}
 	options := wire.DecodingOf(ctx)
 	p.unexpanded = options.Unexpanded
 	if options.Recycle {
@@ -122,7 +129,8 @@ func (p *prefetcher) end(cancel context.CancelFunc) {
 	p.group.Wait()
 }
 
-// feed reads the result stream and queues its blocks for decoding, until the stream ends or fails. An error is queued too.
+// feed reads the result stream and queues its blocks for decoding, until the stream ends or fails. An error is queued
+// too.
 func (p *prefetcher) feed(ctx context.Context, next wire.Rows) {
 	defer close(p.queue)
 	var err error
@@ -168,7 +176,8 @@ func (p *prefetcher) start(ctx context.Context, b *pending, next wire.Rows) erro
 	return nil
 }
 
-// openDictionaries replaces the column dictionaries for decoding with those that arrived with a block, if there are any.
+// openDictionaries replaces the column dictionaries for decoding with those that arrived with a block, if there are
+// any.
 func (p *prefetcher) openDictionaries(stored [][]byte) error {
 	if len(stored) == 0 {
 		return nil

@@ -56,13 +56,13 @@ func (c *Client) Query(ctx context.Context, q *expr.Query) (*Result, error) {
 //
 //	result, err := c.SQL(ctx, "SELECT * FROM orders WHERE id = ANY($1) AND at > $2", []int64{7, 9}, since)
 //
-// values are the parameters ? or $1, $2 and so on. They are sent as typed values, never as SQL text. A value is nil, a bool, a
-// number, a string, a []byte, a time.Time (TIMESTAMPTZ), a time.Duration (INTERVAL), a uuid.UUID, a slice of or pointer to these
-// types, or an arrow.Array with one element.
+// values are the parameters ? or $1, $2 and so on. They are sent as typed values, never as SQL text. A value is nil, a
+// bool, a number, a string, a []byte, a time.Time (TIMESTAMPTZ), a time.Duration (INTERVAL), a uuid.UUID, a slice of or
+// pointer to these types, or an arrow.Array with one element.
 //
-// A statement that changes tables is committed when SQL returns. The result has the rows of RETURNING, or one column, count:
-// the number of rows written. If the node dies during the statement, it is retried on another node, and takes effect only once.
-// If no node responds, the error is fault.OutcomeUnknown.
+// A statement that changes tables is committed when SQL returns. The result has the rows of RETURNING, or one column,
+// count: the number of rows written. If the node dies during the statement, it is retried on another node, and takes
+// effect only once. If no node responds, the error is fault.OutcomeUnknown.
 func (c *Client) SQL(ctx context.Context, text string, values ...any) (*Result, error) {
 	parameters, err := parametersOf(values)
 	if err != nil {
@@ -146,7 +146,8 @@ func (r *Result) resolve(ctx context.Context) (*rows, int64, error) {
 // Schema returns the schema of the result's batches.
 func (r *Result) Schema() *arrow.Schema { return r.schema }
 
-// Command returns a write's verb, such as DELETE, and whether the result is the affected row count. verb is "" for a query.
+// Command returns a write's verb, such as DELETE, and whether the result is the affected row count. verb is "" for a
+// query.
 func (r *Result) Command() (verb string, isCount bool) {
 	verb, _ = r.schema.Metadata().GetValue(wire.CommandKey)
 	_, isCount = r.schema.Metadata().GetValue(wire.RowCountKey)
@@ -159,7 +160,8 @@ func (r *Result) Notice() string {
 	return notice
 }
 
-// TimeZone returns the session's new time zone after SET or RESET TimeZone, and otherwise ""; see wire.Statement.Session.
+// TimeZone returns the session's new time zone after SET or RESET TimeZone, and otherwise ""; see
+// wire.Statement.Session.
 func (r *Result) TimeZone() string {
 	zone, _ := r.schema.Metadata().GetValue(wire.TimeZoneKey)
 	return zone
@@ -185,7 +187,8 @@ func (r *Result) Batches() iter.Seq2[arrow.RecordBatch, error] {
 		}
 		err := r.c.again(r.ctx, &r.suspect, func(ctx context.Context) (bool, error) {
 			err := r.read(ctx, out, format.PageAbilities|format.Masks)
-			if _, isCount := r.Command(); isCount && out.rows > 0 { // the result is complete, even if the end of its stream is lost
+			if _, isCount := r.Command(); isCount && out.rows > 0 {
+				// the result is complete, even if the end of its stream is lost
 				return false, nil
 			}
 			return out.rows == 0, err
@@ -204,7 +207,8 @@ func (r *Result) Batches() iter.Seq2[arrow.RecordBatch, error] {
 	}
 }
 
-// finishCanceled delivers the row count of a write that was canceled after its commit. For other results it returns err.
+// finishCanceled delivers the row count of a write that was canceled after its commit. For other results it returns
+// err.
 func (r *Result) finishCanceled(out *delivery, err error) error {
 	switch _, isCount := r.Command(); {
 	case !isCount || transactionIn(r.ctx) != "":
@@ -226,7 +230,8 @@ func (r *Result) readError(err error) error {
 	return fault.ResultLost(err)
 }
 
-// read passes the result's rows to out. The node may send blocks still encoded, if they use only the format features in accept.
+// read passes the result's rows to out. The node may send blocks still encoded, if they use only the format features in
+// accept.
 func (r *Result) read(ctx context.Context, out *delivery, accept format.Features) error {
 	rows := r.first.Swap(nil)
 	if rows != nil {
@@ -379,7 +384,8 @@ func (r *rows) stop() {
 	r.Close()
 }
 
-// delivery passes a result's batches to the caller's range loop. After a retry it skips rows that were already delivered.
+// delivery passes a result's batches to the caller's range loop. After a retry it skips rows that were already
+// delivered.
 type delivery struct {
 	yield func(arrow.RecordBatch, error) bool
 	skip  int64 // rows that the consumer already has, when a query is repeated

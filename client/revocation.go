@@ -12,8 +12,9 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Revocable returns a context for a server that passes results on to a user. A node ends a query after a revocation, but cannot take back
-// the rows that the server has buffered. In this context, Result.Batches calls Result.Reauthorize before each batch.
+// Revocable returns a context for a server that passes results on to a user. A node ends a query after a revocation,
+// but cannot take back the rows that the server has buffered. In this context, Result.Batches calls Result.Reauthorize
+// before each batch.
 func Revocable(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, wire.ReadsHeader, "1")
 }
@@ -26,8 +27,9 @@ type authorization struct {
 	checked time.Time
 }
 
-// Reauthorize returns fault.PermissionDenied if the caller's access to the sources of a Revocable result has changed since the query began.
-// It calls the node at most twice a second, and never for a token or certificate with the role admin. It is safe for concurrent use.
+// Reauthorize returns fault.PermissionDenied if the caller's access to the sources of a Revocable result has changed
+// since the query began. It calls the node at most twice a second, and never for a token or certificate with the role
+// admin. It is safe for concurrent use.
 func (r *Result) Reauthorize() error {
 	a := r.authorization
 	if a == nil {

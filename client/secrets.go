@@ -33,8 +33,10 @@ func WithCertificate(pem []byte) Option {
 		case err != nil:
 			s.secrets.err = errors.Join(s.secrets.err, err)
 		case roots == nil:
-			s.secrets.err = errors.Join(s.secrets.err, fault.Errorf(fault.InvalidArgument, "the client certificate file lacks the certificate of the cluster's authority").
-				WithHint("append it to the file, or give --ca FILE"))
+			s.secrets.err = errors.Join(s.secrets.err,
+				fault.Errorf(fault.InvalidArgument,
+					"the client certificate file lacks the certificate of the cluster's authority").
+					WithHint("append it to the file, or give --ca FILE"))
 		}
 		s.secrets.certificate, s.secrets.roots = cert, roots
 	}
@@ -57,7 +59,8 @@ func WithToken(token string, caPEM []byte) Option {
 func checkToken(token string) error {
 	odd := func(r rune) bool { return r <= ' ' || r > '~' }
 	if token == "" || len(token) > maxToken || strings.ContainsFunc(token, odd) {
-		return fault.Errorf(fault.InvalidArgument, "this is not an access token: it is empty, too long, or more than one word").
+		return fault.Errorf(fault.InvalidArgument,
+			"this is not an access token: it is empty, too long, or more than one word").
 			WithHint("tarn token create NAME")
 	}
 	return nil
@@ -117,7 +120,9 @@ type tlsCredentials struct {
 	credentials.TransportCredentials
 }
 
-func (tlsCredentials) ClientHandshake(_ context.Context, _ string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (tlsCredentials) ClientHandshake(
+	_ context.Context, _ string, conn net.Conn,
+) (net.Conn, credentials.AuthInfo, error) {
 	if _, ok := conn.(*tls.Conn); !ok {
 		panic("BUG: a connection without TLS")
 	}

@@ -272,7 +272,9 @@ func (a *authority) serve(name string, cert *tls.Certificate) (addr string, l *l
 	guard := &auth.Guard{State: a.State, Now: time.Now, Refusals: refusals}
 	go splitter.Serve()
 	a.t.Cleanup(func() { splitter.Close() })
-	return port.Addr().String(), startLake(a.t, name, splitter.Listener(auth.ProtocolGRPC), newRows(), guard.ServerOptions()...)
+	return port.Addr().String(), startLake(
+		a.t, name, splitter.Listener(auth.ProtocolGRPC), newRows(), guard.ServerOptions()...,
+	)
 }
 
 // startPlain starts a node without TLS.
@@ -378,19 +380,34 @@ func TestRefusals(t *testing.T) {
 		code   fault.Code
 		says   string
 	}{
-		{"expired", addr, client.WithCertificate(old), fault.Unauthenticated, "cert issue old --role writer --out NEW.pem --cert DIR/node.pem"},
+		{
+			"expired", addr, client.WithCertificate(old), fault.Unauthenticated,
+			"cert issue old --role writer --out NEW.pem --cert DIR/node.pem",
+		},
 		{"revoked certificate", addr, client.WithCertificate(gone), fault.Unauthenticated, "was revoked"},
 		{"revoked token", addr, client.WithToken(revoked, cas), fault.Unauthenticated, "was revoked"},
 		{"mistyped token", addr, client.WithToken(revoked[:30], cas), fault.Unauthenticated, "cut short"},
-		{"other cluster", addr, client.WithCertificate(pemOf(t, other.certificate("etl", auth.Writer, time.Now()))), fault.Unauthenticated, "of cluster " + a.state.Cluster},
-		{"other authority", addr, client.WithToken(revoked, other.roots().PEM()), fault.Unauthenticated, "of cluster " + a.state.Cluster},
+		{
+			"other cluster", addr, client.WithCertificate(pemOf(t, other.certificate("etl", auth.Writer, time.Now()))),
+			fault.Unauthenticated, "of cluster " + a.state.Cluster,
+		},
+		{
+			"other authority", addr, client.WithToken(revoked, other.roots().PEM()), fault.Unauthenticated,
+			"of cluster " + a.state.Cluster,
+		},
 		{"not a node", noNode, client.WithCertificate(good), fault.Unauthenticated, "wrong key usage"},
 		{"TLS to a plain node", plain, client.WithCertificate(good), fault.Unavailable, "does not speak TLS"},
-		{"nobody there", "127.0.0.1:1", client.WithCertificate(good), fault.Unavailable, "do not initialize or delete anything"},
+		{
+			"nobody there", "127.0.0.1:1", client.WithCertificate(good), fault.Unavailable,
+			"do not initialize or delete anything",
+		},
 		{"nobody there, plain", "127.0.0.1:1", nil, fault.Unavailable, "refused"},
 		{"no credentials", addr, nil, fault.Unavailable, "--cert FILE"},
 		{"plain to another machine", "192.0.2.1:7460", nil, fault.InvalidArgument, "so the connection needs TLS"},
-		{"one is another machine", plain + ",[2001:db8::1]:7460", nil, fault.InvalidArgument, "[2001:db8::1]:7460 is not a loopback address"},
+		{
+			"one is another machine", plain + ",[2001:db8::1]:7460", nil, fault.InvalidArgument,
+			"[2001:db8::1]:7460 is not a loopback address",
+		},
 		{"no authority", addr, client.WithCertificate(leaf), fault.InvalidArgument, "authority"},
 		{"no certificate", addr, client.WithCertificate(cas), fault.InvalidArgument, "private key"},
 		{"no CA", addr, client.WithToken("tarn_token_x", nil), fault.InvalidArgument, "no CA certificate"},
@@ -432,7 +449,8 @@ func TestSeveralAddresses(t *testing.T) {
 	}
 	l.stop()
 	_, err := statusBy(t, "127.0.0.1:1,"+foreign, cert)
-	if !fault.IsCode(err, fault.Unauthenticated) || !strings.Contains(err.Error(), "127.0.0.1:1: ") || !strings.Contains(err.Error(), foreign+": the peer is node") {
+	if !fault.IsCode(err, fault.Unauthenticated) || !strings.Contains(err.Error(), "127.0.0.1:1: ") ||
+		!strings.Contains(err.Error(), foreign+": the peer is node") {
 		t.Errorf("%v; want what is wrong with each", err)
 	}
 }
@@ -518,11 +536,15 @@ func TestSuspectReads(t *testing.T) {
 			err := read(dial(t, strings.Join(addrs, ",")))
 			switch {
 			case nodes[0].suspect != 0 || nodes[1].suspect == 0:
-				t.Errorf("%s: %d and %d suspect calls; want only the second node to get one", method, nodes[0].suspect, nodes[1].suspect)
+				t.Errorf("%s: %d and %d suspect calls; want only the second node to get one",
+					method, nodes[0].suspect, nodes[1].suspect)
 			case dying == 1 && err != nil:
 				t.Errorf("%s: %v; want an answer of the second node", method, err)
-			case dying == 2 && (!fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "may be the cause") || len(nodes[2].callers) > 0):
-				t.Errorf("%s: %v, calls of the third node: %q; want an error with the reason, and none", method, err, nodes[2].callers)
+			case dying == 2 &&
+				(!fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "may be the cause") ||
+					len(nodes[2].callers) > 0):
+				t.Errorf("%s: %v, calls of the third node: %q; want an error with the reason, and none",
+					method, err, nodes[2].callers)
 			}
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// sender sends a batch of a load while the caller builds the next batch. Otherwise caller and node would wait for each other,
-// because the node's flow-control window is small. It is not safe for concurrent use.
+// sender sends a batch of a load while the caller builds the next batch. Otherwise caller and node would wait for each
+// other, because the node's flow-control window is small. It is not safe for concurrent use.
 type sender struct {
 	writer *wire.BatchWriter
 	stream flight.FlightService_DoPutClient
@@ -19,8 +19,8 @@ type sender struct {
 	err    error         // valid after that
 }
 
-// errAnswered means that the node ended the stream before the last row: the idempotency key is a duplicate, the rows were
-// rejected, or the node stopped.
+// errAnswered means that the node ended the stream before the last row: the idempotency key is a duplicate, the rows
+// were rejected, or the node stopped.
 var errAnswered = errors.New("the node ended the load before the last row")
 
 func startSender(stream flight.FlightService_DoPutClient, writer *wire.BatchWriter) *sender {

@@ -16,9 +16,9 @@ import (
 //	receipt, err := c.Append(tx.In(ctx), "orders", batch)
 //	err = tx.Commit(ctx)
 //
-// Its calls see the tables as they were at Begin, and the changes of the transaction. Nobody else sees these before Commit. A
-// transaction belongs to the node that has begun it, and ends with that node, or after 15 minutes without a call. Use it from
-// one goroutine at a time.
+// Its calls see the tables as they were at Begin, and the changes of the transaction. Nobody else sees these before
+// Commit. A transaction belongs to the node that has begun it, and ends with that node, or after 15 minutes without a
+// call. Use it from one goroutine at a time.
 type Transaction struct {
 	c        *Client
 	id       string
@@ -65,9 +65,9 @@ func outside(ctx context.Context) context.Context {
 	return metadata.NewOutgoingContext(ctx, md)
 }
 
-// Commit makes all changes visible atomically, and ends the transaction. fault.Conflict means that another writer has changed the
-// same rows since Begin, or that the transaction was lost with its node; it can be retried. After fault.OutcomeUnknown it may have
-// been committed, and a second Commit tries again to find out.
+// Commit makes all changes visible atomically, and ends the transaction. fault.Conflict means that another writer has
+// changed the same rows since Begin, or that the transaction was lost with its node; it can be retried. After
+// fault.OutcomeUnknown it may have been committed, and a second Commit tries again to find out.
 func (t *Transaction) Commit(ctx context.Context) error {
 	if failure, ok := t.c.aborted.Load(t.id); ok {
 		return t.refuse(ctx, fault.FromError(failure.(error)))
@@ -81,7 +81,8 @@ func (t *Transaction) Commit(ctx context.Context) error {
 		if second := t.commit(again); isDecided(second) {
 			err = second
 		} else {
-			err = unknownOutcome(ctx, err, "check whether the transaction's changes are visible before you run it again")
+			err = unknownOutcome(ctx, err,
+				"check whether the transaction's changes are visible before you run it again")
 		}
 	}
 	t.ended = t.ended || t.attempts.inDoubt || isDecided(err) // otherwise the node may not have seen the call
@@ -104,7 +105,8 @@ func (t *Transaction) refuse(ctx context.Context, failure *fault.Error) error {
 	if failure.Retryable() {
 		code = fault.Conflict
 	}
-	return fault.Errorf(code, "the transaction was rolled back, because a statement had failed: %s", failure.Message).WithHint("run the transaction again")
+	return fault.Errorf(code, "the transaction was rolled back, because a statement had failed: %s", failure.Message).
+		WithHint("run the transaction again")
 }
 
 // Rollback ends the transaction without any change. After Commit it does nothing.
@@ -123,7 +125,8 @@ func (t *Transaction) Rollback(ctx context.Context) error {
 // Save creates a savepoint, for RollbackTo.
 func (t *Transaction) Save(ctx context.Context, name string) error {
 	if failure, ok := t.c.aborted.Load(t.id); ok { // the savepoint could include the failed write
-		return fault.Errorf(fault.InvalidArgument, "the transaction is aborted by an earlier error: %s", fault.FromError(failure.(error)).Message).
+		return fault.Errorf(fault.InvalidArgument, "the transaction is aborted by an earlier error: %s",
+			fault.FromError(failure.(error)).Message).
 			WithHint("ROLLBACK, or ROLLBACK TO a savepoint")
 	}
 	return t.step(ctx, wire.StepSave, name)

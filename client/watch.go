@@ -6,8 +6,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// Watch returns the tables that changed after a cursor, or all tables for the zero cursor. It includes every commit that was
-// acknowledged before the call, and does not wait for more.
+// Watch returns the tables that changed after a cursor, or all tables for the zero cursor. It includes every commit
+// that was acknowledged before the call, and does not wait for more.
 func (c *Client) Watch(ctx context.Context, after wire.Cursor) (wire.Changes, error) {
 	return Call(ctx, c, wire.ActionWatch, after)
 }

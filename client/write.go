@@ -27,9 +27,9 @@ type TableWrite struct {
 //		{Table: "stock", Mode: wire.ModeUpsert, Rows: stock},
 //	}, wire.MovePosition{Table: "orders", Name: "shop", From: "100", To: "200"})
 //
-// After any error except fault.OutcomeUnknown, nothing was committed. fault.Conflict means that a position is not at From, or that
-// write conflicts persisted. The node holds all rows in memory; after fault.LimitExceeded, use Load in a Transaction instead. Like
-// Load, Write is not retried after fault.Unavailable, but the next call uses another node.
+// After any error except fault.OutcomeUnknown, nothing was committed. fault.Conflict means that a position is not at
+// From, or that write conflicts persisted. The node holds all rows in memory; after fault.LimitExceeded, use Load in a
+// Transaction instead. Like Load, Write is not retried after fault.Unavailable, but the next call uses another node.
 func (c *Client) Write(ctx context.Context, changes []TableWrite, positions ...wire.MovePosition) error {
 	w := newWrite()
 	at := c.dialer.address()
@@ -51,7 +51,8 @@ func (c *Client) sendWrite(ctx context.Context, w *write, changes []TableWrite, 
 	if err != nil {
 		return err
 	}
-	if err := sendChanges(stream, changes, positions); err != nil && !errors.Is(err, io.EOF) { // after io.EOF, Recv has the error
+	if err := sendChanges(stream, changes, positions); err != nil && !errors.Is(err, io.EOF) {
+		// after io.EOF, Recv has the error
 		return err
 	}
 	if err := stream.CloseSend(); err != nil {

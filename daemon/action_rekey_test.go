@@ -99,7 +99,9 @@ func TestRotateAuthority(t *testing.T) {
 		for _, n := range c.Nodes {
 			c.Until("the new authority on all nodes", func() bool { return n.SavedKeysIndex() >= index })
 		}
-		err = c.Nodes[at].Engine.Must(t.Context(), catalog.Command{Change: &catalog.RotateAuthority{To: auth.RotateNodes}})
+		err = c.Nodes[at].Engine.Must(t.Context(), catalog.Command{Change: &catalog.RotateAuthority{
+			To: auth.RotateNodes,
+		}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -138,7 +140,8 @@ func TestRotateAuthority(t *testing.T) {
 		for i, n := range c.Nodes {
 			c.Until("the new authority alone", func() bool { return len(n.Engine.Catalog.View().Trust().CAs) == 1 })
 			now := n.Engine.Catalog.View().Trust()
-			if bytes.Equal(now.CAs[0].Key, before.CAs[0].Key) || bytes.Equal(now.GossipKeys[0], before.GossipKeys[0]) || now.NodeIsOutdated(n.Certificate()) {
+			if bytes.Equal(now.CAs[0].Key, before.CAs[0].Key) || bytes.Equal(now.GossipKeys[0], before.GossipKeys[0]) ||
+				now.NodeIsOutdated(n.Certificate()) {
 				t.Errorf("node %d still has an old key", i)
 			}
 			if got, sum := sumsOn(c, i); got != rows || sum != rows*(rows-1)/2 {
@@ -165,5 +168,7 @@ func TestRotateAuthority(t *testing.T) {
 
 // allUp reports whether all nodes are up in the catalog of n.
 func allUp(n *testnode.Node) bool {
-	return !slices.ContainsFunc(n.Engine.Catalog.View().Topology.Nodes(), func(other *catalog.Node) bool { return other.State != catalog.NodeUp })
+	return !slices.ContainsFunc(n.Engine.Catalog.View().Topology.Nodes(), func(other *catalog.Node) bool {
+		return other.State != catalog.NodeUp
+	})
 }

@@ -59,7 +59,9 @@ func TestDiskReplaced(t *testing.T) {
 		}
 		appendRows(r, 100, 200)
 		by := r.Disk(fresh)
-		r.Until("nothing on the old disk", func(view *catalog.State) bool { return slotsOn(view, old.ID) == 0 && testnode.IsRepaired(view) })
+		r.Until("nothing on the old disk", func(view *catalog.State) bool {
+			return slotsOn(view, old.ID) == 0 && testnode.IsRepaired(view)
+		})
 		if now := r.Disk(fresh); now.Slots != old.Slots {
 			t.Errorf("the new disk has %d slots; want the %d of the old one", now.Slots, old.Slots)
 		}
@@ -117,7 +119,9 @@ func TestDiskReplacedInPlace(t *testing.T) {
 		} {
 			path := r.Config.Disks[i].Path
 			old := r.Disk(path)
-			if err := client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: path}); !fault.IsCode(err, fault.InvalidArgument) {
+			if err := client.Do(
+				t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: path},
+			); !fault.IsCode(err, fault.InvalidArgument) {
 				t.Errorf("by itself: %v; want INVALID_ARGUMENT", err)
 			}
 			if err := os.Rename(path, path+".broken"); err != nil {
@@ -134,11 +138,16 @@ func TestDiskReplacedInPlace(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r.Until("nothing on the old disk", func(view *catalog.State) bool { return slotsOn(view, old.ID) == 0 && testnode.IsRepaired(view) })
+			r.Until("nothing on the old disk", func(view *catalog.State) bool {
+				return slotsOn(view, old.ID) == 0 && testnode.IsRepaired(view)
+			})
 			if now := r.Disk(path); now.ID == old.ID || now.State != "up" || shardsIn(t, path) != 10 {
 				t.Errorf("the new disk is %+v with %d shards; want another one, up, with 10", now, shardsIn(t, path))
 			}
-			err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove})
+			err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+				ID:     old.ID,
+				Change: wire.DiskRemove,
+			})
 			if err != nil {
 				t.Error(err)
 			}
@@ -176,7 +185,9 @@ func TestDiskAdded(t *testing.T) {
 		if err != nil || again.ID != id.ID {
 			t.Errorf("again: disk %s, %v; want %s", again.ID, err, id.ID)
 		}
-		r.Until("places on the new disk", func(view *catalog.State) bool { return slotsOn(view, id.ID) > 0 && testnode.IsRepaired(view) })
+		r.Until("places on the new disk", func(view *catalog.State) bool {
+			return slotsOn(view, id.ID) > 0 && testnode.IsRepaired(view)
+		})
 		appendRows(r, 100, 200)
 		checkRows(r, 200)
 		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: id.ID, Change: wire.DiskEvict})
@@ -228,9 +239,12 @@ func TestTierOfAKnownDisk(t *testing.T) {
 			t.Errorf("started with tier %q: the disk is of tier %s; want cold", given, now.Tier)
 		}
 		s, err := r.Client.Status(t.Context())
-		named := slices.ContainsFunc(s.Health.Problems, func(p wire.Problem) bool { return p.Code == health.DiskTier && p.Disk == cold.ID })
+		named := slices.ContainsFunc(s.Health.Problems, func(p wire.Problem) bool {
+			return p.Code == health.DiskTier && p.Disk == cold.ID
+		})
 		if err != nil || named != want {
-			t.Errorf("started with tier %q: %v, problems %+v; want the tier among them: %v", given, err, s.Health.Problems, want)
+			t.Errorf("started with tier %q: %v, problems %+v; want the tier among them: %v",
+				given, err, s.Health.Problems, want)
 		}
 	}
 }
@@ -333,7 +347,11 @@ func TestEvictCostsRows(t *testing.T) {
 			t.Errorf("losing the last copies: %v; want CONFLICT", err)
 		}
 		checkRows(r, 50)
-		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: b.ID, Change: wire.DiskEvict, Force: true})
+		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+			ID:     b.ID,
+			Change: wire.DiskEvict,
+			Force:  true,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

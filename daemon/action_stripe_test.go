@@ -17,7 +17,9 @@ func TestStripeShow(t *testing.T) {
 		c := testnode.NewCluster(t, 3)
 		c.CreateNumbers(0)
 		c.Until("groups of three copies", func() bool {
-			return !slices.ContainsFunc(c.Nodes[0].Engine.Catalog.View().Topology.Groups(), func(g catalog.Group) bool { return g.Scheme.Copies() && g.Scheme.Parity != 2 })
+			return !slices.ContainsFunc(c.Nodes[0].Engine.Catalog.View().Topology.Groups(), func(g catalog.Group) bool {
+				return g.Scheme.Copies() && g.Scheme.Parity != 2
+			})
 		})
 		if err := c.AppendNumbers(0, 0, 100); err != nil {
 			t.Fatal(err)
@@ -31,11 +33,13 @@ func TestStripeShow(t *testing.T) {
 		if st.Scheme != "1+2" || st.Spare != 2 || st.Tier != "hot" || st.Group == 0 {
 			t.Errorf("got %+v; want 1+2 on hot with 2 to spare", st)
 		}
-		if got, want := nodesAndStates(st), []string{"node0 present", "node1 present", "node2 present"}; !slices.Equal(got, want) {
+		if got, want := nodesAndStates(st),
+			[]string{"node0 present", "node1 present", "node2 present"}; !slices.Equal(got, want) {
 			t.Errorf("got %v; want %v", got, want)
 		}
 		for _, m := range st.Shards {
-			if m.Kind != "copy" || m.Table != "t" || m.Rows != 100 || m.File != st.ID+".seg" || m.Bytes == 0 || m.Segment != st.ID {
+			if m.Kind != "copy" || m.Table != "t" || m.Rows != 100 || m.File != st.ID+".seg" || m.Bytes == 0 ||
+				m.Segment != st.ID {
 				t.Errorf("got shard %+v; want a copy of the 100 rows of t", m)
 			}
 		}
@@ -52,7 +56,8 @@ func TestStripeShow(t *testing.T) {
 			t.Errorf("got %v; want %v", got, want)
 		}
 		s, err := c.Dial(at).Status(t.Context())
-		if err != nil || s.Health.Survives.Disks != 1 || !slices.ContainsFunc(s.Health.Problems, func(p wire.Problem) bool { return p.Code == "node_down" }) {
+		if err != nil || s.Health.Survives.Disks != 1 ||
+			!slices.ContainsFunc(s.Health.Problems, func(p wire.Problem) bool { return p.Code == "node_down" }) {
 			t.Errorf("got %+v, %v; want a node down and one disk to spare", s.Health, err)
 		}
 		for _, id := range []string{"bogus", "0000ffff-00000001"} {

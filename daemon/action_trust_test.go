@@ -20,7 +20,9 @@ func TestAuditLog(t *testing.T) {
 	t.Parallel()
 	c := testnode.NewCluster(t, 1)
 	admin := c.Dial(0)
-	secret, err := client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "etl", Role: "writer"})
+	secret, err := client.Call(
+		t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "etl", Role: "writer"},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +66,8 @@ func TestAuditLog(t *testing.T) {
 	for _, e := range log.Entries {
 		got = append(got, fmt.Sprintf("%s %s %s", e.User, e.Change, e.Object))
 	}
-	want := "admin token create etl|admin table create t|etl table drop t|admin table undrop t|admin table append t|etl refusal "
+	want := "admin token create etl|admin table create t|etl table drop t|admin table undrop t|admin table append " +
+		"t|etl refusal "
 	if text := strings.Join(got, "|"); !strings.HasSuffix(text, want) {
 		t.Errorf("got %s\nwant %s", text, want)
 	}
@@ -78,13 +81,18 @@ func TestAuditLog(t *testing.T) {
 	}
 }
 
-// TestRotationReplacesOrNamesEachSecret: the files of a stolen node make no valid S3 key afterwards, even for a later token.
+// TestRotationReplacesOrNamesEachSecret: the files of a stolen node make no valid S3 key afterwards, even for a later
+// token.
 func TestRotationReplacesOrNamesEachSecret(t *testing.T) {
 	t.Parallel()
 	c := testnode.NewCluster(t, 1)
 	ctx := t.Context()
 	node := c.Nodes[0]
-	kit.Must(0, node.Engine.Must(ctx, catalog.Command{Change: &catalog.AddVault{Name: "cloud", Place: "s3://lake/tarn", Key: "secret"}}))
+	kit.Must(0, node.Engine.Must(ctx, catalog.Command{Change: &catalog.AddVault{
+		Name:  "cloud",
+		Place: "s3://lake/tarn",
+		Key:   "secret",
+	}}))
 	kit.Must(client.Call(ctx, c.Dial(0), wire.ActionCreateToken, wire.CreateToken{Name: "old", Role: "reader"}))
 	kit.Must(client.Call(ctx, c.Dial(0), wire.ActionAccessKey, wire.GetAccessKey{Token: "old"}))
 	stolen := node.Engine.Catalog.View().Trust().S3Root
@@ -93,7 +101,8 @@ func TestRotationReplacesOrNamesEachSecret(t *testing.T) {
 	newAdmin(c, "root")
 	admin := c.Dial(0)
 	r := kit.Must(client.Call(ctx, admin, wire.ActionRotate, wire.RotateAuthority{Finish: true, Force: true}))
-	if len(r.Exposed) != 2 || !strings.Contains(r.Exposed[0].Secret, "key of vault cloud") || !strings.Contains(r.Exposed[1].Secret, "credentials") {
+	if len(r.Exposed) != 2 || !strings.Contains(r.Exposed[0].Secret, "key of vault cloud") ||
+		!strings.Contains(r.Exposed[1].Secret, "credentials") {
 		t.Errorf("exposed: %+v; want the vault's key and credentials", r.Exposed)
 	}
 
@@ -121,7 +130,10 @@ func TestNewTokenIsValidOnEveryNode(t *testing.T) {
 		c.Until("all nodes", func() bool { return allUp(c.Nodes[0]) && allUp(c.Nodes[1]) })
 		admin := c.Dial(c.Leader())
 		for i := range 3 {
-			secret := kit.Must(client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: fmt.Sprint("u", i), Role: "reader"}))
+			secret := kit.Must(client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{
+				Name: fmt.Sprint("u", i),
+				Role: "reader",
+			}))
 			for _, n := range c.Nodes {
 				if _, err := n.Guard().State().Authenticate(time.Now(), secret.Text); err != nil {
 					t.Errorf("%s: %v", n.Config.Name, err)
@@ -141,7 +153,11 @@ func TestClockJumpExpiresNoCredentials(t *testing.T) {
 	cfg.Clock = f.Config()
 	c.StartWith(0, cfg)
 	ctx := t.Context()
-	token := kit.Must(client.Call(ctx, c.Dial(0), wire.ActionCreateToken, wire.CreateToken{Name: "ana", Role: "admin", For: 2 * time.Minute})).Text
+	token := kit.Must(client.Call(ctx, c.Dial(0), wire.ActionCreateToken, wire.CreateToken{
+		Name: "ana",
+		Role: "admin",
+		For:  2 * time.Minute,
+	})).Text
 	ana := kit.Must(client.Dial(ctx, c.Nodes[0].Addr(), client.WithToken(token, kit.Must(c.Dial(0).Authorities(ctx)))))
 	defer ana.Close()
 	check := func(valid bool) {

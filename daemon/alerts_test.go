@@ -24,7 +24,9 @@ func alertRules(t *testing.T) map[string]string {
 		t.Fatal(err)
 	}
 	rules := map[string]string{}
-	for _, m := range regexp.MustCompile(`(?m)^      - alert: (\w+)\n        expr: (.+)\n(?:        for: \w+\n)?        labels: \{severity: (?:warning|critical)\}\n        annotations: \{summary: ".+"\}$`).FindAllStringSubmatch(string(text), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^      - alert: (\w+)\n        expr: (.+)\n(?:        for: \w+\n`+
+		`)?        labels: \{severity: (?:warning|critical)\}\n        annotations: \{summary: ".+"\}$`).
+		FindAllStringSubmatch(string(text), -1) {
 		rules[m[1]] = m[2]
 	}
 	if n := strings.Count(string(text), "- alert:"); n != len(rules) || n == 0 {
@@ -156,9 +158,10 @@ func TestAlerts(t *testing.T) {
 			"TarnSyncFailing":       healthy.with(t, "tarn_sync_failing", "schema=shop", 1),
 			"TarnSyncTableStale":    healthy.with(t, "tarn_sync_stale_tables", "schema=shop", 1),
 			"TarnSyncHeldLog":       healthy.with(t, "tarn_sync_held_bytes", "schema=shop", 11<<30),
-			"TarnBackupOverdue":     healthy.with(t, "tarn_backup_schedule_age_seconds", "vault=shelf", month.Seconds()),
-			"TarnStandbyBehind":     healthy.with(t, "tarn_standby_age_seconds", "job=tarn", month.Seconds()),
-			"TarnClockWrong":        healthy.with(t, "tarn_clock_ahead_seconds", "job=tarn", -3600),
+			"TarnBackupOverdue": healthy.with(t, "tarn_backup_schedule_age_seconds", "vault=shelf",
+				month.Seconds()),
+			"TarnStandbyBehind": healthy.with(t, "tarn_standby_age_seconds", "job=tarn", month.Seconds()),
+			"TarnClockWrong":    healthy.with(t, "tarn_clock_ahead_seconds", "job=tarn", -3600),
 		}
 		r.Engine.Shards.LocalDisks()[0].SetSuspect(errors.New("fsync: input/output error"))
 		r.CheckDisks(t.Context())

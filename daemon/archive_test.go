@@ -23,7 +23,8 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault/s3test"
 )
 
-// TestArchive: the retail data, ten years later. Old rows are in vaults only; a query says so, and gets the old answer after a restore.
+// TestArchive: the retail data, ten years later. Old rows are in vaults only; a query says so, and gets the old answer
+// after a restore.
 func TestArchive(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		f := &testnode.FakeClock{}
@@ -36,7 +37,8 @@ func TestArchive(t *testing.T) {
 		day := func(days int) string { return now.AddDate(0, 0, days).Format(time.DateOnly) }
 		r.Query("CREATE TABLE t (id BIGINT, at DATE, note VARCHAR) WITH (partition_by = 'year(at)')")
 		for i := range 6 {
-			r.Query(fmt.Sprintf("INSERT INTO t VALUES (%d, DATE '%s', 'old'), (%d, DATE '%s', 'new')", i, day(-i), 100+i, day(3600-i)))
+			r.Query(fmt.Sprintf("INSERT INTO t VALUES (%d, DATE '%s', 'old'), (%d, DATE '%s', 'new')",
+				i, day(-i), 100+i, day(3600-i)))
 		}
 		r.Query("DELETE FROM t WHERE id = 3")
 		const all = "SELECT count(*), sum(id), min(note) FROM t"
@@ -45,14 +47,21 @@ func TestArchive(t *testing.T) {
 		places := map[string]string{}
 		for _, name := range []string{"tape", "shelf"} {
 			places[name] = filepath.Join(t.TempDir(), name)
-			_, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: name, Place: places[name]})
+			_, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+				Name:  name,
+				Place: places[name],
+			})
 			if !fault.IsCode(err, fault.Unavailable) {
 				t.Errorf("a directory that does not exist: %v", err)
 			}
 			if err := os.Mkdir(places[name], 0o700); err != nil {
 				t.Fatal(err)
 			}
-			_, err = client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: name, Place: places[name], Encrypt: name == "tape"})
+			_, err = client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+				Name:    name,
+				Place:   places[name],
+				Encrypt: name == "tape",
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -61,12 +70,17 @@ func TestArchive(t *testing.T) {
 			"hot for 30 days, then vault tape":           "only copy",
 			"hot for 30 days, then vault tape and cloud": "cloud",
 		} {
-			_, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Options: &wire.TableOptions{StoragePolicy: policy}})
+			_, err := r.Client.AlterTable(t.Context(), wire.AlterTable{
+				Name:    "t",
+				Options: &wire.TableOptions{StoragePolicy: policy},
+			})
 			if !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %v", policy, err)
 			}
 		}
-		alterOptions(r, wire.TableOptions{StoragePolicy: "hot for 1 year, then vault tape and shelf; delete after 20 years"})
+		alterOptions(r, wire.TableOptions{
+			StoragePolicy: "hot for 1 year, then vault tape and shelf; delete after 20 years",
+		})
 
 		f.Passed.Store(int64(3650 * 24 * time.Hour))
 		offline := places["shelf"] + "-gone"
@@ -88,15 +102,19 @@ func TestArchive(t *testing.T) {
 
 		damageVolume(r, places["shelf"])
 		for _, want := range []int{1, 0} { // the first call repairs
-			report, err := client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "shelf"})
-			if err != nil || len(report.Problems) != want || (want == 1 && !strings.Contains(report.Problems[0], "copied again from vault tape")) {
+			report, err := client.Call(
+				t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "shelf"},
+			)
+			if err != nil || len(report.Problems) != want ||
+				(want == 1 && !strings.Contains(report.Problems[0], "copied again from vault tape")) {
 				t.Errorf("verifying a vault: %+v, %v; want %d problems", report, err, want)
 			}
 		}
 
 		checkBurntBuilding(r, places, all, before)
 		_, err = r.Client.SQL(t.Context(), all)
-		if !fault.IsCode(err, fault.Archived) || !strings.Contains(err.Error(), "at_year=") || !strings.Contains(err.Error(), "tarn tier restore t") {
+		if !fault.IsCode(err, fault.Archived) || !strings.Contains(err.Error(), "at_year=") ||
+			!strings.Contains(err.Error(), "tarn tier restore t") {
 			t.Errorf("a query for archived rows: %v; want ARCHIVED with the partition and the command", err)
 		}
 		if got := firstRow(r, "SELECT count(*) FROM t WHERE note = 'new' AND at > DATE '"+day(3000)+"'"); got != "[6]" {
@@ -127,7 +145,11 @@ func TestArchive(t *testing.T) {
 		}
 		f.Passed.Store(int64(3670 * 24 * time.Hour))
 		untilArchived(r, 5)
-		done, err := client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: time.Hour, Wait: true})
+		done, err := client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
+			Table: "t",
+			For:   time.Hour,
+			Wait:  true,
+		})
 		if err != nil || done.Rows != 5 || done.Pending != 0 {
 			t.Errorf("%+v, %v; want 5 rows", done, err)
 		}
@@ -143,16 +165,20 @@ func TestArchive(t *testing.T) {
 		r.DeleteOldRows(auth.AsNode(t.Context()))
 		r.Until("old rows to be deleted", func(*catalog.State) bool {
 			r.Archiver.Step(t.Context())
-			return answerWith(r, wire.ArchivedSkip, "SELECT count(*) FROM t WHERE id < 100") == "[0]" && archivedRows(r) < 8
+			return answerWith(r, wire.ArchivedSkip, "SELECT count(*) FROM t WHERE id < 100") == "[0]" &&
+				archivedRows(r) < 8
 		})
 	})
 }
 
-// checkBurntBuilding restores a backup of a table with archived rows in a new cluster, which then reads them from the old vaults.
+// checkBurntBuilding restores a backup of a table with archived rows in a new cluster, which then reads them from the
+// old vaults.
 func checkBurntBuilding(r *testnode.Node, places map[string]string, query, want string) {
 	r.T.Helper()
 	backups := r.T.TempDir()
-	_, err := client.Call(r.T.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: backups, New: true})
+	_, err := client.Call(
+		r.T.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: backups, New: true},
+	)
 	if err != nil {
 		r.T.Fatal(err)
 	}
@@ -172,7 +198,10 @@ func checkBurntBuilding(r *testnode.Node, places map[string]string, query, want 
 			r.T.Errorf("%s: %v; want INVALID_ARGUMENT", name, err)
 		}
 	}
-	_, err = client.Call(r.T.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "second", Place: places["shelf"] + "/"})
+	_, err = client.Call(r.T.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+		Name:  "second",
+		Place: places["shelf"] + "/",
+	})
 	if !fault.IsCode(err, fault.Conflict) {
 		r.T.Errorf("one place with two names: %v; want CONFLICT", err)
 	}
@@ -253,7 +282,12 @@ func TestBucketVault(t *testing.T) {
 	const all = "SELECT count(*), sum(id) FROM t"
 	before := firstRow(r, all)
 	place := server.Address("lake")
-	added, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "cloud", Place: place, Encrypt: true, Durable: true})
+	added, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+		Name:    "cloud",
+		Place:   place,
+		Encrypt: true,
+		Durable: true,
+	})
 	if err != nil || added.Key == "" {
 		t.Fatalf("%+v, %v; want a key", added, err)
 	}
@@ -274,7 +308,11 @@ func TestBucketVault(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "encrypted") {
 		t.Errorf("without the key: %v", err)
 	}
-	old, err := client.Call(t.Context(), site.Client, wire.ActionAddVault, wire.AddVault{Name: "old", Place: place, Key: added.Key})
+	old, err := client.Call(t.Context(), site.Client, wire.ActionAddVault, wire.AddVault{
+		Name:  "old",
+		Place: place,
+		Key:   added.Key,
+	})
 	if err != nil || !old.Foreign {
 		t.Errorf("the vault of another cluster: %+v, %v; want one to read", old, err)
 	}
@@ -290,7 +328,8 @@ func TestBucketVault(t *testing.T) {
 	}
 }
 
-// newArchivingNode returns a node with the rows 1 to 3 in vault tape, without the deleted ones. They were new ten years ago.
+// newArchivingNode returns a node with the rows 1 to 3 in vault tape, without the deleted ones. They were new ten years
+// ago.
 func newArchivingNode(t *testing.T, f *testnode.FakeClock, policy string, deleted ...int) *testnode.Node {
 	t.Helper()
 	r := testnode.NewManual(t, daemon.Config{Clock: f.Config()})
@@ -315,13 +354,18 @@ func archiveRows(r *testnode.Node, f *testnode.FakeClock, policy string, deleted
 	untilArchived(r, int64(3-len(deleted)))
 }
 
-// TestHeldArchivedVersion: the archived rows of a held version can be read in a clone after the storage policy has deleted them.
+// TestHeldArchivedVersion: the archived rows of a held version can be read in a clone after the storage policy has
+// deleted them.
 func TestHeldArchivedVersion(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		f := &testnode.FakeClock{}
 		r := newArchivingNode(t, f, "hot for 1 year, then vault tape; delete after 20 years")
 		held := int64(r.Table().Version)
-		_, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t", Version: held})
+		_, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{
+			Name:    "case",
+			Table:   "t",
+			Version: held,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -356,7 +400,8 @@ func TestHeldArchivedVersion(t *testing.T) {
 	})
 }
 
-// TestHeldRowsStayInNamedVaults: an administrator cannot move rows under a locked hold to a vault that the hold does not name.
+// TestHeldRowsStayInNamedVaults: an administrator cannot move rows under a locked hold to a vault that the hold does
+// not name.
 func TestHeldRowsStayInNamedVaults(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		f := &testnode.FakeClock{}
@@ -378,7 +423,9 @@ func TestHeldRowsStayInNamedVaults(t *testing.T) {
 			r.Archiver.Step(t.Context())
 		}
 		list, err := r.Client.Tiers(t.Context(), "t")
-		isExplained := func(p wire.TierPlace) bool { return p.Tier == p.Target && strings.Contains(p.Reason, `hold "tax"`) }
+		isExplained := func(p wire.TierPlace) bool {
+			return p.Tier == p.Target && strings.Contains(p.Reason, `hold "tax"`)
+		}
 		if err != nil || archivedRows(r) != 3 || !slices.ContainsFunc(list.Places, isExplained) {
 			t.Errorf("%+v, %v; want the new row on the disks because of the hold", list.Places, err)
 		}
@@ -392,8 +439,8 @@ func TestHeldRowsStayInNamedVaults(t *testing.T) {
 	})
 }
 
-// TestLostVault: restored rows are copied again before they leave the disks, if their vault was removed meanwhile. No other vault gets
-// its name while versions refer to it.
+// TestLostVault: restored rows are copied again before they leave the disks, if their vault was removed meanwhile. No
+// other vault gets its name while versions refer to it.
 func TestLostVault(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		f := &testnode.FakeClock{}
@@ -402,12 +449,17 @@ func TestLostVault(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "tarn tier set t") {
 			t.Errorf("removing the vault of a policy: %v; want the command that changes the policy", err)
 		}
-		_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: time.Hour, Wait: true})
+		_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
+			Table: "t",
+			For:   time.Hour,
+			Wait:  true,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		list, err := r.Client.Tiers(t.Context(), "t")
-		if err != nil || len(list.Places) != 1 || list.Places[0].Tier != list.Places[0].Target || !strings.Contains(list.Places[0].Reason, "restored until") {
+		if err != nil || len(list.Places) != 1 || list.Places[0].Tier != list.Places[0].Target ||
+			!strings.Contains(list.Places[0].Reason, "restored until") {
 			t.Errorf("%+v, %v; want restored rows that stay", list.Places, err)
 		}
 
@@ -415,7 +467,11 @@ func TestLostVault(t *testing.T) {
 		if err := client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); err != nil {
 			t.Fatal(err)
 		}
-		_, err = client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "tape", Place: t.TempDir(), Durable: true})
+		_, err = client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+			Name:    "tape",
+			Place:   t.TempDir(),
+			Durable: true,
+		})
 		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("another vault with the name of one that old versions need: %v; want CONFLICT", err)
 		}
@@ -454,7 +510,11 @@ func TestVaultsAreNotMistaken(t *testing.T) {
 		if !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "right disk") {
 			t.Errorf("another disk in the place of a vault: %v; want UNAVAILABLE", err)
 		}
-		_, err = client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "tape", Place: moved, Durable: true})
+		_, err = client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+			Name:    "tape",
+			Place:   moved,
+			Durable: true,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -485,7 +545,11 @@ func TestVaultForgets(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		f := &testnode.FakeClock{}
 		r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
-		_, err := client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: time.Hour, Wait: true})
+		_, err := client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
+			Table: "t",
+			For:   time.Hour,
+			Wait:  true,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -511,7 +575,9 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 		follow := func(want string) {
 			t.Helper()
 			f.Passed.Add(int64(time.Second))
-			_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: backups, New: true})
+			_, err := client.Call(
+				t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: backups, New: true},
+			)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -537,7 +603,11 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 			t.Fatal(err)
 		}
 		site.AddVault("own") // because the other one belongs to the first cluster
-		_, err = client.Call(t.Context(), site.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t", Vaults: []string{"own"}})
+		_, err = client.Call(t.Context(), site.Client, wire.ActionSetHold, wire.SetHold{
+			Name:   "case",
+			Table:  "t",
+			Vaults: []string{"own"},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -550,8 +620,8 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 	})
 }
 
-// TestArchiveOutlivesPrune: rows that a backup has copied before they were archived stay when the backup is pruned, because one in another
-// vault may need them.
+// TestArchiveOutlivesPrune: rows that a backup has copied before they were archived stay when the backup is pruned,
+// because one in another vault may need them.
 func TestArchiveOutlivesPrune(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		f := &testnode.FakeClock{}
@@ -560,7 +630,8 @@ func TestArchiveOutlivesPrune(t *testing.T) {
 		r.Start()
 		r.AddVault("tape")
 		r.Query("CREATE TABLE t (id BIGINT, at DATE)")
-		r.Query(fmt.Sprintf("INSERT INTO t VALUES (1, DATE '%s'), (2, DATE '%[1]s')", r.Clock.Now().UTC().Format(time.DateOnly)))
+		r.Query(fmt.Sprintf("INSERT INTO t VALUES (1, DATE '%s'), (2, DATE '%[1]s')",
+			r.Clock.Now().UTC().Format(time.DateOnly)))
 		_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "tape"})
 		if err != nil {
 			t.Fatal(err)
@@ -581,7 +652,10 @@ func TestArchiveOutlivesPrune(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = client.Call(t.Context(), r.Client, wire.ActionPruneBackups, wire.PruneBackups{Vault: "tape", Keep: time.Hour})
+		_, err = client.Call(t.Context(), r.Client, wire.ActionPruneBackups, wire.PruneBackups{
+			Vault: "tape",
+			Keep:  time.Hour,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -594,7 +668,8 @@ func TestArchiveOutlivesPrune(t *testing.T) {
 	})
 }
 
-// TestArchivedClones: archived rows come back in each table that has them, and a table does not go back to rows in a vault that is gone.
+// TestArchivedClones: archived rows come back in each table that has them, and a table does not go back to rows in a
+// vault that is gone.
 func TestArchivedClones(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		f := &testnode.FakeClock{}
@@ -612,7 +687,10 @@ func TestArchivedClones(t *testing.T) {
 
 		r.Query("DELETE FROM t WHERE id = 1")
 		alterOptions(r, wire.TableOptions{StoragePolicy: wire.Auto})
-		_, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "trial", Options: &wire.TableOptions{StoragePolicy: wire.Auto}})
+		_, err := r.Client.AlterTable(t.Context(), wire.AlterTable{
+			Name:    "trial",
+			Options: &wire.TableOptions{StoragePolicy: wire.Auto},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -40,19 +40,32 @@ func TestAuditOfChanges(t *testing.T) {
 		testnode.RunScript(t, ana, fmt.Sprintf("INSERT INTO shop.orders VALUES (%d, 'DE', 'secret', '', 1)", id))
 	}
 	testnode.RunScript(t, ana, "DELETE FROM shop.orders WHERE id > 5")
-	testnode.WantSQL(t, admin, "SELECT credential, action, events, rows_added, rows_deleted, query FROM system.audit WHERE user_name = 'ana' ORDER BY first_time",
-		"laptop|table append|3|3|(null)|INSERT INTO shop.orders VALUES (?, ?, ?, ?, ?);laptop|table delete|1|(null)|2|DELETE FROM shop.orders WHERE id > ?")
+	testnode.WantSQL(t, admin, "SELECT credential, action, events, rows_added, rows_deleted, "+
+		"query FROM system.audit WHERE user_name = 'ana' ORDER BY first_time",
+		"laptop|table append|3|3|(null)|INSERT INTO shop.orders VALUES (?, ?, ?, ?, "+
+			"?);laptop|table delete|1|(null)|2|DELETE FROM shop.orders WHERE id > ?")
 
-	testnode.RunScript(t, admin, "GRANT SELECT ON system.audit TO ana; INSERT OR REPLACE INTO shop.orders VALUES (1, 'DE', 'secret', '', 1)")
+	testnode.RunScript(t, admin,
+		"GRANT SELECT ON system.audit TO ana; INSERT OR REPLACE INTO shop.orders VALUES (1, 'DE', 'secret', '', 1)")
 	c.DialAs(0, "system.x", "reader")
 	for i := range 2 {
 		kit.Must(client.Call(t.Context(), admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: i == 0}))
 	}
-	kit.Must(client.Call(t.Context(), admin, wire.ActionPruneBackups, wire.PruneBackups{Vault: vault, Keep: time.Nanosecond}))
-	kit.Must(client.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "shop.orders", As: "copy"}))
-	testnode.WantAudit(t, admin, "action, object_name", "object_name LIKE 'system.%'", "table rights|system.audit|1;token create|system.x|1")
-	testnode.WantAudit(t, admin, "user_name, action", "action LIKE 'backup%'", "admin|backup create|2;admin|backup prune|1;admin|backup restore|1")
-	testnode.WantAudit(t, admin, "rows_added, rows_deleted", "query LIKE 'INSERT OR REPLACE%' AND action LIKE 'table%'", "1|1|1")
+	kit.Must(client.Call(t.Context(), admin, wire.ActionPruneBackups, wire.PruneBackups{
+		Vault: vault,
+		Keep:  time.Nanosecond,
+	}))
+	kit.Must(client.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{
+		Vault: vault,
+		Table: "shop.orders",
+		As:    "copy",
+	}))
+	testnode.WantAudit(t, admin, "action, object_name", "object_name LIKE 'system.%'",
+		"table rights|system.audit|1;token create|system.x|1")
+	testnode.WantAudit(t, admin, "user_name, action", "action LIKE 'backup%'",
+		"admin|backup create|2;admin|backup prune|1;admin|backup restore|1")
+	testnode.WantAudit(t, admin, "rows_added, rows_deleted", "query LIKE 'INSERT OR REPLACE%' AND action LIKE 'table%'",
+		"1|1|1")
 	all := kit.Must(testnode.TrySQL(t.Context(), ana, "SELECT * FROM system.audit"))
 	if strings.Contains(all, "secret1") || strings.Count(all, "'") > 2 { // only ana's attribute is quoted
 		t.Errorf("the audit log has a literal: %s", all)
@@ -63,10 +76,14 @@ func TestAuditOfReads(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		c, admin, ana := testnode.NewShop(t, 3)
 		testnode.RunScript(t, admin, "CREATE OR REPLACE MASK hide ON TAG pii USING keyed_hash(value)")
-		view := wire.CreateView{Name: "shop.mails", Query: "SELECT email FROM shop.orders", AsOwner: true} // CREATE VIEW needs tarn-sqld
-		kit.Must(c.Nodes[0].Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.CreateView{CreateView: view}}))
+		// CREATE VIEW needs tarn-sqld
+		view := wire.CreateView{Name: "shop.mails", Query: "SELECT email FROM shop.orders", AsOwner: true}
+		kit.Must(c.Nodes[0].Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.CreateView{
+			CreateView: view,
+		}}))
 		testnode.RunScript(t, admin, "GRANT SELECT ON shop.mails TO ana")
-		testnode.RunScript(t, ana, "SELECT id FROM shop.orders; EXPLAIN SELECT email FROM shop.orders; SELECT email FROM shop.orders WHERE id = 1")
+		testnode.RunScript(t, ana, "SELECT id FROM shop.orders; EXPLAIN SELECT email FROM shop.orders; "+
+			"SELECT email FROM shop.orders WHERE id = 1")
 		if open := c.Nodes[2].Engine.Catalog.View().AuditLog().Open(); open[len(open)-1].Change != audit.MaskedRead {
 			t.Errorf("after the read, the catalog has %+v", open)
 		}
@@ -76,11 +93,15 @@ func TestAuditOfReads(t *testing.T) {
 			"laptop|masked read|shop.orders|email|tag pii|3;admin|read|shop.orders|email|tag pii|1")
 
 		tx := kit.Must(admin.Begin(t.Context()))
-		testnode.RunScript(t, admin, "ALTER TABLE shop.orders ALTER code SET TAG internal; SELECT max(email) FROM shop.orders")
-		testnode.RunIn(tx.In(t.Context()), t, admin, "SELECT code FROM shop.orders", "ALTER TABLE shop.orders ALTER email UNSET TAG pii", "SELECT email FROM shop.orders")
+		testnode.RunScript(t, admin,
+			"ALTER TABLE shop.orders ALTER code SET TAG internal; SELECT max(email) FROM shop.orders")
+		testnode.RunIn(tx.In(t.Context()), t, admin, "SELECT code FROM shop.orders",
+			"ALTER TABLE shop.orders ALTER email UNSET TAG pii", "SELECT email FROM shop.orders")
 		kit.Must(0, tx.Rollback(t.Context()))
-		testnode.RunScript(t, admin, "ALTER TABLE shop.orders DROP COLUMN code; SELECT code FROM shop.orders AS OF VERSION 2")
-		testnode.WantAudit(t, admin, "object_name, column_names", "user_name = 'admin' AND action = 'read'", "shop.orders|email|2;shop.orders|code|2")
+		testnode.RunScript(t, admin,
+			"ALTER TABLE shop.orders DROP COLUMN code; SELECT code FROM shop.orders AS OF VERSION 2")
+		testnode.WantAudit(t, admin, "object_name, column_names", "user_name = 'admin' AND action = 'read'",
+			"shop.orders|email|2;shop.orders|code|2")
 		wantVerified(t, c.Dial(1), "<nil>")
 	})
 }
@@ -89,7 +110,8 @@ func TestAuditedReadsAreNotCached(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartRecording(t, 0)
 	const read = "SELECT email FROM t"
-	r.Queries("CREATE TABLE t (email VARCHAR)", "INSERT INTO t VALUES ('a')", read, "ALTER TABLE t ALTER email SET TAG pii", read, read, read)
+	r.Queries("CREATE TABLE t (email VARCHAR)", "INSERT INTO t VALUES ('a')", read,
+		"ALTER TABLE t ALTER email SET TAG pii", read, read, read)
 	testnode.WantSQL(t, r.Client, "SELECT query, events FROM system.audit WHERE action = 'read'", read+"|3")
 }
 
@@ -104,12 +126,15 @@ func TestAuditOfRefusals(t *testing.T) {
 		testnode.WantRefusal(t, ana, "SELECT nothing FROM shop.orders", "nothing")
 		_, _ = client.Call(t.Context(), ana, wire.ActionRekey, wire.None{})
 		testnode.WantAudit(t, admin, "query", "user_name = 'ana' AND action = 'refusal'",
-			"SELECT * FROM shop.salaries WHERE id = ?|3;INSERT INTO shop.orders VALUES ?|1;SELECT * FROM system.disks|1;(null)|1")
+			"SELECT * FROM shop.salaries WHERE id = ?|3;INSERT INTO shop.orders VALUES ?|1;SELECT * FROM "+
+				"system.disks|1;(null)|1")
 
 		revoked := c.DialAs(1, "old", "reader")
 		kit.Must(0, client.Do(t.Context(), admin, wire.ActionRevokeToken, wire.Revoke{Name: "old"}))
 		testnode.WantRefusal(t, revoked, "SELECT 1", "revoked")
-		testnode.WantSQL(t, admin, "SELECT DISTINCT via FROM system.audit WHERE user_name IS NULL AND detail LIKE '%was revoked%'", "address 127.0.0.1")
+		testnode.WantSQL(t, admin,
+			"SELECT DISTINCT via FROM system.audit WHERE user_name IS NULL AND detail LIKE '%was revoked%'",
+			"address 127.0.0.1")
 	})
 }
 
@@ -119,7 +144,9 @@ func TestAuditOfKillsAndConsoleLogins(t *testing.T) {
 	c := newRecordingCluster(t, 1)
 	admin := c.Dial(0)
 	ada := c.DialAs(0, "ada", "writer")
-	stalled := kit.Must(ada.Execute(ctx, wire.Statement{SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t"}))
+	stalled := kit.Must(ada.Execute(ctx, wire.Statement{
+		SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t",
+	}))
 	id := kit.Must(testnode.TrySQL(ctx, admin, "SELECT id FROM system.queries WHERE user_name = 'ada'"))
 	testnode.WantSQL(t, admin, "KILL QUERY '"+id+"'", "1")
 	runtime.KeepAlive(stalled)
@@ -132,14 +159,16 @@ func TestAuditOfKillsAndConsoleLogins(t *testing.T) {
 	signal(ada, wire.Signal{Cancel: true})
 	signal(admin, wire.Signal{Cancel: true})
 	signal(admin, wire.Signal{Terminate: true})
-	testnode.WantAudit(t, admin, "user_name, action, object_name", "detail = 'user ada'", "admin|query kill|"+id+"|1;admin|session cancel|7|1;admin|session terminate|7|1")
+	testnode.WantAudit(t, admin, "user_name, action, object_name", "detail = 'user ada'",
+		"admin|query kill|"+id+"|1;admin|session cancel|7|1;admin|session terminate|7|1")
 
 	c.Nodes[0].OpenConsoleLinks("http://console")
 	_, code, _ := strings.Cut(kit.Must(client.Call(ctx, ada, wire.ActionConsoleLink, wire.None{})).URL, "code=")
 	for range 2 {
 		_, _ = c.Nodes[0].Redeem(code)
 	}
-	testnode.WantAudit(t, admin, "user_name, action", "action IN ('console login', 'refusal')", "ada|console login|1;(null)|refusal|1")
+	testnode.WantAudit(t, admin, "user_name, action", "action IN ('console login', 'refusal')",
+		"ada|console login|1;(null)|refusal|1")
 }
 
 func TestLostAuditEventsAreLogged(t *testing.T) {
@@ -169,18 +198,25 @@ func TestAuditorNeedsAGrant(t *testing.T) {
 	testnode.RunScript(t, admin, "GRANT SELECT ON system.audit TO analyst")
 	testnode.WantSQL(t, ana, query, "true")
 	wantVerified(t, ana, "<nil>")
-	testnode.WantSQL(t, admin, "SHOW GRANTS ON system.audit FOR analyst", "table|system.audit|(null)|analyst|SELECT|(null)")
-	for _, text := range []string{"GRANT ALL ON system.audit TO ana", "GRANT SELECT (hash) ON system.audit TO ana", "ALTER TABLE system.audit OWNER TO ana"} {
+	testnode.WantSQL(t, admin, "SHOW GRANTS ON system.audit FOR analyst",
+		"table|system.audit|(null)|analyst|SELECT|(null)")
+	for _, text := range []string{
+		"GRANT ALL ON system.audit TO ana", "GRANT SELECT (hash) ON system.audit TO ana",
+		"ALTER TABLE system.audit OWNER TO ana",
+	} {
 		testnode.WantRefusal(t, admin, text, "no other rule")
 	}
 	for _, text := range []string{
-		"DELETE FROM system.audit", "UPDATE system.audit SET events = 0", "INSERT INTO system.audit (events) VALUES (1)", "TRUNCATE system.audit",
-		"DROP TABLE system.audit", "ALTER TABLE system.audit DROP COLUMN hash", "ALTER TABLE system.audit RENAME TO gone",
+		"DELETE FROM system.audit", "UPDATE system.audit SET events = 0",
+		"INSERT INTO system.audit (events) VALUES (1)", "TRUNCATE system.audit",
+		"DROP TABLE system.audit", "ALTER TABLE system.audit DROP COLUMN hash",
+		"ALTER TABLE system.audit RENAME TO gone",
 	} {
 		testnode.WantRefusal(t, admin, text, "reserved")
 	}
 
-	testnode.RunScript(t, admin, "DROP POLICY own ON shop.orders; DROP ROLE analyst; CREATE ROLE analyst; GRANT analyst TO ana")
+	testnode.RunScript(t, admin,
+		"DROP POLICY own ON shop.orders; DROP ROLE analyst; CREATE ROLE analyst; GRANT analyst TO ana")
 	testnode.WantRefusal(t, ana, query, "lacks the privilege SELECT")
 }
 
@@ -195,7 +231,11 @@ func TestAuditVerifyAndRetention(t *testing.T) {
 	r := testnode.StartWithDisks(t, 1)
 	var old []audit.Entry
 	for n := range 2500 {
-		old = append(old, audit.Entry{Time: time.Now().Add(-2 * testnode.Week), Change: "table drop", Object: fmt.Sprint(n)})
+		old = append(old, audit.Entry{
+			Time:   time.Now().Add(-2 * testnode.Week),
+			Change: "table drop",
+			Object: fmt.Sprint(n),
+		})
 	}
 	r.Commit(&catalog.RecordAudit{Entries: old[:1500]})
 	testnode.WantSQL(t, r.Client, "SELECT count(*) FROM system.audit WHERE action = 'table drop'", "1500")
@@ -208,7 +248,9 @@ func TestAuditVerifyAndRetention(t *testing.T) {
 	wantVerified(t, r.Client, "entry 1200 was edited")
 	tamper(r, "UPDATE system.audit SET user_name = NULL WHERE number = 1200")
 	wantVerified(t, r.Client, "<nil>")
-	kit.Must(r.Engine.Ingester().Append(auth.AsNode(t.Context()), wire.AuditTable, systable.Audit.Batch(old[:1]), wire.BatchID{}))
+	kit.Must(r.Engine.Ingester().Append(
+		auth.AsNode(t.Context()), wire.AuditTable, systable.Audit.Batch(old[:1]), wire.BatchID{},
+	))
 	wantVerified(t, r.Client, "entry 0 was edited")
 	tamper(r, "DELETE FROM system.audit WHERE number IN (0, 1001)")
 	wantVerified(t, r.Client, "entry 1001 is missing")
@@ -220,11 +262,13 @@ func TestAuditVerifyAndRetention(t *testing.T) {
 	r.RunningConfig().AuditRetention = testnode.Week
 	r.DeleteOldRows(auth.AsNode(t.Context()))
 	r.DeleteOldRows(auth.AsNode(t.Context()))
-	testnode.WantSQL(t, r.Client, "SELECT action FROM system.audit ORDER BY number", "table create;table drop;audit expire")
+	testnode.WantSQL(t, r.Client, "SELECT action FROM system.audit ORDER BY number",
+		"table create;table drop;audit expire")
 	wantVerified(t, r.Client, "<nil>")
 }
 
-// TestAuditLogSurvivesDisasters replicates a cluster to a second site, and restores a backup of the promoted site in a third cluster.
+// TestAuditLogSurvivesDisasters replicates a cluster to a second site, and restores a backup of the promoted site in a
+// third cluster.
 func TestAuditLogSurvivesDisasters(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
@@ -251,7 +295,8 @@ func TestAuditLogSurvivesDisasters(t *testing.T) {
 			t.Error("the retention of the query log applies to a restored audit log")
 		}
 		kit.Must(audit.Verify(r.Client.RestoredAuditLog(t.Context(), first, 0), anchor))
-		testnode.WantSQL(t, r.Client, "SELECT object_name FROM "+first+" WHERE action = 'table create' ORDER BY number", "t;u")
+		testnode.WantSQL(t, r.Client, "SELECT object_name FROM "+first+" WHERE action = 'table create' ORDER BY number",
+			"t;u")
 		_, err := testnode.TrySQL(t.Context(), r.Client, "DELETE FROM "+first)
 		if !fault.IsCode(err, fault.PermissionDenied) {
 			t.Errorf("a change of a restored audit log: %v", err)
@@ -276,7 +321,8 @@ func TestRestoredAuditLogNeedsAGrant(t *testing.T) {
 	source.Query("CREATE TABLE t (x BIGINT)")
 	source.BackUpTo(vault)
 	_, admin, ana := testnode.NewShop(t, 1, vault)
-	query := "SELECT count(*) > 0 FROM " + kit.Must(client.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault})).Audit[0]
+	query := "SELECT count(*) > 0 FROM " +
+		kit.Must(client.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault})).Audit[0]
 	testnode.WantRefusal(t, ana, query, "lacks the privilege SELECT")
 	testnode.RunScript(t, admin, "GRANT SELECT ON system.audit TO ana")
 	testnode.WantSQL(t, ana, query, "true")
@@ -285,7 +331,8 @@ func TestRestoredAuditLogNeedsAGrant(t *testing.T) {
 func TestAuditOnFullDisks(t *testing.T) {
 	t.Parallel()
 	c, admin, ana := testnode.NewShop(t, 1)
-	testnode.RunScript(t, admin, "CREATE OR REPLACE MASK hide ON TAG pii USING keyed_hash(value); SELECT count(*) FROM system.audit")
+	testnode.RunScript(t, admin,
+		"CREATE OR REPLACE MASK hide ON TAG pii USING keyed_hash(value); SELECT count(*) FROM system.audit")
 	setWatermarks := func(w tiering.Watermarks) {
 		for _, m := range c.Nodes[0].Engine.Shards.LocalDisks() {
 			m.SetWatermarks(w)
@@ -296,7 +343,13 @@ func TestAuditOnFullDisks(t *testing.T) {
 
 	flood := &catalog.RecordAudit{}
 	for n := range 2000 {
-		flood.Entries = append(flood.Entries, audit.Entry{Times: 1, User: "ana", Change: audit.Read, Object: fmt.Sprint(n), Query: strings.Repeat("x", 2000)})
+		flood.Entries = append(flood.Entries, audit.Entry{
+			Times:  1,
+			User:   "ana",
+			Change: audit.Read,
+			Object: fmt.Sprint(n),
+			Query:  strings.Repeat("x", 2000),
+		})
 	}
 	kit.Must(c.Nodes[0].Engine.Catalog.Change(t.Context(), catalog.Command{Change: flood}))
 	const other = "SELECT id, email FROM shop.orders"
@@ -306,8 +359,10 @@ func TestAuditOnFullDisks(t *testing.T) {
 	}
 	testnode.RunScript(t, ana, "SELECT id FROM shop.orders")
 	testnode.RunScript(t, admin, other+"; REVOKE DELETE ON shop.orders FROM analyst")
-	const reads = "object_name = 'shop.orders' AND (column_names = 'email' OR action = 'table create' OR query LIKE 'REVOKE%')"
-	testnode.WantAudit(t, admin, "user_name, action", reads, "admin|table create|1;ana|masked read|1;admin|read|1;admin|table rights|1")
+	const reads = "object_name = 'shop.orders' AND (column_names = 'email' OR action = 'table create' OR query LIKE " +
+		"'REVOKE%')"
+	testnode.WantAudit(t, admin, "user_name, action", reads,
+		"admin|table create|1;ana|masked read|1;admin|read|1;admin|table rights|1")
 	wantVerified(t, admin, "<nil>")
 
 	setWatermarks(tiering.Watermarks{})

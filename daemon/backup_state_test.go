@@ -65,12 +65,15 @@ func contentsOf(r *testnode.Node) string {
 		text += fmt.Sprintln(v.Name, v.Query, v.Comment)
 	}
 	for _, t := range view.WithoutTemporary().Tables() {
-		text += fmt.Sprintln(t.Name, t.Schema.Names(), t.Commit.TotalRows, r.Query("SELECT count(*), min(x), max(x) FROM "+t.Name))
+		text += fmt.Sprintln(
+			t.Name, t.Schema.Names(), t.Commit.TotalRows, r.Query("SELECT count(*), min(x), max(x) FROM "+t.Name),
+		)
 	}
 	return text
 }
 
-// commitsSince returns the Raft indexes of the table versions after an index. It fails if a table has several of these versions.
+// commitsSince returns the Raft indexes of the table versions after an index. It fails if a table has several of these
+// versions.
 func commitsSince(r *testnode.Node, index uint64) (indexes []uint64) {
 	r.T.Helper()
 	view := r.Engine.Catalog.View()
@@ -78,7 +81,8 @@ func commitsSince(r *testnode.Node, index uint64) (indexes []uint64) {
 		history, _ := view.History(t.Name)
 		history = slices.DeleteFunc(slices.Clone(history), func(c catalog.Commit) bool { return c.Index <= index })
 		if len(history) > 1 {
-			r.T.Errorf("table %s has %d new versions; AS OF VERSION would give a state that never existed", t.Name, len(history))
+			r.T.Errorf("table %s has %d new versions; AS OF VERSION would give a state that never existed",
+				t.Name, len(history))
 		}
 		for _, c := range history {
 			indexes = append(indexes, c.Index)
@@ -88,13 +92,16 @@ func commitsSince(r *testnode.Node, index uint64) (indexes []uint64) {
 }
 
 func numbers(values ...int64) func(func(arrow.RecordBatch, error) bool) {
-	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, nil))
+	b := array.NewRecordBuilder(
+		memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, nil),
+	)
 	b.Field(0).(*array.Int64Builder).AppendValues(values, nil)
 	batch := b.NewRecordBatch()
 	return func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) }
 }
 
-// TestFollowCommitsOnce: each step is one commit with at most one version of each table, whatever the primary has changed.
+// TestFollowCommitsOnce: each step is one commit with at most one version of each table, whatever the primary has
+// changed.
 func TestFollowCommitsOnce(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
@@ -114,10 +121,12 @@ func TestFollowCommitsOnce(t *testing.T) {
 		"INSERT INTO a VALUES (1)", "INSERT INTO b VALUES (2)", "INSERT INTO c VALUES (3)")
 	s.primary.Commit(&catalog.DropView{Name: "v"})
 	s.primary.Commit(&catalog.CreateView{CreateView: wire.CreateView{Name: "w", Query: "SELECT x FROM b"}})
-	step("DROP SCHEMA old", "CREATE SCHEMA new", "ALTER TABLE a ADD COLUMN y BIGINT", "INSERT INTO a VALUES (4, 4)", "DELETE FROM b",
+	step("DROP SCHEMA old", "CREATE SCHEMA new", "ALTER TABLE a ADD COLUMN y BIGINT", "INSERT INTO a VALUES (4, 4)",
+		"DELETE FROM b",
 		"INSERT INTO b VALUES (5)", "DROP TABLE c", "CREATE TABLE v (x BIGINT)")
 
-	done := step("ALTER TABLE a RENAME TO swap", "ALTER TABLE b RENAME TO a", "ALTER TABLE swap RENAME TO b", "UNDROP TABLE c")
+	done := step("ALTER TABLE a RENAME TO swap", "ALTER TABLE b RENAME TO a", "ALTER TABLE swap RENAME TO b",
+		"UNDROP TABLE c")
 	if done.Bytes != 0 {
 		t.Errorf("renames and an undrop copied %d bytes", done.Bytes)
 	}
@@ -126,13 +135,15 @@ func TestFollowCommitsOnce(t *testing.T) {
 	step("CREATE OR REPLACE TABLE a (x BIGINT)", "INSERT INTO a VALUES (6)", "ALTER TABLE b DROP COLUMN y")
 }
 
-// TestInterruptedStep: a step or restore that fails at its last table changes nothing, and a promotion keeps the backup before.
+// TestInterruptedStep: a step or restore that fails at its last table changes nothing, and a promotion keeps the backup
+// before.
 func TestInterruptedStep(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
 	s.step("CREATE TABLE a (x BIGINT)", "CREATE TABLE b (x BIGINT)", "INSERT INTO a VALUES (1)")
 	want := contentsOf(s.second)
-	s.primary.Queries("ALTER TABLE a ADD COLUMN y BIGINT", "DROP TABLE b", "CREATE SCHEMA s", "CREATE TABLE z (x BIGINT)", "INSERT INTO z VALUES (1)")
+	s.primary.Queries("ALTER TABLE a ADD COLUMN y BIGINT", "DROP TABLE b", "CREATE SCHEMA s",
+		"CREATE TABLE z (x BIGINT)", "INSERT INTO z VALUES (1)")
 	s.primary.BackUpTo(s.vault)
 	damageLast(s.primary, s.vault)
 
@@ -149,7 +160,10 @@ func TestInterruptedStep(t *testing.T) {
 	if !fault.IsCode(err, fault.Corrupt) || contentsOf(s.second) != "[]\n" {
 		t.Errorf("restore: %v, with\n%s\nwant CORRUPT and nothing", err, contentsOf(s.second))
 	}
-	if done, err := s.second.Restore(wire.RestoreBackup{Vault: s.vault, Exclude: []string{"z"}}); err != nil || len(done.Tables) != 1 {
+	if done, err := s.second.Restore(wire.RestoreBackup{
+		Vault:   s.vault,
+		Exclude: []string{"z"},
+	}); err != nil || len(done.Tables) != 1 {
 		t.Errorf("restore without the damaged table: %+v, %v", done, err)
 	}
 }
@@ -212,7 +226,10 @@ func TestFollowCopiesDeletionsOnly(t *testing.T) {
 	}
 	s.step()
 
-	for _, statement := range []string{"DELETE FROM t WHERE x = -2", "DELETE FROM t WHERE x = -1", "RESTORE TABLE t TO VERSION AS OF 3", "RESTORE TABLE t TO VERSION AS OF 2"} {
+	for _, statement := range []string{
+		"DELETE FROM t WHERE x = -2", "DELETE FROM t WHERE x = -1", "RESTORE TABLE t TO VERSION AS OF 3",
+		"RESTORE TABLE t TO VERSION AS OF 2",
+	} {
 		if b, done := s.step(statement); b.CopiedBytes > 4096 || done.Bytes > 4096 {
 			t.Errorf("%s: the backup copied %d bytes, the second site %d", statement, b.CopiedBytes, done.Bytes)
 		}
@@ -224,7 +241,12 @@ func TestFollowCopiesDeletionsOnly(t *testing.T) {
 	}
 
 	copied, _ := s.second.Engine.Catalog.View().Table("t")
-	merge := &catalog.CommitSegments{Txn: "x", Table: copied.ID, Operation: catalog.OperationMerge, Remove: []catalog.SegmentID{copied.Segments()[0].ID}}
+	merge := &catalog.CommitSegments{
+		Txn:       "x",
+		Table:     copied.ID,
+		Operation: catalog.OperationMerge,
+		Remove:    []catalog.SegmentID{copied.Segments()[0].ID},
+	}
 	err := s.second.Engine.Must(t.Context(), catalog.Command{Change: merge})
 	if err == nil || !strings.Contains(err.Error(), "read-only") {
 		t.Errorf("a merge on the second site: %v", err)
@@ -285,7 +307,10 @@ func TestLoadKeysFollowRows(t *testing.T) {
 	producers := view.TableStore.Loads(original.ID).Producers
 	promoted, _ := s.second.Engine.Catalog.View().Table("t")
 	last := producers[len(producers)-1] // of the INSERT
-	_, ok := s.second.Engine.Catalog.View().TableStore.CommittedBatch(promoted.ID, wire.BatchID{Producer: last.Producer, Seq: last.Seq})
+	_, ok := s.second.Engine.Catalog.View().TableStore.CommittedBatch(promoted.ID, wire.BatchID{
+		Producer: last.Producer,
+		Seq:      last.Seq,
+	})
 	if !ok {
 		t.Errorf("the promoted site would commit batch %+v again", last)
 	}
@@ -324,9 +349,17 @@ func TestRenamedManifest(t *testing.T) {
 	t.Parallel()
 	for _, suffix := range []string{".json", ".json.age"} {
 		s := newSites(t)
-		added, err := client.Call(t.Context(), s.primary.Client, wire.ActionAddVault, wire.AddVault{Name: "v", Place: s.vault, Encrypt: suffix != ".json"})
+		added, err := client.Call(t.Context(), s.primary.Client, wire.ActionAddVault, wire.AddVault{
+			Name:    "v",
+			Place:   s.vault,
+			Encrypt: suffix != ".json",
+		})
 		if err == nil {
-			_, err = client.Call(t.Context(), s.second.Client, wire.ActionAddVault, wire.AddVault{Name: "v", Place: s.vault, Key: added.Key})
+			_, err = client.Call(t.Context(), s.second.Client, wire.ActionAddVault, wire.AddVault{
+				Name:  "v",
+				Place: s.vault,
+				Key:   added.Key,
+			})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -339,13 +372,18 @@ func TestRenamedManifest(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		report, err := client.Call(t.Context(), s.primary.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "v"})
+		report, err := client.Call(
+			t.Context(), s.primary.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "v"},
+		)
 		if err != nil || len(report.Problems) != 1 {
 			t.Errorf("%s: verify: %+v, %v; want one problem", suffix, report, err)
 		}
 		_, restored := s.second.Restore(wire.RestoreBackup{Vault: "v"})
 		_, followed := s.second.Follow("v")
-		_, pruned := client.Call(t.Context(), s.primary.Client, wire.ActionPruneBackups, wire.PruneBackups{Vault: "v", Keep: time.Nanosecond})
+		_, pruned := client.Call(t.Context(), s.primary.Client, wire.ActionPruneBackups, wire.PruneBackups{
+			Vault: "v",
+			Keep:  time.Nanosecond,
+		})
 		for _, err := range []error{restored, followed, pruned} {
 			if !fault.IsCode(err, fault.Corrupt) {
 				t.Errorf("%s: %v; want CORRUPT", suffix, err)
@@ -357,7 +395,8 @@ func TestRenamedManifest(t *testing.T) {
 	}
 }
 
-// TestSettingsNeedConfirmation: a backup installs vaults, storage policies and holds only with the digest of exactly these settings.
+// TestSettingsNeedConfirmation: a backup installs vaults, storage policies and holds only with the digest of exactly
+// these settings.
 func TestSettingsNeedConfirmation(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
@@ -369,7 +408,9 @@ func TestSettingsNeedConfirmation(t *testing.T) {
 	r.BackUpTo(s.vault)
 
 	req := wire.RestoreBackup{Vault: s.vault}
-	shown, err := client.Call(t.Context(), s.second.Client, wire.ActionReviewBackup, wire.ReviewBackup{RestoreBackup: req})
+	shown, err := client.Call(
+		t.Context(), s.second.Client, wire.ActionReviewBackup, wire.ReviewBackup{RestoreBackup: req},
+	)
 	if err != nil || len(shown.Settings) != 3 {
 		t.Fatalf("%+v, %v; want a vault, a policy and a hold", shown, err)
 	}
@@ -377,9 +418,13 @@ func TestSettingsNeedConfirmation(t *testing.T) {
 	r.BackUpTo(s.vault)
 	for _, req.Confirm = range []string{"", shown.Digest} {
 		_, restored := client.Call(t.Context(), s.second.Client, wire.ActionRestoreBackup, req)
-		_, followed := client.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{Vault: s.vault, Confirm: req.Confirm})
+		_, followed := client.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{
+			Vault:   s.vault,
+			Confirm: req.Confirm,
+		})
 		view := s.second.Engine.Catalog.View()
-		if !fault.IsCode(restored, fault.InvalidArgument) || !fault.IsCode(followed, fault.InvalidArgument) || len(view.Vaults.All())+len(view.Tables()) > 0 {
+		if !fault.IsCode(restored, fault.InvalidArgument) || !fault.IsCode(followed, fault.InvalidArgument) ||
+			len(view.Vaults.All())+len(view.Tables()) > 0 {
 			t.Errorf("confirming %q: %v, %v; want two refusals and no change", req.Confirm, restored, followed)
 		}
 	}

@@ -38,8 +38,8 @@ func answersOf(r *testnode.Node, table string) string {
 	return strings.Join(all, "\n")
 }
 
-// TestBackup: tables with deleted rows, several schemas, a primary key and partitions come back as they were, in another cluster and
-// beside the live ones. A second backup copies only what is new.
+// TestBackup: tables with deleted rows, several schemas, a primary key and partitions come back as they were, in
+// another cluster and beside the live ones. A second backup copies only what is new.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	r := testnode.NewManual(t, daemon.Config{MergeTarget: 16 << 10})
@@ -48,7 +48,8 @@ func TestBackup(t *testing.T) {
 	vault := t.TempDir()
 	r.Query("CREATE TABLE orders (id BIGINT, country VARCHAR, old INTEGER) WITH (partition_by = 'country')")
 	for i := range 20 {
-		r.Query(fmt.Sprintf("INSERT INTO orders VALUES (%d, 'DE', 1), (%d, 'a/b', 2), (%d, NULL, NULL)", i, 100+i, 200+i))
+		r.Query(fmt.Sprintf("INSERT INTO orders VALUES (%d, 'DE', 1), (%d, 'a/b', 2), (%d, NULL, NULL)",
+			i, 100+i, 200+i))
 	}
 	r.Query("ALTER TABLE orders DROP COLUMN old")
 	r.Query("ALTER TABLE orders ADD COLUMN note VARCHAR")
@@ -63,7 +64,9 @@ func TestBackup(t *testing.T) {
 		before[table] = answersOf(r, table)
 	}
 
-	first, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	first, err := client.Call(
+		t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +75,9 @@ func TestBackup(t *testing.T) {
 	}
 	r.Query("INSERT INTO orders VALUES (400, 'IT', 'later')")
 	r.Query("DELETE FROM shop.keyed")
-	second, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	second, err := client.Call(
+		t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true},
+	)
 	if err != nil || (second.CopiedFiles > first.CopiedFiles/2 && second.CopiedFiles > 4) {
 		t.Errorf("the second backup copied %d files, %v; the first one %d", second.CopiedFiles, err, first.CopiedFiles)
 	}
@@ -85,7 +90,12 @@ func TestBackup(t *testing.T) {
 	if !fault.IsCode(err, fault.TableExists) {
 		t.Errorf("restoring over live tables: %v; want TABLE_EXISTS", err)
 	}
-	_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name, Table: "orders", As: "was"})
+	_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{
+		Vault:  vault,
+		Backup: first.Name,
+		Table:  "orders",
+		As:     "was",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,11 +106,17 @@ func TestBackup(t *testing.T) {
 	other := testnode.NewManual(t, daemon.Config{MergeTarget: 16 << 10})
 	other.AddDisks(6)
 	other.Start()
-	done, err := client.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name})
+	done, err := client.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{
+		Vault:  vault,
+		Backup: first.Name,
+	})
 	if err != nil || len(done.Tables) != 3 {
 		t.Fatalf("%+v, %v", done, err)
 	}
-	again, err := client.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name})
+	again, err := client.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{
+		Vault:  vault,
+		Backup: first.Name,
+	})
 	if err != nil || len(again.Tables) > 0 {
 		t.Errorf("the same again: %+v, %v; want nothing to do", again, err)
 	}
@@ -156,11 +172,18 @@ func TestDamagedVault(t *testing.T) {
 	if err != nil || len(report.Problems) != 1 {
 		t.Errorf("%+v, %v; want one problem", report, err)
 	}
-	_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "t", As: "again"})
+	_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{
+		Vault: vault,
+		Table: "t",
+		As:    "again",
+	})
 	if !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("%v; want CORRUPT", err)
 	}
-	_, err = client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: filepath.Join(vault, "not", "mounted"), New: true})
+	_, err = client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{
+		Vault: filepath.Join(vault, "not", "mounted"),
+		New:   true,
+	})
 	if !fault.IsCode(err, fault.Unavailable) {
 		t.Errorf("a vault that is not there: %v", err)
 	}
@@ -180,12 +203,17 @@ func TestPruneBackups(t *testing.T) {
 		f.Passed.Store(int64(day) * int64(24*time.Hour))
 		r.Query("TRUNCATE t")
 		appendRows(r, 0, 50*(day+1))
-		_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+		_, err := client.Call(
+			t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true},
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	pruned, err := client.Call(t.Context(), r.Client, wire.ActionPruneBackups, wire.PruneBackups{Vault: vault, Keep: 30 * time.Hour})
+	pruned, err := client.Call(t.Context(), r.Client, wire.ActionPruneBackups, wire.PruneBackups{
+		Vault: vault,
+		Keep:  30 * time.Hour,
+	})
 	if err != nil || len(pruned.Backups) != 2 || pruned.Volumes != 2 {
 		t.Errorf("%+v, %v; want two backups and their volumes", pruned, err)
 	}
@@ -209,7 +237,9 @@ func TestFollow(t *testing.T) {
 	vault := t.TempDir()
 	backUp := func() {
 		t.Helper()
-		_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+		_, err := client.Call(
+			t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true},
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -243,7 +273,10 @@ func TestFollow(t *testing.T) {
 	if again := follow(); again.Tables != 0 || again.Bytes != 0 {
 		t.Errorf("the same backup again: %+v; want nothing", again)
 	}
-	for _, change := range []string{"INSERT INTO orders VALUES (1, 'a', 'b')", "DELETE FROM orders", "DROP TABLE orders", "CREATE TABLE mine (a INTEGER)", "ALTER TABLE orders ADD COLUMN x INTEGER"} {
+	for _, change := range []string{
+		"INSERT INTO orders VALUES (1, 'a', 'b')", "DELETE FROM orders", "DROP TABLE orders",
+		"CREATE TABLE mine (a INTEGER)", "ALTER TABLE orders ADD COLUMN x INTEGER",
+	} {
 		if _, err := site.Client.SQL(t.Context(), change); !fault.IsCode(err, fault.ReadOnly) {
 			t.Errorf("%s on the site: %v; want READ_ONLY", change, err)
 		}
@@ -293,8 +326,8 @@ func TestFollow(t *testing.T) {
 	}
 }
 
-// TestFollowReplacedTable: a table of the other cluster may have the name of an earlier table or view, with other columns. If that step is
-// interrupted, the earlier one stays.
+// TestFollowReplacedTable: a table of the other cluster may have the name of an earlier table or view, with other
+// columns. If that step is interrupted, the earlier one stays.
 func TestFollowReplacedTable(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
@@ -302,7 +335,9 @@ func TestFollowReplacedTable(t *testing.T) {
 	vault := t.TempDir()
 	step := func() error {
 		t.Helper()
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
+		if _, err := client.Call(
+			t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true},
+		); err != nil {
 			t.Fatal(err)
 		}
 		_, err := client.Call(t.Context(), site.Client, wire.ActionFollow, wire.FollowBackups{Vault: vault})
@@ -317,7 +352,10 @@ func TestFollowReplacedTable(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	names(catalog.Command{Change: &catalog.CreateView{CreateView: wire.CreateView{Name: "b", Query: "SELECT x FROM a"}}})
+	names(catalog.Command{Change: &catalog.CreateView{CreateView: wire.CreateView{
+		Name:  "b",
+		Query: "SELECT x FROM a",
+	}}})
 	if err := step(); err != nil {
 		t.Fatal(err)
 	}
@@ -397,7 +435,8 @@ func TestBackupUnderLoad(t *testing.T) {
 	for w, table := range tables {
 		writers.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
-				change := fmt.Sprintf("INSERT INTO %s VALUES (%d, 'DE', 'n%d'), (%d, 'FR', 'x')", table, 10*i, i%9, 10*i+1+w)
+				change := fmt.Sprintf("INSERT INTO %s VALUES (%d, 'DE', 'n%d'), (%d, 'FR', 'x')",
+					table, 10*i, i%9, 10*i+1+w)
 				if i%7 == 6 {
 					change = fmt.Sprintf("DELETE FROM %s WHERE id < %d", table, 5*i)
 				}
@@ -412,7 +451,9 @@ func TestBackupUnderLoad(t *testing.T) {
 	place := t.TempDir()
 	for n := range 4 {
 		time.Sleep(200 * time.Millisecond)
-		_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place, New: true})
+		_, err := client.Call(
+			t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place, New: true},
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -433,7 +474,8 @@ func TestBackupUnderLoad(t *testing.T) {
 			const rows = "SELECT id, country, note FROM %s ORDER BY id, country, note"
 			want := r.Query(fmt.Sprintf(rows, fmt.Sprintf("%s AS OF VERSION %d", table.Name, table.Version)))
 			if got := site.Query(fmt.Sprintf(rows, table.Name)); !slices.Equal(got, want) {
-				t.Errorf("backup %d, table %s: %d rows; version %d has %d", n, table.Name, len(got), table.Version, len(want))
+				t.Errorf("backup %d, table %s: %d rows; version %d has %d",
+					n, table.Name, len(got), table.Version, len(want))
 			}
 		}
 	}

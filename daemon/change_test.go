@@ -16,12 +16,17 @@ func TestStatementTicket(t *testing.T) {
 	t.Parallel()
 	n, c := start(t, t.TempDir())
 	rows(t, c, "CREATE TABLE t (id BIGINT)")
-	fc, err := flight.NewClientWithMiddleware(n.Addr(), nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	fc, err := flight.NewClientWithMiddleware(
+		n.Addr(), nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer fc.Close()
-	info, err := fc.GetFlightInfo(t.Context(), &flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: []byte("INSERT INTO t VALUES (5)")})
+	info, err := fc.GetFlightInfo(t.Context(), &flight.FlightDescriptor{
+		Type: flight.DescriptorCMD,
+		Cmd:  []byte("INSERT INTO t VALUES (5)"),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

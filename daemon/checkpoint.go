@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// rejectOldCatalog fails the start if this node is the only Raft voter and its disks hold newer data than its catalog, because
-// those commits would be lost.
+// rejectOldCatalog fails the start if this node is the only Raft voter and its disks hold newer data than its catalog,
+// because those commits would be lost.
 func (n *Node) rejectOldCatalog(disks []*tiering.Disk) error {
 	last := replica.LastEntry(nodedir.RaftDir(n.cfg.Dir))
 	newest := uint64(0)
@@ -28,12 +28,14 @@ func (n *Node) rejectOldCatalog(disks []*tiering.Disk) error {
 	return n.oldCatalogError(recovery.AheadOf(r.State, disks))
 }
 
-// oldCatalogError returns the error for a stale catalog. something describes the newer data that was found; if it is nil, the
-// result is nil.
+// oldCatalogError returns the error for a stale catalog. something describes the newer data that was found; if it is
+// nil, the result is nil.
 func (n *Node) oldCatalogError(something error) error {
 	if something == nil {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "the catalog of this node is an older copy that lacks acknowledged rows: %w", something).
-		WithHint("nothing was changed; tarn recover --from-disks --dir %s restores a newer checkpoint and lists the later rows", n.cfg.Dir)
+	return fault.Errorf(fault.Conflict, "the catalog of this node is an older copy that lacks acknowledged rows: %w",
+		something).
+		WithHint("nothing was changed; tarn recover --from-disks --dir %s restores a newer checkpoint and lists the "+
+			"later rows", n.cfg.Dir)
 }

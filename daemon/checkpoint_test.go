@@ -49,7 +49,9 @@ func TestRecoverFromCheckpoint(t *testing.T) {
 	if !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("with the checkpoint of another cluster: %v; want a conflict", err)
 	}
-	_, err = offline.RecoverFromCheckpoint(t.Context(), nil, dir, file, func(offline.RecoveryPlan) (string, error) { return "x", nil })
+	_, err = offline.RecoverFromCheckpoint(
+		t.Context(), nil, dir, file, func(offline.RecoveryPlan) (string, error) { return "x", nil },
+	)
 	if !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("with the wrong id: %v; want a refusal", err)
 	}
@@ -133,7 +135,8 @@ func TestCheckpointsHaveNoKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := found.Trust(); got.Cluster == "" || len(got.CAs[0].Key) > 0 || len(got.GossipKeys) > 0 {
-		t.Errorf("the checkpoint on the disk has %d bytes of the authority's key and %d gossip keys; want none", len(got.CAs[0].Key), len(got.GossipKeys))
+		t.Errorf("the checkpoint on the disk has %d bytes of the authority's key and %d gossip keys; want none",
+			len(got.CAs[0].Key), len(got.GossipKeys))
 	}
 	s, err := offline.NewestCheckpoint(nil, c.Dirs[0], id)
 	if err != nil || !reflect.DeepEqual(s.Trust().CAs, before.CAs) {
@@ -176,7 +179,12 @@ func TestCheckpointsAreOnAllDisks(t *testing.T) {
 	if recovered.Index() >= view.Index() {
 		t.Fatalf("index %d; want one below %d", recovered.Index(), view.Index())
 	}
-	err := recovery.NewCheckpointer(recovery.CheckpointConfig{View: func() *catalog.State { return recovered }, Disks: disks, Manifests: manifest.Offline(nil), Logger: slog.Default()}).Save()
+	err := recovery.NewCheckpointer(recovery.CheckpointConfig{
+		View:      func() *catalog.State { return recovered },
+		Disks:     disks,
+		Manifests: manifest.Offline(nil),
+		Logger:    slog.Default(),
+	}).Save()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +232,10 @@ func TestNoCheckpointOnLeavingDisks(t *testing.T) {
 	}
 	set := func(state catalog.DiskState) {
 		t.Helper()
-		_, err := n.Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.SetDiskState{Disk: leaving.ID(), State: state}})
+		_, err := n.Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.SetDiskState{
+			Disk:  leaving.ID(),
+			State: state,
+		}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -242,14 +253,18 @@ func TestNoCheckpointOnLeavingDisks(t *testing.T) {
 	}
 }
 
-// TestCheckpointsWhileAllDisksDrain checks that garbage collection is still preceded by a checkpoint if no other disk can take it.
+// TestCheckpointsWhileAllDisksDrain checks that garbage collection is still preceded by a checkpoint if no other disk
+// can take it.
 func TestCheckpointsWhileAllDisksDrain(t *testing.T) {
 	t.Parallel()
 	c := &testnode.Cluster{T: t, Disks: 1}
 	c.Form(1)
 	e := c.Nodes[0].Engine
 	disk := e.Shards.LocalDisks()[0]
-	err := e.Must(t.Context(), catalog.Command{Change: &catalog.SetDiskState{Disk: disk.ID(), State: catalog.DiskDraining}})
+	err := e.Must(t.Context(), catalog.Command{Change: &catalog.SetDiskState{
+		Disk:  disk.ID(),
+		State: catalog.DiskDraining,
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}

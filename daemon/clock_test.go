@@ -25,7 +25,10 @@ func TestClockJumpExpiresNothing(t *testing.T) {
 	r.AddDisks(1)
 	r.Start()
 	makeTable(t, r.Client)
-	_, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Options: &wire.TableOptions{RetainVersions: 1, RetainFor: time.Hour}})
+	_, err := r.Client.AlterTable(t.Context(), wire.AlterTable{
+		Name:    "t",
+		Options: &wire.TableOptions{RetainVersions: 1, RetainFor: time.Hour},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,20 +91,23 @@ func TestClockOfOneNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		at := c.View(0).Time()
-		wasElected := strings.Contains(log.String(), "node=node2 term=") // a leader sets the time before it has compared its clock
+		// a leader sets the time before it has compared its clock
+		wasElected := strings.Contains(log.String(), "node=node2 term=")
 		if time.Until(at).Abs() > time.Hour && !wasElected {
 			t.Errorf("the catalog's time is %v", at)
 		}
 
 		wrong := c.Nodes[2]
-		var again time.Time // not at once: the node logs its handover only afterwards, and pauses before the next handover
+		// not at once: the node logs its handover only afterwards, and pauses before the next handover
+		var again time.Time
 		c.Until("the node to lead, and to find its clock wrong", func() bool {
 			if strings.Contains(log.String(), `reason="the clock of this node is wrong"`) {
 				return true
 			}
 			if leader := c.Nodes[c.Leader()]; leader != wrong && time.Now().After(again) {
 				again = time.Now().Add(10 * time.Second)
-				t.Log("transfer:", leader.Engine.Catalog.TransferLeadership(t.Context(), wrong.ID.Node)) // an election may intervene
+				// an election may intervene
+				t.Log("transfer:", leader.Engine.Catalog.TransferLeadership(t.Context(), wrong.ID.Node))
 			}
 			return false
 		})

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-// TestCloneTable clones a table, changes and merges both, and drops the first. Then it loses the catalog, and restores it
-// from a checkpoint. Each table always has its own rows.
+// TestCloneTable clones a table, changes and merges both, and drops the first. Then it loses the catalog, and restores
+// it from a checkpoint. Each table always has its own rows.
 func TestCloneTable(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := testnode.StartMerging(t, 1, 16<<10)
@@ -46,7 +46,9 @@ func TestCloneTable(t *testing.T) {
 		if err := os.RemoveAll(nodedir.RaftDir(r.Config.Dir)); err != nil {
 			t.Fatal(err)
 		}
-		_, err = offline.RecoverFromDisks(t.Context(), nil, r.Config.Dir, nil, func(s offline.RecoveryPlan) (string, error) { return s.Cluster, nil })
+		_, err = offline.RecoverFromDisks(
+			t.Context(), nil, r.Config.Dir, nil, func(s offline.RecoveryPlan) (string, error) { return s.Cluster, nil },
+		)
 		if err != nil {
 			t.Fatal(err)
 		}

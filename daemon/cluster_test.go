@@ -200,10 +200,14 @@ func TestEvictedNode(t *testing.T) {
 		c := newLoadedCluster(t, 3)
 		given := (c.Leader() + 1) % 3
 		name := fmt.Sprintf("node%d", given)
-		if err := client.Do(t.Context(), c.Dial(c.Leader()), wire.ActionEvictNode, wire.NodeName{Node: name}); !fault.IsCode(err, fault.Conflict) {
+		if err := client.Do(
+			t.Context(), c.Dial(c.Leader()), wire.ActionEvictNode, wire.NodeName{Node: name},
+		); !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("giving up a node that answers: %v; want CONFLICT", err)
 		}
-		if err := client.Do(t.Context(), c.Dial(c.Leader()), wire.ActionEvictNode, wire.NodeName{Node: name, Force: true}); err != nil {
+		if err := client.Do(
+			t.Context(), c.Dial(c.Leader()), wire.ActionEvictNode, wire.NodeName{Node: name, Force: true},
+		); err != nil {
 			t.Fatal(err)
 		}
 		n := c.Nodes[given]
@@ -251,7 +255,9 @@ func TestEvictedNodeIsLockedOut(t *testing.T) {
 		}
 
 		c.Stop(given)
-		err = client.Do(t.Context(), c.Dial(at), wire.ActionEvictNode, wire.NodeName{Node: fmt.Sprintf("node%d", given)})
+		err = client.Do(t.Context(), c.Dial(at), wire.ActionEvictNode, wire.NodeName{
+			Node: fmt.Sprintf("node%d", given),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -41,7 +41,8 @@ func TestAppendsDoNotStarveReplace(t *testing.T) {
 	t.Parallel()
 	for _, inTransaction := range []bool{false, true} {
 		r := testnode.StartWithDisks(t, 1)
-		r.RunAll("CREATE TABLE t (id BIGINT, value BIGINT); INSERT INTO t VALUES (1, 1), (2, 1), (3, 3); DELETE FROM t WHERE id = 1")
+		r.RunAll("CREATE TABLE t (id BIGINT, value BIGINT); INSERT INTO t VALUES (1, 1), (2, 1), (3, 3); " +
+			"DELETE FROM t WHERE id = 1")
 		var appended atomic.Int64
 		var leased atomic.Bool
 		duringCommits(r, func() {
@@ -64,7 +65,8 @@ func TestAppendsDoNotStarveReplace(t *testing.T) {
 		r.Want("SELECT id FROM t WHERE value <> 2 ORDER BY id", "3 9")
 		r.Want("SELECT count(*) FROM t WHERE value = 2", fmt.Sprint(appended.Load()))
 		if !leased.Load() || hasCommitLease(r) {
-			t.Errorf("in a transaction: %v; lease taken: %v; still held: %v", inTransaction, leased.Load(), hasCommitLease(r))
+			t.Errorf("in a transaction: %v; lease taken: %v; still held: %v",
+				inTransaction, leased.Load(), hasCommitLease(r))
 		}
 	}
 }
@@ -109,7 +111,8 @@ func TestReplaceFollowsConcurrentChanges(t *testing.T) {
 	} {
 		r := testnode.StartWithDisks(t, 1)
 		r.Queries("CREATE TABLE t (id BIGINT, value BIGINT)", "INSERT INTO t VALUES (1, 1), (2, 1), (3, 1), (4, 2)",
-			"DELETE FROM t WHERE id = 1", "DELETE FROM t WHERE id = 2", "RESTORE TABLE t TO VERSION 3", "INSERT INTO t VALUES (5, 2)")
+			"DELETE FROM t WHERE id = 1", "DELETE FROM t WHERE id = 2", "RESTORE TABLE t TO VERSION 3",
+			"INSERT INTO t VALUES (5, 2)")
 		var changed atomic.Bool
 		duringCommits(r, func() {
 			switch {

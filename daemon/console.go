@@ -23,7 +23,8 @@ const (
 	linksPerUser = 64 // unused links
 )
 
-// consoleLinks has the unused login links of a node's console. They are only in memory, so that a login needs no quorum.
+// consoleLinks has the unused login links of a node's console. They are only in memory, so that a login needs no
+// quorum.
 type consoleLinks struct {
 	mu     sync.Mutex
 	origin string // scheme, host and port; "": no browser may reach the console
@@ -46,8 +47,10 @@ func (l *consoleLinks) issue(user auth.Principal, now time.Time) (wire.ConsoleLi
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.origin == "" {
-		return wire.ConsoleLink{}, fault.Errorf(fault.Unsupported, "this node serves no console: it needs an HTTP port, on loopback or with TLS").
-			WithHint("restart the node with --http 127.0.0.1:7461, or with --http HOST:PORT --http-cert FILE --http-key FILE")
+		return wire.ConsoleLink{}, fault.Errorf(fault.Unsupported,
+			"this node serves no console: it needs an HTTP port, on loopback or with TLS").
+			WithHint("restart the node with --http 127.0.0.1:7461, " +
+				"or with --http HOST:PORT --http-cert FILE --http-key FILE")
 	}
 
 	maps.DeleteFunc(l.byCode, func(_ [sha256.Size]byte, link consoleLink) bool { return !now.Before(link.expires) })
@@ -58,7 +61,8 @@ func (l *consoleLinks) issue(user auth.Principal, now time.Time) (wire.ConsoleLi
 		}
 	}
 	if unused >= linksPerUser {
-		return wire.ConsoleLink{}, fault.Errorf(fault.Unavailable, "you have %d unused login links", unused).WithHint("use one of them, or wait ten minutes")
+		return wire.ConsoleLink{}, fault.Errorf(fault.Unavailable, "you have %d unused login links", unused).
+			WithHint("use one of them, or wait ten minutes")
 	}
 
 	code := rand.Text()
@@ -74,7 +78,9 @@ func (l *consoleLinks) redeem(code string, now time.Time) (auth.Principal, error
 	link, known := l.byCode[key]
 	delete(l.byCode, key)
 	if !known || !now.Before(link.expires) {
-		return auth.Principal{}, fault.Errorf(fault.Unauthenticated, "this login link was already used, is older than ten minutes, or is for another node").WithHint("tarn console")
+		return auth.Principal{}, fault.Errorf(fault.Unauthenticated,
+			"this login link was already used, is older than ten minutes, or is for another node").
+			WithHint("tarn console")
 	}
 	return link.user, nil
 }
@@ -85,7 +91,8 @@ func (n *Node) consoleLink(ctx context.Context, _ wire.None) (wire.ConsoleLink, 
 	if !guarded {
 		user.Role = auth.Admin // like every user of a node without logins
 	} else if user.Role == auth.Node || user.Via == auth.ViaGateway {
-		return wire.ConsoleLink{}, fault.Errorf(fault.PermissionDenied, "only a client with its own certificate or token can log in to the console").
+		return wire.ConsoleLink{}, fault.Errorf(fault.PermissionDenied,
+			"only a client with its own certificate or token can log in to the console").
 			WithHint("use admin.pem, or: tarn cluster cert issue NAME --role admin --out FILE")
 	}
 	return n.links.issue(user, time.Now())
@@ -93,9 +100,10 @@ func (n *Node) consoleLink(ctx context.Context, _ wire.None) (wire.ConsoleLink, 
 
 // ConsoleLogin is the result of a login link.
 type ConsoleLogin struct {
-	Serve   func(net.Conn) // starts to serve the API on a connection, with the rights of the link's creator, until its peer closes it
-	Role    string         // of the link's creator
-	Expires time.Time      // of the creator's certificate; zero: none
+	// starts to serve the API on a connection, with the rights of the link's creator, until its peer closes it
+	Serve   func(net.Conn)
+	Role    string    // of the link's creator
+	Expires time.Time // of the creator's certificate; zero: none
 }
 
 // Redeem uses up the code of a login link. It fails with fault.Unauthenticated if the code is unknown, used or expired.
@@ -144,7 +152,8 @@ func (n *Node) consoleOrigin() string {
 	return ""
 }
 
-// consoleHandler returns the console. On a node without logins, it admits only the local users whom the other ports admit.
+// consoleHandler returns the console. On a node without logins, it admits only the local users whom the other ports
+// admit.
 func (n *Node) consoleHandler() http.Handler {
 	n.links.open(n.consoleOrigin())
 	console := n.cfg.Console(n)

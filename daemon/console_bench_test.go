@@ -42,8 +42,9 @@ const (
 	consoleTables = 10_000
 )
 
-// BenchmarkSystemConsole measures the CPU time of each console page, in a cluster of one real and 99 simulated nodes with 10,000 tables
-// and a day of metrics. Process CPU time includes the simulated nodes and background jobs; no-page is the baseline.
+// BenchmarkSystemConsole measures the CPU time of each console page, in a cluster of one real and 99 simulated nodes
+// with 10,000 tables and a day of metrics. Process CPU time includes the simulated nodes and background jobs; no-page
+// is the baseline.
 func BenchmarkSystemConsole(b *testing.B) {
 	n, lake := startConsoleNode(b)
 	fillConsoleTables(b, n, lake)
@@ -51,13 +52,15 @@ func BenchmarkSystemConsole(b *testing.B) {
 	for i := 1; i < consoleNodes; i++ {
 		simulateNode(b, n, i)
 	}
-	for index := uint64(0); index != n.Engine.Catalog.View().Index() || len(n.Engine.Catalog.Servers()) < consoleNodes; time.Sleep(5 * time.Second) {
+	for index := uint64(0); index != n.Engine.Catalog.View().Index() ||
+		len(n.Engine.Catalog.Servers()) < consoleNodes; time.Sleep(5 * time.Second) {
 		index = n.Engine.Catalog.View().Index() // the leader is still adding replicas and placement groups
 	}
 
 	browser := &http.Client{Jar: kit.Must(cookiejar.New(nil))}
 	link := kit.Must(client.Call(b.Context(), lake, wire.ActionConsoleLink, wire.None{}))
-	csrf := regexp.MustCompile(`name="csrf" value="(\w+)"`).FindStringSubmatch(readPage(b, kit.Must(browser.PostForm(link.URL, nil)), "tarn status"))[1:]
+	csrf := regexp.MustCompile(`name="csrf" value="(\w+)"`).
+		FindStringSubmatch(readPage(b, kit.Must(browser.PostForm(link.URL, nil)), "tarn status"))[1:]
 	b.Run("no-page", func(b *testing.B) {
 		start := processCPU()
 		for b.Loop() {
@@ -74,7 +77,10 @@ func BenchmarkSystemConsole(b *testing.B) {
 		{"cluster", "/cluster", "node99", nil},
 		{"tables", "/tables", "10,000", nil},
 		{"table", "/table?name=t5000", "Customer", nil},
-		{"sql", "/sql", "t9999", url.Values{"csrf": csrf, "view": {"table"}, "sql": {"SELECT * FROM system.tables ORDER BY 1 DESC"}}},
+		{
+			"sql", "/sql", "t9999",
+			url.Values{"csrf": csrf, "view": {"table"}, "sql": {"SELECT * FROM system.tables ORDER BY 1 DESC"}},
+		},
 		{"completion", "/complete", "t999", url.Values{"csrf": csrf, "before": {"SELECT * FROM t999"}}},
 		{"activity", "/activity", "of 99", nil},
 	} {
@@ -166,11 +172,21 @@ func fillConsoleMetrics(b *testing.B, n *testnode.Node, lake *client.Client) {
 		var samples []systable.Sample
 		for i := range 60 * consoleNodes {
 			at := time.Now().Add(time.Duration((hour-24)*60+i/consoleNodes) * time.Minute)
-			for _, name := range []string{"rows_in_per_second", "queries_per_second", "query_latency_ms", "disk_used_bytes", "disk_capacity_bytes"} {
-				samples = append(samples, systable.Sample{Time: at, Node: fmt.Sprint("node", i%consoleNodes), Name: name, Value: 1000 * rand.Float64()})
+			for _, name := range []string{
+				"rows_in_per_second", "queries_per_second", "query_latency_ms", "disk_used_bytes",
+				"disk_capacity_bytes",
+			} {
+				samples = append(samples, systable.Sample{
+					Time:  at,
+					Node:  fmt.Sprint("node", i%consoleNodes),
+					Name:  name,
+					Value: 1000 * rand.Float64(),
+				})
 			}
 		}
-		kit.Must(n.Engine.Ingester().Append(auth.AsNode(b.Context()), wire.MetricsTable, systable.Metrics.Batch(samples), wire.BatchID{}))
+		kit.Must(n.Engine.Ingester().Append(
+			auth.AsNode(b.Context()), wire.MetricsTable, systable.Metrics.Batch(samples), wire.BatchID{},
+		))
 	}
 }
 
@@ -179,8 +195,8 @@ type emptyCatalog struct{ peer.Catalog }
 
 func (emptyCatalog) View() *catalog.State { return catalog.NewState() }
 
-// discardConnections reads from connections and never answers. A real node keeps its Raft connections open; if they were refused, the
-// leader's TLS handshakes would dominate the measurement.
+// discardConnections reads from connections and never answers. A real node keeps its Raft connections open; if they
+// were refused, the leader's TLS handshakes would dominate the measurement.
 func discardConnections(l net.Listener) {
 	for {
 		conn, err := l.Accept()
@@ -194,18 +210,28 @@ func discardConnections(l net.Listener) {
 	}
 }
 
-// simulateNode registers a node that answers pings and requests for its health and activity, over TLS. It stores nothing, so its disks are
-// in tiers that no table uses.
+// simulateNode registers a node that answers pings and requests for its health and activity, over TLS. It stores
+// nothing, so its disks are in tiers that no table uses.
 func simulateNode(b *testing.B, n *testnode.Node, i int) {
 	l := kit.Must(net.Listen("tcp", "127.0.0.1:0"))
 	node := catalog.RegisterNode{
-		Node: uuid.NewString(), Name: fmt.Sprint("node", i), Zone: fmt.Sprint("rack", i%5), Address: l.Addr().String(), Protocols: catalog.BuildProtocols(), NoMerge: true,
+		Node:      uuid.NewString(),
+		Name:      fmt.Sprint("node", i),
+		Zone:      fmt.Sprint("rack", i%5),
+		Address:   l.Addr().String(),
+		Protocols: catalog.BuildProtocols(),
+		NoMerge:   true,
 	}
 	report := health.Report{Node: node.Node}
 	for d := range consoleDisks {
 		disk := catalog.DiskFacts{ID: uuid.NewString(), Tier: []string{"warm", "cold", "cold"}[d%3], Bytes: 16 << 40}
 		node.Disks = append(node.Disks, disk)
-		report.Disks = append(report.Disks, health.DiskReport{ID: disk.ID, Path: fmt.Sprint("/srv/disk", d), Total: disk.Bytes, Free: disk.Bytes})
+		report.Disks = append(report.Disks, health.DiskReport{
+			ID:    disk.ID,
+			Path:  fmt.Sprint("/srv/disk", d),
+			Total: disk.Bytes,
+			Free:  disk.Bytes,
+		})
 	}
 	var jobs []wire.Job
 	for _, job := range n.Engine.Jobs.Status() {
@@ -214,19 +240,35 @@ func simulateNode(b *testing.B, n *testnode.Node, i int) {
 
 	key, csr, err := credential.NewRequest()
 	kit.Must(0, err)
-	cert := kit.Must(auth.NewCertificate(key, kit.Must(n.Engine.Catalog.View().Trust().SignNode(time.Now(), csr, node.Node))))
-	side := auth.Side{Roots: n.Roots, Certificate: func() *tls.Certificate { return cert }, Now: time.Now, Check: func(auth.Peer) error { return nil }}
+	cert := kit.Must(auth.NewCertificate(
+		key, kit.Must(n.Engine.Catalog.View().Trust().SignNode(time.Now(), csr, node.Node)),
+	))
+	side := auth.Side{
+		Roots:       n.Roots,
+		Certificate: func() *tls.Certificate { return cert },
+		Now:         time.Now,
+		Check:       func(auth.Peer) error { return nil },
+	}
 	port := auth.NewSplitter(l, side, n.Guard().Refusals, auth.SplitConfig{})
 	server := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()))
 	peer.Register(server, peer.ServerConfig{
-		Cluster: n.ID.Cluster, Node: node.Node, Epoch: func() catalog.Epoch { return 0 }, Catalog: emptyCatalog{}, Hello: n.Engine.Catalog.Hello,
-		Report: func(context.Context) ([]byte, error) { return json.Marshal(report) },
+		Cluster: n.ID.Cluster,
+		Node:    node.Node,
+		Epoch:   func() catalog.Epoch { return 0 },
+		Catalog: emptyCatalog{},
+		Hello:   n.Engine.Catalog.Hello,
+		Report:  func(context.Context) ([]byte, error) { return json.Marshal(report) },
 		Activity: func(_ context.Context, request []byte) ([]byte, error) {
 			switch {
 			case strings.Contains(string(request), `"jobs"`):
 				return json.Marshal(wire.JobList{Jobs: jobs})
 			case strings.Contains(string(request), `"queries"`):
-				return json.Marshal(wire.QueryList{Queries: []wire.RunningQuery{{ID: node.Node, User: "ana", Started: time.Now(), SQL: "SELECT * FROM t1"}}})
+				return json.Marshal(wire.QueryList{Queries: []wire.RunningQuery{{
+					ID:      node.Node,
+					User:    "ana",
+					Started: time.Now(),
+					SQL:     "SELECT * FROM t1",
+				}}})
 			}
 			return []byte("{}"), nil
 		},

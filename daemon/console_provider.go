@@ -16,7 +16,8 @@ func (n *Node) HasProvider() bool {
 	return err == nil
 }
 
-// LoginURL returns the identity provider's page at which a browser logs in to the console. HasProvider must have been true.
+// LoginURL returns the identity provider's page at which a browser logs in to the console. HasProvider must have been
+// true.
 func (n *Node) LoginURL(ctx context.Context, r openid.Redirect) (string, error) {
 	return n.api.Logins.LoginURL(ctx, r)
 }

@@ -71,7 +71,8 @@ func TestCopyFrom(t *testing.T) {
 	b.Put("in/day=4/bad.csv", "id|name\n5|e\nsix|f\n7|g\n100|h\n8|i\n")
 	testnode.WantRefusal(t, r.Client, from+"(MAX_REJECTS 1)", "bad.csv: line 5")
 	testnode.WantSQL(t, r.Client, from+"(MAX_REJECTS 2, DELIMITER '|')", "3")
-	testnode.WantSQL(t, r.Client, "SELECT url, row_count, reject_count FROM t$files WHERE reject_count > 0", "s3://photos/in/day=4/bad.csv|3|2")
+	testnode.WantSQL(t, r.Client, "SELECT url, row_count, reject_count FROM t$files WHERE reject_count > 0",
+		"s3://photos/in/day=4/bad.csv|3|2")
 	rejects := r.Query("SELECT rejects FROM t$files WHERE reject_count > 0")[0]
 	if !strings.Contains(rejects, "six|f") || !strings.Contains(rejects, "100|h") {
 		t.Errorf("the rejects are %s", rejects)
@@ -108,7 +109,8 @@ func TestTypesComeFromObjectsWithRows(t *testing.T) {
 		puts.Go(func() { b.Put(fmt.Sprintf("day=1/%03d.csv", i), "id,name\n") })
 	}
 	puts.Wait()
-	testnode.WantRefusal(t, r.Client, "COPY t FROM 's3://photos/day=1/000.csv' (CREATE)", "cannot infer the column types")
+	testnode.WantRefusal(t, r.Client, "COPY t FROM 's3://photos/day=1/000.csv' (CREATE)",
+		"cannot infer the column types")
 	for i := range 10 {
 		b.Put(fmt.Sprintf("day=2/%03d.csv", i), "id,name\n")
 	}
@@ -116,7 +118,12 @@ func TestTypesComeFromObjectsWithRows(t *testing.T) {
 
 	for table, url := range map[string]string{"few": "s3://photos/*/00*", "all": "s3://photos/*"} {
 		testnode.WantSQL(t, r.Client, fmt.Sprintf(`COPY "%s" FROM '%s' (CREATE)`, table, url), "1")
-		kit.WantEqual(t, "the type in "+table, kit.Must(r.Client.Table(t.Context(), table, expr.At{})).Schema.Fields[0].Type.Name(), "int64")
+		kit.WantEqual(
+			t,
+			"the type in "+table,
+			kit.Must(r.Client.Table(t.Context(), table, expr.At{})).Schema.Fields[0].Type.Name(),
+			"int64",
+		)
 	}
 	testnode.WantSQL(t, r.Client, `SELECT count(*) FROM "all$files"`, "1011")
 	queried := kit.Must(r.Client.Table(t.Context(), "s3://photos/*/00*", expr.At{}))
@@ -166,7 +173,11 @@ func TestLoadHistoryFollowsItsTable(t *testing.T) {
 
 	const rollback = "RESTORE TABLE u TO VERSION AS OF 1"
 	testnode.WantRefusal(t, r.Client, rollback, "COPY has loaded objects since")
-	kit.Must(0, client.Do(t.Context(), r.Client, wire.ActionMovePosition, wire.MovePosition{Table: "u", Name: catalog.FilesPosition, From: "loaded"}))
+	kit.Must(0, client.Do(t.Context(), r.Client, wire.ActionMovePosition, wire.MovePosition{
+		Table: "u",
+		Name:  catalog.FilesPosition,
+		From:  "loaded",
+	}))
 	r.RunAll(rollback + "; COPY u" + from)
 	testnode.WantSQL(t, r.Client, "SELECT count(*) FROM u", "1")
 }
@@ -239,7 +250,8 @@ func TestCopyTo(t *testing.T) {
 		testnode.WantSQL(t, r.Client, fmt.Sprintf("COPY u%d FROM 's3://photos/t.%s' (CREATE)", i, name), "3")
 		testnode.WantSQL(t, r.Client, fmt.Sprintf("SELECT * FROM u%d ORDER BY id", i), `1|a,"b;2|(null);3|`)
 	}
-	kit.Must(r.Client.SQL(t.Context(), "COPY (SELECT name, id FROM t WHERE id = ?) TO 's3://photos/t.csv' (NULL 'none', HEADER)", 2))
+	kit.Must(r.Client.SQL(t.Context(),
+		"COPY (SELECT name, id FROM t WHERE id = ?) TO 's3://photos/t.csv' (NULL 'none', HEADER)", 2))
 	b.WantContent("t.csv", "name,id\nnone,2\n")
 	testnode.WantRefusal(t, r.Client, "COPY (SELECT CAST(name AS BIGINT) FROM t) TO 's3://photos/t.csv'", "a,")
 	b.WantContent("t.csv", "name,id\nnone,2\n")
@@ -252,7 +264,8 @@ func TestCopyToInParts(t *testing.T) {
 	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
 	content := buckettest.RandomContent(1, 17<<20)
 	b.Put("large", content)
-	testnode.WantSQL(t, r.Client, "COPY (SELECT content AS a, content AS b, content AS c, content AS d FROM photos.objects WHERE key = 'large') TO 's3://photos/out.arrow'", "1")
+	testnode.WantSQL(t, r.Client, "COPY (SELECT content AS a, content AS b, content AS c, "+
+		"content AS d FROM photos.objects WHERE key = 'large') TO 's3://photos/out.arrow'", "1")
 	testnode.WantSQL(t, r.Client, "SELECT count(*) FROM photos.objects WHERE etag LIKE '%-2'", "1")
 	o := kit.Must(r.Client.HeadObject(t.Context(), buckettest.Name, wire.ObjectVersion{Key: "out.arrow"})).Object
 	if o.Content > o.Parts[0].Content {
@@ -273,7 +286,8 @@ func TestCopyJob(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
 		r.RunAll("CREATE TABLE t (id BIGINT); COPY t FROM 's3://photos/in/*' (WATCH '1s'); ALTER TABLE t RENAME TO u")
-		testnode.WantSQL(t, r.Client, "SELECT table_name, url, options, user_name, state FROM system.copy_jobs", "u|s3://photos/in/*|WATCH '1s'|admin|active")
+		testnode.WantSQL(t, r.Client, "SELECT table_name, url, options, user_name, state FROM system.copy_jobs",
+			"u|s3://photos/in/*|WATCH '1s'|admin|active")
 		b.Put("in/2.csv", "id\n2\n")
 		untilAnswer(r, "SELECT count(*) FROM u", "1")
 
@@ -281,7 +295,8 @@ func TestCopyJob(t *testing.T) {
 		r.Start()
 		b.Client = r.Client
 		b.Put("in/1.csv", "id\none\n")
-		untilAnswer(r, "SELECT count(*) FROM system.copy_jobs WHERE state = 'retrying' AND error LIKE '%1.csv: line 2%'", "1")
+		untilAnswer(r,
+			"SELECT count(*) FROM system.copy_jobs WHERE state = 'retrying' AND error LIKE '%1.csv: line 2%'", "1")
 		b.Put("in/1.csv", "id\n1\n")
 		untilAnswer(r, "SELECT state FROM system.copy_jobs", "active")
 		testnode.WantSQL(t, r.Client, "SELECT id FROM u ORDER BY id", "1;2")
@@ -289,7 +304,10 @@ func TestCopyJob(t *testing.T) {
 		job := r.Engine.Catalog.View().External.Jobs[0]
 		r.RunAll("DROP COPY JOB 's3://photos/in/*' ON u; DROP COPY JOB IF EXISTS 's3://photos/in/*' ON u")
 		testnode.WantSQL(t, r.Client, "SELECT count(*) FROM system.copy_jobs", "0")
-		_, err := r.Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.NoteFiles{Table: job.Table, Job: job.ID}})
+		_, err := r.Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.NoteFiles{
+			Table: job.Table,
+			Job:   job.ID,
+		}})
 		if err == nil {
 			t.Error("a run of a dropped job can commit")
 		}
@@ -312,7 +330,8 @@ func TestRightsOnFiles(t *testing.T) {
 		ana := c.DialAs(0, "laptop", "ana")
 		kit.WantEqual(t, "without a grant", firstColumnOfFiles(t.Context(), ana, "s3://photos/*"), "TABLE_NOT_FOUND")
 
-		testnode.RunScript(t, admin.Client, "GRANT SELECT, INSERT ON photos.objects TO ana; CREATE POLICY own ON photos.objects USING (key LIKE 'ana/%')")
+		testnode.RunScript(t, admin.Client, "GRANT SELECT, INSERT ON photos.objects TO ana; "+
+			"CREATE POLICY own ON photos.objects USING (key LIKE 'ana/%')")
 		kit.WantEqual(t, "with a policy", firstColumnOfFiles(t.Context(), ana, "s3://photos/*"), "1")
 		testnode.WantRefusal(t, ana, "COPY t FROM 's3://photos/*'", "lacks the privilege INSERT")
 		testnode.RunScript(t, admin.Client, "GRANT INSERT ON t TO ana")
@@ -328,7 +347,9 @@ func TestRightsOnFiles(t *testing.T) {
 		testnode.WantSQL(t, ana, "COPY own.t FROM 's3://photos/*' (CREATE, WATCH '1s')", "2")
 		admin.Put("bob/3.csv", "id\n30\n")
 		admin.Put("ana/3.csv", "id\n3\n")
-		c.Until("the job has loaded the object", func() bool { return kit.Must(testnode.TrySQL(t.Context(), ana, "SELECT count(*) FROM own.t")) != "2" })
+		c.Until("the job has loaded the object", func() bool {
+			return kit.Must(testnode.TrySQL(t.Context(), ana, "SELECT count(*) FROM own.t")) != "2"
+		})
 		testnode.WantSQL(t, ana, "SELECT id FROM own.t ORDER BY id", "1;1;3")
 		testnode.WantSQL(t, ana, "SELECT user_name FROM system.copy_jobs", "ana")
 		testnode.WantSQL(t, c.DialAs(0, "viewer", "reader"), "SELECT count(*) FROM system.copy_jobs", "0")
@@ -344,10 +365,18 @@ func TestRightsOnRemotes(t *testing.T) {
 	defer server.Close()
 	c := testnode.NewCluster(t, 1)
 	admin := c.Dial(0)
-	testnode.RunScript(t, admin, "CREATE ROLE etl; CREATE USER ana; CREATE TABLE t (id BIGINT); GRANT SELECT, INSERT ON t TO ana")
+	testnode.RunScript(t, admin,
+		"CREATE ROLE etl; CREATE USER ana; CREATE TABLE t (id BIGINT); GRANT SELECT, INSERT ON t TO ana")
 	ana := c.DialAs(0, "laptop", "ana")
 
-	remote := wire.Remote{Name: "old", Endpoint: server.URL, Region: "eu", KeyID: "id", Secret: "the secret", Readers: []string{"etl"}}
+	remote := wire.Remote{
+		Name:     "old",
+		Endpoint: server.URL,
+		Region:   "eu",
+		KeyID:    "id",
+		Secret:   "the secret",
+		Readers:  []string{"etl"},
+	}
 	err := client.Do(t.Context(), c.DialAs(0, "loader", "writer"), wire.ActionSetRemote, remote)
 	if !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("a writer sets a remote: %v", err)
@@ -364,7 +393,9 @@ func TestRightsOnRemotes(t *testing.T) {
 
 	view := c.Nodes[0].Engine.Catalog.View()
 	listed := kit.Must(client.Call(t.Context(), admin, wire.ActionRemotes, wire.None{}))
-	shown := fmt.Sprint(listed, view.ForDisks().External, kit.Must(testnode.TrySQL(t.Context(), admin, "SELECT * FROM system.audit")))
+	shown := fmt.Sprint(
+		listed, view.ForDisks().External, kit.Must(testnode.TrySQL(t.Context(), admin, "SELECT * FROM system.audit")),
+	)
 	if strings.Contains(shown, remote.Secret) || strings.Count(shown, server.URL) != 3 {
 		t.Errorf("the list, the checkpoint and the audit log have %s", shown)
 	}
@@ -373,9 +404,17 @@ func TestRightsOnRemotes(t *testing.T) {
 func TestCopyWithRemote(t *testing.T) {
 	server := s3test.Start(t)
 	r := testnode.StartWithDisks(t, 1)
-	kit.Must(0, client.Do(t.Context(), r.Client, wire.ActionSetRemote, wire.Remote{Name: "old", Endpoint: server.Endpoint, Region: "us-east-1", KeyID: s3test.AccessKey, Secret: s3test.SecretKey}))
-	r.RunAll("CREATE TABLE t (id BIGINT); INSERT INTO t VALUES (1), (2); COPY t TO 's3://tests@old/a b/1+1.parquet'; COPY t TO 's3://tests@old/a b/2.csv.gz'")
-	testnode.WantRefusal(t, r.Client, "COPY (SELECT id * 9223372036854775807 FROM t) TO 's3://tests@old/a b/3.csv'", "verflow")
+	kit.Must(0, client.Do(t.Context(), r.Client, wire.ActionSetRemote, wire.Remote{
+		Name:     "old",
+		Endpoint: server.Endpoint,
+		Region:   "us-east-1",
+		KeyID:    s3test.AccessKey,
+		Secret:   s3test.SecretKey,
+	}))
+	r.RunAll("CREATE TABLE t (id BIGINT); INSERT INTO t VALUES (1), (2); COPY t TO 's3://tests@old/a b/1+1.parquet'; " +
+		"COPY t TO 's3://tests@old/a b/2.csv.gz'")
+	testnode.WantRefusal(t, r.Client, "COPY (SELECT id * 9223372036854775807 FROM t) TO 's3://tests@old/a b/3.csv'",
+		"verflow")
 	testnode.WantRefusal(t, r.Client, "COPY t FROM 's3://nosuch@old/*'", "no bucket")
 	r.Stop()
 	r.Start()

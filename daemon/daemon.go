@@ -1,5 +1,5 @@
-// Package daemon starts, wires and stops a node. It opens the directory of the node, starts the storage engine, joins the
-// cluster, and serves Arrow Flight and HTTP until it is closed.
+// Package daemon starts, wires and stops a node. It opens the directory of the node, starts the storage engine, joins
+// the cluster, and serves Arrow Flight and HTTP until it is closed.
 //
 // The files are named after their part of the node:
 //
@@ -10,8 +10,8 @@
 //	jobs.go      schedules the background jobs
 //	network.go   TLS, gossip and calls to other nodes
 //
-// Example: "tarn server --dir DIR" calls Start with Config.Dir, prints Node.Addr, and returns after Node.Wait. Rows, segments
-// and commits are the task of package engine and the packages below it.
+// Example: "tarn server --dir DIR" calls Start with Config.Dir, prints Node.Addr, and returns after Node.Wait. Rows,
+// segments and commits are the task of package engine and the packages below it.
 package daemon
 
 import (
@@ -57,49 +57,58 @@ import (
 
 // Config has the options of a node. Only Dir and Listen are required.
 type Config struct {
-	Dir             string               // node directory; created by the first start
-	Disks           []nodedir.DiskConfig // disks to add if they are new; default: one disk in Dir
-	Name            string               // unique node name; default: host name
-	Listen          string               // host:port for Flight; port 0: any free port
-	HTTP            string               // host:port for health and metrics; empty: none
-	HTTPHosts       []string             // further host names that HTTP requests may have
-	HTTPCert        *tls.Certificate     // makes the HTTP port use TLS; nil: plain HTTP
-	Kafka           KafkaConfig
-	Profiles        bool                  // serves pprof profiles over HTTP, to Users only
-	Users           private.Users         // local users who may use a node without TLS, and read profiles; default: this user and root
-	Join            Join                  // the cluster that a new node joins; zero: a new cluster
-	Gossip          string                // host:port of gossip, for a node of a cluster; default: DefaultGossip on the host of Listen
-	Advertise       string                // host:port of Listen for other nodes; default: Listen, or an address of the machine
-	Zone            string                // failure domain above the node, such as a rack; empty: none
-	MemoryLimit     int64                 // in bytes; default DefaultMemoryLimit; see also LimitMemory
-	TrashFor        time.Duration         // how long deleted files can be restored; default 24 hours
-	SendTimeout     time.Duration         // time limit for a client to receive a batch; default 5 minutes
-	RepairRate      int64                 // limit for repair in bytes per second; default: RepairRates for moves, none for rebuilds
-	CheckpointEvery time.Duration         // shortest interval between routine catalog checkpoints; default 10 seconds
-	SnapshotEvery   uint64                // Raft log entries between snapshots; default 4096
-	NoMerge         bool                  // merges nothing; for tests and comparisons
-	MergeTarget     int64                 // stored bytes of a merged segment; default merge.DefaultTarget
-	StallAfter      time.Duration         // timeout after which a disk operation counts as stalled; default 10 seconds
-	Watermarks      tiering.Watermarks    // disk usage thresholds that restrict writes, in percent; zero: none
-	LogReserve      int64                 // free bytes that a voter needs on the catalog's disk to accept rows; 0: no check
-	SQLD            string                // path of tarn-sqld, which need not exist; empty: only the engine's SQL subset
-	SQLDMemory      int64                 // memory limit of all tarn-sqld processes, in bytes; default DefaultSQLDMemory
-	SQLDSpill       int64                 // limit for their temporary files in Dir, in bytes; default DefaultSQLDSpill
-	ReadCache       int64                 // size of the cache in Dir for slow tiers, in bytes; 0: none
-	SystemRetention time.Duration         // of system.query_log and system.metrics; 0: this node writes neither
-	AuditRetention  time.Duration         // of system.audit; 0: forever
-	ResultCache     int64                 // size of the result cache, in bytes; part of MemoryLimit; 0: none
-	VaultRoots      vaultcopy.Roots       // allowed locations of vaults; default vaultcopy.DefaultRoots
-	Keys            keystore.Config       // master keys; zero: the lake is not encrypted
-	TempDir         string                // for tarn-sqld's spill files and the console's uploads, on storage that the operator declares encrypted; default: Dir, see TempPath
-	Clock           clock.Config          // default: the machine's clock
-	Version         string                // build version, for status
-	Logger          *slog.Logger          // default: slog.Default()
-	Sockets         Sockets               // default: those of the operating system
-	Protocols       catalog.ProtocolRange // default: those of this build; tests simulate other builds
-	Fatal           func(error)           // called after an error that must end the process; default: log and exit with status 1
+	Dir       string               // node directory; created by the first start
+	Disks     []nodedir.DiskConfig // disks to add if they are new; default: one disk in Dir
+	Name      string               // unique node name; default: host name
+	Listen    string               // host:port for Flight; port 0: any free port
+	HTTP      string               // host:port for health and metrics; empty: none
+	HTTPHosts []string             // further host names that HTTP requests may have
+	HTTPCert  *tls.Certificate     // makes the HTTP port use TLS; nil: plain HTTP
+	Kafka     KafkaConfig
+	Profiles  bool // serves pprof profiles over HTTP, to Users only
+	// local users who may use a node without TLS, and read profiles; default: this user and root
+	Users private.Users
+	Join  Join // the cluster that a new node joins; zero: a new cluster
+	// host:port of gossip, for a node of a cluster; default: DefaultGossip on the host of Listen
+	Gossip string
+	// host:port of Listen for other nodes; default: Listen, or an address of the machine
+	Advertise   string
+	Zone        string        // failure domain above the node, such as a rack; empty: none
+	MemoryLimit int64         // in bytes; default DefaultMemoryLimit; see also LimitMemory
+	TrashFor    time.Duration // how long deleted files can be restored; default 24 hours
+	SendTimeout time.Duration // time limit for a client to receive a batch; default 5 minutes
+	// limit for repair in bytes per second; default: RepairRates for moves, none for rebuilds
+	RepairRate      int64
+	CheckpointEvery time.Duration      // shortest interval between routine catalog checkpoints; default 10 seconds
+	SnapshotEvery   uint64             // Raft log entries between snapshots; default 4096
+	NoMerge         bool               // merges nothing; for tests and comparisons
+	MergeTarget     int64              // stored bytes of a merged segment; default merge.DefaultTarget
+	StallAfter      time.Duration      // timeout after which a disk operation counts as stalled; default 10 seconds
+	Watermarks      tiering.Watermarks // disk usage thresholds that restrict writes, in percent; zero: none
+	// free bytes that a voter needs on the catalog's disk to accept rows; 0: no check
+	LogReserve      int64
+	SQLD            string          // path of tarn-sqld, which need not exist; empty: only the engine's SQL subset
+	SQLDMemory      int64           // memory limit of all tarn-sqld processes, in bytes; default DefaultSQLDMemory
+	SQLDSpill       int64           // limit for their temporary files in Dir, in bytes; default DefaultSQLDSpill
+	ReadCache       int64           // size of the cache in Dir for slow tiers, in bytes; 0: none
+	SystemRetention time.Duration   // of system.query_log and system.metrics; 0: this node writes neither
+	AuditRetention  time.Duration   // of system.audit; 0: forever
+	ResultCache     int64           // size of the result cache, in bytes; part of MemoryLimit; 0: none
+	VaultRoots      vaultcopy.Roots // allowed locations of vaults; default vaultcopy.DefaultRoots
+	Keys            keystore.Config // master keys; zero: the lake is not encrypted
+	// for tarn-sqld's spill files and the console's uploads, on storage that the operator declares encrypted; default:
+	// Dir, see TempPath
+	TempDir   string
+	Clock     clock.Config          // default: the machine's clock
+	Version   string                // build version, for status
+	Logger    *slog.Logger          // default: slog.Default()
+	Sockets   Sockets               // default: those of the operating system
+	Protocols catalog.ProtocolRange // default: those of this build; tests simulate other builds
+	// called after an error that must end the process; default: log and exit with status 1
+	Fatal func(error)
 
-	// Console returns the handler for the HTTP port's other paths; see Node.Redeem. Start calls it before it waits for a quorum. Nil: none.
+	// Console returns the handler for the HTTP port's other paths; see Node.Redeem. Start calls it before it waits for
+	// a quorum. Nil: none.
 	Console func(*Node) http.Handler
 
 	// FS returns a disk's file system; default: the operating system's. Benchmarks substitute slow disks.
@@ -110,8 +119,9 @@ type Config struct {
 // applies.
 const gcPercent = 400
 
-// LimitMemory sets the Go runtime's soft memory limit to three quarters of limit, because the runtime does not count all
-// memory, and overshoots during large allocations. The limit applies to the whole process, so Start does not set it.
+// LimitMemory sets the Go runtime's soft memory limit to three quarters of limit, because the runtime does not count
+// all memory, and overshoots during large allocations. The limit applies to the whole process, so Start does not set
+// it.
 func LimitMemory(limit int64) {
 	debug.SetMemoryLimit(limit / 4 * 3)
 	debug.SetGCPercent(gcPercent)
@@ -120,9 +130,9 @@ func LimitMemory(limit int64) {
 // DefaultMemoryLimit is a node's default process memory limit, in bytes.
 const DefaultMemoryLimit = 512 << 20
 
-// ReadMemory divides the memory for reads. Queries get up to a third of the limit. The segment cache gets a fifteenth, plus
-// unused query memory. Appends and loads have a quarter and segment writers an eighth; these budgets are rarely all in use at
-// once.
+// ReadMemory divides the memory for reads. Queries get up to a third of the limit. The segment cache gets a fifteenth,
+// plus unused query memory. Appends and loads have a quarter and segment writers an eighth; these budgets are rarely
+// all in use at once.
 func ReadMemory(limit int64, workers int) (*scan.Pool, *format.Cache) {
 	queries := scan.NewPool(limit/3, workers)
 	parts := format.NewCache(limit/3 + limit/15)
@@ -187,8 +197,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// TempPath returns the directory for one kind of temporary files, which the node does not encrypt. allowsRows is false if the lake is
-// encrypted and TempDir is not set.
+// TempPath returns the directory for one kind of temporary files, which the node does not encrypt. allowsRows is false
+// if the lake is encrypted and TempDir is not set.
 func (c Config) TempPath(kind string) (path string, allowsRows bool) {
 	if c.TempDir != "" {
 		return filepath.Join(c.TempDir, c.withDefaults().Name+"-"+kind), true
@@ -263,14 +273,21 @@ func (n *Node) linkParts() {
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	cfg = cfg.withDefaults()
 	if err := kern.TierError(); err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("unset TARN_KERN to use the best instruction set of this CPU")
+		return nil, fault.Errorf(fault.InvalidArgument, "%w", err).
+			WithHint("unset TARN_KERN to use the best instruction set of this CPU")
 	}
 
 	if err := catalog.CheckNodeNames(cfg.Name, cfg.Zone); err != nil {
 		return nil, err
 	}
 
-	n := &Node{cfg: cfg, started: time.Now(), clock: clock.New(cfg.Clock), end: make(chan struct{}), metrics: &metrics{prometheus.NewRegistry()}}
+	n := &Node{
+		cfg:     cfg,
+		started: time.Now(),
+		clock:   clock.New(cfg.Clock),
+		end:     make(chan struct{}),
+		metrics: &metrics{prometheus.NewRegistry()},
+	}
 	n.work = flight.NewWork()
 	n.linkParts()
 	n.scanMemory, n.parts = ReadMemory(cfg.MemoryLimit, cpu.Count())
@@ -308,7 +325,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.cfg.Logger = slog.New(nodeNames{n.cfg.Logger.Handler(), &n.logCatalog}).With("self", n.cfg.Name)
 	n.id.Logger = n.cfg.Logger
 
-	n.cfg.Logger.Info("the node is starting", "id", n.id.Node, "version", n.cfg.Version, "dir", n.cfg.Dir, "encrypted", n.id.Encrypted, "address", n.listener.Addr())
+	n.cfg.Logger.Info("the node is starting", "id", n.id.Node, "version", n.cfg.Version, "dir", n.cfg.Dir, "encrypted",
+		n.id.Encrypted, "address", n.listener.Addr())
 	if tuning.IsTest() {
 		n.cfg.Logger.Warn("TARN_TUNING=test is only for Tarn's own tests: it shortens the history of tables")
 	}
@@ -354,7 +372,8 @@ func (n *Node) identify(ctx context.Context) error {
 	}
 
 	if cluster != "" && cluster != n.id.Cluster {
-		return fault.Errorf(fault.Conflict, "the node in %s belongs to cluster %s; the join token is for %s", n.cfg.Dir, n.id.Cluster, cluster).
+		return fault.Errorf(fault.Conflict, "the node in %s belongs to cluster %s; the join token is for %s",
+			n.cfg.Dir, n.id.Cluster, cluster).
 			WithHint("a node cannot change its cluster: join with an empty directory")
 	}
 
@@ -384,10 +403,13 @@ func (n *Node) checkExposed() error {
 	}
 	if n.id.Fresh {
 		_ = os.Remove(filepath.Join(n.cfg.Dir, nodedir.IdentityName)) // or else the node could not join a cluster later
-		return fault.Errorf(fault.InvalidArgument, "a new node in %s would listen on %s without TLS", n.cfg.Dir, n.listener.Addr()).
-			WithHint("restart a cluster node with its previous directory; join a new node with --join HOST:PORT --token TOKEN; only for a new cluster: tarn cluster init --dir %s", n.cfg.Dir)
+		return fault.Errorf(fault.InvalidArgument, "a new node in %s would listen on %s without TLS",
+			n.cfg.Dir, n.listener.Addr()).
+			WithHint("restart a cluster node with its previous directory; join a new node with --join HOST:PORT "+
+				"--token TOKEN; only for a new cluster: tarn cluster init --dir %s", n.cfg.Dir)
 	}
-	return fault.Errorf(fault.InvalidArgument, "a node without TLS listens on loopback only, not on %s", n.listener.Addr()).
+	return fault.Errorf(fault.InvalidArgument, "a node without TLS listens on loopback only, not on %s",
+		n.listener.Addr()).
 		WithHint("tarn cluster init --dir %s creates its certificates; then restart the node", n.cfg.Dir)
 }
 
@@ -423,7 +445,14 @@ func (n *Node) openStorage(background context.Context) error {
 		roots = vaultcopy.DefaultRoots(n.cfg.Dir, n.id.Secured)
 	}
 	n.archiver = archive.New(n.engine, n.id.Cluster, roots.Store, n.cfg.Logger)
-	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.meters.Begin, Places: roots.Store, Logger: n.cfg.Logger}
+	n.backups = &backup.Service{
+		Engine:  n.engine,
+		Cluster: n.id.Cluster,
+		Now:     n.clock.Now,
+		Meter:   n.meters.Begin,
+		Places:  roots.Store,
+		Logger:  n.cfg.Logger,
+	}
 	n.backups.StoreAudit = func(ctx context.Context) error { return n.api.StoreAudit(ctx) }
 	n.api = n.newAPI()
 	n.broker.topics = n.api.Topics
@@ -467,8 +496,8 @@ func (n *Node) startNetwork(background context.Context) {
 	n.serve(w.listener())
 }
 
-// begin waits until the catalog has caught up, registers the node and its disks, and opens a new epoch, which fences the
-// previous process's uncommitted writes. Then it cleans up after that process.
+// begin waits until the catalog has caught up, registers the node and its disks, and opens a new epoch, which fences
+// the previous process's uncommitted writes. Then it cleans up after that process.
 func (n *Node) begin(ctx context.Context) error {
 	err := n.engine.Register(ctx)
 	if errors.Is(err, engine.ErrOldCopy) {
@@ -519,7 +548,10 @@ func (n *Node) serveHTTP() error {
 	n.httpAddr = l.Addr().String()
 	l = share.NewPort(share.PortConfig{Anonymous: httpConnections}).Listen(n.cfg.Users.Identify(l))
 	if n.cfg.HTTPCert != nil {
-		l = tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{*n.cfg.HTTPCert}, MinVersion: tls.VersionTLS12})
+		l = tls.NewListener(l, &tls.Config{
+			Certificates: []tls.Certificate{*n.cfg.HTTPCert},
+			MinVersion:   tls.VersionTLS12,
+		})
 	}
 	n.http = &http.Server{
 		ErrorLog: slog.NewLogLogger(n.cfg.Logger.Handler(), slog.LevelDebug),
@@ -607,8 +639,8 @@ func (n *Node) abandon() {
 	})
 }
 
-// drain stops accepting calls, and waits up to stopGrace for running calls. Then it cancels the rest, such as idle append
-// streams and long scans.
+// drain stops accepting calls, and waits up to stopGrace for running calls. Then it cancels the rest, such as idle
+// append streams and long scans.
 func (n *Node) drain() {
 	if n.grpc == nil {
 		return // nothing is served yet

@@ -75,7 +75,11 @@ func orders(first, n int) arrow.RecordBatch {
 	price := &arrow.Decimal128Type{Precision: 10, Scale: 2}
 	s := arrow.NewSchema([]arrow.Field{
 		{Name: "id", Type: arrow.PrimitiveTypes.Int32, Nullable: true}, // narrower than the table's
-		{Name: "country", Type: &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int8, ValueType: arrow.BinaryTypes.String}, Nullable: true},
+		{
+			Name:     "country",
+			Type:     &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int8, ValueType: arrow.BinaryTypes.String},
+			Nullable: true,
+		},
 		{Name: "price", Type: price, Nullable: true},
 	}, nil)
 	b := array.NewRecordBuilder(memory.DefaultAllocator, s)
@@ -207,7 +211,11 @@ func TestTimeTravelAndEvolution(t *testing.T) {
 		}
 	}
 	for v, want := range map[int64]string{1: "0", 2: "10", 3: "20", 4: "30"} {
-		q := &expr.Query{Table: "orders", At: expr.At{Version: v}, Select: []expr.Item{{Expr: expr.New(expr.Count, expr.New(expr.Star))}}}
+		q := &expr.Query{
+			Table:  "orders",
+			At:     expr.At{Version: v},
+			Select: []expr.Item{{Expr: expr.New(expr.Count, expr.New(expr.Star))}},
+		}
 		for b, err := range c.Scan(t.Context(), q) {
 			if err != nil {
 				t.Fatal(err)
@@ -221,11 +229,17 @@ func TestTimeTravelAndEvolution(t *testing.T) {
 	if _, err := c.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Add: &note}); err != nil {
 		t.Fatal(err)
 	}
-	_, err := c.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Rename: &wire.Rename{From: "price", To: "amount"}})
+	_, err := c.AlterTable(t.Context(), wire.AlterTable{
+		Name:   "orders",
+		Rename: &wire.Rename{From: "price", To: "amount"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = c.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Widen: &wire.Widen{Column: "amount", Type: "decimal(20,2)"}})
+	_, err = c.AlterTable(t.Context(), wire.AlterTable{
+		Name:  "orders",
+		Widen: &wire.Widen{Column: "amount", Type: "decimal(20,2)"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,7 +259,8 @@ func TestRestartKeepsEverything(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, c = start(t, dir)
-	wantRows(t, c, "SELECT country, count(*) FROM orders GROUP BY country ORDER BY country", "France|334", "Norway|333", "United Kingdom|333")
+	wantRows(t, c, "SELECT country, count(*) FROM orders GROUP BY country ORDER BY country", "France|334", "Norway|333",
+		"United Kingdom|333")
 	if r, err := c.Load(t.Context(), "orders", "k", seq(orders(0, 1000))); err != nil || !r.Duplicate {
 		t.Errorf("load under a known key after a restart: %+v, %v; want a duplicate", r, err)
 	}
@@ -296,13 +311,18 @@ func TestErrorsHaveKinds(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
 	createOrders(t, c)
-	odd := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "prize", Type: arrow.PrimitiveTypes.Int64}}, nil))
+	odd := array.NewRecordBuilder(
+		memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "prize", Type: arrow.PrimitiveTypes.Int64}}, nil),
+	)
 	odd.Field(0).(*array.Int64Builder).Append(1)
 	_, appendErr := c.Append(t.Context(), "orders", odd.NewRecordBatch())
 	_, tableErr := c.Table(t.Context(), "order", expr.At{})
 	_, versionErr := c.Table(t.Context(), "orders", expr.At{Version: 99})
 	_, columnErr := c.SQL(t.Context(), "SELECT prise FROM orders")
-	_, createErr := c.CreateTable(t.Context(), wire.CreateTable{Name: "orders", Fields: []schema.Field{field("a", "int64")}})
+	_, createErr := c.CreateTable(t.Context(), wire.CreateTable{
+		Name:   "orders",
+		Fields: []schema.Field{field("a", "int64")},
+	})
 	for _, tc := range []struct {
 		err  error
 		code fault.Code
@@ -343,7 +363,10 @@ func TestDropMovesFilesToTrash(t *testing.T) {
 func TestCompressedPuts(t *testing.T) {
 	t.Parallel()
 	_, c := startWith(t, daemon.Config{Dir: t.TempDir(), MemoryLimit: 128 << 20})
-	_, err := c.CreateTable(t.Context(), wire.CreateTable{Name: "wide", Fields: []schema.Field{field("a", "string"), field("b", "int64")}})
+	_, err := c.CreateTable(t.Context(), wire.CreateTable{
+		Name:   "wide",
+		Fields: []schema.Field{field("a", "string"), field("b", "int64")},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -401,7 +424,10 @@ func TestTablesHaveALimitTogether(t *testing.T) {
 func TestNullColumns(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	_, err := c.CreateTable(t.Context(), wire.CreateTable{Name: "n", Fields: []schema.Field{field("a", "int64"), field("s", "struct<x: string, y: int64>")}})
+	_, err := c.CreateTable(t.Context(), wire.CreateTable{
+		Name:   "n",
+		Fields: []schema.Field{field("a", "int64"), field("s", "struct<x: string, y: int64>")},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -411,7 +437,13 @@ func TestNullColumns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := arrow.NewSchema([]arrow.Field{{Name: "a", Type: arrow.Null, Nullable: true}, {Name: "s", Type: inner.DataType(), Nullable: true}}, nil)
+	s := arrow.NewSchema(
+		[]arrow.Field{
+			{Name: "a", Type: arrow.Null, Nullable: true},
+			{Name: "s", Type: inner.DataType(), Nullable: true},
+		},
+		nil,
+	)
 	_, err = c.Append(t.Context(), "n", array.NewRecordBatch(s, []arrow.Array{array.NewNull(2), inner}, 2))
 	if err != nil {
 		t.Fatal(err)
@@ -427,7 +459,9 @@ func TestSendTimeout(t *testing.T) {
 	if _, err := c.Append(t.Context(), "orders", orders(0, 300_000)); err != nil {
 		t.Fatal(err)
 	}
-	fc, err := flight.NewClientWithMiddleware(n.Addr(), nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	fc, err := flight.NewClientWithMiddleware(
+		n.Addr(), nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -484,7 +518,9 @@ func TestGenericFlightClient(t *testing.T) {
 	t.Parallel()
 	n, c := start(t, t.TempDir())
 	createOrders(t, c)
-	fc, err := flight.NewClientWithMiddleware(n.Addr(), nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	fc, err := flight.NewClientWithMiddleware(
+		n.Addr(), nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

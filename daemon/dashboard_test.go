@@ -12,7 +12,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-// TestDashboard checks that each metric in docs/operations/dashboard.json exists, with the label values that its panel selects.
+// TestDashboard checks that each metric in docs/operations/dashboard.json exists, with the label values that its panel
+// selects.
 func TestDashboard(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		text, err := os.ReadFile("../docs/operations/dashboard.json")
@@ -48,8 +49,11 @@ func TestDashboard(t *testing.T) {
 				t.Errorf("panel %q has no metric", panel.Title)
 			}
 			for _, m := range selectors {
-				found := slices.ContainsFunc(scraped, func(s sample) bool { return s.labels["__name__"] == m[1] && hasLabels(s, m[2]) })
-				if !found && (!declared[m[1]] || labelMatcher.MatchString(m[2])) { // some metrics have series only after a backup or a failure
+				found := slices.ContainsFunc(scraped, func(s sample) bool {
+					return s.labels["__name__"] == m[1] && hasLabels(s, m[2])
+				})
+				if !found && (!declared[m[1]] || labelMatcher.MatchString(m[2])) {
+					// some metrics have series only after a backup or a failure
 					t.Errorf("panel %q: the node has no series %s", panel.Title, m[0])
 				}
 			}

@@ -13,7 +13,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-// createChained creates table t with the ids 36 to 39, in a segment with three deletion files. They are the versions 3 to 5.
+// createChained creates table t with the ids 36 to 39, in a segment with three deletion files. They are the versions 3
+// to 5.
 func createChained(r *testnode.Node) {
 	r.T.Helper()
 	var values []string
@@ -83,11 +84,14 @@ func TestDeletionChainCountsAsSpace(t *testing.T) {
 
 	shares := testnode.Call(t, r.Client, wire.ActionTierReport, wire.None{}).Shares
 	for report, got := range map[string]any{
-		"segment list":      listed.Bytes + listed.DeletionBytes,
-		"system.tables":     testnode.Execute(t, r.Client, "SELECT bytes FROM system.tables WHERE name = 't'"),
-		"system.partitions": testnode.Execute(t, r.Client, "SELECT bytes FROM system.partitions WHERE table_name = 't'"),
-		"tier list":         testnode.Call(t, r.Client, wire.ActionTiers, table).Places[0].Bytes,
-		"tier report":       shares[slices.IndexFunc(shares, func(s wire.TierShare) bool { return s.Table == "t" })].Data,
+		"segment list":  listed.Bytes + listed.DeletionBytes,
+		"system.tables": testnode.Execute(t, r.Client, "SELECT bytes FROM system.tables WHERE name = 't'"),
+		"system.partitions": testnode.Execute(t, r.Client,
+			"SELECT bytes FROM system.partitions WHERE table_name = 't'"),
+		"tier list": testnode.Call(t, r.Client, wire.ActionTiers, table).Places[0].Bytes,
+		"tier report": shares[slices.IndexFunc(
+			shares, func(s wire.TierShare) bool { return s.Table == "t" },
+		)].Data,
 	} {
 		if fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%s: %v bytes; want %d", report, got, want)

@@ -38,8 +38,8 @@ func changesBetween(r *testnode.Node, from, to int64) string {
 	return strings.Join(all, " ")
 }
 
-// TestDiffVersions compares versions between appends, updates, deletes, merges and a rollback. Rows that a merge has moved
-// are no difference.
+// TestDiffVersions compares versions between appends, updates, deletes, merges and a rollback. Rows that a merge has
+// moved are no difference.
 func TestDiffVersions(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
@@ -83,7 +83,10 @@ func TestDiffVersions(t *testing.T) {
 	if got := changesBetween(r, first, r.VersionOf("t")); got != "" {
 		t.Errorf("after a rollback the difference is %s; want none", got)
 	}
-	_, err = r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Add: &schema.Field{Name: "note", Type: arrow.BinaryTypes.String, Nullable: true}})
+	_, err = r.Client.AlterTable(t.Context(), wire.AlterTable{
+		Name: "t",
+		Add:  &schema.Field{Name: "note", Type: arrow.BinaryTypes.String, Nullable: true},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,8 +20,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attachDisk attaches a directory as a disk to this running node, as --disk does at startup. Attaching an existing disk again
-// is not an error. The caller adds the disk to the catalog.
+// attachDisk attaches a directory as a disk to this running node, as --disk does at startup. Attaching an existing disk
+// again is not an error. The caller adds the disk to the catalog.
 func (ds *disks) attachDisk(p peer.AttachDisk) (facts catalog.DiskFacts, err error) {
 	if !filepath.IsAbs(p.Path) {
 		return facts, fault.Errorf(fault.InvalidArgument, "the path %q of a disk is not absolute", p.Path)
@@ -64,8 +64,8 @@ func (ds *disks) attachDisk(p peer.AttachDisk) (facts catalog.DiskFacts, err err
 	return ds.facts(m)
 }
 
-// checkAttach rejects a directory, before anything is changed, if it does not exist (a typo, or an unmounted disk), is too
-// small, or is a disk of another node.
+// checkAttach rejects a directory, before anything is changed, if it does not exist (a typo, or an unmounted disk), is
+// too small, or is a disk of another node.
 func (ds *disks) checkAttach(p peer.AttachDisk) error {
 	space, err := tiering.OSFS{}.Space(p.Path)
 	if err != nil {
@@ -74,7 +74,8 @@ func (ds *disks) checkAttach(p peer.AttachDisk) error {
 	}
 	if dir, err := filepath.EvalSymlinks(p.Path); err == nil && !ds.isListed(p.Path) {
 		if owner := nodedir.Enclosing(filepath.Dir(dir)); owner != "" {
-			return fault.Errorf(fault.Conflict, "%s cannot be a disk, because it is inside the node directory or disk %s", p.Path, owner).
+			return fault.Errorf(fault.Conflict,
+				"%s cannot be a disk, because it is inside the node directory or disk %s", p.Path, owner).
 				WithHint("mount the disk elsewhere and make an empty directory on it")
 		}
 	}
@@ -89,11 +90,13 @@ func (ds *disks) checkAttach(p peer.AttachDisk) error {
 }
 
 func (ds *disks) isListed(path string) bool {
-	return slices.ContainsFunc(ds.n.id.Disks, func(d nodedir.DiskEntry) bool { return nodedir.Absolute(ds.n.cfg.Dir, d.Path) == path })
+	return slices.ContainsFunc(ds.n.id.Disks, func(d nodedir.DiskEntry) bool {
+		return nodedir.Absolute(ds.n.cfg.Dir, d.Path) == path
+	})
 }
 
-// forgetReplaced removes the replaced disk from this node if the new disk is mounted at the same path. The node may not have
-// noticed the swap yet.
+// forgetReplaced removes the replaced disk from this node if the new disk is mounted at the same path. The node may not
+// have noticed the swap yet.
 func (ds *disks) forgetReplaced(p peer.AttachDisk) error {
 	i := slices.IndexFunc(ds.n.id.Disks, func(d nodedir.DiskEntry) bool {
 		return nodedir.Absolute(ds.n.cfg.Dir, d.Path) == p.Path && d.ID == p.Instead
@@ -107,7 +110,8 @@ func (ds *disks) forgetReplaced(p peer.AttachDisk) error {
 	case err == nil && m.ID() == p.Instead: // the disk itself is there
 		return nil
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return fault.Errorf(fault.Conflict, "%w", err).WithHint("use an empty directory; the existing files were left unchanged")
+		return fault.Errorf(fault.Conflict, "%w", err).
+			WithHint("use an empty directory; the existing files were left unchanged")
 	}
 
 	if err := ds.reportGone(p.Instead); err != nil {
@@ -128,14 +132,18 @@ func (ds *disks) reportGone(disk string) error {
 	}
 	ctx, cancel := context.WithTimeout(ds.n.background, goneTime)
 	defer cancel()
-	return ds.n.engine.Must(ctx, catalog.Command{Change: &catalog.SetDiskState{Disk: disk, State: catalog.DiskDown, Reason: "another disk is at its path"}})
+	return ds.n.engine.Must(ctx, catalog.Command{Change: &catalog.SetDiskState{
+		Disk:   disk,
+		State:  catalog.DiskDown,
+		Reason: "another disk is at its path",
+	}})
 }
 
 // goneTime is the time limit for marking a swapped-out disk as down in the catalog.
 const goneTime = 10 * time.Second
 
-// forgetRemoved deletes disks from node.json that were removed from the cluster, because the next start would add them again.
-// seen collects the disks that the catalog has ever listed.
+// forgetRemoved deletes disks from node.json that were removed from the cluster, because the next start would add them
+// again. seen collects the disks that the catalog has ever listed.
 func (ds *disks) forgetRemoved(view *catalog.State, seen map[string]bool) {
 	ds.listMu.Lock()
 	defer ds.listMu.Unlock()
@@ -175,13 +183,16 @@ func (ds *disks) diskAttached(path string) (facts catalog.DiskFacts, err error) 
 			return ds.facts(m)
 		}
 	}
-	i := slices.IndexFunc(ds.n.id.Disks, func(d nodedir.DiskEntry) bool { return nodedir.Absolute(ds.n.cfg.Dir, d.Path) == path })
-	return facts, fault.Errorf(fault.Conflict, "%s is the path of disk %s, which is missing", path, ds.n.id.Disks[i].ID).
+	i := slices.IndexFunc(ds.n.id.Disks, func(d nodedir.DiskEntry) bool {
+		return nodedir.Absolute(ds.n.cfg.Dir, d.Path) == path
+	})
+	return facts, fault.Errorf(fault.Conflict, "%s is the path of disk %s, which is missing",
+		path, ds.n.id.Disks[i].ID).
 		WithHint("to replace it with the new disk: tarn disk replace %s %s", ds.n.id.Disks[i].ID, path)
 }
 
-// facts returns a local disk's id, tier and size. A disk that the cluster already knows keeps its tier, whatever the node was
-// started with.
+// facts returns a local disk's id, tier and size. A disk that the cluster already knows keeps its tier, whatever the
+// node was started with.
 func (ds *disks) facts(m *tiering.Disk) (catalog.DiskFacts, error) {
 	facts, err := ds.n.id.DiskFacts(m)
 	if err != nil {
@@ -196,7 +207,14 @@ func (ds *disks) facts(m *tiering.Disk) (catalog.DiskFacts, error) {
 // registration returns the command that registers the node with its addresses and disks
 // when it starts.
 func (ds *disks) registration() (*catalog.RegisterNode, error) {
-	reg := &catalog.RegisterNode{Node: ds.n.id.Node, Name: ds.n.cfg.Name, Version: ds.n.cfg.Version, Zone: ds.n.cfg.Zone, Protocols: ds.n.cfg.Protocols, NoMerge: ds.n.cfg.NoMerge}
+	reg := &catalog.RegisterNode{
+		Node:      ds.n.id.Node,
+		Name:      ds.n.cfg.Name,
+		Version:   ds.n.cfg.Version,
+		Zone:      ds.n.cfg.Zone,
+		Protocols: ds.n.cfg.Protocols,
+		NoMerge:   ds.n.cfg.NoMerge,
+	}
 	reg.Kafka = ds.n.broker.address
 	if w := ds.n.network; w != nil {
 		reg.Address = w.address
@@ -212,8 +230,8 @@ func (ds *disks) registration() (*catalog.RegisterNode, error) {
 	return reg, nil
 }
 
-// disks watches a node's disks, attaches new disks, and caches the fill level and latency of remote disks. It is safe for
-// concurrent use.
+// disks watches a node's disks, attaches new disks, and caches the fill level and latency of remote disks. It is safe
+// for concurrent use.
 type disks struct {
 	n *Node
 
@@ -231,9 +249,13 @@ type disks struct {
 func withAccessHint(err error, path string) error {
 	switch {
 	case errors.Is(err, unix.EACCES):
-		return fault.FromError(err).WithHint("give the directory to the node's user, as in: sudo install -d -o tarn -g tarn %s", path)
+		return fault.FromError(err).WithHint(
+			"give the directory to the node's user, as in: sudo install -d -o tarn -g tarn %s", path,
+		)
 	case errors.Is(err, unix.EROFS):
-		return fault.FromError(err).WithHint("mount it writable; with systemd, also add it to ReadWritePaths: sudo systemctl edit tarn")
+		return fault.FromError(err).WithHint(
+			"mount it writable; with systemd, also add it to ReadWritePaths: sudo systemctl edit tarn",
+		)
 	}
 	return err
 }

@@ -29,7 +29,9 @@ func (ds *disks) evaluateLatencies(view *catalog.State, reports map[string]healt
 	others := maps.Clone(logs)
 	delete(others, ds.n.id.Node)
 	ds.logLatencies.Store(&logs)
-	if err := ds.latencies.Evaluate(time.Now(), "log", logs[ds.n.id.Node], slices.Collect(maps.Values(others))); err != nil {
+	if err := ds.latencies.Evaluate(
+		time.Now(), "log", logs[ds.n.id.Node], slices.Collect(maps.Values(others)),
+	); err != nil {
 		ds.slowLog.Store(&err)
 	} else {
 		ds.slowLog.Store(nil)
@@ -50,8 +52,8 @@ func latenciesBeside(view *catalog.State, m *tiering.Disk, reports map[string]he
 	return all
 }
 
-// logsFaster reports whether another node's Raft log is fast enough to take over from this node's slow log. Without this check,
-// two slow nodes would pass the leadership back and forth.
+// logsFaster reports whether another node's Raft log is fast enough to take over from this node's slow log. Without
+// this check, two slow nodes would pass the leadership back and forth.
 func (ds *disks) logsFaster(node string) bool {
 	latencies := ds.logLatencies.Load()
 	if ds.slowLog.Load() == nil || latencies == nil {
@@ -80,5 +82,7 @@ func (ds *disks) measureSync(m *tiering.Disk) {
 
 	cache := diskcheck.CacheOf("/sys", m.Dir())
 	level, text := diskcheck.EvaluatePower(cache, took)
-	ds.n.cfg.Logger.Log(ds.n.background, level, text, "disk", m.ID(), "path", m.Dir(), "fsync", took, "cache", string(cache))
+	ds.n.cfg.Logger.Log(
+		ds.n.background, level, text, "disk", m.ID(), "path", m.Dir(), "fsync", took, "cache", string(cache),
+	)
 }

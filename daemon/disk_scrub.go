@@ -26,7 +26,8 @@ func (ds *disks) readScrub(disk string) (st repair.ScrubState) {
 		err = json.Unmarshal(b, &st)
 	}
 	if err != nil {
-		ds.n.cfg.Logger.Warn("the progress of a scrub cannot be read; the scrub starts again", "disk", strings.TrimSuffix(filepath.Base(path), ".json"), "file", path, "error", err)
+		ds.n.cfg.Logger.Warn("the progress of a scrub cannot be read; the scrub starts again", "disk",
+			strings.TrimSuffix(filepath.Base(path), ".json"), "file", path, "error", err)
 		return repair.ScrubState{}
 	}
 	return st

@@ -16,12 +16,12 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// DefaultLogReserve is the free space that a voter needs on the catalog's disk to accept rows, because its Raft log must never
-// fill the disk.
+// DefaultLogReserve is the free space that a voter needs on the catalog's disk to accept rows, because its Raft log
+// must never fill the disk.
 const DefaultLogReserve = 2 << 30
 
-// ParseWatermarks parses the disk usage thresholds that restrict writes: four ascending percentages, such as "85,90,93,95", or
-// "none". logReserve is the free space to keep for the Raft log; 0 for "none".
+// ParseWatermarks parses the disk usage thresholds that restrict writes: four ascending percentages, such as
+// "85,90,93,95", or "none". logReserve is the free space to keep for the Raft log; 0 for "none".
 func ParseWatermarks(text string) (w tiering.Watermarks, logReserve int64, err error) {
 	if text == "none" {
 		return w, 0, nil
@@ -52,8 +52,10 @@ func (ds *disks) checkLogSpace() error {
 	if err != nil || space.Free >= ds.n.cfg.LogReserve {
 		return nil // if the space is unknown, a failed write of the log will show it
 	}
-	return fault.Errorf(fault.DiskFull, "no rows were accepted: the disk of the catalog on node %s has %d bytes free; %d are kept for the catalog's log", ds.n.cfg.Name, space.Free, ds.n.cfg.LogReserve).
-		WithHint("free space on the disk that holds %s; reads, drops and other nodes still work\n%s", ds.n.cfg.Dir, wire.ExpireHint)
+	return fault.Errorf(fault.DiskFull, "no rows were accepted: the disk of the catalog on node %s has %d bytes "+
+		"free; %d are kept for the catalog's log", ds.n.cfg.Name, space.Free, ds.n.cfg.LogReserve).
+		WithHint("free space on the disk that holds %s; reads, drops and other nodes still work\n%s",
+			ds.n.cfg.Dir, wire.ExpireHint)
 }
 
 func (ds *disks) votesHere() bool {
@@ -71,8 +73,8 @@ const (
 	checkIntervalPerNode = 100 * time.Millisecond
 )
 
-// checkJob returns the job that periodically checks the local disks' usage, latency and health, and polls other nodes for
-// theirs.
+// checkJob returns the job that periodically checks the local disks' usage, latency and health, and polls other nodes
+// for theirs.
 func (ds *disks) checkJob() job.Job {
 	pause := func() time.Duration {
 		return checkInterval + checkIntervalPerNode*time.Duration(len(ds.n.engine.Catalog.View().Topology.Nodes()))
@@ -104,7 +106,8 @@ func (ds *disks) warnIfFilling(m *tiering.Disk) {
 	fill := m.Fill()
 	previous, _ := ds.warnedAt.Swap(m.ID(), fill)
 	if had, _ := previous.(tiering.Fill); fill > had {
-		ds.n.cfg.Logger.Warn("a disk is nearly full", "disk", m.ID(), "path", m.Dir(), "hint", "add a disk or a node; "+wire.ExpireHint)
+		ds.n.cfg.Logger.Warn("a disk is nearly full", "disk", m.ID(), "path", m.Dir(), "hint",
+			"add a disk or a node; "+wire.ExpireHint)
 	}
 }
 
@@ -149,8 +152,8 @@ func (ds *disks) fillElsewhere(disk string) tiering.Fill {
 //   - after another failure, or after a stall of a minute, it is down and read last;
 //   - after a stall has ended for a while, it is up again.
 //
-// An operator's decision has priority: a draining disk continues to drain when it works, and its shards are rebuilt from other
-// shards when it is down. A disk that was evicted automatically is used again when it works.
+// An operator's decision has priority: a draining disk continues to drain when it works, and its shards are rebuilt
+// from other shards when it is down. A disk that was evicted automatically is used again when it works.
 func (ds *disks) reportState(ctx context.Context, m *tiering.Disk) {
 	d, ok := ds.n.engine.Catalog.View().Topology.Disk(m.ID())
 	if !ok || d.Node != ds.n.id.Node { // it was moved to another node
@@ -168,7 +171,8 @@ func (ds *disks) reportState(ctx context.Context, m *tiering.Disk) {
 	reason := ""
 	if why != nil {
 		reason = why.Error()
-		ds.n.cfg.Logger.Error("a disk of this node has failed", "disk", m.ID(), "path", m.Dir(), "state", state, "error", why)
+		ds.n.cfg.Logger.Error("a disk of this node has failed", "disk", m.ID(), "path", m.Dir(), "state", state,
+			"error", why)
 	} else {
 		ds.n.cfg.Logger.Info("a disk of this node works again", "disk", m.ID(), "path", m.Dir())
 	}

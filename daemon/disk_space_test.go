@@ -21,7 +21,9 @@ func TestParseWatermarks(t *testing.T) {
 	if w, reserve, err := daemon.ParseWatermarks("none"); err != nil || w != (tiering.Watermarks{}) || reserve != 0 {
 		t.Errorf("got %v, %d, %v; want none", w, reserve, err)
 	}
-	for _, bad := range []string{"", "85", "85,90,93", "85,90,93,95,96", "90,85,93,95", "85,90,93,101", "0,1,2,3", "NaN,90,93,95", "x,90,93,95"} {
+	for _, bad := range []string{
+		"", "85", "85,90,93", "85,90,93,95,96", "90,85,93,95", "85,90,93,101", "0,1,2,3", "NaN,90,93,95", "x,90,93,95",
+	} {
 		if w, _, err := daemon.ParseWatermarks(bad); !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("%q: got %v, %v; want INVALID_ARGUMENT", bad, w, err)
 		}

@@ -138,11 +138,16 @@ func TestDiskLost(t *testing.T) {
 			t.Errorf("with a disk gone: got %s; want %s", got, want)
 		}
 		appendRows(r, 200, 300)
-		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: gone.ID[:8], Change: wire.DiskEvict})
+		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+			ID:     gone.ID[:8],
+			Change: wire.DiskEvict,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.Until("one spare", func(*catalog.State) bool { return strings.HasPrefix(redundancyOf(r), "any 1 disk may be lost") })
+		r.Until("one spare", func(*catalog.State) bool {
+			return strings.HasPrefix(redundancyOf(r), "any 1 disk may be lost")
+		})
 		r.Stop()
 
 		r.Config.Disks[1].Path = filepath.Join(t.TempDir(), "another")
@@ -169,7 +174,10 @@ func TestDiskDrained(t *testing.T) {
 		makeTable(t, r.Client)
 		appendRows(r, 0, 100)
 		leaving := r.Disk(r.Config.Disks[0].Path)
-		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskRemove})
+		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+			ID:     leaving.ID,
+			Change: wire.DiskRemove,
+		})
 		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("removing a disk in use: %v; want CONFLICT", err)
 		}
@@ -189,7 +197,10 @@ func TestDiskDrained(t *testing.T) {
 			return testnode.IsRepaired(view)
 		})
 		checkRows(r, 200)
-		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskRemove})
+		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+			ID:     leaving.ID,
+			Change: wire.DiskRemove,
+		})
 		if err != nil {
 			t.Error(err)
 		}
@@ -237,12 +248,13 @@ func TestDamagedCopy(t *testing.T) {
 		makeTable(t, r.Client)
 		appendRows(r, 0, 50)
 		r.Stop()
-		err := filepath.WalkDir(filepath.Join(r.Config.Disks[0].Path, "data"), func(path string, d fs.DirEntry, err error) error {
-			if err == nil && !d.IsDir() {
-				err = os.Remove(path)
-			}
-			return err
-		})
+		err := filepath.WalkDir(filepath.Join(r.Config.Disks[0].Path, "data"),
+			func(path string, d fs.DirEntry, err error) error {
+				if err == nil && !d.IsDir() {
+					err = os.Remove(path)
+				}
+				return err
+			})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -272,7 +284,8 @@ func TestBitRot(t *testing.T) {
 				t.Errorf("got %s; want %s", got, want)
 			}
 			r.Until("copies made again", func(*catalog.State) bool {
-				return len(r.SegmentProblems()) == 0 && testnode.IsRepaired(r.Engine.Catalog.View()) // in this order: what is missing is not looked at
+				// in this order: what is missing is not looked at
+				return len(r.SegmentProblems()) == 0 && testnode.IsRepaired(r.Engine.Catalog.View())
 			})
 			r.Stop()
 		}
@@ -363,7 +376,10 @@ func TestMovedShardsAreTrashed(t *testing.T) {
 		leaving := r.Disk(r.Config.Disks[0].Path)
 		n := r
 		n.Engine.ClearMoved(t.Context())
-		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskDrain})
+		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+			ID:     leaving.ID,
+			Change: wire.DiskDrain,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

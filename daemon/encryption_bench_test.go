@@ -29,8 +29,8 @@ type encryptionBench struct {
 	batches []arrow.RecordBatch
 }
 
-// BenchmarkEncryption reports CPU times with encryption, relative to the times without. The lakes alternate, and each figure is the median of
-// the iterations. A cold scan finds nothing in the node's caches.
+// BenchmarkEncryption reports CPU times with encryption, relative to the times without. The lakes alternate, and each
+// figure is the median of the iterations. A cold scan finds nothing in the node's caches.
 func BenchmarkEncryption(b *testing.B) {
 	e := &encryptionBench{}
 	for batch := range generate.Wholesale(1, 2_000_000).Batches() {
@@ -38,13 +38,21 @@ func BenchmarkEncryption(b *testing.B) {
 		e.batches = append(e.batches, batch)
 	}
 	for i, master := range []crypt.Master{nil, crypt.NewMasterKey()} {
-		e.lakes[i] = testnode.Start(b, daemon.Config{MemoryLimit: 4 << 30, NoMerge: true, Keys: keystore.Config{Master: master}})
+		e.lakes[i] = testnode.Start(b, daemon.Config{
+			MemoryLimit: 4 << 30,
+			NoMerge:     true,
+			Keys:        keystore.Config{Master: master},
+		})
 		defer e.lakes[i].Client.Close()
 		e.load(e.lakes[i], "t")
 	}
 
 	b.Run("load", func(b *testing.B) {
-		plain, added := e.compare(b, func(r *testnode.Node) { r.Query("DROP TABLE IF EXISTS loaded") }, func(r *testnode.Node) { e.load(r, "loaded") })
+		plain, added := e.compare(
+			b,
+			func(r *testnode.Node) { r.Query("DROP TABLE IF EXISTS loaded") },
+			func(r *testnode.Node) { e.load(r, "loaded") },
+		)
 		b.ReportMetric(1+added/plain, "ratio")
 	})
 	for _, q := range [][2]string{
@@ -89,7 +97,8 @@ func (e *encryptionBench) load(r *testnode.Node, table string) {
 	}))
 }
 
-// compare returns the median CPU time of work without encryption, and the median time that encryption adds, in milliseconds.
+// compare returns the median CPU time of work without encryption, and the median time that encryption adds, in
+// milliseconds.
 func (e *encryptionBench) compare(b *testing.B, prepare, work func(*testnode.Node)) (plain, added float64) {
 	var plains, differences []float64
 	for round := 0; b.Loop(); round++ {
@@ -126,8 +135,8 @@ func bytesRead() (n int64) {
 	return n
 }
 
-// decryptionTime returns the CPU time, in milliseconds, in which AES-256-GCM decrypts some bytes in blocks of 64 KiB that are in the CPU's cache.
-// Like a scan, it uses all cores.
+// decryptionTime returns the CPU time, in milliseconds, in which AES-256-GCM decrypts some bytes in blocks of 64 KiB
+// that are in the CPU's cache. Like a scan, it uses all cores.
 func decryptionTime(n int64) float64 {
 	const block = 64 << 10
 	gcm := kit.Must(cipher.NewGCM(kit.Must(aes.NewCipher(make([]byte, 32)))))

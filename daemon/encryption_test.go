@@ -85,7 +85,8 @@ func dirsOf(r *testnode.Node) []string {
 	return dirs
 }
 
-// filesWith returns the files that have a secret in their name or content: plain, in hexadecimal, or in base64 at any alignment.
+// filesWith returns the files that have a secret in their name or content: plain, in hexadecimal, or in base64 at any
+// alignment.
 func filesWith(files map[string][]byte, secrets ...[]byte) (found []string) {
 	var forms [][]byte
 	for _, s := range secrets {
@@ -95,7 +96,9 @@ func filesWith(files map[string][]byte, secrets ...[]byte) (found []string) {
 		}
 	}
 	for path, content := range files {
-		if slices.ContainsFunc(forms, func(f []byte) bool { return bytes.Contains(content, f) || strings.Contains(path, string(f)) }) {
+		if slices.ContainsFunc(forms, func(f []byte) bool {
+			return bytes.Contains(content, f) || strings.Contains(path, string(f))
+		}) {
 			found = append(found, path)
 		}
 	}
@@ -104,7 +107,8 @@ func filesWith(files map[string][]byte, secrets ...[]byte) (found []string) {
 
 const marker = "q7Zk3marker9XwPv"
 
-// writeMarkers puts the marker into rows, zone maps, partition names, deletions, definitions and checkpoints. The simulation covers manifests.
+// writeMarkers puts the marker into rows, zone maps, partition names, deletions, definitions and checkpoints. The
+// simulation covers manifests.
 func writeMarkers(r *testnode.Node) {
 	r.T.Helper()
 	r.Query("CREATE TABLE secret (id VARCHAR PRIMARY KEY, note VARCHAR DEFAULT '" + marker + "')")
@@ -123,8 +127,11 @@ func checkMarkers(r *testnode.Node) {
 	r.Want("SELECT sum(n) FROM parts WHERE p = '"+marker+"'", "6")
 }
 
-// notEncrypted matches the files of an encrypted lake that have no encryption header. The log and parity consist of encrypted parts.
-var notEncrypted = regexp.MustCompile(`/(node\.json|LOCK|admin\.pem|keys/ring\.json|scrub/[^/]+|log\.db|meta\.json|disk\.json|speed\.json|[^/]+\.p\d+)$`)
+// notEncrypted matches the files of an encrypted lake that have no encryption header. The log and parity consist of
+// encrypted parts.
+var notEncrypted = regexp.MustCompile(
+	`/(node\.json|LOCK|admin\.pem|keys/ring\.json|scrub/[^/]+|log\.db|meta\.json|disk\.json|speed\.json|[^/]+\.p\d+)$`,
+)
 
 // TestEncryptedFilesHaveNoSecrets also searches a lake without encryption, to show that the search finds secrets.
 func TestEncryptedFilesHaveNoSecrets(t *testing.T) {
@@ -186,12 +193,19 @@ func TestWrongMasterKeyChangesNothing(t *testing.T) {
 		{plain, key, "created without encryption"},
 	} {
 		before := filesBelow(dirsOf(c.node)...)
-		err := testnode.New(t, daemon.Config{Dir: c.node.Config.Dir, Disks: c.node.Config.Disks, Listen: "127.0.0.1:0", Keys: keystore.Config{Master: c.master}}).TryStart()
+		err := testnode.New(t, daemon.Config{
+			Dir:    c.node.Config.Dir,
+			Disks:  c.node.Config.Disks,
+			Listen: "127.0.0.1:0",
+			Keys:   keystore.Config{Master: c.master},
+		}).TryStart()
 		errs := []error{err}
 		if c.master != inside {
 			_, checked := offline.Fsck(t.Context(), c.master, c.node.Config.Dir, nil)
 			_, recovered := offline.RecoverFromDisks(t.Context(), c.master, c.node.Config.Dir, nil, yes)
-			_, initialized := offline.InitCluster(t.Context(), c.master, c.node.Config.Dir, slog.New(slog.DiscardHandler))
+			_, initialized := offline.InitCluster(
+				t.Context(), c.master, c.node.Config.Dir, slog.New(slog.DiscardHandler),
+			)
 			errs = append(errs, checked, recovered, initialized)
 		}
 		for _, err := range errs {
@@ -228,8 +242,10 @@ func TestTamperedSegmentIsRepaired(t *testing.T) {
 		for name, tamper := range map[string]func(b []byte){
 			"a changed frame":  func(b []byte) { b[header+frame] ^= 1 },
 			"a changed key id": func(b []byte) { b[10] ^= 1 },
-			"swapped frames":   func(b []byte) { copy(b[header:], slices.Concat(b[header+frame:][:frame], b[header:][:frame])) },
-			"another segment":  func(b []byte) { copy(b, kit.Must(os.ReadFile(r.Engine.Shards.Path(view, small.ID)))) },
+			"swapped frames": func(b []byte) {
+				copy(b[header:], slices.Concat(b[header+frame:][:frame], b[header:][:frame]))
+			},
+			"another segment": func(b []byte) { copy(b, kit.Must(os.ReadFile(r.Engine.Shards.Path(view, small.ID)))) },
 		} {
 			tampered := bytes.Clone(intact)
 			tamper(tampered)
@@ -283,7 +299,8 @@ func TestKeyRotation(t *testing.T) {
 		for _, wrong := range []crypt.Master{nil, next} {
 			cfg.Keys.Master = wrong
 			err := testnode.New(t, cfg).TryStart()
-			if !fault.IsCode(err, fault.InvalidArgument) || len(c.Running().Engine.Catalog.View().Topology.Nodes()) != 2 {
+			if !fault.IsCode(err, fault.InvalidArgument) ||
+				len(c.Running().Engine.Catalog.View().Topology.Nodes()) != 2 {
 				t.Fatalf("joining with the master key %v: %v", wrong, err)
 			}
 		}
@@ -305,16 +322,24 @@ func TestKeyRotation(t *testing.T) {
 			writeKeys(t, file, next, old)
 			_, err := client.Call(t.Context(), r.Client, wire.ActionKeyRotate, wire.None{})
 			r.WantCode(err, fault.Conflict) // the new master key is not saved
-			r.WantCode(client.Do(t.Context(), r.Client, wire.ActionKeyConfirm, wire.ConfirmKey{Proof: crypt.NewMasterKey().Proof()}), fault.InvalidArgument)
+			r.WantCode(
+				client.Do(t.Context(), r.Client, wire.ActionKeyConfirm, wire.ConfirmKey{
+					Proof: crypt.NewMasterKey().Proof(),
+				}),
+				fault.InvalidArgument,
+			)
 			confirmKey(t, r.Client, next)
 
 			_, err = client.Call(t.Context(), r.Client, wire.ActionKeyRotate, wire.None{})
 			pending := testnode.Call(t, r.Client, wire.ActionKeyStatus, wire.None{})
-			if err == nil || !strings.Contains(err.Error(), "node2") || pending.ActiveKey != first.ActiveKey || pending.NextKey == "" {
+			if err == nil || !strings.Contains(err.Error(), "node2") || pending.ActiveKey != first.ActiveKey ||
+				pending.NextKey == "" {
 				t.Errorf("while node2 lacks the master key: %v, %+v", err, pending)
 			}
 			writeKeys(t, own, next, old)
-			c.Until("the rotation", func() bool { return testnode.Call(t, r.Client, wire.ActionKeyStatus, wire.None{}).NextKey == "" })
+			c.Until("the rotation", func() bool {
+				return testnode.Call(t, r.Client, wire.ActionKeyStatus, wire.None{}).NextKey == ""
+			})
 		})
 
 		status := testnode.Call(t, r.Client, wire.ActionKeyStatus, wire.None{})
@@ -326,7 +351,9 @@ func TestKeyRotation(t *testing.T) {
 			r.Query("CREATE TABLE fresh (x BIGINT)")
 			r.Query("INSERT INTO fresh VALUES (1)")
 			view := r.Engine.Catalog.View()
-			id, _ := crypt.KeyOf(kit.Must(r.Engine.Shards.Open(view, kit.Must(view.Table("fresh")).Segments()[0].ID, nil)))
+			id, _ := crypt.KeyOf(kit.Must(r.Engine.Shards.Open(
+				view, kit.Must(view.Table("fresh")).Segments()[0].ID, nil,
+			)))
 			return id.String() == status.ActiveKey
 		})
 		writeKeys(t, file, old, next)
@@ -456,7 +483,10 @@ func TestArchivedRowsKeepTheirKeys(t *testing.T) {
 
 		_, err := newNodeWithKeys(t, 1, keystore.Config{Backup: key}).Restore(wire.RestoreBackup{Vault: backups})
 		r.WantCode(err, fault.Unsupported)
-		other := testnode.NewManual(t, daemon.Config{Clock: f.Config(), Keys: keystore.Config{Master: crypt.NewMasterKey(), Backup: key}})
+		other := testnode.NewManual(t, daemon.Config{
+			Clock: f.Config(),
+			Keys:  keystore.Config{Master: crypt.NewMasterKey(), Backup: key},
+		})
 		other.AddDisks(1)
 		other.Start()
 		kit.Must(other.Restore(wire.RestoreBackup{Vault: backups}))
@@ -469,7 +499,8 @@ func TestArchivedRowsKeepTheirKeys(t *testing.T) {
 	})
 }
 
-// TestKeysSurviveARollback returns a node to a copy from before a rotation, so that only a disk or a vault has the newer lake key.
+// TestKeysSurviveARollback returns a node to a copy from before a rotation, so that only a disk or a vault has the
+// newer lake key.
 func TestKeysSurviveARollback(t *testing.T) {
 	t.Parallel()
 	key := crypt.NewMasterKey()
@@ -495,7 +526,9 @@ func TestKeysSurviveARollback(t *testing.T) {
 		if place == "vault" {
 			r.BackUpTo(backups)
 		}
-		r.Until("the key from the "+place, func(s *catalog.State) bool { return s.Keys.Ring.Covers(newer) && kit.Must(disk.Read()).Covers(newer) })
+		r.Until("the key from the "+place, func(s *catalog.State) bool {
+			return s.Keys.Ring.Covers(newer) && kit.Must(disk.Read()).Covers(newer)
+		})
 	}
 }
 
@@ -543,7 +576,14 @@ func TestStandbyOfEncryptedLake(t *testing.T) {
 	r.WantCode(err, fault.InvalidArgument)
 
 	forger := testnode.NewManual(t, daemon.Config{})
-	kit.Must(0, nodedir.Identity{FormatVersion: nodedir.IdentityVersion, Node: uuid.NewString(), Cluster: r.ID.Cluster}.Write(forger.Config.Dir))
+	kit.Must(
+		0,
+		nodedir.Identity{
+			FormatVersion: nodedir.IdentityVersion,
+			Node:          uuid.NewString(),
+			Cluster:       r.ID.Cluster,
+		}.Write(forger.Config.Dir),
+	)
 	forger.Start()
 	makeTable(t, forger.Client)
 	forger.BackUpTo(backups)

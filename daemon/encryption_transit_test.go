@@ -32,7 +32,8 @@ func startTransit(c *testnode.Cluster, t *testing.T) *transitServer {
 	}
 	const address = "127.0.82.1:8200"
 	s := &transitServer{t: t, env: map[string]string{"VAULT_ADDR": "http://" + address, "VAULT_TOKEN": rand.Text()}}
-	server := exec.Command(program, "server", "-dev", "-dev-no-store-token", "-dev-root-token-id="+s.env["VAULT_TOKEN"], "-dev-listen-address="+address)
+	server := exec.Command(program, "server", "-dev", "-dev-no-store-token", "-dev-root-token-id="+s.env["VAULT_TOKEN"],
+		"-dev-listen-address="+address)
 	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
@@ -68,7 +69,9 @@ func TestTransitMasterKey(t *testing.T) {
 	backups := t.TempDir()
 	c := &testnode.Cluster{T: t, Config: daemon.Config{VaultRoots: []string{backups}}}
 	vault := startTransit(c, t)
-	c.Config.Keys.Master = kit.Must(crypt.ParseMaster("transit:transit/tarn", func(name string) string { return vault.env[name] }))
+	c.Config.Keys.Master = kit.Must(crypt.ParseMaster(
+		"transit:transit/tarn", func(name string) string { return vault.env[name] },
+	))
 	c.Form(3)
 	r := c.Nodes[0]
 	writeMarkers(r)

@@ -17,20 +17,33 @@ import (
 // engineConfig returns the configuration of this node's storage engine.
 func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 	cfg := engine.Config{
-		Disks: disks, Keys: n.keys, Logger: n.cfg.Logger, Registration: n.disks.registration, Memory: n.cfg.MemoryLimit, Parts: n.parts,
-		Blocks: sync.OnceValue(n.openBlocks),
+		Disks:        disks,
+		Keys:         n.keys,
+		Logger:       n.cfg.Logger,
+		Registration: n.disks.registration,
+		Memory:       n.cfg.MemoryLimit,
+		Parts:        n.parts,
+		Blocks:       sync.OnceValue(n.openBlocks),
 		Replica: replica.Config{
 			Dir: nodedir.RaftDir(n.cfg.Dir), Node: n.id.Node, Cluster: n.id.Cluster, SnapshotEvery: n.cfg.SnapshotEvery,
 			Logger: n.cfg.Logger, Now: n.clock.Now, Fatal: n.cfg.Fatal, Protocols: n.cfg.Protocols,
 		},
-		NoMerge: n.cfg.NoMerge, MergeTarget: n.cfg.MergeTarget, MergeRoom: hasMemory,
-		Fill: n.disks.fillElsewhere, Slow: n.disks.slowElsewhere, Throttle: n.disks.repairThrottle(),
+		NoMerge:     n.cfg.NoMerge,
+		MergeTarget: n.cfg.MergeTarget,
+		MergeRoom:   hasMemory,
+		Fill:        n.disks.fillElsewhere,
+		Slow:        n.disks.slowElsewhere,
+		Throttle:    n.disks.repairThrottle(),
 		Damaged: func(at catalog.ShardAt, err error) {
-			n.cfg.Logger.Error("a shard is damaged", "stripe", at.Stripe, "slot", at.Slot, "disk", at.Disk, "error", err)
+			n.cfg.Logger.Error(
+				"a shard is damaged", "stripe", at.Stripe, "slot", at.Slot, "disk", at.Disk, "error", err,
+			)
 		},
-		LoadScrub: n.disks.readScrub, KeepScrub: n.disks.writeScrub,
-		ClockRight: func() bool { return n.clock.Wrong() == nil },
-		TrashFor:   n.cfg.TrashFor, CheckpointEvery: n.cfg.CheckpointEvery,
+		LoadScrub:       n.disks.readScrub,
+		KeepScrub:       n.disks.writeScrub,
+		ClockRight:      func() bool { return n.clock.Wrong() == nil },
+		TrashFor:        n.cfg.TrashFor,
+		CheckpointEvery: n.cfg.CheckpointEvery,
 	}
 	if n.id.Secured {
 		cfg.Connect = n.connect
@@ -43,7 +56,8 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 	return cfg
 }
 
-// openBlocks opens the cache for segments on slow tiers, or returns nil. It is called at the first read of such a segment.
+// openBlocks opens the cache for segments on slow tiers, or returns nil. It is called at the first read of such a
+// segment.
 func (n *Node) openBlocks() *blockcache.Cache {
 	if n.cfg.ReadCache == 0 {
 		return nil
@@ -64,11 +78,17 @@ func (n *Node) connect(e *engine.Engine) (engine.Network, error) {
 		return engine.Network{}, err
 	}
 	n.network = w
-	return engine.Network{Transport: w.transport, Peers: w.peers, Disk: w.peers.Disk, Moved: w.peers.Moved, Forward: w.peers.Forward}, nil
+	return engine.Network{
+		Transport: w.transport,
+		Peers:     w.peers,
+		Disk:      w.peers.Disk,
+		Moved:     w.peers.Moved,
+		Forward:   w.peers.Forward,
+	}, nil
 }
 
-// hasMemory reports whether there is memory for a merge: the live heap is below seven eighths of the limit given to LimitMemory.
-// Merges wait, because queries and loads are more urgent.
+// hasMemory reports whether there is memory for a merge: the live heap is below seven eighths of the limit given to
+// LimitMemory. Merges wait, because queries and loads are more urgent.
 func hasMemory() bool {
 	heap := []rt.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
 	rt.Read(heap)

@@ -11,7 +11,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// deleteOldRows deletes the rows that have outlived their table's storage policy, or the retention of the system tables.
+// deleteOldRows deletes the rows that have outlived their table's storage policy, or the retention of the system
+// tables.
 func (n *Node) deleteOldRows(ctx context.Context) {
 	for _, t := range n.engine.Catalog.View().Tables() {
 		tooOld := n.expiredRows(ctx, t) // archive.Archiver deletes archived rows
@@ -24,8 +25,8 @@ func (n *Node) deleteOldRows(ctx context.Context) {
 	}
 }
 
-// expiredRows returns the condition for a table's expired rows, or nil if its rows never expire. System tables lose whole days,
-// which are their partitions.
+// expiredRows returns the condition for a table's expired rows, or nil if its rows never expire. System tables lose
+// whole days, which are their partitions.
 func (n *Node) expiredRows(ctx context.Context, t *catalog.Snapshot) *expr.Expr {
 	if t.Name == wire.AuditTable || wire.IsRestoredAudit(t.Name) {
 		return n.expiredAudit(ctx, t.Name)
@@ -39,7 +40,8 @@ func (n *Node) expiredRows(ctx context.Context, t *catalog.Snapshot) *expr.Expr 
 	return nil
 }
 
-// expiredAudit is expiredRows for an audit log, which only loses the start of its hash chain. A second site follows the primary's retention.
+// expiredAudit is expiredRows for an audit log, which only loses the start of its hash chain. A second site follows the
+// primary's retention.
 func (n *Node) expiredAudit(ctx context.Context, table string) *expr.Expr {
 	if n.cfg.AuditRetention == 0 || (table != wire.AuditTable && n.engine.Catalog.View().Following() != nil) {
 		return nil

@@ -23,14 +23,18 @@ type TLSFiles struct {
 	Server      string // a certificate for this machine's names and addresses, and its private key
 }
 
-// ExportTLS writes the TLS files, and keeps them current until the node stops: the certificate is renewed before it expires, and
-// both files follow a rotation of the authority. secured is false for a node without TLS, which has no files. Call it once.
+// ExportTLS writes the TLS files, and keeps them current until the node stops: the certificate is renewed before it
+// expires, and both files follow a rotation of the authority. secured is false for a node without TLS, which has no
+// files. Call it once.
 func (n *Node) ExportTLS() (files TLSFiles, secured bool, err error) {
 	if n.network == nil {
 		return files, false, nil
 	}
 
-	e := &tlsExport{node: n, files: TLSFiles{filepath.Join(n.cfg.Dir, "sql-ca.pem"), filepath.Join(n.cfg.Dir, "sql.pem")}}
+	e := &tlsExport{
+		node:  n,
+		files: TLSFiles{filepath.Join(n.cfg.Dir, "sql-ca.pem"), filepath.Join(n.cfg.Dir, "sql.pem")},
+	}
 	renewal := job.Job{Name: "sql-certificate", Delay: time.Second, Every: time.Second, Run: e.refresh}
 	if n.keys.Keys != nil { // the other process cannot decrypt the private key, so it stays in memory
 		dir, err := private.Dir(memoryFS, "tarn-"+n.id.Node)
@@ -102,6 +106,7 @@ func (n *Node) hostNames() []string {
 
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
-		return name == "" || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' }) // X.509 allows only ASCII
+		// X.509 allows only ASCII
+		return name == "" || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' })
 	})
 }

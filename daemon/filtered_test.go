@@ -27,7 +27,10 @@ func TestFilteredFilesOfArchivedRows(t *testing.T) {
 		INSERT INTO t VALUES ('secret', DATE '%s'), ('new', DATE '%s'); CREATE POLICY p ON t USING (team = 'new')`,
 			today.AddDate(-5, 0, 0).Format(time.DateOnly), today.Format(time.DateOnly)))
 		ana := c.DialAs(0, "laptop", "ana")
-		kit.Must(admin.AlterTable(t.Context(), wire.AlterTable{Name: "t", Options: &wire.TableOptions{StoragePolicy: "hot for 2 years, then vault tape"}}))
+		kit.Must(admin.AlterTable(t.Context(), wire.AlterTable{
+			Name:    "t",
+			Options: &wire.TableOptions{StoragePolicy: "hot for 2 years, then vault tape"},
+		}))
 		c.Until("rows to be archived", func() bool {
 			c.Nodes[0].Archiver.Step(t.Context())
 			_, err := testnode.TrySQL(t.Context(), admin, "SELECT team FROM t")
@@ -38,16 +41,20 @@ func TestFilteredFilesOfArchivedRows(t *testing.T) {
 			t.Helper()
 			listed, err := ana.WatchTable(t.Context(), wire.WatchTable{Name: "t"})
 			_, ledgerErr := ana.Ledger(t.Context(), wire.GetLedger{Name: "t"})
-			if len(listed.Added) != want || fault.IsCode(err, fault.Archived) != (want == 0) || fault.IsCode(ledgerErr, fault.Archived) != (want == 0) ||
+			if len(listed.Added) != want || fault.IsCode(err, fault.Archived) != (want == 0) ||
+				fault.IsCode(ledgerErr, fault.Archived) != (want == 0) ||
 				(want < 2 && strings.Contains(fmt.Sprint(listed, err, ledgerErr), "secret")) {
 				t.Errorf("%+v, %v, %v; want %d files", listed.Added, err, ledgerErr, want)
 			}
 		}
 		wantFiles(1)
 		testnode.RunScript(t, admin, "ALTER POLICY p ON t USING (length(team) > 1)")
-		_, _ = ana.WatchTable(kit.Must(client.WithArchived(t.Context(), wire.ArchivedSkip)), wire.WatchTable{Name: "t"}) // must not be cached
+		// must not be cached
+		_, _ = ana.WatchTable(kit.Must(client.WithArchived(t.Context(), wire.ArchivedSkip)), wire.WatchTable{Name: "t"})
 		wantFiles(0)
-		for _, err := range kit.Must(admin.SQL(kit.Must(client.WithArchived(t.Context(), wire.ArchivedRestore)), "SELECT team FROM t")).Batches() {
+		for _, err := range kit.Must(admin.SQL(
+			kit.Must(client.WithArchived(t.Context(), wire.ArchivedRestore)), "SELECT team FROM t",
+		)).Batches() {
 			kit.Must(0, err)
 		}
 		wantFiles(2)

@@ -56,10 +56,18 @@ func (j *healthCache) of(view *catalog.State, silent []string) repair.Health {
 func (mo *monitor) health(ctx context.Context) wire.Health {
 	view := mo.n.engine.Catalog.View()
 	f := health.Facts{
-		Now: time.Now(), Ahead: view.Time().Sub(mo.n.clock.Wall()), Nodes: view.Topology.Nodes(), Disks: view.Topology.Disks(),
-		Votes: mo.votes(), Held: mo.heldNodes(), Reports: mo.reports(ctx, view),
-		Recovered: view.Recovery().Time, Rotating: view.Trust().Rotation != auth.RotateNot, Schedules: view.Vaults.Schedules(),
-		Keys: view.Keys, Replications: syncstate.Monitored(view, mo.n.engine.Catalog.Now()),
+		Now:          time.Now(),
+		Ahead:        view.Time().Sub(mo.n.clock.Wall()),
+		Nodes:        view.Topology.Nodes(),
+		Disks:        view.Topology.Disks(),
+		Votes:        mo.votes(),
+		Held:         mo.heldNodes(),
+		Reports:      mo.reports(ctx, view),
+		Recovered:    view.Recovery().Time,
+		Rotating:     view.Trust().Rotation != auth.RotateNot,
+		Schedules:    view.Vaults.Schedules(),
+		Keys:         view.Keys,
+		Replications: syncstate.Monitored(view, mo.n.engine.Catalog.Now()),
 	}
 	f.Shards = mo.healthCache.of(view, f.Silent())
 	return health.Of(f)
@@ -117,8 +125,8 @@ func (mo *monitor) gossipStates() map[string]string {
 	return all
 }
 
-// heldNodes returns the nodes that seem down or lost but that the leader does not mark so, with the reason. It is empty on
-// followers.
+// heldNodes returns the nodes that seem down or lost but that the leader does not mark so, with the reason. It is empty
+// on followers.
 func (mo *monitor) heldNodes() map[string]string {
 	all := map[string]string{}
 	if held := mo.n.leader.Held(); held != nil {

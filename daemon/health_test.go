@@ -19,12 +19,14 @@ func TestSilentNodes(t *testing.T) {
 		})
 		c.Stop(1)
 		if h := c.Nodes[0].Health(t.Context()); h.Survives.Disks > 1 || h.Survives.Nodes > 1 || h.Votes.Up != 2 {
-			t.Errorf("a node has stopped: %q with votes %+v; want one more disk and node to spare, and two votes", h.Summary, h.Votes)
+			t.Errorf("a node has stopped: %q with votes %+v; want one more disk and node to spare, and two votes",
+				h.Summary, h.Votes)
 		}
 		c.Stop(2)
 		h := c.Nodes[0].Health(t.Context())
 		if h.Survives.Disks != 0 || h.Risk[0].Spare != 0 || h.Votes.Up != 1 || h.Level != "danger" {
-			t.Errorf("two nodes have stopped: %s, %q, %+v with votes %+v; want danger, no disk to spare, and one vote", h.Level, h.Summary, h.Risk, h.Votes)
+			t.Errorf("two nodes have stopped: %s, %q, %+v with votes %+v; want danger, no disk to spare, and one vote",
+				h.Level, h.Summary, h.Risk, h.Votes)
 		}
 		c.Until("the metrics to say so", func() bool { return survives(t, c.Nodes[0], "disk") == 0 })
 	})

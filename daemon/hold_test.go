@@ -20,10 +20,18 @@ func newHeldNode(t *testing.T) *testnode.Node {
 	r := testnode.NewManual(t, daemon.Config{MergeTarget: 16 << 10})
 	r.AddDisks(1)
 	r.Start()
-	r.Query("CREATE TABLE orders (id BIGINT PRIMARY KEY, country VARCHAR, at TIMESTAMP) WITH (partition_by = 'country')")
-	r.Query("INSERT INTO orders VALUES (1, 'DE', TIMESTAMP '2001-01-01 00:00:00'), (2, 'DE', TIMESTAMP '2001-01-01 00:00:00'), (3, 'DE', NULL)")
+	r.Query(
+		"CREATE TABLE orders (id BIGINT PRIMARY KEY, country VARCHAR, at TIMESTAMP) WITH (partition_by = 'country')",
+	)
+	r.Query("INSERT INTO orders VALUES (1, 'DE', TIMESTAMP '2001-01-01 00:00:00'), (2, 'DE', " +
+		"TIMESTAMP '2001-01-01 00:00:00'), (3, 'DE', NULL)")
 	r.Query("INSERT INTO orders VALUES (11, 'FR', TIMESTAMP '2001-01-01 00:00:00'), (12, 'FR', NULL)")
-	_, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case-4711", Table: "orders", Partition: "country=DE", Reason: "lawsuit of Miller"})
+	_, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{
+		Name:      "case-4711",
+		Table:     "orders",
+		Partition: "country=DE",
+		Reason:    "lawsuit of Miller",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +41,8 @@ func newHeldNode(t *testing.T) *testnode.Node {
 // wantHeld checks that an error names the hold.
 func wantHeld(t *testing.T, what string, err error) {
 	t.Helper()
-	if !fault.IsCode(err, fault.Held) || !strings.Contains(err.Error(), `"case-4711" (lawsuit of Miller`) || !strings.Contains(err.Error(), "tarn hold list") {
+	if !fault.IsCode(err, fault.Held) || !strings.Contains(err.Error(), `"case-4711" (lawsuit of Miller`) ||
+		!strings.Contains(err.Error(), "tarn hold list") {
 		t.Errorf("%s: %v; want a refusal that names the hold", what, err)
 	}
 }
@@ -45,8 +54,10 @@ func TestLegalHold(t *testing.T) {
 	const all = "SELECT id FROM orders ORDER BY id"
 	before := strings.Join(r.Query(all), " ")
 	for _, text := range []string{
-		"DROP TABLE orders", "TRUNCATE orders", "DELETE FROM orders", "DELETE FROM orders WHERE id = 1", "UPDATE orders SET at = NULL WHERE id = 2",
-		"INSERT OR REPLACE INTO orders VALUES (3, 'DE', NULL)", "CREATE OR REPLACE TABLE orders (id BIGINT)", "CREATE OR REPLACE TABLE orders AS SELECT id FROM orders",
+		"DROP TABLE orders", "TRUNCATE orders", "DELETE FROM orders", "DELETE FROM orders WHERE id = 1",
+		"UPDATE orders SET at = NULL WHERE id = 2",
+		"INSERT OR REPLACE INTO orders VALUES (3, 'DE', NULL)", "CREATE OR REPLACE TABLE orders (id BIGINT)",
+		"CREATE OR REPLACE TABLE orders AS SELECT id FROM orders",
 		"ALTER TABLE orders DROP COLUMN at", "INSERT OVERWRITE orders SELECT * FROM orders",
 	} {
 		_, err := r.Client.SQL(t.Context(), text)
@@ -56,7 +67,11 @@ func TestLegalHold(t *testing.T) {
 	wantHeld(t, "drop", r.Client.DropTable(t.Context(), "orders"))
 	_, err := r.Client.RollbackTable(t.Context(), "orders", expr.At{Version: 1})
 	wantHeld(t, "rollback", err)
-	for mode, query := range map[string]string{wire.ModeReplace: "SELECT * FROM orders WHERE id = 1", wire.ModeUpsert: "SELECT * FROM orders WHERE id = 1", wire.ModeDelete: "SELECT id FROM orders WHERE id = 1"} {
+	for mode, query := range map[string]string{
+		wire.ModeReplace: "SELECT * FROM orders WHERE id = 1",
+		wire.ModeUpsert:  "SELECT * FROM orders WHERE id = 1",
+		wire.ModeDelete:  "SELECT id FROM orders WHERE id = 1",
+	} {
 		rows, err := r.Client.SQL(t.Context(), query)
 		if err != nil {
 			t.Fatal(err)
@@ -90,12 +105,17 @@ func TestLegalHold(t *testing.T) {
 func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := newHeldNode(t)
-		_, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Options: &wire.TableOptions{StoragePolicy: "hot; delete after 10 years"}})
+		_, err := r.Client.AlterTable(t.Context(), wire.AlterTable{
+			Name:    "orders",
+			Options: &wire.TableOptions{StoragePolicy: "hot; delete after 10 years"},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for i := range 10 {
-			r.Query("INSERT INTO orders VALUES (" + strings.Repeat("1", i+3) + ", 'DE', TIMESTAMP '2002-01-01 00:00:00')")
+			r.Query(
+				"INSERT INTO orders VALUES (" + strings.Repeat("1", i+3) + ", 'DE', TIMESTAMP '2002-01-01 00:00:00')",
+			)
 		}
 		untilMerged(r, 1)
 		r.DeleteOldRows(auth.AsNode(t.Context()))
@@ -122,7 +142,8 @@ func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := strings.Join(r.Query(counts), " "); got != "DE|13 FR|2" || r.VersionOf("orders") != version+1 {
-			t.Errorf("with a hold on the table it has %s at version %d; want only the new row at %d", got, r.VersionOf("orders"), version+1)
+			t.Errorf("with a hold on the table it has %s at version %d; want only the new row at %d",
+				got, r.VersionOf("orders"), version+1)
 		}
 		for _, name := range []string{"all", "case-4711"} {
 			err := client.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: name})

@@ -25,28 +25,43 @@ func (m *metrics) watch(n *Node) {
 	gauge := func(name, help string, f func() float64) {
 		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f))
 	}
-	gauge("tarn_tables", "Tables in the catalog.", func() float64 { return float64(n.engine.Catalog.View().UserTables()) })
-	gauge("tarn_catalog_index", "Index of the last applied catalog command.", func() float64 { return float64(n.engine.Catalog.View().Index()) })
+	gauge("tarn_tables", "Tables in the catalog.", func() float64 {
+		return float64(n.engine.Catalog.View().UserTables())
+	})
+	gauge("tarn_catalog_index", "Index of the last applied catalog command.", func() float64 {
+		return float64(n.engine.Catalog.View().Index())
+	})
 	cache := n.engine.Readers.Cache()
 	counter := func(name, help string, f func(format.CacheStats) int64) {
-		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(f(cache.Stats())) }))
+		m.registry.MustRegister(prometheus.NewCounterFunc(
+			prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(f(cache.Stats())) },
+		))
 	}
-	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m.registry.MustRegister(
+		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	)
 	m.watchMerges(n)
 	m.watchClock(n)
-	counter("tarn_cache_hits_total", "Parts of segments (pages, indexes) that were in memory.", func(s format.CacheStats) int64 { return s.Hits })
-	counter("tarn_cache_misses_total", "Parts of segments that were read from their file.", func(s format.CacheStats) int64 { return s.Misses })
-	gauge("tarn_cache_bytes", "Bytes of segments that are kept in memory.", func() float64 { return float64(cache.Stats().Bytes) })
+	counter("tarn_cache_hits_total", "Parts of segments (pages, indexes) that were in memory.",
+		func(s format.CacheStats) int64 { return s.Hits })
+	counter("tarn_cache_misses_total", "Parts of segments that were read from their file.",
+		func(s format.CacheStats) int64 { return s.Misses })
+	gauge("tarn_cache_bytes", "Bytes of segments that are kept in memory.", func() float64 {
+		return float64(cache.Stats().Bytes)
+	})
 	m.registry.MustRegister(newHealthMetrics(n))
 }
 
-// httpHandler serves health, metrics, the schema registry and, if they are configured, profiles and the console. Only the console returns rows.
+// httpHandler serves health, metrics, the schema registry and, if they are configured, profiles and the console. Only
+// the console returns rows.
 func (mo *monitor) httpHandler() http.Handler {
 	mo.n.metrics.watch(mo.n)
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", mo.healthz)
 	mux.HandleFunc("GET /readyz", mo.readyz)
-	mux.Handle("GET /metrics", promhttp.HandlerFor(mo.n.metrics.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 128}))
+	mux.Handle(
+		"GET /metrics", promhttp.HandlerFor(mo.n.metrics.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 128}),
+	)
 	mux.Handle(registryPath+"/", mo.n.registryHandler())
 	if mo.n.cfg.Profiles {
 		mux.HandleFunc("GET /debug/pprof/", usersOnly(pprof.Index))
@@ -59,11 +74,12 @@ func (mo *monitor) httpHandler() http.Handler {
 	return servedHosts(mo.n.cfg, mux)
 }
 
-// servedHosts rejects requests whose Host header does not name this node. Otherwise any web page could read the port through
-// its visitor's browser, by resolving its own name to 127.0.0.1 (DNS rebinding). IP addresses cannot be rebound, so they are
-// all accepted.
+// servedHosts rejects requests whose Host header does not name this node. Otherwise any web page could read the port
+// through its visitor's browser, by resolving its own name to 127.0.0.1 (DNS rebinding). IP addresses cannot be
+// rebound, so they are all accepted.
 func servedHosts(cfg Config, h http.Handler) http.Handler {
-	served := map[string]bool{"": true, "localhost": true, hostName(cfg.Name): true} // health checks with HTTP/1.0 have no host
+	// health checks with HTTP/1.0 have no host
+	served := map[string]bool{"": true, "localhost": true, hostName(cfg.Name): true}
 	machine, _ := os.Hostname()
 	served[hostName(machine)] = true
 	for _, name := range append([]string{cfg.HTTP, cfg.Listen, cfg.Advertise}, cfg.HTTPHosts...) {
@@ -73,7 +89,8 @@ func servedHosts(cfg Config, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := hostName(r.Host)
 		if _, err := netip.ParseAddr(name); err != nil && !served[name] {
-			http.Error(w, "this node does not serve the host of the request: use its address or name, or add the host to --http-hosts", http.StatusMisdirectedRequest)
+			http.Error(w, "this node does not serve the host of the request: "+
+				"use its address or name, or add the host to --http-hosts", http.StatusMisdirectedRequest)
 			return
 		}
 		h.ServeHTTP(w, r)
@@ -108,19 +125,26 @@ func (m *metrics) watchMerges(n *Node) {
 		"final":  func(t *catalog.Snapshot) int { return t.Totals().Final },
 	} {
 		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "tarn_segments", Help: "Segments of the newest versions, by kind: fresh (not merged yet), merged (will be merged again) or final.",
+			Name: "tarn_segments",
+			Help: "Segments of the newest versions, by kind: " +
+				"fresh (not merged yet), merged (will be merged again) or final.",
 			ConstLabels: prometheus.Labels{"kind": kind},
 		}, func() float64 { return float64(segmentsOf(n.engine.Catalog.View(), count)) }))
 	}
 
 	counter := func(name, help string, of func(merge.Totals) int64) {
-		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(of(n.engine.Merges())) }))
+		m.registry.MustRegister(prometheus.NewCounterFunc(
+			prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(of(n.engine.Merges())) },
+		))
 	}
 	counter("tarn_merges_total", "Merges that were committed.", func(t merge.Totals) int64 { return t.Merges })
 	counter("tarn_merges_failed_total", "Merges that failed.", func(t merge.Totals) int64 { return t.Failed })
-	counter("tarn_merge_read_bytes_total", "Bytes of segments that merges have replaced.", func(t merge.Totals) int64 { return t.Read })
-	counter("tarn_merge_written_bytes_total", "Bytes of segments that merges have written.", func(t merge.Totals) int64 { return t.Written })
-	counter("tarn_stripes_sealed_total", "Stripes with parity that merges have written and verified.", func(t merge.Totals) int64 { return t.Stripes })
+	counter("tarn_merge_read_bytes_total", "Bytes of segments that merges have replaced.",
+		func(t merge.Totals) int64 { return t.Read })
+	counter("tarn_merge_written_bytes_total", "Bytes of segments that merges have written.",
+		func(t merge.Totals) int64 { return t.Written })
+	counter("tarn_stripes_sealed_total", "Stripes with parity that merges have written and verified.",
+		func(t merge.Totals) int64 { return t.Stripes })
 	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "tarn_merge_backlog_segments", Help: "Fresh segments that wait for a merge.",
 	}, func() float64 { return float64(n.engine.BacklogOfAll()) }))

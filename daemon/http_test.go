@@ -10,8 +10,15 @@ import (
 // page whose name resolves to this machine.
 func TestServedHosts(t *testing.T) {
 	t.Parallel()
-	cfg := Config{Name: "Rack1", HTTP: "127.0.0.1:7461", Advertise: "tarn1.lake.example:7460", HTTPHosts: []string{"metrics.example"}}
-	h := servedHosts(cfg, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }))
+	cfg := Config{
+		Name:      "Rack1",
+		HTTP:      "127.0.0.1:7461",
+		Advertise: "tarn1.lake.example:7460",
+		HTTPHosts: []string{"metrics.example"},
+	}
+	h := servedHosts(
+		cfg, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }),
+	)
 	for host, want := range map[string]int{
 		"": 200, "localhost:7461": 200, "127.0.0.1:7461": 200, "[::1]:7461": 200, "[::1]": 200, "10.0.0.7": 200,
 		"rack1": 200, "tarn1.lake.example:7461": 200, "TARN1.lake.example.": 200, "metrics.example:80": 200,

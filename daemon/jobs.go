@@ -34,12 +34,18 @@ func (n *Node) startClusterJobs(ctx context.Context) {
 	n.engine.Jobs.Start(ctx, n.network.maintainJob())
 
 	member, evicted := context.WithCancel(ctx)
-	epoch := job.Job{Name: "epoch-check", Delay: epochInterval, Every: epochInterval, Release: evicted, Run: func(context.Context) error {
-		if !n.checkEpoch() {
-			evicted()
-		}
-		return nil
-	}}
+	epoch := job.Job{
+		Name:    "epoch-check",
+		Delay:   epochInterval,
+		Every:   epochInterval,
+		Release: evicted,
+		Run: func(context.Context) error {
+			if !n.checkEpoch() {
+				evicted()
+			}
+			return nil
+		},
+	}
 	n.engine.Jobs.Start(member, epoch, n.leader.MembershipJob())
 }
 
@@ -59,8 +65,8 @@ func (n *Node) connectLeader() {
 	}
 }
 
-// checkEpoch stops the node and returns false if the cluster has revoked this process's right to commit (closed its epoch).
-// That happens if the node was evicted, or if a copy of it has started.
+// checkEpoch stops the node and returns false if the cluster has revoked this process's right to commit (closed its
+// epoch). That happens if the node was evicted, or if a copy of it has started.
 func (n *Node) checkEpoch() bool {
 	own := n.ownEpoch()
 	view := n.engine.Catalog.View()
@@ -93,25 +99,38 @@ func (n *Node) removedDisksJob() job.Job {
 	}}
 }
 
-// retentionJob deletes rows that are older than their table's storage policy allows. The first run comes early, so that a node
-// that restarts often also deletes them.
+// retentionJob deletes rows that are older than their table's storage policy allows. The first run comes early, so that
+// a node that restarts often also deletes them.
 func (n *Node) retentionJob() job.Job {
-	return job.Job{Name: "retention", Owner: job.Leader, Delay: time.Minute, Every: retentionInterval, Run: func(ctx context.Context) error {
-		if n.clock.Wrong() == nil {
-			n.deleteOldRows(ctx)
-		}
-		return nil
-	}}
+	return job.Job{
+		Name:  "retention",
+		Owner: job.Leader,
+		Delay: time.Minute,
+		Every: retentionInterval,
+		Run: func(ctx context.Context) error {
+			if n.clock.Wrong() == nil {
+				n.deleteOldRows(ctx)
+			}
+			return nil
+		},
+	}
 }
 
-// lifecycleJob applies the lifecycle rules of buckets. Their ages are in days, and a run reads the metadata of all matching objects.
+// lifecycleJob applies the lifecycle rules of buckets. Their ages are in days, and a run reads the metadata of all
+// matching objects.
 func (n *Node) lifecycleJob() job.Job {
-	return job.Job{Name: "bucket-lifecycle", Owner: job.Leader, Delay: time.Minute, Every: time.Hour, Run: func(ctx context.Context) error {
-		if n.clock.Wrong() != nil {
-			return nil
-		}
-		return n.api.Buckets.Expire(ctx, n.clock.Now())
-	}}
+	return job.Job{
+		Name:  "bucket-lifecycle",
+		Owner: job.Leader,
+		Delay: time.Minute,
+		Every: time.Hour,
+		Run: func(ctx context.Context) error {
+			if n.clock.Wrong() != nil {
+				return nil
+			}
+			return n.api.Buckets.Expire(ctx, n.clock.Now())
+		},
+	}
 }
 
 // readCountsJob loads the partition read counts from their file, and saves them periodically and when the node stops.

@@ -29,13 +29,15 @@ type Join struct {
 	Token   string // join token, from "tarn cluster token"
 }
 
-// clusterOf returns the UUID of the cluster to join, or "" for none. An existing node in dir needs neither address nor token.
+// clusterOf returns the UUID of the cluster to join, or "" for none. An existing node in dir needs neither address nor
+// token.
 func (j Join) clusterOf(dir string) (string, error) {
 	switch {
 	case j == (Join{}), (j.Address == "" || j.Token == "") && isNodeDir(dir):
 		return "", nil
 	case j.Address == "" || j.Token == "":
-		return "", fault.Errorf(fault.InvalidArgument, "joining a cluster requires both a node address and a join token").
+		return "", fault.Errorf(fault.InvalidArgument,
+			"joining a cluster requires both a node address and a join token").
 			WithHint("tarn server --join HOST:PORT --token TOKEN; tarn cluster token creates a token")
 	}
 	t, err := auth.ParseJoinToken(j.Token)
@@ -63,7 +65,14 @@ func (n *Node) join(ctx context.Context, address string) error {
 		return err
 	}
 
-	facts := auth.NodeFacts{Node: n.id.Node, Name: n.cfg.Name, Addr: address, Zone: n.cfg.Zone, Version: n.cfg.Version, Protocols: n.cfg.Protocols.String()}
+	facts := auth.NodeFacts{
+		Node:      n.id.Node,
+		Name:      n.cfg.Name,
+		Addr:      address,
+		Zone:      n.cfg.Zone,
+		Version:   n.cfg.Version,
+		Protocols: n.cfg.Protocols.String(),
+	}
 	if n.cfg.Keys.Master != nil {
 		facts.MasterKey, err = crypt.CurrentMaster(ctx, n.cfg.Keys.Master)
 		if err != nil {
@@ -123,8 +132,9 @@ func (n *Node) keepJoined(ctx context.Context, j auth.Joined) (err error) {
 	return os.Remove(filepath.Join(n.cfg.Dir, keyName))
 }
 
-// joinKey loads or creates the private key for this node's join request. It is saved before its first use, so that a retry uses
-// the same key. With a master key it is saved encrypted. It is replaced if the master key has changed, as after a refused request.
+// joinKey loads or creates the private key for this node's join request. It is saved before its first use, so that a
+// retry uses the same key. With a master key it is saved encrypted. It is replaced if the master key has changed, as
+// after a refused request.
 func joinKey(ctx context.Context, master crypt.Master, dir string) (*ecdsa.PrivateKey, error) {
 	at := filepath.Join(dir, keyName)
 	b, err := os.ReadFile(at)
@@ -185,7 +195,8 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 	}
 
 	if r.Facts.Protocols == "" {
-		return auth.JoinAnswer{}, fault.Errorf(fault.Unsupported, "the joining node runs a development build before Tarn 0.1.0, which this cluster does not support").
+		return auth.JoinAnswer{}, fault.Errorf(fault.Unsupported,
+			"the joining node runs a development build before Tarn 0.1.0, which this cluster does not support").
 			WithHint("start it with the same tarn as the other nodes, in an empty directory")
 	}
 
@@ -205,14 +216,25 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 	a.Answer.Nodes = n.seedNodes(view)
 	a.Answer.Index = view.Index()
 
-	if _, err := n.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.AdmitNode{Join: a.Join, Use: a.Use, Node: catalog.RegisterNode{
-		Node: a.Facts.Node, Name: a.Facts.Name, Address: a.Facts.Addr, Gossip: a.Facts.Gossip, Zone: a.Facts.Zone, Version: a.Facts.Version,
-		Protocols: protocols,
-	}}}); err != nil {
+	if _, err := n.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.AdmitNode{
+		Join: a.Join,
+		Use:  a.Use,
+		Node: catalog.RegisterNode{
+			Node:      a.Facts.Node,
+			Name:      a.Facts.Name,
+			Address:   a.Facts.Addr,
+			Gossip:    a.Facts.Gossip,
+			Zone:      a.Facts.Zone,
+			Version:   a.Facts.Version,
+			Protocols: protocols,
+		},
+	}}); err != nil {
 		return auth.JoinAnswer{}, err
 	}
 
-	n.cfg.Logger.Info("a node has joined", "node", a.Facts.Node, "name", a.Facts.Name, "address", a.Facts.Addr, "token", a.Join)
+	n.cfg.Logger.Info(
+		"a node has joined", "node", a.Facts.Node, "name", a.Facts.Name, "address", a.Facts.Addr, "token", a.Join,
+	)
 	return a.Answer, nil
 }
 
@@ -225,27 +247,34 @@ func (n *Node) seedNodes(view *catalog.State) []auth.NodeAddress {
 	return slices.DeleteFunc(nodedir.Addresses(view), func(a auth.NodeAddress) bool { return !isSeed[a.Node] })
 }
 
-// checkMasterKey rejects a joining node that could not decrypt the key ring, or that expects encryption in a lake without it.
+// checkMasterKey rejects a joining node that could not decrypt the key ring, or that expects encryption in a lake
+// without it.
 func checkMasterKey(ring crypt.Ring, given string) error {
 	switch {
 	case given == ring.Master:
 		return nil
 	case ring.IsZero():
-		return fault.Errorf(fault.InvalidArgument, "the joining node has a master key, but the cluster was created without encryption").WithHint("omit --master-key")
+		return fault.Errorf(fault.InvalidArgument,
+			"the joining node has a master key, but the cluster was created without encryption").
+			WithHint("omit --master-key")
 	case given == "":
-		return fault.Errorf(fault.InvalidArgument, "the cluster is encrypted, but the joining node was started without --master-key").WithHint("specify master key %s", ring.Master)
+		return fault.Errorf(fault.InvalidArgument,
+			"the cluster is encrypted, but the joining node was started without --master-key").
+			WithHint("specify master key %s", ring.Master)
 	}
-	return fault.Errorf(fault.InvalidArgument, "the cluster is encrypted with master key %s, but the joining node has master key %s", ring.Master, given).
+	return fault.Errorf(fault.InvalidArgument,
+		"the cluster is encrypted with master key %s, but the joining node has master key %s", ring.Master, given).
 		WithHint("give the joining node the same --master-key as the other nodes")
 }
 
-// refuseForeign handles a peer with a different catalog recovery history or an incompatible protocol. If the cluster was
-// recovered without this node, or uses a protocol that this build does not support, this node stops.
+// refuseForeign handles a peer with a different catalog recovery history or an incompatible protocol. If the cluster
+// was recovered without this node, or uses a protocol that this build does not support, this node stops.
 func (n *Node) refuseForeign(other replica.Hello, why error) {
 	own := n.engine.Catalog.Hello()
 	switch {
 	case catalog.NewerLineage(other.Lineage, own.Lineage):
-		why = fault.Errorf(fault.Conflict, "the cluster was recovered without this node, whose catalog is no longer valid").
+		why = fault.Errorf(fault.Conflict,
+			"the cluster was recovered without this node, whose catalog is no longer valid").
 			WithHint("stop this node, then: tarn recover --rejoin --dir %s", n.cfg.Dir)
 	case !catalog.SameLineage(other.Lineage, own.Lineage) || other.Protocol <= own.Protocols.Known().Newest:
 		n.cfg.Logger.Warn("a node was rejected", "lineage", other.Lineage, "protocols", other.Protocols, "error", why)

@@ -27,7 +27,8 @@ type broker struct {
 	server   *kafka.Server
 }
 
-// listenKafka opens the Kafka port before the node registers its address. Without logins, a port on all interfaces means loopback.
+// listenKafka opens the Kafka port before the node registers its address. Without logins, a port on all interfaces
+// means loopback.
 func (n *Node) listenKafka() (err error) {
 	cfg := n.cfg.Kafka
 	if cfg.Listen == "" {
@@ -38,17 +39,21 @@ func (n *Node) listenKafka() (err error) {
 	}
 	n.broker.listener, err = n.cfg.Sockets.Listen(cfg.Listen)
 	if err != nil {
-		return fault.Errorf(fault.Unavailable, "listening on %s: %w", cfg.Listen, err).WithHint("choose another port with --kafka")
+		return fault.Errorf(fault.Unavailable, "listening on %s: %w", cfg.Listen, err).
+			WithHint("choose another port with --kafka")
 	}
 	n.broker.address = advertised(Config{Advertise: cfg.Advertise}, n.broker.listener)
 
 	switch addr := n.broker.listener.Addr().(*net.TCPAddr); {
 	case addr.IP.IsLoopback():
 	case !n.id.Secured:
-		return fault.Errorf(fault.InvalidArgument, "a node without logins serves Kafka clients on loopback only, not on %s", addr).
+		return fault.Errorf(fault.InvalidArgument,
+			"a node without logins serves Kafka clients on loopback only, not on %s", addr).
 			WithHint("tarn cluster init --dir %s enables logins; then restart the node with --kafka-cert", n.cfg.Dir)
 	case cfg.Cert == nil:
-		return fault.Errorf(fault.InvalidArgument, "the Kafka port %s needs TLS, because clients send access tokens", addr).WithHint("--kafka-cert FILE --kafka-key FILE")
+		return fault.Errorf(fault.InvalidArgument, "the Kafka port %s needs TLS, because clients send access tokens",
+			addr).
+			WithHint("--kafka-cert FILE --kafka-key FILE")
 	}
 	return nil
 }
@@ -60,7 +65,14 @@ func (n *Node) serveKafka() {
 	if b.listener == nil {
 		return
 	}
-	cfg := kafka.Config{Topics: b.topics, Cluster: n.id.Cluster, Memory: n.cfg.MemoryLimit / 16, Logger: n.cfg.Logger, Metrics: counters, Do: n.api.Do}
+	cfg := kafka.Config{
+		Topics:  b.topics,
+		Cluster: n.id.Cluster,
+		Memory:  n.cfg.MemoryLimit / 16,
+		Logger:  n.cfg.Logger,
+		Metrics: counters,
+		Do:      n.api.Do,
+	}
 	if cert := n.cfg.Kafka.Cert; cert != nil {
 		cfg.TLS = &tls.Config{Certificates: []tls.Certificate{*cert}, MinVersion: tls.VersionTLS12}
 	}
@@ -90,10 +102,16 @@ const topicCleanupInterval = 5 * time.Minute
 
 // topicCleanupJob applies the retention and compaction of topics.
 func (n *Node) topicCleanupJob() job.Job {
-	return job.Job{Name: "topic-cleanup", Owner: job.Leader, Delay: time.Minute, Every: topicCleanupInterval, Run: func(ctx context.Context) error {
-		if n.clock.Wrong() != nil {
-			return nil
-		}
-		return n.broker.topics.Clean(ctx, n.clock.Now())
-	}}
+	return job.Job{
+		Name:  "topic-cleanup",
+		Owner: job.Leader,
+		Delay: time.Minute,
+		Every: topicCleanupInterval,
+		Run: func(ctx context.Context) error {
+			if n.clock.Wrong() != nil {
+				return nil
+			}
+			return n.broker.topics.Clean(ctx, n.clock.Now())
+		},
+	}
 }

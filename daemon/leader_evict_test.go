@@ -39,7 +39,9 @@ func TestDiskStaysDown(t *testing.T) {
 			d, _ := view.Topology.Disk(gone)
 			return d.State == catalog.DiskLost
 		})
-		r.Until("all copies elsewhere", func(view *catalog.State) bool { return slotsOn(view, gone) == 0 && testnode.IsRepaired(view) })
+		r.Until("all copies elsewhere", func(view *catalog.State) bool {
+			return slotsOn(view, gone) == 0 && testnode.IsRepaired(view)
+		})
 		checkRows(r, 100)
 		r.Stop()
 		if err := os.Rename(path+".away", path); err != nil {

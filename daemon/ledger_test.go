@@ -24,7 +24,11 @@ func TestLedgerOfArchivedRows(t *testing.T) {
 		}
 		e := ledger.Entries[slices.IndexFunc(ledger.Entries, func(e wire.Entry) bool { return e.Until == 0 })]
 		id := catalog.SegmentID(e.Segment).String()
-		stored, err := r.Client.Stored(t.Context(), wire.GetStored{Table: ledger.Table, Schema: 1, Segments: []string{id}})
+		stored, err := r.Client.Stored(t.Context(), wire.GetStored{
+			Table:    ledger.Table,
+			Schema:   1,
+			Segments: []string{id},
+		})
 		if err != nil || stored[0].Rows != 3 || len(stored[0].Archived) != 1 || !stored[0].Zones[0].Known {
 			t.Errorf("stored: %+v, %v", stored, err)
 		}
@@ -52,7 +56,9 @@ func TestGatewaysKeepOnlyRealVersions(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := fmt.Sprint(table.ID)
-	err = r.Client.KeepVersions(t.Context(), []wire.TableVersion{{Table: id, Version: -1}, {Table: id, Version: 1}, {Table: "99", Version: 1}})
+	err = r.Client.KeepVersions(t.Context(), []wire.TableVersion{
+		{Table: id, Version: -1}, {Table: id, Version: 1}, {Table: "99", Version: 1},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,9 @@ import (
 type keyedRow struct{ id, part, value int64 }
 
 var keyedSchema = arrow.NewSchema([]arrow.Field{
-	{Name: "id", Type: arrow.PrimitiveTypes.Int64}, {Name: "part", Type: arrow.PrimitiveTypes.Int64}, {Name: "value", Type: arrow.PrimitiveTypes.Int64},
+	{Name: "id", Type: arrow.PrimitiveTypes.Int64},
+	{Name: "part", Type: arrow.PrimitiveTypes.Int64},
+	{Name: "value", Type: arrow.PrimitiveTypes.Int64},
 }, nil)
 
 func keyedBatch(rows []keyedRow) arrow.RecordBatch {
@@ -48,17 +50,25 @@ func inBatches(rows []keyedRow) iter.Seq2[arrow.RecordBatch, error] {
 	}
 }
 
-// TestLoadModes changes a table in all modes, with random rows of which many have the same keys, and compares it with a map
-// after each change.
+// TestLoadModes changes a table in all modes, with random rows of which many have the same keys, and compares it with a
+// map after each change.
 func TestLoadModes(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
 	for n, create := range []string{
 		"CREATE TABLE t%d (id BIGINT PRIMARY KEY, part BIGINT, value BIGINT)",
-		"CREATE TABLE t%d (id BIGINT PRIMARY KEY, part BIGINT, value BIGINT) WITH (partition_by = 'part', sort_by = 'value desc')",
+		"CREATE TABLE t%d (id BIGINT PRIMARY KEY, part BIGINT, value BIGINT) WITH (partition_by = 'part', " +
+			"sort_by = 'value desc')",
 		"CREATE TABLE t%d (id BIGINT, part BIGINT, value BIGINT, PRIMARY KEY (part, id)) WITH (partition_by = 'part')",
 	} {
-		m := &keyedModel{t: t, c: c, table: fmt.Sprint("t", n), rng: rand.New(rand.NewPCG(1, uint64(n))), rows: map[string]keyedRow{}, inPart: strings.Contains(create, "(part, id)")}
+		m := &keyedModel{
+			t:      t,
+			c:      c,
+			table:  fmt.Sprint("t", n),
+			rng:    rand.New(rand.NewPCG(1, uint64(n))),
+			rows:   map[string]keyedRow{},
+			inPart: strings.Contains(create, "(part, id)"),
+		}
 		t.Run(m.table, func(t *testing.T) {
 			mustSQL(t, c, fmt.Sprintf(create, n))
 			for range 40 {
@@ -219,12 +229,13 @@ func TestReplaceWhere(t *testing.T) {
 	}
 }
 
-// TestSequence changes keys in any order, and expects the row with the highest value of each: that of the last change, if
-// they had come in order. A deleted key keeps its value.
+// TestSequence changes keys in any order, and expects the row with the highest value of each: that of the last change,
+// if they had come in order. A deleted key keeps its value.
 func TestSequence(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	mustSQL(t, c, "CREATE TABLE t (id BIGINT PRIMARY KEY, part BIGINT NOT NULL, value BIGINT) WITH (sequence_by = 'value', partition_by = 'part')")
+	mustSQL(t, c, "CREATE TABLE t (id BIGINT PRIMARY KEY, part BIGINT NOT NULL, "+
+		"value BIGINT) WITH (sequence_by = 'value', partition_by = 'part')")
 	rng := rand.New(rand.NewPCG(3, 4))
 	newest := map[int64]int64{}
 	rows := map[int64]keyedRow{}
@@ -314,7 +325,12 @@ func TestReplaceByNothing(t *testing.T) {
 	_, c := start(t, t.TempDir())
 	mustSQL(t, c, "CREATE TABLE t (id BIGINT NOT NULL, part BIGINT)")
 	mustSQL(t, c, "INSERT INTO t VALUES (1, 1), (2, 1), (3, 2)")
-	r, err := c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace, Where: "part = 1"}, func(func(arrow.RecordBatch, error) bool) {})
+	r, err := c.LoadChanges(
+		t.Context(),
+		"t",
+		client.Changes{Mode: wire.ModeReplace, Where: "part = 1"},
+		func(func(arrow.RecordBatch, error) bool) {},
+	)
 	if err != nil || r.Deleted != 2 {
 		t.Errorf("got %+v, %v; want 2 deleted rows", r, err)
 	}

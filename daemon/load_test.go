@@ -35,7 +35,9 @@ func visits(n, size, kinds int, flaw bool) iter.Seq2[arrow.RecordBatch, error] {
 					b.Field(0).(*array.Int64Builder).Append(int64(i))
 				}
 				b.Field(1).(*array.Int64Builder).Append(int64(i % kinds))
-				b.Field(2).(*array.StringBuilder).Append(fmt.Sprintf("/page/%d of the guide for visitors from near and far away, with maps", i*7919%100_003))
+				b.Field(2).(*array.StringBuilder).Append(fmt.Sprintf(
+					"/page/%d of the guide for visitors from near and far away, with maps", i*7919%100_003,
+				))
 			}
 			if !yield(b.NewRecordBatch(), nil) {
 				return
@@ -60,14 +62,15 @@ func createVisits(t *testing.T, c *client.Client, name string, partitionBy ...st
 // files returns the sizes of the files in a folder of the node's disk.
 func files(t *testing.T, dir, folder string) (sizes []int64) {
 	t.Helper()
-	err := filepath.WalkDir(filepath.Join(dir, "disks", "0", folder), func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
+	err := filepath.WalkDir(filepath.Join(dir, "disks", "0", folder),
+		func(path string, d fs.DirEntry, err error) error {
+			if err != nil || d.IsDir() {
+				return err
+			}
+			info, err := d.Info()
+			sizes = append(sizes, info.Size())
 			return err
-		}
-		info, err := d.Info()
-		sizes = append(sizes, info.Size())
-		return err
-	})
+		})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,12 +104,14 @@ func TestLoadFillsSegments(t *testing.T) {
 				t.Fatal(err)
 			}
 			if r.Rows != rows || r.Segments < c.fewest || r.Segments > c.most {
-				t.Errorf("%d kinds by %v: %d rows in %d segments; want %d in %d to %d", c.kinds, c.partitionBy, r.Rows, r.Segments, rows, c.fewest, c.most)
+				t.Errorf("%d kinds by %v: %d rows in %d segments; want %d in %d to %d",
+					c.kinds, c.partitionBy, r.Rows, r.Segments, rows, c.fewest, c.most)
 			}
 			checkVisits(t, cl, rows, c.kinds)
 			sizes := files(t, dir, "data")
 			if before != nil && !slices.Equal(sizes, before) {
-				t.Errorf("%d kinds by %v: the same rows made segments of %v bytes, and of %v", c.kinds, c.partitionBy, before, sizes)
+				t.Errorf("%d kinds by %v: the same rows made segments of %v bytes, and of %v",
+					c.kinds, c.partitionBy, before, sizes)
 			}
 			before = sizes
 		}
@@ -116,9 +121,16 @@ func TestLoadFillsSegments(t *testing.T) {
 // checkVisits compares counts, sums and rows with those of visits.
 func checkVisits(t *testing.T, c *client.Client, n, kinds int) {
 	t.Helper()
-	wantRows(t, c, "SELECT count(*), sum(id), min(id), max(id) FROM visits", fmt.Sprintf("%d|%d|0|%d", n, n*(n-1)/2, n-1))
+	wantRows(t, c, "SELECT count(*), sum(id), min(id), max(id) FROM visits",
+		fmt.Sprintf("%d|%d|0|%d", n, n*(n-1)/2, n-1))
 	for _, id := range []int{0, 65_535, 65_536, n - 1} {
-		wantRows(t, c, fmt.Sprintf("SELECT kind, page FROM visits WHERE id = %d", id), fmt.Sprintf("%d|/page/%d of the guide for visitors from near and far away, with maps", id%kinds, id*7919%100_003))
+		wantRows(
+			t,
+			c,
+			fmt.Sprintf("SELECT kind, page FROM visits WHERE id = %d", id),
+			fmt.Sprintf("%d|/page/%d of the guide for visitors from near and far away, with maps",
+				id%kinds, id*7919%100_003),
+		)
 	}
 }
 

@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 )
 
-// nodeNames is a log handler that writes the names of nodes instead of their ids. An id that the catalog does not know stays.
+// nodeNames is a log handler that writes the names of nodes instead of their ids. An id that the catalog does not know
+// stays.
 type nodeNames struct {
 	slog.Handler
 	catalog *atomic.Pointer[replica.Catalog] // holds nil until the engine is open

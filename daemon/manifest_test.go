@@ -30,7 +30,8 @@ import (
 
 const spilledRows = 600
 
-// spill creates the table t with manifests. It adds 600 KB of views, so that checkpoints are incremental and a stop takes a Raft snapshot.
+// spill creates the table t with manifests. It adds 600 KB of views, so that checkpoints are incremental and a stop
+// takes a Raft snapshot.
 func spill(t *testing.T, r *testnode.Node) *testnode.Node {
 	t.Helper()
 	makeTable(t, r.Client)
@@ -38,7 +39,10 @@ func spill(t *testing.T, r *testnode.Node) *testnode.Node {
 	noise := make([]byte, 15_000)
 	for i := range 20 {
 		rand.Read(noise)
-		r.Commit(&catalog.CreateView{CreateView: wire.CreateView{Name: fmt.Sprint("v", i), Query: fmt.Sprintf("SELECT '%x'", noise)}})
+		r.Commit(&catalog.CreateView{CreateView: wire.CreateView{
+			Name:  fmt.Sprint("v", i),
+			Query: fmt.Sprintf("SELECT '%x'", noise),
+		}})
 	}
 	r.Checkpoint()
 	if len(manifestsOf(r)) == 0 {
@@ -65,7 +69,9 @@ func snapshotManifests(r *testnode.Node) []string {
 
 func hasAllManifests(r *testnode.Node, view *catalog.State) bool {
 	return !slices.ContainsFunc(manifestDirs(r), func(d manifest.Dir) bool {
-		return slices.ContainsFunc(view.Manifests().Names(), func(name string) bool { return d.Verify(nil, name) != nil })
+		return slices.ContainsFunc(view.Manifests().Names(), func(name string) bool {
+			return d.Verify(nil, name) != nil
+		})
 	})
 }
 
@@ -157,7 +163,8 @@ func TestRecoveryFromIncrementalCheckpoint(t *testing.T) {
 	}
 }
 
-// newestIncrement returns the manifests, base first, and the decompressed commands of a disk's newest checkpoint, which must be incremental.
+// newestIncrement returns the manifests, base first, and the decompressed commands of a disk's newest checkpoint, which
+// must be incremental.
 func newestIncrement(t *testing.T, disk *tiering.Disk) (names []string, commands []byte) {
 	t.Helper()
 	paths, err := disk.Checkpoints()
@@ -219,7 +226,11 @@ func TestIncrementalCheckpointsHaveNoSecrets(t *testing.T) {
 		t.Fatal("the decompressed files lack the vault's name")
 	}
 	trust := r.Engine.Catalog.View().Trust()
-	for name, key := range map[string][]byte{"vault": []byte(vault.Key), "CA": trust.CAs[0].Key, "gossip": trust.GossipKeys[0]} {
+	for name, key := range map[string][]byte{
+		"vault":  []byte(vault.Key),
+		"CA":     trust.CAs[0].Key,
+		"gossip": trust.GossipKeys[0],
+	} {
 		if bytes.Contains(plain, key) || bytes.Contains(plain, base64.StdEncoding.AppendEncode(nil, key)) {
 			t.Errorf("the data disk has the %s key", name)
 		}
@@ -230,16 +241,23 @@ func TestCheckpointOnNewDiskAtPathOfRemovedDisk(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := spill(t, testnode.StartWithDisks(t, 4))
 		old := r.Disk(r.Config.Disks[3].Path)
-		kit.NoError(t, client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskDrain}))
+		kit.NoError(
+			t, client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskDrain}),
+		)
 		r.Until("an empty disk", func(view *catalog.State) bool { return slotsOn(view, old.ID) == 0 })
-		kit.NoError(t, client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove}))
+		kit.NoError(
+			t, client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove}),
+		)
 		r.Until("a released path", func(*catalog.State) bool {
 			return !slices.ContainsFunc(r.ListedDisks(), func(d nodedir.DiskEntry) bool { return d.ID == old.ID })
 		})
 
 		kit.NoError(t, os.Rename(old.Path, old.Path+".removed"))
 		kit.NoError(t, os.Mkdir(old.Path, 0o700))
-		kit.NoError(t, client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: r.Disk(r.Config.Disks[0].Path).ID, By: old.Path}))
+		kit.NoError(t, client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{
+			ID: r.Disk(r.Config.Disks[0].Path).ID,
+			By: old.Path,
+		}))
 		r.Stop()
 		disk, err := tiering.Mount(tiering.OSFS{}, old.Path, r.ID.Cluster)
 		kit.NoError(t, err)
@@ -282,7 +300,8 @@ func TestManifestsAreReadFromDrainingDisk(t *testing.T) {
 	dirs := manifestDirs(r)
 	r.Commit(&catalog.SetDiskState{Disk: dirs[2].Disk().ID(), State: catalog.DiskDraining})
 	r.Stop()
-	kit.NoError(t, os.Rename(filepath.Join(dirs[1].Path, name), filepath.Join(dirs[2].Path, name))) // the stop has dropped that copy
+	// the stop has dropped that copy
+	kit.NoError(t, os.Rename(filepath.Join(dirs[1].Path, name), filepath.Join(dirs[2].Path, name)))
 	kit.NoError(t, os.Remove(filepath.Join(dirs[0].Path, name)))
 	_, err := r.Engine.Catalog.Manifests.Content(name)
 	kit.NoError(t, err)

@@ -58,8 +58,8 @@ func TestChangeTheSameRows(t *testing.T) {
 	}
 }
 
-// TestRebuildWithoutDeletedRows loads the rows on a disk without checkpoints. Rows that were deleted stay deleted, whether a
-// merge has left them out or not.
+// TestRebuildWithoutDeletedRows loads the rows on a disk without checkpoints. Rows that were deleted stay deleted,
+// whether a merge has left them out or not.
 func TestRebuildWithoutDeletedRows(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := testnode.StartMerging(t, 1, 16<<10)
@@ -81,13 +81,17 @@ func TestRebuildWithoutDeletedRows(t *testing.T) {
 	})
 }
 
-// TestMergeCarriesDeletionsOver deletes rows while a merge runs: some rows, and all of one input. Others are deleted all
-// the time. The merge is committed, and no deleted row comes back.
+// TestMergeCarriesDeletionsOver deletes rows while a merge runs: some rows, and all of one input. Others are deleted
+// all the time. The merge is committed, and no deleted row comes back.
 func TestMergeCarriesDeletionsOver(t *testing.T) {
 	t.Parallel()
 	for _, sorted := range [][]string{nil, {"x"}} {
 		r := testnode.StartWithDisks(t, 1)
-		_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, SortBy: sorted})
+		_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{
+			Name:   "t",
+			Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
+			SortBy: sorted,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -139,7 +143,8 @@ func TestMergeCarriesDeletionsOver(t *testing.T) {
 	}
 }
 
-// A statement holds a table while a merge holds its inputs, so each blocks the other's commit. The merge gives way at once.
+// A statement holds a table while a merge holds its inputs, so each blocks the other's commit. The merge gives way at
+// once.
 func TestMergeGivesWayToStatement(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
@@ -154,24 +159,33 @@ func TestMergeGivesWayToStatement(t *testing.T) {
 	var statement *ingest.Hold
 	cfg.Open = func(ctx context.Context, s *catalog.Segment) (*format.Reader, error) {
 		deleteRow()
-		if isDeletionFile := table.Segment(s.ID) == nil; isDeletionFile && statement == nil { // it is read under the merge's hold
+		if isDeletionFile := table.Segment(s.ID) == nil; isDeletionFile && statement == nil {
+			// it is read under the merge's hold
 			statement = kit.Must(engine.Ingester().HoldMerges(ctx, table.ID, r.Table().Version))
 		}
 		return open(ctx, s)
 	}
-	done, err := merge.New(cfg).Run(t.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}})
+	done, err := merge.New(cfg).Run(t.Context(), &merge.Job{
+		Table: table,
+		Parts: []merge.Part{{Inputs: table.Segments()}},
+	})
 	if err != nil || done.Version != 0 || statement == nil {
 		t.Fatalf("the merge ended with %+v, %v; want no version", done, err)
 	}
 	statement.Release(false)
-	next := &catalog.HoldSegments{Table: table.ID, ID: "next", For: time.Second, Segments: []catalog.SegmentID{table.SegmentAt(0).ID}}
+	next := &catalog.HoldSegments{
+		Table:    table.ID,
+		ID:       "next",
+		For:      time.Second,
+		Segments: []catalog.SegmentID{table.SegmentAt(0).ID},
+	}
 	if _, err := engine.Catalog.Change(t.Context(), catalog.Command{Change: next}); err != nil {
 		t.Errorf("the merge has kept its hold: %v", err)
 	}
 }
 
-// TestHoldMerges: while a statement runs, the segments that it reads are not merged. Newer ones are, and its commit does
-// not fail.
+// TestHoldMerges: while a statement runs, the segments that it reads are not merged. Newer ones are, and its commit
+// does not fail.
 func TestHoldMerges(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := testnode.StartMerging(t, 1, 16<<10)
@@ -187,7 +201,9 @@ func TestHoldMerges(t *testing.T) {
 		table := load.Table()
 
 		appendRows(r, 50, 400)
-		r.Until("newer segments to be merged", func(view *catalog.State) bool { return view.TableStore.MergedSince(table.ID, table.Version) })
+		r.Until("newer segments to be merged", func(view *catalog.State) bool {
+			return view.TableStore.MergedSince(table.ID, table.Version)
+		})
 		for _, s := range table.Segments() {
 			if now, _ := r.Engine.Catalog.View().TableStore.Current(table.ID, s.ID); now == nil {
 				t.Errorf("segment %s was merged, although a statement reads it", s.ID)
@@ -216,7 +232,11 @@ func TestTransactionAfterMerges(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		for _, sorted := range [][]string{nil, {"x"}} {
 			r := testnode.StartMerging(t, 1, 16<<10)
-			_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, SortBy: sorted})
+			_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{
+				Name:   "t",
+				Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
+				SortBy: sorted,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -259,7 +279,8 @@ func TestTransactionAfterMerges(t *testing.T) {
 			if err := open[2].Commit(t.Context()); !fault.IsCode(err, fault.Conflict) {
 				t.Errorf("%v: the commit of a row that was deleted meanwhile: %v", sorted, err)
 			}
-			got := firstRow(r, "SELECT count(*), sum(CASE WHEN x % 10 = 3 AND x < 70 OR x = 50 OR x = 24 THEN 1 ELSE 0 END) FROM t")
+			got := firstRow(r,
+				"SELECT count(*), sum(CASE WHEN x % 10 = 3 AND x < 70 OR x = 50 OR x = 24 THEN 1 ELSE 0 END) FROM t")
 			if got != "[361 0]" {
 				t.Errorf("%v: got %s; want 361 rows, and none that was deleted", sorted, got)
 			}

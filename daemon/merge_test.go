@@ -31,7 +31,9 @@ func untilMerged(r *testnode.Node, width int) {
 	r.T.Helper()
 	r.Until("merges to end", func(view *catalog.State) bool {
 		p := merge.Policy{Target: r.Config.MergeTarget, Width: width, Placement: standing(view, width)}
-		return !slices.ContainsFunc(view.Tables(), func(t *catalog.Snapshot) bool { return p.Next(t, 0, merge.FinalLevel+1) != nil })
+		return !slices.ContainsFunc(view.Tables(), func(t *catalog.Snapshot) bool {
+			return p.Next(t, 0, merge.FinalLevel+1) != nil
+		})
 	})
 }
 
@@ -68,7 +70,9 @@ func answersOfVersions(r *testnode.Node) (answers []string) {
 		r.T.Fatal(err)
 	}
 	for _, c := range h[1:] {
-		answers = append(answers, firstRow(r, fmt.Sprintf("SELECT count(*), sum(x) FROM t AS OF VERSION %d", c.Version)))
+		answers = append(
+			answers, firstRow(r, fmt.Sprintf("SELECT count(*), sum(x) FROM t AS OF VERSION %d", c.Version)),
+		)
 	}
 	return answers
 }
@@ -175,7 +179,8 @@ func TestMergeFormsStripes(t *testing.T) {
 		}
 		checkRows(r, 800)
 		before := answersOfVersions(r)
-		lost := []catalog.ShardAt{{Disk: stripes[0].Group.Slots[0].Disk}, {Disk: stripes[0].Group.Slots[1].Disk}} // of two data shards
+		// of two data shards
+		lost := []catalog.ShardAt{{Disk: stripes[0].Group.Slots[0].Disk}, {Disk: stripes[0].Group.Slots[1].Disk}}
 		var paths []int
 		for i, d := range r.Config.Disks {
 			if id := r.Disk(d.Path).ID; id == lost[0].Disk || id == lost[1].Disk {
@@ -191,7 +196,10 @@ func TestMergeFormsStripes(t *testing.T) {
 		}
 		r.Start()
 		for _, m := range lost {
-			err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: m.Disk, Change: wire.DiskEvict})
+			err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+				ID:     m.Disk,
+				Change: wire.DiskEvict,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -352,8 +360,11 @@ func TestMergeSorts(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := testnode.StartMerging(t, 1, 16<<10)
 		_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{
-			Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
-			SortBy: []string{"x desc"}, PartitionBy: []string{"bucket(2, x)"}, Options: wire.TableOptions{FlushInterval: 5 * time.Millisecond},
+			Name:        "t",
+			Fields:      []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
+			SortBy:      []string{"x desc"},
+			PartitionBy: []string{"bucket(2, x)"},
+			Options:     wire.TableOptions{FlushInterval: 5 * time.Millisecond},
 		})
 		if err != nil {
 			t.Fatal(err)

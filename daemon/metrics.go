@@ -33,36 +33,52 @@ func newHealthMetrics(n *Node) *healthMetrics {
 		return prometheus.NewDesc(name, help, labels, nil)
 	}
 	return &healthMetrics{
-		n:                  n,
-		survives:           d("tarn_survives", "Number of disks, nodes or zones (kind) that may fail now without losing a row, whichever they are.", "kind"),
-		stripes:            d("tarn_stripes", "Stripes by the number of shards that they can lose now; negative: unreadable.", "spare"),
-		stripeRows:         d("tarn_stripe_rows", "Rows of the newest versions by the number of shards that their stripe can lose now.", "spare"),
-		stripeBytes:        d("tarn_stripe_bytes", "Bytes of segments of all versions by the number of shards that their stripe can lose now.", "spare"),
-		missing:            d("tarn_shards_missing", "Shards that are not on their disk, by reason and by the number of shards that their stripe can lose now.", "kind", "spare"),
-		missingBytes:       d("tarn_shards_missing_bytes", "Bytes of missing shards that are waiting for repair.", "kind", "spare"),
-		quarantined:        d("tarn_shards_quarantined", "Shards that could not be rebuilt."),
-		repaired:           d("tarn_repaired_bytes_total", "Bytes of shards that were rebuilt, copied or moved to disks of this node."),
-		nodes:              d("tarn_nodes", "Nodes of the cluster, by state.", "state"),
-		disks:              d("tarn_disks", "Disks of the cluster, by state.", "state"),
-		voters:             d("tarn_raft_voters", "Voters of the catalog."),
-		leads:              d("tarn_raft_leader", "1 on the leader of the catalog, 0 on other nodes."),
-		term:               d("tarn_raft_term", "Newest Raft term known here; a rising term means elections."),
-		committed:          d("tarn_raft_committed_index", "Index of the last log entry known here to be committed."),
-		applied:            d("tarn_raft_applied_index", "Index of the last log entry applied here."),
-		lag:                d("tarn_raft_lag_entries", "Committed log entries that are not applied here yet."),
-		catalog:            d("tarn_catalog_bytes", "Bytes of the catalog's log and snapshots on this node."),
-		size:               d("tarn_disk_size_bytes", "Size of the file system of a disk of this node.", "disk"),
-		free:               d("tarn_disk_free_bytes", "Free bytes of a disk of this node; -1 if unknown.", "disk"),
-		suspect:            d("tarn_disk_suspect", "1 for a disk of this node that has failed and gets no new data.", "disk"),
-		synced:             d("tarn_disk_fsync_seconds", "Duration of an fsync on a disk of this node; 0 if unknown.", "disk"),
-		scrubbing:          d("tarn_scrub_running", "1 while a scrub of a disk of this node runs.", "disk"),
-		scrubRead:          d("tarn_scrub_read_bytes", "Bytes read by the running scrub.", "disk"),
-		scrubLeft:          d("tarn_scrub_left_bytes", "Bytes that the running scrub has still to read.", "disk"),
-		scrubBad:           d("tarn_scrub_bad_shards", "Damaged or missing shards found by the running scrub, or else by the last one.", "disk"),
-		scrubUnrecoverable: d("tarn_scrub_unrecoverable_shards", "Damaged or missing shards that cannot be rebuilt now.", "disk"),
-		scrubEnded:         d("tarn_scrub_ended_timestamp_seconds", "When the last scrub of a disk ended; 0: never.", "disk"),
-		scrubAge:           d("tarn_scrub_age_seconds", "Time since the last scrub of a disk ended; for a new disk, since it was added.", "disk"),
-		refused:            d("tarn_refused_total", "Connections and calls refused because of a missing or wrong certificate or token, or an insufficient role."),
+		n: n,
+		survives: d("tarn_survives",
+			"Number of disks, nodes or zones (kind) that may fail now without losing a row, whichever they are.",
+			"kind"),
+		stripes: d("tarn_stripes",
+			"Stripes by the number of shards that they can lose now; negative: unreadable.", "spare"),
+		stripeRows: d("tarn_stripe_rows",
+			"Rows of the newest versions by the number of shards that their stripe can lose now.", "spare"),
+		stripeBytes: d("tarn_stripe_bytes",
+			"Bytes of segments of all versions by the number of shards that their stripe can lose now.", "spare"),
+		missing: d("tarn_shards_missing",
+			"Shards that are not on their disk, by reason and by the number of shards that their stripe can lose now.",
+			"kind", "spare"),
+		missingBytes: d("tarn_shards_missing_bytes", "Bytes of missing shards that are waiting for repair.",
+			"kind", "spare"),
+		quarantined: d("tarn_shards_quarantined", "Shards that could not be rebuilt."),
+		repaired: d("tarn_repaired_bytes_total",
+			"Bytes of shards that were rebuilt, copied or moved to disks of this node."),
+		nodes:     d("tarn_nodes", "Nodes of the cluster, by state.", "state"),
+		disks:     d("tarn_disks", "Disks of the cluster, by state.", "state"),
+		voters:    d("tarn_raft_voters", "Voters of the catalog."),
+		leads:     d("tarn_raft_leader", "1 on the leader of the catalog, 0 on other nodes."),
+		term:      d("tarn_raft_term", "Newest Raft term known here; a rising term means elections."),
+		committed: d("tarn_raft_committed_index", "Index of the last log entry known here to be committed."),
+		applied:   d("tarn_raft_applied_index", "Index of the last log entry applied here."),
+		lag:       d("tarn_raft_lag_entries", "Committed log entries that are not applied here yet."),
+		catalog:   d("tarn_catalog_bytes", "Bytes of the catalog's log and snapshots on this node."),
+		size:      d("tarn_disk_size_bytes", "Size of the file system of a disk of this node.", "disk"),
+		free:      d("tarn_disk_free_bytes", "Free bytes of a disk of this node; -1 if unknown.", "disk"),
+		suspect: d("tarn_disk_suspect", "1 for a disk of this node that has failed and gets no new data.",
+			"disk"),
+		synced: d("tarn_disk_fsync_seconds", "Duration of an fsync on a disk of this node; 0 if unknown.",
+			"disk"),
+		scrubbing: d("tarn_scrub_running", "1 while a scrub of a disk of this node runs.", "disk"),
+		scrubRead: d("tarn_scrub_read_bytes", "Bytes read by the running scrub.", "disk"),
+		scrubLeft: d("tarn_scrub_left_bytes", "Bytes that the running scrub has still to read.", "disk"),
+		scrubBad: d("tarn_scrub_bad_shards",
+			"Damaged or missing shards found by the running scrub, or else by the last one.", "disk"),
+		scrubUnrecoverable: d("tarn_scrub_unrecoverable_shards",
+			"Damaged or missing shards that cannot be rebuilt now.", "disk"),
+		scrubEnded: d("tarn_scrub_ended_timestamp_seconds", "When the last scrub of a disk ended; 0: never.",
+			"disk"),
+		scrubAge: d("tarn_scrub_age_seconds",
+			"Time since the last scrub of a disk ended; for a new disk, since it was added.", "disk"),
+		refused: d("tarn_refused_total", "Connections and calls refused because of a missing or wrong "+
+			"certificate or token, or an insufficient role."),
 	}
 }
 
@@ -71,8 +87,9 @@ func (m *healthMetrics) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		m.survives, m.stripes, m.stripeRows, m.stripeBytes, m.missing, m.missingBytes, m.quarantined, m.repaired,
 		m.nodes, m.disks, m.voters, m.leads, m.term, m.committed, m.applied, m.lag, m.catalog,
-		m.size, m.free, m.suspect, m.synced, m.scrubbing, m.scrubRead, m.scrubLeft, m.scrubBad, m.scrubUnrecoverable, m.scrubEnded, m.scrubAge, m.refused,
-		backupAge, standbyAge, scheduleAge, scheduleInterval, scheduleFailing, syncLag, syncHeld, syncStale, syncFailing,
+		m.size, m.free, m.suspect, m.synced, m.scrubbing, m.scrubRead, m.scrubLeft, m.scrubBad, m.scrubUnrecoverable,
+		m.scrubEnded, m.scrubAge, m.refused, backupAge, standbyAge, scheduleAge, scheduleInterval, scheduleFailing,
+		syncLag, syncHeld, syncStale, syncFailing,
 	} {
 		out <- d
 	}
@@ -149,7 +166,13 @@ func (m *healthMetrics) shards(to emit, view *catalog.State) {
 	for state, n := range nodes {
 		to.gauge(m.nodes, float64(n), string(state))
 	}
-	disks := map[catalog.DiskState]int{catalog.DiskUp: 0, catalog.DiskSuspect: 0, catalog.DiskDown: 0, catalog.DiskDraining: 0, catalog.DiskLost: 0}
+	disks := map[catalog.DiskState]int{
+		catalog.DiskUp:       0,
+		catalog.DiskSuspect:  0,
+		catalog.DiskDown:     0,
+		catalog.DiskDraining: 0,
+		catalog.DiskLost:     0,
+	}
 	for _, d := range view.Topology.Disks() {
 		disks[d.State]++
 	}

@@ -27,7 +27,8 @@ func TestMetricsAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	documented := map[string]string{}
-	for _, m := range regexp.MustCompile("(?m)^\\| `(tarn_\\w+)[^`]*` \\| (?:gauge|counter) \\| (.*) \\|$").FindAllStringSubmatch(string(page), -1) {
+	for _, m := range regexp.MustCompile("(?m)^\\| `(tarn_\\w+)[^`]*` \\| (?:gauge|counter) \\| (.*) \\|$").
+		FindAllStringSubmatch(string(page), -1) {
 		documented[m[1]] = m[2]
 	}
 	described := make(chan *prometheus.Desc)
@@ -94,15 +95,25 @@ func TestScrape(t *testing.T) {
 			}
 		}
 		for key, want := range map[string]float64{
-			"tarn_survives disk": 2, "tarn_survives node": 0, "tarn_stripes 2": 10, "tarn_stripe_rows 2": 100, "tarn_shards_quarantined": 0,
-			"tarn_nodes up": 1, "tarn_disks up": 3, "tarn_disks lost": 0, "tarn_raft_leader": 1, "tarn_raft_voters": 1, "tarn_refused_total": 0,
+			"tarn_survives disk":      2,
+			"tarn_survives node":      0,
+			"tarn_stripes 2":          10,
+			"tarn_stripe_rows 2":      100,
+			"tarn_shards_quarantined": 0,
+			"tarn_nodes up":           1,
+			"tarn_disks up":           3,
+			"tarn_disks lost":         0,
+			"tarn_raft_leader":        1,
+			"tarn_raft_voters":        1,
+			"tarn_refused_total":      0,
 		} {
 			if v, there := got[key]; !there || v != want {
 				t.Errorf("%s is %v, %v; want %v", key, v, there, want)
 			}
 		}
 		if got["tarn_catalog_bytes"] <= 0 || got["tarn_raft_term"] < 1 || got["tarn_stripe_bytes 2"] <= 0 {
-			t.Errorf("the catalog has %v bytes and term %v, segments %v bytes; want more", got["tarn_catalog_bytes"], got["tarn_raft_term"], got["tarn_stripe_bytes 2"])
+			t.Errorf("the catalog has %v bytes and term %v, segments %v bytes; want more",
+				got["tarn_catalog_bytes"], got["tarn_raft_term"], got["tarn_stripe_bytes 2"])
 		}
 	})
 }

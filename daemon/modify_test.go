@@ -13,7 +13,10 @@ func TestChangeRows(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
 	for _, s := range []struct{ text, count string }{
-		{"CREATE TABLE t (id BIGINT NOT NULL, country VARCHAR, price DECIMAL(10,2)) WITH (partition_by = 'country', sort_by = 'id')", ""},
+		{
+			"CREATE TABLE t (id BIGINT NOT NULL, country VARCHAR, " +
+				"price DECIMAL(10,2)) WITH (partition_by = 'country', sort_by = 'id')", "",
+		},
 		{"INSERT INTO t VALUES (1, 'IT', 1), (2, 'FR', 2), (3, 'IT', 3), (4, NULL, 4), (5, 'FR', NULL)", "5"},
 		{"DELETE FROM t WHERE id = 3", "1"},
 		{"DELETE FROM t WHERE id = 3", "0"},
@@ -48,9 +51,13 @@ func TestChangeRows(t *testing.T) {
 	rows(t, c, "TRUNCATE t")
 	wantRows(t, c, "SELECT count(*) FROM t", "0")
 	for text, code := range map[string]fault.Code{
-		"UPDATE t SET nosuch = 1": fault.ColumnNotFound, "UPDATE t SET id = 1, ID = 2": fault.InvalidArgument, "DELETE FROM nosuch": fault.TableNotFound,
-		"UPDATE t SET id = NULL": "", "DELETE FROM t WHERE nosuch": fault.ColumnNotFound,
-		"UPDATE marked SET d = 1": fault.Unsupported, `DELETE FROM ids WHERE "Tarn.RowID" = 1`: fault.Unsupported,
+		"UPDATE t SET nosuch = 1":                fault.ColumnNotFound,
+		"UPDATE t SET id = 1, ID = 2":            fault.InvalidArgument,
+		"DELETE FROM nosuch":                     fault.TableNotFound,
+		"UPDATE t SET id = NULL":                 "",
+		"DELETE FROM t WHERE nosuch":             fault.ColumnNotFound,
+		"UPDATE marked SET d = 1":                fault.Unsupported,
+		`DELETE FROM ids WHERE "Tarn.RowID" = 1`: fault.Unsupported,
 	} {
 		result, err := c.SQL(t.Context(), text)
 		if err == nil {

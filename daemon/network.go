@@ -60,8 +60,25 @@ const connectionBytes = 512 << 10
 
 // openNetwork starts TLS and gossip on an open port. gRPC calls are answered when the
 // caller serves w.listener.
-func openNetwork(cfg Config, id *nodedir.Dir, keyring *crypt.Keyring, l net.Listener, now func() time.Time, epoch func() catalog.Epoch, ready func() bool) (_ *network, err error) {
-	w := &network{cfg: cfg, keyring: keyring, cluster: id.Cluster, node: id.Node, address: advertised(cfg, l), now: now, ready: ready, refusals: auth.NewRefusals(cfg.Logger, time.Now)}
+func openNetwork(
+	cfg Config,
+	id *nodedir.Dir,
+	keyring *crypt.Keyring,
+	l net.Listener,
+	now func() time.Time,
+	epoch func() catalog.Epoch,
+	ready func() bool,
+) (_ *network, err error) {
+	w := &network{
+		cfg:      cfg,
+		keyring:  keyring,
+		cluster:  id.Cluster,
+		node:     id.Node,
+		address:  advertised(cfg, l),
+		now:      now,
+		ready:    ready,
+		refusals: auth.NewRefusals(cfg.Logger, time.Now),
+	}
 	w.known, err = nodedir.LoadKnownPeers(keyring, cfg.Dir)
 	if err != nil {
 		return nil, err
@@ -77,18 +94,34 @@ func openNetwork(cfg Config, id *nodedir.Dir, keyring *crypt.Keyring, l net.List
 		Keep: func(next *tls.Certificate) error { return nodedir.WriteCertificate(keyring, cfg.Dir, next) },
 	})
 	w.side = auth.Side{Roots: w.roots, Certificate: w.renewer.Certificate, Now: now, Check: w.checkConnection}
-	w.guard = &auth.Guard{State: func() auth.State { return w.view().Trust() }, Ready: ready, Now: now, Refusals: w.refusals, Check: w.check}
+	w.guard = &auth.Guard{
+		State:    func() auth.State { return w.view().Trust() },
+		Ready:    ready,
+		Now:      now,
+		Refusals: w.refusals,
+		Check:    w.check,
+	}
 	w.guard.Rank = func(user auth.Role) (auth.Role, bool) {
 		all := w.view().Rights
 		return all.Subject("", user).Rank, all.CheckLogin(user) == nil
 	}
-	w.splitter = auth.NewSplitter(l, w.side, w.refusals, auth.SplitConfig{Clients: int(cfg.MemoryLimit / connectionBytes)})
+	w.splitter = auth.NewSplitter(l, w.side, w.refusals, auth.SplitConfig{
+		Clients: int(cfg.MemoryLimit / connectionBytes),
+	})
 	w.closeSplitter = sync.OnceValue(w.splitter.Close)
-	streams := auth.NewRaftLayer(w.splitter.Listener(auth.ProtocolRaft), w.side, w.locateServer, cfg.Sockets.DialContext)
+	streams := auth.NewRaftLayer(
+		w.splitter.Listener(auth.ProtocolRaft), w.side, w.locateServer, cfg.Sockets.DialContext,
+	)
 	w.transport = replica.NewTransport(replica.FencedStreams(streams, w.hello), cfg.Logger)
 	w.peers = peer.NewClient(peer.ClientConfig{
-		Cluster: id.Cluster, Node: id.Node, Epoch: epoch, View: w.view, Locate: w.locate, IsDown: w.isDown, Hello: w.knownHello,
-		TLS: func(node string) *tls.Config { return w.side.Client(auth.ProtocolGRPC, node) },
+		Cluster: id.Cluster,
+		Node:    id.Node,
+		Epoch:   epoch,
+		View:    w.view,
+		Locate:  w.locate,
+		IsDown:  w.isDown,
+		Hello:   w.knownHello,
+		TLS:     func(node string) *tls.Config { return w.side.Client(auth.ProtocolGRPC, node) },
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return cfg.Sockets.DialContext(ctx, "tcp", address)
 		},
@@ -99,8 +132,13 @@ func openNetwork(cfg Config, id *nodedir.Dir, keyring *crypt.Keyring, l net.List
 	}
 	w.gossip, err = gossip.Start(gossip.Config{
 		Transport: packets,
-		Cluster:   id.Cluster, Keys: w.gossipKeys, Bind: cfg.Gossip, Advertise: gossipAdvertised(cfg, w.address),
-		Meta: gossip.Meta{Node: id.Node, Address: w.address, Version: cfg.Version, Zone: cfg.Zone}, Logger: cfg.Logger, Refusals: w.refusals,
+		Cluster:   id.Cluster,
+		Keys:      w.gossipKeys,
+		Bind:      cfg.Gossip,
+		Advertise: gossipAdvertised(cfg, w.address),
+		Meta:      gossip.Meta{Node: id.Node, Address: w.address, Version: cfg.Version, Zone: cfg.Zone},
+		Logger:    cfg.Logger,
+		Refusals:  w.refusals,
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("gossip: %w", err), w.close())
@@ -112,8 +150,8 @@ func openNetwork(cfg Config, id *nodedir.Dir, keyring *crypt.Keyring, l net.List
 // listener returns the listener for gRPC.
 func (w *network) listener() net.Listener { return w.splitter.Listener(auth.ProtocolGRPC) }
 
-// leave announces this node's shutdown in gossip and stops accepting connections; open connections continue. It saves the other
-// nodes' last known addresses, because they may just have changed.
+// leave announces this node's shutdown in gossip and stops accepting connections; open connections continue. It saves
+// the other nodes' last known addresses, because they may just have changed.
 func (w *network) leave() error {
 	w.saveKnownPeers()
 	if err := w.gossip.Leave(); err != nil {
@@ -132,18 +170,25 @@ func (w *network) close() error {
 
 // announceEpoch publishes in gossip the epoch that the catalog has assigned to this run of the node.
 func (w *network) announceEpoch(epoch catalog.Epoch) {
-	meta := gossip.Meta{Node: w.node, Address: w.address, Epoch: uint64(epoch), Version: w.cfg.Version, Zone: w.cfg.Zone}
+	meta := gossip.Meta{
+		Node:    w.node,
+		Address: w.address,
+		Epoch:   uint64(epoch),
+		Version: w.cfg.Version,
+		Zone:    w.cfg.Zone,
+	}
 	if err := w.gossip.Update(meta); err != nil {
 		w.cfg.Logger.Warn("publishing the new epoch of this node", "error", err)
 	}
 }
 
-// hello returns this node's peer handshake: its catalog's recovery history and its protocol versions. It fails until the
-// catalog is open.
+// hello returns this node's peer handshake: its catalog's recovery history and its protocol versions. It fails until
+// the catalog is open.
 func (w *network) hello() (replica.Hello, error) {
 	c := w.catalog.Load()
 	if c == nil {
-		return replica.Hello{Protocols: w.cfg.Protocols}, fault.Errorf(fault.Unavailable, "the node has just started and has no catalog yet")
+		return replica.Hello{Protocols: w.cfg.Protocols}, fault.Errorf(fault.Unavailable,
+			"the node has just started and has no catalog yet")
 	}
 	return c.Hello(), nil
 }
@@ -164,8 +209,9 @@ func (w *network) view() *catalog.State {
 
 var emptyState = catalog.NewState()
 
-// roots returns the trusted certificate authorities from the catalog or, until the catalog has any, from the node's certificate
-// file. During the start it adds the authorities saved with the known peers, because the catalog may predate a rotation.
+// roots returns the trusted certificate authorities from the catalog or, until the catalog has any, from the node's
+// certificate file. During the start it adds the authorities saved with the known peers, because the catalog may
+// predate a rotation.
 func (w *network) roots() *auth.Roots {
 	view := w.view()
 	saved, known := w.known.Trust(w.cluster)
@@ -198,9 +244,9 @@ func (w *network) gossipKeys() [][]byte {
 	return w.known.Keys()
 }
 
-// issue signs this node's next certificate; every node has the CA key. If the current certificate is not valid, issue uses the
-// saved authorities instead of the catalog: no peer would accept a connection, and after a long outage of the whole cluster
-// there is no leader.
+// issue signs this node's next certificate; every node has the CA key. If the current certificate is not valid, issue
+// uses the saved authorities instead of the catalog: no peer would accept a connection, and after a long outage of the
+// whole cluster there is no leader.
 func (w *network) issue(ctx context.Context, csr []byte) ([][]byte, error) {
 	now := w.now()
 	leaf := w.renewer.Certificate().Leaf
@@ -227,12 +273,14 @@ func (w *network) check(p auth.Peer) error {
 	}
 	switch n, known := view.Topology.Node(p.Name); {
 	case known && n.LockedOut():
-		return fault.Errorf(fault.PermissionDenied, "node %s was evicted, and the cluster refuses its certificate since %s", n.Name, credential.Stamp(n.Since)).
+		return fault.Errorf(fault.PermissionDenied,
+			"node %s was evicted, and the cluster refuses its certificate since %s", n.Name, credential.Stamp(n.Since)).
 			WithHint("%s", rejoinHint)
 	case known:
 		return nil
 	case !w.ready(): // it may have joined while this node was stopped
-		return fault.Errorf(fault.Unavailable, "node %s is not in the catalog of this node, which is starting and may be behind", p.Name).
+		return fault.Errorf(fault.Unavailable,
+			"node %s is not in the catalog of this node, which is starting and may be behind", p.Name).
 			WithHint("wait until it has caught up")
 	default:
 		return fault.Errorf(fault.Unauthenticated, "node %s was removed from the cluster", p.Name).
@@ -253,10 +301,11 @@ func (w *network) checkConnection(p auth.Peer) error {
 	return err
 }
 
-const rejoinHint = "to use the machine again, start it in an empty directory with a new join token: tarn cluster token; its old disks can be added with --disk"
+const rejoinHint = "to use the machine again, start it in an empty directory with a new join token: " +
+	"tarn cluster token; its old disks can be added with --disk"
 
-// watchLockout cancels the start if a peer reports that this node was evicted. Otherwise the start would wait for the cluster
-// forever.
+// watchLockout cancels the start if a peer reports that this node was evicted. Otherwise the start would wait for the
+// cluster forever.
 func (w *network) watchLockout(ctx context.Context, cancel context.CancelCauseFunc) {
 	for !w.ready() {
 		for _, node := range w.known.NodesExcept(w.node) {
@@ -342,8 +391,8 @@ func (w *network) saveKnownPeers() bool {
 	return err == nil
 }
 
-// updateKeys saves the cluster's certificate authorities and keys to peers.json, and renews the node certificate if there is a
-// new authority.
+// updateKeys saves the cluster's certificate authorities and keys to peers.json, and renews the node certificate if
+// there is a new authority.
 func (w *network) updateKeys() {
 	index := w.view().Index()
 	saved := w.saveKnownPeers()
@@ -380,7 +429,8 @@ func (w *network) rejoinGossip(ctx context.Context) {
 func (w *network) readCertificate() (*tls.Certificate, error) {
 	at := filepath.Join(w.cfg.Dir, nodedir.CertificateName)
 	b, err := nodedir.ReadFile(w.keyring, at)
-	if t, known := w.known.Trust(w.cluster); errors.Is(err, fs.ErrNotExist) && known { // restored from a backup without keys
+	if t, known := w.known.Trust(w.cluster); errors.Is(err, fs.ErrNotExist) && known {
+		// restored from a backup without keys
 		if err := nodedir.CertifyNode(w.keyring, w.cfg.Dir, t, w.node); err != nil {
 			return nil, err
 		}
@@ -388,7 +438,8 @@ func (w *network) readCertificate() (*tls.Certificate, error) {
 	}
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "the node's certificate cannot be read: %w", err).
-			WithHint("restore it from a backup, or restore %s from a backup or another node; otherwise join again with an empty --dir, and add the disks there", nodedir.KnownPeersName)
+			WithHint("restore it from a backup, or restore %s from a backup or another node; "+
+				"otherwise join again with an empty --dir, and add the disks there", nodedir.KnownPeersName)
 	}
 
 	cert, roots, err := credential.ParsePEM(b)
@@ -404,8 +455,8 @@ func (w *network) readCertificate() (*tls.Certificate, error) {
 	return cert, nil
 }
 
-// advertised returns the address that other nodes dial: Config.Advertise, or the listener's address, or an address of the
-// machine if the node listens on all interfaces.
+// advertised returns the address that other nodes dial: Config.Advertise, or the listener's address, or an address of
+// the machine if the node listens on all interfaces.
 func advertised(cfg Config, l net.Listener) string {
 	if cfg.Advertise != "" {
 		return cfg.Advertise

@@ -43,12 +43,13 @@ func fsck(t *testing.T, dir string) offline.FsckReport {
 // segmentsIn returns the segment files of a node.
 func segmentsIn(t *testing.T, dir string) (files []string) {
 	t.Helper()
-	err := filepath.WalkDir(filepath.Join(dir, "disks", "0", "data"), func(path string, d fs.DirEntry, err error) error {
-		if strings.HasSuffix(path, ".seg") {
-			files = append(files, path)
-		}
-		return err
-	})
+	err := filepath.WalkDir(filepath.Join(dir, "disks", "0", "data"),
+		func(path string, d fs.DirEntry, err error) error {
+			if strings.HasSuffix(path, ".seg") {
+				files = append(files, path)
+			}
+			return err
+		})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +141,8 @@ func TestFsckFindsDamage(t *testing.T) {
 		t.Errorf("kinds are %v; want %v: %+v", got, want, c.Problems)
 	}
 	for _, p := range c.Problems {
-		if p.What == "" || p.Next == "" || !slices.Contains([]string{files[0], files[1], filepath.Join(dir, "disks", "0")}, p.Where) {
+		if p.What == "" || p.Next == "" ||
+			!slices.Contains([]string{files[0], files[1], filepath.Join(dir, "disks", "0")}, p.Where) {
 			t.Errorf("an incomplete problem: %+v", p)
 		}
 	}
@@ -174,7 +176,8 @@ func TestFsckFindsAnyFlip(t *testing.T) {
 		flip(t, at, i)
 		c := fsck(t, dir)
 		if len(c.Problems) == 0 && c.Catalog.Rows != rows {
-			t.Errorf("byte %d of the log is wrong, %d rows of %d are seen, and nothing is said", i, c.Catalog.Rows, rows)
+			t.Errorf("byte %d of the log is wrong, %d rows of %d are seen, and nothing is said",
+				i, c.Catalog.Rows, rows)
 		}
 		if err := os.WriteFile(at, whole, 0o644); err != nil {
 			t.Fatal(err)

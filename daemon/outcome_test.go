@@ -11,7 +11,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// TestRepeatedReturningInTransaction: a statement that is sent twice is not called committed, and its failure leaves no change.
+// TestRepeatedReturningInTransaction: a statement that is sent twice is not called committed, and its failure leaves no
+// change.
 func TestRepeatedReturningInTransaction(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
@@ -31,7 +32,8 @@ func TestRepeatedReturningInTransaction(t *testing.T) {
 	}
 }
 
-// TestTemporaryTableIsPrivate: without its session's key, even an administrator cannot read, change or list a temporary table.
+// TestTemporaryTableIsPrivate: without its session's key, even an administrator cannot read, change or list a temporary
+// table.
 func TestTemporaryTableIsPrivate(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
@@ -39,11 +41,13 @@ func TestTemporaryTableIsPrivate(t *testing.T) {
 	name := key.Schema() + ".secret"
 	own := metadata.AppendToOutgoingContext(t.Context(), wire.SessionHeader, string(key))
 	other := metadata.AppendToOutgoingContext(t.Context(), wire.SessionHeader, "user:two")
-	testnode.RunIn(own, t, c, "CREATE SCHEMA "+key.Schema(), "CREATE TABLE "+name+" (id BIGINT)", "INSERT INTO "+name+" VALUES (1)", "CREATE TABLE plain (id BIGINT)")
+	testnode.RunIn(own, t, c, "CREATE SCHEMA "+key.Schema(), "CREATE TABLE "+name+" (id BIGINT)",
+		"INSERT INTO "+name+" VALUES (1)", "CREATE TABLE plain (id BIGINT)")
 
 	for _, text := range []string{
-		"SELECT * FROM %s", "SELECT * FROM %s2", "DESCRIBE %s", "INSERT INTO %s VALUES (2)", "DELETE FROM %s", "DROP TABLE %s", "ALTER TABLE %s ADD v INT",
-		"CREATE TABLE %s2 (id BIGINT)", "CREATE TABLE copy CLONE %s", "CREATE OR REPLACE TABLE %s AS SELECT id FROM plain",
+		"SELECT * FROM %s", "SELECT * FROM %s2", "DESCRIBE %s", "INSERT INTO %s VALUES (2)", "DELETE FROM %s",
+		"DROP TABLE %s", "ALTER TABLE %s ADD v INT", "CREATE TABLE %s2 (id BIGINT)", "CREATE TABLE copy CLONE %s",
+		"CREATE OR REPLACE TABLE %s AS SELECT id FROM plain",
 	} {
 		if err := try(other, c, strings.ReplaceAll(text, "%s", name)); !fault.IsCode(err, fault.PermissionDenied) {
 			t.Errorf("%s: %v", text, err)
@@ -57,7 +61,9 @@ func TestTemporaryTableIsPrivate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, at := range []expr.At{{Table: info.ID}, {Table: info.ID, Version: 77}, {Table: info.ID, Time: info.Created.Add(-1)}} {
+	for _, at := range []expr.At{
+		{Table: info.ID}, {Table: info.ID, Version: 77}, {Table: info.ID, Time: info.Created.Add(-1)},
+	} {
 		if _, err := c.Table(other, "plain", at); !fault.IsCode(err, fault.PermissionDenied) {
 			t.Errorf("by id, at %v: %v", at, err)
 		}

@@ -13,7 +13,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-// beginBatch returns an open transaction that has inserted a row into the table p, and the result of moving its position.
+// beginBatch returns an open transaction that has inserted a row into the table p, and the result of moving its
+// position.
 func beginBatch(r *testnode.Node, from, to string) (*client.Transaction, error) {
 	r.T.Helper()
 	tx, err := r.Client.Begin(r.T.Context())
@@ -28,7 +29,12 @@ func beginBatch(r *testnode.Node, from, to string) (*client.Transaction, error) 
 	for _, err := range result.Batches() {
 		r.WantCode(err, "")
 	}
-	return tx, client.Do(ctx, r.Client, wire.ActionMovePosition, wire.MovePosition{Table: "p", Name: "source", From: from, To: to})
+	return tx, client.Do(ctx, r.Client, wire.ActionMovePosition, wire.MovePosition{
+		Table: "p",
+		Name:  "source",
+		From:  from,
+		To:    to,
+	})
 }
 
 // wantPositions compares a table's rows and positions.
@@ -85,7 +91,11 @@ func TestPositionsInBackups(t *testing.T) {
 	r.WantCode(r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "feed", To: "2", Retain: 2}), "")
 	s.step()
 	wantPositions(s.second, "p", "1 feed=2(lost) source=1")
-	if err := s.second.Client.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "source", From: "1"}); err == nil {
+	if err := s.second.Client.MovePosition(t.Context(), wire.MovePosition{
+		Table: "p",
+		Name:  "source",
+		From:  "1",
+	}); err == nil {
 		t.Error("a second site has dropped a position")
 	}
 
@@ -102,7 +112,9 @@ func TestRollbackIntoTransactionOfPosition(t *testing.T) {
 	in := tx.In(t.Context())
 	kit.Must(testnode.TrySQL(in, r.Client, "CREATE TABLE p (x BIGINT)"))
 	kit.Must(testnode.TrySQL(in, r.Client, "INSERT INTO p VALUES (1)"))
-	r.WantCode(client.Do(in, r.Client, wire.ActionMovePosition, wire.MovePosition{Table: "p", Name: "source", To: "1"}), "")
+	r.WantCode(
+		client.Do(in, r.Client, wire.ActionMovePosition, wire.MovePosition{Table: "p", Name: "source", To: "1"}), "",
+	)
 	r.WantCode(tx.Commit(t.Context()), "")
 	_, err := r.Client.RollbackTable(t.Context(), "p", expr.At{Version: 1})
 	r.WantCode(err, fault.InvalidArgument)
@@ -125,8 +137,12 @@ func TestEarlyExpiryKeepsPositions(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
 	r.Queries("CREATE TABLE p (x BIGINT)", "INSERT INTO p VALUES (1)", "INSERT INTO p VALUES (2)")
-	r.WantCode(r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "behind", To: "2", Retain: 2}), "")
-	r.WantCode(r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "current", To: "3", Retain: 3}), "")
+	r.WantCode(
+		r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "behind", To: "2", Retain: 2}), "",
+	)
+	r.WantCode(
+		r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "current", To: "3", Retain: 3}), "",
+	)
 	done := kit.Must(client.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "p"}))
 	if got := fmt.Sprint(done.Versions, done.Positions); got != "1 [p/behind]" {
 		t.Errorf("expired versions and retaining positions: %s; want 1 and p/behind", got)
@@ -136,5 +152,7 @@ func TestEarlyExpiryKeepsPositions(t *testing.T) {
 
 	done = kit.Must(client.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "p", Force: true}))
 	kit.WantEqual(t, "forced expiry", fmt.Sprint(done.Versions, done.Positions, done.LostPositions), "1 [] [p/behind]")
-	kit.WantEqual(t, "lost positions", testnode.Execute(t, r.Client, "SELECT name FROM system.positions WHERE is_lost"), "behind")
+	kit.WantEqual(
+		t, "lost positions", testnode.Execute(t, r.Client, "SELECT name FROM system.positions WHERE is_lost"), "behind",
+	)
 }

@@ -70,7 +70,8 @@ func (mo *monitor) unready(ctx context.Context) []string {
 	why := mo.localProblems()
 	if _, err := mo.n.engine.Catalog.Read(ctx); err != nil {
 		p := mo.n.engine.Catalog.Progress()
-		why = append(why, fmt.Sprintf("catalog: %v (applied %d of %d committed entries, term %d)", err, p.Applied, p.Committed, p.Term))
+		why = append(why, fmt.Sprintf("catalog: %v (applied %d of %d committed entries, term %d)",
+			err, p.Applied, p.Committed, p.Term))
 	}
 	return why
 }

@@ -26,7 +26,9 @@ type promQL struct {
 	asked       map[string]bool // names of metrics
 }
 
-var promToken = regexp.MustCompile(`\s*("(?:[^"\\]|\\.)*"|\[\w+\]|[a-zA-Z_:][\w:]*|[\d.]+|=~|!=|==|>=|<=|[-+*/<>(){},=])`)
+var promToken = regexp.MustCompile(
+	`\s*("(?:[^"\\]|\\.)*"|\[\w+\]|[a-zA-Z_:][\w:]*|[\d.]+|=~|!=|==|>=|<=|[-+*/<>(){},=])`,
+)
 
 func evaluate(expr string, now, before series) (result series, asked map[string]bool) {
 	q := &promQL{now: now, before: before, asked: map[string]bool{}}
@@ -74,8 +76,11 @@ func (q *promQL) and() series {
 func (q *promQL) compare() series {
 	left := q.product()
 	holds, ok := map[string]func(a, b float64) bool{
-		">": func(a, b float64) bool { return a > b }, "<": func(a, b float64) bool { return a < b },
-		">=": func(a, b float64) bool { return a >= b }, "==": func(a, b float64) bool { return a == b }, "!=": func(a, b float64) bool { return a != b },
+		">":  func(a, b float64) bool { return a > b },
+		"<":  func(a, b float64) bool { return a < b },
+		">=": func(a, b float64) bool { return a >= b },
+		"==": func(a, b float64) bool { return a == b },
+		"!=": func(a, b float64) bool { return a != b },
 	}[q.peek()]
 	if !ok {
 		return left
@@ -211,7 +216,9 @@ func (q *promQL) matchers() (all []matcher) {
 			text = regexp.QuoteMeta(text)
 		}
 		pattern := regexp.MustCompile("^(?:" + text + ")$")
-		all = append(all, func(labels map[string]string) bool { return pattern.MatchString(labels[label]) == (op != "!=") })
+		all = append(all, func(labels map[string]string) bool {
+			return pattern.MatchString(labels[label]) == (op != "!=")
+		})
 		if q.peek() == "," {
 			q.take()
 		}
@@ -223,6 +230,7 @@ func (q *promQL) matchers() (all []matcher) {
 func (q *promQL) selected(name string, matchers []matcher, from series) series {
 	q.asked[name] = true
 	return slices.DeleteFunc(slices.Clone(from), func(s sample) bool {
-		return s.labels["__name__"] != name || slices.ContainsFunc(matchers, func(m matcher) bool { return !m(s.labels) })
+		return s.labels["__name__"] != name ||
+			slices.ContainsFunc(matchers, func(m matcher) bool { return !m(s.labels) })
 	})
 }

@@ -29,7 +29,11 @@ const person = "z" + marker + "@example.com"
 // runPurge starts a purge, and waits for a state.
 func runPurge(r *testnode.Node, state, table, column string, values ...string) wire.PurgeReceipt {
 	r.T.Helper()
-	receipt, err := client.Call(r.T.Context(), r.Client, wire.ActionPurge, wire.Purge{Table: table, Column: column, Values: values})
+	receipt, err := client.Call(r.T.Context(), r.Client, wire.ActionPurge, wire.Purge{
+		Table:  table,
+		Column: column,
+		Values: values,
+	})
 	if err != nil {
 		r.T.Fatal(err)
 	}
@@ -56,7 +60,9 @@ func untilPurge(r *testnode.Node, id int64, state string) (receipt wire.PurgeRec
 // filesWithPerson searches the node's files and some vaults.
 func filesWithPerson(r *testnode.Node, vaults ...string) []string {
 	files := filesBelow(append(dirsOf(r), vaults...)...)
-	return append(purgetest.Find(files, r.KeyStore().Keys, marker), purgetest.OldParity(files, r.Engine.Catalog.View())...)
+	return append(
+		purgetest.Find(files, r.KeyStore().Keys, marker), purgetest.OldParity(files, r.Engine.Catalog.View())...,
+	)
 }
 
 func wantErased(r *testnode.Node, vaults ...string) {
@@ -145,7 +151,11 @@ func checkPurge(r *testnode.Node) {
 	rows := answersByVersion(r, "SELECT id, n FROM %s"+others+" ORDER BY id", "t", "trial")
 	counts := answersByVersion(r, counted+others, "t", "trial")
 
-	dry := testnode.Call(t, r.Client, wire.ActionCountPurge, wire.Purge{Table: "t", Column: "mail", Values: []string{person, "C"}})
+	dry := testnode.Call(t, r.Client, wire.ActionCountPurge, wire.Purge{
+		Table:  "t",
+		Column: "mail",
+		Values: []string{person, "C"},
+	})
 	if last := dry.Steps[len(dry.Steps)-1]; !strings.Contains(last.Problem, "matches 1 of the values") {
 		t.Errorf("the dry run ends with %+v", last)
 	}
@@ -204,7 +214,8 @@ func TestPurgeRewritesOnlyItsStripes(t *testing.T) {
 		for id := 20 * batch; id < 20*batch+20; id++ {
 			values = append(values, fmt.Sprintf("(%d, '%x')", id, buckettest.RandomContent(byte(id), 40+id/256)))
 		}
-		r.Query("INSERT INTO t VALUES " + strings.Replace(strings.Join(values, ", "), "(30, '", "(30, '"+person+"'), (-1, '", 1))
+		r.Query("INSERT INTO t VALUES " +
+			strings.Replace(strings.Join(values, ", "), "(30, '", "(30, '"+person+"'), (-1, '", 1))
 	}
 	untilMerged(r, 4)
 	r.Engine.StopMerging()
@@ -227,7 +238,8 @@ func TestPurgeRewritesOnlyItsStripes(t *testing.T) {
 		return slices.ContainsFunc(after, func(at catalog.Location) bool { return at.ID == old.ID })
 	})
 	if len(before) < 2 || len(after) != len(before) || len(replaced) != 1 {
-		t.Errorf("%d of %d stripes were replaced, and %d are left; want only one to be replaced", len(replaced), len(before), len(after))
+		t.Errorf("%d of %d stripes were replaced, and %d are left; want only one to be replaced",
+			len(replaced), len(before), len(after))
 	}
 }
 
@@ -271,7 +283,11 @@ func TestPurgeFollowsIDs(t *testing.T) {
 		CREATE TABLE events (id BIGINT, mail VARCHAR) WITH (topic = 'json'); ALTER TABLE events RENAME mail TO billing; ALTER TABLE events ADD mail VARCHAR;
 		CREATE TABLE moved (mail VARCHAR); INSERT INTO moved VALUES ('@'); ALTER TABLE moved RENAME mail TO old; ALTER TABLE moved ADD mail VARCHAR;
 		ALTER TABLE moved DROP old`, "@", person))
-		k.Produce("events", kafkatest.Anonymous, kafkatest.Keyed(`a={"id":1,"billing":"`+person+`","mail":"x"}`, `b={"id":2,"mail":"x"}`))
+		k.Produce(
+			"events",
+			kafkatest.Anonymous,
+			kafkatest.Keyed(`a={"id":1,"billing":"`+person+`","mail":"x"}`, `b={"id":2,"mail":"x"}`),
+		)
 		r.Want("SELECT id FROM tmp$changes", "7")
 		vault := t.TempDir()
 		r.BackUpTo(vault)
@@ -285,7 +301,9 @@ func TestPurgeFollowsIDs(t *testing.T) {
 		kit.Must(other.Restore(wire.RestoreBackup{Vault: vault, Table: "c", As: "again"}))
 		other.Want("SELECT id FROM again", "8")
 
-		r.RunAll("ALTER TABLE c RENAME TO customers; ALTER TABLE events RESET (topic); ALTER TABLE events RENAME TO former")
+		r.RunAll(
+			"ALTER TABLE c RENAME TO customers; ALTER TABLE events RESET (topic); ALTER TABLE events RENAME TO former",
+		)
 		runPurge(r, wire.PurgeDone, "customers", "id", "7")
 		runPurge(r, wire.PurgeDone, "former", "billing", person, "x")
 		runPurge(r, wire.PurgeDone, "moved", "mail", person)
@@ -305,7 +323,8 @@ func TestPurgeFollowsIDs(t *testing.T) {
 func TestLegalHoldStopsPurge(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := testnode.StartWithDisks(t, 1)
-		r.RunAll("CREATE TABLE t (mail VARCHAR, country VARCHAR) WITH (partition_by = 'country'); INSERT INTO t VALUES ('a', 'DE'), ('a', 'FR'), ('b', 'FR')")
+		r.RunAll("CREATE TABLE t (mail VARCHAR, country VARCHAR) WITH (partition_by = 'country'); " +
+			"INSERT INTO t VALUES ('a', 'DE'), ('a', 'FR'), ('b', 'FR')")
 		testnode.Call(t, r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t", Partition: "country=DE"})
 		receipt := runPurge(r, wire.PurgeRefused, "t", "mail", "a")
 		if !strings.Contains(openSteps(receipt), `hold "case"`) {
@@ -318,8 +337,10 @@ func TestLegalHoldStopsPurge(t *testing.T) {
 
 func TestPurgeOfTopic(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
-		r, k := kafkatest.StartNode(t, `CREATE TABLE t (mail VARCHAR PRIMARY KEY, n BIGINT) WITH (topic = 'json'); CREATE TABLE raw WITH (topic = 'raw')`)
-		records := strings.ReplaceAll(`a={"mail":"a","n":1} x={"mail":"@","n":2} x={"mail":"y","Mail":"@"} x={"mail":"@", "@" b={"mail":"b","n":3}`, "@", person)
+		r, k := kafkatest.StartNode(t, `CREATE TABLE t (mail VARCHAR PRIMARY KEY, n BIGINT) WITH (topic = 'json'); `+
+			`CREATE TABLE raw WITH (topic = 'raw')`)
+		records := strings.ReplaceAll(`a={"mail":"a","n":1} x={"mail":"@","n":2} x={"mail":"y","Mail":"@"} `+
+			`x={"mail":"@", "@" b={"mail":"b","n":3}`, "@", person)
 		k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(strings.Fields(records)...))
 		k.Produce("raw", kafkatest.Anonymous, kafkatest.Keyed(person+"=1", "b=2"))
 		k.Log("t", 0)
@@ -338,7 +359,10 @@ func TestPurgeOfTopic(t *testing.T) {
 
 func TestPurgeOfObjects(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
-		r, b := buckettest.StartNode(t, 1, wire.BucketOptions{Versioning: wire.VersioningEnabled, ObjectLock: &wire.DefaultRetention{}})
+		r, b := buckettest.StartNode(t, 1, wire.BucketOptions{
+			Versioning: wire.VersioningEnabled,
+			ObjectLock: &wire.DefaultRetention{},
+		})
 		vault := t.TempDir()
 		large := buckettest.RandomContent(1, wire.ChunkBytes+1)
 		old := b.Put("other", "old")
@@ -349,7 +373,15 @@ func TestPurgeOfObjects(t *testing.T) {
 			upload := b.Want("", buckettest.Change(wire.CreateUpload, key), "").Sequence
 			part := b.PutPart(key, upload, 1, key)
 			if key != person {
-				b.Want("", wire.ObjectChange{Op: wire.CompleteUpload, Object: wire.Object{Key: key, Parts: []wire.ObjectPart{part}}, Upload: upload}, "")
+				b.Want(
+					"",
+					wire.ObjectChange{
+						Op:     wire.CompleteUpload,
+						Object: wire.Object{Key: key, Parts: []wire.ObjectPart{part}},
+						Upload: upload,
+					},
+					"",
+				)
 			}
 		}
 		b.Want("", wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: "held", LegalHold: "ON"}}, "evidence")
@@ -381,8 +413,11 @@ func TestPurgeOfArchivedRows(t *testing.T) {
 		r.Start()
 		tape := r.AddVault("tape")
 		vault := t.TempDir()
-		r.RunAll("CREATE TABLE t (id BIGINT, mail VARCHAR, at DATE) WITH (storage_policy = 'hot for 1 year, then vault tape')")
-		r.RunAll("INSERT INTO t VALUES (1, '" + person + "', DATE '2001-01-01'), (2, 'b', DATE '2001-01-01'), (3, 'c', DATE '2001-01-01'); DELETE FROM t WHERE id = 2")
+		r.RunAll("CREATE TABLE t (id BIGINT, mail VARCHAR, at DATE) WITH (storage_policy = 'hot for 1 year, " +
+			"then vault tape')")
+		r.RunAll("INSERT INTO t VALUES (1, '" + person +
+			"', DATE '2001-01-01'), (2, 'b', DATE '2001-01-01'), (3, 'c', DATE '2001-01-01'); " +
+			"DELETE FROM t WHERE id = 2")
 		f.Passed.Store(int64(10 * 365 * 24 * time.Hour))
 		untilArchived(r, 2)
 		r.BackUpTo(vault)
@@ -390,7 +425,8 @@ func TestPurgeOfArchivedRows(t *testing.T) {
 		kit.NoError(t, os.Rename(tape, tape+".shelf"))
 		runPurge(r, wire.PurgeRunning, "t", "mail", person)
 		r.Until("the receipt to name the tape", func(view *catalog.State) bool {
-			return strings.Contains(openSteps(view.Receipt(view.Purges()[0])), "1 archived segment: waits for vault tape")
+			return strings.Contains(openSteps(view.Receipt(view.Purges()[0])),
+				"1 archived segment: waits for vault tape")
 		})
 		kit.NoError(t, os.Rename(tape+".shelf", tape))
 		untilPurge(r, 1, wire.PurgeDone)

@@ -67,7 +67,9 @@ func TestRecoveryWithoutCheckpoint(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		r.Config.Disks = slices.DeleteFunc(r.Config.Disks, func(d nodedir.DiskConfig) bool { return slices.Contains(lost, d.Path) })
+		r.Config.Disks = slices.DeleteFunc(r.Config.Disks, func(d nodedir.DiskConfig) bool {
+			return slices.Contains(lost, d.Path)
+		})
 		r.Config.Dir = t.TempDir()
 		plan := r.RecoverFromDisks()
 		if plan.Catalog.Last != 0 || plan.Catalog.Tables != 0 || laterText(plan) != "t+800~0-0" {
@@ -98,7 +100,13 @@ func TestRebuildFromClusterDisks(t *testing.T) {
 			}
 		}
 		var seen offline.RecoveryPlan
-		_, err := offline.RecoverFromDisks(t.Context(), nil, c.Dirs[0], disks, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
+		_, err := offline.RecoverFromDisks(
+			t.Context(),
+			nil,
+			c.Dirs[0],
+			disks,
+			func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil },
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -157,7 +165,10 @@ func TestRecoveryAfterCleanStop(t *testing.T) {
 		t.Error("a recovery that was not confirmed has changed files")
 	}
 	var seen offline.RecoveryPlan
-	_, err = offline.RecoverFromDisks(t.Context(), nil, dir, nil, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
+	_, err = offline.RecoverFromDisks(t.Context(), nil, dir, nil, func(s offline.RecoveryPlan) (string, error) {
+		seen = s
+		return s.Cluster, nil
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +201,13 @@ func TestLostMajorityWithADisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		var seen offline.RecoveryPlan
-		done, err := offline.RecoverFromDisks(t.Context(), nil, c.Dirs[0], []nodedir.DiskConfig{{Path: disk}}, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
+		done, err := offline.RecoverFromDisks(
+			t.Context(),
+			nil,
+			c.Dirs[0],
+			[]nodedir.DiskConfig{{Path: disk}},
+			func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil },
+		)
 		if err != nil || done.OldCatalog == "" || done.NoTrust {
 			t.Fatalf("%+v, %v; want that the catalog from before is kept", done, err)
 		}
@@ -272,14 +289,25 @@ func TestRebuildKeepsMetadata(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
 	_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{
-		Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, PartitionBy: []string{"bucket(2, x)"}, SortBy: []string{"x desc"},
-		Options: wire.TableOptions{FlushInterval: 5 * time.Millisecond, Profile: "compact", RetainFor: time.Hour, Lookup: []string{"x"}},
+		Name:        "t",
+		Fields:      []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
+		PartitionBy: []string{"bucket(2, x)"},
+		SortBy:      []string{"x desc"},
+		Options: wire.TableOptions{
+			FlushInterval: 5 * time.Millisecond,
+			Profile:       "compact",
+			RetainFor:     time.Hour,
+			Lookup:        []string{"x"},
+		},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	appendRows(r, 0, 50)
-	_, err = r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Add: &schema.Field{Name: "y", Type: arrow.BinaryTypes.String, Nullable: true}})
+	_, err = r.Client.AlterTable(t.Context(), wire.AlterTable{
+		Name: "t",
+		Add:  &schema.Field{Name: "y", Type: arrow.BinaryTypes.String, Nullable: true},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -291,8 +319,10 @@ func TestRebuildKeepsMetadata(t *testing.T) {
 	testnode.LoadLaterRows(t, r.Client)
 	checkRows(r, 100)
 	after := r.Table()
-	if !reflect.DeepEqual(after.Schema.Fields, before.Schema.Fields) || !reflect.DeepEqual(after.PartitionBy, before.PartitionBy) ||
-		!reflect.DeepEqual(after.SortBy, before.SortBy) || !reflect.DeepEqual(after.Options, before.Options) || after.ID != before.ID {
+	if !reflect.DeepEqual(after.Schema.Fields, before.Schema.Fields) ||
+		!reflect.DeepEqual(after.PartitionBy, before.PartitionBy) ||
+		!reflect.DeepEqual(after.SortBy, before.SortBy) || !reflect.DeepEqual(after.Options, before.Options) ||
+		after.ID != before.ID {
 		t.Errorf("the table is %+v; want %+v", after, before)
 	}
 }

@@ -34,8 +34,9 @@ func wantTables(r *testnode.Node, when string, tables map[string]string) {
 	}
 }
 
-// TestRecoveryGivesAStateThatExisted crashes after changes of all kinds, with an open transaction. The recovery returns to the
-// checkpoint and names the later changes. Loading them doubles no row and no key, and loses no row to the uncommitted DELETE.
+// TestRecoveryGivesAStateThatExisted crashes after changes of all kinds, with an open transaction. The recovery returns
+// to the checkpoint and names the later changes. Loading them doubles no row and no key, and loses no row to the
+// uncommitted DELETE.
 func TestRecoveryGivesAStateThatExisted(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
@@ -63,7 +64,13 @@ func TestRecoveryGivesAStateThatExisted(t *testing.T) {
 	if got != want || !plan.Checkpoint || len(plan.Others) > 0 {
 		t.Errorf("the plan is %+v, with %s; want %s", plan, got, want)
 	}
-	wantTables(r, "recovered", map[string]string{"keyed": "1|10 2|20", "plain": "1|10 2|20 3|30", "emptied": "", "wider": "1", "twice": "1"})
+	wantTables(r, "recovered", map[string]string{
+		"keyed":   "1|10 2|20",
+		"plain":   "1|10 2|20 3|30",
+		"emptied": "",
+		"wider":   "1",
+		"twice":   "1",
+	})
 
 	r.RunAll("UPDATE keyed SET v = 0 WHERE id = 1")
 	keyed := wire.LoadLaterRows{ID: plan.Later[0].ID}
@@ -80,13 +87,17 @@ func TestRecoveryGivesAStateThatExisted(t *testing.T) {
 	for _, when := range []string{"loaded", "loaded again"} {
 		testnode.LoadLaterRows(t, r.Client)
 		wantTables(r, when, map[string]string{
-			"keyed": "1|11 2|22 3|30", "plain": "1|10 2|20 3|30 4|40 5|50", "copied": "1|11 4|40 5|50", "wider": "1|(null) 2|6", "twice_6": "7|b",
+			"keyed":   "1|11 2|22 3|30",
+			"plain":   "1|10 2|20 3|30 4|40 5|50",
+			"copied":  "1|11 4|40 5|50",
+			"wider":   "1|(null) 2|6",
+			"twice_6": "7|b",
 		})
 	}
 }
 
-// TestLaterRowsAfterMerges merges rows from before and after the checkpoint. The files with later rows survive a restart, and are
-// deleted when the rows are discarded.
+// TestLaterRowsAfterMerges merges rows from before and after the checkpoint. The files with later rows survive a
+// restart, and are deleted when the rows are discarded.
 func TestLaterRowsAfterMerges(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := testnode.StartMerging(t, 1, 16<<10)
@@ -126,20 +137,26 @@ func TestLaterRowsWithDecreasingSequenceValues(t *testing.T) {
 		values             string
 	}{
 		{"UPDATE t SET s = NULL WHERE id = 1; INSERT INTO t VALUES (3, 3)", true, 1, 1, "10 1 3"},
-		{"INSERT INTO t VALUES (3, '-9223372036854775808'); UPDATE t SET s = NULL WHERE id = 3", true, 1, 1, "10 1 -9223372036854775808"},
+		{
+			"INSERT INTO t VALUES (3, '-9223372036854775808'); UPDATE t SET s = NULL WHERE id = 3", true, 1, 1,
+			"10 1 -9223372036854775808",
+		},
 		{"UPDATE t SET s = 2", true, 1, 1, "10 2"},
 		{"DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (1, 2)", true, 0, 1, "10 1"},
 		{"UPDATE t SET s = 30 WHERE id = 1; UPDATE t SET s = 20 WHERE id = 1", true, 1, 1, "30 1"},
 		{"UPDATE t SET s = 10 WHERE id = 1; UPDATE t SET s = 20 WHERE id = 1", false, 1, 0, "20 1"},
 	} {
 		r := testnode.StartWithDisks(t, 1)
-		r.RunAll("CREATE TABLE t (id BIGINT PRIMARY KEY, s BIGINT) WITH (sequence_by = 's'); INSERT INTO t VALUES (1, 10), (2, 1)")
+		r.RunAll("CREATE TABLE t (id BIGINT PRIMARY KEY, s BIGINT) WITH (sequence_by = 's'); " +
+			"INSERT INTO t VALUES (1, 10), (2, 1)")
 		r.Checkpoint()
 		r.Queries(strings.Split(test.statements, "; ")...)
 		r.Crash()
 		r.RecoverFromDisks()
 
-		load := wire.LoadLaterRows{ID: kit.Must(client.Call(t.Context(), r.Client, wire.ActionLaterRows, wire.None{})).Tables[0].ID}
+		load := wire.LoadLaterRows{
+			ID: kit.Must(client.Call(t.Context(), r.Client, wire.ActionLaterRows, wire.None{})).Tables[0].ID,
+		}
 		if test.needsForce {
 			_, err := client.Call(t.Context(), r.Client, wire.ActionLoadLaterRows, load)
 			r.WantCode(err, fault.Conflict)
@@ -148,7 +165,8 @@ func TestLaterRowsWithDecreasingSequenceValues(t *testing.T) {
 		load.Force = test.needsForce
 		done := kit.Must(client.Call(t.Context(), r.Client, wire.ActionLoadLaterRows, load))
 		if done.Rows != test.loaded || done.Superseded != test.superseded {
-			t.Errorf("%s: got %+v; want %d loaded and %d superseded rows", test.statements, done, test.loaded, test.superseded)
+			t.Errorf("%s: got %+v; want %d loaded and %d superseded rows",
+				test.statements, done, test.loaded, test.superseded)
 		}
 		r.Want("SELECT s FROM t ORDER BY id", test.values)
 	}
@@ -168,7 +186,9 @@ func TestLaterTombstonesRequireForce(t *testing.T) {
 	r.Crash()
 	r.RecoverFromDisks()
 
-	load := wire.LoadLaterRows{ID: kit.Must(client.Call(t.Context(), r.Client, wire.ActionLaterRows, wire.None{})).Tables[0].ID}
+	load := wire.LoadLaterRows{
+		ID: kit.Must(client.Call(t.Context(), r.Client, wire.ActionLaterRows, wire.None{})).Tables[0].ID,
+	}
 	_, err := client.Call(t.Context(), r.Client, wire.ActionLoadLaterRows, load)
 	r.WantCode(err, fault.Conflict)
 	r.Want("SELECT count(*) FROM t", "0")
@@ -227,12 +247,14 @@ func TestLaterRowsOfATableWithAPosition(t *testing.T) {
 	checkRows(r, 10)
 }
 
-// TestRecoveryFromThePreviousCheckpoint damages the newest checkpoint after files were collected. They come back from the trash, and a
-// file that is gone is named.
+// TestRecoveryFromThePreviousCheckpoint damages the newest checkpoint after files were collected. They come back from
+// the trash, and a file that is gone is named.
 func TestRecoveryFromThePreviousCheckpoint(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
-	r.RunAll("CREATE TABLE t (id INT); INSERT INTO t VALUES (1); CREATE TABLE u (id INT); INSERT INTO u VALUES (1), (2)")
+	r.RunAll(
+		"CREATE TABLE t (id INT); INSERT INTO t VALUES (1); CREATE TABLE u (id INT); INSERT INTO u VALUES (1), (2)",
+	)
 	r.Checkpoint()
 	e := r.Engine
 	u, _ := e.Catalog.View().Table("u")

@@ -46,11 +46,15 @@ func TestRecoverLostMajority(t *testing.T) {
 			t.Errorf("with the wrong id: %v; want a refusal", err)
 		}
 		var seen offline.RecoveryPlan
-		done, err := offline.Recover(t.Context(), nil, c.Dirs[0], func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
+		done, err := offline.Recover(t.Context(), nil, c.Dirs[0], func(s offline.RecoveryPlan) (string, error) {
+			seen = s
+			return s.Cluster, nil
+		})
 		if err != nil || done.Number != 1 || done.OldCatalog == "" {
 			t.Fatalf("recovery: %+v, %v", done, err)
 		}
-		if len(seen.Others) != 2 || seen.Catalog.Rows != 100+testnode.AgedRows || seen.Catalog.LastTerm == 0 || len(seen.Catalog.Voters) != 3 {
+		if len(seen.Others) != 2 || seen.Catalog.Rows != 100+testnode.AgedRows || seen.Catalog.LastTerm == 0 ||
+			len(seen.Catalog.Voters) != 3 {
 			t.Errorf("shown was %+v; want 100 rows, 2 others, 3 voters", seen)
 		}
 		if problems := fsck(t, c.Dirs[0]).Problems; len(problems) > 0 {
@@ -143,7 +147,9 @@ func TestRecoveredNodeLeavesOldCluster(t *testing.T) {
 // createdElsewhere creates a table through node 1.
 func createdElsewhere(c *testnode.Cluster) {
 	c.T.Helper()
-	_, err := c.Nodes[1].Engine.Catalog.Change(c.T.Context(), catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "elsewhere", Fields: c.View(1).Tables()[0].Schema.Fields}}})
+	_, err := c.Nodes[1].Engine.Catalog.Change(c.T.Context(), catalog.Command{Change: &catalog.CreateTable{
+		CreateTable: wire.CreateTable{Name: "elsewhere", Fields: c.View(1).Tables()[0].Schema.Fields},
+	}})
 	if err != nil {
 		c.T.Fatal(err)
 	}

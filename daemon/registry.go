@@ -45,14 +45,16 @@ func (n *Node) registryHandler() http.Handler {
 	})
 }
 
-// authenticateRegistry takes an access token as the password or as a bearer token. A node without logins admits its local users.
+// authenticateRegistry takes an access token as the password or as a bearer token. A node without logins admits its
+// local users.
 func (n *Node) authenticateRegistry(r *http.Request) (context.Context, error) {
 	if n.network == nil {
 		return r.Context(), private.CheckRequest(r)
 	}
 	from, _ := netip.ParseAddrPort(r.RemoteAddr)
 	if r.TLS == nil && !from.Addr().IsLoopback() {
-		return nil, fault.Errorf(fault.PermissionDenied, "the schema registry needs TLS, because clients send access tokens").
+		return nil, fault.Errorf(fault.PermissionDenied,
+			"the schema registry needs TLS, because clients send access tokens").
 			WithHint("restart the node with --http-cert FILE --http-key FILE")
 	}
 	if err := http.NewCrossOriginProtection().Check(r); err != nil { // a browser may remember the password
@@ -64,7 +66,8 @@ func (n *Node) authenticateRegistry(r *http.Request) (context.Context, error) {
 		token, ok = strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	}
 	if !ok {
-		return nil, fault.Errorf(fault.Unauthenticated, "the schema registry needs an access token as the password").WithHint("tarn token create NAME --role ROLE")
+		return nil, fault.Errorf(fault.Unauthenticated, "the schema registry needs an access token as the password").
+			WithHint("tarn token create NAME --role ROLE")
 	}
 	return n.network.guard.WithRequestToken(r.Context(), "schema registry", net.TCPAddrFromAddrPort(from), token)
 }

@@ -42,7 +42,10 @@ func TestRenamedMeanwhile(t *testing.T) {
 		return r
 	}
 
-	for _, text := range []string{"CREATE TABLE a (id INT)", "INSERT INTO a VALUES (1), (2), (3)", "CREATE TABLE b (id INT)", "INSERT INTO b VALUES (3), (2)"} {
+	for _, text := range []string{
+		"CREATE TABLE a (id INT)", "INSERT INTO a VALUES (1), (2), (3)", "CREATE TABLE b (id INT)",
+		"INSERT INTO b VALUES (3), (2)",
+	} {
 		run(text)
 	}
 	before = func() {

@@ -28,23 +28,31 @@ func TestEmptyReplaceOfNewTableKeepsConcurrentRows(t *testing.T) {
 	r.Want("SELECT id FROM t", "1")
 }
 
-// mergeTraceably merges the only partition of each table version, and lets the node's transactions locate the moved rows.
+// mergeTraceably merges the only partition of each table version, and lets the node's transactions locate the moved
+// rows.
 func mergeTraceably(r *testnode.Node, tables ...*catalog.Snapshot) {
 	m := r.Merger()
 	for _, t := range tables {
-		kit.Must(m.Run(r.T.Context(), &merge.Job{Table: t, Parts: []merge.Part{{Values: t.SegmentAt(0).Partition, Inputs: t.Segments()}}}))
+		kit.Must(m.Run(r.T.Context(), &merge.Job{
+			Table: t,
+			Parts: []merge.Part{{Values: t.SegmentAt(0).Partition, Inputs: t.Segments()}},
+		}))
 	}
-	r.Engine.Ingester().Moved = func(_ context.Context, _ string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error) {
+	r.Engine.Ingester().Moved = func(
+		_ context.Context, _ string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
+	) (map[catalog.SegmentID]index.RowNumbers, error) {
 		return m.Moved(table, id, rows)
 	}
 }
 
-// TestRowsAreLocatedAfterSecondMerge merges the same segments again: in an obsolete merge of the table, or in its clone.
+// TestRowsAreLocatedAfterSecondMerge merges the same segments again: in an obsolete merge of the table, or in its
+// clone.
 func TestRowsAreLocatedAfterSecondMerge(t *testing.T) {
 	t.Parallel()
 	for _, second := range []string{"t", "copy"} {
 		r := testnode.StartWithDisks(t, 1)
-		r.Queries("CREATE TABLE t (id BIGINT)", "INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)", "CREATE TABLE copy CLONE t")
+		r.Queries("CREATE TABLE t (id BIGINT)", "INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)",
+			"CREATE TABLE copy CLONE t")
 		tx := kit.Must(r.Client.Begin(t.Context()))
 		mergeTraceably(r, r.Table(), kit.Must(r.Engine.Catalog.View().Table(second)))
 
@@ -63,7 +71,8 @@ func TestReloadAfterMerge(t *testing.T) {
 	for _, where := range []string{"", "value = 1"} {
 		for _, mergesNewRow := range []bool{false, true} {
 			r := testnode.StartWithDisks(t, 1)
-			r.Queries("CREATE TABLE t (id BIGINT, value BIGINT) WITH (partition_by = 'value')", "INSERT INTO t VALUES (1, 1)", "INSERT INTO t VALUES (2, 1)")
+			r.Queries("CREATE TABLE t (id BIGINT, value BIGINT) WITH (partition_by = 'value')",
+				"INSERT INTO t VALUES (1, 1)", "INSERT INTO t VALUES (2, 1)")
 			tx := kit.Must(r.Client.Begin(t.Context()))
 			if mergesNewRow {
 				r.Query("INSERT INTO t VALUES (3, 1)")
@@ -72,7 +81,9 @@ func TestReloadAfterMerge(t *testing.T) {
 			r.Query("INSERT INTO t VALUES (4, 2)")
 
 			rows := func(yield func(arrow.RecordBatch, error) bool) { yield(sequenced(`[{"id": 5, "value": 1}]`), nil) }
-			kit.Must(r.Client.LoadChanges(tx.In(t.Context()), "t", client.Changes{Mode: wire.ModeReplace, Where: where}, rows))
+			kit.Must(r.Client.LoadChanges(
+				tx.In(t.Context()), "t", client.Changes{Mode: wire.ModeReplace, Where: where}, rows,
+			))
 			if err := tx.Commit(t.Context()); mergesNewRow {
 				r.WantCode(err, fault.Conflict)
 				r.Want("SELECT id FROM t ORDER BY id", "1 2 3 4")
@@ -93,7 +104,9 @@ func TestReloadOfStructFieldRange(t *testing.T) {
 	r.WantCode(err, fault.BadInput)
 
 	tx := kit.Must(r.Client.Begin(t.Context()))
-	kit.Must(r.Client.LoadChanges(tx.In(t.Context()), "t", client.Changes{Mode: wire.ModeReplace, Where: "s.id IS NULL"}, rows))
+	kit.Must(r.Client.LoadChanges(
+		tx.In(t.Context()), "t", client.Changes{Mode: wire.ModeReplace, Where: "s.id IS NULL"}, rows,
+	))
 	r.Query("INSERT INTO t (id) VALUES (2)")
 	r.WantCode(tx.Commit(t.Context()), fault.Conflict)
 }

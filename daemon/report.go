@@ -18,7 +18,15 @@ import (
 
 // report returns this node's health report.
 func (mo *monitor) report() health.Report {
-	r := health.Report{Node: mo.n.id.Node, Rate: mo.n.engine.Rebuilt.Rate(), Rebuilt: mo.n.engine.Rebuilt.Current(), Backlog: mo.n.engine.BacklogOfAll(), Log: mo.n.engine.Catalog.LogLatency(), Clock: mo.n.clockReport(), Unready: strings.Join(mo.localProblems(), "; ")}
+	r := health.Report{
+		Node:    mo.n.id.Node,
+		Rate:    mo.n.engine.Rebuilt.Rate(),
+		Rebuilt: mo.n.engine.Rebuilt.Current(),
+		Backlog: mo.n.engine.BacklogOfAll(),
+		Log:     mo.n.engine.Catalog.LogLatency(),
+		Clock:   mo.n.clockReport(),
+		Unready: strings.Join(mo.localProblems(), "; "),
+	}
 	if mo.n.network != nil {
 		r.Copies = mo.n.network.gossip.Copies()
 	}
@@ -70,10 +78,19 @@ func scrubInfo(s *repair.Scrub) wire.Scrub {
 	st := s.State()
 	damaged, unrecoverable := s.CountDamage()
 	return wire.Scrub{
-		Running: !st.Pass.Started.IsZero(), Started: st.Pass.Started,
-		Shards: st.Pass.Shards, Bytes: st.Pass.Bytes, Left: s.Left(), Bad: st.Pass.Bad, BadUnrecoverable: st.Pass.Unrecoverable,
-		Last: st.Last.Ended, LastBytes: st.Last.Bytes, LastBad: st.Last.Bad, LastUnrecoverable: st.Last.Unrecoverable,
-		Damaged: int64(damaged), Unrecoverable: int64(unrecoverable),
+		Running:           !st.Pass.Started.IsZero(),
+		Started:           st.Pass.Started,
+		Shards:            st.Pass.Shards,
+		Bytes:             st.Pass.Bytes,
+		Left:              s.Left(),
+		Bad:               st.Pass.Bad,
+		BadUnrecoverable:  st.Pass.Unrecoverable,
+		Last:              st.Last.Ended,
+		LastBytes:         st.Last.Bytes,
+		LastBad:           st.Last.Bad,
+		LastUnrecoverable: st.Last.Unrecoverable,
+		Damaged:           int64(damaged),
+		Unrecoverable:     int64(unrecoverable),
 	}
 }
 

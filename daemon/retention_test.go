@@ -22,7 +22,9 @@ import (
 
 // sumAsOf returns sum(x) of a table at a time.
 func sumAsOf(ctx context.Context, c *client.Client, table string, at time.Time) (string, error) {
-	return testnode.TryValue(ctx, c, fmt.Sprintf("SELECT sum(x) FROM %s AS OF TIMESTAMP '%s'", table, at.UTC().Format(time.RFC3339Nano)))
+	return testnode.TryValue(
+		ctx, c, fmt.Sprintf("SELECT sum(x) FROM %s AS OF TIMESTAMP '%s'", table, at.UTC().Format(time.RFC3339Nano)),
+	)
 }
 
 // TestRemovedRowsCanBeBroughtBack removes more rows than any space budget allows, and rolls back after 40 minutes.
@@ -37,7 +39,9 @@ func TestRemovedRowsCanBeBroughtBack(t *testing.T) {
 	for range 200_000 {
 		b.Append(rand.Int64())
 	}
-	_, err := r.Client.Append(t.Context(), "t", array.NewRecordBatch(tenFrom(0).Schema(), []arrow.Array{b.NewArray()}, 200_000))
+	_, err := r.Client.Append(
+		t.Context(), "t", array.NewRecordBatch(tenFrom(0).Schema(), []arrow.Array{b.NewArray()}, 200_000),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,21 +68,29 @@ func TestRemovedRowsCanBeBroughtBack(t *testing.T) {
 	}
 }
 
-// TestAsOfTwoTables changes two tables in the same transactions. One keeps fewer versions, and then fails instead of giving another state.
+// TestAsOfTwoTables changes two tables in the same transactions. One keeps fewer versions, and then fails instead of
+// giving another state.
 func TestAsOfTwoTables(t *testing.T) {
 	t.Parallel()
 	f := &testnode.FakeClock{}
 	r := testnode.NewManual(t, daemon.Config{Clock: f.Config()})
 	r.AddDisks(1)
 	r.Start()
-	testnode.RunIn(t.Context(), t, r.Client, "CREATE TABLE a (x BIGINT) WITH (retain_versions = 2)", "INSERT INTO a VALUES (0)", "CREATE TABLE b AS SELECT * FROM a")
+	testnode.RunIn(t.Context(), t, r.Client, "CREATE TABLE a (x BIGINT) WITH (retain_versions = 2)",
+		"INSERT INTO a VALUES (0)", "CREATE TABLE b AS SELECT * FROM a")
 	var times []time.Time
 	for i := range 8 { // overwrites, because an UPDATE pins the version that it read for a minute of real time
 		tx, err := r.Client.Begin(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		testnode.RunIn(tx.In(t.Context()), t, r.Client, fmt.Sprintf("INSERT OVERWRITE a VALUES (%d)", i+1), fmt.Sprintf("INSERT OVERWRITE b VALUES (%d)", i+1))
+		testnode.RunIn(
+			tx.In(t.Context()),
+			t,
+			r.Client,
+			fmt.Sprintf("INSERT OVERWRITE a VALUES (%d)", i+1),
+			fmt.Sprintf("INSERT OVERWRITE b VALUES (%d)", i+1),
+		)
 		if err := tx.Commit(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -92,7 +104,8 @@ func TestAsOfTwoTables(t *testing.T) {
 	for i, at := range times {
 		for _, table := range []string{"a", "b"} {
 			got, err := sumAsOf(t.Context(), r.Client, table, at)
-			if fault.IsCode(err, fault.VersionNotFound) && strings.Contains(err.Error(), "nearest kept time") && table == "a" {
+			if fault.IsCode(err, fault.VersionNotFound) && strings.Contains(err.Error(), "nearest kept time") &&
+				table == "a" {
 				failed++
 			} else if err != nil || got != fmt.Sprint(i+1) {
 				t.Errorf("%s after transaction %d: got %s, %v", table, i+1, got, err)
@@ -150,7 +163,8 @@ func TestExpireNeedsRunningQueries(t *testing.T) {
 	})
 }
 
-// TestExpireOnFullDisks frees the space of old versions and dropped tables on all nodes, except for versions that a transaction has pinned.
+// TestExpireOnFullDisks frees the space of old versions and dropped tables on all nodes, except for versions that a
+// transaction has pinned.
 func TestExpireOnFullDisks(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		c := newLoadedCluster(t, 3)
@@ -170,7 +184,8 @@ func TestExpireOnFullDisks(t *testing.T) {
 			m.SetWatermarks(tiering.Watermarks{0, 0, 0, 1e-9}) // every disk is fuller than that
 		}
 		err = c.AppendNumbers(0, 0, 1)
-		if !fault.IsCode(err, fault.DiskFull) || !strings.Contains(fault.FromError(err).Hint, "tarn table expire --all") {
+		if !fault.IsCode(err, fault.DiskFull) ||
+			!strings.Contains(fault.FromError(err).Hint, "tarn table expire --all") {
 			t.Errorf("got %v; want DISK_FULL that names the command", err)
 		}
 

@@ -29,8 +29,16 @@ func BenchmarkRights(b *testing.B) {
 		queries [2]string // by caller
 	}{
 		{"grants-lookup", 200, [2]string{"SELECT n FROM small WHERE n = 2", "SELECT n FROM small WHERE n = 2"}},
-		{"policy-lookup", 100, [2]string{"SELECT n FROM t WHERE n >= 1000000 AND n = 2345678", "SELECT n FROM t WHERE n = 2345678"}},
-		{"policy-aggregate", 3, [2]string{"SELECT n % 10, sum(n) FROM t WHERE n >= 1000000 GROUP BY 1", "SELECT n % 10, sum(n) FROM t GROUP BY 1"}},
+		{
+			"policy-lookup", 100,
+			[2]string{"SELECT n FROM t WHERE n >= 1000000 AND n = 2345678", "SELECT n FROM t WHERE n = 2345678"},
+		},
+		{
+			"policy-aggregate", 3,
+			[2]string{
+				"SELECT n % 10, sum(n) FROM t WHERE n >= 1000000 GROUP BY 1", "SELECT n % 10, sum(n) FROM t GROUP BY 1",
+			},
+		},
 	} {
 		b.Run(w.name, func(b *testing.B) {
 			var spent [2]time.Duration

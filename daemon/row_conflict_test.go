@@ -40,14 +40,19 @@ func TestNoLostUpdate(t *testing.T) {
 	}
 	wg.Wait()
 
-	for of, want := range map[string]int{"sum(n)": 2*9*6 + 6, "count(*)": 1000 - 9*6 + 6, "count(DISTINCT id)": 1000 - 9*6 + 6} {
+	for of, want := range map[string]int{
+		"sum(n)":             2*9*6 + 6,
+		"count(*)":           1000 - 9*6 + 6,
+		"count(DISTINCT id)": 1000 - 9*6 + 6,
+	} {
 		if got := testnode.Execute(t, first, "SELECT %s FROM t", of); got != fmt.Sprint(want) {
 			t.Errorf("%s is %s; want %d", of, got, want)
 		}
 	}
 }
 
-// TestConflictsAreByRow commits small and large statements after their segment has lost other rows, and after it was merged.
+// TestConflictsAreByRow commits small and large statements after their segment has lost other rows, and after it was
+// merged.
 func TestConflictsAreByRow(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		for _, added := range []int{1, 20_000} {
@@ -59,7 +64,9 @@ func TestConflictsAreByRow(t *testing.T) {
 				load, _, err := r.Engine.Ingester().NewStatement(t.Context(), "t", wire.Sent{}, access.Write)
 				if err == nil {
 					rows := testnode.Accounts(added, func(i int) int { return 100 + row*added + i })
-					err = errors.Join(load.Delete([]int64{deletion.RowID(0, uint32(row))}), load.Write(t.Context(), rows, 0))
+					err = errors.Join(
+						load.Delete([]int64{deletion.RowID(0, uint32(row))}), load.Write(t.Context(), rows, 0),
+					)
 				}
 				if err != nil {
 					t.Fatal(err)
@@ -114,12 +121,15 @@ func TestSequencedTransactions(t *testing.T) {
 func TestOwnerCommitsChanges(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		cluster := newQuietCluster(t, 3)
-		testnode.Execute(t, cluster.Dial(0), "CREATE TABLE t (id BIGINT PRIMARY KEY, n BIGINT, u UUID, s VARCHAR, l BIGINT[])")
+		testnode.Execute(t, cluster.Dial(0),
+			"CREATE TABLE t (id BIGINT PRIMARY KEY, n BIGINT, u UUID, s VARCHAR, l BIGINT[])")
 		const uuid = "01890a5d-ac96-774b-bcce-b302099a8057"
-		testnode.Execute(t, cluster.Dial(0), "INSERT INTO t (id, n, u, s) VALUES (0, 0, NULL, 'a'), (1, 0, '%s', 'bc'), (2, 0, NULL, NULL)", uuid)
+		testnode.Execute(t, cluster.Dial(0),
+			"INSERT INTO t (id, n, u, s) VALUES (0, 0, NULL, 'a'), (1, 0, '%s', 'bc'), (2, 0, NULL, NULL)", uuid)
 		writers := map[catalog.Epoch]bool{}
-		updates := 1                                                      // the update after the owner has stopped
-		cluster.Until("a round of updates with one writer", func() bool { // a node commits a change itself if the owner lags or is slow
+		updates := 1 // the update after the owner has stopped
+		// a node commits a change itself if the owner lags or is slow
+		cluster.Until("a round of updates with one writer", func() bool {
 			clear(writers)
 			for i, n := range cluster.Nodes {
 				testnode.Execute(t, cluster.Dial(i), "UPDATE t SET n = n + 1 WHERE id = 1")

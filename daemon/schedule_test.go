@@ -17,7 +17,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-// TestScheduleSurvivesLeader: the next leader writes and prunes backups. Maintenance outlasts the restart of the old leader.
+// TestScheduleSurvivesLeader: the next leader writes and prunes backups. Maintenance outlasts the restart of the old
+// leader.
 func TestScheduleSurvivesLeader(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		vault := t.TempDir()
@@ -30,15 +31,21 @@ func TestScheduleSurvivesLeader(t *testing.T) {
 		old := c.Leader()
 		admin := c.Dial((old + 1) % 3)
 		testnode.Call(t, admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
-		testnode.Call(t, admin, wire.ActionSetSchedule, wire.Schedule{Vault: vault + "/", Every: time.Hour}) // the next schedule replaces it
-		testnode.Call(t, admin, wire.ActionSetSchedule, wire.Schedule{Vault: vault, Every: 2 * time.Second, Keep: time.Millisecond})
+		// the next schedule replaces it
+		testnode.Call(t, admin, wire.ActionSetSchedule, wire.Schedule{Vault: vault + "/", Every: time.Hour})
+		testnode.Call(t, admin, wire.ActionSetSchedule, wire.Schedule{
+			Vault: vault,
+			Every: 2 * time.Second,
+			Keep:  time.Millisecond,
+		})
 		testnode.Call(t, admin, wire.ActionMaintenance, wire.SetMaintenance{Node: c.ConfigOf(old).Name, For: time.Hour})
 
 		c.Stop(old)
 		stopped := time.Now()
 		c.Until("only backups of the next leader", func() bool {
 			list, err := client.Call(t.Context(), admin, wire.ActionBackups, wire.VaultName{Vault: vault})
-			return err == nil && len(list.Backups) == 1 && list.Backups[0].Time.After(stopped) && list.Backups[0].Rows == 100
+			return err == nil && len(list.Backups) == 1 && list.Backups[0].Time.After(stopped) &&
+				list.Backups[0].Rows == 100
 		})
 
 		var log strings.Builder
@@ -75,19 +82,26 @@ func TestScheduleNeedsASharedVault(t *testing.T) {
 
 		testnode.RunScript(t, admin, "DROP TABLE t")
 		testnode.Call(t, admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault})
-		_, err := client.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "t"})
+		_, err := client.Call(
+			t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "t"},
+		)
 		if err == nil || !strings.Contains(err.Error(), "has it is "+first.Backup.Name) {
 			t.Errorf("restoring a table that the newest backup lacks: %v", err)
 		}
 	})
 }
 
-// TestScheduledFollow: a second site follows automatically and reports a missing vault. The promotion ends the schedule.
+// TestScheduledFollow: a second site follows automatically and reports a missing vault. The promotion ends the
+// schedule.
 func TestScheduledFollow(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		s := newSites(t)
 		s.step("CREATE TABLE a (x BIGINT)")
-		testnode.Call(t, s.second.Client, wire.ActionSetSchedule, wire.Schedule{Vault: s.vault, Every: time.Second, Follow: true})
+		testnode.Call(t, s.second.Client, wire.ActionSetSchedule, wire.Schedule{
+			Vault:  s.vault,
+			Every:  time.Second,
+			Follow: true,
+		})
 		s.primary.Queries("INSERT INTO a VALUES (1)")
 		b := s.primary.BackUpTo(s.vault)
 		s.second.Until("the next backup", func(view *catalog.State) bool { return view.Following().Backup == b.Name })
@@ -107,13 +121,17 @@ func TestScheduledFollow(t *testing.T) {
 	})
 }
 
-// TestScheduledFollowAfterPromotion: a run that was due before the promotion of a site without tables leaves the site writable.
+// TestScheduledFollowAfterPromotion: a run that was due before the promotion of a site without tables leaves the site
+// writable.
 func TestScheduledFollowAfterPromotion(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
 	s.step()
 	testnode.Call(t, s.second.Client, wire.ActionPromote, wire.Promote{AsIs: true})
-	_, err := client.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{Vault: s.vault, Continue: true})
+	_, err := client.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{
+		Vault:    s.vault,
+		Continue: true,
+	})
 	if !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("got %v; want a conflict", err)
 	}

@@ -16,7 +16,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-// sequenceModel is the reference model of a table with a sequence column. Both maps have positive sequence values, by primary key.
+// sequenceModel is the reference model of a table with a sequence column. Both maps have positive sequence values, by
+// primary key.
 type sequenceModel struct{ rows, tombstones map[int]int }
 
 const modelKeys, modelValues = 4, 12
@@ -53,7 +54,12 @@ func (m sequenceModel) change(ctx context.Context, c *client.Client, random *ran
 		kit.Must(c.Upsert(ctx, "t", row))
 		m.upsert(key, value)
 	case n < 12:
-		kit.Must(c.LoadChanges(ctx, "t", client.Changes{Mode: wire.ModeUpsert}, func(yield func(arrow.RecordBatch, error) bool) { yield(row, nil) }))
+		kit.Must(c.LoadChanges(
+			ctx,
+			"t",
+			client.Changes{Mode: wire.ModeUpsert},
+			func(yield func(arrow.RecordBatch, error) bool) { yield(row, nil) },
+		))
 		m.upsert(key, value)
 	case n < 18:
 		kit.Must(c.Delete(ctx, "t", row))
@@ -92,7 +98,9 @@ func (m sequenceModel) compareTombstones(r *testnode.Node, table string) {
 	r.Query("DELETE FROM " + table)
 	m = sequenceModel{map[int]int{}, m.tombstones}
 	for value := 1; value <= modelValues; value++ {
-		upsert(r.T, r.Client, table, sequenced(fmt.Sprintf(`[{"id": 0, "value": %d}, {"id": 1, "value": %[1]d}, {"id": 2, "value": %[1]d}, {"id": 3, "value": %[1]d}]`, value)))
+		upsert(r.T, r.Client, table, sequenced(fmt.Sprintf(
+			`[{"id": 0, "value": %d}, {"id": 1, "value": %[1]d}, {"id": 2, "value": %[1]d}, {"id": 3, "value": %[1]d}]`,
+			value)))
 		for key := range modelKeys {
 			m.upsert(key, value)
 		}

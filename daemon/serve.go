@@ -21,14 +21,40 @@ import (
 // newAPI returns the API server for the open engine.
 func (n *Node) newAPI() *flight.Server {
 	cfg := flight.Config{
-		Node: n.id.Node, Cluster: n.id.Cluster, Version: n.cfg.Version, Started: n.started,
-		MemoryLimit: n.cfg.MemoryLimit, ResultCache: n.cfg.ResultCache, SendTimeout: n.cfg.SendTimeout, Logger: n.cfg.Logger, Metrics: n.metrics.registry,
-		Engine: n.engine, Backups: n.backups, Archiver: n.archiver, Clock: n.clock, ScanMemory: n.scanMemory, Meters: &n.meters, Work: n.work,
-		Ready: n.serving.Load, Health: n.monitor.health, Reports: n.monitor.reports, NodeStates: n.monitor.nodeStates,
-		AttachDisk: n.disks.attachDisk, CheckLogSpace: n.disks.checkLogSpace, RepairRate: n.disks.repairRate,
-		CheckRowLoss: n.leader.CheckRowLoss, SystemRetention: n.cfg.SystemRetention,
+		Node:            n.id.Node,
+		Cluster:         n.id.Cluster,
+		Version:         n.cfg.Version,
+		Started:         n.started,
+		MemoryLimit:     n.cfg.MemoryLimit,
+		ResultCache:     n.cfg.ResultCache,
+		SendTimeout:     n.cfg.SendTimeout,
+		Logger:          n.cfg.Logger,
+		Metrics:         n.metrics.registry,
+		Engine:          n.engine,
+		Backups:         n.backups,
+		Archiver:        n.archiver,
+		Clock:           n.clock,
+		ScanMemory:      n.scanMemory,
+		Meters:          &n.meters,
+		Work:            n.work,
+		Ready:           n.serving.Load,
+		Health:          n.monitor.health,
+		Reports:         n.monitor.reports,
+		NodeStates:      n.monitor.nodeStates,
+		AttachDisk:      n.disks.attachDisk,
+		CheckLogSpace:   n.disks.checkLogSpace,
+		RepairRate:      n.disks.repairRate,
+		CheckRowLoss:    n.leader.CheckRowLoss,
+		SystemRetention: n.cfg.SystemRetention,
 	}
-	cfg.Purges = purge.Config{Engine: n.engine, Cluster: n.id.Cluster, Node: n.id.Node, Places: n.backups.Places, TempDir: n.cfg.Dir, SaveReads: n.saveReads}
+	cfg.Purges = purge.Config{
+		Engine:    n.engine,
+		Cluster:   n.id.Cluster,
+		Node:      n.id.Node,
+		Places:    n.backups.Places,
+		TempDir:   n.cfg.Dir,
+		SaveReads: n.saveReads,
+	}
 	cfg.ConsoleLink = n.consoleLink
 	if n.network != nil {
 		cfg.Peers = n.network.peers
@@ -44,8 +70,8 @@ func (n *Node) newAPI() *flight.Server {
 	return server
 }
 
-// newGRPC returns the server for the node's port. A single node admits only its local users. In a cluster it authenticates
-// callers, and also serves the other nodes.
+// newGRPC returns the server for the node's port. A single node admits only its local users. In a cluster it
+// authenticates callers, and also serves the other nodes.
 func (n *Node) newGRPC() *grpc.Server {
 	if n.network == nil {
 		refusals := auth.NewRefusals(n.cfg.Logger, time.Now)
@@ -58,10 +84,26 @@ func (n *Node) newGRPC() *grpc.Server {
 	guard.Login = n.api.Logins.Serve
 	s := n.api.NewGRPC(guard.ServerOptions()...)
 	n.api.RegisterPeer(s, peer.ServerConfig{
-		Cluster: n.id.Cluster, Node: n.id.Node, Version: n.cfg.Version, Epoch: n.ownEpoch, Shards: n.engine.Shards, Catalog: n.engine.Catalog,
-		Report: n.monitor.encodeReport, Scrub: n.engine.StartScrub, AttachDisk: n.disks.attachDisk, Now: n.cfg.Clock.Wall, ObserveClock: n.clock.Observe,
-		InUse: n.engine.PinnedVersions, Keys: n.network.keys.Load, Hello: n.engine.Catalog.Hello, Foreign: n.refuseForeign, Moved: n.engine.Moved,
-		Running: n.engine.InUse.Running, Reclaim: n.engine.Reclaim, Receive: n.engine.Receive, Manifest: n.engine.Catalog.Manifests.Content,
+		Cluster:      n.id.Cluster,
+		Node:         n.id.Node,
+		Version:      n.cfg.Version,
+		Epoch:        n.ownEpoch,
+		Shards:       n.engine.Shards,
+		Catalog:      n.engine.Catalog,
+		Report:       n.monitor.encodeReport,
+		Scrub:        n.engine.StartScrub,
+		AttachDisk:   n.disks.attachDisk,
+		Now:          n.cfg.Clock.Wall,
+		ObserveClock: n.clock.Observe,
+		InUse:        n.engine.PinnedVersions,
+		Keys:         n.network.keys.Load,
+		Hello:        n.engine.Catalog.Hello,
+		Foreign:      n.refuseForeign,
+		Moved:        n.engine.Moved,
+		Running:      n.engine.InUse.Running,
+		Reclaim:      n.engine.Reclaim,
+		Receive:      n.engine.Receive,
+		Manifest:     n.engine.Catalog.Manifests.Content,
 	})
 	return s
 }
@@ -70,8 +112,13 @@ func (n *Node) newGRPC() *grpc.Server {
 func (n *Node) newSidecar() *sidecar.Sidecar {
 	spillDir, allowsRows := n.cfg.TempPath("sqld")
 	cfg := sidecar.Config{
-		Path: n.cfg.SQLD, SpillDir: spillDir, EncryptSpill: !allowsRows, SpillBytes: n.cfg.SQLDSpill, MemoryBytes: n.cfg.SQLDMemory,
-		Serve: n.serveSidecar, Logger: n.cfg.Logger,
+		Path:         n.cfg.SQLD,
+		SpillDir:     spillDir,
+		EncryptSpill: !allowsRows,
+		SpillBytes:   n.cfg.SQLDSpill,
+		MemoryBytes:  n.cfg.SQLDMemory,
+		Serve:        n.serveSidecar,
+		Logger:       n.cfg.Logger,
 	}
 	if n.network != nil {
 		cfg.Recheck = n.network.guard.Recheck
@@ -84,24 +131,31 @@ func (n *Node) serveSidecar(l net.Listener) {
 	n.serveLocal(l, func(g *auth.Guard) { g.Delegates = &n.delegates })
 }
 
-// Connect returns a connection for a client in this process, such as a gateway; see client.WithConnection. It has all rights. Close it
-// before the node.
+// Connect returns a connection for a client in this process, such as a gateway; see client.WithConnection. It has all
+// rights. Close it before the node.
 func (n *Node) Connect() (net.Conn, error) {
 	ours, theirs, err := inherit.Both()
 	if err == nil {
-		go n.serveLocal(inherit.Listener(ours), func(g *auth.Guard) { g.Own = &auth.Principal{Name: n.id.Node, Role: auth.Node} })
+		go n.serveLocal(inherit.Listener(ours), func(g *auth.Guard) {
+			g.Own = &auth.Principal{Name: n.id.Node, Role: auth.Node}
+		})
 	}
 	return theirs, err
 }
 
-// serveLocal serves gRPC without TLS for tarn-sqld or an in-process client, until the listener closes. identify configures how
-// the caller is authenticated.
+// serveLocal serves gRPC without TLS for tarn-sqld or an in-process client, until the listener closes. identify
+// configures how the caller is authenticated.
 func (n *Node) serveLocal(l net.Listener, identify func(*auth.Guard)) {
 	options := []grpc.ServerOption{grpc.WaitForHandlers(true)}
 	if n.network != nil {
 		guard := *n.network.guard
 		identify(&guard)
-		options = append(options, grpc.InTapHandle(guard.Tap), grpc.ChainUnaryInterceptor(guard.Unary), grpc.ChainStreamInterceptor(guard.Stream))
+		options = append(
+			options,
+			grpc.InTapHandle(guard.Tap),
+			grpc.ChainUnaryInterceptor(guard.Unary),
+			grpc.ChainStreamInterceptor(guard.Stream),
+		)
 	}
 
 	s := n.api.NewGRPC(options...)

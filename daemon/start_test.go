@@ -20,7 +20,10 @@ func TestStartIsLogged(t *testing.T) {
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{`msg="the node is starting"`, `msg="the node is ready"`, `msg="the node is still starting" self=` + n.RunningConfig().Name + ` waits="serving: `} {
+	for _, want := range []string{
+		`msg="the node is starting"`, `msg="the node is ready"`,
+		`msg="the node is still starting" self=` + n.RunningConfig().Name + ` waits="serving: `,
+	} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log has no %s:\n%s", want, &log)
 		}

@@ -33,7 +33,9 @@ func TestLargeTransactionBesideUpserts(t *testing.T) {
 	for node := range 2 {
 		c := cluster.Dial(node)
 		tx := kit.Must(c.Begin(t.Context()))
-		_, err := c.Append(tx.In(t.Context()), "t", testnode.Accounts(rows, func(row int) int { return 1 + node*rows + row }))
+		_, err := c.Append(
+			tx.In(t.Context()), "t", testnode.Accounts(rows, func(row int) int { return 1 + node*rows + row }),
+		)
 		if err := errors.Join(err, tx.Commit(t.Context())); err != nil {
 			t.Errorf("through node %d: %v", node, err)
 		}

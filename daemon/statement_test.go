@@ -22,7 +22,10 @@ func TestTextIsScannedOnce(t *testing.T) {
 	wantRows(t, c, "SELECT id FROM t WHERE s = $q$ ? $q$", "1")
 
 	for text, values := range map[string][]any{
-		"SELECT id FROM t WHERE s = $q$ ? $q$": {"x"}, "DELETE FROM t WHERE s = ?": nil, "DELETE FROM t WHERE s = $2": {"x"}, "DELETE FROM t /* WHERE false": nil,
+		"SELECT id FROM t WHERE s = $q$ ? $q$": {"x"},
+		"DELETE FROM t WHERE s = ?":            nil,
+		"DELETE FROM t WHERE s = $2":           {"x"},
+		"DELETE FROM t /* WHERE false":         nil,
 	} {
 		if _, err := c.SQL(t.Context(), text, values...); !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("%s with %v: got %v; want an invalid argument", text, values, err)
@@ -51,8 +54,10 @@ func TestRepeatedInsert(t *testing.T) {
 	}
 
 	for text, want := range map[string]fault.Code{
-		"INSERT INTO t VALUES ($2, $1, 7);": "", "INSERT INTO t VALUES ($2, $1, 7) ON CONFLICT DO NOTHING": fault.Unsupported,
-		"INSERT INTO t VALUES ($2, $1, (SELECT count(*) FROM t))": fault.Unsupported, "DELETE FROM t WHERE s = ? OR id = ?": fault.Unsupported,
+		"INSERT INTO t VALUES ($2, $1, 7);":                       "",
+		"INSERT INTO t VALUES ($2, $1, 7) ON CONFLICT DO NOTHING": fault.Unsupported,
+		"INSERT INTO t VALUES ($2, $1, (SELECT count(*) FROM t))": fault.Unsupported,
+		"DELETE FROM t WHERE s = ? OR id = ?":                     fault.Unsupported,
 	} {
 		_, err := c.Execute(t.Context(), wire.Statement{SQL: text, Parameters: values, Repeat: 2})
 		if (err == nil) != (want == "") || (err != nil && !fault.IsCode(err, want)) {
@@ -65,7 +70,11 @@ func TestRepeatedInsert(t *testing.T) {
 func TestSetTimeZone(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	for text, want := range map[string]string{"SET TimeZone = 'europe/berlin'": "Europe/Berlin", "set time zone 'Asia/Tokyo'": "Asia/Tokyo", "RESET timezone": "UTC"} {
+	for text, want := range map[string]string{
+		"SET TimeZone = 'europe/berlin'": "Europe/Berlin",
+		"set time zone 'Asia/Tokyo'":     "Asia/Tokyo",
+		"RESET timezone":                 "UTC",
+	} {
 		r, err := c.Execute(t.Context(), wire.Statement{SQL: text, TimeZone: "Asia/Kolkata", Session: true})
 		if err != nil || r.TimeZone() != want {
 			t.Errorf("%s: got %v, %v; want %s", text, r, err, want)
@@ -74,7 +83,10 @@ func TestSetTimeZone(t *testing.T) {
 			t.Errorf("%s without a session: got %v; want a refusal", text, err)
 		}
 	}
-	for _, text := range []string{"SET TimeZone = 'Mars/Olympus'", "SET TimeZone = 'Local'", "SET TimeZone = '../zoneinfo/UTC'", "SET threads = 1", "SET LOCAL TimeZone = 'UTC'"} {
+	for _, text := range []string{
+		"SET TimeZone = 'Mars/Olympus'", "SET TimeZone = 'Local'", "SET TimeZone = '../zoneinfo/UTC'",
+		"SET threads = 1", "SET LOCAL TimeZone = 'UTC'",
+	} {
 		if _, err := c.Execute(t.Context(), wire.Statement{SQL: text, Session: true}); err == nil {
 			t.Errorf("%s is accepted", text)
 		}

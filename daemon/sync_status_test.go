@@ -33,7 +33,8 @@ func wantSyncProblems(t *testing.T, problems []wire.Problem, want string) {
 	t.Helper()
 	var codes []string
 	for _, p := range problems {
-		if strings.HasPrefix(p.Code, "sync_") && strings.Contains(p.Next, "tarn sync") && !strings.Contains(p.Text, "secret") {
+		if strings.HasPrefix(p.Code, "sync_") && strings.Contains(p.Next, "tarn sync") &&
+			!strings.Contains(p.Text, "secret") {
 			codes = append(codes, p.Code)
 		}
 	}
@@ -61,31 +62,47 @@ func TestSystemReplication(t *testing.T) {
 	orders := wire.SyncTable{Name: "shop.orders", Source: "public.orders", State: wire.SyncFollowing}
 	recordSync(t, admin, wire.SyncLog, log)
 	recordSync(t, admin, wire.SyncTablePrefix+"1", orders)
-	testnode.WantSQL(t, admin, "SELECT schema_name, source, table_name, source_table, state, stale_since, log_position, held_bytes FROM system.replication WHERE lag_seconds >= 1 AND heartbeat_at IS NOT NULL",
+	testnode.WantSQL(t, admin, "SELECT schema_name, source, table_name, source_table, state, stale_since, "+
+		"log_position, held_bytes FROM system.replication WHERE lag_seconds >= 1 AND heartbeat_at IS NOT NULL",
 		"shop|postgres://db/shop|shop.orders|public.orders|following|(null)|0/1|7")
 	wantProblems("")
 
 	view := c.Nodes[0].Engine.Catalog.View()
 	heartbeat := syncstate.Monitored(view, time.Time{})[0].Heartbeat
-	for silence, want := range map[time.Duration]time.Duration{wire.SyncHeartbeat: time.Second, time.Hour: time.Hour + time.Second} {
+	for silence, want := range map[time.Duration]time.Duration{
+		wire.SyncHeartbeat: time.Second,
+		time.Hour:          time.Hour + time.Second,
+	} {
 		if got := syncstate.Monitored(view, heartbeat.Add(silence))[0].Lag; got != want {
 			t.Errorf("the lag after a silence of %v is %v; want %v", silence, got, want)
 		}
 	}
-	wantSyncProblems(t, health.Of(health.Facts{Replications: syncstate.Monitored(view, heartbeat.Add(time.Hour))}).Problems, "sync_down")
+	wantSyncProblems(
+		t,
+		health.Of(health.Facts{Replications: syncstate.Monitored(view, heartbeat.Add(time.Hour))}).Problems,
+		"sync_down",
+	)
 
 	orders.State = wire.SyncStopped
 	orders.Error = "secret value"
 	orders.StaleSince = heartbeat
 	recordSync(t, admin, wire.SyncTablePrefix+"1", orders)
-	recordSync(t, admin, wire.SyncTablePrefix+"2", wire.SyncTable{Name: "shop.salaries", Source: "public.salaries", State: wire.SyncCopying})
+	recordSync(t, admin, wire.SyncTablePrefix+"2", wire.SyncTable{
+		Name:   "shop.salaries",
+		Source: "public.salaries",
+		State:  wire.SyncCopying,
+	})
 	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{Error: "secret slot", HeldBytes: 11 << 30})
 	testnode.WantSQL(t, admin, states, "shop.orders|stopped|secret value;shop.salaries|copying|secret slot")
 	testnode.WantSQL(t, admin, "SELECT count(held_bytes) FROM system.replication", "0")
 	wantProblems("sync_failed sync_stale sync_held_log")
 	c.Nodes[0].WatchMetrics()
 	scraped := scrape(t, c.Nodes[0].Metrics())
-	for metric, want := range map[string]float64{"tarn_sync_failing": 1, "tarn_sync_stale_tables": 1, "tarn_sync_held_bytes": 11 << 30} {
+	for metric, want := range map[string]float64{
+		"tarn_sync_failing":      1,
+		"tarn_sync_stale_tables": 1,
+		"tarn_sync_held_bytes":   11 << 30,
+	} {
 		if !slices.ContainsFunc(scraped, func(s sample) bool {
 			return s.labels["__name__"] == metric && s.labels["schema"] == "shop" && s.value == want
 		}) {

@@ -19,7 +19,8 @@ import (
 
 const replicaRefusal = `table "shop.orders" is a replica, and only tarn sync changes it`
 
-// replicate runs statements as tarn-sync does: in a transaction that moves the lock of shop.orders. A lock is created if from is "".
+// replicate runs statements as tarn-sync does: in a transaction that moves the lock of shop.orders. A lock is created
+// if from is "".
 func replicate(t *testing.T, c *client.Client, from string, statements ...string) {
 	t.Helper()
 	tx := kit.Must(c.Begin(t.Context()))
@@ -62,7 +63,8 @@ func TestReplicaRefusesWrites(t *testing.T) {
 	ctx := t.Context()
 	createReplica(t, r.Client)
 	before := r.VersionOf("shop.orders")
-	replicate(t, r.Client, "shop", "UPDATE shop.orders SET n = 11 WHERE id = 1", "ALTER TABLE shop.orders ADD COLUMN note VARCHAR")
+	replicate(t, r.Client, "shop", "UPDATE shop.orders SET n = 11 WHERE id = 1",
+		"ALTER TABLE shop.orders ADD COLUMN note VARCHAR")
 
 	for _, text := range []string{
 		"INSERT INTO shop.orders (id) VALUES (3)",
@@ -90,8 +92,12 @@ func TestReplicaRefusesWrites(t *testing.T) {
 	} {
 		testnode.WantRefusal(t, r.Client, text, replicaRefusal)
 	}
-	_, err := client.Call(ctx, r.Client, wire.ActionRollback, wire.RollbackTable{Name: "shop.orders", To: expr.At{Version: before}})
-	if !strings.Contains(fmt.Sprint(err), replicaRefusal) || fault.FromError(err).Hint != "tarn sync detach shop.orders" {
+	_, err := client.Call(ctx, r.Client, wire.ActionRollback, wire.RollbackTable{
+		Name: "shop.orders",
+		To:   expr.At{Version: before},
+	})
+	if !strings.Contains(fmt.Sprint(err), replicaRefusal) ||
+		fault.FromError(err).Hint != "tarn sync detach shop.orders" {
 		t.Errorf("rollback: %v", err)
 	}
 	tx := kit.Must(r.Client.Begin(ctx))
@@ -112,7 +118,9 @@ func TestReplicaRefusesWrites(t *testing.T) {
 	replicate(t, r.Client, "shop", "DROP TABLE shop.orders")
 	testnode.RunScript(t, r.Client, "UNDROP TABLE shop.orders; DELETE FROM shop.orders WHERE id = 1")
 	replicate(t, r.Client, "")
-	r.WantCode(r.Client.MovePosition(ctx, wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: "shop"}), "")
+	r.WantCode(
+		r.Client.MovePosition(ctx, wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: "shop"}), "",
+	)
 	testnode.RunScript(t, r.Client, "DELETE FROM shop.orders")
 }
 
@@ -136,7 +144,8 @@ func TestSyncTablesAreHidden(t *testing.T) {
 		"TRUNCATE shop.orders",
 		"INSERT INTO shop.orders SELECT * FROM shop._tarn_sync_orders")
 	testnode.WantSQL(t, writer, "SELECT id, n FROM shop.orders", "3|30")
-	testnode.RunScript(t, writer, "CREATE TABLE shop._tarn_sync_gone AS SELECT * FROM shop.orders; DROP TABLE shop._tarn_sync_gone")
+	testnode.RunScript(t, writer,
+		"CREATE TABLE shop._tarn_sync_gone AS SELECT * FROM shop.orders; DROP TABLE shop._tarn_sync_gone")
 	err := writer.MovePosition(ctx, wire.MovePosition{Table: "shop._tarn_sync", Name: wire.SyncLog, To: "{}"})
 	if err != nil {
 		t.Fatal(err)
@@ -156,7 +165,8 @@ func TestSyncTablesAreHidden(t *testing.T) {
 	}
 	testnode.WantSQL(t, admin, `SELECT object_name FROM system.audit WHERE action = 'position create'`, "shop.orders")
 
-	testnode.RunScript(t, admin, "CREATE USER ana; GRANT USAGE, CREATE ON SCHEMA shop TO ana; GRANT ALL ON ALL TABLES IN SCHEMA shop TO ana")
+	testnode.RunScript(t, admin,
+		"CREATE USER ana; GRANT USAGE, CREATE ON SCHEMA shop TO ana; GRANT ALL ON ALL TABLES IN SCHEMA shop TO ana")
 	ana := c.DialAs(0, "laptop", "ana")
 	for _, other := range []*client.Client{c.DialAs(0, "reader", "reader"), ana} {
 		testnode.WantSQL(t, other, "SELECT id FROM shop.orders", "3")
@@ -182,7 +192,10 @@ func TestReplicaIsMaintained(t *testing.T) {
 		makeTable(t, r.Client)
 		appendRows(r, 0, 200)
 		r.Queries("CREATE TABLE _tarn_sync (x BIGINT)", "INSERT INTO _tarn_sync VALUES (1)")
-		r.WantCode(r.Client.MovePosition(ctx, wire.MovePosition{Table: "_tarn_sync", Name: wire.SyncLog, To: `{"error":"x"}`}), "")
+		r.WantCode(
+			r.Client.MovePosition(ctx, wire.MovePosition{Table: "_tarn_sync", Name: wire.SyncLog, To: `{"error":"x"}`}),
+			"",
+		)
 		lock := wire.MovePosition{Table: "t", Name: wire.SyncLock, To: "public"}
 		r.WantCode(r.Client.MovePosition(ctx, lock), "")
 
@@ -193,7 +206,9 @@ func TestReplicaIsMaintained(t *testing.T) {
 		}
 		_, err := r.Client.Append(ctx, "t", tenFrom(200))
 		r.WantCode(err, fault.Unsupported)
-		_, err = r.Client.Load(ctx, "t", "key", func(yield func(arrow.RecordBatch, error) bool) { yield(tenFrom(200), nil) })
+		_, err = r.Client.Load(
+			ctx, "t", "key", func(yield func(arrow.RecordBatch, error) bool) { yield(tenFrom(200), nil) },
+		)
 		r.WantCode(err, fault.Unsupported)
 		r.WantCode(r.Client.Write(ctx, []client.TableWrite{{Table: "t", Rows: tenFrom(200)}}), fault.Unsupported)
 		r.Until("the refused files are freed", func(view *catalog.State) bool {

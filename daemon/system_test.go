@@ -43,8 +43,11 @@ func TestSystemTablesOfCluster(t *testing.T) {
 		bob := c.DialAs(2, "bob", "writer")
 
 		// The result has 400 MB, so the query runs until it is read.
-		stalled := kit.Must(ada.Execute(ctx, wire.Statement{SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t"}))
-		testnode.WantSQL(t, admin, "SELECT node, rows_total FROM system.queries WHERE user_name = 'ada'", "node1|200000")
+		stalled := kit.Must(ada.Execute(ctx, wire.Statement{
+			SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t",
+		}))
+		testnode.WantSQL(t, admin, "SELECT node, rows_total FROM system.queries WHERE user_name = 'ada'",
+			"node1|200000")
 		testnode.WantSQL(t, bob, "SELECT user_name FROM SYSTEM.queries", "bob")
 		id := kit.Must(testnode.TrySQL(ctx, admin, "SELECT id FROM system.queries WHERE user_name = 'ada'"))
 		if _, err := testnode.TrySQL(ctx, bob, "KILL QUERY '"+id+"'"); !fault.IsCode(err, fault.InvalidArgument) {
@@ -62,16 +65,21 @@ func TestSystemTablesOfCluster(t *testing.T) {
 		if _, err := testnode.TrySQL(ctx, bob, "INSERT INTO t VALUES ('marker')"); err == nil {
 			t.Error("inserted a text into an integer column")
 		}
-		testnode.WantSQL(t, admin, "SELECT node, error_code FROM system.query_log WHERE id = '"+id+"'", "node1|CANCELED")
-		testnode.WantSQL(t, admin, "SELECT user_name, result_rows, result_bytes > 0, plan LIKE 'scan t: 1 of %' FROM system.query_log WHERE query = 'SELECT n FROM t WHERE n = ?'", "bob|1|true|true")
+		testnode.WantSQL(t, admin, "SELECT node, error_code FROM system.query_log WHERE id = '"+id+"'",
+			"node1|CANCELED")
+		testnode.WantSQL(t, admin, "SELECT user_name, result_rows, result_bytes > 0, plan LIKE 'scan t: "+
+			"1 of %' FROM system.query_log WHERE query = 'SELECT n FROM t WHERE n = ?'", "bob|1|true|true")
 		log := kit.Must(testnode.TrySQL(ctx, admin, "SELECT * FROM system.query_log"))
 		if strings.Contains(log, "marker") || !strings.Contains(log, "INSERT INTO t VALUES (?)") {
 			t.Errorf("the log has a literal, or lacks the INSERT: %s", log)
 		}
 		testnode.WantSQL(t, bob, "SELECT user_name FROM system.query_log GROUP BY user_name", "bob")
-		testnode.WantSQL(t, bob, "SELECT count(DISTINCT node) FROM system.metrics WHERE name = 'disk_capacity_bytes' AND value > 0", "3")
+		testnode.WantSQL(t, bob,
+			"SELECT count(DISTINCT node) FROM system.metrics WHERE name = 'disk_capacity_bytes' AND value > 0", "3")
 
-		for _, text := range []string{"DELETE FROM system.query_log", "DROP TABLE system.metrics", "CREATE TABLE system.mine (n BIGINT)"} {
+		for _, text := range []string{
+			"DELETE FROM system.query_log", "DROP TABLE system.metrics", "CREATE TABLE system.mine (n BIGINT)",
+		} {
 			if _, err := testnode.TrySQL(ctx, admin, text); !fault.IsCode(err, fault.PermissionDenied) {
 				t.Errorf("%s: %v", text, err)
 			}
@@ -80,7 +88,11 @@ func TestSystemTablesOfCluster(t *testing.T) {
 		if !fault.IsCode(err, fault.PermissionDenied) {
 			t.Errorf("a writer cloned the log: %v", err)
 		}
-		byID := wire.CloneTable{Name: wire.QueryLogTable, As: "copied", At: expr.At{Table: kit.Must(bob.Table(ctx, "t", expr.At{})).ID, Version: 2}}
+		byID := wire.CloneTable{
+			Name: wire.QueryLogTable,
+			As:   "copied",
+			At:   expr.At{Table: kit.Must(bob.Table(ctx, "t", expr.At{})).ID, Version: 2},
+		}
 		if _, err := client.Call(ctx, bob, wire.ActionClone, byID); !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("a writer cloned the log with the id of another table: %v", err)
 		}
@@ -107,7 +119,8 @@ func TestSystemTablesOfCluster(t *testing.T) {
 	})
 }
 
-// TestKillDuringCommit kills each write as soon as it is listed. The client, the killer, the table and the log must agree on the outcome.
+// TestKillDuringCommit kills each write as soon as it is listed. The client, the killer, the table and the log must
+// agree on the outcome.
 func TestKillDuringCommit(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
@@ -124,7 +137,8 @@ func TestKillDuringCommit(t *testing.T) {
 		isKilled := false
 		for len(ended) == 0 && !isKilled {
 			for _, q := range kit.Must(client.Call(ctx, r.Client, wire.ActionQueries, wire.None{})).Queries {
-				isKilled = q.RowsRead > 0 && client.Do(ctx, r.Client, wire.ActionKillQuery, wire.KillQuery{ID: q.ID}) == nil
+				isKilled = q.RowsRead > 0 &&
+					client.Do(ctx, r.Client, wire.ActionKillQuery, wire.KillQuery{ID: q.ID}) == nil
 			}
 		}
 		if err := <-ended; err == nil && !isKilled {
@@ -134,7 +148,8 @@ func TestKillDuringCommit(t *testing.T) {
 		}
 	}
 	testnode.WantSQL(t, r.Client, "SELECT n FROM t", fmt.Sprint(committed))
-	testnode.WantSQL(t, r.Client, "SELECT count(*), count(error_code) FROM system.query_log WHERE query LIKE 'UPDATE%'", fmt.Sprint(attempts, "|", attempts-committed))
+	testnode.WantSQL(t, r.Client, "SELECT count(*), count(error_code) FROM system.query_log WHERE query LIKE 'UPDATE%'",
+		fmt.Sprint(attempts, "|", attempts-committed))
 }
 
 func TestReplayIsNotLogged(t *testing.T) {
@@ -155,12 +170,16 @@ func TestLogsOmitUnparsedWords(t *testing.T) {
 	t.Parallel()
 	c := newRecordingCluster(t, 1)
 	reader := c.DialAs(0, "ada", "reader")
-	for _, text := range []string{"hunter2", "SELECT n FORM hunter2 WHERE n = 1", "UPDATE hunter2 now", "CREATE VIEW v AS SELECT hunter2 is mine", "SELECT nope FROM t"} {
+	for _, text := range []string{
+		"hunter2", "SELECT n FORM hunter2 WHERE n = 1", "UPDATE hunter2 now", "CREATE VIEW v AS SELECT hunter2 is mine",
+		"SELECT nope FROM t",
+	} {
 		if _, err := testnode.TrySQL(t.Context(), reader, text); err == nil {
 			t.Errorf("%s has succeeded", text)
 		}
 	}
-	testnode.WantSQL(t, reader, "SELECT query FROM system.query_log ORDER BY started", "?;SELECT ? WHERE ?;UPDATE ?;CREATE VIEW v AS SELECT ? is ?;SELECT nope FROM t")
+	testnode.WantSQL(t, reader, "SELECT query FROM system.query_log ORDER BY started",
+		"?;SELECT ? WHERE ?;UPDATE ?;CREATE VIEW v AS SELECT ? is ?;SELECT nope FROM t")
 	testnode.WantAudit(t, c.Dial(0), "query", "action = 'refusal'", "CREATE VIEW v AS SELECT ? is ?|1")
 }
 
@@ -172,12 +191,19 @@ func TestUsersSeeAllOfTheirOwnLog(t *testing.T) {
 		bob := c.DialAs(1, "bob", "reader")
 		testnode.WantSQL(t, admin, "SELECT 1 AS hidden", "1")
 		testnode.WantSQL(t, admin, "SELECT count(*) FROM system.query_log", "1")
-		rows := slices.Repeat([]systable.Logged{{Entry: &activity.Entry{Started: time.Now(), User: "bob", SQL: "7"}}}, 12_000)
-		kit.Must(c.Nodes[0].Engine.Ingester().Append(auth.AsNode(ctx), wire.QueryLogTable, systable.QueryLog.Batch(rows), wire.BatchID{}))
+		rows := slices.Repeat(
+			[]systable.Logged{{Entry: &activity.Entry{Started: time.Now(), User: "bob", SQL: "7"}}}, 12_000,
+		)
+		kit.Must(c.Nodes[0].Engine.Ingester().Append(
+			auth.AsNode(ctx), wire.QueryLogTable, systable.QueryLog.Batch(rows), wire.BatchID{},
+		))
 
-		testnode.WantSQL(t, bob, "SELECT count(*) FROM system.query_log WHERE CAST(query AS INTEGER) = 7", "12000") // would fail on the rows of admin
+		// would fail on the rows of admin
+		testnode.WantSQL(t, bob, "SELECT count(*) FROM system.query_log WHERE CAST(query AS INTEGER) = 7", "12000")
 		testnode.WantSQL(t, bob, "SELECT count(*), min(user_name) FROM system.query_log", "12001|bob")
-		found := kit.Must(client.Call(ctx, bob, wire.ActionFindTables, wire.FindTables{Names: []string{wire.QueryLogTable}})).Tables[0]
+		found := kit.Must(client.Call(ctx, bob, wire.ActionFindTables, wire.FindTables{Names: []string{
+			wire.QueryLogTable,
+		}})).Tables[0]
 		if !found.Restricted || found.Rows != 0 || found.Bytes != 0 {
 			t.Errorf("tarn-sqld would count the rows of all users: %+v", found)
 		}
@@ -211,7 +237,12 @@ func TestEachSiteHasItsOwnLog(t *testing.T) {
 	recent := systable.Sample{Time: time.Now().Add(-testnode.Week + time.Hour), Name: "recent"}
 	for _, site := range []*testnode.Node{primary, second} {
 		testnode.WantSQL(t, site.Client, "SELECT count(*) FROM system.metrics WHERE name = 'queries_per_second'", "1")
-		kit.Must(site.Engine.Ingester().Append(auth.AsNode(t.Context()), wire.MetricsTable, systable.Metrics.Batch([]systable.Sample{old, recent}), wire.BatchID{}))
+		kit.Must(site.Engine.Ingester().Append(
+			auth.AsNode(t.Context()),
+			wire.MetricsTable,
+			systable.Metrics.Batch([]systable.Sample{old, recent}),
+			wire.BatchID{},
+		))
 		site.DeleteOldRows(auth.AsNode(t.Context()))
 		testnode.WantSQL(t, site.Client, "SELECT name FROM system.metrics WHERE node IS NULL", "recent")
 		changes := kit.Must(client.Call(t.Context(), site.Client, wire.ActionWatch, wire.Cursor{}))
@@ -224,7 +255,11 @@ func TestEachSiteHasItsOwnLog(t *testing.T) {
 func TestFailedLogBatchIsDroppedAndCounted(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartRecording(t, testnode.Week)
-	r.Commit(&catalog.CreateTable{CreateTable: wire.CreateTable{Name: wire.QueryLogTable, Fields: systable.Metrics.Schema.Fields}}) // other columns
+	// other columns
+	r.Commit(&catalog.CreateTable{CreateTable: wire.CreateTable{
+		Name:   wire.QueryLogTable,
+		Fields: systable.Metrics.Schema.Fields,
+	}})
 	r.Queries("SELECT 1", "SELECT 2")
 	testnode.WantSQL(t, r.Client, "SELECT count(*) FROM system.query_log", "0")
 
@@ -247,8 +282,8 @@ func processCPU() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkSystemQueryLog compares the CPU time of key lookups on a node with the query log and on a node without it. It includes
-// the client, and the writes of the log. Each query has another text, which is the worst case for the log.
+// BenchmarkSystemQueryLog compares the CPU time of key lookups on a node with the query log and on a node without it.
+// It includes the client, and the writes of the log. Each query has another text, which is the worst case for the log.
 func BenchmarkSystemQueryLog(b *testing.B) {
 	const round = 5000
 	nodes := []*testnode.Node{testnode.StartRecording(b, 0), testnode.StartRecording(b, testnode.Week)}
@@ -273,7 +308,8 @@ func BenchmarkSystemQueryLog(b *testing.B) {
 	b.ReportMetric(100*(spent[1].Seconds()/spent[0].Seconds()-1), "%overhead")
 }
 
-// BenchmarkSystemIdle measures the CPU time of each node of an idle cluster and the file growth of all nodes, over one interval between batches.
+// BenchmarkSystemIdle measures the CPU time of each node of an idle cluster and the file growth of all nodes, over one
+// interval between batches.
 func BenchmarkSystemIdle(b *testing.B) {
 	const interval = 5 * time.Minute
 	c := newRecordingCluster(b, 3)

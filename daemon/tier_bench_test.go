@@ -29,8 +29,8 @@ import (
 // slowRate is the speed of the slow disks in these benchmarks, in bytes per second. Reads and writes share it.
 const slowRate = 50e6
 
-// slowDisk is a file system with that speed. As in a page cache, written bytes wait for the disk, up to dirtyTime, or until a sync. Reads
-// always come from the disk.
+// slowDisk is a file system with that speed. As in a page cache, written bytes wait for the disk, up to dirtyTime, or
+// until a sync. Reads always come from the disk.
 type slowDisk struct {
 	tiering.OSFS
 	mu    sync.Mutex
@@ -113,7 +113,15 @@ type tierRig struct {
 
 func newTierRig(b *testing.B, slowTier string, repairRate int64) *tierRig {
 	r := &tierRig{B: b}
-	cfg := daemon.Config{Dir: b.TempDir(), Listen: "127.0.0.1:0", RepairRate: repairRate, ReadCache: 4 << 30, MemoryLimit: 192 << 20, TrashFor: time.Second, Logger: slog.New(slog.DiscardHandler)}
+	cfg := daemon.Config{
+		Dir:         b.TempDir(),
+		Listen:      "127.0.0.1:0",
+		RepairRate:  repairRate,
+		ReadCache:   4 << 30,
+		MemoryLimit: 192 << 20,
+		TrashFor:    time.Second,
+		Logger:      slog.New(slog.DiscardHandler),
+	}
 	at := map[string]*slowDisk{}
 	for i, tier := range []string{"hot", "hot", slowTier, slowTier} {
 		d := nodedir.DiskConfig{Path: filepath.Join(b.TempDir(), fmt.Sprint("disk", i)), Tier: tier}
@@ -137,12 +145,25 @@ func newTierRig(b *testing.B, slowTier string, repairRate int64) *tierRig {
 
 // fill makes a table of 24 bytes a row that cannot be compressed, all of 2020.
 func (r *tierRig) fill(name string, rows int) {
-	fields := []schema.Field{{Name: "a", Type: arrow.PrimitiveTypes.Int64}, {Name: "b", Type: arrow.PrimitiveTypes.Int64}, {Name: "c", Type: arrow.PrimitiveTypes.Int64}, {Name: "day", Type: arrow.FixedWidthTypes.Date32}}
+	fields := []schema.Field{
+		{Name: "a", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "b", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "c", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "day", Type: arrow.FixedWidthTypes.Date32},
+	}
 	if _, err := r.c.CreateTable(r.Context(), wire.CreateTable{Name: name, Fields: fields}); err != nil {
 		r.Fatal(err)
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
-	s := arrow.NewSchema([]arrow.Field{{Name: "a", Type: fields[0].Type}, {Name: "b", Type: fields[1].Type}, {Name: "c", Type: fields[2].Type}, {Name: "day", Type: fields[3].Type}}, nil)
+	s := arrow.NewSchema(
+		[]arrow.Field{
+			{Name: "a", Type: fields[0].Type},
+			{Name: "b", Type: fields[1].Type},
+			{Name: "c", Type: fields[2].Type},
+			{Name: "day", Type: fields[3].Type},
+		},
+		nil,
+	)
 	_, err := r.c.Load(r.Context(), name, "", func(yield func(arrow.RecordBatch, error) bool) {
 		for ; rows > 0; rows -= 1 << 16 {
 			n := min(rows, 1<<16)
@@ -169,10 +190,13 @@ func (r *tierRig) fill(name string, rows int) {
 	}
 }
 
-// move gives a table a policy that moves it to a tier, and waits until nine tenths of it are there. The last rows that were loaded wait
-// for others, with which they would be merged.
+// move gives a table a policy that moves it to a tier, and waits until nine tenths of it are there. The last rows that
+// were loaded wait for others, with which they would be merged.
 func (r *tierRig) move(name, tier string) {
-	_, err := r.c.AlterTable(r.Context(), wire.AlterTable{Name: name, Options: &wire.TableOptions{StoragePolicy: "hot for 1 day, then " + tier}})
+	_, err := r.c.AlterTable(r.Context(), wire.AlterTable{
+		Name:    name,
+		Options: &wire.TableOptions{StoragePolicy: "hot for 1 day, then " + tier},
+	})
 	if err != nil {
 		r.Error(err)
 		return
@@ -214,8 +238,8 @@ func (r *tierRig) ask(ctx context.Context, text string) time.Duration {
 
 const tierRows = 16 << 20
 
-// BenchmarkTierMoves moves a table to slow disks, without a limit. device-load is the part of the speed of the busiest of them that
-// was used, for writing and reading back: 1 is the best.
+// BenchmarkTierMoves moves a table to slow disks, without a limit. device-load is the part of the speed of the busiest
+// of them that was used, for writing and reading back: 1 is the best.
 func BenchmarkTierMoves(b *testing.B) {
 	r := newTierRig(b, "warm", 1<<40)
 	r.fill("t", tierRows)
@@ -228,8 +252,8 @@ func BenchmarkTierMoves(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// BenchmarkTierQueries asks small queries while a table moves to slow disks at the default rate. p99-ratio compares their 99th
-// percentile with that before the move: 1 is the best.
+// BenchmarkTierQueries asks small queries while a table moves to slow disks at the default rate. p99-ratio compares
+// their 99th percentile with that before the move: 1 is the best.
 func BenchmarkTierQueries(b *testing.B) {
 	r := newTierRig(b, "warm", 0)
 	r.fill("t", tierRows)
@@ -262,8 +286,9 @@ func (r *tierRig) percentile(do func(context.Context), most time.Duration) time.
 	return took[len(took)*99/100]
 }
 
-// BenchmarkTierCache asks the same query of a table on fast disks and of its copy on slow ones, whose blocks are in the cache by
-// then. The node has memory for a tenth of them. hot-speed is the part of the speed that is left: 1 is the best.
+// BenchmarkTierCache asks the same query of a table on fast disks and of its copy on slow ones, whose blocks are in the
+// cache by then. The node has memory for a tenth of them. hot-speed is the part of the speed that is left: 1 is the
+// best.
 func BenchmarkTierCache(b *testing.B) {
 	r := newTierRig(b, "cold", 1<<40)
 	r.fill("hot", tierRows)

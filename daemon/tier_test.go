@@ -44,26 +44,39 @@ func TestRowsMoveByAge(t *testing.T) {
 		r.Start()
 
 		now := r.Clock.Now().UTC()
-		fields := []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}, {Name: "ordered_at", Type: arrow.FixedWidthTypes.Timestamp_us}}
-		_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: fields, PartitionBy: []string{"month(ordered_at)"}})
+		fields := []schema.Field{
+			{Name: "x", Type: arrow.PrimitiveTypes.Int64},
+			{Name: "ordered_at", Type: arrow.FixedWidthTypes.Timestamp_us},
+		}
+		_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{
+			Name:        "t",
+			Fields:      fields,
+			PartitionBy: []string{"month(ordered_at)"},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for n := range 8 { // so many segments are merged at once
 			var rows []string
 			for month := range 12 {
-				rows = append(rows, fmt.Sprintf("(%d, TIMESTAMP '%s')", 100*n+month, now.AddDate(0, 0, -30*month).Format("2006-01-02 15:04:05")))
+				rows = append(rows, fmt.Sprintf("(%d, TIMESTAMP '%s')",
+					100*n+month, now.AddDate(0, 0, -30*month).Format("2006-01-02 15:04:05")))
 			}
 			firstRow(r, "INSERT INTO t VALUES "+strings.Join(rows, ", "))
 		}
 		const query = "SELECT count(*), sum(x), min(ordered_at) FROM t"
 		before := firstRow(r, query)
 
-		_, err = r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Options: &wire.TableOptions{StoragePolicy: "hot for 1 month, frozen"}})
+		_, err = r.Client.AlterTable(t.Context(), wire.AlterTable{
+			Name:    "t",
+			Options: &wire.TableOptions{StoragePolicy: "hot for 1 month, frozen"},
+		})
 		if !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), "column 18") {
 			t.Errorf("a policy with a mistake: %v", err)
 		}
-		alterOptions(r, wire.TableOptions{StoragePolicy: "hot for 95 days, warm until 200 days, then cold; delete after 3 years"})
+		alterOptions(r, wire.TableOptions{
+			StoragePolicy: "hot for 95 days, warm until 200 days, then cold; delete after 3 years",
+		})
 		for _, days := range []int64{0, 60, 400} {
 			f.Passed.Store(days * int64(24*time.Hour))
 			untilPlaced(r, now.Add(time.Duration(days)*24*time.Hour), 95, 200)
@@ -99,7 +112,8 @@ func untilPlaced(r *testnode.Node, now time.Time, hot, warm int) {
 				want = "warm"
 			}
 			if p.Target != want {
-				r.T.Fatalf("partition %s, whose newest row is of %v, belongs on %s; want %s", p.Partition, p.Newest, p.Target, want)
+				r.T.Fatalf("partition %s, whose newest row is of %v, belongs on %s; want %s",
+					p.Partition, p.Newest, p.Target, want)
 			}
 			if p.Tier != want {
 				return false
@@ -117,7 +131,11 @@ func checkTierReport(r *testnode.Node) {
 		r.T.Fatal(err)
 	}
 	for _, d := range disks.Disks {
-		err := client.Do(r.T.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: d.ID, Change: wire.DiskDescribe, Cost: new(map[string]float64{"hot": 100, "warm": 20, "cold": 4}[d.Tier])})
+		err := client.Do(r.T.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+			ID:     d.ID,
+			Change: wire.DiskDescribe,
+			Cost:   new(map[string]float64{"hot": 100, "warm": 20, "cold": 4}[d.Tier]),
+		})
 		if err != nil {
 			r.T.Fatal(err)
 		}
@@ -152,7 +170,8 @@ func tierReportMatches(r *testnode.Node) bool {
 		}
 	}
 	if !maps.Equal(bytes, stored) || math.Abs(cost-want) > 1e-12 || report.Hot <= cost || len(report.Free) > 0 {
-		r.T.Logf("the report has %v bytes for %g, and %g on the fastest tier; the disks have %v for %g", bytes, cost, report.Hot, stored, want)
+		r.T.Logf("the report has %v bytes for %g, and %g on the fastest tier; the disks have %v for %g",
+			bytes, cost, report.Hot, stored, want)
 		return false
 	}
 	return true
@@ -167,15 +186,24 @@ func TestReadRowsStay(t *testing.T) {
 			r.Config.Disks[i].Tier = tier
 		}
 		r.Start()
-		fields := []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}, {Name: "day", Type: arrow.FixedWidthTypes.Date32}}
-		_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: fields, PartitionBy: []string{"x"}})
+		fields := []schema.Field{
+			{Name: "x", Type: arrow.PrimitiveTypes.Int64},
+			{Name: "day", Type: arrow.FixedWidthTypes.Date32},
+		}
+		_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{
+			Name:        "t",
+			Fields:      fields,
+			PartitionBy: []string{"x"},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for range 8 {
 			firstRow(r, "INSERT INTO t VALUES (1, DATE '2020-01-01'), (2, DATE '2020-01-01')")
 		}
-		alterOptions(r, wire.TableOptions{StoragePolicy: "hot for 1 day, then cold; keep hot while read more than 3 times a week"})
+		alterOptions(r, wire.TableOptions{
+			StoragePolicy: "hot for 1 day, then cold; keep hot while read more than 3 times a week",
+		})
 		for range 5 {
 			firstRow(r, "SELECT count(*) FROM t WHERE x = 1") // reads only the catalog
 			firstRow(r, "SELECT count(DISTINCT day) FROM t WHERE x = 2")
@@ -225,8 +253,8 @@ func untilTier(r *testnode.Node, tier string) {
 	})
 }
 
-// TestColdBitRot flips a byte in every shard of one cold disk, and then of the other. Queries are right all the same, although the
-// cache for slow disks may have the wrong bytes.
+// TestColdBitRot flips a byte in every shard of one cold disk, and then of the other. Queries are right all the same,
+// although the cache for slow disks may have the wrong bytes.
 func TestColdBitRot(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := coldNode(t)
@@ -252,14 +280,22 @@ func TestDisksChangeTier(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := coldNode(t)
 		for _, d := range r.Config.Disks[2:] {
-			err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: r.Disk(d.Path).ID, Change: wire.DiskDescribe, Tier: "warm"})
+			err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+				ID:     r.Disk(d.Path).ID,
+				Change: wire.DiskDescribe,
+				Tier:   "warm",
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 		untilTier(r, "warm")
 		checkRows(r, 800)
-		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: r.Disk(r.Config.Disks[2].Path).ID, Change: wire.DiskDescribe, Tier: "frozen"})
+		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+			ID:     r.Disk(r.Config.Disks[2].Path).ID,
+			Change: wire.DiskDescribe,
+			Tier:   "frozen",
+		})
 		if !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("a tier that does not exist: %v", err)
 		}
@@ -267,14 +303,20 @@ func TestDisksChangeTier(t *testing.T) {
 		var drained []string
 		for _, d := range r.Config.Disks[2:] {
 			drained = append(drained, r.Disk(d.Path).ID)
-			err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: drained[len(drained)-1], Change: wire.DiskDrain})
+			err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+				ID:     drained[len(drained)-1],
+				Change: wire.DiskDrain,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 		for _, id := range drained {
 			r.Until("an empty disk", func(*catalog.State) bool {
-				return client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: wire.DiskRemove}) == nil
+				return client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+					ID:     id,
+					Change: wire.DiskRemove,
+				}) == nil
 			})
 		}
 		checkRows(r, 800)
@@ -296,7 +338,8 @@ func (d smallDisk) Space(string) (tiering.Space, error) {
 	return tiering.Space{Total: d.bytes, Free: d.bytes}, nil
 }
 
-// TestFullTier: the policy keeps everything on the fast disks, but they are too small. So the oldest partitions move on, and no others.
+// TestFullTier: the policy keeps everything on the fast disks, but they are too small. So the oldest partitions move
+// on, and no others.
 func TestFullTier(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := testnode.NewManual(t, daemon.Config{MergeTarget: 1 << 20})
@@ -351,7 +394,14 @@ func TestFullTier(t *testing.T) {
 func retailRows(t *testing.T) (all []arrow.RecordBatch) {
 	t.Helper()
 	files := kit.Must(filepath.Glob(kit.Data(t, "retail", "by-day") + "/*.csv"))
-	s := arrow.NewSchema([]arrow.Field{{Name: "quantity", Type: arrow.PrimitiveTypes.Int64}, {Name: "country", Type: arrow.BinaryTypes.String}, {Name: "sold_at", Type: &arrow.TimestampType{Unit: arrow.Second}}}, nil)
+	s := arrow.NewSchema(
+		[]arrow.Field{
+			{Name: "quantity", Type: arrow.PrimitiveTypes.Int64},
+			{Name: "country", Type: arrow.BinaryTypes.String},
+			{Name: "sold_at", Type: &arrow.TimestampType{Unit: arrow.Second}},
+		},
+		nil,
+	)
 	builders := make([]*array.RecordBuilder, 8)
 	for i := range builders {
 		builders[i] = array.NewRecordBuilder(memory.DefaultAllocator, s)
@@ -391,12 +441,18 @@ func retailRows(t *testing.T) (all []arrow.RecordBatch) {
 func archiveAndRestore(r *testnode.Node, answers map[string]string) {
 	r.T.Helper()
 	for _, name := range []string{"tape", "shelf"} {
-		_, err := client.Call(r.T.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: name, Place: r.T.TempDir()})
+		_, err := client.Call(r.T.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+			Name:  name,
+			Place: r.T.TempDir(),
+		})
 		if err != nil {
 			r.T.Fatal(err)
 		}
 	}
-	alterOptions(r, wire.TableOptions{StoragePolicy: "hot for 30 days, warm until 1 year, cold until 7 years, then vault tape and shelf; delete after 10 years"})
+	alterOptions(r, wire.TableOptions{
+		StoragePolicy: "hot for 30 days, warm until 1 year, cold until 7 years, then vault tape and shelf; " +
+			"delete after 10 years",
+	})
 	untilArchived(r, 541909)
 	for q := range answers {
 		if _, err := r.Client.SQL(r.T.Context(), q); !fault.IsCode(err, fault.Archived) {
@@ -408,7 +464,10 @@ func archiveAndRestore(r *testnode.Node, answers map[string]string) {
 			r.T.Errorf("restored, %s: got %s; want %s", q, got, want)
 		}
 	}
-	_, err := client.Call(r.T.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: 5 * 365 * 24 * time.Hour})
+	_, err := client.Call(r.T.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
+		Table: "t",
+		For:   5 * 365 * 24 * time.Hour,
+	})
 	if err != nil { // so that they stay
 		r.T.Fatal(err)
 	}
@@ -421,26 +480,40 @@ func TestRetailGrowsOld(t *testing.T) {
 	last := time.Date(2011, 12, 9, 13, 0, 0, 0, time.UTC)
 	passed := atomic.Int64{}
 	elapsed := func() time.Duration { return time.Duration(passed.Load()) }
-	r := testnode.NewManual(t, daemon.Config{MergeTarget: 2 << 20, Clock: clock.Config{Wall: func() time.Time { return last.Add(elapsed()) }, Elapsed: elapsed}})
+	r := testnode.NewManual(t, daemon.Config{
+		MergeTarget: 2 << 20,
+		Clock:       clock.Config{Wall: func() time.Time { return last.Add(elapsed()) }, Elapsed: elapsed},
+	})
 	r.AddDisks(6)
 	for i, tier := range []string{"hot", "hot", "warm", "warm", "cold", "cold"} {
 		r.Config.Disks[i].Tier = tier
 	}
 	r.Start()
-	fields := []schema.Field{{Name: "quantity", Type: arrow.PrimitiveTypes.Int64}, {Name: "country", Type: arrow.BinaryTypes.String}, {Name: "sold_at", Type: &arrow.TimestampType{Unit: arrow.Second}}}
-	_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: fields, PartitionBy: []string{"month(sold_at)"}})
+	fields := []schema.Field{
+		{Name: "quantity", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "country", Type: arrow.BinaryTypes.String},
+		{Name: "sold_at", Type: &arrow.TimestampType{Unit: arrow.Second}},
+	}
+	_, err := r.Client.CreateTable(t.Context(), wire.CreateTable{
+		Name:        "t",
+		Fields:      fields,
+		PartitionBy: []string{"month(sold_at)"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, rows := range year { // so many segments are merged at once
-		_, err := r.Client.Load(t.Context(), "t", "", func(yield func(arrow.RecordBatch, error) bool) { yield(rows, nil) })
+		_, err := r.Client.Load(
+			t.Context(), "t", "", func(yield func(arrow.RecordBatch, error) bool) { yield(rows, nil) },
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	queries := []string{
 		"SELECT count(*), sum(quantity), min(sold_at), max(sold_at) FROM t",
-		"SELECT count(*), sum(quantity) FROM t WHERE country = 'United Kingdom' AND sold_at < TIMESTAMP '2011-03-01 00:00:00'",
+		"SELECT count(*), sum(quantity) FROM t WHERE country = 'United Kingdom' AND sold_at < TIMESTAMP '2011-03-01 " +
+			"00:00:00'",
 	}
 	answers := map[string]string{}
 	for _, q := range queries {
@@ -450,10 +523,13 @@ func TestRetailGrowsOld(t *testing.T) {
 		t.Fatalf("the table has %s", got)
 	}
 
-	alterOptions(r, wire.TableOptions{StoragePolicy: "hot for 30 days, warm until 1 year, then cold; delete after 10 years"})
+	alterOptions(r, wire.TableOptions{
+		StoragePolicy: "hot for 30 days, warm until 1 year, then cold; delete after 10 years",
+	})
 	for _, days := range []int{0, 30, 365, 3000} {
 		passed.Store(int64(days) * int64(24*time.Hour))
-		alterOptions(r, wire.TableOptions{RetainVersions: int64(1000 + days)}) // after a change, merges look at the table at once
+		// after a change, merges look at the table at once
+		alterOptions(r, wire.TableOptions{RetainVersions: int64(1000 + days)})
 		untilPlaced(r, last.AddDate(0, 0, days), 30, 365)
 		for q, want := range answers {
 			if got := firstRow(r, q); got != want {

@@ -21,13 +21,19 @@ import (
 )
 
 func sequenced(rows string) arrow.RecordBatch {
-	columns := arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}, {Name: "value", Type: arrow.PrimitiveTypes.Int64, Nullable: true}}, nil)
+	columns := arrow.NewSchema(
+		[]arrow.Field{
+			{Name: "id", Type: arrow.PrimitiveTypes.Int64},
+			{Name: "value", Type: arrow.PrimitiveTypes.Int64, Nullable: true},
+		},
+		nil,
+	)
 	batch, _, err := array.RecordFromJSON(memory.DefaultAllocator, columns, strings.NewReader(rows))
 	return kit.Must(batch, err)
 }
 
-// deleteAndMerge leaves table t with key 1. The tombstone of key 2, with the sequence value 30, and the deleted row of key 3 are only in
-// old versions. The deletion of key 4 was replicated, and then rolled back.
+// deleteAndMerge leaves table t with key 1. The tombstone of key 2, with the sequence value 30, and the deleted row of
+// key 3 are only in old versions. The deletion of key 4 was replicated, and then rolled back.
 func (s sites) deleteAndMerge() {
 	r := s.primary
 	r.T.Helper()
@@ -40,10 +46,13 @@ func (s sites) deleteAndMerge() {
 	mergeAll(r)
 }
 
-// wantKeysAfterLateUpserts upserts keys 2, 3 and 4 with lower sequence values than they had, and compares the table's keys.
+// wantKeysAfterLateUpserts upserts keys 2, 3 and 4 with lower sequence values than they had, and compares the table's
+// keys.
 func wantKeysAfterLateUpserts(r *testnode.Node, table, want string) {
 	r.T.Helper()
-	kit.Must(r.Client.Upsert(r.T.Context(), table, sequenced(`[{"id": 2, "value": 20}, {"id": 3, "value": 5}, {"id": 4, "value": 5}]`)))
+	kit.Must(r.Client.Upsert(
+		r.T.Context(), table, sequenced(`[{"id": 2, "value": 20}, {"id": 3, "value": 5}, {"id": 4, "value": 5}]`),
+	))
 	if got := fmt.Sprint(r.Query("SELECT id FROM " + table + " ORDER BY id")); got != want {
 		r.T.Errorf("table %s has the keys %s; want %s", table, got, want)
 	}
@@ -53,7 +62,8 @@ func TestCopiesKeepTombstones(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
 	r := s.primary
-	s.step("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT, x BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 10, 1), (2, 10, 2), (3, 10, 3)")
+	s.step("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT, x BIGINT) WITH (sequence_by = 'value')",
+		"INSERT INTO t VALUES (1, 10, 1), (2, 10, 2), (3, 10, 3)")
 	s.deleteAndMerge()
 	r.Commit(&catalog.CloneTable{Name: "t", As: "cloned"})
 	r.Commit(&catalog.CloneTable{Name: "cloned", As: "cloned_twice"})
@@ -91,17 +101,24 @@ func TestCloneOfVersionWithoutSequenceColumn(t *testing.T) {
 	r.Want("SELECT id FROM restored ORDER BY id", "1 2")
 }
 
-// TestNullSequenceValueIsLowest upserts NULL over the lowest BIGINT, in a row (key 1), a tombstone (2) and the same batch (3).
+// TestNullSequenceValueIsLowest upserts NULL over the lowest BIGINT, in a row (key 1), a tombstone (2) and the same
+// batch (3).
 func TestUpsertRequiresSequenceValue(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
-	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 5), (2, NULL)")
+	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')",
+		"INSERT INTO t VALUES (1, 5), (2, NULL)")
 	withNull := sequenced(`[{"id": 3, "value": 1}, {"id": 1}]`)
 	onlyKeys := array.NewRecordBatch(arrow.NewSchema(withNull.Schema().Fields()[:1], nil), withNull.Columns()[:1], 2)
 	for _, batch := range []arrow.RecordBatch{withNull, onlyKeys} {
 		_, err := r.Client.Upsert(t.Context(), "t", batch)
 		r.WantCode(err, fault.NotNullViolation)
-		_, err = r.Client.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeUpsert}, func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) })
+		_, err = r.Client.LoadChanges(
+			t.Context(),
+			"t",
+			client.Changes{Mode: wire.ModeUpsert},
+			func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) },
+		)
 		r.WantCode(err, fault.NotNullViolation)
 	}
 
@@ -112,7 +129,8 @@ func TestUpsertRequiresSequenceValue(t *testing.T) {
 func TestPurgeKeepsOtherTombstones(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := testnode.StartWithDisks(t, 1)
-		r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 10)")
+		r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')",
+			"INSERT INTO t VALUES (1, 10)")
 		kit.Must(r.Client.Delete(t.Context(), "t", sequenced(`[{"id": 2, "value": 30}, {"id": 9, "value": 30}]`)))
 		runPurge(r, wire.PurgeDone, "t", "id", "9")
 		wantKeysAfterLateUpserts(r, "t", "[1 3 4]")
@@ -137,7 +155,10 @@ func TestRecoveryLoadsNoRestoredTombstones(t *testing.T) {
 func mergeAll(r *testnode.Node) {
 	r.T.Helper()
 	table := r.Table()
-	done, err := r.Merger().Run(r.T.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}})
+	done, err := r.Merger().Run(r.T.Context(), &merge.Job{
+		Table: table,
+		Parts: []merge.Part{{Inputs: table.Segments()}},
+	})
 	if err != nil || done.Version == 0 {
 		r.T.Fatalf("the merge ended with %+v, %v", done, err)
 	}
@@ -147,7 +168,8 @@ func mergeAll(r *testnode.Node) {
 func TestRetentionKeepsTombstones(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
-	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value', retain_versions = 1)", "INSERT INTO t VALUES (1, 10), (2, 10)")
+	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value', retain_versions = 1)",
+		"INSERT INTO t VALUES (1, 10), (2, 10)")
 	kit.Must(r.Client.Delete(r.T.Context(), "t", sequenced(`[{"id": 2, "value": 30}]`)))
 	mergeAll(r)
 	wantTombstonesRetained(r, "t")
@@ -157,7 +179,8 @@ func TestRetentionKeepsTombstones(t *testing.T) {
 func TestRetentionKeepsInheritedTombstones(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
-	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value', retain_versions = 1)", "INSERT INTO t VALUES (1, 10), (2, 10)")
+	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value', retain_versions = 1)",
+		"INSERT INTO t VALUES (1, 10), (2, 10)")
 	kit.Must(r.Client.Delete(r.T.Context(), "t", sequenced(`[{"id": 2, "value": 30}]`)))
 	mergeAll(r)
 	r.Commit(&catalog.CloneTable{Name: "t", As: "cloned"})
@@ -165,23 +188,28 @@ func TestRetentionKeepsInheritedTombstones(t *testing.T) {
 	wantTombstonesRetained(r, "cloned")
 }
 
-// wantTombstonesRetained checks that a table's only removed tombstone segment expires after retain_for, and not after a day.
+// wantTombstonesRetained checks that a table's only removed tombstone segment expires after retain_for, and not after a
+// day.
 func wantTombstonesRetained(r *testnode.Node, table string) {
 	r.T.Helper()
 	state := r.Engine.Catalog.View()
 	for after, want := range map[time.Duration]int{24 * time.Hour: 1, 8 * 24 * time.Hour: 0} {
-		next, _ := state.Apply(catalog.Command{Change: &catalog.ExpireVersions{}, Time: time.Now().Add(after)}, state.Index()+1)
+		next, _ := state.Apply(
+			catalog.Command{Change: &catalog.ExpireVersions{}, Time: time.Now().Add(after)}, state.Index()+1,
+		)
 		if got := len(next.TableStore.RemovedTombstones(kit.Must(next.Table(table)))); got != want {
 			r.T.Errorf("after %v, %d segments have tombstones; want %d", after, got, want)
 		}
 	}
 }
 
-// TestTransactionThatAltersItsTable commits a version for each schema. The first has no duplicate keys, and its tombstones are not rows.
+// TestTransactionThatAltersItsTable commits a version for each schema. The first has no duplicate keys, and its
+// tombstones are not rows.
 func TestTransactionThatAltersItsTable(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
-	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 10), (2, 10)")
+	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')",
+		"INSERT INTO t VALUES (1, 10), (2, 10)")
 	tx := kit.Must(r.Client.Begin(t.Context()))
 	in := tx.In(t.Context())
 	kit.Must(r.Client.Upsert(in, "t", sequenced(`[{"id": 1, "value": 11}]`)))
@@ -212,7 +240,11 @@ func TestUndoneSequenceValuesStayUndoneAfterExpiry(t *testing.T) {
 	r.Commit(&catalog.RollbackTable{Name: "t", To: undone.Version - 1})
 	upsert(t, r.Client, "t", sequenced(`[{"id": 1, "value": 2}]`))
 
-	r.Commit(&catalog.ExpireEarly{Table: "t", Before: time.Now(), InUse: []catalog.TableVersion{{Table: undone.ID, Version: undone.Version}}})
+	r.Commit(&catalog.ExpireEarly{
+		Table:  "t",
+		Before: time.Now(),
+		InUse:  []catalog.TableVersion{{Table: undone.ID, Version: undone.Version}},
+	})
 	upsert(t, r.Client, "t", sequenced(`[{"id": 1, "value": 3}]`))
 	if got := testnode.Execute(t, r.Client, "SELECT value FROM t"); got != "3" {
 		t.Errorf("the sequence value is %s; want 3", got)
@@ -242,7 +274,8 @@ func TestTombstoneInTransaction(t *testing.T) {
 		"late_delete": {`[{"id": 2, "value": 5}]`, `[{"id": 3, "value": 20}]`, false},
 		"other_key":   {`[{"id": 2, "value": 20}]`, `[{"id": 3, "value": 20}]`, false},
 	} {
-		testnode.Execute(t, c, "CREATE TABLE %s (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", table)
+		testnode.Execute(t, c, "CREATE TABLE %s (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')",
+			table)
 		testnode.Execute(t, c, "INSERT INTO %s VALUES (1, 10), (2, 10), (3, 10)", table)
 		testnode.Execute(t, c, "DELETE FROM %s WHERE id = 1", table)
 		tx := kit.Must(c.Begin(t.Context()))
@@ -255,11 +288,13 @@ func TestTombstoneInTransaction(t *testing.T) {
 	}
 }
 
-// TestLateTombstoneBesideLowerRow: in either serial order, the tombstone would suppress or delete the concurrent upsert.
+// TestLateTombstoneBesideLowerRow: in either serial order, the tombstone would suppress or delete the concurrent
+// upsert.
 func TestLateTombstoneBesideLowerRow(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
-	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 10)")
+	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')",
+		"INSERT INTO t VALUES (1, 10)")
 	tx := kit.Must(r.Client.Begin(t.Context()))
 	kit.Must(r.Client.Delete(tx.In(t.Context()), "t", sequenced(`[{"id": 1, "value": 5}]`)))
 	r.Query("DELETE FROM t")

@@ -23,7 +23,8 @@ func wantReloaded(t *testing.T, c *client.Client, tx *client.Transaction, code f
 	}
 }
 
-// TestTransactionReloadsTable changes a table while a transaction replaces its rows. The table is empty, so no rows conflict.
+// TestTransactionReloadsTable changes a table while a transaction replaces its rows. The table is empty, so no rows
+// conflict.
 func TestTransactionReloadsTable(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
@@ -35,7 +36,10 @@ func TestTransactionReloadsTable(t *testing.T) {
 		{"INSERT OVERWRITE t VALUES (1, 1, 1)", "INSERT OVERWRITE t VALUES (2, 2, 2)", fault.Conflict, "2"},
 		{"TRUNCATE t; INSERT INTO t VALUES (1, 1, 1)", "INSERT INTO t VALUES (2, 2, 2)", fault.Conflict, "2"},
 		{"INSERT OVERWRITE t VALUES (1, 1, 1)", "INSERT INTO t VALUES (2, 2, 2); DELETE FROM t", "", "1"},
-		{"INSERT OVERWRITE t VALUES (1, 1, 1); ALTER TABLE t ADD x INT; INSERT INTO t VALUES (3, 3, 3, 3)", "TRUNCATE t", "", "1 3"},
+		{
+			"INSERT OVERWRITE t VALUES (1, 1, 1); ALTER TABLE t ADD x INT; INSERT INTO t VALUES (3, 3, 3, 3)",
+			"TRUNCATE t", "", "1 3",
+		},
 		{"TRUNCATE t", "INSERT INTO t VALUES (2, 2, 2)", "", "2"},
 	} {
 		testnode.RunIn(t.Context(), t, c, partitionedTable)
@@ -46,7 +50,8 @@ func TestTransactionReloadsTable(t *testing.T) {
 	}
 }
 
-// TestTransactionReloadsPartition replaces the empty range id = 1, or its empty partition, beside a concurrent statement.
+// TestTransactionReloadsPartition replaces the empty range id = 1, or its empty partition, beside a concurrent
+// statement.
 func TestTransactionReloadsPartition(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -70,9 +75,15 @@ func TestTransactionReloadsPartition(t *testing.T) {
 		{2, "id = 1", "ALTER TABLE t ADD x INT; INSERT INTO t VALUES (1, 3, 0, 0)", fault.Conflict, "1 2 3"},
 	} {
 		_, c := start(t, t.TempDir())
-		testnode.RunIn(t.Context(), t, c, partitionedTable, "INSERT INTO t VALUES (1, 2, 0), (2, 2, 0), (3, 2, 0)", "DELETE FROM t WHERE id = 1")
+		testnode.RunIn(t.Context(), t, c, partitionedTable, "INSERT INTO t VALUES (1, 2, 0), (2, 2, 0), (3, 2, 0)",
+			"DELETE FROM t WHERE id = 1")
 		tx, in := begin(t, c)
-		_, err := c.LoadChanges(in, "t", client.Changes{Mode: wire.ModeReplace, Where: test.where}, inBatches([]keyedRow{{1, test.part, 1}}))
+		_, err := c.LoadChanges(
+			in,
+			"t",
+			client.Changes{Mode: wire.ModeReplace, Where: test.where},
+			inBatches([]keyedRow{{1, test.part, 1}}),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -107,14 +118,18 @@ func TestConcurrentReloads(t *testing.T) {
 	}
 }
 
-// TestTransactionReloadsTableAndClone restores a shared segment in both tables. Only the clone's range contains its row.
+// TestTransactionReloadsTableAndClone restores a shared segment in both tables. Only the clone's range contains its
+// row.
 func TestTransactionReloadsTableAndClone(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	testnode.RunIn(t.Context(), t, c, partitionedTable, "INSERT INTO t VALUES (1, 1, 0)", "CREATE TABLE u CLONE t", "DELETE FROM t", "DELETE FROM u")
+	testnode.RunIn(t.Context(), t, c, partitionedTable, "INSERT INTO t VALUES (1, 1, 0)", "CREATE TABLE u CLONE t",
+		"DELETE FROM t", "DELETE FROM u")
 	tx, in := begin(t, c)
 	for table, where := range map[string]string{"t": "id = 2", "u": "id <= 2"} {
-		_, err := c.LoadChanges(in, table, client.Changes{Mode: wire.ModeReplace, Where: where}, inBatches([]keyedRow{{2, 1, 1}}))
+		_, err := c.LoadChanges(
+			in, table, client.Changes{Mode: wire.ModeReplace, Where: where}, inBatches([]keyedRow{{2, 1, 1}}),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -44,27 +44,38 @@ func begin(t *testing.T, c *client.Client) (*client.Transaction, context.Context
 func TestTransaction(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	testnode.RunIn(t.Context(), t, c, "CREATE TABLE a (id BIGINT, v VARCHAR)", "CREATE TABLE b (id BIGINT)", "CREATE TABLE old (id BIGINT)",
+	testnode.RunIn(t.Context(), t, c, "CREATE TABLE a (id BIGINT, v VARCHAR)", "CREATE TABLE b (id BIGINT)",
+		"CREATE TABLE old (id BIGINT)",
 		"INSERT INTO a VALUES (1, 'one'), (2, 'two'), (3, 'three')")
 
 	tx, in := begin(t, c)
 	testnode.RunIn(t.Context(), t, c, "INSERT INTO b VALUES (100)") // the transaction does not see it
 	testnode.RunIn(in, t, c,
-		"DELETE FROM a WHERE id = 1", "INSERT INTO a VALUES (4, 'four')", "UPDATE a SET v = 'zwei' WHERE id = 2", "INSERT INTO b SELECT id FROM a",
-		"CREATE TABLE c (id BIGINT)", "INSERT INTO c VALUES (7)", "ALTER TABLE c RENAME TO d", "ALTER TABLE d ADD COLUMN w BIGINT", "INSERT INTO d VALUES (8, 9)",
+		"DELETE FROM a WHERE id = 1", "INSERT INTO a VALUES (4, 'four')", "UPDATE a SET v = 'zwei' WHERE id = 2",
+		"INSERT INTO b SELECT id FROM a",
+		"CREATE TABLE c (id BIGINT)", "INSERT INTO c VALUES (7)", "ALTER TABLE c RENAME TO d",
+		"ALTER TABLE d ADD COLUMN w BIGINT", "INSERT INTO d VALUES (8, 9)",
 		"CREATE TABLE e AS SELECT id FROM a", "DROP TABLE old",
-		"CREATE TABLE f (id BIGINT)", "INSERT INTO f VALUES (1), (2), (3)", "DELETE FROM f WHERE id = 1", "UPDATE f SET id = 4 WHERE id = 2")
+		"CREATE TABLE f (id BIGINT)", "INSERT INTO f VALUES (1), (2), (3)", "DELETE FROM f WHERE id = 1",
+		"UPDATE f SET id = 4 WHERE id = 2")
 
 	inside := map[string]string{
-		"SELECT id, v FROM a ORDER BY id": "2|zwei 3|three 4|four", "SELECT id FROM b ORDER BY id": "2 3 4",
-		"SELECT id, w FROM d ORDER BY id": "7|(null) 8|9", "SELECT count(*) FROM e": "3", "SELECT id FROM f ORDER BY id": "3 4",
+		"SELECT id, v FROM a ORDER BY id": "2|zwei 3|three 4|four",
+		"SELECT id FROM b ORDER BY id":    "2 3 4",
+		"SELECT id, w FROM d ORDER BY id": "7|(null) 8|9",
+		"SELECT count(*) FROM e":          "3",
+		"SELECT id FROM f ORDER BY id":    "3 4",
 	}
 	for query, want := range inside {
 		if got := answer(in, t, c, query); got != want {
 			t.Errorf("in the transaction, %s: got %s; want %s", query, got, want)
 		}
 	}
-	for query, want := range map[string]string{"SELECT id FROM a ORDER BY id": "1 2 3", "SELECT id FROM b": "100", "SELECT count(*) FROM old": "0"} {
+	for query, want := range map[string]string{
+		"SELECT id FROM a ORDER BY id": "1 2 3",
+		"SELECT id FROM b":             "100",
+		"SELECT count(*) FROM old":     "0",
+	} {
 		if got := answer(t.Context(), t, c, query); got != want {
 			t.Errorf("before the commit, %s: got %s; want %s", query, got, want)
 		}
@@ -121,7 +132,8 @@ func answer(ctx context.Context, t *testing.T, c *client.Client, query string) (
 func TestTransactionConflicts(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT, v BIGINT)", "INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0)")
+	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT, v BIGINT)",
+		"INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0)")
 
 	first, one := begin(t, c)
 	second, two := begin(t, c)
@@ -199,7 +211,8 @@ func TestManyRowsInTransaction(t *testing.T) {
 	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT)")
 	tx, in := begin(t, c)
 	for i := range 20 {
-		testnode.RunIn(in, t, c, fmt.Sprintf("INSERT INTO t VALUES (%d), (%d)", i, i+100), fmt.Sprintf("DELETE FROM t WHERE id = %d", i))
+		testnode.RunIn(in, t, c, fmt.Sprintf("INSERT INTO t VALUES (%d), (%d)", i, i+100),
+			fmt.Sprintf("DELETE FROM t WHERE id = %d", i))
 	}
 	if err := tx.Commit(t.Context()); err != nil {
 		t.Fatal(err)
@@ -208,7 +221,8 @@ func TestManyRowsInTransaction(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	commits, err := c.History(t.Context(), "t")
-	if err != nil || len(commits) < 2 || commits[1].Operation != "append" || slices.ContainsFunc(commits[2:], func(c wire.Commit) bool { return c.Operation != "merge" }) {
+	if err != nil || len(commits) < 2 || commits[1].Operation != "append" ||
+		slices.ContainsFunc(commits[2:], func(c wire.Commit) bool { return c.Operation != "merge" }) {
 		t.Errorf("the history is %+v, %v; want one version with all rows", commits, err)
 	}
 }
@@ -217,7 +231,8 @@ func TestManyRowsInTransaction(t *testing.T) {
 func TestReplaceInTransaction(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT, part BIGINT, value BIGINT)", "INSERT INTO t VALUES (1, 1, 1), (2, 1, 1), (3, 1, 1)", "DELETE FROM t WHERE id = 1")
+	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT, part BIGINT, value BIGINT)",
+		"INSERT INTO t VALUES (1, 1, 1), (2, 1, 1), (3, 1, 1)", "DELETE FROM t WHERE id = 1")
 	tx, in := begin(t, c)
 	testnode.RunIn(in, t, c, "DELETE FROM t WHERE id = 2")
 	_, err := c.LoadChanges(in, "t", client.Changes{Mode: wire.ModeReplace}, inBatches([]keyedRow{{7, 1, 1}}))

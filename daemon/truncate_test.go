@@ -13,11 +13,12 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-// createSequenced creates table t with key 1 at sequence value 10. Keys 2 and 3 have tombstones with the value 30: key 2 only in an old
-// version, key 3 in the newest version.
+// createSequenced creates table t with key 1 at sequence value 10. Keys 2 and 3 have tombstones with the value 30: key
+// 2 only in an old version, key 3 in the newest version.
 func createSequenced(r *testnode.Node) {
 	r.T.Helper()
-	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 10), (2, 10)")
+	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')",
+		"INSERT INTO t VALUES (1, 10), (2, 10)")
 	kit.Must(r.Client.Delete(r.T.Context(), "t", sequenced(`[{"id": 2, "value": 30}]`)))
 	mergeAll(r)
 	kit.Must(r.Client.Delete(r.T.Context(), "t", sequenced(`[{"id": 3, "value": 30}]`)))
@@ -27,7 +28,12 @@ func createSequenced(r *testnode.Node) {
 func wantReload(r *testnode.Node, table, want string) {
 	r.T.Helper()
 	upsert(r.T, r.Client, table, sequenced(`[{"id": 1, "value": 5}, {"id": 2, "value": 5}, {"id": 3, "value": 5}]`))
-	kit.WantEqual(r.T, "reloaded rows of "+table, testnode.Execute(r.T, r.Client, "SELECT count(*) FROM %s WHERE value = 5", table), want)
+	kit.WantEqual(
+		r.T,
+		"reloaded rows of "+table,
+		testnode.Execute(r.T, r.Client, "SELECT count(*) FROM %s WHERE value = 5", table),
+		want,
+	)
 }
 
 func TestTruncateResetsSequenceValues(t *testing.T) {
@@ -42,9 +48,13 @@ func TestTruncateResetsSequenceValues(t *testing.T) {
 		"overwrite":                {[]string{"INSERT OVERWRITE t VALUES (9, 9)"}, false, "3"},
 		"transaction":              {[]string{"INSERT INTO t VALUES (2, 40)", "TRUNCATE t"}, true, "3"},
 		"transaction with new row": {[]string{"TRUNCATE t", "INSERT INTO t VALUES (9, 9)"}, true, "3"},
-		"redone by a rollback":     {[]string{"TRUNCATE t", "RESTORE TABLE t TO VERSION AS OF 5", "RESTORE TABLE t TO VERSION AS OF 6"}, false, "3"},
-		"delete":                   {[]string{"DELETE FROM t"}, false, "1"},
-		"lowered by a statement":   {[]string{"UPDATE t SET value = 1", "INSERT INTO t VALUES (2, 1)"}, false, "2"},
+		"redone by a rollback": {
+			[]string{"TRUNCATE t", "RESTORE TABLE t TO VERSION AS OF 5", "RESTORE TABLE t TO VERSION AS OF 6"},
+			false,
+			"3",
+		},
+		"delete":                 {[]string{"DELETE FROM t"}, false, "1"},
+		"lowered by a statement": {[]string{"UPDATE t SET value = 1", "INSERT INTO t VALUES (2, 1)"}, false, "2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -101,7 +111,11 @@ func TestTruncateWithCopiesAndRollbacks(t *testing.T) {
 	r.Commit(&catalog.RollbackTable{Name: "t", To: before.Version})
 	wantReload(r, "t", "0")
 	r.Commit(&catalog.RollbackTable{Name: "t", To: truncated.Version})
-	r.Commit(&catalog.ExpireEarly{Table: "t", Before: time.Now(), InUse: []catalog.TableVersion{{Table: before.ID, Version: before.Version}}})
+	r.Commit(&catalog.ExpireEarly{
+		Table:  "t",
+		Before: time.Now(),
+		InUse:  []catalog.TableVersion{{Table: before.ID, Version: before.Version}},
+	})
 	wantReload(r, "t", "3")
 }
 
@@ -130,7 +144,9 @@ func TestEmptyReplaceKeepsTombstones(t *testing.T) {
 	r := testnode.StartWithDisks(t, 1)
 	createSequenced(r)
 	r.Query("DELETE FROM t")
-	_, err := r.Client.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace}, func(func(arrow.RecordBatch, error) bool) {})
+	_, err := r.Client.LoadChanges(
+		t.Context(), "t", client.Changes{Mode: wire.ModeReplace}, func(func(arrow.RecordBatch, error) bool) {},
+	)
 	r.WantCode(err, fault.InvalidArgument)
 	wantReload(r, "t", "1")
 }

@@ -36,7 +36,8 @@ func TestUndelete(t *testing.T) {
 			return aside
 		})
 		trash, err := offline.Trashed(m.Dir())
-		if err != nil || len(trash) != 1 || trash[0].Name != name || trash[0].Size != files[0].Size || trash[0].Index != 1 {
+		if err != nil || len(trash) != 1 || trash[0].Name != name || trash[0].Size != files[0].Size ||
+			trash[0].Index != 1 {
 			t.Errorf("the trash is %+v, %v; want %s, deleted at 1", trash, err, name)
 		}
 		back, err := offline.Undelete(m.Dir(), []string{"00000001-0000ffff.seg", name})

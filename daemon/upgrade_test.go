@@ -35,7 +35,10 @@ func configAs(c *testnode.Cluster, i int, protocols catalog.ProtocolRange) daemo
 
 // useNewerProtocol proposes a command that needs protocol 2.
 func useNewerProtocol(c *testnode.Cluster, i int) error {
-	_, err := c.Nodes[i].Engine.Catalog.Change(c.T.Context(), catalog.Command{Change: &catalog.ExpireVersions{}, Needs: 2})
+	_, err := c.Nodes[i].Engine.Catalog.Change(c.T.Context(), catalog.Command{
+		Change: &catalog.ExpireVersions{},
+		Needs:  2,
+	})
 	return err
 }
 

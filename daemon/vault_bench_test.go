@@ -52,9 +52,9 @@ func (s slowSource) ReadAt(p []byte, off int64) (int, error) {
 	return s.Source.ReadAt(p, off)
 }
 
-// BenchmarkVault backs up, restores and archives a table with a vault of 50 MB/s. backup, restore and archive are the part of this speed
-// that was used: 1 is the best. An archive reads back what it writes, and both count. incremental is the time of a backup with 1 % new
-// rows, relative to the full one.
+// BenchmarkVault backs up, restores and archives a table with a vault of 50 MB/s. backup, restore and archive are the
+// part of this speed that was used: 1 is the best. An archive reads back what it writes, and both count. incremental is
+// the time of a backup with 1 % new rows, relative to the full one.
 func BenchmarkVault(b *testing.B) {
 	r := newTierRig(b, "warm", 1<<40)
 	disk := &slowDisk{}
@@ -64,7 +64,11 @@ func BenchmarkVault(b *testing.B) {
 	r.node.Archiver.Places = places
 	r.node.Backups.Places = places
 	r.fill("t", tierRows/2)
-	_, err := client.Call(b.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: "slow", Place: b.TempDir(), Durable: true})
+	_, err := client.Call(b.Context(), r.c, wire.ActionAddVault, wire.AddVault{
+		Name:    "slow",
+		Place:   b.TempDir(),
+		Durable: true,
+	})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -85,14 +89,21 @@ func BenchmarkVault(b *testing.B) {
 		b.ReportMetric(float64(backUp())/float64(full), "incremental")
 
 		disk.begin()
-		_, err := client.Call(b.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: "slow", Table: "t", As: "again"})
+		_, err := client.Call(b.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{
+			Vault: "slow",
+			Table: "t",
+			As:    "again",
+		})
 		if err != nil {
 			b.Fatal(err)
 		}
 		b.ReportMetric(disk.load(), "restore")
 
 		disk.begin()
-		_, err = r.c.AlterTable(b.Context(), wire.AlterTable{Name: "again", Options: &wire.TableOptions{StoragePolicy: "hot for 1 day, then vault slow"}})
+		_, err = r.c.AlterTable(b.Context(), wire.AlterTable{
+			Name:    "again",
+			Options: &wire.TableOptions{StoragePolicy: "hot for 1 day, then vault slow"},
+		})
 		if err != nil {
 			b.Fatal(err)
 		}

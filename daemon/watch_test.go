@@ -28,7 +28,8 @@ func TestWatchContinuesOnAnotherNode(t *testing.T) {
 			if err != nil || got.Reset != recovered || len(got.Tables) != 1 || got.Tables[0].Rows != 10 {
 				t.Errorf("tables: %+v, %v", got, err)
 			}
-			if got, err := other.WatchTable(t.Context(), wire.WatchTable{Name: "t", After: table.Cursor}); err != nil || got.Reset != recovered || len(got.Added) != 1 {
+			if got, err := other.WatchTable(t.Context(), wire.WatchTable{Name: "t", After: table.Cursor}); err != nil ||
+				got.Reset != recovered || len(got.Added) != 1 {
 				t.Errorf("segments: %+v, %v", got, err)
 			}
 			lake.Cursor.Lineage = "other"

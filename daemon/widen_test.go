@@ -27,7 +27,12 @@ var wideningColumns = []struct {
 	{"s", []string{"int16", "decimal(9,1)", "string"}},
 	{"d", []string{"date", "timestamp[s]", "timestamp[us]"}},
 	{"f", []string{"int64", "float64"}},
-	{"p", []string{"struct<a: int32>", "struct<a: int32, b: string>", "struct<b: string, a: decimal(12,2), c: list<date>>"}},
+	{
+		"p",
+		[]string{
+			"struct<a: int32>", "struct<a: int32, b: string>", "struct<b: string, a: decimal(12,2), c: list<date>>",
+		},
+	},
 }
 
 // TestWidenedLikeNew widens columns in random steps between appends. Every query must then
@@ -41,7 +46,12 @@ func TestWidenedLikeNew(t *testing.T) {
 		seeds = 2
 	}
 	for seed := range seeds {
-		w := &widening{Rand: rand.New(rand.NewPCG(seed, 120)), Node: r, name: fmt.Sprint("t", seed), at: make([]int, len(wideningColumns))}
+		w := &widening{
+			Rand: rand.New(rand.NewPCG(seed, 120)),
+			Node: r,
+			name: fmt.Sprint("t", seed),
+			at:   make([]int, len(wideningColumns)),
+		}
 		w.create(w.name, 0)
 		w.create(w.name+"_new", 100)
 		for range 8 {
@@ -87,7 +97,11 @@ func (w *widening) typesUpTo(column, step int) []arrow.DataType {
 
 func (w *widening) create(name string, step int) {
 	w.T.Helper()
-	create := wire.CreateTable{Name: name, SortBy: []string{"id"}, Options: wire.TableOptions{FlushInterval: 5 * time.Millisecond, Lookup: []string{"n", "s"}}}
+	create := wire.CreateTable{
+		Name:    name,
+		SortBy:  []string{"id"},
+		Options: wire.TableOptions{FlushInterval: 5 * time.Millisecond, Lookup: []string{"n", "s"}},
+	}
 	for i, c := range wideningColumns {
 		types := w.typesUpTo(i, step)
 		create.Fields = append(create.Fields, schema.Field{Name: c.name, Type: types[len(types)-1], Nullable: true})
@@ -105,7 +119,10 @@ func (w *widening) widen(column int) bool {
 		return false
 	}
 	w.at[column]++
-	_, err := w.Client.AlterTable(w.T.Context(), wire.AlterTable{Name: w.name, Widen: &wire.Widen{Column: c.name, Type: c.types[w.at[column]]}})
+	_, err := w.Client.AlterTable(w.T.Context(), wire.AlterTable{
+		Name:  w.name,
+		Widen: &wire.Widen{Column: c.name, Type: c.types[w.at[column]]},
+	})
 	if err != nil {
 		w.T.Fatal(err)
 	}
@@ -119,7 +136,8 @@ func (w *widening) append(n int) {
 	for range n {
 		w.rows++
 		few := w.IntN(9) - 4
-		row := fmt.Sprintf(`{"id": %d, "n": %d, "s": %d, "d": "2024-01-%02d", "f": %d, "p": {"a": %d}}`, w.rows, few, few*10, w.IntN(28)+1, w.IntN(1<<40), few)
+		row := fmt.Sprintf(`{"id": %d, "n": %d, "s": %d, "d": "2024-01-%02d", "f": %d, "p": {"a": %d}}`,
+			w.rows, few, few*10, w.IntN(28)+1, w.IntN(1<<40), few)
 		if w.IntN(6) == 0 {
 			row = fmt.Sprintf(`{"id": %d, "n": null, "s": null, "d": null, "f": null, "p": null}`, w.rows)
 		}
@@ -130,7 +148,9 @@ func (w *widening) append(n int) {
 		fields := make([]arrow.Field, len(cols))
 		for i, c := range wideningColumns {
 			first := arrow.NewSchema([]arrow.Field{{Name: c.name, Type: w.typesUpTo(i, 0)[0], Nullable: true}}, nil)
-			rec, _, err := array.RecordFromJSON(memory.DefaultAllocator, first, strings.NewReader("["+strings.Join(text, ",")+"]"))
+			rec, _, err := array.RecordFromJSON(
+				memory.DefaultAllocator, first, strings.NewReader("["+strings.Join(text, ",")+"]"),
+			)
 			if err != nil {
 				w.T.Fatal(err)
 			}
@@ -144,7 +164,9 @@ func (w *widening) append(n int) {
 			}
 			fields[i] = arrow.Field{Name: c.name, Type: cols[i].DataType(), Nullable: true}
 		}
-		_, err := w.Client.Append(w.T.Context(), name, array.NewRecordBatch(arrow.NewSchema(fields, nil), cols, int64(n)))
+		_, err := w.Client.Append(
+			w.T.Context(), name, array.NewRecordBatch(arrow.NewSchema(fields, nil), cols, int64(n)),
+		)
 		if err != nil {
 			w.T.Fatal(err)
 		}
@@ -156,12 +178,14 @@ func (w *widening) compare(when string) {
 	w.T.Helper()
 	var queries []string
 	for _, where := range []string{
-		"n = 2", "n = 2.5", "n > -1 AND n <= 3", "n IN (1, 2, 7)", "NOT (n < 0)", "n IS NULL", "n IS NOT NULL AND s IS NOT NULL",
-		"s = '10.0'", "s = '10'", "s > '2'", "s LIKE '-%'", "s IN ('0.0', '20.0')", "s = '10.0' OR n = 4", "NOT s = '10.0'",
-		"d = TIMESTAMP '2024-01-07 00:00:00'", "d < TIMESTAMP '2024-01-10 12:00:00'", "d BETWEEN DATE '2024-01-05' AND DATE '2024-01-06'",
-		"f > 500000000000", "f = 0.5", "id = 17", "id > 100 OR id < 3", "id <= 20 AND n = 1 AND s = '10.0'", "p IS NULL",
+		"n = 2", "n = 2.5", "n > -1 AND n <= 3", "n IN (1, 2, 7)", "NOT (n < 0)", "n IS NULL",
+		"n IS NOT NULL AND s IS NOT NULL", "s = '10.0'", "s = '10'", "s > '2'", "s LIKE '-%'", "s IN ('0.0', '20.0')",
+		"s = '10.0' OR n = 4", "NOT s = '10.0'", "d = TIMESTAMP '2024-01-07 00:00:00'",
+		"d < TIMESTAMP '2024-01-10 12:00:00'", "d BETWEEN DATE '2024-01-05' AND DATE '2024-01-06'", "f > 500000000000",
+		"f = 0.5", "id = 17", "id > 100 OR id < 3", "id <= 20 AND n = 1 AND s = '10.0'", "p IS NULL",
 	} {
-		queries = append(queries, "SELECT count(*), count(n), min(n), max(n), sum(n), min(s), max(s), max(d), min(f), sum(f) FROM T WHERE "+where,
+		queries = append(queries, "SELECT count(*), count(n), min(n), max(n), sum(n), min(s), max(s), max(d), "+
+			"min(f), sum(f) FROM T WHERE "+where,
 			"SELECT * FROM T WHERE "+where+" ORDER BY id")
 	}
 	for _, column := range []string{"n", "s", "d", "f", "id"} {
@@ -187,7 +211,10 @@ func (w *widening) mergeAll() {
 	if err != nil {
 		w.T.Fatal(err)
 	}
-	done, err := w.Merger().Run(w.T.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}})
+	done, err := w.Merger().Run(w.T.Context(), &merge.Job{
+		Table: table,
+		Parts: []merge.Part{{Inputs: table.Segments()}},
+	})
 	if err != nil || done.Version == 0 {
 		w.T.Fatalf("merge: %+v, %v", done, err)
 	}

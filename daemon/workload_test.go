@@ -55,7 +55,8 @@ func TestMixedWorkload(t *testing.T) {
 
 	rounds := kit.Size(5, 40)
 	features := []func(int){
-		w.ingest, w.transfer, w.produce, w.copyObject, w.search, w.runTask, w.readAsUser, w.backUp, w.archive, w.monitor,
+		w.ingest, w.transfer, w.produce, w.copyObject, w.search, w.runTask, w.readAsUser, w.backUp, w.archive,
+		w.monitor,
 	}
 	var running sync.WaitGroup
 	for _, feature := range features {

@@ -49,31 +49,38 @@ func measureWrites(b *testing.B, clients int, write func(client, call int)) {
 
 	b.StopTimer()
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &after)
-	b.ReportMetric(float64(after.Utime.Nano()+after.Stime.Nano()-before.Utime.Nano()-before.Stime.Nano())/1e6/float64(b.N), "cpu-ms/op")
+	b.ReportMetric(
+		float64(after.Utime.Nano()+after.Stime.Nano()-before.Utime.Nano()-before.Stime.Nano())/1e6/float64(b.N),
+		"cpu-ms/op",
+	)
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "op/s")
 }
 
-// BenchmarkWriteUpdates updates different rows in a table of a million. The clients are spread over the first "through" nodes.
+// BenchmarkWriteUpdates updates different rows in a table of a million. The clients are spread over the first "through"
+// nodes.
 func BenchmarkWriteUpdates(b *testing.B) {
-	for _, with := range []struct{ nodes, through, clients int }{{1, 1, 1}, {1, 1, 32}, {3, 1, 32}, {3, 3, 32}, {3, 3, 1}} {
-		b.Run(fmt.Sprintf("nodes=%d/through=%d/clients=%d", with.nodes, with.through, with.clients), func(b *testing.B) {
-			daemon.LimitMemory(int64(with.nodes) * daemon.DefaultMemoryLimit)
-			defer daemon.LimitMemory(daemon.DefaultMemoryLimit)
-			cluster := newQuietCluster(b, with.nodes)
-			var clients []*client.Client
-			for i := range with.clients {
-				clients = append(clients, cluster.Dial(i%with.through))
-			}
-			testnode.CreateAccounts(b, clients[0], "t", 1e6)
-			measureWrites(b, with.clients, func(c, call int) {
-				testnode.Execute(b, clients[c], "UPDATE t SET n = n + 1 WHERE id = %d", call*7919%1e6)
+	for _, with := range []struct{ nodes, through, clients int }{
+		{1, 1, 1}, {1, 1, 32}, {3, 1, 32}, {3, 3, 32}, {3, 3, 1},
+	} {
+		b.Run(fmt.Sprintf("nodes=%d/through=%d/clients=%d", with.nodes, with.through, with.clients),
+			func(b *testing.B) {
+				daemon.LimitMemory(int64(with.nodes) * daemon.DefaultMemoryLimit)
+				defer daemon.LimitMemory(daemon.DefaultMemoryLimit)
+				cluster := newQuietCluster(b, with.nodes)
+				var clients []*client.Client
+				for i := range with.clients {
+					clients = append(clients, cluster.Dial(i%with.through))
+				}
+				testnode.CreateAccounts(b, clients[0], "t", 1e6)
+				measureWrites(b, with.clients, func(c, call int) {
+					testnode.Execute(b, clients[c], "UPDATE t SET n = n + 1 WHERE id = %d", call*7919%1e6)
+				})
 			})
-		})
 	}
 }
 
-// BenchmarkWriteMerge changes 100,000 rows of a million, alone and beside upserts of other rows. Its CPU time includes the
-// upserts, whose client never pauses, and excludes tarn-sqld.
+// BenchmarkWriteMerge changes 100,000 rows of a million, alone and beside upserts of other rows. Its CPU time includes
+// the upserts, whose client never pauses, and excludes tarn-sqld.
 func BenchmarkWriteMerge(b *testing.B) {
 	sqld := os.Getenv("TARN_SQLD_BIN")
 	if sqld == "" {
@@ -96,7 +103,8 @@ func BenchmarkWriteMerge(b *testing.B) {
 				}
 			})
 			measureWrites(b, 1, func(_, call int) {
-				testnode.Execute(b, c, "MERGE INTO t USING source s ON t.id = 10 * s.id + %d WHEN MATCHED THEN UPDATE SET n = s.n", call%9)
+				testnode.Execute(b, c,
+					"MERGE INTO t USING source s ON t.id = 10 * s.id + %d WHEN MATCHED THEN UPDATE SET n = s.n", call%9)
 			})
 			done.Store(true)
 			wg.Wait()
@@ -133,20 +141,29 @@ func bytesBelow(dir string) (bytes int64) {
 	return bytes
 }
 
-const clickColumns = `(id BIGINT, "at" TIMESTAMPTZ, "user" VARCHAR, country VARCHAR, page VARCHAR, agent VARCHAR, amount DOUBLE)`
+const clickColumns = `(id BIGINT, "at" TIMESTAMPTZ, "user" VARCHAR, country VARCHAR, page VARCHAR, agent VARCHAR, ` +
+	`amount DOUBLE)`
 
 // clicks returns rows with clickColumns: the events of make bench-streams, which have 167 bytes as JSON.
 func clicks(rows int) arrow.RecordBatch {
 	text := arrow.BinaryTypes.String
 	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{
-		{Name: "id", Type: arrow.PrimitiveTypes.Int64}, {Name: "at", Type: arrow.FixedWidthTypes.Timestamp_us}, {Name: "user", Type: text},
-		{Name: "country", Type: text}, {Name: "page", Type: text}, {Name: "agent", Type: text}, {Name: "amount", Type: arrow.PrimitiveTypes.Float64},
+		{Name: "id", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "at", Type: arrow.FixedWidthTypes.Timestamp_us},
+		{Name: "user", Type: text},
+		{Name: "country", Type: text},
+		{Name: "page", Type: text},
+		{Name: "agent", Type: text},
+		{Name: "amount", Type: arrow.PrimitiveTypes.Float64},
 	}, nil))
 	for row := range int64(rows) {
 		b.Field(0).(*array.Int64Builder).Append(1e9 + row)
 		b.Field(1).(*array.TimestampBuilder).Append(arrow.Timestamp(18e14 + 1000*row))
 		country := []string{"DE", "FR", "US", "JP"}[rand.N(4)]
-		for i, value := range []string{fmt.Sprint("user-", rand.N(1_000_000)), country, fmt.Sprint("/products/", rand.N(10_000)), "Mozilla/5.0 (X11; Linux x86_64)"} {
+		for i, value := range []string{
+			fmt.Sprint("user-", rand.N(1_000_000)), country, fmt.Sprint("/products/", rand.N(10_000)),
+			"Mozilla/5.0 (X11; Linux x86_64)",
+		} {
 			b.Field(2 + i).(*array.StringBuilder).Append(value)
 		}
 		b.Field(6).(*array.Float64Builder).Append(float64(rand.N(50_000)) / 100)
@@ -154,14 +171,18 @@ func clicks(rows int) arrow.RecordBatch {
 	return b.NewRecordBatch()
 }
 
-// BenchmarkWriteTables appends 100 rows at a time from 32 clients: events, and rows of three integers, for which a file's fixed cost dominates.
+// BenchmarkWriteTables appends 100 rows at a time from 32 clients: events, and rows of three integers, for which a
+// file's fixed cost dominates.
 func BenchmarkWriteTables(b *testing.B) {
 	for _, tables := range []int{1, 32} {
-		b.Run(fmt.Sprint("events/tables=", tables), func(b *testing.B) { appendToTables(b, tables, clickColumns, clicks(100_000)) })
+		b.Run(fmt.Sprint("events/tables=", tables), func(b *testing.B) {
+			appendToTables(b, tables, clickColumns, clicks(100_000))
+		})
 	}
 	for _, tables := range []int{1, 32} {
 		b.Run(fmt.Sprint("integers/tables=", tables), func(b *testing.B) {
-			appendToTables(b, tables, "(id BIGINT, n BIGINT, noise BIGINT)", testnode.Accounts(100_000, func(row int) int { return row }))
+			appendToTables(b, tables, "(id BIGINT, n BIGINT, noise BIGINT)",
+				testnode.Accounts(100_000, func(row int) int { return row }))
 		})
 	}
 }

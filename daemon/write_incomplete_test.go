@@ -16,7 +16,10 @@ import (
 // TestIncompleteWrite: the node ends a call whose rows are malformed, or never arrive.
 func TestIncompleteWrite(t *testing.T) {
 	t.Parallel()
-	for message, code := range map[string]fault.Code{"\xff\xff\xff\xff\xff\xff\xff\xffheader": fault.BadInput, "": fault.DeadlineExceeded} {
+	for message, code := range map[string]fault.Code{
+		"\xff\xff\xff\xff\xff\xff\xff\xffheader": fault.BadInput,
+		"":                                       fault.DeadlineExceeded,
+	} {
 		cfg := daemon.Config{Dir: t.TempDir()}
 		if message == "" {
 			cfg.SendTimeout = time.Millisecond
@@ -34,7 +37,9 @@ func TestIncompleteWrite(t *testing.T) {
 // beginWrite starts a node, and sends the first message of a write with one change.
 func beginWrite(t *testing.T, cfg daemon.Config) flight.FlightService_DoPutClient {
 	node, _ := startWith(t, cfg)
-	conn, err := flight.NewClientWithMiddleware(node.Addr(), nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := flight.NewClientWithMiddleware(
+		node.Addr(), nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +50,10 @@ func beginWrite(t *testing.T, cfg daemon.Config) flight.FlightService_DoPutClien
 	}
 
 	w := flight.NewRecordWriter(stream, ipc.WithSchema(arrow.NewSchema(nil, nil)))
-	w.SetFlightDescriptor(&flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: []byte(`{"write": {"changes": [{"table": "a"}]}}`)})
+	w.SetFlightDescriptor(&flight.FlightDescriptor{
+		Type: flight.DescriptorCMD,
+		Cmd:  []byte(`{"write": {"changes": [{"table": "a"}]}}`),
+	})
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,11 @@ import (
 )
 
 func changeOf(table, mode string, ids ...int) client.TableWrite {
-	return client.TableWrite{Table: table, Mode: mode, Rows: testnode.Accounts(len(ids), func(row int) int { return ids[row] })}
+	return client.TableWrite{
+		Table: table,
+		Mode:  mode,
+		Rows:  testnode.Accounts(len(ids), func(row int) int { return ids[row] }),
+	}
 }
 
 // wantWritten compares the ids in the tables a and b.
@@ -34,7 +38,8 @@ func TestWriteTables(t *testing.T) {
 	move := wire.MovePosition{Table: "a", Name: "source", To: "1"}
 	r.WantCode(r.Client.Write(ctx, nil), "")
 	r.WantCode(r.Client.Write(ctx, []client.TableWrite{
-		changeOf("a", "", 1, 2, 3), changeOf("b", wire.ModeUpsert, 7), changeOf("a", wire.ModeDelete, 2), changeOf("b", ""),
+		changeOf("a", "", 1, 2, 3), changeOf("b", wire.ModeUpsert, 7), changeOf("a", wire.ModeDelete, 2),
+		changeOf("b", ""),
 	}, move), "")
 	wantWritten(r, "[1 3] [7]")
 
@@ -48,7 +53,8 @@ func TestWriteTables(t *testing.T) {
 		changeOf("missing", "", 7): fault.TableNotFound,
 		{Table: "b"}:               fault.InvalidArgument,
 
-		changeOf("b", wire.ModeReplace, make([]int, 500_000)...): fault.InvalidArgument, // rejected while the client is sending
+		// rejected while the client is sending
+		changeOf("b", wire.ModeReplace, make([]int, 500_000)...): fault.InvalidArgument,
 	} {
 		r.WantCode(r.Client.Write(ctx, []client.TableWrite{valid, invalid, valid}, move), code)
 	}
@@ -66,14 +72,17 @@ func TestWriteTables(t *testing.T) {
 func TestWriteTablesConcurrently(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
-	r.Queries("CREATE TABLE a (id BIGINT, n BIGINT, noise BIGINT)", "CREATE TABLE b (id BIGINT, n BIGINT, noise BIGINT)")
+	r.Queries("CREATE TABLE a (id BIGINT, n BIGINT, noise BIGINT)",
+		"CREATE TABLE b (id BIGINT, n BIGINT, noise BIGINT)")
 	r.WantCode(r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "a", Name: "source", To: "0"}), "")
 	var writers sync.WaitGroup
 	for range 4 {
 		writers.Go(func() {
 			for n := range 5 {
 				move := wire.MovePosition{Table: "a", Name: "source", From: fmt.Sprint(n), To: fmt.Sprint(n + 1)}
-				err := r.Client.Write(t.Context(), []client.TableWrite{changeOf("a", "", n), changeOf("b", "", n)}, move)
+				err := r.Client.Write(
+					t.Context(), []client.TableWrite{changeOf("a", "", n), changeOf("b", "", n)}, move,
+				)
 				if err != nil && !fault.IsCode(err, fault.Conflict) {
 					t.Error(err)
 				}
@@ -92,15 +101,19 @@ func TestPriorityExpires(t *testing.T) {
 	id := r.Engine.Catalog.View().Tables()[0].ID
 	_, priority := r.Engine.Ingester().WithPriority(t.Context())
 	priority.Take([]catalog.TableID{id, id})
-	r.WantCode(r.Client.Write(t.Context(), []client.TableWrite{changeOf("a", wire.ModeUpsert, 1), changeOf("b", "", 2)}), "")
+	r.WantCode(
+		r.Client.Write(t.Context(), []client.TableWrite{changeOf("a", wire.ModeUpsert, 1), changeOf("b", "", 2)}), "",
+	)
 	wantWritten(r, "[1] [2]")
 }
 
-// TestDuplicateKeyOnBusyTable expects KEY_EXISTS although other rows change all the time, because a client would retry CONFLICT.
+// TestDuplicateKeyOnBusyTable expects KEY_EXISTS although other rows change all the time, because a client would retry
+// CONFLICT.
 func TestDuplicateKeyOnBusyTable(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
-	r.Queries("CREATE TABLE a (id BIGINT PRIMARY KEY, n BIGINT)", "INSERT INTO a VALUES (0, 0), (1, 0), (2, 0), (3, 0), (8, 0), (9, 0)")
+	r.Queries("CREATE TABLE a (id BIGINT PRIMARY KEY, n BIGINT)",
+		"INSERT INTO a VALUES (0, 0), (1, 0), (2, 0), (3, 0), (8, 0), (9, 0)")
 	var writers sync.WaitGroup
 	var stop atomic.Bool
 	for id := range 4 {
@@ -111,7 +124,9 @@ func TestDuplicateKeyOnBusyTable(t *testing.T) {
 			}
 		})
 	}
-	for _, statement := range []string{"UPDATE a SET id = 9 WHERE id = 8", "INSERT INTO a VALUES (8, 9) ON CONFLICT (id) DO UPDATE SET id = 9"} {
+	for _, statement := range []string{
+		"UPDATE a SET id = 9 WHERE id = 8", "INSERT INTO a VALUES (8, 9) ON CONFLICT (id) DO UPDATE SET id = 9",
+	} {
 		_, err := testnode.TrySQL(t.Context(), r.Client, statement)
 		r.WantCode(err, fault.KeyExists)
 	}

@@ -6,13 +6,13 @@ import (
 	"sync/atomic"
 )
 
-// Cache keeps segment parts (encoded pages and parsed indexes) in memory, up to a limit in bytes. Cached parts have been verified
-// and never change, so callers may keep using them after they were evicted. All readers of a process share one cache. A nil Cache
-// stores nothing. Safe for concurrent use.
+// Cache keeps segment parts (encoded pages and parsed indexes) in memory, up to a limit in bytes. Cached parts have
+// been verified and never change, so callers may keep using them after they were evicted. All readers of a process
+// share one cache. A nil Cache stores nothing. Safe for concurrent use.
 //
-// The eviction policy is S3-FIFO: new parts enter a small queue, and only parts that are used again while they are there move
-// to the main queue. A scan of a table larger than the cache therefore displaces only a tenth of it. A hit moves nothing and
-// takes no exclusive lock.
+// The eviction policy is S3-FIFO: new parts enter a small queue, and only parts that are used again while they are
+// there move to the main queue. A scan of a table larger than the cache therefore displaces only a tenth of it. A hit
+// moves nothing and takes no exclusive lock.
 type Cache struct {
 	most         int64        // capacity in bytes
 	lent         atomic.Int64 // capacity lent to queries, see Lend
@@ -63,8 +63,8 @@ func NewCache(limit int64) *Cache {
 	return c
 }
 
-// Lend reduces the cache capacity by the given bytes, so that queries can use that memory. A negative number restores capacity.
-// At least a quarter of the capacity always remains.
+// Lend reduces the cache capacity by the given bytes, so that queries can use that memory. A negative number restores
+// capacity. At least a quarter of the capacity always remains.
 func (c *Cache) Lend(bytes int64) {
 	c.lent.Add(bytes)
 	if bytes > 0 {
@@ -77,14 +77,15 @@ func (c *Cache) Lend(bytes int64) {
 // limit returns the cache's current capacity in bytes, excluding the memory lent to queries.
 func (c *Cache) limit() int64 { return max(c.most-c.lent.Load(), c.most*keptShare/100) }
 
-// Open opens a segment file like the package-level Open, but the reader keeps pages and indexes in this cache. The segment number
-// is part of the cache key and must be unique.
+// Open opens a segment file like the package-level Open, but the reader keeps pages and indexes in this cache. The
+// segment number is part of the cache key and must be unique.
 func (c *Cache) Open(segment uint64, r io.ReaderAt, size int64) (*Reader, error) {
 	return openIn(cachedSegment{c, segment}, r, size)
 }
 
-// Derived returns a value that is computed from a segment's content, and keeps it in the reader's cache. key, below 1<<63, distinguishes
-// the values of one segment. compute returns the value and its size in bytes. Callers share the value, and must not change it.
+// Derived returns a value that is computed from a segment's content, and keeps it in the reader's cache. key, below
+// 1<<63, distinguishes the values of one segment. compute returns the value and its size in bytes. Callers share the
+// value, and must not change it.
 func Derived[T any](r *Reader, key uint64, compute func() (T, int, error)) (T, error) {
 	key |= 1 << 63 // no file offset is that large
 	if known, ok := r.cache.get(key).(*T); ok {
@@ -228,8 +229,8 @@ func (c *Cache) forget(k *kept) {
 	}
 }
 
-// leaveSmall pops the oldest entry from S3-FIFO's small queue. The entry moves to the main queue if it had a hit; otherwise it
-// is evicted.
+// leaveSmall pops the oldest entry from S3-FIFO's small queue. The entry moves to the main queue if it had a hit;
+// otherwise it is evicted.
 func (c *Cache) leaveSmall() {
 	k := c.small.pop()
 	if k.uses.Load() > 0 {
@@ -247,7 +248,8 @@ func (c *Cache) leaveSmall() {
 	}
 }
 
-// leaveMain pops the oldest entry from S3-FIFO's main queue. The entry is requeued once per hit; otherwise it is evicted.
+// leaveMain pops the oldest entry from S3-FIFO's main queue. The entry is requeued once per hit; otherwise it is
+// evicted.
 func (c *Cache) leaveMain() {
 	k := c.main.pop()
 	if n := k.uses.Load(); n > 0 {

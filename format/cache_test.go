@@ -33,7 +33,8 @@ func checkBooks(t *testing.T, c *Cache) {
 		}
 	}
 	if queued := c.small.len() + c.main.len(); held != c.held || small != c.smallBytes || parts != queued {
-		t.Errorf("%d parts of %d bytes, %d in the small queue; the books say %d, %d, %d", parts, held, small, queued, c.held, c.smallBytes)
+		t.Errorf("%d parts of %d bytes, %d in the small queue; the books say %d, %d, %d",
+			parts, held, small, queued, c.held, c.smallBytes)
 	}
 	if c.held > c.limit() || len(c.ghosts) > c.ghostOrder.len() {
 		t.Errorf("%d bytes of %d, %d ghosts of %d", c.held, c.limit(), len(c.ghosts), c.ghostOrder.len())
@@ -90,7 +91,9 @@ func TestCacheLends(t *testing.T) {
 			cachedSegment{c, segment}.put(off, make([]byte, size), size)
 		}
 	}
-	for i, test := range []struct{ lent, most int64 }{{0, 100}, {40, 60}, {30, 30}, {1000, 25}, {-1000, 30}, {-70, 100}} {
+	for i, test := range []struct{ lent, most int64 }{
+		{0, 100}, {40, 60}, {30, 30}, {1000, 25}, {-1000, 30}, {-70, 100},
+	} {
 		c.Lend(test.lent * (size + keptOverhead))
 		checkBooks(t, c)
 		fill(uint64(i))
@@ -204,7 +207,8 @@ func sameView(t *testing.T, name string, x, y *Column) {
 	}
 	xValid, xNulls := x.Validity()
 	yValid, yNulls := y.Validity()
-	if xNulls != yNulls || !bytes.Equal(xValid, yValid) || (x.Ints() == nil) != (y.Ints() == nil) || (x.Text() == nil) != (y.Text() == nil) {
+	if xNulls != yNulls || !bytes.Equal(xValid, yValid) || (x.Ints() == nil) != (y.Ints() == nil) ||
+		(x.Text() == nil) != (y.Text() == nil) {
 		t.Errorf("column %s: other nulls, or another kind of view", name)
 	}
 	if x.Ints() != nil && !slices.Equal(allInts(x), allInts(y)) {

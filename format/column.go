@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/format/codec"
 )
 
-// Column is one column of one block, as a scan reads it: the page checksum is verified, and values are decoded only on demand.
-// After Open it is safe for concurrent use.
+// Column is one column of one block, as a scan reads it: the page checksum is verified, and values are decoded only on
+// demand. After Open it is safe for concurrent use.
 type Column struct {
 	opened
 	typ   arrow.DataType
@@ -25,7 +25,8 @@ type Column struct {
 	shared *codec.SharedTexts // the column's dictionary, if the page needs it
 }
 
-// opened is a column page's parsed structure, as set by Column.Open: its validity bitmap and a searchable view of its encoded values.
+// opened is a column page's parsed structure, as set by Column.Open: its validity bitmap and a searchable view of its
+// encoded values.
 type opened struct {
 	valid []byte // bitmap; nil: no nulls
 	nulls int
@@ -43,8 +44,8 @@ type keptPage struct {
 	lookups atomic.Int32                // that had to parse or decode the page
 }
 
-// A lookup reads at most maxLookupRows of a page. From its hotLookups-th lookup on, a page is hot: the cache also keeps its decoded
-// form, up to maxHotBytes, because some encodings and types can only be decoded as a whole.
+// A lookup reads at most maxLookupRows of a page. From its hotLookups-th lookup on, a page is hot: the cache also keeps
+// its decoded form, up to maxHotBytes, because some encodings and types can only be decoded as a whole.
 const (
 	maxLookupRows = 64
 	hotLookups    = 3
@@ -67,7 +68,8 @@ func (c *Column) Type() arrow.DataType { return c.typ }
 // not change it, and must have called Open.
 func (c *Column) Validity() (bitmap []byte, nulls int) { return c.valid, c.nulls }
 
-// Open parses the page structure. It must be called before Validity, Ints, Floats and Text, and is not safe for concurrent use.
+// Open parses the page structure. It must be called before Validity, Ints, Floats and Text, and is not safe for
+// concurrent use.
 func (c *Column) Open() error {
 	c.isLookup = false
 	return c.openAnd((*codec.Text).Check)
@@ -115,21 +117,23 @@ func (c *Column) look() error {
 
 	_, nullable := c.r.typeOf(c.at.place)
 	if int64(c.nulls) != c.at.zone.Nulls || (c.nulls > 0 && !nullable) || used != c.at.encodings {
-		return c.r.corruptPage(c.at, "the page has %d nulls and encodings %v, but the column meta records %d and %v", c.nulls, used.List(), c.at.zone.Nulls, c.at.encodings.List())
+		return c.r.corruptPage(c.at, "the page has %d nulls and encodings %v, but the column meta records %d and %v",
+			c.nulls, used.List(), c.at.zone.Nulls, c.at.encodings.List())
 	}
 
 	c.keep(spent)
 	return nil
 }
 
-// A page's parsed structure is cached if it takes at most openedSpare bytes more than the page itself. Its accounted size is its
-// buffers plus openedOverhead.
+// A page's parsed structure is cached if it takes at most openedSpare bytes more than the page itself. Its accounted
+// size is its buffers plus openedOverhead.
 const (
 	openedSpare    = 16 << 10
 	openedOverhead = 1 << 10
 )
 
-// keep stores a page's parsed structure, which took spent bytes, in the page's cache entry, so that later readers skip parsing.
+// keep stores a page's parsed structure, which took spent bytes, in the page's cache entry, so that later readers skip
+// parsing.
 func (c *Column) keep(spent int64) {
 	if c.kept == nil || (spent > int64(len(c.bytes))+openedSpare && !c.isHot(spent)) {
 		return
@@ -140,8 +144,8 @@ func (c *Column) keep(spent int64) {
 	}
 }
 
-// Ints returns a searchable view of an integer, date, time or timestamp column, or of unscaled decimals that fit 64 bits. It
-// returns nil for other types. The value of a null row is undefined.
+// Ints returns a searchable view of an integer, date, time or timestamp column, or of unscaled decimals that fit 64
+// bits. It returns nil for other types. The value of a null row is undefined.
 func (c *Column) Ints() *codec.Ints { return c.ints }
 
 // Floats returns a searchable view of a float64 column, and nil for other types. The value of a null row is undefined.
@@ -150,8 +154,8 @@ func (c *Column) Floats() *codec.Floats { return c.floats }
 // Text returns a searchable view of a string or binary column, and nil for other types.
 func (c *Column) Text() *codec.Text { return c.text }
 
-// Array decodes the column into an array allocated from mem, or returns the cached array of a hot page. The caller releases the
-// array, and must not change it.
+// Array decodes the column into an array allocated from mem, or returns the cached array of a hot page. The caller
+// releases the array, and must not change it.
 func (c *Column) Array(mem memory.Allocator) (arrow.Array, error) {
 	if c.IsFramed() {
 		return c.allValues()
@@ -198,9 +202,9 @@ func newColumns(n int) []*Column {
 	return columns
 }
 
-// ReadInto is like ReadColumns, which reads a block's pages, but reuses the caller's Column structs, one per field. Values that
-// were read from their earlier contents stay valid. It allocates nothing if all pages are in the cache and no page needs a
-// dictionary that has to be opened. After an error the columns may only be passed to ReadInto again.
+// ReadInto is like ReadColumns, which reads a block's pages, but reuses the caller's Column structs, one per field.
+// Values that were read from their earlier contents stay valid. It allocates nothing if all pages are in the cache and
+// no page needs a dictionary that has to be opened. After an error the columns may only be passed to ReadInto again.
 func (r *Reader) ReadInto(ctx context.Context, columns []*Column, block int, fieldIDs []int32) error {
 	if err := r.readInto(ctx, columns, block, fieldIDs); err != nil {
 		return err
@@ -208,7 +212,8 @@ func (r *Reader) ReadInto(ctx context.Context, columns []*Column, block int, fie
 	return r.shareDictionaries(ctx, columns)
 }
 
-// readInto fetches a block's pages into the caller's columns like ReadInto, but does not load the shared column dictionaries.
+// readInto fetches a block's pages into the caller's columns like ReadInto, but does not load the shared column
+// dictionaries.
 func (r *Reader) readInto(ctx context.Context, columns []*Column, block int, fieldIDs []int32) error {
 	if err := r.loadAll(ctx, block, fieldIDs); err != nil {
 		return err
@@ -227,7 +232,8 @@ func (r *Reader) readInto(ctx context.Context, columns []*Column, block int, fie
 	return r.fill(ctx, columns, missing)
 }
 
-// loadAll reads the page index (meta) of each given field, unless it is in memory. It returns an error if the block does not exist.
+// loadAll reads the page index (meta) of each given field, unless it is in memory. It returns an error if the block
+// does not exist.
 func (r *Reader) loadAll(ctx context.Context, block int, fieldIDs []int32) error {
 	there := block >= 0 && block < r.Blocks()
 	for _, id := range fieldIDs {
@@ -281,8 +287,8 @@ func (r *Reader) fill(ctx context.Context, columns []*Column, missing []int) err
 	return nil
 }
 
-// fetchPages reads pages from the segment file. With a cache, each page gets a separate allocation, so that one cached page does
-// not keep the buffer of a coalesced read alive.
+// fetchPages reads pages from the segment file. With a cache, each page gets a separate allocation, so that one cached
+// page does not keep the buffer of a coalesced read alive.
 func (r *Reader) fetchPages(ctx context.Context, spans []span) ([][]byte, error) {
 	if r.cache.cache == nil {
 		return fetch(ctx, r.file, spans)
@@ -299,8 +305,8 @@ func (r *Reader) fetchPages(ctx context.Context, spans []span) ([][]byte, error)
 
 func (c *Column) lazy() bool { return c.ints != nil || c.floats != nil || c.text != nil }
 
-// view parses a page's validity bitmap and encoded values, for types that can be searched without decoding. It returns the
-// encodings used and the bytes allocated.
+// view parses a page's validity bitmap and encoded values, for types that can be searched without decoding. It returns
+// the encodings used and the bytes allocated.
 func (c *Column) view(b []byte, budget int64) (used codec.Set, spent int64, err error) {
 	d, err := codec.NewDecoder(b, budget)
 	if err != nil {

@@ -5,8 +5,9 @@ import (
 	"io"
 )
 
-// Copy writes a copy of a segment to w, with a different Info (segment id, table id and properties). It verifies all checksums but decodes
-// no values, so it is I/O-bound. The copy has the same rows, encodings and indexes. It returns the same Summary as a Writer would.
+// Copy writes a copy of a segment to w, with a different Info (segment id, table id and properties). It verifies all
+// checksums but decodes no values, so it is I/O-bound. The copy has the same rows, encodings and indexes. It returns
+// the same Summary as a Writer would.
 func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, error) {
 	metas, err := r.load(ctx, r.all())
 	if err != nil {
@@ -16,7 +17,8 @@ func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, erro
 	out := &output{w: w}
 	out.write(appendHead(nil))
 	parts := r.parts(metas)
-	for ends := len(parts) - len(r.footer.sections) - 1; ends > 0; ends = len(parts) - len(r.footer.sections) - 1 { // then sections and footer
+	// then sections and footer
+	for ends := len(parts) - len(r.footer.sections) - 1; ends > 0; ends = len(parts) - len(r.footer.sections) - 1 {
 		n, err := r.copyParts(ctx, out, parts[:ends])
 		if err != nil {
 			return Summary{}, err
@@ -49,7 +51,8 @@ func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, erro
 	return s, out.err
 }
 
-// copySections copies a segment's file-level sections, including unknown ones, and replaces the info section. It returns the new footer.
+// copySections copies a segment's file-level sections, including unknown ones, and replaces the info section. It
+// returns the new footer.
 func (r *Reader) copySections(ctx context.Context, out *output, info Info) (footer, error) {
 	foot := footer{rows: r.footer.rows, columns: r.footer.columns}
 	for _, s := range r.footer.sections {
@@ -72,8 +75,8 @@ func (r *Reader) copySections(ctx context.Context, out *output, info Info) (foot
 // copyBytes is the approximate size of one read while a segment is copied.
 const copyBytes = 4 << 20
 
-// copyParts copies as many leading file parts (pages, indexes, column metadata) as fit in one read, and returns their count.
-// Parts keep their offsets, because other parts refer to them.
+// copyParts copies as many leading file parts (pages, indexes, column metadata) as fit in one read, and returns their
+// count. Parts keep their offsets, because other parts refer to them.
 func (r *Reader) copyParts(ctx context.Context, out *output, parts []part) (n int, err error) {
 	var spans []span
 	for n < len(parts) && (n == 0 || parts[n].end()-parts[0].off <= copyBytes) {

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestCopy: a copy is what a Writer would have written with the new Info, with indexes and several blocks. A flipped bit is an error.
+// TestCopy: a copy is what a Writer would have written with the new Info, with indexes and several blocks. A flipped
+// bit is an error.
 func TestCopy(t *testing.T) {
 	s := allTypes(t)
 	opts := Options{Lookup: []int32{s.Fields[4].ID}, Text: []int32{s.Fields[12].ID}}
@@ -16,7 +17,11 @@ func TestCopy(t *testing.T) {
 
 	old := testInfo
 	defer func() { testInfo = old }()
-	testInfo = Info{Segment: "another segment", Table: "7", Properties: map[string]string{"a longer property": "than before"}}
+	testInfo = Info{
+		Segment:    "another segment",
+		Table:      "7",
+		Properties: map[string]string{"a longer property": "than before"},
+	}
 	want, sum := write(t, s, opts, batch)
 	var got bytes.Buffer
 	copied, err := Copy(t.Context(), &got, open(t, file), testInfo)

@@ -125,7 +125,8 @@ func resealSection(file, entry []byte) {
 
 func resealMeta(file, column []byte) {
 	b := inFile(file, span{off: le.Uint64(column[8:]), len: le.Uint64(column[16:])})
-	for at := metaFixed; at+pageSize <= len(b) && len(b) > 0 && (at-metaFixed)/pageSize < int(le.Uint32(b)); at += pageSize {
+	for at := metaFixed; at+pageSize <= len(b) && len(b) > 0 &&
+		(at-metaFixed)/pageSize < int(le.Uint32(b)); at += pageSize {
 		page := inFile(file, span{off: le.Uint64(b[at:]), len: uint64(le.Uint32(b[at+8:]))})
 		le.PutUint64(b[at+32:], xxh3.Hash(page))
 	}
@@ -283,51 +284,145 @@ func TestHostilePages(t *testing.T) {
 		{"no nodes", "int32", 1, page(nil), "too few encoding nodes"},
 		{"other count", "int32", 2, page([][]byte{valid(1)}), "node has 1 values"},
 		{"other shape", "int32", 1, page([][]byte{valid(1), node(codec.Constant, codec.Word64, 1, 1)}), "shape word64"},
-		{"unknown encoding", "int32", 1, page([][]byte{valid(1), node(40, codec.Word32, 1, 1)}), "not a valid encoding for"},
-		{"constant too wide", "tinyint", 1, page([][]byte{valid(1), node(codec.Constant, codec.Word8, 1, 256)}), "does not fit"},
-		{"more than a column", "tinyint", 1, page([][]byte{valid(1), node(codec.Constant, codec.Word8, 1, 1), valid(1)}), "after the end of its column"},
+		{
+			"unknown encoding", "int32", 1, page([][]byte{valid(1), node(40, codec.Word32, 1, 1)}),
+			"not a valid encoding for",
+		},
+		{
+			"constant too wide", "tinyint", 1, page([][]byte{valid(1), node(codec.Constant, codec.Word8, 1, 256)}),
+			"does not fit",
+		},
+		{
+			"more than a column", "tinyint", 1,
+			page([][]byte{valid(1), node(codec.Constant, codec.Word8, 1, 1), valid(1)}), "after the end of its column",
+		},
 		{"code too big", "tinyint", 1, page([][]byte{valid(1), node(codec.Dictionary, codec.Word8, 1, 1),
-			node(codec.Constant, codec.Word8, 1, 1), node(codec.Constant, codec.Word8, 1, 1)}), "code 1 is out of range for a dictionary of 1"},
-		{"huge dictionary", "int64", 1, page([][]byte{valid(1), node(codec.Dictionary, codec.Word64, 1, 1<<40)}), "dictionary of"},
-		{"huge list", "list<int64>", 100, page([][]byte{valid(100), node(codec.Constant, codec.Word32, 100, 1<<24)}), "list elements"},
+			node(codec.Constant, codec.Word8, 1, 1), node(codec.Constant, codec.Word8, 1, 1)}),
+			"code 1 is out of range for a dictionary of 1"},
+		{
+			"huge dictionary", "int64", 1, page([][]byte{valid(1), node(codec.Dictionary, codec.Word64, 1, 1<<40)}),
+			"dictionary of",
+		},
+		{
+			"huge list", "list<int64>", 100, page([][]byte{valid(100), node(codec.Constant, codec.Word32, 100, 1<<24)}),
+			"list elements",
+		},
 		{"huge strings", "string", 100, page([][]byte{valid(100), node(codec.Raw, codec.Bytes, 100, 0),
 			node(codec.Constant, codec.Word32, 100, 1<<30)}), "lengths total"},
-		{"over budget", "list<list<decimal(38,0)>>", 1, page([][]byte{valid(1), node(codec.Constant, codec.Word32, 1, 1<<26), valid(1 << 26),
-			node(codec.Constant, codec.Word32, 1<<26, 1), valid(1 << 26)}), "more than its memory budget"},
-		{"deep runs", "tinyint", 2, page([][]byte{valid(2), node(codec.Runs, codec.Word8, 2, 1), node(codec.Runs, codec.Word8, 1, 1),
-			node(codec.Runs, codec.Word8, 1, 1), node(codec.Constant, codec.Word8, 1, 1)}), "nest deeper"},
+		{
+			"over budget", "list<list<decimal(38,0)>>", 1,
+			page([][]byte{valid(1), node(codec.Constant, codec.Word32, 1, 1<<26), valid(1 << 26),
+				node(codec.Constant, codec.Word32, 1<<26, 1), valid(1 << 26)}), "more than its memory budget",
+		},
+		{
+			"deep runs", "tinyint", 2,
+			page([][]byte{valid(2), node(codec.Runs, codec.Word8, 2, 1), node(codec.Runs, codec.Word8, 1, 1),
+				node(codec.Runs, codec.Word8, 1, 1), node(codec.Constant, codec.Word8, 1, 1)}), "nest deeper",
+		},
 		{"empty run", "tinyint", 2, page([][]byte{valid(2), node(codec.Runs, codec.Word8, 2, 2),
-			node(codec.Constant, codec.Word8, 2, 1), node(codec.Raw, codec.Word32, 2, 0)}, []byte{2, 0, 0, 0, 0, 0, 0, 0}), "an empty run"},
-		{"zstd bomb", "string", 1, page([][]byte{valid(1), node(codec.Raw, codec.Bytes, 1, 0), node(codec.Constant, codec.Word32, 1, 9),
-			node(codec.Zstd, codec.Blob, 9, 0)}, zstdBomb), "zstd"},
-		{"width too big", "tinyint", 1, page([][]byte{valid(1), node(codec.Packed, codec.Word8, 1, 0)}, []byte{9}, []byte{0}, nil), "packed width"},
-		{"patch past the vector", "tinyint", 1, page([][]byte{valid(1), node(codec.Patched, codec.Word8, 1, 0)}, []byte{0}, []byte{0}, []byte{1, 0}, nil, []byte{1, 4}, nil),
-			"exception at position 1 is outside a vector of 1"},
-		{"patch too long", "tinyint", 1, page([][]byte{valid(1), node(codec.Patched, codec.Word8, 1, 0)}, []byte{0}, []byte{0}, []byte{1, 0x20}, nil), "exception has 2 extra bytes"},
-		{"patches missing", "tinyint", 1, page([][]byte{valid(1), node(codec.Patched, codec.Word8, 1, 0)}, []byte{0}, []byte{0}, []byte{0xff, 0x0f}, nil, nil, nil),
-			"buffer has 0 bytes, expected 8190"},
-		{"delta by nothing", "tinyint", 1, page([][]byte{valid(1), node(codec.Delta, codec.Word8, 1, 0)}), "delta divisor 0"},
-		{"scale too wide", "tinyint", 1, page([][]byte{valid(1), node(codec.Scaled, codec.Word8, 1, 256)}), "scaled divisor 256"},
-		{"sparse value too wide", "tinyint", 1, page([][]byte{valid(1), node(codec.Sparse, codec.Word8, 1, 256)}), "sparse value 0x100"},
-		{"more others than rows", "tinyint", 9, page([][]byte{valid(9), node(codec.Sparse, codec.Word8, 9, 0), node(codec.Raw, codec.Bits, 9, 0),
-			node(codec.Constant, codec.Word8, 3, 0)}, []byte{1, 1}), "node has 3 values, expected 2"},
-		{"alp of bytes", "tinyint", 1, page([][]byte{valid(1), node(codec.ALP, codec.Word8, 1, 0)}), "not a valid encoding for"},
-		{"alp exponent", "float64", 1, page([][]byte{valid(1), node(codec.ALP, codec.Word64, 1, 0)}, []byte{19}, []byte{0}), "ALP exponent 19"},
-		{"alp factor", "float32", 1, page([][]byte{valid(1), node(codec.ALP, codec.Word32, 1, 0)}, []byte{3}, []byte{4}), "and factor 4"},
-		{"exception past the vector", "float64", 1, page([][]byte{valid(1), node(codec.ALP, codec.Word64, 1, 0), node(codec.Constant, codec.Word64, 1, 0)},
-			[]byte{0}, []byte{0}, []byte{1, 0}, []byte{1, 0}, make([]byte, 8)), "float exception at position 1"},
-		{"decimal places", "float64", 1, page([][]byte{valid(1), node(codec.Decimal, codec.Word64, 1, 0), node(codec.Constant, codec.Word64, 1, 0),
-			node(codec.Constant, codec.Word8, 1, 23)}, []byte{0, 0}, nil, nil), "with 23 decimal places"},
-		{"shared without a dictionary", "string", 1, page([][]byte{valid(1), node(codec.Shared, codec.Bytes, 1, 1), node(codec.Constant, codec.Word8, 1, 0)}),
-			"a dictionary that the column does not have"},
-		{"shared words", "tinyint", 1, page([][]byte{valid(1), node(codec.Shared, codec.Word8, 1, 1), node(codec.Constant, codec.Word8, 1, 0)}), "not a valid encoding for"},
-		{"fsst bomb", "string", 1, page([][]byte{valid(1), node(codec.FSST, codec.Bytes, 1, 1<<40)}, []byte{1, 1, 'a'}, []byte{0}), "1 bytes of FSST codes cannot encode"},
-		{"fsst lengths", "string", 1, page([][]byte{valid(1), node(codec.FSST, codec.Bytes, 1, 1), node(codec.Constant, codec.Word32, 1, 2)},
-			[]byte{1, 1, 'a'}, []byte{0}), "2 bytes of FSST codes, expected 1"},
-		{"fields bomb", "string", 1 << 16, page([][]byte{valid(1 << 16), node(codec.Fields, codec.Bytes, 1<<16, 16)}, bytes.Repeat([]byte{1}, 16)), "too few encoding nodes"},
-		{"deep deltas", "tinyint", 2, page([][]byte{valid(2), node(codec.Delta, codec.Word8, 2, 1), node(codec.Delta, codec.Word8, 2, 1),
-			node(codec.Delta, codec.Word8, 2, 1), node(codec.Constant, codec.Word8, 2, 1)}, []byte{0}, []byte{0}, []byte{0}), "nest deeper"},
-		{"dirty tail", "bool", 1, page([][]byte{valid(1), node(codec.Raw, codec.Bits, 1, 0)}, []byte{3}), "padding bits"},
+			node(codec.Constant, codec.Word8, 2, 1), node(codec.Raw, codec.Word32, 2, 0)},
+			[]byte{2, 0, 0, 0, 0, 0, 0, 0}), "an empty run"},
+		{
+			"zstd bomb", "string", 1,
+			page([][]byte{valid(1), node(codec.Raw, codec.Bytes, 1, 0), node(codec.Constant, codec.Word32, 1, 9),
+				node(codec.Zstd, codec.Blob, 9, 0)}, zstdBomb), "zstd",
+		},
+		{
+			"width too big", "tinyint", 1,
+			page([][]byte{valid(1), node(codec.Packed, codec.Word8, 1, 0)}, []byte{9}, []byte{0}, nil), "packed width",
+		},
+		{
+			"patch past the vector", "tinyint", 1,
+			page([][]byte{valid(1), node(codec.Patched, codec.Word8, 1, 0)}, []byte{0}, []byte{0}, []byte{1, 0}, nil,
+				[]byte{1, 4}, nil),
+			"exception at position 1 is outside a vector of 1",
+		},
+		{
+			"patch too long", "tinyint", 1,
+			page(
+				[][]byte{valid(1), node(codec.Patched, codec.Word8, 1, 0)}, []byte{0}, []byte{0}, []byte{1, 0x20}, nil,
+			), "exception has 2 extra bytes",
+		},
+		{
+			"patches missing", "tinyint", 1,
+			page([][]byte{valid(1), node(codec.Patched, codec.Word8, 1, 0)}, []byte{0}, []byte{0}, []byte{0xff, 0x0f},
+				nil, nil, nil),
+			"buffer has 0 bytes, expected 8190",
+		},
+		{
+			"delta by nothing", "tinyint", 1, page([][]byte{valid(1), node(codec.Delta, codec.Word8, 1, 0)}),
+			"delta divisor 0",
+		},
+		{
+			"scale too wide", "tinyint", 1, page([][]byte{valid(1), node(codec.Scaled, codec.Word8, 1, 256)}),
+			"scaled divisor 256",
+		},
+		{
+			"sparse value too wide", "tinyint", 1, page([][]byte{valid(1), node(codec.Sparse, codec.Word8, 1, 256)}),
+			"sparse value 0x100",
+		},
+		{
+			"more others than rows", "tinyint", 9,
+			page([][]byte{valid(9), node(codec.Sparse, codec.Word8, 9, 0), node(codec.Raw, codec.Bits, 9, 0),
+				node(codec.Constant, codec.Word8, 3, 0)}, []byte{1, 1}), "node has 3 values, expected 2",
+		},
+		{
+			"alp of bytes", "tinyint", 1, page([][]byte{valid(1), node(codec.ALP, codec.Word8, 1, 0)}),
+			"not a valid encoding for",
+		},
+		{
+			"alp exponent", "float64", 1,
+			page([][]byte{valid(1), node(codec.ALP, codec.Word64, 1, 0)}, []byte{19}, []byte{0}), "ALP exponent 19",
+		},
+		{
+			"alp factor", "float32", 1,
+			page([][]byte{valid(1), node(codec.ALP, codec.Word32, 1, 0)}, []byte{3}, []byte{4}), "and factor 4",
+		},
+		{
+			"exception past the vector", "float64", 1,
+			page([][]byte{valid(1), node(codec.ALP, codec.Word64, 1, 0), node(codec.Constant, codec.Word64, 1, 0)},
+				[]byte{0}, []byte{0}, []byte{1, 0}, []byte{1, 0}, make([]byte, 8)), "float exception at position 1",
+		},
+		{
+			"decimal places", "float64", 1,
+			page([][]byte{valid(1), node(codec.Decimal, codec.Word64, 1, 0), node(codec.Constant, codec.Word64, 1, 0),
+				node(codec.Constant, codec.Word8, 1, 23)}, []byte{0, 0}, nil, nil), "with 23 decimal places",
+		},
+		{
+			"shared without a dictionary", "string", 1,
+			page([][]byte{valid(1), node(codec.Shared, codec.Bytes, 1, 1), node(codec.Constant, codec.Word8, 1, 0)}),
+			"a dictionary that the column does not have",
+		},
+		{
+			"shared words", "tinyint", 1,
+			page([][]byte{valid(1), node(codec.Shared, codec.Word8, 1, 1), node(codec.Constant, codec.Word8, 1, 0)}),
+			"not a valid encoding for",
+		},
+		{
+			"fsst bomb", "string", 1,
+			page([][]byte{valid(1), node(codec.FSST, codec.Bytes, 1, 1<<40)}, []byte{1, 1, 'a'}, []byte{0}),
+			"1 bytes of FSST codes cannot encode",
+		},
+		{
+			"fsst lengths", "string", 1,
+			page([][]byte{valid(1), node(codec.FSST, codec.Bytes, 1, 1), node(codec.Constant, codec.Word32, 1, 2)},
+				[]byte{1, 1, 'a'}, []byte{0}), "2 bytes of FSST codes, expected 1",
+		},
+		{
+			"fields bomb", "string", 1 << 16,
+			page([][]byte{valid(1 << 16), node(codec.Fields, codec.Bytes, 1<<16, 16)}, bytes.Repeat([]byte{1}, 16)),
+			"too few encoding nodes",
+		},
+		{
+			"deep deltas", "tinyint", 2,
+			page([][]byte{valid(2), node(codec.Delta, codec.Word8, 2, 1), node(codec.Delta, codec.Word8, 2, 1),
+				node(codec.Delta, codec.Word8, 2, 1), node(codec.Constant, codec.Word8, 2, 1)}, []byte{0}, []byte{0},
+				[]byte{0}), "nest deeper",
+		},
+		{
+			"dirty tail", "bool", 1, page([][]byte{valid(1), node(codec.Raw, codec.Bits, 1, 0)}, []byte{3}),
+			"padding bits",
+		},
 	} {
 		a, err := decodeBounded(parseType(t, c.typ), c.rows, c.page)
 		if err == nil || !strings.Contains(err.Error(), c.want) {

@@ -12,15 +12,18 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// columnReader decodes a page into Arrow arrays. It reads nested child columns in the order in which putColumn wrote them.
+// columnReader decodes a page into Arrow arrays. It reads nested child columns in the order in which putColumn wrote
+// them.
 type columnReader struct {
 	*codec.Decoder
 	mem memory.Allocator
 }
 
-// decodePage decodes a page of rows values of type t. The page may refer to shared, the column's dictionary. The result takes
-// at most budget bytes. The returned decoder reports which encodings were used.
-func decodePage(mem memory.Allocator, b []byte, shared *codec.SharedTexts, t arrow.DataType, rows int, budget int64) (arrow.Array, *codec.Decoder, error) {
+// decodePage decodes a page of rows values of type t. The page may refer to shared, the column's dictionary. The result
+// takes at most budget bytes. The returned decoder reports which encodings were used.
+func decodePage(
+	mem memory.Allocator, b []byte, shared *codec.SharedTexts, t arrow.DataType, rows int, budget int64,
+) (arrow.Array, *codec.Decoder, error) {
 	return readColumn(columnReader.column).page(mem, b, shared, t, rows, budget)
 }
 
@@ -28,7 +31,9 @@ func decodePage(mem memory.Allocator, b []byte, shared *codec.SharedTexts, t arr
 type readColumn func(c columnReader, t arrow.DataType, n int) (*array.Data, error)
 
 // page decodes a page into an Arrow array like decodePage, but with a custom decoding function.
-func (read readColumn) page(mem memory.Allocator, b []byte, shared *codec.SharedTexts, t arrow.DataType, rows int, budget int64) (arrow.Array, *codec.Decoder, error) {
+func (read readColumn) page(
+	mem memory.Allocator, b []byte, shared *codec.SharedTexts, t arrow.DataType, rows int, budget int64,
+) (arrow.Array, *codec.Decoder, error) {
 	d, err := codec.NewDecoder(b, budget)
 	if err != nil {
 		return nil, nil, err
@@ -231,7 +236,9 @@ func (c columnReader) offsets(bufs []*memory.Buffer, n int) ([]*memory.Buffer, i
 	return append(bufs, b), total, err
 }
 
-func (c columnReader) list(bufs []*memory.Buffer, t *arrow.ListType, n int) ([]*memory.Buffer, []arrow.ArrayData, error) {
+func (c columnReader) list(
+	bufs []*memory.Buffer, t *arrow.ListType, n int,
+) ([]*memory.Buffer, []arrow.ArrayData, error) {
 	bufs, total, err := c.offsets(bufs, n)
 	if err != nil {
 		return nil, nil, err
@@ -243,7 +250,9 @@ func (c columnReader) list(bufs []*memory.Buffer, t *arrow.ListType, n int) ([]*
 	return bufs, []arrow.ArrayData{elems}, nil
 }
 
-func (c columnReader) entries(bufs []*memory.Buffer, t *arrow.MapType, n int) ([]*memory.Buffer, []arrow.ArrayData, error) {
+func (c columnReader) entries(
+	bufs []*memory.Buffer, t *arrow.MapType, n int,
+) ([]*memory.Buffer, []arrow.ArrayData, error) {
 	bufs, total, err := c.offsets(bufs, n)
 	if err != nil {
 		return nil, nil, err

@@ -50,7 +50,11 @@ func (w *Writer) putDictionaries() {
 			continue
 		}
 		w.used |= used
-		w.metas[i].sections = append(w.metas[i].sections, section{id: sectionDictionary, flags: mustKnow, span: w.out.put(bytes, partAlign)})
+		w.metas[i].sections = append(w.metas[i].sections, section{
+			id:    sectionDictionary,
+			flags: mustKnow,
+			span:  w.out.put(bytes, partAlign),
+		})
 		if c := w.indexes[i]; c != nil && c.values != nil && b.Complete() {
 			c.values.ShareKeys()
 		}
@@ -124,8 +128,8 @@ func (r *Reader) dictionaryOf(p pageAt) (*codec.SharedTexts, error) {
 	return r.dictionaryAt(p.place, r.metas[p.place].Load())
 }
 
-// shareDictionaries loads the dictionaries that the columns' pages refer to. Uncached dictionaries are read together, because
-// they are adjacent in the file.
+// shareDictionaries loads the dictionaries that the columns' pages refer to. Uncached dictionaries are read together,
+// because they are adjacent in the file.
 func (r *Reader) shareDictionaries(ctx context.Context, columns []*Column) error {
 	var missing []*Column
 	var spans []span
@@ -166,7 +170,8 @@ func (r *Reader) shareDictionaries(ctx context.Context, columns []*Column) error
 	return nil
 }
 
-// keysOf returns a column's shared dictionary, or nil, as the key list for the column's distinct-value index (index.Values).
+// keysOf returns a column's shared dictionary, or nil, as the key list for the column's distinct-value index
+// (index.Values).
 func (r *Reader) keysOf(place int, m *meta) (index.Keys, error) {
 	d, err := r.dictionaryAt(place, m)
 	if d == nil {

@@ -59,7 +59,10 @@ var dictionaryCases = []struct {
 	shared []bool // by block
 	values int    // of the dictionary; 0: there is none
 }{
-	{"many blocks", 3*BlockRows + 5000, func(row int) *string { return name(mixed(row, 3000)) }, []bool{true, true, true, true}, 3000},
+	{
+		"many blocks", 3*BlockRows + 5000, func(row int) *string { return name(mixed(row, 3000)) },
+		[]bool{true, true, true, true}, 3000,
+	},
 	{"one block", BlockRows - 1, func(row int) *string { return name(mixed(row, 3000)) }, []bool{false}, 0},
 	{"nulls and empty", 2 * BlockRows, func(row int) *string {
 		switch i := mixed(row, 500); i {
@@ -230,13 +233,17 @@ func TestDictionaryFile(t *testing.T) {
 		t.Fatalf("got values %v, %v; want 41, null the second to come", v, err)
 	}
 	text := dump(t, file)
-	for _, want := range []string{`dictionary of "t" (field 1): 41 values of `, "shared of 65536 bytes, parameter 41", "section: dictionary", "rank of null: 1", "reserved: zero"} {
+	for _, want := range []string{
+		`dictionary of "t" (field 1): 41 values of `, "shared of 65536 bytes, parameter 41", "section: dictionary",
+		"rank of null: 1", "reserved: zero",
+	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("dump does not show %q", want)
 		}
 	}
 	stats, err := r.Stats()
-	if err != nil || stats[0].Indexes[0].Name != "dictionary" || !strings.HasPrefix(stats[0].Indexes[0].Holds, "41 values of ") {
+	if err != nil || stats[0].Indexes[0].Name != "dictionary" ||
+		!strings.HasPrefix(stats[0].Indexes[0].Holds, "41 values of ") {
 		t.Errorf("got stats %v, %v; want the dictionary", stats, err)
 	}
 }

@@ -38,7 +38,8 @@ func TestDocExample(t *testing.T) {
 		return
 	}
 	if got != want {
-		t.Errorf("the example in %s is not what is written (go test ./format -run TestDocExample -update):\n%s", docFile, want)
+		t.Errorf("the example in %s is not what is written (go test ./format -run TestDocExample -update):\n%s",
+			docFile, want)
 	}
 }
 
@@ -52,7 +53,12 @@ func exampleFile(t *testing.T) []byte {
 	cities := array.NewStringBuilder(memory.DefaultAllocator)
 	cities.AppendValues([]string{"Ulm", "", "Ulm", "Ulm"}, []bool{true, false, true, true})
 	var file bytes.Buffer
-	w, err := NewWriter(&file, s, Info{Segment: "example", Table: "1", Properties: map[string]string{"table_name": "people"}}, Options{})
+	w, err := NewWriter(
+		&file,
+		s,
+		Info{Segment: "example", Table: "1", Properties: map[string]string{"table_name": "people"}},
+		Options{},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +85,10 @@ func TestDumpShowsEveryPartOnce(t *testing.T) {
 	s := allTypes(t)
 	file, _ := write(t, s, Options{}, batchOf(s, 2, 1500, true))
 	text := dump(t, file)
-	for _, part := range []string{"head", "page of \"c0\" (field 100), block 0", "meta of \"c31\"", "section schema", "section directory", "section info", "footer", "trailer"} {
+	for _, part := range []string{
+		"head", "page of \"c0\" (field 100), block 0", "meta of \"c31\"", "section schema", "section directory",
+		"section info", "footer", "trailer",
+	} {
 		if strings.Count(text, "\n"+part) != 1 {
 			t.Errorf("dump has %d parts %q; want one", strings.Count(text, "\n"+part), part)
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/format/codec"
 )
 
-// Dump writes the structures of a segment file as annotated hex, one field per line, in file order. For data buffers it shows
-// only the position and the first bytes. A damaged file is shown up to the damage; then Dump returns the error.
+// Dump writes the structures of a segment file as annotated hex, one field per line, in file order. For data buffers it
+// shows only the position and the first bytes. A damaged file is shown up to the damage; then Dump returns the error.
 func Dump(w io.Writer, r io.ReaderAt, size int64) error {
 	d := &dumper{w: w, file: r}
 	d.head()
@@ -148,7 +148,8 @@ func (d *dumper) part(s *Reader, metas []*meta, p part) {
 
 func (d *dumper) page(s *Reader, p part) {
 	f := s.field(p.place)
-	d.open(int64(p.off), int(p.len), "page of %q (field %d), block %d: %d rows, %d nulls", f.Name, f.ID, p.block, p.page.zone.Rows, p.page.zone.Nulls)
+	d.open(int64(p.off), int(p.len), "page of %q (field %d), block %d: %d rows, %d nulls",
+		f.Name, f.ID, p.block, p.page.zone.Rows, p.page.zone.Nulls)
 	if p.page.isFramed() {
 		d.field(int(p.len), "frames and their tables", "framed")
 		return
@@ -168,7 +169,11 @@ func (d *dumper) pageBody() {
 	d.field(4, "buffers", "")
 	d.field(8, "reserved", "zero")
 	for i, n := range layout.Nodes {
-		d.field(16, fmt.Sprintf("node %d", i), fmt.Sprintf("%s of %d %s, parameter %d", n.Encoding, n.Count, n.Shape, n.Param))
+		d.field(
+			16,
+			fmt.Sprintf("node %d", i),
+			fmt.Sprintf("%s of %d %s, parameter %d", n.Encoding, n.Count, n.Shape, n.Param),
+		)
 	}
 
 	for i := range layout.Buffers {

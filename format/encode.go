@@ -26,7 +26,8 @@ import (
 //	list            lengths (Word32), then the elements, a column
 //	map             lengths, then the keys, a column, and the values, a column
 
-// putColumn encodes Arrow array a into the current page. The array must have one of Tarn's column types and may be a slice.
+// putColumn encodes Arrow array a into the current page. The array must have one of Tarn's column types and may be a
+// slice.
 func putColumn(e *codec.Encoder, a arrow.Array) error {
 	if err := putValidity(e, a); err != nil {
 		return err
@@ -125,8 +126,8 @@ func putWords(e *codec.Encoder, a arrow.Array) error {
 	return codec.PutInts(e, filled[uint64](a), signed)
 }
 
-// filled returns a fixed-width array's values with the nulls filled in. A null repeats the previous value, and leading nulls take
-// the first value, so that nulls compress well. The result may share the memory of a.
+// filled returns a fixed-width array's values with the nulls filled in. A null repeats the previous value, and leading
+// nulls take the first value, so that nulls compress well. The result may share the memory of a.
 func filled[T kern.Uint](a arrow.Array) []T {
 	v := rowsIn[T](a, 1)
 	if a.NullN() == 0 {
@@ -169,7 +170,8 @@ func firstValid(a arrow.Array) int {
 	return 0
 }
 
-// filledWide returns the values of a decimal or interval array, with each null replaced by a neighbouring value (see filled).
+// filledWide returns the values of a decimal or interval array, with each null replaced by a neighbouring value (see
+// filled).
 func filledWide(a arrow.Array) []uint64 {
 	v := rowsIn[uint64](a, 2)
 	if a.NullN() == 0 {

@@ -18,9 +18,9 @@ const (
 // expecter is a file that supports prefetching.
 type expecter interface{ WillNeed(off, n int64) }
 
-// Expect prefetches the given columns of a block. If the reader's file has a method WillNeed(off, n int64), Expect calls it for
-// the uncached pages; the method should start to read and return without waiting. Expect itself reads nothing and allocates no
-// page, so it skips columns whose metadata is not loaded yet.
+// Expect prefetches the given columns of a block. If the reader's file has a method WillNeed(off, n int64), Expect
+// calls it for the uncached pages; the method should start to read and return without waiting. Expect itself reads
+// nothing and allocates no page, so it skips columns whose metadata is not loaded yet.
 func (r *Reader) Expect(block int, fieldIDs []int32) {
 	file, ok := r.file.(expecter)
 	if !ok || block < 0 || block >= r.Blocks() {
@@ -54,8 +54,8 @@ func announce(file expecter, spans []span) {
 	}
 }
 
-// fetchApart reads byte ranges like fetch, from a file that supports prefetching. Each range gets a separate allocation, while
-// prefetching still coalesces the disk reads.
+// fetchApart reads byte ranges like fetch, from a file that supports prefetching. Each range gets a separate
+// allocation, while prefetching still coalesces the disk reads.
 func fetchApart(ctx context.Context, file io.ReaderAt, ahead expecter, spans []span) ([][]byte, error) {
 	if len(spans) > 1 {
 		announce(ahead, spans)

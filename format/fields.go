@@ -13,8 +13,9 @@ import (
 	"github.com/tarnlake/tarn/internal/seeded"
 )
 
-// fields is a segment's schema in serialized form. Opening a file verifies all of it, but decodes a field only when it is used,
-// and the whole schema only when Schema is called, because wide files have thousands of fields and queries read few of them.
+// fields is a segment's schema in serialized form. Opening a file verifies all of it, but decodes a field only when it
+// is used, and the whole schema only when Schema is called, because wide files have thousands of fields and queries
+// read few of them.
 type fields struct {
 	id     int
 	b      []byte
@@ -63,7 +64,8 @@ func parseFields(b []byte) (*fields, error) {
 	return f, nil
 }
 
-// fieldAt verifies the serialized schema field at an offset, with the rules of schema.Validate, and returns its name, type and end offset.
+// fieldAt verifies the serialized schema field at an offset, with the rules of schema.Validate, and returns its name,
+// type and end offset.
 func fieldAt(b []byte, at int) (name, typ []byte, end int, err error) {
 	if len(b)-at < fieldFixed {
 		return nil, nil, 0, fmt.Errorf("truncated field: only %d bytes left", len(b)-at)
@@ -88,7 +90,8 @@ func fieldAt(b []byte, at int) (name, typ []byte, end int, err error) {
 	return name, typ, at, nil
 }
 
-// textAt returns the length-prefixed string at an offset of b, and its end offset. The end is -1 after an error, or if at is -1.
+// textAt returns the length-prefixed string at an offset of b, and its end offset. The end is -1 after an error, or if
+// at is -1.
 func textAt(b []byte, at int) (text []byte, end int) {
 	if at < 0 || len(b)-at < 4 {
 		return nil, -1
@@ -202,7 +205,8 @@ func (d directory) at(i int) column {
 	return column{int32(le.Uint32(b)), le.Uint32(b[4:]), span{le.Uint64(b[8:]), le.Uint64(b[16:]), le.Uint64(b[24:])}}
 }
 
-// parseDirectory verifies a segment's column directory against the schema fields. All column metadata must end before offset limit.
+// parseDirectory verifies a segment's column directory against the schema fields. All column metadata must end before
+// offset limit.
 func parseDirectory(b []byte, f *fields, limit uint64) (directory, error) {
 	d := directory(b)
 	if len(b) != f.len()*columnSize {

@@ -46,11 +46,19 @@ func TestInvalidFields(t *testing.T) {
 		t.Fatal(err)
 	}
 	bad := map[string][]byte{
-		"none": of(), "twice": named("a", "b", "a"), "twice but for case": named("Name", "nAME"), "twice past ASCII": named("Ä", "ä"),
-		"no name": named(""), "zero byte": named("a\x00"), "no UTF-8": named("\xff"), "long": named(string(make([]byte, schema.MaxNameBytes+1))),
-		"no id":        of(schema.Field{Name: "a", Type: arrow.PrimitiveTypes.Int64}),
-		"no such type": bytes.Replace(named("a"), []byte("int64"), []byte("int65"), 1),
-		"too many":     append(named("a"), 0), "nullable": named("a"), "reserved": named("a"),
+		"none":               of(),
+		"twice":              named("a", "b", "a"),
+		"twice but for case": named("Name", "nAME"),
+		"twice past ASCII":   named("Ä", "ä"),
+		"no name":            named(""),
+		"zero byte":          named("a\x00"),
+		"no UTF-8":           named("\xff"),
+		"long":               named(string(make([]byte, schema.MaxNameBytes+1))),
+		"no id":              of(schema.Field{Name: "a", Type: arrow.PrimitiveTypes.Int64}),
+		"no such type":       bytes.Replace(named("a"), []byte("int64"), []byte("int65"), 1),
+		"too many":           append(named("a"), 0),
+		"nullable":           named("a"),
+		"reserved":           named("a"),
 	}
 	bad["nullable"][12] = 2
 	bad["reserved"][14] = 1

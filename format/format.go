@@ -1,5 +1,6 @@
-// Package format reads and writes segment files. A segment is one immutable columnar file, which can be read without any other
-// file. A Writer turns record batches into a segment; a Reader returns any column of any block. Checksums cover every byte.
+// Package format reads and writes segment files. A segment is one immutable columnar file, which can be read without
+// any other file. A Writer turns record batches into a segment; a Reader returns any column of any block. Checksums
+// cover every byte.
 //
 // Terms, from small to large:
 //
@@ -14,8 +15,8 @@
 //
 //	head | pages of block 0 | pages of block 1 | … | metas | sections | footer | trailer
 //
-// docs/internals/segment-format.md describes every byte. Package index and the scan decide which blocks a query reads; package
-// tiering decides where files are stored.
+// docs/internals/segment-format.md describes every byte. Package index and the scan decide which blocks a query reads;
+// package tiering decides where files are stored.
 package format
 
 import (
@@ -38,8 +39,8 @@ const (
 	maxSections   = 1 << 10
 )
 
-// ErrCorrupt means that a file is truncated, modified, or not a segment. Errors that wrap it name the part of the file and its
-// offset.
+// ErrCorrupt means that a file is truncated, modified, or not a segment. Errors that wrap it name the part of the file
+// and its offset.
 var ErrCorrupt = errors.New("segment is damaged")
 
 // ErrUnsupported means that a file needs a feature that this reader lacks,
@@ -54,15 +55,15 @@ const (
 	Minor = 1
 )
 
-// Features is a bit set of the format features that a reader needs for a segment file. Bit n below 48 means that pages use
-// encoding number n. Higher bits are assigned one by one; none is in use yet.
+// Features is a bit set of the format features that a reader needs for a segment file. Bit n below 48 means that pages
+// use encoding number n. Higher bits are assigned one by one; none is in use yet.
 type Features uint64
 
 // known is the set of segment format features that this reader supports.
 const known = Features(codec.Known | framedSet)
 
-// Info identifies the table of a segment, so that a lost catalog can be rebuilt from the segments alone. This package does not
-// interpret the strings.
+// Info identifies the table of a segment, so that a lost catalog can be rebuilt from the segments alone. This package
+// does not interpret the strings.
 type Info struct {
 	Segment    string            // id of this segment
 	Table      string            // id of its table

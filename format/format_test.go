@@ -19,7 +19,11 @@ import (
 	"github.com/tarnlake/tarn/test/kit"
 )
 
-var testInfo = Info{Segment: "s-1", Table: "7", Properties: map[string]string{"table_name": "sales", "partition.country": "=DE"}}
+var testInfo = Info{
+	Segment:    "s-1",
+	Table:      "7",
+	Properties: map[string]string{"table_name": "sales", "partition.country": "=DE"},
+}
 
 // write returns the bytes of a segment of batches.
 func write(t testing.TB, s *schema.Schema, opts Options, batches ...arrow.RecordBatch) ([]byte, Summary) {
@@ -119,7 +123,8 @@ func checkRoundTrip(t *testing.T, s *schema.Schema, opts Options, batches ...arr
 			t.Errorf("column %s %s, %d rows: values differ", f.Name, f.Type, want.Len())
 		}
 		z := index.ZoneOf(want)
-		if z.Nulls != sum.Columns[i].Zone.Nulls || z.Rows != sum.Columns[i].Zone.Rows || !bytes.Equal(z.Min, sum.Columns[i].Zone.Min) {
+		if z.Nulls != sum.Columns[i].Zone.Nulls || z.Rows != sum.Columns[i].Zone.Rows ||
+			!bytes.Equal(z.Min, sum.Columns[i].Zone.Min) {
 			t.Errorf("column %s: zone %v; want %v", f.Name, sum.Columns[i].Zone, z)
 		}
 	}
@@ -165,8 +170,15 @@ func TestRoundTripWithoutBatches(t *testing.T) {
 
 func TestBlockBorders(t *testing.T) {
 	s := &schema.Schema{ID: 1}
-	for i, text := range []string{"int64", "string", "bool", "list<int16>", "map<string, decimal(9,2)>", "struct<a: date>"} {
-		s.Fields = append(s.Fields, schema.Field{ID: int32(i + 1), Name: text, Type: parseType(t, text), Nullable: true})
+	for i, text := range []string{
+		"int64", "string", "bool", "list<int16>", "map<string, decimal(9,2)>", "struct<a: date>",
+	} {
+		s.Fields = append(s.Fields, schema.Field{
+			ID:       int32(i + 1),
+			Name:     text,
+			Type:     parseType(t, text),
+			Nullable: true,
+		})
 	}
 	all := batchOf(s, 5, BlockRows+1, true)
 	for _, c := range []struct {
@@ -208,11 +220,16 @@ func TestBatchBordersDoNotMatter(t *testing.T) {
 }
 
 func TestNullListsHideElements(t *testing.T) {
-	s := &schema.Schema{ID: 1, Fields: []schema.Field{{ID: 1, Name: "l", Type: parseType(t, "list<int32>"), Nullable: true}}}
+	s := &schema.Schema{
+		ID:     1,
+		Fields: []schema.Field{{ID: 1, Name: "l", Type: parseType(t, "list<int32>"), Nullable: true}},
+	}
 	elems := newRandom(1, wild, false).array(arrow.PrimitiveTypes.Int32, 9)
 	offsets := memory.NewBufferBytes(arrow.Int32Traits.CastToBytes([]int32{1, 3, 6, 6, 9}))
 	valid := memory.NewBufferBytes([]byte{0b1101}) // row 1 is null, with three elements under it
-	a := array.MakeFromData(array.NewData(s.Fields[0].Type, 4, []*memory.Buffer{valid, offsets}, []arrow.ArrayData{elems.Data()}, 1, 0))
+	a := array.MakeFromData(array.NewData(
+		s.Fields[0].Type, 4, []*memory.Buffer{valid, offsets}, []arrow.ArrayData{elems.Data()}, 1, 0,
+	))
 	checkRoundTrip(t, s, Options{}, array.NewRecordBatch(s.Arrow(), []arrow.Array{a}, 4))
 }
 
@@ -221,7 +238,9 @@ func TestStructKeepsChildrenOfNulls(t *testing.T) {
 	s := &schema.Schema{ID: 1, Fields: []schema.Field{{ID: 1, Name: "s", Type: dt, Nullable: true}}}
 	child := newRandom(1, wild, true).array(arrow.PrimitiveTypes.Int32, 10)
 	valid := memory.NewBufferBytes([]byte{0b01010101, 1})
-	a := array.MakeFromData(array.NewData(dt, 10, []*memory.Buffer{valid}, []arrow.ArrayData{child.Data()}, array.UnknownNullCount, 0))
+	a := array.MakeFromData(array.NewData(
+		dt, 10, []*memory.Buffer{valid}, []arrow.ArrayData{child.Data()}, array.UnknownNullCount, 0,
+	))
 	file := checkRoundTrip(t, s, Options{}, array.NewRecordBatch(s.Arrow(), []arrow.Array{a}, 10))
 	blocks, err := readAll(file)
 	if err != nil {
@@ -368,7 +387,11 @@ func TestReadsAreFewAndLocal(t *testing.T) {
 	s := &schema.Schema{ID: 1}
 	const columns = 400
 	for i := range columns {
-		s.Fields = append(s.Fields, schema.Field{ID: int32(i + 1), Name: fmt.Sprintf("c%d", i), Type: arrow.PrimitiveTypes.Int64})
+		s.Fields = append(s.Fields, schema.Field{
+			ID:   int32(i + 1),
+			Name: fmt.Sprintf("c%d", i),
+			Type: arrow.PrimitiveTypes.Int64,
+		})
 	}
 	cols := make([]arrow.Array, columns)
 	for i := range cols {

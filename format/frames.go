@@ -16,8 +16,8 @@ import (
 	"github.com/tarnlake/tarn/format/codec"
 )
 
-// A framed page stores vectors or large binary values so that one value can be read without its neighbours. The concatenated values are cut into
-// frames, each with its own compression and checksum:
+// A framed page stores vectors or large binary values so that one value can be read without its neighbours. The
+// concatenated values are cut into frames, each with its own compression and checksum:
 //
 //	frames | for each frame: stored size u32, xxh3 | xxh3 | for each row: length u32 | xxh3
 //
@@ -70,7 +70,8 @@ func parseFrameIndex(p page, t arrow.DataType, read pageBytes) (*frameIndex, err
 		x.offsets[row+1] = int32(total)
 	}
 	if nulls := rows - codec.CountOnes(x.valid, rows); total > MaxBlockBytes || int64(nulls) != p.zone.Nulls {
-		return nil, fmt.Errorf("the page has %d bytes of values and %d nulls, but the column meta records %d nulls", total, nulls, p.zone.Nulls)
+		return nil, fmt.Errorf("the page has %d bytes of values and %d nulls, but the column meta records %d nulls",
+			total, nulls, p.zone.Nulls)
 	}
 	return x, x.parseFrames(p, int(p.len)-len(lengths)-8, read)
 }
@@ -98,7 +99,8 @@ func (x *frameIndex) parseFrames(p page, end int, read pageBytes) error {
 
 func (x *frameIndex) plainSize(frame int) int { return min(x.frameSize, x.total()-frame*x.frameSize) }
 
-// expand returns the values in the frames from first to end-1. stored has these frames, and is the result if none is compressed.
+// expand returns the values in the frames from first to end-1. stored has these frames, and is the result if none is
+// compressed.
 func (x *frameIndex) expand(stored []byte, first, end int) ([]byte, error) {
 	size := min(end*x.frameSize, x.total()) - first*x.frameSize
 	if len(stored) == size {
@@ -137,12 +139,14 @@ func errShortPage(n int) error { return fmt.Errorf("the page is too short for a 
 func (r *Reader) framedType(p pageAt) (arrow.DataType, error) {
 	typ, nullable := r.typeOf(p.place)
 	if (typ.ID() != arrow.BINARY && schema.Dimensions(typ) == 0) || (p.zone.Nulls > 0 && !nullable) {
-		return nil, r.corruptPage(p, "a framed page with %d nulls does not fit its column of type %s", p.zone.Nulls, typ)
+		return nil, r.corruptPage(p, "a framed page with %d nulls does not fit its column of type %s",
+			p.zone.Nulls, typ)
 	}
 	return typ, nil
 }
 
-// decodeFramed decodes a whole page, whose checksum was verified. The array is in garbage-collected memory, and may share b.
+// decodeFramed decodes a whole page, whose checksum was verified. The array is in garbage-collected memory, and may
+// share b.
 func (r *Reader) decodeFramed(p pageAt, b []byte) (arrow.Array, error) {
 	typ, err := r.framedType(p)
 	if err != nil {
@@ -202,7 +206,8 @@ func (r *Reader) frameIndex(p pageAt) (*frameIndex, error) {
 	return x, nil
 }
 
-// readFrames returns the bytes from from to to-1 of a page's concatenated values. It reads into buffer, if that is large enough.
+// readFrames returns the bytes from from to to-1 of a page's concatenated values. It reads into buffer, if that is
+// large enough.
 func (r *Reader) readFrames(buffer []byte, p pageAt, x *frameIndex, from, to int) ([]byte, error) {
 	if from == to {
 		return nil, nil
@@ -226,14 +231,16 @@ func (r *Reader) readFrames(buffer []byte, p pageAt, x *frameIndex, from, to int
 	return plain[from-first*x.frameSize : to-first*x.frameSize], nil
 }
 
-// IsFramed reports whether the page has large values, which Take and ReadValue read individually. Such a column needs no Open.
+// IsFramed reports whether the page has large values, which Take and ReadValue read individually. Such a column needs
+// no Open.
 func (c *Column) IsFramed() bool { return c.at.isFramed() }
 
 // ValueSlack is how many bytes ReadValue may read besides those that it returns.
 const ValueSlack = 2 * frameBytes
 
-// ReadValue returns up to n bytes from an offset in a value of a framed page. It reads only the frames that it needs. The result may lie in
-// buffer, which is nil or should have n+ValueSlack bytes. After an error, a stalled read may still write to buffer.
+// ReadValue returns up to n bytes from an offset in a value of a framed page. It reads only the frames that it needs.
+// The result may lie in buffer, which is nil or should have n+ValueSlack bytes. After an error, a stalled read may
+// still write to buffer.
 func (c *Column) ReadValue(buffer []byte, row, offset, n int) ([]byte, error) {
 	x, err := c.r.frameIndex(c.at)
 	if err != nil {
@@ -244,7 +251,8 @@ func (c *Column) ReadValue(buffer []byte, row, offset, n int) ([]byte, error) {
 	return c.r.readFrames(buffer, c.at, x, from, min(from+n, end))
 }
 
-// Take returns some rows of a framed page, in the given order, in garbage-collected memory. It reads only the frames that it needs.
+// Take returns some rows of a framed page, in the given order, in garbage-collected memory. It reads only the frames
+// that it needs.
 func (c *Column) Take(ctx context.Context, rows []int32) (arrow.Array, error) {
 	x, err := c.r.frameIndex(c.at)
 	if err != nil {
@@ -285,7 +293,8 @@ func (c *Column) Take(ctx context.Context, rows []int32) (arrow.Array, error) {
 // nearby returns how many leading rows are read together: they ascend, and no whole frame lies between them.
 func (x *frameIndex) nearby(rows []int32) (n int) {
 	for n = 1; n < len(rows); n++ {
-		if rows[n] < rows[n-1] || x.offsets[rows[n]]-x.offsets[rows[n-1]+1] >= int32(x.frameSize) || x.offsets[rows[n]+1]-x.offsets[rows[0]] > copyBytes {
+		if rows[n] < rows[n-1] || x.offsets[rows[n]]-x.offsets[rows[n-1]+1] >= int32(x.frameSize) ||
+			x.offsets[rows[n]+1]-x.offsets[rows[0]] > copyBytes {
 			break
 		}
 	}

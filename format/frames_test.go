@@ -16,7 +16,8 @@ import (
 )
 
 var blobSchema = &schema.Schema{ID: 1, Fields: []schema.Field{
-	{ID: 1, Name: "a", Type: arrow.BinaryTypes.Binary, Nullable: true}, {ID: 2, Name: "b", Type: arrow.BinaryTypes.Binary, Nullable: true},
+	{ID: 1, Name: "a", Type: arrow.BinaryTypes.Binary, Nullable: true},
+	{ID: 2, Name: "b", Type: arrow.BinaryTypes.Binary, Nullable: true},
 }}
 
 // randomBlobs returns nulls, and empty, random and compressible values of up to most bytes.
@@ -67,7 +68,9 @@ func TestFramedPages(t *testing.T) {
 			t.Fatal(err)
 		}
 		rows := []int32{0, 1, 2, 9, 40, 39, 39, 59}
-		want := blobBatch([][]byte{values[0], values[1], values[2], values[9], values[40], values[39], values[39], values[59]}).Column(0)
+		want := blobBatch([][]byte{
+			values[0], values[1], values[2], values[9], values[40], values[39], values[39], values[59],
+		}).Column(0)
 		for _, c := range columns {
 			if got, err := c.Take(t.Context(), rows); err != nil || !array.Equal(got, want) {
 				t.Errorf("%+v: rows %v differ: %v", opts, rows, err)
@@ -83,7 +86,8 @@ func TestFramedPages(t *testing.T) {
 	}
 }
 
-// TestFramedAndPlainBlocks has a block of tiny values, which a dictionary and an index would cover, before a block of large values.
+// TestFramedAndPlainBlocks has a block of tiny values, which a dictionary and an index would cover, before a block of
+// large values.
 func TestFramedAndPlainBlocks(t *testing.T) {
 	tiny := blobBatch(slices.Repeat([][]byte{{1}, {2}}, BlockRows/2))
 	for _, opts := range []Options{{}, {Streamed: 1}} {
@@ -128,7 +132,9 @@ func readFramed(t *testing.T, file []byte) (all []byte, _ error) {
 }
 
 func smallFramedFile(t testing.TB) (file []byte, at page) {
-	file, _ = write(t, blobSchema, Options{Streamed: 1}, blobBatch([][]byte{make([]byte, frameBytes+9), nil, []byte("abc")}))
+	file, _ = write(
+		t, blobSchema, Options{Streamed: 1}, blobBatch([][]byte{make([]byte, frameBytes+9), nil, []byte("abc")}),
+	)
 	metas, err := open(t, file).load(t.Context(), []int{0})
 	if err != nil {
 		t.Fatal(err)

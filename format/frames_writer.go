@@ -24,7 +24,8 @@ const (
 // skippedFrames is how many frames are stored without an attempt to compress them, after an incompressible frame.
 const skippedFrames = 15
 
-// hasLargeValues reports whether the pending rows of column i become a framed page. A lookup key is searched in its encoded form instead.
+// hasLargeValues reports whether the pending rows of column i become a framed page. A lookup key is searched in its
+// encoded form instead.
 func (w *Writer) hasLargeValues(i int) bool {
 	f := w.schema.Fields[i]
 	if f.Type.ID() != arrow.BINARY || slices.Contains(w.opts.Lookup, f.ID) {
@@ -52,7 +53,8 @@ func (w *Writer) putFramed(i int) error {
 // endFramed ends a framed page of column i. The column loses its value directory, which would lack these rows.
 func (w *Writer) endFramed(i int, f *framer) error {
 	if f.leaf.Bytes > MaxBlockBytes {
-		return fmt.Errorf("column %q: a block of %d rows has %d bytes; the limit is %d", w.schema.Fields[i].Name, f.leaf.Entries, f.leaf.Bytes, MaxBlockBytes)
+		return fmt.Errorf("column %q: a block of %d rows has %d bytes; the limit is %d",
+			w.schema.Fields[i].Name, f.leaf.Entries, f.leaf.Bytes, MaxBlockBytes)
 	}
 	w.metas[i].pages = append(w.metas[i].pages, f.finish())
 	w.sizes[i] = append(w.sizes[i], Sizes{Text: f.text, Leaves: []LeafSize{f.leaf}})
@@ -157,7 +159,8 @@ func (f *framer) putFrames(b []byte) {
 	f.write(b[written:])
 }
 
-// compress returns a compressed frame, or plain itself. Images and archives are incompressible, so a failure skips the next frames.
+// compress returns a compressed frame, or plain itself. Images and archives are incompressible, so a failure skips the
+// next frames.
 func (f *framer) compress(plain []byte) []byte {
 	if f.profile == ProfileFast || f.skip > 0 {
 		f.skip--

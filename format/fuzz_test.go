@@ -82,7 +82,9 @@ func FuzzPage(f *testing.F) {
 				t.Fatalf("unsound %s: %v", dt, v.ValidateFull())
 			}
 		}
-		again, _, err := decodePage(memory.DefaultAllocator, encodePage(t, a, ProfileDefault), nil, dt, int(rows), codec.MaxPageValues)
+		again, _, err := decodePage(
+			memory.DefaultAllocator, encodePage(t, a, ProfileDefault), nil, dt, int(rows), codec.MaxPageValues,
+		)
 		if err != nil || !identical(a, again) {
 			t.Fatalf("%s: written and read again: %v", dt, err)
 		}
@@ -100,6 +102,11 @@ func FuzzRoundTrip(f *testing.F) {
 		a := newRandom(seed, mood(m)%moods, nulls).array(dt, int(rows)%5000)
 		a = array.NewSlice(a, int64(int(skip)%(a.Len()+1)), int64(a.Len()))
 		s := &schema.Schema{ID: 1, Fields: []schema.Field{{ID: 1, Name: "c", Type: dt, Nullable: true}}}
-		checkRoundTrip(t, s, Options{Profile: Profile((seed + 0) % 3)}, array.NewRecordBatch(s.Arrow(), []arrow.Array{a}, int64(a.Len())))
+		checkRoundTrip(
+			t,
+			s,
+			Options{Profile: Profile((seed + 0) % 3)},
+			array.NewRecordBatch(s.Arrow(), []arrow.Array{a}, int64(a.Len())),
+		)
 	})
 }

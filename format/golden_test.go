@@ -23,8 +23,11 @@ var golden = []struct {
 }{
 	{"v1.0.segment", func(t *testing.T) arrow.RecordBatch { return batchOf(schemaOf(t, everyType), 11, 600, true) },
 		1<<(codec.Split+1) - 1<<codec.Raw},
-	{"v1.1.segment", func(t *testing.T) arrow.RecordBatch { return batchIn(schemaOf(t, everyType), 3, 1500, true, moods) },
-		1<<(codec.Fields+1) - 1<<codec.Patched},
+	{
+		"v1.1.segment",
+		func(t *testing.T) arrow.RecordBatch { return batchIn(schemaOf(t, everyType), 3, 1500, true, moods) },
+		1<<(codec.Fields+1) - 1<<codec.Patched,
+	},
 }
 
 func TestGoldenFiles(t *testing.T) {

@@ -29,7 +29,11 @@ func BenchmarkLookup(b *testing.B) {
 		b.Run(map[bool]string{true: "there", false: "absent"}[there], func(b *testing.B) {
 			m := new(index.Mask)
 			for i := 0; b.Loop(); i++ {
-				rows, err := r.FindRows(b.Context(), &index.Pred{Op: index.Eq, Field: 1, Keys: keys[i%len(keys) : i%len(keys)+1]})
+				rows, err := r.FindRows(b.Context(), &index.Pred{
+					Op:    index.Eq,
+					Field: 1,
+					Keys:  keys[i%len(keys) : i%len(keys)+1],
+				})
 				if err != nil {
 					b.Fatal(err)
 				}

@@ -14,10 +14,11 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// Indexes are sections of a column's metadata. Package index builds and reads their contents; this file stores, finds and
-// verifies them. A reader skips indexes of unknown kinds.
+// Indexes are sections of a column's metadata. Package index builds and reads their contents; this file stores, finds
+// and verifies them. A reader skips indexes of unknown kinds.
 
-// minIndexRows is the default minimum row count for a segment to get indexes. Scanning fewer rows is as fast as reading an index.
+// minIndexRows is the default minimum row count for a segment to get indexes. Scanning fewer rows is as fast as reading
+// an index.
 const minIndexRows = 4096
 
 // Size limits of a value directory (a column's distinct-value index), relative to its column's page bytes.
@@ -27,7 +28,8 @@ const (
 	directoryFloor = 4 << 10 // bytes always allowed for everything else
 )
 
-// directoryBytes returns the size limit of a column's distinct-value index, excluding row bitmaps; pages is the column's total page size.
+// directoryBytes returns the size limit of a column's distinct-value index, excluding row bitmaps; pages is the
+// column's total page size.
 func directoryBytes(pages int64) int64 { return max(pages*directoryShare/100, directoryFloor) }
 
 // check rejects lookup and text index options for columns that do not exist or have an unsuitable type.
@@ -82,7 +84,8 @@ func (w *Writer) newIndexes(i int) *columnIndexes {
 	return c
 }
 
-// index adds a block of column i to its indexes and returns the block's zone map. The block's page must already be encoded.
+// index adds a block of column i to its indexes and returns the block's zone map. The block's page must already be
+// encoded.
 func (w *Writer) index(s *index.Scratch, i int, col arrow.Array) index.Zone {
 	if w.indexes[i] == nil {
 		w.indexes[i] = w.newIndexes(i)
@@ -101,8 +104,8 @@ func (w *Writer) index(s *index.Scratch, i int, col arrow.Array) index.Zone {
 	return index.ZoneOf(col)
 }
 
-// maxValuesHeld limits the total memory for building distinct-value indexes (index.Values) while a segment is written, in bytes.
-// A column that would exceed the limit gets no such index.
+// maxValuesHeld limits the total memory for building distinct-value indexes (index.Values) while a segment is written,
+// in bytes. A column that would exceed the limit gets no such index.
 const maxValuesHeld = 256 << 20
 
 // bytesHeld returns the memory use of a column's index builders, in bytes.
@@ -120,8 +123,8 @@ func (c *columnIndexes) bytesHeld() (n int64) {
 	return n
 }
 
-// boundValues stops building a column's distinct-value index if these indexes together exceed the memory limit maxValuesHeld. It
-// is called in column order, so that the outcome does not depend on goroutine scheduling.
+// boundValues stops building a column's distinct-value index if these indexes together exceed the memory limit
+// maxValuesHeld. It is called in column order, so that the outcome does not depend on goroutine scheduling.
 func (w *Writer) boundValues(c *columnIndexes) {
 	w.valuesHeld -= c.held
 	c.held = 0
@@ -146,8 +149,8 @@ func (c *columnIndexes) addValues(s *index.Scratch, col arrow.Array, m meta) {
 	}
 }
 
-// hopeless reports whether a column's distinct-value index, extrapolated from one full block, would exceed twice its size limit.
-// This is true of most key and amount columns.
+// hopeless reports whether a column's distinct-value index, extrapolated from one full block, would exceed twice its
+// size limit. This is true of most key and amount columns.
 func hopeless(values *index.ValuesBuilder, rows int, page int64) bool {
 	return rows == BlockRows && values.Growth(rows) > 2*directoryBytes(page)
 }
@@ -162,15 +165,16 @@ func (m meta) bytes() (n int64) {
 
 // putIndexes writes the index sections of all columns.
 func (w *Writer) putIndexes() error {
-	return inOrder(len(w.indexes), w.goroutines(int(min(w.rows, BlockRows))), w.opts.Profile, func(_ *maker, i int) (func() error, error) {
-		made, err := w.indexes[i].finish(w.metas[i].bytes())
-		if err != nil {
-			return nil, fmt.Errorf("index of column %q: %w", w.schema.Fields[i].Name, err)
-		}
-		w.unlisted[i] = w.indexes[i] != nil && w.rows >= minIndexRows && len(made[0].bytes) == 0
-		w.indexes[i] = nil
-		return func() error { return w.putSections(i, made) }, nil
-	})
+	return inOrder(len(w.indexes), w.goroutines(int(min(w.rows, BlockRows))), w.opts.Profile,
+		func(_ *maker, i int) (func() error, error) {
+			made, err := w.indexes[i].finish(w.metas[i].bytes())
+			if err != nil {
+				return nil, fmt.Errorf("index of column %q: %w", w.schema.Fields[i].Name, err)
+			}
+			w.unlisted[i] = w.indexes[i] != nil && w.rows >= minIndexRows && len(made[0].bytes) == 0
+			w.indexes[i] = nil
+			return func() error { return w.putSections(i, made) }, nil
+		})
 }
 
 // sectionBytes is a serialized index section. It is empty if the index was not built.
@@ -179,7 +183,8 @@ type sectionBytes struct {
 	bytes []byte
 }
 
-// finish returns the index sections of a column; pages is the total size of its pages. A column without blocks has no indexes.
+// finish returns the index sections of a column; pages is the total size of its pages. A column without blocks has no
+// indexes.
 func (c *columnIndexes) finish(pages int64) (made []sectionBytes, err error) {
 	if c == nil {
 		return nil, nil
@@ -202,7 +207,10 @@ func (c *columnIndexes) finish(pages int64) (made []sectionBytes, err error) {
 		}
 	}
 
-	return []sectionBytes{{sectionValues, values}, {sectionBloom, bloom}, {sectionLocate, locator}, {sectionTokens, tokens}, {sectionVectors, c.vectors}}, nil
+	return []sectionBytes{
+		{sectionValues, values}, {sectionBloom, bloom}, {sectionLocate, locator}, {sectionTokens, tokens},
+		{sectionVectors, c.vectors},
+	}, nil
 }
 
 // putSections writes column i's non-empty index sections.
@@ -215,9 +223,11 @@ func (w *Writer) putSections(i int, made []sectionBytes) error {
 	return w.out.err
 }
 
-// indexOf returns an index of the column at a position in the column directory, or nil if there is no such index. On a cache miss
-// it calls parse, which also returns the index's memory use in bytes.
-func indexOf[T any](ctx context.Context, r *Reader, place int, id sectionID, parse func(*meta, indexBytes) (x *T, bytes int, err error)) (*T, error) {
+// indexOf returns an index of the column at a position in the column directory, or nil if there is no such index. On a
+// cache miss it calls parse, which also returns the index's memory use in bytes.
+func indexOf[T any](
+	ctx context.Context, r *Reader, place int, id sectionID, parse func(*meta, indexBytes) (x *T, bytes int, err error),
+) (*T, error) {
 	metas, err := r.load(ctx, []int{place})
 	if err != nil {
 		return nil, err
@@ -278,7 +288,8 @@ func (b indexBytes) all() ([]byte, error) {
 	return out, b.check(b.r.file, b.id.String(), out)
 }
 
-// read returns n bytes of an index section and verifies them with check. Verified bytes are cached; without a check they are not.
+// read returns n bytes of an index section and verifies them with check. Verified bytes are cached; without a check
+// they are not.
 func (b indexBytes) read(off, n uint64, check func([]byte) error) ([]byte, error) {
 	if off > b.len || n > b.len-off {
 		return nil, fmt.Errorf("%d bytes at offset %d exceed the section of %d bytes", n, off, b.len)
@@ -306,8 +317,8 @@ func (b indexBytes) read(off, n uint64, check func([]byte) error) ([]byte, error
 	return out, nil
 }
 
-// Values returns a column's value directory, an index of its distinct values with their row counts and locations, or nil if it
-// has none. Callers should not retain it, because it may be large.
+// Values returns a column's value directory, an index of its distinct values with their row counts and locations, or
+// nil if it has none. Callers should not retain it, because it may be large.
 func (r *Reader) Values(ctx context.Context, fieldID int32) (*index.Values, error) {
 	places, err := r.places([]int32{fieldID})
 	if err != nil {
@@ -350,8 +361,8 @@ func (r *Reader) FindRows(ctx context.Context, p *index.Pred) (*index.Rows, erro
 	return index.FindRows(ctx, p, r)
 }
 
-// Probes returns an evaluator (index.Probe) for each of the segment's indexes that can evaluate a filter's comparison. It
-// implements index.Source.
+// Probes returns an evaluator (index.Probe) for each of the segment's indexes that can evaluate a filter's comparison.
+// It implements index.Source.
 func (r *Reader) Probes(ctx context.Context, leaf *index.Pred) ([]index.Probe, error) {
 	places, err := r.places([]int32{leaf.Field})
 	if err != nil {

@@ -69,7 +69,8 @@ func orders(rows int) (*schema.Schema, arrow.RecordBatch) {
 				country = fmt.Sprint("rare", r.IntN(5))
 			}
 			b.Field(1).(*array.StringBuilder).Append(country)
-			b.Field(3).(*array.StringBuilder).Append(fmt.Sprintf("parcel %d, handle with care %d", r.IntN(900), r.IntN(1+r.IntN(90_000))))
+			b.Field(3).(*array.StringBuilder).Append(fmt.Sprintf("parcel %d, handle with care %d",
+				r.IntN(900), r.IntN(1+r.IntN(90_000))))
 		}
 		b.Field(2).(*array.StringBuilder).Append(fmt.Sprint("city", r.IntN(1+r.IntN(1+r.IntN(3000)))))
 	}
@@ -93,12 +94,30 @@ func TestIndexesOfASegment(t *testing.T) {
 		true func(row int) bool
 		want index.Match // in block 0
 	}{
-		{"id", &index.Pred{Op: index.Eq, Field: 1, Keys: [][]byte{index.IntKey(nil, 7919*5+1)}}, func(i int) bool { return i == 5 }, index.Candidates},
-		{"no id", &index.Pred{Op: index.Eq, Field: 1, Keys: [][]byte{index.IntKey(nil, 7919*5+2)}}, func(i int) bool { return false }, index.NoRow},
-		{"no country", &index.Pred{Op: index.Eq, Field: 2, Keys: [][]byte{[]byte("FI")}}, func(i int) bool { return false }, index.NoRow},
-		{"rare country", &index.Pred{Op: index.Eq, Field: 2, Keys: [][]byte{[]byte("rare3")}}, func(i int) bool { return text(batch, 1, i) == "rare3" }, index.Exact},
-		{"token", &index.Pred{Op: index.HasToken, Field: 4, Keys: [][]byte{[]byte("777")}}, func(i int) bool { return index.TokenIn(text(batch, 3, i), "777") }, index.Exact},
-		{"common token", &index.Pred{Op: index.HasToken, Field: 4, Keys: [][]byte{[]byte("care")}}, func(i int) bool { return index.TokenIn(text(batch, 3, i), "care") }, index.Exact},
+		{
+			"id", &index.Pred{Op: index.Eq, Field: 1, Keys: [][]byte{index.IntKey(nil, 7919*5+1)}},
+			func(i int) bool { return i == 5 }, index.Candidates,
+		},
+		{
+			"no id", &index.Pred{Op: index.Eq, Field: 1, Keys: [][]byte{index.IntKey(nil, 7919*5+2)}},
+			func(i int) bool { return false }, index.NoRow,
+		},
+		{
+			"no country", &index.Pred{Op: index.Eq, Field: 2, Keys: [][]byte{[]byte("FI")}},
+			func(i int) bool { return false }, index.NoRow,
+		},
+		{
+			"rare country", &index.Pred{Op: index.Eq, Field: 2, Keys: [][]byte{[]byte("rare3")}},
+			func(i int) bool { return text(batch, 1, i) == "rare3" }, index.Exact,
+		},
+		{
+			"token", &index.Pred{Op: index.HasToken, Field: 4, Keys: [][]byte{[]byte("777")}},
+			func(i int) bool { return index.TokenIn(text(batch, 3, i), "777") }, index.Exact,
+		},
+		{
+			"common token", &index.Pred{Op: index.HasToken, Field: 4, Keys: [][]byte{[]byte("care")}},
+			func(i int) bool { return index.TokenIn(text(batch, 3, i), "care") }, index.Exact,
+		},
 	} {
 		rows, err := r.FindRows(t.Context(), c.p)
 		if err != nil {
@@ -115,7 +134,8 @@ func TestIndexesOfASegment(t *testing.T) {
 			}
 			for i := range r.BlockRows(b) {
 				is := c.true(b*BlockRows + i)
-				if (is && (found == index.NoRow || (found >= index.Candidates && !m.Has(i)))) || (!is && found == index.Exact && m.Has(i)) {
+				if (is && (found == index.NoRow || (found >= index.Candidates && !m.Has(i)))) ||
+					(!is && found == index.Exact && m.Has(i)) {
 					t.Fatalf("%s: row %d of block %d is %v, found %d", c.name, i, b, is, found)
 				}
 			}
@@ -141,7 +161,8 @@ func TestIndexSizeLimits(t *testing.T) {
 	for _, c := range stats {
 		for _, x := range c.Indexes {
 			found += x.Name + " "
-			t.Logf("%s %s: %d bytes beside %d, %.2f a row: %s", c.Name, x.Name, x.Bytes, c.Bytes, float64(x.Bytes)/float64(c.Rows), x.Holds)
+			t.Logf("%s %s: %d bytes beside %d, %.2f a row: %s",
+				c.Name, x.Name, x.Bytes, c.Bytes, float64(x.Bytes)/float64(c.Rows), x.Holds)
 			if x.Name == "values" && x.Bytes > c.Bytes*(listedShare+directoryShare)/100+directoryFloor {
 				t.Errorf("%s: values take %d bytes beside a column of %d", c.Name, x.Bytes, c.Bytes)
 			}
@@ -220,7 +241,13 @@ func hasSection(m meta, kind string) bool {
 
 // swapIndex builds one index of a column from other values.
 func swapIndex(w *Writer, i int, kind string, other arrow.Array) bool {
-	lie := &Writer{schema: w.schema, opts: w.opts, metas: w.metas, waiting: other.Len(), indexes: make([]*columnIndexes, len(w.indexes))}
+	lie := &Writer{
+		schema:  w.schema,
+		opts:    w.opts,
+		metas:   w.metas,
+		waiting: other.Len(),
+		indexes: make([]*columnIndexes, len(w.indexes)),
+	}
 	lie.index(new(index.Scratch), i, other)
 	c := w.indexes[i]
 	l := lie.indexes[i]
@@ -244,7 +271,10 @@ func TestDumpShowsIndexes(t *testing.T) {
 	if err := Dump(&out, bytes.NewReader(file), int64(len(file))); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{`index values of "country" (field 2): 9 values, the rows of 5 in `, `index bloom of "id" (field 1)`, `index locate of "id" (field 1): 60000 rows`, `index tokens of "note" (field 4): `, "section: tokens"} {
+	for _, want := range []string{
+		`index values of "country" (field 2): 9 values, the rows of 5 in `, `index bloom of "id" (field 1)`,
+		`index locate of "id" (field 1): 60000 rows`, `index tokens of "note" (field 4): `, "section: tokens",
+	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("dump does not show %s", want)
 		}

@@ -26,19 +26,23 @@ type indexCheck struct {
 	scratch index.Scratch
 }
 
-// newIndexCheck reads a column's indexes, verifies their structure, and returns a checker that compares them with the column's rows.
+// newIndexCheck reads a column's indexes, verifies their structure, and returns a checker that compares them with the
+// column's rows.
 func (r *Reader) newIndexCheck(ctx context.Context, place int, m *meta) (*indexCheck, error) {
 	f := r.field(place)
 	c := &indexCheck{columns: m.sections}
 	for _, s := range m.sections {
-		if (s.id == sectionTokens && f.Type.ID() != arrow.STRING) || (s.id >= sectionValues && s.id <= sectionTokens && !index.Bounded(f.Type)) {
+		if (s.id == sectionTokens && f.Type.ID() != arrow.STRING) ||
+			(s.id >= sectionValues && s.id <= sectionTokens && !index.Bounded(f.Type)) {
 			return nil, r.badIndex(place, s.id, fmt.Errorf("a column of type %s cannot have this index", f.Type))
 		}
 	}
 	if d, err := r.dictionaryAt(place, m); err != nil {
 		return nil, err
 	} else if d != nil && !isText(f.Type) {
-		return nil, r.badIndex(place, sectionDictionary, fmt.Errorf("a column of type %s cannot have a dictionary", f.Type))
+		return nil, r.badIndex(
+			place, sectionDictionary, fmt.Errorf("a column of type %s cannot have a dictionary", f.Type),
+		)
 	}
 
 	var err error
@@ -91,8 +95,8 @@ func (r *Reader) newIndexCheck(ctx context.Context, place int, m *meta) (*indexC
 	return c, nil
 }
 
-// add checks a column's next block against its indexes and stored export sizes. The check ends without an error if the blocks are
-// not stored in order, which the format allows, because the indexes can only be rebuilt in order.
+// add checks a column's next block against its indexes and stored export sizes. The check ends without an error if the
+// blocks are not stored in order, which the format allows, because the indexes can only be rebuilt in order.
 func (c *indexCheck) add(block int, a arrow.Array) error {
 	if c.sizes != nil {
 		if err := checkSizes(a, c.sizes[block]); err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// Goroutines encode columns and their indexes in parallel, but write them in order, one at a time. The file's bytes therefore
-// do not depend on the number or scheduling of goroutines.
+// Goroutines encode columns and their indexes in parallel, but write them in order, one at a time. The file's bytes
+// therefore do not depend on the number or scheduling of goroutines.
 
 // maker is the reusable state of one goroutine that encodes columns.
 type maker struct {
@@ -31,8 +31,8 @@ func takeMaker(p Profile) *maker {
 // making is a function that encodes a column and returns a function that writes the result.
 type making func(m *maker, column int) (put func() error, err error)
 
-// inOrder calls do for the columns 0 to n-1 on the given number of goroutines, and calls the returned functions in column
-// order. It returns the first error in that order, and panics if do panics.
+// inOrder calls do for the columns 0 to n-1 on the given number of goroutines, and calls the returned functions in
+// column order. It returns the first error in that order, and panics if do panics.
 func inOrder(n, goroutines int, p Profile, do making) error {
 	l := line{n: n}
 	l.moved.L = &l.mu
@@ -88,8 +88,8 @@ func (l *line) work(p Profile, do making) {
 	}
 }
 
-// enter waits until all earlier columns are in the segment file, so that column i may be written. It returns false if an earlier
-// column has failed.
+// enter waits until all earlier columns are in the segment file, so that column i may be written. It returns false if
+// an earlier column has failed.
 func (l *line) enter(i int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,7 +101,8 @@ func (l *line) enter(i int) bool {
 
 func (l *line) failed() bool { return l.err != nil || l.panicked != nil }
 
-// leave records the result of writing a column to the segment file, and wakes the goroutine that waits to write column next.
+// leave records the result of writing a column to the segment file, and wakes the goroutine that waits to write column
+// next.
 func (l *line) leave(next int, err error, panicked any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

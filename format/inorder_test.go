@@ -78,7 +78,9 @@ func TestGoroutinesMakeTheSameBytes(t *testing.T) {
 		s.Fields[i].Nullable = true
 	}
 	n := BlockRows/2 + 100
-	batches := []arrow.RecordBatch{batchIn(s, 3, n, true, moods), batchIn(s, 4, n, false, moods), batchIn(s, 5, 5000, true, moods)}
+	batches := []arrow.RecordBatch{
+		batchIn(s, 3, n, true, moods), batchIn(s, 4, n, false, moods), batchIn(s, 5, 5000, true, moods),
+	}
 	opts := allIndexes(s)
 	want, _ := write(t, s, opts, batches...)
 	for _, opts.Goroutines = range kit.Size([]int{2, 64}, []int{1, 2, 3, 64}) {
@@ -105,6 +107,8 @@ func TestHeld(t *testing.T) {
 	}
 	rows := schema.BatchBytes(batch)
 	if held[0] < rows || held[0] > rows+rows/10+1<<16 || held[1] >= held[0] || held[3]-held[1] < 8*BlockRows {
-		t.Errorf("after a block but for a row, and that row, twice: held %v bytes; want %d, less, and %d more at the end", held, rows, 8*BlockRows)
+		t.Errorf(
+			"after a block but for a row, and that row, twice: held %v bytes; want %d, less, and %d more at the end",
+			held, rows, 8*BlockRows)
 	}
 }

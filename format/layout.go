@@ -7,7 +7,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Fixed-layout file structures. Each has an append function and a parse function, which list the fields in the same order.
+// Fixed-layout file structures. Each has an append function and a parse function, which list the fields in the same
+// order.
 
 var le = binary.LittleEndian
 
@@ -56,14 +57,15 @@ func checkHead(b []byte) error {
 	case sum != xxh3.Hash(b[:headSize-8]):
 		return corrupt("head", 0, "checksum does not match")
 	case major != Major || rows != BlockRows:
-		return corrupt("head", 0, "version %d with blocks of %d rows, expected version %d with %d rows", major, rows, Major, BlockRows)
+		return corrupt("head", 0, "version %d with blocks of %d rows, expected version %d with %d rows",
+			major, rows, Major, BlockRows)
 	}
 
 	return nil
 }
 
-// trailer is the last 64 bytes of a segment file, which locate the footer. Its size, its last 16 bytes and the position of its
-// checksum are the same in all versions.
+// trailer is the last 64 bytes of a segment file, which locate the footer. Its size, its last 16 bytes and the position
+// of its checksum are the same in all versions.
 //
 //	0  8  footer offset      8  8  footer length      16  8  footer xxh3
 //	24 8  file size         32  8  required features  40  8  optional features
@@ -125,9 +127,11 @@ func parseTrailer(b []byte, size int64) (t trailer, err error) {
 	case sum != xxh3.Hash(b[:trailerSize-8]):
 		return t, corrupt("trailer", at, "checksum does not match")
 	case major != Major:
-		return t, fmt.Errorf("%w: the file has format version %d.%d; this reader supports version %d", ErrUnsupported, major, t.minor, Major)
+		return t, fmt.Errorf("%w: the file has format version %d.%d; this reader supports version %d",
+			ErrUnsupported, major, t.minor, Major)
 	case t.required&^known != 0:
-		return t, fmt.Errorf("%w: the file has format version %d.%d and needs the unknown feature bits %#x", ErrUnsupported, major, t.minor, uint64(t.required&^known))
+		return t, fmt.Errorf("%w: the file has format version %d.%d and needs the unknown feature bits %#x",
+			ErrUnsupported, major, t.minor, uint64(t.required&^known))
 	case t.fileSize != uint64(size):
 		return t, corrupt("trailer", at, "file has %d bytes, expected %d", size, t.fileSize)
 	}
@@ -138,7 +142,8 @@ func parseTrailer(b []byte, size int64) (t trailer, err error) {
 	return t, nil
 }
 
-// footer holds a segment file's row and column counts, and lists its file-level sections: schema, column directory and info.
+// footer holds a segment file's row and column counts, and lists its file-level sections: schema, column directory and
+// info.
 //
 //	0  8  rows      8  4  columns     12  4  sections     16  32 × n  sections
 type footer struct {
@@ -147,8 +152,8 @@ type footer struct {
 	sections []section
 }
 
-// section is a named byte range of a segment file, such as the schema or an index. A reader skips unknown sections, unless the
-// flag mustKnow is set.
+// section is a named byte range of a segment file, such as the schema or an index. A reader skips unknown sections,
+// unless the flag mustKnow is set.
 //
 //	0  2  id     2  2  flags     4  4  zero
 //	8  8  offset     16  8  length     24  8  xxh3

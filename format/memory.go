@@ -15,8 +15,8 @@ import (
 // must not use it, because they expect zeros. Safe for concurrent use.
 var Unzeroed memory.Allocator = unzeroed{memory.NewGoAllocator()}
 
-// zeroedBelow is the size in bytes below which buffers come zeroed from Arrow's allocator. Go aligns larger allocations to a
-// memory page, which satisfies Arrow's alignment.
+// zeroedBelow is the size in bytes below which buffers come zeroed from Arrow's allocator. Go aligns larger allocations
+// to a memory page, which satisfies Arrow's alignment.
 const zeroedBelow = 64 << 10
 
 type unzeroed struct{ *memory.GoAllocator }
@@ -44,9 +44,9 @@ func (u unzeroed) Reallocate(size int, old []byte) []byte {
 	return b
 }
 
-// Recycled is an Arrow allocator that does not zero large buffers (see Unzeroed), for a program that releases its arrays. It
-// reuses freed buffers, which are still in the CPU cache and cause no page faults. A buffer must not be used after it is freed.
-// It is safe for concurrent use.
+// Recycled is an Arrow allocator that does not zero large buffers (see Unzeroed), for a program that releases its
+// arrays. It reuses freed buffers, which are still in the CPU cache and cause no page faults. A buffer must not be used
+// after it is freed. It is safe for concurrent use.
 var Recycled memory.Allocator = new(recycled)
 
 // recycled is an Arrow allocator with a buffer pool for each size class. The garbage collector empties idle pools.

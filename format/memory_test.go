@@ -46,8 +46,10 @@ func TestSizeClasses(t *testing.T) {
 		for _, size := range []int{size, 1 << bits.Len(uint(size)), 1<<bits.Len(uint(size)) + 1} {
 			class, bytes := classOf(size)
 			again, same := classOf(bytes)
-			if bytes < size || bytes > size+size/8 || again != class || same != bytes || (sizes[class] != 0 && sizes[class] != bytes) {
-				t.Fatalf("%d bytes: class %d of %d bytes, which are in class %d of %d; that class had %d", size, class, bytes, again, same, sizes[class])
+			if bytes < size || bytes > size+size/8 || again != class || same != bytes ||
+				(sizes[class] != 0 && sizes[class] != bytes) {
+				t.Fatalf("%d bytes: class %d of %d bytes, which are in class %d of %d; that class had %d",
+					size, class, bytes, again, same, sizes[class])
 			}
 			sizes[class] = bytes
 		}

@@ -129,7 +129,8 @@ func parseMeta(b []byte, rows int64, limit uint64, required Features) (*meta, er
 	return m, c.done()
 }
 
-// page reads a page index entry and returns the lengths of its min/max bounds. A bound that exists is set to a non-nil slice.
+// page reads a page index entry and returns the lengths of its min/max bounds. A bound that exists is set to a non-nil
+// slice.
 func (c *cursor) page(p *page) (lens [2]uint8) {
 	p.off = c.u64()
 	p.len = uint64(c.u32())

@@ -7,8 +7,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Mirrored is a segment file with several replicas (copies). When a checksum does not match, a Reader continues with another copy
-// and reports the damaged copy. The methods are safe for concurrent use.
+// Mirrored is a segment file with several replicas (copies). When a checksum does not match, a Reader continues with
+// another copy and reports the damaged copy. The methods are safe for concurrent use.
 type Mirrored interface {
 	io.ReaderAt // reads from any copy
 
@@ -49,8 +49,8 @@ func openCopies(cache cachedSegment, m Mirrored, size int64) (*Reader, error) {
 	return nil, errors.Join(errs...)
 }
 
-// reread replaces the corrupt bytes in b with bytes from the first replica that passes the check right, and reports whether it
-// found such a replica. It reports damaged replicas to the file.
+// reread replaces the corrupt bytes in b with bytes from the first replica that passes the check right, and reports
+// whether it found such a replica. It reports damaged replicas to the file.
 func reread(file io.ReaderAt, b []byte, off int64, wrong error, right func([]byte) bool) bool {
 	m, ok := file.(Mirrored)
 	if !ok {
@@ -70,8 +70,8 @@ func reread(file io.ReaderAt, b []byte, off int64, wrong error, right func([]byt
 
 func (s span) right(b []byte) bool { return xxh3.Hash(b) == s.sum }
 
-// check verifies the checksum of bytes that were read from byte range s. On a mismatch it refills b from an intact replica, if
-// the file has one.
+// check verifies the checksum of bytes that were read from byte range s. On a mismatch it refills b from an intact
+// replica, if the file has one.
 func (s span) check(file io.ReaderAt, part string, b []byte) error {
 	if s.right(b) {
 		return nil

@@ -16,12 +16,12 @@ import (
 // They are not necessarily damaged.
 var ErrTooLarge = codec.ErrTooLarge
 
-// PageAbilities is the set of encodings that a client can decode with DecodePages when it receives encoded pages. Such a page
-// must need nothing but its column's dictionary; check that before adding an encoding.
+// PageAbilities is the set of encodings that a client can decode with DecodePages when it receives encoded pages. Such
+// a page must need nothing but its column's dictionary; check that before adding an encoding.
 const PageAbilities = known & (1<<(codec.Prefixed+1) - 1)
 
-// Masks is a protocol feature bit, never stored in files. A receiver of encoded pages that sets it accepts a whole block together
-// with a row selection bitmap (schema.Mask).
+// Masks is a protocol feature bit, never stored in files. A receiver of encoded pages that sets it accepts a whole
+// block together with a row selection bitmap (schema.Mask).
 const Masks Features = 1 << 63
 
 // Stored describes an encoded page's type, size and decoding requirements, as recorded in the column metadata.
@@ -33,8 +33,8 @@ type Stored struct {
 	Needs      Features       // features needed to decode the page
 }
 
-// Stored describes a column's page in a block, without reading the page. It returns an error if the field or the block does not
-// exist.
+// Stored describes a column's page in a block, without reading the page. It returns an error if the field or the block
+// does not exist.
 func (r *Reader) Stored(ctx context.Context, fieldID int32, block int) (Stored, error) {
 	places, err := r.find([]int32{fieldID}, block)
 	if err != nil {
@@ -59,8 +59,9 @@ func (r *Reader) Stored(ctx context.Context, fieldID int32, block int) (Stored, 
 	return out, nil
 }
 
-// Pages returns a block's encoded pages, one for each given field, so that another process can decode them with DecodePages.
-// Checksums are verified, but nothing is decoded. The bytes are shared with the cache; callers must not change them.
+// Pages returns a block's encoded pages, one for each given field, so that another process can decode them with
+// DecodePages. Checksums are verified, but nothing is decoded. The bytes are shared with the cache; callers must not
+// change them.
 func (r *Reader) Pages(ctx context.Context, block int, fieldIDs []int32) ([][]byte, error) {
 	columns := newColumns(len(fieldIDs))
 	if err := r.readInto(ctx, columns, block, fieldIDs); err != nil {
@@ -76,8 +77,8 @@ func (r *Reader) Pages(ctx context.Context, block int, fieldIDs []int32) ([][]by
 	return out, nil
 }
 
-// Dictionaries returns the columns' encoded dictionaries, for OpenDictionaries in another process; nil for a column without a
-// dictionary. It verifies checksums and bypasses the cache.
+// Dictionaries returns the columns' encoded dictionaries, for OpenDictionaries in another process; nil for a column
+// without a dictionary. It verifies checksums and bypasses the cache.
 func (r *Reader) Dictionaries(ctx context.Context, fieldIDs []int32) ([][]byte, error) {
 	places, err := r.places(fieldIDs)
 	if err != nil {
@@ -168,16 +169,27 @@ func (d *Dictionaries) of(column int) *codec.SharedTexts {
 	return d.columns[column]
 }
 
-// DecodePages decodes one page for each column of s into a batch, allocated from mem. The caller releases the batch. shared
-// holds the dictionaries of the columns. The pages need not be trusted: unless each decodes to rows values of the column's
-// type, the error wraps ErrCorrupt, or ErrTooLarge if that would take more than budget bytes.
-func DecodePages(mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64) (arrow.RecordBatch, error) {
+// DecodePages decodes one page for each column of s into a batch, allocated from mem. The caller releases the batch.
+// shared holds the dictionaries of the columns. The pages need not be trusted: unless each decodes to rows values of
+// the column's type, the error wraps ErrCorrupt, or ErrTooLarge if that would take more than budget bytes.
+func DecodePages(
+	mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64,
+) (arrow.RecordBatch, error) {
 	return decodePages(columnReader.column, mem, s, rows, pages, shared, budget)
 }
 
-func decodePages(read readColumn, mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64) (arrow.RecordBatch, error) {
+func decodePages(
+	read readColumn,
+	mem memory.Allocator,
+	s *arrow.Schema,
+	rows int,
+	pages [][]byte,
+	shared *Dictionaries,
+	budget int64,
+) (arrow.RecordBatch, error) {
 	if rows < 0 || rows > BlockRows || len(pages) != s.NumFields() {
-		return nil, fmt.Errorf("%w: invalid block: %d pages of %d rows for %d columns", ErrCorrupt, len(pages), rows, s.NumFields())
+		return nil, fmt.Errorf("%w: invalid block: %d pages of %d rows for %d columns",
+			ErrCorrupt, len(pages), rows, s.NumFields())
 	}
 
 	columns := make([]arrow.Array, 0, len(pages))
@@ -204,10 +216,12 @@ func decodePages(read readColumn, mem memory.Allocator, s *arrow.Schema, rows in
 	return array.NewRecordBatch(withTypesOf(columns, s), columns, int64(rows)), nil
 }
 
-// withTypesOf returns schema s, or a copy with the arrays' actual types if DecodeUnexpanded left an array dictionary-encoded or
-// as 64-bit decimals.
+// withTypesOf returns schema s, or a copy with the arrays' actual types if DecodeUnexpanded left an array
+// dictionary-encoded or as 64-bit decimals.
 func withTypesOf(columns []arrow.Array, s *arrow.Schema) *arrow.Schema {
-	if !slices.ContainsFunc(columns, func(a arrow.Array) bool { return Expanded(a.DataType()).ID() != a.DataType().ID() }) {
+	if !slices.ContainsFunc(columns, func(a arrow.Array) bool {
+		return Expanded(a.DataType()).ID() != a.DataType().ID()
+	}) {
 		return s
 	}
 	fields := s.Fields()

@@ -26,8 +26,10 @@ func storedPages(t testing.TB, r *Reader, block int) (_ [][]byte, needs Features
 		if err != nil {
 			t.Fatal(err)
 		}
-		if told.Bytes != int64(len(page)) || told.Dictionary != int64(len(dictionaries[i])) || !arrow.TypeEqual(told.Type, r.Schema().Fields[i].Type) || told.Needs == 0 {
-			t.Errorf("field %d: told %+v of a page of %d bytes of %s, dictionary of %d", ids[i], told, len(page), r.Schema().Fields[i].Type, len(dictionaries[i]))
+		if told.Bytes != int64(len(page)) || told.Dictionary != int64(len(dictionaries[i])) ||
+			!arrow.TypeEqual(told.Type, r.Schema().Fields[i].Type) || told.Needs == 0 {
+			t.Errorf("field %d: told %+v of a page of %d bytes of %s, dictionary of %d",
+				ids[i], told, len(page), r.Schema().Fields[i].Type, len(dictionaries[i]))
 		}
 		needs |= told.Needs
 	}
@@ -79,7 +81,8 @@ func TestDecodePages(t *testing.T) {
 				}
 				for i := range want {
 					if !identical(got.Column(i), want[i]) {
-						t.Errorf("%v, nulls %v, %d rows: column %s\n got %v\nwant %v", profile, nulls, rows, got.ColumnName(i), got.Column(i), want[i])
+						t.Errorf("%v, nulls %v, %d rows: column %s\n got %v\nwant %v",
+							profile, nulls, rows, got.ColumnName(i), got.Column(i), want[i])
 					}
 				}
 			}
@@ -285,7 +288,9 @@ func FuzzDecodePages(f *testing.F) {
 			t.Errorf("error %v is of neither kind", err)
 		}
 
-		unexpanded, failed := DecodeUnexpanded(memory.DefaultAllocator, one, int(rows), [][]byte{page}, shared, fuzzBudget)
+		unexpanded, failed := DecodeUnexpanded(
+			memory.DefaultAllocator, one, int(rows), [][]byte{page}, shared, fuzzBudget,
+		)
 		if failed == nil && err == nil && !identical(expand(unexpanded.Column(0)), batch.Column(0)) {
 			t.Error("the unexpanded rows differ")
 		}

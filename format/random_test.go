@@ -28,7 +28,9 @@ var everyType = []string{
 }
 
 // newerTypes are younger than the golden files.
-var newerTypes = []string{"uuid", "struct<l: list<uuid>, m: map<uuid, fixed[2]>>", "JSON", "INTERVAL", "MAP(INTERVAL, JSON[])"}
+var newerTypes = []string{
+	"uuid", "struct<l: list<uuid>, m: map<uuid, fixed[2]>>", "JSON", "INTERVAL", "MAP(INTERVAL, JSON[])",
+}
 
 func parseType(t testing.TB, text string) arrow.DataType {
 	t.Helper()
@@ -47,7 +49,12 @@ func allTypes(t testing.TB) *schema.Schema {
 func schemaOf(t testing.TB, types []string) *schema.Schema {
 	s := &schema.Schema{ID: 3}
 	for i, text := range types {
-		s.Fields = append(s.Fields, schema.Field{ID: int32(100 - i), Name: fmt.Sprintf("c%d", i), Type: parseType(t, text), Nullable: true})
+		s.Fields = append(s.Fields, schema.Field{
+			ID:       int32(100 - i),
+			Name:     fmt.Sprintf("c%d", i),
+			Type:     parseType(t, text),
+			Nullable: true,
+		})
 	}
 	return s
 }
@@ -193,7 +200,11 @@ func (r *random) append(b array.Builder) {
 		v := fmt.Sprintf("%016x", r.bits())
 		b.Append([]byte(v[:b.Type().(*arrow.FixedSizeBinaryType).ByteWidth]))
 	case *array.MonthDayNanoIntervalBuilder:
-		b.Append(arrow.MonthDayNanoInterval{Months: int32(r.bits()), Days: int32(r.bits()), Nanoseconds: int64(r.bits())})
+		b.Append(arrow.MonthDayNanoInterval{
+			Months:      int32(r.bits()),
+			Days:        int32(r.bits()),
+			Nanoseconds: int64(r.bits()),
+		})
 	case *array.ExtensionBuilder:
 		if documents, ok := b.StorageBuilder().(*array.StringBuilder); ok {
 			documents.Append(fmt.Sprintf("{\"a\":\n%d}", r.bits()))

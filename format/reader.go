@@ -16,8 +16,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// Reader reads a segment that a Writer wrote. It reads a column's metadata on first use and keeps it. Pages and indexes are
-// kept only by its Cache, if it has one. A Reader is safe for concurrent use if its io.ReaderAt is.
+// Reader reads a segment that a Writer wrote. It reads a column's metadata on first use and keeps it. Pages and indexes
+// are kept only by its Cache, if it has one. A Reader is safe for concurrent use if its io.ReaderAt is.
 type Reader struct {
 	file    io.ReaderAt
 	index   io.ReaderAt // the same file, for its footer, zone maps and indexes
@@ -34,8 +34,8 @@ type Reader struct {
 	dictionaries []atomic.Pointer[weak.Pointer[codec.SharedTexts]] // by directory position, while in use
 }
 
-// tailSize is the number of bytes that Open reads at once from the end of a segment file. With few columns, that covers the
-// footer and schema.
+// tailSize is the number of bytes that Open reads at once from the end of a segment file. With few columns, that covers
+// the footer and schema.
 const tailSize = 64 << 10
 
 // Open reads the end of a segment file of size bytes and verifies trailer,
@@ -66,8 +66,8 @@ func openFrom(cache cachedSegment, r io.ReaderAt, size int64) (*Reader, error) {
 	return s, s.open(t)
 }
 
-// indexReader is a file with a separate, faster read path for its footer, zone maps and indexes, such as a file behind a block
-// cache.
+// indexReader is a file with a separate, faster read path for its footer, zone maps and indexes, such as a file behind
+// a block cache.
 type indexReader interface {
 	ReadIndexAt(p []byte, off int64) (int, error)
 }
@@ -245,7 +245,8 @@ func (r *Reader) places(fieldIDs []int32) ([]int, error) {
 	return places, nil
 }
 
-// load returns the page indexes of the columns at the given positions in the column directory, and reads them on first use.
+// load returns the page indexes of the columns at the given positions in the column directory, and reads them on first
+// use.
 func (r *Reader) load(ctx context.Context, places []int) ([]*meta, error) {
 	metas := make([]*meta, len(places))
 	var missing []int
@@ -296,7 +297,8 @@ func (r *Reader) parseMeta(at int, b []byte) (*meta, error) {
 		}
 		found[s.id] = true
 		if s.flags&mustKnow != 0 && s.id != sectionDictionary {
-			return nil, fmt.Errorf("%w: %s has the unknown section %d, which cannot be skipped", ErrUnsupported, part, s.id)
+			return nil, fmt.Errorf("%w: %s has the unknown section %d, which cannot be skipped",
+				ErrUnsupported, part, s.id)
 		}
 	}
 
@@ -304,10 +306,12 @@ func (r *Reader) parseMeta(at int, b []byte) (*meta, error) {
 	return m, nil
 }
 
-// ReadBlock decodes the given columns of a block, in the order of fieldIDs. Each array has BlockRows(block) values of the type
-// in Schema, is allocated from mem, and must be released by the caller. Checksums are always verified, and nearby pages are
-// read together. ReadBlock bypasses the cache, because it serves merges, which read each block once.
-func (r *Reader) ReadBlock(ctx context.Context, mem memory.Allocator, block int, fieldIDs []int32) ([]arrow.Array, error) {
+// ReadBlock decodes the given columns of a block, in the order of fieldIDs. Each array has BlockRows(block) values of
+// the type in Schema, is allocated from mem, and must be released by the caller. Checksums are always verified, and
+// nearby pages are read together. ReadBlock bypasses the cache, because it serves merges, which read each block once.
+func (r *Reader) ReadBlock(
+	ctx context.Context, mem memory.Allocator, block int, fieldIDs []int32,
+) ([]arrow.Array, error) {
 	places, err := r.find(fieldIDs, block)
 	if err != nil {
 		return nil, err
@@ -353,7 +357,9 @@ type pageAt struct {
 
 // corruptPage returns an ErrCorrupt that names a page.
 func (r *Reader) corruptPage(p pageAt, format string, args ...any) error {
-	return corrupt(fmt.Sprintf("page of column %q, block %d,", r.field(p.place).Name, p.block), int64(p.off), format, args...)
+	return corrupt(
+		fmt.Sprintf("page of column %q, block %d,", r.field(p.place).Name, p.block), int64(p.off), format, args...,
+	)
 }
 
 // checkPage verifies the checksum of a page.
@@ -380,7 +386,9 @@ func (r *Reader) decode(mem memory.Allocator, p pageAt, b []byte) (arrow.Array, 
 	return r.decodeChecked(mem, p, shared, b)
 }
 
-func (r *Reader) decodeChecked(mem memory.Allocator, p pageAt, shared *codec.SharedTexts, b []byte) (arrow.Array, error) {
+func (r *Reader) decodeChecked(
+	mem memory.Allocator, p pageAt, shared *codec.SharedTexts, b []byte,
+) (arrow.Array, error) {
 	if p.isFramed() {
 		return r.decodeFramed(p, b)
 	}
@@ -392,7 +400,8 @@ func (r *Reader) decodeChecked(mem memory.Allocator, p pageAt, shared *codec.Sha
 	used := d.Used()
 	if nulls := int64(a.NullN()); nulls != p.zone.Nulls || (nulls > 0 && !nullable) || used != p.encodings {
 		a.Release()
-		return nil, r.corruptPage(p, "the page has %d nulls and encodings %v, but the column meta records %d and %v", nulls, used.List(), p.zone.Nulls, p.encodings.List())
+		return nil, r.corruptPage(p, "the page has %d nulls and encodings %v, but the column meta records %d and %v",
+			nulls, used.List(), p.zone.Nulls, p.encodings.List())
 	}
 	return a, nil
 }

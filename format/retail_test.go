@@ -26,10 +26,17 @@ func retail(t testing.TB) (*schema.Schema, []arrow.RecordBatch) {
 		t.Skip("no retail files")
 	}
 	types := []string{"string", "string", "string", "int32", "timestamp[s]", "decimal(10,3)", "string", "string"}
-	names := []string{"InvoiceNo", "StockCode", "Description", "Quantity", "InvoiceDate", "UnitPrice", "CustomerID", "Country"}
+	names := []string{
+		"InvoiceNo", "StockCode", "Description", "Quantity", "InvoiceDate", "UnitPrice", "CustomerID", "Country",
+	}
 	s := &schema.Schema{ID: 1}
 	for i, text := range types {
-		s.Fields = append(s.Fields, schema.Field{ID: int32(i + 1), Name: names[i], Type: parseType(t, text), Nullable: true})
+		s.Fields = append(s.Fields, schema.Field{
+			ID:       int32(i + 1),
+			Name:     names[i],
+			Type:     parseType(t, text),
+			Nullable: true,
+		})
 	}
 	var batches []arrow.RecordBatch
 	for _, name := range files {
@@ -37,7 +44,9 @@ func retail(t testing.TB) (*schema.Schema, []arrow.RecordBatch) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := csv.NewReader(bytes.NewReader(text), s.Arrow(), csv.WithHeader(true), csv.WithChunk(5000), csv.WithNullReader(true, ""))
+		r := csv.NewReader(
+			bytes.NewReader(text), s.Arrow(), csv.WithHeader(true), csv.WithChunk(5000), csv.WithNullReader(true, ""),
+		)
 		for r.Next() {
 			r.RecordBatch().Retain()
 			batches = append(batches, r.RecordBatch())
@@ -117,7 +126,11 @@ func BenchmarkOpenWide(b *testing.B) {
 	s := &schema.Schema{ID: 1}
 	cols := make([]arrow.Array, 10_000)
 	for i := range cols {
-		s.Fields = append(s.Fields, schema.Field{ID: int32(i + 1), Name: "column_" + strconv.Itoa(i), Type: arrow.PrimitiveTypes.Int64})
+		s.Fields = append(s.Fields, schema.Field{
+			ID:   int32(i + 1),
+			Name: "column_" + strconv.Itoa(i),
+			Type: arrow.PrimitiveTypes.Int64,
+		})
 		cols[i] = newRandom(uint64(i), few, false).array(arrow.PrimitiveTypes.Int64, 10)
 	}
 	file, _ := write(b, s, Options{}, array.NewRecordBatch(s.Arrow(), cols, 10))
@@ -127,7 +140,9 @@ func BenchmarkOpenWide(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		_, err = r.ReadBlock(context.Background(), memory.DefaultAllocator, 0, []int32{1, 7, 99, 1000, 2000, 3000, 4000, 5000, 6000, 9999})
+		_, err = r.ReadBlock(context.Background(), memory.DefaultAllocator, 0, []int32{
+			1, 7, 99, 1000, 2000, 3000, 4000, 5000, 6000, 9999,
+		})
 		if err != nil {
 			b.Fatal(err)
 		}

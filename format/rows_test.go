@@ -27,7 +27,10 @@ func TestRowsAlone(t *testing.T) {
 		file, _ := write(t, s, Options{Profile: profile}, batchIn(s, seed, rows, nulls, moods))
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { met |= testRowsAlone(t, file) })
 	}
-	for _, enc := range []codec.Encoding{codec.Constant, codec.Packed, codec.Patched, codec.Dictionary, codec.Raw, codec.Runs, codec.Scaled, codec.Delta, codec.Sparse, codec.FSST} {
+	for _, enc := range []codec.Encoding{
+		codec.Constant, codec.Packed, codec.Patched, codec.Dictionary, codec.Raw, codec.Runs, codec.Scaled, codec.Delta,
+		codec.Sparse, codec.FSST,
+	} {
 		if !met.Has(enc) {
 			t.Errorf("no page was %v", enc)
 		}
@@ -161,8 +164,8 @@ func fixedValue(a arrow.Array, i int) string {
 	return fmt.Sprint(int64(word))
 }
 
-// TestHotPageIsDecodedOnce expects the cache to keep and account for the values of a page without a view after repeated lookups, but
-// not after scans.
+// TestHotPageIsDecodedOnce expects the cache to keep and account for the values of a page without a view after repeated
+// lookups, but not after scans.
 func TestHotPageIsDecodedOnce(t *testing.T) {
 	s := allTypes(t)
 	file, _ := write(t, s, Options{}, batchIn(s, 1, 3000, true, moods))

@@ -12,13 +12,15 @@ import (
 	"github.com/tarnlake/tarn/format/codec"
 )
 
-// Sizes gives one column block's size in each export format (CSV, JSON, Parquet, Arrow), so that export sizes are known in advance.
+// Sizes gives one column block's size in each export format (CSV, JSON, Parquet, Arrow), so that export sizes are known
+// in advance.
 type Sizes struct {
 	Text   schema.TextSize
 	Leaves []LeafSize // nil unless schema.HasLeaves
 }
 
-// LeafSize gives the uncompressed size of a leaf column, a primitive column after Parquet-style flattening (see schema.Leaves).
+// LeafSize gives the uncompressed size of a leaf column, a primitive column after Parquet-style flattening (see
+// schema.Leaves).
 type LeafSize struct {
 	Entries int
 	Values  int // entries that are not null
@@ -28,11 +30,12 @@ type LeafSize struct {
 	Distinct codec.Distinct
 }
 
-// headerRoom is an upper bound on the headers and padding of one nesting level of a column in one block, in any export format.
+// headerRoom is an upper bound on the headers and padding of one nesting level of a column in one block, in any export
+// format.
 const headerRoom = 192
 
-// bounds returns a leaf column's maximum size in Parquet and Arrow exports, over the given number of blocks. A Parquet page has a
-// dictionary if the segment's page has one.
+// bounds returns a leaf column's maximum size in Parquet and Arrow exports, over the given number of blocks. A Parquet
+// page has a dictionary if the segment's page has one.
 func (l LeafSize) bounds(t arrow.DataType, depth, blocks int) schema.FileBounds {
 	levelBits := 1
 	if depth > 1 {
@@ -43,7 +46,10 @@ func (l LeafSize) bounds(t arrow.DataType, depth, blocks int) schema.FileBounds 
 
 	switch {
 	case schema.IsInterval(t):
-		return schema.FileBounds{Parquet: int64(inParquet + 4*l.Values + l.Bytes), Arrow: int64(inArrow + l.Entries*schema.BitWidth(t)/8)}
+		return schema.FileBounds{
+			Parquet: int64(inParquet + 4*l.Values + l.Bytes),
+			Arrow:   int64(inArrow + l.Entries*schema.BitWidth(t)/8),
+		}
 	case !schema.HasLeaves(t):
 		width := (schema.BitWidth(t) + 7) / 8
 		inParquet += l.Values * max(4, width)
@@ -56,8 +62,8 @@ func (l LeafSize) bounds(t arrow.DataType, depth, blocks int) schema.FileBounds 
 	return schema.FileBounds{Parquet: int64(inParquet), Arrow: int64(inArrow + l.Bytes)}
 }
 
-// BoundsOf returns a text or nested column's maximum size in Parquet and Arrow exports, if each leaf column has the total size l
-// across all blocks.
+// BoundsOf returns a text or nested column's maximum size in Parquet and Arrow exports, if each leaf column has the
+// total size l across all blocks.
 func BoundsOf(t arrow.DataType, l LeafSize, blocks int) (sum schema.FileBounds) {
 	schema.EachLeaf(t, func(leaf arrow.DataType, depth int) { sum = sum.Plus(l.bounds(leaf, depth, blocks)) })
 	return sum
@@ -88,8 +94,8 @@ func sizesOf(a arrow.Array, distinct codec.Distinct) Sizes {
 	return s
 }
 
-// LeafSizesOf returns the sizes of an array's leaf columns, assuming no dictionary. It returns nil unless the type is text or
-// nested (schema.HasLeaves).
+// LeafSizesOf returns the sizes of an array's leaf columns, assuming no dictionary. It returns nil unless the type is
+// text or nested (schema.HasLeaves).
 func LeafSizesOf(a arrow.Array) []LeafSize {
 	switch {
 	case !schema.HasLeaves(a.DataType()):
@@ -127,7 +133,8 @@ func formattedBytes(l schema.Leaf) (n int) {
 	return n
 }
 
-// textBytes returns the total byte length of the given rows of a string or binary array, or of all non-null rows if rows is nil.
+// textBytes returns the total byte length of the given rows of a string or binary array, or of all non-null rows if
+// rows is nil.
 func textBytes(a arrow.Array, rows []int32) (n int) {
 	text := a.(interface{ ValueOffsets() []int32 }).ValueOffsets()
 	if rows == nil && a.NullN() == 0 && a.Len() > 0 {
@@ -179,7 +186,9 @@ func parseSizes(b []byte, blocks, leaves int) ([]Sizes, error) {
 	stored := int(c.u32())
 	c.zero(4)
 	if c.err == nil && (stored != leaves || len(c.b) != blocks*(2*8+leaves*5*4)) {
-		return nil, fmt.Errorf("the size section has %d bytes for %d leaf columns; expected %d leaf columns and %d blocks", len(c.b), stored, leaves, blocks)
+		return nil, fmt.Errorf(
+			"the size section has %d bytes for %d leaf columns; expected %d leaf columns and %d blocks",
+			len(c.b), stored, leaves, blocks)
 	}
 
 	out := make([]Sizes, blocks)
@@ -198,13 +207,16 @@ func parseSizes(b []byte, blocks, leaves int) ([]Sizes, error) {
 func (w *Writer) putSizes() {
 	for i, blocks := range w.sizes {
 		if len(blocks) > 0 {
-			w.metas[i].sections = append(w.metas[i].sections, section{id: sectionSizes, span: w.out.put(appendSizes(nil, blocks), partAlign)})
+			w.metas[i].sections = append(w.metas[i].sections, section{
+				id:   sectionSizes,
+				span: w.out.put(appendSizes(nil, blocks), partAlign),
+			})
 		}
 	}
 }
 
-// Sizes returns a column's size in each export format, block by block, or nil if the segment lacks this optional section. The
-// caller must not modify the result.
+// Sizes returns a column's size in each export format, block by block, or nil if the segment lacks this optional
+// section. The caller must not modify the result.
 func (r *Reader) Sizes(ctx context.Context, fieldID int32) ([]Sizes, error) {
 	places, err := r.places([]int32{fieldID})
 	if err != nil {
@@ -228,8 +240,8 @@ func (r *Reader) sizes(ctx context.Context, place int) ([]Sizes, error) {
 	return *all, nil
 }
 
-// checkSizes compares a column block's stored export sizes with the sizes computed from its values. The dictionary size is
-// checked during export instead.
+// checkSizes compares a column block's stored export sizes with the sizes computed from its values. The dictionary size
+// is checked during export instead.
 func checkSizes(a arrow.Array, stored Sizes) error {
 	distinct := codec.Distinct{}
 	if stored.Leaves != nil {

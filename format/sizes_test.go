@@ -28,7 +28,8 @@ func TestSizes(t *testing.T) {
 
 	for i, f := range s.Fields {
 		total := sum.Columns[i].Sizes
-		if again.Columns[i].Sizes != total || (total.Bounds.Arrow > 0) != schema.HasLeaves(f.Type) || total.Text.CSV == 0 || total.Text.JSON == 0 {
+		if again.Columns[i].Sizes != total || (total.Bounds.Arrow > 0) != schema.HasLeaves(f.Type) ||
+			total.Text.CSV == 0 || total.Text.JSON == 0 {
 			t.Errorf("%s has the sizes %+v, and %+v in a copy", f.Type, total, again.Columns[i].Sizes)
 		}
 		blocks, err := r.Sizes(t.Context(), f.ID)
@@ -63,8 +64,8 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// TestDistinctOfTexts compares the stored dictionary sizes with the dictionary that a reader finds: with numbers of shared values, a
-// dictionary of the page, one value, and none.
+// TestDistinctOfTexts compares the stored dictionary sizes with the dictionary that a reader finds: with numbers of
+// shared values, a dictionary of the page, one value, and none.
 func TestDistinctOfTexts(t *testing.T) {
 	seen := codec.Set(0)
 	for _, rows := range []int{9000, 2*BlockRows + 100} {
@@ -139,13 +140,19 @@ func textColumns(t *testing.T, rows int) (*schema.Schema, arrow.RecordBatch) {
 		"parts":  func(i int) string { return fmt.Sprintf("this is the text of row %d", i) },
 		"many": func(i int) string {
 			words := strings.Fields("the quick brown fox jumps over a lazy dog")
-			return words[mixed(i, 9)] + words[mixed(i+rows, 9)] + words[mixed(i+2*rows, 8)] + strings.Repeat(words[mixed(i+3*rows, 7)], mixed(i+4*rows, 9))
+			return words[mixed(i, 9)] + words[mixed(i+rows, 9)] + words[mixed(i+2*rows, 8)] +
+				strings.Repeat(words[mixed(i+3*rows, 7)], mixed(i+4*rows, 9))
 		},
 	}
 	var fields []schema.Field
 	var columns []arrow.Array
 	for i, name := range slices.Sorted(maps.Keys(texts)) {
-		fields = append(fields, schema.Field{ID: int32(i + 1), Name: name, Type: arrow.BinaryTypes.String, Nullable: true})
+		fields = append(fields, schema.Field{
+			ID:       int32(i + 1),
+			Name:     name,
+			Type:     arrow.BinaryTypes.String,
+			Nullable: true,
+		})
 		b := array.NewStringBuilder(memory.DefaultAllocator)
 		for row := range rows {
 			if row%9 == 0 {

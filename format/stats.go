@@ -29,7 +29,8 @@ type IndexStats struct {
 	Holds string // human-readable description of the contents
 }
 
-// Stats describes every column, in schema order. It reads all column metadata and parts of the indexes, but no data page.
+// Stats describes every column, in schema order. It reads all column metadata and parts of the indexes, but no data
+// page.
 func (r *Reader) Stats() ([]ColumnStats, error) {
 	metas, err := r.load(context.Background(), r.all())
 	if err != nil {
@@ -40,7 +41,13 @@ func (r *Reader) Stats() ([]ColumnStats, error) {
 	for i, m := range metas {
 		at := r.columns.at(i).position
 		f := r.fields.at(at)
-		s := ColumnStats{FieldID: f.ID, Name: f.Name, Type: f.Type, Pages: len(m.pages), Encodings: map[codec.Encoding]int{}}
+		s := ColumnStats{
+			FieldID:   f.ID,
+			Name:      f.Name,
+			Type:      f.Type,
+			Pages:     len(m.pages),
+			Encodings: map[codec.Encoding]int{},
+		}
 		for _, p := range m.pages {
 			s.Rows += p.zone.Rows
 			s.Nulls += p.zone.Nulls

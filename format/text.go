@@ -41,9 +41,11 @@ type variants struct {
 	terms [][]byte
 }
 
-// FindStem returns the posting lists of the terms that have a prefix and that hasStem accepts. The terms are cached under stem, because a short
-// prefix matches thousands of terms.
-func (t *TextIndex) FindStem(stem string, prefix []byte, hasStem func(term []byte) bool) (lists []index.PostingList, _ error) {
+// FindStem returns the posting lists of the terms that have a prefix and that hasStem accepts. The terms are cached
+// under stem, because a short prefix matches thousands of terms.
+func (t *TextIndex) FindStem(
+	stem string, prefix []byte, hasStem func(term []byte) bool,
+) (lists []index.PostingList, _ error) {
 	key := xxh3.HashStringSeed(stem, uint64(t.place)) | 1<<63 // no part of a file has such an offset
 	if known, ok := t.r.cache.get(key).(*variants); ok && known.place == t.place && known.stem == stem {
 		for _, term := range known.terms {

@@ -11,15 +11,18 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// DecodeUnexpanded is DecodePages for a caller that would re-encode the values anyway. It keeps two kinds of columns in their
-// compact form:
+// DecodeUnexpanded is DecodePages for a caller that would re-encode the values anyway. It keeps two kinds of columns in
+// their compact form:
 //
 //	string, binary    an *array.Dictionary with uint16 codes, if the page has codes. Some of its values may have no row.
 //	decimal(p, s)     an *array.Decimal64, if p is at most 18, and s is from 0 to p
 //
-// So the schema of the batch may differ from s, and from block to block. [Expanded] gives the types of s. The expanded text of
-// all rows counts toward the budget, because the caller will write it. Short text may count with up to 16 bytes a row.
-func DecodeUnexpanded(mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64) (arrow.RecordBatch, error) {
+// So the schema of the batch may differ from s, and from block to block. [Expanded] gives the types of s. The expanded
+// text of all rows counts toward the budget, because the caller will write it. Short text may count with up to 16 bytes
+// a row.
+func DecodeUnexpanded(
+	mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64,
+) (arrow.RecordBatch, error) {
 	return decodePages(columnReader.unexpanded, mem, s, rows, pages, shared, budget)
 }
 
@@ -59,7 +62,9 @@ func (c columnReader) narrow(t *arrow.Decimal128Type, n int, validity *memory.Bu
 	if err := c.GetNarrow(wordsOf[uint64](b)); err != nil {
 		return nil, err
 	}
-	return owned(&arrow.Decimal64Type{Precision: t.Precision, Scale: t.Scale}, n, []*memory.Buffer{validity, b}, nil, nulls), nil
+	return owned(
+		&arrow.Decimal64Type{Precision: t.Precision, Scale: t.Scale}, n, []*memory.Buffer{validity, b}, nil, nulls,
+	), nil
 }
 
 func (c columnReader) coded(t arrow.DataType, n int, validity *memory.Buffer, nulls int) (*array.Data, error) {
@@ -88,9 +93,23 @@ func (c columnReader) coded(t arrow.DataType, n int, validity *memory.Buffer, nu
 		return nil, err
 	}
 
-	dictionary := owned(t, distinct, []*memory.Buffer{nil, memory.NewBufferBytes(arrow.GetBytes(values.Offsets)), memory.NewBufferBytes(values.Data)}, nil, 0)
+	dictionary := owned(
+		t,
+		distinct,
+		[]*memory.Buffer{
+			nil, memory.NewBufferBytes(arrow.GetBytes(values.Offsets)), memory.NewBufferBytes(values.Data),
+		},
+		nil,
+		0,
+	)
 	defer dictionary.Release()
-	data := owned(&arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Uint16, ValueType: t}, n, []*memory.Buffer{validity, b}, nil, nulls)
+	data := owned(
+		&arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Uint16, ValueType: t},
+		n,
+		[]*memory.Buffer{validity, b},
+		nil,
+		nulls,
+	)
 	data.SetDictionary(dictionary)
 	return data, nil
 }

@@ -24,7 +24,9 @@ func expand(a arrow.Array) arrow.Array {
 		case a.IsNull(row):
 			b.AppendNull()
 		case hasCodes:
-			b.(interface{ AppendString(string) }).AppendString(string(schema.BytesAt(d.Dictionary(), d.GetValueIndex(row))))
+			b.(interface{ AppendString(string) }).AppendString(string(schema.BytesAt(
+				d.Dictionary(), d.GetValueIndex(row),
+			)))
 		default:
 			b.(*array.Decimal128Builder).Append(decimal128.FromI64(int64(a.(*array.Decimal64).Value(row))))
 		}

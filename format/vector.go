@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/format/ivf"
 )
 
-// A vector column always has framed pages, with the bytes of each vector as a value. A search reads scattered rows, so a frame has a whole
-// number of vectors, is small, and is not compressed.
+// A vector column always has framed pages, with the bytes of each vector as a value. A search reads scattered rows, so
+// a frame has a whole number of vectors, is small, and is not compressed.
 const vectorFrameBytes = 2 << 10
 
 // frameSizeOf returns the plain size of the frames of a column, in bytes.
@@ -50,7 +50,9 @@ func (w *Writer) makeVectors(i int) (put func() error, _ error) {
 	w.sizes[i] = append(w.sizes[i], sizes)
 
 	if w.indexes[i] == nil {
-		w.indexes[i] = &columnIndexes{hasVectors: w.waiting >= w.opts.indexRows() && schema.Dimensions(f.Type) >= ivf.MinDimensions}
+		w.indexes[i] = &columnIndexes{
+			hasVectors: w.waiting >= w.opts.indexRows() && schema.Dimensions(f.Type) >= ivf.MinDimensions,
+		}
 	}
 	if c := w.indexes[i]; c.hasVectors {
 		c.vectors = ivf.Build(vectors, schema.Dimensions(f.Type), w.opts.Profile != ProfileFast).Append(c.vectors)
@@ -99,7 +101,9 @@ func vectorData(t arrow.DataType, validity *memory.Buffer, nulls int, offsets []
 	for i, at := range offsets {
 		starts[i] = at / 4
 	}
-	elements := array.NewData(arrow.PrimitiveTypes.Float32, len(values)/4, []*memory.Buffer{nil, memory.NewBufferBytes(values)}, nil, 0, 0)
+	elements := array.NewData(
+		arrow.PrimitiveTypes.Float32, len(values)/4, []*memory.Buffer{nil, memory.NewBufferBytes(values)}, nil, 0, 0,
+	)
 	buffers := []*memory.Buffer{validity, memory.NewBufferBytes(arrow.GetBytes(starts))}
 	return array.NewListData(array.NewData(t, len(offsets)-1, buffers, []arrow.ArrayData{elements}, nulls, 0))
 }
@@ -132,7 +136,8 @@ func (r *Reader) vectorIndex(ctx context.Context, place int) ([]*ivf.Block, erro
 	return *blocks, nil
 }
 
-// Vectors returns a reader for single rows of a vector column. The reader skips nulls, and is not safe for concurrent use.
+// Vectors returns a reader for single rows of a vector column. The reader skips nulls, and is not safe for concurrent
+// use.
 func (c *Column) Vectors(ctx context.Context) (ivf.Reader, error) {
 	if !c.IsFramed() {
 		return nil, c.r.corruptPage(c.at, "the page of a vector column is not framed")

@@ -27,7 +27,10 @@ func sines(rows, dimensions int) arrow.Array {
 }
 
 func writeVectors(a arrow.Array, dimensions, batchRows int) ([]byte, error) {
-	s := &schema.Schema{ID: 1, Fields: []schema.Field{{ID: 1, Name: "v", Type: schema.VectorOf(dimensions), Nullable: true}}}
+	s := &schema.Schema{
+		ID:     1,
+		Fields: []schema.Field{{ID: 1, Name: "v", Type: schema.VectorOf(dimensions), Nullable: true}},
+	}
 	var file bytes.Buffer
 	w, err := NewWriter(&file, s, Info{}, Options{IndexRows: 100})
 	all := array.NewRecordBatch(s.Arrow(), []arrow.Array{a}, int64(a.Len()))
@@ -41,7 +44,9 @@ func writeVectors(a arrow.Array, dimensions, batchRows int) ([]byte, error) {
 }
 
 func TestVectorColumn(t *testing.T) {
-	for _, c := range []struct{ rows, dimensions, indexes int }{{1, 3, 0}, {500, 3, 0}, {200, 1100, 1}, {BlockRows + 9, 64, 2}} {
+	for _, c := range []struct{ rows, dimensions, indexes int }{
+		{1, 3, 0}, {500, 3, 0}, {200, 1100, 1}, {BlockRows + 9, 64, 2},
+	} {
 		want := sines(c.rows, c.dimensions)
 		file, err := writeVectors(want, c.dimensions, 333)
 		if err != nil {

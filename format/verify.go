@@ -85,10 +85,23 @@ func (r *Reader) parts(metas []*meta) []part {
 	for i, m := range metas {
 		parts = append(parts, part{span: r.columns.at(i).meta, name: "meta", align: partAlign})
 		for _, s := range m.sections {
-			parts = append(parts, part{span: s.span, name: "column " + s.id.String(), align: partAlign, index: s.id, place: i})
+			parts = append(parts, part{
+				span:  s.span,
+				name:  "column " + s.id.String(),
+				align: partAlign,
+				index: s.id,
+				place: i,
+			})
 		}
 		for b := range m.pages {
-			parts = append(parts, part{span: m.pages[b].span, name: "page", align: pageAlign, page: &m.pages[b], place: i, block: b})
+			parts = append(parts, part{
+				span:  m.pages[b].span,
+				name:  "page",
+				align: pageAlign,
+				page:  &m.pages[b],
+				place: i,
+				block: b,
+			})
 		}
 	}
 	slices.SortStableFunc(parts, func(a, b part) int { return cmp.Compare(a.off, b.off) })
@@ -103,13 +116,18 @@ func (r *Reader) verifyHead() error {
 	return checkHead(b)
 }
 
-// verifyGaps verifies that each page, section or other part of a segment file starts at the first offset that its alignment
-// allows, and that the padding is zero.
+// verifyGaps verifies that each page, section or other part of a segment file starts at the first offset that its
+// alignment allows, and that the padding is zero.
 func (r *Reader) verifyGaps(parts []part) error {
 	end := int64(headSize)
-	for _, p := range append(parts, part{span: span{off: uint64(r.size - trailerSize)}, name: "trailer", align: partAlign}) {
+	for _, p := range append(parts, part{
+		span:  span{off: uint64(r.size - trailerSize)},
+		name:  "trailer",
+		align: partAlign,
+	}) {
 		if int64(p.off) != alignUp(end, p.align) {
-			return corrupt(p.name, int64(p.off), "expected at byte %d: parts overlap, or bytes belong to no part", alignUp(end, p.align))
+			return corrupt(p.name, int64(p.off), "expected at byte %d: parts overlap, or bytes belong to no part",
+				alignUp(end, p.align))
 		}
 		gap := make([]byte, int64(p.off)-end)
 		if len(gap) > 0 {

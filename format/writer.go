@@ -48,13 +48,13 @@ type Options struct {
 	// file.
 	Goroutines int
 
-	// Choices are encoding choices from a segment with similar rows. Trying them first avoids searching for encodings, and
-	// building value directories that would be too large.
+	// Choices are encoding choices from a segment with similar rows. Trying them first avoids searching for encodings,
+	// and building value directories that would be too large.
 	Choices Choices
 }
 
-// Choices records the encodings that a Writer chose for its columns, and the columns whose distinct-value index was too large.
-// The zero value is empty. Choices are immutable, so any number of Writers may share them.
+// Choices records the encodings that a Writer chose for its columns, and the columns whose distinct-value index was too
+// large. The zero value is empty. Choices are immutable, so any number of Writers may share them.
 type Choices struct {
 	columns  []codec.Memory
 	unlisted []bool
@@ -66,7 +66,8 @@ func (w *Writer) Choices() Choices { return Choices{w.memory, w.unlisted} }
 // Encodings returns only the column encodings. It omits the index choices, which depend on the segment size.
 func (c Choices) Encodings() Choices { return Choices{columns: c.columns} }
 
-// listed reports whether a column's distinct-value index is worth building: false if the earlier Writer found it too large.
+// listed reports whether a column's distinct-value index is worth building: false if the earlier Writer found it too
+// large.
 func (c Choices) listed(column int) bool { return column >= len(c.unlisted) || !c.unlisted[column] }
 
 // clone returns a copy of each column's encoding choices, which a new Writer may change.
@@ -146,8 +147,8 @@ func (o *output) put(b []byte, align int64) span {
 	return s
 }
 
-// NewWriter starts a segment with the columns of s, which must not change while the Writer is in use. It writes the file header
-// to w immediately. The Writer never closes w.
+// NewWriter starts a segment with the columns of s, which must not change while the Writer is in use. It writes the
+// file header to w immediately. The Writer never closes w.
 func NewWriter(w io.Writer, s *schema.Schema, info Info, opts Options) (*Writer, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
@@ -253,21 +254,22 @@ func (w *Writer) writeBlock() error {
 		}
 		w.stream = nil
 	}
-	err := inOrder(len(w.pending), w.goroutines(w.waiting), w.opts.Profile, func(m *maker, i int) (func() error, error) {
-		if w.schema.Fields[i].ID == w.opts.Streamed {
-			return func() error { return nil }, nil
-		}
-		if schema.Dimensions(w.schema.Fields[i].Type) > 0 {
-			return w.makeVectors(i)
-		}
-		if w.hasLargeValues(i) {
-			return func() error { return w.putFramed(i) }, nil
-		}
-		if err := w.makePage(m, i); err != nil {
-			return nil, fmt.Errorf("column %q, rows from %d: %w", w.schema.Fields[i].Name, w.rows, err)
-		}
-		return func() error { return w.putPage(m, i) }, nil
-	})
+	err := inOrder(len(w.pending), w.goroutines(w.waiting), w.opts.Profile,
+		func(m *maker, i int) (func() error, error) {
+			if w.schema.Fields[i].ID == w.opts.Streamed {
+				return func() error { return nil }, nil
+			}
+			if schema.Dimensions(w.schema.Fields[i].Type) > 0 {
+				return w.makeVectors(i)
+			}
+			if w.hasLargeValues(i) {
+				return func() error { return w.putFramed(i) }, nil
+			}
+			if err := w.makePage(m, i); err != nil {
+				return nil, fmt.Errorf("column %q, rows from %d: %w", w.schema.Fields[i].Name, w.rows, err)
+			}
+			return func() error { return w.putPage(m, i) }, nil
+		})
 	w.rows += int64(w.waiting)
 	w.waiting = 0
 	w.waitingBytes = 0
@@ -280,8 +282,9 @@ func (w *Writer) Rows() int64 { return w.rows + int64(w.waiting) }
 // Size returns the number of bytes written to the io.Writer so far.
 func (w *Writer) Size() int64 { return w.out.at }
 
-// Held returns the Writer's approximate memory use in bytes: pending rows, indexes, and the buffers that Close will need. The
-// block's streamed values count, too, because a reader of the block needs that memory. Like all methods, it must not be called concurrently.
+// Held returns the Writer's approximate memory use in bytes: pending rows, indexes, and the buffers that Close will
+// need. The block's streamed values count, too, because a reader of the block needs that memory. Like all methods, it
+// must not be called concurrently.
 func (w *Writer) Held() int64 {
 	const column = 2 << 10
 	const page = 256 // bytes for each page in the meta
@@ -295,14 +298,16 @@ func (w *Writer) Held() int64 {
 	return held
 }
 
-// makePage encodes column i's page into m's buffer, fills its page index entry except for the offset, and adds its values to the indexes.
+// makePage encodes column i's page into m's buffer, fills its page index entry except for the offset, and adds its
+// values to the indexes.
 func (w *Writer) makePage(m *maker, i int) error {
 	col, err := joined(w.pending[i])
 	if err != nil {
 		return err
 	}
 	if n := schema.Bytes(col); n > MaxBlockBytes {
-		return fmt.Errorf("a block of %d rows has %d bytes; the limit is %d: keep values this large outside the table", col.Len(), n, MaxBlockBytes)
+		return fmt.Errorf("a block of %d rows has %d bytes; the limit is %d: keep values this large outside the table",
+			col.Len(), n, MaxBlockBytes)
 	}
 
 	m.encoder.Remember(&w.memory[i])
@@ -352,8 +357,8 @@ func release(arrays []arrow.Array) {
 	}
 }
 
-// Close writes the rest of the file: the last block, column metadata, sections, footer and trailer. A file without them is not a
-// valid segment. Close neither closes nor syncs the io.Writer.
+// Close writes the rest of the file: the last block, column metadata, sections, footer and trailer. A file without them
+// is not a valid segment. Close neither closes nor syncs the io.Writer.
 func (w *Writer) Close() (Summary, error) {
 	if w.err == nil && w.waiting > 0 {
 		w.err = w.writeBlock()
@@ -407,8 +412,8 @@ func (w *Writer) summary() Summary {
 	return s
 }
 
-// summaryOf returns a segment's row count and size, and each column's zone map and size. pagesOf returns the pages of the column
-// at a position in the schema.
+// summaryOf returns a segment's row count and size, and each column's zone map and size. pagesOf returns the pages of
+// the column at a position in the schema.
 func summaryOf(columns *schema.Schema, rows, bytes int64, pagesOf func(i int) []page) Summary {
 	s := Summary{Rows: rows, Bytes: bytes}
 	for i, f := range columns.Fields {

@@ -44,7 +44,11 @@ func (n *bucketsNode) Readdir(ctx context.Context) (fs.DirStream, syscall.Errno)
 	}
 	var entries []fuse.DirEntry
 	for _, name := range l.buckets() {
-		entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: keyFolder{bucket: name}.stable().Ino})
+		entries = append(entries, fuse.DirEntry{
+			Name: name,
+			Mode: syscall.S_IFDIR,
+			Ino:  keyFolder{bucket: name}.stable().Ino,
+		})
 	}
 	return fs.NewListDirStream(entries), 0
 }
@@ -110,7 +114,9 @@ func (n *folderNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut
 	if err != nil {
 		return nil, n.m.fail("lookup", n.path()+name, err)
 	}
-	e, err := request(ctx, n.m, func(ctx context.Context) (keyEntry, error) { return n.find(ctx, n.m.opts.Buckets, name) })
+	e, err := request(ctx, n.m, func(ctx context.Context) (keyEntry, error) {
+		return n.find(ctx, n.m.opts.Buckets, name)
+	})
 	if err != nil {
 		return nil, n.m.fail("lookup", n.path()+name, err)
 	}
@@ -131,7 +137,10 @@ func (n *folderNode) child(ctx context.Context, table *wire.TableInfo, e keyEntr
 // stableChild gives each version of an object its own inode, so that the size and the bytes of an inode never change.
 func (n *folderNode) stableChild(table *wire.TableInfo, e keyEntry) fs.StableAttr {
 	if o := e.object; o != nil {
-		return stable(syscall.S_IFREG, fmt.Sprintln(bucketsName, table.ID, part.Generation(table), o.Sequence, o.Modified.UnixMilli(), o.Key))
+		return stable(
+			syscall.S_IFREG,
+			fmt.Sprintln(bucketsName, table.ID, part.Generation(table), o.Sequence, o.Modified.UnixMilli(), o.Key),
+		)
 	}
 	return keyFolder{n.bucket, e.prefix}.stable()
 }
@@ -169,7 +178,9 @@ func (h *folderHandle) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.
 			return nil, 0
 		}
 		after := h.page.after
-		page, err := request(ctx, n.m, func(ctx context.Context) (keyPage, error) { return n.page(ctx, n.m.opts.Buckets, "", after) })
+		page, err := request(ctx, n.m, func(ctx context.Context) (keyPage, error) {
+			return n.page(ctx, n.m.opts.Buckets, "", after)
+		})
 		if err != nil {
 			return nil, n.m.failed("list", n.path(), err) // programs take ENOENT for the end of the directory
 		}
@@ -184,7 +195,8 @@ func (h *folderHandle) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.
 	return &fuse.DirEntry{Name: e.name, Mode: id.Mode, Ino: id.Ino, Off: h.offset}, 0
 }
 
-// Lookup supplies the attributes of the entry that was just read (READDIRPLUS). The kernel fetches any others on demand.
+// Lookup supplies the attributes of the entry that was just read (READDIRPLUS). The kernel fetches any others on
+// demand.
 func (h *folderHandle) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	if h.next == 0 || h.page.entries[h.next-1].name != name {
 		return nil, syscall.ENOENT

@@ -35,7 +35,10 @@ var (
 )
 
 func newObjectNode(m *lakeFS, table *wire.TableInfo, o *wire.Object) *objectNode {
-	return &objectNode{node{m: m}, table, wire.Object{Key: o.Key, Size: o.Size, ETag: o.ETag, Modified: o.Modified, Sequence: o.Sequence}}
+	return &objectNode{
+		node{m: m}, table,
+		wire.Object{Key: o.Key, Size: o.Size, ETag: o.ETag, Modified: o.Modified, Sequence: o.Sequence},
+	}
 }
 
 func (n *objectNode) path() string { return "/" + dirOf(n.table) + "/" + n.object.Key }
@@ -81,7 +84,8 @@ var (
 	errTooManyObjects = fault.Errorf(fault.LimitExceeded, "a mount can have at most %d objects open", maxOpenObjects)
 )
 
-// Open opens the object. If it was overwritten since its lookup, the result is ESTALE, and the kernel looks up the name again.
+// Open opens the object. If it was overwritten since its lookup, the result is ESTALE, and the kernel looks up the name
+// again.
 func (n *objectNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	if writes(flags) {
 		return nil, 0, syscall.EROFS
@@ -187,7 +191,8 @@ func (n *objectNode) open(ctx context.Context) (*client.ObjectReader, error) {
 	case r.Refusal != "" || r.Object.Sequence != n.object.Sequence || !r.Object.Modified.Equal(n.object.Modified):
 		return nil, errReplaced
 	case r.Object.IsArchived:
-		return nil, fault.Errorf(fault.Archived, "the object is archived in a vault; restore it with S3's RestoreObject, or the whole bucket with: tarn tier restore %s", n.table.Name)
+		return nil, fault.Errorf(fault.Archived, "the object is archived in a vault; "+
+			"restore it with S3's RestoreObject, or the whole bucket with: tarn tier restore %s", n.table.Name)
 	}
 	return r, nil
 }

@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// keyFolder is the directory of the keys with a prefix. The node applies the user's grants and row policies to each request.
+// keyFolder is the directory of the keys with a prefix. The node applies the user's grants and row policies to each
+// request.
 type keyFolder struct {
 	bucket string
 	prefix string // "", or with a slash at its end
@@ -40,14 +41,23 @@ func request[T any](ctx context.Context, m *lakeFS, calls func(context.Context) 
 
 // page returns the entries after a key whose components begin with stem.
 func (f keyFolder) page(ctx context.Context, c *client.Client, stem, after string) (keyPage, error) {
-	list, err := client.Call(ctx, c, wire.ActionListObjects, wire.ListObjects{Bucket: f.bucket, Prefix: f.prefix + stem, Delimiter: "/", After: after, Limit: wire.MaxListed})
+	list, err := client.Call(ctx, c, wire.ActionListObjects, wire.ListObjects{
+		Bucket:    f.bucket,
+		Prefix:    f.prefix + stem,
+		Delimiter: "/",
+		After:     after,
+		Limit:     wire.MaxListed,
+	})
 	if err != nil {
 		return keyPage{}, err
 	}
 
 	p := keyPage{after: list.After, isLast: !list.IsTruncated}
 	for _, prefix := range list.Prefixes {
-		p.entries = append(p.entries, keyEntry{name: nameOf(prefix[len(f.prefix):len(prefix)-1], false), prefix: prefix})
+		p.entries = append(p.entries, keyEntry{
+			name:   nameOf(prefix[len(f.prefix):len(prefix)-1], false),
+			prefix: prefix,
+		})
 	}
 	for _, o := range list.Objects {
 		if o.Key == f.prefix && o.Size == 0 { // the marker of this directory
@@ -66,7 +76,11 @@ func (f keyFolder) page(ctx context.Context, c *client.Client, stem, after strin
 }
 
 func (f keyFolder) hasKeys(ctx context.Context, c *client.Client, prefix string) (bool, error) {
-	list, err := client.Call(ctx, c, wire.ActionListObjects, wire.ListObjects{Bucket: f.bucket, Prefix: prefix, Limit: 1})
+	list, err := client.Call(ctx, c, wire.ActionListObjects, wire.ListObjects{
+		Bucket: f.bucket,
+		Prefix: prefix,
+		Limit:  1,
+	})
 	return len(list.Objects) > 0, err
 }
 

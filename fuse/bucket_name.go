@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A key is split at its slashes, and each component is the name of a directory or file. Only a component that cannot be a name gets a
-// suffix, so that the percent signs in Hive's partition names keep their meaning:
+// A key is split at its slashes, and each component is the name of a directory or file. Only a component that cannot be
+// a name gets a suffix, so that the percent signs in Hive's partition names keep their meaning:
 //
 //	a//b            a/%/b           an empty component, "." and ".." get a %
 //	100%            100%%           and so does a component that ends like an escaped name
@@ -29,7 +29,8 @@ var (
 	hashSuffix  = regexp.MustCompile(`%[0-9a-f]{32}$`)
 )
 
-// nameOf returns the name for a component of a key. isBeside is set for an object that has the same component as a directory.
+// nameOf returns the name for a component of a key. isBeside is set for an object that has the same component as a
+// directory.
 func nameOf(component string, isBeside bool) string {
 	name := component
 	if needsEscape.MatchString(component) {

@@ -22,7 +22,8 @@ func TestNamesOfKeysAreDistinct(t *testing.T) {
 		}
 		name := nameOf(e.component, e.isBeside)
 		other, taken := seen[name]
-		if (taken && other != e) || name == "" || name == "." || name == ".." || len(name) > 255 || !utf8.ValidString(name) {
+		if (taken && other != e) || name == "" || name == "." || name == ".." || len(name) > 255 ||
+			!utf8.ValidString(name) {
 			t.Fatalf("%+v has the name %q; so has %+v", e, name, other)
 		}
 		seen[name] = e

@@ -55,7 +55,13 @@ func (l bucketLake) mount(refresh time.Duration) string {
 }
 
 func (l bucketLake) put(key, content string) {
-	kit.Must(l.c.PutObject(l.Context(), "photos", wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: key}}, strings.NewReader(content), nil))
+	kit.Must(l.c.PutObject(
+		l.Context(),
+		"photos",
+		wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: key}},
+		strings.NewReader(content),
+		nil,
+	))
 }
 
 func (l bucketLake) change(op wire.ObjectOp, keys ...string) {
@@ -89,7 +95,10 @@ func etagOf(content []byte) string { return fmt.Sprintf("%x", md5.Sum(content)) 
 
 // listed returns the ETag of each key.
 func (l bucketLake) listed() map[string]string {
-	page := kit.Must(client.Call(l.Context(), l.c, wire.ActionListObjects, wire.ListObjects{Bucket: "photos", Limit: wire.MaxListed}))
+	page := kit.Must(client.Call(l.Context(), l.c, wire.ActionListObjects, wire.ListObjects{
+		Bucket: "photos",
+		Limit:  wire.MaxListed,
+	}))
 	etags := map[string]string{}
 	for _, o := range page.Objects {
 		etags[o.Key] = o.ETag
@@ -109,7 +118,9 @@ func (l bucketLake) queried() map[string]string {
 // replayed is like listed, from the change feed.
 func (l bucketLake) replayed() map[string]string {
 	etags := map[string]string{}
-	for _, row := range l.sql(`SELECT key, etag, _change_type FROM photos."objects$changes" ORDER BY _change_offset, _change_type DESC`) {
+	for _, row := range l.sql(
+		`SELECT key, etag, _change_type FROM photos."objects$changes" ORDER BY _change_offset, _change_type DESC`,
+	) {
 		etags[row[0]] = row[1]
 		if row[2] == "delete" {
 			delete(etags, row[0])
@@ -147,9 +158,9 @@ func TestOneLake(t *testing.T) {
 	l.sql("ALTER TABLE photos.objects SET (changes = '1 day')")
 	long := strings.Repeat("ö", 200)
 	want := map[string]string{
-		"a": "a%file", "a/b": "a/b", "a//b": "a/%/b", "a/": "a/%%file", "a%file": "a%file%", "/root": "%/root", "../up": "..%/up", "x/.": "x/.%",
-		"100%": "100%%", "city=a%2Fb/part.csv": "city=a%2Fb/part.csv", "line\nbreak ☃": "line\nbreak ☃",
-		long + "1": "", long + "2": "", long + "2/" + long: "",
+		"a": "a%file", "a/b": "a/b", "a//b": "a/%/b", "a/": "a/%%file", "a%file": "a%file%", "/root": "%/root",
+		"../up": "..%/up", "x/.": "x/.%", "100%": "100%%", "city=a%2Fb/part.csv": "city=a%2Fb/part.csv",
+		"line\nbreak ☃": "line\nbreak ☃", long + "1": "", long + "2": "", long + "2/" + long: "",
 	}
 	for key := range want {
 		l.put(key, "old")
@@ -168,10 +179,15 @@ func TestOneLake(t *testing.T) {
 		}
 	}
 	root := namesIn(dir + "/../..")
-	if !slices.Equal(root, []string{".arrow", ".at", ".buckets", ".csv", ".ndjson", ".status", "photos.objects$changes"}) {
+	if !slices.Equal(root, []string{
+		".arrow", ".at", ".buckets", ".csv", ".ndjson", ".status", "photos.objects$changes",
+	}) {
 		t.Errorf("the mount has %q", root)
 	}
-	for _, name := range []string{"gone", "a/b%", "100%", "\xff", long[:222] + "%" + strings.Repeat("0", 32), "../missing", "../../photos.objects", "../../.at/2/photos.objects"} {
+	for _, name := range []string{
+		"gone", "a/b%", "100%", "\xff", long[:222] + "%" + strings.Repeat("0", 32), "../missing",
+		"../../photos.objects", "../../.at/2/photos.objects",
+	} {
 		if _, err := os.Stat(dir + "/" + name); !errors.Is(err, syscall.ENOENT) {
 			t.Errorf("%q: %v", name, err)
 		}
@@ -183,7 +199,11 @@ func TestOneLake(t *testing.T) {
 	kit.Must(client.Call(t.Context(), other.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}))
 	listed := l.listed()
 	for name, got := range map[string]map[string]string{
-		"SQL": l.queried(), "the mount": mounted, "the change feed": l.replayed(), "the restored listing": other.listed(), "the restored content": other.queried(),
+		"SQL":                  l.queried(),
+		"the mount":            mounted,
+		"the change feed":      l.replayed(),
+		"the restored listing": other.listed(),
+		"the restored content": other.queried(),
 	} {
 		if len(got) != len(want)+2 || !maps.Equal(got, listed) {
 			t.Errorf("%s has\n%q\nwant\n%q", name, got, listed)
@@ -244,7 +264,9 @@ func TestRightsInMountedBuckets(t *testing.T) {
 	}
 	l.sql("CREATE USER ana")
 	l.sql("GRANT USAGE ON SCHEMA photos TO ana")
-	token := kit.Must(client.Call(t.Context(), l.c, wire.ActionCreateToken, wire.CreateToken{Name: "laptop", Role: "ana"})).Text
+	token := kit.Must(client.Call(
+		t.Context(), l.c, wire.ActionCreateToken, wire.CreateToken{Name: "laptop", Role: "ana"},
+	)).Text
 	dir := l.dial(client.WithToken(token, kit.Must(l.c.Authorities(t.Context())))).mount(0)
 	if names := namesIn(filepath.Dir(dir)); names != nil {
 		t.Errorf("without a grant, the buckets are %q", names)
@@ -267,7 +289,8 @@ func TestRightsInMountedBuckets(t *testing.T) {
 	_, err := f.ReadAt(make([]byte, 1), 0)
 	kit.Must(0, err)
 	l.sql("REVOKE SELECT ON photos.objects FROM ana")
-	for deadline := time.Now().Add(time.Minute); err == nil && time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); err == nil &&
+		time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		_, err = f.ReadAt(make([]byte, 1), 0)
 	}
 	if !errors.Is(err, syscall.ESTALE) {

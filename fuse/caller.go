@@ -17,8 +17,8 @@ type caller struct{ process, thread int }
 
 const unknownThread = -1
 
-// threads maps thread ids to process ids. It caches results for a second, because reading /proc takes longer than listing a
-// directory. It is safe for concurrent use.
+// threads maps thread ids to process ids. It caches results for a second, because reading /proc takes longer than
+// listing a directory. It is safe for concurrent use.
 type threads [64]atomic.Pointer[knownThread]
 
 type knownThread struct {

@@ -16,8 +16,8 @@ import (
 	"github.com/tarnlake/tarn/format/files/part"
 )
 
-// catalog caches the cluster's table list and each table's directory tree for at most maxAge. It also keeps data files that
-// have left a listing readable for a grace period (see lease). It is safe for concurrent use.
+// catalog caches the cluster's table list and each table's directory tree for at most maxAge. It also keeps data files
+// that have left a listing readable for a grace period (see lease). It is safe for concurrent use.
 type catalog struct {
 	lake   Lake
 	life   context.Context // lasts as long as the mount, so that a shared request outlives its first caller
@@ -33,7 +33,8 @@ type catalog struct {
 	swept   time.Time            // when expired leases were last dropped
 }
 
-// leaseHold is a file or directory that a commit has removed from the listing, but that stays readable for a grace period.
+// leaseHold is a file or directory that a commit has removed from the listing, but that stays readable for a grace
+// period.
 type leaseHold struct {
 	entry entry
 	until time.Time
@@ -92,7 +93,8 @@ func (c *catalog) latest() *listing {
 	return c.listing
 }
 
-// refresh applies the changes since the cached listing. If the cluster rejects the mount's credentials, all tables leave the listing.
+// refresh applies the changes since the cached listing. If the cluster rejects the mount's credentials, all tables
+// leave the listing.
 func (c *catalog) refresh() (*listing, error) {
 	old := c.latest()
 	begun := c.now()
@@ -111,7 +113,8 @@ func (c *catalog) refresh() (*listing, error) {
 	defer c.mu.Unlock()
 	c.listing = l
 	for _, dir := range changed {
-		if t := c.tables[dir]; t != nil && (l.Table(dir) == nil || part.Generation(l.Table(dir)) != part.Generation(&t.info)) {
+		if t := c.tables[dir]; t != nil &&
+			(l.Table(dir) == nil || part.Generation(l.Table(dir)) != part.Generation(&t.info)) {
 			c.retire(dir, t, t.missingIn(&table{}))
 			delete(c.tables, dir)
 		}
@@ -132,7 +135,8 @@ func (c *catalog) table(ctx context.Context, dir string) (*table, error) {
 		return nil, syscall.ENOENT
 	}
 	isCurrent := func(t *table) bool {
-		return t.cursor.Lineage == l.cursor.Lineage && t.info.ID == info.ID && part.Generation(&t.info) == part.Generation(info) && t.info.Version >= info.Version
+		return t.cursor.Lineage == l.cursor.Lineage && t.info.ID == info.ID &&
+			part.Generation(&t.info) == part.Generation(info) && t.info.Version >= info.Version
 	}
 	if t := c.cached(dir); isCurrent(t) {
 		return t, nil
@@ -159,7 +163,11 @@ func (c *catalog) cached(dir string) *table {
 // load advances the cached snapshot to the table version in info.
 func (c *catalog) load(dir string, info *wire.TableInfo) (*table, error) {
 	old := c.cached(dir)
-	changes, err := c.lake.WatchTable(c.life, wire.WatchTable{Name: info.Name, At: expr.At{Table: info.ID, Version: info.Version}, After: old.cursor})
+	changes, err := c.lake.WatchTable(c.life, wire.WatchTable{
+		Name:  info.Name,
+		At:    expr.At{Table: info.ID, Version: info.Version},
+		After: old.cursor,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -183,8 +191,8 @@ func (c *catalog) load(dir string, info *wire.TableInfo) (*table, error) {
 	return t, nil
 }
 
-// retire starts the grace period (lease) of entries whose last snapshot was old. At most once a minute, it drops the expired leases.
-// The caller holds c.mu.
+// retire starts the grace period (lease) of entries whose last snapshot was old. At most once a minute, it drops the
+// expired leases. The caller holds c.mu.
 func (c *catalog) retire(dir string, old *table, removed removals) {
 	now := c.now()
 	if now.Sub(c.swept) >= time.Minute {
@@ -200,8 +208,8 @@ func (c *catalog) retire(dir string, old *table, removed removals) {
 	}
 }
 
-// find resolves a path such as /TABLE/PARTITION/FILE in the newest snapshot, or else among recently removed entries. If the
-// cluster does not respond, it uses the last known snapshot.
+// find resolves a path such as /TABLE/PARTITION/FILE in the newest snapshot, or else among recently removed entries. If
+// the cluster does not respond, it uses the last known snapshot.
 func (c *catalog) find(ctx context.Context, path string) (entry, error) {
 	names := strings.Split(strings.TrimPrefix(path, "/"), "/")
 	t, err := c.table(ctx, names[0])
@@ -217,8 +225,8 @@ func (c *catalog) find(ctx context.Context, path string) (entry, error) {
 	return entry{}, err
 }
 
-// tableOrOutage returns a table's newest snapshot or, if the cluster is unavailable, placeholder directories whose files fail
-// to open (see newOutage).
+// tableOrOutage returns a table's newest snapshot or, if the cluster is unavailable, placeholder directories whose
+// files fail to open (see newOutage).
 func (c *catalog) tableOrOutage(ctx context.Context, dir string) (*table, error) {
 	t, err := c.table(ctx, dir)
 	switch errnoOf(err) {

@@ -26,7 +26,8 @@ func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, u
 	d.measureLater(f)
 	h := &dirHandle{d: d, folder: f, end: errnoOf(f.cause), hold: hold}
 
-	// Directories with subdirectories are listed each time, because that refreshes the attributes of all entries at once.
+	// Directories with subdirectories are listed each time, because that refreshes the attributes of all entries at
+	// once.
 	h.kept = f.hasParts() && f.cause == nil &&
 		d.kept.use(f.entries.Keys(), time.Now(), func() bool { return d.NotifyContent(0, 0) == 0 })
 	if !h.kept {
@@ -36,8 +37,8 @@ func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, u
 	return h, fuse.FOPEN_CACHE_DIR, 0
 }
 
-// visit returns a table or partition directory as the calling process sees it: at the snapshot pinned for its current table
-// traversal, or else at the newest snapshot.
+// visit returns a table or partition directory as the calling process sees it: at the snapshot pinned for its current
+// table traversal, or else at the newest snapshot.
 func (d *dirNode) visit(ctx context.Context) (*folder, holdWalk, error) {
 	table, _, _ := strings.Cut(d.path[1:], "/")
 	by := d.m.threads.callerOf(ctx)
@@ -66,16 +67,24 @@ func (d *dirNode) entries(f *folder) []fuse.DirEntry {
 	entries := make([]fuse.DirEntry, 0, f.entries.Len())
 	for name, e := range f.entries.Scan {
 		if p := e.part; p != nil {
-			entries = append(entries, fuse.DirEntry{Name: name + extension(d.format), Mode: syscall.S_IFREG, Ino: d.view.stablePart(d.format, p).Ino})
+			entries = append(entries, fuse.DirEntry{
+				Name: name + extension(d.format),
+				Mode: syscall.S_IFREG,
+				Ino:  d.view.stablePart(d.format, p).Ino,
+			})
 		} else {
-			entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: d.view.stableDir(d.format, d.path+"/"+name).Ino})
+			entries = append(entries, fuse.DirEntry{
+				Name: name,
+				Mode: syscall.S_IFDIR,
+				Ino:  d.view.stableDir(d.format, d.path+"/"+name).Ino,
+			})
 		}
 	}
 	return entries
 }
 
-// tables lists a top-level directory (the mount root, .csv, .at/42, …), which has a subdirectory per table. If the cluster
-// fails, it returns the last known tables along with the error.
+// tables lists a top-level directory (the mount root, .csv, .at/42, …), which has a subdirectory per table. If the
+// cluster fails, it returns the last known tables along with the error.
 func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 	l, err := d.view.catalog.list(ctx)
 	if err != nil {
@@ -90,17 +99,29 @@ func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 	}
 	if d.isTop() {
 		for _, name := range slices.Sorted(maps.Keys(hiddenTrees)) {
-			entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: d.view.stableDir(hiddenTrees[name], "").Ino})
+			entries = append(entries, fuse.DirEntry{
+				Name: name,
+				Mode: syscall.S_IFDIR,
+				Ino:  d.view.stableDir(hiddenTrees[name], "").Ino,
+			})
 		}
 	}
 	if d.IsRoot() && d.m.box != nil {
 		entries = append(entries, d.m.box.Entry())
 	}
 	if d.IsRoot() && d.m.opts.Buckets != nil && l.buckets() != nil {
-		entries = append(entries, fuse.DirEntry{Name: bucketsName, Mode: syscall.S_IFDIR, Ino: stable(syscall.S_IFDIR, bucketsName).Ino})
+		entries = append(entries, fuse.DirEntry{
+			Name: bucketsName,
+			Mode: syscall.S_IFDIR,
+			Ino:  stable(syscall.S_IFDIR, bucketsName).Ino,
+		})
 	}
 	for _, name := range l.Dirs() {
-		entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: d.view.stableDir(d.format, "/"+name).Ino})
+		entries = append(entries, fuse.DirEntry{
+			Name: name,
+			Mode: syscall.S_IFDIR,
+			Ino:  d.view.stableDir(d.format, "/"+name).Ino,
+		})
 	}
 	return entries, err
 }
@@ -134,8 +155,8 @@ func (h *dirHandle) all() []fuse.DirEntry {
 	return h.entries
 }
 
-// Lookup supplies an entry's attributes along with the listing (READDIRPLUS), if they are known without a request. Otherwise
-// the kernel fetches them on demand.
+// Lookup supplies an entry's attributes along with the listing (READDIRPLUS), if they are known without a request.
+// Otherwise the kernel fetches them on demand.
 func (h *dirHandle) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	d := h.d
 	if h.folder == nil || h.folder.cause != nil {
@@ -152,8 +173,8 @@ func (h *dirHandle) Lookup(ctx context.Context, name string, out *fuse.EntryOut)
 	return d.partChild(ctx, p, out), 0
 }
 
-// Readdirent returns the next directory entry, or nil after the last. At the end it unpins the snapshot, because Releasedir may
-// arrive only after the program's next listing.
+// Readdirent returns the next directory entry, or nil after the last. At the end it unpins the snapshot, because
+// Releasedir may arrive only after the program's next listing.
 func (h *dirHandle) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) {
 	if h.hold != nil {
 		h.leave = h.hold()

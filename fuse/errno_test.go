@@ -56,7 +56,10 @@ func TestPending(t *testing.T) {
 		status string
 		want   bool
 	}{
-		{"Name:\tx\nSigQ:\t0/1\nSigPnd:\t0000000000000000\nShdPnd:\t0000000000000000\nSigBlk:\tffffffffffffffff\n", false},
+		{
+			"Name:\tx\nSigQ:\t0/1\nSigPnd:\t0000000000000000\nShdPnd:\t0000000000000000\nSigBlk:\tffffffffffffffff\n",
+			false,
+		},
 		{"SigPnd:\t0000000000400000\nShdPnd:\t0000000000000000\n", false}, // SIGURG
 		{"SigPnd:\t0000000000000100\nShdPnd:\t0000000000000000\n", true},  // SIGKILL
 		{"SigPnd:\t0000000000000000\nShdPnd:\t0000000000000002\n", true},  // SIGINT

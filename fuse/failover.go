@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// patience is how long a call runs before the node is probed. A call may take any time as long as the node answers probes, because its
-	// disk may be slow.
+	// patience is how long a call runs before the node is probed. A call may take any time as long as the node answers
+	// probes, because its disk may be slow.
 	patience = time.Second
 
 	// probeTimeout is how long a node may take to answer a probe.
@@ -28,9 +28,9 @@ const (
 	shortFailure = 100 * time.Millisecond
 )
 
-// failoverLake is a Lake that detects a hung node and fails over to another. If there is none, all calls fail immediately until
-// a background probe succeeds; otherwise a program that visits many files would wait at each of them. It is safe for concurrent
-// use.
+// failoverLake is a Lake that detects a hung node and fails over to another. If there is none, all calls fail
+// immediately until a background probe succeeds; otherwise a program that visits many files would wait at each of them.
+// It is safe for concurrent use.
 type failoverLake struct {
 	lake    Lake
 	life    context.Context
@@ -88,8 +88,8 @@ func (w *failoverLake) runOnce(ctx context.Context, call func(context.Context) e
 	return err
 }
 
-// persist sends a request like run, but also retries while a node restarts or the cluster elects a leader. It retries only
-// during the first probeTimeout of an outage.
+// persist sends a request like run, but also retries while a node restarts or the cluster elects a leader. It retries
+// only during the first probeTimeout of an outage.
 func (w *failoverLake) persist(ctx context.Context, call func(context.Context) error) error {
 	for begun := time.Now(); ; {
 		err := w.run(ctx, call)
@@ -141,8 +141,8 @@ func (w *failoverLake) check() {
 	w.restart(errNextNode, nil)
 }
 
-// restart cancels all running requests to the cluster with the error running. Later requests fail at once with outage, unless
-// that is nil.
+// restart cancels all running requests to the cluster with the error running. Later requests fail at once with outage,
+// unless that is nil.
 func (w *failoverLake) restart(running, outage error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -151,7 +151,8 @@ func (w *failoverLake) restart(running, outage error) {
 	w.outage = outage
 }
 
-// probe is a health check that lists the changed tables. It fails if the node times out, or is slow to report that it is unavailable.
+// probe is a health check that lists the changed tables. It fails if the node times out, or is slow to report that it
+// is unavailable.
 func (w *failoverLake) probe() error {
 	ctx, cancel := context.WithTimeout(w.life, probeTimeout)
 	defer cancel()
@@ -159,7 +160,8 @@ func (w *failoverLake) probe() error {
 	_, err := w.lake.Watch(ctx, *w.cursor.Load())
 	switch {
 	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil:
-		return fault.Errorf(fault.DeadlineExceeded, "the node has not answered for %s", probeTimeout).WithHint("tarn status")
+		return fault.Errorf(fault.DeadlineExceeded, "the node has not answered for %s", probeTimeout).
+			WithHint("tarn status")
 	case fault.IsCode(err, fault.Unavailable) && time.Since(begun) >= shortFailure:
 		return err
 	}
@@ -201,8 +203,8 @@ func (w *failoverLake) Layout(ctx context.Context, req wire.GetLayout) (wire.Lay
 // NextNode implements Lake.
 func (w *failoverLake) NextNode() bool { return w.lake.NextNode() }
 
-// Scan implements Lake. It waits for a node longer than other calls, because a failed read kills a program that has mapped the
-// file. After a failover it resumes after the rows already yielded.
+// Scan implements Lake. It waits for a node longer than other calls, because a failed read kills a program that has
+// mapped the file. After a failover it resumes after the rows already yielded.
 func (w *failoverLake) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		yielded := int64(0)

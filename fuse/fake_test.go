@@ -168,7 +168,12 @@ func (l *fakeLake) addColumn(name, column string, dt arrow.DataType) {
 	defer l.mu.Unlock()
 	l.tables[name].commit(func(info *wire.TableInfo) {
 		id := int32(len(info.Schema.Fields) + 1)
-		info.Schema.Fields = append(slices.Clone(info.Schema.Fields), schema.Field{ID: id, Name: column, Type: dt, Nullable: true})
+		info.Schema.Fields = append(slices.Clone(info.Schema.Fields), schema.Field{
+			ID:       id,
+			Name:     column,
+			Type:     dt,
+			Nullable: true,
+		})
 		info.Schema.ID++
 	})
 }
@@ -239,7 +244,8 @@ func (l *fakeLake) at(name string, at expr.At) (*fakeTable, wire.TableInfo, erro
 		return f, f.newest(), nil
 	}
 	if at.Version > int64(len(f.versions)) {
-		return nil, wire.TableInfo{}, fault.Errorf(fault.VersionNotFound, "table %q has no version %d", name, at.Version)
+		return nil, wire.TableInfo{}, fault.Errorf(fault.VersionNotFound, "table %q has no version %d",
+			name, at.Version)
 	}
 	return f, f.versions[at.Version-1], nil
 }
@@ -351,18 +357,24 @@ func (l *fakeLake) read(q *expr.Query) (arrow.RecordBatch, error) {
 		want := info.Schema.Schema().Arrow()
 		columns := s.rows.Columns()
 		for i := len(columns); i < want.NumFields(); i++ {
-			columns = append(columns, array.MakeArrayOfNull(memory.DefaultAllocator, want.Field(i).Type, int(s.rows.NumRows())))
+			columns = append(
+				columns, array.MakeArrayOfNull(memory.DefaultAllocator, want.Field(i).Type, int(s.rows.NumRows())),
+			)
 		}
 		plain := arrow.NewSchema(stripMetadata(want.Fields()), nil) // as a scan may give it
 		return selected(array.NewRecordBatch(plain, columns, s.rows.NumRows()), q), nil
 	}
-	return nil, fault.Errorf(fault.InvalidArgument, "segment %s is not in version %d of table %q", q.Segments[0], info.Version, q.Table)
+	return nil, fault.Errorf(fault.InvalidArgument, "segment %s is not in version %d of table %q",
+		q.Segments[0], info.Version, q.Table)
 }
 
 // selected returns the columns and blocks that a query asks for.
 func selected(rows arrow.RecordBatch, q *expr.Query) arrow.RecordBatch {
 	if q.Blocks != nil {
-		rows = rows.NewSlice(min(rows.NumRows(), int64(q.Blocks.First)*segments.BlockRows), min(rows.NumRows(), int64(q.Blocks.End)*segments.BlockRows))
+		rows = rows.NewSlice(
+			min(rows.NumRows(), int64(q.Blocks.First)*segments.BlockRows),
+			min(rows.NumRows(), int64(q.Blocks.End)*segments.BlockRows),
+		)
 	}
 	if len(q.Select) == 0 {
 		return rows

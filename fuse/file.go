@@ -18,8 +18,8 @@ import (
 // disappears some time after it was last listed.
 const partTimeout = time.Minute
 
-// partFile is a segment presented as a data file in one format, such as Parquet. It is never stored on the local disk: its size
-// is computed from catalog metadata, and its bytes are rendered on read and kept in the kernel's page cache.
+// partFile is a segment presented as a data file in one format, such as Parquet. It is never stored on the local disk:
+// its size is computed from catalog metadata, and its bytes are rendered on read and kept in the kernel's page cache.
 type partFile struct {
 	view   *view
 	part   *tablePart
@@ -59,7 +59,12 @@ func (f partFile) open(ctx context.Context) (*part.File, error) {
 	}
 
 	file, err := patiently(ctx, func(ctx context.Context) (*part.File, error) {
-		return files.Open(ctx, f.view.lake, part.Part{Key: p.key, Table: p.table, Segment: p.segment, At: f.at, Restriction: p.restriction}, f.view.cache)
+		return files.Open(
+			ctx,
+			f.view.lake,
+			part.Part{Key: p.key, Table: p.table, Segment: p.segment, At: f.at, Restriction: p.restriction},
+			f.view.cache,
+		)
 	})
 	if _, known := f.size(); err == nil && !known {
 		p.measured.Store(f.format, file.Size())
@@ -76,8 +81,8 @@ func (f partFile) at(ctx context.Context) expr.At {
 	return expr.At{Version: f.part.version.Load(), Table: f.part.tableID}
 }
 
-// measureLater queues a directory's files of unknown size, so that their sizes are computed in the background: a program that
-// lists files usually stats them next. If the queue is full, stat computes the size.
+// measureLater queues a directory's files of unknown size, so that their sizes are computed in the background: a
+// program that lists files usually stats them next. If the queue is full, stat computes the size.
 func (d *dirNode) measureLater(in *folder) {
 	var unsized []partFile
 	for _, e := range in.entries.Scan {
@@ -129,8 +134,8 @@ var (
 	_ fs.NodeOnForgetter = (*partNode)(nil)
 )
 
-// placeholderSize is the reported size of a part whose real size cannot be determined. It exceeds any real size, so readers
-// still reach the end of the file.
+// placeholderSize is the reported size of a part whose real size cannot be determined. It exceeds any real size, so
+// readers still reach the end of the file.
 const placeholderSize = 1 << 40
 
 // fill sets a data file's stat attributes, and reports whether the size is exact. It never fails, because query engines
@@ -147,7 +152,8 @@ func (n *partNode) fill(ctx context.Context, out *fuse.Attr) (exact bool) {
 
 	n.m.attr(out, 0o444, size, n.part.segment.Committed)
 	out.Blksize = 4096
-	out.Blocks = uint64(max(1, n.part.segment.Bytes+n.part.segment.DeletionBytes)+511) / 512 // the stored size in the cluster
+	// the stored size in the cluster
+	out.Blocks = uint64(max(1, n.part.segment.Bytes+n.part.segment.DeletionBytes)+511) / 512
 	return exact
 }
 
@@ -159,7 +165,8 @@ func (n *partNode) Getattr(ctx context.Context, _ fs.FileHandle, out *fuse.AttrO
 	return 0
 }
 
-// failed returns the errno for a file's error. It avoids ENOENT, because a reader must not treat a listed file as missing.
+// failed returns the errno for a file's error. It avoids ENOENT, because a reader must not treat a listed file as
+// missing.
 func (m *lakeFS) failed(op, path string, err error) syscall.Errno {
 	if no := m.fail(op, path, err); no != syscall.ENOENT {
 		return no

@@ -8,8 +8,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// folder is a table or partition directory. Except in an outage, it has either subdirectories or parts. It is immutable once built,
-// and table snapshots share it until a commit changes it.
+// folder is a table or partition directory. Except in an outage, it has either subdirectories or parts. It is immutable
+// once built, and table snapshots share it until a commit changes it.
 type folder struct {
 	mtime   time.Time
 	entries btree.Map[string, entry] // by name, without extension
@@ -50,11 +50,13 @@ func (f *folder) firstPart() *tablePart {
 	return first.part
 }
 
-// isRevokedBy reports whether a snapshot's files cannot be opened, because the newest snapshot has another table id or part.Generation.
+// isRevokedBy reports whether a snapshot's files cannot be opened, because the newest snapshot has another table id or
+// part.Generation.
 func (f *folder) isRevokedBy(newest *folder) bool {
 	old := f.firstPart()
 	next := newest.firstPart()
-	return old != nil && next != nil && newest.cause == nil && (old.tableID != next.tableID || old.generation != next.generation)
+	return old != nil && next != nil && newest.cause == nil &&
+		(old.tableID != next.tableID || old.generation != next.generation)
 }
 
 // find returns the entry at a path relative to f, which may be nil.
@@ -98,7 +100,8 @@ func (f *folder) every(test func(*folder) bool) bool {
 	return test(f)
 }
 
-// removals has the entries that have left a table's tree, by path: "" is the table's directory, and "/country=SE" a partition.
+// removals has the entries that have left a table's tree, by path: "" is the table's directory, and "/country=SE" a
+// partition.
 type removals map[string]entry
 
 // addMissing adds the entries at and below old that next lacks.

@@ -6,11 +6,12 @@
 //	DIR/.buckets/BUCKET/KEY        the objects of buckets
 //	DIR/.status                    the state of the mount, as JSON
 //
-// Each format has its own directory tree, with one file (a part) per segment and schema. A part never changes: different rows or a
-// different schema give it a new name. Package part computes its size and renders its bytes on read; nothing is written to
-// disk.
+// Each format has its own directory tree, with one file (a part) per segment and schema. A part never changes:
+// different rows or a different schema give it a new name. Package part computes its size and renders its bytes on
+// read; nothing is written to disk.
 //
-// The package reads tables through a Lake, such as a *client.Client. Only the drop box, package dropbox, writes to them.
+// The package reads tables through a Lake, such as a *client.Client. Only the drop box, package dropbox, writes to
+// them.
 package fuse
 
 import (
@@ -51,7 +52,8 @@ type Lake interface {
 // Options are a mount's settings. A zero field means its default.
 type Options struct {
 	// CacheDir is the directory for cached file sizes that a node had to compute; the default is tarn/mount below
-	// os.UserCacheDir. Several mounts of one user may share it. The mount fails if another user could put files into it.
+	// os.UserCacheDir. Several mounts of one user may share it. The mount fails if another user could put files into
+	// it.
 	CacheDir string
 
 	// MemoryBytes limits the memory for the contents of files; the default is
@@ -66,8 +68,8 @@ type Options struct {
 	// mounts has access, not even root.
 	AllowOther bool
 
-	// Ingest loads the files written to the drop box DIR/.ingest, which are spooled below CacheDir until then. nil: the mount
-	// has no drop box.
+	// Ingest loads the files written to the drop box DIR/.ingest, which are spooled below CacheDir until then. nil: the
+	// mount has no drop box.
 	Ingest dropbox.Lake
 
 	// Buckets reads the objects below DIR/.buckets. It is the client of the Lake. nil: the mount shows no buckets.
@@ -122,12 +124,14 @@ func (o Options) withDefaults() (Options, error) {
 func defaultCacheDir() (string, error) {
 	dir, err := os.UserCacheDir()
 	if err != nil {
-		return "", fault.Errorf(fault.InvalidArgument, "cannot find a cache directory for the mount: %w", err).WithHint("set XDG_CACHE_HOME or HOME, or name a cache directory")
+		return "", fault.Errorf(fault.InvalidArgument, "cannot find a cache directory for the mount: %w", err).
+			WithHint("set XDG_CACHE_HOME or HOME, or name a cache directory")
 	}
 	return filepath.Join(dir, "tarn", "mount"), nil
 }
 
-// openCache opens the mount's data file cache, and deletes on-disk size information (layouts) that has been unused for a month.
+// openCache opens the mount's data file cache, and deletes on-disk size information (layouts) that has been unused for
+// a month.
 func openCache(o Options) (*part.Cache, error) {
 	layouts, err := private.Dir(o.CacheDir, "layouts")
 	if err != nil {

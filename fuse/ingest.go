@@ -20,5 +20,10 @@ func openDropBox(ctx context.Context, c *catalog, point string, opts Options) (*
 		}
 		return l
 	}
-	return dropbox.Open(ctx, opts.Ingest, dropbox.Options{CacheDir: opts.CacheDir, MountDir: point, Tables: tables, Logger: opts.Logger})
+	return dropbox.Open(ctx, opts.Ingest, dropbox.Options{
+		CacheDir: opts.CacheDir,
+		MountDir: point,
+		Tables:   tables,
+		Logger:   opts.Logger,
+	})
 }

@@ -23,7 +23,8 @@ type listing struct {
 	refusal     error // why no part may be read: a long outage, or rejected credentials, which also empty the listing
 }
 
-// apply returns the listing after some changes, and the former directories of the changed tables. Calls must not be concurrent.
+// apply returns the listing after some changes, and the former directories of the changed tables. Calls must not be
+// concurrent.
 func (l *listing) apply(changes wire.Changes, at time.Time) (next *listing, changed []string) {
 	next = &listing{at: at, cursor: changes.Cursor, revocations: l.revocations}
 	if changes.Reset {

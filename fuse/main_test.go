@@ -121,7 +121,9 @@ func readBy(pattern, name string) ([]byte, error) {
 			return nil, err
 		}
 		defer d.Close()
-		aligned, err := unix.Mmap(-1, 0, int(size+8192)&^4095, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+		aligned, err := unix.Mmap(
+			-1, 0, int(size+8192)&^4095, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE,
+		)
 		if err != nil {
 			return nil, err
 		}
@@ -242,7 +244,10 @@ func treeOf(t testing.TB, dir string) []string {
 		if err != nil {
 			return err
 		}
-		all = append(all, fmt.Sprintf("%s %s %d %s", strings.TrimPrefix(path, dir), info.Mode(), info.Size(), info.ModTime().UTC()))
+		all = append(
+			all,
+			fmt.Sprintf("%s %s %d %s", strings.TrimPrefix(path, dir), info.Mode(), info.Size(), info.ModTime().UTC()),
+		)
 		return nil
 	})
 	if err != nil {

@@ -60,8 +60,9 @@ func changeRandomly(t *testing.T, c *client.Client, random *rand.Rand) {
 	}
 
 	statements := []string{
-		"DELETE FROM $t WHERE id = $a", "DELETE FROM $t WHERE p = $a", "UPDATE $t SET id = $a WHERE id = $b", "TRUNCATE $t",
-		"ALTER TABLE $t ADD c$a$b INT", "ALTER TABLE $t RENAME TO t$a", "DROP TABLE $t", "UNDROP TABLE $t", "CREATE TABLE $t CLONE t$a",
+		"DELETE FROM $t WHERE id = $a", "DELETE FROM $t WHERE p = $a", "UPDATE $t SET id = $a WHERE id = $b",
+		"TRUNCATE $t", "ALTER TABLE $t ADD c$a$b INT", "ALTER TABLE $t RENAME TO t$a", "DROP TABLE $t",
+		"UNDROP TABLE $t", "CREATE TABLE $t CLONE t$a",
 	}
 	switch n := random.IntN(20); {
 	case n < len(statements):
@@ -106,8 +107,13 @@ func TestCommitSharesOtherPartitions(t *testing.T) {
 }
 
 func TestListingExchangesNames(t *testing.T) {
-	l, _ := new(listing).apply(wire.Changes{Reset: true, Tables: []wire.TableInfo{{ID: "1", Name: "a"}, {ID: "2", Name: "b"}}}, epoch)
-	next, _ := l.apply(wire.Changes{Tables: []wire.TableInfo{{ID: "1", Name: "b"}, {ID: "2", Name: "a"}}, Removed: []string{"3"}}, epoch)
+	l, _ := new(listing).apply(
+		wire.Changes{Reset: true, Tables: []wire.TableInfo{{ID: "1", Name: "a"}, {ID: "2", Name: "b"}}}, epoch,
+	)
+	next, _ := l.apply(
+		wire.Changes{Tables: []wire.TableInfo{{ID: "1", Name: "b"}, {ID: "2", Name: "a"}}, Removed: []string{"3"}},
+		epoch,
+	)
 	if got := l.Table("a").ID + next.Table("a").ID + next.Table("b").ID; got != "121" {
 		t.Errorf("got the ids %s; want 121", got)
 	}

@@ -94,7 +94,8 @@ func TestLayout(t *testing.T) {
 		t.Errorf("listing with sizes made %d requests for parts; want none", n)
 	}
 	for _, missing := range []string{
-		"none", "orders/country=FI", logPart, logPart + ".csv", ".csv/.at", ".csv/.status", "orders/.csv", ".csv/.arrow", "..csv",
+		"none", "orders/country=FI", logPart, logPart + ".csv", ".csv/.at", ".csv/.status", "orders/.csv",
+		".csv/.arrow", "..csv",
 	} {
 		if _, err := os.Stat(filepath.Join(dir, missing)); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("stat %s: %v; want that it is not there", missing, err)
@@ -147,7 +148,8 @@ func TestXattrs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, want := string(buf[:n]), "user.tarn.table\x00user.tarn.segment\x00user.tarn.rows\x00user.tarn.version\x00user.tarn.checksum\x00"
+	got, want := string(buf[:n]),
+		"user.tarn.table\x00user.tarn.segment\x00user.tarn.rows\x00user.tarn.version\x00user.tarn.checksum\x00"
 	if got != want {
 		t.Errorf("attributes %q; want %q", got, want)
 	}
@@ -241,7 +243,8 @@ func TestHole(t *testing.T) {
 			t.Fatalf("%s: a hole at %d of %d bytes, %v", name, hole, len(all), err)
 		}
 		data, err := f.Seek(hole, unix.SEEK_DATA)
-		if (sparse && (err != nil || data <= hole || len(bytes.Trim(all[hole:data], "\x00")) > 0)) || (!sparse && !errors.Is(err, unix.ENXIO)) {
+		if (sparse && (err != nil || data <= hole || len(bytes.Trim(all[hole:data], "\x00")) > 0)) ||
+			(!sparse && !errors.Is(err, unix.ENXIO)) {
 			t.Errorf("%s: data at %d behind the hole at %d, %v", name, data, hole, err)
 		}
 	}
@@ -326,7 +329,8 @@ func TestRowsAreThoseOfTheSegment(t *testing.T) {
 func sameTable(t *testing.T, what string, got, want arrow.Table) {
 	t.Helper()
 	if got.NumRows() != want.NumRows() || got.NumCols() != want.NumCols() {
-		t.Fatalf("%s has %d rows of %d columns; want %d of %d", what, got.NumRows(), got.NumCols(), want.NumRows(), want.NumCols())
+		t.Fatalf("%s has %d rows of %d columns; want %d of %d",
+			what, got.NumRows(), got.NumCols(), want.NumRows(), want.NumCols())
 	}
 	for i := range int(want.NumCols()) {
 		g, err1 := array.Concatenate(got.Column(i).Data().Chunks(), memory.DefaultAllocator)
@@ -353,7 +357,8 @@ func TestNewCommitsShow(t *testing.T) {
 	}
 	l.add("log", 10)
 	l.create("another", nil, "a int64")
-	got, want := names(t, filepath.Join(dir, "log")), []string{l.partName("log", 0) + ".parquet", l.partName("log", 1) + ".parquet"}
+	got, want := names(t, filepath.Join(dir, "log")),
+		[]string{l.partName("log", 0) + ".parquet", l.partName("log", 1) + ".parquet"}
 	if !slices.Equal(got, want) {
 		t.Errorf("after a commit log lists %q; want %q", got, want)
 	}
@@ -524,7 +529,8 @@ func TestOneRenderForAll(t *testing.T) {
 	}
 }
 
-// TestMeasuredOnce: a listing has parts without stored sizes measured in the background, and the next mount knows their sizes.
+// TestMeasuredOnce: a listing has parts without stored sizes measured in the background, and the next mount knows their
+// sizes.
 func TestMeasuredOnce(t *testing.T) {
 	l := newFakeLake()
 	l.unsized = true

@@ -138,8 +138,8 @@ func resolve(dir string, follow bool) (string, error) {
 	return filepath.Join(parent, filepath.Base(abs)), err
 }
 
-// prepare readies a mount point: it creates dir if necessary, removes mounts left by dead processes, and checks that dir is
-// empty. It returns the path with symbolic links resolved.
+// prepare readies a mount point: it creates dir if necessary, removes mounts left by dead processes, and checks that
+// dir is empty. It returns the path with symbolic links resolved.
 func prepare(dir string) (string, error) {
 	const stacked = 16 // limit for dead mounts in one directory
 	for range stacked {
@@ -157,14 +157,18 @@ func prepare(dir string) (string, error) {
 			return point, checkEmpty(point)
 		}
 		if pid, alive := m.server(); alive {
-			return "", fault.Errorf(fault.InvalidArgument, "%s is already mounted by process %d", point, pid).WithHint("tarn umount %s", point)
+			return "", fault.Errorf(fault.InvalidArgument, "%s is already mounted by process %d", point, pid).
+				WithHint("tarn umount %s", point)
 		}
 		if err := unmountOnce(point, true); err != nil {
-			return "", fault.Errorf(fault.InvalidArgument, "cannot remove the mount of a dead process from %s: %w", point, err).WithHint("umount -l %s", point)
+			return "", fault.Errorf(fault.InvalidArgument, "cannot remove the mount of a dead process from %s: %w",
+				point, err).
+				WithHint("umount -l %s", point)
 		}
 	}
 
-	return "", fault.Errorf(fault.InvalidArgument, "%s has more than %d mounts of dead processes", dir, stacked).WithHint("umount -l %s", dir)
+	return "", fault.Errorf(fault.InvalidArgument, "%s has more than %d mounts of dead processes", dir, stacked).
+		WithHint("umount -l %s", dir)
 }
 
 func checkEmpty(dir string) error {
@@ -173,7 +177,9 @@ func checkEmpty(dir string) error {
 		return fault.Errorf(fault.InvalidArgument, "mount directory: %w", err)
 	}
 	if len(entries) > 0 {
-		return fault.Errorf(fault.InvalidArgument, "mount directory %s is not empty: the mount would hide %q", dir, entries[0].Name()).WithHint("mount on an empty or a new directory")
+		return fault.Errorf(fault.InvalidArgument, "mount directory %s is not empty: the mount would hide %q",
+			dir, entries[0].Name()).
+			WithHint("mount on an empty or a new directory")
 	}
 	return nil
 }

@@ -11,9 +11,10 @@ import (
 )
 
 var oddTexts = []string{
-	"", " ", "a b", "a/b", "/", "..", ".", ".csv", ".hidden", "a=b", "100%", "%41", "ü", "漢字", "a\x00b", "line\nbreak", "\xff\xfe",
-	"NULL", "null", "__HIVE_DEFAULT_PARTITION__", "01", "-5", "1e5", "2025-01-01", " 7", "infinity", "epoch", "true", "SE", "_x",
-	`"quoted" 'single' *?[]{}\^#:`, strings.Repeat("x", 251), strings.Repeat("x", 252), strings.Repeat("ü", 300), strings.Repeat("/", 300),
+	"", " ", "a b", "a/b", "/", "..", ".", ".csv", ".hidden", "a=b", "100%", "%41", "ü", "漢字", "a\x00b", "line\nbreak",
+	"\xff\xfe", "NULL", "null", "__HIVE_DEFAULT_PARTITION__", "01", "-5", "1e5", "2025-01-01", " 7", "infinity",
+	"epoch", "true", "SE", "_x", `"quoted" 'single' *?[]{}\^#:`, strings.Repeat("x", 251), strings.Repeat("x", 252),
+	strings.Repeat("ü", 300), strings.Repeat("/", 300),
 }
 
 // TestOddNames mounts tables and partitions with unusual names.
@@ -29,7 +30,9 @@ func TestOddNames(t *testing.T) {
 	}
 	l.add("values", 1, null)
 	dir := mountLake(t, l, Options{})
-	tables := slices.DeleteFunc(names(t, dir), func(n string) bool { return hiddenTrees[n] != "" || n == pastName || n == statusName })
+	tables := slices.DeleteFunc(names(t, dir), func(n string) bool {
+		return hiddenTrees[n] != "" || n == pastName || n == statusName
+	})
 	if got, want := len(tables), len(l.tables); got != want {
 		t.Errorf("%d tables; want %d", got, want)
 	}

@@ -38,8 +38,8 @@ type lakeFS struct {
 	dirTimeout time.Duration
 }
 
-// view is the mount's set of tables, either at their newest versions or at one past point (.at/POINT). It has one directory
-// tree per file format.
+// view is the mount's set of tables, either at their newest versions or at one past point (.at/POINT). It has one
+// directory tree per file format.
 type view struct {
 	*lakeFS
 	dir     string // "" or "/.at/POINT"
@@ -51,7 +51,13 @@ type view struct {
 func (m *lakeFS) newView(dir string, lake Lake, maxAge time.Duration) *view {
 	return &view{
 		lakeFS: m, dir: dir, catalog: newCatalog(m.life, lake, maxAge, time.Now),
-		walks: &walks{pause: m.dirTimeout, now: time.Now, sleep: time.Sleep, hasExited: hasExited, of: map[place]*reader{}},
+		walks: &walks{
+			pause:     m.dirTimeout,
+			now:       time.Now,
+			sleep:     time.Sleep,
+			hasExited: hasExited,
+			of:        map[place]*reader{},
+		},
 	}
 }
 
@@ -106,8 +112,8 @@ var (
 	_ fs.NodeAccesser = (*node)(nil)
 )
 
-// Access allows everything except writing and executing files. The kernel keeps other users out, unless Options.AllowOther is
-// set.
+// Access allows everything except writing and executing files. The kernel keeps other users out, unless
+// Options.AllowOther is set.
 func (n *node) Access(_ context.Context, mask uint32) syscall.Errno {
 	switch {
 	case mask&unix.W_OK != 0:
@@ -149,8 +155,8 @@ func (v *view) newDir(f part.Format, path string) *dirNode {
 	return &dirNode{node: node{m: v.lakeFS}, view: v, format: f, path: path}
 }
 
-// isTop reports whether the directory is the mount root or a time travel root (.at/POINT). Only these contain .csv, .ndjson and
-// .arrow.
+// isTop reports whether the directory is the mount root or a time travel root (.at/POINT). Only these contain .csv,
+// .ndjson and .arrow.
 func (d *dirNode) isTop() bool { return d.path == "" && d.format == part.Parquet }
 
 // Lookup returns the inode of a directory entry.
@@ -219,7 +225,9 @@ func (v *view) find(ctx context.Context, path string) (entry, error) {
 	return entry{}, err
 }
 
-func (d *dirNode) child(ctx context.Context, f part.Format, path string, mtime time.Time, out *fuse.EntryOut) *fs.Inode {
+func (d *dirNode) child(
+	ctx context.Context, f part.Format, path string, mtime time.Time, out *fuse.EntryOut,
+) *fs.Inode {
 	d.m.attr(&out.Attr, 0o555, 0, mtime)
 	out.SetAttrTimeout(d.m.attrTimeout(path))
 	out.SetEntryTimeout(d.m.dirTimeout)
@@ -229,8 +237,8 @@ func (d *dirNode) child(ctx context.Context, f part.Format, path string, mtime t
 	return d.NewInode(ctx, d.view.newDir(f, path), d.view.stableDir(f, path))
 }
 
-// attrTimeout returns how long the kernel may cache a directory's attributes. It is longer for partitions, because ls -lR would
-// otherwise fetch them again before it opens the directory.
+// attrTimeout returns how long the kernel may cache a directory's attributes. It is longer for partitions, because ls
+// -lR would otherwise fetch them again before it opens the directory.
 func (m *lakeFS) attrTimeout(path string) time.Duration {
 	if strings.Count(path, "/") > 1 {
 		return 10 * m.dirTimeout
@@ -272,6 +280,6 @@ func (d *dirNode) mtime(ctx context.Context) (time.Time, error) {
 	return e.folder.mtime, nil
 }
 
-// treeTime returns the modification time for top-level directories: the newest known commit of any table. It does not contact
-// the cluster, so the mount root is always accessible.
+// treeTime returns the modification time for top-level directories: the newest known commit of any table. It does not
+// contact the cluster, so the mount root is always accessible.
 func (v *view) treeTime() time.Time { return cmp.Or(v.catalog.latest().committed, v.started) }

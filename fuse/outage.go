@@ -6,16 +6,18 @@ import (
 	"github.com/tarnlake/tarn/format/files/part"
 )
 
-// unavailable names the placeholder partition and file (part-unavailable) that a table shows while the cluster cannot list it.
+// unavailable names the placeholder partition and file (part-unavailable) that a table shows while the cluster cannot
+// list it.
 const unavailable = "unavailable"
 
-// newOutage returns placeholder directories for a table whose snapshot cannot be loaded, for example because the node is down:
+// newOutage returns placeholder directories for a table whose snapshot cannot be loaded, for example because the node
+// is down:
 //
 //	country=SE/part-unavailable             for each partition in old
 //	country=unavailable/part-unavailable    for new partitions
 //
-// The part cannot be opened. DuckDB and ClickHouse silently skip a directory that cannot be listed, but they report a file that
-// cannot be opened.
+// The part cannot be opened. DuckDB and ClickHouse silently skip a directory that cannot be listed, but they report a
+// file that cannot be opened.
 func newOutage(info wire.TableInfo, old *table, cause error) *table {
 	keys := part.NewPartitions(info)
 	p := unavailablePart(info, len(keys), cause)
@@ -42,8 +44,12 @@ func (f *folder) setCause(cause error) {
 
 func unavailablePart(info wire.TableInfo, keys int, cause error) *tablePart {
 	p := &tablePart{
-		table: info.Name, dir: part.TableDir(info.Name), name: "part-" + unavailable, identity: unavailable + info.ID, cause: cause,
-		files: func(part.Format) (*part.Files, error) { return nil, cause },
+		table:    info.Name,
+		dir:      part.TableDir(info.Name),
+		name:     "part-" + unavailable,
+		identity: unavailable + info.ID,
+		cause:    cause,
+		files:    func(part.Format) (*part.Files, error) { return nil, cause },
 	}
 	p.segment.Committed = info.Committed
 	for range keys {

@@ -50,7 +50,8 @@ func TestUnreadablePartIsListed(t *testing.T) {
 		l.add("orders", 10, val("DE"))
 		dir := mountLake(t, l, Options{})
 		for cause, want := range map[error]syscall.Errno{
-			fault.Errorf(fault.Corrupt, "checksum mismatch"): syscall.EIO, fault.Errorf(fault.Unavailable, "no node"): syscall.EIO,
+			fault.Errorf(fault.Corrupt, "checksum mismatch"): syscall.EIO,
+			fault.Errorf(fault.Unavailable, "no node"):       syscall.EIO,
 		} {
 			l.setBroken(cause)
 			files := globbed(filepath.Join(dir, "orders"))
@@ -101,7 +102,9 @@ func TestOutageIsNotSkipped(t *testing.T) {
 		files := globbed(filepath.Join(dir, path))
 		var found []string
 		for _, name := range files {
-			found = append(found, strings.TrimSuffix(strings.TrimPrefix(name, filepath.Join(dir, path)+"/"), ".parquet"))
+			found = append(
+				found, strings.TrimSuffix(strings.TrimPrefix(name, filepath.Join(dir, path)+"/"), ".parquet"),
+			)
 		}
 		if !slices.Equal(found, strings.Fields(want)) {
 			t.Errorf("%s: a glob finds %q; want %s", path, found, want)

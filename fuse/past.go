@@ -36,8 +36,8 @@ var (
 	_ fs.NodeGetattrer = (*pastNode)(nil)
 )
 
-// Lookup returns the directory .at/NAME, which shows all tables as of that version or time. Its state lives as long as the
-// kernel keeps the inode.
+// Lookup returns the directory .at/NAME, which shows all tables as of that version or time. Its state lives as long as
+// the kernel keeps the inode.
 func (n *pastNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	at, ok := parsePoint(name, time.Now())
 	if !ok {
@@ -46,9 +46,12 @@ func (n *pastNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) 
 
 	child := n.GetChild(name)
 	if child == nil {
-		const slower = 10 // refresh this many times less often than the newest versions, because only retention changes the past
+		// refresh this many times less often than the newest versions, because only retention changes the past
+		const slower = 10
 		var v *view
-		v = n.m.newView("/"+pastName+"/"+name, pastLake{n.m.lake, at, func() { n.m.past.use(v) }}, slower*n.m.dirTimeout)
+		v = n.m.newView(
+			"/"+pastName+"/"+name, pastLake{n.m.lake, at, func() { n.m.past.use(v) }}, slower*n.m.dirTimeout,
+		)
 		child = n.NewInode(ctx, v.newDir(part.Parquet, ""), v.stableDir(part.Parquet, ""))
 	}
 	n.m.attr(&out.Attr, 0o555, 0, child.Operations().(*dirNode).view.treeTime())
@@ -76,8 +79,8 @@ func parsePoint(name string, now time.Time) (at expr.At, ok bool) {
 	return expr.At{Time: t}, err == nil && !t.IsZero() && !t.After(now)
 }
 
-// pastViews is an LRU list that limits how many time travel directories (.at/POINT) keep snapshots in memory. It is safe for
-// concurrent use.
+// pastViews is an LRU list that limits how many time travel directories (.at/POINT) keep snapshots in memory. It is
+// safe for concurrent use.
 type pastViews struct {
 	mu     sync.Mutex
 	loaded []*view // views that may hold snapshots, most recently used last
@@ -85,8 +88,8 @@ type pastViews struct {
 
 const loadedViews = 8
 
-// use marks a time travel directory as recently used. The least recently used directory drops its snapshots, and reloads them
-// on demand.
+// use marks a time travel directory as recently used. The least recently used directory drops its snapshots, and
+// reloads them on demand.
 func (p *pastViews) use(v *view) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -114,8 +117,8 @@ type pastLake struct {
 	used func() // is called for each listing
 }
 
-// Watch returns all tables that existed at the version or time. A table whose state at that time has expired is listed without a
-// version, so that reading it fails and a copy of the directory is not silently incomplete.
+// Watch returns all tables that existed at the version or time. A table whose state at that time has expired is listed
+// without a version, so that reading it fails and a copy of the directory is not silently incomplete.
 func (l pastLake) Watch(ctx context.Context, _ wire.Cursor) (wire.Changes, error) {
 	l.used()
 	now, err := l.Lake.Watch(ctx, wire.Cursor{})
@@ -136,7 +139,12 @@ func (l pastLake) Watch(ctx context.Context, _ wire.Cursor) (wire.Changes, error
 			old.LastPurge = info.LastPurge
 			then = append(then, old)
 		case fault.IsCode(err, fault.VersionNotFound) && l.at.Version == 0 && !l.at.Time.Before(info.Created):
-			then = append(then, wire.TableInfo{Name: info.Name, ID: info.ID, Restriction: info.Restriction, LastPurge: info.LastPurge})
+			then = append(then, wire.TableInfo{
+				Name:        info.Name,
+				ID:          info.ID,
+				Restriction: info.Restriction,
+				LastPurge:   info.LastPurge,
+			})
 		case !fault.IsCode(err, fault.VersionNotFound) && !fault.IsCode(err, fault.TableNotFound):
 			return wire.Changes{}, err
 		}
@@ -144,7 +152,8 @@ func (l pastLake) Watch(ctx context.Context, _ wire.Cursor) (wire.Changes, error
 	return wire.Changes{Cursor: now.Cursor, Reset: true, Tables: then}, nil
 }
 
-// WatchTable lists the segments of a table version. Without a version it returns the error that names the nearest kept times.
+// WatchTable lists the segments of a table version. Without a version it returns the error that names the nearest kept
+// times.
 func (l pastLake) WatchTable(ctx context.Context, req wire.WatchTable) (wire.TableChanges, error) {
 	if req.At.Version == 0 {
 		req.At.Time = l.at.Time

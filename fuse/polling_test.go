@@ -19,8 +19,8 @@ func TestPollingSeesNewPartitions(t *testing.T) {
 	h.want("/", "2")
 }
 
-// TestQueryAfterPollingSeesOneVersion: DuckDB lists the table's directory twice, and must not combine the partition names of one
-// version with the files of another.
+// TestQueryAfterPollingSeesOneVersion: DuckDB lists the table's directory twice, and must not combine the partition
+// names of one version with the files of another.
 func TestQueryAfterPollingSeesOneVersion(t *testing.T) {
 	for interval := 10 * time.Millisecond; interval < time.Second; interval += 37 * time.Millisecond {
 		for polls := range 120 {
@@ -40,8 +40,8 @@ func TestQueryAfterPollingSeesOneVersion(t *testing.T) {
 	}
 }
 
-// TestGlobAfterPolling places a snapshot switch at each of a glob's listings of the table's directory. A recursive glob may fail,
-// but no glob may combine two versions.
+// TestGlobAfterPolling places a snapshot switch at each of a glob's listings of the table's directory. A recursive glob
+// may fail, but no glob may combine two versions.
 func TestGlobAfterPolling(t *testing.T) {
 	for _, c := range []struct {
 		before, after string
@@ -89,11 +89,17 @@ func (h *hike) openFails() bool {
 	return h.walks.openFile(h.at, h.thread, &tablePart{}) != nil
 }
 
-// TestReadingAfterPolling: a program has waited for partition c, and then lists some directories. Only the order of a stale glob
-// fails an open, once and only in that process.
+// TestReadingAfterPolling: a program has waited for partition c, and then lists some directories. Only the order of a
+// stale glob fails an open, once and only in that process.
 func TestReadingAfterPolling(t *testing.T) {
 	for order, fails := range map[string]bool{
-		"b b": false, "b b b b": false, "c c": false, "a b": false, "a a b b c c": false, "/ a a b b": false, "a a b b": true,
+		"b b":         false,
+		"b b b b":     false,
+		"c c":         false,
+		"a b":         false,
+		"a a b b c c": false,
+		"/ a a b b":   false,
+		"a a b b":     true,
 	} {
 		h, at := newHike(t)
 		h.list("")
@@ -115,7 +121,8 @@ func TestReadingAfterPolling(t *testing.T) {
 	}
 }
 
-// globWith takes subdirectories from a directory's first listing and files from its last listing. It ignores errors, as DuckDB does.
+// globWith takes subdirectories from a directory's first listing and files from its last listing. It ignores errors, as
+// DuckDB does.
 func globWith(list func(dir string) *folder, dir string, listings int) (files []string) {
 	first := cmp.Or(list(dir), &folder{})
 	last := first

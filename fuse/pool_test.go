@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// TestConcurrentQueriesInAPool: threads list the table, and a shared pool lists its partitions. Every query sees one version, which
-// has all earlier commits.
+// TestConcurrentQueriesInAPool: threads list the table, and a shared pool lists its partitions. Every query sees one
+// version, which has all earlier commits.
 func TestConcurrentQueriesInAPool(t *testing.T) {
 	for seed := range uint64(60) {
 		synctest.Test(t, func(t *testing.T) {
@@ -33,7 +33,8 @@ func TestConcurrentQueriesInAPool(t *testing.T) {
 	}
 }
 
-// TestOverlappingQueriesOfUnknownThreads: the queries of another pid namespace leave no gap between their listings, or one is slow.
+// TestOverlappingQueriesOfUnknownThreads: the queries of another pid namespace leave no gap between their listings, or
+// one is slow.
 func TestOverlappingQueriesOfUnknownThreads(t *testing.T) {
 	for _, delays := range [][]time.Duration{{13, 17, 19}, {13, 400}} {
 		synctest.Test(t, func(t *testing.T) {
@@ -56,7 +57,8 @@ func TestOverlappingQueriesOfUnknownThreads(t *testing.T) {
 	}
 }
 
-// TestQueryBesidePartitionQueries: a pool that slowly queries one partition after another delays a new traversal only for a while.
+// TestQueryBesidePartitionQueries: a pool that slowly queries one partition after another delays a new traversal only
+// for a while.
 func TestQueryBesidePartitionQueries(t *testing.T) {
 	h, at := newHike(t)
 	var files []string
@@ -103,7 +105,9 @@ func newListingPool(t *testing.T, partitions string) *listingPool {
 	h.walks.sleep = time.Sleep
 	p := &listingPool{t: t, walks: h.walks, begun: time.Now(), tasks: make(chan func(int), 100)}
 	for v := range poolVersions {
-		p.versions = append(p.versions, editFiles(nil, "", strings.ReplaceAll(partitions+" ", " ", fmt.Sprintf("/%02d ", v))))
+		p.versions = append(
+			p.versions, editFiles(nil, "", strings.ReplaceAll(partitions+" ", " ", fmt.Sprintf("/%02d ", v))),
+		)
 	}
 	return p
 }
@@ -123,7 +127,9 @@ func (p *listingPool) start(seed uint64, threads int) {
 func (p *listingPool) version() int { return int(time.Since(p.begun) / time.Second) }
 
 func (p *listingPool) list(thread int, dir string) *folder {
-	f, _, err := p.walks.list(p.t.Context(), place{}, thread, dir, func() (*folder, error) { return p.versions[p.version()], nil })
+	f, _, err := p.walks.list(p.t.Context(), place{}, thread, dir, func() (*folder, error) {
+		return p.versions[p.version()], nil
+	})
 	if err != nil {
 		p.t.Fatal(err)
 	}

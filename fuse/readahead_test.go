@@ -23,8 +23,8 @@ func (l scanSpy) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.Record
 	return l.fakeLake.Scan(ctx, q)
 }
 
-// TestKernelReadAheadEndsInThePadding reads the first column of several Parquet files. Its size varies, so that it ends at
-// different offsets in a read-ahead window.
+// TestKernelReadAheadEndsInThePadding reads the first column of several Parquet files. Its size varies, so that it ends
+// at different offsets in a read-ahead window.
 func TestKernelReadAheadEndsInThePadding(t *testing.T) {
 	l := newFakeLake()
 	l.create("t", nil, "wanted float64", "other float64")

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// reader assigns a process's listings of one table to its traversals. FUSE identifies the calling thread but not its query. Most
-// programs traverse in one thread, so a listing continues the thread's own traversal if possible, and otherwise helps another thread.
+// reader assigns a process's listings of one table to its traversals. FUSE identifies the calling thread but not its
+// query. Most programs traverse in one thread, so a listing continues the thread's own traversal if possible, and
+// otherwise helps another thread.
 type reader struct {
 	walks  []*walk        // that helpers may join, newest first
 	traces map[int]*trace // by thread
@@ -32,8 +33,8 @@ type opendir struct {
 	arrived time.Time // before any wait
 }
 
-// list returns the directory, and the walk that has served it, if any. It changes nothing and fails if it needs req.newest, or
-// must wait.
+// list returns the directory, and the walk that has served it, if any. It changes nothing and fails if it needs
+// req.newest, or must wait.
 func (r *reader) list(req opendir) (f *folder, k *walk, ok bool) {
 	own := r.traces[req.thread]
 	k, isOwn := r.assign(own, req)
@@ -67,7 +68,8 @@ func (r *reader) list(req opendir) (f *folder, k *walk, ok bool) {
 	return f, k, true
 }
 
-// beginQuery records a listing that no walk covers. Idle walks accept no more helpers, because the process would go back in time.
+// beginQuery records a listing that no walk covers. Idle walks accept no more helpers, because the process would go
+// back in time.
 func (r *reader) beginQuery(req opendir) {
 	r.walks = slices.DeleteFunc(r.walks, func(k *walk) bool { return k.isIdle(req) })
 	if req.dir != "" {
@@ -87,7 +89,8 @@ func (r *reader) serve(k *walk, req opendir) *folder {
 	return k.snapshot
 }
 
-// help records a helper's listing in a walk. It may belong to any running walk with that snapshot, so none of these becomes idle.
+// help records a helper's listing in a walk. It may belong to any running walk with that snapshot, so none of these
+// becomes idle.
 func (r *reader) help(k *walk, req opendir) {
 	r.helpedAt = req.now
 	for _, other := range r.walks {
@@ -122,12 +125,14 @@ func (r *reader) laterWalk(own *trace, req opendir) *walk {
 	if own.isDoubled && own.walk.owner == req.thread && (own.isRepeat(req) || len(own.listed) > 2) {
 		return nil
 	}
-	return r.find(func(k *walk) bool { return k != own.walk && !k.isIdle(req) && k.lacks(req) && r.hasMoved(k, own, req) })
+	return r.find(func(k *walk) bool {
+		return k != own.walk && !k.isIdle(req) && k.lacks(req) && r.hasMoved(k, own, req)
+	})
 }
 
-// hasMoved reports whether a walk takes precedence over a thread's trace. A helper's trace ends with its snapshot. An owner's trace
-// ends when helpers have continued it, as with goroutines. Queries of single partitions look like helpers, so after such a query they
-// must have completed it, and the later walk must have reached the directory.
+// hasMoved reports whether a walk takes precedence over a thread's trace. A helper's trace ends with its snapshot. An
+// owner's trace ends when helpers have continued it, as with goroutines. Queries of single partitions look like
+// helpers, so after such a query they must have completed it, and the later walk must have reached the directory.
 func (r *reader) hasMoved(k *walk, own *trace, req opendir) bool {
 	if own.walk.owner != req.thread {
 		return req.dir == own.start || k.begun.After(own.listedAt)
@@ -151,29 +156,31 @@ func (r *reader) helpedWalk(req opendir) *walk {
 	})
 }
 
-// mustWait reports whether a listing starts a traversal while helpers may still serve an older snapshot. A helper's listing could
-// belong to either traversal, so the older traversal must end first.
+// mustWait reports whether a listing starts a traversal while helpers may still serve an older snapshot. A helper's
+// listing could belong to either traversal, so the older traversal must end first.
 func (r *reader) mustWait(own *trace, req opendir) bool {
 	if req.newest.at(req.dir).subdirectories() == 0 || (own != nil && own.keepsSnapshot(req)) || r.mayBePair(req) {
 		return false
 	}
 	k := r.find(func(k *walk) bool { return k.isRunning(req) && r.expectsHelpers(k, req) })
-	return k != nil && k.snapshot != req.newest && !k.takenAt.After(req.arrived) && req.now.Sub(req.arrived) < maxWait(k)
+	return k != nil && k.snapshot != req.newest && !k.takenAt.After(req.arrived) &&
+		req.now.Sub(req.arrived) < maxWait(k)
 }
 
-// maxWait returns the timeout for waiting on a walk. It exceeds a query engine's listing time, so later listings count as
-// single-partition queries.
+// maxWait returns the timeout for waiting on a walk. It exceeds a query engine's listing time, so later listings count
+// as single-partition queries.
 func maxWait(k *walk) time.Duration {
 	return shortWalkLife + time.Duration(len(k.served)+k.pending)*10*time.Millisecond
 }
 
-// expectsHelpers reports whether the process uses helpers, and the walk began or had a helper recently. It is false during a long os.walk.
+// expectsHelpers reports whether the process uses helpers, and the walk began or had a helper recently. It is false
+// during a long os.walk.
 func (r *reader) expectsHelpers(k *walk, req opendir) bool {
 	return req.now.Sub(r.helpedAt) < walkLife && req.now.Sub(later(k.begun, r.helpedAt)) < 4*req.pause
 }
 
-// mayBePair reports whether an unknown thread may be repeating its listing, as DuckDB does, just after the subdirectories have
-// changed. It has no trace that could detect the change.
+// mayBePair reports whether an unknown thread may be repeating its listing, as DuckDB does, just after the
+// subdirectories have changed. It has no trace that could detect the change.
 func (r *reader) mayBePair(req opendir) bool {
 	k := r.sharedWalk(req)
 	return req.thread == unknownThread && k != nil && req.now.Sub(k.begun) < req.pause/20 &&
@@ -201,7 +208,8 @@ func (r *reader) startWalk(own *trace, req opendir) *walk {
 	return k
 }
 
-// admit lets helpers join a walk, unless a newer snapshot has replaced the walk's. Walks with other snapshots go on without helpers.
+// admit lets helpers join a walk, unless a newer snapshot has replaced the walk's. Walks with other snapshots go on
+// without helpers.
 func (r *reader) admit(k *walk) {
 	if r.find(func(other *walk) bool { return other.snapshot != k.snapshot && other.takenAt.After(k.takenAt) }) != nil {
 		return
@@ -213,8 +221,9 @@ func (r *reader) admit(k *walk) {
 	r.walks = slices.Insert(r.walks[:min(len(r.walks), maxWalks-1)], 0, k)
 }
 
-// openFile reports whether a thread may open a data file. After a traversal with mixed listings, each thread fails once, because
-// engines open files in worker threads. That ends when the traversal's own thread fails, exits or begins another query.
+// openFile reports whether a thread may open a data file. After a traversal with mixed listings, each thread fails
+// once, because engines open files in worker threads. That ends when the traversal's own thread fails, exits or begins
+// another query.
 func (r *reader) openFile(thread int, p *tablePart, now time.Time) (allowed bool) {
 	dir := "/" + strings.Join(p.dirs, "/")
 	for k := range r.allWalks {
@@ -234,7 +243,8 @@ func (r *reader) openFile(thread int, p *tablePart, now time.Time) (allowed bool
 	return allowed
 }
 
-// expire drops expired walks and traces, and reports whether the reader is empty. An unfinished trace lasts as long as its thread.
+// expire drops expired walks and traces, and reports whether the reader is empty. An unfinished trace lasts as long as
+// its thread.
 func (r *reader) expire(now time.Time, hasExited func(thread int) bool) bool {
 	r.walks = slices.DeleteFunc(r.walks, func(k *walk) bool { return k.hasExpired(now) })
 	maps.DeleteFunc(r.traces, func(thread int, t *trace) bool {

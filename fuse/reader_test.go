@@ -142,8 +142,9 @@ func TestSlowTraversalDelaysNoQuery(t *testing.T) {
 	query.want("/", "2")
 }
 
-// TestRandomTraversals interleaves a process's queries of tables and partitions with polls, commits and pauses. A glob must find the
-// files of one version, or its thread's next open must fail. Only pauses and polling may cause that failure.
+// TestRandomTraversals interleaves a process's queries of tables and partitions with polls, commits and pauses. A glob
+// must find the files of one version, or its thread's next open must fail. Only pauses and polling may cause that
+// failure.
 func TestRandomTraversals(t *testing.T) {
 	for name, w := range map[string]workload{
 		"threads":    {queries: 3, pause: time.Second},
@@ -282,7 +283,10 @@ type randomVersions struct {
 // has reports whether a version has exactly these files below a directory.
 func (v *randomVersions) has(dir string, files []string) bool {
 	return slices.ContainsFunc(v.all, func(version string) bool {
-		return slices.Equal(files, slices.DeleteFunc(strings.Fields(version), func(file string) bool { return !strings.HasPrefix(file, dir) }))
+		return slices.Equal(
+			files,
+			slices.DeleteFunc(strings.Fields(version), func(file string) bool { return !strings.HasPrefix(file, dir) }),
+		)
 	})
 }
 

@@ -80,7 +80,9 @@ func TestEveryWriteIsRefused(t *testing.T) {
 				file := filepath.Join(root, sePart+extension(tree))
 				table := filepath.Join(root, "orders")
 				for name, mutate := range mutations {
-					for _, missing := range []string{filepath.Join(root, "new"), filepath.Join(table, "new"), file + "2"} {
+					for _, missing := range []string{
+						filepath.Join(root, "new"), filepath.Join(table, "new"), file + "2",
+					} {
 						if err := mutate(file, table, missing); err != unix.EROFS {
 							t.Errorf("%s in tree %s: %v; want EROFS", name, tree, err)
 						}
@@ -134,9 +136,12 @@ func TestToolsChangeNothing(t *testing.T) {
 		dir := mountLake(t, shopLake(), Options{writable: writable})
 		before := treeOf(t, dir)
 		for _, line := range []string{
-			"rm -rf $M/orders $M/.csv $M/log/*", "rm -rf $M/*", "mv $M/orders $M/orders2", "mv $M/orders /tmp/tarn-never",
-			"touch $M/log/*.parquet", "touch $M/new", "cp /etc/hostname $M/log/", "cp /etc/hostname $M/" + logPart + ".parquet",
-			"echo hi >> $M/.csv/" + logPart + ".csv", "echo hi > $M/.status", "mkdir $M/.at/new", "mkdir -p $M/a/b", "ln -s x $M/y", "chmod -R 777 $M/log", "truncate -s 0 $M/log/*.parquet",
+			"rm -rf $M/orders $M/.csv $M/log/*", "rm -rf $M/*", "mv $M/orders $M/orders2",
+			"mv $M/orders /tmp/tarn-never",
+			"touch $M/log/*.parquet", "touch $M/new", "cp /etc/hostname $M/log/",
+			"cp /etc/hostname $M/" + logPart + ".parquet",
+			"echo hi >> $M/.csv/" + logPart + ".csv", "echo hi > $M/.status", "mkdir $M/.at/new", "mkdir -p $M/a/b",
+			"ln -s x $M/y", "chmod -R 777 $M/log", "truncate -s 0 $M/log/*.parquet",
 		} {
 			cmd := exec.Command("sh", "-c", line)
 			cmd.Env = append(os.Environ(), "M="+dir)

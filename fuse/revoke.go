@@ -12,22 +12,29 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// The kernel serves cached pages without asking the mount. So the mount polls the table list, and invalidates the pages of the files
-// that its user may no longer read. A dropped table looks like a revoked table, because a node does not reveal hidden tables.
+// The kernel serves cached pages without asking the mount. So the mount polls the table list, and invalidates the pages
+// of the files that its user may no longer read. A dropped table looks like a revoked table, because a node does not
+// reveal hidden tables.
 
 // check rejects a part that the mount's user may no longer read.
 func (l *listing) check(p *tablePart) error { return l.checkTable(p.table, p.tableID, p.generation) }
 
-// checkTable rejects the files of a table or bucket that were listed before a purge, or under a restriction that no longer holds.
+// checkTable rejects the files of a table or bucket that were listed before a purge, or under a restriction that no
+// longer holds.
 func (l *listing) checkTable(name, id, generation string) error {
 	if l.refusal == nil && l.has(id, generation) {
 		return nil
 	}
-	return cmp.Or[error](l.refusal, fault.Errorf(fault.VersionNotFound, "table %q was dropped or purged, or its privileges, policies or masks have changed", name).WithHint("list the table again"))
+	return cmp.Or[error](
+		l.refusal,
+		fault.Errorf(fault.VersionNotFound,
+			"table %q was dropped or purged, or its privileges, policies or masks have changed", name).
+			WithHint("list the table again"),
+	)
 }
 
-// suspendIfStale rejects all parts until the next refresh, if an outage has lasted for maxOutage. The listing keeps its tables,
-// because engines would take an empty directory for an empty table.
+// suspendIfStale rejects all parts until the next refresh, if an outage has lasted for maxOutage. The listing keeps its
+// tables, because engines would take an empty directory for an empty table.
 func (c *catalog) suspendIfStale(old *listing, cause error) {
 	if old.refusal != nil || c.now().Sub(old.at) < maxOutage {
 		return
@@ -41,7 +48,8 @@ func (c *catalog) suspendIfStale(old *listing, cause error) {
 	c.listing = l
 }
 
-// checkOpen is like check, but refreshes the listing before it rejects a part, because the part may be newer than the listing.
+// checkOpen is like check, but refreshes the listing before it rejects a part, because the part may be newer than the
+// listing.
 func (c *catalog) checkOpen(ctx context.Context, p *tablePart) error {
 	if c.latest().check(p) == nil {
 		return nil

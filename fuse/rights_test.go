@@ -32,11 +32,18 @@ func mountAsUser(t *testing.T) (dir string, admin *client.Client, run func(scrip
 	}
 	run(`CREATE TABLE t (id BIGINT, country VARCHAR, email VARCHAR) PARTITION BY (country); ALTER TABLE t ALTER email SET TAG pii;
 		INSERT INTO t VALUES (1, 'DE', 'secret1'), (2, 'secret', 'secret2'), (3, 'DE', 'secret3'); CREATE USER bob; GRANT SELECT ON t TO bob`)
-	token := kit.Must(client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "laptop", Role: "bob"}))
-	return mountLake(t, testnode.Dial(t, node.Addr(), client.WithToken(token.Text, kit.Must(admin.Authorities(t.Context())))), Options{Logger: quiet}), admin, run
+	token := kit.Must(client.Call(
+		t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "laptop", Role: "bob"},
+	))
+	return mountLake(
+		t,
+		testnode.Dial(t, node.Addr(), client.WithToken(token.Text, kit.Must(admin.Authorities(t.Context())))),
+		Options{Logger: quiet},
+	), admin, run
 }
 
-// TestRevocationDropsCachedPages reads only open files after each revocation, so no request of a program tells the mount about it.
+// TestRevocationDropsCachedPages reads only open files after each revocation, so no request of a program tells the
+// mount about it.
 func TestRevocationDropsCachedPages(t *testing.T) {
 	dir, _, run := mountAsUser(t)
 	run("INSERT INTO t VALUES (4, 'DE', 'secret4')")
@@ -52,7 +59,11 @@ func TestRevocationDropsCachedPages(t *testing.T) {
 	} {
 		var paths []string
 		kit.Await(t, "all files before "+change.revoke, func() bool {
-			paths = slices.Concat(kit.Must(filepath.Glob(dir+"/t/*/*")), kit.Must(filepath.Glob(dir+"/.csv/t/*/*")), kit.Must(filepath.Glob(dir+"/.at/2/t/*/*")))
+			paths = slices.Concat(
+				kit.Must(filepath.Glob(dir+"/t/*/*")),
+				kit.Must(filepath.Glob(dir+"/.csv/t/*/*")),
+				kit.Must(filepath.Glob(dir+"/.at/2/t/*/*")),
+			)
 			return len(paths) == 8
 		})
 		var open []*os.File
@@ -89,7 +100,11 @@ func TestPurgeRevokesFiles(t *testing.T) {
 		open = append(open, f)
 	}
 
-	kit.Must(client.Call(t.Context(), admin, wire.ActionPurge, wire.Purge{Table: "t", Column: "email", Values: []string{"secret1"}}))
+	kit.Must(client.Call(t.Context(), admin, wire.ActionPurge, wire.Purge{
+		Table:  "t",
+		Column: "email",
+		Values: []string{"secret1"},
+	}))
 	for _, f := range open {
 		kit.Await(t, "the revocation of "+f.Name(), func() bool {
 			_, err := f.ReadAt(make([]byte, 1), 0)
@@ -106,7 +121,8 @@ func TestPurgeRevokesFiles(t *testing.T) {
 	})
 }
 
-// contents returns the sorted directories and contents of the files below root. It fails if a name or a file has the word secret.
+// contents returns the sorted directories and contents of the files below root. It fails if a name or a file has the
+// word secret.
 func contents(t *testing.T, root string) (all []string) {
 	t.Helper()
 	kit.Must(0, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -127,7 +143,10 @@ func contents(t *testing.T, root string) (all []string) {
 func TestFilteredFiles(t *testing.T) {
 	dir, _, run := mountAsUser(t)
 	for _, step := range []struct{ script, tree, want string }{
-		{"CREATE POLICY own ON t USING (country = 'DE'); CREATE MASK m ON TAG pii USING '***'", "/.csv", "[/country=DE id,country,email\n1,DE,***\n3,DE,***\n]"},
+		{
+			"CREATE POLICY own ON t USING (country = 'DE'); CREATE MASK m ON TAG pii USING '***'", "/.csv",
+			"[/country=DE id,country,email\n1,DE,***\n3,DE,***\n]",
+		},
 		{"DELETE FROM t WHERE id = 1", "/.csv", "[/country=DE id,country,email\n3,DE,***\n]"},
 		{"REVOKE SELECT ON t FROM bob; GRANT SELECT (id, email) ON t TO bob", "/.csv", "[ id,email\n3,***\n]"},
 		{"CREATE OR REPLACE MASK m ON TAG pii USING 'x'", "/.at/2/.csv", "[ id,email\n1,x\n3,x\n]"},

@@ -70,7 +70,12 @@ func Mount(ctx context.Context, dir string, lake Lake, opts Options) (*Server, e
 
 func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Server, error) {
 	m := &lakeFS{
-		lake: withFailover(life, lake), life: life, unsized: make(chan []partFile, 1024), opts: opts, log: opts.Logger, started: time.Now(),
+		lake:       withFailover(life, lake),
+		life:       life,
+		unsized:    make(chan []partFile, 1024),
+		opts:       opts,
+		log:        opts.Logger,
+		started:    time.Now(),
 		owner:      fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())},
 		dirTimeout: opts.Refresh / 2,
 	}
@@ -102,7 +107,15 @@ func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Ser
 
 	go m.measure()
 	go m.watchRevocations()
-	return &Server{dir: point, source: source, kernel: kernel, cache: m.cache, box: m.box, log: m.log, gone: make(chan struct{})}, nil
+	return &Server{
+		dir:    point,
+		source: source,
+		kernel: kernel,
+		cache:  m.cache,
+		box:    m.box,
+		log:    m.log,
+		gone:   make(chan struct{}),
+	}, nil
 }
 
 // serve mounts the filesystem and starts to serve it.
@@ -123,13 +136,15 @@ func (m *lakeFS) serve(point, source string) (*fuse.Server, error) {
 // canMount checks the prerequisites of a FUSE mount, and returns an error with a hint if one is missing.
 func canMount() error {
 	if _, err := os.Stat("/dev/fuse"); err != nil {
-		return fault.Errorf(fault.Unsupported, "this machine has no /dev/fuse: %w", err).WithHint("modprobe fuse   (in a container: run it with --device /dev/fuse --cap-add SYS_ADMIN)")
+		return fault.Errorf(fault.Unsupported, "this machine has no /dev/fuse: %w", err).
+			WithHint("modprobe fuse   (in a container: run it with --device /dev/fuse --cap-add SYS_ADMIN)")
 	}
 	if os.Geteuid() == 0 {
 		return nil
 	}
 	if _, err := exec.LookPath(fusermount); err != nil {
-		return fault.Errorf(fault.Unsupported, "mounting as a user other than root needs %s: %w", fusermount, err).WithHint("sudo apt-get install fuse3")
+		return fault.Errorf(fault.Unsupported, "mounting as a user other than root needs %s: %w", fusermount, err).
+			WithHint("sudo apt-get install fuse3")
 	}
 	return nil
 }
@@ -139,7 +154,8 @@ func mountOptions(opts Options, source string) *fs.Options {
 	o.FsName = source
 	o.Name = fsType
 	o.AllowOther = opts.AllowOther
-	o.MaxWrite = part.ColumnGap / 2 // also limits reads, their buffers and the read-ahead window; Linux reads two windows ahead
+	// also limits reads, their buffers and the read-ahead window; Linux reads two windows ahead
+	o.MaxWrite = part.ColumnGap / 2
 	o.MaxBackground = 64
 	o.MaxInflightRequestBytes = 64 << 20
 	o.ExplicitDataCacheControl = true // contents never change, so a read needs no fresh attributes
@@ -206,8 +222,8 @@ func (s *Server) Wait() error {
 	return s.err
 }
 
-// Unmount unmounts the filesystem. If files are still open, the mount disappears from the directory tree immediately. Cached
-// file contents stay readable while this process runs. Later calls return the same result.
+// Unmount unmounts the filesystem. If files are still open, the mount disappears from the directory tree immediately.
+// Cached file contents stay readable while this process runs. Later calls return the same result.
 func (s *Server) Unmount() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -119,7 +119,10 @@ func TestUnmountWhileOpen(t *testing.T) {
 	needMount(t)
 	l := shopLake()
 	l.add("log", 50_000) // too many to be made at open
-	s, err := Mount(context.Background(), filepath.Join(t.TempDir(), "m"), l, Options{CacheDir: t.TempDir(), Logger: quiet})
+	s, err := Mount(context.Background(), filepath.Join(t.TempDir(), "m"), l, Options{
+		CacheDir: t.TempDir(),
+		Logger:   quiet,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +165,10 @@ func TestUnmountWhileRendering(t *testing.T) {
 	l := shopLake()
 	l.started = make(chan string, 10)
 	l.hold = make(chan struct{})
-	s, err := Mount(context.Background(), filepath.Join(t.TempDir(), "m"), l, Options{CacheDir: t.TempDir(), Logger: quiet})
+	s, err := Mount(context.Background(), filepath.Join(t.TempDir(), "m"), l, Options{
+		CacheDir: t.TempDir(),
+		Logger:   quiet,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

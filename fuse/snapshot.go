@@ -49,7 +49,8 @@ type table struct {
 	files  func(part.Format) (*part.Files, error)
 }
 
-// apply returns the snapshot after some changes, and the entries that they have removed. Unchanged parts are shared, even after a reset.
+// apply returns the snapshot after some changes, and the entries that they have removed. Unchanged parts are shared,
+// even after a reset.
 func (t *table) apply(changes wire.TableChanges) (*table, removals, error) {
 	next, err := t.successor(changes)
 	if err != nil {
@@ -77,7 +78,9 @@ func (t *table) successor(changes wire.TableChanges) (_ *table, err error) {
 	info := changes.Table
 	for _, seg := range changes.Added {
 		if len(seg.Partition) != len(info.PartitionBy) {
-			return nil, fault.Errorf(fault.Internal, "segment %s of table %q has %d partition values; the table has %d partition expressions", seg.ID, info.Name, len(seg.Partition), len(info.PartitionBy))
+			return nil, fault.Errorf(fault.Internal,
+				"segment %s of table %q has %d partition values; the table has %d partition expressions",
+				seg.ID, info.Name, len(seg.Partition), len(info.PartitionBy))
 		}
 	}
 
@@ -112,12 +115,23 @@ func (t *table) newPart(seg wire.Segment) *tablePart {
 	info := &t.info
 	name, key := t.namer.Name(seg)
 	p := &tablePart{
-		table: info.Name, tableID: info.ID, dir: part.TableDir(info.Name), dirs: t.keys.Dirs(seg.Partition), name: name, key: key, segment: seg, files: t.files,
-		restriction: info.Restriction, generation: part.Generation(info), identity: key + info.Name + "\x00" + strings.Join(seg.Archived, "\x00"),
+		table:       info.Name,
+		tableID:     info.ID,
+		dir:         part.TableDir(info.Name),
+		dirs:        t.keys.Dirs(seg.Partition),
+		name:        name,
+		key:         key,
+		segment:     seg,
+		files:       t.files,
+		restriction: info.Restriction,
+		generation:  part.Generation(info),
+		identity:    key + info.Name + "\x00" + strings.Join(seg.Archived, "\x00"),
 	}
 	p.version.Store(info.Version)
 	if len(seg.Archived) > 0 {
-		p.cause = fault.Errorf(fault.Archived, "the rows are archived in vault %s", strings.Join(seg.Archived, " and ")).WithHint("tarn tier restore %s --for 7d", info.Name)
+		p.cause = fault.Errorf(fault.Archived, "the rows are archived in vault %s",
+			strings.Join(seg.Archived, " and ")).
+			WithHint("tarn tier restore %s --for 7d", info.Name)
 	}
 	return p
 }

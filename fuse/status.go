@@ -19,8 +19,8 @@ const (
 	// statusName is the file that describes the mount, as JSON.
 	statusName = ".status"
 
-	// statusBytes is the fixed size of the status file. It is padded with spaces, so that stat stays correct when the text
-	// changes.
+	// statusBytes is the fixed size of the status file. It is padded with spaces, so that stat stays correct when the
+	// text changes.
 	statusBytes = 12 << 10
 )
 
@@ -65,8 +65,14 @@ func brief(text string) string { return fmt.Sprintf("%.300s", text) }
 
 func (m *lakeFS) status(ctx context.Context) status {
 	s := status{
-		Cluster: "ok", Process: os.Getpid(), Started: m.started.UTC(), MemoryBytes: m.cache.Bytes(), MemoryLimit: m.opts.MemoryBytes,
-		ReadBytes: m.counters.bytes.Load(), Failures: m.counters.failures.Load(), LastFailure: m.counters.last.Load(),
+		Cluster:     "ok",
+		Process:     os.Getpid(),
+		Started:     m.started.UTC(),
+		MemoryBytes: m.cache.Bytes(),
+		MemoryLimit: m.opts.MemoryBytes,
+		ReadBytes:   m.counters.bytes.Load(),
+		Failures:    m.counters.failures.Load(),
+		LastFailure: m.counters.last.Load(),
 	}
 	if _, err := m.newest.catalog.list(ctx); err != nil {
 		s.Cluster = brief(err.Error())

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// trace records one thread's listings in its current traversal. When the thread has listed every directory, the trace checks that
-// the listed files match one snapshot:
+// trace records one thread's listings in its current traversal. When the thread has listed every directory, the trace
+// checks that the listed files match one snapshot:
 //
 //	version 1    t/a/1  t/b/1    the thread lists t and t/a, and pauses until its walk has expired
 //	version 2    t/a/2  t/b/2    it lists t/b, and so has the files t/a/1 and t/b/2
@@ -37,7 +37,15 @@ type trace struct {
 
 // newTrace begins a traversal in a walk. previous is the thread's previous trace, or nil.
 func newTrace(k *walk, previous *trace, req opendir) *trace {
-	t := &trace{walk: k, start: req.dir, listed: map[string]*folder{}, skipped: map[string]bool{}, pending: 1, rounds: 1, begun: req.now}
+	t := &trace{
+		walk:    k,
+		start:   req.dir,
+		listed:  map[string]*folder{},
+		skipped: map[string]bool{},
+		pending: 1,
+		rounds:  1,
+		begun:   req.now,
+	}
 	t.store(req.dir, k.snapshot)
 	t.last = req.dir
 	t.listedAt = req.now
@@ -55,20 +63,23 @@ func newTrace(k *walk, previous *trace, req opendir) *trace {
 	return t
 }
 
-// keepsSnapshot reports whether a listing seems to be the second of a pair, and not part of a polling loop, which must see new
-// partitions. The second listing of a pair usually follows much sooner than the mean polling interval.
+// keepsSnapshot reports whether a listing seems to be the second of a pair, and not part of a polling loop, which must
+// see new partitions. The second listing of a pair usually follows much sooner than the mean polling interval.
 func (t *trace) keepsSnapshot(req opendir) bool {
 	interval := req.now.Sub(t.listedAt)
 	elapsed := req.now.Sub(t.begun)
 	isPoll := t.rounds > 1 && elapsed >= req.pause && interval >= elapsed/time.Duration(2*t.rounds-1)
-	return req.dir == t.last && interval < req.pause && elapsed < shortWalkLife && !isPoll && !t.isFinishedByHelpers(req)
+	return req.dir == t.last && interval < req.pause && elapsed < shortWalkLife && !isPoll &&
+		!t.isFinishedByHelpers(req)
 }
 
-// isFinishedByHelpers reports whether another listing of start follows a query in a thread pool. That query may have pruned
-// partitions. If the listing is the second of a pair after all, the newest snapshot is harmless as long as it has the same names.
+// isFinishedByHelpers reports whether another listing of start follows a query in a thread pool. That query may have
+// pruned partitions. If the listing is the second of a pair after all, the newest snapshot is harmless as long as it
+// has the same names.
 func (t *trace) isFinishedByHelpers(req opendir) bool {
 	k := t.walk
-	return t.start == k.start && (k.pending == 0 || (!k.helpedAt.Before(t.listedAt) && t.listed[t.start].hasSameNames(req.newest.at(t.start))))
+	return t.start == k.start &&
+		(k.pending == 0 || (!k.helpedAt.Before(t.listedAt) && t.listed[t.start].hasSameNames(req.newest.at(t.start))))
 }
 
 // mayResume reports whether the thread alone can still complete the traversal.
@@ -76,7 +87,8 @@ func (t *trace) mayResume() bool { return t.pending > 0 && t.walk.pending > 0 }
 
 // isRepeat reports whether a listing is the second of a pair below start.
 func (t *trace) isRepeat(req opendir) bool {
-	return t.mayRepeat && req.dir == t.last && (t.isDoubled || t.pending > 0 || t.oldStart != nil || req.now.Sub(t.listedAt) < req.pause)
+	return t.mayRepeat && req.dir == t.last &&
+		(t.isDoubled || t.pending > 0 || t.oldStart != nil || req.now.Sub(t.listedAt) < req.pause)
 }
 
 // pinnedWalk returns the walk for a listing of the traversal, or nil. A late repetition is probably a new query.
@@ -136,7 +148,8 @@ func (t *trace) add(req opendir, snapshot *folder, k *walk) {
 	}
 
 	t.store(req.dir, snapshot)
-	isComplete := t.pending == 0 || (isRepeat && t.oldStart != nil && t.pending+t.oldStart.subdirectories() == t.listed[t.start].subdirectories())
+	isComplete := t.pending == 0 ||
+		(isRepeat && t.oldStart != nil && t.pending+t.oldStart.subdirectories() == t.listed[t.start].subdirectories())
 	t.isMixed = isComplete && len(t.sources) > 1 && !slices.ContainsFunc(t.sources, t.matches)
 }
 

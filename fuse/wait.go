@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// share runs do once for all concurrent callers with the same key, and returns its result to each. A caller that is killed
-// returns with EINTR; the operation continues for the remaining callers.
+// share runs do once for all concurrent callers with the same key, and returns its result to each. A caller that is
+// killed returns with EINTR; the operation continues for the remaining callers.
 func share[T any](ctx context.Context, group *singleflight.Group, key string, do func() (T, error)) (T, error) {
 	answer := group.DoChan(key, func() (any, error) { return do() })
 	return patiently(ctx, func(ctx context.Context) (none T, _ error) {
@@ -29,15 +29,16 @@ func share[T any](ctx context.Context, group *singleflight.Group, key string, do
 	})
 }
 
-// patiently calls wait again whenever a signal interrupts the FUSE request, unless the calling process is being killed. wait
-// must only wait for work that continues without it.
+// patiently calls wait again whenever a signal interrupts the FUSE request, unless the calling process is being killed.
+// wait must only wait for work that continues without it.
 func patiently[T any](ctx context.Context, wait func(context.Context) (T, error)) (T, error) {
 	answer, err := wait(ctx)
 	for interrupted := ctx.Err(); err != nil && err == interrupted; interrupted = context.DeadlineExceeded {
 		if err := leaves(ctx); err != nil {
 			return answer, err
 		}
-		moment, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond) // the kernel does not report a second signal
+		// the kernel does not report a second signal
+		moment, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 		answer, err = wait(moment)
 		cancel()
 	}
@@ -47,9 +48,9 @@ func patiently[T any](ctx context.Context, wait func(context.Context) (T, error)
 // deadly lists the signals that abort a process's blocked filesystem call with EINTR.
 var deadly = []syscall.Signal{syscall.SIGKILL, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}
 
-// leaves returns the error with which an interrupted FUSE request ends, or nil if it keeps waiting. Only a pending fatal signal
-// ends it: the kernel interrupts on any signal, Go programs get SIGURG many times a second, and programs do not expect stat to
-// fail for that reason.
+// leaves returns the error with which an interrupted FUSE request ends, or nil if it keeps waiting. Only a pending
+// fatal signal ends it: the kernel interrupts on any signal, Go programs get SIGURG many times a second, and programs
+// do not expect stat to fail for that reason.
 func leaves(ctx context.Context) error {
 	caller, ok := fuse.FromContext(ctx)
 	if !ok {

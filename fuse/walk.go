@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// walk is the pinned snapshot of one traversal. Its owner is the thread that listed the start directory, and helpers are all other
-// threads.
+// walk is the pinned snapshot of one traversal. Its owner is the thread that listed the start directory, and helpers
+// are all other threads.
 type walk struct {
 	snapshot *folder   // the table's directory
 	takenAt  time.Time // when snapshot was the newest
@@ -37,7 +37,8 @@ const (
 	// walkLife is the idle timeout of a lasting walk: it neither lists a directory nor opens another file.
 	walkLife = time.Minute
 
-	// shortWalkLife is the idle timeout of other walks. Most of them are a single ls, but Spark starts a job before it lists partitions.
+	// shortWalkLife is the idle timeout of other walks. Most of them are a single ls, but Spark starts a job before it
+	// lists partitions.
 	shortWalkLife = 10 * time.Second
 
 	// descentTime distinguishes a program, which reaches its first files at once, from an interactive session.
@@ -122,14 +123,14 @@ func (k *walk) isNext(dir string) bool {
 	return false
 }
 
-// isRunning reports whether the walk can expect more listings. A walk with helpers has no known end, because some of their listings
-// may have been independent queries.
+// isRunning reports whether the walk can expect more listings. A walk with helpers has no known end, because some of
+// their listings may have been independent queries.
 func (k *walk) isRunning(req opendir) bool {
 	return !k.isIdle(req) && k.snapshot.cause == nil && (k.pending > 0 || k.hasHelpers)
 }
 
-// openFile keeps the walk alive for a program that reads each partition before it lists the next, such as cp -r. Only the first
-// open of a file is progress.
+// openFile keeps the walk alive for a program that reads each partition before it lists the next, such as cp -r. Only
+// the first open of a file is progress.
 func (k *walk) openFile(dir string, p *tablePart, now time.Time) {
 	f := k.served[dir].folder
 	if f != nil && k.pending > 0 && f.get(p.name).ok() && !k.opened[p] && !k.hasExpired(now) {

@@ -34,7 +34,13 @@ func (h *hike) list(name string) (version string) {
 }
 
 func (h *hike) open(name string) (*folder, func()) {
-	f, hold, _ := h.walks.list(h.t.Context(), h.at, h.thread, strings.TrimSuffix("/"+name, "/"), func() (*folder, error) { return h.newest, nil })
+	f, hold, _ := h.walks.list(
+		h.t.Context(),
+		h.at,
+		h.thread,
+		strings.TrimSuffix("/"+name, "/"),
+		func() (*folder, error) { return h.newest, nil },
+	)
 	if hold == nil {
 		return f, func() {}
 	}
@@ -65,7 +71,13 @@ func (h *hike) want(names, versions string) {
 
 func newHike(t *testing.T) (*hike, *clock) {
 	at := &clock{now: epoch}
-	w := &walks{pause: time.Second, now: at.Now, sleep: at.advance, hasExited: func(int) bool { return false }, of: map[place]*reader{}}
+	w := &walks{
+		pause:     time.Second,
+		now:       at.Now,
+		sleep:     at.advance,
+		hasExited: func(int) bool { return false },
+		of:        map[place]*reader{},
+	}
 	return &hike{t: t, walks: w, at: place{process: 1, table: "t"}, thread: 1, newest: treeAt("1")}, at
 }
 

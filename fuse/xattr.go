@@ -15,8 +15,9 @@ var xattrs = []struct {
 	{"user.tarn.table", func(p *tablePart) string { return p.table }},
 	{"user.tarn.segment", func(p *tablePart) string { return p.segment.ID }},
 	{"user.tarn.rows", func(p *tablePart) string { return strconv.FormatInt(p.segment.Rows, 10) }},
-	{"user.tarn.version", func(p *tablePart) string { return strconv.FormatInt(p.segment.Added, 10) }}, // version that added the segment
-	{"user.tarn.checksum", func(p *tablePart) string { return p.segment.Hash }},                        // hash of the segment file
+	// version that added the segment
+	{"user.tarn.version", func(p *tablePart) string { return strconv.FormatInt(p.segment.Added, 10) }},
+	{"user.tarn.checksum", func(p *tablePart) string { return p.segment.Hash }}, // hash of the segment file
 }
 
 // Getxattr returns one extended attribute of a data file.

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Bloom is a Bloom filter over the keys of a segment. It proves that a key is absent, with a false positive rate of about 1 %.
-// It is the split-block filter of Parquet over HashKey, divided into pages of 4 KiB: the concatenated pages are the bitset of a
-// Parquet filter. It is safe for concurrent use.
+// Bloom is a Bloom filter over the keys of a segment. It proves that a key is absent, with a false positive rate of
+// about 1 %. It is the split-block filter of Parquet over HashKey, divided into pages of 4 KiB: the concatenated pages
+// are the bitset of a Parquet filter. It is safe for concurrent use.
 //
 // Header fields: blocks u32, zero u32.
 type Bloom struct {
@@ -24,7 +24,9 @@ const (
 )
 
 // bloomSalt holds the multipliers of Parquet's split-block Bloom filter, one for each word of a filter block.
-var bloomSalt = [bloomWords]uint32{0x47b6137b, 0x44974d91, 0x8824ad5b, 0xa2b7289d, 0x705495c7, 0x2df1424b, 0x9efc4947, 0x5c6bfb31}
+var bloomSalt = [bloomWords]uint32{
+	0x47b6137b, 0x44974d91, 0x8824ad5b, 0xa2b7289d, 0x705495c7, 0x2df1424b, 0x9efc4947, 0x5c6bfb31,
+}
 
 // bloomBlocks returns how many 32-byte Bloom filter blocks n keys need for a false positive rate of 1 %.
 func bloomBlocks(n int) uint64 {
@@ -82,7 +84,8 @@ func OpenBloom(read ReadFunc, size uint64) (*Bloom, error) {
 	if err := c.done(); err != nil {
 		return nil, err
 	}
-	if f.blocks == 0 || p.n != int((f.blocks+bloomPageBlocks-1)/bloomPageBlocks) || p.end(p.n-1) != f.blocks*bloomBlockBytes {
+	if f.blocks == 0 || p.n != int((f.blocks+bloomPageBlocks-1)/bloomPageBlocks) ||
+		p.end(p.n-1) != f.blocks*bloomBlockBytes {
 		return nil, fmt.Errorf("invalid Bloom filter: %d blocks in %d pages", f.blocks, p.n)
 	}
 	return f, nil

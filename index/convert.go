@@ -12,11 +12,11 @@ import (
 
 var errNoBounds = errors.New("the column has no usable min/max statistics")
 
-// ConvertZone returns the zone map of the same rows after schema.Convert has converted them through each of types in turn.
-// types[0] is the type of z. For example, 3…7 of int32 is 3.00…7.00 of decimal(12,2).
+// ConvertZone returns the zone map of the same rows after schema.Convert has converted them through each of types in
+// turn. types[0] is the type of z. For example, 3…7 of int32 is 3.00…7.00 of decimal(12,2).
 //
-// If a bound does not convert, or the order changes, the result has no bounds, and the error says why. The numbers of rows and
-// nulls are right in any case.
+// If a bound does not convert, or the order changes, the result has no bounds, and the error says why. The numbers of
+// rows and nulls are right in any case.
 func ConvertZone(z Zone, types ...arrow.DataType) (Zone, error) {
 	out := Zone{Rows: z.Rows, Nulls: z.Nulls}
 	if z.Nulls == z.Rows {
@@ -53,8 +53,8 @@ func keepOrder(types []arrow.DataType) bool {
 	return true
 }
 
-// boundsOf returns zone map z's min and max as a two-element array of type t, which must be an integer, a decimal or a temporal
-// type. It is nil for other types, and if a bound is missing.
+// boundsOf returns zone map z's min and max as a two-element array of type t, which must be an integer, a decimal or a
+// temporal type. It is nil for other types, and if a bound is missing.
 func boundsOf(z Zone, t arrow.DataType) arrow.Array {
 	fixed, ok := t.(arrow.FixedWidthDataType)
 	if !ok || arrow.IsFloating(t.ID()) || t.ID() == arrow.BOOL || t.ID() == arrow.FIXED_SIZE_BINARY {
@@ -81,8 +81,8 @@ func boundsOf(z Zone, t arrow.DataType) arrow.Array {
 	return array.MakeFromData(array.NewData(t, 2, []*memory.Buffer{nil, memory.NewBufferBytes(values)}, nil, 0, 0))
 }
 
-// WithoutFields returns filter p with each comparison on the selected fields replaced by an Opaque leaf, which indexes treat as
-// unknown. It is used when the key type in p differs from the key type of the indexes.
+// WithoutFields returns filter p with each comparison on the selected fields replaced by an Opaque leaf, which indexes
+// treat as unknown. It is used when the key type in p differs from the key type of the indexes.
 func WithoutFields(p *Pred, unknown func(field int32) bool) *Pred {
 	if p == nil {
 		return nil

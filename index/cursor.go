@@ -2,7 +2,8 @@ package index
 
 import "fmt"
 
-// cursor reads consecutive little-endian fields of a serialized index. It keeps the first error, so callers check once, at the end.
+// cursor reads consecutive little-endian fields of a serialized index. It keeps the first error, so callers check once,
+// at the end.
 type cursor struct {
 	b   []byte
 	err error

@@ -11,8 +11,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 )
 
-// extremes returns the rows with the minimum and maximum value of arr, which must have a non-null value. It compares values
-// instead of encoded keys because it runs for every column that is written.
+// extremes returns the rows with the minimum and maximum value of arr, which must have a non-null value. It compares
+// values instead of encoded keys because it runs for every column that is written.
 func extremes(arr arrow.Array) (lo, hi int) {
 	switch a := arr.(type) {
 	case *array.Int8:
@@ -122,8 +122,8 @@ func floatOrder(v float64) uint64 {
 	return bits | 1<<63
 }
 
-// ofStrings returns the rows with the minimum and maximum string; data starts at the first offset. A prefix comparison rejects
-// most values.
+// ofStrings returns the rows with the minimum and maximum string; data starts at the first offset. A prefix comparison
+// rejects most values.
 func ofStrings(arr arrow.Array, offsets []int32, data []byte) (lo, hi int) {
 	valid := validity(arr)
 	value := textsOf(offsets, data)

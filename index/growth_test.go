@@ -57,7 +57,8 @@ func TestValuesGiveUpEarly(t *testing.T) {
 		got, err1 := early.Finish(most)
 		want, err2 := late.Finish(most)
 		if err1 != nil || err2 != nil || !bytes.Equal(got, want) {
-			t.Fatalf("%d rows of %s, at most %d bytes: got a section of %d bytes; want %d (%v, %v)", rows, column.DataType(), most, len(got), len(want), err1, err2)
+			t.Fatalf("%d rows of %s, at most %d bytes: got a section of %d bytes; want %d (%v, %v)",
+				rows, column.DataType(), most, len(got), len(want), err1, err2)
 		}
 	}
 	if gaveUp == 0 {
@@ -81,7 +82,10 @@ func asTexts(a arrow.Array) arrow.Array {
 // TestZoneOfPrefixes: the bounds of texts that have a common prefix, or end in
 // zeros, are those of their keys.
 func TestZoneOfPrefixes(t *testing.T) {
-	texts := []string{"", "\x00", "a", "a\x00", "a\x00\x00\x00\x00\x00\x00\x00", "abcdefgh", "abcdefgh\x00", "abcdefghi", "abcdefgz", "\xff\xff\xff\xff\xff\xff\xff\xff", "\xff"}
+	texts := []string{
+		"", "\x00", "a", "a\x00", "a\x00\x00\x00\x00\x00\x00\x00", "abcdefgh", "abcdefgh\x00", "abcdefghi", "abcdefgz",
+		"\xff\xff\xff\xff\xff\xff\xff\xff", "\xff",
+	}
 	for i, first := range texts {
 		for j, second := range texts {
 			for _, third := range texts {
@@ -93,7 +97,8 @@ func TestZoneOfPrefixes(t *testing.T) {
 				wantLo, wantHi := ofKeys(arr)
 				s := arr.(*array.String)
 				if s.Value(lo) != s.Value(wantLo) || s.Value(hi) != s.Value(wantHi) {
-					t.Errorf("%q: extremes %q and %q; want %q and %q", s, s.Value(lo), s.Value(hi), s.Value(wantLo), s.Value(wantHi))
+					t.Errorf("%q: extremes %q and %q; want %q and %q",
+						s, s.Value(lo), s.Value(hi), s.Value(wantLo), s.Value(wantHi))
 				}
 			}
 		}

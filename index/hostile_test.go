@@ -11,7 +11,10 @@ import (
 // TestRankPastTheLastValue gives a value the rank of null in a column without
 // nulls.
 func TestRankPastTheLastValue(t *testing.T) {
-	s := &segment{rows: 5000, cols: map[int32]arrow.Array{1: skewed(rand.New(rand.NewPCG(1, 1)), 5000, 3, false, false)}}
+	s := &segment{
+		rows: 5000,
+		cols: map[int32]arrow.Array{1: skewed(rand.New(rand.NewPCG(1, 1)), 5000, 3, false, false)},
+	}
 	b := buildValues(t, s, 1, 1<<20)
 	v, err := ParseValues(b, 5000, 0, nil)
 	if err != nil || v.Len() != 3 {

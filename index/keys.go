@@ -14,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/internal/seeded"
 )
 
-// appendWords appends the order-preserving index keys of all values as uint64, for types whose keys have at most 8 bytes. The
-// number of a null is undefined. ok is false for other types.
+// appendWords appends the order-preserving index keys of all values as uint64, for types whose keys have at most 8
+// bytes. The number of a null is undefined. ok is false for other types.
 func appendWords(dst []uint64, arr arrow.Array) (words []uint64, ok bool) {
 	switch a := arr.(type) {
 	case *array.Boolean:
@@ -91,7 +91,8 @@ func appendWordKey(dst []byte, word uint64, t arrow.DataType) []byte {
 	return binary.BigEndian.AppendUint64(dst, word)
 }
 
-// keyAt returns the byte-comparable index key of value i. The result aliases the array if the value is its own key, and scratch otherwise.
+// keyAt returns the byte-comparable index key of value i. The result aliases the array if the value is its own key, and
+// scratch otherwise.
 func keyAt(scratch []byte, arr arrow.Array, i int) []byte {
 	switch a := arr.(type) {
 	case *array.String:
@@ -107,8 +108,8 @@ func keyAt(scratch []byte, arr arrow.Array, i int) []byte {
 	return AppendKey(scratch[:0], arr, i)
 }
 
-// keysOf returns a function that gives each row's index key in arr, whose type must be neither numeric nor decimal. Keys alias
-// the array and must not be changed.
+// keysOf returns a function that gives each row's index key in arr, whose type must be neither numeric nor decimal.
+// Keys alias the array and must not be changed.
 func keysOf(arr arrow.Array) func(i int) []byte {
 	switch a := arr.(type) {
 	case *array.String:
@@ -135,11 +136,11 @@ func textsOf(offsets []int32, data []byte) func(i int) []byte {
 // HashKey returns the hash that Bloom filters and lookup indexes use for a key: xxh64 without a seed.
 func HashKey(key []byte) uint64 { return xxhash.Sum64(key) }
 
-// Scratch is reusable memory for index builders while they add a block. Its contents never affect the result of a later block. It is
-// not safe for concurrent use.
+// Scratch is reusable memory for index builders while they add a block. Its contents never affect the result of a later
+// block. It is not safe for concurrent use.
 type Scratch struct {
-	// PageCodes are the dictionary codes of a block of strings, if its page has a dictionary, and otherwise nil. They let a ValuesBuilder
-	// look up each distinct value only once.
+	// PageCodes are the dictionary codes of a block of strings, if its page has a dictionary, and otherwise nil. They
+	// let a ValuesBuilder look up each distinct value only once.
 	PageCodes []uint32
 
 	known []uint32 // by page code: the builder's code + 1, or 0
@@ -149,13 +150,15 @@ type Scratch struct {
 	here  []inBlock // by code; zero between blocks
 	rows  []uint32
 
-	// guesses has the code that was last seen for the low bits of a number. A guess may be from another column, so it must be verified.
+	// guesses has the code that was last seen for the low bits of a number. A guess may be from another column, so it
+	// must be verified.
 	guesses [guessSlots]uint32
 }
 
 const guessSlots = 1 << 14
 
-// coder is a hash table that assigns dictionary codes to distinct values, nulls included, in the order of their first appearance.
+// coder is a hash table that assigns dictionary codes to distinct values, nulls included, in the order of their first
+// appearance.
 type coder struct {
 	slots []uint32 // code + 1, found by hash; a power of two
 	words []uint64 // by code: the key as a number, the low half of a decimal, or the hash of a key

@@ -5,12 +5,13 @@ import (
 	"slices"
 )
 
-// Locator is a segment's lookup index, a hash index that maps a key to its rows. It returns every row with the key, and for about
-// one key in a thousand also a row without it, so callers compare the values again. It is safe for concurrent use.
+// Locator is a segment's lookup index, a hash index that maps a key to its rows. It returns every row with the key, and
+// for about one key in a thousand also a row without it, so callers compare the values again. It is safe for concurrent
+// use.
 //
-// The rows are sorted by the hashes of their keys. The first bits of a hash select the page, the next four the part of the
-// page, and the next 16 are stored. A page has the 16 ends of its parts (u32), the stored bits of all rows (u16), and the
-// packed row ids.
+// The rows are sorted by the hashes of their keys. The first bits of a hash select the page, the next four the part of
+// the page, and the next 16 are stored. A page has the 16 ends of its parts (u32), the stored bits of all rows (u16),
+// and the packed row ids.
 //
 // Header fields: entries u64, rows u64, bits of a page u8, width of row ids u8, six zero.
 type Locator struct {
@@ -39,7 +40,8 @@ func partOf(hash uint64, pageBits uint) (part int, kept uint16) {
 	return int(topBits(rest, locatorPartBits)), uint16(topBits(rest<<locatorPartBits, locatorKept))
 }
 
-// OpenLocator opens a serialized lookup index of size bytes, for a segment with the given row count. It returns nil for an unknown version.
+// OpenLocator opens a serialized lookup index of size bytes, for a segment with the given row count. It returns nil for
+// an unknown version.
 func OpenLocator(read ReadFunc, size uint64, rows int64) (*Locator, error) {
 	p, c, err := openPages(read, size)
 	if p == nil || err != nil {
@@ -51,7 +53,8 @@ func OpenLocator(read ReadFunc, size uint64, rows int64) (*Locator, error) {
 		return nil, err
 	}
 	if l.bits > locatorBitsMost || p.n != 1<<l.bits || l.rows != uint64(rows) || l.entries > l.rows {
-		return nil, fmt.Errorf("the lookup index has %d entries for %d rows in %d pages; the segment has %d rows", l.entries, l.rows, p.n, rows)
+		return nil, fmt.Errorf("the lookup index has %d entries for %d rows in %d pages; the segment has %d rows",
+			l.entries, l.rows, p.n, rows)
 	}
 	return l, nil
 }
@@ -159,12 +162,12 @@ func (l *Locator) Check() error {
 	return nil
 }
 
-// maxLookupKeys is the largest number of keys in one comparison (an IN list) for which the lookup index is used. With more keys a
-// scan is faster.
+// maxLookupKeys is the largest number of keys in one comparison (an IN list) for which the lookup index is used. With
+// more keys a scan is faster.
 const maxLookupKeys = 1024
 
-// ProbeLookup evaluates an equality or IN comparison with a Bloom filter, which may be nil, and a lookup index. It returns nil if
-// they cannot evaluate the comparison.
+// ProbeLookup evaluates an equality or IN comparison with a Bloom filter, which may be nil, and a lookup index. It
+// returns nil if they cannot evaluate the comparison.
 func ProbeLookup(leaf *Pred, filter *Bloom, locator *Locator) (Probe, error) {
 	if (leaf.Op != Eq && leaf.Op != In) || len(leaf.Keys) > maxLookupKeys {
 		return nil, nil

@@ -8,8 +8,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// LookupBuilder builds the Bloom filter and the lookup index (Locator) of a column from its blocks, which are added in order. It
-// is not safe for concurrent use.
+// LookupBuilder builds the Bloom filter and the lookup index (Locator) of a column from its blocks, which are added in
+// order. It is not safe for concurrent use.
 //
 // It stores the hash of each key that is not null as an entry, in the order of
 // rows. Until the first null, the number of an entry is its row.
@@ -20,13 +20,15 @@ type LookupBuilder struct {
 	rows    uint64
 }
 
-// chunkEntries is the number of lookup index entries in one allocation. Chunks avoid copying when more entries are added.
+// chunkEntries is the number of lookup index entries in one allocation. Chunks avoid copying when more entries are
+// added.
 const (
 	chunkBits    = 16
 	chunkEntries = 1 << chunkBits
 )
 
-// NewLookupBuilder returns a builder for a column's Bloom filter and lookup index. The column type must not be nested (see Bounded).
+// NewLookupBuilder returns a builder for a column's Bloom filter and lookup index. The column type must not be nested
+// (see Bounded).
 func NewLookupBuilder() *LookupBuilder { return new(LookupBuilder) }
 
 // Held returns the builder's approximate memory use between blocks in bytes, including the allocations of Finish.
@@ -35,8 +37,8 @@ func (l *LookupBuilder) Held() int64 {
 	return chunkEntries * int64((8+finish)*len(l.hashes)+4*len(l.rowsOf))
 }
 
-// Add adds the column's next block to the lookup index. It returns false if the column will have no index, because the segment
-// has more than MaxLookupRows rows; then further calls are useless.
+// Add adds the column's next block to the lookup index. It returns false if the column will have no index, because the
+// segment has more than MaxLookupRows rows; then further calls are useless.
 func (l *LookupBuilder) Add(s *Scratch, arr arrow.Array) bool {
 	if l.rows+uint64(arr.Len()) > MaxLookupRows {
 		l.hashes = nil
@@ -104,7 +106,8 @@ func (l *LookupBuilder) add(hash uint64, i int) {
 	l.entries++
 }
 
-// numberRows records the row number of each lookup index entry so far. After the first null, entry numbers no longer equal row numbers.
+// numberRows records the row number of each lookup index entry so far. After the first null, entry numbers no longer
+// equal row numbers.
 func (l *LookupBuilder) numberRows() {
 	l.rowsOf = make([][]uint32, 0, len(l.hashes)+1)
 	for entry := range l.entries {
@@ -173,7 +176,9 @@ func newLocatorWriter(l *LookupBuilder) *locatorWriter {
 	fields = le.AppendUint64(fields, l.rows)
 	fields = append(fields, byte(w.pageBits), byte(w.width), 0, 0, 0, 0, 0, 0)
 	const spare = 4*locatorParts + 1 // per page: the part ends, and a partial byte
-	w.pages = newPagesWriter(fields, 1<<w.pageBits, packedBytes(l.entries, locatorKept+w.width)+spare<<w.pageBits+packedSpare)
+	w.pages = newPagesWriter(
+		fields, 1<<w.pageBits, packedBytes(l.entries, locatorKept+w.width)+spare<<w.pageBits+packedSpare,
+	)
 	return w
 }
 
@@ -242,8 +247,8 @@ func (w *locatorWriter) writePage(found []located) {
 	w.pages.b = appendPacked(b, w.rows, w.width)
 }
 
-// pageSorter sorts the entries of a lookup index page by hash and then by row. Hashes are evenly distributed, so the bits after
-// the page number put nearly every entry in its final position.
+// pageSorter sorts the entries of a lookup index page by hash and then by row. Hashes are evenly distributed, so the
+// bits after the page number put nearly every entry in its final position.
 type pageSorter struct {
 	ends [1<<sortBits + 1]uint32
 	out  []located

@@ -85,14 +85,17 @@ func TestLocatorIsSorted(t *testing.T) {
 	}
 	const never = 1 << 30
 	for i, col := range []arrow.Array{
-		numbers(r, 1, 1, never), numbers(r, 1, 1, 0), numbers(r, 50, 1<<40, 20), numbers(r, 2*BlockRows+77, 1<<40, never),
-		numbers(r, 2*BlockRows+77, 1<<40, 0), numbers(r, 3*BlockRows, 1<<40, BlockRows+9), numbers(r, 3*BlockRows, 3, 2*BlockRows),
+		numbers(r, 1, 1, never), numbers(r, 1, 1, 0), numbers(r, 50, 1<<40, 20),
+		numbers(r, 2*BlockRows+77, 1<<40, never),
+		numbers(r, 2*BlockRows+77, 1<<40, 0), numbers(r, 3*BlockRows, 1<<40, BlockRows+9),
+		numbers(r, 3*BlockRows, 3, 2*BlockRows),
 		numbers(r, 2*BlockRows, 1, never), texts(r, BlockRows+500, 1<<30), texts(r, 9000, 4), flags.NewArray(),
 	} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			_, got := buildLookup(t, &segment{rows: col.Len(), cols: map[int32]arrow.Array{1: col}}, 1)
 			if want := plainLocator(col); !bytes.Equal(got, want) {
-				t.Errorf("%d rows of %s: locator of %d bytes differs from the sorted one of %d", col.Len(), col.DataType(), len(got), len(want))
+				t.Errorf("%d rows of %s: locator of %d bytes differs from the sorted one of %d",
+					col.Len(), col.DataType(), len(got), len(want))
 			}
 		})
 	}
@@ -120,7 +123,8 @@ func TestAppendPacked(t *testing.T) {
 			}
 			b := appendPacked([]byte{1, 2, 3}, values, width)
 			if len(b) != 3+packedBytes(n, width) || !bytes.HasPrefix(b, []byte{1, 2, 3}) {
-				t.Fatalf("%d values of %d bits: got %d bytes, %v; want %d behind 1, 2, 3", n, width, len(b), b[:3], 3+packedBytes(n, width))
+				t.Fatalf("%d values of %d bits: got %d bytes, %v; want %d behind 1, 2, 3",
+					n, width, len(b), b[:3], 3+packedBytes(n, width))
 			}
 			for i, v := range values {
 				if got := (packedUints{b[3:], width}).at(i); got != v {

@@ -72,7 +72,9 @@ func texts(r *rand.Rand, n, distinct int) arrow.Array {
 
 func TestLookup(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for _, c := range []struct{ rows, distinct int }{{1, 1}, {100, 3}, {5000, 1 << 30}, {BlockRows + 5, 50_000}, {3 * BlockRows, 1 << 30}} {
+	for _, c := range []struct{ rows, distinct int }{
+		{1, 1}, {100, 3}, {5000, 1 << 30}, {BlockRows + 5, 50_000}, {3 * BlockRows, 1 << 30},
+	} {
 		s := &segment{rows: c.rows, cols: map[int32]arrow.Array{1: texts(r, c.rows, c.distinct)}}
 		filter, locator := openLookup(t, s, 1)
 		want := map[string][]uint32{}
@@ -114,7 +116,8 @@ func TestLookup(t *testing.T) {
 			located += len(rows)
 		}
 		if passed > 300 || located > 100 {
-			t.Errorf("%d rows: of 10000 absent keys %d pass the filter, %d are located; want about 100, 10", c.rows, passed, located)
+			t.Errorf("%d rows: of 10000 absent keys %d pass the filter, %d are located; want about 100, 10",
+				c.rows, passed, located)
 		}
 	}
 }
@@ -129,7 +132,9 @@ func TestBloomIsParquets(t *testing.T) {
 		x := HashKey([]byte{byte(i)})
 		hashes = append(hashes, x)
 		block := ((x >> 32) * z) >> 32
-		for w, salt := range []uint32{0x47b6137b, 0x44974d91, 0x8824ad5b, 0xa2b7289d, 0x705495c7, 0x2df1424b, 0x9efc4947, 0x5c6bfb31} {
+		for w, salt := range []uint32{
+			0x47b6137b, 0x44974d91, 0x8824ad5b, 0xa2b7289d, 0x705495c7, 0x2df1424b, 0x9efc4947, 0x5c6bfb31,
+		} {
 			want[block][w] |= uint32(1) << ((uint32(x) * salt) >> 27)
 		}
 	}
@@ -161,7 +166,12 @@ func TestFindRowsByLookup(t *testing.T) {
 	}
 	var found [5]int
 	for range 25 {
-		checkFound(t, randomPred(r, 2, []int32{1, 2}, func(int32) []byte { return fmt.Append(nil, "k", r.IntN(42_000)) }), s, &found)
+		checkFound(
+			t,
+			randomPred(r, 2, []int32{1, 2}, func(int32) []byte { return fmt.Append(nil, "k", r.IntN(42_000)) }),
+			s,
+			&found,
+		)
 	}
 	if found[NoRow] == 0 || found[Candidates] == 0 {
 		t.Errorf("found %v; want no row and candidates among them", found)

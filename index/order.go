@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// An Order sorts rows by a table's sort key: column by column, ascending or descending. NaN follows all other values, and null
-// follows NaN, in both directions.
+// An Order sorts rows by a table's sort key: column by column, ascending or descending. NaN follows all other values,
+// and null follows NaN, in both directions.
 type Order []sortColumn
 
 type sortColumn struct {
@@ -59,7 +59,8 @@ func (o Order) AppendKey(dst []byte, cols []arrow.Array, row int) []byte {
 	return dst
 }
 
-// appendOrdered appends one column value to a sort key. Strings get a terminator, so that no value is a prefix of another.
+// appendOrdered appends one column value to a sort key. Strings get a terminator, so that no value is a prefix of
+// another.
 func appendOrdered(dst []byte, col arrow.Array, row int) []byte {
 	from := len(dst)
 	dst = AppendKey(dst, col, row)
@@ -70,7 +71,8 @@ func appendOrdered(dst []byte, col arrow.Array, row int) []byte {
 	return dst
 }
 
-// endText terminates a string in a sort key with two zeros. A zero within the string becomes 0x00 0xff, which sorts after the terminator.
+// endText terminates a string in a sort key with two zeros. A zero within the string becomes 0x00 0xff, which sorts
+// after the terminator.
 func endText(dst []byte, from int) []byte {
 	if bytes.IndexByte(dst[from:], 0) >= 0 {
 		text := bytes.ReplaceAll(dst[from:], []byte{0}, []byte{0, 0xff})

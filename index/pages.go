@@ -22,19 +22,21 @@ const (
 	firstRead = 16 << 10
 )
 
-// ReadFunc reads n bytes at an offset of a serialized index, and verifies them with check. It may cache verified bytes and return
-// them without checking again. If check is nil, the bytes are neither verified nor cached. Callers must not modify the result.
+// ReadFunc reads n bytes at an offset of a serialized index, and verifies them with check. It may cache verified bytes
+// and return them without checking again. If check is nil, the bytes are neither verified nor cached. Callers must not
+// modify the result.
 type ReadFunc func(off, n uint64, check func([]byte) error) ([]byte, error)
 
-// pagesWriter builds a serialized index that consists of checksummed pages: append a page to b and call endPage, n times, then call finish.
+// pagesWriter builds a serialized index that consists of checksummed pages: append a page to b and call endPage, n
+// times, then call finish.
 type pagesWriter struct {
 	b    []byte
 	head int // bytes
 	n    int // pages ended
 }
 
-// newPagesWriter starts an index section of n pages with the given header fields. room is the expected total page size in
-// bytes.
+// newPagesWriter starts an index section of n pages with the given header fields. room is the expected total page size
+// in bytes.
 func newPagesWriter(fields []byte, n, room int) *pagesWriter {
 	head := pagesFixed + len(fields) + pageEntry*n + 8
 	b := make([]byte, 0, head+room)
@@ -79,7 +81,8 @@ func pagesOf(fields []byte, pages [][]byte) []byte {
 	return w.finish()
 }
 
-// pages reads a serialized index page by page, verifying each page's checksum. It is safe for concurrent use if its ReadFunc is.
+// pages reads a serialized index page by page, verifying each page's checksum. It is safe for concurrent use if its
+// ReadFunc is.
 type pages struct {
 	read  ReadFunc
 	head  uint64 // bytes
@@ -87,8 +90,8 @@ type pages struct {
 	table []byte
 }
 
-// openPages reads and verifies the header of a paged index section of size bytes, and returns a cursor over the header fields.
-// For an unknown version, pages is nil.
+// openPages reads and verifies the header of a paged index section of size bytes, and returns a cursor over the header
+// fields. For an unknown version, pages is nil.
 func openPages(read ReadFunc, size uint64) (*pages, *cursor, error) {
 	b, err := read(0, min(size, firstRead), nil)
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"sort"
 )
 
-// Postings are the rows of one block that contain a term, with the term's frequency in each. The zero value has no rows.
+// Postings are the rows of one block that contain a term, with the term's frequency in each. The zero value has no
+// rows.
 type Postings struct {
 	Rows Mask
 
@@ -16,12 +17,13 @@ type Postings struct {
 	first   int                 // position of the block's first row in repeats
 	repeats packedUints         // frequencies minus 1
 
-	// parts, if not empty, have the frequencies of several terms: the term with the most rows, which is not worth copying, and all others.
+	// parts, if not empty, have the frequencies of several terms: the term with the most rows, which is not worth
+	// copying, and all others.
 	parts []Postings
 }
 
-// Set replaces the postings with one occurrence for each element of rows, which must not descend: {3, 3, 7} is twice in row 3, and
-// once in row 7.
+// Set replaces the postings with one occurrence for each element of rows, which must not descend: {3, 3, 7} is twice in
+// row 3, and once in row 7.
 func (p *Postings) Set(rows []uint16) {
 	p.Rows = Mask{}
 	var repeats []uint64

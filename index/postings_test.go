@@ -32,7 +32,8 @@ func TestPostings(t *testing.T) {
 			checkPostings(t, x, block, tokens, word, nil)
 			checkPostings(t, x, block, tokens, word, anyTerm)
 		}
-		checkPostings(t, x, block, tokens, "w", func(term []byte) bool { return term[len(term)-1] == 'k' }) // in all pages
+		// in all pages
+		checkPostings(t, x, block, tokens, "w", func(term []byte) bool { return term[len(term)-1] == 'k' })
 		for _, percent := range []int{0, 30, 90, 100} {
 			checkTotals(t, x, block, tokens, func() bool { return r.IntN(100) < percent })
 		}
@@ -52,7 +53,8 @@ func checkPostings(t *testing.T, x *TextIndex, block int, tokens [][]string, pre
 	for row, all := range tokens {
 		want := uint64(0)
 		for _, token := range all {
-			if (accept == nil && token == prefix) || (accept != nil && strings.HasPrefix(token, prefix) && accept([]byte(token))) {
+			if (accept == nil && token == prefix) ||
+				(accept != nil && strings.HasPrefix(token, prefix) && accept([]byte(token))) {
 				want++
 			}
 		}

@@ -46,8 +46,8 @@ const (
 	All          // every row makes it true
 )
 
-// Prune evaluates p against the zone maps of a range of rows. The callback returns the zone map of a field, or false if it is
-// unknown; for a column that the rows lack, it must return an all-null zone map. A nil p matches all rows.
+// Prune evaluates p against the zone maps of a range of rows. The callback returns the zone map of a field, or false if
+// it is unknown; for a column that the rows lack, it must return an all-null zone map. A nil p matches all rows.
 func Prune(p *Pred, zone func(field int32) (Zone, bool)) Verdict {
 	if p == nil {
 		return All
@@ -61,8 +61,8 @@ func Prune(p *Pred, zone func(field int32) (Zone, bool)) Verdict {
 	return Some
 }
 
-// outcomes is the set of a predicate's possible results (true, false, null) for some rows. It may contain results that do not
-// occur, but never misses one.
+// outcomes is the set of a predicate's possible results (true, false, null) for some rows. It may contain results that
+// do not occur, but never misses one.
 type outcomes uint8
 
 const (
@@ -216,8 +216,8 @@ func below(z Zone, k []byte) bool { return z.Min == nil || bytes.Compare(z.Min, 
 // above reports whether zone map z may hold a value greater than k.
 func above(z Zone, k []byte) bool { return z.Max == nil || bytes.Compare(z.Max, k) > 0 }
 
-// reaches reports whether zone map z may contain the value k. Inexact bounds count as possible values, because a merged zone map
-// can mark the bound of a real value as inexact.
+// reaches reports whether zone map z may contain the value k. Inexact bounds count as possible values, because a merged
+// zone map can mark the bound of a real value as inexact.
 func reaches(z Zone, k []byte) bool {
 	return (z.Min == nil || bytes.Compare(z.Min, k) <= 0) && (z.Max == nil || bytes.Compare(k, z.Max) <= 0)
 }

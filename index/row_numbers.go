@@ -24,9 +24,9 @@ func NewRowNumbers(before RowNumbers, more *roaring.Bitmap) (RowNumbers, error) 
 // Count verifies the whole serialized row bitmap and returns how many rows it has.
 func (s RowNumbers) Count() (int64, error) { return checkRows(s, 1<<32) }
 
-// Since returns the rows that are in s but not in before, as positions among the rows outside before. For example, if row 1 was
-// deleted before, and rows 1 and 3 are deleted now, the result is {2}: the position of row 3 among the rows 0, 2, 3. ok is
-// false if before is not a subset of s.
+// Since returns the rows that are in s but not in before, as positions among the rows outside before. For example, if
+// row 1 was deleted before, and rows 1 and 3 are deleted now, the result is {2}: the position of row 3 among the rows
+// 0, 2, 3. ok is false if before is not a subset of s.
 func (s RowNumbers) Since(before RowNumbers) (positions *roaring.Bitmap, ok bool, err error) {
 	now, err := s.Bitmap()
 	if err != nil {

@@ -62,8 +62,8 @@ func walkContainers(b []byte) (*containerWalk, error) {
 	return w, c.err
 }
 
-// next returns the next roaring bitmap container after verifying its size, but not its values. ok is false at the end, where no
-// bytes may be left.
+// next returns the next roaring bitmap container after verifying its size, but not its values. ok is false at the end,
+// where no bytes may be left.
 func (w *containerWalk) next() (k container, ok bool, err error) {
 	if w.i == w.n {
 		if len(w.rest) != 0 {
@@ -77,7 +77,8 @@ func (w *containerWalk) next() (k container, ok bool, err error) {
 		runs: w.runBits != nil && w.runBits[w.i/8]>>(w.i%8)&1 == 1,
 	}
 	if k.block <= w.last {
-		return k, false, fmt.Errorf("roaring bitmap containers are out of order: block %d follows block %d", k.block, w.last)
+		return k, false, fmt.Errorf("roaring bitmap containers are out of order: block %d follows block %d",
+			k.block, w.last)
 	}
 	if w.starts != nil && int(le.Uint32(w.starts[4*w.i:])) != w.size-len(w.rest) {
 		return k, false, fmt.Errorf("the roaring bitmap container of block %d starts at the wrong offset", k.block)
@@ -137,7 +138,8 @@ func (k container) addArray(m *Mask) (n int) {
 	return n
 }
 
-// addRuns adds a roaring run container's rows to m and returns their row count, or -1 if runs overlap, touch or exceed the block.
+// addRuns adds a roaring run container's rows to m and returns their row count, or -1 if runs overlap, touch or exceed
+// the block.
 func (k container) addRuns(m *Mask) (n int) {
 	end := -1 // end of the previous run
 	for i := 0; i < len(k.data); i += 4 {

@@ -60,8 +60,8 @@ type rowsNode struct {
 	absent bool // the column of the leaf was added after the segment was written
 }
 
-// FindRows binds filter p to a segment's indexes, and reads the index pages that its comparisons need. Errors come from source. A
-// nil p matches every row.
+// FindRows binds filter p to a segment's indexes, and reads the index pages that its comparisons need. Errors come from
+// source. A nil p matches every row.
 func FindRows(ctx context.Context, p *Pred, source Source) (*Rows, error) {
 	if p == nil {
 		p = &Pred{Op: Always}
@@ -103,8 +103,8 @@ func askAll(ctx context.Context, args []*Pred, source Source) ([]*rowsNode, erro
 	return out, nil
 }
 
-// withRanges returns the operands of an AND. Two bounds of the same column are joined to one range, because an index is more
-// selective for a range than for each bound alone.
+// withRanges returns the operands of an AND. Two bounds of the same column are joined to one range, because an index is
+// more selective for a range than for each bound alone.
 func withRanges(args []*Pred) []*Pred {
 	out := slices.Clone(args)
 	for _, lower := range args {
@@ -193,7 +193,8 @@ func (b *blockRows) of(n *rowsNode) (results, error) {
 	return b.leaf(n)
 }
 
-// every evaluates the AND of the predicates args on a block. It first applies turned to each result, which lets OR use De Morgan's law.
+// every evaluates the AND of the predicates args on a block. It first applies turned to each result, which lets OR use
+// De Morgan's law.
 func (b *blockRows) every(args []*rowsNode, turned func(results) results) (results, error) {
 	out := results{yes: rowset{kind: all}}
 	for _, a := range args {

@@ -11,7 +11,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// Rows are compared by 64-bit prefixes of their first sort column. Whole sort keys are built only if equal prefixes leave the order open.
+// Rows are compared by 64-bit prefixes of their first sort column. Whole sort keys are built only if equal prefixes
+// leave the order open.
 
 // IsSorted reports whether the rows of all batches are in sort key order.
 func (o Order) IsSorted(batches []arrow.RecordBatch) bool {
@@ -63,7 +64,8 @@ func (o Order) isSorted(cols []arrow.Array, rows []int32) bool {
 	})
 }
 
-// Sort returns the row numbers of batches in sort key order. The rows of all batches are numbered consecutively. The sort is stable.
+// Sort returns the row numbers of batches in sort key order. The rows of all batches are numbered consecutively. The
+// sort is stable.
 func (o Order) Sort(batches []arrow.RecordBatch) []int32 {
 	n := 0
 	for _, batch := range batches {
@@ -98,8 +100,8 @@ func (o Order) Sort(batches []arrow.RecordBatch) []int32 {
 	return rows
 }
 
-// appendPrefixes appends a number for each row, so that rows with different numbers are in the order of their numbers. exact means that
-// rows with equal numbers have equal sort keys.
+// appendPrefixes appends a number for each row, so that rows with different numbers are in the order of their numbers.
+// exact means that rows with equal numbers have equal sort keys.
 func (o Order) appendPrefixes(dst []uint64, cols []arrow.Array) (prefixes []uint64, exact bool) {
 	col := cols[o[0].position]
 	prefixes, exact = appendWords(dst, col)
@@ -129,9 +131,9 @@ func (o Order) appendPrefixes(dst []uint64, cols []arrow.Array) (prefixes []uint
 	return prefixes, exact && len(o) == 1
 }
 
-// adaptiveSort is radixSort, but faster for nearly sorted keys, such as the times of events of which a few arrive late. It removes
-// both keys of each descent, which leaves a sorted sequence, sorts the removed keys, and merges the two sequences. Source: Levcopoulos
-// and Petersson, Splitsort, 1991.
+// adaptiveSort is radixSort, but faster for nearly sorted keys, such as the times of events of which a few arrive late.
+// It removes both keys of each descent, which leaves a sorted sequence, sorts the removed keys, and merges the two
+// sequences. Source: Levcopoulos and Petersson, Splitsort, 1991.
 func adaptiveSort(keys []uint64) []int32 {
 	rows := make([]int32, 0, len(keys))
 	var removed []int32
@@ -161,8 +163,8 @@ func adaptiveSort(keys []uint64) []int32 {
 	return rows
 }
 
-// radixSort returns the positions of keys in stable ascending order. It sorts by the least significant digit first, and skips digits
-// that are equal in all keys.
+// radixSort returns the positions of keys in stable ascending order. It sorts by the least significant digit first, and
+// skips digits that are equal in all keys.
 func radixSort(keys []uint64) []int32 {
 	const digitBits = 11
 	const digits = 1 << digitBits

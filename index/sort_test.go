@@ -77,7 +77,9 @@ func sortColumns(r *rand.Rand, rows int) (cols []arrow.Array) {
 			continue
 		}
 		ints.Append([]int64{math.MinInt64, math.MaxInt64, 0, -1, r.Int64(), 1 << r.IntN(63)}[r.IntN(6)])
-		floats.Append([]float64{math.NaN(), math.Inf(1), math.Inf(-1), 0, math.Copysign(0, -1), r.NormFloat64()}[r.IntN(6)])
+		floats.Append(
+			[]float64{math.NaN(), math.Inf(1), math.Inf(-1), 0, math.Copysign(0, -1), r.NormFloat64()}[r.IntN(6)],
+		)
 		texts.Append([]string{"", "a", "a\x00", "b", "12345678", "12345678a", "12345678b"}[r.IntN(7)])
 		decimals.Append(decimal128.New(r.Int64N(3)-1, r.Uint64N(3)))
 	}

@@ -7,8 +7,8 @@ import (
 	"sort"
 )
 
-// Terms are byte strings in ascending order, front-coded: each stores how many bytes it shares with the previous term. Every
-// termRun-th term is complete, and a table has its offset.
+// Terms are byte strings in ascending order, front-coded: each stores how many bytes it shares with the previous term.
+// Every termRun-th term is complete, and a table has its offset.
 //
 //	terms u32 | bytes of data u32 | u32 for each run: where it starts | data
 //	data: shared uvarint, length of the rest uvarint, the rest

@@ -7,15 +7,16 @@ import (
 	"unicode"
 )
 
-// TextIndex is an inverted index: it maps a token to the rows of a string column that contain it, with its frequency in each row. It
-// also has the number of tokens of each row. It is safe for concurrent use.
+// TextIndex is an inverted index: it maps a token to the rows of a string column that contain it, with its frequency in
+// each row. It also has the number of tokens of each row. It is safe for concurrent use.
 //
-// Header fields: tokenizer u16 (1 is EachToken), version u16, zero u32, rows u64, terms u64, width of row ids u8, length of
-// the Unicode version u8, that version; then the first term of each term page, as terms.
+// Header fields: tokenizer u16 (1 is EachToken), version u16, zero u32, rows u64, terms u64, width of row ids u8,
+// length of the Unicode version u8, that version; then the first term of each term page, as terms.
 //
-// A term page: terms; a byte for the width of counts and one for the width of ends; a bit for each term, set if its rows are a bitmap;
-// 5 bits for each term with the width of its frequencies; the number of rows of each term, packed; the ends of their data, packed;
-// data. The data of a term: its frequencies minus 1, packed; then its rows, as packed row ids or as a roaring bitmap.
+// A term page: terms; a byte for the width of counts and one for the width of ends; a bit for each term, set if its
+// rows are a bitmap; 5 bits for each term with the width of its frequencies; the number of rows of each term, packed;
+// the ends of their data, packed; data. The data of a term: its frequencies minus 1, packed; then its rows, as packed
+// row ids or as a roaring bitmap.
 //
 // One page for each block follows the term pages: see Lengths.
 type TextIndex struct {
@@ -35,8 +36,8 @@ const (
 	MaxTokenBytes = 128
 )
 
-// OpenTextIndex opens a serialized inverted index of size bytes, for a segment with the given row count. It returns nil if the
-// index was built with another tokenizer, layout or version of Unicode.
+// OpenTextIndex opens a serialized inverted index of size bytes, for a segment with the given row count. It returns nil
+// if the index was built with another tokenizer, layout or version of Unicode.
 func OpenTextIndex(read ReadFunc, size uint64, rows int64) (*TextIndex, error) {
 	p, c, err := openPages(read, size)
 	if p == nil || err != nil {
@@ -57,7 +58,8 @@ func OpenTextIndex(read ReadFunc, size uint64, rows int64) (*TextIndex, error) {
 		return nil, err
 	}
 	if x.rows != rows || x.firsts.n != p.n-x.blocks() {
-		return nil, fmt.Errorf("the text index has %d rows and %d page keys, expected %d and %d", x.rows, x.firsts.n, rows, p.n-x.blocks())
+		return nil, fmt.Errorf("the text index has %d rows and %d page keys, expected %d and %d",
+			x.rows, x.firsts.n, rows, p.n-x.blocks())
 	}
 	if x.width != widthOf(uint64(rows-1)) { // with a width of 0, a list could claim any number of rows
 		return nil, fmt.Errorf("invalid row id width of %d bits for %d rows", x.width, rows)
@@ -206,8 +208,8 @@ func (x *TextIndex) find(token []byte) (PostingList, error) {
 	return x.posting(p, i)
 }
 
-// Find returns the posting lists of the terms that start with prefix and that accept selects. If accept is nil, the term must equal
-// prefix.
+// Find returns the posting lists of the terms that start with prefix and that accept selects. If accept is nil, the
+// term must equal prefix.
 func (x *TextIndex) Find(prefix []byte, accept func(term []byte) bool) (lists []PostingList, _ error) {
 	if accept == nil {
 		list, err := x.find(prefix)
@@ -225,8 +227,11 @@ func (x *TextIndex) Find(prefix []byte, accept func(term []byte) bool) (lists []
 	return lists, err
 }
 
-// findInPage appends the results of Find in one page to lists. more reports whether the next page may have the prefix too.
-func (x *TextIndex) findInPage(lists []PostingList, page int, prefix []byte, accept func([]byte) bool) (_ []PostingList, more bool, _ error) {
+// findInPage appends the results of Find in one page to lists. more reports whether the next page may have the prefix
+// too.
+func (x *TextIndex) findInPage(
+	lists []PostingList, page int, prefix []byte, accept func([]byte) bool,
+) (_ []PostingList, more bool, _ error) {
 	p, err := x.page(page)
 	if err != nil {
 		return nil, false, err
@@ -275,7 +280,8 @@ func (r bitmapRows) Block(block int, m *Mask) (Match, error) {
 	return Exact, err
 }
 
-// Check reads every page of the inverted index, and verifies the term order, each posting list's rows and count, and the lengths.
+// Check reads every page of the inverted index, and verifies the term order, each posting list's rows and count, and
+// the lengths.
 func (x *TextIndex) Check() error {
 	var last []byte
 	n := uint64(0)

@@ -10,8 +10,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// TextIndexBuilder builds a column's inverted index (TextIndex) from its blocks, which are added in order. The output is
-// deterministic. It is not safe for concurrent use.
+// TextIndexBuilder builds a column's inverted index (TextIndex) from its blocks, which are added in order. The output
+// is deterministic. It is not safe for concurrent use.
 type TextIndexBuilder struct {
 	coder   *coder
 	terms   []gathered // by code
@@ -34,8 +34,8 @@ const (
 // NewTextIndexBuilder returns a builder for a string column's inverted index.
 func NewTextIndexBuilder() *TextIndexBuilder { return &TextIndexBuilder{coder: newCoder()} }
 
-// Add adds the tokens of the column's next block to the inverted index. It returns false if the column will have no index,
-// because it would take too much memory; then further calls are useless.
+// Add adds the tokens of the column's next block to the inverted index. It returns false if the column will have no
+// index, because it would take too much memory; then further calls are useless.
 func (x *TextIndexBuilder) Add(arr *array.String) bool {
 	var scratch [64]byte
 	lengths := make([]uint64, arr.Len())

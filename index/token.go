@@ -5,9 +5,9 @@ import (
 	"unicode/utf8"
 )
 
-// EachToken calls f for each token of text, in order, until f returns false. A token is a maximal run of letters, marks and
-// digits, with each character lower-cased individually. Invalid UTF-8 separates tokens. The token is valid until f returns;
-// scratch is memory for it.
+// EachToken calls f for each token of text, in order, until f returns false. A token is a maximal run of letters, marks
+// and digits, with each character lower-cased individually. Invalid UTF-8 separates tokens. The token is valid until f
+// returns; scratch is memory for it.
 func EachToken(text string, scratch []byte, f func(token []byte) bool) {
 	token := scratch[:0]
 	for i := 0; i < len(text); {

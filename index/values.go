@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Values is a column's value directory: an index of its distinct values in a segment, with each value's row count and location:
-// all blocks, a set of blocks, or a list of rows. It is safe for concurrent use.
+// Values is a column's value directory: an index of its distinct values in a segment, with each value's row count and
+// location: all blocks, a set of blocks, or a list of rows. It is safe for concurrent use.
 //
 //	0  2  version, 1     2  2  zero     4  4  values
 //	8  8  rows          16  8  nulls
@@ -49,9 +49,9 @@ const (
 	inRows     valuePlace = 3 // a roaring bitmap of the rows
 )
 
-// ParseValues opens the distinct-value index (value directory) of a column with the given row and null counts. It retains b. Row
-// bitmaps are verified only when they are used. It returns nil for an unknown version. shared is the dictionary of the column, or
-// nil; a directory can use the keys of the dictionary instead of its own.
+// ParseValues opens the distinct-value index (value directory) of a column with the given row and null counts. It
+// retains b. Row bitmaps are verified only when they are used. It returns nil for an unknown version. shared is the
+// dictionary of the column, or nil; a directory can use the keys of the dictionary instead of its own.
 func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 	c := cursor{b: b}
 	version := c.u16()
@@ -99,7 +99,8 @@ func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 	case c.err != nil:
 		return nil, c.err
 	case v.rows != rows || v.nulls != nulls:
-		return nil, fmt.Errorf("the value directory has %d rows and %d nulls; the segment has %d and %d", v.rows, v.nulls, rows, nulls)
+		return nil, fmt.Errorf("the value directory has %d rows and %d nulls; the segment has %d and %d",
+			v.rows, v.nulls, rows, nulls)
 	}
 	if own != nil {
 		if err := own.terms.check(); err != nil {
@@ -128,7 +129,8 @@ func (v *Values) check() error {
 		return fmt.Errorf("the value directory records a first appearance of null, but no null rows")
 	}
 	if total != v.rows || end != uint64(len(v.data)) {
-		return fmt.Errorf("value directory entries total %d rows and %d bytes, expected %d and %d", total, end, v.rows, len(v.data))
+		return fmt.Errorf("value directory entries total %d rows and %d bytes, expected %d and %d",
+			total, end, v.rows, len(v.data))
 	}
 
 	return nil
@@ -204,8 +206,8 @@ func (v *Values) Nulls() int64 { return v.nulls }
 // Count returns the number of rows that hold the column's i-th smallest distinct value.
 func (v *Values) Count(i int) int64 { return int64(v.counts.at(i)) }
 
-// Rank returns the position of the i-th smallest distinct value in order of first appearance in the segment, counting null. i =
-// Len() denotes null.
+// Rank returns the position of the i-th smallest distinct value in order of first appearance in the segment, counting
+// null. i = Len() denotes null.
 func (v *Values) Rank(i int) int { return v.keys.rank(i) }
 
 // Each calls f for the column's distinct values in ascending order. key is valid until f returns.
@@ -262,8 +264,8 @@ func count(runs []span) (n int) {
 	return n
 }
 
-// matching returns the distinct values that match a comparison, as ascending disjoint position ranges, or nil if the index cannot
-// evaluate it.
+// matching returns the distinct values that match a comparison, as ascending disjoint position ranges, or nil if the
+// index cannot evaluate it.
 func (v *Values) matching(leaf *Pred) ([]span, error) {
 	n := v.Len()
 	switch leaf.Op {
@@ -329,8 +331,8 @@ func (v *Values) otherValues(s []span) []span {
 	return out
 }
 
-// others returns the distinct values that fail a comparison, given the values s that match it. Null belongs to neither set,
-// except for IS NULL.
+// others returns the distinct values that fail a comparison, given the values s that match it. Null belongs to neither
+// set, except for IS NULL.
 func (v *Values) others(s []span) []span {
 	if len(s) == 1 && s[0].lo == v.Len() {
 		return []span{{0, v.Len()}}
@@ -338,15 +340,17 @@ func (v *Values) others(s []span) []span {
 	return v.otherValues(s)
 }
 
-// side locates one side of a comparison: the blocks and row bitmaps of the distinct values that match it, or of those that do not.
+// side locates one side of a comparison: the blocks and row bitmaps of the distinct values that match it, or of those
+// that do not.
 type side struct {
 	listed  []int    // values that have a row bitmap
 	present []uint64 // blocks that have a value of the set
 	dense   []uint64 // blocks that contain a value without a row bitmap
 }
 
-// maxSide is the largest number of distinct values whose locations are looked up for a comparison. A larger set is treated as if
-// it were in every block, because with some hundred values that is nearly always true, and zone maps are as precise.
+// maxSide is the largest number of distinct values whose locations are looked up for a comparison. A larger set is
+// treated as if it were in every block, because with some hundred values that is nearly always true, and zone maps are
+// as precise.
 const maxSide = 512
 
 func (v *Values) side(runs []span) (side, error) {
@@ -411,8 +415,8 @@ func (v *Values) markBlocks(i int, blocks []uint64) error {
 	}
 }
 
-// valuesProbe evaluates a comparison with a column's distinct-value index: it is true for the values in p.in and false for the
-// values in p.out.
+// valuesProbe evaluates a comparison with a column's distinct-value index: it is true for the values in p.in and false
+// for the values in p.out.
 type valuesProbe struct {
 	v       *Values
 	in, out side
@@ -433,8 +437,8 @@ func (p *valuesProbe) Block(block int, m *Mask) (Match, error) {
 	return Unknown, nil
 }
 
-// allBut sets m to the block's rows that are in no row bitmap of a non-matching value. Nulls are included, unless they have a
-// row bitmap too.
+// allBut sets m to the block's rows that are in no row bitmap of a non-matching value. Nulls are included, unless they
+// have a row bitmap too.
 func (p *valuesProbe) allBut(block int, m *Mask) (Match, error) {
 	*m = Mask{}
 	if err := p.v.rowsOf(p.out.listed, block, m); err != nil {

@@ -11,9 +11,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 )
 
-// ValuesBuilder builds a column's distinct-value index (value directory) from its blocks, which are added in order. A column with
-// too many distinct values gets no directory. The rarest values get row bitmaps ("listed rows"), within the given space. The
-// output is deterministic. It is not safe for concurrent use.
+// ValuesBuilder builds a column's distinct-value index (value directory) from its blocks, which are added in order. A
+// column with too many distinct values gets no directory. The rarest values get row bitmaps ("listed rows"), within the
+// given space. The output is deterministic. It is not safe for concurrent use.
 type ValuesBuilder struct {
 	t           arrow.DataType
 	coder       *coder
@@ -79,7 +79,8 @@ const (
 	maxValueBytes = 1 << 12
 )
 
-// NewValuesBuilder returns a builder for the distinct-value index of a column of type t, which must not be nested (see Bounded).
+// NewValuesBuilder returns a builder for the distinct-value index of a column of type t, which must not be nested (see
+// Bounded).
 func NewValuesBuilder(t arrow.DataType) *ValuesBuilder {
 	return &ValuesBuilder{t: t, coder: newCoder()}
 }
@@ -92,12 +93,13 @@ func (v *ValuesBuilder) Held() int64 {
 	return v.coder.bytes() + occurrenceBytes*int64(cap(v.occurrences)) + 2*v.spent
 }
 
-// occurrenceBytes is the memory in bytes for tracking one distinct value during an index build, including its block bitmap.
+// occurrenceBytes is the memory in bytes for tracking one distinct value during an index build, including its block
+// bitmap.
 const occurrenceBytes = 64
 
-// Add adds the column's next block to its distinct-value index; only the last block may have fewer than BlockRows rows. room
-// limits the total size of the row bitmaps, and most limits the rest of the finished section, in bytes. Add returns false if the
-// column will have no such index; further calls are then useless.
+// Add adds the column's next block to its distinct-value index; only the last block may have fewer than BlockRows rows.
+// room limits the total size of the row bitmaps, and most limits the rest of the finished section, in bytes. Add
+// returns false if the column will have no such index; further calls are then useless.
 func (v *ValuesBuilder) Add(s *Scratch, arr arrow.Array, room, most int64) bool {
 	if v.gone {
 		return false
@@ -124,8 +126,8 @@ func (v *ValuesBuilder) Add(s *Scratch, arr arrow.Array, room, most int64) bool 
 	return true
 }
 
-// bound finds the smallest and the largest value of the block, for its zone map, if it has few distinct values. With many,
-// scanning the rows is faster.
+// bound finds the smallest and the largest value of the block, for its zone map, if it has few distinct values. With
+// many, scanning the rows is faster.
 func (v *ValuesBuilder) bound(here []uint32) {
 	v.least = -1
 	v.most = -1
@@ -147,7 +149,8 @@ func (v *ValuesBuilder) bound(here []uint32) {
 	}
 }
 
-// boundRows is the cost of comparing one distinct value, in scanned rows. It decides how a block's min and max are found.
+// boundRows is the cost of comparing one distinct value, in scanned rows. It decides how a block's min and max are
+// found.
 const boundRows = 16
 
 // Zone returns the zone map of arr, which must be the last block added.
@@ -159,15 +162,16 @@ func (v *ValuesBuilder) Zone(arr arrow.Array) Zone {
 	return zoneBetween(arr, appendKey(nil, uint32(v.least)), appendKey(nil, uint32(v.most)))
 }
 
-// Growth estimates the minimum number of bytes that more rows would add to the distinct-value index, excluding row bitmaps. It
-// extrapolates from the end of the last block, which must be full.
+// Growth estimates the minimum number of bytes that more rows would add to the distinct-value index, excluding row
+// bitmaps. It extrapolates from the end of the last block, which must be full.
 func (v *ValuesBuilder) Growth(rows int) int64 {
 	const leastBytes = 4 // two lengths and a byte of the key, and a rank
 	return int64(v.late) * leastBytes * int64(rows) / tryRows
 }
 
-// leastBytes is a lower bound on the distinct-value index's size without row bitmaps. Each value takes two bits for its storage
-// form, one for its count and, unless the column's dictionary has the keys, at least three bytes for its key and rank.
+// leastBytes is a lower bound on the distinct-value index's size without row bitmaps. Each value takes two bits for its
+// storage form, one for its count and, unless the column's dictionary has the keys, at least three bytes for its key
+// and rank.
 func (v *ValuesBuilder) leastBytes(sharesKeys bool) int64 {
 	values := int64(v.coder.len())
 	bits := int64(3)
@@ -180,8 +184,8 @@ func (v *ValuesBuilder) leastBytes(sharesKeys bool) int64 {
 // hasDictionary reports whether a column of type t may have a dictionary in its segment.
 func hasDictionary(t arrow.DataType) bool { return t.ID() == arrow.STRING || t.ID() == arrow.BINARY }
 
-// code assigns a dictionary code to every row of a block. It returns false if there are too many distinct values, or if the index
-// would take more than most bytes.
+// code assigns a dictionary code to every row of a block. It returns false if there are too many distinct values, or if
+// the index would take more than most bytes.
 func (v *ValuesBuilder) code(arr arrow.Array, most int64) bool {
 	n := arr.Len()
 	valid := validity(arr)
@@ -189,7 +193,8 @@ func (v *ValuesBuilder) code(arr arrow.Array, most int64) bool {
 	codeRows := v.coderOf(arr)
 	for from := 0; from < n; from += tryRows {
 		before := v.coder.len()
-		if !codeRows(valid, from, min(from+tryRows, n)) || v.coder.len() > MaxValues || v.leastBytes(hasDictionary(v.t)) > most {
+		if !codeRows(valid, from, min(from+tryRows, n)) || v.coder.len() > MaxValues ||
+			v.leastBytes(hasDictionary(v.t)) > most {
 			return false
 		}
 		if from == 0 && v.rows == 0 && n > tryRows && v.coder.len() > tryRows/16*15 {
@@ -200,8 +205,8 @@ func (v *ValuesBuilder) code(arr arrow.Array, most int64) bool {
 	return true
 }
 
-// coderOf returns a function that assigns dictionary codes to the rows [from, to) of arr. That function returns false if a value
-// is too long to index.
+// coderOf returns a function that assigns dictionary codes to the rows [from, to) of arr. That function returns false
+// if a value is too long to index.
 func (v *ValuesBuilder) coderOf(arr arrow.Array) func(valid rowBits, from, to int) bool {
 	if a, ok := arr.(*array.Decimal128); ok {
 		return func(valid rowBits, from, to int) bool { return v.codeDecimals(a.Values(), valid, from, to) }
@@ -317,11 +322,12 @@ func (v *ValuesBuilder) countCodes() (here []uint32) {
 	return here
 }
 
-// bytes returns the size of a distinct value's row bitmap for one block, as a roaring array or run container, whichever is smaller.
+// bytes returns the size of a distinct value's row bitmap for one block, as a roaring array or run container, whichever
+// is smaller.
 func (b inBlock) bytes() int64 { return min(2*int64(b.count), 4*int64(b.runs)+2) }
 
-// choose drops the row bitmaps of distinct values that are frequent in this block, and then those of the most frequent values
-// until all bitmaps fit in room bytes.
+// choose drops the row bitmaps of distinct values that are frequent in this block, and then those of the most frequent
+// values until all bitmaps fit in room bytes.
 func (v *ValuesBuilder) choose(here []uint32, room int64) {
 	for _, c := range here {
 		t := &v.occurrences[c]
@@ -436,12 +442,12 @@ func (v *ValuesBuilder) append(t *occurrence, h inBlock, rows []uint32) {
 	v.spent += listedBytes(t.rows)
 }
 
-// ShareKeys declares that the column's dictionary has exactly the values that were added, so that the distinct-value index need
-// not store keys.
+// ShareKeys declares that the column's dictionary has exactly the values that were added, so that the distinct-value
+// index need not store keys.
 func (v *ValuesBuilder) ShareKeys() { v.shared = true }
 
-// Finish returns the serialized distinct-value index, or nil if the column has too many values or the index without row bitmaps
-// would exceed most bytes.
+// Finish returns the serialized distinct-value index, or nil if the column has too many values or the index without row
+// bitmaps would exceed most bytes.
 func (v *ValuesBuilder) Finish(most int64) ([]byte, error) {
 	if v.gone || v.rows == 0 || v.leastBytes(v.shared) > most {
 		return nil, nil

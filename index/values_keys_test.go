@@ -26,10 +26,16 @@ func TestValuesKeys(t *testing.T) {
 		{&arrow.Decimal128Type{Precision: 38, Scale: 2}, decimals},
 		{arrow.BinaryTypes.String, func(b array.Builder) { b.(*array.StringBuilder).Append(fmt.Sprint(r.IntN(300))) }},
 		{arrow.BinaryTypes.Binary, func(b array.Builder) { b.(*array.BinaryBuilder).Append(make([]byte, r.IntN(20))) }},
-		{&arrow.FixedSizeBinaryType{ByteWidth: 2}, func(b array.Builder) { b.(*array.FixedSizeBinaryBuilder).Append([]byte{byte(r.IntN(9)), 1}) }},
+		{&arrow.FixedSizeBinaryType{ByteWidth: 2}, func(b array.Builder) {
+			b.(*array.FixedSizeBinaryBuilder).Append([]byte{byte(r.IntN(9)), 1})
+		}},
 		{arrow.FixedWidthTypes.Boolean, func(b array.Builder) { b.(*array.BooleanBuilder).Append(r.IntN(3) == 0) }},
-		{arrow.PrimitiveTypes.Float64, func(b array.Builder) { b.(*array.Float64Builder).Append(float64(r.IntN(200) - 100)) }},
-		{arrow.FixedWidthTypes.Date32, func(b array.Builder) { b.(*array.Date32Builder).Append(arrow.Date32(r.IntN(500) - 250)) }},
+		{arrow.PrimitiveTypes.Float64, func(b array.Builder) {
+			b.(*array.Float64Builder).Append(float64(r.IntN(200) - 100))
+		}},
+		{arrow.FixedWidthTypes.Date32, func(b array.Builder) {
+			b.(*array.Date32Builder).Append(arrow.Date32(r.IntN(500) - 250))
+		}},
 	} {
 		for _, rows := range []int{0, 1, tryRows + 1, BlockRows + 4321} {
 			b := array.NewBuilder(memory.DefaultAllocator, c.typ)
@@ -80,7 +86,8 @@ func checkDirectory(t *testing.T, col arrow.Array) {
 	}
 	_ = v.Each(func(i int, k []byte) {
 		if at := "key " + string(k); v.Count(i) != count[at] || v.Rank(i) != rank[at] {
-			t.Errorf("%s: %x has %d rows and rank %d; want %d and %d", col.DataType(), k, v.Count(i), v.Rank(i), count[at], rank[at])
+			t.Errorf("%s: %x has %d rows and rank %d; want %d and %d",
+				col.DataType(), k, v.Count(i), v.Rank(i), count[at], rank[at])
 		}
 	})
 }

@@ -145,12 +145,18 @@ func TestValuesGiveUp(t *testing.T) {
 		}
 		return b.NewArray()
 	}
-	unique := &segment{rows: 10_000, cols: map[int32]arrow.Array{1: ints(10_000, func(i int) int64 { return int64(i) })}}
+	unique := &segment{
+		rows: 10_000,
+		cols: map[int32]arrow.Array{1: ints(10_000, func(i int) int64 { return int64(i) })},
+	}
 	if b := buildValues(t, unique, 1, 1<<20); b != nil {
 		t.Errorf("a column of unique values has a directory of %d bytes", len(b))
 	}
 	n := 2 * BlockRows
-	many := &segment{rows: n, cols: map[int32]arrow.Array{1: ints(n, func(i int) int64 { return int64(max(0, i-20_000)) })}}
+	many := &segment{
+		rows: n,
+		cols: map[int32]arrow.Array{1: ints(n, func(i int) int64 { return int64(max(0, i-20_000)) })},
+	}
 	if b := buildValues(t, many, 1, 1<<20); b != nil {
 		t.Errorf("a column of more than %d values has a directory of %d bytes", MaxValues, len(b))
 	}
@@ -295,7 +301,10 @@ func randomPred(r *rand.Rand, depth int, fields []int32, literal func(field int3
 		}
 		return p
 	}
-	p := &Pred{Op: []PredOp{Eq, Eq, Eq, In, In, Ne, Lt, Le, Gt, Ge, IsNull, Opaque}[r.IntN(12)], Field: fields[r.IntN(len(fields))]}
+	p := &Pred{
+		Op:    []PredOp{Eq, Eq, Eq, In, In, Ne, Lt, Le, Gt, Ge, IsNull, Opaque}[r.IntN(12)],
+		Field: fields[r.IntN(len(fields))],
+	}
 	n := 1
 	switch p.Op {
 	case In:
@@ -451,14 +460,19 @@ func TestZoneOfValues(t *testing.T) {
 	}
 	long := strings.Repeat("x", 70)
 	columns := []arrow.Array{
-		texts(""), texts("", "\x00", "\x00\x00", "\x00\x00\x00\x00"), texts("a", "aa", "aaa", "aba", "aaaa", "aaaaa", "aaabaaa", "aaaaaaa"),
-		texts("delivered in person", "delivered by a person", "delivered in prison", "delivered 1n person"), texts("abcdefgh", "abcdefgi", "bbcdefgh", "abcdefghabcdefgh"),
-		texts(long+"a", long+"b", "x"), texts(), prices.NewArray(), floats.NewArray(), skewed(r, 5000, 9, true, true), skewed(r, 5000, 4000, false, false),
+		texts(""), texts("", "\x00", "\x00\x00", "\x00\x00\x00\x00"),
+		texts("a", "aa", "aaa", "aba", "aaaa", "aaaaa", "aaabaaa", "aaaaaaa"),
+		texts("delivered in person", "delivered by a person", "delivered in prison", "delivered 1n person"),
+		texts("abcdefgh", "abcdefgi", "bbcdefgh", "abcdefghabcdefgh"),
+		texts(long+"a", long+"b", "x"), texts(), prices.NewArray(), floats.NewArray(), skewed(r, 5000, 9, true, true),
+		skewed(r, 5000, 4000, false, false),
 	}
 	for i, col := range columns {
 		v := NewValuesBuilder(col.DataType())
 		scratch := new(Scratch)
-		for _, block := range []arrow.Array{col, array.NewSlice(col, 1000, 1400), array.NewSlice(col, 7, 7+BlockRows/100)} {
+		for _, block := range []arrow.Array{
+			col, array.NewSlice(col, 1000, 1400), array.NewSlice(col, 7, 7+BlockRows/100),
+		} {
 			if !v.Add(scratch, block, 1<<20, 1<<30) {
 				t.Fatalf("column %d: given up", i)
 			}
@@ -468,7 +482,9 @@ func TestZoneOfValues(t *testing.T) {
 				t.Errorf("column %d, %d rows: got %s; want %s", i, block.Len(), got, want)
 			}
 			for row, code := range scratch.codes[:block.Len()] {
-				if block.IsNull(row) != (int(code) == v.coder.null) || (block.IsValid(row) && v.coder.keys != nil && string(v.coder.keys[code]) != string(keyAt(nil, block, row))) {
+				if block.IsNull(row) != (int(code) == v.coder.null) ||
+					(block.IsValid(row) && v.coder.keys != nil &&
+						string(v.coder.keys[code]) != string(keyAt(nil, block, row))) {
 					t.Fatalf("column %d: row %d has code %d", i, row, code)
 				}
 			}
@@ -476,8 +492,8 @@ func TestZoneOfValues(t *testing.T) {
 	}
 }
 
-// TestGuessedCodes compares codes with the order of first appearance, for numbers whose low bits are equal, and with the guesses
-// that other columns have left.
+// TestGuessedCodes compares codes with the order of first appearance, for numbers whose low bits are equal, and with
+// the guesses that other columns have left.
 func TestGuessedCodes(t *testing.T) {
 	r := rand.New(rand.NewPCG(41, 9))
 	scratch := new(Scratch)

@@ -1,8 +1,8 @@
 // Package index finds out which rows of a segment can match a filter, before any data is read.
 //
-// For example, country = 'DE' AND amount > 100 is first checked against the zone maps of a block, the smallest and largest
-// value of each column. If no amount is above 100, the block is skipped. Otherwise the value directory of country may return
-// exactly the rows with DE.
+// For example, country = 'DE' AND amount > 100 is first checked against the zone maps of a block, the smallest and
+// largest value of each column. If no amount is above 100, the block is skipped. Otherwise the value directory of
+// country may return exactly the rows with DE.
 //
 // Kinds of indexes, by question:
 //
@@ -12,9 +12,9 @@
 //	Locator    which rows have this key?
 //	TextIndex  which rows have this word?
 //
-// A filter is a Pred. Prune evaluates it with zone maps alone, FindRows with all indexes of a segment; the result is a Match
-// for each block. Values are compared by their keys, byte strings of the same order (see AppendKey). The package does no I/O:
-// package format stores the indexes in segment files, and the scan reads the rows.
+// A filter is a Pred. Prune evaluates it with zone maps alone, FindRows with all indexes of a segment; the result is a
+// Match for each block. Values are compared by their keys, byte strings of the same order (see AppendKey). The package
+// does no I/O: package format stores the indexes in segment files, and the scan reads the rows.
 package index
 
 import (
@@ -108,8 +108,8 @@ func cutLow(key []byte) ([]byte, bool) {
 	return append([]byte{}, key[:MaxBoundBytes]...), false
 }
 
-// cutHigh shortens a zone map's upper bound to a prefix and increments it, so that it sorts after the key. A prefix of 0xff bytes
-// cannot be incremented, and there is no bound.
+// cutHigh shortens a zone map's upper bound to a prefix and increments it, so that it sorts after the key. A prefix of
+// 0xff bytes cannot be incremented, and there is no bound.
 func cutHigh(key []byte) ([]byte, bool) {
 	if len(key) <= MaxBoundBytes {
 		return append([]byte{}, key...), true
@@ -124,8 +124,8 @@ func cutHigh(key []byte) ([]byte, bool) {
 	return nil, false
 }
 
-// IsOrdinal reports whether values of column type t are integers that fit in int64, or dates, times and durations, which are
-// stored as such.
+// IsOrdinal reports whether values of column type t are integers that fit in int64, or dates, times and durations,
+// which are stored as such.
 func IsOrdinal(t arrow.DataType) bool {
 	switch t.ID() {
 	case arrow.DATE32, arrow.TIME32, arrow.TIME64, arrow.TIMESTAMP, arrow.DURATION:
@@ -134,11 +134,12 @@ func IsOrdinal(t arrow.DataType) bool {
 	return arrow.IsInteger(t.ID()) && t.ID() != arrow.UINT64
 }
 
-// Bounded reports whether values of column type t have an order, so that zone maps can have bounds and other indexes can be built.
+// Bounded reports whether values of column type t have an order, so that zone maps can have bounds and other indexes
+// can be built.
 func Bounded(t arrow.DataType) bool { return schema.HasOrder(t) }
 
-// AppendKey appends the byte-comparable index key of value i of arr to dst. bytes.Compare orders keys like their values. The
-// value must not be null, and its type must be Bounded.
+// AppendKey appends the byte-comparable index key of value i of arr to dst. bytes.Compare orders keys like their
+// values. The value must not be null, and its type must be Bounded.
 //
 //	integers, times  8 bytes; unsigned for uint64
 //	floats           8 bytes, as float64; NaN is the largest, and -0 equals 0
@@ -205,8 +206,8 @@ func AppendKey(dst []byte, arr arrow.Array, i int) []byte {
 	panic("BUG: no index key for type " + arr.DataType().String())
 }
 
-// IntKey appends the byte-comparable index key of an integer, date or time. A uint64 column uses a different encoding (unsigned,
-// 8 bytes) and is never widened.
+// IntKey appends the byte-comparable index key of an integer, date or time. A uint64 column uses a different encoding
+// (unsigned, 8 bytes) and is never widened.
 func IntKey(dst []byte, v int64) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(v)^1<<63)
 }

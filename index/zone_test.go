@@ -85,10 +85,12 @@ func appendValue(b array.Builder, v uint64) {
 var bounded = []arrow.DataType{
 	arrow.FixedWidthTypes.Boolean, arrow.PrimitiveTypes.Int8, arrow.PrimitiveTypes.Int16, arrow.PrimitiveTypes.Int32,
 	arrow.PrimitiveTypes.Int64, arrow.PrimitiveTypes.Uint8, arrow.PrimitiveTypes.Uint16, arrow.PrimitiveTypes.Uint32,
-	arrow.PrimitiveTypes.Uint64, arrow.FixedWidthTypes.Float16, arrow.PrimitiveTypes.Float32, arrow.PrimitiveTypes.Float64,
+	arrow.PrimitiveTypes.Uint64, arrow.FixedWidthTypes.Float16, arrow.PrimitiveTypes.Float32,
+	arrow.PrimitiveTypes.Float64,
 	arrow.BinaryTypes.String, arrow.BinaryTypes.Binary, &arrow.FixedSizeBinaryType{ByteWidth: 3}, schema.UUID,
 	arrow.FixedWidthTypes.Date32, arrow.FixedWidthTypes.Time32ms, arrow.FixedWidthTypes.Time64us,
-	arrow.FixedWidthTypes.Timestamp_ns, arrow.FixedWidthTypes.Duration_s, &arrow.Decimal128Type{Precision: 38, Scale: 2},
+	arrow.FixedWidthTypes.Timestamp_ns, arrow.FixedWidthTypes.Duration_s,
+	&arrow.Decimal128Type{Precision: 38, Scale: 2},
 }
 
 // TestZoneOfBoundsKeys compares ZoneOf, which looks at values, with the keys

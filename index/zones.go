@@ -9,8 +9,9 @@ import (
 	"strconv"
 )
 
-// Zones are the zone maps of some columns of a segment, ascending by field id. They take an eighth of the memory of a Go map,
-// which matters because every node holds the zone maps of all segments. In JSON they are an object with field ids as keys.
+// Zones are the zone maps of some columns of a segment, ascending by field id. They take an eighth of the memory of a
+// Go map, which matters because every node holds the zone maps of all segments. In JSON they are an object with field
+// ids as keys.
 type Zones []FieldZone
 
 // FieldZone is the zone map of a column.
@@ -83,8 +84,8 @@ func (z Zone) appendJSON(b []byte) []byte {
 	return append(b, '}')
 }
 
-// UnmarshalJSON implements json.Unmarshaler. Unknown fields are an error. The exact output of MarshalJSON has a fast parser,
-// because it dominates commits of thousands of segments; other input goes through encoding/json.
+// UnmarshalJSON implements json.Unmarshaler. Unknown fields are an error. The exact output of MarshalJSON has a fast
+// parser, because it dominates commits of thousands of segments; other input goes through encoding/json.
 func (z *Zones) UnmarshalJSON(b []byte) error {
 	if all, ok := parseZones(b); ok {
 		*z = all
@@ -100,7 +101,8 @@ func (z *Zones) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// parseZones is the fast parser for zone maps in exactly the JSON form that MarshalJSON writes. It returns false for other input.
+// parseZones is the fast parser for zone maps in exactly the JSON form that MarshalJSON writes. It returns false for
+// other input.
 func parseZones(b []byte) (Zones, bool) {
 	p := zoneParser{b: b}
 	all := make(Zones, 0, bytes.Count(b, []byte(`"rows":`)))

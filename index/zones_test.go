@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// TestZonesJSON: the JSON is that of a map, so that nodes of different builds agree, and gives the same zone maps again.
+// TestZonesJSON: the JSON is that of a map, so that nodes of different builds agree, and gives the same zone maps
+// again.
 func TestZonesJSON(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	bound := func() []byte {
@@ -25,7 +26,14 @@ func TestZonesJSON(t *testing.T) {
 	for range 2000 {
 		of := map[int32]Zone{}
 		for range rng.IntN(12) {
-			of[rng.Int32N(30)-3] = Zone{Rows: rng.Int64N(5) * rng.Int64(), Nulls: rng.Int64N(2), Min: bound(), Max: bound(), MinExact: rng.IntN(2) == 0, MaxExact: rng.IntN(2) == 0}
+			of[rng.Int32N(30)-3] = Zone{
+				Rows:     rng.Int64N(5) * rng.Int64(),
+				Nulls:    rng.Int64N(2),
+				Min:      bound(),
+				Max:      bound(),
+				MinExact: rng.IntN(2) == 0,
+				MaxExact: rng.IntN(2) == 0,
+			}
 		}
 		zones := ZonesOf(of)
 		for field, z := range of {
@@ -53,8 +61,11 @@ func TestZonesJSON(t *testing.T) {
 
 // FuzzZones: the parser accepts nothing that encoding/json reads in another way.
 func FuzzZones(f *testing.F) {
-	for _, text := range []string{`{}`, `{"1":{"rows":5,"min":"AAE=","max_exact":true}}`, `{"10":{"rows":1},"2":{"rows":2,"nulls":1}}`, `{"1":{"rows":01}}`, `{"1":{"rows":1},"1":{"rows":2}}`,
-		`{"1":{"rows":1,"x":2}}`, ` { "1" : {"rows": 1}}`, `null`, `{"99999999999":{"rows":1}}`, `{"1":{"rows":1,"min":"A"}}`} {
+	for _, text := range []string{
+		`{}`, `{"1":{"rows":5,"min":"AAE=","max_exact":true}}`, `{"10":{"rows":1},"2":{"rows":2,"nulls":1}}`,
+		`{"1":{"rows":01}}`, `{"1":{"rows":1},"1":{"rows":2}}`, `{"1":{"rows":1,"x":2}}`, ` { "1" : {"rows": 1}}`,
+		`null`, `{"99999999999":{"rows":1}}`, `{"1":{"rows":1,"min":"A"}}`,
+	} {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {

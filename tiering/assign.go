@@ -14,10 +14,10 @@ import (
 // ErrTooFewDisks means that some slots of a placement group have no disk.
 var ErrTooFewDisks = errors.New("too few disks")
 
-// AssignDisks returns a disk for each slot (shard position) of a placement group. A slot keeps its current disk, unless that
-// disk is draining. Other slots get disks by weighted rendezvous hashing of the group id. No disk gets two shards and, given
-// enough disks, no node or zone gets more shards than the scheme can lose. A slot without a suitable disk gets an empty name,
-// and the error wraps ErrTooFewDisks; the other slots are valid.
+// AssignDisks returns a disk for each slot (shard position) of a placement group. A slot keeps its current disk, unless
+// that disk is draining. Other slots get disks by weighted rendezvous hashing of the group id. No disk gets two shards
+// and, given enough disks, no node or zone gets more shards than the scheme can lose. A slot without a suitable disk
+// gets an empty name, and the error wraps ErrTooFewDisks; the other slots are valid.
 //
 // The choice is independent of other groups. Rebalance corrects an uneven result.
 func (t *Topology) AssignDisks(g Group) ([]string, error) {
@@ -57,8 +57,8 @@ func (t *Topology) draw(g Group, slots []int) []int {
 	return drawn
 }
 
-// best returns the disk for one more shard of a stripe: the disk that violates the fewest per-node and per-zone shard limits,
-// with ties broken by the function before. It returns -1 if no disk is left.
+// best returns the disk for one more shard of a stripe: the disk that violates the fewest per-node and per-zone shard
+// limits, with ties broken by the function before. It returns -1 if no disk is left.
 func (t *Topology) best(shards []int, l limits, before func(a, b int) bool) int {
 	best := none
 	bestOver := 0
@@ -106,7 +106,8 @@ func (t *Topology) names(slots []int) []string {
 
 func (t *Topology) checkFull(g Group, slots []int) error {
 	if n := missing(slots); n > 0 {
-		return fmt.Errorf("group %d (%v): %w: %d slots have no disk; a stripe needs %d disks", g.ID, g.Scheme, ErrTooFewDisks, n, g.Scheme.Width())
+		return fmt.Errorf("group %d (%v): %w: %d slots have no disk; a stripe needs %d disks",
+			g.ID, g.Scheme, ErrTooFewDisks, n, g.Scheme.Width())
 	}
 	return nil
 }

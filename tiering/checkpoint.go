@@ -23,9 +23,9 @@ const ManifestDir = "manifests"
 // FS returns the disk's filesystem.
 func (m *Disk) FS() FS { return m.fs }
 
-// PutCheckpoint writes a catalog checkpoint to the disk and makes it durable, replacing any checkpoint of the same name. Only the
-// two checkpoints whose names sort last are kept. It may use the reserve of a full disk, because garbage is collected only after
-// a checkpoint.
+// PutCheckpoint writes a catalog checkpoint to the disk and makes it durable, replacing any checkpoint of the same
+// name. Only the two checkpoints whose names sort last are kept. It may use the reserve of a full disk, because garbage
+// is collected only after a checkpoint.
 func (m *Disk) PutCheckpoint(name string, content []byte) error {
 	if err := checkName(name); err != nil {
 		return err

@@ -8,8 +8,9 @@ import (
 	"github.com/klauspost/reedsolomon"
 )
 
-// coder computes missing shards of a stripe, with a Cauchy Reed-Solomon code over GF(2^8). The matrix is part of the file
-// format. A coder is safe for concurrent use. It starts no goroutines, because many stripes are processed at a time.
+// coder computes missing shards of a stripe, with a Cauchy Reed-Solomon code over GF(2^8). The matrix is part of the
+// file format. A coder is safe for concurrent use. It starts no goroutines, because many stripes are processed at a
+// time.
 type coder struct {
 	scheme Scheme
 	rs     reedsolomon.Encoder
@@ -30,8 +31,8 @@ func coderFor(s Scheme) *coder {
 	return c.(*coder)
 }
 
-// solve reconstructs the wanted blocks of a stripe row (the blocks at one offset in all shards). At least k blocks must be
-// present.
+// solve reconstructs the wanted blocks of a stripe row (the blocks at one offset in all shards). At least k blocks must
+// be present.
 func (c *coder) solve(r *row, want []int) {
 	required := make([]bool, len(r.shards))
 	for _, slot := range want {
@@ -43,11 +44,12 @@ func (c *coder) solve(r *row, want []int) {
 	}
 }
 
-// errSelfCheck means that computed shards do not decode back to their input, which indicates faulty memory, CPU or code.
+// errSelfCheck means that computed shards do not decode back to their input, which indicates faulty memory, CPU or
+// code.
 var errSelfCheck = errors.New("erasure coding self-check failed: the computed shards do not decode to their input")
 
-// checkBack is the erasure coder's self-check: it decodes one input block from the computed blocks, and compares it with the
-// original. The checked shard rotates with the block number.
+// checkBack is the erasure coder's self-check: it decodes one input block from the computed blocks, and compares it
+// with the original. The checked shard rotates with the block number.
 func (c *coder) checkBack(r *row, made, known []int) error {
 	if len(made) == 0 || len(known) == 0 {
 		return nil

@@ -20,8 +20,8 @@ func copyHashed(ctx context.Context, src Source, m Shard, out []*sink) error {
 	})
 }
 
-// readHashed reads a data shard or a copy in blocks, and fails at the end if its hash is wrong. A block is valid only during
-// the callback.
+// readHashed reads a data shard or a copy in blocks, and fails at the end if its hash is wrong. A block is valid only
+// during the callback.
 func readHashed(ctx context.Context, src Source, m Shard, use func(n int64, b []byte) error) error {
 	buf := blockPool.Get().(*block)
 	defer blockPool.Put(buf)
@@ -43,8 +43,8 @@ func readHashed(ctx context.Context, src Source, m Shard, use func(n int64, b []
 	return checkHash(h, m.Hash)
 }
 
-// readCopy reads a byte range of a replicated segment from the first readable replica, skipping the lost replica at position
-// slot.
+// readCopy reads a byte range of a replicated segment from the first readable replica, skipping the lost replica at
+// position slot.
 func (d *Decoder) readCopy(ctx context.Context, slot int, p []byte, off int64) (int, error) {
 	bad := make([]error, len(d.sources))
 	bad[slot] = errToDecode
@@ -65,8 +65,8 @@ func (d *Decoder) readCopy(ctx context.Context, slot int, p []byte, off int64) (
 	return 0, d.stripe.fault(bad, ErrTooFew)
 }
 
-// copies yields the positions of a segment's replicas, in the order in which to try reading them. The caller records failures
-// in bad.
+// copies yields the positions of a segment's replicas, in the order in which to try reading them. The caller records
+// failures in bad.
 func (d *Decoder) copies(bad []error) func(yield func(int) bool) {
 	return func(yield func(int) bool) {
 		r := newRow(len(bad))
@@ -79,8 +79,8 @@ func (d *Decoder) copies(bad []error) func(yield func(int) bool) {
 	}
 }
 
-// rebuildCopies finds a replica with the right hash, then reads it again to write the lost replicas, because writes cannot be
-// undone.
+// rebuildCopies finds a replica with the right hash, then reads it again to write the lost replicas, because writes
+// cannot be undone.
 func (d *Decoder) rebuildCopies(ctx context.Context, b *rebuild) error {
 	bad := make([]error, len(d.sources))
 	for _, slot := range b.slots {

@@ -2,7 +2,8 @@ package tiering
 
 import "errors"
 
-// cursor decodes integers and strings from a parity shard's trailer. After the first error it returns zeros, and err is set.
+// cursor decodes integers and strings from a parity shard's trailer. After the first error it returns zeros, and err is
+// set.
 type cursor struct {
 	rest []byte
 	err  error

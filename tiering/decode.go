@@ -18,8 +18,9 @@ var (
 //	d := NewDecoder(stripe, sources, nil)   // sources[2] is nil: that shard is lost
 //	lost := d.Shard(ctx, 2)                 // reads like the lost file
 //
-// Each block is verified before it is used for decoding, and each decoded block before it is returned. A block that is corrupt
-// or unreadable counts as lost, and a block of another shard is read instead. A Decoder is safe for concurrent use.
+// Each block is verified before it is used for decoding, and each decoded block before it is returned. A block that is
+// corrupt or unreadable counts as lost, and a block of another shard is read instead. A Decoder is safe for concurrent
+// use.
 type Decoder struct {
 	stripe  *Stripe
 	coder   *coder
@@ -28,9 +29,9 @@ type Decoder struct {
 	failed  []atomic.Bool // by slot: an earlier read failed, so the source is tried last
 }
 
-// NewDecoder returns a decoder for the lost shards of a replicated stripe, or of a stripe with block checksums (from Encode or
-// ReadStripe). sources is indexed by slot, with nil for missing shards. report, if not nil, is called once for each damaged or
-// unreadable shard, possibly concurrently.
+// NewDecoder returns a decoder for the lost shards of a replicated stripe, or of a stripe with block checksums (from
+// Encode or ReadStripe). sources is indexed by slot, with nil for missing shards. report, if not nil, is called once
+// for each damaged or unreadable shard, possibly concurrently.
 func NewDecoder(s *Stripe, sources []Source, report func(Damage)) *Decoder {
 	if len(sources) != s.Scheme.Width() {
 		panic("BUG: decoder: source count differs from the stripe width")
@@ -108,7 +109,8 @@ func (d *Decoder) readRange(ctx context.Context, slot int, p []byte, off int64) 
 	return done, nil
 }
 
-// solve reconstructs the wanted blocks of a stripe row (the blocks at one offset in all shards), and verifies their checksums.
+// solve reconstructs the wanted blocks of a stripe row (the blocks at one offset in all shards), and verifies their
+// checksums.
 func (d *Decoder) solve(r *row, want []int) error {
 	d.coder.solve(r, want)
 	bad := make([]error, len(r.shards))
@@ -118,7 +120,8 @@ func (d *Decoder) solve(r *row, want []int) error {
 	return d.stripe.fault(bad, errDecoded)
 }
 
-// errDecoded means that a block decoded from intact blocks has a wrong checksum: the parity is inconsistent with the data.
+// errDecoded means that a block decoded from intact blocks has a wrong checksum: the parity is inconsistent with the
+// data.
 var errDecoded = errors.New("the decoded data differs from the written data")
 
 // gather reads the block at one offset from enough surviving shards to reconstruct the shards in want.
@@ -148,7 +151,8 @@ func (d *Decoder) gather(ctx context.Context, r *row, want []int) error {
 	return nil
 }
 
-// addZeroes supplies all-zero blocks for the data shards that end before the offset being decoded, and returns their count.
+// addZeroes supplies all-zero blocks for the data shards that end before the offset being decoded, and returns their
+// count.
 func (d *Decoder) addZeroes(r *row) int {
 	known := 0
 	for slot := range d.stripe.Scheme.Data {
@@ -161,7 +165,8 @@ func (d *Decoder) addZeroes(r *row) int {
 	return known
 }
 
-// pick chooses up to n shards to read next for decoding: data shards before parity, and shards with earlier read errors last.
+// pick chooses up to n shards to read next for decoding: data shards before parity, and shards with earlier read errors
+// last.
 func (d *Decoder) pick(r *row, bad []error, n int) []int {
 	var good, doubtful []int
 	for slot := range r.shards {
@@ -185,8 +190,8 @@ func (d *Decoder) readBlock(ctx context.Context, r *row, slot int) error {
 	return err
 }
 
-// blame records and reports a damaged shard. It ignores errors after ctx is canceled, because cancellation may have caused
-// them.
+// blame records and reports a damaged shard. It ignores errors after ctx is canceled, because cancellation may have
+// caused them.
 func (d *Decoder) blame(ctx context.Context, slot int, err error) {
 	if err == nil || ctx.Err() != nil {
 		return

@@ -8,13 +8,14 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Encode reads the data shards of a stripe and writes its parity shards, in one pass and with constant memory. sources has a
-// source for each data shard, parity a writer for each parity shard. For a stripe of copies the writers get the copies.
+// Encode reads the data shards of a stripe and writes its parity shards, in one pass and with constant memory. sources
+// has a source for each data shard, parity a writer for each parity shard. For a stripe of copies the writers get the
+// copies.
 //
-// It returns the stripe with its checksums, and the size and hash of each written file, which the caller should compare with
-// the receipts of the disks. It fails if a source does not have the size and hash of the stripe, or if the parity does not
-// decode to the data. The written files must then be discarded. Before the stripe may replace other copies of its data, Verify
-// should read it from the disks.
+// It returns the stripe with its checksums, and the size and hash of each written file, which the caller should compare
+// with the receipts of the disks. It fails if a source does not have the size and hash of the stripe, or if the parity
+// does not decode to the data. The written files must then be discarded. Before the stripe may replace other copies of
+// its data, Verify should read it from the disks.
 func (s *Stripe) Encode(ctx context.Context, sources []Source, parity []io.Writer) (*Stripe, []Receipt, error) {
 	if len(sources) != s.Scheme.Data || len(parity) != s.Scheme.Parity {
 		panic(fmt.Sprintf("BUG: %d sources and %d writers for scheme %v", len(sources), len(parity), s.Scheme))

@@ -6,10 +6,12 @@ import (
 	"strings"
 )
 
-// Erase durably deletes the whole trash, the temporary files without a Writer, and the catalog checkpoints whose names sort before a name.
-// It is for purges.
+// Erase durably deletes the whole trash, the temporary files without a Writer, and the catalog checkpoints whose names
+// sort before a name. It is for purges.
 func (m *Disk) Erase(checkpoint string) error {
-	err := errors.Join(m.RemoveLeftovers(), m.syncDir(filepath.Join(m.dir, tmpDir)), m.EmptyTrash(func(uint64) bool { return true }))
+	err := errors.Join(
+		m.RemoveLeftovers(), m.syncDir(filepath.Join(m.dir, tmpDir)), m.EmptyTrash(func(uint64) bool { return true }),
+	)
 	if err != nil {
 		return err
 	}

@@ -192,7 +192,10 @@ func TestErasureAroundBlocks(t *testing.T) {
 }
 
 func TestLengths(t *testing.T) {
-	for _, sizes := range [][]int{{0}, {1}, {7}, {8}, {blockSize}, {0, 0, 0, 9}, {blockSize, 0}, {0, 2*blockSize + 1}, {blockSize - 1}, {3 * blockSize}} {
+	for _, sizes := range [][]int{
+		{0}, {1}, {7}, {8}, {blockSize}, {0, 0, 0, 9}, {blockSize, 0}, {0, 2*blockSize + 1}, {blockSize - 1},
+		{3 * blockSize},
+	} {
 		for _, scheme := range []Scheme{{1, 2}, {2, 2}, {4, 2}} {
 			e := encode(t, scheme, sizes...)
 			if err := e.Verify(t.Context(), e.sources()); err != nil {
@@ -417,7 +420,8 @@ func TestFindStripe(t *testing.T) {
 		}
 	}
 	err := find(e.flip(2, last-1), 3)
-	if err == nil || !strings.Contains(err.Error(), "slot 2 (st1.p0): corrupt") || !strings.Contains(err.Error(), "slot 3 (st1.p1): missing") {
+	if err == nil || !strings.Contains(err.Error(), "slot 2 (st1.p0): corrupt") ||
+		!strings.Contains(err.Error(), "slot 3 (st1.p1): missing") {
 		t.Errorf("none left: got %v", err)
 	}
 	if _, err := FindStripe("st2", Scheme{2, 2}, e.sources()); err == nil {
@@ -435,7 +439,9 @@ func TestWrongParityIsFound(t *testing.T) {
 	wrong.sums[4] = []uint64{xxh3.Hash(file[headSize:][:1000])}
 	bad := encoded{&wrong, slices.Clone(e.files)}
 	for slot := 3; slot < 5; slot++ {
-		bad.files[slot] = append(slices.Clone(append(wrong.head(slot), e.files[slot][headSize:][:1000]...)), wrong.foot(slot)...)
+		bad.files[slot] = append(
+			slices.Clone(append(wrong.head(slot), e.files[slot][headSize:][:1000]...)), wrong.foot(slot)...,
+		)
 	}
 	copy(bad.files[4][headSize:], file[headSize:][:1000])
 	checkDamaged(t, bad, 4)
@@ -589,7 +595,10 @@ func TestCancel(t *testing.T) {
 				return err
 			},
 			"rebuild": func(ctx context.Context, sources []Source) error {
-				_, err := NewDecoder(e.Stripe, sources, nil).Rebuild(ctx, []Output{{Slot: scheme.Width() - 1, To: io.Discard}})
+				_, err := NewDecoder(e.Stripe, sources, nil).Rebuild(ctx, []Output{{
+					Slot: scheme.Width() - 1,
+					To:   io.Discard,
+				}})
 				return err
 			},
 			"verify": e.Verify,

@@ -34,8 +34,9 @@ type Writer struct {
 	err  error // the first failure
 }
 
-// Create starts writing a new file. It fails with ErrDiskFull if free space is below the reserve, with ErrSuspect if the disk
-// is suspect (which includes read-only and missing disks), and with fs.ErrExist if the file exists or is being written.
+// Create starts writing a new file. It fails with ErrDiskFull if free space is below the reserve, with ErrSuspect if
+// the disk is suspect (which includes read-only and missing disks), and with fs.ErrExist if the file exists or is being
+// written.
 func (m *Disk) Create(name string) (*Writer, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
@@ -67,8 +68,8 @@ func (m *Disk) Create(name string) (*Writer, error) {
 	return w, nil
 }
 
-// open creates the shard's temporary file. It replaces a stale file that an earlier writer could not remove while the disk was
-// stalled.
+// open creates the shard's temporary file. It replaces a stale file that an earlier writer could not remove while the
+// disk was stalled.
 func (w *Writer) open() (err error) {
 	tmp := w.m.tmp(w.name)
 	w.file, err = w.m.fs.Create(tmp, modeShard)
@@ -106,7 +107,8 @@ func (m *Disk) has(name string) (bool, error) {
 	return true, f.Close()
 }
 
-// checkSpaceBytes is the number of bytes written to a file between two free space checks, because the final size is unknown.
+// checkSpaceBytes is the number of bytes written to a file between two free space checks, because the final size is
+// unknown.
 const checkSpaceBytes = 1 << 20
 
 // Write appends to the file. After an error only Abort may be called. It checks free space once per MiB, and fails with
@@ -201,7 +203,8 @@ func (w *Writer) Commit() (Receipt, error) {
 		return Receipt{}, errors.Join(w.m.blame(err), w.m.fs.Remove(w.m.tmp(w.name)))
 	}
 
-	// The tmp directory needs no sync: after a crash the old name is removed as a leftover, which does not affect the shard.
+	// The tmp directory needs no sync: after a crash the old name is removed as a leftover, which does not affect the
+	// shard.
 	if err := w.m.syncDir(w.m.dataDirOf(w.name)); err != nil {
 		return Receipt{}, err
 	}
@@ -209,8 +212,8 @@ func (w *Writer) Commit() (Receipt, error) {
 	return Receipt{Size: w.size, Hash: HashText(w.hash.Sum128())}, nil
 }
 
-// Keep syncs the directory entry of an existing file, in case its Commit failed or was interrupted. It waits for a running TrashIf.
-// If the file is gone, the error satisfies IsNotExist.
+// Keep syncs the directory entry of an existing file, in case its Commit failed or was interrupted. It waits for a
+// running TrashIf. If the file is gone, the error satisfies IsNotExist.
 func (m *Disk) Keep(name string) error {
 	if err := checkName(name); err != nil {
 		return err

@@ -15,7 +15,8 @@ func TestWatermarks(t *testing.T) {
 		want    Fill
 	}{
 		{84.9, FillOpen}, {85, FillNoGroups}, {83, FillNoGroups}, {82.9, FillOpen}, {84.9, FillOpen},
-		{95, FillNoWrites}, {93.5, FillNoWrites}, {92.9, FillNoRepair}, {91, FillNoRepair}, {90.9, FillNoMerges}, {80, FillOpen},
+		{95, FillNoWrites}, {93.5, FillNoWrites}, {92.9, FillNoRepair}, {91, FillNoRepair}, {90.9, FillNoMerges},
+		{80, FillOpen},
 	} {
 		level = DefaultWatermarks.Next(level, step.percent)
 		if level != step.want {
@@ -98,7 +99,9 @@ func TestRoomWhileWriting(t *testing.T) {
 	}
 	s, err := disk.Space("/m")
 	if err != nil || s.Percent() > 98 || failed != 3 {
-		t.Errorf("%.1f %% are taken, %v, %d of 3 writers failed; want no more than three writers' MiB above 95 %%, and all", s.Percent(), err, failed)
+		t.Errorf(
+			"%.1f %% are taken, %v, %d of 3 writers failed; want no more than three writers' MiB above 95 %%, and all",
+			s.Percent(), err, failed)
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// header is the content of disk.json, which identifies a disk and its cluster. JSON keys may be added, but never changed.
-// Checksum is the xxh3-128 of the same JSON with an empty checksum.
+// header is the content of disk.json, which identifies a disk and its cluster. JSON keys may be added, but never
+// changed. Checksum is the xxh3-128 of the same JSON with an empty checksum.
 type header struct {
 	Format   string `json:"format"`  // headerFormat
 	Version  int    `json:"version"` // headerVersion
@@ -41,8 +41,8 @@ func HashText(sum xxh3.Uint128) string {
 	return hex.EncodeToString(b[:])
 }
 
-// Format initializes dir as a disk of a cluster, with the UUID id. The directory may exist, but must be empty, except for the
-// remains of an interrupted Format. The header is written last, so an interrupted Format leaves no disk.
+// Format initializes dir as a disk of a cluster, with the UUID id. The directory may exist, but must be empty, except
+// for the remains of an interrupted Format. The header is written last, so an interrupted Format leaves no disk.
 func Format(fsys FS, dir, cluster, id string) error {
 	if cluster == "" || id == "" {
 		return fmt.Errorf("format %s: a disk id and a cluster id are required", dir)
@@ -75,7 +75,8 @@ func checkUnused(fsys FS, dir string) error {
 			err = checkNoFiles(fsys, filepath.Join(dir, e.Name()))
 		case HeaderName + ".tmp", "lost+found":
 		default:
-			err = fmt.Errorf("format %s: the directory is not empty (it contains %q); choose an empty directory", dir, e.Name())
+			err = fmt.Errorf("format %s: the directory is not empty (it contains %q); choose an empty directory",
+				dir, e.Name())
 		}
 		if err != nil {
 			return err
@@ -93,7 +94,9 @@ func checkNoFiles(fsys FS, dir string) error {
 	for _, e := range entries {
 		at := filepath.Join(dir, e.Name())
 		if !e.IsDir() {
-			return fmt.Errorf("format: the directory has no %s, but contains files of a disk, such as %s; nothing was changed", HeaderName, at)
+			return fmt.Errorf(
+				"format: the directory has no %s, but contains files of a disk, such as %s; nothing was changed",
+				HeaderName, at)
 		}
 		if err := checkNoFiles(fsys, at); err != nil {
 			return err
@@ -196,7 +199,9 @@ func readHeader(fsys FS, dir string) (header, error) {
 		return header{}, fmt.Errorf("mount %s: %w", dir, ErrOldFormat)
 	}
 	if IsNotExist(err) {
-		return header{}, fmt.Errorf("mount %s: there is no %s: the directory is not a disk, or its disk is not mounted: %w", dir, HeaderName, err)
+		return header{}, fmt.Errorf(
+			"mount %s: there is no %s: the directory is not a disk, or its disk is not mounted: %w",
+			dir, HeaderName, err)
 	}
 	if err != nil {
 		return header{}, err

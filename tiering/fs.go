@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// FS is the filesystem under a disk. Paths are those of the operating system. Errors are *fs.PathError or wrap a syscall error;
-// errors.Is works for fs.ErrNotExist and fs.ErrExist. Implementations are safe for concurrent use.
+// FS is the filesystem under a disk. Paths are those of the operating system. Errors are *fs.PathError or wrap a
+// syscall error; errors.Is works for fs.ErrNotExist and fs.ErrExist. Implementations are safe for concurrent use.
 //
 // OSFS is the real filesystem. Guard adds time limits. Package crashfs, for tests, loses unsynced data.
 type FS interface {

@@ -17,12 +17,12 @@ var ErrUnreachable = errors.New("unreachable")
 // ErrStalled means that a system call on the disk has timed out and not yet returned.
 var ErrStalled = fmt.Errorf("%w: the disk is stalled", ErrUnreachable)
 
-// Guard adds a timeout to each operation of a filesystem. On a timeout, Guard returns ErrStalled and abandons the system call
-// in its goroutine. Until all abandoned calls have returned, the disk is stalled: every operation fails immediately, so that no
-// more goroutines hang. A Guard is safe for concurrent use.
+// Guard adds a timeout to each operation of a filesystem. On a timeout, Guard returns ErrStalled and abandons the
+// system call in its goroutine. Until all abandoned calls have returned, the disk is stalled: every operation fails
+// immediately, so that no more goroutines hang. A Guard is safe for concurrent use.
 //
-// The outcome of an abandoned operation is unknown, as after a crash, so its file must be discarded. If an abandoned sync fails
-// later, Failed returns the error.
+// The outcome of an abandoned operation is unknown, as after a crash, so its file must be discarded. If an abandoned
+// sync fails later, Failed returns the error.
 type Guard struct {
 	fs    FS
 	bound time.Duration
@@ -62,7 +62,8 @@ func (g *Guard) RecentlyStalled() error {
 	if g.back.IsZero() || time.Since(g.back) >= stallRecovery {
 		return nil
 	}
-	return fmt.Errorf("%w: it was stalled in %s until %v ago", ErrUnreachable, g.what, time.Since(g.back).Round(time.Second))
+	return fmt.Errorf("%w: it was stalled in %s until %v ago",
+		ErrUnreachable, g.what, time.Since(g.back).Round(time.Second))
 }
 
 // longStall is the time after which a stalled disk is treated as gone.
@@ -86,8 +87,8 @@ func (g *Guard) Failed() error {
 	return g.failed
 }
 
-// guarded runs a filesystem operation with a timeout, or fails at once if the disk is stalled. After a timeout, late receives
-// the operation's eventual result.
+// guarded runs a filesystem operation with a timeout, or fails at once if the disk is stalled. After a timeout, late
+// receives the operation's eventual result.
 func guarded[R any](g *Guard, what, path string, do func() (R, error), late func(R, error)) (R, error) {
 	if err := g.Stalled(); err != nil {
 		var none R
@@ -151,7 +152,8 @@ func (g *Guard) run(what, path string, do func() error) error {
 
 // sync runs an fsync with a timeout. If the fsync fails after the timeout, the error is recorded for Failed.
 func (g *Guard) sync(what, path string, do func() error) error {
-	_, err := guarded(g, what, path, func() (struct{}, error) { return struct{}{}, do() }, func(_ struct{}, err error) { g.fail(err) })
+	_, err := guarded(g, what, path, func() (struct{}, error) { return struct{}{}, do() },
+		func(_ struct{}, err error) { g.fail(err) })
 	return err
 }
 
@@ -200,7 +202,9 @@ func (g *Guard) Mkdir(path string, mode fs.FileMode) error {
 
 // ReadDir lists a directory.
 func (g *Guard) ReadDir(path string) ([]fs.DirEntry, error) {
-	return guarded(g, "readdir", path, func() ([]fs.DirEntry, error) { return g.fs.ReadDir(path) }, func([]fs.DirEntry, error) {})
+	return guarded(
+		g, "readdir", path, func() ([]fs.DirEntry, error) { return g.fs.ReadDir(path) }, func([]fs.DirEntry, error) {},
+	)
 }
 
 // SyncDir makes the names in a directory durable.
@@ -238,7 +242,13 @@ func (f *guardedFile) Close() error {
 		go f.file.Close()
 		return nil
 	}
-	_, err := bounded(f.guard, "close", f.path, func() (struct{}, error) { return struct{}{}, f.file.Close() }, func(struct{}, error) {})
+	_, err := bounded(
+		f.guard,
+		"close",
+		f.path,
+		func() (struct{}, error) { return struct{}{}, f.file.Close() },
+		func(struct{}, error) {},
+	)
 	return err
 }
 

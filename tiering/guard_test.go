@@ -69,7 +69,9 @@ func (d *guardedDisk) put(name string) error {
 // TestGuardReturns: whatever operation hangs, its caller goes on after the bound,
 // nobody else waits for the disk, and it is not trusted at once when it is back.
 func TestGuardReturns(t *testing.T) {
-	for _, op := range []crashfs.Op{crashfs.OpCreate, crashfs.OpWrite, crashfs.OpSync, crashfs.OpRename, crashfs.OpSyncDir} {
+	for _, op := range []crashfs.Op{
+		crashfs.OpCreate, crashfs.OpWrite, crashfs.OpSync, crashfs.OpRename, crashfs.OpSyncDir,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			d := newGuardedDisk(t)
 			d.hang(op, nil)
@@ -89,7 +91,8 @@ func TestGuardReturns(t *testing.T) {
 				t.Errorf("%s hangs: %d were let in, and waited for %v; want one", op, n, time.Since(began)-stallBound)
 			}
 			if d.disk.RecentlyStalled() == nil || d.disk.Suspect() != nil {
-				t.Errorf("%s hangs: recently stalled %v, suspect %v; want only recently stalled", op, d.disk.RecentlyStalled(), d.disk.Suspect())
+				t.Errorf("%s hangs: recently stalled %v, suspect %v; want only recently stalled",
+					op, d.disk.RecentlyStalled(), d.disk.Suspect())
 			}
 			if err := d.disk.Hung(); err != nil {
 				t.Errorf("%s hangs: %v; want that it may come back", op, err)
@@ -101,7 +104,8 @@ func TestGuardReturns(t *testing.T) {
 			close(d.let)
 			synctest.Wait()
 			if d.guard.Stalled() != nil || d.disk.Hung() != nil || d.disk.RecentlyStalled() == nil {
-				t.Errorf("%s is back: stalled %v, recently stalled %v; want only recently stalled", op, d.guard.Stalled(), d.disk.RecentlyStalled())
+				t.Errorf("%s is back: stalled %v, recently stalled %v; want only recently stalled",
+					op, d.guard.Stalled(), d.disk.RecentlyStalled())
 			}
 			if err := d.put("c"); err != nil {
 				t.Errorf("%s is back: %v", op, err)
@@ -189,7 +193,9 @@ func TestGuardOnRealFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	for _, r := range []struct{ off, n int }{{0, len(want)}, {1, MaxGuardedRead}, {5, 10}, {len(want) - 3, 3}, {MaxGuardedRead - 1, MaxGuardedRead + 2}} {
+	for _, r := range []struct{ off, n int }{
+		{0, len(want)}, {1, MaxGuardedRead}, {5, 10}, {len(want) - 3, 3}, {MaxGuardedRead - 1, MaxGuardedRead + 2},
+	} {
 		got := make([]byte, r.n)
 		if n, err := f.ReadAt(got, int64(r.off)); n != r.n || err != nil || !bytes.Equal(got, want[r.off:r.off+r.n]) {
 			t.Errorf("%d bytes at %d: %d, %v; or they are wrong", r.n, r.off, n, err)

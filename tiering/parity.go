@@ -44,8 +44,8 @@ func (s *Stripe) head(slot int) []byte {
 	return b[:headSize]
 }
 
-// foot returns the end of a parity shard's file, after the parity data: padding, the trailer that describes the stripe, and the
-// footer.
+// foot returns the end of a parity shard's file, after the parity data: padding, the trailer that describes the stripe,
+// and the footer.
 func (s *Stripe) foot(slot int) []byte {
 	end := headSize + s.coded()
 	at := (end + 7) &^ 7
@@ -123,8 +123,8 @@ type Source interface {
 	Size() int64
 }
 
-// ReadStripe reads and verifies the trailer of a parity shard. It returns the stripe description and the shard's position in
-// the stripe. It allocates no more than 64 MiB, and no more than the size of the file.
+// ReadStripe reads and verifies the trailer of a parity shard. It returns the stripe description and the shard's
+// position in the stripe. It allocates no more than 64 MiB, and no more than the size of the file.
 func ReadStripe(parity Source) (*Stripe, int, error) {
 	t, err := readTail(parity)
 	if err != nil {
@@ -144,15 +144,16 @@ func ReadStripe(parity Source) (*Stripe, int, error) {
 		return nil, 0, fmt.Errorf("%w: trailer: %w", ErrCorrupt, err)
 	}
 	if s.tailAt()+tailSize != parity.Size() || t.slot < s.Scheme.Data || t.slot >= s.Scheme.Width() {
-		return nil, 0, fmt.Errorf("%w: the shard in slot %d, with %d bytes, does not match the stripe in its trailer", ErrCorrupt, t.slot, parity.Size())
+		return nil, 0, fmt.Errorf("%w: the shard in slot %d, with %d bytes, does not match the stripe in its trailer",
+			ErrCorrupt, t.slot, parity.Size())
 	}
 
 	return s, t.slot, nil
 }
 
-// FindStripe reads a stripe's description from the trailer of its first intact parity shard. sources is indexed by shard
-// position, with nil for missing shards. If no trailer is intact, the error is a *StripeError. Replicated stripes have no
-// trailer; use NewStripe.
+// FindStripe reads a stripe's description from the trailer of its first intact parity shard. sources is indexed by
+// shard position, with nil for missing shards. If no trailer is intact, the error is a *StripeError. Replicated stripes
+// have no trailer; use NewStripe.
 func FindStripe(id string, scheme Scheme, sources []Source) (*Stripe, error) {
 	e := &StripeError{Stripe: id, Scheme: scheme, Err: errors.New("no parity shard has an intact trailer")}
 	for slot := scheme.Data; slot < scheme.Width(); slot++ {
@@ -216,7 +217,8 @@ func decodeTail(b []byte, size int64) (tail, error) {
 	t := tail{int64(le.Uint64(b)), int64(le.Uint64(b[8:])), le.Uint64(b[16:]), int(le.Uint16(b[40:]))}
 	if t.length < 0 || t.length > maxTrailer || t.at < headSize || t.at > size || t.at+t.length+tailSize != size ||
 		int64(le.Uint64(b[24:])) != size || !allZero(b[42:48]) {
-		return tail{}, fmt.Errorf("a trailer of %d bytes at offset %d does not fit a file of %d bytes", t.length, t.at, size)
+		return tail{}, fmt.Errorf("a trailer of %d bytes at offset %d does not fit a file of %d bytes",
+			t.length, t.at, size)
 	}
 	return t, nil
 }

@@ -98,7 +98,9 @@ func TestNewStripeRefuses(t *testing.T) {
 		"negative":      {"s", Scheme{2, 2}, change(func(m []Shard) { m[1].Size = -1 })},
 		"huge":          {"s", Scheme{2, 2}, change(func(m []Shard) { m[1].Size = maxShardSize })},
 		"no hash":       {"s", Scheme{2, 2}, change(func(m []Shard) { m[1].Hash = "" })},
-		"other hash":    {"s", Scheme{2, 2}, change(func(m []Shard) { m[1].Hash = "ABCDEF00112233445566778899AABBCC" })},
+		"other hash": {
+			"s", Scheme{2, 2}, change(func(m []Shard) { m[1].Hash = "ABCDEF00112233445566778899AABBCC" }),
+		},
 	} {
 		if _, err := NewStripe(c.id, c.scheme, c.data); err == nil {
 			t.Errorf("%s: want an error", name)

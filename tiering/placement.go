@@ -19,7 +19,8 @@ type Candidate struct {
 	State  DiskState
 }
 
-// DiskState says whether a disk keeps its shards and accepts new shards. Lost disks are not considered for placement at all.
+// DiskState says whether a disk keeps its shards and accepts new shards. Lost disks are not considered for placement at
+// all.
 type DiskState uint8
 
 // States of a disk.
@@ -36,15 +37,15 @@ type Group struct {
 	Slots  []string // ids of disks; empty where there is none yet
 	Bytes  int64    // current or expected size of one slot
 
-	// Moving means that slots are still moving to the disks in Slots. The group is counted on these disks, and is not moved
-	// again until it has arrived.
+	// Moving means that slots are still moving to the disks in Slots. The group is counted on these disks, and is not
+	// moved again until it has arrived.
 	Moving bool
 	From   []string // source disks of the moves; they cannot take another slot of the group
 }
 
-// Topology holds one tier's disks with their nodes and zones, and computes shard placement on them. It is immutable and safe
-// for concurrent use. Results depend only on the disks and the arguments: they are the same on every machine, and do not depend
-// on the order of the disks.
+// Topology holds one tier's disks with their nodes and zones, and computes shard placement on them. It is immutable and
+// safe for concurrent use. Results depend only on the disks and the arguments: they are the same on every machine, and
+// do not depend on the order of the disks.
 type Topology struct {
 	disks []Candidate // sorted by id
 	index map[string]int
@@ -54,8 +55,8 @@ type Topology struct {
 	nodeCount, zoneCount int
 }
 
-// NewTopology builds the shard placement topology from the disks that belong to a tier. Ids must be unique, weights above zero,
-// and all disks of a node in one zone.
+// NewTopology builds the shard placement topology from the disks that belong to a tier. Ids must be unique, weights
+// above zero, and all disks of a node in one zone.
 func NewTopology(disks []Candidate, tier string) (*Topology, error) {
 	t := &Topology{index: map[string]int{}}
 	for _, d := range disks {
@@ -70,7 +71,8 @@ func NewTopology(disks []Candidate, tier string) (*Topology, error) {
 	zoneOf := map[string]string{}
 	for i, d := range t.disks {
 		if _, twice := t.index[d.ID]; d.ID == "" || twice || d.Weight <= 0 {
-			return nil, fmt.Errorf("disk %q of node %s with %d bytes: the id must be unique and the weight positive", d.ID, d.Node, d.Weight)
+			return nil, fmt.Errorf("disk %q of node %s with %d bytes: the id must be unique and the weight positive",
+				d.ID, d.Node, d.Weight)
 		}
 		if zone, ok := zoneOf[d.Node]; ok && zone != d.Zone {
 			return nil, fmt.Errorf("node %s is in zone %q and in zone %q", d.Node, zone, d.Zone)
@@ -96,12 +98,13 @@ func (n numbers) of(name string) int {
 	return n[name]
 }
 
-// slotsPerDisk limits the number of placement groups that a disk belongs to. It is high enough to rebuild a lost disk from many
-// disks in parallel, and low enough that the loss of m+1 disks rarely hits a single group.
+// slotsPerDisk limits the number of placement groups that a disk belongs to. It is high enough to rebuild a lost disk
+// from many disks in parallel, and low enough that the loss of m+1 disks rarely hits a single group.
 const slotsPerDisk = 64
 
-// Groups returns how many placement groups a tier should have for a scheme; 0 if fewer disks accept shards than a stripe needs.
-// Small clusters get fewer groups per disk, because a stripe is formed only once a group has enough segments.
+// Groups returns how many placement groups a tier should have for a scheme; 0 if fewer disks accept shards than a
+// stripe needs. Small clusters get fewer groups per disk, because a stripe is formed only once a group has enough
+// segments.
 func (t *Topology) Groups(s Scheme) int {
 	open := 0
 	for _, d := range t.disks {

@@ -20,8 +20,11 @@ func farm(zones, nodes, disksPerNode int, weight func(disk int) int64) []Candida
 		for range disksPerNode {
 			i := len(disks)
 			disks = append(disks, Candidate{
-				ID: fmt.Sprintf("disk-%03d", i), Node: fmt.Sprintf("node-%02d", n), Zone: fmt.Sprintf("zone-%d", n%zones),
-				Tier: "hot", Weight: weight(i),
+				ID:     fmt.Sprintf("disk-%03d", i),
+				Node:   fmt.Sprintf("node-%02d", n),
+				Zone:   fmt.Sprintf("zone-%d", n%zones),
+				Tier:   "hot",
+				Weight: weight(i),
 			})
 		}
 	}
@@ -140,7 +143,8 @@ func TestPlaceByClusterSize(t *testing.T) {
 	for _, c := range []struct{ zones, nodes, disks int }{
 		{1, 1, 1}, {1, 1, 2}, {1, 1, 3}, {1, 1, 4}, {1, 1, 5}, {1, 1, 6}, {1, 1, 12},
 		{1, 2, 1}, {1, 2, 6}, {1, 3, 1}, {1, 3, 2}, {1, 3, 8}, {1, 4, 1}, {1, 4, 2}, {1, 4, 5}, {1, 5, 1}, {1, 5, 3},
-		{1, 6, 2}, {3, 6, 2}, {1, 7, 1}, {7, 7, 1}, {3, 9, 4}, {1, 12, 4}, {3, 12, 4}, {4, 12, 4}, {1, 20, 2}, {5, 20, 2},
+		{1, 6, 2}, {3, 6, 2}, {1, 7, 1}, {7, 7, 1}, {3, 9, 4}, {1, 12, 4}, {3, 12, 4}, {4, 12, 4}, {1, 20, 2},
+		{5, 20, 2},
 	} {
 		disks := farm(c.zones, c.nodes, c.disks, mixed)
 		top := topology(t, disks)
@@ -167,7 +171,8 @@ func TestGroups(t *testing.T) {
 		scheme       string
 		want         int
 	}{
-		{1, 1, "1+0", 4}, {1, 1, "1+1", 0}, {3, 1, "1+2", 12}, {5, 1, "3+2", 20}, {6, 1, "4+2", 24}, {6, 4, "4+2", 256}, {1000, 24, "10+4", 109715},
+		{1, 1, "1+0", 4}, {1, 1, "1+1", 0}, {3, 1, "1+2", 12}, {5, 1, "3+2", 20}, {6, 1, "4+2", 24}, {6, 4, "4+2", 256},
+		{1000, 24, "10+4", 109715},
 	} {
 		s, _ := ParseScheme(c.scheme)
 		if got := topology(t, farm(1, c.nodes, c.disks, equal)).Groups(s); got != c.want {
@@ -237,7 +242,9 @@ func TestAddedDiskTakesItsShare(t *testing.T) {
 	disks := farm(1, 10, 2, equal)
 	s := Scheme{4, 2}
 	before := topology(t, disks)
-	more := topology(t, append(disks, Candidate{ID: "disk-new", Node: "node-10", Zone: "zone-0", Tier: "hot", Weight: 8 * terabyte}))
+	more := topology(
+		t, append(disks, Candidate{ID: "disk-new", Node: "node-10", Zone: "zone-0", Tier: "hot", Weight: 8 * terabyte}),
+	)
 	share := 8.0 / 88
 
 	groups := newGroups(t, before, s, 2000)
@@ -401,7 +408,13 @@ func TestRehouseWhileOthersMove(t *testing.T) {
 	disks := farm(1, 5, 1, equal)
 	top := topology(t, disks)
 	for id := range uint64(20) {
-		g := Group{ID: id, Scheme: Scheme{1, 2}, Slots: []string{disks[0].ID, disks[1].ID, "gone"}, Moving: true, From: []string{disks[2].ID, disks[3].ID}}
+		g := Group{
+			ID:     id,
+			Scheme: Scheme{1, 2},
+			Slots:  []string{disks[0].ID, disks[1].ID, "gone"},
+			Moving: true,
+			From:   []string{disks[2].ID, disks[3].ID},
+		}
 		want := []Move{{Group: id, Slot: 2, From: "gone", To: disks[4].ID}}
 		if got := top.ReplaceLost([]Group{g}); !slices.Equal(got, want) {
 			t.Errorf("got %v; want %v", got, want)
@@ -473,7 +486,10 @@ func anyFarm(t *rapid.T) []Candidate {
 		zone := rapid.IntRange(0, zones-1).Draw(t, "zone")
 		for range rapid.IntRange(1, 4).Draw(t, "disks") {
 			disks = append(disks, Candidate{
-				ID: fmt.Sprintf("d%d", len(disks)), Node: fmt.Sprintf("n%d", n), Zone: fmt.Sprintf("z%d", zone), Tier: "hot",
+				ID:     fmt.Sprintf("d%d", len(disks)),
+				Node:   fmt.Sprintf("n%d", n),
+				Zone:   fmt.Sprintf("z%d", zone),
+				Tier:   "hot",
 				Weight: rapid.Int64Range(1, 20).Draw(t, "weight") * terabyte,
 				State:  DiskState(rapid.SampledFrom([]int{0, 0, 0, 0, 0, 0, 1, 2}).Draw(t, "state")),
 			})
@@ -485,7 +501,11 @@ func anyFarm(t *rapid.T) []Candidate {
 func anyGroups(t *rapid.T, disks []Candidate) []Group {
 	var groups []Group
 	for i := range rapid.IntRange(1, 12).Draw(t, "groups") {
-		g := Group{ID: uint64(i), Scheme: rapid.SampledFrom(shipped).Draw(t, "scheme"), Bytes: rapid.Int64Range(0, 100).Draw(t, "bytes") << 30}
+		g := Group{
+			ID:     uint64(i),
+			Scheme: rapid.SampledFrom(shipped).Draw(t, "scheme"),
+			Bytes:  rapid.Int64Range(0, 100).Draw(t, "bytes") << 30,
+		}
 		for range g.Scheme.Width() {
 			g.Slots = append(g.Slots, rapid.SampledFrom(disks).Draw(t, "slot").ID)
 		}

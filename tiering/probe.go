@@ -12,8 +12,8 @@ const (
 	maxProbeTime = time.Second // no further sample is taken after this time
 )
 
-// SyncTime measures the latency of a durable 4 KiB write: the median of up to five writes to a temporary file. Failures are
-// handled as in Create and Commit, and may mark the disk as suspect.
+// SyncTime measures the latency of a durable 4 KiB write: the median of up to five writes to a temporary file. Failures
+// are handled as in Create and Commit, and may mark the disk as suspect.
 func (m *Disk) SyncTime() (time.Duration, error) {
 	w, err := m.Create(probeName)
 	if err != nil {

@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// readQueue serializes reads on a rotating disk, because concurrent reads cause seeks: ten readers of a hard disk get less
-// total throughput than one. It schedules reads like a circular elevator (C-SCAN), in ascending order of file and offset, so no
-// read waits for more than two sweeps.
+// readQueue serializes reads on a rotating disk, because concurrent reads cause seeks: ten readers of a hard disk get
+// less total throughput than one. It schedules reads like a circular elevator (C-SCAN), in ascending order of file and
+// offset, so no read waits for more than two sweeps.
 //
 // It is safe for concurrent use. A nil readQueue admits all reads.
 type readQueue struct {

@@ -13,17 +13,18 @@ type Move struct {
 	From, To string // From is empty or unknown if the slot has lost its disk
 }
 
-// Rebalance plans a limited number of moves of placement group slots (shard positions) between disks, in order of priority:
+// Rebalance plans a limited number of moves of placement group slots (shard positions) between disks, in order of
+// priority:
 //  1. slots without a disk or on a draining disk, the most affected groups first;
 //  2. shards that exceed the limit of a node or zone;
 //  3. slots from the fullest disks to the emptiest, until usage differs by less than 5 % of the mean.
 //
-// No slot moves twice. Each group moves at most one slot off a healthy disk, because another slot could otherwise be planned
-// for a disk that is not free yet. No move reduces a group's fault tolerance, except that a lost slot may share a failure
-// domain if there is no better disk.
+// No slot moves twice. Each group moves at most one slot off a healthy disk, because another slot could otherwise be
+// planned for a disk that is not free yet. No move reduces a group's fault tolerance, except that a lost slot may share
+// a failure domain if there is no better disk.
 //
-// Slots without a suitable target are omitted. groups must include all groups with slots on these disks, including moving
-// groups, whose target disks would otherwise appear empty.
+// Slots without a suitable target are omitted. groups must include all groups with slots on these disks, including
+// moving groups, whose target disks would otherwise appear empty.
 func (t *Topology) Rebalance(groups []Group, most int) []Move {
 	b := t.newBalance(groups, most)
 	b.fillEmptySlots()
@@ -32,9 +33,9 @@ func (t *Topology) Rebalance(groups []Group, most int) []Move {
 	return b.moves
 }
 
-// ReplaceLost plans a new disk for every placement group slot (shard position) that has lost its disk, the most affected groups
-// first. Unlike Rebalance, it has no move limit and includes groups that are already moving. Slots without a suitable target
-// are omitted. groups must include all groups that use these disks.
+// ReplaceLost plans a new disk for every placement group slot (shard position) that has lost its disk, the most
+// affected groups first. Unlike Rebalance, it has no move limit and includes groups that are already moving. Slots
+// without a suitable target are omitted. groups must include all groups that use these disks.
 func (t *Topology) ReplaceLost(groups []Group) []Move {
 	b := t.newBalance(groups, math.MaxInt)
 	for g := range b.groups {
@@ -68,9 +69,17 @@ type groupState struct {
 type slotID struct{ group, slot int }
 
 func (t *Topology) newBalance(groups []Group, most int) *balance {
-	b := &balance{Topology: t, most: most, limits: map[Scheme]limits{}, used: make([]float64, len(t.disks)), on: make([][]slotID, len(t.disks))}
+	b := &balance{
+		Topology: t,
+		most:     most,
+		limits:   map[Scheme]limits{},
+		used:     make([]float64, len(t.disks)),
+		on:       make([][]slotID, len(t.disks)),
+	}
 	for _, g := range groups {
-		b.groups = append(b.groups, groupState{g, t.keptSlots(g), t.numbered(g.From), slices.Repeat([]bool{g.Moving}, g.Scheme.Width())})
+		b.groups = append(b.groups, groupState{
+			g, t.keptSlots(g), t.numbered(g.From), slices.Repeat([]bool{g.Moving}, g.Scheme.Width()),
+		})
 		if _, ok := b.limits[g.Scheme]; !ok {
 			b.limits[g.Scheme] = t.limitsFor(g.Scheme)
 		}
@@ -142,8 +151,8 @@ func (b *balance) refill(d int, change func()) {
 	b.order = slices.Insert(b.order, i, d)
 }
 
-// fillEmptySlots plans new disks for placement group slots (shard positions) on lost disks first, then for slots on draining
-// disks. Draining disks still have their shards, so a lost slot has priority for the last free disk.
+// fillEmptySlots plans new disks for placement group slots (shard positions) on lost disks first, then for slots on
+// draining disks. Draining disks still have their shards, so a lost slot has priority for the last free disk.
 func (b *balance) fillEmptySlots() {
 	b.fillSlots(b.lost)
 	b.fillSlots(b.leaving)
@@ -173,8 +182,8 @@ func (b *balance) fillSlots(which func(p *groupState, slot int) bool) {
 	}
 }
 
-// emptier returns a disk comparison that prefers the lower usage after taking on placement group g's shards, and then the
-// better rendezvous hash.
+// emptier returns a disk comparison that prefers the lower usage after taking on placement group g's shards, and then
+// the better rendezvous hash.
 func (b *balance) emptier(g Group) func(x, y int) bool {
 	with := func(d int) float64 { return (b.used[d] + float64(g.Bytes)) / float64(b.disks[d].Weight) }
 	return func(x, y int) bool {
@@ -227,8 +236,8 @@ func (b *balance) separateOne(g int) bool {
 	return true
 }
 
-// Disk usage balancing limits: the accepted usage difference, as a fraction of the mean, and how many of the emptiest disks are
-// tried as targets.
+// Disk usage balancing limits: the accepted usage difference, as a fraction of the mean, and how many of the emptiest
+// disks are tried as targets.
 const (
 	balancedFraction = 0.05
 	maxTargets       = 64
@@ -259,8 +268,8 @@ func (b *balance) mean() float64 {
 	return used / weight
 }
 
-// relieve plans one move of a placement group's shards from a disk to another whose usage is lower by more than the given
-// margin. It reports whether it found such a move.
+// relieve plans one move of a placement group's shards from a disk to another whose usage is lower by more than the
+// given margin. It reports whether it found such a move.
 func (b *balance) relieve(from int, enough float64) bool {
 	tries := 0
 	for _, to := range b.order {
@@ -294,8 +303,8 @@ func (b *balance) choose(from, to int) (best slotID, ok bool) {
 }
 
 // gain scores a move of bytes between two disks: the reduction in the sum of capacity × usage², which guarantees that
-// rebalancing ends. A move that narrows the usage gap by less than a tenth scores 0, because it would only chase rounding
-// errors.
+// rebalancing ends. A move that narrows the usage gap by less than a tenth scores 0, because it would only chase
+// rounding errors.
 func (b *balance) gain(bytes float64, from, to int) float64 {
 	apart := b.fill(from) - b.fill(to)
 	closer := bytes/float64(b.disks[from].Weight) + bytes/float64(b.disks[to].Weight)
@@ -305,7 +314,8 @@ func (b *balance) gain(bytes float64, from, to int) float64 {
 	return bytes * (2*apart - closer)
 }
 
-// mayMove reports whether a placement group keeps its fault tolerance if one of its shard positions moves to another disk.
+// mayMove reports whether a placement group keeps its fault tolerance if one of its shard positions moves to another
+// disk.
 func (b *balance) mayMove(s slotID, to int) bool {
 	p := &b.groups[s.group]
 	if slices.Contains(p.slots, to) {

@@ -14,12 +14,12 @@ type Output struct {
 	Hash string // expected hash of the file; may be empty for a parity shard
 }
 
-// Rebuild reconstructs lost data and parity shards, at most as many as the scheme has parity shards. It reads the surviving
-// shards in one pass with constant memory, and ignores the sources of the lost shards.
+// Rebuild reconstructs lost data and parity shards, at most as many as the scheme has parity shards. It reads the
+// surviving shards in one pass with constant memory, and ignores the sources of the lost shards.
 //
-// It returns the size and hash of each file, in the order of lost. It succeeds only if all block checksums and known hashes
-// match, and one block of each row decodes back from the rebuilt blocks. Otherwise the written files must be discarded. If too
-// few shards are left, the error is a *StripeError that wraps ErrTooFew.
+// It returns the size and hash of each file, in the order of lost. It succeeds only if all block checksums and known
+// hashes match, and one block of each row decodes back from the rebuilt blocks. Otherwise the written files must be
+// discarded. If too few shards are left, the error is a *StripeError that wraps ErrTooFew.
 func (d *Decoder) Rebuild(ctx context.Context, lost []Output) ([]Receipt, error) {
 	b, err := d.newRebuild(lost)
 	if err != nil {
@@ -76,7 +76,9 @@ func (b *rebuild) run(ctx context.Context) error {
 	for _, slot := range b.slots {
 		longest = max(longest, b.d.stripe.payload(slot))
 	}
-	err := eachRow(ctx, b.d.stripe, blocksOf(longest), func(r *row) error { return b.d.gather(ctx, r, b.slots) }, b.solve)
+	err := eachRow(
+		ctx, b.d.stripe, blocksOf(longest), func(r *row) error { return b.d.gather(ctx, r, b.slots) }, b.solve,
+	)
 	if err != nil {
 		return err
 	}
@@ -127,8 +129,8 @@ func (b *rebuild) checkHashes() error {
 	return b.d.stripe.fault(bad, errDecoded)
 }
 
-// hash returns the expected file hash of the shard at position slot, or "" for a parity shard, whose hash the stripe does not
-// record.
+// hash returns the expected file hash of the shard at position slot, or "" for a parity shard, whose hash the stripe
+// does not record.
 func (s *Stripe) hash(slot int) string {
 	switch {
 	case s.Scheme.Copies():

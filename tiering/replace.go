@@ -14,8 +14,8 @@ type syncError struct{ error }
 
 func (e syncError) Unwrap() error { return e.error }
 
-// ReplaceFile atomically and durably writes a file that only its owner can read. It creates the file's directory if necessary.
-// Only one goroutine at a time may write to a directory.
+// ReplaceFile atomically and durably writes a file that only its owner can read. It creates the file's directory if
+// necessary. Only one goroutine at a time may write to a directory.
 func ReplaceFile(on FS, path string, content []byte) error {
 	dir := filepath.Dir(path)
 	if err := on.Mkdir(dir, modeDir); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -57,8 +57,8 @@ func SyncNames(on FS, dir string) error {
 	return nil
 }
 
-// Change runs ReplaceFile or SyncNames on the disk, unless it is suspect. It ignores the disk's watermarks. A failed fsync, and any
-// failure except a full or stalled disk, makes the disk suspect.
+// Change runs ReplaceFile or SyncNames on the disk, unless it is suspect. It ignores the disk's watermarks. A failed
+// fsync, and any failure except a full or stalled disk, makes the disk suspect.
 func (m *Disk) Change(change func() error) error {
 	if err := m.Suspect(); err != nil {
 		return err

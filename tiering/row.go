@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// row holds block n of every known shard of a stripe. It is the unit of encoding and decoding. Shorter shards are padded with
-// zeros.
+// row holds block n of every known shard of a stripe. It is the unit of encoding and decoding. Shorter shards are
+// padded with zeros.
 type row struct {
 	n      int64
 	size   int      // bytes of the longest shard in this row
@@ -76,9 +76,9 @@ func (r *row) readChecked(s *Stripe, slot int, src Source) ([]byte, error) {
 	return b, err
 }
 
-// eachRow calls fill and then use for each stripe row (the blocks at one offset in all shards), in order, as a pipeline: fill
-// runs up to two rows ahead. Neither function runs concurrently with itself. After an error or cancellation, eachRow waits for
-// running calls and returns.
+// eachRow calls fill and then use for each stripe row (the blocks at one offset in all shards), in order, as a
+// pipeline: fill runs up to two rows ahead. Neither function runs concurrently with itself. After an error or
+// cancellation, eachRow waits for running calls and returns.
 func eachRow(ctx context.Context, s *Stripe, rows int64, fill, use func(*row) error) error {
 	const ahead = 2
 	free := make(chan *row, ahead)

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Scheme is the erasure code of a stripe, written as "4+2": Data shards hold segments, and Parity is the number of parity
-// shards, which equals the number of shards that may be lost. With Data = 1 all shards are copies of one segment: "1+2" is
-// three copies.
+// Scheme is the erasure code of a stripe, written as "4+2": Data shards hold segments, and Parity is the number of
+// parity shards, which equals the number of shards that may be lost. With Data = 1 all shards are copies of one
+// segment: "1+2" is three copies.
 //
 // The zero Scheme is not valid. Schemes can be compared with ==.
 type Scheme struct {
@@ -18,8 +18,8 @@ type Scheme struct {
 // maxWidth limits the shards of a stripe, which bounds a reader's allocations.
 const maxWidth = 64
 
-// ParseScheme parses an erasure coding scheme, such as "4+2": two numbers without leading zeros or blanks. The scheme must pass
-// Check.
+// ParseScheme parses an erasure coding scheme, such as "4+2": two numbers without leading zeros or blanks. The scheme
+// must pass Check.
 func ParseScheme(text string) (Scheme, error) {
 	data, parity, ok := strings.Cut(text, "+")
 	s := Scheme{number(data), number(parity)}
@@ -38,8 +38,8 @@ func number(text string) int {
 	return int(n)
 }
 
-// Check rejects invalid schemes and schemes with a single parity shard for several data shards: a bad sector found while a lost
-// disk is rebuilt would lose rows.
+// Check rejects invalid schemes and schemes with a single parity shard for several data shards: a bad sector found
+// while a lost disk is rebuilt would lose rows.
 func (s Scheme) Check() error {
 	switch {
 	case s.Data < 1 || s.Parity < 0:
@@ -47,7 +47,8 @@ func (s Scheme) Check() error {
 	case s.Data > 1 && s.Parity == 0:
 		return fmt.Errorf("scheme %v has no redundancy; for a single copy, use 1+0", s)
 	case s.Data > 1 && s.Parity == 1:
-		return fmt.Errorf("scheme %v: one parity shard is not enough, because one bad sector during a rebuild would lose rows; use %d+2", s, s.Data)
+		return fmt.Errorf("scheme %v: one parity shard is not enough, "+
+			"because one bad sector during a rebuild would lose rows; use %d+2", s, s.Data)
 	case s.Width() > maxWidth:
 		return fmt.Errorf("scheme %v: a stripe has at most %d shards", s, maxWidth)
 	}

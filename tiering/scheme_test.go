@@ -16,8 +16,10 @@ func TestSchemeText(t *testing.T) {
 			t.Errorf("%v: got %v, %v", want, got, err)
 		}
 	}
-	for _, text := range []string{"", "+", "4", "4+", "+2", "4+2+1", " 4+2", "4 + 2", "04+2", "4+02", "-4+2", "4+-2", "+4+2", "4+2 ", "4.0+2", "٤+٢",
-		"999999999999999999999+2"} {
+	for _, text := range []string{
+		"", "+", "4", "4+", "+2", "4+2+1", " 4+2", "4 + 2", "04+2", "4+02", "-4+2", "4+-2", "+4+2", "4+2 ", "4.0+2",
+		"٤+٢", "999999999999999999999+2",
+	} {
 		if got, err := ParseScheme(text); err == nil {
 			t.Errorf("%q: got %v; want an error", text, got)
 		}
@@ -134,8 +136,13 @@ func TestMergedScheme(t *testing.T) {
 		nodes, disksOfEach int
 		want               Scheme
 	}{
-		{"cold", 1, 12, Scheme{8, 3}}, {"hot", 1, 12, Scheme{4, 2}}, {"cold", 1, 6, Scheme{4, 2}},
-		{"archive", 11, 1, Scheme{8, 3}}, {"cold", 10, 2, Scheme{6, 3}}, {"cold", 6, 4, Scheme{4, 2}}, {"cold", 20, 1, Scheme{10, 4}},
+		{"cold", 1, 12, Scheme{8, 3}},
+		{"hot", 1, 12, Scheme{4, 2}},
+		{"cold", 1, 6, Scheme{4, 2}},
+		{"archive", 11, 1, Scheme{8, 3}},
+		{"cold", 10, 2, Scheme{6, 3}},
+		{"cold", 6, 4, Scheme{4, 2}},
+		{"cold", 20, 1, Scheme{10, 4}},
 		{"cold", 2, 1, Scheme{1, 1}},
 	} {
 		var disks []Candidate

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Shape counts a cluster's zones, nodes and disks, which determine the default schemes. DisksPerNode is the minimum over all
-// nodes.
+// Shape counts a cluster's zones, nodes and disks, which determine the default schemes. DisksPerNode is the minimum
+// over all nodes.
 type Shape struct {
 	Zones, Nodes, DisksPerNode int
 }
@@ -33,8 +33,8 @@ func ShapeOf(disks []Candidate) Shape {
 	return s
 }
 
-// Fits returns nil if stripes of the scheme can be placed on these disks, ignoring draining disks. Each shard needs its own
-// disk and, if there are several nodes, no node may hold more shards than the scheme can lose.
+// Fits returns nil if stripes of the scheme can be placed on these disks, ignoring draining disks. Each shard needs its
+// own disk and, if there are several nodes, no node may hold more shards than the scheme can lose.
 func (s Scheme) Fits(disks []Candidate) error {
 	there := 0
 	nodes := map[string]int{}
@@ -53,7 +53,8 @@ func (s Scheme) Fits(disks []Candidate) error {
 		room += min(n, s.Parity)
 	}
 	if len(nodes) > 1 && room < s.Width() {
-		return fmt.Errorf("scheme %v can lose %d shards; on %d nodes with %d disks, one node would hold more shards than that, and its failure would lose rows", s, s.Parity, len(nodes), there)
+		return fmt.Errorf("scheme %v can lose %d shards; on %d nodes with %d disks, one node would hold more shards "+
+			"than that, and its failure would lose rows", s, s.Parity, len(nodes), there)
 	}
 
 	return nil
@@ -65,8 +66,8 @@ type Schemes struct {
 	Merged Scheme // merged segments, L1 and above
 }
 
-// DefaultSchemes returns the default schemes for a cluster shape. Even if a stripe has more shards than there are nodes, no
-// node holds more shards than the scheme can lose.
+// DefaultSchemes returns the default schemes for a cluster shape. Even if a stripe has more shards than there are
+// nodes, no node holds more shards than the scheme can lose.
 func DefaultSchemes(s Shape) Schemes {
 	return Schemes{L0: copies(s), Merged: merged(s)}
 }
@@ -74,20 +75,21 @@ func DefaultSchemes(s Shape) Schemes {
 // IsSlow reports whether a tier is for rows that are seldom read: cold or archive.
 func IsSlow(tier string) bool { return slices.Index(Tiers, tier) >= slices.Index(Tiers, "cold") }
 
-// MergedScheme returns the default scheme of merged segments on a tier. Slow tiers are rarely read, so they use wider stripes
-// if these save space and tolerate as many node failures.
+// MergedScheme returns the default scheme of merged segments on a tier. Slow tiers are rarely read, so they use wider
+// stripes if these save space and tolerate as many node failures.
 func MergedScheme(tier string, disks []Candidate) Scheme {
 	shape := ShapeOf(disks)
 	usual := DefaultSchemes(shape).Merged
 	wide := Scheme{8, 3}
-	if IsSlow(tier) && wide.Fits(disks) == nil && wide.Overhead() < usual.Overhead() && wide.Survives(shape).Nodes >= usual.Survives(shape).Nodes {
+	if IsSlow(tier) && wide.Fits(disks) == nil && wide.Overhead() < usual.Overhead() &&
+		wide.Survives(shape).Nodes >= usual.Survives(shape).Nodes {
 		return wide
 	}
 	return usual
 }
 
-// copies returns the replication scheme for L0 segments: three copies where possible, because two would be less safe than
-// merged segments.
+// copies returns the replication scheme for L0 segments: three copies where possible, because two would be less safe
+// than merged segments.
 func copies(s Shape) Scheme {
 	places := s.Nodes
 	if s.Nodes == 1 {
@@ -98,7 +100,8 @@ func copies(s Shape) Scheme {
 
 func merged(s Shape) Scheme {
 	switch {
-	case s.Nodes >= 18 && s.Zones != 3: // with three zones, one zone would hold five of 14 shards, more than may be lost
+	case s.Nodes >= 18 && s.Zones != 3:
+		// with three zones, one zone would hold five of 14 shards, more than may be lost
 		return Scheme{10, 4}
 	case s.Nodes >= 10:
 		return Scheme{6, 3}
@@ -122,8 +125,8 @@ type Loss struct {
 	Disks, Nodes, Zones int
 }
 
-// Survives returns the fault tolerance of the scheme in a cluster of the given shape, assuming that shards are spread as evenly
-// as possible.
+// Survives returns the fault tolerance of the scheme in a cluster of the given shape, assuming that shards are spread
+// as evenly as possible.
 func (s Scheme) Survives(in Shape) Loss {
 	return Loss{
 		Disks: s.Parity,
@@ -139,7 +142,8 @@ func (s Schemes) Survives(in Shape) Loss {
 	return Loss{min(a.Disks, b.Disks), min(a.Nodes, b.Nodes), min(a.Zones, b.Zones)}
 }
 
-// survivable returns how many of n failure domains (nodes or zones) a stripe can lose, if its shards are distributed evenly.
+// survivable returns how many of n failure domains (nodes or zones) a stripe can lose, if its shards are distributed
+// evenly.
 func survivable(s Scheme, n int) int {
 	if n == 0 {
 		return 0

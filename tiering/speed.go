@@ -31,8 +31,8 @@ const (
 	readFor    = time.Second
 )
 
-// MeasureSpeed benchmarks a disk with a temporary file of 256 MiB, and stores the result on the disk. It takes a few seconds,
-// or longer on a slow disk. Concurrent I/O is allowed, but slowed down.
+// MeasureSpeed benchmarks a disk with a temporary file of 256 MiB, and stores the result on the disk. It takes a few
+// seconds, or longer on a slow disk. Concurrent I/O is allowed, but slowed down.
 func (m *Disk) MeasureSpeed(ctx context.Context) (Speed, error) {
 	f, err := os.CreateTemp(filepath.Join(m.dir, tmpDir), "speed") // a crash leaves it to RemoveLeftovers
 	if err != nil {

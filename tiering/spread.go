@@ -10,8 +10,8 @@ type limits struct {
 	zone, node int
 }
 
-// limitsFor returns a stripe's shard limits per zone and per node that maximize the tolerated zone failures, and then the
-// tolerated node failures. If not even one zone (or node) failure can be tolerated, that limit is omitted.
+// limitsFor returns a stripe's shard limits per zone and per node that maximize the tolerated zone failures, and then
+// the tolerated node failures. If not even one zone (or node) failure can be tolerated, that limit is omitted.
 func (t *Topology) limitsFor(s Scheme) limits {
 	width := min(s.Width(), t.room(limits{maxWidth, maxWidth}))
 	l := limits{maxWidth, maxWidth}
@@ -20,8 +20,8 @@ func (t *Topology) limitsFor(s Scheme) limits {
 	return l
 }
 
-// least returns the highest shard limit per failure domain (node or zone) that tolerates as many domain failures as the lowest
-// feasible limit.
+// least returns the highest shard limit per failure domain (node or zone) that tolerates as many domain failures as the
+// lowest feasible limit.
 func least(s Scheme, enough func(int) bool) int {
 	for n := 1; n <= s.Parity; n++ {
 		if enough(n) {
@@ -64,8 +64,8 @@ func (s spread) worse(before spread) bool {
 	return s.zones < before.zones || s.nodes < before.nodes || s.excess > before.excess
 }
 
-// spreadOf measures how well a placement group's disks are separated across nodes and zones. Shards without a disk count as
-// lost.
+// spreadOf measures how well a placement group's disks are separated across nodes and zones. Shards without a disk
+// count as lost.
 func (t *Topology) spreadOf(s Scheme, slots []int, l limits) spread {
 	zones := domains(slots, t.zones)
 	nodes := domains(slots, t.nodes)
@@ -123,8 +123,8 @@ func missing(slots []int) int {
 	return n
 }
 
-// Survives returns how many disk, node and zone failures a placement group tolerates now. Shards on unknown disks count as
-// lost.
+// Survives returns how many disk, node and zone failures a placement group tolerates now. Shards on unknown disks count
+// as lost.
 func (t *Topology) Survives(g Group) Loss {
 	slots := t.resolve(g)
 	now := t.spreadOf(g.Scheme, slots, limits{maxWidth, maxWidth})

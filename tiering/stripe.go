@@ -119,8 +119,8 @@ func (s *Stripe) Size(slot int) int64 {
 	return s.tailAt() + tailSize
 }
 
-// payload returns a shard's erasure-coded byte count: the whole file for a data shard, and the longest data shard's size for
-// parity.
+// payload returns a shard's erasure-coded byte count: the whole file for a data shard, and the longest data shard's
+// size for parity.
 func (s *Stripe) payload(slot int) int64 {
 	if slot < s.Scheme.Data {
 		return s.Data[slot].Size

@@ -55,8 +55,9 @@ type Disk struct {
 	suspect atomic.Pointer[error]
 	slow    atomic.Pointer[error] // see SetSlow
 	faults  atomic.Int32
-	trash   sync.Mutex    // held while trash directories change
-	points  chan struct{} // a lock for changes of checkpoints; the simulation's clock would stand still while goroutines wait for a mutex
+	trash   sync.Mutex // held while trash directories change
+	// a lock for changes of checkpoints; the simulation's clock would stand still while goroutines wait for a mutex
+	points chan struct{}
 }
 
 // ID returns the UUID of the disk.
@@ -70,7 +71,8 @@ func (m *Disk) Dir() string { return m.dir }
 func (m *Disk) Check() error {
 	h, err := readHeader(m.fs, m.dir)
 	if err == nil && h.Disk != m.header.Disk {
-		err = fmt.Errorf("disk %s: the directory now has disk %s, but disk %s was mounted", m.dir, h.Disk, m.header.Disk)
+		err = fmt.Errorf("disk %s: the directory now has disk %s, but disk %s was mounted",
+			m.dir, h.Disk, m.header.Disk)
 	}
 	return err
 }
@@ -81,8 +83,8 @@ func (m *Disk) Path(name string) string {
 	return filepath.Join(m.dataDirOf(name), name)
 }
 
-// dataDirOf returns the directory for a file. It hashes the name, because names are sequential, so their prefixes would fill
-// one directory at a time.
+// dataDirOf returns the directory for a file. It hashes the name, because names are sequential, so their prefixes would
+// fill one directory at a time.
 func (m *Disk) dataDirOf(name string) string {
 	return filepath.Join(m.dir, dataDir, dataDirName(byte(xxh3.HashString(name))))
 }
@@ -101,22 +103,24 @@ const (
 
 func dataDirName(b byte) string { return fmt.Sprintf("%02x", b) }
 
-// checkName allows file names with letters, digits, '-', '_' and '.', but no leading dot, so that a name cannot leave its
-// directory.
+// checkName allows file names with letters, digits, '-', '_' and '.', but no leading dot, so that a name cannot leave
+// its directory.
 func checkName(name string) error {
 	ok := name != "" && len(name) <= 255 && name[0] != '.'
 	for i := 0; ok && i < len(name); i++ {
 		c := name[i]
-		ok = ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || c == '-' || c == '_' || c == '.'
+		ok = ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || c == '-' || c == '_' ||
+			c == '.'
 	}
 	if !ok {
-		return fmt.Errorf("shard name %.80q: expected 1 to 255 characters from a-z, A-Z, 0-9, '-', '_' and '.', without a leading dot", name)
+		return fmt.Errorf("shard name %.80q: expected 1 to 255 characters from a-z, A-Z, 0-9, '-', '_' and '.', "+
+			"without a leading dot", name)
 	}
 	return nil
 }
 
-// blame classifies a failed write or rename and returns the error for the caller. Any error other than a full or stalled disk
-// marks the disk as suspect, which blocks further writes.
+// blame classifies a failed write or rename and returns the error for the caller. Any error other than a full or
+// stalled disk marks the disk as suspect, which blocks further writes.
 func (m *Disk) blame(err error) error {
 	if errors.Is(err, ErrStalled) { // a stall can be temporary
 		return fmt.Errorf("disk %s: %w", m.dir, err)
@@ -127,8 +131,8 @@ func (m *Disk) blame(err error) error {
 	return m.markSuspect(err)
 }
 
-// markSuspect marks the disk as suspect because of err, which blocks further writes. Every failed sync must do so, because the
-// kernel may have dropped the dirty pages.
+// markSuspect marks the disk as suspect because of err, which blocks further writes. Every failed sync must do so,
+// because the kernel may have dropped the dirty pages.
 func (m *Disk) markSuspect(err error) error {
 	if errors.Is(err, ErrStalled) { // its Guard reports the outcome later
 		return fmt.Errorf("disk %s: %w", m.dir, err)
@@ -163,8 +167,8 @@ func (m *Disk) SetSlow(why error) {
 	m.slow.Store(&why)
 }
 
-// Slow returns why the disk is marked as slower than its peers, or nil. A slow disk works, but should be the last choice for
-// I/O.
+// Slow returns why the disk is marked as slower than its peers, or nil. A slow disk works, but should be the last
+// choice for I/O.
 func (m *Disk) Slow() error {
 	if why := m.slow.Load(); why != nil {
 		return *why
@@ -172,8 +176,8 @@ func (m *Disk) Slow() error {
 	return nil
 }
 
-// RecentlyStalled returns an error if the disk is stalled, or was stalled within the last minute. Such a disk should be a last
-// resort. Without a Guard the result is nil.
+// RecentlyStalled returns an error if the disk is stalled, or was stalled within the last minute. Such a disk should be
+// a last resort. Without a Guard the result is nil.
 func (m *Disk) RecentlyStalled() error {
 	if g, guarded := m.fs.(*Guard); guarded {
 		return g.RecentlyStalled()
@@ -181,8 +185,8 @@ func (m *Disk) RecentlyStalled() error {
 	return nil
 }
 
-// Hung returns an error if the disk has been stalled for at least a minute, and may never recover. Without a Guard the result
-// is nil.
+// Hung returns an error if the disk has been stalled for at least a minute, and may never recover. Without a Guard the
+// result is nil.
 func (m *Disk) Hung() error {
 	if g, guarded := m.fs.(*Guard); guarded {
 		return g.Hung()

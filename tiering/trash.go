@@ -13,20 +13,20 @@ import (
 // Deletes work on full and suspect disks, because they need no new blocks and only
 // affect garbage.
 
-// trashAt returns the trash directory for files that were deleted at a catalog log index. Its name has 16 hexadecimal digits,
-// so that names sort like indexes.
+// trashAt returns the trash directory for files that were deleted at a catalog log index. Its name has 16 hexadecimal
+// digits, so that names sort like indexes.
 func (m *Disk) trashAt(index uint64) string {
 	return filepath.Join(m.dir, trashDir, fmt.Sprintf("%016x", index))
 }
 
-// Trash moves a file to the trash. index is the catalog log index that authorizes the deletion. Trash is idempotent. If the
-// file is neither on the disk nor in the trash of that index, the error satisfies IsNotExist.
+// Trash moves a file to the trash. index is the catalog log index that authorizes the deletion. Trash is idempotent. If
+// the file is neither on the disk nor in the trash of that index, the error satisfies IsNotExist.
 func (m *Disk) Trash(name string, index uint64) error {
 	return m.TrashAll([]string{name}, index)[0]
 }
 
-// TrashIf is like Trash, but first calls isGarbage, and reports whether it has trashed the file. No Keep succeeds between that call
-// and the move.
+// TrashIf is like Trash, but first calls isGarbage, and reports whether it has trashed the file. No Keep succeeds
+// between that call and the move.
 func (m *Disk) TrashIf(name string, index uint64, isGarbage func() bool) (trashed bool, err error) {
 	m.trash.Lock()
 	defer m.trash.Unlock()
@@ -37,7 +37,8 @@ func (m *Disk) TrashIf(name string, index uint64, isGarbage func() bool) (trashe
 	return err == nil, err
 }
 
-// TrashAll moves several files to the disk's trash, with one sync per directory. It returns an error or nil for each file.
+// TrashAll moves several files to the disk's trash, with one sync per directory. It returns an error or nil for each
+// file.
 func (m *Disk) TrashAll(names []string, index uint64) []error {
 	m.trash.Lock()
 	defer m.trash.Unlock()
@@ -122,8 +123,8 @@ func (m *Disk) syncBin(index uint64) error {
 	return m.syncDir(m.trashAt(index))
 }
 
-// EmptyTrash permanently deletes the trash of every catalog index for which ripe returns true, in ascending order. It does not
-// sync: files that reappear after a crash are deleted by the next call.
+// EmptyTrash permanently deletes the trash of every catalog index for which ripe returns true, in ascending order. It
+// does not sync: files that reappear after a crash are deleted by the next call.
 func (m *Disk) EmptyTrash(ripe func(index uint64) bool) error {
 	m.trash.Lock()
 	defer m.trash.Unlock()
@@ -142,8 +143,8 @@ func (m *Disk) EmptyTrash(ripe func(index uint64) bool) error {
 	return nil
 }
 
-// Purge permanently deletes the named files from the trash of a catalog index. Missing files are ignored. Like EmptyTrash it
-// does not sync.
+// Purge permanently deletes the named files from the trash of a catalog index. Missing files are ignored. Like
+// EmptyTrash it does not sync.
 func (m *Disk) Purge(index uint64, names ...string) error {
 	m.trash.Lock()
 	defer m.trash.Unlock()
@@ -188,8 +189,8 @@ func (m *Disk) bins() ([]uint64, error) {
 	return all, nil
 }
 
-// EmptyTrashAt permanently deletes trash, oldest first, while the disk is at or above a fill level, or below its reserve. It
-// returns the number of catalog indexes whose trash was deleted. Like EmptyTrash it does not sync.
+// EmptyTrashAt permanently deletes trash, oldest first, while the disk is at or above a fill level, or below its
+// reserve. It returns the number of catalog indexes whose trash was deleted. Like EmptyTrash it does not sync.
 func (m *Disk) EmptyTrashAt(level Fill) (emptied int, err error) {
 	var pressed error
 	err = m.EmptyTrash(func(uint64) bool { // in the order of indexes

@@ -39,9 +39,9 @@ func (s *Stripe) VerifyShard(ctx context.Context, slot int, src Source) error {
 	return nil
 }
 
-// Verify reads all shards of a stripe and verifies them, and also that the parity matches the data. It should be called before
-// the original files are deleted. sources are by slot; a nil source counts as damage. If shards are damaged the error is a
-// *StripeError with all of them.
+// Verify reads all shards of a stripe and verifies them, and also that the parity matches the data. It should be called
+// before the original files are deleted. sources are by slot; a nil source counts as damage. If shards are damaged the
+// error is a *StripeError with all of them.
 func (s *Stripe) Verify(ctx context.Context, sources []Source) error {
 	if len(sources) != s.Scheme.Width() {
 		panic("BUG: verify: source count differs from the stripe width")

@@ -11,8 +11,8 @@ import (
 // ProtocolGRPC is the ALPN protocol of connections for gRPC.
 const ProtocolGRPC = "h2"
 
-// Dialing returns a client's TLS configuration for an ALPN protocol. verify accepts or rejects the server's certificate chain.
-// It replaces the check of crypto/tls, which compares host names instead of cluster ids.
+// Dialing returns a client's TLS configuration for an ALPN protocol. verify accepts or rejects the server's certificate
+// chain. It replaces the check of crypto/tls, which compares host names instead of cluster ids.
 func Dialing(protocol string, now func() time.Time, verify func(chain []*x509.Certificate) error) *tls.Config {
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS13,
@@ -24,8 +24,8 @@ func Dialing(protocol string, now func() time.Time, verify func(chain []*x509.Ce
 	}
 }
 
-// VerifyServer checks that chain belongs to a node of the cluster and, unless node is empty, to the node with that UUID. The
-// error is fault.Unauthenticated.
+// VerifyServer checks that chain belongs to a node of the cluster and, unless node is empty, to the node with that
+// UUID. The error is fault.Unauthenticated.
 func (r *Roots) VerifyServer(now time.Time, chain []*x509.Certificate, node string) error {
 	p, err := r.Verify(now, chain, x509.ExtKeyUsageServerAuth)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 // the server.
 const NodeName = "node." + Domain
 
-// Domain is the DNS domain of all names in certificates, and the only domain for which a cluster's CAs may sign. Its top-level
-// domain is reserved for private use.
+// Domain is the DNS domain of all names in certificates, and the only domain for which a cluster's CAs may sign. Its
+// top-level domain is reserved for private use.
 const Domain = "tarn.internal"
 
 // Identity is the owner of a certificate. Name is the UUID of a node or the name of a client.
@@ -60,8 +60,8 @@ func CheckClientName(name string) error {
 	return fault.Errorf(fault.InvalidArgument, "%s is not a valid client name", Quote(name)).WithHint("%s", NameRule)
 }
 
-// IsName reports whether text is a valid client or node name; see NameRule. Names are restricted, because they appear in
-// commands, URIs, tables and logs.
+// IsName reports whether text is a valid client or node name; see NameRule. Names are restricted, because they appear
+// in commands, URIs, tables and logs.
 func IsName(text string) bool {
 	if len(text) < 1 || len(text) > 64 || !isAlphanumeric(rune(text[0])) {
 		return false
@@ -94,7 +94,8 @@ func (id Identity) Check() error {
 	return nil
 }
 
-// IdentityOf extracts the identity from a certificate without verifying it. The certificate must contain exactly one identity.
+// IdentityOf extracts the identity from a certificate without verifying it. The certificate must contain exactly one
+// identity.
 func IdentityOf(cert *x509.Certificate) (Identity, error) {
 	if len(cert.URIs) != 1 {
 		return Identity{}, fault.Errorf(fault.Unauthenticated, "the certificate does not belong to a Tarn cluster")
@@ -103,7 +104,8 @@ func IdentityOf(cert *x509.Certificate) (Identity, error) {
 	role, name, _ := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
 	id := Identity{Cluster: u.Host, Role: Role(role), Name: name}
 	if err := id.Check(); err != nil || id.URI().String() != u.String() {
-		return Identity{}, fault.Errorf(fault.Unauthenticated, "the certificate does not belong to a Tarn node or client")
+		return Identity{}, fault.Errorf(fault.Unauthenticated,
+			"the certificate does not belong to a Tarn node or client")
 	}
 	return id, nil
 }

@@ -22,20 +22,22 @@ const (
 // NewCertificate combines a private key and a DER chain, leaf first, into a TLS certificate.
 func NewCertificate(key *ecdsa.PrivateKey, chain [][]byte) (*tls.Certificate, error) {
 	if len(chain) == 0 || len(chain) > maxChain {
-		return nil, fault.Errorf(fault.InvalidArgument, "invalid certificate chain of %d certificates; want 1 to %d", len(chain), maxChain)
+		return nil, fault.Errorf(fault.InvalidArgument, "invalid certificate chain of %d certificates; want 1 to %d",
+			len(chain), maxChain)
 	}
 	leaf, err := x509.ParseCertificate(chain[0])
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "the certificate does not parse: %w", err)
 	}
 	if !key.PublicKey.Equal(leaf.PublicKey) {
-		return nil, fault.Errorf(fault.InvalidArgument, "the certificate was issued for another key, not for this private key")
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"the certificate was issued for another key, not for this private key")
 	}
 	return &tls.Certificate{Certificate: chain, PrivateKey: key, Leaf: leaf}, nil
 }
 
-// MarshalPEM encodes a private key (PKCS #8) and its certificate chain as one PEM file, which only its owner should be able to
-// read. Other programs accept this file as key file, certificate file and CA file.
+// MarshalPEM encodes a private key (PKCS #8) and its certificate chain as one PEM file, which only its owner should be
+// able to read. Other programs accept this file as key file, certificate file and CA file.
 func MarshalPEM(cert *tls.Certificate) ([]byte, error) {
 	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
 	if err != nil {
@@ -53,7 +55,8 @@ func MarshalPEM(cert *tls.Certificate) ([]byte, error) {
 // certificates in the chain; nil if there are none.
 func ParsePEM(data []byte) (cert *tls.Certificate, roots *Roots, err error) {
 	if len(data) > maxPEM {
-		return nil, nil, fault.Errorf(fault.InvalidArgument, "the certificate file has %d bytes; the limit is %d", len(data), maxPEM)
+		return nil, nil, fault.Errorf(fault.InvalidArgument, "the certificate file has %d bytes; the limit is %d",
+			len(data), maxPEM)
 	}
 	var key *ecdsa.PrivateKey
 	var chain [][]byte
@@ -69,7 +72,8 @@ func ParsePEM(data []byte) (cert *tls.Certificate, roots *Roots, err error) {
 		}
 	}
 	if key == nil || len(chain) == 0 {
-		return nil, nil, fault.Errorf(fault.InvalidArgument, "the file does not hold both a private key (PKCS #8) and a certificate, in PEM")
+		return nil, nil, fault.Errorf(fault.InvalidArgument,
+			"the file does not hold both a private key (PKCS #8) and a certificate, in PEM")
 	}
 	cert, err = NewCertificate(key, chain)
 	if err != nil {

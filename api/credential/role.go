@@ -5,8 +5,8 @@ package credential
 
 import "github.com/tarnlake/tarn/api/fault"
 
-// Role is the set of permissions of a certificate or token. Each role includes the permissions of the lower roles. The zero
-// Role has none.
+// Role is the set of permissions of a certificate or token. Each role includes the permissions of the lower roles. The
+// zero Role has none.
 type Role string
 
 // Roles, in ascending order. Their text is in certificates and in the catalog, so it never changes.
@@ -17,11 +17,12 @@ const (
 	Node   Role = "node"   // is part of the cluster; only certificates have it
 )
 
-// Gateway is the role of an S3 and Iceberg gateway, outside the ranking of the other roles. A gateway reads only on behalf of
-// its users, never in its own name. Admins and nodes may also act as gateways.
+// Gateway is the role of an S3 and Iceberg gateway, outside the ranking of the other roles. A gateway reads only on
+// behalf of its users, never in its own name. Admins and nodes may also act as gateways.
 const Gateway Role = "gateway"
 
-// WriteGateway is like Gateway, and also writes to buckets and Iceberg tables on behalf of its users, as admins and nodes may.
+// WriteGateway is like Gateway, and also writes to buckets and Iceberg tables on behalf of its users, as admins and
+// nodes may.
 const WriteGateway Role = "write-gateway"
 
 // IsGateway reports whether r is Gateway or WriteGateway.
@@ -38,7 +39,8 @@ func (r Role) May(least Role) bool {
 	return known && ranks[r] >= need
 }
 
-// IsUser reports whether r is not built in, but names a user of CREATE USER, whose grants are the credential's permissions.
+// IsUser reports whether r is not built in, but names a user of CREATE USER, whose grants are the credential's
+// permissions.
 func (r Role) IsUser() bool { return ranks[r] == 0 && !r.IsGateway() && r != "public" && r != "" }
 
 // ParseClientRole reads the role of a client: reader, writer, admin, gateway, write-gateway, or the name of a user.
@@ -46,5 +48,6 @@ func ParseClientRole(text string) (Role, error) {
 	if r := Role(text); r == Reader || r == Writer || r == Admin || r.IsGateway() || (r.IsUser() && IsName(text)) {
 		return r, nil
 	}
-	return "", fault.Errorf(fault.InvalidArgument, "%s is not a client role", Quote(text)).WithHint("reader, writer, admin, gateway, write-gateway, or the name of a user")
+	return "", fault.Errorf(fault.InvalidArgument, "%s is not a client role", Quote(text)).
+		WithHint("reader, writer, admin, gateway, write-gateway, or the name of a user")
 }

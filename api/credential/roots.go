@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Roots has the certificate authorities (CAs) of one cluster, which verify the certificates of peers. It is immutable and safe
-// for concurrent use.
+// Roots has the certificate authorities (CAs) of one cluster, which verify the certificates of peers. It is immutable
+// and safe for concurrent use.
 type Roots struct {
 	cluster string
 	certs   []*x509.Certificate
@@ -40,7 +40,8 @@ func NewRoots(certs ...[]byte) (*Roots, error) {
 func (r *Roots) add(cert *x509.Certificate) error {
 	cluster, ok := AuthorityOf(cert)
 	if !ok {
-		return fault.Errorf(fault.InvalidArgument, "the certificate of %s is not a cluster's CA certificate", Quote(cert.Subject.CommonName))
+		return fault.Errorf(fault.InvalidArgument, "the certificate of %s is not a cluster's CA certificate",
+			Quote(cert.Subject.CommonName))
 	}
 	if r.cluster != "" && r.cluster != cluster {
 		return fault.Errorf(fault.Conflict, "the CA certificates belong to two clusters, %s and %s", r.cluster, cluster)
@@ -114,36 +115,43 @@ func explain(id Identity, leaf *x509.Certificate, now time.Time, err error) erro
 	var invalid x509.CertificateInvalidError
 	switch {
 	case errors.As(err, &unknown):
-		return fault.Errorf(fault.Unauthenticated, "the certificate of %s is not signed by an authority that this side trusts", id).
-			WithHint("the cluster may have a new authority: an admin makes a new certificate for --cert with tarn cluster cert issue, and a new file for --ca with tarn cluster ca")
+		return fault.Errorf(fault.Unauthenticated,
+			"the certificate of %s is not signed by an authority that this side trusts", id).
+			WithHint("the cluster may have a new authority: an admin makes a new certificate for --cert with tarn " +
+				"cluster cert issue, and a new file for --ca with tarn cluster ca")
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return outsideLife(id, leaf, now)
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		return fault.Errorf(fault.Unauthenticated, "the certificate of %s has the wrong key usage for this side of the connection", id)
+		return fault.Errorf(fault.Unauthenticated,
+			"the certificate of %s has the wrong key usage for this side of the connection", id)
 	}
 	return fault.Errorf(fault.Unauthenticated, "the certificate of %s is not valid: %w", id, err)
 }
 
 func outsideLife(id Identity, leaf *x509.Certificate, now time.Time) error {
 	if now.Before(leaf.NotBefore) {
-		return fault.Errorf(fault.Unauthenticated, "the certificate of %s is not valid before %s; the local time is %s", id, Stamp(leaf.NotBefore), Stamp(now)).
+		return fault.Errorf(fault.Unauthenticated, "the certificate of %s is not valid before %s; the local time is %s",
+			id, Stamp(leaf.NotBefore), Stamp(now)).
 			WithHint("set the clocks of both machines (NTP)")
 	}
 	if now.After(leaf.NotAfter) {
-		return fault.Errorf(fault.Unauthenticated, "the certificate of %s expired at %s; the local time is %s", id, Stamp(leaf.NotAfter), Stamp(now)).
+		return fault.Errorf(fault.Unauthenticated, "the certificate of %s expired at %s; the local time is %s",
+			id, Stamp(leaf.NotAfter), Stamp(now)).
 			WithHint("%s", renewal(id))
 	}
-	return fault.Errorf(fault.Unauthenticated, "the authority of cluster %s is not valid at %s", id.Cluster, Stamp(now)).
+	return fault.Errorf(fault.Unauthenticated, "the authority of cluster %s is not valid at %s",
+		id.Cluster, Stamp(now)).
 		WithHint("set the clocks of both machines (NTP)")
 }
 
-// renewal returns a hint on how to get a new certificate. A node's own certificate works for that, so the last admin is not
-// locked out.
+// renewal returns a hint on how to get a new certificate. A node's own certificate works for that, so the last admin is
+// not locked out.
 func renewal(id Identity) string {
 	if id.Role == Node {
 		return "a node renews its own certificate: is it running, and is its clock right?"
 	}
-	return fmt.Sprintf("on the machine of any node, as its user: tarn cluster cert issue %s --role %s --out NEW.pem --cert DIR/node.pem", id.Name, id.Role)
+	return fmt.Sprintf("on the machine of any node, as its user: "+
+		"tarn cluster cert issue %s --role %s --out NEW.pem --cert DIR/node.pem", id.Name, id.Role)
 }
 
 // Stamp formats a time for messages.

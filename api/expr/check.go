@@ -15,7 +15,8 @@ const (
 	MaxColumns  = 10_000 // output columns; equals the column limit of a table
 )
 
-// Terms returns how much a copy of the node e, without its operands, counts toward MaxNodes. Long text counts as several terms.
+// Terms returns how much a copy of the node e, without its operands, counts toward MaxNodes. Long text counts as
+// several terms.
 func (e *Expr) Terms() int {
 	const bytesPerTerm = 64
 	terms := 1 + len(e.Name)/bytesPerTerm
@@ -34,8 +35,9 @@ type TooLarge struct {
 // Error implements error.
 func (t *TooLarge) Error() string { return fmt.Sprintf("%s; the limit is %d", t.What, t.Most) }
 
-// Check returns an error for a malformed query: a node without the operands that its Op needs, an unknown Op, or a tree beyond
-// the limits. In a query that passes, no operand is nil. Names and types are not checked, because that needs the table schema.
+// Check returns an error for a malformed query: a node without the operands that its Op needs, an unknown Op, or a tree
+// beyond the limits. In a query that passes, no operand is nil. Names and types are not checked, because that needs the
+// table schema.
 func Check(q *Query) error {
 	c := checker{}
 	if q.Table == "" {

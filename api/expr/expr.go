@@ -1,5 +1,5 @@
-// Package expr represents expressions and single-table queries as plain data. The parser builds them, and the scan executes
-// them. Their JSON form is part of the wire format.
+// Package expr represents expressions and single-table queries as plain data. The parser builds them, and the scan
+// executes them. Their JSON form is part of the wire format.
 package expr
 
 import (
@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// Op is the operator of an expression node. The values are part of the wire format: they may be added, but never changed.
+// Op is the operator of an expression node. The values are part of the wire format: they may be added, but never
+// changed.
 type Op string
 
 // Operators of leaf nodes, which have no operands.
@@ -65,8 +66,8 @@ const (
 	Match  Op = "match"  // whether a row has these keys; null if a key is null
 )
 
-// Aggregates. Sum of integers and decimals is exact. All except count(*) ignore the rows whose first argument is null. For empty
-// input, Count and ApproxCountDistinct are 0, and the other aggregates are null.
+// Aggregates. Sum of integers and decimals is exact. All except count(*) ignore the rows whose first argument is null.
+// For empty input, Count and ApproxCountDistinct are 0, and the other aggregates are null.
 const (
 	Count   Op = "count" // Args[0] is Star or an expression; Distinct allowed
 	Sum     Op = "sum"
@@ -95,7 +96,8 @@ const (
 // Aggregates maps the aggregates to their argument counts. Each Op is also the function's name in SQL.
 var Aggregates = map[Op]int{
 	Count: 1, Sum: 1, Min: 1, Max: 1, Avg: 1, CountIf: 1, BoolAnd: 1, BoolOr: 1, ArgMin: 2, ArgMax: 2,
-	VarPop: 1, VarSamp: 1, StddevPop: 1, StddevSamp: 1, Median: 1, QuantileCont: 2, QuantileDisc: 2, ApproxCountDistinct: 1,
+	VarPop: 1, VarSamp: 1, StddevPop: 1, StddevSamp: 1, Median: 1, QuantileCont: 2, QuantileDisc: 2,
+	ApproxCountDistinct: 1,
 }
 
 // Expr is one node of an expression tree. Op determines which other fields are used. A tree is never changed
@@ -110,7 +112,8 @@ type Expr struct {
 	Keys     *Keys   `json:"keys,omitempty"`
 }
 
-// Kind is the syntactic form of a literal. As in DuckDB, the type of an integer, a string or NULL depends on the other operands.
+// Kind is the syntactic form of a literal. As in DuckDB, the type of an integer, a string or NULL depends on the other
+// operands.
 type Kind string
 
 // Literal kinds (part of the wire format).
@@ -132,39 +135,88 @@ type Value struct {
 	Type string `json:"type,omitempty"` // of a parameter value, which may be Null; see schema.ParseType
 }
 
-// Functions maps the names of the scalar functions that a table scan supports to their argument counts. Date parts of a timestamp
-// with a time zone are computed in Query.TimeZone.
+// Functions maps the names of the scalar functions that a table scan supports to their argument counts. Date parts of a
+// timestamp with a time zone are computed in Query.TimeZone.
 var Functions = map[string]Arity{
-	"now": {0, 0}, "date": {1, 1}, "date_trunc": {2, 2}, "time_bucket": {2, 2},
-	"year": {1, 1}, "quarter": {1, 1}, "month": {1, 1}, "week": {1, 1}, "day": {1, 1}, "dayofyear": {1, 1}, "dayofweek": {1, 1}, "isodow": {1, 1},
-	"hour": {1, 1}, "minute": {1, 1}, "second": {1, 1}, "epoch": {1, 1}, "to_timestamp": {1, 1}, "strftime": {2, 2},
+	"now":          {0, 0},
+	"date":         {1, 1},
+	"date_trunc":   {2, 2},
+	"time_bucket":  {2, 2},
+	"year":         {1, 1},
+	"quarter":      {1, 1},
+	"month":        {1, 1},
+	"week":         {1, 1},
+	"day":          {1, 1},
+	"dayofyear":    {1, 1},
+	"dayofweek":    {1, 1},
+	"isodow":       {1, 1},
+	"hour":         {1, 1},
+	"minute":       {1, 1},
+	"second":       {1, 1},
+	"epoch":        {1, 1},
+	"to_timestamp": {1, 1},
+	"strftime":     {2, 2},
 
-	"lower": {1, 1}, "upper": {1, 1}, "length": {1, 1}, "substr": {2, 3}, "left": {2, 2}, "right": {2, 2}, "split_part": {3, 3},
-	"contains": {2, 2}, "starts_with": {2, 2}, "ends_with": {2, 2}, "regexp_matches": {2, 2}, "regexp_extract": {2, 3},
-	"concat": {1, MaxBranches}, "regexp_replace": {3, 3}, "replace": {3, 3}, "trim": {1, 2}, "ltrim": {1, 2}, "rtrim": {1, 2},
-	"has_token": {2, 2}, // whether a text contains a word, given as a string literal
-	BM25:        {2, 3},
+	"lower":          {1, 1},
+	"upper":          {1, 1},
+	"length":         {1, 1},
+	"substr":         {2, 3},
+	"left":           {2, 2},
+	"right":          {2, 2},
+	"split_part":     {3, 3},
+	"contains":       {2, 2},
+	"starts_with":    {2, 2},
+	"ends_with":      {2, 2},
+	"regexp_matches": {2, 2},
+	"regexp_extract": {2, 3},
+	"concat":         {1, MaxBranches},
+	"regexp_replace": {3, 3},
+	"replace":        {3, 3},
+	"trim":           {1, 2},
+	"ltrim":          {1, 2},
+	"rtrim":          {1, 2},
+	"has_token":      {2, 2}, // whether a text contains a word, given as a string literal
+	BM25:             {2, 3},
 
-	"array_distance": {2, 2}, "array_cosine_distance": {2, 2}, "array_negative_inner_product": {2, 2},
-	"array_cosine_similarity": {2, 2}, "array_inner_product": {2, 2},
-	"approx_distance": {2, 2}, "approx_cosine_distance": {2, 2}, "approx_negative_inner_product": {2, 2},
+	"array_distance":                {2, 2},
+	"array_cosine_distance":         {2, 2},
+	"array_negative_inner_product":  {2, 2},
+	"array_cosine_similarity":       {2, 2},
+	"array_inner_product":           {2, 2},
+	"approx_distance":               {2, 2},
+	"approx_cosine_distance":        {2, 2},
+	"approx_negative_inner_product": {2, 2},
 
-	"h3_cell_to_parent": {2, 2}, "h3_get_resolution": {1, 1}, "h3_h3_to_string": {1, 1}, "h3_string_to_h3": {1, 1},
+	"h3_cell_to_parent": {2, 2},
+	"h3_get_resolution": {1, 1},
+	"h3_h3_to_string":   {1, 1},
+	"h3_string_to_h3":   {1, 1},
 
-	"abs": {1, 1}, "round": {1, 2}, "floor": {1, 1}, "ceil": {1, 1},
-	"coalesce": {1, MaxNodes}, "nullif": {2, 2}, "if": {3, 3}, "greatest": {1, MaxBranches}, "least": {1, MaxBranches},
+	"abs":      {1, 1},
+	"round":    {1, 2},
+	"floor":    {1, 1},
+	"ceil":     {1, 1},
+	"coalesce": {1, MaxNodes},
+	"nullif":   {2, 2},
+	"if":       {3, 3},
+	"greatest": {1, MaxBranches},
+	"least":    {1, MaxBranches},
 
-	"json_extract_string": {2, 2}, "struct_extract": {2, 2},
+	"json_extract_string": {2, 2},
+	"struct_extract":      {2, 2},
 
 	// The PostgreSQL port translates to these macros of tarn-sqld where PostgreSQL's results differ from DuckDB's.
-	"pg_round": {1, 1}, "pg_date_trunc": {2, 2}, "pg_json_get": {2, 2}, "pg_json_get_text": {2, 2},
+	"pg_round":         {1, 1},
+	"pg_date_trunc":    {2, 2},
+	"pg_json_get":      {2, 2},
+	"pg_json_get_text": {2, 2},
 }
 
 // BM25 is the function bm25(column, 'words' [, 'language']): the relevance of a text for the words.
 const BM25 = "bm25"
 
-// Rankings are the ranking functions. They depend on all rows of a table or on its indexes, so only the node's engine can compute them,
-// in a top-N over that table.
+// Rankings are the ranking functions. They depend on all rows of a table or on its indexes, so only the node's engine
+// can compute them, in a top-N over that table.
 var Rankings = []string{BM25, "approx_distance", "approx_cosine_distance", "approx_negative_inner_product"}
 
 // IsRanking reports whether e calls one of Rankings.
@@ -175,7 +227,8 @@ func IsDistance(name string) bool {
 	return strings.HasPrefix(name, "array_") || strings.HasPrefix(name, "approx_")
 }
 
-// FunctionNames returns the sorted names of the scalar functions and aggregates, without the macros of the PostgreSQL port.
+// FunctionNames returns the sorted names of the scalar functions and aggregates, without the macros of the PostgreSQL
+// port.
 func FunctionNames() []string {
 	names := slices.Collect(maps.Keys(Functions))
 	for op := range Aggregates {
@@ -194,8 +247,8 @@ func (a Arity) Allows(n int) bool { return a.Least <= n && n <= a.Most }
 // Col returns a reference to the named column.
 func Col(name string) *Expr { return &Expr{Op: Column, Name: name} }
 
-// Clock returns the meaning of current_timestamp or current_date, or nil for other names. As in DuckDB, a column with such a
-// name takes precedence.
+// Clock returns the meaning of current_timestamp or current_date, or nil for other names. As in DuckDB, a column with
+// such a name takes precedence.
 func Clock(name string) *Expr {
 	now := &Expr{Op: Call, Name: "now"}
 	switch strings.ToLower(name) {
@@ -237,7 +290,8 @@ func combine(op Op, operands []*Expr) *Expr {
 	return New(op, operands...)
 }
 
-// IsInteger reports whether e is an integer literal, which GROUP BY and ORDER BY read as the position of an output column.
+// IsInteger reports whether e is an integer literal, which GROUP BY and ORDER BY read as the position of an output
+// column.
 func (e *Expr) IsInteger() bool {
 	return e.Op == Literal && e.Lit.Kind == Number && !strings.ContainsAny(e.Lit.Text, ".eE")
 }
@@ -254,7 +308,8 @@ func Contains(e *Expr, f func(*Expr) bool) (found bool) {
 	return found
 }
 
-// Walk calls f for e and its descendants in preorder. If f returns false, Walk skips the children of that node. e may be nil.
+// Walk calls f for e and its descendants in preorder. If f returns false, Walk skips the children of that node. e may
+// be nil.
 func Walk(e *Expr, f func(*Expr) bool) {
 	if e == nil || !f(e) {
 		return
@@ -266,5 +321,6 @@ func Walk(e *Expr, f func(*Expr) bool) {
 
 var mirrored = map[Op]Op{Eq: Eq, Ne: Ne, Lt: Gt, Le: Ge, Gt: Lt, Ge: Le}
 
-// Mirrored returns the comparison with the same result for swapped operands, or "" if op is not one of =, <>, <, <=, > and >=.
+// Mirrored returns the comparison with the same result for swapped operands, or "" if op is not one of =, <>, <, <=, >
+// and >=.
 func (op Op) Mirrored() Op { return mirrored[op] }

@@ -2,8 +2,8 @@ package expr
 
 import "math/bits"
 
-// Keys is a set of integers, stored as a bitmap: bit i%8 of Bits[i/8] represents the integer First+i. A join uses it to filter
-// a table by the join keys of the other table.
+// Keys is a set of integers, stored as a bitmap: bit i%8 of Bits[i/8] represents the integer First+i. A join uses it to
+// filter a table by the join keys of the other table.
 type Keys struct {
 	First int64  `json:"first"`
 	Bits  []byte `json:"bits"`

@@ -2,8 +2,8 @@ package expr
 
 import "strings"
 
-// keywords are the reserved words of SQL, which must be double-quoted to name a column. The parser (see internal/sql) treats
-// the additional keywords of other dialects as identifiers.
+// keywords are the reserved words of SQL, which must be double-quoted to name a column. The parser (see internal/sql)
+// treats the additional keywords of other dialects as identifiers.
 var keywords = map[string]bool{}
 
 func init() {

@@ -31,37 +31,40 @@ type Query struct {
 	// Now is the value of now(). If it is zero, the node that plans the query sets it.
 	Now time.Time `json:"now,omitzero"`
 
-	// SQL is set for an SQL statement, whose result has the types that DuckDB returns (schema.SQLType). Other queries return
-	// columns in their stored types.
+	// SQL is set for an SQL statement, whose result has the types that DuckDB returns (schema.SQLType). Other queries
+	// return columns in their stored types.
 	SQL bool `json:"sql,omitempty"`
 
-	// Subquery is set if another query reads the result. Its schema then tells HUGEINT from DECIMAL(38,0); see wire.HugeintKey.
+	// Subquery is set if another query reads the result. Its schema then tells HUGEINT from DECIMAL(38,0); see
+	// wire.HugeintKey.
 	Subquery bool `json:"subquery,omitempty"`
 
-	// Except, if set, is another version of the same table. Rows that both versions store at the same position of the same
-	// segment are excluded. The remaining rows were added, deleted or moved by a merge between the two versions.
+	// Except, if set, is another version of the same table. Rows that both versions store at the same position of the
+	// same segment are excluded. The remaining rows were added, deleted or moved by a merge between the two versions.
 	Except At `json:"except,omitzero"`
 
-	// Segments, if set, restricts the scan to these segments. The mount uses it to present one segment as one file. A segment
-	// that is not part of the snapshot is an error.
+	// Segments, if set, restricts the scan to these segments. The mount uses it to present one segment as one file. A
+	// segment that is not part of the snapshot is an error.
 	Segments []string `json:"segments,omitempty"`
 
-	// Blocks, if set, restricts the scan to a block range of the only segment in Segments. The query must have no aggregates.
+	// Blocks, if set, restricts the scan to a block range of the only segment in Segments. The query must have no
+	// aggregates.
 	Blocks *Blocks `json:"blocks,omitempty"`
 
-	// Take, if set, restricts the result to some rows, by segment id and block number. Segments must list these segments. See wire.BlockCounts.
+	// Take, if set, restricts the result to some rows, by segment id and block number. Segments must list these
+	// segments. See wire.BlockCounts.
 	Take map[string]map[int]Ranks `json:"take,omitempty"`
 
-	// Stored, if set, is a schema id. The query then reads all rows of the only segment in Segments, including deleted rows,
-	// with the columns of that schema. The segment may belong to any retained version. Iceberg data files are read this way,
-	// because they must never change.
+	// Stored, if set, is a schema id. The query then reads all rows of the only segment in Segments, including deleted
+	// rows, with the columns of that schema. The segment may belong to any retained version. Iceberg data files are
+	// read this way, because they must never change.
 	Stored int `json:"stored,omitempty"`
 
 	// Restriction is set by the node that plans the query, from the caller's rights. A client's value is ignored.
 	Restriction *Restriction `json:"restriction,omitempty"`
 
-	// RestrictionID, if set, must be the caller's current wire.TableInfo.Restriction. Files are read this way, because they are cached by
-	// name. Policies and masks then cannot call now().
+	// RestrictionID, if set, must be the caller's current wire.TableInfo.Restriction. Files are read this way, because
+	// they are cached by name. Policies and masks then cannot call now().
 	RestrictionID *string `json:"restriction_id,omitempty"`
 }
 
@@ -78,7 +81,8 @@ type Blocks struct {
 	End   int `json:"end"`
 }
 
-// Ranks selects among the result rows of a block, which are numbered from 0. Bit i of Bits, least significant first, stands for rank First+i.
+// Ranks selects among the result rows of a block, which are numbered from 0. Bit i of Bits, least significant first,
+// stands for rank First+i.
 type Ranks struct {
 	First int    `json:"first"`
 	Bits  []byte `json:"bits"`
@@ -93,15 +97,16 @@ func (r Ranks) Has(rank int) bool {
 	return i/8 < uint(len(r.Bits)) && r.Bits[i/8]>>(i%8)&1 == 1
 }
 
-// Item is one output column. If As and Name are empty, the output is named after the source column or the text of the expression.
+// Item is one output column. If As and Name are empty, the output is named after the source column or the text of the
+// expression.
 type Item struct {
 	Expr *Expr  `json:"expr"`
 	As   string `json:"as,omitempty"`
 	Name string `json:"name,omitempty"` // used if As is empty; unlike As, other clauses cannot refer to it
 }
 
-// Order is one ORDER BY key. Its expression may name an output column, give its 1-based position as a number literal, or be any
-// expression over the input. Nulls come last unless NullsFirst.
+// Order is one ORDER BY key. Its expression may name an output column, give its 1-based position as a number literal,
+// or be any expression over the input. Nulls come last unless NullsFirst.
 type Order struct {
 	Expr       *Expr `json:"expr"`
 	Desc       bool  `json:"desc,omitempty"`
@@ -114,13 +119,16 @@ type At struct {
 	Time    time.Time `json:"time,omitzero"`
 	Name    string    `json:"name,omitempty"` // see wire.NameVersion
 
-	// Since, if set, restricts a change feed to the changes after this version of its table. It is an error if any of them has expired.
+	// Since, if set, restricts a change feed to the changes after this version of its table. It is an error if any of
+	// them has expired.
 	Since int64 `json:"since,omitempty"`
 
-	// Source, if set, reads an additive materialized view as of this version of the table that it is computed from, whatever Version is.
+	// Source, if set, reads an additive materialized view as of this version of the table that it is computed from,
+	// whatever Version is.
 	Source int64 `json:"source,omitempty"`
 
-	// Table, if set, pins the table by id, in case its name is reused by another table. If empty, the table is found by name.
+	// Table, if set, pins the table by id, in case its name is reused by another table. If empty, the table is found by
+	// name.
 	Table string `json:"table,omitempty"`
 }
 

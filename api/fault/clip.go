@@ -5,13 +5,13 @@ import (
 	"unicode/utf8"
 )
 
-// Errors quote client input, which may be a table name of 60 MiB. These limits keep such an error from using several times that
-// amount of unaccounted memory.
+// Errors quote client input, which may be a table name of 60 MiB. These limits keep such an error from using several
+// times that amount of unaccounted memory.
 const (
 	maxArgument = 16 << 10 // maximum bytes of a string argument in a message
 
-	// A gRPC status is sent in a header, and most clients accept 8 KiB of headers. It contains message and hint twice: see
-	// GRPCStatus.
+	// A gRPC status is sent in a header, and most clients accept 8 KiB of headers. It contains message and hint twice:
+	// see GRPCStatus.
 	maxSentMessage = 2500
 	maxSentHint    = 1000
 )
@@ -32,7 +32,8 @@ func clipArguments(args []any) []any {
 	return clipped
 }
 
-// clip truncates an error message or hint to the given size in a gRPC header (see sentBytes), and marks the cut with an ellipsis.
+// clip truncates an error message or hint to the given size in a gRPC header (see sentBytes), and marks the cut with an
+// ellipsis.
 func clip(text string, most int) string {
 	size := 0
 	for i, r := range text {

@@ -10,8 +10,12 @@ import (
 func TestErrorsFitIntoHeaders(t *testing.T) {
 	const most = 8 << 10
 	for name, quoted := range map[string]string{
-		"short": "orders", "long": strings.Repeat("a", 1<<20), "control characters": strings.Repeat("\x01", 1<<20),
-		"not ASCII": strings.Repeat("é", 1<<20), "percent signs": strings.Repeat("%", 1<<20), "not UTF-8": strings.Repeat("\xff", 1<<20),
+		"short":              "orders",
+		"long":               strings.Repeat("a", 1<<20),
+		"control characters": strings.Repeat("\x01", 1<<20),
+		"not ASCII":          strings.Repeat("é", 1<<20),
+		"percent signs":      strings.Repeat("%", 1<<20),
+		"not UTF-8":          strings.Repeat("\xff", 1<<20),
 	} {
 		e := Errorf(TableNotFound, "table %s does not exist", quoted).WithHint("tarn table create %s", quoted)
 		if sent := headerBytes(e.GRPCStatus().Message()); sent > most {

@@ -2,8 +2,8 @@ package fault
 
 import "strings"
 
-// Closest returns the candidate most similar to name, or "" if none is similar. At most a third of the letters may differ; case
-// is ignored. The first of several equally similar candidates wins. For example, "ordes" gives "orders".
+// Closest returns the candidate most similar to name, or "" if none is similar. At most a third of the letters may
+// differ; case is ignored. The first of several equally similar candidates wins. For example, "ordes" gives "orders".
 func Closest(name string, candidates []string) string {
 	best := ""
 	limit := max(1, len(name)/3) + 1
@@ -16,7 +16,8 @@ func Closest(name string, candidates []string) string {
 	return best
 }
 
-// distance returns the edit distance from a to b (insertions, deletions, substitutions and transpositions), capped at limit.
+// distance returns the edit distance from a to b (insertions, deletions, substitutions and transpositions), capped at
+// limit.
 func distance(a, b string, limit int) int {
 	if len(a)-len(b) >= limit || len(b)-len(a) >= limit {
 		return limit

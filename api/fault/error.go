@@ -26,8 +26,8 @@ import (
 // Code classifies an error. The Go client, Flight, the command line and the documentation use the same codes.
 type Code string
 
-// Error codes. They are part of the wire format: they may be added, but never changed. A write that fails with any code except
-// OutcomeUnknown has changed nothing, and never will.
+// Error codes. They are part of the wire format: they may be added, but never changed. A write that fails with any code
+// except OutcomeUnknown has changed nothing, and never will.
 const (
 	InvalidArgument  Code = "INVALID_ARGUMENT" // a malformed request, filter or option
 	Unsupported      Code = "UNSUPPORTED"      // a valid request that Tarn does not implement
@@ -51,7 +51,8 @@ const (
 	Unauthenticated  Code = "UNAUTHENTICATED"   // the caller has no valid certificate or token
 	PermissionDenied Code = "PERMISSION_DENIED" // the caller's role does not allow this
 	Archived         Code = "ARCHIVED"          // rows are in vaults, and have to be restored first
-	OutcomeUnknown   Code = "OUTCOME_UNKNOWN"   // the write may have taken effect, or still may; check before repeating it
+	// the write may have taken effect, or still may; check before repeating it
+	OutcomeUnknown   Code = "OUTCOME_UNKNOWN"
 	Canceled         Code = "CANCELED"
 	DeadlineExceeded Code = "DEADLINE_EXCEEDED"
 	Internal         Code = "INTERNAL" // a bug in Tarn
@@ -101,7 +102,8 @@ type Error struct {
 	cause   error
 }
 
-// Errorf returns an error with a code. Like fmt.Errorf, it wraps an argument of %w. Very long string arguments are truncated.
+// Errorf returns an error with a code. Like fmt.Errorf, it wraps an argument of %w. Very long string arguments are
+// truncated.
 func Errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, clipArguments(args)...)
 	e := &Error{Code: code, Message: err.Error(), cause: errors.Unwrap(err)}
@@ -111,14 +113,15 @@ func Errorf(code Code, format string, args ...any) *Error {
 	return e
 }
 
-// ResultLost returns the error for a write that was committed, but whose result cannot be delivered because of err. Its code is
-// OutcomeUnknown, because any other code would invite a retry.
+// ResultLost returns the error for a write that was committed, but whose result cannot be delivered because of err. Its
+// code is OutcomeUnknown, because any other code would invite a retry.
 func ResultLost(err error) *Error {
 	e := FromError(err)
 	if e.Code == OutcomeUnknown {
 		return e
 	}
-	return Errorf(OutcomeUnknown, "the write was committed, but its result was lost: %s", e.Message).WithHint("do not run it again")
+	return Errorf(OutcomeUnknown, "the write was committed, but its result was lost: %s", e.Message).
+		WithHint("do not run it again")
 }
 
 // WithHint returns a copy of e with a hint, usually the next command to try.
@@ -139,8 +142,8 @@ func (e *Error) Error() string {
 // Unwrap returns the wrapped error, or nil.
 func (e *Error) Unwrap() error { return e.cause }
 
-// Is makes errors.Is find context.Canceled, context.DeadlineExceeded and fs.ErrPermission in errors with the matching code,
-// including errors received from a node.
+// Is makes errors.Is find context.Canceled, context.DeadlineExceeded and fs.ErrPermission in errors with the matching
+// code, including errors received from a node.
 func (e *Error) Is(target error) bool {
 	switch target {
 	case context.Canceled:
@@ -164,9 +167,9 @@ func ExitCode(err error) int {
 	return kinds[FromError(err).Code].exit
 }
 
-// FromError converts any error to an *Error. It unwraps an *Error or decodes a gRPC status if it can. Otherwise the code is
-// Canceled or DeadlineExceeded for a context error, DiskFull or Unavailable if disk space or file descriptors are exhausted, or
-// Internal.
+// FromError converts any error to an *Error. It unwraps an *Error or decodes a gRPC status if it can. Otherwise the
+// code is Canceled or DeadlineExceeded for a context error, DiskFull or Unavailable if disk space or file descriptors
+// are exhausted, or Internal.
 func FromError(err error) *Error {
 	var e *Error
 	found := errors.As(err, &e)
@@ -187,14 +190,19 @@ func FromError(err error) *Error {
 	return &Error{Code: Internal, Message: err.Error(), cause: err}
 }
 
-// ofMachine maps the operating system's "disk full" and "too many open files" errors to DiskFull and Unavailable. It returns nil
-// for other errors.
+// ofMachine maps the operating system's "disk full" and "too many open files" errors to DiskFull and Unavailable. It
+// returns nil for other errors.
 func ofMachine(err error) *Error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT):
 		return &Error{Code: DiskFull, Message: err.Error(), cause: err}
 	case errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE):
-		return &Error{Code: Unavailable, Message: err.Error(), Hint: "retry later, or raise the open file limit of the process: ulimit -n", cause: err}
+		return &Error{
+			Code:    Unavailable,
+			Message: err.Error(),
+			Hint:    "retry later, or raise the open file limit of the process: ulimit -n",
+			cause:   err,
+		}
 	}
 	return nil
 }
@@ -202,10 +210,15 @@ func ofMachine(err error) *Error {
 // IsCode reports whether err has the given error code. It is false for nil.
 func IsCode(err error, code Code) bool { return err != nil && FromError(err).Code == code }
 
-// GRPCStatus returns e as a gRPC status. Its message ends with a marker and the JSON of e, so that other clients still show
-// readable text. Long texts are truncated, because clients reject long headers.
+// GRPCStatus returns e as a gRPC status. Its message ends with a marker and the JSON of e, so that other clients still
+// show readable text. Long texts are truncated, because clients reject long headers.
 func (e *Error) GRPCStatus() *status.Status {
-	sent := &Error{Code: e.Code, Message: clip(e.Message, maxSentMessage), Hint: clip(e.Hint, maxSentHint), State: e.State}
+	sent := &Error{
+		Code:    e.Code,
+		Message: clip(e.Message, maxSentMessage),
+		Hint:    clip(e.Hint, maxSentHint),
+		State:   e.State,
+	}
 	b, _ := json.Marshal(sent) // only strings: cannot fail
 	return status.New(kinds[e.Code].grpc, sent.Error()+marker+string(b))
 }

@@ -10,7 +10,11 @@ import (
 // An error of the machine is no error in Tarn, whoever wrapped it.
 func TestErrorsOfTheMachine(t *testing.T) {
 	for errno, want := range map[syscall.Errno]Code{
-		syscall.ENOSPC: DiskFull, syscall.EDQUOT: DiskFull, syscall.EMFILE: Unavailable, syscall.ENFILE: Unavailable, syscall.EIO: Internal,
+		syscall.ENOSPC: DiskFull,
+		syscall.EDQUOT: DiskFull,
+		syscall.EMFILE: Unavailable,
+		syscall.ENFILE: Unavailable,
+		syscall.EIO:    Internal,
 	} {
 		err := error(&os.PathError{Op: "open", Path: "x", Err: errno})
 		for _, err := range []error{err, fmt.Errorf("segment 7: %w", err), Errorf(Internal, "segment 7: %w", err)} {

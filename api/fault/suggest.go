@@ -2,8 +2,8 @@ package fault
 
 import "fmt"
 
-// DidYouMean returns the suffix for an error message about an unknown word: `; did you mean "orders"?`, or "" if no known word
-// is similar (see Closest).
+// DidYouMean returns the suffix for an error message about an unknown word: `; did you mean "orders"?`, or "" if no
+// known word is similar (see Closest).
 func DidYouMean(word string, known []string) string {
 	near := Closest(word, known)
 	if near == "" {

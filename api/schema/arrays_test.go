@@ -18,12 +18,14 @@ var mem = memory.NewGoAllocator()
 func drawInt(t *rapid.T, bits int) int64 {
 	lo := int64(math.MinInt64) >> (64 - bits)
 	hi := int64(math.MaxInt64) >> (64 - bits)
-	return rapid.OneOf(rapid.SampledFrom([]int64{lo, lo + 1, -1, 0, 1, hi - 1, hi}), rapid.Int64Range(lo, hi)).Draw(t, "int")
+	return rapid.OneOf(rapid.SampledFrom([]int64{lo, lo + 1, -1, 0, 1, hi - 1, hi}), rapid.Int64Range(lo, hi)).
+		Draw(t, "int")
 }
 
 // drawDecimal draws an unscaled value of at most that many digits.
 func drawDecimal(t *rapid.T, precision int32) decimal128.Num {
-	text := rapid.StringMatching(`-?[0-9]{1,38}`).Filter(func(s string) bool { return len(s) <= int(precision) }).Draw(t, "decimal")
+	text := rapid.StringMatching(`-?[0-9]{1,38}`).Filter(func(s string) bool { return len(s) <= int(precision) }).
+		Draw(t, "decimal")
 	n, err := decimal128.FromString(text, 38, 0)
 	if err != nil {
 		t.Fatalf("decimal %s: %v", text, err)
@@ -79,7 +81,11 @@ func drawValue(t *rapid.T, b array.Builder, nullable bool) {
 		w := b.Type().(*arrow.FixedSizeBinaryType).ByteWidth
 		b.Append(rapid.SliceOfN(rapid.Byte(), w, w).Draw(t, "bytes"))
 	case *array.MonthDayNanoIntervalBuilder:
-		b.Append(arrow.MonthDayNanoInterval{Months: int32(drawInt(t, 32)), Days: int32(drawInt(t, 32)), Nanoseconds: drawInt(t, 64)})
+		b.Append(arrow.MonthDayNanoInterval{
+			Months:      int32(drawInt(t, 32)),
+			Days:        int32(drawInt(t, 32)),
+			Nanoseconds: drawInt(t, 64),
+		})
 	case *array.ExtensionBuilder:
 		if documents, ok := b.StorageBuilder().(*array.StringBuilder); ok {
 			documents.Append(fmt.Sprintf("[%d,\n\"é\"]", drawInt(t, 8)))

@@ -6,8 +6,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// appendDate formats days since 1970 as YYYY-MM-DD. Its range exceeds that of time.Time: years after 9999 have more digits, and
-// years before 0 have a minus sign.
+// appendDate formats days since 1970 as YYYY-MM-DD. Its range exceeds that of time.Time: years after 9999 have more
+// digits, and years before 0 have a minus sign.
 func appendDate(dst []byte, days int64) []byte {
 	// Eras of 400 years that begin in March, so that the leap day comes last.
 	days += 719468
@@ -36,8 +36,8 @@ func appendPair(dst []byte, separator byte, v uint32) []byte {
 	return append(dst, separator, '0'+byte(v/10), '0'+byte(v%10))
 }
 
-// splitSeconds splits a time in units of 1/perSecond into whole seconds, rounded down, and a fraction. It divides by constants,
-// because that is several times faster.
+// splitSeconds splits a time in units of 1/perSecond into whole seconds, rounded down, and a fraction. It divides by
+// constants, because that is several times faster.
 func splitSeconds(v, perSecond int64) (seconds, fraction int64) {
 	switch perSecond {
 	case 1e3:
@@ -53,7 +53,12 @@ func splitSeconds(v, perSecond int64) (seconds, fraction int64) {
 }
 
 // unitDigits is the number of fractional digits of each time unit.
-var unitDigits = map[arrow.TimeUnit]int{arrow.Second: 0, arrow.Millisecond: 3, arrow.Microsecond: 6, arrow.Nanosecond: 9}
+var unitDigits = map[arrow.TimeUnit]int{
+	arrow.Second:      0,
+	arrow.Millisecond: 3,
+	arrow.Microsecond: 6,
+	arrow.Nanosecond:  9,
+}
 
 // appendClock formats a time of day, in units of 1/perSecond, as HH:MM:SS. A zero fraction is omitted.
 func appendClock(dst []byte, v, perSecond int64, fracDigits int) []byte {
@@ -69,8 +74,8 @@ func appendClock(dst []byte, v, perSecond int64, fracDigits int) []byte {
 	return dst
 }
 
-// appendStamp formats a timestamp. A timestamp with a time zone is written in UTC with a Z, because local time would need a
-// time zone database, which differs between hosts.
+// appendStamp formats a timestamp. A timestamp with a time zone is written in UTC with a Z, because local time would
+// need a time zone database, which differs between hosts.
 func appendStamp(dst []byte, v, perSecond int64, fracDigits int, zoned bool) []byte {
 	seconds, _ := splitSeconds(v, perSecond)
 	days := floorDiv(seconds, 86400)

@@ -96,7 +96,8 @@ func canonical(t arrow.DataType, inResult bool, depth int) (arrow.DataType, erro
 // MaxFixedWidth is the largest width of BINARY(n), in bytes.
 const MaxFixedWidth = 1 << 20
 
-// DecimalOrText returns the column type for a decimal of another system: a decimal, or a string if no decimal has enough digits.
+// DecimalOrText returns the column type for a decimal of another system: a decimal, or a string if no decimal has
+// enough digits.
 func DecimalOrText(precision, scale int64) arrow.DataType {
 	if !isValidDecimal(precision, scale) {
 		return arrow.BinaryTypes.String
@@ -112,11 +113,13 @@ func checkParameters(t arrow.DataType) error {
 	switch t := t.(type) {
 	case *arrow.Decimal128Type:
 		if !isValidDecimal(int64(t.Precision), int64(t.Scale)) {
-			return fmt.Errorf("DECIMAL(%d,%d): precision must be 1 to 38, and scale -38 to precision", t.Precision, t.Scale)
+			return fmt.Errorf("DECIMAL(%d,%d): precision must be 1 to 38, and scale -38 to precision",
+				t.Precision, t.Scale)
 		}
 	case *arrow.Decimal256Type:
 		if t.Precision < 1 || t.Precision > 76 || t.Scale < 0 || t.Scale > t.Precision {
-			return fmt.Errorf("DECIMAL(%d,%d): precision must be 1 to 76, and scale 0 to precision", t.Precision, t.Scale)
+			return fmt.Errorf("DECIMAL(%d,%d): precision must be 1 to 76, and scale 0 to precision",
+				t.Precision, t.Scale)
 		}
 	case *arrow.FixedSizeBinaryType:
 		if t.ByteWidth < 1 || t.ByteWidth > MaxFixedWidth {

@@ -12,11 +12,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Canonicalize converts a to the type Canonical(a.DataType()): it expands dictionary and run-end encoding, and converts large
-// and view layouts. The result may share memory with a, which is not changed. The caller releases the result.
+// Canonicalize converts a to the type Canonical(a.DataType()): it expands dictionary and run-end encoding, and converts
+// large and view layouts. The result may share memory with a, which is not changed. The caller releases the result.
 //
-// It fails for an unsupported type, for an array of more than 2 GiB of bytes or 2^31 elements, and for a dictionary index or a
-// date that is out of range. Otherwise a must be valid (see array.ValidateFull).
+// It fails for an unsupported type, for an array of more than 2 GiB of bytes or 2^31 elements, and for a dictionary
+// index or a date that is out of range. Otherwise a must be valid (see array.ValidateFull).
 func Canonicalize(mem memory.Allocator, a arrow.Array) (arrow.Array, error) {
 	want, err := Canonical(a.DataType())
 	if err != nil {
@@ -34,8 +34,8 @@ func ResultValues(mem memory.Allocator, a arrow.Array) (arrow.Array, error) {
 	return canonicalize(mem, a, want)
 }
 
-// canonicalize converts an Arrow array to want, the type in which Tarn stores its values (Canonical) or returns them from
-// queries (ResultType).
+// canonicalize converts an Arrow array to want, the type in which Tarn stores its values (Canonical) or returns them
+// from queries (ResultType).
 func canonicalize(mem memory.Allocator, a arrow.Array, want arrow.DataType) (arrow.Array, error) {
 	if arrow.TypeEqual(a.DataType(), want) {
 		a.Retain()
@@ -71,9 +71,13 @@ func canonicalize(mem memory.Allocator, a arrow.Array, want arrow.DataType) (arr
 	case *array.Date64:
 		return daysOf(mem, a)
 	case *array.Decimal32:
-		return wideDecimal(mem, a, want, func(i int) decimal128.Num { return decimal128.FromI64(int64(a.Value(i))) }), nil
+		return wideDecimal(mem, a, want, func(i int) decimal128.Num {
+			return decimal128.FromI64(int64(a.Value(i)))
+		}), nil
 	case *array.Decimal64:
-		return wideDecimal(mem, a, want, func(i int) decimal128.Num { return decimal128.FromI64(int64(a.Value(i))) }), nil
+		return wideDecimal(mem, a, want, func(i int) decimal128.Num {
+			return decimal128.FromI64(int64(a.Value(i)))
+		}), nil
 	case *array.Struct:
 		return canonicalizeStruct(mem, a, want)
 	case array.ListLike: // lists of every layout, and maps
@@ -258,12 +262,16 @@ func validityOf(mem memory.Allocator, a arrow.Array) *memory.Buffer {
 }
 
 func canonicalizeList(mem memory.Allocator, a array.ListLike, want arrow.DataType) (arrow.Array, error) {
-	return rebuildList(mem, a, want, func(elems arrow.Array) (arrow.Array, error) { return canonicalElems(mem, elems, want) })
+	return rebuildList(mem, a, want, func(elems arrow.Array) (arrow.Array, error) {
+		return canonicalElems(mem, elems, want)
+	})
 }
 
-// rebuildList converts any list layout to 32-bit offsets that start at 0. It copies the elements only if they are not adjacent.
-// change converts the elements to want's element type.
-func rebuildList(mem memory.Allocator, a array.ListLike, want arrow.DataType, change func(arrow.Array) (arrow.Array, error)) (arrow.Array, error) {
+// rebuildList converts any list layout to 32-bit offsets that start at 0. It copies the elements only if they are not
+// adjacent. change converts the elements to want's element type.
+func rebuildList(
+	mem memory.Allocator, a array.ListLike, want arrow.DataType, change func(arrow.Array) (arrow.Array, error),
+) (arrow.Array, error) {
 	offsets, err := listOffsets(a)
 	if err != nil {
 		return nil, err
@@ -298,14 +306,16 @@ func listOffsets(a array.ListLike) ([]int32, error) {
 		}
 		start, end := a.ValueOffsets(i)
 		if int64(offsets[i])+end-start > math.MaxInt32 {
-			return nil, fmt.Errorf("more than 2^31 list elements in one batch of %d rows: send smaller batches", a.Len())
+			return nil, fmt.Errorf("more than 2^31 list elements in one batch of %d rows: send smaller batches",
+				a.Len())
 		}
 		offsets[i+1] += int32(end - start)
 	}
 	return offsets, nil
 }
 
-// oneRun reports whether the elements of the non-null lists are contiguous, and returns the position of the first element.
+// oneRun reports whether the elements of the non-null lists are contiguous, and returns the position of the first
+// element.
 func oneRun(a array.ListLike) (first int64, ok bool) {
 	next := int64(none)
 	for i := range a.Len() {
@@ -342,8 +352,8 @@ func elemPicks(a array.ListLike, n int) []int32 {
 	return picks
 }
 
-// canonicalElems converts a list's elements or a map's entries to the element type of want, the list or map type in which they
-// are stored.
+// canonicalElems converts a list's elements or a map's entries to the element type of want, the list or map type in
+// which they are stored.
 func canonicalElems(mem memory.Allocator, elems arrow.Array, want arrow.DataType) (arrow.Array, error) {
 	if m, ok := want.(*arrow.MapType); ok {
 		return canonicalizeStruct(mem, elems.(*array.Struct), m.Elem())

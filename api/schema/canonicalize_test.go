@@ -26,7 +26,9 @@ func TestCanonicalizeUndoesDisguise(t *testing.T) {
 		disguised := disguise(t, whole, 3)
 		start := rapid.IntRange(0, n).Draw(t, "start")
 		end := rapid.IntRange(start, n).Draw(t, "end")
-		checkCanonical(t, array.NewSlice(disguised, int64(start), int64(end)), array.NewSlice(whole, int64(start), int64(end)))
+		checkCanonical(
+			t, array.NewSlice(disguised, int64(start), int64(end)), array.NewSlice(whole, int64(start), int64(end)),
+		)
 	})
 }
 
@@ -88,9 +90,12 @@ func disguise(t *rapid.T, a arrow.Array, depth int) arrow.Array {
 		fields := make([]arrow.Field, a.NumField())
 		for i := range children {
 			c := disguise(t, a.Field(i), depth)
-			children[i], fields[i] = c.Data(), arrow.Field{Name: a.DataType().(*arrow.StructType).Field(i).Name, Type: c.DataType(), Nullable: true}
+			children[i], fields[i] = c.Data(),
+				arrow.Field{Name: a.DataType().(*arrow.StructType).Field(i).Name, Type: c.DataType(), Nullable: true}
 		}
-		return array.MakeFromData(array.NewData(arrow.StructOf(fields...), a.Len(), a.Data().Buffers()[:1], children, a.NullN(), 0))
+		return array.MakeFromData(array.NewData(
+			arrow.StructOf(fields...), a.Len(), a.Data().Buffers()[:1], children, a.NullN(), 0,
+		))
 	case *array.Map:
 		return oddMap(t, a, depth)
 	case *array.List:
@@ -118,7 +123,9 @@ func asDictionary(t *rapid.T, a arrow.Array, depth int) arrow.Array {
 		}
 	}
 	values := disguise(t, concat(t, parts), depth)
-	return array.NewDictionaryArray(&arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int8, ValueType: values.DataType()}, b.NewArray(), values)
+	return array.NewDictionaryArray(
+		&arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int8, ValueType: values.DataType()}, b.NewArray(), values,
+	)
 }
 
 // asRuns makes each row a run of its own, behind rows that the offset hides.
@@ -214,10 +221,18 @@ func oddMap(t *rapid.T, a *array.Map, depth int) arrow.Array {
 	entries := a.ListValues().(*array.Struct)
 	keys := disguise(t, entries.Field(0), depth)
 	items := disguise(t, entries.Field(1), depth)
-	typ := arrow.MapOfFields(arrow.Field{Name: "k", Type: keys.DataType()}, arrow.Field{Name: "v", Type: items.DataType(), Nullable: true})
+	typ := arrow.MapOfFields(arrow.Field{Name: "k", Type: keys.DataType()}, arrow.Field{
+		Name:     "v",
+		Type:     items.DataType(),
+		Nullable: true,
+	})
 	typ.KeysSorted = rapid.Bool().Draw(t, "sorted")
-	odd := array.NewData(typ.Elem(), entries.Len(), []*memory.Buffer{nil}, []arrow.ArrayData{keys.Data(), items.Data()}, 0, 0)
-	return array.MakeFromData(array.NewData(typ, a.Len(), a.Data().Buffers(), []arrow.ArrayData{odd}, a.NullN(), a.Data().Offset()))
+	odd := array.NewData(
+		typ.Elem(), entries.Len(), []*memory.Buffer{nil}, []arrow.ArrayData{keys.Data(), items.Data()}, 0, 0,
+	)
+	return array.MakeFromData(array.NewData(
+		typ, a.Len(), a.Data().Buffers(), []arrow.ArrayData{odd}, a.NullN(), a.Data().Offset(),
+	))
 }
 
 // otherList lays the lists of a out with elements that no list holds in
@@ -324,7 +339,12 @@ func fromJSON(t *testing.T, typ arrow.DataType, text string) arrow.Array {
 func TestCanonicalizeByHand(t *testing.T) {
 	i8 := arrow.PrimitiveTypes.Int8
 	str := arrow.BinaryTypes.String
-	runs := array.NewRunEndEncodedArray(fromJSON(t, arrow.PrimitiveTypes.Int16, `[3,5,9]`), fromJSON(t, arrow.BinaryTypes.StringView, `["a",null,"b"]`), 9, 0)
+	runs := array.NewRunEndEncodedArray(
+		fromJSON(t, arrow.PrimitiveTypes.Int16, `[3,5,9]`),
+		fromJSON(t, arrow.BinaryTypes.StringView, `["a",null,"b"]`),
+		9,
+		0,
+	)
 	date64 := array.NewDate64Builder(mem)
 	date64.AppendValues([]arrow.Date64{0, -86_400_000, 86_400_000}, nil)
 	uuids := extensions.NewUUIDBuilder(mem)
@@ -337,22 +357,27 @@ func TestCanonicalizeByHand(t *testing.T) {
 	bytes16 := fromJSON(t, &arrow.FixedSizeBinaryType{ByteWidth: 16}, `["AAAAAAAAAAAAAAAAAAAAAg==",null]`)
 	bool8 := extensions.NewBool8Builder(mem)
 	bool8.AppendValues([]bool{false, true, true}, nil)
-	noValues := array.NewDictionaryArray(&arrow.DictionaryType{IndexType: i8, ValueType: str}, fromJSON(t, i8, `[null,null]`), fromJSON(t, str, `[]`))
+	noValues := array.NewDictionaryArray(
+		&arrow.DictionaryType{IndexType: i8, ValueType: str}, fromJSON(t, i8, `[null,null]`), fromJSON(t, str, `[]`),
+	)
 
 	for name, c := range map[string]struct{ in, want arrow.Array }{
-		"null":                    {array.NewNull(2), fromJSON(t, str, `[null,null]`)},
-		"runs":                    {array.NewSlice(runs, 2, 7), fromJSON(t, str, `["a",null,null,"b","b"]`)},
-		"no runs":                 {array.NewSlice(runs, 0, 0), fromJSON(t, str, `[]`)},
-		"date64 before 1970":      {date64.NewArray(), fromJSON(t, arrow.FixedWidthTypes.Date32, `[0,-1,1]`)},
-		"extension, sliced":       {array.NewSlice(bool8.NewArray(), 1, 3), fromJSON(t, i8, `[1,1]`)},
-		"UUIDs of arrow-go":       {array.NewSlice(uuids.NewArray(), 1, 3), array.NewExtensionArrayWithStorage(schema.UUID, bytes16)},
+		"null":               {array.NewNull(2), fromJSON(t, str, `[null,null]`)},
+		"runs":               {array.NewSlice(runs, 2, 7), fromJSON(t, str, `["a",null,null,"b","b"]`)},
+		"no runs":            {array.NewSlice(runs, 0, 0), fromJSON(t, str, `[]`)},
+		"date64 before 1970": {date64.NewArray(), fromJSON(t, arrow.FixedWidthTypes.Date32, `[0,-1,1]`)},
+		"extension, sliced":  {array.NewSlice(bool8.NewArray(), 1, 3), fromJSON(t, i8, `[1,1]`)},
+		"UUIDs of arrow-go": {
+			array.NewSlice(uuids.NewArray(), 1, 3), array.NewExtensionArrayWithStorage(schema.UUID, bytes16),
+		},
 		"dictionary of no values": {noValues, fromJSON(t, str, `[null,null]`)},
 		"fixed-size list with null": {
 			array.NewSlice(fromJSON(t, arrow.FixedSizeListOf(2, i8), `[[1,2],null,[3,null],[5,6]]`), 1, 4),
 			fromJSON(t, arrow.ListOf(i8), `[null,[3,null],[5,6]]`)},
 		"list views that overlap": {
 			array.MakeFromData(array.NewData(arrow.ListViewOf(arrow.BinaryTypes.LargeString), 3, []*memory.Buffer{nil,
-				memory.NewBufferBytes(arrow.Int32Traits.CastToBytes([]int32{1, 0, 1})), memory.NewBufferBytes(arrow.Int32Traits.CastToBytes([]int32{2, 2, 0}))},
+				memory.NewBufferBytes(arrow.Int32Traits.CastToBytes([]int32{1, 0, 1})),
+				memory.NewBufferBytes(arrow.Int32Traits.CastToBytes([]int32{2, 2, 0}))},
 				[]arrow.ArrayData{fromJSON(t, arrow.BinaryTypes.LargeString, `["a","b","c"]`).Data()}, 0, 0)),
 			fromJSON(t, arrow.ListOf(str), `[["b","c"],["a","b"],[]]`)},
 	} {
@@ -373,7 +398,9 @@ func TestCanonicalizeRefuses(t *testing.T) {
 			b.Append(index)
 		}
 		typ := &arrow.DictionaryType{IndexType: i8, ValueType: values.DataType()}
-		return array.MakeFromData(array.NewDataWithDictionary(typ, n, b.NewArray().Data().Buffers(), 0, 0, values.Data().(*array.Data)))
+		return array.MakeFromData(array.NewDataWithDictionary(
+			typ, n, b.NewArray().Data().Buffers(), 0, 0, values.Data().(*array.Data),
+		))
 	}
 	mib := array.NewStringBuilder(mem)
 	mib.Append(strings.Repeat("x", 1<<20))
@@ -405,7 +432,9 @@ func TestCanonicalizeRefuses(t *testing.T) {
 }
 
 func union() arrow.Array {
-	b := array.NewSparseUnionBuilder(mem, arrow.SparseUnionOf([]arrow.Field{{Name: "a", Type: arrow.PrimitiveTypes.Int8}}, []arrow.UnionTypeCode{0}))
+	b := array.NewSparseUnionBuilder(
+		mem, arrow.SparseUnionOf([]arrow.Field{{Name: "a", Type: arrow.PrimitiveTypes.Int8}}, []arrow.UnionTypeCode{0}),
+	)
 	b.AppendNull()
 	return b.NewArray()
 }
@@ -422,8 +451,12 @@ func overlappingViews(elems, n int) arrow.Array {
 		sizes[i] = int32(elems)
 	}
 	child := array.MakeArrayOfNull(mem, arrow.PrimitiveTypes.Int8, elems)
-	bufs := []*memory.Buffer{nil, memory.NewBufferBytes(make([]byte, 4*n)), memory.NewBufferBytes(arrow.Int32Traits.CastToBytes(sizes))}
-	return array.MakeFromData(array.NewData(arrow.ListViewOf(arrow.PrimitiveTypes.Int8), n, bufs, []arrow.ArrayData{child.Data()}, 0, 0))
+	bufs := []*memory.Buffer{
+		nil, memory.NewBufferBytes(make([]byte, 4*n)), memory.NewBufferBytes(arrow.Int32Traits.CastToBytes(sizes)),
+	}
+	return array.MakeFromData(array.NewData(
+		arrow.ListViewOf(arrow.PrimitiveTypes.Int8), n, bufs, []arrow.ArrayData{child.Data()}, 0, 0,
+	))
 }
 
 // sameView is n strings in the same bytes.
@@ -439,12 +472,17 @@ func sameView(bytes, n int) arrow.Array {
 func TestCanonicalTypes(t *testing.T) {
 	for _, bad := range []arrow.DataType{
 		&arrow.Decimal256Type{}, &arrow.Decimal256Type{Precision: 77}, &arrow.Decimal256Type{Precision: 40, Scale: -1},
-		arrow.DenseUnionOf(nil, nil), arrow.StructOf(), &arrow.FixedSizeBinaryType{}, &arrow.Decimal128Type{Precision: 5, Scale: 6},
-		&arrow.Decimal32Type{Precision: 0}, &arrow.Decimal64Type{Precision: 5, Scale: 7}, &arrow.Decimal128Type{Precision: 39},
-		&arrow.Time32Type{Unit: arrow.Nanosecond}, &arrow.Time64Type{Unit: arrow.Second}, &arrow.TimestampType{TimeZone: "a]b"},
-		arrow.MapOf(&arrow.Decimal256Type{}, arrow.PrimitiveTypes.Int8), arrow.MapOf(arrow.PrimitiveTypes.Int8, &arrow.Decimal256Type{}),
+		arrow.DenseUnionOf(nil, nil), arrow.StructOf(), &arrow.FixedSizeBinaryType{},
+		&arrow.Decimal128Type{Precision: 5, Scale: 6},
+		&arrow.Decimal32Type{Precision: 0}, &arrow.Decimal64Type{Precision: 5, Scale: 7},
+		&arrow.Decimal128Type{Precision: 39},
+		&arrow.Time32Type{Unit: arrow.Nanosecond}, &arrow.Time64Type{Unit: arrow.Second},
+		&arrow.TimestampType{TimeZone: "a]b"},
+		arrow.MapOf(&arrow.Decimal256Type{}, arrow.PrimitiveTypes.Int8),
+		arrow.MapOf(arrow.PrimitiveTypes.Int8, &arrow.Decimal256Type{}),
 		&arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int8, ValueType: &arrow.Decimal256Type{}},
-		arrow.StructOf(arrow.Field{Name: "a", Type: arrow.Null}, arrow.Field{Name: "a", Type: arrow.Null}), arrow.StructOf(arrow.Field{Type: arrow.Null}),
+		arrow.StructOf(arrow.Field{Name: "a", Type: arrow.Null}, arrow.Field{Name: "a", Type: arrow.Null}),
+		arrow.StructOf(arrow.Field{Type: arrow.Null}),
 		nil, nested(33),
 	} {
 		if got, err := schema.Canonical(bad); err == nil {

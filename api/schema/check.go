@@ -7,8 +7,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// CheckValues returns an error for the first value that Arrow allows and its column type does not, at any depth: invalid JSON, or an
-// interval with a fraction of a microsecond. a must be valid and canonical.
+// CheckValues returns an error for the first value that Arrow allows and its column type does not, at any depth:
+// invalid JSON, or an interval with a fraction of a microsecond. a must be valid and canonical.
 func CheckValues(a arrow.Array) error {
 	if !holds(a.DataType(), func(t arrow.DataType) bool { return IsJSON(t) || IsInterval(t) }) {
 		return nil
@@ -28,7 +28,8 @@ func checkValue(l Leaf, row int) error {
 		return CheckJSON(BytesAt(l.Values, row))
 	}
 	if a, ok := l.Values.(*array.MonthDayNanoInterval); ok && a.Value(row).Nanoseconds%1000 != 0 {
-		return fmt.Errorf("the interval %s has a fraction of a microsecond; DURATION_NS holds nanoseconds", TextOf(a)(nil, row))
+		return fmt.Errorf("the interval %s has a fraction of a microsecond; DURATION_NS holds nanoseconds",
+			TextOf(a)(nil, row))
 	}
 	return nil
 }

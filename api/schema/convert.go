@@ -16,21 +16,22 @@ import (
 //	STRUCT(a …)   → STRUCT(a …, b …)        b is null
 //	any scalar    → VARCHAR                 as it is shown
 //
-// Widens is the stricter relation: it also keeps the index keys, so that zone maps and indexes of old segments stay valid as
-// they are.
+// Widens is the stricter relation: it also keeps the index keys, so that zone maps and indexes of old segments stay
+// valid as they are.
 
 // Exactness classifies how many values of a source type a target type represents exactly.
 type Exactness uint8
 
-// The target type represents no, some or all source values. NoValues also covers unrelated types, such as bool and date.
+// The target type represents no, some or all source values. NoValues also covers unrelated types, such as bool and
+// date.
 const (
 	NoValues Exactness = iota
 	SomeValues
 	AllValues
 )
 
-// Converts reports whether all, some or no values of type from can be converted to type to without loss. Both must be storage
-// types (see Canonical), but may contain arrow.Null, which converts to every type.
+// Converts reports whether all, some or no values of type from can be converted to type to without loss. Both must be
+// storage types (see Canonical), but may contain arrow.Null, which converts to every type.
 func Converts(from, to arrow.DataType) Exactness {
 	switch {
 	case from.ID() == arrow.NULL, arrow.TypeEqual(from, to), Widens(from, to):
@@ -47,8 +48,8 @@ func Converts(from, to arrow.DataType) Exactness {
 	return convertsTime(from, to)
 }
 
-// BecomesText reports whether changing a column's type from from to to turns values into strings, at any nesting depth. Only
-// source types for which counts returns true are considered. The types need not be convertible.
+// BecomesText reports whether changing a column's type from from to to turns values into strings, at any nesting depth.
+// Only source types for which counts returns true are considered. The types need not be convertible.
 func BecomesText(from, to arrow.DataType, counts func(arrow.DataType) bool) bool {
 	inner, nested := from.(arrow.NestedType)
 	outer, stays := to.(arrow.NestedType)
@@ -58,7 +59,9 @@ func BecomesText(from, to arrow.DataType, counts func(arrow.DataType) bool) bool
 	for i, f := range inner.Fields() {
 		at := i
 		if from.ID() == arrow.STRUCT {
-			at = slices.IndexFunc(outer.Fields(), func(other arrow.Field) bool { return strings.EqualFold(other.Name, f.Name) })
+			at = slices.IndexFunc(outer.Fields(), func(other arrow.Field) bool {
+				return strings.EqualFold(other.Name, f.Name)
+			})
 		}
 		if at >= 0 && at < len(outer.Fields()) && BecomesText(f.Type, outer.Fields()[at].Type, counts) {
 			return true
@@ -136,8 +139,8 @@ func mantissaBits(t arrow.DataType) int {
 	return map[arrow.Type]int{arrow.FLOAT16: 11, arrow.FLOAT32: 24, arrow.FLOAT64: 53}[t.ID()]
 }
 
-// convertsTime reports whether all, some or no values of a temporal type convert to type to without loss. The target must be of
-// the same kind and time zone, with a finer unit.
+// convertsTime reports whether all, some or no values of a temporal type convert to type to without loss. The target
+// must be of the same kind and time zone, with a finer unit.
 func convertsTime(from, to arrow.DataType) Exactness {
 	f, okFrom := clockOf(from)
 	t, okTo := clockOf(to)
@@ -176,8 +179,8 @@ func clockOf(t arrow.DataType) (clock, bool) {
 	return clock{}, false
 }
 
-// convertsNested reports whether all, some or no values of a list, map or struct type convert to type to without loss. Struct
-// fields may be added and reordered.
+// convertsNested reports whether all, some or no values of a list, map or struct type convert to type to without loss.
+// Struct fields may be added and reordered.
 func convertsNested(from, to arrow.DataType) Exactness {
 	if from.ID() != to.ID() {
 		return NoValues
@@ -201,8 +204,8 @@ func convertsNested(from, to arrow.DataType) Exactness {
 	return out
 }
 
-// HasOrder reports whether storage orders the values of a canonical type. Only such types have zone map bounds, and can be keys or
-// indexed. Equal intervals differ in their bytes (1 month and 30 days), and so do equal JSON documents.
+// HasOrder reports whether storage orders the values of a canonical type. Only such types have zone map bounds, and can
+// be keys or indexed. Equal intervals differ in their bytes (1 month and 30 days), and so do equal JSON documents.
 func HasOrder(t arrow.DataType) bool { return !arrow.IsNested(t.ID()) && !IsJSON(t) && !IsInterval(t) }
 
 // KeepsOrder reports whether Convert preserves the sort order of values between the two types.

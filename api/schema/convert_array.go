@@ -10,8 +10,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Convert converts a to the target type without loss. It fails if the target cannot represent a value exactly, or if the types
-// are not convertible (see Converts). a is not modified. Strings that become JSON are not parsed: see CheckValues.
+// Convert converts a to the target type without loss. It fails if the target cannot represent a value exactly, or if
+// the types are not convertible (see Converts). a is not modified. Strings that become JSON are not parsed: see
+// CheckValues.
 func Convert(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	if from := a.DataType(); Converts(from, to) == NoValues {
 		return nil, fmt.Errorf("cannot convert %s to %s", TypeText(from), TypeText(to))
@@ -69,7 +70,8 @@ func convertStruct(mem memory.Allocator, a *array.Struct, to *arrow.StructType) 
 	return array.MakeFromData(array.NewData(to, a.Len(), bufs, children, a.NullN(), 0)), nil
 }
 
-// convertScalars converts a non-nested array to another type, value by value. It fails at the first value that would change.
+// convertScalars converts a non-nested array to another type, value by value. It fails at the first value that would
+// change.
 func convertScalars(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	b := array.NewBuilder(mem, to)
 	defer b.Release()
@@ -81,7 +83,8 @@ func convertScalars(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arr
 			continue
 		}
 		if !put(i) {
-			return nil, fmt.Errorf("%s of type %s cannot be converted exactly to %s", TextOf(a)(nil, i), TypeText(a.DataType()), TypeText(to))
+			return nil, fmt.Errorf("%s of type %s cannot be converted exactly to %s",
+				TextOf(a)(nil, i), TypeText(a.DataType()), TypeText(to))
 		}
 	}
 	return b.NewArray(), nil
@@ -173,9 +176,9 @@ func count[T ~int8 | ~int16 | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32](valu
 	return func(i int) int64 { return int64(value(i)) }
 }
 
-// putFloat returns a function that appends an integer to a float builder, and reports whether it is within the float type's
-// contiguous exact range. Some larger integers are exact too, but accepting them would prevent checking a column by its min and
-// max.
+// putFloat returns a function that appends an integer to a float builder, and reports whether it is within the float
+// type's contiguous exact range. Some larger integers are exact too, but accepting them would prevent checking a column
+// by its min and max.
 func putFloat(a arrow.Array, b array.Builder, to arrow.DataType) func(i int) bool {
 	value := numbersOf(a)
 	most := decimal128.FromU64(1 << mantissaBits(to))
@@ -222,8 +225,9 @@ func putTime(a arrow.Array, b array.Builder, to arrow.DataType) func(i int) bool
 	}
 }
 
-// ConvertThrough converts an array to each of types in turn, replaying a column's type changes. The intermediate types affect
-// strings: the int32 5 becomes the decimal(12,2) 5.00, and then "5.00". A struct field that is dropped and added again is null.
+// ConvertThrough converts an array to each of types in turn, replaying a column's type changes. The intermediate types
+// affect strings: the int32 5 becomes the decimal(12,2) 5.00, and then "5.00". A struct field that is dropped and added
+// again is null.
 func ConvertThrough(mem memory.Allocator, a arrow.Array, types []arrow.DataType) (arrow.Array, error) {
 	last := types[len(types)-1]
 	if (arrow.TypeEqual(a.DataType(), last) && !arrow.IsNested(last.ID())) || Widens(a.DataType(), last) {

@@ -41,14 +41,23 @@ func TestConvert(t *testing.T) {
 		{"date", `["2024-02-29"]`, "timestamp[us]", `["2024-02-29 00:00:00"]`},
 		{"timestamp[s]", `["2262-04-11 00:00:00"]`, "timestamp[ns]", `["2262-04-11 00:00:00"]`},
 		{"timestamp[s]", `["2262-04-13 00:00:00"]`, "timestamp[ns]", ``},
-		{"timestamp[us]", `["9999-12-31 23:59:59.5", "0001-01-01 00:00:00"]`, "string", `["9999-12-31 23:59:59.500000", "0001-01-01 00:00:00"]`},
+		{
+			"timestamp[us]", `["9999-12-31 23:59:59.5", "0001-01-01 00:00:00"]`, "string",
+			`["9999-12-31 23:59:59.500000", "0001-01-01 00:00:00"]`,
+		},
 		{"decimal(9,2)", `["2.5", null]`, "string", `["2.50", null]`},
 		{"float64", `[0.1, 1e300]`, "string", `["0.1", "1e+300"]`},
 		{"bool", `[true]`, "string", `["true"]`},
-		{"struct<a: int32>", `[{"a": 1}, null, {"a": null}]`, "struct<b: date, a: int64>", `[{"b": null, "a": 1}, null, {"b": null, "a": null}]`},
+		{
+			"struct<a: int32>", `[{"a": 1}, null, {"a": null}]`, "struct<b: date, a: int64>",
+			`[{"b": null, "a": 1}, null, {"b": null, "a": null}]`,
+		},
 		{"list<int64>", `[[1, 2], null, [], [3]]`, "list<decimal(22,3)>", `[["1", "2"], null, [], ["3"]]`},
 		{"map<string, int32>", `[[{"key": "x", "value": 1}]]`, "map<string, string>", `[[{"key": "x", "value": "1"}]]`},
-		{"list<struct<a: tinyint>>", `[[{"a": 1}], [{"a": 2}]]`, "list<struct<a: string, b: bool>>", `[[{"a": "1", "b": null}], [{"a": "2", "b": null}]]`},
+		{
+			"list<struct<a: tinyint>>", `[[{"a": 1}], [{"a": 2}]]`, "list<struct<a: string, b: bool>>",
+			`[[{"a": "1", "b": null}], [{"a": "2", "b": null}]]`,
+		},
 	} {
 		what := fmt.Sprintf("%s of %s to %s", c.values, c.from, c.to)
 		a := fromJSON(t, typeOf(t, c.from), c.values)

@@ -46,8 +46,8 @@ func ConstantDefault(sql string, value arrow.Array) (Default, error) {
 // HasDefault reports whether the column has a default other than null.
 func (f Field) HasDefault() bool { return f.Default.SQL != "" }
 
-// Defaults returns the column's default for n rows, or nulls if it has none. now is the time of the statement, in the session's
-// time zone; loads use UTC. It fails if the default does not fit the column's type.
+// Defaults returns the column's default for n rows, or nulls if it has none. now is the time of the statement, in the
+// session's time zone; loads use UTC. It fails if the default does not fit the column's type.
 func (f Field) Defaults(mem memory.Allocator, n int, now time.Time) (arrow.Array, error) {
 	var value arrow.Array
 	var err error
@@ -64,7 +64,8 @@ func (f Field) Defaults(mem memory.Allocator, n int, now time.Time) (arrow.Array
 		value, err = f.Default.constant(mem, f.Type)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("column %q of type %s cannot have the default %s: %w", f.Name, TypeText(f.Type), f.Default.SQL, err)
+		return nil, fmt.Errorf("column %q of type %s cannot have the default %s: %w",
+			f.Name, TypeText(f.Type), f.Default.SQL, err)
 	}
 	if value.Len() == n {
 		return value, nil

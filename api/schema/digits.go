@@ -9,7 +9,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 )
 
-var powersOfTen = [20]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19}
+var powersOfTen = [20]uint64{
+	1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19,
+}
 
 // countDigits returns the number of decimal digits of v. Source: Warren, Hacker's Delight, section 11-4.
 func countDigits(v uint64) int {
@@ -35,8 +37,8 @@ func appendDigits(dst []byte, v uint64, width int) []byte {
 	return dst[:at+n]
 }
 
-// eightDigits returns the text of a number below 10⁸, its first digit in the lowest byte. It splits the number into halves three times, all
-// parts at once. Source: Paul Khuong, "How to print integers really fast", 2017.
+// eightDigits returns the text of a number below 10⁸, its first digit in the lowest byte. It splits the number into
+// halves three times, all parts at once. Source: Paul Khuong, "How to print integers really fast", 2017.
 func eightDigits(v uint64) uint64 {
 	fours := v/10000 | v%10000<<32
 	high := fours * 10486 >> 20 & 0x7f_0000007f
@@ -54,9 +56,9 @@ func appendPoint(dst []byte, whole, fraction uint64, places int) []byte {
 	return appendDigits(append(dst, '.'), fraction, places)
 }
 
-// shortFloat is a fast path for formatting floats: it returns the digits of |v| if v has at most nine digits before the point
-// and six after it, such as a price. No other text of at most 15 digits parses as the same float64, so the result is the
-// shortest form.
+// shortFloat is a fast path for formatting floats: it returns the digits of |v| if v has at most nine digits before the
+// point and six after it, such as a price. No other text of at most 15 digits parses as the same float64, so the result
+// is the shortest form.
 func shortFloat(v float64) (whole, fraction uint64, places int, short bool) {
 	v = math.Abs(v)
 	if !(v < 1e9) {

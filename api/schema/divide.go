@@ -16,8 +16,8 @@ type Division struct {
 	rows []int      // row count by part
 }
 
-// NewDivision returns a scatter plan that sends row i of batch b to output number to[b][i], which must be less than parts. It
-// retains the slice.
+// NewDivision returns a scatter plan that sends row i of batch b to output number to[b][i], which must be less than
+// parts. It retains the slice.
 func NewDivision(to [][]uint32, parts int) Division {
 	rows := make([]int, parts)
 	for _, batch := range to {
@@ -31,8 +31,8 @@ func NewDivision(to [][]uint32, parts int) Division {
 // Rows returns the number of rows that are assigned to the given output.
 func (d Division) Rows(part int) int { return d.rows[part] }
 
-// Divide scatters a column's rows into one array per output (partition), preserving row order. batches holds the column's
-// arrays, which have the canonical type t:
+// Divide scatters a column's rows into one array per output (partition), preserving row order. batches holds the
+// column's arrays, which have the canonical type t:
 //
 //	d := NewDivision([][]uint32{{0, 1, 0}}, 2)
 //	d.Divide(arrow.BinaryTypes.String, ["a", "b", "c"]) // ["a", "c"], ["b"]
@@ -46,14 +46,16 @@ func (d Division) Divide(t arrow.DataType, batches []arrow.Array) ([]arrow.Array
 	valid := d.validity(batches)
 	out := make([]arrow.Array, len(d.rows))
 	for part, v := range values {
-		data := array.NewData(t, d.rows[part], append([]*memory.Buffer{valid[part].buffer()}, v.buffers...), v.children, valid[part].nulls, 0)
+		data := array.NewData(t, d.rows[part], append([]*memory.Buffer{valid[part].buffer()}, v.buffers...), v.children,
+			valid[part].nulls, 0)
 		out[part] = array.MakeFromData(data)
 		data.Release()
 	}
 	return out, nil
 }
 
-// partValues holds the Arrow buffers and child arrays for one partition's share of a column, without the validity bitmap.
+// partValues holds the Arrow buffers and child arrays for one partition's share of a column, without the validity
+// bitmap.
 type partValues struct {
 	buffers  []*memory.Buffer
 	children []arrow.ArrayData

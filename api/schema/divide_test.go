@@ -49,7 +49,9 @@ func checkPart(t *rapid.T, part int, got arrow.Array, want []arrow.Array) {
 		t.Fatalf("part %d has %d rows, %v; want %d", part, got.Len(), err, len(want))
 	}
 	for i, one := range want {
-		if !array.SliceApproxEqual(got, int64(i), int64(i+1), one, 0, 1, array.WithNaNsEqual(true), array.WithAbsTolerance(0)) {
+		if !array.SliceApproxEqual(
+			got, int64(i), int64(i+1), one, 0, 1, array.WithNaNsEqual(true), array.WithAbsTolerance(0),
+		) {
 			t.Fatalf("row %d of part %d is %s; want %s", i, part, got.ValueStr(i), one.ValueStr(0))
 		}
 	}

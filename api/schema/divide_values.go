@@ -134,8 +134,8 @@ func textOf(a arrow.Array) (offsets []int32, data []byte) {
 	panic("BUG: expected a string or binary array, got " + a.DataType().String())
 }
 
-// divideOffsets computes each partition's Arrow offsets when a string or list column is split by partition. n rows have n+1
-// offsets.
+// divideOffsets computes each partition's Arrow offsets when a string or list column is split by partition. n rows have
+// n+1 offsets.
 func divideOffsets(d Division, of func(batch int) []int32) ([][]int32, error) {
 	out := make([][]int32, len(d.rows))
 	for part, rows := range d.rows {

@@ -8,10 +8,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Widens reports whether a column can change from type from to type to. Each value keeps its meaning, its order and its index
-// key (see index.AppendKey), so old segments need no rewrite and can still be pruned. Allowed are integers with more bits (also
-// from unsigned types below 64 bits to signed types with more bits), wider floats (the index keys of float16 are not used),
-// decimals with more digits at the same scale, and from fixed[16] to uuid.
+// Widens reports whether a column can change from type from to type to. Each value keeps its meaning, its order and its
+// index key (see index.AppendKey), so old segments need no rewrite and can still be pruned. Allowed are integers with
+// more bits (also from unsigned types below 64 bits to signed types with more bits), wider floats (the index keys of
+// float16 are not used), decimals with more digits at the same scale, and from fixed[16] to uuid.
 func Widens(from, to arrow.DataType) bool {
 	if d, ok := from.(*arrow.Decimal128Type); ok {
 		t, ok := to.(*arrow.Decimal128Type)

@@ -25,9 +25,14 @@ var widens = map[string]string{
 
 func TestWidensPairs(t *testing.T) {
 	types := append([]arrow.DataType{
-		&arrow.Decimal128Type{Precision: 5, Scale: 2}, &arrow.FixedSizeBinaryType{ByteWidth: 2}, &arrow.FixedSizeBinaryType{ByteWidth: 4}, &arrow.FixedSizeBinaryType{ByteWidth: 16},
-		arrow.ListOf(arrow.PrimitiveTypes.Int8), arrow.ListOf(arrow.PrimitiveTypes.Int16),
-		arrow.StructOf(arrow.Field{Name: "a", Type: arrow.PrimitiveTypes.Int8, Nullable: true}), arrow.MapOf(arrow.PrimitiveTypes.Int8, arrow.PrimitiveTypes.Int8),
+		&arrow.Decimal128Type{Precision: 5, Scale: 2},
+		&arrow.FixedSizeBinaryType{ByteWidth: 2},
+		&arrow.FixedSizeBinaryType{ByteWidth: 4},
+		&arrow.FixedSizeBinaryType{ByteWidth: 16},
+		arrow.ListOf(arrow.PrimitiveTypes.Int8),
+		arrow.ListOf(arrow.PrimitiveTypes.Int16),
+		arrow.StructOf(arrow.Field{Name: "a", Type: arrow.PrimitiveTypes.Int8, Nullable: true}),
+		arrow.MapOf(arrow.PrimitiveTypes.Int8, arrow.PrimitiveTypes.Int8),
 	}, leafTypes...)
 	for _, from := range types {
 		for _, to := range types {
@@ -65,7 +70,9 @@ func TestWidensDecimal(t *testing.T) {
 // key. Scans do not use those of float16.
 func TestWidenArrayKeepsKeys(t *testing.T) {
 	types := append([]arrow.DataType{
-		&arrow.Decimal128Type{Precision: 5, Scale: 2}, &arrow.Decimal128Type{Precision: 20, Scale: 2}, &arrow.Decimal128Type{Precision: 38, Scale: 2},
+		&arrow.Decimal128Type{Precision: 5, Scale: 2},
+		&arrow.Decimal128Type{Precision: 20, Scale: 2},
+		&arrow.Decimal128Type{Precision: 38, Scale: 2},
 	}, leafTypes...)
 	for _, from := range types {
 		for _, to := range types {
@@ -110,10 +117,23 @@ func checkWidened(t fataler, a arrow.Array, to arrow.DataType) {
 
 func TestWidenOddFloats(t *testing.T) {
 	b := array.NewFloat32Builder(mem)
-	b.AppendValues([]float32{float32(math.NaN()), float32(math.Inf(1)), float32(math.Inf(-1)), float32(math.Copysign(0, -1)), math.SmallestNonzeroFloat32, math.MaxFloat32}, nil)
+	b.AppendValues(
+		[]float32{
+			float32(math.NaN()), float32(math.Inf(1)), float32(math.Inf(-1)), float32(math.Copysign(0, -1)),
+			math.SmallestNonzeroFloat32, math.MaxFloat32,
+		},
+		nil,
+	)
 	checkWidened(t, b.NewArray(), arrow.PrimitiveTypes.Float64)
 	h := array.NewFloat16Builder(mem)
-	h.AppendValues([]float16.Num{float16.NaN(), float16.Inf(), float16.Inf().Negate(), float16.New(0).Negate(), float16.FromBits(0x0400), float16.MaxNum}, nil) // keys of smaller ones differ, and are not used
+	// keys of smaller ones differ, and are not used
+	h.AppendValues(
+		[]float16.Num{
+			float16.NaN(), float16.Inf(), float16.Inf().Negate(), float16.New(0).Negate(), float16.FromBits(0x0400),
+			float16.MaxNum,
+		},
+		nil,
+	)
 	half := h.NewArray()
 	checkWidened(t, half, arrow.PrimitiveTypes.Float32)
 	checkWidened(t, half, arrow.PrimitiveTypes.Float64)

@@ -8,9 +8,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// RegisterTypes registers UUID and JSON with the Arrow library, so that streams yield them instead of bytes and strings. Call it before
-// reading a stream. It skips names that are already registered. It is not an init function, because arrow/extensions panics in its own
-// init if a name is taken.
+// RegisterTypes registers UUID and JSON with the Arrow library, so that streams yield them instead of bytes and
+// strings. Call it before reading a stream. It skips names that are already registered. It is not an init function,
+// because arrow/extensions panics in its own init if a name is taken.
 func RegisterTypes() { registerTypes() }
 
 var registerTypes = sync.OnceFunc(func() {

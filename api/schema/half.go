@@ -6,8 +6,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/float16"
 )
 
-// smallestNormalHalf is the smallest normal float16. Arrow's conversions are wrong below it: Float32 returns numbers that are
-// 2^112 times too small, and New returns 0. Above it, New truncates instead of rounding.
+// smallestNormalHalf is the smallest normal float16. Arrow's conversions are wrong below it: Float32 returns numbers
+// that are 2^112 times too small, and New returns 0. Above it, New truncates instead of rounding.
 const smallestNormalHalf = 0x1p-14
 
 // HalfFloat returns the value of a float16.
@@ -42,6 +42,7 @@ func halfBits(v float64) uint16 {
 	case v >= 0x1p16:
 		return 0x7c00
 	}
-	frac, exp := math.Frexp(v)                                               // v = frac * 2^exp, frac from 0.5 to 1
-	return uint16(exp+14)<<10 + uint16(math.RoundToEven(frac*0x1p11)) - 1024 // a carry goes into the exponent, as it should
+	frac, exp := math.Frexp(v) // v = frac * 2^exp, frac from 0.5 to 1
+	// a carry goes into the exponent, as it should
+	return uint16(exp+14)<<10 + uint16(math.RoundToEven(frac*0x1p11)) - 1024
 }

@@ -33,7 +33,12 @@ func TestHalf(t *testing.T) {
 		}
 		last = v
 	}
-	for v, want := range map[float64]float64{0x1p-24: 5.960464477539063e-08, 0x1p-14: 6.103515625e-05, 65504: 65504, 65519.9: 65504} {
+	for v, want := range map[float64]float64{
+		0x1p-24: 5.960464477539063e-08,
+		0x1p-14: 6.103515625e-05,
+		65504:   65504,
+		65519.9: 65504,
+	} {
 		if n, fits := ToHalf(v); !fits || HalfFloat(n) != want {
 			t.Errorf("%g becomes %g, %v; want %g", v, HalfFloat(n), fits, want)
 		}

@@ -15,8 +15,8 @@ type RowHash = xxh3.Uint128
 // rowSeed keeps a writer from choosing rows with equal hashes, which would hide a change.
 var rowSeed = rand.Uint64()
 
-// HashRows returns a hash for each row of at least one column. Rows with the same types have equal hashes if their values are
-// identical; floats are compared by their bits.
+// HashRows returns a hash for each row of at least one column. Rows with the same types have equal hashes if their
+// values are identical; floats are compared by their bits.
 func HashRows(columns []arrow.Array) []RowHash {
 	hashes := make([]RowHash, columns[0].Len())
 	var row []byte

@@ -44,8 +44,8 @@ func (at instant) civil() (year int64, rest time.Time) {
 	return int64(rest.Year()) + 400*era, rest
 }
 
-// text formats a point in time: the year with at least four digits, followed by the other fields in the given time.Format
-// layout.
+// text formats a point in time: the year with at least four digits, followed by the other fields in the given
+// time.Format layout.
 func (at instant) text(layout string) string {
 	year, rest := at.civil()
 	sign := ""

@@ -9,8 +9,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Interval is the type of SQL's INTERVAL. A value has separate months, days and nanoseconds, because months and days vary in length. Stored
-// values are whole microseconds, as in DuckDB and PostgreSQL (see CheckValues).
+// Interval is the type of SQL's INTERVAL. A value has separate months, days and nanoseconds, because months and days
+// vary in length. Stored values are whole microseconds, as in DuckDB and PostgreSQL (see CheckValues).
 var Interval = arrow.FixedWidthTypes.MonthDayNanoInterval
 
 // IsInterval reports whether t is Interval.
@@ -31,7 +31,8 @@ func AppendInterval(dst []byte, months, days, nanos int64) []byte {
 	return AppendHours(dst, nanos)
 }
 
-// appendUnits appends one interval component, such as "3 days", unless n is 0. The interval's text begins at dst[start].
+// appendUnits appends one interval component, such as "3 days", unless n is 0. The interval's text begins at
+// dst[start].
 func appendUnits(dst []byte, start int, n int64, unit string) []byte {
 	if n == 0 {
 		return dst

@@ -33,8 +33,19 @@ func TestAppendInterval(t *testing.T) {
 
 func TestParseInterval(t *testing.T) {
 	for text, want := range map[string]string{
-		"1 year -2 mons +3 days -04:05:06": "10 months 3 days -04:05:06", "-1 days +23:00:00": "-1 day 23:00:00", "2 Weeks 1.5 hours": "14 days 01:30:00",
-		"": "", "1": "", "1.5 days": "", "1e3 days": "", "1/2 hours": "", "1 fortnight": "", "00:60:00": "", "00:-1:00": "", "2147483648 days": "", "2562048 hours": "",
+		"1 year -2 mons +3 days -04:05:06": "10 months 3 days -04:05:06",
+		"-1 days +23:00:00":                "-1 day 23:00:00",
+		"2 Weeks 1.5 hours":                "14 days 01:30:00",
+		"":                                 "",
+		"1":                                "",
+		"1.5 days":                         "",
+		"1e3 days":                         "",
+		"1/2 hours":                        "",
+		"1 fortnight":                      "",
+		"00:60:00":                         "",
+		"00:-1:00":                         "",
+		"2147483648 days":                  "",
+		"2562048 hours":                    "",
 	} {
 		v, ok := schema.ParseInterval(text)
 		got := string(schema.AppendInterval(nil, int64(v.Months), int64(v.Days), v.Nanoseconds))
@@ -54,10 +65,22 @@ func TestResultsKeepTypes(t *testing.T) {
 		values       string // as text
 	}{
 		{arrow.FixedWidthTypes.MonthInterval, `[{"months": 14}, null]`, "INTERVAL", "INTERVAL", `[{14 0 0} (null)]`},
-		{arrow.FixedWidthTypes.DayTimeInterval, `[{"days": 2, "milliseconds": -1500}]`, "INTERVAL", "INTERVAL", `[{0 2 -1500000000}]`},
-		{wide, `["1234567890123456789012345678901234567.89", "-0.05", null]`, "DECIMAL(39,2)", "VARCHAR", `["1234567890123456789012345678901234567.89" "-0.05" (null)]`},
-		{arrow.ListOf(schema.Interval), `[[{"months": 1, "days": 0, "nanoseconds": 0}], null]`, "INTERVAL[]", "INTERVAL[]", `[[{1 0 0}] (null)]`},
-		{arrow.MapOf(arrow.BinaryTypes.String, wide), `[[{"key": "a", "value": "5.00"}]]`, "MAP(VARCHAR, DECIMAL(39,2))", "MAP(VARCHAR, VARCHAR)", ""},
+		{
+			arrow.FixedWidthTypes.DayTimeInterval, `[{"days": 2, "milliseconds": -1500}]`, "INTERVAL", "INTERVAL",
+			`[{0 2 -1500000000}]`,
+		},
+		{
+			wide, `["1234567890123456789012345678901234567.89", "-0.05", null]`, "DECIMAL(39,2)", "VARCHAR",
+			`["1234567890123456789012345678901234567.89" "-0.05" (null)]`,
+		},
+		{
+			arrow.ListOf(schema.Interval), `[[{"months": 1, "days": 0, "nanoseconds": 0}], null]`, "INTERVAL[]",
+			"INTERVAL[]", `[[{1 0 0}] (null)]`,
+		},
+		{
+			arrow.MapOf(arrow.BinaryTypes.String, wide), `[[{"key": "a", "value": "5.00"}]]`,
+			"MAP(VARCHAR, DECIMAL(39,2))", "MAP(VARCHAR, VARCHAR)", "",
+		},
 	} {
 		in := fromJSON(t, c.typ, c.json)
 		result, err := schema.ResultValues(mem, in)
@@ -66,7 +89,8 @@ func TestResultsKeepTypes(t *testing.T) {
 		}
 		for _, a := range []arrow.Array{in, result} {
 			stored, err := schema.Canonicalize(mem, a)
-			if err != nil || schema.TypeText(stored.DataType()) != c.text || (c.values != "" && stored.String() != c.values) {
+			if err != nil || schema.TypeText(stored.DataType()) != c.text ||
+				(c.values != "" && stored.String() != c.values) {
 				t.Errorf("Canonicalize(%s): got %v, %v; want %s of type %s", c.typ, stored, err, c.values, c.text)
 			}
 			if limit := schema.PlainBytes(a, 1<<20); limit < schema.Bytes(stored) {

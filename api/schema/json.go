@@ -14,8 +14,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// JSON is the type of JSON documents, which keep their text, including white space. It is Arrow's extension type arrow.json, and equal to
-// the type in the package arrow/extensions if that is stored as a string. See UUID for why that package is not used.
+// JSON is the type of JSON documents, which keep their text, including white space. It is Arrow's extension type
+// arrow.json, and equal to the type in the package arrow/extensions if that is stored as a string. See UUID for why
+// that package is not used.
 var JSON = &JSONType{arrow.ExtensionBase{Storage: arrow.BinaryTypes.String}}
 
 const jsonName = "arrow.json"
@@ -79,7 +80,8 @@ func CheckJSON(text []byte) error {
 	return fmt.Errorf("%.60q is not valid JSON: %w", text, err)
 }
 
-// hasLoneSurrogate reports whether syntactically valid JSON has an escape such as \ud800, which stands for no character.
+// hasLoneSurrogate reports whether syntactically valid JSON has an escape such as \ud800, which stands for no
+// character.
 func hasLoneSurrogate(text []byte) bool {
 	const length = len(`\ud800`)
 	for i := 0; i < len(text); i++ {

@@ -13,8 +13,9 @@ import (
 
 func TestCheckJSON(t *testing.T) {
 	for text, valid := range map[string]bool{
-		" 1 ": true, "null": true, `{"a":1,"a":2}`: true, `"\ud83d\ude00"`: true, `"\ud83d\ude00\\"`: true, `"\\ud800"`: true, `"\u0041"`: true,
-		"": false, "NaN": false, "[1,]": false, "1 2": false, "\"\xff\"": false, `"\ud800"`: false, `"\ude00\ud83d"`: false, `"\ud83d\ude00\ud83d"`: false,
+		" 1 ": true, "null": true, `{"a":1,"a":2}`: true, `"\ud83d\ude00"`: true, `"\ud83d\ude00\\"`: true,
+		`"\\ud800"`: true, `"\u0041"`: true, "": false, "NaN": false, "[1,]": false, "1 2": false, "\"\xff\"": false,
+		`"\ud800"`: false, `"\ude00\ud83d"`: false, `"\ud83d\ude00\ud83d"`: false,
 	} {
 		if err := schema.CheckJSON([]byte(text)); valid != (err == nil) {
 			t.Errorf("CheckJSON(%q): got %v; want valid: %v", text, err, valid)
@@ -26,7 +27,10 @@ func TestCheckValues(t *testing.T) {
 	for _, c := range []struct{ typ, rows, problem string }{
 		{"JSON", `["{", "1", null]`, "not valid JSON"},
 		{"STRUCT(l JSON[])", `[{"l": ["1", "x"]}, {"l": ["2", null]}, null]`, `"x" is not valid JSON`},
-		{"INTERVAL[]", `[[{"nanoseconds": 1001}], [{"nanoseconds": 1000}], null]`, "00:00:00.000001001 has a fraction of a microsecond"},
+		{
+			"INTERVAL[]", `[[{"nanoseconds": 1001}], [{"nanoseconds": 1000}], null]`,
+			"00:00:00.000001001 has a fraction of a microsecond",
+		},
 	} {
 		a := fromJSON(t, typeOf(t, c.typ), c.rows)
 		if err := schema.CheckValues(a); err == nil || !strings.Contains(err.Error(), c.problem) {

@@ -57,8 +57,8 @@ func (m Mask) next(at int, same byte) int {
 	return 8 * len(m)
 }
 
-// Keep filters a batch by a row selection bitmap. It copies ranges of consecutive rows, so it suits masks that keep most rows.
-// Types must be canonical. The caller releases the result, which shares no memory with the batch.
+// Keep filters a batch by a row selection bitmap. It copies ranges of consecutive rows, so it suits masks that keep
+// most rows. Types must be canonical. The caller releases the result, which shares no memory with the batch.
 func Keep(mem memory.Allocator, batch arrow.RecordBatch, m Mask) (arrow.RecordBatch, error) {
 	all := m.runs()
 	n := m.Count()
@@ -98,8 +98,8 @@ func rowsOf(all []run, n int) []int32 {
 	return rows
 }
 
-// keepRuns copies the given row ranges of a column, n rows in total, into a new array. It returns nil if the column has nulls
-// or an unsupported type.
+// keepRuns copies the given row ranges of a column, n rows in total, into a new array. It returns nil if the column has
+// nulls or an unsupported type.
 func keepRuns(mem memory.Allocator, a arrow.Array, all []run, n int) arrow.Array {
 	if a.NullN() > 0 || n == 0 {
 		return nil

@@ -26,7 +26,11 @@ func TestKeep(t *testing.T) {
 						rows = append(rows, int32(row))
 					}
 				}
-				batch := array.NewRecordBatch(arrow.NewSchema([]arrow.Field{{Name: "a", Type: dt, Nullable: true}}, nil), []arrow.Array{a}, int64(a.Len()))
+				batch := array.NewRecordBatch(
+					arrow.NewSchema([]arrow.Field{{Name: "a", Type: dt, Nullable: true}}, nil),
+					[]arrow.Array{a},
+					int64(a.Len()),
+				)
 				got, err := schema.Keep(mem, batch, mask)
 				if err != nil {
 					t.Fatal(err)

@@ -5,9 +5,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// Leaf is a primitive column, possibly inside a nested column, with the definition and repetition levels of Dremel (Melnik et
-// al., VLDB 2010) that Parquet stores. A list [[1,2],null] has the entries 1, 2 and null, with the repetition levels 0, 2 and
-// 1.
+// Leaf is a primitive column, possibly inside a nested column, with the definition and repetition levels of Dremel
+// (Melnik et al., VLDB 2010) that Parquet stores. A list [[1,2],null] has the entries 1, 2 and null, with the
+// repetition levels 0, 2 and 1.
 type Leaf struct {
 	Type    arrow.DataType
 	Values  arrow.Array // the Storage of the leaf; some of its values may have no entry
@@ -36,8 +36,8 @@ func (l *Leaf) Row(i int) int {
 }
 
 // Leaves shreds a column into its primitive leaf columns, from left to right, as Parquet stores them. The type must be
-// canonical. Struct fields, list elements and map values can be null, map keys cannot; nullable says whether the column itself
-// can. The leaves share a's memory.
+// canonical. Struct fields, list elements and map values can be null, map keys cannot; nullable says whether the column
+// itself can. The leaves share a's memory.
 func Leaves(a arrow.Array, nullable bool) []Leaf {
 	if _, nested := a.(interface{ NumField() int }); a.NullN() == 0 && !nested && !isList(a) {
 		l := Leaf{Type: a.DataType(), Values: Storage(a), Entries: a.Len()}
@@ -60,8 +60,8 @@ func isList(a arrow.Array) bool {
 	return is
 }
 
-// slots is the intermediate state of Dremel shredding at one nesting level: each entry's array position, definition level and
-// repetition level. A null or an empty list has position -1.
+// slots is the intermediate state of Dremel shredding at one nesting level: each entry's array position, definition
+// level and repetition level. A null or an empty list has position -1.
 type slots struct {
 	at             []int32
 	def, rep       []uint8 // nil: all are 0
@@ -97,7 +97,16 @@ func leafOf(a arrow.Array, in slots) Leaf {
 			rows = append(rows, at)
 		}
 	}
-	return Leaf{Type: a.DataType(), Values: Storage(a), Entries: len(in.at), Rows: rows, Def: in.def, Rep: in.rep, MaxDef: in.maxDef, MaxRep: in.maxRep}
+	return Leaf{
+		Type:    a.DataType(),
+		Values:  Storage(a),
+		Entries: len(in.at),
+		Rows:    rows,
+		Def:     in.def,
+		Rep:     in.rep,
+		MaxDef:  in.maxDef,
+		MaxRep:  in.maxRep,
+	}
 }
 
 // nulls descends into a nullable field during Dremel shredding: it returns the same entries, with the definition level
@@ -121,11 +130,17 @@ func (s slots) nulls(a arrow.Array) slots {
 	return out
 }
 
-// elements descends into a list during Dremel shredding: it returns an entry per list element, and a placeholder entry for each
-// null or empty list.
+// elements descends into a list during Dremel shredding: it returns an entry per list element, and a placeholder entry
+// for each null or empty list.
 func (s slots) elements(a array.ListLike) slots {
 	entries := len(s.at) // at least
-	out := slots{at: make([]int32, 0, entries), def: make([]uint8, 0, entries), rep: make([]uint8, 0, entries), maxDef: s.maxDef + 1, maxRep: s.maxRep + 1}
+	out := slots{
+		at:     make([]int32, 0, entries),
+		def:    make([]uint8, 0, entries),
+		rep:    make([]uint8, 0, entries),
+		maxDef: s.maxDef + 1,
+		maxRep: s.maxRep + 1,
+	}
 	for i, at := range s.at {
 		def := uint8(0)
 		if s.def != nil {
@@ -155,15 +170,15 @@ func (s *slots) add(at int32, def, rep uint8) {
 	s.rep = append(s.rep, rep)
 }
 
-// HasLeaves reports whether the size of a column depends on its values, because it is text, binary or nested. Intervals count,
-// because Parquet files hold their text.
+// HasLeaves reports whether the size of a column depends on its values, because it is text, binary or nested. Intervals
+// count, because Parquet files hold their text.
 func HasLeaves(t arrow.DataType) bool {
 	_, fixed := StorageType(t).(arrow.FixedWidthDataType)
 	return !fixed || IsInterval(t)
 }
 
-// EachLeaf calls visit for each primitive (leaf) type within a column type, from left to right, with its nesting depth. A
-// non-nested type has depth 1.
+// EachLeaf calls visit for each primitive (leaf) type within a column type, from left to right, with its nesting depth.
+// A non-nested type has depth 1.
 func EachLeaf(t arrow.DataType, visit func(leaf arrow.DataType, depth int)) {
 	nested, ok := StorageType(t).(arrow.NestedType)
 	if !ok {

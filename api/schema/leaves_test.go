@@ -19,7 +19,8 @@ func arrayOf(t *testing.T, dt arrow.DataType, json string) arrow.Array {
 	return b.NewArray()
 }
 
-// TestLeaves has the levels of the examples in the documentation of Parquet, and of each way in which an entry can have no value.
+// TestLeaves has the levels of the examples in the documentation of Parquet, and of each way in which an entry can have
+// no value.
 func TestLeaves(t *testing.T) {
 	ints := arrow.ListOf(arrow.PrimitiveTypes.Int64)
 	type leaf struct {
@@ -41,7 +42,11 @@ func TestLeaves(t *testing.T) {
 			[]int32{0, 1, 2}, []uint8{4, 4, 1, 0, 2, 4}, []uint8{0, 2, 1, 0, 0, 1},
 		}}},
 		"struct": {
-			arrow.StructOf(arrow.Field{Name: "a", Type: arrow.PrimitiveTypes.Int64, Nullable: true}, arrow.Field{Name: "l", Type: ints, Nullable: true}),
+			arrow.StructOf(arrow.Field{
+				Name:     "a",
+				Type:     arrow.PrimitiveTypes.Int64,
+				Nullable: true,
+			}, arrow.Field{Name: "l", Type: ints, Nullable: true}),
 			`[{"a": 1, "l": [5, 6]}, null, {"a": null, "l": null}]`, true,
 			[]leaf{
 				{[]int32{0}, []uint8{2, 0, 1}, nil},
@@ -49,7 +54,8 @@ func TestLeaves(t *testing.T) {
 			},
 		},
 		"map": {
-			arrow.MapOf(arrow.BinaryTypes.String, arrow.PrimitiveTypes.Int64), `[[{"key": "x", "value": 1}, {"key": "y", "value": null}], []]`, true,
+			arrow.MapOf(arrow.BinaryTypes.String, arrow.PrimitiveTypes.Int64),
+			`[[{"key": "x", "value": 1}, {"key": "y", "value": null}], []]`, true,
 			[]leaf{
 				{[]int32{0, 1}, []uint8{2, 2, 1}, []uint8{0, 1, 0}},
 				{[]int32{0}, []uint8{3, 2, 1}, []uint8{0, 1, 0}},
@@ -64,7 +70,8 @@ func TestLeaves(t *testing.T) {
 		for i, l := range got {
 			w := c.want[i]
 			if !slices.Equal(l.Rows, w.rows) || !slices.Equal(l.Def, w.def) || !slices.Equal(l.Rep, w.rep) {
-				t.Errorf("%s, leaf %d: rows %v, definition %v, repetition %v; want %v, %v, %v", name, i, l.Rows, l.Def, l.Rep, w.rows, w.def, w.rep)
+				t.Errorf("%s, leaf %d: rows %v, definition %v, repetition %v; want %v, %v, %v",
+					name, i, l.Rows, l.Def, l.Rep, w.rows, w.def, w.rep)
 			}
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// UniqueNames returns a copy of names in which duplicates, ignoring case, have a numeric suffix: a, a_2. Many readers would
-// otherwise keep only one of the columns. A generated name never collides with another name.
+// UniqueNames returns a copy of names in which duplicates, ignoring case, have a numeric suffix: a, a_2. Many readers
+// would otherwise keep only one of the columns. A generated name never collides with another name.
 func UniqueNames(names []string) []string {
 	taken := make(map[string]bool, len(names))
 	for _, name := range names {

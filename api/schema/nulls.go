@@ -6,7 +6,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// WithNullBuffers adds the empty buffers that array.ValidateFull expects in arrays of type null, but that Arrow's reader omits.
+// WithNullBuffers adds the empty buffers that array.ValidateFull expects in arrays of type null, but that Arrow's
+// reader omits.
 func WithNullBuffers(a arrow.Array) arrow.Array {
 	if !holdsNull(a.DataType()) {
 		return a

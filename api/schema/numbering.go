@@ -19,8 +19,8 @@ var ErrManyPartitions = errors.New("the rows have too many partitions")
 
 const maxCodes = 1 << 17
 
-// Numbering assigns consecutive numbers to the distinct partition values of one column, across arrays, in order of first
-// appearance. It is not safe for concurrent use.
+// Numbering assigns consecutive numbers to the distinct partition values of one column, across arrays, in order of
+// first appearance. It is not safe for concurrent use.
 type Numbering struct {
 	by     Transform
 	values []PartitionValue
@@ -35,7 +35,8 @@ type Numbering struct {
 	byPeriod map[int64]uint32
 }
 
-// NewNumbering returns an empty dictionary that numbers the distinct values of one partition expression, such as day(ts).
+// NewNumbering returns an empty dictionary that numbers the distinct values of one partition expression, such as
+// day(ts).
 func NewNumbering(by Transform) *Numbering {
 	return &Numbering{by: by, byKey: map[string]uint32{}, byStep: map[int64]uint32{}, byPeriod: map[int64]uint32{}}
 }
@@ -43,8 +44,8 @@ func NewNumbering(by Transform) *Numbering {
 // Values returns the partition values, indexed by partition number. The next Codes call may append to the slice.
 func (n *Numbering) Values() []PartitionValue { return n.values }
 
-// Codes returns each row's partition number. a must have the type of the transform's column, or a narrower type. A string that
-// is not valid UTF-8 is an error.
+// Codes returns each row's partition number. a must have the type of the transform's column, or a narrower type. A
+// string that is not valid UTF-8 is an error.
 func (n *Numbering) Codes(a arrow.Array) ([]uint32, error) {
 	source := n.by.Path.TypeIn(a.DataType())
 	if source == nil {
@@ -75,8 +76,8 @@ func (n *Numbering) nullCode() uint32 {
 	return n.null
 }
 
-// periods sets each row's partition number for a year, month, day or hour partition expression. It computes the partition once
-// per distinct day or hour, because a batch usually has few.
+// periods sets each row's partition number for a year, month, day or hour partition expression. It computes the
+// partition once per distinct day or hour, because a batch usually has few.
 func (n *Numbering) periods(codes []uint32, a arrow.Array) error {
 	width := int64(secondsPerDay)
 	if n.by.Kind == Hour {
@@ -125,7 +126,8 @@ func (n *Numbering) periods(codes []uint32, a arrow.Array) error {
 	return nil
 }
 
-// extremeStamps returns the rows with the earliest and the latest timestamp. ok is false if a has another type, no row, or a null.
+// extremeStamps returns the rows with the earliest and the latest timestamp. ok is false if a has another type, no row,
+// or a null.
 func extremeStamps(a arrow.Array) (lo, hi int, ok bool) {
 	stamps, ok := a.(*array.Timestamp)
 	if !ok || a.Len() == 0 || a.NullN() > 0 {
@@ -135,8 +137,8 @@ func extremeStamps(a arrow.Array) (lo, hi int, ok bool) {
 	return slices.Index(values, slices.Min(values)), slices.Index(values, slices.Max(values)), true
 }
 
-// recentSteps is a direct-mapped cache from a day or hour to its partition number. It avoids map lookups, which dominate for
-// unsorted rows. Its length is a power of two.
+// recentSteps is a direct-mapped cache from a day or hour to its partition number. It avoids map lookups, which
+// dominate for unsorted rows. Its length is a power of two.
 type recentSteps []recentStep
 
 type recentStep struct {

@@ -23,13 +23,22 @@ type intervalUnit struct {
 }
 
 var intervalUnits = map[string]intervalUnit{
-	"year": {monthsField, 12}, "month": {monthsField, 1}, "mon": {monthsField, 1}, "week": {daysField, 7}, "day": {daysField, 1},
-	"hour": {nanosField, time.Hour}, "minute": {nanosField, time.Minute}, "min": {nanosField, time.Minute},
-	"second": {nanosField, time.Second}, "sec": {nanosField, time.Second},
-	"millisecond": {nanosField, time.Millisecond}, "microsecond": {nanosField, time.Microsecond},
+	"year":        {monthsField, 12},
+	"month":       {monthsField, 1},
+	"mon":         {monthsField, 1},
+	"week":        {daysField, 7},
+	"day":         {daysField, 1},
+	"hour":        {nanosField, time.Hour},
+	"minute":      {nanosField, time.Minute},
+	"min":         {nanosField, time.Minute},
+	"second":      {nanosField, time.Second},
+	"sec":         {nanosField, time.Second},
+	"millisecond": {nanosField, time.Millisecond},
+	"microsecond": {nanosField, time.Microsecond},
 }
 
-// ParseInterval parses quantities with units, optionally followed by a time, as DuckDB, PostgreSQL and pandas write them:
+// ParseInterval parses quantities with units, optionally followed by a time, as DuckDB, PostgreSQL and pandas write
+// them:
 //
 //	1 year 2 months 3 days 04:05:06.5      -1 mons +23:00:00      90 minutes
 //
@@ -78,12 +87,14 @@ func (s *intervalSum) addTime(text string) bool {
 		text = text[1:]
 	}
 	parts := strings.Split(text, ":")
-	return len(parts) == 3 && len(parts[1]) == 2 && parts[1] < "60" && parts[2] < "60" && !strings.Contains(parts[0]+parts[1], ".") &&
-		s.add(sign+parts[0], intervalUnits["hour"]) && s.add(sign+parts[1], intervalUnits["minute"]) && s.add(sign+parts[2], intervalUnits["second"])
+	return len(parts) == 3 && len(parts[1]) == 2 && parts[1] < "60" && parts[2] < "60" &&
+		!strings.Contains(parts[0]+parts[1], ".") &&
+		s.add(sign+parts[0], intervalUnits["hour"]) && s.add(sign+parts[1], intervalUnits["minute"]) &&
+		s.add(sign+parts[2], intervalUnits["second"])
 }
 
-// IntervalLength returns an interval's length in nanoseconds, with days of 24 hours. ok is false if it has months, whose length varies, or
-// is out of range.
+// IntervalLength returns an interval's length in nanoseconds, with days of 24 hours. ok is false if it has months,
+// whose length varies, or is out of range.
 func IntervalLength(v arrow.MonthDayNanoInterval) (nanos int64, ok bool) {
 	const mostDays = math.MaxInt64 / nanosPerDay
 	days := int64(v.Days) * nanosPerDay

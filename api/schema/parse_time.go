@@ -14,9 +14,10 @@ import (
 type TimeSyntax uint8
 
 const (
-	looseForms TimeSyntax = 1 << iota // as in package time: 1-digit hour, extra spaces, decimal comma, over 9 fraction digits, offset 24:60
-	shortForms                        // t for T, HH:MM after T or before an offset, ±HH, a space before the offset
-	fileForms                         // negative years, years after 9999, z, ±HHMM, and all combinations of short offsets
+	// as in package time: 1-digit hour, extra spaces, decimal comma, over 9 fraction digits, offset 24:60
+	looseForms TimeSyntax = 1 << iota
+	shortForms            // t for T, HH:MM after T or before an offset, ±HH, a space before the offset
+	fileForms             // negative years, years after 9999, z, ±HHMM, and all combinations of short offsets
 )
 
 // Timestamp syntaxes, by input source.
@@ -91,8 +92,8 @@ func ParseClock(b []byte, syntax TimeSyntax) (Clock, error) {
 	return c, err
 }
 
-// rejects reports whether a timestamp's text uses an optional spelling (used is set) from a group, forms, that syntax s does
-// not allow.
+// rejects reports whether a timestamp's text uses an optional spelling (used is set) from a group, forms, that syntax s
+// does not allow.
 func (s TimeSyntax) rejects(forms TimeSyntax, used bool) bool { return used && s&forms == 0 }
 
 func takeSpaces(b []byte) (rest []byte, n int) {
@@ -134,7 +135,8 @@ func takeDate(b []byte, syntax TimeSyntax) (days int64, rest []byte, err error) 
 	}
 	n := leadingDigits(b)
 	year := numberOf(b[:n])
-	if n < 4 || n > 12 || (n > 4 && b[0] == '0') || (negative && year == 0) || syntax.rejects(fileForms, negative || n > 4) {
+	if n < 4 || n > 12 || (n > 4 && b[0] == '0') || (negative && year == 0) ||
+		syntax.rejects(fileForms, negative || n > 4) {
 		return 0, nil, ErrTimeSyntax
 	}
 	if negative {
@@ -167,8 +169,8 @@ func daysIn(year, month int64) int64 {
 	return 31
 }
 
-// DaysSince1970 returns the days from 1970-01-01 to a Gregorian date. It counts in 400-year eras with years that begin in
-// March, so that the leap day comes last.
+// DaysSince1970 returns the days from 1970-01-01 to a Gregorian date. It counts in 400-year eras with years that begin
+// in March, so that the leap day comes last.
 func DaysSince1970(year, month, day int64) int64 {
 	if month <= 2 {
 		year--
@@ -232,7 +234,8 @@ func parseOffset(b []byte, syntax TimeSyntax, afterSeconds bool) (int64, error) 
 
 	hours, rest, ok := takePair(b, b[0])
 	digits, colon := bytes.CutPrefix(rest, []byte{':'})
-	if !ok || (b[0] != '+' && b[0] != '-') || (len(digits) != 0 && len(digits) != 2) || leadingDigits(digits) != len(digits) {
+	if !ok || (b[0] != '+' && b[0] != '-') || (len(digits) != 0 && len(digits) != 2) ||
+		leadingDigits(digits) != len(digits) {
 		return 0, ErrTimeSyntax
 	}
 	full := colon && len(digits) == 2

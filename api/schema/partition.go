@@ -50,8 +50,9 @@ func (t Transform) period(at instant) int64 {
 	return floorDiv(at.sec, 60*60)
 }
 
-// bucketValue returns a function that appends the bytes that Iceberg's bucket transform hashes, for the Iceberg type of the column. They
-// do not change when that type is widened, and are part of the storage format. Source: the Iceberg Table Spec, appendix B.
+// bucketValue returns a function that appends the bytes that Iceberg's bucket transform hashes, for the Iceberg type of
+// the column. They do not change when that type is widened, and are part of the storage format. Source: the Iceberg
+// Table Spec, appendix B.
 func bucketValue(a arrow.Array) func([]byte, int) []byte {
 	switch a := a.(type) {
 	case *array.Uint64: // decimal(20, 0)
@@ -81,8 +82,8 @@ func appendTwosComplement(b []byte, v decimal128.Num) []byte {
 	return append(b, all[first:]...)
 }
 
-// rawValue returns a function that appends a row's value as bytes: integers and times as 8 bytes, decimals as 16, little-endian; strings
-// and bytes unchanged; booleans and floats as text.
+// rawValue returns a function that appends a row's value as bytes: integers and times as 8 bytes, decimals as 16,
+// little-endian; strings and bytes unchanged; booleans and floats as text.
 func rawValue(a arrow.Array) func([]byte, int) []byte {
 	if v := integerValue(a); v != nil {
 		return func(b []byte, i int) []byte { return binary.LittleEndian.AppendUint64(b, uint64(v(i))) }
@@ -147,7 +148,9 @@ func (t Transform) truncated(a arrow.Array) (func([]byte, int) []byte, func([]by
 	case *array.String:
 		return func(b []byte, i int) []byte { return append(b, firstRunes(a.Value(i), t.N)...) }, asText
 	case *array.Binary:
-		return func(b []byte, i int) []byte { return hex.AppendEncode(b, a.Value(i)[:min(int64(a.ValueLen(i)), t.N)]) }, asText
+		return func(b []byte, i int) []byte {
+			return hex.AppendEncode(b, a.Value(i)[:min(int64(a.ValueLen(i)), t.N)])
+		}, asText
 	case *array.Decimal128:
 		scale := a.DataType().(*arrow.Decimal128Type).Scale
 		step := decimalStep(t.N, scale-int32(t.Scale))
@@ -173,8 +176,8 @@ func firstRunes(s string, n int64) string {
 	return s
 }
 
-// valueText formats row i as the partition value for a table that is partitioned directly by this column. The text does not change when
-// the column is widened.
+// valueText formats row i as the partition value for a table that is partitioned directly by this column. The text does
+// not change when the column is widened.
 func valueText(a arrow.Array, i int) string {
 	switch a := a.(type) {
 	case *array.Float32:

@@ -163,13 +163,20 @@ func naiveBytes(a arrow.Array, i int) []byte {
 	return b
 }
 
-var kinds = []schema.TransformKind{schema.Identity, schema.Year, schema.Month, schema.Day, schema.Hour, schema.Bucket, schema.Truncate}
+var kinds = []schema.TransformKind{
+	schema.Identity, schema.Year, schema.Month, schema.Day, schema.Hour, schema.Bucket, schema.Truncate,
+}
 
 // partitionTypes are the types that some transform takes.
 var partitionTypes = append([]arrow.DataType{
-	&arrow.Decimal128Type{Precision: 5, Scale: 2}, &arrow.Decimal128Type{Precision: 38, Scale: 0},
-	&arrow.Decimal128Type{Precision: 38, Scale: 18}, &arrow.Decimal128Type{Precision: 9, Scale: -3}, &arrow.FixedSizeBinaryType{ByteWidth: 3},
-	arrow.FixedWidthTypes.Timestamp_us, &arrow.TimestampType{Unit: arrow.Millisecond}, &arrow.TimestampType{Unit: arrow.Nanosecond},
+	&arrow.Decimal128Type{Precision: 5, Scale: 2},
+	&arrow.Decimal128Type{Precision: 38, Scale: 0},
+	&arrow.Decimal128Type{Precision: 38, Scale: 18},
+	&arrow.Decimal128Type{Precision: 9, Scale: -3},
+	&arrow.FixedSizeBinaryType{ByteWidth: 3},
+	arrow.FixedWidthTypes.Timestamp_us,
+	&arrow.TimestampType{Unit: arrow.Millisecond},
+	&arrow.TimestampType{Unit: arrow.Nanosecond},
 }, leafTypes...)
 
 func takes(tr schema.Transform, typ arrow.DataType) bool {
@@ -266,7 +273,9 @@ func TestTextsAreInjective(t *testing.T) {
 				}
 				for i := range values {
 					for j := range i {
-						same := array.Equal(array.NewSlice(a, int64(i), int64(i+1)), array.NewSlice(a, int64(j), int64(j+1)))
+						same := array.Equal(
+							array.NewSlice(a, int64(i), int64(i+1)), array.NewSlice(a, int64(j), int64(j+1)),
+						)
 						if arrow.IsFloating(typ.ID()) { // NaN equals NaN, and -0 differs from 0
 							same = a.ValueStr(i) == a.ValueStr(j)
 						}
@@ -326,16 +335,36 @@ func TestFarTimes(t *testing.T) {
 		kind schema.TransformKind
 		want []string
 	}{
-		{timestamps(arrow.Second, "UTC", math.MinInt64, math.MaxInt64), schema.Identity, []string{"-292277022657-01-27T08:29:52Z", "292277026596-12-04T15:30:07Z"}},
-		{timestamps(arrow.Second, "", math.MinInt64, math.MaxInt64), schema.Year, []string{"-292277022657", "292277026596"}},
-		{timestamps(arrow.Second, "", math.MinInt64, math.MaxInt64), schema.Month, []string{"-292277022657-01", "292277026596-12"}},
-		{timestamps(arrow.Second, "", math.MinInt64, math.MaxInt64), schema.Day, []string{"-292277022657-01-27", "292277026596-12-04"}},
-		{timestamps(arrow.Second, "", math.MinInt64, math.MaxInt64), schema.Hour, []string{"-292277022657-01-27-08", "292277026596-12-04-15"}},
+		{
+			timestamps(arrow.Second, "UTC", math.MinInt64, math.MaxInt64), schema.Identity,
+			[]string{"-292277022657-01-27T08:29:52Z", "292277026596-12-04T15:30:07Z"},
+		},
+		{
+			timestamps(arrow.Second, "", math.MinInt64, math.MaxInt64), schema.Year,
+			[]string{"-292277022657", "292277026596"},
+		},
+		{
+			timestamps(arrow.Second, "", math.MinInt64, math.MaxInt64), schema.Month,
+			[]string{"-292277022657-01", "292277026596-12"},
+		},
+		{
+			timestamps(arrow.Second, "", math.MinInt64, math.MaxInt64), schema.Day,
+			[]string{"-292277022657-01-27", "292277026596-12-04"},
+		},
+		{
+			timestamps(arrow.Second, "", math.MinInt64, math.MaxInt64), schema.Hour,
+			[]string{"-292277022657-01-27-08", "292277026596-12-04-15"},
+		},
 		{timestamps(arrow.Nanosecond, "", math.MinInt64, -1, math.MaxInt64), schema.Identity,
-			[]string{"1677-09-21 00:12:43.145224192", "1969-12-31 23:59:59.999999999", "2262-04-11 23:47:16.854775807"}},
+			[]string{
+				"1677-09-21 00:12:43.145224192", "1969-12-31 23:59:59.999999999", "2262-04-11 23:47:16.854775807",
+			}},
 		{timestamps(arrow.Millisecond, "Asia/Tokyo", -1, 0, 1_700_000_000_120), schema.Identity,
 			[]string{"1969-12-31T23:59:59.999Z", "1970-01-01T00:00:00Z", "2023-11-14T22:13:20.12Z"}},
-		{timestamps(arrow.Second, "", -62167219200, -62167219201, 253402300799, 253402300800), schema.Year, []string{"0000", "-0001", "9999", "10000"}},
+		{
+			timestamps(arrow.Second, "", -62167219200, -62167219201, 253402300799, 253402300800), schema.Year,
+			[]string{"0000", "-0001", "9999", "10000"},
+		},
 		{timestamps(arrow.Microsecond, "", -1, 0), schema.Hour, []string{"1969-12-31-23", "1970-01-01-00"}},
 		{fromJSON(t, arrow.FixedWidthTypes.Date32, `[-1, -719529, 2147483647, -2147483648, null]`), schema.Identity,
 			[]string{"1969-12-31", "-0001-12-31", "5881580-07-11", "-5877641-06-23", "NULL"}},
@@ -362,16 +391,38 @@ func TestPartitionTextSpelling(t *testing.T) {
 		{identity, arrow.FixedWidthTypes.Boolean, `[true, false, null]`, []string{"true", "false", "NULL"}},
 		{identity, arrow.PrimitiveTypes.Uint64, `[18446744073709551615, 0]`, []string{"18446744073709551615", "0"}},
 		{identity, i64, `[-9223372036854775808, 7]`, []string{"-9223372036854775808", "7"}},
-		{identity, &arrow.Decimal128Type{Precision: 5, Scale: 3}, `["-0.001", "0", "12.5"]`, []string{"-0.001", "0.000", "12.500"}},
-		{identity, &arrow.Decimal128Type{Precision: 5, Scale: -2}, `["1200", "-100", "0"]`, []string{"1200", "-100", "0"}},
-		{truncate(10), i64, `[-11, -10, -1, 0, 9, 10, -9223372036854775808]`, []string{"-20", "-10", "-10", "0", "0", "10", "-9223372036854775808"}},
-		{truncate(math.MaxInt64), i64, `[-9223372036854775808, -1, 9223372036854775807]`, []string{"-9223372036854775808", "-9223372036854775807", "9223372036854775807"}},
+		{
+			identity, &arrow.Decimal128Type{Precision: 5, Scale: 3}, `["-0.001", "0", "12.5"]`,
+			[]string{"-0.001", "0.000", "12.500"},
+		},
+		{
+			identity, &arrow.Decimal128Type{Precision: 5, Scale: -2}, `["1200", "-100", "0"]`,
+			[]string{"1200", "-100", "0"},
+		},
+		{
+			truncate(10), i64, `[-11, -10, -1, 0, 9, 10, -9223372036854775808]`,
+			[]string{"-20", "-10", "-10", "0", "0", "10", "-9223372036854775808"},
+		},
+		{
+			truncate(math.MaxInt64), i64, `[-9223372036854775808, -1, 9223372036854775807]`,
+			[]string{"-9223372036854775808", "-9223372036854775807", "9223372036854775807"},
+		},
 		{truncate(100), arrow.PrimitiveTypes.Int8, `[-128, 127]`, []string{"-200", "100"}},
 		{truncate(100), arrow.PrimitiveTypes.Uint64, `[18446744073709551615]`, []string{"18446744073709551600"}},
-		{truncate(10), &arrow.Decimal128Type{Precision: 9, Scale: 2}, `["-0.01", "19.99", "-10", null]`, []string{"-10.00", "10.00", "-10.00", "NULL"}},
-		{truncate(9e18), &arrow.Decimal128Type{Precision: 38, Scale: 19}, `["-9999999999999999999.9999999999999999999", "-1"]`,
-			[]string{"-17014118346046923173.1687303715884105728", "-9000000000000000000.0000000000000000000"}}, // the first multiple is below any decimal
-		{truncate(3), arrow.BinaryTypes.String, `["", "ab", "abcd", "日本語文", "e\u0301fgh"]`, []string{"", "ab", "abc", "日本語", "e\u0301f"}},
+		{
+			truncate(10), &arrow.Decimal128Type{Precision: 9, Scale: 2}, `["-0.01", "19.99", "-10", null]`,
+			[]string{"-10.00", "10.00", "-10.00", "NULL"},
+		},
+		{
+			truncate(9e18), &arrow.Decimal128Type{Precision: 38, Scale: 19},
+			`["-9999999999999999999.9999999999999999999", "-1"]`,
+			// the first multiple is below any decimal
+			[]string{"-17014118346046923173.1687303715884105728", "-9000000000000000000.0000000000000000000"},
+		},
+		{
+			truncate(3), arrow.BinaryTypes.String, `["", "ab", "abcd", "日本語文", "e\u0301fgh"]`,
+			[]string{"", "ab", "abc", "日本語", "e\u0301f"},
+		},
 		{bucket, i64, `[0, 1, -1, 42]`, []string{"676", "556", "712", "806"}},
 		{bucket, arrow.BinaryTypes.String, `["", "a", "tarn"]`, []string{"0", "850", "151"}},
 		{bucket, &arrow.Decimal128Type{Precision: 9, Scale: 2}, `["0.42", "-0.01"]`, []string{"844", "597"}},
@@ -394,7 +445,13 @@ func TestPartitionsSurviveWidening(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		from := rapid.SampledFrom(partitionTypes).Draw(t, "from")
 		a := drawArray(t, from, 10)
-		for _, to := range append([]arrow.DataType{&arrow.Decimal128Type{Precision: 30, Scale: 2}, &arrow.Decimal128Type{Precision: 30, Scale: -3}}, leafTypes...) {
+		for _, to := range append(
+			[]arrow.DataType{
+				&arrow.Decimal128Type{Precision: 30, Scale: 2},
+				&arrow.Decimal128Type{Precision: 30, Scale: -3},
+			},
+			leafTypes...,
+		) {
 			for _, kind := range kinds {
 				tr := schema.Transform{Kind: kind, N: 13}
 				if !schema.Widens(from, to) || !takes(tr, from) {
@@ -439,21 +496,28 @@ func TestApplyRefusesInvalidUTF8(t *testing.T) {
 func TestApplyRefuses(t *testing.T) {
 	a := fromJSON(t, arrow.PrimitiveTypes.Int64, `[1]`)
 	for _, tr := range []schema.Transform{
-		{}, {Kind: "week"}, {Kind: schema.Bucket}, {Kind: schema.Bucket, N: -1}, {Kind: schema.Truncate}, {Kind: schema.Truncate, N: math.MinInt64},
-		{Kind: schema.Bucket, N: 1 << 31}, {Kind: schema.Day},
+		{}, {Kind: "week"}, {Kind: schema.Bucket}, {Kind: schema.Bucket, N: -1}, {Kind: schema.Truncate},
+		{Kind: schema.Truncate, N: math.MinInt64}, {Kind: schema.Bucket, N: 1 << 31}, {Kind: schema.Day},
 	} {
 		if got, err := valuesOf(tr, a); err == nil {
 			t.Errorf("%v: got %v; want an error", tr, got)
 		}
 	}
-	_, err := valuesOf((schema.Transform{Kind: schema.Identity}), array.MakeArrayOfNull(mem, arrow.ListOf(arrow.PrimitiveTypes.Int8), 1))
+	_, err := valuesOf(
+		(schema.Transform{Kind: schema.Identity}),
+		array.MakeArrayOfNull(mem, arrow.ListOf(arrow.PrimitiveTypes.Int8), 1),
+	)
 	if err == nil {
 		t.Errorf("identity of a list: got no error")
 	}
 }
 
 func TestPartitionValueJSON(t *testing.T) {
-	for v, want := range map[schema.PartitionValue]string{{Text: "a"}: `{"text":"a"}`, {}: `{}`, {Null: true}: `{"null":true}`} {
+	for v, want := range map[schema.PartitionValue]string{
+		{Text: "a"}:  `{"text":"a"}`,
+		{}:           `{}`,
+		{Null: true}: `{"null":true}`,
+	} {
 		b, err := json.Marshal(v)
 		var back schema.PartitionValue
 		if err != nil || string(b) != want || json.Unmarshal(b, &back) != nil || back != v {

@@ -6,9 +6,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// PlainBytes returns an array's size in bytes after conversion to its storage type (see Canonicalize), without converting it. A
-// small dictionary-encoded, run-end encoded or list view array can expand beyond the available memory, so callers check first.
-// It stops counting beyond limit and returns the sum so far. a must be valid (see array.ValidateFull).
+// PlainBytes returns an array's size in bytes after conversion to its storage type (see Canonicalize), without
+// converting it. A small dictionary-encoded, run-end encoded or list view array can expand beyond the available memory,
+// so callers check first. It stops counting beyond limit and returns the sum so far. a must be valid (see
+// array.ValidateFull).
 func PlainBytes(a arrow.Array, limit int64) int64 {
 	n := int64(a.Len())
 	switch a := a.(type) {

@@ -9,14 +9,15 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// Struct fields have no ids. One change of a column's type either drops a field, renames a field, or converts the values (see
-// Converts), so two successive types show which fields correspond:
+// Struct fields have no ids. One change of a column's type either drops a field, renames a field, or converts the
+// values (see Converts), so two successive types show which fields correspond:
 //
 //	STRUCT(a, b)  → STRUCT(a)         b is dropped
 //	STRUCT(a)     → STRUCT(a, b)      b is new, and null
 //	STRUCT(a, b)  → STRUCT(a, c)      b is renamed
 
-// SourceField returns the position in from of field i of to, or -1 if the field is new. to must directly follow from in a column's history.
+// SourceField returns the position in from of field i of to, or -1 if the field is new. to must directly follow from in
+// a column's history.
 func SourceField(from, to []arrow.Field, i int) int {
 	at := slices.IndexFunc(from, func(f arrow.Field) bool { return f.Name == to[i].Name })
 	if at < 0 && len(from) == len(to) {
@@ -33,8 +34,8 @@ func IsReshaped(from, to arrow.DataType) bool {
 // ErrNoField is the error of AlterField for a struct field that does not exist.
 var ErrNoField = errors.New("no such field")
 
-// AlterField returns a type in which a struct field is renamed, or dropped if name is "". The path leads through lists by "element", and
-// through maps by "key" or "value". Its names are case-insensitive.
+// AlterField returns a type in which a struct field is renamed, or dropped if name is "". The path leads through lists
+// by "element", and through maps by "key" or "value". Its names are case-insensitive.
 func AlterField(t arrow.DataType, path []string, name string) (_ arrow.DataType, err error) {
 	if len(path) == 0 {
 		return nil, errors.New("it is not a struct field")

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// ExceedsScale reports whether a decimal number, such as "0.125" or "125e-3", has non-zero digits beyond the given number of places
-// after the point. The scale may be negative. The result for other text is unspecified.
+// ExceedsScale reports whether a decimal number, such as "0.125" or "125e-3", has non-zero digits beyond the given
+// number of places after the point. The scale may be negative. The result for other text is unspecified.
 func ExceedsScale(number string, scale int) bool {
 	mantissa, exponent, _ := strings.Cut(strings.ToLower(strings.TrimSpace(number)), "e")
 	whole, fraction, _ := strings.Cut(strings.ReplaceAll(mantissa, "_", ""), ".")

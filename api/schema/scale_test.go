@@ -7,7 +7,16 @@ import (
 )
 
 func TestExceedsScale(t *testing.T) {
-	for number, needs := range map[string]int{"0.125": 3, " -0.1250 ": 3, "125e-3": 3, "1.25E1": 1, "12": 0, "+1200": -2, "1_0.5": 1, ".5": 1} {
+	for number, needs := range map[string]int{
+		"0.125":     3,
+		" -0.1250 ": 3,
+		"125e-3":    3,
+		"1.25E1":    1,
+		"12":        0,
+		"+1200":     -2,
+		"1_0.5":     1,
+		".5":        1,
+	} {
 		if schema.ExceedsScale(number, needs) || !schema.ExceedsScale(number, needs-1) {
 			t.Errorf("%q should need the scale %d", number, needs)
 		}

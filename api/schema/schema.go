@@ -24,8 +24,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// Field is one column of a table. An ID is never reused: a renamed column keeps its data, and a new column with the name of a
-// dropped column is empty.
+// Field is one column of a table. An ID is never reused: a renamed column keeps its data, and a new column with the
+// name of a dropped column is empty.
 type Field struct {
 	ID       int32
 	Name     string
@@ -42,7 +42,8 @@ type Schema struct {
 	Fields []Field
 }
 
-// Index returns the position of the field called name, or -1. An exact match takes precedence over a case-insensitive match.
+// Index returns the position of the field called name, or -1. An exact match takes precedence over a case-insensitive
+// match.
 func (s *Schema) Index(name string) int {
 	if i := slices.IndexFunc(s.Fields, func(f Field) bool { return f.Name == name }); i >= 0 {
 		return i
@@ -94,8 +95,8 @@ func FromArrow(a *arrow.Schema) (*Schema, error) {
 	return s, s.Validate()
 }
 
-// Validate returns an error for the first violated rule: at least one field, case-insensitively unique names, unique positive
-// ids, canonical types.
+// Validate returns an error for the first violated rule: at least one field, case-insensitively unique names, unique
+// positive ids, canonical types.
 func (s *Schema) Validate() error {
 	if len(s.Fields) == 0 {
 		return fmt.Errorf("a table needs at least one column")

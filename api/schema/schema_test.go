@@ -19,13 +19,20 @@ func TestValidate(t *testing.T) {
 	i8 := arrow.PrimitiveTypes.Int8
 	wide := make([]arrow.Field, 40_000) // its text is above MaxTypeText
 	for i := range wide {
-		wide[i] = arrow.Field{Name: strings.Repeat("n", 20) + string(rune('一'+i%20_000)) + string(rune('a'+i/20_000)), Type: i8, Nullable: true}
+		wide[i] = arrow.Field{
+			Name:     strings.Repeat("n", 20) + string(rune('一'+i%20_000)) + string(rune('a'+i/20_000)),
+			Type:     i8,
+			Nullable: true,
+		}
 	}
 	for name, c := range map[string]struct {
 		fields []schema.Field
 		want   string // part of the error, or nothing
 	}{
-		"good":            {[]schema.Field{field(1, "a", i8), field(9, "b", arrow.ListOf(i8)), field(2, strings.Repeat("x", 255), i8)}, ""},
+		"good": {
+			[]schema.Field{field(1, "a", i8), field(9, "b", arrow.ListOf(i8)), field(2, strings.Repeat("x", 255), i8)},
+			"",
+		},
 		"no fields":       {nil, "at least one column"},
 		"no name":         {[]schema.Field{field(1, "", i8)}, "no name"},
 		"long name":       {[]schema.Field{field(1, strings.Repeat("x", 256), i8)}, "longer than 255"},
@@ -53,7 +60,16 @@ func TestValidate(t *testing.T) {
 func TestIndex(t *testing.T) {
 	i8 := arrow.PrimitiveTypes.Int8
 	s := &schema.Schema{ID: 1, Fields: []schema.Field{field(3, "City", i8), field(1, "id", i8), field(2, "ÉTÉ", i8)}}
-	for name, want := range map[string]int{"City": 0, "city": 0, "ID": 1, "id": 1, "été": 2, "": -1, "ci": -1, " id": -1} {
+	for name, want := range map[string]int{
+		"City": 0,
+		"city": 0,
+		"ID":   1,
+		"id":   1,
+		"été":  2,
+		"":     -1,
+		"ci":   -1,
+		" id":  -1,
+	} {
 		if got := s.Index(name); got != want {
 			t.Errorf("Index(%q): got %d; want %d", name, got, want)
 		}
@@ -74,7 +90,12 @@ func TestIndex(t *testing.T) {
 }
 
 func TestArrowRoundTrip(t *testing.T) {
-	s := &schema.Schema{ID: 5, Fields: []schema.Field{field(1, "a", arrow.PrimitiveTypes.Int8), field(2, "b", arrow.ListOf(arrow.BinaryTypes.String))}}
+	s := &schema.Schema{
+		ID: 5,
+		Fields: []schema.Field{
+			field(1, "a", arrow.PrimitiveTypes.Int8), field(2, "b", arrow.ListOf(arrow.BinaryTypes.String)),
+		},
+	}
 	a := s.Arrow()
 	for i, want := range []string{"1", "2"} {
 		if got, _ := a.Field(i).Metadata.GetValue(schema.FieldIDKey); got != want {
@@ -86,7 +107,8 @@ func TestArrowRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, f := range back.Fields {
-		if f.ID != s.Fields[i].ID || f.Name != s.Fields[i].Name || !f.Nullable || !arrow.TypeEqual(f.Type, s.Fields[i].Type) {
+		if f.ID != s.Fields[i].ID || f.Name != s.Fields[i].Name || !f.Nullable ||
+			!arrow.TypeEqual(f.Type, s.Fields[i].Type) {
 			t.Errorf("field %d: got %v; want %v", i, f, s.Fields[i])
 		}
 	}

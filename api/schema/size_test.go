@@ -24,7 +24,17 @@ func TestBytes(t *testing.T) {
 		{fromJSON(t, str, `["ab",null,"cde"]`), 1 + 12 + 5},
 		{fromJSON(t, arrow.BinaryTypes.LargeString, `["ab","cde"]`), 1 + 16 + 5},
 		{fromJSON(t, arrow.ListOf(str), `[["ab"],[],["c","d"]]`), 1 + 12 + (1 + 12 + 4)},
-		{fromJSON(t, arrow.StructOf(arrow.Field{Name: "a", Type: i32, Nullable: true}, arrow.Field{Name: "b", Type: str, Nullable: true}), `[{"a":1,"b":"xyz"}]`), 1 + (1 + 4) + (1 + 4 + 3)},
+		{
+			fromJSON(
+				t,
+				arrow.StructOf(arrow.Field{
+					Name:     "a",
+					Type:     i32,
+					Nullable: true,
+				}, arrow.Field{Name: "b", Type: str, Nullable: true}),
+				`[{"a":1,"b":"xyz"}]`,
+			), 1 + (1 + 4) + (1 + 4 + 3),
+		},
 		{fromJSON(t, arrow.MapOf(str, i32), `[[{"key":"k","value":1}]]`), 1 + 4 + 1 + (1 + 4 + 1) + (1 + 4)},
 	} {
 		if got := schema.Bytes(c.a); got != c.want {

@@ -10,8 +10,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// SQLType returns the type that a column of type t has in SQL results, in the engine and in DuckDB. zone is the session's time
-// zone; "" is UTC. Only types that DuckDB lacks change, also inside lists, structs and maps:
+// SQLType returns the type that a column of type t has in SQL results, in the engine and in DuckDB. zone is the
+// session's time zone; "" is UTC. Only types that DuckDB lacks change, also inside lists, structs and maps:
 //
 //	float16                        float32
 //	decimal with a negative scale  decimal with scale 0
@@ -53,7 +53,8 @@ func SQLType(t arrow.DataType, zone string) arrow.DataType {
 	return t
 }
 
-// SQLValues converts a to SQLType(a.DataType(), zone). It fails if a value is out of range. The result may share memory with a.
+// SQLValues converts a to SQLType(a.DataType(), zone). It fails if a value is out of range. The result may share memory
+// with a.
 func SQLValues(mem memory.Allocator, a arrow.Array, zone string) (arrow.Array, error) {
 	return sqlValues(mem, a, SQLType(a.DataType(), zone))
 }
@@ -91,10 +92,13 @@ func sqlStruct(mem memory.Allocator, a *array.Struct, want *arrow.StructType) (a
 		}
 		children[i] = child.Data()
 	}
-	return array.MakeFromData(array.NewData(want, a.Len(), []*memory.Buffer{validityOf(mem, a)}, children, a.NullN(), 0)), nil
+	return array.MakeFromData(array.NewData(
+		want, a.Len(), []*memory.Buffer{validityOf(mem, a)}, children, a.NullN(), 0,
+	)), nil
 }
 
-// durationsAsIntervals converts durations to intervals without days, as DuckDB does: a day of an interval may have 23 or 25 hours.
+// durationsAsIntervals converts durations to intervals without days, as DuckDB does: a day of an interval may have 23
+// or 25 hours.
 func durationsAsIntervals(mem memory.Allocator, a *array.Duration) (arrow.Array, error) {
 	b := array.NewMonthDayNanoIntervalBuilder(mem)
 	defer b.Release()
@@ -105,7 +109,8 @@ func durationsAsIntervals(mem memory.Allocator, a *array.Duration) (arrow.Array,
 		case a.IsNull(i):
 			b.AppendNull()
 		case v > math.MaxInt64/nanos || v < math.MinInt64/nanos:
-			return nil, fmt.Errorf("the duration %s is out of range for an INTERVAL, which holds 292 years of hours", TextOf(a)(nil, i))
+			return nil, fmt.Errorf("the duration %s is out of range for an INTERVAL, which holds 292 years of hours",
+				TextOf(a)(nil, i))
 		default:
 			b.Append(arrow.MonthDayNanoInterval{Nanoseconds: v * nanos})
 		}

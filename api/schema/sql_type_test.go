@@ -15,7 +15,11 @@ func TestSQLValues(t *testing.T) {
 		return &arrow.TimestampType{Unit: unit, TimeZone: zone}
 	}
 	nested := func(t arrow.DataType) arrow.DataType {
-		return arrow.StructOf(arrow.Field{Name: "m", Type: arrow.MapOf(arrow.BinaryTypes.String, arrow.ListOf(t)), Nullable: true})
+		return arrow.StructOf(arrow.Field{
+			Name:     "m",
+			Type:     arrow.MapOf(arrow.BinaryTypes.String, arrow.ListOf(t)),
+			Nullable: true,
+		})
 	}
 	values := func(typ arrow.DataType, text string) arrow.Array {
 		a, _, err := array.FromJSON(memory.DefaultAllocator, typ, strings.NewReader("[null, "+text+", null]"))
@@ -45,7 +49,8 @@ func TestSQLValues(t *testing.T) {
 	} {
 		got, err := SQLValues(memory.DefaultAllocator, values(test.from, test.value), tokyo)
 		if (err != nil) != (test.wants == "") || (err == nil && !array.Equal(got, values(test.to, test.wants))) {
-			t.Errorf("%s of type %s: got %v, %v; want %q of type %s", test.value, test.from, got, err, test.wants, test.to)
+			t.Errorf("%s of type %s: got %v, %v; want %q of type %s",
+				test.value, test.from, got, err, test.wants, test.to)
 		}
 	}
 }

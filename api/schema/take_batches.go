@@ -11,8 +11,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// TakeBatches is Take for all columns of one or more batches, whose rows are numbered consecutively. The row numbers must not be
-// negative. The result is in garbage-collected memory.
+// TakeBatches is Take for all columns of one or more batches, whose rows are numbered consecutively. The row numbers
+// must not be negative. The result is in garbage-collected memory.
 func TakeBatches(batches []arrow.RecordBatch, rows []int32) (arrow.RecordBatch, error) {
 	ranges := rangesOf(batches, rows)
 	cols := make([]arrow.Array, batches[0].NumCols())
@@ -180,7 +180,8 @@ func TakeColumns(columns []arrow.Array, rows []int32) (taken []arrow.Array, err 
 	return taken, nil
 }
 
-// ConcatenateColumns joins at least one group of columns with the same types. The result is the only group, or has garbage-collected memory.
+// ConcatenateColumns joins at least one group of columns with the same types. The result is the only group, or has
+// garbage-collected memory.
 func ConcatenateColumns(groups [][]arrow.Array) (columns []arrow.Array, err error) {
 	if len(groups) == 1 {
 		return groups[0], nil

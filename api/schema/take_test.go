@@ -15,7 +15,11 @@ import (
 var takenTypes = append([]arrow.DataType{
 	arrow.ListOfField(arrow.Field{Name: "item", Type: arrow.BinaryTypes.String, Nullable: true}),
 	arrow.ListOfField(arrow.Field{Name: "item", Type: arrow.ListOf(arrow.PrimitiveTypes.Int16), Nullable: true}),
-	arrow.StructOf(arrow.Field{Name: "a", Type: arrow.BinaryTypes.Binary, Nullable: true}, arrow.Field{Name: "b", Type: arrow.FixedWidthTypes.Boolean, Nullable: true}),
+	arrow.StructOf(arrow.Field{Name: "a", Type: arrow.BinaryTypes.Binary, Nullable: true}, arrow.Field{
+		Name:     "b",
+		Type:     arrow.FixedWidthTypes.Boolean,
+		Nullable: true,
+	}),
 	arrow.MapOf(arrow.BinaryTypes.String, arrow.PrimitiveTypes.Float64),
 	&arrow.FixedSizeBinaryType{ByteWidth: 5},
 }, leafTypes...)
@@ -50,7 +54,9 @@ func TestTakeBatches(t *testing.T) {
 					from := rapid.IntRange(0, 9).Draw(t, "offset")
 					a := array.NewSlice(drawArray(t, dt, from+n), int64(from), int64(from+n))
 					chunks = append(chunks, a)
-					batches = append(batches, array.NewRecordBatch(arrow.NewSchema([]arrow.Field{{Type: dt}}, nil), []arrow.Array{a}, int64(n)))
+					batches = append(batches, array.NewRecordBatch(
+						arrow.NewSchema([]arrow.Field{{Type: dt}}, nil), []arrow.Array{a}, int64(n),
+					))
 				}
 				all := concat(t, chunks)
 
@@ -81,7 +87,8 @@ func checkTaken(t *rapid.T, got, a arrow.Array, rows []int32) {
 			}
 			continue
 		}
-		if !array.SliceApproxEqual(got, int64(i), int64(i+1), a, int64(row), int64(row+1), array.WithNaNsEqual(true), array.WithAbsTolerance(0)) {
+		if !array.SliceApproxEqual(got, int64(i), int64(i+1), a, int64(row), int64(row+1), array.WithNaNsEqual(true),
+			array.WithAbsTolerance(0)) {
 			t.Fatalf("row %d is %s; want %s", i, got.ValueStr(i), a.ValueStr(int(row)))
 		}
 	}

@@ -15,8 +15,8 @@ import (
 // AppendText is a formatter: it appends the text of non-null row i to dst.
 type AppendText = func(dst []byte, i int) []byte
 
-// TextOf returns a formatter for the values of a, as they are displayed and exported: 2.50, 2010-12-01 08:26:00. The array must
-// have a result type (see ResultType). It returns nil for nested types.
+// TextOf returns a formatter for the values of a, as they are displayed and exported: 2.50, 2010-12-01 08:26:00. The
+// array must have a result type (see ResultType). It returns nil for nested types.
 func TextOf(a arrow.Array) AppendText {
 	switch a := a.(type) {
 	case *array.Boolean:

@@ -15,12 +15,13 @@ func CellOf(a arrow.Array) AppendText {
 	return JSONOf(a)
 }
 
-// JSONOf returns a JSON formatter for the values of a, which must have a result type. Numbers, including decimals, keep all
-// digits. NaN and infinities become the strings "NaN", "inf" and "-inf". Temporal values become strings, and binary values
-// hexadecimal strings. JSON documents are embedded, on one line.
+// JSONOf returns a JSON formatter for the values of a, which must have a result type. Numbers, including decimals, keep
+// all digits. NaN and infinities become the strings "NaN", "inf" and "-inf". Temporal values become strings, and binary
+// values hexadecimal strings. JSON documents are embedded, on one line.
 func JSONOf(a arrow.Array) AppendText { return drainedJSON(a, func(dst []byte) []byte { return dst }) }
 
-// drain is called with the text so far after each element of a list or map. It may consume the text, and returns the rest.
+// drain is called with the text so far after each element of a list or map. It may consume the text, and returns the
+// rest.
 type drain func(dst []byte) []byte
 
 // drainedJSON is JSONOf for a caller that need not keep the text of a whole value.
@@ -31,7 +32,8 @@ func drainedJSON(a arrow.Array, d drain) AppendText {
 
 	switch a := a.(type) {
 	case *array.Boolean, *array.Int8, *array.Int16, *array.Int32, *array.Int64,
-		*array.Uint8, *array.Uint16, *array.Uint32, *array.Uint64, *array.Decimal64, *array.Decimal128, *array.Decimal256:
+		*array.Uint8, *array.Uint16, *array.Uint32, *array.Uint64, *array.Decimal64, *array.Decimal128,
+		*array.Decimal256:
 		return TextOf(a)
 	case *array.Float16, *array.Float32, *array.Float64:
 		return jsonFloat(TextOf(a))

@@ -14,8 +14,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// TextSize is the length in bytes of values in CSV and in JSON, with their quotes and without separators. The values 7, null and -12 have
-// 4 bytes in CSV and 8 in JSON.
+// TextSize is the length in bytes of values in CSV and in JSON, with their quotes and without separators. The values 7,
+// null and -12 have 4 bytes in CSV and 8 in JSON.
 //
 // Segments store these lengths, so the text of a value must never change.
 type TextSize struct {
@@ -29,8 +29,8 @@ func (s TextSize) Plus(t TextSize) TextSize { return TextSize{s.CSV + t.CSV, s.J
 // NullsSize returns the CSV and JSON size of n nulls.
 func NullsSize(n int64) TextSize { return TextSize{JSON: n * int64(len("null"))} }
 
-// TextSizeOf returns the total length of an array's values in CSV and in JSON. The type must be canonical. Common values are
-// measured without formatting them.
+// TextSizeOf returns the total length of an array's values in CSV and in JSON. The type must be canonical. Common
+// values are measured without formatting them.
 func TextSizeOf(a arrow.Array) TextSize {
 	size, known := computedSize(a)
 	if !known {
@@ -59,8 +59,8 @@ func writtenSize(a arrow.Array) (size TextSize) {
 	return size
 }
 
-// nestedSize is writtenSize for lists, maps and structs. It counts a value's text piece by piece, because the text repeats the field
-// names for each element, and so can be hundreds of times as large as the value.
+// nestedSize is writtenSize for lists, maps and structs. It counts a value's text piece by piece, because the text
+// repeats the field names for each element, and so can be hundreds of times as large as the value.
 func nestedSize(a arrow.Array) (size TextSize) {
 	const piece = 4 << 10
 	quoted := false
@@ -227,8 +227,8 @@ func vectorsSize(a *array.List) (size TextSize, known bool) {
 	return size.Plus(TextSize{CSV: int64(quotes)}), known
 }
 
-// float32Length returns the length of the shortest decimal that reads back as x. known is false unless |x| is between 2^-16 and 2^23, and
-// not a power of two.
+// float32Length returns the length of the shortest decimal that reads back as x. known is false unless |x| is between
+// 2^-16 and 2^23, and not a power of two.
 func float32Length(x float32) (n int, known bool) {
 	word := math.Float32bits(x)
 	shift := 150 - int(word>>23&0xff) // floats around x are 2^-shift apart
@@ -236,7 +236,8 @@ func float32Length(x float32) (n int, known bool) {
 		return 0, false
 	}
 
-	// With these decimal places, 1 to 10 decimals read back as x. They lie strictly between its midpoints with its neighbours.
+	// With these decimal places, 1 to 10 decimals read back as x. They lie strictly between its midpoints with its
+	// neighbours.
 	places := shift*1233>>12 + 1
 	mantissa := uint64(word&(1<<23-1) | 1<<23)
 	scale := powersOfTen[places] >> places // a power of 5
@@ -282,7 +283,8 @@ func stampsSize(a *array.Timestamp) TextSize {
 	perSecond, places := unit(t.Unit)
 	clock := len(" 15:04:05") + oneIf(t.TimeZone != "")
 	values := a.TimestampValues()
-	if a.Len() > 0 && a.NullN() == 0 && hasPlainYear(slices.Min(values), perSecond) && hasPlainYear(slices.Max(values), perSecond) {
+	if a.Len() > 0 && a.NullN() == 0 && hasPlainYear(slices.Min(values), perSecond) &&
+		hasPlainYear(slices.Max(values), perSecond) {
 		n := a.Len()*(len("2006-01-02")+clock) + countFractions(values, perSecond)*(1+places)
 		return TextSize{int64(n), int64(n + 2*a.Len())}
 	}
@@ -297,7 +299,8 @@ func hasPlainYear(v arrow.Timestamp, perSecond int64) bool {
 	return dateLength(floorDiv(floorDiv(int64(v), perSecond), 86400)) == len("2006-01-02")
 }
 
-// countFractions returns the number of timestamps with a fraction of a second. It divides by constants, which is several times faster.
+// countFractions returns the number of timestamps with a fraction of a second. It divides by constants, which is
+// several times faster.
 func countFractions(values []arrow.Timestamp, perSecond int64) (n int) {
 	for _, v := range values {
 		switch perSecond {
@@ -312,8 +315,8 @@ func countFractions(values []arrow.Timestamp, perSecond int64) (n int) {
 	return n
 }
 
-// stringsSize returns a string array's total length in CSV and in JSON; known is false for invalid UTF-8. It scans all bytes in
-// one pass, because few strings need quotes or escapes.
+// stringsSize returns a string array's total length in CSV and in JSON; known is false for invalid UTF-8. It scans all
+// bytes in one pass, because few strings need quotes or escapes.
 func stringsSize(a *array.String) (size TextSize, known bool) {
 	if a.Len() == 0 {
 		return size, true
@@ -323,7 +326,8 @@ func stringsSize(a *array.String) (size TextSize, known bool) {
 
 	all := textOfBytes(a.ValueBytes())
 	at := plainPrefix(all)
-	printable := a.NullN() == 0 && isPrintable(all[at:]) // then only quotes and backslashes are escaped, as in JSON text
+	// then only quotes and backslashes are escaped, as in JSON text
+	printable := a.NullN() == 0 && isPrintable(all[at:])
 	if printable {
 		quotes := strings.Count(all[at:], `"`)
 		size = size.Plus(TextSize{int64(quotes), int64(quotes + strings.Count(all[at:], `\`))})
@@ -372,7 +376,8 @@ func plainSize(a *array.String, offsets []int32) TextSize {
 	return TextSize{int64(text + 2*empty), int64(text + 2*(a.Len()-nulls))}
 }
 
-// escapesSize returns the bytes that quotes and escapes add to a string, and whether it has only ASCII. It tests eight bytes at once.
+// escapesSize returns the bytes that quotes and escapes add to a string, and whether it has only ASCII. It tests eight
+// bytes at once.
 func escapesSize(s string) (size TextSize, ascii bool) {
 	var all, quoted uint64
 	for len(s) > 0 {
@@ -420,7 +425,8 @@ func wordOf(s string) uint64 {
 func plainPrefix(s string) (n int) {
 	for ; len(s)-n >= 8; n += 8 {
 		w := wordOf(s[n:])
-		found := (w | (w - ' '*everyByte) | (w ^ '"'*everyByte - everyByte) | (w ^ ','*everyByte - everyByte) | (w ^ '\\'*everyByte - everyByte)) & (0x80 * everyByte)
+		found := (w | (w - ' '*everyByte) | (w ^ '"'*everyByte - everyByte) | (w ^ ','*everyByte - everyByte) |
+			(w ^ '\\'*everyByte - everyByte)) & (0x80 * everyByte)
 		if found != 0 {
 			return n + bits.TrailingZeros64(found)/8
 		}
@@ -435,8 +441,8 @@ func textOfBytes(b []byte) string { return unsafe.String(unsafe.SliceData(b), le
 
 func endsCell(c byte) bool { return c == '"' || c == ',' || c == '\r' || c == '\n' }
 
-// QuoteCell quotes the CSV cell buf[start:] if it is empty, if it contains a quote, a comma or a line break, or if always is
-// set. Source: RFC 4180.
+// QuoteCell quotes the CSV cell buf[start:] if it is empty, if it contains a quote, a comma or a line break, or if
+// always is set. Source: RFC 4180.
 func QuoteCell(buf []byte, start int, always bool) []byte {
 	cell := buf[start:]
 	needed := always || len(cell) == 0

@@ -26,7 +26,9 @@ func anyWord(random *rand.Rand) uint64 {
 func anyInt(random *rand.Rand) int64 { return int64(anyWord(random)) * int64(1-2*random.IntN(2)) }
 
 func anyFloat(random *rand.Rand) float64 {
-	special := []float64{math.NaN(), math.Inf(1), math.Inf(-1), math.Copysign(0, -1), 0, 1e-6, 1e-7, 1e9, 999999999.999999, 1e21}
+	special := []float64{
+		math.NaN(), math.Inf(1), math.Inf(-1), math.Copysign(0, -1), 0, 1e-6, 1e-7, 1e9, 999999999.999999, 1e21,
+	}
 	switch random.IntN(8) {
 	case 0:
 		return special[random.IntN(len(special))]
@@ -37,7 +39,9 @@ func anyFloat(random *rand.Rand) float64 {
 }
 
 func anyText(random *rand.Rand) string {
-	parts := []string{"plain text", "a", "", "ö", "\"", ",", "\\", "\n", "\r", "\t", "\x00", "\x1f", "\x7f", " ", "!", "-"}
+	parts := []string{
+		"plain text", "a", "", "ö", "\"", ",", "\\", "\n", "\r", "\t", "\x00", "\x1f", "\x7f", " ", "!", "-",
+	}
 	var s strings.Builder
 	for range random.IntN(5) {
 		s.WriteString(parts[random.IntN(1+random.IntN(len(parts)))])
@@ -65,7 +69,8 @@ func TestNumbersAsText(t *testing.T) {
 
 		n := decimal128.FromI64(anyInt(random))
 		scale := random.Int32N(30)
-		if got, want := string(appendDecimal(nil, n, scale)), string(appendWideDecimal(nil, decimal256.FromDecimal128(n), scale)); got != want {
+		if got, want := string(appendDecimal(nil, n, scale)),
+			string(appendWideDecimal(nil, decimal256.FromDecimal128(n), scale)); got != want {
 			t.Fatalf("%s is written as %s", want, got)
 		}
 	}
@@ -102,8 +107,9 @@ func TestStampsSize(t *testing.T) {
 func TestTextSize(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))
 	for _, name := range []string{
-		"bool", "tinyint", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float32", "float64", "decimal(38,0)", "decimal(38,2)",
-		"decimal(38,30)", "decimal(30,-3)", "date", "timestamp[s]", "timestamp[ms]", "timestamp[us, UTC]", "timestamp[ns]", "string", "binary", "uuid",
+		"bool", "tinyint", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float32", "float64",
+		"decimal(38,0)", "decimal(38,2)", "decimal(38,30)", "decimal(30,-3)", "date", "timestamp[s]", "timestamp[ms]",
+		"timestamp[us, UTC]", "timestamp[ns]", "string", "binary", "uuid",
 	} {
 		typ, err := ParseType(name)
 		if err != nil {
@@ -113,7 +119,8 @@ func TestTextSize(t *testing.T) {
 			a := anyValues(random, typ, 40)
 			if round%2 == 1 {
 				valid := memory.NewBufferBytes(strconv.AppendUint(nil, random.Uint64()|1<<63, 36))
-				a = array.MakeFromData(array.NewData(typ, a.Len(), append([]*memory.Buffer{valid}, a.Data().Buffers()[1:]...), nil, array.UnknownNullCount, 0))
+				a = array.MakeFromData(array.NewData(typ, a.Len(),
+					append([]*memory.Buffer{valid}, a.Data().Buffers()[1:]...), nil, array.UnknownNullCount, 0))
 			}
 			a = array.NewSlice(a, random.Int64N(10), 10+random.Int64N(30))
 			if got, known := computedSize(a); !known || got != writtenSize(a) {
@@ -123,7 +130,8 @@ func TestTextSize(t *testing.T) {
 	}
 }
 
-// TestPrintableTextSize compares computed lengths with written ones, for strings whose only escapes are quotes and backslashes.
+// TestPrintableTextSize compares computed lengths with written ones, for strings whose only escapes are quotes and
+// backslashes.
 func TestPrintableTextSize(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 8))
 	parts := []string{"plain text", "", `"`, ",", `\`, "\x7f"}
@@ -143,10 +151,11 @@ func TestPrintableTextSize(t *testing.T) {
 func TestNestedTextSize(t *testing.T) {
 	name := strings.Repeat("a", 250)
 	for typeText, rows := range map[string]string{
-		"float32[3]":                  `[[0.25, -0.1234567, 1e-9], null, [0, 100, 3e30]]`,
-		"float32[1]":                  `[[0.3], [-7]]`,
-		"int32[]":                     `[[], [1], null, [1, null]]`,
-		"map(string, string[])":       `[[], [{"key": "\"", "value": ["a,b"]}], [{"key": "k", "value": []}, {"key": "k", "value": null}]]`,
+		"float32[3]": `[[0.25, -0.1234567, 1e-9], null, [0, 100, 3e30]]`,
+		"float32[1]": `[[0.3], [-7]]`,
+		"int32[]":    `[[], [1], null, [1, null]]`,
+		"map(string, string[])": `[[], [{"key": "\"", "value": ["a,b"]}], [{"key": "k", "value": []}, {"key": ` +
+			`"k", "value": null}]]`,
 		"struct(" + name + " bool)[]": `[[], [` + strings.Repeat(`{},`, 20_000) + `null], [null]]`,
 	} {
 		typ, err := ParseType(typeText)
@@ -194,7 +203,9 @@ func anyValues(random *rand.Rand, t arrow.DataType, n int) arrow.Array {
 			for i := range words {
 				words[i] = anyInt(random)
 			}
-			return array.MakeFromData(array.NewData(t, n, []*memory.Buffer{nil, memory.NewBufferBytes(arrow.Int64Traits.CastToBytes(words))}, nil, 0, 0))
+			return array.MakeFromData(array.NewData(
+				t, n, []*memory.Buffer{nil, memory.NewBufferBytes(arrow.Int64Traits.CastToBytes(words))}, nil, 0, 0,
+			))
 		}
 	}
 	return b.NewArray()

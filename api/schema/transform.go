@@ -28,13 +28,16 @@ type TransformKind string
 
 // The partition expressions. A null maps to null under each of them.
 const (
-	Identity TransformKind = "identity" // the value itself; not for fixed-size binary, nested types, and some types that Iceberg lacks
-	Year     TransformKind = "year"     // of a date or timestamp; in UTC if the column has a time zone
+	// the value itself; not for fixed-size binary, nested types, and some types that Iceberg lacks
+	Identity TransformKind = "identity"
+	Year     TransformKind = "year" // of a date or timestamp; in UTC if the column has a time zone
 	Month    TransformKind = "month"
 	Day      TransformKind = "day"
-	Hour     TransformKind = "hour"     // timestamps only
-	Bucket   TransformKind = "bucket"   // Iceberg's bucket transform: Murmur3, modulo N
-	Truncate TransformKind = "truncate" // integers and decimals: down to a multiple of N (of N units of the last place at a negative scale); strings: the first N characters; binary: the first N bytes
+	Hour     TransformKind = "hour"   // timestamps only
+	Bucket   TransformKind = "bucket" // Iceberg's bucket transform: Murmur3, modulo N
+	// integers and decimals: down to a multiple of N (of N units of the last place at a negative scale); strings: the
+	// first N characters; binary: the first N bytes
+	Truncate TransformKind = "truncate"
 )
 
 // ParseTransform reads one partition expression over the fields of s, such as
@@ -58,7 +61,8 @@ func ParseTransform(s *Schema, text string) (Transform, error) {
 		}
 	}
 	if !t.setSource(s, column) {
-		return t, fmt.Errorf("partition expression %q: no column %q; columns are %s", text, unquoteName(column), strings.Join(s.Names(), ", "))
+		return t, fmt.Errorf("partition expression %q: no column %q; columns are %s",
+			text, unquoteName(column), strings.Join(s.Names(), ", "))
 	}
 	if err := t.check(t.SourceType(s)); err != nil {
 		return t, fmt.Errorf("partition expression %q: column %q: %w", text, t.column(s), err)
@@ -103,7 +107,8 @@ func (t Transform) check(dt arrow.DataType) error {
 	ok := false
 	switch t.Kind {
 	case Identity:
-		ok = (isHashable(dt) && dt.ID() != arrow.FIXED_SIZE_BINARY) || dt.ID() == arrow.BOOL || dt.ID() == arrow.FLOAT32 || dt.ID() == arrow.FLOAT64
+		ok = (isHashable(dt) && dt.ID() != arrow.FIXED_SIZE_BINARY) || dt.ID() == arrow.BOOL ||
+			dt.ID() == arrow.FLOAT32 || dt.ID() == arrow.FLOAT64
 	case Bucket:
 		ok = isHashable(dt)
 		if t.N > math.MaxInt32 {
@@ -119,7 +124,9 @@ func (t Transform) check(dt arrow.DataType) error {
 			return fmt.Errorf("truncate(%s) needs more than 38 digits at scale %d", t.Argument(), d.Scale)
 		}
 	default:
-		return fmt.Errorf("unknown function %q; known: year, month, day, hour, bucket(n, col), truncate(n, col), or a column alone", t.Kind)
+		return fmt.Errorf(
+			"unknown function %q; known: year, month, day, hour, bucket(n, col), truncate(n, col), or a column alone",
+			t.Kind)
 	}
 	if !ok {
 		return fmt.Errorf("partition function %s does not support type %s", t.Kind, TypeText(dt))
@@ -168,14 +175,15 @@ func (t Transform) column(s *Schema) string {
 	return t.Source(s, func(name string) string { return name })
 }
 
-// PartitionValue is the value of one partition expression, such as 2026-03-01 for day(ts): a text, or null. Values are equal
-// exactly if their texts are.
+// PartitionValue is the value of one partition expression, such as 2026-03-01 for day(ts): a text, or null. Values are
+// equal exactly if their texts are.
 type PartitionValue struct {
 	Text string `json:"text,omitempty"`
 	Null bool   `json:"null,omitempty"`
 }
 
-// AppendKey appends an encoding of the value to dst. Distinct values have distinct keys, and no key is a prefix of another.
+// AppendKey appends an encoding of the value to dst. Distinct values have distinct keys, and no key is a prefix of
+// another.
 func (v PartitionValue) AppendKey(dst []byte) []byte {
 	if v.Null {
 		return append(dst, 0)

@@ -12,7 +12,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Path leads from a column to a field of nested structs, by exact names. The empty path is the column. It is a string, so that it is comparable.
+// Path leads from a column to a field of nested structs, by exact names. The empty path is the column. It is a string,
+// so that it is comparable.
 type Path string
 
 // NewPath returns the path with these field names.
@@ -50,7 +51,9 @@ func (p Path) valuesIn(a arrow.Array) arrow.Array {
 			bitutil.SetBitTo(valid, d.Offset()+row, a.IsValid(row) && field.IsValid(row))
 		}
 		buffers := append([]*memory.Buffer{memory.NewBufferBytes(valid)}, d.Buffers()[1:]...)
-		a = array.MakeFromData(array.NewData(d.DataType(), d.Len(), buffers, d.Children(), array.UnknownNullCount, d.Offset()))
+		a = array.MakeFromData(array.NewData(
+			d.DataType(), d.Len(), buffers, d.Children(), array.UnknownNullCount, d.Offset(),
+		))
 	}
 	return a
 }
@@ -63,7 +66,8 @@ func (t Transform) SourceType(s *Schema) arrow.DataType {
 	return nil
 }
 
-// Source returns the column or struct field that the transform reads, such as address.city. format is applied to each name.
+// Source returns the column or struct field that the transform reads, such as address.city. format is applied to each
+// name.
 func (t Transform) Source(s *Schema, format func(string) string) string {
 	text := format(fmt.Sprintf("#%d", t.FieldID))
 	if i := s.ByID(t.FieldID); i >= 0 {

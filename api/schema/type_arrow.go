@@ -10,18 +10,28 @@ import (
 
 // arrowNames are the types without parameters in Arrow's notation.
 var arrowNames = map[string]arrow.DataType{
-	"bool": arrow.FixedWidthTypes.Boolean,
-	"int8": arrow.PrimitiveTypes.Int8, "int16": arrow.PrimitiveTypes.Int16,
-	"int32": arrow.PrimitiveTypes.Int32, "int64": arrow.PrimitiveTypes.Int64,
-	"uint8": arrow.PrimitiveTypes.Uint8, "uint16": arrow.PrimitiveTypes.Uint16,
-	"uint32": arrow.PrimitiveTypes.Uint32, "uint64": arrow.PrimitiveTypes.Uint64,
-	"float16": arrow.FixedWidthTypes.Float16, "float32": arrow.PrimitiveTypes.Float32, "float64": arrow.PrimitiveTypes.Float64,
-	"string": arrow.BinaryTypes.String, "binary": arrow.BinaryTypes.Binary,
-	"date": arrow.FixedWidthTypes.Date32, "uuid": UUID, "json": JSON, "interval": Interval,
+	"bool":     arrow.FixedWidthTypes.Boolean,
+	"int8":     arrow.PrimitiveTypes.Int8,
+	"int16":    arrow.PrimitiveTypes.Int16,
+	"int32":    arrow.PrimitiveTypes.Int32,
+	"int64":    arrow.PrimitiveTypes.Int64,
+	"uint8":    arrow.PrimitiveTypes.Uint8,
+	"uint16":   arrow.PrimitiveTypes.Uint16,
+	"uint32":   arrow.PrimitiveTypes.Uint32,
+	"uint64":   arrow.PrimitiveTypes.Uint64,
+	"float16":  arrow.FixedWidthTypes.Float16,
+	"float32":  arrow.PrimitiveTypes.Float32,
+	"float64":  arrow.PrimitiveTypes.Float64,
+	"string":   arrow.BinaryTypes.String,
+	"binary":   arrow.BinaryTypes.Binary,
+	"date":     arrow.FixedWidthTypes.Date32,
+	"uuid":     UUID,
+	"json":     JSON,
+	"interval": Interval,
 }
 
-// ArrowText returns the name of a canonical type in the notation of segment footers, which follows Arrow's. People read TypeText instead.
-// Spellings may be added, never changed:
+// ArrowText returns the name of a canonical type in the notation of segment footers, which follows Arrow's. People read
+// TypeText instead. Spellings may be added, never changed:
 //
 //	type = name | "decimal(" p "," s ")" | "fixed[" n "]" | "time[" unit "]" | "duration[" unit "]" | "timestamp[" unit ["," zone] "]"
 //	     | "float32[" n "]" | "list<" type ">" | "map<" type "," type ">" | "struct<" field ":" type {"," field ":" type} ">"
@@ -115,7 +125,11 @@ func (p *typeParser) arrowTime(name string) arrow.DataType {
 		}
 
 		p.want("]")
-		return map[string]arrow.DataType{"TIME": timeType(unit), "DURATION": &arrow.DurationType{Unit: unit}, "TIMESTAMP": timestampType(unit, "")}[name]
+		return map[string]arrow.DataType{
+			"TIME":      timeType(unit),
+			"DURATION":  &arrow.DurationType{Unit: unit},
+			"TIMESTAMP": timestampType(unit, ""),
+		}[name]
 	}
 
 	p.pos = start

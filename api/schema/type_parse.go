@@ -12,8 +12,9 @@ import (
 // MaxTypeText is the maximum length of a type's name, in bytes.
 const MaxTypeText = 1 << 20
 
-// ParseType parses the name of a type, in any case. The result is canonical. Every name that DuckDB knows has DuckDB's meaning, so INT8 is
-// BIGINT. It also accepts the other names of TypeText, PostgreSQL's precisions as in TIMESTAMPTZ(3), and Arrow's names (see ArrowText).
+// ParseType parses the name of a type, in any case. The result is canonical. Every name that DuckDB knows has DuckDB's
+// meaning, so INT8 is BIGINT. It also accepts the other names of TypeText, PostgreSQL's precisions as in
+// TIMESTAMPTZ(3), and Arrow's names (see ArrowText).
 func ParseType(text string) (arrow.DataType, error) {
 	p := typeParser{typeScanner: typeScanner{in: text}}
 	return p.whole()
@@ -33,7 +34,8 @@ func CutType(text string) (ParsedType, error) {
 	return ParsedType{t, len(strings.TrimRight(text[:p.pos], spaces)), !p.extended}, err
 }
 
-// typeParser is a recursive descent parser. It keeps its first error, after which all input is consumed and types are arrow.Null.
+// typeParser is a recursive descent parser. It keeps its first error, after which all input is consumed and types are
+// arrow.Null.
 type typeParser struct {
 	typeScanner
 	footer   bool // int8 has Arrow's meaning
@@ -86,7 +88,9 @@ func (p *typeParser) vector(element arrow.DataType, depth int) arrow.DataType {
 	n := p.lastNumber("]")
 	switch {
 	case element.ID() != arrow.FLOAT32 || depth > 0 || p.sees("["):
-		return p.refuse("the only array type with a fixed length is FLOAT[n], outside other types: use a list, as in INTEGER[]")
+		return p.refuse(
+			"the only array type with a fixed length is FLOAT[n], outside other types: use a list, as in INTEGER[]",
+		)
 	case n < 1 || n > MaxDimensions:
 		return p.refuse("a vector must have 1 to %d dimensions", MaxDimensions)
 	}
@@ -201,7 +205,8 @@ func (p *typeParser) time() arrow.DataType {
 	return timeType(unit)
 }
 
-// timestamp reads a precision or a time zone after a type name: TIMESTAMP(3) WITH TIME ZONE, TIMESTAMPTZ('Europe/Berlin').
+// timestamp reads a precision or a time zone after a type name: TIMESTAMP(3) WITH TIME ZONE,
+// TIMESTAMPTZ('Europe/Berlin').
 func (p *typeParser) timestamp(name string, named *arrow.TimestampType) arrow.DataType {
 	t := &arrow.TimestampType{Unit: named.Unit, TimeZone: named.TimeZone}
 	parameter := !strings.Contains(name, "_") || t.TimeZone != ""
@@ -273,14 +278,16 @@ func (p *typeParser) unknown(name string) arrow.DataType {
 			return p.refuse("%s is %w: %s", name, ErrTypeNotStored, advice)
 		}
 	}
-	return p.refuse("unknown type %.40q; common types are BOOLEAN, INTEGER, BIGINT, DOUBLE, DECIMAL(p,s), VARCHAR, BLOB, UUID, JSON, DATE, TIME, "+
+	return p.refuse("unknown type %.40q; common types are BOOLEAN, INTEGER, BIGINT, DOUBLE, DECIMAL(p,s), VARCHAR, "+
+		"BLOB, UUID, JSON, DATE, TIME, "+
 		"TIMESTAMP, TIMESTAMPTZ, INTERVAL, INTEGER[], STRUCT(a INTEGER) and MAP(VARCHAR, INTEGER)", name)
 }
 
 // substitutes maps the names of unsupported types to advice.
 var substitutes = map[string]string{
-	"SERIAL SERIAL2 SERIAL4 SERIAL8 SMALLSERIAL BIGSERIAL": "Tarn has no sequences; use UUID DEFAULT uuid(), or BIGINT with ids that the writer supplies",
-	"HUGEINT INT128 UHUGEINT UINT128 BIGNUM VARINT":        "use DECIMAL(38,0), or VARCHAR for more than 38 digits",
+	"SERIAL SERIAL2 SERIAL4 SERIAL8 SMALLSERIAL BIGSERIAL": "Tarn has no sequences; " +
+		"use UUID DEFAULT uuid(), or BIGINT with ids that the writer supplies",
+	"HUGEINT INT128 UHUGEINT UINT128 BIGNUM VARINT": "use DECIMAL(38,0), or VARCHAR for more than 38 digits",
 	"TIMETZ":               "use TIME or TIMESTAMPTZ",
 	"BIT BITSTRING":        "use BOOLEAN[] or BLOB",
 	"ENUM":                 "use VARCHAR, which is dictionary-encoded in segments",

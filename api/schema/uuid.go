@@ -108,8 +108,8 @@ func AppendUUID(dst, id []byte) []byte {
 	return dst
 }
 
-// ParseUUID returns the 16 bytes of a UUID. As in SQL, it accepts upper case digits, enclosing braces, and an optional hyphen
-// after any group of four digits.
+// ParseUUID returns the 16 bytes of a UUID. As in SQL, it accepts upper case digits, enclosing braces, and an optional
+// hyphen after any group of four digits.
 func ParseUUID(text []byte) (id [16]byte, ok bool) {
 	if n := len(text); n >= 2 && text[0] == '{' && text[n-1] == '}' {
 		text = text[1 : n-1]

@@ -12,11 +12,13 @@ import (
 // are valid only when joined, wrong offsets, slices, nulls, missing buffers.
 func TestValidTexts(t *testing.T) {
 	good := 0
-	for _, data := range []string{"", "abcdef", "aäöß", "ä€𝄞x", "a\xffb", "\xc3", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaä", "\x80bc",
-		"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\xffaaaaaaaa", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\xff"} {
+	for _, data := range []string{
+		"", "abcdef", "aäöß", "ä€𝄞x", "a\xffb", "\xc3", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaä", "\x80bc",
+		"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\xffaaaaaaaa", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\xff",
+	} {
 		for _, offsets := range [][]int32{
-			nil, {0}, {0, 0}, {0, 1}, {0, 2, 4}, {0, 1, 2, 3}, {0, 3, 1, 4}, {1, 3, 3, 6}, {0, 0, 5}, {-1, 2}, {0, 7}, {0, 100}, {5, 2},
-			{0, 1, 3, 5}, {0, int32(len(data))}, {int32(len(data)), int32(len(data))},
+			nil, {0}, {0, 0}, {0, 1}, {0, 2, 4}, {0, 1, 2, 3}, {0, 3, 1, 4}, {1, 3, 3, 6}, {0, 0, 5}, {-1, 2}, {0, 7},
+			{0, 100}, {5, 2}, {0, 1, 3, 5}, {0, int32(len(data))}, {int32(len(data)), int32(len(data))},
 		} {
 			for _, validity := range [][]byte{nil, {0b101}, {0}} {
 				for from := range len(offsets) {

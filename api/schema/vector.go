@@ -13,8 +13,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// A vector, such as FLOAT[384], is a list of float32 whose element field has the length in its metadata. arrow.TypeEqual ignores
-// metadata, so all code for lists also handles vectors. Only a column can be a vector; inside another type, it becomes a list.
+// A vector, such as FLOAT[384], is a list of float32 whose element field has the length in its metadata.
+// arrow.TypeEqual ignores metadata, so all code for lists also handles vectors. Only a column can be a vector; inside
+// another type, it becomes a list.
 const dimensionsKey = "tarn.dimensions"
 
 // MaxDimensions is the largest length of a vector. A block of such vectors has 1 GiB.
@@ -23,10 +24,16 @@ const MaxDimensions = 4096
 // VectorOf returns the type FLOAT[dimensions].
 func VectorOf(dimensions int) arrow.DataType {
 	length := arrow.NewMetadata([]string{dimensionsKey}, []string{strconv.Itoa(dimensions)})
-	return arrow.ListOfField(arrow.Field{Name: "item", Type: arrow.PrimitiveTypes.Float32, Nullable: true, Metadata: length})
+	return arrow.ListOfField(arrow.Field{
+		Name:     "item",
+		Type:     arrow.PrimitiveTypes.Float32,
+		Nullable: true,
+		Metadata: length,
+	})
 }
 
-// Dimensions returns the length of a vector type, and 0 for other types. Arrow's fixed-size list of float32 is a vector too.
+// Dimensions returns the length of a vector type, and 0 for other types. Arrow's fixed-size list of float32 is a vector
+// too.
 func Dimensions(t arrow.DataType) int {
 	list, isList := t.(arrow.ListLikeType)
 	if !isList || list.Elem().ID() != arrow.FLOAT32 {
@@ -49,8 +56,8 @@ func VectorAt(a *array.List, row int) []float32 {
 	return a.ListValues().(*array.Float32).Float32Values()[from:to]
 }
 
-// InvalidVectors yields the non-null rows of a that do not fit t, with the reason. It yields nothing unless t is a vector type, in which
-// case a must be a list of float32.
+// InvalidVectors yields the non-null rows of a that do not fit t, with the reason. It yields nothing unless t is a
+// vector type, in which case a must be a list of float32.
 func InvalidVectors(a arrow.Array, t arrow.DataType) iter.Seq2[int, error] {
 	return func(yield func(int, error) bool) {
 		dimensions := Dimensions(t)
@@ -95,8 +102,8 @@ func CheckVector(v []float32, dimensions int) error {
 	return nil
 }
 
-// RoundsToVector reports whether from is a list of doubles and to is a vector. Programs often hold embeddings as doubles, so this is the
-// only conversion that may round in an append or a load.
+// RoundsToVector reports whether from is a list of doubles and to is a vector. Programs often hold embeddings as
+// doubles, so this is the only conversion that may round in an append or a load.
 func RoundsToVector(from, to arrow.DataType) bool {
 	list, isList := from.(*arrow.ListType)
 	return isList && list.Elem().ID() == arrow.FLOAT64 && Dimensions(to) > 0
@@ -112,6 +119,8 @@ func RoundToVector(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arro
 			floats[i] = float32(x)
 		}
 		buffers := []*memory.Buffer{validityOf(mem, doubles), values}
-		return array.MakeFromData(array.NewData(arrow.PrimitiveTypes.Float32, doubles.Len(), buffers, nil, doubles.NullN(), 0)), nil
+		return array.MakeFromData(array.NewData(
+			arrow.PrimitiveTypes.Float32, doubles.Len(), buffers, nil, doubles.NullN(), 0,
+		)), nil
 	})
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema/tzdb"
 )
 
-// LoadZone returns the time zone with the given name, ignoring case; "" is UTC. The names and rules are DuckDB's, whatever the
-// machine has installed, and GMT+05:30 is a fixed offset east of UTC. It is safe for concurrent use.
+// LoadZone returns the time zone with the given name, ignoring case; "" is UTC. The names and rules are DuckDB's,
+// whatever the machine has installed, and GMT+05:30 is a fixed offset east of UTC. It is safe for concurrent use.
 func LoadZone(name string) (*time.Location, error) {
 	if name == "" || strings.EqualFold(name, "UTC") {
 		return time.UTC, nil
@@ -46,7 +46,8 @@ func CheckZones(t arrow.DataType) error {
 	return nil
 }
 
-// OffsetEnd returns a time after t until which the offset of t's time zone does not change, or zero if it never changes.
+// OffsetEnd returns a time after t until which the offset of t's time zone does not change, or zero if it never
+// changes.
 func OffsetEnd(t time.Time) time.Time {
 	_, end := t.ZoneBounds()
 	if !end.IsZero() && !end.After(t) { // on the last day of a leap year, ZoneBounds returns the start of that day

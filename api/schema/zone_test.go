@@ -8,8 +8,12 @@ import (
 
 func TestCheckZones(t *testing.T) {
 	for text, want := range map[string]string{
-		"int64": "", "timestamp[us]": "", "timestamp[us, UTC]": "", "timestamp[ns, Europe/Rome]": "", "timestamp[s, -05:30]": "",
-		"timestamp[us, Mars/X]":                               "Mars/X",
+		"int64":                      "",
+		"timestamp[us]":              "",
+		"timestamp[us, UTC]":         "",
+		"timestamp[ns, Europe/Rome]": "",
+		"timestamp[s, -05:30]":       "",
+		"timestamp[us, Mars/X]":      "Mars/X",
 		"map<string, list<struct<a: timestamp[us, Mars/X]>>>": "Mars/X",
 	} {
 		typ, err := ParseType(text)
@@ -25,8 +29,17 @@ func TestCheckZones(t *testing.T) {
 
 func TestLoadZone(t *testing.T) {
 	for name, want := range map[string]string{
-		"": "UTC", "utc": "UTC", "america/PORT-AU-prince": "America/Port-au-Prince", "pst": "America/Los_Angeles", "GMT+05:30": "GMT+05:30",
-		"posix/Europe/Berlin": "", "right/UTC": "", "Local": "", "localtime": "", "Europe//Berlin": "", "Europe": "",
+		"":                       "UTC",
+		"utc":                    "UTC",
+		"america/PORT-AU-prince": "America/Port-au-Prince",
+		"pst":                    "America/Los_Angeles",
+		"GMT+05:30":              "GMT+05:30",
+		"posix/Europe/Berlin":    "",
+		"right/UTC":              "",
+		"Local":                  "",
+		"localtime":              "",
+		"Europe//Berlin":         "",
+		"Europe":                 "",
 	} {
 		zone, err := LoadZone(name)
 		if (err != nil) != (want == "") || (err == nil && zone.String() != want) {

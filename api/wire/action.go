@@ -17,8 +17,9 @@ type ActionInfo struct {
 	Description string
 }
 
-// Action is an ActionInfo with the types of its request and response. client.Call sends it, and package daemon/port/flight
-// registers its handler. It has no methods, because every importer would compile them again for each action.
+// Action is an ActionInfo with the types of its request and response. client.Call sends it, and package
+// daemon/port/flight registers its handler. It has no methods, because every importer would compile them again for each
+// action.
 type Action[Request, Response any] ActionInfo
 
 // None is an empty request or response.
@@ -34,12 +35,16 @@ const (
 var actions = map[string]ActionInfo{}
 
 // declare adds an action to the API. Call it only to initialize a package variable.
-func declare[Request, Response any](name string, role credential.Role, retry bool, description string) Action[Request, Response] {
+func declare[Request, Response any](
+	name string, role credential.Role, retry bool, description string,
+) Action[Request, Response] {
 	return Action[Request, Response](addAction(ActionInfo{name, role, false, retry, description}))
 }
 
 // declareByGrants is like declare, for an action with ActionInfo.ByGrants.
-func declareByGrants[Request, Response any](name string, role credential.Role, retry bool, description string) Action[Request, Response] {
+func declareByGrants[Request, Response any](
+	name string, role credential.Role, retry bool, description string,
+) Action[Request, Response] {
 	return Action[Request, Response](addAction(ActionInfo{name, role, true, retry, description}))
 }
 

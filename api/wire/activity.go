@@ -7,22 +7,31 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 )
 
-// Actions on the running work of the whole cluster. Administrators see and end the queries and sessions of all users, and other
-// callers their own.
+// Actions on the running work of the whole cluster. Administrators see and end the queries and sessions of all users,
+// and other callers their own.
 var (
-	ActionQueries   = declareByGrants[None, QueryList]("tarn.query.list", credential.Reader, retry, "list running queries")
-	ActionKillQuery = declareByGrants[KillQuery, None]("tarn.query.kill", credential.Reader, once, "end a running query")
-	ActionJobs      = declare[None, JobList]("tarn.job.list", credential.Reader, retry, "list background jobs")
+	ActionQueries = declareByGrants[None, QueryList](
+		"tarn.query.list", credential.Reader, retry, "list running queries",
+	)
+	ActionKillQuery = declareByGrants[KillQuery, None](
+		"tarn.query.kill", credential.Reader, once, "end a running query",
+	)
+	ActionJobs = declare[None, JobList]("tarn.job.list", credential.Reader, retry, "list background jobs")
 
-	ActionSessions      = declareByGrants[None, SessionList]("tarn.session.list", credential.Reader, retry, "list PostgreSQL sessions")
-	ActionSignalSession = declareByGrants[SignalSession, Signaled]("tarn.session.signal", credential.Reader, once, "cancel the statement of a session, or end the session")
-	ActionReportSession = declareByGrants[SessionState, None]("tarn.session.report", credential.Reader, retry, "register or update the caller's session")
+	ActionSessions = declareByGrants[None, SessionList]("tarn.session.list", credential.Reader, retry,
+		"list PostgreSQL sessions")
+	ActionSignalSession = declareByGrants[SignalSession, Signaled]("tarn.session.signal", credential.Reader, once,
+		"cancel the statement of a session, or end the session")
+	ActionReportSession = declareByGrants[SessionState, None]("tarn.session.report", credential.Reader, retry,
+		"register or update the caller's session")
 
 	// ActionAwaitSignal is not retried, because retries after a node's death run one at a time, and this call is long.
-	ActionAwaitSignal = declareByGrants[SessionState, Signal]("tarn.session.await", credential.Reader, once, "wait for a signal to the caller's session")
+	ActionAwaitSignal = declareByGrants[SessionState, Signal]("tarn.session.await", credential.Reader, once,
+		"wait for a signal to the caller's session")
 )
 
-// The system tables whose rows are stored in the lake, besides AuditTable. All other system tables are computed for each query.
+// The system tables whose rows are stored in the lake, besides AuditTable. All other system tables are computed for
+// each query.
 const (
 	QueryLogTable = "system.query_log"
 	MetricsTable  = "system.metrics"
@@ -66,7 +75,8 @@ type Job struct {
 	LastRun    time.Time `json:"last_run,omitzero"` // start of the last finished run
 	NextRun    time.Time `json:"next_run,omitzero"` // zero: the job waits for an event
 	Failures   int       `json:"failures,omitempty"`
-	Error      string    `json:"error,omitempty"` // of the last run; only for administrators, and the owners of views and tasks
+	// of the last run; only for administrators, and the owners of views and tasks
+	Error string `json:"error,omitempty"`
 
 	Lag time.Duration `json:"lag,omitempty"` // of a materialized view; see MaterializedViewInfo
 }
@@ -77,8 +87,8 @@ type JobList struct {
 	Unreachable []string `json:"unreachable,omitempty"` // names of the nodes whose jobs are missing
 }
 
-// SessionState is the part of a session that the PostgreSQL port reports. The calls need SessionHeader. A node lists the session
-// while an ActionAwaitSignal call is open, and for a few seconds after each call.
+// SessionState is the part of a session that the PostgreSQL port reports. The calls need SessionHeader. A node lists
+// the session while an ActionAwaitSignal call is open, and for a few seconds after each call.
 type SessionState struct {
 	ID          int64     `json:"id"` // pg_backend_pid()
 	Login       string    `json:"login,omitempty"`

@@ -11,7 +11,8 @@ import (
 // AuditTable is the stored system table with the audit log.
 const AuditTable = "system.audit"
 
-// RestoredAuditTable returns the name that a cluster's audit log has in other clusters, after a restore or on a second site.
+// RestoredAuditTable returns the name that a cluster's audit log has in other clusters, after a restore or on a second
+// site.
 func RestoredAuditTable(cluster string) string { return fmt.Sprintf("%s_%.8s", AuditTable, cluster) }
 
 // IsRestoredAudit reports whether a name has the form of a RestoredAuditTable.
@@ -19,10 +20,12 @@ func IsRestoredAudit(name string) bool { return strings.HasPrefix(name, AuditTab
 
 // Actions on the audit log.
 var (
-	ActionAudit = declareByGrants[ReadAudit, AuditPage]("tarn.audit.read", credential.Reader, retry, "read a page of the audit log")
+	ActionAudit = declareByGrants[ReadAudit, AuditPage]("tarn.audit.read", credential.Reader, retry,
+		"read a page of the audit log")
 
 	// ActionAuditDownload is called by a gateway before it sends a data file, because a cached file causes no query.
-	ActionAuditDownload = declareByGrants[AuditDownload, None]("tarn.audit.download", credential.Reader, retry, "record a download of a table's files in the audit log")
+	ActionAuditDownload = declareByGrants[AuditDownload, None]("tarn.audit.download", credential.Reader, retry,
+		"record a download of a table's files in the audit log")
 )
 
 // AuditDownload names the table whose data files the caller downloads.
@@ -54,8 +57,8 @@ type AuditLink struct {
 	Hash   string `json:"hash"`
 }
 
-// AuditEntry is a row of system.audit: one event, or equal events within an hour. The JSON names are the column names, and part of the
-// disk format.
+// AuditEntry is a row of system.audit: one event, or equal events within an hour. The JSON names are the column names,
+// and part of the disk format.
 type AuditEntry struct {
 	Number int64     `json:"number,omitempty"` // 0: the entry is open, so it still counts events
 	Time   time.Time `json:"first_time,omitzero"`
@@ -66,7 +69,8 @@ type AuditEntry struct {
 	Credential string `json:"credential,omitempty"` // name of the token or certificate
 	Via        string `json:"via,omitempty"`        // "token ID" or "certificate SERIAL"
 
-	Change  string `json:"action"`                 // as on the command line, such as "table drop"; or "read", or "refusal"
+	// as on the command line, such as "table drop"; or "read", or "refusal"
+	Change  string `json:"action"`
 	Object  string `json:"object_name,omitempty"`  // such as "orders"
 	Columns string `json:"column_names,omitempty"` // of a read, such as "email, phone"
 	Detail  string `json:"detail,omitempty"`

@@ -8,14 +8,23 @@ import (
 
 // Actions on backups. Even listing is for admins, because a request can name any path on the node.
 var (
-	ActionBackups       = declare[VaultName, BackupList]("tarn.backup.list", credential.Admin, retry, "list the backups in a vault")
-	ActionCreateBackup  = declare[CreateBackup, CreatedBackup]("tarn.backup.create", credential.Admin, once, "back up all tables to a vault")
-	ActionVerifyBackup  = declare[VerifyBackup, VaultReport]("tarn.backup.verify", credential.Admin, once, "verify the files of backups")
-	ActionPruneBackups  = declare[PruneBackups, PrunedBackups]("tarn.backup.prune", credential.Admin, once, "remove old backups")
-	ActionRestoreBackup = declare[RestoreBackup, RestoredBackup]("tarn.backup.restore", credential.Admin, once, "restore tables from a backup")
-	ActionReviewBackup  = declare[ReviewBackup, BackupReview]("tarn.backup.review", credential.Admin, retry, "list the settings that a backup would install")
-	ActionFollow        = declare[FollowBackups, Followed]("tarn.backup.follow", credential.Admin, once, "replicate the newest backup of another cluster")
-	ActionPromote       = declare[Promote, Promoted]("tarn.backup.promote", credential.Admin, once, "stop replicating and accept writes")
+	ActionBackups = declare[VaultName, BackupList]("tarn.backup.list", credential.Admin, retry,
+		"list the backups in a vault")
+	ActionCreateBackup = declare[CreateBackup, CreatedBackup]("tarn.backup.create", credential.Admin, once,
+		"back up all tables to a vault")
+	ActionVerifyBackup = declare[VerifyBackup, VaultReport]("tarn.backup.verify", credential.Admin, once,
+		"verify the files of backups")
+	ActionPruneBackups = declare[PruneBackups, PrunedBackups](
+		"tarn.backup.prune", credential.Admin, once, "remove old backups",
+	)
+	ActionRestoreBackup = declare[RestoreBackup, RestoredBackup]("tarn.backup.restore", credential.Admin, once,
+		"restore tables from a backup")
+	ActionReviewBackup = declare[ReviewBackup, BackupReview]("tarn.backup.review", credential.Admin, retry,
+		"list the settings that a backup would install")
+	ActionFollow = declare[FollowBackups, Followed]("tarn.backup.follow", credential.Admin, once,
+		"replicate the newest backup of another cluster")
+	ActionPromote = declare[Promote, Promoted]("tarn.backup.promote", credential.Admin, once,
+		"stop replicating and accept writes")
 )
 
 // VaultName names a vault: a directory on the node that receives the call, or s3://BUCKET/PREFIX.
@@ -23,8 +32,8 @@ type VaultName struct {
 	Vault string `json:"vault"`
 }
 
-// CreateBackup writes a backup. New allows a vault that has no backups yet. Without New that is an error, because an empty
-// directory may be the mount point of a missing disk.
+// CreateBackup writes a backup. New allows a vault that has no backups yet. Without New that is an error, because an
+// empty directory may be the mount point of a missing disk.
 type CreateBackup struct {
 	Vault string `json:"vault"`
 	New   bool   `json:"new,omitempty"`
@@ -87,15 +96,15 @@ type Promote struct {
 	Confirm string `json:"confirm,omitempty"` // BackupReview.Digest
 }
 
-// ReviewBackup requests the settings that a restore would install. With Follow, it is about the next step of a standby cluster, and
-// Vault defaults to the vault that the cluster follows.
+// ReviewBackup requests the settings that a restore would install. With Follow, it is about the next step of a standby
+// cluster, and Vault defaults to the vault that the cluster follows.
 type ReviewBackup struct {
 	RestoreBackup
 	Follow bool `json:"follow,omitempty"`
 }
 
-// BackupReview lists the vaults, storage policies and legal holds that a backup would install. If there are any, a request to
-// apply the backup fails with fault.InvalidArgument unless it confirms Digest.
+// BackupReview lists the vaults, storage policies and legal holds that a backup would install. If there are any, a
+// request to apply the backup fails with fault.InvalidArgument unless it confirms Digest.
 type BackupReview struct {
 	Backup   string   `json:"backup"`
 	Settings []string `json:"settings"`         // one printable line each
@@ -134,7 +143,8 @@ type VaultReport struct {
 
 // PruneBackups removes backups that are older than Keep.
 type PruneBackups struct {
-	Archives bool          `json:"archives,omitempty"` // also prune archived rows that no table and no backup in this vault needs
+	// also prune archived rows that no table and no backup in this vault needs
+	Archives bool          `json:"archives,omitempty"`
 	Vault    string        `json:"vault"`
 	Keep     time.Duration `json:"keep"`
 }

@@ -24,8 +24,9 @@ func EncodeBatch(batch arrow.RecordBatch) ([]byte, error) {
 	return stream.Bytes(), err
 }
 
-// DecodeBatch is the inverse of EncodeBatch, for input that may be hostile. The columns are validated, and get Tarn's types (see
-// schema.ResultType). They are in garbage-collected memory, whose size in bytes is subtracted from left and must not exceed it.
+// DecodeBatch is the inverse of EncodeBatch, for input that may be hostile. The columns are validated, and get Tarn's
+// types (see schema.ResultType). They are in garbage-collected memory, whose size in bytes is subtracted from left and
+// must not exceed it.
 func DecodeBatch(stream []byte, left *int64) (_ arrow.RecordBatch, err error) {
 	defer func() {
 		if v := recover(); v != nil { // Arrow's reader and Budget panic on malformed input

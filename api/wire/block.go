@@ -1,6 +1,6 @@
-// Package wire defines the messages between clients and nodes, and declares the actions of the API (see Action). Control
-// messages are JSON in the opaque bytes of Arrow Flight. Rows are sent as Arrow record batches, or as stored pages if the
-// client can decode them.
+// Package wire defines the messages between clients and nodes, and declares the actions of the API (see Action).
+// Control messages are JSON in the opaque bytes of Arrow Flight. Rows are sent as Arrow record batches, or as stored
+// pages if the client can decode them.
 package wire
 
 import (
@@ -25,8 +25,8 @@ const PagesHeader = "tarn-pages"
 // PagesAccepted formats the page encoding features that a client can decode as a header value; see PagesHeader.
 func PagesAccepted(abilities uint64) string { return strconv.FormatUint(abilities, 16) }
 
-// ParsePagesAccepted parses the header in which a client lists the page encoding features that it can decode (PagesHeader). It
-// returns 0, no features, unless there is exactly one valid value.
+// ParsePagesAccepted parses the header in which a client lists the page encoding features that it can decode
+// (PagesHeader). It returns 0, no features, unless there is exactly one valid value.
 func ParsePagesAccepted(values []string) uint64 {
 	if len(values) != 1 {
 		return 0
@@ -44,13 +44,13 @@ type Block struct {
 	Pages [][]byte    // one for each column
 	Mask  schema.Mask // the rows that belong to the result; nil: all
 
-	// Dictionaries has a dictionary for each column, or an empty slice if the column has none. They apply to this block and the
-	// following blocks. nil: the previous dictionaries stay valid.
+	// Dictionaries has a dictionary for each column, or an empty slice if the column has none. They apply to this block
+	// and the following blocks. nil: the previous dictionaries stay valid.
 	Dictionaries [][]byte
 }
 
-// blockHeader is the application metadata of a Flight message that carries an encoded block instead of an Arrow batch. The
-// message body has the pages, the row selection mask and then the dictionaries, each aligned to blockAlign.
+// blockHeader is the application metadata of a Flight message that carries an encoded block instead of an Arrow batch.
+// The message body has the pages, the row selection mask and then the dictionaries, each aligned to blockAlign.
 type blockHeader struct {
 	Block struct {
 		Rows         int   `json:"rows"`
@@ -64,8 +64,8 @@ const blockAlign = 64
 
 var blockPadding [blockAlign]byte
 
-// WriteBlock sends result rows in their stored encoding, preceded by the schema if this is the first message. Use it only if
-// the client can decode pages (see PagesHeader). The pages must not change until the stream ends.
+// WriteBlock sends result rows in their stored encoding, preceded by the schema if this is the first message. Use it
+// only if the client can decode pages (see PagesHeader). The pages must not change until the stream ends.
 func (w *BatchWriter) WriteBlock(b Block) error {
 	if err := w.begin(); err != nil {
 		return err
@@ -153,7 +153,8 @@ func blockOf(m *flight.FlightData) (_ *Block, err error) {
 func takeAligned(body []byte, sizes []int) (parts [][]byte, rest []byte, err error) {
 	for _, n := range sizes {
 		if n < 0 || n > len(body) {
-			return nil, nil, fault.Errorf(fault.Internal, "a page of a block should have %d bytes, but %d are left", n, len(body))
+			return nil, nil, fault.Errorf(fault.Internal, "a page of a block should have %d bytes, but %d are left",
+				n, len(body))
 		}
 		parts = append(parts, body[:n:n])
 		body = body[min(len(body), n+(-n&(blockAlign-1))):]
@@ -167,8 +168,8 @@ type Rows struct {
 	Block *Block
 }
 
-// RowReader reads a query result from a Flight stream. It returns encoded blocks only if the client has requested them with
-// PagesHeader. It is not safe for concurrent use.
+// RowReader reads a query result from a Flight stream. It returns encoded blocks only if the client has requested them
+// with PagesHeader. It is not safe for concurrent use.
 type RowReader struct {
 	in   *messages
 	rows *ipc.Reader

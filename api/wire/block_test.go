@@ -11,10 +11,17 @@ import (
 )
 
 // pages are a block of pages of awkward lengths.
-var pages = Block{Rows: 7, Pages: [][]byte{[]byte("a page"), {}, bytes.Repeat([]byte("64 bytes"), 8), bytes.Repeat([]byte("x"), 65)}}
+var pages = Block{
+	Rows:  7,
+	Pages: [][]byte{[]byte("a page"), {}, bytes.Repeat([]byte("64 bytes"), 8), bytes.Repeat([]byte("x"), 65)},
+}
 
 // shared are a block that comes with the dictionaries of two of its columns.
-var shared = Block{Rows: 3, Pages: pages.Pages, Dictionaries: [][]byte{nil, bytes.Repeat([]byte("d"), 64), {}, []byte("text")}}
+var shared = Block{
+	Rows:         3,
+	Pages:        pages.Pages,
+	Dictionaries: [][]byte{nil, bytes.Repeat([]byte("d"), 64), {}, []byte("text")},
+}
 
 // masked is a block of which only some rows count.
 var masked = Block{Rows: 10, Pages: pages.Pages, Mask: []byte{0b0111_1110, 0b10}, Dictionaries: shared.Dictionaries}
@@ -71,7 +78,8 @@ func TestBlocks(t *testing.T) {
 
 func checkBlock(t *testing.T, got *Block, want Block) {
 	t.Helper()
-	if got == nil || got.Rows != want.Rows || !equalParts(got.Pages, want.Pages) || !equalParts(got.Dictionaries, want.Dictionaries) || !bytes.Equal(got.Mask, want.Mask) {
+	if got == nil || got.Rows != want.Rows || !equalParts(got.Pages, want.Pages) ||
+		!equalParts(got.Dictionaries, want.Dictionaries) || !bytes.Equal(got.Mask, want.Mask) {
 		t.Fatalf("got %v; want %v", got, want)
 	}
 }

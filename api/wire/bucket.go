@@ -12,14 +12,26 @@ import (
 
 // Actions on buckets. Objects are read and written with ObjectCall.
 var (
-	ActionCreateBucket  = declareByGrants[AlterBucket, None]("tarn.bucket.create", credential.Writer, once, "create a bucket")
-	ActionAlterBucket   = declareByGrants[AlterBucket, None]("tarn.bucket.alter", credential.Writer, once, "change the options of a bucket")
-	ActionDropBucket    = declareByGrants[BucketName, None]("tarn.bucket.drop", credential.Writer, once, "drop an empty bucket")
-	ActionGetBucket     = declareByGrants[BucketName, Bucket]("tarn.bucket.get", credential.Reader, retry, "describe a bucket")
-	ActionListBuckets   = declareByGrants[None, BucketList]("tarn.bucket.list", credential.Reader, retry, "list buckets")
-	ActionListObjects   = declareByGrants[ListObjects, ObjectList]("tarn.bucket.objects", credential.Reader, retry, "list objects, versions or multipart uploads")
-	ActionListParts     = declareByGrants[ListParts, PartList]("tarn.bucket.parts", credential.Reader, retry, "list the parts of a multipart upload")
-	ActionRestoreObject = declareByGrants[RestoreObject, ObjectResult]("tarn.bucket.restore", credential.Writer, retry, "restore an archived object from its vault")
+	ActionCreateBucket = declareByGrants[AlterBucket, None](
+		"tarn.bucket.create", credential.Writer, once, "create a bucket",
+	)
+	ActionAlterBucket = declareByGrants[AlterBucket, None]("tarn.bucket.alter", credential.Writer, once,
+		"change the options of a bucket")
+	ActionDropBucket = declareByGrants[BucketName, None](
+		"tarn.bucket.drop", credential.Writer, once, "drop an empty bucket",
+	)
+	ActionGetBucket = declareByGrants[BucketName, Bucket](
+		"tarn.bucket.get", credential.Reader, retry, "describe a bucket",
+	)
+	ActionListBuckets = declareByGrants[None, BucketList](
+		"tarn.bucket.list", credential.Reader, retry, "list buckets",
+	)
+	ActionListObjects = declareByGrants[ListObjects, ObjectList]("tarn.bucket.objects", credential.Reader, retry,
+		"list objects, versions or multipart uploads")
+	ActionListParts = declareByGrants[ListParts, PartList]("tarn.bucket.parts", credential.Reader, retry,
+		"list the parts of a multipart upload")
+	ActionRestoreObject = declareByGrants[RestoreObject, ObjectResult]("tarn.bucket.restore", credential.Writer, retry,
+		"restore an archived object from its vault")
 )
 
 // TablesBucket is the name of the read-only bucket in which a gateway serves tables as files.
@@ -39,11 +51,13 @@ func BucketOf(table string) string {
 	return ""
 }
 
-// BucketOptions make a table a bucket. In AlterTable and AlterBucket, an empty string or nil means no change, and an empty list or map
-// removes the rules or tags.
+// BucketOptions make a table a bucket. In AlterTable and AlterBucket, an empty string or nil means no change, and an
+// empty list or map removes the rules or tags.
 type BucketOptions struct {
-	Versioning string            `json:"versioning,omitempty"`  // VersioningEnabled or VersioningSuspended; "": never enabled
-	ObjectLock *DefaultRetention `json:"object_lock,omitempty"` // nil: off. It needs versioning, and cannot be turned off.
+	// VersioningEnabled or VersioningSuspended; "": never enabled
+	Versioning string `json:"versioning,omitempty"`
+	// nil: off. It needs versioning, and cannot be turned off.
+	ObjectLock *DefaultRetention `json:"object_lock,omitempty"`
 	Lifecycle  []LifecycleRule   `json:"lifecycle,omitzero"`
 	Tags       map[string]string `json:"tags,omitzero"`
 }
@@ -81,7 +95,8 @@ type DefaultRetention struct {
 	Years int    `json:"years,omitempty"`
 }
 
-// LifecycleRule expires the objects that match its filter, or moves the whole bucket to other tiers. Ages are in days; 0 means never.
+// LifecycleRule expires the objects that match its filter, or moves the whole bucket to other tiers. Ages are in days;
+// 0 means never.
 type LifecycleRule struct {
 	ID       string `json:"id,omitempty"`
 	Disabled bool   `json:"disabled,omitempty"`
@@ -106,8 +121,8 @@ func (r LifecycleRule) HasFilter() bool {
 	return r.Prefix != "" || len(r.Tags) > 0 || r.LargerThan != nil || r.SmallerThan != nil
 }
 
-// Transition moves objects of an age to a storage class: STANDARD_IA is the tier warm, GLACIER_IR is cold, and GLACIER and DEEP_ARCHIVE
-// are the cluster's vaults. The name of a tier is a storage class, too.
+// Transition moves objects of an age to a storage class: STANDARD_IA is the tier warm, GLACIER_IR is cold, and GLACIER
+// and DEEP_ARCHIVE are the cluster's vaults. The name of a tier is a storage class, too.
 type Transition struct {
 	Days         int    `json:"days"`
 	StorageClass string `json:"storage_class"`
@@ -133,7 +148,8 @@ type Bucket struct {
 	Bytes   int64         `json:"bytes"`   // stored content of all versions and uploads, without redundancy
 	IsOwn   bool          `json:"is_own"`  // the caller may alter and drop it
 
-	Restricted bool `json:"restricted,omitempty"` // the caller may not read all objects; Objects and Bytes are then zero
+	// the caller may not read all objects; Objects and Bytes are then zero
+	Restricted bool `json:"restricted,omitempty"`
 }
 
 // BucketList has the buckets on which the caller has a privilege, sorted by name.
@@ -141,14 +157,15 @@ type BucketList struct {
 	Buckets []Bucket `json:"buckets"`
 }
 
-// ContentColumn is the last column of ObjectFields. It is computed from the bucket's chunks, for objects of up to MaxContentBytes.
+// ContentColumn is the last column of ObjectFields. It is computed from the bucket's chunks, for objects of up to
+// MaxContentBytes.
 const (
 	ContentColumn   = "content"
 	MaxContentBytes = 64 << 20
 )
 
-// ObjectFields returns the columns of a bucket's table. Its versions have the additional column is_delete_marker, and its uploads and parts
-// lack ContentColumn.
+// ObjectFields returns the columns of a bucket's table. Its versions have the additional column is_delete_marker, and
+// its uploads and parts lack ContentColumn.
 func ObjectFields() []schema.Field {
 	text := arrow.BinaryTypes.String
 	long := arrow.PrimitiveTypes.Int64

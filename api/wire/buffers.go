@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// Buffers returns the pool for the buffers of gRPC messages. Unlike gRPC's own pool it does not clear them, which takes as long as
-// filling them. It is safe for concurrent use.
+// Buffers returns the pool for the buffers of gRPC messages. Unlike gRPC's own pool it does not clear them, which takes
+// as long as filling them. It is safe for concurrent use.
 func Buffers() mem.BufferPool { return &buffers }
 
 var buffers bufferPool

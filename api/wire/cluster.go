@@ -8,13 +8,17 @@ import (
 
 // Actions on the cluster as a whole.
 var (
-	ActionClock       = declare[SetClock, Clock]("tarn.cluster.clock", credential.Admin, once, "show or set the time of the catalog")
-	ActionRekey       = declare[None, None]("tarn.cluster.rekey", credential.Admin, once, "rotate the gossip key")
-	ActionRotate      = declare[RotateAuthority, Rotation]("tarn.cluster.rotate", credential.Admin, once, "rotate the certificate authority")
-	ActionAuthorities = declareByGrants[None, Authorities]("tarn.cluster.authorities", credential.Reader, retry, "get the CA certificates")
+	ActionClock = declare[SetClock, Clock]("tarn.cluster.clock", credential.Admin, once,
+		"show or set the time of the catalog")
+	ActionRekey  = declare[None, None]("tarn.cluster.rekey", credential.Admin, once, "rotate the gossip key")
+	ActionRotate = declare[RotateAuthority, Rotation]("tarn.cluster.rotate", credential.Admin, once,
+		"rotate the certificate authority")
+	ActionAuthorities = declareByGrants[None, Authorities]("tarn.cluster.authorities", credential.Reader, retry,
+		"get the CA certificates")
 )
 
-// SetClock requests the time of the catalog's commit clock. With Set, that clock is first reset to the nodes' wall-clock time.
+// SetClock requests the time of the catalog's commit clock. With Set, that clock is first reset to the nodes'
+// wall-clock time.
 type SetClock struct {
 	Set bool `json:"set,omitempty"`
 }
@@ -25,15 +29,15 @@ type Clock struct {
 	Nodes   time.Time `json:"nodes"`
 }
 
-// RotateAuthority replaces the cluster's certificate authority (CA) in two calls. The first creates the new CA. The second,
-// with Finish, removes the old CA once clients have new certificates.
+// RotateAuthority replaces the cluster's certificate authority (CA) in two calls. The first creates the new CA. The
+// second, with Finish, removes the old CA once clients have new certificates.
 type RotateAuthority struct {
 	Finish bool `json:"finish,omitempty"`
 	Force  bool `json:"force,omitempty"` // finish although clients have old certificates
 }
 
-// Rotation is the state of a CA rotation: the clients that still need a certificate from the new CA or, at its end, the secrets
-// that it has not replaced.
+// Rotation is the state of a CA rotation: the clients that still need a certificate from the new CA or, at its end, the
+// secrets that it has not replaced.
 type Rotation struct {
 	Outdated []string        `json:"outdated,omitempty"`
 	Exposed  []ExposedSecret `json:"exposed,omitempty"`

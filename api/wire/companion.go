@@ -16,14 +16,16 @@ const (
 	ChunksSuffix   = "$chunks"   // the content of all of them; see ChunkFields
 )
 
-// SplitCompanion returns the parent table and the suffix of a companion table. For any other table it returns the name and "".
+// SplitCompanion returns the parent table and the suffix of a companion table. For any other table it returns the name
+// and "".
 func SplitCompanion(name string) (parent, suffix string) {
 	at := strings.LastIndexByte(name, '$')
 	if at < 0 {
 		return name, ""
 	}
 	switch name[at:] {
-	case LogSuffix, RejectsSuffix, FeedSuffix, FilesSuffix, StateSuffix, VersionsSuffix, UploadsSuffix, PartsSuffix, ChunksSuffix:
+	case LogSuffix, RejectsSuffix, FeedSuffix, FilesSuffix, StateSuffix, VersionsSuffix, UploadsSuffix, PartsSuffix,
+		ChunksSuffix:
 		return name[:at], name[at:]
 	}
 	return name, ""
@@ -38,7 +40,8 @@ func IsCompanion(name string) bool {
 // IsFeed reports whether name is a change feed name.
 func IsFeed(name string) bool { return strings.HasSuffix(name, FeedSuffix) }
 
-// HasRawRecords reports whether name is a load history, or a companion of a typed topic or a bucket. Policies and masks cannot filter its rows.
+// HasRawRecords reports whether name is a load history, or a companion of a typed topic or a bucket. Policies and masks
+// cannot filter its rows.
 func HasRawRecords(name string) bool { return IsCompanion(name) && !IsFeed(name) }
 
 // IsChunks reports whether name is the name of a bucket's chunks.
@@ -49,7 +52,8 @@ func IsOfBucket(name string, o TableOptions) bool {
 	return o.Bucket != nil || BucketParent(name) != name
 }
 
-// BucketParent returns the table of the bucket whose versions, uploads, parts or chunks a table has. For any other table it returns the name.
+// BucketParent returns the table of the bucket whose versions, uploads, parts or chunks a table has. For any other
+// table it returns the name.
 func BucketParent(name string) string {
 	switch parent, suffix := SplitCompanion(name); suffix {
 	case VersionsSuffix, UploadsSuffix, PartsSuffix, ChunksSuffix:

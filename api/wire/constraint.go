@@ -9,7 +9,8 @@ import (
 
 // Check is a CHECK constraint. A row violates it if the condition is false; null passes.
 type Check struct {
-	Name      string     `json:"name,omitempty"` // unique in the table; the node generates a missing name, as in orders_price_check
+	// unique in the table; the node generates a missing name, as in orders_price_check
+	Name      string     `json:"name,omitempty"`
 	Condition *expr.Expr `json:"condition"`
 
 	// Since is the first schema id whose rows are known to satisfy the condition. Clients leave it out.

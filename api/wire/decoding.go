@@ -2,9 +2,11 @@ package wire
 
 import "context"
 
-// Decoding tells a client how to decode the stored pages of a result. It is for programs that write the rows in another format at once.
+// Decoding tells a client how to decode the stored pages of a result. It is for programs that write the rows in another
+// format at once.
 type Decoding struct {
-	// Recycle decodes into format.Recycled. The caller must not refer to a value, such as a string, after it has released its batch.
+	// Recycle decodes into format.Recycled. The caller must not refer to a value, such as a string, after it has
+	// released its batch.
 	Recycle bool
 
 	// Unexpanded allows batches with the column types of format.DecodeUnexpanded instead of the result's types.

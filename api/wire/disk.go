@@ -8,9 +8,11 @@ import (
 
 // Actions on disks.
 var (
-	ActionDisks       = declare[None, DiskList]("tarn.disk.list", credential.Reader, retry, "list disks")
-	ActionAddDisk     = declare[AddDisk, AddedDisk]("tarn.disk.add", credential.Admin, once, "add a directory to a node as a disk")
-	ActionSetDisk     = declare[SetDisk, None]("tarn.disk.set", credential.Admin, once, "change the state, tier or cost of a disk")
+	ActionDisks   = declare[None, DiskList]("tarn.disk.list", credential.Reader, retry, "list disks")
+	ActionAddDisk = declare[AddDisk, AddedDisk]("tarn.disk.add", credential.Admin, once,
+		"add a directory to a node as a disk")
+	ActionSetDisk = declare[SetDisk, None]("tarn.disk.set", credential.Admin, once,
+		"change the state, tier or cost of a disk")
 	ActionReplaceDisk = declare[ReplaceDisk, None]("tarn.disk.replace", credential.Admin, once, "replace a disk")
 	ActionScrubDisk   = declare[DiskName, None]("tarn.disk.scrub", credential.Admin, once, "start a scrub of a disk")
 	ActionMeasureDisk = declare[DiskName, DiskSpeed]("tarn.disk.bench", credential.Admin, retry, "benchmark a disk")
@@ -81,8 +83,9 @@ type SetDisk struct {
 	Change string `json:"change"`          // one of the changes below
 	Force  bool   `json:"force,omitempty"` // proceed even if rows are lost
 
-	Tier string   `json:"tier,omitempty"` // for DiskDescribe: hot, warm, cold or archive; "": as before
-	Cost *float64 `json:"cost,omitempty"` // for DiskDescribe: per TB (10^12 bytes) and month, in any currency; nil: unchanged
+	Tier string `json:"tier,omitempty"` // for DiskDescribe: hot, warm, cold or archive; "": as before
+	// for DiskDescribe: per TB (10^12 bytes) and month, in any currency; nil: unchanged
+	Cost *float64 `json:"cost,omitempty"`
 }
 
 // The changes that a SetDisk request can make to a disk.

@@ -10,7 +10,9 @@ import (
 )
 
 func ExampleSlices() {
-	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}}, nil))
+	b := array.NewRecordBuilder(
+		memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}}, nil),
+	)
 	for id := range int64(1000) {
 		b.Field(0).(*array.Int64Builder).Append(id)
 	}

@@ -16,8 +16,8 @@ import (
 //
 // The node may instead end the call after a result, and always ends it with an error.
 
-// DoGetHeaders are the headers that DoExchange rejects, because the node checks or applies them once for a whole call. Other headers
-// apply to each ticket.
+// DoGetHeaders are the headers that DoExchange rejects, because the node checks or applies them once for a whole call.
+// Other headers apply to each ticket.
 var DoGetHeaders = []string{TransactionHeader, StatementHeader, DelegateHeader, SuspectHeader}
 
 // WithMetadata returns a FlightData message with application metadata. m must have none.

@@ -128,7 +128,8 @@ func VerifyMessage(buf []byte) (Message, error) {
 	return m, nil
 }
 
-// number returns field i of a verified FlatBuffers table as an integer of size bytes (1 or 8), or 0 if the field is absent.
+// number returns field i of a verified FlatBuffers table as an integer of size bytes (1 or 8), or 0 if the field is
+// absent.
 func (v *verifier) number(table, i, size int) int64 {
 	at, ok := v.field(table, i)
 	switch {
@@ -152,7 +153,8 @@ func (v *verifier) offset(at int) (int, bool) {
 	return to, v.inside(to, 4)
 }
 
-// field returns the position of field i of a FlatBuffers table, or 0 if the field is absent. false means a malformed table.
+// field returns the position of field i of a FlatBuffers table, or 0 if the field is absent. false means a malformed
+// table.
 func (v *verifier) field(at, i int) (int, bool) {
 	if !v.inside(at, 4) {
 		return 0, false
@@ -230,7 +232,8 @@ func (v *verifier) tables(at int, t *table) bool {
 	return ok
 }
 
-// union verifies the value of a FlatBuffers union field. The field kindSlot of the enclosing table has the value's type.
+// union verifies the value of a FlatBuffers union field. The field kindSlot of the enclosing table has the value's
+// type.
 func (v *verifier) union(at, kindSlot, to int, tables []*table) bool {
 	pos, ok := v.field(at, kindSlot)
 	if !ok || pos == 0 {

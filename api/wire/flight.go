@@ -19,35 +19,36 @@ type Descriptor struct {
 	Write *Write      `json:"write,omitempty"` // DoPut
 }
 
-// Ticket is a DoGet ticket, which holds a query. Without a fixed version, DoGet reads the newest version, or the version at the
-// query's AS OF time.
+// Ticket is a DoGet ticket, which holds a query. Without a fixed version, DoGet reads the newest version, or the
+// version at the query's AS OF time.
 type Ticket struct {
 	Query expr.Query `json:"query"`
 
-	// Source is the SQL of Query, if known. tarn-sqld runs it, at the newest version, if Query exceeds the memory limit.
+	// Source is the SQL of Query, if known. tarn-sqld runs it, at the newest version, if Query exceeds the memory
+	// limit.
 	Source Statement `json:"source,omitzero"`
 }
 
 // VersionHeader is the header in which DoGet returns the table version of its rows.
 const VersionHeader = "tarn-version"
 
-// ReadsHeader, with any value, asks DoGet for the caller's access to the sources of a result. The response has a ReadList in JSON in the
-// same header, unless the access cannot be revoked.
+// ReadsHeader, with any value, asks DoGet for the caller's access to the sources of a result. The response has a
+// ReadList in JSON in the same header, unless the access cannot be revoked.
 const ReadsHeader = "tarn-reads"
 
-// SuspectHeader marks a retried read whose previous node died during the call. The read may have caused the crash, so a node
-// runs such calls one at a time, with little memory, and without other nodes.
+// SuspectHeader marks a retried read whose previous node died during the call. The read may have caused the crash, so a
+// node runs such calls one at a time, with little memory, and without other nodes.
 const SuspectHeader = "tarn-suspect"
 
-// StatementHeader has the id that a client assigns to a SQL statement. A client that gets no response sends the statement again
-// with the same id, and a change that was already committed has no second effect.
+// StatementHeader has the id that a client assigns to a SQL statement. A client that gets no response sends the
+// statement again with the same id, and a change that was already committed has no second effect.
 const StatementHeader = "tarn-statement"
 
 // WaitedHeader is the header that tells the node how long ago a retried statement was first sent, as in 1500ms.
 const WaitedHeader = "tarn-waited"
 
-// Waited formats a retried statement's age for WaitedHeader. Duration.String is unsuitable, because headers cannot contain
-// "µs".
+// Waited formats a retried statement's age for WaitedHeader. Duration.String is unsuitable, because headers cannot
+// contain "µs".
 func Waited(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) + "ms" }
 
 // DryRunHeader makes a writing statement only count the rows that it would change.
@@ -72,11 +73,12 @@ const UserHeader = "tarn-user-bin"
 // ForHeader names the access token on whose behalf a gateway reads. The node then applies the role of that token.
 const ForHeader = "tarn-for"
 
-// DelegateHeader names the client call on whose behalf tarn-sqld reads. The node then applies the rights of that client.
+// DelegateHeader names the client call on whose behalf tarn-sqld reads. The node then applies the rights of that
+// client.
 const DelegateHeader = "tarn-delegate"
 
-// ProgressHeader has an id that a client assigns to a DoGet, so that ActionProgress can find it. tarn-sqld passes the header on
-// with the scans of a statement.
+// ProgressHeader has an id that a client assigns to a DoGet, so that ActionProgress can find it. tarn-sqld passes the
+// header on with the scans of a statement.
 const ProgressHeader = "tarn-progress"
 
 // Write modes, which set how a DoPut stream is committed.
@@ -91,15 +93,15 @@ const (
 	// nothing.
 	ModeLoad = "load"
 
-	// ModeUpsert is ModeLoad for a table with a primary key: new rows replace existing rows with the same key. If a key occurs
-	// several times, the last row wins.
+	// ModeUpsert is ModeLoad for a table with a primary key: new rows replace existing rows with the same key. If a key
+	// occurs several times, the last row wins.
 	ModeUpsert = "upsert"
 
 	// ModeDelete deletes the rows of a table that have the primary keys in the batches. Other columns do not matter.
 	ModeDelete = "delete"
 
-	// ModeDeleteRows deletes the rows whose ids are in the only column, RowID. Unlike a condition, it can delete one of several equal
-	// rows. It needs a transaction, in which a query has read the ids since the last change of the table.
+	// ModeDeleteRows deletes the rows whose ids are in the only column, RowID. Unlike a condition, it can delete one of
+	// several equal rows. It needs a transaction, in which a query has read the ids since the last change of the table.
 	ModeDeleteRows = "delete-rows"
 
 	// ModeReplace is ModeLoad that also deletes all existing rows in the partitions that the new rows belong to.
@@ -121,8 +123,8 @@ type Put struct {
 	// SequenceBy is TableOptions.SequenceBy for this stream alone.
 	SequenceBy string `json:"sequence_by,omitempty"`
 
-	// Where is a SQL condition for ModeReplace: it deletes the existing rows that match, instead of whole partitions. All new
-	// rows must match.
+	// Where is a SQL condition for ModeReplace: it deletes the existing rows that match, instead of whole partitions.
+	// All new rows must match.
 	Where string `json:"where,omitempty"`
 }
 
@@ -132,7 +134,8 @@ type BatchID struct {
 	Seq      int64  `json:"seq"` // rises by one for each batch of a producer
 }
 
-// Sent is the Flight metadata of an appended batch: its id for deduplication, and how long the client has been retrying it.
+// Sent is the Flight metadata of an appended batch: its id for deduplication, and how long the client has been retrying
+// it.
 type Sent struct {
 	BatchID
 	Waited time.Duration `json:"waited_ns,omitempty"` // since the first attempt; 0: this is the first one

@@ -9,14 +9,20 @@ import (
 
 // Actions for gateways and their users. Only admins get the S3 keys of other users.
 var (
-	ActionAccessKey = declareByGrants[GetAccessKey, AccessKey]("tarn.token.key", credential.Reader, retry, "get the S3 key of an access token")
-	ActionHello     = declare[None, Hello]("tarn.gateway.hello", credential.Gateway, retry, "tell a gateway whether users must log in")
-	ActionIdentify  = declare[Claim, User]("tarn.gateway.identify", credential.Gateway, retry, "authenticate a gateway user")
-	ActionSession   = declare[NewSession, Session]("tarn.gateway.session", credential.Gateway, retry, "create temporary credentials for a gateway user")
-	ActionKeep      = declare[KeepVersions, None]("tarn.gateway.keep", credential.Gateway, retry, "keep table versions from expiring for a minute")
+	ActionAccessKey = declareByGrants[GetAccessKey, AccessKey]("tarn.token.key", credential.Reader, retry,
+		"get the S3 key of an access token")
+	ActionHello = declare[None, Hello]("tarn.gateway.hello", credential.Gateway, retry,
+		"tell a gateway whether users must log in")
+	ActionIdentify = declare[Claim, User]("tarn.gateway.identify", credential.Gateway, retry,
+		"authenticate a gateway user")
+	ActionSession = declare[NewSession, Session]("tarn.gateway.session", credential.Gateway, retry,
+		"create temporary credentials for a gateway user")
+	ActionKeep = declare[KeepVersions, None]("tarn.gateway.keep", credential.Gateway, retry,
+		"keep table versions from expiring for a minute")
 )
 
-// IsGatewayWrite reports whether a gateway with the role credential.WriteGateway may call the action with its user's full role.
+// IsGatewayWrite reports whether a gateway with the role credential.WriteGateway may call the action with its user's
+// full role.
 func (a ActionInfo) IsGatewayWrite() bool {
 	return strings.HasPrefix(a.Name, "tarn.bucket.") || strings.HasPrefix(a.Name, "tarn.iceberg.") ||
 		a.Name == ActionDropTable.Name || a.Name == ActionResolve.Name
@@ -38,8 +44,8 @@ type Hello struct {
 	Open bool `json:"open,omitempty"` // the node has no tokens, and admits local users instead
 }
 
-// Claim has the credentials that a user has presented to a gateway: a bearer token, a key with its secret, or a key with the
-// scope of a signature.
+// Claim has the credentials that a user has presented to a gateway: a bearer token, a key with its secret, or a key
+// with the scope of a signature.
 type Claim struct {
 	Bearer string `json:"bearer,omitempty"` // an access token, or the Token of a Session without a table
 
@@ -56,8 +62,8 @@ type Scope struct {
 	Service string `json:"service"`
 }
 
-// User is the result of authenticating a gateway user's credentials (Claim). Rejected credentials are not an error of the call,
-// so that a gateway can distinguish them from the rejection of its own credentials.
+// User is the result of authenticating a gateway user's credentials (Claim). Rejected credentials are not an error of
+// the call, so that a gateway can distinguish them from the rejection of its own credentials.
 type User struct {
 	ID    string `json:"id,omitempty"` // of the access token
 	Name  string `json:"name,omitempty"`
@@ -75,8 +81,8 @@ type User struct {
 	Admin   bool   `json:"admin,omitempty"`   // the user is an administrator
 }
 
-// NewSession requests temporary credentials, valid for an hour or until the user's access token ends: an S3 key for one table,
-// or else a bearer token. A bearer token can be renewed, so it requires the user's credentials in Login.
+// NewSession requests temporary credentials, valid for an hour or until the user's access token ends: an S3 key for one
+// table, or else a bearer token. A bearer token can be renewed, so it requires the user's credentials in Login.
 type NewSession struct {
 	User  string `json:"user,omitempty"`  // User.ID
 	Table string `json:"table,omitempty"` // id

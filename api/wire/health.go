@@ -7,18 +7,22 @@ import (
 )
 
 // ActionStatus returns node and cluster health, for tarn status.
-var ActionStatus = declare[None, Status]("tarn.status", credential.Reader, retry, "show the health of the node and its cluster")
+var ActionStatus = declare[None, Status]("tarn.status", credential.Reader, retry,
+	"show the health of the node and its cluster")
 
 // Health is the health of a cluster, as known to the node that answers. Programs can rely on
 // the field names: fields may be added, but are never renamed.
 type Health struct {
-	Level             string             `json:"level"`              // one of the levels below
-	Summary           string             `json:"summary"`            // text: how many disks and nodes may fail without loss of rows
-	NextLoss          string             `json:"next_loss"`          // text: rows that are lost if one more disk fails
-	Writing           string             `json:"writing"`            // text: how many nodes may fail without stopping writes
-	Next              string             `json:"next"`               // recommended next step; empty: none
-	Survives          Survives           `json:"survives"`           // the same as numbers
-	Risk              []Risk             `json:"risk"`               // by the number of shards that stripes can lose, lowest first
+	Level string `json:"level"` // one of the levels below
+	// text: how many disks and nodes may fail without loss of rows
+	Summary  string `json:"summary"`
+	NextLoss string `json:"next_loss"` // text: rows that are lost if one more disk fails
+	// text: how many nodes may fail without stopping writes
+	Writing  string   `json:"writing"`
+	Next     string   `json:"next"`     // recommended next step; empty: none
+	Survives Survives `json:"survives"` // the same as numbers
+	// by the number of shards that stripes can lose, lowest first
+	Risk              []Risk             `json:"risk"`
 	Work              []Work             `json:"work"`               // background work
 	Quarantined       int                `json:"quarantined"`        // number of shards that could not be rebuilt
 	QuarantinedShards []QuarantinedShard `json:"quarantined_shards"` // the first hundred of them
@@ -27,7 +31,8 @@ type Health struct {
 	Repair            *RepairProgress    `json:"repair,omitempty"` // nil: no shard is being rebuilt or moved
 }
 
-// RepairProgress counts the bytes of all rebuilds and moves since the cluster last had none. A node that restarts forgets its part of Done.
+// RepairProgress counts the bytes of all rebuilds and moves since the cluster last had none. A node that restarts
+// forgets its part of Done.
 type RepairProgress struct {
 	Done  int64 `json:"bytes_done"`
 	Total int64 `json:"bytes_total"`

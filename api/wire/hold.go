@@ -15,10 +15,12 @@ var (
 
 // SetHold sets a legal hold, or extends the hold with the same name. The catalog log stores this message.
 type SetHold struct {
-	Name      string `json:"name"`
-	Table     string `json:"table"`
-	Partition string `json:"partition,omitempty"` // a prefix of the partition values, such as country=DE; "": the whole table
-	Version   int64  `json:"version,omitempty"`   // version that stays readable; 0: the hold is on the rows of the newest version
+	Name  string `json:"name"`
+	Table string `json:"table"`
+	// a prefix of the partition values, such as country=DE; "": the whole table
+	Partition string `json:"partition,omitempty"`
+	// version that stays readable; 0: the hold is on the rows of the newest version
+	Version int64 `json:"version,omitempty"`
 
 	// For or Until sets the end of the hold. Without either, the hold lasts until it is released.
 	For   time.Duration `json:"for,omitempty"`
@@ -52,7 +54,15 @@ type Hold struct {
 
 // Again returns the request that sets the same hold on a copy of the table.
 func (h Hold) Again() SetHold {
-	return SetHold{Name: h.Name, Table: h.Table, Partition: h.Partition, Vaults: h.Vaults, Until: h.Until, Locked: h.Locked, Reason: h.Reason}
+	return SetHold{
+		Name:      h.Name,
+		Table:     h.Table,
+		Partition: h.Partition,
+		Vaults:    h.Vaults,
+		Until:     h.Until,
+		Locked:    h.Locked,
+		Reason:    h.Reason,
+	}
 }
 
 // HoldList is the response to ActionHolds, sorted by name.

@@ -10,11 +10,15 @@ import (
 
 // Actions with which a gateway writes for Iceberg clients. See docs/decisions/0250-iceberg-writes.md.
 var (
-	ActionIcebergCommit    = declareByGrants[IcebergCommit, None]("tarn.iceberg.commit", credential.Writer, once, "apply an Iceberg commit to one or more tables")
-	ActionIcebergStage     = declareByGrants[CreateTable, Ledger]("tarn.iceberg.stage", credential.Writer, retry, "reserve the id of a table that a later commit creates")
-	ActionIcebergNamespace = declareByGrants[ChangeSchema, None]("tarn.iceberg.namespace", credential.Writer, once, "create or drop a schema, or change its properties")
+	ActionIcebergCommit = declareByGrants[IcebergCommit, None]("tarn.iceberg.commit", credential.Writer, once,
+		"apply an Iceberg commit to one or more tables")
+	ActionIcebergStage = declareByGrants[CreateTable, Ledger]("tarn.iceberg.stage", credential.Writer, retry,
+		"reserve the id of a table that a later commit creates")
+	ActionIcebergNamespace = declareByGrants[ChangeSchema, None]("tarn.iceberg.namespace", credential.Writer, once,
+		"create or drop a schema, or change its properties")
 
-	ActionSchemaProperties = declareByGrants[SchemaName, Properties]("tarn.schema.properties", credential.Reader, retry, "get the properties of a schema")
+	ActionSchemaProperties = declareByGrants[SchemaName, Properties]("tarn.schema.properties", credential.Reader, retry,
+		"get the properties of a schema")
 )
 
 // IcebergRoot is the prefix of the Iceberg files of all tables in TablesBucket. The table id follows it.
@@ -31,7 +35,8 @@ func SplitIcebergKey(key string) (table, rest string, ok bool) {
 	const maxDigits = 18
 	below, isBelow := strings.CutPrefix(key, IcebergRoot)
 	table, rest, ok = strings.Cut(below, "/")
-	return table, rest, ok && isBelow && table != "" && table[0] != '0' && len(table) <= maxDigits && strings.Trim(table, "0123456789") == ""
+	return table, rest, ok && isBelow && table != "" && table[0] != '0' && len(table) <= maxDigits &&
+		strings.Trim(table, "0123456789") == ""
 }
 
 // SplitIcebergURL is SplitIcebergKey for the URL of a file in TablesBucket.
@@ -41,7 +46,8 @@ func SplitIcebergURL(url string) (table, rest string, ok bool) {
 	return table, rest, ok && isInLake
 }
 
-// Properties are the Iceberg properties of a table or schema. Tarn stores them for engines. They are shared, and must not be changed.
+// Properties are the Iceberg properties of a table or schema. Tarn stores them for engines. They are shared, and must
+// not be changed.
 type Properties map[string]string
 
 // FormatProperty is the table property with the Iceberg format version that an engine has requested.
@@ -90,15 +96,17 @@ type ChangeSchema struct {
 	Properties PropertyChanges `json:"properties,omitempty"`
 }
 
-// IcebergCommit changes tables atomically. After fault.Conflict nothing has changed, and the engine may load the tables and try again.
+// IcebergCommit changes tables atomically. After fault.Conflict nothing has changed, and the engine may load the tables
+// and try again.
 type IcebergCommit struct {
 	Tables []IcebergChange `json:"tables"`
 }
 
 // IcebergChange is the part of a commit for one table. Its fields apply in order.
 type IcebergChange struct {
-	Name   string `json:"name"`
-	Table  string `json:"table,omitempty"`  // id that the table must have; with Create, from ActionIcebergStage; "": any
+	Name string `json:"name"`
+	// id that the table must have; with Create, from ActionIcebergStage; "": any
+	Table  string `json:"table,omitempty"`
 	Schema int    `json:"schema,omitempty"` // id of the schema that must be current; 0: any
 
 	// Asserted is the version of the requirement assert-ref-snapshot-id, or 0. No engine may have committed after it.
@@ -121,18 +129,21 @@ type IcebergWrite struct {
 	Snapshot IcebergSnapshot `json:"snapshot"`
 	Parent   int64           `json:"parent,omitempty"` // the table version
 
-	// IsOrdered makes the write conflict with any snapshot that another engine has committed after Parent. Without a Checkpoint, it also
-	// conflicts with rows added between Parent and its first upload, because the engine has read a stale snapshot.
+	// IsOrdered makes the write conflict with any snapshot that another engine has committed after Parent. Without a
+	// Checkpoint, it also conflicts with rows added between Parent and its first upload, because the engine has read a
+	// stale snapshot.
 	IsOrdered bool      `json:"is_ordered,omitempty"`
 	Began     time.Time `json:"began,omitzero"` // time of the oldest uploaded manifest
 
-	// Checkpoint is the position that records the progress of a streaming job; see CheckpointPrefix. Only Name and To are set.
+	// Checkpoint is the position that records the progress of a streaming job; see CheckpointPrefix. Only Name and To
+	// are set.
 	Checkpoint *MovePosition `json:"checkpoint,omitempty"`
 
 	Files   []IcebergFile `json:"files,omitempty"`   // uploads
 	Removed []string      `json:"removed,omitempty"` // URLs of data files of Parent
 
-	// Undeleted has the URLs of the remaining data files whose delete files are removed. Only the deletes in Files then apply to them.
+	// Undeleted has the URLs of the remaining data files whose delete files are removed. Only the deletes in Files then
+	// apply to them.
 	Undeleted []string `json:"undeleted,omitempty"`
 
 	// Columns has the current names by Iceberg field id, also of nested fields. A dropped column has "".
@@ -143,8 +154,8 @@ type IcebergWrite struct {
 	SegmentSuffixes []string `json:"segment_suffixes,omitempty"`
 }
 
-// CheckpointPrefix begins the names of the positions of streaming jobs. The value is the JSON of the summary properties by which a job
-// finds its last snapshot, and CheckpointUser.
+// CheckpointPrefix begins the names of the positions of streaming jobs. The value is the JSON of the summary properties
+// by which a job finds its last snapshot, and CheckpointUser.
 const CheckpointPrefix = "iceberg/"
 
 // CheckpointUser is the property of a checkpoint with the user of its job.
@@ -190,9 +201,10 @@ type IcebergFile struct {
 	Bytes    int64  `json:"bytes"`
 
 	EqualityIDs []int32 `json:"equality_ids,omitempty"`
-	DataFile    string  `json:"data_file,omitempty"` // URL of the only file to which position deletes apply; "": unknown
-	Offset      int64   `json:"offset,omitempty"`    // of a deletion vector in its Puffin file
-	Length      int64   `json:"length,omitempty"`
+	// URL of the only file to which position deletes apply; "": unknown
+	DataFile string `json:"data_file,omitempty"`
+	Offset   int64  `json:"offset,omitempty"` // of a deletion vector in its Puffin file
+	Length   int64  `json:"length,omitempty"`
 
 	Partition string `json:"-"` // identifies the partition spec and values; "": unpartitioned
 }

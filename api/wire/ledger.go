@@ -12,9 +12,12 @@ import (
 
 // Actions from which a gateway builds Iceberg metadata.
 var (
-	ActionLedger  = declareByGrants[GetLedger, Ledger]("tarn.table.ledger", credential.Reader, retry, "list the segments of all retained versions of a table")
-	ActionStored  = declareByGrants[GetStored, StoredList]("tarn.segment.stored", credential.Reader, retry, "describe segments, including their deleted rows")
-	ActionDeleted = declareByGrants[GetDeleted, DeletedRows]("tarn.segment.deleted", credential.Reader, retry, "get the deletion bitmap of a segment")
+	ActionLedger = declareByGrants[GetLedger, Ledger]("tarn.table.ledger", credential.Reader, retry,
+		"list the segments of all retained versions of a table")
+	ActionStored = declareByGrants[GetStored, StoredList]("tarn.segment.stored", credential.Reader, retry,
+		"describe segments, including their deleted rows")
+	ActionDeleted = declareByGrants[GetDeleted, DeletedRows]("tarn.segment.deleted", credential.Reader, retry,
+		"get the deletion bitmap of a segment")
 )
 
 // GetLedger requests the segments in each retained version of a table; see Ledger.
@@ -27,38 +30,43 @@ type GetLedger struct {
 	After TableCursor `json:"after,omitzero"`
 }
 
-// Ledger lists the segments of each retained version of a table. If Tag equals GetLedger.Known, only the first three fields are
-// set.
+// Ledger lists the segments of each retained version of a table. If Tag equals GetLedger.Known, only the first three
+// fields are set.
 type Ledger struct {
 	Table string `json:"table"` // id
 	Name  string `json:"name"`
 	Tag   string `json:"tag"` // changes with the ledger
 
-	// Cluster is the cluster's UUID, and Lineage the id of its last catalog recovery. Table, schema and version numbers are
-	// unique only within both, because a recovery reuses the numbers of lost commits.
+	// Cluster is the cluster's UUID, and Lineage the id of its last catalog recovery. Table, schema and version numbers
+	// are unique only within both, because a recovery reuses the numbers of lost commits.
 	Cluster string `json:"cluster,omitempty"`
 	Lineage string `json:"lineage,omitempty"`
 
-	// Restriction is TableInfo.Restriction. If it is set, the ledger has one schema, and each entry is a file with only visible, live rows.
+	// Restriction is TableInfo.Restriction. If it is set, the ledger has one schema, and each entry is a file with only
+	// visible, live rows.
 	Restriction string `json:"restriction,omitempty"`
 
-	// A Partial ledger has only the entries that began or ended after GetLedger.After. The caller drops those that no kept version has.
+	// A Partial ledger has only the entries that began or ended after GetLedger.After. The caller drops those that no
+	// kept version has.
 	Partial bool        `json:"partial,omitempty"`
 	Cursor  TableCursor `json:"cursor,omitzero"`
 
 	Schemas     []SchemaInfo       `json:"schemas,omitempty"` // all that the table ever had, by id
 	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
-	Kept        []Span             `json:"kept,omitempty"`    // in order
-	Commits     []Commit           `json:"commits,omitempty"` // the newest snapshots, back to the first time that is not retained; oldest first, at most 1,000
-	Entries     Entries            `json:"entries,omitempty"`
+	Kept        []Span             `json:"kept,omitempty"` // in order
+	// the newest snapshots, back to the first time that is not retained; oldest first, at most 1,000
+	Commits []Commit `json:"commits,omitempty"`
+	Entries Entries  `json:"entries,omitempty"`
 
 	// Options has the PrimaryKey, Comment and Properties of the newest version. Its other fields are not set.
 	Options TableOptions `json:"options,omitzero"`
 
-	SnapshotIDs map[int64]int64 `json:"snapshot_ids,omitempty"` // of the retained versions that Iceberg engines have committed, by version
-	Checkpoints []Properties    `json:"checkpoints,omitempty"`  // of streaming jobs; see CheckpointPrefix
+	// of the retained versions that Iceberg engines have committed, by version
+	SnapshotIDs map[int64]int64 `json:"snapshot_ids,omitempty"`
+	Checkpoints []Properties    `json:"checkpoints,omitempty"` // of streaming jobs; see CheckpointPrefix
 
-	Transactions []VersionRange `json:"transactions,omitempty"` // the retained snapshots with several versions, in order
+	// the retained snapshots with several versions, in order
+	Transactions []VersionRange `json:"transactions,omitempty"`
 }
 
 // VersionRange is an inclusive range of table versions.
@@ -74,8 +82,8 @@ type Span struct {
 	Schema int   `json:"schema"`
 }
 
-// Entry records that a segment belongs to table versions Since to Until-1. A segment gets a new entry when rows are deleted
-// from it, or when a rollback restores it.
+// Entry records that a segment belongs to table versions Since to Until-1. A segment gets a new entry when rows are
+// deleted from it, or when a rollback restores it.
 type Entry struct {
 	Segment uint64
 	Schema  int64 // schema version that the segment was written with
@@ -87,8 +95,8 @@ type Entry struct {
 	State   int64 // of a restricted caller's file: it identifies the deleted visible rows; 0: none
 }
 
-// Entries lists which table versions each segment belongs to. It is encoded as varints within JSON, because a table may have
-// millions of entries.
+// Entries lists which table versions each segment belongs to. It is encoded as varints within JSON, because a table may
+// have millions of entries.
 type Entries []Entry
 
 func (e *Entry) numbers() [7]*int64 {
@@ -132,8 +140,8 @@ func (all *Entries) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// GetStored requests the metadata and zone maps of segments as written, that is, including rows deleted since, with the columns
-// of one schema version. See expr.Query.Stored.
+// GetStored requests the metadata and zone maps of segments as written, that is, including rows deleted since, with the
+// columns of one schema version. See expr.Query.Stored.
 type GetStored struct {
 	Table    string   `json:"table"` // id
 	Schema   int      `json:"schema"`

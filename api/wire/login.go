@@ -6,18 +6,23 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 )
 
-// Actions for OpenID Connect. The login itself is no action, because its caller has no credentials yet; see LoginHeader.
+// Actions for OpenID Connect. The login itself is no action, because its caller has no credentials yet; see
+// LoginHeader.
 var (
-	ActionSetProvider = declare[SetProvider, None]("tarn.login.set_provider", credential.Admin, once, "set or remove the identity provider")
-	ActionProvider    = declare[None, Provider]("tarn.login.provider", credential.Admin, retry, "get the identity provider")
-	ActionLogout      = declareByGrants[None, None]("tarn.login.logout", credential.Reader, once, "revoke the caller's login token")
+	ActionSetProvider = declare[SetProvider, None]("tarn.login.set_provider", credential.Admin, once,
+		"set or remove the identity provider")
+	ActionProvider = declare[None, Provider]("tarn.login.provider", credential.Admin, retry,
+		"get the identity provider")
+	ActionLogout = declareByGrants[None, None]("tarn.login.logout", credential.Reader, once,
+		"revoke the caller's login token")
 )
 
-// LoginHeader has a Login in JSON, in a Flight Handshake call without credentials or messages. The payload of the response is a
-// LoginResult in JSON.
+// LoginHeader has a Login in JSON, in a Flight Handshake call without credentials or messages. The payload of the
+// response is a LoginResult in JSON.
 const LoginHeader = "tarn-login-bin"
 
-// Provider is a cluster's OpenID Connect provider. It has no secret, because Tarn is a public client. Its JSON is part of the disk format.
+// Provider is a cluster's OpenID Connect provider. It has no secret, because Tarn is a public client. Its JSON is part
+// of the disk format.
 type Provider struct {
 	Issuer      string            `json:"issuer"`
 	ClientID    string            `json:"client_id"`
@@ -33,7 +38,8 @@ type SetProvider struct {
 	Provider *Provider `json:"provider,omitempty"` // nil: remove it
 }
 
-// Login exchanges an ID token for a login token: an access token with a short lifetime. An empty Login requests only the DeviceFlow.
+// Login exchanges an ID token for a login token: an access token with a short lifetime. An empty Login requests only
+// the DeviceFlow.
 type Login struct {
 	IDToken string `json:"id_token,omitempty"`
 	Renew   string `json:"renew,omitempty"` // an earlier login token, which is extended, or replaced if it has expired

@@ -15,13 +15,14 @@ const (
 
 // Materialized is the definition of a materialized view; see TableOptions.View. Its JSON is part of the disk format.
 type Materialized struct {
-	Query         string        `json:"query"`
-	Columns       []string      `json:"columns,omitempty"`      // names for the first columns of the query
-	Dependencies  []string      `json:"dependencies,omitempty"` // the tables and views that the query names
-	TimeZone      string        `json:"time_zone,omitempty"`    // of the query; "": UTC
-	ExactDecimals bool          `json:"exact_decimals,omitempty"`
-	Incremental   bool          `json:"incremental,omitempty"` // the mode must not be Full
-	Every         time.Duration `json:"every,omitempty"`       // minimum interval between automatic refreshes; 0 with Full: no automatic refresh
+	Query         string   `json:"query"`
+	Columns       []string `json:"columns,omitempty"`      // names for the first columns of the query
+	Dependencies  []string `json:"dependencies,omitempty"` // the tables and views that the query names
+	TimeZone      string   `json:"time_zone,omitempty"`    // of the query; "": UTC
+	ExactDecimals bool     `json:"exact_decimals,omitempty"`
+	Incremental   bool     `json:"incremental,omitempty"` // the mode must not be Full
+	// minimum interval between automatic refreshes; 0 with Full: no automatic refresh
+	Every time.Duration `json:"every,omitempty"`
 
 	// QueryColumns are the column names of the query when the view was created. They are nil without Columns.
 	QueryColumns []string `json:"query_columns,omitempty"`
@@ -29,7 +30,8 @@ type Materialized struct {
 	Mode   string `json:"mode"`
 	Reason string `json:"reason"` // for the mode
 
-	// State and StateSortBy define the companion with StateSuffix, which has the partial aggregates of an additive view with groups.
+	// State and StateSortBy define the companion with StateSuffix, which has the partial aggregates of an additive view
+	// with groups.
 	State       []schema.Field `json:"state,omitempty"`
 	StateSortBy []string       `json:"state_sort_by,omitempty"`
 }
@@ -42,9 +44,10 @@ type MaterializedViewInfo struct {
 	Name        string
 	Definition  *Materialized
 	Owner       string
-	IsPopulated bool          // false from CREATE … WITH NO DATA until the first REFRESH
-	Sources     string        // the table versions from which the stored rows were computed, such as "orders@12, products@3"; "": unknown
-	Refreshed   time.Time     // when these versions were current
-	Lag         time.Duration // age of the oldest change that the stored rows lack
-	Error       string        // of the last automatic refresh; "": none
+	IsPopulated bool // false from CREATE … WITH NO DATA until the first REFRESH
+	// the table versions from which the stored rows were computed, such as "orders@12, products@3"; "": unknown
+	Sources   string
+	Refreshed time.Time     // when these versions were current
+	Lag       time.Duration // age of the oldest change that the stored rows lack
+	Error     string        // of the last automatic refresh; "": none
 }

@@ -18,7 +18,8 @@ type View struct {
 	// Dependencies are the tables and views that Query names, sorted, in the case in which it names them.
 	Dependencies []string `json:"dependencies,omitempty"`
 
-	// AsOwner is set for a view whose query runs with its owner's rights. Clients read it like a table, instead of running its query.
+	// AsOwner is set for a view whose query runs with its owner's rights. Clients read it like a table, instead of
+	// running its query.
 	AsOwner bool `json:"as_owner,omitempty"`
 
 	Rules *Rules `json:"rules,omitempty"` // nil: none; clients do not get them
@@ -58,7 +59,8 @@ type DropSchema struct {
 // DefaultSchema is the schema of tables whose names have no dot.
 const DefaultSchema = "public"
 
-// LevelSeparator joins the levels of an Iceberg namespace to a schema name, as in sales~eu. Only the Iceberg catalog interprets it.
+// LevelSeparator joins the levels of an Iceberg namespace to a schema name, as in sales~eu. Only the Iceberg catalog
+// interprets it.
 const LevelSeparator = "~"
 
 // IsDefaultSchema reports whether name is DefaultSchema, or main, which is DuckDB's name for it.
@@ -76,8 +78,8 @@ func IsSystemSchema(name string) bool {
 	return strings.HasPrefix(name, "pg_")
 }
 
-// SplitName splits a qualified table name: shop.orders is the table orders in the schema shop. A name without a dot is in the
-// default schema, which is returned as "".
+// SplitName splits a qualified table name: shop.orders is the table orders in the schema shop. A name without a dot is
+// in the default schema, which is returned as "".
 func SplitName(name string) (schema, table string) {
 	schema, table, _ = strings.Cut(name, ".")
 	if table == "" || IsDefaultSchema(schema) || IsSystemSchema(schema) {
@@ -86,7 +88,8 @@ func SplitName(name string) (schema, table string) {
 	return schema, table
 }
 
-// JoinName returns a qualified table name such as shop.orders, omitting the default schema. It is the inverse of SplitName.
+// JoinName returns a qualified table name such as shop.orders, omitting the default schema. It is the inverse of
+// SplitName.
 func JoinName(schema, table string) string {
 	if schema == "" || IsDefaultSchema(schema) {
 		return table

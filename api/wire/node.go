@@ -8,12 +8,16 @@ import (
 
 // Actions on nodes.
 var (
-	ActionNodes       = declare[None, NodeList]("tarn.node.list", credential.Reader, retry, "list nodes")
-	ActionDrainNode   = declare[NodeName, None]("tarn.node.drain", credential.Admin, once, "move the shards of a node to other nodes")
-	ActionEvictNode   = declare[NodeName, None]("tarn.node.evict", credential.Admin, once, "evict a node that will not return")
-	ActionRemoveNode  = declare[NodeName, None]("tarn.node.remove", credential.Admin, once, "remove an empty node from the cluster")
+	ActionNodes     = declare[None, NodeList]("tarn.node.list", credential.Reader, retry, "list nodes")
+	ActionDrainNode = declare[NodeName, None]("tarn.node.drain", credential.Admin, once,
+		"move the shards of a node to other nodes")
+	ActionEvictNode = declare[NodeName, None]("tarn.node.evict", credential.Admin, once,
+		"evict a node that will not return")
+	ActionRemoveNode = declare[NodeName, None]("tarn.node.remove", credential.Admin, once,
+		"remove an empty node from the cluster")
 	ActionReplaceNode = declare[ReplaceNode, None]("tarn.node.replace", credential.Admin, once, "replace a node")
-	ActionMaintenance = declare[SetMaintenance, Maintenance]("tarn.node.maintenance", credential.Admin, retry, "suspend or resume the eviction of a node")
+	ActionMaintenance = declare[SetMaintenance, Maintenance]("tarn.node.maintenance", credential.Admin, retry,
+		"suspend or resume the eviction of a node")
 )
 
 // NodeList lists the nodes of the cluster.

@@ -43,7 +43,8 @@ type Object struct {
 	Retention   Retention         `json:"retention,omitzero"`
 	LegalHold   string            `json:"legal_hold,omitempty"` // HoldOn or HoldOff; "": never set
 	Parts       []ObjectPart      `json:"parts,omitempty"`      // of a completed multipart upload
-	Content     int64             `json:"content,omitempty"`    // content id of its chunks; with Parts, the minimum of the upload id and the parts' ids
+	// content id of its chunks; with Parts, the minimum of the upload id and the parts' ids
+	Content int64 `json:"content,omitempty"`
 
 	IsArchived    bool      `json:"is_archived,omitempty"`   // its content is in a vault, and cannot be read now
 	IsRestoring   bool      `json:"is_restoring,omitempty"`  // from its vault
@@ -78,15 +79,16 @@ type ObjectOp string
 
 // The kinds of changes, with the fields of ObjectChange that they use besides Object.Key.
 const (
-	PutObject      ObjectOp = "put"        // Object, If; with content
-	DeleteObject   ObjectOp = "delete"     // Version, If, BypassGovernance
-	SetTags        ObjectOp = "tags"       // Version, Object.Tags
-	SetRetention   ObjectOp = "retention"  // Version, Object.Retention, BypassGovernance
-	SetLegalHold   ObjectOp = "legal-hold" // Version, Object.LegalHold
-	CreateUpload   ObjectOp = "upload"     // Object; the result's Sequence is the upload id
-	PutPart        ObjectOp = "part"       // Upload, Part, Object.ETag and Checksum; with content
-	CompleteUpload ObjectOp = "complete"   // Upload, If, Object.ETag and Checksum, and Number and Content of Object.Parts
-	AbortUpload    ObjectOp = "abort"      // Upload, If.Modified
+	PutObject    ObjectOp = "put"        // Object, If; with content
+	DeleteObject ObjectOp = "delete"     // Version, If, BypassGovernance
+	SetTags      ObjectOp = "tags"       // Version, Object.Tags
+	SetRetention ObjectOp = "retention"  // Version, Object.Retention, BypassGovernance
+	SetLegalHold ObjectOp = "legal-hold" // Version, Object.LegalHold
+	CreateUpload ObjectOp = "upload"     // Object; the result's Sequence is the upload id
+	PutPart      ObjectOp = "part"       // Upload, Part, Object.ETag and Checksum; with content
+	// Upload, If, Object.ETag and Checksum, and Number and Content of Object.Parts
+	CompleteUpload ObjectOp = "complete"
+	AbortUpload    ObjectOp = "abort" // Upload, If.Modified
 )
 
 // ObjectChange is an atomic, linearizable write to one key of a bucket.
@@ -112,7 +114,8 @@ type Conditions struct {
 	Noncurrent bool `json:"noncurrent,omitempty"` // for the delete of a version
 }
 
-// Refusal is why a read or a change of an object had no effect. It is not an error of the call, because other changes may succeed.
+// Refusal is why a read or a change of an object had no effect. It is not an error of the call, because other changes
+// may succeed.
 type Refusal string
 
 // The reasons for a Refusal.
@@ -129,7 +132,8 @@ const (
 	AccessDenied       Refusal = "permission denied by a grant or row policy"
 )
 
-// ObjectResult is the outcome of a read or a change. Object is the version that was read, written or deleted, or a new delete marker.
+// ObjectResult is the outcome of a read or a change. Object is the version that was read, written or deleted, or a new
+// delete marker.
 type ObjectResult struct {
 	Object  Object  `json:"object,omitzero"`
 	Refusal Refusal `json:"refusal,omitempty"`
@@ -157,7 +161,8 @@ const (
 	ListUploads  = "uploads"  // multipart uploads; for each key the oldest first
 )
 
-// ListObjects requests a page of keys in bytewise order. Keys with Delimiter after Prefix are rolled up into common prefixes.
+// ListObjects requests a page of keys in bytewise order. Keys with Delimiter after Prefix are rolled up into common
+// prefixes.
 type ListObjects struct {
 	Bucket    string `json:"bucket"`
 	Of        string `json:"of,omitempty"` // "", ListVersions or ListUploads
@@ -196,8 +201,8 @@ type PartList struct {
 	IsTruncated bool         `json:"is_truncated,omitempty"`
 }
 
-// ObjectHeader marks a DoExchange call that reads or writes objects. Each message has JSON as application metadata, content as its body,
-// or both:
+// ObjectHeader marks a DoExchange call that reads or writes objects. Each message has JSON as application metadata,
+// content as its body, or both:
 //
 //	write   client: ObjectCall with Changes                          node: ObjectResults
 //	upload  client: ObjectCall with one change and HasMore, and a chunk; further chunks;
@@ -219,8 +224,9 @@ type ObjectCall struct {
 
 // ObjectResults answers an ObjectCall, with one result for each change, or for Open.
 type ObjectResults struct {
-	Results    []ObjectResult `json:"results"`
-	IsComplete bool           `json:"is_complete,omitempty"` // the call ends, and the message has all content that was asked for
+	Results []ObjectResult `json:"results"`
+	// the call ends, and the message has all content that was asked for
+	IsComplete bool `json:"is_complete,omitempty"`
 }
 
 // ByteRange requests a part of an open object.
@@ -229,7 +235,8 @@ type ByteRange struct {
 	Length int64 `json:"length"`
 }
 
-// ObjectMessage returns a message of a call with ObjectHeader. metadata may be nil. gRPC frees the content once it is sent.
+// ObjectMessage returns a message of a call with ObjectHeader. metadata may be nil. gRPC frees the content once it is
+// sent.
 func ObjectMessage(metadata any, content ...mem.Buffer) (Encoded, error) {
 	var head []byte
 	if metadata != nil {

@@ -9,9 +9,11 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 )
 
-// ActionResolve decides the outcome of a write that was not answered. Either it has been committed, or the catalog records that
-// it never will be. The request has the write's id, from NewID: a statement or load is batch 1 of the producer with its id.
-var ActionResolve = declareByGrants[Sent, Outcome]("tarn.write.resolve", credential.Writer, retry, "report that a write was committed, or prevent its commit")
+// ActionResolve decides the outcome of a write that was not answered. Either it has been committed, or the catalog
+// records that it never will be. The request has the write's id, from NewID: a statement or load is batch 1 of the
+// producer with its id.
+var ActionResolve = declareByGrants[Sent, Outcome]("tarn.write.resolve", credential.Writer, retry,
+	"report that a write was committed, or prevent its commit")
 
 // Outcome is the final outcome of a write.
 type Outcome struct {
@@ -20,10 +22,11 @@ type Outcome struct {
 	Deleted   int64 `json:"deleted,omitempty"` // rows that the version has deleted or replaced
 }
 
-// IsResolvable reports whether the action changes a table with one commit, so that ActionResolve can decide its outcome from
-// the id in StatementHeader.
+// IsResolvable reports whether the action changes a table with one commit, so that ActionResolve can decide its outcome
+// from the id in StatementHeader.
 func (a ActionInfo) IsResolvable() bool {
-	return !a.Retry && a.Role == credential.Writer && (strings.HasPrefix(a.Name, "tarn.table.") || strings.HasPrefix(a.Name, "tarn.iceberg."))
+	return !a.Retry && a.Role == credential.Writer &&
+		(strings.HasPrefix(a.Name, "tarn.table.") || strings.HasPrefix(a.Name, "tarn.iceberg."))
 }
 
 // NewID returns the id for a write: a version 7 UUID, which sorts by the given time.

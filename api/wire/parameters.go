@@ -16,8 +16,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// Parameters are the typed values of $1, $2 and so on, each an array with one element in garbage-collected memory. As in
-// DuckDB, a string is coerced like a string literal, and all other values keep their types.
+// Parameters are the typed values of $1, $2 and so on, each an array with one element in garbage-collected memory. As
+// in DuckDB, a string is coerced like a string literal, and all other values keep their types.
 //
 // In JSON they are an uncompressed Arrow IPC stream with one batch, in base64. Its values are read row by row. A few
 // integers and short strings may also be an array, such as [{"int64": 7}, {"string": "DE"}].
@@ -75,12 +75,12 @@ func (p *Parameters) UnmarshalJSON(text []byte) (err error) {
 	return err
 }
 
-// DecodedLimit returns how many bytes parameters may take that were sent in size bytes. Servers account only for the size of a
-// request, which compression and dictionaries would multiply.
+// DecodedLimit returns how many bytes parameters may take that were sent in size bytes. Servers account only for the
+// size of a request, which compression and dictionaries would multiply.
 func DecodedLimit(size int64) int64 { return min(MaxParameterBytes, 1<<20+8*size) }
 
-// ParametersOf returns the values of a batch, which may be hostile, row by row. They may share the batch's memory, and take at most
-// limit bytes.
+// ParametersOf returns the values of a batch, which may be hostile, row by row. They may share the batch's memory, and
+// take at most limit bytes.
 func ParametersOf(batch arrow.RecordBatch, limit int64) (Parameters, error) {
 	rows := batch.NumRows()
 	if rows < 0 || rows > MaxParameters || rows*batch.NumCols() > MaxParameters {
@@ -114,7 +114,8 @@ func plainColumn(column arrow.Array, rows int64, left *int64) (arrow.Array, erro
 	*left -= schema.PlainBytes(column, *left)
 	switch {
 	case *left < 0:
-		return nil, fault.Errorf(fault.LimitExceeded, "the parameters have more than %d MiB, or expand too much when decoded", MaxParameterBytes>>20).
+		return nil, fault.Errorf(fault.LimitExceeded,
+			"the parameters have more than %d MiB, or expand too much when decoded", MaxParameterBytes>>20).
 			WithHint("send them without compression and dictionaries, or load them into a table")
 	case column.DataType().ID() == arrow.NULL: // an untyped NULL
 		return column, nil
@@ -132,7 +133,8 @@ func checkDecimals(data arrow.ArrayData) error {
 	if t, ok := data.DataType().(*arrow.Decimal128Type); ok {
 		values := array.NewDecimal128Data(data)
 		for i, v := range values.Values() {
-			if values.IsValid(i) && (v.Abs().Sign() < 0 || !v.FitsInPrecision(t.Precision)) { // -2^127 has no absolute value
+			if values.IsValid(i) && (v.Abs().Sign() < 0 || !v.FitsInPrecision(t.Precision)) {
+				// -2^127 has no absolute value
 				return fmt.Errorf("a value has too many digits for its type %s", schema.TypeText(t))
 			}
 		}

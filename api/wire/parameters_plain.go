@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// plainValue is an integer or string parameter in plain JSON, such as {"int64": 7}. Encoding and decoding an Arrow stream costs as much as
-// a lookup by key. Exactly one field is set.
+// plainValue is an integer or string parameter in plain JSON, such as {"int64": 7}. Encoding and decoding an Arrow
+// stream costs as much as a lookup by key. Exactly one field is set.
 type plainValue struct {
 	Int32  *int32  `json:"int32,omitempty"`
 	Int64  *int64  `json:"int64,omitempty"`
@@ -67,7 +67,9 @@ func parsePlain(text []byte) (Parameters, error) {
 		case v.Int64 != nil:
 			p[i] = arrayOf(arrow.PrimitiveTypes.Int64, arrow.GetBytes([]int64{*v.Int64}))
 		case v.String != nil:
-			p[i] = arrayOf(arrow.BinaryTypes.String, arrow.GetBytes([]int32{0, int32(len(*v.String))}), []byte(*v.String))
+			p[i] = arrayOf(
+				arrow.BinaryTypes.String, arrow.GetBytes([]int32{0, int32(len(*v.String))}), []byte(*v.String),
+			)
 		default:
 			return nil, errPlain
 		}
@@ -75,7 +77,8 @@ func parsePlain(text []byte) (Parameters, error) {
 	return p, nil
 }
 
-var errPlain = fault.Errorf(fault.InvalidArgument, "invalid parameters: expected an Arrow stream, or a short array of int32, int64 and string values")
+var errPlain = fault.Errorf(fault.InvalidArgument,
+	"invalid parameters: expected an Arrow stream, or a short array of int32, int64 and string values")
 
 // arrayOf returns an array with one element that is not null.
 func arrayOf(t arrow.DataType, buffers ...[]byte) arrow.Array {

@@ -19,8 +19,11 @@ func sampleParameters(t testing.TB) Parameters {
 		typ  arrow.DataType
 		json string
 	}{
-		{arrow.PrimitiveTypes.Uint64, `["18446744073709551615"]`}, {arrow.BinaryTypes.String, `["it's"]`}, {arrow.PrimitiveTypes.Float32, `[null]`},
-		{arrow.ListOf(arrow.PrimitiveTypes.Int16), `[[1, null]]`}, {arrow.FixedWidthTypes.Timestamp_ns, `[1]`},
+		{arrow.PrimitiveTypes.Uint64, `["18446744073709551615"]`},
+		{arrow.BinaryTypes.String, `["it's"]`},
+		{arrow.PrimitiveTypes.Float32, `[null]`},
+		{arrow.ListOf(arrow.PrimitiveTypes.Int16), `[[1, null]]`},
+		{arrow.FixedWidthTypes.Timestamp_ns, `[1]`},
 	} {
 		value, _, err := array.FromJSON(memory.DefaultAllocator, sample.typ, strings.NewReader(sample.json))
 		if err != nil {
@@ -43,7 +46,9 @@ func TestParametersRoundTrip(t *testing.T) {
 		t.Errorf("got %s, %v; want %s", again, err, text)
 	}
 	testRoundTrip(t, append(plain, array.NewNull(1)))
-	for _, text := range []string{`[{}]`, `[1]`, `[{"int32":2147483648}]`, "[" + strings.Repeat(`{"int32":1},`, 1000) + `{"int32":1}]`} {
+	for _, text := range []string{
+		`[{}]`, `[1]`, `[{"int32":2147483648}]`, "[" + strings.Repeat(`{"int32":1},`, 1000) + `{"int32":1}]`,
+	} {
 		if err := json.Unmarshal([]byte(text), &plain); !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("%.40s: got %v; want a refusal", text, err)
 		}
@@ -61,7 +66,8 @@ func testRoundTrip(t *testing.T, want Parameters) {
 	}
 	for i := range want {
 		if !array.Equal(got[i], want[i]) {
-			t.Errorf("$%d is %v of type %s; want %v of type %s", i+1, got[i], got[i].DataType(), want[i], want[i].DataType())
+			t.Errorf("$%d is %v of type %s; want %v of type %s",
+				i+1, got[i], got[i].DataType(), want[i], want[i].DataType())
 		}
 	}
 }
@@ -101,9 +107,13 @@ func TestInvalidParameters(t *testing.T) {
 	decimals.Append(true)
 	decimals.ValueBuilder().(*array.Decimal128Builder).Append(decimal128.FromI64(1000))
 	offsets := memory.NewBufferBytes(arrow.Int32Traits.CastToBytes([]int32{0, 1 << 30}))
-	nulls := array.NewData(arrow.ListOf(arrow.Null), 1, []*memory.Buffer{nil, offsets}, []arrow.ArrayData{array.NewNull(1 << 30).Data()}, 0, 0)
+	nulls := array.NewData(arrow.ListOf(arrow.Null), 1, []*memory.Buffer{nil, offsets},
+		[]arrow.ArrayData{array.NewNull(1 << 30).Data()}, 0, 0)
 
-	for want, value := range map[fault.Code]arrow.Array{fault.InvalidArgument: decimals.NewArray(), fault.LimitExceeded: array.NewListData(nulls)} {
+	for want, value := range map[fault.Code]arrow.Array{
+		fault.InvalidArgument: decimals.NewArray(),
+		fault.LimitExceeded:   array.NewListData(nulls),
+	} {
 		text, err := json.Marshal(Parameters{value})
 		if err != nil {
 			t.Fatal(err)

@@ -7,7 +7,8 @@ import (
 )
 
 // ActionLayout returns a segment's block sizes, for clients that present the segment as a file.
-var ActionLayout = declareByGrants[GetLayout, Layout]("tarn.segment.layout", credential.Reader, retry, "describe the blocks of a segment")
+var ActionLayout = declareByGrants[GetLayout, Layout]("tarn.segment.layout", credential.Reader, retry,
+	"describe the blocks of a segment")
 
 // GetLayout requests a segment's per-block row counts and sizes in a table version, to present the segment as a file.
 type GetLayout struct {
@@ -20,14 +21,15 @@ type GetLayout struct {
 	Restriction string `json:"restriction,omitempty"` // see expr.Query.RestrictionID
 }
 
-// Layout describes the live rows of a segment in a table version, block by block. It determines the size of an uncompressed
-// file with these rows. It depends only on the segment, its deleted rows and the table's columns.
+// Layout describes the live rows of a segment in a table version, block by block. It determines the size of an
+// uncompressed file with these rows. It depends only on the segment, its deleted rows and the table's columns.
 type Layout struct {
 	Rows    []int             `json:"rows"`              // in each block
 	Columns []ColumnLayout    `json:"columns,omitempty"` // in the order of the schema
 	Text    []schema.TextSize `json:"text,omitempty"`    // of all values of each block
 
-	// Measured is set if the node had to read rows, so the response is worth caching in a file. It is never set in an encrypted lake.
+	// Measured is set if the node had to read rows, so the response is worth caching in a file. It is never set in an
+	// encrypted lake.
 	Measured bool `json:"measured,omitempty"`
 }
 
@@ -43,7 +45,8 @@ type ColumnLayout struct {
 	Max [][]byte `json:"max,omitempty"`
 }
 
-// LeafSize is the size of one primitive column within a possibly nested column (as in Parquet; see schema.Leaves) in a block.
+// LeafSize is the size of one primitive column within a possibly nested column (as in Parquet; see schema.Leaves) in a
+// block.
 type LeafSize struct {
 	Entries int `json:"n"`
 	Values  int `json:"v,omitempty"` // entries that are not null

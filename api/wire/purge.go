@@ -8,9 +8,12 @@ import (
 
 // Actions that erase rows from all versions and files.
 var (
-	ActionPurge      = declare[Purge, PurgeReceipt]("tarn.table.purge", credential.Admin, once, "start erasing the rows with given values from all versions, files and vaults")
-	ActionCountPurge = declare[Purge, PurgeReceipt]("tarn.table.purge.count", credential.Admin, retry, "count the rows that a purge would erase")
-	ActionReceipts   = declare[None, PurgeReceiptList]("tarn.table.purge.receipts", credential.Admin, retry, "list the receipts of purges")
+	ActionPurge = declare[Purge, PurgeReceipt]("tarn.table.purge", credential.Admin, once,
+		"start erasing the rows with given values from all versions, files and vaults")
+	ActionCountPurge = declare[Purge, PurgeReceipt]("tarn.table.purge.count", credential.Admin, retry,
+		"count the rows that a purge would erase")
+	ActionReceipts = declare[None, PurgeReceiptList]("tarn.table.purge.receipts", credential.Admin, retry,
+		"list the receipts of purges")
 )
 
 // MaxPurgeValues is the maximum number of values in a purge.
@@ -48,9 +51,10 @@ type PurgeReceipt struct {
 
 // PurgeStep is the part of a purge that concerns one place, such as a table, a disk or a vault.
 type PurgeStep struct {
-	Place   string    `json:"place"`
-	Rows    int64     `json:"rows,omitempty"` // stored rows that were erased, including deleted rows and the inputs of merges
-	Done    time.Time `json:"done,omitzero"`  // zero: the step is open
+	Place string `json:"place"`
+	// stored rows that were erased, including deleted rows and the inputs of merges
+	Rows    int64     `json:"rows,omitempty"`
+	Done    time.Time `json:"done,omitzero"` // zero: the step is open
 	Problem string    `json:"problem,omitempty"`
 }
 

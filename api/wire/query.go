@@ -13,21 +13,25 @@ import (
 
 // Actions on queries.
 var (
-	ActionExplain  = declareByGrants[expr.Query, Explanation]("tarn.query.explain", credential.Reader, retry, "show the plan of a query")
-	ActionProgress = declareByGrants[GetProgress, Progress]("tarn.query.progress", credential.Reader, once, "show the progress of a running query")
-	ActionCancel   = declareByGrants[CancelQuery, Canceled]("tarn.query.cancel", credential.Reader, once, "cancel a running query of the caller")
+	ActionExplain = declareByGrants[expr.Query, Explanation]("tarn.query.explain", credential.Reader, retry,
+		"show the plan of a query")
+	ActionProgress = declareByGrants[GetProgress, Progress]("tarn.query.progress", credential.Reader, once,
+		"show the progress of a running query")
+	ActionCancel = declareByGrants[CancelQuery, Canceled]("tarn.query.cancel", credential.Reader, once,
+		"cancel a running query of the caller")
 
-	ActionSchemaVersion = declareByGrants[None, SchemaVersion]("tarn.query.schema_version", credential.Reader, retry, "show the version that DDL changes")
+	ActionSchemaVersion = declareByGrants[None, SchemaVersion]("tarn.query.schema_version", credential.Reader, retry,
+		"show the version that DDL changes")
 )
 
-// SchemaVersion identifies the names and definitions of all tables and views, as one node sees them. Any DDL changes it, and it may
-// also change without DDL. Clients that cache plans send it in Statement.SchemaVersion.
+// SchemaVersion identifies the names and definitions of all tables and views, as one node sees them. Any DDL changes
+// it, and it may also change without DDL. Clients that cache plans send it in Statement.SchemaVersion.
 type SchemaVersion struct {
 	Version string `json:"version"`
 }
 
-// StalePlan is the state of the error for a statement with an outdated SchemaVersion. The statement has not started, and its
-// transaction continues.
+// StalePlan is the state of the error for a statement with an outdated SchemaVersion. The statement has not started,
+// and its transaction continues.
 const StalePlan fault.State = "55T01"
 
 // Explanation is the plan of a query, with the amount of data that it would read.
@@ -71,7 +75,8 @@ func (e Explanation) String() string {
 		return strings.Join(lines, "\n")
 	}
 	add("version", "%d", e.Version)
-	add("segments", "read %d of %d (%d pruned by partition, %d by zone map)", e.SegmentsRead, e.Segments, e.PrunedPartition, e.PrunedZone)
+	add("segments", "read %d of %d (%d pruned by partition, %d by zone map)",
+		e.SegmentsRead, e.Segments, e.PrunedPartition, e.PrunedZone)
 	add("blocks", "read %d of %d (%d pruned by index)", e.BlocksRead, e.Blocks, e.BlocksByIndex)
 	add("rows", "read %d of %d", e.RowsRead, e.Rows)
 	if len(e.Columns) > 0 {
@@ -79,7 +84,8 @@ func (e Explanation) String() string {
 	}
 	if a := e.Actual; a != nil {
 		add("actual", "returned %s in %s; this node read %s in %s",
-			fault.Count(a.Rows, "row"), a.Elapsed.Round(time.Microsecond), fault.Count(a.RowsRead, "row"), fault.Count(a.BlocksRead, "block"))
+			fault.Count(a.Rows, "row"), a.Elapsed.Round(time.Microsecond), fault.Count(a.RowsRead, "row"),
+			fault.Count(a.BlocksRead, "block"))
 	}
 	return strings.Join(lines, "\n")
 }

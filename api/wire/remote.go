@@ -10,12 +10,16 @@ import (
 
 // Actions on remotes. They are not SQL statements, because the text of a statement is listed and quoted in errors.
 var (
-	ActionSetRemote    = declare[Remote, None]("tarn.remote.set", credential.Admin, retry, "register or replace a remote S3 server")
-	ActionRemoveRemote = declare[RemoteName, None]("tarn.remote.remove", credential.Admin, once, "unregister a remote S3 server")
-	ActionRemotes      = declare[None, RemoteList]("tarn.remote.list", credential.Admin, retry, "list the remote S3 servers")
+	ActionSetRemote = declare[Remote, None]("tarn.remote.set", credential.Admin, retry,
+		"register or replace a remote S3 server")
+	ActionRemoveRemote = declare[RemoteName, None]("tarn.remote.remove", credential.Admin, once,
+		"unregister a remote S3 server")
+	ActionRemotes = declare[None, RemoteList]("tarn.remote.list", credential.Admin, retry,
+		"list the remote S3 servers")
 )
 
-// Remote is another S3 server, whose objects SQL statements name as s3://BUCKET@REMOTE/KEY. Its JSON is part of the disk format.
+// Remote is another S3 server, whose objects SQL statements name as s3://BUCKET@REMOTE/KEY. Its JSON is part of the
+// disk format.
 type Remote struct {
 	Name     string `json:"name"`
 	Endpoint string `json:"endpoint"`         // https://HOST:PORT
@@ -41,17 +45,18 @@ type RemoteList struct {
 // URLScheme begins the URL of files in a bucket.
 const URLScheme = "s3://"
 
-// IsURL reports whether a name in FROM stands for files. ActionGetTable returns their inferred columns, and a query without SQL can select
-// some of these columns, without any other clause.
+// IsURL reports whether a name in FROM stands for files. ActionGetTable returns their inferred columns, and a query
+// without SQL can select some of these columns, without any other clause.
 func IsURL(name string) bool { return strings.HasPrefix(name, URLScheme) }
 
-// FileFields returns the columns of a table's load history, which has a row for each object that COPY has loaded. load_number counts the
-// loads of a URL from 1.
+// FileFields returns the columns of a table's load history, which has a row for each object that COPY has loaded.
+// load_number counts the loads of a URL from 1.
 func FileFields() []schema.Field {
 	text := arrow.BinaryTypes.String
 	long := arrow.PrimitiveTypes.Int64
 	reject := arrow.StructOf(
-		arrow.Field{Name: "line", Type: long, Nullable: true}, arrow.Field{Name: "column_name", Type: text, Nullable: true},
+		arrow.Field{Name: "line", Type: long, Nullable: true},
+		arrow.Field{Name: "column_name", Type: text, Nullable: true},
 		arrow.Field{Name: "reason", Type: text, Nullable: true}, arrow.Field{Name: "text", Type: text, Nullable: true},
 	)
 	return []schema.Field{
@@ -59,7 +64,8 @@ func FileFields() []schema.Field {
 		{Name: "load_number", Type: long},
 		{Name: "etag", Type: text},
 		{Name: "size", Type: long},
-		{Name: "rejects", Type: arrow.ListOf(reject), Nullable: true}, // like a record's value, it has all tags of the table
+		// like a record's value, it has all tags of the table
+		{Name: "rejects", Type: arrow.ListOf(reject), Nullable: true},
 		{Name: "reject_count", Type: long},
 		{Name: "row_count", Type: long},
 		{Name: "loaded_at", Type: timestampType},

@@ -11,8 +11,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// EncodeResponse returns the response to an action in JSON. The objects of an ObjectList follow that line of JSON as an Arrow IPC stream,
-// because JSON would double the cost of a listing.
+// EncodeResponse returns the response to an action in JSON. The objects of an ObjectList follow that line of JSON as an
+// Arrow IPC stream, because JSON would double the cost of a listing.
 func EncodeResponse(response any) ([]byte, error) {
 	list, isList := response.(ObjectList)
 	if !isList || len(list.Objects) == 0 {
@@ -64,7 +64,10 @@ var listedSchema = arrow.NewSchema([]arrow.Field{
 
 // listedFields returns pointers to the fields of o, in the order of listedSchema.
 func listedFields(o *Object) [11]any {
-	return [...]any{&o.Key, &o.ETag, &o.Checksum.Algorithm, &o.Checksum.Type, &o.StorageClass, &o.Size, &o.Version, &o.Sequence, &o.Modified, &o.IsDeleteMarker, &o.IsLatest}
+	return [...]any{
+		&o.Key, &o.ETag, &o.Checksum.Algorithm, &o.Checksum.Type, &o.StorageClass, &o.Size, &o.Version, &o.Sequence,
+		&o.Modified, &o.IsDeleteMarker, &o.IsLatest,
+	}
 }
 
 func listedBatch(objects []Object) arrow.RecordBatch {

@@ -8,7 +8,17 @@ import (
 
 var listed = ObjectList{
 	Objects: []Object{
-		{Key: "a\nb", Size: 1, ETag: "e", Modified: time.UnixMilli(5).UTC(), Version: 2, Sequence: 3, Checksum: Checksum{Algorithm: "CRC32", Type: "COMPOSITE"}, StorageClass: "GLACIER", IsLatest: true},
+		{
+			Key:          "a\nb",
+			Size:         1,
+			ETag:         "e",
+			Modified:     time.UnixMilli(5).UTC(),
+			Version:      2,
+			Sequence:     3,
+			Checksum:     Checksum{Algorithm: "CRC32", Type: "COMPOSITE"},
+			StorageClass: "GLACIER",
+			IsLatest:     true,
+		},
 		{Key: "ü", Modified: time.UnixMilli(6).UTC(), IsDeleteMarker: true},
 	},
 	Prefixes: []string{"c\n/"}, IsTruncated: true, After: "ü", AfterID: new(int64(0)),

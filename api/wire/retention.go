@@ -8,30 +8,34 @@ import (
 
 // Actions on old table versions.
 var (
-	ActionOldVersions = declareByGrants[GetTable, OldVersionsList]("tarn.table.old_versions", credential.Reader, retry, "show the size of old table versions")
-	ActionExpire      = declare[Expire, Expired]("tarn.table.expire", credential.Admin, once, "delete old versions, dropped tables and the trash now")
+	ActionOldVersions = declareByGrants[GetTable, OldVersionsList]("tarn.table.old_versions", credential.Reader, retry,
+		"show the size of old table versions")
+	ActionExpire = declare[Expire, Expired]("tarn.table.expire", credential.Admin, once,
+		"delete old versions, dropped tables and the trash now")
 )
 
 // ExpireHint is the advice for a disk that is nearly full.
 const ExpireHint = "to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes"
 
-// Validity says which times a table version answers. A version and the merges after it have the same rows, and so the same times.
+// Validity says which times a table version answers. A version and the merges after it have the same rows, and so the
+// same times.
 type Validity struct {
 	From time.Time `json:"valid_from,omitzero"`
 	To   time.Time `json:"valid_to,omitzero"` // exclusive; zero: the table still has these rows
 
-	// KeptUntil is set if the next statement removed or changed rows. The version then stays at least until this time, unless
-	// TableOptions.RetainVersions more such statements follow.
+	// KeptUntil is set if the next statement removed or changed rows. The version then stays at least until this time,
+	// unless TableOptions.RetainVersions more such statements follow.
 	KeptUntil time.Time `json:"kept_until,omitzero"`
 }
 
 // OldVersions describes the retained versions of a table, except the newest.
 type OldVersions struct {
-	Table    string    `json:"table"`
-	Versions int       `json:"versions"`
-	Replaced int       `json:"replaced"` // earlier tables with this name, which CREATE OR REPLACE has dropped
-	Bytes    int64     `json:"bytes"`    // of the files that only the old versions and replaced tables need, without copies and parity
-	Since    time.Time `json:"since"`    // the oldest time that can be read
+	Table    string `json:"table"`
+	Versions int    `json:"versions"`
+	Replaced int    `json:"replaced"` // earlier tables with this name, which CREATE OR REPLACE has dropped
+	// of the files that only the old versions and replaced tables need, without copies and parity
+	Bytes int64     `json:"bytes"`
+	Since time.Time `json:"since"` // the oldest time that can be read
 }
 
 // OldVersionsList describes the old versions of one table or, if the request has no name, of all tables.
@@ -39,8 +43,8 @@ type OldVersionsList struct {
 	Tables []OldVersions `json:"tables"`
 }
 
-// Expire deletes old versions and dropped tables before their retention ends, and removes their files from the disks. Versions under
-// a legal hold stay, and so do versions that running queries, transactions and backups read.
+// Expire deletes old versions and dropped tables before their retention ends, and removes their files from the disks.
+// Versions under a legal hold stay, and so do versions that running queries, transactions and backups read.
 type Expire struct {
 	Table     string        `json:"table,omitempty"`
 	All       bool          `json:"all,omitempty"`        // all tables, and the whole trash

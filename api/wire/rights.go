@@ -45,13 +45,15 @@ func (p Privileges) String() string { return strings.Join(p.Names(), ", ") }
 // Public is the role of which every caller is a member.
 const Public = "public"
 
-// CredentialOwner precedes the name of a writer's token or certificate in Rules.Owner. It has a space, so no role has such a name.
+// CredentialOwner precedes the name of a writer's token or certificate in Rules.Owner. It has a space, so no role has
+// such a name.
 const CredentialOwner = "token "
 
-// Rules are the access rules of a table, view or schema. They name columns by field id, so that they apply to all versions of a table.
-// They are immutable, and their JSON is part of the disk format.
+// Rules are the access rules of a table, view or schema. They name columns by field id, so that they apply to all
+// versions of a table. They are immutable, and their JSON is part of the disk format.
 type Rules struct {
-	Owner       string   `json:"owner,omitempty"` // a role, or "token NAME" for a credential with the role writer; "": admin
+	// a role, or "token NAME" for a credential with the role writer; "": admin
+	Owner       string   `json:"owner,omitempty"`
 	Grants      []Grant  `json:"grants,omitempty"`
 	RowSecurity bool     `json:"row_security,omitempty"` // rows need a policy even if the table has none
 	Policies    []Policy `json:"policies,omitempty"`
@@ -105,7 +107,8 @@ type Role struct {
 	MemberOf   []string          `json:"member_of,omitempty"`
 	Attributes map[string]string `json:"attributes,omitempty"`
 	Limits     Limits            `json:"limits,omitzero"`
-	Account    Account           `json:"account,omitzero"` // of a user that a login has created; its groups are its memberships
+	// of a user that a login has created; its groups are its memberships
+	Account Account `json:"account,omitzero"`
 }
 
 // Limits restrict the statements of each member of a role. A zero field means no limit.

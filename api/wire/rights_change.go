@@ -2,8 +2,8 @@ package wire
 
 import "time"
 
-// ChangeRights is a statement that changes roles or access rules, such as GRANT. Exactly one of its pointers is set. Its JSON is part of
-// the disk format.
+// ChangeRights is a statement that changes roles or access rules, such as GRANT. Exactly one of its pointers is set.
+// Its JSON is part of the disk format.
 type ChangeRights struct {
 	Text string `json:"text"` // for the audit log: the statement, without the literals of policies and masks
 
@@ -82,12 +82,13 @@ type AlterRules struct {
 	IsSchema bool   `json:"is_schema,omitempty"`
 	IfExists bool   `json:"if_exists,omitempty"` // of the policy in DropPolicy, or else of the table or view
 
-	Owner        string      `json:"owner,omitempty"`
-	RowSecurity  *bool       `json:"row_security,omitempty"`
-	CreatePolicy *Policy     `json:"create_policy,omitempty"`
-	AlterPolicy  *Policy     `json:"alter_policy,omitempty"` // the new roles and conditions; a nil field is left unchanged
-	DropPolicy   string      `json:"drop_policy,omitempty"`
-	Tags         *ColumnTags `json:"tags,omitempty"`
+	Owner        string  `json:"owner,omitempty"`
+	RowSecurity  *bool   `json:"row_security,omitempty"`
+	CreatePolicy *Policy `json:"create_policy,omitempty"`
+	// the new roles and conditions; a nil field is left unchanged
+	AlterPolicy *Policy     `json:"alter_policy,omitempty"`
+	DropPolicy  string      `json:"drop_policy,omitempty"`
+	Tags        *ColumnTags `json:"tags,omitempty"`
 }
 
 // ColumnTags is ALTER COLUMN … SET TAG or UNSET TAG.

@@ -8,16 +8,19 @@ import (
 
 // Actions that show who may do what. Statements change it; see ChangeRights.
 var (
-	ActionRights        = declareByGrants[None, RightsList]("tarn.access.list", credential.Reader, retry, "list roles, grants, policies, tags and masks")
-	ActionExplainAccess = declareByGrants[ExplainAccess, Access]("tarn.access.explain", credential.Reader, retry, "show what a user may do with a table")
-	ActionCheckReads    = declareByGrants[ReadList, None]("tarn.access.check_reads", credential.Reader, retry, "check that the caller still has a recorded access")
+	ActionRights = declareByGrants[None, RightsList]("tarn.access.list", credential.Reader, retry,
+		"list roles, grants, policies, tags and masks")
+	ActionExplainAccess = declareByGrants[ExplainAccess, Access]("tarn.access.explain", credential.Reader, retry,
+		"show what a user may do with a table")
+	ActionCheckReads = declareByGrants[ReadList, None]("tarn.access.check_reads", credential.Reader, retry,
+		"check that the caller still has a recorded access")
 )
 
 // ReadCheckInterval is the time for which a check of a ReadList is valid.
 const ReadCheckInterval = 500 * time.Millisecond
 
-// ReadList is the caller's access to the tables and views of a query. A server that buffers the query's rows for a user has it checked
-// before it sends more rows; see ReadsHeader.
+// ReadList is the caller's access to the tables and views of a query. A server that buffers the query's rows for a user
+// has it checked before it sends more rows; see ReadsHeader.
 type ReadList struct {
 	Reads []Read `json:"reads,omitempty"`
 }
@@ -31,8 +34,8 @@ type Read struct {
 	Access    string `json:"access"`
 }
 
-// RightsList has the roles and rules that the caller may see: the rules of its own objects, and the roles and rules that apply to it.
-// Administrators see all.
+// RightsList has the roles and rules that the caller may see: the rules of its own objects, and the roles and rules
+// that apply to it. Administrators see all.
 type RightsList struct {
 	Roles    []RoleInfo   `json:"roles"`
 	Grants   []GrantInfo  `json:"grants"`
@@ -42,7 +45,8 @@ type RightsList struct {
 
 	RowSecurity []string `json:"row_security,omitempty"` // the tables whose rows need a policy
 
-	// Caller is the caller's user. A token or certificate with a built-in role appears as a member of that role, named as in Rules.Owner.
+	// Caller is the caller's user. A token or certificate with a built-in role appears as a member of that role, named
+	// as in Rules.Owner.
 	Caller   RoleInfo `json:"caller"`
 	ReadOnly bool     `json:"read_only,omitempty"` // the caller never writes, whatever Public may do
 }
@@ -90,8 +94,8 @@ type MaskInfo struct {
 	Except []string `json:"except,omitempty"`
 }
 
-// ExplainAccess asks what a user may do with a table or view. Administrators and the table's owner may ask about any user, and other
-// callers about themselves.
+// ExplainAccess asks what a user may do with a table or view. Administrators and the table's owner may ask about any
+// user, and other callers about themselves.
 type ExplainAccess struct {
 	User  string `json:"user"` // a user, a built-in role, or the name of a token or certificate
 	Table string `json:"table"`

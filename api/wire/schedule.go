@@ -9,20 +9,24 @@ import (
 
 // Actions on the schedules of backups and following.
 var (
-	ActionSchedules      = declare[None, ScheduleList]("tarn.backup.schedule.list", credential.Admin, retry, "list the schedules of backups and following")
-	ActionSetSchedule    = declare[Schedule, None]("tarn.backup.schedule.set", credential.Admin, once, "back up or follow at an interval")
-	ActionRemoveSchedule = declare[VaultName, None]("tarn.backup.schedule.remove", credential.Admin, once, "remove the schedule of a vault")
+	ActionSchedules = declare[None, ScheduleList]("tarn.backup.schedule.list", credential.Admin, retry,
+		"list the schedules of backups and following")
+	ActionSetSchedule = declare[Schedule, None]("tarn.backup.schedule.set", credential.Admin, once,
+		"back up or follow at an interval")
+	ActionRemoveSchedule = declare[VaultName, None]("tarn.backup.schedule.remove", credential.Admin, once,
+		"remove the schedule of a vault")
 )
 
-// Schedule makes the leader write a backup to a vault, or follow the vault, at an interval. A vault has at most one schedule. Its JSON
-// is part of the disk format.
+// Schedule makes the leader write a backup to a vault, or follow the vault, at an interval. A vault has at most one
+// schedule. Its JSON is part of the disk format.
 type Schedule struct {
 	Vault string        `json:"vault"`          // name or location; every node that may lead must reach it
 	Every time.Duration `json:"every"`          // between the starts of two runs
 	Keep  time.Duration `json:"keep,omitempty"` // older backups are pruned after each backup; 0: none
 
-	Follow         bool `json:"follow,omitempty"`          // apply the vault's newest backup, as a second site
-	AcceptSettings bool `json:"accept_settings,omitempty"` // with Follow: install vaults, storage policies and legal holds without confirmation
+	Follow bool `json:"follow,omitempty"` // apply the vault's newest backup, as a second site
+	// with Follow: install vaults, storage policies and legal holds without confirmation
+	AcceptSettings bool `json:"accept_settings,omitempty"`
 }
 
 // ScheduleState is a schedule and the outcome of its runs. The times of runs are their starts; zero: no such run.

@@ -9,8 +9,10 @@ import (
 
 // Actions on segments.
 var (
-	ActionSegments = declareByGrants[GetTable, SegmentList]("tarn.segment.list", credential.Reader, retry, "list the segments of a table")
-	ActionSegment  = declare[VerifySegments, SegmentReport]("tarn.segment.verify", credential.Reader, retry, "verify the checksums of segments on disk")
+	ActionSegments = declareByGrants[GetTable, SegmentList]("tarn.segment.list", credential.Reader, retry,
+		"list the segments of a table")
+	ActionSegment = declare[VerifySegments, SegmentReport]("tarn.segment.verify", credential.Reader, retry,
+		"verify the checksums of segments on disk")
 )
 
 // Segment describes one segment of a table.
@@ -24,13 +26,15 @@ type Segment struct {
 	Added     int64                   `json:"added"` // table version that added the segment
 	Committed time.Time               `json:"committed"`
 	Hash      string                  `json:"hash"`
-	Deleted   string                  `json:"deleted,omitempty"`  // id of the file with its deleted rows; "": none. Rows does not count them.
-	Path      string                  `json:"path"`               // on the node that has it
-	Archived  []string                `json:"archived,omitempty"` // the vaults that have its rows, which are on no disk
+	// id of the file with its deleted rows; "": none. Rows does not count them.
+	Deleted  string   `json:"deleted,omitempty"`
+	Path     string   `json:"path"`               // on the node that has it
+	Archived []string `json:"archived,omitempty"` // the vaults that have its rows, which are on no disk
 
 	DeletionBytes int64 `json:"deletion_bytes,omitempty"` // its share of the deletion files, which Bytes does not count
 
-	// These fields and the table's columns determine the segment's size in other file formats. nil: request its Layout instead.
+	// These fields and the table's columns determine the segment's size in other file formats. nil: request its Layout
+	// instead.
 	Blocks int                `json:"blocks,omitempty"`
 	Bounds *schema.FileBounds `json:"bounds,omitempty"` // of text columns and nested columns
 	Text   *schema.TextSize   `json:"text,omitempty"`   // of all values

@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Statement is a SQL statement with its parameter values and session settings. In JSON it is a Flight ticket or command:
+// Statement is a SQL statement with its parameter values and session settings. In JSON it is a Flight ticket or
+// command:
 //
 //	{"sql": "SELECT * FROM orders WHERE id = $1", "parameters": "/////3AAAAAQ…", "time_zone": "Europe/Berlin"}
 //
@@ -29,28 +30,32 @@ type Statement struct {
 	// ExactDecimals refuses a statement in which an implicit cast to a decimal may round. The PostgreSQL port sets it.
 	ExactDecimals bool `json:"exact_decimals,omitempty"`
 
-	// ShortRows lets an INSERT without a column list omit the last columns, which get their defaults. The PostgreSQL port sets it.
+	// ShortRows lets an INSERT without a column list omit the last columns, which get their defaults. The PostgreSQL
+	// port sets it.
 	ShortRows bool `json:"short_rows,omitempty"`
 
-	// SchemaVersion, if set, makes the statement fail with StalePlan unless ActionSchemaVersion would still return this version.
+	// SchemaVersion, if set, makes the statement fail with StalePlan unless ActionSchemaVersion would still return this
+	// version.
 	SchemaVersion string `json:"schema_version,omitempty"`
 
-	// Session says that the sender keeps settings between statements, and adopts those in TimeZoneKey and ResultCacheKey. Otherwise SET
-	// is an error.
+	// Session says that the sender keeps settings between statements, and adopts those in TimeZoneKey and
+	// ResultCacheKey. Otherwise SET is an error.
 	Session bool `json:"session,omitempty"`
 
-	// Repeat is the number of executions whose values are in Parameters; 0 means 1. Only a plain INSERT … VALUES can be repeated,
-	// and is then one commit.
+	// Repeat is the number of executions whose values are in Parameters; 0 means 1. Only a plain INSERT … VALUES can be
+	// repeated, and is then one commit.
 	Repeat int `json:"repeat,omitempty"`
 
 	// ID makes a write take effect only once, however often it is sent. It defaults to StatementHeader.
 	ID string `json:"id,omitempty"`
 
-	// Postgres runs the query in the caller's tarn-sqld process, with PostgreSQL's system catalogs. The PostgreSQL port sets it.
+	// Postgres runs the query in the caller's tarn-sqld process, with PostgreSQL's system catalogs. The PostgreSQL port
+	// sets it.
 	Postgres *PostgresSession `json:"postgres,omitempty"`
 }
 
-// PostgresSession is a client's identity and settings, as PostgreSQL's system catalogs report them. It grants no rights.
+// PostgresSession is a client's identity and settings, as PostgreSQL's system catalogs report them. It grants no
+// rights.
 type PostgresSession struct {
 	ID       int64             `json:"id,omitempty"` // see SessionState
 	User     string            `json:"user,omitempty"`
@@ -68,9 +73,11 @@ const (
 	ProbeSyntax     Probe = "syntax"     // no field if the syntax is valid, and otherwise one
 )
 
-// Ticket returns the statement as a Flight ticket, for a call that has the ID in StatementHeader: plain SQL if that says it all.
+// Ticket returns the statement as a Flight ticket, for a call that has the ID in StatementHeader: plain SQL if that
+// says it all.
 func (s Statement) Ticket() ([]byte, error) {
-	hasSettings := s.TimeZone != "" || s.NoResultCache || s.NoPushdown || s.ExactDecimals || s.ShortRows || s.SchemaVersion != "" || s.Session || s.Postgres != nil
+	hasSettings := s.TimeZone != "" || s.NoResultCache || s.NoPushdown || s.ExactDecimals || s.ShortRows ||
+		s.SchemaVersion != "" || s.Session || s.Postgres != nil
 	if len(s.Parameters) == 0 && !hasSettings && s.Repeat == 0 && !strings.HasPrefix(strings.TrimSpace(s.SQL), "{") {
 		return []byte(s.SQL), nil
 	}
@@ -92,21 +99,27 @@ const (
 // Forwarded is a node's request to tarn-sqld, sent as a Flight ticket or command. Clients cannot send it.
 type Forwarded struct {
 	Statement
-	Refusal *fault.Error `json:"refusal"`          // error of the node's engine; it is reported if DuckDB rejects the statement too
-	View    *View        `json:"view,omitempty"`   // a view that is being created, and that the statement can already read
-	Target  *Target      `json:"target,omitempty"` // the table that the statement can read as TargetTable
-	Rows    []byte       `json:"rows,omitempty"`   // an Arrow stream with the rows of the table sql.ReturnedRows; nil: none
+	// error of the node's engine; it is reported if DuckDB rejects the statement too
+	Refusal *fault.Error `json:"refusal"`
+	// a view that is being created, and that the statement can already read
+	View   *View   `json:"view,omitempty"`
+	Target *Target `json:"target,omitempty"` // the table that the statement can read as TargetTable
+	// an Arrow stream with the rows of the table sql.ReturnedRows; nil: none
+	Rows []byte `json:"rows,omitempty"`
 
-	// Now is the value of now() in views, with the session's offset, so that all queries of a write see the same time. Zero: DuckDB's clock.
+	// Now is the value of now() in views, with the session's offset, so that all queries of a write see the same time.
+	// Zero: DuckDB's clock.
 	Now time.Time `json:"now,omitzero"`
 
-	Generated bool `json:"generated,omitempty"` // the node has derived the text from a client's statement, so errors must not quote it
+	// the node has derived the text from a client's statement, so errors must not quote it
+	Generated bool `json:"generated,omitempty"`
 
 	// The limits of the process from this statement on, for all its statements together.
 	MemoryBytes int64 `json:"memory_bytes,omitempty"`
 	SpillBytes  int64 `json:"spill_bytes,omitempty"`
 
-	// OverdraftBytes is memory that DuckDB may use beyond MemoryBytes, without planning for it. It is set for a statement's last attempt.
+	// OverdraftBytes is memory that DuckDB may use beyond MemoryBytes, without planning for it. It is set for a
+	// statement's last attempt.
 	OverdraftBytes int64 `json:"overdraft_bytes,omitempty"`
 }
 

@@ -51,9 +51,11 @@ func NewBatchWriter(stream interface{ SendMsg(any) error }, s *arrow.Schema, kee
 	return &BatchWriter{s, ipc.NewWriterWithPayloadWriter(out, ipc.WithSchema(s)), out}
 }
 
-// Describe sets the Flight descriptor command that is sent with the stream's first message, such as a write's target table.
+// Describe sets the Flight descriptor command that is sent with the stream's first message, such as a write's target
+// table.
 func (w *BatchWriter) Describe(cmd []byte) {
-	w.out.descriptor = appendField([]byte{1 << 3, byte(flight.DescriptorCMD)}, 2, cmd) // type and cmd of a FlightDescriptor
+	// type and cmd of a FlightDescriptor
+	w.out.descriptor = appendField([]byte{1 << 3, byte(flight.DescriptorCMD)}, 2, cmd)
 }
 
 // Write sends a batch with its application metadata, which may be nil. Before the first batch

@@ -42,7 +42,13 @@ func (w *wired) Recv() (*flight.FlightData, error) {
 }
 
 func someBatch() arrow.RecordBatch {
-	s := arrow.NewSchema([]arrow.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64, Nullable: true}, {Name: "t", Type: arrow.BinaryTypes.String}}, nil)
+	s := arrow.NewSchema(
+		[]arrow.Field{
+			{Name: "n", Type: arrow.PrimitiveTypes.Int64, Nullable: true},
+			{Name: "t", Type: arrow.BinaryTypes.String},
+		},
+		nil,
+	)
 	b := array.NewRecordBuilder(memory.DefaultAllocator, s)
 	for i := range 1000 {
 		b.Field(0).(*array.Int64Builder).Append(int64(i))
@@ -76,7 +82,8 @@ func TestBatchWriter(t *testing.T) {
 		}
 		for _, want := range []arrow.RecordBatch{batch, batch.NewSlice(13, 500), batch.NewSlice(3, 3)} {
 			if !r.Next() || !array.RecordEqual(r.RecordBatch(), want) || string(r.LatestAppMetadata()) != "metadata" {
-				t.Errorf("keep %v: got %v (%v), metadata %q; want %v", keep, r.RecordBatch(), r.Err(), r.LatestAppMetadata(), want)
+				t.Errorf("keep %v: got %v (%v), metadata %q; want %v",
+					keep, r.RecordBatch(), r.Err(), r.LatestAppMetadata(), want)
 			}
 		}
 	}
@@ -87,9 +94,13 @@ func TestPinnedMemory(t *testing.T) {
 	s := arrow.NewSchema([]arrow.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int8}}, nil)
 	for size, want := range map[int]int{1024: 0, 4096: 3072, 2 * maxPinned: 0} {
 		values := make([]byte, size)
-		column := array.NewInt8Data(array.NewData(arrow.PrimitiveTypes.Int8, size, []*memory.Buffer{nil, memory.NewBufferBytes(values)}, nil, 0, 0))
+		column := array.NewInt8Data(array.NewData(
+			arrow.PrimitiveTypes.Int8, size, []*memory.Buffer{nil, memory.NewBufferBytes(values)}, nil, 0, 0,
+		))
 		w := &wired{t: t}
-		err := NewBatchWriter(w, s, true).Write(array.NewRecordBatch(s, []arrow.Array{column}, int64(size)).NewSlice(0, 1024), nil)
+		err := NewBatchWriter(w, s, true).Write(
+			array.NewRecordBatch(s, []arrow.Array{column}, int64(size)).NewSlice(0, 1024), nil,
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -120,7 +131,8 @@ func FuzzCodec(f *testing.F) {
 	if err := out.Write(someBatch().NewSlice(0, 20), []byte("metadata")); err != nil {
 		f.Fatal(err)
 	}
-	for _, m := range append(w.sent, nil, []byte{0x12, 0}, []byte{0x12, 1, 'a', 0x12, 1, 'b'}, []byte{0x12, 0xff, 0xff, 0xff, 0xff, 0x0f}, []byte{0x92, 0, 1, 'x'}) {
+	for _, m := range append(w.sent, nil, []byte{0x12, 0}, []byte{0x12, 1, 'a', 0x12, 1, 'b'},
+		[]byte{0x12, 0xff, 0xff, 0xff, 0xff, 0x0f}, []byte{0x92, 0, 1, 'x'}) {
 		f.Add(m, uint16(7))
 	}
 	f.Fuzz(func(t *testing.T, b []byte, piece uint16) {
@@ -137,7 +149,8 @@ func FuzzCodec(f *testing.F) {
 		if (gotErr == nil) != (wantErr == nil) {
 			t.Fatalf("%x: error %v; want %v", b, gotErr, wantErr)
 		}
-		if wantErr == nil && (!bytes.Equal(got.DataHeader, want.DataHeader) || !bytes.Equal(got.AppMetadata, want.AppMetadata) || !bytes.Equal(got.DataBody, want.DataBody) ||
+		if wantErr == nil && (!bytes.Equal(got.DataHeader, want.DataHeader) ||
+			!bytes.Equal(got.AppMetadata, want.AppMetadata) || !bytes.Equal(got.DataBody, want.DataBody) ||
 			got.FlightDescriptor.String() != want.FlightDescriptor.String()) {
 			t.Errorf("%x: got %v; want %v", b, got, want)
 		}

@@ -4,8 +4,10 @@ import "github.com/tarnlake/tarn/api/credential"
 
 // Actions on stripes.
 var (
-	ActionStripes = declare[GetStripes, StripeList]("tarn.stripe.show", credential.Reader, retry, "show stripes and the disks of their shards")
-	ActionRetry   = declare[None, None]("tarn.stripe.retry", credential.Admin, once, "retry the rebuild of quarantined shards")
+	ActionStripes = declare[GetStripes, StripeList]("tarn.stripe.show", credential.Reader, retry,
+		"show stripes and the disks of their shards")
+	ActionRetry = declare[None, None]("tarn.stripe.retry", credential.Admin, once,
+		"retry the rebuild of quarantined shards")
 )
 
 // GetStripes requests one stripe by ID, or the stripes of the newest version of Table.

@@ -13,8 +13,8 @@ import (
 //
 // See docs/decisions/0270-sync.md.
 const (
-	// SyncLock is the position that makes a table a replica: only a commit that moves it may change the rows or the columns.
-	// Its value is the schema's name. Dropping it detaches the table.
+	// SyncLock is the position that makes a table a replica: only a commit that moves it may change the rows or the
+	// columns. Its value is the schema's name. Dropping it detaches the table.
 	SyncLock = "tarn-sync"
 
 	SyncLog         = "log"    // its value is a SyncStatus in JSON
@@ -73,7 +73,8 @@ type SyncTable struct {
 	State  SyncState `json:"state"`
 	Error  string    `json:"error,omitempty"` // why the table has stopped, or is copied again
 
-	// StaleSince is set while readers see rows that no longer follow the source. It is the time of the last commit that they include.
+	// StaleSince is set while readers see rows that no longer follow the source. It is the time of the last commit that
+	// they include.
 	StaleSince time.Time `json:"stale_since,omitzero"`
 }
 

@@ -12,18 +12,31 @@ import (
 
 // Actions on tables.
 var (
-	ActionCreateTable = declareByGrants[CreateTable, TableInfo]("tarn.table.create", credential.Writer, once, "create a table")
-	ActionListTables  = declareByGrants[None, TableList]("tarn.table.list", credential.Reader, retry, "list tables, views and schemas")
-	ActionTableSizes  = declareByGrants[None, TableList]("tarn.table.sizes", credential.Reader, retry, "list tables, views and schemas, without columns and options")
-	ActionFindTables  = declareByGrants[FindTables, TableList]("tarn.table.find", credential.Reader, retry, "describe tables and views by name")
-	ActionGetTable    = declareByGrants[GetTable, TableInfo]("tarn.table.get", credential.Reader, retry, "describe a table or view")
-	ActionHistory     = declareByGrants[GetTable, History]("tarn.table.history", credential.Reader, retry, "list the versions of a table")
-	ActionAlterTable  = declareByGrants[AlterTable, TableInfo]("tarn.table.alter", credential.Writer, once, "change the schema or options of a table")
+	ActionCreateTable = declareByGrants[CreateTable, TableInfo](
+		"tarn.table.create", credential.Writer, once, "create a table",
+	)
+	ActionListTables = declareByGrants[None, TableList]("tarn.table.list", credential.Reader, retry,
+		"list tables, views and schemas")
+	ActionTableSizes = declareByGrants[None, TableList]("tarn.table.sizes", credential.Reader, retry,
+		"list tables, views and schemas, without columns and options")
+	ActionFindTables = declareByGrants[FindTables, TableList]("tarn.table.find", credential.Reader, retry,
+		"describe tables and views by name")
+	ActionGetTable = declareByGrants[GetTable, TableInfo]("tarn.table.get", credential.Reader, retry,
+		"describe a table or view")
+	ActionHistory = declareByGrants[GetTable, History]("tarn.table.history", credential.Reader, retry,
+		"list the versions of a table")
+	ActionAlterTable = declareByGrants[AlterTable, TableInfo]("tarn.table.alter", credential.Writer, once,
+		"change the schema or options of a table")
 	ActionDropTable   = declareByGrants[DropTable, None]("tarn.table.drop", credential.Writer, once, "drop a table")
-	ActionUndropTable = declareByGrants[UndropTable, TableInfo]("tarn.table.undrop", credential.Writer, once, "restore a dropped table")
-	ActionRollback    = declareByGrants[RollbackTable, TableInfo]("tarn.table.rollback", credential.Writer, once, "roll back a table to an earlier version")
-	ActionClone       = declareByGrants[CloneTable, TableInfo]("tarn.table.clone", credential.Writer, once, "clone a table without copying rows")
-	ActionDiff        = declareByGrants[Diff, DiffVersions]("tarn.table.diff", credential.Reader, retry, "resolve two table versions for a diff")
+	ActionUndropTable = declareByGrants[UndropTable, TableInfo](
+		"tarn.table.undrop", credential.Writer, once, "restore a dropped table",
+	)
+	ActionRollback = declareByGrants[RollbackTable, TableInfo]("tarn.table.rollback", credential.Writer, once,
+		"roll back a table to an earlier version")
+	ActionClone = declareByGrants[CloneTable, TableInfo]("tarn.table.clone", credential.Writer, once,
+		"clone a table without copying rows")
+	ActionDiff = declareByGrants[Diff, DiffVersions]("tarn.table.diff", credential.Reader, retry,
+		"resolve two table versions for a diff")
 )
 
 // CreateTable requests a new table. The node assigns the ids of the fields.
@@ -33,20 +46,22 @@ type CreateTable struct {
 	PartitionBy []string       `json:"partition_by,omitempty"` // text, see schema.ParseTransform
 	SortBy      []string       `json:"sort_by,omitempty"`      // column, or "column desc"
 	IfNotExists bool           `json:"if_not_exists,omitempty"`
-	Replace     bool           `json:"replace,omitempty"` // first drops a table with this name; UndropTable can restore it
-	Options     TableOptions   `json:"options,omitzero"`
+	// first drops a table with this name; UndropTable can restore it
+	Replace bool         `json:"replace,omitempty"`
+	Options TableOptions `json:"options,omitzero"`
 }
 
-// Auto is the default value of the table options Scheme and Tier. As Scheme, it chooses the redundancy by cluster size. As
-// Tier, it keeps merged segments on the same tier as level 0 segments.
+// Auto is the default value of the table options Scheme and Tier. As Scheme, it chooses the redundancy by cluster size.
+// As Tier, it keeps merged segments on the same tier as level 0 segments.
 const Auto = "auto"
 
 // TableOptions are the options of a table. Zero values mean the defaults.
 type TableOptions struct {
 	FlushInterval time.Duration `json:"flush_interval,omitempty"` // for group commits; 5 ms to 5 s, default 20 ms
 
-	// The state before each of the last RetainVersions statements that removed or changed rows is kept for RetainFor, and so is the
-	// table at each full hour. If RetainVersions is set, that many newest versions are also kept, however old they are.
+	// The state before each of the last RetainVersions statements that removed or changed rows is kept for RetainFor,
+	// and so is the table at each full hour. If RetainVersions is set, that many newest versions are also kept, however
+	// old they are.
 	RetainVersions int64         `json:"retain_versions,omitempty"` // default 1000
 	RetainFor      time.Duration `json:"retain_for,omitempty"`      // default 7 days
 
@@ -62,8 +77,8 @@ type TableOptions struct {
 	// default is Auto.
 	Tier string `json:"tier,omitempty"`
 
-	// StoragePolicy moves rows between tiers by age, and deletes old rows; see package tiering/policy. The value Auto removes
-	// it. A table has either a policy or a Tier.
+	// StoragePolicy moves rows between tiers by age, and deletes old rows; see package tiering/policy. The value Auto
+	// removes it. A table has either a policy or a Tier.
 	StoragePolicy string `json:"storage_policy,omitempty"`
 
 	// Lookup lists columns with an index for single values, and Text lists columns with an
@@ -84,27 +99,34 @@ type TableOptions struct {
 	Comment    string     `json:"comment,omitempty"`
 	Properties Properties `json:"properties,omitempty"`
 
-	// SequenceBy names an integer or time column. Among rows with the same primary key, the row with the highest value wins,
-	// regardless of arrival order. The value Auto removes the option.
+	// SequenceBy names an integer or time column. Among rows with the same primary key, the row with the highest value
+	// wins, regardless of arrival order. The value Auto removes the option.
 	SequenceBy string `json:"sequence_by,omitempty"`
 
-	Topic  TopicOptions   `json:"topic,omitzero"`
-	Bucket *BucketOptions `json:"bucket,omitempty"` // nil: the table is not a bucket. It is shared, and must not be changed.
+	Topic TopicOptions `json:"topic,omitzero"`
+	// nil: the table is not a bucket. It is shared, and must not be changed.
+	Bucket *BucketOptions `json:"bucket,omitempty"`
 
 	// View makes the table a materialized view. Only SQL sets it. It is shared, and must not be changed.
 	View *Materialized `json:"view,omitempty"`
 
-	// Changes gives the table a change feed, which keeps each change for this duration, such as "7 days". The value Auto drops the feed.
+	// Changes gives the table a change feed, which keeps each change for this duration, such as "7 days". The value
+	// Auto drops the feed.
 	Changes string `json:"changes,omitempty"`
 
-	// Noncanonical lists the integer columns that a loaded file wrote in a non-canonical form, such as 17850.0. Loads add to
-	// it. See Widen.Exact.
+	// Noncanonical lists the integer columns that a loaded file wrote in a non-canonical form, such as 17850.0. Loads
+	// add to it. See Widen.Exact.
 	Noncanonical []string `json:"noncanonical,omitempty"`
 }
 
 // DefaultTableOptions returns the options whose defaults are not zero values.
 func DefaultTableOptions() TableOptions {
-	return TableOptions{FlushInterval: 20 * time.Millisecond, RetainVersions: 1000, RetainFor: 7 * 24 * time.Hour, Profile: "default"}
+	return TableOptions{
+		FlushInterval:  20 * time.Millisecond,
+		RetainVersions: 1000,
+		RetainFor:      7 * 24 * time.Hour,
+		Profile:        "default",
+	}
 }
 
 // GetTable identifies a table and one of its versions.
@@ -113,8 +135,8 @@ type GetTable struct {
 	At   expr.At `json:"at,omitzero"`
 }
 
-// FindTables requests the tables and views with these names in any case, and the transitive dependencies of the views. Unknown
-// names are ignored. The response has only Tables and Views.
+// FindTables requests the tables and views with these names in any case, and the transitive dependencies of the views.
+// Unknown names are ignored. The response has only Tables and Views.
 type FindTables struct {
 	Names []string `json:"names"`
 }
@@ -183,20 +205,24 @@ type TableInfo struct {
 	// Source is expr.At.Source for the current rows of an additive view. Rows then counts only the stored rows.
 	Source int64 `json:"source,omitempty"`
 
-	// Unpopulated marks a materialized view that was created WITH NO DATA, and cannot be queried before its first refresh.
+	// Unpopulated marks a materialized view that was created WITH NO DATA, and cannot be queried before its first
+	// refresh.
 	Unpopulated bool `json:"unpopulated,omitempty"`
 
 	// Replica marks the current version of a table that tarn sync writes; see SyncLock.
 	Replica bool `json:"replica,omitempty"`
 
-	// Restricted is set if the caller may not read all rows and values. Rows, Bytes, Segments and Partitions are then zero.
+	// Restricted is set if the caller may not read all rows and values. Rows, Bytes, Segments and Partitions are then
+	// zero.
 	Restricted bool `json:"restricted,omitempty"`
 
-	// Restriction identifies the rows, columns and values in a restricted caller's files; "": all. Only ActionWatch and ActionWatchTable set
-	// it. Schema and PartitionBy then describe the filtered files, and ActionWatchTable counts the visible Segments.
+	// Restriction identifies the rows, columns and values in a restricted caller's files; "": all. Only ActionWatch and
+	// ActionWatchTable set it. Schema and PartitionBy then describe the filtered files, and ActionWatchTable counts the
+	// visible Segments.
 	Restriction string `json:"restriction,omitempty"`
 
-	// LastPurge is the first version after the table's last purge, or 0. Files that were listed before it may have purged rows.
+	// LastPurge is the first version after the table's last purge, or 0. Files that were listed before it may have
+	// purged rows.
 	LastPurge int64 `json:"last_purge,omitempty"`
 }
 
@@ -297,8 +323,9 @@ type History struct {
 // AlterTable changes the schema, the options or the name of a table. Exactly one of the
 // fields after Name is set.
 type AlterTable struct {
-	Name     string        `json:"name"`
-	Add      *schema.Field `json:"add,omitempty"` // existing rows read as null, so it needs an empty table for NOT NULL or a default
+	Name string `json:"name"`
+	// existing rows read as null, so it needs an empty table for NOT NULL or a default
+	Add      *schema.Field `json:"add,omitempty"`
 	Drop     string        `json:"drop,omitempty"`
 	Rename   *Rename       `json:"rename,omitempty"`
 	Widen    *Widen        `json:"widen,omitempty"`
@@ -314,7 +341,8 @@ type AlterTable struct {
 
 	RefreshEvery *time.Duration `json:"refresh_every,omitempty"` // see Materialized.Every
 
-	// ValidatedAt is the table version whose rows the node has validated against a new constraint. Clients leave it out.
+	// ValidatedAt is the table version whose rows the node has validated against a new constraint. Clients leave it
+	// out.
 	ValidatedAt int64 `json:"validated_at,omitempty"`
 }
 

@@ -1,6 +1,7 @@
 package wire
 
-// Task is the definition of a scheduled statement. It has either Schedule or After. Its JSON is part of the disk format.
+// Task is the definition of a scheduled statement. It has either Schedule or After. Its JSON is part of the disk
+// format.
 type Task struct {
 	Name          string   `json:"name"`
 	Statement     string   `json:"statement"`

@@ -13,9 +13,9 @@ const SessionHeader = "tarn-session"
 // TemporaryPrefix starts the name of each temporary schema.
 const TemporaryPrefix = "temp_"
 
-// SessionKey is two secrets, separated by a colon. The first stays the same for a user of a server, and allows listing and
-// dropping the schemas that crashed sessions have left. The second is random, and allows using the tables of one session.
-// A temporary schema is named after their hashes, so nodes need no record of sessions.
+// SessionKey is two secrets, separated by a colon. The first stays the same for a user of a server, and allows listing
+// and dropping the schemas that crashed sessions have left. The second is random, and allows using the tables of one
+// session. A temporary schema is named after their hashes, so nodes need no record of sessions.
 type SessionKey string
 
 // Schema returns the name of the session's temporary schema.
@@ -36,7 +36,8 @@ func shortHash(secret string) string {
 
 var temporaryName = regexp.MustCompile(`^(temp_[0-9a-f]{20}_[0-9a-f]{20})(\.|$)`)
 
-// TemporarySchema returns the temporary schema that a name is, or is in. It returns "" for all other schemas, tables and views.
+// TemporarySchema returns the temporary schema that a name is, or is in. It returns "" for all other schemas, tables
+// and views.
 func TemporarySchema(name string) string {
 	if !strings.HasPrefix(name, TemporaryPrefix) {
 		return ""

@@ -8,8 +8,10 @@ import (
 
 // Actions on storage tiers.
 var (
-	ActionTiers      = declare[GetTable, TierList]("tarn.tier.list", credential.Reader, retry, "show the current and target tiers of a table")
-	ActionTierReport = declare[None, TierReport]("tarn.tier.report", credential.Reader, retry, "show the storage cost of each table")
+	ActionTiers = declare[GetTable, TierList]("tarn.tier.list", credential.Reader, retry,
+		"show the current and target tiers of a table")
+	ActionTierReport = declare[None, TierReport]("tarn.tier.report", credential.Reader, retry,
+		"show the storage cost of each table")
 )
 
 // TierPlace summarizes the segments of a partition that have the same current tier and target tier.

@@ -8,19 +8,28 @@ import (
 
 // Actions on tokens and client certificates.
 var (
-	ActionJoinToken   = declare[CreateJoinToken, Secret]("tarn.cluster.join_token", credential.Admin, once, "create a join token")
-	ActionListJoins   = declare[None, JoinTokenList]("tarn.cluster.join_tokens", credential.Admin, retry, "list join tokens")
+	ActionJoinToken = declare[CreateJoinToken, Secret](
+		"tarn.cluster.join_token", credential.Admin, once, "create a join token",
+	)
+	ActionListJoins = declare[None, JoinTokenList]("tarn.cluster.join_tokens", credential.Admin, retry,
+		"list join tokens")
 	ActionRevokeJoin  = declare[Revoke, None]("tarn.cluster.join_revoke", credential.Admin, once, "revoke a join token")
-	ActionCreateToken = declare[CreateToken, Secret]("tarn.token.create", credential.Admin, once, "create an access token")
+	ActionCreateToken = declare[CreateToken, Secret](
+		"tarn.token.create", credential.Admin, once, "create an access token",
+	)
 	ActionListTokens  = declare[None, TokenList]("tarn.token.list", credential.Admin, retry, "list access tokens")
 	ActionRevokeToken = declare[Revoke, None]("tarn.token.revoke", credential.Admin, once, "revoke an access token")
-	ActionWhoAmI      = declareByGrants[None, User]("tarn.token.whoami", credential.Reader, retry, "get the name of the caller")
-	ActionIssueCert   = declare[IssueCertificate, IssuedCertificate]("tarn.cert.issue", credential.Admin, once, "issue a client certificate")
-	ActionListCerts   = declare[None, CertificateList]("tarn.cert.list", credential.Admin, retry, "list client certificates")
-	ActionRevokeCert  = declare[Revoke, None]("tarn.cert.revoke", credential.Admin, once, "revoke a client certificate")
+	ActionWhoAmI      = declareByGrants[None, User]("tarn.token.whoami", credential.Reader, retry,
+		"get the name of the caller")
+	ActionIssueCert = declare[IssueCertificate, IssuedCertificate]("tarn.cert.issue", credential.Admin, once,
+		"issue a client certificate")
+	ActionListCerts = declare[None, CertificateList]("tarn.cert.list", credential.Admin, retry,
+		"list client certificates")
+	ActionRevokeCert = declare[Revoke, None]("tarn.cert.revoke", credential.Admin, once, "revoke a client certificate")
 )
 
-// CreateJoinToken requests a token with which new nodes join the cluster. By default it is valid for one node and one day.
+// CreateJoinToken requests a token with which new nodes join the cluster. By default it is valid for one node and one
+// day.
 type CreateJoinToken struct {
 	Uses int           `json:"uses,omitempty"`
 	For  time.Duration `json:"for,omitempty"`

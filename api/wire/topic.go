@@ -6,23 +6,26 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// TopicOptions make a table a Kafka topic. The zero value is an ordinary table. In AlterTable, an empty field means no change, and Auto
-// resets a field.
+// TopicOptions make a table a Kafka topic. The zero value is an ordinary table. In AlterTable, an empty field means no
+// change, and Auto resets a field.
 type TopicOptions struct {
 	Format     string `json:"format,omitempty"`     // TopicRaw, or one of TypedFormats
 	Partitions int64  `json:"partitions,omitempty"` // default 1; it can only grow
 	Cleanup    string `json:"cleanup,omitempty"`    // CleanupDelete (the default), CleanupCompact, or both with a comma
 
-	Retention          string `json:"retention,omitempty"`           // a duration, such as "7d"; default: forever
-	RetentionBytes     string `json:"retention_bytes,omitempty"`     // stored bytes for each partition; default: no limit
+	Retention string `json:"retention,omitempty"` // a duration, such as "7d"; default: forever
+	// stored bytes for each partition; default: no limit
+	RetentionBytes     string `json:"retention_bytes,omitempty"`
 	TombstoneRetention string `json:"tombstone_retention,omitempty"` // a duration; default 1 day
-	MaxBatchBytes      string `json:"max_batch_bytes,omitempty"`     // of a produced record batch; default and limit MaxTopicBatchBytes
+	// of a produced record batch; default and limit MaxTopicBatchBytes
+	MaxBatchBytes string `json:"max_batch_bytes,omitempty"`
 
-	// Config has the Kafka configurations that have no field, as in "segment.ms=600000,min.insync.replicas=2". In AlterTable it changes only
-	// the configurations that it names, and "segment.ms=" resets that configuration.
+	// Config has the Kafka configurations that have no field, as in "segment.ms=600000,min.insync.replicas=2". In
+	// AlterTable it changes only the configurations that it names, and "segment.ms=" resets that configuration.
 	Config string `json:"config,omitempty"`
 
-	NewFields string `json:"new_fields,omitempty"` // of a typed topic: NewFieldsAdd (the default), NewFieldsIgnore or NewFieldsReject
+	// of a typed topic: NewFieldsAdd (the default), NewFieldsIgnore or NewFieldsReject
+	NewFields string `json:"new_fields,omitempty"`
 }
 
 // Values and limits of TopicOptions.
@@ -49,9 +52,11 @@ func (o TableOptions) IsTopic() bool { return o.Topic.Format == TopicRaw }
 func (o TableOptions) IsTypedTopic() bool { return o.Topic.Format != "" && !o.IsTopic() }
 
 // ActionReplay applies a typed topic's rejected records again.
-var ActionReplay = declareByGrants[Replay, Replayed]("tarn.topic.replay", credential.Writer, once, "decode the rejected records of a topic again")
+var ActionReplay = declareByGrants[Replay, Replayed]("tarn.topic.replay", credential.Writer, once,
+	"decode the rejected records of a topic again")
 
-// Replay names a typed topic. The replay fails with fault.Conflict if it could undo a direct write to the table, such as an UPDATE.
+// Replay names a typed topic. The replay fails with fault.Conflict if it could undo a direct write to the table, such
+// as an UPDATE.
 type Replay struct {
 	Topic     string `json:"topic"`
 	Overwrite bool   `json:"overwrite,omitempty"` // replay despite direct writes
@@ -68,13 +73,20 @@ var timestampType = &arrow.TimestampType{Unit: arrow.Microsecond, TimeZone: "UTC
 
 // RejectFields returns the columns of a typed topic's rejected records.
 func RejectFields() []schema.Field {
-	return append(TopicFields()[:6], schema.Field{Name: "reason", Type: arrow.BinaryTypes.String}, schema.Field{Name: "rejected_at", Type: timestampType})
+	return append(TopicFields()[:6], schema.Field{
+		Name: "reason",
+		Type: arrow.BinaryTypes.String,
+	}, schema.Field{Name: "rejected_at", Type: timestampType})
 }
 
-// TopicFields returns the columns of a raw topic. A record without a timestamp has null, and so have the last three columns if its
-// producer is not idempotent.
+// TopicFields returns the columns of a raw topic. A record without a timestamp has null, and so have the last three
+// columns if its producer is not idempotent.
 func TopicFields() []schema.Field {
-	header := arrow.StructOf(arrow.Field{Name: "key", Type: arrow.BinaryTypes.String, Nullable: true}, arrow.Field{Name: "value", Type: arrow.BinaryTypes.Binary, Nullable: true})
+	header := arrow.StructOf(arrow.Field{Name: "key", Type: arrow.BinaryTypes.String, Nullable: true}, arrow.Field{
+		Name:     "value",
+		Type:     arrow.BinaryTypes.Binary,
+		Nullable: true,
+	})
 	return []schema.Field{
 		{Name: "partition", Type: arrow.PrimitiveTypes.Int32},
 		{Name: "offset", Type: arrow.PrimitiveTypes.Int64},

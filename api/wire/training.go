@@ -9,13 +9,16 @@ import (
 
 // Actions for reproducible training.
 var (
-	ActionNameVersion   = declareByGrants[NameVersion, NamedVersion]("tarn.table.version.name", credential.Writer, once, "name a table version and keep it, or drop the name")
-	ActionNamedVersions = declareByGrants[GetTable, NamedVersions]("tarn.table.version.list", credential.Reader, retry, "list the named versions of a table")
-	ActionCountBlocks   = declareByGrants[Statement, BlockCounts]("tarn.query.blocks", credential.Reader, retry, "count the rows of a query in each block, to read them by number")
+	ActionNameVersion = declareByGrants[NameVersion, NamedVersion]("tarn.table.version.name", credential.Writer, once,
+		"name a table version and keep it, or drop the name")
+	ActionNamedVersions = declareByGrants[GetTable, NamedVersions]("tarn.table.version.list", credential.Reader, retry,
+		"list the named versions of a table")
+	ActionCountBlocks = declareByGrants[Statement, BlockCounts]("tarn.query.blocks", credential.Reader, retry,
+		"count the rows of a query in each block, to read them by number")
 )
 
-// NameVersion gives a table version a name for expr.At. The version is kept until the name expires or is dropped. It fails with
-// fault.Conflict if another version has the name.
+// NameVersion gives a table version a name for expr.At. The version is kept until the name expires or is dropped. It
+// fails with fault.Conflict if another version has the name.
 type NameVersion struct {
 	Table string        `json:"table"`
 	Name  string        `json:"name"`
@@ -36,8 +39,8 @@ type NamedVersions struct {
 	Versions []NamedVersion `json:"versions"`
 }
 
-// BlockCounts numbers the result rows of a query, which only selects and filters. With Segments and Take, Query returns any subset of
-// these rows.
+// BlockCounts numbers the result rows of a query, which only selects and filters. With Segments and Take, Query returns
+// any subset of these rows.
 type BlockCounts struct {
 	Query  expr.Query   `json:"query"`  // pinned to a table version, the caller's rights and the value of now()
 	Blocks []BlockCount `json:"blocks"` // in table order, without empty blocks

@@ -4,14 +4,17 @@ import "github.com/tarnlake/tarn/api/credential"
 
 // Actions on transactions. Committing changes needs the writer role.
 var (
-	ActionBegin       = declareByGrants[Begin, Transaction]("tarn.transaction.begin", credential.Reader, retry, "begin a transaction")
-	ActionTransaction = declareByGrants[TransactionStep, None]("tarn.transaction.step", credential.Reader, once, "commit, roll back or manage savepoints")
+	ActionBegin = declareByGrants[Begin, Transaction](
+		"tarn.transaction.begin", credential.Reader, retry, "begin a transaction",
+	)
+	ActionTransaction = declareByGrants[TransactionStep, None]("tarn.transaction.step", credential.Reader, once,
+		"commit, roll back or manage savepoints")
 )
 
 // Begin requests a transaction.
 type Begin struct {
-	// Writer, if set, rolls back the caller's other transaction with this name on the node. So a program that restarts after a crash need
-	// not wait until the row locks of its old transaction time out.
+	// Writer, if set, rolls back the caller's other transaction with this name on the node. So a program that restarts
+	// after a crash need not wait until the row locks of its old transaction time out.
 	Writer string `json:"writer,omitempty"`
 }
 

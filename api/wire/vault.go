@@ -12,7 +12,8 @@ var (
 	ActionVaults      = declare[None, VaultList]("tarn.vault.list", credential.Writer, retry, "list vaults")
 	ActionAddVault    = declare[AddVault, AddedVault]("tarn.vault.add", credential.Admin, once, "register a vault")
 	ActionRemoveVault = declare[VaultName, None]("tarn.vault.remove", credential.Admin, once, "unregister a vault")
-	ActionRestoreRows = declare[RestoreRows, RestoredRows]("tarn.tier.restore", credential.Writer, retry, "restore archived rows temporarily")
+	ActionRestoreRows = declare[RestoreRows, RestoredRows]("tarn.tier.restore", credential.Writer, retry,
+		"restore archived rows temporarily")
 )
 
 // Vault describes a registered vault, as seen from one node.
@@ -57,7 +58,8 @@ type RestoreRows struct {
 	Wait  bool          `json:"wait,omitempty"` // respond only when the rows are restored
 }
 
-// RestoredRows reports how many archived rows a restore covers, until when they stay on disk, and how much is still pending.
+// RestoredRows reports how many archived rows a restore covers, until when they stay on disk, and how much is still
+// pending.
 type RestoredRows struct {
 	Rows    int64     `json:"rows"` // that were archived
 	Bytes   int64     `json:"bytes"`

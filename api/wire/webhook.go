@@ -10,10 +10,13 @@ import (
 
 // Actions on webhooks.
 var (
-	ActionCreateWebhook = declare[CreateWebhook, WebhookSecret]("tarn.webhook.create", credential.Admin, once, "send the changes of a table to a URL")
-	ActionDropWebhook   = declare[WebhookName, None]("tarn.webhook.drop", credential.Admin, once, "drop a webhook")
-	ActionSkipWebhook   = declare[WebhookName, None]("tarn.webhook.skip", credential.Admin, once, "discard the undelivered changes of a webhook")
-	ActionWebhooks      = declare[None, WebhookList]("tarn.webhook.list", credential.Admin, retry, "list the webhooks with their lag and errors")
+	ActionCreateWebhook = declare[CreateWebhook, WebhookSecret]("tarn.webhook.create", credential.Admin, once,
+		"send the changes of a table to a URL")
+	ActionDropWebhook = declare[WebhookName, None]("tarn.webhook.drop", credential.Admin, once, "drop a webhook")
+	ActionSkipWebhook = declare[WebhookName, None]("tarn.webhook.skip", credential.Admin, once,
+		"discard the undelivered changes of a webhook")
+	ActionWebhooks = declare[None, WebhookList]("tarn.webhook.list", credential.Admin, retry,
+		"list the webhooks with their lag and errors")
 )
 
 // WebhookName identifies a webhook.

@@ -5,8 +5,8 @@ package wire
 //  1. the descriptor, with a schema without fields;
 //  2. for each change, a schema and one record batch.
 //
-// The node commits when the client closes the stream for sending, and answers with one PutResult without metadata. With a
-// StatementHeader, a repeated write has no second effect.
+// The node commits when the client closes the stream for sending, and answers with one PutResult without metadata. With
+// a StatementHeader, a repeated write has no second effect.
 type Write struct {
 	Changes   []TableWrite   `json:"changes"`
 	Positions []MovePosition `json:"positions,omitempty"`

@@ -1,7 +1,7 @@
 // Package compare detects performance regressions from interleaved timings of an old and a new binary.
 //
-// Example: three rounds take 10, 20 and 10 ms before, and 11, 22 and 11 ms now. The machine was busy in the second round, but
-// the ratio is 1.1 in each.
+// Example: three rounds take 10, 20 and 10 ms before, and 11, 22 and 11 ms now. The machine was busy in the second
+// round, but the ratio is 1.1 in each.
 package compare
 
 import (
@@ -12,8 +12,8 @@ import (
 // Limit is the largest ratio of new time to old time that does not count as a regression.
 const Limit = 1.10
 
-// Pairs holds the measurements of both binaries in one session (one set of processes): one pair per round, in any unit where
-// lower is better.
+// Pairs holds the measurements of both binaries in one session (one set of processes): one pair per round, in any unit
+// where lower is better.
 type Pairs struct {
 	before, now []float64
 }
@@ -41,8 +41,8 @@ type Summary struct {
 }
 
 // Summarize returns the median timings, their ratio and its confidence interval. It needs at least one session (set of
-// processes), each with a measurement. The interval counts sessions, not measurements, because those within a session share
-// memory layout and machine load.
+// processes), each with a measurement. The interval counts sessions, not measurements, because those within a session
+// share memory layout and machine load.
 func Summarize(sessions []*Pairs) Summary {
 	var before, now, ratios []float64
 	for _, p := range sessions {
@@ -59,15 +59,15 @@ func Summarize(sessions []*Pairs) Summary {
 	}
 }
 
-// margin returns the half-width of the 99% confidence interval for the median of n values, as a quantile. It holds for any
-// distribution, because the number of values below the median is binomial.
+// margin returns the half-width of the 99% confidence interval for the median of n values, as a quantile. It holds for
+// any distribution, because the number of values below the median is binomial.
 func margin(n int) float64 { return min(0.5, 2.576/2/math.Sqrt(float64(n))) }
 
 // Suspicious reports whether the new binary seems slower by more than the limit.
 func (s Summary) Suspicious() bool { return s.Ratio > Limit }
 
-// Slower reports whether the new binary is slower by more than Limit, and the slowdown is statistically significant. On a busy
-// machine, a ratio above the limit alone can be noise.
+// Slower reports whether the new binary is slower by more than Limit, and the slowdown is statistically significant. On
+// a busy machine, a ratio above the limit alone can be noise.
 func (s Summary) Slower() bool { return s.Suspicious() && s.Low > 1 }
 
 // quantile returns the value below which a share of the values lies, from 0 to

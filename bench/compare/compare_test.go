@@ -68,7 +68,8 @@ func TestVerdict(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := Summarize(sessionsOf(c.ratios...))
 			if s.Suspicious() != c.suspicious || s.Slower() != c.slower {
-				t.Errorf("%+v is suspicious: %t, slower: %t; want %t, %t", s, s.Suspicious(), s.Slower(), c.suspicious, c.slower)
+				t.Errorf("%+v is suspicious: %t, slower: %t; want %t, %t",
+					s, s.Suspicious(), s.Slower(), c.suspicious, c.slower)
 			}
 		})
 	}

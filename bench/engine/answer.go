@@ -9,15 +9,16 @@ import (
 	"time"
 )
 
-// Answer holds the rows of one query as normalized text: decimals without trailing zeros, dates as 2006-01-02, timestamps with
-// a space and no zone, booleans as 0 and 1 like ClickHouse's comparisons, and floats prefixed with ~ because they are inexact.
+// Answer holds the rows of one query as normalized text: decimals without trailing zeros, dates as 2006-01-02,
+// timestamps with a space and no zone, booleans as 0 and 1 like ClickHouse's comparisons, and floats prefixed with ~
+// because they are inexact.
 type Answer [][]string
 
 const null = "NULL"
 
-// Same returns an error that says where two query results differ. Rows are compared in order if ordered is set, otherwise as a
-// set. Floats may differ in the tenth digit. tie is the index of a top-N query's sort column, or -1: rows that tie with the
-// last row are compared in that column alone, because a top-N may pick any of them.
+// Same returns an error that says where two query results differ. Rows are compared in order if ordered is set,
+// otherwise as a set. Floats may differ in the tenth digit. tie is the index of a top-N query's sort column, or -1:
+// rows that tie with the last row are compared in that column alone, because a top-N may pick any of them.
 func Same(a, b Answer, ordered bool, tie int) error {
 	if len(a) != len(b) {
 		return fmt.Errorf("the row counts differ: %d and %d", len(a), len(b))

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-// StartCluster starts nodes on loopback, with their lakes below dir, and waits until all are voters. The caller must close the
-// returned nodes, also after an error.
+// StartCluster starts nodes on loopback, with their lakes below dir, and waits until all are voters. The caller must
+// close the returned nodes, also after an error.
 func StartCluster(ctx context.Context, bin, dir string, size, threads int) (nodes []*Node, err error) {
 	first := testproc.Config{Program: bin, Dir: filepath.Join(dir, "0")}
 	cert, err := first.InitCluster()

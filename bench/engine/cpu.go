@@ -35,7 +35,8 @@ func TreeCPU(pid int) (total time.Duration, err error) {
 	return total, nil
 }
 
-// ProcessCPU returns a process's CPU time. It reads the nanosecond CPU clock, because /proc/PID/stat has only 10 ms resolution.
+// ProcessCPU returns a process's CPU time. It reads the nanosecond CPU clock, because /proc/PID/stat has only 10 ms
+// resolution.
 func ProcessCPU(pid int) (time.Duration, error) {
 	const schedulerClock = 2 // CPUCLOCK_SCHED of the kernel
 	var used unix.Timespec

@@ -7,8 +7,8 @@ import (
 	"errors"
 )
 
-// errNoDuck is returned by every call in a build without cgo. Comparing two commits needs no DuckDB, and such a build is
-// minutes faster.
+// errNoDuck is returned by every call in a build without cgo. Comparing two commits needs no DuckDB, and such a build
+// is minutes faster.
 var errNoDuck = errors.New("no DuckDB in this build: build with CGO_ENABLED=1 and -tags duckdb_arrow")
 
 func openDuck(Kind, Place) (executor, error) { return nil, errNoDuck }

@@ -1,9 +1,10 @@
-// Package engine runs the engines that the benchmarks compare, each in a process of its own: Tarn in process, Tarn through
-// Flight, DuckDB on its own storage, DuckDB on Parquet, and ClickHouse on the same Parquet and on MergeTree tables.
+// Package engine runs the engines that the benchmarks compare, each in a process of its own: Tarn in process, Tarn
+// through Flight, DuckDB on its own storage, DuckDB on Parquet, and ClickHouse on the same Parquet and on MergeTree
+// tables.
 //
-// Separate processes isolate garbage collectors, threads and caches, give each engine its own peak memory, and make a cold run
-// a simple restart. Requests and replies are lines of JSON on standard input and output; an engine measures its own time, from
-// the text of a query to its last row, so the pipe costs nothing.
+// Separate processes isolate garbage collectors, threads and caches, give each engine its own peak memory, and make a
+// cold run a simple restart. Requests and replies are lines of JSON on standard input and output; an engine measures
+// its own time, from the text of a query to its last row, so the pipe costs nothing.
 package engine
 
 import (

@@ -33,8 +33,8 @@ func HasFlag(bin, flag string) bool {
 	return bytes.Contains(help, []byte(flag))
 }
 
-// StartNode starts bin as a node on a lake directory, with the given number of threads. Unless flags say otherwise, it has no
-// result cache and does not merge.
+// StartNode starts bin as a node on a lake directory, with the given number of threads. Unless flags say otherwise, it
+// has no result cache and does not merge.
 func StartNode(ctx context.Context, bin, lake string, threads int, flags ...string) (*Node, error) {
 	n := &Node{bin: bin}
 	return n, n.start(ctx, lake, threads, flags)

@@ -22,8 +22,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// tarn runs the daemon's scan in process, whether or not the lake's node is running. It needs only the files and the catalog
-// state saved by SaveState.
+// tarn runs the daemon's scan in process, whether or not the lake's node is running. It needs only the files and the
+// catalog state saved by SaveState.
 type tarn struct {
 	state *catalog.State
 	disk  *tiering.Disk
@@ -143,14 +143,19 @@ func readIdentity(lake string) (id identity, err error) {
 
 func stateFile(lake string) string { return lake + ".state" }
 
-// SaveState saves a lake's catalog state next to its directory, so that engines can read the lake while a node runs on it. The
-// node must not be running yet, because SaveState opens its catalog.
+// SaveState saves a lake's catalog state next to its directory, so that engines can read the lake while a node runs on
+// it. The node must not be running yet, because SaveState opens its catalog.
 func SaveState(ctx context.Context, lake string) error {
 	id, err := readIdentity(lake)
 	if err != nil {
 		return err
 	}
-	c, err := replica.Open(replica.Config{Dir: filepath.Join(lake, "raft"), Node: id.Node, Cluster: id.Cluster, Logger: quiet})
+	c, err := replica.Open(replica.Config{
+		Dir:     filepath.Join(lake, "raft"),
+		Node:    id.Node,
+		Cluster: id.Cluster,
+		Logger:  quiet,
+	})
 	if err != nil {
 		return err
 	}

@@ -17,9 +17,13 @@ import (
 //go:embed engines.py
 var enginesScript string
 
-// engines compares DuckDB and Spark on the gateway with the same engines on a plain S3 server that has copies of the same files.
+// engines compares DuckDB and Spark on the gateway with the same engines on a plain S3 server that has copies of the
+// same files.
 func (b *bench) engines(ctx context.Context) error {
-	paths := []string{"/lake?prefix=lines/", "/lake?prefix=parts/", "/v1/namespaces/public/tables/lines", "/v1/namespaces/public/tables/parts"}
+	paths := []string{
+		"/lake?prefix=lines/", "/lake?prefix=parts/", "/v1/namespaces/public/tables/lines",
+		"/v1/namespaces/public/tables/parts",
+	}
 	return b.withCopy(ctx, paths, func(gateway, root string, _ []file) error {
 		return withPlainS3(ctx, root, func(plain string) error {
 			catalog := httptest.NewServer(catalogFor(plain, gateway))
@@ -32,8 +36,8 @@ func (b *bench) engines(ctx context.Context) error {
 // temporary matches the properties of temporary credentials, which a plain S3 server does not support.
 var temporary = regexp.MustCompile(`"(s3.session-token|client.refresh)[^,]*,|,"s3.session-token[^,}]*`)
 
-// catalogFor returns an Iceberg catalog for a plain S3 server, which has none: it proxies a gateway's catalog and replaces the
-// S3 endpoint.
+// catalogFor returns an Iceberg catalog for a plain S3 server, which has none: it proxies a gateway's catalog and
+// replaces the S3 endpoint.
 func catalogFor(plain, gateway string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var answer strings.Builder
@@ -59,7 +63,9 @@ func (b *bench) runEngines(ctx context.Context, gateway, plain, plainCatalog str
 		return err
 	}
 
-	cmd := exec.CommandContext(ctx, cmp.Or(os.Getenv("TARN_PYTHON"), "bin/engines/bin/python"), "-c", enginesScript, string(plan))
+	cmd := exec.CommandContext(
+		ctx, cmp.Or(os.Getenv("TARN_PYTHON"), "bin/engines/bin/python"), "-c", enginesScript, string(plan),
+	)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	for line := range strings.Lines(string(out)) {

@@ -26,8 +26,8 @@ func (b *bench) withGateway(ctx context.Context, use func(url string) error) err
 	return withServer(b.tarn(ctx, "gateway", "--listen", "127.0.0.1:0", "--memory-limit", "4GiB"), use)
 }
 
-// withFileServer calls use with the URL of Go's file server for root. Like the gateway it has a process of its own, because a client wakes
-// a goroutine of its own process sooner than another process.
+// withFileServer calls use with the URL of Go's file server for root. Like the gateway it has a process of its own,
+// because a client wakes a goroutine of its own process sooner than another process.
 func withFileServer(ctx context.Context, root string, use func(url string) error) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -59,7 +59,8 @@ func withPlainS3(ctx context.Context, root string, use func(url string) error) e
 	free.Close()
 	address := free.Listener.Addr().String()
 	program := cmp.Or(os.Getenv("TARN_S3_SERVER"), "bin/versitygw")
-	cmd := exec.CommandContext(ctx, program, "--quiet", "--access", "anyone", "--secret", "anyone", "--region", "tarn", "--port", address, "posix", root)
+	cmd := exec.CommandContext(ctx, program, "--quiet", "--access", "anyone", "--secret", "anyone", "--region", "tarn",
+		"--port", address, "posix", root)
 	return withProcess(cmd, func(*testproc.Child) error {
 		for range 1000 {
 			if conn, err := net.Dial("tcp", address); err == nil {
@@ -114,7 +115,9 @@ func copyNamed(gateway, path, root string) (files []file, _ error) {
 	}
 	if strings.HasPrefix(path, "/lake/") {
 		files = append(files, file{path, int64(body.Len())})
-		err := errors.Join(os.MkdirAll(filepath.Dir(root+path), 0o755), os.WriteFile(root+path, []byte(body.String()), 0o644))
+		err := errors.Join(
+			os.MkdirAll(filepath.Dir(root+path), 0o755), os.WriteFile(root+path, []byte(body.String()), 0o644),
+		)
 		if err != nil {
 			return nil, err
 		}
@@ -136,7 +139,9 @@ func copyNamed(gateway, path, root string) (files []file, _ error) {
 }
 
 // withCopy calls use with a gateway's URL and a directory with copies of the objects that the paths list.
-func (b *bench) withCopy(ctx context.Context, paths []string, use func(gateway, root string, files []file) error) error {
+func (b *bench) withCopy(
+	ctx context.Context, paths []string, use func(gateway, root string, files []file) error,
+) error {
 	root, err := os.MkdirTemp(b.dir, "copy")
 	if err != nil {
 		return err
@@ -173,7 +178,10 @@ func (b *bench) compareServers(gateway, plain string, files []file) error {
 	for _, size := range []int64{0, 1 << 20, 64 << 10} {
 		var ours, base timings
 		err := b.repeat(func() error {
-			return errors.Join(ours.add(func() error { return download(gateway, files, size) }), base.add(func() error { return download(plain, files, size) }))
+			return errors.Join(
+				ours.add(func() error { return download(gateway, files, size) }),
+				base.add(func() error { return download(plain, files, size) }),
+			)
 		})
 		if err != nil {
 			return err
@@ -184,7 +192,9 @@ func (b *bench) compareServers(gateway, plain string, files []file) error {
 		}
 		rate := func(t timings) string { return fmt.Sprintf("%.0f MB/s", float64(bytes)/t.median()/1e6) }
 		ratio := base.median() / ours.median()
-		b.figures = append(b.figures, figure{name, rate(ours), rate(base), fmt.Sprintf("%.2f", ratio), fmt.Sprintf("≥ %g", target), ratio < target})
+		b.figures = append(b.figures, figure{
+			name, rate(ours), rate(base), fmt.Sprintf("%.2f", ratio), fmt.Sprintf("≥ %g", target), ratio < target,
+		})
 	}
 	return nil
 }

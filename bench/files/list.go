@@ -14,7 +14,9 @@ import (
 func (b *bench) list(ctx context.Context) error {
 	tree := b.path("tree")
 	defer os.RemoveAll(tree)
-	if err := b.withMount(ctx, func(m mount) error { return copyNames(m.table("parquet", many.name), tree) }); err != nil {
+	if err := b.withMount(ctx, func(m mount) error {
+		return copyNames(m.table("parquet", many.name), tree)
+	}); err != nil {
 		return err
 	}
 

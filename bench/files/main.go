@@ -1,5 +1,5 @@
-// Command files benchmarks the mount against local zstd Parquet files with the same rows and partitions, and the gateway
-// against plain file and S3 servers. It prints a table in Markdown. "make bench-files" runs it.
+// Command files benchmarks the mount against local zstd Parquet files with the same rows and partitions, and the
+// gateway against plain file and S3 servers. It prints a table in Markdown. "make bench-files" runs it.
 //
 // The rows are generated once, and later runs reuse the local files and the lake.
 package main
@@ -55,7 +55,8 @@ type bench struct {
 func main() {
 	b := &bench{bin: testproc.Tarn}
 	names := flag.String("work", "", "comma-separated `names` of the workloads: "+workNames()+" (default all)")
-	flag.Int64Var(&b.rows, "rows", generate.WholesaleRows, "`number` of rows for the queries; the large file has twice as many")
+	flag.Int64Var(&b.rows, "rows", generate.WholesaleRows,
+		"`number` of rows for the queries; the large file has twice as many")
 	flag.IntVar(&b.runs, "runs", 5, "`number` of runs; the median is reported")
 	flag.BoolVar(&b.fresh, "fresh", false, "load the lake again, for example after a change of the segment format")
 	root := flag.String("file-server", "", "only serve this `directory`; used internally by the serve workload")

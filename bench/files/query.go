@@ -21,15 +21,31 @@ type query struct {
 const warmTarget = 1.5
 
 var queries = []query{
-	{"group-by", "SELECT return_flag, line_status, count(*), sum(quantity), sum(extended_price) FROM LINES GROUP BY ALL", 2.5},
-	{"filter", "SELECT count(*), sum(extended_price) FROM LINES WHERE shipped BETWEEN '2019-01-01' AND '2019-12-31' AND quantity < 24 AND mode = 'rail'", 2.5},
-	{"join", "SELECT brand, count(*), sum(extended_price) FROM LINES JOIN PARTS USING (part_key) WHERE size < 20 GROUP BY ALL", 2.5},
-	{"one of 40 partitions", "SELECT mode, count(*), sum(quantity), sum(extended_price) FROM LINES WHERE region = 'r07' GROUP BY ALL", 1.5},
+	{
+		"group-by",
+		"SELECT return_flag, line_status, count(*), sum(quantity), sum(extended_price) FROM LINES GROUP BY ALL", 2.5,
+	},
+	{
+		"filter",
+		"SELECT count(*), sum(extended_price) FROM LINES WHERE shipped BETWEEN '2019-01-01' AND '2019-12-31' AND " +
+			"quantity < 24 AND mode = 'rail'", 2.5,
+	},
+	{
+		"join",
+		"SELECT brand, count(*), sum(extended_price) FROM LINES JOIN PARTS USING (part_key) WHERE size < 20 " +
+			"GROUP BY ALL", 2.5,
+	},
+	{
+		"one of 40 partitions",
+		"SELECT mode, count(*), sum(quantity), sum(extended_price) FROM LINES WHERE region = 'r07' GROUP BY ALL", 1.5,
+	},
 }
 
 // mountQueries adds the monthly revenue, which is many users' first query.
 var mountQueries = append(slices.Clip(queries), query{
-	"order lines by month", "SELECT year(ordered_at), month(ordered_at), count(*), sum(quantity * unit_price) FROM ORDER_LINES GROUP BY ALL", 2.5,
+	"order lines by month",
+	"SELECT year(ordered_at), month(ordered_at), count(*), sum(quantity * unit_price) FROM ORDER_LINES GROUP BY ALL",
+	2.5,
 })
 
 // allColumns is a query that reads every value of the order lines table.
@@ -38,7 +54,8 @@ var allColumns = query{name: "all columns", text: "SELECT bit_xor(hash(COLUMNS(*
 // on returns the query's SQL for the tables below a directory.
 func (q query) on(root string) string {
 	files := func(t table) string { return fmt.Sprintf("read_parquet('%s/%s/**/*.parquet')", root, t.name) }
-	return strings.NewReplacer("ORDER_LINES", files(orderLines), "LINES", files(lines), "PARTS", files(parts)).Replace(q.text)
+	return strings.NewReplacer("ORDER_LINES", files(orderLines), "LINES", files(lines), "PARTS", files(parts)).
+		Replace(q.text)
 }
 
 // trial has the times of a query on the mount and on the local files.
@@ -113,8 +130,8 @@ func (b *bench) warmQuery(ctx context.Context, m mount, q query) error {
 	return nil
 }
 
-// firstTouch benchmarks queries with cold mount caches, by using a new mount for each run. The node keeps running, and the
-// local baseline files stay in the page cache.
+// firstTouch benchmarks queries with cold mount caches, by using a new mount for each run. The node keeps running, and
+// the local baseline files stay in the page cache.
 func (b *bench) firstTouch(ctx context.Context) error {
 	for _, q := range mountQueries {
 		t, err := b.newTrial(ctx, q)
@@ -123,7 +140,9 @@ func (b *bench) firstTouch(ctx context.Context) error {
 		}
 		var second timings
 		err = b.repeat(func() error {
-			return b.withMount(ctx, func(m mount) error { return errors.Join(t.askBoth(ctx, m), t.ask(ctx, m.dir, &second)) })
+			return b.withMount(ctx, func(m mount) error {
+				return errors.Join(t.askBoth(ctx, m), t.ask(ctx, m.dir, &second))
+			})
 		})
 		if err != nil {
 			return err
@@ -134,8 +153,8 @@ func (b *bench) firstTouch(ctx context.Context) error {
 	return nil
 }
 
-// smallCache repeats a query of all columns on a mount whose memory limit is a tenth of the table. The page cache may still
-// hold the table, so the query also runs after the kernel has dropped it: that costs as much as the first read.
+// smallCache repeats a query of all columns on a mount whose memory limit is a tenth of the table. The page cache may
+// still hold the table, so the query also runs after the kernel has dropped it: that costs as much as the first read.
 func (b *bench) smallCache(ctx context.Context) error {
 	t, err := b.newTrial(ctx, allColumns)
 	if err != nil {
@@ -150,7 +169,12 @@ func (b *bench) smallCache(ctx context.Context) error {
 	var first, again, dropped timings
 	err = b.repeat(func() error {
 		return b.withMount(ctx, func(m mount) error {
-			return errors.Join(t.ask(ctx, m.dir, &first), t.ask(ctx, m.dir, &again), dropPages(m.table("parquet", lines.name)), t.ask(ctx, m.dir, &dropped))
+			return errors.Join(
+				t.ask(ctx, m.dir, &first),
+				t.ask(ctx, m.dir, &again),
+				dropPages(m.table("parquet", lines.name)),
+				t.ask(ctx, m.dir, &dropped),
+			)
 		}, "--memory-limit", fmt.Sprintf("%dMiB", limit))
 	})
 	if err != nil {
@@ -176,7 +200,9 @@ func (b *bench) mountedBytes(ctx context.Context, t table) (size int64, err erro
 
 // dropPages removes the files below dir from the page cache.
 func dropPages(dir string) error {
-	return eachExtentBelow(dir, func(f *os.File, _, _ int64) error { return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) })
+	return eachExtentBelow(dir, func(f *os.File, _, _ int64) error {
+		return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
+	})
 }
 
 func eachExtentBelow(dir string, use func(f *os.File, start, end int64) error) error {

@@ -47,7 +47,9 @@ func (b *bench) firstRowOf(ctx context.Context, format string) (figure, error) {
 	var ours timings
 	err = b.repeat(func() error {
 		return b.withMount(ctx, func(m mount) error {
-			return ours.add(func() error { return b.readFirstRow(ctx, format, filepath.Join(m.table(format, large.name), name)) })
+			return ours.add(func() error {
+				return b.readFirstRow(ctx, format, filepath.Join(m.table(format, large.name), name))
+			})
 		})
 	})
 	f := figure{ours: millis(ours.median()), target: "≤ 100 ms", missed: ours.median() > 0.1}
@@ -57,15 +59,17 @@ func (b *bench) firstRowOf(ctx context.Context, format string) (figure, error) {
 
 	var local timings
 	err = b.repeat(func() error {
-		return local.add(func() error { return b.readFirstRow(ctx, format, b.path("local", large.name, "rows.parquet")) })
+		return local.add(func() error {
+			return b.readFirstRow(ctx, format, b.path("local", large.name, "rows.parquet"))
+		})
 	})
 	f.base = millis(local.median())
 	f.ratio = fmt.Sprintf("%.2f", ours.median()/local.median())
 	return f, err
 }
 
-// largestFile returns the name of the largest file in the mount for the table with large segments. Names are the same in every
-// mount.
+// largestFile returns the name of the largest file in the mount for the table with large segments. Names are the same
+// in every mount.
 func (b *bench) largestFile(ctx context.Context, format string) (name string, err error) {
 	err = b.withMount(ctx, func(m mount) error {
 		files, err := filesBelow(m.table(format, large.name))
@@ -169,7 +173,12 @@ func (b *bench) streamOnce(m mount, format string) (usage, error) {
 		return usage{}, err
 	}
 	after, err := b.clocks(m)
-	return usage{bytes: bytes, mount: after.mount - before.mount, node: after.node - before.node, wall: time.Since(start)}, err
+	return usage{
+		bytes: bytes,
+		mount: after.mount - before.mount,
+		node:  after.node - before.node,
+		wall:  time.Since(start),
+	}, err
 }
 
 // clocks returns the CPU times of the mount and the node so far.

@@ -162,13 +162,16 @@ func (b *bench) writeParts(dir string) error {
 // partitions returns the partition count for the listing benchmark: 5,000, or fewer for small row counts.
 func (b *bench) partitions() int64 { return min(5000, b.rows/1000) }
 
-// writeMany writes the table with many partitions as a single file. The listing baseline is a copy of the mount's directory
-// tree.
+// writeMany writes the table with many partitions as a single file. The listing baseline is a copy of the mount's
+// directory tree.
 func (b *bench) writeMany(dir string) error {
-	return b.copyTo(dir+"/rows.parquet", fmt.Sprintf("SELECT i // 4 AS shop, i AS id FROM range(%d) AS ids(i)", 4*b.partitions()))
+	return b.copyTo(
+		dir+"/rows.parquet", fmt.Sprintf("SELECT i // 4 AS shop, i AS id FROM range(%d) AS ids(i)", 4*b.partitions()),
+	)
 }
 
-// writeLarge writes the table for the time-to-first-row benchmark. Its rows are so narrow that 12 million fit one segment.
+// writeLarge writes the table for the time-to-first-row benchmark. Its rows are so narrow that 12 million fit one
+// segment.
 func (b *bench) writeLarge(dir string) error {
 	return b.copyTo(dir+"/rows.parquet", fmt.Sprintf(`SELECT i AS id, TIMESTAMP '2024-01-01' + to_seconds(i) AS seen, (hash(i) %% 1000000)::BIGINT AS customer,
 		'country ' || hash(i, 1) %% 40 AS country, (hash(i, 2) %% 100000 * 0.01)::DECIMAL(12, 2) AS amount FROM range(%d) AS ids(i)`, 2*b.rows))

@@ -25,8 +25,8 @@ type clients struct {
 	mount        *testproc.Child // its CPU time counts as the lake's
 }
 
-// listenFlags chooses free ports, and returns the node's flags for them. They have their own loopback address, so that the node cannot
-// get one of them as its main port.
+// listenFlags chooses free ports, and returns the node's flags for them. They have their own loopback address, so that
+// the node cannot get one of them as its main port.
 func (c *clients) listenFlags() ([]string, error) {
 	for _, addr := range []*string{&c.postgres, &c.s3} {
 		free, err := net.Listen("tcp", "127.0.0.2:0")

@@ -32,8 +32,8 @@ func planPointQuery(ctx context.Context, l *lake) error {
 	return err
 }
 
-// fillEntries gives a stopped node a catalog with made-up segments. They are on the disks of made-up nodes, because the node would
-// report missing files on its own disks.
+// fillEntries gives a stopped node a catalog with made-up segments. They are on the disks of made-up nodes, because the
+// node would report missing files on its own disks.
 func fillEntries(dir string, size int) error {
 	defer debug.SetGCPercent(debug.SetGCPercent(1000))
 	own, err := replica.Inspect(nil, nodedir.RaftDir(dir))
@@ -58,7 +58,9 @@ func fillEntries(dir string, size int) error {
 			return err
 		}
 	}
-	_, err = replica.Rebuild(replica.Config{Dir: nodedir.RaftDir(dir), Node: own.Node, Cluster: own.Cluster}, made.State, own.Term+1)
+	_, err = replica.Rebuild(
+		replica.Config{Dir: nodedir.RaftDir(dir), Node: own.Node, Cluster: own.Cluster}, made.State, own.Term+1,
+	)
 	return errors.Join(made.Err, err)
 }
 
@@ -67,7 +69,9 @@ func placeGroups(made *synthetic.Lake) ([]catalog.Group, error) {
 	for made.Err == nil {
 		plan, err := repair.PlanPlacement(made.State, 1<<20, nil)
 		if err != nil || len(plan) == 0 {
-			return slices.DeleteFunc(made.State.Topology.Groups(), func(g catalog.Group) bool { return g.Scheme.Copies() }), err
+			return slices.DeleteFunc(
+				made.State.Topology.Groups(), func(g catalog.Group) bool { return g.Scheme.Copies() },
+			), err
 		}
 		for _, cmd := range plan {
 			made.Apply(cmd.Change)

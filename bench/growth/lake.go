@@ -96,13 +96,15 @@ func (l *lake) execute(ctx context.Context, format string, args ...any) error {
 const (
 	columns = `id BIGINT NOT NULL, part BIGINT, ts TIMESTAMP, name VARCHAR, country VARCHAR, price DECIMAL(12,2), score DOUBLE, qty INTEGER,
 		paid BOOLEAN, born DATE`
-	otherValues = `TIMESTAMP '2026-01-01 10:00:00', 'Customer', 'DE', 9.90, 0.5, 3, true, DATE '1980-01-01'` // after id and part
+	// after id and part
+	otherValues = `TIMESTAMP '2026-01-01 10:00:00', 'Customer', 'DE', 9.90, 0.5, 3, true, DATE '1980-01-01'`
 
 	segmentRows       = 4
 	segmentsPerCommit = 500
 )
 
-// fillSegments creates the table big, with one segment in each partition so that merges leave it alone, and the empty table t0.
+// fillSegments creates the table big, with one segment in each partition so that merges leave it alone, and the empty
+// table t0.
 func fillSegments(ctx context.Context, l *lake) error {
 	err := errors.Join(
 		l.execute(ctx, "CREATE TABLE big (%s, PRIMARY KEY (id)) PARTITION BY (part) SORTED BY (id)", columns),
@@ -110,7 +112,8 @@ func fillSegments(ctx context.Context, l *lake) error {
 	)
 	for first := 0; first < l.size && err == nil; first += segmentsPerCommit {
 		end := min(l.size, first+segmentsPerCommit)
-		err = l.execute(ctx, "INSERT INTO big SELECT i, i // %d, %s FROM range(%d, %d) AS r(i)", segmentRows, otherValues, first*segmentRows, end*segmentRows)
+		err = l.execute(ctx, "INSERT INTO big SELECT i, i // %d, %s FROM range(%d, %d) AS r(i)",
+			segmentRows, otherValues, first*segmentRows, end*segmentRows)
 	}
 	return err
 }

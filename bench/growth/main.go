@@ -1,8 +1,8 @@
 // Command growth measures how the CPU time of small operations grows with the size of a lake: make bench-growth.
 //
-// It starts a node with a small lake and a node with a hundred times as many segments or tables, or a thousand times as many made-up
-// segment entries. Both run each operation at the same time and rate. The figure is the CPU time of a node's processes per operation,
-// including their background work.
+// It starts a node with a small lake and a node with a hundred times as many segments or tables, or a thousand times as
+// many made-up segment entries. Both run each operation at the same time and rate. The figure is the CPU time of a
+// node's processes per operation, including their background work.
 package main
 
 import (
@@ -25,7 +25,8 @@ var (
 	tables   = flag.Int("tables", 10_000, "tables of the large lake; 0 skips it")
 	work     = flag.String("work", "", "regular expression for the operations to run")
 	duration = flag.Duration("for", 20*time.Second, "duration of each operation's measurement")
-	keep     = flag.String("keep", "", "directory in which the lakes are kept for the next run; default: a temporary directory")
+	keep     = flag.String("keep", "",
+		"directory in which the lakes are kept for the next run; default: a temporary directory")
 	profiles = flag.String("profiles", "", "address at which the large lake's node serves pprof profiles")
 )
 
@@ -87,7 +88,8 @@ func (d dimension) compare(ctx context.Context, dir string, selected *regexp.Reg
 	defer large.Close()
 
 	fmt.Printf("\n| CPU time, ms | %d %s | %d %[2]s | growth |\n|---|---:|---:|---:|\n", small.size, d.unit, large.size)
-	fmt.Printf("| start | %.0f | %.0f | %.1f× |\n", millis(small.start), millis(large.start), float64(large.start)/float64(small.start))
+	fmt.Printf("| start | %.0f | %.0f | %.1f× |\n",
+		millis(small.start), millis(large.start), float64(large.start)/float64(small.start))
 	for _, op := range d.operations {
 		if !selected.MatchString(op.name) {
 			continue
@@ -100,7 +102,8 @@ func (d dimension) compare(ctx context.Context, dir string, selected *regexp.Reg
 		if millis(used[1]) > d.maxGrowth*millis(used[0]) {
 			verdict = ", **missed**"
 		}
-		fmt.Printf("| %s | %.2f | %.2f | %.1f×%s |\n", op.name, millis(used[0]), millis(used[1]), float64(used[1])/float64(used[0]), verdict)
+		fmt.Printf("| %s | %.2f | %.2f | %.1f×%s |\n",
+			op.name, millis(used[0]), millis(used[1]), float64(used[1])/float64(used[0]), verdict)
 	}
 
 	smallPeak, err1 := engine.ProcessPeak(small.PID())

@@ -25,7 +25,9 @@ var (
 	idle      = operation{"idle node, per second", time.Second, func(context.Context, *lake) error { return nil }}
 	idleMount = operation{"idle node and mount, per second", time.Second, ensureMounted}
 	upsert    = withRandomKey("INSERT OR REPLACE INTO big VALUES (%[1]d, %[2]d, " + otherValues + ")")
-	appendRow = operation{"append to a small table", writePause, statement("INSERT INTO t0 VALUES (1, 1, " + otherValues + ")")}
+	appendRow = operation{
+		"append to a small table", writePause, statement("INSERT INTO t0 VALUES (1, 1, " + otherValues + ")"),
+	}
 )
 
 var segmentOperations = []operation{
@@ -35,7 +37,10 @@ var segmentOperations = []operation{
 	{"count(*)", readPause, statement("SELECT count(*) FROM big")},
 	{"upsert", writePause, upsert},
 	{"UPDATE", writePause, withRandomKey("UPDATE big SET qty = qty + 1 WHERE id = %[1]d")},
-	{"MERGE of one row", writePause, withRandomKey("MERGE INTO big USING (VALUES (%[1]d)) AS s(id) USING (id) WHEN MATCHED THEN UPDATE SET qty = 1")},
+	{
+		"MERGE of one row", writePause,
+		withRandomKey("MERGE INTO big USING (VALUES (%[1]d)) AS s(id) USING (id) WHEN MATCHED THEN UPDATE SET qty = 1"),
+	},
 	appendRow,
 	{"upsert, then Iceberg metadata", writePause, sequence(upsert, loadIceberg)},
 	{"upsert, then ls of a partition", mountPause, sequence(upsert, list("big/part=1"))},
@@ -46,7 +51,10 @@ var tableOperations = []operation{
 	idle,
 	{"small join", readPause, statement("SELECT a.name, b.qty FROM t1 AS a JOIN t0 AS b ON a.id = b.id LIMIT 1")},
 	appendRow,
-	{"small join in tarn-sqld", readPause, statement("SELECT a.name, rank() OVER (ORDER BY b.qty) FROM t1 AS a FULL JOIN t1 AS b ON a.id = b.id")},
+	{
+		"small join in tarn-sqld", readPause,
+		statement("SELECT a.name, rank() OVER (ORDER BY b.qty) FROM t1 AS a FULL JOIN t1 AS b ON a.id = b.id"),
+	},
 	{"PostgreSQL connection", readPause, connectPostgres},
 	{"append, then ls of the table", mountPause, sequence(appendRow.run, list("t0"))},
 	idleMount,

@@ -27,17 +27,38 @@ type workload struct {
 
 func workloads() []workload {
 	return []workload{
-		{"PUT, 4 KiB", *small, func(ctx context.Context, s *server, i int) error { return s.put(ctx, "small", i, 4<<10) }, 0.5, ""},
-		{"GET, 4 KiB", *small, func(ctx context.Context, s *server, i int) error { return s.get(ctx, "small", i*7919%*small, 4<<10) }, 1.5, ""},
-		{"listing of 1,000 keys", 4 * clients, func(_ context.Context, s *server, _ int) error { return s.list("small") }, 1, ""},
-		{"PUT, 64 MiB", *large, func(ctx context.Context, s *server, i int) error { return s.put(ctx, "large", i, 64<<20) }, 1.5, "MinIO"},
-		{"GET, 64 MiB", *large, func(ctx context.Context, s *server, i int) error { return s.get(ctx, "large", i, 64<<20) }, 1.5, "MinIO"},
+		{
+			"PUT, 4 KiB", *small,
+			func(ctx context.Context, s *server, i int) error { return s.put(ctx, "small", i, 4<<10) }, 0.5, "",
+		},
+		{
+			"GET, 4 KiB", *small,
+			func(ctx context.Context, s *server, i int) error { return s.get(ctx, "small", i*7919%*small, 4<<10) }, 1.5,
+			"",
+		},
+		{
+			"listing of 1,000 keys", 4 * clients,
+			func(_ context.Context, s *server, _ int) error { return s.list("small") }, 1, "",
+		},
+		{
+			"PUT, 64 MiB", *large,
+			func(ctx context.Context, s *server, i int) error { return s.put(ctx, "large", i, 64<<20) }, 1.5, "MinIO",
+		},
+		{
+			"GET, 64 MiB", *large,
+			func(ctx context.Context, s *server, i int) error { return s.get(ctx, "large", i, 64<<20) }, 1.5, "MinIO",
+		},
 	}
 }
 
 // compare runs all workloads on each selected server, and prints a table.
 func compare(ctx context.Context, selected *regexp.Regexp) error {
-	all := []*contender{{name: "Tarn", start: startTarn()}, {name: "MinIO", start: startMinIO}, {name: "SeaweedFS", start: startSeaweedFS}, {name: "Garage", start: startGarage}}
+	all := []*contender{
+		{name: "Tarn", start: startTarn()},
+		{name: "MinIO", start: startMinIO},
+		{name: "SeaweedFS", start: startSeaweedFS},
+		{name: "Garage", start: startGarage},
+	}
 	all = slices.DeleteFunc(all, func(c *contender) bool { return !selected.MatchString(strings.ToLower(c.name)) })
 	if len(all) == 0 {
 		return nil
@@ -74,7 +95,8 @@ func (c *contender) run(ctx context.Context, s *server) error {
 	return nil
 }
 
-// evaluate returns the cells with the ratio and the target of workload number i. They are empty unless Tarn and the peer have run.
+// evaluate returns the cells with the ratio and the target of workload number i. They are empty unless Tarn and the
+// peer have run.
 func (w workload) evaluate(all []*contender, i int) string {
 	var best *contender
 	for _, c := range all[1:] {

@@ -1,6 +1,8 @@
-// Command objects compares Tarn's buckets with MinIO, SeaweedFS and Garage, and measures large buckets and objects: make bench-objects.
+// Command objects compares Tarn's buckets with MinIO, SeaweedFS and Garage, and measures large buckets and objects:
+// make bench-objects.
 //
-// It prints Markdown. The figure is the CPU time of all processes of a server per request, including the background work that follows.
+// It prints Markdown. The figure is the CPU time of all processes of a server per request, including the background
+// work that follows.
 package main
 
 import (
@@ -13,7 +15,8 @@ import (
 )
 
 var (
-	work     = flag.String("work", "", "regular expression for the parts to run: tarn, minio, seaweedfs, garage, many, huge")
+	work = flag.String("work", "",
+		"regular expression for the parts to run: tarn, minio, seaweedfs, garage, many, huge")
 	peers    = flag.String("peers", "bin/objects/bin", "directory with the programs minio, weed and garage")
 	small    = flag.Int("small", 10_000, "objects of 4 KiB")
 	large    = flag.Int("large", 32, "objects of 64 MiB")

@@ -31,7 +31,10 @@ func content(i int, size int64) io.Reader {
 
 // put uploads an object in one request, with an unsigned body.
 func (s *server) put(ctx context.Context, prefix string, i int, size int64) error {
-	_, err := s.s3.PutObject(ctx, bucket, keyOf(prefix, i), content(i, size), size, minio.PutObjectOptions{DisableMultipart: true, DisableContentSha256: true})
+	_, err := s.s3.PutObject(ctx, bucket, keyOf(prefix, i), content(i, size), size, minio.PutObjectOptions{
+		DisableMultipart:     true,
+		DisableContentSha256: true,
+	})
 	return err
 }
 
@@ -54,7 +57,9 @@ func (s *server) get(ctx context.Context, prefix string, i int, size int64) erro
 
 // list requests 1,000 keys after a random key in the first half of a prefix.
 func (s *server) list(prefix string) error {
-	page, err := minio.Core{Client: s.s3}.ListObjectsV2(bucket, prefix+"/", fmt.Sprintf("%s/%016x", prefix, rand.Int64()), "", "", 1000)
+	page, err := minio.Core{Client: s.s3}.ListObjectsV2(
+		bucket, prefix+"/", fmt.Sprintf("%s/%016x", prefix, rand.Int64()), "", "", 1000,
+	)
 	if err == nil && len(page.Contents) != 1000 {
 		return fmt.Errorf("a listing has %d keys; want 1000", len(page.Contents))
 	}
@@ -78,7 +83,8 @@ func (s *server) measure(n int, request func(i int) error) (float64, error) {
 	return (s.awaitIdle() - before).Seconds() * 1000 / float64(n), err
 }
 
-// awaitIdle waits for two seconds in which the server uses less than 4 % of a core, and returns its CPU time before them.
+// awaitIdle waits for two seconds in which the server uses less than 4 % of a core, and returns its CPU time before
+// them.
 func (s *server) awaitIdle() (used time.Duration) {
 	for range 300 {
 		used = s.cpu()

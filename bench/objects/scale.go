@@ -43,15 +43,19 @@ func measureMany(ctx context.Context, s *server) error {
 	log.Print("· waiting for expiry")
 	s.awaitExpiry()
 	fmt.Printf("\n| %d objects of 1 KiB on 4+2 | seen | target |\n|---|---:|---|\n", stored)
-	fmt.Printf("| bytes on the disks / bytes of the objects | %s |\n", verdict(float64(s.bytesIn("disk*"))/float64(stored*tinyBytes), 1.8))
-	fmt.Printf("| the part of that in the trash | %.2f | |\n", float64(s.bytesIn("disk*/trash"))/float64(stored*tinyBytes))
+	fmt.Printf("| bytes on the disks / bytes of the objects | %s |\n",
+		verdict(float64(s.bytesIn("disk*"))/float64(stored*tinyBytes), 1.8))
+	fmt.Printf("| the part of that in the trash | %.2f | |\n",
+		float64(s.bytesIn("disk*/trash"))/float64(stored*tinyBytes))
 	fmt.Printf("| growth of the catalog, MB | %s |\n", verdict(float64(s.catalogBytes()-catalogBefore)/1e6, 1))
 	fmt.Printf("| GET, %.2f ms / %.2f ms with 10,000 objects | %s |\n", get[1], get[0], verdict(get[1]/get[0], 2))
-	fmt.Printf("| listing, %.2f ms / %.2f ms with 10,000 objects | %s |\n", list[1], list[0], verdict(list[1]/list[0], 2))
+	fmt.Printf("| listing, %.2f ms / %.2f ms with 10,000 objects | %s |\n",
+		list[1], list[0], verdict(list[1]/list[0], 2))
 	return nil
 }
 
-// fill writes the tiny objects with numbers in a range. It uses the Go client, which leaves more CPU time to the node than an S3 client.
+// fill writes the tiny objects with numbers in a range. It uses the Go client, which leaves more CPU time to the node
+// than an S3 client.
 func (s *server) fill(ctx context.Context, first, end int) error {
 	return concurrently(end-first, 16*clients, func(i int) error {
 		put := wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: keyOf("tiny", first+i), Size: tinyBytes}}
@@ -97,6 +101,7 @@ func measureHuge(ctx context.Context, s *server) error {
 		return err
 	}
 	peak, err := engine.ProcessPeak(s.pid)
-	fmt.Printf("\n| PUT and GET of %d MiB | seen | target |\n|---|---:|---|\n| peak memory of the node, MiB | %s |\n", *hugeMiB, verdict(float64(peak>>20), 512))
+	fmt.Printf("\n| PUT and GET of %d MiB | seen | target |\n|---|---:|---|\n| peak memory of the node, MiB | %s |\n",
+		*hugeMiB, verdict(float64(peak>>20), 512))
 	return err
 }

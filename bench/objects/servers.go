@@ -65,7 +65,8 @@ func startTarn(more ...string) starter {
 
 func startMinIO(ctx context.Context, s *server) error {
 	cmd := s.command(ctx, "minio", "server", "--quiet", "--address", s.addr, s.dir+"/disk{1...6}")
-	cmd.Env = append(cmd.Env, "MINIO_CI_CD=1", "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_ROOT_USER="+accessKey, "MINIO_ROOT_PASSWORD="+secretKey)
+	cmd.Env = append(cmd.Env, "MINIO_CI_CD=1", "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_ROOT_USER="+accessKey,
+		"MINIO_ROOT_PASSWORD="+secretKey)
 	return s.start(cmd)
 }
 
@@ -73,7 +74,8 @@ func startMinIO(ctx context.Context, s *server) error {
 func startSeaweedFS(ctx context.Context, s *server) error {
 	const host = "127.0.0.46"
 	s.addr = host + ":8333"
-	cmd := s.command(ctx, "weed", "server", "-dir="+s.dir, "-ip="+host, "-ip.bind="+host, "-master.telemetry=false", "-volume.max=5000", "-s3")
+	cmd := s.command(ctx, "weed", "server", "-dir="+s.dir, "-ip="+host, "-ip.bind="+host, "-master.telemetry=false",
+		"-volume.max=5000", "-s3")
 	cmd.Env = append(cmd.Env, "AWS_ACCESS_KEY_ID="+accessKey, "AWS_SECRET_ACCESS_KEY="+secretKey)
 	if err := errors.Join(s.start(cmd), s.createBucket(ctx)); err != nil {
 		return err
@@ -108,7 +110,9 @@ func startGarage(ctx context.Context, s *server) error {
 		cmd.Env = append(cmd.Env, "RUST_LOG=error")
 		return cmd
 	}
-	err := errors.Join(os.WriteFile(filepath.Join(s.dir, "garage.toml"), []byte(config), 0o600), s.start(garage("server")))
+	err := errors.Join(
+		os.WriteFile(filepath.Join(s.dir, "garage.toml"), []byte(config), 0o600), s.start(garage("server")),
+	)
 	if err != nil {
 		return err
 	}
@@ -172,7 +176,11 @@ func (s *server) createBucket(ctx context.Context) error {
 	}
 	transport.MaxIdleConnsPerHost = clients
 	transport.ResponseHeaderTimeout = 0
-	s.s3, err = minio.New(s.addr, &minio.Options{Creds: credentials.NewStaticV4(accessKey, secretKey, ""), Region: region, Transport: transport})
+	s.s3, err = minio.New(s.addr, &minio.Options{
+		Creds:     credentials.NewStaticV4(accessKey, secretKey, ""),
+		Region:    region,
+		Transport: transport,
+	})
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,8 @@ import (
 
 func main() {
 	why := flag.String("why", "why.json", "`file` with hand-written explanations of missed targets, by workload")
-	in, out := flag.String("in", "results", "`directory` of the results"), flag.String("out", filepath.Join("..", "docs"), "`directory` of the documentation")
+	in, out := flag.String("in", "results", "`directory` of the results"),
+		flag.String("out", filepath.Join("..", "docs"), "`directory` of the documentation")
 	flag.Parse()
 	if err := run(*in, *out, *why); err != nil {
 		fmt.Fprintln(os.Stderr, "report:", err)

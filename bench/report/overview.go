@@ -17,7 +17,8 @@ func overview(works []*result.Work) string {
 	p := &text{}
 	p.line("# Benchmarks")
 	p.line("")
-	p.line("Tarn's CPU time as a multiple of another engine's, for the same queries on the same rows. **Below 1, Tarn is ahead; above 1, it is behind.**")
+	p.line("Tarn's CPU time as a multiple of another engine's, for the same queries on the same rows. " +
+		"**Below 1, Tarn is ahead; above 1, it is behind.**")
 	p.line("")
 	overviewTable(p, works)
 	p.line("![Tarn's CPU time for each query, as a multiple of the other engine's](benchmarks.svg)")
@@ -28,7 +29,8 @@ func overview(works []*result.Work) string {
 			queryTable(p, w)
 		}
 	}
-	p.line("`make bench` measures again and generates this page. `make bench WORK=tpch` repeats one workload and keeps the other results.")
+	p.line("`make bench` measures again and generates this page. " +
+		"`make bench WORK=tpch` repeats one workload and keeps the other results.")
 	return p.String()
 }
 
@@ -41,9 +43,11 @@ func overviewTable(p *text, works []*result.Work) {
 			queries := "| |"
 			if len(w.Queries) > 0 {
 				worst := w.Worst(peer)
-				queries = fmt.Sprintf("%d of %d | %s× (%s) |", countBehind(w, peer), len(w.Queries), number(worst.Cost(peer)), worst.Name)
+				queries = fmt.Sprintf("%d of %d | %s× (%s) |",
+					countBehind(w, peer), len(w.Queries), number(worst.Cost(peer)), worst.Name)
 			}
-			p.line("| %s | %s | %s | %s | %s", w.Title, millions(w.Rows), peerNames[peer], costText(w.Cost(peer)), queries)
+			p.line("| %s | %s | %s | %s | %s",
+				w.Title, millions(w.Rows), peerNames[peer], costText(w.Cost(peer)), queries)
 		}
 	}
 	p.line("")
@@ -68,18 +72,26 @@ func costText(cost float64) string {
 func method(p *text, works []*result.Work) {
 	p.line("## Method")
 	p.line("")
-	p.line("- A workload's figure is the geometric mean over its queries. A query's figure is the median of its warm runs. Result caches are off.")
-	p.line("- CPU time includes all of an engine's processes: for Tarn, the Flight client, the node and `tarn-sqld`. DuckDB and ClickHouse run as libraries, without a network.")
-	p.line("- Lookups are prepared statements over the PostgreSQL protocol, from one client, whose CPU time counts for both servers. PostgreSQL listens on a Unix socket.")
-	p.line("- Each engine uses its own storage, with the same sort keys. ClickHouse has MergeTree tables with Tarn's partitions and `LowCardinality`")
+	p.line("- A workload's figure is the geometric mean over its queries. " +
+		"A query's figure is the median of its warm runs. Result caches are off.")
+	p.line("- CPU time includes all of an engine's processes: for Tarn, the Flight client, the node and `tarn-sqld`. " +
+		"DuckDB and ClickHouse run as libraries, without a network.")
+	p.line("- Lookups are prepared statements over the PostgreSQL protocol, from one client, " +
+		"whose CPU time counts for both servers. PostgreSQL listens on a Unix socket.")
+	p.line("- Each engine uses its own storage, with the same sort keys. " +
+		"ClickHouse has MergeTree tables with Tarn's partitions and `LowCardinality`")
 	p.line("  columns, after `OPTIMIZE FINAL`.")
-	p.line("- ClickHouse runs the queries in its own dialect. DuckDB gets `now()::TIMESTAMP` for `now()`, which it compares with the tables' times much faster.")
-	p.line("- The engines take turns in one run, after their answers were compared. Approximate counts and the rows of an unordered `LIMIT` may differ.")
-	p.line("- The flights in the dashboard and tool queries are real data. All other rows are generated. The TPC-H figures are not audited TPC results.")
+	p.line("- ClickHouse runs the queries in its own dialect. " +
+		"DuckDB gets `now()::TIMESTAMP` for `now()`, which it compares with the tables' times much faster.")
+	p.line("- The engines take turns in one run, after their answers were compared. " +
+		"Approximate counts and the rows of an unordered `LIMIT` may differ.")
+	p.line("- The flights in the dashboard and tool queries are real data. All other rows are generated. " +
+		"The TPC-H figures are not audited TPC results.")
 	p.line("- All data is cached, on one small machine. Measure your own queries before you decide.")
 	p.line("")
 	machines(p, works)
-	p.line("Other pages cover [single scans, cold reads, file sizes and all targets](internals/benchmarks.md), [clusters](internals/benchmarks-cluster.md)")
+	p.line("Other pages cover [single scans, cold reads, file sizes and all targets](internals/benchmarks.md), " +
+		"[clusters](internals/benchmarks-cluster.md)")
 	p.line("and [the mount](internals/benchmarks-files.md).")
 	p.line("")
 }

@@ -16,9 +16,12 @@ func page(works []*result.Work, why map[string]string) string {
 	p.line("")
 	p.line("Single workloads and all targets. [Benchmarks](../benchmarks.md) has the overview and the query suites.")
 	p.line("")
-	p.line("This page and its plots are made from `bench/results/*.json` by `bench/report`; `make bench` measures again and writes both. All engines")
-	p.line("run side by side: the same rows, the same number of threads, one after the other in turn within each round, and only after their answers")
-	p.line("were found equal. In each round, an engine runs one untimed query first, because the caches hold the previous engine's data. A time is the")
+	p.line("This page and its plots are made from `bench/results/*.json` by `bench/report`; " +
+		"`make bench` measures again and writes both. All engines")
+	p.line("run side by side: the same rows, the same number of threads, " +
+		"one after the other in turn within each round, and only after their answers")
+	p.line("were found equal. In each round, an engine runs one untimed query first, " +
+		"because the caches hold the previous engine's data. A time is the")
 	p.line("median of these warm runs; cold is a fresh process with its files out of the page cache.")
 	p.line("**A ratio says how many times better Tarn is: above 1 it is ahead.**")
 	p.line("")
@@ -38,11 +41,14 @@ func page(works []*result.Work, why map[string]string) string {
 	p.line("## Workloads")
 	p.line("")
 	for _, w := range works {
-		p.line("- `%s`: %s, %s rows of %s, %d threads.%s%s", w.Name, w.Title, thousands(w.Rows), w.Data, w.Threads, sqlText(w), notes(w))
+		p.line("- `%s`: %s, %s rows of %s, %d threads.%s%s",
+			w.Name, w.Title, thousands(w.Rows), w.Data, w.Threads, sqlText(w), notes(w))
 	}
 	p.line("")
-	p.line("The table *lines* is generated (`generate.Wholesale`, seed 42); *flights* (vega-datasets) and *cremona* (elliptic curves) are fetched from")
-	p.line("public packages; *retail* is a year of a shop's sales (UCI *Online Retail*), twenty times over. Machines are noisy, shared ones above all:")
+	p.line("The table *lines* is generated (`generate.Wholesale`, seed 42); " +
+		"*flights* (vega-datasets) and *cremona* (elliptic curves) are fetched from")
+	p.line("public packages; *retail* is a year of a shop's sales (UCI *Online Retail*), twenty times over. " +
+		"Machines are noisy, shared ones above all:")
 	p.line("read the ratios, and measure on your own.")
 	return p.String()
 }
@@ -51,12 +57,16 @@ func page(works []*result.Work, why map[string]string) string {
 func commits(p *text) {
 	p.line("## Comparing two commits")
 	p.line("")
-	p.line("`make bench BASE=COMMIT` shows whether a change makes Tarn slower. For example, `make bench BASE=main WORK=top,lookup ROWS=1000000` compares")
+	p.line("`make bench BASE=COMMIT` shows whether a change makes Tarn slower. " +
+		"For example, `make bench BASE=main WORK=top,lookup ROWS=1000000` compares")
 	p.line("the working tree with `main` in the workloads whose names begin with `top` or `lookup`.")
 	p.line("")
-	p.line("- It builds the `tarn` of that commit, and runs both binaries in turn on the same rows. Each binary writes its own lakes.")
-	p.line("- The ratio is the median of now/before: 1.20 means 20%% slower. The range beside it holds the true median with 99%% certainty.")
-	p.line("- Workloads that seem more than 10%% slower are measured again, with more rounds. The command fails if they still are, and if noise alone cannot explain it.")
+	p.line("- It builds the `tarn` of that commit, and runs both binaries in turn on the same rows. " +
+		"Each binary writes its own lakes.")
+	p.line("- The ratio is the median of now/before: 1.20 means 20%% slower. " +
+		"The range beside it holds the true median with 99%% certainty.")
+	p.line("- Workloads that seem more than 10%% slower are measured again, with more rounds. " +
+		"The command fails if they still are, and if noise alone cannot explain it.")
 	p.line("- `open-wide`, `kernels` and `growth` are left out. Results and this page stay as they are.")
 	p.line("")
 }
@@ -74,12 +84,14 @@ func machines(p *text, works []*result.Work) {
 		for _, k := range slices.Sorted(maps.Keys(v)) {
 			versions = append(versions, k+" "+v[k])
 		}
-		where := fmt.Sprintf("%s, %d cores, %.0f GB, Linux %s; %s", m.CPU, m.Cores, m.MemoryGB, m.Kernel, strings.Join(versions, ", "))
+		where := fmt.Sprintf("%s, %d cores, %.0f GB, Linux %s; %s",
+			m.CPU, m.Cores, m.MemoryGB, m.Kernel, strings.Join(versions, ", "))
 		if seen[where] {
 			continue
 		}
 		seen[where] = true
-		p.line("Measured on %s: %s. Memory reads %.1f GB/s with one core, %.1f GB/s with all threads of the run; load average at the start %.1f.",
+		p.line("Measured on %s: %s. Memory reads %.1f GB/s with one core, %.1f GB/s with all threads of the run; "+
+			"load average at the start %.1f.",
 			w.Run.Date.Format("2006-01-02"), where, m.ReadGBs1, m.ReadGBs, m.LoadAverage)
 		p.line("")
 	}
@@ -89,7 +101,8 @@ func machines(p *text, works []*result.Work) {
 func small(p *text, works []*result.Work) {
 	for _, w := range works {
 		if w.Data == "lines" && w.Rows < 6_000_000 && len(w.Growth) == 0 {
-			p.line("**These are figures of fewer rows than the 6,000,000 that the targets are about**: fixed costs weigh more here.")
+			p.line("**These are figures of fewer rows than the 6,000,000 that the targets are about**: " +
+				"fixed costs weigh more here.")
 			p.line("")
 			return
 		}
@@ -103,7 +116,8 @@ func summary(p *text, works []*result.Work) {
 	p.line("|---|---|---:|---:|---:|---|")
 	for _, w := range works {
 		for _, t := range w.Targets {
-			p.line("| %s (`%s`) | %s | %s | %s | %s | %s |", w.Title, w.Name, t.Against, number(t.Ratio), number(t.Least), aim(t), verdict(t))
+			p.line("| %s (`%s`) | %s | %s | %s | %s | %s |",
+				w.Title, w.Name, t.Against, number(t.Ratio), number(t.Least), aim(t), verdict(t))
 		}
 	}
 	p.line("")
@@ -133,7 +147,8 @@ func misses(p *text, works []*result.Work, why map[string]string) {
 		for _, t := range w.Targets {
 			all++
 			if !t.Met {
-				missed.line("- `%s` against %s, %s instead of %s: %s", w.Name, t.Against, number(t.Ratio), number(t.Least), reason(why, w.Name, t.Against))
+				missed.line("- `%s` against %s, %s instead of %s: %s",
+					w.Name, t.Against, number(t.Ratio), number(t.Least), reason(why, w.Name, t.Against))
 			}
 		}
 	}
@@ -158,14 +173,16 @@ func cold(p *text, works []*result.Work, why map[string]string) {
 			}
 			all++
 			if f.ColdRatio < t.Least {
-				missed.line("- `%s` against %s, %s instead of %s", w.Name, t.Against, number(f.ColdRatio), number(t.Least))
+				missed.line("- `%s` against %s, %s instead of %s",
+					w.Name, t.Against, number(f.ColdRatio), number(t.Least))
 			}
 		}
 	}
 	if missed.Len() == 0 {
 		return
 	}
-	p.line("Targets are for warm runs. Cold, %d of %d ratios against peers are below them. %s", strings.Count(missed.String(), "\n"), all, why["cold"])
+	p.line("Targets are for warm runs. Cold, %d of %d ratios against peers are below them. %s",
+		strings.Count(missed.String(), "\n"), all, why["cold"])
 	p.line("")
 	p.line("%s", missed.String())
 }
@@ -184,7 +201,10 @@ func isQuery(w *result.Work) bool { return w.Unit == "ms" && len(w.Peers) > 1 }
 
 // engines lists the engines that have a column in the report's table of query times.
 var engines = []struct{ kind, name string }{
-	{"tarn-flight", "Tarn, Flight"}, {"duckdb", "DuckDB"}, {"duckdb-parquet", "DuckDB, Parquet"}, {"clickhouse-parquet", "ClickHouse, Parquet"},
+	{"tarn-flight", "Tarn, Flight"},
+	{"duckdb", "DuckDB"},
+	{"duckdb-parquet", "DuckDB, Parquet"},
+	{"clickhouse-parquet", "ClickHouse, Parquet"},
 }
 
 func times(p *text, works []*result.Work) {
@@ -223,7 +243,9 @@ func figure(f result.Figure) string {
 }
 
 func others(p *text, works []*result.Work) {
-	rest := slices.Collect(filter(works, func(w *result.Work) bool { return !isQuery(w) && len(w.Growth) == 0 && len(w.Queries) == 0 }))
+	rest := slices.Collect(filter(works, func(w *result.Work) bool {
+		return !isQuery(w) && len(w.Growth) == 0 && len(w.Queries) == 0
+	}))
 	if len(rest) == 0 {
 		return
 	}
@@ -236,7 +258,8 @@ func others(p *text, works []*result.Work) {
 		for _, f := range w.Peers {
 			peers = append(peers, fmt.Sprintf("%s %s %s (%s×)", f.Engine, number(f.Median), w.Unit, number(f.Ratio)))
 		}
-		p.line("| %s (`%s`) | %s | %s %s | %s |", w.Title, w.Name, thousands(w.Rows), number(w.Ours.Median), w.Unit, strings.Join(peers, "; "))
+		p.line("| %s (`%s`) | %s | %s %s | %s |",
+			w.Title, w.Name, thousands(w.Rows), number(w.Ours.Median), w.Unit, strings.Join(peers, "; "))
 	}
 	p.line("")
 	if slices.ContainsFunc(rest, isBytes) {
@@ -254,7 +277,8 @@ func growthSection(p *text, works []*result.Work) {
 		}
 		p.line("## Scaling with table size")
 		p.line("")
-		p.line("The same five scans at 1, 4 and 16 times the rows; memory is the most that the engine's whole process has held during a scan.")
+		p.line("The same five scans at 1, 4 and 16 times the rows; " +
+			"memory is the most that the engine's whole process has held during a scan.")
 		p.line("")
 		p.line("![Time and memory against rows](benchmarks/growth.svg)")
 		p.line("")

@@ -78,7 +78,8 @@ func target(w *result.Work, peer string) (result.Target, bool) {
 func (d *drawing) mark(x, y float64, engine string, strokes int) {
 	for i := range strokes {
 		at := x + 4*float64(i)
-		d.add(`<line x1="%.1f" y1="%.1f" x2="%.1f" y2="%.1f" stroke="%s" stroke-width="2" stroke-opacity=".75"/>`, at, y-9, at, y+9, colours[engine])
+		d.add(`<line x1="%.1f" y1="%.1f" x2="%.1f" y2="%.1f" stroke="%s" stroke-width="2" stroke-opacity=".75"/>`,
+			at, y-9, at, y+9, colours[engine])
 	}
 }
 
@@ -105,7 +106,8 @@ func bytesPlot(works []*result.Work) string {
 		d.text(left-10, y+barHeight*1.5+5, nameClass(w), "end", "%s", w.Data)
 		for _, k := range kinds {
 			length := 600 * share(w, k) / widest
-			d.add(`<rect x="%d" y="%.1f" width="%.1f" height="%d" fill="%s"/>`, left, y, length, barHeight-2, colours[k])
+			d.add(`<rect x="%d" y="%.1f" width="%.1f" height="%d" fill="%s"/>`,
+				left, y, length, barHeight-2, colours[k])
 			d.text(left+length+6, y+12, "dim", "start", "%s MB (%.2f)", number(megabytes(w, k)), share(w, k))
 			y += barHeight
 		}
@@ -190,7 +192,12 @@ func (d *drawing) curves(all []result.Curve, query string, value func(result.Poi
 		}
 		d.add(`<polyline points="%s" fill="none" stroke="%s" stroke-width="2"/>`, path, colours[c.Engine])
 		for _, p := range c.Points {
-			d.dot(x.at(float64(p.Rows)), y.at(value(p)), c.Engine, fmt.Sprintf("%s, %s rows: %s", c.Engine, thousands(p.Rows), number(value(p))))
+			d.dot(
+				x.at(float64(p.Rows)),
+				y.at(value(p)),
+				c.Engine,
+				fmt.Sprintf("%s, %s rows: %s", c.Engine, thousands(p.Rows), number(value(p))),
+			)
 			if c.Engine == "tarn" {
 				d.text(x.at(float64(p.Rows)), y.from+15, "dim", "middle", "%s", millions(p.Rows))
 			}

@@ -14,19 +14,48 @@ import (
 // sample is a work of each kind: one met, one missed, bytes and growth.
 func sample() []*result.Work {
 	query := func(name string, ratio float64) *result.Work {
-		w := &result.Work{Name: name, Title: "A <scan>", Data: "lines", Rows: 6_000_000, Threads: 2, Unit: "ms", SQL: "SELECT 1"}
+		w := &result.Work{
+			Name:    name,
+			Title:   "A <scan>",
+			Data:    "lines",
+			Rows:    6_000_000,
+			Threads: 2,
+			Unit:    "ms",
+			SQL:     "SELECT 1",
+		}
 		w.Ours = result.Figure{Engine: "tarn", Median: 10, Cold: 20}
-		w.Peers = []result.Figure{{Engine: "duckdb", Median: 10 * ratio, Cold: 30}, {Engine: "duckdb-parquet", Median: 50}}
+		w.Peers = []result.Figure{
+			{Engine: "duckdb", Median: 10 * ratio, Cold: 30},
+			{Engine: "duckdb-parquet", Median: 50},
+		}
 		w.Compare()
 		w.Targets = []result.Target{result.Against("duckdb", ratio, 2, 4)}
 		return w
 	}
-	size := &result.Work{Name: "bytes-lines", Title: "Bytes", Data: "lines", Unit: "MB", Ours: result.Figure{Engine: "tarn", Median: 90}, Order: 3,
-		Peers: []result.Figure{{Engine: "duckdb", Median: 150}, {Engine: "duckdb-parquet", Median: 100}}}
-	curve := func(engine string) result.Curve {
-		return result.Curve{Engine: engine, Query: "top", Points: []result.Point{{Rows: 1e6, Millis: 1, PeakMB: 50}, {Rows: 4e6, Millis: 4, PeakMB: 51}, {Rows: 16e6, Millis: 17, PeakMB: 52}}}
+	size := &result.Work{
+		Name:  "bytes-lines",
+		Title: "Bytes",
+		Data:  "lines",
+		Unit:  "MB",
+		Ours:  result.Figure{Engine: "tarn", Median: 90},
+		Order: 3,
+		Peers: []result.Figure{{Engine: "duckdb", Median: 150}, {Engine: "duckdb-parquet", Median: 100}},
 	}
-	return []*result.Work{query("good", 5), query("bad", 0.5), size, {Name: "growth", Title: "How cost grows", Order: 4, Growth: []result.Curve{curve("tarn"), curve("duckdb")}}}
+	curve := func(engine string) result.Curve {
+		return result.Curve{
+			Engine: engine,
+			Query:  "top",
+			Points: []result.Point{
+				{Rows: 1e6, Millis: 1, PeakMB: 50},
+				{Rows: 4e6, Millis: 4, PeakMB: 51},
+				{Rows: 16e6, Millis: 17, PeakMB: 52},
+			},
+		}
+	}
+	return []*result.Work{
+		query("good", 5), query("bad", 0.5), size,
+		{Name: "growth", Title: "How cost grows", Order: 4, Growth: []result.Curve{curve("tarn"), curve("duckdb")}},
+	}
 }
 
 func TestReport(t *testing.T) {
@@ -47,7 +76,11 @@ func TestReport(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"(`good`) | duckdb | 5.00 | 2.00 | 4.00 | met, with the aim |", "(`bad`) | duckdb | 0.50 | 2.00 | 4.00 | **missed** |", "1 of 2 targets are met.", "Cold, 2 of 2 ratios", "- `good` against duckdb, 1.50 instead of 2.00", "`bad` against duckdb, 0.50 instead of 2.00: It rains."} {
+	for _, want := range []string{
+		"(`good`) | duckdb | 5.00 | 2.00 | 4.00 | met, with the aim |",
+		"(`bad`) | duckdb | 0.50 | 2.00 | 4.00 | **missed** |", "1 of 2 targets are met.", "Cold, 2 of 2 ratios",
+		"- `good` against duckdb, 1.50 instead of 2.00", "`bad` against duckdb, 0.50 instead of 2.00: It rains.",
+	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
 		}

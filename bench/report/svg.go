@@ -16,7 +16,12 @@ type drawing struct {
 
 // colours maps engines to colour-blind-safe colours (Okabe and Ito) that are visible on white and on black.
 var colours = map[string]string{
-	"tarn": "#d55e00", "tarn-flight": "#cc79a7", "duckdb": "#0090d8", "duckdb-parquet": "#009e73", "clickhouse-parquet": "#b8900b", "clickhouse": "#b8900b",
+	"tarn":               "#d55e00",
+	"tarn-flight":        "#cc79a7",
+	"duckdb":             "#0090d8",
+	"duckdb-parquet":     "#009e73",
+	"clickhouse-parquet": "#b8900b",
+	"clickhouse":         "#b8900b",
 }
 
 const style = `<style>
@@ -36,7 +41,8 @@ text { font: 13px system-ui, sans-serif; fill: #1f2328 }
 func (d *drawing) add(format string, args ...any) { fmt.Fprintf(d, format+"\n", args...) }
 
 func (d *drawing) text(x, y float64, class, anchor, format string, args ...any) {
-	d.add(`<text x="%.1f" y="%.1f" class="%s" text-anchor="%s">%s</text>`, x, y, class, anchor, html.EscapeString(fmt.Sprintf(format, args...)))
+	d.add(`<text x="%.1f" y="%.1f" class="%s" text-anchor="%s">%s</text>`,
+		x, y, class, anchor, html.EscapeString(fmt.Sprintf(format, args...)))
 }
 
 func (d *drawing) rule(x1, y1, x2, y2 float64, class string) {
@@ -44,12 +50,14 @@ func (d *drawing) rule(x1, y1, x2, y2 float64, class string) {
 }
 
 func (d *drawing) dot(x, y float64, engine, tip string) {
-	d.add(`<circle cx="%.1f" cy="%.1f" r="5" fill="%s"><title>%s</title></circle>`, x, y, colours[engine], html.EscapeString(tip))
+	d.add(`<circle cx="%.1f" cy="%.1f" r="5" fill="%s"><title>%s</title></circle>`,
+		x, y, colours[engine], html.EscapeString(tip))
 }
 
 // svg returns the drawing as a complete SVG document. The label is for screen readers.
 func (d *drawing) svg(label string) string {
-	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" width="%.0f" role="img" aria-label="%s">`+"\n",
+	return fmt.Sprintf(
+		`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" width="%.0f" role="img" aria-label="%s">`+"\n",
 		d.width, d.height, d.width, html.EscapeString(label)) + style + d.String() + "</svg>\n"
 }
 
@@ -73,7 +81,10 @@ func logAxis(values []float64, base, from, to float64) axis {
 		}
 	}
 	log := math.Log(base)
-	return axis{math.Pow(base, math.Floor(math.Log(low)/log-1e-9)), math.Pow(base, math.Ceil(math.Log(high)/log+1e-9)), from, to}
+	return axis{
+		math.Pow(base, math.Floor(math.Log(low)/log-1e-9)), math.Pow(base, math.Ceil(math.Log(high)/log+1e-9)), from,
+		to,
+	}
 }
 
 func (a axis) at(v float64) float64 {

@@ -1,4 +1,5 @@
-// Package result defines the benchmark result files: one JSON file per workload, from which the benchmark pages are generated.
+// Package result defines the benchmark result files: one JSON file per workload, from which the benchmark pages are
+// generated.
 package result
 
 import (
@@ -11,8 +12,8 @@ import (
 	"time"
 )
 
-// Work is the result of one workload, for Tarn and the engines that it is compared with (peers). Ratios say how many times
-// better Tarn is: above 1 it is ahead, whatever the unit.
+// Work is the result of one workload, for Tarn and the engines that it is compared with (peers). Ratios say how many
+// times better Tarn is: above 1 it is ahead, whatever the unit.
 type Work struct {
 	Name    string   `json:"work"`
 	Title   string   `json:"title"`
@@ -116,10 +117,17 @@ type Machine struct {
 	LoadAverage float64 `json:"load_average"` // when the run began, without us
 }
 
-// Against returns a performance target with its outcome. ratio is Tarn's measured speedup over what, another engine or a fixed
-// bound. least is the required speedup, and aim the desired speedup.
+// Against returns a performance target with its outcome. ratio is Tarn's measured speedup over what, another engine or
+// a fixed bound. least is the required speedup, and aim the desired speedup.
 func Against(what string, ratio, least, aim float64) Target {
-	return Target{Against: what, Ratio: ratio, Least: least, Aim: aim, Met: ratio >= least, Aimed: ratio >= max(aim, least)}
+	return Target{
+		Against: what,
+		Ratio:   ratio,
+		Least:   least,
+		Aim:     aim,
+		Met:     ratio >= least,
+		Aimed:   ratio >= max(aim, least),
+	}
 }
 
 // Median returns the median; for an even count, the upper of the two middle values.

@@ -39,7 +39,9 @@ const (
 func upTo(nodes int) []cluster {
 	var all []cluster
 	for _, c := range []cluster{
-		{10, 24, equal}, {10, 24, mixedDisks}, {10, 24, mixedNodes}, {100, 24, equal}, {100, 24, mixedNodes}, {1000, 4, equal}, // with 24, planning would take minutes
+		// with 24, planning would take minutes
+		{10, 24, equal}, {10, 24, mixedDisks}, {10, 24, mixedNodes}, {100, 24, equal}, {100, 24, mixedNodes},
+		{1000, 4, equal},
 	} {
 		if c.nodes <= nodes {
 			all = append(all, c)
@@ -69,7 +71,12 @@ func (c cluster) node(n int) []tiering.Candidate {
 		case mixedNodes:
 			size = diskBytes / 2 * int64(1+n%3)
 		}
-		disks[i] = tiering.Candidate{ID: fmt.Sprintf("disk-%d-%d", n, i), Node: fmt.Sprint("node-", n), Tier: "hot", Weight: size}
+		disks[i] = tiering.Candidate{
+			ID:     fmt.Sprintf("disk-%d-%d", n, i),
+			Node:   fmt.Sprint("node-", n),
+			Tier:   "hot",
+			Weight: size,
+		}
 	}
 	return disks
 }

@@ -14,8 +14,8 @@ const (
 	pingBytes = 150              // an encrypted ping or ack: two UUIDs as text, an address, field names
 	metaBytes = 1 + 16 + 1 + 2 + 3 + 21 + 10 + 8
 
-	// stateBytes is one node's size in a memberlist push/pull exchange: msgpack with seven field names, the node name, a
-	// 16-byte address, metadata and six version numbers.
+	// stateBytes is one node's size in a memberlist push/pull exchange: msgpack with seven field names, the node name,
+	// a 16-byte address, metadata and six version numbers.
 	stateBytes = 1 + (35 + 7) + (2 + 36) + (2 + 16) + 3 + (2 + metaBytes) + 5 + 1 + (2 + 6)
 
 	mostMeta    = 478     // maximum metadata bytes per node
@@ -24,21 +24,30 @@ const (
 
 // gossipTables evaluates memberlist's formulas for its LAN settings, which daemon/cluster/gossip uses.
 func gossipTables() ([]table, error) {
-	t := table{name: "gossip", head: []string{"nodes", "storm, at most", "probes", "push/pull", "every", "average rate", "propagation time", "first noticed", "suspected for", "failure detection time", "leader's pings"}}
+	t := table{
+		name: "gossip",
+		head: []string{
+			"nodes", "storm, at most", "probes", "push/pull", "every", "average rate", "propagation time",
+			"first noticed", "suspected for", "failure detection time", "leader's pings",
+		},
+	}
 	c := memberlist.DefaultLANConfig()
 	for _, n := range []int{10, 100, 1000, 5000} {
 		storm := float64(c.GossipNodes*c.UDPBufferSize) / c.GossipInterval.Seconds()
 		exchange := float64(n*stateBytes + sealBytes)
 		if most := n*(stateBytes-metaBytes+mostMeta) + sealBytes; most > streamBytes {
-			return nil, fmt.Errorf("the gossip state of %d nodes may need %d bytes; the limit is %d", n, most, streamBytes)
+			return nil, fmt.Errorf("the gossip state of %d nodes may need %d bytes; the limit is %d",
+				n, most, streamBytes)
 		}
 		every := pushPullEvery(c, n)
 		least, most := suspicion(c, n)
 		// Per interval, each node starts one exchange and answers one; both are bidirectional.
 		average := 2 * 2 * exchange / every.Seconds()
 		noticed := firstNoticed(c, n)
-		t.add(count(float64(n)), scaled(storm)+"/s", scaled(probeBytes(c))+"/s", scaled(exchange), seconds(every), scaled(average)+"/s",
-			seconds(rumour(c, n)), seconds(noticed), seconds(least)+" to "+seconds(most), seconds(noticed+least)+" to "+seconds(noticed+most), count(float64(n-1))+"/s")
+		t.add(count(float64(n)), scaled(storm)+"/s", scaled(probeBytes(c))+"/s", scaled(exchange), seconds(every),
+			scaled(average)+"/s",
+			seconds(rumour(c, n)), seconds(noticed), seconds(least)+" to "+seconds(most),
+			seconds(noticed+least)+" to "+seconds(noticed+most), count(float64(n-1))+"/s")
 	}
 	return []table{t}, nil
 }
@@ -70,8 +79,8 @@ func firstNoticed(c *memberlist.Config, n int) time.Duration {
 	return time.Duration(intervals * float64(c.ProbeInterval))
 }
 
-// rumour returns the time for news to reach all nodes. Each informed node gossips to three others per interval, so the informed
-// set quadruples until it covers half, and then the rest decays.
+// rumour returns the time for news to reach all nodes. Each informed node gossips to three others per interval, so the
+// informed set quadruples until it covers half, and then the rest decays.
 func rumour(c *memberlist.Config, n int) time.Duration {
 	fan := float64(c.GossipNodes)
 	rounds := math.Log(float64(n))/math.Log(1+fan) + math.Log(float64(n))/fan

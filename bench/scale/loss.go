@@ -11,7 +11,13 @@ import (
 const trials = 200_000
 
 func lossTable() table {
-	return table{name: "loss", head: []string{"nodes", "at once", "of", "stripes anywhere", "in groups", "simulated", "lost on average", "loss per incident"}}
+	return table{
+		name: "loss",
+		head: []string{
+			"nodes", "at once", "of", "stripes anywhere", "in groups", "simulated", "lost on average",
+			"loss per incident",
+		},
+	}
 }
 
 // losses adds table rows for the data loss from m+1 simultaneous disk failures and node failures.
@@ -24,7 +30,8 @@ func (l *layout) losses(t *table) {
 // loss adds a table row for the given number of simultaneous failures; domain maps each disk to its failure domain.
 func (l *layout) loss(t *table, what string, deaths, domains int, domain func(disk int) int) {
 	stripes := usedPerDisk * float64(len(l.disks)) / float64(l.scheme.Width()) / shardBytes
-	hit := choose(l.scheme.Width(), deaths) / choose(domains, deaths) // probability of hitting one given stripe or group
+	// probability of hitting one given stripe or group
+	hit := choose(l.scheme.Width(), deaths) / choose(domains, deaths)
 	inGroups := -math.Expm1(-float64(len(l.groups)) * hit)
 	data := usedPerDisk * float64(len(l.disks)) / l.scheme.Overhead()
 	t.add(l.String(), fmt.Sprintf("%d %s", deaths, what), count(float64(domains)),
@@ -32,7 +39,8 @@ func (l *layout) loss(t *table, what string, deaths, domains int, domain func(di
 		scaled(data*hit), scaled(data*hit/inGroups))
 }
 
-// simulate repeatedly fails a number of random disks or nodes at once, and formats how often a placement group lost data.
+// simulate repeatedly fails a number of random disks or nodes at once, and formats how often a placement group lost
+// data.
 func (l *layout) simulate(deaths, domains int, domain func(disk int) int) string {
 	of := l.domainsOf(domain)
 	in := make([][]int, domains) // the groups that have a shard there
@@ -55,8 +63,8 @@ func (l *layout) simulate(deaths, domains int, domain func(disk int) int) string
 	return percent(float64(lost) / trials)
 }
 
-// domainsOf returns the failure domain (disk or node) of each shard position, for each placement group. With more nodes than
-// shards, no node occurs twice in a group.
+// domainsOf returns the failure domain (disk or node) of each shard position, for each placement group. With more nodes
+// than shards, no node occurs twice in a group.
 func (l *layout) domainsOf(domain func(disk int) int) [][]int {
 	number := map[string]int{}
 	for i, d := range l.disks {

@@ -1,12 +1,13 @@
-// Command scale computes the tables of docs/internals/scale.md: how Tarn behaves at 10, 100 and 1,000 nodes and at an exabyte.
-// It runs the real code where possible (placement, the catalog's state and its encoding, gossip's settings) and uses formulas
-// elsewhere.
+// Command scale computes the tables of docs/internals/scale.md: how Tarn behaves at 10, 100 and 1,000 nodes and at an
+// exabyte. It runs the real code where possible (placement, the catalog's state and its encoding, gossip's settings)
+// and uses formulas elsewhere.
 //
 //	go run ./bench/scale                        prints all tables; how long each took goes to stderr
 //	go run ./bench/scale -nodes 100             leaves larger clusters out of the simulation of placement
 //	go run ./bench/scale -write docs/internals/scale.md   puts the tables in their places in the page
 //
-// Everything is computed from fixed seeds: the output is reproducible, except for memory sizes, which depend on the Go release.
+// Everything is computed from fixed seeds: the output is reproducible, except for memory sizes, which depend on the Go
+// release.
 package main
 
 import (

@@ -25,7 +25,8 @@ func (a size) plus(b size) size {
 
 func (a size) times(x float64) size { return size{a.manifests * x, a.snapshot * x, a.memory * x} }
 
-// slope measures the marginal catalog size per item, by comparing a catalog with many items and one with a third as many.
+// slope measures the marginal catalog size per item, by comparing a catalog with many items and one with a third as
+// many.
 func slope(many int, make func(n int) *synthetic.Lake) (size, error) {
 	more, err1 := measure(func() *synthetic.Lake { return make(many) })
 	less, err2 := measure(func() *synthetic.Lake { return make(many / 3) })
@@ -38,10 +39,11 @@ func measure(make func() *synthetic.Lake) (s size, _ error) {
 	s.memory = heap() - before
 
 	var snapshot bytes.Buffer
-	err := errors.Join(l.Err, l.State.EncodeRoot(&snapshot), l.State.Manifests().Each(func(_ string, content []byte) error {
-		s.manifests += float64(len(content))
-		return nil
-	}))
+	err := errors.Join(l.Err, l.State.EncodeRoot(&snapshot),
+		l.State.Manifests().Each(func(_ string, content []byte) error {
+			s.manifests += float64(len(content))
+			return nil
+		}))
 	s.snapshot = float64(snapshot.Len())
 	return s, err
 }
@@ -95,12 +97,19 @@ func metadataTables() ([]table, error) {
 
 // largeLakes tabulates the catalog of lakes with 10 columns.
 func largeLakes(group size, perSegment, perManifest float64) table {
-	t := table{name: "exabyte", head: []string{"lake, segment size", "segments", "manifests", "on each disk", "of a disk", "groups in a snapshot", "groups in memory"}}
+	t := table{
+		name: "exabyte",
+		head: []string{
+			"lake, segment size", "segments", "manifests", "on each disk", "of a disk", "groups in a snapshot",
+			"groups in memory",
+		},
+	}
 	for _, lake := range []float64{1e15, 1e17, 1e18} {
 		groups := group.times(lakeOf("", lake).groups())
 		for _, segment := range []float64{shardBytes, 16 * shardBytes} {
 			n := lake / segment
-			t.add(fmt.Sprintf("%s, %s MiB", scaled(lake), count(segment/(1<<20))), count(n), count(n/perManifest), scaled(n*perSegment),
+			t.add(fmt.Sprintf("%s, %s MiB", scaled(lake), count(segment/(1<<20))), count(n), count(n/perManifest),
+				scaled(n*perSegment),
 				fmt.Sprintf("%.3f %%", 100*n*perSegment/diskBytes), scaled(groups.snapshot), scaled(groups.memory))
 		}
 	}
@@ -109,7 +118,12 @@ func largeLakes(group size, perSegment, perManifest float64) table {
 
 // commits tabulates the catalog commit rate by number of appending nodes and flush interval.
 func commits() table {
-	t := table{name: "commits", head: []string{"nodes that append", "one flush every 250 ms", "every 20 ms, the default", "every 2 s, under backpressure"}}
+	t := table{
+		name: "commits",
+		head: []string{
+			"nodes that append", "one flush every 250 ms", "every 20 ms, the default", "every 2 s, under backpressure",
+		},
+	}
 	for _, n := range []float64{10, 80, 100, 1000, 8000} {
 		cells := []string{count(n)}
 		for _, interval := range []float64{0.25, 0.02, 2} {

@@ -19,10 +19,23 @@ type layout struct {
 	moved  int   // slots moved by rebalancing
 }
 
-// placementTables simulates clusters and tabulates their balance, data movement, and loss from simultaneous disk failures.
+// placementTables simulates clusters and tabulates their balance, data movement, and loss from simultaneous disk
+// failures.
 func placementTables(clusters []cluster) ([]table, error) {
-	places := table{name: "placement", head: []string{"nodes", "disks", "scheme", "groups", "slots per disk", "usage before rebalancing", "usage after rebalancing", "data moved"}}
-	moves := table{name: "moves", head: []string{"nodes", "node added: share", "moves", "fill after", "node lost: share", "moves", "fill after", "disk lost: slots", "to nodes", "from nodes"}}
+	places := table{
+		name: "placement",
+		head: []string{
+			"nodes", "disks", "scheme", "groups", "slots per disk", "usage before rebalancing",
+			"usage after rebalancing", "data moved",
+		},
+	}
+	moves := table{
+		name: "moves",
+		head: []string{
+			"nodes", "node added: share", "moves", "fill after", "node lost: share", "moves", "fill after",
+			"disk lost: slots", "to nodes", "from nodes",
+		},
+	}
 	losses := lossTable()
 	for _, c := range clusters {
 		l, err := lay(c)
@@ -110,9 +123,11 @@ func (l *layout) slots() float64 { return float64(len(l.groups) * l.scheme.Width
 func (l *layout) places(t *table) error {
 	perDisk := l.slots() / float64(len(l.disks))
 	if math.Round(perDisk) != slotsPerDisk {
-		return fmt.Errorf("%v nodes: a disk has %.1f slots; the formulas here assume %d", l.cluster, perDisk, slotsPerDisk)
+		return fmt.Errorf("%v nodes: a disk has %.1f slots; the formulas here assume %d",
+			l.cluster, perDisk, slotsPerDisk)
 	}
-	t.add(l.String(), count(float64(len(l.disks))), l.scheme.String(), count(float64(len(l.groups))), fmt.Sprintf("%.0f", perDisk),
+	t.add(l.String(), count(float64(len(l.disks))), l.scheme.String(), count(float64(len(l.groups))),
+		fmt.Sprintf("%.0f", perDisk),
 		l.drawn.String(), fillsOf(l.disks, l.groups).String(), percent(float64(l.moved)/l.slots()))
 	return nil
 }
@@ -136,8 +151,10 @@ func (l *layout) moves(t *table) error {
 	lost := l.disks[len(l.disks)-1].ID
 	to, from := l.helpers(lost, disk.moves)
 	t.add(l.String(),
-		percent(weight(come)/(weight(l.disks)+weight(come))), percent(float64(len(more.moves))/l.slots()), more.fills.String(),
-		percent(weight(l.disks[len(l.disks)-gone:])/weight(l.disks)), percent(float64(len(less.moves))/l.slots()), less.fills.String(),
+		percent(weight(come)/(weight(l.disks)+weight(come))), percent(float64(len(more.moves))/l.slots()),
+		more.fills.String(),
+		percent(weight(l.disks[len(l.disks)-gone:])/weight(l.disks)), percent(float64(len(less.moves))/l.slots()),
+		less.fills.String(),
 		count(float64(len(l.on(lost)))), count(float64(to)), count(float64(from)))
 	return nil
 }

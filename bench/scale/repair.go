@@ -6,15 +6,16 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// detection is how long a node must be unreachable before it counts as lost and its data is rebuilt. A failed disk is reported
-// at once.
+// detection is how long a node must be unreachable before it counts as lost and its data is rebuilt. A failed disk is
+// reported at once.
 const detection = 0.25 // hours
 
 // bandwidths are the per-node repair bandwidths, for both network and disks.
 var bandwidths = []float64{200e6, 1e9}
 
-// repairHours returns the time to rebuild lost bytes that belong to slots placement groups, at a per-node bandwidth in bytes
-// per second. Each byte costs k reads and one write. One node rebuilds each group's share, so at most slots nodes take part.
+// repairHours returns the time to rebuild lost bytes that belong to slots placement groups, at a per-node bandwidth in
+// bytes per second. Each byte costs k reads and one write. One node rebuilds each group's share, so at most slots nodes
+// take part.
 func repairHours(s tiering.Scheme, bytes float64, slots, nodes int, bandwidth float64) float64 {
 	cost := float64(s.Data + 1)
 	if s.Copies() {
@@ -46,15 +47,17 @@ func repairTables() ([]table, error) {
 		cells := []string{fmt.Sprintf("%s, %v", count(float64(c.nodes)), c.scheme)}
 		for _, b := range bandwidths {
 			node := nodeHours(c.scheme, c.nodes, b)
-			cells = append(cells, hours(diskHours(c.scheme, c.nodes, b)), hours(node), hours(node*criticalPart(c.scheme, c.nodes)))
+			cells = append(
+				cells, hours(diskHours(c.scheme, c.nodes, b)), hours(node), hours(node*criticalPart(c.scheme, c.nodes)),
+			)
 		}
 		t.add(cells...)
 	}
 	return []table{t}, nil
 }
 
-// criticalPart returns the fraction of the m-th lost node's data that is in stripes with m-1 earlier losses. That data is
-// repaired first.
+// criticalPart returns the fraction of the m-th lost node's data that is in stripes with m-1 earlier losses. That data
+// is repaired first.
 func criticalPart(s tiering.Scheme, nodes int) float64 {
 	part := 1.0
 	for lost := 1; lost < s.Parity; lost++ {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// table is one table of scale.md, between the lines `<!-- scale NAME -->` and `<!-- end -->`. The first column is a text, the
-// others are numbers.
+// table is one table of scale.md, between the lines `<!-- scale NAME -->` and `<!-- end -->`. The first column is a
+// text, the others are numbers.
 type table struct {
 	name string
 	head []string

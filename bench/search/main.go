@@ -1,6 +1,7 @@
 // Command search measures ranked text search beside tantivy, on the glosses of WordNet: make bench-search.
 //
-// Both return the id, the text and the score of the ten best glosses. One node without a result cache receives one query at a time.
+// Both return the id, the text and the score of the ten best glosses. One node without a result cache receives one
+// query at a time.
 package main
 
 import (
@@ -120,7 +121,8 @@ func load(ctx context.Context, n *engine.Node, path string, glosses []string) er
 	return err
 }
 
-// phrases returns queries of adjacent words from random glosses, so that words are as frequent in queries as in the texts.
+// phrases returns queries of adjacent words from random glosses, so that words are as frequent in queries as in the
+// texts.
 func phrases(glosses []string, words int) (queries []string) {
 	r := rand.New(rand.NewPCG(25, uint64(words)))
 	for len(queries) < queriesPerWorkload {
@@ -133,7 +135,9 @@ func phrases(glosses []string, words int) (queries []string) {
 
 func report(ctx context.Context, n *engine.Node, glosses []string) error {
 	workloads := []workload{
-		{"1 word", false, phrases(glosses, 1)}, {"3 words", false, phrases(glosses, 3)}, {"8 words", false, phrases(glosses, 8)},
+		{"1 word", false, phrases(glosses, 1)},
+		{"3 words", false, phrases(glosses, 3)},
+		{"8 words", false, phrases(glosses, 8)},
 		{"3 words, stems", true, phrases(glosses, 3)},
 	}
 	peer, err := measurePeer(ctx, glosses, workloads)
@@ -141,7 +145,8 @@ func report(ctx context.Context, n *engine.Node, glosses []string) error {
 		return err
 	}
 
-	fmt.Printf("\n| %d glosses, CPU in µs | Tarn | tantivy | lookup by key | limit: 2 × tantivy + lookup | Tarn / limit |\n|---|---:|---:|---:|---:|---:|\n", len(glosses))
+	fmt.Printf("\n| %d glosses, CPU in µs | Tarn | tantivy | lookup by key | limit: "+
+		"2 × tantivy + lookup | Tarn / limit |\n|---|---:|---:|---:|---:|---:|\n", len(glosses))
 	for i, w := range workloads {
 		search, lookup, err := w.measure(ctx, n, len(glosses))
 		if err != nil {
@@ -152,7 +157,8 @@ func report(ctx context.Context, n *engine.Node, glosses []string) error {
 		if search > limit {
 			verdict = ", **missed**"
 		}
-		fmt.Printf("| %s | %.0f | %.0f | %.0f | %.0f | %.2f%s |\n", w.name, search, peer[i], lookup, limit, search/limit, verdict)
+		fmt.Printf("| %s | %.0f | %.0f | %.0f | %.0f | %.2f%s |\n",
+			w.name, search, peer[i], lookup, limit, search/limit, verdict)
 	}
 	return nil
 }
@@ -165,7 +171,9 @@ func (w workload) measure(ctx context.Context, n *engine.Node, rows int) (search
 	}
 	var searches, lookups []string
 	for _, words := range w.Queries {
-		searches = append(searches, fmt.Sprintf("SELECT id, gloss, bm25(gloss, '%s'%s) AS score FROM glosses ORDER BY score DESC LIMIT 10", words, language))
+		searches = append(searches, fmt.Sprintf(
+			"SELECT id, gloss, bm25(gloss, '%s'%s) AS score FROM glosses ORDER BY score DESC LIMIT 10", words, language,
+		))
 		lookups = append(lookups, fmt.Sprint("SELECT id, gloss FROM glosses WHERE id = ", rand.IntN(rows)))
 	}
 	var micros [2]float64

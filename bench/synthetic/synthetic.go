@@ -1,5 +1,6 @@
-// Package synthetic generates large catalogs without data files, for measurements. It applies the commands that a cluster would issue.
-// Ids, hashes and column bounds are random, so that the catalog compresses no better than a real catalog.
+// Package synthetic generates large catalogs without data files, for measurements. It applies the commands that a
+// cluster would issue. Ids, hashes and column bounds are random, so that the catalog compresses no better than a real
+// catalog.
 package synthetic
 
 import (
@@ -45,7 +46,11 @@ func New(s *catalog.State, nodes, disks int) *Lake {
 	for n := range nodes {
 		l.node = l.uuid()
 		register := &catalog.RegisterNode{
-			Node: l.node, Name: fmt.Sprint("node-", n), Address: fmt.Sprintf("10.0.%d.%d:7460", n/256, n%256), NoMerge: true, Protocols: catalog.BuildProtocols(),
+			Node:      l.node,
+			Name:      fmt.Sprint("node-", n),
+			Address:   fmt.Sprintf("10.0.%d.%d:7460", n/256, n%256),
+			NoMerge:   true,
+			Protocols: catalog.BuildProtocols(),
 		}
 		for range disks {
 			register.Disks = append(register.Disks, catalog.DiskFacts{ID: l.uuid(), Tier: Tier, Bytes: 20e12})
@@ -80,10 +85,16 @@ func (l *Lake) AddGroups(n int, scheme tiering.Scheme) {
 	}
 }
 
-// CreateTable creates the table big, with at least two BIGINT columns. id is its primary key and sort key, and part its partition.
+// CreateTable creates the table big, with at least two BIGINT columns. id is its primary key and sort key, and part its
+// partition.
 func (l *Lake) CreateTable(columns int) {
 	l.epoch = l.Apply(&catalog.OpenEpoch{Node: l.node}).Epoch
-	create := wire.CreateTable{Name: "big", PartitionBy: []string{"part"}, SortBy: []string{"id"}, Options: wire.TableOptions{PrimaryKey: []string{"id"}}}
+	create := wire.CreateTable{
+		Name:        "big",
+		PartitionBy: []string{"part"},
+		SortBy:      []string{"id"},
+		Options:     wire.TableOptions{PrimaryKey: []string{"id"}},
+	}
 	for i := range columns {
 		create.Fields = append(create.Fields, schema.Field{Name: fmt.Sprint("c", i), Type: arrow.PrimitiveTypes.Int64})
 	}
@@ -97,7 +108,13 @@ func (l *Lake) Commit(stripes int, groups []catalog.Group) {
 	if l.Err != nil {
 		return
 	}
-	cmd := &catalog.CommitSegments{Txn: l.uuid(), Epoch: l.epoch, Table: l.table.ID, SchemaID: l.table.Schema.ID, Operation: catalog.OperationMerge}
+	cmd := &catalog.CommitSegments{
+		Txn:       l.uuid(),
+		Epoch:     l.epoch,
+		Table:     l.table.ID,
+		SchemaID:  l.table.Schema.ID,
+		Operation: catalog.OperationMerge,
+	}
 	for range stripes {
 		l.addStripe(cmd, groups[l.rng.IntN(len(groups))])
 	}
@@ -125,9 +142,14 @@ func (l *Lake) segment() catalog.Segment {
 	part := int64(l.Segments / partitionSegments)
 	l.Segments++
 	seg := catalog.Segment{
-		ID: catalog.NewSegmentID(l.epoch, uint32(l.Segments)), SchemaID: l.table.Schema.ID, Hash: l.hash(), Level: catalog.FinalLevel,
-		Rows: SegmentRows, Bytes: 256<<20 - l.rng.Int64N(1<<23), Partition: []schema.PartitionValue{{Text: strconv.FormatInt(part, 10)}},
-		Zones: make(index.Zones, len(l.table.Schema.Fields)),
+		ID:        catalog.NewSegmentID(l.epoch, uint32(l.Segments)),
+		SchemaID:  l.table.Schema.ID,
+		Hash:      l.hash(),
+		Level:     catalog.FinalLevel,
+		Rows:      SegmentRows,
+		Bytes:     256<<20 - l.rng.Int64N(1<<23),
+		Partition: []schema.PartitionValue{{Text: strconv.FormatInt(part, 10)}},
+		Zones:     make(index.Zones, len(l.table.Schema.Fields)),
 	}
 
 	ordered := [][2]int64{{first, first + SegmentRows - 1}, {part, part}}
@@ -138,13 +160,18 @@ func (l *Lake) segment() catalog.Segment {
 			bounds = ordered[i]
 		}
 		key := index.IntKey(index.IntKey(keys[16*i:16*i], bounds[0]), bounds[1])
-		seg.Zones[i] = index.FieldZone{Field: f.ID, Zone: index.Zone{Rows: seg.Rows, Min: key[:8:8], Max: key[8:16:16], MinExact: true, MaxExact: true}}
+		seg.Zones[i] = index.FieldZone{
+			Field: f.ID,
+			Zone:  index.Zone{Rows: seg.Rows, Min: key[:8:8], Max: key[8:16:16], MinExact: true, MaxExact: true},
+		}
 	}
 	return seg
 }
 
 func (l *Lake) hash() string {
-	return hex.EncodeToString(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(make([]byte, 0, 16), l.rng.Uint64()), l.rng.Uint64()))
+	return hex.EncodeToString(binary.BigEndian.AppendUint64(
+		binary.BigEndian.AppendUint64(make([]byte, 0, 16), l.rng.Uint64()), l.rng.Uint64(),
+	))
 }
 
 func (l *Lake) uuid() string {

@@ -89,12 +89,15 @@ func (l *lake) fill(ctx context.Context, dir string) error {
 			_, err = l.Run(ctx, "ingest", "generated", filepath.Join(dir, t.name), "--create")
 		}
 		for _, statement := range []string{
-			`CREATE TABLE sample_%[1]s AS SELECT %[3]s + (now() - (SELECT max(%[3]s) FROM generated)) AS %[2]s, %[4]s FROM generated ORDER BY 1`,
+			`CREATE TABLE sample_%[1]s AS SELECT %[3]s + (now() - (SELECT max(%[3]s) FROM generated)) AS %[2]s, ` +
+				`%[4]s FROM generated ORDER BY 1`,
 			`CREATE TABLE %[1]s PARTITION BY (month(%[2]s)) SORTED BY (%[2]s) AS
 			 SELECT * EXCLUDE (i) REPLACE (%[2]s - to_milliseconds(i * 977) AS %[2]s) FROM sample_%[1]s, range(%[5]d) AS copies(i)`,
 		} {
 			if err == nil {
-				err = l.Drain(ctx, fmt.Sprintf(statement, t.name, t.time, t.generatedTime, t.columns, max(1, *rows/2_000_000)))
+				err = l.Drain(
+					ctx, fmt.Sprintf(statement, t.name, t.time, t.generatedTime, t.columns, max(1, *rows/2_000_000)),
+				)
 			}
 		}
 		if err == nil {
@@ -149,7 +152,9 @@ func (l *lake) appendSamples(ctx context.Context, table string, interval time.Du
 		for row := range batchRows {
 			times.Append(arrow.Timestamp(now + int64(row)))
 		}
-		_, err = l.Client.Append(ctx, table, array.NewRecordBatch(sample.Schema(), slices.Concat([]arrow.Array{times.NewArray()}, sample.Columns()[1:]), batchRows))
+		_, err = l.Client.Append(ctx, table, array.NewRecordBatch(
+			sample.Schema(), slices.Concat([]arrow.Array{times.NewArray()}, sample.Columns()[1:]), batchRows,
+		))
 	}
 	return err
 }

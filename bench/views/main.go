@@ -1,6 +1,8 @@
-// Command views measures dashboard queries with and without materialized views, and the upkeep of a view: make bench-views.
+// Command views measures dashboard queries with and without materialized views, and the upkeep of a view: make
+// bench-views.
 //
-// One node without a result cache has the tables of ../shared/cases/dashboard.sql, and receives 20,000 rows a second during all measurements.
+// One node without a result cache has the tables of ../shared/cases/dashboard.sql, and receives 20,000 rows a second
+// during all measurements.
 package main
 
 import (
@@ -21,20 +23,30 @@ import (
 
 var (
 	rows     = flag.Int64("rows", 100_000_000, "rows of both tables")
-	duration = flag.Duration("for", 2*time.Minute, "duration of the upkeep's measurement; the measurements of the queries are proportional")
-	cases    = flag.String("queries", "../shared/cases/dashboard.sql", "file with the queries")
-	keep     = flag.String("keep", "", "directory in which the lake is kept for the next run; default: a temporary directory")
+	duration = flag.Duration("for", 2*time.Minute,
+		"duration of the upkeep's measurement; the measurements of the queries are proportional")
+	cases = flag.String("queries", "../shared/cases/dashboard.sql", "file with the queries")
+	keep  = flag.String("keep", "",
+		"directory in which the lake is kept for the next run; default: a temporary directory")
 	profiles = flag.String("profiles", "", "address at which the node serves pprof profiles")
 )
 
-// views has a view for each query, by the start of the query's name. An empty definition is the query itself. The upkeep of the last view is measured.
+// views has a view for each query, by the start of the query's name. An empty definition is the query itself. The
+// upkeep of the last view is measured.
 var views = []struct{ query, definition string }{
-	{"days of the last 90", "SELECT date_trunc('hour', ordered_at) AS hour, country, sum(total) FROM orders GROUP BY 1, 2"},
+	{
+		"days of the last 90",
+		"SELECT date_trunc('hour', ordered_at) AS hour, country, sum(total) FROM orders GROUP BY 1, 2",
+	},
 	{"CASE", ""},
 	{"months of all time", "SELECT date_trunc('month', ts) AS month, count(*) FROM clicks GROUP BY 1"},
 	{"funnel with FILTER", ""},
 	{"string functions", "SELECT split_part(page, '/', 2) AS section, count(*) FROM clicks GROUP BY 1"},
-	{"field of JSON", "SELECT date_trunc('hour', ts) AS hour, json_extract_string(props, '$.ab') AS ab, count(*) FROM clicks GROUP BY 1, 2"},
+	{
+		"field of JSON",
+		"SELECT date_trunc('hour', ts) AS hour, json_extract_string(props, '$.ab') AS ab, " +
+			"count(*) FROM clicks GROUP BY 1, 2",
+	},
 }
 
 func main() {
@@ -69,7 +81,10 @@ func run(ctx context.Context) error {
 	defer l.ingest(ctx, "clicks", "orders")()
 	without, err := l.measureAll(ctx, queries, 5)
 	for i := 0; i < len(views) && err == nil; i++ {
-		err = l.Drain(ctx, fmt.Sprintf("CREATE MATERIALIZED VIEW v%d INCREMENTAL AS %s", i, cmp.Or(views[i].definition, queries[i])))
+		err = l.Drain(
+			ctx,
+			fmt.Sprintf("CREATE MATERIALIZED VIEW v%d INCREMENTAL AS %s", i, cmp.Or(views[i].definition, queries[i])),
+		)
 	}
 	if err != nil {
 		return err
@@ -96,8 +111,9 @@ func readQueries() (queries []string, _ error) {
 	return queries, nil
 }
 
-// reportUpkeep compares the same ingest into clicks on a node with a view and on a node without it. They start from the same files and run at the
-// same time, because the source's merges and the machine's speed vary between two phases by more than the upkeep.
+// reportUpkeep compares the same ingest into clicks on a node with a view and on a node without it. They start from the
+// same files and run at the same time, because the source's merges and the machine's speed vary between two phases by
+// more than the upkeep.
 func (l *lake) reportUpkeep(ctx context.Context, dir string) error {
 	const drop = "DROP MATERIALIZED VIEW upkeep"
 	err := l.Drain(ctx, "CREATE OR REPLACE MATERIALIZED VIEW upkeep INCREMENTAL AS "+views[len(views)-1].definition)
@@ -115,7 +131,8 @@ func (l *lake) reportUpkeep(ctx context.Context, dir string) error {
 
 	without, with := compareIngest(ctx, twin, l)
 	share := float64(with-without) / float64(without)
-	fmt.Printf("\nThe ingest takes %.0f ms of CPU time a second, and %.0f ms with one view. The upkeep is **%.2f** of the ingest (at most 0.25)%s.\n",
+	fmt.Printf("\nThe ingest takes %.0f ms of CPU time a second, and %.0f ms with one view. "+
+		"The upkeep is **%.2f** of the ingest (at most 0.25)%s.\n",
 		millis(without), millis(with), share, verdict(share <= 0.25))
 	return l.Drain(ctx, drop)
 }
@@ -161,12 +178,15 @@ func (l *lake) measureAll(ctx context.Context, queries []string, runs int) (all 
 }
 
 func report(without, with []figure) {
-	fmt.Printf("\n| %d rows, %d cores | CPU without, ms | CPU with views, ms | ratio | p99 with views, ms |\n|---|---:|---:|---:|---:|\n", *rows, runtime.NumCPU())
+	fmt.Printf("\n| %d rows, %d cores | CPU without, ms | CPU with views, ms | ratio | p99 with views, ms |\n"+
+		"|---|---:|---:|---:|---:|\n", *rows, runtime.NumCPU())
 	logs := 0.0
 	for i, v := range views {
 		ratio := float64(with[i].cpu) / float64(without[i].cpu)
 		logs += math.Log(ratio)
-		fmt.Printf("| %s | %.1f | %.2f | %.4f | %.0f%s |\n", v.query, millis(without[i].cpu), millis(with[i].cpu), ratio, millis(with[i].p99), verdict(with[i].p99 < 100*time.Millisecond))
+		fmt.Printf("| %s | %.1f | %.2f | %.4f | %.0f%s |\n",
+			v.query, millis(without[i].cpu), millis(with[i].cpu), ratio, millis(with[i].p99),
+			verdict(with[i].p99 < 100*time.Millisecond))
 	}
 	mean := math.Exp(logs / float64(len(views)))
 	fmt.Printf("| geometric mean (at most 0.1) | | | **%.4f**%s | |\n", mean, verdict(mean <= 0.1))

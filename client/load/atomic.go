@@ -20,8 +20,8 @@ func (l *Loader) loadTogether(ctx context.Context) error {
 	return nil
 }
 
-// allBatches yields the rows of all input files. It collects in noncanonical the integer columns that a file spells in a
-// non-canonical form, such as 17850.0.
+// allBatches yields the rows of all input files. It collects in noncanonical the integer columns that a file spells in
+// a non-canonical form, such as 17850.0.
 func (l *Loader) allBatches(ctx context.Context, noncanonical *[]string) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for _, path := range l.opts.Files {
@@ -33,7 +33,9 @@ func (l *Loader) allBatches(ctx context.Context, noncanonical *[]string) iter.Se
 }
 
 // batchesOf yields one file's rows. It returns false after an error, or if yield returned false.
-func (l *Loader) batchesOf(ctx context.Context, path string, noncanonical *[]string, yield func(arrow.RecordBatch, error) bool) bool {
+func (l *Loader) batchesOf(
+	ctx context.Context, path string, noncanonical *[]string, yield func(arrow.RecordBatch, error) bool,
+) bool {
 	src, err := l.open(ctx, path)
 	if err != nil {
 		yield(nil, err)

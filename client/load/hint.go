@@ -14,7 +14,8 @@ func (l *Loader) withHint(err error) error {
 	if e.Code == fault.Unavailable && e.Hint == "" {
 		again := "run the same command again"
 		if l.result.Committed > 0 && l.opts.Key == "" {
-			again = "run the command again for the uncommitted files only (with --key, repeating a command is always safe)"
+			again = "run the command again for the uncommitted files only (with --key, " +
+				"repeating a command is always safe)"
 		}
 		return e.WithHint("check the node with tarn status; then %s", again)
 	}
@@ -22,16 +23,19 @@ func (l *Loader) withHint(err error) error {
 		if l.opts.Evolve { // evolution never converts numbers and times to strings; see losesSpelling
 			return e.WithHint("correct the file, or %s", l.workaround(e.Hint))
 		}
-		return e.WithHint("correct the file, let --evolve widen the column, or reject up to N rows with --max-rejects N")
+		return e.WithHint(
+			"correct the file, let --evolve widen the column, or reject up to N rows with --max-rejects N",
+		)
 	}
 	if l.created == nil && e.Code == fault.SchemaMismatch && e.Hint == "" {
-		return e.WithHint("tarn table describe %s shows the column types; convert the column to that type, or load the file into another table", l.opts.Table)
+		return e.WithHint("tarn table describe %s shows the column types; "+
+			"convert the column to that type, or load the file into another table", l.opts.Table)
 	}
 	return e
 }
 
-// workaround suggests how to load a value that no automatic widening of its column can hold. It takes the column name from the
-// error's original hint, which has the form --types 'ver=VARCHAR' ….
+// workaround suggests how to load a value that no automatic widening of its column can hold. It takes the column name
+// from the error's original hint, which has the form --types 'ver=VARCHAR' ….
 func (l *Loader) workaround(hint string) string {
 	column, _, _ := strings.Cut(strings.TrimPrefix(hint, "--types '"), "=VARCHAR'")
 	at := l.want.Index(column)
@@ -41,5 +45,7 @@ func (l *Loader) workaround(hint string) string {
 	if strings.ContainsAny(column, " '\"$`\\;&|<>()*?#~") {
 		column = "'" + strings.ReplaceAll(column, "'", `'\''`) + "'"
 	}
-	return fmt.Sprintf("convert the column to VARCHAR, formatted as in query results: tarn table alter %s widen %s VARCHAR", l.opts.Table, column)
+	return fmt.Sprintf(
+		"convert the column to VARCHAR, formatted as in query results: tarn table alter %s widen %s VARCHAR",
+		l.opts.Table, column)
 }

@@ -14,13 +14,17 @@ import (
 	"github.com/tarnlake/tarn/format/files/source"
 )
 
-// inferSchema samples each file and returns a schema that fits all files. Hive-style directories (key=value) below roots add
-// columns. each, if not nil, receives each file's inferred properties, such as its delimiter and column types.
-func inferSchema(ctx context.Context, files, roots []string, opts source.Options, each func(path string, found []source.Finding)) (*schemaUnion, error) {
+// inferSchema samples each file and returns a schema that fits all files. Hive-style directories (key=value) below
+// roots add columns. each, if not nil, receives each file's inferred properties, such as its delimiter and column
+// types.
+func inferSchema(
+	ctx context.Context, files, roots []string, opts source.Options, each func(path string, found []source.Finding),
+) (*schemaUnion, error) {
 	fit := &schemaUnion{}
 	for _, path := range files {
 		if readOnce(path) && len(files) > 1 {
-			return nil, fault.Errorf(fault.Unsupported, "%s can be read only once, so a table cannot be created from it and other files", path).
+			return nil, fault.Errorf(fault.Unsupported,
+				"%s can be read only once, so a table cannot be created from it and other files", path).
 				WithHint("create the table first (tarn table create), or ingest this file alone")
 		}
 		opts.Parts = source.PathParts(roots, path)
@@ -46,7 +50,8 @@ func inferSchema(ctx context.Context, files, roots []string, opts source.Options
 		}
 	}
 	if len(fit.fields) == 0 {
-		return nil, fault.Errorf(fault.BadInput, "%s and %d more: all files are empty: no columns to infer", files[0], len(files)-1).
+		return nil, fault.Errorf(fault.BadInput, "%s and %d more: all files are empty: no columns to infer",
+			files[0], len(files)-1).
 			WithHint("create the table first: tarn table create")
 	}
 	if err := fit.checkHeaders(); err != nil {
@@ -55,15 +60,16 @@ func inferSchema(ctx context.Context, files, roots []string, opts source.Options
 	return fit, fit.replaceMisfits(ctx, roots, opts)
 }
 
-// checkHeaders fails if the guessed header rows of two CSV files have no name in common, because those rows may be data, as in
-// the parts of a split file.
+// checkHeaders fails if the guessed header rows of two CSV files have no name in common, because those rows may be
+// data, as in the parts of a split file.
 func (f *schemaUnion) checkHeaders() error {
 	for _, file := range f.files {
 		known := func(field schema.Field) bool { return f.files[0].Index(field.Name) >= 0 }
 		if !f.byLook || slices.ContainsFunc(file.Fields, known) {
 			continue
 		}
-		return fault.Errorf(fault.SchemaMismatch, "cannot tell whether the first rows of %s and %s are headers or data: %s; %s", f.files[0].path, file.path,
+		return fault.Errorf(fault.SchemaMismatch,
+			"cannot tell whether the first rows of %s and %s are headers or data: %s; %s", f.files[0].path, file.path,
 			strings.Join(f.files[0].Names(), ", "), strings.Join(file.Names(), ", ")).
 			WithHint("specify --header or --header=false")
 	}
@@ -94,7 +100,8 @@ func (f *schemaUnion) schema() *schema.Schema {
 	return &schema.Schema{ID: 1, Fields: fields}
 }
 
-// storable returns the type in which a table stores values of Arrow type t. An all-null column (arrow.Null) becomes string.
+// storable returns the type in which a table stores values of Arrow type t. An all-null column (arrow.Null) becomes
+// string.
 func storable(t arrow.DataType) arrow.DataType {
 	stored, err := schema.Canonical(t)
 	if err != nil { // the node rejects the type, with a reason
@@ -103,7 +110,8 @@ func storable(t arrow.DataType) arrow.DataType {
 	return stored
 }
 
-// maybeDataNames returns the column names if the guessed header may be data, because all columns are strings. Otherwise it returns nil.
+// maybeDataNames returns the column names if the guessed header may be data, because all columns are strings. Otherwise
+// it returns nil.
 func (f *schemaUnion) maybeDataNames() []string {
 	notText := func(x schema.Field) bool { return x.Type.ID() != arrow.STRING }
 	if !f.byLook || slices.ContainsFunc(f.schema().Fields, notText) {
@@ -112,8 +120,8 @@ func (f *schemaUnion) maybeDataNames() []string {
 	return f.schema().Names()
 }
 
-// replaceMisfits makes a column a string if a sampled value does not fit the union type. For example, the union of timestamp[us] and
-// timestamp[ns] is timestamp[ns], which cannot hold the year 9999.
+// replaceMisfits makes a column a string if a sampled value does not fit the union type. For example, the union of
+// timestamp[us] and timestamp[ns] is timestamp[ns], which cannot hold the year 9999.
 func (f *schemaUnion) replaceMisfits(ctx context.Context, roots []string, opts source.Options) error {
 	for _, file := range f.files {
 		doubtful := f.doubtful(file.Schema)
@@ -136,8 +144,11 @@ func (f *schemaUnion) replaceMisfits(ctx context.Context, roots []string, opts s
 	return nil
 }
 
-// tryEach finds the columns whose values do not fit, by sampling a file once per column with the remaining columns as strings.
-func (f *schemaUnion) tryEach(ctx context.Context, path string, roots []string, opts source.Options, columns []int) (misfits, error) {
+// tryEach finds the columns whose values do not fit, by sampling a file once per column with the remaining columns as
+// strings.
+func (f *schemaUnion) tryEach(
+	ctx context.Context, path string, roots []string, opts source.Options, columns []int,
+) (misfits, error) {
 	all := misfits{}
 	for _, alone := range columns {
 		fields := f.schema().Fields
@@ -174,9 +185,11 @@ type misfits map[string]bool
 
 func (m misfits) has(column string) bool { return m[column] || m[""] }
 
-// readMisfits samples a file and returns the columns that do not fit the schema want. For an unreadable file, every column may
-// be at fault. The only error is the context's.
-func readMisfits(ctx context.Context, path string, roots []string, opts source.Options, want *schema.Schema) (misfits, error) {
+// readMisfits samples a file and returns the columns that do not fit the schema want. For an unreadable file, every
+// column may be at fault. The only error is the context's.
+func readMisfits(
+	ctx context.Context, path string, roots []string, opts source.Options, want *schema.Schema,
+) (misfits, error) {
 	found := misfits{}
 	opts.Parts = source.PathParts(roots, path)
 	opts.Types = nil
@@ -222,7 +235,8 @@ func (f *schemaUnion) add(path string, src *source.Source) error {
 	return nil
 }
 
-// shareNames copies column names between files with and without a header, because files without a header are matched by position.
+// shareNames copies column names between files with and without a header, because files without a header are matched by
+// position.
 func (f *schemaUnion) shareNames(fields []schema.Field) []schema.Field {
 	if len(f.fields) != len(fields) || unnamed(f.fields) == unnamed(fields) {
 		return fields
@@ -239,8 +253,8 @@ func (f *schemaUnion) shareNames(fields []schema.Field) []schema.Field {
 	return fields
 }
 
-// fit merges one file's column into the combined schema: it adds the column, or widens its type. A column that was all null so
-// far accepts any type.
+// fit merges one file's column into the combined schema: it adds the column, or widens its type. A column that was all
+// null so far accepts any type.
 func (f *schemaUnion) fit(field schema.Field, from string) error {
 	i := (&schema.Schema{Fields: f.fields}).Index(field.Name)
 	switch {
@@ -285,8 +299,8 @@ type Finding struct {
 	source.Finding
 }
 
-// Explain returns what inference detects in each file (format, CSV dialect, column types), and the schema that a new table
-// would get. It loads nothing.
+// Explain returns what inference detects in each file (format, CSV dialect, column types), and the schema that a new
+// table would get. It loads nothing.
 func Explain(ctx context.Context, opts Options) ([]Finding, *schema.Schema, error) {
 	opts.detectEscapes(ctx)
 

@@ -31,7 +31,8 @@ type Options struct {
 	Files []string // paths; "-" is standard input
 	Roots []string // directories below which names such as country=IT become columns
 
-	// Source has the Format, Encoding, CSV dialect and OnWait callback for all files, or a Table. Its other fields must be zero.
+	// Source has the Format, Encoding, CSV dialect and OnWait callback for all files, or a Table. Its other fields must
+	// be zero.
 	Source source.Options
 
 	Create   bool     // create the table if it does not exist
@@ -48,14 +49,15 @@ type Options struct {
 	AllowMostlyRejected bool   // load a file even if most of its rows are rejected
 	RejectFile          string // CSV file to which rejected rows are appended; required with MaxRejects
 
-	// Constraints, if not nil, compiles a table's check constraints, so that violating rows count as rejected rows. Otherwise
-	// the node fails the load.
+	// Constraints, if not nil, compiles a table's check constraints, so that violating rows count as rejected rows.
+	// Otherwise the node fails the load.
 	Constraints func(wire.TableInfo) (source.Check, error)
 
 	// The callbacks may be nil. They are never called concurrently.
-	OnRead   func(path string, src *source.Source) // an attempt to read a file starts; src is nil if the file is skipped
-	OnCommit func(Commit)                          // files were committed, now or by an earlier load
-	OnNotice func(text string)                     // a warning, a retry or a schema change
+	// an attempt to read a file starts; src is nil if the file is skipped
+	OnRead   func(path string, src *source.Source)
+	OnCommit func(Commit)      // files were committed, now or by an earlier load
+	OnNotice func(text string) // a warning, a retry or a schema change
 }
 
 // NewTable defines the table that a load creates. If the table exists, all fields that are set must match it.
@@ -140,7 +142,8 @@ func (l *Loader) close() {
 // detectEscapes applies backslash escapes to all CSV files if any file has them, because most parts of
 // an export contain no escape.
 func (o *Options) detectEscapes(ctx context.Context) {
-	o.Source.CSV.Parts = len(o.Files) > 1 && o.Source.CSV.Escape == 0 && !slices.ContainsFunc(o.Files, readOnce) && source.AnyEscapes(ctx, o.Files, o.Source)
+	o.Source.CSV.Parts = len(o.Files) > 1 && o.Source.CSV.Escape == 0 && !slices.ContainsFunc(o.Files, readOnce) &&
+		source.AnyEscapes(ctx, o.Files, o.Source)
 }
 
 func (o Options) waiting(path string) {
@@ -211,7 +214,9 @@ func (l *Loader) load(ctx context.Context, path string) error {
 	}
 	defer src.Close()
 	l.reading(path, src)
-	receipt, err := l.lake.LoadChanges(ctx, l.opts.Table, l.opts.changes(Once(l.opts.keyOf(path), src)), l.warnPartitions(src, l.acceptable(src)))
+	receipt, err := l.lake.LoadChanges(
+		ctx, l.opts.Table, l.opts.changes(Once(l.opts.keyOf(path), src)), l.warnPartitions(src, l.acceptable(src)),
+	)
 	if refused := l.refused(path, receipt, err); refused != nil {
 		return refused
 	}
@@ -235,7 +240,8 @@ func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) 
 	}
 	opts.Parts = source.PathParts(l.opts.Roots, path)
 	l.limitRejects(&opts, path)
-	hasChecks := len(l.table.Options.Checks) > 0 || slices.ContainsFunc(l.want.Fields, func(f schema.Field) bool { return schema.Dimensions(f.Type) > 0 })
+	hasChecks := len(l.table.Options.Checks) > 0 ||
+		slices.ContainsFunc(l.want.Fields, func(f schema.Field) bool { return schema.Dimensions(f.Type) > 0 })
 	if l.opts.Constraints != nil && l.opts.MaxRejects > 0 && l.opts.Mode != wire.ModeDelete && hasChecks {
 		table := l.table
 		table.Schema.Fields = l.want.Fields
@@ -249,8 +255,8 @@ func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) 
 	return source.Open(ctx, path, opts)
 }
 
-// withSequenceCheck extends a check, which may be nil, so that upserts and deletes without a sequence value count as rejected rows.
-// Without MaxRejects, the node fails the load.
+// withSequenceCheck extends a check, which may be nil, so that upserts and deletes without a sequence value count as
+// rejected rows. Without MaxRejects, the node fails the load.
 func (l *Loader) withSequenceCheck(next source.Check) source.Check {
 	name := cmp.Or(l.opts.SequenceBy, l.table.Options.SequenceBy)
 	at := l.want.Index(name)
@@ -288,8 +294,8 @@ func (l *Loader) limitRejects(opts *source.Options, path string) {
 	}
 }
 
-// changes returns the client options for one commit: the write mode (append, upsert, delete or replace) and the idempotency
-// key.
+// changes returns the client options for one commit: the write mode (append, upsert, delete or replace) and the
+// idempotency key.
 func (o Options) changes(once client.Once) client.Changes {
 	if o.Mode == wire.ModeAppend {
 		return client.Changes{Once: once, Immutable: true}

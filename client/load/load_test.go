@@ -81,7 +81,11 @@ func TestEvolution(t *testing.T) {
 // TestMostlyRejected fails a file with more bad rows than good rows, and keeps the bad rows.
 func TestMostlyRejected(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "rejects.csv")
-	l := &Loader{opts: Options{MaxRejects: 5}, want: inferred(t, "a,b\n1,2\n"), rejects: &rejectFile{path: path, create: os.Create}}
+	l := &Loader{
+		opts:    Options{MaxRejects: 5},
+		want:    inferred(t, "a,b\n1,2\n"),
+		rejects: &rejectFile{path: path, create: os.Create},
+	}
 	defer l.close()
 	src, err := l.open(t.Context(), csvFiles(t, "a,b\n1,2\nx,3\ny,4\n")[0])
 	if err != nil {

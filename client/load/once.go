@@ -23,8 +23,8 @@ func Previous(ctx context.Context, lake History, table, key, path string) (befor
 	return lake.Loaded(ctx, table, client.Once{Key: key, Hash: func() (string, error) { return source.HashFile(path) }})
 }
 
-// Once returns what a node needs to detect a repeated load of a file: the idempotency key, which may be empty, and the content
-// hash. With a key, src must have been opened with source.Options.Hash.
+// Once returns what a node needs to detect a repeated load of a file: the idempotency key, which may be empty, and the
+// content hash. With a key, src must have been opened with source.Options.Hash.
 func Once(key string, src *source.Source) client.Once {
 	if key == "" {
 		return client.Once{Noncanonical: src.Noncanonical}
@@ -40,8 +40,8 @@ func (o Options) keyOf(path string) string {
 	return o.Key + " " + filepath.ToSlash(relative(path))
 }
 
-// relative normalizes a path below the current directory to a relative path, so that ./a.csv, a.csv and $PWD/a.csv get the same key,
-// even after the directory moves.
+// relative normalizes a path below the current directory to a relative path, so that ./a.csv, a.csv and $PWD/a.csv get
+// the same key, even after the directory moves.
 func relative(path string) string {
 	path = filepath.Clean(path)
 	here, err := os.Getwd()
@@ -59,7 +59,8 @@ func relative(path string) string {
 	return below
 }
 
-// loadedBefore skips a file that was already loaded with this key. It fails if the file has changed or its commit was rolled back.
+// loadedBefore skips a file that was already loaded with this key. It fails if the file has changed or its commit was
+// rolled back.
 func (l *Loader) loadedBefore(ctx context.Context, path string) (bool, error) {
 	if l.opts.Key == "" || l.created != nil || readOnce(path) {
 		return false, nil
@@ -76,11 +77,13 @@ func (l *Loader) loadedBefore(ctx context.Context, path string) (bool, error) {
 
 // changed returns the error for a file whose content differs from its earlier load.
 func (l *Loader) changed(path string, before wire.Receipt) error {
-	err := fault.Errorf(fault.BadInput, "%s: has changed since it was loaded with --key %s, in version %d: %w", path, l.opts.Key, before.Version, client.ErrOtherContent)
+	err := fault.Errorf(fault.BadInput, "%s: has changed since it was loaded with --key %s, in version %d: %w",
+		path, l.opts.Key, before.Version, client.ErrOtherContent)
 	if l.opts.Mode != wire.ModeAppend {
 		return err.WithHint("load it with a new key: --key %s-2", l.opts.Key)
 	}
-	return err.WithHint("to append all rows of the file again, use a new key: --key %s-2\nto replace the old rows: --key %[1]s-2 with --mode upsert (by primary key) or --mode replace (by partition)", l.opts.Key)
+	return err.WithHint("to append all rows of the file again, use a new key: --key %s-2\nto replace the old rows: "+
+		"--key %[1]s-2 with --mode upsert (by primary key) or --mode replace (by partition)", l.opts.Key)
 }
 
 // refused explains an error that is caused by a file's earlier load. It returns nil for other errors.
@@ -89,7 +92,9 @@ func (l *Loader) refused(path string, before wire.Receipt, err error) error {
 	case errors.Is(err, client.ErrOtherContent):
 		return l.changed(path, before)
 	case errors.Is(err, client.ErrUndone):
-		return fault.Errorf(fault.BadInput, "%s: was loaded with --key %s in version %d, but that version was rolled back", path, l.opts.Key, before.Version).
+		return fault.Errorf(fault.BadInput,
+			"%s: was loaded with --key %s in version %d, but that version was rolled back",
+			path, l.opts.Key, before.Version).
 			WithHint("load it with a new key: --key %s-2", l.opts.Key)
 	}
 	return nil

@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/format/files/source"
 )
 
-// Thresholds for the warning about over-partitioning. Many tiny partitions slow down loads and scans, because each partition has its
-// own files.
+// Thresholds for the warning about over-partitioning. Many tiny partitions slow down loads and scans, because each
+// partition has its own files.
 const (
 	manyPartitions = 1000
 	tinyPartition  = 10_000 // rows
@@ -22,7 +22,9 @@ const (
 
 // warnPartitions prints a warning before the first batch is loaded if the load would
 // create thousands of tiny partitions. It passes the batches on unchanged.
-func (l *Loader) warnPartitions(src *source.Source, batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
+func (l *Loader) warnPartitions(
+	src *source.Source, batches iter.Seq2[arrow.RecordBatch, error],
+) iter.Seq2[arrow.RecordBatch, error] {
 	if l.checked || len(l.table.PartitionBy) == 0 {
 		return batches
 	}
@@ -42,8 +44,8 @@ func (l *Loader) warnPartitions(src *source.Source, batches iter.Seq2[arrow.Reco
 	}
 }
 
-// partitionWarning estimates a file's partition count from its first batch, and returns a warning or "". scale is the file size
-// divided by the batch size.
+// partitionWarning estimates a file's partition count from its first batch, and returns a warning or "". scale is the
+// file size divided by the batch size.
 func partitionWarning(t wire.TableInfo, first arrow.RecordBatch, scale float64) string {
 	seen := partitionsOf(t, first)
 	if len(seen) == 0 {
@@ -54,12 +56,13 @@ func partitionWarning(t wire.TableInfo, first arrow.RecordBatch, scale float64) 
 	if partitions < manyPartitions || rows/partitions >= tinyPartition {
 		return ""
 	}
-	return fmt.Sprintf("warning: partitioning by %s makes about %d partitions of %s each, which are slow to load and to scan; a coarser partition, such as %s, makes fewer",
+	return fmt.Sprintf("warning: partitioning by %s makes about %d partitions of %s each, "+
+		"which are slow to load and to scan; a coarser partition, such as %s, makes fewer",
 		t.PartitionText(), partitions, fault.Count(max(1, rows/partitions), "row"), coarser(t))
 }
 
-// partitionsOf returns a partition key for each row of a batch. It returns nil if a partition column is missing; the load reports
-// that error.
+// partitionsOf returns a partition key for each row of a batch. It returns nil if a partition column is missing; the
+// load reports that error.
 func partitionsOf(t wire.TableInfo, batch arrow.RecordBatch) []string {
 	s := t.Schema.Schema()
 	keys := make([]string, batch.NumRows())
@@ -79,8 +82,8 @@ func partitionsOf(t wire.TableInfo, batch arrow.RecordBatch) []string {
 	return keys
 }
 
-// estimateDistinct estimates a column's distinct count over the given number of rows, from the column's first values. It
-// extrapolates the rate of new values in the sample's second half, which suits sorted files.
+// estimateDistinct estimates a column's distinct count over the given number of rows, from the column's first values.
+// It extrapolates the rate of new values in the sample's second half, which suits sorted files.
 func estimateDistinct[T comparable](first []T, rows int64) int64 {
 	seen := map[T]bool{}
 	half := 0

@@ -19,11 +19,12 @@ type Tables interface {
 	DropTableIf(context.Context, wire.DropTable) error
 }
 
-// Prepared reads files for a caller that commits their rows itself. The files are independent: each has its own CSV dialect, and its own
-// Options.MaxRejects.
+// Prepared reads files for a caller that commits their rows itself. The files are independent: each has its own CSV
+// dialect, and its own Options.MaxRejects.
 type Prepared struct{ l *Loader }
 
-// Prepare looks up, creates or evolves the table for Options.Files. onReject receives the rejected rows instead of a reject file.
+// Prepare looks up, creates or evolves the table for Options.Files. onReject receives the rejected rows instead of a
+// reject file.
 func Prepare(ctx context.Context, tables Tables, opts Options, onReject func(source.Reject)) (Prepared, error) {
 	l := &Loader{tables: tables, opts: opts, rejects: &rejectFile{instead: onReject}}
 	if err := l.findOrCreateTable(ctx); err != nil {

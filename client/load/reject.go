@@ -74,8 +74,8 @@ func (r *rejectFile) write(fields ...string) error {
 	return errors.Join(err, w.Error())
 }
 
-// before passes batches through, then syncs the file of rejected rows. A write error fails the load before its commit, so that
-// no row is lost.
+// before passes batches through, then syncs the file of rejected rows. A write error fails the load before its commit,
+// so that no row is lost.
 func (r *rejectFile) before(batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for b, err := range batches {
@@ -87,7 +87,11 @@ func (r *rejectFile) before(batches iter.Seq2[arrow.RecordBatch, error]) iter.Se
 			r.err = r.file.Sync()
 		}
 		if r.err != nil {
-			yield(nil, fault.Errorf(fault.InvalidArgument, "the reject file %s cannot be written: %w", r.path, r.err).WithHint("--reject-file FILE"))
+			yield(
+				nil,
+				fault.Errorf(fault.InvalidArgument, "the reject file %s cannot be written: %w", r.path, r.err).
+					WithHint("--reject-file FILE"),
+			)
 		}
 	}
 }
@@ -118,7 +122,8 @@ func (r *rejectFile) tooMany(rejected, rows int64) error {
 		text += ": " + x.Reason
 	}
 	return fault.Errorf(fault.BadInput, "%s", text).
-		WithHint("check the inferred columns and types: --explain\nto load the accepted rows anyway: --allow-mostly-rejected")
+		WithHint("check the inferred columns and types: --explain\nto load the accepted rows anyway: " +
+			"--allow-mostly-rejected")
 }
 
 // close closes the file of rejected rows, and returns any earlier write error.

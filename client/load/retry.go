@@ -16,8 +16,8 @@ var firstRetryDelay = 250 * time.Millisecond
 
 func init() { tuning.InTests(&firstRetryDelay, 25*time.Millisecond) }
 
-// loadWithRetries loads one file. It retries after transient failures, but only if nothing was committed or an idempotency key
-// prevents duplicates.
+// loadWithRetries loads one file. It retries after transient failures, but only if nothing was committed or an
+// idempotency key prevents duplicates.
 func (l *Loader) loadWithRetries(ctx context.Context, path string) error {
 	backoff := retry.Policy{Delay: firstRetryDelay, MaxDelay: time.Minute}
 	unknown := false
@@ -43,7 +43,8 @@ func stillUnknown(err error, unknown bool) error {
 		return err
 	}
 	e := fault.FromError(err)
-	return fault.Errorf(fault.OutcomeUnknown, "%s; the outcome of an earlier attempt is unknown", e.Message).WithHint("%s", e.Hint)
+	return fault.Errorf(fault.OutcomeUnknown, "%s; the outcome of an earlier attempt is unknown", e.Message).
+		WithHint("%s", e.Hint)
 }
 
 // repeatable reports whether a file's load can safely be retried after err.

@@ -44,12 +44,19 @@ func (l *Loader) createTable(ctx context.Context) (wire.TableInfo, error) {
 		return wire.TableInfo{}, err
 	}
 	if names := fit.maybeDataNames(); names != nil {
-		l.notice("the first row was used as the header: %s; use --header=false if it is data", strings.Join(names, ", "))
+		l.notice("the first row was used as the header: %s; use --header=false if it is data",
+			strings.Join(names, ", "))
 	}
 	t := l.opts.NewTable
 	info, err := l.tables.CreateTable(ctx, wire.CreateTable{
 		Name: l.opts.Table, Fields: fit.schema().Fields, PartitionBy: t.PartitionBy, SortBy: t.SortBy,
-		Options: wire.TableOptions{Profile: t.Profile, Lookup: t.Lookup, Text: t.Text, PrimaryKey: t.PrimaryKey, SequenceBy: l.opts.SequenceBy},
+		Options: wire.TableOptions{
+			Profile:    t.Profile,
+			Lookup:     t.Lookup,
+			Text:       t.Text,
+			PrimaryKey: t.PrimaryKey,
+			SequenceBy: l.opts.SequenceBy,
+		},
 	})
 	if fault.IsCode(err, fault.TableExists) {
 		info, err = l.tables.Table(ctx, l.opts.Table, expr.At{})
@@ -64,7 +71,8 @@ func (l *Loader) createTable(ctx context.Context) (wire.TableInfo, error) {
 	return info, err
 }
 
-// undoCreate drops the table that this load created, unless the table has changed, so that a failed load leaves nothing behind.
+// undoCreate drops the table that this load created, unless the table has changed, so that a failed load leaves nothing
+// behind.
 func (l *Loader) undoCreate(ctx context.Context) error {
 	if l.created == nil || l.result.Committed > 0 {
 		return nil
@@ -74,8 +82,8 @@ func (l *Loader) undoCreate(ctx context.Context) error {
 	return l.tables.DropTableIf(ctx, *l.created)
 }
 
-// agree checks that the options for a new table (partitioning, sort key, types and so on) match the table that already exists,
-// as they do when a load is repeated.
+// agree checks that the options for a new table (partitioning, sort key, types and so on) match the table that already
+// exists, as they do when a load is repeated.
 func (n NewTable) agree(info wire.TableInfo) error {
 	s := info.Schema.Schema()
 	for _, c := range []struct {
@@ -97,7 +105,8 @@ func (n NewTable) agree(info wire.TableInfo) error {
 		t := column + "=" + n.Types[column]
 		at := s.Index(column)
 		if at < 0 {
-			return fault.Errorf(fault.ColumnNotFound, "--types %s: table %s has no such column%s", t, info.Name, fault.DidYouMean(column, s.Names()))
+			return fault.Errorf(fault.ColumnNotFound, "--types %s: table %s has no such column%s",
+				t, info.Name, fault.DidYouMean(column, s.Names()))
 		}
 		typ, err := schema.ParseType(n.Types[column])
 		if err != nil {
@@ -114,7 +123,8 @@ func differs(table, asked, has string) error {
 	if has == "" {
 		has = "none"
 	}
-	return fault.Errorf(fault.SchemaMismatch, "%s is only for a new table; table %s exists and has %s", asked, table, has).
+	return fault.Errorf(fault.SchemaMismatch, "%s is only for a new table; table %s exists and has %s",
+		asked, table, has).
 		WithHint("omit the flag, or drop the table: tarn table drop %s", table)
 }
 
@@ -128,7 +138,8 @@ func plainList(parts []string) string {
 	return strings.Join(out, ", ")
 }
 
-// inferAll infers a schema from the beginning of each input file. A pipe cannot be reopened, so it stays open for the load.
+// inferAll infers a schema from the beginning of each input file. A pipe cannot be reopened, so it stays open for the
+// load.
 func (l *Loader) inferAll(ctx context.Context) (*schemaUnion, error) {
 	opts := l.opts.inferOptions()
 	if len(l.opts.Files) == 1 && readOnce(l.opts.Files[0]) {

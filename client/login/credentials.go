@@ -6,7 +6,8 @@ import (
 	"github.com/tarnlake/tarn/client"
 )
 
-// Credentials authenticate a client by a certificate, a token or a saved login. The zero value is for a node without logins.
+// Credentials authenticate a client by a certificate, a token or a saved login. The zero value is for a node without
+// logins.
 type Credentials struct {
 	Certificate []byte // PEM, as for client.WithCertificate
 	Token       string
@@ -14,7 +15,8 @@ type Credentials struct {
 	Saved       *Cluster
 }
 
-// Options returns the options for client.Dial. A saved login is renewed until ctx ends; warn gets the errors of renewals.
+// Options returns the options for client.Dial. A saved login is renewed until ctx ends; warn gets the errors of
+// renewals.
 func (c Credentials) Options(ctx context.Context, warn func(error)) ([]client.Option, error) {
 	switch {
 	case c.Certificate != nil:

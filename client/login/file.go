@@ -14,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/internal/private"
 )
 
-// Find returns the file of the saved login for the first of a cluster's addresses that has one. Otherwise it returns the file for a
-// new login, or "" without a home directory.
+// Find returns the file of the saved login for the first of a cluster's addresses that has one. Otherwise it returns
+// the file for a new login, or "" without a home directory.
 func Find(getenv func(string) string, addrs string) (file string, exists bool) {
 	state := getenv("XDG_STATE_HOME")
 	if state == "" && getenv("HOME") == "" {
@@ -83,7 +83,8 @@ func (c Cluster) locked(f func() error) error {
 func (c Cluster) SavedAuthorities() ([]byte, error) {
 	l, err := c.load()
 	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s", fault.FromError(err).Message).WithHint("tarn login --ca FILE")
+		return nil, fault.Errorf(fault.InvalidArgument, "%s", fault.FromError(err).Message).
+			WithHint("tarn login --ca FILE")
 	}
 	return []byte(l.CA), nil
 }

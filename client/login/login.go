@@ -1,7 +1,7 @@
 // Package login is the client side of tarn login: the device flow, the file with the saved login, and its renewal.
 //
-// A renewal gets a new ID token from the identity provider, with which a node extends the login token. The processes of a user
-// share the file, and lock it, because a provider may accept each refresh token only once.
+// A renewal gets a new ID token from the identity provider, with which a node extends the login token. The processes of
+// a user share the file, and lock it, because a provider may accept each refresh token only once.
 package login
 
 import (
@@ -54,7 +54,8 @@ const (
 
 func oauth(ctx context.Context, p wire.DeviceFlow) (context.Context, *oauth2.Config) {
 	at := oauth2.Endpoint{DeviceAuthURL: p.DeviceURL, TokenURL: p.TokenURL, AuthStyle: oauth2.AuthStyleInParams}
-	return context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Timeout: requestTime}), &oauth2.Config{ClientID: p.ClientID, Scopes: p.Scopes, Endpoint: at}
+	return context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Timeout: requestTime}),
+		&oauth2.Config{ClientID: p.ClientID, Scopes: p.Scopes, Endpoint: at}
 }
 
 // providerError distinguishes a refusal by the provider from an outage.
@@ -64,9 +65,12 @@ func providerError(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case answered && refusal.ErrorCode != "" && refusal.Response.StatusCode < http.StatusInternalServerError:
-		return fault.Errorf(fault.Unauthenticated, "the identity provider refused the login: %.300s", cmp.Or(refusal.ErrorDescription, refusal.ErrorCode)).WithHint("tarn login")
+		return fault.Errorf(fault.Unauthenticated, "the identity provider refused the login: %.300s",
+			cmp.Or(refusal.ErrorDescription, refusal.ErrorCode)).
+			WithHint("tarn login")
 	}
-	return fault.Errorf(fault.Unavailable, "the identity provider is unavailable: %.300s", err.Error()).WithHint("try again later")
+	return fault.Errorf(fault.Unavailable, "the identity provider is unavailable: %.300s", err.Error()).
+		WithHint("try again later")
 }
 
 // Start logs in by the device flow, and saves the login. show must tell the user to open a page and to confirm a code.
@@ -103,7 +107,8 @@ func authorizeDevice(ctx context.Context, p wire.DeviceFlow, show func(page, cod
 	case err == nil:
 		return tokens, nil
 	case !device.Expiry.IsZero() && time.Now().After(device.Expiry):
-		return nil, fault.Errorf(fault.Unauthenticated, "the code expired before it was confirmed").WithHint("tarn login")
+		return nil, fault.Errorf(fault.Unauthenticated, "the code expired before it was confirmed").
+			WithHint("tarn login")
 	}
 	return nil, providerError(ctx, err)
 }
@@ -143,8 +148,8 @@ func (c Cluster) exchange(ctx context.Context, l *Login, tokens *oauth2.Token) e
 	return nil
 }
 
-// Current returns the saved login, and renews it first if that is due. After a failed renewal it returns the error, together with
-// the login, which may still be valid.
+// Current returns the saved login, and renews it first if that is due. After a failed renewal it returns the error,
+// together with the login, which may still be valid.
 func (c Cluster) Current(ctx context.Context) (Login, error) {
 	return c.renewIf(ctx, func(l Login) bool { return l.isDue() || !l.IsValid() })
 }
@@ -168,7 +173,9 @@ func (c Cluster) renewIf(ctx context.Context, isNeeded func(Login) bool) (Login,
 
 func (c Cluster) renew(ctx context.Context, l *Login) error {
 	if l.RefreshToken == "" {
-		return fault.Errorf(fault.Unauthenticated, "the login cannot be renewed, because the identity provider has issued no refresh token").WithHint("tarn login")
+		return fault.Errorf(fault.Unauthenticated,
+			"the login cannot be renewed, because the identity provider has issued no refresh token").
+			WithHint("tarn login")
 	}
 	whole, flow := oauth(context.WithoutCancel(ctx), l.Provider) // a cancellation would lose the next refresh token
 	tokens, err := flow.TokenSource(whole, &oauth2.Token{RefreshToken: l.RefreshToken}).Token()
@@ -185,8 +192,8 @@ func (c Cluster) renew(ctx context.Context, l *Login) error {
 	return c.exchange(ctx, l, tokens)
 }
 
-// Keep renews a login in the background until ctx ends, and returns the source of its token. It adopts a new login of the same
-// user. warn gets the failures, without repetitions.
+// Keep renews a login in the background until ctx ends, and returns the source of its token. It adopts a new login of
+// the same user. warn gets the failures, without repetitions.
 func (c Cluster) Keep(ctx context.Context, first Login, warn func(error)) (token func() string) {
 	var current atomic.Pointer[string]
 	current.Store(&first.Token)
@@ -228,8 +235,14 @@ func (l Login) revokeRefreshToken(ctx context.Context) error {
 	if l.RefreshToken == "" || l.Provider.RevocationURL == "" {
 		return nil
 	}
-	form := url.Values{"token": {l.RefreshToken}, "token_type_hint": {"refresh_token"}, "client_id": {l.Provider.ClientID}}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, l.Provider.RevocationURL, strings.NewReader(form.Encode()))
+	form := url.Values{
+		"token":           {l.RefreshToken},
+		"token_type_hint": {"refresh_token"},
+		"client_id":       {l.Provider.ClientID},
+	}
+	req, err := http.NewRequestWithContext(
+		ctx, http.MethodPost, l.Provider.RevocationURL, strings.NewReader(form.Encode()),
+	)
 	if err != nil {
 		return err
 	}
@@ -257,5 +270,6 @@ func (c Cluster) revokeToken(ctx context.Context, l Login) error {
 			return nil
 		}
 	}
-	return fault.Errorf(fault.FromError(err).Code, "the saved login was deleted, but its token stays valid until it expires: %w", err)
+	return fault.Errorf(fault.FromError(err).Code,
+		"the saved login was deleted, but its token stays valid until it expires: %w", err)
 }

@@ -23,7 +23,12 @@ func commands() []command {
 	return []command{
 		{[]string{`\?`, `\h`, `\help`, ".help", "help"}, "", "show this help", (*Shell).help},
 		{[]string{`\q`, `\quit`, ".quit", ".exit", "quit", "exit"}, "", "quit, like Ctrl-D", (*Shell).quit},
-		{[]string{`\d`, ".schema", ".describe"}, "[TABLE]", "list the tables and views, or describe TABLE", (*Shell).describe},
+		{
+			[]string{`\d`, ".schema", ".describe"},
+			"[TABLE]",
+			"list the tables and views, or describe TABLE",
+			(*Shell).describe,
+		},
 		{[]string{`\dt`, ".tables"}, "", "list the tables", (*Shell).listTables},
 		{[]string{`\dv`}, "", "list the views", (*Shell).listViews},
 		{[]string{`\dn`, `\l`, ".databases"}, "", "list the schemas", (*Shell).listSchemas},
@@ -40,7 +45,8 @@ func splitCommand(text string) (name, arg string) {
 	name, arg, _ = strings.Cut(text, " ")
 	bare := strings.TrimRight(text, "; ")
 	switch {
-	case strings.HasPrefix(text, `\`) || (len(text) > 1 && text[0] == '.' && text[1]|0x20 >= 'a' && text[1]|0x20 <= 'z'):
+	case strings.HasPrefix(text, `\`) ||
+		(len(text) > 1 && text[0] == '.' && text[1]|0x20 >= 'a' && text[1]|0x20 <= 'z'):
 		return strings.TrimRight(name, ";"), strings.TrimRight(strings.TrimSpace(arg), "; ")
 	case strings.EqualFold(bare, "quit") || strings.EqualFold(bare, "exit") || strings.EqualFold(bare, "help"):
 		return strings.ToLower(bare), ""
@@ -137,7 +143,8 @@ func (s *Shell) chart(ctx context.Context, query string) error {
 		batches = rows.Batches()
 	}
 	if schema == nil {
-		return fault.Errorf(fault.InvalidArgument, "there is no result to draw yet").WithHint(`\chart SELECT country, count(*) FROM orders GROUP BY country`)
+		return fault.Errorf(fault.InvalidArgument, "there is no result to draw yet").
+			WithHint(`\chart SELECT country, count(*) FROM orders GROUP BY country`)
 	}
 
 	printer := s.printer(nil)

@@ -16,8 +16,8 @@ type candidate struct {
 	about string // description of a meta-command
 }
 
-// complete returns the partial word before the cursor and its completions. For example, "SELECT cou| FROM orders" gives "cou" and
-// country, count( and the keyword COUNT.
+// complete returns the partial word before the cursor and its completions. For example, "SELECT cou| FROM orders" gives
+// "cou" and country, count( and the keyword COUNT.
 func (n names) complete(text string, cursor int) (start string, found []candidate) {
 	before := text[:cursor]
 	if name, arg := splitCommand(before); name != "" && (name[0] == '\\' || name[0] == '.') {
@@ -41,8 +41,8 @@ func (n names) complete(text string, cursor int) (start string, found []candidat
 	return start, matching(start, n.candidates(tokens[:last], tables, start))
 }
 
-// tokensAt tokenizes the last statement in before. The last token is the word at the cursor plus one placeholder letter. It returns
-// nil inside a number, a string literal or a comment.
+// tokensAt tokenizes the last statement in before. The last token is the word at the cursor plus one placeholder
+// letter. It returns nil inside a number, a string literal or a comment.
 func tokensAt(before string) []syntax.Token {
 	const letter = "x"
 	all := syntax.Split(before + letter)

@@ -77,7 +77,9 @@ func TestComplete(t *testing.T) {
 // Each command completes to a name that the shell accepts.
 // TestCompletionHasNoControlCharacters: names of columns come from files, and the editor does not escape them.
 func TestCompletionHasNoControlCharacters(t *testing.T) {
-	fields := []schema.Field{{Name: "größe (cm)"}, {Name: "a\x1b]0;title\a"}, {Name: "b\u009b2J"}, {Name: "c\nd"}, {Name: "last"}}
+	fields := []schema.Field{
+		{Name: "größe (cm)"}, {Name: "a\x1b]0;title\a"}, {Name: "b\u009b2J"}, {Name: "c\nd"}, {Name: "last"},
+	}
 	if got := columnsOf(fields); !slices.Equal(got, []string{"größe (cm)", "last"}) {
 		t.Errorf("got %q", got)
 	}

@@ -52,14 +52,16 @@ func (s *Shell) newEditor() *editor {
 	return e
 }
 
-// read returns the next statement or meta-command that the user types. It first drops the table names cached for completion.
+// read returns the next statement or meta-command that the user types. It first drops the table names cached for
+// completion.
 func (e *editor) read() (string, error) {
 	e.words.forget()
 	e.clear() // the library does so only after the first prompt, which has room for the input
 	return e.Readline()
 }
 
-// bindInterrupt makes Ctrl-C clear the input, even with a menu open. The library's own binding loses a key that follows immediately.
+// bindInterrupt makes Ctrl-C clear the input, even with a menu open. The library's own binding loses a key that follows
+// immediately.
 func (e *editor) bindInterrupt() {
 	const name = "clear-input"
 	e.Keymap.Register(map[string]func(){name: func() {
@@ -108,8 +110,8 @@ const maxRemembered = 8 << 10
 // history is the history file, with one statement per line. Only its owner can read it.
 type history struct{ readline.History }
 
-// openHistory opens or creates the history file. It returns nil if that fails, or if another user could read the history or
-// add statements to it.
+// openHistory opens or creates the history file. It returns nil if that fails, or if another user could read the
+// history or add statements to it.
 func openHistory(path string) readline.History {
 	if path == "" {
 		return nil

@@ -11,7 +11,8 @@ import (
 )
 
 func ExampleShell_RunScript() {
-	s := shell.New(shell.Options{Printer: sink.Printer{Out: os.Stdout, Format: "table"}}) // with a Client, also for statements
+	// with a Client, also for statements
+	s := shell.New(shell.Options{Printer: sink.Printer{Out: os.Stdout, Format: "table"}})
 	err := s.RunScript(context.Background(), "report.sql", strings.NewReader("\\timing on\n\\graph\n"))
 	fmt.Println(err)
 	// Output:

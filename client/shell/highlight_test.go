@@ -17,7 +17,9 @@ func TestHighlight(t *testing.T) {
 			t.Errorf("highlight(%q) = %q; want %q", input, got, want)
 		}
 	}
-	for _, input := range []string{"", ";;", "select 'a", "/* a\n b */ select 1; -- c\n", `\d orders`, "SELECT é, $$x$$"} {
+	for _, input := range []string{
+		"", ";;", "select 'a", "/* a\n b */ select 1; -- c\n", `\d orders`, "SELECT é, $$x$$",
+	} {
 		if got := colors.ReplaceAllString(highlight(input), ""); got != input {
 			t.Errorf("highlight(%q) without colors is %q", input, got)
 		}

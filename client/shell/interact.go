@@ -15,8 +15,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Interact runs statements and commands from the terminal until \q or Ctrl-D. Errors go to Report. It takes over the process's
-// SIGINT handler, so that Ctrl-C cancels the running statement. SIGTERM ends the process.
+// Interact runs statements and commands from the terminal until \q or Ctrl-D. Errors go to Report. It takes over the
+// process's SIGINT handler, so that Ctrl-C cancels the running statement. SIGTERM ends the process.
 func (s *Shell) Interact(ctx context.Context) error {
 	s.interactive = true
 	ctx = context.WithoutCancel(ctx) // Ctrl-C must not end the shell
@@ -26,7 +26,8 @@ func (s *Shell) Interact(ctx context.Context) error {
 	signal.Notify(interrupts, os.Interrupt)
 	defer signal.Stop(interrupts)
 
-	fmt.Fprintf(s.Printer.Out, "Connected to %s. End each statement with a semicolon.\n\\? lists the commands, \\q quits.\n", s.Client.Addr())
+	fmt.Fprintf(s.Printer.Out,
+		"Connected to %s. End each statement with a semicolon.\n\\? lists the commands, \\q quits.\n", s.Client.Addr())
 	read := s.readPlain(os.Stdin)
 	if !s.Plain {
 		read = s.newEditor().read

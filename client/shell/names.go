@@ -32,8 +32,8 @@ type table struct {
 	columns []string
 }
 
-// columnsOf returns the column names, except those with control characters: names may come from untrusted files, and the editor does
-// not escape them.
+// columnsOf returns the column names, except those with control characters: names may come from untrusted files, and
+// the editor does not escape them.
 func columnsOf(fields []schema.Field) (all []string) {
 	for _, f := range fields {
 		if sink.Printable(f.Name) == f.Name {
@@ -46,8 +46,8 @@ func columnsOf(fields []schema.Field) (all []string) {
 // answerTime limits how long completion waits for the node.
 const answerTime = time.Second
 
-// lookup fetches names for tab completion from the node: tables once per prompt, functions once per session. It is not safe for
-// concurrent use.
+// lookup fetches names for tab completion from the node: tables once per prompt, functions once per session. It is not
+// safe for concurrent use.
 type lookup struct {
 	client    *client.Client
 	known     *names // cached until the next prompt
@@ -103,12 +103,16 @@ func (l *lookup) names(statement string) names {
 	return *l.known
 }
 
-// loadColumns sets the columns of tables, by name, with one call. Each view needs another call, in which the node binds its query.
+// loadColumns sets the columns of tables, by name, with one call. Each view needs another call, in which the node binds
+// its query.
 func (l *lookup) loadColumns(ctx context.Context, tables map[string]*table) {
 	if len(tables) == 0 {
 		return
 	}
-	list, _ := client.Call(ctx, l.client, wire.ActionFindTables, wire.FindTables{Names: slices.Collect(maps.Keys(tables))}) // empty after an error
+	// empty after an error
+	list, _ := client.Call(ctx, l.client, wire.ActionFindTables, wire.FindTables{
+		Names: slices.Collect(maps.Keys(tables)),
+	})
 	for _, info := range append(list.Tables, list.Views...) {
 		t := tables[info.Name]
 		if t == nil { // a dependency of a view
@@ -154,7 +158,8 @@ type Completion struct {
 	Kind string `json:"kind"` // columns, tables, schemas, functions or keywords
 }
 
-// Complete returns the partial word before a byte offset of text, and its completions. Table names may be five seconds old.
+// Complete returns the partial word before a byte offset of text, and its completions. Table names may be five seconds
+// old.
 func (c *Completer) Complete(text string, cursor int) (start string, found []Completion) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

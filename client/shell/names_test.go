@@ -36,7 +36,10 @@ func TestColumnsAreLoadedWithOneCall(t *testing.T) {
 	node := &listingNode{}
 	for i := range maxGuessedTables {
 		fields := []schema.Field{{Name: fmt.Sprint("c", i), Type: arrow.PrimitiveTypes.Int64}}
-		node.list.Tables = append(node.list.Tables, wire.TableInfo{Name: fmt.Sprint("t", i), Schema: wire.SchemaInfo{Fields: fields}})
+		node.list.Tables = append(node.list.Tables, wire.TableInfo{
+			Name:   fmt.Sprint("t", i),
+			Schema: wire.SchemaInfo{Fields: fields},
+		})
 	}
 	port, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -54,6 +57,7 @@ func TestColumnsAreLoadedWithOneCall(t *testing.T) {
 
 	_, found := NewCompleter(c).Complete("SELECT c4", len("SELECT c4"))
 	if !slices.Contains(found, Completion{"c49", "columns"}) || node.calls.Load() != 2 {
-		t.Errorf("found %v with %d calls; want c49, with one call for names and one for columns", found, node.calls.Load())
+		t.Errorf("found %v with %d calls; want c49, with one call for names and one for columns",
+			found, node.calls.Load())
 	}
 }

@@ -22,7 +22,8 @@ type output struct {
 	in     io.WriteCloser // the pager's standard input
 }
 
-// output returns a writer for a statement's result. The first write stops the progress line. The caller must close the writer.
+// output returns a writer for a statement's result. The first write stops the progress line. The caller must close the
+// writer.
 func (s *Shell) output(p *progress) *output {
 	out := &output{w: s.Printer.Out, begin: p.stop, pager: s.Pager}
 	if s.interactive && s.Pager != "" {

@@ -21,7 +21,11 @@ func TestPager(t *testing.T) {
 		"no pager": {10, "", ""},
 	} {
 		var out bytes.Buffer
-		s := New(Options{Printer: sink.Printer{Out: &out}, Pager: test.pager, Size: func() (int, int) { return 80, 11 }})
+		s := New(Options{
+			Printer: sink.Printer{Out: &out},
+			Pager:   test.pager,
+			Size:    func() (int, int) { return 80, 11 },
+		})
 		s.interactive = true
 		p := noProgress()
 		w := s.output(p)

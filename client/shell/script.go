@@ -41,8 +41,8 @@ func at(line int, err error) error {
 	return &lineError{line, err}
 }
 
-// RunScript runs each statement and command from r as soon as it is complete. It stops at the first error, and returns a
-// *ScriptError that uses name as the file name.
+// RunScript runs each statement and command from r as soon as it is complete. It stops at the first error, and returns
+// a *ScriptError that uses name as the file name.
 func (s *Shell) RunScript(ctx context.Context, name string, r io.Reader) error {
 	defer s.endSession(ctx)
 	in := &script{in: bufio.NewReader(r)}
@@ -98,8 +98,8 @@ type script struct {
 // maxScript limits a statement, in bytes. Nodes accept only 1 MiB, so longer text indicates an unclosed quote.
 const maxScript = 16 << 20
 
-// next returns the next lines that form complete statements or a command, and the first line's number. With an error such as io.EOF,
-// text is the remaining input.
+// next returns the next lines that form complete statements or a command, and the first line's number. With an error
+// such as io.EOF, text is the remaining input.
 func (s *script) next() (text string, first int, err error) {
 	var b strings.Builder
 	first = s.line + 1
@@ -117,7 +117,8 @@ func (s *script) next() (text string, first int, err error) {
 			return b.String(), first, nil
 		}
 		if b.Len() > maxScript {
-			return "", first, fault.Errorf(fault.BadInput, "line %d: unterminated statement", first).WithHint("look for an unclosed quote or comment")
+			return "", first, fault.Errorf(fault.BadInput, "line %d: unterminated statement", first).
+				WithHint("look for an unclosed quote or comment")
 		}
 	}
 }

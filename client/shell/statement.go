@@ -74,7 +74,8 @@ func (s *Shell) printRows(out io.Writer, rows *client.Result) error {
 	printer.LocalTimes = true
 	_, err := printer.Print(rows.Schema(), s.last.keep(rows.Batches(), isTable), allRows)
 	if err == nil && isTable && s.last.more {
-		_, err = fmt.Fprintf(out, "There are more rows. To get them all: \\mode csv, or tarn query --output csv '…' > FILE\n")
+		_, err = fmt.Fprintf(out,
+			"There are more rows. To get them all: \\mode csv, or tarn query --output csv '…' > FILE\n")
 	}
 	return err
 }
@@ -89,7 +90,8 @@ func (s *Shell) printWritten(out io.Writer, rows *client.Result) error {
 	return err
 }
 
-// RowCount describes the result of a write without RETURNING: "3 rows" and "deleted", or "" and "done" for DDL and a nil result.
+// RowCount describes the result of a write without RETURNING: "3 rows" and "deleted", or "" and "done" for DDL and a
+// nil result.
 func RowCount(result *client.Result) (count, participle string, err error) {
 	if result == nil {
 		return "", "done", nil

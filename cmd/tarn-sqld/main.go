@@ -1,5 +1,5 @@
-// Tarn-sqld runs in DuckDB the SQL that a node's own engine does not support, such as joins. A node starts it on demand, as one
-// child process for each user; see package worker.
+// Tarn-sqld runs in DuckDB the SQL that a node's own engine does not support, such as joins. A node starts it on
+// demand, as one child process for each user; see package worker.
 //
 // Operators run it as a server for PostgreSQL clients, which sends all statements to the nodes:
 //
@@ -24,9 +24,14 @@ func main() {
 	spillDir := flag.String("spill-dir", "", "`DIR` for spilling data that does not fit in memory")
 	encryptSpill := flag.Bool("encrypt-spill", false, "fail a statement rather than spill data in plain text")
 	flag.Usage = func() {
-		fmt.Fprintln(os.Stderr, "To serve PostgreSQL clients, see: tarn-sqld serve --help\nA node starts tarn-sqld itself, with these flags:")
+		fmt.Fprintln(os.Stderr, "To serve PostgreSQL clients, see: tarn-sqld serve --help\n"+
+			"A node starts tarn-sqld itself, with these flags:")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
-	worker.Main(duck.Options{SpillDir: *spillDir, EncryptSpill: *encryptSpill, Unchecked: failpoint.On(failpoint.SkipStatementCheck)})
+	worker.Main(duck.Options{
+		SpillDir:     *spillDir,
+		EncryptSpill: *encryptSpill,
+		Unchecked:    failpoint.On(failpoint.SkipStatementCheck),
+	})
 }

@@ -63,15 +63,23 @@ type serveFlags struct {
 func (f *serveFlags) set() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("tarn-sqld serve", pflag.ContinueOnError)
 	flags.SortFlags = false
-	flags.StringVar(&f.listen, "listen", cmp.Or(os.Getenv("TARN_SQLD_LISTEN"), "127.0.0.1:5432"), "`HOST:PORT` address for PostgreSQL clients; port 0 is any free port (TARN_SQLD_LISTEN)")
-	flags.StringVar(&f.flight, "flight", os.Getenv("TARN_SQLD_FLIGHT"), "`HOST:PORT` address for Arrow Flight SQL clients; disabled by default (TARN_SQLD_FLIGHT)")
-	flags.StringVar(&f.addr, "addr", cmp.Or(os.Getenv("TARN_ADDR"), client.DefaultAddr), "`HOST:PORT` address of a node, or several addresses separated by commas: the first reachable node is used (TARN_ADDR)")
-	flags.StringVar(&f.ca, "ca", os.Getenv("TARN_CA"), "`FILE` CA certificate of the cluster: the output of \"tarn cluster ca\" (TARN_CA)")
-	flags.StringVar(&f.cert, "tls-cert", os.Getenv("TARN_SQLD_TLS_CERT"), "`FILE` TLS certificate chain presented to clients (TARN_SQLD_TLS_CERT)")
-	flags.StringVar(&f.key, "tls-key", os.Getenv("TARN_SQLD_TLS_KEY"), "`FILE` private key of the TLS certificate (TARN_SQLD_TLS_KEY)")
+	flags.StringVar(&f.listen, "listen", cmp.Or(os.Getenv("TARN_SQLD_LISTEN"), "127.0.0.1:5432"),
+		"`HOST:PORT` address for PostgreSQL clients; port 0 is any free port (TARN_SQLD_LISTEN)")
+	flags.StringVar(&f.flight, "flight", os.Getenv("TARN_SQLD_FLIGHT"),
+		"`HOST:PORT` address for Arrow Flight SQL clients; disabled by default (TARN_SQLD_FLIGHT)")
+	flags.StringVar(&f.addr, "addr", cmp.Or(os.Getenv("TARN_ADDR"), client.DefaultAddr),
+		"`HOST:PORT` address of a node, or several addresses separated by commas: "+
+			"the first reachable node is used (TARN_ADDR)")
+	flags.StringVar(&f.ca, "ca", os.Getenv("TARN_CA"),
+		"`FILE` CA certificate of the cluster: the output of \"tarn cluster ca\" (TARN_CA)")
+	flags.StringVar(&f.cert, "tls-cert", os.Getenv("TARN_SQLD_TLS_CERT"),
+		"`FILE` TLS certificate chain presented to clients (TARN_SQLD_TLS_CERT)")
+	flags.StringVar(&f.key, "tls-key", os.Getenv("TARN_SQLD_TLS_KEY"),
+		"`FILE` private key of the TLS certificate (TARN_SQLD_TLS_KEY)")
 	flags.StringVar(&f.userList, private.Flag, os.Getenv("TARN_ALLOW_USERS"), private.Usage+" (TARN_ALLOW_USERS)")
 	flags.IntVar(&f.sessions, "max-sessions", 100, "`N` maximum number of PostgreSQL sessions, which the users share")
-	flags.StringVar(&f.memory, "memory", "2GiB", "`SIZE` memory limit of the worker process, which restarts if its sessions exceed it")
+	flags.StringVar(&f.memory, "memory", "2GiB",
+		"`SIZE` memory limit of the worker process, which restarts if its sessions exceed it")
 	flags.Usage = func() { fmt.Fprint(os.Stderr, serveHelp, usage(flags)) }
 	return flags
 }
@@ -163,8 +171,8 @@ func (f *serveFlags) work(cfg postgres.Config) error {
 	return s.Serve(l)
 }
 
-// listener returns the worker's listener for ports()[i]. Without tokens it admits only local users, because the node sees only this
-// process's user.
+// listener returns the worker's listener for ports()[i]. Without tokens it admits only local users, because the node
+// sees only this process's user.
 func (f *serveFlags) listener(i int) (net.Listener, error) {
 	l, err := supervise.Listener(i)
 	if err != nil || f.ca != "" {
@@ -178,7 +186,13 @@ func (f *serveFlags) startFlight(cfg postgres.Config) (stop func(), err error) {
 	if f.flight == "" {
 		return func() {}, nil
 	}
-	s, err := flightsql.New(flightsql.Config{Dial: cfg.Dial, Tokens: cfg.Tokens, TLS: cfg.TLS, Memory: cfg.Memory, Version: cfg.Version})
+	s, err := flightsql.New(flightsql.Config{
+		Dial:    cfg.Dial,
+		Tokens:  cfg.Tokens,
+		TLS:     cfg.TLS,
+		Memory:  cfg.Memory,
+		Version: cfg.Version,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +214,12 @@ const minMemory = 512 << 20
 
 // config validates the flags, and returns the server configuration.
 func (f *serveFlags) config() (postgres.Config, error) {
-	cfg := postgres.Config{MaxSessions: f.sessions, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)), Version: version, Tokens: f.ca != ""}
+	cfg := postgres.Config{
+		MaxSessions: f.sessions,
+		Logger:      slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Version:     version,
+		Tokens:      f.ca != "",
+	}
 	if err := f.checkAccess(); err != nil {
 		return cfg, err
 	}
@@ -237,26 +256,31 @@ func (f *serveFlags) checkMemory() error {
 			return nil
 		}
 	}
-	return fault.Errorf(fault.InvalidArgument, "--memory %s is not a size of %d MiB or more", f.memory, minMemory>>20).WithHint("tarn-sqld serve --memory 2GiB")
+	return fault.Errorf(fault.InvalidArgument, "--memory %s is not a size of %d MiB or more", f.memory, minMemory>>20).
+		WithHint("tarn-sqld serve --memory 2GiB")
 }
 
 // checkAccess rejects configurations that allow remote access without a token, or that send tokens without TLS.
 func (f *serveFlags) checkAccess() error {
 	if f.ca != "" && f.cert == "" {
-		return fault.Errorf(fault.InvalidArgument, "--ca needs --tls-cert and --tls-key, because clients send their tokens only over TLS").
+		return fault.Errorf(fault.InvalidArgument,
+			"--ca needs --tls-cert and --tls-key, because clients send their tokens only over TLS").
 			WithHint("use a certificate for this machine's host name, as for a web server")
 	}
 
 	if len(f.ports()) == 0 {
-		return fault.Errorf(fault.InvalidArgument, "no listen address").WithHint("tarn-sqld serve --listen 127.0.0.1:5432")
+		return fault.Errorf(fault.InvalidArgument, "no listen address").
+			WithHint("tarn-sqld serve --listen 127.0.0.1:5432")
 	}
 	for _, p := range f.ports() {
 		addr, err := net.ResolveTCPAddr("tcp", p.addr)
 		if err != nil {
-			return fault.Errorf(fault.InvalidArgument, "%s: %w", p.flag, err).WithHint("tarn-sqld serve %s 127.0.0.1:5432", p.flag)
+			return fault.Errorf(fault.InvalidArgument, "%s: %w", p.flag, err).
+				WithHint("tarn-sqld serve %s 127.0.0.1:5432", p.flag)
 		}
 		if f.ca == "" && !addr.IP.IsLoopback() {
-			return fault.Errorf(fault.InvalidArgument, "%s %s: without --ca, anyone who can reach this address could read all tables", p.flag, p.addr).
+			return fault.Errorf(fault.InvalidArgument,
+				"%s %s: without --ca, anyone who can reach this address could read all tables", p.flag, p.addr).
 				WithHint("listen on 127.0.0.1, or protect the cluster: tarn cluster init")
 		}
 	}
@@ -286,8 +310,8 @@ func (f *serveFlags) authority() ([]byte, error) {
 	return ca, nil
 }
 
-// tls returns the TLS configuration for client connections, or nil without a certificate. The files are read again for each
-// connection, so a new certificate needs no restart.
+// tls returns the TLS configuration for client connections, or nil without a certificate. The files are read again for
+// each connection, so a new certificate needs no restart.
 func (f *serveFlags) tls() (*tls.Config, error) {
 	if f.cert == "" && f.key == "" {
 		return nil, nil

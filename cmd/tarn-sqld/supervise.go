@@ -24,8 +24,8 @@ func (f *serveFlags) ports() (enabled []port) {
 	return enabled
 }
 
-// supervise serves clients in a worker process until SIGINT or SIGTERM, because guard.go exits the process when it runs out of
-// memory.
+// supervise serves clients in a worker process until SIGINT or SIGTERM, because guard.go exits the process when it runs
+// out of memory.
 func (f *serveFlags) supervise(logger *slog.Logger) error {
 	program, err := os.Executable()
 	if err != nil {
@@ -36,7 +36,8 @@ func (f *serveFlags) supervise(logger *slog.Logger) error {
 	for _, p := range f.ports() {
 		socket, _, err := supervise.Listen(p.addr)
 		if err != nil {
-			return fault.Errorf(fault.Unavailable, "%s: %w", p.flag, err).WithHint("tarn-sqld serve %s 127.0.0.1:0", p.flag)
+			return fault.Errorf(fault.Unavailable, "%s: %w", p.flag, err).
+				WithHint("tarn-sqld serve %s 127.0.0.1:0", p.flag)
 		}
 		defer socket.Close()
 		worker.Sockets = append(worker.Sockets, socket)

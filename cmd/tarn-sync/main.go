@@ -88,6 +88,7 @@ func connector(url string) (func(context.Context, cdc.Options) (cdc.Source, erro
 	case scheme == "mysql":
 		return mysql.Connect, nil
 	default:
-		return nil, fault.Errorf(fault.Unsupported, "%.20s:// is not a supported source", scheme).WithHint("%s", examples)
+		return nil, fault.Errorf(fault.Unsupported, "%.20s:// is not a supported source", scheme).
+			WithHint("%s", examples)
 	}
 }

@@ -1,4 +1,5 @@
-// Command tarn is the daemon, the command line, the mount and the gateway of Tarn, a data lakehouse for your own hardware.
+// Command tarn is the daemon, the command line, the mount and the gateway of Tarn, a data lakehouse for your own
+// hardware.
 //
 //	tarn server --dir ./lake
 //	tarn query 'SELECT count(*) FROM orders'
@@ -17,7 +18,8 @@ import (
 // version is set by the build: -ldflags "-X main.version=v1.2.3".
 var version = ""
 
-// heapSampleBytes is the sampling interval of the heap profile. With Go's default of 512 KiB, most batches cost a stack trace.
+// heapSampleBytes is the sampling interval of the heap profile. With Go's default of 512 KiB, most batches cost a stack
+// trace.
 const heapSampleBytes = 8 << 20
 
 func main() {

@@ -28,7 +28,9 @@ type AccessToken struct {
 // NewAccessToken creates an access token for a client. It returns the text, to be shown once and
 // stored nowhere, and the record for State.WithToken. A zero life means that the token never
 // expires.
-func NewAccessToken(now time.Time, random io.Reader, name string, role Role, life time.Duration) (text string, t AccessToken, err error) {
+func NewAccessToken(
+	now time.Time, random io.Reader, name string, role Role, life time.Duration,
+) (text string, t AccessToken, err error) {
 	if life < 0 {
 		return "", t, fault.Errorf(fault.InvalidArgument, "invalid access token lifetime %v", life)
 	}
@@ -37,7 +39,13 @@ func NewAccessToken(now time.Time, random io.Reader, name string, role Role, lif
 		return "", t, err
 	}
 	text = accessKind.write(fields)
-	t = AccessToken{ID: letters.EncodeToString(fields[:idSize]), Name: name, Role: role, Hash: hashText(text), Created: now.UTC()}
+	t = AccessToken{
+		ID:      letters.EncodeToString(fields[:idSize]),
+		Name:    name,
+		Role:    role,
+		Hash:    hashText(text),
+		Created: now.UTC(),
+	}
 	if life > 0 {
 		t.Expires = now.Add(life).UTC()
 	}
@@ -52,7 +60,8 @@ func (t AccessToken) check() error {
 	return err
 }
 
-// WithToken returns s with a new access token. Names of unexpired tokens are unique, so that a token can be revoked by name.
+// WithToken returns s with a new access token. Names of unexpired tokens are unique, so that a token can be revoked by
+// name.
 func (s State) WithToken(now time.Time, t AccessToken) (State, error) {
 	if err := t.check(); err != nil {
 		return s, err
@@ -60,11 +69,14 @@ func (s State) WithToken(now time.Time, t AccessToken) (State, error) {
 	s = s.Pruned(now)
 	for _, other := range s.Tokens {
 		if other.ID == t.ID || (other.Name == t.Name && !expired(other.Expires, now)) {
-			return s, fault.Errorf(fault.Conflict, "a token %s already exists", other.Name).WithHint("tarn token revoke %s, or use another name", other.Name)
+			return s, fault.Errorf(fault.Conflict, "a token %s already exists", other.Name).
+				WithHint("tarn token revoke %s, or use another name", other.Name)
 		}
 	}
 	if len(s.Tokens) >= MaxTokens {
-		return s, fault.Errorf(fault.LimitExceeded, "the cluster has %d access tokens, which is the limit", len(s.Tokens)).WithHint("revoke unused tokens with tarn token revoke")
+		return s, fault.Errorf(fault.LimitExceeded, "the cluster has %d access tokens, which is the limit",
+			len(s.Tokens)).
+			WithHint("revoke unused tokens with tarn token revoke")
 	}
 	s.Tokens = with(s.Tokens, t.ID, t)
 	return s, nil
@@ -75,7 +87,8 @@ func (s State) WithoutToken(idOrName string) (State, error) {
 	before := len(s.Tokens)
 	s.Tokens = without(s.Tokens, func(t AccessToken) bool { return t.ID == idOrName || t.Name == idOrName })
 	if len(s.Tokens) == before {
-		return s, fault.Errorf(fault.InvalidArgument, "access token %s does not exist", credential.Quote(idOrName)).WithHint("tarn token list")
+		return s, fault.Errorf(fault.InvalidArgument, "access token %s does not exist", credential.Quote(idOrName)).
+			WithHint("tarn token list")
 	}
 	return s, nil
 }
@@ -98,10 +111,14 @@ func (s State) Authenticate(now time.Time, text string) (Principal, error) {
 	id := letters.EncodeToString(fields[:idSize])
 	t, known := s.Tokens[id]
 	if !known || !hashMatches(text, t.Hash) {
-		return Principal{}, fault.Errorf(fault.Unauthenticated, "access token %s was revoked, or belongs to another cluster", id).WithHint("create a new token with tarn token create, or run tarn login")
+		return Principal{}, fault.Errorf(fault.Unauthenticated,
+			"access token %s was revoked, or belongs to another cluster", id).
+			WithHint("create a new token with tarn token create, or run tarn login")
 	}
 	if expired(t.Expires, now) {
-		return Principal{}, fault.Errorf(fault.Unauthenticated, "access token %s (%s) expired at %s", id, t.Name, credential.Stamp(t.Expires)).WithHint("%s", t.replacement())
+		return Principal{}, fault.Errorf(fault.Unauthenticated, "access token %s (%s) expired at %s",
+			id, t.Name, credential.Stamp(t.Expires)).
+			WithHint("%s", t.replacement())
 	}
 	return Principal{Name: t.Name, Role: t.Role, Via: ViaToken, ID: id}, nil
 }

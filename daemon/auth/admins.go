@@ -6,26 +6,32 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// CheckAdminLeft returns fault.Conflict if the change from s to next removes the last valid certificate or token with the role
-// admin, because nobody could then issue or revoke anything. Node certificates do not count.
+// CheckAdminLeft returns fault.Conflict if the change from s to next removes the last valid certificate or token with
+// the role admin, because nobody could then issue or revoke anything. Node certificates do not count.
 func (s State) CheckAdminLeft(next State, now time.Time) error {
 	if !s.hasAdmin(now) || next.hasAdmin(now) {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "cannot revoke the last admin: nobody could manage tokens or certificates afterwards").
-		WithHint("first create another admin: tarn cluster cert issue NAME --role admin --out FILE; to revoke it anyway: --force")
+	return fault.Errorf(fault.Conflict,
+		"cannot revoke the last admin: nobody could manage tokens or certificates afterwards").
+		WithHint("first create another admin: tarn cluster cert issue NAME --role admin --out FILE; " +
+			"to revoke it anyway: --force")
 }
 
 // CheckUnused returns fault.InvalidArgument if a valid token or certificate has a role.
 func (s State) CheckUnused(now time.Time, role Role) error {
 	for _, t := range s.AccessTokens() {
 		if t.Role == role && !expired(t.Expires, now) {
-			return fault.Errorf(fault.InvalidArgument, "user %q cannot be dropped, because it has the token %s", role, t.Name).WithHint("tarn token revoke %s", t.Name)
+			return fault.Errorf(fault.InvalidArgument, "user %q cannot be dropped, because it has the token %s",
+				role, t.Name).
+				WithHint("tarn token revoke %s", t.Name)
 		}
 	}
 	for _, c := range s.ClientCertificates() {
 		if c.Role == role && !c.Revoked && now.Before(c.Expires) {
-			return fault.Errorf(fault.InvalidArgument, "user %q cannot be dropped, because it has the certificate %s", role, c.Name).WithHint("tarn cluster cert revoke %s", c.Serial)
+			return fault.Errorf(fault.InvalidArgument, "user %q cannot be dropped, because it has the certificate %s",
+				role, c.Name).
+				WithHint("tarn cluster cert revoke %s", c.Serial)
 		}
 	}
 	return nil

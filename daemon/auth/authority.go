@@ -75,8 +75,8 @@ func (ca CA) parse() (*x509.Certificate, crypto.Signer, error) {
 	return cert, signer, nil
 }
 
-// sign issues a certificate for the public key of a validated certificate signing request. The returned chain, in DER, ends with the
-// authority's own certificate, so that a joining node can verify it.
+// sign issues a certificate for the public key of a validated certificate signing request. The returned chain, in DER,
+// ends with the authority's own certificate, so that a joining node can verify it.
 func (ca CA) sign(now time.Time, pub *ecdsa.PublicKey, id Identity, life time.Duration) ([][]byte, error) {
 	if err := id.Check(); err != nil {
 		return nil, err
@@ -87,7 +87,9 @@ func (ca CA) sign(now time.Time, pub *ecdsa.PublicKey, id Identity, life time.Du
 		return nil, err
 	}
 	if !now.Before(parent.NotAfter) {
-		return nil, fault.Errorf(fault.Unavailable, "the cluster's certificate authority expired at %s and cannot sign certificates", credential.Stamp(parent.NotAfter))
+		return nil, fault.Errorf(fault.Unavailable,
+			"the cluster's certificate authority expired at %s and cannot sign certificates",
+			credential.Stamp(parent.NotAfter))
 	}
 
 	template := &x509.Certificate{
@@ -109,7 +111,8 @@ func (ca CA) sign(now time.Time, pub *ecdsa.PublicKey, id Identity, life time.Du
 	return [][]byte{cert, ca.Certificate}, nil
 }
 
-// commonName returns the common name for an identity's certificate. It is for display only. X.509 limits it to 64 bytes.
+// commonName returns the common name for an identity's certificate. It is for display only. X.509 limits it to 64
+// bytes.
 func commonName(id Identity) string {
 	name := "Tarn " + string(id.Role) + " " + id.Name
 	return name[:min(len(name), 64)]
@@ -137,7 +140,8 @@ const maxCSR = 8 << 10
 // private key. Names and extensions in the request are ignored.
 func readCSR(der []byte) (*ecdsa.PublicKey, error) {
 	if len(der) > maxCSR {
-		return nil, fault.Errorf(fault.InvalidArgument, "the certificate request has %d bytes; the limit is %d", len(der), maxCSR)
+		return nil, fault.Errorf(fault.InvalidArgument, "the certificate request has %d bytes; the limit is %d",
+			len(der), maxCSR)
 	}
 
 	req, err := x509.ParseCertificateRequest(der)

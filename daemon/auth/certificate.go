@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Certificate is the record of a client certificate, so that it can be listed and revoked. Node certificates have no record,
-// because removing the node is enough.
+// Certificate is the record of a client certificate, so that it can be listed and revoked. Node certificates have no
+// record, because removing the node is enough.
 type Certificate struct {
 	Serial  string    `json:"serial"`
 	Name    string    `json:"name"`
@@ -23,16 +23,19 @@ type Certificate struct {
 	Authority string `json:"authority,omitempty"`
 }
 
-// SignClient issues a client certificate for a certificate signing request. Send the DER chain to the client only after WithCertificate
-// has stored the returned record. A zero life means ClientLife.
-func (s State) SignClient(now time.Time, csr []byte, name string, role Role, life time.Duration) (chain [][]byte, c Certificate, err error) {
+// SignClient issues a client certificate for a certificate signing request. Send the DER chain to the client only after
+// WithCertificate has stored the returned record. A zero life means ClientLife.
+func (s State) SignClient(
+	now time.Time, csr []byte, name string, role Role, life time.Duration,
+) (chain [][]byte, c Certificate, err error) {
 	if role == Node {
 		return nil, c, fault.Errorf(fault.InvalidArgument, "a client cannot have the role node")
 	}
 
 	life = cmp.Or(life, ClientLife)
 	if life < 0 || life > MaxClientLife {
-		return nil, c, fault.Errorf(fault.InvalidArgument, "invalid client certificate lifetime %v", life).WithHint("up to %v", MaxClientLife)
+		return nil, c, fault.Errorf(fault.InvalidArgument, "invalid client certificate lifetime %v", life).
+			WithHint("up to %v", MaxClientLife)
 	}
 
 	chain, err = s.sign(now, csr, Identity{Cluster: s.Cluster, Role: role, Name: name}, life)
@@ -45,7 +48,13 @@ func (s State) SignClient(now time.Time, csr []byte, name string, role Role, lif
 		return nil, c, err
 	}
 
-	c = Certificate{Serial: credential.SerialOf(leaf), Name: name, Role: role, Created: now.UTC(), Expires: leaf.NotAfter}
+	c = Certificate{
+		Serial:  credential.SerialOf(leaf),
+		Name:    name,
+		Role:    role,
+		Created: now.UTC(),
+		Expires: leaf.NotAfter,
+	}
 	if s.Rotation != RotateNot {
 		c.Authority = s.CAs[0].name()
 	}
@@ -63,7 +72,8 @@ func (s State) WithCertificate(now time.Time, c Certificate) (State, error) {
 		return s, fault.Errorf(fault.Conflict, "certificate %s already exists", credential.Quote(c.Serial))
 	}
 	if len(s.Certificates) >= MaxCertificates {
-		return s, fault.Errorf(fault.LimitExceeded, "the cluster has %d valid client certificates, which is the limit", len(s.Certificates)).
+		return s, fault.Errorf(fault.LimitExceeded, "the cluster has %d valid client certificates, which is the limit",
+			len(s.Certificates)).
 			WithHint("use access tokens instead")
 	}
 	s.Certificates = with(s.Certificates, c.Serial, c)
@@ -82,7 +92,9 @@ func (s State) WithoutCertificate(serialOrName string) (State, error) {
 		}
 	}
 	if !found {
-		return s, fault.Errorf(fault.InvalidArgument, "client certificate %s does not exist", credential.Quote(serialOrName)).WithHint("tarn cluster cert list")
+		return s, fault.Errorf(fault.InvalidArgument, "client certificate %s does not exist",
+			credential.Quote(serialOrName)).
+			WithHint("tarn cluster cert list")
 	}
 	return s, nil
 }
@@ -94,8 +106,8 @@ func (s State) ClientCertificates() []Certificate {
 	})
 }
 
-// Recognize returns the principal (name and role) for a TLS peer with a verified certificate. A client certificate must also be recorded
-// in the state and not revoked; the certificate authority's signature is not enough.
+// Recognize returns the principal (name and role) for a TLS peer with a verified certificate. A client certificate must
+// also be recorded in the state and not revoked; the certificate authority's signature is not enough.
 func (s State) Recognize(p Peer) (Principal, error) {
 	who := Principal{Name: p.Name, Role: p.Role, Via: ViaCertificate, ID: p.Serial}
 	if p.Role == Node {
@@ -103,7 +115,8 @@ func (s State) Recognize(p Peer) (Principal, error) {
 	}
 	c, listed := s.Certificates[p.Serial]
 	if !listed || c.Revoked || c.Name != p.Name || c.Role != p.Role {
-		return Principal{}, fault.Errorf(fault.Unauthenticated, "certificate %s of client %s was revoked, or this node does not know it yet", p.Serial, p.Name).
+		return Principal{}, fault.Errorf(fault.Unauthenticated,
+			"certificate %s of client %s was revoked, or this node does not know it yet", p.Serial, p.Name).
 			WithHint("issue a new certificate with tarn cluster cert issue %s", p.Name)
 	}
 	return who, nil

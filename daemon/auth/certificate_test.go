@@ -34,14 +34,19 @@ func TestVerifySaysWhatIsWrong(t *testing.T) {
 		use  x509.ExtKeyUsage
 		want string // empty: believed
 	}{
-		"node serves":      {s, Node, node, noon, server, ""},
-		"node calls":       {s, Node, node, noon, client, ""},
-		"client calls":     {s, Writer, "etl", noon, client, ""},
-		"client serves":    {s, Admin, "etl", noon, server, "wrong key usage"},
-		"other cluster":    {other, Node, node, noon, server, "of cluster " + other.Cluster + "; this is cluster " + s.Cluster},
-		"impostor":         {impostor, Node, node, noon, server, "not signed by an authority that this side trusts"},
-		"expired":          {s, Node, node, noon.Add(NodeLife + time.Second), server, "expired at 2026-05-30"},
-		"not yet":          {s, Node, node, noon.Add(-2 * time.Hour), server, "not valid before 2026-03-01 11:00:00 UTC; the local time is 2026-03-01 10:00:00 UTC"},
+		"node serves":   {s, Node, node, noon, server, ""},
+		"node calls":    {s, Node, node, noon, client, ""},
+		"client calls":  {s, Writer, "etl", noon, client, ""},
+		"client serves": {s, Admin, "etl", noon, server, "wrong key usage"},
+		"other cluster": {
+			other, Node, node, noon, server, "of cluster " + other.Cluster + "; this is cluster " + s.Cluster,
+		},
+		"impostor": {impostor, Node, node, noon, server, "not signed by an authority that this side trusts"},
+		"expired":  {s, Node, node, noon.Add(NodeLife + time.Second), server, "expired at 2026-05-30"},
+		"not yet": {
+			s, Node, node, noon.Add(-2 * time.Hour), server,
+			"not valid before 2026-03-01 11:00:00 UTC; the local time is 2026-03-01 10:00:00 UTC",
+		},
 		"last second":      {s, Node, node, noon.Add(NodeLife), server, ""},
 		"an hour too slow": {s, Node, node, noon.Add(-time.Hour), server, ""},
 	} {
@@ -136,7 +141,8 @@ func TestNamesInARequestAreNotBelieved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(leaf.DNSNames) != 0 || len(leaf.URIs) != 1 || leaf.URIs[0].Path != "/reader/etl" || leaf.Subject.CommonName != "Tarn reader etl" {
+	if len(leaf.DNSNames) != 0 || len(leaf.URIs) != 1 || leaf.URIs[0].Path != "/reader/etl" ||
+		leaf.Subject.CommonName != "Tarn reader etl" {
 		t.Errorf("certificate for %q %q %q", leaf.Subject.CommonName, leaf.DNSNames, leaf.URIs)
 	}
 }
@@ -152,7 +158,12 @@ func TestServerCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for host, valid := range map[string]bool{"n1.example.com": true, "10.0.0.1": true, "example.com": false, credential.NodeName: false} {
+	for host, valid := range map[string]bool{
+		"n1.example.com":    true,
+		"10.0.0.1":          true,
+		"example.com":       false,
+		credential.NodeName: false,
+	} {
 		_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: poolOf(t, s), CurrentTime: noon, DNSName: host})
 		if (err == nil) != valid {
 			t.Errorf("host %s: %v", host, err)

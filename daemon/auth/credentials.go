@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// Credentials returns gRPC server credentials for connections whose TLS handshake the node's listener (Splitter) has already done. They
-// reject other connections, and pass the peer's identity on to the gRPC interceptors (Guard).
+// Credentials returns gRPC server credentials for connections whose TLS handshake the node's listener (Splitter) has
+// already done. They reject other connections, and pass the peer's identity on to the gRPC interceptors (Guard).
 func Credentials() credentials.TransportCredentials { return handshakeDone{} }
 
 // handshakeDone are gRPC transport credentials for connections whose TLS handshake is already complete.
@@ -48,7 +48,8 @@ func (s handshakeDone) Clone() credentials.TransportCredentials { return s }
 
 func (handshakeDone) OverrideServerName(string) error { return nil }
 
-// connOf returns a gRPC call's TLS connection, or nil if the call did not come through the node's TLS listener (Splitter).
+// connOf returns a gRPC call's TLS connection, or nil if the call did not come through the node's TLS listener
+// (Splitter).
 func connOf(ctx context.Context) *Conn {
 	p, ok := peer.FromContext(ctx)
 	if !ok {

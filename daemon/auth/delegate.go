@@ -12,14 +12,15 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Delegates records the callers on whose behalf tarn-sqld runs statements. tarn-sqld sends the delegation id in the header
-// wire.DelegateHeader, and has the caller's rights until the statement ends. So it needs no rights of its own.
+// Delegates records the callers on whose behalf tarn-sqld runs statements. tarn-sqld sends the delegation id in the
+// header wire.DelegateHeader, and has the caller's rights until the statement ends. So it needs no rights of its own.
 type Delegates struct {
 	mu   sync.Mutex
 	byID map[string]Principal
 }
 
-// Begin returns a random delegation id with which tarn-sqld acts as the principal p, and a function that invalidates the id.
+// Begin returns a random delegation id with which tarn-sqld acts as the principal p, and a function that invalidates
+// the id.
 func (d *Delegates) Begin(p Principal) (id string, end func()) {
 	id = rand.Text()
 	d.mu.Lock()
@@ -47,14 +48,21 @@ func (d *Delegates) caller(ctx context.Context) (Principal, error) {
 	return Principal{}, fault.Errorf(fault.Unauthenticated, "the call does not belong to a running statement")
 }
 
-// AsOwner returns a context for the query of a view that runs as its owner, whose credential has a name and a role. It may only
-// read. No client has the principal's ID, so the query gets a separate tarn-sqld process.
+// AsOwner returns a context for the query of a view that runs as its owner, whose credential has a name and a role. It
+// may only read. No client has the principal's ID, so the query gets a separate tarn-sqld process.
 func AsOwner(ctx context.Context, name string, role Role) context.Context {
 	reader, guarded := PrincipalOf(ctx)
 	if !guarded {
 		return ctx
 	}
-	owner := Principal{Name: name, Role: Reader, As: role, Via: ViaView, ID: "owner " + string(role) + " " + name, For: reader.User()}
+	owner := Principal{
+		Name: name,
+		Role: Reader,
+		As:   role,
+		Via:  ViaView,
+		ID:   "owner " + string(role) + " " + name,
+		For:  reader.User(),
+	}
 	if role.IsUser() {
 		owner.Role = role // system tables need a built-in role, which a view does not lend
 	}
@@ -63,10 +71,15 @@ func AsOwner(ctx context.Context, name string, role Role) context.Context {
 
 // AsWebhook returns a context for the queries of a webhook, which reads with the rights of a role.
 func AsWebhook(ctx context.Context, webhook string, role Role) context.Context {
-	return context.WithValue(ctx, principalKey{}, Principal{Name: "webhook " + webhook, Role: role, ID: "webhook " + string(role) + " " + webhook})
+	return context.WithValue(ctx, principalKey{}, Principal{
+		Name: "webhook " + webhook,
+		Role: role,
+		ID:   "webhook " + string(role) + " " + webhook,
+	})
 }
 
-// AsJob returns a context for a run of a job, such as a "copy job" or a "task", which has the privileges of its owner's credential.
+// AsJob returns a context for a run of a job, such as a "copy job" or a "task", which has the privileges of its owner's
+// credential.
 func AsJob(ctx context.Context, kind, name string, role Role) context.Context {
 	p := Principal{Name: name, Role: role, Via: kind, IsJob: true, ID: "of " + string(role) + " " + name}
 	return context.WithValue(ctx, principalKey{}, p.withRank(""))
@@ -106,7 +119,8 @@ func AsLocalClient(ctx context.Context) context.Context {
 	return context.WithValue(ctx, principalKey{}, nil)
 }
 
-// CheckOwner rejects the owner of a job if it is a credential with the role writer, and no valid token or certificate has its name.
+// CheckOwner rejects the owner of a job if it is a credential with the role writer, and no valid token or certificate
+// has its name.
 func (s State) CheckOwner(now time.Time, name string, role Role) error {
 	isValid := role != Writer
 	for _, t := range s.Tokens {
@@ -118,11 +132,12 @@ func (s State) CheckOwner(now time.Time, name string, role Role) error {
 	if isValid {
 		return nil
 	}
-	return fault.Errorf(fault.Unauthenticated, "the owner's credential %s was revoked or has expired", name).WithHint("tarn token create %s --role writer", name)
+	return fault.Errorf(fault.Unauthenticated, "the owner's credential %s was revoked or has expired", name).
+		WithHint("tarn token create %s --role writer", name)
 }
 
-// IsDelegated reports whether tarn-sqld makes a call on behalf of a statement. In a cluster, the header alone proves nothing, because any
-// client can send it.
+// IsDelegated reports whether tarn-sqld makes a call on behalf of a statement. In a cluster, the header alone proves
+// nothing, because any client can send it.
 func IsDelegated(ctx context.Context) bool {
 	if g, guarded := ctx.Value(guardKey{}).(*Guard); guarded {
 		return g.Delegates != nil

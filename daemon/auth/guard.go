@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/tap"
 )
 
-// Guard authenticates and authorizes gRPC calls. Its tap handle (Tap) checks a call before gRPC allocates anything for it. Its
-// interceptors check the Flight action name and revocations during long streams, and everything if Tap did not run. It is safe for
-// concurrent use.
+// Guard authenticates and authorizes gRPC calls. Its tap handle (Tap) checks a call before gRPC allocates anything for
+// it. Its interceptors check the Flight action name and revocations during long streams, and everything if Tap did not
+// run. It is safe for concurrent use.
 type Guard struct {
 	State    func() State
 	Ready    func() bool // whether State is up to date; nil: always
@@ -30,13 +30,16 @@ type Guard struct {
 	// so that a node is locked out at once and not only on its next connection. Nil accepts all.
 	Check func(Peer) error
 
-	// Rank returns the highest built-in role of which a user is a member, or "". mayLogin is false after ALTER USER … NOLOGIN.
+	// Rank returns the highest built-in role of which a user is a member, or "". mayLogin is false after ALTER USER …
+	// NOLOGIN.
 	Rank func(user Role) (rank Role, mayLogin bool)
 
-	// Refused is told of each call that is rejected before its handler runs. The principal is zero if the caller is unknown. It may be nil.
+	// Refused is told of each call that is rejected before its handler runs. The principal is zero if the caller is
+	// unknown. It may be nil.
 	Refused func(context.Context, Principal, error)
 
-	// Login serves a Handshake call with wire.LoginHeader, whose caller has no credentials. If it is nil, such a call is not special.
+	// Login serves a Handshake call with wire.LoginHeader, whose caller has no credentials. If it is nil, such a call
+	// is not special.
 	Login func(grpc.ServerStream) error
 
 	// Delegates is set only for the guard of calls from tarn-sqld, which have neither a certificate nor a token.
@@ -54,9 +57,9 @@ const (
 	pingPause      = 10 * time.Second // the minimum between two keepalive pings
 )
 
-// ServerOptions returns the gRPC server options for authentication, authorization and connection limits. The server then accepts only
-// connections from the node's TLS listener (Splitter). Interceptors added before these options do not see calls that Tap rejects;
-// Refusals counts all rejections.
+// ServerOptions returns the gRPC server options for authentication, authorization and connection limits. The server
+// then accepts only connections from the node's TLS listener (Splitter). Interceptors added before these options do not
+// see calls that Tap rejects; Refusals counts all rejections.
 func (g *Guard) ServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.Creds(Credentials()),
@@ -97,7 +100,9 @@ func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, 
 }
 
 // Stream is the gRPC interceptor that authenticates and authorizes streaming calls.
-func (g *Guard) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+func (g *Guard) Stream(
+	srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler,
+) error {
 	if g.isLogin(stream.Context(), info.FullMethod) {
 		return g.serveLogin(stream)
 	}
@@ -159,7 +164,11 @@ func (g *Guard) ranked(p Principal) (Principal, error) {
 	}
 	rank, mayLogin := g.Rank(user)
 	if !mayLogin && !p.IsJob {
-		return g.known(p, fault.Errorf(fault.Unauthenticated, "user %s is not permitted to log in", user).WithHint("an administrator can run: ALTER USER %s LOGIN", user))
+		return g.known(
+			p,
+			fault.Errorf(fault.Unauthenticated, "user %s is not permitted to log in", user).
+				WithHint("an administrator can run: ALTER USER %s LOGIN", user),
+		)
 	}
 	if p.Via == ViaGateway && rank != "" {
 		rank = Reader
@@ -233,18 +242,20 @@ func (g *Guard) caller(ctx context.Context) (Principal, error) {
 	return g.known(p, err)
 }
 
-// known passes an authentication result through, but turns rejections into fault.Unavailable while this node is catching up,
-// because the caller's token or certificate may be new.
+// known passes an authentication result through, but turns rejections into fault.Unavailable while this node is
+// catching up, because the caller's token or certificate may be new.
 func (g *Guard) known(p Principal, err error) (Principal, error) {
 	if err != nil && g.Ready != nil && !g.Ready() {
-		err = fault.Errorf(fault.Unavailable, client.Starting+" and does not know all tokens and certificates yet").WithHint("try again, or use another node")
+		err = fault.Errorf(fault.Unavailable, client.Starting+" and does not know all tokens and certificates yet").
+			WithHint("try again, or use another node")
 	}
 	return p, err
 }
 
 func (g *Guard) bearer(header []string) (Principal, error) {
 	if len(header) > 1 {
-		return Principal{}, fault.Errorf(fault.Unauthenticated, "the call has %d authorization headers; want one", len(header))
+		return Principal{}, fault.Errorf(fault.Unauthenticated, "the call has %d authorization headers; want one",
+			len(header))
 	}
 	scheme, text, _ := strings.Cut(header[0], " ")
 	if !strings.EqualFold(scheme, "bearer") {
@@ -254,8 +265,8 @@ func (g *Guard) bearer(header []string) (Principal, error) {
 	return g.known(g.State().Authenticate(g.Now(), strings.TrimSpace(text)))
 }
 
-// guarded is a gRPC stream that authenticates its caller again with each message, so that a revoked writer cannot append more
-// rows.
+// guarded is a gRPC stream that authenticates its caller again with each message, so that a revoked writer cannot
+// append more rows.
 type guarded struct {
 	grpc.ServerStream
 	ctx    context.Context
@@ -266,8 +277,8 @@ type guarded struct {
 
 func (s *guarded) Context() context.Context { return s.ctx }
 
-// SendMsg sends a message, but ends a query whose caller's credentials were revoked. Other responses are still sent, because
-// their work is done.
+// SendMsg sends a message, but ends a query whose caller's credentials were revoked. Other responses are still sent,
+// because their work is done.
 func (s *guarded) SendMsg(m any) error {
 	if s.method == doGet || s.method == doExchange {
 		if err := s.guard.recheckCall(s.who); err != nil {
@@ -292,7 +303,8 @@ func (s *guarded) RecvMsg(m any) error {
 	return nil
 }
 
-// action rejects a Flight DoAction message if the caller lacks the role that the action requires. It returns the action's name.
+// action rejects a Flight DoAction message if the caller lacks the role that the action requires. It returns the
+// action's name.
 func (s *guarded) action(m any) (string, error) {
 	named, ok := m.(interface{ GetType() string })
 	if !ok {
@@ -321,7 +333,8 @@ func (g *Guard) recheckCall(p Principal) error {
 	return cmp.Or(g.State().recheck(g.Now(), p), err)
 }
 
-// recheck rejects an authenticated caller whose token or certificate has since been revoked, or whose token has expired.
+// recheck rejects an authenticated caller whose token or certificate has since been revoked, or whose token has
+// expired.
 func (s State) recheck(now time.Time, p Principal) error {
 	switch {
 	case p.Role == Node:

@@ -35,7 +35,9 @@ func newLake(t testing.TB, s State, withTap bool) *lake {
 	l := &lake{port: newPort(t, sideOf(t, s, newNode(t, s)), SplitConfig{})}
 	l.state.Store(&s)
 	l.guard = &Guard{State: func() State { return *l.state.Load() }, Now: atNoon, Refusals: l.split.refusals}
-	opts := []grpc.ServerOption{grpc.Creds(Credentials()), grpc.UnaryInterceptor(l.guard.Unary), grpc.StreamInterceptor(l.guard.Stream)}
+	opts := []grpc.ServerOption{
+		grpc.Creds(Credentials()), grpc.UnaryInterceptor(l.guard.Unary), grpc.StreamInterceptor(l.guard.Stream),
+	}
 	if withTap {
 		opts = l.guard.ServerOptions()
 	}
@@ -201,19 +203,23 @@ func TestAnonymousIsRefused(t *testing.T) {
 			cert *tls.Certificate
 			want string
 		}{
-			"nothing":                     {context.Background(), nil, "neither a certificate nor a token"},
-			"foreign token":               {as(foreign), nil, "revoked, or belongs to another cluster"},
-			"cut token":                   {as(token[:40]), nil, "cut short"},
-			"empty token":                 {as(""), nil, "this is not an access token"},
-			"two tokens":                  {two, nil, "2 authorization headers"},
-			"basic":                       {basic, nil, "has no bearer token"},
-			"foreign certificate":         {context.Background(), newNode(t, other), "this is cluster " + s.Cluster},
-			"expired certificate":         {context.Background(), old, "expired at 2026-03-01 11:00:00 UTC"},
-			"not listed":                  {context.Background(), unlisted, "was revoked, or this node does not know it"},
+			"nothing":             {context.Background(), nil, "neither a certificate nor a token"},
+			"foreign token":       {as(foreign), nil, "revoked, or belongs to another cluster"},
+			"cut token":           {as(token[:40]), nil, "cut short"},
+			"empty token":         {as(""), nil, "this is not an access token"},
+			"two tokens":          {two, nil, "2 authorization headers"},
+			"basic":               {basic, nil, "has no bearer token"},
+			"foreign certificate": {context.Background(), newNode(t, other), "this is cluster " + s.Cluster},
+			"expired certificate": {context.Background(), old, "expired at 2026-03-01 11:00:00 UTC"},
+			"not listed": {
+				context.Background(), unlisted, "was revoked, or this node does not know it",
+			},
 			"bad token, good certificate": {as(foreign), newNode(t, s), "revoked, or belongs to another cluster"},
 		} {
 			client := l.dial(s, c.cert)
-			for _, call := range []func(context.Context, flight.FlightServiceClient) (string, error){callSchema, callPut} {
+			for _, call := range []func(context.Context, flight.FlightServiceClient) (string, error){
+				callSchema, callPut,
+			} {
 				_, err := call(c.ctx, client)
 				t.Log(name)
 				wantError(t, err, fault.Unauthenticated, c.want)
@@ -263,7 +269,10 @@ func TestARevokedWriterAppendsNothingMore(t *testing.T) {
 		stream flight.FlightService_DoPutClient
 	}
 	var puts []put
-	for _, p := range []put{{ctx: as(token), client: l.dial(s, nil)}, {ctx: context.Background(), client: l.dial(s, cert)}} {
+	for _, p := range []put{
+		{ctx: as(token), client: l.dial(s, nil)},
+		{ctx: context.Background(), client: l.dial(s, cert)},
+	} {
 		var err error
 		p.stream, err = p.client.DoPut(p.ctx)
 		if err != nil {
@@ -346,7 +355,11 @@ func TestOnlySplitConnectionsAreServed(t *testing.T) {
 	if !errors.Is(err, errNotSplit) {
 		t.Errorf("%v; want %v", err, errNotSplit)
 	}
-	g := &Guard{State: func() State { return State{} }, Now: atNoon, Refusals: NewRefusals(slog.New(slog.DiscardHandler), atNoon)}
+	g := &Guard{
+		State:    func() State { return State{} },
+		Now:      atNoon,
+		Refusals: NewRefusals(slog.New(slog.DiscardHandler), atNoon),
+	}
 	_, err = g.Unary(context.Background(), nil, &grpc.UnaryServerInfo{FullMethod: flightService + "GetSchema"}, nil)
 	wantError(t, err, fault.Unauthenticated, "neither a certificate nor a token")
 }

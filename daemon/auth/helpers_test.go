@@ -82,7 +82,11 @@ func newNode(t testing.TB, s State) *tls.Certificate {
 // sideOf believes s and shows cert, which may be nil.
 func sideOf(t testing.TB, s State, cert *tls.Certificate) Side {
 	roots := rootsOf(t, s)
-	return Side{Roots: func() *Roots { return roots }, Certificate: func() *tls.Certificate { return cert }, Now: atNoon}
+	return Side{
+		Roots:       func() *Roots { return roots },
+		Certificate: func() *tls.Certificate { return cert },
+		Now:         atNoon,
+	}
 }
 
 // wantError fails unless err has that code and says all of texts.

@@ -19,7 +19,8 @@ import (
 // The tarn-join protocol: the joiner sends one frame with a JoinRequest, and the node answers with
 // one joinReply. A frame is four bytes of length (big-endian) and JSON.
 
-// maxFrame is the size limit for a join protocol message, in bytes. It is small, because joining nodes are not authenticated yet.
+// maxFrame is the size limit for a join protocol message, in bytes. It is small, because joining nodes are not
+// authenticated yet.
 const maxFrame = 64 << 10
 
 // joinReply is the response to a join request: either an answer or an error.
@@ -62,8 +63,9 @@ func readFrame(r io.Reader, v any) error {
 	return nil
 }
 
-// Ask joins the cluster over raw, a connection to a node's port, which it closes. The join token is sent only after the server's
-// certificate matches the certificate authority that the token pins. A repeated call counts as the same use of the token.
+// Ask joins the cluster over raw, a connection to a node's port, which it closes. The join token is sent only after the
+// server's certificate matches the certificate authority that the token pins. A repeated call counts as the same use of
+// the token.
 func (j *Joiner) Ask(ctx context.Context, raw net.Conn, now func() time.Time) (Joined, error) {
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
@@ -109,7 +111,8 @@ func askError(ctx context.Context, err error) error {
 	case errors.As(err, &e):
 		return err
 	}
-	return fault.Errorf(fault.Unavailable, "joining: %w", err).WithHint("check that --join is the host:port of a node of the cluster, and try again with the same token")
+	return fault.Errorf(fault.Unavailable, "joining: %w", err).
+		WithHint("check that --join is the host:port of a node of the cluster, and try again with the same token")
 }
 
 const (
@@ -117,9 +120,14 @@ const (
 	joinsAtOnce = 64
 )
 
-// ServeJoins answers join requests from new nodes on l until l is closed or ctx ends. admit validates and commits a request; it is called
-// concurrently. Idle connections cannot block other joins.
-func ServeJoins(ctx context.Context, l net.Listener, refusals *Refusals, admit func(context.Context, JoinRequest) (JoinAnswer, error)) {
+// ServeJoins answers join requests from new nodes on l until l is closed or ctx ends. admit validates and commits a
+// request; it is called concurrently. Idle connections cannot block other joins.
+func ServeJoins(
+	ctx context.Context,
+	l net.Listener,
+	refusals *Refusals,
+	admit func(context.Context, JoinRequest) (JoinAnswer, error),
+) {
 	ctx, stop := context.WithCancel(ctx)
 	waiting := share.NewAnonymous(joinsAtOnce)
 	var work sync.WaitGroup
@@ -141,7 +149,12 @@ func ServeJoins(ctx context.Context, l net.Listener, refusals *Refusals, admit f
 	}
 }
 
-func answerJoin(ctx context.Context, conn net.Conn, refusals *Refusals, admit func(context.Context, JoinRequest) (JoinAnswer, error)) {
+func answerJoin(
+	ctx context.Context,
+	conn net.Conn,
+	refusals *Refusals,
+	admit func(context.Context, JoinRequest) (JoinAnswer, error),
+) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	var request JoinRequest
@@ -157,7 +170,8 @@ func answerJoin(ctx context.Context, conn net.Conn, refusals *Refusals, admit fu
 
 	refusals.Note("a join", conn.RemoteAddr().String(), err, request.Facts.Node)
 	if ctx.Err() != nil {
-		err = fault.Errorf(fault.Unavailable, "the join took too long, or too many nodes are joining").WithHint("try again with the same token")
+		err = fault.Errorf(fault.Unavailable, "the join took too long, or too many nodes are joining").
+			WithHint("try again with the same token")
 	}
 
 	_ = writeFrame(conn, joinReply{Error: fault.FromError(err)})

@@ -77,7 +77,8 @@ func TestJoin(t *testing.T) {
 	if want := (Identity{Cluster: s.Cluster, Role: Node, Name: j.facts.Node}); err != nil || id != want {
 		t.Errorf("joined as %v, %v; want %v", id, err, want)
 	}
-	if got.Cluster != s.Cluster || got.Roots.Cluster() != s.Cluster || !bytes.Equal(got.GossipKeys[0], s.GossipKeys[0]) {
+	if got.Cluster != s.Cluster || got.Roots.Cluster() != s.Cluster ||
+		!bytes.Equal(got.GossipKeys[0], s.GossipKeys[0]) {
 		t.Errorf("joined cluster %s, roots of %s", got.Cluster, got.Roots.Cluster())
 	}
 	for _, joins := range after.Joins {
@@ -138,14 +139,24 @@ func TestJoinIsRefused(t *testing.T) {
 		code   fault.Code
 		want   string
 	}{
-		"expired":       {s, noon.Add(time.Hour), nil, fault.Unauthenticated, "expired at 2026-03-01 13:00:00 UTC"},
-		"taken back":    {without, noon, nil, fault.Unauthenticated, "was revoked"},
-		"other cluster": {s, noon, func(r *JoinRequest) { r.Token = elsewhere }, fault.Unauthenticated, "this is cluster " + s.Cluster},
-		"forged":        {s, noon, func(r *JoinRequest) { r.Token = forged.Token }, fault.Unauthenticated, "was revoked"},
-		"cut":           {s, noon, func(r *JoinRequest) { r.Token = r.Token[:30] }, fault.InvalidArgument, "cut short"},
-		"no node":       {s, noon, func(r *JoinRequest) { r.Facts.Node = "n1" }, fault.InvalidArgument, "not a node's UUID"},
-		"long name":     {s, noon, func(r *JoinRequest) { r.Facts.Name = string(make([]byte, 300)) }, fault.InvalidArgument, "too long"},
-		"no csr":        {s, noon, func(r *JoinRequest) { r.CSR = nil }, fault.InvalidArgument, "request is invalid"},
+		"expired":    {s, noon.Add(time.Hour), nil, fault.Unauthenticated, "expired at 2026-03-01 13:00:00 UTC"},
+		"taken back": {without, noon, nil, fault.Unauthenticated, "was revoked"},
+		"other cluster": {
+			s, noon, func(r *JoinRequest) { r.Token = elsewhere }, fault.Unauthenticated,
+			"this is cluster " + s.Cluster,
+		},
+		"forged": {
+			s, noon, func(r *JoinRequest) { r.Token = forged.Token }, fault.Unauthenticated, "was revoked",
+		},
+		"cut": {s, noon, func(r *JoinRequest) { r.Token = r.Token[:30] }, fault.InvalidArgument, "cut short"},
+		"no node": {
+			s, noon, func(r *JoinRequest) { r.Facts.Node = "n1" }, fault.InvalidArgument, "not a node's UUID",
+		},
+		"long name": {
+			s, noon, func(r *JoinRequest) { r.Facts.Name = string(make([]byte, 300)) }, fault.InvalidArgument,
+			"too long",
+		},
+		"no csr": {s, noon, func(r *JoinRequest) { r.CSR = nil }, fault.InvalidArgument, "request is invalid"},
 	} {
 		r := good
 		if c.change != nil {
@@ -181,7 +192,8 @@ func TestJoinerLooksAtItsToken(t *testing.T) {
 	_, token := withJoinToken(t, newState(t), 1)
 	key, _ := newRequest(t)
 	_, err := NewJoiner(noon.Add(time.Hour), token, NodeFacts{Node: uuid.NewString()}, key)
-	wantError(t, err, fault.Unauthenticated, "expired at 2026-03-01 13:00:00 UTC; the clock of this machine shows", "clock of this machine")
+	wantError(t, err, fault.Unauthenticated, "expired at 2026-03-01 13:00:00 UTC; the clock of this machine shows",
+		"clock of this machine")
 	_, err = NewJoiner(noon, token, NodeFacts{Node: "n1"}, key)
 	wantError(t, err, fault.InvalidArgument, "not a node's UUID")
 }
@@ -200,7 +212,10 @@ func TestAnswersThatAreNotBelieved(t *testing.T) {
 		"nothing":       {func(a *JoinAnswer) { *a = JoinAnswer{} }, "chain of 0"},
 		"another's":     {func(a *JoinAnswer) { a.Chain = another.Chain }, "for another key"},
 		"other cluster": {func(a *JoinAnswer) { a.Cluster = other.Cluster }, "the join token belongs to"},
-		"other roots":   {func(a *JoinAnswer) { a.CAs = [][]byte{other.CAs[0].Certificate} }, "the join token belongs to"},
+		"other roots": {
+			func(a *JoinAnswer) { a.CAs = [][]byte{other.CAs[0].Certificate} },
+			"the join token belongs to",
+		},
 		"impostor": {func(a *JoinAnswer) {
 			csr, _ := NewCSR(j.key)
 			a.Chain, _ = impostor.SignNode(noon, csr, j.facts.Node)

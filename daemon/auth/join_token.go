@@ -25,8 +25,8 @@ const (
 
 var joinKind = tokenKind{name: "a join token", prefix: JoinPrefix, size: 1 + joinFieldsSize + checksumSize}
 
-// JoinToken lets a machine join a cluster. It has the cluster's id, the fingerprint of its certificate authority, and a secret. Keep it
-// as safe as its text.
+// JoinToken lets a machine join a cluster. It has the cluster's id, the fingerprint of its certificate authority, and a
+// secret. Keep it as safe as its text.
 type JoinToken struct {
 	Cluster string
 	CA      [sha256.Size]byte // SHA-256 of the authority's SPKI
@@ -67,7 +67,8 @@ type JoinSecret struct {
 	Used    []Use     `json:"used,omitempty"`
 }
 
-// Use records that a node has joined with a join token. Repeated requests from the same node with the same key count as one use.
+// Use records that a node has joined with a join token. Repeated requests from the same node with the same key count as
+// one use.
 type Use struct {
 	Node string    `json:"node"`
 	Key  []byte    `json:"key"` // SHA-256 of the SPKI of its first key
@@ -83,13 +84,16 @@ const (
 	MaxJoinUses     = 1000
 )
 
-// NewJoinToken creates a join token for the given number of nodes. It returns the text, to be shown once and stored nowhere, and the
-// record for State.WithJoin. Zeros mean one node and DefaultJoinLife.
-func (s State) NewJoinToken(now time.Time, random io.Reader, uses int, life time.Duration) (text string, j JoinSecret, err error) {
+// NewJoinToken creates a join token for the given number of nodes. It returns the text, to be shown once and stored
+// nowhere, and the record for State.WithJoin. Zeros mean one node and DefaultJoinLife.
+func (s State) NewJoinToken(
+	now time.Time, random io.Reader, uses int, life time.Duration,
+) (text string, j JoinSecret, err error) {
 	uses = cmp.Or(uses, 1)
 	life = cmp.Or(life, DefaultJoinLife)
 	if life < time.Second || life > MaxJoinLife {
-		return "", j, fault.Errorf(fault.InvalidArgument, "invalid join token lifetime %v", life).WithHint("up to %v", MaxJoinLife)
+		return "", j, fault.Errorf(fault.InvalidArgument, "invalid join token lifetime %v", life).
+			WithHint("up to %v", MaxJoinLife)
 	}
 
 	authority, err := s.authorityFor(Node)
@@ -112,13 +116,20 @@ func (s State) NewJoinToken(now time.Time, random io.Reader, uses int, life time
 	expires := now.Add(life).UTC().Truncate(time.Second)
 	fields := slices.Concat(cluster[:], ca[:], secret)
 	text = joinKind.write(binary.BigEndian.AppendUint64(fields, uint64(expires.Unix())))
-	j = JoinSecret{ID: letters.EncodeToString(secret[:idSize]), Hash: hashText(text), Created: now.UTC(), Expires: expires, Uses: uses}
+	j = JoinSecret{
+		ID:      letters.EncodeToString(secret[:idSize]),
+		Hash:    hashText(text),
+		Created: now.UTC(),
+		Expires: expires,
+		Uses:    uses,
+	}
 	return text, j, j.check()
 }
 
 func (j JoinSecret) check() error {
 	if j.Uses < 1 || j.Uses > MaxJoinUses {
-		return fault.Errorf(fault.InvalidArgument, "invalid number of nodes for a join token: %d", j.Uses).WithHint("1 to %d", MaxJoinUses)
+		return fault.Errorf(fault.InvalidArgument, "invalid number of nodes for a join token: %d", j.Uses).
+			WithHint("1 to %d", MaxJoinUses)
 	}
 	return nil
 }
@@ -133,7 +144,8 @@ func (s State) WithJoin(now time.Time, j JoinSecret) (State, error) {
 		return s, fault.Errorf(fault.Conflict, "join token %s already exists", j.ID)
 	}
 	if len(s.Joins) >= MaxJoins {
-		return s, fault.Errorf(fault.LimitExceeded, "the cluster has %d join tokens, which is the limit", len(s.Joins)).WithHint("use one token for several nodes")
+		return s, fault.Errorf(fault.LimitExceeded, "the cluster has %d join tokens, which is the limit", len(s.Joins)).
+			WithHint("use one token for several nodes")
 	}
 	s.Joins = with(s.Joins, j.ID, j)
 	return s, nil
@@ -141,7 +153,9 @@ func (s State) WithJoin(now time.Time, j JoinSecret) (State, error) {
 
 // JoinSecrets returns the records of the join tokens, ordered by age.
 func (s State) JoinSecrets() []JoinSecret {
-	return sorted(s.Joins, func(a, b JoinSecret) int { return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID)) })
+	return sorted(s.Joins, func(a, b JoinSecret) int {
+		return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID))
+	})
 }
 
 // WithoutJoin returns s without a join token. Nodes that have joined with it stay.
@@ -153,8 +167,8 @@ func (s State) WithoutJoin(id string) (State, error) {
 	return s, nil
 }
 
-// WithUse returns s with the record that a node has joined with the join token id. It fails if the token was revoked, has expired or is
-// used up, or if the node has joined with another key. A repeated use counts once.
+// WithUse returns s with the record that a node has joined with the join token id. It fails if the token was revoked,
+// has expired or is used up, or if the node has joined with another key. A repeated use counts once.
 func (s State) WithUse(now time.Time, id string, u Use) (State, error) {
 	j, ok := s.Joins[id]
 	if !ok {
@@ -164,13 +178,15 @@ func (s State) WithUse(now time.Time, id string, u Use) (State, error) {
 		return s, nil
 	}
 	if expired(j.Expires, now) {
-		return s, fault.Errorf(fault.Unauthenticated, "join token %s expired at %s", id, credential.Stamp(j.Expires)).WithHint("create a new token with tarn cluster token")
+		return s, fault.Errorf(fault.Unauthenticated, "join token %s expired at %s", id, credential.Stamp(j.Expires)).
+			WithHint("create a new token with tarn cluster token")
 	}
 	if err := s.checkNewNode(u); err != nil {
 		return s, err
 	}
 	if len(j.Used) >= j.Uses {
-		return s, fault.Errorf(fault.Unauthenticated, "join token %s is used up: %d of %d nodes have joined with it", id, len(j.Used), j.Uses).
+		return s, fault.Errorf(fault.Unauthenticated, "join token %s is used up: %d of %d nodes have joined with it",
+			id, len(j.Used), j.Uses).
 			WithHint("create a new token with tarn cluster token")
 	}
 
@@ -180,7 +196,8 @@ func (s State) WithUse(now time.Time, id string, u Use) (State, error) {
 }
 
 func unknownJoin(id string) error {
-	return fault.Errorf(fault.Unauthenticated, "join token %s was revoked, or expired long ago", credential.Quote(id)).WithHint("create a new token with tarn cluster token")
+	return fault.Errorf(fault.Unauthenticated, "join token %s was revoked, or expired long ago", credential.Quote(id)).
+		WithHint("create a new token with tarn cluster token")
 }
 
 // checkNewNode rejects a node that has already joined, with any token.

@@ -33,7 +33,8 @@ func (g *Guard) serveLogin(stream grpc.ServerStream) error {
 	return nil
 }
 
-// WithProvider returns s with another identity provider, or with none. Another issuer or client id revokes all login tokens.
+// WithProvider returns s with another identity provider, or with none. Another issuer or client id revokes all login
+// tokens.
 func (s State) WithProvider(p *wire.Provider) State {
 	if p == nil || s.Provider == nil || p.Issuer != s.Provider.Issuer || p.ClientID != s.Provider.ClientID {
 		s.Tokens = without(s.Tokens, func(t AccessToken) bool { return t.Login })
@@ -43,7 +44,9 @@ func (s State) WithProvider(p *wire.Provider) State {
 }
 
 // ErrLoginRevoked rejects the renewal of a login token that the cluster does not have.
-var ErrLoginRevoked = fault.Errorf(fault.Unauthenticated, "the login was revoked, or belongs to another user or cluster").WithHint("tarn login")
+var ErrLoginRevoked = fault.Errorf(fault.Unauthenticated,
+	"the login was revoked, or belongs to another user or cluster").
+	WithHint("tarn login")
 
 // Renewable returns the record of a user's login token, even if it has expired.
 func (s State) Renewable(user Role, text string) (AccessToken, error) {
@@ -76,15 +79,23 @@ func (s State) WithLogin(now time.Time, t AccessToken) (State, error) {
 		return s, nil
 	}
 
-	own := sorted(without(s.Tokens, func(other AccessToken) bool { return !other.Login || other.Role != t.Role || other.ID == t.ID }), byExpiry)
+	own := sorted(
+		without(s.Tokens, func(other AccessToken) bool {
+			return !other.Login || other.Role != t.Role || other.ID == t.ID
+		}),
+		byExpiry,
+	)
 	if len(own) >= loginsPerUser {
 		delete(s.Tokens, own[0].ID)
 	}
 	if len(s.Tokens) > maxLogins {
-		maps.DeleteFunc(s.Tokens, func(_ string, other AccessToken) bool { return other.Login && expired(other.Expires, now) })
+		maps.DeleteFunc(s.Tokens, func(_ string, other AccessToken) bool {
+			return other.Login && expired(other.Expires, now)
+		})
 	}
 	if len(s.Tokens) > maxLogins {
-		return s, fault.Errorf(fault.LimitExceeded, "the cluster has %d access tokens, which is the limit for logins", maxLogins).
+		return s, fault.Errorf(fault.LimitExceeded, "the cluster has %d access tokens, which is the limit for logins",
+			maxLogins).
 			WithHint("an administrator can revoke unused tokens, or shorten the --lifetime of tarn login provider set")
 	}
 	return s, nil
@@ -102,7 +113,8 @@ func (t AccessToken) replacement() string {
 	return "create a new token with tarn token create"
 }
 
-// WithoutTokenID returns s without one access token. Unlike WithoutToken, it does not match names, which users may choose.
+// WithoutTokenID returns s without one access token. Unlike WithoutToken, it does not match names, which users may
+// choose.
 func (s State) WithoutTokenID(id string) State {
 	s.Tokens = without(s.Tokens, func(t AccessToken) bool { return t.ID == id })
 	return s

@@ -8,18 +8,22 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// WithToken authenticates a request that has arrived on another port than Flight, and returns a context with its principal. The first call
-// logs conn in. Failures are logged and audited under the name of the port.
+// WithToken authenticates a request that has arrived on another port than Flight, and returns a context with its
+// principal. The first call logs conn in. Failures are logged and audited under the name of the port.
 func (g *Guard) WithToken(ctx context.Context, port string, conn *share.Conn, token string) (context.Context, error) {
 	return g.withToken(ctx, port, conn.RemoteAddr(), conn, token)
 }
 
 // WithRequestToken is like WithToken for an HTTP request, whose connection stays anonymous.
-func (g *Guard) WithRequestToken(ctx context.Context, port string, from net.Addr, token string) (context.Context, error) {
+func (g *Guard) WithRequestToken(
+	ctx context.Context, port string, from net.Addr, token string,
+) (context.Context, error) {
 	return g.withToken(ctx, port, from, nil, token)
 }
 
-func (g *Guard) withToken(ctx context.Context, port string, addr net.Addr, conn *share.Conn, token string) (context.Context, error) {
+func (g *Guard) withToken(
+	ctx context.Context, port string, addr net.Addr, conn *share.Conn, token string,
+) (context.Context, error) {
 	p, err := g.known(g.State().Authenticate(g.Now(), token))
 	if err == nil {
 		p, err = g.ranked(p)

@@ -19,9 +19,9 @@ type RaftLayer struct {
 
 var _ raft.StreamLayer = (*RaftLayer)(nil)
 
-// NewRaftLayer returns a Raft stream layer with mutual TLS that accepts connections on l. locate returns a Raft server's host:port, and
-// the node UUID that its certificate must have, because the address may belong to another node by now. dial opens a real or simulated TCP
-// connection.
+// NewRaftLayer returns a Raft stream layer with mutual TLS that accepts connections on l. locate returns a Raft
+// server's host:port, and the node UUID that its certificate must have, because the address may belong to another node
+// by now. dial opens a real or simulated TCP connection.
 func NewRaftLayer(l net.Listener, side Side, locate func(raft.ServerAddress) (addr, node string, err error),
 	dial func(ctx context.Context, network, addr string) (net.Conn, error)) *RaftLayer {
 	return &RaftLayer{Listener: l, side: side, locate: locate, dial: dial}
@@ -38,7 +38,12 @@ func (r *RaftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net
 	return dialTLS(ctx, r.dial, addr, r.side.Client(ProtocolRaft, node))
 }
 
-func dialTLS(ctx context.Context, dial func(ctx context.Context, network, addr string) (net.Conn, error), addr string, cfg *tls.Config) (*tls.Conn, error) {
+func dialTLS(
+	ctx context.Context,
+	dial func(ctx context.Context, network, addr string) (net.Conn, error),
+	addr string,
+	cfg *tls.Config,
+) (*tls.Conn, error) {
 	raw, err := dial(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err

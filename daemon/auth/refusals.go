@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Refusals logs rejected connections and calls. The rate is limited, so that an attack cannot fill the disk: after refusalBurst
-// lines there is one line per second, with the number of omitted lines. It is safe for concurrent use.
+// Refusals logs rejected connections and calls. The rate is limited, so that an attack cannot fill the disk: after
+// refusalBurst lines there is one line per second, with the number of omitted lines. It is safe for concurrent use.
 type Refusals struct {
 	log *slog.Logger
 	now func() time.Time
@@ -40,7 +40,8 @@ func (r *Refusals) Total() uint64 {
 	return r.total
 }
 
-// Note logs a rejected connection or call: the operation, the remote address, the reason, and the caller if it is known.
+// Note logs a rejected connection or call: the operation, the remote address, the reason, and the caller if it is
+// known.
 func (r *Refusals) Note(what, from string, err error, who string) {
 	leftOut, ok := r.take()
 	if !ok {
@@ -65,7 +66,8 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// take counts a rejected connection or call. It reports whether the rate limit allows a log line, and how many lines were omitted before.
+// take counts a rejected connection or call. It reports whether the rate limit allows a log line, and how many lines
+// were omitted before.
 func (r *Refusals) take() (leftOut int, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Renewer keeps a machine's certificate valid. After two thirds of its lifetime it requests a new certificate, with a new key.
-// Only new connections use the new certificate. It is safe for concurrent use.
+// Renewer keeps a machine's certificate valid. After two thirds of its lifetime it requests a new certificate, with a
+// new key. Only new connections use the new certificate. It is safe for concurrent use.
 type Renewer struct {
 	cfg     RenewerConfig
 	current atomic.Pointer[tls.Certificate]
@@ -73,8 +73,8 @@ func (r *Renewer) Due() time.Time {
 	return leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore) / 3 * 2)
 }
 
-// Step renews the certificate if it is due, and returns the time until the next check. After an error the old certificate
-// stays.
+// Step renews the certificate if it is due, and returns the time until the next check. After an error the old
+// certificate stays.
 func (r *Renewer) Step(ctx context.Context) (wait time.Duration, err error) {
 	now := r.cfg.Now()
 	early := r.early(now)
@@ -132,7 +132,8 @@ func (r *Renewer) renew(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// check verifies that a renewed certificate is valid, has the same identity and, unless the renewal was forced, expires later.
+// check verifies that a renewed certificate is valid, has the same identity and, unless the renewal was forced, expires
+// later.
 func (r *Renewer) check(now time.Time, next *tls.Certificate) error {
 	old := r.current.Load().Leaf
 	want, err := credential.IdentityOf(old)
@@ -148,7 +149,8 @@ func (r *Renewer) check(now time.Time, next *tls.Certificate) error {
 		return fault.Errorf(fault.Unauthenticated, "the new certificate is for %s; this is %s", p.Identity, want)
 	}
 	if !p.Expires.After(old.NotAfter) && !r.early(now) && !r.outdated() {
-		return fault.Errorf(fault.Unavailable, "the new certificate expires at %s, no later than the old certificate", credential.Stamp(p.Expires))
+		return fault.Errorf(fault.Unavailable, "the new certificate expires at %s, no later than the old certificate",
+			credential.Stamp(p.Expires))
 	}
 
 	return nil
@@ -174,6 +176,7 @@ func (r *Renewer) logResult(before *tls.Certificate, err error) {
 	case err != nil:
 		r.cfg.Logger.Error("the certificate was not renewed", "expires", now.Leaf.NotAfter, "error", err)
 	case now != before:
-		r.cfg.Logger.Info("the certificate was renewed", "expires", now.Leaf.NotAfter, "serial", credential.SerialOf(now.Leaf))
+		r.cfg.Logger.Info("the certificate was renewed", "expires", now.Leaf.NotAfter, "serial",
+			credential.SerialOf(now.Leaf))
 	}
 }

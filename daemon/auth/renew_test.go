@@ -35,9 +35,11 @@ func newRenewal(t testing.TB) *renewal {
 	r.keep = func(c *tls.Certificate) error { r.kept = append(r.kept, c); return nil }
 	roots := rootsOf(t, s)
 	r.Renewer = NewRenewer(issue(t, s, noon, Node, node, NodeLife), RenewerConfig{
-		Now: func() time.Time { return r.now }, Logger: slog.New(slog.DiscardHandler), Roots: func() *Roots { return roots },
-		Issue: func(_ context.Context, csr []byte) ([][]byte, error) { return r.issue(csr) },
-		Keep:  func(c *tls.Certificate) error { return r.keep(c) },
+		Now:    func() time.Time { return r.now },
+		Logger: slog.New(slog.DiscardHandler),
+		Roots:  func() *Roots { return roots },
+		Issue:  func(_ context.Context, csr []byte) ([][]byte, error) { return r.issue(csr) },
+		Keep:   func(c *tls.Certificate) error { return r.keep(c) },
 	})
 	return r
 }
@@ -85,7 +87,10 @@ func TestARenewalThatFailsIsTriedAgain(t *testing.T) {
 		"not kept":      {good, func(*tls.Certificate) error { return trouble }},
 		"empty":         {func([]byte) ([][]byte, error) { return nil, nil }, keep},
 		"another's key": {func([]byte) ([][]byte, error) { return first.Certificate, nil }, keep},
-		"another node":  {func(csr []byte) ([][]byte, error) { return r.state.SignNode(r.now, csr, uuid.NewString()) }, keep},
+		"another node": {
+			func(csr []byte) ([][]byte, error) { return r.state.SignNode(r.now, csr, uuid.NewString()) },
+			keep,
+		},
 		"other cluster": {func(csr []byte) ([][]byte, error) { return other.SignNode(r.now, csr, r.node) }, keep},
 		"no later":      {func(csr []byte) ([][]byte, error) { return r.state.SignNode(noon, csr, r.node) }, keep},
 	} {
@@ -136,7 +141,11 @@ func TestRunRenewsAllALong(t *testing.T) {
 func TestRenewedWhileConnectionsLive(t *testing.T) {
 	r := newRenewal(t)
 	roots := rootsOf(t, r.state)
-	server := Side{Roots: func() *Roots { return roots }, Certificate: r.Certificate, Now: func() time.Time { return noon.Add(70 * 24 * time.Hour) }}
+	server := Side{
+		Roots:       func() *Roots { return roots },
+		Certificate: r.Certificate,
+		Now:         func() time.Time { return noon.Add(70 * 24 * time.Hour) },
+	}
 	p := newPort(t, server, SplitConfig{})
 	p.echo(ProtocolRaft)
 	dial := func() *tls.Conn {
@@ -183,6 +192,7 @@ func TestRenewedWhileTheClockWasAhead(t *testing.T) {
 		t.Fatal(err)
 	}
 	if leaf := r.Certificate().Leaf; r.now.Before(leaf.NotBefore) || r.now.After(leaf.NotAfter) {
-		t.Errorf("the clock is right again, at %v; the certificate is good from %v to %v", r.now, leaf.NotBefore, leaf.NotAfter)
+		t.Errorf("the clock is right again, at %v; the certificate is good from %v to %v",
+			r.now, leaf.NotBefore, leaf.NotAfter)
 	}
 }

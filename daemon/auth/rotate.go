@@ -37,9 +37,9 @@ const (
 // NewAuthority creates the certificate authority that replaces the cluster's current authority in a rotation.
 func (s State) NewAuthority(now time.Time) (CA, error) { return newCA(s.Cluster, now) }
 
-// WithRotation advances the certificate authority rotation. next is the new authority for RotateClients, and otherwise nil. The
-// last step revokes the client certificates that the old authority has signed. It also discards the S3 root secret, and all join
-// tokens: even an expired token would admit a node's stolen key again, as a retry.
+// WithRotation advances the certificate authority rotation. next is the new authority for RotateClients, and otherwise
+// nil. The last step revokes the client certificates that the old authority has signed. It also discards the S3 root
+// secret, and all join tokens: even an expired token would admit a node's stolen key again, as a retry.
 func (s State) WithRotation(to Rotation, next *CA) (State, error) {
 	switch {
 	case s.Rotation == RotateNot && to == RotateClients && next != nil:
@@ -51,7 +51,8 @@ func (s State) WithRotation(to Rotation, next *CA) (State, error) {
 	case s.Rotation == RotateNodes && to == RotateNot:
 		s = s.withoutOldSecrets()
 	default:
-		return s, fault.Errorf(fault.Conflict, "the certificate authority rotation was advanced concurrently").WithHint("tarn cluster rotate-authority")
+		return s, fault.Errorf(fault.Conflict, "the certificate authority rotation was advanced concurrently").
+			WithHint("tarn cluster rotate-authority")
 	}
 
 	s.Rotation = to
@@ -94,7 +95,8 @@ func (ca CA) name() string {
 	return hex.EncodeToString(print[:8])
 }
 
-// authorityFor returns the certificate authority that signs certificates for a role. During a rotation, nodes and clients may differ.
+// authorityFor returns the certificate authority that signs certificates for a role. During a rotation, nodes and
+// clients may differ.
 func (s State) authorityFor(r Role) (CA, error) {
 	if len(s.CAs) == 0 {
 		return CA{}, fault.Errorf(fault.Unavailable, "the cluster has no certificate authority yet").
@@ -106,7 +108,8 @@ func (s State) authorityFor(r Role) (CA, error) {
 	return s.CAs[0], nil
 }
 
-// NodeIsOutdated reports whether a node must renew its certificate, because another authority now signs node certificates.
+// NodeIsOutdated reports whether a node must renew its certificate, because another authority now signs node
+// certificates.
 func (s State) NodeIsOutdated(leaf *x509.Certificate) bool {
 	ca, err := s.authorityFor(Node)
 	if err != nil {
@@ -116,8 +119,8 @@ func (s State) NodeIsOutdated(leaf *x509.Certificate) bool {
 	return err == nil && !bytes.Equal(leaf.AuthorityKeyId, signer.SubjectKeyId)
 }
 
-// otherAuthorities returns the certificates of all certificate authorities except the signer, but. They are added to a new certificate's
-// chain, so that its owner trusts them all.
+// otherAuthorities returns the certificates of all certificate authorities except the signer, but. They are added to a
+// new certificate's chain, so that its owner trusts them all.
 func (s State) otherAuthorities(but CA) (others [][]byte) {
 	for _, ca := range s.CAs {
 		if !bytes.Equal(ca.Certificate, but.Certificate) {

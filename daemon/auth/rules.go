@@ -19,8 +19,8 @@ const (
 	peerService   = "/tarn.peer.v1.Peer/"
 )
 
-// calls has the minimum role for each gRPC method; unlisted methods are rejected. Each Flight action also has its own role
-// (wire.ActionInfo).
+// calls has the minimum role for each gRPC method; unlisted methods are rejected. Each Flight action also has its own
+// role (wire.ActionInfo).
 var calls = map[string]Role{
 	handshake:                        Reader,
 	flightService + "ListFlights":    Reader,
@@ -60,8 +60,8 @@ func IsPeerCall(ctx context.Context) bool {
 	return strings.HasPrefix(method, peerService)
 }
 
-// CheckRole rejects a caller who lacks the minimum role (least) for an operation, or whose credentials were revoked during the call.
-// Calls without a principal pass, because they come from the node's own machine.
+// CheckRole rejects a caller who lacks the minimum role (least) for an operation, or whose credentials were revoked
+// during the call. Calls without a principal pass, because they come from the node's own machine.
 func CheckRole(ctx context.Context, least Role, operation string) error {
 	return checkRole(ctx, least, false, operation)
 }
@@ -95,8 +95,8 @@ func HasRole(ctx context.Context, least Role) bool {
 	return !hasPrincipal || p.Role.May(least)
 }
 
-// allow rejects a principal who lacks an operation's minimum role. An empty role means an unknown operation, which is rejected too.
-// With byGrants a user passes too, but only to read if it calls through a gateway or a view.
+// allow rejects a principal who lacks an operation's minimum role. An empty role means an unknown operation, which is
+// rejected too. With byGrants a user passes too, but only to read if it calls through a gateway or a view.
 func allow(p Principal, least Role, byGrants bool, operation string) error {
 	if least == "" {
 		return fault.Errorf(fault.PermissionDenied, "there is no permission for %s", credential.Quote(operation))
@@ -108,13 +108,17 @@ func allow(p Principal, least Role, byGrants bool, operation string) error {
 		return nil
 	}
 	if least == Writer && p.Via == ViaGateway && !p.GatewayWrites {
-		return fault.Errorf(fault.PermissionDenied, "%s is not possible through this gateway, because its role %s is read-only", operation, Gateway).
-			WithHint("for writes, give the gateway a token from: tarn token create NAME --role %s", credential.WriteGateway)
+		return fault.Errorf(fault.PermissionDenied,
+			"%s is not possible through this gateway, because its role %s is read-only", operation, Gateway).
+			WithHint("for writes, give the gateway a token from: tarn token create NAME --role %s",
+				credential.WriteGateway)
 	}
 	if p.As.IsUser() {
-		return fault.Errorf(fault.PermissionDenied, "%s needs the role %s, which user %s does not have", operation, least, p.As).
+		return fault.Errorf(fault.PermissionDenied, "%s needs the role %s, which user %s does not have",
+			operation, least, p.As).
 			WithHint("ask an administrator; the role %s has privileges on all tables", least)
 	}
-	return fault.Errorf(fault.PermissionDenied, "%s has the role %s; %s needs the role %s", p.Name, p.Role, operation, least).
+	return fault.Errorf(fault.PermissionDenied, "%s has the role %s; %s needs the role %s",
+		p.Name, p.Role, operation, least).
 		WithHint("an admin can create a token with that role: tarn token create NAME --role %s", least)
 }

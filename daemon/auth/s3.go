@@ -16,7 +16,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// Signatures of S3 need a secret that both sides know, but the state has only hashes of tokens. So all secrets are derived from State.S3Root:
+// Signatures of S3 need a secret that both sides know, but the state has only hashes of tokens. So all secrets are
+// derived from State.S3Root:
 //
 //	key id          TARN + id of the token
 //	its secret      HMAC(root, "key", id of the token)
@@ -66,20 +67,23 @@ func (s State) derive(purpose, text string) string {
 
 func keyID(token string) string { return keyPrefix + strings.ToUpper(token) }
 
-// AccessKey returns the S3 access key of a valid access token, found by id or name. It fails with fault.PermissionDenied unless the
-// caller owns the token or is an admin. s.S3Root must be set.
+// AccessKey returns the S3 access key of a valid access token, found by id or name. It fails with
+// fault.PermissionDenied unless the caller owns the token or is an admin. s.S3Root must be set.
 func (s State) AccessKey(now time.Time, caller Principal, idOrName string) (wire.AccessKey, error) {
 	own := caller.Via == ViaToken && (idOrName == "" || idOrName == caller.ID || idOrName == caller.Name)
 	switch {
 	case caller.Via == ViaGateway:
-		return wire.AccessKey{}, fault.Errorf(fault.PermissionDenied, "a gateway may not read the permanent S3 keys of its users")
+		return wire.AccessKey{}, fault.Errorf(fault.PermissionDenied,
+			"a gateway may not read the permanent S3 keys of its users")
 	case own:
 		idOrName = caller.ID
 	case idOrName == "":
-		return wire.AccessKey{}, fault.Errorf(fault.InvalidArgument, "S3 keys belong to access tokens, and this call has a certificate").
+		return wire.AccessKey{}, fault.Errorf(fault.InvalidArgument,
+			"S3 keys belong to access tokens, and this call has a certificate").
 			WithHint("tarn token create NAME, then tarn token key NAME")
 	case !caller.Role.May(Admin):
-		return wire.AccessKey{}, fault.Errorf(fault.PermissionDenied, "%s has the role %s; the key of another token needs the role admin", caller.Name, caller.Role)
+		return wire.AccessKey{}, fault.Errorf(fault.PermissionDenied,
+			"%s has the role %s; the key of another token needs the role admin", caller.Name, caller.Role)
 	}
 
 	for _, t := range s.Tokens {
@@ -87,15 +91,18 @@ func (s State) AccessKey(now time.Time, caller Principal, idOrName string) (wire
 			continue
 		}
 		if refused := s.user(now, t.ID).Refusal; refused != "" {
-			return wire.AccessKey{}, fault.Errorf(fault.InvalidArgument, "%s", refused).WithHint("tarn token create NAME --role reader")
+			return wire.AccessKey{}, fault.Errorf(fault.InvalidArgument, "%s", refused).
+				WithHint("tarn token create NAME --role reader")
 		}
 		return wire.AccessKey{ID: keyID(t.ID), Secret: s.derive("key", t.ID)}, nil
 	}
-	return wire.AccessKey{}, fault.Errorf(fault.InvalidArgument, "access token %s does not exist, or has expired", credential.Quote(idOrName)).WithHint("tarn token list")
+	return wire.AccessKey{}, fault.Errorf(fault.InvalidArgument, "access token %s does not exist, or has expired",
+		credential.Quote(idOrName)).
+		WithHint("tarn token list")
 }
 
-// NewSession returns temporary credentials for a gateway's user: a session token and, if it is limited to one table, an S3 key. It fails
-// with fault.Unauthenticated if the user's access token is invalid. s.S3Root must be set.
+// NewSession returns temporary credentials for a gateway's user: a session token and, if it is limited to one table, an
+// S3 key. It fails with fault.Unauthenticated if the user's access token is invalid. s.S3Root must be set.
 func (s State) NewSession(now time.Time, req wire.NewSession) (wire.Session, error) {
 	user := s.user(now, req.User)
 	if req.Table == "" {
@@ -105,7 +112,8 @@ func (s State) NewSession(now time.Time, req wire.NewSession) (wire.Session, err
 		return wire.Session{}, fault.Errorf(fault.Unauthenticated, "%s", user.Refusal)
 	}
 	if strings.Trim(req.Table, "0123456789") != "" {
-		return wire.Session{}, fault.Errorf(fault.InvalidArgument, "%s is not the id of a table", credential.Quote(req.Table))
+		return wire.Session{}, fault.Errorf(fault.InvalidArgument, "%s is not the id of a table",
+			credential.Quote(req.Table))
 	}
 
 	out := wire.Session{Expires: now.Add(sessionLife).Truncate(time.Second).UTC()}
@@ -117,8 +125,8 @@ func (s State) NewSession(now time.Time, req wire.NewSession) (wire.Session, err
 	return out, nil
 }
 
-// Identify authenticates the user of an S3 key, session token or bearer token. A failure is in the result's Refusal, which contains no
-// secret. s.S3Root must be set.
+// Identify authenticates the user of an S3 key, session token or bearer token. A failure is in the result's Refusal,
+// which contains no secret. s.S3Root must be set.
 func (s State) Identify(now time.Time, c wire.Claim) wire.User {
 	if c.Bearer != "" {
 		return s.bearer(now, c.Bearer)
@@ -148,8 +156,8 @@ func (s State) Identify(now time.Time, c wire.Claim) wire.User {
 	return user
 }
 
-// bearer authenticates a bearer token: an access token, or a session token for all tables. A session token for one table is rejected,
-// because presigned URLs reveal it.
+// bearer authenticates a bearer token: an access token, or a session token for all tables. A session token for one
+// table is rejected, because presigned URLs reveal it.
 func (s State) bearer(now time.Time, text string) wire.User {
 	if strings.HasPrefix(text, sessionPrefix) {
 		user := s.session(now, text)
@@ -168,7 +176,8 @@ func (s State) bearer(now time.Time, text string) wire.User {
 func (s State) session(now time.Time, text string) wire.User {
 	body, _ := strings.CutPrefix(text, sessionPrefix)
 	fields := strings.SplitN(body, ".", 4)
-	if body == text || len(fields) != 4 || !hmac.Equal([]byte(fields[3]), []byte(s.derive("session", strings.Join(fields[:3], ".")))) {
+	if body == text || len(fields) != 4 ||
+		!hmac.Equal([]byte(fields[3]), []byte(s.derive("session", strings.Join(fields[:3], ".")))) {
 		return refusal("the session token is damaged, or belongs to another cluster")
 	}
 	seconds, _ := strconv.ParseInt(fields[2], 10, 64) // NewSession has written it
@@ -190,7 +199,10 @@ func (s State) user(now time.Time, id string) wire.User {
 	case !known:
 		return refusal("access token %s was revoked, or belongs to another cluster", credential.Quote(id))
 	case expired(t.Expires, now):
-		return wire.User{Refusal: fmt.Sprintf("access token %s expired at %s", id, credential.Stamp(t.Expires)), Expired: true}
+		return wire.User{
+			Refusal: fmt.Sprintf("access token %s expired at %s", id, credential.Stamp(t.Expires)),
+			Expired: true,
+		}
 	case !t.Role.May(Reader) && !t.Role.IsUser():
 		return refusal("access token %s has the role %s, which may not read", id, t.Role)
 	}
@@ -201,12 +213,13 @@ func refusal(format string, args ...any) wire.User {
 	return wire.User{Refusal: fmt.Sprintf(format, args...)}
 }
 
-// withSigningKey adds an AWS Signature Version 4 signing key to a user. The key is valid for one day, so a gateway never learns
-// a lasting secret.
+// withSigningKey adds an AWS Signature Version 4 signing key to a user. The key is valid for one day, so a gateway
+// never learns a lasting secret.
 func withSigningKey(now time.Time, user wire.User, secret string, scope wire.Scope) wire.User {
 	day, err := time.Parse("20060102", scope.Date)
 	if err != nil || day.Before(now.Add(-scopeBefore)) || day.After(now.Add(scopeAfter)) {
-		return refusal("the signature date %s is too far from the current time, %s", credential.Quote(scope.Date), credential.Stamp(now))
+		return refusal("the signature date %s is too far from the current time, %s",
+			credential.Quote(scope.Date), credential.Stamp(now))
 	}
 	user.SigningKey = []byte("AWS4" + secret)
 	for _, step := range []string{scope.Date, scope.Region, scope.Service, "aws4_request"} {
@@ -215,8 +228,8 @@ func withSigningKey(now time.Time, user wire.User, secret string, scope wire.Sco
 	return user
 }
 
-// actFor returns the principal for a call that a gateway makes on behalf of an access token's owner. Its role is at most reader; see
-// ForGatewayWrite.
+// actFor returns the principal for a call that a gateway makes on behalf of an access token's owner. Its role is at
+// most reader; see ForGatewayWrite.
 func (s State) actFor(now time.Time, gateway Principal, token string) (Principal, error) {
 	const what = "a call for another user"
 	if err := allow(gateway, Gateway, false, what); err != nil {
@@ -226,10 +239,18 @@ func (s State) actFor(now time.Time, gateway Principal, token string) (Principal
 	if user.Refusal != "" {
 		return gateway, fault.Errorf(fault.Unauthenticated, "%s", user.Refusal)
 	}
-	return Principal{Name: user.Name, Role: Reader, Via: ViaGateway, ID: user.ID, As: s.Tokens[token].Role, GatewayWrites: gateway.Role.May(credential.WriteGateway)}, nil
+	return Principal{
+		Name:          user.Name,
+		Role:          Reader,
+		Via:           ViaGateway,
+		ID:            user.ID,
+		As:            s.Tokens[token].Role,
+		GatewayWrites: gateway.Role.May(credential.WriteGateway),
+	}, nil
 }
 
-// forGatewayWrite returns the principal for an operation on buckets or an Iceberg commit. The user of a writing gateway has its full role there.
+// forGatewayWrite returns the principal for an operation on buckets or an Iceberg commit. The user of a writing gateway
+// has its full role there.
 func (g *Guard) forGatewayWrite(p Principal) Principal {
 	if !p.GatewayWrites {
 		return p
@@ -241,8 +262,8 @@ func (g *Guard) forGatewayWrite(p Principal) Principal {
 	return full
 }
 
-// ForGatewayWrite returns the context for an operation on buckets or an Iceberg commit. In it, the user of a gateway with the role
-// credential.WriteGateway is not limited to reading.
+// ForGatewayWrite returns the context for an operation on buckets or an Iceberg commit. In it, the user of a gateway
+// with the role credential.WriteGateway is not limited to reading.
 func ForGatewayWrite(ctx context.Context) context.Context {
 	g, guarded := ctx.Value(guardKey{}).(*Guard)
 	if p, _ := PrincipalOf(ctx); guarded && p.GatewayWrites {

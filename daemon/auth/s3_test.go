@@ -48,7 +48,11 @@ func (c s3Cluster) key(t testing.TB, of Role) wire.AccessKey {
 
 func (c s3Cluster) session(t testing.TB, of Role, table string) wire.Session {
 	t.Helper()
-	session, err := c.NewSession(noon, wire.NewSession{User: c.ids[of], Table: table, Login: wire.Claim{Bearer: c.texts[of]}})
+	session, err := c.NewSession(noon, wire.NewSession{
+		User:  c.ids[of],
+		Table: table,
+		Login: wire.Claim{Bearer: c.texts[of]},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +64,11 @@ var today = wire.Scope{Date: "20260301", Region: "tarn", Service: "s3"}
 // TestSigningKey has the example of the documentation of AWS.
 func TestSigningKey(t *testing.T) {
 	then := time.Date(2012, 2, 15, 0, 0, 0, 0, time.UTC)
-	user := withSigningKey(then, wire.User{}, "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY", wire.Scope{Date: "20120215", Region: "us-east-1", Service: "iam"})
+	user := withSigningKey(then, wire.User{}, "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY", wire.Scope{
+		Date:    "20120215",
+		Region:  "us-east-1",
+		Service: "iam",
+	})
 	got := hex.EncodeToString(user.SigningKey)
 	if got != "f4780e2d9f65fa895f9c67b32ce1baf0b0d8a43505a000a1a9e090d414db404d" {
 		t.Errorf("signing key %s", got)
@@ -88,7 +96,10 @@ func TestIdentify(t *testing.T) {
 		if user.Name != "writer" || user.Refusal != "" || (user.Table == "7") != (claim.Session != "") {
 			t.Errorf("%s: %+v", name, user)
 		}
-		for when, user := range map[string]wire.User{"revoked": revoked.Identify(noon, claim), "expired": c.Identify(noon.Add(2*time.Hour), claim)} {
+		for when, user := range map[string]wire.User{
+			"revoked": revoked.Identify(noon, claim),
+			"expired": c.Identify(noon.Add(2*time.Hour), claim),
+		} {
 			if user.Refusal == "" || user.ID != "" || user.SigningKey != nil {
 				t.Errorf("%s, %s: %+v", name, when, user)
 			}
@@ -102,17 +113,24 @@ func TestIdentify(t *testing.T) {
 	}
 
 	for name, claim := range map[string]wire.Claim{
-		"nothing":                    {},
-		"no secret":                  {KeyID: key.ID},
-		"wrong secret":               {KeyID: key.ID, Secret: c.key(t, Reader).Secret},
-		"vended secret alone":        {KeyID: key.ID, Secret: vended.Key.Secret},
-		"session token as a bearer":  {Bearer: vended.Token},
-		"login as a session token":   {KeyID: key.ID, Session: login.Token, Scope: today},
-		"session of another key":     {KeyID: c.key(t, Admin).ID, Session: vended.Token, Scope: today},
-		"session for another table":  {KeyID: key.ID, Session: strings.Replace(vended.Token, ".7.", ".8.", 1), Scope: today},
-		"session without its table":  {Bearer: strings.Replace(vended.Token, ".7.", "..", 1)},
-		"token of a gateway":         {Bearer: c.texts[Gateway]},
-		"key for a day in two weeks": {KeyID: key.ID, Scope: wire.Scope{Date: "20260315", Region: "tarn", Service: "s3"}},
+		"nothing":                   {},
+		"no secret":                 {KeyID: key.ID},
+		"wrong secret":              {KeyID: key.ID, Secret: c.key(t, Reader).Secret},
+		"vended secret alone":       {KeyID: key.ID, Secret: vended.Key.Secret},
+		"session token as a bearer": {Bearer: vended.Token},
+		"login as a session token":  {KeyID: key.ID, Session: login.Token, Scope: today},
+		"session of another key":    {KeyID: c.key(t, Admin).ID, Session: vended.Token, Scope: today},
+		"session for another table": {
+			KeyID:   key.ID,
+			Session: strings.Replace(vended.Token, ".7.", ".8.", 1),
+			Scope:   today,
+		},
+		"session without its table": {Bearer: strings.Replace(vended.Token, ".7.", "..", 1)},
+		"token of a gateway":        {Bearer: c.texts[Gateway]},
+		"key for a day in two weeks": {
+			KeyID: key.ID,
+			Scope: wire.Scope{Date: "20260315", Region: "tarn", Service: "s3"},
+		},
 	} {
 		if user := c.Identify(noon, claim); user.Refusal == "" || user.ID != "" || user.SigningKey != nil {
 			t.Errorf("%s: %+v", name, user)
@@ -174,8 +192,13 @@ func TestGatewayRole(t *testing.T) {
 		by, user Role
 		action   string
 	}{
-		{Gateway, "", wire.ActionLedger.Name}, {Gateway, "", wire.ActionAccessKey.Name}, {Gateway, Admin, wire.ActionDropTable.Name}, {Gateway, Admin, wire.ActionIdentify.Name},
-		{Writer, "", wire.ActionIdentify.Name}, {Writer, "", wire.ActionSession.Name}, {Writer, Reader, wire.ActionLedger.Name},
+		{Gateway, "", wire.ActionLedger.Name},
+		{Gateway, "", wire.ActionAccessKey.Name},
+		{Gateway, Admin, wire.ActionDropTable.Name},
+		{Gateway, Admin, wire.ActionIdentify.Name},
+		{Writer, "", wire.ActionIdentify.Name},
+		{Writer, "", wire.ActionSession.Name},
+		{Writer, Reader, wire.ActionLedger.Name},
 	} {
 		if _, err := call(refused.by, refused.user, refused.action); !fault.IsCode(err, fault.PermissionDenied) {
 			t.Errorf("%+v: %v", refused, err)

@@ -11,7 +11,8 @@ import (
 )
 
 // IssueServer returns a TLS server certificate for host names and IP addresses, with its new private key, in PEM. It is
-// for clients that verify host names, such as psql. It has no cluster identity, so its holder can pose as neither a node nor a user.
+// for clients that verify host names, such as psql. It has no cluster identity, so its holder can pose as neither a
+// node nor a user.
 func (s State) IssueServer(now time.Time, hosts []string) ([]byte, error) {
 	ca, err := s.authorityFor(Node)
 	if err != nil {

@@ -22,8 +22,9 @@ import (
 type SplitConfig struct {
 	Handshake       time.Duration // time for a handshake and for Accept; default 10 seconds
 	Unauthenticated int           // connections before their first authorized call; default 1,024
-	Established     int           // unauthenticated connections after the TLS handshake, which hold gRPC buffers; default 256
-	Clients         int           // authenticated client connections; peer connections do not count; default 1,024
+	// unauthenticated connections after the TLS handshake, which hold gRPC buffers; default 256
+	Established int
+	Clients     int // authenticated client connections; peer connections do not count; default 1,024
 }
 
 // Splitter serves several protocols on one port. It does the TLS handshake of each connection and
@@ -56,15 +57,18 @@ func NewSplitter(l net.Listener, side Side, refusals *Refusals, cfg SplitConfig)
 	for _, protocol := range []string{ProtocolGRPC, ProtocolRaft, ProtocolJoin} {
 		s.listeners[protocol] = &listener{addr: l.Addr(), conns: make(chan net.Conn), closed: make(chan struct{})}
 	}
-	s.port = share.NewPort(share.PortConfig{Anonymous: cmp.Or(cfg.Unauthenticated, 1024), Users: cmp.Or(cfg.Clients, 1024)})
+	s.port = share.NewPort(share.PortConfig{
+		Anonymous: cmp.Or(cfg.Unauthenticated, 1024),
+		Users:     cmp.Or(cfg.Clients, 1024),
+	})
 	s.raw = s.port.Listen(l)
 	s.established = share.NewAnonymous(cmp.Or(cfg.Established, 256))
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
 
-// Listener returns the listener for an ALPN protocol. Its connections are of type *Conn. Connections that are not accepted in time are
-// closed.
+// Listener returns the listener for an ALPN protocol. Its connections are of type *Conn. Connections that are not
+// accepted in time are closed.
 func (s *Splitter) Listener(protocol string) net.Listener {
 	l, ok := s.listeners[protocol]
 	if !ok {
@@ -181,8 +185,8 @@ func shakeError(ctx context.Context, err error) error {
 	return err
 }
 
-// recognize identifies a connection's peer by its TLS certificate. Connections of nodes have no limit. Others count as unauthenticated
-// until their first authorized call.
+// recognize identifies a connection's peer by its TLS certificate. Connections of nodes have no limit. Others count as
+// unauthenticated until their first authorized call.
 func (s *Splitter) recognize(c *Conn, state tls.ConnectionState) {
 	if len(state.PeerCertificates) > 0 {
 		c.peer, c.refused = s.side.caller(state.PeerCertificates)
@@ -201,8 +205,8 @@ func (s *Splitter) recognize(c *Conn, state tls.ConnectionState) {
 	}
 }
 
-// watchRejected tracks a connection whose certificate is valid but whose peer was rejected, for example as a removed node. This node's
-// catalog may be behind, so Recheck decides again later.
+// watchRejected tracks a connection whose certificate is valid but whose peer was rejected, for example as a removed
+// node. This node's catalog may be behind, so Recheck decides again later.
 func (s *Splitter) watchRejected(c *Conn, leave func()) (forget func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -230,9 +234,9 @@ func (s *Splitter) watchKnown(c *Conn) (forget func()) {
 	}
 }
 
-// Recheck authenticates the peers of all open connections again, and closes connections whose result has changed, because gRPC keeps
-// connections open for long. Call it when nodes or certificate authorities may have been added or removed. Certificate signatures are
-// verified again only if the authorities have changed.
+// Recheck authenticates the peers of all open connections again, and closes connections whose result has changed,
+// because gRPC keeps connections open for long. Call it when nodes or certificate authorities may have been added or
+// removed. Certificate signatures are verified again only if the authorities have changed.
 func (s *Splitter) Recheck() {
 	recheck := s.recheckPeer
 	if s.rootsChanged() {

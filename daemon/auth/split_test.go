@@ -153,7 +153,9 @@ func TestEachProtocolHasItsListener(t *testing.T) {
 		}()
 	}
 	for want, cfg := range map[string]*tls.Config{
-		"h2 writer": client.Client(ProtocolGRPC, ""), "tarn-raft node": node.Client(ProtocolRaft, ""), "tarn-join nobody": sideOf(t, s, nil).Client(ProtocolJoin, ""),
+		"h2 writer":        client.Client(ProtocolGRPC, ""),
+		"tarn-raft node":   node.Client(ProtocolRaft, ""),
+		"tarn-join nobody": sideOf(t, s, nil).Client(ProtocolJoin, ""),
 	} {
 		c, err := tls.Dial("tcp", p.addr, cfg)
 		if err != nil {
@@ -178,7 +180,13 @@ func TestClientsBelieveOnlyNodesOfTheirCluster(t *testing.T) {
 	p.echo(ProtocolGRPC)
 	p.wantEcho(sideOf(t, s, nil).Client(ProtocolGRPC, ""))
 	p.wantEcho(sideOf(t, s, nil).Client(ProtocolGRPC, id.Name))
-	p.wantEcho(&tls.Config{RootCAs: poolOf(t, s), ServerName: credential.NodeName, NextProtos: []string{"h2"}, Time: atNoon}) // as other makers verify
+	// as other makers verify
+	p.wantEcho(&tls.Config{
+		RootCAs:    poolOf(t, s),
+		ServerName: credential.NodeName,
+		NextProtos: []string{"h2"},
+		Time:       atNoon,
+	})
 
 	_, err = p.said(sideOf(t, other, nil).Client(ProtocolGRPC, ""))
 	wantError(t, err, fault.Unauthenticated, "of cluster "+s.Cluster+"; this is cluster "+other.Cluster)
@@ -220,9 +228,13 @@ func TestOnlyNodesSpeakRaft(t *testing.T) {
 		"mallory": issue(t, s, noon, Admin, "mallory", time.Hour),
 		"of cluster " + other.Cluster + "; this is cluster " + s.Cluster: newNode(t, other),
 		"client didn't provide a certificate":                            nil,
-		"expired at 2026-03-01 11:00:00":                                 issue(t, s, noon.Add(-2*time.Hour), Node, uuid.NewString(), time.Hour),
-		"not valid before 2026-03-01 13:00:00":                           issue(t, s, noon.Add(2*time.Hour), Node, uuid.NewString(), time.Hour),
-		"was removed":                                                    removed,
+		"expired at 2026-03-01 11:00:00": issue(
+			t, s, noon.Add(-2*time.Hour), Node, uuid.NewString(), time.Hour,
+		),
+		"not valid before 2026-03-01 13:00:00": issue(
+			t, s, noon.Add(2*time.Hour), Node, uuid.NewString(), time.Hour,
+		),
+		"was removed": removed,
 	} {
 		if got, err := p.said(sideOf(t, s, cert).Client(ProtocolRaft, "")); err == nil {
 			t.Errorf("%s: said %q", want, got)

@@ -12,15 +12,16 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// State has a cluster's certificate authorities, keys, tokens and client certificates. It is immutable: methods are pure functions that
-// return a changed copy. Their argument now is the catalog command's time, the same on every node. A State contains secrets: anyone who
-// can read it can impersonate every node.
+// State has a cluster's certificate authorities, keys, tokens and client certificates. It is immutable: methods are
+// pure functions that return a changed copy. Their argument now is the catalog command's time, the same on every node.
+// A State contains secrets: anyone who can read it can impersonate every node.
 type State struct {
-	Cluster      string                 `json:"cluster"`
-	CAs          []CA                   `json:"cas"`                // the newest first; all are trusted
-	Rotation     Rotation               `json:"rotation,omitempty"` // selects the signing authority; see WithRotation
-	GossipKeys   [][]byte               `json:"gossip_keys"`        // AES-256; the first encrypts, all decrypt
-	S3Root       []byte                 `json:"s3_root,omitempty"`  // all S3 keys are derived from it; nil until the first one is needed
+	Cluster    string   `json:"cluster"`
+	CAs        []CA     `json:"cas"`                // the newest first; all are trusted
+	Rotation   Rotation `json:"rotation,omitempty"` // selects the signing authority; see WithRotation
+	GossipKeys [][]byte `json:"gossip_keys"`        // AES-256; the first encrypts, all decrypt
+	// all S3 keys are derived from it; nil until the first one is needed
+	S3Root       []byte                 `json:"s3_root,omitempty"`
 	Joins        map[string]JoinSecret  `json:"joins,omitempty"`
 	Tokens       map[string]AccessToken `json:"tokens,omitempty"`
 	Certificates map[string]Certificate `json:"certificates,omitempty"` // client certificates by serial
@@ -36,8 +37,8 @@ const (
 
 const gossipKeySize = 32
 
-// NewState creates a new cluster's certificate authority and gossip key. Only the first node calls it; the other nodes get the state
-// through the catalog.
+// NewState creates a new cluster's certificate authority and gossip key. Only the first node calls it; the other nodes
+// get the state through the catalog.
 func NewState(cluster string, now time.Time, random io.Reader) (State, error) {
 	if !credential.IsUUID(cluster) {
 		return State{}, fault.Errorf(fault.InvalidArgument, "%s is not a cluster's UUID", credential.Quote(cluster))
@@ -56,13 +57,15 @@ func NewState(cluster string, now time.Time, random io.Reader) (State, error) {
 // NewGossipKey returns a random AES-256 key for encrypting gossip.
 func NewGossipKey(random io.Reader) ([]byte, error) { return randomBytes(random, gossipKeySize) }
 
-// WithGossipKeys returns s with one or two new gossip keys. It returns fault.Conflict if the current keys differ from the
-// argument old, because a concurrent change came first.
+// WithGossipKeys returns s with one or two new gossip keys. It returns fault.Conflict if the current keys differ from
+// the argument old, because a concurrent change came first.
 func (s State) WithGossipKeys(old, keys [][]byte) (State, error) {
 	switch {
 	case !slices.EqualFunc(s.GossipKeys, old, bytes.Equal):
-		return s, fault.Errorf(fault.Conflict, "the gossip keys were changed concurrently").WithHint("tarn cluster rekey")
-	case len(keys) < 1 || len(keys) > 2 || slices.ContainsFunc(keys, func(k []byte) bool { return len(k) != gossipKeySize }):
+		return s, fault.Errorf(fault.Conflict, "the gossip keys were changed concurrently").
+			WithHint("tarn cluster rekey")
+	case len(keys) < 1 || len(keys) > 2 ||
+		slices.ContainsFunc(keys, func(k []byte) bool { return len(k) != gossipKeySize }):
 		return s, fault.Errorf(fault.InvalidArgument, "gossip needs one or two keys of %d bytes", gossipKeySize)
 	}
 	s.GossipKeys = keys
@@ -77,13 +80,14 @@ func (s State) Roots() (*Roots, error) {
 	}
 	r, err := NewRoots(certs...)
 	if err == nil && r.Cluster() != s.Cluster {
-		return nil, fault.Errorf(fault.Corrupt, "cluster %s has the certificate authority of cluster %s", s.Cluster, r.Cluster())
+		return nil, fault.Errorf(fault.Corrupt, "cluster %s has the certificate authority of cluster %s",
+			s.Cluster, r.Cluster())
 	}
 	return r, err
 }
 
-// WithoutKeys returns s without its secrets: the certificate authorities' private keys, the gossip keys and the S3 root secret. The
-// remaining certificates and token hashes are safe to store on data disks.
+// WithoutKeys returns s without its secrets: the certificate authorities' private keys, the gossip keys and the S3 root
+// secret. The remaining certificates and token hashes are safe to store on data disks.
 func (s State) WithoutKeys() State {
 	public := make([]CA, len(s.CAs))
 	for i, ca := range s.CAs {
@@ -95,7 +99,8 @@ func (s State) WithoutKeys() State {
 	return s
 }
 
-// HasKeys reports whether s has the certificate authority's private key and a gossip key, which checkpoints on data disks omit.
+// HasKeys reports whether s has the certificate authority's private key and a gossip key, which checkpoints on data
+// disks omit.
 func (s State) HasKeys() bool {
 	return len(s.CAs) > 0 && len(s.CAs[0].Key) > 0 && len(s.GossipKeys) > 0
 }
@@ -109,8 +114,8 @@ func (s State) WithKeysOf(other State) State {
 	return s
 }
 
-// SignNode issues a node certificate for a certificate signing request, and returns the chain in DER. The caller must have verified that
-// the request comes from this node, by a join token (Admit) or by its current certificate.
+// SignNode issues a node certificate for a certificate signing request, and returns the chain in DER. The caller must
+// have verified that the request comes from this node, by a join token (Admit) or by its current certificate.
 func (s State) SignNode(now time.Time, csr []byte, node string) ([][]byte, error) {
 	return s.sign(now, csr, Identity{Cluster: s.Cluster, Role: Node, Name: node}, NodeLife)
 }
@@ -131,8 +136,8 @@ func (s State) sign(now time.Time, csr []byte, id Identity, life time.Duration) 
 	return append(chain, s.otherAuthorities(ca)...), nil
 }
 
-// Pruned returns s without tokens and client certificates that expired more than a month before now. Until then, lists and error messages
-// can show them.
+// Pruned returns s without tokens and client certificates that expired more than a month before now. Until then, lists
+// and error messages can show them.
 func (s State) Pruned(now time.Time) State {
 	old := func(expires time.Time) bool {
 		return !expires.IsZero() && now.Sub(expires) > keepExpired

@@ -13,8 +13,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// tokenKind is the text format of access tokens or join tokens: a prefix, then the base32 of a version byte, the fields and a CRC-32C. So
-// a double click selects the whole token, secret scanners recognize it, and typing errors are detected.
+// tokenKind is the text format of access tokens or join tokens: a prefix, then the base32 of a version byte, the fields
+// and a CRC-32C. So a double click selects the whole token, secret scanners recognize it, and typing errors are
+// detected.
 type tokenKind struct {
 	name   string // for messages, with an article
 	prefix string
@@ -28,7 +29,8 @@ const (
 	checksumSize = 4
 )
 
-// letters is the encoding of tokens: lower-case base32 (RFC 4648). It avoids the digits 0, 1, 8 and 9, which look like letters.
+// letters is the encoding of tokens: lower-case base32 (RFC 4648). It avoids the digits 0, 1, 8 and 9, which look like
+// letters.
 var letters = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -47,7 +49,8 @@ func (k tokenKind) write(fields []byte) string {
 	return k.prefix + letters.EncodeToString(payload)
 }
 
-// read validates a token's text and returns its binary fields. Errors never quote the text, because it may be almost a valid secret.
+// read validates a token's text and returns its binary fields. Errors never quote the text, because it may be almost a
+// valid secret.
 func (k tokenKind) read(text string) ([]byte, error) {
 	body, ok := strings.CutPrefix(text, k.prefix)
 	if !ok {
@@ -73,7 +76,9 @@ func (k tokenKind) read(text string) ([]byte, error) {
 		return nil, k.bad("is mistyped: its checksum does not match")
 	}
 	if fields[0] != tokenVersion {
-		return nil, fault.Errorf(fault.Unsupported, "the %s has version %d; this build reads %d", k.noun(), fields[0], tokenVersion).WithHint("use a newer tarn")
+		return nil, fault.Errorf(fault.Unsupported, "the %s has version %d; this build reads %d",
+			k.noun(), fields[0], tokenVersion).
+			WithHint("use a newer tarn")
 	}
 
 	return fields[1:], nil
@@ -88,13 +93,15 @@ func (k tokenKind) noun() string {
 func notALetter(r rune) bool { return !((r >= 'a' && r <= 'z') || (r >= '2' && r <= '7')) }
 
 func (k tokenKind) bad(format string, args ...any) error {
-	return fault.Errorf(fault.InvalidArgument, "the %s %s", k.noun(), fmt.Sprintf(format, args...)).WithHint("copy the complete token again, or create a new one")
+	return fault.Errorf(fault.InvalidArgument, "the %s %s", k.noun(), fmt.Sprintf(format, args...)).
+		WithHint("copy the complete token again, or create a new one")
 }
 
 func (k tokenKind) wrongKind(text string) error {
 	for _, other := range []tokenKind{joinKind, accessKind} {
 		if strings.HasPrefix(text, other.prefix) {
-			return fault.Errorf(fault.InvalidArgument, "this is %s; expected %s, which begins with %s", other.name, k.name, k.prefix)
+			return fault.Errorf(fault.InvalidArgument, "this is %s; expected %s, which begins with %s",
+				other.name, k.name, k.prefix)
 		}
 	}
 	return fault.Errorf(fault.InvalidArgument, "this is not %s, which begins with %s", k.name, k.prefix)
@@ -109,8 +116,8 @@ func randomBytes(random io.Reader, n int) ([]byte, error) {
 	return b, nil
 }
 
-// hashText returns the SHA-256 hash that is stored instead of a token's text. A plain hash is enough, because the secret is random and
-// too long to guess.
+// hashText returns the SHA-256 hash that is stored instead of a token's text. A plain hash is enough, because the
+// secret is random and too long to guess.
 func hashText(text string) []byte {
 	sum := sha256.Sum256([]byte(text))
 	return sum[:]

@@ -17,8 +17,9 @@ const (
 	ProtocolJoin = "tarn-join"
 )
 
-// Side is one end of TLS connections: its trusted authorities and its own certificate. The functions are called concurrently
-// for each connection, so both can change at any time. Sessions are not resumed, so each connection is verified.
+// Side is one end of TLS connections: its trusted authorities and its own certificate. The functions are called
+// concurrently for each connection, so both can change at any time. Sessions are not resumed, so each connection is
+// verified.
 type Side struct {
 	Roots       func() *Roots
 	Certificate func() *tls.Certificate // nil, or returning nil: no certificate
@@ -29,8 +30,9 @@ type Side struct {
 	Check func(Peer) error
 }
 
-// Server returns the TLS configuration for a node's port. For Raft the handshake accepts only nodes. For gRPC it accepts everyone: the
-// certificate is checked after the handshake (Splitter), so that the first call can report the reason for a rejection.
+// Server returns the TLS configuration for a node's port. For Raft the handshake accepts only nodes. For gRPC it
+// accepts everyone: the certificate is checked after the handshake (Splitter), so that the first call can report the
+// reason for a rejection.
 func (s Side) Server() *tls.Config {
 	c := &tls.Config{
 		MinVersion:             tls.VersionTLS13,
@@ -81,8 +83,8 @@ func (s Side) onlyNodes(chain []*x509.Certificate) error {
 	return err
 }
 
-// Client returns the TLS configuration for connecting to a node with an ALPN protocol. node is the UUID that the server's certificate
-// must have; empty means any node of the cluster. Host names and addresses are not checked.
+// Client returns the TLS configuration for connecting to a node with an ALPN protocol. node is the UUID that the
+// server's certificate must have; empty means any node of the cluster. Host names and addresses are not checked.
 func (s Side) Client(protocol, node string) *tls.Config {
 	c := credential.Dialing(protocol, s.Now, func(chain []*x509.Certificate) error {
 		return s.Roots().VerifyServer(s.Now(), chain, node)

@@ -19,7 +19,8 @@ import (
 func init() { register(&AlterTable{}) }
 
 // AlterTable changes the schema, the options or the name of a table as a new version, or renames a view. Segments are
-// not rewritten: columns are read by field id, a column that a segment lacks reads as null, and values of an older type are converted.
+// not rewritten: columns are read by field id, a column that a segment lacks reads as null, and values of an older type
+// are converted.
 type AlterTable wire.AlterTable
 
 func (c *AlterTable) kind() kind {
@@ -48,7 +49,8 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	v, isView := s.Namespace.views.Get(a.Name)
 	switch {
 	case changes(a) != 1:
-		return Result{}, fault.Errorf(fault.InvalidArgument, "ALTER of table %q has %d changes; want 1", a.Name, changes(a))
+		return Result{}, fault.Errorf(fault.InvalidArgument, "ALTER of table %q has %d changes; want 1",
+			a.Name, changes(a))
 	case isView && a.RenameTo != "":
 		renamed := *v
 		renamed.Rules = rights.Redefined(s.caller(), v.Rules)
@@ -70,7 +72,13 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	}
 	if err == nil {
 		next := t.preview()
-		err = cmp.Or(old.checkTopicAlter(a, &t), old.checkBucketAlter(a, &t), old.checkViewAlter(a, &t), old.newest.checkOrders(next), old.checkValidated(next, Version(a.ValidatedAt)))
+		err = cmp.Or(
+			old.checkTopicAlter(a, &t),
+			old.checkBucketAlter(a, &t),
+			old.checkViewAlter(a, &t),
+			old.newest.checkOrders(next),
+			old.checkValidated(next, Version(a.ValidatedAt)),
+		)
 	}
 	if err != nil {
 		return Result{}, err
@@ -81,7 +89,8 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	return s.commitTo(&t, Commit{Operation: "alter", Detail: detail, SchemaID: t.lastSchema()}), nil
 }
 
-// Preview returns a table's definition after a change other than a rename (a.Name is not used), so that a node can validate the rows first.
+// Preview returns a table's definition after a change other than a rename (a.Name is not used), so that a node can
+// validate the rows first.
 func (s *State) Preview(table string, a wire.AlterTable) (*Snapshot, error) {
 	old, err := s.tableNamed(table)
 	if err != nil {
@@ -99,7 +108,8 @@ func (t *table) preview() *Snapshot {
 	return t.snapshot(Commit{SchemaID: t.lastSchema()}, nil)
 }
 
-// alterDefinition changes the definition of t, an unpublished copy, and returns a description for its history. It does not change s.
+// alterDefinition changes the definition of t, an unpublished copy, and returns a description for its history. It does
+// not change s.
 func (s *State) alterDefinition(t *table, a wire.AlterTable) (string, error) {
 	switch {
 	case a.Options != nil:
@@ -127,7 +137,10 @@ func (s *State) alterDefinition(t *table, a wire.AlterTable) (string, error) {
 			return "", err
 		}
 	case a.Field != nil:
-		err := cmp.Or(t.checkHeldColumn(s.time, a.Field.Column, "altered"), t.checkUnprotected(a.Field.Column, "changed to another type"))
+		err := cmp.Or(
+			t.checkHeldColumn(s.time, a.Field.Column, "altered"),
+			t.checkUnprotected(a.Field.Column, "changed to another type"),
+		)
 		if err != nil {
 			return "", err
 		}
@@ -177,7 +190,8 @@ func changes(a wire.AlterTable) int {
 	n := 0
 	for _, set := range []bool{
 		a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Options != nil, a.RenameTo != "",
-		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil, a.Properties != nil, a.Field != nil, a.RefreshEvery != nil,
+		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil, a.Properties != nil,
+		a.Field != nil, a.RefreshEvery != nil,
 	} {
 		if set {
 			n++
@@ -186,8 +200,8 @@ func changes(a wire.AlterTable) int {
 	return n
 }
 
-// alterSchema applies an ALTER TABLE column change to t, an unpublished copy, as a new schema. It returns a description for the table's
-// history.
+// alterSchema applies an ALTER TABLE column change to t, an unpublished copy, as a new schema. It returns a description
+// for the table's history.
 func (t *table) alterSchema(a wire.AlterTable) (string, error) {
 	current := t.newest.Schema
 	next := &schema.Schema{ID: current.ID + 1, Fields: slices.Clone(current.Fields)}
@@ -248,7 +262,8 @@ func (t *table) alterColumn(next *schema.Schema, c wire.AlterColumn) (string, er
 		f.Nullable = *c.Nullable
 	}
 	if f.Nullable && slices.Contains(t.options.PrimaryKey, f.Name) {
-		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q must stay NOT NULL: it is in the primary key", t.name, f.Name)
+		return "", fault.Errorf(fault.InvalidArgument,
+			"table %q: column %q must stay NOT NULL: it is in the primary key", t.name, f.Name)
 	}
 	detail := "alter " + f.Name
 	if c.After != nil {
@@ -267,7 +282,8 @@ func (t *table) moveColumn(next *schema.Schema, from int, after string) error {
 		case err != nil:
 			return err
 		case i == from:
-			return fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be moved after itself", t.name, f.Name)
+			return fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be moved after itself",
+				t.name, f.Name)
 		case i < from:
 			i++
 		}
@@ -290,7 +306,8 @@ func (t *table) alterField(next *schema.Schema, a wire.AlterField) (string, erro
 		err = errors.New("the table is partitioned by it")
 	}
 	if err != nil {
-		return "", fault.Errorf(fault.InvalidArgument, "table %q: field %.300s cannot be altered: %w", t.name, path, err)
+		return "", fault.Errorf(fault.InvalidArgument, "table %q: field %.300s cannot be altered: %w",
+			t.name, path, err)
 	}
 	f.Type = to
 	t.revalidateChecks(f.Name, next.ID)
@@ -306,8 +323,11 @@ func (t *table) addColumn(next *schema.Schema, f schema.Field, filled bool) (str
 		return "", err
 	}
 	if !filled && t.newest.Commit.TotalRows > 0 && (!f.Nullable || f.HasDefault()) {
-		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q must be nullable and have no default, because existing rows have no value for it", t.name, f.Name).
-			WithHint("to give them a value: ALTER TABLE %s ADD COLUMN %s %s NOT NULL DEFAULT …", expr.Col(t.name), expr.Col(f.Name), schema.TypeText(f.Type))
+		return "", fault.Errorf(fault.InvalidArgument,
+			"table %q: column %q must be nullable and have no default, because existing rows have no value for it",
+			t.name, f.Name).
+			WithHint("to give them a value: ALTER TABLE %s ADD COLUMN %s %s NOT NULL DEFAULT …",
+				expr.Col(t.name), expr.Col(f.Name), schema.TypeText(f.Type))
 	}
 	if t.lastField+1 == ArrivalField {
 		return "", fault.Errorf(fault.LimitExceeded, "table %q: no field ids are left", t.name)
@@ -328,7 +348,8 @@ func (t *table) dropColumn(next *schema.Schema, column string) (string, error) {
 		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be dropped: %s", t.name, f.Name, use)
 	}
 	if len(next.Fields) == 1 {
-		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be dropped: it is the only column", t.name, f.Name).
+		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be dropped: it is the only column",
+			t.name, f.Name).
 			WithHint("tarn table drop %s", t.name)
 	}
 	next.Fields = slices.Delete(next.Fields, i, i+1)

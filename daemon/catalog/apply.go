@@ -8,8 +8,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 )
 
-// Apply returns the catalog state after a command at a Raft log index, and the command's result. It is a pure function, so every node
-// gets the same result. A rejected command (Result.Err) changes only the index, the time and the proposal ids kept for deduplication.
+// Apply returns the catalog state after a command at a Raft log index, and the command's result. It is a pure function,
+// so every node gets the same result. A rejected command (Result.Err) changes only the index, the time and the proposal
+// ids kept for deduplication.
 //
 // Only one goroutine at a time may apply commands to states that derive from each other. Readers need no lock.
 func (s *State) Apply(cmd Command, index uint64) (*State, Result) {
@@ -20,16 +21,18 @@ func (s *State) Apply(cmd Command, index uint64) (*State, Result) {
 	return now.execute(cmd)
 }
 
-// Private returns a copy of s for the uncommitted changes of a transaction. Companion tables follow these changes only at the commit,
-// because their ids are not reserved. Replicas are checked at the commit too, because a transaction may move their locks last.
+// Private returns a copy of s for the uncommitted changes of a transaction. Companion tables follow these changes only
+// at the commit, because their ids are not reserved. Replicas are checked at the commit too, because a transaction may
+// move their locks last.
 func (s *State) Private() *State {
 	next := *s
 	next.isPrivate = true
 	return &next
 }
 
-// WithPlacement returns a private state that has the nodes and disks of a newer state, and its placement groups for some new stripes.
-// A transaction writes its files to the cluster's current disks, which may have changed since its snapshot.
+// WithPlacement returns a private state that has the nodes and disks of a newer state, and its placement groups for
+// some new stripes. A transaction writes its files to the cluster's current disks, which may have changed since its
+// snapshot.
 func (s *State) WithPlacement(newer *State, stripes []NewStripe) *State {
 	next := s.Private()
 	top := &next.Topology
@@ -55,7 +58,8 @@ func (s *State) WithPlacement(newer *State, stripes []NewStripe) *State {
 	return next
 }
 
-// execute returns the state after a catalog command, without advancing Raft index or time. It returns s for a rejection or a retry.
+// execute returns the state after a catalog command, without advancing Raft index or time. It returns s for a rejection
+// or a retry.
 func (s *State) execute(cmd Command) (*State, Result) {
 	if cmd.Change == nil {
 		return s, Result{Index: s.index, Err: fault.Errorf(fault.InvalidArgument, "the catalog command has no change")}
@@ -116,8 +120,8 @@ const (
 	maxKeyBytes = 1024 // idempotency key, detail
 )
 
-// CheckText returns fault.InvalidArgument if a text is empty or longer than limit bytes. The parameter what labels the text in
-// the error.
+// CheckText returns fault.InvalidArgument if a text is empty or longer than limit bytes. The parameter what labels the
+// text in the error.
 func CheckText(what, text string, limit int) error {
 	if text == "" {
 		return fault.Errorf(fault.InvalidArgument, "the %s is empty", what)

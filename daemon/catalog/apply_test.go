@@ -66,7 +66,12 @@ func TestCreateTable(t *testing.T) {
 	if want := []schema.SortKey{{FieldID: 1}, {FieldID: 2, Desc: true}}; !slices.Equal(got.SortBy, want) {
 		t.Errorf("sort: got %v; want %v", got.SortBy, want)
 	}
-	want := (wire.TableOptions{FlushInterval: time.Second, RetainVersions: 1000, RetainFor: 7 * 24 * time.Hour, Profile: "default"})
+	want := (wire.TableOptions{
+		FlushInterval:  time.Second,
+		RetainVersions: 1000,
+		RetainFor:      7 * 24 * time.Hour,
+		Profile:        "default",
+	})
 	if !reflect.DeepEqual(got.Options, want) {
 		t.Errorf("options: got %v; want %v", got.Options, want)
 	}
@@ -99,17 +104,23 @@ func TestCreateTableRefuses(t *testing.T) {
 		"partition column":       func(c *wire.CreateTable) { c.PartitionBy = []string{"nix"} },
 		"partition function":     func(c *wire.CreateTable) { c.PartitionBy = []string{"week(day)"} },
 		"partition twice":        func(c *wire.CreateTable) { c.PartitionBy = []string{"id", "id"} },
-		"partition directory":    func(c *wire.CreateTable) { c.PartitionBy = []string{"bucket(4, id)", "bucket(8, id)"} },
-		"sort twice":             func(c *wire.CreateTable) { c.SortBy = []string{"id", "id desc"} },
-		"fast flush":             func(c *wire.CreateTable) { c.Options.FlushInterval = time.Millisecond },
-		"slow flush":             func(c *wire.CreateTable) { c.Options.FlushInterval = 6 * time.Second },
-		"negative versions":      func(c *wire.CreateTable) { c.Options.RetainVersions = -1 },
-		"negative age":           func(c *wire.CreateTable) { c.Options.RetainFor = -time.Second },
-		"scheme":                 func(c *wire.CreateTable) { c.Options.Scheme = "big" },
-		"scheme of copies":       func(c *wire.CreateTable) { c.Options.Scheme = "1+2" },
-		"little parity":          func(c *wire.CreateTable) { c.Options.Scheme = "8+1" },
+		"partition directory": func(c *wire.CreateTable) {
+			c.PartitionBy = []string{"bucket(4, id)", "bucket(8, id)"}
+		},
+		"sort twice":        func(c *wire.CreateTable) { c.SortBy = []string{"id", "id desc"} },
+		"fast flush":        func(c *wire.CreateTable) { c.Options.FlushInterval = time.Millisecond },
+		"slow flush":        func(c *wire.CreateTable) { c.Options.FlushInterval = 6 * time.Second },
+		"negative versions": func(c *wire.CreateTable) { c.Options.RetainVersions = -1 },
+		"negative age":      func(c *wire.CreateTable) { c.Options.RetainFor = -time.Second },
+		"scheme":            func(c *wire.CreateTable) { c.Options.Scheme = "big" },
+		"scheme of copies":  func(c *wire.CreateTable) { c.Options.Scheme = "1+2" },
+		"little parity":     func(c *wire.CreateTable) { c.Options.Scheme = "8+1" },
 		"sort by a list": func(c *wire.CreateTable) {
-			c.Fields[0].Type = arrow.ListOfField(arrow.Field{Name: "item", Type: arrow.PrimitiveTypes.Int8, Nullable: true})
+			c.Fields[0].Type = arrow.ListOfField(arrow.Field{
+				Name:     "item",
+				Type:     arrow.PrimitiveTypes.Int8,
+				Nullable: true,
+			})
 			c.SortBy = []string{"id"}
 		},
 	} {
@@ -211,15 +222,24 @@ func TestCommitRefuses(t *testing.T) {
 		change func(*CommitSegments)
 		code   fault.Code
 	}{
-		"no txn":           {func(c *CommitSegments) { c.Txn = "" }, fault.InvalidArgument},
-		"long key":         {func(c *CommitSegments) { c.Key = strings.Repeat("k", 1025) }, fault.InvalidArgument},
-		"unknown table":    {func(c *CommitSegments) { c.Table = 7 }, fault.TableNotFound},
-		"unknown schema":   {func(c *CommitSegments) { c.SchemaID, c.Segments[0].SchemaID = 9, 9 }, fault.SchemaMismatch},
-		"other schema":     {func(c *CommitSegments) { c.Segments[0].SchemaID = 2 }, fault.InvalidArgument},
-		"other epoch":      {func(c *CommitSegments) { c.Segments[0].ID = NewSegmentID(9, 1) }, fault.InvalidArgument},
-		"segment twice":    {func(c *CommitSegments) { c.Segments = append(c.Segments, c.Segments[0]) }, fault.InvalidArgument},
-		"negative rows":    {func(c *CommitSegments) { c.Segments[0].Rows = -1 }, fault.InvalidArgument},
-		"partition values": {func(c *CommitSegments) { c.Segments[0].Partition = make([]schema.PartitionValue, 1) }, fault.SchemaMismatch},
+		"no txn":        {func(c *CommitSegments) { c.Txn = "" }, fault.InvalidArgument},
+		"long key":      {func(c *CommitSegments) { c.Key = strings.Repeat("k", 1025) }, fault.InvalidArgument},
+		"unknown table": {func(c *CommitSegments) { c.Table = 7 }, fault.TableNotFound},
+		"unknown schema": {
+			func(c *CommitSegments) { c.SchemaID, c.Segments[0].SchemaID = 9, 9 },
+			fault.SchemaMismatch,
+		},
+		"other schema": {func(c *CommitSegments) { c.Segments[0].SchemaID = 2 }, fault.InvalidArgument},
+		"other epoch":  {func(c *CommitSegments) { c.Segments[0].ID = NewSegmentID(9, 1) }, fault.InvalidArgument},
+		"segment twice": {
+			func(c *CommitSegments) { c.Segments = append(c.Segments, c.Segments[0]) },
+			fault.InvalidArgument,
+		},
+		"negative rows": {func(c *CommitSegments) { c.Segments[0].Rows = -1 }, fault.InvalidArgument},
+		"partition values": {
+			func(c *CommitSegments) { c.Segments[0].Partition = make([]schema.PartitionValue, 1) },
+			fault.SchemaMismatch,
+		},
 		"batch twice": {func(c *CommitSegments) {
 			c.Producers = []wire.BatchID{{Producer: "p", Seq: 1}, {Producer: "p", Seq: 1}}
 		}, fault.InvalidArgument},
@@ -365,9 +385,22 @@ func TestProducers(t *testing.T) {
 		c.Change.(*CommitSegments).Producers = ids
 		return c
 	}
-	w.must(batch(1, wire.BatchID{Producer: "p", Seq: 6}, wire.BatchID{Producer: "p", Seq: 5}, wire.BatchID{Producer: "q", Seq: 1}))
+	w.must(batch(
+		1,
+		wire.BatchID{Producer: "p", Seq: 6},
+		wire.BatchID{Producer: "p", Seq: 5},
+		wire.BatchID{Producer: "q", Seq: 1},
+	))
 	w.must(batch(2, wire.BatchID{Producer: "p", Seq: 7}))
-	r := w.refuse(batch(3, wire.BatchID{Producer: "p", Seq: 8}, wire.BatchID{Producer: "p", Seq: 7}, wire.BatchID{Producer: "q", Seq: 1}), fault.Conflict)
+	r := w.refuse(
+		batch(
+			3,
+			wire.BatchID{Producer: "p", Seq: 8},
+			wire.BatchID{Producer: "p", Seq: 7},
+			wire.BatchID{Producer: "q", Seq: 1},
+		),
+		fault.Conflict,
+	)
 	want := []Duplicate{{wire.BatchID{Producer: "p", Seq: 7}, 3}, {wire.BatchID{Producer: "q", Seq: 1}, 2}}
 	if !slices.Equal(r.Duplicates, want) {
 		t.Errorf("duplicates: got %v; want %v", r.Duplicates, want)
@@ -398,7 +431,9 @@ func TestProducersAreForgottenByAge(t *testing.T) {
 		c.Change.(*CommitSegments).Txn = fmt.Sprint(i)
 		c.Change.(*CommitSegments).Producers = []wire.BatchID{{Producer: fmt.Sprint(i), Seq: 1}}
 		if i == producerWindow { // the first producer comes back, so the second is the oldest
-			c.Change.(*CommitSegments).Producers = append(c.Change.(*CommitSegments).Producers, wire.BatchID{Producer: "0", Seq: 2})
+			c.Change.(*CommitSegments).Producers = append(
+				c.Change.(*CommitSegments).Producers, wire.BatchID{Producer: "0", Seq: 2},
+			)
 		}
 		w.must(c)
 	}
@@ -406,7 +441,8 @@ func TestProducersAreForgottenByAge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !s.TableStore.MayHaveForgotten(table.ID, time.Time{}) || s.TableStore.MayHaveForgotten(table.ID, s.Time().Add(time.Second)) {
+	if !s.TableStore.MayHaveForgotten(table.ID, time.Time{}) ||
+		s.TableStore.MayHaveForgotten(table.ID, s.Time().Add(time.Second)) {
 		t.Errorf("one was forgotten, and the last commit was at %v", s.Time())
 	}
 	for producer, want := range map[string]bool{"0": true, "1": false, "2": true} {
@@ -423,7 +459,11 @@ func alter(a wire.AlterTable) Command {
 
 func TestAlterTable(t *testing.T) {
 	w, e, table := ready(t)
-	add := w.must(alter(wire.AlterTable{Add: &schema.Field{Name: "note", Type: arrow.BinaryTypes.String, Nullable: true}})).Table
+	add := w.must(alter(wire.AlterTable{Add: &schema.Field{
+		Name:     "note",
+		Type:     arrow.BinaryTypes.String,
+		Nullable: true,
+	}})).Table
 	if f := add.Schema.Fields[3]; f.ID != 4 || f.Name != "note" || add.Version != 2 || add.Schema.ID != 2 {
 		t.Errorf("add: got %+v in schema %d, version %d", f, add.Schema.ID, add.Version)
 	}
@@ -432,7 +472,11 @@ func TestAlterTable(t *testing.T) {
 	if old.Schema.Index("note") >= 0 {
 		t.Error("drop: the column is still there")
 	}
-	back := w.must(alter(wire.AlterTable{Add: &schema.Field{Name: "note", Type: arrow.BinaryTypes.String, Nullable: true}})).Table
+	back := w.must(alter(wire.AlterTable{Add: &schema.Field{
+		Name:     "note",
+		Type:     arrow.BinaryTypes.String,
+		Nullable: true,
+	}})).Table
 	if f := back.Schema.Fields[3]; f.ID != 5 {
 		t.Errorf("a column that comes back: got field id %d; want 5, never used before", f.ID)
 	}
@@ -445,7 +489,8 @@ func TestAlterTable(t *testing.T) {
 		t.Errorf("widen: got %+v, %q", f, wide.Commit.Detail)
 	}
 	options := w.must(alter(wire.AlterTable{Options: &wire.TableOptions{RetainVersions: 5}})).Table
-	if options.Options.RetainVersions != 5 || options.Options.FlushInterval != DefaultFlushInterval || options.Schema != wide.Schema {
+	if options.Options.RetainVersions != 5 || options.Options.FlushInterval != DefaultFlushInterval ||
+		options.Schema != wide.Schema {
 		t.Errorf("options: got %+v under schema %d", options.Options, options.Schema.ID)
 	}
 	for _, c := range [][2]string{{"6+3", "6+3"}, {"", "6+3"}, {wire.Auto, ""}} { // set, kept
@@ -469,10 +514,16 @@ func TestAlterTableRefuses(t *testing.T) {
 		a    wire.AlterTable
 		code fault.Code
 	}{
-		"nothing":           {wire.AlterTable{}, fault.InvalidArgument},
-		"two changes":       {wire.AlterTable{Drop: "price", Rename: &wire.Rename{From: "id", To: "x"}}, fault.InvalidArgument},
-		"no type":           {wire.AlterTable{Add: &schema.Field{Name: "x", Nullable: true}}, fault.InvalidArgument},
-		"name taken":        {wire.AlterTable{Add: &schema.Field{Name: "Id", Type: arrow.PrimitiveTypes.Int8, Nullable: true}}, fault.InvalidArgument},
+		"nothing": {wire.AlterTable{}, fault.InvalidArgument},
+		"two changes": {
+			wire.AlterTable{Drop: "price", Rename: &wire.Rename{From: "id", To: "x"}},
+			fault.InvalidArgument,
+		},
+		"no type": {wire.AlterTable{Add: &schema.Field{Name: "x", Nullable: true}}, fault.InvalidArgument},
+		"name taken": {
+			wire.AlterTable{Add: &schema.Field{Name: "Id", Type: arrow.PrimitiveTypes.Int8, Nullable: true}},
+			fault.InvalidArgument,
+		},
 		"drop unknown":      {wire.AlterTable{Drop: "prize"}, fault.ColumnNotFound},
 		"drop partition":    {wire.AlterTable{Drop: "day"}, fault.InvalidArgument},
 		"drop sort":         {wire.AlterTable{Drop: "id"}, fault.InvalidArgument},
@@ -480,12 +531,21 @@ func TestAlterTableRefuses(t *testing.T) {
 		"rename to taken":   {wire.AlterTable{Rename: &wire.Rename{From: "price", To: "ID"}}, fault.InvalidArgument},
 		"rename to nothing": {wire.AlterTable{Rename: &wire.Rename{From: "price"}}, fault.InvalidArgument},
 		"rename to itself":  {wire.AlterTable{Rename: &wire.Rename{From: "price", To: "price"}}, fault.InvalidArgument},
-		"rename partition":  {wire.AlterTable{Rename: &wire.Rename{From: "price", To: "day_day"}}, fault.InvalidArgument},
-		"narrow":            {wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "INTEGER"}}, fault.InvalidArgument},
+		"rename partition": {
+			wire.AlterTable{Rename: &wire.Rename{From: "price", To: "day_day"}},
+			fault.InvalidArgument,
+		},
+		"narrow": {
+			wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "INTEGER"}},
+			fault.InvalidArgument,
+		},
 		"widen to itself":   {wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "BIGINT"}}, fault.InvalidArgument},
 		"widen to nonsense": {wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "huge"}}, fault.InvalidArgument},
 		"widen unknown":     {wire.AlterTable{Widen: &wire.Widen{Column: "nix", Type: "BIGINT"}}, fault.ColumnNotFound},
-		"options":           {wire.AlterTable{Options: &wire.TableOptions{FlushInterval: time.Hour}}, fault.InvalidArgument},
+		"options": {
+			wire.AlterTable{Options: &wire.TableOptions{FlushInterval: time.Hour}},
+			fault.InvalidArgument,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -589,7 +649,8 @@ func TestRetention(t *testing.T) {
 		w.must(Command{Change: &ExpireVersions{}})
 		h, err := w.s.History("t")
 		if err != nil || h[0].Version != c.first || h[len(h)-1].Version != 10 {
-			t.Errorf("%+v: kept versions %d to %d, %v; want %d to 10", c.options, h[0].Version, h[len(h)-1].Version, err, c.first)
+			t.Errorf("%+v: kept versions %d to %d, %v; want %d to 10",
+				c.options, h[0].Version, h[len(h)-1].Version, err, c.first)
 		}
 		if w.s.Expirable(w.s.Time()) {
 			t.Errorf("%+v: there is more to expire", c.options)
@@ -639,7 +700,9 @@ func TestOldVersionsAreThinned(t *testing.T) {
 			t.Fatalf("at %v: %v, %v; want version %d", at.Time, got, err, want.Version)
 		}
 	}
-	if _, err := w.s.Snapshot("t", expr.At{Version: int64(h[5].Version) + 1}); !fault.IsCode(err, fault.VersionNotFound) ||
+	if _, err := w.s.Snapshot("t", expr.At{
+		Version: int64(h[5].Version) + 1,
+	}); !fault.IsCode(err, fault.VersionNotFound) ||
 		!strings.Contains(err.Error(), fmt.Sprintf("versions %d and %d", h[5].Version, h[6].Version)) {
 		t.Errorf("a version between two: %v; want an error that names both", err)
 	}
@@ -777,7 +840,13 @@ func TestWidenToOtherKeys(t *testing.T) {
 	}
 	zoned := func(n uint32, lo, hi int64) Command {
 		c := commitOf(e, table, n)
-		z := index.Zone{Rows: c.Change.(*CommitSegments).Segments[0].Rows, Min: index.IntKey(nil, lo), Max: index.IntKey(nil, hi), MinExact: true, MaxExact: true}
+		z := index.Zone{
+			Rows:     c.Change.(*CommitSegments).Segments[0].Rows,
+			Min:      index.IntKey(nil, lo),
+			Max:      index.IntKey(nil, hi),
+			MinExact: true,
+			MaxExact: true,
+		}
 		c.Change.(*CommitSegments).Segments[0].Zones = index.Zones{{Field: 1, Zone: z}}
 		return c
 	}
@@ -810,7 +879,8 @@ func TestWidenKeepsPartitionsAndOrder(t *testing.T) {
 	cmd.Change.(*CreateTable).SortBy = []string{"id"}
 	w.must(cmd)
 	w.refuse(alter(wire.AlterTable{Widen: &wire.Widen{Column: "price", Type: "DECIMAL(12,2)"}}), fault.InvalidArgument)
-	w.refuse(alter(wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "VARCHAR"}}), fault.InvalidArgument) // "10" is before "9"
+	// "10" is before "9"
+	w.refuse(alter(wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "VARCHAR"}}), fault.InvalidArgument)
 	w.must(alter(wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "DECIMAL(20,0)"}}))
 	w.must(alter(wire.AlterTable{Widen: &wire.Widen{Column: "price", Type: "BIGINT"}}))
 }

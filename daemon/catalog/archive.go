@@ -11,17 +11,19 @@ import (
 
 func init() { register(&NoteCopies{}, &WantSegments{}) }
 
-// Old rows can be archived from the cluster's disks to vaults: offline disks, tapes or buckets. The table keeps an entry for
-// each of their segments, so that it still counts and prunes them. For example, version 9 archives the segment S:
+// Old rows can be archived from the cluster's disks to vaults: offline disks, tapes or buckets. The table keeps an
+// entry for each of their segments, so that it still counts and prunes them. For example, version 9 archives the
+// segment S:
 //
 //	S   added 3  removed 9
 //	S2  added 9               archived: file S in the vaults tape and bucket
 //
-// S2 has no stripe. Before that, NoteCopies has recorded that both vaults have S, because they may never be connected at the
-// same time. A restore replaces S2 by a segment with a stripe; it remembers the file in the vaults, so that it can go back
-// without a copy.
+// S2 has no stripe. Before that, NoteCopies has recorded that both vaults have S, because they may never be connected
+// at the same time. A restore replaces S2 by a segment with a stripe; it remembers the file in the vaults, so that it
+// can go back without a copy.
 
-// Archived locates a segment's data in vaults. It is set on archived segments, and on segments restored from an archive.
+// Archived locates a segment's data in vaults. It is set on archived segments, and on segments restored from an
+// archive.
 type Archived struct {
 	File    SegmentID `json:"file"` // file name in the vaults
 	Hash    string    `json:"hash"`
@@ -90,8 +92,8 @@ func (c *NoteCopies) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// WantSegments requests that archived segments be restored and kept on disk until a given time. A node with access to one of
-// their vaults restores them. Segments that are already restored stay at least that long.
+// WantSegments requests that archived segments be restored and kept on disk until a given time. A node with access to
+// one of their vaults restores them. Segments that are already restored stay at least that long.
 type WantSegments struct {
 	Segments []SegmentID `json:"segments"`
 	Until    time.Time   `json:"until"` // zero cancels the request
@@ -121,7 +123,8 @@ func (c *WantSegments) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// IsCopied reports whether a segment that was restored from vaults still matches its copy there: no rows were deleted since.
+// IsCopied reports whether a segment that was restored from vaults still matches its copy there: no rows were deleted
+// since.
 func (s *Segment) IsCopied() bool {
 	deleted := int64(0)
 	if s.Archived != nil && s.Archived.Deleted != nil {
@@ -141,8 +144,8 @@ func (s *Segment) vaultFiles() []FileHash {
 	return append([]FileHash{{s.Archived.File, s.Archived.Hash}}, s.Archived.DeletionFiles()...)
 }
 
-// WithRestored returns a snapshot in which archived segments are replaced by their restored copies, where these exist. A copy
-// that was restored after the snapshot's version has the same rows.
+// WithRestored returns a snapshot in which archived segments are replaced by their restored copies, where these exist.
+// A copy that was restored after the snapshot's version has the same rows.
 func (ts *TableStore) WithRestored(t *Snapshot) *Snapshot {
 	now, ok := ts.tables.Get(t.ID)
 	if !ok || t.Totals().Archived == 0 {
@@ -178,8 +181,9 @@ func (ts *TableStore) WithRestored(t *Snapshot) *Snapshot {
 	return t.WithSegments(segments)
 }
 
-// noteOrigins records whether a vault still has the files from which segments were restored. If not, the segments must be copied before
-// they are archived again. For a segment that is still archived, it adds the vault to the segment's vaults.
+// noteOrigins records whether a vault still has the files from which segments were restored. If not, the segments must
+// be copied before they are archived again. For a segment that is still archived, it adds the vault to the segment's
+// vaults.
 func (c *NoteCopies) noteOrigins(s *State) {
 	for _, id := range c.Segments {
 		seg, _, ok := s.TableStore.SegmentOf(id)
@@ -201,7 +205,8 @@ func (c *NoteCopies) noteOrigins(s *State) {
 	}
 }
 
-// editArchived changes a segment's vault locations or restore status (Segment.Archived) in all tables that share the segment.
+// editArchived changes a segment's vault locations or restore status (Segment.Archived) in all tables that share the
+// segment.
 func (ts *TableStore) editArchived(seg *Segment, change func(*Archived)) {
 	for _, id := range ts.tablesOf(seg.ID) {
 		old, ok := ts.tables.Get(id)
@@ -247,15 +252,17 @@ func (c *CommitSegments) checkArchived(s *State) error {
 	return nil
 }
 
-// checkKeepsArchived rejects a change of archived rows, except by a merge, the storage policy or replication from the primary
-// cluster.
+// checkKeepsArchived rejects a change of archived rows, except by a merge, the storage policy or replication from the
+// primary cluster.
 func (c *CommitSegments) checkKeepsArchived(s *State, t *table, changes map[SegmentID]segmentChange) error {
 	if c.Operation == OperationMerge || c.Expired || c.Restore != nil {
 		return nil
 	}
 	for id := range changes {
 		if seg := s.TableStore.liveEntry(t, id); seg != nil && seg.IsArchived() {
-			return fault.Errorf(fault.Archived, "rows of table %q cannot be changed, because they are archived in vault %s", t.name, strings.Join(seg.Archived.Vaults, " and ")).
+			return fault.Errorf(fault.Archived,
+				"rows of table %q cannot be changed, because they are archived in vault %s",
+				t.name, strings.Join(seg.Archived.Vaults, " and ")).
 				WithHint("restore them first: tarn tier restore %s --for 7d", t.name)
 		}
 	}
@@ -265,16 +272,21 @@ func (c *CommitSegments) checkKeepsArchived(s *State, t *table, changes map[Segm
 // checkKnown rejects a table version with archived rows whose vaults were all removed since.
 func (vs *Vaults) checkKnown(t *Snapshot) error {
 	for seg := range t.InVaults() {
-		if seg.IsArchived() && !slices.ContainsFunc(seg.Archived.Vaults, func(name string) bool { _, err := vs.Named(name); return err == nil }) {
-			return fault.Errorf(fault.Archived, "version %d of table %q has rows in vault %s, which was removed", t.Version, t.Name, strings.Join(seg.Archived.Vaults, " and ")).
+		if seg.IsArchived() &&
+			!slices.ContainsFunc(seg.Archived.Vaults, func(name string) bool {
+				_, err := vs.Named(name)
+				return err == nil
+			}) {
+			return fault.Errorf(fault.Archived, "version %d of table %q has rows in vault %s, which was removed",
+				t.Version, t.Name, strings.Join(seg.Archived.Vaults, " and ")).
 				WithHint("tarn vault add %s PLACE", seg.Archived.Vaults[0])
 		}
 	}
 	return nil
 }
 
-// EachInVaults calls f for the files that vaults must keep: archived segments of any version, and copies of segments that are
-// still on disk. Backup files are not included.
+// EachInVaults calls f for the files that vaults must keep: archived segments of any version, and copies of segments
+// that are still on disk. Backup files are not included.
 func (s *State) EachInVaults(f func(FileHash)) {
 	s.TableStore.eachTable(func(t *table) bool {
 		for seg := range t.all.inVaults() {

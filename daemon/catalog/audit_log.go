@@ -52,10 +52,11 @@ func (s *State) record(c Change, before *State, r Result) {
 	}
 }
 
-// isInternal reports whether an entry is about a temporary object, or about the stored form of a system table. A clone is not,
-// because its source may be permanent.
+// isInternal reports whether an entry is about a temporary object, or about the stored form of a system table. A clone
+// is not, because its source may be permanent.
 func isInternal(e audit.Entry) bool {
-	if (!wire.IsTemporary(e.Object) && !wire.IsSystemTable(e.Object)) || e.Change == "table rights" || e.Change == "table clone" {
+	if (!wire.IsTemporary(e.Object) && !wire.IsSystemTable(e.Object)) || e.Change == "table rights" ||
+		e.Change == "table clone" {
 		return false
 	}
 	subject, _, _ := strings.Cut(e.Change, " ")
@@ -65,11 +66,13 @@ func isInternal(e audit.Entry) bool {
 // RecordAudit adds events to the audit log that are not changes of the catalog, such as reads and refusals.
 type RecordAudit struct {
 	Entries []audit.Entry `json:"entries"`
-	Whole   bool          `json:"whole,omitempty"` // fail with ErrAuditFull instead of omitting the particulars of an event
+	// fail with ErrAuditFull instead of omitting the particulars of an event
+	Whole bool `json:"whole,omitempty"`
 }
 
 // ErrAuditFull rejects an event of a user who has too many entries that are not yet in system.audit.
-var ErrAuditFull = fault.Errorf(fault.LimitExceeded, "too many audit entries of this user wait to be written to system.audit")
+var ErrAuditFull = fault.Errorf(fault.LimitExceeded,
+	"too many audit entries of this user wait to be written to system.audit")
 
 func (*RecordAudit) kind() kind { return kind{"record_audit", routine | onFollower | onFullDisk} }
 
@@ -106,8 +109,8 @@ func (c *SealAudit) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// storeAudit removes the sealed entries that a commit adds to system.audit, so that each entry is always in exactly one place. The key of
-// such a commit is the hash of its first entry.
+// storeAudit removes the sealed entries that a commit adds to system.audit, so that each entry is always in exactly one
+// place. The key of such a commit is the hash of its first entry.
 func (s *State) storeAudit(key string, rows int64) error {
 	rest, ok := s.audit.Store(key, rows)
 	if !ok {
@@ -125,12 +128,16 @@ type ExpireAudit struct {
 func (*ExpireAudit) kind() kind { return kind{"expire_audit", routine | onFollower | onFullDisk} }
 
 func (c *ExpireAudit) audit(before *State, _ Result) audit.Entry {
-	return audit.Entry{Change: "audit expire", Detail: fmt.Sprintf("entries %d to %d", before.audit.Expired+1, c.Through)}
+	return audit.Entry{
+		Change: "audit expire",
+		Detail: fmt.Sprintf("entries %d to %d", before.audit.Expired+1, c.Through),
+	}
 }
 
 func (c *ExpireAudit) apply(s *State) (Result, error) {
 	if c.Through <= s.audit.Expired || c.Through > s.audit.Stored() {
-		return Result{}, fault.Errorf(fault.Conflict, "audit entry %d has expired already, or is not stored yet", c.Through)
+		return Result{}, fault.Errorf(fault.Conflict, "audit entry %d has expired already, or is not stored yet",
+			c.Through)
 	}
 	s.audit.Expired = c.Through
 	return Result{}, nil

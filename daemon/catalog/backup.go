@@ -16,8 +16,9 @@ import (
 
 func init() { register(&ApplyBackup{}, &NoteBackup{}) }
 
-// ApplyBackup restores a backup, or advances a second site to a newer backup. It is one commit over all tables, views and schemas,
-// and adds at most one version to each table, so no reader sees a state that the backed-up cluster never had.
+// ApplyBackup restores a backup, or advances a second site to a newer backup. It is one commit over all tables, views
+// and schemas, and adds at most one version to each table, so no reader sees a state that the backed-up cluster never
+// had.
 type ApplyBackup struct {
 	Backup string  `json:"backup"`
 	Follow *Follow `json:"follow,omitempty"` // the new state of a second site; nil: a restore, which only adds objects
@@ -29,13 +30,16 @@ type ApplyBackup struct {
 	Holds  []wire.Hold       `json:"holds,omitempty"`  // to set
 	Purges []BeginPurge      `json:"purges,omitempty"` // to repeat, because the backup is older
 
-	// Replaced has the tables of a second site that were replaced on the primary cluster, by the name of their successor.
+	// Replaced has the tables of a second site that were replaced on the primary cluster, by the name of their
+	// successor.
 	Replaced map[string][]TableID `json:"replaced,omitempty"`
 
-	// Rights replace a second site's roles and rules. A restore adds the roles and rules that the cluster lacks. nil: no change.
+	// Rights replace a second site's roles and rules. A restore adds the roles and rules that the cluster lacks. nil:
+	// no change.
 	Rights *rights.State `json:"rights,omitempty"`
 
-	// Registry replaces a second site's schema registry. A restore adds its schemas; see subjects.State.Restore. nil: no change.
+	// Registry replaces a second site's schema registry. A restore adds its schemas; see subjects.State.Restore. nil:
+	// no change.
 	Registry *subjects.State `json:"registry,omitempty"`
 	IsOwn    bool            `json:"is_own,omitempty"` // the backup is of this cluster
 
@@ -50,10 +54,12 @@ type ApplyBackup struct {
 // TableCopy is the part of a commit that creates or updates a table from a backup.
 type TableCopy struct {
 	TableDefinition
-	Exists       bool  `json:"exists,omitempty"`        // a second site has the table, perhaps dropped; otherwise its id is reserved
+	// a second site has the table, perhaps dropped; otherwise its id is reserved
+	Exists       bool  `json:"exists,omitempty"`
 	TotalDeleted int64 `json:"total_deleted,omitempty"` // Commit.TotalDeleted in the backed-up cluster
 
-	// Sources has the new Source of each live segment whose deleted rows change. CommitSegments.Delete has these rows, if there are any.
+	// Sources has the new Source of each live segment whose deleted rows change. CommitSegments.Delete has these rows,
+	// if there are any.
 	Sources map[SegmentID]Source `json:"sources,omitempty"`
 
 	Remember Loads `json:"remember,omitzero"`
@@ -118,7 +124,8 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 // admit rejects a command that was planned before a concurrent step or promotion.
 func (c *ApplyBackup) admit(s *State) error {
 	switch {
-	case slices.ContainsFunc(c.Tables, func(t *CommitSegments) bool { return t == nil || t.Restore == nil }), slices.Contains(c.Views, nil), slices.Contains(c.Tasks, nil):
+	case slices.ContainsFunc(c.Tables, func(t *CommitSegments) bool { return t == nil || t.Restore == nil }),
+		slices.Contains(c.Views, nil), slices.Contains(c.Tasks, nil):
 		return fault.Errorf(fault.InvalidArgument, "a table or view of backup %s has no definition", c.Backup)
 	case c.Follow == nil && s.follow != nil:
 		return s.follow.readOnly()
@@ -130,7 +137,8 @@ func (c *ApplyBackup) admit(s *State) error {
 	return s.CheckFollows(c.After)
 }
 
-// freeNames removes the names that a step of a second site may assign to other objects, as when two tables have swapped names.
+// freeNames removes the names that a step of a second site may assign to other objects, as when two tables have swapped
+// names.
 func (c *ApplyBackup) freeNames(s *State) {
 	for _, commit := range c.Tables {
 		if t, ok := s.TableStore.tables.Get(commit.Table); ok && t.name != commit.Restore.Name {
@@ -212,8 +220,8 @@ func (c *ApplyBackup) setViews(s *State) error {
 	return nil
 }
 
-// restoreHolds sets the legal holds of a backup. It skips a hold that cannot be set, because that must not prevent a failover; the
-// proposer reports it.
+// restoreHolds sets the legal holds of a backup. It skips a hold that cannot be set, because that must not prevent a
+// failover; the proposer reports it.
 func (s *State) restoreHolds(holds []wire.Hold) {
 	for _, h := range holds {
 		again := SetHold(h.Again())
@@ -222,7 +230,8 @@ func (s *State) restoreHolds(holds []wire.Hold) {
 	}
 }
 
-// restoreFor stores the table that a commit copies from a backup, with its new definition. The commit then adds the version.
+// restoreFor stores the table that a commit copies from a backup, with its new definition. The commit then adds the
+// version.
 func (c *CommitSegments) restoreFor(s *State) error {
 	t, err := c.Restore.restored(c.Table)
 	if err != nil {
@@ -286,8 +295,8 @@ func (t *Snapshot) keyFields() (ids []int32) {
 	return ids
 }
 
-// NoteBackup records the last backup that this cluster has written to a vault. Pruning relies on it, because anyone who can write
-// to an unencrypted vault can forge a newer manifest.
+// NoteBackup records the last backup that this cluster has written to a vault. Pruning relies on it, because anyone who
+// can write to an unencrypted vault can forge a newer manifest.
 type NoteBackup struct {
 	Vault  string `json:"vault"`           // Vault.ID
 	Place  string `json:"place,omitempty"` // of the vault
@@ -328,7 +337,8 @@ func (c *NoteBackup) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// IsLastBackup reports whether the manifest with this digest is the last that this cluster has written to one of its vaults.
+// IsLastBackup reports whether the manifest with this digest is the last that this cluster has written to one of its
+// vaults.
 func (vs *Vaults) IsLastBackup(digest string) bool {
 	return slices.ContainsFunc(vs.backups, func(n NoteBackup) bool { return n.Digest == digest })
 }

@@ -6,8 +6,8 @@ import (
 
 func init() { register(&Batch{}) }
 
-// Batch applies CommitSegments of different tables in one Raft log entry. Unlike in a Transaction, each succeeds or fails alone;
-// see Result.Each.
+// Batch applies CommitSegments of different tables in one Raft log entry. Unlike in a Transaction, each succeeds or
+// fails alone; see Result.Each.
 type Batch struct {
 	Commits []BatchedCommit `json:"commits"`
 }

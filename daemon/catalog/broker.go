@@ -4,8 +4,8 @@ import "github.com/tarnlake/tarn/daemon/catalog/audit"
 
 func init() { register(&SuspendBroker{}) }
 
-// SuspendBroker moves the topics and consumer groups of a node to the other brokers, or back. That moves no data, so it need not wait
-// until the node is down. RegisterNode also ends a suspension.
+// SuspendBroker moves the topics and consumer groups of a node to the other brokers, or back. That moves no data, so it
+// need not wait until the node is down. RegisterNode also ends a suspension.
 type SuspendBroker struct {
 	Node      string `json:"node"`
 	Suspended bool   `json:"suspended,omitempty"`

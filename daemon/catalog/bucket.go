@@ -15,20 +15,22 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// A bucket is the table photos.objects with four companions; see wire.VersionsSuffix. The catalog cannot see keys, chunks or locks, so it
-// accepts only the commits of package bucket, which keep the five tables consistent. See docs/decisions/0240-buckets.md.
+// A bucket is the table photos.objects with four companions; see wire.VersionsSuffix. The catalog cannot see keys,
+// chunks or locks, so it accepts only the commits of package bucket, which keep the five tables consistent. See
+// docs/decisions/0240-buckets.md.
 
 // OperationObjects is the CommitSegments.Operation of writes to a bucket.
 const OperationObjects = "objects"
 
-// SequencePosition is the position of a bucket's table with the last sequence number. Each write moves it, which serializes the writers.
+// SequencePosition is the position of a bucket's table with the last sequence number. Each write moves it, which
+// serializes the writers.
 const SequencePosition = "$sequence"
 
 // reservedSequences is more than a bucket can use between two backups.
 const reservedSequences = 1 << 40
 
-// skipSequences makes t, a copy of a table from a backup, skip the ids of the versions and uploads that were written after the backup,
-// because clients may still have them.
+// skipSequences makes t, a copy of a table from a backup, skip the ids of the versions and uploads that were written
+// after the backup, because clients may still have them.
 func (t *table) skipSequences() {
 	if t.options.Bucket != nil {
 		p, _ := t.positions.Get(SequencePosition)
@@ -56,7 +58,8 @@ var bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
 // CheckBucketName rejects a name that S3 does not allow, or whose schema is reserved.
 func CheckBucketName(name string) error {
 	if _, err := netip.ParseAddr(name); err == nil || !bucketName.MatchString(name) || strings.Contains(name, "..") {
-		return fault.Errorf(fault.InvalidArgument, "bucket name %.80q: want 3 to 63 lowercase letters, digits, '-' or '.', with a letter or digit at both ends", name)
+		return fault.Errorf(fault.InvalidArgument, "bucket name %.80q: "+
+			"want 3 to 63 lowercase letters, digits, '-' or '.', with a letter or digit at both ends", name)
 	}
 	if in, _ := wire.SplitName(wire.BucketTable(name)); in == "" || name == wire.TablesBucket {
 		return fault.Errorf(fault.InvalidArgument, "bucket name %q is reserved", name).WithHint("use another name")
@@ -70,7 +73,8 @@ func withBucketLayout(c wire.CreateTable) (wire.CreateTable, error) {
 		return c, nil
 	}
 	if len(c.Fields)+len(c.PartitionBy)+len(c.SortBy)+len(c.Options.PrimaryKey)+len(c.Options.Checks) > 0 {
-		return c, fault.Errorf(fault.InvalidArgument, "a bucket has fixed columns and keys").WithHint("tarn bucket create NAME")
+		return c, fault.Errorf(fault.InvalidArgument, "a bucket has fixed columns and keys").
+			WithHint("tarn bucket create NAME")
 	}
 	c.Fields = wire.ObjectFields()
 	c.SortBy = []string{c.Fields[0].Name}
@@ -100,7 +104,8 @@ func (t *table) bucketCompanion(c *wire.CreateTable, suffix string) {
 	}
 }
 
-// ContentField returns the id of the column whose values are computed from a bucket's chunks, or 0. Segments store null for it.
+// ContentField returns the id of the column whose values are computed from a bucket's chunks, or 0. Segments store null
+// for it.
 func (t *Snapshot) ContentField() int32 {
 	if t.Options.Bucket == nil && !strings.HasSuffix(t.Name, wire.VersionsSuffix) {
 		return 0
@@ -147,9 +152,11 @@ func checkBucketOptions(o wire.TableOptions) error {
 	case b.ObjectLock != nil && b.Versioning != wire.VersioningEnabled:
 		return fault.Errorf(fault.InvalidArgument, "object lock needs versioning to be enabled")
 	case o.Topic != wire.TopicOptions{} || o.SequenceBy != "" || len(o.PrimaryKey) != 1 || o.PrimaryKey[0] != "key":
-		return fault.Errorf(fault.InvalidArgument, "a bucket cannot be a topic, or have a sequence column or another primary key")
+		return fault.Errorf(fault.InvalidArgument,
+			"a bucket cannot be a topic, or have a sequence column or another primary key")
 	case by != nil && by.Delete != 0:
-		return fault.Errorf(fault.InvalidArgument, "the storage policy of a bucket cannot delete objects").WithHint("use a lifecycle rule with an expiration")
+		return fault.Errorf(fault.InvalidArgument, "the storage policy of a bucket cannot delete objects").
+			WithHint("use a lifecycle rule with an expiration")
 	}
 	return nil
 }
@@ -167,13 +174,15 @@ func (t *table) checkBucketAlter(a wire.AlterTable, next *table) error {
 	isComment := a.Comment != nil || a.Column.IsComment()
 	switch old := t.options.Bucket; {
 	case old == nil && next.options.Bucket != nil:
-		return fault.Errorf(fault.Unsupported, "table %q cannot become a bucket", t.name).WithHint("tarn bucket create NAME")
+		return fault.Errorf(fault.Unsupported, "table %q cannot become a bucket", t.name).
+			WithHint("tarn bucket create NAME")
 	case old == nil || isComment:
 		return nil
 	case a.Options == nil:
 		return t.newest.CheckNotBucket("a change of the name, columns or constraints")
 	case a.Options.StoragePolicy != "" && a.Options.Bucket == nil && HasTransitions(old.Lifecycle):
-		return fault.Errorf(fault.InvalidArgument, "the storage policy of bucket %q is set by its lifecycle rules", wire.BucketOf(t.name)).
+		return fault.Errorf(fault.InvalidArgument, "the storage policy of bucket %q is set by its lifecycle rules",
+			wire.BucketOf(t.name)).
 			WithHint("change or remove their transitions")
 	}
 	return nil
@@ -184,7 +193,8 @@ func (t *Snapshot) CheckNotBucket(operation string) error {
 	if !wire.IsOfBucket(t.Name, t.Options) {
 		return nil
 	}
-	return fault.Errorf(fault.Unsupported, "%s is not supported for table %q, because it belongs to a bucket", operation, t.Name).
+	return fault.Errorf(fault.Unsupported, "%s is not supported for table %q, because it belongs to a bucket",
+		operation, t.Name).
 		WithHint("write objects with an S3 client; CREATE TABLE … AS SELECT copies the rows")
 }
 
@@ -202,7 +212,8 @@ func (s *State) checkBucketDrop(t *table, ifEmpty bool) error {
 		return nil
 	}
 	if ifEmpty || t.options.Bucket.ObjectLock != nil {
-		return fault.Errorf(fault.InvalidArgument, "bucket %q is not empty", wire.BucketOf(t.name)).WithState(fault.DependentObjects).
+		return fault.Errorf(fault.InvalidArgument, "bucket %q is not empty", wire.BucketOf(t.name)).
+			WithState(fault.DependentObjects).
 			WithHint("delete its objects, versions and delete markers first")
 	}
 	return nil

@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 )
 
-// ChangesSince returns the segment entries that the snapshot has and an earlier version v lacks, and the reverse, in table order. A
-// segment that lost rows is in both. The cost follows the number of changes after v.
+// ChangesSince returns the segment entries that the snapshot has and an earlier version v lacks, and the reverse, in
+// table order. A segment that lost rows is in both. The cost follows the number of changes after v.
 //
 // ok is false if v has expired or never existed. removed is then incomplete, but added is still right.
 func (t *Snapshot) ChangesSince(v Version) (added, removed []*Segment, ok bool) {
@@ -52,15 +52,17 @@ func (t *Snapshot) entriesNotIn(other *Snapshot) []*Segment {
 // isIn reports whether a table version has the entry.
 func (s *Segment) isIn(v Version) bool { return s.Since() <= v && (s.Removed == 0 || v < s.Removed) }
 
-// ChangedTables returns the ids of the tables that were created, changed, renamed or dropped after a Raft index, in ascending order.
-// Expiry of old versions is a change. The index must be from the same Lineage.
+// ChangedTables returns the ids of the tables that were created, changed, renamed or dropped after a Raft index, in
+// ascending order. Expiry of old versions is a change. The index must be from the same Lineage.
 //
-// ok is false if the node does not remember that far back, or has not reached the index. The caller must then list all tables.
+// ok is false if the node does not remember that far back, or has not reached the index. The caller must then list all
+// tables.
 func (s *State) ChangedTables(after uint64) (ids []TableID, ok bool) {
 	return s.changedTables(after, false)
 }
 
-// TablesWithChangedAccess is like ChangedTables, but returns only the tables that were renamed or dropped, or whose rules have changed.
+// TablesWithChangedAccess is like ChangedTables, but returns only the tables that were renamed or dropped, or whose
+// rules have changed.
 func (s *State) TablesWithChangedAccess(after uint64) (ids []TableID, ok bool) {
 	return s.changedTables(after, true)
 }
@@ -81,7 +83,8 @@ func (s *State) changedTables(after uint64, onlyAccess bool) (ids []TableID, ok 
 	return slices.Compact(ids), true
 }
 
-// TablesChangedSince returns the newest snapshots of at least the tables that were created or changed after an earlier state.
+// TablesChangedSince returns the newest snapshots of at least the tables that were created or changed after an earlier
+// state.
 func (s *State) TablesChangedSince(before *State) (changed []*Snapshot) {
 	ids, ok := s.ChangedTables(before.index)
 	if !ok || before.recovery.ID != s.recovery.ID {
@@ -95,7 +98,8 @@ func (s *State) TablesChangedSince(before *State) (changed []*Snapshot) {
 	return changed
 }
 
-// changeLog lists the latest changes of tables, newest first. It is local to a process: Raft snapshots omit it, and no command reads it.
+// changeLog lists the latest changes of tables, newest first. It is local to a process: Raft snapshots omit it, and no
+// command reads it.
 type changeLog struct {
 	index         uint64 // of the command that is being applied
 	horizon       uint64 // changes up to this index may be missing
@@ -142,8 +146,8 @@ func (l *changeLog) add(table TableID, changesAccess bool) {
 // DetailTransaction is the Commit.Detail of the versions with a transaction's rows.
 const DetailTransaction = "in a transaction"
 
-// CommitsAfter yields the part of a table's history after a version. The versions of a transaction come together, because only the last of
-// them is a consistent state.
+// CommitsAfter yields the part of a table's history after a version. The versions of a transaction come together,
+// because only the last of them is a consistent state.
 func CommitsAfter(history []Commit, v Version) iter.Seq[[]Commit] {
 	return func(yield func([]Commit) bool) {
 		first, _ := findVersion(history, v+1)
@@ -165,8 +169,8 @@ func (c Commit) ChangesRows() bool {
 	return c.Operation == OperationRollback || (c.Operation != OperationMerge && c.Rows+c.Deleted > 0)
 }
 
-// Difference returns the rows that consecutive versions of a table have added and removed, with the columns of t, its newest version. Both
-// contain the rows that were written again.
+// Difference returns the rows that consecutive versions of a table have added and removed, with the columns of t, its
+// newest version. Both contain the rows that were written again.
 func (s *State) Difference(t *Snapshot, versions []Commit) (added, removed *Snapshot, _ error) {
 	before, err := s.Snapshot(t.Name, expr.At{Version: int64(versions[0].Version - 1)})
 	if err != nil {

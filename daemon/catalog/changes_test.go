@@ -18,7 +18,8 @@ func checkChanges(t *rapid.T, old, newest *Snapshot) {
 	for i, seg := range old.Segments() {
 		inPartition := old.InPartition(seg.Partition, func(Totals) bool { return true })
 		same := func(other *Segment) bool { return reflect.DeepEqual(other, seg) }
-		if !same(old.SegmentAt(i)) || !same(old.Segment(seg.ID)) || old.IndexOf(seg) != i || !slices.ContainsFunc(inPartition, same) {
+		if !same(old.SegmentAt(i)) || !same(old.Segment(seg.ID)) || old.IndexOf(seg) != i ||
+			!slices.ContainsFunc(inPartition, same) {
 			t.Fatalf("segment %s is not found at index %d of version %d", seg.ID, i, old.Version)
 		}
 	}

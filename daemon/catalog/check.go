@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// Check returns an error if segment entries, references, stripes and placement groups contradict each other. It reads all manifests.
+// Check returns an error if segment entries, references, stripes and placement groups contradict each other. It reads
+// all manifests.
 func (s *State) Check() error {
 	if err := s.checkStripes(); err != nil {
 		return err
@@ -39,7 +40,8 @@ func (s *State) checkEntries(t *table) (files int, _ error) {
 	var last *Segment
 	for seg := range t.all.All() {
 		again := last != nil && last.ID == seg.ID
-		if (last != nil && compareSegments(last, seg) >= 0) || (again && (last.Removed == 0 || last.Removed > seg.Since())) {
+		if (last != nil && compareSegments(last, seg) >= 0) ||
+			(again && (last.Removed == 0 || last.Removed > seg.Since())) {
 			return 0, fmt.Errorf("segment %s is out of order after segment %s", seg.ID, last.ID)
 		}
 		if ref, _ := s.TableStore.segments.Get(seg.ID); !t.fits(seg) || ref.added != seg.Added {
@@ -66,7 +68,8 @@ func (t *table) fits(s *Segment) bool {
 	case s.Added < 1 || s.Added > newest,
 		(s.From != 0 && s.From <= s.Added) || s.From > newest,
 		s.Removed != 0 && (s.Removed <= s.Since() || s.Removed > newest),
-		s.Deleted != nil && (s.Deleted.Version < s.Added || s.Deleted.Version > s.Since() || (s.Deleted.File == 0 && !s.IsArchived())),
+		s.Deleted != nil &&
+			(s.Deleted.Version < s.Added || s.Deleted.Version > s.Since() || (s.Deleted.File == 0 && !s.IsArchived())),
 		s.Deleted != nil && (s.Deleted.Rows < 1 || s.Deleted.Rows > s.Rows):
 		return false
 	}
@@ -103,7 +106,8 @@ func (s *State) checkStripes() error {
 		load := groupLoad{Missing: make([]int, len(g.Slots))}
 		for id := range top.members.of(g.ID, 0) {
 			st, ok := top.stripes.Get(id)
-			if !ok || st.ID != id || st.Group != g.ID || !s.isValid(&st.Stripe, st.live, retired) || !top.hasValidShards(g, st) {
+			if !ok || st.ID != id || st.Group != g.ID || !s.isValid(&st.Stripe, st.live, retired) ||
+				!top.hasValidShards(g, st) {
 				return fmt.Errorf("stripe %s of group %d is invalid", id, g.ID)
 			}
 			load.count(st, 1)
@@ -124,13 +128,15 @@ func (s *State) checkStripes() error {
 		}
 		shards += len(d.Data)
 	}
-	if stripes != top.stripes.Len() || stripes != top.members.root.Entries || incomplete != top.incomplete.Len() || shards != top.shards.Len() {
+	if stripes != top.stripes.Len() || stripes != top.members.root.Entries || incomplete != top.incomplete.Len() ||
+		shards != top.shards.Len() {
 		return fmt.Errorf("the catalog lists more than the %d stripes of its placement groups", stripes)
 	}
 	return nil
 }
 
-// isValid reports whether a stripe matches its placement group, and has the given number of referenced or retired segments.
+// isValid reports whether a stripe matches its placement group, and has the given number of referenced or retired
+// segments.
 func (s *State) isValid(st *Stripe, live int, retired map[SegmentID]bool) bool {
 	g, ok := s.Topology.groups.Get(st.Group)
 	if !ok || len(st.Data) == 0 || st.Data[0].Segment != st.ID || len(st.Data) > g.Scheme.Data {
@@ -145,13 +151,15 @@ func (s *State) isValid(st *Stripe, live int, retired map[SegmentID]bool) bool {
 	return live == 0 && (len(st.Parity) == g.Scheme.Parity || (g.Scheme.Copies() && len(st.Parity) == 0))
 }
 
-// hasValidShards reports whether the missing, moving and quarantined shards of a live stripe are possible in its placement group.
+// hasValidShards reports whether the missing, moving and quarantined shards of a live stripe are possible in its
+// placement group.
 func (top *Topology) hasValidShards(g *group, st *stripe) bool {
 	for i, slot := range g.Slots {
 		if slot.From == "" && st.gone.Has(i) {
 			return false
 		}
 	}
-	return st.live > 0 && (st.missing|st.gone)&^st.used(g.Scheme) == 0 && top.incomplete.Contains(st.ID) == (st.missing != 0) &&
+	return st.live > 0 && (st.missing|st.gone)&^st.used(g.Scheme) == 0 &&
+		top.incomplete.Contains(st.ID) == (st.missing != 0) &&
 		!slices.ContainsFunc(st.quarantined, func(q Quarantined) bool { return q.Slot < 0 || !st.missing.Has(q.Slot) })
 }

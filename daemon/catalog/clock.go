@@ -12,12 +12,12 @@ import (
 
 func init() { register(&SetClock{}, &AdvanceClock{}) }
 
-// Cluster time is monotonic: it is the latest timestamp of any command. A single command from a node whose clock is a year
-// ahead therefore freezes cluster time for a year: all new versions get the same timestamp, and no version expires. Only
-// SetClock can move cluster time backwards.
+// Cluster time is monotonic: it is the latest timestamp of any command. A single command from a node whose clock is a
+// year ahead therefore freezes cluster time for a year: all new versions get the same timestamp, and no version
+// expires. Only SetClock can move cluster time backwards.
 //
-// While time is frozen, each version also records its proposer's clock, from which SetClock corrects the version's time.
-// Versions are always ordered by number.
+// While time is frozen, each version also records its proposer's clock, from which SetClock corrects the version's
+// time. Versions are always ordered by number.
 
 // ClockLag is how far a node's clock may lag behind cluster time before one of the two counts as wrong.
 const ClockLag = time.Minute
@@ -88,7 +88,8 @@ func (s *State) advance(at time.Time) {
 // encodable reports whether a time can be encoded as JSON.
 func encodable(t time.Time) bool { return 0 < t.Year() && t.Year() <= 9999 }
 
-// proposedAt returns the clock of the node that proposed the current command, if it is far behind cluster time; otherwise zero.
+// proposedAt returns the clock of the node that proposed the current command, if it is far behind cluster time;
+// otherwise zero.
 func (s *State) proposedAt() time.Time {
 	if s.time.Sub(s.clock) <= ClockLag || !encodable(s.clock) {
 		return time.Time{}
@@ -96,7 +97,8 @@ func (s *State) proposedAt() time.Time {
 	return s.clock
 }
 
-// withClock returns a copy of the table t in which commit times after now are corrected, for setting cluster time backwards.
+// withClock returns a copy of the table t in which commit times after now are corrected, for setting cluster time
+// backwards.
 func (t *table) withClock(now time.Time) *table {
 	right := *t
 	right.commits = collections.ListOf(correctTimes(t.commits.View(), now))
@@ -109,8 +111,8 @@ func (t *table) withClock(now time.Time) *table {
 	return right.publish()
 }
 
-// correctTimes returns a table's versions with commit times after now corrected. Such a version gets the clock time of the node that
-// proposed it, if known, but never a time after the next version's.
+// correctTimes returns a table's versions with commit times after now corrected. Such a version gets the clock time of
+// the node that proposed it, if known, but never a time after the next version's.
 func correctTimes(versions []Commit, now time.Time) []Commit {
 	first := sort.Search(len(versions), func(i int) bool { return versions[i].Time.After(now) })
 	earliest := time.Time{}
@@ -140,8 +142,8 @@ func correctTimes(versions []Commit, now time.Time) []Commit {
 	return right
 }
 
-// corrected returns a period's bound, which may be nil. If it is after now its true time is lost, so the period shrinks to the
-// time of its retained version.
+// corrected returns a period's bound, which may be nil. If it is after now its true time is lost, so the period shrinks
+// to the time of its retained version.
 func (b *Bound) corrected(now, version time.Time) *Bound {
 	if b == nil || !b.Time.After(now) {
 		return b

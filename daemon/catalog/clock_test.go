@@ -48,7 +48,8 @@ func TestSetClock(t *testing.T) {
 			t.Errorf("after %v: %v, %v; want version %d", c.after, got, err, c.want)
 		}
 	}
-	if again, err := DecodeState(bytes.NewReader(encoded(t, w.s))); err != nil || !bytes.Equal(encoded(t, again), encoded(t, w.s)) {
+	if again, err := DecodeState(bytes.NewReader(encoded(t, w.s))); err != nil ||
+		!bytes.Equal(encoded(t, again), encoded(t, w.s)) {
 		t.Errorf("the corrected state is not restored: %v", err)
 	}
 	if got := w.keptAfter(time.Second); len(got) != 8 {

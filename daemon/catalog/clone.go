@@ -17,15 +17,15 @@ import (
 
 func init() { register(&CloneTable{}) }
 
-// CloneTable creates a table with the rows, columns, options and access rules of a source table at a version. Both tables share their
-// segments until either changes.
+// CloneTable creates a table with the rows, columns, options and access rules of a source table at a version. Both
+// tables share their segments until either changes.
 type CloneTable struct {
 	Name string  `json:"name"`
 	As   string  `json:"as"` // name of the new table
 	At   Version `json:"at"`
 
-	// KeepOld removes the delete rule from the clone's storage policy, which would otherwise delete the rows of an old version
-	// within minutes.
+	// KeepOld removes the delete rule from the clone's storage policy, which would otherwise delete the rows of an old
+	// version within minutes.
 	KeepOld bool `json:"keep_old,omitempty"`
 }
 
@@ -39,8 +39,8 @@ func (*CloneTable) audit(_ *State, r Result) audit.Entry {
 	return audit.Entry{Change: "table clone", Object: r.Table.Name, Detail: r.Table.Commit.Detail}
 }
 
-// apply creates the clone from the segment entries of the source table's version. The clone continues the source's version numbers, so
-// that the entries keep their order and their commits.
+// apply creates the clone from the segment entries of the source table's version. The clone continues the source's
+// version numbers, so that the entries keep their order and their commits.
 func (c *CloneTable) apply(s *State) (Result, error) {
 	who := s.caller()
 	err := cmp.Or(checkTableName(c.As), s.require(who, c.Name, rights.Access.ReadsAll), s.CheckCreates(who, c.As))
@@ -94,13 +94,17 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	edit(&s.Namespace.tables).Set(t.name, t.id)
 	last := max(before.Version, s.TableStore.lastFormerVersion(t.name, 0))
 	return s.commitTo(t, Commit{
-		Version: last + 1, Operation: operationClone, Detail: fmt.Sprintf("of %s at version %d", c.Name, before.Version),
-		SchemaID: before.Schema.ID, Segments: len(live), TotalRows: before.Commit.TotalRows,
+		Version:   last + 1,
+		Operation: operationClone,
+		Detail:    fmt.Sprintf("of %s at version %d", c.Name, before.Version),
+		SchemaID:  before.Schema.ID,
+		Segments:  len(live),
+		TotalRows: before.Commit.TotalRows,
 	}), nil
 }
 
-// branch returns the start of a table clone: t's columns and options at a version, without history. It inherits the idempotency keys of
-// the loads in that version, but no producer sequence numbers, which are per table.
+// branch returns the start of a table clone: t's columns and options at a version, without history. It inherits the
+// idempotency keys of the loads in that version, but no producer sequence numbers, which are per table.
 func (t *table) branch(at *Snapshot) *table {
 	next := *t
 	next.schemas = maps.Clone(t.schemas)

@@ -23,18 +23,27 @@ func TestCloneOfOldColumns(t *testing.T) {
 	cmd.Change.(*CreateTable).Options.Lookup = []string{"id", "price"}
 	before := w.must(commitOf(e, w.must(cmd).Table, 1)).Table
 	w.must(Command{Change: &AlterTable{Name: "t", Rename: &wire.Rename{From: "price", To: "cost"}}})
-	w.must(Command{Change: &AlterTable{Name: "t", Add: &schema.Field{Name: "note", Type: arrow.BinaryTypes.String, Nullable: true}}})
+	w.must(Command{Change: &AlterTable{
+		Name: "t",
+		Add:  &schema.Field{Name: "note", Type: arrow.BinaryTypes.String, Nullable: true},
+	}})
 	w.must(Command{Change: &AlterTable{Name: "t", Options: &wire.TableOptions{Text: []string{"note"}}}})
 
 	c := w.must(clone("t", "c", before.Version)).Table
-	if !slices.Equal(c.Schema.Names(), before.Schema.Names()) || !slices.Equal(c.Options.Lookup, []string{"id", "price"}) || c.Options.Text != nil {
-		t.Errorf("the clone has the columns %v and options %+v; want those of version %d", c.Schema.Names(), c.Options, before.Version)
+	if !slices.Equal(c.Schema.Names(), before.Schema.Names()) ||
+		!slices.Equal(c.Options.Lookup, []string{"id", "price"}) || c.Options.Text != nil {
+		t.Errorf("the clone has the columns %v and options %+v; want those of version %d",
+			c.Schema.Names(), c.Options, before.Version)
 	}
-	if c.Commit.Operation != "clone" || c.Commit.Detail != "of t at version 2" || c.Commit.TotalRows != 10 || c.Version != 3 {
+	if c.Commit.Operation != "clone" || c.Commit.Detail != "of t at version 2" || c.Commit.TotalRows != 10 ||
+		c.Version != 3 {
 		t.Errorf("the commit is %+v", c.Commit)
 	}
 
-	c = w.must(Command{Change: &AlterTable{Name: "c", Add: &schema.Field{Name: "own", Type: arrow.PrimitiveTypes.Int8, Nullable: true}}}).Table
+	c = w.must(Command{Change: &AlterTable{
+		Name: "c",
+		Add:  &schema.Field{Name: "own", Type: arrow.PrimitiveTypes.Int8, Nullable: true},
+	}}).Table
 	if f := c.Schema.Fields[3]; f.ID <= 4 {
 		t.Errorf("the new column has the field id %d, which t uses", f.ID)
 	}

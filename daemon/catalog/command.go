@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 )
 
-// Command is one entry of the Raft log: a catalog change with its time, author and deduplication ids. The JSON names are part of the disk
-// format. Do not modify a command after proposing it.
+// Command is one entry of the Raft log: a catalog change with its time, author and deduplication ids. The JSON names
+// are part of the disk format. Do not modify a command after proposing it.
 type Command struct {
 	// Time is the proposer's clock. Catalog.Propose of package replica sets Time, Proposal and By.
 	Time time.Time `json:"time,omitzero"`
@@ -25,14 +25,15 @@ type Command struct {
 	// By lists the clients that requested the change; several if their appends share a commit.
 	By []audit.Caller `json:"by,omitempty"`
 
-	// Statement is the id of the DDL statement or transaction behind the command, so that a client's retry has no second effect.
+	// Statement is the id of the DDL statement or transaction behind the command, so that a client's retry has no
+	// second effect.
 	Statement string `json:"statement,omitempty"`
 
 	Change Change `json:"change"`
 }
 
-// Change is a transition of the catalog state, such as *DropTable. Each type must be passed to register, so that it can be decoded. See
-// docs/decisions/0161-catalog-commands-and-parts.md.
+// Change is a transition of the catalog state, such as *DropTable. Each type must be passed to register, so that it can
+// be decoded. See docs/decisions/0161-catalog-commands-and-parts.md.
 type Change interface {
 	kind() kind
 
@@ -40,7 +41,8 @@ type Change interface {
 	// the change, and must reject invalid input with an error, because the command is already in the log.
 	apply(s *State) (Result, error)
 
-	// audit returns the audit log entry after a successful apply. It is empty for internal work, such as merges and repairs.
+	// audit returns the audit log entry after a successful apply. It is empty for internal work, such as merges and
+	// repairs.
 	audit(before *State, r Result) audit.Entry
 }
 

@@ -25,7 +25,8 @@ const (
 	commandHeadSize = 9
 )
 
-// Encode returns the command's Raft log entry. If it is too large, the error is fault.LimitExceeded; then split it with Command.Parts.
+// Encode returns the command's Raft log entry. If it is too large, the error is fault.LimitExceeded; then split it with
+// Command.Parts.
 func (c Command) Encode() ([]byte, error) { return c.encode(MaxCommandBytes) }
 
 func (c Command) encode(limit int) ([]byte, error) {
@@ -37,7 +38,8 @@ func (c Command) encode(limit int) ([]byte, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the command cannot be encoded: %w", err)
 	}
 	if len(body)+commandHeadSize > limit {
-		return nil, fault.Errorf(fault.LimitExceeded, "the catalog command has %d bytes; the limit is %d", len(body), limit).
+		return nil, fault.Errorf(fault.LimitExceeded, "the catalog command has %d bytes; the limit is %d",
+			len(body), limit).
 			WithHint("commit fewer segments or columns at a time")
 	}
 	return SealCommand(body), nil
@@ -100,8 +102,8 @@ func (c *Command) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// DecodeCommand decodes a catalog command from a Raft log entry. A field that this build does not know is an error, because ignoring it
-// would make the states of the nodes differ.
+// DecodeCommand decodes a catalog command from a Raft log entry. A field that this build does not know is an error,
+// because ignoring it would make the states of the nodes differ.
 func DecodeCommand(b []byte) (Command, error) { return decodeCommand(b, MaxCommandBytes) }
 
 func decodeCommand(b []byte, limit int) (Command, error) {

@@ -17,9 +17,11 @@ import (
 
 func init() { register(&CommitSegments{}) }
 
-// CommitSegments is the catalog command that atomically adds and removes segments as a new table version. There are three outcomes:
+// CommitSegments is the catalog command that atomically adds and removes segments as a new table version. There are
+// three outcomes:
 //
-//   - Committed: Result.Err is nil and Duplicate is false. A retry with the same transaction id (Txn) gets this result too.
+//   - Committed: Result.Err is nil and Duplicate is false. A retry with the same transaction id (Txn) gets this result
+//     too.
 //   - Duplicate: the idempotency key (Key) was committed before, so this commit adds nothing.
 //   - Rejected: Result.Err is set. The rejection is final unless the caller changes the commit.
 //
@@ -38,19 +40,19 @@ type CommitSegments struct {
 	// Remove lists live segments that this version replaces.
 	Remove []SegmentID `json:"remove,omitempty"`
 
-	// Seen has, for each segment in Remove, the deletion file that the writer read, or 0. If the segment has another deletion
-	// file by now, the commit is rejected. Nil means all zeros.
+	// Seen has, for each segment in Remove, the deletion file that the writer read, or 0. If the segment has another
+	// deletion file by now, the commit is rejected. Nil means all zeros.
 	Seen []SegmentID `json:"seen,omitempty"`
 
 	// Delete deletes rows of live segments, and of new segments.
 	Delete *DeleteRows `json:"delete,omitempty"`
 
-	// KeysAt is the table version against which the keys of the new rows were checked. If a later version added rows, the
-	// commit is rejected.
+	// KeysAt is the table version against which the keys of the new rows were checked. If a later version added rows,
+	// the commit is rejected.
 	KeysAt Version `json:"keys_at,omitempty"`
 
-	// ValidatedIn is the schema whose constraints the new rows satisfy, if it is newer than SchemaID: a transaction validates
-	// its earlier rows when it adds a constraint.
+	// ValidatedIn is the schema whose constraints the new rows satisfy, if it is newer than SchemaID: a transaction
+	// validates its earlier rows when it adds a constraint.
 	ValidatedIn int `json:"validated_in,omitempty"`
 
 	// Hold is the id of a segment lease (see HoldSegments) that the commit releases.
@@ -70,7 +72,8 @@ type CommitSegments struct {
 	// Create creates the table in the same step. Table is then a reserved id.
 	Create *wire.CreateTable `json:"create,omitempty"`
 
-	// Restore creates or updates a table from a backup in the same step; see ApplyBackup. The segments may have any schema of the table.
+	// Restore creates or updates a table from a backup in the same step; see ApplyBackup. The segments may have any
+	// schema of the table.
 	Restore *TableCopy `json:"restore,omitempty"`
 
 	Key       string `json:"key,omitempty"`       // idempotency key of the table
@@ -105,11 +108,19 @@ func (c *CommitSegments) kind() kind {
 }
 
 func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
-	if r.Table == nil || c.Operation == OperationMerge || ((wire.IsFeed(r.Table.Name) || wire.IsChunks(r.Table.Name) || strings.HasSuffix(r.Table.Name, wire.StateSuffix)) && c.Restore == nil) {
+	if r.Table == nil || c.Operation == OperationMerge ||
+		((wire.IsFeed(r.Table.Name) || wire.IsChunks(r.Table.Name) ||
+			strings.HasSuffix(r.Table.Name, wire.StateSuffix)) && c.Restore == nil) {
 		return audit.Entry{}
 	}
 	commit := r.Table.Commit
-	e := audit.Entry{Change: "table " + commit.Operation, Object: r.Table.Name, Detail: c.Detail, Added: commit.Rows, Deleted: commit.Deleted}
+	e := audit.Entry{
+		Change:  "table " + commit.Operation,
+		Object:  r.Table.Name,
+		Detail:  c.Detail,
+		Added:   commit.Rows,
+		Deleted: commit.Deleted,
+	}
 	switch {
 	case c.Restore != nil:
 		e.Change = "table restore"
@@ -121,8 +132,8 @@ func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
 	return e
 }
 
-// apply adds one version to a table. It recognizes a retry before any check that can reject, because the caller deletes its
-// files after a rejection.
+// apply adds one version to a table. It recognizes a retry before any check that can reject, because the caller deletes
+// its files after a rejection.
 func (c *CommitSegments) apply(s *State) (Result, error) {
 	if err := c.check(); err != nil {
 		return Result{}, err
@@ -151,7 +162,8 @@ func (c *CommitSegments) apply(s *State) (Result, error) {
 		return Result{Table: t.newest, Version: k.Version, Duplicate: true, Keyed: k}, nil
 	}
 	if dups := s.TableStore.duplicates(c.Table, c.Producers); len(dups) > 0 {
-		return Result{Duplicates: dups}, fault.Errorf(fault.Conflict, "%s of this commit had already been committed", fault.Count(len(dups), "batch"))
+		return Result{Duplicates: dups}, fault.Errorf(fault.Conflict, "%s of this commit had already been committed",
+			fault.Count(len(dups), "batch"))
 	}
 	if slices.ContainsFunc(c.Producers, func(b wire.BatchID) bool { return s.IsFenced(b.Producer) }) {
 		return Result{}, ErrFenced
@@ -167,8 +179,8 @@ func (c *CommitSegments) newFields() []schema.Field {
 	return c.Create.Fields
 }
 
-// NewStripe is a stripe being committed. Placed lists, by shard position, the disk on which the shard is durable; an empty or missing
-// element means none.
+// NewStripe is a stripe being committed. Placed lists, by shard position, the disk on which the shard is durable; an
+// empty or missing element means none.
 type NewStripe struct {
 	Stripe
 	Placed []string `json:"placed"`
@@ -190,10 +202,13 @@ func (c *CommitSegments) check() error {
 		return err
 	}
 	if len(c.Content) > MaxIDBytes || (c.Content != "" && c.Key == "") {
-		return fault.Errorf(fault.InvalidArgument, "the content hash has more than %d bytes, or the commit has no idempotency key", MaxIDBytes)
+		return fault.Errorf(fault.InvalidArgument,
+			"the content hash has more than %d bytes, or the commit has no idempotency key", MaxIDBytes)
 	}
 	if len(c.Key) > maxKeyBytes || len(c.Detail) > maxKeyBytes || len(c.Operation) > MaxIDBytes {
-		return fault.Errorf(fault.InvalidArgument, "the key or detail of a commit has more than %d bytes, or the operation more than %d", maxKeyBytes, MaxIDBytes).
+		return fault.Errorf(fault.InvalidArgument,
+			"the key or detail of a commit has more than %d bytes, or the operation more than %d",
+			maxKeyBytes, MaxIDBytes).
 			WithHint("use a shorter --key")
 	}
 
@@ -203,7 +218,8 @@ func (c *CommitSegments) check() error {
 			return err
 		}
 		if batches[b] {
-			return fault.Errorf(fault.InvalidArgument, "batch %d of producer %q is in the commit twice", b.Seq, b.Producer)
+			return fault.Errorf(fault.InvalidArgument, "batch %d of producer %q is in the commit twice",
+				b.Seq, b.Producer)
 		}
 		batches[b] = true
 	}
@@ -214,11 +230,15 @@ func (c *CommitSegments) check() error {
 		case ids[seg.ID]:
 			return fault.Errorf(fault.InvalidArgument, "segment %s is in the commit twice", seg.ID)
 		case seg.ID.Epoch() != c.Epoch:
-			return fault.Errorf(fault.InvalidArgument, "segment %s does not belong to the commit's epoch %d", seg.ID, c.Epoch)
+			return fault.Errorf(fault.InvalidArgument, "segment %s does not belong to the commit's epoch %d",
+				seg.ID, c.Epoch)
 		case seg.SchemaID != c.SchemaID && c.Restore == nil && seg.Archived == nil:
-			return fault.Errorf(fault.InvalidArgument, "segment %s has schema %d, its commit has schema %d", seg.ID, seg.SchemaID, c.SchemaID)
-		case seg.Deleted != nil && !seg.IsArchived(), seg.Deleted != nil && (seg.Deleted.Rows < 1 || seg.Deleted.Rows > seg.Rows), seg.Rows < 0, seg.Bytes < 0:
-			return fault.Errorf(fault.InvalidArgument, "segment %s has an invalid size: %d rows in %d bytes", seg.ID, seg.Rows, seg.Bytes)
+			return fault.Errorf(fault.InvalidArgument, "segment %s has schema %d, its commit has schema %d",
+				seg.ID, seg.SchemaID, c.SchemaID)
+		case seg.Deleted != nil && !seg.IsArchived(),
+			seg.Deleted != nil && (seg.Deleted.Rows < 1 || seg.Deleted.Rows > seg.Rows), seg.Rows < 0, seg.Bytes < 0:
+			return fault.Errorf(fault.InvalidArgument, "segment %s has an invalid size: %d rows in %d bytes",
+				seg.ID, seg.Rows, seg.Bytes)
 		}
 		ids[seg.ID] = true
 	}
@@ -229,8 +249,8 @@ func (c *CommitSegments) check() error {
 	return c.checkStripes()
 }
 
-// committed returns the result of an earlier, successful attempt of this commit. It finds it by transaction id or, after the node has
-// restarted, by the commit's segments, even if only a clone of the table still has them.
+// committed returns the result of an earlier, successful attempt of this commit. It finds it by transaction id or,
+// after the node has restarted, by the commit's segments, even if only a clone of the table still has them.
 func (c *CommitSegments) committed(s *State) (Result, bool) {
 	if e, ok := s.Epochs.open.Get(c.Epoch); ok {
 		if x, ok := e.txns.Get(c.Txn); ok {
@@ -281,10 +301,12 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 			return nil, fault.Errorf(fault.SchemaMismatch, "table %q has no schema %d", t.name, seg.SchemaID)
 		}
 		if len(seg.Partition) != len(t.partition) {
-			return nil, fault.Errorf(fault.SchemaMismatch, "segment %s has %s; table %q has %d", seg.ID, fault.Count(len(seg.Partition), "partition value"), t.name, len(t.partition))
+			return nil, fault.Errorf(fault.SchemaMismatch, "segment %s has %s; table %q has %d",
+				seg.ID, fault.Count(len(seg.Partition), "partition value"), t.name, len(t.partition))
 		}
 		if err := t.checkOlder(&seg, t.newest.Schema.ID); err != nil {
-			return nil, fault.Errorf(fault.SchemaMismatch, "table %q was altered concurrently: %w", t.name, err).WithHint("try again: rows are then checked against the new type")
+			return nil, fault.Errorf(fault.SchemaMismatch, "table %q was altered concurrently: %w", t.name, err).
+				WithHint("try again: rows are then checked against the new type")
 		}
 	}
 
@@ -303,7 +325,9 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 	if err := t.checkNoncanonical(c); err != nil {
 		return nil, err
 	}
-	err := cmp.Or(t.checkTopicCommit(c), t.checkBucketCommit(c), t.checkWriter(c), t.checkKeysAt(c), c.Snapshot.Check(t.newest))
+	err := cmp.Or(
+		t.checkTopicCommit(c), t.checkBucketCommit(c), t.checkWriter(c), t.checkKeysAt(c), c.Snapshot.Check(t.newest),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -327,7 +351,9 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	err = s.TableStore.checkFreeOfHolds(s.time, &t, c.Hold, slices.Sorted(maps.Keys(changes)), c.Operation == OperationMerge)
+	err = s.TableStore.checkFreeOfHolds(
+		s.time, &t, c.Hold, slices.Sorted(maps.Keys(changes)), c.Operation == OperationMerge,
+	)
 	if err != nil {
 		return Result{}, err
 	}
@@ -442,7 +468,8 @@ func (ts *TableStore) add(t *table, segments []Segment, version Version) []*Segm
 	return added
 }
 
-// remember records a commit's producer sequence numbers and idempotency key, to detect duplicates, and drops the oldest records.
+// remember records a commit's producer sequence numbers and idempotency key, to detect duplicates, and drops the oldest
+// records.
 func (t *table) remember(c *CommitSegments, version Version, at time.Time) {
 	if len(c.Producers) > 0 {
 		t.producers = t.producers.Edit()

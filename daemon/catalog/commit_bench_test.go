@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// BenchmarkCommitToLargeTable commits to a table of 100,000 segments: appends, and deletions of some rows, each with and
-// without a reader that needs the segments of every version.
+// BenchmarkCommitToLargeTable commits to a table of 100,000 segments: appends, and deletions of some rows, each with
+// and without a reader that needs the segments of every version.
 func BenchmarkCommitToLargeTable(b *testing.B) {
 	const segments = 100_000
 	for _, change := range []string{"append", "delete"} {
@@ -44,7 +44,10 @@ func BenchmarkCommitToLargeTable(b *testing.B) {
 					cmd := next(1)
 					if change == "delete" {
 						c := cmd.Change.(*CommitSegments)
-						c.Delete = &DeleteRows{File: c.Stripes[0].Data[0], From: []DeletedFrom{{NewSegmentID(e, 1+n%(segments/2)), 1, 0, 0}}}
+						c.Delete = &DeleteRows{
+							File: c.Stripes[0].Data[0],
+							From: []DeletedFrom{{NewSegmentID(e, 1+n%(segments/2)), 1, 0, 0}},
+						}
 						c.Segments = nil
 					}
 					r := apply(cmd)

@@ -23,8 +23,9 @@ import (
 //	orders$files     the load history, which depends on FilesPosition instead of an option
 //	totals$state     the partial aggregates of a materialized view
 //
-// No command alters a companion directly. After each command, syncCompanions derives its name, columns, options and rules from the parent.
-// Otherwise it is an ordinary table, so merges, repair and backups need no special case. See docs/decisions/0231-companion-tables.md.
+// No command alters a companion directly. After each command, syncCompanions derives its name, columns, options and
+// rules from the parent. Otherwise it is an ordinary table, so merges, repair and backups need no special case. See
+// docs/decisions/0231-companion-tables.md.
 
 // companionSuffixes returns the suffixes of the companions that a table, which may be nil, must have.
 func (t *table) companionSuffixes() (suffixes []string) {
@@ -74,7 +75,8 @@ type companionSync struct {
 	detached map[companionOf]*table // companions without a name, so that two parents can swap their names
 }
 
-// syncCompanions updates the companions of the tables that have changed since an earlier state. A second site copies them instead.
+// syncCompanions updates the companions of the tables that have changed since an earlier state. A second site copies
+// them instead.
 func (s *State) syncCompanions(before *State, changed []TableID) error {
 	if s.follow != nil {
 		return nil
@@ -121,7 +123,8 @@ func (s companionSync) attach(id TableID, suffix string) error {
 		return err
 	}
 	if len(parent.name+suffix) > schema.MaxNameBytes {
-		return fault.Errorf(fault.InvalidArgument, "table name %.80q is too long for the suffix %s", parent.name, suffix)
+		return fault.Errorf(fault.InvalidArgument, "table name %.80q is too long for the suffix %s",
+			parent.name, suffix)
 	}
 	want, err := parent.companion(suffix)
 	if err != nil {
@@ -147,7 +150,8 @@ func (s companionSync) attach(id TableID, suffix string) error {
 	return s.mirror(old, want)
 }
 
-// replaySchemas gives a feed the intermediate schemas of a transaction on its parent, because old values are converted step by step.
+// replaySchemas gives a feed the intermediate schemas of a transaction on its parent, because old values are converted
+// step by step.
 func (s companionSync) replaySchemas(parent, feed *table) (*table, error) {
 	oldParent, _ := s.before.TableStore.tables.Get(parent.id)
 	oldFeed, _ := s.before.TableStore.tables.Get(feed.id)
@@ -178,7 +182,8 @@ func (t *table) checkParentName() error {
 		return err
 	}
 	if err := CheckBucketName(wire.BucketOf(t.name)); err != nil && t.options.Bucket != nil {
-		return fault.Errorf(fault.InvalidArgument, "table %q is a bucket, so its name must have the form BUCKET.objects: %w", t.name, err)
+		return fault.Errorf(fault.InvalidArgument,
+			"table %q is a bucket, so its name must have the form BUCKET.objects: %w", t.name, err)
 	}
 	return nil
 }
@@ -206,7 +211,9 @@ func (s companionSync) find(parent *table, suffix string) *table {
 		return nil
 	}
 	if d, undropped := s.before.TableStore.dropped.Get(parent.id); undropped {
-		i := slices.IndexFunc(s.TableStore.dropped.Values(), func(c *droppedTable) bool { return c.name == d.name+suffix && c.at.Equal(d.at) })
+		i := slices.IndexFunc(s.TableStore.dropped.Values(), func(c *droppedTable) bool {
+			return c.name == d.name+suffix && c.at.Equal(d.at)
+		})
 		if i >= 0 {
 			return s.undrop(s.TableStore.dropped.Values()[i])
 		}
@@ -354,18 +361,24 @@ func (s *State) checkNotCompanion(name, operation string) error {
 		return nil
 	}
 	if slices.Contains(bucketSuffixes, suffix) {
-		return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it belongs to a bucket", name, operation).WithHint("change %s instead", parent)
+		return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it belongs to a bucket",
+			name, operation).
+			WithHint("change %s instead", parent)
 	}
 	if suffix == wire.StateSuffix {
-		return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it is maintained by materialized view %q", name, operation, parent).
+		return fault.Errorf(fault.Unsupported,
+			"table %q cannot be %s, because it is maintained by materialized view %q", name, operation, parent).
 			WithHint("change or drop %s instead", parent)
 	}
 	if suffix == wire.FilesSuffix {
-		return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it is the load history of table %q", name, operation, parent).
+		return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it is the load history of table %q",
+			name, operation, parent).
 			WithHint("change %s instead; to drop the history: tarn position drop %[1]s '%s'", parent, FilesPosition)
 	}
-	return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it is maintained by table %q", name, operation, parent).
-		WithHint("change %s instead; ALTER TABLE %[1]s RESET (topic) or RESET (changes) drops its companion tables", parent)
+	return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it is maintained by table %q",
+		name, operation, parent).
+		WithHint("change %s instead; ALTER TABLE %[1]s RESET (topic) or RESET (changes) drops its companion tables",
+			parent)
 }
 
 // checkParentHolds rejects a commit that deletes rows of a companion whose parent has a legal hold.

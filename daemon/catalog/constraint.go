@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// The catalog cannot read rows, so nodes verify constraints, and the catalog orders their commits. Each new constraint creates
-// a schema, and rows satisfy the constraints of the schema in which they were written:
+// The catalog cannot read rows, so nodes verify constraints, and the catalog orders their commits. Each new constraint
+// creates a schema, and rows satisfy the constraints of the schema in which they were written:
 //
 //	version 7   append       schema 1
 //	version 8   add check    schema 2; the node has validated version 7, and no rows were added since
@@ -36,11 +36,14 @@ func (c Constraints) IsEmpty() bool { return len(c.NotNull)+len(c.Checks)+len(c.
 func (c Constraints) first() (name, removal string) {
 	switch {
 	case len(c.Checks) > 0:
-		return fmt.Sprintf("check constraint %q", c.Checks[0].Name), "DROP CONSTRAINT " + expr.Col(c.Checks[0].Name).String()
+		return fmt.Sprintf("check constraint %q", c.Checks[0].Name),
+			"DROP CONSTRAINT " + expr.Col(c.Checks[0].Name).String()
 	case len(c.Filled) > 0:
-		return fmt.Sprintf("column %q, whose default filled the existing rows", c.Filled[0].Name), "DROP COLUMN " + expr.Col(c.Filled[0].Name).String()
+		return fmt.Sprintf("column %q, whose default filled the existing rows", c.Filled[0].Name),
+			"DROP COLUMN " + expr.Col(c.Filled[0].Name).String()
 	}
-	return fmt.Sprintf("NOT NULL on column %q", c.NotNull[0].Name), fmt.Sprintf("ALTER COLUMN %s DROP NOT NULL", expr.Col(c.NotNull[0].Name))
+	return fmt.Sprintf("NOT NULL on column %q", c.NotNull[0].Name),
+		fmt.Sprintf("ALTER COLUMN %s DROP NOT NULL", expr.Col(c.NotNull[0].Name))
 }
 
 // ConstraintsAfter returns the table's constraints that rows of an earlier schema may violate.
@@ -80,14 +83,16 @@ func (t *Snapshot) asAdded(field int32) schema.Field {
 	panic("BUG: catalog: a column is in no schema")
 }
 
-// checkValidated rejects an ALTER TABLE whose new constraints were not validated against all rows. next is the altered table.
+// checkValidated rejects an ALTER TABLE whose new constraints were not validated against all rows. next is the altered
+// table.
 func (t *table) checkValidated(next *Snapshot, at Version) error {
 	added := next.ConstraintsAfter(t.newest.Schema.ID)
 	if added.IsEmpty() || t.newest.Commit.TotalRows == 0 || !t.mayHaveNewKeys(at) {
 		return nil
 	}
 	name, _ := added.first()
-	return fault.Errorf(fault.Conflict, "write conflict in table %q: rows were added concurrently with %s", t.name, name).
+	return fault.Errorf(fault.Conflict, "write conflict in table %q: rows were added concurrently with %s",
+		t.name, name).
 		WithHint("try again; if the conflict persists, pause the table's writers")
 }
 
@@ -101,14 +106,16 @@ func (t *table) checkWriter(c *CommitSegments) error {
 		return fault.Errorf(fault.SchemaMismatch, "table %q has no schema %d", t.name, seen)
 	}
 	if len(t.options.PrimaryKey) > 0 && seen < t.keyedSince {
-		return fault.Errorf(fault.Conflict, "table %q was altered concurrently: it has a new primary key", t.name).WithHint("try again")
+		return fault.Errorf(fault.Conflict, "table %q was altered concurrently: it has a new primary key", t.name).
+			WithHint("try again")
 	}
 	added := t.newest.ConstraintsAfter(seen)
 	if added.IsEmpty() {
 		return nil
 	}
 	name, _ := added.first()
-	return fault.Errorf(fault.Conflict, "table %q was altered concurrently: it now has %s", t.name, name).WithHint("try again")
+	return fault.Errorf(fault.Conflict, "table %q was altered concurrently: it now has %s", t.name, name).
+		WithHint("try again")
 }
 
 // checkRollbackConstraints rejects a rollback to a version whose rows may violate a constraint.
@@ -118,8 +125,10 @@ func (t *table) checkRollbackConstraints(to *Snapshot) error {
 		return nil
 	}
 	name, removal := added.first()
-	return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, which is older than %s", t.name, to.Version, name).
-		WithHint("first run ALTER TABLE %s %s, or clone the version: tarn table clone %s NEW --at %d", expr.Col(t.name), removal, t.name, to.Version)
+	return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, which is older than %s",
+		t.name, to.Version, name).
+		WithHint("first run ALTER TABLE %s %s, or clone the version: tarn table clone %s NEW --at %d",
+			expr.Col(t.name), removal, t.name, to.Version)
 }
 
 // CheckComplete returns fault.InvalidArgument for a version in the middle of a transaction.
@@ -130,19 +139,23 @@ func (ts *TableStore) CheckComplete(at *Snapshot) error {
 	return nil
 }
 
-// checkComplete rejects a version in the middle of a transaction as the source of a rollback, clone or query. A transaction commits
-// its DDL before its rows, so the version may violate its own constraints, or lack the rows of a writer's position.
+// checkComplete rejects a version in the middle of a transaction as the source of a rollback, clone or query. A
+// transaction commits its DDL before its rows, so the version may violate its own constraints, or lack the rows of a
+// writer's position.
 func (t *table) checkComplete(at *Snapshot) error {
 	commits := t.commits.View()
 	last, _ := findVersion(commits, at.Version)
 	for last+1 < len(commits) && commits[last+1].isAtomicWith(commits[last]) {
 		last++
 	}
-	hasMoved := slices.ContainsFunc(t.positions.Values(), func(p position) bool { return p.Retain == 0 && p.Index == at.Commit.Index })
+	hasMoved := slices.ContainsFunc(t.positions.Values(), func(p position) bool {
+		return p.Retain == 0 && p.Index == at.Commit.Index
+	})
 	if commits[last].Version == at.Version || (at.Commit.TotalRows == 0 && !hasMoved) {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "version %d of table %q has only a part of a transaction's changes", at.Version, t.name).
+	return fault.Errorf(fault.InvalidArgument, "version %d of table %q has only a part of a transaction's changes",
+		at.Version, t.name).
 		WithHint("use version %d, which has all of them, or a version before the transaction", commits[last].Version)
 }
 
@@ -202,7 +215,8 @@ func (t *table) dropConstraint(name string) error {
 	names := ConstraintNames(t.name, t.options)
 	switch i := slices.Index(names, name); {
 	case i < 0:
-		return fault.Errorf(fault.InvalidArgument, "table %q has no constraint %q%s", t.name, name, fault.DidYouMean(name, names)).
+		return fault.Errorf(fault.InvalidArgument, "table %q has no constraint %q%s",
+			t.name, name, fault.DidYouMean(name, names)).
 			WithHint("SHOW CREATE TABLE %s", expr.Col(t.name))
 	case i < len(t.options.Checks):
 		t.options.Checks = checksWithout(t.options.Checks, func(c wire.Check) bool { return c.Name == name })
@@ -245,7 +259,8 @@ func CheckedColumns(c wire.Check) (names []string) {
 	return names
 }
 
-// renameChecked renames the columns in check constraints. A check is dropped with any of its columns, whose new name is then "".
+// renameChecked renames the columns in check constraints. A check is dropped with any of its columns, whose new name is
+// then "".
 func renameChecked(checks []wire.Check, rename func(string) string) (renamed []wire.Check) {
 	for _, c := range checks {
 		c.Condition = renameColumns(c.Condition, rename)
@@ -265,7 +280,8 @@ func renameColumns(condition *expr.Expr, rename func(string) string) *expr.Expr 
 	})
 }
 
-// revalidateChecks marks the check constraints on a column as new in a schema, because its new type may change their results.
+// revalidateChecks marks the check constraints on a column as new in a schema, because its new type may change their
+// results.
 func (t *table) revalidateChecks(column string, schemaID int) {
 	t.options.Checks = slices.Clone(t.options.Checks)
 	for i, c := range t.options.Checks {

@@ -13,11 +13,12 @@ import (
 
 func init() { register(&NoteFiles{}, &SetCopyJob{}, &DropCopyJob{}, &NoteCopyJob{}) }
 
-// FilesPosition is the position of a table that has a load history, its companion with wire.FilesSuffix. Each commit of COPY moves it, which
-// rules out a rollback past that commit. See docs/decisions/0241-files-in-buckets.md.
+// FilesPosition is the position of a table that has a load history, its companion with wire.FilesSuffix. Each commit of
+// COPY moves it, which rules out a rollback past that commit. See docs/decisions/0241-files-in-buckets.md.
 const FilesPosition = "$files"
 
-// NoteFiles creates or moves a table's FilesPosition. It is no compare-and-set, so that concurrent loads of different objects do not conflict.
+// NoteFiles creates or moves a table's FilesPosition. It is no compare-and-set, so that concurrent loads of different
+// objects do not conflict.
 type NoteFiles struct {
 	Table TableID `json:"table"`
 	Job   uint64  `json:"job,omitempty"` // the CopyJob that loads the files, which must still exist; 0: none
@@ -31,7 +32,12 @@ func (c *NoteFiles) apply(s *State) (Result, error) {
 	if c.Job != 0 && !s.External.HasJob(c.Job) {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "the copy job was dropped or replaced")
 	}
-	move := MovePosition{Table: c.Table, Name: FilesPosition, From: s.TableStore.Position(c.Table, FilesPosition).Value, To: "loaded"}
+	move := MovePosition{
+		Table: c.Table,
+		Name:  FilesPosition,
+		From:  s.TableStore.Position(c.Table, FilesPosition).Value,
+		To:    "loaded",
+	}
 	return move.apply(s)
 }
 
@@ -76,7 +82,9 @@ func (c *SetCopyJob) apply(s *State) (Result, error) {
 		return (j.Table == c.Table && j.URL == c.URL) || s.TableStore.tableEvenDropped(j.Table) == nil
 	})
 	if len(s.External.Jobs) >= maxCopyJobs {
-		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d copy jobs", maxCopyJobs).WithHint("SELECT * FROM system.copy_jobs")
+		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d copy jobs",
+			maxCopyJobs).
+			WithHint("SELECT * FROM system.copy_jobs")
 	}
 	job := CopyJob(*c)
 	job.ID = s.index
@@ -110,7 +118,9 @@ func (c *DropCopyJob) apply(s *State) (Result, error) {
 	before := len(s.External.Jobs)
 	s.External.removeJobs(func(j CopyJob) bool { return j.Table == t.id && j.URL == c.URL })
 	if len(s.External.Jobs) == before && !c.IfExists {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "table %q has no copy job for this URL", c.Table).WithState(fault.UndefinedObject).WithHint("SELECT * FROM system.copy_jobs")
+		return Result{}, fault.Errorf(fault.InvalidArgument, "table %q has no copy job for this URL", c.Table).
+			WithState(fault.UndefinedObject).
+			WithHint("SELECT * FROM system.copy_jobs")
 	}
 	return Result{}, nil
 }
@@ -154,8 +164,8 @@ func (e *External) removeJobs(match func(CopyJob) bool) {
 	e.Jobs = omit(e.Jobs, match)
 }
 
-// forgetExternalRole removes a role from all remotes. It rejects the removal of a copy job's user, because a later user with that name could
-// have other privileges.
+// forgetExternalRole removes a role from all remotes. It rejects the removal of a copy job's user, because a later user
+// with that name could have other privileges.
 func (s *State) forgetExternalRole(role string) error {
 	runsAsRole := func(j CopyJob) bool { return string(j.Role) == role }
 	for _, j := range s.External.Jobs {

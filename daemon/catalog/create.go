@@ -84,7 +84,8 @@ func (s *State) Reserve(id TableID) *State {
 	return &next
 }
 
-// createAs creates a table with an unused id. It drops the table replaced, unless that is nil, and keeps its access rules.
+// createAs creates a table with an unused id. It drops the table replaced, unless that is nil, and keeps its access
+// rules.
 func (s *State) createAs(c wire.CreateTable, id TableID, replaced *table) (Result, error) {
 	if err := replaced.checkReplaces(c); err != nil {
 		return Result{}, err
@@ -130,11 +131,16 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *table) (Resul
 
 	t.id = id
 	edit(&s.Namespace.tables).Set(t.name, t.id)
-	return s.commitTo(t, Commit{Version: s.TableStore.lastFormerVersion(t.name, 0) + 1, Operation: "create", SchemaID: 1}), nil
+	return s.commitTo(t, Commit{
+		Version:   s.TableStore.lastFormerVersion(t.name, 0) + 1,
+		Operation: "create",
+		SchemaID:  1,
+	}), nil
 }
 
-// createFor creates the table for a commit that both creates and loads it. If the table exists, that is a duplicate result (IF NOT
-// EXISTS), a replacement or an error. For a retried commit, the result lists the batches that were already committed.
+// createFor creates the table for a commit that both creates and loads it. If the table exists, that is a duplicate
+// result (IF NOT EXISTS), a replacement or an error. For a retried commit, the result lists the batches that were
+// already committed.
 func (c *CommitSegments) createFor(s *State) (Result, error) {
 	if err := checkTableName(c.Create.Name); err != nil {
 		return Result{}, err
@@ -178,8 +184,8 @@ func ExistsError(name string) error {
 	return fault.Errorf(fault.TableExists, "table %q already exists", name).WithHint("tarn table describe %s", name)
 }
 
-// FutureTable returns the first version of a table that does not exist yet, so that segments can be written for it. id comes from
-// ReserveTable.
+// FutureTable returns the first version of a table that does not exist yet, so that segments can be written for it. id
+// comes from ReserveTable.
 func FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
 	if err := checkTableName(c.Name); err != nil {
 		return nil, err
@@ -247,10 +253,13 @@ func newTable(c wire.CreateTable) (*table, error) {
 func checkTableName(name string) error {
 	in, table := wire.SplitName(name)
 	bad := strings.IndexFunc(withoutLevels(in)+table, func(r rune) bool {
-		return !(('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') || ('0' <= r && r <= '9') || r == '_' || r == '-' || r == '.')
+		return !(('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') || ('0' <= r && r <= '9') || r == '_' || r == '-' ||
+			r == '.')
 	})
 	if name == "" || len(name) > schema.MaxNameBytes || bad >= 0 || name[0] == '.' {
-		return fault.Errorf(fault.InvalidArgument, "table name %.80q: want 1 to %d letters, digits, '_', '-' or '.', without a leading '.'", name, schema.MaxNameBytes)
+		return fault.Errorf(fault.InvalidArgument,
+			"table name %.80q: want 1 to %d letters, digits, '_', '-' or '.', without a leading '.'",
+			name, schema.MaxNameBytes)
 	}
 	return nil
 }
@@ -293,13 +302,15 @@ func parsePartition(s *schema.Schema, texts []string) ([]schema.Transform, error
 	return transforms, checkPartitionNames(s, transforms)
 }
 
-// checkPartitionNames rejects two partition expressions with the same name, because each name is a directory level in the mount.
+// checkPartitionNames rejects two partition expressions with the same name, because each name is a directory level in
+// the mount.
 func checkPartitionNames(s *schema.Schema, transforms []schema.Transform) error {
 	seen := map[string]string{}
 	for _, t := range transforms {
 		name := strings.ToLower(t.Name(s))
 		if other, ok := seen[name]; ok {
-			return fault.Errorf(fault.InvalidArgument, "partition expressions %q and %q would both be called %q", other, t.Text(s), name).
+			return fault.Errorf(fault.InvalidArgument, "partition expressions %q and %q would both be called %q",
+				other, t.Text(s), name).
 				WithHint("rename a column or remove one of them")
 		}
 		seen[name] = t.Text(s)
@@ -345,7 +356,8 @@ func parseSortKey(s *schema.Schema, text string) (schema.SortKey, error) {
 		return schema.SortKey{}, noColumn(s, "sort key", column)
 	}
 	if f := s.Fields[i]; !index.Bounded(f.Type) {
-		return schema.SortKey{}, fault.Errorf(fault.InvalidArgument, "sort key %q: type %s has no order in storage", text, schema.TypeText(f.Type))
+		return schema.SortKey{}, fault.Errorf(fault.InvalidArgument, "sort key %q: type %s has no order in storage",
+			text, schema.TypeText(f.Type))
 	}
 	return schema.SortKey{FieldID: s.Fields[i].ID, Desc: desc}, nil
 }

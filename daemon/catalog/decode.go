@@ -15,8 +15,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// DecodeState reads the output of State.Encode, and keeps its manifests in memory. Damaged or inconsistent data is an error. Memory use
-// is limited by the size of the records.
+// DecodeState reads the output of State.Encode, and keeps its manifests in memory. Damaged or inconsistent data is an
+// error. Memory use is limited by the size of the records.
 func DecodeState(r io.Reader) (*State, error) {
 	s, err := DecodeRoot(r, manifest.Offline(nil))
 	if err != nil || s.manifests.Len() == 0 {
@@ -28,8 +28,8 @@ func DecodeState(r io.Reader) (*State, error) {
 	return s, s.Check()
 }
 
-// DecodeRoot reads the output of State.EncodeRoot, without reading a manifest from store. Damaged data is an error. A state without
-// manifests must also pass State.Check.
+// DecodeRoot reads the output of State.EncodeRoot, without reading a manifest from store. Damaged data is an error. A
+// state without manifests must also pass State.Check.
 func DecodeRoot(r io.Reader, store *manifest.Store) (*State, error) {
 	z, err := openRecords(r)
 	if err != nil {
@@ -57,7 +57,9 @@ func openRecords(r io.Reader) (*zstd.Decoder, error) {
 		return nil, fmt.Errorf("catalog snapshot: %w", err)
 	}
 	if string(magic) > "TARNCAT" && string(magic) < stateMagic {
-		return nil, errors.New("catalog snapshot: written by a development build before Tarn 0.1.0, whose format this build cannot read")
+		return nil, errors.New(
+			"catalog snapshot: written by a development build before Tarn 0.1.0, whose format this build cannot read",
+		)
 	}
 	if string(magic) != stateMagic {
 		return nil, fmt.Errorf("catalog snapshot: unknown magic bytes %q; this build reads %q", magic, stateMagic)
@@ -209,7 +211,9 @@ func (d *decoder) takePart(r record) error {
 		d.trees = r.Trees
 		return nil
 	case r.Producer != nil:
-		return takeEntry(d.table.producers, r.Producer.ID, producer{r.Producer.Seq, r.Producer.Version, r.Producer.At, r.Producer.Affected})
+		return takeEntry(d.table.producers, r.Producer.ID, producer{
+			r.Producer.Seq, r.Producer.Version, r.Producer.At, r.Producer.Affected,
+		})
 	case r.Key != nil:
 		return takeEntry(d.table.keys, r.Key.Key, r.Key.Keyed)
 	}

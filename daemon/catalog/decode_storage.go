@@ -24,7 +24,9 @@ func (d *decoder) takeStorage(r record) error {
 	case r.Incomplete != 0:
 		return takeStripe(d.s.Topology.incomplete, r.Incomplete, struct{}{})
 	}
-	return takeStripe(d.s.Topology.garbage, r.Garbage.ID, &garbageStripe{r.Garbage.Stripe, r.Garbage.Slots, r.Garbage.Replaced})
+	return takeStripe(d.s.Topology.garbage, r.Garbage.ID, &garbageStripe{
+		r.Garbage.Stripe, r.Garbage.Slots, r.Garbage.Replaced,
+	})
 }
 
 func (d *decoder) takeNode(n *Node) error {
@@ -49,7 +51,8 @@ func (d *decoder) takeGroup(g groupRecord) error {
 	if err := checkScheme(g.Scheme); err != nil {
 		return err
 	}
-	if g.ID == 0 || len(g.Slots) != g.Scheme.Width() || len(g.Missing) != len(g.Slots) || g.Index == 0 || g.Index > d.s.index {
+	if g.ID == 0 || len(g.Slots) != g.Scheme.Width() || len(g.Missing) != len(g.Slots) || g.Index == 0 ||
+		g.Index > d.s.index {
 		return fmt.Errorf("placement group %d of scheme %s with %d slots is invalid", g.ID, g.Scheme, len(g.Slots))
 	}
 

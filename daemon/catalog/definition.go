@@ -15,10 +15,11 @@ import (
 
 // TableDefinition is a table's metadata, without rows and history. Its JSON is part of the disk format.
 type TableDefinition struct {
-	Name        string             `json:"name"`
-	Options     wire.TableOptions  `json:"options,omitzero"`
-	LastField   int32              `json:"last_field"`
-	Schemas     []wire.SchemaInfo  `json:"schemas"` // ascending by id: the schemas of older segments, and the current schema
+	Name      string            `json:"name"`
+	Options   wire.TableOptions `json:"options,omitzero"`
+	LastField int32             `json:"last_field"`
+	// ascending by id: the schemas of older segments, and the current schema
+	Schemas     []wire.SchemaInfo  `json:"schemas"`
 	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
 	SortBy      []schema.SortKey   `json:"sort_by,omitempty"`
 	Rules       *wire.Rules        `json:"rules,omitempty"`
@@ -27,7 +28,16 @@ type TableDefinition struct {
 }
 
 func (t *table) definition() TableDefinition {
-	d := TableDefinition{Name: t.name, Options: t.options, LastField: t.lastField, PartitionBy: t.partition, SortBy: t.sort, Rules: t.rules, Webhooks: t.webhooks, Originals: t.originals}
+	d := TableDefinition{
+		Name:        t.name,
+		Options:     t.options,
+		LastField:   t.lastField,
+		PartitionBy: t.partition,
+		SortBy:      t.sort,
+		Rules:       t.rules,
+		Webhooks:    t.webhooks,
+		Originals:   t.originals,
+	}
 	for _, id := range slices.Sorted(maps.Keys(t.schemas)) {
 		d.Schemas = append(d.Schemas, wire.SchemaInfo{ID: id, Fields: t.schemas[id].Fields})
 	}
@@ -53,8 +63,9 @@ func (ts *TableStore) HasDefinition(id TableID, d TableDefinition) bool {
 	return reflect.DeepEqual(now, d)
 }
 
-// WithCurrentRules returns the definition from an earlier backup of a table with the access rules that the table has now, even if it is
-// dropped or replaced. It returns d unchanged if the table is gone without a successor, or its id was reused after a recovery.
+// WithCurrentRules returns the definition from an earlier backup of a table with the access rules that the table has
+// now, even if it is dropped or replaced. It returns d unchanged if the table is gone without a successor, or its id
+// was reused after a recovery.
 func (s *State) WithCurrentRules(id TableID, d TableDefinition) TableDefinition {
 	if len(d.Schemas) == 0 {
 		return d
@@ -72,8 +83,8 @@ func (s *State) WithCurrentRules(id TableID, d TableDefinition) TableDefinition 
 	return d
 }
 
-// Continues reports whether d can be a later definition of a table, which may be dropped. A cluster that was recovered to an
-// earlier state may have reused the ids of the table or its schemas.
+// Continues reports whether d can be a later definition of a table, which may be dropped. A cluster that was recovered
+// to an earlier state may have reused the ids of the table or its schemas.
 func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 	t := ts.tableEvenDropped(id)
 	if t == nil || len(d.Schemas) == 0 {
@@ -91,8 +102,18 @@ func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 // table builds a table from the definition, without id and versions.
 func (d TableDefinition) table() (*table, error) {
 	t := &table{
-		name: d.Name, options: d.Options, lastField: d.LastField, schemas: map[int]*schema.Schema{}, partition: d.PartitionBy, sort: d.SortBy, rules: d.Rules,
-		webhooks: d.Webhooks, originals: d.Originals, producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](), positions: newPositions(),
+		name:      d.Name,
+		options:   d.Options,
+		lastField: d.LastField,
+		schemas:   map[int]*schema.Schema{},
+		partition: d.PartitionBy,
+		sort:      d.SortBy,
+		rules:     d.Rules,
+		webhooks:  d.Webhooks,
+		originals: d.Originals,
+		producers: collections.NewWindow[producer](),
+		keys:      collections.NewWindow[Keyed](),
+		positions: newPositions(),
 	}
 	for _, info := range d.Schemas {
 		s := info.Schema()
@@ -131,7 +152,8 @@ func (d TableDefinition) restored(id TableID) (*table, error) {
 		return nil, err
 	}
 	if PolicyOf(t.options) != nil && resolved.StoragePolicy != t.options.StoragePolicy {
-		return nil, fault.Errorf(fault.InvalidArgument, "the storage policy %q of table %q is not in canonical form", t.options.StoragePolicy, d.Name)
+		return nil, fault.Errorf(fault.InvalidArgument, "the storage policy %q of table %q is not in canonical form",
+			t.options.StoragePolicy, d.Name)
 	}
 
 	t.id = id
@@ -140,7 +162,8 @@ func (d TableDefinition) restored(id TableID) (*table, error) {
 	return t, nil
 }
 
-// RestoredTable returns an empty version of a table that is about to be copied from a backup, so that its segments can be written.
+// RestoredTable returns an empty version of a table that is about to be copied from a backup, so that its segments can
+// be written.
 func (d TableDefinition) RestoredTable(id TableID) (*Snapshot, error) {
 	t, err := d.restored(id)
 	if err != nil {
@@ -156,8 +179,8 @@ const (
 	columnBytes = 64
 )
 
-// DefinitionBytes estimates the memory used by the definitions of all tables and views, including dropped tables. Earlier
-// schemas count in full, because a restart decodes each separately.
+// DefinitionBytes estimates the memory used by the definitions of all tables and views, including dropped tables.
+// Earlier schemas count in full, because a restart decodes each separately.
 func (s *State) DefinitionBytes() (total int64) {
 	add := func(t *table) {
 		total += tableBytes + int64(t.options.Properties.Bytes())

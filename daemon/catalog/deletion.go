@@ -9,14 +9,14 @@ import (
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// Rows are deleted without rewriting their segment. For example, if version 7 deletes rows of the segment S that version 3 has
-// added, the table then has two entries for S:
+// Rows are deleted without rewriting their segment. For example, if version 7 deletes rows of the segment S that
+// version 3 has added, the table then has two entries for S:
 //
 //	S  added 3          removed 7
 //	S  added 3  from 7             without the rows in file F
 //
-// The deletion file F is stored like a segment, in a stripe of copies, and has the bitmaps of all segments that version 7
-// changes. It stays as long as an entry refers to it, also as the base of a delta. See package deletion.
+// The deletion file F is stored like a segment, in a stripe of copies, and has the bitmaps of all segments that version
+// 7 changes. It stays as long as an entry refers to it, also as the base of a delta. See package deletion.
 
 // Chain yields d and its bases, the newest first. It is empty for nil and for an archived segment.
 func (d *Deleted) Chain() iter.Seq[*Deleted] {
@@ -76,7 +76,8 @@ type segmentChange struct {
 	base    SegmentID // see DeletedFrom.Base
 	deleted *Deleted  // nil: the whole segment is removed, unless source is set
 
-	// source is set on a second site, where deleted may have any rows or none, because the primary can roll a deletion back.
+	// source is set on a second site, where deleted may have any rows or none, because the primary can roll a deletion
+	// back.
 	source *Source
 	from   Version // the commit's version, if source is set
 }
@@ -100,7 +101,11 @@ func (c *CommitSegments) changes(version Version) (map[SegmentID]segmentChange, 
 				continue
 			}
 			rows++
-			all[from.Segment] = segmentChange{seen: from.Seen, base: from.Base, deleted: c.Delete.entry(from.Segment, from.Rows, version)}
+			all[from.Segment] = segmentChange{
+				seen:    from.Seen,
+				base:    from.Base,
+				deleted: c.Delete.entry(from.Segment, from.Rows, version),
+			}
 		}
 	}
 	if len(all) < len(c.Remove)+rows {
@@ -117,8 +122,8 @@ func (c *CommitSegments) changes(version Version) (map[SegmentID]segmentChange, 
 	return all, nil
 }
 
-// deletedFromNew returns how many rows the commit deletes from each of its own new segments. That happens in a merge whose
-// inputs lost rows concurrently, and in a load in which a later row replaces an earlier row.
+// deletedFromNew returns how many rows the commit deletes from each of its own new segments. That happens in a merge
+// whose inputs lost rows concurrently, and in a load in which a later row replaces an earlier row.
 func (c *CommitSegments) deletedFromNew() map[SegmentID]int64 {
 	if c.Delete == nil {
 		return nil
@@ -137,7 +142,9 @@ func (c *CommitSegments) deletedFromNew() map[SegmentID]int64 {
 }
 
 // changeSegments applies changes to live segments of t, a copy of the table, and returns the number of removed rows.
-func (ts *TableStore) changeSegments(t *table, changes map[SegmentID]segmentChange, version Version) (rows int64, err error) {
+func (ts *TableStore) changeSegments(
+	t *table, changes map[SegmentID]segmentChange, version Version,
+) (rows int64, err error) {
 	var old, next []*Segment
 	for _, id := range slices.Sorted(maps.Keys(changes)) {
 		seg := ts.liveEntry(t, id)
@@ -157,7 +164,8 @@ func (ts *TableStore) changeSegments(t *table, changes map[SegmentID]segmentChan
 	}
 
 	if missing := len(changes) - len(old); missing > 0 && !failpoint.On(failpoint.MergeAgain) {
-		return 0, fault.Errorf(fault.Conflict, "write conflict: a concurrent commit removed %s of table %q", fault.Count(missing, "segment"), t.name)
+		return 0, fault.Errorf(fault.Conflict, "write conflict: a concurrent commit removed %s of table %q",
+			fault.Count(missing, "segment"), t.name)
 	}
 	t.replace(old, next, version)
 	return rows, nil
@@ -175,8 +183,8 @@ func (t *table) replace(old, next []*Segment, version Version) {
 	t.live = t.live.update(old, next)
 }
 
-// changed returns a live segment's entry after a commit deletes rows, or nil if the whole segment is removed. A concurrent deletion is a
-// write conflict.
+// changed returns a live segment's entry after a commit deletes rows, or nil if the whole segment is removed. A
+// concurrent deletion is a write conflict.
 func (t *table) changed(seg *Segment, change segmentChange) (*Segment, error) {
 	if change.source != nil {
 		next := *seg
@@ -186,14 +194,17 @@ func (t *table) changed(seg *Segment, change segmentChange) (*Segment, error) {
 		return &next, nil
 	}
 	if change.seen != seg.DeletedFile() {
-		return nil, fault.Errorf(fault.Conflict, "write conflict: rows in segment %s of table %q were deleted concurrently", seg.ID, t.name)
+		return nil, fault.Errorf(fault.Conflict,
+			"write conflict: rows in segment %s of table %q were deleted concurrently", seg.ID, t.name)
 	}
 	if change.deleted == nil {
 		return nil, nil
 	}
 	before := seg.Rows - seg.LiveRows()
 	if change.deleted.Rows <= before || change.deleted.Rows > seg.Rows {
-		return nil, fault.Errorf(fault.InvalidArgument, "invalid deleted row count %d for segment %s, which has %d rows, %d already deleted", change.deleted.Rows, seg.ID, seg.Rows, before)
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"invalid deleted row count %d for segment %s, which has %d rows, %d already deleted",
+			change.deleted.Rows, seg.ID, seg.Rows, before)
 	}
 
 	deleted := *change.deleted
@@ -226,24 +237,28 @@ func (c *CommitSegments) files() []SegmentID {
 // checkDelete validates the commit's row deletions without looking at the catalog state.
 func (c *CommitSegments) checkDelete() error {
 	if c.Seen != nil && len(c.Seen) != len(c.Remove) {
-		return fault.Errorf(fault.InvalidArgument, "the commit removes %d segments but lists %d deletion files", len(c.Remove), len(c.Seen))
+		return fault.Errorf(fault.InvalidArgument, "the commit removes %d segments but lists %d deletion files",
+			len(c.Remove), len(c.Seen))
 	}
 	if c.Delete == nil {
 		return nil
 	}
 	if id := c.Delete.File.Segment; id.Epoch() != c.Epoch || len(c.Delete.From) == 0 {
-		return fault.Errorf(fault.InvalidArgument, "deletion file %s does not belong to the commit's epoch %d, or has no rows", id, c.Epoch)
+		return fault.Errorf(fault.InvalidArgument,
+			"deletion file %s does not belong to the commit's epoch %d, or has no rows", id, c.Epoch)
 	}
 	added := c.deletedFromNew()
 	for _, seg := range c.Segments {
 		if rows, some := added[seg.ID]; some && (rows < 1 || rows > seg.Rows) {
-			return fault.Errorf(fault.InvalidArgument, "invalid deleted row count %d for the new segment %s, which has %d rows", rows, seg.ID, seg.Rows)
+			return fault.Errorf(fault.InvalidArgument,
+				"invalid deleted row count %d for the new segment %s, which has %d rows", rows, seg.ID, seg.Rows)
 		}
 	}
 	return nil
 }
 
-// unreferenced returns the segment and deletion files that only dropped segment entries (gone) refer to, and no kept entry.
+// unreferenced returns the segment and deletion files that only dropped segment entries (gone) refer to, and no kept
+// entry.
 func unreferenced(gone []*Segment, kept iter.Seq[*Segment]) (files []SegmentID) {
 	only := map[SegmentID]bool{}
 	for _, seg := range gone {

@@ -64,7 +64,8 @@ func (c *RemoveDisk) apply(s *State) (Result, error) {
 		return Result{}, noSuchDisk(c.Disk)
 	}
 	if groups := s.Topology.groupsOn(c.Disk); len(groups) > 0 {
-		return Result{}, fault.Errorf(fault.Conflict, "disk %s still has slots in %s", c.Disk, fault.Count(len(groups), "placement group")).
+		return Result{}, fault.Errorf(fault.Conflict, "disk %s still has slots in %s",
+			c.Disk, fault.Count(len(groups), "placement group")).
 			WithHint("tarn disk drain %s", c.Disk)
 	}
 	edit(&s.Topology.disks).Delete(c.Disk)
@@ -142,7 +143,8 @@ func (c *DescribeDisk) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "invalid disk cost %v per TB and month", *c.Cost)
 	}
 	if c.Tier != "" && !slices.Contains(tiering.Tiers, c.Tier) {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "unknown tier %q; want %s", c.Tier, strings.Join(tiering.Tiers, ", "))
+		return Result{}, fault.Errorf(fault.InvalidArgument, "unknown tier %q; want %s",
+			c.Tier, strings.Join(tiering.Tiers, ", "))
 	}
 	next := *d
 	next.Tier = cmp.Or(c.Tier, d.Tier)
@@ -168,13 +170,15 @@ func (c DescribeDisk) String() string {
 // CheckAttach returns fault.Conflict if the disk is attached to another node that is up.
 func (top *Topology) CheckAttach(node, disk string) error {
 	if d, ok := top.disks.Get(disk); ok && d.Node != node && top.nodeIs(d.Node, NodeUp) && d.State != DiskDown {
-		return fault.Errorf(fault.Conflict, "disk %s is attached to node %s, which is up: this disk is a copy", disk, top.nodeName(d.Node)).
+		return fault.Errorf(fault.Conflict, "disk %s is attached to node %s, which is up: this disk is a copy",
+			disk, top.nodeName(d.Node)).
 			WithHint("remove one of the two disks, or stop that node if the disk has moved")
 	}
 	return nil
 }
 
-// attachDisk adds a disk to a node, or updates a known disk that the node has found again, which is then no longer down.
+// attachDisk adds a disk to a node, or updates a known disk that the node has found again, which is then no longer
+// down.
 func (top *Topology) attachDisk(now time.Time, node string, facts DiskFacts) {
 	d, known := top.disks.Get(facts.ID)
 	if !known {

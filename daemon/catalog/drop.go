@@ -15,9 +15,9 @@ import (
 
 func init() { register(&DropTable{}, &UndropTable{}, &PurgeDropped{}) }
 
-// DropTable drops a table with all its versions. It can be undropped for seven days (KeepDropped), unless it is temporary. If ID and
-// IfVersion are set, the table is dropped only if they match its id and newest version, and is purged if no kept version has rows. A
-// failed load uses that to remove the table that it created.
+// DropTable drops a table with all its versions. It can be undropped for seven days (KeepDropped), unless it is
+// temporary. If ID and IfVersion are set, the table is dropped only if they match its id and newest version, and is
+// purged if no kept version has rows. A failed load uses that to remove the table that it created.
 type DropTable struct {
 	Name      string  `json:"name"`
 	ID        TableID `json:"id,omitempty"`
@@ -51,12 +51,16 @@ func (c *DropTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	edit(&s.Namespace.tables).Delete(t.name)
-	return Result{Version: t.newest.Version}, s.drop(t, c.replaced, (c.IfVersion != 0 && !t.hasRows()) || wire.IsTemporary(t.name))
+	return Result{Version: t.newest.Version}, s.drop(
+		t, c.replaced, (c.IfVersion != 0 && !t.hasRows()) || wire.IsTemporary(t.name),
+	)
 }
 
 // drop drops or purges a table whose name was removed.
 func (s *State) drop(t *table, replaced, purge bool) error {
-	err := cmp.Or(t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), anyHold), t.checkNoNames(s.time))
+	err := cmp.Or(
+		t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), anyHold), t.checkNoNames(s.time),
+	)
 	if err != nil {
 		return err
 	}
@@ -85,7 +89,9 @@ func (s *State) limitDropped(name string) {
 	}
 
 	all := s.TableStore.droppedByAge()
-	replaced := slices.DeleteFunc(slices.Clone(all), func(d *droppedTable) bool { return !d.replaced || d.name != name })
+	replaced := slices.DeleteFunc(slices.Clone(all), func(d *droppedTable) bool {
+		return !d.replaced || d.name != name
+	})
 	if len(replaced) > maxDropped {
 		s.purge(replaced[0])
 	} else if i := slices.IndexFunc(all, func(d *droppedTable) bool { return !d.hasRows() }); i >= 0 {
@@ -98,7 +104,8 @@ func (t *table) hasRows() bool { return t.all.Len() > 0 }
 
 func (c *DropTable) tableNames() []string { return []string{c.Name} }
 
-// UndropTable restores a dropped table. Name is the id of the table, or its name, which selects the most recently dropped.
+// UndropTable restores a dropped table. Name is the id of the table, or its name, which selects the most recently
+// dropped.
 type UndropTable struct {
 	Name string `json:"name"`
 	As   string `json:"as,omitempty"` // new name; default: the old name
@@ -115,15 +122,20 @@ func (*UndropTable) audit(_ *State, r Result) audit.Entry {
 func (c *UndropTable) apply(s *State) (Result, error) {
 	who := s.caller()
 	d, err := s.droppedNamed(c.Name)
-	if (err != nil && who.Rank == "") || (err == nil && !s.Rights.Access(who, d.name, s.EvenDropped(d.id).Rules).Manages()) {
-		return Result{}, fault.Errorf(fault.TableNotFound, "there is no dropped table %q that %s owns", c.Name, who.User).WithHint("tarn table list --dropped")
+	if (err != nil && who.Rank == "") ||
+		(err == nil && !s.Rights.Access(who, d.name, s.EvenDropped(d.id).Rules).Manages()) {
+		return Result{}, fault.Errorf(fault.TableNotFound, "there is no dropped table %q that %s owns",
+			c.Name, who.User).
+			WithHint("tarn table list --dropped")
 	}
 	if err != nil {
 		return Result{}, err
 	}
 
 	if parent := wire.BucketParent(d.name); parent != d.name {
-		return Result{}, fault.Errorf(fault.Unsupported, "table %q belongs to a bucket, which is only restored as a whole", d.name).WithHint("tarn table undrop %s", parent)
+		return Result{}, fault.Errorf(fault.Unsupported,
+			"table %q belongs to a bucket, which is only restored as a whole", d.name).
+			WithHint("tarn table undrop %s", parent)
 	}
 
 	t := *d.table
@@ -132,14 +144,16 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	t.webhooks = nil
 	edit(&t.positions).Delete(wire.SyncLock) // it has missed changes of its source
 	if parent, suffix := wire.SplitCompanion(t.name); suffix != "" {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "table %q is restored together with table %q, or under another name", t.name, parent).
+		return Result{}, fault.Errorf(fault.InvalidArgument,
+			"table %q is restored together with table %q, or under another name", t.name, parent).
 			WithHint("tarn table undrop '%s' --as NAME", c.Name)
 	}
 	if err := cmp.Or(checkTableName(t.name), s.CheckCreates(who, t.name)); err != nil {
 		return Result{}, err
 	}
 	if kind := s.Namespace.kindOf(t.name); kind != "" {
-		return Result{}, fault.Errorf(fault.TableExists, "%s %q exists, so the dropped table needs another name", kind, t.name).
+		return Result{}, fault.Errorf(fault.TableExists, "%s %q exists, so the dropped table needs another name",
+			kind, t.name).
 			WithHint("tarn table undrop %s --as %s", c.Name, s.Namespace.unusedName(t.name))
 	}
 
@@ -149,7 +163,8 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	return s.commitTo(&t, Commit{Operation: "undrop", SchemaID: t.lastCommit().SchemaID}), nil
 }
 
-// PurgeDropped permanently deletes dropped tables before their undrop period (KeepDropped) ends, because a disk is nearly full.
+// PurgeDropped permanently deletes dropped tables before their undrop period (KeepDropped) ends, because a disk is
+// nearly full.
 type PurgeDropped struct{}
 
 func (*PurgeDropped) kind() kind { return kind{"purge_dropped", onFollower | onFullDisk} }
@@ -180,21 +195,24 @@ func (*PurgeDropped) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// KeepDropped is how long a dropped table can be undropped, unless its RetainFor is longer, or a full disk needs its space.
+// KeepDropped is how long a dropped table can be undropped, unless its RetainFor is longer, or a full disk needs its
+// space.
 const KeepDropped = 7 * 24 * time.Hour
 
-// maxDropped is the number of dropped tables above which empty dropped tables are purged, and the number of replaced tables kept
-// per name. Dropped tables with rows are exempt, so that a writer cannot purge a table with a flood of drops. They
-// count towards DefinitionBytes.
+// maxDropped is the number of dropped tables above which empty dropped tables are purged, and the number of replaced
+// tables kept per name. Dropped tables with rows are exempt, so that a writer cannot purge a table with a flood of
+// drops. They count towards DefinitionBytes.
 const maxDropped = 1000
 
-// droppedTable is a table that can be undropped. Its segments are still referenced, so they are still repaired and scrubbed.
+// droppedTable is a table that can be undropped. Its segments are still referenced, so they are still repaired and
+// scrubbed.
 type droppedTable struct {
 	*table
 	at time.Time
 	by string // names of the clients, see audit.Names
 
-	// replaced is set by CREATE OR REPLACE. The table is then an old version of its successor, and a full disk does not purge it.
+	// replaced is set by CREATE OR REPLACE. The table is then an old version of its successor, and a full disk does not
+	// purge it.
 	replaced bool
 }
 
@@ -224,7 +242,8 @@ func (ts *TableStore) Dropped() []Dropped {
 
 // HasPurgeable reports whether PurgeDropped would delete anything.
 func (ts *TableStore) HasPurgeable() bool {
-	return ts.purging.Len() > 0 || slices.ContainsFunc(ts.dropped.Values(), func(d *droppedTable) bool { return !d.replaced })
+	return ts.purging.Len() > 0 ||
+		slices.ContainsFunc(ts.dropped.Values(), func(d *droppedTable) bool { return !d.replaced })
 }
 
 // droppedByAge returns the dropped tables in the order in which they were dropped.
@@ -273,9 +292,12 @@ func (s *State) droppedNamed(name string) (*droppedTable, error) {
 		}
 	}
 	if _, there := s.Namespace.tables.Get(name); there {
-		return nil, fault.Errorf(fault.TableExists, "table %q exists: it was not dropped", name).WithHint("tarn table list")
+		return nil, fault.Errorf(fault.TableExists, "table %q exists: it was not dropped", name).
+			WithHint("tarn table list")
 	}
-	return nil, fault.Errorf(fault.TableNotFound, "there is no dropped table %q; dropped tables are kept for %d days, or until a full disk needs the space", name, KeepDropped/(24*time.Hour)).
+	return nil, fault.Errorf(fault.TableNotFound,
+		"there is no dropped table %q; dropped tables are kept for %d days, or until a full disk needs the space",
+		name, KeepDropped/(24*time.Hour)).
 		WithHint("tarn table list --dropped")
 }
 

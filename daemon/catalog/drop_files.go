@@ -1,7 +1,8 @@
 package catalog
 
-// purgeStep is the number of segment entries that one command purges of a table. A larger table waits in TableStore.purging, where
-// users cannot see it, and ExpireVersions continues. That bounds the memory of a command, and the garbage list.
+// purgeStep is the number of segment entries that one command purges of a table. A larger table waits in
+// TableStore.purging, where users cannot see it, and ExpireVersions continues. That bounds the memory of a command, and
+// the garbage list.
 var purgeStep = 4 * WindowSize
 
 // purge deletes a dropped table: its segments become garbage.

@@ -50,7 +50,14 @@ func TestCommandsThatCopyAllEntriesAreLimited(t *testing.T) {
 	maxCopiedEntries = 5
 	w := withSegments(t, 6)
 	w.refuse(Command{Change: &CloneTable{Name: "t", As: "clone"}}, fault.LimitExceeded)
-	w.refuse(Command{Change: &AlterTable{Name: "t", Options: &wire.TableOptions{PrimaryKey: []string{"id"}}, ValidatedAt: 7}}, fault.LimitExceeded)
+	w.refuse(
+		Command{Change: &AlterTable{
+			Name:        "t",
+			Options:     &wire.TableOptions{PrimaryKey: []string{"id"}},
+			ValidatedAt: 7,
+		}},
+		fault.LimitExceeded,
+	)
 	w.must(Command{Change: &AlterTable{Name: "t", RenameTo: "u"}})
 	w.must(Command{Change: &CloneTable{Name: "u", As: "clone", At: 6}})
 }

@@ -15,7 +15,12 @@ import (
 func withTable(t *testing.T) (*world, Epoch, *Snapshot) {
 	t.Helper()
 	w := newWorld(t)
-	w.must(Command{Change: &RegisterNode{Node: "storage", Name: "storage", Protocols: BuildProtocols(), Disks: []DiskFacts{{"d1", "hot", 1 << 40}}}})
+	w.must(Command{Change: &RegisterNode{
+		Node:      "storage",
+		Name:      "storage",
+		Protocols: BuildProtocols(),
+		Disks:     []DiskFacts{{"d1", "hot", 1 << 40}},
+	}})
 	e := w.must(openEpoch("storage")).Epoch
 	return w, e, w.must(createTable("t")).Table
 }
@@ -48,8 +53,10 @@ func TestUndropTable(t *testing.T) {
 	w.refuse(undrop("t", ""), fault.TableExists)
 	w.refuse(undrop("t", "a/b"), fault.InvalidArgument)
 	back := w.must(undrop("t", "old")).Table
-	if back.ID != table.ID || back.Name != "old" || back.Version != 4 || back.Commit.TotalRows != 20 || len(back.Segments()) != 2 {
-		t.Errorf("it came back as %q, version %d with %d rows; want old, 4 and 20", back.Name, back.Version, back.Commit.TotalRows)
+	if back.ID != table.ID || back.Name != "old" || back.Version != 4 || back.Commit.TotalRows != 20 ||
+		len(back.Segments()) != 2 {
+		t.Errorf("it came back as %q, version %d with %d rows; want old, 4 and 20",
+			back.Name, back.Version, back.Commit.TotalRows)
 	}
 	w.must(commitOf(e, back, 3))
 	w.refuse(undrop("old", ""), fault.TableExists)
@@ -116,7 +123,8 @@ func TestFailedLoadLeavesNoTable(t *testing.T) {
 	}
 }
 
-// TestDropKeepsRows: neither a conditional drop nor a flood of dropped tables destroys rows. The empty tables are bounded.
+// TestDropKeepsRows: neither a conditional drop nor a flood of dropped tables destroys rows. The empty tables are
+// bounded.
 func TestDropKeepsRows(t *testing.T) {
 	w, e, table := withTable(t)
 	version := w.must(commitOf(e, table, 1)).Version
@@ -154,7 +162,8 @@ func TestWhoDidWhat(t *testing.T) {
 	for _, entry := range w.s.AuditLog().All() {
 		got = append(got, fmt.Sprintf("%s: %s %s %d", entry.User, entry.Change, entry.Object, entry.Times))
 	}
-	want := ": table create t 1|ana: table drop t 1|: table undrop t 1|etl: table append t 3|node storage: table append t 1"
+	want := ": table create t 1|ana: table drop t 1|: table undrop t 1|etl: table append t 3|node storage: " +
+		"table append t 1"
 	if text := strings.Join(got, "|"); text != want {
 		t.Errorf("audit log: got %s\nwant %s", text, want)
 	}

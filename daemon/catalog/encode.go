@@ -18,7 +18,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// A state on disk (a Raft snapshot) is the eight bytes stateMagic and one zstd stream of JSON records, one per line, in this order:
+// A state on disk (a Raft snapshot) is the eight bytes stateMagic and one zstd stream of JSON records, one per line, in
+// this order:
 //
 //	meta
 //	{proposal}
@@ -33,18 +34,20 @@ import (
 //	{manifest}, in an export
 //	end
 //
-// The records trees and files have the roots and the changed nodes of B+ trees in binary form, with references to manifests.
-// Proposals, txns, producers, keys and statements are ordered by age, everything else by id. The same state always has the same bytes.
-// The end record has the number and the hash of all other records, so that truncation and damage are detected.
+// The records trees and files have the roots and the changed nodes of B+ trees in binary form, with references to
+// manifests. Proposals, txns, producers, keys and statements are ordered by age, everything else by id. The same state
+// always has the same bytes. The end record has the number and the hash of all other records, so that truncation and
+// damage are detected.
 
 // stateMagic begins the catalog's Raft snapshots. Its last byte is the format version.
 const stateMagic = "TARNCAT\x03"
 
-// maxRecordBytes is the size limit for a Raft snapshot record. Most records are smaller than a command (MaxCommandBytes), but a table
-// record has all schemas that the table ever had.
+// maxRecordBytes is the size limit for a Raft snapshot record. Most records are smaller than a command
+// (MaxCommandBytes), but a table record has all schemas that the table ever had.
 const maxRecordBytes = 512 << 20
 
-// record is one JSON line of the catalog's Raft snapshot. Exactly one field is set. The JSON names are part of the disk format.
+// record is one JSON line of the catalog's Raft snapshot. Exactly one field is set. The JSON names are part of the disk
+// format.
 type record struct {
 	Meta     *metaRecord     `json:"meta,omitempty"`
 	Proposal *proposalRecord `json:"proposal,omitempty"`
@@ -107,7 +110,8 @@ type metaRecord struct {
 	Unspilled int              `json:"unspilled,omitempty"`
 }
 
-// partRecord is the Raft snapshot record for one chunk of a large command whose last chunk has not arrived. Chunks are stored in order.
+// partRecord is the Raft snapshot record for one chunk of a large command whose last chunk has not arrived. Chunks are
+// stored in order.
 type partRecord struct {
 	Of    string    `json:"of"`
 	Since time.Time `json:"since"`
@@ -212,16 +216,19 @@ type endRecord struct {
 // Encode writes the catalog state with copies of its manifests, for DecodeState.
 func (s *State) Encode(w io.Writer) error { return s.encode(w, s.manifests) }
 
-// EncodeRoot writes the catalog state with references to its manifests, as a Raft snapshot. It may run while later commands are applied,
-// because s never changes.
+// EncodeRoot writes the catalog state with references to its manifests, as a Raft snapshot. It may run while later
+// commands are applied, because s never changes.
 func (s *State) EncodeRoot(w io.Writer) error { return s.encode(w, manifest.Set{}) }
 
 func (s *State) encode(w io.Writer, attached manifest.Set) error {
 	if _, err := io.WriteString(w, stateMagic); err != nil {
 		return err
 	}
-	// One goroutine gives the same bytes every time. Similar records are neighbors, and the default window would cost 16 MiB for each checkpoint.
-	z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(512<<10), zstd.WithLowerEncoderMem(true))
+	// One goroutine gives the same bytes every time. Similar records are neighbors, and the default window would cost
+	// 16 MiB for each checkpoint.
+	z, err := zstd.NewWriter(
+		w, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(512<<10), zstd.WithLowerEncoderMem(true),
+	)
 	if err != nil {
 		return err
 	}
@@ -276,8 +283,9 @@ func (e *encoder) end() {
 
 func (e *encoder) state(s *State) {
 	meta := metaRecord{
-		s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups, s.Vaults.schedules, s.External, s.Tasks, s.Keys,
-		s.TableStore.formerFeeds, s.manifests.Listing(), s.TableStore.unspilled,
+		s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups,
+		s.Vaults.schedules, s.External, s.Tasks, s.Keys, s.TableStore.formerFeeds, s.manifests.Listing(),
+		s.TableStore.unspilled,
 	}
 	if s.recovery.Number > 0 {
 		meta.Recovery = &s.recovery
@@ -364,8 +372,17 @@ func (e *encoder) storage(s *State) {
 
 func (e *encoder) table(t *table, dropped *dropRecord) {
 	r := tableRecord{
-		ID: t.id, TableDefinition: t.definition(), Created: t.created, Forgot: t.forgot,
-		Dropped: dropped, Provenance: Provenance{t.sources, t.predecessors, t.inputs}, KeyedSince: t.keyedSince, Holds: t.holds, Legal: t.legal, Named: t.named, Positions: t.positions.Values(),
+		ID:              t.id,
+		TableDefinition: t.definition(),
+		Created:         t.created,
+		Forgot:          t.forgot,
+		Dropped:         dropped,
+		Provenance:      Provenance{t.sources, t.predecessors, t.inputs},
+		KeyedSince:      t.keyedSince,
+		Holds:           t.holds,
+		Legal:           t.legal,
+		Named:           t.named,
+		Positions:       t.positions.Values(),
 	}
 	e.put(record{Table: &r})
 	for _, c := range t.commits.View() {

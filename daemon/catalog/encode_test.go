@@ -51,12 +51,20 @@ func storyCommands() []Command {
 		{Change: &AlterTable{Name: "orders", Add: &schema.Field{Name: "tags", Nullable: true,
 			Type: arrow.ListOf(arrow.BinaryTypes.String), Doc: "free text"}}},
 		{Change: &AlterTable{Name: "orders", Widen: &wire.Widen{Column: "price", Type: "int64"}}},
-		{Change: (*InitTrust)(&testTrust().state)}, {Change: (*CreateJoin)(&testTrust().join)}, {Change: (*CreateToken)(&testTrust().token)}, {Change: (*IssueCertificate)(&testTrust().certificate)},
+		{Change: (*InitTrust)(&testTrust().state)}, {Change: (*CreateJoin)(&testTrust().join)},
+		{Change: (*CreateToken)(&testTrust().token)}, {Change: (*IssueCertificate)(&testTrust().certificate)},
 		admit("n9", "key"),
 		swap, dropTable("doomed"), {Change: &PurgeDropped{}}, dropTable("unknown"), {Change: &ExpireVersions{}},
 		{Change: &ExpireEarly{Table: "unknown", Before: testStart}}, {Change: &AdvanceClock{}},
 		commitOf(2, &Snapshot{ID: 2, Schema: table.Schema}, 1),
-		{Statement: "s-1", Change: &CreateView{CreateView: wire.CreateView{Name: "shop.v", Columns: []string{"a"}, Query: "SELECT 'a\nb'"}}},
+		{
+			Statement: "s-1",
+			Change: &CreateView{CreateView: wire.CreateView{
+				Name:    "shop.v",
+				Columns: []string{"a"},
+				Query:   "SELECT 'a\nb'",
+			}},
+		},
 		{Statement: "s-2", Change: &CreateSchema{Name: "empty"}},
 		{Statement: "s-3", Change: &AlterTable{Name: "other", RenameTo: "another"}},
 	}
@@ -74,7 +82,10 @@ func story(t testing.TB) *State {
 
 func TestTheStoryHoldsEverything(t *testing.T) {
 	text := plainRecords(t, encoded(t, story(t)))
-	for _, kind := range []string{"meta", "proposal", "epoch", "txn", "table", "commit", "trees", "producer", "key", "node", "disk", "group", "files", "garbage", "trust", "join", "token", "certificate", "schema", "view", "statement", "end"} {
+	for _, kind := range []string{
+		"meta", "proposal", "epoch", "txn", "table", "commit", "trees", "producer", "key", "node", "disk", "group",
+		"files", "garbage", "trust", "join", "token", "certificate", "schema", "view", "statement", "end",
+	} {
 		if !strings.Contains(text, `{"`+kind+`":`) {
 			t.Errorf("no %s record in the story: the tests with it do not cover that", kind)
 		}
@@ -151,7 +162,8 @@ func TestRestoredStateIsTheSame(t *testing.T) {
 		var a, b Result
 		s, a = s.Apply(cmd, uint64(100+i))
 		restored, b = restored.Apply(cmd, uint64(100+i))
-		if fmt.Sprintf("%+v", a.Err) != fmt.Sprintf("%+v", b.Err) || a.Version != b.Version || a.Duplicate != b.Duplicate || a.Index != b.Index {
+		if fmt.Sprintf("%+v", a.Err) != fmt.Sprintf("%+v", b.Err) || a.Version != b.Version ||
+			a.Duplicate != b.Duplicate || a.Index != b.Index {
 			t.Errorf("command %d: got %+v after restore; want %+v", i, b, a)
 		}
 		if !bytes.Equal(encoded(t, s), encoded(t, restored)) {

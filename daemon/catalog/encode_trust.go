@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 )
 
-// trustRecord is the Raft snapshot record for the cluster id, the certificate authorities, the gossip keys, the S3 root secret and the
-// identity provider.
+// trustRecord is the Raft snapshot record for the cluster id, the certificate authorities, the gossip keys, the S3 root
+// secret and the identity provider.
 type trustRecord struct {
 	Cluster    string    `json:"cluster"`
 	CAs        []auth.CA `json:"cas"`
@@ -51,7 +51,14 @@ func (d *decoder) takeTrust(r record) error {
 	}
 	switch {
 	case r.Trust != nil:
-		*t = auth.State{Cluster: r.Trust.Cluster, CAs: r.Trust.CAs, GossipKeys: r.Trust.GossipKeys, Rotation: r.Trust.Rotation, S3Root: r.Trust.S3Root, Provider: r.Trust.Provider}
+		*t = auth.State{
+			Cluster:    r.Trust.Cluster,
+			CAs:        r.Trust.CAs,
+			GossipKeys: r.Trust.GossipKeys,
+			Rotation:   r.Trust.Rotation,
+			S3Root:     r.Trust.S3Root,
+			Provider:   r.Trust.Provider,
+		}
 		return CheckText("cluster id", t.Cluster, MaxIDBytes)
 	case r.Join != nil:
 		return takeNew(&t.Joins, r.Join.ID, *r.Join)
@@ -63,10 +70,12 @@ func (d *decoder) takeTrust(r record) error {
 
 var errTrust = fault.Errorf(fault.Corrupt, "the record with the cluster's CAs and keys is missing or repeated")
 
-// takeNew adds a decoded token or certificate to a map, which it creates if necessary. It rejects empty and duplicate keys.
+// takeNew adds a decoded token or certificate to a map, which it creates if necessary. It rejects empty and duplicate
+// keys.
 func takeNew[V any](m *map[string]V, key string, v V) error {
 	if _, there := (*m)[key]; there || key == "" {
-		return fault.Errorf(fault.Corrupt, "entry %q of the cluster's tokens and certificates is empty or a duplicate", key)
+		return fault.Errorf(fault.Corrupt, "entry %q of the cluster's tokens and certificates is empty or a duplicate",
+			key)
 	}
 	if *m == nil {
 		*m = map[string]V{}

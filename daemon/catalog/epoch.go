@@ -8,8 +8,8 @@ import (
 
 func init() { register(&OpenEpoch{}) }
 
-// OpenEpoch starts a new epoch (incarnation) of a node, in which it allocates segment ids. Files of its previous epoch can then no longer
-// be committed.
+// OpenEpoch starts a new epoch (incarnation) of a node, in which it allocates segment ids. Files of its previous epoch
+// can then no longer be committed.
 type OpenEpoch struct {
 	Node string `json:"node"`
 }
@@ -23,7 +23,9 @@ func (c *OpenEpoch) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	if s.Topology.nodeIs(c.Node, NodeLost) { // its disks count as lost, so it must register first
-		return Result{}, fault.Errorf(fault.Conflict, "node %s was evicted after it registered", s.Topology.nodeName(c.Node)).WithHint("restart the node")
+		return Result{}, fault.Errorf(fault.Conflict, "node %s was evicted after it registered",
+			s.Topology.nodeName(c.Node)).
+			WithHint("restart the node")
 	}
 	if s.Epochs.last+1 == 0 {
 		return Result{}, fault.Errorf(fault.LimitExceeded, "no epoch numbers are left")
@@ -35,7 +37,8 @@ func (c *OpenEpoch) apply(s *State) (Result, error) {
 	return Result{Epoch: s.Epochs.last}, nil
 }
 
-// Epochs tracks each node's open epoch: its current incarnation, from start to stop. Only files of an open epoch can be committed.
+// Epochs tracks each node's open epoch: its current incarnation, from start to stop. Only files of an open epoch can be
+// committed.
 type Epochs struct {
 	last Epoch
 	open collections.Map[Epoch, *epoch]
@@ -76,8 +79,8 @@ func (es *Epochs) close(node string) {
 // Last returns the highest epoch (node incarnation number) that the catalog has assigned, or 0.
 func (es *Epochs) Last() Epoch { return es.last }
 
-// Misses reports whether the node incarnation (epoch) e began after this catalog state, which is then an outdated copy. Much higher
-// epochs belong to an abandoned recovery and do not count.
+// Misses reports whether the node incarnation (epoch) e began after this catalog state, which is then an outdated copy.
+// Much higher epochs belong to an abandoned recovery and do not count.
 func (es *Epochs) Misses(e Epoch) bool { return e > es.last && e-es.last < reservedEpochs/2 }
 
 // IsOpen reports whether files of an epoch can still be committed.

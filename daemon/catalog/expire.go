@@ -18,8 +18,8 @@ type TableVersion struct {
 	Version Version `json:"version"`
 }
 
-// ExpireVersions drops all table versions that are past their retention, and purges dropped tables whose undrop period has ended.
-// It also drops the temporary tables of access tokens that are no longer valid.
+// ExpireVersions drops all table versions that are past their retention, and purges dropped tables whose undrop period
+// has ended. It also drops the temporary tables of access tokens that are no longer valid.
 type ExpireVersions struct {
 	InUse []TableVersion `json:"in_use,omitempty"` // versions that queries read, which are kept
 }
@@ -48,7 +48,8 @@ func (c *ExpireVersions) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// Expirable reports whether any table version or dropped table is due to expire at that time, except the versions that queries read.
+// Expirable reports whether any table version or dropped table is due to expire at that time, except the versions that
+// queries read.
 func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 	if now.Before(s.time) {
 		now = s.time
@@ -59,13 +60,15 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 	})
 }
 
-// mayExpire is false for a table of which retention certainly keeps everything: its versions are few, and take no extra space.
+// mayExpire is false for a table of which retention certainly keeps everything: its versions are few, and take no extra
+// space.
 func (t *table) mayExpire() bool {
 	span := int64(t.newest.Version - t.commits.View()[0].Version)
 	return len(t.legal)+len(t.named) > 0 || t.hasOldEntries() || span >= t.newest.Options.RetainVersions
 }
 
-// hasOldEntries reports whether old versions have segment entries that the newest version lacks, and so take extra space.
+// hasOldEntries reports whether old versions have segment entries that the newest version lacks, and so take extra
+// space.
 func (t *table) hasOldEntries() bool { return t.all.Len() > t.live[byPosition].Len() }
 
 // retained selects the versions of a table that retention keeps at a time.
@@ -80,11 +83,12 @@ func (s *State) retained(t *table, now time.Time, inUse []TableVersion) *selecti
 	return kept
 }
 
-// ExpireEarly drops old table versions and purges dropped tables before their retention ends, to free disk space. Named versions,
-// and versions that a position or a legal hold retains, stay.
+// ExpireEarly drops old table versions and purges dropped tables before their retention ends, to free disk space. Named
+// versions, and versions that a position or a legal hold retains, stay.
 type ExpireEarly struct {
-	Table  string         `json:"table,omitempty"`  // name; "": all tables
-	Before time.Time      `json:"before"`           // versions that were replaced later stay, and tables that were dropped later
+	Table string `json:"table,omitempty"` // name; "": all tables
+	// versions that were replaced later stay, and tables that were dropped later
+	Before time.Time      `json:"before"`
 	InUse  []TableVersion `json:"in_use,omitempty"` // versions that queries read, which are kept
 	Force  bool           `json:"force,omitempty"`  // readers' positions retain nothing
 }
@@ -92,7 +96,11 @@ type ExpireEarly struct {
 func (*ExpireEarly) kind() kind { return kind{"expire_early", onFollower | onFullDisk} }
 
 func (c *ExpireEarly) audit(*State, Result) audit.Entry {
-	e := audit.Entry{Change: "table expire", Object: cmp.Or(c.Table, "all tables"), Detail: "versions and dropped tables until " + timeText(c.Before)}
+	e := audit.Entry{
+		Change: "table expire",
+		Object: cmp.Or(c.Table, "all tables"),
+		Detail: "versions and dropped tables until " + timeText(c.Before),
+	}
 	if c.Force {
 		e.Detail += ", forced"
 	}
@@ -134,7 +142,8 @@ func (c *ExpireEarly) covers(t *table) bool {
 // changesTable reports whether State.expire would change the table at a time.
 func (s *selection) changesTable(now time.Time, inUse []TableVersion) bool {
 	t := s.table
-	return s.dropsInherited || slices.Contains(s.kept, false) || len(t.lastingHolds(now, inUse)) < len(t.legal) || len(t.lastingNames(now)) < len(t.named)
+	return s.dropsInherited || slices.Contains(s.kept, false) || len(t.lastingHolds(now, inUse)) < len(t.legal) ||
+		len(t.lastingNames(now)) < len(t.named)
 }
 
 // expire drops a table's versions that are not selected, and its legal holds that have ended.

@@ -33,8 +33,8 @@ type Feed struct {
 	Since, Reached Version // these changes lead from one version of Source to the other
 	Retention      time.Duration
 
-	// IsBroken means that the changes after Reached are unknown, or that readers may have seen other changes at the next offsets. The
-	// feed must restart.
+	// IsBroken means that the changes after Reached are unknown, or that readers may have seen other changes at the
+	// next offsets. The feed must restart.
 	IsBroken bool
 
 	state *State
@@ -54,14 +54,21 @@ func (s *State) Feed(name string) (*Feed, error) {
 
 	reached, _ := source.positions.Get(feedPosition)
 	return &Feed{
-		Source: source.newest, Table: t.newest, state: s, Retention: feedRetention(source.options),
-		Start: t.number(feedStart), End: t.number(feedEnd), Since: Version(t.number(feedSince)), Reached: Version(reached.Retain),
-		IsBroken: reached.Lost || reached.Retain == 0 || t.number(feedOrigin) != int64(s.recovery.Number),
+		Source:    source.newest,
+		Table:     t.newest,
+		state:     s,
+		Retention: feedRetention(source.options),
+		Start:     t.number(feedStart),
+		End:       t.number(feedEnd),
+		Since:     Version(t.number(feedSince)),
+		Reached:   Version(reached.Retain),
+		IsBroken:  reached.Lost || reached.Retain == 0 || t.number(feedOrigin) != int64(s.recovery.Number),
 	}, nil
 }
 
 func errNoFeed(table string) error {
-	return fault.Errorf(fault.TableNotFound, "table %q has no change feed", table).WithHint("ALTER TABLE %s SET (changes = '7 days')", table)
+	return fault.Errorf(fault.TableNotFound, "table %q has no change feed", table).
+		WithHint("ALTER TABLE %s SET (changes = '7 days')", table)
 }
 
 // HasFeed reports whether a table exists and has a change feed.
@@ -90,12 +97,23 @@ func (f *Feed) Snapshot() (*Snapshot, error) {
 }
 
 func (f *Feed) move(name string, to int64) MovePosition {
-	return MovePosition{Table: f.Table.ID, Name: name, From: f.state.TableStore.Position(f.Table.ID, name).Value, To: strconv.FormatInt(to, 10)}
+	return MovePosition{
+		Table: f.Table.ID,
+		Name:  name,
+		From:  f.state.TableStore.Position(f.Table.ID, name).Value,
+		To:    strconv.FormatInt(to, 10),
+	}
 }
 
 func (f *Feed) reach(v Version) MovePosition {
 	from := f.state.TableStore.Position(f.Source.ID, feedPosition).Value
-	return MovePosition{Table: f.Source.ID, Name: feedPosition, From: from, To: strconv.FormatInt(int64(v), 10), Retain: v}
+	return MovePosition{
+		Table:  f.Source.ID,
+		Name:   feedPosition,
+		From:   from,
+		To:     strconv.FormatInt(int64(v), 10),
+		Retain: v,
+	}
 }
 
 // Advance returns the moves that must commit with the changes up to a version, whose offsets end before end.
@@ -108,29 +126,37 @@ func (f *Feed) Expire(upTo Version, start int64) []MovePosition {
 	return []MovePosition{f.move(feedSince, int64(upTo)), f.move(feedStart, start)}
 }
 
-// Restart returns the moves that continue a feed at the newest version, so that all its readers get an error. The offsets jump to the time in
-// microseconds, which is beyond every offset that was assigned before a restore or a recovery.
+// Restart returns the moves that continue a feed at the newest version, so that all its readers get an error. The
+// offsets jump to the time in microseconds, which is beyond every offset that was assigned before a restore or a
+// recovery.
 func (f *Feed) Restart(now time.Time) (moves []MovePosition) {
 	reach := f.reach(f.Source.Version)
 	if reach.From != "" {
-		moves = append(moves, MovePosition{Table: reach.Table, Name: reach.Name, From: reach.From}) // a lost position cannot move
+		// a lost position cannot move
+		moves = append(moves, MovePosition{Table: reach.Table, Name: reach.Name, From: reach.From})
 		reach.From = ""
 	}
 	next := max(f.End+1, now.UnixMicro())
-	return slices.Concat(moves, f.Expire(f.Source.Version, next), []MovePosition{reach, f.move(feedEnd, next), f.move(feedOrigin, int64(f.state.recovery.Number))})
+	return slices.Concat(moves, f.Expire(f.Source.Version, next), []MovePosition{
+		reach, f.move(feedEnd, next), f.move(feedOrigin, int64(f.state.recovery.Number)),
+	})
 }
 
 // CheckSince returns fault.VersionNotFound unless the feed has, or will have, all changes after a version.
 func (f *Feed) CheckSince(v Version) error {
 	switch {
 	case v > f.Source.Version:
-		return fault.Errorf(fault.VersionNotFound, "table %q has no version %d; the newest is %d", f.Source.Name, v, f.Source.Version)
+		return fault.Errorf(fault.VersionNotFound, "table %q has no version %d; the newest is %d",
+			f.Source.Name, v, f.Source.Version)
 	case f.IsBroken:
 		return f.Gap("after version " + strconv.FormatInt(int64(v), 10))
 	case v < f.Since:
-		return f.Gap("between versions " + strconv.FormatInt(int64(v), 10) + " and " + strconv.FormatInt(int64(f.Since), 10))
+		return f.Gap(
+			"between versions " + strconv.FormatInt(int64(v), 10) + " and " + strconv.FormatInt(int64(f.Since), 10),
+		)
 	case v <= f.state.TableStore.lastFormerVersion(f.Source.Name, f.Source.ID):
-		return fault.Errorf(fault.VersionNotFound, "version %d of table %q is ambiguous, because another table with a change feed has had this name and version", v, f.Source.Name).
+		return fault.Errorf(fault.VersionNotFound, "version %d of table %q is ambiguous, "+
+			"because another table with a change feed has had this name and version", v, f.Source.Name).
 			WithHint("begin with a snapshot, and continue from its position: tarn changes %s", f.Source.Name)
 	}
 	return nil
@@ -138,7 +164,8 @@ func (f *Feed) CheckSince(v Version) error {
 
 func (s *State) checkSince(t *table, v Version) error {
 	if !wire.IsFeed(t.name) {
-		return fault.Errorf(fault.InvalidArgument, "SINCE VERSION applies to a change feed, not to table %q", t.name).WithHint("FROM %s%s SINCE VERSION %d", t.name, wire.FeedSuffix, v)
+		return fault.Errorf(fault.InvalidArgument, "SINCE VERSION applies to a change feed, not to table %q", t.name).
+			WithHint("FROM %s%s SINCE VERSION %d", t.name, wire.FeedSuffix, v)
 	}
 	f, err := s.Feed(t.name)
 	if err != nil {
@@ -149,7 +176,8 @@ func (s *State) checkSince(t *table, v Version) error {
 
 // Gap returns the error for a reader that needs changes which the feed lacks, such as those "after version 3".
 func (f *Feed) Gap(which string) *fault.Error {
-	return fault.Errorf(fault.VersionNotFound, "the change feed of table %q lacks the changes %s: they have expired, or the feed was created or restarted later", f.Source.Name, which).
+	return fault.Errorf(fault.VersionNotFound, "the change feed of table %q lacks the changes %s: "+
+		"they have expired, or the feed was created or restarted later", f.Source.Name, which).
 		WithHint("discard the saved position, and begin with a snapshot: tarn changes %s", f.Source.Name)
 }
 
@@ -157,11 +185,15 @@ func (f *Feed) Gap(which string) *fault.Error {
 func (s *State) beginFeed(source, feed *table) {
 	version := int64(source.newest.Version)
 	set := func(t *table, name string, value, retain int64) {
-		edit(&t.positions).Set(name, position{wire.Position{Name: name, Value: strconv.FormatInt(value, 10), Moved: s.time, Retain: retain}, s.index})
+		edit(&t.positions).Set(name, position{
+			wire.Position{Name: name, Value: strconv.FormatInt(value, 10), Moved: s.time, Retain: retain},
+			s.index,
+		})
 	}
 	set(source, feedPosition, version, version)
 	set(feed, feedSince, version, 0)
-	if s.TableStore.lastFormerVersion(source.name, 0) > 0 { // a Kafka consumer may still have an offset of the earlier feed
+	if s.TableStore.lastFormerVersion(source.name, 0) > 0 {
+		// a Kafka consumer may still have an offset of the earlier feed
 		set(feed, feedStart, s.time.UnixMicro(), 0)
 		set(feed, feedEnd, s.time.UnixMicro(), 0)
 	}
@@ -181,8 +213,11 @@ func (t *table) feed(c wire.CreateTable) (*table, error) {
 
 	columns := &schema.Schema{ID: 1, Fields: slices.Clone(own)}
 	for _, f := range t.newest.StoredFields() {
-		if columns.Index(f.Name) >= 0 || columns.ByID(f.ID) >= 0 || strings.HasPrefix(strings.ToLower(f.Name), "tarn.") {
-			return nil, fault.Errorf(fault.InvalidArgument, "table %q cannot have both a change feed and the column %q, because the feed reserves that name", t.name, f.Name).
+		if columns.Index(f.Name) >= 0 || columns.ByID(f.ID) >= 0 ||
+			strings.HasPrefix(strings.ToLower(f.Name), "tarn.") {
+			return nil, fault.Errorf(fault.InvalidArgument,
+				"table %q cannot have both a change feed and the column %q, because the feed reserves that name",
+				t.name, f.Name).
 				WithHint("give the column another name")
 		}
 		columns.Fields = append(columns.Fields, schema.Field{ID: f.ID, Name: f.Name, Type: f.Type, Nullable: true})
@@ -218,10 +253,12 @@ func (t *table) checkFollows(fields []schema.Field) error {
 
 func checkFeedOption(o wire.TableOptions) error {
 	if _, err := span.Parse(cmp.Or(o.Changes, "1h")); err != nil {
-		return fault.Errorf(fault.InvalidArgument, "changes: %w", err).WithHint("changes = '7 days' is how long the change feed keeps a change")
+		return fault.Errorf(fault.InvalidArgument, "changes: %w", err).
+			WithHint("changes = '7 days' is how long the change feed keeps a change")
 	}
 	if by := PolicyOf(o); o.Changes != "" && by != nil && by.Delete != 0 && len(by.Vaults) > 0 {
-		return fault.Errorf(fault.InvalidArgument, "a table with a change feed cannot delete archived rows, because the feed would have to read them").
+		return fault.Errorf(fault.InvalidArgument,
+			"a table with a change feed cannot delete archived rows, because the feed would have to read them").
 			WithHint("remove the archive or the delete rule from its storage policy")
 	}
 	return nil

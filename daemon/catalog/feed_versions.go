@@ -6,7 +6,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// The reader of a change feed may know only a table's name and a version. So a name must not repeat a version that its feed has had:
+// The reader of a change feed may know only a table's name and a version. So a name must not repeat a version that its
+// feed has had:
 //
 //	DROP TABLE t at version 40; CREATE TABLE t    the new table begins at version 41
 //	another table is renamed to t                 it keeps its versions, and Feed.CheckSince rejects those up to 40
@@ -22,7 +23,8 @@ type formerFeed struct {
 const (
 	maxFormerFeeds = 10_000
 
-	// reservedVersions is three weeks of 50 commits a second. It is not larger, because Iceberg's readers parse a version hint as an int32.
+	// reservedVersions is three weeks of 50 commits a second. It is not larger, because Iceberg's readers parse a
+	// version hint as an int32.
 	reservedVersions = 100_000_000
 )
 
@@ -34,7 +36,8 @@ func (ts *TableStore) retireFeed(t *table) {
 	}
 }
 
-// lastFormerVersion returns the highest version that a retired change feed has used under a table name, or 0. It ignores the table except.
+// lastFormerVersion returns the highest version that a retired change feed has used under a table name, or 0. It
+// ignores the table except.
 func (ts *TableStore) lastFormerVersion(name string, except TableID) (last Version) {
 	for _, f := range ts.formerFeeds {
 		if f.Name == name && f.Table != except {
@@ -44,7 +47,8 @@ func (ts *TableStore) lastFormerVersion(name string, except TableID) (last Versi
 	return last
 }
 
-// lastReservedVersion returns the highest version that the readers of a feed may know, if t is an earlier state or a copy of their table.
+// lastReservedVersion returns the highest version that the readers of a feed may know, if t is an earlier state or a
+// copy of their table.
 func (t *table) lastReservedVersion() Version {
 	reached, _ := t.positions.Get(feedPosition)
 	return max(t.newest.Version, Version(reached.Retain)) + reservedVersions
@@ -64,7 +68,12 @@ func (s *State) skipReservedVersions() {
 	for _, feed := range s.TableStore.Topics() {
 		name, suffix := wire.SplitCompanion(feed.Name)
 		if t, ok := s.findTable(name); ok && suffix == wire.FeedSuffix {
-			s.commitTo(new(*t), Commit{Version: t.lastReservedVersion() + 1, Operation: "alter", Detail: "skips versions for its change feed", SchemaID: t.newest.Schema.ID})
+			s.commitTo(new(*t), Commit{
+				Version:   t.lastReservedVersion() + 1,
+				Operation: "alter",
+				Detail:    "skips versions for its change feed",
+				SchemaID:  t.newest.Schema.ID,
+			})
 		}
 	}
 }

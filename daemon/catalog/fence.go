@@ -11,17 +11,18 @@ import (
 
 func init() { register(&Fence{}) }
 
-// A write without an answer may still be on its way to the Raft log, so reading the catalog cannot show that it has failed. A
-// Fence goes through the same log, and the earlier of the two entries wins:
+// A write without an answer may still be on its way to the Raft log, so reading the catalog cannot show that it has
+// failed. A Fence goes through the same log, and the earlier of the two entries wins:
 //
 //	entry 17   fence x    x is not committed, so it is recorded as fenced
 //	entry 18   commit x   rejected
 //
-// Ids sort by time (wire.NewID). When the oldest fence is evicted, its id becomes the horizon, and all ids up to the horizon count
-// as fenced. So a fence holds forever in bounded memory, whatever the clocks show. See docs/decisions/0175-true-outcomes.md.
+// Ids sort by time (wire.NewID). When the oldest fence is evicted, its id becomes the horizon, and all ids up to the
+// horizon count as fenced. So a fence holds forever in bounded memory, whatever the clocks show. See
+// docs/decisions/0175-true-outcomes.md.
 
-// Fence decides the outcome of a write. Result.Duplicate means that the write has been committed; otherwise it never will be. The
-// error is fault.OutcomeUnknown if the catalog cannot tell, or cannot record the fence.
+// Fence decides the outcome of a write. Result.Duplicate means that the write has been committed; otherwise it never
+// will be. The error is fault.OutcomeUnknown if the catalog cannot tell, or cannot record the fence.
 type Fence struct {
 	// BatchID identifies the write. A statement or load has the sequence number 1, and a transaction has 0.
 	wire.BatchID
@@ -44,7 +45,8 @@ const (
 )
 
 // ErrFenced rejects a write after its Fence. Compare it with ==.
-var ErrFenced = fault.Errorf(fault.Conflict, "the write was abandoned by its client, or began too long ago; nothing was committed").
+var ErrFenced = fault.Errorf(fault.Conflict,
+	"the write was abandoned by its client, or began too long ago; nothing was committed").
 	WithHint("run it again; if the error persists, check the client's clock")
 
 func (*Fence) kind() kind { return kind{"fence", routine | onFollower | onFullDisk} }
@@ -53,7 +55,8 @@ func (*Fence) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *Fence) apply(s *State) (Result, error) {
 	if r, ok := s.repeatedStatement(c.Producer); ok {
-		return Result{Table: r.Table, Version: r.Version, Duplicate: true}, nil // with IF NOT EXISTS, the version is another client's commit
+		// with IF NOT EXISTS, the version is another client's commit
+		return Result{Table: r.Table, Version: r.Version, Duplicate: true}, nil
 	}
 	if t, v, ok := s.TableStore.FindBatch(c.BatchID); ok {
 		return s.committedAs(t, v), nil
@@ -65,9 +68,11 @@ func (c *Fence) apply(s *State) (Result, error) {
 	issued, ok := wire.TimeOfID(c.Producer)
 	switch {
 	case !ok || len(c.Producer) > MaxIDBytes || issued.Sub(s.time) > maxIDAhead:
-		return Result{}, fault.Errorf(fault.OutcomeUnknown, "the id %.80q is not a version 7 UUID with the current time", c.Producer)
+		return Result{}, fault.Errorf(fault.OutcomeUnknown,
+			"the id %.80q is not a version 7 UUID with the current time", c.Producer)
 	case c.mayBeForgotten(s, issued):
-		return Result{}, fault.Errorf(fault.OutcomeUnknown, "the outcome of the write is no longer recorded, because there were too many later commits")
+		return Result{}, fault.Errorf(fault.OutcomeUnknown,
+			"the outcome of the write is no longer recorded, because there were too many later commits")
 	case s.IsFenced(c.Producer) || failpoint.On(failpoint.FailUnfenced):
 		return Result{}, nil
 	}
@@ -105,7 +110,8 @@ func (s *State) addFence(id string) error {
 	if fences.Len() >= maxFences {
 		oldest := fences.Min()
 		if issued, _ := wire.TimeOfID(oldest); s.time.Sub(issued) < keepFences {
-			return fault.Errorf(fault.OutcomeUnknown, "more than %d writes were abandoned within %v", maxFences, keepFences)
+			return fault.Errorf(fault.OutcomeUnknown, "more than %d writes were abandoned within %v",
+				maxFences, keepFences)
 		}
 		fences.Delete(oldest)
 		s.horizon = max(s.horizon, oldest)
@@ -114,7 +120,8 @@ func (s *State) addFence(id string) error {
 	return nil
 }
 
-// HasStatement reports whether a statement with this id has changed definitions. FindBatch finds the statements that change rows.
+// HasStatement reports whether a statement with this id has changed definitions. FindBatch finds the statements that
+// change rows.
 func (s *State) HasStatement(id string) bool {
 	_, ok := s.repeatedStatement(id)
 	return ok
@@ -129,7 +136,8 @@ func (s *State) IsFenced(id string) bool {
 	return isDated
 }
 
-// FindBatch is CommittedBatch for a retry whose table may have been renamed or dropped. Its cost grows with the number of tables.
+// FindBatch is CommittedBatch for a retry whose table may have been renamed or dropped. Its cost grows with the number
+// of tables.
 func (ts *TableStore) FindBatch(batch wire.BatchID) (in *Snapshot, v Version, found bool) {
 	if batch.Seq == 0 {
 		return nil, 0, false

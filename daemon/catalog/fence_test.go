@@ -56,7 +56,8 @@ func TestFence(t *testing.T) {
 	w.refuse(fence(wire.NewID(testStart.AddDate(1, 0, 0)), 1), fault.OutcomeUnknown)
 }
 
-// TestEvictedFenceHolds: the number of fences is bounded, an evicted fence still holds, and a flood spares newer writes.
+// TestEvictedFenceHolds: the number of fences is bounded, an evicted fence still holds, and a flood spares newer
+// writes.
 func TestEvictedFenceHolds(t *testing.T) {
 	w := newWorld(t)
 	fenceAt := func(now time.Time) Command {

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 )
 
-// fileMap is an ordered map with an entry for each segment or stripe, so its subtrees are in manifests. Changing a copy of a
-// fileMap leaves the original unchanged.
+// fileMap is an ordered map with an entry for each segment or stripe, so its subtrees are in manifests. Changing a copy
+// of a fileMap leaves the original unchanged.
 type fileMap[V any] struct{ root *fileNode }
 
 type fileNode = btree.Node[fileEntry, struct{}]
@@ -114,7 +114,9 @@ func (m *groupMembers) remove(st *stripe) {
 // of yields the ids of a group's stripes in ascending order, starting at first.
 func (m groupMembers) of(group GroupID, first SegmentID) iter.Seq[SegmentID] {
 	return func(yield func(SegmentID) bool) {
-		m.root.From(fileEntry{group: group, id: first}, func(e fileEntry) bool { return e.group == group && yield(e.id) })
+		m.root.From(fileEntry{group: group, id: first}, func(e fileEntry) bool {
+			return e.group == group && yield(e.id)
+		})
 	}
 }
 

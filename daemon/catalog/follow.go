@@ -22,7 +22,8 @@ type Follow struct {
 
 	Tables map[TableID]TableID `json:"tables,omitempty"` // local ids by the primary's ids, also of dropped tables
 	Purged map[string]bool     `json:"purged,omitempty"` // see State.Purged; of the backup
-	Holds  []wire.Hold         `json:"holds,omitempty"`  // legal holds of the primary, which take effect here at promotion
+	// legal holds of the primary, which take effect here at promotion
+	Holds []wire.Hold `json:"holds,omitempty"`
 }
 
 // Source identifies the primary cluster's segment from which a second site's segment was copied.
@@ -66,7 +67,8 @@ func (s *State) CheckFollows(backup string) error {
 	case s.follow == nil:
 		return fault.Errorf(fault.Conflict, "this cluster is not following another cluster, or was promoted")
 	case s.follow.Backup != backup:
-		return fault.Errorf(fault.Conflict, "a concurrent command has applied backup %s", s.follow.Backup).WithHint("try again")
+		return fault.Errorf(fault.Conflict, "a concurrent command has applied backup %s", s.follow.Backup).
+			WithHint("try again")
 	}
 	return nil
 }
@@ -80,8 +82,8 @@ func (s *State) CheckMayFollow() error {
 	return nil
 }
 
-// checkFollowing rejects writes on a second site. It also rejects merges, because the next backup would copy their inputs again.
-// Archived segments may move to and from their vaults, because they keep their Source.
+// checkFollowing rejects writes on a second site. It also rejects merges, because the next backup would copy their
+// inputs again. Archived segments may move to and from their vaults, because they keep their Source.
 func (s *State) checkFollowing(cmd Command) error {
 	if s.follow == nil || (cmd.has(onFollower) && !mergesSources(cmd.Change)) || s.changesSystemTable(cmd.Change) {
 		return nil
@@ -89,7 +91,8 @@ func (s *State) checkFollowing(cmd Command) error {
 	return s.follow.readOnly()
 }
 
-// changesSystemTable reports whether a change creates a system table or changes its rows. Each site has its own system tables.
+// changesSystemTable reports whether a change creates a system table or changes its rows. Each site has its own system
+// tables.
 func (s *State) changesSystemTable(change Change) bool {
 	switch c := change.(type) {
 	case *CreateTable:
@@ -103,10 +106,13 @@ func (s *State) changesSystemTable(change Change) bool {
 
 func mergesSources(change Change) bool {
 	c, ok := change.(*CommitSegments)
-	return ok && (len(c.Segments) != len(c.Remove) || slices.ContainsFunc(c.Segments, func(seg Segment) bool { return seg.Source == nil }))
+	return ok &&
+		(len(c.Segments) != len(c.Remove) ||
+			slices.ContainsFunc(c.Segments, func(seg Segment) bool { return seg.Source == nil }))
 }
 
 func (f *Follow) readOnly() error {
-	return fault.Errorf(fault.ReadOnly, "the cluster is a read-only second site: it follows the backups in vault %s", f.Vault).
+	return fault.Errorf(fault.ReadOnly, "the cluster is a read-only second site: it follows the backups in vault %s",
+		f.Vault).
 		WithHint("write to the primary cluster, or promote this cluster: tarn backup promote")
 }

@@ -17,7 +17,8 @@ func (*ForgetShards) kind() kind { return kind{"forget_shards", routine | onFoll
 
 func (*ForgetShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
-// apply removes trashed shards from the list of files to delete. Unknown ids are ignored, because an interrupted sweep is repeated.
+// apply removes trashed shards from the list of files to delete. Unknown ids are ignored, because an interrupted sweep
+// is repeated.
 func (c *ForgetShards) apply(s *State) (Result, error) {
 	for _, m := range c.Shards {
 		s.Topology.forget(m.Stripe, m.Slots)
@@ -111,7 +112,8 @@ func (top *Topology) HasGarbage(id GroupID) bool {
 	return slices.ContainsFunc(top.garbage.Values(), func(d *garbageStripe) bool { return d.Group == id })
 }
 
-// GarbageStripe is a stripe that no table version refers to, with the slots (shard positions) whose files may still exist.
+// GarbageStripe is a stripe that no table version refers to, with the slots (shard positions) whose files may still
+// exist.
 type GarbageStripe struct {
 	*Stripe
 	Group    Group

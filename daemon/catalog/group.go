@@ -12,8 +12,8 @@ import (
 
 func init() { register(&SetGroup{}, &RemoveGroup{}) }
 
-// SetGroup creates a placement group (IfIndex 0), or changes its disks if its last change was at the Raft index IfIndex. A replicated
-// group may also get more copies.
+// SetGroup creates a placement group (IfIndex 0), or changes its disks if its last change was at the Raft index
+// IfIndex. A replicated group may also get more copies.
 type SetGroup struct {
 	ID      GroupID        `json:"id"`
 	IfIndex uint64         `json:"if_index,omitempty"`
@@ -26,7 +26,8 @@ func (*SetGroup) kind() kind { return kind{"set_group", onFollower} }
 
 func (*SetGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
-// apply creates a placement group, or changes its disks. Shards count as missing on a new disk until they were copied there.
+// apply creates a placement group, or changes its disks. Shards count as missing on a new disk until they were copied
+// there.
 func (c *SetGroup) apply(s *State) (Result, error) {
 	old, there := s.Topology.groups.Get(c.ID)
 	if err := c.check(s, old); err != nil {
@@ -75,10 +76,12 @@ func (*RemoveGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
 func (c *RemoveGroup) apply(s *State) (Result, error) {
 	g, ok := s.Topology.groups.Get(c.ID)
 	if !ok || g.Index != c.IfIndex {
-		return Result{}, fault.Errorf(fault.Conflict, "placement group %d has changed since catalog index %d", c.ID, c.IfIndex)
+		return Result{}, fault.Errorf(fault.Conflict, "placement group %d has changed since catalog index %d",
+			c.ID, c.IfIndex)
 	}
 	if g.load.Stripes > 0 || s.Topology.HasGarbage(c.ID) {
-		return Result{}, fault.Errorf(fault.Conflict, "placement group %d cannot be removed: it still has stripes", c.ID)
+		return Result{}, fault.Errorf(fault.Conflict, "placement group %d cannot be removed: it still has stripes",
+			c.ID)
 	}
 	edit(&s.Topology.groups).Delete(c.ID)
 	return Result{}, nil
@@ -91,11 +94,13 @@ func (c *SetGroup) check(s *State, old *group) error {
 	}
 	switch {
 	case c.ID == 0 || len(c.Disks) != c.Scheme.Width():
-		return fault.Errorf(fault.InvalidArgument, "placement group %d has scheme %s but %d disks", c.ID, c.Scheme, len(c.Disks))
+		return fault.Errorf(fault.InvalidArgument, "placement group %d has scheme %s but %d disks",
+			c.ID, c.Scheme, len(c.Disks))
 	case (old == nil) != (c.IfIndex == 0), old != nil && old.Index != c.IfIndex:
 		return fault.Errorf(fault.Conflict, "placement group %d has changed since catalog index %d", c.ID, c.IfIndex)
 	case old != nil && !grows(old.Scheme, c.Scheme):
-		return fault.Errorf(fault.InvalidArgument, "placement group %d cannot change its scheme from %s to %s", c.ID, old.Scheme, c.Scheme)
+		return fault.Errorf(fault.InvalidArgument, "placement group %d cannot change its scheme from %s to %s",
+			c.ID, old.Scheme, c.Scheme)
 	}
 	return c.checkSlots(s, old)
 }
@@ -114,10 +119,12 @@ func (c *SetGroup) checkSlots(s *State, old *group) error {
 			continue
 		}
 		if d, ok := s.Topology.disks.Get(id); !ok || d.State != DiskUp || d.Tier != c.Tier {
-			return fault.Errorf(fault.Conflict, "placement group %d: disk %s does not exist, is not up or is not in tier %s", c.ID, id, c.Tier)
+			return fault.Errorf(fault.Conflict,
+				"placement group %d: disk %s does not exist, is not up or is not in tier %s", c.ID, id, c.Tier)
 		}
 		if old != nil && i < len(old.Slots) && old.Slots[i].From != "" {
-			return fault.Errorf(fault.Conflict, "placement group %d: slot %d is still moving from disk %s", c.ID, i, old.Slots[i].From)
+			return fault.Errorf(fault.Conflict, "placement group %d: slot %d is still moving from disk %s",
+				c.ID, i, old.Slots[i].From)
 		}
 		if old != nil && slices.ContainsFunc(old.Slots, func(s Slot) bool { return s.Disk == id || s.From == id }) {
 			return fault.Errorf(fault.Conflict, "placement group %d: disk %s already has another slot", c.ID, id)
@@ -139,7 +146,8 @@ func checkScheme(sc tiering.Scheme) error {
 	return nil
 }
 
-// moveSlot assigns a placement group's slot (shard position) to another disk. The old disk keeps its shards until all have moved.
+// moveSlot assigns a placement group's slot (shard position) to another disk. The old disk keeps its shards until all
+// have moved.
 func (top *Topology) moveSlot(g *group, i int, disk string) {
 	old := g.Slots[i].Disk
 	g.Slots[i] = Slot{Disk: disk}
@@ -169,7 +177,8 @@ func (top *Topology) markSlotMissing(g *group, i int) {
 	top.eachStripe(g, i, func(st *stripe) { st.missing |= slotBit(i) })
 }
 
-// endMove forgets the old disk of a placement group's moving slot (shard position), because that disk is lost or no longer needed.
+// endMove forgets the old disk of a placement group's moving slot (shard position), because that disk is lost or no
+// longer needed.
 func (top *Topology) endMove(g *group, i int) {
 	g.Slots[i].From = ""
 	top.eachStripe(g, i, func(st *stripe) { st.gone &^= slotBit(i) })
@@ -230,7 +239,8 @@ func (top *Topology) Groups() []Group {
 	return slices.AppendSeq(make([]Group, 0, top.groups.Len()), top.GroupsFrom(0))
 }
 
-// GroupsFrom iterates over the placement groups with an id of at least first, ordered by id. Do not change their disk lists.
+// GroupsFrom iterates over the placement groups with an id of at least first, ordered by id. Do not change their disk
+// lists.
 func (top *Topology) GroupsFrom(first GroupID) iter.Seq[Group] {
 	return func(yield func(Group) bool) {
 		for _, g := range top.groups.From(first) {
@@ -250,7 +260,8 @@ func (top *Topology) Group(id GroupID) (Group, bool) {
 	return g.Group, true
 }
 
-// GroupLoad returns a placement group's stripe count, its bytes per disk, and the number of missing shards at each shard position.
+// GroupLoad returns a placement group's stripe count, its bytes per disk, and the number of missing shards at each
+// shard position.
 func (top *Topology) GroupLoad(id GroupID) (stripes int, bytes int64, missing []int) {
 	g, ok := top.groups.Get(id)
 	if !ok {

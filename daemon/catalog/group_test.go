@@ -20,7 +20,11 @@ func TestNoSlotWithoutADisk(t *testing.T) {
 	}
 	copies := tiering.Scheme{Data: 1, Parity: 1}
 	for _, cmd := range []Command{
-		{Change: &RegisterNode{Node: "a", Name: "a", Disks: []DiskFacts{{ID: "d1", Tier: "hot"}, {ID: "d2", Tier: "hot"}}}},
+		{Change: &RegisterNode{
+			Node:  "a",
+			Name:  "a",
+			Disks: []DiskFacts{{ID: "d1", Tier: "hot"}, {ID: "d2", Tier: "hot"}},
+		}},
 		{Change: &SetGroup{ID: 1, Tier: "hot", Scheme: copies, Disks: []string{"d1", "d2"}}},
 	} {
 		if err := try(cmd); err != nil {
@@ -28,7 +32,13 @@ func TestNoSlotWithoutADisk(t *testing.T) {
 		}
 	}
 	g := s.Topology.Groups()[0]
-	err := try(Command{Change: &SetGroup{ID: 1, IfIndex: g.Index, Tier: "hot", Scheme: copies, Disks: []string{"", "d2"}}})
+	err := try(Command{Change: &SetGroup{
+		ID:      1,
+		IfIndex: g.Index,
+		Tier:    "hot",
+		Scheme:  copies,
+		Disks:   []string{"", "d2"},
+	}})
 	if err == nil {
 		t.Errorf("taken: the slots are %+v now", s.Topology.Groups()[0].Slots)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// Entries returns a table's newest snapshot, its retained versions and their segment entries, in order. The table is found by
-// id, or by name if the id is "". Do not change the results, because they are shared.
+// Entries returns a table's newest snapshot, its retained versions and their segment entries, in order. The table is
+// found by id, or by name if the id is "". Do not change the results, because they are shared.
 func (s *State) Entries(name, id string) (*Snapshot, []Commit, *Tree, error) {
 	t, err := s.tableOf(name, id)
 	if err != nil {
@@ -17,29 +17,33 @@ func (s *State) Entries(name, id string) (*Snapshot, []Commit, *Tree, error) {
 	return t.newest, t.commits.View(), t.all, nil
 }
 
-// EntriesOf returns a segment's catalog entries in a table, oldest first: each row deletion or rollback adds an entry. It fails with
-// fault.VersionNotFound if there are none.
+// EntriesOf returns a segment's catalog entries in a table, oldest first: each row deletion or rollback adds an entry.
+// It fails with fault.VersionNotFound if there are none.
 func (ts *TableStore) EntriesOf(table *Snapshot, segment string) (found []*Segment, _ error) {
 	id, _ := ParseSegmentID(segment) // no segment has id 0
 	if t, ok := ts.tables.Get(table.ID); ok {
 		found = slices.Collect(ts.entriesOf(t, id))
 	}
 	if found == nil {
-		return nil, fault.Errorf(fault.VersionNotFound, "no retained version of table %q has segment %.40q", table.Name, segment).
-			WithHint("read a newer version; to keep versions longer: tarn table alter %s set retain-for=TIME", table.Name)
+		return nil, fault.Errorf(fault.VersionNotFound, "no retained version of table %q has segment %.40q",
+			table.Name, segment).
+			WithHint("read a newer version; to keep versions longer: tarn table alter %s set retain-for=TIME",
+				table.Name)
 	}
 	return found, nil
 }
 
-// Stored returns a table snapshot with the given schema and all rows of the given segments, including deleted rows. Its version is the
-// newest that contains the last segment. The table is found by id, or by name if the id is "". See expr.Query.Stored.
+// Stored returns a table snapshot with the given schema and all rows of the given segments, including deleted rows. Its
+// version is the newest that contains the last segment. The table is found by id, or by name if the id is "". See
+// expr.Query.Stored.
 func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snapshot, error) {
 	t, err := s.tableOf(name, id)
 	if err != nil {
 		return nil, err
 	}
 	if t.schemas[schemaID] == nil || len(segments) == 0 {
-		return nil, fault.Errorf(fault.InvalidArgument, "reading stored rows of table %q requires segments and a valid schema id", t.name)
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"reading stored rows of table %q requires segments and a valid schema id", t.name)
 	}
 
 	whole := make([]*Segment, len(segments))
@@ -50,7 +54,8 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 		}
 		seg := *entries[len(entries)-1]
 		if seg.SchemaID > schemaID {
-			return nil, fault.Errorf(fault.InvalidArgument, "segment %s of table %q is newer than schema %d", id, t.name, schemaID)
+			return nil, fault.Errorf(fault.InvalidArgument, "segment %s of table %q is newer than schema %d",
+				id, t.name, schemaID)
 		}
 		seg.Deleted = nil
 		whole[i] = &seg
@@ -66,8 +71,8 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 	return stored, nil
 }
 
-// undoneAt returns a test for the entries whose commit was rolled back or truncated as of a version. On a second site, it also holds
-// for the entries that a backup has ended, because each backup has all tombstones that still count.
+// undoneAt returns a test for the entries whose commit was rolled back or truncated as of a version. On a second site,
+// it also holds for the entries that a backup has ended, because each backup has all tombstones that still count.
 func (t *table) undoneAt(at *Snapshot) func(*Segment) bool {
 	v := at.Version
 	var rollbacks [][2]Version // each has undone the versions between these
@@ -80,7 +85,9 @@ func (t *table) undoneAt(at *Snapshot) func(*Segment) bool {
 	}
 	return func(seg *Segment) bool {
 		undoes := func(r [2]Version) bool { return r[0] < seg.Since() && seg.Removed <= r[1] }
-		return seg.Removed != 0 && (seg.Removed <= at.Commit.LastTruncate || t.operationOf(seg.Removed) == OperationRestore || slices.ContainsFunc(rollbacks, undoes))
+		return seg.Removed != 0 &&
+			(seg.Removed <= at.Commit.LastTruncate || t.operationOf(seg.Removed) == OperationRestore ||
+				slices.ContainsFunc(rollbacks, undoes))
 	}
 }
 

@@ -57,7 +57,10 @@ func TestMergedCopiesExpire(t *testing.T) {
 		{"too large", wire.TableOptions{}, 1 << 20, time.Hour, 2},
 		{"too large, but perhaps being read", wire.TableOptions{}, 1 << 20, 5 * time.Second, 5},
 		{"too large, but asked for by number", wire.TableOptions{RetainVersions: 3}, 1 << 20, 8 * 24 * time.Hour, 3},
-		{"too large, and to be kept for a shorter time", wire.TableOptions{RetainFor: 24 * time.Hour}, 1 << 20, time.Hour, 2},
+		{
+			"too large, and to be kept for a shorter time", wire.TableOptions{RetainFor: 24 * time.Hour}, 1 << 20,
+			time.Hour, 2,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w, e, table := ready(t, c.options)

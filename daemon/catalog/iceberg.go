@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// maxSummaryBytes limits the summary of an Iceberg snapshot, because each load of the table returns up to 1,000 of them.
+// maxSummaryBytes limits the summary of an Iceberg snapshot, because each load of the table returns up to 1,000 of
+// them.
 const maxSummaryBytes = 8 << 10
 
 // NewSnapshot makes a commit the snapshot of an Iceberg engine.
@@ -22,7 +23,9 @@ func (n *NewSnapshot) Check(t *Snapshot) error {
 	switch {
 	case n == nil:
 	case n.ID == 0 || n.Summary.Bytes() > maxSummaryBytes:
-		return fault.Errorf(fault.InvalidArgument, "snapshot %d has a summary of %d bytes; want a nonzero id and at most %d bytes", n.ID, n.Summary.Bytes(), maxSummaryBytes)
+		return fault.Errorf(fault.InvalidArgument,
+			"snapshot %d has a summary of %d bytes; want a nonzero id and at most %d bytes",
+			n.ID, n.Summary.Bytes(), maxSummaryBytes)
 	case n.After != 0:
 		return t.checkNoSnapshotAfter(n.After)
 	}
@@ -67,8 +70,8 @@ func (n *NewSnapshot) addTo(c *Commit) {
 	}
 }
 
-// continueSnapshot joins the commit to the Iceberg snapshot of the previous commit, if both belong to one transaction. An engine's version
-// and a rollback end a snapshot, because the engine knows these states.
+// continueSnapshot joins the commit to the Iceberg snapshot of the previous commit, if both belong to one transaction.
+// An engine's version and a rollback end a snapshot, because the engine knows these states.
 func (c *Commit) continueSnapshot(previous Commit) {
 	if !c.isAtomicWith(previous) || previous.Snapshot != nil || previous.Operation == OperationRollback {
 		return
@@ -82,8 +85,9 @@ func (c *Commit) continueSnapshot(previous Commit) {
 	}
 }
 
-// snapshotOperation returns the Commit.SnapshotOperation of a version from a backup, which adds some segments and changes or removes
-// others. It stays OperationRestore if the appended rows cannot be told from merged, updated, restored or deleted rows.
+// snapshotOperation returns the Commit.SnapshotOperation of a version from a backup, which adds some segments and
+// changes or removes others. It stays OperationRestore if the appended rows cannot be told from merged, updated,
+// restored or deleted rows.
 func (c *TableCopy) snapshotOperation(entry *Commit, added []*Segment, changed int) string {
 	succeedsOtherTable := !c.Exists && entry.Version > 1
 	hasDeletedRows := slices.ContainsFunc(added, func(seg *Segment) bool { return seg.Deleted != nil })
@@ -97,7 +101,8 @@ func (c *TableCopy) snapshotOperation(entry *Commit, added []*Segment, changed i
 	return OperationRestore
 }
 
-// allowDeleteFiles upgrades a table from Iceberg's format version 1, which cannot represent deleted rows. t must be a copy.
+// allowDeleteFiles upgrades a table from Iceberg's format version 1, which cannot represent deleted rows. t must be a
+// copy.
 func (t *table) allowDeleteFiles() {
 	if t.options.Properties[wire.FormatProperty] == "1" {
 		t.options.Properties = t.options.Properties.With(wire.PropertyChanges{wire.FormatProperty: new("2")})

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// resolveIndexes returns the table options with their column names spelled as in the schema s. It rejects index and key columns that do
-// not exist, are listed twice, or have an unsupported type.
+// resolveIndexes returns the table options with their column names spelled as in the schema s. It rejects index and key
+// columns that do not exist, are listed twice, or have an unsupported type.
 func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions, err error) {
 	o.Lookup, err = indexedColumns(s, "lookup", o.Lookup)
 	if err != nil {
@@ -80,21 +80,27 @@ func indexedColumns(s *schema.Schema, option string, names []string) ([]string, 
 func checkIndexed(option string, f schema.Field) error {
 	switch typ := schema.TypeText(f.Type); {
 	case option == "text" && f.Type.ID() != arrow.STRING:
-		return fault.Errorf(fault.InvalidArgument, "column %q cannot have a text index: it is %s, not VARCHAR", f.Name, typ)
+		return fault.Errorf(fault.InvalidArgument, "column %q cannot have a text index: it is %s, not VARCHAR",
+			f.Name, typ)
 	case option == "lookup" && !index.Bounded(f.Type):
-		return fault.Errorf(fault.InvalidArgument, "column %q cannot be a lookup key: values of type %s have no order in storage", f.Name, typ)
+		return fault.Errorf(fault.InvalidArgument,
+			"column %q cannot be a lookup key: values of type %s have no order in storage", f.Name, typ)
 	case option == "sequence" && !index.IsOrdinal(f.Type):
-		return fault.Errorf(fault.InvalidArgument, "column %q cannot be the sequence column: type %s is not supported", f.Name, typ).
+		return fault.Errorf(fault.InvalidArgument, "column %q cannot be the sequence column: type %s is not supported",
+			f.Name, typ).
 			WithHint("use a date, time or timestamp type, or an integer type that fits BIGINT")
 	case option == "primary key" && !index.Bounded(f.Type):
-		return fault.Errorf(fault.InvalidArgument, "column %q cannot be in the primary key: values of type %s have no order in storage", f.Name, typ)
+		return fault.Errorf(fault.InvalidArgument,
+			"column %q cannot be in the primary key: values of type %s have no order in storage", f.Name, typ)
 	case option == "lookup" && f.Type.ID() == arrow.BOOL:
-		return fault.Errorf(fault.InvalidArgument, "column %q cannot be a lookup key: a BOOLEAN has only two values", f.Name)
+		return fault.Errorf(fault.InvalidArgument, "column %q cannot be a lookup key: a BOOLEAN has only two values",
+			f.Name)
 	}
 	return nil
 }
 
-// renameIndexed renames a column in a table's options: indexes, constraints and storage policy. If to is "", the column is removed.
+// renameIndexed renames a column in a table's options: indexes, constraints and storage policy. If to is "", the column
+// is removed.
 func renameIndexed(o wire.TableOptions, from, to string) wire.TableOptions {
 	rename := func(names []string) []string {
 		var out []string

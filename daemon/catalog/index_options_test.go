@@ -28,11 +28,29 @@ func TestIndexedColumns(t *testing.T) {
 			t.Errorf("version %d: got lookup %q, text %q; want %q, %q", got.Version, o.Lookup, o.Text, lookup, text)
 		}
 	}
-	check(w.must(indexedTable(wire.TableOptions{Lookup: []string{"ID", `"note"`}, Text: []string{"Note"}})).Table, []string{"id", "note"}, []string{"note"})
-	check(w.must(alter(wire.AlterTable{Rename: &wire.Rename{From: "note", To: "remark"}})).Table, []string{"id", "remark"}, []string{"remark"})
-	check(w.must(alter(wire.AlterTable{Options: &wire.TableOptions{RetainVersions: 9}})).Table, []string{"id", "remark"}, []string{"remark"})
-	check(w.must(alter(wire.AlterTable{Options: &wire.TableOptions{Lookup: []string{}}})).Table, nil, []string{"remark"})
-	check(w.must(alter(wire.AlterTable{Options: &wire.TableOptions{Lookup: []string{"remark", "id"}}})).Table, []string{"remark", "id"}, []string{"remark"})
+	check(
+		w.must(indexedTable(wire.TableOptions{Lookup: []string{"ID", `"note"`}, Text: []string{"Note"}})).Table,
+		[]string{"id", "note"},
+		[]string{"note"},
+	)
+	check(
+		w.must(alter(wire.AlterTable{Rename: &wire.Rename{From: "note", To: "remark"}})).Table,
+		[]string{"id", "remark"},
+		[]string{"remark"},
+	)
+	check(
+		w.must(alter(wire.AlterTable{Options: &wire.TableOptions{RetainVersions: 9}})).Table,
+		[]string{"id", "remark"},
+		[]string{"remark"},
+	)
+	check(
+		w.must(alter(wire.AlterTable{Options: &wire.TableOptions{Lookup: []string{}}})).Table, nil, []string{"remark"},
+	)
+	check(
+		w.must(alter(wire.AlterTable{Options: &wire.TableOptions{Lookup: []string{"remark", "id"}}})).Table,
+		[]string{"remark", "id"},
+		[]string{"remark"},
+	)
 	check(w.must(alter(wire.AlterTable{Drop: "remark"})).Table, []string{"id"}, nil)
 }
 

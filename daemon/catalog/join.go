@@ -54,11 +54,13 @@ func (c *AdmitNode) apply(s *State) (Result, error) {
 	return s.changeTrust(func(auth.State) (auth.State, error) { return c.admit(s) })
 }
 
-// admit registers a joining node and records the use of its join token. A retry by the same node with the same key succeeds without a
-// change. Another node with the same UUID is rejected.
+// admit registers a joining node and records the use of its join token. A retry by the same node with the same key
+// succeeds without a change. Another node with the same UUID is rejected.
 func (c *AdmitNode) admit(s *State) (auth.State, error) {
 	if c.Use.Node != c.Node.Node || len(c.Node.Disks) > 0 {
-		return s.trust, fault.Errorf(fault.InvalidArgument, "the join token is for node %q without disks, but the new node is %q with %d disks", c.Use.Node, c.Node.Node, len(c.Node.Disks))
+		return s.trust, fault.Errorf(fault.InvalidArgument,
+			"the join token is for node %q without disks, but the new node is %q with %d disks",
+			c.Use.Node, c.Node.Node, len(c.Node.Disks))
 	}
 
 	next, err := s.trust.WithUse(s.time, c.Join, c.Use)

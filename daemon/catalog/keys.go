@@ -12,18 +12,21 @@ import (
 
 func init() { register(&SetKeyRing{}, &NoteKeyRing{}, &NoteArchiveKeyRing{}, &ConfirmMasterKey{}) }
 
-// Keys is the state of encryption at rest; the zero value means that the lake is not encrypted. It has no secret in plain text.
+// Keys is the state of encryption at rest; the zero value means that the lake is not encrypted. It has no secret in
+// plain text.
 //
-// A rotation has two phases. SetKeyRing distributes a new lake key. It becomes active when every node that is up has decrypted and stored the
-// ring, so no node meets a segment whose key it lacks.
+// A rotation has two phases. SetKeyRing distributes a new lake key. It becomes active when every node that is up has
+// decrypted and stored the ring, so no node meets a segment whose key it lacks.
 type Keys struct {
-	Ring    crypt.Ring          `json:"ring"`
-	Active  crypt.KeyID         `json:"active"`          // encrypts new files
-	Changed time.Time           `json:"changed"`         // of the ring
-	Saved   []string            `json:"saved,omitempty"` // fingerprints of the master keys that the operator has confirmed
-	Nodes   map[string]NodeKeys `json:"nodes,omitempty"` // by node id
+	Ring    crypt.Ring  `json:"ring"`
+	Active  crypt.KeyID `json:"active"`  // encrypts new files
+	Changed time.Time   `json:"changed"` // of the ring
+	// fingerprints of the master keys that the operator has confirmed
+	Saved []string            `json:"saved,omitempty"`
+	Nodes map[string]NodeKeys `json:"nodes,omitempty"` // by node id
 
-	Archives map[string]int64 `json:"archives,omitempty"` // the revision of the ring in each vault with archived rows, by name
+	// the revision of the ring in each vault with archived rows, by name
+	Archives map[string]int64 `json:"archives,omitempty"`
 }
 
 // NodeKeys is the revision of the key ring that a node has stored, a revision that it cannot store, and its last error.
@@ -36,16 +39,19 @@ type NodeKeys struct {
 // IsEncrypted reports whether the lake is encrypted at rest.
 func (k Keys) IsEncrypted() bool { return !k.Ring.IsZero() }
 
-// CheckSaved returns an error unless the operator has confirmed a copy of a ring's master key, or a key service keeps it.
+// CheckSaved returns an error unless the operator has confirmed a copy of a ring's master key, or a key service keeps
+// it.
 func (k Keys) CheckSaved(r crypt.Ring) error {
 	if r.IsZero() || r.IsManaged() || slices.Contains(k.Saved, r.Master) {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "master key %s is not confirmed as saved; without it, neither disks nor backups can be read", r.Master).
+	return fault.Errorf(fault.Conflict,
+		"master key %s is not confirmed as saved; without it, neither disks nor backups can be read", r.Master).
 		WithHint("save a copy of the key outside the cluster, then run: tarn key confirm COPY")
 }
 
-// NodesWithoutKeyRing returns the nodes for which a rotation waits: they have not stored the current key ring, and are up or have refused it.
+// NodesWithoutKeyRing returns the nodes for which a rotation waits: they have not stored the current key ring, and are
+// up or have refused it.
 func (s *State) NodesWithoutKeyRing() []*Node {
 	return slices.DeleteFunc(s.Topology.Nodes(), func(n *Node) bool {
 		note := s.Keys.Nodes[n.ID]
@@ -77,7 +83,8 @@ func (c *SetKeyRing) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "the key ring lacks its newest key")
 	}
 	if ring.Revision <= s.Keys.Ring.Revision || !ring.Covers(s.Keys.Ring) {
-		return Result{}, fault.Errorf(fault.Conflict, "the key ring was changed concurrently").WithHint("tarn key status")
+		return Result{}, fault.Errorf(fault.Conflict, "the key ring was changed concurrently").
+			WithHint("tarn key status")
 	}
 	if !s.Keys.IsEncrypted() {
 		s.Keys.Active = ring.Newest

@@ -10,18 +10,19 @@ import (
 
 func init() { register(&MarkLaterRowsLoaded{}, &DiscardLaterRows{}) }
 
-// LaterTable lists the files of one table that a catalog recovery found on the disks, and that are newer than the recovered state. No
-// version refers to them, and they are not repaired. They stay until DiscardLaterRows, because their epochs are in doubt. Its JSON is
-// part of the disk format.
+// LaterTable lists the files of one table that a catalog recovery found on the disks, and that are newer than the
+// recovered state. No version refers to them, and they are not repaired. They stay until DiscardLaterRows, because
+// their epochs are in doubt. Its JSON is part of the disk format.
 type LaterTable struct {
 	wire.LaterRows // its ID is also the idempotency key of the load
 
-	TableID    TableID          `json:"table_id"`
-	Version    Version          `json:"version,omitempty"`    // of the table in the recovered state; 0: it was not there
-	LastField  int32            `json:"last_field,omitempty"` // higher field ids belong to columns that the recovered state lacks
-	Definition wire.CreateTable `json:"definition,omitzero"`  // the newest in any file; its fields have their ids
-	Segments   []LaterSegment   `json:"segments,omitempty"`   // in the order in which they were written
-	Stripes    []LaterStripe    `json:"stripes,omitempty"`    // of the segments and their deletion files
+	TableID TableID `json:"table_id"`
+	Version Version `json:"version,omitempty"` // of the table in the recovered state; 0: it was not there
+	// higher field ids belong to columns that the recovered state lacks
+	LastField  int32            `json:"last_field,omitempty"`
+	Definition wire.CreateTable `json:"definition,omitzero"` // the newest in any file; its fields have their ids
+	Segments   []LaterSegment   `json:"segments,omitempty"`  // in the order in which they were written
+	Stripes    []LaterStripe    `json:"stripes,omitempty"`   // of the segments and their deletion files
 
 	// HasTombstones means that delete-mode loads were found, which may have suppressed upserts in Segments.
 	HasTombstones bool `json:"has_tombstones,omitempty"`
@@ -55,7 +56,8 @@ func (st *LaterStripe) Locate(id SegmentID) Location {
 	return at
 }
 
-// WithLaterRows returns a recovered state (see Recovered) that also lists these later rows, and never assigns their table ids again.
+// WithLaterRows returns a recovered state (see Recovered) that also lists these later rows, and never assigns their
+// table ids again.
 func (s *State) WithLaterRows(tables []LaterTable) *State {
 	next := *s
 	next.recovery.Later = slices.Concat(s.recovery.Later, tables)
@@ -97,7 +99,8 @@ func (s *State) MayCommit(f ShardFile) bool {
 	return !s.Knows(f.ID) && (open || f.ID.Epoch() > s.Epochs.last)
 }
 
-// MarkLaterRowsLoaded records that the later rows of a table were loaded, for longer than the table remembers the idempotency key.
+// MarkLaterRowsLoaded records that the later rows of a table were loaded, for longer than the table remembers the
+// idempotency key.
 type MarkLaterRowsLoaded struct {
 	ID string `json:"id"`
 }
@@ -116,7 +119,8 @@ func (c *MarkLaterRowsLoaded) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// DiscardLaterRows turns all files that recoveries have left in doubt into garbage, also on disks that they did not see.
+// DiscardLaterRows turns all files that recoveries have left in doubt into garbage, also on disks that they did not
+// see.
 type DiscardLaterRows struct{}
 
 func (*DiscardLaterRows) kind() kind { return kind{"discard_later_rows", onFollower | onFullDisk} }

@@ -10,9 +10,9 @@ import (
 
 func init() { register(&HoldSegments{}) }
 
-// A long statement would lose its race against merges, which replace the segments that it has read. And the last step of a
-// merge would lose its race against steady changes of its inputs. So both can take a short lease, called a hold, before their
-// commit:
+// A long statement would lose its race against merges, which replace the segments that it has read. And the last step
+// of a merge would lose its race against steady changes of its inputs. So both can take a short lease, called a hold,
+// before their commit:
 //
 //	a statement    on the segments of the version that it reads, against merges; newer segments are merged as usual
 //	a merge        on its inputs, against all other commits
@@ -40,7 +40,8 @@ func (c *HoldSegments) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	if c.For < 0 || c.For > MaxHold {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "a segment lease can last up to %v, not %v", MaxHold, c.For)
+		return Result{}, fault.Errorf(fault.InvalidArgument, "a segment lease can last up to %v, not %v",
+			MaxHold, c.For)
 	}
 	old, ok := s.TableStore.tables.Get(c.Table)
 	if !ok {
@@ -96,14 +97,17 @@ func (t *table) holdsBeside(id string, now time.Time) (others []hold) {
 	return others
 }
 
-// check rejects a segment lease if the table has too many, or the segments are already merged or leased. t has the other leases.
+// check rejects a segment lease if the table has too many, or the segments are already merged or leased. t has the
+// other leases.
 func (c *HoldSegments) check(s *State, t *table) error {
 	if len(t.holds) >= maxHolds {
-		return fault.Errorf(fault.LimitExceeded, "too many concurrent statements and merges (%d) hold segments of table %q", len(t.holds), t.name)
+		return fault.Errorf(fault.LimitExceeded,
+			"too many concurrent statements and merges (%d) hold segments of table %q", len(t.holds), t.name)
 	}
 	if c.Version > 0 {
 		if t.mergedSince(c.Version) {
-			return fault.Errorf(fault.Conflict, "segments of version %d of table %q were merged concurrently", c.Version, t.name)
+			return fault.Errorf(fault.Conflict, "segments of version %d of table %q were merged concurrently",
+				c.Version, t.name)
 		}
 		return nil
 	}
@@ -142,8 +146,8 @@ func (ts *TableStore) MergedSince(table TableID, v Version) bool {
 	return ok && t.mergedSince(v)
 }
 
-// HeldVersion returns a table's newest version whose segments a statement has leased to keep merges away, or 0. now is the caller's
-// clock, because cluster time advances only with commands.
+// HeldVersion returns a table's newest version whose segments a statement has leased to keep merges away, or 0. now is
+// the caller's clock, because cluster time advances only with commands.
 func (s *State) HeldVersion(table TableID, now time.Time) (newest Version) {
 	t, ok := s.TableStore.tables.Get(table)
 	if !ok {
@@ -157,7 +161,8 @@ func (s *State) HeldVersion(table TableID, now time.Time) (newest Version) {
 	return newest
 }
 
-// CommitLease is an advisory lease of a commit that other writers have repeatedly overtaken. The catalog does not enforce it.
+// CommitLease is an advisory lease of a commit that other writers have repeatedly overtaken. The catalog does not
+// enforce it.
 type CommitLease struct {
 	ID        string
 	Remaining time.Duration // in cluster time; at most MaxHold

@@ -18,8 +18,8 @@ import (
 
 func init() { register(&SetHold{}, &ReleaseHold{}) }
 
-// A legal hold ends by its date, or when an administrator releases it. Until then, each command that would remove its rows
-// is rejected here, whoever sends it. The rules are in the package legal.
+// A legal hold ends by its date, or when an administrator releases it. Until then, each command that would remove its
+// rows is rejected here, whoever sends it. The rules are in the package legal.
 
 // legalHold is a legal hold of a table. Like legal.Hold, it is part of the disk format.
 type legalHold struct {
@@ -64,7 +64,9 @@ func (c *SetHold) apply(s *State) (Result, error) {
 	t := *old
 	t.putLegalHold(next, s.time)
 	if len(t.legal) > maxHolds {
-		return Result{}, fault.Errorf(fault.LimitExceeded, "table %q has %d holds, which is the limit", t.name, maxHolds).WithHint("tarn hold list")
+		return Result{}, fault.Errorf(fault.LimitExceeded, "table %q has %d holds, which is the limit",
+			t.name, maxHolds).
+			WithHint("tarn hold list")
 	}
 	s.TableStore.set(&t)
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
@@ -74,11 +76,14 @@ func (c *SetHold) apply(s *State) (Result, error) {
 func (c *SetHold) check() error {
 	switch {
 	case len(c.Reason) > maxKeyBytes:
-		return fault.Errorf(fault.InvalidArgument, "the reason of hold %q has %d bytes; the limit is %d", c.Name, len(c.Reason), maxKeyBytes)
+		return fault.Errorf(fault.InvalidArgument, "the reason of hold %q has %d bytes; the limit is %d",
+			c.Name, len(c.Reason), maxKeyBytes)
 	case c.For != 0 && !c.Until.IsZero():
-		return fault.Errorf(fault.InvalidArgument, "hold %q has both a duration and an end date", c.Name).WithHint("use --for or --until")
+		return fault.Errorf(fault.InvalidArgument, "hold %q has both a duration and an end date", c.Name).
+			WithHint("use --for or --until")
 	case c.Partition != "" && c.Version != 0:
-		return fault.Errorf(fault.InvalidArgument, "hold %q is on a partition and on a version", c.Name).WithHint("set two holds")
+		return fault.Errorf(fault.InvalidArgument, "hold %q is on a partition and on a version", c.Name).
+			WithHint("set two holds")
 	}
 	return CheckText("hold name", c.Name, MaxIDBytes)
 }
@@ -104,7 +109,8 @@ func (c *SetHold) newHold(s *State, t *table) (h legalHold, err error) {
 
 	in, before := s.TableStore.legalHoldNamed(s.time, c.Name)
 	if in != nil && in.id != t.id {
-		return h, fault.Errorf(fault.InvalidArgument, "hold %q already exists on table %q", c.Name, in.name).WithHint("choose another name; tarn hold list shows the holds")
+		return h, fault.Errorf(fault.InvalidArgument, "hold %q already exists on table %q", c.Name, in.name).
+			WithHint("choose another name; tarn hold list shows the holds")
 	}
 	vaults := c.Vaults
 	if in == nil {
@@ -131,7 +137,8 @@ func (c *SetHold) end(now time.Time) time.Time {
 	return c.Until.UTC().Round(0)
 }
 
-// ReleaseHold ends a legal hold now. Version expiry later removes the hold, and the segments that only the held version needed.
+// ReleaseHold ends a legal hold now. Version expiry later removes the hold, and the segments that only the held version
+// needed.
 type ReleaseHold wire.ReleaseHold
 
 func (*ReleaseHold) kind() kind { return kind{"release_hold", onFollower} }
@@ -144,7 +151,8 @@ func (c *ReleaseHold) audit(before *State, _ Result) audit.Entry {
 func (c *ReleaseHold) apply(s *State) (Result, error) {
 	old, h := s.TableStore.legalHoldNamed(s.time, c.Name)
 	if old == nil {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "hold %q does not exist", c.Name).WithHint("tarn hold list")
+		return Result{}, fault.Errorf(fault.InvalidArgument, "hold %q does not exist", c.Name).
+			WithHint("tarn hold list")
 	}
 	released, err := h.Release(s.time)
 	if err != nil {
@@ -157,8 +165,8 @@ func (c *ReleaseHold) apply(s *State) (Result, error) {
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }
 
-// partitionNamed returns the values of a partition from its text, as in "country=DE/day=2026-12-24". Trailing values may be
-// omitted.
+// partitionNamed returns the values of a partition from its text, as in "country=DE/day=2026-12-24". Trailing values
+// may be omitted.
 func (t *table) partitionNamed(text string) (found []schema.PartitionValue, err error) {
 	texts := map[string]string{} // by key
 	for seg := range t.live.All() {
@@ -173,7 +181,9 @@ func (t *table) partitionNamed(text string) (found []schema.PartitionValue, err 
 				continue
 			}
 			if found != nil { // such as null and the text NULL
-				return nil, fault.Errorf(fault.InvalidArgument, "table %q has several partitions named %s", t.name, text).WithHint("hold the whole table")
+				return nil, fault.Errorf(fault.InvalidArgument, "table %q has several partitions named %s",
+					t.name, text).
+					WithHint("hold the whole table")
 			}
 			found = values
 		}
@@ -182,7 +192,8 @@ func (t *table) partitionNamed(text string) (found []schema.PartitionValue, err 
 		return found, nil
 	}
 	near := fault.DidYouMean(text, slices.Sorted(maps.Values(texts)))
-	return nil, fault.Errorf(fault.InvalidArgument, "table %q has no partition %q%s", t.name, text, near).WithHint("tarn segment list %s lists the partitions", t.name)
+	return nil, fault.Errorf(fault.InvalidArgument, "table %q has no partition %q%s", t.name, text, near).
+		WithHint("tarn segment list %s lists the partitions", t.name)
 }
 
 // putLegalHold stores a legal hold in t, a copy of its table, replacing the active hold with the same name.
@@ -268,8 +279,8 @@ func (h legalHold) rows(of []*Segment) (n int64) {
 	return n
 }
 
-// checkHeldRows rejects a commit that removes rows under a legal hold. A merge may replace their segments if the row count stays the
-// same.
+// checkHeldRows rejects a commit that removes rows under a legal hold. A merge may replace their segments if the row
+// count stays the same.
 func (c *CommitSegments) checkHeldRows(s *State, t *table, changes map[SegmentID]segmentChange) error {
 	if len(changes) > 0 && c.Operation != OperationMerge && c.Restore == nil {
 		if err := s.checkParentHolds(t); err != nil {
@@ -302,11 +313,11 @@ func (c *CommitSegments) checkHeldRows(s *State, t *table, changes map[SegmentID
 
 func (t *table) removal() string { return fmt.Sprintf("rows of table %q cannot be removed", t.name) }
 
-// checkHeldRollback rejects a rollback that removes rows under a legal hold. ended and again are the segment entries that it removes and
-// adds.
+// checkHeldRollback rejects a rollback that removes rows under a legal hold. ended and again are the segment entries
+// that it removes and adds.
 //
-// Since a hold was set, held rows were only added. So a version from that period with the same row count has the same rows, even after
-// merges. An older version may have different rows.
+// Since a hold was set, held rows were only added. So a version from that period with the same row count has the same
+// rows, even after merges. An older version may have different rows.
 func (t *table) checkHeldRollback(now time.Time, to Version, ended, again []*Segment) error {
 	return t.checkHolds(now, t.removal(), func(h legalHold) bool {
 		lost := h.rows(ended)
@@ -314,7 +325,8 @@ func (t *table) checkHeldRollback(now time.Time, to Version, ended, again []*Seg
 	})
 }
 
-// checkHeldColumn rejects a change of a column, "dropped" or "renamed", in rows under a legal hold. A held version has its own schema.
+// checkHeldColumn rejects a change of a column, "dropped" or "renamed", in rows under a legal hold. A held version has
+// its own schema.
 func (t *table) checkHeldColumn(now time.Time, column, changed string) error {
 	change := fmt.Sprintf("column %q of table %q cannot be %s", column, t.name, changed)
 	return t.checkHolds(now, change, func(h legalHold) bool { return h.Version == 0 })

@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// heldTable is the table s.t, partitioned by price. Version 2 has the segments 1 and 2, version 3 also 3 and 4, version 4 has
-// merged 1 and 3 into 5. Odd segments have the price 1, even ones the price 2.
+// heldTable is the table s.t, partitioned by price. Version 2 has the segments 1 and 2, version 3 also 3 and 4, version
+// 4 has merged 1 and 3 into 5. Odd segments have the price 1, even ones the price 2.
 type heldTable struct {
 	*world
 	e     Epoch
@@ -59,7 +59,10 @@ func (h *heldTable) deleteRows(from uint32) Command {
 	file := segmentOf(h.e, h.table, h.last)
 	cmd := h.commit("delete", nil)
 	cmd.Change.(*CommitSegments).Stripes = []NewStripe{stripeOf(file)}
-	cmd.Change.(*CommitSegments).Delete = &DeleteRows{File: Shard{file.ID, file.Bytes, file.Hash}, From: []DeletedFrom{{Segment: NewSegmentID(h.e, from), Rows: 3}}}
+	cmd.Change.(*CommitSegments).Delete = &DeleteRows{
+		File: Shard{file.ID, file.Bytes, file.Hash},
+		From: []DeletedFrom{{Segment: NewSegmentID(h.e, from), Rows: 3}},
+	}
 	return cmd
 }
 
@@ -82,8 +85,8 @@ func (h *heldTable) archive(from, to uint32) Command {
 	return cmd
 }
 
-// TestHeldRowsStay tries everything that removes rows, and what keeps them, on a held table, a held partition and a held
-// version. Without the hold, and after its release, all of it is possible.
+// TestHeldRowsStay tries everything that removes rows, and what keeps them, on a held table, a held partition and a
+// held version. Without the hold, and after its release, all of it is possible.
 func TestHeldRowsStay(t *testing.T) {
 	h := newHeldTable(t)
 	h.must(Command{Change: &AddVault{Name: "tape", Place: "/mnt/tape", Durable: true}})
@@ -91,7 +94,12 @@ func TestHeldRowsStay(t *testing.T) {
 	replaced.Change.(*CreateTable).Replace = true
 	later := h.commit("append", nil, 21)
 	later.Change.(*CommitSegments).Table = h.must(Command{Change: &ReserveTable{}}).Reserved
-	later.Change.(*CommitSegments).Create = &wire.CreateTable{Name: "s.t", Fields: fields(), PartitionBy: []string{"price"}, Replace: true}
+	later.Change.(*CommitSegments).Create = &wire.CreateTable{
+		Name:        "s.t",
+		Fields:      fields(),
+		PartitionBy: []string{"price"},
+		Replace:     true,
+	}
 	alter := func(a wire.AlterTable) Command {
 		a.Name = "s.t"
 		return Command{Change: (*AlterTable)(&a)}
@@ -102,33 +110,54 @@ func TestHeldRowsStay(t *testing.T) {
 		cmd   Command
 		holds []string // that refuse it
 	}{
-		"drop":                             {dropTable("s.t"), []string{table, partition, version}},
-		"create or replace":                {replaced, []string{table, partition, version}},
-		"create or replace, with rows":     {later, []string{table, partition, version}},
-		"drop schema cascade":              {Command{Change: &DropSchema{Name: "s", Cascade: true}}, []string{table, partition, version}},
-		"drop column":                      {alter(wire.AlterTable{Drop: "day"}), []string{table, partition}},
-		"truncate":                         {h.commit("delete", []uint32{2, 4, 5, 7}), []string{table, partition}},
-		"delete a held segment":            {h.commit("delete", []uint32{5}), []string{table, partition}},
-		"delete held rows":                 {h.deleteRows(5), []string{table, partition}},
-		"delete another segment":           {h.commit("delete", []uint32{2}), []string{table}},
-		"delete other rows":                {h.deleteRows(2), []string{table}},
-		"update":                           {h.commit("update", []uint32{5}, 23), []string{table, partition}},
-		"replace by an append":             {h.commit("append", []uint32{5}, 23), []string{table, partition}},
-		"a merge that loses a segment":     {h.commit(OperationMerge, []uint32{5, 7}, 23), []string{table, partition}},
-		"a merge into another partition":   {h.commit(OperationMerge, []uint32{5}, 22), []string{partition}},
-		"a transaction with a drop":        {Command{Change: &Transaction{Changes: []Command{h.commit("append", nil, 23), dropTable("s.t")}}}, []string{table, partition, version}},
-		"rollback to fewer held rows":      {Command{Change: &RollbackTable{Name: "s.t", To: 2}}, []string{table, partition}},
-		"rollback to before the hold":      {Command{Change: &RollbackTable{Name: "s.t", To: 3}}, []string{table, partition}},
-		"archive":                          {h.archive(5, 23), []string{table, partition}},
-		"append":                           {h.commit("append", nil, 23), nil},
-		"merge":                            {h.commit(OperationMerge, []uint32{5, 7}, 23, 25), nil},
-		"rename":                           {rename("s.t", "other"), nil},
-		"add a column":                     {alter(wire.AlterTable{Add: &schema.Field{Name: "x", Type: fields()[0].Type, Nullable: true}}), nil},
-		"rename a column":                  {alter(wire.AlterTable{Rename: &wire.Rename{From: "day", To: "date"}}), []string{table, partition}},
+		"drop":                         {dropTable("s.t"), []string{table, partition, version}},
+		"create or replace":            {replaced, []string{table, partition, version}},
+		"create or replace, with rows": {later, []string{table, partition, version}},
+		"drop schema cascade": {
+			Command{Change: &DropSchema{Name: "s", Cascade: true}},
+			[]string{table, partition, version},
+		},
+		"drop column":                    {alter(wire.AlterTable{Drop: "day"}), []string{table, partition}},
+		"truncate":                       {h.commit("delete", []uint32{2, 4, 5, 7}), []string{table, partition}},
+		"delete a held segment":          {h.commit("delete", []uint32{5}), []string{table, partition}},
+		"delete held rows":               {h.deleteRows(5), []string{table, partition}},
+		"delete another segment":         {h.commit("delete", []uint32{2}), []string{table}},
+		"delete other rows":              {h.deleteRows(2), []string{table}},
+		"update":                         {h.commit("update", []uint32{5}, 23), []string{table, partition}},
+		"replace by an append":           {h.commit("append", []uint32{5}, 23), []string{table, partition}},
+		"a merge that loses a segment":   {h.commit(OperationMerge, []uint32{5, 7}, 23), []string{table, partition}},
+		"a merge into another partition": {h.commit(OperationMerge, []uint32{5}, 22), []string{partition}},
+		"a transaction with a drop": {
+			Command{Change: &Transaction{Changes: []Command{h.commit("append", nil, 23), dropTable("s.t")}}},
+			[]string{table, partition, version},
+		},
+		"rollback to fewer held rows": {
+			Command{Change: &RollbackTable{Name: "s.t", To: 2}},
+			[]string{table, partition},
+		},
+		"rollback to before the hold": {
+			Command{Change: &RollbackTable{Name: "s.t", To: 3}},
+			[]string{table, partition},
+		},
+		"archive": {h.archive(5, 23), []string{table, partition}},
+		"append":  {h.commit("append", nil, 23), nil},
+		"merge":   {h.commit(OperationMerge, []uint32{5, 7}, 23, 25), nil},
+		"rename":  {rename("s.t", "other"), nil},
+		"add a column": {
+			alter(wire.AlterTable{Add: &schema.Field{Name: "x", Type: fields()[0].Type, Nullable: true}}), nil,
+		},
+		"rename a column": {
+			alter(wire.AlterTable{Rename: &wire.Rename{From: "day", To: "date"}}), []string{table, partition},
+		},
 		"clone":                            {clone("s.t", "c", 4), nil},
 		"drop dropped tables and versions": {Command{Change: &PurgeDropped{}}, nil},
 	} {
-		for kind, hold := range map[string]wire.SetHold{"": {}, table: {}, partition: {Partition: "price=1"}, version: {Version: 2}} {
+		for kind, hold := range map[string]wire.SetHold{
+			"":        {},
+			table:     {},
+			partition: {Partition: "price=1"},
+			version:   {Version: 2},
+		} {
 			w := &world{t, h.s}
 			if kind != "" {
 				hold.Reason = "lawsuit of Miller"
@@ -143,7 +172,9 @@ func TestHeldRowsStay(t *testing.T) {
 				}
 				continue
 			}
-			if r.Err == nil || r.Err.Code != fault.Held || !strings.Contains(r.Err.Message, `"case-4711" (lawsuit of Miller; set by ana`) || r.Err.Hint != "tarn hold list" {
+			if r.Err == nil || r.Err.Code != fault.Held ||
+				!strings.Contains(r.Err.Message, `"case-4711" (lawsuit of Miller; set by ana`) ||
+				r.Err.Hint != "tarn hold list" {
 				t.Errorf("%s, hold on a %s: %v; want a refusal that names the hold", name, kind, r.Err)
 			}
 			w.must(releaseHold("case-4711"))
@@ -154,7 +185,8 @@ func TestHeldRowsStay(t *testing.T) {
 	}
 }
 
-// TestRollbackOfOtherRows: a rollback is possible if it leaves held rows as they are, also if they were merged meanwhile.
+// TestRollbackOfOtherRows: a rollback is possible if it leaves held rows as they are, also if they were merged
+// meanwhile.
 func TestRollbackOfOtherRows(t *testing.T) {
 	h := newHeldTable(t)
 	h.must(setHold("case", wire.SetHold{Partition: "price=1"}))
@@ -169,11 +201,14 @@ func TestRollbackOfOtherRows(t *testing.T) {
 	h.refuse(Command{Change: &RollbackTable{Name: "s.t", To: 5}}, fault.Held)
 }
 
-// TestHeldVersion: a held version outlives retention, with its segments and deleted rows. After the release all of it goes,
-// unless a query still reads it.
+// TestHeldVersion: a held version outlives retention, with its segments and deleted rows. After the release all of it
+// goes, unless a query still reads it.
 func TestHeldVersion(t *testing.T) {
 	h := newHeldTable(t)
-	h.must(Command{Change: &AlterTable{Name: "s.t", Options: &wire.TableOptions{RetainVersions: 1, RetainFor: time.Second}}})
+	h.must(Command{Change: &AlterTable{
+		Name:    "s.t",
+		Options: &wire.TableOptions{RetainVersions: 1, RetainFor: time.Second},
+	}})
 	deleted := h.must(h.deleteRows(2))
 	want := deleted.Table.Segments()
 	h.must(setHold("audit", wire.SetHold{Version: int64(deleted.Version)}))
@@ -195,7 +230,8 @@ func TestHeldVersion(t *testing.T) {
 			t.Errorf("%s: the version before: %v; want it to be gone", when, err)
 		}
 		if kept && (at.Commit.TotalRows != 37 || len(at.Segments()) != len(want)) {
-			t.Errorf("%s: the version has %d rows in %d segments; want 37 in %d", when, at.Commit.TotalRows, len(at.Segments()), len(want))
+			t.Errorf("%s: the version has %d rows in %d segments; want 37 in %d",
+				when, at.Commit.TotalRows, len(at.Segments()), len(want))
 		}
 		for _, id := range append(h.ids([]uint32{2, 4, 5, 7}), file) {
 			if got := verdict(h.s, id); (got == Keep) != kept {
@@ -216,7 +252,8 @@ func TestHeldVersion(t *testing.T) {
 	}
 	_, err := h.s.Snapshot("s.t", expr.At{Time: deleted.Table.Commit.Time})
 	if !fault.IsCode(err, fault.VersionNotFound) {
-		t.Errorf("the time of the held version: %v; want it only by its number, because versions after it are gone", err)
+		t.Errorf("the time of the held version: %v; want it only by its number, because versions after it are gone",
+			err)
 	}
 	h.s = reencoded(t, h.s)
 	check("after a restart", true)
@@ -250,20 +287,30 @@ func TestSetHold(t *testing.T) {
 		cmd  Command
 		code fault.Code
 	}{
-		"a name that another table has":      {setHold("tax", wire.SetHold{Table: "t", Until: end}), fault.InvalidArgument},
-		"a locked hold that would end early": {setHold("tax", wire.SetHold{Partition: "price=2", Until: end.AddDate(-1, 0, 0)}), fault.InvalidArgument},
-		"release of a locked hold":           {releaseHold("tax"), fault.Held},
-		"release of a hold that has ended":   {releaseHold("case"), fault.InvalidArgument},
-		"a dropped table":                    {setHold("x", wire.SetHold{Table: "gone"}), fault.TableNotFound},
-		"an unknown table":                   {setHold("x", wire.SetHold{Table: "nosuch"}), fault.TableNotFound},
-		"an unknown partition":               {setHold("x", wire.SetHold{Partition: "price=3"}), fault.InvalidArgument},
-		"an unknown version":                 {setHold("x", wire.SetHold{Version: 99}), fault.VersionNotFound},
-		"two ends":                           {setHold("x", wire.SetHold{Until: end, For: time.Hour}), fault.InvalidArgument},
-		"an end in the past":                 {setHold("x", wire.SetHold{For: -time.Hour}), fault.InvalidArgument},
-		"a lock without an end":              {setHold("x", wire.SetHold{Locked: true}), fault.InvalidArgument},
-		"a partition of a version":           {setHold("x", wire.SetHold{Partition: "price=2", Version: 2}), fault.InvalidArgument},
-		"a long reason":                      {setHold("x", wire.SetHold{Reason: strings.Repeat("x", maxKeyBytes+1)}), fault.InvalidArgument},
-		"no name":                            {setHold("", wire.SetHold{}), fault.InvalidArgument},
+		"a name that another table has": {
+			setHold("tax", wire.SetHold{Table: "t", Until: end}), fault.InvalidArgument,
+		},
+		"a locked hold that would end early": {
+			setHold("tax", wire.SetHold{Partition: "price=2", Until: end.AddDate(-1, 0, 0)}), fault.InvalidArgument,
+		},
+		"release of a locked hold":         {releaseHold("tax"), fault.Held},
+		"release of a hold that has ended": {releaseHold("case"), fault.InvalidArgument},
+		"a dropped table":                  {setHold("x", wire.SetHold{Table: "gone"}), fault.TableNotFound},
+		"an unknown table":                 {setHold("x", wire.SetHold{Table: "nosuch"}), fault.TableNotFound},
+		"an unknown partition":             {setHold("x", wire.SetHold{Partition: "price=3"}), fault.InvalidArgument},
+		"an unknown version":               {setHold("x", wire.SetHold{Version: 99}), fault.VersionNotFound},
+		"two ends": {
+			setHold("x", wire.SetHold{Until: end, For: time.Hour}), fault.InvalidArgument,
+		},
+		"an end in the past":    {setHold("x", wire.SetHold{For: -time.Hour}), fault.InvalidArgument},
+		"a lock without an end": {setHold("x", wire.SetHold{Locked: true}), fault.InvalidArgument},
+		"a partition of a version": {
+			setHold("x", wire.SetHold{Partition: "price=2", Version: 2}), fault.InvalidArgument,
+		},
+		"a long reason": {
+			setHold("x", wire.SetHold{Reason: strings.Repeat("x", maxKeyBytes+1)}), fault.InvalidArgument,
+		},
+		"no name": {setHold("", wire.SetHold{}), fault.InvalidArgument},
 	} {
 		w := &world{t, h.s}
 		t.Run(name, func(t *testing.T) { w.t = t; w.refuse(c.cmd, c.code) })
@@ -271,7 +318,8 @@ func TestSetHold(t *testing.T) {
 
 	h.must(setHold("tax", wire.SetHold{Partition: "price=2", Until: end.AddDate(1, 0, 0)}))
 	holds := h.s.LegalHolds()
-	if len(holds) != 2 || holds[0].Name != "day" || holds[1].Partition != "price=2" || !holds[1].Until.Equal(end.AddDate(1, 0, 0)) || !holds[1].Locked || holds[1].By != "ana" {
+	if len(holds) != 2 || holds[0].Name != "day" || holds[1].Partition != "price=2" ||
+		!holds[1].Until.Equal(end.AddDate(1, 0, 0)) || !holds[1].Locked || holds[1].By != "ana" {
 		t.Errorf("the holds are %+v", holds)
 	}
 	var log []string

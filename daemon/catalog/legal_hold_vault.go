@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// An administrator can add any vault, and destroy it afterwards. So held rows leave the disks only for the vaults that their hold
-// names, at the locations that these vaults had when they were named.
+// An administrator can add any vault, and destroy it afterwards. So held rows leave the disks only for the vaults that
+// their hold names, at the locations that these vaults had when they were named.
 
 // CheckMayArchive returns fault.Held if a legal hold keeps a table's segment from being archived to the named vaults.
 func (s *State) CheckMayArchive(table TableID, seg *Segment, vaults []string) error {
@@ -41,9 +41,10 @@ func (t *table) vaultsOf(h legalHold) (names []string) {
 
 // checkVaultIsNotHeld rejects the removal of a vault that a legal hold names, while the vault has held rows.
 func (s *State) checkVaultIsNotHeld(t *table, vault string) error {
-	return t.checkHolds(s.time, fmt.Sprintf("vault %q has rows of table %q and cannot be removed", vault, t.name), func(h legalHold) bool {
-		return h.Vaults[vault] != "" && slices.Contains(t.vaultsOf(h), vault)
-	})
+	return t.checkHolds(s.time, fmt.Sprintf("vault %q has rows of table %q and cannot be removed", vault, t.name),
+		func(h legalHold) bool {
+			return h.Vaults[vault] != "" && slices.Contains(t.vaultsOf(h), vault)
+		})
 }
 
 // known returns the names that are registered vaults.

@@ -11,8 +11,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
-// Recovery records that the catalog was restored from one node's files, because the majority of the Raft voters was lost. Commits that
-// only other nodes knew are missing. Nodes with the catalog from before the recovery are locked out: see SameLineage.
+// Recovery records that the catalog was restored from one node's files, because the majority of the Raft voters was
+// lost. Commits that only other nodes knew are missing. Nodes with the catalog from before the recovery are locked out:
+// see SameLineage.
 type Recovery struct {
 	Number  uint64       `json:"number"` // from 1
 	ID      string       `json:"id"`     // distinguishes recoveries with the same number on different nodes
@@ -29,20 +30,23 @@ type TimeRange struct {
 	Before time.Time `json:"before"`
 }
 
-// EpochRange is an inclusive range of epochs (node incarnations) whose files may belong to commits that a catalog recovery lost.
+// EpochRange is an inclusive range of epochs (node incarnations) whose files may belong to commits that a catalog
+// recovery lost.
 type EpochRange struct {
 	First Epoch `json:"first"`
 	Last  Epoch `json:"last"`
 }
 
-// The numbers of epochs (node incarnations) and table ids that a catalog recovery skips, because the lost catalog may have used them.
+// The numbers of epochs (node incarnations) and table ids that a catalog recovery skips, because the lost catalog may
+// have used them.
 const (
 	reservedEpochs = 1 << 16
 	reservedTables = 1000
 )
 
-// Recovered returns the state with which the catalog starts after a recovery from quorum loss. Only the given node is up. All epochs
-// (node incarnations) are closed, but their uncommitted files are kept: see Verdict. seen is the newest epoch of a file on any disk, or
+// Recovered returns the state with which the catalog starts after a recovery from quorum loss. Only the given node is
+// up. All epochs (node incarnations) are closed, but their uncommitted files are kept: see Verdict. seen is the newest
+// epoch of a file on any disk, or
 // 0. It is not a command, because a recovery bypasses the Raft log.
 func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	next := *s
@@ -88,8 +92,8 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	return &next
 }
 
-// AfterRecovery returns s with its count of catalog recoveries raised to the number that other nodes know, so that the next recovery gets
-// a higher number. Call it before Recovered.
+// AfterRecovery returns s with its count of catalog recoveries raised to the number that other nodes know, so that the
+// next recovery gets a higher number. Call it before Recovered.
 func (s *State) AfterRecovery(number uint64) *State {
 	if s.recovery.Number >= number {
 		return s
@@ -102,7 +106,8 @@ func (s *State) AfterRecovery(number uint64) *State {
 // Recovery returns the catalog's most recent recovery from quorum loss. Its Number is 0 if there was none.
 func (s *State) Recovery() Recovery { return s.recovery }
 
-// isRecent reports whether a catalog recovery is so recent that some nodes may not have compared their disks with the new catalog.
+// isRecent reports whether a catalog recovery is so recent that some nodes may not have compared their disks with the
+// new catalog.
 func (r Recovery) isRecent(now time.Time) bool {
 	const comparedWithin = 24 * time.Hour
 	return r.Number > 0 && now.Sub(r.Time) < comparedWithin
@@ -113,13 +118,15 @@ func (r Recovery) inDoubt(e Epoch) bool {
 	return slices.ContainsFunc(r.InDoubt, func(x EpochRange) bool { return x.First <= e && e <= x.Last })
 }
 
-// InDoubt reports whether a file that the catalog does not know may belong to a commit that was lost when the catalog was recovered.
+// InDoubt reports whether a file that the catalog does not know may belong to a commit that was lost when the catalog
+// was recovered.
 func (s *State) InDoubt(f ShardFile) bool {
 	_, known := s.Topology.shards.Get(f.ID)
 	return !known && s.recovery.inDoubt(f.ID.Epoch())
 }
 
-// Lineage identifies the catalog's history: the number and id of its newest recovery from quorum loss, or "0". See SameLineage.
+// Lineage identifies the catalog's history: the number and id of its newest recovery from quorum loss, or "0". See
+// SameLineage.
 func (s *State) Lineage() string {
 	if s.recovery.Number == 0 {
 		return "0"
@@ -127,8 +134,8 @@ func (s *State) Lineage() string {
 	return fmt.Sprintf("%d-%s", s.recovery.Number, s.recovery.ID)
 }
 
-// SameLineage reports whether two nodes' catalogs stem from the same recovery (see State.Lineage), so that they may exchange catalog
-// messages. An empty replica ("") matches all.
+// SameLineage reports whether two nodes' catalogs stem from the same recovery (see State.Lineage), so that they may
+// exchange catalog messages. An empty replica ("") matches all.
 func SameLineage(a, b string) bool { return a == b || a == "" || b == "" }
 
 // NewerLineage reports whether the catalog history a stems from a later recovery than b (see State.Lineage).

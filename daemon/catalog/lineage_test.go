@@ -29,7 +29,8 @@ func TestRecoveredState(t *testing.T) {
 		t.Fatal(err)
 	}
 	if next.Index() != 5 || next.Lineage() != "1-x" || s.Lineage() != "0" || next.Epochs.Of("a") != 0 {
-		t.Errorf("index %d, lineage %s after %s, open epoch %d; want 5, 1-x after 0, none", next.Index(), next.Lineage(), s.Lineage(), next.Epochs.Of("a"))
+		t.Errorf("index %d, lineage %s after %s, open epoch %d; want 5, 1-x after 0, none",
+			next.Index(), next.Lineage(), s.Lineage(), next.Epochs.Of("a"))
 	}
 	if n, _ := next.Topology.Node("b"); n.State != NodeDown {
 		t.Errorf("the other node is %s; want down", n.State)
@@ -44,7 +45,8 @@ func TestRecoveredState(t *testing.T) {
 		t.Errorf("the next epoch is %d; want one that the lost branch cannot have given out", r.Epoch)
 	}
 	again := next.Recovered("a", "y", time.Unix(200, 0), 0)
-	if again.Recovery().Number != 2 || !NewerLineage(again.Lineage(), next.Lineage()) || SameLineage(again.Lineage(), next.Lineage()) {
+	if again.Recovery().Number != 2 || !NewerLineage(again.Lineage(), next.Lineage()) ||
+		SameLineage(again.Lineage(), next.Lineage()) {
 		t.Errorf("a second recovery has lineage %s after %s", again.Lineage(), next.Lineage())
 	}
 }
@@ -61,14 +63,33 @@ func TestNothingGoesFromTheWrongPlaceAfterARecovery(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 	}
-	apply(Command{Change: &RegisterNode{Node: "a", Name: "a", Disks: []DiskFacts{{ID: "d1", Tier: "hot"}, {ID: "d2", Tier: "hot"}, {ID: "d3", Tier: "hot"}}}})
+	apply(Command{Change: &RegisterNode{
+		Node:  "a",
+		Name:  "a",
+		Disks: []DiskFacts{{ID: "d1", Tier: "hot"}, {ID: "d2", Tier: "hot"}, {ID: "d3", Tier: "hot"}},
+	}})
 	apply(Command{Change: &OpenEpoch{Node: "a"}})
-	apply(Command{Change: &SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1, Parity: 1}, Disks: []string{"d1", "d2"}}})
-	apply(Command{Change: &CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}}}})
+	apply(Command{Change: &SetGroup{
+		ID:     1,
+		Tier:   "hot",
+		Scheme: tiering.Scheme{Data: 1, Parity: 1},
+		Disks:  []string{"d1", "d2"},
+	}})
+	apply(Command{Change: &CreateTable{CreateTable: wire.CreateTable{
+		Name:   "t",
+		Fields: []schema.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}},
+	}}})
 	id := NewSegmentID(1, 1)
 	apply(Command{Change: &CommitSegments{
-		Txn: "x", Epoch: 1, Table: 1, SchemaID: 1, Segments: []Segment{{ID: id, SchemaID: 1, Rows: 1, Bytes: 1, Hash: "h"}},
-		Stripes: []NewStripe{{Stripe{ID: id, Group: 1, Data: []Shard{{Segment: id, Bytes: 1, Hash: "h"}}}, []string{"d1", "d2"}}},
+		Txn:      "x",
+		Epoch:    1,
+		Table:    1,
+		SchemaID: 1,
+		Segments: []Segment{{ID: id, SchemaID: 1, Rows: 1, Bytes: 1, Hash: "h"}},
+		Stripes: []NewStripe{{
+			Stripe{ID: id, Group: 1, Data: []Shard{{Segment: id, Bytes: 1, Hash: "h"}}},
+			[]string{"d1", "d2"},
+		}},
 	}})
 	if got := s.Verdict("d3", SegmentFile(id)); got != Trash {
 		t.Errorf("without a recovery: %v; want %v", got, Trash)
@@ -105,7 +126,15 @@ func TestRecoveredAfterManyProposals(t *testing.T) {
 func TestLongHistoriesAreRead(t *testing.T) {
 	w, _, table := ready(t)
 	for i := range 4 {
-		w.must(Command{Change: &AlterTable{Name: table.Name, Add: &schema.Field{Name: fmt.Sprint("c", i), Type: arrow.PrimitiveTypes.Int64, Nullable: true, Doc: strings.Repeat("x", 5<<20)}}})
+		w.must(Command{Change: &AlterTable{
+			Name: table.Name,
+			Add: &schema.Field{
+				Name:     fmt.Sprint("c", i),
+				Type:     arrow.PrimitiveTypes.Int64,
+				Nullable: true,
+				Doc:      strings.Repeat("x", 5<<20),
+			},
+		}})
 	}
 	if got, err := reencoded(t, w.s).Table(table.Name); err != nil || got.Schema.ID != 5 {
 		t.Errorf("got %v, %v; want schema 5", got, err)

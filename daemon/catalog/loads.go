@@ -27,7 +27,8 @@ func (k Keyed) isIn(v Version) bool {
 	return k.Version <= v && before%2 == 0
 }
 
-// rollBackKeys records in t, a copy of the table, which loads a rollback undoes or brings back. version is the rollback's own.
+// rollBackKeys records in t, a copy of the table, which loads a rollback undoes or brings back. version is the
+// rollback's own.
 func (t *table) rollBackKeys(to, version Version) {
 	t.keys = t.keys.Map(func(k Keyed) (Keyed, bool) {
 		if k.isIn(to) == k.IsUndone() {
@@ -42,7 +43,8 @@ func (t *table) keysIn(v Version) collections.Window[Keyed] {
 	return t.keys.Map(func(k Keyed) (Keyed, bool) { return Keyed{Version: k.Version, Content: k.Content}, k.isIn(v) })
 }
 
-// Loads has the records with which a table detects repeated loads and batches, oldest first. Its JSON is part of the vault format.
+// Loads has the records with which a table detects repeated loads and batches, oldest first. Its JSON is part of the
+// vault format.
 type Loads struct {
 	Keys      []LoadKey   `json:"keys,omitempty"`
 	Producers []LastBatch `json:"producers,omitempty"`
@@ -74,7 +76,9 @@ func (ts *TableStore) Loads(id TableID) (l Loads) {
 			l.Keys = append(l.Keys, LoadKey{key, k.Content})
 		}
 	})
-	t.producers.Each(func(id string, p producer) { l.Producers = append(l.Producers, LastBatch{id, p.seq, p.at.UnixNano()}) })
+	t.producers.Each(func(id string, p producer) {
+		l.Producers = append(l.Producers, LastBatch{id, p.seq, p.at.UnixNano()})
+	})
 	l.Evicted = t.forgot
 	return l
 }
@@ -108,7 +112,8 @@ func (l Loads) check() (err error) {
 	return err
 }
 
-// replaceLoads changes the records of t, a copy of the table. The new records refer to the version that copies their rows.
+// replaceLoads changes the records of t, a copy of the table. The new records refer to the version that copies their
+// rows.
 func (t *table) replaceLoads(forget, remember Loads, version Version) {
 	t.keys = t.keys.Edit()
 	for _, k := range forget.Keys {

@@ -77,7 +77,8 @@ func (l *Location) Lost() Slots {
 	return lost
 }
 
-// DisksOf returns the disks that have the stripe's shard at a position (slot), in order of preference. It is empty if the shard is lost.
+// DisksOf returns the disks that have the stripe's shard at a position (slot), in order of preference. It is empty if
+// the shard is lost.
 func (l *Location) DisksOf(slot int) []string {
 	var disks []string
 	s := l.Group.Slots[slot]
@@ -130,7 +131,8 @@ func (l *Location) DataCopies() []ShardAt {
 // Spare returns how many more shards the stripe can lose. A negative number means that rows are unreadable.
 func (l *Location) Spare() int { return l.Group.Scheme.Parity - l.Lost().Len() }
 
-// Locate returns a segment's stripe and disks. It also finds expired segments, as long as their stripe has other live segments.
+// Locate returns a segment's stripe and disks. It also finds expired segments, as long as their stripe has other live
+// segments.
 func (top *Topology) Locate(id SegmentID) (Location, bool) {
 	at, ok := top.shards.Get(id)
 	if !ok {
@@ -145,7 +147,14 @@ func (top *Topology) Locate(id SegmentID) (Location, bool) {
 
 func (top *Topology) location(st *stripe, slot int) Location {
 	g, _ := top.groups.Get(st.Group)
-	return Location{Stripe: &st.Stripe, Group: g.Group, Slot: slot, Missing: st.missing, Gone: st.gone, Quarantined: st.quarantined}
+	return Location{
+		Stripe:      &st.Stripe,
+		Group:       g.Group,
+		Slot:        slot,
+		Missing:     st.missing,
+		Gone:        st.gone,
+		Quarantined: st.quarantined,
+	}
 }
 
 // Incomplete calls f for every stripe with missing shards, ordered by id, until f returns false.
@@ -192,8 +201,8 @@ const (
 	Wait                 // the shard may be needed later, or the catalog cannot know
 )
 
-// Verdict returns whether a file on a disk is kept or deleted. Only the catalog decides that, never a file's age or a clock.
-// Read s after listing the file, because a file is written after the command that chose its disk.
+// Verdict returns whether a file on a disk is kept or deleted. Only the catalog decides that, never a file's age or a
+// clock. Read s after listing the file, because a file is written after the command that chose its disk.
 func (s *State) Verdict(disk string, f ShardFile) Verdict {
 	at := f.ID
 	if f.Parity < 0 {
@@ -216,17 +225,18 @@ func (s *State) HasEnded(e Epoch) bool {
 	return !s.Epochs.open.Contains(e) && !s.recovery.inDoubt(e) && e != 0 && e <= s.Epochs.last
 }
 
-// OwnedBy reports whether a file is uncommitted and was created by a node in its current incarnation (epoch e). Only that node may then
-// trash the file, by declaring that it will never commit it.
+// OwnedBy reports whether a file is uncommitted and was created by a node in its current incarnation (epoch e). Only
+// that node may then trash the file, by declaring that it will never commit it.
 func (s *State) OwnedBy(node string, e Epoch, f ShardFile) bool {
 	epoch, open := s.Epochs.open.Get(e)
 	_, committed := s.Topology.shards.Get(f.ID)
 	return open && epoch.node == node && f.ID.Epoch() == e && !committed
 }
 
-// belongs decides whether to keep a shard file of a stripe that is in use. A shard on the wrong disk may still be needed: an evicted disk
-// can return with shards that were not rebuilt yet, or a catalog recovery may have lost a move between disks. So the file stays until the
-// stripe is complete on readable disks, and until all nodes had time to report missing shards after a recovery.
+// belongs decides whether to keep a shard file of a stripe that is in use. A shard on the wrong disk may still be
+// needed: an evicted disk can return with shards that were not rebuilt yet, or a catalog recovery may have lost a move
+// between disks. So the file stays until the stripe is complete on readable disks, and until all nodes had time to
+// report missing shards after a recovery.
 func (top *Topology) belongs(disk string, st *stripe, f ShardFile, recovering bool) Verdict {
 	g, _ := top.groups.Get(st.Group)
 	for i, slot := range g.Slots {

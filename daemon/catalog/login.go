@@ -27,8 +27,8 @@ func (c *SetProvider) apply(s *State) (Result, error) {
 	return s.changeTrust(func(t auth.State) (auth.State, error) { return t.WithProvider(c.Provider), nil })
 }
 
-// Login creates or updates the user of an ID token that the proposer has verified, and stores or extends a login token. A renewal
-// that changes only the token's expiry is a Result.Duplicate.
+// Login creates or updates the user of an ID token that the proposer has verified, and stores or extends a login token.
+// A renewal that changes only the token's expiry is a Result.Duplicate.
 type Login struct {
 	ClientID string           `json:"client_id"` // the audience of the ID token
 	Claims   wire.Claims      `json:"claims"`
@@ -52,7 +52,8 @@ func (c *Login) apply(s *State) (Result, error) {
 	case err != nil:
 		return Result{}, err
 	case p == nil || p.Issuer != c.Claims.Account.Issuer || p.ClientID != c.ClientID || user != string(c.Token.Role):
-		return Result{}, fault.Errorf(fault.Conflict, "the identity provider or the user was changed during the login").WithHint("try again")
+		return Result{}, fault.Errorf(fault.Conflict, "the identity provider or the user was changed during the login").
+			WithHint("try again")
 	case c.Renews != "" && s.trust.Tokens[c.Renews].Role != c.Token.Role:
 		return Result{}, auth.ErrLoginRevoked
 	}
@@ -65,14 +66,16 @@ func (c *Login) apply(s *State) (Result, error) {
 	return Result{Duplicate: c.Renews == c.Token.ID && s.Rights == before}, err
 }
 
-// updateUser applies the claims of a login to a user. It changes s.Rights only if they differ, because that resets all watchers.
+// updateUser applies the claims of a login to a user. It changes s.Rights only if they differ, because that resets all
+// watchers.
 func (s *State) updateUser(user string, claims wire.Claims) error {
 	next, err := s.Rights.AfterLogin(user, claims)
 	switch {
 	case err != nil || next == s.Rights:
 		return err
 	case s.follow != nil:
-		return fault.Errorf(fault.ReadOnly, "user %s is new or has other groups or attributes, and a read-only second site cannot change users", user).
+		return fault.Errorf(fault.ReadOnly,
+			"user %s is new or has other groups or attributes, and a read-only second site cannot change users", user).
 			WithHint("log in at the primary cluster, and wait for its next backup")
 	}
 	*s.editRights() = *next
@@ -92,7 +95,8 @@ func (c *Logout) audit(before *State, _ Result) audit.Entry {
 
 func (c *Logout) apply(s *State) (Result, error) {
 	if !s.trust.Tokens[c.Token].Login {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "the caller has no login token").WithHint("tarn token revoke NAME")
+		return Result{}, fault.Errorf(fault.InvalidArgument, "the caller has no login token").
+			WithHint("tarn token revoke NAME")
 	}
 	return s.changeTrust(func(t auth.State) (auth.State, error) { return t.WithoutTokenID(c.Token), nil })
 }

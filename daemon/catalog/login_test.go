@@ -26,7 +26,11 @@ func loginWorld(t *testing.T) *world {
 func (w *world) loginOf(user string, groups ...string) *Login {
 	_, token, _ := auth.NewLoginToken(w.s.Time(), rand.Reader, auth.Role(user), time.Hour)
 	account := wire.Account{Issuer: testProvider.Issuer, Subject: "subject of " + user}
-	return &Login{ClientID: testProvider.ClientID, Token: token, Claims: wire.Claims{Account: account, Name: user, Groups: groups}}
+	return &Login{
+		ClientID: testProvider.ClientID,
+		Token:    token,
+		Claims:   wire.Claims{Account: account, Name: user, Groups: groups},
+	}
 }
 
 func TestRenewalChangesOnlyTheExpiry(t *testing.T) {
@@ -42,11 +46,13 @@ func TestRenewalChangesOnlyTheExpiry(t *testing.T) {
 	renewal.Renews = first.Token.ID
 	renewal.Token.Expires = first.Token.Expires.Add(time.Hour)
 	w.must(Command{Change: &renewal})
-	if w.s.Rights != before.Rights || len(w.s.audit.All()) != len(before.audit.All()) || !w.s.Trust().HasToken(first.Token.Expires, first.Token.ID) {
+	if w.s.Rights != before.Rights || len(w.s.audit.All()) != len(before.audit.All()) ||
+		!w.s.Trust().HasToken(first.Token.Expires, first.Token.ID) {
 		t.Error("the renewal has changed the rights or the audit log, or has not extended the token")
 	}
 	again := reencoded(t, w.s)
-	if !reflect.DeepEqual(again.Trust().Provider, &testProvider) || !reflect.DeepEqual(again.Rights.Roles, w.s.Rights.Roles) {
+	if !reflect.DeepEqual(again.Trust().Provider, &testProvider) ||
+		!reflect.DeepEqual(again.Rights.Roles, w.s.Rights.Roles) {
 		t.Error("a snapshot loses the provider or the account")
 	}
 
@@ -84,7 +90,11 @@ func TestSecondSiteAdmitsOnlyUnchangedUsers(t *testing.T) {
 	w := loginWorld(t)
 	w.must(Command{Change: w.loginOf("ana", "analyst")})
 	w.s.follow = &Follow{Vault: "v"}
-	for login, isAdmitted := range map[*Login]bool{w.loginOf("ana", "analyst"): true, w.loginOf("ana"): false, w.loginOf("bob"): false} {
+	for login, isAdmitted := range map[*Login]bool{
+		w.loginOf("ana", "analyst"): true,
+		w.loginOf("ana"):            false,
+		w.loginOf("bob"):            false,
+	} {
 		if _, r := w.s.Apply(Command{Change: login}, w.s.Index()+1); (r.Err == nil) != isAdmitted {
 			t.Errorf("%v: %v", login.Claims, r.Err)
 		}

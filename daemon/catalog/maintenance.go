@@ -35,7 +35,8 @@ func (c *SetMaintenance) apply(s *State) (Result, error) {
 	case !ok:
 		return Result{}, noSuchNode(c.Node)
 	case c.For < 0 || c.For > maxMaintenance:
-		return Result{}, fault.Errorf(fault.InvalidArgument, "maintenance cannot last %s; the limit is %s", span.Text(c.For), span.Text(maxMaintenance)).
+		return Result{}, fault.Errorf(fault.InvalidArgument, "maintenance cannot last %s; the limit is %s",
+			span.Text(c.For), span.Text(maxMaintenance)).
 			WithHint("for a longer absence: tarn node drain %s", n.Name)
 	case c.For > 0 && n.State == NodeLost:
 		return Result{}, fault.Errorf(fault.Conflict, "node %q was already evicted", n.Name).WithHint("tarn status")

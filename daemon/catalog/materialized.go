@@ -14,8 +14,10 @@ func (t *Snapshot) CheckNotMaterialized(operation string) error {
 	if t.Options.View == nil {
 		return nil
 	}
-	return fault.Errorf(fault.Unsupported, "materialized view %q does not support %s", t.Name, operation).WithState(fault.WrongObjectType).
-		WithHint("change its sources, or run CREATE OR REPLACE MATERIALIZED VIEW; a clone is an ordinary table: tarn table clone %s NAME", t.Name)
+	return fault.Errorf(fault.Unsupported, "materialized view %q does not support %s", t.Name, operation).
+		WithState(fault.WrongObjectType).
+		WithHint("change its sources, or run CREATE OR REPLACE MATERIALIZED VIEW; a clone is an ordinary table: "+
+			"tarn table clone %s NAME", t.Name)
 }
 
 // IsAdditiveView reports whether a name belongs to an additive materialized view.
@@ -29,10 +31,13 @@ func checkViewOptions(o wire.TableOptions) error {
 	switch {
 	case o.View == nil:
 		return nil
-	case len(o.PrimaryKey)+len(o.Checks) > 0 || o.SequenceBy != "" || o.Topic != (wire.TopicOptions{}) || o.Bucket != nil:
-		return fault.Errorf(fault.Unsupported, "a materialized view cannot have constraints or a sequence column, and cannot be a topic or a bucket")
+	case len(o.PrimaryKey)+len(o.Checks) > 0 || o.SequenceBy != "" || o.Topic != (wire.TopicOptions{}) ||
+		o.Bucket != nil:
+		return fault.Errorf(fault.Unsupported,
+			"a materialized view cannot have constraints or a sequence column, and cannot be a topic or a bucket")
 	case removesRows(o):
-		return fault.Errorf(fault.Unsupported, "the storage policy of a materialized view cannot archive or delete rows")
+		return fault.Errorf(fault.Unsupported,
+			"the storage policy of a materialized view cannot archive or delete rows")
 	}
 	return CheckText("view query", o.View.Query, maxViewBytes)
 }
@@ -47,7 +52,8 @@ func (t *table) checkViewAlter(a wire.AlterTable, next *table) error {
 // setRefreshInterval changes t, an unpublished copy.
 func (t *table) setRefreshInterval(a wire.AlterTable) error {
 	if t.options.View == nil || *a.RefreshEvery < 0 {
-		return fault.Errorf(fault.InvalidArgument, "REFRESH EVERY needs a materialized view and a positive interval").WithState(fault.WrongObjectType)
+		return fault.Errorf(fault.InvalidArgument, "REFRESH EVERY needs a materialized view and a positive interval").
+			WithState(fault.WrongObjectType)
 	}
 	t.options.View = new(*t.options.View)
 	t.options.View.Every = *a.RefreshEvery
@@ -64,5 +70,6 @@ func (t *table) checkReplaces(c wire.CreateTable) error {
 
 // NotMaterializedError returns the error for a table or view in the place of a materialized view.
 func NotMaterializedError(name string) error {
-	return fault.Errorf(fault.InvalidArgument, "%q is not a materialized view", name).WithState(fault.WrongObjectType).WithHint("SELECT * FROM system.materialized_views")
+	return fault.Errorf(fault.InvalidArgument, "%q is not a materialized view", name).WithState(fault.WrongObjectType).
+		WithHint("SELECT * FROM system.materialized_views")
 }

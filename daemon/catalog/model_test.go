@@ -152,7 +152,11 @@ func (m *machine) CreateTable(t *rapid.T) {
 	m.lastT++
 	m.tables[name] = &modelTable{
 		id: m.lastT, keys: map[string]Version{}, seqs: map[string]int64{}, versOf: map[string]Version{},
-		versions: []modelVersion{{live: map[SegmentID]modelRows{}, columns: []string{"id", "price", "day"}, time: m.s.Time()}},
+		versions: []modelVersion{{
+			live:    map[SegmentID]modelRows{},
+			columns: []string{"id", "price", "day"},
+			time:    m.s.Time(),
+		}},
 	}
 }
 
@@ -306,7 +310,9 @@ func (m *machine) DropView(t *rapid.T) {
 
 // Schema creates the schema s, or drops it if it is empty.
 func (m *machine) Schema(t *rapid.T) {
-	inside := slices.ContainsFunc(modelNames, func(name string) bool { return strings.HasPrefix(name, "s.") && m.taken(name) })
+	inside := slices.ContainsFunc(modelNames, func(name string) bool {
+		return strings.HasPrefix(name, "s.") && m.taken(name)
+	})
 	_, kept := m.kept["s"]
 	if rapid.Bool().Draw(t, "create") {
 		r := m.apply(Command{Change: &CreateSchema{Name: "s", IfNotExists: true}})
@@ -360,7 +366,9 @@ func (m *machine) Commit(t *rapid.T) {
 		m.ids[seg.ID] = epoch
 	}
 	if len(snap.Segments()) > 0 && rapid.IntRange(0, 2).Draw(t, "merge") == 0 {
-		c.Remove = rapid.SliceOfNDistinct(rapid.SampledFrom(idsOf(snap)), 1, min(3, len(snap.Segments())), rapid.ID[SegmentID]).Draw(t, "remove")
+		c.Remove = rapid.SliceOfNDistinct(
+			rapid.SampledFrom(idsOf(snap)), 1, min(3, len(snap.Segments())), rapid.ID[SegmentID],
+		).Draw(t, "remove")
 		for _, id := range c.Remove {
 			c.Seen = append(c.Seen, m.seen(t, table, id))
 		}
@@ -398,7 +406,9 @@ func (m *machine) delete(t *rapid.T, table *modelTable, snap *Snapshot, c *Commi
 			c.Delete.From = append(c.Delete.From, DeletedFrom{Segment: seg.ID, Rows: rows})
 		}
 	}
-	for _, id := range rapid.SliceOfNDistinct(rapid.SampledFrom(idsOf(snap)), 1, min(3, len(snap.Segments())), rapid.ID[SegmentID]).Draw(t, "from") {
+	for _, id := range rapid.SliceOfNDistinct(
+		rapid.SampledFrom(idsOf(snap)), 1, min(3, len(snap.Segments())), rapid.ID[SegmentID],
+	).Draw(t, "from") {
 		rows := table.last().live[id].deleted + rapid.Int64Range(0, 4).Draw(t, "rows")
 		c.Delete.From = append(c.Delete.From, DeletedFrom{id, rows, m.seen(t, table, id), 0})
 	}
@@ -425,7 +435,12 @@ func (m *machine) Rollback(t *rapid.T) {
 	if r.Err != nil || r.Table.Version != table.version()+1 {
 		t.Fatalf("rollback to version %d: %+v", to, r)
 	}
-	table.versions = append(table.versions, modelVersion{restores: Version(to), live: maps.Clone(before.live), columns: table.last().columns, time: m.s.Time()})
+	table.versions = append(table.versions, modelVersion{
+		restores: Version(to),
+		live:     maps.Clone(before.live),
+		columns:  table.last().columns,
+		time:     m.s.Time(),
+	})
 }
 
 // includes reports whether version at has the commit of version v, which a rollback may have undone.
@@ -479,7 +494,8 @@ func (m *machine) Clone(t *rapid.T) {
 	r := m.apply(Command{Change: &CloneTable{Name: name, As: as, At: Version(at)}})
 	if m.taken(as) || before.gone {
 		if outcomeOf(r) != "rejected" {
-			t.Fatalf("clone %q as %q at version %d: %+v; taken: %v, gone: %v", name, as, at, r, m.taken(as), before.gone)
+			t.Fatalf("clone %q as %q at version %d: %+v; taken: %v, gone: %v",
+				name, as, at, r, m.taken(as), before.gone)
 		}
 		return
 	}
@@ -499,7 +515,11 @@ func (m *machine) Clone(t *rapid.T) {
 	for i := range next.versions {
 		next.versions[i].gone = true
 	}
-	next.versions = append(next.versions, modelVersion{live: maps.Clone(before.live), columns: before.columns, time: m.s.Time()})
+	next.versions = append(next.versions, modelVersion{
+		live:    maps.Clone(before.live),
+		columns: before.columns,
+		time:    m.s.Time(),
+	})
 	m.tables[as] = &next
 }
 
@@ -557,7 +577,9 @@ func (m *machine) check(t *rapid.T, x *modelTxn, r Result) {
 	case table.keys[c.Key] > 0:
 		x.outcome = "duplicate"
 		x.version = table.keys[c.Key]
-	case slices.ContainsFunc(c.Producers, func(b wire.BatchID) bool { return table.versOf[b.Producer] > 0 && b.Seq <= table.seqs[b.Producer] }):
+	case slices.ContainsFunc(c.Producers, func(b wire.BatchID) bool {
+		return table.versOf[b.Producer] > 0 && b.Seq <= table.seqs[b.Producer]
+	}):
 		x.outcome = "rejected"
 	case !table.fits(c), table.held > 0 && table.loses(c):
 		x.outcome = "rejected"
@@ -814,8 +836,9 @@ func TestAgainstModel(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"": m.Check, "tick": m.Tick, "epoch": m.OpenEpoch, "create": m.CreateTable, "drop": m.DropTable,
 			"rename": m.Rename, "create view": m.CreateView, "drop view": m.DropView, "schema": m.Schema,
-			"alter": m.AlterTable, "commit": m.Commit, "commit again": m.Commit, "retry": m.Retry, "rollback": m.Rollback, "clone": m.Clone, "hold": m.Hold,
-			"expire": m.Expire, "tick again": m.Tick, "forget": m.Forget, "restore": m.Restore, "remember": m.Remember,
+			"alter": m.AlterTable, "commit": m.Commit, "commit again": m.Commit, "retry": m.Retry,
+			"rollback": m.Rollback, "clone": m.Clone, "hold": m.Hold, "expire": m.Expire, "tick again": m.Tick,
+			"forget": m.Forget, "restore": m.Restore, "remember": m.Remember,
 		})
 	})
 }

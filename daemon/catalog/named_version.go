@@ -21,7 +21,8 @@ type NameVersion struct{ wire.NameVersion }
 const maxNamedVersions = 1000 // per table
 
 // A name begins with a letter, so that it differs from a number, a time and a duration.
-var versionName = regexp.MustCompile(`^\pL[\pL\pN_.-]*$`) // a counted repetition would take milliseconds to compile, in every process
+// a counted repetition would take milliseconds to compile, in every process
+var versionName = regexp.MustCompile(`^\pL[\pL\pN_.-]*$`)
 
 const maxVersionName = 128 // characters
 
@@ -75,17 +76,25 @@ func (c *NameVersion) resolve(s *State, t *table) (named wire.NamedVersion, _ er
 	_, isRetained := findVersion(t.commits.View(), at.Version)
 	switch {
 	case !versionName.MatchString(c.Name) || utf8.RuneCountInString(c.Name) > maxVersionName:
-		err = fault.Errorf(fault.InvalidArgument, "invalid version name %.200q", c.Name).WithHint("use up to 128 letters, digits, '_', '.' and '-', beginning with a letter")
+		err = fault.Errorf(fault.InvalidArgument, "invalid version name %.200q", c.Name).
+			WithHint("use up to 128 letters, digits, '_', '.' and '-', beginning with a letter")
 	case c.For < 0:
 		err = fault.Errorf(fault.InvalidArgument, "the lifetime of version %q is negative", c.Name)
 	case wire.IsTemporary(t.name) || wire.IsOfBucket(t.name, t.options) || t.options.View != nil:
-		err = fault.Errorf(fault.Unsupported, "temporary tables, buckets and materialized views have no named versions").WithHint("copy the rows: CREATE TABLE NEW AS FROM %s", expr.Col(t.name))
+		err = fault.Errorf(fault.Unsupported,
+			"temporary tables, buckets and materialized views have no named versions").
+			WithHint("copy the rows: CREATE TABLE NEW AS FROM %s", expr.Col(t.name))
 	case !isRetained: // only a running statement holds it
-		err = fault.Errorf(fault.VersionNotFound, "version %d of table %q has expired", at.Version, t.name).WithHint("tarn table history %s", t.name)
+		err = fault.Errorf(fault.VersionNotFound, "version %d of table %q has expired", at.Version, t.name).
+			WithHint("tarn table history %s", t.name)
 	case missing == nil && old.Version != named.Version:
-		err = fault.Errorf(fault.Conflict, "version %d of table %q already has the name %q", old.Version, t.name, c.Name).WithHint("tarn table version drop %s %s", t.name, c.Name)
+		err = fault.Errorf(fault.Conflict, "version %d of table %q already has the name %q",
+			old.Version, t.name, c.Name).
+			WithHint("tarn table version drop %s %s", t.name, c.Name)
 	case missing != nil && len(t.lastingNames(s.time)) >= maxNamedVersions:
-		err = fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d named versions", t.name, maxNamedVersions).WithHint("tarn table version list %s", t.name)
+		err = fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d named versions",
+			t.name, maxNamedVersions).
+			WithHint("tarn table version list %s", t.name)
 	}
 	return named, cmp.Or(err, s.checkNotCompanion(t.name, "given named versions"), t.checkComplete(at))
 }
@@ -96,7 +105,9 @@ func (t *table) versionNamed(name string, now time.Time) (wire.NamedVersion, err
 			return n, nil
 		}
 	}
-	return wire.NamedVersion{}, fault.Errorf(fault.VersionNotFound, "table %q has no version named %.200q", t.name, name).WithHint("tarn table version list %s", t.name)
+	return wire.NamedVersion{}, fault.Errorf(fault.VersionNotFound, "table %q has no version named %.200q",
+		t.name, name).
+		WithHint("tarn table version list %s", t.name)
 }
 
 // lastingNames returns the named versions that have not expired at a time.
@@ -121,7 +132,8 @@ func (s *selection) keepNamed(now time.Time) {
 // checkNoNames rejects dropping a table with named versions, which would be deleted with it.
 func (t *table) checkNoNames(now time.Time) error {
 	for _, n := range t.lastingNames(now) {
-		return fault.Errorf(fault.InvalidArgument, "table %q cannot be dropped or replaced, because it has the named version %q", t.name, n.Name).
+		return fault.Errorf(fault.InvalidArgument,
+			"table %q cannot be dropped or replaced, because it has the named version %q", t.name, n.Name).
 			WithState(fault.DependentObjects).WithHint("tarn table version drop %s %s", t.name, n.Name)
 	}
 	return nil

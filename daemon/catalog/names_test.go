@@ -60,7 +60,12 @@ func TestViews(t *testing.T) {
 func TestViewCycles(t *testing.T) {
 	w, _, _ := withTable(t)
 	replace := func(name string, dependencies ...string) Command {
-		return Command{Change: &CreateView{CreateView: wire.CreateView{Name: name, Query: "SELECT 1", Dependencies: dependencies, Replace: true}}}
+		return Command{Change: &CreateView{CreateView: wire.CreateView{
+			Name:         name,
+			Query:        "SELECT 1",
+			Dependencies: dependencies,
+			Replace:      true,
+		}}}
 	}
 	w.must(replace("a", "shop.B"))
 	w.must(replace("c", "a", "d"))

@@ -103,8 +103,8 @@ func (ns *Namespace) kindOf(name string) string {
 	return ""
 }
 
-// Definitions identifies the names, definitions and access rules of all tables and views within one process. States with equal Definitions differ
-// at most in rows. Commits of rows do not change it.
+// Definitions identifies the names, definitions and access rules of all tables and views within one process. States
+// with equal Definitions differ at most in rows. Commits of rows do not change it.
 type Definitions struct {
 	names   Namespace
 	altered *bool
@@ -116,10 +116,13 @@ func (s *State) Definitions() Definitions {
 	return Definitions{s.Namespace, s.TableStore.altered, s.Rights}
 }
 
-// WithoutTemporary returns a read-only state in which system tables and temporary tables, views and schemas have no names, for a backup.
+// WithoutTemporary returns a read-only state in which system tables and temporary tables, views and schemas have no
+// names, for a backup.
 func (s *State) WithoutTemporary() *State {
 	next := *s
-	next.Namespace = Namespace{permanent(s.Namespace.tables), permanent(s.Namespace.views), permanent(s.Namespace.schemas)}
+	next.Namespace = Namespace{
+		permanent(s.Namespace.tables), permanent(s.Namespace.views), permanent(s.Namespace.schemas),
+	}
 	return &next
 }
 
@@ -137,7 +140,9 @@ func permanent[V any](all collections.Map[string, V]) collections.Map[string, V]
 // suggest is fault.DidYouMean without hidden tables and the temporary objects of other sessions. It modifies names.
 func suggest(name string, names []string) string {
 	own := wire.TemporarySchema(name)
-	return fault.DidYouMean(name, slices.DeleteFunc(names, func(other string) bool { return wire.TemporarySchema(other) != own || wire.IsSyncInternal(other) }))
+	return fault.DidYouMean(name, slices.DeleteFunc(names, func(other string) bool {
+		return wire.TemporarySchema(other) != own || wire.IsSyncInternal(other)
+	}))
 }
 
 // checkFree rejects a name that a table or view already uses.
@@ -153,7 +158,8 @@ func (ns *Namespace) checkFree(name string) error {
 
 // notATable returns the error for a view where a table is required.
 func notATable(name string) error {
-	return fault.Errorf(fault.Unsupported, "%q is a view, not a table", name).WithHint("tarn table describe %s shows its query", name)
+	return fault.Errorf(fault.Unsupported, "%q is a view, not a table", name).
+		WithHint("tarn table describe %s shows its query", name)
 }
 
 // renameTable gives t, a copy of a table, another name. It returns a description for the table's history.

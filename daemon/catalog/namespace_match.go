@@ -12,8 +12,8 @@ func (ns *Namespace) Matching(name string) []string {
 	return append(matchingKeys(ns.tables, "", name), matchingKeys(ns.views, "", name)...)
 }
 
-// matchingKeys returns the keys that are prefix followed by rest in any case. It descends the map like a trie: for "ab" it seeks
-// "A" and "a", and tries "aB" and "ab" only if a key starts with "a". Keys are ASCII.
+// matchingKeys returns the keys that are prefix followed by rest in any case. It descends the map like a trie: for "ab"
+// it seeks "A" and "a", and tries "aB" and "ab" only if a key starts with "a". Keys are ASCII.
 func matchingKeys[V any](m collections.Map[string, V], prefix, rest string) (keys []string) {
 	next := ""
 	for next = range m.From(prefix) {

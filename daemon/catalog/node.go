@@ -10,7 +10,8 @@ import (
 
 func init() { register(&RegisterNode{}, &SetNodeState{}, &RemoveNode{}) }
 
-// RegisterNode adds or updates a node. The node is up from then on, and so are its disks, except disks that were evicted individually.
+// RegisterNode adds or updates a node. The node is up from then on, and so are its disks, except disks that were
+// evicted individually.
 type RegisterNode struct {
 	Node      string        `json:"node"` // UUID
 	Name      string        `json:"name"`
@@ -33,7 +34,19 @@ func (c *RegisterNode) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	n := &Node{ID: c.Node, Name: c.Name, Address: c.Address, Gossip: c.Gossip, Kafka: c.Kafka, Zone: c.Zone, Version: c.Version, Protocols: c.Protocols, NoMerge: c.NoMerge, State: NodeUp, Since: s.time}
+	n := &Node{
+		ID:        c.Node,
+		Name:      c.Name,
+		Address:   c.Address,
+		Gossip:    c.Gossip,
+		Kafka:     c.Kafka,
+		Zone:      c.Zone,
+		Version:   c.Version,
+		Protocols: c.Protocols,
+		NoMerge:   c.NoMerge,
+		State:     NodeUp,
+		Since:     s.time,
+	}
 	if old, ok := s.Topology.nodes.Get(c.Node); ok {
 		n.MaintenanceUntil = old.MaintenanceUntil
 		if old.State == NodeUp {
@@ -68,7 +81,8 @@ func (c *RegisterNode) check(s *State) error {
 		return err
 	}
 	if other := s.Topology.nodeNamed(c.Name); other != nil && other.ID != c.Node && other.State != NodeLost {
-		return fault.Errorf(fault.Conflict, "the name %q belongs to node %s, which is %s", c.Name, other.ID, other.State).
+		return fault.Errorf(fault.Conflict, "the name %q belongs to node %s, which is %s",
+			c.Name, other.ID, other.State).
 			WithHint("give the new node another --name; if the other node will not return: tarn node evict %s", c.Name)
 	}
 
@@ -89,7 +103,8 @@ func (c *RegisterNode) check(s *State) error {
 	return nil
 }
 
-// SetNodeState marks a node as up, down or lost. If Epoch is set, the command is rejected if the node has restarted since that epoch.
+// SetNodeState marks a node as up, down or lost. If Epoch is set, the command is rejected if the node has restarted
+// since that epoch.
 type SetNodeState struct {
 	Node   string    `json:"node"`
 	State  NodeState `json:"state"`
@@ -165,7 +180,8 @@ func (top *Topology) checkNodeUp(node string) error {
 	if top.nodeIs(node, NodeUp) {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "the new disk cannot be added to node %s, which is not up", top.nodeName(node)).WithHint("tarn node list")
+	return fault.Errorf(fault.Conflict, "the new disk cannot be added to node %s, which is not up", top.nodeName(node)).
+		WithHint("tarn node list")
 }
 
 // evictNode marks the disks of a node as lost.

@@ -15,8 +15,12 @@ func TestExactWidenRefuses(t *testing.T) {
 	w := newWorld(t)
 	integer := arrow.Field{Name: "a", Type: arrow.PrimitiveTypes.Int64, Nullable: true}
 	w.must(Command{Change: &CreateTable{CreateTable: wire.CreateTable{
-		Name:    "nested",
-		Fields:  []schema.Field{{Name: "p", Type: arrow.StructOf(integer, arrow.Field{Name: "b", Type: integer.Type, Nullable: true}), Nullable: true}},
+		Name: "nested",
+		Fields: []schema.Field{{
+			Name:     "p",
+			Type:     arrow.StructOf(integer, arrow.Field{Name: "b", Type: integer.Type, Nullable: true}),
+			Nullable: true,
+		}},
 		Options: wire.TableOptions{Noncanonical: []string{"p"}},
 	}}})
 	for _, to := range []string{"struct<x: string>", "list<int64>", "struct<A: string, b: string>"} {
@@ -24,6 +28,8 @@ func TestExactWidenRefuses(t *testing.T) {
 		if to == "struct<A: string, b: string>" {
 			code = fault.SchemaMismatch
 		}
-		w.refuse(Command{Change: &AlterTable{Name: "nested", Widen: &wire.Widen{Column: "p", Type: to, Exact: true}}}, code)
+		w.refuse(
+			Command{Change: &AlterTable{Name: "nested", Widen: &wire.Widen{Column: "p", Type: to, Exact: true}}}, code,
+		)
 	}
 }

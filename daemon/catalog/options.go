@@ -36,7 +36,8 @@ func checkOptions(o wire.TableOptions) error {
 	case o.Tier != "" && o.Tier != wire.Auto && !slices.Contains(tiering.Tiers, o.Tier):
 		err = fmt.Errorf("tier is %q; want %s or %s", o.Tier, strings.Join(tiering.Tiers, ", "), wire.Auto)
 	case o.Tier != "" && o.Tier != wire.Auto && o.StoragePolicy != "" && o.StoragePolicy != wire.Auto:
-		err = fmt.Errorf("a table has either a tier (%s) or a storage policy (%s); set one of them to %s", o.Tier, o.StoragePolicy, wire.Auto)
+		err = fmt.Errorf("a table has either a tier (%s) or a storage policy (%s); set one of them to %s",
+			o.Tier, o.StoragePolicy, wire.Auto)
 	case o.RetainFor < 0:
 		err = fmt.Errorf("retain_for is %v; want 0 or more", o.RetainFor)
 	case o.Scheme != "" && o.Scheme != wire.Auto:
@@ -45,13 +46,21 @@ func checkOptions(o wire.TableOptions) error {
 	if err != nil {
 		return invalid(err)
 	}
-	return cmp.Or(checkTopicOptions(o), checkFeedOption(o), checkBucketOptions(o), checkViewOptions(o), checkProperties(o.Properties))
+	return cmp.Or(
+		checkTopicOptions(o),
+		checkFeedOption(o),
+		checkBucketOptions(o),
+		checkViewOptions(o),
+		checkProperties(o.Properties),
+	)
 }
 
 func checkOwnScheme(text string) error {
 	sc, err := tiering.ParseScheme(text)
 	if err == nil && sc.Copies() {
-		err = fmt.Errorf("scheme %v makes copies, as for fresh segments; merged segments need at least two data shards, as in 4+2", sc)
+		err = fmt.Errorf(
+			"scheme %v makes copies, as for fresh segments; merged segments need at least two data shards, as in 4+2",
+			sc)
 	}
 	return err
 }

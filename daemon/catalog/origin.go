@@ -11,8 +11,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
 )
 
-// Origin is the table metadata in a segment file, with which a recovery finds the rows that its checkpoint lacks. It is written before the commit, so
-// it does not tell whether the segment was committed. Its JSON is part of the disk format.
+// Origin is the table metadata in a segment file, with which a recovery finds the rows that its checkpoint lacks. It is
+// written before the commit, so it does not tell whether the segment was committed. Its JSON is part of the disk
+// format.
 type Origin struct {
 	Table       string                   `json:"table"`   // name
 	Version     Version                  `json:"version"` // table version when the write began
@@ -38,8 +39,8 @@ const (
 // OriginProperty names the segment file property with the table metadata (Origin).
 const OriginProperty = "origin"
 
-// Origin returns the table metadata to store in a new segment file of a partition, for catalog recovery. merged is nil for an append or a
-// load.
+// Origin returns the table metadata to store in a new segment file of a partition, for catalog recovery. merged is nil
+// for an append or a load.
 func (t *Snapshot) Origin(values []schema.PartitionValue, merged *Merged) Origin {
 	options := t.Options
 	if t.declared != nil {
@@ -102,7 +103,8 @@ func (o Origin) check() error {
 		return err
 	}
 	if len(o.Partition) != len(o.PartitionBy) || o.Version < 1 {
-		return fmt.Errorf("version %d with %d values for %d partition expressions is invalid", o.Version, len(o.Partition), len(o.PartitionBy))
+		return fmt.Errorf("version %d with %d values for %d partition expressions is invalid",
+			o.Version, len(o.Partition), len(o.PartitionBy))
 	}
 	if err := o.Merged.check(); err != nil {
 		return err
@@ -110,18 +112,22 @@ func (o Origin) check() error {
 	return checkOptions(o.Options)
 }
 
-// CheckColumns returns an error if the partition expressions or sort keys refer to a column that a segment's schema lacks.
+// CheckColumns returns an error if the partition expressions or sort keys refer to a column that a segment's schema
+// lacks.
 func (o Origin) CheckColumns(s *schema.Schema) error {
-	unknownInPartition := slices.ContainsFunc(o.PartitionBy, func(p schema.Transform) bool { return p.SourceType(s) == nil })
-	if unknownInPartition || slices.ContainsFunc(o.SortBy, func(k schema.SortKey) bool { return s.ByID(k.FieldID) < 0 }) {
+	unknownInPartition := slices.ContainsFunc(o.PartitionBy, func(p schema.Transform) bool {
+		return p.SourceType(s) == nil
+	})
+	if unknownInPartition ||
+		slices.ContainsFunc(o.SortBy, func(k schema.SortKey) bool { return s.ByID(k.FieldID) < 0 }) {
 		return errors.New("the table is partitioned or sorted by a column that the segment lacks")
 	}
 	return nil
 }
 
-// Merged lists a merge's direct and indirect input segments, and is stored in each output segment. A catalog recovery may find inputs and
-// outputs on a disk, and must count their rows only once. A merge part is a set of outputs that together have exactly the rows of the
-// segments in Replaces.
+// Merged lists a merge's direct and indirect input segments, and is stored in each output segment. A catalog recovery
+// may find inputs and outputs on a disk, and must count their rows only once. A merge part is a set of outputs that
+// together have exactly the rows of the segments in Replaces.
 type Merged struct {
 	Part     SegmentID   `json:"part"` // identifies the merge part by its first output segment
 	Rows     int64       `json:"rows"` // total over the part's output segments
@@ -134,14 +140,15 @@ type Merged struct {
 	Cut   SegmentID `json:"cut,omitempty"`
 }
 
-// Input is a merge's input segment, with the list of earlier merge inputs from its file. Merged is nil if no merge wrote the segment.
+// Input is a merge's input segment, with the list of earlier merge inputs from its file. Merged is nil if no merge
+// wrote the segment.
 type Input struct {
 	ID     SegmentID
 	Merged *Merged
 }
 
-// NewMerged returns the list of direct and indirect inputs to store in a merge's output segments, which together get all rows of the
-// inputs. part is the first output's id, and rows the outputs' total row count.
+// NewMerged returns the list of direct and indirect inputs to store in a merge's output segments, which together get
+// all rows of the inputs. part is the first output's id, and rows the outputs' total row count.
 func NewMerged(part SegmentID, rows int64, inputs []Input) (*Merged, error) {
 	m := &Merged{Part: part, Rows: rows}
 	var older, parts []idset.Run[SegmentID]
@@ -183,6 +190,6 @@ func (m *Merged) check() error {
 	return errors.Join(m.Older.Check(maxSetBytes), m.Parts.Check(maxSetBytes))
 }
 
-// maxSetBytes limits the list of earlier merge inputs in a segment file to about 16,000 scattered ids, or any number of consecutive ids.
-// The highest ids are kept, which are each node's newest.
+// maxSetBytes limits the list of earlier merge inputs in a segment file to about 16,000 scattered ids, or any number of
+// consecutive ids. The highest ids are kept, which are each node's newest.
 const maxSetBytes = 32 << 10

@@ -32,14 +32,19 @@ func TestMergedIsBounded(t *testing.T) {
 	oldest := NewSegmentID(1, 5)
 	newest := NewSegmentID(1, 2+298*200+3)
 	if m.Cut <= oldest || m.Cut > newest || len(idset.Among(m.Older, []SegmentID{oldest, newest})) != 1 {
-		t.Errorf("cut at %s: %v is listed of %s and %s; want the newer one", m.Cut, idset.Among(m.Older, []SegmentID{oldest, newest}), oldest, newest)
+		t.Errorf("cut at %s: %v is listed of %s and %s; want the newer one",
+			m.Cut, idset.Among(m.Older, []SegmentID{oldest, newest}), oldest, newest)
 	}
 }
 
 func TestOriginRoundTrip(t *testing.T) {
 	o := Origin{
-		Table: "t", Version: 3, PartitionBy: []schema.Transform{{Kind: schema.Identity, FieldID: 1}}, Partition: []schema.PartitionValue{{Text: "x"}},
-		SortBy: []schema.SortKey{{FieldID: 1, Desc: true}}, Merged: &Merged{Part: 5, Rows: 7, Replaces: []SegmentID{1, 2}},
+		Table:       "t",
+		Version:     3,
+		PartitionBy: []schema.Transform{{Kind: schema.Identity, FieldID: 1}},
+		Partition:   []schema.PartitionValue{{Text: "x"}},
+		SortBy:      []schema.SortKey{{FieldID: 1, Desc: true}},
+		Merged:      &Merged{Part: 5, Rows: 7, Replaces: []SegmentID{1, 2}},
 	}
 	got, err := ParseOrigin(o.String())
 	if err != nil || got.String() != o.String() {
@@ -50,7 +55,11 @@ func TestOriginRoundTrip(t *testing.T) {
 // FuzzParseOrigin: files are foreign bytes. Accepted metadata can be written and parsed again.
 func FuzzParseOrigin(f *testing.F) {
 	f.Add(Origin{Table: "t", Version: 3, Merged: &Merged{Part: 5, Rows: 7, Replaces: []SegmentID{1, 2}}}.String())
-	f.Add(Origin{Table: "t", Version: 3, Merged: &Merged{Part: 5, Older: idset.Set{9, 2, 3, 0}, Parts: idset.Set{4, 0}, Cut: 3}}.String())
+	f.Add(Origin{
+		Table:   "t",
+		Version: 3,
+		Merged:  &Merged{Part: 5, Older: idset.Set{9, 2, 3, 0}, Parts: idset.Set{4, 0}, Cut: 3},
+	}.String())
 	f.Add(`{"table":"t","version":1,"sort_by":[{"field":1}],"options":{"lookup":["id"]}}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		o, err := ParseOrigin(text)

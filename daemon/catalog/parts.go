@@ -10,7 +10,8 @@ import (
 
 func init() { register(&CommandPart{}) }
 
-// A command above MaxCommandBytes, such as the restore of a table with thousands of segments, goes through the log in parts:
+// A command above MaxCommandBytes, such as the restore of a table with thousands of segments, goes through the log in
+// parts:
 //
 //	entry 17   part of x        {"kind":"commit_segments", …
 //	entry 18   part of x        …
@@ -43,7 +44,10 @@ func (c *CommandPart) apply(s *State) (Result, error) {
 	all.Delete(c.Of)
 	whole, err := decodeCommand(slices.Concat(p.bytes...), maxWholeBytes)
 	if err != nil {
-		return Result{Err: fault.Errorf(fault.Conflict, "the parts of a large command have expired or are invalid: %w", err).WithHint("try again")}, nil
+		return Result{
+			Err: fault.Errorf(fault.Conflict, "the parts of a large command have expired or are invalid: %w", err).
+				WithHint("try again"),
+		}, nil
 	}
 	next, r := s.execute(whole)
 	*s = *next
@@ -56,8 +60,8 @@ const (
 	keepParts     = time.Hour // then the proposer is assumed to have crashed
 )
 
-// Parts splits a command that is too large for one Raft log entry into chunks (CommandPart). Propose them in order, each after the
-// previous result. The last result is the result of c.
+// Parts splits a command that is too large for one Raft log entry into chunks (CommandPart). Propose them in order,
+// each after the previous result. The last result is the result of c.
 func (c Command) Parts(of string) (all []Command, err error) {
 	whole, err := c.encode(maxWholeBytes)
 	if err != nil {
@@ -78,7 +82,8 @@ type parts struct {
 	bytes [][]byte
 }
 
-// forgetParts drops the chunks of large commands that have been incomplete for an hour (keepParts), because their proposer has crashed.
+// forgetParts drops the chunks of large commands that have been incomplete for an hour (keepParts), because their
+// proposer has crashed.
 func (s *State) forgetParts() {
 	for _, id := range s.parts.Keys() {
 		if p, _ := s.parts.Get(id); s.time.Sub(p.since) > keepParts {

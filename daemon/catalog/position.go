@@ -14,8 +14,8 @@ import (
 
 func init() { register(&MovePosition{}) }
 
-// MovePosition changes a named value of a table by compare-and-set; see wire.MovePosition. It adds no table version. A Transaction
-// commits it together with rows. See docs/decisions/0195-positions.md.
+// MovePosition changes a named value of a table by compare-and-set; see wire.MovePosition. It adds no table version. A
+// Transaction commits it together with rows. See docs/decisions/0195-positions.md.
 type MovePosition struct {
 	Table  TableID `json:"table"`
 	Name   string  `json:"name"`
@@ -23,8 +23,8 @@ type MovePosition struct {
 	To     string  `json:"to,omitempty"`
 	Retain Version `json:"retain,omitempty"`
 
-	// Supersedes makes an open transaction that has overwritten the table override concurrent changes of its rows and of this position,
-	// instead of conflicting with them. The commit resolves it, so it is never in the log.
+	// Supersedes makes an open transaction that has overwritten the table override concurrent changes of its rows and
+	// of this position, instead of conflicting with them. The commit resolves it, so it is never in the log.
 	Supersedes bool `json:"-"`
 }
 
@@ -36,8 +36,8 @@ const (
 	maxPositionLag   = 100_000  // versions that a position retains
 )
 
-// MaxTopicPositions limits the positions of a topic, which has several for each partition and consumer group, and of the state
-// table of a replication, which has a position for each table.
+// MaxTopicPositions limits the positions of a topic, which has several for each partition and consumer group, and of
+// the state table of a replication, which has a position for each table.
 const MaxTopicPositions = 25_000
 
 func (t *table) maxPositions() int {
@@ -47,7 +47,8 @@ func (t *table) maxPositions() int {
 	return maxPositions
 }
 
-// IsOwnPosition reports whether a position belongs to a change feed, a typed topic or a load history, so that no client may move it.
+// IsOwnPosition reports whether a position belongs to a change feed, a typed topic or a load history, so that no client
+// may move it.
 func IsOwnPosition(name string) bool { return strings.HasPrefix(name, "$") }
 
 // dropPositions removes the positions with a prefix from t, a copy of a table.
@@ -76,7 +77,8 @@ func (c *MovePosition) kind() kind {
 
 func (c *MovePosition) audit(_ *State, r Result) audit.Entry {
 	switch {
-	case r.Table.Options.IsTopic() || wire.IsFeed(r.Table.Name) || (IsOwnPosition(c.Name) && c.Name != FilesPosition): // offsets
+	case r.Table.Options.IsTopic() || wire.IsFeed(r.Table.Name) || (IsOwnPosition(c.Name) && c.Name != FilesPosition):
+		// offsets
 	case wire.IsSyncInternal(r.Table.Name):
 	case c.From == "":
 		return audit.Entry{Change: "position create", Object: r.Table.Name, Detail: c.Name}
@@ -89,7 +91,8 @@ func (c *MovePosition) audit(_ *State, r Result) audit.Entry {
 func (c *MovePosition) apply(s *State) (Result, error) {
 	old, ok := s.TableStore.tables.Get(c.Table)
 	if !ok {
-		return Result{}, fault.Errorf(fault.TableNotFound, "position %q cannot move, because its table was dropped", c.Name)
+		return Result{}, fault.Errorf(fault.TableNotFound, "position %q cannot move, because its table was dropped",
+			c.Name)
 	}
 	t := *old
 	if err := c.applyTo(s, &t); err != nil {
@@ -105,13 +108,19 @@ func (c *MovePosition) applyTo(s *State, t *table) error {
 	if err := cmp.Or(c.check(), c.admit(t, current)); err != nil {
 		return err
 	}
-	if c.To == "" && c.Name == FilesPosition && slices.ContainsFunc(s.External.Jobs, func(j CopyJob) bool { return j.Table == t.id }) {
-		return fault.Errorf(fault.InvalidArgument, "a copy job of table %q needs its load history", t.name).WithState(fault.DependentObjects).WithHint("DROP COPY JOB")
+	if c.To == "" && c.Name == FilesPosition &&
+		slices.ContainsFunc(s.External.Jobs, func(j CopyJob) bool { return j.Table == t.id }) {
+		return fault.Errorf(fault.InvalidArgument, "a copy job of table %q needs its load history", t.name).
+			WithState(fault.DependentObjects).
+			WithHint("DROP COPY JOB")
 	}
 	if c.To == "" {
 		edit(&t.positions).Delete(c.Name)
 	} else {
-		edit(&t.positions).Set(c.Name, position{wire.Position{Name: c.Name, Value: c.To, Moved: s.time, Retain: int64(c.Retain)}, s.index})
+		edit(&t.positions).Set(c.Name, position{
+			wire.Position{Name: c.Name, Value: c.To, Moved: s.time, Retain: int64(c.Retain)},
+			s.index,
+		})
 	}
 	return nil
 }
@@ -124,7 +133,9 @@ func (c *MovePosition) check() error {
 	if c.Name == wire.SyncLog {
 		limit = maxSyncLogBytes
 	}
-	return cmp.Or(CheckText("position name", c.Name, MaxIDBytes), CheckText("position value", cmp.Or(c.To, c.From), limit))
+	return cmp.Or(
+		CheckText("position name", c.Name, MaxIDBytes), CheckText("position value", cmp.Or(c.To, c.From), limit),
+	)
 }
 
 // admit compares the move with the current position, which is zero if it does not exist.
@@ -134,22 +145,31 @@ func (c *MovePosition) admit(t *table, current position) error {
 	case current.Value == "" && c.From != "":
 		err = fault.Errorf(fault.Conflict, "table %q has no position %q", t.name, c.Name)
 	case current.Value != "" && c.From == "":
-		err = fault.Errorf(fault.Conflict, "position %q of table %q already exists, at %.100q", c.Name, t.name, current.Value)
+		err = fault.Errorf(fault.Conflict, "position %q of table %q already exists, at %.100q",
+			c.Name, t.name, current.Value)
 	case current.Value != c.From:
-		err = fault.Errorf(fault.Conflict, "position %q of table %q is at %.100q, not at %.100q", c.Name, t.name, current.Value, c.From)
+		err = fault.Errorf(fault.Conflict, "position %q of table %q is at %.100q, not at %.100q",
+			c.Name, t.name, current.Value, c.From)
 	case current.Value == "" && t.positions.Len() >= t.maxPositions():
-		err = fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d positions", t.name, t.maxPositions())
+		err = fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d positions",
+			t.name, t.maxPositions())
 	case current.Lost && c.To != "":
-		return fault.Errorf(fault.VersionNotFound, "position %q of table %q is lost: its versions have expired, or the table was restored from a backup", c.Name, t.name).
+		return fault.Errorf(fault.VersionNotFound,
+			"position %q of table %q is lost: its versions have expired, or the table was restored from a backup",
+			c.Name, t.name).
 			WithHint("tarn position drop %s %s; then read a new snapshot", t.name, c.Name)
 	case current.Retain != 0 && c.To != "" && c.Retain == 0:
-		return fault.Errorf(fault.InvalidArgument, "position %q of table %q belongs to a reader, so each move must retain a version", c.Name, t.name).
+		return fault.Errorf(fault.InvalidArgument,
+			"position %q of table %q belongs to a reader, so each move must retain a version", c.Name, t.name).
 			WithHint("add --retain VERSION")
 	case current.Value != "" && current.Retain == 0 && c.Retain != 0:
-		return fault.Errorf(fault.InvalidArgument, "position %q of table %q belongs to a writer, so it cannot retain a version", c.Name, t.name).
+		return fault.Errorf(fault.InvalidArgument,
+			"position %q of table %q belongs to a writer, so it cannot retain a version", c.Name, t.name).
 			WithHint("omit --retain")
 	case c.Retain != 0 && !t.keepsAllFrom(c.Retain):
-		return fault.Errorf(fault.VersionNotFound, "position %q cannot retain version %d of table %q: it does not exist, or later versions have expired; the newest version is %d", c.Name, c.Retain, t.name, t.newest.Version).
+		return fault.Errorf(fault.VersionNotFound, "position %q cannot retain version %d of table %q: "+
+			"it does not exist, or later versions have expired; the newest version is %d", c.Name, c.Retain, t.name,
+			t.newest.Version).
 			WithHint("tarn table history %s", t.name)
 	default:
 		return nil
@@ -163,8 +183,8 @@ func (t *table) keepsAllFrom(v Version) bool {
 	return found && Version(t.commits.Len()-1-i) == t.newest.Version-v
 }
 
-// keepPositions selects the versions that readers' positions retain. A position loses that right when it is more than RetainFor or
-// maxPositionLag versions behind, so that a forgotten reader cannot fill the disks.
+// keepPositions selects the versions that readers' positions retain. A position loses that right when it is more than
+// RetainFor or maxPositionLag versions behind, so that a forgotten reader cannot fill the disks.
 func (s *selection) keepPositions(now time.Time) {
 	o := s.table.newest.Options
 	first := len(s.versions)
@@ -191,23 +211,32 @@ func (t *table) markLostPositions() {
 	}
 }
 
-// checkRollbackPositions rejects a rollback past the last move of a writer's position, because the writer would never send the
-// removed rows again.
+// checkRollbackPositions rejects a rollback past the last move of a writer's position, because the writer would never
+// send the removed rows again.
 func (t *table) checkRollbackPositions(to *Snapshot) error {
 	for _, p := range t.positions.Scan {
 		switch {
 		case p.Retain != 0 || p.Index <= to.Commit.Index:
 		case p.Name == wire.SyncLock: // checkReplicas rejects every rollback
 		case p.Name == FilesPosition:
-			return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, because COPY has loaded objects since", t.name, to.Version).
-				WithHint("first drop its load history, after which COPY loads all objects again: tarn position drop %s '%s'", t.name, p.Name)
+			return fault.Errorf(fault.InvalidArgument,
+				"table %q cannot be rolled back to version %d, because COPY has loaded objects since",
+				t.name, to.Version).
+				WithHint(
+					"first drop its load history, after which COPY loads all objects again: tarn position drop %s '%s'",
+					t.name, p.Name)
 		case IsOwnPosition(p.Name):
-			return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, because its topic has received records since", t.name, to.Version).
+			return fault.Errorf(fault.InvalidArgument,
+				"table %q cannot be rolled back to version %d, because its topic has received records since",
+				t.name, to.Version).
 				WithHint("clone the version: tarn table clone %s NEW --at %d", t.name, to.Version)
 		case t.wasNewestAt(to.Version, p.Index):
 		default:
-			return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, because position %q has moved since", t.name, to.Version, p.Name).
-				WithHint("stop the writer, run tarn position drop %s %s, roll back, and create the position again with the value for that version", t.name, p.Name)
+			return fault.Errorf(fault.InvalidArgument,
+				"table %q cannot be rolled back to version %d, because position %q has moved since",
+				t.name, to.Version, p.Name).
+				WithHint("stop the writer, run tarn position drop %s %s, roll back, "+
+					"and create the position again with the value for that version", t.name, p.Name)
 		}
 	}
 	return nil
@@ -219,8 +248,8 @@ func (t *table) wasNewestAt(v Version, index uint64) bool {
 	return v == t.newest.Version || (found && t.commits.View()[i].Index > index)
 }
 
-// restorePositions replaces the positions of t, a copy of a table, with a backup's positions. Readers' positions are lost, because a
-// restored table has other version numbers.
+// restorePositions replaces the positions of t, a copy of a table, with a backup's positions. Readers' positions are
+// lost, because a restored table has other version numbers.
 func (t *table) restorePositions(all []wire.Position, index uint64) error {
 	var restored []position
 	for _, p := range all {
@@ -235,7 +264,8 @@ func (t *table) setPositions(all []position) (err error) {
 	t.positions = newPositions()
 	for i, p := range all { // a former topic, or a table with a change feed, may have more than maxPositions
 		if (i > 0 && p.Name <= all[i-1].Name) || !encodable(p.Moved) {
-			return fault.Errorf(fault.InvalidArgument, "position %.100q of table %q is invalid or out of order", p.Name, t.name)
+			return fault.Errorf(fault.InvalidArgument, "position %.100q of table %q is invalid or out of order",
+				p.Name, t.name)
 		}
 		err = cmp.Or(err, (&MovePosition{Name: p.Name, To: p.Value}).check())
 		t.positions.Set(p.Name, p)
@@ -243,7 +273,8 @@ func (t *table) setPositions(all []position) (err error) {
 	return err
 }
 
-// Position returns a position of a table, which may be dropped or missing. The result is zero if there is no such position.
+// Position returns a position of a table, which may be dropped or missing. The result is zero if there is no such
+// position.
 func (ts *TableStore) Position(id TableID, name string) (p wire.Position) {
 	if t := ts.tableEvenDropped(id); t != nil {
 		found, _ := t.positions.Get(name)
@@ -273,5 +304,7 @@ func (ts *TableStore) PositionsWith(id TableID, prefix string) (all []wire.Posit
 
 // HasPositions reports whether a table has exactly these positions, whether they are lost or not.
 func (ts *TableStore) HasPositions(id TableID, all []wire.Position) bool {
-	return slices.EqualFunc(ts.Positions(id), all, func(a, b wire.Position) bool { return a.Name == b.Name && a.Value == b.Value && a.Retain == b.Retain })
+	return slices.EqualFunc(ts.Positions(id), all, func(a, b wire.Position) bool {
+		return a.Name == b.Name && a.Value == b.Value && a.Retain == b.Retain
+	})
 }

@@ -31,7 +31,11 @@ func TestPositionRetainsVersions(t *testing.T) {
 	}
 
 	epoch := m.apply(Command{Change: &OpenEpoch{Node: "n"}}).Epoch
-	create := wire.CreateTable{Name: "t", Fields: fields(), Options: wire.TableOptions{RetainVersions: 1, RetainFor: 24 * time.Hour}}
+	create := wire.CreateTable{
+		Name:    "t",
+		Fields:  fields(),
+		Options: wire.TableOptions{RetainVersions: 1, RetainFor: 24 * time.Hour},
+	}
 	table := m.apply(Command{Change: &CreateTable{CreateTable: create}}).Table
 	for n := range uint32(4) {
 		want("", commitOf(epoch, table, n+1).Change)

@@ -20,11 +20,12 @@ import (
 //
 // So every version has each key at most once.
 
-// ArrivalField is the id of a hidden column with each row's position in the input. Segments of some loads have it until they
-// are merged. It identifies the last of several rows with the same key, because a load sorts and splits its rows.
+// ArrivalField is the id of a hidden column with each row's position in the input. Segments of some loads have it until
+// they are merged. It identifies the last of several rows with the same key, because a load sorts and splits its rows.
 const ArrivalField = math.MaxInt32
 
-// WithoutArrival returns a segment's schema without the hidden column that holds each row's input position (ArrivalField).
+// WithoutArrival returns a segment's schema without the hidden column that holds each row's input position
+// (ArrivalField).
 func WithoutArrival(s *schema.Schema) *schema.Schema {
 	at := s.ByID(ArrivalField)
 	if at < 0 {
@@ -33,8 +34,8 @@ func WithoutArrival(s *schema.Schema) *schema.Schema {
 	return &schema.Schema{ID: s.ID, Fields: slices.Delete(slices.Clone(s.Fields), at, at+1)}
 }
 
-// KeysKept is the CommitSegments.KeysAt value that skips the uniqueness check: the commit's new rows have the same primary keys as its
-// deleted rows.
+// KeysKept is the CommitSegments.KeysAt value that skips the uniqueness check: the commit's new rows have the same
+// primary keys as its deleted rows.
 const KeysKept Version = -1
 
 // requireValues makes columns of s NOT NULL.
@@ -46,16 +47,19 @@ func requireValues(s *schema.Schema, columns []string) {
 
 // checkKeysAt rejects new rows whose primary keys were not checked against all current rows of the table.
 func (t *table) checkKeysAt(c *CommitSegments) error {
-	if (len(t.options.PrimaryKey) == 0 && c.KeysAt == 0) || len(c.Segments) == 0 || c.Operation == OperationMerge || c.KeysAt == KeysKept {
+	if (len(t.options.PrimaryKey) == 0 && c.KeysAt == 0) || len(c.Segments) == 0 || c.Operation == OperationMerge ||
+		c.KeysAt == KeysKept {
 		return nil
 	}
 	if c.KeysAt > 0 && !t.mayHaveNewKeys(c.KeysAt) {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "write conflict in table %q: rows were added or restored concurrently", t.name).WithHint("try again")
+	return fault.Errorf(fault.Conflict, "write conflict in table %q: rows were added or restored concurrently", t.name).
+		WithHint("try again")
 }
 
-// mayHaveNewKeys reports whether a table version after v may have added rows, and so primary keys. An expired version counts as yes.
+// mayHaveNewKeys reports whether a table version after v may have added rows, and so primary keys. An expired version
+// counts as yes.
 func (t *table) mayHaveNewKeys(v Version) bool {
 	commits := t.commits.View()
 	if commits[0].Operation == "create" { // a replacement may begin at a later version than its writer has assumed
@@ -79,14 +83,16 @@ func (ts *TableStore) MayHaveNewKeys(id TableID, v Version) bool {
 
 func (c *Commit) addsKeys() bool { return c.Segments > 0 && c.Operation != OperationMerge }
 
-// alterKey applies a changed primary key to t, a copy of the table, and makes the key columns NOT NULL. at is the table version in which
-// a node has verified that the keys are unique and not null.
+// alterKey applies a changed primary key to t, a copy of the table, and makes the key columns NOT NULL. at is the table
+// version in which a node has verified that the keys are unique and not null.
 func (t *table) alterKey(at Version) error {
 	if len(t.options.PrimaryKey) == 0 {
 		return nil
 	}
 	if t.newest.Commit.TotalRows > 0 && t.mayHaveNewKeys(at) {
-		return fault.Errorf(fault.Conflict, "write conflict in table %q: concurrently added rows may have the same primary keys", t.name).WithHint("try again")
+		return fault.Errorf(fault.Conflict,
+			"write conflict in table %q: concurrently added rows may have the same primary keys", t.name).
+			WithHint("try again")
 	}
 
 	current := t.newest.Schema
@@ -106,11 +112,14 @@ func (t *table) checkRollback(to *Snapshot) error {
 	if len(t.options.PrimaryKey) == 0 || to.Schema.ID >= t.keyedSince {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "table %q had a different or no primary key in version %d, so that version may have duplicate keys", t.name, to.Version).
+	return fault.Errorf(fault.InvalidArgument,
+		"table %q had a different or no primary key in version %d, so that version may have duplicate keys",
+		t.name, to.Version).
 		WithHint("first remove the key: tarn table alter %s set primary-key=", t.name)
 }
 
-// CheckSequence rejects a column that cannot be a table's sequence column (SequenceBy), which orders rows with the same primary key.
+// CheckSequence rejects a column that cannot be a table's sequence column (SequenceBy), which orders rows with the same
+// primary key.
 func CheckSequence(t *Snapshot, column string) error {
 	_, err := resolveIndexes(t.Schema, wire.TableOptions{PrimaryKey: t.Options.PrimaryKey, SequenceBy: column})
 	return err

@@ -14,7 +14,8 @@ func TestKeysAt(t *testing.T) {
 	create.Change.(*CreateTable).Options.PrimaryKey = []string{"ID"}
 	table := w.must(create).Table
 	if table.Options.PrimaryKey[0] != "id" || table.Schema.Fields[0].Nullable {
-		t.Fatalf("key %q, nullable %v; want id, which is never null", table.Options.PrimaryKey, table.Schema.Fields[0].Nullable)
+		t.Fatalf("key %q, nullable %v; want id, which is never null",
+			table.Options.PrimaryKey, table.Schema.Fields[0].Nullable)
 	}
 
 	last := uint32(100)

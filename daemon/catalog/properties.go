@@ -37,7 +37,12 @@ func (c *AlterSchema) audit(*State, Result) audit.Entry {
 func (c *AlterSchema) apply(s *State) (Result, error) {
 	e, _ := s.Namespace.schemas.Get(c.Name)
 	e.properties = e.properties.With(c.Properties)
-	err := cmp.Or(s.checkSchemaVisible(s.caller(), c.Name), s.checkOwnsSchema(c.Name), checkSchemaName(c.Name), checkProperties(e.properties))
+	err := cmp.Or(
+		s.checkSchemaVisible(s.caller(), c.Name),
+		s.checkOwnsSchema(c.Name),
+		checkSchemaName(c.Name),
+		checkProperties(e.properties),
+	)
 	if err != nil {
 		return Result{}, err
 	}

@@ -5,21 +5,22 @@ import (
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// Proposal identifies one attempt to change the catalog. It takes effect once even if it is in the Raft log several times, which happens
-// when a node without an answer sends the same entry to the next leader.
+// Proposal identifies one attempt to change the catalog. It takes effect once even if it is in the Raft log several
+// times, which happens when a node without an answer sends the same entry to the next leader.
 //
-// The memory for this deduplication is bounded: an entry counts only if its index is at most ProposalWindow above After, and the state
-// remembers the proposals of the last ProposalWindow indexes.
+// The memory for this deduplication is bounded: an entry counts only if its index is at most ProposalWindow above
+// After, and the state remembers the proposals of the last ProposalWindow indexes.
 type Proposal struct {
 	ID    string `json:"id"`    // unique forever
 	After uint64 `json:"after"` // index of an entry that was committed before the proposal was created
 }
 
-// ProposalWindow is how many entries the Raft log may grow by before a proposal is applied. A later proposal is rejected with ErrLate,
-// and the proposer retries with a new id.
+// ProposalWindow is how many entries the Raft log may grow by before a proposal is applied. A later proposal is
+// rejected with ErrLate, and the proposer retries with a new id.
 const ProposalWindow = 1 << 14
 
-// Errors for Raft log entries that had no effect: duplicates and expired proposals. Compare them with ==. They occur only in Result.Err.
+// Errors for Raft log entries that had no effect: duplicates and expired proposals. Compare them with ==. They occur
+// only in Result.Err.
 var (
 	ErrAgain = fault.Errorf(fault.Conflict, "the catalog proposal was already applied")
 	ErrLate  = fault.Errorf(fault.Conflict, "the catalog proposal expired before it reached the Raft log")
@@ -30,8 +31,8 @@ func CheckProposal(p Proposal) error {
 	return CheckText("proposal id", p.ID, MaxIDBytes)
 }
 
-// admitProposal deduplicates Raft log entries: it rejects a repeated or expired proposal, and records a new proposal's id. So even a
-// rejected command is not applied later. Commands without a proposal id are not checked.
+// admitProposal deduplicates Raft log entries: it rejects a repeated or expired proposal, and records a new proposal's
+// id. So even a rejected command is not applied later. Commands without a proposal id are not checked.
 func (s *State) admitProposal(p Proposal) error {
 	if p == (Proposal{}) {
 		return nil
@@ -40,7 +41,8 @@ func (s *State) admitProposal(p Proposal) error {
 		return err
 	}
 	if p.After >= s.index {
-		return fault.Errorf(fault.InvalidArgument, "proposal %q at index %d of the log claims to be created after index %d", p.ID, s.index, p.After)
+		return fault.Errorf(fault.InvalidArgument,
+			"proposal %q at index %d of the log claims to be created after index %d", p.ID, s.index, p.After)
 	}
 	if s.index-p.After > ProposalWindow {
 		return ErrLate
@@ -63,7 +65,8 @@ func (s *State) forgetProposals() {
 	}
 }
 
-// Decided reports whether a proposal's outcome is final: its Raft log entry was applied, or would now be rejected as expired.
+// Decided reports whether a proposal's outcome is final: its Raft log entry was applied, or would now be rejected as
+// expired.
 func (s *State) Decided(p Proposal) bool {
 	_, applied := s.Proposals.Get(p.ID)
 	return applied || s.index >= p.After+ProposalWindow

@@ -97,8 +97,8 @@ func TestTheWindowIsBounded(t *testing.T) {
 	}
 }
 
-// TestParts: the parts of a large command have its effect, also if the state is written and read between them, or if those of two commands
-// alternate.
+// TestParts: the parts of a large command have its effect, also if the state is written and read between them, or if
+// those of two commands alternate.
 func TestParts(t *testing.T) {
 	large := func(table string) Command {
 		return Command{Change: &CreateSchema{Name: table}, Proposal: Proposal{ID: strings.Repeat("x", 3*partBytes)}}

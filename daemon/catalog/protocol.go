@@ -9,13 +9,13 @@ import (
 
 func init() { register(&UpgradeProtocol{}) }
 
-// Protocol is the version of everything that nodes of different builds exchange: messages, commands, catalog snapshots and
-// files on disks. A build supports a range of protocols. The cluster uses a protocol that all its nodes support, and never
-// downgrades.
+// Protocol is the version of everything that nodes of different builds exchange: messages, commands, catalog snapshots
+// and files on disks. A build supports a range of protocols. The cluster uses a protocol that all its nodes support,
+// and never downgrades.
 type Protocol uint32
 
-// The cluster protocol versions that this build supports. Each build also supports the version before its newest, so that nodes can be
-// upgraded one by one.
+// The cluster protocol versions that this build supports. Each build also supports the version before its newest, so
+// that nodes can be upgraded one by one.
 const (
 	OldestProtocol Protocol = 1
 	NewestProtocol Protocol = 1
@@ -27,8 +27,8 @@ type ProtocolRange struct {
 	Newest Protocol `json:"newest,omitempty"`
 }
 
-// simulateNext makes a build claim support for the next cluster protocol version. Only the rolling upgrade test sets it, with -ldflags
-// -X.
+// simulateNext makes a build claim support for the next cluster protocol version. Only the rolling upgrade test sets
+// it, with -ldflags -X.
 var simulateNext string
 
 // BuildProtocols returns the cluster protocol versions that this build supports.
@@ -51,21 +51,25 @@ func (s ProtocolRange) String() string {
 
 // ParseProtocolRange parses a range of protocol versions, such as "1-2".
 func ParseProtocolRange(text string) (s ProtocolRange, err error) {
-	if _, err := fmt.Sscanf(text, "%d-%d", &s.Oldest, &s.Newest); err != nil || s.String() != text || s.Oldest > s.Newest {
+	if _, err := fmt.Sscanf(text, "%d-%d", &s.Oldest, &s.Newest); err != nil || s.String() != text ||
+		s.Oldest > s.Newest {
 		return ProtocolRange{}, fmt.Errorf("protocols %.40q: want oldest-newest, as in 1-2", text)
 	}
 	return s, nil
 }
 
-// Check returns fault.Unsupported if a node's range of supported protocol versions lacks the version that the cluster uses.
+// Check returns fault.Unsupported if a node's range of supported protocol versions lacks the version that the cluster
+// uses.
 func (s ProtocolRange) Check(node string, cluster Protocol) error {
 	s = s.Known()
 	switch {
 	case s.Newest < cluster:
-		return fault.Errorf(fault.Unsupported, "node %s supports protocols up to %d; the cluster uses %d", node, s.Newest, cluster).
+		return fault.Errorf(fault.Unsupported, "node %s supports protocols up to %d; the cluster uses %d",
+			node, s.Newest, cluster).
 			WithHint("upgrade tarn on that node, because a cluster cannot downgrade its protocol")
 	case s.Oldest > cluster:
-		return fault.Errorf(fault.Unsupported, "node %s supports protocols from %d; the cluster uses %d", node, s.Oldest, cluster).
+		return fault.Errorf(fault.Unsupported, "node %s supports protocols from %d; the cluster uses %d",
+			node, s.Oldest, cluster).
 			WithHint("first upgrade all nodes to an intermediate version: tarn node list")
 	}
 	return nil
@@ -74,7 +78,9 @@ func (s ProtocolRange) Check(node string, cluster Protocol) error {
 // Understands returns fault.Unsupported if the cluster uses a newer protocol version than this range supports.
 func (s ProtocolRange) Understands(state *State) error {
 	if newest := s.Known().Newest; state.Protocol() > newest {
-		return fault.Errorf(fault.Unsupported, "the catalog belongs to a cluster that uses protocol %d; this build supports up to %d", state.Protocol(), newest).
+		return fault.Errorf(fault.Unsupported,
+			"the catalog belongs to a cluster that uses protocol %d; this build supports up to %d",
+			state.Protocol(), newest).
 			WithHint("upgrade tarn, because a cluster cannot downgrade its protocol")
 	}
 	return nil
@@ -83,8 +89,8 @@ func (s ProtocolRange) Understands(state *State) error {
 // Protocol returns the protocol version that the cluster uses. Features of newer versions must not be used.
 func (s *State) Protocol() Protocol { return max(s.protocol, 1) }
 
-// NewestCommonProtocol returns the newest protocol version that all nodes support. Nodes that are down count, because they return with
-// the same build; lost nodes do not count.
+// NewestCommonProtocol returns the newest protocol version that all nodes support. Nodes that are down count, because
+// they return with the same build; lost nodes do not count.
 func (s *State) NewestCommonProtocol() Protocol {
 	newest := Protocol(0)
 	for _, n := range s.Topology.Nodes() {
@@ -100,7 +106,8 @@ func (s *State) CheckNeeds(c Command) error {
 	if c.Needs <= s.Protocol() {
 		return nil
 	}
-	return fault.Errorf(fault.Unsupported, "this operation needs protocol %d; the cluster uses %d until all nodes are upgraded", c.Needs, s.Protocol()).
+	return fault.Errorf(fault.Unsupported,
+		"this operation needs protocol %d; the cluster uses %d until all nodes are upgraded", c.Needs, s.Protocol()).
 		WithHint("tarn node list")
 }
 
@@ -115,7 +122,8 @@ func (*UpgradeProtocol) audit(*State, Result) audit.Entry { return audit.Entry{}
 
 func (c *UpgradeProtocol) apply(s *State) (Result, error) {
 	if to := s.NewestCommonProtocol(); c.To > to {
-		return Result{}, fault.Errorf(fault.Conflict, "the cluster cannot use protocol %d: some nodes support only up to %d", c.To, to).
+		return Result{}, fault.Errorf(fault.Conflict,
+			"the cluster cannot use protocol %d: some nodes support only up to %d", c.To, to).
 			WithHint("tarn node list")
 	}
 	s.protocol = max(s.protocol, c.To)

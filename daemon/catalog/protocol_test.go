@@ -101,7 +101,11 @@ func TestAnOldBuildDoesNotGoOn(t *testing.T) {
 // and its epoch would work, and be counted as gone for ever.
 func TestNoEpochForAnEvictedNode(t *testing.T) {
 	w := newWorld(t)
-	register := Command{Change: &RegisterNode{Node: "a", Name: "a", Disks: []DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}}}}
+	register := Command{Change: &RegisterNode{
+		Node:  "a",
+		Name:  "a",
+		Disks: []DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}},
+	}}
 	w.must(register)
 	w.must(Command{Change: &SetNodeState{Node: "a", State: NodeLost}})
 	w.refuse(openEpoch("a"), fault.Conflict)

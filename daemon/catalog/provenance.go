@@ -6,8 +6,9 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// A purge must find the copies of a table's rows, and must not touch an unrelated table that has taken a name. So the catalog records
-// ids: clone sources, the originals of restored tables, the parents of dropped companions, and the inputs of materialized views.
+// A purge must find the copies of a table's rows, and must not touch an unrelated table that has taken a name. So the
+// catalog records ids: clone sources, the originals of restored tables, the parents of dropped companions, and the
+// inputs of materialized views.
 
 // Original identifies a table in a backup from which another table was copied. Its JSON is part of the disk format.
 type Original struct {
@@ -16,20 +17,24 @@ type Original struct {
 	Vault   string  `json:"vault,omitempty"` // name or location
 }
 
-// Provenance lists the tables of the same cluster from which a table has rows. Its JSON is part of the disk format and of the vault format.
+// Provenance lists the tables of the same cluster from which a table has rows. Its JSON is part of the disk format and
+// of the vault format.
 type Provenance struct {
 	Sources  []TableID `json:"sources,omitempty"`  // clone ancestry
 	Replaces []TableID `json:"replaces,omitempty"` // see TableStore.Predecessors
-	Inputs   []TableID `json:"inputs,omitempty"`   // sorted: the tables that a materialized view has ever read; the parent of a dropped companion
+	// sorted: the tables that a materialized view has ever read; the parent of a dropped companion
+	Inputs []TableID `json:"inputs,omitempty"`
 }
 
-// Provenance returns the provenance of a table, which may be dropped. Do not change the slices, because they are shared.
+// Provenance returns the provenance of a table, which may be dropped. Do not change the slices, because they are
+// shared.
 func (ts *TableStore) Provenance(id TableID) Provenance {
 	t := ts.tableEvenDropped(id)
 	return Provenance{t.sources, t.predecessors, t.inputs}
 }
 
-// ParentOf returns the parent of a companion, which may be dropped, or 0 if it is unknown. For any other table it returns id.
+// ParentOf returns the parent of a companion, which may be dropped, or 0 if it is unknown. For any other table it
+// returns id.
 func (s *State) ParentOf(id TableID) TableID {
 	t := s.TableStore.tableEvenDropped(id)
 	name, suffix := wire.SplitCompanion(t.name)

@@ -25,7 +25,8 @@ const (
 	Refused                 // final: a legal hold or an object lock has prevented the first rewrite
 )
 
-// Erasure identifies the rows that a purge erases, without their values. Its JSON is part of the disk format and of the vault format.
+// Erasure identifies the rows that a purge erases, without their values. Its JSON is part of the disk format and of the
+// vault format.
 type Erasure struct {
 	UID     string   `json:"uid"`     // random
 	Cluster string   `json:"cluster"` // to which the table ids belong
@@ -39,13 +40,15 @@ type Erasure struct {
 
 	Targets   []Target   `json:"targets"`             // see Erasure.TargetsIn
 	Originals []Original `json:"originals,omitempty"` // of the targets
-	Repeats   string     `json:"repeats,omitempty"`   // see wire.PurgeReceipt; such a purge concerns only the restored tables
+	// see wire.PurgeReceipt; such a purge concerns only the restored tables
+	Repeats string `json:"repeats,omitempty"`
 }
 
 // HashBytes is the size of a value's hash in Erasure.Hashes.
 const HashBytes = 16
 
-// Purge is the state of the job that erases rows from all versions and files. It is immutable. Its JSON is part of the disk format.
+// Purge is the state of the job that erases rows from all versions and files. It is immutable. Its JSON is part of the
+// disk format.
 type Purge struct {
 	Erasure
 	ID        int64     `json:"id"` // from 1
@@ -60,9 +63,12 @@ type Purge struct {
 	// Searched is set once no segment on the disks has the rows. Later rows with the same values stay.
 	Searched bool `json:"searched,omitempty"`
 
-	Archived  []SegmentID         `json:"archived,omitempty"`  // sorted: the archived segments that have yet to be searched
-	Retired   []SegmentID         `json:"retired,omitempty"`   // replaced files, which stay on the disks until the end of Draining
-	Abandoned []SegmentID         `json:"abandoned,omitempty"` // uncommitted files with the rows, which can no longer be committed
+	// sorted: the archived segments that have yet to be searched
+	Archived []SegmentID `json:"archived,omitempty"`
+	// replaced files, which stay on the disks until the end of Draining
+	Retired []SegmentID `json:"retired,omitempty"`
+	// uncommitted files with the rows, which can no longer be committed
+	Abandoned []SegmentID         `json:"abandoned,omitempty"`
 	Rebuilt   map[TableID]Version `json:"rebuilt,omitempty"`   // the first version of each view that lacks the rows
 	Manifests int                 `json:"manifests,omitempty"` // the number of the first manifest that lacks the rows
 }
@@ -100,18 +106,29 @@ type BeginPurge struct {
 func (*BeginPurge) kind() kind { return kind{"begin_purge", 0} }
 
 func (c *BeginPurge) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "table purge", Object: c.Table, Detail: fault.Count(len(c.Hashes)/HashBytes, "value") + " of column " + c.Column}
+	return audit.Entry{
+		Change: "table purge",
+		Object: c.Table,
+		Detail: fault.Count(len(c.Hashes)/HashBytes, "value") + " of column " + c.Column,
+	}
 }
 
 func (c *BeginPurge) apply(s *State) (Result, error) {
 	if len(c.Hashes) == 0 || len(c.Hashes)%HashBytes != 0 || len(c.Names) == 0 || len(c.Targets) == 0 {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "the purge of table %q has no values, column or tables", c.Table)
+		return Result{}, fault.Errorf(fault.InvalidArgument, "the purge of table %q has no values, column or tables",
+			c.Table)
 	}
 	if slices.ContainsFunc(s.purges, func(p *Purge) bool { return p.UID == c.UID }) {
 		return Result{Duplicate: true}, nil
 	}
 
-	p := &Purge{Erasure: c.Erasure, ID: int64(len(s.purges) + 1), By: audit.Names(s.by), Requested: s.time, Index: s.index}
+	p := &Purge{
+		Erasure:   c.Erasure,
+		ID:        int64(len(s.purges) + 1),
+		By:        audit.Names(s.by),
+		Requested: s.time,
+		Index:     s.index,
+	}
 	s.addTargets(p)
 	p.Searched = c.Searched
 	s.addManualSteps(p)
@@ -140,7 +157,8 @@ func (s *State) Purged() map[string]bool {
 	return all
 }
 
-// addTargets adds the tables that were cloned or created since the last command of a purge, and their archived segments.
+// addTargets adds the tables that were cloned or created since the last command of a purge, and their archived
+// segments.
 func (s *State) addTargets(p *Purge) {
 	if p.Searched {
 		return
@@ -168,7 +186,8 @@ func (s *State) MaySearch(seg *Segment) bool {
 	return s.follow == nil || !s.TableStore.isLiveIn(seg.ID, 0)
 }
 
-// AdvancePurge ends the current stage of a purge. It fails with fault.Conflict if the purge has changed since the proposer read it.
+// AdvancePurge ends the current stage of a purge. It fails with fault.Conflict if the purge has changed since the
+// proposer read it.
 type AdvancePurge struct {
 	ID      int64               `json:"id"`
 	Index   uint64              `json:"index"`             // the expected Purge.Index
@@ -253,7 +272,9 @@ func (c *CommitSegments) checkPurges(s *State) error {
 		}
 		isPending := func(id SegmentID) bool { _, is := slices.BinarySearch(p.Archived, id); return is }
 		if slices.ContainsFunc(c.Remove, isPending) || (archives && !p.Searched && p.HasTarget(c.Table)) {
-			return fault.Errorf(fault.Conflict, "rows cannot be archived or restored until purge %d has searched them", p.ID).WithHint("tarn table receipts %d", p.ID)
+			return fault.Errorf(fault.Conflict, "rows cannot be archived or restored until purge %d has searched them",
+				p.ID).
+				WithHint("tarn table receipts %d", p.ID)
 		}
 	}
 	return nil
@@ -266,7 +287,9 @@ func (s *State) isAbandoned(id SegmentID) bool {
 func (s *State) checkNotAbandoned(stripes []NewStripe) error {
 	for _, st := range stripes {
 		if slices.ContainsFunc(st.Data, func(m Shard) bool { return s.isAbandoned(m.Segment) }) {
-			return fault.Errorf(fault.InvalidArgument, "a concurrent purge has deleted the uncommitted segment %s", st.ID).WithHint("write the rows again, without the purged rows")
+			return fault.Errorf(fault.InvalidArgument, "a concurrent purge has deleted the uncommitted segment %s",
+				st.ID).
+				WithHint("write the rows again, without the purged rows")
 		}
 	}
 	return nil

@@ -15,15 +15,18 @@ import (
 
 func init() { register(&RewriteSegments{}) }
 
-// OperationPurge is the Commit.Operation of a version that follows a RewriteSegments. It has the same rows as the previous version.
+// OperationPurge is the Commit.Operation of a version that follows a RewriteSegments. It has the same rows as the
+// previous version.
 const OperationPurge = "purge"
 
-// RewriteSegments replaces segments in all versions of all tables that have them. For example, S2 is S without a purged row:
+// RewriteSegments replaces segments in all versions of all tables that have them. For example, S2 is S without a purged
+// row:
 //
 //	before   S   added 3  removed 7      S   added 3  from 7, without the rows in file F
 //	after    S2  added 3  removed 7      S2  added 3  from 7, without the rows in file F2
 //
-// It fails with fault.Conflict if a segment has expired or lost more rows concurrently. Propose it with a Command.Statement.
+// It fails with fault.Conflict if a segment has expired or lost more rows concurrently. Propose it with a
+// Command.Statement.
 type RewriteSegments struct {
 	Purge    int64       `json:"purge"`
 	Epoch    Epoch       `json:"epoch"`
@@ -135,7 +138,8 @@ func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t table, all []Rewrit
 		for seg := range s.TableStore.entriesOf(&t, r.Old) {
 			successor, ok := r.Of(seg)
 			if !ok {
-				return fault.Errorf(fault.Conflict, "write conflict: rows in segment %s of table %q were deleted concurrently", seg.ID, t.name)
+				return fault.Errorf(fault.Conflict,
+					"write conflict: rows in segment %s of table %q were deleted concurrently", seg.ID, t.name)
 			}
 			left := cmp.Or(successor, &Segment{})
 			purged = seg.Rows - left.Rows
@@ -168,7 +172,8 @@ func subtractRows(commits []Commit, seg *Segment, rows int64) {
 	}
 }
 
-// replaceEntries replaces segment entries of t, a copy of a table. The purge keeps the files that lose their last reference.
+// replaceEntries replaces segment entries of t, a copy of a table. The purge keeps the files that lose their last
+// reference.
 func (s *State) replaceEntries(p *Purge, t *table, old, next []*Segment) {
 	isOld := func(seg *Segment) bool { return seg.Removed != 0 }
 	t.all = t.all.update(old, next)
@@ -182,7 +187,8 @@ func (s *State) replaceEntries(p *Purge, t *table, old, next []*Segment) {
 	p.Retired = append(p.Retired, s.unrefer(t.id, unreferenced(old, t.sharingFiles(old)))...)
 }
 
-// storePurged stores a table with corrected commits. Commit.TotalDeleted grows in all versions, because caches and views compare it.
+// storePurged stores a table with corrected commits. Commit.TotalDeleted grows in all versions, because caches and
+// views compare it.
 func (s *State) storePurged(p *Purge, t *table, commits []Commit) {
 	t.commits = collections.List[Commit]{}
 	commits[len(commits)-1].LastPurge = t.newest.Version + 1
@@ -212,7 +218,8 @@ func (ts *TableStore) entriesOf(t *table, id SegmentID) iter.Seq[*Segment] {
 	}
 }
 
-// AllEntries yields a segment's entries in all tables, including dropped tables, with the newest snapshots of these tables.
+// AllEntries yields a segment's entries in all tables, including dropped tables, with the newest snapshots of these
+// tables.
 func (ts *TableStore) AllEntries(id SegmentID) iter.Seq2[*Snapshot, *Segment] {
 	return func(yield func(*Snapshot, *Segment) bool) {
 		for _, table := range ts.tablesOf(id) {

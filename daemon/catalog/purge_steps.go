@@ -19,8 +19,9 @@ type StepKind string
 
 // The kinds of steps. Step.ID is the id of a table, node, disk or vault.
 const (
-	TableStep   StepKind = "table"
-	NodeStep    StepKind = "node"    // while Draining: its readers have ended; while Cleaning: its Raft log, snapshots and caches
+	TableStep StepKind = "table"
+	// while Draining: its readers have ended; while Cleaning: its Raft log, snapshots and caches
+	NodeStep    StepKind = "node"
 	DiskStep    StepKind = "disk"    // trash, uncommitted files, checkpoints and manifests
 	BackupsStep StepKind = "backups" // the vault has the Erasure, and its backups were rewritten
 	VolumesStep StepKind = "volumes" // the files that these backups no longer need were removed
@@ -81,8 +82,8 @@ func (s *State) addSteps(p *Purge) {
 	}
 }
 
-// PurgedVaults returns the registered vaults, and the other locations to which the cluster has written backups. A second site has none,
-// because its vaults belong to the primary cluster.
+// PurgedVaults returns the registered vaults, and the other locations to which the cluster has written backups. A
+// second site has none, because its vaults belong to the primary cluster.
 func (s *State) PurgedVaults() (all []Vault) {
 	if s.follow != nil {
 		return nil
@@ -99,30 +100,40 @@ func (s *State) PurgedVaults() (all []Vault) {
 // addManualSteps lists the copies that Tarn knows of, but cannot search.
 func (s *State) addManualSteps(p *Purge) {
 	add := func(place, problem string, args ...any) {
-		p.Steps = append(p.Steps, Step{wire.PurgeStep{Place: place, Problem: fmt.Sprintf(problem, args...)}, ManualStep, place})
+		p.Steps = append(p.Steps, Step{
+			wire.PurgeStep{Place: place, Problem: fmt.Sprintf(problem, args...)},
+			ManualStep,
+			place,
+		})
 	}
 	for _, target := range p.Targets {
 		t := s.TableStore.EvenDropped(target.Table)
 		switch {
 		case t == nil:
 		case target.IsDerived:
-			add("derived values in table "+t.Name, "the table has rows of a materialized view or a companion table, and only its column %s was searched", p.Column)
+			add("derived values in table "+t.Name,
+				"the table has rows of a materialized view or a companion table, and only its column %s was searched",
+				p.Column)
 		case target.Match == MatchColumn && !wire.IsCompanion(t.Name) && t.formerlyNamed(p.Column, target.Fields) != "":
 			other := t.formerlyNamed(p.Column, target.Fields)
-			add("column "+other+" of table "+t.Name, "it was named %s before, and was not searched; purge it too if it has such values", p.Column)
+			add("column "+other+" of table "+t.Name,
+				"it was named %s before, and was not searched; purge it too if it has such values", p.Column)
 		case s.IsReplica(t.Name):
-			add("source of replica "+t.Name, "delete the rows in the source database, or the next copy of the table brings them back")
+			add("source of replica "+t.Name,
+				"delete the rows in the source database, or the next copy of the table brings them back")
 		}
 	}
 	for _, o := range p.Originals {
 		place := "vault " + o.Vault + " of cluster " + o.Cluster
 		if o.Cluster != p.Cluster && p.step(ManualStep, place) == nil {
-			add(place, "the table was restored from it; this cluster repeats the purge after a restore, but cannot rewrite that vault")
+			add(place, "the table was restored from it; this cluster repeats the purge after a restore, "+
+				"but cannot rewrite that vault")
 		}
 	}
 	for _, t := range s.TableStore.Topics() {
 		if !p.HasTarget(t.ID) && !wire.IsCompanion(t.Name) && t.Commit.TotalRows > 0 && p.Repeats == "" {
-			add("topic "+t.Name, "the topic has no format, so it was not searched; to purge records by key: tarn table purge %s --column key", t.Name)
+			add("topic "+t.Name, "the topic has no format, so it was not searched; to purge records by key: "+
+				"tarn table purge %s --column key", t.Name)
 		}
 	}
 }
@@ -140,14 +151,16 @@ func (ts *TableStore) PlaceOf(id TableID) string {
 func (p *Purge) finishTables(now time.Time) {
 	for _, target := range p.Targets {
 		step := p.step(TableStep, fmt.Sprint(target.Table))
-		if step != nil && step.Done.IsZero() && (target.Match != MatchView || p.Rebuilt[target.Table] != 0 || step.Problem == "") {
+		if step != nil && step.Done.IsZero() &&
+			(target.Match != MatchView || p.Rebuilt[target.Table] != 0 || step.Problem == "") {
 			step.Done = now
 			step.Problem = ""
 		}
 	}
 }
 
-// NotePurge records the outcome of a purge's step. It fails with fault.Conflict if the purge has changed since the proposer read it.
+// NotePurge records the outcome of a purge's step. It fails with fault.Conflict if the purge has changed since the
+// proposer read it.
 type NotePurge struct {
 	ID       int64       `json:"id"`
 	Index    uint64      `json:"index"` // the expected Purge.Index
@@ -175,12 +188,14 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 	s.addTargets(p)
 	s.addSteps(p)
 	p.noteSearched(c.Archived)
-	if slices.ContainsFunc(c.Archived, func(id SegmentID) bool { return !s.TableStore.IsReferenced(id) }) { // manifests have its zone maps
+	if slices.ContainsFunc(c.Archived, func(id SegmentID) bool { return !s.TableStore.IsReferenced(id) }) {
+		// manifests have its zone maps
 		p.enter(Rewriting, s.index)
 	}
 	p.Abandoned = omit(slices.Concat(p.Abandoned, c.Abandon), func(id SegmentID) bool {
 		_, isCommitted := s.Topology.shards.Get(id)
-		return isCommitted || !s.Epochs.open.Contains(id.Epoch()) // after a recovery, such a file may have acknowledged rows
+		// after a recovery, such a file may have acknowledged rows
+		return isCommitted || !s.Epochs.open.Contains(id.Epoch())
 	})
 	step := p.step(c.Kind, c.Step)
 	switch {
@@ -236,7 +251,9 @@ func (s *State) Receipt(p *Purge) wire.PurgeReceipt {
 
 // IsStuck reports whether the search of a table has failed.
 func (p *Purge) IsStuck() bool {
-	return slices.ContainsFunc(p.Targets, func(t Target) bool { return t.Match != MatchView && p.Problem(TableStep, fmt.Sprint(t.Table)) != "" })
+	return slices.ContainsFunc(p.Targets, func(t Target) bool {
+		return t.Match != MatchView && p.Problem(TableStep, fmt.Sprint(t.Table)) != ""
+	})
 }
 
 // obstacle returns why an open step cannot run, if the catalog shows the reason.
@@ -277,7 +294,9 @@ func (s *State) archiveStep(p *Purge) wire.PurgeStep {
 	}
 	slices.Sort(vaults)
 	step := wire.PurgeStep{Place: fault.Count(len(p.Archived), "archived segment")}
-	if !slices.ContainsFunc(s.PurgedVaults(), func(v Vault) bool { return slices.Contains(vaults, v.Name) && p.Problem(BackupsStep, v.ID) == "" }) {
+	if !slices.ContainsFunc(s.PurgedVaults(), func(v Vault) bool {
+		return slices.Contains(vaults, v.Name) && p.Problem(BackupsStep, v.ID) == ""
+	}) {
 		step.Problem = "waits for vault " + strings.Join(slices.Compact(vaults), " or ")
 	}
 	return step

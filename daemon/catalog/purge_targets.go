@@ -50,12 +50,15 @@ func (s *State) PurgeTargets(p *Purge) []Target {
 			t = new(*t)
 			s.noteInputs(t)
 		}
-		tables = append(tables, Relative{t.definition(), Provenance{t.sources, t.predecessors, t.inputs}, t.id, s.ParentOf(t.id)})
+		tables = append(tables, Relative{
+			t.definition(), Provenance{t.sources, t.predecessors, t.inputs}, t.id, s.ParentOf(t.id),
+		})
 	}
 	return p.TargetsIn(tables)
 }
 
-// Of returns the purge as it applies to the backups of a cluster. ok is false if no target was copied from that cluster.
+// Of returns the purge as it applies to the backups of a cluster. ok is false if no target was copied from that
+// cluster.
 func (e Erasure) Of(cluster string) (_ Erasure, ok bool) {
 	if cluster == e.Cluster {
 		return e, true
@@ -70,8 +73,9 @@ func (e Erasure) Of(cluster string) (_ Erasure, ok bool) {
 	return e, e.Targets != nil
 }
 
-// TargetsIn returns e.Targets, and the tables that may have copies of their rows: earlier tables with the same name, clones, restored copies,
-// the sources of both, companions, and materialized views. A view comes after the views that it reads.
+// TargetsIn returns e.Targets, and the tables that may have copies of their rows: earlier tables with the same name,
+// clones, restored copies, the sources of both, companions, and materialized views. A view comes after the views that
+// it reads.
 func (e *Erasure) TargetsIn(tables []Relative) []Target {
 	f := family{e, map[TableID]Relative{}, slices.Clone(e.Targets)}
 	for _, t := range tables {
@@ -80,7 +84,9 @@ func (e *Erasure) TargetsIn(tables []Relative) []Target {
 	for _, id := range f.tables[e.Targets[0].Table].Replaces {
 		f.add(id)
 	}
-	for before := []Target(nil); !slices.EqualFunc(before, f.all, func(a, b Target) bool { return a.Match == b.Match }); {
+	for before := []Target(nil); !slices.EqualFunc(
+		before, f.all, func(a, b Target) bool { return a.Match == b.Match },
+	); {
 		before = slices.Clone(f.all)
 		for _, t := range tables {
 			f.consider(t)
@@ -175,7 +181,8 @@ func (f *family) describeCompanion(target *Target, name string, parent Relative)
 		target.Match = MatchRecords
 		target.Format = parent.Options.Topic.Format
 		target.Names = f.recordNames(parent)
-		target.IsKey = len(parent.Options.PrimaryKey) == 1 && slices.Contains(target.Names, parent.Options.PrimaryKey[0])
+		target.IsKey = len(parent.Options.PrimaryKey) == 1 &&
+			slices.Contains(target.Names, parent.Options.PrimaryKey[0])
 	}
 }
 
@@ -214,8 +221,9 @@ func (f *family) depth(id TableID, known map[TableID]int) int {
 	return known[id]
 }
 
-// fieldsOf returns the ids that the purged column has in a table. A clone shares the id and the first name, whereas a replaced table has
-// only the name in common. A dropped column that ever had the name counts too, because older segments still have its values.
+// fieldsOf returns the ids that the purged column has in a table. A clone shares the id and the first name, whereas a
+// replaced table has only the name in common. A dropped column that ever had the name counts too, because older
+// segments still have its values.
 func (e *Erasure) fieldsOf(t Relative) (ids []int32) {
 	current := t.current()
 	firstName := ""

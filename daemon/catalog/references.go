@@ -2,9 +2,9 @@ package catalog
 
 import "slices"
 
-// After a clone, segments and deletion files belong to several tables. A file stays while any table has an entry for it,
-// including a table that can be undropped. For example, orders was cloned to trial, and a merge in trial replaced the segment
-// S:
+// After a clone, segments and deletion files belong to several tables. A file stays while any table has an entry for
+// it, including a table that can be undropped. For example, orders was cloned to trial, and a merge in trial replaced
+// the segment S:
 //
 //	orders  S  added 3
 //	trial   S  added 3  removed 9      S is deleted when neither table references it
@@ -28,7 +28,8 @@ func (ts *TableStore) refer(id SegmentID, table TableID, added Version) {
 	}
 }
 
-// tablesOf returns the tables that reference a segment or deletion file, ordered by id. Do not change the slice, because it is shared.
+// tablesOf returns the tables that reference a segment or deletion file, ordered by id. Do not change the slice,
+// because it is shared.
 func (ts *TableStore) tablesOf(id SegmentID) []TableID {
 	if all, ok := ts.shared.Get(id); ok {
 		return all
@@ -54,8 +55,8 @@ func (ts *TableStore) cameFrom(id SegmentID, table TableID) bool {
 	})
 }
 
-// discard removes a table's references to segment and deletion files. Files without other references become garbage. replaced says
-// whether their rows are in newer segments.
+// discard removes a table's references to segment and deletion files. Files without other references become garbage.
+// replaced says whether their rows are in newer segments.
 func (s *State) discard(table TableID, ids []SegmentID, replaced bool) {
 	for _, id := range s.unrefer(table, ids) {
 		s.Topology.release(id, replaced)

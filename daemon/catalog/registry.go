@@ -7,8 +7,8 @@ import (
 
 func init() { register(&EditRegistry{}) }
 
-// EditRegistry changes the schema registry. Its proposer authorizes and validates it, because parsers of schemas may differ between
-// versions of Tarn.
+// EditRegistry changes the schema registry. Its proposer authorizes and validates it, because parsers of schemas may
+// differ between versions of Tarn.
 type EditRegistry struct {
 	subjects.Edit
 	Action string `json:"action"` // for the audit log, such as "register"

@@ -13,8 +13,8 @@ import (
 
 func init() { register(&SetRemote{}, &RemoveRemote{}) }
 
-// External has the settings for files in buckets. Backups contain none of them. Its JSON is part of the disk format, and its slices are
-// shared, so they are replaced instead of changed.
+// External has the settings for files in buckets. Backups contain none of them. Its JSON is part of the disk format,
+// and its slices are shared, so they are replaced instead of changed.
 type External struct {
 	Remotes []wire.Remote `json:"remotes,omitempty"` // sorted by name
 	Jobs    []CopyJob     `json:"jobs,omitempty"`    // oldest first
@@ -28,7 +28,11 @@ type SetRemote wire.Remote
 func (*SetRemote) kind() kind { return kind{"set_remote", onFollower | onFullDisk} }
 
 func (c *SetRemote) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "remote set", Object: c.Name, Detail: fmt.Sprintf("%s, readers %v, writers %v", c.Endpoint, c.Readers, c.Writers)}
+	return audit.Entry{
+		Change: "remote set",
+		Object: c.Name,
+		Detail: fmt.Sprintf("%s, readers %v, writers %v", c.Endpoint, c.Readers, c.Writers),
+	}
 }
 
 func (c *SetRemote) apply(s *State) (Result, error) {
@@ -36,13 +40,18 @@ func (c *SetRemote) apply(s *State) (Result, error) {
 	roles := slices.Concat(c.Readers, c.Writers)
 	switch {
 	case checkTableName(c.Name) != nil:
-		return Result{}, fault.Errorf(fault.InvalidArgument, "remote name %.80q: want letters, digits, '_', '-' or '.'", c.Name)
+		return Result{}, fault.Errorf(fault.InvalidArgument, "remote name %.80q: want letters, digits, '_', '-' or '.'",
+			c.Name)
 	case (c.KeyID == "") != (c.Secret == ""):
-		return Result{}, fault.Errorf(fault.InvalidArgument, "remote %q needs both an access key id and a secret key, or neither", c.Name)
+		return Result{}, fault.Errorf(fault.InvalidArgument,
+			"remote %q needs both an access key id and a secret key, or neither", c.Name)
 	case len(c.Endpoint+c.Region+c.KeyID+c.Secret+strings.Join(roles, ",")) > 4*maxKeyBytes:
-		return Result{}, fault.Errorf(fault.LimitExceeded, "the definition of remote %q exceeds %d bytes", c.Name, 4*maxKeyBytes)
+		return Result{}, fault.Errorf(fault.LimitExceeded, "the definition of remote %q exceeds %d bytes",
+			c.Name, 4*maxKeyBytes)
 	case len(others) >= maxRemotes:
-		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d remotes", maxRemotes).WithHint("tarn remote list")
+		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d remotes",
+			maxRemotes).
+			WithHint("tarn remote list")
 	}
 
 	s.External.Remotes = append(others, wire.Remote(*c))
@@ -61,7 +70,8 @@ func (c *RemoveRemote) audit(*State, Result) audit.Entry {
 
 func (c *RemoveRemote) apply(s *State) (Result, error) {
 	if _, exists := s.External.Remote(c.Name); !exists {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "remote %.80q does not exist", c.Name).WithHint("tarn remote list")
+		return Result{}, fault.Errorf(fault.InvalidArgument, "remote %.80q does not exist", c.Name).
+			WithHint("tarn remote list")
 	}
 	s.External.Remotes = s.External.remotesBut(c.Name)
 	return Result{}, nil

@@ -7,8 +7,8 @@ import (
 
 func init() { register(&ReplaceDisk{}) }
 
-// ReplaceDisk moves all shards of a disk directly to a new disk. The old disk may be up, down or lost. The new disk must be up; if Node
-// is set, the command also adds it to that node.
+// ReplaceDisk moves all shards of a disk directly to a new disk. The old disk may be up, down or lost. The new disk
+// must be up; if Node is set, the command also adds it to that node.
 type ReplaceDisk struct {
 	Disk string    `json:"disk"`
 	By   DiskFacts `json:"by"`
@@ -21,8 +21,8 @@ func (c *ReplaceDisk) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "disk replace", Object: c.Disk, Detail: "by " + c.By.ID}
 }
 
-// apply only records the disk replacement; the leader then moves a few placement groups at a time. If possible, the old disk is read
-// until it is empty.
+// apply only records the disk replacement; the leader then moves a few placement groups at a time. If possible, the old
+// disk is read until it is empty.
 func (c *ReplaceDisk) apply(s *State) (Result, error) {
 	old, ok := s.Topology.disks.Get(c.Disk)
 	if !ok {
@@ -65,7 +65,8 @@ func (c *ReplaceDisk) check(s *State, old *Disk) error {
 	case !known:
 		return sameTier(c.By.ID, c.By.Tier, old)
 	case by.State != DiskUp:
-		return fault.Errorf(fault.Conflict, "disk %s is %s: it cannot take new shards", by.ID, by.State).WithHint("tarn disk use %s", by.ID)
+		return fault.Errorf(fault.Conflict, "disk %s is %s: it cannot take new shards", by.ID, by.State).
+			WithHint("tarn disk use %s", by.ID)
 	}
 
 	return sameTier(by.ID, by.Tier, old)

@@ -13,14 +13,16 @@ import (
 // Retention keeps these old versions of a table, whatever space they take:
 //
 //   - the version before each of the last RetainVersions statements that removed or changed rows, for RetainFor;
-//   - the table at each full hour, for RetainFor, and at each full minute, for 6 hours. These instants are the same in all tables;
+//   - the table at each full hour, for RetainFor, and at each full minute, for 6 hours. These instants are the same in
+//     all tables;
 //   - the last RetainVersions versions with tombstones that a merge has since removed, for RetainFor;
 //   - versions that queries read, or may have begun to read;
 //   - versions that a reader's position retains, and named versions;
 //   - the newest RetainVersions versions, if the option was set.
 //
-// Other recent versions stay as far as a space budget allows. They are expensive because they keep the inputs of merges: a row that
-// is appended alone takes 4 KiB in its first segment, and after merges a few bytes. See docs/decisions/0176-retention-is-a-promise.md.
+// Other recent versions stay as far as a space budget allows. They are expensive because they keep the inputs of
+// merges: a row that is appended alone takes 4 KiB in its first segment, and after merges a few bytes. See
+// docs/decisions/0176-retention-is-a-promise.md.
 const (
 	thinAfter   = 16 * time.Minute // versions are recent for this long; the lease of a mount is 15 minutes
 	hourlyAfter = 6 * time.Hour
@@ -30,7 +32,8 @@ const (
 )
 
 var (
-	// readersKeep is the minimum lifetime of a version. Within this time the leader learns which versions are being read.
+	// readersKeep is the minimum lifetime of a version. Within this time the leader learns which versions are being
+	// read.
 	readersKeep = 10 * time.Second
 
 	// minRecentVersions is the number of newest versions that stay while they are recent, whatever space they take.
@@ -67,8 +70,8 @@ func firstInstant(start, now time.Time) time.Time {
 	return start.Add(every - 1).Truncate(every)
 }
 
-// guarantees returns for each period until when it is guaranteed to stay, because a statement ended it by removing rows; otherwise zero.
-// Only the last RetainVersions such statements count.
+// guarantees returns for each period until when it is guaranteed to stay, because a statement ended it by removing
+// rows; otherwise zero. Only the last RetainVersions such statements count.
 func (t *table) guarantees(periods []period) []time.Time {
 	o := t.newest.Options
 	until := make([]time.Time, len(periods))
@@ -159,7 +162,8 @@ func (s *selection) retain(files versionedFiles, now time.Time) {
 	each, from := files.costs(s.kept)
 	budget -= others[0] - from[0]
 
-	// A statement's own version is the number that its client knows. It is not worth a second copy of a large load, though.
+	// A statement's own version is the number that its client knows. It is not worth a second copy of a large load,
+	// though.
 	for _, p := range guaranteed {
 		if s.versions[p.first].Since == nil && each[p.first] <= maxOwnVersionBytes {
 			s.keep(p.first)
@@ -173,7 +177,8 @@ func (s *selection) retain(files versionedFiles, now time.Time) {
 	}
 }
 
-// keepRollbacks selects the rollbacks of selected versions, because nothing else records that a version was undone; see undoneAt.
+// keepRollbacks selects the rollbacks of selected versions, because nothing else records that a version was undone; see
+// undoneAt.
 func (s *selection) keepRollbacks() {
 	last := Version(0) // selected
 	for i := range s.versions {

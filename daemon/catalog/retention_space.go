@@ -8,7 +8,8 @@ const fileBlock = 4096
 // DiskSpace returns the space that a file of this size takes on a disk.
 func DiskSpace(bytes int64) int64 { return (bytes + fileBlock - 1) / fileBlock * fileBlock }
 
-// versionedFile is a segment or deletion file that the versions at the indexes first to end-1 of a table's history contain.
+// versionedFile is a segment or deletion file that the versions at the indexes first to end-1 of a table's history
+// contain.
 type versionedFile struct {
 	first, end int
 	bytes      int64
@@ -17,8 +18,8 @@ type versionedFile struct {
 // versionedFiles are files on disk of the retained versions of a table, by id.
 type versionedFiles map[SegmentID]versionedFile
 
-// retentionHorizon returns the version up to which retention takes revised entries from Totals instead of visiting them. That ignores
-// their deletion files, so it is done only if there are many.
+// retentionHorizon returns the version up to which retention takes revised entries from Totals instead of visiting
+// them. That ignores their deletion files, so it is done only if there are many.
 func (t *table) retentionHorizon() Version {
 	if t.all.Totals().revised <= WindowSize {
 		return 0
@@ -26,8 +27,8 @@ func (t *table) retentionHorizon() Version {
 	return t.commits.View()[0].Version
 }
 
-// filesOf returns the files of a table's entries that were revised after a version. The live segments that were revised earlier count
-// as one file with id 0. Archived segments take no disk space, and are left out.
+// filesOf returns the files of a table's entries that were revised after a version. The live segments that were revised
+// earlier count as one file with id 0. Archived segments take no disk space, and are left out.
 func (s *State) filesOf(t *table, after Version) versionedFiles {
 	files := versionedFiles{}
 	commits := t.commits.View()
@@ -64,8 +65,9 @@ func (top *Topology) bytesOf(id SegmentID) (bytes int64, onDisk bool) {
 	return 0, false
 }
 
-// budget returns the disk space for versions that are not guaranteed: the size of the largest kept version. An eighth is added
-// because merged segments are smaller than their inputs, and the versions before a table's first merge should fit.
+// budget returns the disk space for versions that are not guaranteed: the size of the largest kept version. An eighth
+// is added because merged segments are smaller than their inputs, and the versions before a table's first merge should
+// fit.
 func (s *selection) budget(files versionedFiles) int64 {
 	sizes, _ := files.costs(make([]bool, len(s.kept)))
 	largest := int64(0)
@@ -77,8 +79,8 @@ func (s *selection) budget(files versionedFiles) int64 {
 	return max(minHistoryBytes, largest+largest/8)
 }
 
-// costs returns the disk space that versions need in addition to the kept versions: each[i] for the version at index i alone, and
-// from[i] for all versions from index i on.
+// costs returns the disk space that versions need in addition to the kept versions: each[i] for the version at index i
+// alone, and from[i] for all versions from index i on.
 func (files versionedFiles) costs(kept []bool) (each, from []int64) {
 	before := make([]int, len(kept)+1) // how many kept versions come before an index
 	for i, k := range kept {
@@ -102,7 +104,8 @@ func (files versionedFiles) costs(kept []bool) (each, from []int64) {
 	return each[:len(kept)], from[:len(kept)]
 }
 
-// OldVersions describes the old versions of a table, which must exist. It takes linear time in their changes and in the dropped tables.
+// OldVersions describes the old versions of a table, which must exist. It takes linear time in their changes and in the
+// dropped tables.
 func (s *State) OldVersions(id TableID) wire.OldVersions {
 	t, _ := s.TableStore.tables.Get(id)
 	old := wire.OldVersions{Table: t.name, Versions: t.commits.Len() - 1, Since: t.periodOf(0).since.Time}

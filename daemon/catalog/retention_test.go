@@ -71,7 +71,9 @@ func (l *lake) write(t *rapid.T, table *Snapshot, rows []uint32, replaced []*Seg
 	if rows == nil {
 		rows = []uint32{l.files, l.files + 1, l.files + 2}
 	}
-	c := sized(commitOf(l.epoch, table, l.files), rapid.SampledFrom([]int64{100, 700 << 10, 5 << 20}).Draw(t, "bytes")).Change.(*CommitSegments)
+	c := sized(
+		commitOf(l.epoch, table, l.files), rapid.SampledFrom([]int64{100, 700 << 10, 5 << 20}).Draw(t, "bytes"),
+	).Change.(*CommitSegments)
 	c.Segments[0].Rows = int64(len(rows))
 	l.rows[c.Segments[0].ID] = rows
 	for _, seg := range replaced {
@@ -88,7 +90,9 @@ func (l *lake) upsert(t *rapid.T, table *Snapshot) *CommitSegments {
 		seg := table.Segments()[i]
 		file := stripeOf(segmentOf(l.epoch, table, l.files+1))
 		c.Stripes = append(c.Stripes, file)
-		c.Delete = &DeleteRows{file.Data[0], []DeletedFrom{{seg.ID, seg.Rows - seg.LiveRows() + 1, seg.DeletedFile(), 0}}}
+		c.Delete = &DeleteRows{
+			file.Data[0], []DeletedFrom{{seg.ID, seg.Rows - seg.LiveRows() + 1, seg.DeletedFile(), 0}},
+		}
 	}
 	return c
 }
@@ -96,7 +100,9 @@ func (l *lake) upsert(t *rapid.T, table *Snapshot) *CommitSegments {
 func (l *lake) statement(t *rapid.T) {
 	name := rapid.SampledFrom(lakeTables).Draw(t, "table")
 	table := l.table(name)
-	switch rapid.SampledFrom([]string{"append", "upsert", "overwrite", "merge", "transfer", "rollback", "columns", "undrop"}).Draw(t, "statement") {
+	switch rapid.SampledFrom([]string{
+		"append", "upsert", "overwrite", "merge", "transfer", "rollback", "columns", "undrop",
+	}).Draw(t, "statement") {
 	case "append":
 		l.run(Command{Change: l.write(t, table, nil, nil)}, false, name)
 	case "upsert":
@@ -111,7 +117,8 @@ func (l *lake) statement(t *rapid.T) {
 	case "rollback":
 		history, _ := l.s.History(name)
 		to := rapid.SampledFrom(history).Draw(t, "to")
-		if slices.ContainsFunc(l.past[name], func(p pastState) bool { return p.version == to.Version }) { // not inside a transaction
+		if slices.ContainsFunc(l.past[name], func(p pastState) bool { return p.version == to.Version }) {
+			// not inside a transaction
 			l.run(Command{Change: &RollbackTable{Name: name, To: to.Version}}, true, name)
 		}
 	case "columns":
@@ -153,7 +160,9 @@ func (l *lake) transfer(t *rapid.T) {
 	for _, name := range lakeTables {
 		c := l.upsert(t, l.table(name))
 		removes = append(removes, c.Delete != nil)
-		txn.Changes = append(txn.Changes, Command{Change: &AlterTable{Name: name, Comment: new(c.Txn)}}, Command{Change: c})
+		txn.Changes = append(
+			txn.Changes, Command{Change: &AlterTable{Name: name, Comment: new(c.Txn)}}, Command{Change: c},
+		)
 	}
 	l.run(Command{Change: &txn}, false, lakeTables...)
 	for i, name := range lakeTables {
@@ -162,7 +171,9 @@ func (l *lake) transfer(t *rapid.T) {
 }
 
 func (l *lake) wait(t *rapid.T) {
-	steps := []time.Duration{time.Millisecond, 7 * time.Second, 40 * time.Second, 17 * time.Minute, 5 * time.Hour, 20 * time.Hour}
+	steps := []time.Duration{
+		time.Millisecond, 7 * time.Second, 40 * time.Second, 17 * time.Minute, 5 * time.Hour, 20 * time.Hour,
+	}
 	l.now = l.now.Add(rapid.SampledFrom(steps).Draw(t, "wait"))
 }
 
@@ -191,17 +202,21 @@ func (l *lake) checkGuarantee(t *rapid.T, name string) {
 		left--
 		got, err := l.s.Snapshot(name, expr.At{Version: int64(past[i-1].version)})
 		if err != nil || l.content(got) != past[i-1].content {
-			t.Fatalf("the state of %s before version %d: got %v, %v; want %s", name, past[i].version, got, err, past[i-1].content)
+			t.Fatalf("the state of %s before version %d: got %v, %v; want %s",
+				name, past[i].version, got, err, past[i-1].content)
 		}
 	}
 }
 
 var namedTime = regexp.MustCompile(`\d{4}-[-\dT:.]+Z`)
 
-// checkTimes reads a table around each of its commits. An answer must be exact, and an error must name times that can be read.
+// checkTimes reads a table around each of its commits. An answer must be exact, and an error must name times that can
+// be read.
 func (l *lake) checkTimes(t *rapid.T, name string) {
 	for _, p := range l.past[name] {
-		for _, at := range []time.Time{p.time, p.time.Add(-1), p.time.Truncate(time.Minute), p.time.Truncate(time.Hour)} {
+		for _, at := range []time.Time{
+			p.time, p.time.Add(-1), p.time.Truncate(time.Minute), p.time.Truncate(time.Hour),
+		} {
 			err := l.checkTime(t, name, at)
 			if err == nil {
 				continue
@@ -229,7 +244,8 @@ func (l *lake) checkTime(t *rapid.T, name string, at time.Time) error {
 		}
 	}
 	age := l.now.Sub(at)
-	isInstant := age <= l.options.RetainFor && (at.Equal(at.Truncate(time.Hour)) || (age <= 6*time.Hour && at.Equal(at.Truncate(time.Minute))))
+	isInstant := age <= l.options.RetainFor &&
+		(at.Equal(at.Truncate(time.Hour)) || (age <= 6*time.Hour && at.Equal(at.Truncate(time.Minute))))
 
 	got, err := l.s.Snapshot(name, expr.At{Time: at})
 	if (err == nil && l.content(got) != want) || (err != nil && isInstant && want != "") {
@@ -251,13 +267,38 @@ func (l *lake) checkEnd(t *rapid.T) {
 
 func TestRetentionAgainstModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		l := &lake{world: newWorld(t), now: testStart, rows: map[SegmentID][]uint32{}, past: map[string][]pastState{}, named: map[string]namedState{}}
-		l.options = wire.TableOptions{RetainVersions: rapid.SampledFrom([]int64{0, 2}).Draw(rt, "versions"), RetainFor: 24 * time.Hour}
+		l := &lake{
+			world: newWorld(t),
+			now:   testStart,
+			rows:  map[SegmentID][]uint32{},
+			past:  map[string][]pastState{},
+			named: map[string]namedState{},
+		}
+		l.options = wire.TableOptions{
+			RetainVersions: rapid.SampledFrom([]int64{0, 2}).Draw(rt, "versions"),
+			RetainFor:      24 * time.Hour,
+		}
 		l.epoch = l.must(Command{Change: &OpenEpoch{Node: "n"}, Time: l.now}).Epoch
 		for _, name := range lakeTables {
-			l.run(Command{Change: &CreateTable{CreateTable: wire.CreateTable{Name: name, Fields: fields(), Options: l.options}}}, false, name)
+			l.run(
+				Command{Change: &CreateTable{CreateTable: wire.CreateTable{
+					Name:    name,
+					Fields:  fields(),
+					Options: l.options,
+				}}},
+				false,
+				name,
+			)
 		}
-		rt.Repeat(map[string]func(*rapid.T){"a": l.statement, "b": l.statement, "c": l.statement, "wait": l.wait, "pause": l.wait, "expire": l.expire, "name": l.name})
+		rt.Repeat(map[string]func(*rapid.T){
+			"a":      l.statement,
+			"b":      l.statement,
+			"c":      l.statement,
+			"wait":   l.wait,
+			"pause":  l.wait,
+			"expire": l.expire,
+			"name":   l.name,
+		})
 		for _, name := range lakeTables {
 			l.dropName(name)
 		}
@@ -265,11 +306,16 @@ func TestRetentionAgainstModel(t *testing.T) {
 	})
 }
 
-// TestReplacedTableIsAnOldVersion: CREATE OR REPLACE can be undone for RetainFor, also if the disk is full or many tables are dropped.
+// TestReplacedTableIsAnOldVersion: CREATE OR REPLACE can be undone for RetainFor, also if the disk is full or many
+// tables are dropped.
 func TestReplacedTableIsAnOldVersion(t *testing.T) {
 	w, e, table := ready(t, wire.TableOptions{RetainFor: 30 * 24 * time.Hour})
 	before := w.must(commitOf(e, table, 1)).Table.Commit.Time
-	successor := w.must(Command{Change: &CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: fields(), Replace: true}}}).Table
+	successor := w.must(Command{Change: &CreateTable{CreateTable: wire.CreateTable{
+		Name:    "t",
+		Fields:  fields(),
+		Replace: true,
+	}}}).Table
 	if old := w.s.OldVersions(successor.ID); old.Replaced != 1 || old.Bytes == 0 {
 		t.Errorf("the old versions are %+v; want the replaced table and its size", old)
 	}
@@ -291,14 +337,19 @@ func TestReplacedTableIsAnOldVersion(t *testing.T) {
 	}
 }
 
-// TestReplacedTablesAreBounded: a name keeps its last replaced tables, as a table keeps its last overwrites. A dropped namesake stays.
+// TestReplacedTablesAreBounded: a name keeps its last replaced tables, as a table keeps its last overwrites. A dropped
+// namesake stays.
 func TestReplacedTablesAreBounded(t *testing.T) {
 	w, e, dropped := ready(t)
 	w.must(commitOf(e, dropped, 1))
 	w.must(dropTable("t"))
 	var ids []TableID
 	for n := range uint32(maxDropped + 2) {
-		table := w.must(Command{Change: &CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: fields(), Replace: true}}}).Table
+		table := w.must(Command{Change: &CreateTable{CreateTable: wire.CreateTable{
+			Name:    "t",
+			Fields:  fields(),
+			Replace: true,
+		}}}).Table
 		w.must(commitOf(e, table, n+2))
 		ids = append(ids, table.ID)
 	}

@@ -14,8 +14,8 @@ import (
 
 func init() { register(&ChangeRights{}) }
 
-// ChangeRights changes roles, privileges, owners, policies, tags or masks. It adds no table version, because rules apply to all
-// versions. The proposer has validated the expressions, because the catalog cannot bind them.
+// ChangeRights changes roles, privileges, owners, policies, tags or masks. It adds no table version, because rules
+// apply to all versions. The proposer has validated the expressions, because the catalog cannot bind them.
 type ChangeRights wire.ChangeRights
 
 func (*ChangeRights) kind() kind { return kind{"change_rights", transactional | onFullDisk} }
@@ -63,7 +63,8 @@ func (c *ChangeRights) apply(s *State) (Result, error) {
 	return Result{}, fault.Errorf(fault.InvalidArgument, "the change of rights is empty")
 }
 
-// editRights returns an unpublished copy of s.Rights. Because a change of it may affect any table, watchers list all tables again.
+// editRights returns an unpublished copy of s.Rights. Because a change of it may affect any table, watchers list all
+// tables again.
 func (s *State) editRights() *rights.State {
 	s.Rights = new(*s.Rights)
 	s.TableStore.changes.horizon = s.index
@@ -84,9 +85,13 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 	if err := s.Rights.CheckRoles(c.Roles...); err != nil {
 		return err
 	}
-	i := slices.IndexFunc(c.Roles, func(role string) bool { return !credential.Role(role).IsUser() && role != wire.Public })
+	i := slices.IndexFunc(c.Roles, func(role string) bool {
+		return !credential.Role(role).IsUser() && role != wire.Public
+	})
 	if i >= 0 {
-		return fault.Errorf(fault.InvalidArgument, "the privileges of the built-in role %q cannot be changed", c.Roles[i]).WithHint("CREATE ROLE, and grant privileges to that role")
+		return fault.Errorf(fault.InvalidArgument, "the privileges of the built-in role %q cannot be changed",
+			c.Roles[i]).
+			WithHint("CREATE ROLE, and grant privileges to that role")
 	}
 
 	change := func(e *rights.Editor) error { return e.Grant(c) }
@@ -116,9 +121,10 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 
 // editAll changes the rules of all tables and views of a schema, which the subject must own.
 func (s *State) editAll(who rights.Subject, schema string, change func(*rights.Editor) error) error {
-	names := slices.DeleteFunc(slices.Concat(s.Namespace.tables.Keys(), s.Namespace.views.Keys()), func(name string) bool {
-		return rights.SchemaOf(name) != schema || wire.IsCompanion(name)
-	})
+	names := slices.DeleteFunc(slices.Concat(s.Namespace.tables.Keys(), s.Namespace.views.Keys()),
+		func(name string) bool {
+			return rights.SchemaOf(name) != schema || wire.IsCompanion(name)
+		})
 	if err := s.checkNoneHidden(schema, names); err != nil {
 		return err
 	}
@@ -156,7 +162,8 @@ func (s *State) editRules(who rights.Subject, name string, change func(*rights.E
 		return s.editRights().EditAudit(who, change)
 	}
 	if wire.IsSystemTable(name) || wire.IsTemporary(name) {
-		return fault.Errorf(fault.Unsupported, "temporary tables, and system tables other than system.audit, have no privileges, policies or tags")
+		return fault.Errorf(fault.Unsupported,
+			"temporary tables, and system tables other than system.audit, have no privileges, policies or tags")
 	}
 	if err := s.require(who, name, func(a rights.Access) bool { return a.IsOwner && a.Manages() }); err != nil {
 		return err
@@ -198,7 +205,8 @@ func (t table) withRules(rules *wire.Rules) *table {
 	return t.publish()
 }
 
-// editSchemaRules changes the rules of a schema that a subject owns. The schema then exists even without tables, like its rules.
+// editSchemaRules changes the rules of a schema that a subject owns. The schema then exists even without tables, like
+// its rules.
 func (s *State) editSchemaRules(who rights.Subject, name string, change func(*rights.Editor) error) error {
 	if !who.Owns(s.Rights.Schema(name)) {
 		return rights.Denied("permission denied: %s must be the owner of schema %q", who.User, name)
@@ -217,7 +225,14 @@ func (s *State) dropRoles(c wire.DropNames) error {
 		if missing != nil && c.IfExists {
 			continue
 		}
-		err := cmp.Or(missing, s.Rights.DropRole(name), s.trust.CheckUnused(s.time, credential.Role(name)), s.forgetRole(name), s.forgetExternalRole(name), s.checkOwnsNoTask(name))
+		err := cmp.Or(
+			missing,
+			s.Rights.DropRole(name),
+			s.trust.CheckUnused(s.time, credential.Role(name)),
+			s.forgetRole(name),
+			s.forgetExternalRole(name),
+			s.checkOwnsNoTask(name),
+		)
 		if err != nil {
 			return err
 		}
@@ -225,7 +240,8 @@ func (s *State) dropRoles(c wire.DropNames) error {
 	return nil
 }
 
-// forgetRole removes a role from the rules of all tables and views, so that a later role with its name gets no privileges.
+// forgetRole removes a role from the rules of all tables and views, so that a later role with its name gets no
+// privileges.
 func (s *State) forgetRole(role string) (err error) {
 	for _, v := range s.Namespace.Views() {
 		err = cmp.Or(err, rights.CheckUnused(v.Rules, role, "view", v.Name))

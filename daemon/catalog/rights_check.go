@@ -9,8 +9,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
-// DDL is authorized here, when it is applied, because a name may mean another table by then: CREATE OR REPLACE TABLE t AS … may run for
-// an hour, during which another user creates t. Reads and writes of rows name their table by id, and package access authorizes them.
+// DDL is authorized here, when it is applied, because a name may mean another table by then: CREATE OR REPLACE TABLE t
+// AS … may run for an hour, during which another user creates t. Reads and writes of rows name their table by id, and
+// package access authorizes them.
 
 // caller returns the subject that has requested the current command.
 func (s *State) caller() rights.Subject {
@@ -20,7 +21,8 @@ func (s *State) caller() rights.Subject {
 	return s.Rights.Subject(s.by[0].Name, s.by[0].Role)
 }
 
-// AccessTo returns the access of a subject to a table or view. For a free name, it is the access to a table without rules.
+// AccessTo returns the access of a subject to a table or view. For a free name, it is the access to a table without
+// rules.
 func (s *State) AccessTo(who rights.Subject, name string) rights.Access {
 	var rules *wire.Rules
 	if t, ok := s.findTable(name); ok {
@@ -31,8 +33,8 @@ func (s *State) AccessTo(who rights.Subject, name string) rights.Access {
 	return s.Rights.Access(who, name, rules)
 }
 
-// require rejects a subject whose access to a table or view is not enough. A missing table passes only for a subject that sees all
-// tables, because the later error suggests other names.
+// require rejects a subject whose access to a table or view is not enough. A missing table passes only for a subject
+// that sees all tables, because the later error suggests other names.
 func (s *State) require(who rights.Subject, name string, isEnough func(rights.Access) bool) error {
 	a := s.AccessTo(who, name)
 	if isEnough(a) || (who.Rank != "" && s.Namespace.kindOf(name) == "") {
@@ -46,8 +48,9 @@ func (s *State) checkManages(name string) error {
 	return s.require(s.caller(), name, rights.Access.Manages)
 }
 
-// CheckCreates rejects a subject that may not create a table or view with a name. An exact match precedes a match in another
-// case, so a name that differs only in case from another owner's table could take that table's place in the queries of other users.
+// CheckCreates rejects a subject that may not create a table or view with a name. An exact match precedes a match in
+// another case, so a name that differs only in case from another owner's table could take that table's place in the
+// queries of other users.
 func (s *State) CheckCreates(who rights.Subject, name string) error {
 	schema := rights.SchemaOf(name)
 	if missing := wire.SchemaPrivileges &^ s.Rights.OnSchema(who, schema); missing != 0 {
@@ -55,7 +58,9 @@ func (s *State) CheckCreates(who rights.Subject, name string) error {
 	}
 	for _, other := range s.Namespace.Matching(name) {
 		if other != name && !s.AccessTo(who, other).Manages() {
-			return fault.Errorf(fault.TableExists, "%q differs only in case from a table or view of another owner", name).WithHint("use another name")
+			return fault.Errorf(fault.TableExists, "%q differs only in case from a table or view of another owner",
+				name).
+				WithHint("use another name")
 		}
 	}
 	return nil
@@ -69,7 +74,9 @@ func (s *State) SeesSchema(who rights.Subject, name string) bool {
 // checkSchemaVisible rejects a schema that is missing, reserved or hidden from a subject.
 func (s *State) checkSchemaVisible(who rights.Subject, name string) error {
 	if !s.Namespace.HasSchema(name) || !s.SeesSchema(who, name) || wire.IsSystemSchema(name) || wire.IsTemporary(name) {
-		return fault.Errorf(fault.TableNotFound, "schema %q does not exist, or %s has no privilege on it", name, who.User).WithHint("tarn table list")
+		return fault.Errorf(fault.TableNotFound, "schema %q does not exist, or %s has no privilege on it",
+			name, who.User).
+			WithHint("tarn table list")
 	}
 	return nil
 }
@@ -77,7 +84,8 @@ func (s *State) checkSchemaVisible(who rights.Subject, name string) error {
 // checkOwnsSchema rejects a caller who may not alter or drop a schema. Each of its tables is authorized separately.
 func (s *State) checkOwnsSchema(name string) error {
 	who := s.caller()
-	if who.Rank.May(credential.Writer) || who.Owns(s.Rights.Schema(name)) || wire.IsTemporary(name) { // see access.AuthorizeSchema
+	if who.Rank.May(credential.Writer) || who.Owns(s.Rights.Schema(name)) || wire.IsTemporary(name) {
+		// see access.AuthorizeSchema
 		return nil
 	}
 	if err := s.checkSchemaVisible(who, name); err != nil {
@@ -86,11 +94,13 @@ func (s *State) checkOwnsSchema(name string) error {
 	return rights.Denied("permission denied: %s must be the owner of schema %q", who.User, name)
 }
 
-// checkNoneHidden rejects a change of all objects in a schema with tables or views that the caller cannot see, without naming them.
+// checkNoneHidden rejects a change of all objects in a schema with tables or views that the caller cannot see, without
+// naming them.
 func (s *State) checkNoneHidden(schema string, inside []string) error {
 	who := s.caller()
 	if slices.ContainsFunc(inside, func(name string) bool { return !s.AccessTo(who, name).IsVisible() }) {
-		return rights.Denied("permission denied: schema %q contains tables or views of other owners", schema).WithHint("ask an administrator, or name the tables")
+		return rights.Denied("permission denied: schema %q contains tables or views of other owners", schema).
+			WithHint("ask an administrator, or name the tables")
 	}
 	return nil
 }
@@ -99,8 +109,11 @@ func (s *State) checkNoneHidden(schema string, inside []string) error {
 func (s *State) setSchemaOwner(name, owner string) error {
 	who := s.caller()
 	if wire.IsTemporary(name) && !s.Rights.CreatesTables(who) {
-		return rights.Denied("permission denied: temporary tables need the privilege CREATE on a schema, which %s lacks", who.User).
-			WithHint("an administrator can run: CREATE SCHEMA scratch; GRANT USAGE, CREATE ON SCHEMA scratch TO %s", who.User)
+		return rights.Denied(
+			"permission denied: temporary tables need the privilege CREATE on a schema, which %s lacks", who.User,
+		).
+			WithHint("an administrator can run: CREATE SCHEMA scratch; GRANT USAGE, CREATE ON SCHEMA scratch TO %s",
+				who.User)
 	}
 	if !wire.IsTemporary(name) && !who.Rank.May(credential.Writer) {
 		return rights.Denied("permission denied: %s needs the role writer to create a schema", who.User).
@@ -126,8 +139,10 @@ func (t *table) checkUnprotected(column, change string) error {
 		return nil
 	}
 	if policy := rights.PolicyUsing(t.rules, t.newest.Schema.Fields[i].ID); policy != "" {
-		return fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be %s: policy %q reads it", t.name, column, change, policy).
-			WithState(fault.DependentObjects).WithHint("in one transaction: DROP POLICY %s ON %s, change the column, and CREATE POLICY", policy, t.name)
+		return fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be %s: policy %q reads it",
+			t.name, column, change, policy).
+			WithState(fault.DependentObjects).
+			WithHint("in one transaction: DROP POLICY %s ON %s, change the column, and CREATE POLICY", policy, t.name)
 	}
 	return nil
 }

@@ -12,11 +12,13 @@ import (
 
 func init() { register(&RollbackTable{}) }
 
-// RollbackTable rolls a table's rows back to an earlier version, by adding a new version. Columns and options are unchanged.
+// RollbackTable rolls a table's rows back to an earlier version, by adding a new version. Columns and options are
+// unchanged.
 type RollbackTable struct {
-	Name      string  `json:"name"`
-	To        Version `json:"to"`
-	IfVersion Version `json:"if_version,omitempty"` // the rollback fails with fault.Conflict if the table has a newer version; 0: no condition
+	Name string  `json:"name"`
+	To   Version `json:"to"`
+	// the rollback fails with fault.Conflict if the table has a newer version; 0: no condition
+	IfVersion Version `json:"if_version,omitempty"`
 
 	ByEngine bool `json:"by_engine,omitempty"` // an Iceberg engine resets its branch main; see SnapshotRequirement
 }
@@ -29,8 +31,8 @@ func (*RollbackTable) audit(_ *State, r Result) audit.Entry {
 	return audit.Entry{Change: "table rollback", Object: r.Table.Name, Detail: r.Table.Commit.Detail}
 }
 
-// apply removes the segments that the earlier table version lacks, and adds its other segments back. No data is rewritten, because
-// retention has kept these segments.
+// apply removes the segments that the earlier table version lacks, and adds its other segments back. No data is
+// rewritten, because retention has kept these segments.
 func (c *RollbackTable) apply(s *State) (Result, error) {
 	if err := cmp.Or(s.checkManages(c.Name), s.checkNotCompanion(c.Name, "rolled back")); err != nil {
 		return Result{}, err
@@ -44,22 +46,38 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	if c.IfVersion != 0 && c.IfVersion != old.newest.Version {
-		return Result{}, fault.Errorf(fault.Conflict, "table %q was changed concurrently, so it was not rolled back", c.Name)
+		return Result{}, fault.Errorf(fault.Conflict, "table %q was changed concurrently, so it was not rolled back",
+			c.Name)
 	}
 
-	err = cmp.Or(old.newest.CheckNotTopic("a rollback"), old.newest.CheckNotBucket("a rollback"), old.newest.CheckNotMaterialized("a rollback"), old.checkRollbackPositions(before))
+	err = cmp.Or(
+		old.newest.CheckNotTopic("a rollback"),
+		old.newest.CheckNotBucket("a rollback"),
+		old.newest.CheckNotMaterialized("a rollback"),
+		old.checkRollbackPositions(before),
+	)
 	if err != nil {
 		return Result{}, err
 	}
 	before = s.TableStore.WithRestored(before)
-	err = cmp.Or(old.checkRollback(before), old.checkRollbackConstraints(before), old.checkComplete(before), s.Vaults.checkKnown(before))
+	err = cmp.Or(
+		old.checkRollback(before),
+		old.checkRollbackConstraints(before),
+		old.checkComplete(before),
+		s.Vaults.checkKnown(before),
+	)
 	if err != nil {
 		return Result{}, err
 	}
 
 	t := *old
 	version := t.newest.Version + 1
-	entry := Commit{Operation: OperationRollback, Detail: fmt.Sprintf(rollbackDetail, c.To), SchemaID: t.lastCommit().SchemaID, LastTruncate: before.Commit.LastTruncate}
+	entry := Commit{
+		Operation:    OperationRollback,
+		Detail:       fmt.Sprintf(rollbackDetail, c.To),
+		SchemaID:     t.lastCommit().SchemaID,
+		LastTruncate: before.Commit.LastTruncate,
+	}
 	if c.ByEngine {
 		entry.LastSnapshot = version
 	}
@@ -102,7 +120,8 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 // OperationRollback is the Commit.Operation of a rollback.
 const OperationRollback = "rollback"
 
-// rollbackDetail is the format of a rollback's text in the table history (Commit.Detail). wire.Commit.RolledBackTo parses it.
+// rollbackDetail is the format of a rollback's text in the table history (Commit.Detail). wire.Commit.RolledBackTo
+// parses it.
 const rollbackDetail = "to version %d"
 
 // sameRows reports whether two catalog entries of a segment have the same deleted rows. other may be nil.

@@ -19,8 +19,9 @@ const (
 	minScheduleInterval = time.Second
 )
 
-// SetSchedule adds or replaces the schedule of a vault. The first run is due after one interval. A changed schedule keeps the
-// outcome of its runs. A second site follows one vault, so a schedule for following also replaces an earlier schedule for following.
+// SetSchedule adds or replaces the schedule of a vault. The first run is due after one interval. A changed schedule
+// keeps the outcome of its runs. A second site follows one vault, so a schedule for following also replaces an earlier
+// schedule for following.
 type SetSchedule wire.Schedule
 
 func (*SetSchedule) kind() kind { return kind{"set_schedule", onFollower} }
@@ -50,9 +51,12 @@ func (c *SetSchedule) apply(s *State) (Result, error) {
 	}
 	state.Schedule = wire.Schedule(*c)
 
-	s.Vaults.removeSchedules(func(old wire.ScheduleState) bool { return old.Vault == c.Vault || (old.Follow && c.Follow) })
+	s.Vaults.removeSchedules(func(old wire.ScheduleState) bool {
+		return old.Vault == c.Vault || (old.Follow && c.Follow)
+	})
 	if len(s.Vaults.schedules) >= maxSchedules {
-		return Result{}, fault.Errorf(fault.Conflict, "the cluster already has %d backup schedules", maxSchedules).WithHint("tarn backup schedule list")
+		return Result{}, fault.Errorf(fault.Conflict, "the cluster already has %d backup schedules", maxSchedules).
+			WithHint("tarn backup schedule list")
 	}
 	s.Vaults.schedules = append(s.Vaults.schedules, state)
 	return Result{}, nil
@@ -61,15 +65,18 @@ func (c *SetSchedule) apply(s *State) (Result, error) {
 func (c *SetSchedule) check(s *State) error {
 	switch {
 	case c.Every < minScheduleInterval:
-		return fault.Errorf(fault.InvalidArgument, "the interval of a schedule must be at least %v, not %v", minScheduleInterval, c.Every)
+		return fault.Errorf(fault.InvalidArgument, "the interval of a schedule must be at least %v, not %v",
+			minScheduleInterval, c.Every)
 	case c.Keep < 0:
 		return fault.Errorf(fault.InvalidArgument, "invalid backup retention period %v", c.Keep)
 	case c.Follow && c.Keep > 0:
-		return fault.Errorf(fault.InvalidArgument, "a second site cannot prune the backups that it follows").WithHint("set --keep on the primary cluster")
+		return fault.Errorf(fault.InvalidArgument, "a second site cannot prune the backups that it follows").
+			WithHint("set --keep on the primary cluster")
 	case !c.Follow && c.AcceptSettings:
 		return fault.Errorf(fault.InvalidArgument, "only a schedule for following installs settings")
 	case c.Follow && s.follow == nil:
-		return fault.Errorf(fault.Conflict, "this cluster is not following another cluster").WithHint("tarn backup follow %s", c.Vault)
+		return fault.Errorf(fault.Conflict, "this cluster is not following another cluster").
+			WithHint("tarn backup follow %s", c.Vault)
 	}
 	return nil
 }
@@ -87,7 +94,8 @@ func (c *RemoveSchedule) audit(*State, Result) audit.Entry {
 
 func (c *RemoveSchedule) apply(s *State) (Result, error) {
 	if s.Vaults.scheduleOf(c.Vault) < 0 {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "vault %q has no schedule", c.Vault).WithHint("tarn backup schedule list")
+		return Result{}, fault.Errorf(fault.InvalidArgument, "vault %q has no schedule", c.Vault).
+			WithHint("tarn backup schedule list")
 	}
 	s.Vaults.removeSchedules(func(old wire.ScheduleState) bool { return old.Vault == c.Vault })
 	return Result{}, nil
@@ -122,7 +130,8 @@ func (c *NoteScheduledRun) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// Schedules returns the schedules for backups and following, oldest first. Do not change the slice, because it is shared.
+// Schedules returns the schedules for backups and following, oldest first. Do not change the slice, because it is
+// shared.
 func (vs *Vaults) Schedules() []wire.ScheduleState { return vs.schedules }
 
 // scheduleOf returns the index of a vault's schedule, or -1.

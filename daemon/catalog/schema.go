@@ -27,7 +27,8 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	_, created := s.Namespace.schemas.Get(c.Name)
 	switch {
 	case !c.IfNotExists && s.Namespace.HasSchema(c.Name) && s.SeesSchema(s.caller(), c.Name):
-		return Result{}, fault.Errorf(fault.TableExists, "schema %q already exists", c.Name).WithHint("CREATE SCHEMA IF NOT EXISTS %s", expr.Col(c.Name))
+		return Result{}, fault.Errorf(fault.TableExists, "schema %q already exists", c.Name).
+			WithHint("CREATE SCHEMA IF NOT EXISTS %s", expr.Col(c.Name))
 	case (created && s.SeesSchema(s.caller(), c.Name)) || wire.IsDefaultSchema(c.Name):
 		return Result{Duplicate: true}, nil
 	}
@@ -42,7 +43,8 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// abandonedSchemas returns the temporary schemas whose access token was revoked or has expired, so that their session cannot drop them.
+// abandonedSchemas returns the temporary schemas whose access token was revoked or has expired, so that their session
+// cannot drop them.
 func (s *State) abandonedSchemas(now time.Time) (names []string) {
 	for name, e := range s.Namespace.schemas.From(wire.TemporaryPrefix) {
 		if !strings.HasPrefix(name, wire.TemporaryPrefix) {
@@ -85,7 +87,8 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 		return Result{Duplicate: true}, nil
 	case !created && len(inside) == 0:
 		near := suggest(c.Name, s.Namespace.Schemas())
-		return Result{}, fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", c.Name, near).WithHint("tarn table list")
+		return Result{}, fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", c.Name, near).
+			WithHint("tarn table list")
 	case len(inside) > 0 && !c.Cascade:
 		return Result{}, fault.Errorf(fault.Conflict, "schema %q is not empty: it contains %q", c.Name, inside[0]).
 			WithHint("DROP SCHEMA %s CASCADE drops its tables and views, too", expr.Col(c.Name))
@@ -113,12 +116,14 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 func checkSchemaName(name string) error {
 	err := checkTableName(withoutLevels(name))
 	if err != nil || strings.Contains(name, ".") || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) {
-		return fault.Errorf(fault.InvalidArgument, "schema name %.80q: want letters, digits, '_' or '-', with '~' between levels, and not a reserved schema name", name)
+		return fault.Errorf(fault.InvalidArgument, "schema name %.80q: "+
+			"want letters, digits, '_' or '-', with '~' between levels, and not a reserved schema name", name)
 	}
 	return nil
 }
 
-// withoutLevels replaces the separators of a schema name by valid characters, unless a level is empty or the first level is reserved.
+// withoutLevels replaces the separators of a schema name by valid characters, unless a level is empty or the first
+// level is reserved.
 func withoutLevels(name string) string {
 	levels := strings.Split(name, wire.LevelSeparator)
 	if slices.Contains(levels, "") || wire.IsSystemSchema(levels[0]) {

@@ -81,7 +81,8 @@ type segmentSet struct {
 	positions func() map[SegmentID]int // of listed segments, which may have any order
 }
 
-// segmentsAt returns the segments of a retained version. An old version's trees are the newest trees with the later changes undone.
+// segmentsAt returns the segments of a retained version. An old version's trees are the newest trees with the later
+// changes undone.
 func (t *table) segmentsAt(v Version) *segmentSet {
 	return &segmentSet{table: t, build: func(kind int) *Tree {
 		if v == t.newest.Version {
@@ -121,8 +122,8 @@ func (s *segmentSet) tree(kind int) *Tree {
 
 func (t *Snapshot) set() *segmentSet { return cmp.Or(t.segments, noSegments) }
 
-// All yields all segments in table order: by the version that added them, then by id. It takes linear time, so a statement should use
-// Search, Segment or SegmentAt instead.
+// All yields all segments in table order: by the version that added them, then by id. It takes linear time, so a
+// statement should use Search, Segment or SegmentAt instead.
 func (t *Snapshot) All() iter.Seq[*Segment] {
 	if set := t.set(); set.table != nil {
 		return set.tree(byPosition).All()
@@ -153,7 +154,8 @@ func (t *Snapshot) Segment(id SegmentID) *Segment {
 	return t.set().tree(byID).firstOf(id, 0)
 }
 
-// IndexOf returns the index in Segments of the entry with seg's id, or -1, in logarithmic time. seg may be from another version.
+// IndexOf returns the index in Segments of the entry with seg's id, or -1, in logarithmic time. seg may be from another
+// version.
 func (t *Snapshot) IndexOf(seg *Segment) int {
 	own := t.Segment(seg.ID)
 	switch set := t.set(); {
@@ -174,7 +176,8 @@ func (t *Snapshot) Named(ids []string) ([]*Segment, error) {
 		id, _ := ParseSegmentID(text) // no segment has id 0
 		found[i] = t.Segment(id)
 		if found[i] == nil {
-			return nil, fault.Errorf(fault.InvalidArgument, "segment %s is not part of table %s at version %d", text, t.Name, t.Version).
+			return nil, fault.Errorf(fault.InvalidArgument, "segment %s is not part of table %s at version %d",
+				text, t.Name, t.Version).
 				WithHint("tarn segment list %s", t.Name)
 		}
 	}
@@ -223,14 +226,17 @@ func (t *Snapshot) InPartition(values []schema.PartitionValue, holds func(Totals
 
 // WalkPartition is Tree.Walk for the segments of one partition. The subtrees at its ends may include other partitions.
 func (t *Snapshot) WalkPartition(values []schema.PartitionValue, enter func(*Tree) bool) iter.Seq[*Segment] {
-	inside := Walker(t.set().tree(byPartition).Walk).Only(func(seg *Segment) bool { return slices.Equal(seg.Partition, values) })
+	inside := Walker(t.set().tree(byPartition).Walk).Only(func(seg *Segment) bool {
+		return slices.Equal(seg.Partition, values)
+	})
 	return inside(func(sub *Tree) bool {
-		return comparePartitions(sub.First.Partition, values) <= 0 && comparePartitions(values, sub.Totals().last.Partition) <= 0 && enter(sub)
+		return comparePartitions(sub.First.Partition, values) <= 0 &&
+			comparePartitions(values, sub.Totals().last.Partition) <= 0 && enter(sub)
 	})
 }
 
-// PartitionsWith yields each partition in which at least n segments match a monotonic predicate (see Where). The result may include
-// false positives and duplicates.
+// PartitionsWith yields each partition in which at least n segments match a monotonic predicate (see Where). The result
+// may include false positives and duplicates.
 func (t *Snapshot) PartitionsWith(n int, holds func(Totals) bool, yield func([]schema.PartitionValue)) {
 	enter := func(sub *Tree) bool {
 		sum := sub.Totals()
@@ -256,8 +262,8 @@ func (t *Snapshot) PartitionsWith(n int, holds func(Totals) bool, yield func([]s
 	}
 }
 
-// Where yields the segments whose Totals match a predicate, in table order. The predicate prunes subtrees, so it must be monotonic:
-// if it matches a segment, it must match every subtree that contains the segment.
+// Where yields the segments whose Totals match a predicate, in table order. The predicate prunes subtrees, so it must
+// be monotonic: if it matches a segment, it must match every subtree that contains the segment.
 func (t *Snapshot) Where(holds func(Totals) bool) iter.Seq[*Segment] {
 	return t.set().tree(byPosition).where(holds)
 }

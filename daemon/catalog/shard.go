@@ -27,7 +27,8 @@ func (*PlaceShards) kind() kind { return kind{"place_shards", routine | onFollow
 
 func (*PlaceShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
-// apply marks shards as present on their assigned disks. It ignores shards whose disk has changed since, or whose stripe is gone.
+// apply marks shards as present on their assigned disks. It ignores shards whose disk has changed since, or whose
+// stripe is gone.
 func (c *PlaceShards) apply(s *State) (Result, error) {
 	for _, m := range c.Shards {
 		st, g := s.Topology.shardAt(m)
@@ -91,7 +92,9 @@ func (c *QuarantineShard) apply(s *State) (Result, error) {
 		reason = strings.ToValidUTF8(reason[:maxKeyBytes], "")
 	}
 	next := *st
-	next.quarantined = slices.DeleteFunc(slices.Clone(st.quarantined), func(p Quarantined) bool { return p.Slot == c.Slot })
+	next.quarantined = slices.DeleteFunc(
+		slices.Clone(st.quarantined), func(p Quarantined) bool { return p.Slot == c.Slot },
+	)
 	next.quarantined = append(next.quarantined, Quarantined{Slot: c.Slot, Reason: reason, Since: s.time})
 	s.Topology.stripes.Set(next.ID, &next)
 	return Result{}, nil

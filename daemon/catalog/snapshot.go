@@ -34,8 +34,8 @@ type Snapshot struct {
 	declared *wire.TableOptions // the table's own options, if On has overridden Options
 }
 
-// On returns a copy of the snapshot whose options place new segments on the given tier. profile overrides the compression
-// profile, unless it is "".
+// On returns a copy of the snapshot whose options place new segments on the given tier. profile overrides the
+// compression profile, unless it is "".
 func (t *Snapshot) On(tier, profile string) *Snapshot {
 	next := *t
 	if t.declared == nil {
@@ -53,7 +53,8 @@ func (t *Snapshot) WithSegments(segments []*Segment) *Snapshot {
 	return &next
 }
 
-// PartitionText formats a partition's leading values, as in "country=DE/year=2024", or returns "" for an unpartitioned table.
+// PartitionText formats a partition's leading values, as in "country=DE/year=2024", or returns "" for an unpartitioned
+// table.
 func (t *Snapshot) PartitionText(values []schema.PartitionValue) string {
 	var parts []string
 	for i, v := range values {
@@ -69,8 +70,8 @@ func (t *Snapshot) PartitionText(values []schema.PartitionValue) string {
 	return strings.Join(parts, "/")
 }
 
-// Except returns the difference of two table versions: the snapshot without the rows that other has in the same segments. The result has
-// the newer of the two schemas.
+// Except returns the difference of two table versions: the snapshot without the rows that other has in the same
+// segments. The result has the newer of the two schemas.
 func (t *Snapshot) Except(other *Snapshot) *Snapshot {
 	var left []*Segment
 	for _, seg := range t.entriesNotIn(other) {
@@ -90,8 +91,8 @@ func (t *Snapshot) Except(other *Snapshot) *Snapshot {
 	return next
 }
 
-// Queried returns the table snapshot that a query reads: one version, the difference of two versions, or given segments with their
-// deleted rows.
+// Queried returns the table snapshot that a query reads: one version, the difference of two versions, or given segments
+// with their deleted rows.
 func (s *State) Queried(name string, q *expr.Query) (*Snapshot, error) {
 	if q.Stored != 0 {
 		return s.Stored(name, q.At.Table, q.Stored, q.Segments)
@@ -103,7 +104,8 @@ func (s *State) Queried(name string, q *expr.Query) (*Snapshot, error) {
 	except := q.Except
 	except.Table = fmt.Sprint(t.ID)
 	if q.Except.Table != "" && q.Except.Table != except.Table {
-		return nil, fault.Errorf(fault.InvalidArgument, `"except" must be a version of table %q, which has the id %s`, t.Name, except.Table).
+		return nil, fault.Errorf(fault.InvalidArgument, `"except" must be a version of table %q, which has the id %s`,
+			t.Name, except.Table).
 			WithHint("give only the version or the time")
 	}
 	other, err := s.Snapshot(name, except)

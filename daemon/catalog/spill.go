@@ -17,10 +17,11 @@ func init() { tuning.InTests(&SpillAfter, 8) }
 // Manifests returns the manifests that have the state's older entries.
 func (s *State) Manifests() manifest.Set { return s.manifests }
 
-// Spill returns an equal state whose trees have only their roots in memory, if about limit tree nodes have changed since the last
-// time. Otherwise it returns s. store gets the manifests, unless s already has a store.
+// Spill returns an equal state whose trees have only their roots in memory, if about limit tree nodes have changed
+// since the last time. Otherwise it returns s. store gets the manifests, unless s already has a store.
 //
-// It is deterministic like Apply, and has the same rule for concurrent use. Replicas that call it after each command get equal manifests.
+// It is deterministic like Apply, and has the same rule for concurrent use. Replicas that call it after each command
+// get equal manifests.
 func (s *State) Spill(store *manifest.Store, limit int) *State {
 	changed := s.TableStore.unspilled
 	for _, root := range s.fileMaps() {
@@ -50,7 +51,10 @@ func (s *State) Spill(store *manifest.Store, limit int) *State {
 
 func (s *State) fileMaps() [6]**fileNode {
 	top := &s.Topology
-	return [...]**fileNode{&top.stripes.root, &top.shards.root, &top.members.root, &s.TableStore.segments.root, &s.TableStore.shared.root, &s.Vaults.copies.root}
+	return [...]**fileNode{
+		&top.stripes.root, &top.shards.root, &top.members.root, &s.TableStore.segments.root, &s.TableStore.shared.root,
+		&s.Vaults.copies.root,
+	}
 }
 
 func (s *State) codeFileMaps(c *manifest.Codec) {

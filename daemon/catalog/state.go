@@ -16,10 +16,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 )
 
-// State is everything that the cluster has agreed on at one index of the Raft log. It is immutable: Apply returns a new State that shares
-// all unchanged data. So a State can be kept for any time, and concurrent reads are safe.
+// State is everything that the cluster has agreed on at one index of the Raft log. It is immutable: Apply returns a new
+// State that shares all unchanged data. So a State can be kept for any time, and concurrent reads are safe.
 //
-// Its components, such as Topology and TableStore, do not know each other. Rules that span them are methods of State or of a Change.
+// Its components, such as Topology and TableStore, do not know each other. Rules that span them are methods of State or
+// of a Change.
 type State struct {
 	Topology   Topology
 	TableStore TableStore
@@ -79,8 +80,8 @@ func NewState() *State {
 // Index returns the Raft index of the last applied command.
 func (s *State) Index() uint64 { return s.index }
 
-// ReplayableFrom reports whether s.ForDisks() follows from base.ForDisks() and the commands between them, and whether these commands
-// are free of secrets.
+// ReplayableFrom reports whether s.ForDisks() follows from base.ForDisks() and the commands between them, and whether
+// these commands are free of secrets.
 func (s *State) ReplayableFrom(base *State) bool { return s.barrier <= base.index }
 
 // Time returns the cluster's clock: the time of the newest command.
@@ -107,7 +108,8 @@ func (s *State) TableByID(id TableID) (*Snapshot, error) {
 // HasName reports whether a table or view has exactly this name.
 func (s *State) HasName(name string) bool { return s.Namespace.kindOf(name) != "" }
 
-// findTable is tableNamed for callers that expect a missing table: the error of tableNamed compares the name with all table names.
+// findTable is tableNamed for callers that expect a missing table: the error of tableNamed compares the name with all
+// table names.
 func (s *State) findTable(name string) (*table, bool) {
 	id, ok := s.Namespace.tables.Get(name)
 	if !ok {
@@ -171,7 +173,8 @@ func (s *State) UserTables() int {
 	return n
 }
 
-// History returns a table's commits that retention has kept, oldest first. Do not change the slice, because it is shared.
+// History returns a table's commits that retention has kept, oldest first. Do not change the slice, because it is
+// shared.
 func (s *State) History(name string) ([]Commit, error) {
 	t, err := s.tableNamed(name)
 	if err != nil {
@@ -180,8 +183,9 @@ func (s *State) History(name string) ([]Commit, error) {
 	return t.commits.View(), nil
 }
 
-// Snapshot returns a table at a version, at a time, or at its newest version. For a time it has exactly the rows of that time.
-// fault.VersionNotFound means that the version never existed or has expired, or that the time is after the cluster time.
+// Snapshot returns a table at a version, at a time, or at its newest version. For a time it has exactly the rows of
+// that time. fault.VersionNotFound means that the version never existed or has expired, or that the time is after the
+// cluster time.
 func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 	t, err := s.tableOf(name, at.Table)
 	if err != nil {
@@ -201,7 +205,8 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 		c, err = t.commitOf(Version(named.Version))
 		err = cmp.Or(missing, err)
 	case at.Name != "" || (at.Version != 0 && !at.Time.IsZero()):
-		err = fault.Errorf(fault.InvalidArgument, "the query has both a version and a time for table %q", name).WithHint("use only one of them")
+		err = fault.Errorf(fault.InvalidArgument, "the query has both a version and a time for table %q", name).
+			WithHint("use only one of them")
 	case at.Version != 0:
 		c, err = t.commitOf(Version(at.Version))
 	case !at.Time.IsZero():
@@ -213,7 +218,8 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 	return t.at(c), nil
 }
 
-// edit replaces *m with a copy-on-write clone and returns it. The clone may be changed until readers can see the new catalog state.
+// edit replaces *m with a copy-on-write clone and returns it. The clone may be changed until readers can see the new
+// catalog state.
 func edit[K cmp.Ordered, V any](m *collections.Map[K, V]) collections.Map[K, V] {
 	*m = (*m).Clone()
 	return *m

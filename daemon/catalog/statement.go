@@ -6,8 +6,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// A client that gets no answer to a DDL statement or a COMMIT repeats it, perhaps on another node. So the state remembers the
-// ids of the newest commands; see Command.Statement. Statements that write rows are remembered by their tables, as producers.
+// A client that gets no answer to a DDL statement or a COMMIT repeats it, perhaps on another node. So the state
+// remembers the ids of the newest commands; see Command.Statement. Statements that write rows are remembered by their
+// tables, as producers.
 
 // statementWindow is the number of remembered DDL statements and transactions.
 const statementWindow = 10_000
@@ -55,8 +56,8 @@ func (s *State) rememberStatement(id string, r Result) {
 	})
 }
 
-// HasCommitted reports whether the transaction with an id was committed, as long as the catalog remembers it. Only a Fence can
-// tell that it was not.
+// HasCommitted reports whether the transaction with an id was committed, as long as the catalog remembers it. Only a
+// Fence can tell that it was not.
 func (s *State) HasCommitted(id string) bool {
 	_, ok := s.statements.Get(id)
 	return ok

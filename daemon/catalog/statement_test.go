@@ -88,7 +88,8 @@ func TestCommitCreatesTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r := w.must(commit(5, "c")); r.Table.ID != id || r.Table.Commit.TotalRows != 10 || len(w.s.TableStore.Dropped()) != 1 {
+	if r := w.must(commit(5, "c")); r.Table.ID != id || r.Table.Commit.TotalRows != 10 ||
+		len(w.s.TableStore.Dropped()) != 1 {
 		t.Errorf("got %+v; want another table u, and the old one dropped", r.Table)
 	}
 }

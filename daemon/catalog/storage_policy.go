@@ -10,8 +10,9 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// PolicyOf returns the storage policy in a table's options, or nil. Its time column (By) is always set. An invalid stored policy counts
-// as no policy, so that it cannot crash a node. The policy of a bucket applies only to its chunks; see ChunkPolicy.
+// PolicyOf returns the storage policy in a table's options, or nil. Its time column (By) is always set. An invalid
+// stored policy counts as no policy, so that it cannot crash a node. The policy of a bucket applies only to its chunks;
+// see ChunkPolicy.
 func PolicyOf(o wire.TableOptions) *policy.Policy {
 	if o.Bucket != nil {
 		return nil
@@ -36,8 +37,8 @@ func parsePolicy(text string) *policy.Policy {
 	return p
 }
 
-// resolvePolicy returns a storage policy in canonical form, including the time column that determines a row's age. The column
-// may be omitted if the table has only one date or timestamp column.
+// resolvePolicy returns a storage policy in canonical form, including the time column that determines a row's age. The
+// column may be omitted if the table has only one date or timestamp column.
 func resolvePolicy(s *schema.Schema, text string) (string, error) {
 	if text == "" || text == wire.Auto {
 		return text, nil
@@ -57,10 +58,13 @@ func resolvePolicy(s *schema.Schema, text string) (string, error) {
 	case p.By == "" && len(times) == 1:
 		p.By = times[0]
 	case p.By == "" && len(times) == 0:
-		return "", fault.Errorf(fault.InvalidArgument, "a storage policy needs a date or timestamp column, and the table has none").
+		return "", fault.Errorf(fault.InvalidArgument,
+			"a storage policy needs a date or timestamp column, and the table has none").
 			WithHint("choose a tier for all rows: tarn table alter TABLE set tier=cold")
 	case p.By == "":
-		return "", fault.Errorf(fault.InvalidArgument, "the time column of the storage policy is ambiguous: %s", strings.Join(times, ", ")).WithHint("add \"; by %s\" to the policy", times[0])
+		return "", fault.Errorf(fault.InvalidArgument, "the time column of the storage policy is ambiguous: %s",
+			strings.Join(times, ", ")).
+			WithHint("add \"; by %s\" to the policy", times[0])
 	}
 
 	i := s.Index(p.By)
@@ -68,7 +72,9 @@ func resolvePolicy(s *schema.Schema, text string) (string, error) {
 		return "", noColumn(s, "storage policy", p.By)
 	}
 	if f := s.Fields[i]; !isDateOrTimestamp(f.Type) {
-		return "", fault.Errorf(fault.InvalidArgument, "column %q cannot be the time column of a storage policy: it is %s, not a date or timestamp", f.Name, schema.TypeText(f.Type))
+		return "", fault.Errorf(fault.InvalidArgument,
+			"column %q cannot be the time column of a storage policy: it is %s, not a date or timestamp",
+			f.Name, schema.TypeText(f.Type))
 	}
 	p.By = s.Fields[i].Name
 	if _, err := policy.Parse(p.String()); err != nil { // it may be longer than text
@@ -81,8 +87,8 @@ func isDateOrTimestamp(t arrow.DataType) bool {
 	return t.ID() == arrow.DATE32 || t.ID() == arrow.TIMESTAMP
 }
 
-// policyIn returns the table's storage policy with the column names of an older schema, or "" if that schema lacks the policy's time
-// column.
+// policyIn returns the table's storage policy with the column names of an older schema, or "" if that schema lacks the
+// policy's time column.
 func (t *table) policyIn(older *schema.Schema) string {
 	p := PolicyOf(t.options)
 	if p == nil {
@@ -104,7 +110,9 @@ func (vs *Vaults) checkPolicy(t *table) error {
 		return nil
 	}
 	if len(t.options.PrimaryKey) > 0 && t.options.Bucket == nil {
-		return fault.Errorf(fault.Unsupported, "table %q has a primary key, so its rows cannot be archived: uniqueness checks need all rows on disk", t.name).
+		return fault.Errorf(fault.Unsupported,
+			"table %q has a primary key, so its rows cannot be archived: uniqueness checks need all rows on disk",
+			t.name).
 			WithHint("end the policy with a tier: …, then archive")
 	}
 	return vs.checkSafe(by.Vaults)

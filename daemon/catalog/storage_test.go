@@ -25,7 +25,12 @@ type clusterModel struct {
 }
 
 func newClusterModel() *clusterModel {
-	r := &clusterModel{s: NewState(), files: map[string]map[ShardFile]bool{}, node: map[string]string{}, epoch: map[string]Epoch{}}
+	r := &clusterModel{
+		s:     NewState(),
+		files: map[string]map[ShardFile]bool{},
+		node:  map[string]string{},
+		epoch: map[string]Epoch{},
+	}
 	for i := range 4 {
 		for j := range 2 {
 			disk := fmt.Sprintf("d%d%d", i, j)
@@ -80,7 +85,9 @@ func (r *clusterModel) AddGroup(t *rapid.T) {
 	if len(r.s.Topology.Groups()) > 4 {
 		t.Skip("enough groups")
 	}
-	scheme := rapid.SampledFrom([]tiering.Scheme{{Data: 1}, {Data: 1, Parity: 1}, {Data: 1, Parity: 2}, {Data: 2, Parity: 2}, {Data: 3, Parity: 2}}).Draw(t, "scheme")
+	scheme := rapid.SampledFrom([]tiering.Scheme{
+		{Data: 1}, {Data: 1, Parity: 1}, {Data: 1, Parity: 2}, {Data: 2, Parity: 2}, {Data: 3, Parity: 2},
+	}).Draw(t, "scheme")
 	disks := rapid.Permutation(slices.Sorted(maps.Keys(r.node))).Draw(t, "disks")
 	last := GroupID(0)
 	for _, g := range r.s.Topology.Groups() {
@@ -93,7 +100,8 @@ func (r *clusterModel) AddGroup(t *rapid.T) {
 func (r *clusterModel) RemoveGroup(t *rapid.T) {
 	g := r.anyGroup(t)
 	stripes, _, _ := r.s.Topology.GroupLoad(g.ID)
-	inUse := stripes > 0 || slices.ContainsFunc(r.s.Topology.Garbage(), func(d GarbageStripe) bool { return d.Stripe.Group == g.ID })
+	inUse := stripes > 0 ||
+		slices.ContainsFunc(r.s.Topology.Garbage(), func(d GarbageStripe) bool { return d.Stripe.Group == g.ID })
 	if res := r.apply(Command{Change: &RemoveGroup{ID: g.ID, IfIndex: g.Index}}); (res.Err != nil) != inUse {
 		t.Fatalf("removing group %+v of %d stripes: %v", g, stripes, res.Err)
 	}
@@ -186,7 +194,11 @@ func (r *clusterModel) Replace(t *rapid.T) {
 	gone := rapid.SampledFrom(idsOf(snap)).Draw(t, "segment")
 	r.lastN++
 	r.apply(Command{Change: &CommitSegments{
-		Txn: fmt.Sprint("r", r.lastN), Epoch: r.epoch[r.anyNode(t)], Table: r.table.ID, SchemaID: r.table.Schema.ID, Remove: []SegmentID{gone},
+		Txn:      fmt.Sprint("r", r.lastN),
+		Epoch:    r.epoch[r.anyNode(t)],
+		Table:    r.table.ID,
+		SchemaID: r.table.Schema.ID,
+		Remove:   []SegmentID{gone},
 	}})
 	late := Command{Change: &ExpireVersions{}}
 	r.apply(Command{Change: &AlterTable{Name: "t", Options: &wire.TableOptions{RetainVersions: 1, RetainFor: 1}}})
@@ -226,7 +238,9 @@ func (r *clusterModel) Rot(t *rapid.T) {
 		t.Skip("no file")
 	}
 	name := func(f ShardFile) string { return f.String() }
-	files := slices.SortedFunc(maps.Keys(r.files[disk]), func(a, b ShardFile) int { return bytes.Compare([]byte(name(a)), []byte(name(b))) })
+	files := slices.SortedFunc(maps.Keys(r.files[disk]), func(a, b ShardFile) int {
+		return bytes.Compare([]byte(name(a)), []byte(name(b)))
+	})
 	f := rapid.SampledFrom(files).Draw(t, "file")
 	delete(r.files[disk], f)
 	r.eachShard(func(l Location, i int) {
@@ -359,8 +373,10 @@ func (r *clusterModel) checkData(t *rapid.T, g *group) {
 		for _, m := range l.Data {
 			data += m.Bytes
 			seg, in, ok := r.s.TableStore.SegmentOf(m.Segment)
-			if ok != r.s.TableStore.IsReferenced(m.Segment) || (ok && (seg.ID != m.Segment || seg.Bytes != m.Bytes || in.ID != r.table.ID)) {
-				t.Fatalf("segment %s is found as %+v, %v; want it if it is referred to: %v", m.Segment, seg, ok, r.s.TableStore.IsReferenced(m.Segment))
+			if ok != r.s.TableStore.IsReferenced(m.Segment) ||
+				(ok && (seg.ID != m.Segment || seg.Bytes != m.Bytes || in.ID != r.table.ID)) {
+				t.Fatalf("segment %s is found as %+v, %v; want it if it is referred to: %v",
+					m.Segment, seg, ok, r.s.TableStore.IsReferenced(m.Segment))
 			}
 		}
 		return true
@@ -374,9 +390,10 @@ func TestStorageAgainstClusterModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := newClusterModel()
 		t.Repeat(map[string]func(*rapid.T){
-			"": r.Check, "restart": r.Restart, "add group": r.AddGroup, "remove group": r.RemoveGroup, "move": r.Move, "instead": r.Instead, "commit": r.Commit, "commit again": r.Commit,
-			"replace": r.Replace, "break": r.Break, "lose": r.Lose, "set state": r.SetState, "rot": r.Rot,
-			"repair": r.Repair, "repair again": r.Repair, "sweep": r.Sweep, "restore": r.Restore,
+			"": r.Check, "restart": r.Restart, "add group": r.AddGroup, "remove group": r.RemoveGroup, "move": r.Move,
+			"instead": r.Instead, "commit": r.Commit, "commit again": r.Commit, "replace": r.Replace, "break": r.Break,
+			"lose": r.Lose, "set state": r.SetState, "rot": r.Rot, "repair": r.Repair, "repair again": r.Repair,
+			"sweep": r.Sweep, "restore": r.Restore,
 		})
 	})
 }

@@ -28,7 +28,8 @@ func (c *CommitSegments) checkStripes() error {
 		for _, m := range st.Data {
 			seg, ok := segments[m.Segment]
 			if !ok || seg.Bytes != m.Bytes || seg.Hash != m.Hash {
-				return fault.Errorf(fault.InvalidArgument, "stripe %s: shard %s is not a segment of the commit", st.ID, m.Segment)
+				return fault.Errorf(fault.InvalidArgument, "stripe %s: shard %s is not a segment of the commit",
+					st.ID, m.Segment)
 			}
 			delete(segments, m.Segment)
 		}
@@ -40,18 +41,21 @@ func (c *CommitSegments) checkStripes() error {
 	}
 
 	if len(segments) > 0 {
-		return fault.Errorf(fault.InvalidArgument, "%s of the commit are in no stripe", fault.Count(len(segments), "segment"))
+		return fault.Errorf(fault.InvalidArgument, "%s of the commit are in no stripe",
+			fault.Count(len(segments), "segment"))
 	}
 
 	return nil
 }
 
-// admitStripes rejects new stripes that do not match their placement group's scheme, or that are durable on too few disks.
+// admitStripes rejects new stripes that do not match their placement group's scheme, or that are durable on too few
+// disks.
 func (top *Topology) admitStripes(stripes []NewStripe) error {
 	for _, st := range stripes {
 		g, ok := top.groups.Get(st.Group)
 		if !ok {
-			return fault.Errorf(fault.Conflict, "stripe %s: placement group %d does not exist", st.ID, st.Group).WithHint("try again")
+			return fault.Errorf(fault.Conflict, "stripe %s: placement group %d does not exist", st.ID, st.Group).
+				WithHint("try again")
 		}
 		parity := g.Scheme.Parity
 		if g.Scheme.Copies() {
@@ -59,7 +63,8 @@ func (top *Topology) admitStripes(stripes []NewStripe) error {
 		}
 		fits := len(st.Data) <= g.Scheme.Data && (g.Scheme.Copies() || len(st.Data) > 1)
 		if !fits || len(st.Parity) != parity || len(st.Placed) > len(g.Slots) {
-			return fault.Errorf(fault.Conflict, "stripe %s does not match the scheme %s of group %d", st.ID, g.Scheme, st.Group)
+			return fault.Errorf(fault.Conflict, "stripe %s does not match the scheme %s of group %d",
+				st.ID, g.Scheme, st.Group)
 		}
 		if err := top.checkDurable(g, st); err != nil {
 			return err
@@ -69,8 +74,9 @@ func (top *Topology) admitStripes(stripes []NewStripe) error {
 	return nil
 }
 
-// checkDurable rejects a new stripe that is on too few disks. A replicated stripe needs two copies on two nodes, or fewer if its
-// placement group has no more. An erasure-coded stripe needs every shard, because the merge inputs are dropped.
+// checkDurable rejects a new stripe that is on too few disks. A replicated stripe needs two copies on two nodes, or
+// fewer if its placement group has no more. An erasure-coded stripe needs every shard, because the merge inputs are
+// dropped.
 func (top *Topology) checkDurable(g *group, st NewStripe) error {
 	durable, nodes := top.durable(g, st)
 	want := st.used(g.Scheme).Len()
@@ -86,7 +92,8 @@ func (top *Topology) checkDurable(g *group, st NewStripe) error {
 		wantNodes = 1
 	}
 	if durable.Len() < want || nodes < wantNodes {
-		return fault.Errorf(fault.Unavailable, "stripe %s is durable on %s of %s; a commit needs %d disks on %d nodes", st.ID,
+		return fault.Errorf(fault.Unavailable, "stripe %s is durable on %s of %s; a commit needs %d disks on %d nodes",
+			st.ID,
 			fault.Count(durable.Len(), "disk"), fault.Count(nodes, "node"), want, wantNodes)
 	}
 
@@ -99,7 +106,8 @@ func (top *Topology) IsDurable(st NewStripe) bool {
 	return ok && top.checkDurable(g, st) == nil
 }
 
-// CopiesNeeded returns how many durable copies, 1 or 2, a segment in a replicated placement group needs before its commit.
+// CopiesNeeded returns how many durable copies, 1 or 2, a segment in a replicated placement group needs before its
+// commit.
 func (top *Topology) CopiesNeeded(id GroupID) int {
 	g, ok := top.groups.Get(id)
 	if !ok {
@@ -109,7 +117,8 @@ func (top *Topology) CopiesNeeded(id GroupID) int {
 	return min(2, max(1, disks))
 }
 
-// durable returns the slots (shard positions) at which a new stripe's shard is on its assigned disk, and how many nodes these disks span.
+// durable returns the slots (shard positions) at which a new stripe's shard is on its assigned disk, and how many nodes
+// these disks span.
 func (top *Topology) durable(g *group, st NewStripe) (slots Slots, nodes int) {
 	on := map[string]bool{}
 	used := st.used(g.Scheme)
@@ -168,7 +177,8 @@ func (ns NewStripe) placedOn(slot int, disk string) bool {
 	return slot < len(ns.Placed) && ns.Placed[slot] == disk
 }
 
-// change replaces a stripe with a changed copy, and updates the missing shard counts of its placement group g, an unpublished copy.
+// change replaces a stripe with a changed copy, and updates the missing shard counts of its placement group g, an
+// unpublished copy.
 func (top *Topology) change(g *group, st *stripe, change func(*stripe)) {
 	next := *st
 	change(&next)
@@ -178,7 +188,9 @@ func (top *Topology) change(g *group, st *stripe, change func(*stripe)) {
 	}
 
 	g.load.countMissing(before, next.missing)
-	next.quarantined = slices.DeleteFunc(slices.Clone(next.quarantined), func(p Quarantined) bool { return !next.missing.Has(p.Slot) })
+	next.quarantined = slices.DeleteFunc(slices.Clone(next.quarantined), func(p Quarantined) bool {
+		return !next.missing.Has(p.Slot)
+	})
 	top.stripes.Set(next.ID, &next)
 	switch {
 	case next.missing != 0 && before == 0:

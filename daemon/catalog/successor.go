@@ -8,8 +8,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
-// GRANT, REVOKE and CREATE POLICY cannot name a table that CREATE OR REPLACE has dropped. So the current rules of its successor apply
-// to it, as to an old version. The successor is the last table in the chain of replacements, and may be renamed or dropped.
+// GRANT, REVOKE and CREATE POLICY cannot name a table that CREATE OR REPLACE has dropped. So the current rules of its
+// successor apply to it, as to an old version. The successor is the last table in the chain of replacements, and may be
+// renamed or dropped.
 
 // maxPredecessors limits the replaced tables that a table remembers. Backups keep them longer than the catalog does.
 const maxPredecessors = 10_000
@@ -19,7 +20,8 @@ func (t *table) lineageAfter() []TableID {
 	return append(slices.Clip(t.predecessors[max(0, len(t.predecessors)+1-maxPredecessors):]), t.id)
 }
 
-// Predecessors returns the ids of the tables that a table has replaced. The table must exist or be dropped. Do not change the result.
+// Predecessors returns the ids of the tables that a table has replaced. The table must exist or be dropped. Do not
+// change the result.
 func (ts *TableStore) Predecessors(id TableID) []TableID {
 	return ts.tableEvenDropped(id).predecessors
 }

@@ -13,7 +13,8 @@ import (
 
 // A replica is a table with the position wire.SyncLock. See docs/decisions/0270-sync.md.
 
-// checkReplicas rejects a command that has changed a replica without moving or dropping its lock. A second site copies replicas instead.
+// checkReplicas rejects a command that has changed a replica without moving or dropping its lock. A second site copies
+// replicas instead.
 func (s *State) checkReplicas(before *State, changed []TableID) error {
 	if s.follow != nil || before.follow != nil {
 		return nil
@@ -30,7 +31,8 @@ func (s *State) checkReplicas(before *State, changed []TableID) error {
 			continue
 		}
 		if !s.TableStore.tables.Contains(id) || now.changedRowsAfter(old.newest.Version) || !now.isDefinedLike(old) {
-			return fault.Errorf(fault.Unsupported, "table %q is a replica, and only tarn sync changes it", old.name).WithHint("tarn sync detach %s", old.name)
+			return fault.Errorf(fault.Unsupported, "table %q is a replica, and only tarn sync changes it", old.name).
+				WithHint("tarn sync detach %s", old.name)
 		}
 	}
 	return nil
@@ -42,18 +44,21 @@ func (t *table) changedRowsAfter(v Version) bool {
 	return slices.ContainsFunc(commits[first:], Commit.ChangesRows)
 }
 
-// isDefinedLike reports whether a replica has kept the part of its definition that follows the source, and has gained no storage policy
-// that removes rows.
+// isDefinedLike reports whether a replica has kept the part of its definition that follows the source, and has gained
+// no storage policy that removes rows.
 func (t *table) isDefinedLike(old *table) bool {
 	a := old.options
 	b := t.options
-	return t.name == old.name && slices.EqualFunc(t.newest.Schema.Fields, old.newest.Schema.Fields, isSameExceptComment) &&
-		slices.Equal(a.PrimaryKey, b.PrimaryKey) && reflect.DeepEqual(a.Checks, b.Checks) && a.SequenceBy == b.SequenceBy && a.Topic == b.Topic &&
+	return t.name == old.name &&
+		slices.EqualFunc(t.newest.Schema.Fields, old.newest.Schema.Fields, isSameExceptComment) &&
+		slices.Equal(a.PrimaryKey, b.PrimaryKey) && reflect.DeepEqual(a.Checks, b.Checks) &&
+		a.SequenceBy == b.SequenceBy && a.Topic == b.Topic &&
 		(a.StoragePolicy == b.StoragePolicy || !removesRows(b))
 }
 
 func isSameExceptComment(a, b schema.Field) bool {
-	return a.ID == b.ID && a.Name == b.Name && a.Nullable == b.Nullable && a.Default == b.Default && arrow.TypeEqual(a.Type, b.Type)
+	return a.ID == b.ID && a.Name == b.Name && a.Nullable == b.Nullable && a.Default == b.Default &&
+		arrow.TypeEqual(a.Type, b.Type)
 }
 
 // IsReplica reports whether a name belongs to a replica.
@@ -65,8 +70,9 @@ func (s *State) IsReplica(name string) bool {
 // SyncStates returns the tables with the state of a replication, sorted by name.
 func (ts *TableStore) SyncStates() []*Snapshot { return ts.snapshotsOf(ts.syncStates) }
 
-// rulesOfCopy returns the rules for the new copy of a replica, to which the replica's masks and policies do not apply. Only its creator
-// and administrators may read the copy. A creator with the role writer owns nothing, but then no writer is restricted on the replica.
+// rulesOfCopy returns the rules for the new copy of a replica, to which the replica's masks and policies do not apply.
+// Only its creator and administrators may read the copy. A creator with the role writer owns nothing, but then no
+// writer is restricted on the replica.
 func (s *State) rulesOfCopy(replica string, own *wire.Rules) *wire.Rules {
 	if _, exists := s.findTable(replica); !exists || (s.caller().Owner == "" && !s.caller().IsAdmin()) {
 		return own

@@ -33,7 +33,8 @@ type table struct {
 	inputs    []TableID                         // see Provenance
 	originals []Original                        // of a restored table, oldest first
 
-	predecessors []TableID // the tables that it has replaced, directly or not, oldest first; nil once it is replaced itself
+	// the tables that it has replaced, directly or not, oldest first; nil once it is replaced itself
+	predecessors []TableID
 
 	keyedSince int // the first schema whose versions have the primary key; 0: all have it
 
@@ -97,7 +98,8 @@ func findVersion(commits []Commit, v Version) (i int, found bool) {
 	return slices.BinarySearchFunc(commits, v, func(c Commit, v Version) int { return cmp.Compare(c.Version, v) })
 }
 
-// lastEntry returns a segment's newest catalog entry in the table, or nil. added is the table version that added the segment.
+// lastEntry returns a segment's newest catalog entry in the table, or nil. added is the table version that added the
+// segment.
 func (t *table) lastEntry(id SegmentID, added Version) (last *Segment) {
 	for seg := range t.all.from(&Segment{ID: id, Added: added}) {
 		if seg.ID != id {
@@ -108,7 +110,8 @@ func (t *table) lastEntry(id SegmentID, added Version) (last *Segment) {
 	return last
 }
 
-// lastEntries returns the newest catalog entry of each segment in the table. A segment gets a new entry when rows are deleted from it.
+// lastEntries returns the newest catalog entry of each segment in the table. A segment gets a new entry when rows are
+// deleted from it.
 func (t *table) lastEntries() iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) {
 		var last *Segment

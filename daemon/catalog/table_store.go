@@ -121,8 +121,8 @@ func (ts *TableStore) liveEntry(t *table, id SegmentID) *Segment {
 	return t.live[byPosition].firstOf(id, ref.added)
 }
 
-// SegmentOf returns a segment's newest catalog entry, and its table's newest snapshot. If clones share the segment, it prefers the first
-// in which the segment is live. Do not change the results, because they are shared.
+// SegmentOf returns a segment's newest catalog entry, and its table's newest snapshot. If clones share the segment, it
+// prefers the first in which the segment is live. Do not change the results, because they are shared.
 func (ts *TableStore) SegmentOf(id SegmentID) (seg *Segment, in *Snapshot, ok bool) {
 	ref, _ := ts.segments.Get(id)
 	for _, table := range ts.tablesOf(id) {
@@ -140,8 +140,8 @@ func (ts *TableStore) SegmentOf(id SegmentID) (seg *Segment, in *Snapshot, ok bo
 	return seg, in, ok
 }
 
-// Current returns the entry of a segment in the newest version of a table, or nil. moved says whether other segments may have
-// its rows after a merge or rollback; otherwise all its rows were deleted.
+// Current returns the entry of a segment in the newest version of a table, or nil. moved says whether other segments
+// may have its rows after a merge or rollback; otherwise all its rows were deleted.
 func (ts *TableStore) Current(table TableID, id SegmentID) (seg *Segment, moved bool) {
 	ref, known := ts.segments.Get(id)
 	t, ok := ts.tables.Get(table)
@@ -158,8 +158,9 @@ func (ts *TableStore) Current(table TableID, id SegmentID) (seg *Segment, moved 
 	return nil, !kept || slices.Contains([]string{OperationMerge, OperationRollback}, commits[i].Operation)
 }
 
-// CommittedBatch reports whether a batch was committed to a table. It returns the version of the producer's newest batch, which
-// may be later than this batch. The catalog remembers the producerWindow most recent producers of each table.
+// CommittedBatch reports whether a batch was committed to a table. It returns the version of the producer's newest
+// batch, which may be later than this batch. The catalog remembers the producerWindow most recent producers of each
+// table.
 func (ts *TableStore) CommittedBatch(id TableID, batch wire.BatchID) (Version, bool) {
 	t, ok := ts.tables.Get(id)
 	if !ok {
@@ -176,8 +177,8 @@ func (t *table) committedBatch(batch wire.BatchID) (Version, bool) {
 	return p.version, true
 }
 
-// MayHaveForgotten reports whether a batch may have been committed although the table has no record of it: the table has evicted
-// producers from its deduplication window since the batch was first sent.
+// MayHaveForgotten reports whether a batch may have been committed although the table has no record of it: the table
+// has evicted producers from its deduplication window since the batch was first sent.
 func (ts *TableStore) MayHaveForgotten(id TableID, sent time.Time) bool {
 	t, ok := ts.tables.Get(id)
 	return ok && !t.forgot.IsZero() && !t.forgot.Before(sent)

@@ -14,7 +14,8 @@ import (
 
 func init() { register(&CreateTask{}, &AlterTask{}, &StartTask{}, &FinishTask{}) }
 
-// Task is a scheduled statement with its newest runs. It is immutable, and its JSON is part of the disk and vault formats.
+// Task is a scheduled statement with its newest runs. It is immutable, and its JSON is part of the disk and vault
+// formats.
 type Task struct {
 	wire.Task
 	ID          uint64    `json:"id"`              // the Raft index of its definition
@@ -22,8 +23,9 @@ type Task struct {
 	IsSuspended bool      `json:"is_suspended,omitempty"`
 	IsRequested bool      `json:"is_requested,omitempty"` // EXECUTE TASK waits for the next run
 	Since       time.Time `json:"since"`                  // scheduled times up to here need no run
-	Ready       []string  `json:"ready,omitempty"`        // the tasks in After that have succeeded since the last run began
-	Runs        []TaskRun `json:"runs,omitempty"`         // oldest first
+	// the tasks in After that have succeeded since the last run began
+	Ready []string  `json:"ready,omitempty"`
+	Runs  []TaskRun `json:"runs,omitempty"` // oldest first
 }
 
 // TaskRun is one run of a task. Only the newest run can be unfinished.
@@ -117,7 +119,13 @@ func (c *CreateTask) audit(*State, Result) audit.Entry {
 
 func (c *CreateTask) apply(s *State) (Result, error) {
 	owner, err := c.owner(s)
-	err = cmp.Or(err, checkTableName(c.Name), CheckText("task statement", c.Statement, maxTaskBytes), s.CheckCreates(s.caller(), c.Name), c.checkAfter(s))
+	err = cmp.Or(
+		err,
+		checkTableName(c.Name),
+		CheckText("task statement", c.Statement, maxTaskBytes),
+		s.CheckCreates(s.caller(), c.Name),
+		c.checkAfter(s),
+	)
 	if err != nil {
 		return Result{}, err
 	}
@@ -127,24 +135,29 @@ func (c *CreateTask) apply(s *State) (Result, error) {
 	case exists && c.IfNotExists:
 		return Result{Duplicate: true}, nil
 	case exists && (!c.Replace || foreign != nil):
-		return Result{}, fault.Errorf(fault.TableExists, "task %q already exists", c.Name).WithHint("CREATE OR REPLACE TASK")
+		return Result{}, fault.Errorf(fault.TableExists, "task %q already exists", c.Name).
+			WithHint("CREATE OR REPLACE TASK")
 	case t.IsRunning():
 		return Result{}, errRunning(t.Name)
 	case !exists && len(s.Tasks) >= maxTasks:
-		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d tasks", maxTasks).WithHint("SELECT name FROM system.tasks")
+		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d tasks", maxTasks).
+			WithHint("SELECT name FROM system.tasks")
 	}
 	s.Tasks.set(Task{Task: c.Task, ID: s.index, Owner: owner, Since: s.time, Runs: t.Runs})
 	return Result{}, nil
 }
 
-// owner returns Task.Owner. Only administrators may name another role, because the task would outlast the caller's membership in that role.
+// owner returns Task.Owner. Only administrators may name another role, because the task would outlast the caller's
+// membership in that role.
 func (c *CreateTask) owner(s *State) (string, error) {
 	who := s.caller()
 	switch {
 	case c.Owner == "" || c.Owner == who.Owner:
 		return who.Owner, nil
 	case !who.IsAdmin():
-		return "", rights.Denied("permission denied: %s needs the role admin to create a task for another owner", who.User).WithHint("remove the OWNER clause")
+		return "", rights.Denied("permission denied: %s needs the role admin to create a task for another owner",
+			who.User).
+			WithHint("remove the OWNER clause")
 	}
 	rules := s.Rights.Edit(c.Name, nil, nil)
 	err := rules.Alter(who, wire.AlterRules{Owner: c.Owner})
@@ -152,7 +165,8 @@ func (c *CreateTask) owner(s *State) (string, error) {
 }
 
 func errRunning(task string) error {
-	return fault.Errorf(fault.Conflict, "task %q is running", task).WithHint("ALTER TASK %s SUSPEND, and wait for the run or end it with KILL QUERY", task)
+	return fault.Errorf(fault.Conflict, "task %q is running", task).
+		WithHint("ALTER TASK %s SUSPEND, and wait for the run or end it with KILL QUERY", task)
 }
 
 // checkAfter rejects predecessors that the caller does not own, or that would form a cycle.
@@ -214,7 +228,8 @@ func (s *State) dropTask(t Task) error {
 		return errRunning(t.Name)
 	}
 	if i := slices.IndexFunc(s.Tasks, func(other *Task) bool { return slices.Contains(other.After, t.Name) }); i >= 0 {
-		return fault.Errorf(fault.InvalidArgument, "task %q cannot be dropped, because task %q depends on it", t.Name, s.Tasks[i].Name).
+		return fault.Errorf(fault.InvalidArgument, "task %q cannot be dropped, because task %q depends on it",
+			t.Name, s.Tasks[i].Name).
 			WithState(fault.DependentObjects).WithHint("DROP TASK %s", s.Tasks[i].Name)
 	}
 	s.Tasks = omit(s.Tasks, func(other *Task) bool { return other.Name == t.Name })
@@ -234,7 +249,8 @@ func (*StartTask) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *StartTask) apply(s *State) (Result, error) {
 	t, err := s.ownTask(c.Name)
-	if err != nil || t.ID != c.ID || t.IsRunning() || t.LastRun().Number+1 != c.Run.Number || (t.IsSuspended && !t.IsRequested) {
+	if err != nil || t.ID != c.ID || t.IsRunning() || t.LastRun().Number+1 != c.Run.Number ||
+		(t.IsSuspended && !t.IsRequested) {
 		return Result{}, fault.Errorf(fault.Conflict, "task %q was changed or started concurrently", c.Name)
 	}
 	t.Runs = slices.Concat(t.Runs[max(0, len(t.Runs)+1-maxTaskRuns):], []TaskRun{c.Run})
@@ -276,8 +292,9 @@ func (t Task) finished(r TaskRun) Task {
 	return t
 }
 
-// restoreTasks replaces the tasks of a second site with a backup's tasks. A restore adds the missing tasks as suspended, so that they
-// do not run automatically in the restored cluster. An unfinished run is marked as failed, because its commit status is unknown.
+// restoreTasks replaces the tasks of a second site with a backup's tasks. A restore adds the missing tasks as
+// suspended, so that they do not run automatically in the restored cluster. An unfinished run is marked as failed,
+// because its commit status is unknown.
 func (s *State) restoreTasks(all Tasks, isSecondSite bool) {
 	if isSecondSite {
 		s.Tasks = nil
@@ -301,7 +318,9 @@ func (s *State) restoreTasks(all Tasks, isSecondSite bool) {
 // checkHasNoTask rejects the removal of a schema that contains a task.
 func (s *State) checkHasNoTask(schema string) error {
 	if slices.ContainsFunc(s.Tasks, func(t *Task) bool { return rights.SchemaOf(t.Name) == schema }) {
-		return fault.Errorf(fault.InvalidArgument, "schema %q contains a task", schema).WithState(fault.DependentObjects).WithHint("DROP TASK; system.tasks lists the tasks")
+		return fault.Errorf(fault.InvalidArgument, "schema %q contains a task", schema).
+			WithState(fault.DependentObjects).
+			WithHint("DROP TASK; system.tasks lists the tasks")
 	}
 	return nil
 }
@@ -309,7 +328,9 @@ func (s *State) checkHasNoTask(schema string) error {
 // checkOwnsNoTask rejects the removal of a role that owns a task.
 func (s *State) checkOwnsNoTask(role string) error {
 	if i := slices.IndexFunc(s.Tasks, func(t *Task) bool { return t.Owner == role }); i >= 0 {
-		return fault.Errorf(fault.InvalidArgument, "role %q owns task %q", role, s.Tasks[i].Name).WithState(fault.DependentObjects).WithHint("DROP TASK %s", s.Tasks[i].Name)
+		return fault.Errorf(fault.InvalidArgument, "role %q owns task %q", role, s.Tasks[i].Name).
+			WithState(fault.DependentObjects).
+			WithHint("DROP TASK %s", s.Tasks[i].Name)
 	}
 	return nil
 }

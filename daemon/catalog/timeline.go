@@ -13,8 +13,9 @@ import (
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// A commit and the merges after it have the same rows. Together they are a period, and any of its versions answers a query for any
-// time in it. Retained versions record the bounds of their period, so these are known when other versions have expired:
+// A commit and the merges after it have the same rows. Together they are a period, and any of its versions answers a
+// query for any time in it. Retained versions record the bounds of their period, so these are known when other versions
+// have expired:
 //
 //	version   4 append   5 merge   6 delete   7 update   8 merge
 //	time      10:01      10:02     10:05      10:07      10:08
@@ -26,10 +27,12 @@ import (
 type Bound struct {
 	Version Version   `json:"version"`
 	Time    time.Time `json:"time"`
-	Removes bool      `json:"removes,omitempty"` // its statement or transaction removed or changed rows, or dropped a column
+	// its statement or transaction removed or changed rows, or dropped a column
+	Removes bool `json:"removes,omitempty"`
 }
 
-// period is the time during which a table had the same rows. Its retained versions are at the indexes first to last of the history.
+// period is the time during which a table had the same rows. Its retained versions are at the indexes first to last of
+// the history.
 type period struct {
 	first, last  int
 	since, until Bound // until is zero for the current period
@@ -75,8 +78,8 @@ func (t *table) periodOf(i int) period {
 	return p
 }
 
-// removesAfter reports whether the next statement or transaction after the version at index i removed or changed rows, or
-// dropped a column. It is false for a version in the middle of a transaction.
+// removesAfter reports whether the next statement or transaction after the version at index i removed or changed rows,
+// or dropped a column. It is false for a version in the middle of a transaction.
 func (t *table) removesAfter(i int) bool {
 	commits := t.commits.View()
 	if commits[i].isAtomicWith(commits[i+1]) {
@@ -94,7 +97,10 @@ func (t *table) removesAfter(i int) bool {
 }
 
 func (t *table) dropsColumn(before, after int) bool {
-	return before != after && slices.ContainsFunc(t.schemas[before].Fields, func(f schema.Field) bool { return t.schemas[after].ByID(f.ID) < 0 })
+	return before != after &&
+		slices.ContainsFunc(t.schemas[before].Fields, func(f schema.Field) bool {
+			return t.schemas[after].ByID(f.ID) < 0
+		})
 }
 
 // isAtomicWith reports whether two versions were committed by the same catalog command, such as a transaction.
@@ -102,7 +108,8 @@ func (c Commit) isAtomicWith(other Commit) bool {
 	return c.Index == other.Index && c.Time.Equal(other.Time)
 }
 
-// endPeriod records in t, a copy of a table, that its current period ended before the next commit, because the table was dropped.
+// endPeriod records in t, a copy of a table, that its current period ended before the next commit, because the table
+// was dropped.
 func (t *table) endPeriod(at time.Time) {
 	last := t.lastCommit()
 	last.Until = &Bound{Version: last.Version + 1, Time: at}
@@ -112,14 +119,19 @@ func (t *table) endPeriod(at time.Time) {
 // commitAt returns a retained version with exactly the rows that the table had at a time, or fault.VersionNotFound.
 func (s *State) commitAt(t *table, at time.Time) (Commit, error) {
 	if at.After(s.time) {
-		return Commit{}, fault.Errorf(fault.VersionNotFound, "table %q cannot be read as of %s, which is in the future; its newest version is from %s",
-			t.name, timeText(at), timeText(t.lastCommit().Time)).WithHint("check the time zone, or omit the timestamp to read the newest version")
+		return Commit{}, fault.Errorf(fault.VersionNotFound,
+			"table %q cannot be read as of %s, which is in the future; its newest version is from %s",
+			t.name, timeText(at), timeText(t.lastCommit().Time)).
+			WithHint("check the time zone, or omit the timestamp to read the newest version")
 	}
 
 	for _, gap := range s.recovery.Gaps {
 		if at.After(gap.After) && at.Before(gap.Before) {
-			return Commit{}, fault.Errorf(fault.VersionNotFound, "table %q cannot be read as of %s, because a recovery may have lost commits; the nearest kept times are %s and %s",
-				t.name, timeText(at), timeText(gap.After), timeText(gap.Before)).WithHint("tarn table history %s", t.name)
+			return Commit{}, fault.Errorf(fault.VersionNotFound,
+				"table %q cannot be read as of %s, because a recovery may have lost commits; "+
+					"the nearest kept times are %s and %s",
+				t.name, timeText(at), timeText(gap.After), timeText(gap.Before)).
+				WithHint("tarn table history %s", t.name)
 		}
 	}
 
@@ -133,16 +145,20 @@ func (s *State) commitAt(t *table, at time.Time) (Commit, error) {
 	if at.Before(t.created) {
 		return Commit{}, s.notCreated(t, at)
 	}
-	return Commit{}, fault.Errorf(fault.VersionNotFound, "table %q has no retained version as of %s; %s", t.name, timeText(at), t.nearestTimes(at, s.time)).
-		WithHint("tarn table history %s lists the kept times; full hours, and full minutes of the last 6 hours, are kept in all tables", t.name)
+	return Commit{}, fault.Errorf(fault.VersionNotFound, "table %q has no retained version as of %s; %s",
+		t.name, timeText(at), t.nearestTimes(at, s.time)).
+		WithHint("tarn table history %s lists the kept times; "+
+			"full hours, and full minutes of the last 6 hours, are kept in all tables", t.name)
 }
 
 // notCreated returns the error for a time before a table's creation.
 func (s *State) notCreated(t *table, at time.Time) error {
-	err := fault.Errorf(fault.VersionNotFound, "table %q has no version as old as %s, because it was created later; %s", t.name, timeText(at), t.nearestTimes(at, s.time))
+	err := fault.Errorf(fault.VersionNotFound, "table %q has no version as old as %s, because it was created later; %s",
+		t.name, timeText(at), t.nearestTimes(at, s.time))
 	for _, d := range s.TableStore.droppedByAge() {
 		if d.name == t.name && !at.Before(d.created) && at.Before(d.at) {
-			return err.WithHint("another table had this name at that time; to read it: tarn table undrop %d --as %s", d.id, s.Namespace.unusedName(t.name))
+			return err.WithHint("another table had this name at that time; to read it: tarn table undrop %d --as %s",
+				d.id, s.Namespace.unusedName(t.name))
 		}
 	}
 	return err.WithHint("tarn table history %s", t.name)
@@ -159,7 +175,8 @@ func (t *table) nearestTimes(at, now time.Time) string {
 		case before == "":
 			return "the nearest kept time is " + timeText(p.prefer(firstInstant(p.since.Time, now), now))
 		default:
-			return fmt.Sprintf("the nearest kept times are %s and %s", before, timeText(p.prefer(firstInstant(p.since.Time, now), now)))
+			return fmt.Sprintf("the nearest kept times are %s and %s",
+				before, timeText(p.prefer(firstInstant(p.since.Time, now), now)))
 		}
 	}
 	panic("BUG: catalog: a table has no current period")
@@ -193,14 +210,17 @@ func (t *table) notRetained(v Version, next int) *fault.Error {
 	commits := t.commits.View()
 	for i := max(0, next-1); i <= next && next < len(commits); i++ {
 		if p := t.periodOf(i); p.since.Version <= v && (p.isCurrent() || v < p.until.Version) {
-			return fault.Errorf(fault.VersionNotFound, "version %d of table %q has expired; version %d has the same rows", v, t.name, commits[i].Version)
+			return fault.Errorf(fault.VersionNotFound,
+				"version %d of table %q has expired; version %d has the same rows", v, t.name, commits[i].Version)
 		}
 	}
 	if 0 < next && next < len(commits) {
-		return fault.Errorf(fault.VersionNotFound, "version %d of table %q has expired; the nearest are versions %d and %d",
+		return fault.Errorf(fault.VersionNotFound,
+			"version %d of table %q has expired; the nearest are versions %d and %d",
 			v, t.name, commits[next-1].Version, commits[next].Version)
 	}
-	return fault.Errorf(fault.VersionNotFound, "table %q has no version %d; versions %d to %d are kept", t.name, v, commits[0].Version, t.newest.Version)
+	return fault.Errorf(fault.VersionNotFound, "table %q has no version %d; versions %d to %d are kept",
+		t.name, v, commits[0].Version, t.newest.Version)
 }
 
 // Validity returns, for each version of a table's History, the times that it answers and the end of its guarantee.

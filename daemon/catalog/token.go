@@ -41,7 +41,9 @@ func (c *RevokeToken) audit(*State, Result) audit.Entry {
 }
 
 func (c *RevokeToken) apply(s *State) (Result, error) {
-	return s.changeTrust(keepingAdmin(s.time, c.Force, func(t auth.State) (auth.State, error) { return t.WithoutToken(c.Token) }))
+	return s.changeTrust(keepingAdmin(s.time, c.Force, func(t auth.State) (auth.State, error) {
+		return t.WithoutToken(c.Token)
+	}))
 }
 
 // IssueCertificate records a client certificate that was signed before.
@@ -57,7 +59,9 @@ func (c *IssueCertificate) apply(s *State) (Result, error) {
 	if err := s.checkCredential(c.Name, c.Role); err != nil {
 		return Result{}, err
 	}
-	return s.changeTrust(func(t auth.State) (auth.State, error) { return t.WithCertificate(s.time, auth.Certificate(*c)) })
+	return s.changeTrust(func(t auth.State) (auth.State, error) {
+		return t.WithCertificate(s.time, auth.Certificate(*c))
+	})
 }
 
 // RevokeCertificate revokes client certificates by serial or name. Without Force, the certificates
@@ -74,34 +78,44 @@ func (c *RevokeCertificate) audit(*State, Result) audit.Entry {
 }
 
 func (c *RevokeCertificate) apply(s *State) (Result, error) {
-	return s.changeTrust(keepingAdmin(s.time, c.Force, func(t auth.State) (auth.State, error) { return t.WithoutCertificate(c.Certificate) }))
+	return s.changeTrust(keepingAdmin(s.time, c.Force, func(t auth.State) (auth.State, error) {
+		return t.WithoutCertificate(c.Certificate)
+	}))
 }
 
-// checkCredential rejects a new token or certificate whose role cannot log in, or whose name stands for another identity. The name of
-// a credential with a built-in role is its current_user, and decides whose queries it sees.
+// checkCredential rejects a new token or certificate whose role cannot log in, or whose name stands for another
+// identity. The name of a credential with a built-in role is its current_user, and decides whose queries it sees.
 func (s *State) checkCredential(name string, role auth.Role) error {
 	switch {
 	case role.IsUser():
 		return s.Rights.CheckLogin(role)
 	case s.Rights.Roles[name].Login:
-		return fault.Errorf(fault.Conflict, "%q is the name of a user", name).WithHint("for that user: --role %s; otherwise choose another name", name)
+		return fault.Errorf(fault.Conflict, "%q is the name of a user", name).
+			WithHint("for that user: --role %s; otherwise choose another name", name)
 	case role != auth.Admin && slices.Contains(s.trust.RolesNamed(s.time, name), auth.Admin):
-		return fault.Errorf(fault.Conflict, "%q is the name of an administrator's token or certificate", name).WithHint("choose another name")
+		return fault.Errorf(fault.Conflict, "%q is the name of an administrator's token or certificate", name).
+			WithHint("choose another name")
 	}
 	return nil
 }
 
 // checkUserName rejects a user with the name of a credential that has a built-in role; see checkCredential.
 func (s *State) checkUserName(name string) error {
-	if s.Rights.Roles[name].Login && slices.ContainsFunc(s.trust.RolesNamed(s.time, name), func(role auth.Role) bool { return !role.IsUser() }) {
-		return fault.Errorf(fault.InvalidArgument, "%q is the name of a token or certificate with a built-in role", name).WithState(fault.DuplicateObject).
+	if s.Rights.Roles[name].Login &&
+		slices.ContainsFunc(s.trust.RolesNamed(s.time, name), func(role auth.Role) bool { return !role.IsUser() }) {
+		return fault.Errorf(fault.InvalidArgument, "%q is the name of a token or certificate with a built-in role",
+			name).
+			WithState(fault.DuplicateObject).
 			WithHint("choose another name, or first: tarn token revoke %s", name)
 	}
 	return nil
 }
 
-// keepingAdmin wraps the revocation of a token or certificate, so that it fails if no admin is left, unless force is set.
-func keepingAdmin(now time.Time, force bool, revoke func(auth.State) (auth.State, error)) func(auth.State) (auth.State, error) {
+// keepingAdmin wraps the revocation of a token or certificate, so that it fails if no admin is left, unless force is
+// set.
+func keepingAdmin(
+	now time.Time, force bool, revoke func(auth.State) (auth.State, error),
+) func(auth.State) (auth.State, error) {
 	return func(t auth.State) (auth.State, error) {
 		next, err := revoke(t)
 		if err != nil || force {

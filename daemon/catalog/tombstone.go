@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Tombstones returns the tombstone segments in all retained versions of a table, except versions that were rolled back or truncated.
+// Tombstones returns the tombstone segments in all retained versions of a table, except versions that were rolled back
+// or truncated.
 func (ts *TableStore) Tombstones(id TableID) Walker {
 	t, ok := ts.tables.Get(id)
 	if !ok {
@@ -20,8 +21,8 @@ func (ts *TableStore) Tombstones(id TableID) Walker {
 	}
 }
 
-// RemovedTombstones returns the tombstone segments that apply to a table version, but are only in older versions. Clones and backups
-// keep them, because they have no other versions. The entries are copies, in table order.
+// RemovedTombstones returns the tombstone segments that apply to a table version, but are only in older versions.
+// Clones and backups keep them, because they have no other versions. The entries are copies, in table order.
 func (ts *TableStore) RemovedTombstones(at *Snapshot) (found []*Segment) {
 	t, ok := ts.tables.Get(at.ID)
 	if !ok || len(at.Options.PrimaryKey) == 0 {
@@ -49,8 +50,8 @@ func (t *table) operationOf(v Version) string {
 	return ""
 }
 
-// keepTombstones selects the last retained version of each removed tombstone segment. Otherwise the sequence values of deletes would
-// expire with the space budget, within seconds, and late upserts would bring the rows back.
+// keepTombstones selects the last retained version of each removed tombstone segment. Otherwise the sequence values of
+// deletes would expire with the space budget, within seconds, and late upserts would bring the rows back.
 func (s *selection) keepTombstones(now time.Time) {
 	t := s.table
 	if len(t.options.PrimaryKey) == 0 {
@@ -80,8 +81,8 @@ func (t *table) isInherited(seg *Segment) bool {
 	return first.Operation == operationClone && seg.Removed != 0 && seg.Removed < first.Version
 }
 
-// expireInherited expires a clone's inherited tombstones in a selection, if the clone was created at or before a cutoff time. They also
-// expire with the clone's first version.
+// expireInherited expires a clone's inherited tombstones in a selection, if the clone was created at or before a cutoff
+// time. They also expire with the clone's first version.
 func (s *selection) expireInherited(until time.Time) {
 	first := s.versions[0]
 	if first.Operation != operationClone || first.Time.After(until) || len(s.table.options.PrimaryKey) == 0 {
@@ -97,7 +98,8 @@ func (s *Segment) IsAllDeleted() bool {
 	return s.Deleted != nil && s.Deleted.File == 0 && !s.IsArchived()
 }
 
-// AllDeleted returns the entry of a backup for a segment with tombstones: all rows are deleted, without a deletion file.
+// AllDeleted returns the entry of a backup for a segment with tombstones: all rows are deleted, without a deletion
+// file.
 func (s Segment) AllDeleted() *Segment {
 	s.Deleted = &Deleted{Version: s.Removed, Rows: s.Rows}
 	s.Removed = 0

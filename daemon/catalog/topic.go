@@ -13,8 +13,9 @@ import (
 	"github.com/tarnlake/tarn/internal/span"
 )
 
-// A topic is a table whose rows have offsets. Package topic assigns them, and keeps the bounds of the partitions in positions. The rules
-// here reject every other change that could give two records the same offset. See docs/decisions/0230-topics.md.
+// A topic is a table whose rows have offsets. Package topic assigns them, and keeps the bounds of the partitions in
+// positions. The rules here reject every other change that could give two records the same offset. See
+// docs/decisions/0230-topics.md.
 
 // Topic is the parsed form of wire.TopicOptions, with defaults.
 type Topic struct {
@@ -51,11 +52,15 @@ func ParseTopic(o wire.TopicOptions) (t Topic, err error) {
 		return n
 	}
 
-	t.Partitions = int32(number("topic_partitions", strconv.FormatInt(cmp.Or(o.Partitions, 1), 10), wire.MaxTopicPartitions))
+	t.Partitions = int32(number(
+		"topic_partitions", strconv.FormatInt(cmp.Or(o.Partitions, 1), 10), wire.MaxTopicPartitions,
+	))
 	t.Retention = duration("topic_retention", o.Retention)
 	t.RetentionBytes = number("topic_retention_bytes", o.RetentionBytes, 1<<63-1)
 	t.TombstoneRetention = cmp.Or(duration("topic_tombstone_retention", o.TombstoneRetention), 24*time.Hour)
-	t.MaxBatchBytes = cmp.Or(number("topic_max_batch_bytes", o.MaxBatchBytes, wire.MaxTopicBatchBytes), wire.MaxTopicBatchBytes)
+	t.MaxBatchBytes = cmp.Or(
+		number("topic_max_batch_bytes", o.MaxBatchBytes, wire.MaxTopicBatchBytes), wire.MaxTopicBatchBytes,
+	)
 	for policy := range strings.SplitSeq(cmp.Or(o.Cleanup, wire.CleanupDelete), ",") {
 		switch strings.TrimSpace(policy) {
 		case wire.CleanupDelete:
@@ -63,7 +68,8 @@ func ParseTopic(o wire.TopicOptions) (t Topic, err error) {
 		case wire.CleanupCompact:
 			t.Compacts = true
 		default:
-			err = fault.Errorf(fault.InvalidArgument, "topic_cleanup is %.40q; want delete, compact, or compact,delete", o.Cleanup)
+			err = fault.Errorf(fault.InvalidArgument, "topic_cleanup is %.40q; want delete, compact, or compact,delete",
+				o.Cleanup)
 		}
 	}
 	return t, err
@@ -75,17 +81,22 @@ func checkTopicOptions(o wire.TableOptions) error {
 	case o.Topic == wire.TopicOptions{}:
 		return nil
 	case o.Topic.Format == "":
-		return fault.Errorf(fault.InvalidArgument, "the table has options of a topic, but is not a topic").WithHint("CREATE TABLE name WITH (topic = 'raw', …)")
+		return fault.Errorf(fault.InvalidArgument, "the table has options of a topic, but is not a topic").
+			WithHint("CREATE TABLE name WITH (topic = 'raw', …)")
 	case o.IsTypedTopic():
 		return checkTypedTopic(o)
 	case o.Changes != "":
-		return fault.Errorf(fault.InvalidArgument, "a raw topic cannot have a change feed").WithHint("consume the topic itself")
+		return fault.Errorf(fault.InvalidArgument, "a raw topic cannot have a change feed").
+			WithHint("consume the topic itself")
 	case o.Topic.NewFields != "":
-		return fault.Errorf(fault.InvalidArgument, "the option topic_new_fields does not apply to a raw topic").WithHint("give it a format: ALTER TABLE name SET (topic = 'json')")
+		return fault.Errorf(fault.InvalidArgument, "the option topic_new_fields does not apply to a raw topic").
+			WithHint("give it a format: ALTER TABLE name SET (topic = 'json')")
 	case len(o.PrimaryKey) > 0 || len(o.Checks) > 0:
-		return fault.Errorf(fault.InvalidArgument, "a raw topic cannot have constraints").WithHint("to keep only the last record of each key: topic_cleanup = 'compact'")
+		return fault.Errorf(fault.InvalidArgument, "a raw topic cannot have constraints").
+			WithHint("to keep only the last record of each key: topic_cleanup = 'compact'")
 	case by != nil && (by.Delete != 0 || len(by.Vaults) > 0):
-		return fault.Errorf(fault.InvalidArgument, "the storage policy of a topic cannot archive or delete rows").WithHint("to delete old records, use the option topic_retention")
+		return fault.Errorf(fault.InvalidArgument, "the storage policy of a topic cannot archive or delete rows").
+			WithHint("to delete old records, use the option topic_retention")
 	}
 	_, err := ParseTopic(o.Topic)
 	return cmp.Or(err, CheckTopicConfig(o.Topic.Config))
@@ -96,30 +107,38 @@ func mergeTopicOptions(old, changed wire.TopicOptions) wire.TopicOptions {
 		return wire.TopicOptions{}
 	}
 	return wire.TopicOptions{
-		Format: override(old.Format, changed.Format), Partitions: cmp.Or(changed.Partitions, old.Partitions), Cleanup: override(old.Cleanup, changed.Cleanup),
-		Retention: override(old.Retention, changed.Retention), RetentionBytes: override(old.RetentionBytes, changed.RetentionBytes),
-		TombstoneRetention: override(old.TombstoneRetention, changed.TombstoneRetention), MaxBatchBytes: override(old.MaxBatchBytes, changed.MaxBatchBytes),
-		Config:    mergeTopicConfig(old.Config, changed.Config),
-		NewFields: override(old.NewFields, changed.NewFields),
+		Format:             override(old.Format, changed.Format),
+		Partitions:         cmp.Or(changed.Partitions, old.Partitions),
+		Cleanup:            override(old.Cleanup, changed.Cleanup),
+		Retention:          override(old.Retention, changed.Retention),
+		RetentionBytes:     override(old.RetentionBytes, changed.RetentionBytes),
+		TombstoneRetention: override(old.TombstoneRetention, changed.TombstoneRetention),
+		MaxBatchBytes:      override(old.MaxBatchBytes, changed.MaxBatchBytes),
+		Config:             mergeTopicConfig(old.Config, changed.Config),
+		NewFields:          override(old.NewFields, changed.NewFields),
 	}
 }
 
-// withTopicLayout completes the definition of a new topic. It may repeat the columns and the sort key, as SHOW CREATE TABLE does.
+// withTopicLayout completes the definition of a new topic. It may repeat the columns and the sort key, as SHOW CREATE
+// TABLE does.
 func withTopicLayout(c wire.CreateTable) (wire.CreateTable, error) {
 	if !c.Options.IsTopic() {
 		return c, nil
 	}
 	fields := wire.TopicFields()
 	isSame := func(a, b schema.Field) bool {
-		return a.Name == b.Name && a.Type != nil && schema.TypeText(a.Type) == schema.TypeText(b.Type) && a.Nullable == b.Nullable && !a.HasDefault()
+		return a.Name == b.Name && a.Type != nil && schema.TypeText(a.Type) == schema.TypeText(b.Type) &&
+			a.Nullable == b.Nullable && !a.HasDefault()
 	}
 	sortBy := []string{fields[0].Name, fields[1].Name}
-	isSorted := len(c.SortBy) == 0 || slices.EqualFunc(c.SortBy, sortBy, func(a, b string) bool { return strings.Trim(a, `"`) == b })
+	isSorted := len(c.SortBy) == 0 ||
+		slices.EqualFunc(c.SortBy, sortBy, func(a, b string) bool { return strings.Trim(a, `"`) == b })
 	if err := checkTopicOptions(c.Options); err != nil {
 		return c, err
 	}
 	if (len(c.Fields) > 0 && !slices.EqualFunc(c.Fields, fields, isSame)) || len(c.PartitionBy) > 0 || !isSorted {
-		return c, fault.Errorf(fault.InvalidArgument, "a raw topic has fixed columns and a fixed sort key, and no partition expressions").
+		return c, fault.Errorf(fault.InvalidArgument,
+			"a raw topic has fixed columns and a fixed sort key, and no partition expressions").
 			WithHint("CREATE TABLE %s WITH (topic = 'raw')", c.Name)
 	}
 
@@ -134,7 +153,8 @@ func withTopicLayout(c wire.CreateTable) (wire.CreateTable, error) {
 
 func checkTopicName(name string) error {
 	if wire.IsTemporary(name) || wire.IsSystemTable(name) {
-		return fault.Errorf(fault.InvalidArgument, "table %q is a temporary or system table, so it can neither be a topic nor have a change feed", name)
+		return fault.Errorf(fault.InvalidArgument,
+			"table %q is a temporary or system table, so it can neither be a topic nor have a change feed", name)
 	}
 	return nil
 }
@@ -145,14 +165,16 @@ func (t *table) checkTopicAlter(a wire.AlterTable, next *table) error {
 	now := next.options.Topic
 	switch {
 	case t.options.IsTopic() != next.options.IsTopic():
-		return fault.Errorf(fault.Unsupported, "table %q cannot become a raw topic, and a raw topic cannot become an ordinary table", t.name).
+		return fault.Errorf(fault.Unsupported,
+			"table %q cannot become a raw topic, and a raw topic cannot become an ordinary table", t.name).
 			WithHint("CREATE TABLE name WITH (topic = 'raw') creates a raw topic, and its clone is an ordinary table")
 	case now.Format != "" && max(now.Partitions, 1) < old.Partitions:
 		return errFewerPartitions(t)
 	case !t.options.IsTopic():
 		return nil
 	case next.lastSchema() != t.lastSchema() && !a.Column.IsComment():
-		return fault.Errorf(fault.Unsupported, "the columns of topic %q cannot be altered", t.name).WithHint("create a view over it, or a clone: tarn table clone %s NAME", t.name)
+		return fault.Errorf(fault.Unsupported, "the columns of topic %q cannot be altered", t.name).
+			WithHint("create a view over it, or a clone: tarn table clone %s NAME", t.name)
 	}
 	return checkTopicName(next.name)
 }
@@ -162,7 +184,8 @@ func (t *Snapshot) CheckNotTopic(operation string) error {
 	if !t.Options.IsTopic() {
 		return nil
 	}
-	return fault.Errorf(fault.Unsupported, "%s is not supported for table %q, because it is a topic", operation, t.Name).
+	return fault.Errorf(fault.Unsupported, "%s is not supported for table %q, because it is a topic",
+		operation, t.Name).
 		WithHint("produce records with a Kafka client; a clone is an ordinary table: tarn table clone %s NAME", t.Name)
 }
 

@@ -14,7 +14,8 @@ import (
 // DirtyRatioConfig is the share of a topic's records that must be new for a compaction.
 const DirtyRatioConfig = "min.cleanable.dirty.ratio"
 
-// topicConfigs are the names in wire.TopicOptions.Config. Except for DirtyRatioConfig, Tarn meets Kafka's guarantee for every valid value.
+// topicConfigs are the names in wire.TopicOptions.Config. Except for DirtyRatioConfig, Tarn meets Kafka's guarantee for
+// every valid value.
 var topicConfigs = map[string]struct {
 	standard  string // Kafka's default
 	min, max  float64
@@ -25,7 +26,8 @@ var topicConfigs = map[string]struct {
 	// Kafka limits it to the replication factor. A commit is durable on two nodes, unless there is only one node.
 	"min.insync.replicas": {"1", 1, 2, true},
 
-	// They limit the records that Kafka retains or leaves uncompacted only because of their file. Tarn deletes single records.
+	// They limit the records that Kafka retains or leaves uncompacted only because of their file. Tarn deletes single
+	// records.
 	"segment.bytes":       {"1073741824", 1, math.MaxInt32, true},
 	"segment.index.bytes": {"10485760", 1, math.MaxInt32, true},
 	"segment.ms":          {"604800000", 1, math.MaxInt64, true},
@@ -65,7 +67,8 @@ func CheckTopicConfig(text string) error {
 			_, err = strconv.ParseInt(all[name], 10, 64)
 		}
 		if err != nil || !(c.min <= n && n <= c.max) || len(all[name]) > maxValueBytes {
-			return fault.Errorf(fault.InvalidArgument, "%s is %.40q; want a number from %.0f to %.10g", name, all[name], c.min, c.max)
+			return fault.Errorf(fault.InvalidArgument, "%s is %.40q; want a number from %.0f to %.10g",
+				name, all[name], c.min, c.max)
 		}
 	}
 	return nil

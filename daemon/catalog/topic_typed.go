@@ -9,15 +9,17 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// AppliedPrefix, with a partition number, is the position of a typed topic that holds the offset of the first record that has become neither
-// a row nor a rejected record. A table without that position is filled from the start of its log.
+// AppliedPrefix, with a partition number, is the position of a typed topic that holds the offset of the first record
+// that has become neither a row nor a rejected record. A table without that position is filled from the start of its
+// log.
 const AppliedPrefix = "$applied/"
 
 func checkTypedTopic(o wire.TableOptions) error {
 	t := o.Topic
 	switch {
 	case !slices.Contains(wire.TypedFormats, t.Format):
-		return fault.Errorf(fault.Unsupported, "topic format %.40q is not supported", t.Format).WithHint("the formats are %s, %s", wire.TopicRaw, strings.Join(wire.TypedFormats, ", "))
+		return fault.Errorf(fault.Unsupported, "topic format %.40q is not supported", t.Format).
+			WithHint("the formats are %s, %s", wire.TopicRaw, strings.Join(wire.TypedFormats, ", "))
 	case !slices.Contains([]string{"", wire.NewFieldsAdd, wire.NewFieldsIgnore, wire.NewFieldsReject}, t.NewFields):
 		return fault.Errorf(fault.InvalidArgument, "topic_new_fields is %.40q; want add, ignore or reject", t.NewFields)
 	}
@@ -30,7 +32,8 @@ func (t *table) passesLogTo(c wire.CreateTable) bool {
 	return t != nil && t.options.Topic.Format != "" && c.Options.IsTypedTopic()
 }
 
-// inheritTopic gives t, a new typed topic, the options and the feed's retention of the topic that it replaces, unless t sets them.
+// inheritTopic gives t, a new typed topic, the options and the feed's retention of the topic that it replaces, unless t
+// sets them.
 func (t *table) inheritTopic(old *table) error {
 	t.options.Topic = mergeTopicOptions(old.options.Topic, t.options.Topic)
 	t.options.Changes = cmp.Or(t.options.Changes, old.options.Changes)
@@ -38,31 +41,39 @@ func (t *table) inheritTopic(old *table) error {
 		return errFewerPartitions(old)
 	}
 	if r := old.rules; old.options.IsTopic() && r != nil && len(r.Tags)+len(r.Policies) > 0 {
-		return fault.Errorf(fault.InvalidArgument, "topic %q cannot be given a format, because its tags and policies would not protect the new columns", t.name).
+		return fault.Errorf(fault.InvalidArgument,
+			"topic %q cannot be given a format, because its tags and policies would not protect the new columns",
+			t.name).
 			WithHint("in one transaction: remove them, give the topic its format, and protect its columns")
 	}
 	return nil
 }
 
-// checkKeepsTags rejects t as the successor of a topic if it lacks a tagged column, because the log has the values of that column.
+// checkKeepsTags rejects t as the successor of a topic if it lacks a tagged column, because the log has the values of
+// that column.
 func (t *table) checkKeepsTags(old *table) error {
 	if old.rules == nil || len(t.rules.Tags) == len(old.rules.Tags) {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "topic %q cannot be replaced: the new table lacks a tagged column, whose values its log would expose", t.name).
+	return fault.Errorf(fault.InvalidArgument,
+		"topic %q cannot be replaced: the new table lacks a tagged column, whose values its log would expose", t.name).
 		WithHint("list all tagged columns (SHOW TAGS), or remove their tags")
 }
 
 func errFewerPartitions(t *table) error {
-	return fault.Errorf(fault.InvalidArgument, "topic %q has %d partitions, and partitions cannot be removed", t.name, t.options.Topic.Partitions)
+	return fault.Errorf(fault.InvalidArgument, "topic %q has %d partitions, and partitions cannot be removed",
+		t.name, t.options.Topic.Partitions)
 }
 
 func errReplaceTopicAs(t *table) error {
-	return fault.Errorf(fault.Unsupported, "CREATE OR REPLACE TABLE … AS cannot replace topic %q, because the new table is filled from the topic's log", t.name).
+	return fault.Errorf(fault.Unsupported,
+		"CREATE OR REPLACE TABLE … AS cannot replace topic %q, because the new table is filled from the topic's log",
+		t.name).
 		WithHint("list the columns instead of a query")
 }
 
 func errNoTopicColumns(c wire.CreateTable) error {
-	return fault.Errorf(fault.InvalidArgument, "typed topic %q needs at least one column; new fields add the other columns", c.Name).
+	return fault.Errorf(fault.InvalidArgument,
+		"typed topic %q needs at least one column; new fields add the other columns", c.Name).
 		WithHint("CREATE TABLE %s (id BIGINT) WITH (topic = '%s')", c.Name, c.Options.Topic.Format)
 }

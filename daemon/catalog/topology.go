@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Topology is the cluster's physical layout: nodes have disks, placement groups are lists of disks, stripes belong to placement groups,
-// and a stripe's shards are segments or parity. See docs/decisions/0100-cluster.md.
+// Topology is the cluster's physical layout: nodes have disks, placement groups are lists of disks, stripes belong to
+// placement groups, and a stripe's shards are segments or parity. See docs/decisions/0100-cluster.md.
 type Topology struct {
 	nodes      collections.Map[string, *Node]
 	disks      collections.Map[string, *Disk]
@@ -53,15 +53,15 @@ type Node struct {
 	BrokerSuspended  bool      `json:"broker_suspended,omitempty"` // see SuspendBroker
 }
 
-// LockedOut reports whether the cluster refuses the node's certificate, because an operator evicted it. A node that was evicted
-// because it stayed down may return.
+// LockedOut reports whether the cluster refuses the node's certificate, because an operator evicted it. A node that was
+// evicted because it stayed down may return.
 func (n *Node) LockedOut() bool { return n.State == NodeLost && n.Reason == OperatorSaid }
 
 // NodeState is the state of a node in the catalog.
 type NodeState string
 
-// Node states. Reads and writes avoid a node that is down, and it returns unchanged. A lost node was evicted: it can commit no files, and
-// the shards on its disks are missing.
+// Node states. Reads and writes avoid a node that is down, and it returns unchanged. A lost node was evicted: it can
+// commit no files, and the shards on its disks are missing.
 const (
 	NodeUp   NodeState = "up"
 	NodeDown NodeState = "down"
@@ -92,7 +92,8 @@ type Disk struct {
 	Drains bool `json:"drains,omitempty"`
 }
 
-// Leaves reports whether the disk is being drained or replaced. That stays true if the disk fails or is down for a while.
+// Leaves reports whether the disk is being drained or replaced. That stays true if the disk fails or is down for a
+// while.
 func (d *Disk) Leaves() bool { return d.State == DiskDraining || d.Drains || d.ReplacedBy != "" }
 
 // Reasons for evicting a disk or node: automatically, or by an operator.
@@ -135,15 +136,17 @@ type Group struct {
 
 // Slot is one shard position in a placement group, with the disk that holds the shards at this position.
 type Slot struct {
-	Disk string `json:"disk"`           // holds the slot's shards
-	From string `json:"from,omitempty"` // the old disk while the slot moves, which keeps its shards until all have moved
+	Disk string `json:"disk"` // holds the slot's shards
+	// the old disk while the slot moves, which keeps its shards until all have moved
+	From string `json:"from,omitempty"`
 }
 
-// Stripe is the unit of redundancy: data shards, each a whole segment, and parity. Its id is the id of its first segment.
+// Stripe is the unit of redundancy: data shards, each a whole segment, and parity. Its id is the id of its first
+// segment.
 //
-// With one data shard (k = 1) every slot (position in the placement group) has the same file, a copy of the segment. Otherwise data shard
-// i is in slot i, and parity shard i in slot k+i. For example, a 4+2 stripe with three segments uses the slots 0, 1, 2, 4 and 5, and
-// leaves slot 3 empty.
+// With one data shard (k = 1) every slot (position in the placement group) has the same file, a copy of the segment.
+// Otherwise data shard i is in slot i, and parity shard i in slot k+i. For example, a 4+2 stripe with three segments
+// uses the slots 0, 1, 2, 4 and 5, and leaves slot 3 empty.
 type Stripe struct {
 	ID     SegmentID `json:"id"`
 	Group  GroupID   `json:"group"`
@@ -155,7 +158,8 @@ type Stripe struct {
 type Shard struct {
 	Segment SegmentID `json:"segment,omitempty"` // 0: parity
 	Bytes   int64     `json:"bytes"`
-	Hash    string    `json:"hash"` // xxh3-128 of the file in hexadecimal, computed by the node that wrote it to its disk
+	// xxh3-128 of the file in hexadecimal, computed by the node that wrote it to its disk
+	Hash string `json:"hash"`
 }
 
 // Slots is a bit set of slots, the shard positions in a stripe or placement group; slot i is bit i.
@@ -180,7 +184,8 @@ func (s *Stripe) used(scheme tiering.Scheme) Slots {
 	return slotBit(len(s.Data)) - 1 | (slotBit(scheme.Parity)-1)<<scheme.Data
 }
 
-// Shard returns the stripe's shard at a position (slot) in a placement group with this scheme. ok is false if the position is unused.
+// Shard returns the stripe's shard at a position (slot) in a placement group with this scheme. ok is false if the
+// position is unused.
 func (s *Stripe) Shard(scheme tiering.Scheme, slot int) (Shard, bool) {
 	switch {
 	case scheme.Copies():
@@ -193,7 +198,8 @@ func (s *Stripe) Shard(scheme tiering.Scheme, slot int) (Shard, bool) {
 	return Shard{}, false
 }
 
-// slotBytes returns the space that the stripe is charged on each disk: the longest data shard's size, which is also the parity size.
+// slotBytes returns the space that the stripe is charged on each disk: the longest data shard's size, which is also the
+// parity size.
 func (s *Stripe) slotBytes() int64 {
 	longest := int64(0)
 	for _, m := range s.Data {
@@ -220,7 +226,8 @@ func (s *Stripe) slotOf(id SegmentID) int {
 	return -1
 }
 
-// Quarantined is a shard that could not be rebuilt. It is not tried again until an operator asks or its placement group's disks change.
+// Quarantined is a shard that could not be rebuilt. It is not tried again until an operator asks or its placement
+// group's disks change.
 type Quarantined struct {
 	Slot   int       `json:"slot"`
 	Reason string    `json:"reason"`
@@ -263,7 +270,8 @@ func (l *groupLoad) countMissing(before, after Slots) {
 	}
 }
 
-// garbageStripe is a stripe that no table version refers to, with the slots (shard positions) whose files may still exist.
+// garbageStripe is a stripe that no table version refers to, with the slots (shard positions) whose files may still
+// exist.
 type garbageStripe struct {
 	Stripe
 	slots    Slots

@@ -14,8 +14,8 @@ func init() { register(&Transaction{}) }
 //
 // An open transaction exists only on its node: see replica.Transaction.
 type Transaction struct {
-	// Names maps each table name in the changes to the table id that the transaction saw, or to 0 if the name was free. If a
-	// mapping has changed, the transaction is rejected with fault.Conflict.
+	// Names maps each table name in the changes to the table id that the transaction saw, or to 0 if the name was free.
+	// If a mapping has changed, the transaction is rejected with fault.Conflict.
 	Names map[string]TableID `json:"names,omitempty"`
 
 	// Requirements must hold before the first change. They may refer to tables that the transaction does not change.
@@ -31,7 +31,8 @@ func (*Transaction) audit(*State, Result) audit.Entry { return audit.Entry{} }
 func (c *Transaction) apply(s *State) (Result, error) {
 	for _, name := range slices.Sorted(maps.Keys(c.Names)) {
 		if now, _ := s.Namespace.tables.Get(name); now != c.Names[name] {
-			return Result{}, fault.Errorf(fault.Conflict, "table %q was created, renamed or dropped by another session during the transaction", name)
+			return Result{}, fault.Errorf(fault.Conflict,
+				"table %q was created, renamed or dropped by another session during the transaction", name)
 		}
 	}
 	if err := s.CheckRequirements(c.Requirements...); err != nil {
@@ -40,7 +41,8 @@ func (c *Transaction) apply(s *State) (Result, error) {
 
 	for _, cmd := range c.Changes {
 		if _, isRollback := cmd.Change.(*RollbackTable); !isRollback && !cmd.IsTransactional() {
-			return Result{}, fault.Errorf(fault.InvalidArgument, "a transaction cannot contain the command %T", cmd.Change)
+			return Result{}, fault.Errorf(fault.InvalidArgument, "a transaction cannot contain the command %T",
+				cmd.Change)
 		}
 		before := *s
 		r, err := cmd.Change.apply(s)

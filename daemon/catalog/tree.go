@@ -6,10 +6,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
 )
 
-// Tree is an immutable B+ tree of segment entries, or one of its subtrees. Each subtree has Totals and Bounds, so that a search can
-// skip it, or answer from it, without reading it from its manifest. A commit copies only the paths to the entries that it changes.
+// Tree is an immutable B+ tree of segment entries, or one of its subtrees. Each subtree has Totals and Bounds, so that
+// a search can skip it, or answer from it, without reading it from its manifest. A commit copies only the paths to the
+// entries that it changes.
 //
-// A Tree is safe for concurrent use. Two reads of an entry may return different pointers. See docs/decisions/0193-segment-trees.md.
+// A Tree is safe for concurrent use. Two reads of an entry may return different pointers. See
+// docs/decisions/0193-segment-trees.md.
 type Tree treeNode
 
 type treeNode = btree.Node[*Segment, summary]
@@ -27,7 +29,8 @@ func (t *Tree) Len() int { return t.Entries }
 // All yields the entries in the tree's order.
 func (t *Tree) All() iter.Seq[*Segment] { return t.Walk(func(*Tree) bool { return true }) }
 
-// Walk yields the entries in the tree's order, and skips each subtree for which enter returns false. enter is not called for t itself.
+// Walk yields the entries in the tree's order, and skips each subtree for which enter returns false. enter is not
+// called for t itself.
 func (t *Tree) Walk(enter func(*Tree) bool) iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) {
 		t.node().Walk(func(sub *treeNode) bool { return enter((*Tree)(sub)) }, yield)
@@ -60,7 +63,8 @@ func (t *Tree) from(first *Segment) iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) { t.node().From(first, yield) }
 }
 
-// firstOf returns a segment's first entry, or nil. The tree is in table order, or in id order, for which added may be 0.
+// firstOf returns a segment's first entry, or nil. The tree is in table order, or in id order, for which added may be
+// 0.
 func (t *Tree) firstOf(id SegmentID, added Version) *Segment {
 	for seg := range t.from(&Segment{ID: id, Added: added}) {
 		if seg.ID == id {
@@ -71,7 +75,8 @@ func (t *Tree) firstOf(id SegmentID, added Version) *Segment {
 	return nil
 }
 
-// update returns the tree without the entries of remove, and with the entries of add. An added entry replaces an equal entry.
+// update returns the tree without the entries of remove, and with the entries of add. An added entry replaces an equal
+// entry.
 func (t *Tree) update(remove, add []*Segment) *Tree {
 	return (*Tree)(t.node().Update(t.order().sorted(remove), t.order().sorted(add)))
 }

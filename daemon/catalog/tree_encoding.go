@@ -33,7 +33,9 @@ func codeTree(c *manifest.Codec, o order, tree **Tree) {
 func (order) CodeEntry(c *manifest.Codec, entry **Segment) {
 	s := manifest.Pointer(c, entry)
 	s.codeKey(c)
-	for _, n := range []*int64{&s.Rows, &s.Bytes, &s.Sizes.Bounds.Parquet, &s.Sizes.Bounds.Arrow, &s.Sizes.Text.CSV, &s.Sizes.Text.JSON} {
+	for _, n := range []*int64{
+		&s.Rows, &s.Bytes, &s.Sizes.Bounds.Parquet, &s.Sizes.Bounds.Arrow, &s.Sizes.Text.CSV, &s.Sizes.Text.JSON,
+	} {
 		manifest.Int(c, n)
 	}
 	manifest.Int(c, &s.SchemaID)

@@ -56,7 +56,8 @@ func TestPagesHaveAllFields(t *testing.T) {
 	want.Totals.last = &Segment{ID: 1, Added: 2, From: 3, Partition: want.Segment.Partition}
 	encoded := manifest.Encode(code(&want))
 	if err := manifest.Decode(encoded, code(&got)); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v %+v %+v, %v; want %+v %+v %+v", got.Segment, got.Stripe, got, err, want.Segment, want.Stripe, want)
+		t.Errorf("got %+v %+v %+v, %v; want %+v %+v %+v",
+			got.Segment, got.Stripe, got, err, want.Segment, want.Stripe, want)
 	}
 	for n := range encoded {
 		if manifest.Decode(encoded[:n], code(new(values))) == nil {

@@ -34,7 +34,8 @@ func (o order) Compare(a, b *Segment) int {
 	return compareSegments(a, b)
 }
 
-// comparePartitions orders partition values by length and then as text, which keeps consecutive numbers and dates together.
+// comparePartitions orders partition values by length and then as text, which keeps consecutive numbers and dates
+// together.
 func comparePartitions(a, b []schema.PartitionValue) int {
 	return slices.CompareFunc(a, b, func(a, b schema.PartitionValue) int {
 		return cmp.Or(btoi(a.Null)-btoi(b.Null), len(a.Text)-len(b.Text), strings.Compare(a.Text, b.Text))

@@ -11,7 +11,8 @@ import (
 // FinalLevel is the level of a segment that has reached its target size, and is not merged with other segments again.
 const FinalLevel = 9
 
-// summary is computed on first use for a subtree in memory, and is stored with the reference to a subtree in a manifest.
+// summary is computed on first use for a subtree in memory, and is stored with the reference to a subtree in a
+// manifest.
 type summary struct {
 	totals atomic.Pointer[Totals]
 	bounds atomic.Pointer[[]*Segment]
@@ -54,8 +55,8 @@ func (r idRange) containsAny(sorted []SegmentID) bool {
 // ChangedAfter reports whether a version after v has added or removed an entry.
 func (t *Totals) ChangedAfter(v Version) bool { return t.changed > v }
 
-// Totals returns the summary of all entries. Do not change it, because it is shared. After a commit, only the changed paths are
-// summarized again.
+// Totals returns the summary of all entries. Do not change it, because it is shared. After a commit, only the changed
+// paths are summarized again.
 func (t *Tree) Totals() *Totals {
 	if known := t.Summary.totals.Load(); known != nil {
 		return known
@@ -75,9 +76,18 @@ func (t *Tree) Totals() *Totals {
 
 func totalsOf(seg *Segment) Totals {
 	t := Totals{
-		Rows: seg.Rows, Bytes: seg.Bytes, Archived: btoi(seg.Archived != nil), Smallest: math.MaxInt64,
-		Fresh: btoi(seg.Level == 0), Final: btoi(seg.Level >= FinalLevel), tombstones: btoi(seg.Tombstones),
-		last: seg, partitions: 1, changed: max(seg.Since(), seg.Removed), revised: btoi(seg.isRevised()), removed: btoi(seg.Removed != 0),
+		Rows:       seg.Rows,
+		Bytes:      seg.Bytes,
+		Archived:   btoi(seg.Archived != nil),
+		Smallest:   math.MaxInt64,
+		Fresh:      btoi(seg.Level == 0),
+		Final:      btoi(seg.Level >= FinalLevel),
+		tombstones: btoi(seg.Tombstones),
+		last:       seg,
+		partitions: 1,
+		changed:    max(seg.Since(), seg.Removed),
+		revised:    btoi(seg.isRevised()),
+		removed:    btoi(seg.Removed != 0),
 	}
 	if seg.Level < FinalLevel && !seg.IsArchived() {
 		t.Smallest = seg.Bytes
@@ -116,11 +126,12 @@ func (t *Totals) add(first *Segment, next Totals) {
 	t.deletions = t.deletions.union(next.deletions)
 }
 
-// isRevised reports whether a segment was removed or lost rows. Otherwise the entry shares no file with another entry of its table,
-// and is in every version from Added on, so retention need not visit it.
+// isRevised reports whether a segment was removed or lost rows. Otherwise the entry shares no file with another entry
+// of its table, and is in every version from Added on, so retention need not visit it.
 func (s *Segment) isRevised() bool { return s.Removed != 0 || s.From != 0 || s.Deleted != nil }
 
-// where yields the entries whose own Totals satisfy a condition, which must then hold for all subtrees that contain them.
+// where yields the entries whose own Totals satisfy a condition, which must then hold for all subtrees that contain
+// them.
 func (t *Tree) where(holds func(Totals) bool) iter.Seq[*Segment] {
 	matching := Walker(t.Walk).Only(func(seg *Segment) bool { return holds(totalsOf(seg)) })
 	return matching(func(sub *Tree) bool { return holds(*sub.Totals()) })
@@ -153,8 +164,8 @@ func (t *Tree) plainSpaceAt(v Version) (space int64) {
 	return space
 }
 
-// Bounds describes the rows of all entries as if the segments of each schema were concatenated, so that code that prunes a segment
-// also prunes a subtree. Each result has:
+// Bounds describes the rows of all entries as if the segments of each schema were concatenated, so that code that
+// prunes a segment also prunes a subtree. Each result has:
 //
 //   - SchemaID, Rows and Deleted.Rows;
 //   - Zones, for the columns whose zone maps are known in all segments;
@@ -183,7 +194,12 @@ func extendBounds(all, segments []*Segment) []*Segment {
 			continue
 		}
 		all = append(all, &Segment{
-			SchemaID: seg.SchemaID, Rows: seg.Rows, Deleted: seg.Deleted, Zones: slices.Clone(seg.Zones), Partition: seg.Partition, Except: seg.Except,
+			SchemaID:  seg.SchemaID,
+			Rows:      seg.Rows,
+			Deleted:   seg.Deleted,
+			Zones:     slices.Clone(seg.Zones),
+			Partition: seg.Partition,
+			Except:    seg.Except,
 		})
 	}
 	return all

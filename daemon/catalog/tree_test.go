@@ -17,11 +17,20 @@ import (
 func randomEntry(r *rand.Rand) *Segment {
 	low := r.Int64N(1000)
 	seg := &Segment{
-		ID: SegmentID(r.Uint64()), Added: Version(1 + r.IntN(100)), SchemaID: 1 + r.IntN(2), Rows: 10, Bytes: r.Int64N(1 << 20),
+		ID:        SegmentID(r.Uint64()),
+		Added:     Version(1 + r.IntN(100)),
+		SchemaID:  1 + r.IntN(2),
+		Rows:      10,
+		Bytes:     r.Int64N(1 << 20),
 		Partition: []schema.PartitionValue{{Text: fmt.Sprint(r.IntN(3))}, {Text: fmt.Sprint(r.IntN(12))}},
 	}
 	if r.IntN(500) > 0 {
-		seg.Zones = index.ZonesOf(map[int32]index.Zone{1: {Rows: 10, Nulls: r.Int64N(2), Min: index.IntKey(nil, low), Max: index.IntKey(nil, low+9)}})
+		seg.Zones = index.ZonesOf(map[int32]index.Zone{1: {
+			Rows:  10,
+			Nulls: r.Int64N(2),
+			Min:   index.IntKey(nil, low),
+			Max:   index.IntKey(nil, low+9),
+		}})
 	}
 	if r.IntN(50) == 0 {
 		seg.Deleted = &Deleted{Rows: 3}
@@ -62,7 +71,8 @@ func TestTreeAgainstSlices(t *testing.T) {
 	}
 }
 
-// TestTreeConcurrentReads computes the lazy summaries of shared subtrees from several goroutines, while a writer derives new trees.
+// TestTreeConcurrentReads computes the lazy summaries of shared subtrees from several goroutines, while a writer
+// derives new trees.
 func TestTreeConcurrentReads(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 0))
 	tree := newTree(order{field: 1}, nil)
@@ -100,7 +110,10 @@ func checkEntries(t *testing.T, tree *Tree, want []*Segment) {
 	if got := tree.plainSpaceAt(50); tree.order() == (order{}) && got != space {
 		t.Fatalf("version 50 takes %d bytes, want %d", got, space)
 	}
-	if !slices.Equal(slices.Collect(tree.revisedAfter(0)), slices.DeleteFunc(slices.Clone(want), func(s *Segment) bool { return s.Deleted == nil })) {
+	if !slices.Equal(
+		slices.Collect(tree.revisedAfter(0)),
+		slices.DeleteFunc(slices.Clone(want), func(s *Segment) bool { return s.Deleted == nil }),
+	) {
 		t.Fatal("the revised entries differ")
 	}
 }
@@ -117,12 +130,18 @@ func checkNode(t *testing.T, node *Tree) (height int) {
 		height = h
 	}
 
-	runs := slices.CompactFunc(slices.Collect(node.All()), func(a, b *Segment) bool { return slices.Equal(a.Partition, b.Partition) })
+	runs := slices.CompactFunc(slices.Collect(node.All()), func(a, b *Segment) bool {
+		return slices.Equal(a.Partition, b.Partition)
+	})
 	if sum := node.Totals(); sum.partitions != len(runs) || sum.Rows != 10*int64(node.Len()) {
 		t.Fatalf("totals %+v for %d entries in %d partitions", sum, node.Len(), len(runs))
 	}
 	for _, b := range node.Bounds() {
-		checkBounds(t, b, slices.DeleteFunc(slices.Collect(node.All()), func(s *Segment) bool { return s.SchemaID != b.SchemaID }))
+		checkBounds(
+			t,
+			b,
+			slices.DeleteFunc(slices.Collect(node.All()), func(s *Segment) bool { return s.SchemaID != b.SchemaID }),
+		)
 	}
 	return height + 1
 }
@@ -149,18 +168,31 @@ func TestChangeLogForgetsOldChanges(t *testing.T) {
 		s = s.tick(Command{}, s.index+1)
 		s.TableStore.changes.add(TableID(s.index), false)
 	}
-	for after, want := range map[uint64]int{keptChanges - 1: -1, keptChanges: keptChanges + 5, s.index - 1: 1, s.index: 0, s.index + 1: -1} {
+	for after, want := range map[uint64]int{
+		keptChanges - 1: -1,
+		keptChanges:     keptChanges + 5,
+		s.index - 1:     1,
+		s.index:         0,
+		s.index + 1:     -1,
+	} {
 		if ids, ok := s.ChangedTables(after); ok != (want >= 0) || len(ids) != max(0, want) {
 			t.Errorf("after index %d: %d tables, %v; want %d", after, len(ids), ok, want)
 		}
 	}
 }
 
-// TestRetentionSkipsOldDeletions has many segments that lost rows before the oldest version, in pairs that share a deletion file.
+// TestRetentionSkipsOldDeletions has many segments that lost rows before the oldest version, in pairs that share a
+// deletion file.
 func TestRetentionSkipsOldDeletions(t *testing.T) {
 	var entries []*Segment
 	for id := range SegmentID(2 * WindowSize) {
-		entries = append(entries, &Segment{ID: 1 + id, Added: 1, From: 2, Bytes: fileBlock, Deleted: &Deleted{File: 1<<32 + id/2}})
+		entries = append(entries, &Segment{
+			ID:      1 + id,
+			Added:   1,
+			From:    2,
+			Bytes:   fileBlock,
+			Deleted: &Deleted{File: 1<<32 + id/2},
+		})
 	}
 	gone := entries[:3]
 	kept := &table{all: newTree(order{}, entries[3:]), commits: collections.ListOf([]Commit{{Version: 3}})}
@@ -188,7 +220,9 @@ func TestPartitionsWith(t *testing.T) {
 			counts[schema.PartitionKey(seg.Partition)] += btoi(small(totalsOf(seg)))
 		}
 		n := 2 + size%5
-		new(Snapshot).WithSegments(entries).PartitionsWith(n, small, func(p []schema.PartitionValue) { delete(counts, schema.PartitionKey(p)) })
+		new(Snapshot).WithSegments(entries).PartitionsWith(n, small, func(p []schema.PartitionValue) {
+			delete(counts, schema.PartitionKey(p))
+		})
 		for key, count := range counts {
 			if count >= n {
 				t.Fatalf("%d entries: partition %q with %d small segments is missing", size, key, count)

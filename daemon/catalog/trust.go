@@ -9,8 +9,8 @@ import (
 
 func init() { register(&InitTrust{}, &RotateAuthority{}, &SetGossipKeys{}, &SetS3Root{}) }
 
-// InitTrust sets the certificate authority of a new cluster, once (see auth.NewState). A second authority would lock out
-// every client that trusts the first.
+// InitTrust sets the certificate authority of a new cluster, once (see auth.NewState). A second authority would lock
+// out every client that trusts the first.
 type InitTrust auth.State
 
 func (*InitTrust) kind() kind { return kind{"init_trust", onFollower} }
@@ -23,7 +23,8 @@ func (c *InitTrust) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.Conflict, "the cluster already has a certificate authority")
 	}
 	if len(t.Joins)+len(t.Tokens)+len(t.Certificates) > 0 || len(t.GossipKeys) == 0 {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "a new cluster must have a gossip key, and no tokens or certificates")
+		return Result{}, fault.Errorf(fault.InvalidArgument,
+			"a new cluster must have a gossip key, and no tokens or certificates")
 	}
 	if _, err := t.Roots(); err != nil {
 		return Result{}, err
@@ -49,7 +50,9 @@ func (c *RotateAuthority) apply(s *State) (Result, error) {
 }
 
 var rotationSteps = map[auth.Rotation]string{
-	auth.RotateClients: "a new authority for clients", auth.RotateNodes: "new certificates for nodes", auth.RotateNot: "the old authority is refused",
+	auth.RotateClients: "a new authority for clients",
+	auth.RotateNodes:   "new certificates for nodes",
+	auth.RotateNot:     "the old authority is refused",
 }
 
 // SetGossipKeys replaces the gossip keys if they still equal Old. The first key encrypts, all keys decrypt.
@@ -88,7 +91,8 @@ func (c *SetS3Root) apply(s *State) (Result, error) {
 func (s *State) changeTrust(change func(auth.State) (auth.State, error)) (Result, error) {
 	if s.trust.Cluster == "" {
 		return Result{}, fault.Errorf(fault.Unavailable, "the cluster has no certificate authority yet").
-			WithHint("wait until the node has caught up; on a single node that was never part of a cluster: tarn cluster init --dir DIR")
+			WithHint("wait until the node has caught up; on a single node that was never part of a cluster: " +
+				"tarn cluster init --dir DIR")
 	}
 	next, err := change(s.trust)
 	if err != nil {
@@ -98,12 +102,12 @@ func (s *State) changeTrust(change func(auth.State) (auth.State, error)) (Result
 	return Result{}, nil
 }
 
-// Trust returns the certificate authority, tokens and certificates of the cluster, or the zero State before InitTrust. It contains
-// secrets. Do not change it, because it is shared.
+// Trust returns the certificate authority, tokens and certificates of the cluster, or the zero State before InitTrust.
+// It contains secrets. Do not change it, because it is shared.
 func (s *State) Trust() auth.State { return s.trust }
 
-// ForDisks returns the catalog state to store in checkpoints on data disks. It has no secret keys, because disks are lost, sold and sent
-// in for repair. KeysFrom restores the keys.
+// ForDisks returns the catalog state to store in checkpoints on data disks. It has no secret keys, because disks are
+// lost, sold and sent in for repair. KeysFrom restores the keys.
 func (s *State) ForDisks() *State {
 	next := *s
 	next.parts = collections.NewMap[string, parts]() // a recovery cannot complete them
@@ -121,8 +125,8 @@ func (s *State) ForDisks() *State {
 	return &next
 }
 
-// KeysFrom returns a checkpoint's catalog state with the secret keys that a node has stored elsewhere. Without such keys, the result has
-// no certificate authority, tokens or certificates, and needs InitTrust.
+// KeysFrom returns a checkpoint's catalog state with the secret keys that a node has stored elsewhere. Without such
+// keys, the result has no certificate authority, tokens or certificates, and needs InitTrust.
 func (s *State) KeysFrom(kept auth.State) *State {
 	if s.trust.Cluster == "" || s.trust.HasKeys() {
 		return s

@@ -51,7 +51,11 @@ var testTrust = sync.OnceValue(func() (t *trustOf) {
 // admit lets a node in by the test's join token.
 func admit(node, key string) Command {
 	use := auth.Use{Node: node, Key: []byte(key), At: testStart}
-	return Command{Change: &AdmitNode{Join: testTrust().join.ID, Use: use, Node: RegisterNode{Node: node, Name: "name-of-" + node}}}
+	return Command{Change: &AdmitNode{
+		Join: testTrust().join.ID,
+		Use:  use,
+		Node: RegisterNode{Node: node, Name: "name-of-" + node},
+	}}
 }
 
 func trustedWorld(t *testing.T) *world {
@@ -182,7 +186,8 @@ func TestExpiredTrustIsForgotten(t *testing.T) {
 	later.Serial = "later"
 	w.must(Command{Change: (*IssueCertificate)(&later), Time: testStart.Add(32 * 24 * time.Hour)})
 	if s := w.s.Trust(); len(s.Tokens)+len(s.Joins) != 0 || len(s.Certificates) != 1 {
-		t.Errorf("after a month: %d tokens, %d joins, %d certificates; want only the last", len(s.Tokens), len(s.Joins), len(s.Certificates))
+		t.Errorf("after a month: %d tokens, %d joins, %d certificates; want only the last",
+			len(s.Tokens), len(s.Joins), len(s.Certificates))
 	}
 }
 
@@ -195,7 +200,11 @@ func TestFullJoinTokensFitASnapshot(t *testing.T) {
 	use := auth.Use{Node: uuid.NewString(), Key: make([]byte, 32), At: testStart}
 	for range 3 {
 		id := uuid.NewString()
-		s.trust.Joins[id] = auth.JoinSecret{ID: id, Uses: auth.MaxJoinUses, Used: slices.Repeat([]auth.Use{use}, auth.MaxJoinUses)}
+		s.trust.Joins[id] = auth.JoinSecret{
+			ID:   id,
+			Uses: auth.MaxJoinUses,
+			Used: slices.Repeat([]auth.Use{use}, auth.MaxJoinUses),
+		}
 	}
 	if err := checkDecoded(t)(DecodeState(bytes.NewReader(encoded(t, s)))); err != nil {
 		t.Error(err)
@@ -207,7 +216,12 @@ func TestFullJoinTokensFitASnapshot(t *testing.T) {
 func TestWhoChangedTheCluster(t *testing.T) {
 	w, _, _ := withTable(t)
 	w.must(Command{Change: (*InitTrust)(&testTrust().state)})
-	w.must(Command{Change: &RegisterNode{Node: "other", Name: "n2", Protocols: BuildProtocols(), Disks: []DiskFacts{{"d2", "hot", 1 << 40}}}})
+	w.must(Command{Change: &RegisterNode{
+		Node:      "other",
+		Name:      "n2",
+		Protocols: BuildProtocols(),
+		Disks:     []DiskFacts{{"d2", "hot", 1 << 40}},
+	}})
 	old := w.s.Trust().GossipKeys
 	fresh := make([]byte, 32)
 	for _, cmd := range []Command{
@@ -231,20 +245,24 @@ func TestWhoChangedTheCluster(t *testing.T) {
 		}
 	}
 	want := []string{
-		"cluster token " + testTrust().join.ID, "token create loader", "token revoke loader", "cluster cert issue ana", "cluster cert revoke ana",
-		"cluster rekey ", "disk drain d2", "node evict n2",
+		"cluster token " + testTrust().join.ID, "token create loader", "token revoke loader", "cluster cert issue ana",
+		"cluster cert revoke ana", "cluster rekey ", "disk drain d2", "node evict n2",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q\nwant %q", got, want)
 	}
 }
 
-// TestTemporaryTablesEndWithTheirToken: a session whose token has ended cannot drop its temporary tables, so the catalog does.
+// TestTemporaryTablesEndWithTheirToken: a session whose token has ended cannot drop its temporary tables, so the
+// catalog does.
 func TestTemporaryTablesEndWithTheirToken(t *testing.T) {
 	token := testTrust().token
 	schema := wire.SessionKey("a:b").Schema()
 	by := []audit.Caller{{Name: token.Name, Via: auth.ViaToken + " " + token.ID}}
-	for _, end := range []Command{{Change: &RevokeToken{Token: token.ID}}, {Change: &AdvanceClock{}, Time: token.Expires.Add(time.Second)}} {
+	for _, end := range []Command{
+		{Change: &RevokeToken{Token: token.ID}},
+		{Change: &AdvanceClock{}, Time: token.Expires.Add(time.Second)},
+	} {
 		w := trustedWorld(t)
 		w.must(Command{Change: (*CreateToken)(&token)})
 		w.must(Command{Change: &CreateSchema{Name: schema}, By: by})

@@ -1,10 +1,10 @@
-// Package catalog is the metadata that all nodes of a cluster agree on: tables, versions, segments, stripes, nodes, disks and
-// access rights.
+// Package catalog is the metadata that all nodes of a cluster agree on: tables, versions, segments, stripes, nodes,
+// disks and access rights.
 //
-// [State] is an immutable value, and [State.Apply] returns the next state for a [Command]. Apply is a pure function without
-// clock or randomness, whose only I/O is to read the state's immutable manifests, so every node computes the same state.
-// For example, a [CommitSegments] with two segments adds a
-// table version in which both are live; a retry of the same transaction returns the first result and changes nothing.
+// [State] is an immutable value, and [State.Apply] returns the next state for a [Command]. Apply is a pure function
+// without clock or randomness, whose only I/O is to read the state's immutable manifests, so every node computes the
+// same state. For example, a [CommitSegments] with two segments adds a table version in which both are live; a retry of
+// the same transaction returns the first result and changes nothing.
 //
 // Each kind of command is a type that implements [Change]. The state's parts are [Topology], [TableStore], [Namespace],
 // [Vaults] and [Epochs]. [Restore] rebuilds a lost catalog from segment files.
@@ -39,8 +39,8 @@ type TableID int64
 // Version numbers the commits of one table. Creating the table is version 1.
 type Version int64
 
-// SegmentID identifies a segment in the cluster forever. The high 32 bits are the epoch (node incarnation) that allocated the id, the low
-// 32 bits count within the epoch.
+// SegmentID identifies a segment in the cluster forever. The high 32 bits are the epoch (node incarnation) that
+// allocated the id, the low 32 bits count within the epoch.
 type SegmentID uint64
 
 // NewSegmentID returns the n-th segment id of an epoch (node incarnation).
@@ -63,30 +63,33 @@ func ParseSegmentID(s string) (SegmentID, error) {
 	return SegmentID(h<<32 | l), nil
 }
 
-// Epoch is one run of one node, from start to stop, numbered by the catalog. A node that starts opens a new epoch, which closes
-// its previous epoch. From then on no file of the closed epoch can be committed, and its uncommitted files are garbage.
+// Epoch is one run of one node, from start to stop, numbered by the catalog. A node that starts opens a new epoch,
+// which closes its previous epoch. From then on no file of the closed epoch can be committed, and its uncommitted files
+// are garbage.
 type Epoch uint32
 
-// Segment is a table's entry for one segment file, valid in the versions from Since() to Removed-1. It is immutable except for
-// Removed, which is set once. A segment gets another entry, with the same ID and Added, if some of its rows are deleted, or if
-// it comes back with a rollback.
+// Segment is a table's entry for one segment file, valid in the versions from Since() to Removed-1. It is immutable
+// except for Removed, which is set once. A segment gets another entry, with the same ID and Added, if some of its rows
+// are deleted, or if it comes back with a rollback.
 type Segment struct {
 	ID        SegmentID               `json:"id"`
 	SchemaID  int                     `json:"schema"`
 	Partition []schema.PartitionValue `json:"partition,omitempty"` // one for each partition expression of the table
 	Rows      int64                   `json:"rows"`
 	Bytes     int64                   `json:"bytes"`
-	Hash      string                  `json:"hash"` // xxh3-128 of the file in hexadecimal, computed by the node that wrote it to its disk
-	Level     int                     `json:"level"`
-	Zones     index.Zones             `json:"zones,omitempty"` // a missing zone map is unknown
-	Added     Version                 `json:"added"`
-	From      Version                 `json:"from,omitempty"`    // 0: Added
-	Removed   Version                 `json:"removed,omitempty"` // 0: live
-	Deleted   *Deleted                `json:"deleted,omitempty"` // nil: no deleted rows
-	Archived  *Archived               `json:"archived,omitempty"`
-	Source    *Source                 `json:"source,omitempty"` // set on a second site: the upstream segment
+	// xxh3-128 of the file in hexadecimal, computed by the node that wrote it to its disk
+	Hash     string      `json:"hash"`
+	Level    int         `json:"level"`
+	Zones    index.Zones `json:"zones,omitempty"` // a missing zone map is unknown
+	Added    Version     `json:"added"`
+	From     Version     `json:"from,omitempty"`    // 0: Added
+	Removed  Version     `json:"removed,omitempty"` // 0: live
+	Deleted  *Deleted    `json:"deleted,omitempty"` // nil: no deleted rows
+	Archived *Archived   `json:"archived,omitempty"`
+	Source   *Source     `json:"source,omitempty"` // set on a second site: the upstream segment
 
-	// Tombstones marks a segment of deletes with sequence values. It has only keys and sequence values, and all its rows are deleted.
+	// Tombstones marks a segment of deletes with sequence values. It has only keys and sequence values, and all its
+	// rows are deleted.
 	Tombstones bool `json:"tombstones,omitempty"`
 
 	// Sizes has the data needed to compute the segment's size in other file formats.
@@ -121,7 +124,8 @@ func (s *Segment) DeletedFile() SegmentID {
 	return s.Deleted.File
 }
 
-// IsWhole reports whether a scan reads all of the segment's rows: none are deleted, or excluded by a difference of versions.
+// IsWhole reports whether a scan reads all of the segment's rows: none are deleted, or excluded by a difference of
+// versions.
 func (s *Segment) IsWhole() bool { return s.Deleted == nil && s.Except == nil }
 
 // Since returns the first table version that contains this segment entry.
@@ -149,8 +153,8 @@ type Commit struct {
 	Clock     time.Time `json:"clock,omitzero"` // the proposer's clock, if it is far behind Time
 	By        string    `json:"by,omitempty"`   // names of the clients that asked for it, see audit.Names
 
-	// TotalDeleted counts the rows that statements and rollbacks have ever removed. A second site tells them from merges by it.
-	// A rollback that only restores rows adds 1.
+	// TotalDeleted counts the rows that statements and rollbacks have ever removed. A second site tells them from
+	// merges by it. A rollback that only restores rows adds 1.
 	TotalDeleted int64 `json:"total_deleted,omitempty"`
 
 	// Snapshot is set if an Iceberg engine has committed the version. LastSnapshot is the newest such version or
@@ -158,21 +162,26 @@ type Commit struct {
 	Snapshot     *wire.IcebergSnapshot `json:"snapshot,omitempty"`
 	LastSnapshot Version               `json:"last_snapshot,omitempty"`
 
-	// The versions of a transaction are one Iceberg snapshot, even after some have expired. SnapshotFrom is its first version, and
-	// SnapshotOperation its operation so far. They default to Version and Operation. See also TableCopy.snapshotOperation.
+	// The versions of a transaction are one Iceberg snapshot, even after some have expired. SnapshotFrom is its first
+	// version, and SnapshotOperation its operation so far. They default to Version and Operation. See also
+	// TableCopy.snapshotOperation.
 	SnapshotFrom      Version `json:"snapshot_from,omitempty"`
 	SnapshotOperation string  `json:"snapshot_operation,omitempty"`
 
-	// LastPurge is the first version after the last purge, or 0. Earlier versions have other segments than readers may have cached.
+	// LastPurge is the first version after the last purge, or 0. Earlier versions have other segments than readers may
+	// have cached.
 	LastPurge Version `json:"last_purge,omitempty"`
 
-	// LastTruncate is the newest version that replaced the whole table and was not rolled back, or 0. Earlier sequence values do not count.
+	// LastTruncate is the newest version that replaced the whole table and was not rolled back, or 0. Earlier sequence
+	// values do not count.
 	LastTruncate Version `json:"last_truncate,omitempty"`
 
-	// DirectWrite is the time when a typed topic's rows last changed other than by its records, as by a statement or a rollback.
+	// DirectWrite is the time when a typed topic's rows last changed other than by its records, as by a statement or a
+	// rollback.
 	DirectWrite time.Time `json:"direct_write,omitzero"`
 
-	// Since and Until are the bounds of the period with this version's rows, if the neighbouring versions no longer show them.
+	// Since and Until are the bounds of the period with this version's rows, if the neighbouring versions no longer
+	// show them.
 	Since *Bound `json:"since,omitempty"`
 	Until *Bound `json:"until,omitempty"`
 }

@@ -42,8 +42,9 @@ type Vault struct {
 
 	Encrypted bool      `json:"encrypted,omitempty"`
 	Added     time.Time `json:"added"`
-	ID        string    `json:"id,omitempty"`      // stored in the vault itself, to detect a different vault at the same location; "": unknown
-	Removed   bool      `json:"removed,omitempty"` // only old versions and dropped tables may name it
+	// stored in the vault itself, to detect a different vault at the same location; "": unknown
+	ID      string `json:"id,omitempty"`
+	Removed bool   `json:"removed,omitempty"` // only old versions and dropped tables may name it
 }
 
 // AddVault adds a vault, or records the new location or key of a known vault.
@@ -69,16 +70,22 @@ func (c *AddVault) apply(s *State) (Result, error) {
 	case !exists || (isSame && old.Removed):
 	case old.Removed:
 		if table := s.TableStore.refersTo(v.Name); table != "" {
-			return Result{}, fault.Errorf(fault.Conflict, "old or dropped versions of table %q have rows in a removed vault that was also named %q", table, v.Name).WithHint("choose another name")
+			return Result{}, fault.Errorf(fault.Conflict,
+				"old or dropped versions of table %q have rows in a removed vault that was also named %q",
+				table, v.Name).
+				WithHint("choose another name")
 		}
 	case !isSame:
-		return Result{}, fault.Errorf(fault.Conflict, "a different vault named %q exists at %s", old.Name, old.Place).WithHint("choose another name; tarn vault list")
+		return Result{}, fault.Errorf(fault.Conflict, "a different vault named %q exists at %s", old.Name, old.Place).
+			WithHint("choose another name; tarn vault list")
 	case old.Place == v.Place && (!old.Encrypted || old.Key != "" || v.Key == ""):
-		return Result{}, fault.Errorf(fault.Conflict, "vault %q already exists at %s", old.Name, old.Place).WithHint("tarn vault list")
+		return Result{}, fault.Errorf(fault.Conflict, "vault %q already exists at %s", old.Name, old.Place).
+			WithHint("tarn vault list")
 	}
 	for _, other := range s.Vaults.All() {
 		if other.Name != v.Name && v.ID != "" && other.ID == v.ID {
-			return Result{}, fault.Errorf(fault.Conflict, "vault %q already uses the location %s", other.Name, v.Place).WithHint("use its name; or another disk, directory or bucket")
+			return Result{}, fault.Errorf(fault.Conflict, "vault %q already uses the location %s", other.Name, v.Place).
+				WithHint("use its name; or another disk, directory or bucket")
 		}
 	}
 	if exists && v.Key == "" && isSame { // it has moved
@@ -92,7 +99,8 @@ func (c *AddVault) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// RemoveVault removes a vault that no archived segment needs. Given a location, it forgets the backups there, so that purges do not wait for it.
+// RemoveVault removes a vault that no archived segment needs. Given a location, it forgets the backups there, so that
+// purges do not wait for it.
 type RemoveVault struct {
 	Name string `json:"name"`
 }
@@ -141,7 +149,8 @@ func (vs *Vaults) Named(name string) (Vault, error) {
 	return v, nil
 }
 
-// CopiesOf returns the vaults that already have a copy of a segment awaiting archiving. Do not change the slice, because it is shared.
+// CopiesOf returns the vaults that already have a copy of a segment awaiting archiving. Do not change the slice,
+// because it is shared.
 func (vs *Vaults) CopiesOf(id SegmentID) []string {
 	names, _ := vs.copies.Get(id)
 	return names
@@ -160,12 +169,15 @@ func (vs *Vaults) Wanted() map[SegmentID]time.Time {
 // check rejects the removal of a vault that a schedule or a storage policy names, or that has archived rows.
 func (c *RemoveVault) check(s *State) (err error) {
 	if s.Vaults.scheduleOf(c.Name) >= 0 {
-		return fault.Errorf(fault.Conflict, "vault %q has a schedule", c.Name).WithHint("tarn backup schedule remove %s", c.Name)
+		return fault.Errorf(fault.Conflict, "vault %q has a schedule", c.Name).
+			WithHint("tarn backup schedule remove %s", c.Name)
 	}
 	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
 		if by := PolicyOf(t.newest.Options); by != nil && slices.Contains(by.Vaults, c.Name) {
-			err = fault.Errorf(fault.Conflict, "the storage policy of table %q names vault %q", wire.BucketParent(t.name), c.Name).
-				WithHint("give it another policy first: tarn tier set %s POLICY; or tarn tier set %[1]s auto", wire.BucketParent(t.name))
+			err = fault.Errorf(fault.Conflict, "the storage policy of table %q names vault %q",
+				wire.BucketParent(t.name), c.Name).
+				WithHint("give it another policy first: tarn tier set %s POLICY; or tarn tier set %[1]s auto",
+					wire.BucketParent(t.name))
 			return false
 		}
 		err = cmp.Or(s.checkVaultIsNotHeld(t, c.Name), s.Vaults.checkRowsIn(t, c.Name))
@@ -173,7 +185,8 @@ func (c *RemoveVault) check(s *State) (err error) {
 	})
 	s.TableStore.dropped.Scan(func(_ TableID, d *droppedTable) bool {
 		if err == nil && s.Vaults.checkRowsIn(d.table, c.Name) != nil {
-			err = fault.Errorf(fault.Conflict, "table %q was dropped and has rows in vault %q; it is kept until %s", d.name, c.Name, d.until().Format(time.DateTime)).
+			err = fault.Errorf(fault.Conflict, "table %q was dropped and has rows in vault %q; it is kept until %s",
+				d.name, c.Name, d.until().Format(time.DateTime)).
 				WithHint("remove the vault after that")
 		}
 		return err == nil
@@ -208,7 +221,9 @@ func (vs *Vaults) checkRowsIn(t *table, vault string) error {
 			return fault.Errorf(fault.Conflict, "table %q has rows in vault %q", t.name, vault).
 				WithHint("restore them first: tarn tier restore %s --for 30d; or drop the table", t.name)
 		case t.isHeldEntry(seg):
-			return fault.Errorf(fault.Held, "a legal hold keeps a version of table %q with rows in vault %q", t.name, vault).WithHint("tarn hold list")
+			return fault.Errorf(fault.Held, "a legal hold keeps a version of table %q with rows in vault %q",
+				t.name, vault).
+				WithHint("tarn hold list")
 		}
 	}
 	return nil
@@ -251,8 +266,11 @@ func (vs *Vaults) checkSafe(names []string) error {
 		places[v.Place] = true
 	}
 	if len(places) < 2 && !durable {
-		return fault.Errorf(fault.InvalidArgument, "the only copy of the rows would be in vault %s, which is not declared durable", strings.Join(names, " and ")).
-			WithHint("name two vaults in different places: then vault %s and ANOTHER; or remove it and declare it durable: tarn vault add %[1]s PLACE --durable", names[0])
+		return fault.Errorf(fault.InvalidArgument,
+			"the only copy of the rows would be in vault %s, which is not declared durable",
+			strings.Join(names, " and ")).
+			WithHint("name two vaults in different places: then vault %s and ANOTHER; "+
+				"or remove it and declare it durable: tarn vault add %[1]s PLACE --durable", names[0])
 	}
 	return nil
 }

@@ -2,7 +2,8 @@ package catalog
 
 import "testing"
 
-// TestDurableIsNotInheritedByName: archiving accepts a single copy in a durable vault, so only the same vault stays durable.
+// TestDurableIsNotInheritedByName: archiving accepts a single copy in a durable vault, so only the same vault stays
+// durable.
 func TestDurableIsNotInheritedByName(t *testing.T) {
 	for id, want := range map[string]bool{"first": true, "second": false} {
 		s := NewState()

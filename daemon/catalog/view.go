@@ -38,7 +38,15 @@ func (c *CreateView) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	v := &wire.View{Name: c.Name, Columns: c.Columns, Query: c.Query, Dependencies: c.Dependencies, AsOwner: c.AsOwner, Created: s.time, By: audit.Names(s.by)}
+	v := &wire.View{
+		Name:         c.Name,
+		Columns:      c.Columns,
+		Query:        c.Query,
+		Dependencies: c.Dependencies,
+		AsOwner:      c.AsOwner,
+		Created:      s.time,
+		By:           audit.Names(s.by),
+	}
 	if err := cmp.Or(s.Namespace.checkCycle(v, ""), checkPermanent(v)); err != nil {
 		return Result{}, err
 	}
@@ -63,7 +71,8 @@ func checkPermanent(v *wire.View) error {
 	for _, name := range v.Dependencies {
 		if wire.IsTemporary(name) && !wire.IsTemporary(v.Name) {
 			_, table := wire.SplitName(name)
-			return fault.Errorf(fault.InvalidArgument, "view %q cannot be permanent, because %q is temporary", v.Name, table).
+			return fault.Errorf(fault.InvalidArgument, "view %q cannot be permanent, because %q is temporary",
+				v.Name, table).
 				WithHint("CREATE TEMP VIEW").WithState(fault.InvalidDefinition)
 		}
 	}
@@ -87,9 +96,11 @@ func (c *DropView) apply(s *State) (Result, error) {
 	}
 	switch t, err := s.Table(c.Name); {
 	case err == nil && t.Options.View != nil:
-		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a materialized view", c.Name).WithHint("DROP MATERIALIZED VIEW %s", c.Name)
+		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a materialized view", c.Name).
+			WithHint("DROP MATERIALIZED VIEW %s", c.Name)
 	case s.Namespace.kindOf(c.Name) == "table":
-		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", c.Name).WithHint("DROP TABLE %s", c.Name)
+		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", c.Name).
+			WithHint("DROP TABLE %s", c.Name)
 	case s.Namespace.kindOf(c.Name) == "view":
 		edit(&s.Namespace.views).Delete(c.Name)
 		return Result{}, nil
@@ -97,7 +108,8 @@ func (c *DropView) apply(s *State) (Result, error) {
 		return Result{Duplicate: true}, nil
 	}
 	near := suggest(c.Name, s.Namespace.views.Keys())
-	return Result{}, fault.Errorf(fault.TableNotFound, "view %q does not exist%s", c.Name, near).WithHint("tarn table list")
+	return Result{}, fault.Errorf(fault.TableNotFound, "view %q does not exist%s", c.Name, near).
+		WithHint("tarn table list")
 }
 
 func checkView(v *wire.View) error {
@@ -105,7 +117,8 @@ func checkView(v *wire.View) error {
 		return err
 	}
 	if len(v.Columns) > maxViewColumns {
-		return fault.Errorf(fault.LimitExceeded, "view %q names %d columns; the limit is %d", v.Name, len(v.Columns), maxViewColumns)
+		return fault.Errorf(fault.LimitExceeded, "view %q names %d columns; the limit is %d",
+			v.Name, len(v.Columns), maxViewColumns)
 	}
 	for _, column := range v.Columns {
 		if err := CheckText("column name", column, schema.MaxNameBytes); err != nil {

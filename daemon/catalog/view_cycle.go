@@ -8,8 +8,9 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// checkCycle rejects a view that would read itself. The proposer has checked that too, but two clients can validate views
-// concurrently, such as a view a that reads b, and b that reads a. previous is the name that the view gives up, if any.
+// checkCycle rejects a view that would read itself. The proposer has checked that too, but two clients can validate
+// views concurrently, such as a view a that reads b, and b that reads a. previous is the name that the view gives up,
+// if any.
 func (ns *Namespace) checkCycle(v *wire.View, previous string) error {
 	views := map[string][]*wire.View{foldASCII(v.Name): {v}}
 	for _, other := range ns.Views() {
@@ -28,7 +29,8 @@ func (ns *Namespace) checkCycle(v *wire.View, previous string) error {
 
 		next := candidates[max(exact, 0)]
 		if next == v {
-			return fault.Errorf(fault.InvalidArgument, "view %q refers to itself", v.Name).WithHint("use another name, or read other tables")
+			return fault.Errorf(fault.InvalidArgument, "view %q refers to itself", v.Name).
+				WithHint("use another name, or read other tables")
 		}
 		if !seen[next] {
 			seen[next] = true
@@ -38,8 +40,8 @@ func (ns *Namespace) checkCycle(v *wire.View, previous string) error {
 	return nil
 }
 
-// foldASCII returns a name with its ASCII letters in lower case. Other letters stay, because nodes may have different Unicode
-// tables.
+// foldASCII returns a name with its ASCII letters in lower case. Other letters stay, because nodes may have different
+// Unicode tables.
 func foldASCII(name string) string {
 	return strings.Map(func(r rune) rune {
 		if 'A' <= r && r <= 'Z' {

@@ -14,8 +14,8 @@ import (
 
 func init() { register(&CreateWebhook{}, &DropWebhook{}, &SkipWebhook{}) }
 
-// WebhookPrefix, with a webhook's name, is the position of a change feed that holds the webhook's progress. Its first value is the
-// offset of the next change.
+// WebhookPrefix, with a webhook's name, is the position of a change feed that holds the webhook's progress. Its first
+// value is the offset of the next change.
 const WebhookPrefix = "webhook/"
 
 // maxWebhooks limits the webhooks of a table.
@@ -31,7 +31,11 @@ type CreateWebhook struct {
 func (*CreateWebhook) kind() kind { return kind{"create_webhook", 0} }
 
 func (c *CreateWebhook) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "webhook create", Object: c.Table, Detail: c.Webhook.Name + " to " + wire.OriginOf(c.Webhook.URL) + " as " + cmp.Or(c.Webhook.User, rights.Admin)}
+	return audit.Entry{
+		Change: "webhook create",
+		Object: c.Table,
+		Detail: c.Webhook.Name + " to " + wire.OriginOf(c.Webhook.URL) + " as " + cmp.Or(c.Webhook.User, rights.Admin),
+	}
 }
 
 func (c *CreateWebhook) apply(s *State) (Result, error) {
@@ -41,11 +45,14 @@ func (c *CreateWebhook) apply(s *State) (Result, error) {
 	case !ok || old.id != c.Feed:
 		return Result{}, fault.Errorf(fault.Conflict, "the change feed of table %q was dropped concurrently", c.Table)
 	case checkTableName(w.Name) != nil || len(WebhookPrefix+w.Name) > MaxIDBytes:
-		return Result{}, fault.Errorf(fault.InvalidArgument, "webhook name %.80q: want up to 240 letters, digits, '_', '-' or '.'", w.Name)
+		return Result{}, fault.Errorf(fault.InvalidArgument,
+			"webhook name %.80q: want up to 240 letters, digits, '_', '-' or '.'", w.Name)
 	case old.webhook(w.Name) >= 0:
-		return Result{}, fault.Errorf(fault.TableExists, "table %q already has a webhook %q", c.Table, w.Name).WithHint("tarn webhook list")
+		return Result{}, fault.Errorf(fault.TableExists, "table %q already has a webhook %q", c.Table, w.Name).
+			WithHint("tarn webhook list")
 	case len(old.webhooks) == maxWebhooks:
-		return Result{}, fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d webhooks", c.Table, maxWebhooks)
+		return Result{}, fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d webhooks",
+			c.Table, maxWebhooks)
 	}
 	if err := s.Rights.CheckRoles(cmp.Or(w.User, rights.Admin)); err != nil {
 		return Result{}, err
@@ -75,7 +82,11 @@ type SkipWebhook struct {
 func (*SkipWebhook) kind() kind { return kind{"skip_webhook", 0} }
 
 func (c *SkipWebhook) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "webhook skip", Object: c.Table, Detail: c.Name + " to offset " + strconv.FormatInt(c.To, 10)}
+	return audit.Entry{
+		Change: "webhook skip",
+		Object: c.Table,
+		Detail: c.Name + " to offset " + strconv.FormatInt(c.To, 10),
+	}
 }
 
 func (c *SkipWebhook) apply(s *State) (Result, error) {
@@ -110,7 +121,8 @@ func (c *DropWebhook) apply(s *State) (Result, error) {
 func (s *State) feedWith(w wire.WebhookName) (*table, error) {
 	t, ok := s.findTable(w.Table + wire.FeedSuffix)
 	if !ok || t.webhook(w.Name) < 0 {
-		return nil, fault.Errorf(fault.InvalidArgument, "table %q has no webhook %q", w.Table, w.Name).WithHint("tarn webhook list")
+		return nil, fault.Errorf(fault.InvalidArgument, "table %q has no webhook %q", w.Table, w.Name).
+			WithHint("tarn webhook list")
 	}
 	return new(*t), nil
 }
@@ -127,7 +139,8 @@ func (ts *TableStore) Webhooks(feed TableID) []wire.Webhook {
 	return nil
 }
 
-// checkNoWebhookReads rejects the removal of a feed's column, or a change of its type, if a webhook's condition reads it.
+// checkNoWebhookReads rejects the removal of a feed's column, or a change of its type, if a webhook's condition reads
+// it.
 func (t *table) checkNoWebhookReads(f schema.Field) error {
 	for _, w := range t.webhooks {
 		if rights.Reads(w.Where, f.ID) {
@@ -137,7 +150,8 @@ func (t *table) checkNoWebhookReads(f schema.Field) error {
 	return nil
 }
 
-// checkNoWebhookRunsAs rejects the removal of a webhook's user, because a later user with that name could have other privileges.
+// checkNoWebhookRunsAs rejects the removal of a webhook's user, because a later user with that name could have other
+// privileges.
 func (t *table) checkNoWebhookRunsAs(role string) error {
 	if i := slices.IndexFunc(t.webhooks, func(w wire.Webhook) bool { return w.User == role }); i >= 0 {
 		return t.neededByWebhook(t.webhooks[i], "role "+strconv.Quote(role))

@@ -29,8 +29,10 @@ func (t *table) widenColumn(next *schema.Schema, w wire.Widen) (string, error) {
 		return "", invalid(err)
 	}
 	f := &next.Fields[i]
-	if w.Exact && slices.Contains(t.options.Noncanonical, f.Name) && schema.BecomesText(f.Type, to, func(arrow.DataType) bool { return true }) {
-		return "", fault.Errorf(fault.SchemaMismatch, "table %q: column %q is not converted to text automatically, because a loaded file had integers such as 17850.0, which would become 17850", t.name, f.Name).
+	if w.Exact && slices.Contains(t.options.Noncanonical, f.Name) &&
+		schema.BecomesText(f.Type, to, func(arrow.DataType) bool { return true }) {
+		return "", fault.Errorf(fault.SchemaMismatch, "table %q: column %q is not converted to text automatically, "+
+			"because a loaded file had integers such as 17850.0, which would become 17850", t.name, f.Name).
 			WithHint("to convert it anyway: tarn table alter %s widen %s %q", t.name, f.Name, schema.TypeText(to))
 	}
 	if err := t.checkWiden(next, *f, to); err != nil {
@@ -47,13 +49,15 @@ func (t *table) widenColumn(next *schema.Schema, w wire.Widen) (string, error) {
 // partitions or the order of its rows.
 func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) error {
 	reject := func(code fault.Code, reason string) *fault.Error {
-		return fault.Errorf(code, "table %q: column %q cannot be converted from %s to %s: %s", t.name, f.Name, schema.TypeText(f.Type), schema.TypeText(to), reason)
+		return fault.Errorf(code, "table %q: column %q cannot be converted from %s to %s: %s",
+			t.name, f.Name, schema.TypeText(f.Type), schema.TypeText(to), reason)
 	}
 	if schema.Widens(f.Type, to) {
 		return nil
 	}
 	if schema.Dimensions(f.Type) != schema.Dimensions(to) {
-		return reject(fault.InvalidArgument, "converting to or from FLOAT[n] is not supported").WithHint("add a column of that type, and fill it with UPDATE")
+		return reject(fault.InvalidArgument, "converting to or from FLOAT[n] is not supported").
+			WithHint("add a column of that type, and fill it with UPDATE")
 	}
 
 	sorted := slices.ContainsFunc(t.sort, func(k schema.SortKey) bool { return k.FieldID == f.ID })
@@ -62,29 +66,35 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) 
 		return reject(fault.InvalidArgument, "it already has this type")
 	case schema.Converts(f.Type, to) == schema.NoValues:
 		return reject(fault.InvalidArgument, "some values would change").
-			WithHint("numbers can get more digits, times a finer unit, structs more fields, and every scalar can become VARCHAR")
+			WithHint("numbers can get more digits, times a finer unit, structs more fields, " +
+				"and every scalar can become VARCHAR")
 	case t.changesPartitions(f, to):
-		return reject(fault.InvalidArgument, t.useOf(s, f.ID)).WithHint("integers can get more bits, and decimals more digits at the same scale")
+		return reject(fault.InvalidArgument, t.useOf(s, f.ID)).
+			WithHint("integers can get more bits, and decimals more digits at the same scale")
 	case sorted && !schema.KeepsOrder(f.Type, to):
 		return reject(fault.InvalidArgument, t.useOf(s, f.ID)+", and the order would change")
 	}
 
 	err := t.proveFit(f, to)
 	if err != nil && !schema.HasOrder(to) {
-		return reject(fault.InvalidArgument, "the stored values would have to be checked").WithHint("add a column of that type, and fill it with UPDATE")
+		return reject(fault.InvalidArgument, "the stored values would have to be checked").
+			WithHint("add a column of that type, and fill it with UPDATE")
 	}
 	if err != nil {
-		return reject(fault.InvalidArgument, err.Error()).WithHint("tarn table alter %s widen %s %q", t.name, f.Name, schema.TypeText(roomyType(f.Type, to)))
+		return reject(fault.InvalidArgument, err.Error()).
+			WithHint("tarn table alter %s widen %s %q", t.name, f.Name, schema.TypeText(roomyType(f.Type, to)))
 	}
 	return nil
 }
 
-// changesPartitions reports whether a column's new type lacks the source of a partition expression, or would give it other values.
+// changesPartitions reports whether a column's new type lacks the source of a partition expression, or would give it
+// other values.
 func (t *table) changesPartitions(f schema.Field, to arrow.DataType) bool {
 	return slices.ContainsFunc(t.partition, func(p schema.Transform) bool {
 		from := p.Path.TypeIn(f.Type)
 		next := p.Path.TypeIn(to)
-		return p.FieldID == f.ID && (from == nil || next == nil || (!arrow.TypeEqual(from, next) && !schema.Widens(from, next)))
+		return p.FieldID == f.ID &&
+			(from == nil || next == nil || (!arrow.TypeEqual(from, next) && !schema.Widens(from, next)))
 	})
 }
 
@@ -119,7 +129,8 @@ func zoneOf(seg *Segment, field int32) index.Zone {
 	return index.Zone{Rows: seg.Rows}
 }
 
-// roomyType returns a type to suggest after a rejected conversion: a decimal with to's scale that holds all values of from, or string.
+// roomyType returns a type to suggest after a rejected conversion: a decimal with to's scale that holds all values of
+// from, or string.
 func roomyType(from, to arrow.DataType) arrow.DataType {
 	scale := int32(0)
 	if d, ok := to.(*arrow.Decimal128Type); ok {
@@ -134,8 +145,8 @@ func roomyType(from, to arrow.DataType) arrow.DataType {
 	return arrow.BinaryTypes.String
 }
 
-// TypesSince returns the successive types of a column since a schema, ending with the current type. It is empty if the column
-// was dropped.
+// TypesSince returns the successive types of a column since a schema, ending with the current type. It is empty if the
+// column was dropped.
 func (t *Snapshot) TypesSince(schemaID int, field int32) []arrow.DataType {
 	return typesBetween(t.Schemas, schemaID, t.Schema.ID, field)
 }
@@ -159,8 +170,8 @@ func typesBetween(schemas map[int]*schema.Schema, first, last int, field int32) 
 	return types
 }
 
-// checkOlder rejects a segment with an older schema if its values do not fit a column's current type. newest is the current
-// schema id.
+// checkOlder rejects a segment with an older schema if its values do not fit a column's current type. newest is the
+// current schema id.
 func (t *table) checkOlder(seg *Segment, newest int) error {
 	written := t.schemas[seg.SchemaID]
 	if seg.SchemaID == newest || written == nil {
@@ -172,14 +183,15 @@ func (t *table) checkOlder(seg *Segment, newest int) error {
 			continue
 		}
 		if _, err := index.ConvertZone(zoneOf(seg, f.ID), types...); err != nil {
-			return fmt.Errorf("values of column %q may not fit its new type %s: %w", f.Name, schema.TypeText(types[len(types)-1]), err)
+			return fmt.Errorf("values of column %q may not fit its new type %s: %w",
+				f.Name, schema.TypeText(types[len(types)-1]), err)
 		}
 	}
 	return nil
 }
 
-// doubtful cuts a column's type history after the last conversion that may lose values. It returns nil if all conversions are
-// safe.
+// doubtful cuts a column's type history after the last conversion that may lose values. It returns nil if all
+// conversions are safe.
 func doubtful(types []arrow.DataType) []arrow.DataType {
 	for i := len(types) - 1; i > 0; i-- {
 		if schema.Converts(types[i-1], types[i]) == schema.SomeValues {

@@ -23,8 +23,9 @@ func (t *Snapshot) Subset(segments []*Segment) *Snapshot {
 // Whole returns the snapshot of which t is a Subset, or else t.
 func (t *Snapshot) Whole() *Snapshot { return cmp.Or(t.whole, t) }
 
-// Window returns a Subset with up to WindowSize segments in table order, and the first segment of the next window, or nil.
-// first may be from another version; nil is the start of the table. holds is a monotonic predicate (see Where), or nil.
+// Window returns a Subset with up to WindowSize segments in table order, and the first segment of the next window, or
+// nil. first may be from another version; nil is the start of the table. holds is a monotonic predicate (see Where), or
+// nil.
 func (t *Snapshot) Window(first *Segment, holds func(Totals) bool) (window *Snapshot, next *Segment) {
 	var segments []*Segment
 	for seg := range t.Where(func(sum Totals) bool {
@@ -49,14 +50,16 @@ func (t *Snapshot) Windows(yield func(*Snapshot) bool) {
 	}
 }
 
-// maxCopiedEntries limits the commands that have all entries of a table in memory, on all nodes at once. Each entry takes about 2 KB.
+// maxCopiedEntries limits the commands that have all entries of a table in memory, on all nodes at once. Each entry
+// takes about 2 KB.
 var maxCopiedEntries = 1_000_000
 
 func (t *Snapshot) checkCopyable(what string) error {
 	if t.SegmentCount() <= maxCopiedEntries {
 		return nil
 	}
-	return fault.Errorf(fault.LimitExceeded, "table %q has %d segments; the limit for %s is %d", t.Name, t.SegmentCount(), what, maxCopiedEntries).
+	return fault.Errorf(fault.LimitExceeded, "table %q has %d segments; the limit for %s is %d",
+		t.Name, t.SegmentCount(), what, maxCopiedEntries).
 		WithHint("copy the rows to a new table with INSERT … SELECT")
 }
 

@@ -22,7 +22,8 @@ func (e *Engine) SweepManifests() error {
 	return e.Catalog.Manifests.Collect(e.checkpointed)
 }
 
-// checkpointJob writes a catalog checkpoint to this node's disks whenever the catalog has changed, and when the node stops.
+// checkpointJob writes a catalog checkpoint to this node's disks whenever the catalog has changed, and when the node
+// stops.
 func (e *Engine) checkpointJob() job.Job {
 	return job.Job{
 		Name:    "checkpoint",
@@ -32,8 +33,8 @@ func (e *Engine) checkpointJob() job.Job {
 	}
 }
 
-// SaveCheckpoint writes a catalog checkpoint now, for a change that a recovery from disks must not undo. A failure is only
-// logged, because the change is committed, and the checkpoint job tries again.
+// SaveCheckpoint writes a catalog checkpoint now, for a change that a recovery from disks must not undo. A failure is
+// only logged, because the change is committed, and the checkpoint job tries again.
 func (e *Engine) SaveCheckpoint() {
 	if err := e.Checkpoints.Save(); err != nil {
 		e.cfg.Logger.Warn("cannot write a catalog checkpoint", "error", err)

@@ -1,5 +1,5 @@
-// Package engine is the storage engine of a node: disks, catalog, ingest, merge, scrub and repair, wired together. A node and
-// the simulation open it with the same call:
+// Package engine is the storage engine of a node: disks, catalog, ingest, merge, scrub and repair, wired together. A
+// node and the simulation open it with the same call:
 //
 //	e, err := engine.Open(cfg)   // disks and catalog; other nodes may call it from now on
 //	err = e.Register(ctx)        // catches up with the cluster and opens an epoch
@@ -46,8 +46,8 @@ type Config struct {
 	Keys    *keystore.Store // default: no encryption
 	Logger  *slog.Logger
 
-	// Connect, if not nil, returns the connections to other nodes. It is called once, before the catalog is opened and before
-	// the engine has an epoch.
+	// Connect, if not nil, returns the connections to other nodes. It is called once, before the catalog is opened and
+	// before the engine has an epoch.
 	Connect func(*Engine) (Network, error)
 
 	// Registration returns the command that registers this node and its disks.
@@ -107,7 +107,9 @@ type Network struct {
 }
 
 // movedOf returns the new positions of a segment's rows after a merge on a node, or nil; see merge.Merger.Moved.
-type movedOf = func(ctx context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
+type movedOf = func(
+	ctx context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
+) (map[catalog.SegmentID]index.RowNumbers, error)
 
 func (c Config) withDefaults() Config {
 	if c.Keys == nil {
@@ -209,15 +211,31 @@ func Open(cfg Config) (*Engine, error) {
 	e.Jobs = &job.Runner{Leads: e.Catalog.Leads, Logger: cfg.Logger}
 	e.Readers = NewReaders(e.Shards, e.Catalog.View, e.ReportDamage, cfg.Parts)
 	e.Readers.blocks = cfg.Blocks
-	e.Places = &lifecycle.Placer{Open: e.Readers.OpenSegment, Now: e.Catalog.Now, Logger: cfg.Logger, Reads: lifecycle.Reads{Now: e.Catalog.Now}}
+	e.Places = &lifecycle.Placer{
+		Open:   e.Readers.OpenSegment,
+		Now:    e.Catalog.Now,
+		Logger: cfg.Logger,
+		Reads:  lifecycle.Reads{Now: e.Catalog.Now},
+	}
 	e.Checkpoints = e.newCheckpointer()
 	e.Sweeper = &repair.Sweeper{
-		Shards: e.Shards, Logger: cfg.Logger, Read: e.Catalog.Read, View: e.Catalog.View, Propose: e.Must, Forget: e.Readers.Forget,
+		Shards:      e.Shards,
+		Logger:      cfg.Logger,
+		Read:        e.Catalog.Read,
+		View:        e.Catalog.View,
+		Propose:     e.Must,
+		Forget:      e.Readers.Forget,
 		Checkpoints: e.Checkpoints,
 	}
 	e.Rebuild = &repair.Rebuilder{
-		Shards: e.Shards, Logger: cfg.Logger, View: e.Catalog.View, Report: e.ReportDamage, Meter: e.Rebuilt, Propose: e.Must, Throttle: cfg.Throttle,
-		Whole: e.markWhole,
+		Shards:   e.Shards,
+		Logger:   cfg.Logger,
+		View:     e.Catalog.View,
+		Report:   e.ReportDamage,
+		Meter:    e.Rebuilt,
+		Propose:  e.Must,
+		Throttle: cfg.Throttle,
+		Whole:    e.markWhole,
 	}
 	for _, m := range cfg.Disks {
 		e.OpenScrub(m)
@@ -260,10 +278,12 @@ func (e *Engine) Must(ctx context.Context, cmd catalog.Command) error {
 }
 
 // ErrOldCopy is wrapped by the error of Register if the catalog is stale: the disks contain commits that it lacks.
-var ErrOldCopy = errors.New("the catalog of this node is an older copy, and rows that were acknowledged since are not in it")
+var ErrOldCopy = errors.New(
+	"the catalog of this node is an older copy, and rows that were acknowledged since are not in it",
+)
 
-// Register catches up with the cluster, registers the node and its disks, and opens an epoch (a new incarnation of the node). It may be
-// called again after an error.
+// Register catches up with the cluster, registers the node and its disks, and opens an epoch (a new incarnation of the
+// node). It may be called again after an error.
 func (e *Engine) Register(ctx context.Context) error {
 	if err := e.Catalog.Ready(ctx); err != nil {
 		return err
@@ -290,8 +310,8 @@ func (e *Engine) votesAlone() bool {
 	return true
 }
 
-// register registers the node and opens its epoch (incarnation). Registering is idempotent: it is repeated if its outcome is unknown, or
-// if the cluster evicts the node between these steps.
+// register registers the node and opens its epoch (incarnation). Registering is idempotent: it is repeated if its
+// outcome is unknown, or if the cluster evicts the node between these steps.
 func (e *Engine) register(ctx context.Context) (catalog.Epoch, error) {
 	for tries := 3; ; tries-- {
 		reg, err := e.cfg.Registration()
@@ -314,8 +334,8 @@ func (e *Engine) register(ctx context.Context) (catalog.Epoch, error) {
 	}
 }
 
-// Begin creates placement groups, reconciles the disks with the catalog, and starts ingest and merging. It may be called again
-// after an error.
+// Begin creates placement groups, reconciles the disks with the catalog, and starts ingest and merging. It may be
+// called again after an error.
 func (e *Engine) Begin(ctx context.Context) error {
 	if err := e.Keys.Begin(ctx); err != nil {
 		return err
@@ -324,8 +344,17 @@ func (e *Engine) Begin(ctx context.Context) error {
 		return err
 	}
 	g := ingest.New(ingest.Config{
-		Catalog: e.Catalog, Shards: e.Shards, Epoch: e.Epoch(), Cluster: e.cfg.Replica.Cluster, Node: e.cfg.Replica.Node, Forward: e.forward,
-		Logger: e.cfg.Logger, Memory: e.cfg.Memory / 4, Backlog: e.Backlog, Open: e.Readers.OpenSegment, Moved: e.movedOn,
+		Catalog: e.Catalog,
+		Shards:  e.Shards,
+		Epoch:   e.Epoch(),
+		Cluster: e.cfg.Replica.Cluster,
+		Node:    e.cfg.Replica.Node,
+		Forward: e.forward,
+		Logger:  e.cfg.Logger,
+		Memory:  e.cfg.Memory / 4,
+		Backlog: e.Backlog,
+		Open:    e.Readers.OpenSegment,
+		Moved:   e.movedOn,
 	})
 	e.reconciled = e.Catalog.View().Topology.StripeCount() <= reconcileAtStart
 	if e.reconciled {
@@ -336,7 +365,8 @@ func (e *Engine) Begin(ctx context.Context) error {
 	return nil
 }
 
-// reconcileAtStart is the number of stripes up to which a start waits for reconcile. A larger lake is reconciled in the background.
+// reconcileAtStart is the number of stripes up to which a start waits for reconcile. A larger lake is reconciled in the
+// background.
 const reconcileAtStart = 5000
 
 func (e *Engine) reconcile(ctx context.Context) {
@@ -345,11 +375,17 @@ func (e *Engine) reconcile(ctx context.Context) {
 	}
 }
 
-// Run starts placement, rebuilds, scrubs, checkpoints and version expiry in the background. They end with ctx, and Close waits for them.
+// Run starts placement, rebuilds, scrubs, checkpoints and version expiry in the background. They end with ctx, and
+// Close waits for them.
 func (e *Engine) Run(ctx context.Context) {
 	e.Jobs.Start(ctx, e.placementJob(), e.rebuildJob(), e.maintenanceJob(), e.checkpointJob())
 	if e.Keys.Keys != nil {
-		e.Jobs.Start(ctx, job.Job{Name: "key-ring", Every: time.Second, Retry: retry.Policy{Delay: time.Second, MaxDelay: 10 * time.Second}, Run: e.Keys.Sync})
+		e.Jobs.Start(ctx, job.Job{
+			Name:  "key-ring",
+			Every: time.Second,
+			Retry: retry.Policy{Delay: time.Second, MaxDelay: 10 * time.Second},
+			Run:   e.Keys.Sync,
+		})
 	}
 	e.wg.Go(func() { e.checkDamaged(ctx) })
 	if !e.reconciled {

@@ -18,15 +18,16 @@ func init() { tuning.InTests(&shortQuery, 250*time.Millisecond) }
 
 // Limits for pinning the table versions that queries read.
 const (
-	// readAgain is how long a version stays pinned for a reader that may return, such as a mount that reads several files.
+	// readAgain is how long a version stays pinned for a reader that may return, such as a mount that reads several
+	// files.
 	readAgain = time.Minute
 
 	// maxInUse limits the list of pinned versions, which is sent with each ping.
 	maxInUse = 256
 )
 
-// VersionsInUse tracks the table versions that a node's queries read, so that they do not expire. It is safe for concurrent
-// use; the zero value is empty.
+// VersionsInUse tracks the table versions that a node's queries read, so that they do not expire. It is safe for
+// concurrent use; the zero value is empty.
 type VersionsInUse struct {
 	mu  sync.Mutex
 	all map[catalog.TableVersion]*versionUse
@@ -38,7 +39,8 @@ type versionUse struct {
 	until   time.Time // end of the grace period for returning readers
 }
 
-// Begin pins a table version against expiry until end is called. end(true) keeps it a minute longer, for a reader that may return.
+// Begin pins a table version against expiry until end is called. end(true) keeps it a minute longer, for a reader that
+// may return.
 func (u *VersionsInUse) Begin(v catalog.TableVersion) (end func(again bool)) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -57,7 +59,8 @@ func (u *VersionsInUse) Begin(v catalog.TableVersion) (end func(again bool)) {
 	return func(again bool) { u.end(v, use, again) }
 }
 
-// Keep pins the version of every table in a catalog state against expiry, until release is called. It takes constant time.
+// Keep pins the version of every table in a catalog state against expiry, until release is called. It takes constant
+// time.
 func (u *VersionsInUse) Keep(s *catalog.State) (release func()) {
 	end := u.Begin(s.Pin())
 	return sync.OnceFunc(func() { end(false) })
@@ -75,8 +78,9 @@ func (u *VersionsInUse) end(v catalog.TableVersion, use *versionUse, again bool)
 	}
 }
 
-// List returns the table versions that queries have pinned, except for short queries. Above maxInUse, it omits the newest versions
-// in view, which cannot expire yet. It then prefers versions with running readers, and then the oldest versions.
+// List returns the table versions that queries have pinned, except for short queries. Above maxInUse, it omits the
+// newest versions in view, which cannot expire yet. It then prefers versions with running readers, and then the oldest
+// versions.
 func (u *VersionsInUse) List(view *catalog.State) []catalog.TableVersion {
 	readers := u.readers(shortQuery)
 	list := slices.SortedFunc(maps.Keys(readers), func(a, b catalog.TableVersion) int {
@@ -88,13 +92,15 @@ func (u *VersionsInUse) List(view *catalog.State) []catalog.TableVersion {
 			return err == nil && t.Version == v.Version
 		})
 		slices.SortStableFunc(list, func(a, b catalog.TableVersion) int {
-			return cmp.Or(cmp.Compare(min(a.Table, 1), min(b.Table, 1)), cmp.Compare(readers[b], readers[a])) // table 0 pins all tables
+			// table 0 pins all tables
+			return cmp.Or(cmp.Compare(min(a.Table, 1), min(b.Table, 1)), cmp.Compare(readers[b], readers[a]))
 		})
 	}
 	return list[:min(len(list), maxInUse)]
 }
 
-// Running returns all table versions that are being read now, by short queries too, and none whose reader may only return.
+// Running returns all table versions that are being read now, by short queries too, and none whose reader may only
+// return.
 func (u *VersionsInUse) Running() (list []catalog.TableVersion) {
 	for v, running := range u.readers(0) {
 		if running > 0 {
@@ -104,7 +110,8 @@ func (u *VersionsInUse) Running() (list []catalog.TableVersion) {
 	return list
 }
 
-// ReadSince reports whether a query that may have begun before a time still reads a table for which is returns true. Table 0 is all tables.
+// ReadSince reports whether a query that may have begun before a time still reads a table for which is returns true.
+// Table 0 is all tables.
 func (u *VersionsInUse) ReadSince(before time.Time, is func(catalog.TableID) bool) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -44,20 +44,21 @@ func (e *Engine) warnOnce(task string, disk any, err error) {
 	}
 }
 
-// Relieve empties the trash of nearly full disks early, oldest entries first. Once a disk is too full for merges, free space
-// matters more than undeleting files.
+// Relieve empties the trash of nearly full disks early, oldest entries first. Once a disk is too full for merges, free
+// space matters more than undeleting files.
 func (e *Engine) Relieve() {
 	for _, m := range e.Shards.LocalDisks() {
 		emptied, err := m.EmptyTrashAt(tiering.FillNoMerges)
 		e.warnOnce("emptying the trash early", m.ID(), err)
 		if emptied > 0 {
-			e.cfg.Logger.Info("the trash was emptied early, the disk is nearly full", "disk", m.ID(), "deletions", emptied)
+			e.cfg.Logger.Info("the trash was emptied early, the disk is nearly full", "disk", m.ID(), "deletions",
+				emptied)
 		}
 	}
 }
 
-// Reclaim permanently deletes the garbage on this node's disks, and the files that went to the trash at the catalog index since or
-// later. It returns the freed bytes.
+// Reclaim permanently deletes the garbage on this node's disks, and the files that went to the trash at the catalog
+// index since or later. It returns the freed bytes.
 func (e *Engine) Reclaim(ctx context.Context, since uint64) (freed int64, _ error) {
 	view, err := e.Catalog.Read(ctx)
 	if err != nil {
@@ -125,8 +126,8 @@ func (e *Engine) ClearMoved(ctx context.Context) {
 	e.placed = now
 }
 
-// trashClock records when this process first saw each trash directory. The catalog has already released these files; the delay
-// only lets an operator undelete them.
+// trashClock records when this process first saw each trash directory. The catalog has already released these files;
+// the delay only lets an operator undelete them.
 type trashClock struct{ first map[uint64]time.Time }
 
 func (c trashClock) olderThan(age time.Duration) func(index uint64) bool {
@@ -139,8 +140,8 @@ func (c trashClock) olderThan(age time.Duration) func(index uint64) bool {
 	}
 }
 
-// Expire drops old table versions, unless this node's clock is wrong, and trashes their segments. If a disk is nearly full, it also
-// purges dropped tables.
+// Expire drops old table versions, unless this node's clock is wrong, and trashes their segments. If a disk is nearly
+// full, it also purges dropped tables.
 func (e *Engine) Expire(ctx context.Context) {
 	inUse, known := e.versionsInUse()
 	view := e.Catalog.View()
@@ -161,7 +162,8 @@ func (e *Engine) Expire(ctx context.Context) {
 	e.sweep(ctx)
 }
 
-// versionsInUse returns the table versions that queries on any node read, and false if the other nodes' versions are not known yet.
+// versionsInUse returns the table versions that queries on any node read, and false if the other nodes' versions are
+// not known yet.
 func (e *Engine) versionsInUse() ([]catalog.TableVersion, bool) {
 	own := e.PinnedVersions()
 	if e.cfg.VersionsInUse == nil {
@@ -180,14 +182,15 @@ func (e *Engine) clockRight() bool {
 	return ahead <= catalog.ClockLag && !time.Now().Before(e.expireFrom)
 }
 
-// A node that starts with its clock a year ahead cannot tell that from a year of downtime, and would expire nearly all old
-// versions at once. So after a time jump, expiry waits an hour, in which an operator can correct the clock.
+// A node that starts with its clock a year ahead cannot tell that from a year of downtime, and would expire nearly all
+// old versions at once. So after a time jump, expiry waits an hour, in which an operator can correct the clock.
 const (
 	maxLeap  = 24 * time.Hour
 	leapWait = time.Hour
 )
 
-// doubtLeap delays table version expiry if the last catalog command was long ago, because the clock may have jumped ahead.
+// doubtLeap delays table version expiry if the last catalog command was long ago, because the clock may have jumped
+// ahead.
 func (e *Engine) doubtLeap() {
 	last := e.Catalog.View().Time()
 	if !last.IsZero() && e.Catalog.Now().Sub(last) > maxLeap {

@@ -39,7 +39,9 @@ func (e *Engine) MergeConfig(g *ingest.Ingester) merge.Config {
 }
 
 // Moved returns the new positions of a segment's rows after a merge on this node, or nil; see merge.Merger.Moved.
-func (e *Engine) Moved(table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error) {
+func (e *Engine) Moved(
+	table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
+) (map[catalog.SegmentID]index.RowNumbers, error) {
 	m := e.merger.Load()
 	if m == nil {
 		return nil, nil
@@ -48,7 +50,9 @@ func (e *Engine) Moved(table catalog.TableID, id catalog.SegmentID, rows index.R
 }
 
 // movedOn calls Moved on a node.
-func (e *Engine) movedOn(ctx context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error) {
+func (e *Engine) movedOn(
+	ctx context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
+) (map[catalog.SegmentID]index.RowNumbers, error) {
 	if node == e.cfg.Replica.Node || e.moved == nil {
 		return e.Moved(table, id, rows)
 	}

@@ -21,7 +21,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxReaders limits the open segments to a quarter of the file descriptor limit. The rest is for connections and writes.
+// maxReaders limits the open segments to a quarter of the file descriptor limit. The rest is for connections and
+// writes.
 var maxReaders = func() int {
 	var l unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &l); err != nil {
@@ -30,8 +31,8 @@ var maxReaders = func() int {
 	return int(min(max(l.Cur/4, 8), 1024))
 }()
 
-// Readers is an LRU cache of open segment readers, so that repeated scans do not read footers again. It is safe for concurrent
-// use.
+// Readers is an LRU cache of open segment readers, so that repeated scans do not read footers again. It is safe for
+// concurrent use.
 //
 // An evicted reader is not closed, because scans may still use it. Its file closes when it is garbage collected.
 type Readers struct {
@@ -53,10 +54,17 @@ type openReader struct {
 	reader  *format.Reader
 }
 
-// NewReaders returns a cache of open segment readers for a shard store. report receives damaged shards; cache holds data read from
-// segments.
+// NewReaders returns a cache of open segment readers for a shard store. report receives damaged shards; cache holds
+// data read from segments.
 func NewReaders(m *shards.Store, view func() *catalog.State, report shards.Report, cache *format.Cache) *Readers {
-	return &Readers{shards: m, view: view, report: report, cache: cache, open: map[catalog.SegmentID]*list.Element{}, recent: list.New()}
+	return &Readers{
+		shards: m,
+		view:   view,
+		report: report,
+		cache:  cache,
+		open:   map[catalog.SegmentID]*list.Element{},
+		recent: list.New(),
+	}
 }
 
 // OpenSegment returns the reader of a segment (see scan.Opener).
@@ -71,10 +79,12 @@ func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format
 		r, err = rs.openFile(view, s)
 	}
 	if shards.NoFilesLeft(err) {
-		return nil, fault.Errorf(fault.Unavailable, "segment %s: %w", s.ID, err).WithHint("raise the limit of open files (ulimit -n) of the node")
+		return nil, fault.Errorf(fault.Unavailable, "segment %s: %w", s.ID, err).
+			WithHint("raise the limit of open files (ulimit -n) of the node")
 	}
 	if tiering.IsNotExist(err) && !rs.view().TableStore.IsReferenced(s.ID) {
-		return nil, fault.Errorf(fault.VersionNotFound, "segment %s is gone: its table was dropped, or its version expired, during the scan", s.ID).
+		return nil, fault.Errorf(fault.VersionNotFound,
+			"segment %s is gone: its table was dropped, or its version expired, during the scan", s.ID).
 			WithHint("retry; for a long scan, read a version that is retained longer: --at 30m")
 	}
 	if err != nil {
@@ -84,8 +94,8 @@ func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format
 	return r, nil
 }
 
-// viewOf returns the catalog state in which a call finds a file, including its transaction's changes. A transaction also reads the newest
-// rows of system tables, whose files its snapshot lacks.
+// viewOf returns the catalog state in which a call finds a file, including its transaction's changes. A transaction
+// also reads the newest rows of system tables, whose files its snapshot lacks.
 func (rs *Readers) viewOf(ctx context.Context, file catalog.SegmentID) *catalog.State {
 	if t := replica.TransactionOf(ctx); t != nil {
 		state := t.State()
@@ -96,7 +106,8 @@ func (rs *Readers) viewOf(ctx context.Context, file catalog.SegmentID) *catalog.
 	return rs.view()
 }
 
-// letGo empties the segment reader cache and runs the garbage collector, to free the file descriptors that no scan uses.
+// letGo empties the segment reader cache and runs the garbage collector, to free the file descriptors that no scan
+// uses.
 func (rs *Readers) letGo() {
 	rs.mu.Lock()
 	clear(rs.open)
@@ -137,7 +148,8 @@ func (rs *Readers) blocksOf(view *catalog.State, id catalog.SegmentID, f *shards
 	return f
 }
 
-// cachedSegment is a segment behind a block cache. Reads try the cache first, and the disks if its data is damaged (see format.Mirrored).
+// cachedSegment is a segment behind a block cache. Reads try the cache first, and the disks if its data is damaged (see
+// format.Mirrored).
 type cachedSegment struct {
 	*blockcache.File
 	on     *shards.Segment
@@ -175,7 +187,8 @@ func copiesOf(view *catalog.State, id catalog.SegmentID) []catalog.ShardAt {
 	return nil
 }
 
-// lookup returns a segment's cached reader, or nil if there is none or the segment has moved to other disks since it was opened.
+// lookup returns a segment's cached reader, or nil if there is none or the segment has moved to other disks since it
+// was opened.
 func (rs *Readers) lookup(view *catalog.State, id catalog.SegmentID) *format.Reader {
 	if r := rs.lookupIf(id, func(o *openReader) bool { return o.checked == view.Index() }); r != nil {
 		return r

@@ -23,7 +23,10 @@ func TestGoneOrDamaged(t *testing.T) {
 		t.Fatal(err)
 	}
 	seg := catalog.Segment{ID: catalog.NewSegmentID(1, 7), SchemaID: 1, Rows: 1, Bytes: 1, Hash: "00"}
-	for want, view := range map[fault.Code]*catalog.State{fault.Corrupt: shardstest.StateWith(t, "m", seg), fault.VersionNotFound: shardstest.StateWith(t, "m")} {
+	for want, view := range map[fault.Code]*catalog.State{
+		fault.Corrupt:         shardstest.StateWith(t, "m", seg),
+		fault.VersionNotFound: shardstest.StateWith(t, "m"),
+	} {
 		rs := NewReaders(shards.NewStore(m), func() *catalog.State { return view }, nil, nil)
 		if _, err := rs.OpenSegment(t.Context(), &seg); !fault.IsCode(err, want) {
 			t.Errorf("%v; want %s", err, want)

@@ -44,8 +44,8 @@ type placementInput struct {
 	fills []tiering.Fill
 }
 
-// placementJob returns the periodic job that updates the placement groups on the Raft leader, and then triggers shard rebuilds on every
-// node.
+// placementJob returns the periodic job that updates the placement groups on the Raft leader, and then triggers shard
+// rebuilds on every node.
 func (e *Engine) placementJob() job.Job {
 	return job.Job{Name: "placement", Every: repairEvery, Wake: e.placeNow, Run: func(ctx context.Context) error {
 		defer e.rebuildNow.Send()

@@ -64,7 +64,8 @@ func (e *Engine) Detach(disk string) {
 
 var errDetached = errors.New("the disk is no longer at its path")
 
-// damagedFound reports a damaged shard that a scrub has found, and returns whether it can be rebuilt. If not, it is retried later.
+// damagedFound reports a damaged shard that a scrub has found, and returns whether it can be rebuilt. If not, it is
+// retried later.
 func (e *Engine) damagedFound(ctx context.Context, at catalog.ShardAt, why error) (rebuilt bool) {
 	defer e.WakeRepair()
 	if e.cfg.Damaged != nil {

@@ -35,12 +35,24 @@ func newSteadyTable(t *testing.T, fresh, merged int64) *steadyTable {
 	r := shardstest.New(t, 1, 1)
 	r.Group(tiering.Scheme{Data: 1}, "n1d1")
 	r.Apply(catalog.Command{Change: &catalog.RegisterNode{
-		Node: "n1", Name: "n1", Address: "n1:1", Protocols: catalog.BuildProtocols(), Disks: []catalog.DiskFacts{{ID: "n1d1", Tier: "hot", Bytes: 1 << 40}},
+		Node:      "n1",
+		Name:      "n1",
+		Address:   "n1:1",
+		Protocols: catalog.BuildProtocols(),
+		Disks:     []catalog.DiskFacts{{ID: "n1d1", Tier: "hot", Bytes: 1 << 40}},
 	}})
 	return &steadyTable{
-		t: t, cluster: r, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), fresh: fresh, merged: merged, space: map[string]int64{},
+		t:       t,
+		cluster: r,
+		now:     time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
+		fresh:   fresh,
+		merged:  merged,
+		space:   map[string]int64{},
 		sweeper: &repair.Sweeper{
-			Shards: r.Store("n1"), Logger: slog.New(slog.DiscardHandler), View: r.State, Forget: func(catalog.SegmentID) {},
+			Shards:  r.Store("n1"),
+			Logger:  slog.New(slog.DiscardHandler),
+			View:    r.State,
+			Forget:  func(catalog.SegmentID) {},
 			Read:    func(context.Context) (*catalog.State, error) { return r.State(), nil },
 			Propose: func(_ context.Context, cmd catalog.Command) error { return r.Try(cmd) },
 		},
@@ -53,7 +65,14 @@ func (s *steadyTable) file(bytes int64) catalog.NewStripe {
 	file := catalog.SegmentFile(id)
 	receipt := s.cluster.Put("n1d1", file, []byte("rows"))
 	s.space[file.String()] = catalog.DiskSpace(bytes)
-	return catalog.NewStripe{Placed: []string{"n1d1"}, Stripe: catalog.Stripe{ID: id, Group: 1, Data: []catalog.Shard{{Segment: id, Bytes: bytes, Hash: receipt.Hash}}}}
+	return catalog.NewStripe{
+		Placed: []string{"n1d1"},
+		Stripe: catalog.Stripe{
+			ID:    id,
+			Group: 1,
+			Data:  []catalog.Shard{{Segment: id, Bytes: bytes, Hash: receipt.Hash}},
+		},
+	}
 }
 
 // write returns the commit of a segment, which may replace others. Above level 0 it is a merge.
@@ -75,14 +94,18 @@ func (s *steadyTable) commit(c *catalog.CommitSegments) {
 	s.cluster.Apply(catalog.Command{Time: s.now, Change: c})
 }
 
-// upsert replaces a row of the largest segment. Its deletion file has all deleted rows of that segment, in 200 bytes each.
+// upsert replaces a row of the largest segment. Its deletion file has all deleted rows of that segment, in 200 bytes
+// each.
 func (s *steadyTable) upsert() {
 	seg := slices.MaxFunc(s.table().Segments(), func(a, b *catalog.Segment) int { return cmp.Compare(a.Rows, b.Rows) })
 	deleted := seg.Rows - seg.LiveRows() + 1
 	file := s.file(200 * deleted)
 	c := s.write(1, s.fresh, 0)
 	c.Stripes = append(c.Stripes, file)
-	c.Delete = &catalog.DeleteRows{File: file.Data[0], From: []catalog.DeletedFrom{{Segment: seg.ID, Rows: deleted, Seen: seg.DeletedFile()}}}
+	c.Delete = &catalog.DeleteRows{
+		File: file.Data[0],
+		From: []catalog.DeletedFrom{{Segment: seg.ID, Rows: deleted, Seen: seg.DeletedFile()}},
+	}
 	s.commit(c)
 }
 
@@ -105,7 +128,11 @@ func (s *steadyTable) append() {
 
 // merge does all merges that are due.
 func (s *steadyTable) merge() {
-	policy := merge.Policy{Target: merge.DefaultTarget, Width: 1, Placement: func(catalog.SegmentID) merge.Placement { return merge.Final }}
+	policy := merge.Policy{
+		Target:    merge.DefaultTarget,
+		Width:     1,
+		Placement: func(catalog.SegmentID) merge.Placement { return merge.Final },
+	}
 	policy.WaitedLongEnough = func(catalog.SegmentID) bool { return true }
 	for {
 		job := policy.Next(s.table(), 0, merge.FinalLevel+1)
@@ -158,7 +185,8 @@ func TestSpaceOfSteadyTable(t *testing.T) {
 		most          float64
 	}{
 		"1,000 rows ten times a second": {24_000, 18_000, 10, time.Hour, 10},
-		"a few rows at a time":          {2_000, 175, 17, 9 * time.Minute, 11}, // the peak: the kept minutes need the inputs of a large merge
+		// the peak: the kept minutes need the inputs of a large merge
+		"a few rows at a time": {2_000, 175, 17, 9 * time.Minute, 11},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSteadyTable(t, c.fresh, c.merged)
@@ -182,15 +210,16 @@ func TestSpaceOfSteadyTable(t *testing.T) {
 	}
 }
 
-// TestSpaceOfSteadyChanges changes a table five times a second, with merges. The last 1,000 statements must be undoable, by the
-// versions that their clients know, and old versions must take little more space than that needs.
+// TestSpaceOfSteadyChanges changes a table five times a second, with merges. The last 1,000 statements must be
+// undoable, by the versions that their clients know, and old versions must take little more space than that needs.
 func TestSpaceOfSteadyChanges(t *testing.T) {
 	const rows, rowBytes, statements = 1000, 700, 2500 // a row stands for 100 keys
 	for name, c := range map[string]struct {
 		change func(*steadyTable)
 		needs  int64 // bytes that one statement removes or leaves behind
 	}{
-		"upserts":    {(*steadyTable).upsert, 8<<10 + 22<<10 + rows*rowBytes/200}, // a segment, a deletion file, and a rewrite after 200
+		// a segment, a deletion file, and a rewrite after 200
+		"upserts":    {(*steadyTable).upsert, 8<<10 + 22<<10 + rows*rowBytes/200},
 		"overwrites": {(*steadyTable).overwrite, rows * rowBytes},
 	} {
 		t.Run(name, func(t *testing.T) {

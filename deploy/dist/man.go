@@ -16,7 +16,9 @@ type manual struct{ bin, dir, version string }
 var (
 	headingLine = regexp.MustCompile(`^(Usage|Examples|Commands|Flags|Connection):$`)
 	itemLine    = regexp.MustCompile(`^ +(\S.*?) {2,}(\S.*)$`) // a command or flag, and its description
-	roffEscapes = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`, "…", "...")
+	roffEscapes = strings.NewReplacer(
+		`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`, "…", "...",
+	)
 )
 
 func (m manual) write() error {
@@ -30,7 +32,8 @@ func (m manual) write() error {
 	if err != nil {
 		return err
 	}
-	return os.Rename(filepath.Join(m.dir, "tarn-sqld-serve.1"), filepath.Join(m.dir, "tarn-sqld.1")) // its only command for operators
+	// its only command for operators
+	return os.Rename(filepath.Join(m.dir, "tarn-sqld-serve.1"), filepath.Join(m.dir, "tarn-sqld.1"))
 }
 
 // writeCommand writes the pages of a command and of its subcommands.
@@ -50,7 +53,8 @@ func (m manual) writeCommand(summary string, command ...string) error {
 		}
 	}
 
-	page := fmt.Sprintf(".TH %s 1 \"\" \"Tarn %s\" \"Tarn Manual\"\n.nh\n.ad l\n.SH NAME\n%s \\- %s\n%s", strings.ToUpper(name), m.version, name, escape(summary), body)
+	page := fmt.Sprintf(".TH %s 1 \"\" \"Tarn %s\" \"Tarn Manual\"\n.nh\n.ad l\n.SH NAME\n%s \\- %s\n%s",
+		strings.ToUpper(name), m.version, name, escape(summary), body)
 	if name != "tarn" {
 		page += ".SH SEE ALSO\n.BR tarn (1)\n"
 	}
@@ -80,8 +84,10 @@ func convertHelp(name, help string) (roff string, subcommands []subcommand) {
 		}
 	}
 
-	for _, s := range [][2]string{{"Usage", "SYNOPSIS"}, {"Description", "DESCRIPTION"}, {"Commands", "COMMANDS"}, {"Flags", "OPTIONS"},
-		{"Connection", "CONNECTION OPTIONS"}, {"Examples", "EXAMPLES"}} {
+	for _, s := range [][2]string{
+		{"Usage", "SYNOPSIS"}, {"Description", "DESCRIPTION"}, {"Commands", "COMMANDS"}, {"Flags", "OPTIONS"},
+		{"Connection", "CONNECTION OPTIONS"}, {"Examples", "EXAMPLES"},
+	} {
 		if text := strings.TrimSpace(sections[s[0]]); text != "" {
 			roff += ".SH " + s[1] + "\n" + strings.ReplaceAll(text, ".fi\n.nf\n", "") + "\n"
 		}

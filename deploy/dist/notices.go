@@ -118,7 +118,8 @@ func linkedPackages(dir string) (packages []linkedPackage, err error) {
 	return packages, nil
 }
 
-// addNotices adds the notice files in a package's directory, and in its parents within the module. It fails if there are none.
+// addNotices adds the notice files in a package's directory, and in its parents within the module. It fails if there
+// are none.
 func addNotices(modules map[string]map[string]string, p linkedPackage) error {
 	module := "Go: the runtime and the standard library"
 	root := p.Root

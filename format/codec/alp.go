@@ -29,8 +29,8 @@ type alpColumn[T kern.Uint] struct {
 	exceptions[T]
 }
 
-// planFloats estimates a float column's size in the ALP and Decimal encodings from a sample. It encodes the column with the
-// smaller encoding if that should be smaller than the best plan so far.
+// planFloats estimates a float column's size in the ALP and Decimal encodings from a sample. It encodes the column with
+// the smaller encoding if that should be smaller than the best plan so far.
 func planFloats[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r limits) {
 	switch wordBytes[T]() {
 	case 8:
@@ -54,7 +54,8 @@ func planReals[F real, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r limit
 	}
 }
 
-// thinned returns every fourth value of a sample, to shorten the ALP parameter search. Small samples are returned whole.
+// thinned returns every fourth value of a sample, to shorten the ALP parameter search. Small samples are returned
+// whole.
 func thinned[T kern.Uint](s []T) []T {
 	if len(s) < 256 {
 		return s
@@ -94,7 +95,8 @@ func toInteger[F real](v F, p power, powers, unders []F) (int64, bool) {
 	return m, same(v, F(m)*powers[p.f]*unders[p.e], m)
 }
 
-// searchPowers returns the five best ALP exponent/factor pairs for sample s, best first, and the smallest encoded size in bits.
+// searchPowers returns the five best ALP exponent/factor pairs for sample s, best first, and the smallest encoded size
+// in bits.
 func searchPowers[F real, T kern.Uint](s []T) (best []power, least int) {
 	type scored struct {
 		power
@@ -122,8 +124,8 @@ func searchPowers[F real, T kern.Uint](s []T) (best []power, least int) {
 	return best, all[0].bits
 }
 
-// powerBits returns the ALP-encoded size of sample s with exponent/factor pair p, in bits. It returns false if at least half of
-// the values are exceptions.
+// powerBits returns the ALP-encoded size of sample s with exponent/factor pair p, in bits. It returns false if at least
+// half of the values are exceptions.
 func powerBits[F real, T kern.Uint](s []T, p power) (int, bool) {
 	powers := powers[F]()
 	unders := unders[F]()
@@ -171,8 +173,8 @@ func alpOf[F real, T kern.Uint](v []T, combos []power) *alpColumn[T] {
 	return c
 }
 
-// fillFirst gives each vector's leading ALP exceptions (unencodable floats) the integer of its first encodable value, so that
-// they do not increase the bit width.
+// fillFirst gives each vector's leading ALP exceptions (unencodable floats) the integer of its first encodable value,
+// so that they do not increase the bit width.
 func (c *alpColumn[T]) fillFirst() {
 	places := c.places
 	for k, n := range c.counts {

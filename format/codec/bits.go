@@ -5,10 +5,11 @@ import (
 	"math/bits"
 )
 
-// Bits: booleans and validity, one bit per value, least significant first. Encodings: Constant (parameter 0 or 1), Raw, Runs.
+// Bits: booleans and validity, one bit per value, least significant first. Encodings: Constant (parameter 0 or 1), Raw,
+// Runs.
 
-// PutBits encodes a bitmap of n bits, such as booleans or validity, into the current page. Bits after the n-th in the last byte
-// are ignored.
+// PutBits encodes a bitmap of n bits, such as booleans or validity, into the current page. Bits after the n-th in the
+// last byte are ignored.
 func (e *Encoder) PutBits(b []byte, n int) error {
 	if n > MaxElements {
 		return ErrTooLarge
@@ -92,8 +93,8 @@ func clearTail(b []byte, n int) {
 	}
 }
 
-// GetConstantBits reports whether the page's next n bits are all equal, and their value. If they are, they have been read;
-// otherwise the caller must call GetBits.
+// GetConstantBits reports whether the page's next n bits are all equal, and their value. If they are, they have been
+// read; otherwise the caller must call GetBits.
 func (d *Decoder) GetConstantBits(n int) (value, constant bool, err error) {
 	return d.constantBits(n, 1)
 }

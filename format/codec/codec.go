@@ -1,16 +1,16 @@
 // Package codec encodes columns of values into pages, and decodes them. Each encoding has its own source file.
 //
 // For example, a column of countries becomes a dictionary: the distinct values, and a code for each row. The codes are
-// integers, so they are encoded again, as packed bits or as runs. An Encoder estimates the size of each alternative and chooses
-// the cheapest.
+// integers, so they are encoded again, as packed bits or as runs. An Encoder estimates the size of each alternative and
+// chooses the cheapest.
 //
-// A page has the bytes of one column in one block. A node is one step of encoding, with its encoding, its shape (the kind of
-// values) and their count. A buffer is a byte range that belongs to a node. Nodes are stored in preorder: the parts of a node,
-// such as the codes of a dictionary, follow it. Encoding and shape define how many nodes and buffers belong to a node, so a
-// decoder reads both lists once.
+// A page has the bytes of one column in one block. A node is one step of encoding, with its encoding, its shape (the
+// kind of values) and their count. A buffer is a byte range that belongs to a node. Nodes are stored in preorder: the
+// parts of a node, such as the codes of a dictionary, follow it. Encoding and shape define how many nodes and buffers
+// belong to a node, so a decoder reads both lists once.
 //
-// The package is independent of segment files and schemas. The caller gets the values in the order in which they were put, with
-// the same types.
+// The package is independent of segment files and schemas. The caller gets the values in the order in which they were
+// put, with the same types.
 //
 // A page, little-endian:
 //
@@ -31,8 +31,8 @@ import (
 	"fmt"
 )
 
-// Encoding identifies a method of storing values. Files contain these numbers: never change or reuse a number, and stay below
-// MaxEncodings.
+// Encoding identifies a method of storing values. Files contain these numbers: never change or reuse a number, and stay
+// below MaxEncodings.
 type Encoding uint8
 
 // The encodings of format 1.0.
@@ -72,10 +72,25 @@ const Framed Encoding = 19
 const MaxEncodings = 48
 
 var encodingNames = [...]string{
-	Raw: "raw", Constant: "constant", Packed: "packed", Dictionary: "dictionary",
-	Runs: "runs", Zstd: "zstd", Narrow: "narrow", Split: "split",
-	Patched: "patched", Delta: "delta", Scaled: "scaled", Sparse: "sparse",
-	ALP: "alp", Decimal: "decimal", FSST: "fsst", Fields: "fields", Shared: "shared", Prefixed: "prefixed", Framed: "framed",
+	Raw:        "raw",
+	Constant:   "constant",
+	Packed:     "packed",
+	Dictionary: "dictionary",
+	Runs:       "runs",
+	Zstd:       "zstd",
+	Narrow:     "narrow",
+	Split:      "split",
+	Patched:    "patched",
+	Delta:      "delta",
+	Scaled:     "scaled",
+	Sparse:     "sparse",
+	ALP:        "alp",
+	Decimal:    "decimal",
+	FSST:       "fsst",
+	Fields:     "fields",
+	Shared:     "shared",
+	Prefixed:   "prefixed",
+	Framed:     "framed",
 }
 
 // String returns the name of the encoding, or its number if unknown.
@@ -107,7 +122,8 @@ func (s Set) List() []Encoding {
 	return out
 }
 
-// Shape is the physical value type of an encoding node, such as bits, 32-bit words or byte strings. Files contain these numbers.
+// Shape is the physical value type of an encoding node, such as bits, 32-bit words or byte strings. Files contain these
+// numbers.
 type Shape uint8
 
 // The physical value types of format 1.0.
@@ -137,7 +153,8 @@ func (s Shape) String() string {
 
 // Limits that bound a decoder's memory, and therefore an encoder's output.
 const (
-	// MaxDepth is the maximum nesting depth of nodes, including the root. The count restarts for the halves of a wide value.
+	// MaxDepth is the maximum nesting depth of nodes, including the root. The count restarts for the halves of a wide
+	// value.
 	MaxDepth = 3
 	// MaxElements limits the count of a node. There can be many more list
 	// elements than rows, and a constant node can claim any number of values
@@ -156,8 +173,8 @@ const (
 	nodeSize   = 16
 )
 
-// alignUp rounds the offset of a page buffer of n bytes up to its alignment. Large buffers start on a cache line; for small
-// buffers that would waste space.
+// alignUp rounds the offset of a page buffer of n bytes up to its alignment. Large buffers start on a cache line; for
+// small buffers that would waste space.
 func alignUp(offset, n int) int {
 	align := 8
 	if n >= 256 {

@@ -85,8 +85,14 @@ var intCases = []struct {
 	{"around zero", 5000, func(i int) uint64 { return noise(i)%200 - 100 }, true, Default, set(Packed)},
 	{"ascending", 5000, func(i int) uint64 { return uint64(i) * 3 }, false, Default, set(Delta, Constant)},
 	{"ascending, in fast", 5000, func(i int) uint64 { return uint64(i) * 3 }, false, Fast, set(Packed)},
-	{"descending unevenly", 5000, func(i int) uint64 { return 1<<62 - uint64(i)*700 - noise(i)%16*7 }, true, Default, set(Delta, Packed)},
-	{"slow with jumps", 5000, func(i int) uint64 { return uint64(i)*60 + noise(i)%8 + uint64(i/400)*1e9 }, true, Default, set(Delta, Patched)},
+	{
+		"descending unevenly", 5000, func(i int) uint64 { return 1<<62 - uint64(i)*700 - noise(i)%16*7 }, true, Default,
+		set(Delta, Packed),
+	},
+	{
+		"slow with jumps", 5000, func(i int) uint64 { return uint64(i)*60 + noise(i)%8 + uint64(i/400)*1e9 }, true,
+		Default, set(Delta, Patched),
+	},
 	{"outliers", 5000, func(i int) uint64 {
 		if i%99 == 5 {
 			return noise(i) >> (i % 60)
@@ -109,9 +115,18 @@ var intCases = []struct {
 	{"a vector and one", 1025, func(i int) uint64 { return noise(i) % 100 }, false, Default, set(Packed)},
 	{"less than a vector", 1023, func(i int) uint64 { return noise(i) % 100 }, false, Default, set(Packed)},
 	{"runs", 5000, func(i int) uint64 { return noise(i / 300) }, false, Default, set(Runs, Raw)},
-	{"far apart", 5000, func(i int) uint64 { return noise(int(noise(i) % 50)) }, false, Default, set(Dictionary, Packed, Raw)},
-	{"many far apart", 60000, func(i int) uint64 { return noise(int(noise(i) % 900)) }, true, Default, set(Dictionary, Packed, Raw)},
-	{"far apart in runs", 60000, func(i int) uint64 { return noise(int(noise(i/7) % 100)) }, false, Default, set(Dictionary, Runs, Patched, Raw)},
+	{
+		"far apart", 5000, func(i int) uint64 { return noise(int(noise(i) % 50)) }, false, Default,
+		set(Dictionary, Packed, Raw),
+	},
+	{
+		"many far apart", 60000, func(i int) uint64 { return noise(int(noise(i) % 900)) }, true, Default,
+		set(Dictionary, Packed, Raw),
+	},
+	{
+		"far apart in runs", 60000, func(i int) uint64 { return noise(int(noise(i/7) % 100)) }, false, Default,
+		set(Dictionary, Runs, Patched, Raw),
+	},
 	{"repeating noise", 5000, func(i int) uint64 { return noise(i % 2000) }, false, Compact, set(Zstd)},
 }
 
@@ -160,14 +175,26 @@ func TestStrings(t *testing.T) {
 	}{
 		{"none", 0, nil, nil, set(Constant)},
 		{"same", 900, func(int) string { return "Ulm" }, nil, set(Constant)},
-		{"same or null", 900, func(i int) string { return []string{"garbage", "Ulm", "Ulm"}[i%3] }, third, set(Constant)},
+		{
+			"same or null", 900, func(i int) string { return []string{"garbage", "Ulm", "Ulm"}[i%3] }, third,
+			set(Constant),
+		},
 		{"all null", 900, func(i int) string { return fmt.Sprint(i) }, func(int) bool { return true }, set(Constant)},
 		{"all empty", 900, func(int) string { return "" }, nil, set(Constant)},
-		{"cities", 5000, func(i int) string { return []string{"Ulm", "", "Köln", "Frankfurt am Main"}[noise(i)%4] }, third,
-			set(Dictionary, Packed, Raw)},
-		{"many", 60000, func(i int) string { return fmt.Sprintf("%x", noise(int(noise(i)%3000))) }, nil, set(Dictionary, Packed, FSST)},
+		{
+			"cities", 5000, func(i int) string { return []string{"Ulm", "", "Köln", "Frankfurt am Main"}[noise(i)%4] },
+			third,
+			set(Dictionary, Packed, Raw),
+		},
+		{
+			"many", 60000, func(i int) string { return fmt.Sprintf("%x", noise(int(noise(i)%3000))) }, nil,
+			set(Dictionary, Packed, FSST),
+		},
 		{"distinct", 20, func(i int) string { return fmt.Sprintf("%d", 1000+i) }, nil, set(Raw, Constant)},
-		{"text", 3000, func(i int) string { return strings.Repeat("the quick brown fox ", i%7) + fmt.Sprint(i) }, nil, set(FSST, Patched)},
+		{
+			"text", 3000, func(i int) string { return strings.Repeat("the quick brown fox ", i%7) + fmt.Sprint(i) },
+			nil, set(FSST, Patched),
+		},
 		{"noise", 3000, func(i int) string {
 			v := noise(i)
 			return string([]byte{byte(v), byte(v >> 8), byte(v >> 16), byte(v >> 24)})
@@ -319,7 +346,8 @@ func TestLayout(t *testing.T) {
 
 func TestNames(t *testing.T) {
 	got := fmt.Sprint(Known.List())
-	if got != "[raw constant packed dictionary runs zstd narrow split patched delta scaled sparse alp decimal fsst fields shared prefixed]" {
+	if got != "[raw constant packed dictionary runs zstd narrow split patched delta scaled sparse alp decimal fsst "+
+		"fields shared prefixed]" {
 		t.Errorf("got %s", got)
 	}
 	if got := fmt.Sprint(Encoding(33), Shape(99), Wide); got != "encoding 33 shape 99 wide" {

@@ -31,8 +31,8 @@ func maxDigits[F real]() int {
 	return 7
 }
 
-// sampleDecimal returns the significant digit count that the Decimal encoding needs for float sample s, and the sample's encoded
-// size, in bits.
+// sampleDecimal returns the significant digit count that the Decimal encoding needs for float sample s, and the
+// sample's encoded size, in bits.
 func sampleDecimal[F real, T kern.Uint](s []T) (digits, least int) {
 	var text [32]byte
 	wanted := 0
@@ -55,7 +55,8 @@ func sampleDecimal[F real, T kern.Uint](s []T) (digits, least int) {
 	c := decimalOf[F](s, digits)
 	x := scanInts(c.digits, signed, true)
 	y := scanInts(c.places, unsigned, true)
-	return digits, (x.patched+y.patched)*8*len(s)/(vectors(len(s))*kern.Vector) + len(c.exceptions.values)*(kern.Bits[T]()+16)
+	return digits, (x.patched+y.patched)*8*len(s)/(vectors(len(s))*kern.Vector) +
+		len(c.exceptions.values)*(kern.Bits[T]()+16)
 }
 
 // significant counts the significant digits of a number in scientific notation, such as 1.23e+4.
@@ -83,9 +84,14 @@ func planDecimal[F real, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, digit
 	})
 }
 
-// decimalOf converts every float in v to an integer with the given digit count and a number of decimal places: 1.25 is 125 with 2 places.
+// decimalOf converts every float in v to an integer with the given digit count and a number of decimal places: 1.25 is
+// 125 with 2 places.
 func decimalOf[F real, T kern.Uint](v []T, digits int) *decimalColumn[T] {
-	c := &decimalColumn[T]{digits: make([]T, len(v)), places: make([]uint8, len(v)), exceptions: newExceptions[T](len(v))}
+	c := &decimalColumn[T]{
+		digits:     make([]T, len(v)),
+		places:     make([]uint8, len(v)),
+		exceptions: newExceptions[T](len(v)),
+	}
 	powers := powers[F]()
 	lastDigits := T(0)
 	lastPlaces := uint8(0)
@@ -104,8 +110,8 @@ func decimalOf[F real, T kern.Uint](v []T, digits int) *decimalColumn[T] {
 	return c
 }
 
-// toDecimal returns the digits and decimal places of v, and whether they convert back to exactly v. Zero reuses last, the
-// previous value's places.
+// toDecimal returns the digits and decimal places of v, and whether they convert back to exactly v. Zero reuses last,
+// the previous value's places.
 func toDecimal[F real](v F, digits, last int, powers []F) (m int64, places int, ok bool) {
 	size := math.Abs(float64(v))
 	if size == 0 {
@@ -123,8 +129,8 @@ func toDecimal[F real](v F, digits, last int, powers []F) (m int64, places int, 
 	return m, places, same(v, F(m)/powers[places], m)
 }
 
-// beforePoint returns the number of digits of x before the decimal point. For x below 0.1 it is negative: minus the number of
-// zeros after the point. If the Decimal encoding cannot represent x, the result is just out of range.
+// beforePoint returns the number of digits of x before the decimal point. For x below 0.1 it is negative: minus the
+// number of zeros after the point. If the Decimal encoding cannot represent x, the result is just out of range.
 func beforePoint(x float64) int {
 	binary := int(math.Float64bits(x)>>52) - 1023
 	n := (binary*1233)>>12 + 1 // 1233/4096 is a bit less than log10(2)
@@ -185,7 +191,8 @@ func getDecimalOf[F real, T kern.Uint](d *Decoder, n node, dst []T, depth int) e
 	return x.restore(dst)
 }
 
-// decimalDecode converts integers to floats by dividing each by 10^places. It works in place: dst and src are the same memory.
+// decimalDecode converts integers to floats by dividing each by 10^places. It works in place: dst and src are the same
+// memory.
 func decimalDecode[F real, T kern.Uint](dst []F, src []T, places []uint8, powers []F) {
 	for i, p := range places {
 		dst[i] = F(int64Of(src[i])) / powers[p]

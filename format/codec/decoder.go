@@ -7,10 +7,10 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Decoder decodes one page (one column of one block). Get the values in the order in which they were put (Bits, Ints, Wide,
-// Strings), then call Done. The page need not be trusted: an invalid page gives an error, never a panic, and a decoder allocates
-// no more than its budget. A Decoder is not safe for concurrent use. It does not retain the page after the last call, but the
-// views that it returns (Ints, Floats, Text) do.
+// Decoder decodes one page (one column of one block). Get the values in the order in which they were put (Bits, Ints,
+// Wide, Strings), then call Done. The page need not be trusted: an invalid page gives an error, never a panic, and a
+// decoder allocates no more than its budget. A Decoder is not safe for concurrent use. It does not retain the page
+// after the last call, but the views that it returns (Ints, Floats, Text) do.
 type Decoder struct {
 	page   []byte
 	nodes  []byte // unread nodes
@@ -35,11 +35,18 @@ func NewDecoder(page []byte, budget int64) (*Decoder, error) {
 		return nil, fmt.Errorf("reserved header bytes are not zero")
 	}
 	if nodes+lens > int64(len(page)-headerSize) {
-		return nil, fmt.Errorf("%d nodes and %d buffers do not fit a page of %d bytes", nodes/nodeSize, lens/4, len(page))
+		return nil, fmt.Errorf("%d nodes and %d buffers do not fit a page of %d bytes",
+			nodes/nodeSize, lens/4, len(page))
 	}
 	endNodes := headerSize + int(nodes)
 	endLens := endNodes + int(lens)
-	return &Decoder{page: page, nodes: page[headerSize:endNodes], lens: page[endNodes:endLens], at: endLens, budget: budget}, nil
+	return &Decoder{
+		page:   page,
+		nodes:  page[headerSize:endNodes],
+		lens:   page[endNodes:endLens],
+		at:     endLens,
+		budget: budget,
+	}, nil
 }
 
 // Done returns an error unless the whole page has been read.
@@ -54,16 +61,16 @@ func (d *Decoder) Done() error {
 // Used returns the set of encodings read so far.
 func (d *Decoder) Used() Set { return d.used }
 
-// Spend charges n bytes to the decoder's memory budget. Callers must call it before they allocate memory for the decoder's
-// output.
+// Spend charges n bytes to the decoder's memory budget. Callers must call it before they allocate memory for the
+// decoder's output.
 func (d *Decoder) Spend(n int64) error {
 	err := d.afford(n)
 	d.budget -= n
 	return err
 }
 
-// afford returns an error unless n bytes are left in the decoder's memory budget. It charges nothing, because the memory may
-// never be allocated.
+// afford returns an error unless n bytes are left in the decoder's memory budget. It charges nothing, because the
+// memory may never be allocated.
 func (d *Decoder) afford(n int64) error {
 	if n > d.budget {
 		return fmt.Errorf("page decodes to more than its memory budget: %w", ErrTooLarge)

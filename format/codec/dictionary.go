@@ -10,12 +10,12 @@ import (
 	"github.com/tarnlake/tarn/internal/seeded"
 )
 
-// Dictionary: the distinct values in ascending order, then a code for each row. The parameter is the number of values. Two
-// nodes: the values (of the node's own shape) and the codes (Word8, Word16 or Word32, the narrowest that the number of values
-// allows). Because the values are sorted, codes compare like values.
+// Dictionary: the distinct values in ascending order, then a code for each row. The parameter is the number of values.
+// Two nodes: the values (of the node's own shape) and the codes (Word8, Word16 or Word32, the narrowest that the number
+// of values allows). Because the values are sorted, codes compare like values.
 
-// planDictionary adds dictionary encoding as a candidate for an integer column. It stops as soon as there are too many distinct
-// values to beat the best candidate so far.
+// planDictionary adds dictionary encoding as a candidate for an integer column. It stops as soon as there are too many
+// distinct values to beat the best candidate so far.
 func planDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	limit := dictionaryLimit(plan.cost, len(v))
 	if limit < 2 || !e.words.build(len(v), limit, func(t *wordTable) bool { return addWords(t, v) }) {
@@ -46,7 +46,8 @@ func priceDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStat
 	})
 }
 
-// dictionaryLimit returns the largest number of distinct values for which a dictionary with n codes can still be smaller than cost bytes.
+// dictionaryLimit returns the largest number of distinct values for which a dictionary with n codes can still be
+// smaller than cost bytes.
 func dictionaryLimit(cost, n int) int {
 	limit := min(n/4, 1<<14, cost)
 	for limit >= 2 && packedCodes(n, limit) > cost { // the codes alone exceed the cost
@@ -96,8 +97,8 @@ type codePlan struct {
 	runs  int
 }
 
-// planCodes plans the encoding of dictionary codes, remapped through rank unless rank is nil. It uses the narrowest integer
-// type for the distinct count.
+// planCodes plans the encoding of dictionary codes, remapped through rank unless rank is nil. It uses the narrowest
+// integer type for the distinct count.
 func planCodes(e *Encoder, c *choice, codes, rank []uint32, distinct int, r limits) codePlan {
 	r = r.below(Runs, Sparse, Patched)
 	switch {

@@ -7,8 +7,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Encoder encodes columns into pages, one page at a time. Put the values of a column in order (Bits, Ints, Wide, Strings), then
-// call Page. The output is deterministic: it depends only on the values. An Encoder is not safe for concurrent use.
+// Encoder encodes columns into pages, one page at a time. Put the values of a column in order (Bits, Ints, Wide,
+// Strings), then call Page. The output is deterministic: it depends only on the values. An Encoder is not safe for
+// concurrent use.
 type Encoder struct {
 	profile Profile
 	nodes   []byte
@@ -33,12 +34,12 @@ type Distinct struct {
 	Bytes  int // total size of the values
 }
 
-// Distinct returns the dictionary size of the last PutStrings call, counting only values that occur in a row. It is zero if no
-// dictionary was used.
+// Distinct returns the dictionary size of the last PutStrings call, counting only values that occur in a row. It is
+// zero if no dictionary was used.
 func (e *Encoder) Distinct() Distinct { return e.texts }
 
-// Codes returns a dictionary code for each row of the last PutStrings call, or nil if no dictionary was used. Rows with the same code
-// have the same value, unless they are null. The result is valid until the next call of PutStrings.
+// Codes returns a dictionary code for each row of the last PutStrings call, or nil if no dictionary was used. Rows with
+// the same code have the same value, unless they are null. The result is valid until the next call of PutStrings.
 func (e *Encoder) Codes() []uint32 {
 	if e.texts.Values == 0 {
 		return nil
@@ -52,8 +53,8 @@ type span struct{ off, n int }
 // NewEncoder returns an encoder that chooses encodings according to profile.
 func NewEncoder(profile Profile) *Encoder { return &Encoder{profile: profile} }
 
-// Page finishes the page with all values encoded since the last call, appends it to dst, and returns it with the set of encodings
-// used. In its file the page must start at a multiple of 64.
+// Page finishes the page with all values encoded since the last call, appends it to dst, and returns it with the set of
+// encodings used. In its file the page must start at a multiple of 64.
 func (e *Encoder) Page(dst []byte) ([]byte, Set) {
 	start := len(dst)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(e.nodes)/nodeSize))
@@ -96,11 +97,12 @@ func (e *Encoder) node(enc Encoding, shape Shape, count int, param uint64) {
 // buffer adds a copy of b to the current page as a data buffer.
 func (e *Encoder) buffer(b []byte) { copy(e.reserve(len(b)), b) }
 
-// maxSpare limits the spare capacity added when the encoder's buffer arena grows, in bytes, because most pages have only a few
-// large buffers.
+// maxSpare limits the spare capacity added when the encoder's buffer arena grows, in bytes, because most pages have
+// only a few large buffers.
 const maxSpare = 1 << 20
 
-// grow adds a zeroed data buffer of n bytes to the current page and returns it. It is valid until the next buffer is added.
+// grow adds a zeroed data buffer of n bytes to the current page and returns it. It is valid until the next buffer is
+// added.
 func (e *Encoder) grow(n int) []byte {
 	b := e.reserve(n)
 	clear(b)
@@ -123,8 +125,8 @@ func (e *Encoder) reserve(n int) []byte {
 // maxTemporary limits the memory that an Encoder retains for intermediate values, in words of 8 bytes.
 const maxTemporary = 2 << 20 / 8
 
-// temporary returns n integers with arbitrary values, which are valid until the page is finished. Reused memory need not be
-// cleared, and is probably in the processor's cache.
+// temporary returns n integers with arbitrary values, which are valid until the page is finished. Reused memory need
+// not be cleared, and is probably in the processor's cache.
 func temporary[T kern.Uint](e *Encoder, n int) []T {
 	from := len(e.scratch)
 	to := from + (n*wordBytes[T]()+7)/8
@@ -143,7 +145,8 @@ func bytesOf[T kern.Uint](v []T) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(v))), len(v)*kern.Bits[T]()/8)
 }
 
-// wordsOf reinterprets b as integers of type T, dropping incomplete trailing bytes. Integers need no alignment on the supported processors.
+// wordsOf reinterprets b as integers of type T, dropping incomplete trailing bytes. Integers need no alignment on the
+// supported processors.
 func wordsOf[T kern.Uint](b []byte) []T {
 	return unsafe.Slice((*T)(unsafe.Pointer(unsafe.SliceData(b))), len(b)*8/kern.Bits[T]())
 }

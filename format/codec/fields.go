@@ -9,13 +9,15 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Fields: text with a common pattern, such as ids, versions, invoice numbers, dates and labels. "order-0815/3" has the parts
-// "order", "-", "0815", "/" and "3": the longest runs of digits, of lower-case letters and of other bytes. If all values have
-// the same kinds of parts in the same order, each part is encoded as a separate column. The parameter is the number of parts.
-// One buffer: the kinds of the parts (u8 each); then the columns of the parts, in order: Word64 for digits and letters, Bytes
-// for the rest. Like the halves of a wide value, the parts count their depth from one again. A part cannot use Fields itself.
+// Fields: text with a common pattern, such as ids, versions, invoice numbers, dates and labels. "order-0815/3" has the
+// parts "order", "-", "0815", "/" and "3": the longest runs of digits, of lower-case letters and of other bytes. If all
+// values have the same kinds of parts in the same order, each part is encoded as a separate column. The parameter is
+// the number of parts. One buffer: the kinds of the parts (u8 each); then the columns of the parts, in order: Word64
+// for digits and letters, Bytes for the rest. Like the halves of a wide value, the parts count their depth from one
+// again. A part cannot use Fields itself.
 
-// partKind is the storage form of a text pattern's component in the Fields encoding: text, number or letters. Files contain these numbers.
+// partKind is the storage form of a text pattern's component in the Fields encoding: text, number or letters. Files
+// contain these numbers.
 type partKind uint8
 
 const (
@@ -65,8 +67,8 @@ func run(v []byte, class partKind) int {
 	return len(v)
 }
 
-// patternOf splits v into runs of digits, letters and other bytes, and returns an empty column with the given capacity for each
-// run. It returns nil if there are too many runs, or no digits or letters.
+// patternOf splits v into runs of digits, letters and other bytes, and returns an empty column with the given capacity
+// for each run. It returns nil if there are too many runs, or no digits or letters.
 func patternOf(v []byte, rows int) (parts []part) {
 	numbers := false
 	for len(v) > 0 {
@@ -90,8 +92,8 @@ func patternOf(v []byte, rows int) (parts []part) {
 	return parts
 }
 
-// split divides all strings into columns along the first string's pattern of digit, letter and other runs, for the Fields
-// encoding. It returns nil if a string has another pattern. A null row repeats the previous row.
+// split divides all strings into columns along the first string's pattern of digit, letter and other runs, for the
+// Fields encoding. It returns nil if a string has another pattern. A null row repeats the previous row.
 func split(s Strings) []part {
 	var v []byte
 	first := 0
@@ -123,8 +125,8 @@ func split(s Strings) []part {
 	return parts
 }
 
-// take parses the start of v as row i's value for one component of a text pattern, and returns the bytes consumed. It returns 0
-// if the character class differs or the component is too long.
+// take parses the start of v as row i's value for one component of a text pattern, and returns the bytes consumed. It
+// returns 0 if the character class differs or the component is too long.
 func (p *part) take(v []byte, i int) (n int) {
 	x := uint64(0)
 	switch p.class {
@@ -168,8 +170,8 @@ func (p *part) kind() (partKind, bool) {
 	return 0, false
 }
 
-// planFields returns a function that writes s in the Fields encoding (one column per component of a common text pattern), and its
-// cost; nil if the strings have no common pattern.
+// planFields returns a function that writes s in the Fields encoding (one column per component of a common text
+// pattern), and its cost; nil if the strings have no common pattern.
 func planFields(e *Encoder, c *choice, s Strings) (write func(), cost int) {
 	parts := split(s)
 	if parts == nil {
@@ -204,7 +206,8 @@ func planFields(e *Encoder, c *choice, s Strings) (write func(), cost int) {
 	}, cost * costFields / 100
 }
 
-// textGuess estimates the encoded size of a text pattern's separator column: a constant if all rows are equal, otherwise a dictionary.
+// textGuess estimates the encoded size of a text pattern's separator column: a constant if all rows are equal,
+// otherwise a dictionary.
 func textGuess(s Strings) int {
 	for i := range s.rows() {
 		if string(s.value(i)) != string(s.value(0)) {
@@ -226,8 +229,9 @@ func getFields(d *Decoder, n node, offsets []int32, alloc func(int) []byte) erro
 	return err
 }
 
-// fieldsText is a string column in the Fields encoding, which stores each component of a pattern like "order-0815" as a separate
-// column. It has been verified: no component is empty, and adjacent components have different character classes.
+// fieldsText is a string column in the Fields encoding, which stores each component of a pattern like "order-0815" as a
+// separate column. It has been verified: no component is empty, and adjacent components have different character
+// classes.
 type fieldsText struct {
 	rows  int
 	parts []partColumn
@@ -444,7 +448,8 @@ func (w *partWriter) write(dst []byte, i int) int {
 	return copy(dst, w.rendered[:w.length])
 }
 
-// render converts number x to a text pattern's digits or letters and caches the result, because equal numbers often follow each other.
+// render converts number x to a text pattern's digits or letters and caches the result, because equal numbers often
+// follow each other.
 func (w *partWriter) render(x uint64) {
 	w.last = x
 	w.length = w.width(x)

@@ -1,10 +1,11 @@
 package codec
 
-// A whole Fields column is decoded part by part, from the last part to the first. Each row's offset starts at the row's end and
-// moves to its start. So each loop handles one kind of part, and digits are written in the order in which division yields them.
+// A whole Fields column is decoded part by part, from the last part to the first. Each row's offset starts at the row's
+// end and moves to its start. So each loop handles one kind of part, and digits are written in the order in which
+// division yields them.
 
-// ends sets offsets[i] to the end of row i in the decoded column, and returns the column's length in bytes. offsets has one entry
-// more than there are rows. The entries are valid only if the length fits an int32.
+// ends sets offsets[i] to the end of row i in the decoded column, and returns the column's length in bytes. offsets has
+// one entry more than there are rows. The entries are valid only if the length fits an int32.
 func (f *fieldsText) ends(offsets []int32) (total int64) {
 	clear(offsets)
 	for i := range f.parts {

@@ -1,7 +1,7 @@
 package codec
 
-// fieldsView reads single rows of a column in the Fields encoding. Its parts stay encoded, whereas a fieldsText takes a millisecond
-// to decode and verify them.
+// fieldsView reads single rows of a column in the Fields encoding. Its parts stay encoded, whereas a fieldsText takes a
+// millisecond to decode and verify them.
 type fieldsView []partView
 
 // partView is an encoded part of a text pattern. Either numbers or text is set.

@@ -8,9 +8,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Text in the Fields encoding is searched part by part. The search text is split into runs of one character class, like the
-// values. Each run is compared with one part: the first run may match a suffix, the last run a prefix, and a single run any
-// substring; inner runs must equal their parts.
+// Text in the Fields encoding is searched part by part. The search text is split into runs of one character class, like
+// the values. Each run is compared with one part: the first run may match a suffix, the last run a prefix, and a single
+// run any substring; inner runs must equal their parts.
 
 // Rows returns the number of rows.
 func (f *fieldsText) Rows() int { return f.rows }
@@ -57,8 +57,9 @@ func classRuns(s []byte) (runs [][]byte) {
 	return runs
 }
 
-// keep searches Fields-encoded text. It clears a row's mask bit unless consecutive pattern components, starting at a component from first
-// to last, match the search string's runs. openLeft allows other bytes before the first run, openRight after the last run.
+// keep searches Fields-encoded text. It clears a row's mask bit unless consecutive pattern components, starting at a
+// component from first to last, match the search string's runs. openLeft allows other bytes before the first run,
+// openRight after the last run.
 func (f *fieldsText) keep(m []kern.Mask, runs [][]byte, first, last int, openLeft, openRight bool) {
 	if len(runs) == 0 {
 		return // every row matches
@@ -82,7 +83,8 @@ func (f *fieldsText) keep(m []kern.Mask, runs [][]byte, first, last int, openLef
 	}
 }
 
-// keep deselects the rows of vector k whose text pattern component is not s. openLeft allows other bytes before s, openRight after s.
+// keep deselects the rows of vector k whose text pattern component is not s. openLeft allows other bytes before s,
+// openRight after s.
 func (w *partWriter) keep(m *kern.Mask, k int, s []byte, openLeft, openRight bool) {
 	test := bytes.Equal
 	switch {
@@ -121,7 +123,8 @@ func (w *partWriter) keepLong(m *kern.Mask, from, n int) {
 	m.And(&long)
 }
 
-// try renders number x as text and compares it with search string s. It reuses the last result, because adjacent values are often equal.
+// try renders number x as text and compares it with search string s. It reuses the last result, because adjacent values
+// are often equal.
 func (w *partWriter) try(x uint64, s []byte, test func(v, s []byte) bool) bool {
 	if x != w.last || w.length == 0 {
 		w.render(x)
@@ -142,8 +145,8 @@ func keepRows(m *kern.Mask, test func(i int) bool) {
 	}
 }
 
-// leastOf returns the smallest number whose text form, as a component of a text pattern, has at least n bytes; ok is false if
-// there is none.
+// leastOf returns the smallest number whose text form, as a component of a text pattern, has at least n bytes; ok is
+// false if there is none.
 func (c *partColumn) leastOf(n int) (x uint64, ok bool) {
 	switch {
 	case c.kind > partPadded:

@@ -20,13 +20,19 @@ var fieldsCases = []struct {
 	{"dates", func(i int) string {
 		return fmt.Sprintf("%d-%02d-%02dT%02d", 1900+noise(i)%200, i%12+1, noise(i)%28+1, noise(i+1e6)%24)
 	}, true},
-	{"signs and cases", func(i int) string { return fmt.Sprint([]string{"+", "-", "X "}[noise(i)%3], noise(i)%1000000) }, true},
+	{
+		"signs and cases",
+		func(i int) string { return fmt.Sprint([]string{"+", "-", "X "}[noise(i)%3], noise(i)%1000000) }, true,
+	},
 	{"zeroes", func(i int) string { return fmt.Sprintf("%05d/%d", noise(i)%100000, noise(i)%2) }, true},
 	{"largest", func(i int) string {
 		return fmt.Sprint("n", 999_999_999_999_999_999-noise(i)%1e6, strings.Repeat("z", 11+i%2))
 	}, true},
 	{"too many digits", func(i int) string { return fmt.Sprint("n", uint64(math.MaxUint64)-uint64(i)) }, false},
-	{"leading zeroes here and there", func(i int) string { return fmt.Sprint(strings.Repeat("0", i%3), i, "-") }, false},
+	{
+		"leading zeroes here and there", func(i int) string { return fmt.Sprint(strings.Repeat("0", i%3), i, "-") },
+		false,
+	},
 	{"another pattern once", func(i int) string { return fmt.Sprint(i, []string{"-", ""}[i/2999]) }, false},
 	{"no number", func(i int) string { return strings.Repeat("%", i%50) + "=" }, false},
 	{"many parts", func(i int) string { return strings.Repeat(fmt.Sprint(i, "-"), 9) }, false},
@@ -60,7 +66,8 @@ func TestFields(t *testing.T) {
 			found, err := lookUp(b, len(values), rows)
 			for i, row := range rows {
 				if err != nil || string(found.value(i)) != values[row] {
-					t.Fatalf("%s: the lookup of row %d found %q, %v; want %q", c.name, row, found.Data, err, values[row])
+					t.Fatalf("%s: the lookup of row %d found %q, %v; want %q",
+						c.name, row, found.Data, err, values[row])
 				}
 			}
 		}
@@ -114,12 +121,31 @@ func TestFieldsDamage(t *testing.T) {
 		{"unknown kind", []uint8{3}, func(e *Encoder) {}, "kind of text pattern part: 3"},
 		{"padded to nothing", []uint8{16}, func(e *Encoder) {}, "kind of text pattern part: 16"},
 		{"padded too wide", []uint8{16 + 19}, func(e *Encoder) {}, "kind of text pattern part: 35"},
-		{"number wider than its part", []uint8{16 + 2}, func(e *Encoder) { e.putConstantInt(Word64, 9, 100) }, "number 100 in a text pattern does not fit 2 digits"},
-		{"fields in fields", []uint8{0}, func(e *Encoder) { e.node(Fields, Bytes, 9, 1); e.buffer([]byte{1}) }, "nested in another fields node"},
-		{"two numbers", []uint8{1, 16 + 2}, func(e *Encoder) { e.putConstantInt(Word64, 9, 1); e.putConstantInt(Word64, 9, 1) }, "parts 0 and 1 have the same character class"},
-		{"no letter", []uint8{2}, func(e *Encoder) { e.putConstantInt(Word64, 9, 0) }, "letter part of a text pattern is empty"},
-		{"no text", []uint8{0}, func(e *Encoder) { e.putConstantBytes(9, nil) }, "literal part of a text pattern is empty"},
-		{"a digit in text", []uint8{0}, func(e *Encoder) { e.putConstantBytes(9, []byte("-1")) }, "byte 49 in a literal part"},
+		{
+			"number wider than its part", []uint8{16 + 2}, func(e *Encoder) { e.putConstantInt(Word64, 9, 100) },
+			"number 100 in a text pattern does not fit 2 digits",
+		},
+		{
+			"fields in fields", []uint8{0}, func(e *Encoder) { e.node(Fields, Bytes, 9, 1); e.buffer([]byte{1}) },
+			"nested in another fields node",
+		},
+		{
+			"two numbers", []uint8{1, 16 + 2},
+			func(e *Encoder) { e.putConstantInt(Word64, 9, 1); e.putConstantInt(Word64, 9, 1) },
+			"parts 0 and 1 have the same character class",
+		},
+		{
+			"no letter", []uint8{2}, func(e *Encoder) { e.putConstantInt(Word64, 9, 0) },
+			"letter part of a text pattern is empty",
+		},
+		{
+			"no text", []uint8{0}, func(e *Encoder) { e.putConstantBytes(9, nil) },
+			"literal part of a text pattern is empty",
+		},
+		{
+			"a digit in text", []uint8{0}, func(e *Encoder) { e.putConstantBytes(9, []byte("-1")) },
+			"byte 49 in a literal part",
+		},
 	} {
 		b, _ := page(t, Default, func(e *Encoder) error {
 			e.node(Fields, Bytes, 9, uint64(len(c.kinds)))

@@ -67,8 +67,8 @@ func floatsOf[F real, T kern.Uint](v []T) []F {
 	return unsafe.Slice((*F)(unsafe.Pointer(unsafe.SliceData(v))), len(v))
 }
 
-// same reports whether float v survives encoding as the integer m: the decoded float back must equal v bit by bit. NaN and -0
-// cannot be computed from an integer.
+// same reports whether float v survives encoding as the integer m: the decoded float back must equal v bit by bit. NaN
+// and -0 cannot be computed from an integer.
 func same[F real](v, back F, m int64) bool {
 	return v == back && (m != 0 || !math.Signbit(float64(v)))
 }

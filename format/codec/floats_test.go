@@ -8,8 +8,11 @@ import (
 )
 
 // odd are floats that no decimal makes.
-var odd = []float64{math.NaN(), math.Float64frombits(0x7ff4_0000_dead_beef), math.Copysign(0, -1), math.Inf(1), math.Inf(-1),
-	math.MaxFloat64, math.SmallestNonzeroFloat64, -math.MaxFloat64, 1 << 53, 1<<53 + 2, 1e22, 1e-22, 1e300, 1e-300, 0, math.Pi}
+var odd = []float64{
+	math.NaN(), math.Float64frombits(0x7ff4_0000_dead_beef), math.Copysign(0, -1), math.Inf(1), math.Inf(-1),
+	math.MaxFloat64, math.SmallestNonzeroFloat64, -math.MaxFloat64, 1 << 53, 1<<53 + 2, 1e22, 1e-22, 1e300, 1e-300, 0,
+	math.Pi,
+}
 
 var floatCases = []struct {
 	name   string
@@ -17,7 +20,10 @@ var floatCases = []struct {
 	want   Set // for doubles
 	want32 Set
 }{
-	{"prices", func(i int) float64 { return float64(noise(i)%100000) / 100 }, set(ALP, Packed), set(Decimal, Patched, Packed)},
+	{
+		"prices", func(i int) float64 { return float64(noise(i)%100000) / 100 }, set(ALP, Packed),
+		set(Decimal, Patched, Packed),
+	},
 	{"whole", func(i int) float64 { return float64(noise(i)%1000) - 500 }, set(ALP, Packed), set(ALP, Packed)},
 	{"printed", func(i int) float64 {
 		v, _ := strconv.ParseFloat(strconv.FormatFloat(math.Exp(float64(noise(i)%1000)/50-9), 'g', 15, 64), 64)

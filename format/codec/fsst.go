@@ -62,7 +62,8 @@ func readSymbols(b []byte) (*kern.Symbols, int, error) {
 	rest := b[1+symbols:]
 	for code, n := range lens {
 		if n == 0 || n > maxSymbol || int(n) > len(rest) {
-			return nil, 0, fmt.Errorf("FSST symbol %d has the invalid length %d, with %d bytes left", code, n, len(rest))
+			return nil, 0, fmt.Errorf("FSST symbol %d has the invalid length %d, with %d bytes left",
+				code, n, len(rest))
 		}
 		var padded [maxSymbol]byte
 		copy(padded[:], rest[:n])
@@ -77,8 +78,8 @@ func readSymbols(b []byte) (*kern.Symbols, int, error) {
 	return t, symbols, nil
 }
 
-// symbolText is FSST-compressed text. The codes of a row must be verified before it is decoded, which cannot fail afterwards.
-// Before a search, all codes must be verified.
+// symbolText is FSST-compressed text. The codes of a row must be verified before it is decoded, which cannot fail
+// afterwards. Before a search, all codes must be verified.
 type symbolText struct {
 	symbols *kern.Symbols
 	known   int // number of symbols; higher codes are invalid
@@ -156,14 +157,15 @@ func (t *symbolText) checkRows(rows []int32) error {
 	defer scratch.release()
 	for i, span := range t.rows.spans(rows, scratch) {
 		if at := t.firstWrong(t.codes[span.from:span.to]); at >= 0 {
-			return fmt.Errorf("string %d: FSST code %d at byte %d has no symbol, or is an incomplete escape", rows[i], t.codes[int(span.from)+at], int(span.from)+at)
+			return fmt.Errorf("string %d: FSST code %d at byte %d has no symbol, or is an incomplete escape",
+				rows[i], t.codes[int(span.from)+at], int(span.from)+at)
 		}
 	}
 	return nil
 }
 
-// firstWrong returns the position of the first invalid FSST code of a row: a code without a symbol, or an escape without a byte.
-// It returns -1 if all are valid.
+// firstWrong returns the position of the first invalid FSST code of a row: a code without a symbol, or an escape
+// without a byte. It returns -1 if all are valid.
 func (t *symbolText) firstWrong(codes []byte) int {
 	for i := 0; i < len(codes); i++ {
 		switch code := codes[i]; {
@@ -177,8 +179,9 @@ func (t *symbolText) firstWrong(codes []byte) int {
 	return -1
 }
 
-// findEscapes verifies that every FSST code has a symbol, and that every escape is followed by its literal byte within the same
-// string. It returns the correction to the summed symbol lengths, which is needed because literal bytes look like codes.
+// findEscapes verifies that every FSST code has a symbol, and that every escape is followed by its literal byte within
+// the same string. It returns the correction to the summed symbol lengths, which is needed because literal bytes look
+// like codes.
 func (t *symbolText) findEscapes() (literals int, err error) {
 	var others byteSet
 	for code := t.known; code < 256; code++ {
@@ -228,9 +231,9 @@ func getFSST(d *Decoder, n node, offsets []int32, alloc func(int) []byte, depth 
 // stretch is the number of FSST codes that are decoded in one batch.
 const stretch = 2048
 
-// decode decompresses the FSST text of the rows given by offsets to dst, and converts offsets from positions in the codes to
-// positions in dst. dst must have room for the text; bytes after the text may be overwritten. Codes are decoded in large batches,
-// ignoring row boundaries, which are looked up afterwards from the end position of each code.
+// decode decompresses the FSST text of the rows given by offsets to dst, and converts offsets from positions in the
+// codes to positions in dst. dst must have room for the text; bytes after the text may be overwritten. Codes are
+// decoded in large batches, ignoring row boundaries, which are looked up afterwards from the end position of each code.
 func (t *symbolText) decode(dst []byte, offsets []int32) {
 	var ends [stretch]int32
 	at := int(offsets[0])
@@ -257,8 +260,9 @@ func (t *symbolText) decode(dst []byte, offsets []int32) {
 	}
 }
 
-// decodeStretch decompresses a batch of FSST codes into dst from offset out, and writes each code's end offset to ends. It
-// returns the number of decoded codes and the end of their text. It decodes all codes, except for an escape at the end.
+// decodeStretch decompresses a batch of FSST codes into dst from offset out, and writes each code's end offset to ends.
+// It returns the number of decoded codes and the end of their text. It decodes all codes, except for an escape at the
+// end.
 func (t *symbolText) decodeStretch(dst, codes []byte, out int, ends *[stretch]int32) (int, int) {
 	i := 0
 	for i < len(codes) {

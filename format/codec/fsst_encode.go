@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// symbolFinder finds the longest FSST symbol at the start of a text. Symbols of three bytes and more are in a hash table by their
-// first three bytes. If two symbols have the same hash slot, the one that saves more is used.
+// symbolFinder finds the longest FSST symbol at the start of a text. Symbols of three bytes and more are in a hash
+// table by their first three bytes. If two symbols have the same hash slot, the one that saves more is used.
 type symbolFinder struct {
 	symbols []symbol // by code
 	long    [longSlots]longSymbol
@@ -72,8 +72,8 @@ func (f *symbolFinder) set(symbols []symbol) {
 	}
 }
 
-// encode FSST-compresses the first n bytes of padded into dst, and returns the number of codes. padded needs eight bytes of
-// padding, and dst room for 2n bytes.
+// encode FSST-compresses the first n bytes of padded into dst, and returns the number of codes. padded needs eight
+// bytes of padding, and dst room for 2n bytes.
 func (f *symbolFinder) encode(dst, padded []byte, n int) (codes int) {
 	for at := 0; at < n; {
 		word := binary.LittleEndian.Uint64(padded[at:])
@@ -102,8 +102,9 @@ func (f *symbolFinder) encode(dst, padded []byte, n int) (codes int) {
 	return codes
 }
 
-// Training computes the FSST symbols in several generations. Each generation encodes a sample with the current table, and counts
-// codes and pairs of adjacent codes. The next table has the symbols and joined pairs that save the most bytes.
+// Training computes the FSST symbols in several generations. Each generation encodes a sample with the current table,
+// and counts codes and pairs of adjacent codes. The next table has the symbols and joined pairs that save the most
+// bytes.
 
 const (
 	generations = 5
@@ -152,8 +153,8 @@ func (t *trainer) train() {
 	}
 }
 
-// bytes returns the training sample's bytes as one-byte FSST symbols, the most frequent first. They fill unused entries in the
-// symbol table, because a byte without a symbol needs an escape.
+// bytes returns the training sample's bytes as one-byte FSST symbols, the most frequent first. They fill unused entries
+// in the symbol table, because a byte without a symbol needs an escape.
 func (t *trainer) bytes() []symbol {
 	var counts [256]int
 	for _, b := range t.sample[:len(t.sample)-maxSymbol] {
@@ -186,7 +187,8 @@ func (t *trainer) ratio() float64 {
 	return min(1, float64(t.coded())/float64(max(1, len(t.sample)-maxSymbol)))
 }
 
-// count compresses the training sample, and counts FSST codes and adjacent code pairs. Codes from 256 on are bytes without a symbol.
+// count compresses the training sample, and counts FSST codes and adjacent code pairs. Codes from 256 on are bytes
+// without a symbol.
 func (t *trainer) count() {
 	clear(t.ones[:])
 	t.pairs.reset()
@@ -207,8 +209,8 @@ func (t *trainer) count() {
 	}
 }
 
-// next returns the FSST code at the beginning of a text of n bytes (256 and more: a byte without a symbol), and how many bytes it
-// stands for.
+// next returns the FSST code at the beginning of a text of n bytes (256 and more: a byte without a symbol), and how
+// many bytes it stands for.
 func (f *symbolFinder) next(padded []byte, n int) (code, length int) {
 	word := binary.LittleEndian.Uint64(padded)
 	if s := &f.long[longSlot(word)]; s.len != 0 && word&s.mask == s.bytes && int(s.len) <= n {
@@ -289,7 +291,8 @@ func (c *pairCounts) add(key uint32) {
 	}
 }
 
-// candidates totals the bytes that each candidate FSST symbol would save, because several code pairs can produce the same symbol.
+// candidates totals the bytes that each candidate FSST symbol would save, because several code pairs can produce the
+// same symbol.
 type candidates struct {
 	slots [2 * maxPairs]uint16 // place in list plus one
 	list  []candidate
@@ -320,8 +323,8 @@ func (c *candidates) add(s symbol, gain int) {
 	}
 }
 
-// promising prefilters candidate FSST symbols before sorting: it keeps each candidate whose gain (bytes saved) has at least the
-// bit length of the n-th best gain, and thus the best n.
+// promising prefilters candidate FSST symbols before sorting: it keeps each candidate whose gain (bytes saved) has at
+// least the bit length of the n-th best gain, and thus the best n.
 func (c *candidates) promising(n int) []candidate {
 	var sizes [65]int
 	for _, s := range c.list {
@@ -347,7 +350,8 @@ func (c *candidates) best(n int) []symbol {
 	return out
 }
 
-// encodeAll FSST-compresses all strings of s, and returns the codes and each string's code count. The codes are valid until the next call.
+// encodeAll FSST-compresses all strings of s, and returns the codes and each string's code count. The codes are valid
+// until the next call.
 func (t *trainer) encodeAll(s Strings) (codes []byte, lengths []uint32) {
 	lengths = make([]uint32, s.rows())
 	total := 0

@@ -7,8 +7,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// FSST text is searched without decompressing all of it. A matching row must contain certain codes, whose symbols overlap the
-// search text. Only these candidate rows are decoded and compared. A search's memory fits in the L1 cache and is reused.
+// FSST text is searched without decompressing all of it. A matching row must contain certain codes, whose symbols
+// overlap the search text. Only these candidate rows are decoded and compared. A search's memory fits in the L1 cache
+// and is reused.
 
 // Rows returns the number of rows.
 func (t *symbolText) Rows() int { return t.rows.n }
@@ -48,8 +49,8 @@ func (t *symbolText) codesThat(fit func(symbol []byte) bool) (set byteSet) {
 	return set
 }
 
-// keepByEnd clears the mask bits of the rows for which test(row, s) is false. It decodes only rows whose first FSST code (or last
-// code, if last is set) is in ends. s may be empty only if every row matches.
+// keepByEnd clears the mask bits of the rows for which test(row, s) is false. It decodes only rows whose first FSST
+// code (or last code, if last is set) is in ends. s may be empty only if every row matches.
 func (t *symbolText) keepByEnd(m []kern.Mask, s []byte, ends *byteSet, last bool, test func(row, s []byte) bool) {
 	if len(s) == 0 {
 		return
@@ -108,7 +109,8 @@ func (t *symbolText) Contains(m []kern.Mask, s []byte) {
 		}
 		row, to := rows.find(at)
 		end = to
-		if m[row/kern.Vector][row%kern.Vector/64]>>(row%64)&1 == 1 && bytes.Contains(scratch.text(t, t.codes[rows.start():end]), s) {
+		if m[row/kern.Vector][row%kern.Vector/64]>>(row%64)&1 == 1 &&
+			bytes.Contains(scratch.text(t, t.codes[rows.start():end]), s) {
 			keeper.Keep(row)
 		}
 	}
@@ -116,7 +118,8 @@ func (t *symbolText) Contains(m []kern.Mask, s []byte) {
 	keeper.Keep(t.Rows())
 }
 
-// eachVector decompresses the FSST text of each vector that has a selected row in m, and passes its text and mask to search.
+// eachVector decompresses the FSST text of each vector that has a selected row in m, and passes its text and mask to
+// search.
 func (t *symbolText) eachVector(m []kern.Mask, scratch *textScratch, search func(text kern.Strings, one []kern.Mask)) {
 	for k := range m {
 		if !m[k].Any() {
@@ -141,8 +144,8 @@ func (t *symbolText) escapesOther(at int, b byte) bool {
 	return t.codes[at] == escape && b != escape && at+1 < len(t.codes) && t.codes[at+1] != b
 }
 
-// rarest picks the byte of search text s (returned as place) that the least frequent FSST codes can encode. It returns these
-// codes and their approximate share of all codes. Every occurrence of s contains one of them.
+// rarest picks the byte of search text s (returned as place) that the least frequent FSST codes can encode. It returns
+// these codes and their approximate share of all codes. Every occurrence of s contains one of them.
 func (t *symbolText) rarest(s []byte) (set byteSet, place byte, share float64) {
 	s = s[:min(len(s), window)]
 	counts, literals, total := t.sampleCounts()
@@ -181,7 +184,8 @@ func (t *symbolText) rarest(s []byte) (set byteSet, place byte, share float64) {
 	return sets[best], s[best], float64(costs[best]) / float64(max(1, total))
 }
 
-// sampleCounts counts FSST codes and escaped bytes in a sample of the compressed text, so that a search can look for rare codes.
+// sampleCounts counts FSST codes and escaped bytes in a sample of the compressed text, so that a search can look for
+// rare codes.
 func (t *symbolText) sampleCounts() (counts, literals [256]int, total int) {
 	const pieces = 4
 	piece := min(len(t.codes), sampleCodes) / pieces

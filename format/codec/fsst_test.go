@@ -122,7 +122,10 @@ func TestFSSTDamage(t *testing.T) {
 		{"too much", table, []byte{0, 1}, []int32{0, 2}, 2, "decode to 3 bytes"},
 		{"too little", table, []byte{0, 1}, []int32{0, 2}, 4, "decode to 3 bytes"},
 		{"split escape", table, []byte{0, 255, 7}, []int32{0, 2, 3}, 2, "middle of an FSST escape"},
-		{"split escape far on", table, append(make([]byte, stretch-1), 255, 7), []int32{0, stretch, stretch + 1}, stretch, "middle of an FSST escape"},
+		{
+			"split escape far on", table, append(make([]byte, stretch-1), 255, 7), []int32{0, stretch, stretch + 1},
+			stretch, "middle of an FSST escape",
+		},
 	} {
 		_, err := checkedText(c.table, c.codes, rowsAt(c.offsets), c.size)
 		if err == nil || !strings.Contains(err.Error(), c.want) {

@@ -23,8 +23,8 @@ func sizeOfCodes[C kern.Uint](codes []C, values Strings) (total int64) {
 	return total
 }
 
-// MaxSizeOf returns an upper bound for the total size of the dictionary values that codes refer to, in bytes. The bound exceeds
-// the size by at most 16 bytes for each code. All codes must be valid.
+// MaxSizeOf returns an upper bound for the total size of the dictionary values that codes refer to, in bytes. The bound
+// exceeds the size by at most 16 bytes for each code. All codes must be valid.
 func (s Strings) MaxSizeOf(codes []uint16) int64 {
 	if longest := s.longest(); longest <= 16 { // saves a pass over the codes
 		return int64(longest) * int64(len(codes))
@@ -32,8 +32,8 @@ func (s Strings) MaxSizeOf(codes []uint16) int64 {
 	return sizeOfCodes(codes, s)
 }
 
-// sizeOfBytes is a fast path of sizeOfCodes for one-byte codes and value lengths, which reuses the FSST size kernel. The
-// dictionary may have over 256 values, because it can grow after a page is written.
+// sizeOfBytes is a fast path of sizeOfCodes for one-byte codes and value lengths, which reuses the FSST size kernel.
+// The dictionary may have over 256 values, because it can grow after a page is written.
 func sizeOfBytes(codes []uint8, values Strings) int64 {
 	var t kern.Symbols
 	for i := range min(values.rows(), len(t.Lens)) {
@@ -58,9 +58,9 @@ func (s Strings) longest() (n int32) {
 	return n
 }
 
-// gather decodes dictionary codes: it writes their strings to dst, which they fill exactly, and their positions to offsets. Each
-// value is copied with a fixed number of bytes that is enough for most; the next value overwrites the surplus. values needs a
-// chunk of padding, and all codes must be valid.
+// gather decodes dictionary codes: it writes their strings to dst, which they fill exactly, and their positions to
+// offsets. Each value is copied with a fixed number of bytes that is enough for most; the next value overwrites the
+// surplus. values needs a chunk of padding, and all codes must be valid.
 func gather[C kern.Uint](dst []byte, offsets []int32, codes []C, values Strings) {
 	if len(dst) == 0 { // the values may have no memory at all
 		clear(offsets)
@@ -78,8 +78,8 @@ func gather[C kern.Uint](dst []byte, offsets []int32, codes []C, values Strings)
 	}
 }
 
-// gatherBy copies each dictionary code's string to dst (see gather), with a fixed copy width. The rest of a longer value is
-// copied separately. Near the end of dst, values are copied byte by byte.
+// gatherBy copies each dictionary code's string to dst (see gather), with a fixed copy width. The rest of a longer
+// value is copied separately. Near the end of dst, values are copied byte by byte.
 func gatherBy[W [8]byte | [16]byte | [chunk]byte, C kern.Uint](dst []byte, offsets []int32, codes []C, values Strings) {
 	room := int(unsafe.Sizeof(*new(W)))
 	from := unsafe.Pointer(unsafe.SliceData(values.Data))

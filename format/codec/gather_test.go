@@ -52,7 +52,8 @@ func checkGather[C kern.Uint](t *testing.T, rng *rand.Rand, values Strings, rows
 	}
 	gather(room[:size:size], offsets, codes, values)
 	if !bytes.Equal(room[:size], want.Data) || !slices.Equal(offsets, want.Offsets) {
-		t.Errorf("%d rows of up to %d bytes: got %q at %v; want %q at %v", rows, len(values.Data), room[:size], offsets, want.Data, want.Offsets)
+		t.Errorf("%d rows of up to %d bytes: got %q at %v; want %q at %v",
+			rows, len(values.Data), room[:size], offsets, want.Data, want.Offsets)
 	}
 	if !bytes.Equal(room[size:], bytes.Repeat([]byte{0xa5}, guard)) {
 		t.Errorf("%d rows: bytes behind the last value have changed", rows)

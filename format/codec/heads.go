@@ -10,8 +10,8 @@ import (
 // headSize is the byte length of a string's order-preserving integer prefix (see Head).
 const headSize = 8
 
-// Head returns the first eight bytes of a string as an order-preserving integer: a smaller string never has a greater head.
-// Strings with the same first bytes have equal heads, as do strings that differ only in trailing zero bytes.
+// Head returns the first eight bytes of a string as an order-preserving integer: a smaller string never has a greater
+// head. Strings with the same first bytes have equal heads, as do strings that differ only in trailing zero bytes.
 func Head[T string | []byte](s T) int64 {
 	var b [headSize]byte
 	copy(b[:], s)
@@ -21,8 +21,8 @@ func Head[T string | []byte](s T) int64 {
 // headOf converts a string's first eight bytes, packed little-endian, to an order-preserving integer (see Head).
 func headOf(first uint64) int64 { return int64(bits.ReverseBytes64(first) ^ 1<<63) }
 
-// Heads sets dst to each value's order-preserving prefix (see Head), decoding as little as possible. The values must have been
-// verified, and must not be dictionary-encoded.
+// Heads sets dst to each value's order-preserving prefix (see Head), decoding as little as possible. The values must
+// have been verified, and must not be dictionary-encoded.
 func (t *Text) Heads(dst []int64) {
 	if t.plain == nil {
 		panic("BUG: codec: Heads called on dictionary-encoded text")

@@ -20,7 +20,10 @@ func checkHeads(t *testing.T, text textView, values Strings) {
 // TestHeadOrder: the prefix of a smaller text is not greater, and texts that
 // differ in their first eight bytes have different prefixes.
 func TestHeadOrder(t *testing.T) {
-	ascending := []string{"", "\x01", "a", "a\x01", "ab", "abcdefgh", "abcdefgi", "b", "\x7f", "\x80", "ü", "\xff", "\xff\xff\xff\xff\xff\xff\xff\xff"}
+	ascending := []string{
+		"", "\x01", "a", "a\x01", "ab", "abcdefgh", "abcdefgi", "b", "\x7f", "\x80", "ü", "\xff",
+		"\xff\xff\xff\xff\xff\xff\xff\xff",
+	}
 	for i, b := range ascending[1:] {
 		if a := ascending[i]; Head(a) >= Head(b) {
 			t.Errorf("%q < %q, but their heads are %x and %x", a, b, Head(a), Head(b))

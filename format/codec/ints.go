@@ -37,8 +37,8 @@ const (
 	float // IEEE 754, of 32 or 64 bits
 )
 
-// flipOf returns the XOR mask that makes values compare as unsigned: the sign bit for signed integers. Floats are compared by
-// their bits.
+// flipOf returns the XOR mask that makes values compare as unsigned: the sign bit for signed integers. Floats are
+// compared by their bits.
 func flipOf[T kern.Uint](k kind) T {
 	if k == signed {
 		return 1 << (kern.Bits[T]() - 1)
@@ -46,8 +46,8 @@ func flipOf[T kern.Uint](k kind) T {
 	return 0
 }
 
-// PutInts encodes integers into the current page. The value of a null row should repeat the previous value, because that costs
-// nothing in any encoding.
+// PutInts encodes integers into the current page. The value of a null row should repeat the previous value, because
+// that costs nothing in any encoding.
 func PutInts[T kern.Uint](e *Encoder, v []T, isSigned bool) error {
 	if len(v) > MaxElements {
 		return ErrTooLarge
@@ -60,8 +60,8 @@ func PutInts[T kern.Uint](e *Encoder, v []T, isSigned bool) error {
 	return nil
 }
 
-// PutFloats encodes floats, given by their bits, into the current page. A null row should repeat the previous value. Decoding
-// returns identical bits, including the payloads of NaNs and the sign of zero.
+// PutFloats encodes floats, given by their bits, into the current page. A null row should repeat the previous value.
+// Decoding returns identical bits, including the payloads of NaNs and the sign of zero.
 func PutFloats[T uint32 | uint64](e *Encoder, v []T) error {
 	if len(v) > MaxElements {
 		return ErrTooLarge
@@ -75,8 +75,8 @@ func planRoot[T kern.Uint](e *Encoder, c *choice, v []T, k kind) intPlan[T] {
 	return planKnown(e, c, v, k, e.root())
 }
 
-// planKnown chooses an encoding for integers v among the encodings that r allows. It first tries c, the choice for the column's
-// previous block.
+// planKnown chooses an encoding for integers v among the encodings that r allows. It first tries c, the choice for the
+// column's previous block.
 func planKnown[T kern.Uint](e *Encoder, c *choice, v []T, k kind, r limits) intPlan[T] {
 	if c.trusted() {
 		plan := planInts(e, v, k, limits{r.may & c.used, r.depth, c.top})
@@ -94,15 +94,16 @@ func planKnown[T kern.Uint](e *Encoder, c *choice, v []T, k kind, r limits) intP
 	return plan
 }
 
-// limits restricts the encoding search: it lists the cascading encodings (encodings whose output is encoded again) that are
-// allowed, and the remaining nesting depth. It keeps cascades within MaxDepth, and the search short.
+// limits restricts the encoding search: it lists the cascading encodings (encodings whose output is encoded again) that
+// are allowed, and the remaining nesting depth. It keeps cascades within MaxDepth, and the search short.
 type limits struct {
 	may   Set
 	depth int
 	top   Encoding // if not 0, the only encoding with child nodes allowed for this node
 }
 
-// root returns the encodings and nesting depth that the encoder's profile allows at the top of a column's encoding cascade.
+// root returns the encodings and nesting depth that the encoder's profile allows at the top of a column's encoding
+// cascade.
 func (e *Encoder) root() limits {
 	may := Set(1<<Runs | 1<<Dictionary | 1<<Sparse | 1<<Patched)
 	if e.profile != Fast {
@@ -119,7 +120,8 @@ func (r limits) has(enc Encoding) bool {
 // without returns a copy of the allowed encodings that excludes enc.
 func (r limits) without(enc Encoding) limits { r.may &^= 1 << enc; return r }
 
-// below returns the limits for the next level of an encoding cascade: one level less, and only the allowed encodings that are in list.
+// below returns the limits for the next level of an encoding cascade: one level less, and only the allowed encodings
+// that are in list.
 func (r limits) below(list ...Encoding) limits {
 	may := Set(0)
 	for _, enc := range list {
@@ -144,8 +146,8 @@ func (p *intPlan[T]) offer(size, percent int, write func()) {
 
 func putInts[T kern.Uint](e *Encoder, v []T, k kind, r limits) { planInts(e, v, k, r).write() }
 
-// planInts finds the cheapest encoding for integers v. If two candidates have the same cost, the first one wins. Later candidates
-// compare with the best cost so far, and stop early if they cannot beat it.
+// planInts finds the cheapest encoding for integers v. If two candidates have the same cost, the first one wins. Later
+// candidates compare with the best cost so far, and stop early if they cannot beat it.
 func planInts[T kern.Uint](e *Encoder, v []T, k kind, r limits) (plan intPlan[T]) {
 	s := scanInts(v, k, r.may.Has(Patched) && (r.top == 0 || r.top == Patched))
 	plan.runs = s.runs
@@ -222,8 +224,8 @@ func scanInts[T kern.Uint](v []T, k kind, patches bool) intStats[T] {
 	return s
 }
 
-// sample returns 16 ranges of 64 values spread evenly over v, or v if it is short. It uses ranges because adjacent values are
-// often similar.
+// sample returns 16 ranges of 64 values spread evenly over v, or v if it is short. It uses ranges because adjacent
+// values are often similar.
 func sample[T kern.Uint](v []T) []T {
 	if len(v) <= sampleRuns*sampleRun {
 		return v

@@ -7,7 +7,8 @@ type Layout struct {
 	Buffers []BufferLayout
 }
 
-// NodeLayout describes one encoding step of a page for a hex dump: its offset, encoding, value type, value count and parameter.
+// NodeLayout describes one encoding step of a page for a hex dump: its offset, encoding, value type, value count and
+// parameter.
 type NodeLayout struct {
 	Offset   int
 	Encoding Encoding
@@ -19,8 +20,8 @@ type NodeLayout struct {
 // BufferLayout is the offset and size of one data buffer within a page.
 type BufferLayout struct{ Offset, Bytes int }
 
-// LayoutOf returns a page's encoding nodes and data buffers. If the page is damaged, it returns the structure up to the damage,
-// and an error.
+// LayoutOf returns a page's encoding nodes and data buffers. If the page is damaged, it returns the structure up to the
+// damage, and an error.
 func LayoutOf(page []byte) (Layout, error) {
 	d, err := NewDecoder(page, 0)
 	if err != nil {

@@ -2,14 +2,14 @@ package codec
 
 import "math"
 
-// Memory carries a column's choice of encodings, and their cost, from one block to the next. While the cost is stable, the next
-// block reuses the choice without a search. The zero value is empty. It is not safe for concurrent use.
+// Memory carries a column's choice of encodings, and their cost, from one block to the next. While the cost is stable,
+// the next block reuses the choice without a search. The zero value is empty. It is not safe for concurrent use.
 type Memory struct {
 	choices []*choice
 }
 
-// Clone copies the remembered encoding choices for another column with similar values, such as the same column of another
-// segment. Its first block tries the choices of m. Calls may be concurrent while no block is encoded with m.
+// Clone copies the remembered encoding choices for another column with similar values, such as the same column of
+// another segment. Its first block tries the choices of m. Calls may be concurrent while no block is encoded with m.
 func (m *Memory) Clone() Memory { return Memory{cloneChoices(m.choices)} }
 
 func cloneChoices(all []*choice) []*choice {
@@ -23,7 +23,8 @@ func cloneChoices(all []*choice) []*choice {
 	return out
 }
 
-// choice records the encodings chosen for one value stream (one Put call) of a column's page, so that the next block can reuse them.
+// choice records the encodings chosen for one value stream (one Put call) of a column's page, so that the next block
+// can reuse them.
 type choice struct {
 	used    Set      // encodings of the tree; 0 if nothing was chosen yet
 	top     Encoding // its root
@@ -46,8 +47,8 @@ const (
 	maxAge = 16
 )
 
-// Remember makes the current page reuse and update m, the encoding choices from the column's earlier blocks. A page then depends
-// on the column's earlier pages, but on nothing else.
+// Remember makes the current page reuse and update m, the encoding choices from the column's earlier blocks. A page
+// then depends on the column's earlier pages, but on nothing else.
 func (e *Encoder) Remember(m *Memory) {
 	e.memory = m
 	e.puts = 0
@@ -70,14 +71,14 @@ func nth(choices *[]*choice, i int) *choice {
 	return (*choices)[i]
 }
 
-// holds reports whether a remembered encoding choice is still good: the encoded size per value (cost/n) differs from the
-// remembered size by at most the fraction drift.
+// holds reports whether a remembered encoding choice is still good: the encoded size per value (cost/n) differs from
+// the remembered size by at most the fraction drift.
 func (c *choice) holds(cost, n int, drift float64) bool {
 	return math.Abs(float64(cost)/float64(n)-c.cost) <= drift*c.cost
 }
 
-// trusted reports whether the previous block's encoding choice should be tried before a full search. Raw values always cost the
-// same, so a choice of Raw gives no information.
+// trusted reports whether the previous block's encoding choice should be tried before a full search. Raw values always
+// cost the same, so a choice of Raw gives no information.
 func (c *choice) trusted() bool { return c.used != 0 && c.top != Raw && c.age < maxAge }
 
 // learn calls write to encode n values, and remembers the encodings used and their cost for the column's next block.

@@ -110,7 +110,8 @@ func TestMemoryClone(t *testing.T) {
 			copied := m.Clone()
 			got := page(&copied, second.put)
 			if want := page(&m, second.put); !bytes.Equal(got, want) {
-				t.Errorf("%s after %s: %d bytes with the copy, %d with the memory itself", second.name, first.name, len(got), len(want))
+				t.Errorf("%s after %s: %d bytes with the copy, %d with the memory itself",
+					second.name, first.name, len(got), len(want))
 			}
 		}
 	}
@@ -122,7 +123,9 @@ func TestEmptyStringsAfterSymbols(t *testing.T) {
 	e := NewEncoder(Default)
 	e.Remember(&m)
 	words := []string{"alpha", "beta ", "gamma.", "delta-", "7", "omega_"}
-	err := e.PutStrings(generated(2000, func(i int) string { return words[i%6] + words[i/6%6] + words[i/36%6] + words[i/216%6] + words[i/1296] }))
+	err := e.PutStrings(generated(2000, func(i int) string {
+		return words[i%6] + words[i/6%6] + words[i/36%6] + words[i/216%6] + words[i/1296]
+	}))
 	if err != nil || !m.choices[0].used.Has(FSST) {
 		t.Fatalf("the encodings are %v, with the error %v", m.choices[0].used, err)
 	}

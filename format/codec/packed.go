@@ -7,13 +7,13 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Packed: frame of reference. Each vector of 1,024 values has a base, which is its smallest value, and a width. The differences
-// to the base are bit-packed in the layout of package kern. For example, the values 1000 to 1015 have the base 1000 and take 4
-// bits each. The last vector is padded with its base.
+// Packed: frame of reference. Each vector of 1,024 values has a base, which is its smallest value, and a width. The
+// differences to the base are bit-packed in the layout of package kern. For example, the values 1000 to 1015 have the
+// base 1000 and take 4 bits each. The last vector is padded with its base.
 //
-// Three buffers: widths (u8 for each vector), bases (a word for each vector), and the packed vectors, one after the other. So
-// base and base+2^width-1 are bounds of a vector before it is unpacked, and the sum of the widths before a vector gives its
-// position.
+// Three buffers: widths (u8 for each vector), bases (a word for each vector), and the packed vectors, one after the
+// other. So base and base+2^width-1 are bounds of a vector before it is unpacked, and the sum of the widths before a
+// vector gives its position.
 
 func vectors(n int) int { return (n + kern.Vector - 1) / kern.Vector }
 

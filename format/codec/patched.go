@@ -21,8 +21,8 @@ import (
 // bits of the rests, little-endian).
 
 const (
-	// patchOne allows at most one patch per this many values. With more patches, a scan loses the time that the narrower width
-	// saves.
+	// patchOne allows at most one patch per this many values. With more patches, a scan loses the time that the
+	// narrower width saves.
 	patchOne = 24
 	// patchBits is the cost of a patch in the choice of a width: 16 bits, and a
 	// penalty for the slower decoding.
@@ -34,7 +34,8 @@ const (
 // widthHistogram counts a vector's values by the bit width of their difference from the frame-of-reference base.
 type widthHistogram [65]uint16
 
-// histogramOf counts in four histograms, because an increment has to wait for the previous increment of the same counter.
+// histogramOf counts in four histograms, because an increment has to wait for the previous increment of the same
+// counter.
 func histogramOf[T kern.Uint](vec []T, base T) (h widthHistogram) {
 	var b, c, d widthHistogram
 	for ; len(vec) >= 4; vec = vec[4:] {
@@ -52,12 +53,13 @@ func histogramOf[T kern.Uint](vec []T, base T) (h widthHistogram) {
 	return h
 }
 
-// extraBytes returns the bytes that a bit-packing exception (patch) needs beyond its 16 bits, if its high part has n bits
-// including the sign.
+// extraBytes returns the bytes that a bit-packing exception (patch) needs beyond its 16 bits, if its high part has n
+// bits including the sign.
 func extraBytes(n int) int { return max(0, n-6+7) / 8 }
 
-// best returns the bit width that minimizes a bit-packed vector's size, including patches for values that do not fit. The largest
-// of its n differences has full bits. below is the number of negative differences, which need a patch of belowBits at any width.
+// best returns the bit width that minimizes a bit-packed vector's size, including patches for values that do not fit.
+// The largest of its n differences has full bits. below is the number of negative differences, which need a patch of
+// belowBits at any width.
 func (h *widthHistogram) best(full, n, below, belowBits int) (p frame) {
 	p.width = full
 	p.bits = math.MaxInt
@@ -81,7 +83,8 @@ func (h *widthHistogram) best(full, n, below, belowBits int) (p frame) {
 	return p
 }
 
-// frame is a bit-packed vector's layout: bit width, number of exceptions (patches), extra bytes per exception, and total size.
+// frame is a bit-packed vector's layout: bit width, number of exceptions (patches), extra bytes per exception, and
+// total size.
 type frame struct {
 	width, patches, extra int
 	bits                  int // total size
@@ -93,8 +96,8 @@ type patchedVector[T kern.Uint] struct {
 	frame
 }
 
-// planPatchedVector finds the base and bit width that minimize a vector's size in patched frame-of-reference encoding. It tries
-// the smallest value as the base and, if a few low values are far from the others, a value above them.
+// planPatchedVector finds the base and bit width that minimize a vector's size in patched frame-of-reference encoding.
+// It tries the smallest value as the base and, if a few low values are far from the others, a value above them.
 func planPatchedVector[T kern.Uint](vec []T, lo, hi T) patchedVector[T] {
 	full := bits.Len64(uint64(hi - lo))
 	p := patchedVector[T]{lo, frame{width: full, bits: full * kern.Vector}}
@@ -113,7 +116,8 @@ func planPatchedVector[T kern.Uint](vec []T, lo, hi T) patchedVector[T] {
 	return p
 }
 
-// trimmedBase returns a frame-of-reference base above the lowest outliers, if most of vec then needs less than width bits.
+// trimmedBase returns a frame-of-reference base above the lowest outliers, if most of vec then needs less than width
+// bits.
 func trimmedBase[T kern.Uint](vec []T, lo T, width int) (T, bool) {
 	const looks = 64
 	if len(vec) < 2*looks || width < 3 {
@@ -132,7 +136,8 @@ func trimmedBase[T kern.Uint](vec []T, lo T, width int) (T, bool) {
 	return lo + low, low > 0 && bits.Len64(uint64(high-low)) < width
 }
 
-// planAbove returns a vector's best patched frame-of-reference layout for a base above its minimum; smaller values become exceptions.
+// planAbove returns a vector's best patched frame-of-reference layout for a base above its minimum; smaller values
+// become exceptions.
 func planAbove[T kern.Uint](vec []T, base, lo, hi T) patchedVector[T] {
 	var h widthHistogram
 	below := 0
@@ -190,7 +195,8 @@ func putPatched[T kern.Uint](e *Encoder, v []T, vecs []patchedVector[T]) {
 	e.buffer(extras)
 }
 
-// findPatches marks the bit-packing exceptions (patches) of vec: the values whose difference from base needs more than width bits.
+// findPatches marks the bit-packing exceptions (patches) of vec: the values whose difference from base needs more than
+// width bits.
 func findPatches[T kern.Uint](vec *[kern.Vector]T, base T, width int) (m kern.Mask) {
 	kern.Within(&m, vec[:], kern.Bits[T](), base, T(1)<<width-1)
 	m.Not()
@@ -202,8 +208,11 @@ func countPatches[T kern.Uint](vec *[kern.Vector]T, base T, width int) int {
 	return m.Count()
 }
 
-// splitPatches sets low to the low bits of vec that fit in the bit width, and appends the remaining high bits as exceptions (patches).
-func splitPatches[T kern.Uint](low, vec *[kern.Vector]T, p patchedVector[T], places []uint16, extras []byte) ([]uint16, []byte) {
+// splitPatches sets low to the low bits of vec that fit in the bit width, and appends the remaining high bits as
+// exceptions (patches).
+func splitPatches[T kern.Uint](
+	low, vec *[kern.Vector]T, p patchedVector[T], places []uint16, extras []byte,
+) ([]uint16, []byte) {
 	*low = *vec
 	mask := T(1)<<p.width - 1
 	for k, word := range findPatches(vec, p.base, p.width) {
@@ -269,7 +278,8 @@ func patchBuffers[T kern.Uint](d *Decoder, patches []uint16) (places []uint16, e
 		count += int(p & 0xfff)
 		bytes += int(p&0xfff) * int(p>>12)
 		if int(p>>12) > wordBytes[T]() {
-			return nil, nil, fmt.Errorf("a bit-packing exception has %d extra bytes, but its integer type has only %d", p>>12, wordBytes[T]())
+			return nil, nil, fmt.Errorf("a bit-packing exception has %d extra bytes, but its integer type has only %d",
+				p>>12, wordBytes[T]())
 		}
 	}
 	places, err = words[uint16](d, count)

@@ -5,10 +5,11 @@ import (
 	"math"
 )
 
-// Prefixed: front coding for sorted dictionary values. Each value stores the length of the prefix that it shares with the
-// previous value, and its suffix, FSST-compressed if that is smaller. The parameter is the total length of all values in bytes.
-// Two nodes: the prefix lengths and the stored suffix lengths (both Word32). Two buffers: the FSST symbol table (empty if
-// unused), and all suffixes. Only dictionaries use this encoding, because they are always read as a whole.
+// Prefixed: front coding for sorted dictionary values. Each value stores the length of the prefix that it shares with
+// the previous value, and its suffix, FSST-compressed if that is smaller. The parameter is the total length of all
+// values in bytes. Two nodes: the prefix lengths and the stored suffix lengths (both Word32). Two buffers: the FSST
+// symbol table (empty if unused), and all suffixes. Only dictionaries use this encoding, because they are always read
+// as a whole.
 
 // putValues encodes a dictionary's sorted strings, with front coding if that saves at least a quarter of their size.
 func (e *Encoder) putValues(c *choice, values Strings, r limits) {
@@ -159,7 +160,8 @@ func (d *Decoder) joinPrefixes(shared []uint32, rest Strings, size int) (Strings
 	for i, n := range shared {
 		at := len(out.Data)
 		if int64(n) > int64(at-from) {
-			return Strings{}, fmt.Errorf("dictionary value %d shares %d bytes with a previous value of %d bytes", i, n, at-from)
+			return Strings{}, fmt.Errorf("dictionary value %d shares %d bytes with a previous value of %d bytes",
+				i, n, at-from)
 		}
 		out.Data = append(out.Data, out.Data[from:from+int(n)]...)
 		out.Data = append(out.Data, rest.value(i)...)

@@ -19,7 +19,12 @@ func prefixedCases() map[string][]string {
 	}
 	slices.Sort(words)
 	slices.Sort(long)
-	return map[string][]string{"numbers": numbers, "words": slices.Compact(words), "long": long, "escapes": {"\xff", "\xff\xff", "\xff\xff\x00"}}
+	return map[string][]string{
+		"numbers": numbers,
+		"words":   slices.Compact(words),
+		"long":    long,
+		"escapes": {"\xff", "\xff\xff", "\xff\xff\x00"},
+	}
 }
 
 func prefixedPage(t *testing.T, values []string) []byte {

@@ -12,8 +12,8 @@ import (
 // of the parameter is the first value, and its other bits are the number of
 // runs. No run is empty, and the sum of the lengths is the count of the node.
 
-// planRuns computes an integer column's run-length encoded size from the sizes of its run values and run lengths. If runs are
-// short, it does so only if the saved values are likely to outweigh the lengths.
+// planRuns computes an integer column's run-length encoded size from the sizes of its run values and run lengths. If
+// runs are short, it does so only if the saved values are likely to outweigh the lengths.
 func planRuns[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	guess := int(float64(plan.cost)*float64(s.runs)/float64(len(v))) + s.runs/4
 	if s.runs > len(v)/4 && guess > plan.cost*15/16 {
@@ -29,8 +29,8 @@ func planRuns[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r
 	})
 }
 
-// extraOfRuns is the decoding penalty of run-length encoding, in bytes. Copying a run takes as long as unpacking a dozen values,
-// so each run must save one extra byte.
+// extraOfRuns is the decoding penalty of run-length encoding, in bytes. Copying a run takes as long as unpacking a
+// dozen values, so each run must save one extra byte.
 func (e *Encoder) extraOfRuns(runs int) int {
 	if e.profile == Compact {
 		return 0
@@ -38,7 +38,8 @@ func (e *Encoder) extraOfRuns(runs int) int {
 	return runs
 }
 
-// runsOf returns the values and lengths of the runs of v. Its loop has no branch, because the end of a run cannot be predicted.
+// runsOf returns the values and lengths of the runs of v. Its loop has no branch, because the end of a run cannot be
+// predicted.
 func runsOf[T kern.Uint](e *Encoder, v []T, runs int) (values []T, lengths []uint32) {
 	values = temporary[T](e, runs)
 	lengths = temporary[uint32](e, runs)

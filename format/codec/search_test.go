@@ -35,7 +35,15 @@ func checkSearch(t *testing.T, text textView, values Strings, seed int) {
 }
 
 // checkFound searches all rows, most of them and few.
-func checkFound(t *testing.T, name string, search func([]kern.Mask, []byte), has func(v, s []byte) bool, values Strings, s []byte, rng *rand.Rand) {
+func checkFound(
+	t *testing.T,
+	name string,
+	search func([]kern.Mask, []byte),
+	has func(v, s []byte) bool,
+	values Strings,
+	s []byte,
+	rng *rand.Rand,
+) {
 	t.Helper()
 	for _, skip := range []int{0, 3, 40} {
 		got := make([]kern.Mask, kern.MasksFor(values.rows()))
@@ -151,7 +159,10 @@ func TestSearchFields(t *testing.T) {
 				t.Fatalf("%s: no fields", c.name)
 			}
 			checkSearch(t, text, in, len(c.name))
-			for _, s := range []string{"0", "9", "10", "19", "a", "z", "zz", "zzzz", "aaaaaaaaaaaaaaa", "123456789012345678901", "-", "/0", "a1"} {
+			for _, s := range []string{
+				"0", "9", "10", "19", "a", "z", "zz", "zzzz", "aaaaaaaaaaaaaaa", "123456789012345678901", "-", "/0",
+				"a1",
+			} {
 				checkFound(t, "Contains", text.Contains, bytes.Contains, in, []byte(s), rand.New(rand.NewPCG(1, 2)))
 			}
 		}

@@ -10,9 +10,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Shared: references into the column's dictionary, by value number. The parameter is an upper bound on this page's value
-// numbers, at most the dictionary size. One node: the value numbers (Word8, Word16 or Word32, the narrowest that the parameter
-// allows).
+// Shared: references into the column's dictionary, by value number. The parameter is an upper bound on this page's
+// value numbers, at most the dictionary size. One node: the value numbers (Word8, Word16 or Word32, the narrowest that
+// the parameter allows).
 
 // SharedTexts is the dictionary that the pages of a column share. It is immutable and safe for concurrent use.
 //
@@ -31,7 +31,8 @@ const (
 	maxSharedPage = 2*MaxSharedBytes + 64*MaxShared
 )
 
-// OpenSharedTexts decodes a column's shared dictionary, as written by AppendShared, and returns the encodings used. It does not retain b.
+// OpenSharedTexts decodes a column's shared dictionary, as written by AppendShared, and returns the encodings used. It
+// does not retain b.
 func OpenSharedTexts(b []byte) (*SharedTexts, Set, error) {
 	if len(b) < sharedHeader {
 		return nil, 0, fmt.Errorf("%d bytes are too few for a dictionary", len(b))
@@ -128,7 +129,8 @@ func (s *SharedTexts) pick(numbers []uint32) Strings {
 // Share gives the decoder the dictionary that all pages of the column share, or nil if the column has none.
 func (d *Decoder) Share(s *SharedTexts) { d.shared = s }
 
-// sharedNumbers validates and returns the upper bound on the codes with which a page refers to its column's shared dictionary.
+// sharedNumbers validates and returns the upper bound on the codes with which a page refers to its column's shared
+// dictionary.
 func (d *Decoder) sharedNumbers(n node) (int, error) {
 	if d.shared == nil {
 		return 0, fmt.Errorf("page refers to a dictionary that the column does not have")

@@ -9,9 +9,9 @@ import (
 	"github.com/tarnlake/tarn/internal/seeded"
 )
 
-// SharedBuilder builds the string dictionary that all pages of one column share. Each value has a number, in the order of first
-// appearance. For each block it decides whether sharing is cheaper than a dictionary in the page. The output is deterministic. It
-// is not safe for concurrent use.
+// SharedBuilder builds the string dictionary that all pages of one column share. Each value has a number, in the order
+// of first appearance. For each block it decides whether sharing is cheaper than a dictionary in the page. The output
+// is deterministic. It is not safe for concurrent use.
 type SharedBuilder struct {
 	slots
 	keys  []stringKey // by number; copied once a page uses them
@@ -34,7 +34,8 @@ const (
 	keyBytes = 64
 )
 
-// lateRows is the number of trailing rows of a block that are used to estimate how many new values the next block will have.
+// lateRows is the number of trailing rows of a block that are used to estimate how many new values the next block will
+// have.
 const lateRows = 1 << 13
 
 // NewSharedBuilder returns a builder for a column's shared dictionary, with a memory limit of about room bytes.
@@ -43,11 +44,12 @@ func NewSharedBuilder(room int) *SharedBuilder { return &SharedBuilder{room: roo
 // Held returns the builder's approximate memory use in bytes.
 func (b *SharedBuilder) Held() int64 { return int64(b.bytes + len(b.keys)*keyBytes) }
 
-// Complete reports whether a page uses the column's shared dictionary, and that dictionary contains every value of the column.
+// Complete reports whether a page uses the column's shared dictionary, and that dictionary contains every value of the
+// column.
 func (b *SharedBuilder) Complete() bool { return b.pages > 0 && b.whole == b.block }
 
-// Share lets the strings of the current page use the column's shared dictionary, which b builds. more means that this block is
-// full, so further blocks will follow.
+// Share lets the strings of the current page use the column's shared dictionary, which b builds. more means that this
+// block is full, so further blocks will follow.
 func (e *Encoder) Share(b *SharedBuilder, more bool) {
 	e.shared = b
 	e.more = more
@@ -69,8 +71,8 @@ type blockValues struct {
 // most returns the maximum number of distinct values for which a dictionary is useful, for the given row count.
 func most(rows int) int { return max(1, rows/3) }
 
-// putShared writes s with shared dictionary codes, with a page-local dictionary, or as text, and reports whether it did. It
-// does not handle blocks with a single value, or blocks that do not fit in the dictionary.
+// putShared writes s with shared dictionary codes, with a page-local dictionary, or as text, and reports whether it
+// did. It does not handle blocks with a single value, or blocks that do not fit in the dictionary.
 func (e *Encoder) putShared(b *SharedBuilder, c *choice, s Strings) bool {
 	t := &e.strings
 	t.codes = resized(t.codes, s.rows())
@@ -97,8 +99,8 @@ func (e *Encoder) putShared(b *SharedBuilder, c *choice, s Strings) bool {
 	return true
 }
 
-// number sets rows to each string's shared dictionary code, assigning codes to new values. It returns false if there are too
-// many new values for a dictionary, or if all rows are null. Null rows must be empty.
+// number sets rows to each string's shared dictionary code, assigning codes to new values. It returns false if there
+// are too many new values for a dictionary, or if all rows are null. Null rows must be empty.
 func (b *SharedBuilder) number(s Strings, rows []uint32) (v blockValues, ok bool) {
 	v = blockValues{rows: s.rows(), from: len(b.keys)}
 	first := 0
@@ -140,8 +142,8 @@ func (b *SharedBuilder) number(s Strings, rows []uint32) (v blockValues, ok bool
 	return v, true
 }
 
-// see returns the code of x, the value of a row, and counts x if the block did not have it yet. It returns false if there are too
-// many values.
+// see returns the code of x, the value of a row, and counts x if the block did not have it yet. It returns false if
+// there are too many values.
 func (b *SharedBuilder) see(v *blockValues, row int, x []byte) (code uint32, ok bool) {
 	code, ok = b.add(x)
 	if ok && b.seen[code] != b.block {
@@ -172,14 +174,17 @@ func shortKeyOf(x []byte) shortKey {
 	}
 	mask := uint64(1)<<(8*uint(n)) - 1
 	end := max(n, 8)
-	return shortKey{binary.LittleEndian.Uint64(x[:8]) & mask, binary.LittleEndian.Uint64(x[end-8:end:end]) & mask, n + 1}
+	return shortKey{
+		binary.LittleEndian.Uint64(x[:8]) & mask, binary.LittleEndian.Uint64(x[end-8:end:end]) & mask, n + 1,
+	}
 }
 
 func (k shortKey) slot() uint64 {
 	return (k.first ^ bits.RotateLeft64(k.last, 23) ^ uint64(k.size)) * 0x9e3779b97f4a7c15 >> 54
 }
 
-// add counts a distinct string that first occurs in row i of the block. fresh means that it is new to the shared dictionary too.
+// add counts a distinct string that first occurs in row i of the block. fresh means that it is new to the shared
+// dictionary too.
 func (v *blockValues) add(i, size int, fresh bool) {
 	v.distinct++
 	v.text += size
@@ -193,13 +198,14 @@ func (v *blockValues) add(i, size int, fresh bool) {
 
 // The estimates below count text at half its size, its approximate size after FSST.
 
-// codes estimates the size of a block's dictionary codes, bit-packed or run-length encoded, for the given number of distinct values.
+// codes estimates the size of a block's dictionary codes, bit-packed or run-length encoded, for the given number of
+// distinct values.
 func (v *blockValues) codes(distinct int) int {
 	return min(packedCodes(v.rows, distinct), packedCodes(v.runs, distinct)+v.runs)
 }
 
-// numbers estimates the size of a block's dictionary codes for a shared dictionary of the given size: either shared codes
-// directly, or local codes into a list of the block's shared codes.
+// numbers estimates the size of a block's dictionary codes for a shared dictionary of the given size: either shared
+// codes directly, or local codes into a list of the block's shared codes.
 func (v *blockValues) numbers(all int) int {
 	return min(v.codes(all), v.codes(v.distinct)+packedCodes(v.distinct, all))
 }
@@ -207,8 +213,8 @@ func (v *blockValues) numbers(all int) int {
 // freshNumbers returns the bytes that the codes of the block's new values add to the shared dictionary.
 func (v *blockValues) freshNumbers(all int) int { return packedCodes(all-v.from, all) }
 
-// sharePays reports whether the block is smaller with the shared dictionary than with a local dictionary. It discounts the cost
-// of sharing, because later blocks can reuse the values.
+// sharePays reports whether the block is smaller with the shared dictionary than with a local dictionary. It discounts
+// the cost of sharing, because later blocks can reuse the values.
 func (v *blockValues) sharePays(all int, more bool) bool {
 	if (v.distinct == 1 && v.from < all) || (v.from == 0 && !more) {
 		return false // a single value needs no number, and a single block needs no shared dictionary
@@ -221,7 +227,8 @@ func (v *blockValues) sharePays(all int, more bool) bool {
 	return shared <= own
 }
 
-// add returns a value's dictionary code, or false if the dictionary is full. A new value is copied only when keep is called.
+// add returns a value's dictionary code, or false if the dictionary is full. A new value is copied only when keep is
+// called.
 func (b *SharedBuilder) add(x []byte) (uint32, bool) {
 	hash := seeded.Bytes(x)
 	if len(b.table) == 0 {
@@ -284,7 +291,8 @@ func (b *SharedBuilder) keep(v blockValues) {
 	b.whole++
 }
 
-// forget rolls back a block's additions to the shared dictionary, in reverse order so that the hash table stays consistent.
+// forget rolls back a block's additions to the shared dictionary, in reverse order so that the hash table stays
+// consistent.
 func (b *SharedBuilder) forget(v blockValues) {
 	for i := len(b.keys) - 1; i >= v.from; i-- {
 		at, _ := b.find(b.keys[i].hash, b.keys[i].value)
@@ -314,8 +322,8 @@ func (b *SharedBuilder) own(t *stringTable, v blockValues) {
 	}
 }
 
-// present returns the shared dictionary codes that occur in a block, in ascending order, and a mapping from each code to its
-// position in that list.
+// present returns the shared dictionary codes that occur in a block, in ascending order, and a mapping from each code
+// to its position in that list.
 func (b *SharedBuilder) present(v blockValues) (numbers, local []uint32) {
 	numbers = make([]uint32, 0, v.distinct)
 	local = make([]uint32, len(b.keys))
@@ -328,8 +336,8 @@ func (b *SharedBuilder) present(v blockValues) (numbers, local []uint32) {
 	return numbers, local
 }
 
-// putNumbers writes each row's shared dictionary code, either directly or through a list of the block's codes, whichever is
-// smaller.
+// putNumbers writes each row's shared dictionary code, either directly or through a list of the block's codes,
+// whichever is smaller.
 func (e *Encoder) putNumbers(b *SharedBuilder, c *choice, v blockValues) {
 	rows := e.strings.codes
 	all := len(b.keys)
@@ -351,8 +359,8 @@ func (e *Encoder) putNumbers(b *SharedBuilder, c *choice, v blockValues) {
 	direct.write()
 }
 
-// AppendShared appends a column's serialized shared dictionary, in the form that OpenSharedTexts reads, and returns the encodings
-// used. It appends nothing if there are no shared values.
+// AppendShared appends a column's serialized shared dictionary, in the form that OpenSharedTexts reads, and returns the
+// encodings used. It appends nothing if there are no shared values.
 func (e *Encoder) AppendShared(dst []byte, b *SharedBuilder) ([]byte, Set) {
 	if b.pages == 0 {
 		return dst, 0

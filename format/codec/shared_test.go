@@ -78,7 +78,8 @@ func TestSharedTexts(t *testing.T) {
 			err = dec.Done()
 		}
 		want := stringsFrom(blocks[i])
-		if err != nil || !dec.Used().Has(Shared) || !slices.Equal(got.Offsets, want.Offsets) || !bytes.Equal(got.Data, want.Data) {
+		if err != nil || !dec.Used().Has(Shared) || !slices.Equal(got.Offsets, want.Offsets) ||
+			!bytes.Equal(got.Data, want.Data) {
 			t.Errorf("block %d: got other values in %v, %v", i, dec.Used().List(), err)
 		}
 	}
@@ -107,8 +108,10 @@ func TestDictionaryGrows(t *testing.T) {
 				return got.Data
 			})
 			want := stringsFrom(blocks[i])
-			if err != nil || !d.Used().Has(Shared) || !slices.Equal(got.Offsets, want.Offsets) || !bytes.Equal(got.Data, want.Data) {
-				t.Errorf("%d, then %d values: page %d in %v, %v; want its values", few, len(all), i, d.Used().List(), err)
+			if err != nil || !d.Used().Has(Shared) || !slices.Equal(got.Offsets, want.Offsets) ||
+				!bytes.Equal(got.Data, want.Data) {
+				t.Errorf("%d, then %d values: page %d in %v, %v; want its values",
+					few, len(all), i, d.Used().List(), err)
 			}
 		}
 	}
@@ -200,7 +203,8 @@ func TestSharedBuilderForgets(t *testing.T) {
 	}
 }
 
-// TestSharedBuilderCodes compares the codes of similar strings of many lengths with the order of their first appearance.
+// TestSharedBuilderCodes compares the codes of similar strings of many lengths with the order of their first
+// appearance.
 func TestSharedBuilderCodes(t *testing.T) {
 	var distinct []string
 	for n := range 20 {

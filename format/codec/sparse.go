@@ -11,8 +11,8 @@ import (
 // Two nodes: bits, set for rows with another value, and those other values, in
 // order (a node without values if there are none).
 
-// planSparse adds the Sparse encoding (one common value plus exceptions) as a candidate for an integer column, if omitting the
-// most frequent value saves more than one bit per row.
+// planSparse adds the Sparse encoding (one common value plus exceptions) as a candidate for an integer column, if
+// omitting the most frequent value saves more than one bit per row.
 func planSparse[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	top, ok := commonest(v)
 	if !ok {
@@ -105,8 +105,8 @@ func getSparse[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 	return nil
 }
 
-// scatter expands a sparse column: it moves the exceptions in rest, which aliases the end of dst, to the marked rows. The other
-// rows get the common value top.
+// scatter expands a sparse column: it moves the exceptions in rest, which aliases the end of dst, to the marked rows.
+// The other rows get the common value top.
 func scatter[T kern.Uint](dst []T, marked []uint64, rest []T, top T) {
 	for ; len(dst) >= kern.Vector; dst, marked = dst[kern.Vector:], marked[kern.MaskWords:] {
 		rest = rest[kern.Expand((*[kern.Vector]T)(dst), rest, (*kern.Mask)(marked), top):]

@@ -18,8 +18,8 @@ import (
 // one node of the same shape, x (signed); one buffer, the bases (a word for
 // each vector). A writer sets x[0] to x[1], so that it costs nothing.
 
-// planSteps adds the Scaled (divide by a common divisor) and Delta encodings as candidates for an integer column. Both need the
-// values' common divisor.
+// planSteps adds the Scaled (divide by a common divisor) and Delta encodings as candidates for an integer column. Both
+// need the values' common divisor.
 func planSteps[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	if s.kind == float || s.hi-s.lo < 2 || wordBytes[T]() < 2 {
 		return
@@ -55,8 +55,8 @@ func divisor[T kern.Uint](v []T, lo T) T {
 	return g
 }
 
-// reciprocal replaces a division without remainder by a shift and a multiplication: x / unit == x >> shift * inverse, with wrapping
-// arithmetic. Source: Warren, Hacker's Delight, section 10-16.
+// reciprocal replaces a division without remainder by a shift and a multiplication: x / unit == x >> shift * inverse,
+// with wrapping arithmetic. Source: Warren, Hacker's Delight, section 10-16.
 func reciprocal[T kern.Uint](unit T) (shift uint, inverse T) {
 	shift = uint(bits.TrailingZeros64(uint64(unit))) & 63
 	odd := unit >> shift
@@ -111,7 +111,8 @@ func unitOf[T kern.Uint](n node) (T, error) {
 	return T(n.param), nil
 }
 
-// planDelta adds delta encoding as a candidate for an integer column, if a sample shows it to be a fifth smaller than the best so far.
+// planDelta adds delta encoding as a candidate for an integer column, if a sample shows it to be a fifth smaller than
+// the best so far.
 func planDelta[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, unit T, r limits) {
 	if len(v) < 4 || sampleDeltas(v, unit)*len(v)/(8*kern.Vector)+vectors(len(v))*(3+2*wordBytes[T]()) > plan.cost*4/5 {
 		return
@@ -139,7 +140,8 @@ func sampleDeltas[T kern.Uint](v []T, unit T) int {
 	return p.width*kern.Vector + p.patches*(2+p.extra)*8*kern.Vector/len(x)
 }
 
-// deltas delta-encodes v: it returns the differences between adjacent values, divided by unit, and each vector's start value.
+// deltas delta-encodes v: it returns the differences between adjacent values, divided by unit, and each vector's start
+// value.
 func deltas[T kern.Uint](e *Encoder, v []T, unit T) (x, bases []T) {
 	x = temporary[T](e, len(v))
 	shift, inverse := reciprocal(unit)

@@ -44,8 +44,8 @@ func (s Strings) withoutGarbage() Strings {
 	return out
 }
 
-// PutStrings encodes byte strings into the current page. In a dictionary, a null row repeats the code of the row before it;
-// otherwise it is empty.
+// PutStrings encodes byte strings into the current page. In a dictionary, a null row repeats the code of the row before
+// it; otherwise it is empty.
 func (e *Encoder) PutStrings(s Strings) error {
 	e.texts = Distinct{}
 	if s.rows() > MaxElements {
@@ -65,7 +65,8 @@ func (e *Encoder) PutStrings(s Strings) error {
 	return nil
 }
 
-// putStrings writes s with the previous block's encoding c if its cost is unchanged, and otherwise with the cheapest encoding.
+// putStrings writes s with the previous block's encoding c if its cost is unchanged, and otherwise with the cheapest
+// encoding.
 func (e *Encoder) putStrings(c *choice, s Strings, r limits) {
 	if c.trusted() && e.putRemembered(c, s, r) {
 		c.age++
@@ -92,8 +93,8 @@ func (e *Encoder) putStrings(c *choice, s Strings, r limits) {
 	e.putText(c, s, r)
 }
 
-// putRemembered writes s in the Fields (text pattern) or FSST encoding, if the column's previous block used it and the cost is
-// unchanged. Other encodings need a pass over all values anyway.
+// putRemembered writes s in the Fields (text pattern) or FSST encoding, if the column's previous block used it and the
+// cost is unchanged. Other encodings need a pass over all values anyway.
 func (e *Encoder) putRemembered(c *choice, s Strings, r limits) bool {
 	switch {
 	case c.used.Has(Fields) && r.has(Fields):
@@ -115,8 +116,8 @@ func (e *Encoder) putRemembered(c *choice, s Strings, r limits) bool {
 	return true
 }
 
-// fill assigns dictionary codes to the strings of s. It returns false as soon as a dictionary would probably have more values
-// than a third of the rows.
+// fill assigns dictionary codes to the strings of s. It returns false as soon as a dictionary would probably have more
+// values than a third of the rows.
 func (t *stringTable) fill(s Strings) bool {
 	n := s.rows()
 	t.reset(n, most(n))
@@ -157,8 +158,8 @@ func (t *stringTable) first(s Strings) (uint32, []byte) {
 	return code, v
 }
 
-// dictionaryPays reports whether dictionary encoding, with the given bytes of codes and values, is smaller than plain text. If
-// further compression could change the result, it is estimated from a sample.
+// dictionaryPays reports whether dictionary encoding, with the given bytes of codes and values, is smaller than plain
+// text. If further compression could change the result, it is estimated from a sample.
 func (e *Encoder) dictionaryPays(c *choice, s Strings, codes, stored int) bool {
 	plain := s.rows() * 3 / 4
 	if (codes+stored)*4 <= plain+s.size() || codes+stored <= s.rows()+s.size()/8 {
@@ -168,8 +169,8 @@ func (e *Encoder) dictionaryPays(c *choice, s Strings, codes, stored int) bool {
 	return (codes+int(float64(stored)*ratio))*costDictionary <= (plain+int(float64(s.size())*ratio))*costFSST
 }
 
-// textRatio estimates the compression ratio of s under the encoder's profile. In the default profile it leaves an FSST symbol
-// table for s in e.trainer, reusing the table in c if that still compresses well.
+// textRatio estimates the compression ratio of s under the encoder's profile. In the default profile it leaves an FSST
+// symbol table for s in e.trainer, reusing the table in c if that still compresses well.
 func (e *Encoder) textRatio(c *choice, s Strings) float64 {
 	switch {
 	case e.profile == Compact:
@@ -228,7 +229,8 @@ func (e *Encoder) putDictionaryStrings(c *choice, rows int) {
 	e.texts = Distinct{len(t.keys), len(values.Data)}
 }
 
-// putText writes strings with many distinct values in the cheapest of three encodings: Fields (text pattern), FSST or Raw.
+// putText writes strings with many distinct values in the cheapest of three encodings: Fields (text pattern), FSST or
+// Raw.
 func (e *Encoder) putText(c *choice, s Strings, r limits) {
 	plain := (s.size()+s.rows()*3/4)*costRaw/100 + nodeSize
 	if s.size() < minFSST || !r.has(FSST) {
@@ -301,8 +303,8 @@ func (e *Encoder) putBlob(b []byte) {
 	e.buffer(b)
 }
 
-// GetStrings decodes the page's next len(offsets)-1 byte strings. It fills offsets, starting from 0, and a data buffer, which it
-// gets from at most one call of alloc.
+// GetStrings decodes the page's next len(offsets)-1 byte strings. It fills offsets, starting from 0, and a data buffer,
+// which it gets from at most one call of alloc.
 func (d *Decoder) GetStrings(offsets []int32, alloc func(int) []byte) error {
 	return getStrings(d, offsets, alloc, 1)
 }
@@ -401,9 +403,11 @@ func getDictionaryStrings(d *Decoder, n node, offsets []int32, alloc func(int) [
 	return lookupStrings(d, offsets, alloc, distinct, depth+1, values)
 }
 
-// lookupStrings decodes dictionary-encoded strings: it reads the codes, which must be below distinct, then the dictionary, and
-// copies each row's value.
-func lookupStrings(d *Decoder, offsets []int32, alloc func(int) []byte, distinct, depth int, values func() (Strings, error)) error {
+// lookupStrings decodes dictionary-encoded strings: it reads the codes, which must be below distinct, then the
+// dictionary, and copies each row's value.
+func lookupStrings(
+	d *Decoder, offsets []int32, alloc func(int) []byte, distinct, depth int, values func() (Strings, error),
+) error {
 	switch {
 	case distinct <= 1<<8:
 		return lookupCodes[uint8](d, offsets, alloc, distinct, depth, values)
@@ -413,7 +417,9 @@ func lookupStrings(d *Decoder, offsets []int32, alloc func(int) []byte, distinct
 	return lookupCodes[uint32](d, offsets, alloc, distinct, depth, values)
 }
 
-func lookupCodes[C kern.Uint](d *Decoder, offsets []int32, alloc func(int) []byte, distinct, depth int, valuesOf func() (Strings, error)) error {
+func lookupCodes[C kern.Uint](
+	d *Decoder, offsets []int32, alloc func(int) []byte, distinct, depth int, valuesOf func() (Strings, error),
+) error {
 	codes, err := getCodes[C](d, len(offsets)-1, distinct, depth)
 	if err != nil {
 		return err
@@ -442,8 +448,8 @@ func getValues(d *Decoder, distinct, depth int) (Strings, error) {
 	return values, err
 }
 
-// GetOffsets reads len(offsets)-1 list lengths, which were encoded as unsigned 32-bit integers, and converts them to Arrow
-// offsets from 0. It returns the total length, which is at most 2^31-1.
+// GetOffsets reads len(offsets)-1 list lengths, which were encoded as unsigned 32-bit integers, and converts them to
+// Arrow offsets from 0. It returns the total length, which is at most 2^31-1.
 func (d *Decoder) GetOffsets(offsets []int32) (int, error) {
 	total, err := getOffsets(d, offsets, 1)
 	return int(total), err

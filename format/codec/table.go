@@ -11,7 +11,8 @@ import (
 // appearance. They are reused from block to block. They stop when there are too
 // many values for a dictionary.
 
-// slots is an open-addressing hash table for building a dictionary. An element is a dictionary code plus one; 0 is free.
+// slots is an open-addressing hash table for building a dictionary. An element is a dictionary code plus one; 0 is
+// free.
 type slots struct {
 	table []uint32
 	shift uint
@@ -36,8 +37,8 @@ type wordTable struct {
 	limit int
 }
 
-// build empties the integer dictionary's hash table and calls fill to add the values of n rows. It returns false if there are
-// more than limit distinct values.
+// build empties the integer dictionary's hash table and calls fill to add the values of n rows. It returns false if
+// there are more than limit distinct values.
 func (t *wordTable) build(n, limit int, fill func(*wordTable) bool) bool {
 	t.reset(limit)
 	t.limit = limit

@@ -9,9 +9,10 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// textRows locates each row of a string column in the column's concatenated bytes. It keeps the lengths in their stored form and
-// the start of each vector, and computes offsets only for the vectors that are read. So opening a page for a few rows takes
-// almost no memory. All lengths have been verified, so no method can fail. It is safe for concurrent use.
+// textRows locates each row of a string column in the column's concatenated bytes. It keeps the lengths in their stored
+// form and the start of each vector, and computes offsets only for the vectors that are read. So opening a page for a
+// few rows takes almost no memory. All lengths have been verified, so no method can fail. It is safe for concurrent
+// use.
 type textRows struct {
 	n       int
 	starts  []int32 // start of each vector, and the end of the last
@@ -32,8 +33,8 @@ func viewRows(d *Decoder, n, depth int) (*textRows, error) {
 	return r, r.findStarts()
 }
 
-// findStarts sums the string lengths to find each vector's start offset. The sum could overflow 64 bits only with more than 2^31
-// rows, which no page has.
+// findStarts sums the string lengths to find each vector's start offset. The sum could overflow 64 bits only with more
+// than 2^31 rows, which no page has.
 func (r *textRows) findStarts() error {
 	scratch := takeScratch()
 	defer scratch.release()
@@ -89,7 +90,8 @@ func (r *textRows) vector(dst *[kern.Vector + 1]int32, k int) []int32 {
 	return out
 }
 
-// wordsAfter reinterprets a vector's string offsets, except the first, as uint32, so that lengths can be decoded into them.
+// wordsAfter reinterprets a vector's string offsets, except the first, as uint32, so that lengths can be decoded into
+// them.
 func wordsAfter(offsets *[kern.Vector + 1]int32) *[kern.Vector]uint32 {
 	return (*[kern.Vector]uint32)(unsafe.Pointer(&offsets[1]))
 }

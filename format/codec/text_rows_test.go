@@ -128,7 +128,8 @@ func checkFinder(t *testing.T, rows *textRows, offsets []int32) {
 			}
 			row, end := found.find(at)
 			if start := found.start(); row != want || start != int(offsets[want]) || end != int(offsets[want+1]) {
-				t.Fatalf("byte %d is in row %d, %d to %d; want row %d, %d to %d", at, row, start, end, want, offsets[want], offsets[want+1])
+				t.Fatalf("byte %d is in row %d, %d to %d; want row %d, %d to %d",
+					at, row, start, end, want, offsets[want], offsets[want+1])
 			}
 		}
 	}

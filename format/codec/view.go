@@ -8,16 +8,16 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Ints is a view of encoded integers that a scan can search without decoding them all: it compares packed words directly, and
-// decodes only the requested vectors. Values are returned as int64; the creator chooses whether they are signed. The view
-// refers to the bytes of the page. It is safe for concurrent use.
+// Ints is a view of encoded integers that a scan can search without decoding them all: it compares packed words
+// directly, and decodes only the requested vectors. Values are returned as int64; the creator chooses whether they are
+// signed. The view refers to the bytes of the page. It is safe for concurrent use.
 type Ints struct {
 	n int
 	v intView
 }
 
-// intView filters and decodes an integer column in one specific encoding, on behalf of Ints. Rows come in vectors, of which the
-// last may be short.
+// intView filters and decodes an integer column in one specific encoding, on behalf of Ints. Rows come in vectors, of
+// which the last may be short.
 type intView interface {
 	// within clears the bits of values outside lo to hi. Bits after the last
 	// value are undefined.
@@ -50,12 +50,12 @@ func (x *Ints) Within(masks []kern.Mask, lo, hi int64) {
 	x.v.within(masks, lo, hi)
 }
 
-// In clears the mask bits of rows whose values are not in set: bit v%64 of set[v/64] is for value v. masks has one mask for each
-// vector. All values must be from 0 to 64*len(set)-1, like the codes of a dictionary.
+// In clears the mask bits of rows whose values are not in set: bit v%64 of set[v/64] is for value v. masks has one mask
+// for each vector. All values must be from 0 to 64*len(set)-1, like the codes of a dictionary.
 func (x *Ints) In(masks []kern.Mask, set []uint64) { x.v.in(masks, set) }
 
-// Read decodes the vectors that have a selected row in masks into dst, and leaves the rest of dst unchanged. dst must have space
-// for whole vectors.
+// Read decodes the vectors that have a selected row in masks into dst, and leaves the rest of dst unchanged. dst must
+// have space for whole vectors.
 func (x *Ints) Read(dst []int64, masks []kern.Mask) {
 	for k := range masks {
 		if masks[k].Any() {
@@ -72,8 +72,8 @@ func vectorOf[T any](values []T, k int) *[kern.Vector]T {
 // ReadVector decodes vector k into dst. Elements after the last value are arbitrary, but within Bounds.
 func (x *Ints) ReadVector(dst *[kern.Vector]int64, k int) { x.v.vector(dst, k) }
 
-// SumVector returns the sum of vector k, which must be a full vector. ok is false if the encoding has no faster way than decoding
-// the vector with ReadVector.
+// SumVector returns the sum of vector k, which must be a full vector. ok is false if the encoding has no faster way
+// than decoding the vector with ReadVector.
 func (x *Ints) SumVector(k int) (sum int64, ok bool) {
 	v, ok := x.v.(*packedView[uint32])
 	if !ok {
@@ -104,8 +104,8 @@ func (x *Ints) ReadCodes(dst *[kern.Vector]uint16, k int, base int64) {
 // Bounds returns a lower and an upper bound on the column's values, which need not be tight.
 func (x *Ints) Bounds() (lo, hi int64) { return x.v.bounds() }
 
-// BoundsWithin returns bounds on the column's values, for a caller that needs hi-lo < limit. If the estimate of Bounds is too
-// wide, it decodes the values to find their exact range. ok is false if that range is still too wide.
+// BoundsWithin returns bounds on the column's values, for a caller that needs hi-lo < limit. If the estimate of Bounds
+// is too wide, it decodes the values to find their exact range. ok is false if that range is still too wide.
 func (x *Ints) BoundsWithin(limit uint64) (lo, hi int64, ok bool) {
 	lo, hi = x.v.bounds()
 	if uint64(hi)-uint64(lo) < limit {
@@ -119,8 +119,8 @@ func (x *Ints) BoundsWithin(limit uint64) (lo, hi int64, ok bool) {
 	return lo, hi, false
 }
 
-// Codes returns the values of a dictionary in ascending order, and the code of each row. ok is false if the values are not
-// dictionary-encoded. A single value for all rows counts as a dictionary.
+// Codes returns the values of a dictionary in ascending order, and the code of each row. ok is false if the values are
+// not dictionary-encoded. A single value for all rows counts as a dictionary.
 func (x *Ints) Codes() (values []int64, codes *Ints, ok bool) {
 	switch v := x.v.(type) {
 	case *codedView:
@@ -488,7 +488,8 @@ func viewRaw[T kern.Uint](d *Decoder, n node, signed bool) (intView, error) {
 	return &wordsView[T]{signed: signed, n: n.count, words: raw}, nil
 }
 
-// pad fills the last vector after the first n values, n >= 1, with the first value, so that the padding does not widen min/max bounds.
+// pad fills the last vector after the first n values, n >= 1, with the first value, so that the padding does not widen
+// min/max bounds.
 func pad[T kern.Uint](words []T, n int) {
 	for i := n; i < len(words); i++ {
 		words[i] = words[0]
@@ -546,8 +547,8 @@ func (w *wordsView[T]) codes(dst *[kern.Vector]uint16, k int, base int64) {
 	kern.Codes(dst, vectorOf(w.words, k), T(base))
 }
 
-// ViewNarrow reads the page's next n 128-bit integers as a view if all of them fit 64 bits. Otherwise it returns nil, and the
-// page must be read with GetWide.
+// ViewNarrow reads the page's next n 128-bit integers as a view if all of them fit 64 bits. Otherwise it returns nil,
+// and the page must be read with GetWide.
 func (d *Decoder) ViewNarrow(n int) (*Ints, error) {
 	next, err := d.peek()
 	if err != nil || next.enc != Narrow {

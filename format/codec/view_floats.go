@@ -11,8 +11,8 @@ import (
 )
 
 // Floats is a view of encoded float64 values that a scan can search without decoding them all. Searches use ranks
-// (order-preserving integers, see kern.Rank): a range of floats becomes a range of the stored integers. The view refers to the
-// bytes of the page. It is safe for concurrent use.
+// (order-preserving integers, see kern.Rank): a range of floats becomes a range of the stored integers. The view refers
+// to the bytes of the page. It is safe for concurrent use.
 type Floats struct {
 	n int
 	v floatView
@@ -34,8 +34,8 @@ type wholeView interface{ all(dst []float64) }
 // Len returns the number of values.
 func (x *Floats) Len() int { return x.n }
 
-// Within clears the mask bits of rows whose floats have ranks (order-preserving integers, see kern.Rank) outside [lo, hi]. masks
-// has one mask for each vector.
+// Within clears the mask bits of rows whose floats have ranks (order-preserving integers, see kern.Rank) outside [lo,
+// hi]. masks has one mask for each vector.
 func (x *Floats) Within(masks []kern.Mask, lo, hi int64) {
 	lo = max(lo, kern.BottomRank)
 	if hi < math.MaxInt64 {
@@ -192,11 +192,13 @@ func viewSparseFloats(d *Decoder, n, depth int) (floatView, error) {
 }
 
 func (v *sparseFloats) vector(dst *[kern.Vector]float64, k int) {
-	v.spread(asBits(dst), k, int64(math.Float64bits(v.top)), func(to *[kern.Vector]int64, k int) { v.rest.v.vector(asFloats(to), k) })
+	v.spread(asBits(dst), k, int64(math.Float64bits(v.top)), func(to *[kern.Vector]int64, k int) {
+		v.rest.v.vector(asFloats(to), k)
+	})
 }
 
-// all decodes a whole sparse float column. It decodes each vector of exceptions once, while vector-by-vector access would decode
-// most twice.
+// all decodes a whole sparse float column. It decodes each vector of exceptions once, while vector-by-vector access
+// would decode most twice.
 func (v *sparseFloats) all(dst []float64) {
 	room := floatPool.Get().(*[]float64)
 	defer floatPool.Put(room)
@@ -230,7 +232,8 @@ func (v *sparseFloats) within(masks []kern.Mask, lo, hi int64) {
 	}
 }
 
-// digitsView is a view of floats in the ALP or Decimal encoding: scaled integers, plus exceptions that no integer represents.
+// digitsView is a view of floats in the ALP or Decimal encoding: scaled integers, plus exceptions that no integer
+// represents.
 type digitsView struct {
 	digits *Ints
 	scale  scaling
@@ -240,8 +243,8 @@ type digitsView struct {
 
 // scaling converts the integers of the ALP or Decimal encoding back to floats.
 type scaling interface {
-	// alike calls f once for each set of values with the same scale, passing the monotonic function that converts an integer to
-	// its float. f clears bits in part, which covers all vectors.
+	// alike calls f once for each set of values with the same scale, passing the monotonic function that converts an
+	// integer to its float. f clears bits in part, which covers all vectors.
 	alike(masks []kern.Mask, f func(part []kern.Mask, value func(int64) float64))
 	// vector converts the integers of vector k to floats, in place.
 	vector(v *[kern.Vector]float64, k int)
@@ -257,7 +260,8 @@ func viewDigits(d *Decoder, n int, x exceptions[uint64], digits *Ints, scale sca
 		from := v.first[k]
 		for _, at := range x.places[from:][:c] {
 			if int(at) >= min(kern.Vector, n-k*kern.Vector) {
-				return nil, fmt.Errorf("float exception at position %d is outside a vector of %d values", at, min(kern.Vector, n-k*kern.Vector))
+				return nil, fmt.Errorf("float exception at position %d is outside a vector of %d values",
+					at, min(kern.Vector, n-k*kern.Vector))
 			}
 		}
 		v.first = append(v.first, from+int32(c))
@@ -292,8 +296,8 @@ func (v *digitsView) within(masks []kern.Mask, lo, hi int64) {
 	}
 }
 
-// digitsWithin maps the float rank range [lo, hi] (see kern.Rank) to a range of encoded integers; least > most if it is empty.
-// The conversion value must be ascending and never return NaN.
+// digitsWithin maps the float rank range [lo, hi] (see kern.Rank) to a range of encoded integers; least > most if it is
+// empty. The conversion value must be ascending and never return NaN.
 func digitsWithin(value func(int64) float64, lo, hi int64) (least, most int64) {
 	least, some := firstDigits(value, lo)
 	if !some {
@@ -312,7 +316,8 @@ func digitsWithin(value func(int64) float64, lo, hi int64) (least, most int64) {
 	}
 }
 
-// firstDigits returns the smallest encoded integer whose float has at least rank r (see kern.Rank), or false if there is none.
+// firstDigits returns the smallest encoded integer whose float has at least rank r (see kern.Rank), or false if there
+// is none.
 func firstDigits(value func(int64) float64, r int64) (first int64, some bool) {
 	lo := int64(math.MinInt64)
 	hi := int64(math.MaxInt64)
@@ -402,8 +407,9 @@ func (p power) value(m int64) float64 {
 	return up * under64[p.e]
 }
 
-// decimalScale converts Decimal-encoded integers to floats: it divides each value by its own power of ten. The exponents are
-// unpacked when the view is opened, because they need only one byte per value, compared with six or seven for the digits.
+// decimalScale converts Decimal-encoded integers to floats: it divides each value by its own power of ten. The
+// exponents are unpacked when the view is opened, because they need only one byte per value, compared with six or seven
+// for the digits.
 type decimalScale struct {
 	places *wordsView[uint8]
 	most   uint8

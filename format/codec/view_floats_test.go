@@ -15,7 +15,10 @@ func TestViewFloats(t *testing.T) {
 		value        func(i int) float64
 		want, want32 Set
 	}{
-		{name: "many powers", value: func(i int) float64 { return float64(noise(i)%1000) * math.Pow10(i/kern.Vector%5-2) }},
+		{
+			name:  "many powers",
+			value: func(i int) float64 { return float64(noise(i)%1000) * math.Pow10(i/kern.Vector%5-2) },
+		},
 		{name: "one value", value: func(int) float64 { return 2.5 }},
 		{name: "noise around zeros", value: func(i int) float64 {
 			if i%50 == 0 {
@@ -49,7 +52,8 @@ func checkFloats(t *testing.T, name string, x *Floats, want []float64) {
 	x.Gather(some, rows)
 	for i, v := range want {
 		if math.Float64bits(got[i]) != math.Float64bits(v) {
-			t.Fatalf("%s: value %d is %v (%x); want %v (%x)", name, i, got[i], math.Float64bits(got[i]), v, math.Float64bits(v))
+			t.Fatalf("%s: value %d is %v (%x); want %v (%x)",
+				name, i, got[i], math.Float64bits(got[i]), v, math.Float64bits(v))
 		}
 	}
 	for i, row := range rows {
@@ -57,7 +61,9 @@ func checkFloats(t *testing.T, name string, x *Floats, want []float64) {
 			t.Errorf("%s: row %d is %v; want %v", name, row, some[i], want[row])
 		}
 	}
-	bounds := []int64{math.MinInt64, math.MaxInt64, math.MaxInt64 - 1, kern.TopRank, kern.BottomRank, kern.TopRank + 1, 0, -1, 1}
+	bounds := []int64{
+		math.MinInt64, math.MaxInt64, math.MaxInt64 - 1, kern.TopRank, kern.BottomRank, kern.TopRank + 1, 0, -1, 1,
+	}
 	for i := range 12 {
 		r := kern.Rank(want[int(noise(i)%uint64(len(want)))])
 		bounds = append(bounds, r, r-1+int64(noise(i+50)%3))

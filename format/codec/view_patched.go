@@ -6,8 +6,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// patchedView is a view of integers in patched frame-of-reference (PFOR) encoding. Kernels process the packed words as if there
-// were no exceptions, which are few and corrected afterwards.
+// patchedView is a view of integers in patched frame-of-reference (PFOR) encoding. Kernels process the packed words as
+// if there were no exceptions, which are few and corrected afterwards.
 type patchedView[T kern.Uint] struct {
 	packedView[T]
 	first  []int32  // index of each vector's first patch, plus an end entry

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// runsView is a view of run-length encoded integers. It stores each vector's first run, and finds later runs by scanning from
-// there.
+// runsView is a view of run-length encoded integers. It stores each vector's first run, and finds later runs by
+// scanning from there.
 type runsView struct {
 	n       int
 	values  *Ints
@@ -99,7 +99,8 @@ func (v *runsView) vector(dst *[kern.Vector]int64, k int) {
 		i := run % kern.Vector
 		to := min(end, at+int(lengths[i]-past))
 		past = 0
-		for x := values[i]; at < to; at += 8 { // later runs overwrite the excess, so a short run needs no branch on its length
+		// later runs overwrite the excess, so a short run needs no branch on its length
+		for x := values[i]; at < to; at += 8 {
 			if at > kern.Vector-8 {
 				for ; at < to; at++ {
 					dst[at] = x
@@ -190,7 +191,8 @@ func getSparseMarks(d *Decoder, n, depth int) (s sparseMarks, others int, err er
 	return s, others, nil
 }
 
-// spread decodes vector k of a sparse column: the common value top, except at marked rows, which take the next exceptions from read.
+// spread decodes vector k of a sparse column: the common value top, except at marked rows, which take the next
+// exceptions from read.
 func (s *sparseMarks) spread(dst *[kern.Vector]int64, k int, top int64, read func(*[kern.Vector]int64, int)) {
 	var rest []uint64
 	if n := s.marks[k].Count(); n > 0 {
@@ -208,8 +210,8 @@ func (s *sparseMarks) spread(dst *[kern.Vector]int64, k int, top int64, read fun
 
 var pairPool = sync.Pool{New: func() any { return new([2 * kern.Vector]int64) }}
 
-// deposit returns the mask of the rows in a sparse column's vector k that pass a filter. top is the filter's result for the
-// common value; passed has its results for the exceptions.
+// deposit returns the mask of the rows in a sparse column's vector k that pass a filter. top is the filter's result for
+// the common value; passed has its results for the exceptions.
 func (s *sparseMarks) deposit(passed []kern.Mask, k int, top bool) (m kern.Mask) {
 	next := int(s.before[k])
 	for w, marks := range s.marks[k] {

@@ -131,7 +131,8 @@ type deltaView[T kern.Uint] struct {
 
 type valueRange struct{ lo, hi int64 }
 
-// maxBoundedStep keeps the sums in deltaView.reach from overflowing, even with 4,095 exceptions in a vector of a damaged page.
+// maxBoundedStep keeps the sums in deltaView.reach from overflowing, even with 4,095 exceptions in a vector of a
+// damaged page.
 const maxBoundedStep = 1 << 49
 
 func viewDelta[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView, error) {
@@ -169,8 +170,8 @@ func viewDelta[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView
 	return v, nil
 }
 
-// reach returns bounds on the prefix sums of vector k's steps. It uses the vector's own frame and counts each exception once, so that a
-// gap in a sorted column does not defeat pruning.
+// reach returns bounds on the prefix sums of vector k's steps. It uses the vector's own frame and counts each exception
+// once, so that a gap in a sorted column does not defeat pruning.
 func (v *deltaView[T]) reach(k int) (down, up int64) {
 	lo, hi := v.x.Bounds()
 	var exceptions []int64
@@ -191,8 +192,8 @@ func (v *deltaView[T]) reach(k int) (down, up int64) {
 	return down, up
 }
 
-// vectorRange returns a range that includes all delta-encoded values of vector k. wraps reports whether a sum may wrap; the range
-// is then that of T.
+// vectorRange returns a range that includes all delta-encoded values of vector k. wraps reports whether a sum may wrap;
+// the range is then that of T.
 func (v *deltaView[T]) vectorRange(k int) (lo, hi int64, wraps bool) {
 	from, to := extent[T](v.signed)
 	base := widened(v.bases[k], v.signed)
@@ -207,7 +208,8 @@ func (v *deltaView[T]) vectorRange(k int) (lo, hi int64, wraps bool) {
 
 func (v *deltaView[T]) bounds() (lo, hi int64) { return v.least, v.top }
 
-// decodedBounds decodes a delta-encoded column to find its exact min and max. It returns false as soon as hi-lo reaches limit.
+// decodedBounds decodes a delta-encoded column to find its exact min and max. It returns false as soon as hi-lo reaches
+// limit.
 func (v *deltaView[T]) decodedBounds(limit uint64) (lo, hi int64, ok bool) {
 	var all kern.Mask
 	all.Fill(true)

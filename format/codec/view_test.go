@@ -235,7 +235,8 @@ func comesBack[T kern.Uint](t *testing.T) {
 					got := make([]T, len(v))
 					get(t, b, func(d *Decoder) error { return GetInts(d, got) })
 					if !slices.Equal(got, v) {
-						t.Fatalf("seed %d, %s, profile %v, signed %v, %v: values differ", seed, name, profile, signed, used.List())
+						t.Fatalf("seed %d, %s, profile %v, signed %v, %v: values differ",
+							seed, name, profile, signed, used.List())
 					}
 				}
 			}

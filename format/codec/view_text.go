@@ -9,9 +9,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Text is a view of encoded byte strings that a scan can search without decoding them all. A dictionary keeps its codes, so a
-// condition is evaluated once for each distinct value. Other text is searched in its stored form, and only requested rows are
-// decoded. The view refers to the bytes of the page. It is safe for concurrent use.
+// Text is a view of encoded byte strings that a scan can search without decoding them all. A dictionary keeps its
+// codes, so a condition is evaluated once for each distinct value. Other text is searched in its stored form, and only
+// requested rows are decoded. The view refers to the bytes of the page. It is safe for concurrent use.
 type Text struct {
 	n      int
 	values Strings
@@ -39,7 +39,8 @@ type uncheckedText interface {
 	checkRows(rows []int32) error
 }
 
-// Check verifies that all strings can be decoded. The first call takes about a tenth of the decoding time; later calls are free.
+// Check verifies that all strings can be decoded. The first call takes about a tenth of the decoding time; later calls
+// are free.
 func (t *Text) Check() error {
 	if u, ok := t.plain.(uncheckedText); ok {
 		return u.check()
@@ -47,7 +48,8 @@ func (t *Text) Check() error {
 	return nil
 }
 
-// CheckRows verifies that the given rows' strings can be decoded. Other rows must then not be read, and the view must not be searched.
+// CheckRows verifies that the given rows' strings can be decoded. Other rows must then not be read, and the view must
+// not be searched.
 func (t *Text) CheckRows(rows []int32) error {
 	if t.IsPartial() {
 		_, err := t.partial.decode(rows)
@@ -71,19 +73,19 @@ func (t *Text) Codes() (values Strings, codes *Ints, ok bool) {
 	return t.values, t.codes, t.codes != nil
 }
 
-// Shared returns the column's shared dictionary, the shared code for each page-local code (nil if they are equal), and each row's
-// code. The dictionary is nil if the page has a local dictionary.
+// Shared returns the column's shared dictionary, the shared code for each page-local code (nil if they are equal), and
+// each row's code. The dictionary is nil if the page has a local dictionary.
 func (t *Text) Shared() (dictionary *SharedTexts, numbers []uint32, codes *Ints) {
 	return t.shared, t.numbers, t.codes
 }
 
-// Search returns the view as searchable text. ok is false if it is dictionary-encoded; search the values of Codes instead.
-// Check must have succeeded.
+// Search returns the view as searchable text. ok is false if it is dictionary-encoded; search the values of Codes
+// instead. Check must have succeeded.
 func (t *Text) Search() (text kern.Text, ok bool) { return t.plain, t.plain != nil }
 
-// Read returns the values of rows, or of all rows for nil. The rows must be distinct and verified. Other rows are not decoded
-// if the encoding allows it. The values may share memory with the page, so callers must not change them. The text must not be
-// dictionary-encoded.
+// Read returns the values of rows, or of all rows for nil. The rows must be distinct and verified. Other rows are not
+// decoded if the encoding allows it. The values may share memory with the page, so callers must not change them. The
+// text must not be dictionary-encoded.
 func (t *Text) Read(rows []int32) Strings {
 	if t.IsPartial() {
 		return t.partial.read(rows)
@@ -94,13 +96,15 @@ func (t *Text) Read(rows []int32) Strings {
 	return t.plain.read(rows)
 }
 
-// NextHasCodes reports whether the page's next strings are dictionary-encoded or constant, so that their view has codes.
+// NextHasCodes reports whether the page's next strings are dictionary-encoded or constant, so that their view has
+// codes.
 func (d *Decoder) NextHasCodes() bool {
 	next, err := d.peek()
 	return err == nil && (next.enc == Constant || next.enc == Dictionary || next.enc == Shared)
 }
 
-// ViewStrings returns a searchable view of the page's next n byte strings. Before values are read, Check or CheckRows must succeed.
+// ViewStrings returns a searchable view of the page's next n byte strings. Before values are read, Check or CheckRows
+// must succeed.
 func (d *Decoder) ViewStrings(n int) (*Text, error) {
 	next, err := d.peek()
 	if err != nil {
@@ -139,8 +143,8 @@ func (d *Decoder) ViewStrings(n int) (*Text, error) {
 	return &Text{n: n, plain: v}, nil
 }
 
-// viewSymbols returns a view of FSST text and charges it to the memory budget. The decoded text must also fit in the budget,
-// but is not charged.
+// viewSymbols returns a view of FSST text and charges it to the memory budget. The decoded text must also fit in the
+// budget, but is not charged.
 func (d *Decoder) viewSymbols(n node) (textView, error) {
 	if err := d.Spend(int64(unsafe.Sizeof(kern.Symbols{}))); err != nil {
 		return nil, err
@@ -152,7 +156,8 @@ func (d *Decoder) viewSymbols(n node) (textView, error) {
 	return t, d.afford(int64(n.count+1)*4 + int64(t.size))
 }
 
-// viewPlainStrings returns a view of strings without dictionary or FSST encoding. It aliases the page, unless the bytes are compressed.
+// viewPlainStrings returns a view of strings without dictionary or FSST encoding. It aliases the page, unless the bytes
+// are compressed.
 func (d *Decoder) viewPlainStrings(n node) (textView, error) {
 	if err := n.noParam(); err != nil {
 		return nil, err
@@ -193,8 +198,8 @@ func (d *Decoder) viewBlob(n, depth int) ([]byte, error) {
 	return d.buffer(n)
 }
 
-// viewFields returns a view of strings in the Fields (text pattern) encoding. It charges the decoded size to the memory budget:
-// an upper bound or, if that does not fit, the exact size.
+// viewFields returns a view of strings in the Fields (text pattern) encoding. It charges the decoded size to the memory
+// budget: an upper bound or, if that does not fit, the exact size.
 func (d *Decoder) viewFields(n int) (*Text, error) {
 	next, err := d.node(Bytes, n, 1)
 	if err != nil {
@@ -235,8 +240,8 @@ func (t plainText) HasPrefix(m []kern.Mask, s []byte) { t.search(m, s, kern.Stri
 // HasSuffix clears the mask bits of the rows that do not end with s.
 func (t plainText) HasSuffix(m []kern.Mask, s []byte) { t.search(m, s, kern.Strings.HasSuffix) }
 
-// Contains clears the mask bits of the rows that do not contain s. If at least half of the rows are selected, it searches all
-// text at once, because that is faster.
+// Contains clears the mask bits of the rows that do not contain s. If at least half of the rows are selected, it
+// searches all text at once, because that is faster.
 func (t plainText) Contains(m []kern.Mask, s []byte) {
 	if kern.CountMasks(m) < t.Rows()/2 {
 		t.search(m, s, kern.Strings.Contains)
@@ -333,7 +338,11 @@ func (d *Decoder) viewConstantBytes(n int) (*Text, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Text{n: n, values: Strings{Offsets: []int32{0, int32(len(v))}, Data: v}, codes: &Ints{n, constantView(0)}}, nil
+	return &Text{
+		n:      n,
+		values: Strings{Offsets: []int32{0, int32(len(v))}, Data: v},
+		codes:  &Ints{n, constantView(0)},
+	}, nil
 }
 
 func (d *Decoder) viewDictionaryStrings(n int) (*Text, error) {

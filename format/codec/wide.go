@@ -54,8 +54,8 @@ func (d *Decoder) GetWide(dst []uint64) error {
 	return n.unknown()
 }
 
-// getNarrow decodes 128-bit integers that are stored in 64 bits. It decodes into the upper half of dst and then widens from the
-// front, so that no value is overwritten before it is read.
+// getNarrow decodes 128-bit integers that are stored in 64 bits. It decodes into the upper half of dst and then widens
+// from the front, so that no value is overwritten before it is read.
 func getNarrow(d *Decoder, dst []uint64) error {
 	lo := dst[len(dst)/2:]
 	if err := getInts(d, lo, 1); err != nil {

@@ -8,13 +8,14 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Zstd: the Raw bytes of words or a blob, compressed as one frame (RFC 8878). There is no parameter, because the count gives
-// the size.
+// Zstd: the Raw bytes of words or a blob, compressed as one frame (RFC 8878). There is no parameter, because the count
+// gives the size.
 
 // minZstd is the minimum input size in bytes for trying zstd.
 const minZstd = 256
 
-// saves reports whether a zstd frame of n bytes is at least a sixth smaller than the raw size, which justifies the cost of decompression.
+// saves reports whether a zstd frame of n bytes is at least a sixth smaller than the raw size, which justifies the cost
+// of decompression.
 func saves(n, raw int) bool { return n <= raw-raw/6 }
 
 // Encoders and decoders are reused, because each takes megabytes to create.
@@ -27,7 +28,8 @@ var (
 
 func newZstd(level zstd.EncoderLevel) *zstd.Encoder {
 	w, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderConcurrency(1),
-		zstd.WithEncoderCRC(false), zstd.WithAllLitEntropyCompression(true), zstd.WithWindowSize(1<<20), zstd.WithZeroFrames(true))
+		zstd.WithEncoderCRC(false), zstd.WithAllLitEntropyCompression(true), zstd.WithWindowSize(1<<20),
+		zstd.WithZeroFrames(true))
 	if err != nil {
 		panic(fmt.Sprintf("BUG: zstd encoder: %v", err))
 	}
@@ -68,7 +70,8 @@ func compress(b []byte, p Profile) []byte {
 	return w.EncodeAll(b, make([]byte, 0, len(b)/2+64))
 }
 
-// planZstd compresses integers v with zstd, and adds the result as a candidate encoding if it is a sixth smaller than the best so far.
+// planZstd compresses integers v with zstd, and adds the result as a candidate encoding if it is a sixth smaller than
+// the best so far.
 func planZstd[T kern.Uint](e *Encoder, plan *intPlan[T], v []T) {
 	frame := e.compress(bytesOf(v))
 	if !saves(len(frame), plan.cost) {
@@ -93,7 +96,8 @@ func getZstd(d *Decoder, n node, dst []byte) error {
 	return Decompress(dst, frame)
 }
 
-// Decompress decodes a zstd frame, which need not be trusted, into exactly the bytes of dst. It is safe for concurrent use.
+// Decompress decodes a zstd frame, which need not be trusted, into exactly the bytes of dst. It is safe for concurrent
+// use.
 func Decompress(dst, frame []byte) error {
 	r := decoders.Get().(*zstd.Decoder)
 	defer decoders.Put(r)

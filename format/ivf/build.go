@@ -15,8 +15,8 @@ const (
 	iterations     = 8
 )
 
-// Build returns the index of a block. vectors has an element for each row, which is nil for a null; the index does not retain them.
-// Without clustered, the index has one list, which is faster to build and slower to search.
+// Build returns the index of a block. vectors has an element for each row, which is nil for a null; the index does not
+// retain them. Without clustered, the index has one list, which is faster to build and slower to search.
 func Build(vectors [][]float32, dimensions int, clustered bool) *Block {
 	b := newBuilder(vectors, widthOf(dimensions))
 	if len(b.present) == 0 {
@@ -74,7 +74,9 @@ func (b *builder) train(lists int) {
 	stratum := uint64(len(b.present) / len(samples))
 	for i := range samples {
 		samples[i] = make([]float32, b.width)
-		b.rotation.direction(samples[i], b.vectors[b.present[i*len(b.present)/len(samples)+int(random.Uint64()%stratum)]])
+		b.rotation.direction(
+			samples[i], b.vectors[b.present[i*len(b.present)/len(samples)+int(random.Uint64()%stratum)]],
+		)
 	}
 
 	b.lists = make([]list, lists)

@@ -1,13 +1,13 @@
-// Package ivf is the approximate nearest neighbour index of a vector column: an inverted file with 1-bit RaBitQ codes (Gao and Long,
-// SIGMOD 2024). Each block has its own index.
+// Package ivf is the approximate nearest neighbour index of a vector column: an inverted file with 1-bit RaBitQ codes
+// (Gao and Long, SIGMOD 2024). Each block has its own index.
 //
 //	vector → norm and direction → random rotation → nearest centroid → signs of the residual
 //
-// The codes describe directions, and the norms are stored exactly, so one index serves all three metrics. A search estimates a lower
-// bound for each distance, and computes exact distances until no bound can beat the k-th result.
+// The codes describe directions, and the norms are stored exactly, so one index serves all three metrics. A search
+// estimates a lower bound for each distance, and computes exact distances until no bound can beat the k-th result.
 //
-// docs/internals/segment-format.md describes the bytes. They depend only on the vectors, not on the CPU. An expression such as
-// float32(x*y) keeps the compiler from fusing a multiplication with an addition.
+// docs/internals/segment-format.md describes the bytes. They depend only on the vectors, not on the CPU. An expression
+// such as float32(x*y) keeps the compiler from fusing a multiplication with an addition.
 package ivf
 
 import (
@@ -59,7 +59,9 @@ func (b *Block) Lists() int { return len(b.lists) }
 func (b *Block) Append(out []byte) []byte {
 	out = binary.LittleEndian.AppendUint32(out, uint32(len(b.lists)))
 	out = binary.LittleEndian.AppendUint32(out, uint32(len(b.rows)))
-	for _, part := range [][]byte{bytesOf(b.centroids), bytesOf(b.lists), bytesOf(b.codes), bytesOf(b.factors), bytesOf(b.rows)} {
+	for _, part := range [][]byte{
+		bytesOf(b.centroids), bytesOf(b.lists), bytesOf(b.codes), bytesOf(b.factors), bytesOf(b.rows),
+	} {
 		out = append(out, part...)
 	}
 	return out
@@ -85,7 +87,8 @@ func take[T any](data *[]byte, n int) []T {
 	return values
 }
 
-// Parse returns the index of each block of a column with the given number of rows. They share data, which must be aligned to 8 bytes.
+// Parse returns the index of each block of a column with the given number of rows. They share data, which must be
+// aligned to 8 bytes.
 func Parse(data []byte, dimensions int, rows int64) (blocks []*Block, _ error) {
 	for ; rows > 0; rows -= index.BlockRows {
 		head := take[uint32](&data, 2)

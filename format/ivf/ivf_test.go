@@ -57,7 +57,11 @@ func exactNearest(vectors [][]float32, q *Query, allowed *index.Mask) (rows []in
 
 func TestRecall(t *testing.T) {
 	const rows = 40000
-	for name, all := range map[string][][]float32{"loose": clusters(rows+9, 1, 0), "tight": clusters(rows+9, 0.05, 0), "far from 0": clusters(rows+9, 1, 20)} {
+	for name, all := range map[string][][]float32{
+		"loose":      clusters(rows+9, 1, 0),
+		"tight":      clusters(rows+9, 0.05, 0),
+		"far from 0": clusters(rows+9, 1, 20),
+	} {
 		vectors := all[:rows]
 		blocks, err := Parse(Build(vectors, testDimensions, true).Append(nil), testDimensions, rows)
 		if err != nil || blocks[0].Lists() < 100 {
@@ -74,14 +78,16 @@ func TestRecall(t *testing.T) {
 					q := NewQuery(vector, metric, 10)
 					want := exactNearest(vectors, q, &allowed)
 					got, _ := blocks[0].Search(q, &allowed, readerOf(vectors, &reads))
-					if len(got) < len(want) || slices.ContainsFunc(got, func(row int32) bool { return !allowed.Has(int(row)) }) {
+					if len(got) < len(want) ||
+						slices.ContainsFunc(got, func(row int32) bool { return !allowed.Has(int(row)) }) {
 						t.Fatalf("%s, metric %d, every %d rows: %v", name, metric, every, got)
 					}
 					wanted += len(want)
 					found += len(slices.DeleteFunc(want, func(row int32) bool { return !slices.Contains(got, row) }))
 				}
 				if found*100 < wanted*95 || reads > 9*rows/20 {
-					t.Errorf("%s, metric %d, every %d rows: found %d of %d with %d reads", name, metric, every, found, wanted, reads)
+					t.Errorf("%s, metric %d, every %d rows: found %d of %d with %d reads",
+						name, metric, every, found, wanted, reads)
 				}
 			}
 		}
@@ -98,7 +104,9 @@ func TestDegenerateVectors(t *testing.T) {
 		vectors := slices.Repeat(pattern, 300)[:300]
 		b := Build(vectors, testDimensions, true)
 		for i := range 9 {
-			got, _ := b.Search(NewQuery([][]float32{same, zero, huge}[i%3], Metric(i/3), 10), &allowed, readerOf(vectors, new(int)))
+			got, _ := b.Search(
+				NewQuery([][]float32{same, zero, huge}[i%3], Metric(i/3), 10), &allowed, readerOf(vectors, new(int)),
+			)
 			if len(got) < 10 {
 				t.Errorf("%d kinds of vectors, query %d: rows %v", len(pattern), i, got)
 			}

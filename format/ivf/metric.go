@@ -53,7 +53,8 @@ func wideCosine(a, b []float32) float32 {
 
 func sqrt(x float32) float32 { return float32(math.Sqrt(float64(x))) }
 
-// rank returns a number that grows with the distance of two vectors, given their norms and the squared distance of their directions.
+// rank returns a number that grows with the distance of two vectors, given their norms and the squared distance of
+// their directions.
 func (m Metric) rank(a, b, chord float64) float64 {
 	switch {
 	case m == Euclidean:

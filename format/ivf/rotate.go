@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 )
 
-// rotation is a fixed pseudorandom orthogonal transform. Each round flips signs, shuffles the coordinates, and applies a Walsh-Hadamard
-// transform to each 64 of them. It is not safe for concurrent use.
+// rotation is a fixed pseudorandom orthogonal transform. Each round flips signs, shuffles the coordinates, and applies
+// a Walsh-Hadamard transform to each 64 of them. It is not safe for concurrent use.
 type rotation struct {
 	rounds  [3][]move
 	scratch []float32
@@ -17,7 +17,8 @@ type move struct {
 	factor float32 // ±1/8, which also normalizes the Walsh-Hadamard transform
 }
 
-// newRotation returns the rotation of all vectors with this width. Files depend on it, so it uses only the specified output of PCG.
+// newRotation returns the rotation of all vectors with this width. Files depend on it, so it uses only the specified
+// output of PCG.
 func newRotation(width int) *rotation {
 	r := &rotation{scratch: make([]float32, width)}
 	random := rand.NewPCG(0, uint64(width))

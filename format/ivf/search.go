@@ -29,7 +29,12 @@ type Query struct {
 
 // NewQuery prepares a search for a vector with finite elements.
 func NewQuery(vector []float32, metric Metric, k int) *Query {
-	q := &Query{K: k, metric: metric, distance: metric.Distance(vector), direction: make([]float32, widthOf(len(vector)))}
+	q := &Query{
+		K:         k,
+		metric:    metric,
+		distance:  metric.Distance(vector),
+		direction: make([]float32, widthOf(len(vector))),
+	}
 	q.norm = newRotation(len(q.direction)).direction(q.direction, vector)
 	return q
 }
@@ -54,8 +59,8 @@ func sortByRank(all []ranked) {
 	})
 }
 
-// Search returns the approximate q.K nearest of the allowed rows, in ascending order of row number, including ties. It returns fewer rows
-// only if fewer allowed rows have a vector. It fails only if read fails.
+// Search returns the approximate q.K nearest of the allowed rows, in ascending order of row number, including ties. It
+// returns fewer rows only if fewer allowed rows have a vector. It fails only if read fails.
 func (b *Block) Search(q *Query, allowed *index.Mask, read Reader) ([]int32, error) {
 	s := &search{Block: b, q: q, allowed: allowed, limit: math.Inf(1), planes: make([]kern.BitPlanes, b.width/64)}
 	for _, l := range s.rankLists() {
@@ -120,7 +125,10 @@ func (s *search) probe(i int) {
 		product := 2*(low*float32(int32(dot>>32))+step*float32(int32(dot))) - sum
 		chord := s.chords[i] + f.residual*f.residual - 2*f.scale*product
 		if lower := s.q.metric.rank(s.q.norm, float64(f.norm), float64(chord-spread*f.residual)); !(lower > s.limit) {
-			s.add(ranked{lower, int32(rows[k])}, s.q.metric.rank(s.q.norm, float64(f.norm), float64(chord+spread*f.residual)))
+			s.add(
+				ranked{lower, int32(rows[k])},
+				s.q.metric.rank(s.q.norm, float64(f.norm), float64(chord+spread*f.residual)),
+			)
 		}
 	}
 }
@@ -155,7 +163,9 @@ func (s *search) rerank(read Reader) (rows []int32, _ error) {
 			break
 		}
 		rows = appendIDs(rows[:0], chunk)
-		err := read(rows, func(row int32, v []float32) { best = append(best, ranked{s.q.metric.rankOf(s.q.distance(v)), row}) })
+		err := read(rows, func(row int32, v []float32) {
+			best = append(best, ranked{s.q.metric.rankOf(s.q.distance(v)), row})
+		})
 		if err != nil {
 			return nil, err
 		}

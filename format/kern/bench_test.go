@@ -88,7 +88,12 @@ func BenchmarkDecode(b *testing.B) {
 func benchLookup[C uint8 | uint16 | uint32, T uint32 | uint64](b *testing.B, dst *[Vector]T, codes [Vector]C) {
 	n := int(Max(codes[:])) + 1
 	dict := make([]T, n)
-	benchTiers(b, fmt.Sprintf("Lookup/uint%d-of-%d-to-uint%d", Bits[C](), n, Bits[T]()), Vector, func() { Lookup(dst, &codes, dict) })
+	benchTiers(
+		b,
+		fmt.Sprintf("Lookup/uint%d-of-%d-to-uint%d", Bits[C](), n, Bits[T]()),
+		Vector,
+		func() { Lookup(dst, &codes, dict) },
+	)
 }
 
 func BenchmarkMasks(b *testing.B) {

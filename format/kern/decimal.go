@@ -14,8 +14,8 @@ var placesOf = func() (p [32]float64) {
 	return p
 }()
 
-// ScaleDecimal replaces each signed integer by the bits of value / 10^places, a float64. It uses one division, which rounds once,
-// so that every instruction set gives the same bits. No element of places may be above MaxPlaces.
+// ScaleDecimal replaces each signed integer by the bits of value / 10^places, a float64. It uses one division, which
+// rounds once, so that every instruction set gives the same bits. No element of places may be above MaxPlaces.
 func ScaleDecimal(v *[Vector]uint64, places *[Vector]uint8) {
 	if decimalFast(v, places) {
 		return

@@ -2,8 +2,9 @@ package kern
 
 import "math/bits"
 
-// All tiers add the terms of a distance in the same order and without fused multiply-add, so that results and index files do not depend
-// on the CPU. Term i goes to the partial sum i mod floatLanes. The terms after the last full group are added at the end.
+// All tiers add the terms of a distance in the same order and without fused multiply-add, so that results and index
+// files do not depend on the CPU. Term i goes to the partial sum i mod floatLanes. The terms after the last full group
+// are added at the end.
 const floatLanes = 32
 
 // Dot returns the inner product of two vectors with the same length.
@@ -58,8 +59,8 @@ type CodeGroup = [8]uint64
 // BitPlanes holds 64 numbers of 4 bits: element b has bit b of each number.
 type BitPlanes = [4]uint64
 
-// Quantize approximates a−b as low + step × level with levels from 0 to 15, and stores the levels in planes. Both vectors have
-// 64 × len(planes) finite elements. total is the sum of the levels.
+// Quantize approximates a−b as low + step × level with levels from 0 to 15, and stores the levels in planes. Both
+// vectors have 64 × len(planes) finite elements. total is the sum of the levels.
 func Quantize(planes []BitPlanes, a, b []float32) (low, step float32, total int) {
 	low, high, isFast := differenceRangeFast(a, b)
 	for i := 0; i < len(a) && !isFast; i++ {
@@ -85,8 +86,9 @@ func Quantize(planes []BitPlanes, a, b []float32) (low, step float32, total int)
 	return low, step, total
 }
 
-// BitDots computes the inner products of binary codes with a vector of 4-bit numbers. Each len(planes) groups in codes hold eight codes,
-// whose products are one element of dots. A product is in the low 32 bits, and the number of ones in the code is in the high 32 bits.
+// BitDots computes the inner products of binary codes with a vector of 4-bit numbers. Each len(planes) groups in codes
+// hold eight codes, whose products are one element of dots. A product is in the low 32 bits, and the number of ones in
+// the code is in the high 32 bits.
 func BitDots(dots [][8]uint64, codes []CodeGroup, planes []BitPlanes) {
 	if bitDotsFast(dots, codes, planes) {
 		return
@@ -95,8 +97,9 @@ func BitDots(dots [][8]uint64, codes []CodeGroup, planes []BitPlanes) {
 		dots[g] = [8]uint64{}
 		for w, p := range planes {
 			for i, code := range &codes[g*len(planes)+w] {
-				dots[g][i] += uint64(bits.OnesCount64(code))<<32 + uint64(bits.OnesCount64(code&p[0])+2*bits.OnesCount64(code&p[1])+
-					4*bits.OnesCount64(code&p[2])+8*bits.OnesCount64(code&p[3]))
+				dots[g][i] += uint64(bits.OnesCount64(code))<<32 +
+					uint64(bits.OnesCount64(code&p[0])+2*bits.OnesCount64(code&p[1])+
+						4*bits.OnesCount64(code&p[2])+8*bits.OnesCount64(code&p[3]))
 			}
 		}
 	}

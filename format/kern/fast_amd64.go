@@ -8,9 +8,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern/packed"
 )
 
-// The fast paths of the SIMD build. Each calls the kernel for the active instruction set, or returns false if there is none. The
-// calls are static instead of through function tables, so that escape analysis can see that no argument is retained, and buffers
-// of callers stay on the stack.
+// The fast paths of the SIMD build. Each calls the kernel for the active instruction set, or returns false if there is
+// none. The calls are static instead of through function tables, so that escape analysis can see that no argument is
+// retained, and buffers of callers stay on the stack.
 
 func unpackFast[T Uint](dst *[Vector]T, src []T, base T, width int) bool {
 	d := unsafe.Pointer(dst)
@@ -45,8 +45,8 @@ func unpackFast[T Uint](dst *[Vector]T, src []T, base T, width int) bool {
 	return true
 }
 
-// withinFast is the SIMD path of Within, the range filter on bit-packed values. It expects lo and span as clip returns them, and
-// shifts them to the top bits, where the kernels compare.
+// withinFast is the SIMD path of Within, the range filter on bit-packed values. It expects lo and span as clip returns
+// them, and shifts them to the top bits, where the kernels compare.
 func withinFast[T Uint](m *Mask, src []T, width int, lo, span T) bool {
 	d := unsafe.Pointer(m)
 	s := unsafe.Pointer(unsafe.SliceData(src))
@@ -124,7 +124,8 @@ func rowsFast[R uint16 | uint32 | int32](dst *[Vector]R, m *Mask, first R) (int,
 	return 0, false
 }
 
-// sparse is the number of selected rows, per byte of value width, below which Compress is faster value by value than with SIMD.
+// sparse is the number of selected rows, per byte of value width, below which Compress is faster value by value than
+// with SIMD.
 const sparse = 16
 
 func compressFast[T Uint](dst, src *[Vector]T, m *Mask) (int, bool) {
@@ -154,8 +155,8 @@ func compressFast[T Uint](dst, src *[Vector]T, m *Mask) (int, bool) {
 	return 0, false
 }
 
-// expandFast is the SIMD path of Expand, which scatters values to a mask's set bits. It reads whole registers, so src needs
-// padding after the values that are consumed.
+// expandFast is the SIMD path of Expand, which scatters values to a mask's set bits. It reads whole registers, so src
+// needs padding after the values that are consumed.
 func expandFast[T Uint](dst *[Vector]T, src []T, m *Mask, other T, taken int) bool {
 	size := int(unsafe.Sizeof(other))
 	if now != avx512 || len(src) < taken+64/size {
@@ -240,13 +241,15 @@ func prefixFast[T uint32 | uint64](dst, src *[Vector]T, start T) bool {
 	return true
 }
 
-// alpFast is the SIMD path of DecodeALP: it unpacks integers and scales them to floats in one pass. The integers must fit in the mantissa.
+// alpFast is the SIMD path of DecodeALP: it unpacks integers and scales them to floats in one pass. The integers must
+// fit in the mantissa.
 func alpFast[T uint32 | uint64](dst *[Vector]T, src []T, base T, width, exponent, factor int) bool {
 	less := 1<<52 - int64(base)
 	if now != avx512 || Bits[T]() != 64 || width > 51 || less < 1<<51 || less > 3<<51 {
 		return false
 	}
-	packed.UnpackALPAVX512(unsafe.Pointer(dst), unsafe.Pointer(unsafe.SliceData(src)), float64(less), power64[factor], inverse64[exponent], width)
+	packed.UnpackALPAVX512(unsafe.Pointer(dst), unsafe.Pointer(unsafe.SliceData(src)), float64(less), power64[factor],
+		inverse64[exponent], width)
 	return true
 }
 
@@ -276,8 +279,8 @@ func decimalFast(v *[Vector]uint64, places *[Vector]uint8) bool {
 	return true
 }
 
-// lookupFast is the SIMD path of dictionary decoding. It supports only dictionaries that fit in registers, because archsimd has
-// no gather instruction.
+// lookupFast is the SIMD path of dictionary decoding. It supports only dictionaries that fit in registers, because
+// archsimd has no gather instruction.
 func lookupFast[C uint8 | uint16 | uint32, T uint32 | uint64](dst *[Vector]T, codes *[Vector]C, dict []T) bool {
 	size := unsafe.Sizeof(dst[0])
 	if now != avx512 || unsafe.Sizeof(codes[0]) != 1 || len(dict) > 128/int(size) {
@@ -305,7 +308,8 @@ func compareFast(m *Mask, op Op, a, b operand, k kind) bool {
 	return true
 }
 
-// sumFast is the SIMD path of Sum. It adds signed values as unsigned ones with inverted sign bits, and corrects the sum afterwards.
+// sumFast is the SIMD path of Sum. It adds signed values as unsigned ones with inverted sign bits, and corrects the sum
+// afterwards.
 func sumFast(v unsafe.Pointer, m *Mask, k kind) (Total, bool) {
 	if now == scalar {
 		return Total{}, false
@@ -345,8 +349,8 @@ func sumHalves(v, m unsafe.Pointer, bits int, flip uint64) (even, odd uint64) {
 	return sum64y(v, m, flip)
 }
 
-// minMaxFast is the SIMD path of MinMaxOf. Its kernels compare signed integers, so it inverts the sign bits of unsigned values,
-// and all other bits of negative floats.
+// minMaxFast is the SIMD path of MinMaxOf. Its kernels compare signed integers, so it inverts the sign bits of unsigned
+// values, and all other bits of negative floats.
 func minMaxFast(v unsafe.Pointer, m *Mask, k kind) (lo, hi int64, ok bool) {
 	if now == scalar {
 		return 0, 0, false
@@ -415,7 +419,8 @@ func sumSmallFast(v *[Vector]uint32) (uint32, bool) {
 	return 0, false
 }
 
-// countPasses is the largest group count for which GroupCount with one SIMD pass per group is faster than with one addition per row.
+// countPasses is the largest group count for which GroupCount with one SIMD pass per group is faster than with one
+// addition per row.
 const countPasses = 24
 
 func groupCountFast[C Code](counts []int64, codes *[Vector]C, m *Mask) bool {
@@ -443,7 +448,8 @@ func lengthsFast(m *Mask, offsets []int32, words int, low, high int32) bool {
 	return true
 }
 
-// pairFast finds candidates for a substring search with SIMD: it sets bit b of hits[k] if p[64*k+b] == x and q[64*k+b] == y.
+// pairFast finds candidates for a substring search with SIMD: it sets bit b of hits[k] if p[64*k+b] == x and q[64*k+b]
+// == y.
 func pairFast(hits *[pairChunks]uint64, p, q unsafe.Pointer, chunks int, x, y byte) {
 	if now == avx512 {
 		pairz(unsafe.Pointer(hits), p, q, chunks, x, y)

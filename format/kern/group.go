@@ -33,8 +33,8 @@ func GroupCount[C Code](counts []int64, codes *[Vector]C, m *Mask) {
 	}
 }
 
-// CountBits is the number of low bits that hold the row count in GroupCountSum's combined count-and-sum accumulator: enough for
-// the rows of 15 blocks.
+// CountBits is the number of low bits that hold the row count in GroupCountSum's combined count-and-sum accumulator:
+// enough for the rows of 15 blocks.
 const CountBits = 20
 
 // GroupCountSum counts and sums at the cost of one addition. For each row of
@@ -71,8 +71,8 @@ func CountOf(both int64) int64 { return both & (1<<CountBits - 1) }
 // SumOf extracts the sum from a combined GroupCountSum accumulator.
 func SumOf(both int64) int64 { return both >> CountBits }
 
-// dense is the number of set bits per mask word above which all 64 rows of a grouped aggregate are added without branches, using
-// zero for unselected rows.
+// dense is the number of set bits per mask word above which all 64 rows of a grouped aggregate are added without
+// branches, using zero for unselected rows.
 const dense = 40
 
 // GroupSumNarrow adds to sums[c], for every group c, the values of its rows whose bits are set in m. Every code

@@ -1,8 +1,9 @@
 package kern
 
-// In sets bit i of m if the i-th unpacked value is in set, and clears it otherwise; bit v%64 of set[v/64] represents value v.
-// Every value must be less than 64*len(set); the caller knows that from base and width, or because the values are codes of a
-// dictionary. Sets of up to 256 values are looked up in registers, or up to 1,024 values for 16-bit words.
+// In sets bit i of m if the i-th unpacked value is in set, and clears it otherwise; bit v%64 of set[v/64] represents
+// value v. Every value must be less than 64*len(set); the caller knows that from base and width, or because the values
+// are codes of a dictionary. Sets of up to 256 values are looked up in registers, or up to 1,024 values for 16-bit
+// words.
 func In[T Uint](m *Mask, src []T, width int, base T, set []uint64) {
 	if width == 0 {
 		m.Fill(has(set, uint64(base)))

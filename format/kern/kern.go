@@ -37,7 +37,8 @@ const Vector = 1024
 // VectorBytes is the size of a bit-packed vector in bytes, per bit of width.
 const VectorBytes = Vector / 8
 
-// Uint is the set of unsigned integer types that hold bit-packed data. Signed values are passed as unsigned values with the same bits.
+// Uint is the set of unsigned integer types that hold bit-packed data. Signed values are passed as unsigned values with
+// the same bits.
 type Uint interface {
 	uint8 | uint16 | uint32 | uint64
 }

@@ -6,8 +6,8 @@ import (
 	"unsafe"
 )
 
-// MinMaxOf returns the minimum and maximum of the values that m selects in v; ok is false if there are none. It ignores NaNs,
-// and -0 is less than 0.
+// MinMaxOf returns the minimum and maximum of the values that m selects in v; ok is false if there are none. It ignores
+// NaNs, and -0 is less than 0.
 func MinMaxOf[T Number](v *[Vector]T, m *Mask) (lo, hi T, ok bool) {
 	k := kindOf[T]()
 	some := *m
@@ -23,7 +23,8 @@ func MinMaxOf[T Number](v *[Vector]T, m *Mask) (lo, hi T, ok bool) {
 	return *(*T)(unsafe.Pointer(&a)), *(*T)(unsafe.Pointer(&b)), true
 }
 
-// minMaxKeys returns the bit patterns of the minimum and maximum value that m selects in vector v, whose element type is k.
+// minMaxKeys returns the bit patterns of the minimum and maximum value that m selects in vector v, whose element type
+// is k.
 func minMaxKeys(v unsafe.Pointer, m *Mask, k kind) (lo, hi int64) {
 	var ok bool
 	lo, hi, ok = minMaxFast(v, m, k)
@@ -55,8 +56,8 @@ func minMaxKeys(v unsafe.Pointer, m *Mask, k kind) (lo, hi int64) {
 	return minMaxScalar((*[Vector]int64)(v), m, math.MaxInt64)
 }
 
-// minMaxScalar is the scalar min/max kernel. It XORs negative values with fold, so that float bits compare as integers, and
-// undoes that in the results.
+// minMaxScalar is the scalar min/max kernel. It XORs negative values with fold, so that float bits compare as integers,
+// and undoes that in the results.
 func minMaxScalar[T Integer](v *[Vector]T, m *Mask, fold T) (int64, int64) {
 	var lo, hi T
 	first := true

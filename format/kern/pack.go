@@ -2,8 +2,9 @@ package kern
 
 import "unsafe"
 
-// Pack bit-packs a vector: it writes the low width bits of src[i]-base, for every i, to dst in the interleaved layout. dst must
-// have Words[T](width) words; 0 <= width <= Bits[T](). The caller must ensure that no difference needs more bits.
+// Pack bit-packs a vector: it writes the low width bits of src[i]-base, for every i, to dst in the interleaved layout.
+// dst must have Words[T](width) words; 0 <= width <= Bits[T](). The caller must ensure that no difference needs more
+// bits.
 func Pack[T Uint](dst []T, src *[Vector]T, base T, width int) {
 	bits := int(unsafe.Sizeof(base)) * 8
 	lanes := Vector / bits
@@ -43,8 +44,8 @@ func Pack[T Uint](dst []T, src *[Vector]T, base T, width int) {
 	}
 }
 
-// Unpack decodes a bit-packed vector: it sets dst[i] to base plus the i-th packed value, with wrapping addition. src must have at
-// least Words[T](width) words; 0 <= width <= Bits[T]().
+// Unpack decodes a bit-packed vector: it sets dst[i] to base plus the i-th packed value, with wrapping addition. src
+// must have at least Words[T](width) words; 0 <= width <= Bits[T]().
 func Unpack[T Uint](dst *[Vector]T, src []T, base T, width int) {
 	if width == 0 {
 		Fill(dst[:], base)

@@ -4,7 +4,8 @@ package kern
 
 import "unsafe"
 
-// The fast paths of the build without SIMD. It has no fast kernels, so each returns false and the caller uses the scalar reference.
+// The fast paths of the build without SIMD. It has no fast kernels, so each returns false and the caller uses the
+// scalar reference.
 
 func unpackFast[T Uint](*[Vector]T, []T, T, int) bool { return false }
 

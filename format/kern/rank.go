@@ -2,8 +2,8 @@ package kern
 
 import "math"
 
-// The ranks (order-preserving integers, see Rank) of the float infinities. Every integer between them is a rank, except -1, which
-// would belong to -0. The only rank outside this range is math.MaxInt64, for NaN.
+// The ranks (order-preserving integers, see Rank) of the float infinities. Every integer between them is a rank, except
+// -1, which would belong to -0. The only rank outside this range is math.MaxInt64, for NaN.
 const (
 	TopRank    = int64(0x7ff0_0000_0000_0000)
 	BottomRank = -TopRank - 1
@@ -30,7 +30,8 @@ func Unrank(r int64) float64 {
 	return math.Float64frombits(uint64(r ^ int64(uint64(r>>63)>>1)))
 }
 
-// WithinRanks clears the bits of m whose floats are outside [lo, hi]. The bounds are order-preserving integers (see Rank).
+// WithinRanks clears the bits of m whose floats are outside [lo, hi]. The bounds are order-preserving integers (see
+// Rank).
 func WithinRanks(m *Mask, v *[Vector]float64, lo, hi int64) {
 	var other Mask
 	switch {

@@ -21,7 +21,10 @@ func TestWithinMeans(t *testing.T) {
 		src := randomVector[uint16](rng, 9)
 		packed := make([]uint16, Words[uint16](9))
 		Pack(packed, &src, 0, 9)
-		for _, r := range [][2]uint16{{100, 50}, {0, 0}, {511, 0}, {65530, 20}, {600, 65535 - 500}, {0, 65535}, {512, 9}, {500, 65535 - 300}, {31744, 58483}} {
+		for _, r := range [][2]uint16{
+			{100, 50}, {0, 0}, {511, 0}, {65530, 20}, {600, 65535 - 500}, {0, 65535}, {512, 9}, {500, 65535 - 300},
+			{31744, 58483},
+		} {
 			var m Mask
 			Within(&m, packed, 9, r[0], r[1])
 			for i, v := range src {
@@ -41,7 +44,14 @@ func TestCompareMeans(t *testing.T) {
 	onBoth(t, func(t *testing.T) {
 		var v [Vector]float64
 		copy(v[:], []float64{-inf, -1, math.Copysign(0, -1), 0, 1, inf, nan})
-		for op, want := range map[Op]uint64{Eq: 0b0001100, Ne: 0b1110011, Lt: 0b0000011, Le: 0b0001111, Gt: 0b0110000, Ge: 0b0111100} {
+		for op, want := range map[Op]uint64{
+			Eq: 0b0001100,
+			Ne: 0b1110011,
+			Lt: 0b0000011,
+			Le: 0b0001111,
+			Gt: 0b0110000,
+			Ge: 0b0111100,
+		} {
 			var m Mask
 			CompareTo(&m, op, &v, 0)
 			if m[0]&127 != want {

@@ -34,9 +34,9 @@ func Compress[T Uint](dst, src *[Vector]T, m *Mask) int {
 	return compressScalar(dst, src, m)
 }
 
-// Expand is the inverse of Compress: dst gets the next value of src at each set bit of m, and the value other at each clear
-// bit. It returns the number of values consumed, which src must have. src may alias the end of dst, as long as no value lies
-// before its destination.
+// Expand is the inverse of Compress: dst gets the next value of src at each set bit of m, and the value other at each
+// clear bit. It returns the number of values consumed, which src must have. src may alias the end of dst, as long as no
+// value lies before its destination.
 func Expand[T Uint](dst *[Vector]T, src []T, m *Mask, other T) int {
 	n := m.Count()
 	_ = src[:n]

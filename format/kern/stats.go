@@ -2,8 +2,8 @@ package kern
 
 import "unsafe"
 
-// MinMax returns the smallest and the largest element of v. Values are compared with the bits of flip inverted: flip is 0 for
-// unsigned values, and the sign bit for signed values. v must not be empty.
+// MinMax returns the smallest and the largest element of v. Values are compared with the bits of flip inverted: flip is
+// 0 for unsigned values, and the sign bit for signed values. v must not be empty.
 func MinMax[T Uint](v []T, flip T) (lo, hi T) {
 	if len(v) == Vector {
 		k := kindOf[T]()

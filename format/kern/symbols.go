@@ -2,9 +2,9 @@ package kern
 
 import "unsafe"
 
-// Symbols is an FSST symbol table of up to 255 strings of one to eight bytes, indexed by code. It has the bytes of each string,
-// the first in the lowest bits and followed by zeros, and its length, which is 0 for an unused code. Code 255 is always unused,
-// because it marks a literal byte.
+// Symbols is an FSST symbol table of up to 255 strings of one to eight bytes, indexed by code. It has the bytes of each
+// string, the first in the lowest bits and followed by zeros, and its length, which is 0 for an unused code. Code 255
+// is always unused, because it marks a literal byte.
 type Symbols struct {
 	Bytes [256]uint64
 	Lens  [256]uint8
@@ -32,9 +32,10 @@ const (
 	highBits  = 0x8080808080808080
 )
 
-// Expand decompresses FSST codes into dst from offset out, and writes each symbol's end offset to ends, which is as long as
-// codes. It stops up to seven codes before an escape, and when fewer than eight codes or less than 64 bytes of dst are left. It
-// returns the number of decoded codes and the end of their text. Up to seven bytes of dst after the text may be overwritten.
+// Expand decompresses FSST codes into dst from offset out, and writes each symbol's end offset to ends, which is as
+// long as codes. It stops up to seven codes before an escape, and when fewer than eight codes or less than 64 bytes of
+// dst are left. It returns the number of decoded codes and the end of their text. Up to seven bytes of dst after the
+// text may be overwritten.
 func (t *Symbols) Expand(dst []byte, out int, codes []byte, ends []int32) (done, end int) {
 	if len(ends) < len(codes) {
 		panic("BUG: kern: the ends slice is shorter than codes")

@@ -61,7 +61,8 @@ func checkExpand(t *testing.T, table *Symbols, codes, want []byte, ends []int32)
 			least--
 		}
 		if done < least-7 || (done > 0 && out != before+int(ends[done-1])) || (done == 0 && out != before) {
-			t.Fatalf("Expand of %d codes in %d bytes: did %d to %d; want %d or more", len(codes), room, done, out, least-7)
+			t.Fatalf("Expand of %d codes in %d bytes: did %d to %d; want %d or more",
+				len(codes), room, done, out, least-7)
 		}
 		if !bytes.Equal(dst[before:out], want[:out-before]) {
 			t.Fatalf("Expand of %d codes: got %x; want %x", len(codes), dst[before:out], want[:out-before])

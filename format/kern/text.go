@@ -148,8 +148,8 @@ func (t Strings) containsScalar(m []Mask, s []byte) {
 	}
 }
 
-// containsFast is the SIMD substring search, over the bytes of all rows at once. It finds the positions that have two rare bytes
-// of s at the right distance, then compares the whole of s, and then finds the row.
+// containsFast is the SIMD substring search, over the bytes of all rows at once. It finds the positions that have two
+// rare bytes of s at the right distance, then compares the whole of s, and then finds the row.
 func (t Strings) containsFast(m []Mask, s []byte) {
 	f := finder{text: t, keeper: Keeper{Masks: m}, head: headOf(s), end: int(t.Offsets[t.Rows()])}
 	i, j := rareBytes(s)
@@ -179,8 +179,8 @@ func (t Strings) containsFast(m []Mask, s []byte) {
 	f.keeper.Keep(t.Rows())
 }
 
-// pairChunks is the number of 64-byte chunks that the SIMD substring search (pairFast) compares in one call: enough to make the
-// overhead of the call small, and few enough for the L1 cache.
+// pairChunks is the number of 64-byte chunks that the SIMD substring search (pairFast) compares in one call: enough to
+// make the overhead of the call small, and few enough for the L1 cache.
 const pairChunks = 64
 
 // finder verifies a substring search's candidate byte positions, which must ascend, and maps the matches to rows.
@@ -195,7 +195,8 @@ type finder struct {
 // try checks a candidate byte position of a substring search. A match that lies within one row keeps that row selected.
 func (f *finder) try(at int) {
 	next := f.text.Offsets[1:]
-	if f.row >= len(next) || at+len(f.head.s) > f.end || at < int(f.text.Offsets[f.row]) || !f.head.at(f.text.Data, at) {
+	if f.row >= len(next) || at+len(f.head.s) > f.end || at < int(f.text.Offsets[f.row]) ||
+		!f.head.at(f.text.Data, at) {
 		return
 	}
 	for int(next[f.row]) <= at {
@@ -214,7 +215,8 @@ type Keeper struct {
 	next  int // row after the last one kept
 }
 
-// Keep leaves a row's mask bit unchanged, and clears the bits since the previous kept row. To finish, call it with the row count.
+// Keep leaves a row's mask bit unchanged, and clears the bits since the previous kept row. To finish, call it with the
+// row count.
 func (k *Keeper) Keep(row int) {
 	first := k.next >> 6
 	last := row >> 6
@@ -244,7 +246,8 @@ func (k *Keeper) clear(word int, bits uint64) { k.Masks[word/MaskWords][word%Mas
 // common lists bytes in descending order of frequency in text.
 const common = " etaoinsrhldcumfpgwybvk,.0123456789-TSAIC"
 
-// rareBytes returns the positions of two bytes of search string s that are probably rare in text, to prefilter a substring search.
+// rareBytes returns the positions of two bytes of search string s that are probably rare in text, to prefilter a
+// substring search.
 func rareBytes(s []byte) (int, int) {
 	i := 0
 	j := len(s) - 1

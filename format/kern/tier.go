@@ -41,7 +41,8 @@ func best() tier { return slices.Max(available()) }
 // Tier returns the name of the active SIMD instruction set: scalar, avx2 or avx512.
 func Tier() string { return tierNames[now] }
 
-// Tiers returns the names of the SIMD instruction sets that this build and this CPU support, slowest first. The first is always scalar.
+// Tiers returns the names of the SIMD instruction sets that this build and this CPU support, slowest first. The first
+// is always scalar.
 func Tiers() []string {
 	var names []string
 	for _, t := range available() {
@@ -50,19 +51,21 @@ func Tiers() []string {
 	return names
 }
 
-// TierError returns an error if the environment variable TARN_KERN, which is read once at start, names a SIMD instruction set
-// that cannot be used. The best available one is then used instead; a program that prefers to stop can check this error.
+// TierError returns an error if the environment variable TARN_KERN, which is read once at start, names a SIMD
+// instruction set that cannot be used. The best available one is then used instead; a program that prefers to stop can
+// check this error.
 func TierError() error { return errTier }
 
-// SetTier selects the SIMD instruction set for all kernels. It must not be called while kernels run; it is for the start of a
-// program and for tests. For an unknown or unsupported name it returns an error and changes nothing.
+// SetTier selects the SIMD instruction set for all kernels. It must not be called while kernels run; it is for the
+// start of a program and for tests. For an unknown or unsupported name it returns an error and changes nothing.
 func SetTier(name string) error {
 	t := slices.Index(tierNames[:], name)
 	if t < 0 {
 		return fmt.Errorf("unknown kernel tier %q; use one of %s", name, strings.Join(tierNames[:], ", "))
 	}
 	if !slices.Contains(available(), tier(t)) {
-		return fmt.Errorf("kernel tier %q is not available here (%s); use one of %s", name, missing, strings.Join(Tiers(), ", "))
+		return fmt.Errorf("kernel tier %q is not available here (%s); use one of %s",
+			name, missing, strings.Join(Tiers(), ", "))
 	}
 	now = tier(t)
 	return nil

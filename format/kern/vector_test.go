@@ -19,7 +19,9 @@ func randomMask(rng *rand.Rand, every int) (m Mask) {
 
 // testMasks are masks of all densities.
 func testMasks(rng *rand.Rand) []Mask {
-	masks := []Mask{{}, {15: 1 << 63}, {0: 1}, randomMask(rng, 1), randomMask(rng, 2), randomMask(rng, 7), randomMask(rng, 200)}
+	masks := []Mask{
+		{}, {15: 1 << 63}, {0: 1}, randomMask(rng, 1), randomMask(rng, 2), randomMask(rng, 7), randomMask(rng, 200),
+	}
 	for i := range 5 {
 		masks = append(masks, randomMask(rng, 2+i))
 	}
@@ -335,7 +337,8 @@ func diffSearch(t *testing.T, text Strings, s []byte) {
 		}
 		search.run(got, s)
 		if !slices.Equal(got, want) {
-			t.Fatalf("%s %q in %d rows from %d: got %x; want %x", search.name, s, text.Rows(), text.Offsets[0], got, want)
+			t.Fatalf("%s %q in %d rows from %d: got %x; want %x",
+				search.name, s, text.Rows(), text.Offsets[0], got, want)
 		}
 	}
 }

@@ -1,9 +1,9 @@
 package kern
 
-// Within is a range filter on bit-packed values. It sets bit i of m to whether p-lo <= span, in unsigned wrapping arithmetic of
-// T, where p is the i-th packed value without its base. To search for lo <= v <= hi among values with a base, pass lo-base and
-// hi-lo, for signed and unsigned values. src must have at least Words[T](width) words; 0 <= width <= Bits[T](). Values that are
-// not packed can be passed with the full width.
+// Within is a range filter on bit-packed values. It sets bit i of m to whether p-lo <= span, in unsigned wrapping
+// arithmetic of T, where p is the i-th packed value without its base. To search for lo <= v <= hi among values with a
+// base, pass lo-base and hi-lo, for signed and unsigned values. src must have at least Words[T](width) words; 0 <=
+// width <= Bits[T](). Values that are not packed can be passed with the full width.
 func Within[T Uint](m *Mask, src []T, width int, lo, span T) {
 	first, most, verdict := clip(lo, span, width)
 	if verdict != some {
@@ -16,7 +16,8 @@ func Within[T Uint](m *Mask, src []T, width int, lo, span T) {
 	}
 }
 
-// WithinAnd clears the bits of m whose packed values are outside the range; see Within. It returns immediately if m is empty.
+// WithinAnd clears the bits of m whose packed values are outside the range; see Within. It returns immediately if m is
+// empty.
 func WithinAnd[T Uint](m *Mask, src []T, width int, lo, span T) {
 	if !m.Any() {
 		return
@@ -48,8 +49,8 @@ const (
 	all
 )
 
-// clip intersects the wrapping range [lo, lo+span] with the values that fit in width bits. The returned lo and span are less
-// than 1<<width.
+// clip intersects the wrapping range [lo, lo+span] with the values that fit in width bits. The returned lo and span are
+// less than 1<<width.
 func clip[T Uint](lo, span T, width int) (T, T, verdict) {
 	top := T(1)<<width - 1 // all ones for the full width
 	hi := lo + span

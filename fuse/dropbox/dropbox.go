@@ -49,7 +49,9 @@ type Lake interface {
 	Loaded(ctx context.Context, table string, once client.Once) (before wire.Receipt, known bool, err error)
 
 	// LoadOnce adds all batches in one commit, unless the key is known.
-	LoadOnce(ctx context.Context, table string, once client.Once, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error)
+	LoadOnce(
+		ctx context.Context, table string, once client.Once, batches iter.Seq2[arrow.RecordBatch, error],
+	) (wire.Receipt, error)
 }
 
 // Tables is a snapshot of the cluster's tables.
@@ -119,8 +121,8 @@ type Stats struct {
 	Spool       string    `json:"spool"`                  // the directory with the files
 }
 
-// Open starts a drop box, and resumes loading the files that an earlier mount has left in its local spool directory. ctx limits
-// only this call. The caller must close the box.
+// Open starts a drop box, and resumes loading the files that an earlier mount has left in its local spool directory.
+// ctx limits only this call. The caller must close the box.
 func Open(ctx context.Context, lake Lake, opts Options) (*Box, error) {
 	user, err := lake.WhoAmI(ctx)
 	if err != nil {
@@ -133,7 +135,14 @@ func Open(ctx context.Context, lake Lake, opts Options) (*Box, error) {
 	}
 
 	opts.Delay = cmp.Or(opts.Delay, defaultDelay)
-	b := &Box{lake: lake, opts: opts, spool: spool, owner: uint32(os.Geteuid()), opened: time.Now(), folders: map[string]*folder{}}
+	b := &Box{
+		lake:    lake,
+		opts:    opts,
+		spool:   spool,
+		owner:   uint32(os.Geteuid()),
+		opened:  time.Now(),
+		folders: map[string]*folder{},
+	}
 	b.ready = sync.NewCond(&b.mu)
 	b.stats.Spool = spool.dir
 	if err := b.readSpool(); err != nil {

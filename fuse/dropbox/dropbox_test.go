@@ -86,7 +86,8 @@ func TestSameNameAgain(t *testing.T) {
 func TestBadRows(t *testing.T) {
 	x := start(t, time.Millisecond)
 	x.sh(`printf 'n\n1\nx\n2\ny\n' > a.csv; { echo n; yes x | head -100; } > many.csv; printf 'm\n1\n' > other.csv`)
-	x.wantReceipt("a.csv.rejected", "2 bad rows", `line 3, column "n": `, "line 5, ", "tarn ingest orders "+x.path("a.csv")+" --max-rejects")
+	x.wantReceipt("a.csv.rejected", "2 bad rows", `line 3, column "n": `, "line 5, ",
+		"tarn ingest orders "+x.path("a.csv")+" --max-rejects")
 	x.wantReceipt("many.csv.rejected", "at least 20 bad rows", "line 21, ")
 	x.wantReceipt("other.csv.rejected", "try: ")
 	x.sh(`rm many.* other.csv.rejected`)
@@ -156,7 +157,9 @@ func TestMountEndsBeforeRelease(t *testing.T) {
 }
 
 func TestOutage(t *testing.T) {
-	for _, down := range []error{errDown, fault.Errorf(fault.Unauthenticated, "expired"), fault.Errorf(fault.DiskFull, "full")} {
+	for _, down := range []error{
+		errDown, fault.Errorf(fault.Unauthenticated, "expired"), fault.Errorf(fault.DiskFull, "full"),
+	} {
 		x := start(t, time.Millisecond)
 		x.lake.change(func() { x.lake.down = down })
 		x.sh(`printf 'n\n1\n' > a.csv`)
@@ -191,9 +194,12 @@ func TestUnknownOutcome(t *testing.T) {
 		meanwhile     func(*fakeLake)
 		receipt, text string
 	}{
-		"committed":      {true, func(*fakeLake) {}, "a.csv.done", "rows: 1\nversion: 2\nduplicate: false"},
-		"not committed":  {false, func(*fakeLake) {}, "a.csv.done", "rows: 1\nversion: 2\nduplicate: false"},
-		"many versions":  {false, func(l *fakeLake) { l.commits = append(l.commits, wire.Commit{Version: keyWindow + 5}) }, "a.csv.done", "rows: 1"},
+		"committed":     {true, func(*fakeLake) {}, "a.csv.done", "rows: 1\nversion: 2\nduplicate: false"},
+		"not committed": {false, func(*fakeLake) {}, "a.csv.done", "rows: 1\nversion: 2\nduplicate: false"},
+		"many versions": {
+			false, func(l *fakeLake) { l.commits = append(l.commits, wire.Commit{Version: keyWindow + 5}) },
+			"a.csv.done", "rows: 1",
+		},
 		"key forgotten":  {true, forget, "a.csv.rejected", "too many commits"},
 		"table replaced": {true, func(l *fakeLake) { forget(l); l.id = "t2" }, "a.csv.rejected", "was replaced"},
 	} {
@@ -266,7 +272,9 @@ func TestOtherUser(t *testing.T) {
 		"ls", "ls ..", "echo 1 > b.csv", "cat a.tmp", "echo 1 >> a.tmp", "rm a.tmp", "mv a.tmp a.csv", "touch .",
 		"echo 1 >> /proc/self/fd/3", "touch -c /proc/self/fd/3",
 	} {
-		out, err := x.command("setpriv --reuid 65534 --regid 65534 --clear-groups sh -c " + quote(script) + " 3< a.tmp").CombinedOutput()
+		out, err := x.command(
+			"setpriv --reuid 65534 --regid 65534 --clear-groups sh -c " + quote(script) + " 3< a.tmp",
+		).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "Permission denied") {
 			t.Errorf("%s: %v, %s; want Permission denied", script, err, out)
 		}
@@ -295,7 +303,9 @@ func TestSpoolThatOthersCanWrite(t *testing.T) {
 	for want, prepare := range map[string]func(*spool) error{
 		"other users can write": func(s *spool) error { return os.Chmod(filepath.Dir(filepath.Dir(s.dir)), 0o777) },
 		"belongs to user 54321": func(s *spool) error { return os.Chown(s.tablesDir(), 54321, -1) },
-		"is a symbolic link":    func(s *spool) error { return os.Symlink("/etc", filepath.Join(s.tablesDir(), "orders")) },
+		"is a symbolic link": func(s *spool) error {
+			return os.Symlink("/etc", filepath.Join(s.tablesDir(), "orders"))
+		},
 	} {
 		opts := x.opts
 		opts.CacheDir = t.TempDir()

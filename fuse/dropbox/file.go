@@ -36,8 +36,8 @@ type file struct {
 
 func (f *file) path() string { return f.folder.path(f.name) }
 
-// busy reports whether the file has been accepted for loading. Its name and contents must then stay fixed, because its rows may
-// already be in the table, and the spool may hold their only copy while the cluster is down.
+// busy reports whether the file has been accepted for loading. Its name and contents must then stay fixed, because its
+// rows may already be in the table, and the spool may hold their only copy while the cluster is down.
 func (f *file) busy() bool {
 	return f.loading || f.first != nil || (f.mark == complete && (f.queued != nil || f.failures > 0))
 }
@@ -53,8 +53,8 @@ func (f *file) setMark(m mark) error {
 	return nil
 }
 
-// beginChange durably marks a spooled file as incomplete before a write, so that a half-written file is not loaded after a
-// crash.
+// beginChange durably marks a spooled file as incomplete before a write, so that a half-written file is not loaded
+// after a crash.
 func (f *file) beginChange() error {
 	f.changed = true
 	f.changes++

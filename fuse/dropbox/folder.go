@@ -35,8 +35,8 @@ func (d *folder) path(name string) string { return d.spoolPath("files", name) }
 
 func (d *folder) attemptPath(name string) string { return d.spoolPath("attempts", name) }
 
-// store creates a table's directory in the local spool. The file that records the table name is written last, so a directory
-// without it has no data files.
+// store creates a table's directory in the local spool. The file that records the table name is written last, so a
+// directory without it has no data files.
 func (d *folder) store() error {
 	if d.stored {
 		return nil
@@ -89,8 +89,8 @@ func (d *folder) create(name string) (*file, *os.File, error) {
 	return f, data, nil
 }
 
-// removeReceipts removes the NAME.done and NAME.rejected of an earlier file with this name, so that they are not mistaken for
-// the new file's.
+// removeReceipts removes the NAME.done and NAME.rejected of an earlier file with this name, so that they are not
+// mistaken for the new file's.
 func (d *folder) removeReceipts(name string) {
 	os.Remove(d.path(name + doneSuffix)) // most names have none
 	os.Remove(d.path(name + rejectedSuffix))
@@ -195,8 +195,8 @@ func (d *folder) readFiles() error {
 	return nil
 }
 
-// readAttempts restores the on-disk records of load attempts that a restart interrupted, and deletes records that are no longer
-// needed.
+// readAttempts restores the on-disk records of load attempts that a restart interrupted, and deletes records that are
+// no longer needed.
 func (d *folder) readAttempts() error {
 	entries, err := os.ReadDir(d.attemptPath(""))
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 
 // handle is an open data file or load receipt in the drop box.
 //
-// The kernel sends FLUSH at each close(2), which waits for the answer, and RELEASE some time after the last one. So a file
-// becomes durable and complete at the FLUSH that seems to be the last one, but is loaded only after RELEASE.
+// The kernel sends FLUSH at each close(2), which waits for the answer, and RELEASE some time after the last one. So a
+// file becomes durable and complete at the FLUSH that seems to be the last one, but is loaded only after RELEASE.
 type handle struct {
 	box  *Box
 	data *os.File
@@ -35,15 +35,15 @@ var (
 	_ fs.FileReleaser = (*handle)(nil)
 )
 
-// Open flags for drop box files. They bypass the page cache, so that each write identifies its process, and none arrives after
-// close.
+// Open flags for drop box files. They bypass the page cache, so that each write identifies its process, and none
+// arrives after close.
 const (
 	writeFlags = fuse.FOPEN_DIRECT_IO
 	readFlags  = fuse.FOPEN_DIRECT_IO | fuse.FOPEN_NOFLUSH
 )
 
-// addWriter returns a write handle for a spooled file, and postpones its load. data is the open local file. The caller holds
-// the mutex.
+// addWriter returns a write handle for a spooled file, and postpones its load. data is the open local file. The caller
+// holds the mutex.
 func (f *file) addWriter(ctx context.Context, data *os.File) *handle {
 	h := &handle{box: f.folder.box, data: data, file: f, thread: threadOf(ctx)}
 	h.opener = inspect(h.thread).process
@@ -125,8 +125,8 @@ func (h *handle) Fsync(context.Context, uint32) syscall.Errno {
 	return errnoOf(h.spoilAfter(h.data.Sync()))
 }
 
-// Flush handles close(2). It marks the file as damaged if its writer was killed or has failed, and otherwise, at the last
-// close, as ready for loading.
+// Flush handles close(2). It marks the file as damaged if its writer was killed or has failed, and otherwise, at the
+// last close, as ready for loading.
 func (h *handle) Flush(ctx context.Context) syscall.Errno {
 	if h.file == nil {
 		return 0

@@ -20,16 +20,16 @@ import (
 	"github.com/tarnlake/tarn/format/files/source"
 )
 
-// job is one attempt to load a spooled file. It reads the file without the mutex, because nothing else changes a file that is
-// loading.
+// job is one attempt to load a spooled file. It reads the file without the mutex, because nothing else changes a file
+// that is loading.
 type job struct {
 	box     *Box
 	file    *file
 	rejects []source.Reject
 }
 
-// attempt records the table's id and version, durably, before a file's rows are first sent. A retry uses it to tell whether the
-// table would still remember the idempotency key, and whether a commit with that key was its own.
+// attempt records the table's id and version, durably, before a file's rows are first sent. A retry uses it to tell
+// whether the table would still remember the idempotency key, and whether a commit with that key was its own.
 type attempt struct {
 	Table   string `json:"table"` // id
 	Version int64  `json:"version"`
@@ -76,10 +76,13 @@ func (j *job) run(ctx context.Context) (result, error) {
 
 	switch {
 	case errors.Is(err, client.ErrUndone):
-		return result{}, fault.Errorf(fault.BadInput, "the file was loaded in version %d, but the table has since been rolled back to an earlier version", receipt.Version).
+		return result{}, fault.Errorf(fault.BadInput,
+			"the file was loaded in version %d, but the table has since been rolled back to an earlier version",
+			receipt.Version).
 			WithHint("%s", j.renameHint("to load it again"))
 	case errors.Is(err, client.ErrOtherContent):
-		return result{}, fault.Errorf(fault.BadInput, "a file with this name but different contents was loaded in version %d", receipt.Version).
+		return result{}, fault.Errorf(fault.BadInput,
+			"a file with this name but different contents was loaded in version %d", receipt.Version).
 			WithHint("%s", j.renameHint("to add all its rows to those of the earlier file"))
 	case err != nil:
 		return result{}, err
@@ -94,7 +97,8 @@ func (j *job) run(ctx context.Context) (result, error) {
 // checkComplete rejects a file that may be truncated or has disappeared.
 func (j *job) checkComplete() error {
 	if _, err := os.Stat(j.file.path()); errors.Is(err, fs.ErrNotExist) {
-		return fault.Errorf(fault.BadInput, "the file was removed from the spool %s", j.box.spool.dir).WithHint("write the file again")
+		return fault.Errorf(fault.BadInput, "the file was removed from the spool %s", j.box.spool.dir).
+			WithHint("write the file again")
 	}
 	if j.file.mark == complete {
 		return nil
@@ -125,8 +129,8 @@ func (j *job) send(ctx context.Context, table wire.TableInfo) (wire.Receipt, int
 	return receipt, src.Comments(), err
 }
 
-// batches yields a file's rows. After a bad row it only collects further bad rows, and ends with an error, so that nothing
-// is committed.
+// batches yields a file's rows. After a bad row it only collects further bad rows, and ends with an error, so that
+// nothing is committed.
 func (j *job) batches(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range src.Batches() {
@@ -144,8 +148,8 @@ func (j *job) batches(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
 	}
 }
 
-// begin records a file's first load attempt. On a retry, it checks that the table still remembers the idempotency key, so that
-// the file cannot be loaded twice.
+// begin records a file's first load attempt. On a retry, it checks that the table still remembers the idempotency key,
+// so that the file cannot be loaded twice.
 func (j *job) begin(ctx context.Context, table wire.TableInfo) error {
 	first := j.file.first
 	if first == nil {
@@ -162,7 +166,9 @@ func (j *job) begin(ctx context.Context, table wire.TableInfo) error {
 	if err != nil || (len(commits) > 0 && commits[0].Version <= first.Version+1) {
 		return err
 	}
-	return j.unknownOutcome("the table has had too many commits since version " + strconv.FormatInt(first.Version, 10) + " to remember it")
+	return j.unknownOutcome(
+		"the table has had too many commits since version " + strconv.FormatInt(first.Version, 10) + " to remember it",
+	)
 }
 
 // history returns the retained versions of the table, or none if the user may not read all of it.

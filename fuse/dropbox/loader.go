@@ -62,8 +62,8 @@ func (b *Box) retryLater(f *file, err error) {
 	f.failures++
 }
 
-// finish loads or rejects a spooled file, and writes its receipt (NAME.done or NAME.rejected). An error means that the load
-// must be retried.
+// finish loads or rejects a spooled file, and writes its receipt (NAME.done or NAME.rejected). An error means that the
+// load must be retried.
 func (j *job) finish(ctx context.Context) error {
 	result, err := j.run(ctx)
 	if err != nil && slices.Contains(mismatches, fault.FromError(err).Code) {
@@ -83,11 +83,11 @@ func (j *job) finish(ctx context.Context) error {
 // mismatches lists the error codes of rows that do not fit the table.
 var mismatches = []fault.Code{fault.SchemaMismatch, fault.KeyExists, fault.NotNullViolation, fault.CheckViolation}
 
-// permanent lists the error codes for which a file is rejected. Loads that fail otherwise are retried, even after a failed
-// authentication, which the next mount may fix.
+// permanent lists the error codes for which a file is rejected. Loads that fail otherwise are retried, even after a
+// failed authentication, which the next mount may fix.
 var permanent = append([]fault.Code{
-	fault.InvalidArgument, fault.Unsupported, fault.TableNotFound, fault.ColumnNotFound, fault.BadInput, fault.Held, fault.LimitExceeded,
-	fault.PermissionDenied,
+	fault.InvalidArgument, fault.Unsupported, fault.TableNotFound, fault.ColumnNotFound, fault.BadInput, fault.Held,
+	fault.LimitExceeded, fault.PermissionDenied,
 }, mismatches...)
 
 func isPermanent(err error) bool {
@@ -98,8 +98,8 @@ func isPermanent(err error) bool {
 	return slices.Contains(permanent, fault.FromError(err).Code)
 }
 
-// publish writes a file's load receipt and calls mark to update the file's state, atomically as seen through the mount. After a
-// crash in between, the next load attempt has the same result.
+// publish writes a file's load receipt and calls mark to update the file's state, atomically as seen through the mount.
+// After a crash in between, the next load attempt has the same result.
 func (j *job) publish(suffix, text string, mark func() error) error {
 	f := j.file
 	staged, err := j.box.spool.stage([]byte(text))

@@ -70,7 +70,13 @@ func (l *fakeLake) Table(_ context.Context, name string, _ expr.At) (wire.TableI
 		return wire.TableInfo{}, fault.Errorf(fault.TableNotFound, "table %q does not exist", name)
 	}
 	fields := []schema.Field{{ID: 1, Name: "n", Type: arrow.PrimitiveTypes.Int64, Nullable: true}}
-	return wire.TableInfo{Name: name, ID: l.id, Version: l.version(), Restricted: l.insertOnly, Schema: wire.SchemaInfo{Fields: fields}}, nil
+	return wire.TableInfo{
+		Name:       name,
+		ID:         l.id,
+		Version:    l.version(),
+		Restricted: l.insertOnly,
+		Schema:     wire.SchemaInfo{Fields: fields},
+	}, nil
 }
 
 type tableMap map[string]*wire.TableInfo
@@ -109,7 +115,9 @@ func (l *fakeLake) Loaded(_ context.Context, _ string, once client.Once) (wire.R
 }
 
 // LoadOnce does not look at the key, so that a repeated load shows.
-func (l *fakeLake) LoadOnce(_ context.Context, _ string, once client.Once, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error) {
+func (l *fakeLake) LoadOnce(
+	_ context.Context, _ string, once client.Once, batches iter.Seq2[arrow.RecordBatch, error],
+) (wire.Receipt, error) {
 	var values []int64
 	for batch, err := range batches {
 		if err != nil {
@@ -172,7 +180,13 @@ func start(t *testing.T, delay time.Duration) *fixture {
 
 	lake := &fakeLake{id: "t1", commits: []wire.Commit{{Version: 1}}, keys: map[string]wire.Receipt{}}
 	x := &fixture{t: t, lake: lake}
-	x.opts = Options{CacheDir: t.TempDir(), MountDir: t.TempDir(), Tables: lake.tables, Logger: slog.New(slog.DiscardHandler), Delay: delay}
+	x.opts = Options{
+		CacheDir: t.TempDir(),
+		MountDir: t.TempDir(),
+		Tables:   lake.tables,
+		Logger:   slog.New(slog.DiscardHandler),
+		Delay:    delay,
+	}
 	x.dir = filepath.Join(x.opts.MountDir, Name, "orders")
 	x.mount()
 	t.Cleanup(x.unmount)

@@ -19,10 +19,13 @@ const maxName = 255
 // Name patterns that programs use for unfinished files and for files without data.
 var (
 	temporaryPrefixes = []string{".", "_", "#", "~", "tmp_"}
-	temporarySuffixes = []string{"~", ".tmp", ".temp", ".part", ".partial", ".filepart", ".crdownload", ".swp", ".bak", ".crc", "._copying_"}
+	temporarySuffixes = []string{
+		"~", ".tmp", ".temp", ".part", ".partial", ".filepart", ".crdownload", ".swp", ".bak", ".crc", "._copying_",
+	}
 )
 
-// isTemporary reports whether a file name looks temporary, such as x.tmp. Such a file is not loaded until it is renamed.
+// isTemporary reports whether a file name looks temporary, such as x.tmp. Such a file is not loaded until it is
+// renamed.
 func isTemporary(name string) bool {
 	name = strings.ToLower(name)
 	return slices.ContainsFunc(temporaryPrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) ||
@@ -33,7 +36,8 @@ func isReceipt(name string) bool {
 	return strings.HasSuffix(name, doneSuffix) || strings.HasSuffix(name, rejectedSuffix)
 }
 
-// checkName rejects file names that end in .done or .rejected (the load receipts), or that are too long for these suffixes.
+// checkName rejects file names that end in .done or .rejected (the load receipts), or that are too long for these
+// suffixes.
 func checkName(name string) syscall.Errno {
 	switch {
 	case isReceipt(name):

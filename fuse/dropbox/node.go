@@ -12,8 +12,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// node is the base of all drop box inodes. The kernel caches nothing about them, because a file disappears as soon as it is
-// loaded.
+// node is the base of all drop box inodes. The kernel caches nothing about them, because a file disappears as soon as
+// it is loaded.
 type node struct {
 	fs.Inode
 	box *Box
@@ -33,7 +33,8 @@ func (b *Box) admit(ctx context.Context) syscall.Errno {
 	return 0
 }
 
-// locked runs f with the drop box's mutex held. After Close it fails, because another mount may then own the spool directory.
+// locked runs f with the drop box's mutex held. After Close it fails, because another mount may then own the spool
+// directory.
 func (b *Box) locked(f func() error) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -61,8 +62,8 @@ func errnoOf(err error) syscall.Errno {
 	return no
 }
 
-// inodeOf derives a stable inode number from a name. Bit 1 is clear in the drop box and set in the rest of the mount, so they
-// never collide.
+// inodeOf derives a stable inode number from a name. Bit 1 is clear in the drop box and set in the rest of the mount,
+// so they never collide.
 func inodeOf(mode uint32, name string) fs.StableAttr {
 	h := xxh3.HashString128(name)
 	return fs.StableAttr{Mode: mode, Ino: h.Lo>>1&^2 | 4, Gen: h.Hi}

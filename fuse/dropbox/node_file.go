@@ -24,8 +24,8 @@ var (
 	_ fs.NodeOpener    = (*fileNode)(nil)
 )
 
-// path returns the file's local spool path. For a deleted file it returns ESTALE, so that the kernel looks the name up again.
-// The caller holds the mutex.
+// path returns the file's local spool path. For a deleted file it returns ESTALE, so that the kernel looks the name up
+// again. The caller holds the mutex.
 func (n *fileNode) path() (string, error) {
 	switch {
 	case n.file == nil:
@@ -104,7 +104,9 @@ func (n *fileNode) openWriter(ctx context.Context) (h *handle, no syscall.Errno)
 }
 
 // Setattr changes the file's size and modification time. It accepts and ignores mode and owner.
-func (n *fileNode) Setattr(ctx context.Context, open fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
+func (n *fileNode) Setattr(
+	ctx context.Context, open fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut,
+) syscall.Errno {
 	size, resizes := in.GetSize()
 	if resizes {
 		if no := n.truncate(ctx, open, int64(size)); no != 0 {
@@ -138,8 +140,8 @@ func (n *fileNode) truncate(ctx context.Context, open fs.FileHandle, size int64)
 	return errnoOf(err)
 }
 
-// touch sets the modification time. Setting the current time, as touch(1) does, retries a rejected file. The caller holds the
-// mutex.
+// touch sets the modification time. Setting the current time, as touch(1) does, retries a rejected file. The caller
+// holds the mutex.
 func (n *fileNode) touch(mtime time.Time, now bool) error {
 	path, err := n.path()
 	if err != nil {

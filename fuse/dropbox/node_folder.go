@@ -96,7 +96,9 @@ func (n *folderNode) Readdir(ctx context.Context) (fs.DirStream, syscall.Errno) 
 }
 
 // Create creates a file that is loaded into the directory's table once it is closed.
-func (n *folderNode) Create(ctx context.Context, name string, _, _ uint32, out *fuse.EntryOut) (child *fs.Inode, h fs.FileHandle, flags uint32, no syscall.Errno) {
+func (n *folderNode) Create(
+	ctx context.Context, name string, _, _ uint32, out *fuse.EntryOut,
+) (child *fs.Inode, h fs.FileHandle, flags uint32, no syscall.Errno) {
 	if no := checkName(name); no != 0 {
 		return nil, nil, 0, no
 	}
@@ -122,12 +124,15 @@ func (n *folderNode) Unlink(ctx context.Context, name string) syscall.Errno {
 	if no != 0 || isReceipt(name) {
 		return no
 	}
-	return errnoOf(syncPath(n.folder.path(""))) // otherwise the file could reappear after a power failure, and be loaded
+	// otherwise the file could reappear after a power failure, and be loaded
+	return errnoOf(syncPath(n.folder.path("")))
 }
 
-// Rename renames a file within its directory. For a move to another table's directory it returns EXDEV, so that mv copies the
-// file.
-func (n *folderNode) Rename(ctx context.Context, from string, parent fs.InodeEmbedder, to string, flags uint32) syscall.Errno {
+// Rename renames a file within its directory. For a move to another table's directory it returns EXDEV, so that mv
+// copies the file.
+func (n *folderNode) Rename(
+	ctx context.Context, from string, parent fs.InodeEmbedder, to string, flags uint32,
+) syscall.Errno {
 	target, inBox := parent.(*folderNode)
 	switch {
 	case !inBox:

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// rootNode is the inode of the drop box directory, .ingest. It has a subdirectory for each table, and for each dropped table
-// that still has spooled files or load receipts.
+// rootNode is the inode of the drop box directory, .ingest. It has a subdirectory for each table, and for each dropped
+// table that still has spooled files or load receipts.
 type rootNode struct{ directory }
 
 var (
@@ -59,8 +59,8 @@ func (r *rootNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) 
 	return r.NewInode(ctx, child, inodeOf(syscall.S_IFDIR, name)), 0
 }
 
-// findFolder returns a table's drop box directory, or nil. A non-empty directory needs no cluster request, so a hung cluster
-// does not delay its writers.
+// findFolder returns a table's drop box directory, or nil. A non-empty directory needs no cluster request, so a hung
+// cluster does not delay its writers.
 func (b *Box) findFolder(ctx context.Context, name string) *folder {
 	b.mu.Lock()
 	d := b.folders[name]
@@ -79,14 +79,16 @@ func (b *Box) findFolder(ctx context.Context, name string) *folder {
 	return b.folderOf(name, info.Name)
 }
 
-// findTable returns the table with a directory name, or nil. The mount does not list a table on which the user has only INSERT.
+// findTable returns the table with a directory name, or nil. The mount does not list a table on which the user has only
+// INSERT.
 func (b *Box) findTable(ctx context.Context, name string) *wire.TableInfo {
 	if info := b.opts.Tables(ctx).Table(name); info != nil {
 		return info
 	}
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	if info, err := b.lake.Table(ctx, name, expr.At{}); err == nil && info.Restricted && !wire.IsOfBucket(info.Name, info.Options) {
+	if info, err := b.lake.Table(ctx, name, expr.At{}); err == nil && info.Restricted &&
+		!wire.IsOfBucket(info.Name, info.Options) {
 		return &info
 	}
 	return nil
@@ -110,7 +112,11 @@ func (r *rootNode) Readdir(ctx context.Context) (fs.DirStream, syscall.Errno) {
 	slices.Sort(names)
 	var entries []fuse.DirEntry
 	for _, name := range slices.Compact(names) {
-		entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: inodeOf(syscall.S_IFDIR, name).Ino})
+		entries = append(entries, fuse.DirEntry{
+			Name: name,
+			Mode: syscall.S_IFDIR,
+			Ino:  inodeOf(syscall.S_IFDIR, name).Ino,
+		})
 	}
 	return fs.NewListDirStream(entries), no
 }

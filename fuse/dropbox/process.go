@@ -50,8 +50,8 @@ func inspect(id uint32) thread {
 	return t
 }
 
-// failure describes the signal or exit status of a failed process, or returns "". It reads /proc/ID/stat only for exiting
-// processes, because that read waits for an execve, which may be waiting for the FLUSH.
+// failure describes the signal or exit status of a failed process, or returns "". It reads /proc/ID/stat only for
+// exiting processes, because that read waits for an execve, which may be waiting for the FLUSH.
 func (t thread) failure() string {
 	if !t.exiting {
 		return ""
@@ -63,9 +63,11 @@ func (t thread) failure() string {
 
 	switch status := exitStatus(stat); {
 	case status.Signaled():
-		return fmt.Sprintf("its writer %s (process %d) was killed by signal %d (%v)", t.name, t.process, status.Signal(), status.Signal())
+		return fmt.Sprintf("its writer %s (process %d) was killed by signal %d (%v)",
+			t.name, t.process, status.Signal(), status.Signal())
 	case status.ExitStatus() > 0:
-		return fmt.Sprintf("its writer %s (process %d) exited with status %d without closing it", t.name, t.process, status.ExitStatus())
+		return fmt.Sprintf("its writer %s (process %d) exited with status %d without closing it",
+			t.name, t.process, status.ExitStatus())
 	}
 	return ""
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// doneAge is how long the receipt of a successful load (NAME.done) is kept. Rejected files are kept until the user removes
-// them.
+// doneAge is how long the receipt of a successful load (NAME.done) is kept. Rejected files are kept until the user
+// removes them.
 const doneAge = 7 * 24 * time.Hour
 
 // receipt builds the text of a .done or .rejected file, as "key: value" lines.
@@ -65,8 +65,8 @@ func (j *job) rejectedText(err error) string {
 	return r.String()
 }
 
-// hints returns suggested commands for a rejected file. Hints from package source are flags of tarn ingest, so that command is
-// prepended.
+// hints returns suggested commands for a rejected file. Hints from package source are flags of tarn ingest, so that
+// command is prepended.
 func (j *job) hints(e *fault.Error) []string {
 	ingest := "tarn ingest " + quote(j.file.folder.table) + " " + j.shellPath()
 	correct := "correct " + j.shellPath() + ", which is then retried"

@@ -30,8 +30,9 @@ type spool struct {
 	lock *os.File
 }
 
-// mark is a spooled file's durable state: incomplete, complete or rejected. It is stored as the file's mode, so that one rename
-// moves name, contents and state together. The mode bits grant nothing, because other users cannot enter the spool directory.
+// mark is a spooled file's durable state: incomplete, complete or rejected. It is stored as the file's mode, so that
+// one rename moves name, contents and state together. The mode bits grant nothing, because other users cannot enter the
+// spool directory.
 type mark fs.FileMode
 
 const (
@@ -44,7 +45,9 @@ const (
 const lockWait = 10 * time.Second
 
 func openSpool(ctx context.Context, cacheDir, cluster, mountDir string) (*spool, error) {
-	dir, err := private.Dir(cacheDir, "ingest", fmt.Sprintf("%s-%016x", url.PathEscape(cluster), xxh3.HashString(mountDir)))
+	dir, err := private.Dir(
+		cacheDir, "ingest", fmt.Sprintf("%s-%016x", url.PathEscape(cluster), xxh3.HashString(mountDir)),
+	)
 	if err != nil {
 		return nil, CacheDirError(cacheDir, err)
 	}
@@ -71,7 +74,8 @@ func CacheDirError(dir string, err error) error {
 		err = reason.WithHint("")
 		hint = reason.Hint
 	}
-	return fault.Errorf(fault.InvalidArgument, "the mount cannot keep its files in %s (--cache-dir): %w", dir, err).WithHint("%s", hint)
+	return fault.Errorf(fault.InvalidArgument, "the mount cannot keep its files in %s (--cache-dir): %w", dir, err).
+		WithHint("%s", hint)
 }
 
 func (s *spool) tablesDir() string { return filepath.Join(s.dir, "tables") }
@@ -94,7 +98,9 @@ func (s *spool) acquire(ctx context.Context) (err error) {
 		}
 		if err != syscall.EWOULDBLOCK || retry.Sleep(ctx, 20*time.Millisecond) != nil {
 			s.close()
-			return fault.Errorf(fault.Conflict, "the drop box cannot lock %s, which another mount may be using: %w", s.dir, err).WithHint("tarn mount list")
+			return fault.Errorf(fault.Conflict, "the drop box cannot lock %s, which another mount may be using: %w",
+				s.dir, err).
+				WithHint("tarn mount list")
 		}
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Start runs this program with args as a background mount process (setsid), and appends its output to the file log. It returns
-// once the child has called Supervisor.Ready or has failed. If ctx is canceled first, the child is terminated.
+// Start runs this program with args as a background mount process (setsid), and appends its output to the file log. It
+// returns once the child has called Supervisor.Ready or has failed. If ctx is canceled first, the child is terminated.
 func Start(ctx context.Context, args []string, log string) (pid int, err error) {
 	reports, child, err := startChild(args, log)
 	if err != nil {
@@ -40,7 +40,8 @@ func Start(ctx context.Context, args []string, log string) (pid int, err error) 
 	case r.Error != nil:
 		return 0, r.Error
 	}
-	return 0, fault.Errorf(fault.Internal, "the mount process exited before it was ready: %v", child.ProcessState).WithHint("tail %s", log)
+	return 0, fault.Errorf(fault.Internal, "the mount process exited before it was ready: %v", child.ProcessState).
+		WithHint("tail %s", log)
 }
 
 func startChild(args []string, log string) (reports *os.File, child *exec.Cmd, err error) {
@@ -78,7 +79,8 @@ func openLog(path string) (*os.File, error) {
 	_ = os.MkdirAll(filepath.Dir(path), 0o700) // the next error says more
 	f, err := private.OpenLog(path)
 	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "cannot write the mount log: %w", err).WithHint("--log-file FILE")
+		return nil, fault.Errorf(fault.InvalidArgument, "cannot write the mount log: %w", err).
+			WithHint("--log-file FILE")
 	}
 	return f, nil
 }
@@ -90,7 +92,9 @@ func DefaultLog(dir string) string {
 		dir = abs
 	}
 	state := cmp.Or(os.Getenv("XDG_STATE_HOME"), filepath.Join(home(), ".local", "state"))
-	return filepath.Join(state, "tarn", fmt.Sprintf("mount-%.50s-%08x.log", filepath.Base(dir), uint32(xxh3.HashString(dir))))
+	return filepath.Join(
+		state, "tarn", fmt.Sprintf("mount-%.50s-%08x.log", filepath.Base(dir), uint32(xxh3.HashString(dir))),
+	)
 }
 
 // home returns the home directory of the user. HOME is not set during boot.

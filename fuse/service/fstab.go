@@ -24,15 +24,16 @@ func Args(argv []string) []string {
 	args := argv[1:]
 	program := filepath.Base(argv[0])
 	byLink := program == "mount.tarn" || program == "mount.fuse.tarn"
-	byFuse := len(args) >= 2 && !strings.HasPrefix(args[0], "-") && strings.Contains(args[0], ":") // no command has a colon
+	// no command has a colon
+	byFuse := len(args) >= 2 && !strings.HasPrefix(args[0], "-") && strings.Contains(args[0], ":")
 	if byLink || byFuse {
 		return append([]string{HelperCommand}, args...)
 	}
 	return args
 }
 
-// Mount options that are ignored: they are meant for mount(8) or systemd, or concern devices, executables and access times,
-// which a Tarn mount lacks.
+// Mount options that are ignored: they are meant for mount(8) or systemd, or concern devices, executables and access
+// times, which a Tarn mount lacks.
 var (
 	ignored = strings.Fields(`defaults auto noauto nofail _netdev user nouser users owner group comment
 		rw dev nodev suid nosuid exec noexec async atime noatime diratime nodiratime relatime norelatime
@@ -52,7 +53,8 @@ func SetOptions(flags *pflag.FlagSet, options []string, sloppy bool) error {
 	}
 
 	if ingest, _ := flags.GetBool("ingest"); ingest && slices.Contains(all, "ro") {
-		return fault.Errorf(fault.InvalidArgument, "the mount options ro and ingest are mutually exclusive, because programs write to the drop box").
+		return fault.Errorf(fault.InvalidArgument,
+			"the mount options ro and ingest are mutually exclusive, because programs write to the drop box").
 			WithHint("omit ro: the tables are always read-only")
 	}
 	return nil
@@ -65,13 +67,16 @@ func setOption(flags *pflag.FlagSet, option string, sloppy bool) error {
 	case isIgnored(name), flag == nil && sloppy:
 		return nil
 	case name == "remount":
-		return fault.Errorf(fault.Unsupported, "the options of a running mount cannot be changed").WithHint("unmount it, and mount it again")
+		return fault.Errorf(fault.Unsupported, "the options of a running mount cannot be changed").
+			WithHint("unmount it, and mount it again")
 	case flag == nil || !isOption(flag):
 		known := optionNames(flags)
 		return fault.Errorf(fault.InvalidArgument, "unknown mount option %q%s", name, fault.DidYouMean(name, known)).
 			WithHint("the options are %s", strings.Join(known, ", "))
 	case name == "token" && !strings.HasPrefix(value, "@"):
-		return fault.Errorf(fault.InvalidArgument, "the mount option token must name a file, because every user can read mount options").WithHint("token=@FILE")
+		return fault.Errorf(fault.InvalidArgument,
+			"the mount option token must name a file, because every user can read mount options").
+			WithHint("token=@FILE")
 	case !hasValue && flag.NoOptDefVal == "":
 		return fault.Errorf(fault.InvalidArgument, "the mount option %s needs a value", name).WithHint("%s=VALUE", name)
 	case !hasValue:
@@ -79,7 +84,8 @@ func setOption(flags *pflag.FlagSet, option string, sloppy bool) error {
 	}
 
 	if err := flags.Set(flag.Name, value); err != nil {
-		return fault.Errorf(fault.InvalidArgument, "mount option %s: %q is not a valid value", name, value).WithHint("tarn mount --help")
+		return fault.Errorf(fault.InvalidArgument, "mount option %s: %q is not a valid value", name, value).
+			WithHint("tarn mount --help")
 	}
 	return nil
 }
@@ -89,8 +95,8 @@ func isIgnored(name string) bool {
 		slices.ContainsFunc(ignoredPrefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }
 
-// isOption reports whether a "tarn mount" flag may be given as a mount option (-o). --addr is the mount source instead, and
-// --background is implied.
+// isOption reports whether a "tarn mount" flag may be given as a mount option (-o). --addr is the mount source instead,
+// and --background is implied.
 func isOption(f *pflag.Flag) bool {
 	return !f.Hidden && !slices.Contains([]string{"addr", "background", "help"}, f.Name)
 }

@@ -1,5 +1,5 @@
-// Package service runs a mount as a system service. It starts the mount in the background, notifies systemd when it is ready,
-// and translates mount(8) and fstab options to flags.
+// Package service runs a mount as a system service. It starts the mount in the background, notifies systemd when it is
+// ready, and translates mount(8) and fstab options to flags.
 package service
 
 import (
@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// childVariable is the environment variable that marks a background mount process. Such a process writes its startup result to
-// the file descriptor reportFD.
+// childVariable is the environment variable that marks a background mount process. Such a process writes its startup
+// result to the file descriptor reportFD.
 const (
 	childVariable = "TARN_MOUNT_CHILD"
 	reportFD      = 3
@@ -24,8 +24,8 @@ type report struct {
 	Error *fault.Error `json:"error,omitempty"` // nil: the mount is ready
 }
 
-// Supervisor is the process that waits for this mount to become ready, if any: systemd, or the parent that started it in the
-// background.
+// Supervisor is the process that waits for this mount to become ready, if any: systemd, or the parent that started it
+// in the background.
 type Supervisor struct {
 	socket string   // of systemd
 	pipe   *os.File // to Start; nil after the report
@@ -41,8 +41,8 @@ func FindSupervisor(getenv func(string) string) *Supervisor {
 	return s
 }
 
-// Ready reports that the mount can be used. A background process then leaves its working directory, so that it does not keep
-// that filesystem busy.
+// Ready reports that the mount can be used. A background process then leaves its working directory, so that it does not
+// keep that filesystem busy.
 func (s *Supervisor) Ready() error {
 	if s.pipe != nil {
 		return errors.Join(os.Chdir("/"), s.report(report{}))
@@ -57,7 +57,8 @@ func (s *Supervisor) Ready() error {
 		_, err = conn.Write([]byte("READY=1"))
 	}
 	if err != nil {
-		return fault.Errorf(fault.Unavailable, "cannot notify systemd: %w", err).WithHint("unset NOTIFY_SOCKET, unless systemd starts this command")
+		return fault.Errorf(fault.Unavailable, "cannot notify systemd: %w", err).
+			WithHint("unset NOTIFY_SOCKET, unless systemd starts this command")
 	}
 	return nil
 }

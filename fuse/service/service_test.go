@@ -115,7 +115,9 @@ func TestSetOptions(t *testing.T) {
 
 		err := SetOptions(flags, []string{options}, false)
 		got := strings.Join(FlagArgs(flags), " ")
-		if (err == nil && got != want) || (err != nil && (want == "" || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2"))) {
+		if (err == nil && got != want) ||
+			(err != nil &&
+				(want == "" || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2"))) {
 			t.Errorf("%s: got %q, %v; want %s", options, got, err, want)
 		}
 	}

@@ -1,8 +1,8 @@
 // Package cpu keeps a server responsive while its cores are overloaded.
 //
-// Go's scheduler has no priorities. With one thread per core, a goroutine that a request wakes up waits 10 ms for each goroutine that
-// computes, and waits again at each step of the request. With more threads than cores, a thread is usually free, and the kernel's
-// scheduler prefers it, because it has slept. Decision 0184 has the measurements.
+// Go's scheduler has no priorities. With one thread per core, a goroutine that a request wakes up waits 10 ms for each
+// goroutine that computes, and waits again at each step of the request. With more threads than cores, a thread is
+// usually free, and the kernel's scheduler prefers it, because it has slept. Decision 0184 has the measurements.
 package cpu
 
 import (
@@ -20,17 +20,18 @@ const (
 	spareThreads  = 8
 	calmProbes    = 30
 
-	backgroundGoroutines = 3 // active beside the computing goroutines of one query: the probe, the network and the garbage collector
+	// active beside the computing goroutines of one query: the probe, the network and the garbage collector
+	backgroundGoroutines = 3
 )
 
 var cores = runtime.GOMAXPROCS(0)
 
-// Count returns the number of cores that the process could use at its start, which is the useful parallelism for computations. It
-// honours the GOMAXPROCS variable and cgroup limits.
+// Count returns the number of cores that the process could use at its start, which is the useful parallelism for
+// computations. It honours the GOMAXPROCS variable and cgroup limits.
 func Count() int { return cores }
 
-// LimitLatency raises GOMAXPROCS above Count whenever goroutines wait long for a thread, until ctx ends. It lowers GOMAXPROCS again
-// after the overload, because spare threads cost up to a fifth of the throughput.
+// LimitLatency raises GOMAXPROCS above Count whenever goroutines wait long for a thread, until ctx ends. It lowers
+// GOMAXPROCS again after the overload, because spare threads cost up to a fifth of the throughput.
 func LimitLatency(ctx context.Context) {
 	for retry.Sleep(ctx, probeInterval) == nil {
 		raised := make(chan struct{})
@@ -49,7 +50,10 @@ func LimitLatency(ctx context.Context) {
 
 // waitUntilCalm returns when no goroutine has needed a spare thread for calmProbes probes, or when ctx ends.
 func waitUntilCalm(ctx context.Context) {
-	active := []metrics.Sample{{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"}}
+	active := []metrics.Sample{
+		{Name: "/sched/goroutines/running:goroutines"},
+		{Name: "/sched/goroutines/runnable:goroutines"},
+	}
 	for calm := 0; calm < calmProbes && retry.Sleep(ctx, probeInterval) == nil; calm++ {
 		metrics.Read(active)
 		if active[0].Value.Uint64()+active[1].Value.Uint64() > uint64(cores+backgroundGoroutines) {

@@ -5,7 +5,8 @@
 //	  └ table key  derived from a lake key and the table id
 //	    └ file key derived from the table key, the file's number and a random salt
 //
-// A nil *Keyring stands for a lake without encryption: its methods pass bytes through. See docs/decisions/0280-encryption-at-rest.md.
+// A nil *Keyring stands for a lake without encryption: its methods pass bytes through. See
+// docs/decisions/0280-encryption-at-rest.md.
 package crypt
 
 import (
@@ -24,13 +25,15 @@ import (
 	"sync"
 )
 
-// An encrypted file is a header and at least one frame. It is the STREAM construction (Hoang, Reyhanitabar, Rogaway and Vizár, 2015).
+// An encrypted file is a header and at least one frame. It is the STREAM construction (Hoang, Reyhanitabar, Rogaway and
+// Vizár, 2015).
 //
 //	header   magic (8 bytes), id of the lake key (8), Label (16), salt (16), header tag (16); numbers are big-endian
 //	frame    4 KiB of content in AES-256-GCM, and its tag (16); only the last frame may be shorter
 //
-// HKDF-SHA256 derives the file key and the header tag from the table key and the rest of the header. A frame's nonce is its number and a
-// flag for the last frame. So changed, swapped and truncated frames are detected, and so are frames of other files.
+// HKDF-SHA256 derives the file key and the header tag from the table key and the rest of the header. A frame's nonce is
+// its number and a flag for the last frame. So changed, swapped and truncated frames are detected, and so are frames of
+// other files.
 const (
 	magic      = "TARNENC\x01"
 	headerSize = 64
@@ -40,8 +43,8 @@ const (
 	storedSize = frameSize + tagSize
 )
 
-// Label identifies an encrypted file. Table selects the table key; it is 0 for files of the catalog and the node. Number is a segment id
-// or a log index, which readers compare; 0: the file has no number.
+// Label identifies an encrypted file. Table selects the table key; it is 0 for files of the catalog and the node.
+// Number is a segment id or a log index, which readers compare; 0: the file has no number.
 type Label struct {
 	Table  int64
 	Number uint64
@@ -56,7 +59,8 @@ func IsEncrypted(stored io.ReaderAt) bool {
 	return is
 }
 
-// KeyOf returns the id of the lake key in a file's header, unauthenticated. It returns false if the file is not encrypted or unreadable.
+// KeyOf returns the id of the lake key in a file's header, unauthenticated. It returns false if the file is not
+// encrypted or unreadable.
 func KeyOf(stored io.ReaderAt) (KeyID, bool) {
 	var head [16]byte
 	if n, _ := stored.ReadAt(head[:], 0); n < len(head) || string(head[:8]) != magic {
@@ -68,7 +72,8 @@ func KeyOf(stored io.ReaderAt) (KeyID, bool) {
 // derive returns the cipher and the header tag of a file.
 func derive(lakeKey, header []byte) (cipher.AEAD, []byte) {
 	tableKey := must(hkdf.Expand(sha256.New, lakeKey, "tarn table key "+string(header[16:24]), keySize))
-	derived := must(hkdf.Expand(sha256.New, tableKey, "tarn file key "+string(header[:headerSize-tagSize]), keySize+tagSize))
+	derived := must(hkdf.Expand(sha256.New, tableKey, "tarn file key "+string(header[:headerSize-tagSize]),
+		keySize+tagSize))
 	return must(cipher.NewGCM(must(aes.NewCipher(derived[:keySize])))), derived[keySize:]
 }
 
@@ -97,8 +102,8 @@ func (n *nonce) of(frame int64, isLast bool) []byte {
 	return n[:]
 }
 
-// NewWriter returns a writer that encrypts a file with the active key. Close writes the last frame, does not close to, and may be repeated.
-// The writer is not safe for concurrent use.
+// NewWriter returns a writer that encrypts a file with the active key. Close writes the last frame, does not close to,
+// and may be repeated. The writer is not safe for concurrent use.
 func (k *Keyring) NewWriter(to io.Writer, label Label) io.WriteCloser {
 	if k == nil {
 		return plainWriter{to}
@@ -174,11 +179,12 @@ type File struct {
 	stored int64 // size of the encrypted file
 }
 
-// Open authenticates the header of an encrypted file with a size in bytes. Unless number is 0, the file must have that Label.Number. Errors
-// wrap ErrDamaged or ErrNoKey, or come from stored. k must not be nil.
+// Open authenticates the header of an encrypted file with a size in bytes. Unless number is 0, the file must have that
+// Label.Number. Errors wrap ErrDamaged or ErrNoKey, or come from stored. k must not be nil.
 func (k *Keyring) Open(stored io.ReaderAt, size int64, number uint64) (*File, error) {
 	f := &File{frames: (size - headerSize + storedSize - 1) / storedSize, stored: size}
-	if last := size - f.offsetOf(f.frames-1); f.frames < 1 || last < tagSize || (last == tagSize && f.frames > 1) { // only an empty file has an empty frame
+	if last := size - f.offsetOf(f.frames-1); f.frames < 1 || last < tagSize || (last == tagSize && f.frames > 1) {
+		// only an empty file has an empty frame
 		return nil, fmt.Errorf("%w: it is truncated at %d bytes", ErrDamaged, size)
 	}
 	var header fileHeader
@@ -255,11 +261,12 @@ func (f *File) ReadAt(stored io.ReaderAt, p []byte, offset int64) (n int, err er
 	return n, nil
 }
 
-// minInPlace is the size from which a read decrypts within the caller's buffer, at the cost of a second read for the last frames.
+// minInPlace is the size from which a read decrypts within the caller's buffer, at the cost of a second read for the
+// last frames.
 const minInPlace = 64 << 10
 
-// read decrypts the start of p and returns its length. A large p receives the encrypted frames, shifted by one frame, so that each frame is
-// decrypted into memory that the CPU has just read.
+// read decrypts the start of p and returns its length. A large p receives the encrypted frames, shifted by one frame,
+// so that each frame is decrypted into memory that the CPU has just read.
 func (f *File) read(s *scratch, stored io.ReaderAt, p []byte, offset int64) (n int, _ error) {
 	start, size := f.StoredRange(offset, int64(len(p)))
 	var frames []byte
@@ -323,7 +330,8 @@ func (r reader) ReadAt(p []byte, offset int64) (int, error) {
 	return r.file.ReadAt(r.stored, p, offset)
 }
 
-// Encrypt returns an encrypted file of the catalog or the node, with a Label.Number. Without a keyring it returns content itself.
+// Encrypt returns an encrypted file of the catalog or the node, with a Label.Number. Without a keyring it returns
+// content itself.
 func (k *Keyring) Encrypt(content []byte, number uint64) []byte {
 	if k == nil {
 		return content

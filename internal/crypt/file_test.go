@@ -20,7 +20,10 @@ func testKeyring() *Keyring {
 func TestRanges(t *testing.T) {
 	k := testKeyring()
 	rng := rand.New(rand.NewPCG(1, 2))
-	for _, size := range []int{0, 1, frameSize - 1, frameSize, frameSize + 1, 3 * frameSize, writeSize + 5, minInPlace - 1, minInPlace, 9*minInPlace + 100} {
+	for _, size := range []int{
+		0, 1, frameSize - 1, frameSize, frameSize + 1, 3 * frameSize, writeSize + 5, minInPlace - 1, minInPlace,
+		9*minInPlace + 100,
+	} {
 		content := randomBytes(size)
 		var stored bytes.Buffer
 		w := k.NewWriter(&stored, Label{Table: 3, Number: 9})
@@ -65,11 +68,13 @@ func TestTamperingIsDetected(t *testing.T) {
 	frame := func(file []byte, n int) []byte { return file[headerSize+n*storedSize:][:storedSize] }
 	head := stored[:headerSize]
 	cases := map[string][]byte{
-		"swapped frames":          slices.Concat(head, frame(stored, 1), frame(stored, 0), frame(stored, 2)),
-		"a frame of another file": slices.Concat(head, frame(k.Encrypt(content, 1), 0), frame(stored, 1), frame(stored, 2)),
-		"a repeated frame":        slices.Concat(stored, frame(stored, 2)),
-		"another file":            k.Encrypt(content, 2),
-		"plain text":              content,
+		"swapped frames": slices.Concat(head, frame(stored, 1), frame(stored, 0), frame(stored, 2)),
+		"a frame of another file": slices.Concat(
+			head, frame(k.Encrypt(content, 1), 0), frame(stored, 1), frame(stored, 2),
+		),
+		"a repeated frame": slices.Concat(stored, frame(stored, 2)),
+		"another file":     k.Encrypt(content, 2),
+		"plain text":       content,
 	}
 	for name, file := range cases {
 		if _, err := k.Decrypt(file, 1); !errors.Is(err, ErrDamaged) {

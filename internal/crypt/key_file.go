@@ -49,7 +49,10 @@ func (k MasterKey) cipher() cipher.AEAD {
 
 // Wrap implements Master.
 func (k MasterKey) Wrap(_ context.Context, secret []byte) (Wrapped, error) {
-	return Wrapped{Master: Fingerprint(k.Proof()), Ciphertext: base64.StdEncoding.EncodeToString(k.cipher().Seal(nil, nil, secret, nil))}, nil
+	return Wrapped{
+		Master:     Fingerprint(k.Proof()),
+		Ciphertext: base64.StdEncoding.EncodeToString(k.cipher().Seal(nil, nil, secret, nil)),
+	}, nil
 }
 
 // Unwrap implements Master.
@@ -67,8 +70,8 @@ func (k MasterKey) Unwrap(_ context.Context, w Wrapped) ([]byte, error) {
 	return secret, nil
 }
 
-// ParseMasterKeys returns the keys in the text of a key file: at least one. Empty lines and lines that begin with # are skipped. Errors do
-// not quote the text.
+// ParseMasterKeys returns the keys in the text of a key file: at least one. Empty lines and lines that begin with # are
+// skipped. Errors do not quote the text.
 func ParseMasterKeys(text string) (keys []MasterKey, _ error) {
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSpace(line)
@@ -78,7 +81,8 @@ func ParseMasterKeys(text string) (keys []MasterKey, _ error) {
 		encoded, hasPrefix := strings.CutPrefix(line, keyPrefix)
 		key, err := keyEncoding.DecodeString(encoded)
 		if !hasPrefix || err != nil || len(key) != keySize {
-			return nil, fmt.Errorf("invalid master key on line %d: expected %s and 52 letters and digits", i+1, keyPrefix)
+			return nil, fmt.Errorf("invalid master key on line %d: expected %s and 52 letters and digits",
+				i+1, keyPrefix)
 		}
 		keys = append(keys, MasterKey(key))
 	}

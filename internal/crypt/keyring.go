@@ -15,7 +15,8 @@ import (
 	"github.com/tarnlake/tarn/internal/lru"
 )
 
-// KeyID identifies a lake key. It is a hash of the key, so the keys of several lakes can share a ring, and none can replace another.
+// KeyID identifies a lake key. It is a hash of the key, so the keys of several lakes can share a ring, and none can
+// replace another.
 type KeyID uint64
 
 func idOf(key []byte) KeyID {
@@ -51,7 +52,8 @@ type Keyring struct {
 	active KeyID
 }
 
-// Ciphers are cached because a manifest is opened for each page, and key derivation costs more than decrypting the page.
+// Ciphers are cached because a manifest is opened for each page, and key derivation costs more than decrypting the
+// page.
 const (
 	cachedCiphers = 1024
 	cipherBytes   = 1 << 10
@@ -59,7 +61,11 @@ const (
 
 // NewKeyring returns an empty keyring. Unless fetch is nil, it is called for an unknown key, and may add the key.
 func NewKeyring(fetch func(KeyID) error) *Keyring {
-	return &Keyring{fetch: fetch, ciphers: lru.New[fileHeader, cipher.AEAD](cachedCiphers * cipherBytes), keys: Secrets{}}
+	return &Keyring{
+		fetch:   fetch,
+		ciphers: lru.New[fileHeader, cipher.AEAD](cachedCiphers * cipherBytes),
+		keys:    Secrets{},
+	}
 }
 
 // Add adds lake keys.
@@ -93,7 +99,8 @@ func (k *Keyring) Activate(id KeyID) {
 	k.active = id
 }
 
-// WithActive returns a keyring that encrypts with one of the keys, whichever key becomes active later. It returns nil if k is nil.
+// WithActive returns a keyring that encrypts with one of the keys, whichever key becomes active later. It returns nil
+// if k is nil.
 func (k *Keyring) WithActive(id KeyID) (*Keyring, error) {
 	if k == nil {
 		return nil, nil
@@ -123,7 +130,9 @@ func (k *Keyring) lookup(id KeyID) []byte {
 func (k *Keyring) key(id KeyID) ([]byte, error) {
 	if k.fetch != nil && !k.Has(id) {
 		if err := k.fetch(id); err != nil {
-			return nil, fault.Errorf(fault.Unavailable, "%w: lake key %s cannot be decrypted on this node: %v", ErrNoKey, id, err).WithHint("tarn key status")
+			return nil, fault.Errorf(fault.Unavailable, "%w: lake key %s cannot be decrypted on this node: %v",
+				ErrNoKey, id, err).
+				WithHint("tarn key status")
 		}
 	}
 	if key := k.lookup(id); key != nil {

@@ -10,9 +10,11 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Master is a source of master keys. It is consulted at each call, so a changed key needs no restart. It is safe for concurrent use.
+// Master is a source of master keys. It is consulted at each call, so a changed key needs no restart. It is safe for
+// concurrent use.
 //
-// Errors are fault.InvalidArgument for a missing or wrong key, and fault.Unavailable for a key service that does not answer or rejects the token.
+// Errors are fault.InvalidArgument for a missing or wrong key, and fault.Unavailable for a key service that does not
+// answer or rejects the token.
 type Master interface {
 	// Wrap encrypts a secret with the current master key.
 	Wrap(ctx context.Context, secret []byte) (Wrapped, error)
@@ -45,10 +47,11 @@ func CurrentMaster(ctx context.Context, master Master) (string, error) {
 }
 
 // SourceSyntax describes the input of ParseMaster, for help texts.
-const SourceSyntax = "a key file, credential:NAME for a systemd credential, or transit:MOUNT/KEY for Vault's transit engine"
+const SourceSyntax = "a key file, credential:NAME for a systemd credential, " +
+	"or transit:MOUNT/KEY for Vault's transit engine"
 
-// ParseMaster returns the master key sources in a comma-separated list, or nil for an empty text; see SourceSyntax. The first source encrypts,
-// and all sources decrypt.
+// ParseMaster returns the master key sources in a comma-separated list, or nil for an empty text; see SourceSyntax. The
+// first source encrypts, and all sources decrypt.
 func ParseMaster(text string, getenv func(string) string) (Master, error) {
 	if text == "" {
 		return nil, nil
@@ -66,7 +69,9 @@ func ParseMaster(text string, getenv func(string) string) (Master, error) {
 
 func parseSource(source string, getenv func(string) string) (Master, error) {
 	if strings.Contains(source, keyPrefix) {
-		return nil, fault.Errorf(fault.InvalidArgument, "the master key itself was given instead of its source, where other users may see it").WithHint("give %s", SourceSyntax)
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"the master key itself was given instead of its source, where other users may see it").
+			WithHint("give %s", SourceSyntax)
 	}
 	if path, is := strings.CutPrefix(source, transitPrefix); is {
 		return newTransit(path, getenv)
@@ -77,8 +82,10 @@ func parseSource(source string, getenv func(string) string) (Master, error) {
 	}
 	dir := getenv("CREDENTIALS_DIRECTORY")
 	if dir == "" {
-		return nil, fault.Errorf(fault.InvalidArgument, "master key %s: CREDENTIALS_DIRECTORY is not set, so this process has no systemd credentials", source).
-			WithHint("add LoadCredentialEncrypted=%s:FILE to the unit; outside the unit, give the path of a key file", name)
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"master key %s: CREDENTIALS_DIRECTORY is not set, so this process has no systemd credentials", source).
+			WithHint("add LoadCredentialEncrypted=%s:FILE to the unit; outside the unit, give the path of a key file",
+				name)
 	}
 	return KeyFile(filepath.Join(dir, name)), nil
 }

@@ -86,7 +86,8 @@ func TestMasterSources(t *testing.T) {
 		switch {
 		case c.want == "" && (err != nil || name != Fingerprint(key.Proof())):
 			t.Errorf("%s: master key %s, %v; want the first key", c.source, name, err)
-		case c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), key.Line()[20:40])):
+		case c.want != "" &&
+			(err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), key.Line()[20:40])):
 			t.Errorf("%s: %v; want %q, and no key", c.source, err, c.want)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Ring is the stored form of all keys of a lake, encrypted with the master key. It is immutable and has no secret in plain text. The zero
-// value stands for a lake without encryption.
+// Ring is the stored form of all keys of a lake, encrypted with the master key. It is immutable and has no secret in
+// plain text. The zero value stands for a lake without encryption.
 type Ring struct {
 	Cluster  string  `json:"cluster"`
 	Revision int64   `json:"revision"` // from 1; each change of the ring increases it
@@ -73,7 +73,8 @@ func (r Ring) Unwrap(ctx context.Context, master Master) (Secrets, error) {
 	}
 	var p payload
 	isInvalid := func(id KeyID) bool { return len(p.Keys[id]) != keySize || idOf(p.Keys[id]) != id }
-	if json.Unmarshal(text, &p) != nil || p.Ring != r.describe() || len(p.Keys) != len(r.Keys) || slices.ContainsFunc(r.Keys, isInvalid) {
+	if json.Unmarshal(text, &p) != nil || p.Ring != r.describe() || len(p.Keys) != len(r.Keys) ||
+		slices.ContainsFunc(r.Keys, isInvalid) {
 		return nil, fault.Errorf(fault.Corrupt, "the key ring does not match its encrypted content")
 	}
 	return p.Keys, nil

@@ -1,14 +1,15 @@
-// Package failpoint injects deliberate bugs, to prove that the simulation detects them (docs/decisions/0110-simulation.md).
+// Package failpoint injects deliberate bugs, to prove that the simulation detects them
+// (docs/decisions/0110-simulation.md).
 //
-// For example, with AckOneCopy a commit needs only one durable copy instead of two. A simulation that loses a disk must then
-// report lost rows. Each fault is checked at one place:
+// For example, with AckOneCopy a commit needs only one durable copy instead of two. A simulation that loses a disk must
+// then report lost rows. Each fault is checked at one place:
 //
 //	if failpoint.On(failpoint.AckOneCopy) {
 //		want = 1
 //	}
 //
-// Faults exist only in builds with the tag "failpoint". In all other builds On is always false, and the compiler removes the
-// code behind it.
+// Faults exist only in builds with the tag "failpoint". In all other builds On is always false, and the compiler
+// removes the code behind it.
 package failpoint
 
 // Fault identifies a deliberate bug.
@@ -51,6 +52,6 @@ const (
 	Last                           // the number of faults, not a fault
 )
 
-// SkipStatementCheck lets tarn-sqld run any statement, with DuckDB's access to files and settings. The simulation has no tarn-sqld, so
-// this fault is outside its range.
+// SkipStatementCheck lets tarn-sqld run any statement, with DuckDB's access to files and settings. The simulation has
+// no tarn-sqld, so this fault is outside its range.
 const SkipStatementCheck Fault = 1000

@@ -24,7 +24,8 @@ var (
 	systems   = []string{"Android", "iOS", "Windows", "Linux", "macOS"}
 )
 
-// click returns the i-th click, from 0. The clicks of a session share the attributes drawn from the session's random stream.
+// click returns the i-th click, from 0. The clicks of a session share the attributes drawn from the session's random
+// stream.
 func (s *shop) click(i int64) click {
 	session := i / clicksPerSession
 	who := randomOf(s.seed, kindSession, session)

@@ -9,11 +9,26 @@ const (
 )
 
 var (
-	manners  = []string{"quietly", "slowly", "gladly", "rarely", "at night", "by hand", "in haste", "with care", "twice", "never", "at once", "mostly", "as agreed", "late", "early", "again"}
-	looks    = []string{"green", "heavy", "dented", "sealed", "wet", "fragile", "spare", "second", "empty", "mixed", "labelled", "broken", "steel", "tall", "narrow", "last"}
-	objects  = []string{"crates", "pallets", "drums", "invoices", "labels", "bolts", "cartons", "samples", "barrels", "hinges", "sacks", "valves", "papers", "ladders", "lamps", "cables"}
-	doings   = []string{"wait", "went missing", "arrived", "were counted", "need signing", "are held", "returned", "were swapped", "lean", "fit", "were checked", "move on", "are short", "are due", "stay dry", "were split"}
-	places   = []string{"behind the gate", "at the dock", "in bay nine", "under cover", "near the ramp", "by the office", "on the upper floor", "at the border", "in transit", "with the driver"}
+	manners = []string{
+		"quietly", "slowly", "gladly", "rarely", "at night", "by hand", "in haste", "with care", "twice", "never",
+		"at once", "mostly", "as agreed", "late", "early", "again",
+	}
+	looks = []string{
+		"green", "heavy", "dented", "sealed", "wet", "fragile", "spare", "second", "empty", "mixed", "labelled",
+		"broken", "steel", "tall", "narrow", "last",
+	}
+	objects = []string{
+		"crates", "pallets", "drums", "invoices", "labels", "bolts", "cartons", "samples", "barrels", "hinges", "sacks",
+		"valves", "papers", "ladders", "lamps", "cables",
+	}
+	doings = []string{
+		"wait", "went missing", "arrived", "were counted", "need signing", "are held", "returned", "were swapped",
+		"lean", "fit", "were checked", "move on", "are short", "are due", "stay dry", "were split",
+	}
+	places = []string{
+		"behind the gate", "at the dock", "in bay nine", "under cover", "near the ramp", "by the office",
+		"on the upper floor", "at the border", "in transit", "with the driver",
+	}
 	articles = []string{"the ", "all ", "some ", "our ", "their ", "no "}
 )
 

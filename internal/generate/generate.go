@@ -1,12 +1,12 @@
-// Package generate generates example tables from a seed: products, orders, order lines and clicks of a retail shop, for the
-// demo and the tests, and a wide table of a wholesaler, for the benchmarks.
+// Package generate generates example tables from a seed: products, orders, order lines and clicks of a retail shop, for
+// the demo and the tests, and a wide table of a wholesaler, for the benchmarks.
 //
-// The rows resemble those of real shops: few products and customers make most of the sales, there are quiet nights and a busy
-// December, returns, guests without an id, late rows, and descriptions in many scripts.
+// The rows resemble those of real shops: few products and customers make most of the sales, there are quiet nights and
+// a busy December, returns, guests without an id, late rows, and descriptions in many scripts.
 //
-// The same seed and number of rows give the same rows on every machine, because all calculations use integers and a random
-// generator of this package. A golden test ensures that new versions do not change them. Each row depends only on its number,
-// so that a table of any size needs the memory of one batch.
+// The same seed and number of rows give the same rows on every machine, because all calculations use integers and a
+// random generator of this package. A golden test ensures that new versions do not change them. Each row depends only
+// on its number, so that a table of any size needs the memory of one batch.
 //
 // The package writes no files, and does not connect to a cluster.
 package generate

@@ -26,7 +26,10 @@ func digest(t Table) string {
 // TestGolden pins the rows: demos, documents and bug reports name them by seed.
 func TestGolden(t *testing.T) {
 	want := map[string]string{
-		"products": "745de7c7e04e4197", "orders": "c5c90e0570273d03", "order_lines": "a224e3bcb51628b0", "clicks": "5ee4da255d4a6cd8",
+		"products":    "745de7c7e04e4197",
+		"orders":      "c5c90e0570273d03",
+		"order_lines": "a224e3bcb51628b0",
+		"clicks":      "5ee4da255d4a6cd8",
 	}
 	for _, table := range Retail(42, 20_000) {
 		if got := digest(table); got != want[table.Name] {

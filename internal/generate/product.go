@@ -24,21 +24,44 @@ type category struct {
 // The words from which generated products are built. Golden tests depend on them: only append.
 var (
 	categories = []category{
-		{"kitchen", 299, 8900, []string{"teapot", "Teekanne", "théière", "急須", "чайник", "mug", "espresso cup", "salad bowl", "Käsehobel"}},
-		{"garden", 450, 24900, []string{"watering can", "Gießkanne", "arrosoir", "bird table", "lantern", "φανάρι", "hammock", "trädgårdssax"}},
-		{"toys", 199, 5900, []string{"wooden train", "матрёшка", "こけし", "kite", "Drachen", "puzzle, 1,000 pieces", "spinning top"}},
-		{"stationery", 99, 3900, []string{"notebook", "Füller", "carnet", "手帳", "pencil case", "ink \"midnight\"", "wrapping paper"}},
-		{"textiles", 990, 15900, []string{"wool throw", "Decke", "édredon", "座布団", "linen apron", "poncho", "tea towel"}},
-		{"light", 590, 18900, []string{"heart t-light holder", "Kerzenständer", "bougeoir", "提灯", "string lights", "lámpara de mesa"}},
-		{"food", 149, 4900, []string{"black tea", "Honig", "piment d'Espelette", "抹茶", "ελαιόλαδο", "شاي", "chocolate 🍫"}},
+		{
+			"kitchen", 299, 8900,
+			[]string{"teapot", "Teekanne", "théière", "急須", "чайник", "mug", "espresso cup", "salad bowl", "Käsehobel"},
+		},
+		{
+			"garden", 450, 24900,
+			[]string{
+				"watering can", "Gießkanne", "arrosoir", "bird table", "lantern", "φανάρι", "hammock", "trädgårdssax",
+			},
+		},
+		{
+			"toys", 199, 5900,
+			[]string{"wooden train", "матрёшка", "こけし", "kite", "Drachen", "puzzle, 1,000 pieces", "spinning top"},
+		},
+		{
+			"stationery", 99, 3900,
+			[]string{"notebook", "Füller", "carnet", "手帳", "pencil case", "ink \"midnight\"", "wrapping paper"},
+		},
+		{
+			"textiles", 990, 15900,
+			[]string{"wool throw", "Decke", "édredon", "座布団", "linen apron", "poncho", "tea towel"},
+		},
+		{
+			"light", 590, 18900,
+			[]string{"heart t-light holder", "Kerzenständer", "bougeoir", "提灯", "string lights", "lámpara de mesa"},
+		},
+		{
+			"food", 149, 4900,
+			[]string{"black tea", "Honig", "piment d'Espelette", "抹茶", "ελαιόλαδο", "شاي", "chocolate 🍫"},
+		},
 	}
 	colours = []string{"red", "blau", "vert", "白", "черный", "oak", "Überraschung", "día y noche", "silver", "ÅÄÖ"}
 	makers  = []string{"Nordlicht", "Maison Éclair", "松本", "Tarn & Daughters", "O'Neill", "Dvořák", "Πέτρα"}
 	tags    = []string{"gift", "handmade", "new", "sale", "organic", "second hand", "été"}
 )
 
-// priced returns a product's category and price, which is all that order lines need, and the random stream for its other
-// attributes.
+// priced returns a product's category and price, which is all that order lines need, and the random stream for its
+// other attributes.
 func (s *shop) priced(id int64) (random, *category, int64) {
 	r := randomOf(s.seed, kindProduct, id)
 	c := &categories[r.skewed(int64(len(categories)), 1)]

@@ -2,8 +2,8 @@ package generate
 
 import "math/bits"
 
-// random is SplitMix64 (Steele, Lea and Flood 2014). It is implemented here so that no Go release can change the generated
-// rows.
+// random is SplitMix64 (Steele, Lea and Flood 2014). It is implemented here so that no Go release can change the
+// generated rows.
 type random uint64
 
 // Kinds of entities with their own random streams. Golden tests depend on the values: never renumber.
@@ -43,9 +43,9 @@ func (r *random) below(n int64) int64 {
 // chance returns true with a probability of n in 1,000.
 func (r *random) chance(n int64) bool { return r.below(1000) < n }
 
-// skewed draws a rank in [0, n) from an approximate Zipf distribution: rank k has a probability of about 1/(k + 2^flat), so a
-// larger flat weakens the skew. It draws a power-of-two range and then a number in it. That avoids logarithms, whose last bit
-// differs between processors.
+// skewed draws a rank in [0, n) from an approximate Zipf distribution: rank k has a probability of about 1/(k +
+// 2^flat), so a larger flat weakens the skew. It draws a power-of-two range and then a number in it. That avoids
+// logarithms, whose last bit differs between processors.
 func (r *random) skewed(n int64, flat uint) int64 {
 	first := int64(1) << flat
 	octaves := int64(bits.Len64(uint64(n+first-1))) - int64(flat)
@@ -70,8 +70,8 @@ func pick[T any](r *random, values []T) T { return values[r.below(int64(len(valu
 // pickOften returns a random value, skewed towards the first values.
 func pickOften[T any](r *random, values []T) T { return values[r.skewed(int64(len(values)), 1)] }
 
-// mulDiv returns the quotient and remainder of a*b/n, without intermediate overflow. No argument may be negative, and a or b
-// must be less than n.
+// mulDiv returns the quotient and remainder of a*b/n, without intermediate overflow. No argument may be negative, and a
+// or b must be less than n.
 func mulDiv(a, b, n int64) (quotient, remainder int64) {
 	hi, lo := bits.Mul64(uint64(a), uint64(b))
 	q, r := bits.Div64(hi, lo, uint64(n))

@@ -44,8 +44,8 @@ type line struct {
 
 func (l line) amount() int64 { return l.quantity * l.price }
 
-// groupOrders is the number of consecutive orders that share a fixed number of order lines, so that order sizes vary but the
-// table's row count is exact.
+// groupOrders is the number of consecutive orders that share a fixed number of order lines, so that order sizes vary
+// but the table's row count is exact.
 const groupOrders = 64
 
 // eachOrder calls f with each generated order, in arrival order, until f returns false.
@@ -86,8 +86,8 @@ var (
 	discounts = []int64{0, 5, 10, 20, 30}
 )
 
-// order generates order i, counted from 0, with size lines. A return does not look up the original order, which may be any
-// number of rows earlier.
+// order generates order i, counted from 0, with size lines. A return does not look up the original order, which may be
+// any number of rows earlier.
 func (s *shop) order(i, size int64) order {
 	r := randomOf(s.seed, kindOrder, i)
 	o := order{id: i + 1, receivedAt: s.calendar.at(i, s.orders)}
@@ -111,7 +111,8 @@ func (s *shop) order(i, size int64) order {
 	return o
 }
 
-// late returns a random arrival delay in microseconds: usually under two seconds, but in n of 1,000 cases up to the limit most.
+// late returns a random arrival delay in microseconds: usually under two seconds, but in n of 1,000 cases up to the
+// limit most.
 func (r *random) late(n, most int64) int64 {
 	if r.chance(n) {
 		return r.skewed(most, 30)

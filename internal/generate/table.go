@@ -53,9 +53,14 @@ func (s *shop) walkProducts(b *array.RecordBuilder, more func() bool) {
 
 func (s *shop) orderTable() Table {
 	return Table{
-		Name: "orders", Rows: s.orders, PartitionBy: []string{"month(ordered_at)"}, SortBy: []string{"ordered_at"}, walk: s.walkOrders,
+		Name:        "orders",
+		Rows:        s.orders,
+		PartitionBy: []string{"month(ordered_at)"},
+		SortBy:      []string{"ordered_at"},
+		walk:        s.walkOrders,
 		Schema: arrow.NewSchema([]arrow.Field{
-			must("order_id", int64Type), may("customer_id", int64Type), must("ordered_at", instantType), must("received_at", instantType),
+			must("order_id", int64Type), may("customer_id", int64Type), must("ordered_at", instantType),
+			must("received_at", instantType),
 			must("country", textType), must("channel", textType), may("coupon", textType), may("return_of", int64Type),
 			must("lines", int32Type), must("total", totalType),
 		}, nil),
@@ -81,10 +86,16 @@ func (s *shop) walkOrders(b *array.RecordBuilder, more func() bool) {
 
 func (s *shop) lineTable() Table {
 	return Table{
-		Name: "order_lines", Rows: s.lines, PartitionBy: []string{"month(ordered_at)"}, SortBy: []string{"product_id"}, walk: s.walkLines,
+		Name:        "order_lines",
+		Rows:        s.lines,
+		PartitionBy: []string{"month(ordered_at)"},
+		SortBy:      []string{"product_id"},
+		walk:        s.walkLines,
 		Schema: arrow.NewSchema([]arrow.Field{
-			must("order_id", int64Type), must("line", int32Type), must("ordered_at", instantType), must("country", textType),
-			must("product_id", int64Type), must("quantity", int32Type), must("unit_price", priceType), must("discount_percent", int32Type),
+			must("order_id", int64Type), must("line", int32Type), must("ordered_at", instantType),
+			must("country", textType),
+			must("product_id", int64Type), must("quantity", int32Type), must("unit_price", priceType),
+			must("discount_percent", int32Type),
 		}, nil),
 	}
 }
@@ -113,7 +124,8 @@ func (s *shop) clickTable() Table {
 	return Table{
 		Name: "clicks", Rows: s.clicks, PartitionBy: []string{"month(at)"}, SortBy: []string{"at"}, walk: s.walkClicks,
 		Schema: arrow.NewSchema([]arrow.Field{
-			must("click_id", int64Type), must("at", instantType), must("session", int64Type), may("customer_id", int64Type),
+			must("click_id", int64Type), must("at", instantType), must("session", int64Type),
+			may("customer_id", int64Type),
 			must("page", textType), may("referrer", textType),
 			must("device", arrow.StructOf(must("system", textType), must("mobile", arrow.FixedWidthTypes.Boolean))),
 			must("shown", arrow.ListOf(int64Type)),

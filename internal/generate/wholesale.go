@@ -24,8 +24,10 @@ func Wholesale(seed uint64, rows int64) Table {
 	return Table{
 		Name: "lines", Rows: w.rows, SortBy: []string{"order_key"}, walk: w.walk,
 		Schema: arrow.NewSchema([]arrow.Field{
-			must("order_key", int64Type), must("part_key", int64Type), must("supplier_key", int64Type), must("line_number", int32Type),
-			must("quantity", totalType), must("extended_price", amountType), must("discount", totalType), must("tax", totalType),
+			must("order_key", int64Type), must("part_key", int64Type), must("supplier_key", int64Type),
+			must("line_number", int32Type),
+			must("quantity", totalType), must("extended_price", amountType), must("discount", totalType),
+			must("tax", totalType),
 			must("return_flag", textType), must("line_status", textType),
 			must("shipped", dateType), must("promised", dateType), must("received", dateType),
 			must("instruction", textType), must("mode", textType), must("comment", textType),
@@ -80,7 +82,8 @@ func (w wholesaler) walk(b *array.RecordBuilder, more func() bool) {
 	}
 }
 
-// orderKey returns the key of the i-th generated order. Keys roughly ascend; they are shuffled by swaps, so they stay unique.
+// orderKey returns the key of the i-th generated order. Keys roughly ascend; they are shuffled by swaps, so they stay
+// unique.
 func (w wholesaler) orderKey(i int64) int64 {
 	if i%16 == 5 {
 		far := randomOf(w.seed, kindTill, i>>12)
@@ -126,8 +129,8 @@ func (w wholesaler) unitPrice(part int64) int64 {
 	return 90_000 + r.below(120_000)
 }
 
-// outcome returns an order line's flags as of the cutoff date. returnFlag is K (kept) or R (returned) once received, and U
-// (unknown) before. status is D (done) once shipped, and O (open) before.
+// outcome returns an order line's flags as of the cutoff date. returnFlag is K (kept) or R (returned) once received,
+// and U (unknown) before. status is D (done) once shipped, and O (open) before.
 func outcome(r *random, shipped, received int64) (returnFlag, status string) {
 	returnFlag = "U"
 	status = "O"

@@ -42,7 +42,8 @@ func TestWholesaleDates(t *testing.T) {
 			t.Fatalf("received %d days after it was shipped; want 1 to 30", after)
 		}
 		if known := l.returnFlag != "U"; known != (l.received <= closing) {
-			t.Fatalf("flag %s of a line received on day %d, with the books closed on day %d", l.returnFlag, l.received, closing)
+			t.Fatalf("flag %s of a line received on day %d, with the books closed on day %d",
+				l.returnFlag, l.received, closing)
 		}
 	}
 }

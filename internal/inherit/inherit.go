@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Pair returns the two ends of a new socket pair: one for this process, and one to pass to a child in exec.Cmd.ExtraFiles.
-// Close the child's end once the child has started.
+// Pair returns the two ends of a new socket pair: one for this process, and one to pass to a child in
+// exec.Cmd.ExtraFiles. Close the child's end once the child has started.
 func Pair() (ours net.Conn, theirs *os.File, err error) {
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

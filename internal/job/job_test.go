@@ -16,8 +16,8 @@ import (
 
 const s = time.Second
 
-// TestSchedule runs each job for 59 simulated seconds. A run takes one second. The node is a follower from second 15 to 35,
-// and the job's signal is sent three times at second 43.
+// TestSchedule runs each job for 59 simulated seconds. A run takes one second. The node is a follower from second 15 to
+// 35, and the job's signal is sent three times at second 43.
 func TestSchedule(t *testing.T) {
 	for want, c := range map[string]struct {
 		job      Job
@@ -29,8 +29,11 @@ func TestSchedule(t *testing.T) {
 		"0 43 44 release@59":               {job: Job{Wake: NewSignal()}},
 		"0 10 release@20 40 50 release@59": {job: Job{Owner: Leader, Every: 10 * s}},
 		"0 25 50 release@59":               {job: Job{Every: 25 * s}, failures: 9},
-		"0 3 8 14 44 release@59":           {job: Job{Every: 30 * s, Retry: retry.Policy{Delay: 2 * s, MaxDelay: 5 * s}}, failures: 3},
-		"":                                 {job: Job{Owner: Leader, Delay: 20 * s, Every: time.Hour}},
+		"0 3 8 14 44 release@59": {
+			job:      Job{Every: 30 * s, Retry: retry.Policy{Delay: 2 * s, MaxDelay: 5 * s}},
+			failures: 3,
+		},
+		"": {job: Job{Owner: Leader, Delay: 20 * s, Every: time.Hour}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
@@ -70,7 +73,10 @@ func TestFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		again := errors.New("again")
-		results := []error{nil, errors.New("no leader"), errors.New("no leader"), errors.New("no disk"), nil, nil, again, context.Canceled}
+		results := []error{
+			nil, errors.New("no leader"), errors.New("no leader"), errors.New("no disk"), nil, nil, again,
+			context.Canceled,
+		}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		start := time.Now()
@@ -90,11 +96,20 @@ func TestFailures(t *testing.T) {
 			got = append(got, strings.TrimSpace(line))
 		}
 		const failed = `WARN msg="background job failed and will be retried" job=repair error=`
-		if want := []string{failed + `"no leader"`, `INFO msg="background job recovered" job=repair after=6s`, failed + "again"}; !slices.Equal(got, want) {
+		if want := []string{
+			failed + `"no leader"`, `INFO msg="background job recovered" job=repair after=6s`, failed + "again",
+		}; !slices.Equal(got, want) {
 			t.Errorf("logged %q; want %q", got, want)
 		}
 		last := start.Add(12 * s)
-		want := Status{Name: "repair", LastRun: last, LastError: again, Failures: 1, FailingSince: last, NextRun: last.Add(4 * s)}
+		want := Status{
+			Name:         "repair",
+			LastRun:      last,
+			LastError:    again,
+			Failures:     1,
+			FailingSince: last,
+			NextRun:      last.Add(4 * s),
+		}
 		if got := r.Status()[0]; got != want {
 			t.Errorf("status %+v; want %+v", got, want)
 		}

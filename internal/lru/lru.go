@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// Cache is an LRU cache. It keeps the latest value even if that value alone exceeds the limit. It is safe for concurrent use.
+// Cache is an LRU cache. It keeps the latest value even if that value alone exceeds the limit. It is safe for
+// concurrent use.
 type Cache[K comparable, V any] struct {
 	limit int64
 

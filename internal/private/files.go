@@ -13,9 +13,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Dir creates the directory base/names… durably with mode 0700, if it does not exist, and returns its path without symbolic
-// links. It fails with fault.PermissionDenied if another user could have put a file into it, or could replace it (see Resolve).
-// So the caller may use plain paths below it. No link below base is followed.
+// Dir creates the directory base/names… durably with mode 0700, if it does not exist, and returns its path without
+// symbolic links. It fails with fault.PermissionDenied if another user could have put a file into it, or could replace
+// it (see Resolve). So the caller may use plain paths below it. No link below base is followed.
 func Dir(base string, names ...string) (string, error) {
 	dir, err := resolve(base, true)
 	if err != nil {
@@ -47,16 +47,17 @@ func checkPrivate(path string) error {
 	case err != nil:
 		return err
 	case info.Mode()&fs.ModeSymlink != 0:
-		return fault.Errorf(fault.PermissionDenied, "%s is a symbolic link", path).WithHint("remove it, or choose another directory")
+		return fault.Errorf(fault.PermissionDenied, "%s is a symbolic link", path).
+			WithHint("remove it, or choose another directory")
 	case stat(info).Uid != self():
 		return ownerError(path, info)
 	}
 	return checkMode(path, info)
 }
 
-// Resolve returns the absolute path of an existing file, without symbolic links. It fails with fault.PermissionDenied if another
-// user could redirect the path: each directory and link on the way must belong to this user or root, and a directory that other
-// users can write must be sticky, like /tmp. These are the rules of OpenSSH's StrictModes.
+// Resolve returns the absolute path of an existing file, without symbolic links. It fails with fault.PermissionDenied
+// if another user could redirect the path: each directory and link on the way must belong to this user or root, and a
+// directory that other users can write must be sticky, like /tmp. These are the rules of OpenSSH's StrictModes.
 func Resolve(path string) (string, error) { return resolve(path, false) }
 
 // maxLinks limits the symbolic links in a path, as Linux does.
@@ -132,7 +133,8 @@ func mkdir(path string) error {
 	return errors.Join(parent.Sync(), parent.Close())
 }
 
-// CheckOwners fails with fault.PermissionDenied if a directory, or an entry of it, belongs to a user other than this user and root.
+// CheckOwners fails with fault.PermissionDenied if a directory, or an entry of it, belongs to a user other than this
+// user and root.
 func CheckOwners(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -151,8 +153,8 @@ func CheckOwners(dir string) error {
 	return nil
 }
 
-// OpenLog opens a file for appending, or creates it with mode 0600. It fails with fault.PermissionDenied if the path is another
-// user's file or symbolic link.
+// OpenLog opens a file for appending, or creates it with mode 0600. It fails with fault.PermissionDenied if the path is
+// another user's file or symbolic link.
 func OpenLog(path string) (*os.File, error) {
 	flags := os.O_WRONLY | os.O_CREATE | os.O_APPEND
 	info, err := os.Lstat(path)
@@ -169,7 +171,8 @@ func OpenLog(path string) (*os.File, error) {
 
 func stat(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat_t) }
 
-// hasTrustedOwner reports whether a file belongs to this user or root. In a user namespace, root's files have the owner of "/".
+// hasTrustedOwner reports whether a file belongs to this user or root. In a user namespace, root's files have the owner
+// of "/".
 func hasTrustedOwner(info fs.FileInfo) bool {
 	owner := stat(info).Uid
 	if owner == self() || owner == 0 {
@@ -190,10 +193,12 @@ func checkMode(path string, info fs.FileInfo) error {
 	if mode := info.Mode(); mode&0o002 == 0 && (mode&0o020 == 0 || isPersonalGroup(stat(info).Gid)) {
 		return nil
 	}
-	return fault.Errorf(fault.PermissionDenied, "other users can write to %s", path).WithHint("choose another path, or: chmod go-w %s", path)
+	return fault.Errorf(fault.PermissionDenied, "other users can write to %s", path).
+		WithHint("choose another path, or: chmod go-w %s", path)
 }
 
-// isPersonalGroup reports whether a group is named after this user. Systems with such groups make new files group-writable.
+// isPersonalGroup reports whether a group is named after this user. Systems with such groups make new files
+// group-writable.
 func isPersonalGroup(id uint32) bool {
 	group, err := user.LookupGroupId(fmt.Sprint(id))
 	return err == nil && group.Name == userName(self())

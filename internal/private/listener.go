@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/tap"
 )
 
-// Identify returns a listener whose connections Refusal can check. A peer is identified on first use, so that a flood of connections
-// does not slow down Accept. l must be a plain TCP listener: add TLS and limits to the result.
+// Identify returns a listener whose connections Refusal can check. A peer is identified on first use, so that a flood
+// of connections does not slow down Accept. l must be a plain TCP listener: add TLS and limits to the result.
 func (u Users) Identify(l net.Listener) net.Listener { return identifier{l, u} }
 
 type identifier struct {
@@ -31,8 +31,8 @@ func (l identifier) Accept() (net.Conn, error) {
 	return checkedConn{conn, &checkedAddr{conn.LocalAddr(), check}}, nil
 }
 
-// checkedConn is a connection whose local address carries the check of its peer, because that is all that TLS, gRPC and net/http
-// pass on to a handler.
+// checkedConn is a connection whose local address carries the check of its peer, because that is all that TLS, gRPC and
+// net/http pass on to a handler.
 type checkedConn struct {
 	net.Conn
 	local *checkedAddr
@@ -46,7 +46,8 @@ type checkedAddr struct {
 // LocalAddr implements net.Conn.
 func (c checkedConn) LocalAddr() net.Addr { return c.local }
 
-// Refusal returns fault.PermissionDenied for the local address of a connection whose peer is unauthorized, and otherwise nil.
+// Refusal returns fault.PermissionDenied for the local address of a connection whose peer is unauthorized, and
+// otherwise nil.
 func Refusal(local net.Addr) error {
 	if addr, ok := local.(*checkedAddr); ok {
 		return addr.check()
@@ -54,8 +55,8 @@ func Refusal(local net.Addr) error {
 	return nil
 }
 
-// Guard is Identify for a port that offers nothing to unauthorized peers. Only their newest few connections stay open, so that
-// they cannot use up the server's connections.
+// Guard is Identify for a port that offers nothing to unauthorized peers. Only their newest few connections stay open,
+// so that they cannot use up the server's connections.
 func (u Users) Guard(l net.Listener) net.Listener { return &guard{Listener: u.Identify(l)} }
 
 // maxRefused limits the open connections of unauthorized peers.
@@ -87,8 +88,8 @@ func (g *guard) Accept() (net.Conn, error) {
 	return conn, nil
 }
 
-// GRPC returns the option that makes a gRPC server reject the calls of unauthorized peers before it reads their messages.
-// onRefusal receives each rejection, and returns the error to send.
+// GRPC returns the option that makes a gRPC server reject the calls of unauthorized peers before it reads their
+// messages. onRefusal receives each rejection, and returns the error to send.
 func GRPC(onRefusal func(method string, from net.Addr, reason error) error) grpc.ServerOption {
 	return grpc.InTapHandle(func(ctx context.Context, call *tap.Info) (context.Context, error) {
 		from, _ := peer.FromContext(ctx) // a server always sets it
@@ -99,9 +100,9 @@ func GRPC(onRefusal func(method string, from net.Addr, reason error) error) grpc
 	})
 }
 
-// CheckRequest returns fault.PermissionDenied for an HTTP request of an unauthorized peer. It also rejects requests that a web
-// page has caused, because the socket of a browser belongs to its user. The caller must check the Host header, against DNS
-// rebinding.
+// CheckRequest returns fault.PermissionDenied for an HTTP request of an unauthorized peer. It also rejects requests
+// that a web page has caused, because the socket of a browser belongs to its user. The caller must check the Host
+// header, against DNS rebinding.
 func CheckRequest(r *http.Request) error {
 	site := r.Header.Get("Sec-Fetch-Site") // "none": typed into the address bar
 	if site == "cross-site" || site == "same-site" || r.Header.Get("Origin") != "" {

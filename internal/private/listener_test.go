@@ -25,7 +25,8 @@ func needRoot(t *testing.T) {
 	}
 }
 
-// connect returns a socket that belongs to uid and is connected to host, on the port of l. The host decides the socket's family.
+// connect returns a socket that belongs to uid and is connected to host, on the port of l. The host decides the
+// socket's family.
 func connect(t *testing.T, uid int, host string, l net.Listener) *net.TCPConn {
 	ip := netip.MustParseAddr(host)
 	port := l.Addr().(*net.TCPAddr).Port
@@ -41,7 +42,8 @@ func connect(t *testing.T, uid int, host string, l net.Listener) *net.TCPConn {
 	fd, err := unix.Socket(family, unix.SOCK_STREAM, 0)
 	_ = unix.Setfsuid(0)
 	runtime.UnlockOSThread()
-	if err == nil && ip.Is4() { // a port that connect chooses may be shared with other connections, and could not be bound again
+	if err == nil && ip.Is4() {
+		// a port that connect chooses may be shared with other connections, and could not be bound again
 		err = unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 8, 9, 11}})
 	}
 	if err == nil {
@@ -86,7 +88,8 @@ func TestPeersAreKnownByTheirSockets(t *testing.T) {
 				client := connect(t, uid, host, l)
 				conn := accept(t, kit.Must(ParseUsers("root, 1002")).Identify(l))
 				err := Refusal(conn.LocalAddr())
-				if admitted != (err == nil) || (!admitted && !strings.Contains(err.Error(), fmt.Sprint("--allow-users ", uid))) {
+				if admitted != (err == nil) ||
+					(!admitted && !strings.Contains(err.Error(), fmt.Sprint("--allow-users ", uid))) {
 					t.Errorf("user %d: %v", uid, err)
 				}
 
@@ -99,8 +102,8 @@ func TestPeersAreKnownByTheirSockets(t *testing.T) {
 	}
 }
 
-// TestDisconnectedPeersAreRefused: a request can be read after its sender has closed the socket, which then reports root or
-// nothing, and whose port another user may have taken.
+// TestDisconnectedPeersAreRefused: a request can be read after its sender has closed the socket, which then reports
+// root or nothing, and whose port another user may have taken.
 func TestDisconnectedPeersAreRefused(t *testing.T) {
 	reset := func(c *net.TCPConn) {
 		_ = c.SetLinger(0)
@@ -166,8 +169,13 @@ func TestParseUsers(t *testing.T) {
 
 func TestWebPagesAreRefused(t *testing.T) {
 	for header, refused := range map[string]bool{
-		"Sec-Fetch-Site: cross-site": true, "Sec-Fetch-Site: same-site": true, "Origin: https://evil.example": true, "Origin: null": true,
-		"Sec-Fetch-Site: none": false, "Sec-Fetch-Site: same-origin": false, "Accept: */*": false,
+		"Sec-Fetch-Site: cross-site":   true,
+		"Sec-Fetch-Site: same-site":    true,
+		"Origin: https://evil.example": true,
+		"Origin: null":                 true,
+		"Sec-Fetch-Site: none":         false,
+		"Sec-Fetch-Site: same-origin":  false,
+		"Accept: */*":                  false,
 	} {
 		r := httptest.NewRequest("GET", "/", nil)
 		name, value, _ := strings.Cut(header, ": ")

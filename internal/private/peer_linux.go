@@ -23,10 +23,11 @@ type socket struct {
 	inode uint32 // 0: no process has it open
 }
 
-// connected reports whether a process has the socket open and can receive on it. The owner of any other socket means nothing: a
-// closed socket reports root, and a lookup without an exact match returns the listener on that port.
+// connected reports whether a process has the socket open and can receive on it. The owner of any other socket means
+// nothing: a closed socket reports root, and a lookup without an exact match returns the listener on that port.
 func (s socket) connected() bool {
-	return s.inode != 0 && (s.state == unix.BPF_TCP_ESTABLISHED || s.state == unix.BPF_TCP_FIN_WAIT1 || s.state == unix.BPF_TCP_FIN_WAIT2)
+	return s.inode != 0 &&
+		(s.state == unix.BPF_TCP_ESTABLISHED || s.state == unix.BPF_TCP_FIN_WAIT1 || s.state == unix.BPF_TCP_FIN_WAIT2)
 }
 
 // peerUser returns the owner of the socket at the other end of a TCP connection.
@@ -76,7 +77,8 @@ var unmappedUser = sync.OnceValue(func() int64 {
 	return id
 })
 
-// hasSockDiag is set by the first successful query, because a kernel without sock_diag answers as if the socket did not exist.
+// hasSockDiag is set by the first successful query, because a kernel without sock_diag answers as if the socket did not
+// exist.
 var hasSockDiag atomic.Bool
 
 // findSocket returns the socket with the given local and remote address.
@@ -120,7 +122,12 @@ type diagID struct {
 
 func newDiagRequest(local, remote netip.AddrPort) *diagRequest {
 	const all = ^uint32(0)
-	r := &diagRequest{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, States: all, ID: diagID{Cookie: [2]uint32{all, all}}}
+	r := &diagRequest{
+		Family:   unix.AF_INET6,
+		Protocol: unix.IPPROTO_TCP,
+		States:   all,
+		ID:       diagID{Cookie: [2]uint32{all, all}},
+	}
 	r.Header = unix.NlMsghdr{Len: uint32(binary.Size(r)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}
 	if local.Addr().Is4() {
 		r.Family = unix.AF_INET // also finds an IPv6 socket with mapped addresses
@@ -135,7 +142,9 @@ func newDiagRequest(local, remote netip.AddrPort) *diagRequest {
 
 // querySocket looks a socket up with sock_diag, in constant time.
 func querySocket(local, remote netip.AddrPort) (socket, error) {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG)
+	fd, err := unix.Socket(
+		unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG,
+	)
 	if err != nil {
 		return socket{}, fmt.Errorf("sock_diag: %w", err)
 	}

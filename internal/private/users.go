@@ -1,12 +1,13 @@
-// Package private protects a process from the other users of its machine: its ports, if it has no logins, and its files.
+// Package private protects a process from the other users of its machine: its ports, if it has no logins, and its
+// files.
 //
 //	users, err := private.ParseUsers("ana,1002")
 //	server := grpc.NewServer(private.GRPC(logRefusal))
 //	err = server.Serve(users.Guard(listener))
 //
-// A peer is identified by the owner of its socket, which the kernel reports (decision 0181). The connection of an unauthorized peer
-// is still accepted, so that the server can send the reason in its own protocol. So the server must call Refusal, CheckRequest or
-// GRPC before it serves a connection.
+// A peer is identified by the owner of its socket, which the kernel reports (decision 0181). The connection of an
+// unauthorized peer is still accepted, so that the server can send the reason in its own protocol. So the server must
+// call Refusal, CheckRequest or GRPC before it serves a connection.
 package private
 
 import (
@@ -28,14 +29,15 @@ const (
 	Usage = "`USER,…`: other local users who get full access to a node without logins: names, ids, or all"
 )
 
-// Users is an immutable set of local users. It always includes the user of this process, and root, who can read the process's
-// memory anyway. The zero value includes nobody else.
+// Users is an immutable set of local users. It always includes the user of this process, and root, who can read the
+// process's memory anyway. The zero value includes nobody else.
 type Users struct {
 	all bool
 	ids []uint32
 }
 
-// ParseUsers parses a comma-separated list of user names, user ids, or the word all. It fails with fault.InvalidArgument.
+// ParseUsers parses a comma-separated list of user names, user ids, or the word all. It fails with
+// fault.InvalidArgument.
 func ParseUsers(list string) (Users, error) {
 	var u Users
 	for name := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' || r == ' ' }) {
@@ -46,7 +48,8 @@ func ParseUsers(list string) (Users, error) {
 
 		id, err := lookup(name)
 		if err != nil {
-			return Users{}, fault.Errorf(fault.InvalidArgument, "--%s: user %q is not in /etc/passwd", Flag, name).WithHint("use the user id: id -u %s", name)
+			return Users{}, fault.Errorf(fault.InvalidArgument, "--%s: user %q is not in /etc/passwd", Flag, name).
+				WithHint("use the user id: id -u %s", name)
 		}
 		u.ids = append(u.ids, id)
 	}
@@ -83,11 +86,13 @@ func (u Users) check(conn net.Conn) error {
 	id, err := peerUser(conn)
 	switch {
 	case err != nil:
-		return fault.Errorf(fault.PermissionDenied, "this server is private to user %s, and cannot identify the client's user: %w", userName(self()), err).
+		return fault.Errorf(fault.PermissionDenied,
+			"this server is private to user %s, and cannot identify the client's user: %w", userName(self()), err).
 			WithHint("if you trust all users on the server's machine, restart it with --%s all", Flag)
 	case id == self() || id == 0 || slices.Contains(u.ids, id):
 		return nil
 	}
-	return fault.Errorf(fault.PermissionDenied, "user %s may not connect: this server is private to user %s", userName(id), userName(self())).
+	return fault.Errorf(fault.PermissionDenied, "user %s may not connect: this server is private to user %s",
+		userName(id), userName(self())).
 		WithHint("its owner can restart it with --%s %s", Flag, userName(id))
 }

@@ -67,8 +67,8 @@ func (m *Meter) Rows() (done, expected int64) {
 	return m.done.Load(), m.expected.Load()
 }
 
-// Meters is a registry of the meters of a node's running statements, by id. The zero value is ready to use, and safe for
-// concurrent use.
+// Meters is a registry of the meters of a node's running statements, by id. The zero value is ready to use, and safe
+// for concurrent use.
 type Meters struct {
 	mu   sync.Mutex
 	byID map[string]*entry

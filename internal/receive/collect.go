@@ -8,12 +8,13 @@ import (
 	"github.com/tarnlake/tarn/internal/share"
 )
 
-// used is a sentinel that becomes garbage together with a processed message, so that its cleanup signals when the message's
-// memory is free. It contains a pointer, because the runtime may delay freeing small objects without pointers.
+// used is a sentinel that becomes garbage together with a processed message, so that its cleanup signals when the
+// message's memory is free. It contains a pointer, because the runtime may delay freeing small objects without
+// pointers.
 type used struct{ *Memory }
 
-// retire returns a message's bytes to the budget only after the garbage collector has freed them. Otherwise a client that sends
-// a series of 60 MB messages would fill the memory between two collections.
+// retire returns a message's bytes to the budget only after the garbage collector has freed them. Otherwise a client
+// that sends a series of 60 MB messages would fill the memory between two collections.
 func (m *Memory) retire(lease *share.Lease) {
 	m.used.Add(1)
 	cleanup.Add(&used{m}, func() { m.free(lease) })

@@ -9,7 +9,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// maxFields limits the fields of a long message. Each empty element of a descriptor's path has two bytes, but needs 16 when decoded.
+// maxFields limits the fields of a long message. Each empty element of a descriptor's path has two bytes, but needs 16
+// when decoded.
 const maxFields = 1000
 
 // checkFields rejects a long message that would need much more memory than its size when it is decoded into v.
@@ -25,10 +26,12 @@ func checkFields(data mem.BufferSlice, v any) error {
 		tag, _ := binary.ReadUvarint(r)
 		value, err := binary.ReadUvarint(r)
 		field, kind := protowire.DecodeTag(tag)
-		if err != nil || (kind != protowire.VarintType && (kind != protowire.BytesType || value > uint64(r.Remaining()))) {
+		if err != nil ||
+			(kind != protowire.VarintType && (kind != protowire.BytesType || value > uint64(r.Remaining()))) {
 			return fault.Errorf(fault.BadInput, "the message is not a valid Flight message")
 		}
-		if kind == protowire.BytesType && (!hasDescriptor || field != descriptorField) { // the fields of a descriptor count, too
+		if kind == protowire.BytesType && (!hasDescriptor || field != descriptorField) {
+			// the fields of a descriptor count, too
 			_, _ = r.Discard(int(value)) // the bytes are there
 		}
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/tarnlake/tarn/internal/share"
 )
 
-// Put is a DoPut stream that rejects invalid messages before Arrow's reader sees them, because the reader trusts every length field.
+// Put is a DoPut stream that rejects invalid messages before Arrow's reader sees them, because the reader trusts every
+// length field.
 type Put struct {
 	flight.FlightService_DoPutServer
 	decoded      allocator
@@ -28,14 +29,15 @@ func (m *Memory) Put(from flight.FlightService_DoPutServer) *Put {
 	return &Put{FlightService_DoPutServer: from, decoded: decoded, kept: m.Keep(ctx), dictionaries: map[int64]int64{}}
 }
 
-// Allocator returns the allocator for the stream's batches. Beyond the budget it panics with an error that wraps wire.ErrBudget,
-// which Arrow's reader recovers.
+// Allocator returns the allocator for the stream's batches. Beyond the budget it panics with an error that wraps
+// wire.ErrBudget, which Arrow's reader recovers.
 func (s *Put) Allocator() memory.Allocator { return &s.decoded }
 
 // Last returns the size of the last message, in bytes.
 func (s *Put) Last() int64 { return s.last }
 
-// Total returns the bytes that the stream has received or allocated so far. That bounds the memory of batches that are kept.
+// Total returns the bytes that the stream has received or allocated so far. That bounds the memory of batches that are
+// kept.
 func (s *Put) Total() int64 { return s.received + s.decoded.total }
 
 // Close returns the stream's schema, dictionaries and last batch to the budget.
@@ -64,7 +66,8 @@ func (s *Put) Recv() (*flight.FlightData, error) {
 	}
 
 	if m.BodyBytes < 0 || m.BodyBytes > int64(len(d.GetDataBody())) {
-		return nil, fault.Errorf(fault.BadInput, "a message declares a body of %d bytes but has %d", m.BodyBytes, len(d.GetDataBody()))
+		return nil, fault.Errorf(fault.BadInput, "a message declares a body of %d bytes but has %d",
+			m.BodyBytes, len(d.GetDataBody()))
 	}
 
 	if m.IsDictionary {
@@ -74,8 +77,8 @@ func (s *Put) Recv() (*flight.FlightData, error) {
 	return d, err
 }
 
-// A schema message has a few FlatBuffers tables for each field, including nested fields. Arrow's reader keeps up to tableBytes
-// for each table.
+// A schema message has a few FlatBuffers tables for each field, including nested fields. Arrow's reader keeps up to
+// tableBytes for each table.
 const (
 	tableBytes      = 512
 	maxSchemaTables = 500_000
@@ -88,9 +91,11 @@ func (s *Put) keepSchema(m wire.Message) error {
 	case s.hasSchema || size <= CallBytes:
 		return nil
 	case m.Tables > maxSchemaTables:
-		return fault.Errorf(fault.LimitExceeded, "the schema of the stream is too large: it has more columns than a table can have")
+		return fault.Errorf(fault.LimitExceeded,
+			"the schema of the stream is too large: it has more columns than a table can have")
 	case !s.kept.Add(size):
-		return fault.Errorf(fault.LimitExceeded, "the server has no memory for a schema of %d bytes while other streams are running", size).
+		return fault.Errorf(fault.LimitExceeded,
+			"the server has no memory for a schema of %d bytes while other streams are running", size).
 			WithHint("send fewer columns, or fewer streams at once")
 	}
 	s.hasSchema = true
@@ -104,7 +109,8 @@ func (s *Put) keepDictionary(m wire.Message) error {
 		s.dictionaries[m.DictionaryID] = 0
 	}
 	if !s.kept.Add(s.last) {
-		return fault.Errorf(fault.LimitExceeded, "the server has no memory for a dictionary of %d bytes while other streams are running", s.last).
+		return fault.Errorf(fault.LimitExceeded,
+			"the server has no memory for a dictionary of %d bytes while other streams are running", s.last).
 			WithHint("send columns without dictionary encoding, or fewer streams at once")
 	}
 	s.dictionaries[m.DictionaryID] += s.last
@@ -122,7 +128,8 @@ type allocator struct {
 func (a *allocator) take(size int) {
 	a.total += int64(size)
 	if !a.lease.Add(int64(size)) {
-		panic(fmt.Errorf("%w: the batches in progress need more than %d MiB; send smaller batches, or fewer at once", wire.ErrBudget, a.limit>>20))
+		panic(fmt.Errorf("%w: the batches in progress need more than %d MiB; send smaller batches, or fewer at once",
+			wire.ErrBudget, a.limit>>20))
 	}
 }
 

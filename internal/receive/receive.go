@@ -1,13 +1,13 @@
-// Package receive reads the messages of clients within a memory budget. gRPC limits only the size of one message: a hundred
-// clients that send 64 MiB each would make a server hold 6 GiB.
+// Package receive reads the messages of clients within a memory budget. gRPC limits only the size of one message: a
+// hundred clients that send 64 MiB each would make a server hold 6 GiB.
 //
 //	memory := receive.New(128<<20, 64<<20, "--memory-limit of the node")
 //	server := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()), grpc.ChainStreamInterceptor(memory.Interceptor(desc.ServiceName), …))
 //	server.RegisterService(memory.Service(desc), impl)
 //
-// A message waits at its client until the server has memory for it. The memory is released when the handler has asked for the
-// next message, or returned, and the garbage collector has run. Short messages never wait, so that queries are answered while
-// many clients send rows. Calls and memory are shared among the users that share.CallerOf names.
+// A message waits at its client until the server has memory for it. The memory is released when the handler has asked
+// for the next message, or returned, and the garbage collector has run. Short messages never wait, so that queries are
+// answered while many clients send rows. Calls and memory are shared among the users that share.CallerOf names.
 package receive
 
 import (
@@ -27,8 +27,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// CallBytes is the memory that each call may use outside the budget, because gRPC receives that much before the handler reads
-// it. Longer messages count against the budget.
+// CallBytes is the memory that each call may use outside the budget, because gRPC receives that much before the handler
+// reads it. Longer messages count against the budget.
 const CallBytes = 64 << 10
 
 // Memory is the memory budget for the messages of all clients. It is safe for concurrent use.
@@ -46,10 +46,10 @@ type Memory struct {
 	patience   func(size int64) time.Duration // time limit for a message to arrive while other messages wait
 }
 
-// New returns a budget of limit bytes, at least 2*maxMessage, for incoming messages of at most maxMessage bytes. In addition,
-// decompressed batches may take limit bytes and unread responses limit/2, handlers may reserve limit/4 bytes with Keep, and
-// concurrent calls are capped so that their short messages total at most limit/2 bytes. There are reserves for other users; see
-// share.WithReserve. Errors name flag as the setting that raises the limits.
+// New returns a budget of limit bytes, at least 2*maxMessage, for incoming messages of at most maxMessage bytes. In
+// addition, decompressed batches may take limit bytes and unread responses limit/2, handlers may reserve limit/4 bytes
+// with Keep, and concurrent calls are capped so that their short messages total at most limit/2 bytes. There are
+// reserves for other users; see share.WithReserve. Errors name flag as the setting that raises the limits.
 func New(limit, maxMessage int64, flag string) *Memory {
 	limit = max(limit, 2*maxMessage)
 	pool := func(limit int64) *share.Pool { return share.NewPool(share.WithReserve(limit)) }
@@ -79,7 +79,9 @@ func (m *Memory) unary(handle grpc.MethodHandler) grpc.MethodHandler {
 		defer leave()
 		release := nothing
 		defer func() { release() }()
-		response, err := handle(srv, ctx, func(v any) (err error) { release, err = m.receive(ctx, v, read); return err }, around)
+		response, err := handle(
+			srv, ctx, func(v any) (err error) { release, err = m.receive(ctx, v, read); return err }, around,
+		)
 		if err != nil {
 			return nil, err
 		}
@@ -120,14 +122,17 @@ func (m *Memory) enter(ctx context.Context) (_ context.Context, leave func(), er
 	}
 	if !call.Set(1) {
 		leave()
-		return nil, nil, fault.Errorf(fault.Unavailable, "too many calls are in progress: the limit is %d, and this user has reached its fair share", m.calls.Limit()).
+		return nil, nil, fault.Errorf(fault.Unavailable,
+			"too many calls are in progress: the limit is %d, and this user has reached its fair share",
+			m.calls.Limit()).
 			WithHint("try again, read or cancel open results, or raise %s", m.flag)
 	}
 	return ctx, leave, nil
 }
 
 // errEvicted has the code of a cancellation, because an evicted write may have been committed.
-var errEvicted = fault.Errorf(fault.Canceled, "the call was canceled for another user: too many calls are in progress, and this user has the most calls").
+var errEvicted = fault.Errorf(fault.Canceled,
+	"the call was canceled for another user: too many calls are in progress, and this user has the most calls").
 	WithHint("run fewer calls at once")
 
 func nothing() {}
@@ -161,7 +166,8 @@ func (s *counted) RecvMsg(v any) (err error) {
 	return err
 }
 
-// Keep returns an empty lease for the bytes that a handler holds for longer than one message. The handler must close it.
+// Keep returns an empty lease for the bytes that a handler holds for longer than one message. The handler must close
+// it.
 func (m *Memory) Keep(ctx context.Context) *share.Lease {
 	return m.kept.Open(share.CallerOf(ctx).User, nil)
 }
@@ -179,8 +185,8 @@ type transport interface {
 	Read(n int) (mem.BufferSlice, error)
 }
 
-// receive waits for memory and reads one message into v. release frees that memory. A stream without a transport, as in tests,
-// is read with the function other.
+// receive waits for memory and reads one message into v. release frees that memory. A stream without a transport, as in
+// tests, is read with the function other.
 func (m *Memory) receive(ctx context.Context, v any, other func(any) error) (release func(), err error) {
 	release = nothing
 	from, ok := grpc.ServerTransportStreamFromContext(ctx).(transport)
@@ -218,10 +224,12 @@ func (m *Memory) length(from transport) (int64, error) {
 	}
 	size := int64(binary.BigEndian.Uint32(header[1:]))
 	if header[0] != 0 {
-		return 0, fault.Errorf(fault.Unsupported, "the message is compressed by gRPC").WithHint("compress the record batches instead, as Arrow defines it")
+		return 0, fault.Errorf(fault.Unsupported, "the message is compressed by gRPC").
+			WithHint("compress the record batches instead, as Arrow defines it")
 	}
 	if size > m.maxMessage {
-		return 0, fault.Errorf(fault.LimitExceeded, "a message has %d bytes; this server accepts %d", size, m.maxMessage).
+		return 0, fault.Errorf(fault.LimitExceeded, "a message has %d bytes; this server accepts %d",
+			size, m.maxMessage).
 			WithHint("send smaller batches, or raise %s", m.flag)
 	}
 	return size, nil
@@ -262,14 +270,15 @@ func (m *Memory) acquire(ctx context.Context, bytes int64) (*share.Lease, error)
 	return m.messages.Wait(ctx, user, bytes)
 }
 
-// patience returns how long a message of size bytes may take to arrive. After that, the call fails and its memory reservation
-// is released if other messages are waiting for memory.
+// patience returns how long a message of size bytes may take to arrive. After that, the call fails and its memory
+// reservation is released if other messages are waiting for memory.
 func patience(size int64) time.Duration {
 	const minRate = 1 << 20 // bytes per second
 	return 10*time.Second + time.Duration(size)*time.Second/minRate
 }
 
-// read reads a message body, whose memory the lease holds. After an error it closes the lease as soon as gRPC's read ends.
+// read reads a message body, whose memory the lease holds. After an error it closes the lease as soon as gRPC's read
+// ends.
 func (m *Memory) read(from transport, size int64, lease *share.Lease) (mem.BufferSlice, error) {
 	done := make(chan message, 1)
 	go func() {
@@ -301,7 +310,9 @@ type message struct {
 	err  error
 }
 
-var errSlow = fault.Errorf(fault.DeadlineExceeded, "a message is arriving too slowly, and blocks memory that other clients need").WithHint("send smaller batches")
+var errSlow = fault.Errorf(fault.DeadlineExceeded,
+	"a message is arriving too slowly, and blocks memory that other clients need").
+	WithHint("send smaller batches")
 
 // abandon releases a canceled message's memory once gRPC's pending read ends.
 func abandon(done <-chan message, lease *share.Lease) {

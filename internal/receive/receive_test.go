@@ -36,7 +36,12 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	t.Helper()
-	r := &rig{t: t, memory: New(2*maxMessage, maxMessage, "--memory"), received: make(chan int, 100), proceed: make(chan struct{})}
+	r := &rig{
+		t:        t,
+		memory:   New(2*maxMessage, maxMessage, "--memory"),
+		received: make(chan int, 100),
+		proceed:  make(chan struct{}),
+	}
 	desc := grpc.ServiceDesc{
 		ServiceName: "test", HandlerType: (*any)(nil),
 		Streams: []grpc.StreamDesc{{StreamName: "put", ClientStreams: true, ServerStreams: true, Handler: r.put}},
@@ -47,7 +52,8 @@ func newRig(t *testing.T) *rig {
 		at, _ := peer.FromContext(ctx)
 		return share.WithCaller(ctx, share.Caller{Conn: port.Find(at.LocalAddr.String(), at.Addr.String())}), nil
 	}
-	s := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()), grpc.InitialWindowSize(CallBytes), grpc.InTapHandle(caller),
+	s := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()), grpc.InitialWindowSize(CallBytes),
+		grpc.InTapHandle(caller),
 		grpc.ChainStreamInterceptor(r.memory.Interceptor(desc.ServiceName)))
 	s.RegisterService(r.memory.Service(desc), r)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -56,7 +62,8 @@ func newRig(t *testing.T) *rig {
 	}
 	go s.Serve(port.Listen(l))
 	t.Cleanup(s.Stop)
-	r.conn, err = grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithInitialWindowSize(CallBytes),
+	r.conn, err = grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithInitialWindowSize(CallBytes),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(wire.Codec())))
 	if err != nil {
 		t.Fatal(err)
@@ -118,7 +125,9 @@ func TestMessagesWait(t *testing.T) {
 	if len(r.received) != 0 {
 		t.Error("a second message was received without memory for it")
 	}
-	err := r.conn.Invoke(t.Context(), "/test/get", &flight.FlightData{DataBody: make([]byte, 1000)}, &flight.FlightData{})
+	err := r.conn.Invoke(
+		t.Context(), "/test/get", &flight.FlightData{DataBody: make([]byte, 1000)}, &flight.FlightData{},
+	)
 	if err != nil {
 		t.Errorf("a short call: %v", err)
 	}
@@ -182,7 +191,10 @@ func TestManyFields(t *testing.T) {
 	if !fault.IsCode(err, fault.LimitExceeded) {
 		t.Errorf("%v; want LIMIT_EXCEEDED", err)
 	}
-	long := &flight.FlightData{FlightDescriptor: &flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: make([]byte, CallBytes)}, DataBody: []byte{1}}
+	long := &flight.FlightData{
+		FlightDescriptor: &flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: make([]byte, CallBytes)},
+		DataBody:         []byte{1},
+	}
 	if err := r.conn.Invoke(t.Context(), "/test/get", long, &flight.FlightData{}); err != nil {
 		t.Errorf("a long command: %v", err)
 	}

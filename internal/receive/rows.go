@@ -6,8 +6,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Rows reads the record batches of a Flight stream. Unlike flight.Reader, it releases the current batch before it waits for the
-// next batch. Otherwise each idle stream would hold its last message outside the memory budget.
+// Rows reads the record batches of a Flight stream. Unlike flight.Reader, it releases the current batch before it waits
+// for the next batch. Otherwise each idle stream would hold its last message outside the memory budget.
 type Rows struct {
 	*ipc.Reader
 	messages *messages

@@ -23,7 +23,10 @@ type recorded struct {
 
 func (r *recorded) Send(d *flight.FlightData) error {
 	r.messages = append(r.messages, &flight.FlightData{
-		FlightDescriptor: d.FlightDescriptor, DataHeader: bytes.Clone(d.DataHeader), DataBody: bytes.Clone(d.DataBody), AppMetadata: bytes.Clone(d.AppMetadata),
+		FlightDescriptor: d.FlightDescriptor,
+		DataHeader:       bytes.Clone(d.DataHeader),
+		DataBody:         bytes.Clone(d.DataBody),
+		AppMetadata:      bytes.Clone(d.AppMetadata),
 	})
 	return nil
 }

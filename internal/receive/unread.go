@@ -14,15 +14,17 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// gRPC keeps a call's last responses until the client reads them, even after the call has ended, and only closing the connection frees
-// them. So responses that stay unread count toward their user's share, and an eviction closes their connection.
+// gRPC keeps a call's last responses until the client reads them, even after the call has ended, and only closing the
+// connection frees them. So responses that stay unread count toward their user's share, and an eviction closes their
+// connection.
 
 const (
 	readTime    = time.Second // after the end of a call, until its unread responses count
 	streamBytes = 4 << 10     // of gRPC's state for a call
 )
 
-var errUnread = fault.Errorf(fault.LimitExceeded, "the connection was closed, because its unread results held memory that other calls need")
+var errUnread = fault.Errorf(fault.LimitExceeded,
+	"the connection was closed, because its unread results held memory that other calls need")
 
 // outbox tracks the responses of a call that gRPC has not written yet. It is safe for concurrent use.
 type outbox struct {
@@ -33,7 +35,8 @@ type outbox struct {
 	empty   context.CancelFunc
 }
 
-// newOutbox returns the outbox of a call, which the caller must close. It is nil, and tracks nothing, if the connection has no shares.
+// newOutbox returns the outbox of a call, which the caller must close. It is nil, and tracks nothing, if the connection
+// has no shares.
 func (m *Memory) newOutbox(ctx context.Context) *outbox {
 	caller := share.CallerOf(ctx)
 	if caller.Conn == nil {
@@ -85,7 +88,8 @@ func (o *outbox) close() {
 	context.AfterFunc(o.emptied, func() { late.Stop() })
 }
 
-// markerMemory backs the empty buffers that end responses. gRPC returns only buffers with such a capacity to their pool.
+// markerMemory backs the empty buffers that end responses. gRPC returns only buffers with such a capacity to their
+// pool.
 var markerMemory [4 << 10]byte
 
 // onFree is a mem.BufferPool that only reports when its buffer is freed.

@@ -19,10 +19,12 @@ type Policy struct {
 	Timeout  time.Duration // a failure later than this after the start is final; 0: unlimited
 	Delay    time.Duration // delay after the first failure
 	MaxDelay time.Duration // the delay doubles after each failure up to this limit; 0: constant delay
-	Jitter   bool          // multiplies each delay by a random factor from 0.5 to 1.5, so that clients do not retry in step
+	// multiplies each delay by a random factor from 0.5 to 1.5, so that clients do not retry in step
+	Jitter bool
 }
 
-// Do calls try until it returns again == false, a limit is reached or ctx ends. It returns the error of the last attempt.
+// Do calls try until it returns again == false, a limit is reached or ctx ends. It returns the error of the last
+// attempt.
 func (p Policy) Do(ctx context.Context, try func() (again bool, err error)) error {
 	start := time.Now()
 	for attempt := 1; ; attempt++ {

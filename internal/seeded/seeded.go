@@ -2,8 +2,9 @@
 //
 //	slot := seeded.Word(id) >> shift
 //
-// With a fixed hash function, a client can choose values that all collide, and make a hash table quadratic (hash flooding: Crosby
-// and Wallach, USENIX Security 2003). The hashes must not be stored or sent. All functions are safe for concurrent use.
+// With a fixed hash function, a client can choose values that all collide, and make a hash table quadratic (hash
+// flooding: Crosby and Wallach, USENIX Security 2003). The hashes must not be stored or sent. All functions are safe
+// for concurrent use.
 package seeded
 
 import (
@@ -16,10 +17,12 @@ var (
 	bytesSeed = maphash.MakeSeed()
 )
 
-// Word hashes an integer by Fibonacci hashing, which spreads consecutive values evenly. Use only the high bits of the result.
+// Word hashes an integer by Fibonacci hashing, which spreads consecutive values evenly. Use only the high bits of the
+// result.
 func Word(x uint64) uint64 { return (x ^ wordSeed) * 0x9e3779b97f4a7c15 }
 
-// Mixed is like Word with a second round, for large tables: all bits of the result are usable, whatever pattern the values have.
+// Mixed is like Word with a second round, for large tables: all bits of the result are usable, whatever pattern the
+// values have.
 func Mixed(x uint64) uint64 {
 	h := Word(x)
 	return (h ^ h>>32) * 0xd6e8feb86659fd93

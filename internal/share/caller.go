@@ -27,8 +27,8 @@ func CallerOf(ctx context.Context) Caller {
 // cancelTime is how long a canceled call may take to return.
 const cancelTime = time.Second
 
-// Evictable returns a context for a call, which evict cancels. gRPC cannot interrupt a call that waits for its client, so the
-// connection is closed unless the call returns in time. Call done when it returns.
+// Evictable returns a context for a call, which evict cancels. gRPC cannot interrupt a call that waits for its client,
+// so the connection is closed unless the call returns in time. Call done when it returns.
 func Evictable(ctx context.Context) (_ context.Context, evict func(reason error), done func()) {
 	conn := CallerOf(ctx).Conn
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -1,11 +1,12 @@
-// Package share divides the connections, calls and memory of a server among its users, and ends them when a credential is revoked.
-// Every port uses it. For
+// Package share divides the connections, calls and memory of a server among its users, and ends them when a credential
+// is revoked. Every port uses it. For
 //
 //	sessions := share.NewPool(share.Limits{Max: 100})
 //	lease := sessions.Open("ann", disconnect)
 //	ok := lease.Set(1)
 //
-// Ann may open 100 sessions. Bob then gets in, because Ann's least recently used session is disconnected, until both have 50.
+// Ann may open 100 sessions. Bob then gets in, because Ann's least recently used session is disconnected, until both
+// have 50.
 //
 //	pool.go     max-min fair shares of one resource
 //	wait.go     waiting for a share, in round-robin order
@@ -29,11 +30,12 @@ type Limits struct {
 	EvictOwn bool  // a user's idle leases also give way to the same user's new requests
 }
 
-// WithReserve returns limits with a reserve of a quarter, from which other users are served without waiting or evictions.
+// WithReserve returns limits with a reserve of a quarter, from which other users are served without waiting or
+// evictions.
 func WithReserve(limit int64) Limits { return Limits{Max: limit, Reserve: (limit + 3) / 4} }
 
-// Pool is a limited resource. When it is full, the user who holds the most gives way to users who hold less. It is safe for
-// concurrent use.
+// Pool is a limited resource. When it is full, the user who holds the most gives way to users who hold less. It is safe
+// for concurrent use.
 type Pool struct {
 	limits Limits
 
@@ -78,8 +80,8 @@ func (p *Pool) Used() int64 {
 	return p.used
 }
 
-// Open returns an empty lease, which the caller must close. An eviction closes the lease and calls evict, which must free the
-// resource soon and must not block. If evict is nil, the lease is never evicted.
+// Open returns an empty lease, which the caller must close. An eviction closes the lease and calls evict, which must
+// free the resource soon and must not block. If evict is nil, the lease is never evicted.
 func (p *Pool) Open(user string, evict func()) *Lease {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -93,8 +95,8 @@ func (p *Pool) Open(user string, evict func()) *Lease {
 	return l
 }
 
-// Set changes the lease's amount, and evicts other leases if necessary. It reports false, and keeps the old amount, if there is no
-// room or the lease is closed. It never waits, and never overtakes a waiter.
+// Set changes the lease's amount, and evicts other leases if necessary. It reports false, and keeps the old amount, if
+// there is no room or the lease is closed. It never waits, and never overtakes a waiter.
 func (l *Lease) Set(amount int64) bool { return l.resize(func() int64 { return amount }) }
 
 // Add is like Set, for a positive or negative change. The amount never falls below zero.
@@ -170,7 +172,8 @@ func (l *Lease) add(change int64) {
 	l.pool.used += change
 }
 
-// Busy marks the lease as in use until done is called. Idle leases are evicted first, the least recently used before the others.
+// Busy marks the lease as in use until done is called. Idle leases are evicted first, the least recently used before
+// the others.
 func (l *Lease) Busy() (done func()) {
 	l.use(1)
 	return func() { l.use(-1) }

@@ -17,13 +17,14 @@ type PortConfig struct {
 	Anonymous int // connections that have not logged in
 	Users     int // connections that have logged in
 
-	// Linger is the time between the end of a connection's context and its closing, in which the server can send the reason.
+	// Linger is the time between the end of a connection's context and its closing, in which the server can send the
+	// reason.
 	Linger time.Duration
 }
 
-// Port has the connections of a listening port. Anonymous connections have their own limit, at which a new one replaces the oldest
-// from the address with the most. So they never displace a user's connection, and never keep a new one out. It is safe for
-// concurrent use.
+// Port has the connections of a listening port. Anonymous connections have their own limit, at which a new one replaces
+// the oldest from the address with the most. So they never displace a user's connection, and never keep a new one out.
+// It is safe for concurrent use.
 type Port struct {
 	linger    time.Duration
 	anonymous *Pool
@@ -37,7 +38,11 @@ type endpoints struct{ local, remote string }
 
 // NewPort returns a port without connections.
 func NewPort(cfg PortConfig) *Port {
-	return &Port{linger: cfg.Linger, anonymous: NewAnonymous(openFiles(cfg.Anonymous)), users: NewPool(Limits{Max: int64(openFiles(cfg.Users))})}
+	return &Port{
+		linger:    cfg.Linger,
+		anonymous: NewAnonymous(openFiles(cfg.Anonymous)),
+		users:     NewPool(Limits{Max: int64(openFiles(cfg.Users))}),
+	}
 }
 
 // openFiles limits a number of connections, so that a process with several ports can still open its files.
@@ -52,8 +57,8 @@ func openFiles(wanted int) int {
 // NewAnonymous returns a pool for at most limit unauthenticated connections; see Pool.Admit.
 func NewAnonymous(limit int) *Pool { return NewPool(Limits{Max: int64(limit), EvictOwn: true}) }
 
-// Admit returns a lease for an unauthenticated connection in a pool from NewAnonymous. Its owner is the client's machine: an IPv4
-// address, or an IPv6 /64.
+// Admit returns a lease for an unauthenticated connection in a pool from NewAnonymous. Its owner is the client's
+// machine: an IPv4 address, or an IPv6 /64.
 func (p *Pool) Admit(from net.Addr, evict func()) *Lease {
 	port, _ := netip.ParseAddrPort(from.String()) // other networks count as one machine
 	addr := port.Addr().Unmap()
@@ -66,13 +71,14 @@ func (p *Pool) Admit(from net.Addr, evict func()) *Lease {
 // Anonymous returns the number of connections that have not logged in.
 func (p *Port) Anonymous() int { return int(p.anonymous.Used()) }
 
-// Listen returns a listener whose connections are of type *Conn and belong to the port. Only one goroutine may accept from it.
+// Listen returns a listener whose connections are of type *Conn and belong to the port. Only one goroutine may accept
+// from it.
 func (p *Port) Listen(l net.Listener) net.Listener {
 	return &listener{Listener: l, port: p, admitted: make([]time.Time, p.anonymous.Limit())}
 }
 
-// floodRate limits the new connections per second while anonymous connections are at their limit, so that each has time to log in:
-// a quarter of a second at a limit of 2,048. The others wait in the kernel's queue.
+// floodRate limits the new connections per second while anonymous connections are at their limit, so that each has time
+// to log in: a quarter of a second at a limit of 2,048. The others wait in the kernel's queue.
 const floodRate = 8192
 
 type listener struct {
@@ -95,7 +101,12 @@ func (l *listener) Accept() (net.Conn, error) {
 	l.admitted[l.next] = time.Now()
 	l.next = (l.next + 1) % len(l.admitted)
 
-	c := &Conn{Conn: raw, port: l.port, id: endpoints{raw.LocalAddr().String(), raw.RemoteAddr().String()}, unwatch: func() {}}
+	c := &Conn{
+		Conn:    raw,
+		port:    l.port,
+		id:      endpoints{raw.LocalAddr().String(), raw.RemoteAddr().String()},
+		unwatch: func() {},
+	}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.lease = l.port.anonymous.Admit(raw.RemoteAddr(), func() {
 		c.cancel(errAnonymous)
@@ -123,8 +134,9 @@ func (p *Port) FindHTTP(r *http.Request) *Conn {
 
 var (
 	errAnonymous = fault.Errorf(fault.LimitExceeded, "too many unauthenticated connections: the oldest was closed")
-	errEvicted   = fault.Errorf(fault.LimitExceeded, "the connection was closed for another user: the connection limit is reached, and this user has the most connections").
-			WithHint("use a smaller connection pool")
+	errEvicted   = fault.Errorf(fault.LimitExceeded, "the connection was closed for another user: "+
+		"the connection limit is reached, and this user has the most connections").
+		WithHint("use a smaller connection pool")
 )
 
 // Conn is a connection of a Port. It is safe for concurrent use. Begin and End accept a nil Conn, which has no limits.
@@ -141,10 +153,12 @@ type Conn struct {
 	unwatch func()
 }
 
-// Context is canceled with the reason when the connection is evicted or closed, or when its user's credential is revoked.
+// Context is canceled with the reason when the connection is evicted or closed, or when its user's credential is
+// revoked.
 func (c *Conn) Context() context.Context { return c.ctx }
 
-// Login moves the connection to a user's share. It fails with fault.LimitExceeded if the port is full and no other user has more.
+// Login moves the connection to a user's share. It fails with fault.LimitExceeded if the port is full and no other user
+// has more.
 func (c *Conn) Login(u User) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -160,7 +174,8 @@ func (c *Conn) Login(u User) error {
 	lease := c.port.users.Open(u.Name, func() { c.End(errEvicted) })
 	if !lease.Set(1) {
 		lease.Close()
-		err := fault.Errorf(fault.LimitExceeded, "too many connections: the limit is %d, and this user has reached its fair share", c.port.users.Limit()).
+		err := fault.Errorf(fault.LimitExceeded,
+			"too many connections: the limit is %d, and this user has reached its fair share", c.port.users.Limit()).
 			WithHint("close idle connections, or use a smaller connection pool")
 		if c.user != nil {
 			c.End(err)
@@ -190,8 +205,8 @@ func (c *Conn) Busy() (done func()) {
 	return c.lease.Busy()
 }
 
-// Begin starts a user's call on a connection whose calls each have a credential. Until done is called, the connection is busy, and
-// ends with that credential even if later calls have another. Errors are those of Login.
+// Begin starts a user's call on a connection whose calls each have a credential. Until done is called, the connection
+// is busy, and ends with that credential even if later calls have another. Errors are those of Login.
 func (c *Conn) Begin(u User) (done func(), err error) {
 	if c == nil {
 		return func() {}, nil

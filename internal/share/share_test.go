@@ -112,7 +112,9 @@ func TestWaitersTakeTurns(t *testing.T) {
 func TestAnonymousByMachine(t *testing.T) {
 	p := NewAnonymous(4)
 	var evicted []string
-	for _, host := range []string{"10.0.0.1", "2001:db8::1", "2001:db8::2", "2001:db8::3", "2001:db8::4", "::ffff:10.0.0.1"} {
+	for _, host := range []string{
+		"10.0.0.1", "2001:db8::1", "2001:db8::2", "2001:db8::3", "2001:db8::4", "::ffff:10.0.0.1",
+	} {
 		p.Admit(&net.TCPAddr{IP: net.ParseIP(host), Port: 5}, func() { evicted = append(evicted, host) })
 	}
 	if got := fmt.Sprint(evicted); got != "[2001:db8::1 2001:db8::2]" {
@@ -120,7 +122,8 @@ func TestAnonymousByMachine(t *testing.T) {
 	}
 }
 
-// TestWatcher: only a revocation ends a credential's watches, and the remaining watches verify it after the first has stopped.
+// TestWatcher: only a revocation ends a credential's watches, and the remaining watches verify it after the first has
+// stopped.
 func TestWatcher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w Watcher

@@ -12,8 +12,8 @@ type waiter struct {
 	granted chan struct{}
 }
 
-// Wait returns a lease that is never evicted, as soon as there is room for it. An amount above the limit counts as the limit. Users
-// take turns, so a request does not queue behind all requests of another user. The only error is ctx.Err.
+// Wait returns a lease that is never evicted, as soon as there is room for it. An amount above the limit counts as the
+// limit. Users take turns, so a request does not queue behind all requests of another user. The only error is ctx.Err.
 func (p *Pool) Wait(ctx context.Context, user string, amount int64) (*Lease, error) {
 	w := &waiter{p.Open(user, nil), min(amount, p.limits.Max), make(chan struct{})}
 	p.enqueue(w)
@@ -46,8 +46,8 @@ func (p *Pool) withdraw(w *waiter) {
 	p.turns = slices.DeleteFunc(p.turns, func(a *account) bool { return len(a.waiters) == 0 })
 }
 
-// grant serves the waiters that fit. It stops at a user who holds nothing, whose large request would otherwise starve. The caller
-// holds the lock.
+// grant serves the waiters that fit. It stops at a user who holds nothing, whose large request would otherwise starve.
+// The caller holds the lock.
 func (p *Pool) grant() {
 	fits := func(a *account) bool { return p.fits(a, a.waiters[0].amount) }
 	for {

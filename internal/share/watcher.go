@@ -16,8 +16,8 @@ type User struct {
 	Name       string // owner of the shares
 	Credential string // identifies the token or certificate
 
-	// Verify fails with fault.Unauthenticated once the credential is revoked or has expired. Other errors end nothing, because an
-	// unreachable cluster has revoked nothing. nil: the credential is always valid.
+	// Verify fails with fault.Unauthenticated once the credential is revoked or has expired. Other errors end nothing,
+	// because an unreachable cluster has revoked nothing. nil: the credential is always valid.
 	Verify func(context.Context) error
 }
 
@@ -37,8 +37,8 @@ const (
 	verifyTimeout = 5 * time.Second
 )
 
-// Watcher verifies each credential that is in use once a second, however many connections and calls use it. The zero value is ready
-// for use. It is safe for concurrent use.
+// Watcher verifies each credential that is in use once a second, however many connections and calls use it. The zero
+// value is ready for use. It is safe for concurrent use.
 type Watcher struct {
 	mu      sync.Mutex
 	watches map[string]map[*watch]bool // by credential
@@ -49,7 +49,8 @@ type watch struct {
 	end    func(error)
 }
 
-// Watch calls end with the reason when the user's credential is no longer valid, unless stop was called before. end must not block.
+// Watch calls end with the reason when the user's credential is no longer valid, unless stop was called before. end
+// must not block.
 func (w *Watcher) Watch(u User, end func(error)) (stop func()) {
 	if u.Verify == nil {
 		return func() {}

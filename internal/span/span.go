@@ -26,7 +26,8 @@ func Parse(text string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d <= 0 {
-		return 0, fault.Errorf(fault.InvalidArgument, "%q is not a duration", text).WithHint("use 20ms, 5s, 2h or 7d, at most 99999d")
+		return 0, fault.Errorf(fault.InvalidArgument, "%q is not a duration", text).
+			WithHint("use 20ms, 5s, 2h or 7d, at most 99999d")
 	}
 	return d, nil
 }

@@ -33,7 +33,8 @@ func (p *parser) aggregate(name string) node {
 	return p.spell(n, name+"(", ")")
 }
 
-// percentile reads percentile_cont(0.5) WITHIN GROUP (ORDER BY x) as quantile_cont(x, 0.5), and likewise percentile_disc.
+// percentile reads percentile_cont(0.5) WITHIN GROUP (ORDER BY x) as quantile_cont(x, 0.5), and likewise
+// percentile_disc.
 func (p *parser) percentile(name string) node {
 	fraction := p.expr()
 	if !p.accept(")", "WITHIN", "GROUP", "(", "ORDER", "BY") {
@@ -50,7 +51,9 @@ func (p *parser) percentile(name string) node {
 
 	name = strings.Replace(name, "percentile", "quantile", 1)
 	n := p.build(expr.Op(name), value, fraction)
-	p.spellings[n.e] = func(operands []string) string { return name + "(" + operands[1] + " ORDER BY " + operands[0] + end }
+	p.spellings[n.e] = func(operands []string) string {
+		return name + "(" + operands[1] + " ORDER BY " + operands[0] + end
+	}
 	return n
 }
 
@@ -69,7 +72,10 @@ func (p *parser) filtered(aggregate node) node {
 	if value.e.Op == expr.Star {
 		value = p.spell(node{e: expr.Num("1")}, "", "")
 	}
-	n := p.wrap(&expr.Expr{Op: aggregate.e.Op, Distinct: aggregate.e.Distinct}, p.build(expr.Case, condition, value, p.nothing()))
+	n := p.wrap(
+		&expr.Expr{Op: aggregate.e.Op, Distinct: aggregate.e.Distinct},
+		p.build(expr.Case, condition, value, p.nothing()),
+	)
 	n.e.Args = append(n.e.Args, aggregate.e.Args[1:]...)
 
 	var clause string // set first, because operands are named before their operator

@@ -45,7 +45,8 @@ func (p ddlParser) alterView() *Alter {
 	in, name := p.qualifiedName()
 	a.Name = wire.JoinName(in, name)
 	if !p.rename(a, in, name) {
-		p.refuseWord("ALTER VIEW only supports RENAME TO, SET SCHEMA and OWNER TO; to change the query: CREATE OR REPLACE VIEW " + a.Name + " AS …")
+		p.refuseWord("ALTER VIEW only supports RENAME TO, SET SCHEMA and OWNER TO; to change the query: " +
+			"CREATE OR REPLACE VIEW " + a.Name + " AS …")
 	}
 	p.finish()
 	return a
@@ -75,7 +76,8 @@ func (p ddlParser) action() Action {
 		p.accept("COLUMN")
 		return actionOf(p.alterColumn(p.name()))
 	case p.sees("RENAME", "CONSTRAINT"):
-		p.fail(unsupported("RENAME CONSTRAINT").WithHint("drop it and add it again: ALTER TABLE t DROP CONSTRAINT a, ADD CONSTRAINT b …"))
+		p.fail(unsupported("RENAME CONSTRAINT").
+			WithHint("drop it and add it again: ALTER TABLE t DROP CONSTRAINT a, ADD CONSTRAINT b …"))
 	case p.accept("RENAME"):
 		p.accept("COLUMN")
 		return actionOf(p.renameColumn())
@@ -140,7 +142,10 @@ func (p ddlParser) add() (a Action) {
 		a.Optional = p.accept("IF", "NOT", "EXISTS")
 		a.Changes = append(a.Changes, wire.AlterTable{Add: new(p.columnDefinition(&o))})
 		if after := p.position(); after != nil {
-			a.Changes = append(a.Changes, wire.AlterTable{Column: &wire.AlterColumn{Name: a.Changes[0].Add.Name, After: after}})
+			a.Changes = append(a.Changes, wire.AlterTable{Column: &wire.AlterColumn{
+				Name:  a.Changes[0].Add.Name,
+				After: after,
+			}})
 		}
 	}
 
@@ -149,7 +154,10 @@ func (p ddlParser) add() (a Action) {
 	}
 	if o.PrimaryKey != nil {
 		a.AddsKey = true
-		a.Changes = append(a.Changes, wire.AlterTable{Options: &wire.TableOptions{PrimaryKey: o.PrimaryKey, PrimaryKeyName: o.PrimaryKeyName}})
+		a.Changes = append(a.Changes, wire.AlterTable{Options: &wire.TableOptions{
+			PrimaryKey:     o.PrimaryKey,
+			PrimaryKeyName: o.PrimaryKeyName,
+		}})
 	}
 	return a
 }
@@ -192,7 +200,9 @@ func (p ddlParser) alterColumn(name string) wire.AlterTable {
 		c.After = p.position()
 	default:
 		_ = p.accept("SET") || p.accept("DROP") || p.accept("ADD")
-		p.refuseAction("ALTER COLUMN supports TYPE, SET DEFAULT, DROP DEFAULT, SET NOT NULL, DROP NOT NULL, FIRST and AFTER")
+		p.refuseAction(
+			"ALTER COLUMN supports TYPE, SET DEFAULT, DROP DEFAULT, SET NOT NULL, DROP NOT NULL, FIRST and AFTER",
+		)
 	}
 	return wire.AlterTable{Column: c}
 }
@@ -228,7 +238,8 @@ func (p ddlParser) comment() *Alter {
 		change = wire.AlterTable{Column: &wire.AlterColumn{Comment: text}}
 		a.Name, change.Column.Name = p.tableColumn()
 	default:
-		p.fail(unsupported("COMMENT ON " + upper(p.at(0).text)).WithHint("tables, views and table columns can have comments"))
+		p.fail(unsupported("COMMENT ON " + upper(p.at(0).text)).
+			WithHint("tables, views and table columns can have comments"))
 	}
 
 	p.expect("IS")
@@ -245,7 +256,8 @@ func (p ddlParser) tableColumn() (table, column string) {
 	first, second := p.qualifiedName()
 	switch {
 	case first == "":
-		p.fail(fault.Errorf(fault.InvalidArgument, "column %q has no table", second).WithHint("COMMENT ON COLUMN table.column IS 'text'"))
+		p.fail(fault.Errorf(fault.InvalidArgument, "column %q has no table", second).
+			WithHint("COMMENT ON COLUMN table.column IS 'text'"))
 	case p.accept("."):
 		return wire.JoinName(first, second), p.next().text
 	}

@@ -50,26 +50,38 @@ func TestGeneratedQueries(t *testing.T) {
 		"DELETE FROM t WHERE a OR/* ) */b -- x":  `AS "t" WHERE (a OR b)`,
 		"DELETE FROM t WHERE a = 'x' -- y\n 'z'": "WHERE (a = 'x'\n'z')",
 		"DELETE FROM s.t WHERE s.t.a = 1 + 2;":   `WHERE ("t" .a = 1 + 2)`,
-		"WITH x(a) AS (SELECT 1), y AS (SELECT 2) DELETE FROM t o USING x, y WHERE o.limit": `y AS (SELECT 2) SELECT DISTINCT ON ("o"."tarn.rowid") "o"."tarn.rowid" FROM "target table" AS "o", x, y WHERE (o.limit)`,
+		"WITH x(a) AS (SELECT 1), y AS (SELECT 2) DELETE FROM t o USING x, y WHERE o.limit": `y AS (SELECT 2) SELECT ` +
+			`DISTINCT ON ("o"."tarn.rowid") "o"."tarn.rowid" FROM "target table" AS "o", x, y WHERE (o.limit)`,
 
-		"UPDATE t SET s = {'a': 5, 'b': 6}, l = [x for x in l if x > 1] WHERE l @> [1]": `({'a': 5, 'b': 6}) AS "tarn.0", ([x for x in l if x > 1]) AS "tarn.1" FROM`,
-		`UPDATE t SET a = E'\' WHERE', b = $$, FROM$$`:                                  `(E'\' WHERE') AS "tarn.0", ($$, FROM$$) AS "tarn.1" FROM`,
-		"UPDATE t SET a = b IS DISTINCT FROM c, offset = t.from FROM u":                 `(b IS DISTINCT FROM c) AS "tarn.0", (t.from) AS "tarn.1" FROM "target table" AS "t", u`,
-		"UPDATE t SET (a, b) = ROW(f(1, 2), 3), (c) = (SELECT sum(x) OVER () FROM u)":   `(f(1, 2)) AS "tarn.0", (3) AS "tarn.1", ((SELECT sum(x) OVER () FROM u)) AS "tarn.2"`,
+		"UPDATE t SET s = {'a': 5, 'b': 6}, l = [x for x in l if x > 1] WHERE l @> [1]": `({'a': 5, 'b': ` +
+			`6}) AS "tarn.0", ([x for x in l if x > 1]) AS "tarn.1" FROM`,
+		`UPDATE t SET a = E'\' WHERE', b = $$, FROM$$`: `(E'\' WHERE') AS "tarn.0", ` +
+			`($$, FROM$$) AS "tarn.1" FROM`,
+		"UPDATE t SET a = b IS DISTINCT FROM c, offset = t.from FROM u": `(b IS DISTINCT FROM c) AS ` +
+			`"tarn.0", (t.from) AS "tarn.1" FROM "target table" AS "t", u`,
+		"UPDATE t SET (a, b) = ROW(f(1, 2), 3), (c) = (SELECT sum(x) OVER () FROM u)": `(f(1, 2)) AS "tarn.0", ` +
+			`(3) AS "tarn.1", ((SELECT sum(x) OVER () FROM u)) AS "tarn.2"`,
 
-		"INSERT INTO t ((VALUES (1, [2, 3]), (4, 5)))":                        "VALUES ((1), ([2, 3])); VALUES ((4), (5))",
-		"INSERT INTO t (VALUES (1), (2) LIMIT 1)":                             "(VALUES (1), (2) LIMIT 1)",
-		"INSERT INTO t VALUES (1) UNION VALUES (2)":                           "VALUES (1) UNION VALUES (2)",
-		"WITH x AS (FROM u) INSERT INTO t (a) WITH y AS (FROM x) VALUES (1)":  "WITH x AS (FROM u) SELECT * FROM (WITH y AS (FROM x) VALUES ((1)))",
-		"INSERT OVERWRITE TABLE t SELECT 1 AS returning RETURNING *, a + 1 c": `SELECT 1 AS returning; SELECT "t"."a", "t"."b", a + 1 c FROM "returned rows" AS "t"`,
+		"INSERT INTO t ((VALUES (1, [2, 3]), (4, 5)))": "VALUES ((1), ([2, 3])); " +
+			"VALUES ((4), (5))",
+		"INSERT INTO t (VALUES (1), (2) LIMIT 1)":   "(VALUES (1), (2) LIMIT 1)",
+		"INSERT INTO t VALUES (1) UNION VALUES (2)": "VALUES (1) UNION VALUES (2)",
+		"WITH x AS (FROM u) INSERT INTO t (a) WITH y AS (FROM x) VALUES (1)": "WITH x AS (FROM u) SELECT * FROM " +
+			"(WITH y AS (FROM x) VALUES ((1)))",
+		"INSERT OVERWRITE TABLE t SELECT 1 AS returning RETURNING *, a + 1 c": `SELECT 1 AS returning; ` +
+			`SELECT "t"."a", "t"."b", a + 1 c FROM "returned rows" AS "t"`,
 		"INSERT INTO t FROM u JOIN v ON conflict = b ON CONFLICT (a) DO UPDATE SET b = Excluded.b WHERE t.b < 5": `FROM u JOIN v ON conflict = b; ` +
 			`SELECT "t"."tarn.row", ("excluded.b") AS "tarn.0" FROM "returned rows" AS "t" WHERE (t.b < 5)`,
 
 		"MERGE INTO t USING u ON CASE WHEN t.a THEN true END WHEN MATCHED AND CASE WHEN u.a THEN u.end END THEN UPDATE SET a = CASE WHEN u.a THEN 1 END WHEN MATCHED THEN DO NOTHING": `CASE WHEN (CASE WHEN u.a THEN u.end END) ` +
-			`THEN struct_pack(clause := 0, "tarn.0" := (CASE WHEN u.a THEN 1 END)) WHEN true THEN struct_pack(clause := -1) END`,
-		"MERGE INTO t USING (VALUES (1)) s(a) USING (a) WHEN NOT MATCHED THEN INSERT VALUES (a)": `FROM (VALUES (1)) s(a))`,
-		"MERGE INTO t USING t AS OF VERSION 2 o ON true WHEN MATCHED THEN DELETE":                `FROM t AS OF VERSION 2 o), "tarn.matched" AS MATERIALIZED (SELECT "o".`,
-		"MERGE INTO t USING s.u AT (VERSION => 2) ON true WHEN MATCHED THEN DELETE":              `FROM s.u AT (VERSION => 2)), "tarn.matched" AS MATERIALIZED (SELECT "u".`,
+			`THEN struct_pack(clause := 0, "tarn.0" := (CASE WHEN u.a THEN 1 END)) WHEN true THEN struct_pack(clause ` +
+			`:= -1) END`,
+		"MERGE INTO t USING (VALUES (1)) s(a) USING (a) WHEN NOT MATCHED THEN INSERT VALUES (a)": `FROM (VALUES ` +
+			`(1)) s(a))`,
+		"MERGE INTO t USING t AS OF VERSION 2 o ON true WHEN MATCHED THEN DELETE": `FROM t AS OF ` +
+			`VERSION 2 o), "tarn.matched" AS MATERIALIZED (SELECT "o".`,
+		"MERGE INTO t USING s.u AT (VERSION => 2) ON true WHEN MATCHED THEN DELETE": `FROM s.u AT ` +
+			`(VERSION => 2)), "tarn.matched" AS MATERIALIZED (SELECT "u".`,
 	} {
 		c, err := parseChange(text)
 		if err != nil {
@@ -115,10 +127,22 @@ func TestRefusedClauses(t *testing.T) {
 func TestConstant(t *testing.T) {
 	now := time.Date(2024, 5, 6, 23, 30, 0, 5000, time.FixedZone("", -2*3600))
 	for text, want := range map[string]string{
-		"(- 1.50)": "number -1.50 0 ", "'it''s'": "string it's 0 ", "X'41'": "bytes 41 0 ", "NULL::INT": "null  0 INT", "True": "bool true 0 ",
-		"$7::TIMESTAMP WITH TIME ZONE": "  7 TIMESTAMP WITH TIME ZONE", "date '2024-05-06'": "string 2024-05-06 0 date",
-		"now()": "string 2024-05-06 23:30:00.000005-02:00 0 TIMESTAMPTZ", "CURRENT_DATE": "string 2024-05-06 0 DATE",
-		"now": "", "t.current_date": "", "1 + 1": "", "(1) + (2)": "", "CAST(1 AS INT) + f(1)": "", `"null"`: "", "a::INT": "",
+		"(- 1.50)":                     "number -1.50 0 ",
+		"'it''s'":                      "string it's 0 ",
+		"X'41'":                        "bytes 41 0 ",
+		"NULL::INT":                    "null  0 INT",
+		"True":                         "bool true 0 ",
+		"$7::TIMESTAMP WITH TIME ZONE": "  7 TIMESTAMP WITH TIME ZONE",
+		"date '2024-05-06'":            "string 2024-05-06 0 date",
+		"now()":                        "string 2024-05-06 23:30:00.000005-02:00 0 TIMESTAMPTZ",
+		"CURRENT_DATE":                 "string 2024-05-06 0 DATE",
+		"now":                          "",
+		"t.current_date":               "",
+		"1 + 1":                        "",
+		"(1) + (2)":                    "",
+		"CAST(1 AS INT) + f(1)":        "",
+		`"null"`:                       "",
+		"a::INT":                       "",
 	} {
 		got := ""
 		if c, ok := (Expression{rangeOf(snippet(text))}).Constant(now); ok {

@@ -58,10 +58,25 @@ func (p *parser) arguments(name string) []node {
 
 // sameFunction maps alternative function names to those in expr.Functions and expr.Aggregates.
 var sameFunction = map[string]string{
-	"dayofmonth": "day", "char_length": "length", "character_length": "length", "lcase": "lower", "ucase": "upper", "ifnull": "coalesce",
-	"substring": "substr", "ceiling": "ceil", "weekofyear": "week", "datetrunc": "date_trunc", "json_extract_path_text": "json_extract_string",
-	"variance": "var_samp", "stddev": "stddev_samp", "quantile": "quantile_disc", "countif": "count_if",
-	"min_by": "arg_min", "max_by": "arg_max", "argmin": "arg_min", "argmax": "arg_max",
+	"dayofmonth":             "day",
+	"char_length":            "length",
+	"character_length":       "length",
+	"lcase":                  "lower",
+	"ucase":                  "upper",
+	"ifnull":                 "coalesce",
+	"substring":              "substr",
+	"ceiling":                "ceil",
+	"weekofyear":             "week",
+	"datetrunc":              "date_trunc",
+	"json_extract_path_text": "json_extract_string",
+	"variance":               "var_samp",
+	"stddev":                 "stddev_samp",
+	"quantile":               "quantile_disc",
+	"countif":                "count_if",
+	"min_by":                 "arg_min",
+	"max_by":                 "arg_max",
+	"argmin":                 "arg_min",
+	"argmax":                 "arg_max",
 }
 
 func (p *parser) function(name string, args []node) node {
@@ -129,7 +144,8 @@ func (p *parser) datePart(name string) node {
 func (p *parser) partOf(part token) node {
 	function := extracts[strings.ToLower(part.text)]
 	if (part.kind != word && part.kind != str) || function == "" {
-		p.fail(Lacks("EXTRACT of "+upper(part.text)).WithHint("the built-in engine has %s", strings.Join(slices.Sorted(maps.Keys(extracts)), ", ")))
+		p.fail(Lacks("EXTRACT of "+upper(part.text)).
+			WithHint("the built-in engine has %s", strings.Join(slices.Sorted(maps.Keys(extracts)), ", ")))
 	}
 	arg := p.expr()
 	p.expect(")")
@@ -138,8 +154,18 @@ func (p *parser) partOf(part token) node {
 
 // extracts maps the date parts that EXTRACT supports to functions.
 var extracts = map[string]string{
-	"year": "year", "quarter": "quarter", "month": "month", "week": "week", "day": "day", "doy": "dayofyear", "dow": "dayofweek", "isodow": "isodow",
-	"hour": "hour", "minute": "minute", "second": "second", "epoch": "epoch",
+	"year":    "year",
+	"quarter": "quarter",
+	"month":   "month",
+	"week":    "week",
+	"day":     "day",
+	"doy":     "dayofyear",
+	"dow":     "dayofweek",
+	"isodow":  "isodow",
+	"hour":    "hour",
+	"minute":  "minute",
+	"second":  "second",
+	"epoch":   "epoch",
 }
 
 // castCall parses the arguments of CAST(x AS type), after the opening parenthesis.

@@ -53,8 +53,8 @@ func (c *Change) Modified() string {
 	return ""
 }
 
-// change parses a whole DDL, DML or transaction control statement. A query inside the statement is not checked, because it may
-// use syntax that only DuckDB supports.
+// change parses a whole DDL, DML or transaction control statement. A query inside the statement is not checked, because
+// it may use syntax that only DuckDB supports.
 func (p *parser) change() *Change {
 	with := p.with()
 	switch {
@@ -78,7 +78,8 @@ func (p *parser) change() *Change {
 func (p *parser) changeRows(with Range) *Change {
 	if slices.ContainsFunc(with.tokens, func(t token) bool { return strings.EqualFold(t.text, wire.TargetTable) }) {
 		// A query with this name would replace the target, and could forge row ids.
-		p.fail(fault.Errorf(fault.InvalidArgument, "%q is reserved in WITH", wire.TargetTable).WithHint("use another name, or a parameter for the value"))
+		p.fail(fault.Errorf(fault.InvalidArgument, "%q is reserved in WITH", wire.TargetTable).
+			WithHint("use another name, or a parameter for the value"))
 	}
 
 	c := &Change{}
@@ -125,7 +126,8 @@ func (p *parser) with() Range {
 		}
 		verb := p.at(1)
 		if (verb.is("INSERT") || verb.is("UPDATE") || verb.is("DELETE") || verb.is("MERGE")) && p.at(2).isName() {
-			p.fail(unsupported(upper(verb.text) + " in WITH").WithHint("run it as a statement of its own, in the same transaction"))
+			p.fail(unsupported(upper(verb.text) + " in WITH").
+				WithHint("run it as a statement of its own, in the same transaction"))
 		}
 		p.skip()
 	}
@@ -134,7 +136,12 @@ func (p *parser) with() Range {
 
 // transactions maps each transaction control keyword to its standard form: BEGIN, COMMIT or ROLLBACK.
 var transactions = map[string]string{
-	"BEGIN": "BEGIN", "START": "BEGIN", "COMMIT": "COMMIT", "END": "COMMIT", "ROLLBACK": "ROLLBACK", "ABORT": "ROLLBACK",
+	"BEGIN":    "BEGIN",
+	"START":    "BEGIN",
+	"COMMIT":   "COMMIT",
+	"END":      "COMMIT",
+	"ROLLBACK": "ROLLBACK",
+	"ABORT":    "ROLLBACK",
 }
 
 // transaction reads BEGIN, COMMIT or ROLLBACK. Options such as READ ONLY are ignored.

@@ -12,12 +12,25 @@ import (
 // TestParseChange compares statements with their meaning as JSON.
 func TestParseChange(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
-		{"CREATE TABLE t (id BIGINT NOT NULL, price DECIMAL(10,2), tags VARCHAR[], at TIMESTAMP) WITH (partition_by = 'month(at), bucket(4, id)', sort_by = 'at')",
-			`"fields":[{"name":"id","type":"BIGINT","nullable":false},{"name":"price","type":"DECIMAL(10,2)","nullable":true},{"name":"tags","type":"VARCHAR[]","nullable":true},{"name":"at","type":"TIMESTAMP","nullable":true}],"partition_by":["month(at)","bucket(4, id)"],"sort_by":["at"]`},
-		{"create table if not exists \"a.b\" (x double precision null);", `"name":"a.b","fields":[{"name":"x","type":"DOUBLE","nullable":true}],"if_not_exists":true`},
+		{
+			"CREATE TABLE t (id BIGINT NOT NULL, price DECIMAL(10,2), tags VARCHAR[], " +
+				"at TIMESTAMP) WITH (partition_by = 'month(at), bucket(4, id)', sort_by = 'at')",
+			`"fields":[{"name":"id","type":"BIGINT","nullable":false},{"name":"price","type":"DECIMAL(10,2)",` +
+				`"nullable":true},{"name":"tags","type":"VARCHAR[]","nullable":true},{"name":"at","type":"TIMESTAMP",` +
+				`"nullable":true}],"partition_by":["month(at)","bucket(4, id)"],"sort_by":["at"]`,
+		},
+		{
+			"create table if not exists \"a.b\" (x double precision null);",
+			`"name":"a.b","fields":[{"name":"x","type":"DOUBLE","nullable":true}],"if_not_exists":true`,
+		},
 		{"CREATE TABLE t (s STRUCT(a INT, \"B c\" VARCHAR[])[] NOT NULL, m MAP(VARCHAR, STRUCT(d DECIMAL(10,2))))",
-			`"fields":[{"name":"s","type":"STRUCT(a INTEGER, \"B c\" VARCHAR[])[]","nullable":false},{"name":"m","type":"MAP(VARCHAR, STRUCT(d DECIMAL(10,2)))","nullable":true}]`},
-		{"CREATE TABLE t (a INT PRIMARY KEY, b INT)", `{"name":"b","type":"INTEGER","nullable":true}],"options":{"primary_key":["a"]}`},
+			`"fields":[{"name":"s","type":"STRUCT(a INTEGER, \"B c\" ` +
+				`VARCHAR[])[]","nullable":false},{"name":"m","type":"MAP(VARCHAR, ` +
+				`STRUCT(d DECIMAL(10,2)))","nullable":true}]`},
+		{
+			"CREATE TABLE t (a INT PRIMARY KEY, b INT)",
+			`{"name":"b","type":"INTEGER","nullable":true}],"options":{"primary_key":["a"]}`,
+		},
 		{"CREATE TABLE t (a INT, b INT, PRIMARY KEY (b, \"a\"))", `"options":{"primary_key":["b","a"]}`},
 		{"CREATE OR REPLACE TABLE t (a INT, b INT,)", `{"name":"b","type":"INTEGER","nullable":true}],"replace":true`},
 		{"CREATE TABLE t AS SELECT $$x$$, a || b FROM u;", `"Query":"SELECT $$x$$, a || b FROM u"`},
@@ -36,16 +49,31 @@ func TestParseChange(t *testing.T) {
 		{"ALTER TABLE t RENAME TO u", `"rename_to":"u"`},
 		{"ALTER TABLE shop.t RENAME TO u", `"rename_to":"shop.u"`},
 		{"ALTER TABLE shop.t SET SCHEMA public", `"rename_to":"t"`},
-		{"CREATE VIEW v AS SELECT a::DATE FROM t;", `"CreateView":{"name":"v","query":"SELECT a::DATE FROM t","dependencies":["t"]}`},
-		{"CREATE VIEW v AS WITH c AS (FROM s.b) FROM c, public.a, a; -- z", `"query":"WITH c AS (FROM s.b) FROM c, public.a, a","dependencies":["a","s.b"]}`},
-		{"create or replace view shop.v (a, \"B\") as from t", `"CreateView":{"name":"shop.v","columns":["a","B"],"query":"from t","dependencies":["t"],"replace":true}`},
+		{
+			"CREATE VIEW v AS SELECT a::DATE FROM t;",
+			`"CreateView":{"name":"v","query":"SELECT a::DATE FROM t","dependencies":["t"]}`,
+		},
+		{
+			"CREATE VIEW v AS WITH c AS (FROM s.b) FROM c, public.a, a; -- z",
+			`"query":"WITH c AS (FROM s.b) FROM c, public.a, a","dependencies":["a","s.b"]}`,
+		},
+		{
+			"create or replace view shop.v (a, \"B\") as from t",
+			`"CreateView":{"name":"shop.v","columns":["a","B"],"query":"from t","dependencies":["t"],"replace":true}`,
+		},
 		{"ALTER VIEW shop.v RENAME TO w", `"rename_to":"shop.w"`},
 		{"DROP TABLE t CASCADE", `"Cascade":true,"Restrict":false`},
-		{"DROP VIEW IF EXISTS v RESTRICT", `"Names":["v"],"View":true,"Materialized":false,"IfExists":true,"Cascade":false,"Restrict":true`},
+		{
+			"DROP VIEW IF EXISTS v RESTRICT",
+			`"Names":["v"],"View":true,"Materialized":false,"IfExists":true,"Cascade":false,"Restrict":true`,
+		},
 		{"CREATE SCHEMA IF NOT EXISTS shop", `"CreateSchema":{"name":"shop","if_not_exists":true}`},
 		{"DROP SCHEMA shop CASCADE", `"DropSchema":{"name":"shop","cascade":true}`},
 		{"ALTER TABLE t ADD PRIMARY KEY (id, \"B\")", `"options":{"primary_key":["id","B"]}`},
-		{"ALTER TABLE ONLY s.t ADD CONSTRAINT t_pkey PRIMARY KEY (id);", `"options":{"primary_key":["id"],"primary_key_name":"t_pkey"}`},
+		{
+			"ALTER TABLE ONLY s.t ADD CONSTRAINT t_pkey PRIMARY KEY (id);",
+			`"options":{"primary_key":["id"],"primary_key_name":"t_pkey"}`,
+		},
 		{"CREATE INDEX ix_sales_index ON shop.sales (\"index\")", `"Index":{"Table":"shop.sales","Columns":["index"]}`},
 		{"CREATE INDEX IF NOT EXISTS i ON t USING btree (a, b DESC);", `"Index":{"Table":"t","Columns":["a","b"]}`},
 		{"CREATE INDEX ON t (a)", `"Index":{"Table":"t","Columns":["a"]}`},
@@ -90,7 +118,10 @@ func TestRefusedChanges(t *testing.T) {
 		{"CREATE VIEW v (a) SELECT 1", fault.InvalidArgument, "syntax error"},
 		{"ALTER VIEW v SET (security_barrier = true)", fault.Unsupported, "OR REPLACE"},
 		{`WITH "Target Table" AS (SELECT 1) DELETE FROM t`, fault.InvalidArgument, "reserved in WITH"},
-		{`WITH a AS (SELECT 1), 'target table' AS (SELECT 1) UPDATE t SET a = 1`, fault.InvalidArgument, "reserved in WITH"},
+		{
+			`WITH a AS (SELECT 1), 'target table' AS (SELECT 1) UPDATE t SET a = 1`, fault.InvalidArgument,
+			"reserved in WITH",
+		},
 		{"CREATE VIEW v AS", fault.InvalidArgument, "unexpected end"},
 		{"CREATE OR REPLACE MACRO f() AS 1", fault.Unsupported, "CREATE MACRO"},
 		{"CREATE OR REPLACE TABLE IF NOT EXISTS t (a INT)", fault.InvalidArgument, "exclude each other"},
@@ -109,7 +140,10 @@ func TestRefusedChanges(t *testing.T) {
 		{"UPDATE t SET a = 1 EXCEPT SELECT 1", fault.InvalidArgument, "EXCEPT is not allowed"},
 		{"UPDATE t SET a = 1 END WHERE a", fault.InvalidArgument, "syntax error"},
 		{"MERGE INTO t USING u USING (a) CROSS JOIN v WHEN MATCHED THEN DELETE", fault.Unsupported, "JOIN"},
-		{"MERGE INTO t USING u ON true WHEN MATCHED THEN DELETE RETURNING merge_action(), *", fault.Unsupported, "merge_action()"},
+		{
+			"MERGE INTO t USING u ON true WHEN MATCHED THEN DELETE RETURNING merge_action(), *", fault.Unsupported,
+			"merge_action()",
+		},
 		{"ALTER TABLE t ADD CONSTRAINT c UNIQUE (a)", fault.Unsupported, "UNIQUE"},
 		{"INSERT INTO t VALUES (1) RETURNING", fault.InvalidArgument, "unexpected end"},
 		{"INSERT INTO t VALUES (1) RETURNING a LIMIT 1", fault.InvalidArgument, "LIMIT is not allowed"},

@@ -22,8 +22,8 @@ type OnConflict struct {
 	Where      Expression   // a condition for Set
 }
 
-// Excluded is the prefix of the columns that hold the values proposed for insertion. The expressions of OnConflict refer to
-// excluded.price as one column with that name, so an unqualified name always refers to the table.
+// Excluded is the prefix of the columns that hold the values proposed for insertion. The expressions of OnConflict
+// refer to excluded.price as one column with that name, so an unqualified name always refers to the table.
 const Excluded = "excluded."
 
 // Ignores reports whether rows with an existing key are skipped (DO NOTHING).
@@ -46,10 +46,12 @@ func (e Expression) Column(alias string) string {
 	return r.at(0).text
 }
 
-// ConflictQuery returns the query that evaluates DO UPDATE over ReturnedRows, which has the columns of the existing row, the
-// Excluded columns, and RowNumber. Its columns are RowNumber and values, for the rows that satisfy the condition.
+// ConflictQuery returns the query that evaluates DO UPDATE over ReturnedRows, which has the columns of the existing
+// row, the Excluded columns, and RowNumber. Its columns are RowNumber and values, for the rows that satisfy the
+// condition.
 func (i *Insert) ConflictQuery(values []Expression) string {
-	return string(build("%sSELECT %s FROM %s AS %s%s", optional("%s ", i.With), selectList(column(i.Alias, RowNumber), values),
+	return string(build("%sSELECT %s FROM %s AS %s%s",
+		optional("%s ", i.With), selectList(column(i.Alias, RowNumber), values),
 		quotedName(ReturnedRows), quotedName(i.Alias), optional(" WHERE %s", i.Conflict.Where)))
 }
 
@@ -61,7 +63,8 @@ func (i *Insert) CheckKey(table wire.TableInfo) error {
 			WithHint("MERGE INTO %s … ON …, or tarn table alter %s set primary-key=…", expr.Col(i.Table), i.Table)
 	}
 	if name := i.Conflict.Constraint; name != "" && !strings.EqualFold(name, table.PrimaryKeyName()) {
-		return fault.Errorf(fault.InvalidArgument, "constraint %q is not the primary key of table %q", name, i.Table).WithHint("ON CONFLICT (%s)", strings.Join(key, ", "))
+		return fault.Errorf(fault.InvalidArgument, "constraint %q is not the primary key of table %q", name, i.Table).
+			WithHint("ON CONFLICT (%s)", strings.Join(key, ", "))
 	}
 	for _, name := range i.Conflict.Key {
 		if !containsName(key, name) {
@@ -77,7 +80,8 @@ func (i *Insert) CheckKey(table wire.TableInfo) error {
 }
 
 func (i *Insert) wrongKey(key []string) error {
-	return fault.Errorf(fault.InvalidArgument, "ON CONFLICT (%s) is not the primary key of table %q", strings.Join(i.Conflict.Key, ", "), i.Table).
+	return fault.Errorf(fault.InvalidArgument, "ON CONFLICT (%s) is not the primary key of table %q",
+		strings.Join(i.Conflict.Key, ", "), i.Table).
 		WithHint("ON CONFLICT (%s)", strings.Join(key, ", "))
 }
 
@@ -102,8 +106,8 @@ func (p *parser) seesConflict() bool {
 	return p.sees("ON", "CONFLICT") && (next.is("DO") || next.is("(") || next.is("ON") || next.is("WHERE"))
 }
 
-// onConflict parses an optional ON CONFLICT [(columns)] DO NOTHING or DO UPDATE SET … [WHERE …]. given is the action from a
-// preceding INSERT OR REPLACE or OR IGNORE, or nil; a statement cannot have both.
+// onConflict parses an optional ON CONFLICT [(columns)] DO NOTHING or DO UPDATE SET … [WHERE …]. given is the action
+// from a preceding INSERT OR REPLACE or OR IGNORE, or nil; a statement cannot have both.
 func (p *parser) onConflict(given *OnConflict) *OnConflict {
 	if !p.seesConflict() {
 		return given
@@ -121,7 +125,9 @@ func (p *parser) onConflict(given *OnConflict) *OnConflict {
 		c.Key = p.names()
 	}
 	if p.sees("WHERE") {
-		p.refuseWord("the primary key covers all rows; put the condition last: ON CONFLICT (id) DO UPDATE SET … WHERE …")
+		p.refuseWord(
+			"the primary key covers all rows; put the condition last: ON CONFLICT (id) DO UPDATE SET … WHERE …",
+		)
 	}
 
 	p.expect("DO")
@@ -141,7 +147,8 @@ func (p *parser) onConflict(given *OnConflict) *OnConflict {
 // withExcluded turns each excluded.x into one identifier; see Excluded.
 func withExcluded(e Expression) Expression {
 	return Expression{e.rewritten(func(i int) (int, snippet) {
-		if !e.at(i).isName() || !e.at(i+1).is(".") || !e.at(i+2).isName() || e.at(i-1).is(".") || !strings.EqualFold(e.at(i).text+".", Excluded) {
+		if !e.at(i).isName() || !e.at(i+1).is(".") || !e.at(i+2).isName() || e.at(i-1).is(".") ||
+			!strings.EqualFold(e.at(i).text+".", Excluded) {
 			return 0, ""
 		}
 		return 3, quotedName(Excluded + e.at(i+2).text).sql()

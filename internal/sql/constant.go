@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Constant is a literal or parameter with an optional cast, such as -1.5, DATE '2024-05-06' or $1::INTEGER. The node assigns
-// it to a column without running a query.
+// Constant is a literal or parameter with an optional cast, such as -1.5, DATE '2024-05-06' or $1::INTEGER. The node
+// assigns it to a column without running a query.
 type Constant struct {
 	Literal   expr.Value // of kind Null, Bool, Number, String or Bytes
 	Parameter int        // n for $n; 0: a literal
@@ -31,7 +31,10 @@ func (e Expression) Constant(now time.Time) (c Constant, ok bool) {
 	case last == 0:
 		return operand(first)
 	case last == 1 && (first.is("-") || first.is("+")) && r.at(1).kind == number:
-		return Constant{Literal: expr.Value{Kind: expr.Number, Text: strings.TrimPrefix(first.text, "+") + r.at(1).text}}, true
+		return Constant{Literal: expr.Value{
+			Kind: expr.Number,
+			Text: strings.TrimPrefix(first.text, "+") + r.at(1).text,
+		}}, true
 	case last == 1 && first.kind == word && r.at(1).kind == str:
 		return castOperand(r.at(1), r.slice(0, 1))
 	case r.at(1).is("::"):
@@ -64,8 +67,8 @@ func castOperand(t token, to Range) (Constant, bool) {
 	return c, ok && !to.IsEmpty()
 }
 
-// FreezeTime replaces now(), current_date and their relatives in a generated query by constants, so that all queries of a
-// statement see the same time. now is in the session's time zone.
+// FreezeTime replaces now(), current_date and their relatives in a generated query by constants, so that all queries of
+// a statement see the same time. now is in the session's time zone.
 func FreezeTime(query string, now time.Time) string {
 	return rangeOf(snippet(query)).frozenAt(now).String()
 }
@@ -103,9 +106,16 @@ var (
 )
 
 var timeFunctions = map[string]timeFunction{
-	"now": currentTimestamp, "current_timestamp": currentTimestamp, "get_current_timestamp": currentTimestamp, "transaction_timestamp": currentTimestamp,
-	"today": currentDate, "current_date": currentDate,
-	"current_time": currentTime, "get_current_time": currentTime,
-	"localtimestamp": localTimestamp, "current_localtimestamp": localTimestamp,
-	"localtime": localTime, "current_localtime": localTime,
+	"now":                    currentTimestamp,
+	"current_timestamp":      currentTimestamp,
+	"get_current_timestamp":  currentTimestamp,
+	"transaction_timestamp":  currentTimestamp,
+	"today":                  currentDate,
+	"current_date":           currentDate,
+	"current_time":           currentTime,
+	"get_current_time":       currentTime,
+	"localtimestamp":         localTimestamp,
+	"current_localtimestamp": localTimestamp,
+	"localtime":              localTime,
+	"current_localtime":      localTime,
 }

@@ -63,7 +63,8 @@ func (p ddlParser) copiedTable(c *Copy) string {
 
 	p.expect("FROM")
 	if columns != "*" {
-		p.fail(unsupported("a column list in COPY from a bucket").WithHint("remove it: columns are matched by name, or else by position"))
+		p.fail(unsupported("a column list in COPY from a bucket").
+			WithHint("remove it: columns are matched by name, or else by position"))
 	}
 	c.Table = table
 	return in

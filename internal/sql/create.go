@@ -61,7 +61,8 @@ func (p ddlParser) definition() *Change {
 		return nil
 	}
 
-	if p.outline.Parameters() > 0 && c.CreateView == nil && c.CreateMaterialized == nil && (c.Create == nil || c.Create.Query == "") {
+	if p.outline.Parameters() > 0 && c.CreateView == nil && c.CreateMaterialized == nil &&
+		(c.Create == nil || c.Create.Query == "") {
 		p.err = fault.Errorf(fault.Unsupported, "%s cannot have parameters", p.outline.Verb()).
 			WithHint("write the values as literals; only queries, DML and CREATE TABLE … AS take parameters")
 	}
@@ -113,7 +114,8 @@ func (p ddlParser) createTable() *Change {
 		p.expect("AS")
 		c.Query = p.rest()
 	case p.sees("AS"):
-		p.fail(unsupported("a list of columns before AS").WithHint("name them in the query: CREATE TABLE t AS SELECT x AS a, CAST(y AS BIGINT) AS b …"))
+		p.fail(unsupported("a list of columns before AS").
+			WithHint("name them in the query: CREATE TABLE t AS SELECT x AS a, CAST(y AS BIGINT) AS b …"))
 	default:
 		p.finish()
 	}
@@ -181,7 +183,8 @@ func (p ddlParser) setOnce(name string, list *[]string, to []string) {
 func (p ddlParser) textList() (items []string) {
 	if p.err == nil && p.at(0).isName() {
 		clause := upper(p.in[p.pos-2].text) + " BY"
-		p.fail(errorAt(p.text, p.at(0).start, p.at(0).end, "%s needs parentheses", clause).WithHint("write %s (%s)", clause, p.rangeUntil(p.seesTableClause)))
+		p.fail(errorAt(p.text, p.at(0).start, p.at(0).end, "%s needs parentheses", clause).
+			WithHint("write %s (%s)", clause, p.rangeUntil(p.seesTableClause)))
 		return nil
 	}
 
@@ -233,8 +236,10 @@ func (p ddlParser) columnDefinition(o *wire.TableOptions) schema.Field {
 	for p.seesWord(constraints) {
 		name := p.constraintName()
 		clause := upper(p.at(0).text)
-		if (seen[clause] && clause != "CHECK") || (clause == "NULL" && seen["NOT"]) || (clause == "NOT" && seen["NULL"]) {
-			p.fail(errorAt(p.text, p.at(0).start, p.at(0).end, "column %q has conflicting or repeated %s clauses", f.Name, clause))
+		if (seen[clause] && clause != "CHECK") || (clause == "NULL" && seen["NOT"]) ||
+			(clause == "NOT" && seen["NULL"]) {
+			p.fail(errorAt(p.text, p.at(0).start, p.at(0).end, "column %q has conflicting or repeated %s clauses",
+				f.Name, clause))
 		}
 		seen[clause] = true
 		p.columnConstraint(&f, name, o)
@@ -266,7 +271,8 @@ func (p ddlParser) columnConstraint(f *schema.Field, name string, o *wire.TableO
 }
 
 func (p ddlParser) seesTableConstraint() bool {
-	return p.sees("CONSTRAINT") || p.sees("PRIMARY", "KEY") || p.sees("FOREIGN", "KEY") || p.sees("CHECK", "(") || p.sees("UNIQUE") ||
+	return p.sees("CONSTRAINT") || p.sees("PRIMARY", "KEY") || p.sees("FOREIGN", "KEY") || p.sees("CHECK", "(") ||
+		p.sees("UNIQUE") ||
 		p.sees("EXCLUDE", "USING") || p.sees("LIKE")
 }
 
@@ -298,7 +304,8 @@ func (p ddlParser) constraintName() string {
 
 func (p ddlParser) setKey(o *wire.TableOptions, name string, columns []string) {
 	if o.PrimaryKey != nil {
-		p.fail(fault.Errorf(fault.InvalidArgument, "a table can have only one primary key").WithHint("for a composite key: PRIMARY KEY (%s, …)", joinNames(o.PrimaryKey)))
+		p.fail(fault.Errorf(fault.InvalidArgument, "a table can have only one primary key").
+			WithHint("for a composite key: PRIMARY KEY (%s, …)", joinNames(o.PrimaryKey)))
 	}
 	o.PrimaryKey = columns
 	o.PrimaryKeyName = name
@@ -318,7 +325,8 @@ func (p ddlParser) check(name string) wire.Check {
 			p.fail(Lacks(strings.ToLower(e.Name) + "()"))
 		}
 		if path := p.paths[e]; len(path) > 1 && !p.namesTable(path[len(path)-2]) {
-			p.fail(unsupported(strings.Join(path, ".")+" in a check").WithHint("for a struct field: struct_extract(%s, '%s')", path[len(path)-2], e.Name))
+			p.fail(unsupported(strings.Join(path, ".")+" in a check").
+				WithHint("for a struct field: struct_extract(%s, '%s')", path[len(path)-2], e.Name))
 		}
 		return true
 	})
@@ -348,28 +356,35 @@ func (p ddlParser) refuse(hints map[string]string) {
 const (
 	noForeignKeys = "remove it: foreign keys are not enforced"
 	noIdentity    = "generate ids with DEFAULT uuid(), or compute the values in INSERT"
-	byTransform   = "list columns or transforms, and partitions are created as rows arrive: PARTITION BY (country, month(at), bucket(16, id))"
-	likeTable     = "copy the definition from SHOW CREATE TABLE t, or the table with CREATE TABLE u CLONE t"
+	byTransform   = "list columns or transforms, and partitions are created as rows arrive: " +
+		"PARTITION BY (country, month(at), bucket(16, id))"
+	likeTable = "copy the definition from SHOW CREATE TABLE t, or the table with CREATE TABLE u CLONE t"
 )
 
 // Unsupported clauses by their first keyword, with hints.
 var (
 	otherConstraints = map[string]string{
-		"UNIQUE":     "only a primary key enforces uniqueness: PRIMARY KEY (id)",
-		"EXCLUDE":    "the constraints are NOT NULL, CHECK and PRIMARY KEY",
-		"REFERENCES": noForeignKeys, "FOREIGN": noForeignKeys,
-		"GENERATED": noIdentity, "AS": noIdentity, "IDENTITY": noIdentity, "AUTO_INCREMENT": noIdentity, "AUTOINCREMENT": noIdentity,
-		"COLLATE":    "remove it: text is compared by its bytes; a query can use lower(…) or COLLATE",
-		"DEFERRABLE": "remove it: each statement checks its constraints",
-		"USING":      "remove it: values are converted without loss, and compressed by the table's profile",
-		"INCLUDE":    "remove it: an index finds rows with all their columns",
-		"LIKE":       likeTable,
+		"UNIQUE":         "only a primary key enforces uniqueness: PRIMARY KEY (id)",
+		"EXCLUDE":        "the constraints are NOT NULL, CHECK and PRIMARY KEY",
+		"REFERENCES":     noForeignKeys,
+		"FOREIGN":        noForeignKeys,
+		"GENERATED":      noIdentity,
+		"AS":             noIdentity,
+		"IDENTITY":       noIdentity,
+		"AUTO_INCREMENT": noIdentity,
+		"AUTOINCREMENT":  noIdentity,
+		"COLLATE":        "remove it: text is compared by its bytes; a query can use lower(…) or COLLATE",
+		"DEFERRABLE":     "remove it: each statement checks its constraints",
+		"USING":          "remove it: values are converted without loss, and compressed by the table's profile",
+		"INCLUDE":        "remove it: an index finds rows with all their columns",
+		"LIKE":           likeTable,
 	}
 	partitionMethods  = map[string]string{"RANGE": byTransform, "LIST": byTransform, "HASH": byTransform}
 	otherTableClauses = map[string]string{
-		"PARTITION":  byTransform,
-		"LIKE":       likeTable,
-		"DEEP":       "a clone shares its source's segments: CREATE TABLE u CLONE t; to copy the rows: CREATE TABLE u AS SELECT * FROM t",
+		"PARTITION": byTransform,
+		"LIKE":      likeTable,
+		"DEEP": "a clone shares its source's segments: CREATE TABLE u CLONE t; to copy the rows: " +
+			"CREATE TABLE u AS SELECT * FROM t",
 		"INHERITS":   "combine tables in a view with UNION ALL",
 		"CLUSTER":    "SORTED BY (columns)",
 		"TABLESPACE": "choose disks by tier: WITH (tier = 'cold')",

@@ -16,7 +16,8 @@ type Default struct {
 	Constant Expression
 }
 
-// ParseDefault parses the expression after DEFAULT. It rejects expressions that are neither constants nor known functions.
+// ParseDefault parses the expression after DEFAULT. It rejects expressions that are neither constants nor known
+// functions.
 func ParseDefault(text string) (Default, error) {
 	base, err := newParser(text)
 	if err != nil {
@@ -31,10 +32,18 @@ func ParseDefault(text string) (Default, error) {
 
 // defaultFunctions maps the spellings of non-constant defaults, without brackets, to their stored form.
 var defaultFunctions = map[string]string{
-	"NOW": schema.DefaultNow, "CURRENT_TIMESTAMP": schema.DefaultNow, "LOCALTIMESTAMP": schema.DefaultNow,
-	"GET_CURRENT_TIMESTAMP": schema.DefaultNow, "TRANSACTION_TIMESTAMP": schema.DefaultNow, "STATEMENT_TIMESTAMP": schema.DefaultNow,
-	"CURRENT_DATE": schema.DefaultToday, "TODAY": schema.DefaultToday,
-	"UUID": schema.DefaultUUID, "GEN_RANDOM_UUID": schema.DefaultUUID, "UUIDV4": schema.DefaultUUID, "UUID_GENERATE_V4": schema.DefaultUUID,
+	"NOW":                   schema.DefaultNow,
+	"CURRENT_TIMESTAMP":     schema.DefaultNow,
+	"LOCALTIMESTAMP":        schema.DefaultNow,
+	"GET_CURRENT_TIMESTAMP": schema.DefaultNow,
+	"TRANSACTION_TIMESTAMP": schema.DefaultNow,
+	"STATEMENT_TIMESTAMP":   schema.DefaultNow,
+	"CURRENT_DATE":          schema.DefaultToday,
+	"TODAY":                 schema.DefaultToday,
+	"UUID":                  schema.DefaultUUID,
+	"GEN_RANDOM_UUID":       schema.DefaultUUID,
+	"UUIDV4":                schema.DefaultUUID,
+	"UUID_GENERATE_V4":      schema.DefaultUUID,
 }
 
 // words returns all tokens except parentheses, as written but in upper case.
@@ -82,7 +91,9 @@ var (
 	afterDefault = syntax.WordSet("FIRST AFTER " + strings.Join(slices.Collect(maps.Keys(constraints)), " "))
 
 	// constantSyntax has the keywords and type names that may precede a bracket in a constant.
-	constantSyntax = syntax.WordSet("CAST ROW STRUCT MAP DECIMAL NUMERIC FLOAT VARCHAR CHAR CHARACTER VARYING TIME TIMESTAMP TIMESTAMPTZ")
+	constantSyntax = syntax.WordSet(
+		"CAST ROW STRUCT MAP DECIMAL NUMERIC FLOAT VARCHAR CHAR CHARACTER VARYING TIME TIMESTAMP TIMESTAMPTZ",
+	)
 
 	variables = syntax.WordSet(`SELECT FROM TABLE VALUES USER SESSION_USER CURRENT_USER CURRENT_ROLE CURRENT_SCHEMA CURRENT_CATALOG
 		CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP LOCALTIME LOCALTIMESTAMP`)

@@ -86,7 +86,8 @@ func (p *parser) misplaced(at int) string {
 	case t.is("-") && (was(1, "LIMIT") || was(1, "OFFSET")):
 		return "LIMIT and OFFSET require a non-negative number of rows"
 	case t.is("-") && at > 0 && p.in[at-1].kind == word && p.in[at-1].end == t.start:
-		return "a name with - needs double quotes: " + syntax.QuoteName(hyphenated.FindString(p.text[p.in[at-1].start:]))
+		return "a name with - needs double quotes: " +
+			syntax.QuoteName(hyphenated.FindString(p.text[p.in[at-1].start:]))
 	case p.outline.Is(at, "with", "no", "data") || p.outline.Is(at, "with", "data"):
 		return "WITH [NO] DATA is not supported: remove it, and end the query with LIMIT 0 for an empty table"
 	case p.outline.Is(at, "with", "ties"):
@@ -95,7 +96,8 @@ func (p *parser) misplaced(at int) string {
 	return ""
 }
 
-// hinted adds a hint to a syntax error at token index at, for example about a misspelled keyword or a keyword used as a name.
+// hinted adds a hint to a syntax error at token index at, for example about a misspelled keyword or a keyword used as a
+// name.
 func (p *parser) hinted(at int, e *fault.Error) error {
 	if hint := p.misplaced(at); hint != "" {
 		return e.WithHint("%s", hint)
@@ -109,7 +111,8 @@ func (p *parser) hinted(at int, e *fault.Error) error {
 			continue // these keywords are in a valid position
 		}
 		if isStrayKeyword(p.in[i:]) {
-			return e.WithHint("%s is an SQL keyword; to use it as a column name, write \"%s\" in double quotes", text, text)
+			return e.WithHint("%s is an SQL keyword; to use it as a column name, write \"%s\" in double quotes",
+				text, text)
 		}
 		if clause := fault.Closest(text, clauses); clause != "" && !expr.IsKeyword(text) && len(text) > 3 {
 			return e.WithHint("did you mean %s?", clause)
@@ -119,14 +122,17 @@ func (p *parser) hinted(at int, e *fault.Error) error {
 }
 
 // clauses lists the keywords that a syntax error's "did you mean" hint may suggest.
-var clauses = []string{"SELECT", "DISTINCT", "FROM", "WHERE", "GROUP BY", "HAVING", "ORDER BY", "LIMIT", "OFFSET", "BETWEEN"}
+var clauses = []string{
+	"SELECT", "DISTINCT", "FROM", "WHERE", "GROUP BY", "HAVING", "ORDER BY", "LIMIT", "OFFSET", "BETWEEN",
+}
 
 // isStrayKeyword reports whether tokens starts with a keyword that was most
 // likely meant as a name.
 func isStrayKeyword(tokens []token) bool {
 	t := tokens[0]
 	switch upper(t.text) {
-	case "SELECT", "DISTINCT", "FROM", "WHERE", "HAVING", "LIMIT", "BY", "AND", "OR", "NOT", "IN", "IS", "LIKE", "ILIKE", "BETWEEN", "AS", "NULL", "TRUE", "FALSE", "CASE", "WHEN", "THEN", "ELSE", "END":
+	case "SELECT", "DISTINCT", "FROM", "WHERE", "HAVING", "LIMIT", "BY", "AND", "OR", "NOT", "IN", "IS", "LIKE",
+		"ILIKE", "BETWEEN", "AS", "NULL", "TRUE", "FALSE", "CASE", "WHEN", "THEN", "ELSE", "END":
 		return false
 	case "GROUP", "ORDER":
 		return len(tokens) > 1 && !tokens[1].is("BY")

@@ -5,7 +5,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// explain parses EXPLAIN [ANALYZE] [(option, …)] query. Statements that write are refused, so that EXPLAIN never changes rows.
+// explain parses EXPLAIN [ANALYZE] [(option, …)] query. Statements that write are refused, so that EXPLAIN never
+// changes rows.
 func (p *parser) explain(source wire.Statement) (*Statement, error) {
 	prefix, err := p.outline.Explain()
 	if err != nil {
@@ -14,7 +15,8 @@ func (p *parser) explain(source wire.Statement) (*Statement, error) {
 	explained := p.outline.From(prefix.End)
 	if explained.IsWrite() || explained.Is(0, "set") || explained.Is(0, "reset") {
 		return nil, unsupported("EXPLAIN of " + explained.Verb()).
-			WithHint("explain a SELECT with the same FROM and WHERE; tarn query --dry-run counts the rows that a statement would change")
+			WithHint("explain a SELECT with the same FROM and WHERE; " +
+				"tarn query --dry-run counts the rows that a statement would change")
 	}
 
 	p.pos = prefix.End

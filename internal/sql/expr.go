@@ -96,7 +96,16 @@ func (p *parser) not() node {
 	return p.comparison()
 }
 
-var comparisons = map[string]expr.Op{"=": expr.Eq, "==": expr.Eq, "!=": expr.Ne, "<>": expr.Ne, "<": expr.Lt, "<=": expr.Le, ">": expr.Gt, ">=": expr.Ge}
+var comparisons = map[string]expr.Op{
+	"=":  expr.Eq,
+	"==": expr.Eq,
+	"!=": expr.Ne,
+	"<>": expr.Ne,
+	"<":  expr.Lt,
+	"<=": expr.Le,
+	">":  expr.Gt,
+	">=": expr.Ge,
+}
 
 func (p *parser) comparison() node {
 	left := p.predicate()
@@ -108,7 +117,8 @@ func (p *parser) comparison() node {
 			p.refuseQuantifier()
 			left = p.build(op, left, p.predicate())
 			if next := p.at(0); next.kind == punct && comparisons[next.text] != "" {
-				p.fail(errorAt(p.text, next.start, next.end, "comparisons cannot be chained").WithHint("combine them with AND, or use parentheses"))
+				p.fail(errorAt(p.text, next.start, next.end, "comparisons cannot be chained").
+					WithHint("combine them with AND, or use parentheses"))
 			}
 		case p.sees("IS"):
 			left = p.is(left)
@@ -170,7 +180,9 @@ func (p *parser) negated(not bool, n node) node {
 
 func (p *parser) predicate() node {
 	left := p.operation()
-	not := p.sees("NOT") && (p.at(1).is("IN") || p.at(1).is("BETWEEN") || p.at(1).is("LIKE") || p.at(1).is("ILIKE") || p.at(1).is("REGEXP") || p.at(1).is("RLIKE"))
+	not := p.sees("NOT") &&
+		(p.at(1).is("IN") || p.at(1).is("BETWEEN") || p.at(1).is("LIKE") || p.at(1).is("ILIKE") ||
+			p.at(1).is("REGEXP") || p.at(1).is("RLIKE"))
 	if not {
 		p.next()
 	}
@@ -307,7 +319,8 @@ func (p *parser) cast() node {
 	for p.sees("::") {
 		colons := p.next()
 		if !p.at(0).isName() {
-			p.fail(errorAt(p.text, colons.start, colons.end, `"::" must follow a column, literal, call or parenthesized expression and be followed by a type`))
+			p.fail(errorAt(p.text, colons.start, colons.end,
+				`"::" must follow a column, literal, call or parenthesized expression and be followed by a type`))
 			return n
 		}
 		n = p.castTo(n)

@@ -15,7 +15,8 @@ type Clone struct {
 // clone parses source [version], after CREATE TABLE name CLONE.
 func (p ddlParser) clone(t wire.CreateTable) *Clone {
 	if t.Replace {
-		p.fail(unsupported("OR REPLACE with CLONE").WithHint("DROP TABLE IF EXISTS %s, and then clone", expr.Col(t.Name)))
+		p.fail(unsupported("OR REPLACE with CLONE").
+			WithHint("DROP TABLE IF EXISTS %s, and then clone", expr.Col(t.Name)))
 	}
 	c := &Clone{CloneTable: wire.CloneTable{Name: p.tableName(), As: t.Name}, IfNotExists: t.IfNotExists}
 	switch {
@@ -67,7 +68,8 @@ func (p ddlParser) pointInTime(link ...string) (at expr.At) {
 	case unit.is("TIMESTAMP") && value.kind == str:
 		at.Time, err = ParseTimeIn(value.text, p.zone)
 	default:
-		err = fault.Errorf(fault.InvalidArgument, "expected VERSION 42 or TIMESTAMP '2006-01-02 15:04:05'").WithHint("DESCRIBE HISTORY t lists the versions")
+		err = fault.Errorf(fault.InvalidArgument, "expected VERSION 42 or TIMESTAMP '2006-01-02 15:04:05'").
+			WithHint("DESCRIBE HISTORY t lists the versions")
 	}
 	if err != nil {
 		p.fail(err)

@@ -8,8 +8,8 @@ type Index struct {
 	Columns []string
 }
 
-// createIndex parses the rest of CREATE INDEX [CONCURRENTLY] [IF NOT EXISTS] [name] ON table [USING method] (column, …). The
-// name is ignored, because a column has at most one index.
+// createIndex parses the rest of CREATE INDEX [CONCURRENTLY] [IF NOT EXISTS] [name] ON table [USING method] (column,
+// …). The name is ignored, because a column has at most one index.
 func (p ddlParser) createIndex() *Change {
 	p.accept("CONCURRENTLY")
 	p.accept("IF", "NOT", "EXISTS")
@@ -21,7 +21,8 @@ func (p ddlParser) createIndex() *Change {
 	i := &Index{}
 	i.Table = wire.JoinName(p.qualifiedName())
 	if p.accept("USING") && !p.accept("BTREE") && !p.accept("HASH") && !p.accept("ART") {
-		p.fail(unsupported("the index method " + p.at(0).text).WithHint("omit USING for point lookups; for words: ALTER TABLE t SET (text = 'note')"))
+		p.fail(unsupported("the index method " + p.at(0).text).
+			WithHint("omit USING for point lookups; for words: ALTER TABLE t SET (text = 'note')"))
 	}
 	i.Columns = p.indexedColumns()
 	p.refuse(indexClauses)
@@ -30,9 +31,12 @@ func (p ddlParser) createIndex() *Change {
 }
 
 var indexClauses = map[string]string{
-	"WHERE": "remove it: an index covers all rows", "INCLUDE": otherConstraints["INCLUDE"], "COLLATE": otherConstraints["COLLATE"],
-	"WITH": "remove it: indexes have no options", "TABLESPACE": "remove it: an index is stored with its rows",
-	"NULLS": "remove it: an index finds values, and does not order rows",
+	"WHERE":      "remove it: an index covers all rows",
+	"INCLUDE":    otherConstraints["INCLUDE"],
+	"COLLATE":    otherConstraints["COLLATE"],
+	"WITH":       "remove it: indexes have no options",
+	"TABLESPACE": "remove it: an index is stored with its rows",
+	"NULLS":      "remove it: an index finds values, and does not order rows",
 }
 
 // indexedColumns parses CREATE INDEX's column list: (name [ASC | DESC], …). Both orders find the same rows.
@@ -57,7 +61,9 @@ func (p ddlParser) indexedColumns() []string {
 func (p ddlParser) dropIndex() *Change {
 	p.accept("CONCURRENTLY")
 	if !p.accept("IF", "EXISTS") {
-		p.fail(unsupported("DROP INDEX").WithHint("indexes are set by a table option: tarn table alter t set lookup=id,email"))
+		p.fail(unsupported("DROP INDEX").WithHint(
+			"indexes are set by a table option: tarn table alter t set lookup=id,email",
+		))
 	}
 	p.qualifiedName()
 	p.finish()

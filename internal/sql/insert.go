@@ -27,8 +27,8 @@ type Insert struct {
 // SourceQuery returns the query for the rows of INSERT … SELECT.
 func (i *Insert) SourceQuery() string { return i.within(i.Source.sql()) }
 
-// ValuesQuery returns a query that evaluates expressions of VALUES. Its result is one row with a column for each expression,
-// because several rows would get a common type.
+// ValuesQuery returns a query that evaluates expressions of VALUES. Its result is one row with a column for each
+// expression, because several rows would get a common type.
 func (i *Insert) ValuesQuery(values []Expression) string {
 	return i.within(build("%sVALUES (%s)", optional("%s ", i.sourceWith), separated(values, ", ")))
 }
@@ -39,7 +39,8 @@ func (i *Insert) HasWith() bool { return !i.With.IsEmpty() || !i.sourceWith.IsEm
 // Mentions reports whether the rows may come from a table or view.
 func (i *Insert) Mentions(table string) bool {
 	mentions := func(e Expression) bool { return e.Mentions(table) }
-	return i.With.Mentions(table) || i.sourceWith.Mentions(table) || i.Source.Mentions(table) || slices.ContainsFunc(slices.Concat(i.Rows...), mentions)
+	return i.With.Mentions(table) || i.sourceWith.Mentions(table) || i.Source.Mentions(table) ||
+		slices.ContainsFunc(slices.Concat(i.Rows...), mentions)
 }
 
 // within puts a query into the scope of the statement's WITH clause.
@@ -72,7 +73,8 @@ func (p *parser) insert(with Range) *Insert {
 
 	i.Conflict = p.onConflict(i.Conflict)
 	if i.Overwrite && i.Conflict != nil {
-		p.fail(unsupported("INSERT OVERWRITE with ON CONFLICT").WithHint("deduplicate the rows: SELECT DISTINCT ON (id) …"))
+		p.fail(unsupported("INSERT OVERWRITE with ON CONFLICT").
+			WithHint("deduplicate the rows: SELECT DISTINCT ON (id) …"))
 	}
 	return i
 }
@@ -90,7 +92,8 @@ func (p *parser) insertColumns(i *Insert) {
 
 	switch {
 	case i.ByName && i.Columns != nil:
-		p.fail(fault.Errorf(fault.InvalidArgument, "INSERT BY NAME cannot have a column list").WithHint("remove either BY NAME or the column list"))
+		p.fail(fault.Errorf(fault.InvalidArgument, "INSERT BY NAME cannot have a column list").
+			WithHint("remove either BY NAME or the column list"))
 	case p.sees("PARTITION"):
 		p.refuseWord("replace some rows with DELETE and INSERT in a transaction, or with tarn ingest --mode replace")
 	case p.sees("OVERRIDING"):

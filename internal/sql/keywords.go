@@ -7,7 +7,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// RedactUnparsed returns only the keywords before the first value of a text that may not be SQL, such as a pasted secret:
+// RedactUnparsed returns only the keywords before the first value of a text that may not be SQL, such as a pasted
+// secret:
 //
 //	SELECT email FORM users WHERE id = 7
 //	SELECT ? WHERE ?
@@ -25,7 +26,8 @@ func RedactUnparsed(text string) string {
 // IsKeyword reports whether a word is a keyword of DuckDB, reserved or not.
 func IsKeyword(word string) bool { return duckDBKeywords[upper(word)] }
 
-// duckDBKeywords are the results of duckdb_keywords(), of all categories. DuckDB quotes them in the names of output columns.
+// duckDBKeywords are the results of duckdb_keywords(), of all categories. DuckDB quotes them in the names of output
+// columns.
 var duckDBKeywords = syntax.WordSet(`
 	ABORT ABSOLUTE ACCESS ACTION ADD ADMIN AFTER AGGREGATE ALL ALSO ALTER ALWAYS ANALYSE ANALYZE AND ANTI ANY APPROX ARRAY AS ASC ASOF ASSERTION
 	ASSIGNMENT ASYMMETRIC AT ATTACH ATTRIBUTE AUTHORIZATION BACKWARD BEFORE BEGIN BETWEEN BIGINT BINARY BIT BOOLEAN BOTH BY CACHE CALL CALLED CASCADE

@@ -15,8 +15,13 @@ func parseKill(source wire.Statement) (*Statement, error) {
 		case id.Kind == syntax.Text:
 			return &Statement{Source: source, Verb: "KILL", Kill: &wire.KillQuery{ID: id.Value()}}, nil
 		case id.Index() == 1 && len(source.Parameters) == 1 && source.Parameters[0].DataType().ID() != arrow.LIST:
-			return &Statement{Source: source, Verb: "KILL", Kill: &wire.KillQuery{ID: source.Parameters[0].ValueStr(0)}}, nil
+			return &Statement{
+				Source: source,
+				Verb:   "KILL",
+				Kill:   &wire.KillQuery{ID: source.Parameters[0].ValueStr(0)},
+			}, nil
 		}
 	}
-	return nil, fault.Errorf(fault.InvalidArgument, "expected KILL QUERY 'id'").WithHint("SELECT id, query FROM system.queries")
+	return nil, fault.Errorf(fault.InvalidArgument, "expected KILL QUERY 'id'").
+		WithHint("SELECT id, query FROM system.queries")
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// like reads the pattern of [NOT] LIKE or ILIKE and its optional ESCAPE. In SQL there is no default escape character, but in
-// expr.Like it is always a backslash, so the pattern is translated.
+// like reads the pattern of [NOT] LIKE or ILIKE and its optional ESCAPE. In SQL there is no default escape character,
+// but in expr.Like it is always a backslash, so the pattern is translated.
 func (p *parser) like(op expr.Op, not bool, left node) node {
 	pattern := p.operation()
 	written := pattern.e
@@ -50,7 +50,8 @@ func (p *parser) withBackslashes(op expr.Op, pattern, escape *expr.Expr) *expr.E
 		p.fail(Lacks("LIKE with a pattern or an escape character that is not a string literal"))
 		return p.nothing().e
 	case len(escape.Lit.Text) > 1:
-		p.fail(fault.Errorf(fault.InvalidArgument, "ESCAPE %s: the escape string must be empty or one ASCII character", escape))
+		p.fail(fault.Errorf(fault.InvalidArgument, "ESCAPE %s: the escape string must be empty or one ASCII character",
+			escape))
 	case op == expr.ILike && strings.ContainsFunc(escape.Lit.Text, unicode.IsLetter):
 		p.fail(Lacks("ILIKE with a letter as the escape character"))
 	}
@@ -70,7 +71,8 @@ func (p *parser) withBackslashes(op expr.Op, pattern, escape *expr.Expr) *expr.E
 	}
 
 	if escaped {
-		p.fail(fault.Errorf(fault.InvalidArgument, "the pattern %s ends with the escape character", pattern).WithHint("double it to match it literally"))
+		p.fail(fault.Errorf(fault.InvalidArgument, "the pattern %s ends with the escape character", pattern).
+			WithHint("double it to match it literally"))
 	}
 	return expr.Str(out.String())
 }

@@ -82,7 +82,9 @@ func (p ddlParser) refreshInterval() time.Duration {
 	}
 	every, err := span.Parse(strings.ToLower(text))
 	if err != nil || every < time.Second {
-		p.fail(fault.Errorf(fault.InvalidArgument, "REFRESH EVERY %.40q: the interval must be at least 1 second; months are not supported", text).WithHint("REFRESH EVERY 5 MINUTES"))
+		p.fail(fault.Errorf(fault.InvalidArgument,
+			"REFRESH EVERY %.40q: the interval must be at least 1 second; months are not supported", text).
+			WithHint("REFRESH EVERY 5 MINUTES"))
 	}
 	return every
 }

@@ -77,11 +77,12 @@ func (m *Merge) SourceQuery() string {
 // SourceColumn returns the expression for a column of the source.
 func (m *Merge) SourceColumn(name string) Expression { return Expression{rangeOf(column(m.As, name))} }
 
-// Query returns a query over wire.TargetTable for the affected rows. values has the expressions that each clause needs. The
-// result's columns are the index of the clause that applies, the table row's id or null, and then the values of all clauses.
+// Query returns a query over wire.TargetTable for the affected rows. values has the expressions that each clause needs.
+// The result's columns are the index of the clause that applies, the table row's id or null, and then the values of all
+// clauses.
 //
-// The source and the join are evaluated once. Unmatched rows are those that the join has not returned, so their clauses can
-// see only their own side's columns.
+// The source and the join are evaluated once. Unmatched rows are those that the join has not returned, so their clauses
+// can see only their own side's columns.
 func (m *Merge) Query(values [][]Expression) string {
 	number := column(m.As, RowNumber)
 	id := column(m.Alias, wire.RowID)
@@ -99,18 +100,21 @@ func (m *Merge) Query(values [][]Expression) string {
 
 	numbered := build("SELECT *, row_number() OVER () AS %s FROM %s", quotedName(RowNumber), m.Source)
 	matched := build("SELECT %s, %s, %s AS %s FROM %s JOIN %s %s%s",
-		number, id, cmp.Or(outcomes[Matched], "NULL"), outcome, source, targetAs(m.Alias), optional("ON %s", m.On), optional("USING %s", m.Using))
-	all := build("WITH %s AS MATERIALIZED (%s), %s AS MATERIALIZED (%s) %s", sourceRows, numbered, matchedRows, matched, separated(rows, " UNION ALL BY NAME "))
+		number, id, cmp.Or(outcomes[Matched], "NULL"), outcome, source, targetAs(m.Alias), optional("ON %s", m.On),
+		optional("USING %s", m.Using))
+	all := build("WITH %s AS MATERIALIZED (%s), %s AS MATERIALIZED (%s) %s",
+		sourceRows, numbered, matchedRows, matched, separated(rows, " UNION ALL BY NAME "))
 	list := append([]snippet{build("%s.clause", outcome), quotedName(wire.RowID).sql()}, outputs...)
-	return string(build("%sSELECT %s FROM (%s) WHERE %s.clause >= 0", optional("%s ", m.With), separated(list, ", "), all, outcome))
+	return string(build("%sSELECT %s FROM (%s) WHERE %s.clause >= 0",
+		optional("%s ", m.With), separated(list, ", "), all, outcome))
 }
 
 // outcomes returns one CASE expression for each kind of clause, and the references to all their values:
 //
 //	CASE WHEN (n.gone) THEN struct_pack(clause := 0) WHEN true THEN struct_pack(clause := 1, "tarn.0" := (n.city)) END
 //
-// So each condition is evaluated at most once for a row, and a value only if its clause applies. DuckDB combines the structs by
-// field name, and no two values share a field, so each keeps its own type.
+// So each condition is evaluated at most once for a row, and a value only if its clause applies. DuckDB combines the
+// structs by field name, and no two values share a field, so each keeps its own type.
 func (m *Merge) outcomes(values [][]Expression) (cases map[MergeRows]snippet, outputs []snippet) {
 	cases = map[MergeRows]snippet{}
 	for i, c := range m.Clauses {
@@ -123,7 +127,8 @@ func (m *Merge) outcomes(values [][]Expression) (cases map[MergeRows]snippet, ou
 			fields = append(fields, build("%s := %s", name, value))
 			outputs = append(outputs, build("%s.%s", outcome, name))
 		}
-		cases[c.Rows] += build(" WHEN %s THEN struct_pack(%s)", cmp.Or(optional("%s", c.If), "true"), separated(fields, ", "))
+		cases[c.Rows] += build(" WHEN %s THEN struct_pack(%s)",
+			cmp.Or(optional("%s", c.If), "true"), separated(fields, ", "))
 	}
 
 	for rows, whens := range cases {
@@ -159,8 +164,8 @@ func (p *parser) merge() *Merge {
 	return m
 }
 
-// source parses a MERGE source: a table, function or subquery, with its alias and optional column names. A table version may
-// precede or follow the alias.
+// source parses a MERGE source: a table, function or subquery, with its alias and optional column names. A table
+// version may precede or follow the alias.
 func (p *parser) source() (_ Range, alias string) {
 	start := p.pos
 	alias = string(sourceRows)
@@ -185,7 +190,8 @@ func (p *parser) skipParentheses() {
 
 // skipVersion consumes an optional AS OF VERSION 2, AS OF TIMESTAMP '2024-05-06' or AT (VERSION => 2).
 func (p *parser) skipVersion() {
-	if p.accept("SINCE", "VERSION") || p.accept("AS", "OF", "VERSION") || p.accept("AS", "OF", "TIMESTAMP") || ((p.sees("AT", "(", "VERSION") || p.sees("AT", "(", "TIMESTAMP")) && p.accept("AT")) {
+	if p.accept("SINCE", "VERSION") || p.accept("AS", "OF", "VERSION") || p.accept("AS", "OF", "TIMESTAMP") ||
+		((p.sees("AT", "(", "VERSION") || p.sees("AT", "(", "TIMESTAMP")) && p.accept("AT")) {
 		p.skip()
 	}
 }
@@ -228,7 +234,8 @@ func (p *parser) whenClause() (c WhenClause) {
 	return c
 }
 
-// inserted parses the rest of a MERGE's INSERT action: [BY NAME | BY POSITION] [*], [(columns)] VALUES (…) or DEFAULT VALUES.
+// inserted parses the rest of a MERGE's INSERT action: [BY NAME | BY POSITION] [*], [(columns)] VALUES (…) or DEFAULT
+// VALUES.
 func (p *parser) inserted(c *WhenClause) {
 	switch {
 	case p.copies(c) || p.sees("*"):

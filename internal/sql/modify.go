@@ -51,7 +51,8 @@ func (m *Modify) Query(values []Expression) string {
 		distinct = build("DISTINCT ON (%s) ", id) // a row may have several join matches
 	}
 	return string(build("%sSELECT %s%s FROM %s%s%s",
-		optional("%s ", m.With), distinct, selectList(id, values), targetAs(m.Alias), optional(", %s", m.From), optional(" WHERE %s", m.Where)))
+		optional("%s ", m.With), distinct, selectList(id, values), targetAs(m.Alias), optional(", %s", m.From),
+		optional(" WHERE %s", m.Where)))
 }
 
 // targetAs returns the FROM item for the table that a statement changes.
@@ -59,8 +60,8 @@ func targetAs(alias string) snippet {
 	return build("%s AS %s", quotedName(wire.TargetTable), quotedName(alias))
 }
 
-// OldValue returns the expression that carries over a column that an UPDATE or MERGE does not change. A type that DuckDB
-// cannot represent exactly is read from a lossless companion column (see wire.KeptMark).
+// OldValue returns the expression that carries over a column that an UPDATE or MERGE does not change. A type that
+// DuckDB cannot represent exactly is read from a lossless companion column (see wire.KeptMark).
 func OldValue(alias string, f schema.Field) Expression {
 	if isExact(f.Type) {
 		return Expression{rangeOf(column(alias, f.Name))}
@@ -130,7 +131,8 @@ func (p *parser) truncate() *Modify {
 // targetTable parses the name of a DML statement's table. ONLY always holds, because tables do not inherit.
 func (p *parser) targetTable() *Modify {
 	next := p.at(1)
-	if p.sees("ONLY") && next.isName() && !isReserved(next) && !next.is("SET") && !next.is("USING") && !next.is("RETURNING") {
+	if p.sees("ONLY") && next.isName() && !isReserved(next) && !next.is("SET") && !next.is("USING") &&
+		!next.is("RETURNING") {
 		p.next()
 	}
 	in, name := p.qualifiedName()
@@ -171,7 +173,8 @@ func (p *parser) assignments(until ...string) (all []Assignment) {
 		}
 		column := p.name()
 		if p.sees(".") || p.sees("[") {
-			p.fail(unsupported("a qualified column, field or element in SET").WithHint("assign a whole column by its name: SET st = struct_update(st, a := 5)"))
+			p.fail(unsupported("a qualified column, field or element in SET").
+				WithHint("assign a whole column by its name: SET st = struct_update(st, a := 5)"))
 		}
 		p.expect("=")
 		all = append(all, Assignment{column, p.expressionUntil(until...)})
@@ -189,7 +192,8 @@ func (p *parser) assignedRow() []Assignment {
 	}
 
 	if len(columns) > 1 {
-		p.fail(unsupported("a subquery for several columns").WithHint("write one subquery per column, or UPDATE … SET … FROM (SELECT …) AS s WHERE …"))
+		p.fail(unsupported("a subquery for several columns").
+			WithHint("write one subquery per column, or UPDATE … SET … FROM (SELECT …) AS s WHERE …"))
 	}
 	start := p.pos
 	p.skip()
@@ -200,7 +204,8 @@ func (p *parser) assignedRow() []Assignment {
 func (p *parser) rowFor(columns []string) (all []Assignment) {
 	values := p.row()
 	if len(values) != len(columns) {
-		p.fail(fault.Errorf(fault.InvalidArgument, "the statement gives %s for %s", fault.Count(len(values), "value"), fault.Count(len(columns), "column")))
+		p.fail(fault.Errorf(fault.InvalidArgument, "the statement gives %s for %s",
+			fault.Count(len(values), "value"), fault.Count(len(columns), "column")))
 		return nil
 	}
 	for i, column := range columns {

@@ -45,7 +45,8 @@ func (p *parser) createView() *Change {
 func (p *parser) viewOption() (asOwner bool) {
 	p.expect("(")
 	if !p.accept("SECURITY_INVOKER") {
-		p.fail(unsupported("this view option").WithHint("a view has one option: WITH (security_invoker = false) makes it run as its owner"))
+		p.fail(unsupported("this view option").
+			WithHint("a view has one option: WITH (security_invoker = false) makes it run as its owner"))
 	}
 	if p.accept("=") {
 		value := upper(p.at(0).text)
@@ -59,8 +60,8 @@ func (p *parser) viewOption() (asOwner bool) {
 	return asOwner
 }
 
-// viewQuery reads the rest of the statement as a view's query. Semicolons and comments after its last token are not stored, so
-// that the text can be embedded in other statements.
+// viewQuery reads the rest of the statement as a view's query. Semicolons and comments after its last token are not
+// stored, so that the text can be embedded in other statements.
 func (p *parser) viewQuery(v *wire.CreateView) {
 	end := len(p.in)
 	for end > p.pos && p.in[end-1].is(";") {
@@ -71,7 +72,8 @@ func (p *parser) viewQuery(v *wire.CreateView) {
 	case len(query.Tokens) == 0:
 		p.syntaxError()
 	case query.Parameters() > 0:
-		p.fail(unsupported("a parameter in a view").WithHint("write the value as a literal, or filter the view in the query that reads it"))
+		p.fail(unsupported("a parameter in a view").
+			WithHint("write the value as a literal, or filter the view in the query that reads it"))
 	}
 	p.pos = len(p.in)
 

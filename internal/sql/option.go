@@ -13,22 +13,36 @@ import (
 
 // OptionNames lists the table options that can be altered.
 var OptionNames = []string{
-	"flush_interval", "retain_versions", "retain_for", "profile", "tier", "scheme", "storage_policy", "lookup", "text", "primary_key", "sequence_by",
-	"topic", "topic_partitions", "topic_cleanup", "topic_retention", "topic_retention_bytes", "topic_tombstone_retention", "topic_max_batch_bytes",
-	"topic_config",
+	"flush_interval", "retain_versions", "retain_for", "profile", "tier", "scheme", "storage_policy", "lookup", "text",
+	"primary_key", "sequence_by", "topic", "topic_partitions", "topic_cleanup", "topic_retention",
+	"topic_retention_bytes", "topic_tombstone_retention", "topic_max_batch_bytes", "topic_config",
 	"topic_new_fields", "changes",
 }
 
 // optionOf returns a pointer to the field of o for a name in OptionNames, or nil.
 func optionOf(o *wire.TableOptions, name string) any {
 	return map[string]any{
-		"flush_interval": &o.FlushInterval, "retain_versions": &o.RetainVersions, "retain_for": &o.RetainFor,
-		"profile": &o.Profile, "tier": &o.Tier, "scheme": &o.Scheme, "storage_policy": &o.StoragePolicy,
-		"lookup": &o.Lookup, "text": &o.Text, "primary_key": &o.PrimaryKey, "sequence_by": &o.SequenceBy,
-		"topic": &o.Topic.Format, "topic_partitions": &o.Topic.Partitions, "topic_cleanup": &o.Topic.Cleanup, "topic_retention": &o.Topic.Retention,
-		"topic_retention_bytes": &o.Topic.RetentionBytes, "topic_tombstone_retention": &o.Topic.TombstoneRetention, "topic_max_batch_bytes": &o.Topic.MaxBatchBytes,
-		"topic_config":     &o.Topic.Config,
-		"topic_new_fields": &o.Topic.NewFields, "changes": &o.Changes,
+		"flush_interval":            &o.FlushInterval,
+		"retain_versions":           &o.RetainVersions,
+		"retain_for":                &o.RetainFor,
+		"profile":                   &o.Profile,
+		"tier":                      &o.Tier,
+		"scheme":                    &o.Scheme,
+		"storage_policy":            &o.StoragePolicy,
+		"lookup":                    &o.Lookup,
+		"text":                      &o.Text,
+		"primary_key":               &o.PrimaryKey,
+		"sequence_by":               &o.SequenceBy,
+		"topic":                     &o.Topic.Format,
+		"topic_partitions":          &o.Topic.Partitions,
+		"topic_cleanup":             &o.Topic.Cleanup,
+		"topic_retention":           &o.Topic.Retention,
+		"topic_retention_bytes":     &o.Topic.RetentionBytes,
+		"topic_tombstone_retention": &o.Topic.TombstoneRetention,
+		"topic_max_batch_bytes":     &o.Topic.MaxBatchBytes,
+		"topic_config":              &o.Topic.Config,
+		"topic_new_fields":          &o.Topic.NewFields,
+		"changes":                   &o.Changes,
 	}[name]
 }
 
@@ -50,8 +64,10 @@ func SetOption(o *wire.TableOptions, name, value string) (err error) {
 	case *[]string:
 		*field = append([]string{}, SplitList(value)...)
 	default:
-		return fault.Errorf(fault.InvalidArgument, "unknown table option %q%s", name, fault.DidYouMean(key, OptionNames)).
-			WithHint("the options are %s; a new table also takes partition_by and sort_by", strings.Join(OptionNames, ", "))
+		return fault.Errorf(fault.InvalidArgument, "unknown table option %q%s",
+			name, fault.DidYouMean(key, OptionNames)).
+			WithHint("the options are %s; a new table also takes partition_by and sort_by",
+				strings.Join(OptionNames, ", "))
 	}
 	return err
 }
@@ -94,7 +110,8 @@ func (p ddlParser) options(withValues bool, set func(name, value string) error) 
 func (p ddlParser) optionValue() string {
 	t := p.next()
 	if (t.kind != str && t.kind != number && !t.isName()) || (!p.sees(",") && !p.sees(")")) {
-		p.fail(errorAt(p.text, t.start, t.end, "an option value must be a string in single quotes, as in sort_by = 'id'"))
+		p.fail(errorAt(p.text, t.start, t.end,
+			"an option value must be a string in single quotes, as in sort_by = 'id'"))
 	}
 	return t.text
 }
@@ -122,7 +139,8 @@ func (p ddlParser) alterOptions() *wire.TableOptions {
 	p.options(p.next().is("SET"), func(name, value string) error {
 		if name == "partition_by" || name == "sort_by" {
 			return fault.Errorf(fault.Unsupported, "%s cannot be altered", name).
-				WithHint("create a table u from the output of SHOW CREATE TABLE t, with the new clause; then INSERT INTO u SELECT * FROM t, DROP TABLE t, and ALTER TABLE u RENAME TO t")
+				WithHint("create a table u from the output of SHOW CREATE TABLE t, with the new clause; " +
+					"then INSERT INTO u SELECT * FROM t, DROP TABLE t, and ALTER TABLE u RENAME TO t")
 		}
 		return SetOption(o, name, value)
 	})

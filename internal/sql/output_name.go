@@ -33,7 +33,8 @@ func operatorName(operator string) spelling {
 	return func(operands []string) string { return "(" + strings.Join(operands, " "+operator+" ") + ")" }
 }
 
-// nameOutputs sets the default names of q's output columns. Plain columns are named by the node, as in the table's schema.
+// nameOutputs sets the default names of q's output columns. Plain columns are named by the node, as in the table's
+// schema.
 func (p *parser) nameOutputs(q *expr.Query) {
 	if expr.Check(q) != nil { // too large to be run
 		return
@@ -127,11 +128,13 @@ func qualifiedIdentifier(parts []string) string {
 	return strings.Join(quoted, ".")
 }
 
-// standardTypes maps the type names of DuckDB's grammar to their spelling in output names. Other type names stay as written.
+// standardTypes maps the type names of DuckDB's grammar to their spelling in output names. Other type names stay as
+// written.
 var standardTypes = map[string]string{
-	"INT": "INTEGER", "INTEGER": "INTEGER", "SMALLINT": "SMALLINT", "BIGINT": "BIGINT", "BOOLEAN": "BOOLEAN", "REAL": "FLOAT", "FLOAT": "FLOAT",
-	"INTERVAL": "INTERVAL", "DECIMAL": "DECIMAL", "DEC": "DECIMAL", "NUMERIC": "DECIMAL",
-	"VARCHAR": "VARCHAR", "CHAR": "VARCHAR", "CHARACTER": "VARCHAR", "NCHAR": "VARCHAR", "NATIONAL": "VARCHAR",
+	"INT": "INTEGER", "INTEGER": "INTEGER", "SMALLINT": "SMALLINT", "BIGINT": "BIGINT", "BOOLEAN": "BOOLEAN",
+	"REAL": "FLOAT", "FLOAT": "FLOAT", "INTERVAL": "INTERVAL", "DECIMAL": "DECIMAL", "DEC": "DECIMAL",
+	"NUMERIC": "DECIMAL", "VARCHAR": "VARCHAR", "CHAR": "VARCHAR", "CHARACTER": "VARCHAR", "NCHAR": "VARCHAR",
+	"NATIONAL": "VARCHAR",
 }
 
 // typeSpelling returns the spelling of the type t, which was written as the given tokens.

@@ -36,8 +36,8 @@ func parameterLiteral(a arrow.Array) *expr.Value {
 	return value
 }
 
-// inParameter parses the $n of x IN $n, whose value is a list. DuckDB calls contains for it, which is the same as IN (…) unless
-// the list is empty or has nulls. Outside WHERE, the column name would differ.
+// inParameter parses the $n of x IN $n, whose value is a list. DuckDB calls contains for it, which is the same as IN
+// (…) unless the list is empty or has nulls. Outside WHERE, the column name would differ.
 func (p *parser) inParameter(left node) node {
 	_, a := p.parameterValue()
 	operands := []node{left}

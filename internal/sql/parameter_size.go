@@ -12,7 +12,8 @@ import (
 // elementBytes is the overhead of each value inside a list, map or struct. In Arrow, a null may need no memory at all.
 const elementBytes = 32
 
-// CheckParameterSize limits the total size of a statement's parameters. Each use counts, because both engines copy the value into the plan.
+// CheckParameterSize limits the total size of a statement's parameters. Each use counts, because both engines copy the
+// value into the plan.
 func CheckParameterSize(s syntax.Statement, values wire.Parameters) error {
 	left := int64(wire.MaxParameterBytes)
 	for _, t := range s.Tokens {
@@ -23,8 +24,10 @@ func CheckParameterSize(s syntax.Statement, values wire.Parameters) error {
 
 		left -= schema.PlainBytes(values[n-1], left) + elementBytes*countElements(values[n-1])
 		if left < 0 {
-			return fault.Errorf(fault.LimitExceeded, "the parameters exceed %d MiB at $%d; each use counts, and %d bytes for each list element",
-				wire.MaxParameterBytes>>20, n, elementBytes).WithHint("use a large parameter only once, or load the values into a table")
+			return fault.Errorf(fault.LimitExceeded,
+				"the parameters exceed %d MiB at $%d; each use counts, and %d bytes for each list element",
+				wire.MaxParameterBytes>>20, n, elementBytes).
+				WithHint("use a large parameter only once, or load the values into a table")
 		}
 	}
 	return nil

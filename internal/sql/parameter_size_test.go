@@ -17,7 +17,8 @@ func TestParameterSize(t *testing.T) {
 	large := text.NewArray()
 	nulls := func(n int32) arrow.Array {
 		offsets := memory.NewBufferBytes(arrow.Int32Traits.CastToBytes([]int32{0, n}))
-		return array.NewListData(array.NewData(arrow.ListOf(arrow.Null), 1, []*memory.Buffer{nil, offsets}, []arrow.ArrayData{array.NewNull(int(n)).Data()}, 0, 0))
+		return array.NewListData(array.NewData(arrow.ListOf(arrow.Null), 1, []*memory.Buffer{nil, offsets},
+			[]arrow.ArrayData{array.NewNull(int(n)).Data()}, 0, 0))
 	}
 
 	for _, test := range []struct {

@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// parser is a recursive-descent SQL parser, with one method per grammar rule. The first error moves it to the end of the input,
-// so that all rules return and only the entry points check err.
+// parser is a recursive-descent SQL parser, with one method per grammar rule. The first error moves it to the end of
+// the input, so that all rules return and only the entry points check err.
 type parser struct {
 	text       string
 	values     wire.Parameters
@@ -63,7 +63,13 @@ func parserOf(text string, tokens []syntax.Token) *parser {
 
 // restarted returns a new parser at the first token. It shares the tokens, which no rule changes.
 func (p *parser) restarted() *parser {
-	return &parser{text: p.text, in: p.in, outline: p.outline, paths: map[*expr.Expr][]string{}, spellings: map[*expr.Expr]spelling{}}
+	return &parser{
+		text:      p.text,
+		in:        p.in,
+		outline:   p.outline,
+		paths:     map[*expr.Expr][]string{},
+		spellings: map[*expr.Expr]spelling{},
+	}
 }
 
 // at returns the n-th token from the current one. After the end it returns an empty token.

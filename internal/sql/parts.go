@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Parts parses token ranges of a statement that the engine cannot run as a whole. Each method takes a range [start, end), and
-// reports whether it is entirely in the engine's grammar. Parts is not safe for concurrent use.
+// Parts parses token ranges of a statement that the engine cannot run as a whole. Each method takes a range [start,
+// end), and reports whether it is entirely in the engine's grammar. Parts is not safe for concurrent use.
 type Parts struct {
 	p   *parser
 	all []token
@@ -45,12 +45,12 @@ func (x *Parts) Expr(start, end int) (e *expr.Expr) {
 	return e
 }
 
-// Subquery is the operator of a scalar subquery in the result of WithSubqueries. Its Name is the token index of the opening parenthesis.
-// The engine does not know it.
+// Subquery is the operator of a scalar subquery in the result of WithSubqueries. Its Name is the token index of the
+// opening parenthesis. The engine does not know it.
 const Subquery expr.Op = "subquery"
 
-// Literal returns the first value of an array as a literal of the array's type, which is null for an empty array. It is nil for
-// a nested type other than a vector.
+// Literal returns the first value of an array as a literal of the array's type, which is null for an empty array. It is
+// nil for a nested type other than a vector.
 func Literal(a arrow.Array) *expr.Expr {
 	if a.Len() == 0 {
 		a = array.MakeArrayOfNull(memory.DefaultAllocator, a.DataType(), 1)
@@ -100,8 +100,8 @@ func (x *Parts) Tail(start, end int) (q expr.Query, ok bool) {
 	return q, ok
 }
 
-// Unsupported returns why the engine lacks an expression, or with isTail the clauses of Tail. It is nil for a syntax error, which
-// may be valid SQL.
+// Unsupported returns why the engine lacks an expression, or with isTail the clauses of Tail. It is nil for a syntax
+// error, which may be valid SQL.
 func (x *Parts) Unsupported(start, end int, isTail bool) error {
 	x.p.subqueries = true
 	defer func() { x.p.subqueries = false }()

@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Ping is a query of one integer or string literal, such as the SELECT 1 with which drivers and pools test a connection. A node
-// answers it without DuckDB.
+// Ping is a query of one integer or string literal, such as the SELECT 1 with which drivers and pools test a
+// connection. A node answers it without DuckDB.
 type Ping struct {
 	Column string
 	Value  any // int32 or string
@@ -30,7 +30,8 @@ func ParsePing(s syntax.Statement) *Ping {
 	switch {
 	case err == nil && strconv.FormatInt(n, 10) == literal.Text:
 		p.Value = int32(n)
-	case literal.Kind == syntax.Text && literal.Text == "'"+literal.Value()+"'" && !strings.ContainsFunc(literal.Text, mayBeEscaped):
+	case literal.Kind == syntax.Text && literal.Text == "'"+literal.Value()+"'" &&
+		!strings.ContainsFunc(literal.Text, mayBeEscaped):
 		p.Value = literal.Value()
 	default:
 		return nil

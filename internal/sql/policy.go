@@ -85,7 +85,8 @@ func (p rightsParser) createMask() *wire.CreateMask {
 
 	expr.Walk(c.Using, func(e *expr.Expr) bool {
 		if e.Op == expr.Column && !strings.EqualFold(e.Name, wire.MaskedValue) {
-			p.fail(fault.Errorf(fault.ColumnNotFound, "a mask cannot read %s: it has only the column %s", e, wire.MaskedValue))
+			p.fail(fault.Errorf(fault.ColumnNotFound, "a mask cannot read %s: it has only the column %s",
+				e, wire.MaskedValue))
 		}
 		return true
 	})
@@ -108,18 +109,21 @@ func (p rightsParser) ruleExpr(kind string) *expr.Expr {
 	}
 	if feature, ok := errors.AsType[Feature](p.err); ok {
 		p.err = fault.Errorf(fault.Unsupported, "%s is not allowed in a %s", string(feature), kind).
-			WithHint("use comparisons, CASE, the functions of the node's engine, current_user, user_attribute('name') and pg_has_role('role', 'member')")
+			WithHint("use comparisons, CASE, the functions of the node's engine, current_user, " +
+				"user_attribute('name') and pg_has_role('role', 'member')")
 	}
 	return e
 }
 
 // seesRuleFunction reports whether the next token starts a function that only policies and masks have.
 func (p *parser) seesRuleFunction() bool {
-	isCall := p.at(1).is("(") && (p.sees(wire.UserAttribute) || p.sees(wire.HasRole) || (p.rule == "mask" && p.sees(wire.KeyedHash)))
+	isCall := p.at(1).is("(") &&
+		(p.sees(wire.UserAttribute) || p.sees(wire.HasRole) || (p.rule == "mask" && p.sees(wire.KeyedHash)))
 	return p.rule != "" && (isCall || p.sees("CURRENT_USER") || p.sees("SESSION_USER") || p.sees("CURRENT_ROLE"))
 }
 
-// ruleFunction parses current_user, user_attribute('name'), pg_has_role([current_user,] 'role', 'member') or keyed_hash(text).
+// ruleFunction parses current_user, user_attribute('name'), pg_has_role([current_user,] 'role', 'member') or
+// keyed_hash(text).
 func (p *parser) ruleFunction() node {
 	call := &expr.Expr{Op: expr.Call, Name: strings.ToLower(p.next().text)}
 	if !p.accept("(") {

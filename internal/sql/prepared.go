@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Prepared is the part of parsing that depends only on a statement's text and time zone. It knows neither the catalog nor the
-// caller, so it never becomes stale. It is safe for concurrent use.
+// Prepared is the part of parsing that depends only on a statement's text and time zone. It knows neither the catalog
+// nor the caller, so it never becomes stale. It is safe for concurrent use.
 type Prepared struct {
 	// Cacheable returns the statement as the result cache sees it, or nil if it is a Ping or not a deterministic query.
 	Cacheable func() *Cacheable
@@ -39,7 +39,8 @@ const (
 // NewCache returns an empty cache.
 func NewCache() *Cache { return &Cache{lru.New[cacheKey, *Prepared](cacheBytes)} }
 
-// Prepare returns the prepared form of a statement's text and time zone. It fails for lexical errors and for several statements.
+// Prepare returns the prepared form of a statement's text and time zone. It fails for lexical errors and for several
+// statements.
 func (c *Cache) Prepare(source wire.Statement) (*Prepared, error) {
 	key := cacheKey{source.SQL, source.TimeZone}
 	if p, found := c.statements.Get(key); found {
@@ -68,8 +69,8 @@ func (c *Cache) Prepare(source wire.Statement) (*Prepared, error) {
 	return p, nil
 }
 
-// Bind returns the same as ParseStatement, for a source with the prepared text and time zone. The caller may change the fields of
-// the Statement and of its Query, but not the values that they refer to.
+// Bind returns the same as ParseStatement, for a source with the prepared text and time zone. The caller may change the
+// fields of the Statement and of its Query, but not the values that they refer to.
 func (p *Prepared) Bind(source wire.Statement) (*Statement, error) {
 	generic := p.generic()
 	values := make([]*expr.Value, len(source.Parameters))
@@ -94,12 +95,12 @@ func (p *Prepared) Bind(source wire.Statement) (*Statement, error) {
 	return &s, nil
 }
 
-// placeholder is the value of each parameter in a generic parse. Grammar rules that need the value itself, such as LIMIT and LIKE,
-// reject its kind.
+// placeholder is the value of each parameter in a generic parse. Grammar rules that need the value itself, such as
+// LIMIT and LIKE, reject its kind.
 var placeholder = &expr.Value{Kind: "placeholder"}
 
-// parseGeneric parses a query with placeholders for its parameters. It returns nil for other statements, and if the result may
-// depend on the parameter values. Such statements are parsed from their tokens for each execution.
+// parseGeneric parses a query with placeholders for its parameters. It returns nil for other statements, and if the
+// result may depend on the parameter values. Such statements are parsed from their tokens for each execution.
 func (p *parser) parseGeneric(zone string) *Statement {
 	if !p.outline.IsQuery() {
 		return nil
@@ -131,7 +132,8 @@ func bindQuery(q expr.Query, values []*expr.Value) *expr.Query {
 	return &q
 }
 
-// bindExpr returns e, which may be nil, with values in place of its placeholders. Subtrees without placeholders are shared.
+// bindExpr returns e, which may be nil, with values in place of its placeholders. Subtrees without placeholders are
+// shared.
 func bindExpr(e *expr.Expr, values []*expr.Value) *expr.Expr {
 	if e == nil {
 		return nil

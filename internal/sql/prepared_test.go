@@ -53,8 +53,9 @@ func TestBindMatchesParseStatement(t *testing.T) {
 	integer := arrow.PrimitiveTypes.Int64
 	text := arrow.BinaryTypes.String
 	values := wire.Parameters{
-		value(integer, "7"), value(integer, "null"), value(text, `"2024-05-06"`), value(text, `"Asia/Tokyo"`), value(text, `"%"`),
-		array.NewNull(1), value(arrow.ListOf(integer), "[1, 2]"), value(integer, "8"), value(integer, "9"), value(integer, "10"),
+		value(integer, "7"), value(integer, "null"), value(text, `"2024-05-06"`), value(text, `"Asia/Tokyo"`),
+		value(text, `"%"`), array.NewNull(1), value(arrow.ListOf(integer), "[1, 2]"), value(integer, "8"),
+		value(integer, "9"), value(integer, "10"),
 	}
 
 	cache := NewCache()
@@ -63,7 +64,8 @@ func TestBindMatchesParseStatement(t *testing.T) {
 		count := syntax.First(statement).Parameters()
 		for first := range len(values) - 2 {
 			for _, source := range []wire.Statement{
-				{}, {TimeZone: "europe/berlin", Session: true, NoResultCache: true, ID: "s1"}, {TimeZone: "Nowhere"}, {Repeat: 2},
+				{}, {TimeZone: "europe/berlin", Session: true, NoResultCache: true, ID: "s1"}, {TimeZone: "Nowhere"},
+				{Repeat: 2},
 			} {
 				source.SQL = statement
 				for _, n := range []int{count, count + 1} {

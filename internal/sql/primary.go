@@ -28,7 +28,8 @@ func (p *parser) primary() node {
 		return p.nothing()
 	case t.is("INTERVAL") && (p.at(1).kind == str || p.at(1).kind == number):
 		return p.interval()
-	case t.kind == word && !isReserved(t) && p.at(1).kind == str, t.is("TIMESTAMP") && p.at(2).is("TIME") && p.at(3).is("ZONE"):
+	case t.kind == word && !isReserved(t) && p.at(1).kind == str,
+		t.is("TIMESTAMP") && p.at(2).is("TIME") && p.at(3).is("ZONE"):
 		return p.typedLiteral()
 	case p.seesRuleFunction():
 		return p.ruleFunction()

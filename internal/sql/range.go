@@ -8,8 +8,9 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Range is a part of a statement that Tarn does not parse, because it may use any of DuckDB's syntax. It is a sequence of tokens
-// with balanced brackets and without comments or semicolons, so it cannot affect the text around it. The zero value is empty.
+// Range is a part of a statement that Tarn does not parse, because it may use any of DuckDB's syntax. It is a sequence
+// of tokens with balanced brackets and without comments or semicolons, so it cannot affect the text around it. The zero
+// value is empty.
 type Range struct {
 	text   string // that the offsets of the tokens refer to
 	tokens []token
@@ -51,7 +52,8 @@ func (r Range) Mentions(table string) bool {
 	})
 }
 
-// MayRead reports whether a condition may read a column or table. It is false only for conditions such as true and 1 = 1.
+// MayRead reports whether a condition may read a column or table. It is false only for conditions such as true and 1 =
+// 1.
 func (r Range) MayRead() bool {
 	return slices.ContainsFunc(r.tokens, func(t token) bool { return t.kind != number && !t.is("TRUE") && !t.is("=") })
 }
@@ -104,8 +106,8 @@ func (r Range) outsideSubqueries(yield func(int) bool) {
 	}
 }
 
-// rewritten returns the range with some tokens replaced. For the token at index i, replace returns the number of tokens to
-// replace, or 0, and their replacement.
+// rewritten returns the range with some tokens replaced. For the token at index i, replace returns the number of tokens
+// to replace, or 0, and their replacement.
 func (r Range) rewritten(replace func(i int) (int, snippet)) Range {
 	var parts []string
 	from := 0
@@ -134,15 +136,17 @@ func (p *parser) since(start int) Range { return p.all().slice(start, p.pos) }
 // skip consumes a token, or a bracket and its content.
 func (p *parser) skip() { p.pos = min(p.all().closing(p.pos)+1, len(p.in)) }
 
-// rangeUntil consumes a range that is not empty. It ends at a closing bracket, at the end of the statement, or where stop
-// reports true. stop is not called inside brackets or CASE … END, or for a keyword that is a name or part of an operator.
+// rangeUntil consumes a range that is not empty. It ends at a closing bracket, at the end of the statement, or where
+// stop reports true. stop is not called inside brackets or CASE … END, or for a keyword that is a name or part of an
+// operator.
 func (p *parser) rangeUntil(stop func() bool) Range {
 	start := p.pos
 	cases := 0
 scan:
 	for ; !p.ended() && !p.sees(";") && !p.sees(")"); p.skip() {
 		switch last := p.all().at(p.pos - 1); {
-		case p.pos > start && p.at(0).isName() && (last.is(".") || last.is("AS") || (last.is("DISTINCT") && p.sees("FROM"))):
+		case p.pos > start && p.at(0).isName() &&
+			(last.is(".") || last.is("AS") || (last.is("DISTINCT") && p.sees("FROM"))):
 		case p.sees("CASE"):
 			cases++
 		case p.sees("END") && cases > 0:
@@ -163,8 +167,8 @@ scan:
 // infix has the common operators that cannot end an expression.
 var infix = syntax.WordSet("+ - / % = <> != < <= > >= || :: . ,")
 
-// clauseUntil consumes a part of an UPDATE, DELETE or MERGE, up to one of words. Clauses of a query, such as LIMIT or UNION,
-// are an error, because the part becomes part of a SELECT.
+// clauseUntil consumes a part of an UPDATE, DELETE or MERGE, up to one of words. Clauses of a query, such as LIMIT or
+// UNION, are an error, because the part becomes part of a SELECT.
 func (p *parser) clauseUntil(words ...string) Range {
 	r := p.rangeUntil(func() bool {
 		t := p.at(0)
@@ -173,7 +177,8 @@ func (p *parser) clauseUntil(words ...string) Range {
 		case slices.ContainsFunc(words, t.is):
 			return true
 		case p.seesWord(queryWords) || p.sees("USING", "SAMPLE") || isOffset:
-			p.fail(errorAt(p.text, t.start, t.end, "%s is not allowed here", upper(t.text)).WithHint("choose rows with a subquery: WHERE id IN (SELECT id FROM … LIMIT 10)"))
+			p.fail(errorAt(p.text, t.start, t.end, "%s is not allowed here", upper(t.text)).
+				WithHint("choose rows with a subquery: WHERE id IN (SELECT id FROM … LIMIT 10)"))
 		case p.seesWord(strayWords):
 			p.syntaxError()
 		}
@@ -188,10 +193,11 @@ var (
 	strayWords = syntax.WordSet("SELECT FROM WHERE WHEN THEN END RETURNING")
 )
 
-// withoutSchema shortens shop.orders.id to orders.id if the table is the statement's target or source, because generated
-// queries know these only by an alias.
+// withoutSchema shortens shop.orders.id to orders.id if the table is the statement's target or source, because
+// generated queries know these only by an alias.
 func (p *parser) withoutSchema(r Range, i int) (int, snippet) {
-	if !r.at(i+1).is(".") || !r.at(i+3).is(".") || r.at(i-1).is(".") || !containsName(p.aliased, wire.JoinName(r.at(i).text, r.at(i+2).text)) {
+	if !r.at(i+1).is(".") || !r.at(i+3).is(".") || r.at(i-1).is(".") ||
+		!containsName(p.aliased, wire.JoinName(r.at(i).text, r.at(i+2).text)) {
 		return 0, ""
 	}
 	return 3, quotedName(r.at(i + 2).text).sql()
@@ -213,7 +219,8 @@ func (p *parser) checkScalar(r Range) {
 	for i := range r.outsideSubqueries {
 		switch t := r.at(i); {
 		case t.is("OVER") && r.at(i-1).is(")") && r.at(i+1).is("("):
-			p.fail(errorAt(p.text, t.start, t.end, "window functions are not allowed here").WithHint("compute them in a subquery"))
+			p.fail(errorAt(p.text, t.start, t.end, "window functions are not allowed here").
+				WithHint("compute them in a subquery"))
 		case (t.is("UNNEST") || t.is("UNLIST")) && r.at(i+1).is("("):
 			p.fail(errorAt(p.text, t.start, t.end, "UNNEST is not allowed here").WithHint("move it into a subquery"))
 		}
@@ -224,7 +231,8 @@ func (p *parser) checkScalar(r Range) {
 func (p *parser) checkNoStar(r Range) {
 	for i := range r.outsideSubqueries {
 		t := r.at(i)
-		if (t.is("COLUMNS") && r.at(i+1).is("(") && !r.at(i-1).is("*")) || (t.is("*") && (i == 0 || r.at(i-1).is("."))) {
+		if (t.is("COLUMNS") && r.at(i+1).is("(") && !r.at(i-1).is("*")) ||
+			(t.is("*") && (i == 0 || r.at(i-1).is("."))) {
 			p.fail(errorAt(p.text, t.start, t.end, "%s is not allowed here", upper(t.text)).WithHint("name one column"))
 		}
 	}

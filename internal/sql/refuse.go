@@ -11,7 +11,8 @@ func unsupported(name string) *fault.Error {
 	return fault.Errorf(fault.Unsupported, "%s is not supported", name)
 }
 
-// Feature is the cause of the error for SQL that the engine lacks but tarn-sqld may have. Its value is a name, such as JOIN.
+// Feature is the cause of the error for SQL that the engine lacks but tarn-sqld may have. Its value is a name, such as
+// JOIN.
 type Feature string
 
 // Error implements error.
@@ -20,8 +21,8 @@ func (f Feature) Error() string { return string(f) + " is not supported" }
 // Lacks returns the error for a Feature.
 func Lacks(name string) *fault.Error { return fault.Errorf(fault.Unsupported, "%w", Feature(name)) }
 
-// refuseStatement returns the error for a statement other than SELECT, recognized by its first two words, or nil if they are
-// not known SQL.
+// refuseStatement returns the error for a statement other than SELECT, recognized by its first two words, or nil if
+// they are not known SQL.
 func refuseStatement(first, second token) error {
 	if first.kind != word {
 		return nil
@@ -29,13 +30,16 @@ func refuseStatement(first, second token) error {
 	verb := upper(first.text)
 	switch verb {
 	case "SHOW":
-		return Lacks(strings.TrimSpace("SHOW " + upper(second.text))).WithHint("tarn table list, tarn table describe NAME, tarn status")
+		return Lacks(strings.TrimSpace("SHOW " + upper(second.text))).
+			WithHint("tarn table list, tarn table describe NAME, tarn status")
 	case "DESCRIBE", "DESC", "SUMMARIZE":
 		return Lacks("this " + verb + " statement").WithHint("tarn table describe NAME")
 	case "EXPLAIN":
 		return unsupported("EXPLAIN as a statement").WithHint("tarn query --explain 'SELECT …'")
 	case "INSERT", "UPDATE", "DELETE", "REPLACE", "MERGE":
-		return unsupported(verb).WithHint("add rows with INSERT INTO, tarn ingest, the Go client's Append or Load, or Flight DoPut")
+		return unsupported(verb).WithHint(
+			"add rows with INSERT INTO, tarn ingest, the Go client's Append or Load, or Flight DoPut",
+		)
 	case "TRUNCATE":
 		return unsupported(verb).WithHint("DROP TABLE t, and then CREATE TABLE t (…)")
 	case "CREATE", "DROP", "ALTER":
@@ -55,10 +59,11 @@ func refuseStatement(first, second token) error {
 
 // instead maps the first keyword of an unsupported statement to a hint.
 var instead = map[string]string{
-	"ATTACH":     "a cluster is one database; load files with tarn ingest TABLE FILE",
-	"DETACH":     "a cluster is one database",
-	"CALL":       "stored procedures are not supported: run the query directly",
-	"COPY":       "COPY takes a URL such as 's3://BUCKET/KEY'. For local files: tarn ingest TABLE FILE, tarn query --output parquet 'SELECT …' > FILE, or \\copy in psql",
+	"ATTACH": "a cluster is one database; load files with tarn ingest TABLE FILE",
+	"DETACH": "a cluster is one database",
+	"CALL":   "stored procedures are not supported: run the query directly",
+	"COPY": "COPY takes a URL such as 's3://BUCKET/KEY'. For local files: " +
+		"tarn ingest TABLE FILE, tarn query --output parquet 'SELECT …' > FILE, or \\copy in psql",
 	"DEALLOCATE": "use query parameters: tarn query --param 7 'SELECT … WHERE id = ?'",
 	"EXECUTE":    "use query parameters: tarn query --param 7 'SELECT … WHERE id = ?'",
 	"PREPARE":    "use query parameters: tarn query --param 7 'SELECT … WHERE id = ?'",
@@ -78,7 +83,8 @@ func otherwise(object string) string {
 	case "UNIQUE":
 		return "only a primary key enforces uniqueness: ALTER TABLE t ADD PRIMARY KEY (id)"
 	case "SEQUENCE":
-		return "compute the ids: INSERT INTO t SELECT (SELECT coalesce(max(id), 0) FROM t) + row_number() OVER (), …; or use uuid()"
+		return "compute the ids: INSERT INTO t SELECT (SELECT coalesce(max(id), 0) FROM t) + row_number() OVER (), " +
+			"…; or use uuid()"
 	case "FUNCTION", "MACRO", "PROCEDURE":
 		return "use a view: CREATE VIEW v AS SELECT …"
 	case "TYPE", "DOMAIN":
@@ -92,7 +98,8 @@ func otherwise(object string) string {
 // RefuseLocks returns the error for SELECT … FOR UPDATE and FOR SHARE.
 func RefuseLocks() *fault.Error {
 	return unsupported("FOR UPDATE or FOR SHARE").
-		WithHint("remove the clause: transactions use snapshot isolation. On a write conflict, the statement or its COMMIT fails with CONFLICT; retry the transaction")
+		WithHint("remove the clause: transactions use snapshot isolation. " +
+			"On a write conflict, the statement or its COMMIT fails with CONFLICT; retry the transaction")
 }
 
 // refuseTail rejects clauses that other engines accept after a query.
@@ -101,14 +108,15 @@ func (p *parser) refuseTail() {
 	case p.sees("FOR") || p.sees("LOCK", "IN"):
 		p.fail(RefuseLocks())
 	case p.sees("INTO"):
-		p.fail(unsupported("SELECT … INTO").WithHint("write the result to a file: tarn query --output parquet 'SELECT …' > FILE"))
+		p.fail(unsupported("SELECT … INTO").
+			WithHint("write the result to a file: tarn query --output parquet 'SELECT …' > FILE"))
 	case p.sees("WINDOW"):
 		p.fail(Lacks("WINDOW (a window function)"))
 	}
 }
 
-// lacking returns the name of an unsupported SQL feature, such as JOIN or an operator, that is at or near a syntax error at token
-// index at, or "".
+// lacking returns the name of an unsupported SQL feature, such as JOIN or an operator, that is at or near a syntax
+// error at token index at, or "".
 func (p *parser) lacking(at int) string {
 	switch t := p.all().at(at); {
 	case t.kind != punct || at == 0:
@@ -135,9 +143,9 @@ var foreign = map[string]string{
 	"FULL": "JOIN", "JOIN": "JOIN", "OUTER": "JOIN", "LATERAL": "a subquery",
 	"FILTER": "FILTER", "QUALIFY": "QUALIFY", "PIVOT": "PIVOT", "UNPIVOT": "PIVOT",
 	"GROUPING": "GROUPING SETS", "CUBE": "CUBE", "ROLLUP": "ROLLUP",
-	"UNION": "UNION, EXCEPT or INTERSECT", "EXCEPT": "EXCEPT", "INTERSECT": "INTERSECT", "MERGE": "MERGE", "COPY": "COPY", "ARRAY": "ARRAY",
-	"OVER": "a window function", "SIMILAR": "SIMILAR TO", "EXCLUDE": "EXCLUDE", "INTERVAL": "INTERVAL",
-	"GLOB": "GLOB", "COLLATE": "COLLATE", "ZONE": "AT TIME ZONE",
+	"UNION": "UNION, EXCEPT or INTERSECT", "EXCEPT": "EXCEPT", "INTERSECT": "INTERSECT", "MERGE": "MERGE",
+	"COPY": "COPY", "ARRAY": "ARRAY", "OVER": "a window function", "SIMILAR": "SIMILAR TO", "EXCLUDE": "EXCLUDE",
+	"INTERVAL": "INTERVAL", "GLOB": "GLOB", "COLLATE": "COLLATE", "ZONE": "AT TIME ZONE",
 }
 
 // refuseAggregate rejects aggregates in expressions that are evaluated per row.
@@ -164,7 +172,8 @@ func (p *parser) refuseNested(e *expr.Expr) {
 	}
 	for _, a := range outer.Args {
 		if inner := findAggregate(a); inner != nil {
-			p.fail(fault.Errorf(fault.InvalidArgument, "the aggregate %s cannot be nested in the aggregate %s", inner, outer))
+			p.fail(fault.Errorf(fault.InvalidArgument, "the aggregate %s cannot be nested in the aggregate %s",
+				inner, outer))
 		}
 	}
 }

@@ -28,8 +28,8 @@ type Returned struct {
 // MergeActionColumn is the RETURNING pseudo-column that holds MERGE's action on a row: INSERT, UPDATE or DELETE.
 const MergeActionColumn = "merge_action"
 
-// ReturnedRows is the relation name of the rows that a node sends with a query, for RETURNING or ON CONFLICT. It is not a valid
-// table name.
+// ReturnedRows is the relation name of the rows that a node sends with a query, for RETURNING or ON CONFLICT. It is not
+// a valid table name.
 const ReturnedRows = "returned rows"
 
 // Query returns the query that evaluates the RETURNING list over ReturnedRows. * expands to columns.
@@ -44,11 +44,12 @@ func (r *Returning) Query(columns []string) string {
 			list = append(list, column(r.Alias, name))
 		}
 	}
-	return string(build("%sSELECT %s FROM %s AS %s", optional("%s ", r.With), separated(list, ", "), quotedName(ReturnedRows), quotedName(r.Alias)))
+	return string(build("%sSELECT %s FROM %s AS %s",
+		optional("%s ", r.With), separated(list, ", "), quotedName(ReturnedRows), quotedName(r.Alias)))
 }
 
-// ForeignColumn returns the first RETURNING column that is qualified with a table other than the target, such as news.city, or
-// "". columns lists the target table's columns, because a.b may also be a field of column a.
+// ForeignColumn returns the first RETURNING column that is qualified with a table other than the target, such as
+// news.city, or "". columns lists the target table's columns, because a.b may also be a field of column a.
 func (r *Returning) ForeignColumn(columns []string) string {
 	for _, item := range r.List {
 		for i := range item.outsideSubqueries {
@@ -101,7 +102,8 @@ func returnedOf(r Range, alias string) Returned {
 	case !first.isName() || isReserved(first):
 	case n == 1:
 		item.Column = first.text
-	case n == 3 && r.at(1).is("AS") && r.at(2).isName(), n == 2 && r.at(1).isName() && !isReserved(r.at(1)) && !r.at(1).is("ISNULL") && !r.at(1).is("NOTNULL"):
+	case n == 3 && r.at(1).is("AS") && r.at(2).isName(),
+		n == 2 && r.at(1).isName() && !isReserved(r.at(1)) && !r.at(1).is("ISNULL") && !r.at(1).is("NOTNULL"):
 		item.Column = first.text
 		item.As = r.at(n - 1).text
 	}

@@ -33,7 +33,8 @@ func (p rightsParser) statement() *wire.ChangeRights {
 	case p.sees("ALTER", "MASK"):
 		p.fail(unsupported("ALTER MASK").WithHint("use CREATE OR REPLACE MASK"))
 	case p.sees("REASSIGN", "OWNED") || p.sees("DROP", "OWNED"):
-		p.fail(unsupported(upper(p.at(0).text) + " OWNED").WithHint("SHOW GRANTS lists the owners; use ALTER TABLE … OWNER TO, or DROP TABLE"))
+		p.fail(unsupported(upper(p.at(0).text) + " OWNED").
+			WithHint("SHOW GRANTS lists the owners; use ALTER TABLE … OWNER TO, or DROP TABLE"))
 	case p.at(1).is("POLICY") && (p.sees("CREATE") || p.sees("ALTER") || p.sees("DROP")):
 		c.Rules = p.policy()
 	default:
@@ -102,7 +103,8 @@ func (p rightsParser) grant(c *wire.ChangeRights) {
 }
 
 func noGrantOption() error {
-	return unsupported("a GRANT or ADMIN OPTION").WithHint("members of the owner's role may grant privileges: ALTER TABLE t OWNER TO role")
+	return unsupported("a GRANT or ADMIN OPTION").
+		WithHint("members of the owner's role may grant privileges: ALTER TABLE t OWNER TO role")
 }
 
 // grantees parses TO roles, or FROM roles. Only owners grant privileges, so CASCADE and RESTRICT both hold.
@@ -164,7 +166,8 @@ func (p rightsParser) grantTarget(g *wire.GrantOn) {
 		g.On = wire.OnAllTables
 	case p.accept("FUTURE", "TABLES", "IN", "SCHEMA"):
 		g.On = wire.OnFuture
-	case p.sees("ALL") || (p.at(1).isName() && !p.at(1).is("TO") && !p.at(1).is("FROM") && !p.accept("TABLE") && !p.accept("VIEW")):
+	case p.sees("ALL") ||
+		(p.at(1).isName() && !p.at(1).is("TO") && !p.at(1).is("FROM") && !p.accept("TABLE") && !p.accept("VIEW")):
 		p.refuseWord("privileges are on tables, views and schemas, and on {ALL | FUTURE} TABLES IN SCHEMA")
 	default:
 		g.On = wire.OnTables
@@ -186,14 +189,16 @@ func (p rightsParser) checkPrivileges(g *wire.GrantOn, all bool) {
 		g.Privileges = possible
 	}
 	if wrong := g.Privileges &^ possible; wrong != 0 {
-		p.fail(fault.Errorf(fault.InvalidArgument, "%s is not a privilege on %s", wrong, kind).WithHint("their privileges are %s", possible))
+		p.fail(fault.Errorf(fault.InvalidArgument, "%s is not a privilege on %s", wrong, kind).
+			WithHint("their privileges are %s", possible))
 	}
 	if g.Columns != nil && g.On != wire.OnTables {
 		p.fail(fault.Errorf(fault.InvalidArgument, "privileges on columns need the name of a table"))
 	}
 }
 
-// defaultPrivileges parses the rest of ALTER DEFAULT PRIVILEGES [FOR ROLE roles] [IN SCHEMA schemas] {GRANT | REVOKE} … ON TABLES ….
+// defaultPrivileges parses the rest of ALTER DEFAULT PRIVILEGES [FOR ROLE roles] [IN SCHEMA schemas] {GRANT | REVOKE} …
+// ON TABLES ….
 func (p rightsParser) defaultPrivileges() *wire.GrantOn {
 	g := &wire.GrantOn{On: wire.OnDefault}
 	for !p.ended() && !p.sees("GRANT") && !p.sees("REVOKE") {

@@ -11,10 +11,15 @@ import (
 	"github.com/tarnlake/tarn/internal/span"
 )
 
-// createRole parses CREATE {ROLE | USER} [IF NOT EXISTS] name [WITH] [[NO]LOGIN] [IN ROLE roles] [ATTRIBUTES (name = 'value', …)].
+// createRole parses CREATE {ROLE | USER} [IF NOT EXISTS] name [WITH] [[NO]LOGIN] [IN ROLE roles] [ATTRIBUTES (name =
+// 'value', …)].
 func (p rightsParser) createRole() *wire.CreateRole {
 	p.next()
-	c := &wire.CreateRole{Role: wire.Role{Login: p.next().is("USER")}, IfNotExists: p.accept("IF", "NOT", "EXISTS"), Name: p.foldedName()}
+	c := &wire.CreateRole{
+		Role:        wire.Role{Login: p.next().is("USER")},
+		IfNotExists: p.accept("IF", "NOT", "EXISTS"),
+		Name:        p.foldedName(),
+	}
 	p.accept("WITH")
 	for !p.ended() && !p.sees(";") {
 		switch {
@@ -27,7 +32,8 @@ func (p rightsParser) createRole() *wire.CreateRole {
 		}
 	}
 	if c.Attributes != nil && !c.Login {
-		p.fail(fault.Errorf(fault.InvalidArgument, "only users have attributes").WithHint("CREATE USER %s ATTRIBUTES (…)", c.Name))
+		p.fail(fault.Errorf(fault.InvalidArgument, "only users have attributes").
+			WithHint("CREATE USER %s ATTRIBUTES (…)", c.Name))
 	}
 	return c
 }
@@ -39,7 +45,8 @@ func (p rightsParser) roleOption(login *bool) {
 		*login = word == "LOGIN"
 	case "INHERIT", "NOSUPERUSER", "NOCREATEDB", "NOCREATEROLE", "NOREPLICATION", "NOBYPASSRLS":
 	case "PASSWORD", "ENCRYPTED", "IDENTIFIED":
-		p.fail(fault.Errorf(fault.Unsupported, "users have no passwords").WithHint("a token is the password: tarn token create NAME --role USER"))
+		p.fail(fault.Errorf(fault.Unsupported, "users have no passwords").
+			WithHint("a token is the password: tarn token create NAME --role USER"))
 	case "SUPERUSER", "CREATEROLE":
 		p.refuseWord("members of the role admin have all privileges, and manage roles")
 	case "BYPASSRLS":
@@ -96,7 +103,8 @@ func (p rightsParser) alterRole() *wire.AlterRole {
 		p.accept("WITH")
 		if !p.sees("LOGIN") && !p.sees("NOLOGIN") {
 			p.roleOption(new(bool))
-			p.fail(unsupported("this option of ALTER ROLE").WithHint("ALTER ROLE supports LOGIN, NOLOGIN, SET and RESET"))
+			p.fail(unsupported("this option of ALTER ROLE").
+				WithHint("ALTER ROLE supports LOGIN, NOLOGIN, SET and RESET"))
 		}
 		c.Login = new(p.next().is("LOGIN"))
 	}
@@ -123,7 +131,8 @@ func (p rightsParser) setLimit(c *wire.AlterRole, name, value string) {
 		c.Memory = new(parseBytes(value))
 		isValid = value == "0" || *c.Memory >= minMemoryLimit
 	default:
-		p.fail(unsupported("the setting " + name + " of a role").WithHint("roles have max_memory, max_concurrent_queries and statement_timeout"))
+		p.fail(unsupported("the setting " + name + " of a role").
+			WithHint("roles have max_memory, max_concurrent_queries and statement_timeout"))
 	}
 	if !isValid {
 		p.fail(fault.Errorf(fault.InvalidArgument, "%q is not a valid value of %s", value, name).

@@ -33,7 +33,8 @@ func TestRoundTrip(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
 		"SELECT * FROM t",
-		"SELECT a, sum(b) AS s FROM t WHERE c = 'x' AND d IN (1, 2.5, NULL) GROUP BY 1 HAVING s > 3 ORDER BY s DESC NULLS FIRST LIMIT 1 OFFSET 2",
+		"SELECT a, sum(b) AS s FROM t WHERE c = 'x' AND d IN (1, 2.5, " +
+			"NULL) GROUP BY 1 HAVING s > 3 ORDER BY s DESC NULLS FIRST LIMIT 1 OFFSET 2",
 		"SELECT a::int::text, CAST(b AS decimal(10,2)) FROM t AS OF VERSION 3",
 		"SELECT DISTINCT \"a b\", X'00ff', DATE '2024-01-01' FROM t AS OF TIMESTAMP '2024-01-01'",
 		"SELECT a FROM t WHERE a NOT LIKE 'x%' ESCAPE '\\' -- comment",
@@ -61,7 +62,10 @@ func FuzzParse(f *testing.F) {
 // Drawing a query. Names and strings hold what breaks naive quoting.
 
 var name = rapid.OneOf(
-	rapid.SampledFrom([]string{"a", "b", "order", "group", "key", "select", "date", "timestamp", "nulls", "offset", "A b", `q"q`, "a.b", "größe", "1st", "tab\tnew\nline", "--", "x'y"}),
+	rapid.SampledFrom([]string{
+		"a", "b", "order", "group", "key", "select", "date", "timestamp", "nulls", "offset", "A b", `q"q`, "a.b",
+		"größe", "1st", "tab\tnew\nline", "--", "x'y",
+	}),
 	rapid.StringMatching(`[a-zA-Z_][a-zA-Z0-9_$]{0,8}`),
 )
 
@@ -71,7 +75,9 @@ func drawQuery(t *rapid.T) *expr.Query {
 	case 1:
 		q.At.Version = rapid.Int64Min(1).Draw(t, "version")
 	case 2:
-		q.At.Time = time.Unix(rapid.Int64Range(0, 1<<33).Draw(t, "sec"), rapid.Int64Range(0, 999_999_999).Draw(t, "nsec")).UTC()
+		q.At.Time = time.Unix(
+			rapid.Int64Range(0, 1<<33).Draw(t, "sec"), rapid.Int64Range(0, 999_999_999).Draw(t, "nsec"),
+		).UTC()
 	}
 	for i := range rapid.IntRange(0, 3).Draw(t, "items") {
 		item := expr.Item{Expr: drawAggregate(t, 3)}
@@ -84,7 +90,8 @@ func drawQuery(t *rapid.T) *expr.Query {
 		q.Where = drawExpr(t, 4)
 	}
 	for range rapid.IntRange(0, 2).Draw(t, "keys") {
-		if key := drawExpr(t, 2); key.Op != expr.Literal || key.Lit.Kind != expr.Number { // which is the place of an item
+		if key := drawExpr(t, 2); key.Op != expr.Literal || key.Lit.Kind != expr.Number {
+			// which is the place of an item
 			q.GroupBy = append(q.GroupBy, key)
 		}
 	}
@@ -105,13 +112,19 @@ func drawQuery(t *rapid.T) *expr.Query {
 }
 
 func drawLiteral(t *rapid.T) *expr.Expr {
-	switch rapid.SampledFrom([]expr.Kind{expr.Null, expr.Bool, expr.Number, expr.String, expr.Date, expr.Timestamp, expr.Bytes}).Draw(t, "kind") {
+	switch rapid.SampledFrom([]expr.Kind{
+		expr.Null, expr.Bool, expr.Number, expr.String, expr.Date, expr.Timestamp, expr.Bytes,
+	}).Draw(t, "kind") {
 	case expr.Bool:
 		return expr.Lit(expr.Bool, fmt.Sprint(rapid.Bool().Draw(t, "bool")))
 	case expr.Number:
-		return expr.Num(rapid.StringMatching(`-?(0|[1-9][0-9]{0,40})(\.[0-9]{1,20})?(e[+-]?[0-9]{1,3})?`).Draw(t, "number"))
+		return expr.Num(
+			rapid.StringMatching(`-?(0|[1-9][0-9]{0,40})(\.[0-9]{1,20})?(e[+-]?[0-9]{1,3})?`).Draw(t, "number"),
+		)
 	case expr.String:
-		return expr.Str(rapid.OneOf(rapid.String(), rapid.SampledFrom([]string{"'", "''", `\`, `\'`, "%_", "?", "--", "/*", "\n", "\x00"})).Draw(t, "string"))
+		return expr.Str(rapid.OneOf(
+			rapid.String(), rapid.SampledFrom([]string{"'", "''", `\`, `\'`, "%_", "?", "--", "/*", "\n", "\x00"}),
+		).Draw(t, "string"))
 	case expr.Date:
 		return expr.Lit(expr.Date, "2024-02-29")
 	case expr.Timestamp:
@@ -131,7 +144,10 @@ func drawExpr(t *rapid.T, depth int) *expr.Expr {
 // drawAggregate draws an expression that may hold aggregates, none in another.
 func drawAggregate(t *rapid.T, depth int) *expr.Expr {
 	if depth > 0 && rapid.IntRange(0, 3).Draw(t, "aggregate") == 0 {
-		e := &expr.Expr{Op: rapid.SampledFrom([]expr.Op{expr.Count, expr.Sum, expr.Min, expr.Max, expr.Avg}).Draw(t, "op"), Distinct: rapid.Bool().Draw(t, "distinct")}
+		e := &expr.Expr{
+			Op:       rapid.SampledFrom([]expr.Op{expr.Count, expr.Sum, expr.Min, expr.Max, expr.Avg}).Draw(t, "op"),
+			Distinct: rapid.Bool().Draw(t, "distinct"),
+		}
 		if e.Op == expr.Count && !e.Distinct && rapid.Bool().Draw(t, "star") {
 			return expr.New(expr.Count, expr.New(expr.Star))
 		}
@@ -149,8 +165,9 @@ func draw(t *rapid.T, depth int, sub func() *expr.Expr) *expr.Expr {
 		return drawLiteral(t)
 	}
 	op := rapid.SampledFrom([]expr.Op{
-		expr.Eq, expr.Ne, expr.Lt, expr.Le, expr.Gt, expr.Ge, expr.Add, expr.Sub, expr.Mul, expr.Div, expr.Mod, expr.Like, expr.ILike,
-		expr.And, expr.Or, expr.Not, expr.Neg, expr.IsNull, expr.Between, expr.In, expr.Cast, expr.Call, expr.Pos, expr.Case,
+		expr.Eq, expr.Ne, expr.Lt, expr.Le, expr.Gt, expr.Ge, expr.Add, expr.Sub, expr.Mul, expr.Div, expr.Mod,
+		expr.Like, expr.ILike, expr.And, expr.Or, expr.Not, expr.Neg, expr.IsNull, expr.Between, expr.In, expr.Cast,
+		expr.Call, expr.Pos, expr.Case,
 	}).Draw(t, "op")
 	switch op {
 	case expr.Neg: // a negated number is a literal
@@ -167,7 +184,10 @@ func draw(t *rapid.T, depth int, sub func() *expr.Expr) *expr.Expr {
 		list := args(func() *expr.Expr { return drawLiteral(t) }, rapid.IntRange(1, 3).Draw(t, "list"))
 		return expr.New(op, append([]*expr.Expr{sub()}, list...)...)
 	case expr.Cast:
-		to := rapid.SampledFrom([]string{"BIGINT", "DECIMAL(10,2)", "VARCHAR", "TIMESTAMP WITH TIME ZONE", "DATE", `STRUCT(a BIGINT, "b c" VARCHAR)[]`, "TIME_NS"}).Draw(t, "type")
+		to := rapid.SampledFrom([]string{
+			"BIGINT", "DECIMAL(10,2)", "VARCHAR", "TIMESTAMP WITH TIME ZONE", "DATE",
+			`STRUCT(a BIGINT, "b c" VARCHAR)[]`, "TIME_NS",
+		}).Draw(t, "type")
 		return &expr.Expr{Op: op, Name: to, Args: args(sub, 1)}
 	case expr.Call:
 		f := rapid.SampledFrom(slices.Sorted(maps.Keys(expr.Functions))).Draw(t, "function")

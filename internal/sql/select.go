@@ -167,17 +167,20 @@ var joins = syntax.WordSet("JOIN INNER CROSS LEFT RIGHT NATURAL STRAIGHT_JOIN")
 func (p *parser) refuseTableOptions() {
 	switch {
 	case p.sees("."):
-		p.fail(unsupported("a database qualifier on a table name").WithHint("remove it: FROM orders, or FROM shop.orders"))
+		p.fail(unsupported("a database qualifier on a table name").
+			WithHint("remove it: FROM orders, or FROM shop.orders"))
 	case p.sees("TABLESAMPLE"):
 		p.fail(Lacks("TABLESAMPLE"))
 	case p.sees("PARTITION", "("):
-		p.fail(unsupported("PARTITION (…)").WithHint("filter on the partition's column in WHERE: only the partitions that match are read"))
+		p.fail(unsupported("PARTITION (…)").
+			WithHint("filter on the partition's column in WHERE: only the partitions that match are read"))
 	case p.sees("USE") || p.sees("FORCE") || p.sees("IGNORE"):
 		p.fail(unsupported("an index hint").WithHint("remove it"))
 	}
 }
 
-// checkQualifiers resolves names with dots. A qualifier that is not the query's table is a struct column, as in device.os.
+// checkQualifiers resolves names with dots. A qualifier that is not the query's table is a struct column, as in
+// device.os.
 func (p *parser) checkQualifiers(table, alias string) {
 	isTable := func(name string) bool { return strings.EqualFold(name, table) || strings.EqualFold(name, alias) }
 	field := func(of *expr.Expr, name string) *expr.Expr {
@@ -188,7 +191,8 @@ func (p *parser) checkQualifiers(table, alias string) {
 		switch {
 		case strings.EqualFold(wire.JoinName(q.schema, q.table), table) || (q.schema == "" && isTable(q.table)):
 		case q.column == nil:
-			p.fail(fault.Errorf(fault.InvalidArgument, "column qualifier %q is not the table in FROM", q.table).WithHint("remove the qualifier"))
+			p.fail(fault.Errorf(fault.InvalidArgument, "column qualifier %q is not the table in FROM", q.table).
+				WithHint("remove the qualifier"))
 		case q.schema == "" || isTable(q.schema):
 			*q.column = *field(expr.Col(q.table), q.column.Name)
 		default:
@@ -213,7 +217,8 @@ func (p *parser) asOf(q *expr.Query) {
 		return
 	}
 	var err error
-	isNumber := e.Op == expr.Literal && (e.Lit.Kind == expr.Number || (e.Lit.Kind == expr.Typed && isDigits(e.Lit.Text)))
+	isNumber := e.Op == expr.Literal &&
+		(e.Lit.Kind == expr.Number || (e.Lit.Kind == expr.Typed && isDigits(e.Lit.Text)))
 	switch {
 	case isSince && isNumber:
 		q.At.Since, err = positive(e.Lit.Text, "SINCE VERSION")
@@ -223,10 +228,13 @@ func (p *parser) asOf(q *expr.Query) {
 		q.At.Version, err = positive(e.Lit.Text, "AS OF VERSION")
 	case isVersion && e.Op == expr.Literal && expr.IsVersionName(e.Lit.Text):
 		q.At.Name = e.Lit.Text
-	case e.Op == expr.Literal && (e.Lit.Kind == expr.String || e.Lit.Kind == expr.Timestamp || e.Lit.Kind == expr.Date || e.Lit.Kind == expr.Typed):
+	case e.Op == expr.Literal &&
+		(e.Lit.Kind == expr.String || e.Lit.Kind == expr.Timestamp || e.Lit.Kind == expr.Date ||
+			e.Lit.Kind == expr.Typed):
 		q.At.Time, err = ParseTimeIn(e.Lit.Text, p.zone)
 	default:
-		err = fault.Errorf(fault.InvalidArgument, "AS OF requires TIMESTAMP '2006-01-02 15:04:05' or VERSION 42; got %s", e)
+		err = fault.Errorf(fault.InvalidArgument,
+			"AS OF requires TIMESTAMP '2006-01-02 15:04:05' or VERSION 42; got %s", e)
 	}
 	if err != nil {
 		p.fail(err)
@@ -305,7 +313,8 @@ func (p *parser) groupByAll(q *expr.Query) {
 
 func (p *parser) distinct(q *expr.Query) {
 	if p.sees("GROUP") || p.sees("HAVING") {
-		p.fail(Lacks("SELECT DISTINCT together with GROUP BY").WithHint("remove DISTINCT: GROUP BY already returns one row per group"))
+		p.fail(Lacks("SELECT DISTINCT together with GROUP BY").
+			WithHint("remove DISTINCT: GROUP BY already returns one row per group"))
 		return
 	}
 	if len(q.Select) == 0 {
@@ -318,8 +327,8 @@ func (p *parser) distinct(q *expr.Query) {
 	}
 }
 
-// groupKey parses a GROUP BY key: an output column's position, or an expression. A name stays unresolved, because only the node
-// knows whether it is a table column or, failing that, an output alias.
+// groupKey parses a GROUP BY key: an output column's position, or an expression. A name stays unresolved, because only
+// the node knows whether it is a table column or, failing that, an output alias.
 func (p *parser) groupKey(q *expr.Query) *expr.Expr {
 	e := p.key("GROUP BY")
 	if p.err != nil || !e.IsInteger() {
@@ -327,14 +336,15 @@ func (p *parser) groupKey(q *expr.Query) *expr.Expr {
 	}
 	i, err := strconv.Atoi(e.Lit.Text)
 	if err != nil || i < 1 || i > len(q.Select) {
-		p.fail(fault.Errorf(fault.InvalidArgument, "GROUP BY %s: the select list has %d columns, counted from 1", e, len(q.Select)))
+		p.fail(fault.Errorf(fault.InvalidArgument, "GROUP BY %s: the select list has %d columns, counted from 1",
+			e, len(q.Select)))
 		return e
 	}
 	return p.itemKey(q, i-1)
 }
 
-// itemKey returns the GROUP BY key for select list item i: its expression, or its position if it is an integer literal, which
-// would be misread as a position.
+// itemKey returns the GROUP BY key for select list item i: its expression, or its position if it is an integer literal,
+// which would be misread as a position.
 func (p *parser) itemKey(q *expr.Query, i int) *expr.Expr {
 	if e := q.Select[i].Expr; !e.IsInteger() {
 		return p.repeat(e)
@@ -353,7 +363,9 @@ func (p *parser) repeat(e *expr.Expr) *expr.Expr {
 		return p.repeated <= expr.MaxNodes
 	})
 	if p.repeated > expr.MaxNodes {
-		p.fail(fault.Errorf(fault.LimitExceeded, "references to output columns expand to more than %d terms", expr.MaxNodes).WithHint("split the query"))
+		p.fail(fault.Errorf(fault.LimitExceeded, "references to output columns expand to more than %d terms",
+			expr.MaxNodes).
+			WithHint("split the query"))
 		return p.nothing().e
 	}
 	return e
@@ -368,7 +380,8 @@ func (p *parser) having() *expr.Expr {
 	return e
 }
 
-// hideAlias keeps the select list and WHERE from reading an alias that is also the table's name, because DuckDB reads the whole row.
+// hideAlias keeps the select list and WHERE from reading an alias that is also the table's name, because DuckDB reads
+// the whole row.
 func hideAlias(q *expr.Query, table string) {
 	if !slices.ContainsFunc(q.Select, func(item expr.Item) bool { return strings.EqualFold(item.As, table) }) {
 		return
@@ -402,7 +415,8 @@ func (p *parser) keepQualifiers(q *expr.Query) {
 func (p *parser) key(clause string) *expr.Expr {
 	e := p.expr().e
 	if e.Op == expr.Literal && e.Name != "" {
-		p.fail(fault.Errorf(fault.InvalidArgument, "%s %s: a parameter cannot be a key", clause, e.Name).WithHint("write the column's name or position"))
+		p.fail(fault.Errorf(fault.InvalidArgument, "%s %s: a parameter cannot be a key", clause, e.Name).
+			WithHint("write the column's name or position"))
 	}
 	return e
 }

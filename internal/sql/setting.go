@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// Setting is SET, RESET or SHOW of a session setting. A node keeps no sessions: it validates the value, and the client sends it with
-// its later statements.
+// Setting is SET, RESET or SHOW of a session setting. A node keeps no sessions: it validates the value, and the client
+// sends it with its later statements.
 type Setting struct {
 	Name    string // TimeZone or ResultCache
 	Value   string // in canonical form
@@ -28,7 +28,8 @@ var withoutSession = map[string]string{
 	ResultCache: "use tarn sql, or set wire.Statement.NoResultCache",
 }
 
-// setting parses SET, RESET and SHOW of a session setting. It returns nil for all other statements. source has the current values.
+// setting parses SET, RESET and SHOW of a session setting. It returns nil for all other statements. source has the
+// current values.
 func (p *parser) setting(source wire.Statement) *Setting {
 	var s *Setting
 	switch {
@@ -78,7 +79,8 @@ func (p *parser) resultCacheValue() string {
 	case "OFF", "FALSE", "NO", "0":
 		return "off"
 	}
-	p.fail(fault.Errorf(fault.InvalidArgument, "setting result_cache must be on or off").WithHint("SET result_cache = off"))
+	p.fail(fault.Errorf(fault.InvalidArgument, "setting result_cache must be on or off").
+		WithHint("SET result_cache = off"))
 	return ""
 }
 
@@ -106,7 +108,8 @@ func (p *parser) timeZoneValue() string {
 func zoneName(name string) (string, error) {
 	zone, err := schema.LoadZone(name)
 	if err != nil {
-		return "", fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("use an IANA name, such as Europe/Berlin or UTC")
+		return "", fault.Errorf(fault.InvalidArgument, "%w", err).
+			WithHint("use an IANA name, such as Europe/Berlin or UTC")
 	}
 	return zone.String(), nil
 }

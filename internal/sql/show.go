@@ -41,7 +41,8 @@ func (p ddlParser) show() *Show {
 		s.Name = p.tableName()
 	case p.accept("SHOW", "CREATE"):
 		if !p.accept("TABLE") && !p.accept("VIEW") && !p.accept("MATERIALIZED", "VIEW") {
-			p.fail(unsupported("SHOW CREATE " + upper(p.at(0).text)).WithHint("SHOW CREATE supports TABLE, VIEW, MATERIALIZED VIEW, TASK and ALL TASKS"))
+			p.fail(unsupported("SHOW CREATE " + upper(p.at(0).text)).
+				WithHint("SHOW CREATE supports TABLE, VIEW, MATERIALIZED VIEW, TASK and ALL TASKS"))
 		}
 		s.Name = p.tableName()
 	case (describes || p.sees("SHOW")) && p.at(1).is("HISTORY") && p.at(2).isName():
@@ -92,14 +93,16 @@ func FormatCreate(info wire.TableInfo) string {
 	if v := info.Options.View; v != nil {
 		return formatMaterialized(name, formatClauses(info), v)
 	}
-	return fmt.Sprintf("CREATE TABLE %s (\n  %s\n)%s;", name, strings.Join(formatElements(info), ",\n  "), formatClauses(info))
+	return fmt.Sprintf("CREATE TABLE %s (\n  %s\n)%s;",
+		name, strings.Join(formatElements(info), ",\n  "), formatClauses(info))
 }
 
 // formatClauses returns the clauses that follow a table's columns, each on a new line.
 func formatClauses(info wire.TableInfo) (text string) {
 	s := info.Schema.Schema()
 	if len(info.PartitionBy) > 0 {
-		text += "\nPARTITION BY (" + join(info.PartitionBy, func(t schema.Transform) string { return formatTransform(s, t) }) + ")"
+		text += "\nPARTITION BY (" +
+			join(info.PartitionBy, func(t schema.Transform) string { return formatTransform(s, t) }) + ")"
 	}
 	if len(info.SortBy) > 0 {
 		text += "\nSORTED BY (" + join(info.SortBy, func(k schema.SortKey) string { return formatSortKey(s, k) }) + ")"
@@ -134,7 +137,10 @@ func formatElements(info wire.TableInfo) (elements []string) {
 		elements = append(elements, formatColumn(f))
 	}
 	if o := info.Options; o.PrimaryKeyName != "" {
-		elements = append(elements, fmt.Sprintf("CONSTRAINT %s PRIMARY KEY (%s)", formatName(o.PrimaryKeyName), joinNames(o.PrimaryKey)))
+		elements = append(
+			elements,
+			fmt.Sprintf("CONSTRAINT %s PRIMARY KEY (%s)", formatName(o.PrimaryKeyName), joinNames(o.PrimaryKey)),
+		)
 	} else if len(o.PrimaryKey) > 0 {
 		elements = append(elements, fmt.Sprintf("PRIMARY KEY (%s)", joinNames(o.PrimaryKey)))
 	}

@@ -32,7 +32,9 @@ func (p rightsParser) rightsQuery() string {
 	case table == "roles" || table == "masks":
 	case table == "grants" && p.at(2).isName() && !p.at(2).is("FOR") && p.accept("ON", "SCHEMA"):
 		require("object_name", p.name())
-		where = append(where, expr.New(expr.Not, expr.New(expr.In, expr.Col("object_type"), expr.Str("table"), expr.Str("view"))))
+		where = append(
+			where, expr.New(expr.Not, expr.New(expr.In, expr.Col("object_type"), expr.Str("table"), expr.Str("view"))),
+		)
 	case p.accept("ON"):
 		_ = p.at(1).isName() && !p.at(1).is("FOR") && (p.accept("TABLE") || p.accept("VIEW"))
 		if table != "grants" {

@@ -1,9 +1,9 @@
-// Package sql parses the statements that a node runs itself: a SELECT over one table into an expr.Query (and back), and DDL and
-// DML into a Change. It knows no schema; column names and types are checked where the query runs.
+// Package sql parses the statements that a node runs itself: a SELECT over one table into an expr.Query (and back), and
+// DDL and DML into a Change. It knows no schema; column names and types are checked where the query runs.
 //
-// It is a recursive-descent parser over the tokens of package syntax. The dialect is a subset of DuckDB's; other queries are
-// refused, and run in tarn-sqld. All functions are safe for concurrent use. Every error is a *fault.Error: fault.InvalidArgument
-// for invalid SQL, fault.Unsupported for unsupported SQL.
+// It is a recursive-descent parser over the tokens of package syntax. The dialect is a subset of DuckDB's; other
+// queries are refused, and run in tarn-sqld. All functions are safe for concurrent use. Every error is a *fault.Error:
+// fault.InvalidArgument for invalid SQL, fault.Unsupported for unsupported SQL.
 package sql
 
 import (
@@ -16,8 +16,8 @@ import (
 
 // Parse reads one SELECT over one table; a semicolon may end it.
 //
-// A position in GROUP BY is replaced by its expression, and SELECT DISTINCT becomes a GROUP BY of every output column. Aliases
-// are resolved by the node, which knows the table's columns.
+// A position in GROUP BY is replaced by its expression, and SELECT DISTINCT becomes a GROUP BY of every output column.
+// Aliases are resolved by the node, which knows the table's columns.
 func Parse(query string) (*expr.Query, error) {
 	p, err := newStatementParser(query)
 	if err != nil {
@@ -53,7 +53,8 @@ func ParseExprs(table, text string) ([]*expr.Expr, error) {
 	list := make([]*expr.Expr, len(items))
 	for i, item := range items {
 		if item.As != "" {
-			return nil, fault.Errorf(fault.InvalidArgument, "%q has an AS alias, which is only allowed in a select list", text)
+			return nil, fault.Errorf(fault.InvalidArgument,
+				"%q has an AS alias, which is only allowed in a select list", text)
 		}
 		if err := aggregateError(item.Expr, "here"); err != nil {
 			return nil, err
@@ -93,8 +94,8 @@ func ParseOrder(text string) ([]expr.Order, error) {
 	return keys, p.endList()
 }
 
-// endList rejects any text after a standalone expression list, so that a flag's value cannot inject a clause such as FROM or
-// WHERE.
+// endList rejects any text after a standalone expression list, so that a flag's value cannot inject a clause such as
+// FROM or WHERE.
 func (p *parser) endList() error {
 	if p.sees("FROM") || p.seesWord(clauseWords) {
 		return notAList(p.text)

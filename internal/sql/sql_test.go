@@ -24,57 +24,131 @@ func TestParse(t *testing.T) {
 		{`SELECT "say ""hi""" FROM t`, `SELECT "say ""hi""" FROM t`},
 		{"SELECT größe FROM t", `SELECT "größe" FROM t`},
 
-		{"SELECT dec, match, rows AS r, schema FROM t WHERE partition = 1 AND row IS NULL GROUP BY left ORDER BY window DESC, values",
-			`SELECT dec, "match", "rows" AS r, schema FROM t WHERE ("partition" = 1) AND ("row" IS NULL) GROUP BY "left" ORDER BY "window" DESC, "values"`},
+		{
+			"SELECT dec, match, rows AS r, schema FROM t WHERE partition = 1 AND row IS NULL GROUP BY left ORDER BY " +
+				"window DESC, values",
+			`SELECT dec, "match", "rows" AS r, schema FROM t WHERE ("partition" = 1) AND ("row" IS NULL) GROUP BY ` +
+				`"left" ORDER BY "window" DESC, "values"`,
+		},
 		{"SELECT y.a FROM tt AS OF VERSION 3 AS y WHERE y.a = 1", "SELECT a FROM tt AS OF VERSION 3 WHERE a = 1"},
-		{"SELECT y.a FROM tt AS OF TIMESTAMP '2024-01-02' y", "SELECT a FROM tt AS OF TIMESTAMP '2024-01-02T00:00:00Z'"},
+		{
+			"SELECT y.a FROM tt AS OF TIMESTAMP '2024-01-02' y",
+			"SELECT a FROM tt AS OF TIMESTAMP '2024-01-02T00:00:00Z'",
+		},
 
 		// Literals keep their text.
-		{"SELECT 1.50, 12345678901234567890123456789.10, 1e400, .5, 00.10", "SELECT 1.50, 12345678901234567890123456789.10, 1e400, .5, 00.10"},
+		{
+			"SELECT 1.50, 12345678901234567890123456789.10, 1e400, .5, 00.10",
+			"SELECT 1.50, 12345678901234567890123456789.10, 1e400, .5, 00.10",
+		},
 		{"SELECT -5, - 5, -(5), -x, +x, - -5", "SELECT -5, -5, -5, -x, +(x), 5"},
 		{`SELECT 'it''s', 'a\b', '', '%'`, `SELECT 'it''s', 'a\b', '', '%'`},
 		{"SELECT X'00FF', x'', TRUE, false, NULL", "SELECT x'00ff', x'', true, false, NULL"},
-		{"SELECT DATE '2024-01-02', TIMESTAMP '2024-01-02 03:04:05.678'", "SELECT DATE '2024-01-02', TIMESTAMP '2024-01-02 03:04:05.678'"},
+		{
+			"SELECT DATE '2024-01-02', TIMESTAMP '2024-01-02 03:04:05.678'",
+			"SELECT DATE '2024-01-02', TIMESTAMP '2024-01-02 03:04:05.678'",
+		},
 		{"SELECT date, timestamp, date(ts)", "SELECT date, timestamp, date(ts)"},
 
 		// Operators.
 		{"SELECT a + b * c - d / e % f", "SELECT (a + (b * c)) - ((d / e) % f)"},
-		{"SELECT a FROM t WHERE a <> 1 AND b != 2 AND c = 3 OR d < 4", "SELECT a FROM t WHERE ((a != 1) AND (b != 2) AND (c = 3)) OR (d < 4)"},
+		{
+			"SELECT a FROM t WHERE a <> 1 AND b != 2 AND c = 3 OR d < 4",
+			"SELECT a FROM t WHERE ((a != 1) AND (b != 2) AND (c = 3)) OR (d < 4)",
+		},
 		{"SELECT a FROM t WHERE (a AND b) AND c", "SELECT a FROM t WHERE (a AND b) AND c"},
 		{"SELECT a FROM t WHERE NOT a = 1", "SELECT a FROM t WHERE NOT (a = 1)"},
-		{"SELECT a FROM t WHERE a IN (1, -2, 'x', NULL) AND b NOT IN (DATE '2024-01-01')", "SELECT a FROM t WHERE (a IN (1, -2, 'x', NULL)) AND (b NOT IN (DATE '2024-01-01'))"},
-		{"SELECT a FROM t WHERE a BETWEEN 1 AND 2 AND b NOT BETWEEN 3 AND 4", "SELECT a FROM t WHERE (a BETWEEN 1 AND 2) AND (b NOT BETWEEN 3 AND 4)"},
+		{
+			"SELECT a FROM t WHERE a IN (1, -2, 'x', NULL) AND b NOT IN (DATE '2024-01-01')",
+			"SELECT a FROM t WHERE (a IN (1, -2, 'x', NULL)) AND (b NOT IN (DATE '2024-01-01'))",
+		},
+		{
+			"SELECT a FROM t WHERE a BETWEEN 1 AND 2 AND b NOT BETWEEN 3 AND 4",
+			"SELECT a FROM t WHERE (a BETWEEN 1 AND 2) AND (b NOT BETWEEN 3 AND 4)",
+		},
 		{"SELECT a FROM t WHERE a IS NULL OR b IS NOT NULL", "SELECT a FROM t WHERE (a IS NULL) OR (b IS NOT NULL)"},
-		{`SELECT a FROM t WHERE a LIKE 'x\_%' AND b NOT LIKE 'y' AND c ILIKE 'Z' AND d LIKE 'w' ESCAPE '\'`, `SELECT a FROM t WHERE (a LIKE 'x\\_%' ESCAPE '\') AND (b NOT LIKE 'y') AND (c ILIKE 'Z') AND (d LIKE 'w')`},
+		{
+			`SELECT a FROM t WHERE a LIKE 'x\_%' AND b NOT LIKE 'y' AND c ILIKE 'Z' AND d LIKE 'w' ESCAPE '\'`,
+			`SELECT a FROM t WHERE (a LIKE 'x\\_%' ESCAPE '\') AND (b NOT LIKE 'y') AND (c ILIKE 'Z') AND (d LIKE 'w')`,
+		},
 
 		// Casts take the type texts of Tarn and of SQL.
-		{"SELECT CAST(a AS BIGINT), CAST(a AS SIGNED), CAST(a AS varchar(20)), CAST(a AS CHAR)", "SELECT CAST(a AS BIGINT), CAST(a AS INTEGER), CAST(a AS VARCHAR), CAST(a AS VARCHAR)"},
-		{"SELECT CAST(a AS DECIMAL(10,2)), CAST(a AS numeric(5)), CAST(a AS DOUBLE PRECISION)", "SELECT CAST(a AS DECIMAL(10,2)), CAST(a AS DECIMAL(5,0)), CAST(a AS DOUBLE)"},
-		{"SELECT CAST(a AS DATE), CAST(a AS DATETIME), CAST(a AS timestamp with time zone)", "SELECT CAST(a AS DATE), CAST(a AS TIMESTAMP), CAST(a AS TIMESTAMP WITH TIME ZONE)"},
-		{"SELECT CAST(a AS TIMESTAMPTZ_NS), CAST(CAST(a AS TINYINT) AS VARCHAR[])", "SELECT CAST(a AS TIMESTAMPTZ_NS), CAST(CAST(a AS TINYINT) AS VARCHAR[])"},
-		{"SELECT a::int, t.a::varchar::double, (a + 1)::DECIMAL(4,1), abs(a)::int, '1'::bigint, 2::text FROM t", "SELECT CAST(a AS INTEGER), CAST(CAST(a AS VARCHAR) AS DOUBLE), CAST(a + 1 AS DECIMAL(4,1)), CAST(abs(a) AS INTEGER), CAST('1' AS BIGINT), CAST(2 AS VARCHAR) FROM t"},
-		{"SELECT a FROM t WHERE a::int < 5 AND (b::int) IN (1)", "SELECT a FROM t WHERE (CAST(a AS INTEGER) < 5) AND (CAST(b AS INTEGER) IN (1))"},
-		{"SELECT ((a::int + 1))::text, -a::int, a::map(string, /* v */ int)[]", "SELECT CAST(CAST(a AS INTEGER) + 1 AS VARCHAR), -CAST(a AS INTEGER), CAST(a AS MAP(VARCHAR, INTEGER)[])"},
+		{
+			"SELECT CAST(a AS BIGINT), CAST(a AS SIGNED), CAST(a AS varchar(20)), CAST(a AS CHAR)",
+			"SELECT CAST(a AS BIGINT), CAST(a AS INTEGER), CAST(a AS VARCHAR), CAST(a AS VARCHAR)",
+		},
+		{
+			"SELECT CAST(a AS DECIMAL(10,2)), CAST(a AS numeric(5)), CAST(a AS DOUBLE PRECISION)",
+			"SELECT CAST(a AS DECIMAL(10,2)), CAST(a AS DECIMAL(5,0)), CAST(a AS DOUBLE)",
+		},
+		{
+			"SELECT CAST(a AS DATE), CAST(a AS DATETIME), CAST(a AS timestamp with time zone)",
+			"SELECT CAST(a AS DATE), CAST(a AS TIMESTAMP), CAST(a AS TIMESTAMP WITH TIME ZONE)",
+		},
+		{
+			"SELECT CAST(a AS TIMESTAMPTZ_NS), CAST(CAST(a AS TINYINT) AS VARCHAR[])",
+			"SELECT CAST(a AS TIMESTAMPTZ_NS), CAST(CAST(a AS TINYINT) AS VARCHAR[])",
+		},
+		{
+			"SELECT a::int, t.a::varchar::double, (a + 1)::DECIMAL(4,1), abs(a)::int, '1'::bigint, 2::text FROM t",
+			"SELECT CAST(a AS INTEGER), CAST(CAST(a AS VARCHAR) AS DOUBLE), CAST(a + 1 AS DECIMAL(4,1)), " +
+				"CAST(abs(a) AS INTEGER), CAST('1' AS BIGINT), CAST(2 AS VARCHAR) FROM t",
+		},
+		{
+			"SELECT a FROM t WHERE a::int < 5 AND (b::int) IN (1)",
+			"SELECT a FROM t WHERE (CAST(a AS INTEGER) < 5) AND (CAST(b AS INTEGER) IN (1))",
+		},
+		{
+			"SELECT ((a::int + 1))::text, -a::int, a::map(string, /* v */ int)[]",
+			"SELECT CAST(CAST(a AS INTEGER) + 1 AS VARCHAR), -CAST(a AS INTEGER), CAST(a AS MAP(VARCHAR, INTEGER)[])",
+		},
 
 		// Functions and aggregates.
-		{"SELECT YEAR(ts), lower(a), coalesce(a, b, 0), extract(month FROM ts)", "SELECT year(ts), lower(a), coalesce(a, b, 0), month(ts)"},
-		{"SELECT count(*), COUNT (1), count(a), count(DISTINCT a), sum(a * 1.10), min(a), max(a), avg(ALL a)", "SELECT count(*), count(1), count(a), count(DISTINCT a), sum(a * 1.10), min(a), max(a), avg(a)"},
+		{
+			"SELECT YEAR(ts), lower(a), coalesce(a, b, 0), extract(month FROM ts)",
+			"SELECT year(ts), lower(a), coalesce(a, b, 0), month(ts)",
+		},
+		{
+			"SELECT count(*), COUNT (1), count(a), count(DISTINCT a), sum(a * 1.10), min(a), max(a), avg(ALL a)",
+			"SELECT count(*), count(1), count(a), count(DISTINCT a), sum(a * 1.10), min(a), max(a), avg(a)",
+		},
 		{"SELECT sum(a) / count(*) AS mean FROM t", "SELECT sum(a) / count(*) AS mean FROM t"},
 
 		// GROUP BY by expression, position and name.
-		{"SELECT year(ts) AS y, count(*) FROM t GROUP BY year(ts)", "SELECT year(ts) AS y, count(*) FROM t GROUP BY year(ts)"},
+		{
+			"SELECT year(ts) AS y, count(*) FROM t GROUP BY year(ts)",
+			"SELECT year(ts) AS y, count(*) FROM t GROUP BY year(ts)",
+		},
 		{"SELECT year(ts) AS y, count(*) FROM t GROUP BY 1", "SELECT year(ts) AS y, count(*) FROM t GROUP BY year(ts)"},
-		{"SELECT year(ts) y, count(*) n FROM t GROUP BY Y HAVING N > 3 AND y > 2000", "SELECT year(ts) AS y, count(*) AS n FROM t GROUP BY Y HAVING (N > 3) AND (y > 2000)"},
+		{
+			"SELECT year(ts) y, count(*) n FROM t GROUP BY Y HAVING N > 3 AND y > 2000",
+			"SELECT year(ts) AS y, count(*) AS n FROM t GROUP BY Y HAVING (N > 3) AND (y > 2000)",
+		},
 		{"SELECT 'all' AS a, count(*) FROM t GROUP BY a", "SELECT 'all' AS a, count(*) FROM t GROUP BY a"},
-		{"SELECT a, sum(b) AS b FROM t GROUP BY a HAVING b > 1 AND sum(b) < 9", "SELECT a, sum(b) AS b FROM t GROUP BY a HAVING (b > 1) AND (sum(b) < 9)"},
-		{"SELECT 2024 AS y, a, count(*) FROM t GROUP BY (1), 2, 'x'", "SELECT 2024 AS y, a, count(*) FROM t GROUP BY 1, a, 'x'"},
+		{
+			"SELECT a, sum(b) AS b FROM t GROUP BY a HAVING b > 1 AND sum(b) < 9",
+			"SELECT a, sum(b) AS b FROM t GROUP BY a HAVING (b > 1) AND (sum(b) < 9)",
+		},
+		{
+			"SELECT 2024 AS y, a, count(*) FROM t GROUP BY (1), 2, 'x'",
+			"SELECT 2024 AS y, a, count(*) FROM t GROUP BY 1, a, 'x'",
+		},
 		{"SELECT DISTINCT a, b + 1 AS c FROM t ORDER BY a", "SELECT a, b + 1 AS c FROM t GROUP BY a, b + 1 ORDER BY a"},
-		{"SELECT a, sum(b) AS a2 FROM t GROUP BY a HAVING sum(a2) > 1", "SELECT a, sum(b) AS a2 FROM t GROUP BY a HAVING sum(a2) > 1"},
+		{
+			"SELECT a, sum(b) AS a2 FROM t GROUP BY a HAVING sum(a2) > 1",
+			"SELECT a, sum(b) AS a2 FROM t GROUP BY a HAVING sum(a2) > 1",
+		},
 
 		// ORDER BY, LIMIT, OFFSET.
 		{"SELECT a FROM t ORDER BY a, b DESC, 3 ASC", "SELECT a FROM t ORDER BY a, b DESC, 3"},
-		{"SELECT a FROM t ORDER BY a NULLS FIRST, coalesce(b, c) DESC NULLS LAST, d DESC NULLS FIRST LIMIT 1", "SELECT a FROM t ORDER BY a NULLS FIRST, coalesce(b, c) DESC, d DESC NULLS FIRST LIMIT 1"},
-		{"SELECT nulls FROM t ORDER BY nulls, nulls NULLS FIRST", "SELECT nulls FROM t ORDER BY nulls, nulls NULLS FIRST"},
+		{
+			"SELECT a FROM t ORDER BY a NULLS FIRST, coalesce(b, c) DESC NULLS LAST, d DESC NULLS FIRST LIMIT 1",
+			"SELECT a FROM t ORDER BY a NULLS FIRST, coalesce(b, c) DESC, d DESC NULLS FIRST LIMIT 1",
+		},
+		{
+			"SELECT nulls FROM t ORDER BY nulls, nulls NULLS FIRST",
+			"SELECT nulls FROM t ORDER BY nulls, nulls NULLS FIRST",
+		},
 		{"SELECT a FROM t LIMIT 0", "SELECT a FROM t LIMIT 0"},
 		{"SELECT a FROM t LIMIT 10 OFFSET 5", "SELECT a FROM t LIMIT 10 OFFSET 5"},
 		{"SELECT a FROM t WHERE a LIKE '|_||%' ESCAPE '|'", `SELECT a FROM t WHERE a LIKE '\_\|%' ESCAPE '\'`},
@@ -85,12 +159,16 @@ func TestParse(t *testing.T) {
 
 		// Time travel.
 		{"SELECT a FROM t AS OF VERSION 42 WHERE b = 1", "SELECT a FROM t AS OF VERSION 42 WHERE b = 1"},
-		{"SELECT a FROM t AS OF TIMESTAMP '2024-05-06 07:08:09.5+02:00'", "SELECT a FROM t AS OF TIMESTAMP '2024-05-06T05:08:09.5Z'"},
+		{
+			"SELECT a FROM t AS OF TIMESTAMP '2024-05-06 07:08:09.5+02:00'",
+			"SELECT a FROM t AS OF TIMESTAMP '2024-05-06T05:08:09.5Z'",
+		},
 		{"SELECT a FROM t AS OF TIMESTAMP '2024-05-06'", "SELECT a FROM t AS OF TIMESTAMP '2024-05-06T00:00:00Z'"},
 	} {
 		in := c.in
 		want := c.want
-		if (!strings.Contains(in, "FROM t") && !strings.Contains(strings.ToLower(in), " from ")) || strings.Contains(in, "FROM ts)") {
+		if (!strings.Contains(in, "FROM t") && !strings.Contains(strings.ToLower(in), " from ")) ||
+			strings.Contains(in, "FROM ts)") {
 			in, want = in+" FROM t", want+" FROM t"
 		}
 		q, err := Parse(in)
@@ -118,7 +196,9 @@ func TestHavingOfTheTable(t *testing.T) {
 
 // TestParseTree pins a whole tree, which the texts above only stand for.
 func TestParseTree(t *testing.T) {
-	got, err := Parse("SELECT country, sum(price * 1.10) AS total FROM orders AS OF TIMESTAMP '2024-01-02' WHERE day >= DATE '2024-01-01' AND NOT price < -0.50 GROUP BY country HAVING total > 5 ORDER BY 2 DESC NULLS FIRST LIMIT 3 OFFSET 1")
+	got, err := Parse("SELECT country, sum(price * 1.10) AS total FROM orders AS OF TIMESTAMP '2024-01-02' WHERE day " +
+		">= DATE '2024-01-01' AND NOT price < -0.50 GROUP BY country HAVING total > 5 ORDER BY 2 DESC NULLS FIRST " +
+		"LIMIT 3 OFFSET 1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -235,8 +315,14 @@ func TestRefused(t *testing.T) {
 		{"SELECT " + strings.Repeat("(", 1000), fault.LimitExceeded, "brackets are nested"},
 		{"SELECT a FROM t WHERE a = " + strings.Repeat("1+", 2000) + "1", fault.LimitExceeded, "expression is nested"},
 		{"SELECT a FROM t WHERE " + strings.Repeat("NOT ", 200_000) + "a", fault.LimitExceeded, "expression is nested"},
-		{"SELECT " + strings.Repeat("a + ", 150) + "a FROM t GROUP BY 1" + strings.Repeat(", 1", 10_000), fault.LimitExceeded, "references to output columns"},
-		{"SELECT a IN (1" + strings.Repeat(", 1", 9_000) + ") AS x FROM t GROUP BY 1" + strings.Repeat(", 1", 9_000), fault.LimitExceeded, "references to output columns"},
+		{
+			"SELECT " + strings.Repeat("a + ", 150) + "a FROM t GROUP BY 1" + strings.Repeat(", 1", 10_000),
+			fault.LimitExceeded, "references to output columns",
+		},
+		{
+			"SELECT a IN (1" + strings.Repeat(", 1", 9_000) + ") AS x FROM t GROUP BY 1" + strings.Repeat(", 1", 9_000),
+			fault.LimitExceeded, "references to output columns",
+		},
 		{"SELECT '" + strings.Repeat("x", MaxBytes) + "' FROM t", fault.LimitExceeded, "limit is"},
 	} {
 		q, err := Parse(c.in)
@@ -327,10 +413,13 @@ unterminated quoted string or identifier
 unknown type "NIMBER"; common types are BOOLEAN, INTEGER, BIGINT, DOUBLE, DECIMAL(p,s), VARCHAR, BLOB, UUID, JSON, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, INTEGER[], STRUCT(a INTEGER) and MAP(VARCHAR, INTEGER)
   SELECT CAST(a AS nimber(3)) FROM t
                    ^^^^^^`},
-		{"SELECT a FROM t WHERE " + strings.Repeat("b = 1 AND ", 300) + "= 2 AND " + strings.Repeat("c = 1 AND ", 300) + "d", `
+		{
+			"SELECT a FROM t WHERE " + strings.Repeat("b = 1 AND ", 300) + "= 2 AND " +
+				strings.Repeat("c = 1 AND ", 300) + "d", `
 syntax error at "="
   1 AND b = 1 AND b = 1 AND b = 1 AND = 2 AND c = 1 AND c = 1 AND c = 1 AN
-                                      ^`},
+                                      ^`,
+		},
 	} {
 		_, err := Parse(c.in)
 		if err == nil {
@@ -419,9 +508,12 @@ const reservedElsewhere = `
 // TestWordsAsNames: every word that another dialect reserves names a column as it
 // is, or is one that expr.IsKeyword puts in quotes.
 func TestWordsAsNames(t *testing.T) {
-	for _, word := range append(strings.Fields(reservedElsewhere), "end", "offset", "nulls", "first", "date", "timestamp") {
+	for _, word := range append(
+		strings.Fields(reservedElsewhere), "end", "offset", "nulls", "first", "date", "timestamp",
+	) {
 		name := expr.Col(word).String()
-		q := strings.ReplaceAll("SELECT @, sum(@) AS @, -@::int FROM @ WHERE @ = 1 AND NOT @ AND @ < @ GROUP BY @, t.@ HAVING @ > 1 ORDER BY @ DESC NULLS FIRST, @", "t.@", "@.@")
+		q := strings.ReplaceAll("SELECT @, sum(@) AS @, -@::int FROM @ WHERE @ = 1 AND NOT @ AND @ < @ GROUP BY @, "+
+			"t.@ HAVING @ > 1 ORDER BY @ DESC NULLS FIRST, @", "t.@", "@.@")
 		q = strings.ReplaceAll(q, "@", name)
 		if _, err := Parse(q); err != nil {
 			t.Errorf("%s as a name: %v", name, err)

@@ -60,8 +60,11 @@ func (p *parser) parse(source wire.Statement) (_ *Statement, err error) {
 // checkParameters checks the number and the size of a statement's parameter values.
 func checkParameters(s syntax.Statement, values wire.Parameters) error {
 	if wanted := s.Parameters(); wanted != len(values) {
-		return fault.Errorf(fault.InvalidArgument, "the statement has %s, but got %s", fault.Count(wanted, "parameter"), fault.Count(len(values), "value")).
-			WithHint("pass one value for each ? or $n: tarn query --param VALUE …, or client.SQL(ctx, statement, value)")
+		return fault.Errorf(fault.InvalidArgument, "the statement has %s, but got %s",
+			fault.Count(wanted, "parameter"), fault.Count(len(values), "value")).
+			WithHint(
+				"pass one value for each ? or $n: tarn query --param VALUE …, or client.SQL(ctx, statement, value)",
+			)
 	}
 	return CheckParameterSize(s, values)
 }
@@ -119,7 +122,8 @@ func (p *parser) statementOf(source wire.Statement) (*Statement, error) {
 	s.Setting = p.setting(source)
 	if s.Setting != nil {
 		if s.Setting.Changes && !source.Session {
-			p.fail(fault.Errorf(fault.Unsupported, "%s needs a session, and would have no effect here", s.Verb).WithHint("%s", withoutSession[s.Setting.Name]))
+			p.fail(fault.Errorf(fault.Unsupported, "%s needs a session, and would have no effect here", s.Verb).
+				WithHint("%s", withoutSession[s.Setting.Name]))
 		}
 		return s, p.err
 	}
@@ -145,7 +149,8 @@ func (p *parser) checkSingle() error {
 		}
 	}
 	if count > 1 {
-		return fault.Errorf(fault.InvalidArgument, "found %d statements; expected one", count).WithHint("run a script with tarn sql FILE")
+		return fault.Errorf(fault.InvalidArgument, "found %d statements; expected one", count).
+			WithHint("run a script with tarn sql FILE")
 	}
 	return nil
 }

@@ -25,7 +25,8 @@ func (p ddlParser) createTask() *Change {
 		t.After = slices.Compact(t.After)
 	} else {
 		if !p.accept("SCHEDULE") {
-			p.fail(fault.Errorf(fault.InvalidArgument, "a task needs SCHEDULE or AFTER, directly after its name").WithHint("CREATE TASK name SCHEDULE '@daily' AS statement"))
+			p.fail(fault.Errorf(fault.InvalidArgument, "a task needs SCHEDULE or AFTER, directly after its name").
+				WithHint("CREATE TASK name SCHEDULE '@daily' AS statement"))
 		}
 		p.accept("=")
 		t.Schedule = p.stringLiteral()
@@ -61,8 +62,11 @@ func (p ddlParser) checkTaskStatement(text string) {
 	case s.Change != nil && s.Change.AlterTask != nil && s.Change.AlterTask.Do == wire.ExecuteTask:
 		p.fail(unsupported("EXECUTE TASK in a task").WithHint("chain tasks with AFTER"))
 	case s.Change == nil || s.Change.Transaction != "" || s.Change.Returning != nil:
-		p.fail(fault.Errorf(fault.InvalidArgument, "a task cannot run this %s: it needs a DML or DDL statement that returns no rows", s.Verb).
-			WithHint("to store a query result, use INSERT INTO t SELECT …; for several statements, chain tasks with AFTER"))
+		p.fail(fault.Errorf(fault.InvalidArgument,
+			"a task cannot run this %s: it needs a DML or DDL statement that returns no rows", s.Verb).
+			WithHint(
+				"to store a query result, use INSERT INTO t SELECT …; for several statements, chain tasks with AFTER",
+			))
 	}
 }
 

@@ -25,10 +25,12 @@ func ParseTimeIn(text, zone string) (time.Time, error) {
 		return at, err
 	}
 	if !t.Zoned {
-		at = time.Date(at.Year(), at.Month(), at.Day(), at.Hour(), at.Minute(), at.Second(), at.Nanosecond(), location).UTC()
+		at = time.Date(at.Year(), at.Month(), at.Day(), at.Hour(), at.Minute(), at.Second(), at.Nanosecond(), location).
+			UTC()
 	}
 	if at.IsZero() { // callers would take it for "no time", and read the newest version
-		return at, fault.Errorf(fault.InvalidArgument, "the time %q is out of range", text).WithHint("write a later time")
+		return at, fault.Errorf(fault.InvalidArgument, "the time %q is out of range", text).
+			WithHint("write a later time")
 	}
 	return at, nil
 }

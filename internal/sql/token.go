@@ -34,10 +34,12 @@ func (t token) is(text string) bool {
 // isName reports whether t can be an identifier.
 func (t token) isName() bool { return t.kind == word || t.kind == quoted }
 
-// decode returns a token with its value. A literal that only DuckDB can read, or reject, becomes a symbol that no rule accepts.
+// decode returns a token with its value. A literal that only DuckDB can read, or reject, becomes a symbol that no rule
+// accepts.
 func decode(t syntax.Token) token {
 	d := token{kind: t.Kind, text: t.Value(), start: t.Start(), end: t.End()}
-	badEscape := t.Kind == str && (!utf8.ValidString(d.text) || strings.Count(d.text, "\x00") != strings.Count(t.Text, "\x00"))
+	badEscape := t.Kind == str &&
+		(!utf8.ValidString(d.text) || strings.Count(d.text, "\x00") != strings.Count(t.Text, "\x00"))
 	if badEscape || (t.Kind == number && !isPlainNumber(t.Text)) {
 		d.kind = punct
 		d.text = t.Text
@@ -65,12 +67,12 @@ func tokensOf(text string) (tokens []token) {
 // maxDepth bounds how deep brackets nest.
 const maxDepth = 200
 
-// maxTokens limits a query's token count, because tokens take many times the memory of their text. It admits the most parameters,
-// each with a cast.
+// maxTokens limits a query's token count, because tokens take many times the memory of their text. It admits the most
+// parameters, each with a cast.
 const maxTokens = 8 * expr.MaxNodes
 
-// scan tokenizes text without its leading semicolons, and rejects lexical errors. In the returned text each ? is numbered, so
-// that its fragments can be reordered.
+// scan tokenizes text without its leading semicolons, and rejects lexical errors. In the returned text each ? is
+// numbered, so that its fragments can be reordered.
 func scan(text string) (_ string, tokens []syntax.Token, err error) {
 	if err := checkText(text); err != nil {
 		return "", nil, err
@@ -79,7 +81,8 @@ func scan(text string) (_ string, tokens []syntax.Token, err error) {
 	numbered := true
 	for t := range syntax.Scan(text) {
 		if len(tokens) == maxTokens {
-			return "", nil, fault.Errorf(fault.LimitExceeded, "the query has more than %d tokens", maxTokens).WithHint("split the query")
+			return "", nil, fault.Errorf(fault.LimitExceeded, "the query has more than %d tokens", maxTokens).
+				WithHint("split the query")
 		}
 		if err := checkToken(text, t); err != nil {
 			return "", nil, err

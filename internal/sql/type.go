@@ -13,14 +13,16 @@ import (
 // columnType reads the type of a table's column. It returns nil after an error.
 func (p *parser) columnType() arrow.DataType {
 	if p.sees("INTERVAL") && (p.at(1).is("(") || (p.at(1).kind == word && intervalFields[upper(p.at(1).text)])) {
-		p.fail(unsupported("INTERVAL with fields or a precision").WithHint("write only INTERVAL, which keeps months, days and microseconds"))
+		p.fail(unsupported("INTERVAL with fields or a precision").
+			WithHint("write only INTERVAL, which keeps months, days and microseconds"))
 	}
 	return p.typeName().Type
 }
 
 var intervalFields = syntax.WordSet("YEAR MONTH DAY HOUR MINUTE SECOND")
 
-// castType reads the target of a cast, and returns its name and its spelling. DuckDB decides about spellings that it does not share with Tarn.
+// castType reads the target of a cast, and returns its name and its spelling. DuckDB decides about spellings that it
+// does not share with Tarn.
 func (p *parser) castType() (name, spelled string) {
 	if p.sees("HUGEINT") && !p.at(1).is("[") && !p.at(1).is("ARRAY") { // tables do not have this type
 		return "HUGEINT", p.next().text
@@ -32,7 +34,8 @@ func (p *parser) castType() (name, spelled string) {
 		return "", ""
 	}
 	if !t.InDuckDB {
-		p.fail(Lacks("this spelling of " + schema.TypeText(t.Type) + " in a cast").WithHint("casts take DuckDB's types, such as BIGINT, FLOAT and TIMESTAMPTZ"))
+		p.fail(Lacks("this spelling of " + schema.TypeText(t.Type) + " in a cast").
+			WithHint("casts take DuckDB's types, such as BIGINT, FLOAT and TIMESTAMPTZ"))
 	}
 	return schema.TypeText(t.Type), typeSpelling(p.in[start:p.pos], t.Type)
 }
@@ -63,7 +66,8 @@ func (p *parser) typeName() schema.ParsedType {
 	return t
 }
 
-// typeText returns the words and bracketed groups at the current position without comments, and the end of each token in that text.
+// typeText returns the words and bracketed groups at the current position without comments, and the end of each token
+// in that text.
 func (p *parser) typeText() (string, []int) {
 	var text strings.Builder
 	var ends []int

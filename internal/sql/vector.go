@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// The engine has no list values, except for the constant in a call of a distance function. That constant is one literal, whose text has
-// all elements: [0.1,-2,3e-4].
+// The engine has no list values, except for the constant in a call of a distance function. That constant is one
+// literal, whose text has all elements: [0.1,-2,3e-4].
 
 // distanceArguments reads the arguments of a distance function; see expr.IsDistance.
 func (p *parser) distanceArguments(name string) []node {
@@ -50,7 +50,8 @@ func (p *parser) vectorLiteral() node {
 	return p.spell(node{e: &expr.Expr{Op: expr.Literal, Lit: value}}, prefix+text, suffix)
 }
 
-// vectorValue returns the first row of a list of numbers as a literal. It returns nil for other types, and for a null element.
+// vectorValue returns the first row of a list of numbers as a literal. It returns nil for other types, and for a null
+// element.
 func vectorValue(a arrow.Array) *expr.Value {
 	list, isList := a.(*array.List)
 	if !isList {
@@ -77,5 +78,9 @@ func vectorValue(a arrow.Array) *expr.Value {
 		}
 		text = appendElement(append(text, ','), int(from))
 	}
-	return &expr.Value{Kind: expr.Typed, Type: schema.TypeText(a.DataType()), Text: "[" + strings.TrimPrefix(string(text), ",") + "]"}
+	return &expr.Value{
+		Kind: expr.Typed,
+		Type: schema.TypeText(a.DataType()),
+		Text: "[" + strings.TrimPrefix(string(text), ",") + "]",
+	}
 }

@@ -21,14 +21,15 @@ var UserFunctions = []string{"current_user", "current_role", "session_user", "us
 // MayBeUser reports whether a token names one of the UserFunctions, or else a column with such a name.
 func MayBeUser(t syntax.Token) bool { return slices.Contains(UserFunctions, strings.ToLower(t.Name())) }
 
-// Cacheable is a query whose result is determined by its parameters, the session's settings and the current versions of its inputs.
-// It is immutable.
+// Cacheable is a query whose result is determined by its parameters, the session's settings and the current versions of
+// its inputs. It is immutable.
 type Cacheable struct {
 	Text   string   // without surrounding spaces, comments and semicolons
 	Inputs []string // the names of tables and views
 }
 
-// CacheableOf returns a query as a Cacheable, or nil if it is not deterministic, or reads an old version, a system table or another database.
+// CacheableOf returns a query as a Cacheable, or nil if it is not deterministic, or reads an old version, a system
+// table or another database.
 func CacheableOf(query syntax.Statement) *Cacheable {
 	if !IsDeterministic(query) {
 		return nil
@@ -43,8 +44,8 @@ func CacheableOf(query syntax.Statement) *Cacheable {
 	return c
 }
 
-// IsDeterministic reports whether a query's result depends only on its text and parameters, the session's settings, and the
-// tables and views that it names. In doubt it returns false.
+// IsDeterministic reports whether a query's result depends only on its text and parameters, the session's settings, and
+// the tables and views that it names. In doubt it returns false.
 func IsDeterministic(query syntax.Statement) bool {
 	if !query.IsQuery() || query.Is(0, "explain") {
 		return false
@@ -74,5 +75,6 @@ func isVolatile(s syntax.Statement, i int) bool {
 	if !s.IsSymbol(i+1, "(") {
 		return isTime && clocks[upper(name)]
 	}
-	return isTime || volatileFunctions[upper(name)] || strings.HasPrefix(name, "duckdb_") || strings.HasPrefix(name, "pragma_")
+	return isTime || volatileFunctions[upper(name)] || strings.HasPrefix(name, "duckdb_") ||
+		strings.HasPrefix(name, "pragma_")
 }

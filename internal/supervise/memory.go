@@ -21,5 +21,6 @@ func PrivateMemory(pid int) int64 {
 
 // Sacrifice makes a process the first victim of the kernel's OOM killer.
 func Sacrifice(pid int) {
-	_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", pid), []byte("1000"), 0o644) // without /proc, the default score applies
+	// without /proc, the default score applies
+	_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", pid), []byte("1000"), 0o644)
 }

@@ -1,5 +1,5 @@
-// Package supervise runs a server in a child process, the worker, and restarts it whenever it fails. The parent keeps the
-// listening sockets, so clients that connect during a restart only wait.
+// Package supervise runs a server in a child process, the worker, and restarts it whenever it fails. The parent keeps
+// the listening sockets, so clients that connect during a restart only wait.
 //
 //	socket, addr, err := supervise.Listen("127.0.0.1:5432")
 //	err = supervise.Worker{Path: program, Args: args, Sockets: []*os.File{socket}}.Run(ctx, logger)

@@ -101,7 +101,9 @@ func (b *bankTest) cutTransfer(l link, at step, c cut) (fired bool) {
 func (b *bankTest) servePostgres(addrs, certificate string) string {
 	ca := filepath.Join(b.dir, "ca.pem")
 	b.must(os.WriteFile(ca, b.ca, 0o644))
-	return testproc.At(b.t, addrs).ServeSQL("PostgreSQL", "--ca", ca, "--tls-cert", certificate, "--tls-key", certificate)
+	return testproc.At(b.t, addrs).ServeSQL(
+		"PostgreSQL", "--ca", ca, "--tls-cert", certificate, "--tls-key", certificate,
+	)
 }
 
 // carryOn waits until transfers commit through both protocols, and are read.
@@ -165,7 +167,8 @@ func (b *bankTest) partition(n *testproc.Node) (mend func()) {
 	return b.Network.Heal
 }
 
-// auditRecovery kills all nodes during transfers, and rebuilds the catalog from the disks of two of them, so that reads need parity.
+// auditRecovery kills all nodes during transfers, and rebuilds the catalog from the disks of two of them, so that reads
+// need parity.
 func (b *bankTest) auditRecovery() {
 	survivor := b.Nodes[0]
 	checkpointed := time.Now()

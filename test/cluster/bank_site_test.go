@@ -30,7 +30,12 @@ type period struct{ from, to time.Time }
 
 // newSites makes the first backup, and starts the second site.
 func newSites(b *bankTest) *sites {
-	s := &sites{bank: b, vault: filepath.Join(b.dir, "vault"), standby: newCluster(b.t, 1), backups: map[string]period{}}
+	s := &sites{
+		bank:    b,
+		vault:   filepath.Join(b.dir, "vault"),
+		standby: newCluster(b.t, 1),
+		backups: map[string]period{},
+	}
 	b.must(os.Mkdir(s.vault, 0o700))
 	b.must(s.backUp(b.t.Context(), b.sessionAt(b.Nodes[0])))
 	b.must(s.follow(b.t.Context(), s.standby.sessionAt(s.standby.Nodes[0])))
@@ -48,7 +53,9 @@ func (s *sites) jobs() []job {
 
 func (s *sites) backUp(ctx context.Context, primary session) error {
 	from := time.Now()
-	done, err := client.Call(ctx, primary.(*flightSession).client, wire.ActionCreateBackup, wire.CreateBackup{Vault: s.vault, New: true})
+	done, err := client.Call(
+		ctx, primary.(*flightSession).client, wire.ActionCreateBackup, wire.CreateBackup{Vault: s.vault, New: true},
+	)
 	if err != nil {
 		return err
 	}
@@ -62,7 +69,9 @@ func (s *sites) backUp(ctx context.Context, primary session) error {
 func (s *sites) follow(ctx context.Context, standby session) error {
 	step := make(chan error, 1)
 	go func() {
-		done, err := client.Call(ctx, standby.(*flightSession).client, wire.ActionFollow, wire.FollowBackups{Vault: s.vault})
+		done, err := client.Call(
+			ctx, standby.(*flightSession).client, wire.ActionFollow, wire.FollowBackups{Vault: s.vault},
+		)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if made, ok := s.backups[done.Backup]; ok {
@@ -99,7 +108,10 @@ func (s *sites) auditBackups() {
 	unlisted := maps.Clone(s.backups)
 	for _, backup := range list.Backups {
 		delete(unlisted, backup.Name)
-		_, err := client.Call(ctx, empty, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: s.vault, Backup: backup.Name})
+		_, err := client.Call(ctx, empty, wire.ActionRestoreBackup, wire.RestoreBackup{
+			Vault:  s.vault,
+			Backup: backup.Name,
+		})
 		b.must(err)
 
 		made := s.backups[backup.Name] // zero if its response was lost

@@ -24,8 +24,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-// TestBank makes transfers over three tables through Flight and the PostgreSQL protocol, while connections are cut and nodes fail.
-// Package bank checks every state that is read against the history; see docs/decisions/0182-the-bank.md.
+// TestBank makes transfers over three tables through Flight and the PostgreSQL protocol, while connections are cut and
+// nodes fail. Package bank checks every state that is read against the history; see docs/decisions/0182-the-bank.md.
 func TestBank(t *testing.T) {
 	kit.Long(t)
 	t.Parallel()
@@ -73,7 +73,10 @@ func openBank(c *cluster) *bankTest {
 	b := &bankTest{cluster: c, history: bank.NewHistory(accounts), counts: map[string]int{}}
 	c.t.Cleanup(b.keepHistory)
 	admin := c.dial()
-	secret, err := client.Call(c.t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "teller", Role: "writer"})
+	secret, err := client.Call(c.t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{
+		Name: "teller",
+		Role: "writer",
+	})
 	b.must(err)
 	b.token = secret.Text
 	b.ca, err = admin.Authorities(c.t.Context())
@@ -84,7 +87,9 @@ func openBank(c *cluster) *bankTest {
 		if i == bank.Journal {
 			key = "" // a key would hide a doubled transfer
 		}
-		_, err := admin.SQL(c.t.Context(), fmt.Sprintf("CREATE TABLE %s (id BIGINT%s, amount BIGINT, memo VARCHAR)", table, key))
+		_, err := admin.SQL(
+			c.t.Context(), fmt.Sprintf("CREATE TABLE %s (id BIGINT%s, amount BIGINT, memo VARCHAR)", table, key),
+		)
 		b.must(err)
 		for first := 0; first < accounts; first += segmentRows {
 			_, err := admin.SQL(c.t.Context(), openingRows(table, first))
@@ -235,9 +240,11 @@ func statementsOf(t *bank.Transfer) []string {
 	}
 }
 
-// transfer makes a transfer, in a transaction or as one statement in autocommit mode, and records its outcome. around must call
-// run, the i-th statement. The error is that of the statement that has failed.
-func (b *bankTest) transfer(ctx context.Context, s session, autocommit bool, around func(i int, run func())) (outcome bank.Outcome, err error) {
+// transfer makes a transfer, in a transaction or as one statement in autocommit mode, and records its outcome. around
+// must call run, the i-th statement. The error is that of the statement that has failed.
+func (b *bankTest) transfer(
+	ctx context.Context, s session, autocommit bool, around func(i int, run func()),
+) (outcome bank.Outcome, err error) {
 	var t *bank.Transfer
 	if autocommit {
 		t = b.history.BeginEntry()
@@ -291,8 +298,8 @@ func (b *bankTest) pastTime() time.Time {
 	return time.Now().Add(-age)
 }
 
-// audit reads all tables in one transaction, and checks that the bank had this state between two times. If to is zero, it is the end
-// of the read. The error is that of the read; a wrong state fails the test.
+// audit reads all tables in one transaction, and checks that the bank had this state between two times. If to is zero,
+// it is the end of the read. The error is that of the read; a wrong state fails the test.
 func (b *bankTest) audit(ctx context.Context, s session, source string, from, to time.Time) error {
 	defer rollBack(s)
 	if _, err := s.run(ctx, "BEGIN"); err != nil {
@@ -305,7 +312,8 @@ func (b *bankTest) audit(ctx context.Context, s session, source string, from, to
 // auditAt is like audit for a past time. It needs no transaction, because one time names one state of all tables.
 func (b *bankTest) auditAt(ctx context.Context, s session, at time.Time) error {
 	at = at.Truncate(time.Microsecond)
-	return b.read(ctx, s, bank.Read{Source: "past", From: at, To: at}, " AS OF TIMESTAMP '"+at.UTC().Format(time.RFC3339Nano)+"'")
+	return b.read(ctx, s, bank.Read{Source: "past", From: at, To: at},
+		" AS OF TIMESTAMP '"+at.UTC().Format(time.RFC3339Nano)+"'")
 }
 
 func (b *bankTest) read(ctx context.Context, s session, r bank.Read, asOf string) (err error) {

@@ -42,9 +42,14 @@ func getObject(ctx context.Context, cl *client.Client, key string) (wire.Object,
 }
 
 // callBucket runs a call of a history. The content of an object is its ETag, after padding.
-func callBucket(ctx context.Context, t *testing.T, cl *client.Client, call objecthistory.Call, padding int) (objecthistory.Answer, error) {
+func callBucket(
+	ctx context.Context, t *testing.T, cl *client.Client, call objecthistory.Call, padding int,
+) (objecthistory.Answer, error) {
 	if call.Key == "" {
-		page, err := client.Call(ctx, cl, wire.ActionListObjects, wire.ListObjects{Bucket: photos, Limit: wire.MaxListed})
+		page, err := client.Call(ctx, cl, wire.ActionListObjects, wire.ListObjects{
+			Bucket: photos,
+			Limit:  wire.MaxListed,
+		})
 		return objecthistory.Answer{Seen: objecthistory.StateOf(page.Objects...)}, err
 	}
 	if call.Change == nil {
@@ -121,7 +126,9 @@ func useBucket(ctx context.Context, t *testing.T, cl *client.Client, history *ob
 			padding = wire.ChunkBytes
 		}
 		within, cancel := context.WithTimeout(context.Background(), appendWithin)
-		answer, err := history.Record(call, func() (objecthistory.Answer, error) { return callBucket(within, t, cl, call, padding) })
+		answer, err := history.Record(call, func() (objecthistory.Answer, error) {
+			return callBucket(within, t, cl, call, padding)
+		})
 		cancel()
 		if call.Change == nil && err == nil {
 			known = answer.Seen
@@ -129,7 +136,8 @@ func useBucket(ctx context.Context, t *testing.T, cl *client.Client, history *ob
 	}
 }
 
-// TestObjectsOutliveANodeAndADisk reads objects of all sizes after one disk was lost and repaired, and a node is lost, too.
+// TestObjectsOutliveANodeAndADisk reads objects of all sizes after one disk was lost and repaired, and a node is lost,
+// too.
 func TestObjectsOutliveANodeAndADisk(t *testing.T) {
 	kit.Long(t)
 	t.Parallel()

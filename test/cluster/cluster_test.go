@@ -112,7 +112,8 @@ func (c *cluster) keepLogs() (at string) {
 // lastWarnings returns the last warnings and errors in a log, because CI keeps only the test output.
 func lastWarnings(log string) string {
 	lines := slices.DeleteFunc(strings.Split(log, "\n"), func(line string) bool {
-		return (!strings.Contains(line, "level=WARN") && !strings.Contains(line, "level=ERROR")) || strings.Contains(line, "msg=refused")
+		return (!strings.Contains(line, "level=WARN") && !strings.Contains(line, "level=ERROR")) ||
+			strings.Contains(line, "msg=refused")
 	})
 	return strings.Join(lines[max(0, len(lines)-5):], "\n")
 }
@@ -224,7 +225,8 @@ func (c *cluster) wantParity(table string) {
 	cl := c.dial()
 	c.until("a stripe with parity", func(ctx context.Context) bool {
 		all, err := cl.TableStripes(ctx, table)
-		return err == nil && slices.ContainsFunc(all, func(s wire.Stripe) bool { return !strings.HasPrefix(s.Scheme, "1+") })
+		return err == nil &&
+			slices.ContainsFunc(all, func(s wire.Stripe) bool { return !strings.HasPrefix(s.Scheme, "1+") })
 	})
 }
 

@@ -161,7 +161,8 @@ func (h *history) resolved() []porcupine.Operation {
 		op.Return = -1
 		for _, r := range h.ops {
 			in, ok := r.Input.(read)
-			if ok && in.table == a.table && r.Output.(seen).batches.has(a.batch) && (op.Return < 0 || r.Return < op.Return) {
+			if ok && in.table == a.table && r.Output.(seen).batches.has(a.batch) &&
+				(op.Return < 0 || r.Return < op.Return) {
 				op.Return = r.Return
 			}
 		}

@@ -88,7 +88,12 @@ func TestMeasure(t *testing.T) {
 	if *measureInto == "" {
 		t.Skip("make bench-cluster")
 	}
-	m := &measured{When: time.Now().UTC().Format(time.DateOnly), CPUs: runtime.NumCPU(), Kernel: firstWords("/proc/sys/kernel/osrelease", 1), Load: firstWords("/proc/loadavg", 1)}
+	m := &measured{
+		When:   time.Now().UTC().Format(time.DateOnly),
+		CPUs:   runtime.NumCPU(),
+		Kernel: firstWords("/proc/sys/kernel/osrelease", 1),
+		Load:   firstWords("/proc/loadavg", 1),
+	}
 	m.disk(t)
 	for _, nodes := range []int{1, 3, 5} {
 		t.Run(fmt.Sprintf("%d nodes", nodes), func(t *testing.T) { m.cluster(t, nodes) })
@@ -224,7 +229,12 @@ func (m *measured) ingest(c *cluster, nodes, batch int) {
 	if fails.Load() > 0 {
 		c.t.Errorf("%d writers of %s failed", fails.Load(), table)
 	}
-	m.Ingest = append(m.Ingest, ingestRate{Nodes: nodes, Batch: batch, Writers: ingestWriters, PerSec: float64(rows.Load()) / time.Since(begin).Seconds()})
+	m.Ingest = append(m.Ingest, ingestRate{
+		Nodes:   nodes,
+		Batch:   batch,
+		Writers: ingestWriters,
+		PerSec:  float64(rows.Load()) / time.Since(begin).Seconds(),
+	})
 }
 
 // Merged segments of scanMerges have what is scanned in several stripes.
@@ -357,7 +367,9 @@ var benchLine = regexp.MustCompile(`(?m)^BenchmarkCode/parity/(\S+)/256k\s.*?([\
 
 // encode takes what the erasure code's own benchmark says.
 func (m *measured) encode(t *testing.T) {
-	cmd := exec.Command("go", "test", "-run", "^$", "-bench", "^BenchmarkCode$", "-benchtime", "200ms", "-cpu", "1", "./tiering")
+	cmd := exec.Command(
+		"go", "test", "-run", "^$", "-bench", "^BenchmarkCode$", "-benchtime", "200ms", "-cpu", "1", "./tiering",
+	)
 	cmd.Dir = filepath.Join("..", "..")
 	out, err := cmd.CombinedOutput()
 	if err != nil {

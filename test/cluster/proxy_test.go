@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// proxy relays connections message by message, and cuts one at a chosen message. It terminates TLS with a node's certificate,
-// because only the plain text shows where messages end.
+// proxy relays connections message by message, and cuts one at a chosen message. It terminates TLS with a node's
+// certificate, because only the plain text shows where messages end.
 type proxy struct {
 	addr     string
 	protocol protocol
@@ -136,7 +136,11 @@ func newProxy(t testing.TB, proto protocol, certificate string, targets ...strin
 	t.Cleanup(func() { l.Close() })
 
 	p := &proxy{addr: l.Addr().String(), protocol: proto, targets: targets}
-	p.tls = &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2", "postgresql"}, InsecureSkipVerify: true}
+	p.tls = &tls.Config{
+		Certificates:       []tls.Certificate{pair},
+		NextProtos:         []string{"h2", "postgresql"},
+		InsecureSkipVerify: true,
+	}
 	go func() {
 		for {
 			client, err := l.Accept()
@@ -149,8 +153,8 @@ func newProxy(t testing.TB, proto protocol, certificate string, targets ...strin
 	return p
 }
 
-// during runs a call with a cut armed, and reports whether the call had the message to cut. The server has answered a late request
-// when it returns.
+// during runs a call with a cut armed, and reports whether the call had the message to cut. The server has answered a
+// late request when it returns.
 func (p *proxy) during(c cut, call func()) (fired bool) {
 	p.mu.Lock()
 	p.armed = &c
@@ -169,7 +173,8 @@ func (p *proxy) during(c cut, call func()) (fired bool) {
 	return fired
 }
 
-// hit returns the loss of a message, or "" if it passes. After requestLate the caller waits for release, and calls p.late.Done.
+// hit returns the loss of a message, or "" if it passes. After requestLate the caller waits for release, and calls
+// p.late.Done.
 func (p *proxy) hit(m message) (_ loss, release <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -233,7 +238,8 @@ func (p *proxy) relayResponses(server, client *tls.Conn) {
 	}
 }
 
-// relayRequests returns when the connection to the server has to close. answered is closed when relayResponses has returned.
+// relayRequests returns when the connection to the server has to close. answered is closed when relayResponses has
+// returned.
 func (p *proxy) relayRequests(client, server *tls.Conn, answered <-chan struct{}) {
 	r := bufio.NewReader(client)
 	greeting, err := p.protocol.greeting(r)

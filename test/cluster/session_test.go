@@ -17,7 +17,8 @@ type session interface {
 	// run executes a statement, which may be BEGIN, COMMIT or ROLLBACK. A query must select two BIGINT columns.
 	run(ctx context.Context, statement string) ([]bank.Row, error)
 
-	// isUnknown reports whether an error leaves the outcome of a write open. Every other error promises that nothing has changed.
+	// isUnknown reports whether an error leaves the outcome of a write open. Every other error promises that nothing
+	// has changed.
 	isUnknown(error) bool
 
 	close()

@@ -42,7 +42,9 @@ func TestSteady(t *testing.T) {
 	c.form(3)
 	cl := c.dial()
 	_, err := cl.CreateTable(t.Context(), wire.CreateTable{Name: "steady", Fields: []schema.Field{
-		{Name: "id", Type: arrow.PrimitiveTypes.Int64}, {Name: "value", Type: arrow.PrimitiveTypes.Float64}, {Name: "name", Type: arrow.BinaryTypes.String},
+		{Name: "id", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "value", Type: arrow.PrimitiveTypes.Float64},
+		{Name: "name", Type: arrow.BinaryTypes.String},
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +72,8 @@ func TestSteady(t *testing.T) {
 	}
 	appends.Wait()
 	if last := c.space(cl, "steady"); max(last, most) > maxSpace {
-		t.Errorf("the disks hold up to %.1f times the space of one merged copy, and %.1f at the end; want at most %.0f", most, last, maxSpace)
+		t.Errorf("the disks hold up to %.1f times the space of one merged copy, and %.1f at the end; want at most %.0f",
+			most, last, maxSpace)
 	}
 
 	time.Sleep(2 * time.Minute) // merges end
@@ -88,7 +91,9 @@ func TestSteady(t *testing.T) {
 // steadyBatch has values that do not compress well, and names that do.
 func steadyBatch(n int64) arrow.RecordBatch {
 	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{
-		{Name: "id", Type: arrow.PrimitiveTypes.Int64}, {Name: "value", Type: arrow.PrimitiveTypes.Float64}, {Name: "name", Type: arrow.BinaryTypes.String},
+		{Name: "id", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "value", Type: arrow.PrimitiveTypes.Float64},
+		{Name: "name", Type: arrow.BinaryTypes.String},
 	}, nil))
 	random := rand.New(rand.NewPCG(1, uint64(n)))
 	for i := range int64(steadyRows) {

@@ -52,7 +52,9 @@ func TestUpgrade(t *testing.T) {
 		t.Error("the cluster has changed its protocol before the last node was upgraded")
 	}
 	c.runAs(c.Nodes[2], next)
-	c.until("the next protocol", func(ctx context.Context) bool { return c.usesProtocol(ctx, catalog.NewestProtocol+1) })
+	c.until("the next protocol", func(ctx context.Context) bool {
+		return c.usesProtocol(ctx, catalog.NewestProtocol+1)
+	})
 	w.more(20)
 
 	w.check()

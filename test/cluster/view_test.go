@@ -24,14 +24,26 @@ import (
 
 // modelViews are views of each kind over the tables {t} and {d}.
 var modelViews = []struct{ name, mode, query string }{
-	{"hourly", wire.Additive, "SELECT date_trunc('hour', at) AS h, k, count(*) AS n, sum(x) AS s, avg(p) AS a, count_if(x > 5) AS big FROM {t} GROUP BY 1, 2"},
-	{"extremes", wire.Additive, "SELECT k, min(x) AS lo, max(at) AS hi, sum(f) AS s, bool_and(x > 0) AS positive FROM {t} WHERE id % 7 <> 0 GROUP BY k"},
+	{
+		"hourly", wire.Additive,
+		"SELECT date_trunc('hour', at) AS h, k, count(*) AS n, sum(x) AS s, avg(p) AS a, " +
+			"count_if(x > 5) AS big FROM {t} GROUP BY 1, 2",
+	},
+	{
+		"extremes", wire.Additive,
+		"SELECT k, min(x) AS lo, max(at) AS hi, sum(f) AS s, " +
+			"bool_and(x > 0) AS positive FROM {t} WHERE id % 7 <> 0 GROUP BY k",
+	},
 	{"total", wire.Additive, "SELECT count(*) AS n, sum(p) AS s FROM {t}"},
 	{"hidden_keys", wire.Additive, "SELECT count(*) AS n FROM {t} GROUP BY x % 3, upper(k) HAVING sum(x) > 0"},
 	{"kinds", wire.Additive, "SELECT DISTINCT k, x > 5 AS big FROM {t}"},
 	{"filtered", wire.Additive, "SELECT k, x + 1 AS y, f FROM {t} WHERE x < 4"},
 	{"on_view", wire.Additive, "SELECT k, sum(n) AS n FROM {hourly} GROUP BY k"},
-	{"visitors", wire.ByGroup, "SELECT CAST(at AS DATE) AS day, k, count(DISTINCT x) AS n, median(x) AS m FROM {t} GROUP BY 1, 2 HAVING count(*) > 1"},
+	{
+		"visitors", wire.ByGroup,
+		"SELECT CAST(at AS DATE) AS day, k, count(DISTINCT x) AS n, median(x) AS m FROM {t} GROUP BY 1, " +
+			"2 HAVING count(*) > 1",
+	},
 	{"joined", wire.ByGroup, "SELECT d.region, sum(t.x) AS s FROM {t} t JOIN {d} d ON t.k = d.k GROUP BY 1"},
 	{"top", wire.Full, "SELECT id, x FROM {t} ORDER BY x DESC, id LIMIT 3"},
 }
@@ -58,20 +70,26 @@ type viewModel struct {
 	checks, rewrites, storedChecks int
 }
 
-// TestViewsEqualTheirQueries makes TARN_VIEW_CHANGES random changes, with seeds from TARN_VIEW_SEED. Each seed has its own cluster.
+// TestViewsEqualTheirQueries makes TARN_VIEW_CHANGES random changes, with seeds from TARN_VIEW_SEED. Each seed has its
+// own cluster.
 func TestViewsEqualTheirQueries(t *testing.T) {
 	t.Parallel()
 	const perSeed = 1000
 	changes := kit.Must(strconv.Atoi(cmp.Or(os.Getenv("TARN_VIEW_CHANGES"), "60")))
 	seed := kit.Must(strconv.Atoi(cmp.Or(os.Getenv("TARN_VIEW_SEED"), "1")))
 	for i := 0; i*perSeed < changes; i++ {
-		t.Run(fmt.Sprint("seed ", seed+i), func(t *testing.T) { checkViewModel(t, uint64(seed+i), min(perSeed, changes-i*perSeed)) })
+		t.Run(fmt.Sprint("seed ", seed+i), func(t *testing.T) {
+			checkViewModel(t, uint64(seed+i), min(perSeed, changes-i*perSeed))
+		})
 	}
 }
 
 func checkViewModel(t *testing.T, seed uint64, changes int) {
 	t.Parallel()
-	m := &viewModel{cluster: &cluster{t: t, disks: 1, small: "256m", cache: "16MiB"}, rng: rand.New(rand.NewPCG(seed, 0))}
+	m := &viewModel{
+		cluster: &cluster{t: t, disks: 1, small: "256m", cache: "16MiB"},
+		rng:     rand.New(rand.NewPCG(seed, 0)),
+	}
 	m.form(3)
 	m.lake = m.dial()
 	const history = " WITH (retain_versions = 1000)" // checkStored reads the versions that views have read
@@ -104,7 +122,8 @@ func checkViewModel(t *testing.T, seed uint64, changes int) {
 	for range modelViews { // these checks do not depend on the progress of the automatic refresh
 		m.check()
 	}
-	t.Logf("in %d checks, %d queries have used a view, and %d stored versions were compared", m.checks, m.rewrites, m.storedChecks)
+	t.Logf("in %d checks, %d queries have used a view, and %d stored versions were compared",
+		m.checks, m.rewrites, m.storedChecks)
 	if min(m.rewrites, m.storedChecks) <= m.checks/4 {
 		t.Error("too few comparisons")
 	}
@@ -158,13 +177,15 @@ func (m *viewModel) insert(rows int) string {
 	var values []string
 	for range rows {
 		m.nextID++
-		values = append(values, fmt.Sprintf("(%d, %v, %v, %v, %v, %v)", m.nextID, orNull(m.time()), orNull("'"+string(rune('a'+m.rng.IntN(4)))+"'"),
+		values = append(values, fmt.Sprintf("(%d, %v, %v, %v, %v, %v)",
+			m.nextID, orNull(m.time()), orNull("'"+string(rune('a'+m.rng.IntN(4)))+"'"),
 			orNull(m.rng.IntN(12)-2), orNull(float64(m.rng.IntN(999))/100), orNull(float64(m.rng.IntN(1000))/7)))
 	}
 	return "INSERT INTO t (id, at, k, x, p, f) VALUES " + strings.Join(values, ", ")
 }
 
-// killDuringChanges kills a node, often the leader or the owner of a view, while the client changes the source and refreshes the views.
+// killDuringChanges kills a node, often the leader or the owner of a view, while the client changes the source and
+// refreshes the views.
 func (m *viewModel) killDuringChanges() {
 	m.down = m.Nodes[m.rng.IntN(len(m.Nodes))]
 	m.lake.Close()
@@ -194,7 +215,9 @@ func (m *viewModel) change() {
 	case n < 85:
 		m.run(fmt.Sprintf("UPDATE d SET region = 'r%d' WHERE k = 'b'", m.rng.IntN(3)))
 	case n < 92:
-		_, err := m.rowsOrRefusal(m.t.Context(), fmt.Sprint("RESTORE TABLE t TO VERSION AS OF ", max(2, m.version("t")-1-m.rng.Int64N(5))))
+		_, err := m.rowsOrRefusal(
+			m.t.Context(), fmt.Sprint("RESTORE TABLE t TO VERSION AS OF ", max(2, m.version("t")-1-m.rng.Int64N(5))),
+		)
 		if err != nil && !strings.Contains(err.Error(), "part of a transaction") {
 			m.t.Fatal(err)
 		}
@@ -208,7 +231,8 @@ func (m *viewModel) change() {
 	}
 }
 
-// alter changes columns that the views do not read, swaps two columns that they read, or changes the types of their results.
+// alter changes columns that the views do not read, swaps two columns that they read, or changes the types of their
+// results.
 func (m *viewModel) alter() {
 	switch m.rng.IntN(3) {
 	case 0:
@@ -221,7 +245,8 @@ func (m *viewModel) alter() {
 	}
 }
 
-// refreshInTransaction changes the source and refreshes a view in a transaction, while another session refreshes that view too.
+// refreshInTransaction changes the source and refreshes a view in a transaction, while another session refreshes that
+// view too.
 func (m *viewModel) refreshInTransaction() {
 	refresh := "REFRESH MATERIALIZED VIEW " + modelViews[m.rng.IntN(len(modelViews))].name
 	m.run(refresh) // a concurrent replacement of the view would be a conflict
@@ -242,7 +267,8 @@ func (m *viewModel) refreshInTransaction() {
 	})
 }
 
-// retry repeats work while the cluster is unavailable. A statement can fail because its node is killed, or during an election.
+// retry repeats work while the cluster is unavailable. A statement can fail because its node is killed, or during an
+// election.
 func (m *viewModel) retry(what string, work func() error) {
 	m.t.Helper()
 	m.until(what, func(context.Context) bool {
@@ -328,10 +354,11 @@ func (m *viewModel) compare(query, plain string) {
 	}
 }
 
-// checkStored compares the stored rows of a view with its query at the versions that it names. It does nothing if the view is refreshed
-// concurrently, or if one of the versions is gone with a replaced view.
+// checkStored compares the stored rows of a view with its query at the versions that it names. It does nothing if the
+// view is refreshed concurrently, or if one of the versions is gone with a replaced view.
 func (m *viewModel) checkStored(name, query string) {
-	progress := "SELECT coalesce(source_versions, ''), refreshed_at FROM system.materialized_views WHERE name = '" + name + "'"
+	progress := "SELECT coalesce(source_versions, ''), refreshed_at FROM system.materialized_views WHERE name = '" +
+		name + "'"
 	before := m.rows(m.t.Context(), progress)
 	version := m.version(name)
 	sources := sourceVersions.FindString(before[0])

@@ -46,11 +46,20 @@ func newWorkload(c *cluster, table string) *workload {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	return &workload{c: c, t: c.t, table: table, acked: map[int64]bool{}, unknown: map[int64]bool{}, errors: map[string]int{}}
+	return &workload{
+		c:       c,
+		t:       c.t,
+		table:   table,
+		acked:   map[int64]bool{},
+		unknown: map[int64]bool{},
+		errors:  map[string]int{},
+	}
 }
 
 var batchFields = []schema.Field{
-	{Name: "batch", Type: arrow.PrimitiveTypes.Int64}, {Name: "line", Type: arrow.PrimitiveTypes.Int64}, {Name: "amount", Type: arrow.PrimitiveTypes.Int64},
+	{Name: "batch", Type: arrow.PrimitiveTypes.Int64},
+	{Name: "line", Type: arrow.PrimitiveTypes.Int64},
+	{Name: "amount", Type: arrow.PrimitiveTypes.Int64},
 }
 
 // batchRows returns the rows of n consecutive batches.
@@ -90,8 +99,9 @@ func (w *workload) append(cl *client.Client, within time.Duration) error {
 	return err
 }
 
-// fillStripe appends enough large segments for a stripe with parity, and waits for the stripe. Call it before run: whether small
-// appends form a stripe depends on their rate, and merges write only copies while a disk is slow under load.
+// fillStripe appends enough large segments for a stripe with parity, and waits for the stripe. Call it before run:
+// whether small appends form a stripe depends on their rate, and merges write only copies while a disk is slow under
+// load.
 func (w *workload) fillStripe() {
 	w.t.Helper()
 	const segments, batchesPerSegment = 8, 1500
@@ -205,7 +215,8 @@ func (w *workload) check() {
 	for _, n := range w.c.Running() {
 		w.checkAt(n)
 	}
-	w.t.Logf("%s: %d batches acknowledged, %d of unknown outcome, %d reads", w.table, len(w.acked), len(w.unknown), w.reads)
+	w.t.Logf("%s: %d batches acknowledged, %d of unknown outcome, %d reads",
+		w.table, len(w.acked), len(w.unknown), w.reads)
 	for _, text := range slices.Sorted(maps.Keys(w.errors))[:min(len(w.errors), 5)] {
 		w.t.Logf("%d appends: %s", w.errors[text], text)
 	}
@@ -228,7 +239,8 @@ func (w *workload) checkAt(n *testproc.Node) {
 			w.t.Fatalf("%s: %v", n.Name, err)
 		}
 		for i := range int(b.NumRows()) {
-			id, line, amount := b.Column(0).(*array.Int64).Value(i), b.Column(1).(*array.Int64).Value(i), b.Column(2).(*array.Int64).Value(i)
+			id, line, amount := b.Column(0).(*array.Int64).Value(i), b.Column(1).(*array.Int64).Value(i),
+				b.Column(2).(*array.Int64).Value(i)
 			if amount != id*(2*line-rowsPerBatch+1) {
 				w.t.Errorf("%s: row (%d, %d) has amount %d", n.Name, id, line, amount)
 			}

@@ -98,14 +98,24 @@ func (s ddlSession) file(name, content string) string {
 func rowWithID(id int64) arrow.RecordBatch {
 	b := array.NewInt64Builder(memory.DefaultAllocator)
 	b.Append(id)
-	return array.NewRecordBatch(arrow.NewSchema([]arrow.Field{{Name: "id", Type: b.Type()}}, nil), []arrow.Array{b.NewArray()}, 1)
+	return array.NewRecordBatch(
+		arrow.NewSchema([]arrow.Field{{Name: "id", Type: b.Type()}}, nil), []arrow.Array{b.NewArray()}, 1,
+	)
 }
 
 func testConstraintsInFiles(s ddlSession) {
-	s.run("CREATE TABLE f (id BIGINT PRIMARY KEY CHECK (id > 0), state VARCHAR DEFAULT 'new', n INT NOT NULL DEFAULT 5)")
+	s.run(
+		"CREATE TABLE f (id BIGINT PRIMARY KEY CHECK (id > 0), state VARCHAR DEFAULT 'new', n INT NOT NULL DEFAULT 5)",
+	)
 	s.node.Tarn("ingest", "f", s.file("a.csv", "id,state\n1,\n"))
-	s.node.Tarn("ingest", "f", s.file("a.ndjson", `{"id":2,"state":null}`+"\n"+`{"id":3,"n":1}`+"\n"), "--mode", "upsert")
-	s.node.Tarn("ingest", "f", s.file("a.parquet", s.node.Tarn("query", "SELECT id + 3 AS id FROM f WHERE id = 1", "--output", "parquet")))
+	s.node.Tarn(
+		"ingest", "f", s.file("a.ndjson", `{"id":2,"state":null}`+"\n"+`{"id":3,"n":1}`+"\n"), "--mode", "upsert",
+	)
+	s.node.Tarn(
+		"ingest",
+		"f",
+		s.file("a.parquet", s.node.Tarn("query", "SELECT id + 3 AS id FROM f WHERE id = 1", "--output", "parquet")),
+	)
 
 	bad := s.file("bad.csv", "id,n\n5,1\n\n-6,2\n7,3\n")
 	wantFailure(s.T, s.node, "f_id_check", "ingest", "f", bad)
@@ -113,16 +123,20 @@ func testConstraintsInFiles(s ddlSession) {
 	rejects := s.file("rejects.csv", "")
 	s.node.Tarn("ingest", "f", bad, "--max-rejects", "1", "--reject-file", rejects)
 	text, _ := os.ReadFile(rejects)
-	if !strings.Contains(string(text), `,4,,"violates check constraint ""f_id_check""`) || !strings.Contains(string(text), `"-6,2`) {
+	if !strings.Contains(string(text), `,4,,"violates check constraint ""f_id_check""`) ||
+		!strings.Contains(string(text), `"-6,2`) {
 		s.Errorf("rejected rows:\n%s", text)
 	}
 	s.want("SELECT * FROM f ORDER BY id", "1,,5;2,,5;3,new,1;4,new,5;5,new,1;7,new,3")
 }
 
 func testSequenceValuesInFiles(s ddlSession) {
-	s.run("CREATE TABLE sequenced (id BIGINT PRIMARY KEY CHECK (id > 0), seq BIGINT) WITH (sequence_by = 'seq')", "INSERT INTO sequenced VALUES (1, 5)")
+	s.run("CREATE TABLE sequenced (id BIGINT PRIMARY KEY CHECK (id > 0), seq BIGINT) WITH (sequence_by = 'seq')",
+		"INSERT INTO sequenced VALUES (1, 5)")
 	changes := s.file("changes.csv", "id,seq\n1,\n2,3\n3,3\n4,3\n-1,4\n")
-	wantFailure(s.T, s.node, `sequence column "seq"`, "ingest", "sequenced", s.file("keys.csv", "id\n1\n"), "--mode", "upsert")
+	wantFailure(
+		s.T, s.node, `sequence column "seq"`, "ingest", "sequenced", s.file("keys.csv", "id\n1\n"), "--mode", "upsert",
+	)
 	rejects := s.file("rejects.csv", "")
 	s.node.Tarn("ingest", "sequenced", changes, "--mode", "upsert", "--max-rejects", "2", "--reject-file", rejects)
 	text, _ := os.ReadFile(rejects)
@@ -162,7 +176,8 @@ func testHistoryStatements(s ddlSession) {
 	s.run("CREATE TABLE h (id BIGINT)", "INSERT INTO h VALUES (1)", "INSERT INTO h VALUES (2)")
 	second := strings.Split(strings.Split(s.run("DESCRIBE HISTORY h"), ";")[1], ",")
 	for i, text := range []string{
-		"RESTORE TABLE h TO TIMESTAMP AS OF '" + second[1] + "'", "CREATE TABLE h2 CLONE h", "DROP TABLE h, h2", "UNDROP TABLE h2 AS h3", "UNDROP TABLE h",
+		"RESTORE TABLE h TO TIMESTAMP AS OF '" + second[1] + "'", "CREATE TABLE h2 CLONE h", "DROP TABLE h, h2",
+		"UNDROP TABLE h2 AS h3", "UNDROP TABLE h",
 		"COMMENT ON TABLE h IS 'x'", "ALTER TABLE h ADD n INT DEFAULT 1",
 	} {
 		for range 2 { // a retry has no effect

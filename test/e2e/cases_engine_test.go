@@ -28,12 +28,17 @@ func TestLargeGroupsSpill(t *testing.T) {
 	}
 	n.WantQuery(query, "599999,1")
 
-	other, err := flight.NewClientWithMiddleware(n.Addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	other, err := flight.NewClientWithMiddleware(
+		n.Addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	info, err := other.GetFlightInfo(t.Context(), &flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: []byte(query)})
+	info, err := other.GetFlightInfo(t.Context(), &flight.FlightDescriptor{
+		Type: flight.DescriptorCMD,
+		Cmd:  []byte(query),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

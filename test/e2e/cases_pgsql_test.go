@@ -11,24 +11,34 @@ func TestPostgresValues(t *testing.T) {
 	t.Parallel()
 	setup := []string{
 		`SET TimeZone = 'America/Los_Angeles'`,
-		`CREATE TABLE v (id int CHECK (id = ANY (ARRAY[1, 2, 3])), j jsonb, s text, b bytea, ok bool, d date, i interval, t timestamptz)`,
+		`CREATE TABLE v (id int CHECK (id = ANY (ARRAY[1, 2, 3])), j jsonb, s text, b bytea, ok bool, d date, ` +
+			`i interval, t timestamptz)`,
 		`INSERT INTO v VALUES (1, '{"a": 1, "b": [2, 10]}', '{"a":1}', '\x0001', 'on', '0044-03-15 BC', 'P1DT2H', '2023-11-05 01:40-07'),
 			(2, '{"b":[2,1e1],"a":1}', 'on', NULL, 'off', NULL, NULL, '2024-03-11'), (3, '{}', 'P1D', NULL, NULL, NULL, NULL, NULL)`,
 	}
 	tarn := connectTo(t, startPostgresPort(t), setup...)
 	postgres := connectTo(t, startPostgreSQL(t), setup...)
 	for _, query := range []string{
-		`SELECT count(DISTINCT j), count(DISTINCT s) FROM v`, `SELECT j, count(*) FROM v GROUP BY j ORDER BY 2`, `SELECT DISTINCT j FROM v j WHERE id < 3`,
+		`SELECT count(DISTINCT j), count(DISTINCT s) FROM v`, `SELECT j, count(*) FROM v GROUP BY j ORDER BY 2`,
+		`SELECT DISTINCT j FROM v j WHERE id < 3`,
 		`SELECT a.id, b.id, a.j || b.j, a.s || b.s FROM v a JOIN v b ON a.j = b.j ORDER BY 1, 2`,
-		`j <> '{"a":1,"b":[2,10]}', '{ }' = j, j IN ('{ }', '[]'), j IS NOT DISTINCT FROM '{"a":1,"b":[2,10.0]}'::jsonb, s = '{"a": 1}'`,
-		`j::jsonb, j || '{"a":2.50}', j->'b' || '3' || '[4]', s || '{"a":1}', j->'b'->1 > '9', '{"b":1e-2,"aa":-0.0,"b":"\u0001é\n"}'::jsonb`,
-		`j @> '{"b":[10]}', '{}' <@ j, j->'b' @> '2', j ? 'a', j ?| ARRAY['x', 'b'], j ?& '{a,x}', j #>> '{b,-2}', j #> '{a}', j->'b'->-2, j->0`,
-		`'{"a":12345678901234567.890}'::json->>'a', '{"*":1,"b":2}'::json->>'*', '{"":1}'::json->>'', '{"a":1, "a" : "\"]" }'::json->>'a', '[null]'::json->>0`,
-		`ok, d, i, ok = 'on', s = 'on', i > 'P1D', '0044-03-15 12:00 BC'::timestamp, '2020-01-01 00:00:00.9999999'::timestamp, length(b), length(s)`,
-		`timezone('UTC+3', t), t AT TIME ZONE '-03:30', t AT TIME ZONE INTERVAL '-2 hours', t - '2024-03-10'::timestamptz, t - i, id - id`,
+		`j <> '{"a":1,"b":[2,10]}', '{ }' = j, j IN ('{ }', '[]'), ` +
+			`j IS NOT DISTINCT FROM '{"a":1,"b":[2,10.0]}'::jsonb, s = '{"a": 1}'`,
+		`j::jsonb, j || '{"a":2.50}', j->'b' || '3' || '[4]', s || '{"a":1}', j->'b'->1 > '9', ` +
+			`'{"b":1e-2,"aa":-0.0,"b":"\u0001é\n"}'::jsonb`,
+		`j @> '{"b":[10]}', '{}' <@ j, j->'b' @> '2', j ? 'a', j ?| ARRAY['x', 'b'], j ?& '{a,x}', j #>> '{b,-2}', ` +
+			`j #> '{a}', j->'b'->-2, j->0`,
+		`'{"a":12345678901234567.890}'::json->>'a', '{"*":1,"b":2}'::json->>'*', '{"":1}'::json->>'', '{"a":1, "a" : ` +
+			`"\"]" }'::json->>'a', '[null]'::json->>0`,
+		`ok, d, i, ok = 'on', s = 'on', i > 'P1D', '0044-03-15 12:00 BC'::timestamp, ` +
+			`'2020-01-01 00:00:00.9999999'::timestamp, length(b), length(s)`,
+		`timezone('UTC+3', t), t AT TIME ZONE '-03:30', t AT TIME ZONE INTERVAL '-2 hours', ` +
+			`t - '2024-03-10'::timestamptz, t - i, id - id`,
 		`array_to_string(ARRAY[b::text], ',') = '', array_to_string(NULL::text[], ',')`,
-		`greatest(i * 100, '1 month'), least(i, interval '27 hours'), length(b || b), (t + i) - '2024-03-10'::date, coalesce(j, '{}') || '{"c":1}'`,
-		`date_trunc('hour', t), date_trunc('day', t, 'Asia/Tokyo'), date_trunc('hour', t, 'Asia/Kathmandu'), to_char(t, 'FMDD Mon YYYY"T"HH24:MI:SS.MS')`,
+		`greatest(i * 100, '1 month'), least(i, interval '27 hours'), length(b || b), (t + i) - '2024-03-10'::date, ` +
+			`coalesce(j, '{}') || '{"c":1}'`,
+		`date_trunc('hour', t), date_trunc('day', t, 'Asia/Tokyo'), date_trunc('hour', t, 'Asia/Kathmandu'), ` +
+			`to_char(t, 'FMDD Mon YYYY"T"HH24:MI:SS.MS')`,
 	} {
 		if !strings.HasPrefix(query, "SELECT") {
 			query = "SELECT " + query + " FROM v ORDER BY id"
@@ -59,11 +69,15 @@ func TestPsqlShowsConstraints(t *testing.T) {
 	t.Parallel()
 	server := startPostgresPort(t)
 	connectTo(t, server,
-		`CREATE TABLE t (a int, b text NOT NULL DEFAULT 'x', c int CONSTRAINT positive CHECK (c > 0), PRIMARY KEY (b, a))`,
+		`CREATE TABLE t (a int, b text NOT NULL DEFAULT 'x', c int CONSTRAINT positive CHECK (c > 0), `+
+			`PRIMARY KEY (b, a))`,
 		`COMMENT ON TABLE t IS 'things'`, `COMMENT ON COLUMN t.c IS 'count'`)
 
-	out, err := exec.CommandContext(t.Context(), postgresProgram(t, "psql"), "-X", "-c", `\d+ t`, server).CombinedOutput()
-	for _, want := range []string{`"t_pkey" PRIMARY KEY, btree (b, a)`, `"positive" CHECK (c > 0)`, "not null | 'x'", "| count"} {
+	out, err := exec.CommandContext(t.Context(), postgresProgram(t, "psql"), "-X", "-c", `\d+ t`, server).
+		CombinedOutput()
+	for _, want := range []string{
+		`"t_pkey" PRIMARY KEY, btree (b, a)`, `"positive" CHECK (c > 0)`, "not null | 'x'", "| count",
+	} {
 		if err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("\\d+ t lacks %s: %v\n%s", want, err, out)
 		}

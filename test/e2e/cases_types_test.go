@@ -45,11 +45,13 @@ func wantColumnTypes(t *testing.T, n *testproc.Node, table string, types ...stri
 }
 
 func testTypeNames(t *testing.T, n *testproc.Node) {
-	const columns = "a int8, b INT4, c float, d numeric, e timestamp(3), f timestamptz('Europe/Berlin'), g struct(x int2, y bytea[]), h binary(4)"
+	const columns = "a int8, b INT4, c float, d numeric, e timestamp(3), f timestamptz('Europe/Berlin'), " +
+		"g struct(x int2, y bytea[]), h binary(4)"
 	n.Query("CREATE TABLE in_sql (" + columns + ")")
 	n.Tarn("table", "create", "in_flags", "--schema", columns)
 	for _, table := range []string{"in_sql", "in_flags"} {
-		wantColumnTypes(t, n, table, "BIGINT", "INTEGER", "FLOAT", "DECIMAL(18,3)", "TIMESTAMP_MS", "TIMESTAMPTZ('Europe/Berlin')", "STRUCT(x SMALLINT, y BLOB[])", "BINARY(4)")
+		wantColumnTypes(t, n, table, "BIGINT", "INTEGER", "FLOAT", "DECIMAL(18,3)", "TIMESTAMP_MS",
+			"TIMESTAMPTZ('Europe/Berlin')", "STRUCT(x SMALLINT, y BLOB[])", "BINARY(4)")
 	}
 
 	n.Query("INSERT INTO in_sql (b) VALUES (300)")
@@ -115,7 +117,8 @@ func testFilesOfJSONAndIntervals(t *testing.T, n *testproc.Node) {
 	wantColumnTypes(t, n, "loaded", "INTERVAL", "INTERVAL[]", "JSON", "STRUCT(j JSON, s VARCHAR)")
 
 	n.Query("INSERT INTO loaded (span) VALUES ('-00:00:00.000001')") // which Parquet's INTERVAL cannot hold
-	const want = `1 month 2 days 00:00:03.5,"[""1 day""]","{""a"": 1}","{""j"":[2],""s"":""x""}"` + "\n-00:00:00.000001,,,"
+	const want = `1 month 2 days 00:00:03.5,"[""1 day""]","{""a"": 1}","{""j"":[2],""s"":""x""}"` +
+		"\n-00:00:00.000001,,,"
 	for _, format := range []string{"parquet", "arrow", "csv", "ndjson"} {
 		file = filepath.Join(dir, "copy."+format)
 		err := os.WriteFile(file, []byte(n.Tarn("query", "SELECT * FROM loaded", "--output", format)), 0o600)
@@ -131,12 +134,17 @@ func testFilesOfJSONAndIntervals(t *testing.T, n *testproc.Node) {
 func testDefaultSchemaName(t *testing.T, n *testproc.Node) {
 	n.Query("CREATE TABLE main.plain AS SELECT 1 AS id")
 	n.Query("CREATE SCHEMA shop")
-	n.WantQuery("SELECT current_schema(), current_schema, count(*) FROM public.plain a JOIN main.plain b USING (id)", "public,public,1")
+	n.WantQuery("SELECT current_schema(), current_schema, count(*) FROM public.plain a JOIN main.plain b USING (id)",
+		"public,public,1")
 	n.WantQuery("SHOW SCHEMAS", "public\nshop")
-	n.WantQuery("SELECT schema_name FROM information_schema.schemata ORDER BY 1", "information_schema\npg_catalog\npublic\nshop")
+	n.WantQuery("SELECT schema_name FROM information_schema.schemata ORDER BY 1",
+		"information_schema\npg_catalog\npublic\nshop")
 	n.WantQuery("SELECT table_schema FROM information_schema.tables WHERE table_name = 'plain'", "public")
 	for statement, want := range map[string]string{
-		"SHOW ALL TABLES": "public,plain,", "SHOW TABLES FROM public": "plain", "SHOW TABLES FROM main": "plain", `\dn`: "public",
+		"SHOW ALL TABLES":         "public,plain,",
+		"SHOW TABLES FROM public": "plain",
+		"SHOW TABLES FROM main":   "plain",
+		`\dn`:                     "public",
 	} {
 		got := n.Tarn("sql", "-c", statement, "--output", "csv")
 		if !strings.Contains(got, want) || strings.Contains(got, "main") {

@@ -85,18 +85,33 @@ func (w writeCase) want(statement, want string, values ...any) {
 func testAssignment(w writeCase) {
 	w.ctx = client.WithTimeZone(w.ctx, "Europe/Berlin")
 	cases := []struct{ typ, value, want string }{
-		{"DECIMAL(10,2)", "19.995", "20.00"}, {"DECIMAL(10,2)", "'-0.005'", "-0.01"}, {"DECIMAL(10,2)", "1.005e0", "1.01"},
-		{"DECIMAL(10,2)", "round(10 / 3, 2)", "3.33"}, {"DECIMAL(10,2)", "$1", "19.99"},
-		{"INT", "2.5", "3"}, {"INT", "2.5::DOUBLE", "2"}, {"BIGINT", "9007199254740993", "9007199254740993"}, {"REAL", "0.1e0", "0.1"},
-		{"BOOLEAN", "'yes'", "true"}, {"BLOB", "X'41'", "41"}, {"BLOB", `'\x00a'`, "0061"},
+		{"DECIMAL(10,2)", "19.995", "20.00"},
+		{"DECIMAL(10,2)", "'-0.005'", "-0.01"},
+		{"DECIMAL(10,2)", "1.005e0", "1.01"},
+		{"DECIMAL(10,2)", "round(10 / 3, 2)", "3.33"},
+		{"DECIMAL(10,2)", "$1", "19.99"},
+		{"INT", "2.5", "3"},
+		{"INT", "2.5::DOUBLE", "2"},
+		{"BIGINT", "9007199254740993", "9007199254740993"},
+		{"REAL", "0.1e0", "0.1"},
+		{"BOOLEAN", "'yes'", "true"},
+		{"BLOB", "X'41'", "41"},
+		{"BLOB", `'\x00a'`, "0061"},
 		{"TIMESTAMP_MS", "TIMESTAMP '2024-01-01 00:00:00.9995'", "2024-01-01 00:00:01"},
 		{"TIMESTAMP_NS", "TIMESTAMP '2024-01-01 00:00:00.123456789'", "2024-01-01 00:00:00.123456789"},
-		{"TIMESTAMP", "TIMESTAMPTZ '2024-06-30 23:30:00Z'", "2024-07-01 01:30:00"}, {"DATE", "$2", "2024-07-01"},
-		{"VARCHAR", "TIMESTAMPTZ '2024-10-27 02:30:00'", "2024-10-27 02:30:00+01"}, {"VARCHAR", "[1e3, NULL]", "[1000.0, NULL]"}, {"VARCHAR", "1.50", "1.50"},
-		{"INT[]", "[1.5, NULL]", "[2,null]"}, {"INT[]", "'[1, 2.5]'", "[1,3]"}, {"SMALLINT[]", "$3", "[7,8]"},
-		{"STRUCT(a INT, b DATE[])", "{'B': ['2024-1-2']}", `{"a":null,"b":["2024-01-02"]}`}, {"STRUCT(a INT, b VARCHAR)", "(1.5, 'x, y')", `{"a":2,"b":"x, y"}`},
+		{"TIMESTAMP", "TIMESTAMPTZ '2024-06-30 23:30:00Z'", "2024-07-01 01:30:00"},
+		{"DATE", "$2", "2024-07-01"},
+		{"VARCHAR", "TIMESTAMPTZ '2024-10-27 02:30:00'", "2024-10-27 02:30:00+01"},
+		{"VARCHAR", "[1e3, NULL]", "[1000.0, NULL]"},
+		{"VARCHAR", "1.50", "1.50"},
+		{"INT[]", "[1.5, NULL]", "[2,null]"},
+		{"INT[]", "'[1, 2.5]'", "[1,3]"},
+		{"SMALLINT[]", "$3", "[7,8]"},
+		{"STRUCT(a INT, b DATE[])", "{'B': ['2024-1-2']}", `{"a":null,"b":["2024-01-02"]}`},
+		{"STRUCT(a INT, b VARCHAR)", "(1.5, 'x, y')", `{"a":2,"b":"x, y"}`},
 		{"MAP(VARCHAR, INT)", "MAP {'k': 0.5}", `{"k":1}`},
-		{"INTERVAL", "'1.5 days'", "1 day 12:00:00"}, {"JSON", "{'a': [1.50, NULL]}", `{"a":[1.50,null]}`},
+		{"INTERVAL", "'1.5 days'", "1 day 12:00:00"},
+		{"JSON", "{'a': [1.50, NULL]}", `{"a":[1.50,null]}`},
 	}
 	var columns, values, set, excluded, wants []string
 	for i, c := range cases {
@@ -109,7 +124,8 @@ func testAssignment(w writeCase) {
 	w.run("CREATE TABLE assigned (id INT PRIMARY KEY, " + strings.Join(columns, ", ") + ")")
 	w.run("INSERT INTO assigned (id) SELECT * FROM range(10, 20)")
 
-	fill := strings.NewReplacer("<values>", strings.Join(values, ", "), "<set>", strings.Join(set, ", "), "<excluded>", strings.Join(excluded, ", "))
+	fill := strings.NewReplacer("<values>", strings.Join(values, ", "), "<set>", strings.Join(set, ", "), "<excluded>",
+		strings.Join(excluded, ", "))
 	for id, statement := range map[int]string{
 		1:  "INSERT INTO assigned VALUES (1, <values>)",
 		2:  "INSERT INTO assigned SELECT 2, <values>",
@@ -145,7 +161,8 @@ func testConcurrentOverwrites(w writeCase) {
 	w.want("SELECT * FROM daily", "5|2")
 }
 
-// testBulkValues inserts as ORMs do: with the most parameters that PostgreSQL allows, or with an expression in each row.
+// testBulkValues inserts as ORMs do: with the most parameters that PostgreSQL allows, or with an expression in each
+// row.
 func testBulkValues(w writeCase) {
 	w.run("CREATE TABLE bulk (id BIGINT, price DECIMAL(10,2), name VARCHAR, at TIMESTAMP)")
 	const count = wire.MaxParameters / 3
@@ -153,7 +170,8 @@ func testBulkValues(w writeCase) {
 	for i := range count {
 		values = append(values, i, 0.005, "x")
 	}
-	w.want("INSERT INTO bulk VALUES "+strings.Repeat("(?, ?, ?, now()), ", count-1)+"(?, ?, ?::VARCHAR, now())", fmt.Sprint(count), values...)
+	w.want("INSERT INTO bulk VALUES "+strings.Repeat("(?, ?, ?, now()), ", count-1)+"(?, ?, ?::VARCHAR, now())",
+		fmt.Sprint(count), values...)
 	w.want("SELECT count(DISTINCT id), sum(price), count(DISTINCT at) FROM bulk", "21845|218.45|1")
 
 	w.want("INSERT OVERWRITE bulk (name) VALUES "+strings.Repeat("(uuid()), ", 2500)+"(1)", "2501")

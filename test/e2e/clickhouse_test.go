@@ -75,7 +75,9 @@ func chdbDir(t *testing.T) string {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	install := exec.Command("npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", dir, "chdb@"+chdbVersion)
+	install := exec.Command(
+		"npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", dir, "chdb@"+chdbVersion,
+	)
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("installing ClickHouse: %v\n%s", err, out)
 	}

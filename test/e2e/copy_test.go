@@ -47,7 +47,8 @@ func createRemoteInbox(t *testing.T, n *testproc.Node) func(key string, content 
 	addr := server.IP + ":9000"
 	const user, password = "tarn-test", "only-for-tests"
 	cmd := exec.Command(program, "server", "--quiet", "--certs-dir", t.TempDir(), "--address", addr, server.TempDir)
-	cmd.Env = append(os.Environ(), "MINIO_CI_CD=1", "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_ROOT_USER="+user, "MINIO_ROOT_PASSWORD="+password)
+	cmd.Env = append(os.Environ(), "MINIO_CI_CD=1", "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_ROOT_USER="+user,
+		"MINIO_ROOT_PASSWORD="+password)
 	server.Start(cmd)
 
 	s3, err := minio.New(addr, &minio.Options{Creds: credentials.NewStaticV4(user, password, ""), Region: "us-east-1"})
@@ -60,12 +61,14 @@ func createRemoteInbox(t *testing.T, n *testproc.Node) func(key string, content 
 		t.Fatal(r.Stderr)
 	}
 	return func(key string, content []byte) error {
-		_, err := s3.PutObject(t.Context(), "inbox", key, bytes.NewReader(content), int64(len(content)), minio.PutObjectOptions{DisableContentSha256: true})
+		_, err := s3.PutObject(t.Context(), "inbox", key, bytes.NewReader(content), int64(len(content)),
+			minio.PutObjectOptions{DisableContentSha256: true})
 		return err
 	}
 }
 
-// TestCopyLoadsEachObjectOnce kills the node during a COPY, expires all old versions, and repeats the statement. TARN_COPY_OBJECTS is the size.
+// TestCopyLoadsEachObjectOnce kills the node during a COPY, expires all old versions, and repeats the statement.
+// TARN_COPY_OBJECTS is the size.
 func TestCopyLoadsEachObjectOnce(t *testing.T) {
 	t.Parallel()
 	t.Run("Tarn", func(t *testing.T) { testKilledCopy(t, "inbox", createInbox) })
@@ -104,7 +107,8 @@ func testKilledCopy(t *testing.T, bucket string, create func(*testing.T, *testpr
 	began = time.Now()
 	n.WantQuery(statement, "0")
 	t.Logf("no further rows in %v", time.Since(began))
-	n.WantQuery("SELECT count(*), count(DISTINCT id), sum(line) FROM t", fmt.Sprintf("%d,%d,%d", 2*objects, objects, 3*objects))
+	n.WantQuery("SELECT count(*), count(DISTINCT id), sum(line) FROM t",
+		fmt.Sprintf("%d,%d,%d", 2*objects, objects, 3*objects))
 }
 
 // killDuringCopy starts a statement, and kills the node once the table t has some rows.
@@ -134,7 +138,8 @@ func killDuringCopy(t *testing.T, n *testproc.Node, statement string, rows int) 
 func TestFilesInSQL(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t, "--postgres", ":0", "--flight-sql", ":0", "--result-cache", "16MiB")
-	pg := connectTo(t, "postgres://ana@"+n.Announced("PostgreSQL")+"/lake", "CREATE SCHEMA shop", "SET search_path = shop")
+	pg := connectTo(t, "postgres://ana@"+n.Announced("PostgreSQL")+"/lake", "CREATE SCHEMA shop",
+		"SET search_path = shop")
 	flight := dialFlightSQL(t, n.Announced("Flight SQL"), insecure.NewCredentials())
 	createInbox(t, n)
 	for _, step := range [][2]string{
@@ -153,7 +158,8 @@ func TestFilesInSQL(t *testing.T) {
 		}
 	}
 
-	const join = "SELECT sum(n * day)::BIGINT FROM 's3://inbox/in/**/*.parquet' f JOIN shop.names USING (id) WHERE name >= "
+	const join = "SELECT sum(n * day)::BIGINT FROM 's3://inbox/in/**/*.parquet' f JOIN shop.names USING (id) " +
+		"WHERE name >= "
 	n.WantQuery(join+"'a'", "23")
 	flight.want("23\n", flight.info(flight.Execute(t.Context(), join+"'a'")))
 	var sum int
@@ -188,7 +194,10 @@ func TestObjectContentInSQL(t *testing.T) {
 	n.WantQuery("SELECT decode(content)"+join+"WHERE n = 1", "text")
 	n.WantQuery("SELECT octet_length(content)"+join+"ORDER BY n", fmt.Sprint("4\n0\n", len(large)))
 	n.WantQuery("SELECT md5(content) FROM inbox.objects WHERE key = 'large'", fmt.Sprintf("%x", md5.Sum(large)))
-	for _, query := range []string{"SELECT content FROM inbox.objects WHERE key = 'large'", "SELECT content" + join + "WHERE n = 3 QUALIFY row_number() OVER () = 1"} {
+	for _, query := range []string{
+		"SELECT content FROM inbox.objects WHERE key = 'large'",
+		"SELECT content" + join + "WHERE n = 3 QUALIFY row_number() OVER () = 1",
+	} {
 		result, err := n.Dial().SQL(t.Context(), query)
 		if err != nil {
 			t.Fatalf("%s: %v", query, err)

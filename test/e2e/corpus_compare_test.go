@@ -73,7 +73,8 @@ func difference(got *corpusTable, err error, want *fileTable) (kind, detail stri
 			f := got.schema.Field(columns[j])
 			have := got.rows[i][columns[j]]
 			if (want.text && !sameText(f.Type, have, cell)) || (!want.text && !sameValue(f.Type, have, cell)) {
-				return "value", fmt.Sprintf("row %d, column %q (%s): %s; the file has %s", i+1, f.Name, f.Type, jsonText(have), jsonText(cell))
+				return "value", fmt.Sprintf("row %d, column %q (%s): %s; the file has %s",
+					i+1, f.Name, f.Type, jsonText(have), jsonText(cell))
 			}
 		}
 	}
@@ -297,8 +298,8 @@ func sameInstant(a, b string) bool {
 func instant(text string) (time.Time, bool) {
 	text = strings.Replace(text, "T", " ", 1)
 	for _, layout := range []string{
-		"2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05Z07", "2006-01-02 15:04:05", "2006-01-02 15:04Z07:00", "2006-01-02 15:04", "2006-01-02",
-		"15:04:05", "15:04",
+		"2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05Z07", "2006-01-02 15:04:05", "2006-01-02 15:04Z07:00",
+		"2006-01-02 15:04", "2006-01-02", "15:04:05", "15:04",
 	} {
 		if at, err := time.Parse(layout, text); err == nil {
 			return at, true

@@ -55,7 +55,8 @@ func (c *corpus) readDuck(path string) (*fileTable, error) {
 }
 
 // variantText is a variant v as text: lists and objects as JSON, UTC as Z.
-const variantText = `CASE WHEN left(v::JSON::TEXT, 1) IN ('{', '[') THEN v::JSON::TEXT ELSE regexp_replace(v::TEXT, '(:.*)\+00$', '\1Z') END`
+const variantText = `CASE WHEN left(v::JSON::TEXT, 1) IN ('{', '[') THEN v::JSON::TEXT ELSE regexp_replace(v::TEXT, ` +
+	`'(:.*)\+00$', '\1Z') END`
 
 // duckReader is the function that DuckDB chooses for the name of a file.
 func duckReader(path string) string {
@@ -88,7 +89,8 @@ func (c *corpus) readText(path string, names []string) (*fileTable, error) {
 	var header bool
 	var skip int
 	dialect := make([]string, 5)
-	err := c.duck.QueryRowContext(c.ctx, `SELECT HasHeader, SkipRows, Delimiter, Quote, Escape, NewLineDelimiter, Comment FROM sniff_csv(`+duckText(path)+`)`).
+	err := c.duck.QueryRowContext(c.ctx, `SELECT HasHeader, SkipRows, Delimiter, Quote, Escape, NewLineDelimiter, `+
+		`Comment FROM sniff_csv(`+duckText(path)+`)`).
 		Scan(&header, &skip, &dialect[0], &dialect[1], &dialect[2], &dialect[3], &dialect[4])
 	if err != nil {
 		return nil, err
@@ -102,7 +104,8 @@ func (c *corpus) readText(path string, names []string) (*fileTable, error) {
 	}
 	table, err := c.query(fmt.Sprintf(`FROM read_csv(%s, hive_partitioning = false, auto_detect = false, header = %t, skip = %d,
 		delim = %s, quote = %s, escape = %s, new_line = %s, comment = %s, columns = {%s})`,
-		duckText(path), header, skip, dialect[0], dialect[1], dialect[2], dialect[3], dialect[4], strings.Join(columns, ", ")))
+		duckText(path), header, skip, dialect[0], dialect[1], dialect[2], dialect[3], dialect[4],
+		strings.Join(columns, ", ")))
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,8 @@ var corpusKnown = []struct {
 	other   string // files of which Tarn reads other names, rows or values
 }{
 	{
-		reason: "The rows have different widths. DuckDB then takes each line as one column; Tarn finds the columns, or names the line that does not fit.",
+		reason: "The rows have different widths. DuckDB then takes each line as one column; " +
+			"Tarn finds the columns, or names the line that does not fit.",
 		refused: `
 			csv/auto/mock_duckdb_test_data.csv
 			csv/comments/14648.csv
@@ -79,7 +80,8 @@ var corpusKnown = []struct {
 		`,
 	},
 	{
-		reason: "Quotes inside quotes are not escaped. DuckDB then takes all quotes as text; Tarn takes off the outer ones, or names the row.",
+		reason: "Quotes inside quotes are not escaped. DuckDB then takes all quotes as text; " +
+			"Tarn takes off the outer ones, or names the row.",
 		refused: `
 			csv/multidelimiter/incomplete_multibyte_delimiter.csv
 			csv/multidelimiter/unquote_without_delimiter.csv

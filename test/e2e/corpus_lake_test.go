@@ -21,8 +21,9 @@ func TestCorpusInTables(t *testing.T) {
 	root := kit.Data(t, "duckdb")
 	n := testproc.Start(t)
 	for i, name := range []string{
-		"csv/titanic.csv", "csv/timestamp_with_tz.csv", "csv/who.csv.gz", "csv/auto/tab.csv", "csv/headers/all_varchar.csv",
-		"json/with_list.json", "json/simple_map.jsonl", "parquet/userdata1.parquet", "parquet/arrow/list_columns.parquet",
+		"csv/titanic.csv", "csv/timestamp_with_tz.csv", "csv/who.csv.gz", "csv/auto/tab.csv",
+		"csv/headers/all_varchar.csv", "json/with_list.json", "json/simple_map.jsonl", "parquet/userdata1.parquet",
+		"parquet/arrow/list_columns.parquet",
 	} {
 		path := filepath.Join(root, name)
 		table := fmt.Sprintf("t%d", i)

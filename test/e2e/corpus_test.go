@@ -149,7 +149,9 @@ func (c *corpus) readTarn(path string) (*corpusTable, error) {
 func corpusDuck(t *testing.T) *sql.DB {
 	t.Helper()
 	connector, err := duckdb.NewConnector("", func(conn driver.ExecerContext) error {
-		_, err := conn.ExecContext(t.Context(), "SET threads = 1; SET memory_limit = '1GB'; SET TimeZone = 'UTC'; SET autoinstall_known_extensions = false", nil)
+		_, err := conn.ExecContext(t.Context(),
+			"SET threads = 1; SET memory_limit = '1GB'; SET TimeZone = 'UTC'; SET autoinstall_known_extensions = false",
+			nil)
 		return err
 	})
 	if err != nil {

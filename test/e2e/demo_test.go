@@ -77,7 +77,8 @@ func TestDemo(t *testing.T) {
 func TestDemoLinkLogsInOnce(t *testing.T) {
 	t.Parallel()
 	dir := checkout(t)
-	term := openTerminal(t, 200, "sh", "-c", `trap : INT; INPUT= ROWS=4000 "$0"; echo "ended with $?"; read -r line`, filepath.Join(dir, "docs/demo/demo.sh"))
+	term := openTerminal(t, 200, "sh", "-c", `trap : INT; INPUT= ROWS=4000 "$0"; echo "ended with $?"; read -r line`,
+		filepath.Join(dir, "docs/demo/demo.sh"))
 	link := regexp.MustCompile(`http://\S+/login\?code=\w+`).FindString(term.waitFor("The console", "/login?code="))
 	for _, want := range []int{http.StatusOK, http.StatusUnauthorized} {
 		jar, _ := cookiejar.New(nil)

@@ -18,8 +18,9 @@ import (
 	"github.com/tarnlake/tarn/test/kit"
 )
 
-// TestExpressions compares the engine with DuckDB on random expressions that mix all types, at their edge values and in several
-// time zones. Each expression is computed for one row, so that errors must agree too. The engine may refuse it at planning.
+// TestExpressions compares the engine with DuckDB on random expressions that mix all types, at their edge values and in
+// several time zones. Each expression is computed for one row, so that errors must agree too. The engine may refuse it
+// at planning.
 //
 // The variables of TestDifferential apply.
 func TestExpressions(t *testing.T) {
@@ -37,7 +38,8 @@ func TestExpressions(t *testing.T) {
 		d.setZone(t, []string{"UTC", "Europe/Berlin", "America/Sao_Paulo", "Asia/Kathmandu"}[4*i/queries])
 		e := g.expression(1 + g.IntN(2))
 		if problem := d.compareExpression(t, e, g.IntN(edgeRows)); problem != "" {
-			t.Errorf("TARN_DIFF_SEED=%d TARN_DIFF_QUERIES=%d TARN_DIFF_ONLY=%d, in %s: %s", seed, queries/8, i, d.lake.zone, problem)
+			t.Errorf("TARN_DIFF_SEED=%d TARN_DIFF_QUERIES=%d TARN_DIFF_ONLY=%d, in %s: %s",
+				seed, queries/8, i, d.lake.zone, problem)
 		}
 	}
 
@@ -53,8 +55,10 @@ func TestAggregateTypes(t *testing.T) {
 	d := newEdgeDiffer(t)
 	for _, c := range edgeColumns {
 		for _, form := range []string{
-			"median(%s)", "quantile_cont(%s, 0.37)", "quantile_cont(%s, 0.9e0)", "quantile_disc(%s, 0.3)", "percentile_disc(0.7) WITHIN GROUP (ORDER BY %s ASC) FILTER (WHERE b)",
-			"approx_count_distinct(%s)", "arg_max(%s, id)", "min_by(id, %s)", "max_by(s, %s) FILTER (WHERE id < 9)", "count_if(%s)", "bool_or(%s)", "var_pop(%s) IS NULL",
+			"median(%s)", "quantile_cont(%s, 0.37)", "quantile_cont(%s, 0.9e0)", "quantile_disc(%s, 0.3)",
+			"percentile_disc(0.7) WITHIN GROUP (ORDER BY %s ASC) FILTER (WHERE b)",
+			"approx_count_distinct(%s)", "arg_max(%s, id)", "min_by(id, %s)", "max_by(s, %s) FILTER (WHERE id < 9)",
+			"count_if(%s)", "bool_or(%s)", "var_pop(%s) IS NULL",
 		} {
 			query := "SELECT " + fmt.Sprintf(form, c.name) + " FROM edges"
 			plan, err := d.lake.plan(query, false)
@@ -64,7 +68,9 @@ func TestAggregateTypes(t *testing.T) {
 			if columns, err := duckColumns(d.duck, query); !slices.Equal(columnsOf(plan.Schema()), columns) {
 				t.Errorf("%s\n tarn: %q\n duck: %q %v", query, columnsOf(plan.Schema()), columns, err)
 			}
-			problem := d.compareRows(t, "SELECT CAST("+fmt.Sprintf(form, c.name)+" AS VARCHAR) FROM edges GROUP BY id % 2 ORDER BY id % 2", false)
+			problem := d.compareRows(t,
+				"SELECT CAST("+fmt.Sprintf(form, c.name)+" AS VARCHAR) FROM edges GROUP BY id % 2 ORDER BY id % 2",
+				false)
 			if problem != "" {
 				t.Error(problem)
 			}
@@ -75,16 +81,19 @@ func TestAggregateTypes(t *testing.T) {
 	}
 }
 
-// TestTimestampRounding compares casts that both round and change the time zone, near 1970 and near daylight saving transitions.
+// TestTimestampRounding compares casts that both round and change the time zone, near 1970 and near daylight saving
+// transitions.
 func TestTimestampRounding(t *testing.T) {
 	t.Parallel()
 	d := newEdgeDiffer(t)
 	for _, zone := range []string{"Europe/Berlin", "America/Sao_Paulo"} {
 		d.setZone(t, zone)
-		for _, value := range edges("1969-12-31 23:59:59.5|1970-01-01 00:00:00.0005|1969-12-31 23:30:00.0000005|2024-03-31 01:59:59.9999996|2024-10-27 01:59:59.9999996") {
+		for _, value := range edges("1969-12-31 23:59:59.5|1970-01-01 00:00:00.0005|1969-12-31 " +
+			"23:30:00.0000005|2024-03-31 01:59:59.9999996|2024-10-27 01:59:59.9999996") {
 			for _, from := range edges("TIMESTAMPTZ|TIMESTAMPTZ_NS|TIMESTAMP_NS") {
 				for _, to := range edges("TIMESTAMP_S|TIMESTAMP_MS|TIMESTAMP|TIMESTAMPTZ|TIME|DATE") {
-					query := fmt.Sprintf("SELECT '%s'::TIMESTAMP_NS::%s::%s::VARCHAR FROM edges WHERE id = 0", value, from, to)
+					query := fmt.Sprintf("SELECT '%s'::TIMESTAMP_NS::%s::%s::VARCHAR FROM edges WHERE id = 0",
+						value, from, to)
 					if _, err := d.lake.plan(query, false); err != nil {
 						continue
 					}
@@ -100,7 +109,8 @@ func TestTimestampRounding(t *testing.T) {
 	}
 }
 
-// edgeColumn is a column of the table edges, with the text of its values. They repeat, so that the rows pair them differently.
+// edgeColumn is a column of the table edges, with the text of its values. They repeat, so that the rows pair them
+// differently.
 type edgeColumn struct {
 	name, typ string
 	values    []string
@@ -130,28 +140,53 @@ var edgeNumbers = []edgeColumn{
 }
 
 var edgeTimestamps = []edgeColumn{
-	{"dt", "DATE", edges("2024-03-31|1970-01-01|infinity|-infinity|0044-03-15 (BC)|2018-11-04|1582-10-10|2024-01-01|9999-12-31|2011-12-09")},
-	{"ts", "TIMESTAMP", edges("2024-03-31 02:30:00|2024-10-27 02:30:00|1969-12-31 23:59:59.5|infinity|2024-01-01 00:00:00|0001-01-01 00:00:00|2011-12-09 10:00:00|3000-07-01 12:00:00.0005")},
+	{
+		"dt", "DATE",
+		edges("2024-03-31|1970-01-01|infinity|-infinity|0044-03-15 " +
+			"(BC)|2018-11-04|1582-10-10|2024-01-01|9999-12-31|2011-12-09"),
+	},
+	{
+		"ts", "TIMESTAMP",
+		edges("2024-03-31 02:30:00|2024-10-27 02:30:00|1969-12-31 23:59:59.5|infinity|2024-01-01 00:00:00|0001-01-01 " +
+			"00:00:00|2011-12-09 10:00:00|3000-07-01 12:00:00.0005"),
+	},
 	{"tss", "TIMESTAMP_S", edges("2024-01-01 00:00:00|1900-02-28 23:59:59|-infinity|2018-11-04 00:30:00")},
-	{"tms", "TIMESTAMP_MS", edges("2024-01-01 00:00:00.5|1969-12-31 23:59:59.999|2011-12-09 10:00:00|infinity|2024-06-30 22:00:00")},
-	{"tns", "TIMESTAMP_NS", edges("2023-12-31 23:59:59.9999999|2024-01-01 00:00:00|1960-01-02 10:00:00.1234565|infinity|2011-12-09 10:00:00.000000001|2024-10-27 02:30:00")},
-	{"tz", "TIMESTAMPTZ", edges("2023-12-31 23:30:00Z|2024-10-27 00:30:00Z|2024-10-27 01:30:00Z|-infinity|1800-01-01 00:00:00Z|2024-01-01 00:00:00Z|0005-01-01 (BC) 12:00:00Z|2018-02-18 02:30:00Z|12000-07-01 00:00:00Z")},
+	{
+		"tms", "TIMESTAMP_MS",
+		edges("2024-01-01 00:00:00.5|1969-12-31 23:59:59.999|2011-12-09 10:00:00|infinity|2024-06-30 22:00:00"),
+	},
+	{
+		"tns", "TIMESTAMP_NS",
+		edges("2023-12-31 23:59:59.9999999|2024-01-01 00:00:00|1960-01-02 10:00:00.1234565|infinity|2011-12-09 " +
+			"10:00:00.000000001|2024-10-27 02:30:00"),
+	},
+	{
+		"tz", "TIMESTAMPTZ",
+		edges("2023-12-31 23:30:00Z|2024-10-27 00:30:00Z|2024-10-27 01:30:00Z|-infinity|1800-01-01 " +
+			"00:00:00Z|2024-01-01 00:00:00Z|0005-01-01 (BC) 12:00:00Z|2018-02-18 02:30:00Z|12000-07-01 00:00:00Z"),
+	},
 }
 
 var edgeOthers = []edgeColumn{
 	{"tm", "TIME", edges("00:00:00|10:00:00.5|23:59:59.999999")},
 	{"tmn", "TIME_NS", edges("10:00:00.123456789|00:00:00|23:59:59.9999999|10:00:00")},
 	{"x", "BLOB", edges(`A|\x00\xFF||aaaaaaaaaaaaaaaa|\x5C`)},
-	{"u", "UUID", edges("a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11|00000000-0000-0000-0000-000000000000|ffffffff-ffff-ffff-ffff-ffffffffffff")},
+	{
+		"u", "UUID",
+		edges("a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11|00000000-0000-0000-0000-000000000000|" +
+			"ffffffff-ffff-ffff-ffff-ffffffffffff"),
+	},
 	{"s", "VARCHAR", edgeTexts},
 }
 
 var edgeTexts = edges(`1|1.255|-5| 12 |1_000|0x1F|0b11|1e2|1.55e1|-0.4|.5|nan|-inf|1e39|yes|F|300|a_b|a\xb|a%|ß|İΣ||` +
-	`2020-1-2|2011-12-09 10:00:00|2024-01-01|2024-03-31 02:30|2020/01/02T03:04:05.6789|0044-03-15 (BC) 12:00:00|infinity|epoch|24:00:00|10:00:00.5|10:00|` +
+	`2020-1-2|2011-12-09 10:00:00|2024-01-01|2024-03-31 02:30|2020/01/02T03:04:05.6789|0044-03-15 (BC) ` +
+	`12:00:00|infinity|epoch|24:00:00|10:00:00.5|10:00|` +
 	`2024-02-30|{A0EEBC99-9c0b4ef8bb6d6bb9bd380a11}|2024-10-27 02:30:00`)
 
 // edgeZonedTexts are for casts in which Tarn and DuckDB both apply the offset, or both drop it.
-var edgeZonedTexts = edges("2024-01-01 01:00:00+02|2024-01-01T01:00:00-0230|2024-01-01 01:00Z|2024-07-01 01:00:00 Asia/Tokyo|2024-01-01 01:00:00+02:30:15")
+var edgeZonedTexts = edges("2024-01-01 01:00:00+02|2024-01-01T01:00:00-0230|2024-01-01 01:00Z|2024-07-01 01:00:00 " +
+	"Asia/Tokyo|2024-01-01 01:00:00+02:30:15")
 
 var edgeColumns = slices.Concat(edgeNumbers, edgeTimestamps, edgeOthers)
 
@@ -185,7 +220,8 @@ func newEdgeDiffer(t *testing.T) *differ {
 	d := &differ{duck: diffDuck(t, nil), lake: newDiffLake(t, []*diffTable{table})}
 	for _, text := range []string{
 		"CREATE TABLE edges AS SELECT " + strings.Join(items, ", "),
-		"SET GLOBAL disabled_optimizers = 'common_subexpressions'", // it evaluates y in coalesce(x, y, y) even if x is not null
+		// it evaluates y in coalesce(x, y, y) even if x is not null
+		"SET GLOBAL disabled_optimizers = 'common_subexpressions'",
 	} {
 		if _, err := d.duck.Exec(text); err != nil {
 			t.Fatal(err)
@@ -228,8 +264,8 @@ func (d *differ) setZone(t *testing.T, zone string) {
 	}
 }
 
-// compareExpression returns how the engine and DuckDB differ for an expression in one row, or "". A condition is also tried as
-// a filter, with pruning.
+// compareExpression returns how the engine and DuckDB differ for an expression in one row, or "". A condition is also
+// tried as a filter, with pruning.
 func (d *differ) compareExpression(t *testing.T, e string, row int) string {
 	plain := "SELECT " + e + " FROM edges"
 	plan, err := d.lake.plan(plain, false)
@@ -257,7 +293,8 @@ func (d *differ) compareExpression(t *testing.T, e string, row int) string {
 // maySkipOperands matches the expressions whose result can be known without one of the operands.
 var maySkipOperands = regexp.MustCompile(`NULL| IN |BETWEEN`)
 
-// compareRows returns how the results of a query differ, or "". If a plan may skip rows or operands, only one engine may fail.
+// compareRows returns how the results of a query differ, or "". If a plan may skip rows or operands, only one engine
+// may fail.
 func (d *differ) compareRows(t *testing.T, query string, maySkip bool) string {
 	got, err := d.lake.run(t.Context(), query, false)
 	want, duckErr := duckRows(d.duck, query)
@@ -281,7 +318,8 @@ func columnsOf(s *arrow.Schema) (columns []string) {
 	return columns
 }
 
-// duckColumns is like columnsOf for a query in DuckDB. Types that Arrow lacks are mapped, and duplicate names are numbered.
+// duckColumns is like columnsOf for a query in DuckDB. Types that Arrow lacks are mapped, and duplicate names are
+// numbered.
 func duckColumns(db *sql.DB, query string) ([]string, error) {
 	rows, err := db.Query("DESCRIBE " + query)
 	if err != nil {
@@ -309,15 +347,21 @@ func duckColumns(db *sql.DB, query string) ([]string, error) {
 type edgeAsker struct{ asker }
 
 func (g *edgeAsker) expression(depth int) string {
-	family := [][]edgeColumn{edgeNumbers, edgeNumbers, edgeTimestamps, edgeOthers[g.IntN(len(edgeOthers)):][:1]}[g.IntN(4)]
+	family := [][]edgeColumn{
+		edgeNumbers, edgeNumbers, edgeTimestamps, edgeOthers[g.IntN(len(edgeOthers)):][:1],
+	}[g.IntN(4)]
 	x := func() string { return g.operand(family, depth-1) }
 	switch g.IntN(11) {
 	case 8:
 		return g.jsonExpression()
 	case 9:
-		return fmt.Sprintf(g.pick("%s || %s", "concat(%s, '-', %s)", "(%s = %s) IS TRUE", "%s < %s IS NOT FALSE"), x(), x())
+		return fmt.Sprintf(
+			g.pick("%s || %s", "concat(%s, '-', %s)", "(%s = %s) IS TRUE", "%s < %s IS NOT FALSE"), x(), x(),
+		)
 	case 0, 1:
-		return fmt.Sprintf("%s %s %s", x(), g.pick(g.comparison(), g.comparison(), "IS DISTINCT FROM", "IS NOT DISTINCT FROM"), x())
+		return fmt.Sprintf(
+			"%s %s %s", x(), g.pick(g.comparison(), g.comparison(), "IS DISTINCT FROM", "IS NOT DISTINCT FROM"), x(),
+		)
 	case 2:
 		return fmt.Sprintf(g.pick("%s IN (%s, %s)", "%s NOT IN (%s, %s)", "%s BETWEEN %s AND %s"), x(), x(), x())
 	case 3:
@@ -345,7 +389,10 @@ func (g *edgeAsker) operand(family []edgeColumn, depth int) string {
 	case n == 2 || len(family) == 1:
 		return fmt.Sprintf("%s::%s", "("+x()+")", g.typeOf(family))
 	case family[0].typ == "DATE" && n < 6:
-		return fmt.Sprintf(g.pick("year(%s)", "month(%s)", "day(%s)", "hour(%s)", "date(%s)", "date(%s)", "extract(year FROM %s)"), x())
+		return fmt.Sprintf(
+			g.pick("year(%s)", "month(%s)", "day(%s)", "hour(%s)", "date(%s)", "date(%s)", "extract(year FROM %s)"),
+			x(),
+		)
 	case family[0].typ == "DATE":
 		return fmt.Sprintf("(dt %s %s)", g.pick("+", "-"), g.pick(g.leaf(edgeNumbers), "dt", "1", "DATE '2000-01-01'"))
 	case n == 3:
@@ -362,7 +409,11 @@ func (g *edgeAsker) function(family []edgeColumn, x func() string) string {
 	case g.oneIn(5):
 		return fmt.Sprintf("%s(%s, %s, %s)", g.pick("greatest", "least"), x(), x(), x())
 	case family[0].typ == "BOOLEAN":
-		return fmt.Sprintf(g.pick("to_timestamp(%s)", "round(%s)", "round(%s, 0)", "round(%s, 1)", "ROUND(%s, 2)", "round(%s, 20)", "floor(%s)", "ceil(%s)", "ceiling(%s)"), x())
+		return fmt.Sprintf(
+			g.pick("to_timestamp(%s)", "round(%s)", "round(%s, 0)", "round(%s, 1)", "ROUND(%s, 2)", "round(%s, 20)",
+				"floor(%s)", "ceil(%s)", "ceiling(%s)"),
+			x(),
+		)
 	case family[0].typ == "DATE":
 		return g.timeFunction(x())
 	case family[0].typ == "VARCHAR":
@@ -374,13 +425,22 @@ func (g *edgeAsker) function(family []edgeColumn, x func() string) string {
 func (g *edgeAsker) timeFunction(x string) string {
 	unit := g.pick("year", "quarter", "month", "week", "day", "day", "hour", "minute", "second")
 	count := g.pick("1", "1", "2", "5", "7", "13", "400", "0")
-	interval := fmt.Sprintf(g.pick("INTERVAL %s %s", "INTERVAL '%s' %s", "INTERVAL '%s %ss'", "'%s %s'::interval", "INTERVAL '-%s %s'"), count, unit)
+	interval := fmt.Sprintf(
+		g.pick("INTERVAL %s %s", "INTERVAL '%s' %s", "INTERVAL '%s %ss'", "'%s %s'::interval", "INTERVAL '-%s %s'"),
+		count,
+		unit,
+	)
 	switch g.IntN(12) {
 	case 8:
-		return fmt.Sprintf(g.pick("epoch(%s)", "extract(epoch FROM %s)", "epoch(%s - ts)", "epoch(ts - CAST(%s AS TIMESTAMP))",
+		return fmt.Sprintf(g.pick("epoch(%s)", "extract(epoch FROM %s)",
+			"epoch(%s - ts)", "epoch(ts - CAST(%s AS TIMESTAMP))",
 			"floor(date_part('epoch', %s) / 300) * 300", "date_part('"+unit+"', %s)"), x)
 	case 9, 10:
-		return fmt.Sprintf("strftime(%s, '%s')", x, g.pick("%Y-%m-%d", "%y%j %-m/%-d", "%H:%M:%S", "%-H %I %-I%p", "%a %A %b %B", "%u %w %V %%", "%Y"))
+		return fmt.Sprintf(
+			"strftime(%s, '%s')",
+			x,
+			g.pick("%Y-%m-%d", "%y%j %-m/%-d", "%H:%M:%S", "%-H %I %-I%p", "%a %A %b %B", "%u %w %V %%", "%Y"),
+		)
 	case 0, 1, 2:
 		return fmt.Sprintf("date_trunc('%s', %s)", unit, x)
 	case 3:
@@ -395,15 +455,22 @@ func (g *edgeAsker) timeFunction(x string) string {
 
 func (g *edgeAsker) textFunction(x string) string {
 	part := g.quoted(g.pick("-", "1", "0:", "_", "%", `\`, "ß", "Σ", "", "-0"))
-	pattern := g.quoted(g.pick(`\d+`, `^(\d+)-(\d)`, `(?i)(ss|s)$`, `(ß|Σ)$`, `\B`, `(?<n>a)`, `(x)?(.)`, `[^\w ]`, `\pL+?`, `a|ab|(a_b)`, `\b(1|10)`, `^$`, `.5`))
+	pattern := g.quoted(g.pick(`\d+`, `^(\d+)-(\d)`, `(?i)(ss|s)$`, `(ß|Σ)$`, `\B`, `(?<n>a)`, `(x)?(.)`, `[^\w ]`,
+		`\pL+?`, `a|ab|(a_b)`, `\b(1|10)`, `^$`, `.5`))
 	n := g.pick("0", "1", "1", "2", "3", "30")
 	return g.pick(
-		fmt.Sprintf("substr(%s, %s)", x, n), fmt.Sprintf("substring(%s, %s, %s)", x, n, g.pick("0", "1", "4")), fmt.Sprintf("left(%s, %s)", x, n), fmt.Sprintf("right(%s, %s)", x, n),
-		fmt.Sprintf("split_part(%s, %s, %s)", x, part, n), fmt.Sprintf("%s(%s, %s)", g.pick("contains", "starts_with", "ends_with"), x, part),
-		fmt.Sprintf("%s(%s%s)", g.pick("trim", "ltrim", "RTRIM"), x, g.pick("", ", "+part)), fmt.Sprintf("replace(%s, %s, %s)", x, part, g.pick("''", "'ßx'")),
-		fmt.Sprintf("(%s %s %s)", x, g.pick("~", "!~"), pattern), fmt.Sprintf("substring(%s FROM %s%s)", x, n, g.pick("", " FOR 2")),
-		fmt.Sprintf("regexp_matches(%s, %s)", x, pattern), fmt.Sprintf("regexp_extract(%s, %s%s)", x, pattern, g.pick("", ", 1", ", 2")),
-		fmt.Sprintf("regexp_replace(%s, %s, %s)", x, pattern, g.quoted(g.pick("", `\1`, `<\0ß\2>`, `\\1$1`, `\x`, `a\`))),
+		fmt.Sprintf("substr(%s, %s)", x, n), fmt.Sprintf("substring(%s, %s, %s)", x, n, g.pick("0", "1", "4")),
+		fmt.Sprintf("left(%s, %s)", x, n), fmt.Sprintf("right(%s, %s)", x, n),
+		fmt.Sprintf("split_part(%s, %s, %s)", x, part, n),
+		fmt.Sprintf("%s(%s, %s)", g.pick("contains", "starts_with", "ends_with"), x, part),
+		fmt.Sprintf("%s(%s%s)", g.pick("trim", "ltrim", "RTRIM"), x, g.pick("", ", "+part)),
+		fmt.Sprintf("replace(%s, %s, %s)", x, part, g.pick("''", "'ßx'")),
+		fmt.Sprintf("(%s %s %s)", x, g.pick("~", "!~"), pattern),
+		fmt.Sprintf("substring(%s FROM %s%s)", x, n, g.pick("", " FOR 2")),
+		fmt.Sprintf("regexp_matches(%s, %s)", x, pattern),
+		fmt.Sprintf("regexp_extract(%s, %s%s)", x, pattern, g.pick("", ", 1", ", 2")),
+		fmt.Sprintf("regexp_replace(%s, %s, %s)",
+			x, pattern, g.quoted(g.pick("", `\1`, `<\0ß\2>`, `\\1$1`, `\x`, `a\`))),
 	)
 }
 
@@ -413,13 +480,15 @@ func (g *edgeAsker) jsonExpression() string {
 	if g.oneIn(4) {
 		document = g.mutated(document)
 	}
-	path := g.pick("'$'", "'a'", "'a'", "'$.a'", "'$.a.a'", `'$."é b"'`, "'é b'", "'$[0]'", "'$[1].a'", "'$.a[0]'", "0", "1", "'0'")
+	path := g.pick("'$'", "'a'", "'a'", "'$.a'", "'$.a.a'", `'$."é b"'`, "'é b'", "'$[0]'", "'$[1].a'", "'$.a[0]'", "0",
+		"1", "'0'")
 	return fmt.Sprintf(g.pick("%s ->> %s", "json_extract_string(%s, %s)", "%s::JSON->>%s"), g.quoted(document), path)
 }
 
 func (g *edgeAsker) json(depth int) string {
 	if depth == 0 || g.oneIn(5) {
-		return g.pick("null", "true", "false", "0", "-0", "-12", "1.50", "1E2", "-0.0", "1e-7", "0.000001", "1e21", "123456789012345678901234567890", "1e999", "NaN", "-Infinity",
+		return g.pick("null", "true", "false", "0", "-0", "-12", "1.50", "1E2", "-0.0", "1e-7", "0.000001", "1e21",
+			"123456789012345678901234567890", "1e999", "NaN", "-Infinity",
 			`""`, `"a"`, `"null"`, `"é\u00e9\/\n\"\\\u001f"`, `"\ud83d\ude00"`)
 	}
 
@@ -450,7 +519,8 @@ func (g *edgeAsker) leaf(family []edgeColumn) string {
 	case n < 6:
 		return "CAST(" + value + " AS " + c.typ + ")"
 	case n < 10 && family[0].typ == "BOOLEAN":
-		return g.pick("0", "1", "-1", "2", "127", "300", "70000", "2147483647", "3000000000", "9223372036854775808", "1.5", "0.05", "-.5", "1.0000001", "2.50",
+		return g.pick("0", "1", "-1", "2", "127", "300", "70000", "2147483647", "3000000000", "9223372036854775808",
+			"1.5", "0.05", "-.5", "1.0000001", "2.50",
 			"0.1", "0.1e0", "1e19", "9007199254740992e0", "99999999999999999999999999999999999999", "true")
 	}
 	return c.name
@@ -472,9 +542,14 @@ func (g *edgeAsker) textExpression() string {
 		return g.pick("lower", "upper", "length", "LCASE") + "(" + g.pick("s", text) + ")"
 	case 1:
 		pattern := g.pick(`a\_b`, `a_b`, `%\%`, `A!%`, `a!_%`, `_`, `%0_`, `a\\x%`, `a%%`)
-		return "s" + g.pick(" ", " NOT ") + g.pick("LIKE ", "ILIKE ") + g.quoted(pattern) + g.pick("", "", ` ESCAPE '\'`, " ESCAPE '!'", " ESCAPE '%'")
+		return "s" + g.pick(" ", " NOT ") + g.pick("LIKE ", "ILIKE ") + g.quoted(pattern) +
+			g.pick("", "", ` ESCAPE '\'`, " ESCAPE '!'", " ESCAPE '%'")
 	case 2:
-		return fmt.Sprintf("%s %s", g.pick("TIMESTAMPTZ", "timestamp with time zone", "DATE"), g.quoted(g.mutated(g.pick(edgeZonedTexts...))))
+		return fmt.Sprintf(
+			"%s %s",
+			g.pick("TIMESTAMPTZ", "timestamp with time zone", "DATE"),
+			g.quoted(g.mutated(g.pick(edgeZonedTexts...))),
+		)
 	case 3:
 		return "s::" + g.typeOf(edgeColumns)
 	}

@@ -31,7 +31,13 @@ func newDiffLake(t testing.TB, tables []*diffTable) *diffLake {
 	l := &diffLake{tables: map[string]*catalog.Snapshot{}, readers: map[catalog.SegmentID]*format.Reader{}}
 	for i, table := range tables {
 		s := table.schema()
-		snap := &catalog.Snapshot{ID: catalog.TableID(i + 1), Name: table.name, Version: 1, Schema: s, Schemas: map[int]*schema.Schema{1: s}}
+		snap := &catalog.Snapshot{
+			ID:      catalog.TableID(i + 1),
+			Name:    table.name,
+			Version: 1,
+			Schema:  s,
+			Schemas: map[int]*schema.Schema{1: s},
+		}
 		for segment, b := range table.batches {
 			opts := format.Options{IndexRows: 1, Lookup: lookups(s)}
 			if table.options != nil {
@@ -63,7 +69,11 @@ func (l *diffLake) add(t testing.TB, snap *catalog.Snapshot, sum format.Summary,
 		t.Fatal(err)
 	}
 	seg := &catalog.Segment{
-		ID: catalog.NewSegmentID(1, uint32(len(l.readers)+1)), SchemaID: 1, Rows: sum.Rows, Bytes: sum.Bytes, Zones: index.Zones{},
+		ID:       catalog.NewSegmentID(1, uint32(len(l.readers)+1)),
+		SchemaID: 1,
+		Rows:     sum.Rows,
+		Bytes:    sum.Bytes,
+		Zones:    index.Zones{},
 	}
 	for _, c := range sum.Columns {
 		seg.Zones = append(seg.Zones, index.FieldZone{Field: c.FieldID, Zone: c.Zone})

@@ -71,7 +71,8 @@ func (a *asker) query() *diffQuery {
 func (a *asker) pruned() string {
 	items := "id"
 	if a.oneIn(3) {
-		items = fmt.Sprintf("min(%s), max(%s), count(%s), count(*)", a.column("s x "+diffAll), a.column("s x "+diffAll), a.column(diffAll))
+		items = fmt.Sprintf("min(%s), max(%s), count(%s), count(*)",
+			a.column("s x "+diffAll), a.column("s x "+diffAll), a.column(diffAll))
 		if a.oneIn(3) {
 			return "SELECT " + items + " FROM " + a.table.name
 		}
@@ -201,7 +202,8 @@ func (a *asker) groups() *diffQuery {
 			order = append(order, a.orderBy(agg.sql))
 		}
 	}
-	q.sql = "SELECT " + strings.Join(items, ", ") + " FROM " + a.table.name + a.where() + " GROUP BY " + strings.Join(by, ", ")
+	q.sql = "SELECT " + strings.Join(items, ", ") + " FROM " + a.table.name + a.where() + " GROUP BY " +
+		strings.Join(by, ", ")
 	if a.oneIn(4) {
 		q.sql += " HAVING " + a.having()
 	}
@@ -222,7 +224,8 @@ func (a *asker) key() string {
 	case 12:
 		return a.timeBucket(a.column("dt ts"))
 	case 13:
-		return a.pick(a.textPart(), fmt.Sprintf("CASE WHEN %s THEN 'a' WHEN %s THEN %s%s END", a.condition(0), a.condition(0), a.pick("'a'", "'b'", "NULL"), a.pick("", " ELSE 'c'")))
+		return a.pick(a.textPart(), fmt.Sprintf("CASE WHEN %s THEN 'a' WHEN %s THEN %s%s END",
+			a.condition(0), a.condition(0), a.pick("'a'", "'b'", "NULL"), a.pick("", " ELSE 'c'")))
 	case 0:
 		return "k % " + strconv.Itoa(1+a.IntN(20))
 	case 1:
@@ -242,13 +245,20 @@ func (a *asker) key() string {
 // timeBucket rounds or shifts a column of dates or timestamps.
 func (a *asker) timeBucket(col string) string {
 	unit := a.pick("year", "quarter", "month", "week", "day", "hour", "minute")
-	return fmt.Sprintf(a.pick("date_trunc('%s', %s)", "time_bucket(INTERVAL 5 %s, %s::TIMESTAMP)", "(%[2]s - INTERVAL 2 %[1]s)"), unit, col)
+	return fmt.Sprintf(
+		a.pick("date_trunc('%s', %s)", "time_bucket(INTERVAL 5 %s, %s::TIMESTAMP)", "(%[2]s - INTERVAL 2 %[1]s)"),
+		unit,
+		col,
+	)
 }
 
 // textPart computes a string from a column, which may have a dictionary.
 func (a *asker) textPart() string {
-	forms := []string{"substr(%s, 2, 2)", "left(%s, 1)", "split_part(%s, 'e', 2)", "regexp_extract(%s, '[a-m]+')", "nullif(%s, 'red')", "coalesce(left(%s, 1), '?')",
-		"(%s || '!')", "concat('<', %s)", "trim(%s, 'rd')", "replace(%s, 'e', 'ee')"}
+	forms := []string{
+		"substr(%s, 2, 2)", "left(%s, 1)", "split_part(%s, 'e', 2)", "regexp_extract(%s, '[a-m]+')",
+		"nullif(%s, 'red')", "coalesce(left(%s, 1), '?')", "(%s || '!')", "concat('<', %s)", "trim(%s, 'rd')",
+		"replace(%s, 'e', 'ee')",
+	}
 	return fmt.Sprintf(a.pick(forms...), a.column(diffStrings))
 }
 
@@ -257,7 +267,9 @@ func (a *asker) aggregate() term {
 	case 10, 11, 12, 13:
 		return a.statistic("k n seq u8 i16 c d10 g e", diffAll)
 	case 9:
-		return term{sql: a.pick("count(*)", "sum(k)", "max(s)", "count(DISTINCT w)") + " FILTER (WHERE " + a.condition(0) + ")"}
+		return term{
+			sql: a.pick("count(*)", "sum(k)", "max(s)", "count(DISTINCT w)") + " FILTER (WHERE " + a.condition(0) + ")",
+		}
 	case 0:
 		return term{sql: "count(*)"}
 	case 1:
@@ -275,7 +287,14 @@ func (a *asker) aggregate() term {
 		}
 		return term{sql: a.pick("min", "max", "count") + "(" + of.sql + ")"}
 	case 7:
-		return term{sql: fmt.Sprintf("%s(k) %s %s(n)", a.pick("sum", "min", "max"), a.pick("+", "-", "*", "/", "%"), a.pick("min", "count", "max"))}
+		return term{
+			sql: fmt.Sprintf(
+				"%s(k) %s %s(n)",
+				a.pick("sum", "min", "max"),
+				a.pick("+", "-", "*", "/", "%"),
+				a.pick("min", "count", "max"),
+			),
+		}
 	}
 	return term{sql: "sum(" + a.column("k n seq u8 u16 u32 i8 i16 i32 d10 u64 i64 d38 c") + ")"}
 }
@@ -286,15 +305,25 @@ func (a *asker) statistic(numbers, all string) term {
 	t := term{}
 	switch a.IntN(6) {
 	case 0:
-		t = term{sql: a.pick("var_samp", "var_pop", "stddev", "stddev_pop") + "(" + a.column(numbers) + ")", approx: true}
+		t = term{
+			sql:    a.pick("var_samp", "var_pop", "stddev", "stddev_pop") + "(" + a.column(numbers) + ")",
+			approx: true,
+		}
 	case 1:
-		t.sql = fmt.Sprintf(a.pick("quantile_cont(%s, %s)", "quantile_disc(%s, %s)", "percentile_cont(%[2]s) WITHIN GROUP (ORDER BY %[1]s)"), a.column(numbers), fraction)
+		t.sql = fmt.Sprintf(
+			a.pick("quantile_cont(%s, %s)",
+				"quantile_disc(%s, %s)", "percentile_cont(%[2]s) WITHIN GROUP (ORDER BY %[1]s)"),
+			a.column(numbers),
+			fraction,
+		)
 	case 2:
 		t.sql = "median(" + a.column(numbers) + ")"
 	case 3:
 		t.sql = "approx_count_distinct(" + a.column(all) + ")"
 	case 4:
-		t.sql = fmt.Sprintf("%s(%s, %s)", a.pick("arg_min", "arg_max"), a.column(all), a.pick("id", "id::VARCHAR", "id / 3"))
+		t.sql = fmt.Sprintf(
+			"%s(%s, %s)", a.pick("arg_min", "arg_max"), a.column(all), a.pick("id", "id::VARCHAR", "id / 3"),
+		)
 	default:
 		t.sql = fmt.Sprintf("%s(%s > 3)", a.pick("count_if", "bool_and", "bool_or"), a.column(numbers))
 	}
@@ -367,7 +396,8 @@ func (a *asker) predicate() string {
 	case 9:
 		return fmt.Sprintf("%s %s %s", a.literal(col), a.comparison(), col)
 	case 10:
-		return a.pick("b", "NOT b", "b = true", "b <> (k > 3)", "b IS NOT NULL", "b IS NOT TRUE", "(k IS DISTINCT FROM 3)", "(b AND NULL)", "(b OR NULL)", "(k > 0) IS NULL")
+		return a.pick("b", "NOT b", "b = true", "b <> (k > 3)", "b IS NOT NULL", "b IS NOT TRUE",
+			"(k IS DISTINCT FROM 3)", "(b AND NULL)", "(b OR NULL)", "(k > 0) IS NULL")
 	}
 	return fmt.Sprintf("%s %s %s", col, a.comparison(), a.literal(col))
 }
@@ -380,7 +410,13 @@ func (a *asker) computed() string {
 	case 9:
 		return fmt.Sprintf("%s %s %s", a.textPart(), a.comparison(), a.quoted(a.pick("r", "ed", "", "lo")))
 	case 0:
-		return fmt.Sprintf("%s(%s) %s %d", a.pick("year", "month", "day"), a.column(diffTimes), a.comparison(), []int{1970, 2020, 2, 29}[a.IntN(4)])
+		return fmt.Sprintf(
+			"%s(%s) %s %d",
+			a.pick("year", "month", "day"),
+			a.column(diffTimes),
+			a.comparison(),
+			[]int{1970, 2020, 2, 29}[a.IntN(4)],
+		)
 	case 1:
 		return fmt.Sprintf("hour(%s) %s %d", a.column("ts tz"), a.comparison(), a.IntN(25))
 	case 2:
@@ -393,7 +429,8 @@ func (a *asker) computed() string {
 	case 5:
 		return a.pick(
 			fmt.Sprintf("coalesce(%s, %d) %s %d", a.column("k i8 seq"), a.IntN(9), a.comparison(), a.IntN(9)),
-			fmt.Sprintf("CASE WHEN %s > %d THEN %s WHEN seq < 50 THEN 3 END %s %d", a.column("k i8 seq"), a.IntN(9), a.column("k i8 seq"), a.comparison(), a.IntN(9)))
+			fmt.Sprintf("CASE WHEN %s > %d THEN %s WHEN seq < 50 THEN 3 END %s %d",
+				a.column("k i8 seq"), a.IntN(9), a.column("k i8 seq"), a.comparison(), a.IntN(9)))
 	}
 	return fmt.Sprintf("%s %s %s", a.castText(), a.comparison(), a.quoted(a.pick("1", "-5", "true", "2020-01-01", "")))
 }
@@ -402,9 +439,11 @@ func (a *asker) computed() string {
 func (a *asker) unlikely() string {
 	switch a.IntN(9) {
 	case 0:
-		return fmt.Sprintf("%s%sBETWEEN %s AND %s", a.column(diffTame), a.pick(" ", " NOT "), a.column(diffTame), a.tame(1).sql)
+		return fmt.Sprintf("%s%sBETWEEN %s AND %s",
+			a.column(diffTame), a.pick(" ", " NOT "), a.column(diffTame), a.tame(1).sql)
 	case 1:
-		return fmt.Sprintf("%s%sIN (%d, %d, %s)", a.tame(1).sql, a.pick(" ", " NOT "), a.IntN(9), a.IntN(99), a.pick("NULL", "0", "2.5", "-1"))
+		return fmt.Sprintf("%s%sIN (%d, %d, %s)",
+			a.tame(1).sql, a.pick(" ", " NOT "), a.IntN(9), a.IntN(99), a.pick("NULL", "0", "2.5", "-1"))
 	case 2:
 		return fmt.Sprintf("%s%sIN (%s)", a.text(), a.pick(" ", " NOT "), a.literals("w"))
 	case 3:
@@ -412,11 +451,22 @@ func (a *asker) unlikely() string {
 	case 4:
 		return fmt.Sprintf("(%s) %s (%s)", a.predicate(), a.pick("=", "<>", "<", ">="), a.predicate())
 	case 5:
-		return fmt.Sprintf("%s LIKE %s", a.pick("CAST(k AS VARCHAR)", "CAST(ts AS VARCHAR)", "lower(w)", "upper(s)"), a.quoted(a.pick("1%", "%0", "-%_", "2020-%-0_ %", "%É%", "r_d", "%:00")))
+		return fmt.Sprintf(
+			"%s LIKE %s",
+			a.pick("CAST(k AS VARCHAR)", "CAST(ts AS VARCHAR)", "lower(w)", "upper(s)"),
+			a.quoted(a.pick("1%", "%0", "-%_", "2020-%-0_ %", "%É%", "r_d", "%:00")),
+		)
 	case 6: // text is read as what the column is
-		return fmt.Sprintf("%s %s %s", a.column("k i8 id u64 n"), a.comparison(), a.quoted(strconv.Itoa(a.IntN(300)-150)))
+		return fmt.Sprintf(
+			"%s %s %s", a.column("k i8 id u64 n"), a.comparison(), a.quoted(strconv.Itoa(a.IntN(300)-150)),
+		)
 	case 7:
-		return fmt.Sprintf("%s %s '%s'", a.column("dt ts tz"), a.comparison(), a.pick("2020-02-29", "1970-01-01", "0001-01-01", "2020-07-04"))
+		return fmt.Sprintf(
+			"%s %s '%s'",
+			a.column("dt ts tz"),
+			a.comparison(),
+			a.pick("2020-02-29", "1970-01-01", "0001-01-01", "2020-07-04"),
+		)
 	}
 	return fmt.Sprintf("coalesce(%s, %s) %s %s", a.column("dt"), a.literal("dt"), a.comparison(), a.literal("dt"))
 }
@@ -461,15 +511,19 @@ func (a *asker) castText() string { return "CAST(" + a.column(diffAll) + " AS VA
 
 // roundTrip casts there and back.
 func (a *asker) roundTrip() string {
-	return a.pick("CAST(CAST(k AS VARCHAR) AS BIGINT)", "CAST(CAST(d10 AS VARCHAR) AS DECIMAL(10,2))", "CAST(CAST(ts AS VARCHAR) AS TIMESTAMP)", "CAST(CAST(dt AS VARCHAR) AS DATE)",
-		"CAST(CAST(tm AS VARCHAR) AS TIME)", "CAST(CAST(f64 AS VARCHAR) AS DOUBLE)", "CAST(CAST(f32 AS VARCHAR) AS REAL)", "CAST(CAST(u64 AS VARCHAR) AS DECIMAL(20,0))",
-		"CAST(CAST(b AS VARCHAR) AS BOOLEAN)", "CAST(b AS BIGINT)", "CAST(k AS BOOLEAN)", "CAST(e AS BOOLEAN)", "CAST(CAST(d10 AS DECIMAL(12,1)) AS BIGINT)", "CAST(g AS BIGINT)",
+	return a.pick("CAST(CAST(k AS VARCHAR) AS BIGINT)", "CAST(CAST(d10 AS VARCHAR) AS DECIMAL(10,2))",
+		"CAST(CAST(ts AS VARCHAR) AS TIMESTAMP)", "CAST(CAST(dt AS VARCHAR) AS DATE)",
+		"CAST(CAST(tm AS VARCHAR) AS TIME)", "CAST(CAST(f64 AS VARCHAR) AS DOUBLE)",
+		"CAST(CAST(f32 AS VARCHAR) AS REAL)", "CAST(CAST(u64 AS VARCHAR) AS DECIMAL(20,0))",
+		"CAST(CAST(b AS VARCHAR) AS BOOLEAN)", "CAST(b AS BIGINT)", "CAST(k AS BOOLEAN)", "CAST(e AS BOOLEAN)",
+		"CAST(CAST(d10 AS DECIMAL(12,1)) AS BIGINT)", "CAST(g AS BIGINT)",
 		"CAST(g AS DECIMAL(10,1))", "CAST(CAST(i8 AS SMALLINT) AS DOUBLE)", "CAST(d38 AS DECIMAL(38,2))")
 }
 
 // moment makes an expression that is a date or a timestamp.
 func (a *asker) moment() string {
-	return a.pick("date(ts)", "CAST(ts AS DATE)", "CAST(dt AS TIMESTAMP)", "dt", fmt.Sprintf("DATE '2020-02-28' + %d", a.IntN(10)), "dt - DATE '2000-01-01'", "coalesce(dt, DATE '1999-12-31')")
+	return a.pick("date(ts)", "CAST(ts AS DATE)", "CAST(dt AS TIMESTAMP)", "dt",
+		fmt.Sprintf("DATE '2020-02-28' + %d", a.IntN(10)), "dt - DATE '2000-01-01'", "coalesce(dt, DATE '1999-12-31')")
 }
 
 // number makes arithmetic that may overflow; tame makes some that rarely does.
@@ -564,7 +618,13 @@ func (a *asker) literal(col string) string {
 	}
 	text := a.value(col, a.literalOf)
 	if text == "" {
-		text = map[string]string{"b": "false", "x": "x'00'", "bin": "x'00'", "dt": "DATE '1970-01-01'", "tm": "'12:00:00'"}[col]
+		text = map[string]string{
+			"b":   "false",
+			"x":   "x'00'",
+			"bin": "x'00'",
+			"dt":  "DATE '1970-01-01'",
+			"tm":  "'12:00:00'",
+		}[col]
 	}
 	switch {
 	case text != "":
@@ -620,7 +680,8 @@ func (a *asker) near(n *big.Int, scale int) string {
 		scale++
 	}
 	if a.oneIn(30) {
-		return a.pick("128", "-129", "256", "-1", "32768", "65536", "2147483648", "4294967296", "9223372036854775808", "-9223372036854775809", "18446744073709551616", "99999999999999999999999999999")
+		return a.pick("128", "-129", "256", "-1", "32768", "65536", "2147483648", "4294967296", "9223372036854775808",
+			"-9223372036854775809", "18446744073709551616", "99999999999999999999999999999")
 	}
 	return decimalText(n, scale)
 }

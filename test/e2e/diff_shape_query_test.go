@@ -20,8 +20,9 @@ const (
 	shapeTexts   = "city kind invoice note hash url none"
 	shapeBools   = "flag shift alarm"
 	shapeRest    = "ts dt tz tm bin"
-	shapeKeys    = "dt hour code w8 u8 u16 few fewu rare one flag shift alarm city kind none tz bin p32 spike gaps" // not too many values
-	shapeAll     = shapeNumbers + " " + shapeTexts + " " + shapeBools + " " + shapeRest
+	// not too many values
+	shapeKeys = "dt hour code w8 u8 u16 few fewu rare one flag shift alarm city kind none tz bin p32 spike gaps"
+	shapeAll  = shapeNumbers + " " + shapeTexts + " " + shapeBools + " " + shapeRest
 )
 
 // query makes a query. Tarn promises the order of the table where a query asks
@@ -102,7 +103,8 @@ func (a *shapeAsker) distinct() *diffQuery {
 	q := &diffQuery{ordered: true, approx: make([]bool, len(items))}
 	from, list := a.from(), strings.Join(items, ", ")
 	q.sql, _ = a.ending("SELECT DISTINCT "+list+from, nil, "")
-	q.duck = "SELECT " + list + from + " GROUP BY " + list + " ORDER BY min(id)" + q.sql[strings.LastIndex(q.sql, " LIMIT "):]
+	q.duck = "SELECT " + list + from + " GROUP BY " + list + " ORDER BY min(id)" +
+		q.sql[strings.LastIndex(q.sql, " LIMIT "):]
 	return q
 }
 
@@ -113,8 +115,10 @@ func (a *shapeAsker) groups() *diffQuery {
 		keys = append(keys, a.column("hour kind flag shift rare city few u16 fewu one none dt"))
 	}
 	if a.oneIn(3) {
-		keys[0] = a.pick("length(city)", "year(ts)", "month(dt)", "code % 7", "lower(city)", "price < 100", "hour IN (3, 4, 5)", "note LIKE '%fox%'",
-			"CAST(ts AS DATE)", "hour(tz)", "floor(epoch(ts) / 3600) * 3600", "strftime(tz, '%Y-%m')", "city || '!'", "gaps // 100",
+		keys[0] = a.pick("length(city)", "year(ts)", "month(dt)", "code % 7", "lower(city)", "price < 100",
+			"hour IN (3, 4, 5)", "note LIKE '%fox%'",
+			"CAST(ts AS DATE)", "hour(tz)", "floor(epoch(ts) / 3600) * 3600", "strftime(tz, '%Y-%m')",
+			"city || '!'", "gaps // 100",
 			"epoch(ts - TIMESTAMP '2020-01-02 03:04:05.678')",
 			"CASE WHEN "+a.predicate()+" THEN 'a' WHEN "+a.predicate()+" THEN 'b' END")
 	}
@@ -122,9 +126,11 @@ func (a *shapeAsker) groups() *diffQuery {
 	keys = slices.Compact(keys)
 	q.approx = make([]bool, len(keys))
 	aggs := a.aggregates(q, 4)
-	text := "SELECT " + strings.Join(append(slices.Clone(keys), aggs...), ", ") + a.from() + " GROUP BY " + strings.Join(keys, ", ")
+	text := "SELECT " + strings.Join(append(slices.Clone(keys), aggs...), ", ") + a.from() + " GROUP BY " +
+		strings.Join(keys, ", ")
 	if a.oneIn(6) {
-		text += " HAVING " + a.pick("count(*) > 10", "min(code) < 5", "sum(u16) > 1000000", "max(city) >= 'P'", "count(gaps) = 0")
+		text += " HAVING " +
+			a.pick("count(*) > 10", "min(code) < 5", "sum(u16) > 1000000", "max(city) >= 'P'", "count(gaps) = 0")
 	}
 	var order []string
 	for i := range keys {
@@ -165,9 +171,15 @@ func (a *shapeAsker) shapeAggregate() term {
 	case 12, 13:
 		return a.statistic("hour code u8 i16 rare gaps wave price", shapeAll)
 	case 14:
-		return term{sql: a.pick("count(*)", "count(gaps)", "sum(dec)", "max(rare)") + " FILTER (WHERE " + a.condition(a.IntN(2)) + ")"}
+		return term{
+			sql: a.pick("count(*)", "count(gaps)", "sum(dec)", "max(rare)") + " FILTER (WHERE " +
+				a.condition(a.IntN(2)) + ")",
+		}
 	case 15:
-		return term{sql: fmt.Sprintf("sum(CASE WHEN %s THEN %s ELSE %s END)", a.predicate(), a.column("1 "+shapeSums), a.column("0 0 code gaps"))}
+		return term{
+			sql: fmt.Sprintf("sum(CASE WHEN %s THEN %s ELSE %s END)",
+				a.predicate(), a.column("1 "+shapeSums), a.column("0 0 code gaps")),
+		}
 	case 0, 1, 2:
 		return term{sql: "count(*)"}
 	case 3:
@@ -183,7 +195,10 @@ func (a *shapeAsker) shapeAggregate() term {
 	case 9:
 		return term{sql: "sum(" + a.pick("price * code", "price * (1 - p32)", "p32 * u8") + ")", approx: true}
 	case 10:
-		return term{sql: "sum(" + a.pick("dec * u8", "dec * (1 + dec)", "code * hour", "CAST(u8 AS BIGINT) * 3", "length(note)") + ")"}
+		return term{
+			sql: "sum(" +
+				a.pick("dec * u8", "dec * (1 + dec)", "code * hour", "CAST(u8 AS BIGINT) * 3", "length(note)") + ")",
+		}
 	}
 	return term{sql: "sum(" + a.column(shapeSums) + ")"}
 }
@@ -193,7 +208,8 @@ func (a *shapeAsker) condition(depth int) string {
 		return a.predicate()
 	}
 	x, y := a.condition(depth-1), a.condition(a.IntN(depth))
-	return a.pick("NOT ("+x+")", "("+x+" AND "+y+")", "("+x+" AND "+y+")", "("+x+" AND "+y+")", "("+x+" OR "+y+")", "("+x+" OR "+y+")")
+	return a.pick("NOT ("+x+")", "("+x+" AND "+y+")", "("+x+" AND "+y+")", "("+x+" AND "+y+")", "("+x+" OR "+y+")",
+		"("+x+" OR "+y+")")
 }
 
 func (a *shapeAsker) predicate() string {
@@ -213,7 +229,8 @@ func (a *shapeAsker) predicate() string {
 	case 10:
 		return a.pick("", "NOT ") + a.column(shapeBools)
 	case 11:
-		of := a.pick("hour code w8 u8 i16 u16 u32 rare one wave spike id i64 few", "price p32 digits wild", "dec wide", "city kind note url invoice", "ts dt tz", shapeBools)
+		of := a.pick("hour code w8 u8 i16 u16 u32 rare one wave spike id i64 few", "price p32 digits wild", "dec wide",
+			"city kind note url invoice", "ts dt tz", shapeBools)
 		return fmt.Sprintf("%s %s %s", a.column(of), a.comparison(), a.column(of))
 	}
 	return fmt.Sprintf("%s %s %s", col, a.comparison(), a.literal(col))
@@ -239,18 +256,24 @@ func (a *shapeAsker) like(not string) string {
 	}
 	pattern := a.pick(
 		part(0, len(text)), part(0, to)+"%", "%"+part(from, len(text)), "%"+part(from, to)+"%", "%"+part(from, to)+"%",
-		part(0, from)+"%"+part(to, len(text)), "%"+part(from, to)+"%"+part(to, len(text)), "%"+part(0, from)+"%"+part(from, to)+"%",
-		part(0, from)+"_%", "_"+part(min(1, len(text)), len(text)), "%_"+part(to, len(text)), "%"+part(from, to)+"_%", "", "%", "%%", "_", "_%_",
-		"%"+part(from, to)+a.pick("x", "é", "0", " ")+"%", strings.ToUpper(part(from, to))+"%", "%"+part(from, to)+"%"+part(from, to)+"%",
+		part(0, from)+"%"+part(to, len(text)), "%"+part(from, to)+"%"+part(to, len(text)),
+		"%"+part(0, from)+"%"+part(from, to)+"%",
+		part(0, from)+"_%", "_"+part(min(1, len(text)), len(text)), "%_"+part(to, len(text)),
+		"%"+part(from, to)+"_%", "", "%", "%%", "_", "_%_",
+		"%"+part(from, to)+a.pick("x", "é", "0", " ")+"%",
+		strings.ToUpper(part(from, to))+"%", "%"+part(from, to)+"%"+part(from, to)+"%",
 	)
 	return col + not + a.pick("LIKE ", "LIKE ", "LIKE ", "ILIKE ") + a.quoted(pattern) + ` ESCAPE '\'`
 }
 
 // word is a condition on the words of a text.
 func (a *shapeAsker) word() string {
-	words := strings.Fields("fox FOX the order re 2nd dogs fragile Ünïcode GRÖSSE größe 日本 mail it s ticket7 ticket39 nothing ulm paulo SÃO york http host x 50 slash")
-	return fmt.Sprintf("%shas_token(%s, %s)", a.pick("", "", "NOT "), a.column("note note note city url none"), a.quoted(a.pick(words...)))
+	words := strings.Fields("fox FOX the order re 2nd dogs fragile Ünïcode GRÖSSE größe 日本 mail it s ticket7 " +
+		"ticket39 nothing ulm paulo SÃO york http host x 50 slash")
+	return fmt.Sprintf("%shas_token(%s, %s)",
+		a.pick("", "", "NOT "), a.column("note note note city url none"), a.quoted(a.pick(words...)))
 }
 
 // hasTokenMacro is has_token as docs/reference/sql.md has it, for DuckDB.
-const hasTokenMacro = `CREATE MACRO has_token(text, word) AS list_contains(regexp_extract_all(lower(text), '[\p{L}\p{M}\p{Nd}]+'), lower(word))`
+const hasTokenMacro = `CREATE MACRO has_token(text, word) AS list_contains(regexp_extract_all(lower(text), ` +
+	`'[\p{L}\p{M}\p{Nd}]+'), lower(word))`

@@ -117,7 +117,8 @@ var shapes = []shape{
 	{"note string", func(m *shapeMaker) any { return m.seldom(25, m.sentence()) }},
 	{"hash string", func(m *shapeMaker) any { return fmt.Sprintf("%016x", m.Uint64()) }},
 	{"url string", func(m *shapeMaker) any {
-		return strings.Repeat("http://host.example/", 1+m.IntN(5)) + shapeCities[m.IntN(len(shapeCities))] + fmt.Sprint(m.IntN(50))
+		return strings.Repeat("http://host.example/", 1+m.IntN(5)) + shapeCities[m.IntN(len(shapeCities))] +
+			fmt.Sprint(m.IntN(50))
 	}},
 	{"bin binary", func(m *shapeMaker) any {
 		b := make([]byte, m.IntN(9))
@@ -149,9 +150,12 @@ func (m *shapeMaker) seldom(n int, v any) any {
 // skewed picks one of n, the first ones far more often.
 func (m *shapeMaker) skewed(n int) int { return int(float64(n) * math.Pow(m.Float64(), 3)) }
 
-var shapeCities = strings.Split("Ulm,Bonn,Köln,Reykjavík,Łódź,São Paulo,東京,Den Haag,Paris,Parma,Par,Oslo,oslo,Wien,Linz,Graz,Lyon,Nice,Rom,Bern,Basel,Genf,York,New York,Cork,Bath,Bonn am Rhein,Ål,Å,X,,50%,a_b", ",")
+var shapeCities = strings.Split("Ulm,Bonn,Köln,Reykjavík,Łódź,São Paulo,東京,Den "+
+	"Haag,Paris,Parma,Par,Oslo,oslo,Wien,Linz,Graz,Lyon,Nice,Rom,Bern,Basel,Genf,York,New York,Cork,Bath,Bonn am "+
+	"Rhein,Ål,Å,X,,50%,a_b", ",")
 
-var shapeWords = strings.Fields("the quick brown fox jumps over lazy dogs and deposits sleep above furiously final pending accounts Fragile re-order 2nd 100% under_score naïve Ünïcode größe 日本 e-mail it's C++ back\\slash")
+var shapeWords = strings.Fields("the quick brown fox jumps over lazy dogs and deposits sleep above furiously final " +
+	"pending accounts Fragile re-order 2nd 100% under_score naïve Ünïcode größe 日本 e-mail it's C++ back\\slash")
 
 func (m *shapeMaker) sentence() string {
 	words := make([]string, m.IntN(9))
@@ -175,7 +179,9 @@ func shapeTables(rng *rand.Rand) []*diffTable {
 	for i, t := range []*diffTable{large, edges} {
 		t.options = func(segment int) format.Options {
 			return format.Options{
-				Profile:   []format.Profile{format.ProfileDefault, format.ProfileCompact, format.ProfileFast}[segment%3],
+				Profile: []format.Profile{
+					format.ProfileDefault, format.ProfileCompact, format.ProfileFast,
+				}[segment%3],
 				IndexRows: 1 + 4095*(1-i),
 				Lookup:    t.ids("id", "code", "invoice", "city", "spike", "few", "dt", "dec", "wild"),
 				Text:      t.ids("note", "city", "url"),

@@ -21,7 +21,10 @@ var edgeComposites = []edgeColumn{
 	{"iv", "INTERVAL", edges("1 month|31 days|-1 year 2 days -00:00:00.000001|0 seconds|2000000 hours|1 day 24:00:01")},
 	{"j", "JSON", edges(`{"a": 1, "b": [null]}|null|"é"|[]|1e400`)},
 	{"l", "INTEGER[]", edges("[]|[1, NULL]|[2147483647, -1]|[NULL]|[1]|[1, 2, 3]|[0]")},
-	{"st", "STRUCT(a BIGINT, z TIMESTAMPTZ)", edges("{'a': 1, 'z': '2024-10-27 00:30:00Z'}|{'a': NULL, 'z': NULL}|{'a': -1, 'z': infinity}")},
+	{
+		"st", "STRUCT(a BIGINT, z TIMESTAMPTZ)",
+		edges("{'a': 1, 'z': '2024-10-27 00:30:00Z'}|{'a': NULL, 'z': NULL}|{'a': -1, 'z': infinity}"),
+	},
 	{"m", "MAP(VARCHAR, DOUBLE)", edges("{}|{a=nan, b=NULL}|{a=0.1}|{ß=-inf}")},
 }
 
@@ -52,14 +55,15 @@ func edgeTableScript() []string {
 
 // diffStatement is a random statement on the table edges.
 type diffStatement struct {
-	format     string // forceMark stands where a further condition may follow
-	zone       string
-	isChange   bool
-	ordered    bool
-	maySkip    bool   // a plan may avoid a value that cannot be computed
-	largest    string // if the third column may be a float aggregate: a query with the same groups and their largest terms
-	relational bool   // it has no forceMark
-	forces     bool   // the way with parameters is forced through DuckDB too
+	format   string // forceMark stands where a further condition may follow
+	zone     string
+	isChange bool
+	ordered  bool
+	maySkip  bool // a plan may avoid a value that cannot be computed
+	// if the third column may be a float aggregate: a query with the same groups and their largest terms
+	largest    string
+	relational bool // it has no forceMark
+	forces     bool // the way with parameters is forced through DuckDB too
 }
 
 const (
@@ -90,11 +94,14 @@ func (s diffStatement) ways() []wire.Statement {
 	return ways
 }
 
-// withParameters replaces each CAST('…' AS type) by a parameter of that type, and each plain string by a string parameter.
+// withParameters replaces each CAST('…' AS type) by a parameter of that type, and each plain string by a string
+// parameter.
 func withParameters(text string) (bound wire.Statement) {
 	s := syntax.First(text)
 	for i, token := range s.Tokens {
-		if token.Kind != syntax.Text || slices.Contains([]string{"ESCAPE", "DATE", "TIMESTAMPTZ", "ZONE", "INTERVAL"}, s.Word(i-1)) || s.IsSymbol(i+1, ":") {
+		if token.Kind != syntax.Text ||
+			slices.Contains([]string{"ESCAPE", "DATE", "TIMESTAMPTZ", "ZONE", "INTERVAL"}, s.Word(i-1)) ||
+			s.IsSymbol(i+1, ":") {
 			continue
 		}
 
@@ -123,7 +130,10 @@ func stringParameter(text string) arrow.Array {
 
 // typedParameter returns an edge value of a type, or nil for other values and types.
 func typedParameter(text, typ string) arrow.Array {
-	if typ == "VARCHAR" || !slices.ContainsFunc(edgeColumns, func(c edgeColumn) bool { return c.typ == typ && slices.Contains(c.values, text) }) {
+	if typ == "VARCHAR" ||
+		!slices.ContainsFunc(edgeColumns, func(c edgeColumn) bool {
+			return c.typ == typ && slices.Contains(c.values, text)
+		}) {
 		return nil
 	}
 	n, err := new(eval.Binder).Bind(&expr.Expr{Op: expr.Cast, Name: typ, Args: []*expr.Expr{expr.Str(text)}})
@@ -137,7 +147,10 @@ func typedParameter(text, typ string) arrow.Array {
 type statementAsker struct{ edgeAsker }
 
 func (g *statementAsker) statement() diffStatement {
-	kinds := []func() diffStatement{g.projection, g.projection, g.projection, g.filter, g.filter, g.grouping, g.grouping, g.sorting, g.change, g.change, g.relational, g.relational}
+	kinds := []func() diffStatement{
+		g.projection, g.projection, g.projection, g.filter, g.filter, g.grouping, g.grouping, g.sorting, g.change,
+		g.change, g.relational, g.relational,
+	}
 	if os.Getenv("TARN_DIFF_KIND") == "relational" {
 		kinds = kinds[len(kinds)-1:]
 	}
@@ -150,26 +163,35 @@ func (g *statementAsker) statement() diffStatement {
 
 // projection computes expressions for one row, so that errors must agree.
 func (g *statementAsker) projection() diffStatement {
-	return diffStatement{format: fmt.Sprintf("SELECT %s, %s FROM edges WHERE id = %d%s", g.value(), g.anyColumn().name, g.IntN(edgeRows), forceMark)}
+	return diffStatement{
+		format: fmt.Sprintf("SELECT %s, %s FROM edges WHERE id = %d%s",
+			g.value(), g.anyColumn().name, g.IntN(edgeRows), forceMark),
+	}
 }
 
 func (g *statementAsker) filter() diffStatement {
-	return diffStatement{format: fmt.Sprintf("SELECT id, %s FROM edges WHERE %s%s", g.anyColumn().name, g.filterCondition(), forceMark), maySkip: true}
+	return diffStatement{
+		format:  fmt.Sprintf("SELECT id, %s FROM edges WHERE %s%s", g.anyColumn().name, g.filterCondition(), forceMark),
+		maySkip: true,
+	}
 }
 
 func (g *statementAsker) grouping() diffStatement {
 	c := edgeColumns[g.IntN(len(edgeColumns))]
 	number := g.operand(edgeNumbers, g.IntN(2))
 	key := g.pick(g.anyColumn().name, g.anyColumn().name, "year(tz)", "date(tz)", "id % 3")
-	aggregate := g.pick("count(*)", "count("+c.name+")", "count(DISTINCT "+c.name+")", "min("+c.name+")", "max("+c.name+")")
+	aggregate := g.pick("count(*)", "count("+c.name+")", "count(DISTINCT "+c.name+")", "min("+c.name+")",
+		"max("+c.name+")")
 	aggregate += g.pick("", "", " FILTER (WHERE b)", " FILTER (i8 > 0)")
 	having := g.pick("", "", " HAVING count(*) > 1", " HAVING k IS NOT NULL")
 	total := g.pick("sum", "avg")
 	rows := g.rows()
 	by := g.pick("1", "k")
 	return diffStatement{
-		format:  fmt.Sprintf("SELECT %s AS k, %s, %s(%s) FROM edges WHERE %s%s GROUP BY %s%s", key, aggregate, total, number, rows, forceMark, by, having),
-		largest: fmt.Sprintf("SELECT %s AS k, max(abs((%s)::DOUBLE)) FROM edges WHERE %s GROUP BY 1%s", key, number, rows, having),
+		format: fmt.Sprintf("SELECT %s AS k, %s, %s(%s) FROM edges WHERE %s%s GROUP BY %s%s",
+			key, aggregate, total, number, rows, forceMark, by, having),
+		largest: fmt.Sprintf("SELECT %s AS k, max(abs((%s)::DOUBLE)) FROM edges WHERE %s GROUP BY 1%s",
+			key, number, rows, having),
 		maySkip: true,
 	}
 }
@@ -178,13 +200,19 @@ func (g *statementAsker) sorting() diffStatement {
 	c := g.anyColumn().name
 	order := g.pick("", " DESC") + g.pick("", " NULLS FIRST")
 	if g.oneIn(3) {
-		return diffStatement{format: fmt.Sprintf("SELECT DISTINCT %s FROM edges WHERE %s%s ORDER BY 1%s", c, g.rows(), forceMark, order), ordered: true}
+		return diffStatement{
+			format: fmt.Sprintf("SELECT DISTINCT %s FROM edges WHERE %s%s ORDER BY 1%s",
+				c, g.rows(), forceMark, order),
+			ordered: true,
+		}
 	}
-	format := fmt.Sprintf("SELECT id, %s, id FROM edges WHERE %s%s ORDER BY %s%s, id LIMIT %d OFFSET %d", c, g.rows(), forceMark, c, order, g.IntN(20), g.IntN(3))
+	format := fmt.Sprintf("SELECT id, %s, id FROM edges WHERE %s%s ORDER BY %s%s, id LIMIT %d OFFSET %d",
+		c, g.rows(), forceMark, c, order, g.IntN(20), g.IntN(3))
 	return diffStatement{format: format, ordered: true}
 }
 
-// change returns a write. Its values are cast explicitly, because assignment follows PostgreSQL; see TestDifferentialPostgres.
+// change returns a write. Its values are cast explicitly, because assignment follows PostgreSQL; see
+// TestDifferentialPostgres.
 func (g *statementAsker) change() diffStatement {
 	c := g.anyColumn()
 	value := g.valueFor(c)
@@ -194,12 +222,15 @@ func (g *statementAsker) change() diffStatement {
 	case 0, 1:
 		format = fmt.Sprintf("DELETE FROM edges WHERE %s%s%s", g.filterCondition(), forceMark, returning)
 	case 2, 3:
-		format = fmt.Sprintf("UPDATE edges SET %s = %s WHERE %s%s%s", c.name, value, g.pick(g.rows(), g.filterCondition()), forceMark, returning)
+		format = fmt.Sprintf("UPDATE edges SET %s = %s WHERE %s%s%s",
+			c.name, value, g.pick(g.rows(), g.filterCondition()), forceMark, returning)
 	case 4:
-		format = fmt.Sprintf("INSERT INTO edges (id, %s) SELECT id + 100, %s FROM edges WHERE %s%s%s", c.name, value, g.rows(), forceMark, returning)
+		format = fmt.Sprintf("INSERT INTO edges (id, %s) SELECT id + 100, %s FROM edges WHERE %s%s%s",
+			c.name, value, g.rows(), forceMark, returning)
 	default:
 		source := fmt.Sprintf("SELECT id * 2 AS n, %s AS v FROM edges WHERE %s%s", value, g.rows(), forceMark)
-		format = fmt.Sprintf("MERGE INTO edges USING (%s) AS news ON id = n WHEN MATCHED AND %s THEN DELETE WHEN MATCHED THEN UPDATE SET %s = v "+
+		format = fmt.Sprintf("MERGE INTO edges USING (%s) AS news ON id = n WHEN MATCHED AND %s THEN DELETE WHEN "+
+			"MATCHED THEN UPDATE SET %s = v "+
 			"WHEN NOT MATCHED THEN INSERT (id, %[3]s) VALUES (n, v)", source, g.test(), c.name)
 	}
 	return diffStatement{format: format, isChange: true, maySkip: true}
@@ -230,7 +261,8 @@ func (g *statementAsker) test() string {
 	case 2:
 		return fmt.Sprintf("%s %s %s", g.operand(family, 1), g.comparison(), x())
 	case 3:
-		return g.pick(`s LIKE 'a\_b'`, `s ILIKE 'A%'`, `s NOT LIKE '%\%' ESCAPE '\'`, "has_token(s, 'nan')", "year(tz) = 2024", "date(tz) = '2024-10-27'", "hour(tz) < 2")
+		return g.pick(`s LIKE 'a\_b'`, `s ILIKE 'A%'`, `s NOT LIKE '%\%' ESCAPE '\'`,
+			"has_token(s, 'nan')", "year(tz) = 2024", "date(tz) = '2024-10-27'", "hour(tz) < 2")
 	}
 	return fmt.Sprintf("%s %s %s", c.name, g.comparison(), x())
 }
@@ -240,13 +272,18 @@ func (g *statementAsker) value() string {
 	if !g.oneIn(6) {
 		return g.expression(1 + g.IntN(2))
 	}
-	return g.pick("round(d10 / 3, 2)", "tz + iv", "ts - ts", "j->>'a'", "l[1] + i8", "st.z", "m['a']", "s || 'é'", "date_trunc('day', tz)", "l || [i32]", "tz AT TIME ZONE 'Asia/Tokyo'",
-		"strftime(tz, '%H %d')", "iv * 2", "CAST(st AS VARCHAR)", "to_json(l)", "greatest(i64, u64)", "nullif(f32, 0.1)", "TRY_CAST(s AS DATE)", "{'a': u, 'b': x}")
+	return g.pick("round(d10 / 3, 2)", "tz + iv", "ts - ts", "j->>'a'", "l[1] + i8", "st.z", "m['a']", "s || 'é'",
+		"date_trunc('day', tz)", "l || [i32]", "tz AT TIME ZONE 'Asia/Tokyo'",
+		"strftime(tz, '%H %d')",
+		"iv * 2", "CAST(st AS VARCHAR)", "to_json(l)", "greatest(i64, u64)", "nullif(f32, 0.1)", "TRY_CAST(s AS DATE)",
+		"{'a': u, 'b': x}")
 }
 
 // valueFor returns an expression with the type of a column.
 func (g *statementAsker) valueFor(c edgeColumn) string {
-	return fmt.Sprintf("CAST(%s AS %s)", g.pick(g.quoted(g.pick(c.values...)), g.operand(g.familyOf(c), g.IntN(2))), c.typ)
+	return fmt.Sprintf(
+		"CAST(%s AS %s)", g.pick(g.quoted(g.pick(c.values...)), g.operand(g.familyOf(c), g.IntN(2))), c.typ,
+	)
 }
 
 // familyOf returns the columns whose types can be compared with the type of c.

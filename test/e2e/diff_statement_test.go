@@ -30,8 +30,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-// TestDifferentialStatements runs random queries and changes over all types in four ways: as written, forced through tarn-sqld,
-// with parameters, and in plain DuckDB. Values, types, names, error classes and changed rows must be equal.
+// TestDifferentialStatements runs random queries and changes over all types in four ways: as written, forced through
+// tarn-sqld, with parameters, and in plain DuckDB. Values, types, names, error classes and changed rows must be equal.
 //
 // TARN_DIFF_FOR=20m runs from a random seed on all cores, for that long and for at least statementsPerMinute.
 // TARN_DIFF_SEED=n replays the statement with seed n.
@@ -43,7 +43,10 @@ func TestDifferentialStatements(t *testing.T) {
 	switch seed := uint64(envInt(t, "TARN_DIFF_SEED", 0)); {
 	case duration > 0:
 		first := rand.Uint64N(1e12)
-		seeds = &seedRange{until: time.Now().Add(duration), last: first + uint64(statementsPerMinute*duration.Minutes())}
+		seeds = &seedRange{
+			until: time.Now().Add(duration),
+			last:  first + uint64(statementsPerMinute*duration.Minutes()),
+		}
 		seeds.taken.Store(first)
 		workers = runtime.GOMAXPROCS(0)
 	case seed > 0:
@@ -61,16 +64,19 @@ func TestDifferentialStatements(t *testing.T) {
 
 	alike := counts.alike.Load()
 	all := counts.compared.Load()
-	t.Logf("%d statements: %d results alike, %d errors alike, %d exempt", all, alike, counts.failed.Load(), counts.exempt.Load())
+	t.Logf("%d statements: %d results alike, %d errors alike, %d exempt",
+		all, alike, counts.failed.Load(), counts.exempt.Load())
 	if all > 1 && alike < all/2 {
 		t.Errorf("too few statements have a result")
 	}
 }
 
-// statementsPerMinute is the minimum statement count for each minute of TARN_DIFF_FOR. On a slow machine, the run takes longer.
+// statementsPerMinute is the minimum statement count for each minute of TARN_DIFF_FOR. On a slow machine, the run takes
+// longer.
 const statementsPerMinute = 1000
 
-// seedRange hands out consecutive seeds, until it has passed both a last seed and a deadline. It is safe for concurrent use.
+// seedRange hands out consecutive seeds, until it has passed both a last seed and a deadline. It is safe for concurrent
+// use.
 type seedRange struct {
 	taken atomic.Uint64
 	last  uint64
@@ -157,8 +163,8 @@ func (d *statementDiffer) compare(s diffStatement) string {
 	return ""
 }
 
-// forgiveCancellation replaces Tarn's float aggregates by DuckDB's where they differ only by the rounding of the group's largest
-// term. The order of additions decides whether 9e18 + 4.5 - 9e18 is 4.5 or 0.
+// forgiveCancellation replaces Tarn's float aggregates by DuckDB's where they differ only by the rounding of the
+// group's largest term. The order of additions decides whether 9e18 + 4.5 - 9e18 is 4.5 or 0.
 func (d *statementDiffer) forgiveCancellation(s diffStatement, got, want statementOutcome) {
 	if s.largest == "" || lastWord(want.columns[2]) != "DOUBLE" || s.difference(got, want, false) == "" {
 		return
@@ -231,7 +237,9 @@ func (s diffStatement) difference(got, want statementOutcome, withNames bool) st
 	if !s.isChange && !slices.EqualFunc(got.columns, want.columns, sameColumn) {
 		return fmt.Sprintf(" tarn %q\n duck %q", got.columns, want.columns)
 	}
-	problem := firstDifference(&diffQuery{ordered: s.ordered, approx: s.floatAggregates(want.columns)}, got.rows, want.rows)
+	problem := firstDifference(
+		&diffQuery{ordered: s.ordered, approx: s.floatAggregates(want.columns)}, got.rows, want.rows,
+	)
 	if problem != "" {
 		return problem
 	}
@@ -249,8 +257,8 @@ func (s diffStatement) floatAggregates(columns []string) []bool {
 
 func lastWord(text string) string { return text[strings.LastIndexByte(text, ' ')+1:] }
 
-// exempts reports whether the rules of docs/reference/sql.md allow these errors to differ: only one plan has reached a value that
-// cannot be computed, or Tarn refuses to drop nanoseconds or to let an interval overflow in Arrow.
+// exempts reports whether the rules of docs/reference/sql.md allow these errors to differ: only one plan has reached a
+// value that cannot be computed, or Tarn refuses to drop nanoseconds or to let an interval overflow in Arrow.
 func (s diffStatement) exempts(tarn, duck error) bool {
 	if tarn != nil && strings.Contains(tarn.Error(), "nanosecond") && usesNanoseconds.MatchString(s.format) {
 		return true
@@ -274,7 +282,13 @@ func errorClass(err error) string {
 		return "no error"
 	}
 	if e, ok := errors.AsType[*duckdb.Error](err); ok {
-		isData := slices.Contains([]duckdb.ErrorType{duckdb.ErrorTypeConversion, duckdb.ErrorTypeOutOfRange, duckdb.ErrorTypeDivideByZero, duckdb.ErrorTypeInvalidInput}, e.Type)
+		isData := slices.Contains(
+			[]duckdb.ErrorType{
+				duckdb.ErrorTypeConversion, duckdb.ErrorTypeOutOfRange, duckdb.ErrorTypeDivideByZero,
+				duckdb.ErrorTypeInvalidInput,
+			},
+			e.Type,
+		)
 		return map[bool]string{true: "data exception", false: "invalid statement"}[isData]
 	}
 	switch e, _ := errors.AsType[*fault.Error](err); {

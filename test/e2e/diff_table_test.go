@@ -22,8 +22,8 @@ import (
 // values of a column is said in rowMaker.
 var diffColumns = []string{
 	"id int64", "seq int32", "p string", "k int32", "c int16", "z string", "b bool",
-	"i8 tinyint", "i16 int16", "i32 int32", "i64 int64", "u8 uint8", "u16 uint16", "u32 uint32", "u64 uint64", "n int64",
-	"f32 float32", "f64 float64", "e float64", "g float64", "d10 decimal(10,2)", "d38 decimal(38,6)",
+	"i8 tinyint", "i16 int16", "i32 int32", "i64 int64", "u8 uint8", "u16 uint16", "u32 uint32", "u64 uint64",
+	"n int64", "f32 float32", "f64 float64", "e float64", "g float64", "d10 decimal(10,2)", "d38 decimal(38,6)",
 	"s string", "w string", "x binary", "dt date", "ts timestamp[us]", "tz timestamp[us, UTC]", "tm time[us]",
 }
 
@@ -235,9 +235,9 @@ func (m *rowMaker) decimal(name string) decimal128.Num {
 var (
 	diffWords = []string{"red", "green", "Green", "blue", "", "GRÜN", "grün", "yellow"}
 	diffTexts = []string{
-		"", " ", "a", "A", "ab", "aB", "abc", "%", "_", "%%", "50%", "a_b", "a%b", `\`, `a\b`, `\%`, `a\_b`, "'", "it's", `"q"`, "été", "ÉTÉ",
-		"e\u0301te\u0301", "日本", "日本語", "😀", "😀 smile", "ß", "ẞ", "İ", "Σας", "ﬀ", "\n", "a\nb", "\t", "\x7f", "\U0010ffff", "0", "12", "-3.5", " 7 ", "1e3",
-		"2020-02-29", "NULL", "nan", "true",
+		"", " ", "a", "A", "ab", "aB", "abc", "%", "_", "%%", "50%", "a_b", "a%b", `\`, `a\b`, `\%`, `a\_b`, "'",
+		"it's", `"q"`, "été", "ÉTÉ", "e\u0301te\u0301", "日本", "日本語", "😀", "😀 smile", "ß", "ẞ", "İ", "Σας", "ﬀ", "\n",
+		"a\nb", "\t", "\x7f", "\U0010ffff", "0", "12", "-3.5", " 7 ", "1e3", "2020-02-29", "NULL", "nan", "true",
 	}
 )
 

@@ -167,7 +167,8 @@ func firstDifference(q *diffQuery, tarn, duck []cells) string {
 	for i := range min(len(tarn), len(duck)) {
 		for j := range duck[i] {
 			if !sameCell(tarn[i][j], duck[i][j], q.approx[j]) {
-				return fmt.Sprintf("row %d of %d and %d, column %d:\n tarn %.800s\n duck %.800s", i, len(tarn), len(duck), j, tarn[i], duck[i])
+				return fmt.Sprintf("row %d of %d and %d, column %d:\n tarn %.800s\n duck %.800s",
+					i, len(tarn), len(duck), j, tarn[i], duck[i])
 			}
 		}
 	}

@@ -32,7 +32,8 @@ import (
 // of them; TARN_DIFF_ONLY=n asks only question n. A failure names all that it
 // takes to ask it again.
 func TestDifferential(t *testing.T) {
-	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), envInt(t, "TARN_DIFF_QUERIES", diffQueries()), envInt(t, "TARN_DIFF_ONLY", -1)
+	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), envInt(t, "TARN_DIFF_QUERIES", diffQueries()),
+		envInt(t, "TARN_DIFF_ONLY", -1)
 	tables := diffTables(rand.New(rand.NewPCG(uint64(seed), 0)))
 	d := &differ{t: t, tarn: diffNode(t, tables), duck: diffDuck(t, tables), lake: newDiffLake(t, tables)}
 	for i := range queries {
@@ -48,7 +49,8 @@ func TestDifferential(t *testing.T) {
 			}
 		})
 	}
-	t.Logf("%d answers alike, %d errors alike, pruning at work in %d; %d errors in rows that a plan may skip", d.alike, d.refused, d.lake.pruned, d.skipped)
+	t.Logf("%d answers alike, %d errors alike, pruning at work in %d; %d errors in rows that a plan may skip",
+		d.alike, d.refused, d.lake.pruned, d.skipped)
 	if only < 0 && d.lake.pruned*10 < queries {
 		t.Errorf("pruning left out something in %d of %d queries; want a tenth", d.lake.pruned, queries)
 	}
@@ -57,7 +59,8 @@ func TestDifferential(t *testing.T) {
 // TestPruning asks four times as many questions of the scan alone, with and
 // without pruning.
 func TestPruning(t *testing.T) {
-	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), 4*envInt(t, "TARN_DIFF_QUERIES", diffQueries()), envInt(t, "TARN_DIFF_ONLY", -1)
+	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), 4*envInt(t, "TARN_DIFF_QUERIES", diffQueries()),
+		envInt(t, "TARN_DIFF_ONLY", -1)
 	tables := diffTables(rand.New(rand.NewPCG(uint64(seed), 0)))
 	lake := newDiffLake(t, tables)
 	for i := range queries {
@@ -82,7 +85,8 @@ func TestPruning(t *testing.T) {
 // several blocks: the scan by itself, by every tier of kernels, with and
 // without pruning, and DuckDB.
 func TestShapes(t *testing.T) {
-	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), envInt(t, "TARN_DIFF_QUERIES", diffQueries()), envInt(t, "TARN_DIFF_ONLY", -1)
+	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), envInt(t, "TARN_DIFF_QUERIES", diffQueries()),
+		envInt(t, "TARN_DIFF_ONLY", -1)
 	tables := shapeTables(rand.New(rand.NewPCG(uint64(seed), 0)))
 	d := &differ{t: t, duck: diffDuck(t, tables), lake: newDiffLake(t, tables)}
 	checkShapes(t, d.lake)
@@ -100,7 +104,8 @@ func TestShapes(t *testing.T) {
 			}
 		})
 	}
-	t.Logf("%d answers alike, %d errors alike, pruning at work in %d; %d errors in rows that a plan may skip", d.alike, d.refused, d.lake.pruned, d.skipped)
+	t.Logf("%d answers alike, %d errors alike, pruning at work in %d; %d errors in rows that a plan may skip",
+		d.alike, d.refused, d.lake.pruned, d.skipped)
 }
 
 // checkShapes fails if an encoding or an index is nowhere in the segments.
@@ -215,7 +220,12 @@ func diffNode(t *testing.T, tables []*diffTable, sqld ...string) *client.Client 
 	t.Helper()
 	c := testproc.Start(t, "--sqld", cmp.Or(strings.Join(sqld, ""), "none")).Dial()
 	for _, table := range tables {
-		_, err := c.CreateTable(t.Context(), wire.CreateTable{Name: table.name, Fields: diffFields(), PartitionBy: table.partitionBy, SortBy: table.sortBy})
+		_, err := c.CreateTable(t.Context(), wire.CreateTable{
+			Name:        table.name,
+			Fields:      diffFields(),
+			PartitionBy: table.partitionBy,
+			SortBy:      table.sortBy,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

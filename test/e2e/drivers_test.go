@@ -24,8 +24,8 @@ import (
 //  3. It updates row 4 to the values of row 1, and row 1 to nulls.
 //  4. It deletes rows 2 and 3 by all of their values, and row 1 by its id.
 //
-// The test then compares row 4 with literals, to catch errors that writing and reading would cancel out. "make test-drivers"
-// installs the drivers.
+// The test then compares row 4 with literals, to catch errors that writing and reading would cancel out. "make
+// test-drivers" installs the drivers.
 
 const (
 	everyType = `(id INTEGER, bo BOOLEAN, i1 TINYINT, i2 SMALLINT, i4 INTEGER, i8 BIGINT, u8 UBIGINT, f4 REAL, f8 DOUBLE, n DECIMAL(38,10), s VARCHAR, b BLOB,
@@ -52,11 +52,18 @@ func TestDriverPython(t *testing.T) {
 	postgres := "postgresql://ana@" + net.JoinHostPort(servePostgres(t, n)) + "/lake"
 	flight := "grpc://" + net.JoinHostPort(serveClients(t, n, "Arrow Flight SQL", "--flight", "127.0.0.1:0"))
 	for driver, address := range map[string]string{
-		"psycopg2": postgres, "psycopg_text": postgres, "psycopg_binary": postgres, "asyncpg": postgres, "sqlalchemy": postgres,
-		"adbc_postgresql": postgres, "adbc_flightsql": flight,
+		"psycopg2":        postgres,
+		"psycopg_text":    postgres,
+		"psycopg_binary":  postgres,
+		"asyncpg":         postgres,
+		"sqlalchemy":      postgres,
+		"adbc_postgresql": postgres,
+		"adbc_flightsql":  flight,
 	} {
 		t.Run(driver, func(t *testing.T) {
-			withEveryType(t, n, driver, func() { runClient(t, python, "testdata/drivers/every_type.py", driver, address) })
+			withEveryType(t, n, driver, func() {
+				runClient(t, python, "testdata/drivers/every_type.py", driver, address)
+			})
 		})
 	}
 }
@@ -106,12 +113,50 @@ var pgxColumns = []struct {
 	{"n", [3]any{numeric("199900000000"), numeric("-1"), numeric(strings.Repeat("9", 38))}},
 	{"s", [3]any{`it's \ $1 é`, "", "{🦆}\n"}},
 	{"b", [3]any{[]byte{0, 0xff, 0x10, '\\'}, []byte{}, []byte(`\x41`)}},
-	{"d", [3]any{time.Date(2024, 2, 29, 0, 0, 0, 0, time.UTC), time.Date(-43, 3, 15, 0, 0, 0, 0, time.UTC), pgtype.Date{InfinityModifier: pgtype.Infinity, Valid: true}}},
-	{"t", [3]any{pgtype.Time{Microseconds: 25689_500000, Valid: true}, pgtype.Time{Valid: true}, pgtype.Time{Microseconds: 86399_999999, Valid: true}}},
-	{"ts", [3]any{time.Date(2024, 7, 1, 0, 30, 0, 123e6, time.UTC), pgtype.Timestamp{InfinityModifier: pgtype.NegativeInfinity, Valid: true}, time.UnixMicro(-1).UTC()}},
-	{"tz", [3]any{time.UnixMilli(1719786600123), time.Date(1, 1, 1, 0, 0, 0, 0, time.UTC), pgtype.Timestamptz{InfinityModifier: pgtype.Infinity, Valid: true}}},
-	{"iv", [3]any{pgtype.Interval{Days: 2, Microseconds: 11045_500000, Valid: true}, pgtype.Interval{Months: -14, Days: 1, Microseconds: -1, Valid: true}, time.Hour}},
-	{"u", [3]any{"a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11", "00000000-0000-0000-0000-000000000000", "ffffffff-ffff-ffff-ffff-ffffffffffff"}},
+	{
+		"d",
+		[3]any{
+			time.Date(2024, 2, 29, 0, 0, 0, 0, time.UTC), time.Date(-43, 3, 15, 0, 0, 0, 0, time.UTC),
+			pgtype.Date{InfinityModifier: pgtype.Infinity, Valid: true},
+		},
+	},
+	{
+		"t",
+		[3]any{
+			pgtype.Time{Microseconds: 25689_500000, Valid: true},
+			pgtype.Time{Valid: true},
+			pgtype.Time{Microseconds: 86399_999999, Valid: true},
+		},
+	},
+	{
+		"ts",
+		[3]any{
+			time.Date(2024, 7, 1, 0, 30, 0, 123e6, time.UTC),
+			pgtype.Timestamp{InfinityModifier: pgtype.NegativeInfinity, Valid: true}, time.UnixMicro(-1).UTC(),
+		},
+	},
+	{
+		"tz",
+		[3]any{
+			time.UnixMilli(1719786600123), time.Date(1, 1, 1, 0, 0, 0, 0, time.UTC),
+			pgtype.Timestamptz{InfinityModifier: pgtype.Infinity, Valid: true},
+		},
+	},
+	{
+		"iv",
+		[3]any{
+			pgtype.Interval{Days: 2, Microseconds: 11045_500000, Valid: true},
+			pgtype.Interval{Months: -14, Days: 1, Microseconds: -1, Valid: true},
+			time.Hour,
+		},
+	},
+	{
+		"u",
+		[3]any{
+			"a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11", "00000000-0000-0000-0000-000000000000",
+			"ffffffff-ffff-ffff-ffff-ffffffffffff",
+		},
+	},
 	{"j", [3]any{`{"a": [1, "x"]}`, `[]`, `"é"`}},
 	{"li", [3]any{[]pgtype.Int8{{Int64: 1, Valid: true}, {}}, []int64{}, []int64{math.MaxInt64}}},
 	{"ls", [3]any{[]string{`a,"b"`, "NULL"}, []string{}, []string{"", `\`}}},
@@ -121,7 +166,8 @@ var pgxColumns = []struct {
 func TestDriverPgx(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	c, err := pgx.Connect(t.Context(), "postgres://ana@"+net.JoinHostPort(servePostgres(t, n))+"/lake?TimeZone=Europe/Berlin")
+	c, err := pgx.Connect(t.Context(),
+		"postgres://ana@"+net.JoinHostPort(servePostgres(t, n))+"/lake?TimeZone=Europe/Berlin")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,8 +212,10 @@ func TestDriverPgx(t *testing.T) {
 	}
 	for _, format := range []string{"text", "csv"} {
 		var data strings.Builder
-		_, out := c.PgConn().CopyTo(t.Context(), &data, "COPY (DELETE FROM copied RETURNING *) TO STDOUT (FORMAT "+format+")")
-		_, in := c.PgConn().CopyFrom(t.Context(), strings.NewReader(data.String()), "COPY copied FROM STDIN (FORMAT "+format+")")
+		_, out := c.PgConn().CopyTo(t.Context(), &data,
+			"COPY (DELETE FROM copied RETURNING *) TO STDOUT (FORMAT "+format+")")
+		_, in := c.PgConn().CopyFrom(t.Context(), strings.NewReader(data.String()),
+			"COPY copied FROM STDIN (FORMAT "+format+")")
 		if out != nil || in != nil {
 			t.Errorf("COPY in format %s: %v, %v", format, out, in)
 		}
@@ -176,7 +224,8 @@ func TestDriverPgx(t *testing.T) {
 
 	var tokyo time.Time
 	var total pgtype.Numeric
-	err = c.QueryRow(t.Context(), "SELECT $1 AT TIME ZONE 'Asia/Tokyo', n * $2 FROM pgx", time.Unix(0, 0), nil).Scan(&tokyo, &total)
+	err = c.QueryRow(t.Context(), "SELECT $1 AT TIME ZONE 'Asia/Tokyo', n * $2 FROM pgx", time.Unix(0, 0), nil).
+		Scan(&tokyo, &total)
 	if err != nil || tokyo.Hour() != 9 || total.Valid {
 		t.Errorf("got %v, %v, %v; want 09:00 and null", tokyo, total, err)
 	}

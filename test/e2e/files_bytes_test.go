@@ -35,16 +35,21 @@ var readWays = []struct {
 	{"cp", readCopy},
 }
 
-// TestFilesHaveTheirSize reads every tree in every way, now and at an older version. Each way has a new mount, so that no
-// cache answers, and the mounts alternate between two nodes. All must have the same names and bytes.
+// TestFilesHaveTheirSize reads every tree in every way, now and at an older version. Each way has a new mount, so that
+// no cache answers, and the mounts alternate between two nodes. All must have the same names and bytes.
 func TestFilesHaveTheirSize(t *testing.T) {
 	t.Parallel()
 	testproc.RequireFUSE(t)
 	cluster := testproc.StartCluster(t, 3, "--merge", "off")
 	n := cluster.Lake
 	c := cluster.Dial()
-	table := sampleTable{name: "t", partitionBy: "truncate(100000, id)", rows: blockRows + 500, changes: []string{"load"},
-		columns: "small_i int32, few_s string, gaps_s string, few_l list<string>"}
+	table := sampleTable{
+		name:        "t",
+		partitionBy: "truncate(100000, id)",
+		rows:        blockRows + 500,
+		changes:     []string{"load"},
+		columns:     "small_i int32, few_s string, gaps_s string, few_l list<string>",
+	}
 	if testing.Short() {
 		table.rows = 1500
 	}
@@ -53,7 +58,10 @@ func TestFilesHaveTheirSize(t *testing.T) {
 	old := newestCommit(t, c, "t")
 	before := readTrees(t, n.Mount(), 0)
 
-	for _, change := range []string{"DELETE FROM %s WHERE id %% 7 = 0 AND id < 66100", "widen|small_i|string", "drop|gaps_s", "add|d date", "rename|few_s|few_t"} {
+	for _, change := range []string{
+		"DELETE FROM %s WHERE id %% 7 = 0 AND id < 66100", "widen|small_i|string", "drop|gaps_s", "add|d date",
+		"rename|few_s|few_t",
+	} {
 		table.change(n, change)
 	}
 	table.load(t, c, 200_000, 10)
@@ -95,7 +103,8 @@ func readTrees(t *testing.T, root string, way int) map[string]string {
 	return files
 }
 
-// readSized reads a file, and compares its length with stat before and afterwards: the kernel lowers the size after a short read.
+// readSized reads a file, and compares its length with stat before and afterwards: the kernel lowers the size after a
+// short read.
 func readSized(t *testing.T, path string, way int) ([]byte, error) {
 	before, err := os.Stat(path)
 	if err != nil {
@@ -118,7 +127,8 @@ func readSized(t *testing.T, path string, way int) ([]byte, error) {
 	return data, err
 }
 
-// preadBackwards reads from the end to the start, in pieces that fit no page. O_DIRECT passes them to the mount as they are.
+// preadBackwards reads from the end to the start, in pieces that fit no page. O_DIRECT passes them to the mount as they
+// are.
 func preadBackwards(_ *testing.T, cached *os.File, size int64) ([]byte, error) {
 	f, err := os.OpenFile(cached.Name(), os.O_RDONLY|syscall.O_DIRECT, 0)
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// cellTable has the rows that a reader returned, by column. Two cells are equal if they have exactly the same value, whatever
-// width or unit the reader chose. testdata/files/readers.mjs writes the same texts.
+// cellTable has the rows that a reader returned, by column. Two cells are equal if they have exactly the same value,
+// whatever width or unit the reader chose. testdata/files/readers.mjs writes the same texts.
 //
 //	integer, decimal   -12.5
 //	float              f and its bits as a float64, so the sign of zero counts; NaN
@@ -64,7 +64,9 @@ func (c *cellTable) byID() []int {
 	for i := range order {
 		order[i] = i
 	}
-	slices.SortFunc(order, func(a, b int) int { return cmp.Or(len(ids[a])-len(ids[b]), strings.Compare(ids[a], ids[b])) })
+	slices.SortFunc(order, func(a, b int) int {
+		return cmp.Or(len(ids[a])-len(ids[b]), strings.Compare(ids[a], ids[b]))
+	})
 	return order
 }
 
@@ -81,11 +83,14 @@ func (c *cellTable) differences(want *cellTable, equal func(got, want string) bo
 	wantOrder := want.byID()
 	for _, name := range slices.Sorted(maps.Keys(want.Columns)) {
 		if len(c.Columns[name]) != len(wantOrder) || len(gotOrder) != len(wantOrder) {
-			return map[string]string{wholeTable: fmt.Sprintf("%d rows of %s; want %d", len(c.Columns[name]), name, len(wantOrder))}
+			return map[string]string{
+				wholeTable: fmt.Sprintf("%d rows of %s; want %d", len(c.Columns[name]), name, len(wantOrder)),
+			}
 		}
 		for i, row := range wantOrder {
 			if got := c.Columns[name][gotOrder[i]]; !equal(got, want.Columns[name][row]) {
-				found[name] = fmt.Sprintf("id %s has %.200s; want %.200s", want.Columns["id"][row], got, want.Columns[name][row])
+				found[name] = fmt.Sprintf("id %s has %.200s; want %.200s",
+					want.Columns["id"][row], got, want.Columns[name][row])
 				break
 			}
 		}

@@ -13,17 +13,32 @@ type readerLimit struct {
 	columns string // TABLE.COLUMN, or TABLE.* if the reader rejects the file
 	reason  string
 
-	// reduce removes from a cell what the reader loses. With it, the columns are only examples: all columns of all tables
-	// are compared after it. Without it, the columns are not compared.
+	// reduce removes from a cell what the reader loses. With it, the columns are only examples: all columns of all
+	// tables are compared after it. Without it, the columns are not compared.
 	reduce func(cell string) string
 }
 
 var readerLimits = []readerLimit{
 	{readers: "parquet-go", columns: "halves.f16 halves.l", reason: "it has no float16, and returns the two bytes"},
 
-	{readers: "clickhouse clickhouse-ipc", columns: "instants.us", reason: "every timestamp has a zone", reduce: withoutZones},
-	{readers: "clickhouse clickhouse-ipc", columns: "lists.i maps.s", reason: "lists and maps are empty instead of null", reduce: emptyAsNull},
-	{readers: "clickhouse", columns: "structs.s", reason: "a struct has null fields instead of being null", reduce: hollowAsNull},
+	{
+		readers: "clickhouse clickhouse-ipc",
+		columns: "instants.us",
+		reason:  "every timestamp has a zone",
+		reduce:  withoutZones,
+	},
+	{
+		readers: "clickhouse clickhouse-ipc",
+		columns: "lists.i maps.s",
+		reason:  "lists and maps are empty instead of null",
+		reduce:  emptyAsNull,
+	},
+	{
+		readers: "clickhouse",
+		columns: "structs.s",
+		reason:  "a struct has null fields instead of being null",
+		reduce:  hollowAsNull,
+	},
 
 	{readers: "spark", columns: "halves.*", reason: "it has no float16"},
 	{readers: "spark", columns: "uuids.* wider_uuids.*", reason: "it has no UUID"},
@@ -74,7 +89,9 @@ func identical(got, want string) bool { return got == want }
 
 // equalFor returns the comparison of cells for a reader.
 func equalFor(reader string) func(got, want string) bool {
-	limits := slices.DeleteFunc(slices.Clone(readerLimits), func(l readerLimit) bool { return l.reduce == nil || !l.concerns(reader) })
+	limits := slices.DeleteFunc(slices.Clone(readerLimits), func(l readerLimit) bool {
+		return l.reduce == nil || !l.concerns(reader)
+	})
 	return func(got, want string) bool {
 		for i := 0; got != want && i < len(limits); i++ {
 			got = limits[i].reduce(got)

@@ -16,7 +16,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-// TestFilesWithManyReaders reads 64 files at once, 16 of each format. The memory of the mount stays within its limit and 64 MiB.
+// TestFilesWithManyReaders reads 64 files at once, 16 of each format. The memory of the mount stays within its limit
+// and 64 MiB.
 func TestFilesWithManyReaders(t *testing.T) {
 	kit.Long(t) // the files must be several times larger than the memory of a mount
 	t.Parallel()
@@ -38,7 +39,8 @@ func TestFilesWithManyReaders(t *testing.T) {
 		t.Fatalf("%d files with %d MiB are too few to exceed the limit", len(paths), read>>20)
 	}
 
-	// The kernel has no peak of anonymous memory alone. The rest is the pages of the program, which stay once they are read.
+	// The kernel has no peak of anonymous memory alone. The rest is the pages of the program, which stay once they are
+	// read.
 	peak := testproc.MemoryBytes(t, pid, "VmHWM") - testproc.MemoryBytes(t, pid, "RssFile")
 	t.Logf("%d readers of %d MiB: a peak of %d MiB with a limit of %d MiB", len(paths), read>>20, peak>>20, limit>>20)
 	if peak > limit+overhead {

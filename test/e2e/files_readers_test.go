@@ -51,7 +51,8 @@ var fileReaders = []fileReader{
 type readJob struct {
 	Dir   string   `json:"dir"`
 	Files []string `json:"files"` // below Dir, for readers that take single files
-	Out   string   `json:"out"`   // a script writes Out.error, Out.json (a cellTable), or the Arrow streams Out.*.arrows
+	// a script writes Out.error, Out.json (a cellTable), or the Arrow streams Out.*.arrows
+	Out string `json:"out"`
 }
 
 // start returns the function that gives the result of each of the jobs.
@@ -183,7 +184,8 @@ func readWithDuckDB(job readJob) (*cellTable, error) {
 	}
 	defer db.Close()
 
-	const options = "FORMAT parquet, COMPRESSION uncompressed, DICTIONARY_SIZE_LIMIT 0" // its dictionaries take -0.0 for 0.0
+	// its dictionaries take -0.0 for 0.0
+	const options = "FORMAT parquet, COMPRESSION uncompressed, DICTIONARY_SIZE_LIMIT 0"
 	_, err = db.Exec(fmt.Sprintf("COPY (FROM %s) TO %s (%s)", duckFiles(job.Dir), duckText(job.Out), options))
 	if err != nil {
 		return nil, err

@@ -20,7 +20,8 @@ type sampleTable struct {
 	changes     []string // after that: "load", SQL with %s for the table, or the arguments of tarn table alter
 }
 
-// typeTables have every type. Types that some reader rejects have a table of their own, because it rejects the whole file.
+// typeTables have every type. Types that some reader rejects have a table of their own, because it rejects the whole
+// file.
 var typeTables = []sampleTable{
 	{name: "numbers", columns: `b bool, i8 tinyint, i16 int16, i32 int32, i64 int64, u8 uint8, u16 uint16, u32 uint32, u64 uint64,
 		f32 float32, f64 float64, full_b bool not null, full_i32 int32 not null, full_f64 float64 not null, none_i64 int64, none_b bool,
@@ -45,45 +46,91 @@ var typeTables = []sampleTable{
 		ll list<list<int64>>, d list<decimal(20,2)>, t list<timestamp[s]>, ls list<struct<a: int16, s: string>>`},
 	{name: "structs", columns: `s struct<a: int64, s: string, b: bool>, full_s struct<a: uint32> not null, none_s struct<a: tinyint, s: string>,
 		deep struct<l: list<struct<x: binary, l: list<date>>>, s: struct<d: decimal(5,1), f: float32>>`},
-	{name: "maps", columns: "s map<string, int64>, i map<int32, string>, l map<string, list<string>>, m map<string, map<int64, struct<a: float64>>>"},
+	{
+		name: "maps",
+		columns: "s map<string, int64>, i map<int32, string>, l map<string, list<string>>, m map<string, map<int64, " +
+			"struct<a: float64>>>",
+	},
 	{name: "one_row", columns: "s string, few_s string, l list<int32>", rows: 1},
-	{name: "partitions", columns: "country string, i int32, s string", partitionBy: "country", changes: []string{"load"}},
+	{
+		name:        "partitions",
+		columns:     "country string, i int32, s string",
+		partitionBy: "country",
+		changes:     []string{"load"},
+	},
 }
 
 // changedTables have segments from before and after each kind of change.
 var changedTables = []sampleTable{
 	{name: "added", columns: "s string", changes: []string{
-		"add|i int32", "add|few_s string", "load", "add|l list<string>", "add|st struct<a: int64, s: string>", "add|b bool", "add|d decimal(20,2)", "load", "add|last string"}},
-	{name: "dropped", columns: "a string, l list<int32>, b int64, c string", changes: []string{"drop|a", "load", "drop|l", "drop|b", "add|b string", "load"}},
-	{name: "renamed", columns: "a string, b int32, l list<string>", changes: []string{"rename|a|x", "rename|b|a", "load", "rename|x|b", "rename|l|größe m"}},
-	widened("wider_numbers", "tinyint>int16", "tinyint>int64", "int16>int32", "int32>int64", "uint8>uint16", "uint8>int16", "uint16>uint32", "uint32>int64",
-		"uint32>uint64", "float16>float32", "float16>float64", "float32>float64", "int16>float32", "int32>float64", "small int64>float64",
+		"add|i int32", "add|few_s string", "load", "add|l list<string>", "add|st struct<a: int64, s: string>",
+		"add|b bool", "add|d decimal(20,2)", "load", "add|last string"}},
+	{
+		name:    "dropped",
+		columns: "a string, l list<int32>, b int64, c string",
+		changes: []string{"drop|a", "load", "drop|l", "drop|b", "add|b string", "load"},
+	},
+	{
+		name:    "renamed",
+		columns: "a string, b int32, l list<string>",
+		changes: []string{"rename|a|x", "rename|b|a", "load", "rename|x|b", "rename|l|größe m"},
+	},
+	widened("wider_numbers", "tinyint>int16", "tinyint>int64", "int16>int32", "int32>int64", "uint8>uint16",
+		"uint8>int16", "uint16>uint32", "uint32>int64",
+		"uint32>uint64", "float16>float32", "float16>float64", "float32>float64", "int16>float32", "int32>float64",
+		"small int64>float64",
 		"tinyint>int32>decimal(12,2)>string"),
-	widened("wider_decimals", "decimal(5,2)>decimal(9,2)", "decimal(9,2)>decimal(18,2)", "decimal(18,2)>decimal(38,2)", "decimal(9,2)>decimal(20,6)",
+	widened("wider_decimals", "decimal(5,2)>decimal(9,2)", "decimal(9,2)>decimal(18,2)", "decimal(18,2)>decimal(38,2)",
+		"decimal(9,2)>decimal(20,6)",
 		"int32>decimal(12,2)", "uint64>decimal(20,0)", "small int64>decimal(9,2)", "decimal(9,0)>float64"),
 	widened("wider_hundreds", "decimal(5,-2)>decimal(12,-2)"),
-	widened("wider_instants", "date>timestamp[s]", "date>timestamp[us]", "timestamp[s]>timestamp[ms]", "timestamp[ms, UTC]>timestamp[us, UTC]",
+	widened("wider_instants", "date>timestamp[s]", "date>timestamp[us]", "timestamp[s]>timestamp[ms]",
+		"timestamp[ms, UTC]>timestamp[us, UTC]",
 		"duration[s]>duration[ms]"),
 	widened("wider_nanos", "timestamp[us]>timestamp[ns]"),
 	widened("wider_times", "time[s]>time[ms]", "time[ms]>time[us]", "time[s]>time[ns]"),
 	widened("wider_uuids", "fixed[16]>uuid"),
-	widened("as_text", "bool>string", "int64>string", "few int32>string", "uint64>string", "float16>string", "float64>string", "decimal(20,4)>string",
+	widened("as_text", "bool>string", "int64>string", "few int32>string", "uint64>string", "float16>string",
+		"float64>string", "decimal(20,4)>string",
 		"uuid>string", "date>string", "time[ms]>string", "timestamp[ns, UTC]>string", "duration[us]>string"),
-	{name: "wider_nested", columns: "l list<int16>, t list<int32>, s struct<a: int32, s: string>, ls list<struct<a: date>>, m map<int32, float32>", changes: []string{
-		"widen|l|list<int64>", "widen|t|list<string>", "widen|s|struct<n: list<string>, s: string, a: decimal(12,2)>", "load",
-		"widen|ls|list<struct<z: string, a: timestamp[ms]>>", "widen|m|map<string, float64>", "load"}},
-	{name: "deleted", columns: "i int32, s string, few_s string, l list<string>, st struct<a: bool, s: string>", changes: []string{
-		"load", "load", "DELETE FROM %s WHERE id %% 3 = 0 AND id < 600", "DELETE FROM %s WHERE id > 300 AND id < 600", "DELETE FROM %s WHERE i IS NULL"}},
+	{
+		name: "wider_nested",
+		columns: "l list<int16>, t list<int32>, s struct<a: int32, s: string>, ls list<struct<a: " +
+			"date>>, m map<int32, float32>",
+		changes: []string{
+			"widen|l|list<int64>", "widen|t|list<string>",
+			"widen|s|struct<n: list<string>, s: string, a: decimal(12,2)>", "load",
+			"widen|ls|list<struct<z: string, a: timestamp[ms]>>", "widen|m|map<string, float64>", "load"},
+	},
+	{
+		name:    "deleted",
+		columns: "i int32, s string, few_s string, l list<string>, st struct<a: bool, s: string>",
+		changes: []string{
+			"load", "load", "DELETE FROM %s WHERE id %% 3 = 0 AND id < 600",
+			"DELETE FROM %s WHERE id > 300 AND id < 600", "DELETE FROM %s WHERE i IS NULL"},
+	},
 	{name: "updated", columns: "country string, i int32, few_s string", partitionBy: "country", changes: []string{
-		"UPDATE %s SET few_s = 'new', i = NULL WHERE id %% 4 = 1", "UPDATE %s SET country = 'FR' WHERE id < 20", "widen|i|int64", "add|s string", "load"}},
+		"UPDATE %s SET few_s = 'new', i = NULL WHERE id %% 4 = 1", "UPDATE %s SET country = 'FR' WHERE id < 20",
+		"widen|i|int64", "add|s string", "load"}},
 }
 
 // largeTables have several blocks. The short form leaves them out.
 var largeTables = []sampleTable{
 	{name: "blocks", columns: "drifting_s string, few_l list<string>", rows: blockRows + 1001},
-	{name: "more_blocks", columns: "b bool, small_d decimal(12,2), s string, few_s string, drifting_s string, gaps_s string, few_l list<string>", rows: 2*blockRows + 1001},
-	{name: "changed_blocks", columns: "small_i int16, few_s string, drifting_s string", rows: 2*blockRows + 1001, changes: []string{
-		fmt.Sprintf("DELETE FROM %%s WHERE id < %d OR id %%%% 5 = 0", blockRows), "widen|small_i|string", "add|l list<int32>"}},
+	{
+		name: "more_blocks",
+		columns: "b bool, small_d decimal(12,2), s string, few_s string, drifting_s string, gaps_s string, " +
+			"few_l list<string>",
+		rows: 2*blockRows + 1001,
+	},
+	{
+		name:    "changed_blocks",
+		columns: "small_i int16, few_s string, drifting_s string",
+		rows:    2*blockRows + 1001,
+		changes: []string{
+			fmt.Sprintf("DELETE FROM %%s WHERE id < %d OR id %%%% 5 = 0", blockRows), "widen|small_i|string",
+			"add|l list<int32>"},
+	},
 }
 
 // decimalsOfEveryPrecision returns a column for each number of digits, on which the width in Parquet depends.
@@ -121,7 +168,9 @@ func widened(name string, sequences ...string) sampleTable {
 // create makes the table with its first rows, and applies its changes.
 func (s sampleTable) create(t *testing.T, n *testproc.Lake, c *client.Client) {
 	t.Helper()
-	args := []string{"table", "create", s.name, "--schema", "id int64 not null, " + strings.Join(strings.Fields(s.columns), " ")}
+	args := []string{
+		"table", "create", s.name, "--schema", "id int64 not null, " + strings.Join(strings.Fields(s.columns), " "),
+	}
 	if s.partitionBy != "" {
 		args = append(args, "--partition-by", s.partitionBy)
 	}

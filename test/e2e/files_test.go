@@ -23,8 +23,8 @@ type sampleLake struct {
 	want    map[string]*cellTable // the same rows, by table
 }
 
-// TestFilesInEveryReader compares what each reader finds in the mount with the rows of tarn scan, for every type and after
-// every kind of change. The readers of Python and JavaScript need "make test-files".
+// TestFilesInEveryReader compares what each reader finds in the mount with the rows of tarn scan, for every type and
+// after every kind of change. The readers of Python and JavaScript need "make test-files".
 func TestFilesInEveryReader(t *testing.T) {
 	t.Parallel()
 	testproc.RequireFUSE(t)
@@ -40,7 +40,11 @@ func TestFilesInEveryReader(t *testing.T) {
 }
 
 func startSampleLake(t *testing.T) *sampleLake {
-	l := &sampleLake{tables: slices.Concat(typeTables, changedTables), answers: t.TempDir(), want: map[string]*cellTable{}}
+	l := &sampleLake{
+		tables:  slices.Concat(typeTables, changedTables),
+		answers: t.TempDir(),
+		want:    map[string]*cellTable{},
+	}
 	if !testing.Short() {
 		l.tables = append(l.tables, largeTables...)
 	}
@@ -132,14 +136,18 @@ func (l *sampleLake) checkReader(t *testing.T, r fileReader, controls string) {
 
 	read := r.start(t, jobs)
 	for _, table := range l.tables {
-		checkRows(t, table.name, l.differences(table, read, ours[table.name], equalFor(r.name)), limitsOf(r.name, table.name))
+		checkRows(
+			t, table.name, l.differences(table, read, ours[table.name], equalFor(r.name)), limitsOf(r.name, table.name),
+		)
 		if job, ok := theirs[table.name]; ok {
 			checkLimits(t, table.name, l.differences(table, read, job, identical), limitsOf(r.name, table.name))
 		}
 	}
 }
 
-func (l *sampleLake) differences(table sampleTable, read func(readJob) (*cellTable, error), job readJob, equal func(got, want string) bool) map[string]string {
+func (l *sampleLake) differences(
+	table sampleTable, read func(readJob) (*cellTable, error), job readJob, equal func(got, want string) bool,
+) map[string]string {
 	got, err := read(job)
 	if err != nil {
 		return map[string]string{wholeTable: fmt.Sprintf("%.500v", err)}
@@ -167,13 +175,14 @@ func checkLimits(t *testing.T, table string, differences map[string]string, limi
 	t.Helper()
 	for column, l := range limits {
 		if differences[column] == "" {
-			t.Errorf("%s.%s: the limit %q does not show in a file of pyarrow, whose differences are %q", table, column, l.reason, differences)
+			t.Errorf("%s.%s: the limit %q does not show in a file of pyarrow, whose differences are %q",
+				table, column, l.reason, differences)
 		}
 	}
 }
 
-// checkTypes compares the types that DuckDB finds in the mount with those in the Parquet file of tarn scan. Equal values
-// can still differ in their meaning, as a time of day with and without a zone does.
+// checkTypes compares the types that DuckDB finds in the mount with those in the Parquet file of tarn scan. Equal
+// values can still differ in their meaning, as a time of day with and without a zone does.
 func (l *sampleLake) checkTypes(t *testing.T) {
 	db := openDuck(t)
 	types := func(from string) []string {
@@ -204,20 +213,22 @@ func openDuck(t *testing.T) *sql.DB {
 	return db
 }
 
-// checkFilters lets DuckDB look for the least and the greatest value and the nulls of each column. It skips row groups by their
-// statistics, so it finds fewer rows in the files than in a copy if those are wrong.
+// checkFilters lets DuckDB look for the least and the greatest value and the nulls of each column. It skips row groups
+// by their statistics, so it finds fewer rows in the files than in a copy if those are wrong.
 func (l *sampleLake) checkFilters(t *testing.T) {
 	kit.Long(t)
 	db := openDuck(t)
 	for _, table := range l.tables {
 		files := duckFiles(treeDir(l.mount, "parquet", table.name))
 		execute(t, db, "CREATE OR REPLACE TABLE copied AS FROM "+files)
-		for _, column := range texts(t, db, `SELECT column_name FROM (DESCRIBE copied) WHERE NOT regexp_matches(column_type, '\[|STRUCT|MAP')`) {
+		for _, column := range texts(t, db,
+			`SELECT column_name FROM (DESCRIBE copied) WHERE NOT regexp_matches(column_type, '\[|STRUCT|MAP')`) {
 			execute(t, db, fmt.Sprintf(`SET VARIABLE ends = (SELECT [min(%q), max(%[1]q)] FROM copied)`, column))
 			got := texts(t, db, countEnds(files, column))
 			want := texts(t, db, countEnds("copied", column))
 			if !slices.Equal(got, want) {
-				t.Errorf("%s.%s: %s rows have the least value, the greatest one and null; want %s", table.name, column, got, want)
+				t.Errorf("%s.%s: %s rows have the least value, the greatest one and null; want %s",
+					table.name, column, got, want)
 			}
 		}
 	}
@@ -251,7 +262,8 @@ func (l *sampleLake) checkText(t *testing.T, format string) {
 	}
 }
 
-// textRecords splits a text into its records, each with its line end. Only CSV has a header, and line ends inside quotes.
+// textRecords splits a text into its records, each with its line end. Only CSV has a header, and line ends inside
+// quotes.
 func textRecords(format, text string) (header string, records []string) {
 	quoted := false
 	for line := range strings.Lines(text) {

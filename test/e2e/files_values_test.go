@@ -130,7 +130,9 @@ func (m *sampler) appendScalar(b array.Builder) {
 	case *array.BooleanBuilder:
 		b.Append(m.IntN(2) == 0)
 	case *array.Float16Builder:
-		b.Append(float16.FromBits(extremeOr(m, uint16(m.IntN(0x7c00)), 0, 0x8000, 1, 0x7bff, 0xfbff, 0x7c00, 0xfc00, 0x7e00)))
+		b.Append(float16.FromBits(extremeOr(
+			m, uint16(m.IntN(0x7c00)), 0, 0x8000, 1, 0x7bff, 0xfbff, 0x7c00, 0xfc00, 0x7e00,
+		)))
 	case *array.Float32Builder:
 		b.Append(float32(m.float(math.SmallestNonzeroFloat32, math.MaxFloat32)))
 	case *array.Float64Builder:
@@ -228,7 +230,8 @@ func (m *sampler) between(least, most int64) int64 {
 func (m *sampler) between100(least int64) int64 { return max(least, m.Int64N(200)-100) }
 
 func (m *sampler) float(smallest, largest float64) float64 {
-	return extremeOr(m, m.NormFloat64()*1e3, math.NaN(), 0, math.Copysign(0, -1), math.Inf(1), math.Inf(-1), smallest, largest, -largest, 0.1)
+	return extremeOr(m, m.NormFloat64()*1e3, math.NaN(), 0, math.Copysign(0, -1), math.Inf(1), math.Inf(-1), smallest,
+		largest, -largest, 0.1)
 }
 
 func (m *sampler) decimal(digits int32) decimal128.Num {
@@ -244,7 +247,9 @@ func (m *sampler) decimal(digits int32) decimal128.Num {
 	return extremeOr(m, ordinary, most, most.Negate(), decimal128.Num{}, decimal128.FromI64(-1))
 }
 
-var oddTexts = []string{"", "plain", "größe 日本語 🦆", `a "quote", a comma`, "two\nlines\r\n", " ", "null", "\x00\t\\", "\U0010ffff"}
+var oddTexts = []string{
+	"", "plain", "größe 日本語 🦆", `a "quote", a comma`, "two\nlines\r\n", " ", "null", "\x00\t\\", "\U0010ffff",
+}
 
 func (m *sampler) text() string {
 	if m.style != "long" {

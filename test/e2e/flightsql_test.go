@@ -32,16 +32,19 @@ func TestFlightSQL(t *testing.T) {
 	defer c.Close()
 	f := flightClient{t, c}
 
-	f.want("1 c1\n4 c1\n7 c1\n", f.info(c.Execute(t.Context(), "SELECT o.id, name FROM orders o JOIN shop.customers c ON o.customer = c.id WHERE c.id = 1 ORDER BY 1")))
+	f.want("1 c1\n4 c1\n7 c1\n", f.info(c.Execute(t.Context(),
+		"SELECT o.id, name FROM orders o JOIN shop.customers c ON o.customer = c.id WHERE c.id = 1 ORDER BY 1")))
 	rows, err := c.ExecuteUpdate(t.Context(), "INSERT INTO orders VALUES (10, 1), (11, 2)")
 	if rows != 2 || err != nil {
 		t.Errorf("INSERT: %d rows, %v; want 2", rows, err)
 	}
 	f.want("7 1\n", f.info(c.Execute(t.Context(), "UPDATE orders SET customer = 1 WHERE id = 7 RETURNING *")))
-	if rows, err := c.ExecuteUpdate(t.Context(), "UPDATE orders SET customer = 2 WHERE id IN (2, 5) RETURNING id"); rows != 2 || err != nil {
+	if rows, err := c.ExecuteUpdate(t.Context(),
+		"UPDATE orders SET customer = 2 WHERE id IN (2, 5) RETURNING id"); rows != 2 || err != nil {
 		t.Errorf("UPDATE … RETURNING: %d rows, %v; want 2", rows, err)
 	}
-	f.want("lake public orders TABLE\nlake shop customers TABLE\n", f.info(c.GetTables(t.Context(), &flightsql.GetTablesOpts{})))
+	f.want("lake public orders TABLE\nlake shop customers TABLE\n",
+		f.info(c.GetTables(t.Context(), &flightsql.GetTablesOpts{})))
 	f.want("lake public\nlake shop\n", f.info(c.GetDBSchemas(t.Context(), &flightsql.GetDBSchemasOpts{})))
 	_, err = c.Execute(t.Context(), "SELECT * FROM nosuch")
 	if err == nil || !strings.Contains(err.Error(), `table "nosuch" does not exist`) {
@@ -60,9 +63,11 @@ func TestFlightSQL(t *testing.T) {
 	p.SetParameters(values.NewRecordBatch())
 	f.want("2\n", f.info(p.Execute(t.Context())))
 
-	n.Tarn("query", "CREATE TABLE shop.items (n BIGINT CHECK (n > 0), state VARCHAR DEFAULT 'new', PRIMARY KEY (state, n))")
+	n.Tarn("query",
+		"CREATE TABLE shop.items (n BIGINT CHECK (n > 0), state VARCHAR DEFAULT 'new', PRIMARY KEY (state, n))")
 	items := flightsql.TableRef{DBSchema: new("shop"), Table: "items"}
-	f.want("lake shop items state 1 items_pkey\nlake shop items n 2 items_pkey\n", f.info(c.GetPrimaryKeys(t.Context(), items)))
+	f.want("lake shop items state 1 items_pkey\nlake shop items n 2 items_pkey\n",
+		f.info(c.GetPrimaryKeys(t.Context(), items)))
 	f.want("", f.info(c.GetPrimaryKeys(t.Context(), flightsql.TableRef{DBSchema: new("public"), Table: "items"})))
 
 	if err := f.ingest(items, 1); err != nil {
@@ -141,7 +146,9 @@ func (f flightClient) want(want string, info *flight.FlightInfo) {
 
 // ingest appends values of the column n to a table.
 func (f flightClient) ingest(table flightsql.TableRef, values ...int64) error {
-	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}, nil))
+	b := array.NewRecordBuilder(
+		memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}, nil),
+	)
 	b.Field(0).(*array.Int64Builder).AppendValues(values, nil)
 	rows, err := array.NewRecordReader(b.Schema(), []arrow.RecordBatch{b.NewRecordBatch()})
 	if err != nil {
@@ -149,8 +156,13 @@ func (f flightClient) ingest(table flightsql.TableRef, values ...int64) error {
 	}
 
 	appends := &flightsql.TableDefinitionOptions{
-		IfNotExist: flightsql.TableDefinitionOptionsTableNotExistOptionFail, IfExists: flightsql.TableDefinitionOptionsTableExistsOptionAppend,
+		IfNotExist: flightsql.TableDefinitionOptionsTableNotExistOptionFail,
+		IfExists:   flightsql.TableDefinitionOptionsTableExistsOptionAppend,
 	}
-	_, err = f.ExecuteIngest(f.t.Context(), rows, &flightsql.ExecuteIngestOpts{TableDefinitionOptions: appends, Schema: table.DBSchema, Table: table.Table})
+	_, err = f.ExecuteIngest(f.t.Context(), rows, &flightsql.ExecuteIngestOpts{
+		TableDefinitionOptions: appends,
+		Schema:                 table.DBSchema,
+		Table:                  table.Table,
+	})
 	return err
 }

@@ -199,7 +199,8 @@ func TestAvroFiles(t *testing.T) {
 	n.Tarn("ingest", "airline", filepath.Join(dir, "events", "airlineStats_data.avro"), "--create")
 	n.WantQuery("SELECT count(*) FROM airline", "9746")
 	for _, name := range []string{"syncInMeta.avro", "test.avro12", "weather-sorted.avro"} {
-		r := n.Try("ingest", "other_"+strings.NewReplacer(".", "_", "-", "_").Replace(name), filepath.Join(dir, "avro", name), "--create", "--format", "avro")
+		r := n.Try("ingest", "other_"+strings.NewReplacer(".", "_", "-", "_").Replace(name),
+			filepath.Join(dir, "avro", name), "--create", "--format", "avro")
 		if r.Status != 0 {
 			wantRefusal(t, n, r, name, "none")
 		}
@@ -211,7 +212,8 @@ func TestGithubEvents(t *testing.T) {
 	path := kit.Data(t, "formats", "events", "githubEvents.json")
 	n := testproc.Start(t)
 	n.Tarn("ingest", "events", path, "--create", "--format", "ndjson")
-	want := duck(t, "SELECT type, count(*) FROM read_json('"+path+"', format='newline_delimited') GROUP BY type ORDER BY type")
+	want := duck(t,
+		"SELECT type, count(*) FROM read_json('"+path+"', format='newline_delimited') GROUP BY type ORDER BY type")
 	n.WantQuery("SELECT type, count(*) FROM events GROUP BY type ORDER BY type", strings.Join(want, "\n"))
 }
 

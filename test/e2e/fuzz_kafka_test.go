@@ -26,7 +26,10 @@ func (f *fuzzer) kafkaSend(ctx context.Context, req kmsg.Request, times int) {
 	v := f.anyone()
 	frames := kmsg.NewRequestFormatter()
 	frame := func(r kmsg.Request) []byte { return frames.AppendRequest(nil, r, 1) }
-	data := net.Buffers{frame(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}), frame(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00u\x00" + v.Token)})}
+	data := net.Buffers{
+		frame(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}),
+		frame(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00u\x00" + v.Token)}),
+	}
 	request := f.sometimesDamaged(frame(req))
 	for range times {
 		data = append(data, request)
@@ -80,13 +83,20 @@ func (f *fuzzer) fill(v reflect.Value, elements int) {
 	}
 }
 
-// bombs returns batches in several compressions: just under and far over the limit of 16 MiB, and with many empty records or headers.
+// bombs returns batches in several compressions: just under and far over the limit of 16 MiB, and with many empty
+// records or headers.
 var bombs = sync.OnceValue(func() (all [][]byte) {
 	z, _ := zstd.NewWriter(nil) // it has no options
-	for _, shape := range []struct{ records, valueBytes, headers int }{{1, 15 << 20, 0}, {1, 128 << 20, 0}, {300_000, 0, 0}, {1, 0, 1 << 20}, {100, 100, 1}} {
+	for _, shape := range []struct{ records, valueBytes, headers int }{
+		{1, 15 << 20, 0}, {1, 128 << 20, 0}, {300_000, 0, 0}, {1, 0, 1 << 20}, {100, 100, 1},
+	} {
 		var records []byte
 		for i := range shape.records {
-			r := kmsg.Record{OffsetDelta: int32(i), Value: make([]byte, shape.valueBytes), Headers: make([]kmsg.Header, shape.headers)}
+			r := kmsg.Record{
+				OffsetDelta: int32(i),
+				Value:       make([]byte, shape.valueBytes),
+				Headers:     make([]kmsg.Header, shape.headers),
+			}
 			body := r.AppendTo(nil)[1:]
 			records = append(binary.AppendVarint(records, int64(len(body))), body...)
 		}
@@ -94,9 +104,20 @@ var bombs = sync.OnceValue(func() (all [][]byte) {
 		w := gzip.NewWriter(&gzipped)
 		_, _ = w.Write(records) // into memory
 		w.Close()
-		for compression, body := range [][]byte{1: gzipped.Bytes(), 2: snappy.Encode(nil, records), 4: z.EncodeAll(records, nil)} {
+		for compression, body := range [][]byte{
+			1: gzipped.Bytes(),
+			2: snappy.Encode(nil, records),
+			4: z.EncodeAll(records, nil),
+		} {
 			if body != nil {
-				b := kmsg.RecordBatch{Magic: 2, Attributes: int16(compression), LastOffsetDelta: int32(shape.records - 1), NumRecords: int32(shape.records), ProducerID: -1, Records: body}
+				b := kmsg.RecordBatch{
+					Magic:           2,
+					Attributes:      int16(compression),
+					LastOffsetDelta: int32(shape.records - 1),
+					NumRecords:      int32(shape.records),
+					ProducerID:      -1,
+					Records:         body,
+				}
 				all = append(all, b.AppendTo(nil))
 			}
 		}
@@ -109,14 +130,22 @@ func (f *fuzzer) kafkaProduce(ctx context.Context) {
 	batch := bytes.Clone(f.sometimesDamaged(one(f, bombs()...)))
 	binary.BigEndian.PutUint32(batch[8:], uint32(len(batch)-12))
 	binary.BigEndian.PutUint32(batch[17:], crc32.Checksum(batch[21:], crc32.MakeTable(crc32.Castagnoli)))
-	f.kafkaSend(ctx, &kmsg.ProduceRequest{Version: 8, Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{
-		{Topic: fuzzTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
-	}}, 1+f.pick(2<<f.pick(4)))
+	f.kafkaSend(ctx,
+		&kmsg.ProduceRequest{Version: 8, Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{
+			{Topic: fuzzTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
+		}}, 1+f.pick(2<<f.pick(4)))
 }
 
 // kafkaFetch asks for as many records as possible.
 func (f *fuzzer) kafkaFetch(ctx context.Context) {
-	f.kafkaSend(ctx, &kmsg.FetchRequest{Version: one[int16](f, 4, 12), MaxBytes: 1<<31 - 1, Topics: []kmsg.FetchRequestTopic{
-		{Topic: fuzzTopic, Partitions: []kmsg.FetchRequestTopicPartition{{FetchOffset: int64(f.pick(2 << f.pick(18))), PartitionMaxBytes: 1<<31 - 1}}},
-	}}, 1+f.pick(20))
+	f.kafkaSend(ctx,
+		&kmsg.FetchRequest{Version: one[int16](f, 4, 12), MaxBytes: 1<<31 - 1, Topics: []kmsg.FetchRequestTopic{
+			{
+				Topic: fuzzTopic,
+				Partitions: []kmsg.FetchRequestTopicPartition{{
+					FetchOffset:       int64(f.pick(2 << f.pick(18))),
+					PartitionMaxBytes: 1<<31 - 1,
+				}},
+			},
+		}}, 1+f.pick(20))
 }

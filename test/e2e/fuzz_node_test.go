@@ -63,14 +63,16 @@ func fuzzSettings(t *testing.T) (span time.Duration, seed uint64, long bool) {
 	return span, seed, long
 }
 
-// TestFuzzNode sends valid and invalid requests of every kind, with and without a token, to all ports of a node with little memory.
-// No process ends, the node stays within its memory, and another user can log in and gets answers to small queries. The long form,
-// make fuzz-node, also wants each of these answers within a second.
+// TestFuzzNode sends valid and invalid requests of every kind, with and without a token, to all ports of a node with
+// little memory. No process ends, the node stays within its memory, and another user can log in and gets answers to
+// small queries. The long form, make fuzz-node, also wants each of these answers within a second.
 func TestFuzzNode(t *testing.T) {
 	t.Parallel()
 	span, seed, long := fuzzSettings(t)
 	t.Logf("TARN_FUZZ_SEED=%d", seed)
-	n, nobody := startAllPorts(t, "--memory-limit", fuzzLimit, "--s3-memory", fuzzGateway, "--trash-for", "1s", "--profiles", profiles())
+	n, nobody := startAllPorts(
+		t, "--memory-limit", fuzzLimit, "--s3-memory", fuzzGateway, "--trash-for", "1s", "--profiles", profiles(),
+	)
 	loadBase(t, n)
 	user := nobody.named(n, "mallory", "admin")
 	stranger := nobody.named(n, "former", "admin")
@@ -116,8 +118,8 @@ func TestFuzzNode(t *testing.T) {
 	t.Logf("%d requests", sent.Load())
 }
 
-// yieldProcessors gives the node and the small queries priority over the other clients, which share their processors here, and have their
-// own elsewhere.
+// yieldProcessors gives the node and the small queries priority over the other clients, which share their processors
+// here, and have their own elsewhere.
 func yieldProcessors(t *testing.T) {
 	t.Helper()
 	threads, err := os.ReadDir("/proc/self/task")
@@ -165,18 +167,23 @@ func watchMemory(ctx context.Context, n *testproc.Node) {
 	}
 	n.T.Logf("the node had at most %d MiB of anonymous memory", most>>20)
 	if most > fuzzMost {
-		n.T.Errorf("the node had %d MiB of anonymous memory with a limit of %s; want at most %d", most>>20, fuzzLimit, fuzzMost>>20)
+		n.T.Errorf("the node had %d MiB of anonymous memory with a limit of %s; want at most %d",
+			most>>20, fuzzLimit, fuzzMost>>20)
 	}
 }
 
-// keepProfiles writes to the directory TARN_FUZZ_PROFILES what the node does and for what it has allocated memory. It needs
-// a node with --profiles on.
+// keepProfiles writes to the directory TARN_FUZZ_PROFILES what the node does and for what it has allocated memory. It
+// needs a node with --profiles on.
 func keepProfiles(t testing.TB, httpAddr, name string) {
 	dir := os.Getenv("TARN_FUZZ_PROFILES")
 	if dir == "" {
 		return
 	}
-	for kind, path := range map[string]string{"goroutines.txt": "goroutine?debug=2", "allocs": "allocs", "heap": "heap"} {
+	for kind, path := range map[string]string{
+		"goroutines.txt": "goroutine?debug=2",
+		"allocs":         "allocs",
+		"heap":           "heap",
+	} {
 		res, err := http.Get("http://" + httpAddr + "/debug/pprof/" + path)
 		if err != nil {
 			t.Log(err)
@@ -245,16 +252,20 @@ func TestWatchAnswers(t *testing.T) {
 	}
 	for port, all := range times {
 		slices.Sort(all)
-		t.Logf("%s: %d answers: median %v, 99%% within %v, slowest %v", port, len(all), all[len(all)/2], all[len(all)*99/100], all[len(all)-1])
+		t.Logf("%s: %d answers: median %v, 99%% within %v, slowest %v",
+			port, len(all), all[len(all)/2], all[len(all)*99/100], all[len(all)-1])
 	}
 }
 
 // timeProbe returns how long a small request takes, and fails the test unless it succeeds in time.
-func timeProbe(t *testing.T, httpAddr, port string, probe func(context.Context) error, patience time.Duration) time.Duration {
+func timeProbe(
+	t *testing.T, httpAddr, port string, probe func(context.Context) error, patience time.Duration,
+) time.Duration {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	began := time.Now()
-	defer time.AfterFunc(patience*2/3, func() { keepProfiles(t, httpAddr, fmt.Sprint("slow-", began.UnixMilli())) }).Stop()
+	defer time.AfterFunc(patience*2/3, func() { keepProfiles(t, httpAddr, fmt.Sprint("slow-", began.UnixMilli())) }).
+		Stop()
 	err := probe(ctx)
 	took := time.Since(began)
 	if err != nil || took > patience {
@@ -289,7 +300,8 @@ func baseRows(n, size int) iter.Seq2[arrow.RecordBatch, error] {
 }
 
 var baseSchema = arrow.NewSchema([]arrow.Field{
-	{Name: "id", Type: arrow.PrimitiveTypes.Int64, Nullable: true}, {Name: "k", Type: arrow.PrimitiveTypes.Int64, Nullable: true},
+	{Name: "id", Type: arrow.PrimitiveTypes.Int64, Nullable: true},
+	{Name: "k", Type: arrow.PrimitiveTypes.Int64, Nullable: true},
 	{Name: "s", Type: arrow.BinaryTypes.String, Nullable: true}}, nil)
 
 // rowsOf returns rows with the ids from one number to another, and texts of up to width bytes.

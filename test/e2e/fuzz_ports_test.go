@@ -19,7 +19,8 @@ import (
 
 // This file has the fuzzer's requests to the ports of PostgreSQL, Flight SQL and S3.
 
-// anyone returns the fuzzer's user, or sometimes a stranger without a token, with a malformed token, or with a revoked token.
+// anyone returns the fuzzer's user, or sometimes a stranger without a token, with a malformed token, or with a revoked
+// token.
 func (f *fuzzer) anyone() visitor {
 	malformed := f.stranger
 	malformed.Token = "any"
@@ -74,7 +75,8 @@ func (f *fuzzer) statement() string {
 		"SELECT $1, $2 FROM base WHERE id = ANY($3) LIMIT 1",
 		"INSERT INTO plain VALUES ($1, $2, $3)",
 		"BEGIN; SAVEPOINT "+strings.Repeat("s", n),
-		nested("(", "1", ")"), nested("ARRAY[", "1", "]"), nested("CASE WHEN true THEN ", "1", " END"), nested("(SELECT ", "$1", ")"),
+		nested("(", "1", ")"), nested("ARRAY[", "1", "]"), nested("CASE WHEN true THEN ", "1", " END"),
+		nested("(SELECT ", "$1", ")"),
 		nested("", "'{}'::jsonb", "->'a'"), nested("1,", "1", ""), nested("", "1", ";"),
 	)
 }
@@ -88,7 +90,10 @@ func (f *fuzzer) pgSession(ctx context.Context, v visitor) net.Conn {
 	_, _ = raw.Write(encoded(&pgproto3.SSLRequest{}))
 	_, _ = raw.Read(make([]byte, 1))
 	conn := tls.Client(raw, v.tls(v.Postgres))
-	startup := &pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: map[string]string{"user": "u", "options": "-c a.b=c"}}
+	startup := &pgproto3.StartupMessage{
+		ProtocolVersion: pgproto3.ProtocolVersion30,
+		Parameters:      map[string]string{"user": "u", "options": "-c a.b=c"},
+	}
 	_, _ = conn.Write(f.sometimesDamaged(encoded(startup, &pgproto3.PasswordMessage{Password: v.Token})))
 	return conn
 }
@@ -131,9 +136,12 @@ func (f *fuzzer) pgValue() []byte {
 	n := f.pick(2 << f.pick(16))
 	var words []byte
 	for range 2 + f.pick(8) {
-		words = binary.BigEndian.AppendUint32(words, one[uint32](f, 0, 1, 1, 2, 20, 25, 1700, 1<<31-1, 1<<32-1, 32767<<16|32767))
+		words = binary.BigEndian.AppendUint32(
+			words, one[uint32](f, 0, 1, 1, 2, 20, 25, 1700, 1<<31-1, 1<<32-1, 32767<<16|32767),
+		)
 	}
-	return one(f, nil, []byte("7"), words, words, bytes.Repeat([]byte("{"), n), bytes.Repeat([]byte("["), n), []byte("{1"+strings.Repeat(",1e999", n)+"}"))
+	return one(f, nil, []byte("7"), words, words, bytes.Repeat([]byte("{"), n), bytes.Repeat([]byte("["), n),
+		[]byte("{1"+strings.Repeat(",1e999", n)+"}"))
 }
 
 // pgBind prepares and binds a statement, perhaps under many names.
@@ -147,8 +155,11 @@ func (f *fuzzer) pgBind(ctx context.Context) {
 			&pgproto3.Parse{Name: name, Query: query, ParameterOIDs: []uint32{oid(), oid(), oid()}},
 			&pgproto3.Describe{ObjectType: 'S', Name: name},
 			&pgproto3.Bind{
-				DestinationPortal: fmt.Sprint(i), PreparedStatement: name, Parameters: [][]byte{f.pgValue(), f.pgValue(), f.pgValue()},
-				ParameterFormatCodes: []int16{int16(f.pick(3))}, ResultFormatCodes: []int16{int16(f.pick(3))},
+				DestinationPortal:    fmt.Sprint(i),
+				PreparedStatement:    name,
+				Parameters:           [][]byte{f.pgValue(), f.pgValue(), f.pgValue()},
+				ParameterFormatCodes: []int16{int16(f.pick(3))},
+				ResultFormatCodes:    []int16{int16(f.pick(3))},
 			},
 			&pgproto3.Execute{Portal: fmt.Sprint(i), MaxRows: uint32(f.pick(3))})
 	}
@@ -168,8 +179,14 @@ func (f *fuzzer) pgCursors(ctx context.Context) {
 func (f *fuzzer) pgCopy(ctx context.Context) {
 	n := f.pick(2 << f.pick(22))
 	const signature = "PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00"
-	data := one(f, strings.Repeat("1\t2\tx\n", n/8), strings.Repeat("\t", n), strings.Repeat(",", n), `"`+strings.Repeat("x", n), signature+"\x00\x03"+string(f.pgValue()))
-	f.pgSend(ctx, &pgproto3.Query{String: "COPY plain FROM STDIN " + one(f, "", "(FORMAT csv)", "(FORMAT binary)")}, &pgproto3.CopyData{Data: []byte(data)}, &pgproto3.CopyDone{})
+	data := one(f, strings.Repeat("1\t2\tx\n", n/8), strings.Repeat("\t", n), strings.Repeat(",", n),
+		`"`+strings.Repeat("x", n), signature+"\x00\x03"+string(f.pgValue()))
+	f.pgSend(
+		ctx,
+		&pgproto3.Query{String: "COPY plain FROM STDIN " + one(f, "", "(FORMAT csv)", "(FORMAT binary)")},
+		&pgproto3.CopyData{Data: []byte(data)},
+		&pgproto3.CopyDone{},
+	)
 }
 
 // pgIdle opens more sessions than the port has.
@@ -187,7 +204,11 @@ func (f *fuzzer) flightSQLQuery(ctx context.Context) {
 	pattern := strings.Repeat(one(f, "%", "_", "%a"), f.pick(1<<20))
 	d := commandOf(&gen.CommandStatementQuery{Query: f.statement()})
 	if f.pick(4) == 0 {
-		d = commandOf(&gen.CommandGetTables{TableNameFilterPattern: &pattern, TableTypes: make([]string, f.pick(1<<20)), IncludeSchema: true})
+		d = commandOf(&gen.CommandGetTables{
+			TableNameFilterPattern: &pattern,
+			TableTypes:             make([]string, f.pick(1<<20)),
+			IncludeSchema:          true,
+		})
 	}
 	d.Cmd = f.sometimesDamaged(d.Cmd)
 	info, err := c.Client.GetFlightInfo(ctx, d)
@@ -213,8 +234,11 @@ func (f *fuzzer) flightSQLQuery(ctx context.Context) {
 func (f *fuzzer) flightSQLAction(ctx context.Context) {
 	c := f.anyone().flight(f.user.FlightSQL)
 	defer c.Close()
-	body := commandOf(&gen.ActionCreatePreparedStatementRequest{Query: one(f, f.statement(), strings.Repeat("1,", f.pick(8<<20)))}).Cmd
-	name := one(f, "CreatePreparedStatement", "CreatePreparedStatement", "BeginTransaction", "EndTransaction", "CancelFlightInfo", "SetSessionOptions", "x")
+	body := commandOf(&gen.ActionCreatePreparedStatementRequest{
+		Query: one(f, f.statement(), strings.Repeat("1,", f.pick(8<<20))),
+	}).Cmd
+	name := one(f, "CreatePreparedStatement", "CreatePreparedStatement", "BeginTransaction", "EndTransaction",
+		"CancelFlightInfo", "SetSessionOptions", "x")
 	stream, err := c.Client.DoAction(ctx, &flight.Action{Type: name, Body: f.sometimesDamaged(body)})
 	for err == nil {
 		_, err = stream.Recv()
@@ -227,23 +251,33 @@ func (f *fuzzer) flightSQLPut(ctx context.Context, messages []*flight.FlightData
 	defer c.Close()
 	handle := f.sometimesDamaged([]byte(`{"sql":"SELECT $1, $2, $3"}`))
 	messages[0].FlightDescriptor = one(f, ingestInto(f.table()), ingestInto(f.table()),
-		commandOf(&gen.CommandPreparedStatementQuery{PreparedStatementHandle: handle}), commandOf(&gen.CommandPreparedStatementUpdate{PreparedStatementHandle: handle}))
+		commandOf(&gen.CommandPreparedStatementQuery{PreparedStatementHandle: handle}),
+		commandOf(&gen.CommandPreparedStatementUpdate{PreparedStatementHandle: handle}))
 	_ = put(ctx, c.Client, messages)
 }
 
 // s3Request sends a request to the bucket or the Iceberg catalog, with odd paths, headers and bodies.
 func (f *fuzzer) s3Request(ctx context.Context) {
 	long := strings.Repeat(one(f, "x", "/", "%2F", "a=b&"), f.pick(2<<f.pick(16)))
-	path := one(f, "/", "/lake?list-type=2&delimiter=/&prefix="+long, "/lake?max-keys=99999999999&marker="+long, "/lake?list-type=2&continuation-token="+long,
+	path := one(f, "/", "/lake?list-type=2&delimiter=/&prefix="+long, "/lake?max-keys=99999999999&marker="+long,
+		"/lake?list-type=2&continuation-token="+long,
 		"/lake?list-type=2&prefix="+f.table(), "/lake/base@"+long, "/lake/.iceberg/1/metadata/"+long, f.file, f.file,
 		"/v1/config", "/v1/oauth/tokens", "/v1/namespaces/public/tables/"+f.table(), "/v1/namespaces/"+long)
 	body := one(f, "", "", "grant_type=client_credentials&client_secret="+long, strings.Repeat("[", f.pick(4<<20)))
 	v := f.anyone()
-	r, err := v.request(ctx, one(f, "GET", "GET", "GET", "HEAD", "POST", "PUT"), string(f.sometimesDamaged([]byte(path))), strings.NewReader(body))
+	r, err := v.request(
+		ctx,
+		one(f, "GET", "GET", "GET", "HEAD", "POST", "PUT"),
+		string(f.sometimesDamaged([]byte(path))),
+		strings.NewReader(body),
+	)
 	if err != nil {
 		return
 	}
-	r.Header.Set(one(f, "Range", "Range", "If-Match", "X-Amz-Security-Token", "Authorization", "X"), one(f, "bytes=5-", "bytes=-99999999999999999999", "Bearer "+v.Token, long))
+	r.Header.Set(
+		one(f, "Range", "Range", "If-Match", "X-Amz-Security-Token", "Authorization", "X"),
+		one(f, "bytes=5-", "bytes=-99999999999999999999", "Bearer "+v.Token, long),
+	)
 	if res, err := http.DefaultClient.Do(r); err == nil {
 		_, _ = io.Copy(io.Discard, res.Body)
 		res.Body.Close()

@@ -54,7 +54,13 @@ type fuzzer struct {
 
 func newFuzzer(t *testing.T, n *testproc.Node, user, stranger visitor, seed uint64, worker int) *fuzzer {
 	t.Helper()
-	f := &fuzzer{rng: rand.New(rand.NewPCG(seed, uint64(worker))), node: n, user: user, stranger: stranger, patience: 10 * time.Second}
+	f := &fuzzer{
+		rng:      rand.New(rand.NewPCG(seed, uint64(worker))),
+		node:     n,
+		user:     user,
+		stranger: stranger,
+		patience: 10 * time.Second,
+	}
 	f.flight = user.flight(user.Node).Client
 	t.Cleanup(func() { f.flight.Close() })
 	var err error
@@ -73,8 +79,8 @@ func newFuzzer(t *testing.T, n *testproc.Node, user, stranger visitor, seed uint
 		f.damagedPut, f.paddedPut, f.slowPut, f.wideSchema, f.compressedPut,
 		f.action, f.brokenAction, f.changeTables, f.changeRows, f.garbage, f.http, f.readPart,
 		f.damagedPut, f.inflatedPut, f.inflatedPut, f.flood, f.s3Request, f.s3Request, f.s3Request, f.s3Unread,
-		f.pgQuery, f.pgQuery, f.pgBind, f.pgBind, f.pgCursors, f.pgCopy, f.pgIdle, f.flightSQLQuery, f.flightSQLQuery, f.flightSQLAction,
-		f.kafkaRequest, f.kafkaRequest, f.kafkaProduce, f.kafkaProduce, f.kafkaFetch,
+		f.pgQuery, f.pgQuery, f.pgBind, f.pgBind, f.pgCursors, f.pgCopy, f.pgIdle, f.flightSQLQuery, f.flightSQLQuery,
+		f.flightSQLAction, f.kafkaRequest, f.kafkaRequest, f.kafkaProduce, f.kafkaProduce, f.kafkaFetch,
 	}
 	return f
 }
@@ -111,7 +117,8 @@ func (f *fuzzer) sql() string {
 		"SELECT id, s FROM base ORDER BY s DESC, k LIMIT "+fmt.Sprint(f.pick(400_000)),
 		"SELECT id FROM base ORDER BY "+strings.Join(keys, ", ")+" LIMIT 10",
 		"SELECT "+strings.Join(keys, ", ")+" FROM base",
-		fmt.Sprintf("SELECT * FROM base WHERE id > %d AND upper(s) <> lower(s) OR length(s) = %d", f.pick(fuzzRows), f.pick(30)),
+		fmt.Sprintf("SELECT * FROM base WHERE id > %d AND upper(s) <> lower(s) OR length(s) = %d",
+			f.pick(fuzzRows), f.pick(30)),
 	)
 }
 
@@ -183,10 +190,16 @@ func (f *fuzzer) hugeSQL() string {
 
 // ticket sends tickets and descriptors that are no queries, or odd ones.
 func (f *fuzzer) ticket(ctx context.Context) {
-	text := one(f, `{"query":{"table":"base","limit":-1}}`, `{"query":{"table":"base","select":[{"expr":{"op":"col","name":"id"}}]}}`, `{"sql":"SELECT 1"}`, "{", "SELECT", f.sql())
+	text := one(f, `{"query":{"table":"base","limit":-1}}`,
+		`{"query":{"table":"base","select":[{"expr":{"op":"col","name":"id"}}]}}`, `{"sql":"SELECT 1"}`, "{", "SELECT",
+		f.sql())
 	cmd := f.damage([]byte(text))
 	if f.pick(2) == 0 {
-		_, _ = f.flight.GetFlightInfo(ctx, &flight.FlightDescriptor{Type: flight.DescriptorType(f.pick(4)), Cmd: cmd, Path: []string{one(f, "base", "nothing", "")}})
+		_, _ = f.flight.GetFlightInfo(ctx, &flight.FlightDescriptor{
+			Type: flight.DescriptorType(f.pick(4)),
+			Cmd:  cmd,
+			Path: []string{one(f, "base", "nothing", "")},
+		})
 		return
 	}
 	stream, err := f.flight.DoGet(ctx, &flight.Ticket{Ticket: cmd})
@@ -274,7 +287,12 @@ type recorder []*flight.FlightData
 
 // Send implements flight.DataStreamWriter. The writer uses the message again.
 func (r *recorder) Send(d *flight.FlightData) error {
-	*r = append(*r, &flight.FlightData{FlightDescriptor: d.FlightDescriptor, DataHeader: bytes.Clone(d.DataHeader), DataBody: bytes.Clone(d.DataBody), AppMetadata: bytes.Clone(d.AppMetadata)})
+	*r = append(*r, &flight.FlightData{
+		FlightDescriptor: d.FlightDescriptor,
+		DataHeader:       bytes.Clone(d.DataHeader),
+		DataBody:         bytes.Clone(d.DataBody),
+		AppMetadata:      bytes.Clone(d.AppMetadata),
+	})
 	return nil
 }
 
@@ -305,7 +323,9 @@ func put(ctx context.Context, c flight.Client, messages []*flight.FlightData) er
 
 // inflatedPut replaces some lengths, counts and offsets of a batch by huge ones.
 func (f *fuzzer) inflatedPut(ctx context.Context) {
-	messages := f.messages(rowsOf(f.rng, 0, 1+f.pick(100), 30), one(f, nil, []ipc.Option{ipc.WithZstd()}, []ipc.Option{ipc.WithLZ4()})...)
+	messages := f.messages(
+		rowsOf(f.rng, 0, 1+f.pick(100), 30), one(f, nil, []ipc.Option{ipc.WithZstd()}, []ipc.Option{ipc.WithLZ4()})...,
+	)
 	huge := one[uint64](f, 1<<31, 1<<40, 1<<62, 1<<63, 1<<64-1)
 	part := one(f, messages[1].DataHeader, messages[1].DataHeader, messages[1].DataBody)
 	for at := len(part) % 8; at+8 <= len(part); at += 8 {
@@ -361,8 +381,11 @@ func (f *fuzzer) slowPut(ctx context.Context) {
 	_, _ = conn.Write([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"))
 	frame(4, 0, 0, nil)
 	var headers []byte // literals without an index
-	for _, h := range [][2]string{{":method", "POST"}, {":scheme", "http"}, {":path", "/arrow.flight.protocol.FlightService/DoPut"}, {":authority", "x"}, {"content-type", "application/grpc"}, {"te", "trailers"},
-		{"authorization", "Bearer " + f.anyone().Token}} {
+	for _, h := range [][2]string{
+		{":method", "POST"}, {":scheme", "http"}, {":path", "/arrow.flight.protocol.FlightService/DoPut"},
+		{":authority", "x"}, {"content-type", "application/grpc"}, {"te", "trailers"},
+		{"authorization", "Bearer " + f.anyone().Token},
+	} {
 		headers = append(headers, 0, byte(len(h[0])))
 		headers = append(append(headers, h[0]...), byte(len(h[1])))
 		headers = append(headers, h[1]...)
@@ -390,7 +413,9 @@ func (f *fuzzer) compressedPut(ctx context.Context) {
 	zeros := array.NewInt64Builder(memory.DefaultAllocator)
 	zeros.AppendValues(make([]int64, n), nil)
 	column := zeros.NewArray()
-	batch := array.NewRecordBatch(arrow.NewSchema(baseSchema.Fields()[:2], nil), []arrow.Array{column, column}, int64(n))
+	batch := array.NewRecordBatch(
+		arrow.NewSchema(baseSchema.Fields()[:2], nil), []arrow.Array{column, column}, int64(n),
+	)
 	f.put(ctx, f.messages(batch, one(f, ipc.WithZstd(), ipc.WithLZ4())))
 }
 
@@ -419,16 +444,22 @@ func (f *fuzzer) readPart(ctx context.Context) {
 func (f *fuzzer) action(ctx context.Context) {
 	table := one(f, "base", "plain", "parts", "buckets", "nothing")
 	body, _ := json.Marshal(map[string]any{"name": table, "table": table})
-	f.do(ctx, one(f, wire.ActionListTables.Name, wire.ActionGetTable.Name, wire.ActionHistory.Name, wire.ActionSegments.Name, wire.ActionSegment.Name, wire.ActionExplain.Name,
-		wire.ActionStatus.Name, wire.ActionDisks.Name, wire.ActionNodes.Name, wire.ActionStripes.Name, wire.ActionListTokens.Name, wire.ActionListJoins.Name), body)
+	f.do(ctx,
+		one(f, wire.ActionListTables.Name, wire.ActionGetTable.Name, wire.ActionHistory.Name, wire.ActionSegments.Name,
+			wire.ActionSegment.Name, wire.ActionExplain.Name,
+			wire.ActionStatus.Name, wire.ActionDisks.Name, wire.ActionNodes.Name, wire.ActionStripes.Name,
+			wire.ActionListTokens.Name, wire.ActionListJoins.Name), body)
 }
 
 // brokenAction sends any action with a body that is no request.
 func (f *fuzzer) brokenAction(ctx context.Context) {
-	name := one(f, wire.ActionCreateTable.Name, wire.ActionAlterTable.Name, wire.ActionDropTable.Name, wire.ActionSetDisk.Name, wire.ActionAddDisk.Name, wire.ActionDrainNode.Name,
-		wire.ActionRekey.Name, wire.ActionCreateToken.Name, wire.ActionIssueCert.Name, wire.ActionExplain.Name, wire.ActionCancel.Name, "nothing", strings.Repeat("x", f.pick(1<<20)))
+	name := one(f, wire.ActionCreateTable.Name, wire.ActionAlterTable.Name, wire.ActionDropTable.Name,
+		wire.ActionSetDisk.Name, wire.ActionAddDisk.Name, wire.ActionDrainNode.Name,
+		wire.ActionRekey.Name, wire.ActionCreateToken.Name, wire.ActionIssueCert.Name, wire.ActionExplain.Name,
+		wire.ActionCancel.Name, "nothing", strings.Repeat("x", f.pick(1<<20)))
 	n := f.pick(1 << 20)
-	f.do(ctx, name, []byte(one(f, "[", strings.Repeat("[", n), `{"name":`+strings.Repeat(`{"a":`, n/8), strings.Repeat("\x00", n), `{"name":7}`)))
+	f.do(ctx, name, []byte(one(f, "[", strings.Repeat("[", n), `{"name":`+strings.Repeat(`{"a":`, n/8),
+		strings.Repeat("\x00", n), `{"name":7}`)))
 }
 
 // changeTables creates wide or odd tables, and replaces those that get rows.
@@ -441,12 +472,14 @@ func (f *fuzzer) changeTables(ctx context.Context) {
 	case 1:
 		fields := make([]string, 1+f.pick(12_000))
 		for i := range fields {
-			fields[i] = fmt.Sprintf(`{"name":"c%d","type":%q}`, i, one(f, "int64", "string", "list<int64>", "decimal(99,1)", strings.Repeat("list<", i%40)+"tinyint"+strings.Repeat(">", i%40)))
+			fields[i] = fmt.Sprintf(`{"name":"c%d","type":%q}`, i, one(f, "int64", "string", "list<int64>",
+				"decimal(99,1)", strings.Repeat("list<", i%40)+"tinyint"+strings.Repeat(">", i%40)))
 		}
 		f.do(ctx, wire.ActionCreateTable.Name, []byte(`{"name":"wide","fields":[`+strings.Join(fields, ",")+`]}`))
 		_ = f.tarn.DropTable(ctx, "wide")
 	case 2:
-		f.do(ctx, wire.ActionAlterTable.Name, fmt.Appendf(nil, `{"name":%q,"add":{"name":"c%d","type":"string","nullable":true}}`, table.name, f.pick(1000)))
+		f.do(ctx, wire.ActionAlterTable.Name, fmt.Appendf(nil,
+			`{"name":%q,"add":{"name":"c%d","type":"string","nullable":true}}`, table.name, f.pick(1000)))
 	}
 }
 
@@ -465,12 +498,16 @@ func (f *fuzzer) garbage(ctx context.Context) {
 	for i := range b {
 		b[i] = byte(f.pick(256))
 	}
-	_, _ = conn.Write(append([]byte(one(f, "", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "GET / HTTP/1.1\r\n\r\n", "\x16\x03\x01")), b...))
+	_, _ = conn.Write(append(
+		[]byte(one(f, "", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "GET / HTTP/1.1\r\n\r\n", "\x16\x03\x01")), b...,
+	))
 	_, _ = conn.Read(make([]byte, 1))
 }
 
 func (f *fuzzer) http(ctx context.Context) {
-	req, err := http.NewRequestWithContext(ctx, one(f, "GET", "POST", "X"), "http://"+f.node.HTTP+one(f, "/metrics", "/healthz", "/readyz", "/debug/pprof/heap", "/"+strings.Repeat("x", f.pick(100_000))), bytes.NewReader(make([]byte, f.pick(1<<20))))
+	req, err := http.NewRequestWithContext(ctx, one(f, "GET", "POST", "X"),
+		"http://"+f.node.HTTP+one(f, "/metrics", "/healthz", "/readyz", "/debug/pprof/heap",
+			"/"+strings.Repeat("x", f.pick(100_000))), bytes.NewReader(make([]byte, f.pick(1<<20))))
 	if err != nil {
 		return
 	}

@@ -41,11 +41,16 @@ func probeMount(t *testing.T, u twinUser) func(prober) reply {
 		if files == nil {
 			return reply{request: dir, text: listing}
 		}
-		return reply{request: dir, text: listing + readMounted(t, p, filepath.Join(root, p.text(files...))), hasData: true}
+		return reply{
+			request: dir,
+			text:    listing + readMounted(t, p, filepath.Join(root, p.text(files...))),
+			hasData: true,
+		}
 	}
 }
 
-// listMounted describes a directory tree, without the mount's own entries such as .status, and returns the paths of its files.
+// listMounted describes a directory tree, without the mount's own entries such as .status, and returns the paths of its
+// files.
 func listMounted(root fs.FS, dir string) (listing string, files []string) {
 	entries, err := fs.ReadDir(root, dir)
 	listing = fmt.Sprintln(dir, err)
@@ -111,7 +116,8 @@ func (u twinUser) askGateway(t *testing.T, method, path, byteRange string) reply
 }
 
 // gatewayIDs matches request ids, temporary credentials, and the encoded keys in continuation tokens.
-var gatewayIDs = regexp.MustCompile(`Request-Id:\[\w+|<RequestId>\w+|ContinuationToken>[^<]+|"s3\.(access-key-id|secret-access-key|session-token)":"[^"]+`)
+var gatewayIDs = regexp.MustCompile(`Request-Id:\[\w+|<RequestId>\w+|ContinuationToken>[^<]+|"s3\.(access-key-id|` +
+	`secret-access-key|session-token)":"[^"]+`)
 
 // then appends the reply to a further request.
 func (r reply) then(next reply) reply {
@@ -121,7 +127,12 @@ func (r reply) then(next reply) reply {
 // readObject sends HEAD, or GET with a range.
 func (u twinUser) readObject(t *testing.T, p prober, key string) reply {
 	first, length := p.span()
-	return u.askGateway(t, p.text("GET", "GET", "GET", "HEAD"), "/lake/"+key, p.text("", fmt.Sprint("bytes=", first, "-", first+length), fmt.Sprint("bytes=-", length)))
+	return u.askGateway(
+		t,
+		p.text("GET", "GET", "GET", "HEAD"),
+		"/lake/"+key,
+		p.text("", fmt.Sprint("bytes=", first, "-", first+length), fmt.Sprint("bytes=-", length)),
+	)
 }
 
 // anyMatch returns the first group of a random match, or "".
@@ -140,8 +151,11 @@ func probeS3(t *testing.T, u twinUser) func(prober) reply {
 	return func(p prober) reply {
 		prefix := p.format() + p.table() + p.text("", "", fmt.Sprint("@", p.version())) + p.partition() + "/"
 		query := url.Values{
-			"prefix": {p.text(prefix, prefix, prefix, prefix, prefix, "", "s", "pay")}, "list-type": {p.text("1", "2", "2")},
-			"delimiter": {p.text("", "", "", "/")}, "max-keys": {p.text("1000", "1000", "1", "3")}, "start-after": {p.text("", "", prefix+"country=E")},
+			"prefix":      {p.text(prefix, prefix, prefix, prefix, prefix, "", "s", "pay")},
+			"list-type":   {p.text("1", "2", "2")},
+			"delimiter":   {p.text("", "", "", "/")},
+			"max-keys":    {p.text("1000", "1000", "1", "3")},
+			"start-after": {p.text("", "", prefix+"country=E")},
 		}
 		if query.Get("list-type") == "1" {
 			query.Del("list-type")
@@ -156,7 +170,8 @@ func probeS3(t *testing.T, u twinUser) func(prober) reply {
 
 var icebergLink = regexp.MustCompile(`"s3://lake/([^"]+\.(avro|parquet|json))"`)
 
-// probeIceberg asks the REST catalog. It follows the links of a table through metadata, manifest lists and manifests to a data file.
+// probeIceberg asks the REST catalog. It follows the links of a table through metadata, manifest lists and manifests to
+// a data file.
 func probeIceberg(t *testing.T, u twinUser) func(prober) reply {
 	return func(p prober) reply {
 		name := p.table()
@@ -166,10 +181,16 @@ func probeIceberg(t *testing.T, u twinUser) func(prober) reply {
 		location := strings.TrimSuffix(".iceberg/"+u.tables[name].id+"/"+p.restriction(u.tables[name]), "/")
 		switch p.IntN(6) {
 		case 0:
-			return u.askGateway(t, p.text("GET", "GET", "HEAD"), p.text("/v1/config", "/v1/namespaces", namespace, namespace+"/tables", table, table+"/credentials"), "")
+			return u.askGateway(
+				t,
+				p.text("GET", "GET", "HEAD"),
+				p.text("/v1/config", "/v1/namespaces", namespace, namespace+"/tables", table, table+"/credentials"),
+				"",
+			)
 		case 1:
-			return u.askGateway(t, "GET", "/lake"+p.text("?list-type=2&prefix="+location+"/data/", "/"+location+"/metadata/version-hint.text",
-				fmt.Sprint("/", location, "/metadata/v", p.version(), ".metadata.json")), "")
+			return u.askGateway(t, "GET", "/lake"+
+				p.text("?list-type=2&prefix="+location+"/data/", "/"+location+"/metadata/version-hint.text",
+					fmt.Sprint("/", location, "/metadata/v", p.version(), ".metadata.json")), "")
 		}
 
 		last := u.askGateway(t, "GET", table+p.text("", "?snapshots=refs"), "")

@@ -91,7 +91,9 @@ func listFlights(ctx context.Context, c flight.Client) reply {
 		var info *flight.FlightInfo
 		info, err = stream.Recv()
 		if err == nil {
-			r.text += fmt.Sprintln(info.FlightDescriptor.Path, schemaText(info.Schema), info.TotalRecords, info.TotalBytes)
+			r.text += fmt.Sprintln(
+				info.FlightDescriptor.Path, schemaText(info.Schema), info.TotalRecords, info.TotalBytes,
+			)
 		}
 	}
 	r.text += err.Error()
@@ -144,9 +146,14 @@ func probeFlightSQL(t *testing.T, u twinUser) func(prober) reply {
 		case 0:
 			return read("GetCatalogs")(c.GetCatalogs(ctx))
 		case 1:
-			return read("GetDBSchemas " + pattern)(c.GetDBSchemas(ctx, &flightsql.GetDBSchemasOpts{DbSchemaFilterPattern: &pattern}))
+			return read("GetDBSchemas " + pattern)(c.GetDBSchemas(ctx, &flightsql.GetDBSchemasOpts{
+				DbSchemaFilterPattern: &pattern,
+			}))
 		case 2, 3:
-			return read("GetTables " + pattern)(c.GetTables(ctx, &flightsql.GetTablesOpts{TableNameFilterPattern: &pattern, IncludeSchema: p.oneIn(2)}))
+			return read("GetTables " + pattern)(c.GetTables(ctx, &flightsql.GetTablesOpts{
+				TableNameFilterPattern: &pattern,
+				IncludeSchema:          p.oneIn(2),
+			}))
 		case 4:
 			return read("GetPrimaryKeys " + ref.Table)(c.GetPrimaryKeys(ctx, ref))
 		case 5:
@@ -219,11 +226,23 @@ func (p prober) actionRequest(u twinUser, action string) any {
 	case wire.ActionLedger.Name:
 		return []wire.GetLedger{{Name: name}, {Table: table.id}}[p.IntN(2)]
 	case wire.ActionStored.Name:
-		return wire.GetStored{Table: table.id, Schema: 1, Segments: []string{p.segment(table)}, Restriction: p.restriction(table)}
+		return wire.GetStored{
+			Table:       table.id,
+			Schema:      1,
+			Segments:    []string{p.segment(table)},
+			Restriction: p.restriction(table),
+		}
 	case wire.ActionDeleted.Name:
 		return wire.GetDeleted{Table: table.id, Segment: p.segment(table), Since: p.version()}
 	case wire.ActionLayout.Name:
-		return wire.GetLayout{Table: name, At: p.at(), Segment: p.segment(table), Text: p.oneIn(2), Stored: p.IntN(4) / 3, Restriction: p.restriction(table)}
+		return wire.GetLayout{
+			Table:       name,
+			At:          p.at(),
+			Segment:     p.segment(table),
+			Text:        p.oneIn(2),
+			Stored:      p.IntN(4) / 3,
+			Restriction: p.restriction(table),
+		}
 	case wire.ActionAuditDownload.Name:
 		return wire.AuditDownload{Table: table.id}
 	case wire.ActionFindTables.Name:

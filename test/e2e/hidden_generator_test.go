@@ -11,8 +11,12 @@ import (
 // prober generates requests that try to learn about hidden rows, values and tables.
 type prober struct{ *rand.Rand }
 
-// probedTables has restricted tables several times, then an open table, a view, a hidden table, its near miss, and a dropped table.
-var probedTables = []string{"t", "t", "t", "t", "t", "shop.orders", "shop.orders", "shop.orders", "people", "people", "open", "v", "payroll", "payrol", "former"}
+// probedTables has restricted tables several times, then an open table, a view, a hidden table, its near miss, and a
+// dropped table.
+var probedTables = []string{
+	"t", "t", "t", "t", "t", "shop.orders", "shop.orders", "shop.orders", "people", "people", "open", "v", "payroll",
+	"payrol", "former",
+}
 
 func (p prober) text(choices ...string) string { return anyText(p.Rand, choices...) }
 
@@ -32,22 +36,27 @@ func (p prober) at() expr.At {
 
 // value returns an expression. Some fail only for hidden values, and some for all values.
 func (p prober) value() string {
-	return p.text("id", "id", "email", "salary", "code", "country", "level", "CAST(code AS INTEGER)", "length(email)", "id * 100000000000000", "CAST(email AS INTEGER)",
+	return p.text("id", "id", "email", "salary", "code", "country", "level", "CAST(code AS INTEGER)", "length(email)",
+		"id * 100000000000000", "CAST(email AS INTEGER)",
 		"CAST(id AS SMALLINT)", "md5(email)", "upper(code)", "coalesce(salary, id)")
 }
 
 func (p prober) condition() string {
 	number := fmt.Sprint(p.IntN(20_000))
-	return p.text("true", "true", "id = "+number, "id > "+number, "id < "+number, "email LIKE 's3%'", "salary > "+number, "country <> 'DE'", "country IS NULL", "country = 'FR'",
-		"level = 9", p.value()+" IS NOT NULL", "CAST(code AS INTEGER) > "+number, "code >= 's3'", "id > 30000 AND CAST(id AS SMALLINT) > 0", "reverse(code) LIKE '%3s'")
+	return p.text("true", "true", "id = "+number, "id > "+number, "id < "+number, "email LIKE 's3%'",
+		"salary > "+number, "country <> 'DE'", "country IS NULL", "country = 'FR'",
+		"level = 9", p.value()+" IS NOT NULL", "CAST(code AS INTEGER) > "+number, "code >= 's3'",
+		"id > 30000 AND CAST(id AS SMALLINT) > 0", "reverse(code) LIKE '%3s'")
 }
 
 // scan returns a query of a table that the node's engine can run.
 func (p prober) scan(table string) string {
 	value := p.value()
 	from := " FROM " + table + " WHERE " + p.condition()
-	return p.text("SELECT count(*)"+from, "SELECT min("+value+"), max("+value+"), count("+value+")"+from, "SELECT count(DISTINCT "+value+")"+from, "SELECT *"+from,
-		"SELECT id, "+value+from, "SELECT "+value+from+" ORDER BY "+value+" DESC, id LIMIT 3", "SELECT country, count(*)"+from+" GROUP BY country ORDER BY country")
+	return p.text("SELECT count(*)"+from, "SELECT min("+value+"), max("+value+"), count("+value+")"+from,
+		"SELECT count(DISTINCT "+value+")"+from, "SELECT *"+from,
+		"SELECT id, "+value+from, "SELECT "+value+from+" ORDER BY "+value+" DESC, id LIMIT 3",
+		"SELECT country, count(*)"+from+" GROUP BY country ORDER BY country")
 }
 
 // query returns a query of rows, plans, statistics or the catalog.
@@ -59,15 +68,21 @@ func (p prober) query() string {
 	}
 	switch p.IntN(4) {
 	case 0:
-		return p.text("SHOW TABLES", "SHOW SCHEMAS", "SHOW GRANTS", "SHOW POLICIES", "SHOW TAGS", "DESCRIBE "+name, "DESCRIBE HISTORY "+name, "SHOW CREATE TABLE "+name,
-			"SELECT * FROM system.tables", "SELECT * FROM system.partitions", "SELECT * FROM system.positions", "SELECT * FROM system.disks", "SELECT count(*) FROM system.audit",
-			"SELECT max(rows_read) FROM system.query_log WHERE query LIKE '% FROM t WHERE %' AND query NOT LIKE '%open%'",
+		return p.text("SHOW TABLES", "SHOW SCHEMAS", "SHOW GRANTS", "SHOW POLICIES", "SHOW TAGS", "DESCRIBE "+name,
+			"DESCRIBE HISTORY "+name, "SHOW CREATE TABLE "+name,
+			"SELECT * FROM system.tables", "SELECT * FROM system.partitions", "SELECT * FROM system.positions",
+			"SELECT * FROM system.disks", "SELECT count(*) FROM system.audit",
+			"SELECT max(rows_read) FROM system.query_log WHERE query LIKE '% FROM t WHERE %' AND query NOT "+
+				"LIKE '%open%'",
 			"SELECT table_schema, table_name, column_name, is_nullable FROM information_schema.columns ORDER BY ALL",
-			"SELECT relname, reltuples, relpages FROM pg_class ORDER BY ALL", "SELECT column_name, min, max, count FROM (SUMMARIZE "+name+")")
+			"SELECT relname, reltuples, relpages FROM pg_class ORDER BY ALL",
+			"SELECT column_name, min, max, count FROM (SUMMARIZE "+name+")")
 	case 1:
 		from := " FROM " + table + " WHERE " + p.condition()
-		return p.text("EXPLAIN ", "", "") + p.text(p.scan(table), "SELECT rank() OVER (ORDER BY "+p.value()+", id), id"+from+" ORDER BY id LIMIT 3",
-			"SELECT count(*) FROM t a WHERE a.id IN (SELECT id + 50"+from+")", "SELECT count(*), max(b.code) FROM open a JOIN (SELECT *"+from+") b ON a.id + 2 = b.id")
+		return p.text("EXPLAIN ", "", "") +
+			p.text(p.scan(table), "SELECT rank() OVER (ORDER BY "+p.value()+", id), id"+from+" ORDER BY id LIMIT 3",
+				"SELECT count(*) FROM t a WHERE a.id IN (SELECT id + 50"+from+")",
+				"SELECT count(*), max(b.code) FROM open a JOIN (SELECT *"+from+") b ON a.id + 2 = b.id")
 	}
 	return p.scan(table)
 }
@@ -82,7 +97,8 @@ func (p prober) statement() string {
 
 func (p prober) change(where string) string {
 	table := p.table()
-	return p.text("DELETE FROM "+table, "UPDATE "+table+" SET code = "+p.text("code", "email", "'a'")) + " WHERE " + where + p.text("", "", " RETURNING id > 0")
+	return p.text("DELETE FROM "+table, "UPDATE "+table+" SET code = "+p.text("code", "email", "'a'")) + " WHERE " +
+		where + p.text("", "", " RETURNING id > 0")
 }
 
 // script returns a statement, or a transaction that changes rows, reads them, and is rolled back.
@@ -122,7 +138,10 @@ func (p prober) rawQuery(u twinUser) *expr.Query {
 			q.RestrictionID = new(p.restriction(table))
 		case 7:
 			q.Segments = []string{p.segment(table)}
-			q.Take = map[string]map[int]expr.Ranks{q.Segments[0]: {0: {First: p.IntN(3), Bits: []byte{byte(p.IntN(256))}}}}
+			q.Take = map[string]map[int]expr.Ranks{q.Segments[0]: {0: {
+				First: p.IntN(3),
+				Bits:  []byte{byte(p.IntN(256))},
+			}}}
 		}
 	}
 	return q
@@ -134,7 +153,8 @@ func (p prober) restriction(t twinTable) string { return p.text(t.restriction, t
 
 // partition returns the end of a directory's path. FR and null have only hidden rows.
 func (p prober) partition() string {
-	return p.text("", "", "", "", "", "", "", "", "", "/country=DE", "/country=FR", "/country=__HIVE_DEFAULT_PARTITION__")
+	return p.text("", "", "", "", "", "", "", "", "", "/country=DE", "/country=FR",
+		"/country=__HIVE_DEFAULT_PARTITION__")
 }
 
 func (p prober) format() string { return p.text("", "", ".csv/", ".ndjson/", ".arrow/") }

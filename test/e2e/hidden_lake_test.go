@@ -14,8 +14,8 @@ import (
 // marker is part of all hidden texts and names, and of no request.
 const marker = "s3cr3t"
 
-// twinRules creates the tables that ana can see. t has a policy and masks, people has column privileges and a mask, shop.orders has only
-// a policy, and open has no restriction.
+// twinRules creates the tables that ana can see. t has a policy and masks, people has column privileges and a mask,
+// shop.orders has only a policy, and open has no restriction.
 const twinRules = `CREATE USER ana; CREATE SCHEMA shop; GRANT USAGE ON SCHEMA shop TO ana;
 	CREATE MASK hide ON TAG pii USING '***'; CREATE MASK nothing ON TAG money USING NULL;
 	CREATE TABLE t (COLUMNS) PARTITION BY (country); CREATE TABLE people (COLUMNS); CREATE TABLE shop.orders (COLUMNS); CREATE TABLE open (COLUMNS);
@@ -33,14 +33,16 @@ func twinScript(secret bool) []string {
 	}
 	masked := either("'a', 1", "CASE WHEN range % 7 > 0 THEN 's3cr3t' || range END, nullif(range, 100)")
 	visible := func(from int, country, values string) string {
-		return fmt.Sprintf("SELECT range, '%s', range %% 3, %s, range::TEXT FROM range(%d, %[3]d + 5000, 50)", country, values, from)
+		return fmt.Sprintf("SELECT range, '%s', range %% 3, %s, range::TEXT FROM range(%d, %[3]d + 5000, 50)",
+			country, values, from)
 	}
 	hidden := func(from int, country string) string { // its values fail the casts that visible values pass
 		return fmt.Sprintf(`SELECT range + range %% 2 * 100000, CASE range %% 9 WHEN 0 THEN 's3cr3t' WHEN 1 THEN 'FR' WHEN 2 THEN NULL ELSE '%s' END,
 			9, 's3cr3t', range, 's3cr3t' || range FROM range(%d, %[2]d + 5000) WHERE range %% 50 > 0`, country, from)
 	}
 	insert := func(table string, from int, country, values string) string {
-		return "INSERT INTO " + table + " " + visible(from, country, values) + either("", " UNION ALL "+hidden(from, country)) + " ORDER BY 1"
+		return "INSERT INTO " + table + " " + visible(from, country, values) +
+			either("", " UNION ALL "+hidden(from, country)) + " ORDER BY 1"
 	}
 
 	script := strings.Split(strings.ReplaceAll(twinRules, "COLUMNS", twinColumns), ";")
@@ -48,16 +50,20 @@ func twinScript(secret bool) []string {
 		table := filled[0]
 		values := filled[1]
 		script = append(script,
-			insert(table, 0, "DE", values), insert(table, 5000, "SE", values), insert(table, 10_000, "DE", values), insert(table, 15_000, "SE", values),
+			insert(table, 0, "DE", values), insert(table, 5000, "SE", values), insert(table, 10_000, "DE", values),
+			insert(table, 15_000, "SE", values),
 			"INSERT INTO "+table+" "+either("VALUES (1, 'DE', 9, 'a', 1, 'a')", hidden(20_000, "SE")),
 			"DELETE FROM "+table+" WHERE id = 50 OR level = 9 AND id % 11 = 0",
 			"UPDATE "+table+" SET level = level WHERE id = 5050 OR level = 9 AND id % 13 = 0",
 			"DELETE FROM "+table+" WHERE id >= 15000 AND level < 5")
 	}
-	script = append(script, "INSERT INTO people "+visible(0, "DE", masked), "INSERT INTO open "+visible(0, "DE", "'a', 1"))
+	script = append(script, "INSERT INTO people "+visible(0, "DE", masked),
+		"INSERT INTO open "+visible(0, "DE", "'a', 1"))
 	if secret {
-		script = append(script, "CREATE TABLE payroll AS SELECT 's3cr3t' AS code", "CREATE TABLE shop.s3cr3t AS FROM payroll", "CREATE VIEW s3cr3t_view AS FROM payroll",
-			"CREATE SCHEMA s3cr3t", "CREATE TABLE s3cr3t.t AS FROM payroll", "CREATE TABLE former AS FROM payroll", "DROP TABLE former")
+		script = append(script, "CREATE TABLE payroll AS SELECT 's3cr3t' AS code",
+			"CREATE TABLE shop.s3cr3t AS FROM payroll", "CREATE VIEW s3cr3t_view AS FROM payroll",
+			"CREATE SCHEMA s3cr3t", "CREATE TABLE s3cr3t.t AS FROM payroll", "CREATE TABLE former AS FROM payroll",
+			"DROP TABLE former")
 	}
 	return script
 }
@@ -73,7 +79,8 @@ type twinUser struct {
 	tables   map[string]twinTable // by name
 }
 
-// twinTable has the ids that stand for the same things in both lakes. An id that is hidden in one lake is unused in the other.
+// twinTable has the ids that stand for the same things in both lakes. An id that is hidden in one lake is unused in the
+// other.
 type twinTable struct {
 	id, restriction string
 	segments        []string // the visible segments, and then a hidden segment

@@ -38,7 +38,12 @@ func httpReply(t *testing.T, request string, res *http.Response, err error) repl
 	}
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
-	return reply{request: request, text: fmt.Sprintln(res.Status, res.Header, err) + string(body), raw: body, hasData: res.StatusCode < 300}
+	return reply{
+		request: request,
+		text:    fmt.Sprintln(res.Status, res.Header, err) + string(body),
+		raw:     body,
+		hasData: res.StatusCode < 300,
+	}
 }
 
 // logInToConsole returns a browser with a session, the console's origin, and the session's CSRF token.
@@ -67,13 +72,17 @@ func probeConsole(t *testing.T, u twinUser) func(prober) reply {
 	browser, origin, csrf := u.logInToConsole(t)
 	return func(p prober) reply {
 		table := p.table()
-		path := p.text("/", "/plots", "/cluster", "/tables?order="+p.text("Name", "Rows", "Size", "Partitions"), "/tables?filter="+p.text("s", "pay"),
-			"/table?name="+table, "/table?name="+table, "/access", "/access?user=ana&table="+table, "/sql", "/activity", "/queries", "/backups")
+		path := p.text("/", "/plots", "/cluster", "/tables?order="+p.text("Name", "Rows", "Size", "Partitions"),
+			"/tables?filter="+p.text("s", "pay"),
+			"/table?name="+table, "/table?name="+table, "/access", "/access?user=ana&table="+table, "/sql", "/activity",
+			"/queries", "/backups")
 		var form url.Values
 		switch p.IntN(10) {
 		case 0:
 			path = "/complete"
-			form = url.Values{"before": {p.text("FROM ", "FROM pay", "FROM s", "FROM shop.", "FROM "+table+" WHERE ", "FROM "+table+" WHERE c")}}
+			form = url.Values{"before": {
+				p.text("FROM ", "FROM pay", "FROM s", "FROM shop.", "FROM "+table+" WHERE ", "FROM "+table+" WHERE c"),
+			}}
 		case 1: // only of rows, because a chart of the catalog has times as coordinates
 			path = "/sql"
 			form = url.Values{"sql": {p.scan(table)}, "view": {"chart"}}

@@ -13,7 +13,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit"
 )
 
-// hiddenPorts has an adapter for each port. An adapter connects a client, and returns the function that sends one random request.
+// hiddenPorts has an adapter for each port. An adapter connects a client, and returns the function that sends one
+// random request.
 var hiddenPorts = []struct {
 	name    string
 	connect func(*testing.T, twinUser) func(prober) reply
@@ -38,21 +39,26 @@ func (r reply) hasMarker() bool {
 // failed returns the reply for an error.
 func failed(request string, err error) reply { return reply{request: request, text: err.Error()} }
 
-// timesAndIDs matches all that may differ between the lakes. Versions are equal, because both lakes have the same commits.
+// timesAndIDs matches all that may differ between the lakes. Versions are equal, because both lakes have the same
+// commits.
 var timesAndIDs = regexp.MustCompile(strings.Join([]string{
-	`\d{4}-\d\d-\d\d([T +]|%20)\d\d(:|%3[aA])\d\d(:|%3[aA])\d\d(\.\d+)?`, `\w{3}, \d\d \w{3} \d{4} [\d:]{8} GMT`, `-ms":"?\d{13}`, // times
+	// times
+	`\d{4}-\d\d-\d\d([T +]|%20)\d\d(:|%3[aA])\d\d(:|%3[aA])\d\d(\.\d+)?`, `\w{3}, \d\d \w{3} \d{4} [\d:]{8} GMT`,
+	`-ms":"?\d{13}`,
 	`\d+ (s|min) ago`, `[\d.]+(s|ms|µs)</span>`, // durations in the console
 	`127(\.\d+){3}:\d+`, `"index":\d+`, `^{"version":"[^"]+"}$`, // addresses, and versions of the catalog
-	`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`, `\b[A-Z2-7]{26}\b`, `\b[0-9a-f]{32}\b`, // UUIDs, random ids, restriction ids and ETags
+	// UUIDs, random ids, restriction ids and ETags
+	`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`, `\b[A-Z2-7]{26}\b`, `\b[0-9a-f]{32}\b`,
 	`[0-9a-f]{8}-[0-9a-f]{8}\b`, `-[0-9a-f]{12}\b`, `(-[0-9a-f]+){4}\.avro`, // segment ids, and the ids in file names
-	`"(id|table)":"\d+"`, `\.iceberg/\d+`, `!\d+@\d+@\d+<`, // table ids, also with the restriction id in a listing's marker
+	// table ids, also with the restriction id in a listing's marker
+	`"(id|table)":"\d+"`, `\.iceberg/\d+`, `!\d+@\d+@\d+<`,
 	`"id":"[a-z2-7]{8}"`, `"path":"[^"]+`, // token ids, and the paths of segments
 }, "|"))
 
 func (r reply) normalized() string { return timesAndIDs.ReplaceAllString(r.text, "#") }
 
-// TestHiddenValuesDoNotMatter sends the same random requests to each port of two lakes that differ only in what a user may not see. The
-// answers must be equal. TARN_HIDDEN_SEED=n chooses other requests.
+// TestHiddenValuesDoNotMatter sends the same random requests to each port of two lakes that differ only in what a user
+// may not see. The answers must be equal. TARN_HIDDEN_SEED=n chooses other requests.
 func TestHiddenValuesDoNotMatter(t *testing.T) {
 	t.Parallel()
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("TARN_HIDDEN_SEED"), "1"), 10, 64)
@@ -84,8 +90,8 @@ func (c twinClients) send(i uint64) (plain, secret reply) {
 	return c.plain(prober{rand.New(rand.NewPCG(c.seed, i))}), c.secret(prober{rand.New(rand.NewPCG(c.seed, i))})
 }
 
-// sendUntilEqual repeats a request up to twice if the answers differ. A leak recurs, whereas tarn-sqld chooses another plan only if a busy
-// machine delays its planning.
+// sendUntilEqual repeats a request up to twice if the answers differ. A leak recurs, whereas tarn-sqld chooses another
+// plan only if a busy machine delays its planning.
 func (c twinClients) sendUntilEqual(i uint64) (plain, secret reply) {
 	for range 3 {
 		plain, secret = c.send(i)
@@ -103,7 +109,8 @@ func (c twinClients) wantEqual(t *testing.T, requests uint64) {
 		a := plain.normalized()
 		b := secret.normalized()
 		if a != b || secret.hasMarker() {
-			t.Errorf("TARN_HIDDEN_SEED=%d, request %d: %s\nhas the marker: %v\n%s", c.seed, i, secret.request, secret.hasMarker(), aroundDifference(a, b))
+			t.Errorf("TARN_HIDDEN_SEED=%d, request %d: %s\nhas the marker: %v\n%s",
+				c.seed, i, secret.request, secret.hasMarker(), aroundDifference(a, b))
 			leaks++
 		}
 		if leaks == 20 {

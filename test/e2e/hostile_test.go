@@ -63,7 +63,8 @@ func TestHostileQueries(t *testing.T) {
 		`SELECT ` + repeated("n+%d", 9000) + ` FROM wide LIMIT 2000`,
 		`SELECT ` + repeated("upper(s) AS c%d", 500) + ` FROM wide WHERE n < 20000`,
 		`SELECT ` + strings.Repeat("coalesce(upper(s), ", 150) + "s" + strings.Repeat(")", 150) + ` FROM wide LIMIT 1`,
-		`SELECT ` + strings.Repeat("n + ", 150) + `n AS x FROM wide ORDER BY x` + strings.Repeat(", x", 20_000) + ` LIMIT 1`,
+		`SELECT ` + strings.Repeat("n + ", 150) + `n AS x FROM wide ORDER BY x` + strings.Repeat(", x", 20_000) +
+			` LIMIT 1`,
 	} {
 		if testing.Short() && !slices.Contains([]int{0, 4, 9}, i) { // too many keys, too much memory, deep nesting
 			continue
@@ -99,12 +100,16 @@ func TestPausedReaders(t *testing.T) {
 	t.Parallel()
 	n := startWide(t)
 	for range 60 {
-		fc, err := flight.NewClientWithMiddleware(n.Addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		fc, err := flight.NewClientWithMiddleware(
+			n.Addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer fc.Close()
-		stream, err := fc.DoGet(t.Context(), &flight.Ticket{Ticket: []byte("SELECT " + repeated("s AS c%d", 20) + " FROM wide")})
+		stream, err := fc.DoGet(t.Context(), &flight.Ticket{
+			Ticket: []byte("SELECT " + repeated("s AS c%d", 20) + " FROM wide"),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -131,7 +136,8 @@ func TestSmallQueriesPass(t *testing.T) {
 	small := kit.Size(3, 20)
 	for range large {
 		running.Go(func() {
-			err := readAll(ctx, c, `SELECT `+repeated("sum(n %% (%d + 1) + length(s))", 1000)+` FROM wide GROUP BY n % 5`)
+			err := readAll(ctx, c,
+				`SELECT `+repeated("sum(n %% (%d + 1) + length(s))", 1000)+` FROM wide GROUP BY n % 5`)
 			ended.Add(1)
 			if err != nil && !errors.Is(err, context.Canceled) {
 				t.Errorf("a large query: %v", err)

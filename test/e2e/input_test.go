@@ -44,7 +44,8 @@ func TestDamagedFiles(t *testing.T) {
 	n := testproc.Start(t)
 	rng := rand.New(rand.NewPCG(3, 5))
 	good := []string{
-		filepath.Join(dir, "parquet", "alltypes_plain.parquet"), filepath.Join(dir, "parquet", "nested_lists.snappy.parquet"),
+		filepath.Join(dir, "parquet", "alltypes_plain.parquet"),
+		filepath.Join(dir, "parquet", "nested_lists.snappy.parquet"),
 		filepath.Join(dir, "avro", "weather-zstd.avro"), filepath.Join(dir, "avro", "weather-snappy.avro"),
 	}
 	for round := range kit.Size(12, 40) {
@@ -65,7 +66,8 @@ func TestDamagedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := n.Try("ingest", fmt.Sprintf("d%d", round), bad, "--create")
-		if strings.Contains(r.Stderr, "panic") || strings.Contains(r.Stderr, "goroutine") || (r.Status == 2 && strings.Contains(r.Stderr, "runtime")) {
+		if strings.Contains(r.Stderr, "panic") || strings.Contains(r.Stderr, "goroutine") ||
+			(r.Status == 2 && strings.Contains(r.Stderr, "runtime")) {
 			t.Errorf("round %d: %s", round, r.Stderr)
 		}
 		if round%2 == 0 && r.Status == 0 && len(b) > 0 && filepath.Ext(path) == ".parquet" {
@@ -134,7 +136,9 @@ func TestMemory(t *testing.T) {
 		size = 4 * limit
 	}
 	n := testproc.Start(t, "--memory-limit", strconv.Itoa(limit))
-	cmd := n.Command("ingest", "big", "-", "--create", "--format", "csv", "--partition-by", "day(at)", "--sort-by", "id")
+	cmd := n.Command(
+		"ingest", "big", "-", "--create", "--format", "csv", "--partition-by", "day(at)", "--sort-by", "id",
+	)
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -145,7 +149,8 @@ func TestMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows := writeCSV(t, in, size)
-	client := testproc.MemoryBytes(t, cmd.Process.Pid, "VmHWM") // not its rusage, which begins with the peak of the process that forked it: this one
+	// not its rusage, which begins with the peak of the process that forked it: this one
+	client := testproc.MemoryBytes(t, cmd.Process.Pid, "VmHWM")
 	in.Close()
 	if err := cmd.Wait(); err != nil {
 		t.Fatalf("%v\n%s", err, &log)

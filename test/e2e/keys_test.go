@@ -74,7 +74,10 @@ func TestUpsertsAreLinearizable(t *testing.T) {
 		clients.Go(func() {
 			rng := rand.New(rand.NewPCG(uint64(who), 5))
 			for call := int64(1); call <= calls; call++ {
-				op := keyOperation{[]string{"upsert", "upsert", "delete", "read"}[rng.IntN(4)], rng.Int64N(keys), call*100 + int64(who)}
+				op := keyOperation{
+					[]string{"upsert", "upsert", "delete", "read"}[rng.IntN(4)], rng.Int64N(keys),
+					call*100 + int64(who),
+				}
 				at := int64(time.Since(began))
 				got, err := op.run(t.Context(), c)
 				if err != nil {
@@ -82,7 +85,13 @@ func TestUpsertsAreLinearizable(t *testing.T) {
 					return
 				}
 				mu.Lock()
-				history = append(history, porcupine.Operation{ClientId: who, Input: op, Call: at, Output: got, Return: int64(time.Since(began))})
+				history = append(history, porcupine.Operation{
+					ClientId: who,
+					Input:    op,
+					Call:     at,
+					Output:   got,
+					Return:   int64(time.Since(began)),
+				})
 				mu.Unlock()
 			}
 		})
@@ -96,7 +105,13 @@ func TestUpsertsAreLinearizable(t *testing.T) {
 
 // run returns the value that a read has found, and for changes 1 if the key had a row.
 func (op keyOperation) run(ctx context.Context, c *client.Client) (int64, error) {
-	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}, {Name: "value", Type: arrow.PrimitiveTypes.Int64}}, nil))
+	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema(
+		[]arrow.Field{
+			{Name: "id", Type: arrow.PrimitiveTypes.Int64},
+			{Name: "value", Type: arrow.PrimitiveTypes.Int64},
+		},
+		nil,
+	))
 	defer b.Release()
 	b.Field(0).(*array.Int64Builder).Append(op.key)
 	b.Field(1).(*array.Int64Builder).Append(op.value)

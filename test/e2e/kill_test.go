@@ -25,7 +25,8 @@ import (
 func TestKill(t *testing.T) {
 	t.Parallel()
 	n := testproc.Start(t)
-	n.Tarn("table", "create", "log", "--schema", "batch int64, line int64", "--partition-by", "bucket(2, line)", "--flush-interval", "5ms")
+	n.Tarn("table", "create", "log", "--schema", "batch int64, line int64", "--partition-by", "bucket(2, line)",
+		"--flush-interval", "5ms")
 	var ledger ledger
 	rng := rand.New(rand.NewPCG(7, 7))
 	rounds := envInt(t, "TARN_KILL_ROUNDS", kit.Size(6, 200))
@@ -99,7 +100,9 @@ func logBatch(id int64) arrow.RecordBatch {
 func (l *ledger) check(t *testing.T, n *testproc.Node) {
 	t.Helper()
 	found := map[int64]bool{}
-	for line := range strings.Lines(n.Query("SELECT batch, count(*), count(distinct line) FROM log GROUP BY batch") + "\n") {
+	for line := range strings.Lines(
+		n.Query("SELECT batch, count(*), count(distinct line) FROM log GROUP BY batch") + "\n",
+	) {
 		var id, rows, distinct int64
 		if _, err := fmt.Sscanf(line, "%d,%d,%d", &id, &rows, &distinct); err != nil {
 			t.Fatalf("%q: %v", line, err)

@@ -34,8 +34,13 @@ func TestRandomChanges(t *testing.T) {
 			g.table = fmt.Sprint("t", i/perTable)
 		}
 		statement := g.statement()
-		if g.IntN(4) == 0 && !strings.Contains(statement, "BY SOURCE") { // for which DuckDB 1.5 returns values of no row
-			d.changeReturning(t, statement+" RETURNING "+g.pick("*", "id, b AS a", "a + 1, *", "id, c * 2 AS c, coalesce(b, 'none') || d::VARCHAR", "[id, a], 'x'"))
+		if g.IntN(4) == 0 && !strings.Contains(statement, "BY SOURCE") {
+			// for which DuckDB 1.5 returns values of no row
+			d.changeReturning(
+				t,
+				statement+" RETURNING "+g.pick("*", "id, b AS a", "a + 1, *",
+					"id, c * 2 AS c, coalesce(b, 'none') || d::VARCHAR", "[id, a], 'x'"),
+			)
 		} else {
 			d.change(t, statement)
 		}
@@ -145,7 +150,9 @@ func (g *changes) insert() string {
 	var rows []string
 	for range 1 + g.IntN(20) {
 		g.next++
-		rows = append(rows, fmt.Sprintf("(%d, %s, %s, %s, %s)", g.next, g.pick("NULL", fmt.Sprint(g.IntN(50)-10)), g.text(), g.pick("NULL", fmt.Sprintf("%d.25", g.IntN(90))), g.date()))
+		rows = append(rows, fmt.Sprintf("(%d, %s, %s, %s, %s)",
+			g.next, g.pick("NULL", fmt.Sprint(g.IntN(50)-10)), g.text(),
+			g.pick("NULL", fmt.Sprintf("%d.25", g.IntN(90))), g.date()))
 	}
 	return "INSERT INTO " + g.table + " VALUES " + strings.Join(rows, ", ")
 }
@@ -167,7 +174,8 @@ func (g *changes) set() string {
 
 func (g *changes) where() string {
 	one := func() string {
-		return g.pick(fmt.Sprintf("id %% %d = 1", 2+g.IntN(9)), fmt.Sprintf("a %s %d", g.pick("<", "=", ">="), g.IntN(30)), "b = "+g.text(), "b IS NULL",
+		return g.pick(fmt.Sprintf("id %% %d = 1", 2+g.IntN(9)),
+			fmt.Sprintf("a %s %d", g.pick("<", "=", ">="), g.IntN(30)), "b = "+g.text(), "b IS NULL",
 			fmt.Sprintf("id BETWEEN %d AND %d", g.next-g.IntN(80), g.next), "d > "+g.date(), "c < 20", "b LIKE 'O%'")
 	}
 	switch g.IntN(4) {
@@ -182,7 +190,8 @@ func (g *changes) where() string {
 func (g *changes) merge() string {
 	first := g.next - g.IntN(30)
 	g.next = first + 40
-	source := fmt.Sprintf("(SELECT i::INT AS id, (i %% 11)::INT AS a, 'm' AS b FROM range(%d, %d) r(i)) AS s", first, first+40)
+	source := fmt.Sprintf("(SELECT i::INT AS id, (i %% 11)::INT AS a, 'm' AS b FROM range(%d, %d) r(i)) AS s",
+		first, first+40)
 	return "MERGE INTO " + g.table + " USING " + source + " ON " + g.table + ".id = s.id" +
 		g.pick("", " WHEN MATCHED AND s.a < 4 THEN DELETE") +
 		g.pick("", " WHEN MATCHED THEN UPDATE SET a = s.a, b = s.b") +
@@ -206,9 +215,12 @@ func TestKeptValues(t *testing.T) {
 	}
 
 	values := []string{
-		`timestamp[ns, UTC] = "2024-01-01T00:00:00.123456789Z"`, `duration[ns] = "1501ns"`, `duration[s] = "150000000s"`, `fixed[3] = "00ff11"`, `time[ns] = "12:34:56.123456789"`,
-		`float16 = 0.1`, `decimal(5,-2) = "12300"`, `uuid = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"`, `list<timestamp[ns, UTC]> = ["2024-01-01T00:00:00.123456789Z", null]`,
-		`struct<a: duration[ns], b: fixed[2], c: string> = {"a": "-1ns", "b": "00ff", "c": "NULL"}`, `map<string, duration[us]> = {"x": "7us"}`, `uint64 = 18446744073709551615`,
+		`timestamp[ns, UTC] = "2024-01-01T00:00:00.123456789Z"`, `duration[ns] = "1501ns"`,
+		`duration[s] = "150000000s"`, `fixed[3] = "00ff11"`, `time[ns] = "12:34:56.123456789"`,
+		`float16 = 0.1`, `decimal(5,-2) = "12300"`, `uuid = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"`,
+		`list<timestamp[ns, UTC]> = ["2024-01-01T00:00:00.123456789Z", null]`,
+		`struct<a: duration[ns], b: fixed[2], c: string> = {"a": "-1ns", "b": "00ff", "c": "NULL"}`,
+		`map<string, duration[us]> = {"x": "7us"}`, `uint64 = 18446744073709551615`,
 	}
 	columns := "id int64 not null, s string"
 	row := ""
@@ -233,8 +245,10 @@ func TestKeptValues(t *testing.T) {
 	for _, statement := range []string{
 		"UPDATE kept SET s = (SELECT 'a')",
 		"UPDATE kept SET s = o.s || 'b' FROM kept o WHERE o.id = kept.id",
-		"MERGE INTO kept USING (SELECT * REPLACE (NULL AS c1, NULL AS c9) FROM kept AS OF VERSION 2) n ON kept.id = n.id WHEN MATCHED AND n.id = 9 THEN UPDATE WHEN MATCHED THEN UPDATE SET s = 'c'",
-		"MERGE INTO kept USING range(4) n(i) ON kept.id = n.i WHEN MATCHED AND n.i = 9 THEN UPDATE SET c11 = 1.5e0, c6 = 2e0 WHEN MATCHED THEN UPDATE SET s = 'd'",
+		"MERGE INTO kept USING (SELECT * REPLACE (NULL AS c1, NULL AS c9) FROM kept AS OF VERSION 2) n ON kept.id = " +
+			"n.id WHEN MATCHED AND n.id = 9 THEN UPDATE WHEN MATCHED THEN UPDATE SET s = 'c'",
+		"MERGE INTO kept USING range(4) n(i) ON kept.id = n.i WHEN MATCHED AND n.i = 9 THEN UPDATE SET c11 = 1.5e0, " +
+			"c6 = 2e0 WHEN MATCHED THEN UPDATE SET s = 'd'",
 	} {
 		if got := run(statement); got != "[[3]]" {
 			t.Errorf("%s: changed %s rows; want 3", statement, got)
@@ -243,7 +257,8 @@ func TestKeptValues(t *testing.T) {
 			t.Errorf("%s\n changed %s\n to %s", statement, before, got)
 		}
 	}
-	run("MERGE INTO kept USING (SELECT 1 AS id UNION ALL SELECT 4) n ON kept.id = n.id WHEN MATCHED THEN UPDATE SET c1 = '5ns' WHEN NOT MATCHED THEN INSERT (id, c1) VALUES (n.id, '6ns')")
+	run("MERGE INTO kept USING (SELECT 1 AS id UNION ALL SELECT 4) n ON kept.id = n.id WHEN MATCHED THEN UPDATE SET " +
+		"c1 = '5ns' WHEN NOT MATCHED THEN INSERT (id, c1) VALUES (n.id, '6ns')")
 	got := run("SELECT id, c0 IS NULL FROM kept WHERE id IN (1, 4) ORDER BY id")
 	if want := "[[1 false] [4 true]]"; got != want {
 		t.Errorf("after MERGE: %s; want %s", got, want)
@@ -260,8 +275,8 @@ func (d *differ) context(t *testing.T) context.Context {
 	return d.tx.In(t.Context())
 }
 
-// TestRandomTransactions runs random statements in transactions. Both engines must see the same rows in the transaction,
-// outside of it, and after its end.
+// TestRandomTransactions runs random statements in transactions. Both engines must see the same rows in the
+// transaction, outside of it, and after its end.
 func TestRandomTransactions(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
@@ -299,7 +314,8 @@ func (d *differ) transaction(t *testing.T, g *changes) {
 	d.tx = tx
 	for range 1 + g.IntN(6) {
 		g.table = "plain"
-		if g.IntN(3) == 0 { // DuckDB rejects a key that the same transaction has deleted, so this table has no other statements
+		if g.IntN(3) == 0 {
+			// DuckDB rejects a key that the same transaction has deleted, so this table has no other statements
 			g.table = "keyed"
 			d.change(t, g.upsert("id"))
 		} else {
@@ -330,7 +346,8 @@ func (d *differ) transaction(t *testing.T, g *changes) {
 // rowsOutside returns what others see of both tables while a transaction is open.
 func (d *differ) rowsOutside(t *testing.T) string {
 	t.Helper()
-	rows, err := d.askTarn(t.Context(), "SELECT 'plain' AS of, count(*), sum(id), sum(a), sum(c) FROM plain UNION ALL SELECT 'keyed', count(*), sum(id), sum(a), sum(c) FROM keyed ORDER BY 1")
+	rows, err := d.askTarn(t.Context(), "SELECT 'plain' AS of, count(*), sum(id), sum(a), "+
+		"sum(c) FROM plain UNION ALL SELECT 'keyed', count(*), sum(id), sum(a), sum(c) FROM keyed ORDER BY 1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -365,7 +382,9 @@ func (g *changes) upsert(key string) string {
 	ids := g.Perm(60)[:1+g.IntN(8)]
 	var rows []string
 	for _, id := range ids {
-		rows = append(rows, fmt.Sprintf("(%d, %s, %s, %s)", id, g.pick("'x'", "'y'"), g.pick("NULL", fmt.Sprint(g.IntN(50))), g.pick("1.25", "7")))
+		rows = append(rows, fmt.Sprintf(
+			"(%d, %s, %s, %s)", id, g.pick("'x'", "'y'"), g.pick("NULL", fmt.Sprint(g.IntN(50))), g.pick("1.25", "7"),
+		))
 	}
 	into := g.table + " (id, b, a, c) VALUES " + strings.Join(rows, ", ")
 	if g.IntN(4) == 0 {
@@ -380,9 +399,11 @@ func (g *changes) upsert(key string) string {
 	case 2:
 		return "INSERT INTO " + into + " ON CONFLICT" + target + " DO NOTHING"
 	case 3:
-		return "INSERT INTO " + into + " ON CONFLICT" + target + " DO UPDATE SET a = " + g.table + ".a + excluded.a, c = excluded.c WHERE excluded.a < a OR a IS NULL"
+		return "INSERT INTO " + into + " ON CONFLICT" + target + " DO UPDATE SET a = " + g.table +
+			".a + excluded.a, c = excluded.c WHERE excluded.a < a OR a IS NULL"
 	}
-	return "INSERT INTO " + into + " ON CONFLICT" + target + " DO UPDATE SET a = coalesce(a, 0) + 1, d = DATE '2024-01-01'"
+	return "INSERT INTO " + into + " ON CONFLICT" + target +
+		" DO UPDATE SET a = coalesce(a, 0) + 1, d = DATE '2024-01-01'"
 }
 
 // TestValuesOfOtherRows: values that a statement takes from other rows pass through DuckDB, and stay as they are.
@@ -404,7 +425,8 @@ func TestValuesOfOtherRows(t *testing.T) {
 	if err := os.WriteFile(file, []byte(`{"id": 1, `+row+`{"id": 2, `+row), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n.Tarn("table", "create", "odd", "--schema", `id int64 not null, nsz timestamp[ns, UTC], dur duration[us], time int64, "end" string`)
+	n.Tarn("table", "create", "odd", "--schema",
+		`id int64 not null, nsz timestamp[ns, UTC], dur duration[us], time int64, "end" string`)
 	run("ALTER TABLE odd ADD PRIMARY KEY (id)")
 	n.Tarn("ingest", "odd", file)
 	const version = "3"    // the first two have created the table and its key
@@ -417,11 +439,13 @@ func TestValuesOfOtherRows(t *testing.T) {
 	}
 
 	for statement, want := range map[string]string{
-		"UPDATE odd SET nsz = b.nsz, dur = b.dur, time = b.time FROM odd b WHERE b.id = odd.id AND b.nsz > '2023-01-01'":                        "[[2]]",
-		"MERGE INTO odd USING (SELECT DISTINCT * FROM odd) n ON false WHEN NOT MATCHED BY SOURCE THEN DELETE WHEN NOT MATCHED THEN INSERT":      "[[4]]",
-		"MERGE INTO odd USING odd AS OF VERSION " + version + " o ON o.id = odd.id WHEN MATCHED THEN UPDATE":                                    "[[2]]",
-		"MERGE INTO odd USING odd o AT (VERSION => " + version + ") ON o.id = odd.id WHEN MATCHED THEN UPDATE SET nsz = o.nsz":                  "[[2]]",
-		"INSERT OR REPLACE INTO odd SELECT * FROM odd":                                                                                          "[[2]]",
+		"UPDATE odd SET nsz = b.nsz, dur = b.dur, time = b.time FROM odd b WHERE b.id = odd.id AND b.nsz > '2023-01-01'":                   "[[2]]",
+		"MERGE INTO odd USING (SELECT DISTINCT * FROM odd) n ON false WHEN NOT MATCHED BY SOURCE THEN DELETE WHEN NOT MATCHED THEN INSERT": "[[4]]",
+		"MERGE INTO odd USING odd AS OF VERSION " + version +
+			" o ON o.id = odd.id WHEN MATCHED THEN UPDATE": "[[2]]",
+		"MERGE INTO odd USING odd o AT (VERSION => " + version +
+			") ON o.id = odd.id WHEN MATCHED THEN UPDATE SET nsz = o.nsz": "[[2]]",
+		"INSERT OR REPLACE INTO odd SELECT * FROM odd": "[[2]]",
 		"INSERT INTO odd SELECT * FROM odd ON CONFLICT (id) DO UPDATE SET time = excluded.time + odd.time - 5, nsz = excluded.nsz":              "[[2]]",
 		"INSERT INTO odd VALUES (1, '2024-01-01T00:00:00.123456789Z', '1501us', 1, 'x') ON CONFLICT DO UPDATE SET nsz = excluded.nsz, time = 5": "[[1]]",
 	} {
@@ -433,7 +457,8 @@ func TestValuesOfOtherRows(t *testing.T) {
 		}
 	}
 
-	run("CREATE TABLE days AS SELECT date_trunc('day', a.nsz) AS day, count(*) AS rows FROM odd a JOIN odd b USING (id) GROUP BY 1")
+	run("CREATE TABLE days AS SELECT date_trunc('day', a.nsz) AS day, " +
+		"count(*) AS rows FROM odd a JOIN odd b USING (id) GROUP BY 1")
 	run("UPDATE odd SET nsz = coalesce(b.nsz, now()) FROM odd b WHERE b.id = odd.id")
 	run("CREATE TABLE copied AS SELECT id, a.nsz FROM odd a JOIN odd b USING (id)")
 	if got := run("SELECT id, nsz::VARCHAR AS nsz FROM copied ORDER BY id"); !strings.HasPrefix(before, got) {

@@ -56,7 +56,8 @@ func TestMountTakesEachFileOnce(t *testing.T) {
 	t.Logf("%d files in %v", files, time.Since(started))
 
 	rows := files * rowsPerDrop
-	n.WantQuery("SELECT count(*), count(DISTINCT n), count(DISTINCT file) FROM drops", fmt.Sprintf("%d,%d,%d", rows, rows, files))
+	n.WantQuery("SELECT count(*), count(DISTINCT n), count(DISTINCT file) FROM drops",
+		fmt.Sprintf("%d,%d,%d", rows, rows, files))
 	if others, _ := filepath.Glob(box + "/*[^e]"); len(others) > 0 {
 		t.Errorf("besides the receipts there are %v", others)
 	}
@@ -70,11 +71,16 @@ func TestDropBoxDefaultsAndChecks(t *testing.T) {
 	n.Tarn(m.args("--ingest")...)
 
 	box := filepath.Join(m.dir, ".ingest", "drops")
-	err := errors.Join(os.WriteFile(box+"/good.csv", []byte("n\n1\n"), 0o644), os.WriteFile(box+"/bad.csv", []byte("n\n2\n-1\n"), 0o644))
+	err := errors.Join(
+		os.WriteFile(box+"/good.csv", []byte("n\n1\n"), 0o644),
+		os.WriteFile(box+"/bad.csv", []byte("n\n2\n-1\n"), 0o644),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
-	kit.Await(t, "both receipts", func() bool { return exists(box+"/good.csv.done") && exists(box+"/bad.csv.rejected") })
+	kit.Await(t, "both receipts", func() bool {
+		return exists(box+"/good.csv.done") && exists(box+"/bad.csv.rejected")
+	})
 	if receipt, err := os.ReadFile(box + "/bad.csv.rejected"); !strings.Contains(string(receipt), "drops_n_check") {
 		t.Errorf("the receipt is %q, %v; want the name of the check", receipt, err)
 	}

@@ -84,7 +84,8 @@ func TestMountInBackground(t *testing.T) {
 		t.Error("the mount must have the table, and no drop box")
 	}
 	r := n.Try(m.args()...)
-	if r.Status != 2 || !strings.Contains(r.Stderr, "already mounted") || !strings.Contains(r.Stderr, "try: tarn umount") {
+	if r.Status != 2 || !strings.Contains(r.Stderr, "already mounted") ||
+		!strings.Contains(r.Stderr, "try: tarn umount") {
 		t.Errorf("a second mount: %+v", r)
 	}
 
@@ -114,7 +115,8 @@ func TestMountCommand(t *testing.T) {
 	// mount(8) gives its helpers no PATH, so the source names the program.
 	fstab := filepath.Join(t.TempDir(), "fstab")
 	mount := func(option string) ([]byte, error) {
-		line := fmt.Sprintf("%s#%s %s fuse _netdev,x-systemd.mount-timeout=9,cache_dir=%s,log_file=%s,%s 0 0\n", testproc.Tarn, n.Addr, m.dir, m.cache, m.log, option)
+		line := fmt.Sprintf("%s#%s %s fuse _netdev,x-systemd.mount-timeout=9,cache_dir=%s,log_file=%s,%s 0 0\n",
+			testproc.Tarn, n.Addr, m.dir, m.cache, m.log, option)
 		if err := os.WriteFile(fstab, []byte(line), 0o644); err != nil {
 			t.Fatal(err)
 		}

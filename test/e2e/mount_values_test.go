@@ -27,7 +27,8 @@ const oddValues = `id,s,d
 // loadOddValues loads the values into a new table.
 func loadOddValues(t *testing.T, n *testproc.Node, table, partitionBy string) {
 	t.Helper()
-	r := n.TryInput(oddValues, "ingest", table, "-", "--format", "csv", "--create", "--types", "id=int64,s=string,d=date", "--partition-by", partitionBy)
+	r := n.TryInput(oddValues, "ingest", table, "-", "--format", "csv", "--create", "--types",
+		"id=int64,s=string,d=date", "--partition-by", partitionBy)
 	if r.Status != 0 {
 		t.Fatal(r.Stderr)
 	}
@@ -48,9 +49,13 @@ func TestPartitionValuesOfEngines(t *testing.T) {
 	dir := n.Mount()
 	clickhouse := startClickHouse(t)
 	for table := range oddPartitions {
-		want := strings.Split(n.Query("SELECT id, coalesce(s, 'null'), coalesce(cast(d AS string), 'null') FROM "+table+" ORDER BY id"), "\n")
+		want := strings.Split(
+			n.Query("SELECT id, coalesce(s, 'null'), coalesce(cast(d AS string), 'null') FROM "+table+" ORDER BY id"),
+			"\n",
+		)
 		files := "'" + dir + "/" + table + "/**/*.parquet'"
-		got := duck(t, "SELECT id, coalesce(s, 'null'), coalesce(d::text, 'null') FROM read_parquet("+files+") ORDER BY id")
+		got := duck(t,
+			"SELECT id, coalesce(s, 'null'), coalesce(d::text, 'null') FROM read_parquet("+files+") ORDER BY id")
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: DuckDB reads\n%q; want\n%q", table, got, want)
 		}
@@ -62,7 +67,8 @@ func TestPartitionValuesOfEngines(t *testing.T) {
 
 func readWithClickHouse(t *testing.T, c *clickhouse, files string, want []string) {
 	t.Helper()
-	query := "SELECT id, coalesce(s, 'null'), coalesce(toString(d), 'null') FROM file(" + files + ", Parquet) ORDER BY id"
+	query := "SELECT id, coalesce(s, 'null'), coalesce(toString(d), 'null') FROM file(" + files +
+		", Parquet) ORDER BY id"
 	plain, err := c.try(query + " SETTINGS use_hive_partitioning = 0")
 	if err != nil || !slices.Equal(unquoted(plain), want) {
 		t.Errorf("%s: ClickHouse reads, without Hive partitions,\n%q, %v; want\n%q", files, plain, err, want)

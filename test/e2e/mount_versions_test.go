@@ -122,7 +122,8 @@ func readBooks(t *testing.T, table string, ask engine) {
 		if i > 0 && i%20 == 0 {
 			t.Logf("%s: %d answers to %d queries", table, answers, i)
 		}
-		rows, err := ask("SELECT count(*), min(n), max(n) FROM (SELECT batch, count(*) AS n FROM " + table + " GROUP BY batch) AS batches")
+		rows, err := ask("SELECT count(*), min(n), max(n) FROM (SELECT batch, count(*) AS n FROM " + table +
+			" GROUP BY batch) AS batches")
 		if err != nil {
 			errors[err.Error()]++
 			continue
@@ -131,7 +132,8 @@ func readBooks(t *testing.T, table string, ask engine) {
 		batches, sizes, _ := strings.Cut(rows[0], ",")
 		versions[batches] = true
 		if want := fmt.Sprintf("%d,%[1]d", bookParts()); sizes != want {
-			t.Errorf("%s: the smallest and the largest of %s batches have %s rows; want %s", table, batches, sizes, want)
+			t.Errorf("%s: the smallest and the largest of %s batches have %s rows; want %s",
+				table, batches, sizes, want)
 		}
 	}
 

@@ -21,7 +21,8 @@ func startNames(t *testing.T) *testproc.Node {
 		"INSERT INTO shop.orders VALUES (1, 'IT', 1.50), (2, 'FR', 2), (3, 'IT', 3.25)",
 		"CREATE TABLE countries AS SELECT DISTINCT country, lower(country) AS short FROM shop.orders",
 		"CREATE VIEW shop.italy AS SELECT * FROM shop.orders WHERE country = 'IT'",
-		"CREATE VIEW totals (country, total) AS SELECT c.short, sum(o.price) FROM \"shop.orders\" o JOIN countries c USING (country) GROUP BY ALL",
+		"CREATE VIEW totals (country, total) AS SELECT c.short, " +
+			"sum(o.price) FROM \"shop.orders\" o JOIN countries c USING (country) GROUP BY ALL",
 		"CREATE SCHEMA empty",
 	} {
 		n.Query(statement)
@@ -50,9 +51,18 @@ func TestViews(t *testing.T) {
 		{"SELECT count(*) FROM shop.italy i JOIN totals t ON t.country = lower(i.country)", "2"},
 		{"SELECT italy.id FROM shop.italy JOIN shop.orders USING (id) ORDER BY 1 DESC LIMIT 1", "3"},
 		{`SELECT max(id) FROM "shop.italy"`, "3"},
-		{"SELECT string_agg(schema_name, ' ' ORDER BY schema_name) FROM information_schema.schemata WHERE schema_name IN ('shop', 'empty')", "empty shop"},
-		{"SELECT table_schema FROM information_schema.columns WHERE table_name = 'orders' AND column_name = 'id'", "shop"},
-		{"SELECT table_type FROM information_schema.tables WHERE table_name = 'italy' AND table_schema = 'shop'", "VIEW"},
+		{
+			"SELECT string_agg(schema_name, ' ' ORDER BY schema_name) FROM information_schema.schemata WHERE " +
+				"schema_name IN ('shop', 'empty')", "empty shop",
+		},
+		{
+			"SELECT table_schema FROM information_schema.columns WHERE table_name = 'orders' AND column_name = 'id'",
+			"shop",
+		},
+		{
+			"SELECT table_type FROM information_schema.tables WHERE table_name = 'italy' AND table_schema = 'shop'",
+			"VIEW",
+		},
 	} {
 		if got := strings.Trim(answerOf(t, c, test.query), `[]"`); got != test.want {
 			t.Errorf("%s: the Go client got %s; want %s", test.query, got, test.want)
@@ -67,8 +77,11 @@ func TestViews(t *testing.T) {
 		t.Errorf("SHOW TABLES: %s", got)
 	}
 	for command, want := range map[string][]string{
-		`\d shop.italy`: {`View "shop.italy"`, "price|numeric(10,2)"}, `\d+ totals`: {"total|numeric", "GROUP BY ALL"},
-		`\dn`: {"empty|", "public|", "shop|"}, `\dv *.*`: {"shop|italy|view", "public|totals|view"}, `\d`: {"public|countries|table"},
+		`\d shop.italy`:  {`View "shop.italy"`, "price|numeric(10,2)"},
+		`\d+ totals`:     {"total|numeric", "GROUP BY ALL"},
+		`\dn`:            {"empty|", "public|", "shop|"},
+		`\dv *.*`:        {"shop|italy|view", "public|totals|view"},
+		`\d`:             {"public|countries|table"},
 		`\d shop.orders`: {`Table "shop.orders"`, "id|bigint"},
 	} {
 		got := psql(command)
@@ -106,7 +119,9 @@ func TestExchangedNames(t *testing.T) {
 	done := make(chan error, 1)
 	go func() {
 		for range 30 {
-			for _, statement := range []string{"ALTER TABLE a RENAME TO old", "ALTER TABLE b RENAME TO a", "ALTER TABLE old RENAME TO b"} {
+			for _, statement := range []string{
+				"ALTER TABLE a RENAME TO old", "ALTER TABLE b RENAME TO a", "ALTER TABLE old RENAME TO b",
+			} {
 				if _, err := c.SQL(t.Context(), statement); err != nil {
 					done <- err
 					return
@@ -118,7 +133,8 @@ func TestExchangedNames(t *testing.T) {
 
 	answers := map[string]int{}
 	for {
-		got, err := (&differ{tarn: c}).askTarn(t.Context(), "SELECT count(*), min(x.v), max(x.v) FROM a x JOIN (SELECT 1) ON true")
+		got, err := (&differ{tarn: c}).askTarn(t.Context(),
+			"SELECT count(*), min(x.v), max(x.v) FROM a x JOIN (SELECT 1) ON true")
 		if err != nil && !fault.IsCode(err, fault.TableNotFound) {
 			t.Fatal(err)
 		}
@@ -160,7 +176,8 @@ func TestViewCycle(t *testing.T) {
 		both.Go(func() { first = create("a", "SELECT * FROM b") })
 		both.Go(func() { second = create("b", "SELECT * FROM a") })
 		both.Wait()
-		if (first == nil) == (second == nil) || !strings.Contains(errors.Join(first, second).Error(), "refers to itself") {
+		if (first == nil) == (second == nil) ||
+			!strings.Contains(errors.Join(first, second).Error(), "refers to itself") {
 			t.Fatalf("got %v and %v; want that one view reads itself", first, second)
 		}
 		n.Tarn("query", "SELECT * FROM a JOIN b USING (i)")

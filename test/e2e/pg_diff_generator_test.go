@@ -30,46 +30,99 @@ var pgTypes = []pgType{
 	{"i4", "integer", strings.Fields("0 1 2 3 -1 -2 7 100 46341 2147483647 -2147483648"), `<i4> + <i4>; <i4> - <i2>; <i4> * <i4>; <i4> % <i4>; - <i4>; <i4> & <i4>;
 		<n>::int; CAST(<f8> AS integer); <ok>::int; length(<s>); strpos(<s>, <s>); position(<s> IN <s>); ascii(<s>); <d> - <d>; array_length(<l>, 1); cardinality(<l>);
 		(<l>)[2]; octet_length(<b>); length(<b>); array_position(<l>, <i4>)`},
-	{"i8", "bigint", strings.Fields("0 1 -1 4294967296 9007199254740993 9223372036854775807 -9223372036854775808"), `<i8> + <i4>; <i8> * <i2>; <i8> % <i8>; <i4>::bigint;
-		<n>::int8; abs(<i8>); (SELECT count(*) FROM u WHERE <column> IS NOT NULL)`},
+	{
+		"i8", "bigint", strings.Fields("0 1 -1 4294967296 9007199254740993 9223372036854775807 -9223372036854775808"),
+		`<i8> + <i4>; <i8> * <i2>; <i8> % <i8>; <i4>::bigint;
+		<n>::int8; abs(<i8>); (SELECT count(*) FROM u WHERE <column> IS NOT NULL)`,
+	},
 	{"n", "numeric(12,3)", strings.Fields("0 1 -1 0.5 2.5 -2.5 1.005 19.99 0.001 999999999.999"), `<n> + <n>; <n> - <i4>; <n> * 1.2345; <n> % 7; round(<n>); round(<n>, 2);
 		trunc(<n>, 1); ceil(<n>); floor(<n>); abs(<n>); sign(<n>); <n>::numeric; <i8>::numeric; <f8>::numeric; <n>::numeric(8,1); '1.23456'::numeric; <n>::text::decimal;
 		extract(<field> FROM <ts>); extract(<field> FROM <tz>); extract(year FROM <d>); extract(second FROM <span>)`},
-	{"f4", "real", strings.Fields("0 1 -1.5 0.1 16777216 3e38 NaN Infinity"), `<f4> + <f4>; - <f4>; <i2>::real; <i4>::float(24); abs(<f4>)`},
-	{"f8", "double precision", strings.Fields("0 -0 1 0.1 0.5 2.5 -3.5 16777217 1e15 1e300 NaN Infinity -Infinity"), `<f8> + <f8>; <f8> * <i4>; <f8> / <f8>; <i8>::float;
-		<n>::float8; <f4>::float(53); round(<f8>); floor(<f8>); sqrt(abs(<f8>)); ln(<f8>); power(<f8>, 2); date_part('<field>', <ts>)`},
-	{"s", "text", []string{"", "a", "A", "ab", "a b", " a ", "a_b", "axb", `a\b`, "100%", "a.c", "it's", "a\nb", "é", "Éa", "日本", "😀", "\u00a0x", `\x00`, "{a}", "12"},
+	{
+		"f4", "real", strings.Fields("0 1 -1.5 0.1 16777216 3e38 NaN Infinity"),
+		`<f4> + <f4>; - <f4>; <i2>::real; <i4>::float(24); abs(<f4>)`,
+	},
+	{
+		"f8", "double precision", strings.Fields("0 -0 1 0.1 0.5 2.5 -3.5 16777217 1e15 1e300 NaN Infinity -Infinity"),
+		`<f8> + <f8>; <f8> * <i4>; <f8> / <f8>; <i8>::float;
+		<n>::float8; <f4>::float(53); round(<f8>); floor(<f8>); sqrt(abs(<f8>)); ln(<f8>); power(<f8>, 2); date_part('<field>', <ts>)`,
+	},
+	{
+		"s", "text",
+		[]string{
+			"", "a", "A", "ab", "a b", " a ", "a_b", "axb", `a\b`, "100%", "a.c", "it's", "a\nb", "é", "Éa", "日本", "😀",
+			"\u00a0x", `\x00`, "{a}", "12",
+		},
 		`<s> || <s>; <s> || <i4>; lower(<s>); upper(<s>); trim(<s>); ltrim(<s>); trim(TRAILING FROM <s>); btrim(<s>, 'a '); substring(<s> FROM <small> FOR <small>);
 		substr(<s>, <small>); substring(<s> FROM '[a-z](.)'); left(<s>, <small>); right(<s>, <small>); replace(<s>, <s>, <s>); reverse(<s>); repeat(<s>, <small>);
 		lpad(<s>, <small>, 'xy'); split_part(<s>, <s>, <small>); concat(<s>, <i4>, <d>); concat_ws('-', <s>, <s>); md5(<s>); translate(<s>, 'ab', 'é'); <i8>::text;
 		<s>::varchar(2); <id>::text; regexp_replace(<s>, <regex>, '<\&>', 'g'); array_to_string(<names>, ','); encode(<b>, 'hex'); encode(<b>, 'base64'); to_hex(<i8>);
 		format('%s=%L', <s>, <s>); E'\u00e9\t' || U&'\+01F600'; <j>->>'a'; <j>->'b'->>0; (<names>)[1]; <j>#>>'{b,-1}'; (<j>::jsonb || <j>::jsonb)::text;
-		to_char(<tz>, 'YYYY-MM-DD HH24:MI')`},
-	{"b", "bytea", []string{`\x`, `\x00`, `\x00ff10`, `\x5c78`, "abc", `a\\b\001`}, `<b> || <b>::bytea; decode('00ff', 'hex')`},
-	{"d", "date", strings.Fields("2024-02-29 2023-12-31 1970-01-01 1969-12-31 2024-03-31 2021-01-03 9999-12-31"), `<d> + <small>; <d> - <small>; <ts>::date; <tz>::date`},
+		to_char(<tz>, 'YYYY-MM-DD HH24:MI')`,
+	},
+	{
+		"b", "bytea", []string{`\x`, `\x00`, `\x00ff10`, `\x5c78`, "abc", `a\\b\001`},
+		`<b> || <b>::bytea; decode('00ff', 'hex')`,
+	},
+	{
+		"d", "date", strings.Fields("2024-02-29 2023-12-31 1970-01-01 1969-12-31 2024-03-31 2021-01-03 9999-12-31"),
+		`<d> + <small>; <d> - <small>; <ts>::date; <tz>::date`,
+	},
 	{"tm", "time", strings.Fields("00:00:00 12:30:00 23:59:59.999999 01:02:03.5"), `<ts>::time; <tm> + <span>`},
-	{"ts", "timestamp", []string{"2024-02-29 12:00:00", "2023-12-31 23:30:00", "1969-12-31 23:59:59.999999", "2024-03-31 02:30:00", "2024-10-27 02:30:00", "2000-01-01 00:00:01.5"},
-		`<ts> + <span>; <d> - <span>; <d> + <tm>; <d>::timestamp; <tz>::timestamp; date_trunc('<unit>', <ts>); <tz> AT TIME ZONE <zone>`},
-	{"tz", "timestamptz", []string{"2023-12-31 23:30:00+00", "2024-03-31 01:00:00+00", "2024-10-27 02:30:00+02", "2024-06-01 12:00:00", "1970-01-01 00:00:00.000001-08"},
+	{
+		"ts", "timestamp",
+		[]string{
+			"2024-02-29 12:00:00", "2023-12-31 23:30:00", "1969-12-31 23:59:59.999999", "2024-03-31 02:30:00",
+			"2024-10-27 02:30:00", "2000-01-01 00:00:01.5",
+		},
+		`<ts> + <span>; <d> - <span>; <d> + <tm>; <d>::timestamp; <tz>::timestamp; date_trunc('<unit>', <ts>); ` +
+			`<tz> AT TIME ZONE <zone>`,
+	},
+	{
+		"tz", "timestamptz",
+		[]string{
+			"2023-12-31 23:30:00+00", "2024-03-31 01:00:00+00", "2024-10-27 02:30:00+02", "2024-06-01 12:00:00",
+			"1970-01-01 00:00:00.000001-08",
+		},
 		`<tz> + <small> * interval '1 <step>'; <tz> - <small> * interval '1 <step>'; <ts>::timestamptz; <d>::timestamp with time zone; date_trunc('<unit>', <tz>); <ts> AT TIME ZONE <zone>; to_timestamp(<i4>);
-		date_trunc('<unit>', <tz>, <zone>)`},
-	{"span", "interval", []string{"0 seconds", "1 day", "24 hours", "1 month", "-90 minutes", "1 year 2 days 03:04:05.5"}, `<span> + <span>; - <span>; <span> * <small>; <ts> - <ts>; <tz> - <tz>`},
-	{"id", "uuid", strings.Fields("00000000-0000-0000-0000-000000000000 80112233-4455-6677-8899-AABBCCDDEEFF ffffffff-ffff-ffff-ffff-ffffffffffff"), `<id>::text::uuid`},
-	{"l", "integer[]", strings.Fields("{} {1} {1,2,3} {7,NULL} {-2147483648}"), `ARRAY[<i4>, <i4>]; array_append(<l>, <i4>); array_cat(<l>, '{1}'::int[]); (<l>)[1:2]`},
-	{"names", "text[]", []string{"{}", "{a}", `{a,"a b",NULL}`, `{"","NULL","\\\""}`, "{ é , b }"}, `ARRAY[<s>, <s>]; string_to_array(<s>, <s>)`},
+		date_trunc('<unit>', <tz>, <zone>)`,
+	},
+	{
+		"span", "interval",
+		[]string{"0 seconds", "1 day", "24 hours", "1 month", "-90 minutes", "1 year 2 days 03:04:05.5"},
+		`<span> + <span>; - <span>; <span> * <small>; <ts> - <ts>; <tz> - <tz>`,
+	},
+	{
+		"id", "uuid",
+		strings.Fields("00000000-0000-0000-0000-000000000000 80112233-4455-6677-8899-AABBCCDDEEFF " +
+			"ffffffff-ffff-ffff-ffff-ffffffffffff"), `<id>::text::uuid`,
+	},
+	{
+		"l", "integer[]", strings.Fields("{} {1} {1,2,3} {7,NULL} {-2147483648}"),
+		`ARRAY[<i4>, <i4>]; array_append(<l>, <i4>); array_cat(<l>, '{1}'::int[]); (<l>)[1:2]`,
+	},
+	{
+		"names", "text[]", []string{"{}", "{a}", `{a,"a b",NULL}`, `{"","NULL","\\\""}`, "{ é , b }"},
+		`ARRAY[<s>, <s>]; string_to_array(<s>, <s>)`,
+	},
 	{"j", "json", []string{`{"a": "x", "b": [1, 2]}`, `{"a": null}`, "[]", `"é"`}, ""}, // last, because it has no order
 }
 
 // pgWords are the choices for the placeholders that are not types. Those that start with a quote may become parameters.
 var pgWords = map[string][]string{
-	"op": strings.Fields("= <> < <= > >="), "match": strings.Fields("~ ~* !~ !~*"), "like": {"LIKE", "ILIKE", "NOT LIKE", "NOT ILIKE"},
-	"step":  strings.Fields("year month day hour"), // the servers apply the parts of other intervals in different orders
-	"small": strings.Fields("-2 -1 0 1 2 3"), "unit": strings.Fields("year quarter month week day hour minute second"),
+	"op":    strings.Fields("= <> < <= > >="),
+	"match": strings.Fields("~ ~* !~ !~*"),
+	"like":  {"LIKE", "ILIKE", "NOT LIKE", "NOT ILIKE"},
+	// the servers apply the parts of other intervals in different orders
+	"step":    strings.Fields("year month day hour"),
+	"small":   strings.Fields("-2 -1 0 1 2 3"),
+	"unit":    strings.Fields("year quarter month week day hour minute second"),
 	"field":   strings.Fields("year quarter month week day dow isodow doy hour minute second milliseconds epoch"),
 	"zone":    strings.Fields("'UTC' 'Asia/Tokyo' 'America/St_Johns' 'Europe/Berlin' 'UTC+3'"),
 	"pattern": strings.Fields(`'%' 'a%' '_' 'a_b' 'a\_b' '%\%' '%\\%' '\a%' 'É%' '%!_%' '' '%.%'`),
 	"similar": strings.Fields(`'a%' 'a_b' 'a.c' '(a|A)b?' '[a-c]+' '%\_%' '\d{2}' '_*' '%[%]'`),
-	"regex":   strings.Fields(`'a' '^a' 'b$' 'a.b' '^\w+$' '\W' '\s' '\d+' '[[:alpha:]]' '[^\w]' '\\' '(?i)É' '^.$' 'a\b' '\Aa|b\Z' '\u00e9' '[]a]' 'x{1,2}' '\.'`),
+	"regex": strings.Fields(`'a' '^a' 'b$' 'a.b' '^\w+$' '\W' '\s' '\d+' '[[:alpha:]]' '[^\w]' '\\' '(?i)É' '^.$' ` +
+		`'a\b' '\Aa|b\Z' '\u00e9' '[]a]' 'x{1,2}' '\.'`),
 }
 
 type pgStatement struct {
@@ -114,7 +167,9 @@ func pgTypeNamed(name string) (pgType, bool) {
 func (g *pgGenerator) orderedType() pgType { return oneOf(g, pgTypes[:len(pgTypes)-1]...) }
 
 func (g *pgGenerator) setup() []string {
-	all := []string{"SET TimeZone = " + oneOf(g, "'UTC'", "'Europe/Berlin'", "'America/Los_Angeles'", "'Asia/Kathmandu'")}
+	all := []string{
+		"SET TimeZone = " + oneOf(g, "'UTC'", "'Europe/Berlin'", "'America/Los_Angeles'", "'Asia/Kathmandu'"),
+	}
 	for n, table := range []string{"t", "u"} {
 		columns := []string{"id integer PRIMARY KEY"}
 		for _, p := range pgTypes {
@@ -128,7 +183,8 @@ func (g *pgGenerator) setup() []string {
 			}
 			rows = append(rows, "("+strings.Join(row, ", ")+")")
 		}
-		all = append(all, "DROP TABLE IF EXISTS "+table, "CREATE TABLE "+table+" ("+strings.Join(columns, ", ")+")", "INSERT INTO "+table+" VALUES "+strings.Join(rows, ", "))
+		all = append(all, "DROP TABLE IF EXISTS "+table, "CREATE TABLE "+table+" ("+strings.Join(columns, ", ")+")",
+			"INSERT INTO "+table+" VALUES "+strings.Join(rows, ", "))
 	}
 	return all
 }
@@ -136,19 +192,27 @@ func (g *pgGenerator) setup() []string {
 // pgQueries and pgChanges are the shapes of statements. <A> is a value for the column <column>, whose type is <T>.
 var (
 	pgQueries = []string{
-		"SELECT id, <T> FROM t", "SELECT id, <T> FROM t", "SELECT id, <T>, <any> FROM t WHERE <ok>", "SELECT id FROM t WHERE <ok>", "SELECT id, <ok> FROM t",
-		"SELECT id, <s> FROM t", "SELECT * FROM t WHERE <column> <op> <untyped>", "SELECT id FROM t WHERE <column> IN (<untyped>, <untyped>)",
+		"SELECT id, <T> FROM t", "SELECT id, <T> FROM t", "SELECT id, <T>, <any> FROM t WHERE <ok>",
+		"SELECT id FROM t WHERE <ok>", "SELECT id, <ok> FROM t",
+		"SELECT id, <s> FROM t", "SELECT * FROM t WHERE <column> <op> <untyped>",
+		"SELECT id FROM t WHERE <column> IN (<untyped>, <untyped>)",
 		"SELECT min(id), count(*), sum(<i4>), sum(<n>), avg(<i2>), max(<s>), bool_and(<ok>) FROM t GROUP BY <column>",
 		"SELECT count(DISTINCT <T>), min(<tz>), count(*) FILTER (WHERE <ok>), string_agg(<s>, ',' ORDER BY id) FROM t",
 		"SELECT id, rank() OVER (ORDER BY <column> DESC NULLS FIRST), lag(<T>) OVER (ORDER BY id) FROM t",
-		"SELECT id FROM t ORDER BY <column> NULLS LAST, id LIMIT 3 OFFSET 1", "SELECT t.id, u.id AS other FROM t LEFT JOIN u ON t.<column> <op> u.<column>",
+		"SELECT id FROM t ORDER BY <column> NULLS LAST, id LIMIT 3 OFFSET 1",
+		"SELECT t.id, u.id AS other FROM t LEFT JOIN u ON t.<column> <op> u.<column>",
 		"WITH q AS (SELECT id, <T> AS x FROM t) SELECT id, x FROM q EXCEPT SELECT id, <column> FROM u",
 	}
 	pgChanges = []string{
-		"UPDATE t SET <column> = <A> WHERE <ok>", "UPDATE t SET <column> = <untyped> WHERE id % 2 = 0 RETURNING id, <any>", "DELETE FROM t WHERE id % 3 = 0 AND <ok>",
-		"INSERT INTO t (id, <column>) VALUES (<key>, <constant>), (<key>, <untyped>)", "INSERT INTO t (id, <column>) SELECT id + <key>, <A> FROM t WHERE id < 4",
-		"INSERT INTO t (id, <column>) VALUES (<key>, <untyped>) ON CONFLICT (id) DO UPDATE SET <column> = excluded.<column>",
-		"MERGE INTO t USING u ON t.id = u.id WHEN MATCHED AND t.<column> <op> u.<column> THEN UPDATE SET <column> = <A> " +
+		"UPDATE t SET <column> = <A> WHERE <ok>",
+		"UPDATE t SET <column> = <untyped> WHERE id % 2 = 0 RETURNING id, <any>",
+		"DELETE FROM t WHERE id % 3 = 0 AND <ok>",
+		"INSERT INTO t (id, <column>) VALUES (<key>, <constant>), (<key>, <untyped>)",
+		"INSERT INTO t (id, <column>) SELECT id + <key>, <A> FROM t WHERE id < 4",
+		"INSERT INTO t (id, <column>) VALUES (<key>, <untyped>) ON CONFLICT (id) DO UPDATE SET <column> = " +
+			"excluded.<column>",
+		"MERGE INTO t USING u ON t.id = u.id WHEN MATCHED AND t.<column> <op> u.<column> THEN UPDATE SET " +
+			"<column> = <A> " +
 			"WHEN NOT MATCHED THEN INSERT (id, <column>) VALUES (u.id, <untyped>)",
 	}
 )
@@ -221,7 +285,8 @@ func (g *pgGenerator) expression(p pgType, depth int) string {
 	form := strings.TrimSpace(oneOf(g, strings.Split(p.forms, ";")...))
 	operand := g.orderedType()
 	if g.IntN(8) == 0 || (!g.hasRow && strings.Contains(form, "t.id")) {
-		form = oneOf(g, "coalesce(<T>, <T>)", "CASE WHEN <ok> THEN <T> ELSE <T> END", "nullif(<T>, <T>)", "greatest(<T>, <T>)")
+		form = oneOf(g, "coalesce(<T>, <T>)", "CASE WHEN <ok> THEN <T> ELSE <T> END", "nullif(<T>, <T>)",
+			"greatest(<T>, <T>)")
 		operand = p
 	}
 	text := "(" + g.expand(form, operand, depth-1) + ")"

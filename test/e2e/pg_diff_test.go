@@ -21,8 +21,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit"
 )
 
-// TestDifferentialPostgres sends random queries and changes to the PostgreSQL port and to PostgreSQL. Values, column names,
-// changed rows and error classes must be equal, apart from the differences in docs/reference/postgresql.md.
+// TestDifferentialPostgres sends random queries and changes to the PostgreSQL port and to PostgreSQL. Values, column
+// names, changed rows and error classes must be equal, apart from the differences in docs/reference/postgresql.md.
 //
 // TARN_DIFF_FOR=20m runs it for that long, and for at least statementsPerMinute.
 // TARN_DIFF_SEED=n replays the round with that seed.
@@ -45,7 +45,8 @@ func TestDifferentialPostgres(t *testing.T) {
 		d.round(seed)
 		seed++
 	}
-	t.Logf("%d statements: %d refused, %d invalid only in PostgreSQL, %d invalid in both", d.statements, d.refused, d.lenient, d.invalid)
+	t.Logf("%d statements: %d refused, %d invalid only in PostgreSQL, %d invalid in both",
+		d.statements, d.refused, d.lenient, d.invalid)
 	if d.refused*20 > d.statements {
 		t.Errorf("more than 5 %% of the statements were refused")
 	}
@@ -115,11 +116,13 @@ func (d *pgDiff) compare(st pgStatement) bool {
 	case got.err != nil && (want.err == nil || got.class() == "0A"):
 		d.refused++
 		d.t.Logf("seed %d: refused: %s %q: %.300v", d.seed, st.text, st.parameters, got.err)
-	case got.err != nil && st.changes && slices.Contains([]string{"22", "23"}, got.class()) && slices.Contains([]string{"22", "23"}, want.class()):
+	case got.err != nil && st.changes && slices.Contains([]string{"22", "23"}, got.class()) &&
+		slices.Contains([]string{"22", "23"}, want.class()):
 		d.invalid++ // with several faults, the first one is not defined
 	case got.err == nil && want.class() == "22" && (want.hasValueInTarn() || d.skipsError(st, got)):
 		d.lenient++
-	case got.err != nil || want.err != nil || got.tag != want.tag || !sameNames(got.names, want.names) || !sameRows(got, want, choosesAmongTies.MatchString(st.text)):
+	case got.err != nil || want.err != nil || got.tag != want.tag || !sameNames(got.names, want.names) ||
+		!sameRows(got, want, choosesAmongTies.MatchString(st.text)):
 		d.report(st, got, want)
 	default:
 		return true
@@ -127,9 +130,9 @@ func (d *pgDiff) compare(st pgStatement) bool {
 	return false
 }
 
-// skipsError reports whether Tarn has only avoided PostgreSQL's error by not evaluating a subexpression, as a plan may: alone,
-// that subexpression fails on both servers. It may also be a bigint only in Tarn, like length(s) * i. PostgreSQL assigns
-// constants while it plans, even if no row gets them.
+// skipsError reports whether Tarn has only avoided PostgreSQL's error by not evaluating a subexpression, as a plan may:
+// alone, that subexpression fails on both servers. It may also be a bigint only in Tarn, like length(s) * i. PostgreSQL
+// assigns constants while it plans, even if no row gets them.
 func (d *pgDiff) skipsError(st pgStatement, got pgResult) bool {
 	if st.changes { // PostgreSQL's transaction is aborted
 		d.both("ROLLBACK")
@@ -145,7 +148,8 @@ func (d *pgDiff) skipsError(st pgStatement, got pgResult) bool {
 			if got.err == nil && want.hasValueInTarn() { // a documented difference, and not the statement's error
 				continue
 			}
-			isWider := got.err == nil && got.types[0] == pgtype.Int8OID && strings.Contains(want.err.Error(), "integer out of range")
+			isWider := got.err == nil && got.types[0] == pgtype.Int8OID &&
+				strings.Contains(want.err.Error(), "integer out of range")
 			return (want.class() == "22" && got.err != nil) || isWider
 		}
 	}
@@ -158,7 +162,8 @@ func (d *pgDiff) both(text string) (postgres, tarn pgResult) {
 
 func (d *pgDiff) report(st pgStatement, got, want pgResult) {
 	d.failures++
-	d.t.Errorf("TARN_DIFF_SEED=%d: %s %q\n      Tarn: %.400s\nPostgreSQL: %.400s", d.seed, st.text, st.parameters, got.beside(want), want.beside(got))
+	d.t.Errorf("TARN_DIFF_SEED=%d: %s %q\n      Tarn: %.400s\nPostgreSQL: %.400s",
+		d.seed, st.text, st.parameters, got.beside(want), want.beside(got))
 }
 
 // pgResult is a statement's result, with sorted rows in text format.
@@ -201,13 +206,15 @@ func (r pgResult) class() string {
 	if r.err == nil {
 		return ""
 	}
-	if r.state() == "0A000" && strings.Contains(r.err.Error(), "cannot convert ") { // PostgreSQL's error for NaN or infinity as an integer
+	if r.state() == "0A000" && strings.Contains(r.err.Error(), "cannot convert ") {
+		// PostgreSQL's error for NaN or infinity as an integer
 		return "22"
 	}
 	return r.state()[:2]
 }
 
-// hasValueInTarn reports whether the result is one of the errors for which Tarn is documented to return NaN or infinity.
+// hasValueInTarn reports whether the result is one of the errors for which Tarn is documented to return NaN or
+// infinity.
 func (r pgResult) hasValueInTarn() bool {
 	const divisionByZero, invalidLogarithm, invalidPower = "22012", "2201E", "2201F"
 	isFloatOverflow := r.err != nil && strings.Contains(r.err.Error(), "value out of range: ")
@@ -280,7 +287,14 @@ func equalIntervals(a, b string) bool {
 
 // samePgNumber compares numbers regardless of their types and scales, and floats within rounding.
 func samePgNumber(got, want string, gotType, wantType uint32) bool {
-	tolerances := map[uint32]float64{pgtype.Float4OID: 1e-6, pgtype.Float8OID: 1e-12, pgtype.NumericOID: 0, pgtype.Int2OID: 0, pgtype.Int4OID: 0, pgtype.Int8OID: 0}
+	tolerances := map[uint32]float64{
+		pgtype.Float4OID:  1e-6,
+		pgtype.Float8OID:  1e-12,
+		pgtype.NumericOID: 0,
+		pgtype.Int2OID:    0,
+		pgtype.Int4OID:    0,
+		pgtype.Int8OID:    0,
+	}
 	_, isNumber := tolerances[wantType]
 	a, okA := new(big.Rat).SetString(got)
 	b, okB := new(big.Rat).SetString(want)

@@ -12,7 +12,8 @@ func TestDriverDjango(t *testing.T) {
 	runClient(t, installed(t, "TARN_PYTHON"), "testdata/django_client.py", startPostgresPort(t))
 }
 
-// TestDriverReflection runs testdata/reflection_client.py, in which SQLAlchemy, asyncpg and ADBC read the system catalogs.
+// TestDriverReflection runs testdata/reflection_client.py, in which SQLAlchemy, asyncpg and ADBC read the system
+// catalogs.
 func TestDriverReflection(t *testing.T) {
 	t.Parallel()
 	runClient(t, installed(t, "TARN_PYTHON"), "testdata/reflection_client.py", startPostgresPort(t))
@@ -31,11 +32,14 @@ var dumpedLake = []string{
 		E'a\tb\n\\.\u00e9', '\x00ff', '0001-01-01', '23:59:59.999999', '2024-02-29 01:02:03.456789', '2024-05-06 07:08:09+02', '14 months -3 days 4 seconds',
 		'00112233-4455-6677-8899-aabbccddeeff', '{"a": [1, "\\"]}', '{1,NULL}', '{"a,b","","NULL"}', {'a': 1}, MAP {'k': 1})`,
 	`INSERT INTO kinds (s, l) VALUES ('', '{}')`,
-	`CREATE VIEW matching AS SELECT i4, f4::float, i8::numeric FROM kinds WHERE s ~ '^a\s' AND s SIMILAR TO 'a%' AND b = '\x00ff' AND 1 = ANY(l)`,
+	`CREATE VIEW matching AS SELECT i4, f4::float, i8::numeric FROM kinds WHERE s ~ '^a\s' AND s SIMILAR TO 'a%' AND ` +
+		`b = '\x00ff' AND 1 = ANY(l)`,
 	`CREATE VIEW a_count (n) AS SELECT count(*) FROM matching, shop.orders`,
 	`CREATE ROLE analyst; CREATE ROLE keeper; ALTER TABLE kinds OWNER TO keeper; GRANT USAGE ON SCHEMA shop TO analyst`,
-	`GRANT SELECT, INSERT ON kinds TO analyst; GRANT SELECT (id) ON shop.orders TO analyst; GRANT SELECT ON a_count TO PUBLIC`,
-	`CREATE POLICY own ON shop.orders FOR SELECT TO analyst, keeper USING (status = current_user); CREATE POLICY small ON shop.orders AS RESTRICTIVE WITH CHECK (id < 9)`,
+	`GRANT SELECT, INSERT ON kinds TO analyst; GRANT SELECT (id) ON shop.orders TO analyst; ` +
+		`GRANT SELECT ON a_count TO PUBLIC`,
+	`CREATE POLICY own ON shop.orders FOR SELECT TO analyst, keeper USING (status = current_user); ` +
+		`CREATE POLICY small ON shop.orders AS RESTRICTIVE WITH CHECK (id < 9)`,
 }
 
 // TestDriverPgDump restores a dump of a lake into PostgreSQL, and compares the rows and the definitions.
@@ -71,10 +75,12 @@ func TestDriverPgDump(t *testing.T) {
 		`SELECT obj_description('shop.orders'::regclass, 'pg_class'), col_description('shop.orders'::regclass, 4)`,
 		`SELECT tablename, tableowner, rowsecurity FROM pg_tables WHERE tablename IN ('orders', 'kinds') ORDER BY 1`,
 		`SELECT policyname, permissive, roles, cmd, qual IS NULL, with_check FROM pg_policies ORDER BY 1`,
-		`SELECT grantor, grantee, table_name, privilege_type FROM information_schema.table_privileges WHERE table_schema = 'public' AND grantee <> grantor ORDER BY 3, 4`,
+		`SELECT grantor, grantee, table_name, privilege_type FROM information_schema.table_privileges WHERE ` +
+			`table_schema = 'public' AND grantee <> grantor ORDER BY 3, 4`,
 		`SELECT attname, attacl FROM pg_attribute WHERE attrelid = 'shop.orders'::regclass AND attacl IS NOT NULL`,
 		`SELECT nspacl FROM pg_namespace WHERE nspname = 'shop'`,
-		`INSERT INTO shop.orders (id, "Line", status) VALUES (2, 1, '_') RETURNING price, placed IS NULL, token IS NULL`,
+		`INSERT INTO shop.orders (id, "Line", status) VALUES (2, 1, '_') RETURNING price, placed IS NULL, ` +
+			`token IS NULL`,
 	} {
 		if got, want := textAnswer(t, restored, query), textAnswer(t, original, query); got != want || got == "" {
 			t.Errorf("%s\nPostgreSQL:\n%s\nTarn:\n%s", query, got, want)

@@ -92,7 +92,8 @@ func (v visitor) client(ctx context.Context) (*client.Client, error) {
 
 // flight returns a client of the node's port or the Flight SQL port.
 func (v visitor) flight(addr string) *flightsql.Client {
-	c, err := flightsql.NewClient(addr, nil, nil, grpc.WithTransportCredentials(credentials.NewTLS(v.tls(addr))), grpc.WithPerRPCCredentials(v),
+	c, err := flightsql.NewClient(addr, nil, nil, grpc.WithTransportCredentials(credentials.NewTLS(v.tls(addr))),
+		grpc.WithPerRPCCredentials(v),
 		grpc.WithInitialWindowSize(64<<10))
 	if err != nil {
 		panic(err) // only for invalid options
@@ -152,7 +153,8 @@ func (v visitor) firstFile(ctx context.Context, table string) (string, error) {
 	return "/lake/" + key, err
 }
 
-// probes returns a small request for each port, on a new connection. On the SQL ports it is query, whose result must be want.
+// probes returns a small request for each port, on a new connection. On the SQL ports it is query, whose result must be
+// want.
 func (v visitor) probes(query string, want int) map[string]func(context.Context) error {
 	check := func(got string, err error) error {
 		if err == nil && got != strconv.Itoa(want) {
@@ -240,7 +242,8 @@ func wantNoRestart(n *testproc.Node) {
 		n.T.Fatalf("the node ended; its log:\n%s", tail(log))
 	}
 	for line := range strings.Lines(log) {
-		if strings.Contains(line, "panic") || strings.Contains(line, "process exited") || (strings.Contains(line, "WARN") && strings.Contains(line, "tarn-sqld has ended")) {
+		if strings.Contains(line, "panic") || strings.Contains(line, "process exited") ||
+			(strings.Contains(line, "WARN") && strings.Contains(line, "tarn-sqld has ended")) {
 			n.T.Fatalf("a process has ended or panicked: %.3000s\nthe log of the node:\n%s", line, tail(log))
 		}
 	}

@@ -60,7 +60,8 @@ func TestEverydaySQLInPsql(t *testing.T) {
 	t.Parallel()
 	n, _ := startShop(t)
 	comparePsql(t, n, slices.DeleteFunc(readStatements(t, "everyday.sql"), func(statement string) bool {
-		return strings.HasPrefix(statement, "EXPLAIN") || strings.Contains(statement, "information_schema") // psql gets PostgreSQL's names of types
+		// psql gets PostgreSQL's names of types
+		return strings.HasPrefix(statement, "EXPLAIN") || strings.Contains(statement, "information_schema")
 	}))
 }
 
@@ -84,7 +85,8 @@ func comparePsql(t *testing.T, n *testproc.Node, statements []string) {
 	}
 
 	host, port := servePostgres(t, n)
-	cmd := exec.CommandContext(t.Context(), psql, "-X", "-q", "-A", "-t", "-F", "\x1f", "-R", "\x1e", "-P", "null=NULL", "-h", host, "-p", port, "-U", "ana", "lake")
+	cmd := exec.CommandContext(t.Context(), psql, "-X", "-q", "-A", "-t", "-F", "\x1f", "-R", "\x1e", "-P", "null=NULL",
+		"-h", host, "-p", port, "-U", "ana", "lake")
 	cmd.Stdin = strings.NewReader(script.String())
 	var problems strings.Builder
 	cmd.Stderr = &problems
@@ -122,7 +124,10 @@ func TestPreparedCommit(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close(t.Context())
-	for _, statement := range []string{"CREATE TABLE t (a INT)", "BEGIN", "INSERT INTO t VALUES (1)", "SELECT * FROM t", "COMMIT", "BEGIN", "DELETE FROM t", "ROLLBACK"} {
+	for _, statement := range []string{
+		"CREATE TABLE t (a INT)", "BEGIN", "INSERT INTO t VALUES (1)", "SELECT * FROM t", "COMMIT", "BEGIN",
+		"DELETE FROM t", "ROLLBACK",
+	} {
 		if r := c.PgConn().ExecParams(t.Context(), statement, nil, nil, nil, nil).Read(); r.Err != nil {
 			t.Errorf("%s: %v", statement, r.Err)
 		}
@@ -139,8 +144,11 @@ func TestPsqlCopy(t *testing.T) {
 	if err := os.WriteFile(file, []byte("id,name\n1,\"a, b\"\n2,\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), psqlProgram(t), "-X", "-v", "ON_ERROR_STOP=1", "-h", host, "-p", port, "-U", "ana", "lake")
-	cmd.Stdin = strings.NewReader("CREATE TABLE t (id BIGINT, name VARCHAR);\n\\copy t from '" + file + "' csv header\nCOPY t (id) FROM stdin;\n3\n4\n\\.\nSELECT 5;\n")
+	cmd := exec.CommandContext(
+		t.Context(), psqlProgram(t), "-X", "-v", "ON_ERROR_STOP=1", "-h", host, "-p", port, "-U", "ana", "lake",
+	)
+	cmd.Stdin = strings.NewReader("CREATE TABLE t (id BIGINT, name VARCHAR);\n\\copy t from '" + file +
+		"' csv header\nCOPY t (id) FROM stdin;\n3\n4\n\\.\nSELECT 5;\n")
 	if out, err := cmd.CombinedOutput(); err != nil || strings.Count(string(out), "COPY 2\n") != 2 {
 		t.Errorf("psql: %v\n%s", err, out)
 	}
@@ -167,7 +175,9 @@ func TestPsqlViews(t *testing.T) {
 		`\sv large`:         "CREATE OR REPLACE VIEW public.large AS\nSELECT id, total FROM orders WHERE total > 100\n",
 		`\dn`:               "public|admin\nshop|admin\n",
 	} {
-		out, err := exec.CommandContext(t.Context(), psql, "-X", "-A", "-t", "-h", host, "-p", port, "-U", "ana", "-c", command, "lake").CombinedOutput()
+		out, err := exec.CommandContext(
+			t.Context(), psql, "-X", "-A", "-t", "-h", host, "-p", port, "-U", "ana", "-c", command, "lake",
+		).CombinedOutput()
 		if err != nil || string(out) != want {
 			t.Errorf("%s: %v, got\n%s\nwant\n%s", command, err, out, want)
 		}

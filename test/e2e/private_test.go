@@ -59,7 +59,9 @@ func (u localUser) postgres(ctx context.Context, addr string) error {
 
 func (u localUser) flightSQL(ctx context.Context, addr string) error {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) { return u.dial(ctx, "tcp", addr) }
-	c, err := flightsql.NewClient(addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(dial))
+	c, err := flightsql.NewClient(
+		addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(dial),
+	)
 	if err != nil {
 		return err
 	}
@@ -82,15 +84,17 @@ func (u localUser) get(url string) error {
 	return err
 }
 
-// TestSingleNodeIsPrivate: each port admits the node's user and --allow-users, and names that flag to anyone else. Health and metrics
-// are open.
+// TestSingleNodeIsPrivate: each port admits the node's user and --allow-users, and names that flag to anyone else.
+// Health and metrics are open.
 func TestSingleNodeIsPrivate(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can act as another user")
 	}
 	t.Parallel()
 	ctx := t.Context()
-	n := startSQLNode(t, "--allow-users", "1002", "--profiles", "on", "--postgres", ":0", "--flight-sql", ":0", "--s3", ":0")
+	n := startSQLNode(
+		t, "--allow-users", "1002", "--profiles", "on", "--postgres", ":0", "--flight-sql", ":0", "--s3", ":0",
+	)
 	for u, admitted := range map[localUser]bool{0: true, 1002: true, 54321: false} {
 		for port, err := range map[string]error{
 			"Flight":     u.flight(ctx, n.Addr),

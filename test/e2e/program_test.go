@@ -97,7 +97,8 @@ func TestForeignPut(t *testing.T) {
 func TestScansSeeWholeCommits(t *testing.T) {
 	t.Parallel()
 	n := testproc.Start(t)
-	n.Tarn("table", "create", "books", "--schema", "account int64, amount int64", "--partition-by", "bucket(4, account)", "--flush-interval", "5ms")
+	n.Tarn("table", "create", "books", "--schema", "account int64, amount int64", "--partition-by",
+		"bucket(4, account)", "--flush-interval", "5ms")
 	c := n.Dial()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -202,7 +203,8 @@ func TestFullDisk(t *testing.T) {
 	fillUp(t, filepath.Join(dir, "of somebody else"))
 	r := n.Try("table", "create", "u", "--schema", "id int64")
 	if r.Status != 10 || !strings.Contains(r.Stderr, "tarn table expire --all") {
-		t.Errorf("create on a disk without room: status %d; want 10 and the command that frees space: %s", r.Status, r.Stderr)
+		t.Errorf("create on a disk without room: status %d; want 10 and the command that frees space: %s",
+			r.Status, r.Stderr)
 	}
 	n.Tarn("table", "expire", "--all", "--yes")
 	if r := n.Try("query", "SELECT count(*) FROM t AS OF VERSION 2"); !strings.Contains(r.Stderr, "no version 2") {

@@ -51,8 +51,8 @@ func (m cacheModel) check(t *testing.T, conn *pgx.Conn, after string) {
 	}
 }
 
-// TestResultCacheModel compares cached results and plans with a model, across random commits, rollbacks, drops, renames and view changes.
-// The reader runs with and without a snapshot.
+// TestResultCacheModel compares cached results and plans with a model, across random commits, rollbacks, drops, renames
+// and view changes. The reader runs with and without a snapshot.
 func TestResultCacheModel(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t, "--result-cache", "auto", "--postgres", ":0")

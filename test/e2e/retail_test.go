@@ -30,7 +30,8 @@ const (
 	retailReturns  = "10624"
 	retailFirst    = "2010-12-01 08:26:00"
 	retailLast     = "2011-12-09 12:50:00"
-	retailDistinct = `count(*), count(distinct "InvoiceNo"), count(distinct "StockCode"), count(distinct "CustomerID"), count(distinct "Country"), sum("Quantity")`
+	retailDistinct = `count(*), count(distinct "InvoiceNo"), count(distinct "StockCode"), ` +
+		`count(distinct "CustomerID"), count(distinct "Country"), sum("Quantity")`
 )
 
 // loadRetail ingests the days, one commit a file. The short form has only the first days.
@@ -50,9 +51,11 @@ func loadRetail(t *testing.T) (*testproc.Node, []string) {
 	}
 
 	n := testproc.Start(t)
-	n.Tarn("ingest", "retail", files[0], "--create", "--partition-by", `month("InvoiceDate")`, "--sort-by", "InvoiceDate", "--key", "first")
-	n.Tarn("table", "alter", "retail", "set", "retain-versions=1000") // otherwise a slow load loses old versions that need space
-	n.Tarn("ingest", "retail", dir, "--key", "first")                 // does not load the first file again
+	n.Tarn("ingest", "retail", files[0], "--create", "--partition-by", `month("InvoiceDate")`, "--sort-by",
+		"InvoiceDate", "--key", "first")
+	// otherwise a slow load loses old versions that need space
+	n.Tarn("table", "alter", "retail", "set", "retain-versions=1000")
+	n.Tarn("ingest", "retail", dir, "--key", "first") // does not load the first file again
 	return n, files
 }
 
@@ -84,8 +87,10 @@ func retailCLI(t *testing.T, n *testproc.Lake) {
 		retailRevenue+","+retailFirst+","+retailLast)
 	n.WantQuery(`SELECT count(*) FROM retail WHERE "CustomerID" IS NULL`, retailNullIDs)
 	n.WantQuery(`SELECT count(*) FROM retail WHERE "Quantity" < 0`, retailReturns)
-	n.WantQuery(`SELECT count(*), sum("Quantity" * "UnitPrice") FROM retail WHERE "Country" = 'United Kingdom'`, retailUKRows+","+retailUK)
-	out := n.Tarn("scan", "retail", "--where", "Country = 'United Kingdom'", "--select", "count(*), sum(Quantity*UnitPrice)", "--output", "csv")
+	n.WantQuery(`SELECT count(*), sum("Quantity" * "UnitPrice") FROM retail WHERE "Country" = 'United Kingdom'`,
+		retailUKRows+","+retailUK)
+	out := n.Tarn("scan", "retail", "--where", "Country = 'United Kingdom'", "--select",
+		"count(*), sum(Quantity*UnitPrice)", "--output", "csv")
 	_, rows, _ := strings.Cut(strings.TrimSpace(out), "\n")
 	if want := retailUKRows + "," + retailUK; !testproc.SameCells(rows, want) {
 		t.Errorf("tarn scan says %q; want %s", out, want)
@@ -133,12 +138,16 @@ func retailFlight(t *testing.T, n *testproc.Lake) {
 	}
 	defer c.Close()
 	for query, want := range map[string]string{
-		"SELECT " + retailDistinct + " FROM retail":                                                   retailCounts,
-		`SELECT sum("Quantity"*"UnitPrice") FROM retail`:                                              retailRevenue,
-		`SELECT count(*), sum("Quantity"*"UnitPrice") FROM retail WHERE "Country" = 'United Kingdom'`: retailUKRows + "," + retailUK,
-		`SELECT count(*) FROM retail WHERE "CustomerID" IS NULL`:                                      retailNullIDs,
+		"SELECT " + retailDistinct + " FROM retail":      retailCounts,
+		`SELECT sum("Quantity"*"UnitPrice") FROM retail`: retailRevenue,
+		`SELECT count(*), sum("Quantity"*"UnitPrice") FROM retail WHERE "Country" = 'United Kingdom'`: retailUKRows +
+			"," + retailUK,
+		`SELECT count(*) FROM retail WHERE "CustomerID" IS NULL`: retailNullIDs,
 	} {
-		info, err := c.GetFlightInfo(t.Context(), &flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: []byte(query)})
+		info, err := c.GetFlightInfo(t.Context(), &flight.FlightDescriptor{
+			Type: flight.DescriptorCMD,
+			Cmd:  []byte(query),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -173,7 +182,8 @@ func retailVersions(t *testing.T, n *testproc.Lake, files []string) {
 		t.Fatal(err)
 	}
 
-	history = slices.DeleteFunc(history, func(c wire.Commit) bool { return c.Operation != "append" }) // the others change no rows
+	// the others change no rows
+	history = slices.DeleteFunc(history, func(c wire.Commit) bool { return c.Operation != "append" })
 	if len(history) != len(files) {
 		t.Fatalf("%d versions; want one a file: %d", len(history), len(files))
 	}
@@ -187,7 +197,8 @@ func retailVersions(t *testing.T, n *testproc.Lake, files []string) {
 		if i%50 == 0 {
 			rows := fmt.Sprint(total)
 			n.WantQuery("SELECT count(*) FROM retail", rows, "--at", fmt.Sprint(v.Version))
-			n.WantQuery("SELECT count(*) FROM retail", rows, "--at", v.Time.UTC().Format("2006-01-02T15:04:05.999999999Z"))
+			n.WantQuery("SELECT count(*) FROM retail", rows, "--at",
+				v.Time.UTC().Format("2006-01-02T15:04:05.999999999Z"))
 		}
 	}
 }
@@ -215,12 +226,18 @@ func retailDuck(t *testing.T, mnt string) {
 	from := fmt.Sprintf("FROM read_parquet('%s/retail/**/*.parquet'", mnt)
 	for _, hive := range []string{")", ", hive_partitioning=true)"} {
 		for query, want := range map[string]string{
-			"SELECT " + retailDistinct + " " + from + hive:                                                               retailCounts,
-			`SELECT sum("Quantity"*"UnitPrice")::VARCHAR ` + from + hive:                                                 retailRevenue,
-			`SELECT count(*), sum("Quantity"*"UnitPrice")::VARCHAR ` + from + hive + ` WHERE "Country"='United Kingdom'`: retailUKRows + "," + retailUK,
-			`SELECT count(*) ` + from + hive + ` WHERE "CustomerID" IS NULL`:                                             retailNullIDs,
-			`SELECT count(*) ` + from + hive + ` WHERE "Quantity" < 0`:                                                   retailReturns,
-			`SELECT min("InvoiceDate")::VARCHAR, max("InvoiceDate")::VARCHAR ` + from + hive:                             retailFirst + "," + retailLast,
+			"SELECT " + retailDistinct + " " + from +
+				hive: retailCounts,
+			`SELECT sum("Quantity"*"UnitPrice")::VARCHAR ` + from +
+				hive: retailRevenue,
+			`SELECT count(*), sum("Quantity"*"UnitPrice")::VARCHAR ` + from + hive +
+				` WHERE "Country"='United Kingdom'`: retailUKRows + "," + retailUK,
+			`SELECT count(*) ` + from + hive +
+				` WHERE "CustomerID" IS NULL`: retailNullIDs,
+			`SELECT count(*) ` + from + hive +
+				` WHERE "Quantity" < 0`: retailReturns,
+			`SELECT min("InvoiceDate")::VARCHAR, max("InvoiceDate")::VARCHAR ` + from +
+				hive: retailFirst + "," + retailLast,
 		} {
 			if got := duck(t, query); len(got) != 1 || !testproc.SameCells(got[0], want) {
 				t.Errorf("DuckDB: %s\n got %v\nwant %s", query, got, want)

@@ -15,8 +15,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-// revocationLake has a user ana, and a table t whose scan has ten batches of 64 KiB. The result exceeds the test client's
-// flow-control window, but fits in the Flight SQL port's window and in the result cache.
+// revocationLake has a user ana, and a table t whose scan has ten batches of 64 KiB. The result exceeds the test
+// client's flow-control window, but fits in the Flight SQL port's window and in the result cache.
 type revocationLake struct {
 	node  *testproc.Node
 	admin *pgx.Conn
@@ -105,7 +105,8 @@ func (l revocationLake) cachedResult(t *testing.T) {
 	wantRevoked(t, rows)
 }
 
-// download: the file is larger than the buffers of a socket. As Parquet it is one row group, which is sent after the query has ended.
+// download: the file is larger than the buffers of a socket. As Parquet it is one row group, which is sent after the
+// query has ended.
 func (l revocationLake) download(t *testing.T, format string) {
 	const query = "SELECT random() AS a, random() AS b, random() AS c FROM t, range(6)"
 	l.run(t, "GRANT SELECT ON t TO ana")

@@ -30,7 +30,11 @@ func startSecuredLake(t *testing.T) securedLake {
 // connectAs opens a session with a new token that has a role.
 func (l securedLake) connectAs(t *testing.T, role string, statements ...string) *pgx.Conn {
 	token := strings.TrimSpace(l.Tarn("token", "create", "token-"+role, "--role", role))
-	return connectTo(t, fmt.Sprintf("host=localhost port=%s user=%s password=%s sslmode=require", l.port, role, token), statements...)
+	return connectTo(
+		t,
+		fmt.Sprintf("host=localhost port=%s user=%s password=%s sslmode=require", l.port, role, token),
+		statements...,
+	)
 }
 
 func anyText(r *rand.Rand, choices ...string) string { return choices[r.IntN(len(choices))] }
@@ -39,39 +43,55 @@ func anyText(r *rand.Rand, choices ...string) string { return choices[r.IntN(len
 func randomRules(r *rand.Rand) (script []string) {
 	role := func() string { return anyText(r, "u0", "u1", "g0", "g1", "PUBLIC") }
 	condition := func() string {
-		return anyText(r, "true", "false", "a > 2", "a IS NULL", "b < 4", "id IN (1, 2, 3, 9)", "who = current_user", "who <> current_user OR a = 1",
+		return anyText(r, "true", "false", "a > 2", "a IS NULL", "b < 4", "id IN (1, 2, 3, 9)", "who = current_user",
+			"who <> current_user OR a = 1",
 			"who = user_attribute('peer')", "pg_has_role('g0', 'member')", "a = b", "NOT (a > 3 AND b > 1)")
 	}
 	for range r.IntN(12) {
-		privilege := anyText(r, "SELECT", "SELECT", "ALL", "INSERT", "UPDATE", "DELETE", "SELECT (id, a)", "SELECT (b), UPDATE (a)", "INSERT (id, a)", "ALL (id)")
+		privilege := anyText(r, "SELECT", "SELECT", "ALL", "INSERT", "UPDATE", "DELETE", "SELECT (id, a)",
+			"SELECT (b), UPDATE (a)", "INSERT (id, a)", "ALL (id)")
 		script = append(script, anyText(r,
-			"GRANT "+privilege+" ON s.t TO "+role(), "GRANT "+privilege+" ON TABLE s.t TO "+role()+", "+role(), "GRANT SELECT, UPDATE ON ALL TABLES IN SCHEMA s TO "+role(),
-			"GRANT ALL ON s.t TO "+role(), "REVOKE "+privilege+" ON s.t FROM "+role(), "GRANT "+anyText(r, "g0", "g1")+" TO "+anyText(r, "u0", "u1"), "GRANT g0 TO g1"))
+			"GRANT "+privilege+" ON s.t TO "+role(), "GRANT "+privilege+" ON TABLE s.t TO "+role()+", "+role(),
+			"GRANT SELECT, UPDATE ON ALL TABLES IN SCHEMA s TO "+role(),
+			"GRANT ALL ON s.t TO "+role(), "REVOKE "+privilege+" ON s.t FROM "+role(),
+			"GRANT "+anyText(r, "g0", "g1")+" TO "+anyText(r, "u0", "u1"), "GRANT g0 TO g1"))
 	}
 	for i := range r.IntN(5) {
 		using := " USING (" + condition() + ")"
 		check := " WITH CHECK (" + condition() + ")"
-		clauses := [][2]string{{"ALL", using}, {"ALL", using + check}, {"ALL", check}, {"SELECT", using}, {"INSERT", check}, {"UPDATE", using}, {"UPDATE", using + check}, {"DELETE", using}}[r.IntN(8)]
+		clauses := [][2]string{
+			{"ALL", using}, {"ALL", using + check}, {"ALL", check}, {"SELECT", using}, {"INSERT", check},
+			{"UPDATE", using}, {"UPDATE", using + check}, {"DELETE", using},
+		}[r.IntN(8)]
 		script = append(script, "ALTER TABLE s.t ENABLE ROW LEVEL SECURITY",
-			fmt.Sprintf("CREATE POLICY p%d ON s.t AS %s FOR %s TO %s%s", i, anyText(r, "PERMISSIVE", "PERMISSIVE", "RESTRICTIVE"), clauses[0], role(), clauses[1]))
+			fmt.Sprintf("CREATE POLICY p%d ON s.t AS %s FOR %s TO %s%s",
+				i, anyText(r, "PERMISSIVE", "PERMISSIVE", "RESTRICTIVE"), clauses[0], role(), clauses[1]))
 	}
-	return append(script, anyText(r, "GRANT USAGE ON SCHEMA s TO PUBLIC", "GRANT USAGE ON SCHEMA s TO PUBLIC", "GRANT USAGE ON SCHEMA s TO "+role()),
+	return append(script,
+		anyText(r, "GRANT USAGE ON SCHEMA s TO PUBLIC", "GRANT USAGE ON SCHEMA s TO PUBLIC",
+			"GRANT USAGE ON SCHEMA s TO "+role()),
 		"ALTER TABLE s.t OWNER TO "+anyText(r, "keeper", "keeper", "keeper", "keeper", "keeper", "keeper", "u0", "g1"))
 }
 
 var rightsStatements = []string{
-	"SELECT * FROM s.t", "SELECT id, a FROM s.t WHERE a > 1", "SELECT count(*) FROM s.t", "SELECT b, count(*) FROM s.t GROUP BY b",
+	"SELECT * FROM s.t", "SELECT id, a FROM s.t WHERE a > 1", "SELECT count(*) FROM s.t",
+	"SELECT b, count(*) FROM s.t GROUP BY b",
 	"SELECT id, row_number() OVER (ORDER BY id) FROM s.t", "SELECT x.id FROM s.t x JOIN s.t y ON x.id = y.a",
-	"INSERT INTO s.t VALUES (9, 3, 3, 'u0')", "INSERT INTO s.t (id, a) VALUES (9, 1)", "INSERT INTO s.t (id, a) VALUES (9, 5) RETURNING id",
+	"INSERT INTO s.t VALUES (9, 3, 3, 'u0')", "INSERT INTO s.t (id, a) VALUES (9, 1)",
+	"INSERT INTO s.t (id, a) VALUES (9, 5) RETURNING id",
 	"INSERT INTO s.t SELECT id + 10, a, b, who FROM s.t",
-	"UPDATE s.t SET a = 3", "UPDATE s.t SET a = b WHERE id < 4", "UPDATE s.t SET who = 'u1' WHERE a > 2 RETURNING id", "UPDATE s.t SET b = a + 1",
+	"UPDATE s.t SET a = 3", "UPDATE s.t SET a = b WHERE id < 4", "UPDATE s.t SET who = 'u1' WHERE a > 2 RETURNING id",
+	"UPDATE s.t SET b = a + 1",
 	"DELETE FROM s.t", "DELETE FROM s.t WHERE a < 3", "DELETE FROM s.t WHERE id = 2 RETURNING a",
-	"INSERT INTO s.t VALUES (2, 3, 3, 'u0'), (9, 3, 3, 'u0') ON CONFLICT (id) DO UPDATE SET a = excluded.a + t.b RETURNING id, a",
+	"INSERT INTO s.t VALUES (2, 3, 3, 'u0'), (9, 3, 3, 'u0') ON CONFLICT (id) DO UPDATE SET a = excluded.a + t.b " +
+		"RETURNING id, a",
 	"INSERT INTO s.t VALUES (1, 4, 1, 'u1') ON CONFLICT (id) DO UPDATE SET who = excluded.who",
-	"INSERT INTO s.t VALUES (2, 3, 3, 'u0'), (9, 1, 3, 'u1') ON CONFLICT (id) DO NOTHING", "INSERT INTO s.t VALUES (2, 3, 3, 'u0') ON CONFLICT DO NOTHING",
+	"INSERT INTO s.t VALUES (2, 3, 3, 'u0'), (9, 1, 3, 'u1') ON CONFLICT (id) DO NOTHING",
+	"INSERT INTO s.t VALUES (2, 3, 3, 'u0') ON CONFLICT DO NOTHING",
 	"UPDATE s.t SET a = 0 WHERE true", "DELETE FROM s.t WHERE 1 = 1",
 	"MERGE INTO s.t USING (VALUES (1), (3), (9)) v (k) ON id = k WHEN MATCHED THEN UPDATE SET a = k + b",
-	"MERGE INTO s.t USING (VALUES (2), (9)) v (k) ON id = k WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT (id, a) VALUES (k + 20, 3)",
+	"MERGE INTO s.t USING (VALUES (2), (9)) v (k) ON id = k WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT " +
+		"(id, a) VALUES (k + 20, 3)",
 }
 
 // privilegeQuery reports the privileges of the role %[1]s.
@@ -101,7 +121,8 @@ func TestRightsAgreeWithPostgreSQL(t *testing.T) {
 	lake := startSecuredLake(t)
 	admins := []*pgx.Conn{
 		lake.connectAs(t, "admin", roles, "ALTER USER u0 SET ATTRIBUTES (peer = 'u1')"),
-		connectTo(t, server, roles, "CREATE FUNCTION user_attribute(text) RETURNS text LANGUAGE sql AS $$SELECT CASE current_user WHEN 'u0' THEN 'u1' END$$"),
+		connectTo(t, server, roles, "CREATE FUNCTION user_attribute(text) RETURNS text LANGUAGE sql AS $$SELECT CASE "+
+			"current_user WHEN 'u0' THEN 'u1' END$$"),
 	}
 	users := map[string][2]*pgx.Conn{}
 	for _, name := range []string{"u0", "u1"} {
@@ -131,7 +152,8 @@ func TestRightsAgreeWithPostgreSQL(t *testing.T) {
 			got, gotErr := outcomeOf(t, users[name][0], statement)
 			want, wantErr := outcomeOf(t, users[name][1], statement)
 			if got != want {
-				t.Fatalf("seed %d: %s\nas %s: %s\nTarn: %s %v\nPostgreSQL: %s %v", seed, script, name, statement, got, gotErr, want, wantErr)
+				t.Fatalf("seed %d: %s\nas %s: %s\nTarn: %s %v\nPostgreSQL: %s %v",
+					seed, script, name, statement, got, gotErr, want, wantErr)
 			}
 			if gotErr == nil {
 				allowed++
@@ -152,13 +174,20 @@ func TestNoCursorOutlastsARevocation(t *testing.T) {
 	ana := lake.connectAs(t, "ana")
 	const held = "DECLARE c CURSOR WITH HOLD FOR SELECT 'row' FROM %s ORDER BY n"
 	const inBlock = "BEGIN; DECLARE c CURSOR FOR SELECT 'row' FROM %s ORDER BY n"
-	const ownerView = "; CREATE VIEW $v WITH (security_invoker = false) AS SELECT * FROM $t; GRANT SELECT ON $t TO own; ALTER VIEW $v OWNER TO own; GRANT SELECT ON $v TO ana"
+	const ownerView = "; CREATE VIEW $v WITH (security_invoker = false) AS SELECT * FROM $t; " +
+		"GRANT SELECT ON $t TO own; ALTER VIEW $v OWNER TO own; GRANT SELECT ON $v TO ana"
 	for i, c := range []struct{ setup, declare, from, change string }{
 		{"", inBlock, "$t", "REVOKE SELECT ON $t FROM ana"},
 		{"", inBlock, "$t", "CREATE POLICY none ON $t USING (false)"},
 		{"", held, "$t", "ALTER TABLE $t RENAME TO $v; REVOKE SELECT ON $v FROM ana"},
-		{"; CREATE POLICY none ON $t USING (false); ALTER TABLE $t OWNER TO ana", held, "$t", "ALTER TABLE $t OWNER TO own; GRANT SELECT ON $t TO ana"},
-		{"; CREATE VIEW $v AS SELECT * FROM $t; GRANT SELECT ON $v TO ana", held, "$v", "REVOKE SELECT ON $t FROM ana; CREATE OR REPLACE VIEW $v AS SELECT 1 AS n"},
+		{
+			"; CREATE POLICY none ON $t USING (false); ALTER TABLE $t OWNER TO ana", held, "$t",
+			"ALTER TABLE $t OWNER TO own; GRANT SELECT ON $t TO ana",
+		},
+		{
+			"; CREATE VIEW $v AS SELECT * FROM $t; GRANT SELECT ON $v TO ana", held, "$v",
+			"REVOKE SELECT ON $t FROM ana; CREATE OR REPLACE VIEW $v AS SELECT 1 AS n",
+		},
 		{ownerView, held, "$v", "CREATE POLICY none ON $t TO own USING (false)"},
 		{ownerView, held, "$v", "DROP VIEW $v"},
 		{"", held, "pg_namespace, $t", "REVOKE SELECT ON $t FROM ana"},
@@ -167,7 +196,9 @@ func TestNoCursorOutlastsARevocation(t *testing.T) {
 	} {
 		run := func(conn *pgx.Conn, script string) {
 			t.Helper()
-			got := textAnswer(t, conn, strings.NewReplacer("$t", fmt.Sprint("t", i), "$v", fmt.Sprint("v", i)).Replace(script))
+			got := textAnswer(
+				t, conn, strings.NewReplacer("$t", fmt.Sprint("t", i), "$v", fmt.Sprint("v", i)).Replace(script),
+			)
 			if got != "" {
 				t.Fatalf("%s: %s", script, got)
 			}
@@ -191,7 +222,8 @@ func TestNoCursorOutlastsARevocation(t *testing.T) {
 	}
 }
 
-// TestPortalsAfterAPause waits for longer than an authorization is valid. Each portal needs a session, because an error closes all portals.
+// TestPortalsAfterAPause waits for longer than an authorization is valid. Each portal needs a session, because an error
+// closes all portals.
 func TestPortalsAfterAPause(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"described", "fetching"} {
@@ -204,7 +236,8 @@ func testPortalAfterAPause(t *testing.T, last string) {
 	lake := startSecuredLake(t)
 	admin := lake.connectAs(t, "admin", `CREATE USER ana; GRANT CREATE ON SCHEMA public TO ana;
 		CREATE TABLE t AS SELECT range AS n FROM range(10); CREATE TABLE other (n BIGINT); GRANT ALL ON t, other TO ana`)
-	ana := lake.connectAs(t, "ana", "CREATE TABLE own AS SELECT 7 AS n", "DECLARE kept CURSOR WITH HOLD FOR SELECT n FROM own", "DROP TABLE own",
+	ana := lake.connectAs(t, "ana", "CREATE TABLE own AS SELECT 7 AS n",
+		"DECLARE kept CURSOR WITH HOLD FOR SELECT n FROM own", "DROP TABLE own",
 		"BEGIN", "CREATE VIEW uncommitted AS SELECT 7 AS n", "DECLARE private CURSOR FOR SELECT n FROM uncommitted")
 	wire := ana.PgConn().Frontend()
 	exchange := func(messages ...pgproto3.FrontendMessage) (rows int, failure string) {
@@ -239,7 +272,9 @@ func testPortalAfterAPause(t *testing.T, last string) {
 	time.Sleep(time.Second)
 
 	for _, name := range []string{"kept", "private"} {
-		rows, failure := exchange(&pgproto3.Parse{Query: "FETCH ALL FROM " + name}, &pgproto3.Bind{}, &pgproto3.Execute{})
+		rows, failure := exchange(
+			&pgproto3.Parse{Query: "FETCH ALL FROM " + name}, &pgproto3.Bind{}, &pgproto3.Execute{},
+		)
 		if rows != 1 {
 			t.Errorf("cursor %s has %d rows: %s", name, rows, failure)
 		}
@@ -250,11 +285,13 @@ func testPortalAfterAPause(t *testing.T, last string) {
 	}
 }
 
-// TestRevocationEndsAResponse pauses in the first row of a result whose scan has ended. The result is larger than the buffers of a socket.
+// TestRevocationEndsAResponse pauses in the first row of a result whose scan has ended. The result is larger than the
+// buffers of a socket.
 func TestRevocationEndsAResponse(t *testing.T) {
 	t.Parallel()
 	lake := startSecuredLake(t)
-	admin := lake.connectAs(t, "admin", "CREATE USER ana; CREATE TABLE t AS SELECT range AS n FROM range(1000); GRANT SELECT ON t TO ana")
+	admin := lake.connectAs(t, "admin",
+		"CREATE USER ana; CREATE TABLE t AS SELECT range AS n FROM range(1000); GRANT SELECT ON t TO ana")
 	ana := lake.connectAs(t, "ana").PgConn().Frontend()
 	ana.Send(&pgproto3.Query{String: "COPY (SELECT repeat('x', 30000) FROM t ORDER BY n) TO STDOUT"})
 	rows := 0
@@ -284,8 +321,10 @@ func TestRevocationEndsAResponse(t *testing.T) {
 func TestRevocationCancelsASortedResult(t *testing.T) {
 	t.Parallel()
 	lake := startSecuredLake(t)
-	admin := lake.connectAs(t, "admin", "CREATE USER ana; CREATE TABLE t AS SELECT range AS n FROM range(200000); CREATE VIEW v AS SELECT * FROM t; GRANT SELECT ON t, v TO ana")
-	lake.connectAs(t, "ana", "DECLARE c CURSOR WITH HOLD FOR SELECT repeat('x', CAST(500 + row_number() OVER (ORDER BY n) % 2 AS INTEGER)) FROM v")
+	admin := lake.connectAs(t, "admin", "CREATE USER ana; CREATE TABLE t AS SELECT range AS n FROM range(200000); "+
+		"CREATE VIEW v AS SELECT * FROM t; GRANT SELECT ON t, v TO ana")
+	lake.connectAs(t, "ana", "DECLARE c CURSOR WITH HOLD FOR SELECT repeat('x', "+
+		"CAST(500 + row_number() OVER (ORDER BY n) % 2 AS INTEGER)) FROM v")
 	const running = "SELECT count(*) FROM system.queries WHERE user_name = 'ana'"
 	if got := textAnswer(t, admin, running); got != "1" {
 		t.Fatalf("%s queries are running", got)

@@ -35,20 +35,24 @@ func TestSearch(t *testing.T) {
 	const top = "(SELECT id, team, round(bm25(body, 'wing flutter'), 2) AS s FROM papers ORDER BY s DESC, id LIMIT 3)"
 	for query, want := range map[string]string{
 		top[1 : len(top)-1]: "1,a,1.9\n2,a,0.69\n3,b,0",
-		"SELECT id FROM papers p WHERE bm25(p.body, 'wings', 'english') > 0 ORDER BY id DESC LIMIT 5":                       "3\n2\n1",
-		"SELECT id, round(bm25(body, 'tip'), 2) AS s FROM team_a ORDER BY s DESC LIMIT 1":                                   "2,1.2",
-		"SELECT id FROM " + top + " q WHERE s > 0 ORDER BY s":                                                               "2\n1",
-		"SELECT id, site FROM " + top + " q JOIN teams USING (team) ORDER BY id":                                            "1,Ames\n2,Ames",
-		"SELECT team, count(*) FROM " + top + " q GROUP BY team ORDER BY team":                                              "a,2\nb,1",
-		"SELECT count(*) FROM papers WHERE id IN (SELECT id FROM best)":                                                     "2",
-		"WITH q AS " + top + " SELECT id, rank() OVER (ORDER BY s DESC) FROM q WHERE s < (SELECT max(s) FROM q) ORDER BY 2": "2,1\n3,2",
-		"SELECT reverse(body) FROM papers ORDER BY bm25(body, 'wing flutter') DESC LIMIT 1 OFFSET 1":                        "pit gniw",
-		"SELECT *, reverse(team), floor(BM25(body, 'tip'))::INTEGER FROM papers ORDER BY bm25(body, 'tip') DESC LIMIT 1":    "2,a,wing tip,a,1",
-		"SELECT * EXCLUDE (body) FROM papers ORDER BY bm25(body, 'heat', 'english') DESC, id LIMIT 1":                       "3,b",
-		"SELECT p.* EXCLUDE team FROM papers p ORDER BY bm25(body, 'tip') DESC LIMIT 1":                                     "2,wing tip",
-		"SELECT reverse(team), id FROM (SELECT *, bm25(body, 'layer') AS s FROM papers) q ORDER BY s DESC LIMIT 1":          "b,4",
-		"SELECT (SELECT id FROM papers ORDER BY bm25(body, 'layer') DESC LIMIT 1) + 1":                                      "5",
-		"WITH bm25(x) AS (SELECT 7) SELECT x FROM bm25":                                                                     "7",
+		"SELECT id FROM papers p WHERE bm25(p.body, 'wings', 'english') > 0 ORDER BY id DESC LIMIT 5": "3\n2\n1",
+		"SELECT id, round(bm25(body, 'tip'), 2) AS s FROM team_a ORDER BY s DESC LIMIT 1":             "2,1.2",
+		"SELECT id FROM " + top +
+			" q WHERE s > 0 ORDER BY s": "2\n1",
+		"SELECT id, site FROM " + top +
+			" q JOIN teams USING (team) ORDER BY id": "1,Ames\n2,Ames",
+		"SELECT team, count(*) FROM " + top +
+			" q GROUP BY team ORDER BY team": "a,2\nb,1",
+		"SELECT count(*) FROM papers WHERE id IN (SELECT id FROM best)": "2",
+		"WITH q AS " + top +
+			" SELECT id, rank() OVER (ORDER BY s DESC) FROM q WHERE s < (SELECT max(s) FROM q) ORDER BY 2": "2,1\n3,2",
+		"SELECT reverse(body) FROM papers ORDER BY bm25(body, 'wing flutter') DESC LIMIT 1 OFFSET 1":                     "pit gniw",
+		"SELECT *, reverse(team), floor(BM25(body, 'tip'))::INTEGER FROM papers ORDER BY bm25(body, 'tip') DESC LIMIT 1": "2,a,wing tip,a,1",
+		"SELECT * EXCLUDE (body) FROM papers ORDER BY bm25(body, 'heat', 'english') DESC, id LIMIT 1":                    "3,b",
+		"SELECT p.* EXCLUDE team FROM papers p ORDER BY bm25(body, 'tip') DESC LIMIT 1":                                  "2,wing tip",
+		"SELECT reverse(team), id FROM (SELECT *, bm25(body, 'layer') AS s FROM papers) q ORDER BY s DESC LIMIT 1":       "b,4",
+		"SELECT (SELECT id FROM papers ORDER BY bm25(body, 'layer') DESC LIMIT 1) + 1":                                   "5",
+		"WITH bm25(x) AS (SELECT 7) SELECT x FROM bm25":                                                                  "7",
 	} {
 		got := n.Try("query", query, "--output", "csv")
 		if !strings.HasSuffix(strings.ReplaceAll(got.Stdout, ".0\n", "\n"), "\n"+want+"\n") {
@@ -64,7 +68,8 @@ func TestSearch(t *testing.T) {
 	for _, column := range []string{"body", "reverse(reverse(body))"} {
 		var body string
 		var score float64
-		err := pg.QueryRow(t.Context(), "SELECT "+column+", bm25(body, $1) AS s FROM papers ORDER BY s DESC LIMIT $2", "tip", 1).Scan(&body, &score)
+		err := pg.QueryRow(t.Context(), "SELECT "+column+", bm25(body, $1) AS s FROM papers ORDER BY s DESC LIMIT $2",
+			"tip", 1).Scan(&body, &score)
 		if err != nil || body != "wing tip" || math.Abs(score-math.Log(10.0/3)) > 1e-12 {
 			t.Errorf("%s with parameters: got %q, %v, %v", column, body, score, err)
 		}
@@ -80,9 +85,11 @@ func TestSearch(t *testing.T) {
 		"SELECT count(*) FROM (SELECT bm25(body, 'wing') AS s FROM papers) q WHERE s > 0":             wire.RankingRule,
 		"DELETE FROM papers WHERE bm25(body, 'wing') > 0":                                             wire.RankingRule,
 		"ALTER TABLE papers ADD CHECK (bm25(body, 'wing') > 0)":                                       wire.RankingRule,
-		"SELECT id, bm25(body, 'wing') * ln(id) AS s FROM papers ORDER BY s LIMIT 1":                  "the function ln() is not supported in the ranking",
-		"SELECT id FROM papers ORDER BY bm25(body, 'wing', 'latin') LIMIT 1":                          "stemming is not supported",
-		"SELECT reverse(team) FROM papers ORDER BY bm25(id, 'wing') LIMIT 1":                          "must be a VARCHAR column",
+		"SELECT id, bm25(body, 'wing') * ln(id) AS s FROM papers ORDER BY s LIMIT 1": "the function " +
+			"ln() is not supported in the ranking",
+		"SELECT id FROM papers ORDER BY bm25(body, 'wing', 'latin') LIMIT 1": "stemming is " +
+			"not supported",
+		"SELECT reverse(team) FROM papers ORDER BY bm25(id, 'wing') LIMIT 1": "must be a VARCHAR column",
 	} {
 		if got := n.Try("query", query).Stderr; !strings.Contains(got, want) {
 			t.Errorf("%s: got %q; want %q", query, got, want)
@@ -97,12 +104,16 @@ func TestSearch(t *testing.T) {
 func TestSearchHidesRows(t *testing.T) {
 	t.Parallel()
 	lake := startSecuredLake(t)
-	admin := lake.connectAs(t, "admin", createPapers, "CREATE USER ana; GRANT SELECT ON papers TO ana; CREATE POLICY own ON papers TO ana USING (team = 'a')")
+	admin := lake.connectAs(t, "admin", createPapers,
+		"CREATE USER ana; GRANT SELECT ON papers TO ana; CREATE POLICY own ON papers TO ana USING (team = 'a')")
 	ana := lake.connectAs(t, "ana")
-	for _, change := range []string{"SELECT 1", "INSERT INTO papers VALUES (6, 'b', 'flutter flutter flutter')", "DELETE FROM papers WHERE id = 4"} {
+	for _, change := range []string{
+		"SELECT 1", "INSERT INTO papers VALUES (6, 'b', 'flutter flutter flutter')", "DELETE FROM papers WHERE id = 4",
+	} {
 		textAnswer(t, admin, change)
 		for _, column := range []string{"team", "reverse(team)"} {
-			got := textAnswer(t, ana, "SELECT "+column+", bm25(body, 'flutter') AS s FROM papers ORDER BY s DESC LIMIT 5")
+			got := textAnswer(t, ana,
+				"SELECT "+column+", bm25(body, 'flutter') AS s FROM papers ORDER BY s DESC LIMIT 5")
 			want := fmt.Sprintf("a|%.12f", math.Ln2)[:12]
 			if !strings.HasPrefix(got, want) || !strings.HasSuffix(got, "\na|0") {
 				t.Errorf("%s after %s: got %q; want %s…", column, change, got, want)
@@ -137,7 +148,9 @@ func insertTexts(t *testing.T, c *client.Client, first int, texts []string) {
 const createTexts = "CREATE TABLE texts (id INTEGER, body TEXT) WITH (text = 'body')"
 
 func searchTexts(t *testing.T, c *client.Client, column, words, language string) []string {
-	return clientRows(t, c, fmt.Sprintf("SELECT %s FROM (SELECT id, bm25(body, %s%s) AS s FROM texts) ORDER BY s DESC LIMIT 10", column, syntax.QuoteText(words), language))
+	return clientRows(t, c, fmt.Sprintf(
+		"SELECT %s FROM (SELECT id, bm25(body, %s%s) AS s FROM texts) ORDER BY s DESC LIMIT 10",
+		column, syntax.QuoteText(words), language))
 }
 
 // TestSearchQuality computes nDCG@10 for the 225 queries of the Cranfield collection, with binary judgements.
@@ -204,7 +217,8 @@ func naiveTop(texts [][]string, query string) []float64 {
 		}
 		n := float64(len(frequencies))
 		for i, f := range frequencies {
-			scores[i] += math.Log(1+(all-n+0.5)/(n+0.5)) * f * 2.2 / (f + 1.2*(0.25+0.75*float64(len(texts[i]))/average))
+			scores[i] += math.Log(1+(all-n+0.5)/(n+0.5)) * f * 2.2 /
+				(f + 1.2*(0.25+0.75*float64(len(texts[i]))/average))
 		}
 	}
 	slices.Sort(scores)
@@ -212,7 +226,8 @@ func naiveTop(texts [][]string, query string) []float64 {
 	return scores[:10]
 }
 
-// TestSearchOnThreeNodes compares scores with naiveTop: in small segments without indexes, after a merge, and without one node.
+// TestSearchOnThreeNodes compares scores with naiveTop: in small segments without indexes, after a merge, and without
+// one node.
 func TestSearchOnThreeNodes(t *testing.T) {
 	kit.Long(t)
 	texts := slices.Repeat(cranfield(t, "cran.all.1400"), 6)

@@ -58,7 +58,13 @@ func TestShares(t *testing.T) {
 // anonymousConnections: silent connections from Bob's own address are closed to let him in.
 func anonymousConnections(t *testing.T, bob visitor) {
 	probes := bob.probes(countShared, sharedRows)
-	for port, addr := range map[string]string{"node": bob.Node, "PostgreSQL": bob.Postgres, "Flight SQL": bob.FlightSQL, "S3": bob.S3, "HTTP": bob.HTTP} {
+	for port, addr := range map[string]string{
+		"node":       bob.Node,
+		"PostgreSQL": bob.Postgres,
+		"Flight SQL": bob.FlightSQL,
+		"S3":         bob.S3,
+		"HTTP":       bob.HTTP,
+	} {
 		if testing.Short() && port != "S3" {
 			continue
 		}
@@ -173,10 +179,13 @@ func hostileUpload(t *testing.T, stranger, ann visitor) {
 
 // ingestInto returns the descriptor of a Flight SQL upload into an existing table.
 func ingestInto(table string) *flight.FlightDescriptor {
-	return commandOf(&gen.CommandStatementIngest{Table: table, TableDefinitionOptions: &gen.CommandStatementIngest_TableDefinitionOptions{
-		IfExists:   gen.CommandStatementIngest_TableDefinitionOptions_TABLE_EXISTS_OPTION_APPEND,
-		IfNotExist: gen.CommandStatementIngest_TableDefinitionOptions_TABLE_NOT_EXIST_OPTION_FAIL,
-	}})
+	return commandOf(&gen.CommandStatementIngest{
+		Table: table,
+		TableDefinitionOptions: &gen.CommandStatementIngest_TableDefinitionOptions{
+			IfExists:   gen.CommandStatementIngest_TableDefinitionOptions_TABLE_EXISTS_OPTION_APPEND,
+			IfNotExist: gen.CommandStatementIngest_TableDefinitionOptions_TABLE_NOT_EXIST_OPTION_FAIL,
+		},
+	})
 }
 
 func commandOf(command proto.Message) *flight.FlightDescriptor {
@@ -192,7 +201,10 @@ func revokedToken(t *testing.T, n *testproc.Node, ann visitor) {
 	deadline, _ := ctx.Deadline()
 	ends := map[string]func() error{}
 
-	for name, statement := range map[string]string{"idle session": "SELECT 1", "cursor": "BEGIN; DECLARE c CURSOR FOR SELECT * FROM base"} {
+	for name, statement := range map[string]string{
+		"idle session": "SELECT 1",
+		"cursor":       "BEGIN; DECLARE c CURSOR FOR SELECT * FROM base",
+	} {
 		c := openSession(t, ann)
 		if _, err := c.Exec(ctx, statement); err != nil {
 			t.Fatal(err)
@@ -202,7 +214,8 @@ func revokedToken(t *testing.T, n *testproc.Node, ann visitor) {
 			return err
 		}
 	}
-	ends["running statement"] = openSession(t, ann).PgConn().Exec(ctx, "SELECT count(*) FROM range(10000000000000) r(i) WHERE i % 7 = 9").Close
+	ends["running statement"] = openSession(t, ann).PgConn().Exec(ctx,
+		"SELECT count(*) FROM range(10000000000000) r(i) WHERE i % 7 = 9").Close
 
 	for _, addr := range []string{ann.Node, ann.FlightSQL} {
 		c := ann.flight(addr)

@@ -42,7 +42,8 @@ func openTerminal(t *testing.T, width int, command ...string) *terminal {
 
 func (x *terminal) tmux(args ...string) string {
 	x.t.Helper()
-	out, err := exec.Command("tmux", append([]string{"-u", "-f", os.DevNull, "-S", x.socket}, args...)...).CombinedOutput()
+	out, err := exec.Command("tmux", append([]string{"-u", "-f", os.DevNull, "-S", x.socket}, args...)...).
+		CombinedOutput()
 	if err != nil {
 		x.t.Fatalf("tmux %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
@@ -215,7 +216,8 @@ func TestShellChart(t *testing.T) {
 		x.enter(`\chart`)
 
 		longest := width - 8 // for the label, the axis and the number
-		x.waitFor("DE │"+strings.Repeat("█", longest)+" 133\n", "FR │"+strings.Repeat("█", longest*67/133), " 67\n", "tarn>")
+		x.waitFor("DE │"+strings.Repeat("█", longest)+" 133\n", "FR │"+strings.Repeat("█", longest*67/133), " 67\n",
+			"tarn>")
 		if colored := x.tmux("capture-pane", "-p", "-e"); strings.Contains(colored, "\x1b[36m") {
 			t.Errorf("the chart has colors in spite of NO_COLOR:\n%q", colored)
 		}

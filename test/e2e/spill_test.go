@@ -20,15 +20,18 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-// The table of TestSpill has the rows (i, k, s) for all i below its row count n. k is a permutation of i, and s is a text that starts with k.
+// The table of TestSpill has the rows (i, k, s) for all i below its row count n. k is a permutation of i, and s is a
+// text that starts with k.
 const (
 	spillRowBytes = 8 + 8 + 240
-	spillTable    = "CREATE TABLE t AS SELECT i, k, lpad(k::VARCHAR, 16, '0') || repeat(md5(k::VARCHAR), 7) AS s FROM (SELECT i, i * %d %% %d AS k FROM range(%[2]d) r(i))"
-	spillLimit    = 256 << 20 // both memory limits, at full size
-	spillStep     = 1_000_003 // a prime, so that no k repeats
+	spillTable    = "CREATE TABLE t AS SELECT i, k, lpad(k::VARCHAR, 16, '0') || repeat(md5(k::VARCHAR), " +
+		"7) AS s FROM (SELECT i, i * %d %% %d AS k FROM range(%[2]d) r(i))"
+	spillLimit = 256 << 20 // both memory limits, at full size
+	spillStep  = 1_000_003 // a prime, so that no k repeats
 )
 
-// spillQuery is a query whose intermediate result has all rows. Its result has two BIGINT columns, and may have others after them.
+// spillQuery is a query whose intermediate result has all rows. Its result has two BIGINT columns, and may have others
+// after them.
 type spillQuery struct {
 	name, sql string
 	rows      func(n int64) int64
@@ -53,8 +56,8 @@ var spillQueries = []spillQuery{
 	},
 }
 
-// TestSpill runs a sort, a group and a join over more rows than fit in memory, on Flight and on the PostgreSQL port. TARN_SPILL_MIB sets
-// the size of the rows; with it, both memory limits are 256 MiB.
+// TestSpill runs a sort, a group and a join over more rows than fit in memory, on Flight and on the PostgreSQL port.
+// TARN_SPILL_MIB sets the size of the rows; with it, both memory limits are 256 MiB.
 func TestSpill(t *testing.T) {
 	t.Parallel()
 	s := startSpilling(t)
@@ -84,7 +87,9 @@ func TestSpill(t *testing.T) {
 	for i, k := range kills {
 		for j, q := range spillQueries {
 			if port := s.ports()[(j+1)%2]; s.isFull || i == j {
-				t.Run(k.name+" during the "+q.name+" on "+port.name, func(t *testing.T) { s.interrupt(t, port, q, k.kill) })
+				t.Run(k.name+" during the "+q.name+" on "+port.name, func(t *testing.T) {
+					s.interrupt(t, port, q, k.kill)
+				})
 			}
 		}
 	}

@@ -19,7 +19,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// TestSQLPortsOfASingleNode: one command serves both protocols, on loopback only. Each connection has its own time zone.
+// TestSQLPortsOfASingleNode: one command serves both protocols, on loopback only. Each connection has its own time
+// zone.
 func TestSQLPortsOfASingleNode(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t, "--postgres", ":0", "--flight-sql", ":0")
@@ -65,7 +66,9 @@ func TestSQLPortsOfACluster(t *testing.T) {
 	}
 
 	for password, accepted := range map[string]bool{token: true, "wrong": false} {
-		pg, err := pgx.Connect(t.Context(), fmt.Sprintf("host=localhost port=%s user=ana password=%s sslmode=verify-full sslrootcert=%s", port, password, caFile))
+		pg, err := pgx.Connect(t.Context(), fmt.Sprintf(
+			"host=localhost port=%s user=ana password=%s sslmode=verify-full sslrootcert=%s", port, password, caFile,
+		))
 		if err == nil {
 			_, err = pg.Exec(t.Context(), "CREATE TABLE t AS SELECT 7 AS a")
 			pg.Close(t.Context())
@@ -81,7 +84,9 @@ func TestSQLPortsOfACluster(t *testing.T) {
 	if _, err := f.ExecuteUpdate(t.Context(), "DELETE FROM t"); err == nil {
 		t.Error("Flight SQL works without a token")
 	}
-	rows, err := f.ExecuteUpdate(metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+token), "DELETE FROM t")
+	rows, err := f.ExecuteUpdate(
+		metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+token), "DELETE FROM t",
+	)
 	if rows != 1 {
 		t.Errorf("DELETE: %d rows, %v; want 1", rows, err)
 	}

@@ -81,7 +81,8 @@ func compareEveryday(t *testing.T, c *client.Client, dir string) {
 		if strings.HasPrefix(statement, "EXPLAIN") {
 			continue // the plans differ
 		}
-		want, err := duckRows(d.duck, strings.Replace(statement, "SELECT max(received_at - ordered_at)", "SELECT max(received_at - ordered_at)::VARCHAR", 1))
+		want, err := duckRows(d.duck, strings.Replace(statement, "SELECT max(received_at - ordered_at)",
+			"SELECT max(received_at - ordered_at)::VARCHAR", 1))
 		if err != nil {
 			t.Fatalf("%s\n DuckDB: %v", statement, err)
 		}
@@ -124,7 +125,8 @@ func TestSQLErrors(t *testing.T) {
 	}
 }
 
-// TestTypesOfDuckDB: values of types that tables do not have are written as DuckDB writes them, and stored as that text.
+// TestTypesOfDuckDB: values of types that tables do not have are written as DuckDB writes them, and stored as that
+// text.
 func TestTypesOfDuckDB(t *testing.T) {
 	t.Parallel()
 	n := testproc.Start(t, "--sqld", testproc.SQLD)
@@ -152,7 +154,8 @@ func TestKilledSQLD(t *testing.T) {
 	t.Parallel()
 	n, _ := startShop(t)
 	c := n.Dial()
-	statement := "SELECT count(*), sum(l.quantity) FROM order_lines l JOIN orders o USING (order_id) JOIN products p USING (product_id), range(1)"
+	statement := "SELECT count(*), sum(l.quantity) FROM order_lines l JOIN orders o USING (order_id) JOIN products p " +
+		"USING (product_id), range(1)"
 	want := answerOf(t, c, statement)
 	rounds := kit.Size(3, 30)
 	var answered, failed atomic.Int64
@@ -180,7 +183,8 @@ func TestKilledSQLD(t *testing.T) {
 			time.Sleep(time.Millisecond) // it works again
 		}
 		answerOf(t, c, "SELECT count(*) FROM products") // by the node alone
-		child := 0                                      // between two starts there is no child, and kill(0) would signal the test's process group
+		// between two starts there is no child, and kill(0) would signal the test's process group
+		child := 0
 		kit.Await(t, "tarn-sqld", func() bool {
 			child = sqldOf(n)
 			return child != 0
@@ -215,7 +219,8 @@ func TestHungryQuery(t *testing.T) {
 	defer cancel()
 	hungry := make(chan error, 1)
 	go func() {
-		_, err := (&differ{tarn: c}).askTarn(ctx, "SELECT a.order_id, list(b.page ORDER BY c.page) FROM orders a, clicks b, clicks c GROUP BY ALL")
+		_, err := (&differ{tarn: c}).askTarn(ctx,
+			"SELECT a.order_id, list(b.page ORDER BY c.page) FROM orders a, clicks b, clicks c GROUP BY ALL")
 		hungry <- err
 	}()
 	for range kit.Size(3, 20) {
@@ -337,8 +342,10 @@ func TestLargeJoins(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
 	n.Tarn("query", "CREATE TABLE people AS SELECT i AS id, 'school ' || i % 5 AS school FROM range(60000) r(i)")
-	n.Tarn("query", "CREATE TABLE gifts AS SELECT i AS id, i * 7 % 60000 AS giver, i * 11 % 60000 AS taker FROM range(2000) r(i)")
-	const join = "SELECT count(*) FROM gifts g, people a, people b WHERE g.giver = a.id AND g.taker = b.id AND a.school = b.school"
+	n.Tarn("query",
+		"CREATE TABLE gifts AS SELECT i AS id, i * 7 % 60000 AS giver, i * 11 % 60000 AS taker FROM range(2000) r(i)")
+	const join = "SELECT count(*) FROM gifts g, people a, people b WHERE g.giver = a.id AND g.taker = b.id AND " +
+		"a.school = b.school"
 	if plan := n.Query("EXPLAIN " + join); !strings.Contains(plan, "joined in the order of the statement") {
 		t.Errorf("the plan is %s", plan)
 	}

@@ -38,8 +38,10 @@ func TestSystemTablesOnPostgresPort(t *testing.T) {
 	want("SELECT state, usename FROM pg_stat_activity WHERE pid = pg_backend_pid()", "active|admin")
 	want("SELECT t.name, p.row_count FROM system.tables t JOIN system.partitions p ON p.table_name = t.name", "t|2")
 	want("SELECT count(*) FROM system.nodes, system.sessions", "2")
-	want("SELECT l.plan FROM system.query_log l JOIN system.nodes n ON n.name = l.node WHERE l.query LIKE 'INSERT%'", "write")
-	want("SELECT result_rows FROM system.query_log WHERE query LIKE '%system.partitions%' AND plan = 'tarn-sqld' AND error_code IS NULL", "1")
+	want("SELECT l.plan FROM system.query_log l JOIN system.nodes n ON n.name = l.node WHERE l.query LIKE 'INSERT%'",
+		"write")
+	want("SELECT result_rows FROM system.query_log WHERE query LIKE '%system.partitions%' AND plan = 'tarn-sqld' AND "+
+		"error_code IS NULL", "1")
 	want("SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity", "only as a whole column")
 	want("SELECT DISTINCT pg_cancel_backend(0) canceled", "f")
 	textAnswer(t, operator, "CREATE VIEW trap AS SELECT {'pg_terminate_backend': "+pid+"::BIGINT} AS x")
@@ -49,7 +51,8 @@ func TestSystemTablesOnPostgresPort(t *testing.T) {
 	for _, stop := range []func(){
 		func() { want("SELECT pg_cancel_backend("+pid+")", "t") },
 		func() {
-			want("KILL QUERY '"+textAnswer(t, operator, "SELECT id FROM system.queries WHERE session_id = "+pid)+"'", "1")
+			want("KILL QUERY '"+textAnswer(t, operator, "SELECT id FROM system.queries WHERE session_id = "+pid)+"'",
+				"1")
 		},
 	} {
 		untilAnswer(t, operator, state, "idle")
@@ -71,7 +74,8 @@ func TestSystemTablesOnPostgresPort(t *testing.T) {
 	fmt.Fprintln(sender, 3)
 	untilAnswer(t, operator, "SELECT state, query FROM system.sessions WHERE id = "+pid, "active|COPY t FROM STDIN")
 	want("KILL QUERY '"+textAnswer(t, operator, "SELECT id FROM system.queries WHERE session_id = "+pid)+"'", "1")
-	untilAnswer(t, operator, "SELECT count(*) FROM system.queries WHERE session_id = "+pid, "0") // although its client has stalled
+	// although its client has stalled
+	untilAnswer(t, operator, "SELECT count(*) FROM system.queries WHERE session_id = "+pid, "0")
 	sender.Close()
 	if err := <-copied; err == nil || !strings.Contains(err.Error(), "57014") {
 		t.Errorf("the killed COPY ended with %v", err)
@@ -82,7 +86,8 @@ func TestSystemTablesOnPostgresPort(t *testing.T) {
 	untilAnswer(t, operator, state, "idle in transaction")
 	want("SELECT xact_start > query_start AND state_change >= xact_start FROM pg_stat_activity WHERE pid = "+pid, "t")
 	var found bool
-	err := operator.QueryRow(t.Context(), "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1", "report").Scan(&found)
+	err := operator.QueryRow(t.Context(),
+		"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1", "report").Scan(&found)
 	if err != nil || !found {
 		t.Fatalf("pg_terminate_backend = %v, %v", found, err)
 	}

@@ -29,8 +29,12 @@ func TestDBT(t *testing.T) {
 	out := t.TempDir()
 	run := func(command ...string) {
 		t.Helper()
-		cmd := exec.CommandContext(t.Context(), dbt, append([]string{"--no-use-colors", "--log-path", out}, command...)...)
-		cmd.Args = append(cmd.Args, "--project-dir", "testdata/dbt", "--profiles-dir", "testdata/dbt", "--target-path", out)
+		cmd := exec.CommandContext(
+			t.Context(), dbt, append([]string{"--no-use-colors", "--log-path", out}, command...)...,
+		)
+		cmd.Args = append(
+			cmd.Args, "--project-dir", "testdata/dbt", "--profiles-dir", "testdata/dbt", "--target-path", out,
+		)
 		cmd.Env = append(os.Environ(), "TARN_HOST="+host, "TARN_PORT="+port)
 		if text, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("dbt %s: %v\n%s", strings.Join(command, " "), err, text)
@@ -38,10 +42,13 @@ func TestDBT(t *testing.T) {
 	}
 
 	n.Tarn("query", "CREATE SCHEMA shop")
-	n.Tarn("query", "CREATE TABLE shop.orders (id BIGINT NOT NULL, country VARCHAR, placed TIMESTAMP, total DECIMAL(10,2))")
-	n.Tarn("query", "INSERT INTO shop.orders VALUES (1, 'IT', '2024-05-01', 20), (2, 'IT', '2024-05-02', 150), (3, 'FR', '2024-05-03', 100)")
+	n.Tarn("query",
+		"CREATE TABLE shop.orders (id BIGINT NOT NULL, country VARCHAR, placed TIMESTAMP, total DECIMAL(10,2))")
+	n.Tarn("query", "INSERT INTO shop.orders VALUES (1, 'IT', '2024-05-01', 20), (2, 'IT', '2024-05-02', 150), (3, "+
+		"'FR', '2024-05-03', 100)")
 	n.Tarn("query", "CREATE TABLE shop.customers (id BIGINT NOT NULL, city VARCHAR, updated TIMESTAMP)")
-	n.Tarn("query", "INSERT INTO shop.customers SELECT *, '2024-05-01' FROM (VALUES (1, 'Rome'), (2, 'Lyon'), (3, 'Graz'), (4, 'Bern'), (5, 'Oslo'))")
+	n.Tarn("query", "INSERT INTO shop.customers SELECT *, '2024-05-01' FROM (VALUES (1, 'Rome'), (2, 'Lyon'), (3, "+
+		"'Graz'), (4, 'Bern'), (5, 'Oslo'))")
 	run("build")
 	const revenue = "SELECT name, orders, revenue FROM marts.revenue ORDER BY name"
 	n.WantQuery(revenue, "France,1,100.00\nItaly,2,170.00")
@@ -52,8 +59,10 @@ func TestDBT(t *testing.T) {
 	n.WantQuery(totals, "IT,170.00,1,170.00\nFR,100.00,2,100.00")
 
 	n.Tarn("query", "INSERT INTO shop.orders VALUES (4, 'FR', '2024-05-04', 300), (5, 'IT', '2024-05-05', 1)")
-	n.Tarn("query", "UPDATE shop.customers SET city = 'Nice' WHERE id = 2")          // only the strategy check detects this change
-	n.Tarn("query", "UPDATE shop.customers SET updated = '2024-05-02' WHERE id = 3") // only the strategy timestamp detects this change
+	// only the strategy check detects this change
+	n.Tarn("query", "UPDATE shop.customers SET city = 'Nice' WHERE id = 2")
+	// only the strategy timestamp detects this change
+	n.Tarn("query", "UPDATE shop.customers SET updated = '2024-05-02' WHERE id = 3")
 	n.Tarn("query", "DELETE FROM shop.customers WHERE id = 4")
 	n.Tarn("query", "UPDATE shop.customers SET city = NULL, updated = '2024-05-03' WHERE id = 5")
 	n.Tarn("query", "INSERT INTO shop.customers VALUES (6, 'Riga', '2024-05-04')")
@@ -63,7 +72,8 @@ func TestDBT(t *testing.T) {
 	n.WantQuery("SELECT id FROM marts.italian_orders ORDER BY id", "1\n2\n5")
 	n.WantQuery("SELECT country, id FROM marts.last_orders ORDER BY id", "FR,4\nIT,5")
 	n.WantQuery(totals, "FR,400.00,1,400.00\nIT,171.00,2,171.00")
-	n.WantQuery("SELECT name, mode FROM system.materialized_views ORDER BY 1", "marts.country_totals,additive\nmarts.revenue_ranks,full")
+	n.WantQuery("SELECT name, mode FROM system.materialized_views ORDER BY 1",
+		"marts.country_totals,additive\nmarts.revenue_ranks,full")
 	wantSnapshots(n)
 	if tables := n.Tarn("table", "list"); strings.Contains(tables, "dbt_tmp") {
 		t.Errorf("dbt has left tables:\n%s", tables)
@@ -78,7 +88,8 @@ func TestDBT(t *testing.T) {
 	}
 }
 
-// wantSnapshots checks the snapshots of TestDBT after the second run. Times from dbt's clock appear as "run 1" and "run 2".
+// wantSnapshots checks the snapshots of TestDBT after the second run. Times from dbt's clock appear as "run 1" and "run
+// 2".
 func wantSnapshots(n *testproc.Node) {
 	n.T.Helper()
 	n.WantQuery(`SELECT id, city, dbt_valid_from::DATE, CASE WHEN dbt_valid_to > '2025-01-01' THEN 'run 2' ELSE dbt_valid_to::DATE::VARCHAR END
@@ -115,15 +126,16 @@ func TestODBC(t *testing.T) {
 	host, port := servePostgres(t, startSQLNode(t))
 	runClient(t, python, "testdata/odbc_client.py", host, port)
 
-	cmd := exec.CommandContext(t.Context(), isql, "-b", "-d,", "-k", "DRIVER=PostgreSQL Unicode;SERVER="+host+";PORT="+port+";DATABASE=lake;UID=ana")
+	cmd := exec.CommandContext(t.Context(), isql, "-b", "-d,", "-k",
+		"DRIVER=PostgreSQL Unicode;SERVER="+host+";PORT="+port+";DATABASE=lake;UID=ana")
 	cmd.Stdin = strings.NewReader("SELECT id, country FROM shop.orders ORDER BY id\n")
 	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "1,IT\n2,Größe\n3,\n" {
 		t.Errorf("isql: %v\n%s", err, out)
 	}
 }
 
-// TestSuperset has Apache Superset make a chart of the orders of the shop, opens it in Chromium, and compares the numbers
-// that the page draws with those of Tarn. If TARN_PICTURE is a file, the picture of the page stays there.
+// TestSuperset has Apache Superset make a chart of the orders of the shop, opens it in Chromium, and compares the
+// numbers that the page draws with those of Tarn. If TARN_PICTURE is a file, the picture of the page stays there.
 func TestSuperset(t *testing.T) {
 	programs := installed(t, "TARN_SUPERSET")
 	chromium, err := exec.LookPath("chromium")
@@ -168,13 +180,17 @@ func startSuperset(t *testing.T, programs string) string {
 	home := t.TempDir()
 	superset := func(args ...string) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), filepath.Join(programs, "superset"), args...)
-		cmd.Env = append(os.Environ(), "SUPERSET_HOME="+home, "SUPERSET_CONFIG_PATH="+config, "FLASK_APP=superset.app:create_app()")
+		cmd.Env = append(os.Environ(), "SUPERSET_HOME="+home, "SUPERSET_CONFIG_PATH="+config,
+			"FLASK_APP=superset.app:create_app()")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 		return cmd
 	}
 	for _, args := range [][]string{
 		{"db", "upgrade"},
-		{"fab", "create-admin", "--username", "admin", "--password", "admin", "--firstname", "Ana", "--lastname", "Admin", "--email", "ana@example.com"},
+		{
+			"fab", "create-admin", "--username", "admin", "--password", "admin", "--firstname", "Ana", "--lastname",
+			"Admin", "--email", "ana@example.com",
+		},
 		{"init"}, // the rights of an administrator
 	} {
 		if out, err := superset(args...).CombinedOutput(); err != nil {

@@ -21,15 +21,20 @@ func TestWritesLikeDuckDB(t *testing.T) {
 	n, dir := startShop(t)
 	d := &differ{tarn: n.Dial(), duck: shopDuck(t, dir)}
 	for _, statement := range []string{
-		"CREATE TABLE revenue AS SELECT p.category, sum(l.quantity * l.unit_price) AS total, count(*) AS n FROM order_lines l JOIN products p USING (product_id) GROUP BY ALL",
+		"CREATE TABLE revenue AS SELECT p.category, sum(l.quantity * l.unit_price) AS total, " +
+			"count(*) AS n FROM order_lines l JOIN products p USING (product_id) GROUP BY ALL",
 		"INSERT INTO revenue SELECT country, sum(total), count(*) FROM orders GROUP BY country",
 		"INSERT INTO revenue (n, category) VALUES (1 + 1, upper('x')), (5, NULL)",
-		"CREATE TABLE days AS SELECT ordered_at::DATE AS day, count(*) AS n, max(received_at) AS last FROM orders GROUP BY day",
+		"CREATE TABLE days AS SELECT ordered_at::DATE AS day, count(*) AS n, " +
+			"max(received_at) AS last FROM orders GROUP BY day",
 		"ALTER TABLE days ADD COLUMN note VARCHAR",
 		"INSERT INTO days BY POSITION SELECT day + 1, n, last, 'next' FROM days WHERE n > 10",
-		"INSERT INTO days (day, last) VALUES (DATE '2030-01-01', TIMESTAMP '2030-01-02 03:04:05'), (DATE '2031-01-01' + 1, NULL)",
-		"CREATE TABLE pairs AS SELECT a.order_id, b.order_id FROM orders a JOIN orders b ON a.customer_id = b.customer_id AND a.order_id < b.order_id",
-		"CREATE TABLE nested AS SELECT category, list(name ORDER BY name) AS names, median(price) AS middle FROM products GROUP BY category",
+		"INSERT INTO days (day, last) VALUES (DATE '2030-01-01', TIMESTAMP '2030-01-02 03:04:05'), " +
+			"(DATE '2031-01-01' + 1, NULL)",
+		"CREATE TABLE pairs AS SELECT a.order_id, b.order_id FROM orders a JOIN orders b ON a.customer_id = " +
+			"b.customer_id AND a.order_id < b.order_id",
+		"CREATE TABLE nested AS SELECT category, list(name ORDER BY name) AS names, " +
+			"median(price) AS middle FROM products GROUP BY category",
 		"CREATE TABLE lines AS SELECT * FROM order_lines",
 		"INSERT INTO lines SELECT * FROM lines",
 	} {
@@ -106,7 +111,8 @@ func TestWritesOutliveNodes(t *testing.T) {
 	first := c.Dial()
 	for _, s := range []string{
 		"CREATE TABLE t (statement BIGINT, id BIGINT)",
-		"CREATE TABLE numbers (id BIGINT)", "INSERT INTO numbers VALUES (0), (1), (2), (3), (4), (5), (6), (7), (8), (9)",
+		"CREATE TABLE numbers (id BIGINT)",
+		"INSERT INTO numbers VALUES (0), (1), (2), (3), (4), (5), (6), (7), (8), (9)",
 		"INSERT INTO numbers SELECT id + 10 FROM numbers", "INSERT INTO numbers SELECT id + 20 FROM numbers",
 	} {
 		if _, err := first.SQL(t.Context(), s); err != nil {
@@ -158,7 +164,8 @@ func TestWritesOutliveNodes(t *testing.T) {
 	close(stop)
 	writers.Wait()
 
-	rows, err := (&differ{tarn: c.Dial()}).askTarn(t.Context(), "SELECT statement, count(*), count(DISTINCT id) FROM t GROUP BY statement")
+	rows, err := (&differ{tarn: c.Dial()}).askTarn(t.Context(),
+		"SELECT statement, count(*), count(DISTINCT id) FROM t GROUP BY statement")
 	if err != nil {
 		t.Fatal(err)
 	}

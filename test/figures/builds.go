@@ -56,8 +56,8 @@ func buildFigures(root string) ([]figure, error) {
 		sizeOf("  a Go client that queries", query)), err
 }
 
-// buildClient builds a sample client program against any checkout, including older checkouts. Like the client's users, it sets
-// no GOEXPERIMENT, and so gets no SIMD kernels.
+// buildClient builds a sample client program against any checkout, including older checkouts. Like the client's users,
+// it sets no GOEXPERIMENT, and so gets no SIMD kernels.
 func buildClient(root, out string, source []byte) error {
 	dir, err := os.MkdirTemp(root, "_client")
 	if err != nil {

@@ -69,7 +69,10 @@ func functionFigures(lengths []int) []figure {
 		{"functions", fmt.Sprint(len(lengths))},
 		{"  lines, median", fmt.Sprint(lengths[len(lengths)/2])},
 		{"  lines, 90th percentile", fmt.Sprint(lengths[len(lengths)*9/10])},
-		{fmt.Sprintf("  over %d lines", longLines), fmt.Sprintf("%d (%.2f %%)", over, perThousand(over, len(lengths))/10)},
+		{
+			fmt.Sprintf("  over %d lines", longLines),
+			fmt.Sprintf("%d (%.2f %%)", over, perThousand(over, len(lengths))/10),
+		},
 	}
 }
 

@@ -1,4 +1,5 @@
-// Command lint checks the project's vocabulary and style rules, and prints code metrics. `make lint` and `make figures` run it.
+// Command lint checks the project's vocabulary and style rules, and prints code metrics. `make lint` and `make figures`
+// run it.
 package main
 
 import (

@@ -15,7 +15,8 @@ func (t *tree) checkNames(r *rules) []string {
 	var findings []string
 	report := func(file string, line int, name string) {
 		for _, rule := range r.find(file, name, false) {
-			findings = append(findings, fmt.Sprintf("%s:%d: %s: %q is retired, write %q", file, line, name, strings.Join(rule.words, " "), rule.standard))
+			findings = append(findings, fmt.Sprintf("%s:%d: %s: %q is retired, write %q",
+				file, line, name, strings.Join(rule.words, " "), rule.standard))
 		}
 	}
 
@@ -82,5 +83,7 @@ var (
 func splitName(name string) []string {
 	name = lowerUpper.ReplaceAllString(name, "$1 $2")
 	name = acronym.ReplaceAllString(name, "$1 $2")
-	return strings.FieldsFunc(strings.ToLower(name), func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) })
+	return strings.FieldsFunc(strings.ToLower(name), func(c rune) bool {
+		return !unicode.IsLetter(c) && !unicode.IsDigit(c)
+	})
 }

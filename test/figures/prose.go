@@ -14,7 +14,8 @@ func (t *tree) checkProse(r *rules) []string {
 	report := func(file string, line int, text string) {
 		for i, l := range strings.Split(text, "\n") {
 			for _, rule := range r.find(file, l, true) {
-				findings = append(findings, fmt.Sprintf("%s:%d: %q is not a standard database term, write %q", file, line+i, strings.Join(rule.words, " "), rule.standard))
+				findings = append(findings, fmt.Sprintf("%s:%d: %q is not a standard database term, write %q",
+					file, line+i, strings.Join(rule.words, " "), rule.standard))
 			}
 		}
 	}
@@ -35,8 +36,8 @@ func (t *tree) checkProse(r *rules) []string {
 	return findings
 }
 
-// sentences returns the string literals with more than one word. Single words and struct tags are skipped, because they may be
-// stored or wire names that cannot change.
+// sentences returns the string literals with more than one word. Single words and struct tags are skipped, because they
+// may be stored or wire names that cannot change.
 func sentences(code *ast.File) []*ast.BasicLit {
 	tags := map[*ast.BasicLit]bool{}
 	var found []*ast.BasicLit

@@ -13,7 +13,8 @@ func (t *tree) checkInitialisers() []string {
 	var findings []string
 	for _, s := range t.files {
 		for _, at := range initialisers(s.code) {
-			findings = append(findings, t.finding(at, "the initialiser modifies an existing variable: put it on its own line before the statement"))
+			findings = append(findings, t.finding(at,
+				"the initialiser modifies an existing variable: put it on its own line before the statement"))
 		}
 	}
 	return findings
@@ -33,7 +34,11 @@ func (t *tree) checkParallel(r *rules) []string {
 		return nil
 	}
 	last := found[len(found)-1]
-	return []string{t.finding(last, fmt.Sprintf("%d parallel assignments, at most %d may remain: write one assignment per line, except to swap", len(found), r.parallel))}
+	return []string{
+		t.finding(last, fmt.Sprintf(
+			"%d parallel assignments, at most %d may remain: write one assignment per line, except to swap",
+			len(found), r.parallel)),
+	}
 }
 
 func (t *tree) finding(at token.Pos, what string) string {

@@ -35,7 +35,8 @@ func (d *delays) report(b *testing.B, name string) time.Duration {
 	return p99
 }
 
-// atRate calls send at a constant rate. A late call keeps its due time, so that a stall counts for all records that it delays.
+// atRate calls send at a constant rate. A late call keeps its due time, so that a stall counts for all records that it
+// delays.
 func atRate(perSecond, calls int, send func(i int, due time.Time)) {
 	began := time.Now()
 	for i := range calls {
@@ -50,25 +51,30 @@ const (
 	javaLinger    = 5 * time.Millisecond // the default of the Java producer
 )
 
-// BenchmarkLatency doubles the rate on three nodes until the 99th percentile misses latencyTarget. Each rate runs for a third of runTime.
+// BenchmarkLatency doubles the rate on three nodes until the 99th percentile misses latencyTarget. Each rate runs for a
+// third of runTime.
 func BenchmarkLatency(b *testing.B) {
 	nodes, token := startCluster(b, nil, 3)
 	holds := true
 	for rate := 5000; holds; rate *= 2 {
 		holds = false
-		b.Run(fmt.Sprint(rate, "-per-second"), func(b *testing.B) { holds = measureLatency(b, nodes, token, rate) < latencyTarget })
+		b.Run(fmt.Sprint(rate, "-per-second"), func(b *testing.B) {
+			holds = measureLatency(b, nodes, token, rate) < latencyTarget
+		})
 		if holds {
 			b.Logf("p99 is under %v at %d records a second", latencyTarget, rate)
 		}
 	}
 }
 
-// measureLatency measures the time from produce to a consumer. For 20 records a second it also measures the time until a query on another
-// node than the leader has returned the record. It returns the higher 99th percentile.
+// measureLatency measures the time from produce to a consumer. For 20 records a second it also measures the time until
+// a query on another node than the leader has returned the record. It returns the higher 99th percentile.
 func measureLatency(b *testing.B, nodes []*testproc.Node, token string, rate int) time.Duration {
 	ctx := patient(b)
 	topic := fmt.Sprint("t", rate)
-	producer := connect(b, nodes[0].Broker(), withToken(token), kgo.ProducerLinger(javaLinger), kgo.MaxBufferedRecords(rate))
+	producer := connect(
+		b, nodes[0].Broker(), withToken(token), kgo.ProducerLinger(javaLinger), kgo.MaxBufferedRecords(rate),
+	)
 	createTopic(b, producer, topic, 4, nil)
 	consumer := connect(b, nodes[1].Broker(), withToken(token), kgo.ConsumeTopics(topic))
 	kit.Must(producer.ProduceSync(ctx, &kgo.Record{Topic: topic}).First())
@@ -83,7 +89,9 @@ func measureLatency(b *testing.B, nodes []*testproc.Node, token string, rate int
 		kit.Must(0, err)
 		wg.Go(func() {
 			rows := int64(0)
-			for batch, err := range kit.Must(reader.SQL(ctx, "SELECT value FROM "+topic+` WHERE partition = $1 AND "offset" = $2`, r.Partition, r.Offset)).Batches() {
+			for batch, err := range kit.Must(reader.SQL(ctx,
+				"SELECT value FROM "+topic+` WHERE partition = $1 AND "offset" = $2`, r.Partition, r.Offset)).
+				Batches() {
 				rows += kit.Must(batch, err).NumRows()
 			}
 			queried.addSince(r.Timestamp)
@@ -109,7 +117,8 @@ func measureLatency(b *testing.B, nodes []*testproc.Node, token string, rate int
 	return max(consumed.report(b, "consumer"), queried.report(b, "sql"))
 }
 
-// BenchmarkManyTopics produces 10 records a second to each of 200 topics, and consumes them, on a node with little memory.
+// BenchmarkManyTopics produces 10 records a second to each of 200 topics, and consumes them, on a node with little
+// memory.
 func BenchmarkManyTopics(b *testing.B) {
 	const topics = 200
 	const limitMiB = 512

@@ -23,8 +23,10 @@ import (
 // events returns JSON objects of about 170 bytes.
 func events(n int) (all [][]byte) {
 	for i := range n {
-		all = append(all, fmt.Appendf(nil, `{"id":%d,"at":"2026-12-29T10:%02d:%02d.%03dZ","user":"user-%d","country":%q,"page":"/products/%d","agent":"Mozilla/5.0 (X11; Linux x86_64)","amount":%d.%02d}`,
-			1e9+i, i/60_000%60, i/1000%60, i%1000, rand.N(1_000_000), []string{"DE", "FR", "US", "JP"}[rand.N(4)], rand.N(10_000), rand.N(500), rand.N(100)))
+		all = append(all, fmt.Appendf(nil, `{"id":%d,"at":"2026-12-29T10:%02d:%02d.%03dZ","user":"user-%d",`+
+			`"country":%q,"page":"/products/%d","agent":"Mozilla/5.0 (X11; Linux x86_64)","amount":%d.%02d}`,
+			1e9+i, i/60_000%60, i/1000%60, i%1000, rand.N(1_000_000), []string{"DE", "FR", "US", "JP"}[rand.N(4)],
+			rand.N(10_000), rand.N(500), rand.N(100)))
 	}
 	return all
 }
@@ -47,9 +49,14 @@ func profile(b *testing.B, p *testproc.Process) (wait func()) {
 	var wg sync.WaitGroup
 	if dir := os.Getenv("TARN_BENCH_PROFILES"); dir != "" {
 		wg.Go(func() {
-			res := kit.Must(http.Get(fmt.Sprintf("http://%s:7461/debug/pprof/profile?seconds=%.0f", p.IP, runTime().Seconds())))
+			res := kit.Must(http.Get(fmt.Sprintf("http://%s:7461/debug/pprof/profile?seconds=%.0f",
+				p.IP, runTime().Seconds())))
 			defer res.Body.Close()
-			kit.Must(0, os.WriteFile(filepath.Join(dir, strings.ReplaceAll(b.Name(), "/", "-")+".pprof"), kit.Must(io.ReadAll(res.Body)), 0o600))
+			kit.Must(0, os.WriteFile(
+				filepath.Join(dir, strings.ReplaceAll(b.Name(), "/", "-")+".pprof"),
+				kit.Must(io.ReadAll(res.Body)),
+				0o600,
+			))
 		})
 	}
 	return wg.Wait
@@ -66,10 +73,11 @@ func finalCPU(p *testproc.Process) time.Duration {
 	}
 }
 
-const typedEvents = `(id BIGINT, "at" TIMESTAMPTZ, "user" VARCHAR, country VARCHAR, page VARCHAR, agent VARCHAR, amount DECIMAL(9,2)) WITH (topic = 'json')`
+const typedEvents = `(id BIGINT, "at" TIMESTAMPTZ, "user" VARCHAR, country VARCHAR, page VARCHAR, agent VARCHAR, ` +
+	`amount DECIMAL(9,2)) WITH (topic = 'json')`
 
-// BenchmarkProduce compares one node with one Kafka broker. Each client waits for its response. x-kafka is a ratio of CPU times, or of
-// rates for the Java producer.
+// BenchmarkProduce compares one node with one Kafka broker. Each client waits for its response. x-kafka is a ratio of
+// CPU times, or of rates for the Java producer.
 func BenchmarkProduce(b *testing.B) {
 	n := startNode(b)
 	n.Kill()
@@ -101,7 +109,12 @@ func BenchmarkProduce(b *testing.B) {
 				compare(b, name, &kafka, micros)
 				if name != "kafka" {
 					want(b, "rows", n.Query("SELECT count(*) FROM "+topic), fmt.Sprint(int(records)))
-					b.ReportMetric(100*number(n.Query("SELECT sum(bytes) FROM system.tables WHERE name IN ('"+topic+"', '"+topic+"$log')"))/bytes, "stored-%")
+					b.ReportMetric(
+						100*number(n.Query(
+							"SELECT sum(bytes) FROM system.tables WHERE name IN ('"+topic+"', '"+topic+"$log')",
+						))/bytes,
+						"stored-%",
+					)
 				}
 			})
 		}
@@ -112,7 +125,8 @@ func BenchmarkProduce(b *testing.B) {
 		b.Run("java/"+name, func(b *testing.B) {
 			createTopic(b, connect(b, brokers[name].Broker()), "java", 1, durable)
 			records := fmt.Sprint(10_000 * int(runTime().Seconds()))
-			args := "--num-records " + records + " --throughput -1 --record-size 167 --topic java --bootstrap-server " + brokers[name].Broker()
+			args := "--num-records " + records + " --throughput -1 --record-size 167 --topic java --bootstrap-server " +
+				brokers[name].Broker()
 			out := run(b, testproc.Java(b, "org.apache.kafka.tools.ProducerPerformance", strings.Fields(args)...), "")
 			rate := number(regexp.MustCompile(records + ` records sent, ([\d.]+)`).FindStringSubmatch(out)[1])
 			b.ReportMetric(rate, "records/s")
@@ -133,13 +147,21 @@ func compare(b *testing.B, name string, kafka *float64, result float64) {
 }
 
 // produceFor returns the number of records that some clients have produced in a time, and the size of their values.
-func produceFor(b *testing.B, d time.Duration, broker, topic string, clients, batch int, values [][]byte) (records, bytes float64) {
+func produceFor(
+	b *testing.B, d time.Duration, broker, topic string, clients, batch int, values [][]byte,
+) (records, bytes float64) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	ctx := patient(b)
 	end := time.Now().Add(d)
 	for range clients {
-		c := connect(b, broker, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ManualFlushing(), kgo.MaxBufferedRecords(2*batch))
+		c := connect(
+			b,
+			broker,
+			kgo.ProducerBatchCompression(kgo.NoCompression()),
+			kgo.ManualFlushing(),
+			kgo.MaxBufferedRecords(2*batch),
+		)
 		wg.Go(func() {
 			for time.Now().Before(end) {
 				mu.Lock()
@@ -150,7 +172,11 @@ func produceFor(b *testing.B, d time.Duration, broker, topic string, clients, ba
 				}
 				mu.Unlock()
 				for _, value := range next {
-					c.Produce(ctx, &kgo.Record{Topic: topic, Value: value}, func(_ *kgo.Record, err error) { kit.Must(0, err) })
+					c.Produce(
+						ctx,
+						&kgo.Record{Topic: topic, Value: value},
+						func(_ *kgo.Record, err error) { kit.Must(0, err) },
+					)
 				}
 				kit.Must(0, c.Flush(ctx))
 			}

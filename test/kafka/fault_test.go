@@ -25,7 +25,8 @@ const faultPartitions = 4
 // faultTopic is a kind of topic t for TestFaults.
 type faultTopic struct {
 	name, create string
-	tables       [][3]string // a column with the partition, a column with the offset, and their table: the log, and the rows of a typed topic
+	// a column with the partition, a column with the offset, and their table: the log, and the rows of a typed topic
+	tables [][3]string
 }
 
 var faultTopics = []faultTopic{
@@ -34,7 +35,8 @@ var faultTopics = []faultTopic{
 		[][3]string{{"partition", `"offset"`, "t$log"}, {"p", "n", "t"}, {"p", "n", "t$changes SINCE VERSION 1"}}},
 }
 
-// valueAt returns the value of a record. It has its expected offset, which so shows a lost, doubled or reordered record.
+// valueAt returns the value of a record. It has its expected offset, which so shows a lost, doubled or reordered
+// record.
 func valueAt(partition int32, offset int64) []byte {
 	return fmt.Appendf(nil, `{"p":%d,"n":%d}`, partition, offset)
 }
@@ -83,7 +85,10 @@ func newFaultTest(t *testing.T) *faultTest {
 	flags, secure := withTLS(t)
 	nodes, token := startCluster(t, f.network, 3, flags...)
 	f.nodes = nodes
-	f.options = []kgo.Opt{secure, withToken(token), kgo.ProduceRequestTimeout(3 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.DialTimeout(2 * time.Second)}
+	f.options = []kgo.Opt{
+		secure, withToken(token), kgo.ProduceRequestTimeout(3 * time.Second),
+		kgo.RequestTimeoutOverhead(2 * time.Second), kgo.DialTimeout(2 * time.Second),
+	}
 	return f
 }
 
@@ -116,8 +121,18 @@ func (f *faultTest) connect(options ...kgo.Opt) *kgo.Client {
 
 func (f *faultTest) run(topic faultTopic) {
 	f.nodes[0].Query(topic.create)
-	f.producer = f.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(8000), kgo.StopProducerOnDataLossDetected())
-	consumer := f.connect(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.AutoCommitInterval(200*time.Millisecond), kgo.HeartbeatInterval(time.Second), kgo.FetchMaxWait(time.Second))
+	f.producer = f.connect(
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchMaxBytes(8000),
+		kgo.StopProducerOnDataLossDetected(),
+	)
+	consumer := f.connect(
+		kgo.ConsumerGroup("g"),
+		kgo.ConsumeTopics("t"),
+		kgo.AutoCommitInterval(200*time.Millisecond),
+		kgo.HeartbeatInterval(time.Second),
+		kgo.FetchMaxWait(time.Second),
+	)
 	consumed := make(chan error, 1)
 	go func() { consumed <- consumeAll(patient(f), consumer, f.records) }()
 
@@ -133,7 +148,9 @@ func (f *faultTest) run(topic faultTopic) {
 		wanted += fmt.Sprintf("%d,%d,%[2]d,%d\n", p, f.records/faultPartitions, f.records/faultPartitions-1)
 	}
 	for _, names := range topic.tables {
-		query := fmt.Sprintf("SELECT %[1]s, count(*), count(DISTINCT %[2]s), max(%[2]s) FROM %[3]s GROUP BY %[1]s ORDER BY %[1]s", names[0], names[1], names[2])
+		query := fmt.Sprintf(
+			"SELECT %[1]s, count(*), count(DISTINCT %[2]s), max(%[2]s) FROM %[3]s GROUP BY %[1]s ORDER BY %[1]s",
+			names[0], names[1], names[2])
 		want(f, query, f.nodes[1].Query(query), strings.TrimSpace(wanted))
 	}
 }
@@ -155,7 +172,9 @@ func (f *faultTest) survive(inflict func(*testproc.Node) func(), end int) {
 	heal()
 	producing.Wait()
 	other := f.nodes[(slices.Index(f.nodes, leader)+1)%3]
-	kit.Await(f, "the leader to return", func() bool { return end == f.records || leaderOf(other, f.nodes, "t") == leader })
+	kit.Await(f, "the leader to return", func() bool {
+		return end == f.records || leaderOf(other, f.nodes, "t") == leader
+	})
 }
 
 // leaderOf asks a node for the leader of a topic.
@@ -172,19 +191,21 @@ func (f *faultTest) produce(first, end int, over time.Duration) {
 		time.Sleep(time.Until(began.Add(over * time.Duration(i-first) / time.Duration(end-first))))
 		partition := int32(i % faultPartitions)
 		offset := int64(i / faultPartitions)
-		f.producer.Produce(ctx, &kgo.Record{Topic: "t", Partition: partition, Value: valueAt(partition, offset)}, func(r *kgo.Record, err error) {
-			f.acknowledged.Add(1)
-			if (err != nil || r.Offset != offset) && !f.Failed() {
-				f.Errorf("record %d has the offset %d and the error %v", offset, r.Offset, err)
-			}
-		})
+		f.producer.Produce(ctx, &kgo.Record{Topic: "t", Partition: partition, Value: valueAt(partition, offset)},
+			func(r *kgo.Record, err error) {
+				f.acknowledged.Add(1)
+				if (err != nil || r.Offset != offset) && !f.Failed() {
+					f.Errorf("record %d has the offset %d and the error %v", offset, r.Offset, err)
+				}
+			})
 	}
 	if err := f.producer.Flush(ctx); err != nil {
 		f.Error(err)
 	}
 }
 
-// consumeAll reads all records. After a change of the coordinator, the consumer may repeat the records since its last commit.
+// consumeAll reads all records. After a change of the coordinator, the consumer may repeat the records since its last
+// commit.
 func consumeAll(ctx context.Context, c *kgo.Client, records int) error {
 	var next [faultPartitions]int64
 	for seen := 0; seen < records; {
@@ -194,7 +215,8 @@ func consumeAll(ctx context.Context, c *kgo.Client, records int) error {
 		}
 		for _, r := range fetches.Records() {
 			if r.Offset > next[r.Partition] || !bytes.Equal(r.Value, valueAt(r.Partition, r.Offset)) {
-				return fmt.Errorf("partition %d has %q at offset %d; the next offset is %d", r.Partition, r.Value, r.Offset, next[r.Partition])
+				return fmt.Errorf("partition %d has %q at offset %d; the next offset is %d",
+					r.Partition, r.Value, r.Offset, next[r.Partition])
 			}
 			if r.Offset == next[r.Partition] {
 				next[r.Partition]++

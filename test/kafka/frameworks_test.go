@@ -28,8 +28,16 @@ func job(t *testing.T, jars, file string, args ...string) *exec.Cmd {
 	testproc.Java(t, "")
 	path := filepath.Join(filepath.Dir(os.Getenv("TARN_KAFKA_JARS")), jars, "*")
 	classes := t.TempDir()
-	run(t, exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", path, "-d", classes, "testdata/"+file+".java"), "")
-	options := []string{"-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Djava.io.tmpdir=" + t.TempDir(), "-cp", classes + ":" + path}
+	run(
+		t,
+		exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", path, "-d", classes,
+			"testdata/"+file+".java"),
+		"",
+	)
+	options := []string{
+		"-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Djava.io.tmpdir=" + t.TempDir(), "-cp",
+		classes + ":" + path,
+	}
 	for _, name := range []string{"java.lang", "java.nio", "java.util", "sun.nio.ch"} {
 		options = append(options, "--add-opens=java.base/"+name+"=ALL-UNNAMED")
 	}
@@ -56,7 +64,12 @@ func TestFlink(t *testing.T) {
 	n := startCopy(t, 3000)
 	wantIn(t, run(t, job(t, "flink", "FlinkCopy", n.Broker()), ""), "failing after a checkpoint")
 	want(t, "values", n.Query("SELECT count(DISTINCT value) FROM target"), "3000")
-	want(t, "committed offsets", n.Query("SELECT sum(lag) < 3000 FROM system.consumer_offsets WHERE group_id = 'flink'"), "true")
+	want(
+		t,
+		"committed offsets",
+		n.Query("SELECT sum(lag) < 3000 FROM system.consumer_offsets WHERE group_id = 'flink'"),
+		"true",
+	)
 }
 
 // TestSpark copies a topic in micro-batches. A second query resumes from the checkpoint, and copies only a new record.

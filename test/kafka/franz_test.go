@@ -38,15 +38,25 @@ func TestFranzGo(t *testing.T) {
 	n := startNode(t)
 	ctx := patient(t)
 	value := strings.Repeat("compressible ", 100)
-	for i, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
+	for i, codec := range []kgo.CompressionCodec{
+		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(),
+		kgo.ZstdCompression(),
+	} {
 		producer := connect(t, n.Broker(), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codec))
-		r := &kgo.Record{Topic: "shop.web.clicks", Key: fmt.Append(nil, i), Value: []byte(value), Timestamp: time.UnixMilli(int64(1000 * i))}
+		r := &kgo.Record{
+			Topic:     "shop.web.clicks",
+			Key:       fmt.Append(nil, i),
+			Value:     []byte(value),
+			Timestamp: time.UnixMilli(int64(1000 * i)),
+		}
 		want(t, "offset", kit.Must(producer.ProduceSync(ctx, r).First()).Offset, int64(i))
 	}
 	want(t, "SQL", n.Query(`SELECT count(*) FROM shop."web.clicks"`), "5")
 
 	consume := func(records int) (keys string) {
-		c := connect(t, n.Broker(), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("shop.web.clicks"), kgo.DisableAutoCommit())
+		c := connect(
+			t, n.Broker(), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("shop.web.clicks"), kgo.DisableAutoCommit(),
+		)
 		defer c.Close()
 		all := poll(t, c, records)
 		for _, r := range all {
@@ -63,7 +73,12 @@ func TestFranzGo(t *testing.T) {
 	want(t, "second member", consume(3), "234")
 
 	admin := kadm.NewClient(connect(t, n.Broker()))
-	want(t, "by time", kit.Must(admin.ListOffsetsAfterMilli(ctx, 1500, "shop.web.clicks"))["shop.web.clicks"][0].Offset, 2)
+	want(
+		t,
+		"by time",
+		kit.Must(admin.ListOffsetsAfterMilli(ctx, 1500, "shop.web.clicks"))["shop.web.clicks"][0].Offset,
+		2,
+	)
 	want(t, "groups", fmt.Sprint(kit.Must(admin.ListGroups(ctx)).Groups()), "[g]")
 	want(t, "deleting the group", kit.Must(admin.DeleteGroup(ctx, "g")).Err, nil)
 	want(t, "offsets", n.Query("SELECT count(*) FROM system.consumer_offsets"), "0")
@@ -81,14 +96,44 @@ func TestAdministration(t *testing.T) {
 	c := connect(t, n.Broker(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	admin := kadm.NewClient(c)
 	createTopic(t, c, "t", 2, map[string]*string{"retention.ms": new("604800000")})
-	for config, refusal := range map[string]error{"flush.messages=1": nil, "retention.ms=soon": kerr.InvalidConfig, "unknown=1": kerr.InvalidConfig, "min.insync.replicas=3": kerr.InvalidConfig, "message.timestamp.type=LogAppendTime": kerr.InvalidConfig} {
+	for config, refusal := range map[string]error{
+		"flush.messages=1":                     nil,
+		"retention.ms=soon":                    kerr.InvalidConfig,
+		"unknown=1":                            kerr.InvalidConfig,
+		"min.insync.replicas=3":                kerr.InvalidConfig,
+		"message.timestamp.type=LogAppendTime": kerr.InvalidConfig,
+	} {
 		name, value, _ := strings.Cut(config, "=")
-		want(t, config, kit.Must(admin.ValidateCreateTopics(ctx, 1, 1, map[string]*string{name: &value}, "u"))["u"].Err, refusal)
+		want(
+			t,
+			config,
+			kit.Must(admin.ValidateCreateTopics(ctx, 1, 1, map[string]*string{name: &value}, "u"))["u"].Err,
+			refusal,
+		)
 	}
-	want(t, "an existing name", kit.Must(admin.CreateTopics(ctx, 1, 1, nil, "t"))["t"].Err, error(kerr.TopicAlreadyExists))
+	want(
+		t,
+		"an existing name",
+		kit.Must(admin.CreateTopics(ctx, 1, 1, nil, "t"))["t"].Err,
+		error(kerr.TopicAlreadyExists),
+	)
 	want(t, "more partitions", kit.Must(admin.UpdatePartitions(ctx, 3, "t")).Error(), nil)
-	want(t, "replacing", kit.Must(admin.AlterTopicConfigsState(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("604800000")}}, "t"))[0].Err, nil)
-	want(t, "altering", kit.Must(admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact,delete")}}, "t"))[0].Err, nil)
+	want(
+		t,
+		"replacing",
+		kit.Must(admin.AlterTopicConfigsState(
+			ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("604800000")}}, "t",
+		))[0].Err,
+		nil,
+	)
+	want(
+		t,
+		"altering",
+		kit.Must(admin.AlterTopicConfigs(
+			ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact,delete")}}, "t",
+		))[0].Err,
+		nil,
+	)
 	got := n.Query("SHOW CREATE TABLE t")
 	if !strings.Contains(got, "topic_partitions = '3', topic_cleanup = 'compact,delete', topic_retention = '7d'") {
 		t.Errorf("the table is %s", got)
@@ -118,9 +163,20 @@ func TestConfigsReadBack(t *testing.T) {
 		}
 		return text
 	}
-	createTopic(t, c, "t", 1, map[string]*string{"min.insync.replicas": new("2"), "segment.bytes": new("52428800"), "segment.ms": new("600000")})
+	createTopic(t, c, "t", 1, map[string]*string{
+		"min.insync.replicas": new("2"),
+		"segment.bytes":       new("52428800"),
+		"segment.ms":          new("600000"),
+	})
 	want(t, "created", changed(), "min.insync.replicas=2 segment.bytes=52428800 segment.ms=600000 ")
-	kit.Must(admin.AlterTopicConfigs(patient(t), []kadm.AlterConfig{{Name: "segment.ms", Op: kadm.DeleteConfig}, {Name: "min.cleanable.dirty.ratio", Value: new("0.01")}}, "t"))
+	kit.Must(admin.AlterTopicConfigs(
+		patient(t),
+		[]kadm.AlterConfig{
+			{Name: "segment.ms", Op: kadm.DeleteConfig},
+			{Name: "min.cleanable.dirty.ratio", Value: new("0.01")},
+		},
+		"t",
+	))
 	want(t, "altered", changed(), "min.cleanable.dirty.ratio=0.01 min.insync.replicas=2 segment.bytes=52428800 ")
 	kit.Must(admin.AlterTopicConfigsState(patient(t), []kadm.AlterConfig{{Name: "segment.ms", Value: new("1")}}, "t"))
 	want(t, "replaced", changed(), "segment.ms=1 ")
@@ -132,12 +188,18 @@ func withTLS(t testing.TB) (flags []string, _ kgo.Opt) {
 	web.Close()
 	cert := web.TLS.Certificates[0]
 	file := filepath.Join(t.TempDir(), "kafka.pem")
-	key := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: kit.Must(x509.MarshalPKCS8PrivateKey(cert.PrivateKey))})
-	kit.Must(0, os.WriteFile(file, append(key, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]})...), 0o600))
+	key := pem.EncodeToMemory(&pem.Block{
+		Type:  "PRIVATE KEY",
+		Bytes: kit.Must(x509.MarshalPKCS8PrivateKey(cert.PrivateKey)),
+	})
+	kit.Must(0, os.WriteFile(
+		file, append(key, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]})...), 0o600,
+	))
 
 	roots := x509.NewCertPool()
 	roots.AddCert(web.Certificate())
-	return []string{"--kafka-cert", file, "--kafka-key", file}, kgo.DialTLSConfig(&tls.Config{RootCAs: roots, ServerName: "example.com"})
+	return []string{"--kafka-cert", file, "--kafka-key", file},
+		kgo.DialTLSConfig(&tls.Config{RootCAs: roots, ServerName: "example.com"})
 }
 
 func TestTokensOverTLS(t *testing.T) {

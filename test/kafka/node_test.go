@@ -1,4 +1,5 @@
-// Package kafka tests the program tarn with unmodified Kafka clients, and beside Apache Kafka. "make test-kafka" sets these variables:
+// Package kafka tests the program tarn with unmodified Kafka clients, and beside Apache Kafka. "make test-kafka" sets
+// these variables:
 //
 //	TARN_KAFKA_JARS  a directory with Kafka's jars, beside those of Flink and Spark; without it, the tests that need Java are skipped
 //	TARN_PYTHON      a Python with confluent-kafka
@@ -52,7 +53,8 @@ func startNode(t testing.TB, flags ...string) *testproc.Node {
 	return n
 }
 
-// startCluster starts nodes with logins and Kafka ports, on loopback if network is nil. It also returns a writer's token.
+// startCluster starts nodes with logins and Kafka ports, on loopback if network is nil. It also returns a writer's
+// token.
 func startCluster(t testing.TB, network *netns.Network, size int, flags ...string) ([]*testproc.Node, string) {
 	c := testproc.NewCluster(t, func(n *testproc.Node) {
 		addKafkaPort(n)

@@ -38,10 +38,17 @@ func TestRegistrySerializers(t *testing.T) {
 		want(t, "rejected", n.Query("SELECT count(*) FROM "+table+"$rejects"), "1")
 
 		n.Query("ALTER TABLE " + table + " DROP CONSTRAINT " + table + "_id_check")
-		want(t, "replay", n.Tarn("topic", "replay", table), "applied 1 record; 0 superseded by later records, 0 still rejected\n")
-		want(t, "rows", n.Query("SELECT id, address.city, coalesce(note, '-') FROM "+table+" ORDER BY id"), "1,Oslo,-\n2,Rome,gift")
+		want(t, "replay", n.Tarn("topic", "replay", table),
+			"applied 1 record; 0 superseded by later records, 0 still rejected\n")
+		want(
+			t,
+			"rows",
+			n.Query("SELECT id, address.city, coalesce(note, '-') FROM "+table+" ORDER BY id"),
+			"1,Oslo,-\n2,Rome,gift",
+		)
 	}
-	want(t, "subjects", n.Query("SELECT subject, count(*) FROM system.subjects WHERE subject LIKE '%orders%' GROUP BY 1 ORDER BY 1"),
+	want(t, "subjects",
+		n.Query("SELECT subject, count(*) FROM system.subjects WHERE subject LIKE '%orders%' GROUP BY 1 ORDER BY 1"),
 		"avro_orders-value,2\njson_orders-value,2\nprotobuf_orders-value,2")
 }
 

@@ -10,7 +10,8 @@ import (
 
 var testReference = regexp.MustCompile("`((?:Test|Fuzz)[\\w/]+)` \\(`([\\w/-]+)`\\)")
 
-// TestGuarantees checks that each promise in docs/guarantees.md names a test, and that the test exists in the named folder.
+// TestGuarantees checks that each promise in docs/guarantees.md names a test, and that the test exists in the named
+// folder.
 func TestGuarantees(t *testing.T) {
 	text, err := os.ReadFile("docs/guarantees.md")
 	if err != nil {

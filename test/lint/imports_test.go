@@ -81,7 +81,9 @@ func TestClientIsLight(t *testing.T) {
 		t.Fatalf("go list gave %d packages without the client", len(deps))
 	}
 	for _, dep := range deps {
-		for _, heavy := range []string{module + "internal/sql", module + "daemon", "arrow/compute", "/parquet", "prometheus", "hashicorp"} {
+		for _, heavy := range []string{
+			module + "internal/sql", module + "daemon", "arrow/compute", "/parquet", "prometheus", "hashicorp",
+		} {
 			if strings.Contains(dep, heavy) && dep != module+"internal/sql/syntax" { // the scanner has no dependencies
 				t.Errorf("client depends on %s", dep)
 			}

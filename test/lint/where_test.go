@@ -63,7 +63,8 @@ func checkAnswer(t *testing.T, question, answer string) {
 		addDeclared(t, folder, declared)
 	}
 	for _, name := range names {
-		if (identifier.MatchString(name) && !strings.HasSuffix(name, ".go") && !declared[name]) || (strings.HasSuffix(name, ".go") && !exists(folders, name)) {
+		if (identifier.MatchString(name) && !strings.HasSuffix(name, ".go") && !declared[name]) ||
+			(strings.HasSuffix(name, ".go") && !exists(folders, name)) {
 			t.Errorf("docs/internals/architecture.md:%sno %s in the folders of the answer", question, name)
 		}
 	}

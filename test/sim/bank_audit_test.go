@@ -18,8 +18,14 @@ import (
 )
 
 // selectAmounts is SELECT key, amount FROM t WHERE where.
-func selectAmounts(ctx context.Context, from *engine.Readers, t *catalog.Snapshot, key string, where *expr.Expr) (rows []bank.Row, err error) {
-	q := &expr.Query{Table: t.Name, Select: []expr.Item{{Expr: expr.Col(key)}, {Expr: expr.Col("amount")}}, Where: where}
+func selectAmounts(
+	ctx context.Context, from *engine.Readers, t *catalog.Snapshot, key string, where *expr.Expr,
+) (rows []bank.Row, err error) {
+	q := &expr.Query{
+		Table:  t.Name,
+		Select: []expr.Item{{Expr: expr.Col(key)}, {Expr: expr.Col("amount")}},
+		Where:  where,
+	}
 	p, err := scan.New(ctx, t, q, scan.Options{Pool: scan.NewPool(1<<40, 1)})
 	if err != nil {
 		return nil, err
@@ -36,7 +42,9 @@ func selectAmounts(ctx context.Context, from *engine.Readers, t *catalog.Snapsho
 }
 
 // stateOf reads the bank's tables in a catalog state. Their names have a suffix.
-func (c *cluster) stateOf(ctx context.Context, from *engine.Readers, view *catalog.State, suffix string) (state bank.State, err error) {
+func (c *cluster) stateOf(
+	ctx context.Context, from *engine.Readers, view *catalog.State, suffix string,
+) (state bank.State, err error) {
 	for i, name := range bank.Tables {
 		t, err := view.Table(name + suffix)
 		if err == nil {
@@ -64,7 +72,8 @@ func (b *bankWork) verify(invariant string, r bank.Read) {
 	}
 }
 
-// audit reads the present and the past until the work ends. Half of the past times are so recent that commits may still be under way.
+// audit reads the present and the past until the work ends. Half of the past times are so recent that commits may still
+// be under way.
 func (b *bankWork) audit(rng *rand.Rand) {
 	for ; !b.ended(); pause(rng, 6*time.Second) {
 		b.until(rng, b.auditPresent)
@@ -91,8 +100,8 @@ func (b *bankWork) auditPresent(ctx context.Context, l *process) error {
 	return err
 }
 
-// auditPast reads each table as of a time, on any node. An answer must be exact (I20), and the accounts must answer for a promised
-// time (I21).
+// auditPast reads each table as of a time, on any node. An answer must be exact (I20), and the accounts must answer for
+// a promised time (I21).
 func (b *bankWork) auditPast(rng *rand.Rand, at time.Time, promised bool) {
 	r := bank.Read{Source: "the past", From: at, To: at}
 	for i, name := range bank.Tables {

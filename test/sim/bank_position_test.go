@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/bank"
 )
 
-// countTransfer increments the journal's position that counts the transfers of the payer, and moves its lock, in the transaction of ctx.
+// countTransfer increments the journal's position that counts the transfers of the payer, and moves its lock, in the
+// transaction of ctx.
 func countTransfer(ctx context.Context, l *process, t *bank.Transfer) error {
 	view, err := l.catalog().Read(ctx)
 	if err != nil {
@@ -42,6 +43,7 @@ func (c *cluster) auditPositions(view *catalog.State, journal *catalog.Snapshot)
 		counted += count
 	}
 	if transfers := journal.Commit.TotalRows - accounts; counted != transfers {
-		c.check.fail("I25", "the positions of table %s count %d transfers, but it has %d", journal.Name, counted, transfers)
+		c.check.fail("I25", "the positions of table %s count %d transfers, but it has %d",
+			journal.Name, counted, transfers)
 	}
 }

@@ -25,7 +25,8 @@ func (c *cluster) checkpoint() (err error) {
 	return err
 }
 
-// recoverImages recovers the bank now and then from copies of all disks, as a power failure would leave them (I24). The cluster goes on.
+// recoverImages recovers the bank now and then from copies of all disks, as a power failure would leave them (I24). The
+// cluster goes on.
 func (b *bankWork) recoverImages(rng *rand.Rand) {
 	for ; !b.ended() && !b.c.check.failed(); pause(rng, 20*time.Second) {
 		state, err := b.c.recoverImage(rng)
@@ -37,8 +38,8 @@ func (b *bankWork) recoverImages(rng *rand.Rand) {
 	}
 }
 
-// recoverImage takes the steps of "tarn recover --from-disks", and reads the bank. It takes no file out of the trash, because the
-// newest checkpoint must not need any.
+// recoverImage takes the steps of "tarn recover --from-disks", and reads the bank. It takes no file out of the trash,
+// because the newest checkpoint must not need any.
 func (c *cluster) recoverImage(rng *rand.Rand) (state bank.State, err error) {
 	disks, err := c.crashImage(rng)
 	if err != nil {
@@ -67,7 +68,9 @@ func (c *cluster) recoverImage(rng *rand.Rand) (state bank.State, err error) {
 	view := base.Recovered(c.nodes[0].id, "recovery", time.Now(), g.LastEpoch()).WithLaterRows(later)
 	store := shards.NewStore(disks...)
 	store.Keys = keys
-	readers := engine.NewReaders(store, func() *catalog.State { return view }, func(catalog.ShardAt, error) {}, format.NewCache(64<<20))
+	readers := engine.NewReaders(
+		store, func() *catalog.State { return view }, func(catalog.ShardAt, error) {}, format.NewCache(64<<20),
+	)
 	return c.stateOf(c.ctx, readers, view, "")
 }
 

@@ -27,8 +27,8 @@ func (c *cluster) lockJournal(l *process) error {
 	return l.must(c.ctx, moveLock(journal.ID, ""))
 }
 
-// intrude writes to the journal without moving its lock, which must be refused (I36). The audits would find a row whose write had an
-// unknown outcome.
+// intrude writes to the journal without moving its lock, which must be refused (I36). The audits would find a row whose
+// write had an unknown outcome.
 func (b *bankWork) intrude(rng *rand.Rand) {
 	for ; !b.ended(); pause(rng, 20*time.Second) {
 		kind := "appends"

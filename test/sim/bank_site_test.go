@@ -18,7 +18,15 @@ const bankPlace = "/bank"
 
 // startSite starts another cluster, of one node, that reaches the same vaults. It returns nil after a violation.
 func (c *cluster) startSite(id string) *cluster {
-	cfg := config{nodes: 1, disks: 1, silence: c.cfg.silence, lostAfter: time.Hour, scrub: time.Hour, target: c.cfg.target, encrypted: hasEncryptedSite(c.seed)}
+	cfg := config{
+		nodes:     1,
+		disks:     1,
+		silence:   c.cfg.silence,
+		lostAfter: time.Hour,
+		scrub:     time.Hour,
+		target:    c.cfg.target,
+		encrypted: hasEncryptedSite(c.seed),
+	}
 	site := newCluster(id, c.seed, cfg, c.logger.With("site", id))
 	site.ctx = c.ctx
 	site.keys.Backup = c.keys.Master
@@ -46,7 +54,8 @@ func (l *process) backups() *backup.Service {
 	}
 }
 
-// replicate makes backups until the work ends. One other cluster restores each backup (I22), and a second site follows them (I23).
+// replicate makes backups until the work ends. One other cluster restores each backup (I22), and a second site follows
+// them (I23).
 func (b *bankWork) replicate(rng *rand.Rand) {
 	restorer := b.c.startSite("restorer")
 	if restorer == nil {
@@ -86,7 +95,12 @@ func (b *bankWork) auditBackup(l *process, name string, r bank.Read) {
 	var err error
 	for _, table := range bank.Tables {
 		if err == nil {
-			_, err = l.backups().Restore(b.c.ctx, wire.RestoreBackup{Vault: bankPlace, Backup: name, Table: table, As: table + suffix})
+			_, err = l.backups().Restore(b.c.ctx, wire.RestoreBackup{
+				Vault:  bankPlace,
+				Backup: name,
+				Table:  table,
+				As:     table + suffix,
+			})
 		}
 	}
 	if err == nil {
@@ -99,8 +113,8 @@ func (b *bankWork) auditBackup(l *process, name string, r bank.Read) {
 	b.verify("I22", r)
 }
 
-// follow advances the second site to the newest backup, and reads it after each change of its catalog. Some steps lose the power.
-// It reports whether the step is complete.
+// follow advances the second site to the newest backup, and reads it after each change of its catalog. Some steps lose
+// the power. It reports whether the step is complete.
 func (b *bankWork) follow(rng *rand.Rand, standby *cluster, followed time.Time) bool {
 	n := standby.nodes[0]
 	l := n.running()
@@ -131,7 +145,10 @@ func (b *bankWork) follow(rng *rand.Rand, standby *cluster, followed time.Time) 
 }
 
 func followOnce(ctx context.Context, l *process) error {
-	review, err := l.backups().Review(ctx, wire.ReviewBackup{RestoreBackup: wire.RestoreBackup{Vault: bankPlace}, Follow: true})
+	review, err := l.backups().Review(ctx, wire.ReviewBackup{
+		RestoreBackup: wire.RestoreBackup{Vault: bankPlace},
+		Follow:        true,
+	})
 	if err == nil {
 		_, err = l.backups().Follow(ctx, wire.FollowBackups{Vault: bankPlace, Confirm: review.Digest})
 	}

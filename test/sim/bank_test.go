@@ -22,7 +22,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/bank"
 )
 
-// bankConfig is a seed's choice for the bank. Every seed checks outcomes, the present and the past, and draws the expensive checks.
+// bankConfig is a seed's choice for the bank. Every seed checks outcomes, the present and the past, and draws the
+// expensive checks.
 type bankConfig struct {
 	retain   int64 // the tables' RetainVersions; 0: the default
 	expires  bool  // versions expire within seconds, so files are collected all the time, and no past time is promised
@@ -45,15 +46,19 @@ const (
 	accounts    = 40
 	segmentRows = 8 // of the opening rows
 
-	// maxStriped is the largest merge target for which the opening rows are padded, so that they form stripes with parity.
+	// maxStriped is the largest merge target for which the opening rows are padded, so that they form stripes with
+	// parity.
 	maxStriped = 16 << 10
 )
 
 var bankFields = []schema.Field{
-	{Name: "id", Type: arrow.PrimitiveTypes.Int64}, {Name: "amount", Type: arrow.PrimitiveTypes.Int64}, {Name: "memo", Type: arrow.BinaryTypes.Binary},
+	{Name: "id", Type: arrow.PrimitiveTypes.Int64},
+	{Name: "amount", Type: arrow.PrimitiveTypes.Int64},
+	{Name: "memo", Type: arrow.BinaryTypes.Binary},
 }
 
-// bankWork is the clients of a bank: tellers that make transfers in transactions, and auditors; see docs/decisions/0182-the-bank.md.
+// bankWork is the clients of a bank: tellers that make transfers in transactions, and auditors; see
+// docs/decisions/0182-the-bank.md.
 type bankWork struct {
 	*work
 	history *bank.History
@@ -182,8 +187,8 @@ func (b *bankWork) transfer(ctx context.Context, rng *rand.Rand, l *process) err
 	return nil
 }
 
-// commitAfterCut loses the connection during a commit. The client asks any node for the outcome, while its first call is running, or
-// has yet to arrive.
+// commitAfterCut loses the connection during a commit. The client asks any node for the outcome, while its first call
+// is running, or has yet to arrive.
 func (b *bankWork) commitAfterCut(ctx context.Context, rng *rand.Rand, l *process, id string, t *bank.Transfer) error {
 	const window = 20 * time.Millisecond // a commit takes about half of it
 	arrival := time.Duration(rng.Int64N(int64(window)))
@@ -205,7 +210,8 @@ func (b *bankWork) resolve(rng *rand.Rand, id string, t *bank.Transfer) {
 	b.until(rng, func(ctx context.Context, l *process) error { return b.commit(ctx, l, id, t) })
 }
 
-// commit records the answer to one commit call. Each answer must be true (I19). It returns an error if the outcome is unknown.
+// commit records the answer to one commit call. Each answer must be true (I19). It returns an error if the outcome is
+// unknown.
 func (b *bankWork) commit(ctx context.Context, l *process, id string, t *bank.Transfer) error {
 	return b.record(l, t, l.transactions.Commit(ctx, "", id))
 }
@@ -275,7 +281,11 @@ func addTo(ctx context.Context, l *process, load *ingest.Load, account, amount i
 	rows, err := selectAmounts(ctx, l.eng.Load().Readers, load.Table(), wire.RowID, where)
 	load.KeepsKeys = true
 	for _, row := range rows {
-		err = cmp.Or(err, load.Delete([]int64{row.ID}), load.Write(ctx, bankRecord(0, bank.Row{ID: account, Amount: row.Amount + amount}), 0))
+		err = cmp.Or(
+			err,
+			load.Delete([]int64{row.ID}),
+			load.Write(ctx, bankRecord(0, bank.Row{ID: account, Amount: row.Amount + amount}), 0),
+		)
 	}
 	return err
 }

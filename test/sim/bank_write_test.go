@@ -12,7 +12,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/bank"
 )
 
-// transferInOneCall makes a transfer like client.Write: the node retries conflicts, and the client fences a call without an answer.
+// transferInOneCall makes a transfer like client.Write: the node retries conflicts, and the client fences a call
+// without an answer.
 func (b *bankWork) transferInOneCall(ctx context.Context, rng *rand.Rand, l *process) error {
 	b.c.check.note("transfers in one call")
 	id := wire.NewID(l.catalog().Now())
@@ -35,7 +36,8 @@ func (b *bankWork) transferInOneCall(ctx context.Context, rng *rand.Rand, l *pro
 	return nil
 }
 
-// writeBatches moves a position, upserts and appends. Only the savings need a statement, because they have no primary key.
+// writeBatches moves a position, upserts and appends. Only the savings need a statement, because they have no primary
+// key.
 func writeBatches(ctx context.Context, l *process, t *bank.Transfer) error {
 	if err := countTransfer(ctx, l, t); err != nil {
 		return err
@@ -45,19 +47,27 @@ func writeBatches(ctx context.Context, l *process, t *bank.Transfer) error {
 	if err != nil {
 		return err
 	}
-	payer, err := selectAmounts(ctx, e.Readers, checking, "id", expr.New(expr.Eq, expr.Col("id"), expr.Num(fmt.Sprint(t.Payer))))
+	payer, err := selectAmounts(
+		ctx, e.Readers, checking, "id", expr.New(expr.Eq, expr.Col("id"), expr.Num(fmt.Sprint(t.Payer))),
+	)
 	if err != nil {
 		return err
 	}
 
 	payer[0].Amount -= t.Amount
-	_, err = e.Ingester().Change(ctx, wire.Put{Table: checking.Name, Mode: wire.ModeUpsert}, bankRecord(0, payer...), wire.Sent{})
+	_, err = e.Ingester().Change(
+		ctx, wire.Put{Table: checking.Name, Mode: wire.ModeUpsert}, bankRecord(0, payer...), wire.Sent{},
+	)
 	if err != nil {
 		return err
 	}
-	_, err = e.Ingester().Append(ctx, bank.Tables[bank.Journal], bankRecord(0, bank.Row{ID: t.ID, Amount: t.Amount}), wire.BatchID{})
+	_, err = e.Ingester().Append(
+		ctx, bank.Tables[bank.Journal], bankRecord(0, bank.Row{ID: t.ID, Amount: t.Amount}), wire.BatchID{},
+	)
 	if err != nil {
 		return err
 	}
-	return runStatement(ctx, l, bank.Savings, func(load *ingest.Load) error { return addTo(ctx, l, load, t.Payee, t.Amount) })
+	return runStatement(ctx, l, bank.Savings, func(load *ingest.Load) error {
+		return addTo(ctx, l, load, t.Payee, t.Amount)
+	})
 }

@@ -102,7 +102,10 @@ func (w *work) change(rng *rand.Rand, name string) {
 // nameVersion gives the newest version of a table the name "first".
 func (w *work) nameVersion(rng *rand.Rand, table string) (named bool) {
 	return w.until(rng, func(ctx context.Context, l *process) error {
-		err := l.must(ctx, catalog.Command{Change: &catalog.NameVersion{NameVersion: wire.NameVersion{Table: table, Name: "first"}}})
+		err := l.must(ctx, catalog.Command{Change: &catalog.NameVersion{NameVersion: wire.NameVersion{
+			Table: table,
+			Name:  "first",
+		}}})
 		if fault.IsCode(err, fault.Conflict) {
 			return nil // an earlier try
 		}
@@ -110,8 +113,8 @@ func (w *work) nameVersion(rng *rand.Rand, table string) (named bool) {
 	})
 }
 
-// namedRows reads the version "first". If it has archived segments, namedRows reads a clone, as archive.Explain advises: only the
-// segments of a table's newest version can be restored.
+// namedRows reads the version "first". If it has archived segments, namedRows reads a clone, as archive.Explain
+// advises: only the segments of a table's newest version can be restored.
 func (w *work) namedRows(rng *rand.Rand, table string) map[batchID][]int64 {
 	at := expr.At{Name: "first"}
 	if !w.c.cfg.vaults || !w.hasArchived(rng, table, at) {

@@ -19,7 +19,8 @@ const (
 	bucketClients = 3
 )
 
-// bucketWork has the clients of a bucket, whose history must be linearizable (I33). An error other than an unknown outcome means no effect.
+// bucketWork has the clients of a bucket, whose history must be linearizable (I33). An error other than an unknown
+// outcome means no effect.
 type bucketWork struct {
 	*work
 	history objecthistory.History
@@ -34,8 +35,14 @@ func (l *process) newBuckets() *bucket.Service {
 }
 
 func (b *bucketWork) begin() {
-	options := &wire.BucketOptions{Versioning: []string{"", wire.VersioningEnabled, wire.VersioningSuspended}[b.c.seed%3]}
-	create := wire.CreateTable{Name: wire.BucketTable(bucketName), IfNotExists: true, Options: wire.TableOptions{Bucket: options}}
+	options := &wire.BucketOptions{
+		Versioning: []string{"", wire.VersioningEnabled, wire.VersioningSuspended}[b.c.seed%3],
+	}
+	create := wire.CreateTable{
+		Name:        wire.BucketTable(bucketName),
+		IfNotExists: true,
+		Options:     wire.TableOptions{Bucket: options},
+	}
 	if !b.until(rand.New(rand.NewPCG(b.c.seed, 600)), func(ctx context.Context, l *process) error {
 		return l.must(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: create}})
 	}) {
@@ -61,7 +68,9 @@ func (b *bucketWork) run(client int, rng *rand.Rand) {
 	}
 }
 
-func (b *bucketWork) record(ctx context.Context, l *process, call objecthistory.Call, isLarge bool) (objecthistory.Answer, error) {
+func (b *bucketWork) record(
+	ctx context.Context, l *process, call objecthistory.Call, isLarge bool,
+) (objecthistory.Answer, error) {
 	b.c.check.note("object operations")
 	return b.history.Record(call, func() (answer objecthistory.Answer, err error) {
 		switch {
@@ -146,7 +155,11 @@ func (b *bucketWork) close() {
 }
 
 func (b *bucketWork) auditChunks(ctx context.Context, l *process) error {
-	page, err := l.buckets.ListObjects(ctx, wire.ListObjects{Bucket: bucketName, Of: wire.ListVersions, Limit: wire.MaxListed})
+	page, err := l.buckets.ListObjects(ctx, wire.ListObjects{
+		Bucket: bucketName,
+		Of:     wire.ListVersions,
+		Limit:  wire.MaxListed,
+	})
 	if err != nil {
 		return err
 	}

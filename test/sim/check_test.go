@@ -55,7 +55,18 @@ type tableVersion struct {
 }
 
 func newChecker(c *cluster) *checker {
-	return &checker{c: c, done: map[batchID]bool{}, begun: map[batchID]bool{}, erase: map[batchID]bool{}, newest: map[string]int64{}, versions: map[tableVersion]uint64{}, notes: map[string]int{}, told: map[catalog.ShardAt]bool{}, early: map[onDisk]bool{}, view: catalog.NewState()}
+	return &checker{
+		c:        c,
+		done:     map[batchID]bool{},
+		begun:    map[batchID]bool{},
+		erase:    map[batchID]bool{},
+		newest:   map[string]int64{},
+		versions: map[tableVersion]uint64{},
+		notes:    map[string]int{},
+		told:     map[catalog.ShardAt]bool{},
+		early:    map[onDisk]bool{},
+		view:     catalog.NewState(),
+	}
 }
 
 // fail notes a violation.
@@ -115,7 +126,8 @@ func (k *checker) worked(l *process) {
 func (k *checker) String() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	text := fmt.Sprintf("%d batches sent, %d acknowledged, %d versions read", len(k.begun), len(k.done), len(k.versions))
+	text := fmt.Sprintf("%d batches sent, %d acknowledged, %d versions read",
+		len(k.begun), len(k.done), len(k.versions))
 	for _, what := range slices.Sorted(maps.Keys(k.notes)) {
 		text += fmt.Sprintf(", %s: %d", what, k.notes[what])
 	}
@@ -162,7 +174,9 @@ func (k *checker) glance(l *process) {
 	}
 	for table, version := range before {
 		if snap, err := view.Snapshot(table, expr.At{}); err != nil || int64(snap.Version) < version {
-			k.fail("I6", "node %s reads state %d of the catalog, without version %d of %s, which was acknowledged before: %v", l.node.id, view.Index(), version, table, err)
+			k.fail("I6",
+				"node %s reads state %d of the catalog, without version %d of %s, which was acknowledged before: %v",
+				l.node.id, view.Index(), version, table, err)
 		}
 	}
 }
@@ -269,7 +283,8 @@ func (k *checker) holds(m catalog.ShardAt, file catalog.ShardFile, want catalog.
 	}
 	damaged := k.isFlipped(m) // it may be repaired meanwhile
 	err := d.holds(file, want)
-	if err == nil || damaged || k.isFlipped(m) || k.c.drive(m.Disk) == nil || !stillCounts(k.c.newestView(), m.Stripe, m.Slot, m.Disk) {
+	if err == nil || damaged || k.isFlipped(m) || k.c.drive(m.Disk) == nil ||
+		!stillCounts(k.c.newestView(), m.Stripe, m.Slot, m.Disk) {
 		return nil
 	}
 	return err
@@ -295,7 +310,8 @@ func (k *checker) epochs(before, now *catalog.State) {
 				continue
 			}
 			if isClosed(before, s.ID.Epoch()) {
-				k.failLocked("I9", "segment %s was committed at version %d of %s, when its epoch was over", s.ID, s.Added, t.Name)
+				k.failLocked("I9", "segment %s was committed at version %d of %s, when its epoch was over",
+					s.ID, s.Added, t.Name)
 			}
 			k.copies(before, now, s)
 			k.permitted(now, s)
@@ -307,10 +323,13 @@ func (k *checker) epochs(before, now *catalog.State) {
 // time.
 func (k *checker) copies(before, now *catalog.State, s *catalog.Segment) {
 	at, ok := now.Topology.Locate(s.ID)
-	if !ok || !at.Group.Scheme.Copies() || now.Topology.CopiesNeeded(at.Group.ID) < 2 || before.Topology.CopiesNeeded(at.Group.ID) < 2 {
+	if !ok || !at.Group.Scheme.Copies() || now.Topology.CopiesNeeded(at.Group.ID) < 2 ||
+		before.Topology.CopiesNeeded(at.Group.ID) < 2 {
 		return
 	}
-	if !slices.ContainsFunc(before.Topology.Groups(), func(g catalog.Group) bool { return g.ID == at.Group.ID && slices.Equal(g.Slots, at.Group.Slots) }) {
+	if !slices.ContainsFunc(before.Topology.Groups(), func(g catalog.Group) bool {
+		return g.ID == at.Group.ID && slices.Equal(g.Slots, at.Group.Slots)
+	}) {
 		return // it has moved meanwhile
 	}
 	have := 0
@@ -325,7 +344,8 @@ func (k *checker) copies(before, now *catalog.State, s *catalog.Segment) {
 		}
 	}
 	if have < 2 {
-		k.failLocked("I7", "segment %s was committed with %d copies between states %d and %d: on %v, missing %b, gone %b",
+		k.failLocked("I7",
+			"segment %s was committed with %d copies between states %d and %d: on %v, missing %b, gone %b",
 			s.ID, have, before.Index(), now.Index(), at.Group.Slots, at.Missing, at.Gone)
 	}
 }
@@ -345,7 +365,8 @@ func (k *checker) trashed(disk, name string) {
 		k.early[onDisk{disk, file}] = true
 	case catalog.Keep:
 		if at, ok := k.view.Topology.Locate(file.ID); ok && countsOn(at, disk, file) {
-			k.failLocked("I8", "%s went to the trash of disk %s, where state %d counts on it: on %v, missing %b, gone %b\n%s",
+			k.failLocked("I8",
+				"%s went to the trash of disk %s, where state %d counts on it: on %v, missing %b, gone %b\n%s",
 				name, disk, k.view.Index(), at.Group.Slots, at.Missing, at.Gone, debug.Stack())
 		}
 	}
@@ -357,7 +378,8 @@ func (k *checker) trashed(disk, name string) {
 func (k *checker) kept(view *catalog.State, writer, disk string, file catalog.ShardFile) {
 	switch _, committed := view.Topology.Locate(file.ID); {
 	case committed:
-		k.fail("I8", "node %s has given up %s on disk %s, which state %d knows a commit of", writer, file, disk, view.Index())
+		k.fail("I8", "node %s has given up %s on disk %s, which state %d knows a commit of",
+			writer, file, disk, view.Index())
 	case !view.InDoubt(file):
 		k.fail("I10", "disk %s keeps %s, which node %s has given up", disk, file, writer)
 	}
@@ -416,7 +438,11 @@ func (k *checker) lost(disk string) {
 		for k.c.ctx.Err() == nil {
 			time.Sleep(time.Second)
 			for _, l := range k.c.serving() {
-				err := l.must(k.c.ctx, catalog.Command{Change: &catalog.SetDiskState{Disk: disk, State: catalog.DiskLost, Reason: "replaced"}})
+				err := l.must(k.c.ctx, catalog.Command{Change: &catalog.SetDiskState{
+					Disk:   disk,
+					State:  catalog.DiskLost,
+					Reason: "replaced",
+				}})
 				if err != nil || !l.power.on() {
 					continue
 				}
@@ -453,7 +479,8 @@ func (k *checker) stillFlipped() []catalog.ShardAt {
 	repaired := slices.DeleteFunc(flips, func(m catalog.ShardAt) bool { return !k.repaired(m) })
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.flips = slices.DeleteFunc(k.flips, func(m catalog.ShardAt) bool { return slices.Contains(repaired, m) }) // a fault may have added flips meanwhile
+	// a fault may have added flips meanwhile
+	k.flips = slices.DeleteFunc(k.flips, func(m catalog.ShardAt) bool { return slices.Contains(repaired, m) })
 	return slices.Clone(k.flips)
 }
 
@@ -479,7 +506,9 @@ func (k *checker) repaired(m catalog.ShardAt) bool {
 
 // rowsOf reads a table at a version on a node, through scan, format and
 // shards.
-func rowsOf(ctx context.Context, l *process, view *catalog.State, table string, at expr.At) (map[batchID][]int64, *catalog.Snapshot, error) {
+func rowsOf(
+	ctx context.Context, l *process, view *catalog.State, table string, at expr.At,
+) (map[batchID][]int64, *catalog.Snapshot, error) {
 	snap, err := view.Snapshot(table, at)
 	if err != nil {
 		return nil, nil, err
@@ -584,9 +613,11 @@ func (k *checker) compare(node string, snap *catalog.Snapshot, got map[batchID][
 		case !k.begun[b]:
 			k.failLocked("I2", "%s: batch %d of %s was never sent", where, b.seq, b.producer)
 		case int64(len(slices.Compact(slices.Clone(rows)))) != int64(len(rows)):
-			k.failLocked("I2", "%s: batch %d of %s is there more than once: rows %v of %d", where, b.seq, b.producer, rows, b.rows())
+			k.failLocked("I2", "%s: batch %d of %s is there more than once: rows %v of %d",
+				where, b.seq, b.producer, rows, b.rows())
 		case int64(len(rows)) != b.rows():
-			k.failLocked("I2", "%s: batch %d of %s is there in part: rows %v of %d", where, b.seq, b.producer, rows, b.rows())
+			k.failLocked("I2", "%s: batch %d of %s is there in part: rows %v of %d",
+				where, b.seq, b.producer, rows, b.rows())
 		}
 		for older := int64(1); older < b.seq; older++ {
 			o := batchID{b.table, b.producer, older}
@@ -618,7 +649,8 @@ func (k *checker) scrubbed() {
 		told := k.told[m]
 		k.mu.Unlock()
 		if !told {
-			k.fail("I14", "shard %d of stripe %s on disk %s has a flipped bit, and no scrub has found it", m.Slot, m.Stripe, m.Disk)
+			k.fail("I14", "shard %d of stripe %s on disk %s has a flipped bit, and no scrub has found it",
+				m.Slot, m.Stripe, m.Disk)
 		}
 	}
 }
@@ -649,7 +681,8 @@ func (k *checker) notRepaired() {
 	view := l.catalog().View()
 	text := fmt.Sprintf("garbage: %d", len(view.Topology.Garbage()))
 	view.Topology.Incomplete(func(at catalog.Location) bool {
-		text += fmt.Sprintf("; stripe %s of group %d on %v misses %b, parked %v", at.ID, at.Group.ID, at.Group.Slots, at.Missing, at.Quarantined)
+		text += fmt.Sprintf("; stripe %s of group %d on %v misses %b, parked %v",
+			at.ID, at.Group.ID, at.Group.Slots, at.Missing, at.Quarantined)
 		return len(text) < 1000
 	})
 	for _, g := range view.Topology.Groups() {
@@ -732,7 +765,8 @@ func stillCounts(view *catalog.State, id catalog.SegmentID, slot int, disk strin
 // Versions may expire at any time.
 func garbage(view *catalog.State, file catalog.ShardFile) bool {
 	return slices.ContainsFunc(view.Topology.Garbage(), func(d catalog.GarbageStripe) bool {
-		return d.ID == file.ID || slices.ContainsFunc(d.Data, func(m catalog.Shard) bool { return m.Segment == file.ID })
+		return d.ID == file.ID ||
+			slices.ContainsFunc(d.Data, func(m catalog.Shard) bool { return m.Segment == file.ID })
 	})
 }
 

@@ -40,14 +40,21 @@ type config struct {
 }
 
 func (c config) String() string {
-	return fmt.Sprintf("%d nodes of %d disks, %d producers, faults of kinds %v for %v, nodes are lost after %v, reconcile %v, scrub in %v, merge to %d, retain %v, scheme %q, tiers %v, vaults %v, encrypted %v, bank %+v, manifests %+v",
-		c.nodes, c.disks, c.producers, c.kinds, c.faults, c.lostAfter, c.reconcile, c.scrub, c.target, c.retain, c.scheme, c.tiers, c.vaults, c.encrypted, c.bank, c.manifests)
+	return fmt.Sprintf("%d nodes of %d disks, %d producers, faults of kinds %v for %v, nodes are lost after %v, "+
+		"reconcile %v, scrub in %v, merge to %d, retain %v, scheme %q, tiers %v, vaults %v, encrypted %v, bank %+v, "+
+		"manifests %+v",
+		c.nodes, c.disks, c.producers, c.kinds, c.faults, c.lostAfter, c.reconcile, c.scrub, c.target, c.retain,
+		c.scheme, c.tiers, c.vaults, c.encrypted, c.bank, c.manifests)
 }
 
 // newConfig chooses a cluster and its kinds of faults. Each seed has only some kinds, so
 // that some runs get far and others get into trouble.
 func newConfig(rng *rand.Rand) config {
-	c := config{nodes: 1 + rng.IntN(5), producers: 1 + rng.IntN(4), faults: time.Duration(20+rng.IntN(60)) * time.Second}
+	c := config{
+		nodes:     1 + rng.IntN(5),
+		producers: 1 + rng.IntN(4),
+		faults:    time.Duration(20+rng.IntN(60)) * time.Second,
+	}
 	c.disks = 1 + rng.IntN(3)
 	c.silence = 10 * time.Second
 	c.lostAfter = 15 * time.Minute
@@ -106,7 +113,15 @@ type cluster struct {
 }
 
 func newCluster(id string, seed uint64, cfg config, logger *slog.Logger) *cluster {
-	c := &cluster{id: id, seed: seed, cfg: cfg, dice: newDice(seed, 1), net: newNetwork(newDice(seed, 2)), vaults: newVaultStores(id), logger: logger}
+	c := &cluster{
+		id:     id,
+		seed:   seed,
+		cfg:    cfg,
+		dice:   newDice(seed, 1),
+		net:    newNetwork(newDice(seed, 2)),
+		vaults: newVaultStores(id),
+		logger: logger,
+	}
 	c.check = newChecker(c)
 	if cfg.encrypted {
 		c.encrypt()
@@ -206,7 +221,13 @@ func (c *cluster) run(plan []disturbance) {
 // start starts the nodes and forms the cluster.
 func (c *cluster) start() bool {
 	for i := range c.cfg.nodes {
-		n := &node{c: c, id: fmt.Sprint("n", i+1), volume: newVolume(), turn: make(chan struct{}, 1), scrubbed: map[string]repair.ScrubState{}}
+		n := &node{
+			c:        c,
+			id:       fmt.Sprint("n", i+1),
+			volume:   newVolume(),
+			turn:     make(chan struct{}, 1),
+			scrubbed: map[string]repair.ScrubState{},
+		}
 		n.raftDrive = newDrive(n, 0)
 		for d := range c.cfg.disks {
 			n.drives = append(n.drives, newDrive(n, d+1))
@@ -221,7 +242,8 @@ func (c *cluster) start() bool {
 		return false
 	}
 	c.check.must("adding nodes", c.grow())
-	return c.check.must("starting", c.awaitAll(2*time.Minute)) && c.check.must("confirming the master key", c.confirmKey())
+	return c.check.must("starting", c.awaitAll(2*time.Minute)) &&
+		c.check.must("confirming the master key", c.confirmKey())
 }
 
 // grow gives all nodes replicas, and votes to as many as docs/decisions/0100 says.
@@ -286,7 +308,8 @@ func (c *cluster) awaitAll(most time.Duration) error {
 		return len(l.catalog().View().Topology.Groups()) > 0
 	})
 	if !ok {
-		return fmt.Errorf("after %v %d of %d nodes serve, and not all are up or there are no groups", most, len(c.serving()), len(c.nodes))
+		return fmt.Errorf("after %v %d of %d nodes serve, and not all are up or there are no groups",
+			most, len(c.serving()), len(c.nodes))
 	}
 	return nil
 }
@@ -303,7 +326,8 @@ func (c *cluster) supervise(ctx context.Context) {
 				n.crash()
 				time.Sleep(time.Duration(c.dice.below(8000)) * time.Millisecond)
 				n.start()
-			case l.serves() && isClosed(l.catalog().View(), l.ownEpoch()) && c.dice.oneIn(4): // it takes a while to notice
+			case l.serves() && isClosed(l.catalog().View(), l.ownEpoch()) && c.dice.oneIn(4):
+				// it takes a while to notice
 				c.check.note("restarts of evicted nodes")
 				n.stop()
 				n.start()
@@ -401,6 +425,7 @@ func isUnplaceable(view *catalog.State, g catalog.Group, slot int) bool {
 		return false
 	}
 	return !slices.ContainsFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
-		return d.State == catalog.DiskUp && d.Tier == g.Tier && !slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool { return s.Disk == d.ID })
+		return d.State == catalog.DiskUp && d.Tier == g.Tier &&
+			!slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool { return s.Disk == d.ID })
 	})
 }

@@ -209,7 +209,8 @@ func (d *drive) holds(file catalog.ShardFile, want catalog.Shard) error {
 		return errors.New("its name is not durable")
 	}
 	if sum := xxh3.Hash128(b).Bytes(); int64(len(b)) != want.Bytes || hex.EncodeToString(sum[:]) != want.Hash {
-		return fmt.Errorf("durable are %d bytes of hash %x; the catalog says %d of hash %s", len(b), sum, want.Bytes, want.Hash)
+		return fmt.Errorf("durable are %d bytes of hash %x; the catalog says %d of hash %s",
+			len(b), sum, want.Bytes, want.Hash)
 	}
 	return nil
 }

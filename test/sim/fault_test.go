@@ -29,7 +29,10 @@ const (
 	kinds
 )
 
-var kindNames = []string{"crash", "crash soon", "crash all", "split off", "one way", "rough", "sick disk", "full disk", "drain", "permanent", "restart"}
+var kindNames = []string{
+	"crash", "crash soon", "crash all", "split off", "one way", "rough", "sick disk", "full disk", "drain", "permanent",
+	"restart",
+}
 
 func (k kind) String() string { return kindNames[k] }
 
@@ -196,7 +199,8 @@ func (c *cluster) damage(f disturbance, d *drive) {
 // lastDamage damages a healthy cluster while shards move away from another disk.
 func (c *cluster) lastDamage(plan []disturbance) {
 	i := slices.IndexFunc(plan, func(f disturbance) bool { return f.kind == permanent })
-	if i < 0 || !c.until(5*time.Minute, func() bool { l := c.leader(); return l != nil && c.spare(l.catalog().View()) }) {
+	if i < 0 ||
+		!c.until(5*time.Minute, func() bool { l := c.leader(); return l != nil && c.spare(l.catalog().View()) }) {
 		return // what is not well then is found later
 	}
 	f := plan[i]

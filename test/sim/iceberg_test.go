@@ -21,11 +21,15 @@ import (
 )
 
 func (l *process) icebergWrites() *iceberg.Service {
-	return &iceberg.Service{Service: &copy.Service{Lake: l.lake(), Buckets: l.buckets, Limits: scanOptions}, Transaction: l.inTransaction}
+	return &iceberg.Service{
+		Service:     &copy.Service{Lake: l.lake(), Buckets: l.buckets, Limits: scanOptions},
+		Transaction: l.inTransaction,
+	}
 }
 
-// runEngine acts as an Iceberg engine. It appends batches, and deletes half of them by position. Merges and faults come between the
-// planning, the upload and the commit, and each step goes to any node. The model checks the rows as for other writers (I1 to I4).
+// runEngine acts as an Iceberg engine. It appends batches, and deletes half of them by position. Merges and faults come
+// between the planning, the upload and the commit, and each step goes to any node. The model checks the rows as for
+// other writers (I1 to I4).
 func (w *work) runEngine(rng *rand.Rand) {
 	for seq := int64(1); !w.ended(); seq++ {
 		b := batchID{tables[rng.IntN(len(tables))], "engine", seq}
@@ -48,9 +52,12 @@ func (w *work) runEngine(rng *rand.Rand) {
 }
 
 // planner returns the kind and the rows of the file that an engine writes for a batch.
-type planner func(ctx context.Context, l *process, t *catalog.Snapshot, b batchID) (content int, _ arrow.RecordBatch, _ error)
+type planner func(
+	ctx context.Context, l *process, t *catalog.Snapshot, b batchID,
+) (content int, _ arrow.RecordBatch, _ error)
 
-// commitSnapshot repeats a commit until its outcome is known. After a rejection it plans the change again, as an engine's user would.
+// commitSnapshot repeats a commit until its outcome is known. After a rejection it plans the change again, as an
+// engine's user would.
 func (w *work) commitSnapshot(rng *rand.Rand, b batchID, plan planner) bool {
 	for {
 		var change wire.IcebergChange
@@ -64,7 +71,8 @@ func (w *work) commitSnapshot(rng *rand.Rand, b batchID, plan planner) bool {
 		pause(rng, 3*time.Second)
 		if !w.until(rng, func(ctx context.Context, l *process) error {
 			_, err := l.icebergWrites().Commit(ctx, wire.IcebergCommit{Tables: []wire.IcebergChange{change}})
-			isRejected = change.Write.IsOrdered && (fault.IsCode(err, fault.Conflict) || fault.IsCode(err, fault.Archived))
+			isRejected = change.Write.IsOrdered &&
+				(fault.IsCode(err, fault.Conflict) || fault.IsCode(err, fault.Archived))
 			if isRejected {
 				return nil
 			}
@@ -94,7 +102,13 @@ func upload(ctx context.Context, l *process, b batchID, plan planner, snapshot i
 		return c, err
 	}
 	var file bytes.Buffer
-	err = pqarrow.WriteTable(array.NewTableFromRecords(rows.Schema(), []arrow.RecordBatch{rows}), &file, 100, nil, pqarrow.DefaultWriterProps())
+	err = pqarrow.WriteTable(
+		array.NewTableFromRecords(rows.Schema(), []arrow.RecordBatch{rows}),
+		&file,
+		100,
+		nil,
+		pqarrow.DefaultWriterProps(),
+	)
 	if err != nil {
 		return c, err
 	}
@@ -102,7 +116,13 @@ func upload(ctx context.Context, l *process, b batchID, plan planner, snapshot i
 	key := fmt.Sprintf("%s%d/data/%d.parquet", wire.IcebergRoot, t.ID, snapshot)
 	write := &wire.IcebergWrite{
 		Snapshot: wire.IcebergSnapshot{ID: snapshot}, Parent: int64(t.Version), IsOrdered: content != wire.IcebergData,
-		Files:   []wire.IcebergFile{{URL: "s3://" + wire.TablesBucket + "/" + key, Content: content, Format: "PARQUET", Rows: rows.NumRows(), Bytes: int64(file.Len())}},
+		Files: []wire.IcebergFile{{
+			URL:     "s3://" + wire.TablesBucket + "/" + key,
+			Content: content,
+			Format:  "PARQUET",
+			Rows:    rows.NumRows(),
+			Bytes:   int64(file.Len()),
+		}},
 		Columns: map[int32]string{}, SegmentSuffixes: []string{""},
 	}
 	for _, f := range t.Schema.Fields {
@@ -110,7 +130,12 @@ func upload(ctx context.Context, l *process, b batchID, plan planner, snapshot i
 	}
 	ctx, err = l.icebergWrites().Redirect(ctx, true, &key)
 	if err == nil {
-		_, err = l.buckets.Change(ctx, wire.UploadsBucket, []wire.ObjectChange{{Op: wire.PutObject, Object: wire.Object{Key: key, Size: int64(file.Len())}}}, file.Bytes())
+		_, err = l.buckets.Change(
+			ctx,
+			wire.UploadsBucket,
+			[]wire.ObjectChange{{Op: wire.PutObject, Object: wire.Object{Key: key, Size: int64(file.Len())}}},
+			file.Bytes(),
+		)
 	}
 	return wire.IcebergChange{Name: t.Name, Table: fmt.Sprint(t.ID), Write: write}, err
 }

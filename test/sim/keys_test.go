@@ -14,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// A third of the seeds encrypt the lake, and rotate its keys during the faults. In another third only the sites that restore its backups
-// are encrypted.
+// A third of the seeds encrypt the lake, and rotate its keys during the faults. In another third only the sites that
+// restore its backups are encrypted.
 func isEncrypted(seed uint64) bool      { return seed%3 == 1 }
 func hasEncryptedSite(seed uint64) bool { return seed%3 != 0 }
 
@@ -68,7 +68,9 @@ func (c *cluster) confirmKey() error {
 	}
 	var err error
 	c.until(time.Minute, func() bool {
-		err = c.serving()[0].eng.Load().Must(c.ctx, catalog.Command{Change: &catalog.ConfirmMasterKey{Fingerprint: c.firstRing.Master}})
+		err = c.serving()[0].eng.Load().Must(c.ctx, catalog.Command{Change: &catalog.ConfirmMasterKey{
+			Fingerprint: c.firstRing.Master,
+		}})
 		return err == nil
 	})
 	return err

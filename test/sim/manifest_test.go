@@ -67,8 +67,9 @@ type readOnly struct {
 
 func (readOnly) Sync() error { return nil }
 
-// Manifest takes no time and crosses partitions, because its caller may hold a mutex, which stops the simulated clock. For the same
-// reason the victim does not wait for nodes that are off, or stop if it lags too far behind: the archive stands in for the operator.
+// Manifest takes no time and crosses partitions, because its caller may hold a mutex, which stops the simulated clock.
+// For the same reason the victim does not wait for nodes that are off, or stop if it lags too far behind: the archive
+// stands in for the operator.
 func (p peers) Manifest(_ context.Context, node, name string) ([]byte, error) {
 	c := p.process.c
 	if l := c.node(node).running(); l != nil && l.catalog() != nil {
@@ -84,7 +85,8 @@ func (p peers) Manifest(_ context.Context, node, name string) ([]byte, error) {
 	return nil, errCut
 }
 
-// damageManifests flips bits in manifests of the victim and deletes them, until ctx ends. In a cluster it may hit all of a node's copies.
+// damageManifests flips bits in manifests of the victim and deletes them, until ctx ends. In a cluster it may hit all
+// of a node's copies.
 func (c *cluster) damageManifests(ctx context.Context) {
 	rng := rand.New(rand.NewPCG(c.seed, 42))
 	n := c.nodes[c.cfg.manifests.victim]

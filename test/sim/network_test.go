@@ -130,23 +130,37 @@ func (w *transport) call(id raft.ServerID, do func() error) error {
 	})
 }
 
-func (w *transport) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (w *transport) AppendEntries(
+	id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	return w.call(id, func() error { return w.InmemTransport.AppendEntries(id, at, req, resp) })
 }
 
-func (w *transport) RequestVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (w *transport) RequestVote(
+	id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
 	return w.call(id, func() error { return w.InmemTransport.RequestVote(id, at, req, resp) })
 }
 
-func (w *transport) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (w *transport) RequestPreVote(
+	id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
 	return w.call(id, func() error { return w.InmemTransport.RequestPreVote(id, at, req, resp) })
 }
 
-func (w *transport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (w *transport) InstallSnapshot(
+	id raft.ServerID,
+	at raft.ServerAddress,
+	req *raft.InstallSnapshotRequest,
+	resp *raft.InstallSnapshotResponse,
+	data io.Reader,
+) error {
 	return w.call(id, func() error { return w.InmemTransport.InstallSnapshot(id, at, req, resp, data) })
 }
 
-func (w *transport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+func (w *transport) TimeoutNow(
+	id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse,
+) error {
 	return w.call(id, func() error { return w.InmemTransport.TimeoutNow(id, at, req, resp) })
 }
 
@@ -161,7 +175,9 @@ func (p peers) ReadIndex(ctx context.Context, node string) (uint64, error) {
 	return p.call(node, func(l *process) (uint64, error) { return l.catalog().ReadIndex(ctx) })
 }
 
-func (p peers) Moved(_ context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (to map[catalog.SegmentID]index.RowNumbers, err error) {
+func (p peers) Moved(
+	_ context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
+) (to map[catalog.SegmentID]index.RowNumbers, err error) {
 	var first sync.Once
 	_, err = p.call(node, func(l *process) (uint64, error) {
 		there, err := l.eng.Load().Moved(table, id, rows)

@@ -193,7 +193,9 @@ func (n *node) set(l *process) {
 
 // end stops everything that the process has started. It panics if that takes too long.
 func (l *process) end() {
-	hangs := time.AfterFunc(maxShutdown, func() { panic(fmt.Sprintf("seed %d: node %s does not end", l.c.seed, l.node.id)) })
+	hangs := time.AfterFunc(maxShutdown, func() {
+		panic(fmt.Sprintf("seed %d: node %s does not end", l.c.seed, l.node.id))
+	})
 	defer hangs.Stop()
 	l.cancel()
 	l.wg.Wait()
@@ -229,7 +231,12 @@ func (l *process) open(join bool) error {
 	}
 	l.keys = keys.Keys
 	e, err := engine.Open(engine.Config{
-		Keys: keys, Disks: disks, Logger: l.c.logger, Memory: 512 << 20, Parts: format.NewCache(64 << 20), MergeTarget: l.c.cfg.target,
+		Keys:        keys,
+		Disks:       disks,
+		Logger:      l.c.logger,
+		Memory:      512 << 20,
+		Parts:       format.NewCache(64 << 20),
+		MergeTarget: l.c.cfg.target,
 		Replica: replica.Config{
 			Node: l.node.id, Cluster: l.c.id, Bootstrap: !join, Join: join,
 			Volume: l.node.volume.mount(l), SnapshotEvery: 64, Logger: l.c.logger,
@@ -237,7 +244,13 @@ func (l *process) open(join bool) error {
 			Fatal: func(err error) { l.c.check.fail("I13", "node %s: %v", l.node.id, err) },
 		},
 		Connect: func(*engine.Engine) (engine.Network, error) {
-			return engine.Network{Transport: l.transport, Peers: peers{l}, Disk: func(disk string) shards.Disk { return remote{l, disk} }, Moved: peers{l}.Moved, Forward: peers{l}.Forward}, nil
+			return engine.Network{
+				Transport: l.transport,
+				Peers:     peers{l},
+				Disk:      func(disk string) shards.Disk { return remote{l, disk} },
+				Moved:     peers{l}.Moved,
+				Forward:   peers{l}.Forward,
+			}, nil
 		},
 		Registration: l.registration,
 		Damaged:      func(at catalog.ShardAt, _ error) { l.c.check.reported(at) },
@@ -245,8 +258,11 @@ func (l *process) open(join bool) error {
 		KeepScrub:    func(disk string, st repair.ScrubState) error { l.node.keepScrub(l, disk, st); return nil },
 		Scrub:        repair.ScrubConfig{Every: l.c.cfg.scrub, Wait: l.c.cfg.scrub / 4},
 
-		MaintainEvery: maintainEvery, DoubtEvery: 2 * time.Second, IncrementalFrom: l.c.cfg.manifests.incrementalFrom,
-		CheckpointEvery: time.Minute, // longer than some versions are kept, so that garbage collection has to write checkpoints
+		MaintainEvery:   maintainEvery,
+		DoubtEvery:      2 * time.Second,
+		IncrementalFrom: l.c.cfg.manifests.incrementalFrom,
+		// longer than some versions are kept, so that garbage collection has to write checkpoints
+		CheckpointEvery: time.Minute,
 	})
 	if err != nil {
 		return err
@@ -303,7 +319,13 @@ func (l *process) begin() error {
 		return fmt.Errorf("begin: %w", err)
 	}
 	in := e.Ingester()
-	l.transactions = &transaction.Open{Catalog: e.Catalog, Idle: transaction.DefaultIdle, CommitChanges: in.CommitTransaction, Discard: in.DiscardChanges, Keep: e.InUse.Keep}
+	l.transactions = &transaction.Open{
+		Catalog:       e.Catalog,
+		Idle:          transaction.DefaultIdle,
+		CommitChanges: in.CommitTransaction,
+		Discard:       in.DiscardChanges,
+		Keep:          e.InUse.Keep,
+	}
 	l.topics = l.newTopics()
 	l.buckets = l.newBuckets()
 	l.purges = l.newPurges()
@@ -316,7 +338,13 @@ func (l *process) begin() error {
 func (l *process) registration() (*catalog.RegisterNode, error) {
 	l.tries++
 	l.node.unanswered.Add(1)
-	reg := &catalog.RegisterNode{Node: l.node.id, Name: l.node.id, Address: l.node.id + ":1", Kafka: l.node.id + ":2", Protocols: catalog.BuildProtocols()}
+	reg := &catalog.RegisterNode{
+		Node:      l.node.id,
+		Name:      l.node.id,
+		Address:   l.node.id + ":1",
+		Kafka:     l.node.id + ":2",
+		Protocols: catalog.BuildProtocols(),
+	}
 	for i, d := range l.node.drives {
 		tier := "hot"
 		if l.c.cfg.tiers && i == 1 {
@@ -338,11 +366,13 @@ func (l *process) register(e *engine.Engine) error {
 	return err
 }
 
-// retry is the supervisor of a process that ends with a transient error. After an unknown outcome, a start can be repeated too.
+// retry is the supervisor of a process that ends with a transient error. After an unknown outcome, a start can be
+// repeated too.
 func (l *process) retry(f func() error) error {
 	for {
 		err := f()
-		if err == nil || l.ctx.Err() != nil || (!fault.FromError(err).Retryable() && !fault.IsCode(err, fault.OutcomeUnknown)) {
+		if err == nil || l.ctx.Err() != nil ||
+			(!fault.FromError(err).Retryable() && !fault.IsCode(err, fault.OutcomeUnknown)) {
 			return err
 		}
 		l.step.Store("trying again after: " + err.Error())
@@ -397,7 +427,9 @@ func (l *process) checkPlacement() {
 	if !l.catalog().Leads() {
 		return
 	}
-	err := repair.UpdatePlacement(l.ctx, l.catalog().View(), nil, func(context.Context, catalog.Command) error { return errDryRun })
+	err := repair.UpdatePlacement(
+		l.ctx, l.catalog().View(), nil, func(context.Context, catalog.Command) error { return errDryRun },
+	)
 	if err != nil && !errors.Is(err, errDryRun) {
 		l.c.check.fail("I12", "placement: %v", err)
 	}
@@ -442,7 +474,13 @@ func (l *process) detect(detector *liveness.Detector, now time.Duration) {
 			}
 			return nil
 		}) == nil
-		round.Nodes = append(round.Nodes, liveness.Sign{Node: n.ID, State: n.State, Epoch: view.Epochs.Of(n.ID), Gossip: heard, Ping: heard})
+		round.Nodes = append(round.Nodes, liveness.Sign{
+			Node:   n.ID,
+			State:  n.State,
+			Epoch:  view.Epochs.Of(n.ID),
+			Gossip: heard,
+			Ping:   heard,
+		})
 	}
 	for _, cmd := range detector.Round(round).Commands {
 		_ = l.must(l.ctx, catalog.Command{Change: &cmd})

@@ -27,7 +27,8 @@ import (
 	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
-// TestPurgeSeeds purges a person during the faults of a seed, and cuts the power after steps of the purge. It has the variables of TestSeeds.
+// TestPurgeSeeds purges a person during the faults of a seed, and cuts the power after steps of the purge. It has the
+// variables of TestSeeds.
 func TestPurgeSeeds(t *testing.T) {
 	if runIfChild(t, (*cluster).runPurge) {
 		return
@@ -70,7 +71,9 @@ func (c *cluster) runPurge(plan []disturbance) {
 	if !c.start() || !c.check.must("tables", c.createTables()) {
 		return
 	}
-	w := &purgeWork{newWork(c), rand.New(rand.NewPCG(c.seed, 51)), map[catalog.TableVersion][]bank.Row{}, map[string][]bank.Row{}}
+	w := &purgeWork{
+		newWork(c), rand.New(rand.NewPCG(c.seed, 51)), map[catalog.TableVersion][]bank.Row{}, map[string][]bank.Row{},
+	}
 	if !c.check.must("writing people", w.fill(c.leader())) {
 		return
 	}
@@ -114,15 +117,26 @@ func (w *purgeWork) upsert(ctx context.Context, l *process, table string, amount
 		emails.Append(map[bool]string{true: person, false: fmt.Sprint("user", id)}[isPerson(rows[len(rows)-1])])
 	}
 	batch := bankRecord(int(min(w.c.cfg.target, maxStriped))/segmentRows, rows...)
-	columns := arrow.NewSchema(append(batch.Schema().Fields(), arrow.Field{Name: "email", Type: arrow.BinaryTypes.String}), nil)
-	_, err := l.eng.Load().Ingester().Change(ctx, wire.Put{Table: table, Mode: wire.ModeUpsert}, array.NewRecordBatch(columns, append(batch.Columns(), emails.NewArray()), int64(len(ids))), wire.Sent{})
+	columns := arrow.NewSchema(
+		append(batch.Schema().Fields(), arrow.Field{Name: "email", Type: arrow.BinaryTypes.String}), nil,
+	)
+	_, err := l.eng.Load().Ingester().Change(
+		ctx,
+		wire.Put{Table: table, Mode: wire.ModeUpsert},
+		array.NewRecordBatch(columns, append(batch.Columns(), emails.NewArray()), int64(len(ids))),
+		wire.Sent{},
+	)
 	return err
 }
 
 // fill writes versions, clones, a dropped table and backups, and records their other rows.
 func (w *purgeWork) fill(l *process) error {
 	ctx := w.c.ctx
-	create := wire.CreateTable{Name: people, Fields: peopleFields, Options: wire.TableOptions{PrimaryKey: []string{"id"}, RetainVersions: 1 << 30, Scheme: w.c.cfg.scheme}}
+	create := wire.CreateTable{
+		Name:    people,
+		Fields:  peopleFields,
+		Options: wire.TableOptions{PrimaryKey: []string{"id"}, RetainVersions: 1 << 30, Scheme: w.c.cfg.scheme},
+	}
 	if w.rng.IntN(2) == 0 {
 		create.PartitionBy = []string{"bucket(2, id)"}
 	}
@@ -138,7 +152,9 @@ func (w *purgeWork) fill(l *process) error {
 			t, _ := l.catalog().View().Table(people)
 			err = l.must(ctx, catalog.Command{Change: &catalog.RollbackTable{Name: people, To: t.Version - 2}})
 		default:
-			err = w.upsert(ctx, l, table, step, first, first+1, first+2, first+3, first+4, first+5, first-1-w.rng.Int64N(first+1))
+			err = w.upsert(
+				ctx, l, table, step, first, first+1, first+2, first+3, first+4, first+5, first-1-w.rng.Int64N(first+1),
+			)
 		}
 		if step%8 == 6 && err == nil {
 			err = w.backUp(l)
@@ -218,8 +234,8 @@ func (c *cluster) cutAfterPurgeSteps(ctx context.Context) {
 	}
 }
 
-// awaitPurges waits until all purges are done, except for disks that no longer exist. Like an operator, it restarts the nodes if the receipt
-// asks for that.
+// awaitPurges waits until all purges are done, except for disks that no longer exist. Like an operator, it restarts the
+// nodes if the receipt asks for that.
 func (c *cluster) awaitPurges() bool {
 	var open []string
 	isDone := func() bool {
@@ -273,7 +289,8 @@ func (w *purgeWork) checkVersions() {
 
 	t, _ := view.Table(people)
 	rows, err := rowsIn(w.c.ctx, l, t)
-	if err != nil || slices.ContainsFunc(rows, isPerson) || len(slices.CompactFunc(rows, func(a, b bank.Row) bool { return a.ID == b.ID })) != int(t.Commit.TotalRows) {
+	if err != nil || slices.ContainsFunc(rows, isPerson) ||
+		len(slices.CompactFunc(rows, func(a, b bank.Row) bool { return a.ID == b.ID })) != int(t.Commit.TotalRows) {
 		w.c.check.fail("I38", "the newest version has %v, %v; want %d distinct rows", rows, err, t.Commit.TotalRows)
 	}
 }
@@ -286,7 +303,8 @@ func (c *cluster) filesWithPerson(vaults ...map[string][]byte) []string {
 	return purgetest.Find(files, c.leader().keys, person[:17])
 }
 
-// replacedParity waits until the rewrites have ended, and returns the parity files that must then disappear. Later merges may leave other parity.
+// replacedParity waits until the rewrites have ended, and returns the parity files that must then disappear. Later
+// merges may leave other parity.
 func (c *cluster) replacedParity(ctx context.Context) []string {
 	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 		if l := c.leader(); l != nil && len(l.catalog().View().Purged()) > 0 {
@@ -340,7 +358,8 @@ func (c *cluster) checkParity(replaced []string) {
 	}
 }
 
-// checkRestore restores a backup in another cluster. In half of the seeds, the vault has the hashes, but was not rewritten.
+// checkRestore restores a backup in another cluster. In half of the seeds, the vault has the hashes, but was not
+// rewritten.
 func (w *purgeWork) checkRestore(stale map[string][]byte) {
 	c := w.c
 	vault := c.vaults[backupPlace]

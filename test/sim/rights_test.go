@@ -64,7 +64,12 @@ func (r *rightsWork) run() {
 
 func (r *rightsWork) newPolicy() *wire.Policy {
 	r.least = r.rng.Int64N(10)
-	return &wire.Policy{Name: "own", Commands: wire.Select, Roles: []string{user}, Using: expr.New(expr.Ge, expr.Col("n"), expr.Num(fmt.Sprint(r.least)))}
+	return &wire.Policy{
+		Name:     "own",
+		Commands: wire.Select,
+		Roles:    []string{user},
+		Using:    expr.New(expr.Ge, expr.Col("n"), expr.Num(fmt.Sprint(r.least))),
+	}
 }
 
 // changeRules grants or revokes SELECT, or changes the policy.
@@ -73,7 +78,13 @@ func (r *rightsWork) changeRules() bool {
 		return r.apply(catalog.ChangeRights{Rules: &wire.AlterRules{Name: r.table, AlterPolicy: r.newPolicy()}})
 	}
 	r.granted = !r.granted
-	grant := wire.GrantOn{Revoke: !r.granted, Privileges: wire.Select, On: wire.OnTables, Names: []string{r.table}, Roles: []string{user}}
+	grant := wire.GrantOn{
+		Revoke:     !r.granted,
+		Privileges: wire.Select,
+		On:         wire.OnTables,
+		Names:      []string{r.table},
+		Roles:      []string{user},
+	}
 	return r.apply(catalog.ChangeRights{Grant: &grant})
 }
 
@@ -89,7 +100,8 @@ func (r *rightsWork) apply(change catalog.ChangeRights) bool {
 	return acked
 }
 
-// read reads a table as the user on any node, and checks that the result follows the rules. acked has the batches that the table must have.
+// read reads a table as the user on any node, and checks that the result follows the rules. acked has the batches that
+// the table must have.
 func (r *rightsWork) read(invariant, table string, acked []batchID) {
 	var got map[batchID][]int64 // nil: refused
 	if !r.until(r.rng, func(ctx context.Context, l *process) (err error) {
@@ -100,7 +112,8 @@ func (r *rightsWork) read(invariant, table string, acked []batchID) {
 	}
 	r.c.check.note("reads as a user")
 	if allowed := got != nil; allowed != r.granted {
-		r.c.check.fail(invariant, "%s after %d changes of rights: allowed is %v; want %v", table, len(r.changes), allowed, r.granted)
+		r.c.check.fail(invariant, "%s after %d changes of rights: allowed is %v; want %v",
+			table, len(r.changes), allowed, r.granted)
 		return
 	}
 	for _, b := range slices.AppendSeq(acked, maps.Keys(got)) {
@@ -108,7 +121,8 @@ func (r *rightsWork) read(invariant, table string, acked []batchID) {
 			continue
 		}
 		if rows := slices.Sorted(slices.Values(got[b])); !slices.Equal(rows, r.visible(b)) {
-			r.c.check.fail(invariant, "%s with the policy n >= %d: batch %d of %s has rows %v of %d", table, r.least, b.seq, b.producer, rows, b.rows())
+			r.c.check.fail(invariant, "%s with the policy n >= %d: batch %d of %s has rows %v of %d",
+				table, r.least, b.seq, b.producer, rows, b.rows())
 		}
 	}
 }
@@ -142,7 +156,8 @@ func rowsOfUser(ctx context.Context, l *process, table string) (map[batchID][]in
 	return scanRows(ctx, l, snap, q)
 }
 
-// checkAudit checks the audit chain on each node (I29). Each chain must contain the head of the chain that was read before.
+// checkAudit checks the audit chain on each node (I29). Each chain must contain the head of the chain that was read
+// before.
 func (r *rightsWork) checkAudit() {
 	var before audit.Verified
 	for _, l := range r.c.serving() {
@@ -159,7 +174,8 @@ func (r *rightsWork) checkAudit() {
 			}
 		}
 		if err != nil || !slices.Equal(recorded, r.changes) {
-			r.c.check.fail("I29", "node %s has recorded %q for %d changes of rights: %v", l.node.id, recorded, len(r.changes), err)
+			r.c.check.fail("I29", "node %s has recorded %q for %d changes of rights: %v",
+				l.node.id, recorded, len(r.changes), err)
 		}
 	}
 }

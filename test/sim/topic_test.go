@@ -159,7 +159,8 @@ func (t *topicWork) send(ctx context.Context, l *process, to *topic.Topic, produ
 		if !l.power.on() {
 			return errCut
 		}
-		if code.Of(err) == code.OutOfOrderSequence { // fatal for a producer, because all its earlier batches are acknowledged
+		if code.Of(err) == code.OutOfOrderSequence {
+			// fatal for a producer, because all its earlier batches are acknowledged
 			t.c.check.fail("I30", "producer %d in partition %d: %v", producer, p, err)
 		}
 		if err != nil {
@@ -184,14 +185,18 @@ func batchOfEvents(producer, partition, first, end int32) *record.Batch {
 	var records []record.Stored
 	for sequence := first; sequence < end; sequence++ {
 		r := rowOfEvent(partition, event{producer, sequence})
-		fields := record.AppendField(record.AppendField(nil, nil), fmt.Appendf(nil, eventFormat, r[0], r[1], r[2], r[3]))
+		fields := record.AppendField(
+			record.AppendField(nil, nil), fmt.Appendf(nil, eventFormat, r[0], r[1], r[2], r[3]),
+		)
 		records = append(records, record.Stored{Offset: int64(sequence - first), Fields: record.AppendCount(fields, 0)})
 	}
 	bytes := record.AppendBatch(nil, 0, int64(end-first), records)
 	clear(bytes[atProducerID:atSequence]) // the epoch is 0
 	binary.BigEndian.PutUint64(bytes[atProducerID:], uint64(producer))
 	binary.BigEndian.PutUint32(bytes[atSequence:], uint32(first))
-	binary.BigEndian.PutUint32(bytes[atChecksum:], crc32.Checksum(bytes[atChecksum+4:], crc32.MakeTable(crc32.Castagnoli)))
+	binary.BigEndian.PutUint32(
+		bytes[atChecksum:], crc32.Checksum(bytes[atChecksum+4:], crc32.MakeTable(crc32.Castagnoli)),
+	)
 	b, err := record.Parse(bytes)
 	if err != nil {
 		panic(err)
@@ -240,14 +245,16 @@ func (t *topicWork) consume(rng *rand.Rand, p int32, r *topicReader) bool {
 func (t *topicWork) checkBatch(p int32, r *topicReader, bytes []byte) {
 	b, err := record.Parse(bytes) // it rejects gaps
 	if first := int64(binary.BigEndian.Uint64(bytes)); err != nil || first != r.offset {
-		t.c.check.fail("I30", "a fetch of partition %d at offset %d gets a batch at offset %d: %v", p, r.offset, first, err)
+		t.c.check.fail("I30", "a fetch of partition %d at offset %d gets a batch at offset %d: %v",
+			p, r.offset, first, err)
 		return
 	}
 	for got := range b.Records {
 		var e event
 		_, err := fmt.Sscanf(string(got.Value), eventFormat, &e.producer, new(int), new(int), &e.sequence)
 		if err != nil || e.sequence != r.next[e.producer] {
-			t.c.check.fail("I30", "partition %d has %q at offset %d; the next sequence numbers are %v", p, got.Value, r.offset, r.next)
+			t.c.check.fail("I30", "partition %d has %q at offset %d; the next sequence numbers are %v",
+				p, got.Value, r.offset, r.next)
 			return
 		}
 		t.observe(eventAt{p, r.offset}, e)
@@ -262,7 +269,9 @@ func (t *topicWork) close() {
 	rng := rand.New(rand.NewPCG(t.c.seed, 530))
 	for p := range int32(topicPartitions) {
 		var r topicReader
-		t.c.until(time.Minute, func() bool { return (!t.consume(rng, p, &r) && r.offset >= t.sent[p]) || t.c.check.failed() })
+		t.c.until(time.Minute, func() bool {
+			return (!t.consume(rng, p, &r) && r.offset >= t.sent[p]) || t.c.check.failed()
+		})
 		if r.offset != t.sent[p] {
 			t.c.check.fail("I30", "partition %d has %d records; %d were acknowledged", p, r.offset, t.sent[p])
 		}

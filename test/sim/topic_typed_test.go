@@ -16,7 +16,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/topic"
 )
 
-// In half of the seeds the topic is typed, and its table has a change feed (I31, I32). In half of those it has a primary key.
+// In half of the seeds the topic is typed, and its table has a change feed (I31, I32). In half of those it has a
+// primary key.
 
 const eventFormat = `{"producer":%d,"part":%d,"slot":%d,"sequence":%d}`
 
@@ -37,7 +38,11 @@ func (t *topicWork) isTyped() bool { return t.c.seed%2 == 1 }
 func (t *topicWork) isKeyed() bool { return t.c.seed%4 == 3 }
 
 func (t *topicWork) definition() wire.CreateTable {
-	create := wire.CreateTable{Name: topicName, IfNotExists: true, Options: wire.TableOptions{Topic: wire.TopicOptions{Format: wire.TopicRaw, Partitions: topicPartitions}}}
+	create := wire.CreateTable{
+		Name:        topicName,
+		IfNotExists: true,
+		Options:     wire.TableOptions{Topic: wire.TopicOptions{Format: wire.TopicRaw, Partitions: topicPartitions}},
+	}
 	if !t.isTyped() {
 		return create
 	}
@@ -46,7 +51,10 @@ func (t *topicWork) definition() wire.CreateTable {
 	}
 	create.Options.Topic.Format = "json"
 	create.Options.Changes = "7 days"
-	create.Options.Checks = []wire.Check{{Name: "misfit", Condition: stream.Compare(eventColumns[3], expr.Ne, int64(5))}}
+	create.Options.Checks = []wire.Check{{
+		Name:      "misfit",
+		Condition: stream.Compare(eventColumns[3], expr.Ne, int64(5)),
+	}}
 	if t.isKeyed() {
 		create.Options.PrimaryKey = []string{"producer", "part", "slot"}
 	}
@@ -87,14 +95,17 @@ func (t *topicWork) auditTyped(ctx context.Context, l *process) error {
 			return err
 		}
 		if got := typed.Rejects().Commit.TotalRows; !maps.Equal(rows, want) || got != rejects {
-			t.c.check.fail("I31", "the table has %v and %d rejected records; its log has %v and %d", rows, got, want, rejects)
+			t.c.check.fail("I31", "the table has %v and %d rejected records; its log has %v and %d",
+				rows, got, want, rejects)
 		}
 		t.c.check.note("audits of typed topics")
 		return t.auditFeed(ctx, l, view)
 	})
 }
 
-func (t *topicWork) rowsOfLog(ctx context.Context, l *process, log *catalog.Snapshot) (rows map[eventRow]int, rejects int64, _ error) {
+func (t *topicWork) rowsOfLog(
+	ctx context.Context, l *process, log *catalog.Snapshot,
+) (rows map[eventRow]int, rejects int64, _ error) {
 	last := map[[3]int64]eventRow{}
 	rows = map[eventRow]int{}
 	q := stream.Query(log, nil, expr.Col("value"))
@@ -130,10 +141,13 @@ func (t *topicWork) auditFeed(ctx context.Context, l *process, view *catalog.Sta
 		t.c.check.fail("I32", "the feed has lost versions: %v", err)
 		return nil
 	}
-	isAdded := expr.New(expr.In, expr.Col(wire.ChangeTypeColumn), expr.Str(wire.ChangeInsert), expr.Str(wire.ChangePostimage))
+	isAdded := expr.New(
+		expr.In, expr.Col(wire.ChangeTypeColumn), expr.Str(wire.ChangeInsert), expr.Str(wire.ChangePostimage),
+	)
 	var counts [3]map[eventRow]int
 	for i, q := range []*expr.Query{
-		stream.Query(reached, nil, eventColumns...), stream.Query(f.Table, isAdded, eventColumns...), stream.Query(f.Table, expr.New(expr.Not, isAdded), eventColumns...),
+		stream.Query(reached, nil, eventColumns...), stream.Query(f.Table, isAdded, eventColumns...),
+		stream.Query(f.Table, expr.New(expr.Not, isAdded), eventColumns...),
 	} {
 		counts[i], err = countRows(ctx, l, q)
 		if err != nil {
@@ -145,7 +159,8 @@ func (t *topicWork) auditFeed(ctx context.Context, l *process, view *catalog.Sta
 		counts[0][row] += n
 	}
 	if !maps.Equal(counts[0], counts[1]) {
-		t.c.check.fail("I32", "version %d with the feed's removed rows is %v; the feed has added %v", f.Reached, counts[0], counts[1])
+		t.c.check.fail("I32", "version %d with the feed's removed rows is %v; the feed has added %v",
+			f.Reached, counts[0], counts[1])
 	}
 	return nil
 }

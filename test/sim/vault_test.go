@@ -37,7 +37,8 @@ type vaultStore struct {
 
 var errOffline = errors.New("the vault is offline")
 
-// vaults are the vaults of a cluster by their places. Bits flip only in the first one, so that a copy of everything is left.
+// vaults are the vaults of a cluster by their places. Bits flip only in the first one, so that a copy of everything is
+// left.
 var vaultNames = []string{"v1", "v2"}
 
 // backupPlace is a third one, for backups.
@@ -254,7 +255,8 @@ func (l *process) archive() {
 	l.every(3*time.Second, func() { a.Step(l.ctx) })
 }
 
-// restore brings back the archived rows that a read needs, so that its client can repeat it. Other errors stay as they are.
+// restore brings back the archived rows that a read needs, so that its client can repeat it. Other errors stay as they
+// are.
 func (l *process) restore(ctx context.Context, err error) error {
 	needed, is := errors.AsType[*scan.ArchivedError](err)
 	a := l.archiver.Load()
@@ -284,20 +286,27 @@ func (c *cluster) addVaults() error {
 }
 
 // archivePolicies are those that administrators choose from.
-var archivePolicies = []string{"hot for 24 hours, then vault v1 and v2", "hot for 48 hours, then vault v1 and v2", wire.Auto}
+var archivePolicies = []string{
+	"hot for 24 hours, then vault v1 and v2", "hot for 48 hours, then vault v1 and v2", wire.Auto,
+}
 
 // unarchive ends all policies and brings all rows back, so that every node can read them (I17).
 func (w *work) unarchive() {
 	rng := rand.New(rand.NewPCG(w.c.seed, 600))
 	for _, table := range tables {
 		w.until(rng, func(ctx context.Context, l *process) error {
-			return l.must(ctx, catalog.Command{Change: &catalog.AlterTable{Name: table, Options: &wire.TableOptions{StoragePolicy: wire.Auto}}})
+			return l.must(ctx, catalog.Command{Change: &catalog.AlterTable{
+				Name:    table,
+				Options: &wire.TableOptions{StoragePolicy: wire.Auto},
+			}})
 		})
 	}
 	time.Sleep(time.Minute) // an archiver may be at work for the old policy
 	for _, table := range tables {
 		back := w.until(rng, func(ctx context.Context, l *process) error {
-			done, err := l.archiver.Load().Restore(ctx, wire.RestoreRows{Table: table, For: 100 * time.Hour, Wait: true}, nil)
+			done, err := l.archiver.Load().Restore(
+				ctx, wire.RestoreRows{Table: table, For: 100 * time.Hour, Wait: true}, nil,
+			)
 			if err == nil && done.Pending > 0 {
 				err = fmt.Errorf("%d bytes are not there", done.Pending)
 			}
@@ -309,8 +318,8 @@ func (w *work) unarchive() {
 	}
 }
 
-// archivesKept checks that both vaults have intact copies of what the catalog counts on, except flipped bits in the first one, and that a
-// prune leaves nothing else (I17).
+// archivesKept checks that both vaults have intact copies of what the catalog counts on, except flipped bits in the
+// first one, and that a prune leaves nothing else (I17).
 func (k *checker) archivesKept() {
 	l := k.c.leader()
 	if l == nil {
@@ -356,11 +365,13 @@ func (w *work) backUp(rng *rand.Rand) {
 		}
 		table := tables[rng.IntN(len(tables))]
 		name := fmt.Sprint(table, cloneMark, "restored-", i)
-		if versions[table] != nil && w.until(rng, func(ctx context.Context, l *process) error { return restoreOnce(ctx, l, b, table, name) }) {
+		if versions[table] != nil &&
+			w.until(rng, func(ctx context.Context, l *process) error { return restoreOnce(ctx, l, b, table, name) }) {
 			w.c.check.note("backups compared")
 			got := w.rows(rng, name, expr.At{})
 			if got != nil && !maps.EqualFunc(got, versions[table], slices.Equal) {
-				w.c.check.fail("I18", "backup %s of table %s has %d batches; want %d", b.Name, table, len(got), len(versions[table]))
+				w.c.check.fail("I18", "backup %s of table %s has %d batches; want %d",
+					b.Name, table, len(got), len(versions[table]))
 			}
 		}
 		w.until(rng, func(ctx context.Context, l *process) error {

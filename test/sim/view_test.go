@@ -44,7 +44,12 @@ func (l *process) inTransaction(ctx context.Context, run func(context.Context) e
 
 func (l *process) views() *matview.Service {
 	return &matview.Service{
-		Lake: l.lake(), Logger: slog.New(slog.DiscardHandler), Limits: scanOptions, Query: l.sendRows, InSnapshot: l.inTransaction, Transaction: l.inTransaction,
+		Lake:        l.lake(),
+		Logger:      slog.New(slog.DiscardHandler),
+		Limits:      scanOptions,
+		Query:       l.sendRows,
+		InSnapshot:  l.inTransaction,
+		Transaction: l.inTransaction,
 		CheckCreate: func(context.Context, wire.CreateTable) error { return nil },
 		AsOwner:     func(ctx context.Context, _ *wire.Rules) context.Context { return ctx },
 		AsJob:       func(ctx context.Context, _, _ string, _ auth.Role) context.Context { return ctx },
@@ -81,7 +86,8 @@ func (l *process) sendRows(query wire.Forwarded, out flight.FlightService_DoGetS
 	return w.Close()
 }
 
-// viewWork creates, refreshes and reads materialized views on any node. A step may fail, but no answer may be wrong (I35).
+// viewWork creates, refreshes and reads materialized views on any node. A step may fail, but no answer may be wrong
+// (I35).
 func (w *work) viewWork(rng *rand.Rand) {
 	names := slices.Sorted(maps.Keys(viewQueries))
 	for ; !w.ended(); pause(rng, 3*time.Second) {
@@ -92,7 +98,14 @@ func (w *work) viewWork(rng *rand.Rand) {
 			switch {
 			case err != nil:
 			case !state.HasName(name):
-				_, err = l.views().Create(ctx, wire.CreateTable{Name: name, Options: wire.TableOptions{View: &wire.Materialized{Query: viewQueries[name]}}}, false)
+				_, err = l.views().Create(
+					ctx,
+					wire.CreateTable{
+						Name:    name,
+						Options: wire.TableOptions{View: &wire.Materialized{Query: viewQueries[name]}},
+					},
+					false,
+				)
 			case refreshes:
 				err = l.views().Refresh(ctx, name)
 			default:
@@ -183,39 +196,48 @@ func (l *process) scheduler() *task.Scheduler {
 		return b.rows(), err
 	}
 	fence := func(ctx context.Context, _ *catalog.Task, sent wire.Sent) (wire.Outcome, error) {
-		r, err := l.catalog().Change(ctx, catalog.Command{Change: &catalog.Fence{BatchID: sent.BatchID, Waited: sent.Waited}})
+		r, err := l.catalog().Change(ctx, catalog.Command{Change: &catalog.Fence{
+			BatchID: sent.BatchID,
+			Waited:  sent.Waited,
+		}})
 		return wire.Outcome{Committed: r.Duplicate}, err
 	}
 	now := func() (time.Time, error) { return time.Now(), nil }
 	return &task.Scheduler{Catalog: l.catalog(), Now: now, Execute: execute, Fence: fence, Wake: job.NewSignal()}
 }
 
-// taskWork requests runs of a task, and tells the model the outcome of each. So each successful run has its rows exactly once, and a failed run
-// has none (I1, I2).
+// taskWork requests runs of a task, and tells the model the outcome of each. So each successful run has its rows
+// exactly once, and a failed run has none (I1, I2).
 func (w *work) taskWork(rng *rand.Rand) {
 	change := func(c catalog.Change) bool {
-		return w.until(rng, func(ctx context.Context, l *process) error { return l.must(ctx, catalog.Command{Change: c}) })
-	}
-	ok := change(&catalog.CreateTask{Task: wire.Task{Name: "tick", Statement: "append", Schedule: "0 0 29 2 *"}, IfNotExists: true})
-	for known := int64(0); ok && !w.ended(); pause(rng, 6*time.Second) {
-		ok = change(&catalog.AlterTask{Name: "tick", Do: wire.ExecuteTask}) && w.until(rng, func(ctx context.Context, l *process) error {
-			state, err := l.catalog().Read(ctx)
-			if err != nil || state.Tasks[0].IsRequested || state.Tasks[0].IsRunning() {
-				return cmp.Or(err, errors.New("the run has not finished"))
-			}
-			for _, r := range state.Tasks[0].Runs {
-				switch b := batchOfRun(r.Number); {
-				case r.Number <= known:
-				case r.Error == "":
-					w.c.check.acked(b, 0)
-					w.c.check.note("task runs")
-				case !strings.Contains(r.Error, "outcome is unknown"):
-					w.c.check.erasing(b)
-					w.c.check.erased(b)
-				}
-				known = max(known, r.Number)
-			}
-			return nil
+		return w.until(rng, func(ctx context.Context, l *process) error {
+			return l.must(ctx, catalog.Command{Change: c})
 		})
+	}
+	ok := change(&catalog.CreateTask{
+		Task:        wire.Task{Name: "tick", Statement: "append", Schedule: "0 0 29 2 *"},
+		IfNotExists: true,
+	})
+	for known := int64(0); ok && !w.ended(); pause(rng, 6*time.Second) {
+		ok = change(&catalog.AlterTask{Name: "tick", Do: wire.ExecuteTask}) &&
+			w.until(rng, func(ctx context.Context, l *process) error {
+				state, err := l.catalog().Read(ctx)
+				if err != nil || state.Tasks[0].IsRequested || state.Tasks[0].IsRunning() {
+					return cmp.Or(err, errors.New("the run has not finished"))
+				}
+				for _, r := range state.Tasks[0].Runs {
+					switch b := batchOfRun(r.Number); {
+					case r.Number <= known:
+					case r.Error == "":
+						w.c.check.acked(b, 0)
+						w.c.check.note("task runs")
+					case !strings.Contains(r.Error, "outcome is unknown"):
+						w.c.check.erasing(b)
+						w.c.check.erased(b)
+					}
+					known = max(known, r.Number)
+				}
+				return nil
+			})
 	}
 }

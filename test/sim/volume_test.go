@@ -48,7 +48,11 @@ var (
 
 func (v *volume) mount(l *process) *replica.Volume {
 	s := &log{process: l, vol: v}
-	return &replica.Volume{Log: s, Snapshots: snapshots{s}, Manifests: manifest.Dir{FS: l.node.raftDrive.mount(l), Path: manifestDir}}
+	return &replica.Volume{
+		Log:       s,
+		Snapshots: snapshots{s},
+		Manifests: manifest.Dir{FS: l.node.raftDrive.mount(l), Path: manifestDir},
+	}
 }
 
 func (s *log) change(f func(*volume)) error {
@@ -173,9 +177,16 @@ type snapshot struct {
 // snapshots keeps the two newest.
 type snapshots struct{ log *log }
 
-func (s snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, at uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+func (s snapshots) Create(
+	version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, at uint64, _ raft.Transport,
+) (raft.SnapshotSink, error) {
 	return &sink{log: s.log, snapshot: snapshot{meta: raft.SnapshotMeta{
-		Version: version, ID: fmt.Sprint(term, "-", index), Index: index, Term: term, Configuration: conf, ConfigurationIndex: at,
+		Version:            version,
+		ID:                 fmt.Sprint(term, "-", index),
+		Index:              index,
+		Term:               term,
+		Configuration:      conf,
+		ConfigurationIndex: at,
 	}}}, nil
 }
 

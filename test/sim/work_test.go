@@ -93,8 +93,8 @@ var rowSchema = arrow.NewSchema([]arrow.Field{
 	{Name: "day", Type: arrow.FixedWidthTypes.Date32},
 }, nil)
 
-// day returns the date of all rows of the batch: today, or up to three days before. The time of a simulation begins with
-// the year 2000.
+// day returns the date of all rows of the batch: today, or up to three days before. The time of a simulation begins
+// with the year 2000.
 func (b batchID) day() arrow.Date32 {
 	return arrow.Date32FromTime(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)) - arrow.Date32(uint64(b.sum(-2))%4)
 }
@@ -156,7 +156,8 @@ func (w *work) finish() {
 	select {
 	case <-done:
 	case <-time.After(servedWithin):
-		w.c.check.fail("I12", "clients wait for more than %v after all faults ended: %s last error: %v", servedWithin, w.c.state(), *w.lastErr.Load())
+		w.c.check.fail("I12", "clients wait for more than %v after all faults ended: %s last error: %v",
+			servedWithin, w.c.state(), *w.lastErr.Load())
 		<-done
 	}
 }
@@ -188,7 +189,10 @@ func (w *work) probe() {
 		if all := w.c.serving(); len(all) > 0 {
 			l := all[rng.IntN(len(all))]
 			ctx, cancel := context.WithTimeout(w.c.ctx, time.Second)
-			r, err := l.eng.Load().Ingester().Append(ctx, b.table, b.record(), wire.BatchID{Producer: b.producer, Seq: b.seq})
+			r, err := l.eng.Load().Ingester().Append(ctx, b.table, b.record(), wire.BatchID{
+				Producer: b.producer,
+				Seq:      b.seq,
+			})
 			cancel()
 			if err == nil && l.power.on() {
 				version = r.Version
@@ -209,7 +213,10 @@ func (w *work) produce(name string, rng *rand.Rand) {
 		version := int64(0)
 		w.c.check.sent(b)
 		if !w.until(rng, func(ctx context.Context, l *process) error {
-			r, err := l.eng.Load().Ingester().Append(ctx, b.table, b.record(), wire.BatchID{Producer: b.producer, Seq: b.seq})
+			r, err := l.eng.Load().Ingester().Append(ctx, b.table, b.record(), wire.BatchID{
+				Producer: b.producer,
+				Seq:      b.seq,
+			})
 			version = r.Version
 			return err
 		}) {
@@ -260,7 +267,8 @@ func loadOnce(ctx context.Context, l *process, b batchID) error {
 	return err
 }
 
-// violate appends batches that violate the tables' check constraint. The model does not know them, so a read that finds them violates I2.
+// violate appends batches that violate the tables' check constraint. The model does not know them, so a read that finds
+// them violates I2.
 func (w *work) violate(rng *rand.Rand) {
 	for seq := int64(1); !w.ended(); seq++ {
 		b := batchID{tables[rng.IntN(len(tables))], "violator", seq}
@@ -284,7 +292,10 @@ func (w *work) erase(rng *rand.Rand) {
 		b := batchID{tables[rng.IntN(len(tables))], "eraser", seq}
 		w.c.check.sent(b)
 		if !w.until(rng, func(ctx context.Context, l *process) error {
-			_, err := l.eng.Load().Ingester().Append(ctx, b.table, b.record(), wire.BatchID{Producer: b.producer, Seq: b.seq})
+			_, err := l.eng.Load().Ingester().Append(ctx, b.table, b.record(), wire.BatchID{
+				Producer: b.producer,
+				Seq:      b.seq,
+			})
 			return err
 		}) {
 			return
@@ -324,7 +335,11 @@ func eraseOnce(ctx context.Context, l *process, table string, b batchID) error {
 func (b batchID) rowIDs(t *catalog.Snapshot) *expr.Query {
 	return &expr.Query{
 		Table: t.Name, At: expr.At{Version: int64(t.Version)}, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}},
-		Where: expr.New(expr.And, expr.New(expr.Eq, expr.Col("producer"), expr.Str(b.producer)), expr.New(expr.Eq, expr.Col("seq"), expr.Num(fmt.Sprint(b.seq)))),
+		Where: expr.New(
+			expr.And,
+			expr.New(expr.Eq, expr.Col("producer"), expr.Str(b.producer)),
+			expr.New(expr.Eq, expr.Col("seq"), expr.Num(fmt.Sprint(b.seq))),
+		),
 	}
 }
 
@@ -357,7 +372,9 @@ func (w *work) administer(rng *rand.Rand) {
 			})
 		}
 		if w.c.cfg.tiers {
-			options := &wire.TableOptions{StoragePolicy: []string{"hot for 24 hours, then cold", "cold", wire.Auto}[rng.IntN(3)]}
+			options := &wire.TableOptions{
+				StoragePolicy: []string{"hot for 24 hours, then cold", "cold", wire.Auto}[rng.IntN(3)],
+			}
 			table := tables[rng.IntN(len(tables))]
 			w.until(rng, func(ctx context.Context, l *process) error {
 				return l.must(ctx, catalog.Command{Change: &catalog.AlterTable{Name: table, Options: options}})
@@ -372,12 +389,19 @@ func (w *work) administer(rng *rand.Rand) {
 		}
 		name := fmt.Sprint("scratch-", i)
 		w.until(rng, func(ctx context.Context, l *process) error {
-			return l.must(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: name, Fields: fields, IfNotExists: true}}})
+			return l.must(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{
+				Name:        name,
+				Fields:      fields,
+				IfNotExists: true,
+			}}})
 		})
 		for seq := range int64(1 + rng.IntN(3)) {
 			b := batchID{name, "scratch", seq}
 			w.until(rng, func(ctx context.Context, l *process) error {
-				_, err := l.eng.Load().Ingester().Append(ctx, name, b.record(), wire.BatchID{Producer: b.producer, Seq: b.seq})
+				_, err := l.eng.Load().Ingester().Append(ctx, name, b.record(), wire.BatchID{
+					Producer: b.producer,
+					Seq:      b.seq,
+				})
 				return err
 			})
 		}
@@ -439,8 +463,10 @@ func (c *cluster) state() string {
 		case l.catalog() == nil:
 			text += n.id + " mounts; "
 		default:
-			text += fmt.Sprintf("%s serves %v (%v), leads %v, leader %q, index %d, epoch %d over %v; ", n.id, l.serves(), l.step.Load(), l.catalog().Leads(),
-				l.catalog().Leader(), l.catalog().View().Index(), l.ownEpoch(), isClosed(l.catalog().View(), l.ownEpoch()))
+			text += fmt.Sprintf("%s serves %v (%v), leads %v, leader %q, index %d, epoch %d over %v; ",
+				n.id, l.serves(), l.step.Load(), l.catalog().Leads(),
+				l.catalog().Leader(), l.catalog().View().Index(), l.ownEpoch(),
+				isClosed(l.catalog().View(), l.ownEpoch()))
 		}
 	}
 	if l := c.leader(); l != nil {

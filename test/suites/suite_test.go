@@ -23,7 +23,8 @@ func TestSummary(t *testing.T) {
 				SKIP: needs Python`,
 			passes: true,
 			want: []string{
-				"needs root\n  p: TestA", "needs Python\n  unit: all", "2.5 s  p TestB", "1 passed, 0 failed, 2 skipped",
+				"needs root\n  p: TestA", "needs Python\n  unit: all", "2.5 s  p TestB",
+				"1 passed, 0 failed, 2 skipped",
 			},
 		},
 		"a panic ends no test": {

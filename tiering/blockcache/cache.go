@@ -3,9 +3,9 @@
 //	cache, err := blockcache.Open("/mnt/nvme/cache", 64<<30)
 //	r := cache.File(segment, onHardDisk, size)   // an io.ReaderAt with the same bytes
 //
-// A block is admitted on its second read, so a full table scan does not evict frequently read blocks. Index blocks, read with
-// ReadIndexAt, are admitted on the first read and retained longer, because they save reads of other blocks. Cached data has
-// checksums; a damaged block is read from the slow disk again. The cache persists across restarts.
+// A block is admitted on its second read, so a full table scan does not evict frequently read blocks. Index blocks,
+// read with ReadIndexAt, are admitted on the first read and retained longer, because they save reads of other blocks.
+// Cached data has checksums; a damaged block is read from the slow disk again. The cache persists across restarts.
 //
 //	slots.go  the cache file and its slot index
 package blockcache
@@ -45,7 +45,8 @@ func (c *Cache) Drop(number uint64) { c.slots.drop(number) }
 // Stats returns the counters since Open.
 func (c *Cache) Stats() Stats { return Stats{c.hits.Load(), c.misses.Load()} }
 
-// File wraps r, a file of the given size, with the cache. The file must be immutable, and its number must never be reused.
+// File wraps r, a file of the given size, with the cache. The file must be immutable, and its number must never be
+// reused.
 func (c *Cache) File(number uint64, r io.ReaderAt, size int64) *File {
 	return &File{c, number, r, size}
 }
@@ -61,8 +62,8 @@ type File struct {
 // ReadAt implements io.ReaderAt.
 func (f *File) ReadAt(p []byte, off int64) (int, error) { return f.read(p, off, false) }
 
-// ReadIndexAt reads footers, zone maps and indexes through the cache. Their blocks are cached on the first read and retained
-// longer.
+// ReadIndexAt reads footers, zone maps and indexes through the cache. Their blocks are cached on the first read and
+// retained longer.
 func (f *File) ReadIndexAt(p []byte, off int64) (int, error) { return f.read(p, off, true) }
 
 // WillNeed asks the slow disk to prefetch the uncached blocks among n bytes at off, if the disk supports prefetching.
@@ -101,7 +102,8 @@ func (f *File) read(p []byte, off int64, index bool) (int, error) {
 	return done, nil
 }
 
-// readBlock reads part of a file block from the cache, or on a miss from the slow disk. from is the offset within the block.
+// readBlock reads part of a file block from the cache, or on a miss from the slow disk. from is the offset within the
+// block.
 func (f *File) readBlock(block int64, p []byte, from int64, index bool) error {
 	at := blockID{f.number, uint32(block)}
 	if f.cache.slots.read(at, p, from) {

@@ -50,8 +50,8 @@ func readAll(t *testing.T, r io.ReaderAt, size int) []byte {
 	return got
 }
 
-// TestReadsAreEqual reads random parts of three files at the same time, through a cache with room for a third of them. Every
-// read gives the bytes of the file, also behind its end.
+// TestReadsAreEqual reads random parts of three files at the same time, through a cache with room for a third of them.
+// Every read gives the bytes of the file, also behind its end.
 func TestReadsAreEqual(t *testing.T) {
 	c := openCache(t, filepath.Join(t.TempDir(), "cache"), 3)
 	var readers sync.WaitGroup
@@ -80,7 +80,8 @@ func TestReadsAreEqual(t *testing.T) {
 	}
 }
 
-// TestBlocksOutliveTheProcess: a block is kept from its second read on, also by the next process, until a bit of it flips.
+// TestBlocksOutliveTheProcess: a block is kept from its second read on, also by the next process, until a bit of it
+// flips.
 func TestBlocksOutliveTheProcess(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "cache")
 	slow, data := newSlowFile(1, 2*BlockBytes+1000)
@@ -117,7 +118,8 @@ func TestBlocksOutliveTheProcess(t *testing.T) {
 	}
 }
 
-// TestScanReplacesNothing: what is read again and again stays while a scan reads a file that is much larger than the cache.
+// TestScanReplacesNothing: what is read again and again stays while a scan reads a file that is much larger than the
+// cache.
 func TestScanReplacesNothing(t *testing.T) {
 	c := openCache(t, filepath.Join(t.TempDir(), "cache"), 4)
 	slow, data := newSlowFile(1, 3*BlockBytes)
@@ -193,8 +195,8 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// TestIndexesStay: what ReadIndexAt has read once is kept while others read a file that is much larger than the cache, also after a
-// restart. Indexes alone do not fill the cache.
+// TestIndexesStay: what ReadIndexAt has read once is kept while others read a file that is much larger than the cache,
+// also after a restart. Indexes alone do not fill the cache.
 func TestIndexesStay(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "cache")
 	c := openCache(t, path, 4)

@@ -58,8 +58,8 @@ type slots struct {
 	seenNext  int
 }
 
-// slot is the in-memory state of one cache entry. Its block survives a CLOCK eviction sweep if it was read since the previous
-// sweep, or if it holds index data.
+// slot is the in-memory state of one cache entry. Its block survives a CLOCK eviction sweep if it was read since the
+// previous sweep, or if it holds index data.
 type slot struct {
 	id    blockID
 	index bool
@@ -78,7 +78,13 @@ func openSlots(path string, count int) (*slots, error) {
 	if err != nil {
 		return nil, fmt.Errorf("block cache: %w", err)
 	}
-	s := &slots{file: f, at: map[blockID]int32{}, blocks: make([]slot, count), seen: map[blockID]bool{}, seenOrder: make([]blockID, count)}
+	s := &slots{
+		file:      f,
+		at:        map[blockID]int32{},
+		blocks:    make([]slot, count),
+		seen:      map[blockID]bool{},
+		seenOrder: make([]blockID, count),
+	}
 	if err := s.load(); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("block cache %s: %w", path, err)
@@ -86,7 +92,8 @@ func openSlots(path string, count int) (*slots, error) {
 	return s, nil
 }
 
-// load rebuilds the in-memory index from the cache file's slot headers. A file above the size limit is truncated instead.
+// load rebuilds the in-memory index from the cache file's slot headers. A file above the size limit is truncated
+// instead.
 func (s *slots) load() error {
 	info, err := s.file.Stat()
 	if err != nil {
@@ -129,7 +136,8 @@ func (s *slots) header(i int) (header, error) {
 	if err := readFull(s.file, h, int64(i)*slotBytes); err != nil {
 		return nil, err
 	}
-	if string(h[:8]) != magic || binary.LittleEndian.Uint64(h[usedHeader-8:]) != xxh3.Hash(h[:usedHeader-8]) || h.bytes() > BlockBytes {
+	if string(h[:8]) != magic || binary.LittleEndian.Uint64(h[usedHeader-8:]) != xxh3.Hash(h[:usedHeader-8]) ||
+		h.bytes() > BlockBytes {
 		return nil, errNoHeader
 	}
 	return h, nil
@@ -171,8 +179,8 @@ func (s *slots) use(id blockID) (i int, b slot, ok bool) {
 	return int(at), s.blocks[at], true
 }
 
-// readSlot reads and verifies a byte range of a cached block. The 64 KiB checksum units at both ends of the range are read in
-// full.
+// readSlot reads and verifies a byte range of a cached block. The 64 KiB checksum units at both ends of the range are
+// read in full.
 func (s *slots) readSlot(i int, b slot, p []byte, from int64) error {
 	to := from + int64(len(p))
 	if to > b.bytes {
@@ -244,8 +252,8 @@ func (s *slots) isWanted(id blockID) bool {
 	return false
 }
 
-// write stores a block, unless it is already cached or all slots are pinned. An error disables the cache, because the disk may
-// be full or broken.
+// write stores a block, unless it is already cached or all slots are pinned. An error disables the cache, because the
+// disk may be full or broken.
 func (s *slots) write(id blockID, block []byte, index bool) {
 	i, ok := s.take(id)
 	if !ok {
@@ -292,8 +300,8 @@ func (s *slots) fill(i int, id blockID, h header) {
 	}
 }
 
-// take chooses a cache slot for a new block by CLOCK eviction. Blocks with index data are evicted only once they occupy half of
-// the cache.
+// take chooses a cache slot for a new block by CLOCK eviction. Blocks with index data are evicted only once they occupy
+// half of the cache.
 func (s *slots) take(id blockID) (i int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -174,7 +174,8 @@ func (c *FS) image(rng *rand.Rand) *FS {
 	return &FS{root: root, cut: -1, capacity: c.capacity, used: root.bytes()}
 }
 
-// markNamed collects all files and directories that are reachable through the current, possibly unsynced, directory entries.
+// markNamed collects all files and directories that are reachable through the current, possibly unsynced, directory
+// entries.
 func (n *crashNode) markNamed(named map[*crashNode]bool) {
 	named[n] = true
 	for _, child := range n.names {
@@ -206,8 +207,8 @@ func (n *crashNode) reboot(rng *rand.Rand, named map[*crashNode]bool) *crashNode
 	return kept
 }
 
-// survivor returns a file's content after a crash: the synced data, all written data, or the full length with a torn unsynced
-// tail.
+// survivor returns a file's content after a crash: the synced data, all written data, or the full length with a torn
+// unsynced tail.
 func (n *crashNode) survivor(rng *rand.Rand) []byte {
 	rest := len(n.data) - len(n.durable)
 	if rng == nil || n.lost || rest == 0 {

@@ -8,8 +8,8 @@ type Rows struct {
 	Bytes float64
 }
 
-// Forecast returns the bytes on each tier now and after each of the given months, if perMonth new bytes arrive every month. It
-// assumes that moves are instantaneous and do not change the compressed size.
+// Forecast returns the bytes on each tier now and after each of the given months, if perMonth new bytes arrive every
+// month. It assumes that moves are instantaneous and do not change the compressed size.
 func (p *Policy) Forecast(now []Rows, perMonth float64, months int) []map[string]float64 {
 	all := make([]map[string]float64, months+1)
 	for m := range all {

@@ -99,7 +99,9 @@ func (r *reader) next() {
 		r.at++
 	}
 	rest := r.text[r.at:]
-	n := strings.IndexFunc(rest, func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) && c != '_' && c != '.' })
+	n := strings.IndexFunc(rest, func(c rune) bool {
+		return !unicode.IsLetter(c) && !unicode.IsDigit(c) && c != '_' && c != '.'
+	})
 	switch {
 	case rest == "":
 		n = 0
@@ -122,7 +124,9 @@ func (r *reader) fail(format string, args ...any) {
 	before := r.text[:r.at]
 	line := strings.Count(before, "\n") + 1
 	column := len([]rune(before[strings.LastIndexByte(before, '\n')+1:])) + 1
-	panic(fault.Errorf(fault.InvalidArgument, "policy, line %d, column %d: %s", line, column, fmt.Sprintf(format, args...)).WithHint("for example: %s", Example))
+	panic(fault.Errorf(fault.InvalidArgument, "policy, line %d, column %d: %s",
+		line, column, fmt.Sprintf(format, args...)).
+		WithHint("for example: %s", Example))
 }
 
 func (r *reader) found() string {
@@ -186,7 +190,8 @@ func (r *reader) step() {
 	if n := len(p.Steps); n > 0 {
 		before = p.Steps[n-1].Until
 		if before == 0 {
-			r.fail("rows never leave %s, because it has no age limit: add one, such as \"for 30 days\"", p.Steps[n-1].Tier)
+			r.fail("rows never leave %s, because it has no age limit: add one, such as \"for 30 days\"",
+				p.Steps[n-1].Tier)
 		}
 	}
 
@@ -299,8 +304,8 @@ func (r *reader) name() string {
 	return name
 }
 
-// quotedLength returns the length of the double-quoted name at the start of text, or 0 if it is unterminated. A doubled quote
-// is an escaped quote.
+// quotedLength returns the length of the double-quoted name at the start of text, or 0 if it is unterminated. A doubled
+// quote is an escaped quote.
 func quotedLength(text string) int {
 	for i := 1; i < len(text); i++ {
 		switch {
@@ -324,7 +329,9 @@ func eachQuoted(names []string) []string {
 
 // quoted quotes a column or vault name if the parser requires it.
 func quoted(name string) string {
-	plain := strings.IndexFunc(name, func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) && c != '_' && c != '.' }) < 0
+	plain := strings.IndexFunc(name, func(c rune) bool {
+		return !unicode.IsLetter(c) && !unicode.IsDigit(c) && c != '_' && c != '.'
+	}) < 0
 	if plain && name != "" {
 		return name
 	}

@@ -123,7 +123,9 @@ func (p *Policy) String() string {
 
 	clauses := []string{strings.Join(steps, ", ")}
 	for _, k := range p.Keep {
-		clauses = append(clauses, fmt.Sprintf("keep %s while read more than %.0f times a %s", k.Tier, k.Reads, unitOf(k.Per)))
+		clauses = append(
+			clauses, fmt.Sprintf("keep %s while read more than %.0f times a %s", k.Tier, k.Reads, unitOf(k.Per)),
+		)
 	}
 	if p.Delete > 0 {
 		clauses = append(clauses, "delete after "+Text(p.Delete))

@@ -34,7 +34,8 @@ func TestAt(t *testing.T) {
 			got = "expired"
 		}
 		if got != test.want || d.Next != test.next {
-			t.Errorf("rows of %v: %s, and %v until the next change; want %s, %v", test.age, got, d.Next, test.want, test.next)
+			t.Errorf("rows of %v: %s, and %v until the next change; want %s, %v",
+				test.age, got, d.Next, test.want, test.next)
 		}
 	}
 }
@@ -43,7 +44,8 @@ func TestAt(t *testing.T) {
 func TestForms(t *testing.T) {
 	for text, want := range map[string]string{
 		Example: Example,
-		"hot for 30 days, then cold; keep hot while read more than 20 times a week": "hot for 30 days, then cold; keep hot while read more than 20 times a week",
+		"hot for 30 days, then cold; keep hot while read more than 20 times a week": "hot for 30 days, then cold; " +
+			"keep hot while read more than 20 times a week",
 		"cold": "cold",
 		"HOT for 1 Week, then Cold for 1 month, archive":   "hot for 7 days, cold until 37 days, then archive",
 		"hot for 0.5 days,\n\tcold;delete after 730 days;": "hot for 12 hours, then cold; delete after 2 years",
@@ -63,9 +65,11 @@ func TestForms(t *testing.T) {
 // TestErrors: each error names the place.
 func TestErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                   "line 1, column 1: expected a tier (hot, warm, cold, archive), found the end",
-		"hot for 30 days":                    "column 16: the policy does not say where rows go after 30 days",
-		"hot for 30 days, then\nfrozen":      "line 2, column 1: expected a tier (hot, warm, cold, archive), found \"frozen\"",
+		"": "line 1, column 1: " +
+			"expected a tier (hot, warm, cold, archive), found the end",
+		"hot for 30 days": "column 16: the policy does not say where rows go after 30 days",
+		"hot for 30 days, then\nfrozen": "line 2, column 1: " +
+			"expected a tier (hot, warm, cold, archive), found \"frozen\"",
 		"hot for 30, then cold":              "column 11: expected hours, days, weeks, months or years, found \",\"",
 		"cold for 1 day, hot":                "column 20: hot comes after cold, but it is not slower",
 		"hot until 1 year, warm until 1 day": "rows would leave warm before they arrive there",
@@ -85,9 +89,12 @@ func TestErrors(t *testing.T) {
 // FuzzParse: what Parse accepts has a usual form that it accepts again, with the same meaning.
 func FuzzParse(f *testing.F) {
 	for _, text := range []string{
-		Example, "hot for 200 years, warm for 200 years, then cold", `hot; by "we""ird"`, `hot; by """"`, "hot; delete after 0.1 hours", "hot for 0.1 hours, then cold",
-		"hot; keep hot while read more than 0.0000001 times a week", "hot; keep hot while read more than 1e300 times a week", "cold; keep hot while read more than 3 times an hour",
-		"hot for 2 days, then cold; keep hot while read more than 3 times a week; keep hot while read more than 4 times a week", "hot for 290 years, then cold", `hot; by "`,
+		Example, "hot for 200 years, warm for 200 years, then cold", `hot; by "we""ird"`, `hot; by """"`,
+		"hot; delete after 0.1 hours", "hot for 0.1 hours, then cold",
+		"hot; keep hot while read more than 0.0000001 times a week",
+		"hot; keep hot while read more than 1e300 times a week", "cold; keep hot while read more than 3 times an hour",
+		"hot for 2 days, then cold; keep hot while read more than 3 times a week; " +
+			"keep hot while read more than 4 times a week", "hot for 290 years, then cold", `hot; by "`,
 	} {
 		f.Add(text)
 	}

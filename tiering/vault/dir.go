@@ -14,7 +14,8 @@ import (
 
 // Dir is a Store in a local directory. An object is written under a temporary name, synced and renamed.
 //
-// A vault may be a stranger's disk, so Dir follows no symbolic link, not even in its own path, and reads only regular files.
+// A vault may be a stranger's disk, so Dir follows no symbolic link, not even in its own path, and reads only regular
+// files.
 type Dir string
 
 // partSuffix is the file name suffix of a vault object that is still being written.
@@ -102,8 +103,8 @@ func (d Dir) List(folder string) (names []string, err error) {
 	return names, err
 }
 
-// CheckEmpty returns an error if the directory has files or folders, apart from lost+found and an unfinished object whose name
-// starts with first.
+// CheckEmpty returns an error if the directory has files or folders, apart from lost+found and an unfinished object
+// whose name starts with first.
 func (d Dir) CheckEmpty(first string) error {
 	entries, err := d.entries("")
 	for _, e := range entries {
@@ -141,7 +142,8 @@ func (d Dir) Lock(shared bool) (unlock func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-// removeUnfinished removes the objects in a folder that a killed process was writing. After an error, the next call tries again.
+// removeUnfinished removes the objects in a folder that a killed process was writing. After an error, the next call
+// tries again.
 func (d Dir) removeUnfinished(folder string) {
 	entries, _ := d.entries(folder)
 	for _, e := range entries {

@@ -13,8 +13,8 @@ func (v *Vault) Files() []Ref {
 	return slices.AppendSeq(slices.Collect(maps.Keys(v.files)), maps.Keys(v.damaged))
 }
 
-// Erase removes every copy of some files, by copying the other files of their volumes to new volumes. It fails if a volume cannot be read,
-// or if another file of such a volume has no intact copy.
+// Erase removes every copy of some files, by copying the other files of their volumes to new volumes. It fails if a
+// volume cannot be read, or if another file of such a volume has no intact copy.
 func (v *Vault) Erase(files map[Ref]bool) error {
 	if len(v.bad) > 0 {
 		return fmt.Errorf("volume %s cannot be read: %w", v.bad[0].Volume, v.bad[0].Err)

@@ -12,8 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Paths are opened one component at a time, relative to the open parent, so that no symbolic link is followed even if the
-// directory changes concurrently. os.Root is not enough, because it follows links in its own path and inside the root.
+// Paths are opened one component at a time, relative to the open parent, so that no symbolic link is followed even if
+// the directory changes concurrently. os.Root is not enough, because it follows links in its own path and inside the
+// root.
 
 var errOffline = errors.New("the vault is offline")
 
@@ -23,8 +24,8 @@ var ErrNotRegular = errors.New("is a symbolic link or a special file, which a va
 // directory is an open directory.
 type directory struct{ *os.File }
 
-// openFolder opens a folder of the vault, or the vault itself for "". If create is set, it creates a missing folder, but never the
-// vault's directory: a missing mount point would fill another disk.
+// openFolder opens a folder of the vault, or the vault itself for "". If create is set, it creates a missing folder,
+// but never the vault's directory: a missing mount point would fill another disk.
 func (d Dir) openFolder(folder string, create bool) (directory, error) {
 	top, err := os.Open("/")
 	if err != nil {

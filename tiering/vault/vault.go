@@ -1,5 +1,5 @@
-// Package vault keeps copies of files outside the disks of a cluster: on a removable disk, on a tape with a file system, or on
-// another machine.
+// Package vault keeps copies of files outside the disks of a cluster: on a removable disk, on a tape with a file
+// system, or on another machine.
 //
 //	v, err := vault.Open(vault.Dir("/mnt/shelf"))
 //	w, err := v.Begin(false)                  // a volume
@@ -33,8 +33,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Store is the storage backend of a vault. Names are relative paths with slashes. An object appears atomically when it is
-// committed, and is immutable. A Store is safe for concurrent use.
+// Store is the storage backend of a vault. Names are relative paths with slashes. An object appears atomically when it
+// is committed, and is immutable. A Store is safe for concurrent use.
 type Store interface {
 	// Create begins an object. The error wraps fs.ErrExist if it exists.
 	Create(name string) (Object, error)
@@ -44,13 +44,13 @@ type Store interface {
 	List(folder string) ([]string, error)
 	Remove(name string) error
 	// Lock locks the vault until unlock is called or the process ends. An exclusive lock prevents all changes by other
-	// processes; a shared lock only prevents the removal of volumes. If another process holds a conflicting lock, the error
-	// wraps ErrInUse.
+	// processes; a shared lock only prevents the removal of volumes. If another process holds a conflicting lock, the
+	// error wraps ErrInUse.
 	Lock(shared bool) (unlock func(), err error)
 }
 
-// Remote is a vault storage backend that benefits from concurrent requests, such as S3. Disks and tapes do not, because they
-// seek.
+// Remote is a vault storage backend that benefits from concurrent requests, such as S3. Disks and tapes do not, because
+// they seek.
 type Remote interface {
 	Store
 	Parallel() int // the best number of concurrent requests
@@ -71,8 +71,8 @@ type Object interface {
 	Abort() error
 }
 
-// Ref identifies a file in a vault by its base name and hash. The hash is needed because a cluster that was restored to an
-// earlier state may reuse a name.
+// Ref identifies a file in a vault by its base name and hash. The hash is needed because a cluster that was restored to
+// an earlier state may reuse a name.
 type Ref struct{ Base, Hash string }
 
 // Source is a vault object that is open for reading.
@@ -118,7 +118,8 @@ type place struct {
 	File
 }
 
-// Open opens a vault and reads the file list of each volume (tar archive). Unreadable volumes are skipped; Verify reports them.
+// Open opens a vault and reads the file list of each volume (tar archive). Unreadable volumes are skipped; Verify
+// reports them.
 func Open(s Store) (*Vault, error) {
 	v := &Vault{store: s, files: map[Ref]place{}, damaged: map[Ref]place{}, live: map[string]bool{}}
 	names, err := s.List(volumes)
@@ -205,8 +206,8 @@ func (v *Vault) Has(f Ref) bool {
 	return ok
 }
 
-// HasArchived reports whether the vault has an intact copy of the file in a volume for archived rows, which pruning backups
-// does not remove.
+// HasArchived reports whether the vault has an intact copy of the file in a volume for archived rows, which pruning
+// backups does not remove.
 func (v *Vault) HasArchived(f Ref) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -244,9 +245,9 @@ type Damage struct {
 	Err error
 }
 
-// Verify reads back all files for which want returns true, and returns the damaged files and unreadable volumes. It marks
-// damaged files in the catalogues, so that the next backup copies them again; on a write-protected vault, that error satisfies
-// IsReadOnly. progress is called after each file.
+// Verify reads back all files for which want returns true, and returns the damaged files and unreadable volumes. It
+// marks damaged files in the catalogues, so that the next backup copies them again; on a write-protected vault, that
+// error satisfies IsReadOnly. progress is called after each file.
 func (v *Vault) Verify(want func(Ref) bool, progress func(File) error) (damaged []Damage, err error) {
 	damaged = slices.Clone(v.bad)
 	v.mu.Lock()
@@ -277,7 +278,9 @@ func (v *Vault) sorted(want func(Ref) bool) (all []place) {
 			all = append(all, at)
 		}
 	}
-	slices.SortFunc(all, func(a, b place) int { return cmp.Or(cmp.Compare(a.volume, b.volume), cmp.Compare(a.Offset, b.Offset)) })
+	slices.SortFunc(all, func(a, b place) int {
+		return cmp.Or(cmp.Compare(a.volume, b.volume), cmp.Compare(a.Offset, b.Offset))
+	})
 	return all
 }
 
@@ -339,9 +342,9 @@ func (v *Vault) filesIn(volume string) []File {
 	return files
 }
 
-// Prune removes the volumes (tar archives) that contain no file that the caller wants, and returns their count. A volume with
-// less than one third wanted bytes is compacted, unless a wanted file in it is damaged. Volumes with archived rows are kept,
-// unless archives is set.
+// Prune removes the volumes (tar archives) that contain no file that the caller wants, and returns their count. A
+// volume with less than one third wanted bytes is compacted, unless a wanted file in it is damaged. Volumes with
+// archived rows are kept, unless archives is set.
 func (v *Vault) Prune(wanted func(Ref) bool, archives bool) (removed int, err error) {
 	total := map[string]int64{}
 	used := map[string]int64{}
@@ -378,8 +381,8 @@ func (v *Vault) Prune(wanted func(Ref) bool, archives bool) (removed int, err er
 	return removed, nil
 }
 
-// onlyDamaged returns the volumes that pruning must keep because they hold the vault's only, though damaged, copy of a needed
-// file.
+// onlyDamaged returns the volumes that pruning must keep because they hold the vault's only, though damaged, copy of a
+// needed file.
 func (v *Vault) onlyDamaged(wanted func(Ref) bool) map[string]bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -255,7 +255,8 @@ func TestOffline(t *testing.T) {
 	check(t, openDir(t, dir), 2)
 }
 
-// TestUnreadableVolumes: a volume that was cut off has the files before the cut, and one that is none at all harms no other.
+// TestUnreadableVolumes: a volume that was cut off has the files before the cut, and one that is none at all harms no
+// other.
 func TestUnreadableVolumes(t *testing.T) {
 	dir := t.TempDir()
 	v := openDir(t, dir)

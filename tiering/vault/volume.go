@@ -25,7 +25,8 @@ const (
 	hashPrefix    = "xxh3-128 "
 )
 
-// Volume is a tar archive that is being written to a vault. It ends with Close or Abort. It is not safe for concurrent use.
+// Volume is a tar archive that is being written to a vault. It ends with Close or Abort. It is not safe for concurrent
+// use.
 type Volume struct {
 	vault  *Vault
 	name   string
@@ -36,8 +37,8 @@ type Volume struct {
 	ended  bool
 }
 
-// archiveSuffix marks volumes that may hold the only copy of their rows. A backup in another vault may depend on them, so Prune
-// keeps them.
+// archiveSuffix marks volumes that may hold the only copy of their rows. A backup in another vault may depend on them,
+// so Prune keeps them.
 const archiveSuffix = "-archive"
 
 func isArchive(volume string) bool { return strings.HasSuffix(volume, archiveSuffix) }
@@ -55,8 +56,8 @@ func uniqueTime() time.Time {
 	}
 }
 
-// Begin starts a new volume (tar archive) for backup files or, if archive is set, for archived rows. The volume is named after
-// the current time, so that its name cannot collide with an offline volume.
+// Begin starts a new volume (tar archive) for backup files or, if archive is set, for archived rows. The volume is
+// named after the current time, so that its name cannot collide with an offline volume.
 func (v *Vault) Begin(archive bool) (*Volume, error) {
 	name := uniqueTime().UTC().Format("20060102T150405.000000000Z")
 	if archive {
@@ -81,10 +82,16 @@ func (w *Volume) Write(p []byte) (int, error) {
 // Size returns how many bytes the volume has so far.
 func (w *Volume) Size() int64 { return w.size }
 
-// Add appends a file; f.Offset is ignored. If r fails or its content does not match the hash, the error wraps ErrWrongBytes,
-// and the file can be added again from another source. After other errors only Abort may be called.
+// Add appends a file; f.Offset is ignored. If r fails or its content does not match the hash, the error wraps
+// ErrWrongBytes, and the file can be added again from another source. After other errors only Abort may be called.
 func (w *Volume) Add(f File, r io.Reader) error {
-	head := &tar.Header{Name: f.Name, Size: f.Size, Mode: 0o444, ModTime: time.Unix(0, 0), PAXRecords: map[string]string{hashRecord: hashPrefix + f.Hash}}
+	head := &tar.Header{
+		Name:       f.Name,
+		Size:       f.Size,
+		Mode:       0o444,
+		ModTime:    time.Unix(0, 0),
+		PAXRecords: map[string]string{hashRecord: hashPrefix + f.Hash},
+	}
 	if err := w.out.WriteHeader(head); err != nil {
 		return err
 	}
@@ -129,7 +136,12 @@ func (w *Volume) Close() error {
 	if err != nil {
 		return err
 	}
-	err = w.out.WriteHeader(&tar.Header{Name: catalogueName, Size: int64(len(text)), Mode: 0o444, ModTime: time.Unix(0, 0)})
+	err = w.out.WriteHeader(&tar.Header{
+		Name:    catalogueName,
+		Size:    int64(len(text)),
+		Mode:    0o444,
+		ModTime: time.Unix(0, 0),
+	})
 	if err == nil {
 		_, err = w.out.Write(text)
 	}
@@ -156,8 +168,8 @@ func (w *Volume) Abort() error {
 	return w.object.Abort()
 }
 
-// scan recovers the file list of a volume without a catalogue from its tar headers, as far as they are readable. As in tar, the
-// last of several entries with the same name and hash wins.
+// scan recovers the file list of a volume without a catalogue from its tar headers, as far as they are readable. As in
+// tar, the last of several entries with the same name and hash wins.
 func scan(src Source) ([]File, error) {
 	all := io.NewSectionReader(src, 0, src.Size())
 	archive := tar.NewReader(all)

@@ -1,7 +1,7 @@
 //go:build ignore
 
-// Generate writes zones.bin from a directory of TZif files, which must be compiled without backzone. The data is in the public
-// domain. DuckDB names its release in extension/icu/datetime/generated/tz_data.cpp; DuckDB 2.0.0 has 2026e:
+// Generate writes zones.bin from a directory of TZif files, which must be compiled without backzone. The data is in the
+// public domain. DuckDB names its release in extension/icu/datetime/generated/tz_data.cpp; DuckDB 2.0.0 has 2026e:
 //
 //	pip install --target DIR tzdata==2026.5
 //	go run generate.go DIR/tzdata/zoneinfo

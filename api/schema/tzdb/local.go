@@ -10,8 +10,8 @@ func OffsetAt(sec int64, zone *time.Location) int64 {
 	return int64(offset)
 }
 
-// FromLocal converts a local time to UTC, in seconds since 1970. As in ICU, a time that occurs twice is the later one, and a
-// time in a gap has the offset from before the gap.
+// FromLocal converts a local time to UTC, in seconds since 1970. As in ICU, a time that occurs twice is the later one,
+// and a time in a gap has the offset from before the gap.
 func FromLocal(local int64, zone *time.Location) int64 {
 	later := OffsetAt(local+secondsPerDay, zone)
 	if OffsetAt(local-later, zone) == later {

@@ -98,7 +98,8 @@ func (f barFrame) bar(v float64, series int, o Options) string {
 	case v < 0:
 		n := max(int(math.Round(-v/f.unit)), 1)
 		n = min(n, f.left)
-		return strings.Repeat(" ", f.left-n) + paint(strings.Repeat(string(fill(series, o)), n), series, o) + "│ " + Short(v)
+		return strings.Repeat(" ", f.left-n) + paint(strings.Repeat(string(fill(series, o)), n), series, o) + "│ " +
+			Short(v)
 	}
 
 	bar := ""

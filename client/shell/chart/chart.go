@@ -33,8 +33,8 @@ const (
 	maxSeries    = 8  // colors and characters that differ enough
 )
 
-// Draw reads all batches and returns the chart as multi-line text. It fails unless the result has a numeric column and a column for
-// the axis.
+// Draw reads all batches and returns the chart as multi-line text. It fails unless the result has a numeric column and
+// a column for the axis.
 func Draw(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error], o Options) (string, error) {
 	if o.Width == 0 {
 		o.Width = defaultWidth

@@ -63,18 +63,30 @@ func charts() map[string]result {
 	start := time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
 	all := map[string]result{
 		"bars": {[]arrow.Field{field("country", words), field("sum(total)", money)}, [][]any{
-			{"DE", "987743.12"}, {"GB", "984338.19"}, {"a country with a long name", "581359.83"}, {"日本", "51214.76"}, {nil, "3"}, {"zero", "0"}, {"none", nil}}},
-		"negative": {[]arrow.Field{field("country", words), field("profit", float)}, [][]any{{"DE", 120.5}, {"FR", -40}, {"IT", -0.1}, {"ES", 77}}},
+			{"DE", "987743.12"}, {"GB", "984338.19"}, {"a country with a long name", "581359.83"}, {"日本", "51214.76"},
+			{nil, "3"}, {"zero", "0"}, {"none", nil}}},
+		"negative": {
+			[]arrow.Field{field("country", words), field("profit", float)},
+			[][]any{{"DE", 120.5}, {"FR", -40}, {"IT", -0.1}, {"ES", 77}},
+		},
 		"grouped": {[]arrow.Field{field("country", words), field("channel", words), field("count(*)", whole)}, [][]any{
 			{"DE", "web", 1200}, {"DE", "store", 300}, {"FR", "web", 800}, {"IT", "store", 1000}, {"IT", "phone", 10}}},
-		"scales": {[]arrow.Field{field("country", words), field("count(*)", whole), field("sum(total)", money)}, [][]any{{"DE", 2386, "987743.12"}, {"FR", 1265, "512140.76"}}},
-		"years":  {[]arrow.Field{field("year(at)", whole), field("count(*)", whole)}, [][]any{{2023, 17}, {2024, 40}, {2025, 12}}},
+		"scales": {
+			[]arrow.Field{field("country", words), field("count(*)", whole), field("sum(total)", money)},
+			[][]any{{"DE", 2386, "987743.12"}, {"FR", 1265, "512140.76"}},
+		},
+		"years": {
+			[]arrow.Field{field("year(at)", whole), field("count(*)", whole)},
+			[][]any{{2023, 17}, {2024, 40}, {2025, 12}},
+		},
 	}
 
 	months := result{fields: []arrow.Field{field("month", day), field("revenue", money)}}
 	for m := range 14 {
 		if m != 5 { // a gap
-			months.rows = append(months.rows, []any{start.AddDate(0, m, 0).Format(time.DateOnly), fmt.Sprintf("%.2f", 200000+150000*math.Sin(float64(m)/2))})
+			months.rows = append(months.rows, []any{
+				start.AddDate(0, m, 0).Format(time.DateOnly), fmt.Sprintf("%.2f", 200000+150000*math.Sin(float64(m)/2)),
+			})
 		}
 	}
 	all["months"] = months
@@ -89,7 +101,9 @@ func charts() map[string]result {
 
 	hours := result{fields: []arrow.Field{field("at", at), field("load", float)}}
 	for h := range 3 * 24 * 12 { // more than a column for each
-		hours.rows = append(hours.rows, []any{start.Add(time.Duration(h) * 5 * time.Minute).Format("2006-01-02 15:04:05"), 20 + 3*math.Sin(float64(h)/40)})
+		hours.rows = append(hours.rows, []any{
+			start.Add(time.Duration(h) * 5 * time.Minute).Format("2006-01-02 15:04:05"), 20 + 3*math.Sin(float64(h)/40),
+		})
 	}
 	all["hours"] = hours
 	return all
@@ -161,8 +175,8 @@ func TestResultsWithoutChart(t *testing.T) {
 
 func TestShort(t *testing.T) {
 	for v, want := range map[float64]string{
-		0: "0", 7: "7", 2386: "2386", 12.3456: "12.35", 0.001234: "0.001234", 987743.12: "987.7k", 999_999: "1M", 1_500_000: "1.5M",
-		-12_345: "-12.35k", 2.5e9: "2.5B", 1e13: "10T", 1e20: "1e+20", 1e-9: "1e-09",
+		0: "0", 7: "7", 2386: "2386", 12.3456: "12.35", 0.001234: "0.001234", 987743.12: "987.7k", 999_999: "1M",
+		1_500_000: "1.5M", -12_345: "-12.35k", 2.5e9: "2.5B", 1e13: "10T", 1e20: "1e+20", 1e-9: "1e-09",
 	} {
 		if got := Short(v); got != want {
 			t.Errorf("Short(%v) = %s; want %s", v, got, want)
@@ -172,10 +186,19 @@ func TestShort(t *testing.T) {
 
 // TestSVG: the picture is well-formed, has a line for each column, and no text of the result is markup.
 func TestSVG(t *testing.T) {
-	month := arrow.NewSchema([]arrow.Field{{Name: "month", Type: arrow.FixedWidthTypes.Date32}, {Name: "a<b", Type: arrow.PrimitiveTypes.Float64}, {Name: "c", Type: arrow.PrimitiveTypes.Int64}}, nil)
+	month := arrow.NewSchema(
+		[]arrow.Field{
+			{Name: "month", Type: arrow.FixedWidthTypes.Date32},
+			{Name: "a<b", Type: arrow.PrimitiveTypes.Float64},
+			{Name: "c", Type: arrow.PrimitiveTypes.Int64},
+		},
+		nil,
+	)
 	b := array.NewRecordBuilder(memory.DefaultAllocator, month)
 	for i := range 24 {
-		b.Field(0).(*array.Date32Builder).Append(arrow.Date32FromTime(time.Date(2026, time.Month(i+1), 1, 0, 0, 0, 0, time.UTC)))
+		b.Field(0).(*array.Date32Builder).Append(arrow.Date32FromTime(time.Date(
+			2026, time.Month(i+1), 1, 0, 0, 0, 0, time.UTC,
+		)))
 		b.Field(1).(*array.Float64Builder).Append(float64(i * i))
 		b.Field(2).(*array.Int64Builder).Append(int64(100 * i))
 	}

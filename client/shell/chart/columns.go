@@ -16,7 +16,8 @@ type slots struct {
 // maxSlots limits the columns in a column chart.
 const maxSlots = 1000
 
-// slots divides a non-negative series into equal time intervals, or returns nil if a column chart does not suit the series.
+// slots divides a non-negative series into equal time intervals, or returns nil if a column chart does not suit the
+// series.
 func (d *data) slots(all []series) *slots {
 	if len(all) > 1 {
 		return nil
@@ -40,7 +41,11 @@ func (d *data) slots(all []series) *slots {
 		return nil
 	}
 
-	s := &slots{first: d.timeOf(points[0].x), last: d.timeOf(points[len(points)-1].x), length: time.Duration(step) * unit}
+	s := &slots{
+		first:  d.timeOf(points[0].x),
+		last:   d.timeOf(points[len(points)-1].x),
+		length: time.Duration(step) * unit,
+	}
 	s.index = func(t time.Time) int { return int((number(t) - first) / step) }
 	s.values = make([]float64, count)
 	for i := range s.values {
@@ -52,8 +57,8 @@ func (d *data) slots(all []series) *slots {
 	return s
 }
 
-// calendar returns a function that numbers times in months or days, if all points are aligned to that unit, or else in microseconds.
-// Months and days vary in length, so they cannot be durations.
+// calendar returns a function that numbers times in months or days, if all points are aligned to that unit, or else in
+// microseconds. Months and days vary in length, so they cannot be durations.
 func (d *data) calendar(points []point) (number func(time.Time) int64, unit time.Duration) {
 	const day = 24 * time.Hour
 	days := true

@@ -54,7 +54,8 @@ type roles struct {
 	split    []int // string columns whose values each form a series
 }
 
-// assign decides which result column becomes the chart's axis, which columns are plotted, and which split rows into series.
+// assign decides which result column becomes the chart's axis, which columns are plotted, and which split rows into
+// series.
 func assign(s *arrow.Schema) (roles, error) {
 	r := roles{axis: -1}
 	for i, f := range s.Fields() {
@@ -166,8 +167,8 @@ func (r *reader) add(batch arrow.RecordBatch, row int) {
 	}
 }
 
-// category returns the position of a label on a bar chart's category axis, adding it if it is new. If no column splits the rows
-// into series, each row is a category of its own, even if labels repeat.
+// category returns the position of a label on a bar chart's category axis, adding it if it is new. If no column splits
+// the rows into series, each row is a category of its own, even if labels repeat.
 func (r *reader) category(label string) int64 {
 	x, known := r.labels[label]
 	if !known || len(r.split) == 0 {

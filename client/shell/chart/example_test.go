@@ -13,8 +13,18 @@ import (
 )
 
 func ExampleDraw() {
-	columns := arrow.NewSchema([]arrow.Field{{Name: "country", Type: arrow.BinaryTypes.String}, {Name: "orders", Type: arrow.PrimitiveTypes.Int64}}, nil)
-	rows, _, err := array.RecordFromJSON(memory.DefaultAllocator, columns, strings.NewReader(`[{"country": "DE", "orders": 20}, {"country": "IT", "orders": 10}]`))
+	columns := arrow.NewSchema(
+		[]arrow.Field{
+			{Name: "country", Type: arrow.BinaryTypes.String},
+			{Name: "orders", Type: arrow.PrimitiveTypes.Int64},
+		},
+		nil,
+	)
+	rows, _, err := array.RecordFromJSON(
+		memory.DefaultAllocator,
+		columns,
+		strings.NewReader(`[{"country": "DE", "orders": 20}, {"country": "IT", "orders": 10}]`),
+	)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -18,8 +18,8 @@ const (
 	htmlDots    = 60 // most points of a series that get a dot with a tooltip
 )
 
-// HTML reads all batches and returns the chart of Draw as HTML with inline SVG: lines for times, and bars for categories. All text is
-// escaped. The markup has no styles or fixed width; series i has the class "si".
+// HTML reads all batches and returns the chart of Draw as HTML with inline SVG: lines for times, and bars for
+// categories. All text is escaped. The markup has no styles or fixed width; series i has the class "si".
 func HTML(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error]) (string, error) {
 	d, err := read(s, batches)
 	if err != nil {
@@ -68,10 +68,12 @@ func (d *data) htmlLines(b *strings.Builder, all []series) {
 	x := func(at int64) float64 { return 100 * float64(at-first) / math.Max(float64(last-first), 1) }
 	y := func(v float64) float64 { return 100 - 100*scale.place(v) }
 
-	fmt.Fprintf(b, `<div class="plot"><svg role="img" aria-label="%s">`, html.EscapeString(all[0].name+" by "+strings.TrimSpace(d.caption())))
+	fmt.Fprintf(b, `<div class="plot"><svg role="img" aria-label="%s">`,
+		html.EscapeString(all[0].name+" by "+strings.TrimSpace(d.caption())))
 	for i := range scale.steps() + 1 {
 		at := y(scale.low + float64(i)*scale.step)
-		fmt.Fprintf(b, `<line x2="100%%" y1="%.1f%%" y2="%.1[1]f%%"/><text x="-8" y="%.1[1]f%%" dy="4" text-anchor="end">%s</text>`, at, scale.label(i))
+		fmt.Fprintf(b, `<line x2="100%%" y1="%.1f%%" y2="%.1[1]f%%"/><text x="-8" y="%.1[1]f%%" dy="4" `+
+			`text-anchor="end">%s</text>`, at, scale.label(i))
 	}
 	times := map[int]int64{}
 	column := func(t time.Time) int {
@@ -96,7 +98,8 @@ func (d *data) htmlLines(b *strings.Builder, all []series) {
 			}
 			fmt.Fprintf(&line, "%.2f,%.2f ", to, y(p.y))
 			if len(s.points) <= htmlDots {
-				fmt.Fprintf(&dots, `<circle cx="%.2f%%" cy="%.2f%%" r="2.5"><title>%s: %s</title></circle>`, to, y(p.y), d.timeOf(p.x).Format(time.DateTime), Short(p.y))
+				fmt.Fprintf(&dots, `<circle cx="%.2f%%" cy="%.2f%%" r="2.5"><title>%s: %s</title></circle>`,
+					to, y(p.y), d.timeOf(p.x).Format(time.DateTime), Short(p.y))
 			}
 		}
 		fmt.Fprintf(b, `<g class="s%d"><svg viewBox="0 0 100 100" preserveAspectRatio="none">`, i)
@@ -116,7 +119,8 @@ func (d *data) htmlBars(b *strings.Builder, all []series) {
 	for i, s := range all {
 		for _, p := range s.points {
 			if int(p.x) < len(shown) && !math.IsNaN(p.y) {
-				fmt.Fprintf(&bars[p.x], `<svg class="s%d" role="img" aria-label="%s"><rect x="%.2f%%" width="%.2f%%" height="100%%" rx="3"/></svg><span>%s</span>`,
+				fmt.Fprintf(&bars[p.x], `<svg class="s%d" role="img" aria-label="%s"><rect x="%.2f%%" width="%.2f%%" `+
+					`height="100%%" rx="3"/></svg><span>%s</span>`,
 					i, html.EscapeString(s.name), x(min(p.y, 0)), math.Abs(x(p.y)-x(0)), Short(p.y))
 			}
 		}

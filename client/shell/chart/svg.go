@@ -23,10 +23,12 @@ const (
 )
 
 // svgColors is a colorblind-safe palette for the series (Okabe and Ito, 2008).
-var svgColors = [maxSeries]string{"#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00", "#f0e442", "#000000"}
+var svgColors = [maxSeries]string{
+	"#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00", "#f0e442", "#000000",
+}
 
-// SVG reads all batches and returns an SVG line chart, with one line per numeric column and the first time column as the horizontal
-// axis. It fails if either kind of column is missing.
+// SVG reads all batches and returns an SVG line chart, with one line per numeric column and the first time column as
+// the horizontal axis. It fails if either kind of column is missing.
 func SVG(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error]) (string, error) {
 	d, err := read(s, batches)
 	if err != nil {
@@ -39,7 +41,9 @@ func SVG(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error]) (string, 
 	all := d.series[:min(len(d.series), maxSeries)]
 	p := &picture{scale: newScale(0, math.Max(highest(all), 0), plotSteps)}
 	p.first, p.last = ends(all)
-	fmt.Fprintf(&p.text, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`+"\n", svgWidth, svgHeight)
+	fmt.Fprintf(&p.text,
+		`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`+"\n",
+		svgWidth, svgHeight)
 	fmt.Fprintf(&p.text, `<rect width="%d" height="%d" fill="white"/>`+"\n", svgWidth, svgHeight)
 	p.axes(d)
 	for i, s := range all {
@@ -68,7 +72,8 @@ func (p *picture) y(value float64) float64 {
 func (p *picture) axes(d *data) {
 	for i := range p.steps() + 1 {
 		y := p.y(p.low + float64(i)*p.step)
-		fmt.Fprintf(&p.text, `<line x1="%d" x2="%d" y1="%.1f" y2="%.1f" stroke="#dddddd"/>`, svgLeft, svgWidth-svgRight, y, y)
+		fmt.Fprintf(&p.text, `<line x1="%d" x2="%d" y1="%.1f" y2="%.1f" stroke="#dddddd"/>`,
+			svgLeft, svgWidth-svgRight, y, y)
 		fmt.Fprintf(&p.text, `<text x="%d" y="%.1f" text-anchor="end">%s</text>`+"\n", svgLeft-8, y+4, p.label(i))
 	}
 
@@ -80,7 +85,8 @@ func (p *picture) axes(d *data) {
 		return c
 	}
 	for _, t := range ticks(d.timeOf(p.first), d.timeOf(p.last), columns, 0, column) {
-		fmt.Fprintf(&p.text, `<text x="%.1f" y="%d" text-anchor="middle">%s</text>`+"\n", p.x(at[t.column].UnixMicro()), svgHeight-10, t.label)
+		fmt.Fprintf(&p.text, `<text x="%.1f" y="%d" text-anchor="middle">%s</text>`+"\n",
+			p.x(at[t.column].UnixMicro()), svgHeight-10, t.label)
 	}
 }
 
@@ -92,11 +98,13 @@ func (p *picture) line(s series, i int) {
 			fmt.Fprintf(&points, "%.1f,%.1f ", p.x(point.x), p.y(point.y))
 		}
 	}
-	fmt.Fprintf(&p.text, `<polyline fill="none" stroke="%s" stroke-width="2" points="%s"/>`+"\n", svgColors[i], strings.TrimSpace(points.String()))
+	fmt.Fprintf(&p.text, `<polyline fill="none" stroke="%s" stroke-width="2" points="%s"/>`+"\n",
+		svgColors[i], strings.TrimSpace(points.String()))
 	const perRow = 4
 	x := svgLeft + i%perRow*(svgWidth-svgLeft)/perRow
 	y := 4 + i/perRow*16
-	fmt.Fprintf(&p.text, `<rect x="%d" y="%d" width="12" height="12" fill="%s"/><text x="%d" y="%d">%s</text>`+"\n", x, y, svgColors[i], x+18, y+10, html.EscapeString(s.name))
+	fmt.Fprintf(&p.text, `<rect x="%d" y="%d" width="12" height="12" fill="%s"/><text x="%d" y="%d">%s</text>`+"\n",
+		x, y, svgColors[i], x+18, y+10, html.EscapeString(s.name))
 }
 
 // highest returns the largest value of all series.

@@ -45,8 +45,8 @@ func intervals() (all []interval) {
 
 const labelColumns = 8 // for the label of a tick and a space
 
-// ticks returns the time axis ticks between from and to for a plot that is columns wide. They are at least the duration slot
-// apart. column maps a time to its horizontal position.
+// ticks returns the time axis ticks between from and to for a plot that is columns wide. They are at least the duration
+// slot apart. column maps a time to its horizontal position.
 func ticks(from, to time.Time, columns int, slot time.Duration, column func(time.Time) int) []tick {
 	most := time.Duration(max(columns/labelColumns, 1))
 	var step interval
@@ -71,7 +71,8 @@ func ticks(from, to time.Time, columns int, slot time.Duration, column func(time
 	return all
 }
 
-// firstTick returns the time of an axis' first tick: the first round date or time for the interval step, at or after from.
+// firstTick returns the time of an axis' first tick: the first round date or time for the interval step, at or after
+// from.
 func firstTick(from time.Time, step interval) time.Time {
 	year, month, day := from.Date()
 	t := time.Date(year, month, day, 0, 0, 0, 0, from.Location())

@@ -64,7 +64,9 @@ func (s *Session) ExecuteStatement(ctx context.Context, request wire.Statement) 
 	case control != nil:
 		return nil, s.control(ctx, control)
 	case s.Open() && s.readOnly && statement.IsWrite():
-		return nil, fault.Errorf(fault.InvalidArgument, "cannot execute %s in a read-only transaction", statement.Verb()).WithHint("ROLLBACK, and BEGIN without READ ONLY")
+		return nil, fault.Errorf(fault.InvalidArgument, "cannot execute %s in a read-only transaction",
+			statement.Verb()).
+			WithHint("ROLLBACK, and BEGIN without READ ONLY")
 	}
 
 	request.TimeZone = s.timeZone
@@ -98,7 +100,8 @@ func (s *Session) control(ctx context.Context, c *syntax.Control) error {
 
 func (s *Session) begin(ctx context.Context, readOnly bool) error {
 	if s.tx != nil {
-		return fault.Errorf(fault.InvalidArgument, "a transaction is open already").WithHint("COMMIT or ROLLBACK; use SAVEPOINT to nest")
+		return fault.Errorf(fault.InvalidArgument, "a transaction is open already").
+			WithHint("COMMIT or ROLLBACK; use SAVEPOINT to nest")
 	}
 	tx, err := s.c.Begin(ctx)
 	if err == nil {

@@ -29,7 +29,8 @@ func TestSession(t *testing.T) {
 		{"SET TimeZone = 'Asia/Tokyo'", false, ""},
 	} {
 		result, err := s.Execute(t.Context(), test.text)
-		if (result != nil) != test.rows || (test.code == "" && err != nil) || (test.code != "" && !fault.IsCode(err, test.code)) {
+		if (result != nil) != test.rows || (test.code == "" && err != nil) ||
+			(test.code != "" && !fault.IsCode(err, test.code)) {
 			t.Errorf("%s: got %v, %v; want a result: %v, code %q", test.text, result, err, test.rows, test.code)
 		}
 	}

@@ -52,12 +52,14 @@ func (c Config) Validate() error {
 	}
 	for _, pattern := range slices.Concat(c.Tables, c.ExcludeTables, c.ExcludeColumns, c.TextColumns, c.Recopy) {
 		if _, err := path.Match(pattern, ""); err != nil || pattern == "" {
-			return fault.Errorf(fault.InvalidArgument, "%q is not a valid pattern", pattern).WithHint("use names and the wildcards * and ?, as in 'public.order*'")
+			return fault.Errorf(fault.InvalidArgument, "%q is not a valid pattern", pattern).
+				WithHint("use names and the wildcards * and ?, as in 'public.order*'")
 		}
 	}
 	for _, pattern := range slices.Concat(c.ExcludeColumns, c.TextColumns) {
 		if !strings.Contains(pattern, ".") {
-			return fault.Errorf(fault.InvalidArgument, "the column pattern %q names no table", pattern).WithHint("TABLE.%s, or '*.%[1]s' for all tables", pattern)
+			return fault.Errorf(fault.InvalidArgument, "the column pattern %q names no table", pattern).
+				WithHint("TABLE.%s, or '*.%[1]s' for all tables", pattern)
 		}
 	}
 	return nil
@@ -84,8 +86,8 @@ func Matches(pattern, name string) bool {
 	return matches
 }
 
-// ColumnPatterns returns the column parts of the patterns that apply to SCHEMA.TABLE. required has the column names that patterns
-// without any wildcard give, and that the table must therefore have.
+// ColumnPatterns returns the column parts of the patterns that apply to SCHEMA.TABLE. required has the column names
+// that patterns without any wildcard give, and that the table must therefore have.
 func ColumnPatterns(patterns []string, table string) (columns, required []string) {
 	for _, pattern := range patterns {
 		dot := strings.LastIndexByte(pattern, '.')

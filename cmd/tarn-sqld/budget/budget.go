@@ -48,15 +48,19 @@ func (b *Budget) Rows(user string, evict func(reason error)) Rows {
 	return Rows{b.rows.Open(user, func() { evict(errEvicted) })}
 }
 
-// Hold sets the bytes of the rows, to which it adds the buffer of the call to the node. It fails with fault.LimitExceeded.
+// Hold sets the bytes of the rows, to which it adds the buffer of the call to the node. It fails with
+// fault.LimitExceeded.
 func (r Rows) Hold(bytes int64) error {
 	if r.Set(client.SmallBufferBytes + bytes) {
 		return nil
 	}
-	return fault.Errorf(fault.LimitExceeded, "tarn-sqld has no memory for %d MiB of rows: open results and uploads have used this user's share", 1+bytes>>20).
+	return fault.Errorf(fault.LimitExceeded,
+		"tarn-sqld has no memory for %d MiB of rows: open results and uploads have used this user's share",
+		1+bytes>>20).
 		WithHint("close cursors, use smaller batches, or raise %s", Flag)
 }
 
 // errEvicted has the code of a cancellation, because an evicted write may have been committed.
-var errEvicted = fault.Errorf(fault.Canceled, "the statement was canceled: other statements needed the memory of its unread rows").
+var errEvicted = fault.Errorf(fault.Canceled,
+	"the statement was canceled: other statements needed the memory of its unread rows").
 	WithHint("read results without pauses, keep fewer cursors open, or raise %s", Flag)

@@ -41,7 +41,8 @@ func objectNamed(k kind, name string) object {
 //go:embed allowed.txt
 var allowedText string
 
-// allowed returns the objects that statements may use on any connection: those in allowed.txt, and Tarn's own functions.
+// allowed returns the objects that statements may use on any connection: those in allowed.txt, and Tarn's own
+// functions.
 var allowed = sync.OnceValue(func() map[object]bool {
 	all := map[object]bool{{function, "has_token"}: true}
 	for _, name := range expr.Rankings {
@@ -84,7 +85,9 @@ func (d *DB) lazyBuiltins() map[kind]func() map[string]bool {
 	list := func(names string) func() map[string]bool {
 		return sync.OnceValue(func() map[string]bool {
 			all := map[string]bool{}
-			for name := range strings.FieldsSeq((&Conn{conn: d.catalog}).text("SELECT string_agg(lower(name), ' ') FROM (" + names + ") t(name)")) {
+			for name := range strings.FieldsSeq((&Conn{conn: d.catalog}).text(
+				"SELECT string_agg(lower(name), ' ') FROM (" + names + ") t(name)",
+			)) {
 				all[name] = true
 			}
 			return all
@@ -97,8 +100,8 @@ func (d *DB) lazyBuiltins() map[kind]func() map[string]bool {
 	}
 }
 
-// checkName rejects a qualified name that can refer to an object that is not allowed. If DuckDB has no such object, the name is a
-// CTE or a mistake, and is left to the binder.
+// checkName rejects a qualified name that can refer to an object that is not allowed. If DuckDB has no such object, the
+// name is a CTE or a mistake, and is left to the binder.
 func (c *Conn) checkName(k kind, path []string) error {
 	if len(path) == 0 {
 		return ErrOnlyReads
@@ -110,13 +113,19 @@ func (c *Conn) checkName(k kind, path []string) error {
 
 	whole := strings.Join(path, ".")
 	if k == view && strings.Contains(whole, "/") && strings.Contains(whole, ".") {
-		return &Error{Kind: "Permission", Message: fmt.Sprintf("%q is not a table, and statements cannot read files", whole)}
+		return &Error{
+			Kind:    "Permission",
+			Message: fmt.Sprintf("%q is not a table, and statements cannot read files", whole),
+		}
 	}
 	if builtins := c.db.builtins[k](); len(builtins) > 0 && !builtins[o.name] {
 		return nil
 	}
 	if strings.HasPrefix(o.name, "read_") || strings.HasPrefix(o.name, "parquet_") || o.name == "glob" {
-		return &Error{Kind: "Permission", Message: fmt.Sprintf("the %s %s is disabled, because statements cannot read files", k, o.name)}
+		return &Error{
+			Kind:    "Permission",
+			Message: fmt.Sprintf("the %s %s is disabled, because statements cannot read files", k, o.name),
+		}
 	}
 	return unsupported("the %s %s is not supported", k, o.name)
 }
@@ -164,7 +173,8 @@ var tableReaders = []string{"query_table", "histogram", "histogram_values"}
 func (c *Conn) checkTableArguments(call any) error {
 	name, _ := member(call, "function_name").(string)
 	name = objectNamed(function, name).name
-	if name == "summary" && member(first(member(call, "arguments")), "expression", "type") != "SUBQUERY" { // DuckDB would return rows for ever
+	if name == "summary" && member(first(member(call, "arguments")), "expression", "type") != "SUBQUERY" {
+		// DuckDB would return rows for ever
 		return unsupported("summary requires a subquery; for a table, use SUMMARIZE")
 	}
 	if !slices.Contains(tableReaders, name) {
@@ -205,7 +215,8 @@ func (c *Conn) checkTableNames(e any) error {
 // pathOf returns the parts of the qualified name in a node.
 func pathOf(node any) []string { return stringsOf(member(node, "qualified_name", "path")) }
 
-// isCall reports whether an expression calls a function by its unqualified name. A qualifier could be an argument: x.f() is f(x).
+// isCall reports whether an expression calls a function by its unqualified name. A qualifier could be an argument:
+// x.f() is f(x).
 func isCall(e any, name string) bool {
 	return member(e, "type") == "FUNCTION" && slices.Equal(pathOf(e), []string{name})
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/internal/lru"
 )
 
-// A repeated statement is checked and described only once, because each step takes DuckDB about as long as a short query. A key has all
-// inputs of its step, so nothing invalidates an entry.
+// A repeated statement is checked and described only once, because each step takes DuckDB about as long as a short
+// query. A key has all inputs of its step, so nothing invalidates an entry.
 
 // caches are shared by the connections of a database.
 type caches struct {
@@ -27,7 +27,10 @@ const (
 )
 
 func newCaches() caches {
-	return caches{lru.New[cacheKey, bool](cacheBytes), lru.New[cacheKey, []Column](cacheBytes), lru.New[cacheKey, bool](cacheBytes)}
+	return caches{
+		lru.New[cacheKey, bool](cacheBytes), lru.New[cacheKey, []Column](cacheBytes),
+		lru.New[cacheKey, bool](cacheBytes),
+	}
 }
 
 // checkKey hashes the inputs of Conn.check: the text, and the names of the objects that the connection has defined.
@@ -50,7 +53,9 @@ func (c *Conn) bindKey(text string) cacheKey {
 		}
 	}
 	for _, value := range c.parameters {
-		inputs = fmt.Appendf(inputs, "parameter %q%t%x", value.DataType(), value.IsNull(0), sha256.Sum256([]byte(value.ValueStr(0))))
+		inputs = fmt.Appendf(
+			inputs, "parameter %q%t%x", value.DataType(), value.IsNull(0), sha256.Sum256([]byte(value.ValueStr(0))),
+		)
 	}
 	return sha256.Sum256(inputs)
 }

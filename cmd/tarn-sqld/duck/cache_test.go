@@ -7,7 +7,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// TestAcceptedOnlyWithItsDefinitions runs a statement whose table hides one of DuckDB's views, and then the same text without the table.
+// TestAcceptedOnlyWithItsDefinitions runs a statement whose table hides one of DuckDB's views, and then the same text
+// without the table.
 func TestAcceptedOnlyWithItsDefinitions(t *testing.T) {
 	const text = "SELECT count(*) FROM duckdb_logs"
 	c := open(t, Options{MemoryBytes: 64 << 20})

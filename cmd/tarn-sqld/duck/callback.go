@@ -24,11 +24,13 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 )
 
-// scanName is the DuckDB table function that scans a table supplied by Go. Its argument is the number from Conn.AddTable.
+// scanName is the DuckDB table function that scans a table supplied by Go. Its argument is the number from
+// Conn.AddTable.
 const scanName = "tarn_scan"
 
-// registerScan registers the table function through which DuckDB reads rows from Go. DuckDB calls, in this order, tarnBind for
-// the columns, tarnInit with the columns that it needs, tarnInitThread for each thread, and tarnFill for rows.
+// registerScan registers the table function through which DuckDB reads rows from Go. DuckDB calls, in this order,
+// tarnBind for the columns, tarnInit with the columns that it needs, tarnInitThread for each thread, and tarnFill for
+// rows.
 func (d *DB) registerScan() error {
 	f := duckdb.CreateTableFunction()
 	defer duckdb.DestroyTableFunction(&f)
@@ -96,7 +98,11 @@ func tarnBind(p unsafe.Pointer) {
 //export tarnInit
 func tarnInit(p unsafe.Pointer) {
 	info := duckdb.InitInfo{Ptr: p}
-	s := &scan{source: kept[*source](duckdb.InitGetBindData(info)), batches: make(chan batchOrError, 1), done: make(chan struct{})}
+	s := &scan{
+		source:  kept[*source](duckdb.InitGetBindData(info)),
+		batches: make(chan batchOrError, 1),
+		done:    make(chan struct{}),
+	}
 	for i := range duckdb.InitGetColumnCount(info) {
 		column := duckdb.InitGetColumnIndex(info, i)
 		if column == math.MaxUint64 {

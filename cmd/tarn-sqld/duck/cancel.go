@@ -10,8 +10,8 @@ import (
 // interruptInterval is the time between interrupts of a canceled connection.
 const interruptInterval = 10 * time.Millisecond
 
-// interruptOnCancel interrupts the connection from its cancellation until the caller calls stop. One interrupt is not enough, because
-// DuckDB clears it whenever it begins to plan or run a statement.
+// interruptOnCancel interrupts the connection from its cancellation until the caller calls stop. One interrupt is not
+// enough, because DuckDB clears it whenever it begins to plan or run a statement.
 func (c *Conn) interruptOnCancel() (stop func()) {
 	stopping := make(chan struct{})
 	stopped := make(chan struct{})

@@ -35,8 +35,8 @@ const explicitOnly = -1
 
 // timeCasts replace DuckDB's own casts; extension.go registers them.
 var timeCasts = []timeCast{
-	// These are not implicit in DuckDB, so year(ts) and ts > now() would be errors for the timestamps that pandas writes.
-	// Widening is cheaper, so that comparisons keep the nanoseconds.
+	// These are not implicit in DuckDB, so year(ts) and ts > now() would be errors for the timestamps that pandas
+	// writes. Widening is cheaper, so that comparisons keep the nanoseconds.
 	{typeTimestampTZNS, typeTimestampTZ, 200},
 	{typeTimestampTZ, typeTimestampTZNS, 150},
 	{typeTime, typeTimeNS, 150},

@@ -11,8 +11,9 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Preparing a statement already has side effects in DuckDB: EXPORT DATABASE creates a directory, and read_csv opens the file. So a
-// statement runs only if DuckDB can serialize its syntax tree, and the tree contains only objects on the allow list.
+// Preparing a statement already has side effects in DuckDB: EXPORT DATABASE creates a directory, and read_csv opens the
+// file. So a statement runs only if DuckDB can serialize its syntax tree, and the tree contains only objects on the
+// allow list.
 
 // ErrOnlyReads is the error for statements that are not queries.
 var ErrOnlyReads = &Error{Kind: "Not implemented", Message: "only read-only statements are supported"}
@@ -43,7 +44,8 @@ func (c *Conn) check(text string) error {
 	return err
 }
 
-// queryTree returns the syntax tree of the only query in text. DuckDB cannot serialize EXPLAIN, so that prefix is left out.
+// queryTree returns the syntax tree of the only query in text. DuckDB cannot serialize EXPLAIN, so that prefix is left
+// out.
 func (c *Conn) queryTree(text string) (any, error) {
 	s := syntax.First(text)
 	prefix, err := s.Explain()
@@ -75,7 +77,8 @@ func (c *Conn) queryTree(text string) (any, error) {
 	return trees[0], nil
 }
 
-// parse returns DuckDB's syntax trees of the queries in text, as decoded JSON. If text has other statements, the error is ErrOnlyReads.
+// parse returns DuckDB's syntax trees of the queries in text, as decoded JSON. If text has other statements, the error
+// is ErrOnlyReads.
 func (c *Conn) parse(text string) ([]any, error) {
 	done := c.db.planning.prepare()
 	serialized := c.text("SELECT json_serialize_sql(" + quoteText(text) + ", skip_null := true, skip_empty := true)")
@@ -89,7 +92,10 @@ func (c *Conn) parse(text string) ([]any, error) {
 	}
 	switch err := json.Unmarshal([]byte(serialized), &result); {
 	case err != nil:
-		return nil, &Error{Kind: "Invalid Input", Message: "the statement cannot be checked: it has a NUL character, or is too large or too deeply nested"}
+		return nil, &Error{
+			Kind:    "Invalid Input",
+			Message: "the statement cannot be checked: it has a NUL character, or is too large or too deeply nested",
+		}
 	case result.Kind == "parser":
 		return nil, &Error{Kind: "Parser", Message: result.Message}
 	case result.Kind == "not implemented" && strings.HasPrefix(result.Message, "Only SELECT"):
@@ -107,12 +113,13 @@ func isSyntaxError(err error) bool {
 	return ok && e.Kind == "Parser"
 }
 
-// withPosition returns a syntax error with the line and caret that DuckDB adds when it extracts statements. It does not try that
-// with several statements, because extracting a PRAGMA has side effects.
+// withPosition returns a syntax error with the line and caret that DuckDB adds when it extracts statements. It does not
+// try that with several statements, because extracting a PRAGMA has side effects.
 func (c *Conn) withPosition(err error, text string) error {
 	var parsed duckdb.ExtractedStatements
 	defer duckdb.DestroyExtracted(&parsed)
-	if strings.Contains(strings.TrimRight(text, "; \t\r\n"), ";") || duckdb.ExtractStatements(c.conn, text, &parsed) > 0 {
+	if strings.Contains(strings.TrimRight(text, "; \t\r\n"), ";") ||
+		duckdb.ExtractStatements(c.conn, text, &parsed) > 0 {
 		return err
 	}
 	return c.failure(orElse(duckdb.ExtractStatementsError(parsed), "Parser Error: "+err.Error()))
@@ -122,7 +129,8 @@ func (c *Conn) withPosition(err error, text string) error {
 func withoutComments(text string) (string, error) {
 	plain, err := syntax.WithoutComments(text)
 	if err != nil {
-		return "", &Error{Kind: "Invalid Input", Message: err.Error()} // not "Parser", or the node's own syntax error would replace the message
+		// not "Parser", or the node's own syntax error would replace the message
+		return "", &Error{Kind: "Invalid Input", Message: err.Error()}
 	}
 	return plain, nil
 }

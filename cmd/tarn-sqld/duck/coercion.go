@@ -14,7 +14,8 @@ type Coercion struct {
 	Possible []string // the types inside the list, struct or table function arguments that it becomes a part of
 }
 
-// Coercions returns the conversions of a query's string literals and parameters, by token index. It is nil if the query has no plan.
+// Coercions returns the conversions of a query's string literals and parameters, by token index. It is nil if the query
+// has no plan.
 func (c *Conn) Coercions(query syntax.Statement) map[int]Coercion {
 	plan, text := c.decodedPlan(query.String())
 	if member(plan, "plans") == nil {
@@ -46,8 +47,8 @@ func (c *Conn) Coercions(query syntax.Statement) map[int]Coercion {
 	return found
 }
 
-// decodedPlan returns the unoptimized plan of a query as decoded JSON, and the text that its locations refer to. The plan is nil
-// after an error, which Prepare reports.
+// decodedPlan returns the unoptimized plan of a query as decoded JSON, and the text that its locations refer to. The
+// plan is nil after an error, which Prepare reports.
 func (c *Conn) decodedPlan(query string) (plan any, text string) {
 	text, err := c.bind(query)
 	if err == nil {
@@ -56,8 +57,8 @@ func (c *Conn) decodedPlan(query string) (plan any, text string) {
 	return plan, text
 }
 
-// noteCast records a cast for its operand, and for the elements of an operand that is a list, map or struct. types is the
-// target type, followed by the types inside it.
+// noteCast records a cast for its operand, and for the elements of an operand that is a list, map or struct. types is
+// the target type, followed by the types inside it.
 func noteCast(found map[int]Coercion, tokenOf func(any) (int, bool), operand any, types []string) {
 	if i, ok := tokenOf(operand); ok && len(types) == 1 {
 		found[i] = Coercion{Type: types[0]}
@@ -83,7 +84,8 @@ func typesIn(node any) (types []string) {
 	return types
 }
 
-// locator returns a function that finds the token of a constant in the plan of text, which is query with variables for its parameters.
+// locator returns a function that finds the token of a constant in the plan of text, which is query with variables for
+// its parameters.
 func (c *Conn) locator(query syntax.Statement, text string) func(constant any) (int, bool) {
 	// Each string and each parameter is one string in text, because the name of a variable is a string.
 	var owners []int

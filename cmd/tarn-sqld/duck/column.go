@@ -15,27 +15,30 @@ type Column struct {
 	Name string
 	Type arrow.DataType // in results: see schema.ResultType
 
-	// Cast is the SQL type to which DuckDB must cast the values, because its Arrow export would alter them, for example by
-	// dropping the zone of a TIMETZ or overflowing a long INTERVAL. It is "" if no cast is needed.
+	// Cast is the SQL type to which DuckDB must cast the values, because its Arrow export would alter them, for example
+	// by dropping the zone of a TIMETZ or overflowing a long INTERVAL. It is "" if no cast is needed.
 	Cast string
 }
 
-// Columns returns the statement's result columns. DuckDB delivers UUIDs, and values that need a cast (see Column.Cast), as
-// text.
+// Columns returns the statement's result columns. DuckDB delivers UUIDs, and values that need a cast (see Column.Cast),
+// as text.
 func (s *Statement) Columns() ([]Column, error) {
 	if s.kind == pivotKind {
 		return s.pivotColumns()
 	}
-	return s.conn.columns(duckdb.PreparedStatementColumnCount(s.prepared), func(i duckdb.IdxT) (string, duckdb.LogicalType) {
-		return duckdb.PreparedStatementColumnName(s.prepared, i), duckdb.PreparedStatementColumnLogicalType(s.prepared, i)
-	})
+	return s.conn.columns(duckdb.PreparedStatementColumnCount(s.prepared),
+		func(i duckdb.IdxT) (string, duckdb.LogicalType) {
+			return duckdb.PreparedStatementColumnName(s.prepared, i),
+				duckdb.PreparedStatementColumnLogicalType(s.prepared, i)
+		})
 }
 
 // pivotColumns reads the values that become the columns of a PIVOT.
 func (s *Statement) pivotColumns() ([]Column, error) {
 	var result duckdb.Result
 	defer duckdb.DestroyResult(&result)
-	if duckdb.Query(s.conn.conn, "FROM ("+strings.TrimRight(s.text, "; \t\r\n")+") LIMIT 0", &result) == duckdb.StateError {
+	if duckdb.Query(s.conn.conn, "FROM ("+strings.TrimRight(s.text, "; \t\r\n")+") LIMIT 0",
+		&result) == duckdb.StateError {
 		return nil, s.conn.failure(duckdb.ResultError(&result))
 	}
 	return s.conn.columns(duckdb.ColumnCount(&result), func(i duckdb.IdxT) (string, duckdb.LogicalType) {
@@ -86,8 +89,8 @@ func formOf(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) {
 	return f, nil
 }
 
-// anyFormOf maps a DuckDB type to its Arrow type and any required cast. Unlike formOf, it does not fall back to text for types
-// that Tarn's results cannot hold.
+// anyFormOf maps a DuckDB type to its Arrow type and any required cast. Unlike formOf, it does not fall back to text
+// for types that Tarn's results cannot hold.
 func anyFormOf(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) {
 	switch id := duckdb.GetTypeId(t); id {
 	case duckdb.TypeList:
@@ -118,9 +121,13 @@ func anyFormOf(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) 
 
 // textTypes are the types whose values DuckDB sends as text, with their types in results.
 var textTypes = map[duckdb.Type]arrow.DataType{
-	duckdb.TypeUUID: schema.UUID, duckdb.TypeInterval: schema.Interval, duckdb.TypeUHugeInt: &arrow.Decimal256Type{Precision: 39},
-	duckdb.TypeBit: arrow.BinaryTypes.String, duckdb.TypeBigNum: arrow.BinaryTypes.String,
-	duckdb.TypeTimeTZ: arrow.BinaryTypes.String, duckdb.TypeVariant: arrow.BinaryTypes.String,
+	duckdb.TypeUUID:     schema.UUID,
+	duckdb.TypeInterval: schema.Interval,
+	duckdb.TypeUHugeInt: &arrow.Decimal256Type{Precision: 39},
+	duckdb.TypeBit:      arrow.BinaryTypes.String,
+	duckdb.TypeBigNum:   arrow.BinaryTypes.String,
+	duckdb.TypeTimeTZ:   arrow.BinaryTypes.String,
+	duckdb.TypeVariant:  arrow.BinaryTypes.String,
 }
 
 func listForm(options duckdb.ArrowOptions, element duckdb.LogicalType, suffix string) (form, error) {
@@ -211,7 +218,9 @@ func typeName(t duckdb.LogicalType) string {
 	case duckdb.TypeStruct:
 		var fields []string
 		for i := range duckdb.StructTypeChildCount(t) {
-			fields = append(fields, quoteName(duckdb.StructTypeChildName(t, i))+" "+child(duckdb.StructTypeChildType(t, i)))
+			fields = append(
+				fields, quoteName(duckdb.StructTypeChildName(t, i))+" "+child(duckdb.StructTypeChildType(t, i)),
+			)
 		}
 		return "STRUCT(" + strings.Join(fields, ", ") + ")"
 	}
@@ -220,11 +229,32 @@ func typeName(t duckdb.LogicalType) string {
 
 // plainNames maps DuckDB types to SQL names. ENUM becomes text inside a value that needs a cast.
 var plainNames = map[duckdb.Type]string{
-	duckdb.TypeBoolean: "BOOLEAN", duckdb.TypeTinyInt: "TINYINT", duckdb.TypeSmallInt: "SMALLINT", duckdb.TypeInteger: "INTEGER",
-	duckdb.TypeBigInt: "BIGINT", duckdb.TypeHugeInt: "HUGEINT", duckdb.TypeUTinyInt: "UTINYINT", duckdb.TypeUSmallInt: "USMALLINT",
-	duckdb.TypeUInteger: "UINTEGER", duckdb.TypeUBigInt: "UBIGINT", duckdb.TypeFloat: "FLOAT", duckdb.TypeDouble: "DOUBLE",
-	duckdb.TypeVarchar: "VARCHAR", duckdb.TypeEnum: "VARCHAR", duckdb.TypeBlob: "BLOB", duckdb.TypeGeometry: "GEOMETRY", duckdb.TypeSQLNull: "VARCHAR",
-	duckdb.TypeDate: "DATE", duckdb.TypeTime: "TIME", duckdb.TypeTimeNS: "TIME_NS", duckdb.TypeTimestamp: "TIMESTAMP", duckdb.TypeTimestampS: "TIMESTAMP_S",
-	duckdb.TypeTimestampMS: "TIMESTAMP_MS", duckdb.TypeTimestampNS: "TIMESTAMP_NS", duckdb.TypeTimestampTZ: "TIMESTAMP WITH TIME ZONE",
-	duckdb.TypeTimestampTZNS: "TIMESTAMPTZ_NS", duckdb.TypeUUID: "UUID", duckdb.TypeInterval: "INTERVAL",
+	duckdb.TypeBoolean:       "BOOLEAN",
+	duckdb.TypeTinyInt:       "TINYINT",
+	duckdb.TypeSmallInt:      "SMALLINT",
+	duckdb.TypeInteger:       "INTEGER",
+	duckdb.TypeBigInt:        "BIGINT",
+	duckdb.TypeHugeInt:       "HUGEINT",
+	duckdb.TypeUTinyInt:      "UTINYINT",
+	duckdb.TypeUSmallInt:     "USMALLINT",
+	duckdb.TypeUInteger:      "UINTEGER",
+	duckdb.TypeUBigInt:       "UBIGINT",
+	duckdb.TypeFloat:         "FLOAT",
+	duckdb.TypeDouble:        "DOUBLE",
+	duckdb.TypeVarchar:       "VARCHAR",
+	duckdb.TypeEnum:          "VARCHAR",
+	duckdb.TypeBlob:          "BLOB",
+	duckdb.TypeGeometry:      "GEOMETRY",
+	duckdb.TypeSQLNull:       "VARCHAR",
+	duckdb.TypeDate:          "DATE",
+	duckdb.TypeTime:          "TIME",
+	duckdb.TypeTimeNS:        "TIME_NS",
+	duckdb.TypeTimestamp:     "TIMESTAMP",
+	duckdb.TypeTimestampS:    "TIMESTAMP_S",
+	duckdb.TypeTimestampMS:   "TIMESTAMP_MS",
+	duckdb.TypeTimestampNS:   "TIMESTAMP_NS",
+	duckdb.TypeTimestampTZ:   "TIMESTAMP WITH TIME ZONE",
+	duckdb.TypeTimestampTZNS: "TIMESTAMPTZ_NS",
+	duckdb.TypeUUID:          "UUID",
+	duckdb.TypeInterval:      "INTERVAL",
 }

@@ -37,7 +37,8 @@ type Conn struct {
 	rounds           atomic.Bool // a statement rounds nanosecond timestamps; see guardNanoseconds
 }
 
-// Connect returns a connection without tables. Once ctx is canceled, its statements fail, whether they are being planned or running.
+// Connect returns a connection without tables. Once ctx is canceled, its statements fail, whether they are being
+// planned or running.
 func (d *DB) Connect(ctx context.Context) (*Conn, error) {
 	c := &Conn{db: d, ctx: ctx, defined: map[object]bool{}, macros: map[string]string{}}
 	if duckdb.Connect(d.db, &c.conn) == duckdb.StateError {
@@ -95,7 +96,8 @@ func (c *Conn) Define(text string) error {
 	return nil
 }
 
-// SetTimeZone sets the IANA time zone that decides days and hours, and that zoned timestamps have in results. The default is UTC.
+// SetTimeZone sets the IANA time zone that decides days and hours, and that zoned timestamps have in results. The
+// default is UTC.
 func (c *Conn) SetTimeZone(zone string) error {
 	c.zone = zone
 	if zone == "" || zone == "UTC" {
@@ -103,7 +105,11 @@ func (c *Conn) SetTimeZone(zone string) error {
 	}
 	known, err := schema.LoadZone(zone)
 	if err != nil || run(c.conn, "SET SESSION TimeZone = "+quoteText(known.String())) != nil {
-		return &Error{Kind: "Invalid Input", Message: fmt.Sprintf("unknown time zone %q; use a name such as 'Europe/Berlin' from pg_timezone_names()", zone)}
+		return &Error{
+			Kind: "Invalid Input",
+			Message: fmt.Sprintf("unknown time zone %q; use a name such as 'Europe/Berlin' from pg_timezone_names()",
+				zone),
+		}
 	}
 	return nil
 }
@@ -141,7 +147,10 @@ func (c *Conn) Prepare(text string) (*Statement, error) {
 	}
 
 	if n > 1 {
-		return nil, &Error{Kind: "Not implemented", Message: fmt.Sprintf("found %d statements; send them one by one", n)}
+		return nil, &Error{
+			Kind:    "Not implemented",
+			Message: fmt.Sprintf("found %d statements; send them one by one", n),
+		}
 	}
 
 	s, err := c.prepare(parsed)
@@ -157,7 +166,8 @@ func (c *Conn) Prepare(text string) (*Statement, error) {
 	return s, nil
 }
 
-// bind validates a statement, and returns the text that DuckDB gets: without comments, and with variables for the parameters.
+// bind validates a statement, and returns the text that DuckDB gets: without comments, and with variables for the
+// parameters.
 func (c *Conn) bind(text string) (string, error) {
 	if err := c.canceled(); err != nil { // DuckDB's parser ignores interrupts
 		return "", err
@@ -235,8 +245,8 @@ const (
 	lastPause  = 500 * time.Microsecond
 )
 
-// work runs a statement's tasks until it has a result. ExecutePending would busy-wait for the next task while other threads
-// wait for rows.
+// work runs a statement's tasks until it has a result. ExecutePending would busy-wait for the next task while other
+// threads wait for rows.
 func (s *Statement) work(pending duckdb.PendingResult) error {
 	pause := firstPause
 	for {

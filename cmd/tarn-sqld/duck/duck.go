@@ -61,7 +61,8 @@ func Open(o Options) (*DB, error) {
 		if err := os.MkdirAll(o.SpillDir, 0o700); err != nil {
 			return nil, err
 		}
-		o.SpillDir = filepath.Join(o.SpillDir, rand.Text()) // defense in depth: the name of the spill directory cannot be guessed
+		// defense in depth: the name of the spill directory cannot be guessed
+		o.SpillDir = filepath.Join(o.SpillDir, rand.Text())
 	}
 
 	registerExtension()
@@ -93,7 +94,8 @@ func rankingMacros() string {
 		CASE WHEN concat(body::VARCHAR, words::VARCHAR, language::VARCHAR) IS NULL THEN 0::DOUBLE ELSE ` + refusal + ` END`
 	for _, name := range expr.Rankings {
 		if expr.IsDistance(name) {
-			text += `; CREATE MACRO ` + name + `(a, b) AS CASE WHEN concat(a::VARCHAR, b::VARCHAR) IS NULL THEN 0::FLOAT ELSE ` + refusal + ` END`
+			text += `; CREATE MACRO ` + name +
+				`(a, b) AS CASE WHEN concat(a::VARCHAR, b::VARCHAR) IS NULL THEN 0::FLOAT ELSE ` + refusal + ` END`
 		}
 	}
 	return text
@@ -117,7 +119,8 @@ func (d *DB) begin(o Options) error {
 		return err
 	}
 
-	return errors.Join(d.registerJSONB(), run(d.convert, schemaMacros), run(d.convert, postgresMacros), run(d.convert, rankingMacros()),
+	return errors.Join(d.registerJSONB(), run(d.convert, schemaMacros), run(d.convert, postgresMacros),
+		run(d.convert, rankingMacros()),
 		run(d.convert, h3Macros), d.registerScan(), d.registerHasToken())
 }
 
@@ -146,7 +149,8 @@ func (o Options) settings() []string {
 	return append(settings,
 		"enable_external_access = false", // or a SELECT could read the files of the node; it also locks temp_directory
 		// These change in planning, SetTimeZone and SetLimits.
-		"allowed_configs = ['disabled_optimizers', 'TimeZone', 'memory_limit', 'max_temp_directory_size', 'threads', 'operator_memory_limit']",
+		"allowed_configs = ['disabled_optimizers', 'TimeZone', 'memory_limit', 'max_temp_directory_size', 'threads', "+
+			"'operator_memory_limit']",
 		"lock_configuration = true",
 	)
 }

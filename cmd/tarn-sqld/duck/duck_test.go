@@ -26,19 +26,23 @@ func numbers(n int64) Table {
 		{Name: "text", Type: arrow.BinaryTypes.String, Nullable: true},
 		{Name: "list", Type: arrow.ListOf(arrow.PrimitiveTypes.Int32), Nullable: true},
 	}, nil)
-	return Table{Schema: s, Rows: func() int64 { return n }, Scan: func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
-		return func(yield func(arrow.RecordBatch, error) bool) {
-			for from := int64(0); from < n; {
-				to := min(n, from+1+from%5000)
-				rows := project(numberBatch(s, from, to), columns)
-				if !yield(rows, nil) {
-					return
+	return Table{
+		Schema: s,
+		Rows:   func() int64 { return n },
+		Scan: func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
+			return func(yield func(arrow.RecordBatch, error) bool) {
+				for from := int64(0); from < n; {
+					to := min(n, from+1+from%5000)
+					rows := project(numberBatch(s, from, to), columns)
+					if !yield(rows, nil) {
+						return
+					}
+					rows.Release()
+					from = to
 				}
-				rows.Release()
-				from = to
 			}
-		}
-	}}
+		},
+	}
 }
 
 func numberBatch(s *arrow.Schema, from, to int64) arrow.RecordBatch {
@@ -121,12 +125,21 @@ func TestQuery(t *testing.T) {
 	}
 	for _, test := range []struct{ text, want string }{
 		{`SELECT count(*) FROM "num bers"`, "100000"},
-		{`SELECT sum(n), count(text), sum(length(text)), sum(list[1]) FROM "num bers"`, "4999950000|85714|814295|4999950000"},
-		{`SELECT a.n, b.list FROM "num bers" a JOIN "num bers" b ON a.n = b.n + 99998 ORDER BY ALL`, "99998|[0,1]\n99999|[1,1]"},
+		{
+			`SELECT sum(n), count(text), sum(length(text)), sum(list[1]) FROM "num bers"`,
+			"4999950000|85714|814295|4999950000",
+		},
+		{
+			`SELECT a.n, b.list FROM "num bers" a JOIN "num bers" b ON a.n = b.n + 99998 ORDER BY ALL`,
+			"99998|[0,1]\n99999|[1,1]",
+		},
 		{`SELECT text, n FROM "num bers" LIMIT 1 OFFSET 2`, "xx|2"},
 		{`SELECT table_name FROM information_schema.tables`, "num bers"},
 		{`SELECT max(text) FROM "num bers" WHERE n = 3`, "xxx"},
-		{`PIVOT (SELECT n % 3 AS a, n % 2 AS b FROM "num bers") ON b USING count(*) ORDER BY a`, "0|16667|16667\n1|16666|16667\n2|16667|16666"},
+		{
+			`PIVOT (SELECT n % 3 AS a, n % 2 AS b FROM "num bers") ON b USING count(*) ORDER BY a`,
+			"0|16667|16667\n1|16666|16667\n2|16667|16666",
+		},
 	} {
 		got, err := query(c, test.text)
 		if got != test.want || err != nil {
@@ -234,12 +247,18 @@ func TestSpillDir(t *testing.T) {
 	}
 
 	for _, text := range []string{
-		"FROM read_text('FILE')", "FROM read_blob('DIR/*')", "FROM system.main.read_csv('FILE')", `FROM "SYSTEM" . "Read_Text"('FILE')`, "FROM glob('DIR/*')", "FROM sniff_csv('FILE')",
-		"FROM 'FILE'", `FROM "FILE"`, "FROM query_table('FILE')", "DESCRIBE 'FILE'", "SUMMARIZE 'FILE'", "SUMMARIZE FROM read_csv('FILE')", "EXPLAIN ANALYZE FROM 'FILE'",
-		"EXPLAIN ANALYZE FROM read_csv('FILE')", "SELECT (SELECT content FROM read_text('FILE'))", "SELECT list_transform([1], lambda x: (SELECT any_value(content) FROM read_text('FILE')))",
-		"PIVOT read_csv('FILE') ON secret", "PIVOT 'FILE' ON secret", "PIVOT system.main.read_csv /**/ ('FILE') ON secret", "SELECT json_serialize_plan('FROM read_csv(''FILE'')')",
-		"PIVOT system.main.\"Read_Csv\"\u00a0('FILE') ON secret", "PIVOT (SELECT Current_Setting('temp_directory') AS a) ON a", `SELECT "Current_Setting"('temp_directory')`,
-		"COPY (SELECT 1) TO 'DIR/new'", "EXPORT DATABASE 'DIR/new'", "EXPLAIN EXPORT DATABASE 'DIR/new'", "SELECT 1; EXPORT DATABASE 'DIR/new'", "SELECT 1 -- pivot\r; EXPORT DATABASE 'DIR/new'",
+		"FROM read_text('FILE')", "FROM read_blob('DIR/*')", "FROM system.main.read_csv('FILE')",
+		`FROM "SYSTEM" . "Read_Text"('FILE')`, "FROM glob('DIR/*')", "FROM sniff_csv('FILE')",
+		"FROM 'FILE'", `FROM "FILE"`, "FROM query_table('FILE')", "DESCRIBE 'FILE'", "SUMMARIZE 'FILE'",
+		"SUMMARIZE FROM read_csv('FILE')", "EXPLAIN ANALYZE FROM 'FILE'",
+		"EXPLAIN ANALYZE FROM read_csv('FILE')", "SELECT (SELECT content FROM read_text('FILE'))",
+		"SELECT list_transform([1], lambda x: (SELECT any_value(content) FROM read_text('FILE')))",
+		"PIVOT read_csv('FILE') ON secret", "PIVOT 'FILE' ON secret",
+		"PIVOT system.main.read_csv /**/ ('FILE') ON secret", "SELECT json_serialize_plan('FROM read_csv(''FILE'')')",
+		"PIVOT system.main.\"Read_Csv\"\u00a0('FILE') ON secret",
+		"PIVOT (SELECT Current_Setting('temp_directory') AS a) ON a", `SELECT "Current_Setting"('temp_directory')`,
+		"COPY (SELECT 1) TO 'DIR/new'", "EXPORT DATABASE 'DIR/new'", "EXPLAIN EXPORT DATABASE 'DIR/new'",
+		"SELECT 1; EXPORT DATABASE 'DIR/new'", "SELECT 1 -- pivot\r; EXPORT DATABASE 'DIR/new'",
 		"ATTACH 'DIR/new'", "WITH a AS (SELECT 1) FROM a, sql_auto_complete('FROM ''DIR/')",
 	} {
 		text = strings.NewReplacer("FILE", file, "DIR", dir).Replace(text)
@@ -264,12 +283,17 @@ func TestAllowed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, text := range []string{
-		"FROM pg_settings", "FROM query_table(pg_settings)", "FROM histogram(pg_settings, a)", "SUMMARIZE pg_settings", "SHOW ALL TABLES", "SHOW TimeZone",
-		"SELECT current_setting('TimeZone'), 'read_csv(', 1 AS enable_logging;", "WITH RECURSIVE r AS (SELECT 1 AS n UNION SELECT n FROM r) FROM r",
+		"FROM pg_settings", "FROM query_table(pg_settings)", "FROM histogram(pg_settings, a)", "SUMMARIZE pg_settings",
+		"SHOW ALL TABLES", "SHOW TimeZone",
+		"SELECT current_setting('TimeZone'), 'read_csv(', 1 AS enable_logging;",
+		"WITH RECURSIVE r AS (SELECT 1 AS n UNION SELECT n FROM r) FROM r",
 		"FROM summary((SELECT 1))",
-		"PIVOT pg_settings ON a", "PIVOT pg_settings ON a > 0, b IN (1, 2), (a + b) USING count(*) ORDER BY ALL", "PIVOT pg_settings ON a IN (SELECT 1) USING sum(b)",
-		"PIVOT pg_settings ON CASE WHEN a IN (1) THEN 'pragma' END GROUP BY b", "PIVOT (PIVOT pg_settings ON a) ON b", "EXPLAIN FROM information_schema.columns",
-		"WITH p AS (PIVOT pg_settings JOIN (SELECT 1 AS c) ON a = c ON b USING count(*)) FROM p", "PIVOT pg_settings JOIN (SELECT 1 AS a) USING (a) ON b",
+		"PIVOT pg_settings ON a", "PIVOT pg_settings ON a > 0, b IN (1, 2), (a + b) USING count(*) ORDER BY ALL",
+		"PIVOT pg_settings ON a IN (SELECT 1) USING sum(b)",
+		"PIVOT pg_settings ON CASE WHEN a IN (1) THEN 'pragma' END GROUP BY b", "PIVOT (PIVOT pg_settings ON a) ON b",
+		"EXPLAIN FROM information_schema.columns",
+		"WITH p AS (PIVOT pg_settings JOIN (SELECT 1 AS c) ON a = c ON b USING count(*)) FROM p",
+		"PIVOT pg_settings JOIN (SELECT 1 AS a) USING (a) ON b",
 	} {
 		if _, err := query(c, text); err != nil {
 			t.Errorf("%s: %v", text, err)
@@ -277,7 +301,8 @@ func TestAllowed(t *testing.T) {
 	}
 }
 
-// TestAllowList fails if a new version of DuckDB has dropped a listed object, or has scalar functions that nobody has looked at.
+// TestAllowList fails if a new version of DuckDB has dropped a listed object, or has scalar functions that nobody has
+// looked at.
 func TestAllowList(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 64 << 20})
 	for o := range allowed() {
@@ -286,10 +311,13 @@ func TestAllowList(t *testing.T) {
 		}
 	}
 
-	refused := regexp.MustCompile(`^(__.*|(icu_)?collate_.*|current_(connection_id|query_id|transaction_id|setting)|(curr|next|set)val|write_log|` +
+	refused := regexp.MustCompile(`^(__.*|(icu_)?collate_.*|current_(connection_id|query_id|transaction_id|setting)|` +
+		`(curr|next|set)val|write_log|` +
 		`current_(role|user)|(session_)?user|has_(any_column|column|database|schema|table)_privilege|pg_has_role|` +
-		`duckdb_format_sql|json_serialize_plan|parse_duckdb_log_message|get_block_size|index_key|to_aggregate_state|variant_bytes_to_variant)$`)
-	const scalars = "SELECT string_agg(DISTINCT lower(function_name), ',') FROM duckdb_functions() WHERE function_type NOT IN ('table', 'table_macro', 'pragma')"
+		`duckdb_format_sql|json_serialize_plan|parse_duckdb_log_message|get_block_size|index_key|to_aggregate_state|` +
+		`variant_bytes_to_variant)$`)
+	const scalars = "SELECT string_agg(DISTINCT lower(function_name), " +
+		"',') FROM duckdb_functions() WHERE function_type NOT IN ('table', 'table_macro', 'pragma')"
 	for name := range strings.SplitSeq(c.text(scalars), ",") {
 		if !allowed()[object{function, name}] && !refused.MatchString(name) && !strings.Contains(name, " ") {
 			t.Errorf("DuckDB has a new function %s: add it to allowed.txt, or to this test", name)
@@ -300,7 +328,10 @@ func TestAllowList(t *testing.T) {
 // TestExplain: an EXPLAIN of a query works in all its forms.
 func TestExplain(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 64 << 20})
-	for _, text := range []string{"EXPLAIN SELECT 1", "explain\nanalyze SELECT 1", "EXPLAIN (FORMAT json) SELECT 1", "EXPLAIN(ANALYZE, FORMAT json)SELECT 1", "EXPLAIN (SELECT 1) UNION ALL SELECT 2"} {
+	for _, text := range []string{
+		"EXPLAIN SELECT 1", "explain\nanalyze SELECT 1", "EXPLAIN (FORMAT json) SELECT 1",
+		"EXPLAIN(ANALYZE, FORMAT json)SELECT 1", "EXPLAIN (SELECT 1) UNION ALL SELECT 2",
+	} {
 		if _, err := query(c, text); err != nil {
 			t.Errorf("%s: %v", text, err)
 		}
@@ -310,7 +341,10 @@ func TestExplain(t *testing.T) {
 // TestPatience: statements do not wait for one that DuckDB plans for a long time, whatever it computes meanwhile.
 func TestPatience(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 64 << 20})
-	for _, begin := range []func() func() bool{func() func() bool { return c.db.planning.without(joinOrder) }, c.db.planning.prepare} {
+	for _, begin := range []func() func() bool{
+		func() func() bool { return c.db.planning.without(joinOrder) },
+		c.db.planning.prepare,
+	} {
 		done := begin()
 		if plan := c.Plan("SELECT 1"); plan == "" {
 			t.Error("there is no plan beside a slow statement")
@@ -445,14 +479,29 @@ func TestColumns(t *testing.T) {
 	defer conn.Close()
 
 	for value, want := range map[string][2]string{ // the type in results, and Cast
-		"'101'::BIT": {"VARCHAR", "VARCHAR"}, "7::BIGNUM": {"VARCHAR", "VARCHAR"}, "'10:00:00+02'::TIMETZ": {"VARCHAR", "VARCHAR"}, "7::VARIANT": {"VARCHAR", "VARCHAR"},
-		"7::UHUGEINT": {"DECIMAL(39,0)", "VARCHAR"}, "INTERVAL 1 DAY": {"INTERVAL", "VARCHAR"}, "uuid()": {"UUID", ""}, "[uuid()]": {"UUID[]", ""},
-		"7::HUGEINT": {"DECIMAL(38,0)", ""}, "'10:00:00'::TIME": {"TIME", ""}, "'a'::BLOB": {"BLOB", ""}, "NULL": {"VARCHAR", ""}, "'1'::JSON": {"JSON", ""},
-		"'a'::ENUM('a')": {"VARCHAR", ""}, "row(1, 2)": {"VARCHAR", "VARCHAR"}, "union_value(a := 1)": {"VARCHAR", "VARCHAR"}, "[row(1, 2)]": {"VARCHAR[]", "VARCHAR[]"},
+		"'101'::BIT":                    {"VARCHAR", "VARCHAR"},
+		"7::BIGNUM":                     {"VARCHAR", "VARCHAR"},
+		"'10:00:00+02'::TIMETZ":         {"VARCHAR", "VARCHAR"},
+		"7::VARIANT":                    {"VARCHAR", "VARCHAR"},
+		"7::UHUGEINT":                   {"DECIMAL(39,0)", "VARCHAR"},
+		"INTERVAL 1 DAY":                {"INTERVAL", "VARCHAR"},
+		"uuid()":                        {"UUID", ""},
+		"[uuid()]":                      {"UUID[]", ""},
+		"7::HUGEINT":                    {"DECIMAL(38,0)", ""},
+		"'10:00:00'::TIME":              {"TIME", ""},
+		"'a'::BLOB":                     {"BLOB", ""},
+		"NULL":                          {"VARCHAR", ""},
+		"'1'::JSON":                     {"JSON", ""},
+		"'a'::ENUM('a')":                {"VARCHAR", ""},
+		"row(1, 2)":                     {"VARCHAR", "VARCHAR"},
+		"union_value(a := 1)":           {"VARCHAR", "VARCHAR"},
+		"[row(1, 2)]":                   {"VARCHAR[]", "VARCHAR[]"},
 		"[INTERVAL 1 DAY]::INTERVAL[1]": {"INTERVAL[]", "VARCHAR[1]"},
 		"MAP {INTERVAL 1 DAY: 1.5}":     {"MAP(INTERVAL, DECIMAL(2,1))", "MAP(VARCHAR, DECIMAL(2, 1))"},
-		`{'a "b': 7::VARIANT, 'c': [now()], 'd': NULL}`: {`STRUCT("a ""b" VARCHAR, c TIMESTAMP WITH TIME ZONE[], d VARCHAR)`,
-			`STRUCT("a ""b" VARCHAR, "c" TIMESTAMP WITH TIME ZONE[], "d" VARCHAR)`},
+		`{'a "b': 7::VARIANT, 'c': [now()], 'd': NULL}`: {
+			`STRUCT("a ""b" VARCHAR, c TIMESTAMP WITH TIME ZONE[], d VARCHAR)`,
+			`STRUCT("a ""b" VARCHAR, "c" TIMESTAMP WITH TIME ZONE[], "d" VARCHAR)`,
+		},
 	} {
 		s, err := conn.Prepare("SELECT " + value)
 		if err != nil {

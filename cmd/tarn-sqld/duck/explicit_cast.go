@@ -7,8 +7,9 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// isExplicit reports whether a rounding cast in a plan is written in the statement. The plan has only its position, and an implicit
-// cast has the position of its operand, which may be an explicit cast. So the written type must also have the cast's digits.
+// isExplicit reports whether a rounding cast in a plan is written in the statement. The plan has only its position, and
+// an implicit cast has the position of its operand, which may be an explicit cast. So the written type must also have
+// the cast's digits.
 func isExplicit(cast map[string]any, text string) bool {
 	start, _ := cast["query_location"].(float64)
 	length, _ := cast["query_location_length"].(float64)

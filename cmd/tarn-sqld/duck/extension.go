@@ -1,7 +1,7 @@
 package duck
 
-// A cast can read the session's time zone only through version 2 of DuckDB's C API, which the Go bindings lack. A database that
-// they have opened offers this API to its extensions, so timeCasts are a statically linked extension.
+// A cast can read the session's time zone only through version 2 of DuckDB's C API, which the Go bindings lack. A
+// database that they have opened offers this API to its extensions, so timeCasts are a statically linked extension.
 
 /*
 #include <stdint.h>
@@ -64,7 +64,8 @@ var (
 // staticText copies text to C memory that is never freed.
 func staticText(text string) C.str { return C.str{C.CString(text), C.uint64_t(len(text))} }
 
-// registerExtension adds timeCasts to all databases that the process opens later. It is idempotent. A failure makes opening fail.
+// registerExtension adds timeCasts to all databases that the process opens later. It is idempotent. A failure makes
+// opening fail.
 func registerExtension() { C.duckdb_register_static_extension(C.tarnDescribe) }
 
 //export tarnDescribe
@@ -76,7 +77,8 @@ func tarnDescribe(d *C.descriptor) C.int32_t {
 	return 0
 }
 
-// tarnLoad registers the casts. Here and in tarnCast, a failed call returns nonzero and leaves its error in err, for DuckDB.
+// tarnLoad registers the casts. Here and in tarnCast, a failed call returns nonzero and leaves its error in err, for
+// DuckDB.
 //
 //export tarnLoad
 func tarnLoad(in *C.extension_input) {
@@ -204,7 +206,9 @@ func sessionZone(context C.handle) *time.Location {
 
 var (
 	outOfRange  = staticText("the timestamp is outside the range of TIMESTAMPTZ_NS, the years 1678 to 2261")
-	unknownZone = staticText("the session's time zone is unavailable in this cast of TIMESTAMPTZ_NS; cast to TIMESTAMPTZ first")
+	unknownZone = staticText(
+		"the session's time zone is unavailable in this cast of TIMESTAMPTZ_NS; cast to TIMESTAMPTZ first",
+	)
 )
 
 func setCastError(err *C.handle, message C.str) {

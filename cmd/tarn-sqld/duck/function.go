@@ -17,8 +17,8 @@ type builtinFunction struct {
 	Macro     string `json:"macro"` // the definitions
 }
 
-// lazyFunctions returns a function that lists DuckDB's aggregates, volatile functions and macros on first use, by name in lower
-// case. The list is nil after an error.
+// lazyFunctions returns a function that lists DuckDB's aggregates, volatile functions and macros on first use, by name
+// in lower case. The list is nil after an error.
 func (d *DB) lazyFunctions() func() map[string]builtinFunction {
 	return sync.OnceValue(func() (all map[string]builtinFunction) {
 		_ = json.Unmarshal([]byte((&Conn{conn: d.catalog}).text(`
@@ -30,8 +30,8 @@ func (d *DB) lazyFunctions() func() map[string]builtinFunction {
 	})
 }
 
-// Function reports whether a function, or a function that it calls as a macro, is an aggregate, and whether it is volatile, such as
-// random, or returns several rows, such as unnest.
+// Function reports whether a function, or a function that it calls as a macro, is an aggregate, and whether it is
+// volatile, such as random, or returns several rows, such as unnest.
 func (c *Conn) Function(name string) (aggregate, volatile bool) {
 	all := c.db.functions()
 	seen := map[string]bool{}

@@ -14,7 +14,8 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/jsonb"
 )
 
-// textFunction is a scalar function from strings to a string. Its result is null if an argument is null, or if ok is false.
+// textFunction is a scalar function from strings to a string. Its result is null if an argument is null, or if ok is
+// false.
 type textFunction struct {
 	arity int
 	call  func(arguments []string) (result string, ok bool, err error)

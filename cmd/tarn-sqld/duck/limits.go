@@ -20,8 +20,8 @@ type limits struct {
 
 // SetLimits changes Options.MemoryBytes and Options.SpillBytes. Lowering them can fail while statements run.
 //
-// Statements of new connections plan with memoryBytes, and may use overdraftBytes more. A join that is many times larger than the memory
-// needs that, because DuckDB does not plan for the blocks of its partitions.
+// Statements of new connections plan with memoryBytes, and may use overdraftBytes more. A join that is many times
+// larger than the memory needs that, because DuckDB does not plan for the blocks of its partitions.
 func (d *DB) SetLimits(memoryBytes, overdraftBytes, spillBytes int64) error {
 	d.limits.operatorBytes.Store(0)
 	if overdraftBytes > 0 {
@@ -43,8 +43,8 @@ func (c *Conn) limitOperators() error {
 	return run(c.conn, fmt.Sprintf("SET operator_memory_limit = '%dKiB'", limit>>10))
 }
 
-// RemoveSpillMarker removes the empty file with which DuckDB claims its spill directory at the first spill, and which it would keep until
-// Close. No other instance uses the directory.
+// RemoveSpillMarker removes the empty file with which DuckDB claims its spill directory at the first spill, and which
+// it would keep until Close. No other instance uses the directory.
 func (d *DB) RemoveSpillMarker() {
 	files, _ := os.ReadDir(d.limits.spillDir) // it does not exist before the first spill
 	for _, f := range files {

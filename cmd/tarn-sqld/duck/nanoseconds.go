@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// DuckDB stores, compares and sorts timestamps in nanoseconds, but computes with microseconds, and its intervals have no
-// nanoseconds at all:
+// DuckDB stores, compares and sorts timestamps in nanoseconds, but computes with microseconds, and its intervals have
+// no nanoseconds at all:
 //
 //	SELECT ended - started, started + INTERVAL 1 DAY FROM spans
 //
@@ -28,7 +28,8 @@ func hasNanoseconds(t arrow.DataType) bool {
 	return t.ID() == arrow.INTERVAL_MONTH_DAY_NANO
 }
 
-// checkNanoseconds returns an error if DuckDB would round a value of the column. rounds says that the statement rounds timestamps.
+// checkNanoseconds returns an error if DuckDB would round a value of the column. rounds says that the statement rounds
+// timestamps.
 func checkNanoseconds(name string, values arrow.Array, rounds bool) error {
 	if !hasNanoseconds(values.DataType()) {
 		return nil
@@ -42,7 +43,8 @@ func checkNanoseconds(name string, values arrow.Array, rounds bool) error {
 			return fmt.Errorf("%s has nanoseconds, but the statement computes with microseconds; "+
 				"use epoch_ns(…) to keep them, or date_trunc('microsecond', …) to drop them", quoteName(name))
 		default:
-			return fmt.Errorf("%s has nanoseconds, but the statement needs an INTERVAL, which has microseconds", quoteName(name))
+			return fmt.Errorf("%s has nanoseconds, but the statement needs an INTERVAL, which has microseconds",
+				quoteName(name))
 		}
 	}
 	return nil
@@ -74,8 +76,8 @@ func losesDigits(leaf schema.Leaf) bool {
 	return false
 }
 
-// guardNanoseconds makes the scans fail instead of passing nanoseconds that a statement would round implicitly. Parameters are
-// checked at once. text is ready for DuckDB; see Conn.bind.
+// guardNanoseconds makes the scans fail instead of passing nanoseconds that a statement would round implicitly.
+// Parameters are checked at once. text is ready for DuckDB; see Conn.bind.
 func (c *Conn) guardNanoseconds(text string) error {
 	if !c.hasNanoseconds || c.rounds.Load() || !roundsImplicitly(c.boundPlan(text), text, false) {
 		return nil
@@ -90,8 +92,8 @@ func (c *Conn) guardNanoseconds(text string) error {
 	return nil
 }
 
-// roundsImplicitly reports whether a part of a plan has an implicit cast from nanoseconds to microseconds. Casts directly below
-// a function that ignores such digits anyway are harmless.
+// roundsImplicitly reports whether a part of a plan has an implicit cast from nanoseconds to microseconds. Casts
+// directly below a function that ignores such digits anyway are harmless.
 func roundsImplicitly(node any, text string, harmless bool) bool {
 	switch node := node.(type) {
 	case []any:
@@ -110,7 +112,8 @@ func roundsImplicitly(node any, text string, harmless bool) bool {
 	return false
 }
 
-// isRounding reports whether a plan expression is a cast from a nanosecond timestamp to a coarser timestamp, also in a nested type.
+// isRounding reports whether a plan expression is a cast from a nanosecond timestamp to a coarser timestamp, also in a
+// nested type.
 func isRounding(e map[string]any) bool {
 	if e["type"] != "OPERATOR_CAST" {
 		return false

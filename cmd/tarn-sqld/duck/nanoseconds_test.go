@@ -9,7 +9,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// TestNanoseconds checks that digits below a microsecond are kept or refused, unless the statement drops them explicitly.
+// TestNanoseconds checks that digits below a microsecond are kept or refused, unless the statement drops them
+// explicitly.
 func TestNanoseconds(t *testing.T) {
 	zoned := arrow.FixedWidthTypes.Timestamp_ns
 	columns := []arrow.Array{
@@ -25,9 +26,13 @@ func TestNanoseconds(t *testing.T) {
 		fields = append(fields, arrow.Field{Name: name, Type: columns[i].DataType(), Nullable: true})
 	}
 	rows := array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, 3)
-	table := Table{Schema: rows.Schema(), Rows: rows.NumRows, Scan: func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
-		return func(yield func(arrow.RecordBatch, error) bool) { yield(project(rows, columns), nil) }
-	}}
+	table := Table{
+		Schema: rows.Schema(),
+		Rows:   rows.NumRows,
+		Scan: func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
+			return func(yield func(arrow.RecordBatch, error) bool) { yield(project(rows, columns), nil) }
+		},
+	}
 
 	first := open(t, Options{MemoryBytes: 64 << 20})
 	connect := func() *Conn {
@@ -45,15 +50,16 @@ func TestNanoseconds(t *testing.T) {
 		"SELECT count(*) FROM t WHERE z > TIMESTAMPTZ '1970-01-01 00:00:00Z' AND z < now()": "2",
 		"SELECT count(*) FROM t WHERE z = $1":                                               "1",
 		"SELECT min(epoch_ns(coalesce(z, now()))) FROM t":                                   "1",
-		"SELECT max(year(z)), max(hour(n)), max(date_trunc('day', z))::VARCHAR FROM t":      "1970|0|1970-01-01 00:00:00+00",
-		"SELECT max(whole + INTERVAL 1 DAY)::VARCHAR FROM t":                                "1970-01-02 00:00:00.000002+00",
-		"SELECT max(z::TIMESTAMPTZ + INTERVAL 1 DAY)::VARCHAR FROM t":                       "1970-01-02 00:00:00+00",
-		"SELECT max(CAST(n AS TIMESTAMP) - TIMESTAMP '1970-01-01')::VARCHAR FROM t":         "00:00:00",
-		"SELECT max(date_trunc('microsecond', n) + INTERVAL 1 DAY)::VARCHAR FROM t":         "1970-01-02 00:00:00",
-		"SELECT max(wholes)::VARCHAR FROM t":                                                "['00:00:00.000001', NULL]",
-		"SELECT z + INTERVAL 1 DAY FROM t":                                                  refused,
-		"SELECT n::TIMESTAMP_NS + INTERVAL 1 DAY FROM t":                                    refused,
-		"SELECT CAST(n AS TIMESTAMP(9)) + INTERVAL 1 DAY FROM t":                            refused,
+		"SELECT max(year(z)), max(hour(n)), max(date_trunc('day', z))::VARCHAR FROM t": "1970|0|1970-01-01 " +
+			"00:00:00+00",
+		"SELECT max(whole + INTERVAL 1 DAY)::VARCHAR FROM t":                        "1970-01-02 00:00:00.000002+00",
+		"SELECT max(z::TIMESTAMPTZ + INTERVAL 1 DAY)::VARCHAR FROM t":               "1970-01-02 00:00:00+00",
+		"SELECT max(CAST(n AS TIMESTAMP) - TIMESTAMP '1970-01-01')::VARCHAR FROM t": "00:00:00",
+		"SELECT max(date_trunc('microsecond', n) + INTERVAL 1 DAY)::VARCHAR FROM t": "1970-01-02 00:00:00",
+		"SELECT max(wholes)::VARCHAR FROM t":                                        "['00:00:00.000001', NULL]",
+		"SELECT z + INTERVAL 1 DAY FROM t":                                          refused,
+		"SELECT n::TIMESTAMP_NS + INTERVAL 1 DAY FROM t":                            refused,
+		"SELECT CAST(n AS TIMESTAMP(9)) + INTERVAL 1 DAY FROM t":                    refused,
 		"SELECT n - n FROM t":                            refused,
 		"SELECT z::TIMESTAMP_NS + INTERVAL 1 DAY FROM t": refused,
 		"SELECT list[1] + INTERVAL 1 DAY FROM t":         refused,
@@ -87,7 +93,8 @@ func TestNanosecondCasts(t *testing.T) {
 		}
 		for _, local := range []string{"DATE", "TIMESTAMP_S", "TIMESTAMP_MS", "TIMESTAMP", "TIMESTAMP_NS"} {
 			for _, cast := range []string{"u::" + local + "::%s", "timezone('UTC', u)::%s::" + local} {
-				differs := fmt.Sprintf("SELECT count(*) FILTER ("+cast+" IS DISTINCT FROM "+cast+") FROM "+rows, "TIMESTAMPTZ_NS", "TIMESTAMPTZ")
+				differs := fmt.Sprintf("SELECT count(*) FILTER ("+cast+" IS DISTINCT FROM "+cast+") FROM "+rows,
+					"TIMESTAMPTZ_NS", "TIMESTAMPTZ")
 				answers[differs] = "0"
 			}
 		}

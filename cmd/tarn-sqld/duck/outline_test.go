@@ -111,7 +111,8 @@ func baseTables(node any, ctes []string, found map[string]bool) {
 		ctes = append(slices.Clip(ctes), strings.ToLower(d.(map[string]any)["key"].(string)))
 	}
 
-	isCTE := (text("schema_name") == "" || text("schema_name") == "recurring") && slices.Contains(ctes, strings.ToLower(text("table_name")))
+	isCTE := (text("schema_name") == "" || text("schema_name") == "recurring") &&
+		slices.Contains(ctes, strings.ToLower(text("table_name")))
 	if text("type") == "BASE_TABLE" && !isCTE {
 		found[text("schema_name")+"."+text("table_name")+" "+text("alias")] = true
 	}

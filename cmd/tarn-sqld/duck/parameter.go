@@ -16,11 +16,11 @@ import (
 //	SELECT * FROM orders WHERE country = $1
 //	SELECT * FROM orders WHERE country = getvariable('$1')
 //
-// DuckDB binds a variable as a constant. So plans and result types are known before the statement runs, which is not so for the
-// parameters of a prepared statement.
+// DuckDB binds a variable as a constant. So plans and result types are known before the statement runs, which is not so
+// for the parameters of a prepared statement.
 
-// SetParameters sets the values of $1, $2 and so on for later statements, which need not use them all. Each array has one
-// element. A string is coerced like a string literal, and other values keep their types.
+// SetParameters sets the values of $1, $2 and so on for later statements, which need not use them all. Each array has
+// one element. A string is coerced like a string literal, and other values keep their types.
 func (c *Conn) SetParameters(values []arrow.Array) {
 	c.parameters = values
 	c.variables = map[int]string{}
@@ -63,7 +63,8 @@ func (c *Conn) variable(number int) (string, error) {
 
 	variable := "getvariable('" + name + "')"
 	if arrow.IsInteger(value.DataType().ID()) {
-		variable = "COALESCE(" + variable + ", NULL)" // a bare integer constant would adopt the type of the other operand
+		// a bare integer constant would adopt the type of the other operand
+		variable = "COALESCE(" + variable + ", NULL)"
 	}
 	c.variables[number] = variable
 	return variable, nil
@@ -91,8 +92,8 @@ func (c *Conn) setVariable(name string, value arrow.Array) error {
 	return run(c.conn, fmt.Sprintf("SET VARIABLE %s = (FROM %s(%d))", quoteName(name), scanName, number))
 }
 
-// untypedList reports whether a value is a string list without any string. A list whose element type the client could not infer
-// arrives that way, and must match elements of any type, like the literal [].
+// untypedList reports whether a value is a string list without any string. A list whose element type the client could
+// not infer arrives that way, and must match elements of any type, like the literal [].
 func untypedList(value arrow.Array) (length int, ok bool) {
 	list, isList := value.(*array.List)
 	if !isList || list.IsNull(0) || list.ListValues().DataType().ID() != arrow.STRING {
@@ -104,7 +105,8 @@ func untypedList(value arrow.Array) (length int, ok bool) {
 	return elements.Len(), elements.NullN() == elements.Len()
 }
 
-// withParameters restores the parameters in a column name or message that DuckDB derived from a statement with variables.
+// withParameters restores the parameters in a column name or message that DuckDB derived from a statement with
+// variables.
 func (c *Conn) withParameters(text string) string {
 	if !strings.Contains(text, "getvariable") {
 		return text

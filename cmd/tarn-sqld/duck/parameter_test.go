@@ -13,7 +13,9 @@ import (
 // values returns an array from its elements in JSON.
 func values(t *testing.T, typ arrow.DataType, elements string) arrow.Array {
 	t.Helper()
-	a, _, err := array.FromJSON(memory.DefaultAllocator, typ, strings.NewReader("["+elements+"]"), array.WithUseNumber())
+	a, _, err := array.FromJSON(
+		memory.DefaultAllocator, typ, strings.NewReader("["+elements+"]"), array.WithUseNumber(),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,17 +39,27 @@ func TestParameterTypes(t *testing.T) {
 	point := arrow.StructOf(arrow.Field{Name: "x", Type: arrow.FixedWidthTypes.Float16, Nullable: true})
 	id := values(t, schema.UUID.Storage, `"oO68mZwLTvi7bWu5vTgKEQ=="`)
 	for want, value := range map[string]arrow.Array{
-		"SMALLINT|(null)":                                 values(t, arrow.PrimitiveTypes.Int16, "null"),
-		"UBIGINT|18446744073709551615":                    values(t, arrow.PrimitiveTypes.Uint64, "18446744073709551615"),
-		"VARCHAR|'; DROP TABLE t; --":                     values(t, arrow.BinaryTypes.String, `"'; DROP TABLE t; --"`),
-		`BLOB|\x00\xFF\x10`:                               values(t, arrow.BinaryTypes.Binary, `"AP8Q"`),
-		"DECIMAL(4,2)|19.99":                              values(t, &arrow.Decimal128Type{Precision: 4, Scale: 2}, `"19.99"`),
-		"DECIMAL(5,0)|1200":                               values(t, &arrow.Decimal128Type{Precision: 3, Scale: -2}, "1200"),
-		"INTERVAL|1 month 00:00:01":                       values(t, schema.Interval, `{"months": 1, "nanoseconds": 1000000000}`),
-		"INTEGER[]|[1, NULL]":                             values(t, arrow.ListOf(arrow.PrimitiveTypes.Int32), "[1, null]"),
-		"INTEGER[]|[]":                                    values(t, arrow.ListOf(arrow.PrimitiveTypes.Int32), "[]"),
-		"STRUCT(x FLOAT)|{'x': 1.5}":                      values(t, point, `{"x": 1.5}`),
-		"MAP(VARCHAR, BOOLEAN)|{k=true}":                  values(t, arrow.MapOf(arrow.BinaryTypes.String, arrow.FixedWidthTypes.Boolean), `[{"key": "k", "value": true}]`),
+		"SMALLINT|(null)": values(t, arrow.PrimitiveTypes.Int16, "null"),
+		"UBIGINT|18446744073709551615": values(
+			t, arrow.PrimitiveTypes.Uint64, "18446744073709551615",
+		),
+		"VARCHAR|'; DROP TABLE t; --": values(t, arrow.BinaryTypes.String, `"'; DROP TABLE t; --"`),
+		`BLOB|\x00\xFF\x10`:           values(t, arrow.BinaryTypes.Binary, `"AP8Q"`),
+		"DECIMAL(4,2)|19.99": values(
+			t, &arrow.Decimal128Type{Precision: 4, Scale: 2}, `"19.99"`,
+		),
+		"DECIMAL(5,0)|1200": values(
+			t, &arrow.Decimal128Type{Precision: 3, Scale: -2}, "1200",
+		),
+		"INTERVAL|1 month 00:00:01": values(t, schema.Interval,
+			`{"months": 1, "nanoseconds": 1000000000}`),
+		"INTEGER[]|[1, NULL]": values(
+			t, arrow.ListOf(arrow.PrimitiveTypes.Int32), "[1, null]",
+		),
+		"INTEGER[]|[]":               values(t, arrow.ListOf(arrow.PrimitiveTypes.Int32), "[]"),
+		"STRUCT(x FLOAT)|{'x': 1.5}": values(t, point, `{"x": 1.5}`),
+		"MAP(VARCHAR, BOOLEAN)|{k=true}": values(t,
+			arrow.MapOf(arrow.BinaryTypes.String, arrow.FixedWidthTypes.Boolean), `[{"key": "k", "value": true}]`),
 		"UUID|a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11":       array.NewExtensionArrayWithStorage(schema.UUID, id),
 		"TIMESTAMPTZ_NS|1970-01-01 00:00:00.000000001+00": values(t, arrow.FixedWidthTypes.Timestamp_ns, "1"),
 	} {

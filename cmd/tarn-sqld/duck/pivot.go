@@ -13,8 +13,8 @@ import (
 //	PIVOT sales ON year, country IN (FROM top) USING sum(total)
 //	PIVOT sales ON (year) IN (marker), country IN (marker, (FROM top)) USING sum(total)
 //
-// The tree must have each marker as a pivot entry. Then no insertion has changed a string or a name, whatever Tarn's scanner took
-// for one, and the tree has all parts of the original.
+// The tree must have each marker as a pivot entry. Then no insertion has changed a string or a name, whatever Tarn's
+// scanner took for one, and the tree has all parts of the original.
 
 // parsePivots is like parse, for a query with such PIVOTs.
 func (c *Conn) parsePivots(text string) ([]any, error) {
@@ -71,8 +71,8 @@ func withPivotEntries(text, entry string) string {
 	return b.String() + insertions[len(text)]
 }
 
-// pivotColumns returns the items of the ON clause of the PIVOT at a token. Each has the indexes of its tokens outside brackets,
-// including the brackets.
+// pivotColumns returns the items of the ON clause of the PIVOT at a token. Each has the indexes of its tokens outside
+// brackets, including the brackets.
 func pivotColumns(s syntax.Statement, pivot int) (columns [][]int) {
 	depth := 0
 	joins := 0 // that still need their ON or USING
@@ -103,4 +103,6 @@ func pivotColumns(s syntax.Statement, pivot int) (columns [][]int) {
 	return slices.DeleteFunc(columns, func(c []int) bool { return len(c) == 0 })
 }
 
-var afterPivotColumns = []string{"USING", "GROUP", "ORDER", "LIMIT", "OFFSET", "FETCH", "UNION", "EXCEPT", "INTERSECT", "WHERE", "SELECT"}
+var afterPivotColumns = []string{
+	"USING", "GROUP", "ORDER", "LIMIT", "OFFSET", "FETCH", "UNION", "EXCEPT", "INTERSECT", "WHERE", "SELECT",
+}

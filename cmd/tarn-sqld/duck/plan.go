@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// DuckDB cannot serialize the scan of a table function that is registered through its C API. So while a plan is made, each
-// table's view reads a built-in function with the same column types and row count. Its last argument is the table's number:
+// DuckDB cannot serialize the scan of a table function that is registered through its C API. So while a plan is made,
+// each table's view reads a built-in function with the same column types and row count. Its last argument is the
+// table's number:
 //
 //	CREATE TEMP VIEW orders AS FROM tarn_scan(42)
 //	CREATE TEMP VIEW orders AS SELECT * EXCLUDE (n) FROM repeat_row(NULL::BIGINT, 42, num_rows := 1000) AS t(id, n)
@@ -24,8 +25,8 @@ const joinOrder = "join_order" // an optimizer
 // JoinInOrder sets whether later statements join tables in the order written. DuckDB's own order is usually better.
 func (c *Conn) JoinInOrder(inOrder bool) { c.inOrder = inOrder }
 
-// Plan returns the optimized plan of a SELECT as JSON, or "" if it is unavailable. The format may change with any DuckDB
-// version.
+// Plan returns the optimized plan of a SELECT as JSON, or "" if it is unavailable. The format may change with any
+// DuckDB version.
 func (c *Conn) Plan(text string) string {
 	text, err := c.bind(text)
 	if err != nil || c.useStandIns() != nil {
@@ -44,8 +45,8 @@ func (c *Conn) Plan(text string) string {
 	return plan
 }
 
-// boundPlan returns the unoptimized plan of a validated SELECT as decoded JSON, or nil if it is unavailable, as for EXPLAIN and some
-// PIVOTs. Unlike Plan, it does not depend on concurrent statements. NaN and infinity become null.
+// boundPlan returns the unoptimized plan of a validated SELECT as decoded JSON, or nil if it is unavailable, as for
+// EXPLAIN and some PIVOTs. Unlike Plan, it does not depend on concurrent statements. NaN and infinity become null.
 func (c *Conn) boundPlan(text string) (plan any) {
 	if c.useStandIns() != nil {
 		return nil
@@ -79,8 +80,8 @@ func (c *Conn) serialized(text, optimize string) string {
 	return plan
 }
 
-// tableView is the temporary view through which a connection reads a table. It is created on first use, because each definition
-// takes DuckDB half a millisecond.
+// tableView is the temporary view through which a connection reads a table. It is created on first use, because each
+// definition takes DuckDB half a millisecond.
 type tableView struct {
 	name   string
 	number int64
@@ -96,8 +97,11 @@ func (v *tableView) standInQuery() string {
 		names = append(names, quoteName(f.Name))
 		nulls = append(nulls, "NULL::"+v.source.columns[i].typeName)
 	}
-	const format = "SELECT * EXCLUDE (%[1]s) FROM %s(%s, %d, num_rows := %d) AS t(%s, %[1]s)" // names parse faster than select items
-	return fmt.Sprintf(format, numberColumn, StandIn, strings.Join(nulls, ", "), v.number, v.source.Rows(), strings.Join(names, ", "))
+	// names parse faster than select items
+	const format = "SELECT * EXCLUDE (%[1]s) FROM %s(%s, %d, num_rows := %d) AS t(%s, %[1]s)"
+	return fmt.Sprintf(
+		format, numberColumn, StandIn, strings.Join(nulls, ", "), v.number, v.source.Rows(), strings.Join(names, ", "),
+	)
 }
 
 // useStandIns points the views at stand-ins with the tables' current row counts.

@@ -8,12 +8,12 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 )
 
-// planning is a lock around DuckDB's disabled_optimizers setting, which applies to all connections. Optimizers are disabled to
-// get a plan, because DuckDB cannot serialize many join plans after it has pruned unused columns, and to keep joins in the
-// order written.
+// planning is a lock around DuckDB's disabled_optimizers setting, which applies to all connections. Optimizers are
+// disabled to get a plan, because DuckDB cannot serialize many join plans after it has pruned unused columns, and to
+// keep joins in the order written.
 //
-// No caller waits longer than patience, because planning folds constants: list_sum(range(1000000000)) is slow and cannot be
-// interrupted. A caller that proceeds early only misses an optimization.
+// No caller waits longer than patience, because planning folds constants: list_sum(range(1000000000)) is slow and
+// cannot be interrupted. A caller that proceeds early only misses an optimization.
 type planning struct {
 	mu       sync.RWMutex
 	waiting  atomic.Int32 // for mu
@@ -28,8 +28,8 @@ func (p *planning) prepare() (done func() (inTime bool)) {
 	return p.afterPatience(p.mu.RUnlock)
 }
 
-// without disables the named DuckDB optimizers until the caller calls done. done reports false if a timeout has re-enabled them
-// earlier.
+// without disables the named DuckDB optimizers until the caller calls done. done reports false if a timeout has
+// re-enabled them earlier.
 func (p *planning) without(optimizers string) (done func() (inTime bool)) {
 	p.wait(p.mu.Lock)
 	_ = run(p.settings, "SET GLOBAL disabled_optimizers = '"+optimizers+"'")
@@ -45,8 +45,8 @@ func (p *planning) wait(lock func()) {
 	lock()
 }
 
-// afterPatience returns a function that releases the lock on DuckDB's optimizer setting. Every 100 ms (patience), the lock is
-// released anyway if another caller waits. So a busy machine alone does not change a plan.
+// afterPatience returns a function that releases the lock on DuckDB's optimizer setting. Every 100 ms (patience), the
+// lock is released anyway if another caller waits. So a busy machine alone does not change a plan.
 func (p *planning) afterPatience(release func()) (done func() (inTime bool)) {
 	var isReleased atomic.Bool
 	done = func() bool {

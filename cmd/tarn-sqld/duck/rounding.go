@@ -31,7 +31,8 @@ func (c *Conn) RoundsDecimals(query string) (rounds bool) {
 
 // HasDecimals reports whether a column or parameter has a decimal, also inside a nested type.
 func (c *Conn) HasDecimals() bool {
-	return c.hasDecimalColumn || slices.ContainsFunc(c.parameters, func(value arrow.Array) bool { return hasDecimal(value.DataType()) })
+	return c.hasDecimalColumn ||
+		slices.ContainsFunc(c.parameters, func(value arrow.Array) bool { return hasDecimal(value.DataType()) })
 }
 
 func hasDecimal(t arrow.DataType) bool { return strings.Contains(t.String(), "decimal") }
@@ -72,7 +73,8 @@ func exceedsScales(e any, target []int) bool {
 
 // constantExceeds reports whether a number or string constant, perhaps below exact casts, has digits beyond a scale.
 func constantExceeds(e any, scale int) (exceeds, isConstant bool) {
-	for member(e, "type") == "OPERATOR_CAST" && !slices.Contains([]any{"FLOAT", "DOUBLE"}, member(e, "return_type", "id")) {
+	for member(e, "type") == "OPERATOR_CAST" &&
+		!slices.Contains([]any{"FLOAT", "DOUBLE"}, member(e, "return_type", "id")) {
 		e = first(member(e, "children"))
 	}
 	own, _ := member(e, "value", "type", "type_info", "scale").(float64)

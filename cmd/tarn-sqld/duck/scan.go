@@ -25,8 +25,8 @@ type batchOrError struct {
 	err  error
 }
 
-// begin starts fetching the table's batches in the background. It is deferred until DuckDB asks for rows, because DuckDB reads
-// a join's whole build side before the probe side.
+// begin starts fetching the table's batches in the background. It is deferred until DuckDB asks for rows, because
+// DuckDB reads a join's whole build side before the probe side.
 func (s *scan) begin() {
 	s.once.Do(func() { go s.produce() })
 }
@@ -84,7 +84,8 @@ func (r *reader) Close() error {
 	return nil
 }
 
-// take returns the next row range in the current batch, at most one DuckDB vector long. more is false after the last rows.
+// take returns the next row range in the current batch, at most one DuckDB vector long. more is false after the last
+// rows.
 func (r *reader) take() (from, to int64, more bool, err error) {
 	for r.batch == nil || r.next == r.batch.NumRows() {
 		if r.batch != nil {

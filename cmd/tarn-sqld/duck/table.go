@@ -20,8 +20,8 @@ type Table struct {
 	Schema *arrow.Schema
 	Rows   func() int64 // must be accurate, because DuckDB orders joins by it
 
-	// Scan returns the given columns, which are indexes into Schema. Without columns, the batches carry only a row count. It is
-	// called once per reference to the table in a statement, from any goroutine.
+	// Scan returns the given columns, which are indexes into Schema. Without columns, the batches carry only a row
+	// count. It is called once per reference to the table in a statement, from any goroutine.
 	Scan func(columns []int) iter.Seq2[arrow.RecordBatch, error]
 }
 
@@ -134,8 +134,8 @@ func (d *DB) newColumn(f arrow.Field) (c column, err error) {
 	return c, nil
 }
 
-// toChunk converts an Arrow array to a single-column DuckDB data chunk, which shares the array's memory and releases it with
-// its last reference.
+// toChunk converts an Arrow array to a single-column DuckDB data chunk, which shares the array's memory and releases it
+// with its last reference.
 func (d *DB) toChunk(c column, values arrow.Array) (duckdb.DataChunk, error) {
 	if isForeign(values.DataType()) {
 		known, err := schema.SQLValues(memory.DefaultAllocator, values, "")
@@ -165,7 +165,8 @@ func (d *DB) toChunk(c column, values arrow.Array) (duckdb.DataChunk, error) {
 	return chunk, takeError(problem)
 }
 
-// fixedSize converts vectors to a fixed-size list of type t, which DuckDB imports as an ARRAY. A null row also has elements there.
+// fixedSize converts vectors to a fixed-size list of type t, which DuckDB imports as an ARRAY. A null row also has
+// elements there.
 func fixedSize(vectors *array.List, t arrow.DataType) (arrow.Array, error) {
 	n := schema.Dimensions(t)
 	b := array.NewFixedSizeListBuilder(memory.DefaultAllocator, int32(n), arrow.PrimitiveTypes.Float32)
@@ -188,7 +189,8 @@ func fixedSize(vectors *array.List, t arrow.DataType) (arrow.Array, error) {
 	return b.NewArray(), nil
 }
 
-// validElements returns the validity of n elements, or nil if the array has no nulls. Only a parameter can have null elements.
+// validElements returns the validity of n elements, or nil if the array has no nulls. Only a parameter can have null
+// elements.
 func validElements(a arrow.Array, from, n int) (valid []bool) {
 	for i := 0; i < n && a.NullN() > 0; i++ {
 		valid = append(valid, a.IsValid(from+i))
@@ -216,8 +218,8 @@ func takeError(data duckdb.ErrorData) error {
 	return parseError(duckdb.ErrorDataMessage(data))
 }
 
-// aligned returns values with offset 0 if they contain structs, because arrow-go and DuckDB would both apply a struct's offset.
-// The caller must release the result.
+// aligned returns values with offset 0 if they contain structs, because arrow-go and DuckDB would both apply a struct's
+// offset. The caller must release the result.
 func aligned(values arrow.Array) (arrow.Array, error) {
 	if !hasStruct(values.DataType()) {
 		values.Retain()

@@ -13,8 +13,8 @@ import (
 // writer copies the rows [from, to) of a column into a DuckDB vector. It does not set nulls.
 type writer func(v duckdb.Vector, values arrow.Array, from, to int)
 
-// writerFor returns a writer from an Arrow type to vectors of type logical, or nil if there is none. DuckDB then converts the
-// values itself, which is several times slower, because each vector needs its own schema and memory.
+// writerFor returns a writer from an Arrow type to vectors of type logical, or nil if there is none. DuckDB then
+// converts the values itself, which is several times slower, because each vector needs its own schema and memory.
 func writerFor(t arrow.DataType, logical duckdb.LogicalType) writer {
 	switch schema.StorageType(t).ID() {
 	case arrow.INT8, arrow.UINT8:
@@ -96,7 +96,8 @@ func (s *duckString) text() string {
 	return unsafe.String(*(**byte)(unsafe.Pointer(&s.rest)), s.length)
 }
 
-// writeStrings copies all strings at once into one block of the vector's memory, which it allocates as if for a single string.
+// writeStrings copies all strings at once into one block of the vector's memory, which it allocates as if for a single
+// string.
 func writeStrings(v duckdb.Vector, values arrow.Array, from, to int) {
 	texts := schema.Storage(values).(*array.String)
 	offsets := texts.ValueOffsets()[from : to+1]

@@ -36,8 +36,16 @@ func TestVectors(t *testing.T) {
 		{arrow.PrimitiveTypes.Float64, func(i int) string { return fmt.Sprintf("%d.5", i-3000) }, "v::VARCHAR"},
 		{arrow.FixedWidthTypes.Boolean, func(i int) string { return fmt.Sprint(i%3 == 0) }, "v::VARCHAR"},
 		{arrow.FixedWidthTypes.Date32, func(i int) string { return fmt.Sprintf("%04d-02-28", 1000+i) }, "v::VARCHAR"},
-		{&arrow.TimestampType{Unit: arrow.Microsecond}, func(i int) string { return fmt.Sprintf("%04d-02-28 01:02:03.456", 1000+i) }, "v::VARCHAR"},
-		{&arrow.TimestampType{Unit: arrow.Nanosecond}, func(i int) string { return fmt.Sprintf("1999-02-28 01:02:03.%08d1", 11111111+i) }, "v::VARCHAR"},
+		{
+			&arrow.TimestampType{Unit: arrow.Microsecond},
+			func(i int) string { return fmt.Sprintf("%04d-02-28 01:02:03.456", 1000+i) },
+			"v::VARCHAR",
+		},
+		{
+			&arrow.TimestampType{Unit: arrow.Nanosecond},
+			func(i int) string { return fmt.Sprintf("1999-02-28 01:02:03.%08d1", 11111111+i) },
+			"v::VARCHAR",
+		},
 		{decimal(4), func(i int) string { return fmt.Sprintf("-%d.5", i%999+1) }, "v::VARCHAR"},
 		{decimal(9), func(i int) string { return fmt.Sprintf("-%d.5", i*10_000+1) }, "v::VARCHAR"},
 		{decimal(18), func(i int) string { return fmt.Sprintf("-%d.5", i*10_000_000_000_000+1) }, "v::VARCHAR"},

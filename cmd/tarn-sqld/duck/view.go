@@ -6,8 +6,8 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 )
 
-// AddView registers a query as a view. columns renames its columns, unless it is nil. The query must be a single read-only
-// statement whose tables are already registered.
+// AddView registers a query as a view. columns renames its columns, unless it is nil. The query must be a single
+// read-only statement whose tables are already registered.
 func (c *Conn) AddView(name string, columns []string, query string) error {
 	head := "CREATE OR REPLACE TEMP VIEW " + quoteName(name)
 	if columns != nil {
@@ -33,7 +33,10 @@ func (c *Conn) checkSingle(text string) error {
 	defer duckdb.DestroyExtracted(&parsed)
 	n, err := c.extract(text, &parsed)
 	if err == nil && n > 1 {
-		err = &Error{Kind: "Not implemented", Message: "a view must be a single query, and a PIVOT in it must list its columns: ON … IN (…)"}
+		err = &Error{
+			Kind:    "Not implemented",
+			Message: "a view must be a single query, and a PIVOT in it must list its columns: ON … IN (…)",
+		}
 	}
 	return err
 }

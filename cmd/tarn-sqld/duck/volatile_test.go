@@ -9,11 +9,13 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// TestVolatileFunctions fails if the result cache would accept an allowed function that DuckDB does not declare as consistent, or a
-// macro that uses one or reads the catalog.
+// TestVolatileFunctions fails if the result cache would accept an allowed function that DuckDB does not declare as
+// consistent, or a macro that uses one or reads the catalog.
 func TestVolatileFunctions(t *testing.T) {
 	// These are constant for a session's settings, or never return.
-	harmless := strings.Fields("current_database current_schema current_schemas current_setting in_search_path error assert_true has_token")
+	harmless := strings.Fields(
+		"current_database current_schema current_schemas current_setting in_search_path error assert_true has_token",
+	)
 	functions := open(t, Options{MemoryBytes: 256 << 20}).text(`SELECT string_agg(concat_ws(chr(1), function_name, coalesce(stability, 'CONSISTENT'),
 		coalesce(macro_definition, '')), chr(2)) FROM duckdb_functions()`)
 	if !strings.Contains(functions, "random\x01VOLATILE") {
@@ -24,9 +26,12 @@ func TestVolatileFunctions(t *testing.T) {
 		fields := strings.Split(line, "\x01")
 		name := fields[0]
 		body := syntax.First("SELECT " + fields[2])
-		readsCatalog := slices.ContainsFunc(body.Tokens, func(t syntax.Token) bool { return strings.HasPrefix(t.Name(), "duckdb_") })
+		readsCatalog := slices.ContainsFunc(body.Tokens, func(t syntax.Token) bool {
+			return strings.HasPrefix(t.Name(), "duckdb_")
+		})
 		isVolatile := fields[1] != "CONSISTENT" || readsCatalog || !sql.IsDeterministic(body)
-		if isVolatile && allowed()[objectNamed(function, name)] && !slices.Contains(harmless, name) && sql.IsDeterministic(syntax.First("SELECT "+name+"()")) {
+		if isVolatile && allowed()[objectNamed(function, name)] && !slices.Contains(harmless, name) &&
+			sql.IsDeterministic(syntax.First("SELECT "+name+"()")) {
 			t.Errorf("%s is missing from volatileFunctions in package sql", name)
 		}
 	}

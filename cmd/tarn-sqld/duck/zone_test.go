@@ -13,7 +13,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema/tzdb"
 )
 
-// TestZoneDatabase fails if DuckDB has another release of the time zone database than api/schema/tzdb; see generate.go there.
+// TestZoneDatabase fails if DuckDB has another release of the time zone database than api/schema/tzdb; see generate.go
+// there.
 func TestZoneDatabase(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 64 << 20})
 	names, err := query(c, "SELECT name FROM pg_timezone_names() WHERE name NOT LIKE 'SystemV/%'")
@@ -53,8 +54,8 @@ func TestZoneDatabase(t *testing.T) {
 	}
 }
 
-// nextSample returns the next transition of the zone of at, or an earlier time, for the transitions that only DuckDB has.
-// New releases mostly change the coming years.
+// nextSample returns the next transition of the zone of at, or an earlier time, for the transitions that only DuckDB
+// has. New releases mostly change the coming years.
 func nextSample(at time.Time) time.Time {
 	days := 1000
 	if 2020 <= at.Year() && at.Year() < 2035 {

@@ -12,10 +12,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// guardMethods makes the unary calls of a service authenticate first. An interceptor would run after their message was read.
+// guardMethods makes the unary calls of a service authenticate first. An interceptor would run after their message was
+// read.
 func (s *Server) guardMethods(service *grpc.ServiceDesc) *grpc.ServiceDesc {
 	for i, method := range service.Methods {
-		service.Methods[i].Handler = func(srv any, ctx context.Context, read func(any) error, around grpc.UnaryServerInterceptor) (answer any, err error) {
+		service.Methods[i].Handler = func(
+			srv any, ctx context.Context, read func(any) error, around grpc.UnaryServerInterceptor,
+		) (answer any, err error) {
 			err = s.guard(ctx, func(ctx context.Context) (err error) {
 				answer, err = method.Handler(srv, ctx, read, around)
 				return err
@@ -26,8 +29,12 @@ func (s *Server) guardMethods(service *grpc.ServiceDesc) *grpc.ServiceDesc {
 	return service
 }
 
-func (s *Server) guardStream(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
-	return s.guard(stream.Context(), func(ctx context.Context) error { return handle(srv, &contextStream{stream, ctx}) })
+func (s *Server) guardStream(
+	srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler,
+) error {
+	return s.guard(stream.Context(), func(ctx context.Context) error {
+		return handle(srv, &contextStream{stream, ctx})
+	})
 }
 
 // guard runs an authenticated call, and converts its error or panic for drivers.
@@ -62,12 +69,15 @@ func (s *Server) reserve(ctx context.Context, request any) (release func(), err 
 	}
 	size := proto.Size(request.(proto.Message))
 	if size > maxRequest {
-		return nil, fault.Errorf(fault.LimitExceeded, "the request has %d bytes; the limit is %d", size, maxRequest).WithHint("load large values into a table")
+		return nil, fault.Errorf(fault.LimitExceeded, "the request has %d bytes; the limit is %d", size, maxRequest).
+			WithHint("load large values into a table")
 	}
 	return s.cfg.Memory.Statement(ctx, share.CallerOf(ctx).User, requestGrowth*int64(size))
 }
 
-func (s *Server) reserveUnary(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+func (s *Server) reserveUnary(
+	ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
+) (any, error) {
 	release, err := s.reserve(ctx, request)
 	if err != nil {
 		return nil, err
@@ -76,7 +86,9 @@ func (s *Server) reserveUnary(ctx context.Context, request any, _ *grpc.UnarySer
 	return handle(ctx, request)
 }
 
-func (s *Server) reserveStream(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+func (s *Server) reserveStream(
+	srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler,
+) error {
 	requested := &requestStream{ServerStream: stream, server: s}
 	defer requested.close()
 	err := handle(srv, requested)
@@ -86,8 +98,8 @@ func (s *Server) reserveStream(srv any, stream grpc.ServerStream, _ *grpc.Stream
 	return err
 }
 
-// errNothing is the error for an empty ingest stream: for an empty DataFrame, ADBC drivers send neither the schema nor the
-// table name.
+// errNothing is the error for an empty ingest stream: for an empty DataFrame, ADBC drivers send neither the schema nor
+// the table name.
 var errNothing = fault.Errorf(fault.InvalidArgument, "the client sent neither rows nor a table name").
 	WithHint("load an empty DataFrame as a batch: cursor.adbc_ingest(name, pyarrow.RecordBatch.from_pandas(frame), …)")
 

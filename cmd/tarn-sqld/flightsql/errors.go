@@ -10,7 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// plain returns an error without the machine-readable details that nodes attach, which Flight SQL drivers would show to users.
+// plain returns an error without the machine-readable details that nodes attach, which Flight SQL drivers would show to
+// users.
 func plain(err error) error {
 	e, ok := errors.AsType[*fault.Error](err)
 	if !ok {

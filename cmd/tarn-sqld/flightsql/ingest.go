@@ -18,11 +18,14 @@ import (
 // undoTimeout limits the cleanup after a failed call.
 const undoTimeout = 5 * time.Second
 
-// DoPutCommandStatementIngest loads rows into a table in one commit or in the open transaction, as cursor.adbc_ingest does.
-// It creates the table if the client asks for that.
-func (s *service) DoPutCommandStatementIngest(ctx context.Context, req flightsql.StatementIngest, rows flight.MessageReader) (int64, error) {
+// DoPutCommandStatementIngest loads rows into a table in one commit or in the open transaction, as cursor.adbc_ingest
+// does. It creates the table if the client asks for that.
+func (s *service) DoPutCommandStatementIngest(
+	ctx context.Context, req flightsql.StatementIngest, rows flight.MessageReader,
+) (int64, error) {
 	if req.GetTemporary() {
-		return 0, fault.Errorf(fault.Unsupported, "temporary tables are not supported").WithHint("load into a new table, and drop it later")
+		return 0, fault.Errorf(fault.Unsupported, "temporary tables are not supported").
+			WithHint("load into a new table, and drop it later")
 	}
 	ctx = within(ctx, ingestTransaction(ctx, req))
 	node := nodeOf(ctx)
@@ -41,16 +44,25 @@ func (s *service) DoPutCommandStatementIngest(ctx context.Context, req flightsql
 	return receipt.Rows, err
 }
 
-// target creates the table or checks that it exists, as the client's options demand. If it created the table, made is the
-// request that drops it again.
-func target(ctx context.Context, node *client.Client, name string, want *flightsql.TableDefinitionOptions, rows flight.MessageReader) (made *wire.DropTable, err error) {
+// target creates the table or checks that it exists, as the client's options demand. If it created the table, made is
+// the request that drops it again.
+func target(
+	ctx context.Context,
+	node *client.Client,
+	name string,
+	want *flightsql.TableDefinitionOptions,
+	rows flight.MessageReader,
+) (made *wire.DropTable, err error) {
 	_, err = node.Table(ctx, name, expr.At{})
 	switch {
 	case err == nil && want.GetIfExists() == flightsql.TableDefinitionOptionsTableExistsOptionFail:
-		return nil, fault.Errorf(fault.TableExists, "table %q already exists", name).WithHint("append to it: mode=\"append\"")
+		return nil, fault.Errorf(fault.TableExists, "table %q already exists", name).
+			WithHint("append to it: mode=\"append\"")
 	case err == nil && want.GetIfExists() == flightsql.TableDefinitionOptionsTableExistsOptionReplace:
-		return nil, fault.Errorf(fault.Unsupported, "replacing table %q is not supported", name).WithHint("DROP TABLE, and then mode=\"create\"")
-	case !fault.IsCode(err, fault.TableNotFound), want.GetIfNotExist() == flightsql.TableDefinitionOptionsTableNotExistOptionFail:
+		return nil, fault.Errorf(fault.Unsupported, "replacing table %q is not supported", name).
+			WithHint("DROP TABLE, and then mode=\"create\"")
+	case !fault.IsCode(err, fault.TableNotFound),
+		want.GetIfNotExist() == flightsql.TableDefinitionOptionsTableNotExistOptionFail:
 		return nil, err
 	}
 

@@ -12,12 +12,16 @@ import (
 )
 
 // GetFlightInfoPrimaryKeys returns a ticket for a table's primary key.
-func (s *service) GetFlightInfoPrimaryKeys(_ context.Context, _ flightsql.TableRef, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
+func (s *service) GetFlightInfoPrimaryKeys(
+	_ context.Context, _ flightsql.TableRef, d *flight.FlightDescriptor,
+) (*flight.FlightInfo, error) {
 	return s.info(schema_ref.PrimaryKeys, d, d.GetCmd()), nil
 }
 
 // DoGetPrimaryKeys lists the columns of a table's primary key. A table that does not exist has none.
-func (s *service) DoGetPrimaryKeys(ctx context.Context, ref flightsql.TableRef) (*arrow.Schema, <-chan flight.StreamChunk, error) {
+func (s *service) DoGetPrimaryKeys(
+	ctx context.Context, ref flightsql.TableRef,
+) (*arrow.Schema, <-chan flight.StreamChunk, error) {
 	all, err := nodeOf(ctx).List(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -26,11 +30,14 @@ func (s *service) DoGetPrimaryKeys(ctx context.Context, ref flightsql.TableRef) 
 	var rows [][]any
 	for _, t := range all.Tables {
 		in, name := wire.SplitName(t.Name)
-		if !inCatalog(ref.Catalog) || name != ref.Table || (ref.DBSchema != nil && wire.JoinName(*ref.DBSchema, name) != t.Name) {
+		if !inCatalog(ref.Catalog) || name != ref.Table ||
+			(ref.DBSchema != nil && wire.JoinName(*ref.DBSchema, name) != t.Name) {
 			continue
 		}
 		for i, column := range t.Options.PrimaryKey {
-			rows = append(rows, []any{catalog, cmp.Or(in, wire.DefaultSchema), name, column, int32(i + 1), t.PrimaryKeyName()})
+			rows = append(rows, []any{
+				catalog, cmp.Or(in, wire.DefaultSchema), name, column, int32(i + 1), t.PrimaryKeyName(),
+			})
 		}
 	}
 	return s.list(schema_ref.PrimaryKeys, rows)
@@ -39,21 +46,29 @@ func (s *service) DoGetPrimaryKeys(ctx context.Context, ref flightsql.TableRef) 
 // Tables have no foreign keys. BI tools request them anyway and fail on an error, so these calls return empty results.
 
 // GetFlightInfoImportedKeys returns a ticket for an empty list of keys.
-func (s *service) GetFlightInfoImportedKeys(_ context.Context, _ flightsql.TableRef, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
+func (s *service) GetFlightInfoImportedKeys(
+	_ context.Context, _ flightsql.TableRef, d *flight.FlightDescriptor,
+) (*flight.FlightInfo, error) {
 	return s.info(schema_ref.ImportedKeys, d, d.GetCmd()), nil
 }
 
 // DoGetImportedKeys returns no keys.
-func (s *service) DoGetImportedKeys(context.Context, flightsql.TableRef) (*arrow.Schema, <-chan flight.StreamChunk, error) {
+func (s *service) DoGetImportedKeys(
+	context.Context, flightsql.TableRef,
+) (*arrow.Schema, <-chan flight.StreamChunk, error) {
 	return s.list(schema_ref.ImportedKeys, nil)
 }
 
 // GetFlightInfoExportedKeys returns a ticket for an empty list of keys.
-func (s *service) GetFlightInfoExportedKeys(_ context.Context, _ flightsql.TableRef, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
+func (s *service) GetFlightInfoExportedKeys(
+	_ context.Context, _ flightsql.TableRef, d *flight.FlightDescriptor,
+) (*flight.FlightInfo, error) {
 	return s.info(schema_ref.ExportedKeys, d, d.GetCmd()), nil
 }
 
 // DoGetExportedKeys returns no keys.
-func (s *service) DoGetExportedKeys(context.Context, flightsql.TableRef) (*arrow.Schema, <-chan flight.StreamChunk, error) {
+func (s *service) DoGetExportedKeys(
+	context.Context, flightsql.TableRef,
+) (*arrow.Schema, <-chan flight.StreamChunk, error) {
 	return s.list(schema_ref.ExportedKeys, nil)
 }

@@ -27,7 +27,8 @@ func loginOf(ctx context.Context) *login { return ctx.Value(loginKey{}).(*login)
 // nodeOf returns the cluster client of a call's user.
 func nodeOf(ctx context.Context) *client.Client { return loginOf(ctx).node }
 
-// authenticate verifies a call's token, before any of its messages is read. The caller must call done when the call ends.
+// authenticate verifies a call's token, before any of its messages is read. The caller must call done when the call
+// ends.
 func (s *Server) authenticate(ctx context.Context) (_ context.Context, done func(), err error) {
 	token, err := s.tokenOf(ctx)
 	if err != nil {
@@ -43,8 +44,8 @@ func (s *Server) authenticate(ctx context.Context) (_ context.Context, done func
 	return context.WithValue(ctx, loginKey{}, l), done, err
 }
 
-// tokenOf returns a call's access token: a bearer token, or the password of any user. It answers a password with the bearer token
-// for later calls, as a handshake requires.
+// tokenOf returns a call's access token: a bearer token, or the password of any user. It answers a password with the
+// bearer token for later calls, as a handshake requires.
 func (s *Server) tokenOf(ctx context.Context) (string, error) {
 	scheme, text, _ := strings.Cut(strings.TrimSpace(header(ctx, "authorization")), " ")
 	switch {
@@ -59,7 +60,8 @@ func (s *Server) tokenOf(ctx context.Context) (string, error) {
 		token := strings.TrimSpace(password)
 		return token, grpc.SetTrailer(ctx, metadata.Pairs("authorization", "Bearer "+token))
 	}
-	return "", fault.Errorf(fault.Unauthenticated, "the call has no token").WithHint("tarn token create NAME prints one; use it as the password")
+	return "", fault.Errorf(fault.Unauthenticated, "the call has no token").
+		WithHint("tarn token create NAME prints one; use it as the password")
 }
 
 // maxLogins limits the different tokens on one connection.
@@ -83,14 +85,16 @@ func (s *Server) logIn(ctx context.Context, session *session, token string) (*lo
 	case session.turn <- struct{}{}:
 		defer func() { <-session.turn }()
 	case <-ctx.Done():
-		return nil, fault.Errorf(fault.Unavailable, "too many calls are waiting for the verification of their token").WithHint("try again")
+		return nil, fault.Errorf(fault.Unavailable, "too many calls are waiting for the verification of their token").
+			WithHint("try again")
 	}
 
 	if known, ok := session.logins.Load(token); ok {
 		return known.(*login), nil
 	}
 	if session.count == maxLogins {
-		err := fault.Errorf(fault.Unavailable, "the connection has used %d tokens, which is the limit", maxLogins).WithHint("connect again")
+		err := fault.Errorf(fault.Unavailable, "the connection has used %d tokens, which is the limit", maxLogins).
+			WithHint("connect again")
 		session.conn.End(err)
 		return nil, err
 	}
@@ -109,7 +113,8 @@ func (s *Server) logIn(ctx context.Context, session *session, token string) (*lo
 func (s *Server) verify(ctx context.Context, token string) (*login, error) {
 	node, err := s.cfg.Dial(ctx, token)
 	if fault.IsCode(err, fault.InvalidArgument) && s.cfg.Tokens { // it is not even well-formed
-		err = fault.Errorf(fault.Unauthenticated, "%s", fault.FromError(err).Message).WithHint("tarn token create NAME prints a token")
+		err = fault.Errorf(fault.Unauthenticated, "%s", fault.FromError(err).Message).
+			WithHint("tarn token create NAME prints a token")
 	}
 	if err != nil {
 		return nil, err

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/client"
 )
 
-// handle is a prepared statement's whole state. The client holds it as the opaque Flight SQL handle, so the server stays
-// stateless.
+// handle is a prepared statement's whole state. The client holds it as the opaque Flight SQL handle, so the server
+// stays stateless.
 type handle struct {
 	wire.Statement        // with the latest parameter values
 	Transaction    []byte `json:"transaction,omitempty"` // in which it was prepared
@@ -26,14 +26,17 @@ func (h handle) bytes() []byte {
 
 func parseHandle(b []byte) (h handle, err error) {
 	if err := json.Unmarshal(b, &h); err != nil {
-		return h, fault.Errorf(fault.InvalidArgument, "the handle of the prepared statement is not valid: %w", err).WithHint("prepare the statement again")
+		return h, fault.Errorf(fault.InvalidArgument, "the handle of the prepared statement is not valid: %w", err).
+			WithHint("prepare the statement again")
 	}
 	return h, nil
 }
 
 // CreatePreparedStatement returns a handle with the statement's text. The columns of a statement with
 // parameters are unknown until it has values.
-func (s *service) CreatePreparedStatement(ctx context.Context, req flightsql.ActionCreatePreparedStatementRequest) (r flightsql.ActionCreatePreparedStatementResult, err error) {
+func (s *service) CreatePreparedStatement(
+	ctx context.Context, req flightsql.ActionCreatePreparedStatementRequest,
+) (r flightsql.ActionCreatePreparedStatementResult, err error) {
 	ctx = within(ctx, req.GetTransactionId())
 	r.Handle = handle{Statement: wire.Statement{SQL: req.GetQuery()}, Transaction: req.GetTransactionId()}.bytes()
 	outline, err := outlineOf(req.GetQuery())
@@ -50,7 +53,9 @@ func (s *service) ClosePreparedStatement(context.Context, flightsql.ActionCloseP
 }
 
 // GetFlightInfoPreparedStatement returns a ticket for a prepared statement.
-func (s *service) GetFlightInfoPreparedStatement(ctx context.Context, q flightsql.PreparedStatementQuery, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
+func (s *service) GetFlightInfoPreparedStatement(
+	ctx context.Context, q flightsql.PreparedStatementQuery, d *flight.FlightDescriptor,
+) (*flight.FlightInfo, error) {
 	h, err := parseHandle(q.GetPreparedStatementHandle())
 	if err != nil {
 		return nil, err
@@ -59,7 +64,9 @@ func (s *service) GetFlightInfoPreparedStatement(ctx context.Context, q flightsq
 }
 
 // GetSchemaPreparedStatement returns the columns of a prepared statement.
-func (s *service) GetSchemaPreparedStatement(ctx context.Context, q flightsql.PreparedStatementQuery, _ *flight.FlightDescriptor) (*flight.SchemaResult, error) {
+func (s *service) GetSchemaPreparedStatement(
+	ctx context.Context, q flightsql.PreparedStatementQuery, _ *flight.FlightDescriptor,
+) (*flight.SchemaResult, error) {
 	found, err := s.schemaOfPrepared(ctx, q)
 	if err != nil {
 		return nil, err
@@ -76,7 +83,9 @@ func (s *service) schemaOfPrepared(ctx context.Context, q flightsql.PreparedStat
 }
 
 // DoGetPreparedStatement runs a prepared statement.
-func (s *service) DoGetPreparedStatement(ctx context.Context, q flightsql.PreparedStatementQuery) (*arrow.Schema, <-chan flight.StreamChunk, error) {
+func (s *service) DoGetPreparedStatement(
+	ctx context.Context, q flightsql.PreparedStatementQuery,
+) (*arrow.Schema, <-chan flight.StreamChunk, error) {
 	h, err := parseHandle(q.GetPreparedStatementHandle())
 	if err != nil {
 		return nil, nil, err
@@ -85,7 +94,9 @@ func (s *service) DoGetPreparedStatement(ctx context.Context, q flightsql.Prepar
 }
 
 // DoPutPreparedStatementQuery binds the client's parameter values, and returns an updated handle.
-func (s *service) DoPutPreparedStatementQuery(ctx context.Context, q flightsql.PreparedStatementQuery, values flight.MessageReader, _ flight.MetadataWriter) ([]byte, error) {
+func (s *service) DoPutPreparedStatementQuery(
+	ctx context.Context, q flightsql.PreparedStatementQuery, values flight.MessageReader, _ flight.MetadataWriter,
+) ([]byte, error) {
 	next, err := parseHandle(q.GetPreparedStatementHandle())
 	if err != nil {
 		return nil, err
@@ -93,7 +104,8 @@ func (s *service) DoPutPreparedStatementQuery(ctx context.Context, q flightsql.P
 	next.Parameters = nil
 	err = eachRow(ctx, values, func(row wire.Parameters) error {
 		if next.Parameters != nil {
-			return fault.Errorf(fault.Unsupported, "a query cannot be bound to several rows of parameters").WithHint("run it once for each row")
+			return fault.Errorf(fault.Unsupported, "a query cannot be bound to several rows of parameters").
+				WithHint("run it once for each row")
 		}
 		next.Parameters = row
 		return nil
@@ -101,9 +113,11 @@ func (s *service) DoPutPreparedStatementQuery(ctx context.Context, q flightsql.P
 	return next.bytes(), err
 }
 
-// DoPutPreparedStatementUpdate runs a statement for each row of values, or once if there are none. It returns how many rows were
-// written. Several rows run in one transaction, so that an error changes nothing.
-func (s *service) DoPutPreparedStatementUpdate(ctx context.Context, u flightsql.PreparedStatementUpdate, values flight.MessageReader) (int64, error) {
+// DoPutPreparedStatementUpdate runs a statement for each row of values, or once if there are none. It returns how many
+// rows were written. Several rows run in one transaction, so that an error changes nothing.
+func (s *service) DoPutPreparedStatementUpdate(
+	ctx context.Context, u flightsql.PreparedStatementUpdate, values flight.MessageReader,
+) (int64, error) {
 	h, err := parseHandle(u.GetPreparedStatementHandle())
 	if err != nil {
 		return 0, err

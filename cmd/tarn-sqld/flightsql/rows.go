@@ -65,7 +65,9 @@ func (c *counting) withRows(stream grpc.ServerStream, call func(grpc.ServerStrea
 // DoGet implements flight.FlightServer.
 func (c *counting) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServer) error {
 	return c.withRows(stream, func(stream grpc.ServerStream) error {
-		return c.FlightServer.DoGet(t, &grpc.GenericServerStream[flight.Ticket, flight.FlightData]{ServerStream: stream})
+		return c.FlightServer.DoGet(
+			t, &grpc.GenericServerStream[flight.Ticket, flight.FlightData]{ServerStream: stream},
+		)
 	})
 }
 
@@ -114,7 +116,8 @@ func batchesOf(ctx context.Context, rows flight.MessageReader) iter.Seq2[arrow.R
 func validate(batch arrow.RecordBatch) error {
 	for i, column := range batch.Columns() {
 		if int64(column.Len()) != batch.NumRows() {
-			return fault.Errorf(fault.BadInput, "column %q has %d values in a batch of %d rows", batch.ColumnName(i), column.Len(), batch.NumRows())
+			return fault.Errorf(fault.BadInput, "column %q has %d values in a batch of %d rows",
+				batch.ColumnName(i), column.Len(), batch.NumRows())
 		}
 		if err := schema.Validate(column); err != nil {
 			return fault.Errorf(fault.BadInput, "column %q is not valid: %w", batch.ColumnName(i), err)

@@ -3,8 +3,8 @@
 //	s := flightsql.New(flightsql.Config{Dial: dial, Version: "v1.2.3"})
 //	err := s.Serve(listener)
 //
-// Nodes answer the statements; see docs/guides/sql-clients.md. The server keeps no statements: the handle of a prepared statement
-// carries its text and bound parameters.
+// Nodes answer the statements; see docs/guides/sql-clients.md. The server keeps no statements: the handle of a prepared
+// statement carries its text and bound parameters.
 //
 // The protocol: https://arrow.apache.org/docs/format/FlightSql.html
 package flightsql
@@ -68,17 +68,22 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{cfg: cfg, port: share.NewPort(connections), unverified: share.NewAnonymous(connections.Anonymous)}
 	messages := receive.New(2*maxMessage, maxMessage, budget.Flag)
 	opts := []grpc.ServerOption{
-		grpc.StatsHandler(sessions{s.port}), grpc.ConnectionTimeout(prefaceTime), grpc.MaxHeaderListSize(maxHeaderBytes), grpc.MaxConcurrentStreams(maxStreams),
+		grpc.StatsHandler(sessions{s.port}), grpc.ConnectionTimeout(prefaceTime),
+		grpc.MaxHeaderListSize(maxHeaderBytes), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.InitialWindowSize(receive.CallBytes), grpc.InitialConnWindowSize(wire.PutAhead),
 		private.GRPC(func(_ string, _ net.Addr, reason error) error { return plain(reason) }),
 		grpc.ForceServerCodecV2(wire.Codec()), grpc.UnaryInterceptor(s.reserveUnary),
-		grpc.ChainStreamInterceptor(s.guardStream, messages.Interceptor(gen.FlightService_ServiceDesc.ServiceName), s.reserveStream),
+		grpc.ChainStreamInterceptor(
+			s.guardStream, messages.Interceptor(gen.FlightService_ServiceDesc.ServiceName), s.reserveStream,
+		),
 	}
 	if cfg.TLS != nil {
 		opts = append(opts, grpc.Creds(credentials.NewTLS(cfg.TLS)))
 	}
 	s.calls = grpc.NewServer(opts...)
-	s.calls.RegisterService(s.guardMethods(messages.Service(gen.FlightService_ServiceDesc)), &counting{flightsql.NewFlightServer(answers), answers, messages, cfg.Memory})
+	s.calls.RegisterService(s.guardMethods(messages.Service(gen.FlightService_ServiceDesc)), &counting{
+		flightsql.NewFlightServer(answers), answers, messages, cfg.Memory,
+	})
 	return s, nil
 }
 

@@ -44,7 +44,8 @@ func TestTokens(t *testing.T) {
 	}
 
 	_, err = c.Client.AuthenticateBasicToken(t.Context(), "ana", "secret")
-	if err == nil || !strings.Contains(err.Error(), "no node today (try: tomorrow)") || strings.Contains(err.Error(), "{") {
+	if err == nil || !strings.Contains(err.Error(), "no node today (try: tomorrow)") ||
+		strings.Contains(err.Error(), "{") {
 		t.Errorf("with a password: %v", err)
 	}
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer other")
@@ -56,7 +57,15 @@ func TestTokens(t *testing.T) {
 
 // TestMatches: patterns are those of LIKE.
 func TestMatches(t *testing.T) {
-	for pattern, want := range map[string]bool{"orders": true, "ord%": true, "%d_rs": true, "order": false, "ORDERS": false, "o.*": false, "": false} {
+	for pattern, want := range map[string]bool{
+		"orders": true,
+		"ord%":   true,
+		"%d_rs":  true,
+		"order":  false,
+		"ORDERS": false,
+		"o.*":    false,
+		"":       false,
+	} {
 		if got := matches(&pattern, "orders"); got != want {
 			t.Errorf("orders LIKE %q: %v; want %v", pattern, got, want)
 		}

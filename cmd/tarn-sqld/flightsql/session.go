@@ -15,8 +15,9 @@ import (
 	"google.golang.org/grpc/stats"
 )
 
-// A Flight SQL session is a gRPC connection, and its settings are the time zone and result_cache. Drivers reconnect silently, so SET
-// also returns the settings as part of a new bearer token, which the ADBC and JDBC drivers send with all later calls.
+// A Flight SQL session is a gRPC connection, and its settings are the time zone and result_cache. Drivers reconnect
+// silently, so SET also returns the settings as part of a new bearer token, which the ADBC and JDBC drivers send with
+// all later calls.
 
 // A bearer token is TOKEN;time-zone=ZONE;result-cache=VALUE after SET. An empty value was never set.
 const (
@@ -80,7 +81,10 @@ func adoptSetting(ctx context.Context, result *client.Result) error {
 	resultCache = cmp.Or(result.ResultCache(), resultCache)
 	sessionOf(ctx).zone.Store(zone)
 	sessionOf(ctx).resultCache.Store(resultCache)
-	return grpc.SetHeader(ctx, metadata.Pairs("authorization", "Bearer "+loginOf(ctx).token+zoneSeparator+zone+cacheSeparator+resultCache))
+	return grpc.SetHeader(
+		ctx,
+		metadata.Pairs("authorization", "Bearer "+loginOf(ctx).token+zoneSeparator+zone+cacheSeparator+resultCache),
+	)
 }
 
 func header(ctx context.Context, name string) string {

@@ -18,7 +18,9 @@ import (
 )
 
 // GetFlightInfoStatement returns a ticket for a statement's result.
-func (s *service) GetFlightInfoStatement(ctx context.Context, q flightsql.StatementQuery, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
+func (s *service) GetFlightInfoStatement(
+	ctx context.Context, q flightsql.StatementQuery, d *flight.FlightDescriptor,
+) (*flight.FlightInfo, error) {
 	return s.start(ctx, wire.Statement{SQL: q.GetQuery()}, q.GetTransactionId(), d)
 }
 
@@ -31,9 +33,11 @@ type ticket struct {
 
 var countSchema = arrow.NewSchema([]arrow.Field{{Name: "count", Type: arrow.PrimitiveTypes.Int64}}, nil)
 
-// start returns a ticket for a statement's result. A write or SET runs immediately, because clients that ignore its result may never
-// redeem the ticket, or may cancel it. A write with RETURNING is deferred like a query.
-func (s *service) start(ctx context.Context, statement wire.Statement, transaction []byte, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
+// start returns a ticket for a statement's result. A write or SET runs immediately, because clients that ignore its
+// result may never redeem the ticket, or may cancel it. A write with RETURNING is deferred like a query.
+func (s *service) start(
+	ctx context.Context, statement wire.Statement, transaction []byte, d *flight.FlightDescriptor,
+) (*flight.FlightInfo, error) {
 	ctx = within(ctx, transaction)
 	t := ticket{Query: statement, Transaction: transaction}
 	found := countSchema
@@ -75,13 +79,17 @@ func outlineOf(text string) (syntax.Statement, error) {
 // checkLength rejects a statement before it is scanned, because its tokens may need 40 times its size.
 func checkLength(text string) error {
 	if len(text) > sql.MaxBytes {
-		return fault.Errorf(fault.LimitExceeded, "the query is %d bytes long; the limit is %d", len(text), sql.MaxBytes).WithHint("send values as parameters")
+		return fault.Errorf(fault.LimitExceeded, "the query is %d bytes long; the limit is %d",
+			len(text), sql.MaxBytes).
+			WithHint("send values as parameters")
 	}
 	return nil
 }
 
 // GetSchemaStatement returns a statement's columns without running it.
-func (s *service) GetSchemaStatement(ctx context.Context, q flightsql.StatementQuery, _ *flight.FlightDescriptor) (*flight.SchemaResult, error) {
+func (s *service) GetSchemaStatement(
+	ctx context.Context, q flightsql.StatementQuery, _ *flight.FlightDescriptor,
+) (*flight.SchemaResult, error) {
 	found, err := s.schemaOf(within(ctx, q.GetTransactionId()), wire.Statement{SQL: q.GetQuery()})
 	if err != nil {
 		return nil, err
@@ -90,10 +98,13 @@ func (s *service) GetSchemaStatement(ctx context.Context, q flightsql.StatementQ
 }
 
 // DoGetStatement returns the result that a ticket is for.
-func (s *service) DoGetStatement(ctx context.Context, q flightsql.StatementQueryTicket) (*arrow.Schema, <-chan flight.StreamChunk, error) {
+func (s *service) DoGetStatement(
+	ctx context.Context, q flightsql.StatementQueryTicket,
+) (*arrow.Schema, <-chan flight.StreamChunk, error) {
 	var t ticket
 	if err := json.Unmarshal(q.GetStatementHandle(), &t); err != nil {
-		return nil, nil, fault.Errorf(fault.InvalidArgument, "the ticket is not valid: %w", err).WithHint("get one with GetFlightInfo")
+		return nil, nil, fault.Errorf(fault.InvalidArgument, "the ticket is not valid: %w", err).
+			WithHint("get one with GetFlightInfo")
 	}
 	if t.Count != nil {
 		return s.list(countSchema, [][]any{{*t.Count}})

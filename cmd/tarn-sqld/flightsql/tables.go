@@ -25,7 +25,8 @@ const (
 	view      = "VIEW"
 )
 
-// GetFlightInfoCatalogs returns a ticket for the catalog list. As for all metadata calls, the ticket is the request itself.
+// GetFlightInfoCatalogs returns a ticket for the catalog list. As for all metadata calls, the ticket is the request
+// itself.
 func (s *service) GetFlightInfoCatalogs(_ context.Context, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
 	return s.info(schema_ref.Catalogs, d, d.GetCmd()), nil
 }
@@ -46,12 +47,16 @@ func (s *service) DoGetTableTypes(context.Context) (*arrow.Schema, <-chan flight
 }
 
 // GetFlightInfoSchemas returns a ticket for the schemas.
-func (s *service) GetFlightInfoSchemas(_ context.Context, _ flightsql.GetDBSchemas, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
+func (s *service) GetFlightInfoSchemas(
+	_ context.Context, _ flightsql.GetDBSchemas, d *flight.FlightDescriptor,
+) (*flight.FlightInfo, error) {
 	return s.info(schema_ref.DBSchemas, d, d.GetCmd()), nil
 }
 
 // DoGetDBSchemas lists the schemas whose names match a pattern.
-func (s *service) DoGetDBSchemas(ctx context.Context, req flightsql.GetDBSchemas) (*arrow.Schema, <-chan flight.StreamChunk, error) {
+func (s *service) DoGetDBSchemas(
+	ctx context.Context, req flightsql.GetDBSchemas,
+) (*arrow.Schema, <-chan flight.StreamChunk, error) {
 	all, err := nodeOf(ctx).List(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -67,7 +72,9 @@ func (s *service) DoGetDBSchemas(ctx context.Context, req flightsql.GetDBSchemas
 }
 
 // GetFlightInfoTables returns a ticket for the tables.
-func (s *service) GetFlightInfoTables(_ context.Context, req flightsql.GetTables, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
+func (s *service) GetFlightInfoTables(
+	_ context.Context, req flightsql.GetTables, d *flight.FlightDescriptor,
+) (*flight.FlightInfo, error) {
 	return s.info(tablesSchema(req), d, d.GetCmd()), nil
 }
 
@@ -79,7 +86,9 @@ func tablesSchema(req flightsql.GetTables) *arrow.Schema {
 }
 
 // DoGetTables lists tables and views, with their columns if the client asks for them.
-func (s *service) DoGetTables(ctx context.Context, req flightsql.GetTables) (*arrow.Schema, <-chan flight.StreamChunk, error) {
+func (s *service) DoGetTables(
+	ctx context.Context, req flightsql.GetTables,
+) (*arrow.Schema, <-chan flight.StreamChunk, error) {
 	node := nodeOf(ctx)
 	all, err := node.List(ctx)
 	if err != nil {
@@ -94,7 +103,8 @@ func (s *service) DoGetTables(ctx context.Context, req flightsql.GetTables) (*ar
 		}
 		in, name := wire.SplitName(t.Name)
 		in = cmp.Or(in, wire.DefaultSchema)
-		if !inCatalog(req.GetCatalog()) || !matches(req.GetDBSchemaFilterPattern(), in) || !matches(req.GetTableNameFilterPattern(), name) ||
+		if !inCatalog(req.GetCatalog()) || !matches(req.GetDBSchemaFilterPattern(), in) ||
+			!matches(req.GetTableNameFilterPattern(), name) ||
 			(len(req.GetTableTypes()) > 0 && !slices.Contains(req.GetTableTypes(), kind)) {
 			continue
 		}
@@ -145,7 +155,9 @@ func matches(pattern *string, name string) bool {
 	if len(*pattern)-strings.Count(*pattern, "%") > len(name) { // a long pattern would need much memory
 		return false
 	}
-	text := strings.NewReplacer("%", ".*", "_", ".").Replace(regexp.QuoteMeta(wildcards.ReplaceAllString(*pattern, "%")))
+	text := strings.NewReplacer("%", ".*", "_", ".").Replace(regexp.QuoteMeta(
+		wildcards.ReplaceAllString(*pattern, "%"),
+	))
 	return regexp.MustCompile("(?s)^" + text + "$").MatchString(name)
 }
 

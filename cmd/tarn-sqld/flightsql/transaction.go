@@ -32,8 +32,8 @@ func (s *service) EndTransaction(ctx context.Context, req flightsql.ActionEndTra
 	return tx.Rollback(ctx)
 }
 
-// ingestTransaction returns the id of the transaction that an ingest belongs to, if any. The ADBC driver omits the id from this
-// command alone, but it has at most one transaction on a connection.
+// ingestTransaction returns the id of the transaction that an ingest belongs to, if any. The ADBC driver omits the id
+// from this command alone, but it has at most one transaction on a connection.
 func ingestTransaction(ctx context.Context, req flightsql.StatementIngest) []byte {
 	if id := req.GetTransactionId(); len(id) > 0 || !strings.Contains(header(ctx, "user-agent"), "ADBC") {
 		return id

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Extract returns a part of a valid document as it is written, or "" if there is none. The selector is JSON, too: a key or an
-// index for the operator ->, and an array of strings for #>.
+// Extract returns a part of a valid document as it is written, or "" if there is none. The selector is JSON, too: a key
+// or an index for the operator ->, and an array of strings for #>.
 func Extract(document, selector string) string {
 	document = strings.Trim(document, space)
 	switch {

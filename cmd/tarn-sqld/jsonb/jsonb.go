@@ -1,5 +1,5 @@
-// Package jsonb implements PostgreSQL's operators on the text of JSON documents. Unlike DuckDB's, they keep all digits of numbers,
-// and the last of duplicate keys.
+// Package jsonb implements PostgreSQL's operators on the text of JSON documents. Unlike DuckDB's, they keep all digits
+// of numbers, and the last of duplicate keys.
 //
 //	text, err := jsonb.Normalize(`{"b":1.50,"a":1e2}`) // {"a": 100, "b": 1.50}
 package jsonb
@@ -77,7 +77,8 @@ func separate(dst []byte, i int) []byte {
 func compareKeys(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) }
 
 var escapes = func() *strings.Replacer {
-	pairs := []string{`"`, `\"`, `\`, `\\`, "\b", `\b`, "\f", `\f`, "\n", `\n`, "\r", `\r`, "\t", `\t`} // earlier pairs take precedence
+	// earlier pairs take precedence
+	pairs := []string{`"`, `\"`, `\`, `\\`, "\b", `\b`, "\f", `\f`, "\n", `\n`, "\r", `\r`, "\t", `\t`}
 	for c := range ' ' {
 		pairs = append(pairs, string(c), fmt.Sprintf(`\u%04x`, c))
 	}

@@ -18,9 +18,11 @@ func (e *Engine) ViewColumns(ctx context.Context, all wire.TableList) (columns m
 	return columns, err
 }
 
-// addViewColumns adds the schemas of views to columns. It stops at a view that cannot be read, because the error has aborted DuckDB's
-// transaction, and returns the views after it.
-func (e *Engine) addViewColumns(ctx context.Context, all wire.TableList, views []wire.TableInfo, columns map[string]*arrow.Schema) ([]wire.TableInfo, error) {
+// addViewColumns adds the schemas of views to columns. It stops at a view that cannot be read, because the error has
+// aborted DuckDB's transaction, and returns the views after it.
+func (e *Engine) addViewColumns(
+	ctx context.Context, all wire.TableList, views []wire.TableInfo, columns map[string]*arrow.Schema,
+) ([]wire.TableInfo, error) {
 	a := &Answer{cancel: func() {}}
 	defer a.Close()
 	if err := e.connect(ctx, a, wire.Forward("SELECT 1"), false); err != nil {

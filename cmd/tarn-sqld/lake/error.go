@@ -42,8 +42,10 @@ func faultOf(err error) error {
 	if other := otherFunction(e.Message); other != nil {
 		return other
 	}
-	if strings.Contains(e.Message, "read-only crypto module") { // it encrypts only with OpenSSL, which is in the extension httpfs
-		return fault.Errorf(fault.LimitExceeded, "the query exceeds the memory of tarn-sqld and cannot spill, because the lake is encrypted and DuckDB cannot encrypt spill files").
+	if strings.Contains(e.Message, "read-only crypto module") {
+		// it encrypts only with OpenSSL, which is in the extension httpfs
+		return fault.Errorf(fault.LimitExceeded, "the query exceeds the memory of tarn-sqld and cannot spill, "+
+			"because the lake is encrypted and DuckDB cannot encrypt spill files").
 			WithHint("start the node with --encrypted-temp-dir DIR on encrypted storage, or raise --sqld-memory")
 	}
 	if strings.Contains(e.Message, "locking clause") {
@@ -67,7 +69,13 @@ func faultOf(err error) error {
 // isOverflow reports whether a conversion error is about a number or a time that does not fit, and not about a string.
 func isOverflow(reason string) bool {
 	startsWith := func(prefix string) bool { return strings.HasPrefix(reason, prefix) }
-	return slices.ContainsFunc([]string{"Type ", "Casting value", "Could not cast value", "Failed to cast decimal", "Could not convert Timestamp", "Epoch seconds"}, startsWith)
+	return slices.ContainsFunc(
+		[]string{
+			"Type ", "Casting value", "Could not cast value", "Failed to cast decimal", "Could not convert Timestamp",
+			"Epoch seconds",
+		},
+		startsWith,
+	)
 }
 
 // stateOf returns the SQLSTATE of a DuckDB error, or "". DuckDB's error kinds are too coarse for that.
@@ -96,16 +104,18 @@ func stateOf(e *duck.Error) fault.State {
 //	LINE 1: SELECT contry FROM orders
 //	               ^
 //
-// or, with the name or alias of a table: Table "orders" does not have a column named "contry". If it is a table of the lake or
-// a subquery, the message begins with Values list "o".
+// or, with the name or alias of a table: Table "orders" does not have a column named "contry". If it is a table of the
+// lake or a subquery, the message begins with Values list "o".
 var (
-	noColumn   = regexp.MustCompile(`^(?:[\w ]+ "(.*)" does not have a column named|Referenced column) "(.*?)"(?: not found|\s|$)`)
+	noColumn = regexp.MustCompile(
+		`^(?:[\w ]+ "(.*)" does not have a column named|Referenced column) "(.*?)"(?: not found|\s|$)`,
+	)
 	candidates = regexp.MustCompile(`(?m)^Candidate bindings:.*$`)
 	quotedName = regexp.MustCompile(`"([^"]*)"`)
 )
 
-// missingColumn rewrites DuckDB's missing-column message as the node's own error, keeping the position in the statement. It
-// returns nil for other messages.
+// missingColumn rewrites DuckDB's missing-column message as the node's own error, keeping the position in the
+// statement. It returns nil for other messages.
 func missingColumn(message string) error {
 	found := noColumn.FindStringSubmatch(message)
 	if found == nil {
@@ -149,15 +159,17 @@ var (
 	typeNames  = strings.NewReplacer("STRING_LITERAL", "VARCHAR", "INTEGER_LITERAL", "INTEGER")
 )
 
-// textArgument returns the error for a function that does not accept strings, such as sum over numbers that were loaded as
-// text. It returns nil for other messages.
+// textArgument returns the error for a function that does not accept strings, such as sum over numbers that were loaded
+// as text. It returns nil for other messages.
 func textArgument(message string) error {
 	found := noFunction.FindStringSubmatch(message)
 	if found == nil || !slices.Contains(strings.Split(found[2], ", "), "VARCHAR") {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "there is no %s(%s)%s", found[1], typeNames.Replace(found[2]), placeOf(message)).
-		WithHint("%s", `convert the text: CAST(replace(x, ',', '') AS DECIMAL(18, 2)) for 1,234.50, strptime(x, '%d.%m.%Y') for 31.12.2024`)
+	return fault.Errorf(fault.InvalidArgument, "there is no %s(%s)%s",
+		found[1], typeNames.Replace(found[2]), placeOf(message)).
+		WithHint("%s", `convert the text: CAST(replace(x, ',', '') AS DECIMAL(18, 2)) for 1,234.50, strptime(x, `+
+			`'%d.%m.%Y') for 31.12.2024`)
 }
 
 // missingFunction extracts the name from DuckDB's unknown-function error.
@@ -182,14 +194,15 @@ var functions = map[string]string{
 	"to_number":   "CAST(x AS DECIMAL(18, 2))",
 }
 
-// otherFunction returns the error for a function that has another name in DuckDB, or nil if the message is about something
-// else.
+// otherFunction returns the error for a function that has another name in DuckDB, or nil if the message is about
+// something else.
 func otherFunction(message string) error {
 	found := missingFunction.FindStringSubmatch(message)
 	if found == nil || functions[strings.ToLower(found[1])] == "" {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "there is no function %s%s", found[1], placeOf(message)).WithHint("%s", functions[strings.ToLower(found[1])])
+	return fault.Errorf(fault.InvalidArgument, "there is no function %s%s", found[1], placeOf(message)).
+		WithHint("%s", functions[strings.ToLower(found[1])])
 }
 
 // IsFatal reports whether an error has left DuckDB unusable.
@@ -215,7 +228,8 @@ func missingTable(err error) (name string, ok bool) {
 	if found == nil {
 		return "", false
 	}
-	return wire.JoinName(found[2], strings.TrimPrefix(found[1], found[2]+".")), true // the name may have the schema, too
+	// the name may have the schema, too
+	return wire.JoinName(found[2], strings.TrimPrefix(found[1], found[2]+".")), true
 }
 
 // missing replaces DuckDB's unknown-table error for a statement with Tarn's, which suggests similar names.
@@ -232,9 +246,11 @@ func (r *relations) missing(ctx context.Context, err error, w *rewrite) error {
 	case !exists:
 		return noSuchTable(name, names)
 	case slices.ContainsFunc(w.original.Tables(), isWritten):
-		return fault.Errorf(fault.TableNotFound, "table %q has an unknown database qualifier", name).WithHint("remove the qualifier: FROM %s", name)
+		return fault.Errorf(fault.TableNotFound, "table %q has an unknown database qualifier", name).
+			WithHint("remove the qualifier: FROM %s", name)
 	}
-	return fault.Errorf(fault.Unsupported, "table %q cannot be named by an expression or a parameter", name).WithHint("write its name: FROM %s", name)
+	return fault.Errorf(fault.Unsupported, "table %q cannot be named by an expression or a parameter", name).
+		WithHint("write its name: FROM %s", name)
 }
 
 // allNames lists the names of all tables and views, for an error message.
@@ -244,7 +260,8 @@ func (r *relations) allNames(ctx context.Context) []string {
 }
 
 func noSuchTable(name string, names []string) *fault.Error {
-	return fault.Errorf(fault.TableNotFound, "table %q does not exist%s", name, fault.DidYouMean(name, names)).WithHint("tarn table list")
+	return fault.Errorf(fault.TableNotFound, "table %q does not exist%s", name, fault.DidYouMean(name, names)).
+		WithHint("tarn table list")
 }
 
 func namesOf(all []wire.TableInfo) (names []string) {

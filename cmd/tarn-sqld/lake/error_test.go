@@ -48,7 +48,8 @@ func TestMissingColumn(t *testing.T) {
 func TestTextArgument(t *testing.T) {
 	const (
 		before = "No function matches the given name and argument types '"
-		after  = "'. You might need to add explicit type casts.\n\tCandidate functions:\n\tsum(DECIMAL) -> DECIMAL\n\n\nLINE 1: SELECT"
+		after  = "'. You might need to add explicit type casts.\n\tCandidate functions:\n\tsum(DECIMAL) -> DECIMAL\n" +
+			"\n\nLINE 1: SELECT"
 	)
 	for call, want := range map[string]string{
 		"sum(VARCHAR)":                        "there is no sum(VARCHAR)\nLINE 1: SELECT",

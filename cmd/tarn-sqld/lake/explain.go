@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 )
 
-// describe returns the EXPLAIN text that shows the fragments, and each table's scan on the nodes with its pushed-down filter.
-// notes say why DuckDB joins tables, and inOrder that joins keep their written order.
+// describe returns the EXPLAIN text that shows the fragments, and each table's scan on the nodes with its pushed-down
+// filter. notes say why DuckDB joins tables, and inOrder that joins keep their written order.
 func describe(tables map[int64]*table, notes []string, inOrder bool) string {
 	var lines []string
 	for _, t := range tables {

@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// fetchTables describes the tables and views that a statement reads, from one catalog state. It lists all tables only if the
-// statement or one of its views does.
+// fetchTables describes the tables and views that a statement reads, from one catalog state. It lists all tables only
+// if the statement or one of its views does.
 func (e *Engine) fetchTables(ctx context.Context, s wire.Forwarded) (wire.TableList, error) {
 	statements := syntax.Split(s.SQL)
 	if s.View != nil {
@@ -20,7 +20,9 @@ func (e *Engine) fetchTables(ctx context.Context, s wire.Forwarded) (wire.TableL
 	}
 
 	list, err := e.node.Find(ctx, tableNames(statements)...)
-	if slices.ContainsFunc(list.Views, func(v wire.TableInfo) bool { return e.needsAllTables(syntax.First(v.View.Query)) }) {
+	if slices.ContainsFunc(list.Views, func(v wire.TableInfo) bool {
+		return e.needsAllTables(syntax.First(v.View.Query))
+	}) {
 		return e.node.List(ctx)
 	}
 	return list, err

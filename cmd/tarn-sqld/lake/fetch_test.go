@@ -35,14 +35,17 @@ func TestQueryStartsAgainAfterAReplacement(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	for _, statement := range []string{"CREATE TABLE t (x BIGINT)", "INSERT INTO t VALUES (1)", "CREATE MATERIALIZED VIEW v AS SELECT x FROM t"} {
+	for _, statement := range []string{
+		"CREATE TABLE t (x BIGINT)", "INSERT INTO t VALUES (1)", "CREATE MATERIALIZED VIEW v AS SELECT x FROM t",
+	} {
 		if _, err := c.SQL(t.Context(), statement); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	query := wire.Forwarded{Statement: wire.Statement{SQL: "SELECT sum(x) OVER () FROM v"}}
-	answer, err := New(db, c).With(&afterFetch{c, "CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT x + 1 AS x FROM t"}).Query(t.Context(), query)
+	answer, err := New(db, c).With(&afterFetch{c, "CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT x + 1 AS x FROM t"}).
+		Query(t.Context(), query)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,12 +15,13 @@ import (
 // assumedRowBytes converts the size of files to the row count by which DuckDB orders joins.
 const assumedRowBytes = 50
 
-// addFiles registers the files that match a URL, and returns the name of their relation. The node reads them, because this process has
-// neither credentials nor a network.
+// addFiles registers the files that match a URL, and returns the name of their relation. The node reads them, because
+// this process has neither credentials nor a network.
 func (r *relations) addFiles(ctx context.Context, ref reference) (string, error) {
 	url := ref.info.Name
 	if ref.TimeTravel != nil {
-		return "", fault.Errorf(fault.Unsupported, "files have no versions to select").WithHint("remove the time travel clause")
+		return "", fault.Errorf(fault.Unsupported, "files have no versions to select").
+			WithHint("remove the time travel clause")
 	}
 	if r.names[url] != "" {
 		return r.names[url], nil
@@ -40,8 +41,11 @@ func (r *relations) addFiles(ctx context.Context, ref reference) (string, error)
 	return r.names[url], err
 }
 
-// scanFiles yields columns of files. The node infers their types again, so they may differ from those that DuckDB expects.
-func (e *Engine) scanFiles(ctx context.Context, info wire.TableInfo, columns []int) iter.Seq2[arrow.RecordBatch, error] {
+// scanFiles yields columns of files. The node infers their types again, so they may differ from those that DuckDB
+// expects.
+func (e *Engine) scanFiles(
+	ctx context.Context, info wire.TableInfo, columns []int,
+) iter.Seq2[arrow.RecordBatch, error] {
 	if len(columns) == 0 {
 		return project(e.scanFiles(ctx, info, []int{0}), nil)
 	}
@@ -55,7 +59,11 @@ func (e *Engine) scanFiles(ctx context.Context, info wire.TableInfo, columns []i
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range e.node.Scan(ctx, q) {
 			if err == nil && !slices.EqualFunc(columns, batch.Schema().Fields(), hasType) {
-				yield(nil, fault.Errorf(fault.Conflict, "the columns of %s have changed during the query", info.Name).WithHint("run it again"))
+				yield(
+					nil,
+					fault.Errorf(fault.Conflict, "the columns of %s have changed during the query", info.Name).
+						WithHint("run it again"),
+				)
 				return
 			}
 			if !yield(batch, err) {

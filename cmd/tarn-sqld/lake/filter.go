@@ -13,11 +13,12 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// Filter pushdown. In DuckDB's plan, conditions on a single table sit directly above its scan. Pushing them to the nodes
-// reduces the rows sent. DuckDB evaluates them again, so it is safe to omit parts that Tarn does not support.
+// Filter pushdown. In DuckDB's plan, conditions on a single table sit directly above its scan. Pushing them to the
+// nodes reduces the rows sent. DuckDB evaluates them again, so it is safe to omit parts that Tarn does not support.
 
-// filters returns the conjuncts to push down, by table number. tables gives the column names of each table, with "" for columns
-// that cannot be filtered. A table that the plan reads more than once gets no filter, because each scan needs different rows.
+// filters returns the conjuncts to push down, by table number. tables gives the column names of each table, with "" for
+// columns that cannot be filtered. A table that the plan reads more than once gets no filter, because each scan needs
+// different rows.
 func filters(plans []planNode, tables map[int64][]string) map[int64][]*expr.Expr {
 	f := &finder{tables: tables, found: map[int64][]*expr.Expr{}, reads: map[int64]int{}}
 	for i := range plans {
@@ -101,7 +102,8 @@ func (c *condition) translate(e *planExpr) *expr.Expr {
 	return nil
 }
 
-// search translates has_token, LIKE, contains, prefix and suffix. DuckDB rewrites LIKE '%green%' as contains(name, 'green').
+// search translates has_token, LIKE, contains, prefix and suffix. DuckDB rewrites LIKE '%green%' as contains(name,
+// 'green').
 func (c *condition) search(e *planExpr) *expr.Expr {
 	column := c.column(&e.Children[0])
 	value := literalOf(&e.Children[1], planType{ID: "VARCHAR"})
@@ -123,7 +125,8 @@ func (c *condition) search(e *planExpr) *expr.Expr {
 	default:
 		return nil
 	}
-	return expr.New(expr.Like, column, expr.Str(strings.ReplaceAll(text, `\`, "_"))) // a wildcard also matches itself, so nothing needs an escape
+	// a wildcard also matches itself, so nothing needs an escape
+	return expr.New(expr.Like, column, expr.Str(strings.ReplaceAll(text, `\`, "_")))
 }
 
 func comparesColumns(e *expr.Expr) bool {
@@ -189,12 +192,13 @@ func (c *condition) compare(op expr.Op, column, value *planExpr) *expr.Expr {
 	return expr.New(op, left, right)
 }
 
-// compareLocal translates the comparison of a date or local timestamp with an instant, as in ts > now() - INTERVAL 7 DAY. The bound
-// is a day wider, so that it holds in every time zone.
+// compareLocal translates the comparison of a date or local timestamp with an instant, as in ts > now() - INTERVAL 7
+// DAY. The bound is a day wider, so that it holds in every time zone.
 func (c *condition) compareLocal(op expr.Op, column *planExpr, v planValue) *expr.Expr {
 	left := c.column(column)
 	var micros int64
-	if left == nil || !isOne(column.Returns.ID, "DATE", "TIMESTAMP") || v.Type.ID != "TIMESTAMP WITH TIME ZONE" || v.Null || json.Unmarshal(v.Value, &micros) != nil {
+	if left == nil || !isOne(column.Returns.ID, "DATE", "TIMESTAMP") || v.Type.ID != "TIMESTAMP WITH TIME ZONE" ||
+		v.Null || json.Unmarshal(v.Value, &micros) != nil {
 		return nil
 	}
 
@@ -247,8 +251,8 @@ func (c *condition) between(e *planExpr) *expr.Expr {
 	return c.all([]planExpr{lower, upper})
 }
 
-// column translates a DuckDB column reference for pushdown. It returns nil for other expressions and for columns that cannot be
-// filtered.
+// column translates a DuckDB column reference for pushdown. It returns nil for other expressions and for columns that
+// cannot be filtered.
 func (c *condition) column(e *planExpr) *expr.Expr {
 	if e.Class != "BOUND_REF" || e.Index < 0 || e.Index >= len(c.columns) || c.columns[e.Index] == "" {
 		return nil

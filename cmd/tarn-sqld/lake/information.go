@@ -12,8 +12,8 @@ import (
 
 const informationSchema = "information_schema."
 
-// informationView replaces one of DuckDB's information_schema views, which would list all Tarn tables as views in a single
-// schema, without constraints. Its query reads a helper view.
+// informationView replaces one of DuckDB's information_schema views, which would list all Tarn tables as views in a
+// single schema, without constraints. Its query reads a helper view.
 type informationView struct {
 	helper *helperView
 	query  string
@@ -50,9 +50,13 @@ type helperView struct {
 }
 
 var (
-	lakeNames       = &helperView{"lake names", []string{"kind", "query", "comment"}, nameRows}
-	lakeColumns     = &helperView{"lake columns", []string{"column_name", "nullable", "default_sql", "comment"}, columnRows}
-	lakeConstraints = &helperView{"lake constraints", []string{"constraint_name", "kind", "detail", "position"}, constraintRows}
+	lakeNames   = &helperView{"lake names", []string{"kind", "query", "comment"}, nameRows}
+	lakeColumns = &helperView{
+		"lake columns", []string{"column_name", "nullable", "default_sql", "comment"}, columnRows,
+	}
+	lakeConstraints = &helperView{
+		"lake constraints", []string{"constraint_name", "kind", "detail", "position"}, constraintRows,
+	}
 )
 
 func nameRows(info wire.TableInfo) [][]string {
@@ -68,7 +72,9 @@ func columnRows(info wire.TableInfo) (rows [][]string) {
 		return [][]string{{"", "YES", "", ""}}
 	}
 	for _, f := range info.Schema.Fields {
-		rows = append(rows, []string{f.Name, map[bool]string{true: "YES", false: "NO"}[f.Nullable], f.Default.SQL, f.Doc})
+		rows = append(rows, []string{
+			f.Name, map[bool]string{true: "YES", false: "NO"}[f.Nullable], f.Default.SQL, f.Doc,
+		})
 	}
 	return rows
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 )
 
-// Join key pushdown. DuckDB reads the small side of a join first, so its keys are known before the large side is scanned, and
-// the nodes send only rows with a matching key:
+// Join key pushdown. DuckDB reads the small side of a join first, so its keys are known before the large side is
+// scanned, and the nodes send only rows with a matching key:
 //
 //	SELECT sum(l.price) FROM lines l JOIN parts p ON l.part = p.id WHERE p.brand = 'Brand#23'
 //
@@ -19,8 +19,8 @@ type place struct {
 	column int
 }
 
-// matched is a semi-join constraint: a table's row is needed only if its value in column rows also occurs in column keys of
-// another table, or among constants.
+// matched is a semi-join constraint: a table's row is needed only if its value in column rows also occurs in column
+// keys of another table, or among constants.
 type matched struct {
 	rows, keys place
 	nulls      bool // a null matches a null
@@ -37,7 +37,8 @@ type output struct {
 	implies   []matched    // of a mark join's result: the constraints on rows for which it is true
 }
 
-// matches returns the semi-join constraints in a DuckDB plan: which columns can be filtered by another table's join keys.
+// matches returns the semi-join constraints in a DuckDB plan: which columns can be filtered by another table's join
+// keys.
 func matches(plans []planNode) []matched { return joinsIn(plans).found }
 
 // joinsIn analyzes the joins in a DuckDB plan, for join key pushdown and join ordering.
@@ -60,8 +61,8 @@ type matcher struct {
 	delim [][]output       // distinct keys supplied by the enclosing delim joins
 }
 
-// outputs traces a plan operator's output columns back to table columns, and records the joins below it. It returns nil for an
-// unknown operator.
+// outputs traces a plan operator's output columns back to table columns, and records the joins below it. It returns nil
+// for an unknown operator.
 func (f *matcher) outputs(n *planNode) []output {
 	switch n.Type {
 	case "LOGICAL_GET":
@@ -132,7 +133,8 @@ func (f *matcher) unary(n *planNode, below []output) []output {
 }
 
 func (f *matcher) scan(n *planNode) []output {
-	if len(n.Children) > 0 || len(n.Columns) == 0 { // it has unlisted output columns: of its lateral input, or a placeholder
+	if len(n.Children) > 0 || len(n.Columns) == 0 {
+		// it has unlisted output columns: of its lateral input, or a placeholder
 		return nil
 	}
 	columns := make([]output, len(n.Columns))
@@ -165,7 +167,8 @@ func trace(e planExpr, below []output) output {
 		return at(below, e.Index)
 	case e.Class == "BOUND_CONSTANT":
 		return constantOutput([]planExpr{e})
-	case e.Type == "OPERATOR_CAST" && e.Returns.isInteger() && len(e.Children) == 1 && e.Children[0].Returns.isInteger():
+	case e.Type == "OPERATOR_CAST" && e.Returns.isInteger() && len(e.Children) == 1 &&
+		e.Children[0].Returns.isInteger():
 		column := trace(e.Children[0], below)
 		column.nulls = true // by TRY_CAST
 		return column
@@ -173,8 +176,8 @@ func trace(e planExpr, below []output) output {
 	return output{}
 }
 
-// onlyValues marks columns as unusable for join key pushdown, but keeps their source columns. nulls says whether the operator
-// may add nulls.
+// onlyValues marks columns as unusable for join key pushdown, but keeps their source columns. nulls says whether the
+// operator may add nulls.
 func onlyValues(columns []output, nulls bool) []output {
 	if columns == nil {
 		return nil
@@ -194,7 +197,10 @@ func (f *matcher) join(n *planNode) []output {
 	var found []matched
 	for _, c := range n.Conditions {
 		if isOne(c.Comparison, "COMPARE_EQUAL", "COMPARE_NOT_DISTINCT_FROM") {
-			found = append(found, constraints(n.Join, trace(c.Left, left), trace(c.Right, right), c.Comparison != "COMPARE_EQUAL")...)
+			found = append(
+				found,
+				constraints(n.Join, trace(c.Left, left), trace(c.Right, right), c.Comparison != "COMPARE_EQUAL")...,
+			)
 		}
 	}
 	if n.Join != "MARK" {
@@ -227,8 +233,8 @@ func beside(left, right []output) []output {
 	return slices.Concat(left, right)
 }
 
-// sides returns the output columns of a join's two inputs. In a LOGICAL_DELIM_JOIN, one input receives the other's distinct
-// keys.
+// sides returns the output columns of a join's two inputs. In a LOGICAL_DELIM_JOIN, one input receives the other's
+// distinct keys.
 func (f *matcher) sides(n *planNode) (left, right []output) {
 	if n.Type != "LOGICAL_DELIM_JOIN" {
 		return f.outputs(&n.Children[0]), f.outputs(&n.Children[1])
@@ -250,7 +256,8 @@ func (f *matcher) sides(n *planNode) (left, right []output) {
 // constraints returns which sides of a join need only matching rows. nulls is whether null matches null.
 func constraints(join string, left, right output, nulls bool) (found []matched) {
 	add := func(rows place, keys output) {
-		if rows.table != 0 && (keys.values.table != 0 || keys.constants != nil) && rows.table != keys.values.table && !(nulls && keys.nulls) {
+		if rows.table != 0 && (keys.values.table != 0 || keys.constants != nil) && rows.table != keys.values.table &&
+			!(nulls && keys.nulls) {
 			found = append(found, matched{rows, keys.values, nulls, keys.constants})
 		}
 	}

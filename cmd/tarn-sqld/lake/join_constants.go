@@ -6,7 +6,8 @@ import "encoding/json"
 //
 //	MERGE INTO t USING (VALUES (7, 'a'), (9, 'b')) s(id, name) ON t.id = s.id …    scans t with id IN (7, 9)
 
-// constantOutput returns a column with the given values. It is the zero output if any is not a supported constant, or if they are too many.
+// constantOutput returns a column with the given values. It is the zero output if any is not a supported constant, or
+// if they are too many.
 func constantOutput(values []planExpr) (column output) {
 	if len(values) > maxListedKeys {
 		return output{}

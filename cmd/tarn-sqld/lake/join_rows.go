@@ -9,14 +9,14 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 )
 
-// DuckDB orders joins by estimated cardinality. It knows each table's row count, but not the number of distinct values in its
-// columns. So it may begin with a join that has far more rows than its tables:
+// DuckDB orders joins by estimated cardinality. It knows each table's row count, but not the number of distinct values
+// in its columns. So it may begin with a join that has far more rows than its tables:
 //
 //	SELECT … FROM returns r, people a, people b
 //	WHERE r.buyer = a.id AND r.sender = b.id AND a.education = b.education
 //
-// a JOIN b has few distinct keys and billions of rows. In that case the joins keep the order written, which usually starts with
-// the fact table.
+// a JOIN b has few distinct keys and billions of rows. In that case the joins keep the order written, which usually
+// starts with the fact table.
 
 // Thresholds above which a join is too large: an absolute row count, and a multiple of a table's rows.
 const (
@@ -24,8 +24,8 @@ const (
 	manyTimes = 20
 )
 
-// orderJoins makes DuckDB join tables in the order written if its own order contains an oversized join and the written order
-// does not. It reports whether it did so.
+// orderJoins makes DuckDB join tables in the order written if its own order contains an oversized join and the written
+// order does not. It reports whether it did so.
 func (e *Engine) orderJoins(ctx context.Context, conn *duck.Conn, text string, tables map[int64]*table) (inOrder bool) {
 	if len(tables) <= 2 || !e.hasLargeJoin(ctx, conn.Plan(text), tables) {
 		return false
@@ -41,7 +41,8 @@ func (e *Engine) orderJoins(ctx context.Context, conn *duck.Conn, text string, t
 // joinsOnText reports whether a plan joins on strings. Other statements need no second plan for their join order.
 func joinsOnText(plans []planNode) bool {
 	return slices.ContainsFunc(plans, func(n planNode) bool {
-		return joinsOnText(n.Children) || slices.ContainsFunc(n.Conditions, func(c joinCondition) bool { return c.Left.Returns.ID == "VARCHAR" })
+		return joinsOnText(n.Children) ||
+			slices.ContainsFunc(n.Conditions, func(c joinCondition) bool { return c.Left.Returns.ID == "VARCHAR" })
 	})
 }
 
@@ -54,8 +55,8 @@ func hasCrossProduct(plans []planNode) bool {
 	return false
 }
 
-// hasLargeJoin reports whether a plan has an inner join on string columns whose estimated result is far larger than both its
-// tables.
+// hasLargeJoin reports whether a plan has an inner join on string columns whose estimated result is far larger than
+// both its tables.
 func (e *Engine) hasLargeJoin(ctx context.Context, plan string, tables map[int64]*table) bool {
 	for _, pairs := range joinsIn(parsePlan(plan)).pairs {
 		left := tables[pairs[0][0].table]
@@ -82,7 +83,8 @@ func (f *matcher) pair(conditions []joinCondition, left, right []output) {
 			continue // it only removes rows
 		}
 		p := [2]place{at(left, c.Left.Index).values, at(right, c.Right.Index).values}
-		if p[0].table == 0 || p[1].table == 0 || (len(pairs) > 0 && (p[0].table != pairs[0][0].table || p[1].table != pairs[0][1].table)) {
+		if p[0].table == 0 || p[1].table == 0 ||
+			(len(pairs) > 0 && (p[0].table != pairs[0][0].table || p[1].table != pairs[0][1].table)) {
 			return
 		}
 		pairs = append(pairs, p)
@@ -107,6 +109,10 @@ func isText(left *table, pairs [][2]place) bool {
 func (e *Engine) countValues(ctx context.Context, t *table, column int) (values int64) {
 	q := t.query()
 	q.Where = nil
-	values, _ = e.countOf(ctx, q, &expr.Expr{Op: expr.Count, Distinct: true, Args: []*expr.Expr{expr.Col(t.info.Schema.Fields[column].Name)}})
+	values, _ = e.countOf(ctx, q, &expr.Expr{
+		Op:       expr.Count,
+		Distinct: true,
+		Args:     []*expr.Expr{expr.Col(t.info.Schema.Fields[column].Name)},
+	})
 	return values
 }

@@ -34,7 +34,10 @@ func TestMatches(t *testing.T) {
 		{"SELECT b FROM a WHERE id NOT IN (SELECT a FROM b)", ""},
 		{"SELECT b FROM a WHERE id IN (SELECT a FROM b) OR b = 1", ""},
 		{"SELECT id IN (SELECT a FROM b) FROM a", ""},
-		{"SELECT b FROM a WHERE id IN (SELECT a FROM b) AND b < (SELECT sum(c.b) FROM c WHERE c.id = a.a AND c.a = a.b)", "a.id<b.a b.a<a.id c.a<a.b c.id<a.a"},
+		{
+			"SELECT b FROM a WHERE id IN (SELECT a FROM b) AND b < (SELECT sum(c.b) FROM c WHERE c.id = a.a AND " +
+				"c.a = a.b)", "a.id<b.a b.a<a.id c.a<a.b c.id<a.a",
+		},
 		{"SELECT b FROM a WHERE EXISTS (FROM b WHERE b.a = a.id)", "a.id<b.a b.a<a.id"},
 		{"SELECT b FROM a ANTI JOIN b ON a.id = b.a", "b.a<a.id"},
 		{"SELECT a.b FROM a, b, c WHERE a.id = b.a AND b.b = c.id", "a.id<b.a b.a<a.id b.b<c.id c.id<b.b"},
@@ -44,7 +47,10 @@ func TestMatches(t *testing.T) {
 		{"SELECT * FROM (SELECT a FROM a ORDER BY id LIMIT 5) x JOIN b ON x.a = b.id", "b.id<a.a"},
 		{"SELECT * FROM (SELECT a FROM a UNION ALL SELECT b FROM c) x JOIN b ON x.a = b.id", ""},
 		{"SELECT * FROM a JOIN b ON a.id = b.a JOIN b c2 ON a.id = c2.id", ""},
-		{"SELECT * FROM a, b WHERE a.id = b.a AND a.b < (SELECT avg(c.b) FROM c WHERE c.id = a.id)", "a.id<b.a a.id<c.id b.a<a.id c.id<a.id"},
+		{
+			"SELECT * FROM a, b WHERE a.id = b.a AND a.b < (SELECT avg(c.b) FROM c WHERE c.id = a.id)",
+			"a.id<b.a a.id<c.id b.a<a.id c.id<a.id",
+		},
 		{"SELECT * FROM a LEFT JOIN b ON a.id = b.a JOIN c ON b.id IS NOT DISTINCT FROM c.id", "b.a<a.id"},
 	} {
 		conn, err := db.Connect(t.Context())
@@ -73,7 +79,9 @@ func TestMatches(t *testing.T) {
 
 		var found []string
 		for _, m := range matches(parsePlan(conn.Plan(test.statement))) {
-			found = append(found, fmt.Sprintf("%s.%s<%s.%s", names[m.rows.table], columns[m.rows.column], names[m.keys.table], columns[m.keys.column]))
+			found = append(found, fmt.Sprintf(
+				"%s.%s<%s.%s", names[m.rows.table], columns[m.rows.column], names[m.keys.table], columns[m.keys.column],
+			))
 		}
 		slices.Sort(found)
 		if got := strings.Join(slices.Compact(found), " "); got != test.want {

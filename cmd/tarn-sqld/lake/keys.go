@@ -20,7 +20,8 @@ const (
 	maxListedBytes = 256 << 10
 )
 
-// keys holds the join keys seen while scanning a column, to filter another table's scan. They are available once the scan ends.
+// keys holds the join keys seen while scanning a column, to filter another table's scan. They are available once the
+// scan ends.
 type keys struct {
 	column  int   // of the table
 	lookups int64 // up to this many keys are worth sending even if they are all keys of the table; see table.lookups
@@ -35,7 +36,8 @@ type partner struct {
 	nulls  bool // a null is a key
 }
 
-// match sets up join key pushdown: it links each filterable join column to the keys that the other table's scan will collect.
+// match sets up join key pushdown: it links each filterable join column to the keys that the other table's scan will
+// collect.
 func match(found []matched, tables map[int64]*table) {
 	for _, m := range found {
 		rows := tables[m.rows.table]
@@ -62,7 +64,8 @@ func (t *table) keysFor(m matched, of *table) *keys {
 	column := t.info.Schema.Fields[m.rows.column]
 	lookups := t.lookups(column.Name)
 	isInteger := t.isKey(m.rows.column) && of.isKey(m.keys.column)
-	isListed := lookups > 0 && isListable(column.Type) && arrow.TypeEqual(column.Type, of.info.Schema.Fields[m.keys.column].Type)
+	isListed := lookups > 0 && isListable(column.Type) &&
+		arrow.TypeEqual(column.Type, of.info.Schema.Fields[m.keys.column].Type)
 	if !isInteger && !isListed {
 		return nil
 	}
@@ -71,8 +74,8 @@ func (t *table) keysFor(m matched, of *table) *keys {
 	return k
 }
 
-// lookups returns how many join keys select a small part of the table, if each key is expected to match one row: in the primary key,
-// or in the target of a DML statement. It is 0 for other columns, such as foreign keys.
+// lookups returns how many join keys select a small part of the table, if each key is expected to match one row: in the
+// primary key, or in the target of a DML statement. It is 0 for other columns, such as foreign keys.
 func (t *table) lookups(column string) int64 {
 	if !t.changed && !slices.Equal(t.info.Options.PrimaryKey, []string{column}) {
 		return 0
@@ -82,7 +85,8 @@ func (t *table) lookups(column string) int64 {
 
 // isListable reports whether the nodes and DuckDB agree on the equality of a type's values.
 func isListable(t arrow.DataType) bool {
-	return arrow.IsInteger(t.ID()) || schema.IsUUID(t) || slices.Contains([]arrow.Type{arrow.STRING, arrow.DATE32, arrow.TIMESTAMP, arrow.DECIMAL128}, t.ID())
+	return arrow.IsInteger(t.ID()) || schema.IsUUID(t) ||
+		slices.Contains([]arrow.Type{arrow.STRING, arrow.DATE32, arrow.TIMESTAMP, arrow.DECIMAL128}, t.ID())
 }
 
 // isKey reports whether a column can be filtered by a bitmap of join keys, which requires signed integers.
@@ -123,8 +127,11 @@ func (t *table) matching() []*expr.Expr {
 	return conditions
 }
 
-// collect passes through the batches of a scan and collects their join keys. columns lists the table columns in the batches.
-func (t *table) collect(columns []int, isFiltered bool, batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
+// collect passes through the batches of a scan and collects their join keys. columns lists the table columns in the
+// batches.
+func (t *table) collect(
+	columns []int, isFiltered bool, batches iter.Seq2[arrow.RecordBatch, error],
+) iter.Seq2[arrow.RecordBatch, error] {
 	var lists []*keyList
 	for _, k := range t.keys {
 		limit := k.lookups

@@ -13,7 +13,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-// TestTargetIsReadByJoinKeys runs the queries of DML statements, and counts the rows that pass the filter of the target's scan.
+// TestTargetIsReadByJoinKeys runs the queries of DML statements, and counts the rows that pass the filter of the
+// target's scan.
 func TestTargetIsReadByJoinKeys(t *testing.T) {
 	t.Parallel()
 	c := testnode.Start(t, daemon.Config{}).Client
@@ -33,7 +34,8 @@ func TestTargetIsReadByJoinKeys(t *testing.T) {
 	}
 	for _, text := range []string{
 		"CREATE TABLE t (id BIGINT PRIMARY KEY, name VARCHAR, u UUID, d DATE)", "INSERT INTO t VALUES " + rows,
-		"CREATE TABLE s (id INTEGER, name VARCHAR, u UUID, d DATE)", "INSERT INTO s VALUES (NULL, NULL, NULL, NULL), " + row(7) + ", " + row(9),
+		"CREATE TABLE s (id INTEGER, name VARCHAR, u UUID, d DATE)",
+		"INSERT INTO s VALUES (NULL, NULL, NULL, NULL), " + row(7) + ", " + row(9),
 		"CREATE TABLE far (id BIGINT, name VARCHAR)", "INSERT INTO far VALUES (1, 'K1'), (1000000000000, NULL)",
 	} {
 		if _, err := c.SQL(t.Context(), text); err != nil {
@@ -57,11 +59,15 @@ func TestTargetIsReadByJoinKeys(t *testing.T) {
 		"DELETE FROM t WHERE id IN (SELECT unnest([1, 2, NULL]))":                                          {2, 2},
 		"DELETE FROM t USING unnest(['k1', 'k2']) v(k) WHERE name = k":                                     {2, 2},
 
-		"MERGE INTO t USING s USING (id) WHEN NOT MATCHED BY SOURCE THEN DELETE":                                                    {all - 2, all},
-		"MERGE INTO t USING s ON t.name IS NOT DISTINCT FROM s.name" + matched:                                                      {3, all},
-		"MERGE INTO t USING (VALUES ('k1'), (NULL)) v(k) ON name IS NOT DISTINCT FROM k" + matched:                                  {2, all},
-		"MERGE INTO t USING (VALUES (1), (2 + floor(random())::INT)) v(id) USING (id)" + matched:                                    {2, all},
-		"MERGE INTO t USING (SELECT name COLLATE nocase AS k FROM far) v ON name = k" + matched:                                     {1, all},
+		"MERGE INTO t USING s USING (id) WHEN NOT MATCHED BY SOURCE THEN DELETE": {all - 2, all},
+		"MERGE INTO t USING s ON t.name IS NOT DISTINCT FROM s.name" +
+			matched: {3, all},
+		"MERGE INTO t USING (VALUES ('k1'), (NULL)) v(k) ON name IS NOT DISTINCT FROM k" +
+			matched: {2, all},
+		"MERGE INTO t USING (VALUES (1), (2 + floor(random())::INT)) v(id) USING (id)" +
+			matched: {2, all},
+		"MERGE INTO t USING (SELECT name COLLATE nocase AS k FROM far) v ON name = k" +
+			matched: {1, all},
 		"DELETE FROM t WHERE name COLLATE nocase IN (SELECT name FROM far)":                                                         {1, all},
 		"DELETE FROM t USING s, LATERAL (SELECT unnest([1, 2]) x, unnest([20, 30]) y FROM range(s.id)) WHERE t.id = x AND t.id < y": {2, all},
 
@@ -99,7 +105,10 @@ func affectedAndScanned(t *testing.T, e *Engine, text string) (rows [2]int64) {
 	}
 	for _, target := range answer.relations.tables {
 		if target.changed {
-			rows[1], err = e.count(t.Context(), &table{info: target.info, filter: expr.AllOf(append(target.matching(), target.conditions()...))})
+			rows[1], err = e.count(t.Context(), &table{
+				info:   target.info,
+				filter: expr.AllOf(append(target.matching(), target.conditions()...)),
+			})
 			check(err)
 		}
 	}

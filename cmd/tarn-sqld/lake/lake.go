@@ -1,5 +1,5 @@
-// Package lake runs SQL over the tables of a Tarn cluster: DuckDB executes the statement, and the nodes scan the tables for it,
-// with filters and join keys pushed down.
+// Package lake runs SQL over the tables of a Tarn cluster: DuckDB executes the statement, and the nodes scan the tables
+// for it, with filters and join keys pushed down.
 package lake
 
 import (
@@ -29,7 +29,8 @@ type Engine struct {
 	extra Extension // nil: none
 }
 
-// Extension adds its own tables and functions, such as PostgreSQL's system catalogs, to a statement's DuckDB connection.
+// Extension adds its own tables and functions, such as PostgreSQL's system catalogs, to a statement's DuckDB
+// connection.
 type Extension interface {
 	Extend(ctx context.Context, conn *duck.Conn, text string) error
 }
@@ -74,8 +75,8 @@ type Answer struct {
 // maxStarts limits how often a statement starts while its tables are repeatedly replaced.
 const maxStarts = 10
 
-// Query starts a statement, reading each table at its latest version. It starts again if a table is replaced before the first row.
-// Scans use ctx, whose metadata identifies the caller. The caller must close the answer.
+// Query starts a statement, reading each table at its latest version. It starts again if a table is replaced before the
+// first row. Scans use ctx, whose metadata identifies the caller. The caller must close the answer.
 func (e *Engine) Query(ctx context.Context, s wire.Forwarded) (*Answer, error) {
 	for starts := 1; ; starts++ {
 		a := &Answer{}
@@ -104,7 +105,8 @@ func (e *Engine) runOnce(ctx context.Context, a *Answer, s wire.Forwarded) (err 
 // hasNewerTables reports whether a statement would now read other table versions than its failed answer.
 func (e *Engine) hasNewerTables(ctx context.Context, a *Answer, s wire.Forwarded) bool {
 	now, err := e.fetchTables(ctx, s)
-	return err == nil && !slices.EqualFunc(a.fetched, now.Tables, func(a, b wire.TableInfo) bool { return a.At() == b.At() })
+	return err == nil &&
+		!slices.EqualFunc(a.fetched, now.Tables, func(a, b wire.TableInfo) bool { return a.At() == b.At() })
 }
 
 // Schema returns the result schema of a statement without running it.
@@ -142,8 +144,8 @@ func (e *Engine) Parameters(ctx context.Context, s wire.Forwarded) map[int]arrow
 	return types
 }
 
-// connect opens a connection with the relations that a statement reads, and edits the statement for DuckDB. separate gives each
-// table reference a relation of its own.
+// connect opens a connection with the relations that a statement reads, and edits the statement for DuckDB. separate
+// gives each table reference a relation of its own.
 func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separate bool) error {
 	list, err := e.fetchTables(ctx, s)
 	if err != nil {
@@ -207,8 +209,8 @@ func (a *Answer) parse(s wire.Forwarded, list wire.TableList) error {
 	return nil
 }
 
-// addRelations registers everything that a statement reads: tables and views of the lake, and the relations that the request or
-// the extension supplies.
+// addRelations registers everything that a statement reads: tables and views of the lake, and the relations that the
+// request or the extension supplies.
 func (e *Engine) addRelations(ctx context.Context, a *Answer, s wire.Forwarded) error {
 	if err := a.relations.resolveNames(ctx, a.rewrite); err != nil {
 		return err
@@ -234,7 +236,8 @@ func (e *Engine) addRelations(ctx context.Context, a *Answer, s wire.Forwarded) 
 	return nil
 }
 
-// prepare registers a statement's tables, plans the statement in DuckDB, and determines its result schema. push allows fragments.
+// prepare registers a statement's tables, plans the statement in DuckDB, and determines its result schema. push allows
+// fragments.
 func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded, push bool) error {
 	err := e.plan(ctx, a, s, true, push)
 	if err == errPushdown {
@@ -272,7 +275,8 @@ func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded, push 
 	return nil
 }
 
-// plan connects, pushes fragments, filters and join keys down to the nodes, chooses the join order, and prepares the statement.
+// plan connects, pushes fragments, filters and join keys down to the nodes, chooses the join order, and prepares the
+// statement.
 func (e *Engine) plan(ctx context.Context, a *Answer, s wire.Forwarded, separate, push bool) (err error) {
 	if err := e.connect(ctx, a, s, separate); err != nil {
 		return err
@@ -400,7 +404,9 @@ func (a *Answer) scanError(err error) error {
 // explain picks the most helpful error for a statement that failed to prepare.
 func (a *Answer) explain(s wire.Forwarded, err error) error {
 	isOther := !syntax.First(s.SQL).IsQuery()
-	if s.Refusal != nil && ((isKind(err, "Parser") && (s.Refusal.Code != fault.Unsupported || isOther)) || (errors.Is(err, duck.ErrOnlyReads) && isOther)) {
+	if s.Refusal != nil &&
+		((isKind(err, "Parser") && (s.Refusal.Code != fault.Unsupported || isOther)) ||
+			(errors.Is(err, duck.ErrOnlyReads) && isOther)) {
 		return s.Refusal // the node's parser recognizes common mistakes
 	}
 	return a.scanError(err)

@@ -12,15 +12,15 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// When DuckDB converts a string to a timestamp or a time, it silently drops an offset that the type lacks, and all digits below
-// a microsecond. Tarn applies the offset, and chooses the type with nanoseconds:
+// When DuckDB converts a string to a timestamp or a time, it silently drops an offset that the type lacks, and all
+// digits below a microsecond. Tarn applies the offset, and chooses the type with nanoseconds:
 //
 //	TIMESTAMP '2024-01-01 01:00:00+02'           2023-12-31 23:00:00
 //	ts = '2024-01-01 01:00:00.000000001'         compared as TIMESTAMP_NS
 //
-// This holds for string literals and string parameters. Explicit casts are found by their tokens, because DuckDB's plan lacks
-// the arguments of table functions, and implicit casts are found in the plan. If the plan does not show the cast of the
-// string itself, as in a list, Tarn refuses the statement.
+// This holds for string literals and string parameters. Explicit casts are found by their tokens, because DuckDB's plan
+// lacks the arguments of table functions, and implicit casts are found in the plan. If the plan does not show the cast
+// of the string itself, as in a list, Tarn refuses the statement.
 
 // timeText describes the parts of a timestamp or time in a string that DuckDB may drop.
 type timeText struct{ hasOffset, hasNanoseconds, isList bool }
@@ -32,7 +32,8 @@ func timeTextOf(t syntax.Token, parameters wire.Parameters) (all timeText) {
 	switch {
 	case t.Kind == syntax.Text || (value != nil && value.DataType().ID() == arrow.STRING):
 		text = constantText(t, parameters)
-	case value != nil && value.DataType().ID() == arrow.LIST && value.DataType().(*arrow.ListType).Elem().ID() == arrow.STRING:
+	case value != nil && value.DataType().ID() == arrow.LIST &&
+		value.DataType().(*arrow.ListType).Elem().ID() == arrow.STRING:
 		text = value.ValueStr(0)
 	}
 	if !strings.HasPrefix(text, "[") {
@@ -62,7 +63,8 @@ func parseTimeText(text string) timeText {
 	return timeText{hasOffset: !isOne(zone, "", "Z", "UTC"), hasNanoseconds: fraction[6:9] != "000"}
 }
 
-// keepLiterals edits the strings whose conversion would lose a part. The query starts at token first, after any EXPLAIN.
+// keepLiterals edits the strings whose conversion would lose a part. The query starts at token first, after any
+// EXPLAIN.
 func keepLiterals(conn *duck.Conn, w *rewrite, first int, parameters wire.Parameters) error {
 	var uncast []int
 	for i, t := range w.edited.Tokens {
@@ -87,7 +89,9 @@ func keepLiterals(conn *duck.Conn, w *rewrite, first int, parameters wire.Parame
 		coercion := coercions[i-first]
 		hasType := w.edited.IsSymbol(i+1, "::") && !text.isList
 		if !hasType && (coercions == nil || slices.ContainsFunc(coercion.Possible, text.losesPartIn)) {
-			w.refusal = fault.Errorf(fault.Unsupported, "%.80s may lose its offset or nanoseconds in a list, struct, table function or PIVOT", w.original.Tokens[i].Text).
+			w.refusal = fault.Errorf(fault.Unsupported,
+				"%.80s may lose its offset or nanoseconds in a list, struct, table function or PIVOT",
+				w.original.Tokens[i].Text).
 				WithHint("cast each string to its type: '…'::TIMESTAMP, '…'::TIMESTAMPTZ or '…'::VARCHAR")
 		}
 
@@ -103,7 +107,8 @@ func keepLiterals(conn *duck.Conn, w *rewrite, first int, parameters wire.Parame
 func (t timeText) lossesIn(typeName string) (offset, nanoseconds bool) {
 	base, _, hasPrecision := strings.Cut(strings.ToUpper(typeName), "(")
 	precise, isTime := timeTypes[base]
-	return isTime && t.hasOffset && precise != "TIMESTAMPTZ_NS", t.hasNanoseconds && precise != "" && precise != base && !hasPrecision
+	return isTime && t.hasOffset && precise != "TIMESTAMPTZ_NS",
+		t.hasNanoseconds && precise != "" && precise != base && !hasPrecision
 }
 
 func (t timeText) losesPartIn(typeName string) bool {
@@ -118,11 +123,19 @@ type cast struct {
 	start, end int    // token range of the whole expression
 }
 
-// timeTypes maps the names of DuckDB's time types to the variant that has nanoseconds. It is "" if the name asks for rounding.
+// timeTypes maps the names of DuckDB's time types to the variant that has nanoseconds. It is "" if the name asks for
+// rounding.
 var timeTypes = map[string]string{
-	"TIMESTAMP": "TIMESTAMP_NS", "DATETIME": "TIMESTAMP_NS", "TIMESTAMP_NS": "TIMESTAMP_NS", "TIMESTAMP_US": "", "TIMESTAMP_MS": "", "TIMESTAMP_S": "",
-	"TIMESTAMPTZ": "TIMESTAMPTZ_NS", "TIMESTAMP WITH TIME ZONE": "TIMESTAMPTZ_NS",
-	"TIME": "TIME_NS", "TIME_NS": "TIME_NS",
+	"TIMESTAMP":                "TIMESTAMP_NS",
+	"DATETIME":                 "TIMESTAMP_NS",
+	"TIMESTAMP_NS":             "TIMESTAMP_NS",
+	"TIMESTAMP_US":             "",
+	"TIMESTAMP_MS":             "",
+	"TIMESTAMP_S":              "",
+	"TIMESTAMPTZ":              "TIMESTAMPTZ_NS",
+	"TIMESTAMP WITH TIME ZONE": "TIMESTAMPTZ_NS",
+	"TIME":                     "TIME_NS",
+	"TIME_NS":                  "TIME_NS",
 }
 
 // keep edits the cast of the string at token i, if it would lose a part of the text.
@@ -139,7 +152,9 @@ func (c cast) keep(w *rewrite, i int, text timeText) error {
 	case !shifts && !widens:
 		return nil
 	case shifts && precise == "TIME_NS":
-		return fault.Errorf(fault.InvalidArgument, "%s has a time zone or another suffix, which the type TIME would lose", value).WithHint("remove the suffix, or use TIMETZ")
+		return fault.Errorf(fault.InvalidArgument,
+			"%s has a time zone or another suffix, which the type TIME would lose", value).
+			WithHint("remove the suffix, or use TIMETZ")
 	}
 
 	function := "CAST"
@@ -163,7 +178,8 @@ func (c cast) keep(w *rewrite, i int, text timeText) error {
 	return nil
 }
 
-// castOf recognizes TIMESTAMP 'text', 'text'::TIMESTAMP and CAST('text' AS TIMESTAMP) around token i, for all time types.
+// castOf recognizes TIMESTAMP 'text', 'text'::TIMESTAMP and CAST('text' AS TIMESTAMP) around token i, for all time
+// types.
 func castOf(s syntax.Statement, i int) (c cast, found bool) {
 	const longestType = 7 // tokens: TIMESTAMP(3) WITHOUT TIME ZONE
 	for start := max(i-longestType, 0); start < i && s.Tokens[i].Kind == syntax.Text; start++ {

@@ -10,8 +10,9 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// DuckDB has no schemas that are private to a connection, ignores the case of names, and knows no versions of Tarn's tables. So
-// each table reference in a statement's outline gets a relation of its own, and with it its own pushed-down filter:
+// DuckDB has no schemas that are private to a connection, ignores the case of names, and knows no versions of Tarn's
+// tables. So each table reference in a statement's outline gets a relation of its own, and with it its own pushed-down
+// filter:
 //
 //	SELECT shop.orders.id FROM shop.orders, nation a, nation AS OF VERSION 42 b, nation c
 //	SELECT "orders".id FROM "shop.orders" AS "orders", nation a, "nation @42" b, "nation (2)" c
@@ -23,8 +24,8 @@ type reference struct {
 	qualifier string // of its columns in the edited statement
 }
 
-// resolveNames registers the tables and views that a statement reads, and replaces their names by those of the relations.
-// Unknown names remain, for DuckDB to resolve or report.
+// resolveNames registers the tables and views that a statement reads, and replaces their names by those of the
+// relations. Unknown names remain, for DuckDB to resolve or report.
 func (r *relations) resolveNames(ctx context.Context, w *rewrite) error {
 	refs, err := r.references(ctx, w.original)
 	if err != nil {
@@ -104,8 +105,8 @@ func rename(w *rewrite, ref reference, relation string) {
 	w.replace(ref.Start, ref.End, name)
 }
 
-// qualifyColumns replaces shop.orders.id by orders.id. If another table is called orders too, the table's qualifier becomes its
-// full name.
+// qualifyColumns replaces shop.orders.id by orders.id. If another table is called orders too, the table's qualifier
+// becomes its full name.
 func qualifyColumns(w *rewrite, refs []reference) error {
 	columns := qualifiedColumns(w.original)
 	for i := range refs {
@@ -118,7 +119,9 @@ func qualifyColumns(w *rewrite, refs []reference) error {
 			switch {
 			case other.info.Name == ref.info.Name || !strings.EqualFold(cmp.Or(other.Alias, other.Name), ref.Name):
 			case other.Alias == "" && strings.EqualFold(other.info.Name, ref.info.Name):
-				return fault.Errorf(fault.Unsupported, "the names %q and %q differ only in case, so their columns would be ambiguous", ref.info.Name, other.info.Name).
+				return fault.Errorf(fault.Unsupported,
+					"the names %q and %q differ only in case, so their columns would be ambiguous",
+					ref.info.Name, other.info.Name).
 					WithHint("give both an alias: FROM %s a JOIN %s b ON …", ref.info.Name, other.info.Name)
 			case columns[strings.ToLower(ref.info.Name)] != nil || columns[strings.ToLower(other.info.Name)] != nil:
 				ref.qualifier = cmp.Or(ref.Schema, "public") + "." + ref.Name
@@ -136,7 +139,8 @@ func qualifyColumns(w *rewrite, refs []reference) error {
 	return nil
 }
 
-// qualifiedColumns returns the token indexes of the names with three parts, such as shop.orders.id, by table name in lower case.
+// qualifiedColumns returns the token indexes of the names with three parts, such as shop.orders.id, by table name in
+// lower case.
 func qualifiedColumns(s syntax.Statement) map[string][]int {
 	columns := map[string][]int{}
 	for i := 0; i+4 < len(s.Tokens); i++ {
@@ -153,9 +157,12 @@ func listsTables(s syntax.Statement) bool {
 	for i, t := range s.Tokens {
 		name := strings.ToLower(t.Name())
 		prefix, _, isCompound := strings.Cut(name, "_")
-		isListing := isOne(name, "show", "describe", "desc") && (s.Is(i+1, "tables") || s.Is(i+1, "all") || len(s.Tokens) == 1)
-		isScalar := prefix == "pg" && s.IsSymbol(i+1, "(") && !strings.HasPrefix(name, "pg_get_") // such as pg_regex, from the PostgreSQL port
-		if isListing || name == "information_schema" || (isCompound && !isScalar && isOne(prefix, "duckdb", "pg", "sqlite")) {
+		isListing := isOne(name, "show", "describe", "desc") &&
+			(s.Is(i+1, "tables") || s.Is(i+1, "all") || len(s.Tokens) == 1)
+		// such as pg_regex, from the PostgreSQL port
+		isScalar := prefix == "pg" && s.IsSymbol(i+1, "(") && !strings.HasPrefix(name, "pg_get_")
+		if isListing || name == "information_schema" ||
+			(isCompound && !isScalar && isOne(prefix, "duckdb", "pg", "sqlite")) {
 			return true
 		}
 	}

@@ -12,8 +12,8 @@ import (
 //
 //	{"type": "LOGICAL_FILTER", "expressions": […], "children": [{"type": "LOGICAL_GET", "qname": …, …}]}
 //
-// filter.go reads conditions on a single table, and join.go those of joins. The JSON is not a stable interface: anything
-// unexpected is ignored, and then DuckDB gets all rows.
+// filter.go reads conditions on a single table, and join.go those of joins. The JSON is not a stable interface:
+// anything unexpected is ignored, and then DuckDB gets all rows.
 
 // planNode is an operator in DuckDB's JSON query plan.
 type planNode struct {
@@ -103,7 +103,8 @@ func (t planType) isInteger() bool {
 
 // isScalar reports whether t is a type whose values the nodes compare as DuckDB does, and without errors.
 func (t planType) isScalar() bool {
-	return t.isInteger() || isOne(t.ID, "DECIMAL", "FLOAT", "DOUBLE", "VARCHAR", "DATE", "TIMESTAMP", "TIMESTAMP WITH TIME ZONE")
+	return t.isInteger() ||
+		isOne(t.ID, "DECIMAL", "FLOAT", "DOUBLE", "VARCHAR", "DATE", "TIMESTAMP", "TIMESTAMP WITH TIME ZONE")
 }
 
 type planValue struct {
@@ -123,7 +124,8 @@ func parsePlan(text string) []planNode {
 	return root.Plans
 }
 
-// table returns the number under which the scanned table is registered in DuckDB, if the plan operator is a Tarn table scan.
+// table returns the number under which the scanned table is registered in DuckDB, if the plan operator is a Tarn table
+// scan.
 func (n *planNode) table() (number int64, ok bool) {
 	if n.Type != "LOGICAL_GET" || n.Function.name() != duck.StandIn || len(n.Parameters) == 0 {
 		return 0, false
@@ -142,7 +144,8 @@ func (n *planNode) reads(count map[int64]int) {
 	}
 }
 
-// pick returns the values at the given indexes, or all values if there are none. An index out of range yields the zero value.
+// pick returns the values at the given indexes, or all values if there are none. An index out of range yields the zero
+// value.
 func pick[T any](values []T, places []int) []T {
 	if len(places) == 0 {
 		return values

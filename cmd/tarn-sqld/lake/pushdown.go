@@ -18,15 +18,16 @@ import (
 // errPushdown means that DuckDB does not accept the statement over its fragments, and must plan it as written.
 var errPushdown = errors.New("the rewritten statement differs from the original")
 
-// A statement with fragments is planned twice, which takes some milliseconds for each table that it reads. So the largest table of a
-// fragment needs rowsPerTable rows for each table reference beyond freeTables.
+// A statement with fragments is planned twice, which takes some milliseconds for each table that it reads. So the
+// largest table of a fragment needs rowsPerTable rows for each table reference beyond freeTables.
 const (
 	freeTables   = 8
 	rowsPerTable = 100_000
 )
 
-// pushDown runs the parts of a statement that reduce many rows on the nodes, and edits the statement and its views to read their
-// results. plan returns DuckDB's plan of the statement as written, or nil if it is unavailable. It reports whether there is such a part.
+// pushDown runs the parts of a statement that reduce many rows on the nodes, and edits the statement and its views to
+// read their results. plan returns DuckDB's plan of the statement as written, or nil if it is unavailable. It reports
+// whether there is such a part.
 func (e *Engine) pushDown(ctx context.Context, a *Answer, plan func() []planNode) (bool, error) {
 	r := a.relations
 	var views []*pushdown.Text
@@ -36,7 +37,13 @@ func (e *Engine) pushDown(ctx context.Context, a *Answer, plan func() []planNode
 
 	written := a.rewrite.edited.String()
 	a.rewrite.text.Parameters = r.parameters
-	a.planner = &pushdown.Planner{Scan: e.start, Database: a.conn, TimeZone: r.zone, Now: r.now, DryRun: a.prefix.End > 0 && !a.prefix.Analyze}
+	a.planner = &pushdown.Planner{
+		Scan:     e.start,
+		Database: a.conn,
+		TimeZone: r.zone,
+		Now:      r.now,
+		DryRun:   a.prefix.End > 0 && !a.prefix.Analyze,
+	}
 	a.planner.Describe = sync.OnceFunc(func() { r.describeTables(plan()) })
 	a.planner.MinRows = int64(len(r.tables)-freeTables) * rowsPerTable
 	a.planner.Run(ctx, a.rewrite.text, views)
@@ -75,7 +82,8 @@ func (r *relations) describeTables(plans []planNode) {
 	for _, m := range matches(plans) {
 		rows := r.tables[m.rows.table]
 		keys := r.tables[m.keys.table]
-		if rows != nil && keys != nil && len(keys.source.Implied) > 0 && rows.isKey(m.rows.column) && keys.isKey(m.keys.column) {
+		if rows != nil && keys != nil && len(keys.source.Implied) > 0 && rows.isKey(m.rows.column) &&
+			keys.isKey(m.keys.column) {
 			rows.source.Partners = append(rows.source.Partners, &keys.source)
 		}
 	}
@@ -120,7 +128,8 @@ func (r *relations) isPushed() bool {
 	return true
 }
 
-// filterByImplied sets the filters of the tables. A pushed table still has a scan if its WITH query or view has another reference.
+// filterByImplied sets the filters of the tables. A pushed table still has a scan if its WITH query or view has another
+// reference.
 func (r *relations) filterByImplied() {
 	for _, t := range r.tables {
 		t.filter = expr.AllOf(t.source.Implied)
@@ -130,5 +139,8 @@ func (r *relations) filterByImplied() {
 // keepsTypes reports whether the prepared statement has the column types of the statement as written.
 func (a *Answer) keepsTypes() bool {
 	columns, err := a.statement.Columns()
-	return err == nil && slices.EqualFunc(columns, a.columns, func(x, y duck.Column) bool { return x.Cast == y.Cast && arrow.TypeEqual(x.Type, y.Type) })
+	return err == nil &&
+		slices.EqualFunc(columns, a.columns, func(x, y duck.Column) bool {
+			return x.Cast == y.Cast && arrow.TypeEqual(x.Type, y.Type)
+		})
 }

@@ -74,7 +74,8 @@ func (r *relations) addReference(ctx context.Context, key string, info wire.Tabl
 	return r.names[key], r.addTable(ctx, r.names[key], &table{info: info, rows: info.Rows})
 }
 
-// newName returns a name for a relation that differs from all others, even if case is ignored: orders, then "orders (2)".
+// newName returns a name for a relation that differs from all others, even if case is ignored: orders, then "orders
+// (2)".
 func (r *relations) newName(name string) string {
 	r.uses[strings.ToLower(name)]++
 	if n := r.uses[strings.ToLower(name)]; n > 1 {
@@ -105,7 +106,8 @@ func (r *relations) filterable() map[int64][]string {
 	return names
 }
 
-// addAll registers the remaining tables and views, so that DuckDB's catalog lists them. It skips views that cannot be read.
+// addAll registers the remaining tables and views, so that DuckDB's catalog lists them. It skips views that cannot be
+// read.
 func (r *relations) addAll(ctx context.Context) error {
 	r.separate = false
 	for _, info := range r.all {

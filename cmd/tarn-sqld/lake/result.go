@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 )
 
-// schemaOf returns a result's schema. Duplicate names are numbered as in the node's engine, except for an extension: drivers
-// read system catalogs by the names that PostgreSQL returns.
+// schemaOf returns a result's schema. Duplicate names are numbered as in the node's engine, except for an extension:
+// drivers read system catalogs by the names that PostgreSQL returns.
 func (e *Engine) schemaOf(columns []duck.Column) *arrow.Schema {
 	names := make([]string, len(columns))
 	for i, c := range columns {
@@ -104,7 +104,8 @@ func parseTexts(texts *array.String, want arrow.DataType) (arrow.Array, error) {
 			continue
 		}
 		if !appendParsed(b, texts.Value(i)) {
-			return nil, fault.Errorf(fault.Unsupported, "%s does not fit the type %s", texts.Value(i), schema.TypeText(want)).
+			return nil, fault.Errorf(fault.Unsupported, "%s does not fit the type %s",
+				texts.Value(i), schema.TypeText(want)).
 				WithHint("get it as text: CAST(… AS VARCHAR)")
 		}
 	}

@@ -23,8 +23,9 @@ func TestResultValues(t *testing.T) {
 	defer conn.Close()
 
 	for value, want := range map[string]string{
-		"INTERVAL '1 year 2 months 3 days 04:05:06.5'":                      "1 year 2 months 3 days 04:05:06.5",
-		"INTERVAL '-1 year -2 months 3 days' - INTERVAL '100:00:00.000001'": "-1 year -2 months 3 days -100:00:00.000001",
+		"INTERVAL '1 year 2 months 3 days 04:05:06.5'": "1 year 2 months 3 days 04:05:06.5",
+		"INTERVAL '-1 year -2 months 3 days' - INTERVAL '100:00:00.000001'": "-1 year -2 months 3 days " +
+			"-100:00:00.000001",
 		"INTERVAL 0 DAY":                          "00:00:00",
 		"INTERVAL '2562047 hours 47 minutes'":     "2562047:47:00",
 		"340282366920938463463374607431768211455": "340282366920938463463374607431768211455",

@@ -13,7 +13,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// addReturned registers the rows that a node sent along with a statement (for RETURNING or an upsert) as a DuckDB table.
+// addReturned registers the rows that a node sent along with a statement (for RETURNING or an upsert) as a DuckDB
+// table.
 func addReturned(conn *duck.Conn, stream []byte) error {
 	schema.RegisterTypes()
 	in, err := ipc.NewReader(bytes.NewReader(stream))

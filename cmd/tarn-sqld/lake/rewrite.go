@@ -14,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// rewrite is a statement with the token edits that DuckDB needs. It maps DuckDB's column names and errors back to the text
-// that the user wrote.
+// rewrite is a statement with the token edits that DuckDB needs. It maps DuckDB's column names and errors back to the
+// text that the user wrote.
 type rewrite struct {
 	source   string
 	original syntax.Statement
@@ -77,8 +77,8 @@ func (w *rewrite) restore(text string) string {
 //	               ^^^^^^
 const excerptMark = "\n\nLINE "
 
-// restoreError returns DuckDB's error in terms of the original statement, and other errors unchanged. The excerpt is omitted
-// unless it is wanted and has a position in the original.
+// restoreError returns DuckDB's error in terms of the original statement, and other errors unchanged. The excerpt is
+// omitted unless it is wanted and has a position in the original.
 func (w *rewrite) restoreError(err error, wantsExcerpt bool) error {
 	e, ok := errors.AsType[*duck.Error](err)
 	if !ok {
@@ -109,7 +109,9 @@ func (w *rewrite) markedToken(excerpt string) (i int, found bool) {
 	for n, text := range strings.SplitAfter(sent, "\n") {
 		if start := strings.Index(text, shown); start >= 0 && fmt.Sprint(n+1) == number {
 			offset += start + len(string([]rune(shown)[:column]))
-			i = sort.Search(len(w.edited.Tokens), func(i int) bool { return len(w.edited.Until(i+1).String()) > offset })
+			i = sort.Search(len(w.edited.Tokens), func(i int) bool {
+				return len(w.edited.Until(i+1).String()) > offset
+			})
 			return i, i < len(w.edited.Tokens)
 		}
 		offset += len(text)
@@ -135,5 +137,6 @@ func excerptOf(source string, t syntax.Token) string {
 
 	label := fmt.Sprintf("%d: ", 1+strings.Count(source[:lineStart], "\n"))
 	line := strings.ReplaceAll(string(before)+string(after), "\t", " ")
-	return excerptMark + label + line + "\n" + strings.Repeat(" ", len("LINE ")+len(label)+len(before)) + strings.Repeat("^", carets)
+	return excerptMark + label + line + "\n" + strings.Repeat(" ", len("LINE ")+len(label)+len(before)) +
+		strings.Repeat("^", carets)
 }

@@ -14,8 +14,8 @@ import (
 const allTables = `SELECT * REPLACE (if(contains(name, '.'), split_part(name, '.', 1), 'public') AS schema, name[instr(name, '.') + 1:] AS name, false AS temporary)
 	FROM (SHOW ALL TABLES) ORDER BY schema, name`
 
-// asQuery rewrites SHOW SCHEMAS, SHOW ALL TABLES and SHOW TABLES [FROM shop] as queries, because DuckDB does not know Tarn's schemas. Other
-// statements are returned unchanged.
+// asQuery rewrites SHOW SCHEMAS, SHOW ALL TABLES and SHOW TABLES [FROM shop] as queries, because DuckDB does not know
+// Tarn's schemas. Other statements are returned unchanged.
 func asQuery(text string, list wire.TableList) (string, error) {
 	all := syntax.Split(text)
 	if len(all) != 1 || !all[0].Is(0, "show") {
@@ -40,7 +40,8 @@ func asQuery(text string, list wire.TableList) (string, error) {
 		in = wire.DefaultSchema
 	}
 	if !slices.Contains(schemas, in) {
-		return "", fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", in, fault.DidYouMean(in, schemas)).WithHint("SHOW SCHEMAS")
+		return "", fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", in, fault.DidYouMean(in, schemas)).
+			WithHint("SHOW SCHEMAS")
 	}
 	var names []string
 	for _, t := range slices.Concat(list.Tables, list.Views) {

@@ -7,13 +7,18 @@ import (
 )
 
 func TestAsQuery(t *testing.T) {
-	list := wire.TableList{Schemas: []string{"shop", "a'b"}, Tables: []wire.TableInfo{{Name: "shop.orders"}, {Name: "plain"}}, Views: []wire.TableInfo{{Name: "shop.best"}}}
+	list := wire.TableList{
+		Schemas: []string{"shop", "a'b"},
+		Tables:  []wire.TableInfo{{Name: "shop.orders"}, {Name: "plain"}},
+		Views:   []wire.TableInfo{{Name: "shop.best"}},
+	}
 	for text, want := range map[string]string{
-		"SHOW SCHEMAS;":                 "SELECT name FROM (VALUES ('a''b'), ('public'), ('shop')) names (name)",
-		"show tables from shop":         "SELECT name FROM (VALUES ('best'), ('orders')) names (name)",
-		"SHOW TABLES IN main":           "SELECT name FROM (VALUES ('plain')) names (name)",
-		`SHOW TABLES FROM "a'b"`:        "SELECT '' AS name WHERE false",
-		"SHOW TABLES":                   "SELECT name FROM (VALUES ('plain'), ('shop.best'), ('shop.orders')) names (name)",
+		"SHOW SCHEMAS;":          "SELECT name FROM (VALUES ('a''b'), ('public'), ('shop')) names (name)",
+		"show tables from shop":  "SELECT name FROM (VALUES ('best'), ('orders')) names (name)",
+		"SHOW TABLES IN main":    "SELECT name FROM (VALUES ('plain')) names (name)",
+		`SHOW TABLES FROM "a'b"`: "SELECT '' AS name WHERE false",
+		"SHOW TABLES": "SELECT name FROM (VALUES ('plain'), ('shop.best'), " +
+			"('shop.orders')) names (name)",
 		"SELECT 'SHOW SCHEMAS'":         "SELECT 'SHOW SCHEMAS'",
 		"SHOW TABLES FROM shop WHERE x": "SHOW TABLES FROM shop WHERE x",
 	} {

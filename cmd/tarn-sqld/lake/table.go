@@ -60,7 +60,9 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 	}
 
 	scan := func(numbers []int) iter.Seq2[arrow.RecordBatch, error] {
-		if len(numbers) == 0 && ((t.filter == nil && !t.info.Restricted && t.info.Source == 0 && !t.info.Unpopulated) || (t.filter != nil && t.exact)) {
+		if len(numbers) == 0 &&
+			((t.filter == nil && !t.info.Restricted && t.info.Source == 0 && !t.info.Unpopulated) ||
+				(t.filter != nil && t.exact)) {
 			return onlyCount(t.rows)
 		}
 		q := t.query()
@@ -86,7 +88,8 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 	return duck.Table{Schema: arrow.NewSchema(columns, nil), Rows: t.estimate, Scan: scan}
 }
 
-// scan runs a query on the nodes. If they refuse its filter, they send all rows instead, because DuckDB filters them anyway.
+// scan runs a query on the nodes. If they refuse its filter, they send all rows instead, because DuckDB filters them
+// anyway.
 func (e *Engine) scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		mayRetry := q.Where != nil
@@ -110,8 +113,8 @@ func isRefusal(err error) bool {
 	return code == fault.InvalidArgument || code == fault.Unsupported || code == fault.LimitExceeded
 }
 
-// keptAsText converts to text the extra columns that carry an update's unchanged values (see wire.KeptMark), so that DuckDB
-// cannot alter them.
+// keptAsText converts to text the extra columns that carry an update's unchanged values (see wire.KeptMark), so that
+// DuckDB cannot alter them.
 func keptAsText(batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range batches {
@@ -152,8 +155,8 @@ func asText(a arrow.Array) arrow.Array {
 // assumedShare is DuckDB's default filter selectivity in percent, used when it has no column statistics.
 const assumedShare = 20
 
-// estimate returns the row count to report to DuckDB, inflated so that it is correct after DuckDB applies its default filter
-// selectivity.
+// estimate returns the row count to report to DuckDB, inflated so that it is correct after DuckDB applies its default
+// filter selectivity.
 func (t *table) estimate() int64 {
 	if t.passing == nil && t.info.Restricted {
 		return mostSearched
@@ -177,7 +180,8 @@ func (t *table) query() *expr.Query {
 	return &expr.Query{Table: t.info.Name, At: t.info.At(), Where: t.filter}
 }
 
-// filterable returns the column names for filter pushdown, with "" for columns whose type DuckDB changes, such as durations.
+// filterable returns the column names for filter pushdown, with "" for columns whose type DuckDB changes, such as
+// durations.
 func (t *table) filterable() []string {
 	var names []string
 	for _, f := range t.info.Schema.Schema().Arrow().Fields() {
@@ -193,8 +197,8 @@ func (t *table) filterable() []string {
 	return names
 }
 
-// push derives filters and join keys from a statement's plan and pushes them down to the nodes. If that fails, the nodes send
-// all rows.
+// push derives filters and join keys from a statement's plan and pushes them down to the nodes. If that fails, the
+// nodes send all rows.
 func (e *Engine) push(ctx context.Context, plans []planNode, r *relations) {
 	tables := r.tables
 	for number, conditions := range filters(plans, r.filterable()) {

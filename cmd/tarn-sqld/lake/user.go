@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// defineUser defines current_user and its synonyms, if a statement may use them. DuckDB's own functions return "duckdb".
+// defineUser defines current_user and its synonyms, if a statement may use them. DuckDB's own functions return
+// "duckdb".
 func (r *relations) defineUser(ctx context.Context, s syntax.Statement) error {
 	if r.hasUser || !slices.ContainsFunc(s.Tokens, sql.MayBeUser) {
 		return nil
@@ -17,7 +18,9 @@ func (r *relations) defineUser(ctx context.Context, s syntax.Statement) error {
 	user, err := r.engine.node.WhoAmI(ctx)
 	for _, name := range sql.UserFunctions {
 		if err == nil {
-			err = r.conn.Define("CREATE OR REPLACE TEMP MACRO " + syntax.QuoteName(name) + "() AS " + syntax.QuoteText(user.Name))
+			err = r.conn.Define(
+				"CREATE OR REPLACE TEMP MACRO " + syntax.QuoteName(name) + "() AS " + syntax.QuoteText(user.Name),
+			)
 		}
 	}
 	return err

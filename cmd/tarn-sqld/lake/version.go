@@ -16,7 +16,8 @@ import (
 // addVersion registers the table version that a time travel clause selects, and returns the name of its relation.
 func (r *relations) addVersion(ctx context.Context, ref reference) (string, error) {
 	if view := ref.info.View; view != nil {
-		return "", fault.Errorf(fault.Unsupported, "%q is a view, and has no versions", view.Name).WithHint("read old versions of its tables: %s", view.Query)
+		return "", fault.Errorf(fault.Unsupported, "%q is a view, and has no versions", view.Name).
+			WithHint("read old versions of its tables: %s", view.Query)
 	}
 	at, err := versionOf(ref.TimeTravel, r.parameters, r.zone)
 	if err != nil {
@@ -51,7 +52,9 @@ func versionOf(clause *syntax.TimeTravel, parameters wire.Parameters, zone strin
 	case len(value.Tokens) == 3 && value.IsSymbol(1, "::") && !value.Is(2, "date"):
 		value = value.Until(1)
 	case len(value.Tokens) != 1 && !(len(value.Tokens) == 2 && value.IsSymbol(0, "-")):
-		return at, fault.Errorf(fault.InvalidArgument, "a table version must be a number or a timestamp, not an expression").WithHint(hint)
+		return at, fault.Errorf(fault.InvalidArgument,
+			"a table version must be a number or a timestamp, not an expression").
+			WithHint(hint)
 	}
 
 	text := constantText(value.Tokens[0], parameters)

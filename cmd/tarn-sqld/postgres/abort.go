@@ -6,7 +6,8 @@ const crashShutdown = "57P02"
 
 // Abort tells all clients why the process is about to exit. It waits only briefly for slow clients.
 func (s *Server) Abort(reason string) {
-	text, err := response(errorf(crashShutdown, "tarn-sqld is restarting: %s", reason).WithHint("reconnect"), "FATAL").Encode(nil)
+	text, err := response(errorf(crashShutdown, "tarn-sqld is restarting: %s", reason).WithHint("reconnect"), "FATAL").
+		Encode(nil)
 	if err != nil {
 		return
 	}

@@ -20,7 +20,11 @@ const (
 // announce lists the session in system.sessions and pg_stat_activity.
 func (s *session) announce() {
 	state := wire.SessionState{
-		ID: int64(s.id), Login: s.settings.user, Database: s.settings.database, Client: s.socket.RemoteAddr().String(), Started: time.Now(),
+		ID:       int64(s.id),
+		Login:    s.settings.user,
+		Database: s.settings.database,
+		Client:   s.socket.RemoteAddr().String(),
+		Started:  time.Now(),
 	}
 	s.state.Store(s.withChanges(state))
 	s.stateChanged = make(chan struct{}, 1)
@@ -98,7 +102,9 @@ func (s *session) awaitSignals(ctx context.Context) {
 				return
 			}
 		case signal.Terminate:
-			s.socket.End(fault.Errorf(fault.Canceled, "pg_terminate_backend was called for it").WithHint("connect again"))
+			s.socket.End(
+				fault.Errorf(fault.Canceled, "pg_terminate_backend was called for it").WithHint("connect again"),
+			)
 			return
 		case signal.Cancel:
 			s.interrupt(errSignaled)

@@ -78,8 +78,13 @@ func (s *session) plan(st syntax.Statement, parameters wire.Parameters) (job, er
 
 // unsupportedCommands maps PostgreSQL's commands that Tarn lacks to hints.
 var unsupportedCommands = map[string]string{
-	"VACUUM": "nodes merge segments and free space automatically", "CLUSTER": "sort_by orders the rows of a table", "REINDEX": "nodes maintain indexes automatically",
-	"LISTEN": "", "NOTIFY": "", "DO": "", "CHECKPOINT": "",
+	"VACUUM":     "nodes merge segments and free space automatically",
+	"CLUSTER":    "sort_by orders the rows of a table",
+	"REINDEX":    "nodes maintain indexes automatically",
+	"LISTEN":     "",
+	"NOTIFY":     "",
+	"DO":         "",
+	"CHECKPOINT": "",
 }
 
 // command returns the plan for a session-local statement without result rows, such as SET. tag is its command tag.
@@ -103,7 +108,8 @@ func (s *session) lock(st syntax.Statement) (job, error) {
 		tables = tables.From(1)
 	}
 	if !mode.Is(0, "in", "access", "share", "mode") {
-		return job{}, errorf(featureNotSupported, "LOCK supports only ACCESS SHARE MODE").WithHint("concurrent changes of a row fail with SQLSTATE 40001; retry them")
+		return job{}, errorf(featureNotSupported, "LOCK supports only ACCESS SHARE MODE").
+			WithHint("concurrent changes of a row fail with SQLSTATE 40001; retry them")
 	}
 	return s.checkTables("LOCK TABLE", tables), nil
 }
@@ -160,7 +166,8 @@ func (s *session) discard(st syntax.Statement) (job, error) {
 	tag := "DISCARD " + strings.TrimSuffix(st.Word(1), "ORARY")
 	switch {
 	case len(st.Tokens) != 2:
-	case tag == "DISCARD PLANS" || tag == "DISCARD SEQUENCES": // cached plans are never stale, and there are no sequences
+	case tag == "DISCARD PLANS" || tag == "DISCARD SEQUENCES":
+		// cached plans are never stale, and there are no sequences
 		return command(tag, func() error { return nil }), nil
 	case tag == "DISCARD TEMP":
 		return job{do: func(ctx context.Context) (string, error) { return tag, s.discardTemporary(ctx) }}, nil

@@ -10,10 +10,12 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// binarySignature starts COPY data in the binary format. 4 bytes of flags and the length of a header extension follow it.
+// binarySignature starts COPY data in the binary format. 4 bytes of flags and the length of a header extension follow
+// it.
 const binarySignature = "PGCOPY\n\xff\r\n\x00"
 
-// planCopy plans COPY (query) TO STDOUT, COPY table (columns) TO STDOUT and COPY table (columns) FROM STDIN. The node runs COPY with a URL.
+// planCopy plans COPY (query) TO STDOUT, COPY table (columns) TO STDOUT and COPY table (columns) FROM STDIN. The node
+// runs COPY with a URL.
 func (s *session) planCopy(st syntax.Statement, parameters wire.Parameters) (job, error) {
 	if wire.IsURL(st.CopiedFile()) {
 		return s.planChange(st, parameters), nil
@@ -44,8 +46,8 @@ func (s *session) planCopy(st syntax.Statement, parameters wire.Parameters) (job
 	return j, nil
 }
 
-// copyOut sends the rows of COPY … TO STDOUT, one per CopyData message. The first message includes the binary file header,
-// because clients expect it there.
+// copyOut sends the rows of COPY … TO STDOUT, one per CopyData message. The first message includes the binary file
+// header, because clients expect it there.
 func (p *portal) copyOut(c *conn) error {
 	f := p.job.copy
 	var names []string

@@ -27,7 +27,8 @@ type copyIn struct {
 
 // planCopyIn plans COPY … FROM STDIN. subject is the table with its column list.
 func (s *session) planCopyIn(subject syntax.Statement, format *copyFormat) (job, error) {
-	subject, err := dialect.Normalize(syntax.First(subject.String()), s.settings.database) // resolve puts a schema into the token of its table
+	// resolve puts a schema into the token of its table
+	subject, err := dialect.Normalize(syntax.First(subject.String()), s.settings.database)
 	if err != nil {
 		return job{}, err
 	}
@@ -82,7 +83,10 @@ func (c *copyIn) run(ctx context.Context) (tag string, err error) {
 		return "", err
 	}
 
-	s.conn.send(&pgproto3.CopyInResponse{OverallFormat: byte(c.format.code()), ColumnFormatCodes: c.format.codes(len(fields))})
+	s.conn.send(&pgproto3.CopyInResponse{
+		OverallFormat:     byte(c.format.code()),
+		ColumnFormatCodes: c.format.codes(len(fields)),
+	})
 	if err := s.conn.flush(); err != nil {
 		return "", err
 	}
@@ -133,7 +137,8 @@ func (c *copyIn) fields(ctx context.Context) ([]schema.Field, error) {
 	for _, name := range c.columns {
 		i := all.Index(name)
 		if i < 0 {
-			return nil, fault.Errorf(fault.ColumnNotFound, "table %q has no column %q%s", c.table, name, fault.DidYouMean(name, all.Names()))
+			return nil, fault.Errorf(fault.ColumnNotFound, "table %q has no column %q%s",
+				c.table, name, fault.DidYouMean(name, all.Names()))
 		}
 		if slices.ContainsFunc(fields, func(f schema.Field) bool { return f.ID == all.Fields[i].ID }) {
 			return nil, errorf(duplicateColumn, "column %q specified more than once", name)

@@ -12,27 +12,53 @@ const binaryRow = "\x00\x02\x00\x00\x00\x08\x00\x00\x00\x00\x00\x00\x00\x07\x00\
 // TestCopyIn loads rows with COPY … FROM STDIN. A value that does not fit adds nothing.
 func TestCopyIn(t *testing.T) {
 	c := startLake(t, nil).dial(t, "default_query_exec_mode=exec")
-	_, err := c.Exec(t.Context(), "CREATE TABLE t (id BIGINT NOT NULL, name VARCHAR, paid BOOLEAN, price DECIMAL(10,2), at TIMESTAMP, data BLOB)")
+	_, err := c.Exec(t.Context(),
+		"CREATE TABLE t (id BIGINT NOT NULL, name VARCHAR, paid BOOLEAN, price DECIMAL(10,2), at TIMESTAMP, data BLOB)")
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	for _, test := range []struct{ copy, data, want string }{
-		{"COPY t FROM STDIN", "1\ta\\tb\\\\\\x41\\101\\N\tt\t1.50\t2024-05-06 07:08:09.5\t\\\\x00ff\n2\t\\N\t\\N\t\\N\t\\N\t\\N\n\\.\n", "1|a\tb\\AAN|true|1.50|2024-05-06T07:08:09.5Z|[0 255];2|<nil>|<nil>|<nil>|<nil>|<nil>"},
-		{"COPY public.t (name, id) FROM STDIN WITH (FORMAT csv, HEADER)", "what,ever\r\n\"a \"\"b\"\"\nc\",3\r\n\"\",4\r\n,5", "3|a \"b\"\nc|<nil>|<nil>|<nil>|<nil>;4||<nil>|<nil>|<nil>|<nil>;5|<nil>|<nil>|<nil>|<nil>|<nil>"},
-		{"COPY t (id, \"name\") FROM STDIN (DELIMITER '|', NULL 'none')", "6|none\n7|a\\|b\n8|\n", "6|<nil>|<nil>|<nil>|<nil>|<nil>;7|a|b|<nil>|<nil>|<nil>|<nil>;8||<nil>|<nil>|<nil>|<nil>"},
-		{"COPY t (name, id) FROM STDIN CSV", "\"\\.\",1\n a \"b,\"c ,2\n\\.\n", `1|\.|<nil>|<nil>|<nil>|<nil>;2| a b,c |<nil>|<nil>|<nil>|<nil>`},
+		{
+			"COPY t FROM STDIN",
+			"1\ta\\tb\\\\\\x41\\101\\N\tt\t1.50\t2024-05-06 07:08:09.5\t\\\\x00ff\n2\t\\N\t\\N\t\\N\t\\N\t\\N\n\\.\n",
+			"1|a\tb\\AAN|true|1.50|2024-05-06T07:08:09.5Z|[0 255];2|<nil>|<nil>|<nil>|<nil>|<nil>",
+		},
+		{
+			"COPY public.t (name, id) FROM STDIN WITH (FORMAT csv, HEADER)",
+			"what,ever\r\n\"a \"\"b\"\"\nc\",3\r\n\"\",4\r\n,5",
+			"3|a \"b\"\nc|<nil>|<nil>|<nil>|<nil>;4||<nil>|<nil>|<nil>|<nil>;5|<nil>|<nil>|<nil>|<nil>|<nil>",
+		},
+		{
+			"COPY t (id, \"name\") FROM STDIN (DELIMITER '|', NULL 'none')", "6|none\n7|a\\|b\n8|\n",
+			"6|<nil>|<nil>|<nil>|<nil>|<nil>;7|a|b|<nil>|<nil>|<nil>|<nil>;8||<nil>|<nil>|<nil>|<nil>",
+		},
+		{
+			"COPY t (name, id) FROM STDIN CSV", "\"\\.\",1\n a \"b,\"c ,2\n\\.\n",
+			`1|\.|<nil>|<nil>|<nil>|<nil>;2| a b,c |<nil>|<nil>|<nil>|<nil>`,
+		},
 		{"COPY t (id, paid, price, data) FROM STDIN", " 1 \tyes\t15e-1\ta\\\\000\n", "1|<nil>|true|1.50|<nil>|[97 0]"},
-		{`COPY t (id, name, price) FROM STDIN (FORMAT csv, HEADER match, QUOTE '~', ESCAPE '\', FORCE_NOT_NULL (name), FORCE_NULL (price), ENCODING 'utf-8')`,
-			"id,name,price\n1,,~~\n2,~\\~\"~,\n", `1||<nil>|<nil>|<nil>|<nil>;2|~"|<nil>|<nil>|<nil>|<nil>`},
-		{"COPY t (id, name) FROM STDIN WITH DELIMITER AS ';' NULL AS 'csv' CSV FORCE NULL id, name", "1;\"csv\"\n", "1|<nil>|<nil>|<nil>|<nil>|<nil>"},
-		{"COPY t (id, name) FROM STDIN BINARY", binarySignature + "\x00\x00\x00\x00\x00\x00\x00\x01x" + binaryRow + "\xff\xff", "7||<nil>|<nil>|<nil>|<nil>"},
+		{
+			`COPY t (id, name, price) FROM STDIN (FORMAT csv, HEADER match, QUOTE '~', ESCAPE '\', ` +
+				`FORCE_NOT_NULL (name), FORCE_NULL (price), ENCODING 'utf-8')`,
+			"id,name,price\n1,,~~\n2,~\\~\"~,\n", `1||<nil>|<nil>|<nil>|<nil>;2|~"|<nil>|<nil>|<nil>|<nil>`,
+		},
+		{
+			"COPY t (id, name) FROM STDIN WITH DELIMITER AS ';' NULL AS 'csv' CSV FORCE NULL id, name", "1;\"csv\"\n",
+			"1|<nil>|<nil>|<nil>|<nil>|<nil>",
+		},
+		{
+			"COPY t (id, name) FROM STDIN BINARY",
+			binarySignature + "\x00\x00\x00\x00\x00\x00\x00\x01x" + binaryRow + "\xff\xff",
+			"7||<nil>|<nil>|<nil>|<nil>",
+		},
 		{"COPY t (id) FROM STDIN CSV", "", ""},
 	} {
 		if _, err := c.Exec(t.Context(), "DROP TABLE t"); err != nil {
 			t.Fatal(err)
 		}
-		_, err := c.Exec(t.Context(), "CREATE TABLE t (id BIGINT NOT NULL, name VARCHAR, paid BOOLEAN, price DECIMAL(10,2), at TIMESTAMP, data BLOB)")
+		_, err := c.Exec(t.Context(), "CREATE TABLE t (id BIGINT NOT NULL, name VARCHAR, paid BOOLEAN, "+
+			"price DECIMAL(10,2), at TIMESTAMP, data BLOB)")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +68,8 @@ func TestCopyIn(t *testing.T) {
 			continue
 		}
 		got, err := ask(t, c, "SELECT * FROM t ORDER BY id")
-		if got != test.want || err != nil || tag.RowsAffected() != int64(strings.Count(test.want, ";")+min(1, len(test.want))) {
+		if got != test.want || err != nil ||
+			tag.RowsAffected() != int64(strings.Count(test.want, ";")+min(1, len(test.want))) {
 			t.Errorf("%s, %s:\n got %q, %v\nwant %q", test.copy, tag, got, err, test.want)
 		}
 	}
@@ -55,7 +82,10 @@ func TestCopyIn(t *testing.T) {
 		{"COPY t (id, nosuch) FROM STDIN", "", "42703", "nosuch"},
 		{"COPY nosuch FROM STDIN", "", "42P01", "nosuch"},
 		{"COPY t FROM STDIN BINARY", "1,2,3,4,5,6,7,8,9,0", "22P04", "signature"},
-		{"COPY t (id, name) FROM STDIN BINARY", binarySignature + "\x00\x00\x00\x00\x00\x00\x00\x00" + binaryRow[:9], "22P04", "end of data"},
+		{
+			"COPY t (id, name) FROM STDIN BINARY", binarySignature + "\x00\x00\x00\x00\x00\x00\x00\x00" + binaryRow[:9],
+			"22P04", "end of data",
+		},
 		{"COPY t (id) FROM STDIN CSV", "\"1\n", "22P04", "end of data"},
 		{"COPY t (id) FROM STDIN", "9223372036854775808\n", "22003", "out of range"},
 		{"COPY t (id, id) FROM STDIN", "", "42701", "more than once"},
@@ -78,7 +108,8 @@ func TestCopyIn(t *testing.T) {
 	for i := range 100_000 {
 		fmt.Fprintf(&many, "%d,name %d\n", i, i)
 	}
-	_, err = c.PgConn().CopyFrom(t.Context(), strings.NewReader(many.String()+"x,y\n"), "COPY t (id, name) FROM STDIN CSV")
+	_, err = c.PgConn().CopyFrom(t.Context(), strings.NewReader(many.String()+"x,y\n"),
+		"COPY t (id, name) FROM STDIN CSV")
 	if !strings.Contains(fmt.Sprint(err), "row 100001") {
 		t.Errorf("a bad row at the end: %v", err)
 	}

@@ -53,7 +53,8 @@ func (l columnList) of(columns []string) ([]bool, error) {
 // copyOptions maps option names in lower case to their arguments.
 type copyOptions map[string][]string
 
-// parseCopy parses the options after STDIN or STDOUT: WITH (FORMAT csv, HEADER, DELIMITER ';'), or the older WITH CSV HEADER.
+// parseCopy parses the options after STDIN or STDOUT: WITH (FORMAT csv, HEADER, DELIMITER ';'), or the older WITH CSV
+// HEADER.
 func parseCopy(st syntax.Statement, isInput bool) (*copyFormat, error) {
 	if st.Is(0, "with") {
 		st = st.From(1)
@@ -92,7 +93,8 @@ func (o copyOptions) add(item syntax.Statement) error {
 	return nil
 }
 
-// addOld adds the first option in the syntax before PostgreSQL 9.0, and returns its length in tokens, or 0 if there is none.
+// addOld adds the first option in the syntax before PostgreSQL 9.0, and returns its length in tokens, or 0 if there is
+// none.
 func (o copyOptions) addOld(st syntax.Statement) int {
 	name := strings.ToLower(st.Word(0))
 	n := 1
@@ -126,24 +128,32 @@ func (o copyOptions) addOld(st syntax.Statement) int {
 
 // format validates the options.
 func (o copyOptions) format(isInput bool) (*copyFormat, error) {
-	f := &copyFormat{name: strings.ToLower(cmp.Or(strings.Join(o["format"], ","), "text")), delimiter: '\t', null: `\N`, quote: '"'}
+	f := &copyFormat{
+		name:      strings.ToLower(cmp.Or(strings.Join(o["format"], ","), "text")),
+		delimiter: '\t',
+		null:      `\N`,
+		quote:     '"',
+	}
 	switch f.name {
 	case "csv":
 		f.delimiter = ','
 		f.null = ""
 	case "text", "binary":
 	default:
-		return nil, errorf(invalidParameter, "COPY format %q not recognized", f.name).WithHint("use text, csv or binary")
+		return nil, errorf(invalidParameter, "COPY format %q not recognized", f.name).
+			WithHint("use text, csv or binary")
 	}
 
 	for name, arguments := range o {
 		if !f.set(name, arguments, isInput) {
-			return nil, errorf(featureNotSupported, "COPY in format %s does not support the option %s %q", f.name, strings.ToUpper(name), strings.Join(arguments, ","))
+			return nil, errorf(featureNotSupported, "COPY in format %s does not support the option %s %q",
+				f.name, strings.ToUpper(name), strings.Join(arguments, ","))
 		}
 	}
 	f.escape = cmp.Or(f.escape, f.quote)
 
-	if (f.name == "csv" && f.delimiter == f.quote) || (f.name == "text" && strings.IndexByte(`\.abcdefghijklmnopqrstuvwxyz0123456789`, f.delimiter) >= 0) {
+	if (f.name == "csv" && f.delimiter == f.quote) ||
+		(f.name == "text" && strings.IndexByte(`\.abcdefghijklmnopqrstuvwxyz0123456789`, f.delimiter) >= 0) {
 		return nil, errorf(invalidParameter, "COPY delimiter cannot be %q", f.delimiter)
 	}
 	return f, nil

@@ -23,7 +23,8 @@ const (
 	copyReadBytes  = 64 << 10
 )
 
-// copyRows reads the rows of COPY … FROM STDIN. As in "tarn ingest", a value that its column cannot hold exactly is an error.
+// copyRows reads the rows of COPY … FROM STDIN. As in "tarn ingest", a value that its column cannot hold exactly is an
+// error.
 type copyRows struct {
 	in       io.Reader
 	format   *copyFormat
@@ -40,7 +41,9 @@ type copyRows struct {
 	unquoted []byte   // holds the cells of CSV
 }
 
-func newCopyRows(in io.Reader, format *copyFormat, fields []schema.Field, zone *time.Location) (_ *copyRows, err error) {
+func newCopyRows(
+	in io.Reader, format *copyFormat, fields []schema.Field, zone *time.Location,
+) (_ *copyRows, err error) {
 	r := &copyRows{in: in, format: format, fields: fields, unquoted: []byte{}}
 	for _, f := range fields {
 		r.decoders = append(r.decoders, value.NewDecoder(f.Type, format.code(), zone))
@@ -54,7 +57,8 @@ func newCopyRows(in io.Reader, format *copyFormat, fields []schema.Field, zone *
 	return r, err
 }
 
-// batches yields the client's COPY rows as Arrow batches. The first batch is empty, so that the node lists the COPY at once.
+// batches yields the client's COPY rows as Arrow batches. The first batch is empty, so that the node lists the COPY at
+// once.
 func (r *copyRows) batches() iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		batch, err := r.finish(1)
@@ -95,7 +99,8 @@ func (r *copyRows) header() error {
 	}
 	for i, f := range r.fields {
 		if r.count != len(r.fields) || string(r.cells[i]) != f.Name {
-			return errorf(badCopyFormat, "the header %.200q does not have column %q at position %d of %d", r.cells, f.Name, i+1, len(r.fields))
+			return errorf(badCopyFormat, "the header %.200q does not have column %q at position %d of %d",
+				r.cells, f.Name, i+1, len(r.fields))
 		}
 	}
 	return nil
@@ -145,13 +150,15 @@ func (r *copyRows) next() (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if r.format.name != "binary" && string(dialect.TrimEOL(line)) == `\.` { // psql's end marker; a quoted or escaped \. is a value
+	if r.format.name != "binary" && string(dialect.TrimEOL(line)) == `\.` {
+		// psql's end marker; a quoted or escaped \. is a value
 		return 0, io.EOF
 	}
 
 	r.row++
 	if r.count != len(r.fields) {
-		return 0, errorf(badCopyFormat, "row %d has %s; expected %d", r.row, fault.Count(r.count, "value"), len(r.fields))
+		return 0, errorf(badCopyFormat, "row %d has %s; expected %d",
+			r.row, fault.Count(r.count, "value"), len(r.fields))
 	}
 	for i, cell := range r.cells {
 		if err := r.decoders[i].Append(cell); err != nil {
@@ -182,7 +189,8 @@ func (r *copyRows) take(split func() (int, error)) ([]byte, error) {
 // more reads more COPY data into the buffer.
 func (r *copyRows) more() error {
 	if len(r.rest) > maxCopyRow {
-		return fault.Errorf(fault.LimitExceeded, "row %d has more than %d bytes", r.row+1, maxCopyRow).WithHint("load the file with \"tarn ingest\"")
+		return fault.Errorf(fault.LimitExceeded, "row %d has more than %d bytes", r.row+1, maxCopyRow).
+			WithHint("load the file with \"tarn ingest\"")
 	}
 	if cap(r.rest)-len(r.rest) < copyReadBytes/4 {
 		r.rest = append(make([]byte, 0, 2*len(r.rest)+copyReadBytes), r.rest...)

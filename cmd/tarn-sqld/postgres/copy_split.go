@@ -30,7 +30,8 @@ func (r *copyRows) split() (int, error) {
 	return r.splitText()
 }
 
-// add appends a cell to the row. Surplus cells are only counted, because a row of delimiters would need 24 times its size.
+// add appends a cell to the row. Surplus cells are only counted, because a row of delimiters would need 24 times its
+// size.
 func (r *copyRows) add(cell []byte) {
 	r.count++
 	if r.count <= len(r.fields) {
@@ -44,7 +45,8 @@ func (r *copyRows) splitSignature() (int, error) {
 	if len(r.rest) < flags+4 {
 		return 0, errMore
 	}
-	if string(r.rest[:flags]) != binarySignature || binary.BigEndian.Uint16(r.rest[flags:]) != 0 { // the other 16 flags are not critical
+	if string(r.rest[:flags]) != binarySignature || binary.BigEndian.Uint16(r.rest[flags:]) != 0 {
+		// the other 16 flags are not critical
 		return 0, errors.New("COPY file signature not recognized")
 	}
 	_, rest, ok := value.CutCell(r.rest[flags+4:]) // the header extension
@@ -75,7 +77,8 @@ func (r *copyRows) splitBinary() (int, error) {
 	return len(r.rest) - len(rest), nil
 }
 
-// splitCSV follows PostgreSQL's rules: quotes may enclose any part of a value, and all other characters count, also spaces.
+// splitCSV follows PostgreSQL's rules: quotes may enclose any part of a value, and all other characters count, also
+// spaces.
 func (r *copyRows) splitCSV() (int, error) {
 	f := r.format
 	r.unquoted = r.unquoted[:0]

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// declare plans DECLARE name [INSENSITIVE] [NO SCROLL] CURSOR [WITH HOLD] FOR query. It starts the query at once, which fixes
-// the cursor's snapshot.
+// declare plans DECLARE name [INSENSITIVE] [NO SCROLL] CURSOR [WITH HOLD] FOR query. It starts the query at once, which
+// fixes the cursor's snapshot.
 func (s *session) declare(st syntax.Statement, parameters wire.Parameters) (job, error) {
 	options, query := cut(skip(st, 2), "for")
 	if len(query.Tokens) < 2 {
@@ -28,9 +28,12 @@ func (s *session) declare(st syntax.Statement, parameters wire.Parameters) (job,
 	return job{outside: hold, do: func(ctx context.Context) (string, error) {
 		switch {
 		case s.tx.status == idle && !s.tx.continues && !hold:
-			return "", errorf(noActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks").WithHint("BEGIN, or DECLARE … CURSOR WITH HOLD FOR …")
+			return "", errorf(noActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks").
+				WithHint("BEGIN, or DECLARE … CURSOR WITH HOLD FOR …")
 		case hold && s.tx.written:
-			return "", errorf(featureNotSupported, "a cursor WITH HOLD cannot read the uncommitted changes of its transaction").WithHint("COMMIT first, or omit WITH HOLD")
+			return "", errorf(featureNotSupported,
+				"a cursor WITH HOLD cannot read the uncommitted changes of its transaction").
+				WithHint("COMMIT first, or omit WITH HOLD")
 		case s.portals[name] != nil:
 			return "", errorf(duplicateCursor, "cursor %q already exists", name).WithHint("CLOSE %s", name)
 		}
@@ -47,13 +50,16 @@ func parseCursorOptions(options syntax.Statement) (hold bool, err error) {
 			hold = hold || options.Is(0, "with")
 			options = options.From(2)
 		default:
-			return false, unexpected("DECLARE", options.Until(1)).WithHint("cursors scan forward, and FETCH can ask for binary rows")
+			return false, unexpected("DECLARE", options.Until(1)).
+				WithHint("cursors scan forward, and FETCH can ask for binary rows")
 		}
 	}
 	return hold, nil
 }
 
-func (s *session) openCursor(ctx context.Context, name string, query syntax.Statement, parameters wire.Parameters, hold bool) error {
+func (s *session) openCursor(
+	ctx context.Context, name string, query syntax.Statement, parameters wire.Parameters, hold bool,
+) error {
 	p, err := s.newPortal(query, parameters, nil)
 	if err != nil {
 		return err
@@ -72,8 +78,8 @@ func (s *session) openCursor(ctx context.Context, name string, query syntax.Stat
 	return s.keep(name, p, parameters)
 }
 
-// follow forwards a cancel request or timeout from a statement that uses cursor p (DECLARE, FETCH) to the cursor's query, until
-// the returned function is called. Normal completion of that statement does not cancel the query.
+// follow forwards a cancel request or timeout from a statement that uses cursor p (DECLARE, FETCH) to the cursor's
+// query, until the returned function is called. Normal completion of that statement does not cancel the query.
 func (p *portal) follow(ctx context.Context) func() {
 	stop := context.AfterFunc(ctx, func() {
 		if cause := context.Cause(ctx); cause != context.Canceled {
@@ -136,12 +142,14 @@ func distance(st syntax.Statement) (int64, error) {
 				return 0, errorf(syntaxError, "invalid row count %s for FETCH or MOVE", t.Text)
 			}
 			if n == 0 && st.Is(0, "fetch") { // which repeats the current row
-				return 0, errorf(featureNotSupported, "cursors can only scan forward; FETCH 0 is not supported").WithHint("FETCH 100 FROM c")
+				return 0, errorf(featureNotSupported, "cursors can only scan forward; FETCH 0 is not supported").
+					WithHint("FETCH 100 FROM c")
 			}
 			most = n
 		case t.Is("next") || t.Is("forward") || t.Is("from") || t.Is("in"):
 		default:
-			return 0, errorf(featureNotSupported, "cursors can only scan forward; %s is not supported", t.Text).WithHint("FETCH 100 FROM c")
+			return 0, errorf(featureNotSupported, "cursors can only scan forward; %s is not supported", t.Text).
+				WithHint("FETCH 100 FROM c")
 		}
 	}
 	return most, nil

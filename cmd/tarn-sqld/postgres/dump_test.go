@@ -26,7 +26,8 @@ func TestDumpWarnsAboutTopicsAndFeeds(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), pgDump, l.url("sslmode=disable"))
 	cmd.Stderr = &warnings
 	dump, err := cmd.Output()
-	if err != nil || !strings.Contains(string(dump), "\n4711\n") || !strings.Contains(string(dump), "COPY public.raw ") {
+	if err != nil || !strings.Contains(string(dump), "\n4711\n") ||
+		!strings.Contains(string(dump), "COPY public.raw ") {
 		t.Fatalf("pg_dump: %v\n%s\n%s", err, &warnings, dump)
 	}
 	for _, want := range []string{`"raw"`, "typed$log", "typed$rejects", "typed$changes"} {
@@ -53,11 +54,13 @@ func TestDumpOmitsBuckets(t *testing.T) {
 
 	l := servePort(t, dialerOf(n), nil)
 	out, err := exec.CommandContext(t.Context(), pgDump, l.url("sslmode=disable")).CombinedOutput()
-	if err != nil || strings.Contains(string(out), "photos.objects") || !strings.Contains(string(out), `omits bucket "photos"`) {
+	if err != nil || strings.Contains(string(out), "photos.objects") ||
+		!strings.Contains(string(out), `omits bucket "photos"`) {
 		t.Errorf("pg_dump: %v\n%s", err, out)
 	}
 	columns := 0
-	err = l.dial(t, "").QueryRow(t.Context(), "SELECT count(*) FROM information_schema.columns WHERE table_schema = 'photos'").Scan(&columns)
+	err = l.dial(t, "").QueryRow(t.Context(),
+		"SELECT count(*) FROM information_schema.columns WHERE table_schema = 'photos'").Scan(&columns)
 	if err != nil || columns != len(wire.ObjectFields()) {
 		t.Errorf("information_schema has %d columns of the bucket: %v", columns, err)
 	}
@@ -82,7 +85,8 @@ func TestDumpOfViewsAndTasks(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), pgDump, l.url("sslmode=disable")).CombinedOutput()
 	dump := string(out)
 	refreshes := strings.Join(regexp.MustCompile(`REFRESH MATERIALIZED VIEW .*`).FindAllString(dump, -1), "")
-	if err != nil || !strings.Contains(dump, `omits task "nightly"`) || refreshes != "REFRESH MATERIALIZED VIEW public.filled;REFRESH MATERIALIZED VIEW public.dependent;" {
+	if err != nil || !strings.Contains(dump, `omits task "nightly"`) ||
+		refreshes != "REFRESH MATERIALIZED VIEW public.filled;REFRESH MATERIALIZED VIEW public.dependent;" {
 		t.Errorf("pg_dump: %v\n%s", err, dump)
 	}
 	rules := 0

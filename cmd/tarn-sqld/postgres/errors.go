@@ -95,7 +95,13 @@ func (e *codedError) WithHint(format string, args ...any) *codedError {
 // response returns the ErrorResponse message for an error. severity is ERROR, or FATAL if the session ends.
 func response(err error, severity string) *pgproto3.ErrorResponse {
 	e := coded(err)
-	return &pgproto3.ErrorResponse{Severity: severity, SeverityUnlocalized: severity, Code: e.code, Message: e.message, Hint: e.hint}
+	return &pgproto3.ErrorResponse{
+		Severity:            severity,
+		SeverityUnlocalized: severity,
+		Code:                e.code,
+		Message:             e.message,
+		Hint:                e.hint,
+	}
 }
 
 func coded(err error) *codedError {
@@ -128,7 +134,8 @@ func inClientTerms(st syntax.Statement, err error) error {
 	if !strings.Contains(strings.ReplaceAll(st.String(), "\t", " "), strings.Trim(excerpt, ".")) {
 		e.message = strings.TrimSpace(message)
 	}
-	if _, class, ok := strings.Cut(message, "class range: [:"); ok && strings.Contains(class, " is not supported:]") { // see _pg_unsupported
+	if _, class, ok := strings.Cut(message, "class range: [:"); ok && strings.Contains(class, " is not supported:]") {
+		// see _pg_unsupported
 		construct, _, _ := strings.Cut(class, ":]")
 		return errorf(featureNotSupported, "%s in a pattern", construct)
 	}

@@ -7,7 +7,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// TestUnknownOutcome: a write that may have been committed is never reported as canceled, or with a code that clients retry.
+// TestUnknownOutcome: a write that may have been committed is never reported as canceled, or with a code that clients
+// retry.
 func TestUnknownOutcome(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errTimeout)

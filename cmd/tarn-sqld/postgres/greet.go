@@ -54,8 +54,8 @@ func (s *Server) greet(accepted *share.Conn) *session {
 // maxPassword limits the message size before authentication, in bytes.
 const maxPassword = 8 << 10
 
-// secure answers an SSLRequest: it starts TLS if there is a certificate, and otherwise lets the client decide whether to
-// continue.
+// secure answers an SSLRequest: it starts TLS if there is a certificate, and otherwise lets the client decide whether
+// to continue.
 func (s *Server) secure(n *session, accepted net.Conn) error {
 	if s.cfg.TLS == nil || n.secured {
 		_, err := n.conn.Write([]byte("N"))
@@ -99,7 +99,8 @@ func (n *session) open(ctx context.Context, parameters map[string]string) (err e
 	n.ctx, n.cancel = context.WithCancel(n.server.ctx)
 	if err := private.Refusal(n.conn.LocalAddr()); err != nil {
 		reason := fault.FromError(err)
-		return errorf(invalidAuthorization, "%s (%s)", reason.Message, reason.Hint) // many drivers omit the hint of a failed login
+		// many drivers omit the hint of a failed login
+		return errorf(invalidAuthorization, "%s (%s)", reason.Message, reason.Hint)
 	}
 
 	n.settings, err = newSettings(parameters, n.server.cfg.Version)
@@ -133,7 +134,8 @@ func (n *session) open(ctx context.Context, parameters map[string]string) (err e
 	user := share.UserOf(found, n.node.WhoAmI)
 	n.user = user.Name
 	if err := n.socket.Login(user); err != nil {
-		return errorf(tooManyConnections, "%s", fault.FromError(err).Message).WithHint("close other sessions, or raise --max-sessions of tarn-sqld")
+		return errorf(tooManyConnections, "%s", fault.FromError(err).Message).
+			WithHint("close other sessions, or raise --max-sessions of tarn-sqld")
 	}
 	return nil
 }
@@ -147,8 +149,8 @@ func (n *session) setUser(u wire.User) {
 	}
 }
 
-// refused reports a rejected token as PostgreSQL's "password authentication failed". wrongToken is the fault code that means a
-// rejected token.
+// refused reports a rejected token as PostgreSQL's "password authentication failed". wrongToken is the fault code that
+// means a rejected token.
 func refused(err error, wrongToken fault.Code) error {
 	if !fault.IsCode(err, wrongToken) {
 		return err
@@ -157,14 +159,16 @@ func refused(err error, wrongToken fault.Code) error {
 		WithHint("the password is an access token: tarn token create NAME")
 }
 
-// password asks the client for its password, which is an access token, if the cluster requires tokens. It fails without TLS.
+// password asks the client for its password, which is an access token, if the cluster requires tokens. It fails without
+// TLS.
 func (n *session) password() (string, error) {
 	if !n.server.cfg.Tokens {
 		return "", nil
 	}
 
 	if !n.secured {
-		return "", errorf(invalidAuthorization, "the password is an access token of the cluster, and is only accepted over TLS").
+		return "", errorf(invalidAuthorization,
+			"the password is an access token of the cluster, and is only accepted over TLS").
 			WithHint("connect with sslmode=require")
 	}
 

@@ -14,8 +14,8 @@ import (
 // maxInElements limits the array elements that become parameters of one statement.
 const maxInElements = 4096
 
-// withInLists rewrites id = ANY($1) as id IN ($2, $3), and <> ALL as NOT IN, with a new parameter for each element of the array.
-// Drivers send lists as arrays, but only IN lists prune blocks and run in the node's engine.
+// withInLists rewrites id = ANY($1) as id IN ($2, $3), and <> ALL as NOT IN, with a new parameter for each element of
+// the array. Drivers send lists as arrays, but only IN lists prune blocks and run in the node's engine.
 func withInLists(st syntax.Statement, parameters wire.Parameters) (syntax.Statement, wire.Parameters) {
 	st.Tokens = slices.Clone(st.Tokens)
 	parameters = slices.Clip(parameters)

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// infer sets the types of the parameters for which the client gives none. The default is text, which is coerced like a string
-// literal. Errors in the statement are left to its execution.
+// infer sets the types of the parameters for which the client gives none. The default is text, which is coerced like a
+// string literal. Errors in the statement are left to its execution.
 func (s *session) infer(ctx context.Context, p *prepared) error {
 	if err := s.tx.check(); err != nil {
 		return err
@@ -51,8 +51,8 @@ func (s *session) inferTypes(ctx context.Context, st syntax.Statement, types []v
 	})
 }
 
-// withoutVersionParameters removes the time travel clauses whose value is a parameter, so that a statement can be analyzed with the
-// newest table versions before Bind. It sets the unknown types of these parameters.
+// withoutVersionParameters removes the time travel clauses whose value is a parameter, so that a statement can be
+// analyzed with the newest table versions before Bind. It sets the unknown types of these parameters.
 func withoutVersionParameters(st syntax.Statement, types []value.Parameter) syntax.Statement {
 	edited := st
 	edited.Tokens = slices.Clone(st.Tokens)

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// DuckDB infers the type of a parameter in a comparison, a cast, LIMIT or COALESCE. At any other parameter it gives up on the
-// whole clause. So it gets a probe, in which each parameter is in one of these positions or is replaced by NULL:
+// DuckDB infers the type of a parameter in a comparison, a cast, LIMIT or COALESCE. At any other parameter it gives up
+// on the whole clause. So it gets a probe, in which each parameter is in one of these positions or is replaced by NULL:
 //
 //	WHERE ($1 IS NULL OR id = ANY($1)) AND qty * $2 > 5 AND name LIKE $3
 //	WHERE (NULL IS NULL OR id = ($1)) AND qty * CASE WHEN $2 = qty THEN NULL END > 5 AND name LIKE NULL
@@ -26,8 +26,11 @@ type occurrence struct {
 // maxRetries limits the probes for single parameters.
 const maxRetries = 16
 
-// inferCompared infers the unknown types of a query's parameters. bind returns the types that DuckDB infers for a probe.
-func inferCompared(query syntax.Statement, types []value.Parameter, bind func(probe syntax.Statement) map[int]arrow.DataType) {
+// inferCompared infers the unknown types of a query's parameters. bind returns the types that DuckDB infers for a
+// probe.
+func inferCompared(
+	query syntax.Statement, types []value.Parameter, bind func(probe syntax.Statement) map[int]arrow.DataType,
+) {
 	blank := query
 	blank.Tokens = slices.Clone(query.Tokens)
 	var open []occurrence
@@ -66,7 +69,9 @@ func inferCompared(query syntax.Statement, types []value.Parameter, bind func(pr
 		probe(open)
 	}
 
-	rest := slices.DeleteFunc(slices.Clone(open), func(o occurrence) bool { return types[query.Tokens[o.token].Index()-1].OID != 0 })
+	rest := slices.DeleteFunc(slices.Clone(open), func(o occurrence) bool {
+		return types[query.Tokens[o.token].Index()-1].OID != 0
+	})
 	for i := 0; len(open) > 1 && i < min(len(rest), maxRetries); i++ {
 		probe(rest[i : i+1]) // another parameter may have hidden this one
 	}
@@ -92,10 +97,12 @@ func probeFor(blank syntax.Statement, some []occurrence) syntax.Statement {
 
 // isQuantified reports whether token i is the array in ANY(…) or ALL(…).
 func isQuantified(st syntax.Statement, i int) bool {
-	return (st.Is(i-2, "any") || st.Is(i-2, "some") || st.Is(i-2, "all")) && st.IsSymbol(i-1, "(") && st.IsSymbol(i+1, ")")
+	return (st.Is(i-2, "any") || st.Is(i-2, "some") || st.Is(i-2, "all")) && st.IsSymbol(i-1, "(") &&
+		st.IsSymbol(i+1, ")")
 }
 
-// classify returns how to probe the parameter at token i. If DuckDB cannot help, it returns the parameter's type instead, or 0.
+// classify returns how to probe the parameter at token i. If DuckDB cannot help, it returns the parameter's type
+// instead, or 0.
 func classify(st syntax.Statement, i int) (*occurrence, uint32) {
 	o := &occurrence{token: i, derive: func(t value.Parameter) value.Parameter { return t }}
 	before := spelling(st, i-1)
@@ -103,11 +110,14 @@ func classify(st syntax.Statement, i int) (*occurrence, uint32) {
 	switch {
 	case after == "::" && st.Is(i+2, "oid") && st.IsSymbol(i+3, "["): // DuckDB's oid is a BIGINT
 		return nil, value.ArrayOf(value.OID)
-	case (after == "::" || after == "AS") && strings.HasPrefix(st.Word(i+2), "REG"): // an object's name, as in $1::regclass
+	case (after == "::" || after == "AS") && strings.HasPrefix(st.Word(i+2), "REG"):
+		// an object's name, as in $1::regclass
 		o.derive = func(value.Parameter) value.Parameter { return value.Parameter{OID: value.Text} }
 	case after == "::" || (before == "(" && st.Is(i-2, "cast")):
 	case isQuantified(st, i):
-		o.derive = func(element value.Parameter) value.Parameter { return value.Parameter{OID: value.ArrayOf(element.OID)} }
+		o.derive = func(element value.Parameter) value.Parameter {
+			return value.Parameter{OID: value.ArrayOf(element.OID)}
+		}
 	case st.Is(i+1, "at", "time", "zone") || ((after == "+" || after == "-") && st.Is(i+2, "interval")):
 		return nil, value.TimestampTZ
 	case st.IsSymbol(i-2, "#"): // a path after #> or #>>
@@ -116,11 +126,13 @@ func classify(st syntax.Statement, i int) (*occurrence, uint32) {
 		return nil, value.Int4
 	case isArithmetic(before) || isArithmetic(after):
 		return classifyOperand(st, o)
-	case after == "IS" && !st.Is(i+2, "distinct") && !st.Is(i+3, "distinct"), isTextOperator(before), isTextOperator(after):
+	case after == "IS" && !st.Is(i+2, "distinct") && !st.Is(i+3, "distinct"), isTextOperator(before),
+		isTextOperator(after):
 		return nil, 0
 	case (before == "(" || before == ",") && (after == ")" || after == ","):
 		return classifyItem(st, o)
-	case (before == "SELECT" || before == ",") && slices.Contains([]string{"", ",", ")", "AS", "FROM", "WHERE", "UNION"}, after):
+	case (before == "SELECT" || before == ",") &&
+		slices.Contains([]string{"", ",", ")", "AS", "FROM", "WHERE", "UNION"}, after):
 		return nil, 0
 	}
 	return o, 0
@@ -139,11 +151,13 @@ func isArithmetic(operator string) bool {
 }
 
 func isTextOperator(operator string) bool {
-	return slices.Contains([]string{"||", "LIKE", "ILIKE", "ESCAPE", "ZONE", "TO", "~", "~*", "!~", "!~*", "->", "->>"}, operator)
+	return slices.Contains(
+		[]string{"||", "LIKE", "ILIKE", "ESCAPE", "ZONE", "TO", "~", "~*", "!~", "!~*", "->", "->>"}, operator,
+	)
 }
 
-// classifyOperand gives an arithmetic operand the type of the other operand, as PostgreSQL does, except in date and time
-// arithmetic.
+// classifyOperand gives an arithmetic operand the type of the other operand, as PostgreSQL does, except in date and
+// time arithmetic.
 func classifyOperand(st syntax.Statement, o *occurrence) (*occurrence, uint32) {
 	operator := spelling(st, o.token-1)
 	sibling := operandBefore(st, o.token-1)
@@ -160,7 +174,8 @@ func classifyOperand(st syntax.Statement, o *occurrence) (*occurrence, uint32) {
 			t.OID = value.Float8
 		case t.OID == value.Date && operator == "+":
 			t.OID = value.Int4
-		case (t.OID == value.Timestamp || t.OID == value.TimestampTZ || t.OID == value.Time) && (operator == "+" || operator != next):
+		case (t.OID == value.Timestamp || t.OID == value.TimestampTZ || t.OID == value.Time) &&
+			(operator == "+" || operator != next):
 			t.OID = value.Interval
 		}
 		return t
@@ -202,19 +217,40 @@ func operandAfter(st syntax.Statement, start int) syntax.Statement {
 
 // isCall reports whether the bracket at token i starts the arguments of a function.
 func isCall(st syntax.Statement, i int) bool {
-	keywords := []string{"", "AND", "BY", "ELSE", "HAVING", "IN", "LIMIT", "NOT", "OFFSET", "ON", "OR", "ROW", "SELECT", "THEN", "WHEN", "WHERE"}
+	keywords := []string{
+		"", "AND", "BY", "ELSE", "HAVING", "IN", "LIMIT", "NOT", "OFFSET", "ON", "OR", "ROW", "SELECT", "THEN", "WHEN",
+		"WHERE",
+	}
 	return i > 0 && !slices.Contains(keywords, st.Word(i-1))
 }
 
 // signatures has the argument types of common functions that do not take only text.
 var signatures = map[string][]uint32{
-	"LEFT": {0, value.Int4}, "RIGHT": {0, value.Int4}, "LPAD": {0, value.Int4}, "RPAD": {0, value.Int4}, "REPEAT": {0, value.Int4},
-	"SUBSTR": {0, value.Int4, value.Int4}, "SUBSTRING": {0, value.Int4, value.Int4}, "SPLIT_PART": {0, 0, value.Int4},
-	"ROUND": {value.Numeric, value.Int4}, "TRUNC": {value.Numeric, value.Int4}, "POWER": {value.Float8, value.Float8},
-	"ABS": {value.Float8}, "SQRT": {value.Float8}, "TO_TIMESTAMP": {value.Float8}, "DATE_TRUNC": {0, value.TimestampTZ},
-	"LAG": {0, value.Int4}, "LEAD": {0, value.Int4}, "NTILE": {value.Int4}, "NTH_VALUE": {0, value.Int4},
-	"GENERATE_SERIES": {value.Int8, value.Int8, value.Int8}, "MAKE_DATE": {value.Int4, value.Int4, value.Int4},
-	"PG_JSONB_EXISTS_ANY": {0, value.TextArray}, "PG_JSONB_EXISTS_ALL": {0, value.TextArray}, "SET_CONFIG": {0, 0, value.Bool}, "FORMAT_TYPE": {value.OID, value.Int4},
+	"LEFT":                {0, value.Int4},
+	"RIGHT":               {0, value.Int4},
+	"LPAD":                {0, value.Int4},
+	"RPAD":                {0, value.Int4},
+	"REPEAT":              {0, value.Int4},
+	"SUBSTR":              {0, value.Int4, value.Int4},
+	"SUBSTRING":           {0, value.Int4, value.Int4},
+	"SPLIT_PART":          {0, 0, value.Int4},
+	"ROUND":               {value.Numeric, value.Int4},
+	"TRUNC":               {value.Numeric, value.Int4},
+	"POWER":               {value.Float8, value.Float8},
+	"ABS":                 {value.Float8},
+	"SQRT":                {value.Float8},
+	"TO_TIMESTAMP":        {value.Float8},
+	"DATE_TRUNC":          {0, value.TimestampTZ},
+	"LAG":                 {0, value.Int4},
+	"LEAD":                {0, value.Int4},
+	"NTILE":               {value.Int4},
+	"NTH_VALUE":           {0, value.Int4},
+	"GENERATE_SERIES":     {value.Int8, value.Int8, value.Int8},
+	"MAKE_DATE":           {value.Int4, value.Int4, value.Int4},
+	"PG_JSONB_EXISTS_ANY": {0, value.TextArray},
+	"PG_JSONB_EXISTS_ALL": {0, value.TextArray},
+	"SET_CONFIG":          {0, 0, value.Bool},
+	"FORMAT_TYPE":         {value.OID, value.Int4},
 }
 
 // classifyItem classifies a parameter that is a whole function argument or list element.

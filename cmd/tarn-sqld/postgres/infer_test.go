@@ -9,7 +9,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// TestInfer checks the parameter types that Describe reports. Where PostgreSQL can infer them, it reports the same ones.
+// TestInfer checks the parameter types that Describe reports. Where PostgreSQL can infer them, it reports the same
+// ones.
 func TestInfer(t *testing.T) {
 	c := startLake(t, nil).dial(t, "").PgConn()
 	for text, want := range map[string]string{
@@ -21,7 +22,8 @@ func TestInfer(t *testing.T) {
 		"INSERT INTO orders VALUES ($1, $2, $3 * 2, now()), ($4::int, DEFAULT, NULL, $5)":                       "bigint, text, integer, integer, timestamptz",
 		"INSERT INTO orders (total, id) SELECT $1, $2 WHERE NOT EXISTS (SELECT 1 FROM orders WHERE id = $3)":    "numeric, bigint, bigint",
 		"INSERT INTO orders (id) VALUES ($1) ON CONFLICT (id) DO UPDATE SET placed = $2, id = excluded.id + $3": "bigint, timestamptz, bigint",
-		"MERGE INTO orders o USING orders p ON o.id = p.id + $1 WHEN MATCHED AND p.total > $2 THEN UPDATE SET placed = $3 " +
+		"MERGE INTO orders o USING orders p ON o.id = p.id + $1 WHEN MATCHED AND p.total > $2 THEN UPDATE SET " +
+			"placed = $3 " +
 			"WHEN NOT MATCHED THEN INSERT (id) VALUES ($4)": "bigint, numeric, timestamptz, bigint",
 		"DELETE FROM orders USING (VALUES ($1::bytea, 1), ($2, $3)) s":                                        "bytea, bytea, integer",
 		"CREATE TABLE t AS SELECT * FROM orders WHERE id = $1":                                                "bigint",
@@ -49,17 +51,23 @@ func TestInfer(t *testing.T) {
 
 // TestInferMalformed: statements with missing tokens do not cause a panic.
 func TestInferMalformed(t *testing.T) {
-	const tokens = "WITH x AS ( SELECT $1 ) MERGE INTO orders USING x ON ( id , id ) IN ( ( $1 , - $2 ) ) WHEN MATCHED THEN UPDATE SET ( id ) = ( $1 ) ; " +
-		"INSERT INTO orders ( id ) VALUES ( $1 * a . b ) ON CONFLICT DO UPDATE SET id = ANY ( $1 ) RETURNING $1 ; UPDATE orders SET id = $1 ; $1 - $1"
+	const tokens = "WITH x AS ( SELECT $1 ) MERGE INTO orders USING x ON ( id , id ) IN ( ( $1 , " +
+		"- $2 ) ) WHEN MATCHED THEN UPDATE SET ( id ) = ( $1 ) ; " +
+		"INSERT INTO orders ( id ) VALUES ( $1 * a . b ) ON CONFLICT DO UPDATE SET id = ANY ( $1 ) RETURNING $1 ; " +
+		"UPDATE orders SET id = $1 ; $1 - $1"
 	for statement := range strings.SplitSeq(tokens, ";") {
 		words := strings.Fields(statement)
 		for i := range words {
-			for _, text := range []string{strings.Join(words[:i], " "), strings.Join(words[:i], " ") + " " + strings.Join(words[i+1:], " ")} {
+			for _, text := range []string{
+				strings.Join(words[:i], " "), strings.Join(words[:i], " ") + " " + strings.Join(words[i+1:], " "),
+			} {
 				st := syntax.First(text)
 				if st.IsWrite() {
 					st = outlineWrite(st).query()
 				}
-				inferCompared(st, make([]value.Parameter, 2), func(syntax.Statement) map[int]arrow.DataType { return nil })
+				inferCompared(
+					st, make([]value.Parameter, 2), func(syntax.Statement) map[int]arrow.DataType { return nil },
+				)
 			}
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// write is the outline of an INSERT, UPDATE, DELETE or MERGE, for type inference. DuckDB sees tables as read-only views, so it
-// gets the expressions as a query:
+// write is the outline of an INSERT, UPDATE, DELETE or MERGE, for type inference. DuckDB sees tables as read-only
+// views, so it gets the expressions as a query:
 //
 //	UPDATE orders o SET total = $1, qty = qty + $2 FROM lines l WHERE l.id = $3
 //	SELECT (qty + $2), (l.id = $3) FROM orders o, lines l         -- and $1 is assigned to total
@@ -55,11 +55,13 @@ func outlineWrite(st syntax.Statement) *write {
 }
 
 func (w *write) query() syntax.Statement {
-	return syntax.First(w.with + " SELECT " + cmp.Or(strings.Join(w.expressions, ", "), "1") + " FROM " + w.target + w.others)
+	return syntax.First(
+		w.with + " SELECT " + cmp.Or(strings.Join(w.expressions, ", "), "1") + " FROM " + w.target + w.others,
+	)
 }
 
-// expression adds an expression that may be empty. Even one without parameters matters, because DuckDB binds a common table
-// expression only if it is used.
+// expression adds an expression that may be empty. Even one without parameters matters, because DuckDB binds a common
+// table expression only if it is used.
 func (w *write) expression(e syntax.Statement) {
 	if len(e.Tokens) > 0 {
 		w.expressions = append(w.expressions, "("+e.String()+")")

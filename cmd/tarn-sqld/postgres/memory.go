@@ -50,7 +50,8 @@ func textMemory(text string) (int, error) {
 		bytes += translatedTokenBytes
 		depth = max(0, depth+t.Nesting())
 		if depth > maxNesting {
-			return 0, errorf(tooComplex, "the statement is nested more than %d levels deep", maxNesting).WithHint("split it, for example with WITH")
+			return 0, errorf(tooComplex, "the statement is nested more than %d levels deep", maxNesting).
+				WithHint("split it, for example with WITH")
 		}
 	}
 	return bytes, nil
@@ -70,8 +71,8 @@ func (p *portal) memory() int {
 	return 8*p.size + translatedTokenBytes*len(p.statement.Tokens)
 }
 
-// evict cancels a portal whose memory other statements need. If the session is still in the portal a second later, it is waiting for
-// its client, and is disconnected.
+// evict cancels a portal whose memory other statements need. If the session is still in the portal a second later, it
+// is waiting for its client, and is disconnected.
 func (p *portal) evict(reason error) {
 	p.cancel(coded(reason))
 	s := p.session

@@ -15,9 +15,9 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// planCache has the plans of a session's queries, prepared or not. Planning resolves search_path and translates the dialect, and may
-// need several calls to the node for names and types. A plan that has needed such calls carries the node's schema version, and the
-// node rejects it after DDL.
+// planCache has the plans of a session's queries, prepared or not. Planning resolves search_path and translates the
+// dialect, and may need several calls to the node for names and types. A plan that has needed such calls carries the
+// node's schema version, and the node rejects it after DDL.
 type planCache struct {
 	byKey *lru.Cache[string, queryPlan] // see session.planKey
 
@@ -43,14 +43,21 @@ func (c *planCache) add(key string, p queryPlan) {
 	c.byKey.Put(key, p, int64(planOverhead+len(key)+len(p.sql)))
 }
 
-// planKey returns all inputs of a query's plan except the catalog, or "" if the plan must not be cached. A transaction that has written
-// may see its own DDL, which can be rolled back.
+// planKey returns all inputs of a query's plan except the catalog, or "" if the plan must not be cached. A transaction
+// that has written may see its own DDL, which can be rolled back.
 func (s *session) planKey(st syntax.Statement, parameters wire.Parameters) string {
 	signature, ok := dialect.Signature(parameters)
-	if !ok || !st.IsQuery() || st.Is(0, "explain") || st.Is(0, "show") || s.tx.written || len(st.Source()) > maxPlanCacheBytes/8 {
+	if !ok || !st.IsQuery() || st.Is(0, "explain") || st.Is(0, "show") || s.tx.written ||
+		len(st.Source()) > maxPlanCacheBytes/8 {
 		return ""
 	}
-	return strings.Join([]string{s.settings.get("search_path"), s.settings.get("timezone"), strconv.FormatBool(s.hasTemporary), signature, st.String()}, "\x00")
+	return strings.Join(
+		[]string{
+			s.settings.get("search_path"), s.settings.get("timezone"), strconv.FormatBool(s.hasTemporary), signature,
+			st.String(),
+		},
+		"\x00",
+	)
 }
 
 // planOnce returns the job for a query from the plan cache, or plans the query and adds it when it has run.
@@ -88,8 +95,8 @@ func (s *session) planOnce(key string, st syntax.Statement, parameters wire.Para
 	}, nil
 }
 
-// planAndAdd plans a query, whose job adds the plan to the cache. The plan gets the schema version from before its catalog reads, so
-// it is valid whenever the node still has this version.
+// planAndAdd plans a query, whose job adds the plan to the cache. The plan gets the schema version from before its
+// catalog reads, so it is valid whenever the node still has this version.
 func (s *session) planAndAdd(key string, st syntax.Statement, parameters wire.Parameters) (job, error) {
 	version := s.plans.schemaVersion
 	reads := s.plans.catalogReads
@@ -113,7 +120,8 @@ func (s *session) planAndAdd(key string, st syntax.Statement, parameters wire.Pa
 			p.schemaVersion = version
 			s.plans.add(key, p)
 		default:
-			found, _ := client.Call(ctx, s.node, wire.ActionSchemaVersion, wire.None{}) // on failure, the next execution tries again
+			// on failure, the next execution tries again
+			found, _ := client.Call(ctx, s.node, wire.ActionSchemaVersion, wire.None{})
 			s.plans.schemaVersion = found.Version
 		}
 		return rows, err
@@ -122,7 +130,9 @@ func (s *session) planAndAdd(key string, st syntax.Statement, parameters wire.Pa
 }
 
 // translatePlan returns the plan of a statement whose table names are resolved.
-func (s *session) translatePlan(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (queryPlan, error) {
+func (s *session) translatePlan(
+	ctx context.Context, st syntax.Statement, parameters wire.Parameters,
+) (queryPlan, error) {
 	st, err := s.translate(ctx, st, parameters)
 	if err != nil {
 		return queryPlan{}, err
@@ -130,12 +140,17 @@ func (s *session) translatePlan(ctx context.Context, st syntax.Statement, parame
 	return queryPlan{sql: st.String(), parameters: st.Parameters()}, nil
 }
 
-// request returns the node's request for a plan, with the session's current settings. A client may declare more parameters than its
-// statement uses.
+// request returns the node's request for a plan, with the session's current settings. A client may declare more
+// parameters than its statement uses.
 func (s *session) request(p queryPlan, parameters wire.Parameters) wire.Statement {
 	r := wire.Statement{
-		SQL: p.sql, Parameters: parameters[:min(len(parameters), p.parameters)], SchemaVersion: p.schemaVersion,
-		TimeZone: s.settings.zone().String(), NoResultCache: s.settings.get("result_cache") == "off", ExactDecimals: true, ShortRows: true,
+		SQL:           p.sql,
+		Parameters:    parameters[:min(len(parameters), p.parameters)],
+		SchemaVersion: p.schemaVersion,
+		TimeZone:      s.settings.zone().String(),
+		NoResultCache: s.settings.get("result_cache") == "off",
+		ExactDecimals: true,
+		ShortRows:     true,
 	}
 	if slices.ContainsFunc(r.Parameters, func(v arrow.Array) bool { return v.DataType().ID() == arrow.LIST }) {
 		var st syntax.Statement

@@ -42,7 +42,8 @@ type job struct {
 	copy   *copyFormat // the rows are sent as a file
 	always bool        // allowed even in an aborted transaction
 
-	changes string // command name of a statement that changes tables, such as DELETE; it runs only on Execute, never on Describe
+	// command name of a statement that changes tables, such as DELETE; it runs only on Execute, never on Describe
+	changes string
 
 	outside bool // it runs outside the node's transaction
 }
@@ -221,7 +222,8 @@ func (p *portal) sendRows(c *conn, most int64) (sent int64, err error) {
 	return p.each(most, func(rows *cells) error { return p.sendRow(c, rows) })
 }
 
-// sendRow sends a message with a row. After a flush it checks the user's access, because a slow client takes long to read a batch.
+// sendRow sends a message with a row. After a flush it checks the user's access, because a slow client takes long to
+// read a batch.
 func (p *portal) sendRow(c *conn, row message) error {
 	c.send(row)
 	if c.err == nil && len(c.out) == 0 {
@@ -268,8 +270,8 @@ func (p *portal) eachOf(batch arrow.RecordBatch, send func(*cells) error) error 
 	return nil
 }
 
-// checkTypes checks that rows have the types that the client expects. Nulls have any type: DuckDB folds an expression over a
-// null parameter into a constant of another type.
+// checkTypes checks that rows have the types that the client expects. Nulls have any type: DuckDB folds an expression
+// over a null parameter into a constant of another type.
 func (p *portal) checkTypes(rows arrow.RecordBatch) error {
 	if p.expected == nil {
 		return nil
@@ -283,7 +285,9 @@ func (p *portal) checkTypes(rows arrow.RecordBatch) error {
 		same = same && (types[i].OID == p.expected[i].OID || column.NullN() == column.Len())
 	}
 	if !same {
-		return errorf(featureNotSupported, "cached plan must not change result type").WithHint("prepare the statement again") // drivers know this text
+		// drivers know this text
+		return errorf(featureNotSupported, "cached plan must not change result type").
+			WithHint("prepare the statement again")
 	}
 	return nil
 }
@@ -308,7 +312,11 @@ func describeRows(s *arrow.Schema, formats []int16) (*pgproto3.RowDescription, e
 	d := &pgproto3.RowDescription{}
 	for i, t := range types {
 		d.Fields = append(d.Fields, pgproto3.FieldDescription{
-			Name: []byte(s.Field(i).Name), DataTypeOID: t.OID, DataTypeSize: t.Size, TypeModifier: t.Modifier, Format: formatOf(formats, i),
+			Name:         []byte(s.Field(i).Name),
+			DataTypeOID:  t.OID,
+			DataTypeSize: t.Size,
+			TypeModifier: t.Modifier,
+			Format:       formatOf(formats, i),
 		})
 	}
 	return d, nil

@@ -30,7 +30,8 @@ const (
 
 func (s *session) parse(m *pgproto3.Parse) error {
 	if m.Name != "" && s.statements[m.Name] != nil {
-		return errorf(duplicateStatement, "prepared statement %q already exists", m.Name).WithHint("DEALLOCATE %s", m.Name)
+		return errorf(duplicateStatement, "prepared statement %q already exists", m.Name).
+			WithHint("DEALLOCATE %s", m.Name)
 	}
 
 	all := dialect.Split(m.Query)
@@ -67,7 +68,8 @@ func (s *session) parse(m *pgproto3.Parse) error {
 // hold charges the memory of a statement or portal to the session's limit.
 func (s *session) hold(size *int, bytes int) error {
 	if s.held+bytes > maxHeld {
-		return errorf(limitExceeded, "the prepared statements and cursors of this session need more than %d bytes", maxHeld).
+		return errorf(limitExceeded, "the prepared statements and cursors of this session need more than %d bytes",
+			maxHeld).
 			WithHint("DEALLOCATE ALL")
 	}
 	s.held += bytes
@@ -122,7 +124,8 @@ func (s *session) bind(m *pgproto3.Bind) error {
 // decode returns the parameter values of a Bind message.
 func (s *session) decode(p *prepared, m *pgproto3.Bind) (wire.Parameters, error) {
 	if len(m.Parameters) != len(p.parameters) {
-		return nil, errorf(protocolViolation, "the statement has %s; the client sent %d", fault.Count(len(p.parameters), "parameter"), len(m.Parameters))
+		return nil, errorf(protocolViolation, "the statement has %s; the client sent %d",
+			fault.Count(len(p.parameters), "parameter"), len(m.Parameters))
 	}
 	if p.hasUnknownTypes() {
 		if err := s.study(p, func(ctx context.Context) error { return s.infer(ctx, p) }); err != nil {
@@ -179,15 +182,16 @@ func (s *session) closePortals(match func(*portal) bool) {
 
 func allPortals(*portal) bool { return true }
 
-// execute runs a portal. It first waits for the next message, because a statement that is followed by Sync ends its implicit
-// transaction. Clients expect no response before they send Sync or Flush.
+// execute runs a portal. It first waits for the next message, because a statement that is followed by Sync ends its
+// implicit transaction. Clients expect no response before they send Sync or Flush.
 func (s *session) execute(m pgproto3.Execute) error {
 	p, err := s.portal(m.Portal)
 	if err != nil {
 		return err
 	}
 
-	if s.tx.status == idle || p.job.always { // COMMIT needs its Sync even if the session is terminated during the commit
+	if s.tx.status == idle || p.job.always {
+		// COMMIT needs its Sync even if the session is terminated during the commit
 		s.next, err = s.receive()
 		if err != nil {
 			return err
@@ -263,7 +267,8 @@ func (s *session) sendTypes(ctx context.Context, p *prepared) error {
 
 	description, err := s.describeWith(ctx, p, value.Parameter.Sample)
 	if err != nil && len(p.parameters) > 0 {
-		description, err = s.describeWith(ctx, p, value.Parameter.Null) // a sample may be invalid in its position, as in date_trunc('', at)
+		// a sample may be invalid in its position, as in date_trunc('', at)
+		description, err = s.describeWith(ctx, p, value.Parameter.Null)
 	}
 	if err != nil {
 		return err
@@ -279,7 +284,9 @@ func (s *session) sendTypes(ctx context.Context, p *prepared) error {
 }
 
 // describeWith plans a statement with placeholders for its parameters, and returns its result columns.
-func (s *session) describeWith(ctx context.Context, p *prepared, placeholder func(value.Parameter) arrow.Array) (message, error) {
+func (s *session) describeWith(
+	ctx context.Context, p *prepared, placeholder func(value.Parameter) arrow.Array,
+) (message, error) {
 	if len(p.statement.Tokens) == 0 || !p.statement.ReturnsRows() {
 		return &pgproto3.NoData{}, nil
 	}

@@ -24,7 +24,10 @@ func TestReadOnly(t *testing.T) {
 		{[]string{"BEGIN READ ONLY", "SELECT count(*) FROM orders", "COMMIT"}, ""},
 		{[]string{"BEGIN ISOLATION LEVEL READ COMMITTED"}, ""},
 	} {
-		for _, change := range []string{"DELETE FROM orders WHERE id = -1", "DELETE FROM orders WHERE id = -1 RETURNING id", "CREATE SCHEMA IF NOT EXISTS s"} {
+		for _, change := range []string{
+			"DELETE FROM orders WHERE id = -1", "DELETE FROM orders WHERE id = -1 RETURNING id",
+			"CREATE SCHEMA IF NOT EXISTS s",
+		} {
 			c := l.dial(t, "default_query_exec_mode=exec")
 			for _, statement := range test.before {
 				if _, err := c.Exec(t.Context(), statement); err != nil {

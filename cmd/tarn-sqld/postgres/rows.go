@@ -23,7 +23,8 @@ import (
 type source interface {
 	Schema() *arrow.Schema
 	Next() (arrow.RecordBatch, error) // io.EOF after the last one; the caller must release it
-	Reauthorize() error               // rejects the rows that Next has returned, if the user has lost access since; see client.Result
+	// rejects the rows that Next has returned, if the user has lost access since; see client.Result
+	Reauthorize() error
 	Close()
 }
 
@@ -95,7 +96,8 @@ func (r *oneText) Reauthorize() error { return nil }
 // Close implements source.
 func (r *oneText) Close() {}
 
-// reader takes rows from a source in the portions that the client requests. Only end may be called from other goroutines.
+// reader takes rows from a source in the portions that the client requests. Only end may be called from other
+// goroutines.
 type reader struct {
 	source
 	memory budget.Rows
@@ -155,7 +157,8 @@ func (r *reader) release() {
 // Close ends the statement that produces the rows.
 func (r *reader) Close() { r.end(context.Canceled) }
 
-// end frees the rows, after which take returns the reason. The statement's context must be canceled if take may be running.
+// end frees the rows, after which take returns the reason. The statement's context must be canceled if take may be
+// running.
 func (r *reader) end(reason error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -223,8 +226,8 @@ func framed(dst []byte, kind byte, content func([]byte) []byte) ([]byte, error) 
 	return dst, nil
 }
 
-// formatOf returns the format code (text or binary) for column or parameter i. A client sends no codes, one for all, or one
-// each.
+// formatOf returns the format code (text or binary) for column or parameter i. A client sends no codes, one for all, or
+// one each.
 func formatOf(formats []int16, i int) int16 {
 	switch {
 	case len(formats) == 0:

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// resolve qualifies the table names that resolve to the session's temporary schema or to a schema in search_path. After SET
-// search_path = shop, orders means shop.orders.
+// resolve qualifies the table names that resolve to the session's temporary schema or to a schema in search_path. After
+// SET search_path = shop, orders means shop.orders.
 func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 	path := catalog.SearchPath(s.settings.get("search_path"))
 	namesTemporary := slices.ContainsFunc(st.Tokens, func(t syntax.Token) bool { return t.Is("pg_temp") })
@@ -69,7 +69,8 @@ func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 	return catalog.Qualify(st, schemas), nil
 }
 
-// candidates returns the names of the objects that a statement can refer to: dropped tables for UNDROP, otherwise tables and views.
+// candidates returns the names of the objects that a statement can refer to: dropped tables for UNDROP, otherwise
+// tables and views.
 func (s *session) candidates(st syntax.Statement, path []string) (names []string, _ error) {
 	ctx, err := s.within(s.ctx)
 	if err != nil {

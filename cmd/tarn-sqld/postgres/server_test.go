@@ -170,19 +170,50 @@ func TestStatements(t *testing.T) {
 		}{
 			{"SELECT count(*), max(id) FROM orders", nil, "3000|2999"},
 			{"SELECT * FROM orders WHERE id = $1", []any{int64(5)}, "5|DE|5.50|1970-01-01T00:00:05Z"},
-			{"SELECT id, country FROM public.orders WHERE id >= $1 AND country = $2 ORDER BY 1 LIMIT $3", []any{int64(10), "IT", int64(2)}, "10|IT;14|IT"},
+			{
+				"SELECT id, country FROM public.orders WHERE id >= $1 AND country = $2 ORDER BY 1 LIMIT $3",
+				[]any{int64(10), "IT", int64(2)}, "10|IT;14|IT",
+			},
 			{`SELECT "orders".id FROM "shop"."public"."orders" WHERE "orders".country IS NULL AND id < 4`, nil, "0;3"},
-			{"SELECT count(*) FROM orders WHERE country = ANY($1) AND id = ANY($2)", []any{[]string{"IT", "FR"}, []int64{4, 5, 10}}, "2"},
+			{
+				"SELECT count(*) FROM orders WHERE country = ANY($1) AND id = ANY($2)",
+				[]any{[]string{"IT", "FR"}, []int64{4, 5, 10}}, "2",
+			},
 			{"SELECT placed FROM orders WHERE placed = $1", []any{time.Unix(7, 0)}, "1970-01-01T00:00:07Z"},
-			{"SELECT relname FROM pg_class WHERE oid = 'orders'::regclass AND relkind = ANY($1)", []any{[]string{"r", "v"}}, "orders"},
-			{"SELECT relname FROM pg_class WHERE relnatts = ANY ($1) OR relnatts <> ALL($2)", []any{[]int16{4}, []int16{4}}, "orders"},
-			{"SELECT a.attname, a.atttypid FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid WHERE c.relname = $1 AND attnum = $2", []any{"orders", int16(1)}, "id|20"},
-			{"SELECT quote_ident(table_name) FROM information_schema.tables WHERE table_schema IN (SELECT trim(p[i]) FROM generate_series(1, 2) i, string_to_array(current_setting('search_path'), ',') p)", nil, "orders"},
-			{"SELECT c.relname::name, i.indexrelid FROM pg_class c LEFT JOIN pg_index i ON i.indrelid = c.oid LEFT JOIN pg_attribute a ON a.attnum = ANY(i.indkey)", nil, "orders|<nil>"},
-			{"SELECT a.attname FROM (SELECT conkey, generate_series(array_lower(conkey, 1), array_upper(conkey, 1)) AS i FROM pg_constraint) c JOIN pg_attribute a ON a.attnum = conkey[i]", nil, ""},
-			{"SELECT oid::regclass, pg_relation_size(oid) > 0 FROM pg_class WHERE pg_table_is_visible(oid)", nil, "orders|true"},
+			{
+				"SELECT relname FROM pg_class WHERE oid = 'orders'::regclass AND relkind = ANY($1)",
+				[]any{[]string{"r", "v"}}, "orders",
+			},
+			{
+				"SELECT relname FROM pg_class WHERE relnatts = ANY ($1) OR relnatts <> ALL($2)",
+				[]any{[]int16{4}, []int16{4}}, "orders",
+			},
+			{
+				"SELECT a.attname, a.atttypid FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid WHERE " +
+					"c.relname = $1 AND attnum = $2", []any{"orders", int16(1)}, "id|20",
+			},
+			{
+				"SELECT quote_ident(table_name) FROM information_schema.tables WHERE table_schema IN (SELECT " +
+					"trim(p[i]) FROM generate_series(1, 2) i, string_to_array(current_setting('search_path'), ',') p)",
+				nil, "orders",
+			},
+			{
+				"SELECT c.relname::name, i.indexrelid FROM pg_class c LEFT JOIN pg_index i ON i.indrelid = c.oid " +
+					"LEFT JOIN pg_attribute a ON a.attnum = ANY(i.indkey)", nil, "orders|<nil>",
+			},
+			{
+				"SELECT a.attname FROM (SELECT conkey, generate_series(array_lower(conkey, 1), array_upper(conkey, " +
+					"1)) AS i FROM pg_constraint) c JOIN pg_attribute a ON a.attnum = conkey[i]", nil, "",
+			},
+			{
+				"SELECT oid::regclass, pg_relation_size(oid) > 0 FROM pg_class WHERE pg_table_is_visible(oid)", nil,
+				"orders|true",
+			},
 			{"SELECT oid::regtype, format_type(oid, NULL) FROM pg_type WHERE typname = 'int8'", nil, "bigint|bigint"},
-			{"SELECT relname FROM pg_class WHERE oid = CAST($1 AS regclass) AND relnatts = $2", []any{"orders", int16(4)}, "orders"},
+			{
+				"SELECT relname FROM pg_class WHERE oid = CAST($1 AS regclass) AND relnatts = $2",
+				[]any{"orders", int16(4)}, "orders",
+			},
 			{"ANALYZE orders", nil, ""},
 			{"SELECT 1 + $1::int", []any{int32(2)}, "3"},
 			{"SELECT current_user, current_database(), current_schema()", nil, "admin|shop|public"},
@@ -203,7 +234,9 @@ func TestInsertParameters(t *testing.T) {
 	for i, mode := range modes {
 		c := l.dial(t, "default_query_exec_mode="+mode)
 		id := int64(-i - 1)
-		_, err := c.Exec(t.Context(), "INSERT INTO public.orders (country, id, total, placed) VALUES ($1, $2, $3, $4), ('FR', $2, NULL, NULL)", "IT", id, 9.5, placed)
+		_, err := c.Exec(t.Context(),
+			"INSERT INTO public.orders (country, id, total, placed) VALUES ($1, $2, $3, $4), ('FR', $2, NULL, NULL)",
+			"IT", id, 9.5, placed)
 		if err != nil {
 			t.Errorf("%s: %v", mode, err)
 			continue
@@ -261,9 +294,15 @@ func TestCopy(t *testing.T) {
 	c := startLake(t, nil).dial(t, "").PgConn()
 	for _, test := range []struct{ text, want string }{
 		{"COPY (SELECT id, country FROM orders WHERE id < 2 ORDER BY id) TO STDOUT", "0\t\\N\n1\tDE\n"},
-		{"COPY (SELECT id, country FROM orders WHERE id < 2 ORDER BY id) TO STDOUT WITH (FORMAT csv, HEADER, DELIMITER ';')", "id;country\n0;\n1;DE\n"},
+		{
+			"COPY (SELECT id, country FROM orders WHERE id < 2 ORDER BY id) TO STDOUT WITH (FORMAT csv, HEADER, " +
+				"DELIMITER ';')", "id;country\n0;\n1;DE\n",
+		},
 		{`COPY (SELECT 'a"b,' || chr(10) AS x) TO STDOUT CSV`, "\"a\"\"b,\n\"\n"},
-		{`COPY (SELECT 'a''b' AS x, 1 AS y, NULL AS z) TO STDOUT (FORMAT csv, QUOTE '''', ESCAPE '\', FORCE_QUOTE (y, z))`, `'a\'b','1',` + "\n"},
+		{
+			`COPY (SELECT 'a''b' AS x, 1 AS y, NULL AS z) TO STDOUT (FORMAT csv, QUOTE '''', ESCAPE '\', ` +
+				`FORCE_QUOTE (y, z))`, `'a\'b','1',` + "\n",
+		},
 		{`COPY (SELECT 'a\b' || chr(9) AS x) TO STDOUT`, "a\\\\b\\t\n"},
 	} {
 		var b strings.Builder
@@ -342,7 +381,8 @@ func TestLimits(t *testing.T) {
 	}
 	var err error
 	for i := 0; err == nil && i < 100; i++ {
-		_, err = second.PgConn().Prepare(t.Context(), fmt.Sprint("s", i), "SELECT '"+strings.Repeat("x", maxMessage/2)+"'", nil)
+		_, err = second.PgConn().Prepare(t.Context(), fmt.Sprint("s", i),
+			"SELECT '"+strings.Repeat("x", maxMessage/2)+"'", nil)
 	}
 	if codeOf(err) != "54000" {
 		t.Errorf("many prepared statements: got %v; want code 54000", err)
@@ -377,7 +417,13 @@ func TestPsql(t *testing.T) {
 		{`\d`, []string{"public|orders|table|admin"}},
 		{`\dt`, []string{"public|orders|table|admin"}},
 		{`\dt ord*`, []string{"public|orders|table|admin"}},
-		{`\d orders`, []string{"id|bigint||not null|", "country|text|||", "total|numeric(10,2)|||", "placed|timestamp with time zone|||"}},
+		{
+			`\d orders`,
+			[]string{
+				"id|bigint||not null|", "country|text|||", "total|numeric(10,2)|||",
+				"placed|timestamp with time zone|||",
+			},
+		},
 		{`\d+ orders`, []string{"id|bigint||not null||plain|||", "country|text||||extended|||"}},
 		{`\l`, []string{"shop|admin|UTF8|C|C||libc|"}},
 		{`\dn`, []string{"public|admin"}},
@@ -393,7 +439,9 @@ func TestPsql(t *testing.T) {
 		{`\dL`, nil},
 		{`\conninfo`, nil},
 	} {
-		cmd := exec.CommandContext(t.Context(), psql, "-X", "-A", "-t", "-v", "ON_ERROR_STOP=1", "-c", test.command, l.url("sslmode=disable"))
+		cmd := exec.CommandContext(
+			t.Context(), psql, "-X", "-A", "-t", "-v", "ON_ERROR_STOP=1", "-c", test.command, l.url("sslmode=disable"),
+		)
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Errorf("%s: %v\n%s", test.command, err, out)

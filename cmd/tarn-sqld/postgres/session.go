@@ -107,7 +107,8 @@ func (s *session) serve() {
 	}
 }
 
-// isEnded reports whether the port has ended the session, because its token was revoked or another user needed its place.
+// isEnded reports whether the port has ended the session, because its token was revoked or another user needed its
+// place.
 func (s *session) isEnded() bool { return s.socket.Context().Err() != nil }
 
 // isSyncNext reports whether Sync was received, but is not answered yet.
@@ -143,7 +144,8 @@ func (s *session) receive() (pgproto3.FrontendMessage, error) {
 	}
 
 	if large, ok := errors.AsType[*pgproto3.ExceededMaxBodyLenErr](err); ok {
-		s.fatal(errorf(limitExceeded, "a message has more than %d bytes", large.MaxExpectedBodyLen).WithHint("send a shorter statement"))
+		s.fatal(errorf(limitExceeded, "a message has more than %d bytes", large.MaxExpectedBodyLen).
+			WithHint("send a shorter statement"))
 		s.drain()
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -178,8 +180,8 @@ func (s *session) fatal(err error) {
 	_ = s.conn.flush() // the client may be gone
 }
 
-// drain discards the client's remaining input. The client reads the error only after it has finished sending, and closing
-// earlier could reset the connection first.
+// drain discards the client's remaining input. The client reads the error only after it has finished sending, and
+// closing earlier could reset the connection first.
 func (s *session) drain() {
 	_ = s.conn.SetReadDeadline(time.Now().Add(drainTime))
 	_, _ = io.Copy(io.Discard, s.conn) // until the client has read the error, and ends the connection
@@ -240,8 +242,8 @@ func (s *session) extended(m pgproto3.FrontendMessage) error {
 	return errorf(featureNotSupported, "message type %T is not supported", m)
 }
 
-// ready commits the implicit transaction, and sends ReadyForQuery. An ended session sends it too, because drivers would take a
-// fatal error before it for the statement's outcome.
+// ready commits the implicit transaction, and sends ReadyForQuery. An ended session sends it too, because drivers would
+// take a fatal error before it for the statement's outcome.
 func (s *session) ready() error {
 	if s.tx.status == idle {
 		if err := s.commit(s.ctx); err != nil {
@@ -347,8 +349,10 @@ func (s *session) run(p *portal, work func() error) error {
 
 var (
 	errCanceled = errorf(codes[fault.Canceled], "the statement was canceled by the client")
-	errSignaled = errorf(codes[fault.Canceled], "the statement was canceled by pg_cancel_backend, KILL QUERY or a timeout")
-	errTimeout  = errorf(codes[fault.DeadlineExceeded], "the statement took longer than statement_timeout").WithHint("SET statement_timeout = 0")
+	errSignaled = errorf(codes[fault.Canceled],
+		"the statement was canceled by pg_cancel_backend, KILL QUERY or a timeout")
+	errTimeout = errorf(codes[fault.DeadlineExceeded], "the statement took longer than statement_timeout").
+			WithHint("SET statement_timeout = 0")
 )
 
 func (s *session) setRunning(p *portal) {

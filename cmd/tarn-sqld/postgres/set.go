@@ -40,7 +40,8 @@ func (s *session) set(st syntax.Statement) (job, error) {
 
 	v, ok := settingValue(name, given)
 	if name == "" || !ok {
-		return job{}, errorf(syntaxError, "SET needs a name and a constant").WithHint("SET statement_timeout = '30s', or SELECT set_config($1, $2, false)")
+		return job{}, errorf(syntaxError, "SET needs a name and a constant").
+			WithHint("SET statement_timeout = '30s', or SELECT set_config($1, $2, false)")
 	}
 	return command("SET", func() error {
 		if local {
@@ -113,7 +114,8 @@ func (s *session) changeSetting(name, v string, local bool) error {
 			WithHint("write to the primary cluster, or fail over: tarn backup promote")
 	}
 	if v != s.settings.get(name) && s.tx.node != nil && (name != "transaction_read_only" || v == "off") {
-		return errorf(activeTransaction, "%s must be set before any query", name).WithHint("COMMIT, then BEGIN with that mode")
+		return errorf(activeTransaction, "%s must be set before any query", name).
+			WithHint("COMMIT, then BEGIN with that mode")
 	}
 	s.settings.store(name, v, true)
 	return nil
@@ -148,7 +150,9 @@ func (s *session) show(st syntax.Statement) (j job, ok bool) {
 	case len(rest.Tokens) > 0:
 		return job{}, false
 	case name == "all":
-		j = s.planCatalog(syntax.First("SELECT name, setting, short_desc AS description FROM pg_settings ORDER BY name"), nil)
+		j = s.planCatalog(
+			syntax.First("SELECT name, setting, short_desc AS description FROM pg_settings ORDER BY name"), nil,
+		)
 		j.verb = "SHOW"
 		return j, true
 	}
@@ -176,11 +180,14 @@ func (s *session) report() {
 	s.reported = s.settings.current
 }
 
-// setConfig applies the set_config calls of a query, which DuckDB cannot do: there, the function only returns its value.
-// It returns the query to run, and the settings that its current_setting calls see.
+// setConfig applies the set_config calls of a query, which DuckDB cannot do: there, the function only returns its
+// value. It returns the query to run, and the settings that its current_setting calls see.
 //
-// A call takes effect only if it certainly runs once. Other calls that would change a setting fail if a row reaches them.
-func (s *session) setConfig(st syntax.Statement, parameters wire.Parameters) (_ syntax.Statement, seen map[string]string, _ error) {
+// A call takes effect only if it certainly runs once. Other calls that would change a setting fail if a row reaches
+// them.
+func (s *session) setConfig(
+	st syntax.Statement, parameters wire.Parameters,
+) (_ syntax.Statement, seen map[string]string, _ error) {
 	once := !slices.ContainsFunc(st.Tokens, func(t syntax.Token) bool {
 		return t.Is("from") || t.Is("where") || t.Is("case") || t.Is("having") || t.Is("limit")
 	})
@@ -205,7 +212,8 @@ func (s *session) setConfig(st syntax.Statement, parameters wire.Parameters) (_ 
 				return st, nil, err
 			}
 		case len(arguments) != 3 || s.settings.get(strings.ToLower(arguments[0])) != arguments[1]:
-			const refusal = "error('set_config is supported only with constant arguments, in a SELECT without FROM')::VARCHAR"
+			const refusal = "error('set_config is supported only with constant arguments, " +
+				"in a SELECT without FROM')::VARCHAR"
 			st.Replace(i+1, st.Closing(i+1)-i-1, "(NULL, "+refusal+", NULL")
 		}
 	}
@@ -215,7 +223,8 @@ func (s *session) setConfig(st syntax.Statement, parameters wire.Parameters) (_ 
 	return st, seen, nil
 }
 
-// constants returns the texts of a list of literals and parameters, ignoring casts, or nil if the list has other expressions.
+// constants returns the texts of a list of literals and parameters, ignoring casts, or nil if the list has other
+// expressions.
 func constants(list syntax.Statement, parameters wire.Parameters) (texts []string) {
 	for _, item := range items(list) {
 		if len(item.Tokens) != 1 && (len(item.Tokens) != 3 || !item.IsSymbol(1, "::")) {

@@ -14,7 +14,8 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 )
 
-// definition describes a setting. parse returns the canonical form of a value that Tarn honors; nil: the setting is read-only.
+// definition describes a setting. parse returns the canonical form of a value that Tarn honors; nil: the setting is
+// read-only.
 type definition struct {
 	initial string
 	parse   func(string) (string, error)
@@ -25,21 +26,25 @@ const serverVersion = "15.0"
 
 // reported are the settings that ParameterStatus messages announce, at startup and after each change.
 var reported = []string{
-	"application_name", "client_encoding", "DateStyle", "default_transaction_read_only", "in_hot_standby", "integer_datetimes", "IntervalStyle",
-	"is_superuser", "server_encoding", "server_version", "session_authorization", "standard_conforming_strings", "TimeZone",
+	"application_name", "client_encoding", "DateStyle", "default_transaction_read_only", "in_hot_standby",
+	"integer_datetimes", "IntervalStyle", "is_superuser", "server_encoding", "server_version", "session_authorization",
+	"standard_conforming_strings", "TimeZone",
 }
 
 // characteristics are the settings that last for one transaction. Each has a setting default_….
 var characteristics = []string{"transaction_isolation", "transaction_read_only", "transaction_deferrable"}
 
 var definitions = withTuning(map[string]definition{
-	"application_name":    {"", anyText},
-	"client_min_messages": {"notice", oneOf("debug5", "debug4", "debug3", "debug2", "debug1", "debug", "log", "info", "notice", "warning", "error")},
-	"extra_float_digits":  {"1", floatDigits},
-	"intervalstyle":       {"postgres", oneOf("postgres", "iso_8601")},
-	"result_cache":        {"on", boolean},
-	"search_path":         {`"$user", public`, anyText},
-	"timezone":            {"UTC", zoneName},
+	"application_name": {"", anyText},
+	"client_min_messages": {
+		"notice",
+		oneOf("debug5", "debug4", "debug3", "debug2", "debug1", "debug", "log", "info", "notice", "warning", "error"),
+	},
+	"extra_float_digits": {"1", floatDigits},
+	"intervalstyle":      {"postgres", oneOf("postgres", "iso_8601")},
+	"result_cache":       {"on", boolean},
+	"search_path":        {`"$user", public`, anyText},
+	"timezone":           {"UTC", zoneName},
 
 	"statement_timeout":                   {"0", timeout},
 	"idle_session_timeout":                {"0", timeout},
@@ -71,13 +76,21 @@ var definitions = withTuning(map[string]definition{
 	"transform_null_equals":       only("off"),
 
 	// Read-only settings.
-	"block_size": {initial: "8192"}, "in_hot_standby": {initial: "off"}, "integer_datetimes": {initial: "on"}, "is_superuser": {initial: "off"},
-	"lc_collate": {initial: "C"}, "lc_ctype": {initial: "C"}, "max_identifier_length": {initial: "63"}, "max_index_keys": {initial: "32"},
-	"server_encoding": {initial: "UTF8"}, "server_version": {}, "server_version_num": {initial: "150000"},
+	"block_size":            {initial: "8192"},
+	"in_hot_standby":        {initial: "off"},
+	"integer_datetimes":     {initial: "on"},
+	"is_superuser":          {initial: "off"},
+	"lc_collate":            {initial: "C"},
+	"lc_ctype":              {initial: "C"},
+	"max_identifier_length": {initial: "63"},
+	"max_index_keys":        {initial: "32"},
+	"server_encoding":       {initial: "UTF8"},
+	"server_version":        {},
+	"server_version_num":    {initial: "150000"},
 })
 
-// tuning lists the settings that cannot change an outcome, with their defaults. They concern PostgreSQL's planner, memory and
-// logs, or features that Tarn lacks. Commits are always durable.
+// tuning lists the settings that cannot change an outcome, with their defaults. They concern PostgreSQL's planner,
+// memory and logs, or features that Tarn lacks. Commits are always durable.
 const tuning = `backslash_quote=safe_encoding check_function_bodies=on cursor_tuple_fraction=0.1 default_statistics_target=100 effective_cache_size=4GB
 	enable_bitmapscan=on enable_hashagg=on enable_hashjoin=on enable_indexonlyscan=on enable_indexscan=on enable_material=on enable_mergejoin=on
 	enable_nestloop=on enable_seqscan=on enable_sort=on escape_string_warning=on from_collapse_limit=8 geqo=on jit=off join_collapse_limit=8
@@ -125,7 +138,8 @@ func only(v string) definition { return definition{v, oneOf(v)} }
 // session.checkWrite.
 var isolationLevel = oneOf("read uncommitted", "read committed", "repeatable read", "serializable")
 
-// encoding accepts the client encodings that need no conversion. PostgreSQL ignores punctuation, so asyncpg sends 'utf-8' with quotes.
+// encoding accepts the client encodings that need no conversion. PostgreSQL ignores punctuation, so asyncpg sends
+// 'utf-8' with quotes.
 func encoding(v string) (string, error) {
 	switch strings.ToLower(strings.Join(strings.FieldsFunc(v, unicode.IsPunct), "")) {
 	case "utf8", "unicode":
@@ -138,7 +152,15 @@ func encoding(v string) (string, error) {
 
 // dateStyle accepts ISO with any field order, which matters only for input such as 01/02/03. Tarn rejects that.
 func dateStyle(v string) (string, error) {
-	orders := map[string]string{"MDY": "MDY", "US": "MDY", "NONEUROPEAN": "MDY", "DMY": "DMY", "EURO": "DMY", "EUROPEAN": "DMY", "YMD": "YMD"}
+	orders := map[string]string{
+		"MDY":         "MDY",
+		"US":          "MDY",
+		"NONEUROPEAN": "MDY",
+		"DMY":         "DMY",
+		"EURO":        "DMY",
+		"EUROPEAN":    "DMY",
+		"YMD":         "YMD",
+	}
 	order := "MDY"
 	for word := range strings.SplitSeq(strings.ToUpper(v), ",") {
 		word = strings.TrimSpace(word)
@@ -164,7 +186,10 @@ type timeUnit struct {
 	size time.Duration
 }
 
-var timeUnits = []timeUnit{{"d", 24 * time.Hour}, {"h", time.Hour}, {"min", time.Minute}, {"s", time.Second}, {"ms", time.Millisecond}, {"us", time.Microsecond}}
+var timeUnits = []timeUnit{
+	{"d", 24 * time.Hour}, {"h", time.Hour}, {"min", time.Minute}, {"s", time.Second}, {"ms", time.Millisecond},
+	{"us", time.Microsecond},
+}
 
 // timeout returns a duration in its largest exact unit.
 func timeout(v string) (string, error) {
@@ -194,8 +219,8 @@ func zoneName(v string) (string, error) {
 	return name, err
 }
 
-// parseZone returns a time zone, and its name for SHOW. Besides IANA names it accepts a number of hours east of UTC, and POSIX
-// zones without daylight saving time, such as GMT+02:00. These count hours west of UTC.
+// parseZone returns a time zone, and its name for SHOW. Besides IANA names it accepts a number of hours east of UTC,
+// and POSIX zones without daylight saving time, such as GMT+02:00. These count hours west of UTC.
 func parseZone(v string) (name string, zone *time.Location, err error) {
 	if hours, err := strconv.ParseFloat(v, 64); err == nil && math.Abs(hours) < 16 {
 		east := int(math.Round(hours * 3600))

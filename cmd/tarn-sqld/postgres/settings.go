@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 )
 
-// settings are a session's configuration parameters, by name in lower case. The maps are never modified, so a copy of the
-// struct is a snapshot, which a rollback restores.
+// settings are a session's configuration parameters, by name in lower case. The maps are never modified, so a copy of
+// the struct is a snapshot, which a rollback restores.
 type settings struct {
 	user     string
 	database string
@@ -27,7 +27,11 @@ const (
 
 // newSettings returns the settings for a client's startup parameters.
 func newSettings(startup map[string]string, version string) (settings, error) {
-	s := settings{user: startup["user"], database: cmp.Or(startup["database"], startup["user"]), current: map[string]string{}}
+	s := settings{
+		user:     startup["user"],
+		database: cmp.Or(startup["database"], startup["user"]),
+		current:  map[string]string{},
+	}
 	if s.user == "" {
 		return s, errorf(invalidAuthorization, "the client sent no user name")
 	}
@@ -57,7 +61,8 @@ func newSettings(startup map[string]string, version string) (settings, error) {
 	return s, nil
 }
 
-// parseOptions parses the startup parameter that has PGOPTIONS: -c name=value or --name=value, with \ before a literal space.
+// parseOptions parses the startup parameter that has PGOPTIONS: -c name=value or --name=value, with \ before a literal
+// space.
 func parseOptions(text string) (map[string]string, error) {
 	const space = "\x00" // which no startup parameter contains
 	given := map[string]string{}
@@ -70,7 +75,8 @@ func parseOptions(text string) (map[string]string, error) {
 		}
 		name, v, ok := strings.Cut(option, "=")
 		if !ok || (!strings.HasPrefix(name, "-c") && !strings.HasPrefix(name, "--")) {
-			return nil, errorf(syntaxError, "unsupported startup option %q", option).WithHint("PGOPTIONS='-c name=value'")
+			return nil, errorf(syntaxError, "unsupported startup option %q", option).
+				WithHint("PGOPTIONS='-c name=value'")
 		}
 		given[strings.ReplaceAll(strings.ToLower(name[2:]), "-", "_")] = strings.ReplaceAll(v, space, " ")
 	}
@@ -140,18 +146,21 @@ func (s *settings) parse(name, v string) (string, error) {
 	case (name == "role" || name == "session_authorization") && v == s.user:
 		return v, nil
 	case name == "role" && !strings.EqualFold(v, "none"):
-		return "", errorf(featureNotSupported, "SET ROLE is not supported").WithHint("tarn access explain USER TABLE shows the access of another user")
+		return "", errorf(featureNotSupported, "SET ROLE is not supported").
+			WithHint("tarn access explain USER TABLE shows the access of another user")
 	}
 
 	canonical, err := d.parse(v)
 	if err != nil {
 		e := coded(err)
-		return "", errorf(e.code, "setting %s cannot be %q: %s", name, v, e.message).WithHint("SET %s = '%s'", name, s.initial[name])
+		return "", errorf(e.code, "setting %s cannot be %q: %s", name, v, e.message).
+			WithHint("SET %s = '%s'", name, s.initial[name])
 	}
 	return canonical, nil
 }
 
-// definition returns the definition of a setting that may be changed. A name with a dot is an application's own setting.
+// definition returns the definition of a setting that may be changed. A name with a dot is an application's own
+// setting.
 func (s *settings) definition(name string) (definition, error) {
 	d, defined := definitions[name]
 	switch {

@@ -12,13 +12,14 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// DuckDB's process has no side effects. So its macros pg_cancel_backend and pg_terminate_backend return their argument in a
-// struct, and the port sends the signals when it receives such a column.
+// DuckDB's process has no side effects. So its macros pg_cancel_backend and pg_terminate_backend return their argument
+// in a struct, and the port sends the signals when it receives such a column.
 
 // signals has the signal of each function, by the field name in its struct.
 var signals = map[string]wire.Signal{"pg_cancel_backend": {Cancel: true}, "pg_terminate_backend": {Terminate: true}}
 
-// countSignals returns the number of calls of signal functions. It rejects a call whose struct would not be a column of the result.
+// countSignals returns the number of calls of signal functions. It rejects a call whose struct would not be a column of
+// the result.
 func countSignals(st syntax.Statement) (calls int, _ error) {
 	depth := 0
 	inList := st.Is(0, "select")
@@ -35,8 +36,10 @@ func countSignals(st syntax.Statement) (calls int, _ error) {
 		}
 		after := st.Closing(i+1) + 1
 		startsItem := before == 0 || st.IsSymbol(before, ",") || (before == 1 && st.Is(1, "distinct"))
-		if !inList || depth > 0 || !startsItem || (!endsItem(st, after) && !endsItem(st, after+1)) { // an alias may follow
-			return 0, errorf(featureNotSupported, "%s is supported only as a whole column of the outermost SELECT", t.Name()).
+		if !inList || depth > 0 || !startsItem || (!endsItem(st, after) && !endsItem(st, after+1)) {
+			// an alias may follow
+			return 0, errorf(featureNotSupported, "%s is supported only as a whole column of the outermost SELECT",
+				t.Name()).
 				WithHint("SELECT %s(pid) FROM pg_stat_activity WHERE …", t.Name())
 		}
 		calls++
@@ -57,8 +60,9 @@ func signalOf(t arrow.DataType) (signal wire.Signal, ok bool) {
 	return signal, ok
 }
 
-// signaledSchema returns a result schema with bool in place of the signal columns. It rejects a column that is not one of the
-// statement's own calls, because the author of a view could otherwise send signals with the rights of its reader.
+// signaledSchema returns a result schema with bool in place of the signal columns. It rejects a column that is not one
+// of the statement's own calls, because the author of a view could otherwise send signals with the rights of its
+// reader.
 func signaledSchema(found *arrow.Schema, calls int) (*arrow.Schema, error) {
 	fields := slices.Clone(found.Fields())
 	for i, f := range fields {
@@ -68,7 +72,8 @@ func signaledSchema(found *arrow.Schema, calls int) (*arrow.Schema, error) {
 		}
 	}
 	if calls != 0 {
-		return nil, errorf(featureNotSupported, "pg_cancel_backend and pg_terminate_backend are supported only as whole columns of the outermost SELECT")
+		return nil, errorf(featureNotSupported,
+			"pg_cancel_backend and pg_terminate_backend are supported only as whole columns of the outermost SELECT")
 	}
 	return arrow.NewSchema(fields, new(found.Metadata())), nil
 }
@@ -115,7 +120,10 @@ func (r signalingRows) send(signal wire.Signal, pids arrow.Array) (arrow.Array, 
 			found.AppendNull()
 			continue
 		}
-		sent, err := client.Call(r.ctx, r.node, wire.ActionSignalSession, wire.SignalSession{ID: ids.Value(i), Signal: signal})
+		sent, err := client.Call(r.ctx, r.node, wire.ActionSignalSession, wire.SignalSession{
+			ID:     ids.Value(i),
+			Signal: signal,
+		})
 		if err != nil {
 			return nil, err
 		}

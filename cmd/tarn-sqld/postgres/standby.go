@@ -1,7 +1,7 @@
 package postgres
 
-// A session on a standby cluster reports in_hot_standby and transaction_read_only, as on a hot standby of PostgreSQL. Drivers with
-// several hosts find the primary by these settings (target_session_attrs).
+// A session on a standby cluster reports in_hot_standby and transaction_read_only, as on a hot standby of PostgreSQL.
+// Drivers with several hosts find the primary by these settings (target_session_attrs).
 
 func (s *session) isStandby() bool { return s.settings.get("in_hot_standby") == "on" }
 
@@ -15,8 +15,8 @@ func (s *session) setFixed(name, v string) {
 	s.restart()
 }
 
-// checkStandby asks the node for the cluster's role if it may have changed: a standby may have been promoted, and a refused write may
-// mean that the cluster has become a standby. It does nothing within a transaction.
+// checkStandby asks the node for the cluster's role if it may have changed: a standby may have been promoted, and a
+// refused write may mean that the cluster has become a standby. It does nothing within a transaction.
 func (s *session) checkStandby() {
 	if (!s.isStandby() && !s.sawReadOnly) || s.tx.status != idle {
 		return

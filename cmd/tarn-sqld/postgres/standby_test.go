@@ -7,7 +7,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-// TestStandby: a session reports a standby cluster in all the ways that drivers ask, and becomes writable with the promotion.
+// TestStandby: a session reports a standby cluster in all the ways that drivers ask, and becomes writable with the
+// promotion.
 func TestStandby(t *testing.T) {
 	primary := startNode(t)
 	standby := startNode(t)
@@ -27,7 +28,9 @@ func TestStandby(t *testing.T) {
 	c := port.dial(t, "target_session_attrs=standby")
 	check := func(setting, writeCode string) {
 		t.Helper()
-		for _, query := range []string{"SHOW transaction_read_only", "SELECT CASE WHEN pg_is_in_recovery() THEN 'on' ELSE 'off' END"} {
+		for _, query := range []string{
+			"SHOW transaction_read_only", "SELECT CASE WHEN pg_is_in_recovery() THEN 'on' ELSE 'off' END",
+		} {
 			if got, err := ask(t, c, query); got != setting || err != nil {
 				t.Errorf("%s: got %q, %v; want %s", query, got, err, setting)
 			}

@@ -70,7 +70,9 @@ func (s *session) planNode(st syntax.Statement, parameters wire.Parameters) job 
 }
 
 // forNode returns the request for a statement whose table names are resolved.
-func (s *session) forNode(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (wire.Statement, error) {
+func (s *session) forNode(
+	ctx context.Context, st syntax.Statement, parameters wire.Parameters,
+) (wire.Statement, error) {
 	if body := st.TaskBody(); body > 0 && body < len(st.Tokens) {
 		return s.forTask(ctx, st.Until(body), st.From(body))
 	}
@@ -91,7 +93,9 @@ func (s *session) forTask(ctx context.Context, head, body syntax.Statement) (wir
 }
 
 // translate returns a statement, whose table names are resolved, in Tarn's dialect.
-func (s *session) translate(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (syntax.Statement, error) {
+func (s *session) translate(
+	ctx context.Context, st syntax.Statement, parameters wire.Parameters,
+) (syntax.Statement, error) {
 	infer := func(probe syntax.Statement) (oids []uint32, _ error) {
 		s.plans.catalogReads++
 		types := make([]value.Parameter, probe.Parameters())
@@ -102,8 +106,11 @@ func (s *session) translate(ctx context.Context, st syntax.Statement, parameters
 		return oids, ctx.Err()
 	}
 	return dialect.Translate(st, dialect.Session{
-		Database: s.settings.database, Parameters: parameters, IsUTC: slices.Contains([]string{"UTC", "Etc/UTC", "GMT"}, s.settings.zone().String()),
-		Infer: infer, Columns: sync.OnceValue(func() map[string]uint32 { return s.columnTypes(ctx, st) }),
+		Database:   s.settings.database,
+		Parameters: parameters,
+		IsUTC:      slices.Contains([]string{"UTC", "Etc/UTC", "GMT"}, s.settings.zone().String()),
+		Infer:      infer,
+		Columns:    sync.OnceValue(func() map[string]uint32 { return s.columnTypes(ctx, st) }),
 	})
 }
 

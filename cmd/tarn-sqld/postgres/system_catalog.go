@@ -55,6 +55,11 @@ func (s *session) planCatalog(st syntax.Statement, parameters wire.Parameters) j
 }
 
 func (s *session) catalog(settings map[string]string) *catalog.Catalog {
-	described := catalog.Session{ID: int64(s.id), User: s.settings.user, Database: s.settings.database, Settings: settings}
+	described := catalog.Session{
+		ID:       int64(s.id),
+		User:     s.settings.user,
+		Database: s.settings.database,
+		Settings: settings,
+	}
 	return &catalog.Catalog{Node: s.node, Session: described, TimeZone: s.settings.zone().String()}
 }

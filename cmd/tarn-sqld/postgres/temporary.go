@@ -21,7 +21,8 @@ import (
 //	CREATE TEMP TABLE lines AS SELECT …    creates temp_5a1f…_4d2e….lines
 //	SELECT count(*) FROM lines             reads it
 //
-// So the nodes run all statements on it, and it may be as large as any table. They refuse access without the session's key.
+// So the nodes run all statements on it, and it may be as large as any table. They refuse access without the session's
+// key.
 
 // serverName returns a name that is stable across restarts, so that the server can clean up after a crash.
 func serverName(l net.Listener) string {
@@ -29,14 +30,15 @@ func serverName(l net.Listener) string {
 	return fmt.Sprint(host, " ", l.Addr())
 }
 
-// newKey gives the session the key to its temporary tables, and sends it with all calls. token is the user's access token, if any.
+// newKey gives the session the key to its temporary tables, and sends it with all calls. token is the user's access
+// token, if any.
 func (s *session) newKey(token string) {
 	s.key = wire.SessionKey(fmt.Sprintf("%x:%s", sha256.Sum256([]byte(s.server.name+" "+token)), rand.Text()))
 	s.ctx = metadata.AppendToOutgoingContext(s.ctx, wire.SessionHeader, string(s.key))
 }
 
-// createdTemporary strips TEMP or TEMPORARY from a CREATE of a temporary table or view. A name in pg_temp needs no such keyword.
-// It returns false for other statements.
+// createdTemporary strips TEMP or TEMPORARY from a CREATE of a temporary table or view. A name in pg_temp needs no such
+// keyword. It returns false for other statements.
 func (s *session) createdTemporary(st syntax.Statement) (syntax.Statement, bool) {
 	if !st.Is(0, "create") {
 		return st, false
@@ -68,7 +70,8 @@ func (s *session) createTemporary(st syntax.Statement, parameters wire.Parameter
 	case name+1 == len(st.Tokens) || !st.Tokens[name+1].IsSymbol("."):
 		st.Tokens[name].Text = schema + "." + st.Tokens[name].Text
 	case st.Tokens[name].Name() != schema: // it was pg_temp
-		return job{}, errorf(invalidTable, "a temporary table cannot be in the schema %q", st.Tokens[name].Name()).WithHint("remove the schema")
+		return job{}, errorf(invalidTable, "a temporary table cannot be in the schema %q", st.Tokens[name].Name()).
+			WithHint("remove the schema")
 	}
 	if err := keepRows(st); err != nil {
 		return job{}, err
@@ -92,14 +95,15 @@ func keepRows(st syntax.Statement) error {
 		case st.Is(i, "on", "commit", "preserve", "rows"):
 			st.Replace(i, 4, "")
 		case st.Is(i, "on", "commit", "drop") || st.Is(i, "on", "commit", "delete"):
-			return errorf(featureNotSupported, "ON COMMIT %s is not supported", st.Word(i+2)).WithHint("DROP TABLE removes the temporary table; so does the end of the session")
+			return errorf(featureNotSupported, "ON COMMIT %s is not supported", st.Word(i+2)).
+				WithHint("DROP TABLE removes the temporary table; so does the end of the session")
 		}
 	}
 	return nil
 }
 
-// openTemporary creates the session's temporary schema, which a rollback may have removed, and drops the schemas of crashed
-// sessions.
+// openTemporary creates the session's temporary schema, which a rollback may have removed, and drops the schemas of
+// crashed sessions.
 func (s *session) openTemporary(ctx context.Context) error {
 	if s.hasTemporary {
 		return s.createSchema(ctx)

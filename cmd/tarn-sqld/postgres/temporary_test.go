@@ -72,7 +72,9 @@ func TestTemporaryTables(t *testing.T) {
 // TestNamesOfTemporaryTables: all statements find a temporary table where PostgreSQL does.
 func TestNamesOfTemporaryTables(t *testing.T) {
 	c := startLake(t, nil).dial(t, "default_query_exec_mode=exec")
-	for _, statement := range []string{"DROP TABLE IF EXISTS pg_temp.orders", "CREATE TABLE pg_temp.orders (id BIGINT)"} {
+	for _, statement := range []string{
+		"DROP TABLE IF EXISTS pg_temp.orders", "CREATE TABLE pg_temp.orders (id BIGINT)",
+	} {
 		if _, err := c.Exec(t.Context(), statement); err != nil {
 			t.Fatalf("%s: %v", statement, err)
 		}
@@ -118,7 +120,8 @@ func TestAbandonedTemporaryTables(t *testing.T) {
 		}
 	}
 	var found int
-	err = c.QueryRow(t.Context(), "SELECT count(*) FROM pg_namespace WHERE nspname IN ($1, 'temp_1')", schema).Scan(&found)
+	err = c.QueryRow(t.Context(), "SELECT count(*) FROM pg_namespace WHERE nspname IN ($1, 'temp_1')", schema).
+		Scan(&found)
 	if err != nil || found != 1 {
 		t.Errorf("%d of the two schemas are left, %v; want temp_1", found, err)
 	}

@@ -63,12 +63,16 @@ func TestTerminateAfterCommit(t *testing.T) {
 	for _, test := range []struct {
 		before, last string
 		isSimple     bool
-	}{{"", insert, true}, {"", insert, false}, {"BEGIN;" + insert, "COMMIT", true}, {"BEGIN;" + insert, "COMMIT", false}} {
+	}{
+		{"", insert, true}, {"", insert, false}, {"BEGIN;" + insert, "COMMIT", true},
+		{"BEGIN;" + insert, "COMMIT", false},
+	} {
 		c := l.dial(t, "").PgConn()
 		if _, err := c.Exec(t.Context(), "CREATE OR REPLACE TABLE t (n BIGINT)").ReadAll(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Exec(t.Context(), insert+"; DELETE FROM t; COMMIT;"+test.before).ReadAll(); err != nil { // caches the plan
+		if _, err := c.Exec(t.Context(), insert+"; DELETE FROM t; COMMIT;"+test.before).ReadAll(); err != nil {
+			// caches the plan
 			t.Fatal(err)
 		}
 

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// TestTimeTravelParameters: drivers such as pgx, asyncpg and JDBC describe a statement before they bind its version or time.
+// TestTimeTravelParameters: drivers such as pgx, asyncpg and JDBC describe a statement before they bind its version or
+// time.
 func TestTimeTravelParameters(t *testing.T) {
 	c := startLake(t, nil).dial(t, "")
 	run := func(statement string) {

@@ -6,13 +6,14 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// find returns the index of the first token outside of brackets and CASE expressions that is one of the given keywords or
-// symbols, or len(st.Tokens).
+// find returns the index of the first token outside of brackets and CASE expressions that is one of the given keywords
+// or symbols, or len(st.Tokens).
 func find(st syntax.Statement, words ...string) int {
 	depth := 0
 	for i, t := range st.Tokens {
 		isOperator := st.Is(i-1, "distinct", "from")
-		if depth == 0 && !isOperator && !st.IsSymbol(i-1, ".") && (slices.ContainsFunc(words, t.Is) || slices.ContainsFunc(words, t.IsSymbol)) {
+		if depth == 0 && !isOperator && !st.IsSymbol(i-1, ".") &&
+			(slices.ContainsFunc(words, t.Is) || slices.ContainsFunc(words, t.IsSymbol)) {
 			return i
 		}
 		switch {

@@ -57,8 +57,8 @@ func (s *session) restart() {
 	s.openedBefore = s.opened
 }
 
-// within returns a context that runs calls to the node in the session's transaction. It begins that transaction on the node if
-// the statement is not its only one.
+// within returns a context that runs calls to the node in the session's transaction. It begins that transaction on the
+// node if the statement is not its only one.
 func (s *session) within(ctx context.Context) (context.Context, error) {
 	if s.tx.node == nil && (s.tx.status == active || (s.tx.status == idle && s.tx.continues)) {
 		begun, err := s.node.Begin(ctx)
@@ -118,7 +118,9 @@ func (t *transaction) begin() {
 // check rejects statements in an aborted transaction.
 func (t *transaction) check() error {
 	if t.status == failed {
-		return errorf(failedTransaction, "current transaction is aborted, commands ignored until end of transaction block").WithHint("ROLLBACK")
+		return errorf(failedTransaction,
+			"current transaction is aborted, commands ignored until end of transaction block").
+			WithHint("ROLLBACK")
 	}
 	return nil
 }
@@ -133,7 +135,8 @@ func (s *session) checkWrite(command string) error {
 		return errorf(readOnlyTransaction, "cannot execute %s in a read-only transaction", command).
 			WithHint("BEGIN READ WRITE, or SET default_transaction_read_only = off")
 	case s.settings.get("transaction_isolation") == "serializable":
-		return errorf(featureNotSupported, "cannot execute %s at isolation level SERIALIZABLE: Tarn's snapshot isolation allows write skew", command).
+		return errorf(featureNotSupported,
+			"cannot execute %s at isolation level SERIALIZABLE: Tarn's snapshot isolation allows write skew", command).
 			WithHint("BEGIN ISOLATION LEVEL REPEATABLE READ")
 	}
 	return nil
@@ -147,11 +150,13 @@ func (s *session) save(ctx context.Context, name string) error {
 	case s.tx.status == idle:
 		return errNoBlock
 	case len(s.tx.savepoints) == maxSavepoints:
-		return errorf(limitExceeded, "a transaction can have at most %d savepoints", maxSavepoints).WithHint("RELEASE SAVEPOINT %s", s.tx.savepoints[0].name)
+		return errorf(limitExceeded, "a transaction can have at most %d savepoints", maxSavepoints).
+			WithHint("RELEASE SAVEPOINT %s", s.tx.savepoints[0].name)
 	}
 	copies := s.tx.copiesWith(s.settings)
 	if copies > maxSettingsCopies {
-		return errorf(limitExceeded, "at most %d savepoints can have different settings", maxSettingsCopies).WithHint("RELEASE SAVEPOINT %s", s.tx.savepoints[0].name)
+		return errorf(limitExceeded, "at most %d savepoints can have different settings", maxSettingsCopies).
+			WithHint("RELEASE SAVEPOINT %s", s.tx.savepoints[0].name)
 	}
 
 	if _, err := s.within(ctx); err != nil {

@@ -140,5 +140,8 @@ func savepointCommand(tag string, rest syntax.Statement, do func(ctx context.Con
 	if len(rest.Tokens) != 1 || rest.Tokens[0].Name() == "" {
 		return job{}, errorf(syntaxError, "%s needs the name of a savepoint", tag)
 	}
-	return job{outside: true, do: func(ctx context.Context) (string, error) { return tag, do(ctx, rest.Tokens[0].Name()) }}, nil
+	return job{
+		outside: true,
+		do:      func(ctx context.Context) (string, error) { return tag, do(ctx, rest.Tokens[0].Name()) },
+	}, nil
 }

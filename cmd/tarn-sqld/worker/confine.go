@@ -1,7 +1,7 @@
 package worker
 
-// Landlock restricts only the calling thread and its future children. So the process enforces the node's ruleset in a constructor:
-// after the shared libraries are loaded, and before Go or DuckDB start a thread.
+// Landlock restricts only the calling thread and its future children. So the process enforces the node's ruleset in a
+// constructor: after the shared libraries are loaded, and before Go or DuckDB start a thread.
 
 /*
 #include <fcntl.h>

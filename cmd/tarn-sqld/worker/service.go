@@ -171,10 +171,12 @@ func parse(request []byte) (s wire.Forwarded, err error) {
 	return s, nil
 }
 
-// delegated copies the incoming call's headers (user, transaction, progress) to the scans that it sends back to the node, so
-// that they run on that user's behalf.
+// delegated copies the incoming call's headers (user, transaction, progress) to the scans that it sends back to the
+// node, so that they run on that user's behalf.
 func delegated(ctx context.Context) context.Context {
-	for _, header := range []string{wire.DelegateHeader, wire.ProgressHeader, wire.TransactionHeader, wire.ArchivedHeader, wire.SessionHeader} {
+	for _, header := range []string{
+		wire.DelegateHeader, wire.ProgressHeader, wire.TransactionHeader, wire.ArchivedHeader, wire.SessionHeader,
+	} {
 		for _, id := range metadata.ValueFromIncomingContext(ctx, header) {
 			ctx = metadata.AppendToOutgoingContext(ctx, header, id)
 		}

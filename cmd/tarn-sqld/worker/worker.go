@@ -1,7 +1,8 @@
 // Package worker is the process in which a node runs the statements of one user in DuckDB.
 //
-// It serves Arrow Flight to the node on one inherited connection, and reads tables from the node on another. It has no credentials,
-// except for an id that gives it the user's rights while a statement runs. It has no state, so it may be killed at any time.
+// It serves Arrow Flight to the node on one inherited connection, and reads tables from the node on another. It has no
+// credentials, except for an id that gives it the user's rights while a statement runs. It has no state, so it may be
+// killed at any time.
 package worker
 
 import (
@@ -43,7 +44,8 @@ func Main(o duck.Options) {
 }
 
 func run(o duck.Options) error {
-	debug.SetGCPercent(400) // blocks of rows are large and short-lived; collecting more often would cost a tenth of the CPU time
+	// blocks of rows are large and short-lived; collecting more often would cost a tenth of the CPU time
+	debug.SetGCPercent(400)
 	o.MemoryBytes = startBytes
 	o.Threads = runtime.GOMAXPROCS(0)
 	db, err := duck.Open(o)
@@ -104,7 +106,8 @@ func (s *service) guardEnd(ctx context.Context, statement string) (ended func())
 	}
 }
 
-// exit ends the process. The node passes the reason on to the running statements, and starts a new process for the next one.
+// exit ends the process. The node passes the reason on to the running statements, and starts a new process for the next
+// one.
 func exit(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, format+"\n", args...)
 	os.Exit(1)

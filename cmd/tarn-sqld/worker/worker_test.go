@@ -99,7 +99,8 @@ func (n *testNode) hold(ctx context.Context, user, text string) {
 	kit.NoError(n.T, <-begun)
 }
 
-// TestEscapedStatements: without the check, a statement finds all that its own user has in tarn-sqld, and nothing of another user.
+// TestEscapedStatements: without the check, a statement finds all that its own user has in tarn-sqld, and nothing of
+// another user.
 func TestEscapedStatements(t *testing.T) {
 	n := startNode(t, 1<<30)
 	_, err := n.client.Execute(t.Context(), wire.Statement{SQL: "CREATE TABLE notes (body VARCHAR)"})
@@ -114,7 +115,8 @@ func TestEscapedStatements(t *testing.T) {
 	}
 	n.hold(tx.In(t.Context()), "ana", "SELECT 'secret statement', * FROM notes, range(1000000000)")
 	n.ask("ana", "COPY (SELECT 'secret file') TO '"+n.spillDir("ana")+"/rows.csv'")
-	scan := n.textOf("ana", `regexp_extract(arg_min(message, timestamp), 'tarn_scan\(\d+\)') FROM duckdb_logs WHERE message LIKE 'CREATE%tarn_scan%'`)
+	scan := n.textOf("ana", `regexp_extract(arg_min(message, timestamp), `+
+		`'tarn_scan\(\d+\)') FROM duckdb_logs WHERE message LIKE 'CREATE%tarn_scan%'`)
 
 	probes := []string{"SELECT message FROM duckdb_logs", "FROM " + scan}
 	if sidecar.LandlockABI() > 0 {

@@ -1,4 +1,5 @@
-// Package cdc is the interface between the sources of a replication and the package that writes the lake (change data capture).
+// Package cdc is the interface between the sources of a replication and the package that writes the lake (change data
+// capture).
 //
 // A position is a source's text for a point in its log: an LSN, or a set of GTIDs. It includes whole transactions only.
 package cdc
@@ -20,7 +21,8 @@ type Options struct {
 // Source is a connection to a database. It is safe for concurrent use.
 //
 // Its errors are *TableError, or have a fault code. InvalidArgument, Unsupported, PermissionDenied, Unauthenticated and
-// VersionNotFound (the log no longer has the position) end the program. After any other error the caller connects again.
+// VersionNotFound (the log no longer has the position) end the program. After any other error the caller connects
+// again.
 type Source interface {
 	Catalog
 	Copier
@@ -48,15 +50,15 @@ type Copier interface {
 	// Snapshot opens jobs connections that see the same state of some tables.
 	Snapshot(ctx context.Context, names []string, jobs int) (*Snapshot, error)
 
-	// Appender returns a function that appends a non-null cell to a builder of the column's type, or fails if the type cannot
-	// represent the value exactly.
+	// Appender returns a function that appends a non-null cell to a builder of the column's type, or fails if the type
+	// cannot represent the value exactly.
 	Appender(c Column, b array.Builder) func(cell []byte) error
 }
 
 // Follower gives access to a source's log.
 type Follower interface {
-	// Reset makes the source retain its log from now on, and returns that position. With keep false, it removes everything that the
-	// replication has created in the source instead.
+	// Reset makes the source retain its log from now on, and returns that position. With keep false, it removes
+	// everything that the replication has created in the source instead.
 	Reset(ctx context.Context, keep bool) (position string, _ error)
 
 	// Publish makes the log contain the changes of these tables, and releases all other tables.
@@ -82,8 +84,9 @@ type Snapshot struct {
 	Tables   []Table // as of Position, without missing tables, and without tables that must wait for the next snapshot
 	Readers  []Reader
 
-	// Start is set by a source whose snapshots have no exact position. The rows include Start; the rows of tables with a key may also
-	// include any transactions up to Position. Applying these transactions again gives the state at Position.
+	// Start is set by a source whose snapshots have no exact position. The rows include Start; the rows of tables with
+	// a key may also include any transactions up to Position. Applying these transactions again gives the state at
+	// Position.
 	Start string
 }
 
@@ -96,12 +99,12 @@ func (s *Snapshot) Close() {
 
 // Reader is a connection of a Snapshot. It is not safe for concurrent use.
 type Reader interface {
-	// Chunks divides a table into 1 to MaxChunks parts of about size bytes. A later snapshot of a table with the same Detail
-	// may read the same chunks: a row that has not changed is in the same chunk.
+	// Chunks divides a table into 1 to MaxChunks parts of about size bytes. A later snapshot of a table with the same
+	// Detail may read the same chunks: a row that has not changed is in the same chunk.
 	Chunks(ctx context.Context, t Table, size int64) ([]string, error)
 
-	// Read calls visit for each row of a chunk. The row is only valid during the call. Omitted columns are null. After an error, the
-	// rows must be discarded. After an error from Recopy, the reader can read other tables.
+	// Read calls visit for each row of a chunk. The row is only valid during the call. Omitted columns are null. After
+	// an error, the rows must be discarded. After an error from Recopy, the reader can read other tables.
 	Read(ctx context.Context, t Table, chunk string, visit func(Row) error) error
 
 	Close()
@@ -121,11 +124,13 @@ type Log interface {
 	// Next returns the next event, or Idle after at most IdleInterval. The caller owns the event's rows.
 	Next(ctx context.Context) (Event, error)
 
-	// Check is called before each commit to the lake. It returns a *TableError if the events so far may have missed a change, such
-	// as a rewrite of a table. heldBytes is the size of the log that the source retains for this replication.
+	// Check is called before each commit to the lake. It returns a *TableError if the events so far may have missed a
+	// change, such as a rewrite of a table. heldBytes is the size of the log that the source retains for this
+	// replication.
 	Check(ctx context.Context) (heldBytes int64, _ error)
 
-	// Confirm allows the source to discard its log up to a position. It is not called while a copy needs an older position.
+	// Confirm allows the source to discard its log up to a position. It is not called while a copy needs an older
+	// position.
 	Confirm(position string)
 
 	Close()
@@ -143,7 +148,8 @@ const (
 	Change        // insert (New), delete (Old), or update (New, and Old unless the key is the same)
 	Truncate      // all rows are deleted
 	Alter         // later rows have Definition; existing values stay the same
-	Commit        // the events so far are whole transactions. Also sent for parts of the log without events, and without progress.
+	// the events so far are whole transactions. Also sent for parts of the log without events, and without progress.
+	Commit
 )
 
 // Event is an entry of a Log.

@@ -10,8 +10,9 @@ import (
 
 // Table is the definition of a source table. Its JSON is stored in the lake.
 type Table struct {
-	Name    string   `json:"name"`         // SCHEMA.TABLE
-	ID      string   `json:"id,omitempty"` // if set, it survives a rename, and the column ids are the same in all definitions with this id
+	Name string `json:"name"` // SCHEMA.TABLE
+	// if set, it survives a rename, and the column ids are the same in all definitions with this id
+	ID      string   `json:"id,omitempty"`
 	Columns []Column `json:"columns"`
 	Key     []int    `json:"key,omitempty"` // column ids; without a key, the table is a multiset
 
@@ -29,7 +30,8 @@ type Column struct {
 	SourceType string `json:"source_type"`
 	Type       string `json:"type"` // in the lake; see schema.ParseType
 
-	// Fill is the cell of the rows that existed when the column was added. It matters in the Alter event that adds the column.
+	// Fill is the cell of the rows that existed when the column was added. It matters in the Alter event that adds the
+	// column.
 	Fill []byte `json:"-"`
 
 	// The user's choices. Sources do not set them.
@@ -50,8 +52,8 @@ func (t Table) Problem() error {
 	return nil
 }
 
-// Row has a cell for each column of a Table: nil for null, Unchanged, or bytes in a form that the source chooses, usually its text.
-// The changes in a log have the same bytes for the same value.
+// Row has a cell for each column of a Table: nil for null, Unchanged, or bytes in a form that the source chooses,
+// usually its text. The changes in a log have the same bytes for the same value.
 type Row [][]byte
 
 // Unchanged is the cell of a large value that an update has not changed, and that the log omits.
@@ -80,5 +82,6 @@ func Recopy(table, format string, args ...any) error {
 
 // LogLost returns the error for a position that the source's log no longer has.
 func LogLost(format string, args ...any) error {
-	return fault.Errorf(fault.VersionNotFound, format, args...).WithHint("restart with --recopy '*', which copies all tables again")
+	return fault.Errorf(fault.VersionNotFound, format, args...).
+		WithHint("restart with --recopy '*', which copies all tables again")
 }

@@ -68,16 +68,19 @@ func BenchmarkLag(b *testing.B) {
 	}
 
 	var lags []time.Duration
-	for i, row := range kit.Must(db.rows("SELECT (extract(epoch FROM mtime) * 1e6)::int8 FROM pgbench_history ORDER BY 1")) {
+	for i, row := range kit.Must(db.rows(
+		"SELECT (extract(epoch FROM mtime) * 1e6)::int8 FROM pgbench_history ORDER BY 1",
+	)) {
 		lags = append(lags, seen[i].Sub(time.UnixMicro(kit.Must(strconv.ParseInt(row[0], 10, 64)))))
 	}
 	slices.Sort(lags)
-	record(b, fmt.Sprintf("lag at %d transactions a second", len(lags)/60), "p99 under 1 s at 500 a second", "p99 **%.2f s**; median %.2f s, maximum %.2f s",
+	record(b, fmt.Sprintf("lag at %d transactions a second", len(lags)/60), "p99 under 1 s at 500 a second",
+		"p99 **%.2f s**; median %.2f s, maximum %.2f s",
 		lags[len(lags)*99/100].Seconds(), lags[len(lags)/2].Seconds(), lags[len(lags)-1].Seconds())
 }
 
-// BenchmarkCatchUp lets tarn sync and Debezium read the same backlog of pgbench, one after the other. Debezium's time starts when its
-// task does, and its CPU time includes Kafka's, as Tarn's includes the node's.
+// BenchmarkCatchUp lets tarn sync and Debezium read the same backlog of pgbench, one after the other. Debezium's time
+// starts when its task does, and its CPU time includes Kafka's, as Tarn's includes the node's.
 func BenchmarkCatchUp(b *testing.B) {
 	const transactions = 200_000
 	ip := kit.Loopback()
@@ -100,16 +103,23 @@ func BenchmarkCatchUp(b *testing.B) {
 
 	peerTook, peerUsed := catchUpWithDebezium(b, ip, transactions)
 	const format = "**%.2f** of Debezium with Kafka: %.1f s and %.1f s"
-	record(b, fmt.Sprintf("time to catch up on %d transactions", transactions), "at most 1", format, took.Seconds()/peerTook.Seconds(), took.Seconds(), peerTook.Seconds())
-	record(b, "CPU time to catch up", "at most 1", format, used.Seconds()/peerUsed.Seconds(), used.Seconds(), peerUsed.Seconds())
+	record(b, fmt.Sprintf("time to catch up on %d transactions", transactions), "at most 1", format,
+		took.Seconds()/peerTook.Seconds(), took.Seconds(), peerTook.Seconds())
+	record(b, "CPU time to catch up", "at most 1", format, used.Seconds()/peerUsed.Seconds(), used.Seconds(),
+		peerUsed.Seconds())
 }
 
-// catchUpWithDebezium uses large batches and JSON without schemas, which are Debezium's fastest settings without a registry.
+// catchUpWithDebezium uses large batches and JSON without schemas, which are Debezium's fastest settings without a
+// registry.
 func catchUpWithDebezium(b *testing.B, ip string, transactions int64) (took, used time.Duration) {
 	kafka := testproc.StartKafka(b)
 	connect := testproc.New(b)
 	properties := func(name, settings string) string {
-		return connect.WriteFile(name, strings.NewReplacer(" ", "\n", "\t", "", "IP", ip, "DIR", connect.TempDir, "BROKER", kafka.Broker()).Replace(settings))
+		return connect.WriteFile(
+			name,
+			strings.NewReplacer(" ", "\n", "\t", "", "IP", ip, "DIR", connect.TempDir, "BROKER", kafka.Broker()).
+				Replace(settings),
+		)
 	}
 	worker := properties("worker.properties", `bootstrap.servers=BROKER listeners=http://IP:8083 plugin.discovery=service_load offset.storage.file.filename=DIR/offsets
 		key.converter=org.apache.kafka.connect.json.JsonConverter value.converter=org.apache.kafka.connect.json.JsonConverter key.converter.schemas.enable=false
@@ -122,7 +132,8 @@ func catchUpWithDebezium(b *testing.B, ip string, transactions int64) (took, use
 
 	began := time.Now()
 	before := kafka.CPU() + connect.CPU()
-	for recordsIn(filepath.Join(kafka.TempDir, "data", "shop.public.pgbench_history-0", "00000000000000000000.log")) < transactions {
+	for recordsIn(filepath.Join(kafka.TempDir, "data", "shop.public.pgbench_history-0",
+		"00000000000000000000.log")) < transactions {
 		if !connect.IsRunning() {
 			b.Fatal("Debezium has ended")
 		}
@@ -147,17 +158,22 @@ func recordsIn(segment string) (records int64) {
 	}
 }
 
-// BenchmarkFirstCopy compares the first copy with COPY piped into tarn ingest, for a table with the same primary key, and without a key.
+// BenchmarkFirstCopy compares the first copy with COPY piped into tarn ingest, for a table with the same primary key,
+// and without a key.
 func BenchmarkFirstCopy(b *testing.B) {
 	db := startPostgres(b)
 	db.initPgbench(50)
 	p := newPair(b, db, 1, "DROP TABLE pgbench_history, pgbench_tellers, pgbench_branches")
 	timeOfCopy := func(table, key string) time.Duration {
-		p.cli.Tarn("query", "CREATE TABLE "+table+" (aid INTEGER "+key+", bid INTEGER, abalance INTEGER, filler VARCHAR)")
+		p.cli.Tarn("query",
+			"CREATE TABLE "+table+" (aid INTEGER "+key+", bid INTEGER, abalance INTEGER, filler VARCHAR)")
 		pipe := p.cli.Command()
 		pipe.Path = "/bin/sh"
-		pipe.Args = []string{"sh", "-c", `"$0" "$1" -c 'COPY pgbench_accounts TO STDOUT (FORMAT csv, HEADER)' | "$2" ingest "$3" - --format csv`,
-			kit.Must(pgserver.Program("psql")), db.ConnString(), testproc.Tarn, table}
+		pipe.Args = []string{
+			"sh", "-c",
+			`"$0" "$1" -c 'COPY pgbench_accounts TO STDOUT (FORMAT csv, HEADER)' | "$2" ingest "$3" - --format csv`,
+			kit.Must(pgserver.Program("psql")), db.ConnString(), testproc.Tarn, table,
+		}
 		began := time.Now()
 		if out, err := pipe.CombinedOutput(); err != nil {
 			b.Fatalf("%v: %s", err, out)
@@ -170,7 +186,8 @@ func BenchmarkFirstCopy(b *testing.B) {
 	began := time.Now()
 	p.follow()
 	took := time.Since(began)
-	record(b, fmt.Sprintf("first copy of %d rows", p.rows("pgbench_accounts")), "at most 2", "**%.2f** of `COPY`: %.1f s and %.1f s; without a key, `COPY` takes %.1f s",
+	record(b, fmt.Sprintf("first copy of %d rows", p.rows("pgbench_accounts")), "at most 2",
+		"**%.2f** of `COPY`: %.1f s and %.1f s; without a key, `COPY` takes %.1f s",
 		took.Seconds()/keyed.Seconds(), took.Seconds(), keyed.Seconds(), plain.Seconds())
 }
 
@@ -182,6 +199,7 @@ func BenchmarkLargeTransaction(b *testing.B) {
 	p.exec(fmt.Sprintf("INSERT INTO t SELECT i, i %% 1000, md5(i::text) FROM generate_series(1, %d) i", rows))
 	began := time.Now()
 	p.awaitRows("t", rows)
-	record(b, fmt.Sprintf("memory for a transaction of %d rows", rows), "under 512 MiB", "**%.0f MiB** in `tarn-sync`; %.0f MiB in the node; it takes %.1f s",
+	record(b, fmt.Sprintf("memory for a transaction of %d rows", rows), "under 512 MiB",
+		"**%.0f MiB** in `tarn-sync`; %.0f MiB in the node; it takes %.1f s",
 		p.program.PeakMiB(), p.nodes[0].PeakMiB(), time.Since(began).Seconds())
 }

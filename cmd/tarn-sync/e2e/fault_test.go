@@ -38,9 +38,15 @@ func (p *postgres) initPgbench(scale int) {
 }
 
 // balances has the column of each pgbench table whose sum is the same in all tables.
-var balances = map[string]string{"pgbench_accounts": "abalance", "pgbench_tellers": "tbalance", "pgbench_branches": "bbalance", "pgbench_history": "delta"}
+var balances = map[string]string{
+	"pgbench_accounts": "abalance",
+	"pgbench_tellers":  "tbalance",
+	"pgbench_branches": "bbalance",
+	"pgbench_history":  "delta",
+}
 
-// The program, the nodes and the source are killed while pgbench runs. Every version of the lake must be a state of the source.
+// The program, the nodes and the source are killed while pgbench runs. Every version of the lake must be a state of the
+// source.
 func TestPostgresKills(t *testing.T) {
 	t.Parallel()
 	kills := kit.Size(3, 50)
@@ -53,7 +59,10 @@ func TestPostgresKills(t *testing.T) {
 	load()
 	p.follow("--chunk-size", "1MiB")
 	for table := range balances {
-		kit.Must(p.AlterTable(t.Context(), wire.AlterTable{Name: "shop." + table, Options: &wire.TableOptions{RetainVersions: 100_000}}))
+		kit.Must(p.AlterTable(t.Context(), wire.AlterTable{
+			Name:    "shop." + table,
+			Options: &wire.TableOptions{RetainVersions: 100_000},
+		}))
 	}
 	since := kit.Must(p.Table(t.Context(), "shop.pgbench_branches", noVersion)).Committed
 	for table := range balances {
@@ -120,7 +129,11 @@ func (p *pair) checkSnapshots(since time.Time) int {
 	for _, at := range times {
 		sums := map[string]bool{}
 		for table, column := range balances {
-			q := &expr.Query{Table: "shop." + table, At: expr.At{Time: at}, Select: []expr.Item{{Expr: expr.New(expr.Sum, expr.Col(column))}}}
+			q := &expr.Query{
+				Table:  "shop." + table,
+				At:     expr.At{Time: at},
+				Select: []expr.Item{{Expr: expr.New(expr.Sum, expr.Col(column))}},
+			}
 			for batch, err := range p.Scan(p.t.Context(), q) {
 				sums[strings.Replace(kit.Must(batch, err).Column(0).ValueStr(0), array.NullValueStr, "0", 1)] = true
 			}
@@ -132,7 +145,8 @@ func (p *pair) checkSnapshots(since time.Time) int {
 	return len(times)
 }
 
-// A copy is interrupted while rows change. It continues, stays hidden, and does not hold up the table that is following.
+// A copy is interrupted while rows change. It continues, stays hidden, and does not hold up the table that is
+// following.
 func TestPostgresInterruptedCopy(t *testing.T) {
 	p, db := postgresPair(t, `CREATE TABLE small (id int PRIMARY KEY); CREATE TABLE big (id int PRIMARY KEY, n int);
 		INSERT INTO big SELECT i, 0 FROM generate_series(1, 5000) i`)
@@ -142,7 +156,8 @@ func TestPostgresInterruptedCopy(t *testing.T) {
 	proxy := db.startProxy("WHERE ctid >=", 5)
 	p.program.Start(p.cli.Command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "8KiB"))
 	p.await("SELECT count(*) > 1000 FROM "+wire.SyncCopyName("shop.big"), "true")
-	p.exec("INSERT INTO small VALUES (1); UPDATE big SET n = 1 WHERE id % 3 = 0; DELETE FROM big WHERE id % 7 = 0; UPDATE big SET id = -id WHERE id % 5 = 0")
+	p.exec("INSERT INTO small VALUES (1); UPDATE big SET n = 1 WHERE id % 3 = 0; DELETE FROM big WHERE id % 7 = 0; " +
+		"UPDATE big SET id = -id WHERE id % 5 = 0")
 	p.awaitEqual("small")
 	if tables := p.cli.Tarn("table", "list"); strings.Contains(tables, "big") {
 		t.Errorf("the table is visible during its copy:\n%s", tables)
@@ -187,7 +202,8 @@ func (p *postgres) startProxy(text string, n int32) string {
 // A transaction that is written to the lake in parts is still one commit.
 func TestPostgresLargeTransaction(t *testing.T) {
 	kit.Long(t)
-	p, _ := postgresPair(t, "CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE u (n int); ALTER TABLE u REPLICA IDENTITY FULL")
+	p, _ := postgresPair(t,
+		"CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE u (n int); ALTER TABLE u REPLICA IDENTITY FULL")
 	p.follow()
 	p.awaitFollowed(`INSERT INTO u SELECT i % 100 FROM generate_series(1, 1000) i; INSERT INTO t SELECT i, 0 FROM generate_series(1, 500000) i;
 		UPDATE t SET n = 1 WHERE id % 2 = 0; DELETE FROM t WHERE id % 10 = 0; DELETE FROM u WHERE n < 10`, "t", "u")

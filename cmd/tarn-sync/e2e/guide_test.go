@@ -13,7 +13,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-// TestGuide runs the commands of the guide's first example. As a reader would, it waits for the output of the commands in the background.
+// TestGuide runs the commands of the guide's first example. As a reader would, it waits for the output of the commands
+// in the background.
 func TestGuide(t *testing.T) {
 	t.Parallel()
 	db := startPostgres(t)
@@ -22,14 +23,17 @@ func TestGuide(t *testing.T) {
 	addr := kit.Loopback() + ":7460"
 	dir := t.TempDir()
 	shell := func(line string) *exec.Cmd {
-		line = strings.NewReplacer("postgres://ana@db1/shop", "'"+db.url()+"'", "--dir", "--listen "+addr+" --http none --dir", " &", "").Replace(line)
+		line = strings.NewReplacer("postgres://ana@db1/shop", "'"+db.url()+"'", "--dir",
+			"--listen "+addr+" --http none --dir", " &", "").Replace(line)
 		cmd := exec.Command("bash", "-c", "exec "+line)
 		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "TARN_ADDR="+addr, "TARN_OUTPUT=csv", "PATH="+filepath.Dir(testproc.Tarn)+":"+os.Getenv("PATH"))
+		cmd.Env = append(os.Environ(), "TARN_ADDR="+addr, "TARN_OUTPUT=csv",
+			"PATH="+filepath.Dir(testproc.Tarn)+":"+os.Getenv("PATH"))
 		return cmd
 	}
 
-	block := regexp.MustCompile("(?s)```sh sync\n(.*?)\n```").FindSubmatch(kit.Must(os.ReadFile("../../../docs/guides/sync.md")))
+	block := regexp.MustCompile("(?s)```sh sync\n(.*?)\n```").
+		FindSubmatch(kit.Must(os.ReadFile("../../../docs/guides/sync.md")))
 	lines := strings.Split(string(block[1]), "\n")
 	outputs := []string{"tarn: ready", "2 tables can be replicated", "following 2 tables", "shop.orders", "Ana,2.50"}
 	if len(lines) != len(outputs) {

@@ -37,20 +37,25 @@ func (m *mysql) transfer() (stop func()) {
 	return stop
 }
 
-// The program, the node and the source are killed during transfers. Every version of the lake must be a state of the source.
+// The program, the node and the source are killed during transfers. Every version of the lake must be a state of the
+// source.
 func TestMySQLKills(t *testing.T) {
 	kills := 24
 	if testing.Short() {
 		kills = 6
 	}
-	p, db := mysqlPair(t, `CREATE TABLE pgbench_accounts (id int PRIMARY KEY, abalance int) SELECT i AS id, 0 AS abalance FROM `+series(5000)+`; ANALYZE TABLE pgbench_accounts;
+	p, db := mysqlPair(t, `CREATE TABLE pgbench_accounts (id int PRIMARY KEY, abalance int) SELECT i AS id, `+
+		`0 AS abalance FROM `+series(5000)+`; ANALYZE TABLE pgbench_accounts;
 		CREATE TABLE pgbench_tellers (id int PRIMARY KEY, tbalance int); CREATE TABLE pgbench_branches (id int PRIMARY KEY, bbalance int); CREATE TABLE pgbench_history (delta int);
 		INSERT INTO pgbench_tellers VALUES (1, 0); INSERT INTO pgbench_branches VALUES (1, 0)`)
 	stop := db.transfer()
 	p.follow("--chunk-size", "32KiB")
 	var since time.Time
 	for table := range balances {
-		kit.Must(p.AlterTable(t.Context(), wire.AlterTable{Name: "shop." + table, Options: &wire.TableOptions{RetainVersions: 100_000}}))
+		kit.Must(p.AlterTable(t.Context(), wire.AlterTable{
+			Name:    "shop." + table,
+			Options: &wire.TableOptions{RetainVersions: 100_000},
+		}))
 		if at := kit.Must(p.Table(t.Context(), "shop."+table, noVersion)).Committed; at.After(since) {
 			since = at
 		}
@@ -85,10 +90,15 @@ func TestMySQLKills(t *testing.T) {
 // A copy is interrupted while rows change. It continues, whatever the type of its key.
 func TestMySQLInterruptedCopy(t *testing.T) {
 	p, db := mysqlPair(t, "SELECT 1")
-	keys := map[string]string{"bigint": "i - 2000", "varchar(20) charset latin1": "CONCAT(ELT(1 + i % 3, 'é', 'E', 'z'), i)", "datetime": "'2024-01-01' + INTERVAL i HOUR"}
+	keys := map[string]string{
+		"bigint":                     "i - 2000",
+		"varchar(20) charset latin1": "CONCAT(ELT(1 + i % 3, 'é', 'E', 'z'), i)",
+		"datetime":                   "'2024-01-01' + INTERVAL i HOUR",
+	}
 	for typ, key := range keys {
 		name := "t_" + typ[:3]
-		p.exec(fmt.Sprintf("CREATE TABLE %s (id %s PRIMARY KEY, n int); INSERT INTO %[1]s SELECT %[3]s, i FROM %s; ANALYZE TABLE %[1]s", name, typ, key, series(5000)))
+		p.exec(fmt.Sprintf("CREATE TABLE %s (id %s PRIMARY KEY, n int); INSERT INTO %[1]s SELECT %[3]s, i FROM %s; "+
+			"ANALYZE TABLE %[1]s", name, typ, key, series(5000)))
 		proxy, awaitHeld, _ := db.startProxy("WHERE TRUE", 3)
 		p.program.Start(p.cli.Command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "16KiB"))
 		awaitHeld()
@@ -99,10 +109,12 @@ func TestMySQLInterruptedCopy(t *testing.T) {
 	}
 }
 
-// Between two chunks, a copy has no lock that DDL would wait for. The copy notices the DDL, although its query still succeeds.
+// Between two chunks, a copy has no lock that DDL would wait for. The copy notices the DDL, although its query still
+// succeeds.
 func TestMySQLAlteredDuringCopy(t *testing.T) {
 	kit.Long(t)
-	p, db := mysqlPair(t, "CREATE TABLE t (id int PRIMARY KEY, a int, b int); INSERT INTO t SELECT i, 1, 2 FROM "+series(5000)+"; ANALYZE TABLE t")
+	p, db := mysqlPair(t, "CREATE TABLE t (id int PRIMARY KEY, a int, b int); INSERT INTO t SELECT i, 1, 2 FROM "+
+		series(5000)+"; ANALYZE TABLE t")
 	proxy, awaitHeld, release := db.startProxy("WHERE TRUE", 1)
 	p.program.Start(p.cli.Command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "16KiB"))
 	awaitHeld()

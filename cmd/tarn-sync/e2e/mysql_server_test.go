@@ -38,7 +38,8 @@ func startMySQL(t testing.TB, options ...string) *mysql {
 	return m
 }
 
-// mysqlPair returns a pair whose tarn sync is not running yet. Its time zone differs from the server's, and both differ from UTC.
+// mysqlPair returns a pair whose tarn sync is not running yet. Its time zone differs from the server's, and both differ
+// from UTC.
 func mysqlPair(t *testing.T, statements string, options ...string) (*pair, *mysql) {
 	t.Parallel()
 	db := startMySQL(t, options...)
@@ -49,16 +50,19 @@ func mysqlPair(t *testing.T, statements string, options ...string) (*pair, *mysq
 
 func (m *mysql) command(options ...string) *exec.Cmd {
 	return exec.Command(filepath.Join(os.Getenv("TARN_MYSQL"), "mysqld"), append([]string{
-		"--no-defaults", "--user=" + kit.Must(user.Current()).Username, "--datadir=" + filepath.Join(m.TempDir, "data"), "--innodb-buffer-pool-size=32M",
-		"--innodb-redo-log-capacity=16M", "--innodb-doublewrite=OFF", "--innodb-use-native-aio=OFF", "--performance-schema=OFF",
+		"--no-defaults", "--user=" + kit.Must(user.Current()).Username, "--datadir=" + filepath.Join(m.TempDir, "data"),
+		"--innodb-buffer-pool-size=32M",
+		"--innodb-redo-log-capacity=16M", "--innodb-doublewrite=OFF", "--innodb-use-native-aio=OFF",
+		"--performance-schema=OFF",
 	}, options...)...)
 }
 
 // restart starts the server, or kills and starts it.
 func (m *mysql) restart(options ...string) {
 	m.Start(m.command(append([]string{
-		"--bind-address=" + m.IP, "--port=13306", "--socket=mysql.sock", "--mysqlx=OFF", "--init-file=" + filepath.Join(m.TempDir, "init.sql"),
-		"--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--binlog-row-metadata=FULL", "--default-time-zone=+05:30",
+		"--bind-address=" + m.IP, "--port=13306", "--socket=mysql.sock", "--mysqlx=OFF",
+		"--init-file=" + filepath.Join(m.TempDir, "init.sql"), "--gtid-mode=ON", "--enforce-gtid-consistency=ON",
+		"--binlog-row-metadata=FULL", "--default-time-zone=+05:30",
 	}, options...)...))
 	m.Await("ready for connections")
 }
@@ -67,12 +71,16 @@ func (m *mysql) url() string { return "mysql://" + m.user + "@" + m.IP + ":13306
 
 func (m *mysql) connect() (*client.Conn, error) {
 	return client.Connect(m.IP+":13306", "root", "", "shop", func(c *client.Conn) error {
-		return errors.Join(c.SetCapability(protocol.CLIENT_MULTI_STATEMENTS), c.SetCapability(protocol.CLIENT_MULTI_RESULTS))
+		return errors.Join(
+			c.SetCapability(protocol.CLIENT_MULTI_STATEMENTS), c.SetCapability(protocol.CLIENT_MULTI_RESULTS),
+		)
 	})
 }
 
 func execAll(conn *client.Conn, statements string) (failed error) {
-	_, err := conn.ExecuteMultiple(statements, func(_ *protocol.Result, err error) { failed = errors.Join(failed, err) })
+	_, err := conn.ExecuteMultiple(statements, func(_ *protocol.Result, err error) {
+		failed = errors.Join(failed, err)
+	})
 	return errors.Join(failed, err)
 }
 
@@ -117,7 +125,8 @@ func (m *mysql) value(query string) string { return m.rows(query)[0][0] }
 // mysqlExpression computes rawText for a value @ of a type.
 func mysqlExpression(typ string) string {
 	switch {
-	case strings.HasSuffix(typ, "blob") || slices.Contains([]string{"binary", "varbinary", "geometry", "point", "vector"}, typ):
+	case strings.HasSuffix(typ, "blob") ||
+		slices.Contains([]string{"binary", "varbinary", "geometry", "point", "vector"}, typ):
 		return "LOWER(HEX(@))"
 	case strings.HasSuffix(typ, "int") || typ == "decimal" || typ == "year":
 		return "CONCAT(@ + 0)"
@@ -126,7 +135,8 @@ func mysqlExpression(typ string) string {
 	case typ == "date":
 		return "DATEDIFF(@, '1970-01-01')"
 	case typ == "time":
-		return "CONCAT('0/0/', IF(@ < 0, -1, 1) * (CAST((HOUR(@) * 60 + MINUTE(@)) * 60 + SECOND(@) AS SIGNED) * 1000000 + MICROSECOND(@)))"
+		return "CONCAT('0/0/', IF(@ < 0, -1, 1) * (CAST((HOUR(@) * 60 + MINUTE(@)) * 60 + SECOND(@) AS SIGNED) * " +
+			"1000000 + MICROSECOND(@)))"
 	case typ == "datetime" || typ == "timestamp":
 		return "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', @)"
 	}
@@ -135,7 +145,8 @@ func mysqlExpression(typ string) string {
 
 func (m *mysql) dump(table string) (columns, rows []string) {
 	var cells []string
-	for _, c := range m.rows("SELECT COLUMN_NAME, DATA_TYPE FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = 'shop' AND TABLE_NAME = '" + table + "' ORDER BY ORDINAL_POSITION") {
+	for _, c := range m.rows("SELECT COLUMN_NAME, DATA_TYPE FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = " +
+		"'shop' AND TABLE_NAME = '" + table + "' ORDER BY ORDINAL_POSITION") {
 		columns = append(columns, c[0])
 		cells = append(cells, strings.ReplaceAll(mysqlExpression(c[1]), "@", "`"+c[0]+"`"))
 	}
@@ -167,7 +178,11 @@ var mysqlDialect = dialect{
 		{"decimal(12,3)", []string{"-999999999.999", "0", "%d.5"}, true, "decimal(20,3)"},
 		{"decimal(30,30)", []string{"0.999999999999999999999999999999", "-0.%d"}, true, ""},
 		{"decimal(6,1) zerofill", []string{"%d.5"}, true, ""},
-		{"decimal(65,9)", []string{"-99999999999999999999999999999999999999999999999999999999.123456789", "1000000000", "%d"}, true, ""},
+		{
+			"decimal(65,9)",
+			[]string{"-99999999999999999999999999999999999999999999999999999999.123456789", "1000000000", "%d"}, true,
+			"",
+		},
 		{"year", []string{"0", "1901", "2155"}, true, ""},
 		{"date", []string{"'0001-01-01'", "'9999-12-31'", "'2024-02-29'"}, true, ""},
 		{"time", []string{"'-838:59:59'", "'838:59:59'", "'12:00:00'"}, false, "time(4)"},
@@ -181,8 +196,14 @@ var mysqlDialect = dialect{
 		{"char(5)", []string{"''", "'a  '", "' %d'"}, true, "char(9)"},
 		{"char(100)", []string{"REPEAT('🏔', 100)", "'%d'"}, true, "varchar(100)"},
 		{"char(4) charset utf16", []string{"'🏔 '", "'%d'"}, true, ""},
-		{"varchar(20)", []string{"''", "'NULL'", "'größe 🏔 '", `'a\\b\t"c\n'`, "'unchanged'", "'%d'"}, true, "varchar(100)"},
-		{"varchar(300) charset latin1", []string{"'€ größe'", "_latin1 x'818d8f909d'", "'%d'"}, true, "varchar(300) charset utf8mb4"},
+		{
+			"varchar(20)", []string{"''", "'NULL'", "'größe 🏔 '", `'a\\b\t"c\n'`, "'unchanged'", "'%d'"}, true,
+			"varchar(100)",
+		},
+		{
+			"varchar(300) charset latin1", []string{"'€ größe'", "_latin1 x'818d8f909d'", "'%d'"}, true,
+			"varchar(300) charset utf8mb4",
+		},
 		{"varchar(9) charset koi8r", []string{"'гора'", "'%d'"}, true, ""},
 		{"varchar(9) charset sjis", []string{"'山と川'", "'%d'"}, true, ""},
 		{"vector(2)", []string{"STRING_TO_VECTOR('[1.5, %d]')"}, false, ""},
@@ -191,15 +212,24 @@ var mysqlDialect = dialect{
 		{"binary(4)", []string{"x'00'", "x'61002000'", "'a '", "'%d'"}, true, "binary(6)"},
 		{"varbinary(300)", []string{"''", "x'00ff00'", "'%d'"}, true, "varbinary(400)"},
 		{"mediumblob", []string{"''", "REPEAT(x'ff00', %d)"}, false, "longblob"},
-		{`enum('sad', 'it''s, \\', 'größe', '')`, []string{"'sad'", `'it''s, \\'`, "'größe'", "''"}, true, `enum('sad', 'it''s, \\', 'größe', '', 'new')`},
+		{
+			`enum('sad', 'it''s, \\', 'größe', '')`, []string{"'sad'", `'it''s, \\'`, "'größe'", "''"}, true,
+			`enum('sad', 'it''s, \\', 'größe', '', 'new')`,
+		},
 		{"enum('é', '€') charset latin1", []string{"'é'", "'€'"}, true, ""},
-		{"set('a','b','c','d','e','f','g','h','ö')", []string{"''", "'a'", "'ö,b'"}, true, "set('a','b','c','d','e','f','g','h','ö','z')"},
+		{
+			"set('a','b','c','d','e','f','g','h','ö')", []string{"''", "'a'", "'ö,b'"}, true,
+			"set('a','b','c','d','e','f','g','h','ö','z')",
+		},
 		{"geometry", []string{"ST_GeomFromText('LINESTRING(0 0, 1 %d)', 3857)"}, false, ""},
 		{"point", []string{"POINT(1.5, %d)"}, false, ""},
 		{"json", []string{
-			"'null'", "'1.0'", `'{"bb": [], "a": {}, "c": [true, false, null, -1, 70000, -5000000000, 18446744073709551615, %d]}'`,
-			`'[1e14, 1e15, 1e-15, 1e-16, -0.0, 1234567890123456.5, 12345678901234567e0, 1.5e300, 0.%d]'`, `JSON_QUOTE(CONCAT('ö🏔"\\/<', CHAR(0, 8, 9, 10, 12, 13, 31, 127 USING utf8mb4)))`,
-			"JSON_ARRAY(1.50, -0.%d, DATE '2024-02-29', TIME '-838:59:59', TIME '01:02:03.5', TIMESTAMP '2024-02-29 01:02:03.%d', x'00ff', b'1')",
+			"'null'", "'1.0'",
+			`'{"bb": [], "a": {}, "c": [true, false, null, -1, 70000, -5000000000, 18446744073709551615, %d]}'`,
+			`'[1e14, 1e15, 1e-15, 1e-16, -0.0, 1234567890123456.5, 12345678901234567e0, 1.5e300, 0.%d]'`,
+			`JSON_QUOTE(CONCAT('ö🏔"\\/<', CHAR(0, 8, 9, 10, 12, 13, 31, 127 USING utf8mb4)))`,
+			"JSON_ARRAY(1.50, -0.%d, DATE '2024-02-29', TIME '-838:59:59', TIME '01:02:03.5', " +
+				"TIMESTAMP '2024-02-29 01:02:03.%d', x'00ff', b'1')",
 			"JSON_OBJECT('large', REPEAT('x', 70000), 'n', JSON_ARRAY(70000, %d), 'm', -70000)",
 		}, false, ""},
 	},

@@ -30,10 +30,12 @@ func TestMySQLTypes(t *testing.T) {
 		}
 	}
 	values := " VALUES (0" + strings.Join(rows, "), (0") + ")"
-	p.exec("CREATE TABLE typed (" + columns + "); CREATE TABLE texts LIKE typed; INSERT INTO typed" + values + "; INSERT INTO texts" + values)
+	p.exec("CREATE TABLE typed (" + columns + "); CREATE TABLE texts LIKE typed; INSERT INTO typed" + values +
+		"; INSERT INTO texts" + values)
 	p.follow("--text-columns", "texts.c*")
 	p.awaitEqual("typed")
-	p.awaitFollowed("UPDATE texts SET n = 1; UPDATE typed SET n = 1", "typed") // without a key, the log's old rows must match the copied rows
+	// without a key, the log's old rows must match the copied rows
+	p.awaitFollowed("UPDATE texts SET n = 1; UPDATE typed SET n = 1", "typed")
 	p.await("SELECT count(*), sum(n) FROM shop.texts", "7,7")
 	p.cli.Tarn(p.args("verify")...)
 
@@ -60,7 +62,11 @@ func TestMySQLValuesThatDoNotFit(t *testing.T) {
 	p.start("--text-columns", "*.v")
 	p.await("SELECT v FROM shop.a", "0000-00-00")
 	p.exec(strings.ReplaceAll(inserts, "@", "2"))
-	for table, want := range map[string]string{"b": "2024-00-10 01:02:03.4", "c": "2023-02-31", "d": "0000-00-00 00:00:00"} {
+	for table, want := range map[string]string{
+		"b": "2024-00-10 01:02:03.4",
+		"c": "2023-02-31",
+		"d": "0000-00-00 00:00:00",
+	} {
 		p.await("SELECT v FROM shop."+table, want+" "+want)
 	}
 }
@@ -70,32 +76,46 @@ func TestMySQLDefinitions(t *testing.T) {
 		CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id) (PARTITION p0 VALUES LESS THAN (10)); INSERT INTO parts VALUES (1); CREATE DATABASE other`)
 	p.follow()
 	for _, statements := range []string{
-		"ALTER TABLE t ADD c int NOT NULL DEFAULT -7 FIRST, ADD d char(4) DEFAULT 'ö ' AFTER id, ADD e binary(3) NOT NULL, ADD g datetime(3) DEFAULT '2024-01-02 03:04:05.6'",
-		"INSERT INTO t (id, e) VALUES (2, 'x'); ALTER TABLE t RENAME COLUMN c TO d, CHANGE d c char(6) AFTER b; UPDATE t SET d = 3 WHERE id = 1",
-		"/* why */ ALTER TABLE shop.t MODIFY id bigint, MODIFY a text, MODIFY b decimal(20,2), MODIFY m enum('sad', 'glad'), MODIFY f double; UPDATE t SET m = 'glad', b = 1e15",
-		"ALTER TABLE t DROP e, ADD e int, ADD INDEX (d), COMMENT 'x', ALTER d SET DEFAULT 1; CREATE INDEX i ON t (b); OPTIMIZE TABLE t; UPDATE t SET e = id",
-		`SET NAMES latin1, sql_mode = 'ANSI_QUOTES'; ALTER TABLE "t" CHARSET latin1, ADD "größe" varchar(3) DEFAULT 'x'; INSERT INTO t (id) VALUES (3)`,
-		"CREATE TRIGGER r BEFORE INSERT ON t FOR EACH ROW SET NEW.e = 9; USE other; CREATE TABLE t (p point); DROP TABLE t; TRUNCATE shop.t; INSERT INTO shop.t (id) VALUES (4)",
+		"ALTER TABLE t ADD c int NOT NULL DEFAULT -7 FIRST, ADD d char(4) DEFAULT 'ö ' AFTER id, " +
+			"ADD e binary(3) NOT NULL, ADD g datetime(3) DEFAULT '2024-01-02 03:04:05.6'",
+		"INSERT INTO t (id, e) VALUES (2, 'x'); ALTER TABLE t RENAME COLUMN c TO d, CHANGE d c char(6) AFTER b; " +
+			"UPDATE t SET d = 3 WHERE id = 1",
+		"/* why */ ALTER TABLE shop.t MODIFY id bigint, MODIFY a text, MODIFY b decimal(20,2), MODIFY m enum('sad', " +
+			"'glad'), MODIFY f double; UPDATE t SET m = 'glad', b = 1e15",
+		"ALTER TABLE t DROP e, ADD e int, ADD INDEX (d), COMMENT 'x', ALTER d SET DEFAULT 1; " +
+			"CREATE INDEX i ON t (b); OPTIMIZE TABLE t; UPDATE t SET e = id",
+		`SET NAMES latin1, sql_mode = 'ANSI_QUOTES'; ALTER TABLE "t" CHARSET latin1, ` +
+			`ADD "größe" varchar(3) DEFAULT 'x'; INSERT INTO t (id) VALUES (3)`,
+		"CREATE TRIGGER r BEFORE INSERT ON t FOR EACH ROW SET NEW.e = 9; USE other; CREATE TABLE t (p point); " +
+			"DROP TABLE t; TRUNCATE shop.t; INSERT INTO shop.t (id) VALUES (4)",
 		"ALTER TABLE parts ADD PARTITION (PARTITION p1 VALUES LESS THAN (20)); INSERT INTO parts VALUES (11)",
 	} {
 		p.awaitFollowed(statements, "t", "parts")
 	}
 	p.cli.Tarn(p.args("verify")...)
 
-	p.awaitRecopied("ALTER TABLE t ADD at timestamp NULL DEFAULT CURRENT_TIMESTAMP", "t", `lacks the values of the new column "at"`)
+	p.awaitRecopied("ALTER TABLE t ADD at timestamp NULL DEFAULT CURRENT_TIMESTAMP", "t",
+		`lacks the values of the new column "at"`)
 	p.awaitRecopied("SET sql_mode = ''; ALTER TABLE t ADD twice enum('A', 'a') DEFAULT 'a'", "t", `new column "twice"`)
 	p.awaitRecopied("SET sql_mode = ''; ALTER TABLE t ADD ignored text DEFAULT ''", "t", `new column "ignored"`)
-	p.awaitRecopied("SET sql_mode = ''; ALTER TABLE t ADD clipped mediumint DEFAULT (9000000)", "t", "cannot be followed")
+	p.awaitRecopied("SET sql_mode = ''; ALTER TABLE t ADD clipped mediumint DEFAULT (9000000)", "t",
+		"cannot be followed")
 	p.awaitFollowed("SET sql_mode = ''; ALTER TABLE t DROP twice, DROP ignored, DROP clipped", "t")
 	p.awaitRecopied("UPDATE t SET b = 1.25; ALTER TABLE t MODIFY b decimal(5,1)", "t", `change of column "b"`)
 	p.awaitRecopied("ALTER TABLE t DROP PRIMARY KEY, ADD PRIMARY KEY (d, id)", "t", "key has changed")
 	p.awaitRecopied("ALTER TABLE t ADD p point", "t", "cannot be followed")
-	p.awaitRecopied("SET sql_mode = ''; UPDATE t SET b = -1; ALTER TABLE t MODIFY b decimal(5,1) UNSIGNED", "t", `change of column "b"`)
-	p.awaitRecopied("SET character_set_connection = latin1; ALTER TABLE t ADD j varchar(3) CHARSET utf8mb4 DEFAULT '日本'", "t", "cannot be followed")
-	p.awaitRecopied("SET binlog_format = STATEMENT; CREATE TEMPORARY TABLE t (id int); TRUNCATE t", "t", "cannot be followed")
+	p.awaitRecopied("SET sql_mode = ''; UPDATE t SET b = -1; ALTER TABLE t MODIFY b decimal(5,1) UNSIGNED", "t",
+		`change of column "b"`)
+	p.awaitRecopied(
+		"SET character_set_connection = latin1; ALTER TABLE t ADD j varchar(3) CHARSET utf8mb4 DEFAULT '日本'", "t",
+		"cannot be followed")
+	p.awaitRecopied("SET binlog_format = STATEMENT; CREATE TEMPORARY TABLE t (id int); TRUNCATE t", "t",
+		"cannot be followed")
 	p.awaitRecopied("ALTER TABLE parts TRUNCATE PARTITION p0", "parts", "a partition")
-	p.awaitRecopied("SET sql_log_bin = 0; ALTER TABLE t RENAME COLUMN e TO x; SET sql_log_bin = 1; UPDATE t SET x = 1", "t", `the log has the column "x"`)
-	p.awaitRecopied("DROP TRIGGER r; CREATE TABLE other.ghost LIKE t; INSERT INTO other.ghost (id) VALUES (5); RENAME TABLE t TO other.old, other.ghost TO t", "t", "renamed or replaced")
+	p.awaitRecopied("SET sql_log_bin = 0; ALTER TABLE t RENAME COLUMN e TO x; SET sql_log_bin = 1; UPDATE t SET x = 1",
+		"t", `the log has the column "x"`)
+	p.awaitRecopied("DROP TRIGGER r; CREATE TABLE other.ghost LIKE t; INSERT INTO other.ghost (id) VALUES (5); "+
+		"RENAME TABLE t TO other.old, other.ghost TO t", "t", "renamed or replaced")
 	p.exec("DROP TABLE t")
 	p.awaitState("t", wire.SyncStopped, "dropped")
 }
@@ -110,7 +130,8 @@ func TestMySQLExcludedColumns(t *testing.T) {
 	p.program.Await(`shop.old: column "card" is omitted`)
 	p.await("SELECT * FROM shop.t", "2,3")
 
-	p.exec("ALTER TABLE t RENAME COLUMN card TO number, DROP PRIMARY KEY, ADD PRIMARY KEY (n); UPDATE t SET id = 4") // a new copy
+	// a new copy
+	p.exec("ALTER TABLE t RENAME COLUMN card TO number, DROP PRIMARY KEY, ADD PRIMARY KEY (n); UPDATE t SET id = 4")
 	p.await("SELECT * FROM shop.t", "4,3")
 	p.exec("ALTER TABLE old RENAME TO moved, CHANGE card pan text FIRST")
 	p.await("SELECT * FROM shop.moved", "1,2")
@@ -118,7 +139,8 @@ func TestMySQLExcludedColumns(t *testing.T) {
 	p.await("SELECT * FROM shop.moved", "4111,1,2")
 }
 
-// The check accepts a single-byte character set for a key exactly if the server converts its bytes to different characters.
+// The check accepts a single-byte character set for a key exactly if the server converts its bytes to different
+// characters.
 func TestMySQLKeyCharsets(t *testing.T) {
 	kit.Long(t)
 	p, db := mysqlPair(t, "SELECT 1")
@@ -127,7 +149,8 @@ func TestMySQLKeyCharsets(t *testing.T) {
 		bytes[i] = byte(i)
 	}
 	isLossy := map[string]bool{"big5": true, "sjis": true, "utf16": false}
-	for _, row := range db.rows("SELECT CHARACTER_SET_NAME FROM information_schema.CHARACTER_SETS WHERE MAXLEN = 1 AND CHARACTER_SET_NAME NOT IN ('ascii', 'binary')") {
+	for _, row := range db.rows("SELECT CHARACTER_SET_NAME FROM information_schema.CHARACTER_SETS WHERE MAXLEN = 1 " +
+		"AND CHARACTER_SET_NAME NOT IN ('ascii', 'binary')") {
 		characters := []rune(db.value(fmt.Sprintf("SELECT CONVERT(_%s x'%x' USING utf8mb4)", row[0], bytes)))
 		slices.Sort(characters)
 		isLossy[row[0]] = len(slices.Compact(characters)) < len(bytes)
@@ -143,7 +166,8 @@ func TestMySQLKeyCharsets(t *testing.T) {
 	}
 }
 
-// A code without a character stops its table in the copy and in the log. Question marks and the second code of a character do not.
+// A code without a character stops its table in the copy and in the log. Question marks and the second code of a
+// character do not.
 func TestMySQLUnassignedCodes(t *testing.T) {
 	kit.Long(t)
 	p, _ := mysqlPair(t, `CREATE TABLE fine (a char(3) CHARSET cp1251, b text CHARSET cp932, c text CHARSET gb18030, e enum('?', x'98') CHARSET cp1251, omitted text CHARSET cp1251);
@@ -151,14 +175,23 @@ func TestMySQLUnassignedCodes(t *testing.T) {
 	const fine = "INSERT INTO fine VALUES ('я? ', x'87903f81e0', '\ufffd?', '?', x'98'), (NULL, '', NULL, NULL, NULL)"
 	p.exec(fine)
 	values := map[string]string{
-		"char(3) CHARSET cp1251": "x'3f98'", "text CHARSET ascii": "x'c3a9'", "varchar(3) CHARSET sjis": "x'81ad'", "text CHARSET gbk": "x'a140'",
-		"text CHARSET ujis": "x'8ea0'", "text CHARSET gb18030": "x'8431a530'", "text CHARSET big5": "x'a15a'", "text CHARSET tis620": "x'a0'",
-		"enum(x'98') CHARSET cp1251": "1", "set(x'98', 'a') CHARSET cp1251": "3", "text CHARSET ucs2": "x'd800'",
+		"char(3) CHARSET cp1251":         "x'3f98'",
+		"text CHARSET ascii":             "x'c3a9'",
+		"varchar(3) CHARSET sjis":        "x'81ad'",
+		"text CHARSET gbk":               "x'a140'",
+		"text CHARSET ujis":              "x'8ea0'",
+		"text CHARSET gb18030":           "x'8431a530'",
+		"text CHARSET big5":              "x'a15a'",
+		"text CHARSET tis620":            "x'a0'",
+		"enum(x'98') CHARSET cp1251":     "1",
+		"set(x'98', 'a') CHARSET cp1251": "3",
+		"text CHARSET ucs2":              "x'd800'",
 	}
 	var inserts string
 	types := slices.Sorted(maps.Keys(values))
 	for i, typ := range types {
-		p.exec(fmt.Sprintf("CREATE TABLE copied%d (v %s); CREATE TABLE logged%[1]d LIKE copied%[1]d; CREATE TEMPORARY TABLE raw SELECT %[3]s v; INSERT INTO copied%[1]d TABLE raw", i, typ, values[typ]))
+		p.exec(fmt.Sprintf("CREATE TABLE copied%d (v %s); CREATE TABLE logged%[1]d LIKE copied%[1]d; "+
+			"CREATE TEMPORARY TABLE raw SELECT %[3]s v; INSERT INTO copied%[1]d TABLE raw", i, typ, values[typ]))
 		inserts += fmt.Sprintf("INSERT INTO logged%d TABLE copied%[1]d;", i)
 	}
 	p.follow("--exclude-columns", "fine.omitted")
@@ -188,15 +221,20 @@ func TestMySQLSessionSettings(t *testing.T) {
 	p, _ := mysqlPair(t, `CREATE TABLE t (id int PRIMARY KEY, n int, j json); INSERT INTO t VALUES (1, 0, JSON_OBJECT('a', 1, 'b', REPEAT('x', 200)));
 		CREATE DATABASE other; CREATE VIEW other.v AS SELECT * FROM shop.t; CREATE TABLE other.plain (n int) ENGINE MyISAM`)
 	p.follow()
-	p.awaitFollowed("SET binlog_transaction_compression = ON, binlog_rows_query_log_events = ON; INSERT INTO t SELECT i + 100, i, '[]' FROM "+series(5000), "t")
-	p.awaitFollowed("SET gtid_next = 'AUTOMATIC:tag'; BEGIN; UPDATE t SET n = 1; SAVEPOINT s; DELETE FROM t; ROLLBACK TO s; DELETE FROM t WHERE id > 102; COMMIT", "t")
+	p.awaitFollowed("SET binlog_transaction_compression = ON, binlog_rows_query_log_events = ON; "+
+		"INSERT INTO t SELECT i + 100, i, '[]' FROM "+series(5000), "t")
+	p.awaitFollowed("SET gtid_next = 'AUTOMATIC:tag'; BEGIN; UPDATE t SET n = 1; SAVEPOINT s; DELETE FROM t; "+
+		"ROLLBACK TO s; DELETE FROM t WHERE id > 102; COMMIT", "t")
 	p.follow() // from a position with a tag
-	p.awaitFollowed("SET GLOBAL binlog_checksum = NONE; UPDATE t SET n = 2; SET GLOBAL binlog_checksum = CRC32; CREATE TABLE other.u SELECT * FROM t; UPDATE t SET n = 3", "t")
+	p.awaitFollowed("SET GLOBAL binlog_checksum = NONE; UPDATE t SET n = 2; SET GLOBAL binlog_checksum = CRC32; "+
+		"CREATE TABLE other.u SELECT * FROM t; UPDATE t SET n = 3", "t")
 
-	p.awaitRecopied("SET binlog_row_value_options = PARTIAL_JSON; UPDATE t SET j = JSON_SET(j, '$.a', 2) WHERE id = 1", "t", "PARTIAL_JSON")
+	p.awaitRecopied("SET binlog_row_value_options = PARTIAL_JSON; UPDATE t SET j = JSON_SET(j, '$.a', 2) WHERE id = 1",
+		"t", "PARTIAL_JSON")
 	p.awaitRecopied("SET binlog_row_image = MINIMAL; UPDATE t SET n = 4", "t", "binlog_row_image")
 	p.awaitRecopied("SET binlog_format = STATEMENT; UPDATE other.v SET n = 5", "t", "binlog_format")
-	p.exec("BEGIN; UPDATE t SET n = 6; SAVEPOINT s; DELETE FROM t; CREATE TEMPORARY TABLE x (n int); ROLLBACK TO s; COMMIT")
+	p.exec("BEGIN; UPDATE t SET n = 6; SAVEPOINT s; DELETE FROM t; CREATE TEMPORARY TABLE x (n int); " +
+		"ROLLBACK TO s; COMMIT")
 	p.awaitEqual("t")
 
 	p.exec("SET GLOBAL binlog_row_metadata = MINIMAL; UPDATE t SET n = 7")
@@ -235,7 +273,8 @@ func TestMySQLSnapshotBesideWriters(t *testing.T) {
 
 	p.start()
 	kit.Until(t, func() error {
-		if db.value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO LIKE 'LOCK TABLES%`b`%' AND STATE LIKE 'Waiting%'") == "0" {
+		if db.value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO LIKE 'LOCK TABLES%`b`%' AND "+
+			"STATE LIKE 'Waiting%'") == "0" {
 			return fmt.Errorf("the copy is not waiting for its lock")
 		}
 		return nil
@@ -263,7 +302,8 @@ func TestMySQLForeignKeys(t *testing.T) {
 }
 
 func TestMySQLLostLog(t *testing.T) {
-	p, db := mysqlPair(t, "SET sql_log_bin = 0; CREATE TABLE t (id int PRIMARY KEY)") // the first position is the empty set
+	// the first position is the empty set
+	p, db := mysqlPair(t, "SET sql_log_bin = 0; CREATE TABLE t (id int PRIMARY KEY)")
 	p.follow()
 	p.awaitFollowed("INSERT INTO t VALUES (1)", "t")
 	p.program.Kill()
@@ -288,19 +328,24 @@ func TestMySQLLostLog(t *testing.T) {
 	p.program.Kill()
 	p.exec("RESET BINARY LOGS AND GTIDS; CREATE DATABASE other")
 	p.refuse(p.args(""), "the server lacks the transactions", "--recopy '*'")
-	p.refuse([]string{"sync", strings.Replace(db.url(), "/shop", "/other", 1), "--into", "shop"}, "points to a different database")
+	p.refuse([]string{"sync", strings.Replace(db.url(), "/shop", "/other", 1), "--into", "shop"},
+		"points to a different database")
 }
 
 func TestMySQLCheck(t *testing.T) {
 	p, db := mysqlPair(t, `CREATE TABLE t (id int PRIMARY KEY, card text); CREATE TABLE cache (id int) ENGINE MyISAM; INSERT INTO t VALUES (1, 'x');
 		CREATE USER reader IDENTIFIED BY 'hunter2'; GRANT SELECT (id) ON t TO reader; GRANT SELECT ON cache TO reader`,
-		"--gtid-mode=OFF", "--binlog-row-metadata=MINIMAL", "--binlog-row-image=NOBLOB", "--binlog-format=MIXED", "--binlog-expire-logs-seconds=3600", "--binlog-ignore-db=shop")
+		"--gtid-mode=OFF", "--binlog-row-metadata=MINIMAL", "--binlog-row-image=NOBLOB", "--binlog-format=MIXED",
+		"--binlog-expire-logs-seconds=3600", "--binlog-ignore-db=shop")
 	p.refuse(p.args("check"), "omits the database shop")
 	db.user = "reader"
 	p.refuse(p.args("check"), "Access denied")
 	p.cli.Env = append(p.cli.Env, "MYSQL_PWD=hunter2")
-	p.refuse(p.args("check"), "gtid_mode is 'OFF'", "SET PERSIST binlog_row_metadata = 'FULL'", "binlog_row_image", "binlog_format", "warning: binlog_expire_logs_seconds",
-		"GRANT REPLICATION SLAVE ON *.* TO 'reader'@'%'", "GRANT REPLICATION CLIENT", "GRANT SELECT ON `shop`.`t`", "GRANT LOCK TABLES ON `shop`.*", "shop.cache uses MyISAM")
+	p.refuse(p.args("check"), "gtid_mode is 'OFF'", "SET PERSIST binlog_row_metadata = 'FULL'", "binlog_row_image",
+		"binlog_format", "warning: binlog_expire_logs_seconds",
+		"GRANT REPLICATION SLAVE ON *.* TO 'reader'@'%'",
+		"GRANT REPLICATION CLIENT", "GRANT SELECT ON `shop`.`t`", "GRANT LOCK TABLES ON `shop`.*",
+		"shop.cache uses MyISAM")
 
 	p.exec("GRANT SELECT ON t TO reader")
 	p.cli.Tarn(p.args("", "--once")...)
@@ -310,7 +355,11 @@ func TestMySQLCheck(t *testing.T) {
 	for _, parameters := range []string{"ssl-mode=DISABLED", "ssl-mode=REQUIRED", authority} {
 		p.cli.Tarn("sync", "check", db.url()+"?"+parameters, "--into", "shop", "--once")
 	}
-	for parameters, want := range map[string]string{"ssl-mode=VERIFY_CA": "x509", "ssl-mode=VERIFY_IDENTITY&" + authority: "x509", "sslmode=require": `unknown parameter "sslmode"`} {
+	for parameters, want := range map[string]string{
+		"ssl-mode=VERIFY_CA":                    "x509",
+		"ssl-mode=VERIFY_IDENTITY&" + authority: "x509",
+		"sslmode=require":                       `unknown parameter "sslmode"`,
+	} {
 		p.refuse([]string{"sync", "check", db.url() + "?" + parameters, "--into", "shop", "--once"}, want)
 	}
 

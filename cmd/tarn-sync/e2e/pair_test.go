@@ -25,8 +25,8 @@ type database interface {
 	// try runs statements, separated by semicolons.
 	try(statements string) error
 
-	// dump returns the column names, and each row with its cells as rawText gives them, separated by "|". The server computes
-	// the texts, so that they are independent of tarn-sync's conversions.
+	// dump returns the column names, and each row with its cells as rawText gives them, separated by "|". The server
+	// computes the texts, so that they are independent of tarn-sync's conversions.
 	dump(table string) (columns, rows []string)
 }
 
@@ -156,7 +156,8 @@ func (p *pair) compare(table string, columns, want []string) error {
 	slices.Sort(got)
 	for i := range min(len(got), len(want)) {
 		if got[i] != want[i] {
-			return fmt.Errorf("table %s %s of %d rows, in the source %d, has\n%.1000s\nwant\n%.1000s", table, names, len(got), len(want), got[i], want[i])
+			return fmt.Errorf("table %s %s of %d rows, in the source %d, has\n%.1000s\nwant\n%.1000s",
+				table, names, len(got), len(want), got[i], want[i])
 		}
 	}
 	if len(got) != len(want) {
@@ -165,8 +166,8 @@ func (p *pair) compare(table string, columns, want []string) error {
 	return nil
 }
 
-// rawText returns a stored value: ~ for null, the bits of floats and bytes in hexadecimal, days and microseconds since 1970, months/days/
-// microseconds of an interval, and [a;b] for a list.
+// rawText returns a stored value: ~ for null, the bits of floats and bytes in hexadecimal, days and microseconds since
+// 1970, months/days/ microseconds of an interval, and [a;b] for a list.
 func rawText(column arrow.Array, i int) string {
 	if column.IsNull(i) {
 		return "~"

@@ -86,14 +86,16 @@ func (p *postgres) version() string {
 
 // rawExpressions compute rawText for a value @ of a type.
 var rawExpressions = map[string]string{
-	"bool":        "@::text",
-	"float4":      "CASE WHEN @ = 'NaN' THEN 'NaN' ELSE encode(float4send(@), 'hex') END",
-	"float8":      "CASE WHEN @ = 'NaN' THEN 'NaN' ELSE encode(float8send(@), 'hex') END",
-	"bytea":       "encode(@, 'hex')",
-	"date":        "CASE @ WHEN 'infinity' THEN 2147483647 WHEN '-infinity' THEN -2147483647 ELSE @ - '1970-01-01' END",
-	"time":        "(extract(epoch FROM @) * 1e6)::int8",
-	"timestamp":   "CASE @ WHEN 'infinity' THEN 9223372036854775807 WHEN '-infinity' THEN -9223372036854775807 ELSE (extract(epoch FROM @) * 1e6)::int8 END",
-	"timestamptz": "CASE @ WHEN 'infinity' THEN 9223372036854775807 WHEN '-infinity' THEN -9223372036854775807 ELSE (extract(epoch FROM @) * 1e6)::int8 END",
+	"bool":   "@::text",
+	"float4": "CASE WHEN @ = 'NaN' THEN 'NaN' ELSE encode(float4send(@), 'hex') END",
+	"float8": "CASE WHEN @ = 'NaN' THEN 'NaN' ELSE encode(float8send(@), 'hex') END",
+	"bytea":  "encode(@, 'hex')",
+	"date":   "CASE @ WHEN 'infinity' THEN 2147483647 WHEN '-infinity' THEN -2147483647 ELSE @ - '1970-01-01' END",
+	"time":   "(extract(epoch FROM @) * 1e6)::int8",
+	"timestamp": "CASE @ WHEN 'infinity' THEN 9223372036854775807 WHEN '-infinity' THEN -9223372036854775807 ELSE " +
+		"(extract(epoch FROM @) * 1e6)::int8 END",
+	"timestamptz": "CASE @ WHEN 'infinity' THEN 9223372036854775807 WHEN '-infinity' THEN -9223372036854775807 ELSE " +
+		"(extract(epoch FROM @) * 1e6)::int8 END",
 	"interval": "(extract(year FROM @) * 12 + extract(month FROM @))::int8 || '/' || extract(day FROM @) || '/' || " +
 		"(extract(hour FROM @) * 3600e6 + extract(minute FROM @) * 60e6 + extract(microseconds FROM @))::int8",
 }
@@ -101,7 +103,8 @@ var rawExpressions = map[string]string{
 func rawExpression(typ, value string) string {
 	expression := "format('%s', @)"
 	if element, isArray := strings.CutPrefix(typ, "_"); isArray {
-		expression = fmt.Sprintf("'[' || array_to_string(ARRAY(SELECT %s FROM unnest(@) e), ';') || ']'", rawExpression(element, "e"))
+		expression = fmt.Sprintf("'[' || array_to_string(ARRAY(SELECT %s FROM unnest(@) e), ';') || ']'",
+			rawExpression(element, "e"))
 	} else if raw, has := rawExpressions[typ]; has {
 		expression = raw
 	}
@@ -139,8 +142,14 @@ var postgresDialect = dialect{
 		{"integer", []string{"-2147483648", "2147483647", "%d"}, true, "bigint"},
 		{"bigint", []string{"-9223372036854775808", "9223372036854775807", "%d"}, true, "numeric"},
 		{"oid", []string{"4294967295", "%d"}, true, ""},
-		{"real", []string{"'NaN'", "'-Infinity'", "'-0'", "1e-45", "3.4028235e38", "%d / 7.0"}, false, "double precision"},
-		{"double precision", []string{"'NaN'", "'Infinity'", "'-0'", "5e-324", "1e23", "1.7976931348623157e308", "%d / 7.0"}, false, ""},
+		{
+			"real", []string{"'NaN'", "'-Infinity'", "'-0'", "1e-45", "3.4028235e38", "%d / 7.0"}, false,
+			"double precision",
+		},
+		{
+			"double precision",
+			[]string{"'NaN'", "'Infinity'", "'-0'", "5e-324", "1e23", "1.7976931348623157e308", "%d / 7.0"}, false, "",
+		},
 		{"numeric(12,3)", []string{"-999999999.999", "0", "%d.5"}, true, "numeric(20,3)"},
 		{"numeric(38,38)", []string{"0.99999999999999999999999999999999999999", "-0.%d"}, true, ""},
 		{"numeric(5,-2)", []string{"-9999900", "%d00"}, true, ""},
@@ -155,12 +164,31 @@ var postgresDialect = dialect{
 		{"uuid", []string{"md5('%d')::uuid"}, true, ""},
 		{"json", []string{`'{"a":  1.0, "a": %d}'`, "'null'", `'"\u0000"'`, "to_json(large(%d))"}, false, ""},
 		{"jsonb", []string{`'{"b": [1e3, null], "a": %d}'`, "'null'"}, true, ""},
-		{"date", []string{"'infinity'", "'-infinity'", "'4713-01-01 BC'", "'0001-02-29 BC'", "'5874897-12-31'", "date '2024-02-29' + %d"}, true, ""},
+		{
+			"date",
+			[]string{
+				"'infinity'", "'-infinity'", "'4713-01-01 BC'", "'0001-02-29 BC'", "'5874897-12-31'",
+				"date '2024-02-29' + %d",
+			}, true, "",
+		},
 		{"time", []string{"'24:00:00'", "'00:00:00.000001'", "'12:00:00.%d'"}, true, ""},
 		{"timetz", []string{"'12:00:00+05:30'"}, true, ""},
-		{"timestamp", []string{"'infinity'", "'0044-03-15 12:00:00.5 BC'", "'200000-01-01'", "'1969-12-31 23:59:59.%d'"}, true, "timestamptz"},
-		{"timestamptz", []string{"'-infinity'", "'0001-01-01 00:00:00+14 BC'", "'2024-10-27 02:30:00.%d Europe/Berlin'"}, true, ""},
-		{"interval", []string{"'0'", "'-1 year -2 mons +3 days -04:05:06.%d'", "'2000000 hours'", "'1 mon -1 second'", "'-0.000001 seconds'"}, false, ""},
+		{
+			"timestamp",
+			[]string{"'infinity'", "'0044-03-15 12:00:00.5 BC'", "'200000-01-01'", "'1969-12-31 23:59:59.%d'"}, true,
+			"timestamptz",
+		},
+		{
+			"timestamptz",
+			[]string{"'-infinity'", "'0001-01-01 00:00:00+14 BC'", "'2024-10-27 02:30:00.%d Europe/Berlin'"}, true, "",
+		},
+		{
+			"interval",
+			[]string{
+				"'0'", "'-1 year -2 mons +3 days -04:05:06.%d'", "'2000000 hours'", "'1 mon -1 second'",
+				"'-0.000001 seconds'",
+			}, false, "",
+		},
 		{"mood", []string{"'sad'", "'so so'", "'NULL'"}, true, ""},
 		{"place", []string{`'(%d,"a, ""b""")'`, "'(,)'"}, false, ""},
 		{"inet", []string{"'10.0.0.1'", "'::1/64'"}, true, ""},

@@ -30,7 +30,8 @@ func TestPostgresTablesWithoutKeys(t *testing.T) {
 	p, db := postgresPair(t, `CREATE TABLE events (n int, note text); INSERT INTO events VALUES (1, 'a'), (1, 'a'), (1, 'a'), (2, NULL);
 		CREATE TABLE seats (id int PRIMARY KEY DEFERRABLE, guest text); INSERT INTO seats VALUES (1, 'ana'), (2, 'ben');
 		CREATE TABLE users (id int, mail text NOT NULL UNIQUE); ALTER TABLE users REPLICA IDENTITY USING INDEX users_mail_key`)
-	p.refuse(p.args(""), "public.events has no primary key", "public.seats has a deferrable primary key", `ALTER TABLE "public"."events" REPLICA IDENTITY FULL`)
+	p.refuse(p.args(""), "public.events has no primary key", "public.seats has a deferrable primary key",
+		`ALTER TABLE "public"."events" REPLICA IDENTITY FULL`)
 	db.await("NOT EXISTS (SELECT FROM pg_publication) AND NOT EXISTS (SELECT FROM pg_replication_slots)")
 
 	p.exec("ALTER TABLE events REPLICA IDENTITY FULL; ALTER TABLE seats REPLICA IDENTITY FULL")
@@ -45,17 +46,23 @@ func TestPostgresTablesWithoutKeys(t *testing.T) {
 		t.Errorf("got %+v; want a stale table", stopped)
 	}
 	db.await("NOT EXISTS (SELECT FROM pg_publication_tables WHERE tablename IN ('events', 'later'))")
-	p.exec("UPDATE events SET n = 4; ALTER TABLE events ADD id serial PRIMARY KEY; ALTER TABLE later ADD PRIMARY KEY (n); INSERT INTO later VALUES (1)")
+	p.exec("UPDATE events SET n = 4; ALTER TABLE events ADD id serial PRIMARY KEY; " +
+		"ALTER TABLE later ADD PRIMARY KEY (n); INSERT INTO later VALUES (1)")
 	p.awaitEqual("events", "later")
 }
 
 func TestPostgresDefinitions(t *testing.T) {
-	p, _ := postgresPair(t, `CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE t (id int PRIMARY KEY, a varchar(5), b numeric(5,2), m mood); INSERT INTO t VALUES (1, 'a', 1.5, 'sad')`)
+	p, _ := postgresPair(t, `CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE t (id int PRIMARY KEY, a varchar(5), `+
+		`b numeric(5,2), m mood); INSERT INTO t VALUES (1, 'a', 1.5, 'sad')`)
 	p.follow()
-	p.awaitFollowed("ALTER TABLE t ADD c int NOT NULL DEFAULT 7, ADD d text[] DEFAULT '{a,NULL}'; ALTER TABLE t ALTER c SET DEFAULT 8", "t")
-	p.awaitFollowed("ALTER TABLE t ADD e timestamptz DEFAULT now(); INSERT INTO t (id) VALUES (2); ALTER TABLE t ADD f int DEFAULT 1; INSERT INTO t (id) VALUES (3)", "t")
-	p.awaitFollowed("ALTER TABLE t RENAME c TO x; ALTER TABLE t RENAME f TO c; ALTER TABLE t RENAME x TO f; ALTER TABLE t RENAME id TO key", "t")
-	p.awaitFollowed("ALTER TABLE t ALTER a TYPE text, ALTER b TYPE numeric(20,2); INSERT INTO t VALUES (4, 'longer than five', 1e15)", "t")
+	p.awaitFollowed("ALTER TABLE t ADD c int NOT NULL DEFAULT 7, ADD d text[] DEFAULT '{a,NULL}'; "+
+		"ALTER TABLE t ALTER c SET DEFAULT 8", "t")
+	p.awaitFollowed("ALTER TABLE t ADD e timestamptz DEFAULT now(); INSERT INTO t (id) VALUES (2); "+
+		"ALTER TABLE t ADD f int DEFAULT 1; INSERT INTO t (id) VALUES (3)", "t")
+	p.awaitFollowed("ALTER TABLE t RENAME c TO x; ALTER TABLE t RENAME f TO c; ALTER TABLE t RENAME x TO f; "+
+		"ALTER TABLE t RENAME id TO key", "t")
+	p.awaitFollowed("ALTER TABLE t ALTER a TYPE text, ALTER b TYPE numeric(20,2); "+
+		"INSERT INTO t VALUES (4, 'longer than five', 1e15)", "t")
 	p.awaitFollowed("UPDATE t SET c = 2; ALTER TABLE t DROP d; UPDATE t SET f = 3 WHERE key = 1", "t")
 	p.awaitFollowed("TRUNCATE t; INSERT INTO t (key, c, m) VALUES (5, 5, 'sad')", "t")
 
@@ -75,10 +82,12 @@ func TestPostgresPartitionsAndDroppedTables(t *testing.T) {
 		CREATE TABLE t0 PARTITION OF t FOR VALUES FROM (0) TO (1000); CREATE TABLE t1 PARTITION OF t FOR VALUES FROM (1000) TO (2000);
 		INSERT INTO t SELECT i, i FROM generate_series(0, 1999) i`)
 	p.follow("--chunk-size", "16KiB")
-	p.awaitFollowed("CREATE TABLE t2 PARTITION OF t FOR VALUES FROM (2000) TO (3000); COMMIT; UPDATE t SET id = id + 2000 WHERE id < 5", "t")
+	p.awaitFollowed("CREATE TABLE t2 PARTITION OF t FOR VALUES FROM (2000) TO (3000); COMMIT; "+
+		"UPDATE t SET id = id + 2000 WHERE id < 5", "t")
 	p.awaitRecopied("TRUNCATE t1", "t", "partition public.t1 was truncated")
 	p.awaitRecopied("DROP TABLE t2", "t", "partition public.t2")
-	p.awaitRecopied("CREATE TABLE t3 (n int, id int NOT NULL); INSERT INTO t3 VALUES (1, 3000); ALTER TABLE t ATTACH PARTITION t3 FOR VALUES FROM (3000) TO (4000)", "t", "was attached")
+	p.awaitRecopied("CREATE TABLE t3 (n int, id int NOT NULL); INSERT INTO t3 VALUES (1, 3000); "+
+		"ALTER TABLE t ATTACH PARTITION t3 FOR VALUES FROM (3000) TO (4000)", "t", "was attached")
 	p.awaitFollowed("UPDATE t SET n = 2 WHERE id = 3000", "t")
 
 	p.awaitFollowed("ALTER TABLE t ADD x int NOT NULL DEFAULT 7", "t")
@@ -88,7 +97,8 @@ func TestPostgresPartitionsAndDroppedTables(t *testing.T) {
 	p.awaitRecopied(brief+"DROP TABLE t5", "t", "that no longer exists")
 	p.awaitRecopied(brief+"TRUNCATE t5", "t", "t5 got rows in the transaction")
 	p.program.Kill()
-	p.exec("CREATE TABLE t6 PARTITION OF t FOR VALUES FROM (6000) TO (7000); COMMIT; INSERT INTO t VALUES (6000); COMMIT; TRUNCATE t6")
+	p.exec("CREATE TABLE t6 PARTITION OF t FOR VALUES FROM (6000) TO (7000); COMMIT; INSERT INTO t VALUES (6000); " +
+		"COMMIT; TRUNCATE t6")
 	p.start()
 	p.program.Await("t6 was truncated")
 	p.awaitEqual("t")
@@ -109,7 +119,8 @@ func TestPostgresChangedTypes(t *testing.T) {
 	p.awaitFollowed("ALTER TYPE mood ADD VALUE 'b'; COMMIT; INSERT INTO u VALUES ('b')", "u")
 	p.awaitRecopied("ALTER TYPE point2 ADD ATTRIBUTE y int", "t", `the type of column "s"`)
 	p.program.Kill()
-	p.exec("ALTER TYPE mood ADD VALUE 'c'; COMMIT; INSERT INTO u VALUES ('c'); COMMIT; ALTER TYPE mood RENAME VALUE 'c' TO 'd'")
+	p.exec("ALTER TYPE mood ADD VALUE 'c'; COMMIT; INSERT INTO u VALUES ('c'); COMMIT; " +
+		"ALTER TYPE mood RENAME VALUE 'c' TO 'd'")
 	p.follow()
 	p.awaitEqual("u")
 	p.awaitRecopied("ALTER TYPE mood RENAME VALUE 'a' TO 'z'", "t", `the type of column "s"`)
@@ -126,7 +137,8 @@ func TestPostgresAlteredPublicationAndLocks(t *testing.T) {
 	p.follow("--tables", "t")
 	publication := db.value("SELECT pubname FROM pg_publication")
 	if db.version() >= "15" {
-		p.awaitRecopied("ALTER PUBLICATION "+publication+" SET TABLE t WHERE (id > 100); INSERT INTO t VALUES (1)", "t", "publication")
+		p.awaitRecopied("ALTER PUBLICATION "+publication+" SET TABLE t WHERE (id > 100); INSERT INTO t VALUES (1)", "t",
+			"publication")
 	}
 
 	holder := kit.Must(db.connect())
@@ -157,7 +169,8 @@ func TestPostgresProtectedColumns(t *testing.T) {
 	flags := []string{"--exclude-columns", "t.card,u.card"}
 	p.follow(flags...)
 	p.cli.Tarn("query", "ALTER TABLE shop.t ALTER COLUMN mail SET TAG pii")
-	p.exec("ALTER TABLE t RENAME card TO old_card; ALTER TABLE t ADD card text; UPDATE t SET n = 2; ALTER TABLE u RENAME TO v")
+	p.exec("ALTER TABLE t RENAME card TO old_card; ALTER TABLE t ADD card text; UPDATE t SET n = 2; " +
+		"ALTER TABLE u RENAME TO v")
 	p.await("SELECT * FROM shop.t", "1,2,a@b")
 	p.await("SELECT * FROM shop.v", "1")
 
@@ -187,7 +200,8 @@ func TestPostgresRestoredReplica(t *testing.T) {
 
 func TestPostgresGeneratedColumns(t *testing.T) {
 	kit.Long(t)
-	p, db := postgresPair(t, "CREATE TABLE t (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (id * 2) STORED); INSERT INTO t VALUES (1)")
+	p, db := postgresPair(t,
+		"CREATE TABLE t (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (id * 2) STORED); INSERT INTO t VALUES (1)")
 	p.follow()
 	p.exec("INSERT INTO t VALUES (2)")
 	if db.version() < "18" {
@@ -196,13 +210,16 @@ func TestPostgresGeneratedColumns(t *testing.T) {
 		return
 	}
 	p.awaitEqual("t")
-	p.exec("CREATE TABLE v (id int, twice int GENERATED ALWAYS AS (id * 2) VIRTUAL); ALTER TABLE v REPLICA IDENTITY FULL")
+	p.exec(
+		"CREATE TABLE v (id int, twice int GENERATED ALWAYS AS (id * 2) VIRTUAL); ALTER TABLE v REPLICA IDENTITY FULL",
+	)
 	p.awaitState("v", wire.SyncStopped, "in its replica identity")
 }
 
 func TestPostgresKeysAsText(t *testing.T) {
 	kit.Long(t)
-	p, _ := postgresPair(t, "CREATE TABLE t (a interval, b int[], c float8, PRIMARY KEY (a, b, c)); INSERT INTO t VALUES ('1 mon', '{1}', 0), ('1 day', '{}', 'NaN')")
+	p, _ := postgresPair(t, "CREATE TABLE t (a interval, b int[], c float8, PRIMARY KEY (a, b, c)); "+
+		"INSERT INTO t VALUES ('1 mon', '{1}', 0), ('1 day', '{}', 'NaN')")
 	p.follow()
 	p.exec("UPDATE t SET a = '30 days', c = '-0' WHERE c = 0")
 	p.await("SELECT * FROM shop.t ORDER BY a", "1 day,{},NaN 30 days,{1},-0")
@@ -213,7 +230,8 @@ func TestPostgresValuesThatDoNotFit(t *testing.T) {
 	p, _ := postgresPair(t, `CREATE TABLE a (id int PRIMARY KEY, v numeric(5,2)); CREATE TABLE b (id int PRIMARY KEY, v int[]); CREATE TABLE c (id int PRIMARY KEY, v int[]);
 		CREATE TABLE d (id int PRIMARY KEY, v interval); CREATE TABLE fine (id int PRIMARY KEY); INSERT INTO a VALUES (1, 1.5); INSERT INTO d VALUES (1, '3000000 hours')`)
 	p.follow()
-	p.exec("INSERT INTO a VALUES (2, 'NaN'); INSERT INTO b VALUES (1, '{{1},{2}}'); INSERT INTO c VALUES (1, '[0:0]={1}'); INSERT INTO fine VALUES (1)")
+	p.exec("INSERT INTO a VALUES (2, 'NaN'); INSERT INTO b VALUES (1, '{{1},{2}}'); " +
+		"INSERT INTO c VALUES (1, '[0:0]={1}'); INSERT INTO fine VALUES (1)")
 	for _, table := range []string{"a", "b", "c", "d"} {
 		p.awaitState(table, wire.SyncStopped, "--text-columns public."+table+".v")
 	}
@@ -221,7 +239,12 @@ func TestPostgresValuesThatDoNotFit(t *testing.T) {
 	p.await("SELECT * FROM shop.a", "1,1.50")
 
 	p.start("--text-columns", "*.v")
-	for table, want := range map[string]string{"a": "1.50 NaN", "b": "{{1},{2}}", "c": "[0:0]={1}", "d": "3000000:00:00"} {
+	for table, want := range map[string]string{
+		"a": "1.50 NaN",
+		"b": "{{1},{2}}",
+		"c": "[0:0]={1}",
+		"d": "3000000:00:00",
+	} {
 		p.await("SELECT v FROM shop."+table+" ORDER BY id", want)
 	}
 }
@@ -230,7 +253,9 @@ func TestPostgresQuietSourceAndLostSlot(t *testing.T) {
 	p, db := postgresPair(t, "CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE busy (n int)")
 	p.follow("--tables", "t")
 	p.exec("INSERT INTO busy SELECT generate_series(1, 1000)")
-	db.await("bool_and(confirmed_flush_lsn >= '" + db.value("SELECT pg_current_wal_lsn()") + "') FROM pg_replication_slots")
+	db.await(
+		"bool_and(confirmed_flush_lsn >= '" + db.value("SELECT pg_current_wal_lsn()") + "') FROM pg_replication_slots",
+	)
 
 	for damage, want := range map[string]string{
 		"SELECT pg_replication_slot_advance(slot_name, pg_current_wal_lsn()) FROM pg_replication_slots": "ahead of the lake",
@@ -254,8 +279,10 @@ func TestPostgresCheck(t *testing.T) {
 	p, db := postgresPair(t, `CREATE ROLE reader LOGIN; CREATE TABLE t (id int PRIMARY KEY, card text); CREATE UNLOGGED TABLE cache (id int PRIMARY KEY);
 		ALTER TABLE t ENABLE ROW LEVEL SECURITY; INSERT INTO t VALUES (1, 'x')`, "-c", "wal_level=replica", "-c", "max_replication_slots=1")
 	db.user = "reader"
-	p.refuse(p.args("check", "--tables", "t,cache,tt", "--exclude-columns", "t.cart"), "ALTER SYSTEM SET wal_level", "ALTER ROLE reader REPLICATION", "GRANT CREATE ON DATABASE",
-		"max_replication_slots", "warning: max_slot_wal_keep_size", `GRANT SELECT ON "public"."t" TO reader`, "BYPASSRLS", "public.cache is unlogged", "no table matches tt",
+	p.refuse(p.args("check", "--tables", "t,cache,tt", "--exclude-columns", "t.cart"), "ALTER SYSTEM SET wal_level",
+		"ALTER ROLE reader REPLICATION", "GRANT CREATE ON DATABASE",
+		"max_replication_slots", "warning: max_slot_wal_keep_size", `GRANT SELECT ON "public"."t" TO reader`,
+		"BYPASSRLS", "public.cache is unlogged", "no table matches tt",
 		`no column "cart"`)
 
 	p.exec("ALTER ROLE reader BYPASSRLS; GRANT SELECT ON t, cache TO reader")
@@ -273,7 +300,9 @@ func TestPostgresLifecycle(t *testing.T) {
 		INSERT INTO t VALUES (1, 'secret')`)
 	db.user = "owner:hunter2"
 	config := filepath.Join(t.TempDir(), "shop.toml")
-	kit.Must(0, os.WriteFile(config, []byte("source = '"+db.url()+"'\ninto = 'shop'\ntables = ['t']\nexclude_columns = ['t.card']\n"), 0o600))
+	kit.Must(0, os.WriteFile(
+		config, []byte("source = '"+db.url()+"'\ninto = 'shop'\ntables = ['t']\nexclude_columns = ['t.card']\n"), 0o600,
+	))
 	first := testproc.New(t)
 	first.Start(p.cli.Command("sync", "--config", config))
 	first.Await("following 1 table")
@@ -308,7 +337,8 @@ func TestPostgresLifecycle(t *testing.T) {
 	p.refuse(p.args("drop"), "has no replication")
 	p.refuse(p.args(""), "already has a table")
 	kit.Must(0, os.WriteFile(config, []byte("source = '"+db.url()+"'\ninto = shop"), 0o600))
-	if out, _ := p.try("sync", "--config", config); strings.Contains(out, "hunter2") || !strings.Contains(out, "shop.toml:2") {
+	if out, _ := p.try("sync", "--config", config); strings.Contains(out, "hunter2") ||
+		!strings.Contains(out, "shop.toml:2") {
 		t.Errorf("the error has the password, or lacks the line: %s", out)
 	}
 }

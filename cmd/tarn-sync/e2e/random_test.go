@@ -23,10 +23,11 @@ type columnType struct {
 
 // dialect has the SQL that differs between the sources.
 type dialect struct {
-	types      []columnType
-	keyless    string // a statement for a table (%s) without a key, or ""
-	alterType  string // for a table, a column and a type
-	oneRowOnly string // a condition or clause that limits a statement on a table (%s) to one row, after "WHERE n % 7 = 3"
+	types     []columnType
+	keyless   string // a statement for a table (%s) without a key, or ""
+	alterType string // for a table, a column and a type
+	// a condition or clause that limits a statement on a table (%s) to one row, after "WHERE n % 7 = 3"
+	oneRowOnly string
 }
 
 type randomColumn struct {
@@ -58,7 +59,11 @@ func testRandom(t *testing.T, open func(*testing.T) database, d dialect) {
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			w := &workload{pair: newPair(t, open(t), 1, "SELECT 1"), Rand: rand.New(rand.NewPCG(uint64(seed), 49)), dialect: d}
+			w := &workload{
+				pair:    newPair(t, open(t), 1, "SELECT 1"),
+				Rand:    rand.New(rand.NewPCG(uint64(seed), 49)),
+				dialect: d,
+			}
 			w.create(d.types, 0)
 			w.create(d.types, -1)
 			w.create(w.someTypes(), 2)

@@ -12,7 +12,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-// TestServiceUnit runs the command of the systemd unit with the packaged configuration. test/deploy verifies the rest of the unit.
+// TestServiceUnit runs the command of the systemd unit with the packaged configuration. test/deploy verifies the rest
+// of the unit.
 func TestServiceUnit(t *testing.T) {
 	p, db := postgresPair(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
 	packaged := func(name string) string { return string(kit.Must(os.ReadFile("../../../deploy/package/" + name))) }
@@ -23,10 +24,14 @@ func TestServiceUnit(t *testing.T) {
 
 	service := testproc.New(t)
 	credential, _, _ := strings.Cut(setting("LoadCredential"), ":")
-	service.WriteFile(credential, strings.Replace(packaged("etc/sync.toml"), "postgres://USER:PASSWORD@HOST/DATABASE", db.url(), 1))
+	service.WriteFile(
+		credential, strings.Replace(packaged("etc/sync.toml"), "postgres://USER:PASSWORD@HOST/DATABASE", db.url(), 1),
+	)
 	cmd := p.cli.Command()
 	cmd.Path = "/bin/sh"
-	cmd.Args = []string{"sh", "-c", "exec " + strings.Replace(setting("ExecStart"), "/usr/bin", filepath.Dir(testproc.Tarn), 1)}
+	cmd.Args = []string{
+		"sh", "-c", "exec " + strings.Replace(setting("ExecStart"), "/usr/bin", filepath.Dir(testproc.Tarn), 1),
+	}
 	cmd.Env = append(cmd.Env, "CREDENTIALS_DIRECTORY="+service.TempDir)
 	service.Start(cmd)
 	service.Await("following 1 table into shop")

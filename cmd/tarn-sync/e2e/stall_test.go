@@ -14,9 +14,11 @@ import (
 // stallRows of 100 kB are more than the buffers of a connection and of a cdc.Log can hold.
 const stallRows = 400
 
-// testLongCommit does not read the log of a table during stall, just as tarn-sync does not during a commit to the lake. The same log must
-// then have all rows that stall has inserted.
-func testLongCommit(t *testing.T, connect func(context.Context, cdc.Options) (cdc.Source, error), url, table string, stall func()) {
+// testLongCommit does not read the log of a table during stall, just as tarn-sync does not during a commit to the lake.
+// The same log must then have all rows that stall has inserted.
+func testLongCommit(
+	t *testing.T, connect func(context.Context, cdc.Options) (cdc.Source, error), url, table string, stall func(),
+) {
 	ctx := t.Context()
 	source := kit.Must(connect(ctx, cdc.Options{URL: url, Name: "tarn_test"}))
 	defer source.Close()
@@ -45,8 +47,12 @@ func TestPostgresLongCommit(t *testing.T) {
 	db := startPostgres(t)
 	kit.Must(0, db.try("CREATE TABLE t (id int PRIMARY KEY, note text)"))
 	testLongCommit(t, postgressource.Connect, db.url(), "public.t", func() {
-		kit.Must(0, db.try(fmt.Sprintf("INSERT INTO t SELECT i, repeat('x', 100000) FROM generate_series(1, %d) i", stallRows)))
-		const blocked = "EXISTS (SELECT FROM pg_stat_replication JOIN pg_stat_activity USING (pid) WHERE lower(wait_event) = 'walsenderwritedata' AND reply_time > '%s')"
+		kit.Must(
+			0,
+			db.try(fmt.Sprintf("INSERT INTO t SELECT i, repeat('x', 100000) FROM generate_series(1, %d) i", stallRows)),
+		)
+		const blocked = "EXISTS (SELECT FROM pg_stat_replication JOIN pg_stat_activity USING (pid) WHERE " +
+			"lower(wait_event) = 'walsenderwritedata' AND reply_time > '%s')"
 		for range 3 {
 			db.await(fmt.Sprintf(blocked, db.value("SELECT now()")))
 		}

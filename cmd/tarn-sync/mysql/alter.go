@@ -17,11 +17,13 @@ var errKey = errors.New("its key has changed")
 
 // harmless has the clauses of ALTER TABLE that change neither columns nor rows.
 var harmless = []ast.AlterTableType{
-	ast.AlterTableDropForeignKey, ast.AlterTableAlterColumn, ast.AlterTableLock, ast.AlterTableAlgorithm, ast.AlterTableRenameIndex, ast.AlterTableForce,
-	ast.AlterTableEnableKeys, ast.AlterTableDisableKeys, ast.AlterTableWithValidation, ast.AlterTableWithoutValidation, ast.AlterTableAlterCheck,
-	ast.AlterTableDropCheck, ast.AlterTableIndexInvisible, ast.AlterTableOrderByColumns, ast.AlterTableSecondaryLoad, ast.AlterTableSecondaryUnload,
-	ast.AlterTableAddPartitions, ast.AlterTableCoalescePartitions, ast.AlterTablePartition, ast.AlterTableRemovePartitioning,
-	ast.AlterTableRebuildPartition, ast.AlterTableReorganizePartition, ast.AlterTableCheckPartitions, ast.AlterTableOptimizePartition,
+	ast.AlterTableDropForeignKey, ast.AlterTableAlterColumn, ast.AlterTableLock, ast.AlterTableAlgorithm,
+	ast.AlterTableRenameIndex, ast.AlterTableForce, ast.AlterTableEnableKeys, ast.AlterTableDisableKeys,
+	ast.AlterTableWithValidation, ast.AlterTableWithoutValidation, ast.AlterTableAlterCheck, ast.AlterTableDropCheck,
+	ast.AlterTableIndexInvisible, ast.AlterTableOrderByColumns, ast.AlterTableSecondaryLoad,
+	ast.AlterTableSecondaryUnload, ast.AlterTableAddPartitions, ast.AlterTableCoalescePartitions,
+	ast.AlterTablePartition, ast.AlterTableRemovePartitioning, ast.AlterTableRebuildPartition,
+	ast.AlterTableReorganizePartition, ast.AlterTableCheckPartitions, ast.AlterTableOptimizePartition,
 }
 
 // alteration applies an ALTER TABLE as the server does: clauses name the old columns, but AFTER names the new columns.
@@ -79,7 +81,8 @@ func (a *alteration) setOptions(options []*ast.TableOption) error {
 
 func (a *alteration) apply(spec *ast.AlterTableSpec) error {
 	isPrimary := func(c *ast.Constraint) bool { return c != nil && c.Tp == ast.ConstraintPrimaryKey }
-	if spec.Tp == ast.AlterTableDropPrimaryKey || isPrimary(spec.Constraint) || slices.ContainsFunc(spec.NewConstraints, isPrimary) ||
+	if spec.Tp == ast.AlterTableDropPrimaryKey || isPrimary(spec.Constraint) ||
+		slices.ContainsFunc(spec.NewConstraints, isPrimary) ||
 		(spec.Tp == ast.AlterTableDropIndex && strings.EqualFold(spec.Name, "PRIMARY")) {
 		return errKey
 	}
@@ -113,7 +116,8 @@ func (a *alteration) add(spec *ast.AlterTableSpec) error {
 		var isKnown bool
 		column.fill, isKnown = column.fillFor(value)
 		// Outside strict mode the server ignores the default of a text, and accepts equal labels.
-		mayDiffer := !a.mode.HasStrictMode() && column.is(kindText, kindEnum, kindSet) && value != nil && column.fill != nil
+		mayDiffer := !a.mode.HasStrictMode() && column.is(kindText, kindEnum, kindSet) && value != nil &&
+			column.fill != nil
 		if !isKnown || mayDiffer {
 			return fmt.Errorf("the log lacks the values of the new column %q", column.Name)
 		}
@@ -210,9 +214,16 @@ func (a *alteration) declared(def *ast.ColumnDef) (column attribute, value ast.E
 		}
 	}
 	charset := cmp.Or(t.GetCharset(), charsetOf(collation), a.Charset)
-	column.dataType = newType(types.TypeToStr(t.GetType(), charset), int64(t.GetFlen()), t.GetDecimal(), dialect.HasUnsignedFlag(t.GetFlag()), charset)
+	column.dataType = newType(
+		types.TypeToStr(t.GetType(), charset),
+		int64(t.GetFlen()),
+		t.GetDecimal(),
+		dialect.HasUnsignedFlag(t.GetFlag()),
+		charset,
+	)
 	column.Labels = t.GetElems()
-	if column.lakeType() == "" || (column.Kind == kindText && t.GetFlen() >= 0) || (column.Kind == kindDecimal && column.Size == 0) {
+	if column.lakeType() == "" || (column.Kind == kindText && t.GetFlen() >= 0) ||
+		(column.Kind == kindDecimal && column.Size == 0) {
 		return column, nil, fmt.Errorf("the server has chosen the type of column %q", column.Name)
 	}
 	return column, value, nil

@@ -51,7 +51,13 @@ func (r *relation) table() cdc.Table {
 	t := cdc.Table{Name: r.fullName(), Key: r.Key}
 	t.Detail, _ = json.Marshal(r) // cannot fail
 	for _, a := range r.Columns {
-		t.Columns = append(t.Columns, cdc.Column{ID: a.ID, Name: a.Name, SourceType: a.String(), Type: a.lakeType(), Fill: a.fill})
+		t.Columns = append(t.Columns, cdc.Column{
+			ID:         a.ID,
+			Name:       a.Name,
+			SourceType: a.String(),
+			Type:       a.lakeType(),
+			Fill:       a.fill,
+		})
 	}
 	return t
 }
@@ -61,7 +67,8 @@ func (s *source) Names(ctx context.Context) (names []string, _ error) {
 	if s.database != "" {
 		where = "TABLE_SCHEMA = DATABASE()"
 	}
-	rows, err := s.query(ctx, "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE' AND "+where+" ORDER BY 1, 2")
+	rows, err := s.query(ctx, "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE TABLE_TYPE = "+
+		"'BASE TABLE' AND "+where+" ORDER BY 1, 2")
 	for _, row := range rows {
 		names = append(names, row[0]+"."+row[1])
 	}
@@ -82,9 +89,11 @@ func (s *source) Describe(ctx context.Context, names []string) (tables []cdc.Tab
 	return tables, err
 }
 
-// catalogRows returns the rows of an information_schema view by SCHEMA.TABLE, for at least the named tables. They begin with these two
-// names. rest follows the WHERE clause.
-func catalogRows(ctx context.Context, q querier, names []string, columns, view, rest string) (map[string][][]string, error) {
+// catalogRows returns the rows of an information_schema view by SCHEMA.TABLE, for at least the named tables. They begin
+// with these two names. rest follows the WHERE clause.
+func catalogRows(
+	ctx context.Context, q querier, names []string, columns, view, rest string,
+) (map[string][][]string, error) {
 	schemas := map[string]bool{"''": true}
 	tables := map[string]bool{"''": true}
 	for _, name := range names {
@@ -107,7 +116,8 @@ func catalogRows(ctx context.Context, q querier, names []string, columns, view, 
 
 // relations omits missing tables.
 func relations(ctx context.Context, q querier, names []string) (all []*relation, _ error) {
-	tables, err := catalogRows(ctx, q, names, "ENGINE, TABLE_COLLATION", "information_schema.TABLES", "AND TABLE_TYPE = 'BASE TABLE'")
+	tables, err := catalogRows(ctx, q, names, "ENGINE, TABLE_COLLATION", "information_schema.TABLES",
+		"AND TABLE_TYPE = 'BASE TABLE'")
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +127,8 @@ func relations(ctx context.Context, q querier, names []string) (all []*relation,
 	if err != nil {
 		return nil, err
 	}
-	keys, err := catalogRows(ctx, q, names, "COLUMN_NAME", "information_schema.STATISTICS", "AND INDEX_NAME = 'PRIMARY' ORDER BY SEQ_IN_INDEX")
+	keys, err := catalogRows(ctx, q, names, "COLUMN_NAME", "information_schema.STATISTICS",
+		"AND INDEX_NAME = 'PRIMARY' ORDER BY SEQ_IN_INDEX")
 	for _, name := range names {
 		if len(tables[name]) > 0 && len(columns[name]) > 0 {
 			all = append(all, newRelation(tables[name][0], columns[name], keys[name]))
@@ -127,7 +138,13 @@ func relations(ctx context.Context, q querier, names []string) (all []*relation,
 }
 
 func newRelation(table []string, columns, key [][]string) *relation {
-	r := &relation{Schema: table[0], Name: table[1], Engine: table[2], Charset: charsetOf(table[3]), LastID: len(columns)}
+	r := &relation{
+		Schema:  table[0],
+		Name:    table[1],
+		Engine:  table[2],
+		Charset: charsetOf(table[3]),
+		LastID:  len(columns),
+	}
 	for i, row := range columns {
 		r.Columns = append(r.Columns, newAttribute(i+1, row[2:]))
 	}
@@ -148,8 +165,13 @@ func newAttribute(id int, row []string) attribute {
 		size = -1
 	}
 	a := attribute{
-		ID: id, Name: row[0], dataType: newType(name, size, scale, strings.Contains(declared, " unsigned"), row[5]), Collation: row[6],
-		IsNotNull: row[7] == "NO", IsAutoIncrement: strings.Contains(row[8], "auto_increment"), IsGenerated: row[9] != "",
+		ID:              id,
+		Name:            row[0],
+		dataType:        newType(name, size, scale, strings.Contains(declared, " unsigned"), row[5]),
+		Collation:       row[6],
+		IsNotNull:       row[7] == "NO",
+		IsAutoIncrement: strings.Contains(row[8], "auto_increment"),
+		IsGenerated:     row[9] != "",
 	}
 	if a.is(kindEnum, kindSet) {
 		for _, label := range quotedLabel.FindAllString(declared, -1) {

@@ -22,7 +22,8 @@ type charsets struct {
 }
 
 func loadCharsets(ctx context.Context, q querier) (*charsets, error) {
-	rows, err := q.query(ctx, "SELECT ID, CHARACTER_SET_NAME, MAXLEN, @@max_allowed_packet FROM information_schema.COLLATIONS JOIN information_schema.CHARACTER_SETS USING (CHARACTER_SET_NAME)")
+	rows, err := q.query(ctx, "SELECT ID, CHARACTER_SET_NAME, MAXLEN, @@max_allowed_packet FROM "+
+		"information_schema.COLLATIONS JOIN information_schema.CHARACTER_SETS USING (CHARACTER_SET_NAME)")
 	c := &charsets{querier: q, byCollation: map[uint64]string{}, singleByte: map[string][]rune{}}
 	for _, row := range rows {
 		c.byCollation[uint64(number(row[0]))] = canonicalCharset(row[1])
@@ -34,7 +35,8 @@ func loadCharsets(ctx context.Context, q querier) (*charsets, error) {
 	return c, err
 }
 
-// lossMark follows a text that has lost a code in its conversion. It is not valid UTF-8, so the table stops unless the column is excluded.
+// lossMark follows a text that has lost a code in its conversion. It is not valid UTF-8, so the table stops unless the
+// column is excluded.
 const lossMark = "\xff"
 
 // hasUnassignedCodes reports whether a column can store codes that have no character.
@@ -42,13 +44,16 @@ func hasUnassignedCodes(charset string) bool {
 	return charset == "ascii" || (charset != "" && !slices.Contains(keyCharsets, charset))
 }
 
-// isLossy reports whether the server has replaced an unassigned code with ? or U+FFFD, given the number of question marks before the
-// conversion. A round trip would also reject the second code of a character. Only gb18030 has a code for U+FFFD.
+// isLossy reports whether the server has replaced an unassigned code with ? or U+FFFD, given the number of question
+// marks before the conversion. A round trip would also reject the second code of a character. Only gb18030 has a code
+// for U+FFFD.
 func isLossy(charset string, questionMarks int, converted []byte) bool {
-	return countQuestionMarks(converted) != questionMarks || (charset != "gb18030" && bytes.ContainsRune(converted, utf8.RuneError))
+	return countQuestionMarks(converted) != questionMarks ||
+		(charset != "gb18030" && bytes.ContainsRune(converted, utf8.RuneError))
 }
 
-// countQuestionMarks takes UTF-8, or a character set with unassigned codes. In these the byte is never part of another character.
+// countQuestionMarks takes UTF-8, or a character set with unassigned codes. In these the byte is never part of another
+// character.
 func countQuestionMarks(text []byte) int { return bytes.Count(text, []byte("?")) }
 
 // explainLoss replaces the error for a cell with a lossMark.
@@ -56,7 +61,9 @@ func explainLoss(c cdc.Column, cell []byte, err error) error {
 	if err == nil || !bytes.Contains(cell, []byte(lossMark)) {
 		return err
 	}
-	return fault.Errorf(fault.BadInput, "the %s value %.60q has bytes that its character set does not assign to a Unicode character", c.SourceType, bytes.ReplaceAll(cell, []byte(lossMark), nil)).
+	return fault.Errorf(fault.BadInput,
+		"the %s value %.60q has bytes that its character set does not assign to a Unicode character",
+		c.SourceType, bytes.ReplaceAll(cell, []byte(lossMark), nil)).
 		WithHint("correct the value in the source and restart tarn sync")
 }
 

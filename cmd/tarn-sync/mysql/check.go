@@ -68,19 +68,30 @@ func (s *source) Check(ctx context.Context, jobs int) ([]cdc.Finding, error) {
 	}
 	var f findings
 	limit := number(v["max_user_connections"])
-	f.reject(limit > 0 && limit < int64(jobs+otherConnections), fmt.Sprintf("%s may open %d connections, but the copy needs %d", account, limit, jobs+otherConnections), "lower --jobs")
+	f.reject(
+		limit > 0 && limit < int64(jobs+otherConnections),
+		fmt.Sprintf("%s may open %d connections, but the copy needs %d", account, limit, jobs+otherConnections),
+		"lower --jobs",
+	)
 	if s.IsOnce {
 		return f, nil
 	}
 
 	for _, r := range requirements {
 		value, exists := v[r.name]
-		f.reject(exists && value != r.value, fmt.Sprintf("%s is '%s', but must be '%s'", r.name, value, r.value), cmp.Or(r.hint, fmt.Sprintf("SET PERSIST %s = '%s'", r.name, r.value)))
+		f.reject(
+			exists && value != r.value,
+			fmt.Sprintf("%s is '%s', but must be '%s'", r.name, value, r.value),
+			cmp.Or(r.hint, fmt.Sprintf("SET PERSIST %s = '%s'", r.name, r.value)),
+		)
 	}
 	retention := number(v["binlog_expire_logs_seconds"])
 	f.warn(retention > 0 && retention < minRetentionSeconds && v["binlog_expire_logs_auto_purge"] != "OFF",
-		fmt.Sprintf("binlog_expire_logs_seconds is %d, so a longer copy or interruption needs a new copy of all tables", retention), "SET PERSIST binlog_expire_logs_seconds = 604800")
-	f.warn(v["sync_binlog"] != "1", "sync_binlog is not 1, so after a power failure the source may lack transactions that the lake has", "SET PERSIST sync_binlog = 1")
+		fmt.Sprintf("binlog_expire_logs_seconds is %d, so a longer copy or interruption needs a new copy of all tables",
+			retention), "SET PERSIST binlog_expire_logs_seconds = 604800")
+	f.warn(v["sync_binlog"] != "1",
+		"sync_binlog is not 1, so after a power failure the source may lack transactions that the lake has",
+		"SET PERSIST sync_binlog = 1")
 	err = s.checkLog(ctx, &f, account)
 	return f, err
 }
@@ -94,7 +105,8 @@ func (s *source) checkLog(ctx context.Context, f *findings, account string) erro
 	if codeOf(err) == protocol.ER_PARSE_ERROR { // before MySQL 8.2
 		status, err = s.query(ctx, "SHOW MASTER STATUS")
 	}
-	f.reject(isDenied(err), account+" cannot read the status of the binary log", "GRANT REPLICATION CLIENT ON *.* TO "+account)
+	f.reject(isDenied(err), account+" cannot read the status of the binary log",
+		"GRANT REPLICATION CLIENT ON *.* TO "+account)
 	if isDenied(err) || (len(status) == 0 && err == nil) {
 		return nil
 	}
@@ -109,11 +121,13 @@ func (s *source) checkLog(ctx context.Context, f *findings, account string) erro
 	switch {
 	case logged == "" && ignored == "":
 	case s.database == "":
-		f.reject(true, "binlog-do-db or binlog-ignore-db omits databases from the binary log", "name a logged database in the URL; or "+hint)
+		f.reject(true, "binlog-do-db or binlog-ignore-db omits databases from the binary log",
+			"name a logged database in the URL; or "+hint)
 	case (logged != "" && !has(logged)) || (logged == "" && has(ignored)):
 		f.reject(true, "binlog-do-db or binlog-ignore-db omits the database "+s.database+" from the binary log", hint)
 	default:
-		f.warn(true, "binlog-do-db or binlog-ignore-db omits DDL and TRUNCATE of sessions that use another database from the binary log", hint)
+		f.warn(true, "binlog-do-db or binlog-ignore-db omits DDL and TRUNCATE of sessions that use another database "+
+			"from the binary log", hint)
 	}
 	return nil
 }
@@ -126,15 +140,20 @@ func (s *source) checkTables(ctx context.Context, all []*relation, names []strin
 	}
 	var cascades map[string][][]string
 	if !s.IsOnce && v["innodb_native_foreign_keys"] != "OFF" {
-		cascades, err = catalogRows(ctx, s, names, "CONSTRAINT_NAME", "(SELECT *, CONSTRAINT_SCHEMA AS TABLE_SCHEMA FROM information_schema.REFERENTIAL_CONSTRAINTS) k",
+		cascades, err = catalogRows(ctx, s, names, "CONSTRAINT_NAME",
+			"(SELECT *, CONSTRAINT_SCHEMA AS TABLE_SCHEMA FROM information_schema.REFERENTIAL_CONSTRAINTS) k",
 			"AND (UPDATE_RULE IN ('CASCADE', 'SET NULL') OR DELETE_RULE IN ('CASCADE', 'SET NULL'))")
 	}
 	byTable := map[string]findings{}
 	for _, r := range all {
 		f := s.checkTable(ctx, r, account)
 		for _, key := range cascades[r.fullName()] {
-			f.warn(true, fmt.Sprintf("%s has the cascading foreign key %s, and the binary log omits the rows that this key changes", r.fullName(), key[2]),
-				"use MySQL 9.6 or later with innodb_native_foreign_keys = OFF; or find differences with tarn sync verify")
+			f.warn(true,
+				fmt.Sprintf(
+					"%s has the cascading foreign key %s, and the binary log omits the rows that this key changes",
+					r.fullName(), key[2]),
+				"use MySQL 9.6 or later with innodb_native_foreign_keys = OFF; "+
+					"or find differences with tarn sync verify")
 		}
 		byTable[r.fullName()] = f
 	}
@@ -145,9 +164,14 @@ func (s *source) checkTable(ctx context.Context, r *relation, account string) (f
 	name := r.fullName()
 	exclude := "; or --exclude-tables " + name
 	for _, a := range r.Columns {
-		f.reject(a.lakeType() == "", fmt.Sprintf("column %q of %s has the unknown type %s", a.Name, name, a.Kind), "change the type"+exclude)
+		f.reject(
+			a.lakeType() == "",
+			fmt.Sprintf("column %q of %s has the unknown type %s", a.Name, name, a.Kind),
+			"change the type"+exclude,
+		)
 		f.reject(slices.Contains(r.Key, a.ID) && a.Charset != "" && !slices.Contains(keyCharsets, a.Charset),
-			fmt.Sprintf("the key column %q of %s has the character set %s, in which different keys can have the same UTF-8 text", a.Name, name, a.Charset),
+			fmt.Sprintf("the key column %q of %s has the character set %s, "+
+				"in which different keys can have the same UTF-8 text", a.Name, name, a.Charset),
 			"convert the column to utf8mb4"+exclude)
 	}
 	_, err := s.query(ctx, "SELECT * FROM "+r.quoted()+" LIMIT 0")
@@ -166,13 +190,15 @@ func (s *source) checkTable(ctx context.Context, r *relation, account string) (f
 
 	// The server checks the privilege before it misses the table, so nothing is locked.
 	_, err = s.query(ctx, "LOCK TABLES "+quoteName(r.Schema)+".`tarn sync: no such table` READ")
-	f.reject(codeOf(err) == protocol.ER_DBACCESS_DENIED_ERROR, name+" has no primary key, and cannot be locked by "+account+" to begin its copy",
+	f.reject(codeOf(err) == protocol.ER_DBACCESS_DENIED_ERROR,
+		name+" has no primary key, and cannot be locked by "+account+" to begin its copy",
 		"GRANT LOCK TABLES ON "+quoteName(r.Schema)+".* TO "+account+exclude)
 	return f
 }
 
-// keyCharsets has the character sets in which different strings have different texts in UTF-8. Other character sets have two codes for a
-// character, or unassigned codes that become question marks.
-var keyCharsets = strings.Fields("ascii binary cp850 cp852 cp866 keybcs2 koi8r koi8u latin1 latin2 latin5 latin7 macce macroman ucs2 utf16 utf16le utf32 utf8mb3 utf8mb4")
+// keyCharsets has the character sets in which different strings have different texts in UTF-8. Other character sets
+// have two codes for a character, or unassigned codes that become question marks.
+var keyCharsets = strings.Fields("ascii binary cp850 cp852 cp866 keybcs2 koi8r koi8u latin1 latin2 latin5 latin7 " +
+	"macce macroman ucs2 utf16 utf16le utf32 utf8mb3 utf8mb4")
 
 const innoDB = "InnoDB"

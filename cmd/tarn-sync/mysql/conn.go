@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 )
 
-// settings make the text of a value the same in the copy and in the log, whatever the server sets. No statement waits long for a lock,
-// because other sessions would queue behind it.
+// settings make the text of a value the same in the copy and in the log, whatever the server sets. No statement waits
+// long for a lock, because other sessions would queue behind it.
 const settings = `SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = 'ALLOW_INVALID_DATES', autocommit = 1, transaction_isolation = 'REPEATABLE-READ',
 	sql_select_limit = 18446744073709551615, sql_big_selects = 1, max_execution_time = 0, information_schema_stats_expiry = 0,
 	wait_timeout = 604800, net_write_timeout = 3600, lock_wait_timeout = 1`
@@ -62,11 +62,12 @@ func (a *address) login(ctx context.Context, config *tls.Config) (*conn, error) 
 	c := &conn{socket: socket}
 	defer context.AfterFunc(ctx, c.close)()
 	dial := func(context.Context, string, string) (net.Conn, error) { return socket, nil }
-	c.Conn, err = client.ConnectWithDialer(ctx, "tcp", a.host, a.user, a.password, a.database, dial, func(c *client.Conn) error {
-		c.SetTLSConfig(config)
-		c.SetAttributes(map[string]string{"program_name": "tarn-sync"})
-		return nil
-	})
+	c.Conn, err = client.ConnectWithDialer(ctx, "tcp", a.host, a.user, a.password, a.database, dial,
+		func(c *client.Conn) error {
+			c.SetTLSConfig(config)
+			c.SetAttributes(map[string]string{"program_name": "tarn-sync"})
+			return nil
+		})
 	if err != nil {
 		c.close()
 		return nil, err
@@ -78,10 +79,13 @@ func (a *address) login(ctx context.Context, config *tls.Config) (*conn, error) 
 func checkVersion(version string) error {
 	switch {
 	case strings.Contains(version, "MariaDB"):
-		return fault.Errorf(fault.Unsupported, "the server is MariaDB (%s), which is not supported: its GTIDs and its binary log differ from MySQL's", version).
+		return fault.Errorf(fault.Unsupported,
+			"the server is MariaDB (%s), which is not supported: its GTIDs and its binary log differ from MySQL's",
+			version).
 			WithHint("export the tables as CSV, and use tarn ingest")
 	case strings.HasPrefix(version, "5."):
-		return fault.Errorf(fault.Unsupported, "MySQL %s is too old; version 8.0 or later is needed", version).WithHint("upgrade the server")
+		return fault.Errorf(fault.Unsupported, "MySQL %s is too old; version 8.0 or later is needed", version).
+			WithHint("upgrade the server")
 	}
 	return nil
 }

@@ -21,8 +21,8 @@ type literal struct {
 	isBytes  bool // such as x'ff' and b'101'
 }
 
-// fillFor returns the cell that existing rows have in a new column with a default, which may be nil. It knows only plainly written
-// constants, whose conversion is beyond doubt.
+// fillFor returns the cell that existing rows have in a new column with a default, which may be nil. It knows only
+// plainly written constants, whose conversion is beyond doubt.
 func (a attribute) fillFor(value ast.ExprNode) (cell []byte, isKnown bool) {
 	constant, isConstant := value.(*literals.ValueExpr)
 	var l literal
@@ -61,7 +61,8 @@ func literalOf(value ast.ExprNode) (_ literal, ok bool) {
 	case *literals.ValueExpr:
 		switch v.Kind() {
 		case literals.KindString: // an introducer of another character set would change its meaning
-			return literal{text: v.GetString(), isString: true}, slices.Contains([]string{"", "utf8mb4"}, v.Type.GetCharset())
+			return literal{text: v.GetString(), isString: true},
+				slices.Contains([]string{"", "utf8mb4"}, v.Type.GetCharset())
 		case literals.KindBinaryLiteral:
 			return literal{text: string(v.GetBytes()), isBytes: true}, true
 		case literals.KindInt64, literals.KindUint64, literals.KindMysqlDecimal:
@@ -88,7 +89,8 @@ func (t dataType) convert(l literal) (cell string, ok bool) {
 	case t.is(kindInteger, kindDecimal, kindFloat, kindDouble, kindBit):
 		return t.convertNumber(l)
 	case t.is(kindEnum, kindSet):
-		return l.text, l.isString && (isASCII || t.Charset == "utf8mb4") && (slices.Contains(t.Labels, l.text) || (t.Kind == kindSet && l.text == ""))
+		return l.text, l.isString && (isASCII || t.Charset == "utf8mb4") &&
+			(slices.Contains(t.Labels, l.text) || (t.Kind == kindSet && l.text == ""))
 	case t.is(kindChar, kindVarchar, kindText):
 		fits := int64(utf8.RuneCountInString(l.text)) <= t.Size
 		if !t.isBinary() {

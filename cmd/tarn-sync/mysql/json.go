@@ -92,7 +92,8 @@ func (p *jsonPrinter) sized(c *cursor) []byte {
 	return c.take(length)
 }
 
-// container reads a count, a size, the offsets of the keys, and the types and offsets of the values. Offsets have width bytes.
+// container reads a count, a size, the offsets of the keys, and the types and offsets of the values. Offsets have width
+// bytes.
 func (p *jsonPrinter) container(c *cursor, width int, isObject bool) {
 	whole := c.data
 	from := func(offset uint64) []byte { return whole[min(offset, uint64(len(whole))):] }

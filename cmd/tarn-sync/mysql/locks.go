@@ -32,8 +32,9 @@ func (l *locks) blockDDL(ctx context.Context, all []*relation) error {
 	return l.take(ctx, statements...)
 }
 
-// blockWriters uses a connection for each table. If one connection held a lock and waited for the next, the server could find a deadlock,
-// and would roll back the application's transaction. The order is random, so that a later attempt has the application's order.
+// blockWriters uses a connection for each table. If one connection held a lock and waited for the next, the server
+// could find a deadlock, and would roll back the application's transaction. The order is random, so that a later
+// attempt has the application's order.
 func (l *locks) blockWriters(ctx context.Context, all []*relation) error {
 	limited, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
@@ -55,7 +56,13 @@ func (l *locks) take(ctx context.Context, statements ...string) error {
 	}
 	l.conns = append(l.conns, c)
 	err = c.exec(ctx, append([]string{"SET wait_timeout = 20"}, statements...)...)
-	if slices.Contains([]uint16{protocol.ER_LOCK_WAIT_TIMEOUT, protocol.ER_LOCK_DEADLOCK, protocol.ER_NO_SUCH_TABLE, protocol.ER_TABLE_DEF_CHANGED}, codeOf(err)) {
+	if slices.Contains(
+		[]uint16{
+			protocol.ER_LOCK_WAIT_TIMEOUT, protocol.ER_LOCK_DEADLOCK, protocol.ER_NO_SUCH_TABLE,
+			protocol.ER_TABLE_DEF_CHANGED,
+		},
+		codeOf(err),
+	) {
 		return errLocked
 	}
 	return err

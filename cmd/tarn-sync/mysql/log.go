@@ -21,8 +21,9 @@ type log struct {
 	byID       map[uint64]*followed    // the table maps of the open transaction; nil for other tables
 	foldsNames bool                    // lower_case_table_names
 
-	queue    []cdc.Event
-	position gtidSet                 // without prepared XA transactions, so that the server sends them again after a restart
+	queue []cdc.Event
+	// without prepared XA transactions, so that the server sends them again after a restart
+	position gtidSet
 	open     *transaction            // or nil
 	prepared map[string]*transaction // by XA id
 	replayed []event                 // of a committed XA transaction; they precede the stream
@@ -42,7 +43,12 @@ type followed struct {
 }
 
 func (s *source) Follow(ctx context.Context, from string, tables []cdc.Followed) (cdc.Log, error) {
-	l := &log{byName: map[[2]string]*followed{}, byID: map[uint64]*followed{}, position: parsePosition(from), prepared: map[string]*transaction{}}
+	l := &log{
+		byName:   map[[2]string]*followed{},
+		byID:     map[uint64]*followed{},
+		position: parsePosition(from),
+		prepared: map[string]*transaction{},
+	}
 	found, err := s.Check(ctx, 0) // with a changed setting, each change would cause a new copy
 	if err == nil {
 		err = cdc.Table{Findings: found}.Problem()
@@ -74,7 +80,12 @@ func (s *source) Follow(ctx context.Context, from string, tables []cdc.Followed)
 }
 
 func (l *log) add(t cdc.Followed) {
-	f := &followed{relation: relationOf(t.Table), index: len(l.tables), after: parsePosition(t.After), typed: map[int]bool{}}
+	f := &followed{
+		relation: relationOf(t.Table),
+		index:    len(l.tables),
+		after:    parsePosition(t.After),
+		typed:    map[int]bool{},
+	}
 	for _, c := range t.Table.Columns {
 		f.typed[c.ID] = !c.IsText && !t.Table.IsKey(c)
 	}
@@ -97,7 +108,8 @@ func (l *log) receiver(schema, name string) *followed {
 	return nil
 }
 
-// recopyAny returns cdc.Recopy for the first table that needs the open transaction and has a property. The next log finds the next table.
+// recopyAny returns cdc.Recopy for the first table that needs the open transaction and has a property. The next log
+// finds the next table.
 func (l *log) recopyAny(has func(*followed) bool, format string, args ...any) error {
 	for _, t := range l.tables {
 		if !t.after.Contain(l.open.gtid) && has(t) {
@@ -163,7 +175,8 @@ func (l *log) decode(ctx context.Context, e event) error {
 			l.reach(time.Time{})
 		}
 		return nil
-	case replication.FORMAT_DESCRIPTION_EVENT, replication.ROTATE_EVENT, replication.PREVIOUS_GTIDS_EVENT, replication.STOP_EVENT:
+	case replication.FORMAT_DESCRIPTION_EVENT, replication.ROTATE_EVENT, replication.PREVIOUS_GTIDS_EVENT,
+		replication.STOP_EVENT:
 		return nil
 	case replication.ANONYMOUS_GTID_EVENT:
 		return cdc.LogLost("the binary log has a transaction without a GTID, because gtid_mode was not ON")
@@ -188,7 +201,8 @@ func (l *log) decodeInTransaction(ctx context.Context, e event) error {
 		return l.query(ctx, e)
 	case replication.TABLE_MAP_EVENT:
 		return l.mapTable(ctx, &cursor{data: e.body})
-	case replication.WRITE_ROWS_EVENTv2, replication.UPDATE_ROWS_EVENTv2, replication.DELETE_ROWS_EVENTv2, replication.PARTIAL_UPDATE_ROWS_EVENT:
+	case replication.WRITE_ROWS_EVENTv2, replication.UPDATE_ROWS_EVENTv2, replication.DELETE_ROWS_EVENTv2,
+		replication.PARTIAL_UPDATE_ROWS_EVENT:
 		return l.changeRows(ctx, e.EventType, &cursor{data: e.body})
 	case replication.XID_EVENT:
 		l.commit()
@@ -206,6 +220,7 @@ func (l *log) decodeInTransaction(ctx context.Context, e event) error {
 }
 
 func unknownEvent(e event) error {
-	return fault.Errorf(fault.Unsupported, "the binary log has an unexpected event of type %d (%s), which may change rows", e.EventType, e.EventType).
+	return fault.Errorf(fault.Unsupported,
+		"the binary log has an unexpected event of type %d (%s), which may change rows", e.EventType, e.EventType).
 		WithHint("upgrade Tarn; or copy all tables again: add --recopy '*' to the command")
 }

@@ -1,5 +1,6 @@
-// Package mysql is the cdc.Source for MySQL 8.0 and later. It reads the binary log as a replica does, and creates nothing in the source.
-// Positions are sets of GTIDs. Cells are MySQL's text in UTF-8 and UTC; binary values are hexadecimal.
+// Package mysql is the cdc.Source for MySQL 8.0 and later. It reads the binary log as a replica does, and creates
+// nothing in the source. Positions are sets of GTIDs. Cells are MySQL's text in UTF-8 and UTC; binary values are
+// hexadecimal.
 package mysql
 
 import (
@@ -61,7 +62,8 @@ func (s *source) query(ctx context.Context, statement string) (rows [][]string, 
 	return rows, err
 }
 
-// Identity omits the server, because a replica with the same transactions can take its place. Follow rejects all other servers.
+// Identity omits the server, because a replica with the same transactions can take its place. Follow rejects all other
+// servers.
 func (s *source) Identity(context.Context) (string, error) { return "mysql " + s.database, nil }
 
 func (*source) Appender(c cdc.Column, b array.Builder) func([]byte) error {
@@ -90,7 +92,8 @@ func codeOf(err error) uint16 {
 
 func isDenied(err error) bool {
 	switch codeOf(err) {
-	case protocol.ER_DBACCESS_DENIED_ERROR, protocol.ER_TABLEACCESS_DENIED_ERROR, protocol.ER_COLUMNACCESS_DENIED_ERROR, protocol.ER_SPECIFIC_ACCESS_DENIED_ERROR:
+	case protocol.ER_DBACCESS_DENIED_ERROR, protocol.ER_TABLEACCESS_DENIED_ERROR, protocol.ER_COLUMNACCESS_DENIED_ERROR,
+		protocol.ER_SPECIFIC_ACCESS_DENIED_ERROR:
 		return true
 	}
 	return false

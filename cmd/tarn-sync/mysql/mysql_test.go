@@ -17,11 +17,13 @@ func TestMariaDBIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	greeting := "\x0a5.5.5-10.11.6-MariaDB\x00\x01\x00\x00\x0012345678\x00\x00\x82\x2d\x02\x00\x08\x00\x15" + strings.Repeat("\x00", 10) + "123456789012\x00mysql_native_password\x00"
+	greeting := "\x0a5.5.5-10.11.6-MariaDB\x00\x01\x00\x00\x0012345678\x00\x00\x82\x2d\x02\x00\x08\x00\x15" +
+		strings.Repeat("\x00", 10) + "123456789012\x00mysql_native_password\x00"
 	const ok = "\x07\x00\x00\x02\x00\x00\x00\x02\x00\x00\x00"
 	go func() {
 		for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
-			_, _ = io.WriteString(client, string([]byte{byte(len(greeting)), 0, 0, 0})+greeting+ok) // Connect reports a failure
+			// Connect reports a failure
+			_, _ = io.WriteString(client, string([]byte{byte(len(greeting)), 0, 0, 0})+greeting+ok)
 			_, _ = io.Copy(io.Discard, client)
 			client.Close()
 		}
@@ -33,7 +35,10 @@ func TestMariaDBIsRefused(t *testing.T) {
 }
 
 func TestInvalidURLs(t *testing.T) {
-	for _, url := range []string{"mysql://db1/shop", "mysql://ana:hunter2%@db1", "mysql://ana@db1?tls=true", "mysql://ana@db1?ssl-mode=on", "mysql://ana@db1?ssl-mode=REQUIRED&ssl-ca=x"} {
+	for _, url := range []string{
+		"mysql://db1/shop", "mysql://ana:hunter2%@db1", "mysql://ana@db1?tls=true", "mysql://ana@db1?ssl-mode=on",
+		"mysql://ana@db1?ssl-mode=REQUIRED&ssl-ca=x",
+	} {
 		_, err := parseURL(url)
 		if !fault.IsCode(err, fault.InvalidArgument) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v", url, err)

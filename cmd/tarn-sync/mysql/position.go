@@ -42,12 +42,14 @@ var (
 	owner      = regexp.MustCompile(`#\d+`)
 )
 
-// withoutOwners turns gtid_owned into a set. That has a thread after each GTID, and may lack commas between the servers.
+// withoutOwners turns gtid_owned into a set. That has a thread after each GTID, and may lack commas between the
+// servers.
 func withoutOwners(owned string) string {
 	return strings.TrimPrefix(owner.ReplaceAllString(serverUUID.ReplaceAllString(owned, ",$1"), ""), ",")
 }
 
-// visible returns a position with at least the transactions that a snapshot can see. Rows become visible while their GTID is still owned.
+// visible returns a position with at least the transactions that a snapshot can see. Rows become visible while their
+// GTID is still owned.
 func (s *source) visible(ctx context.Context) (string, error) {
 	rows, err := s.query(ctx, "SELECT @@global.gtid_owned")
 	if err != nil {
@@ -65,19 +67,23 @@ func (s *source) visible(ctx context.Context) (string, error) {
 // commitRetries wait for transactions that the server has sent from its log, but is still committing.
 var commitRetries = retry.Policy{Attempts: 10, Delay: 50 * time.Millisecond, MaxDelay: 500 * time.Millisecond}
 
-// checkPosition rejects a server that cannot give exactly the transactions after a position. Later snapshots include that position.
+// checkPosition rejects a server that cannot give exactly the transactions after a position. Later snapshots include
+// that position.
 func (s *source) checkPosition(ctx context.Context, from gtidSet) error {
 	return commitRetries.Do(ctx, func() (again bool, _ error) {
 		set := quoteText(from.String())
-		rows, err := s.query(ctx, "SELECT GTID_SUBTRACT("+set+", @@global.gtid_executed), GTID_SUBTRACT(@@global.gtid_purged, "+set+")")
+		rows, err := s.query(ctx,
+			"SELECT GTID_SUBTRACT("+set+", @@global.gtid_executed), GTID_SUBTRACT(@@global.gtid_purged, "+set+")")
 		switch {
 		case err != nil:
 			return false, err
 		case rows[0][0] != "":
-			return true, cdc.LogLost("the server lacks the transactions %.100s, which the lake has: the URL leads to another server or to a lagging replica, "+
+			return true, cdc.LogLost("the server lacks the transactions %.100s, which the lake has: "+
+				"the URL leads to another server or to a lagging replica, "+
 				"or the source was restored", rows[0][0])
 		case rows[0][1] != "":
-			return false, cdc.LogLost("the server has purged the transactions %.100s from its binary log, probably because of binlog_expire_logs_seconds", rows[0][1])
+			return false, cdc.LogLost("the server has purged the transactions %.100s from its binary log, "+
+				"probably because of binlog_expire_logs_seconds", rows[0][1])
 		}
 		return false, nil
 	})

@@ -13,7 +13,8 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 )
 
-// reader has a table's metadata lock only while it reads a chunk, so that the source's DDL waits for seconds instead of hours.
+// reader has a table's metadata lock only while it reads a chunk, so that the source's DDL waits for seconds instead of
+// hours.
 type reader struct {
 	source *source
 	conn   *conn
@@ -21,12 +22,13 @@ type reader struct {
 
 func (r *reader) Close() { r.conn.close() }
 
-// finish releases the metadata lock after statements on a table. It rejects a table that was altered after the snapshot, because a
-// snapshot does not hide that.
+// finish releases the metadata lock after statements on a table. It rejects a table that was altered after the
+// snapshot, because a snapshot does not hide that.
 func (r *reader) finish(ctx context.Context, t cdc.Table, err error) error {
 	isAltered := false
 	switch code := codeOf(err); {
-	case code == protocol.ER_TABLE_DEF_CHANGED, code == protocol.ER_NO_SUCH_TABLE, code == protocol.ER_BAD_FIELD_ERROR, code == protocol.ER_BAD_DB_ERROR:
+	case code == protocol.ER_TABLE_DEF_CHANGED, code == protocol.ER_NO_SUCH_TABLE, code == protocol.ER_BAD_FIELD_ERROR,
+		code == protocol.ER_BAD_DB_ERROR:
 		isAltered = true
 	case isDenied(err):
 		return &cdc.TableError{Table: t.Name, Err: err}
@@ -43,10 +45,12 @@ func (r *reader) finish(ctx context.Context, t cdc.Table, err error) error {
 	return err
 }
 
-// Chunks returns ranges of the key's first column as two literals, such as 100..200. The first and the last range lack a bound.
+// Chunks returns ranges of the key's first column as two literals, such as 100..200. The first and the last range lack
+// a bound.
 func (r *reader) Chunks(ctx context.Context, t cdc.Table, size int64) (chunks []string, _ error) {
 	rel := relationOf(t)
-	sizes, err := catalogRows(ctx, r.source, []string{t.Name}, "DATA_LENGTH, TABLE_ROWS", "information_schema.TABLES", "")
+	sizes, err := catalogRows(ctx, r.source, []string{t.Name}, "DATA_LENGTH, TABLE_ROWS", "information_schema.TABLES",
+		"")
 	if err != nil || len(rel.Key) == 0 || len(sizes[t.Name]) == 0 {
 		return []string{".."}, err
 	}
@@ -74,7 +78,9 @@ func (r *relation) firstKey() attribute {
 
 // divideRange returns the bounds between at most n equal ranges of integers.
 func (r *reader) divideRange(ctx context.Context, rel *relation, n int64) (bounds []string, _ error) {
-	rows, err := r.conn.query(ctx, fmt.Sprintf("SELECT MIN(%s), MAX(%[1]s) FROM %s", quoteName(rel.firstKey().Name), rel.quoted()))
+	rows, err := r.conn.query(
+		ctx, fmt.Sprintf("SELECT MIN(%s), MAX(%[1]s) FROM %s", quoteName(rel.firstKey().Name), rel.quoted()),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +102,10 @@ func (r *reader) walkKey(ctx context.Context, rel *relation, n, rows int64) (bou
 		literal = "CONCAT('_ascii x''', HEX(CAST(" + column + " AS CHAR)), '''')"
 	}
 	for where := ""; int64(len(bounds)) < n-1; {
-		found, err := r.conn.query(ctx, fmt.Sprintf("SELECT %s FROM %s %s ORDER BY %s LIMIT %d, 1", literal, rel.quoted(), where, column, rows))
+		found, err := r.conn.query(
+			ctx,
+			fmt.Sprintf("SELECT %s FROM %s %s ORDER BY %s LIMIT %d, 1", literal, rel.quoted(), where, column, rows),
+		)
 		if err != nil || len(found) == 0 {
 			return bounds, err
 		}
@@ -125,7 +134,9 @@ func (r *reader) Read(ctx context.Context, t cdc.Table, chunk string, visit func
 		columns[i], converts[i] = a.selected(quoteName(a.Name))
 		if hasUnassignedCodes(a.Charset) {
 			checked = append(checked, i)
-			columns = append(columns, fmt.Sprintf("CHAR_LENGTH(%s) - CHAR_LENGTH(REPLACE(%[1]s, '?', ''))", quoteName(a.Name)))
+			columns = append(
+				columns, fmt.Sprintf("CHAR_LENGTH(%s) - CHAR_LENGTH(REPLACE(%[1]s, '?', ''))", quoteName(a.Name)),
+			)
 		}
 	}
 	query := "SELECT " + strings.Join(columns, ", ") + " FROM " + rel.quoted() + " WHERE TRUE"

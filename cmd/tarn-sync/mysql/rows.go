@@ -47,27 +47,45 @@ func fieldsOf(m *replication.TableMapEvent, r *relation, byCollation map[uint64]
 			f.Charset = byCollation[max(collations[i], labelCollations[i])]
 		}
 		if name := string(m.ColumnName[i]); name != a.Name || !f.describes(a.dataType) {
-			return nil, fmt.Errorf("the log has the column %q %s instead of %q %s", name, f.dataType, a.Name, a.dataType)
+			return nil, fmt.Errorf("the log has the column %q %s instead of %q %s",
+				name, f.dataType, a.Name, a.dataType)
 		}
 	}
 	return fields, nil
 }
 
 func (f *field) describes(t dataType) bool {
-	return f.Kind == t.Kind && f.IsUnsigned == t.IsUnsigned && f.Charset == t.Charset && len(f.Labels) == len(t.Labels) &&
+	return f.Kind == t.Kind && f.IsUnsigned == t.IsUnsigned && f.Charset == t.Charset &&
+		len(f.Labels) == len(t.Labels) &&
 		(f.Scale == t.Scale || t.is(kindFloat, kindDouble)) && (f.Size == t.Size || !t.is(kindInteger, kindDecimal))
 }
 
 var (
 	integerSizes = map[byte]int{
-		protocol.MYSQL_TYPE_TINY: 1, protocol.MYSQL_TYPE_SHORT: 2, protocol.MYSQL_TYPE_INT24: 3, protocol.MYSQL_TYPE_LONG: 4, protocol.MYSQL_TYPE_LONGLONG: 8,
+		protocol.MYSQL_TYPE_TINY:     1,
+		protocol.MYSQL_TYPE_SHORT:    2,
+		protocol.MYSQL_TYPE_INT24:    3,
+		protocol.MYSQL_TYPE_LONG:     4,
+		protocol.MYSQL_TYPE_LONGLONG: 8,
 	}
 	loggedKinds = map[byte]kind{
-		protocol.MYSQL_TYPE_NEWDECIMAL: kindDecimal, protocol.MYSQL_TYPE_FLOAT: kindFloat, protocol.MYSQL_TYPE_DOUBLE: kindDouble,
-		protocol.MYSQL_TYPE_BIT: kindBit, protocol.MYSQL_TYPE_YEAR: kindYear, protocol.MYSQL_TYPE_DATE: kindDate, protocol.MYSQL_TYPE_TIME2: kindTime,
-		protocol.MYSQL_TYPE_DATETIME2: kindDatetime, protocol.MYSQL_TYPE_TIMESTAMP2: kindTimestamp, protocol.MYSQL_TYPE_STRING: kindChar,
-		protocol.MYSQL_TYPE_VARCHAR: kindVarchar, protocol.MYSQL_TYPE_BLOB: kindText, protocol.MYSQL_TYPE_ENUM: kindEnum, protocol.MYSQL_TYPE_SET: kindSet,
-		protocol.MYSQL_TYPE_JSON: kindJSON, protocol.MYSQL_TYPE_GEOMETRY: kindGeometry, protocol.MYSQL_TYPE_VECTOR: kindVector,
+		protocol.MYSQL_TYPE_NEWDECIMAL: kindDecimal,
+		protocol.MYSQL_TYPE_FLOAT:      kindFloat,
+		protocol.MYSQL_TYPE_DOUBLE:     kindDouble,
+		protocol.MYSQL_TYPE_BIT:        kindBit,
+		protocol.MYSQL_TYPE_YEAR:       kindYear,
+		protocol.MYSQL_TYPE_DATE:       kindDate,
+		protocol.MYSQL_TYPE_TIME2:      kindTime,
+		protocol.MYSQL_TYPE_DATETIME2:  kindDatetime,
+		protocol.MYSQL_TYPE_TIMESTAMP2: kindTimestamp,
+		protocol.MYSQL_TYPE_STRING:     kindChar,
+		protocol.MYSQL_TYPE_VARCHAR:    kindVarchar,
+		protocol.MYSQL_TYPE_BLOB:       kindText,
+		protocol.MYSQL_TYPE_ENUM:       kindEnum,
+		protocol.MYSQL_TYPE_SET:        kindSet,
+		protocol.MYSQL_TYPE_JSON:       kindJSON,
+		protocol.MYSQL_TYPE_GEOMETRY:   kindGeometry,
+		protocol.MYSQL_TYPE_VECTOR:     kindVector,
 	}
 )
 

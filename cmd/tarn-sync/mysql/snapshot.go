@@ -14,8 +14,9 @@ import (
 // lockRetries leave the source's writers time between the attempts to lock.
 var lockRetries = retry.Policy{Attempts: 4, Delay: 2 * time.Second, MaxDelay: 8 * time.Second}
 
-// Snapshot gives bounds for its position, because MySQL can neither share a snapshot nor tell its position. Only tables without a key need
-// an exact position, so only their writers are blocked for a moment. Without the log, only a single reader is consistent.
+// Snapshot gives bounds for its position, because MySQL can neither share a snapshot nor tell its position. Only tables
+// without a key need an exact position, so only their writers are blocked for a moment. Without the log, only a single
+// reader is consistent.
 func (s *source) Snapshot(ctx context.Context, names []string, jobs int) (*cdc.Snapshot, error) {
 	if s.IsOnce {
 		jobs = 1
@@ -53,7 +54,8 @@ func (s *source) openSnapshot(ctx context.Context, snapshot *cdc.Snapshot, names
 	return err
 }
 
-var errLocked error = fault.Errorf(fault.Unavailable, "the copy cannot begin, because of DDL, or because a long transaction is writing to a table without a primary key").
+var errLocked error = fault.Errorf(fault.Unavailable,
+	"the copy cannot begin, because of DDL, or because a long transaction is writing to a table without a primary key").
 	WithHint("add a primary key; or find the transaction: SELECT * FROM information_schema.INNODB_TRX; XA RECOVER")
 
 func (s *source) beginLocked(ctx context.Context, snapshot *cdc.Snapshot, names []string) error {
@@ -75,7 +77,9 @@ func (s *source) beginLocked(ctx context.Context, snapshot *cdc.Snapshot, names 
 		keyless := slices.DeleteFunc(now, func(r *relation) bool { return len(r.Key) > 0 })
 		locked := keyless[:min(len(keyless), maxLocked)]
 		all = slices.DeleteFunc(all, func(r *relation) bool {
-			return slices.ContainsFunc(keyless[len(locked):], func(later *relation) bool { return later.quoted() == r.quoted() })
+			return slices.ContainsFunc(keyless[len(locked):], func(later *relation) bool {
+				return later.quoted() == r.quoted()
+			})
 		})
 		err = held.blockWriters(ctx, locked)
 	}
@@ -97,7 +101,8 @@ func (s *source) begin(ctx context.Context, snapshot *cdc.Snapshot) (err error) 
 		snapshot.Start, err = s.executed(ctx)
 	}
 	for i := 0; i < len(snapshot.Readers) && err == nil; i++ {
-		err = snapshot.Readers[i].(*reader).conn.exec(ctx, "SET lock_wait_timeout = 3600", "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY", "SAVEPOINT unlocked")
+		err = snapshot.Readers[i].(*reader).conn.exec(ctx, "SET lock_wait_timeout = 3600",
+			"START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY", "SAVEPOINT unlocked")
 	}
 	if !s.IsOnce && err == nil {
 		snapshot.Position, err = s.visible(ctx)

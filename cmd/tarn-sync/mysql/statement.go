@@ -68,18 +68,24 @@ func readStatement(body []byte) (s statement, _ error) {
 }
 
 // blank matches spaces and comments, and the marks around the code in a versioned comment.
-const blank = `(?:[\s\v]|/\*!\d*|\*/|/\*(?:[^!*][^*]*)?\*+(?:[^/*][^*]*\*+)*/|--(?:[\x00-\x09\x0b-\x20\x7f][^\n]*)?\n|#[^\n]*\n)*`
+const blank = `(?:[\s\v]|/\*!\d*|\*/|/\*(?:[^!*][^*]*)?\*+(?:[^/*][^*]*\*+)*/|--(?:[\x00-\x09\x0b-\x20\x7f][^\n]*)?\n` +
+	`|#[^\n]*\n)*`
 
 var (
 	// changesTable matches the DDL that can change an existing table. The parser does not know all other statements.
-	changesTable = regexp.MustCompile(`(?i)^` + blank + `(?:TRUNCATE|(?:ALTER|RENAME|DROP)` + blank + `(?:TABLES?|DATABASE|SCHEMA|INDEX))\b`)
+	changesTable = regexp.MustCompile(
+		`(?i)^` + blank + `(?:TRUNCATE|(?:ALTER|RENAME|DROP)` + blank + `(?:TABLES?|DATABASE|SCHEMA|INDEX))\b`,
+	)
 
-	// isHarmless matches the other statements inside transactions that change no user's table: the first half of CREATE TABLE … SELECT,
-	// temporary tables, and the heartbeats of hosted servers.
-	isHarmless = regexp.MustCompile(`(?i)^` + blank + `(?:CREATE\b|DROP\b|(?:INSERT INTO|REPLACE INTO|DELETE FROM) mysql\.)`)
+	// isHarmless matches the other statements inside transactions that change no user's table: the first half of CREATE
+	// TABLE … SELECT, temporary tables, and the heartbeats of hosted servers.
+	isHarmless = regexp.MustCompile(
+		`(?i)^` + blank + `(?:CREATE\b|DROP\b|(?:INSERT INTO|REPLACE INTO|DELETE FROM) mysql\.)`,
+	)
 )
 
-// defaultExpression matches a default that the server clips to its column's range outside strict mode. The parser drops its parentheses.
+// defaultExpression matches a default that the server clips to its column's range outside strict mode. The parser drops
+// its parentheses.
 var defaultExpression = regexp.MustCompile(`(?i)\bDEFAULT` + blank + `\(`)
 
 // introducer matches a literal with its own character set.
@@ -103,12 +109,14 @@ func (l *log) query(ctx context.Context, e event) error {
 	switch {
 	case changesTable.MatchString(s.text):
 		mayBeTemporary := e.Flags&replication.LOG_EVENT_THREAD_SPECIFIC_F != 0
-		s.isAmbiguous = mayBeTemporary || l.hasConvertedLiterals(s) || (!s.mode.HasStrictMode() && defaultExpression.MatchString(s.text))
+		s.isAmbiguous = mayBeTemporary || l.hasConvertedLiterals(s) ||
+			(!s.mode.HasStrictMode() && defaultExpression.MatchString(s.text))
 		var text []byte
 		charset := cmp.Or(l.charsets.byCollation[s.collation], binaryCharset)
 		text, err = l.charsets.appendUTF8(ctx, nil, []byte(s.text), charset)
 		if err == nil {
-			s.isAmbiguous = s.isAmbiguous || (hasUnassignedCodes(charset) && isLossy(charset, countQuestionMarks([]byte(s.text)), text))
+			s.isAmbiguous = s.isAmbiguous ||
+				(hasUnassignedCodes(charset) && isLossy(charset, countQuestionMarks([]byte(s.text)), text))
 			s.text = string(text)
 			err = l.define(s)
 		}
@@ -123,7 +131,8 @@ func (l *log) query(ctx context.Context, e event) error {
 
 // loggedAsStatement concerns all tables, because a statement can reach any table through views, triggers and functions.
 func (l *log) loggedAsStatement(what string) error {
-	return l.recopyAny(func(*followed) bool { return true }, "a session has logged %s without binlog_format = ROW, in the transaction %s", what, l.open.gtid)
+	return l.recopyAny(func(*followed) bool { return true },
+		"a session has logged %s without binlog_format = ROW, in the transaction %s", what, l.open.gtid)
 }
 
 func (s statement) parse() (node ast.StmtNode, err error) {
@@ -147,7 +156,8 @@ func (s statement) mentions(name string) bool {
 func (l *log) define(s statement) error {
 	node, err := s.parse()
 	_, isDrop := node.(*ast.DropTableStmt)
-	if err != nil || (s.isAmbiguous && !isDrop) || strings.Contains(s.text, "/*T!") { // only the parser runs such a comment
+	if err != nil || (s.isAmbiguous && !isDrop) || strings.Contains(s.text, "/*T!") {
+		// only the parser runs such a comment
 		return l.recopyAny(func(t *followed) bool {
 			return (strings.EqualFold(t.Schema, s.schema) || s.mentions(t.Schema)) && s.mentions(t.Name)
 		}, "this statement cannot be followed: %.100s", s.text)
@@ -162,7 +172,8 @@ func (l *log) define(s statement) error {
 	case *ast.DropTableStmt:
 		return l.recopyNamed(s, "it was dropped", n.Tables...)
 	case *ast.DropDatabaseStmt:
-		return l.recopyAny(func(t *followed) bool { return l.key(t.Schema, "") == l.key(n.Name.O, "") }, "its database was dropped")
+		return l.recopyAny(func(t *followed) bool { return l.key(t.Schema, "") == l.key(n.Name.O, "") },
+			"its database was dropped")
 	case *ast.DropIndexStmt:
 		if strings.EqualFold(n.IndexName, "PRIMARY") {
 			return l.recopyNamed(s, errKey.Error(), n.Table)

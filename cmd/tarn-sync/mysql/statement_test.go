@@ -16,7 +16,10 @@ func effect(text string) string {
 		{"", "", "a", "varchar", "varchar(5)", "5", "-1", "latin1", "latin1_bin", "YES", "", ""},
 		{"", "", "e", "enum", "enum('it''s','b')", "4", "-1", "utf8mb4", "utf8mb4_bin", "YES", "", ""},
 	}, [][]string{{"", "", "id"}})
-	l := &log{byName: map[[2]string]*followed{}, open: &transaction{gtid: parsePosition("3e11fa47-71ca-11e1-9e33-c80aa9429562:1")}}
+	l := &log{
+		byName: map[[2]string]*followed{},
+		open:   &transaction{gtid: parsePosition("3e11fa47-71ca-11e1-9e33-c80aa9429562:1")},
+	}
 	l.add(cdc.Followed{Table: r.table()})
 	switch {
 	case !changesTable.MatchString(text):
@@ -50,12 +53,13 @@ var effects = map[string]string{
 	"ALTER TABLE u ADD p point":                  "",
 	"ALTER TABLE t ADD INDEX (a), ENGINE InnoDB": "",
 
-	"ALTER TABLE t DROP a, ADD a int FIRST":                                            "4:a 1:id 3:e",
-	"ALTER TABLE t RENAME COLUMN a TO e, RENAME COLUMN e TO a, ADD c int AFTER e":      "1:id 2:e 4:c 3:a",
-	"ALTER TABLE t MODIFY a varchar(5) FIRST, MODIFY e enum('it''s', 'b', 'c')":        "2:a 1:id 3:e",
-	"ALTER TABLE t ADD (c decimal(4,2) DEFAULT -1.5, d enum('x', 'y') NOT NULL)":       "1:id 2:a 3:e 4:c=-1.50 5:d=x",
-	"ALTER TABLE t ADD c binary(2) DEFAULT 'a', ADD d bool DEFAULT TRUE":               "1:id 2:a 3:e 4:c=0x6100 5:d=1",
-	"ALTER TABLE t ADD c time(2) DEFAULT '01:02:03', ADD d bit(3) DEFAULT b'101'":      "1:id 2:a 3:e 4:c=01:02:03.00 5:d=5",
+	"ALTER TABLE t DROP a, ADD a int FIRST":                                       "4:a 1:id 3:e",
+	"ALTER TABLE t RENAME COLUMN a TO e, RENAME COLUMN e TO a, ADD c int AFTER e": "1:id 2:e 4:c 3:a",
+	"ALTER TABLE t MODIFY a varchar(5) FIRST, MODIFY e enum('it''s', 'b', 'c')":   "2:a 1:id 3:e",
+	"ALTER TABLE t ADD (c decimal(4,2) DEFAULT -1.5, d enum('x', 'y') NOT NULL)":  "1:id 2:a 3:e 4:c=-1.50 5:d=x",
+	"ALTER TABLE t ADD c binary(2) DEFAULT 'a', ADD d bool DEFAULT TRUE":          "1:id 2:a 3:e 4:c=0x6100 5:d=1",
+	"ALTER TABLE t ADD c time(2) DEFAULT '01:02:03', ADD d bit(3) DEFAULT b'101'": "1:id 2:a 3:e " +
+		"4:c=01:02:03.00 5:d=5",
 	"ALTER TABLE t ADD c text NOT NULL, ADD d timestamp NULL, ADD f float DEFAULT 0.1": "1:id 2:a 3:e 4:c= 5:d 6:f=0.1",
 
 	"ALTER TABLE t ADD c int DEFAULT 1.5":                              "recopy",

@@ -124,12 +124,14 @@ func (s *stream) parse(data []byte) (e event, _ error) {
 	switch e.EventType {
 	case replication.FORMAT_DESCRIPTION_EVENT:
 		s.hasChecksum = data[end-1] == byte(replication.BINLOG_CHECKSUM_ALG_CRC32)
-	case replication.ROTATE_EVENT, replication.HEARTBEAT_EVENT, replication.HEARTBEAT_LOG_EVENT_V2: // they may come before their file's format
+	case replication.ROTATE_EVENT, replication.HEARTBEAT_EVENT, replication.HEARTBEAT_LOG_EVENT_V2:
+		// they may come before their file's format
 	default:
 		if !s.hasChecksum {
 			break
 		}
-		if end < replication.EventHeaderSize || crc32.ChecksumIEEE(data[:end]) != binary.LittleEndian.Uint32(data[end:]) {
+		if end < replication.EventHeaderSize ||
+			crc32.ChecksumIEEE(data[:end]) != binary.LittleEndian.Uint32(data[end:]) {
 			return e, errMalformed
 		}
 		e.body = data[replication.EventHeaderSize:end]

@@ -79,7 +79,8 @@ func (l *log) resolve(xid string, commits bool) error {
 		l.include(t)
 		held = t.held
 	} else if commits {
-		err := l.recopyAny(func(*followed) bool { return true }, "an XA transaction was prepared before the replication began")
+		err := l.recopyAny(func(*followed) bool { return true },
+			"an XA transaction was prepared before the replication began")
 		if err != nil {
 			return err
 		}
@@ -98,7 +99,8 @@ func (l *log) replay(events []event) {
 	l.replayed = append(events, event{EventHeader: replication.EventHeader{EventType: replication.XID_EVENT}})
 }
 
-// control handles the statements that the server writes for transactions, and reports whether the text is such a statement.
+// control handles the statements that the server writes for transactions, and reports whether the text is such a
+// statement.
 func (l *log) control(text string) (bool, error) {
 	command, xid, _ := strings.Cut(strings.TrimPrefix(text, "XA "), " ")
 	switch isXA := strings.HasPrefix(text, "XA "); {
@@ -111,7 +113,8 @@ func (l *log) control(text string) (bool, error) {
 		return true, l.resolve(xid, command == "COMMIT")
 	case command == "ROLLBACK": // only logged if the server cannot remove the rows from the log
 		err := l.recopyAny(func(t *followed) bool { return slices.Contains(l.open.changed, t) },
-			"the log has rows that were rolled back, in a transaction that also changed a temporary or nontransactional table")
+			"the log has rows that were rolled back, in a transaction that also changed a temporary or "+
+				"nontransactional table")
 		if err == nil && text == "ROLLBACK" {
 			l.commit()
 		}

@@ -37,8 +37,9 @@ const binaryCharset = "binary"
 
 // dataType is the type of a column.
 type dataType struct {
-	Kind       kind     `json:"kind"`
-	Size       int64    `json:"size,omitempty"`  // bytes of an integer or a text, digits of a decimal, characters of a string, bits
+	Kind kind `json:"kind"`
+	// bytes of an integer or a text, digits of a decimal, characters of a string, bits
+	Size       int64    `json:"size,omitempty"`
 	Scale      int      `json:"scale,omitempty"` // digits after the point
 	IsUnsigned bool     `json:"unsigned,omitempty"`
 	Charset    string   `json:"charset,omitempty"`
@@ -47,16 +48,28 @@ type dataType struct {
 
 // namedTypes has the types whose names are not kinds.
 var namedTypes = map[string]dataType{
-	"tinyint": {Kind: kindInteger, Size: 1}, "smallint": {Kind: kindInteger, Size: 2}, "mediumint": {Kind: kindInteger, Size: 3},
-	"int": {Kind: kindInteger, Size: 4}, "bigint": {Kind: kindInteger, Size: 8},
-	"tinytext": {Kind: kindText, Size: 1<<8 - 1}, "text": {Kind: kindText, Size: 1<<16 - 1},
-	"mediumtext": {Kind: kindText, Size: 1<<24 - 1}, "longtext": {Kind: kindText, Size: 1<<32 - 1},
-	"binary": {Kind: kindChar, Charset: binaryCharset}, "varbinary": {Kind: kindVarchar, Charset: binaryCharset},
-	"point": {Kind: kindGeometry}, "linestring": {Kind: kindGeometry}, "polygon": {Kind: kindGeometry}, "geomcollection": {Kind: kindGeometry},
-	"multipoint": {Kind: kindGeometry}, "multilinestring": {Kind: kindGeometry}, "multipolygon": {Kind: kindGeometry},
+	"tinyint":         {Kind: kindInteger, Size: 1},
+	"smallint":        {Kind: kindInteger, Size: 2},
+	"mediumint":       {Kind: kindInteger, Size: 3},
+	"int":             {Kind: kindInteger, Size: 4},
+	"bigint":          {Kind: kindInteger, Size: 8},
+	"tinytext":        {Kind: kindText, Size: 1<<8 - 1},
+	"text":            {Kind: kindText, Size: 1<<16 - 1},
+	"mediumtext":      {Kind: kindText, Size: 1<<24 - 1},
+	"longtext":        {Kind: kindText, Size: 1<<32 - 1},
+	"binary":          {Kind: kindChar, Charset: binaryCharset},
+	"varbinary":       {Kind: kindVarchar, Charset: binaryCharset},
+	"point":           {Kind: kindGeometry},
+	"linestring":      {Kind: kindGeometry},
+	"polygon":         {Kind: kindGeometry},
+	"geomcollection":  {Kind: kindGeometry},
+	"multipoint":      {Kind: kindGeometry},
+	"multilinestring": {Kind: kindGeometry},
+	"multipolygon":    {Kind: kindGeometry},
 }
 
-// newType takes a type's name, the numbers in its parentheses or -1, and the character set for the case that it is a type of text.
+// newType takes a type's name, the numbers in its parentheses or -1, and the character set for the case that it is a
+// type of text.
 func newType(name string, size int64, scale int, isUnsigned bool, charset string) dataType {
 	if prefix, isBlob := strings.CutSuffix(name, "blob"); isBlob {
 		name = prefix + "text"
@@ -174,7 +187,8 @@ func (t dataType) keepsValuesAs(next dataType) bool {
 	return t.is(kindTime, kindDatetime, kindTimestamp) && t.Kind == next.Kind && t.Scale <= next.Scale
 }
 
-// selected returns the expression that reads a column for a copy, and a function from its text to the cell, or nil if these are the same.
+// selected returns the expression that reads a column for a copy, and a function from its text to the cell, or nil if
+// these are the same.
 func (t dataType) selected(column string) (expression string, convert func(to, text []byte) ([]byte, error)) {
 	switch {
 	case t.isBinary():

@@ -30,7 +30,8 @@ func parseURL(text string) (*address, error) {
 	const form = "mysql://USER@HOST:PORT/DATABASE?ssl-mode=VERIFY_IDENTITY, with special characters percent-encoded"
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || u.User.Username() == "" { // the error may have the password
-		return nil, fault.Errorf(fault.InvalidArgument, "the source is not a valid URL with a user and a host").WithHint(form)
+		return nil, fault.Errorf(fault.InvalidArgument, "the source is not a valid URL with a user and a host").
+			WithHint(form)
 	}
 	password, _ := u.User.Password()
 	a := &address{
@@ -82,10 +83,13 @@ func (a *address) configureTLS(host string, values url.Values) (err error) {
 	case "", "PREFERRED":
 		a.isTLSOptional = true
 	case "VERIFY_CA":
-		config.VerifyConnection = func(state tls.ConnectionState) error { return verifyChain(state.PeerCertificates, config.RootCAs) }
+		config.VerifyConnection = func(state tls.ConnectionState) error {
+			return verifyChain(state.PeerCertificates, config.RootCAs)
+		}
 	case "REQUIRED", "VERIFY_IDENTITY":
 	default:
-		return fmt.Errorf("ssl-mode is %q, but must be DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY", mode)
+		return fmt.Errorf("ssl-mode is %q, but must be DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY",
+			mode)
 	}
 	a.tls = config
 	return nil

@@ -89,8 +89,8 @@ func appendDigits(to []byte, v uint64, width int) []byte {
 	return append(to, digits...)
 }
 
-// appendDecimal reads groups of nine digits, with a shorter group at each end. The first bit is set for a positive number; all bits of a
-// negative number are inverted.
+// appendDecimal reads groups of nine digits, with a shorter group at each end. The first bit is set for a positive
+// number; all bits of a negative number are inverted.
 func appendDecimal(to []byte, c *cursor, precision, scale int) []byte {
 	if len(c.data) == 0 || precision < max(scale, 1) {
 		c.isInvalid = true

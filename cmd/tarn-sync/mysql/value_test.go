@@ -61,7 +61,8 @@ func FuzzValues(f *testing.F) {
 		data, _ := hex.DecodeString(v.data)
 		f.Add(uint8(i), data)
 	}
-	f.Add(uint8(len(values)-1), []byte{11, jsonSmallArray, 2, 0, 10, 0, jsonSmallArray, 0, 0, jsonSmallArray, 0, 0}) // an array that contains itself twice
+	// an array that contains itself twice
+	f.Add(uint8(len(values)-1), []byte{11, jsonSmallArray, 2, 0, 10, 0, jsonSmallArray, 0, 0, jsonSmallArray, 0, 0})
 	f.Fuzz(func(t *testing.T, i uint8, data []byte) {
 		v := values[int(i)%len(values)]
 		if text, _ := decodeValue(t, v.typ, v.meta, data); len(text) > 400*len(data) {
@@ -77,7 +78,8 @@ func FuzzFloat(f *testing.F) {
 	f.Fuzz(func(t *testing.T, v float64) {
 		text := string(appendFloat(nil, v, 64))
 		got, err := strconv.ParseFloat(text, 64)
-		if !math.IsNaN(v) && !math.IsInf(v, 0) && (err != nil || math.Float64bits(got) != math.Float64bits(v) || strings.Contains(text, "+")) {
+		if !math.IsNaN(v) && !math.IsInf(v, 0) &&
+			(err != nil || math.Float64bits(got) != math.Float64bits(v) || strings.Contains(text, "+")) {
 			t.Errorf("%g has the text %s", v, text)
 		}
 	})

@@ -13,17 +13,18 @@ import (
 
 // relation is a table in PostgreSQL's catalog. Its JSON is cdc.Table.Detail.
 type relation struct {
-	OID           uint32      `json:"oid"`
-	Schema        string      `json:"schema"`
-	Name          string      `json:"name"`
-	IsPartitioned bool        `json:"partitioned,omitempty"`
-	File          uint32      `json:"file"`       // relfilenode, which a rewrite and TRUNCATE change
-	Attributes    int         `json:"attributes"` // relnatts, which counts dropped columns, too
-	Identity      string      `json:"identity"`   // relreplident
-	Published     string      `json:"published"`  // changes if the publication may have omitted changes; "": not published
-	Key           []int       `json:"key"`        // of the replica identity index, or the primary key unless it is deferrable
-	Columns       []attribute `json:"columns"`    // without the generated columns that the log omits
-	Partitions    []partition `json:"partitions,omitempty"`
+	OID           uint32 `json:"oid"`
+	Schema        string `json:"schema"`
+	Name          string `json:"name"`
+	IsPartitioned bool   `json:"partitioned,omitempty"`
+	File          uint32 `json:"file"`       // relfilenode, which a rewrite and TRUNCATE change
+	Attributes    int    `json:"attributes"` // relnatts, which counts dropped columns, too
+	Identity      string `json:"identity"`   // relreplident
+	// changes if the publication may have omitted changes; "": not published
+	Published  string      `json:"published"`
+	Key        []int       `json:"key"`     // of the replica identity index, or the primary key unless it is deferrable
+	Columns    []attribute `json:"columns"` // without the generated columns that the log omits
+	Partitions []partition `json:"partitions,omitempty"`
 
 	facts     facts
 	generated []attribute // omitted from Columns
@@ -90,7 +91,13 @@ func (r *relation) fullName() string { return r.Schema + "." + r.Name }
 func (r *relation) quoted() string { return pgx.Identifier{r.Schema, r.Name}.Sanitize() }
 
 func (r *relation) table(isOnce bool) cdc.Table {
-	t := cdc.Table{Name: r.fullName(), ID: fmt.Sprint(r.OID), Key: r.Key, Rows: r.facts.Rows, Findings: r.findings(isOnce)}
+	t := cdc.Table{
+		Name:     r.fullName(),
+		ID:       fmt.Sprint(r.OID),
+		Key:      r.Key,
+		Rows:     r.facts.Rows,
+		Findings: r.findings(isOnce),
+	}
 	t.Detail, _ = json.Marshal(r) // it has no invalid values
 	for _, a := range r.Columns {
 		c := cdc.Column{ID: a.Number, Name: a.Name, SourceType: a.TypeName, Type: a.lakeType()}

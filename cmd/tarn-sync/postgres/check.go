@@ -64,12 +64,18 @@ func (s *source) Check(ctx context.Context, jobs int) (findings []cdc.Finding, _
 func (r *relation) findings(isOnce bool) (all []cdc.Finding) {
 	reject := func(fails bool, message, hint string) {
 		if fails {
-			all = append(all, cdc.Finding{IsError: true, Message: r.fullName() + " " + message, Hint: hint + "; or --exclude-tables " + r.fullName()})
+			all = append(all, cdc.Finding{
+				IsError: true,
+				Message: r.fullName() + " " + message,
+				Hint:    hint + "; or --exclude-tables " + r.fullName(),
+			})
 		}
 	}
 	f := r.facts
 	name := r.quoted()
-	reject(!f.Readable, "cannot be read by "+f.User, fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s; GRANT SELECT ON %s TO %[2]s", pgx.Identifier{r.Schema}.Sanitize(), f.User, name))
+	reject(!f.Readable, "cannot be read by "+f.User, fmt.Sprintf(
+		"GRANT USAGE ON SCHEMA %s TO %s; GRANT SELECT ON %s TO %[2]s",
+		pgx.Identifier{r.Schema}.Sanitize(), f.User, name))
 	reject(f.Filtered, "has row-level security, which would hide rows from the copy", "ALTER ROLE "+f.User+" BYPASSRLS")
 	if isOnce {
 		return all
@@ -80,27 +86,34 @@ func (r *relation) findings(isOnce bool) (all []cdc.Finding) {
 	isFull := r.Identity == identityFull
 	reject(!f.Owned, "can only be published by its owner", "GRANT "+f.Owner+" TO "+f.User)
 	reject(!f.Logged, "is unlogged", "ALTER TABLE "+name+" SET LOGGED")
-	reject(r.Identity == identityNothing, "has REPLICA IDENTITY NOTHING"+harm, "ALTER TABLE "+name+" REPLICA IDENTITY DEFAULT")
+	reject(r.Identity == identityNothing, "has REPLICA IDENTITY NOTHING"+harm,
+		"ALTER TABLE "+name+" REPLICA IDENTITY DEFAULT")
 	reject(!isFull && r.Key == nil && f.Deferrable, "has a deferrable primary key"+harm, full)
 	reject(!isFull && r.Key == nil && !f.Deferrable, "has no primary key"+harm, "add a primary key, or "+full)
 	for _, p := range r.Partitions {
-		hasIdentity := p.File == 0 || p.Identity == identityFull || (p.Identity == "d" && r.Identity != "i" && r.Key != nil)
-		reject(!hasIdentity, "has the partition "+p.Name+" without a matching replica identity"+harm, "ALTER TABLE "+p.Name+" REPLICA IDENTITY FULL")
+		hasIdentity := p.File == 0 || p.Identity == identityFull ||
+			(p.Identity == "d" && r.Identity != "i" && r.Key != nil)
+		reject(!hasIdentity, "has the partition "+p.Name+" without a matching replica identity"+harm,
+			"ALTER TABLE "+p.Name+" REPLICA IDENTITY FULL")
 		reject(!p.IsLogged, "has the unlogged or foreign partition "+p.Name, "ALTER TABLE "+p.Name+" SET LOGGED")
 		isFull = isFull || p.Identity == identityFull
 	}
 	if r.IsPartitioned && r.Key == nil {
 		all = append(all, cdc.Finding{
-			Message: r.fullName() + " has no key, and a new partition does not inherit REPLICA IDENTITY FULL, so its UPDATE and DELETE statements would fail",
-			Hint:    "add a primary key, or set REPLICA IDENTITY FULL in the transaction that creates a partition",
+			Message: r.fullName() + " has no key, and a new partition does not inherit REPLICA IDENTITY FULL, " +
+				"so its UPDATE and DELETE statements would fail",
+			Hint: "add a primary key, or set REPLICA IDENTITY FULL in the transaction that creates a partition",
 		})
 	}
 	for _, a := range r.generated {
 		isIdentity := slices.Contains(r.Key, a.Number) || (isFull && r.version >= publishesGenerated)
-		reject(isIdentity, fmt.Sprintf("has the generated column %q in its replica identity, but the log omits that column", a.Name), "use a key without generated columns")
+		reject(isIdentity,
+			fmt.Sprintf("has the generated column %q in its replica identity, but the log omits that column", a.Name),
+			"use a key without generated columns")
 		all = append(all, cdc.Finding{
-			Message: fmt.Sprintf("the generated column %q of %s is omitted, because the log has only stored generated columns, from PostgreSQL 18 on", a.Name, r.fullName()),
-			Hint:    "compute it in a view",
+			Message: fmt.Sprintf("the generated column %q of %s is omitted, "+
+				"because the log has only stored generated columns, from PostgreSQL 18 on", a.Name, r.fullName()),
+			Hint: "compute it in a view",
 		})
 	}
 	return all

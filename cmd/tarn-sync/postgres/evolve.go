@@ -11,11 +11,12 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// The log has no DDL. It describes a table only by names and types, and only before a changed row. So the catalog is compared with the
-// definition that the lake has. The catalog is ahead of the log: a difference is followed once the log reaches it, if the rows in between
-// can be assigned to columns without doubt.
+// The log has no DDL. It describes a table only by names and types, and only before a changed row. So the catalog is
+// compared with the definition that the lake has. The catalog is ahead of the log: a difference is followed once the
+// log reaches it, if the rows in between can be assigned to columns without doubt.
 
-// checkFollowable returns why the changes from one definition to a later definition need a new copy, or nil. now is nil for a missing table.
+// checkFollowable returns why the changes from one definition to a later definition need a new copy, or nil. now is nil
+// for a missing table.
 func checkFollowable(old, now *relation) error {
 	switch {
 	case now == nil:
@@ -65,7 +66,9 @@ func (r *relation) index(number int) int {
 
 // partition returns the partition with an OID, or nil.
 func (r *relation) partition(oid uint32) *partition {
-	if i, found := slices.BinarySearchFunc(r.Partitions, oid, func(p partition, oid uint32) int { return cmp.Compare(p.OID, oid) }); found {
+	if i, found := slices.BinarySearchFunc(r.Partitions, oid, func(p partition, oid uint32) int {
+		return cmp.Compare(p.OID, oid)
+	}); found {
 		return &r.Partitions[i]
 	}
 	return nil
@@ -85,7 +88,8 @@ func (a attribute) keepsValuesAs(b attribute) bool {
 			return false
 		}
 	}
-	return (a.Base == b.Base || (isText(a.Base) && isText(b.Base))) && a.Dimensions == b.Dimensions && a.Fields == b.Fields
+	return (a.Base == b.Base || (isText(a.Base) && isText(b.Base))) && a.Dimensions == b.Dimensions &&
+		a.Fields == b.Fields
 }
 
 // hasLabel reports whether an enum column has the labels in a cell.
@@ -111,8 +115,8 @@ func (r *relation) isDescribedBy(m *pglogrepl.RelationMessage) bool {
 	})
 }
 
-// between returns the definition for rows with n columns, on the followable way from old to now, or nil if it is in doubt. Renamed and
-// widened columns keep their places, so they may be followed early.
+// between returns the definition for rows with n columns, on the followable way from old to now, or nil if it is in
+// doubt. Renamed and widened columns keep their places, so they may be followed early.
 func between(old, now *relation, n int) *relation {
 	switch {
 	case n == len(now.Columns):

@@ -52,13 +52,16 @@ func (s *source) checkSlot(ctx context.Context, from pglogrepl.LSN) error {
 		FROM pg_replication_slots WHERE slot_name = $1`, s.Name).Scan(&status, &confirmed, &end)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
-		return cdc.LogLost("the replication slot %s no longer exists: it was dropped, or the server has failed over", s.Name)
+		return cdc.LogLost("the replication slot %s no longer exists: it was dropped, or the server has failed over",
+			s.Name)
 	case err != nil:
 		return err
 	case status == "lost":
-		return cdc.LogLost("the replication slot %s has lost its WAL, probably because of max_slot_wal_keep_size", s.Name)
+		return cdc.LogLost("the replication slot %s has lost its WAL, probably because of max_slot_wal_keep_size",
+			s.Name)
 	case parseLSN(confirmed) > from:
-		return cdc.LogLost("the replication slot %s is at %s, ahead of the lake at %s: the lake was restored, or another client has read the slot", s.Name, confirmed, from)
+		return cdc.LogLost("the replication slot %s is at %s, ahead of the lake at %s: "+
+			"the lake was restored, or another client has read the slot", s.Name, confirmed, from)
 	case parseLSN(end) < from:
 		return cdc.LogLost("the WAL ends at %s, before the lake's position %s: the source was restored", end, from)
 	}
@@ -73,7 +76,8 @@ func (l *log) Next(ctx context.Context) (cdc.Event, error) {
 	for len(l.queue) == 0 {
 		data, end, err := l.receive(ctx)
 		switch {
-		case slices.Contains([]string{undefinedObject, untranslatableCharacter, invalidByteSequence}, stateOf(err)): // each retry would fail here
+		case slices.Contains([]string{undefinedObject, untranslatableCharacter, invalidByteSequence}, stateOf(err)):
+			// each retry would fail here
 			err = cdc.LogLost("PostgreSQL cannot decode its log after %s: %v", l.position, err)
 		case err != nil:
 		case data != nil:

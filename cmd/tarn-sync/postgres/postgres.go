@@ -1,5 +1,6 @@
-// Package postgres is the cdc.Source for PostgreSQL 14 and later. It reads the log with logical replication (pgoutput, protocol 1), and
-// creates one publication and one replication slot. Cells are PostgreSQL's text, under fixed session settings.
+// Package postgres is the cdc.Source for PostgreSQL 14 and later. It reads the log with logical replication (pgoutput,
+// protocol 1), and creates one publication and one replication slot. Cells are PostgreSQL's text, under fixed session
+// settings.
 package postgres
 
 import (
@@ -20,10 +21,21 @@ import (
 
 // settings make the text of a value the same in the copy and in the log, whatever the role and the database set.
 var settings = map[string]string{
-	"client_encoding": "UTF8", "DateStyle": "ISO", "IntervalStyle": "postgres", "TimeZone": "UTC", "extra_float_digits": "3", "bytea_output": "hex",
-	"lc_monetary": "C", "search_path": "pg_catalog", "standard_conforming_strings": "on", "jit": "off",
-	"row_security":      "off", // an error instead of missing rows
-	"statement_timeout": "0", "idle_in_transaction_session_timeout": "0", "idle_session_timeout": "0", "default_transaction_read_only": "off",
+	"client_encoding":                     "UTF8",
+	"DateStyle":                           "ISO",
+	"IntervalStyle":                       "postgres",
+	"TimeZone":                            "UTC",
+	"extra_float_digits":                  "3",
+	"bytea_output":                        "hex",
+	"lc_monetary":                         "C",
+	"search_path":                         "pg_catalog",
+	"standard_conforming_strings":         "on",
+	"jit":                                 "off",
+	"row_security":                        "off", // an error instead of missing rows
+	"statement_timeout":                   "0",
+	"idle_in_transaction_session_timeout": "0",
+	"idle_session_timeout":                "0",
+	"default_transaction_read_only":       "off",
 }
 
 type source struct {
@@ -35,12 +47,13 @@ type source struct {
 	encoding string
 }
 
-// Connect returns the source at a URL such as postgres://ana@db1/shop?sslmode=verify-full. It honors libpq's environment variables and
-// password file.
+// Connect returns the source at a URL such as postgres://ana@db1/shop?sslmode=verify-full. It honors libpq's
+// environment variables and password file.
 func Connect(ctx context.Context, o cdc.Options) (cdc.Source, error) {
 	config, err := pgxpool.ParseConfig(o.URL)
 	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("percent-encode special characters in the password")
+		return nil, fault.Errorf(fault.InvalidArgument, "%w", err).
+			WithHint("percent-encode special characters in the password")
 	}
 	config.MaxConns = 3
 	c := config.ConnConfig
@@ -86,7 +99,8 @@ func disconnect(conn *pgconn.PgConn) {
 }
 
 func (s *source) Identity(ctx context.Context) (identity string, _ error) {
-	err := s.pool.QueryRow(ctx, `SELECT format('postgres %s %s', system_identifier, d.oid) FROM pg_control_system(), pg_database d WHERE datname = current_database()`).Scan(&identity)
+	err := s.pool.QueryRow(ctx, `SELECT format('postgres %s %s', system_identifier, d.oid) FROM pg_control_system(), `+
+		`pg_database d WHERE datname = current_database()`).Scan(&identity)
 	return identity, classify(err)
 }
 
@@ -132,9 +146,12 @@ func classify(err error) error {
 	case state == invalidCatalogName:
 		code = fault.InvalidArgument
 	}
-	if _, isConnect := errors.AsType[*pgconn.ConnectError](err); isConnect { // it has a line for each attempt, with and without TLS
+	if _, isConnect := errors.AsType[*pgconn.ConnectError](err); isConnect {
+		// it has a line for each attempt, with and without TLS
 		text := err.Error()
-		return fault.Errorf(code, "cannot connect to PostgreSQL: %s", strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:])).WithHint("check the URL and the server")
+		return fault.Errorf(code, "cannot connect to PostgreSQL: %s",
+			strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:])).
+			WithHint("check the URL and the server")
 	}
 	return fault.Errorf(code, "PostgreSQL: %w", err)
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // slotRetries waits for the server to notice that the previous user of the slot has ended.
-var slotRetries = retry.Policy{Timeout: 15 * time.Second, Delay: 20 * time.Millisecond, MaxDelay: 500 * time.Millisecond}
+var slotRetries = retry.Policy{
+	Timeout:  15 * time.Second,
+	Delay:    20 * time.Millisecond,
+	MaxDelay: 500 * time.Millisecond,
+}
 
 func (s *source) Reset(ctx context.Context, keep bool) (position string, _ error) {
 	err := slotRetries.Do(ctx, func() (bool, error) {
-		_, err := s.pool.Exec(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1", s.Name)
+		_, err := s.pool.Exec(ctx,
+			"SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1", s.Name)
 		return stateOf(err) == objectInUse, err
 	})
 	if err == nil {
@@ -30,9 +35,11 @@ func (s *source) Reset(ctx context.Context, keep bool) (position string, _ error
 	if s.version >= publishesGenerated {
 		options += ", publish_generated_columns = stored"
 	}
-	err = s.define(ctx, "CREATE PUBLICATION "+s.Name+" WITH ("+options+")") // before the slot, which reads the catalog as of each change
+	// before the slot, which reads the catalog as of each change
+	err = s.define(ctx, "CREATE PUBLICATION "+s.Name+" WITH ("+options+")")
 	if err == nil {
-		err = s.pool.QueryRow(ctx, "SELECT lsn::text FROM pg_create_logical_replication_slot($1, 'pgoutput')", s.Name).Scan(&position)
+		err = s.pool.QueryRow(ctx, "SELECT lsn::text FROM pg_create_logical_replication_slot($1, 'pgoutput')", s.Name).
+			Scan(&position)
 	}
 	return position, classify(err)
 }
@@ -48,7 +55,8 @@ func (s *source) define(ctx context.Context, statement string) error {
 
 // Publish never publishes a table that it would harm. It removes row filters and column lists.
 func (s *source) Publish(ctx context.Context, names []string) error {
-	settings, err := s.texts(ctx, "SELECT (pubinsert AND pubupdate AND pubdelete AND pubtruncate AND pubviaroot)::text FROM pg_publication WHERE pubname = $1", s.Name)
+	settings, err := s.texts(ctx, "SELECT (pubinsert AND pubupdate AND pubdelete AND pubtruncate AND "+
+		"pubviaroot)::text FROM pg_publication WHERE pubname = $1", s.Name)
 	if err != nil {
 		return err
 	}
@@ -58,8 +66,10 @@ func (s *source) Publish(ctx context.Context, names []string) error {
 
 	const members = `FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid JOIN pg_class c ON c.oid = r.prrelid
 		JOIN pg_namespace n ON n.oid = c.relnamespace WHERE p.pubname = $1`
-	const isSurplus = `n.nspname || '.' || c.relname <> ALL ($2) OR coalesce(to_json(r) ->> 'prqual', to_json(r) ->> 'prattrs') IS NOT NULL`
-	surplus, err := s.texts(ctx, "SELECT c.oid::regclass::text "+members+" AND ("+isSurplus+")", s.Name, append([]string{}, names...))
+	const isSurplus = `n.nspname || '.' || c.relname <> ALL ($2) OR coalesce(to_json(r) ->> 'prqual', ` +
+		`to_json(r) ->> 'prattrs') IS NOT NULL`
+	surplus, err := s.texts(ctx, "SELECT c.oid::regclass::text "+members+" AND ("+isSurplus+")", s.Name,
+		append([]string{}, names...))
 	for i := 0; err == nil && i < len(surplus); i++ {
 		err = s.define(ctx, "ALTER PUBLICATION "+s.Name+" DROP TABLE ONLY "+surplus[i])
 	}
@@ -70,7 +80,11 @@ func (s *source) Publish(ctx context.Context, names []string) error {
 	if err != nil {
 		return err
 	}
-	missing, err := s.relations(ctx, s.pool, slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(published, name) })...)
+	missing, err := s.relations(
+		ctx,
+		s.pool,
+		slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(published, name) })...,
+	)
 	for i := 0; err == nil && i < len(missing); i++ {
 		if missing[i].table(false).Problem() == nil {
 			err = s.define(ctx, "ALTER PUBLICATION "+s.Name+" ADD TABLE ONLY "+missing[i].quoted())

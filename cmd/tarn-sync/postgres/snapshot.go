@@ -15,8 +15,8 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 )
 
-// Snapshot creates a temporary slot, because only a slot gives a snapshot together with its exact position. That waits for the
-// transactions that are writing.
+// Snapshot creates a temporary slot, because only a slot gives a snapshot together with its exact position. That waits
+// for the transactions that are writing.
 func (s *source) Snapshot(ctx context.Context, names []string, jobs int) (*cdc.Snapshot, error) {
 	snapshot := &cdc.Snapshot{}
 	exported := ""
@@ -26,8 +26,14 @@ func (s *source) Snapshot(ctx context.Context, names []string, jobs int) (*cdc.S
 			return nil, err
 		}
 		defer disconnect(conn) // only after all readers have imported the snapshot
-		options := pglogrepl.CreateReplicationSlotOptions{Temporary: true, Mode: pglogrepl.LogicalReplication, SnapshotAction: "EXPORT_SNAPSHOT"}
-		slot, err := pglogrepl.CreateReplicationSlot(ctx, conn, fmt.Sprintf("%s_%.8s", s.Name, strings.ToLower(rand.Text())), "pgoutput", options)
+		options := pglogrepl.CreateReplicationSlotOptions{
+			Temporary:      true,
+			Mode:           pglogrepl.LogicalReplication,
+			SnapshotAction: "EXPORT_SNAPSHOT",
+		}
+		slot, err := pglogrepl.CreateReplicationSlot(
+			ctx, conn, fmt.Sprintf("%s_%.8s", s.Name, strings.ToLower(rand.Text())), "pgoutput", options,
+		)
 		if err != nil {
 			return nil, classify(err)
 		}
@@ -42,7 +48,9 @@ func (s *source) Snapshot(ctx context.Context, names []string, jobs int) (*cdc.S
 }
 
 // openReaders imports an exported snapshot. Without one, the first reader exports its own.
-func (s *source) openReaders(ctx context.Context, snapshot *cdc.Snapshot, exported string, names []string, jobs int) error {
+func (s *source) openReaders(
+	ctx context.Context, snapshot *cdc.Snapshot, exported string, names []string, jobs int,
+) error {
 	for i := range jobs {
 		conn, err := pgx.ConnectConfig(ctx, s.config)
 		if err != nil {
@@ -83,7 +91,8 @@ func (r *reader) unlock(ctx context.Context) error {
 	return classify(err)
 }
 
-// Chunks returns ranges of pages, such as 0-8192; the last range ends with 0. In a partitioned table, a chunk has these pages of every partition.
+// Chunks returns ranges of pages, such as 0-8192; the last range ends with 0. In a partitioned table, a chunk has these
+// pages of every partition.
 func (r *reader) Chunks(ctx context.Context, t cdc.Table, size int64) (chunks []string, _ error) {
 	var totalBytes, pages int64
 	err := r.conn.QueryRow(ctx, `SELECT coalesce(sum(pg_relation_size(oid)), 0)::int8, coalesce(max(pg_relation_size(oid)), 0) / current_setting('block_size')::int
@@ -153,13 +162,15 @@ func selectChunk(t cdc.Table, r *relation, first, end uint32) string {
 	return query
 }
 
-// checkUnchanged rejects a table that was altered, truncated or rewritten after the snapshot, because a snapshot does not hide such changes.
+// checkUnchanged rejects a table that was altered, truncated or rewritten after the snapshot, because a snapshot does
+// not hide such changes.
 func (r *reader) checkUnchanged(ctx context.Context, old *relation) error {
 	all, err := r.relations(ctx, r.pool, old.fullName())
 	if err != nil {
 		return err
 	}
-	isSame := len(all) == 1 && all[0].OID == old.OID && all[0].File == old.File && reflect.DeepEqual(all[0].Columns, old.Columns) &&
+	isSame := len(all) == 1 && all[0].OID == old.OID && all[0].File == old.File &&
+		reflect.DeepEqual(all[0].Columns, old.Columns) &&
 		!slices.ContainsFunc(old.Partitions, func(p partition) bool { return !all[0].hasPartition(p) })
 	if !isSame {
 		return cdc.Recopy(old.fullName(), "it was altered or truncated during the copy")

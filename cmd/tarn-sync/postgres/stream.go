@@ -16,12 +16,13 @@ import (
 )
 
 const (
-	statusInterval = 200 * time.Millisecond // each status asks for the server's position, which is how a quiet log advances
-	silenceLimit   = 5 * time.Minute        // the server is silent while it decodes a large transaction of other tables
+	// each status asks for the server's position, which is how a quiet log advances
+	statusInterval = 200 * time.Millisecond
+	silenceLimit   = 5 * time.Minute // the server is silent while it decodes a large transaction of other tables
 )
 
-// stream is a replication connection. It reports its status from another goroutine, so that the server does not time out during a long
-// commit to the lake. Source: PostgreSQL manual, "Streaming Replication Protocol".
+// stream is a replication connection. It reports its status from another goroutine, so that the server does not time
+// out during a long commit to the lake. Source: PostgreSQL manual, "Streaming Replication Protocol".
 type stream struct {
 	conn     net.Conn
 	frontend *pgproto3.Frontend
@@ -37,7 +38,10 @@ func (s *source) openStream(ctx context.Context, from pglogrepl.LSN) (*stream, e
 	if err != nil {
 		return nil, err
 	}
-	options := pglogrepl.StartReplicationOptions{Mode: pglogrepl.LogicalReplication, PluginArgs: []string{"proto_version '1'", "publication_names '" + s.Name + "'"}}
+	options := pglogrepl.StartReplicationOptions{
+		Mode:       pglogrepl.LogicalReplication,
+		PluginArgs: []string{"proto_version '1'", "publication_names '" + s.Name + "'"},
+	}
 	if err := pglogrepl.StartReplication(ctx, conn, s.Name, from, options); err != nil {
 		disconnect(conn)
 		return nil, err
@@ -58,14 +62,17 @@ func (s *stream) close() {
 	s.conn.Close()
 }
 
-// report sends standby status updates. Without a confirmed position, a server that shuts down waits only for the received position.
+// report sends standby status updates. Without a confirmed position, a server that shuts down waits only for the
+// received position.
 func (s *stream) report(ctx context.Context) {
 	postgresEpoch := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	ticks := time.Tick(statusInterval)
 	for {
 		status := []byte{pglogrepl.StandbyStatusUpdateByteID}
 		confirmed := s.confirmed.Load()
-		for _, v := range []uint64{max(s.received.Load(), confirmed), confirmed, confirmed, uint64(time.Since(postgresEpoch).Microseconds())} {
+		for _, v := range []uint64{
+			max(s.received.Load(), confirmed), confirmed, confirmed, uint64(time.Since(postgresEpoch).Microseconds()),
+		} {
 			status = binary.BigEndian.AppendUint64(status, v)
 		}
 		const replyRequested = 1
@@ -81,8 +88,8 @@ func (s *stream) report(ctx context.Context) {
 	}
 }
 
-// receive returns a message of the plugin, which is valid until the next call, or the position up to which the server has sent
-// everything. It returns neither once in each cdc.IdleInterval.
+// receive returns a message of the plugin, which is valid until the next call, or the position up to which the server
+// has sent everything. It returns neither once in each cdc.IdleInterval.
 func (s *stream) receive(ctx context.Context) (data []byte, end pglogrepl.LSN, _ error) {
 	message, err := s.frontend.Receive()
 	if errors.Is(err, os.ErrDeadlineExceeded) && s.silence < silenceLimit {

@@ -15,9 +15,22 @@ import (
 
 // lakeTypes has the base types that do not become VARCHAR. docs/reference/sync.md lists the same rules.
 var lakeTypes = map[uint32]string{
-	pgtype.BoolOID: "BOOLEAN", pgtype.Int2OID: "SMALLINT", pgtype.Int4OID: "INTEGER", pgtype.Int8OID: "BIGINT", pgtype.OIDOID: "UINTEGER",
-	pgtype.Float4OID: "FLOAT", pgtype.Float8OID: "DOUBLE", pgtype.ByteaOID: "BLOB", pgtype.UUIDOID: "UUID", pgtype.JSONOID: "JSON", pgtype.JSONBOID: "JSON",
-	pgtype.DateOID: "DATE", pgtype.TimeOID: "TIME", pgtype.TimestampOID: "TIMESTAMP", pgtype.TimestamptzOID: "TIMESTAMPTZ", pgtype.IntervalOID: "INTERVAL",
+	pgtype.BoolOID:        "BOOLEAN",
+	pgtype.Int2OID:        "SMALLINT",
+	pgtype.Int4OID:        "INTEGER",
+	pgtype.Int8OID:        "BIGINT",
+	pgtype.OIDOID:         "UINTEGER",
+	pgtype.Float4OID:      "FLOAT",
+	pgtype.Float8OID:      "DOUBLE",
+	pgtype.ByteaOID:       "BLOB",
+	pgtype.UUIDOID:        "UUID",
+	pgtype.JSONOID:        "JSON",
+	pgtype.JSONBOID:       "JSON",
+	pgtype.DateOID:        "DATE",
+	pgtype.TimeOID:        "TIME",
+	pgtype.TimestampOID:   "TIMESTAMP",
+	pgtype.TimestamptzOID: "TIMESTAMPTZ",
+	pgtype.IntervalOID:    "INTERVAL",
 }
 
 const text = "VARCHAR"
@@ -106,8 +119,8 @@ func listAppender(b *array.ListBuilder) func([]byte) error {
 
 var errNoList = errors.New("is not a list: it has several dimensions, or a lower bound other than 1")
 
-// splitArray returns the elements of an array that PostgreSQL has printed, with nil for null. pgtype's parser needs the element type, and
-// flattens dimensions.
+// splitArray returns the elements of an array that PostgreSQL has printed, with nil for null. pgtype's parser needs the
+// element type, and flattens dimensions.
 func splitArray(cell []byte, delimiter byte) (elements [][]byte, _ error) {
 	if len(cell) < 2 || cell[0] != '{' || cell[1] == '{' {
 		return nil, errNoList

@@ -15,7 +15,8 @@ func FuzzSplitArray(f *testing.F) {
 		_, _ = splitArray(text, ',')
 		quoted := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(string(text))
 		got, err := splitArray([]byte(`{NULL,"`+quoted+`",1}`), ',')
-		if err != nil || len(got) != 3 || got[0] != nil || got[1] == nil || !bytes.Equal(got[1], text) || string(got[2]) != "1" {
+		if err != nil || len(got) != 3 || got[0] != nil || got[1] == nil || !bytes.Equal(got[1], text) ||
+			string(got[2]) != "1" {
 			t.Errorf("got %q, %v", got, err)
 		}
 	})

@@ -31,7 +31,8 @@ func (t *followed) newest() *relation {
 	return t.have
 }
 
-// fingerprintQuery returns a text that changes with any DDL on the relations in $1, and the size of the log that the slot $2 retains.
+// fingerprintQuery returns a text that changes with any DDL on the relations in $1, and the size of the log that the
+// slot $2 retains.
 const fingerprintQuery = `SELECT concat_ws(' ',
 	(SELECT sum(xmin::text::int8) FROM pg_class WHERE oid = ANY ($1)),
 	(SELECT sum(xmin::text::int8) FROM pg_attribute WHERE attrelid = ANY ($1) AND attnum > 0),
@@ -97,8 +98,8 @@ func (l *log) refresh(ctx context.Context, tables ...*followed) error {
 	return nil
 }
 
-// attachedQuery returns whether the partition $1 was attached in a later transaction than it was created, and whether it was created by
-// PARTITION OF: unlike that, ATTACH rewrites the catalog rows of all columns.
+// attachedQuery returns whether the partition $1 was attached in a later transaction than it was created, and whether
+// it was created by PARTITION OF: unlike that, ATTACH rewrites the catalog rows of all columns.
 const attachedQuery = `SELECT t.xmin::text::int8 <> $2,
 	EXISTS (SELECT FROM pg_attribute a WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND a.xmin = t.xmin AND a.cmin = t.cmin)
 	FROM pg_type t WHERE typrelid = $1`
@@ -131,8 +132,8 @@ func (l *log) checkNewPartitions(ctx context.Context, old, now *relation) error 
 // maxSubtransactions bounds the distance from a transaction id to the ids of its subtransactions.
 const maxSubtransactions = 1 << 20
 
-// checkRow rejects a row of a partition, or with an enum label, that has come and gone since the catalog was last read. partition is the
-// row's partition if the log has just described it, or 0.
+// checkRow rejects a row of a partition, or with an enum label, that has come and gone since the catalog was last read.
+// partition is the row's partition if the log has just described it, or 0.
 func (l *log) checkRow(ctx context.Context, t *followed, partition uint32, row cdc.Row) error {
 	isKnown := func() bool {
 		now := t.newest()
@@ -151,10 +152,12 @@ func (l *log) checkRow(ctx context.Context, t *followed, partition uint32, row c
 			return err
 		}
 		if !isKnown() {
-			return cdc.Recopy(t.have.fullName(), "the log has a row of a partition, or with an enum label, that no longer exists")
+			return cdc.Recopy(t.have.fullName(),
+				"the log has a row of a partition, or with an enum label, that no longer exists")
 		}
 	}
-	if p := t.newest().partition(partition); p != nil && p.Attached-l.xid < maxSubtransactions { // a TRUNCATE in this transaction would leave no trace
+	if p := t.newest().partition(partition); p != nil && p.Attached-l.xid < maxSubtransactions {
+		// a TRUNCATE in this transaction would leave no trace
 		return cdc.Recopy(t.have.fullName(), "the partition %s got rows in the transaction that created it", p.Name)
 	}
 	return nil

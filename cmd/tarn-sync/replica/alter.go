@@ -52,11 +52,13 @@ func (s *session) fill(c *commit, t *table, column layout) error {
 	if err != nil {
 		return err
 	}
-	return c.exec(fmt.Sprintf("UPDATE %s SET %s = $1", quoteTable(t.target()), expr.Col(column.fields[0].Name)), value.Column(0))
+	return c.exec(
+		fmt.Sprintf("UPDATE %s SET %s = $1", quoteTable(t.target()), expr.Col(column.fields[0].Name)), value.Column(0),
+	)
 }
 
-// columnChanges returns the steps from one list of columns to another. from has for each wanted column its index in have, or -1 if it is
-// new. New columns are nullable.
+// columnChanges returns the steps from one list of columns to another. from has for each wanted column its index in
+// have, or -1 if it is new. New columns are nullable.
 func columnChanges(have, want []schema.Field, from []int) (changes []wire.AlterTable) {
 	var adds, drops, renames []wire.AlterTable
 	names := (&schema.Schema{Fields: have}).Names()
@@ -64,7 +66,8 @@ func columnChanges(have, want []schema.Field, from []int) (changes []wire.AlterT
 	var order []string // of the columns before they are moved
 	for i, f := range have {
 		at := slices.Index(from, i)
-		if (at < 0 || want[at].Name != f.Name) && wanted.Index(f.Name) >= 0 { // the name is needed, or changes only its case
+		if (at < 0 || want[at].Name != f.Name) && wanted.Index(f.Name) >= 0 {
+			// the name is needed, or changes only its case
 			names[i] = fmt.Sprintf("_tarn_sync_%d", i)
 			changes = append(changes, wire.AlterTable{Rename: &wire.Rename{From: f.Name, To: names[i]}})
 		}
@@ -77,7 +80,10 @@ func columnChanges(have, want []schema.Field, from []int) (changes []wire.AlterT
 			renames = append(renames, wire.AlterTable{Rename: &wire.Rename{From: names[i], To: want[at].Name}})
 		}
 		if !arrow.TypeEqual(f.Type, want[at].Type) {
-			renames = append(renames, wire.AlterTable{Widen: &wire.Widen{Column: want[at].Name, Type: schema.TypeText(want[at].Type)}})
+			renames = append(renames, wire.AlterTable{Widen: &wire.Widen{
+				Column: want[at].Name,
+				Type:   schema.TypeText(want[at].Type),
+			}})
 		}
 	}
 	for i, f := range want {

@@ -34,7 +34,8 @@ func (w *writer) add(old, row cdc.Row) (bytes int, _ error) {
 	if err != nil {
 		return 0, cdc.Recopy(w.table.Source, "%w", err)
 	}
-	if copy := w.table.Copy; needsLake && old != nil && copy != nil && copy.First != copy.Last { // the old key may belong to a later row
+	if copy := w.table.Copy; needsLake && old != nil && copy != nil && copy.First != copy.Last {
+		// the old key may belong to a later row
 		return 0, cdc.Recopy(w.table.Source, "a row with large values has changed its key during an interrupted copy")
 	}
 	const overhead, cellOverhead = 120, 64 // of the entry and the decoded message
@@ -110,7 +111,11 @@ func (w *writer) delete(c *commit, deleted []cdc.Row) error {
 		return cdc.Recopy(w.table.Source, "the lake lacks a row that the source has deleted or updated")
 	}
 	column := arrow.NewSchema([]arrow.Field{{Name: wire.RowID, Type: ids.Type()}}, nil)
-	return c.write(w.table.target(), wire.ModeDeleteRows, array.NewRecordBatch(column, []arrow.Array{ids.NewArray()}, int64(len(deleted))))
+	return c.write(
+		w.table.target(),
+		wire.ModeDeleteRows,
+		array.NewRecordBatch(column, []arrow.Array{ids.NewArray()}, int64(len(deleted))),
+	)
 }
 
 // withUnchanged returns converted rows with the lake's values in their unchanged cells.
@@ -197,9 +202,11 @@ func (w *writer) fetch(c *commit, rows []cdc.Row, names []string) (columns []arr
 	return columns, indexes, err
 }
 
-// find scans at least the lake's rows that equal the wanted rows in their columns. visit gets the hashes of these columns, and the named
-// columns, which are only valid during the call.
-func (w *writer) find(c *commit, wanted arrow.RecordBatch, names []string, visit func([]schema.RowHash, []arrow.Array) error) error {
+// find scans at least the lake's rows that equal the wanted rows in their columns. visit gets the hashes of these
+// columns, and the named columns, which are only valid during the call.
+func (w *writer) find(
+	c *commit, wanted arrow.RecordBatch, names []string, visit func([]schema.RowHash, []arrow.Array) error,
+) error {
 	q := &expr.Query{Table: w.table.target(), Where: superset(wanted)}
 	for _, f := range wanted.Schema().Fields() {
 		q.Select = append(q.Select, expr.Item{Expr: expr.Col(f.Name)})
@@ -240,7 +247,10 @@ func superset(wanted arrow.RecordBatch) *expr.Expr {
 		text := schema.TextOf(column)
 		typ := schema.TypeText(t)
 		for row := range column.Len() {
-			in.Args = append(in.Args, &expr.Expr{Op: expr.Literal, Lit: &expr.Value{Kind: expr.Typed, Type: typ, Text: string(text(nil, row))}})
+			in.Args = append(in.Args, &expr.Expr{
+				Op:  expr.Literal,
+				Lit: &expr.Value{Kind: expr.Typed, Type: typ, Text: string(text(nil, row))},
+			})
 		}
 		conditions = append(conditions, in)
 	}

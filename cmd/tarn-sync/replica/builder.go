@@ -67,7 +67,8 @@ func (b *builder) append(row cdc.Row) error {
 			name := b.arrow.Schema().Field(i).Name
 			cause := fault.FromError(err)
 			remedy := cmp.Or(cause.Hint, fmt.Sprintf("--text-columns %s.%s", b.table, name))
-			return fault.Errorf(fault.BadInput, "column %q: %s", name, cause.Message).WithHint("%s, or --exclude-columns %s.%s", remedy, b.table, name)
+			return fault.Errorf(fault.BadInput, "column %q: %s", name, cause.Message).
+				WithHint("%s, or --exclude-columns %s.%s", remedy, b.table, name)
 		}
 	}
 	return nil

@@ -22,8 +22,9 @@ type changes struct {
 
 // entry is the last version of a row.
 type entry struct {
-	row   cdc.Row
-	count int // with a key, 1 for an upsert and -1 for a delete; otherwise the number of added copies, which may be negative
+	row cdc.Row
+	// with a key, 1 for an upsert and -1 for a delete; otherwise the number of added copies, which may be negative
+	count int
 
 	// origin is set if row has unchanged cells. It has the key of the lake's row with their values.
 	origin cdc.Row
@@ -48,7 +49,8 @@ func (c *changes) truncate() {
 
 var errNoValue = errors.New("the log omits an unchanged value, and the lake lacks the row with that value")
 
-// add applies an insert (old is nil), a delete (row is nil) or an update. It reports whether a value must be read from the lake.
+// add applies an insert (old is nil), a delete (row is nil) or an update. It reports whether a value must be read from
+// the lake.
 func (c *changes) add(old, row cdc.Row) (needsLake bool, err error) {
 	var origin cdc.Row
 	if row != nil && hasUnchanged(row, c.stored) {
@@ -78,8 +80,8 @@ func (c *changes) count(row cdc.Row, n int) {
 	}
 }
 
-// complete replaces the unchanged cells of an updated row by values of the old row or of an earlier entry, and returns the origin of the
-// remaining cells.
+// complete replaces the unchanged cells of an updated row by values of the old row or of an earlier entry, and returns
+// the origin of the remaining cells.
 func (c *changes) complete(old, row cdc.Row) (origin cdc.Row, _ error) {
 	if old != nil {
 		fillUnchanged(row, old)

@@ -19,7 +19,12 @@ func TestChangesEqualTheirEvents(t *testing.T) {
 		text := func() string { return fmt.Sprint(r.IntN(6)) }
 		lake := map[string]string{text(): text(), text(): text(), text(): text()}
 		model := maps.Clone(lake)
-		c := newChanges(layout{fields: make([]schema.Field, 2), columns: make([]cdc.Column, 2), cells: []int{0, 1}, key: []int{0}})
+		c := newChanges(layout{
+			fields:  make([]schema.Field, 2),
+			columns: make([]cdc.Column, 2),
+			cells:   []int{0, 1},
+			key:     []int{0},
+		})
 
 		for range r.IntN(12) {
 			from := text()
@@ -85,7 +90,11 @@ func TestColumnChanges(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		fields := func() (all []schema.Field) {
 			for id, n := range r.Perm(6)[:1+r.IntN(5)] {
-				all = append(all, schema.Field{ID: int32(id), Name: string("aAbBcCdDeEfF"[2*n+r.IntN(2)]), Type: arrow.PrimitiveTypes.Int64})
+				all = append(all, schema.Field{
+					ID:   int32(id),
+					Name: string("aAbBcCdDeEfF"[2*n+r.IntN(2)]),
+					Type: arrow.PrimitiveTypes.Int64,
+				})
 			}
 			return all
 		}
@@ -116,7 +125,9 @@ func TestColumnChanges(t *testing.T) {
 				t.Fatalf("seed %d: %s is invalid for %s", seed, jsonText(change), table.Names())
 			}
 		}
-		if !slices.EqualFunc(table.Fields, want, func(a, b schema.Field) bool { return a.ID == b.ID && a.Name == b.Name }) {
+		if !slices.EqualFunc(table.Fields, want, func(a, b schema.Field) bool {
+			return a.ID == b.ID && a.Name == b.Name
+		}) {
 			t.Fatalf("seed %d: got %v; want %v", seed, table.Fields, want)
 		}
 	}

@@ -56,7 +56,8 @@ func (r *Replication) check(ctx context.Context, source cdc.Source) ([]cdc.Table
 		}
 	}
 	if failures > 0 {
-		return nil, fault.Errorf(fault.InvalidArgument, "the source check found %s; nothing was changed", fault.Count(failures, "error"))
+		return nil, fault.Errorf(fault.InvalidArgument, "the source check found %s; nothing was changed",
+			fault.Count(failures, "error"))
 	}
 	return tables, nil
 }
@@ -72,13 +73,19 @@ func (r *Replication) checkPatterns(names []string) (findings []cdc.Finding) {
 		patterns = append(patterns, column[:strings.LastIndexByte(column, '.')])
 	}
 	for _, pattern := range patterns {
-		if !slices.ContainsFunc(names, func(name string) bool { return replication.MatchesTable([]string{pattern}, name) }) {
+		if !slices.ContainsFunc(names, func(name string) bool {
+			return replication.MatchesTable([]string{pattern}, name)
+		}) {
 			message := "no table matches " + pattern + fault.DidYouMean(pattern, names)
 			findings = append(findings, cdc.Finding{IsError: !strings.ContainsAny(pattern, "*?["), Message: message})
 		}
 	}
 	if len(r.selected(names)) == 0 {
-		findings = append(findings, cdc.Finding{IsError: true, Message: "no table is selected", Hint: "check the database in the URL, and --tables"})
+		findings = append(findings, cdc.Finding{
+			IsError: true,
+			Message: "no table is selected",
+			Hint:    "check the database in the URL, and --tables",
+		})
 	}
 	return findings
 }
@@ -106,11 +113,17 @@ func (r *Replication) checkColumnPatterns(tables []cdc.Table) (findings []cdc.Fi
 	for _, pattern := range slices.Concat(r.Config.ExcludeColumns, r.Config.TextColumns) {
 		hasMatch := func(t cdc.Table) bool {
 			columns, _ := replication.ColumnPatterns([]string{pattern}, t.Name)
-			return columns != nil && slices.ContainsFunc(t.Columns, func(c cdc.Column) bool { return replication.Matches(columns[0], c.Name) })
+			return columns != nil &&
+				slices.ContainsFunc(t.Columns, func(c cdc.Column) bool {
+					return replication.Matches(columns[0], c.Name)
+				})
 		}
 		if !slices.ContainsFunc(tables, hasMatch) {
 			hasWildcard := strings.ContainsAny(pattern[strings.LastIndexByte(pattern, '.'):], "*?[")
-			findings = append(findings, cdc.Finding{IsError: !hasWildcard, Message: "no column of the selected tables matches " + pattern})
+			findings = append(findings, cdc.Finding{
+				IsError: !hasWildcard,
+				Message: "no column of the selected tables matches " + pattern,
+			})
 		}
 	}
 	return findings

@@ -39,7 +39,9 @@ func (k *keyRanges) sample(column arrow.Array, probability float64) {
 }
 
 func (k *keyRanges) rangeOf(key []byte) int {
-	i, found := slices.BinarySearchFunc(k.bounds, key, func(b bound, key []byte) int { return bytes.Compare(b.key, key) })
+	i, found := slices.BinarySearchFunc(k.bounds, key, func(b bound, key []byte) int {
+		return bytes.Compare(b.key, key)
+	})
 	if found {
 		return i + 1
 	}

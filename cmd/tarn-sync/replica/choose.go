@@ -13,18 +13,20 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 )
 
-// lakeName returns the lake's name for SCHEMA.TABLE. With the schema shop, public.orders and shop.orders become shop.orders, and
-// sales.orders becomes shop.sales_orders. For MySQL, the URL's database is like public.
+// lakeName returns the lake's name for SCHEMA.TABLE. With the schema shop, public.orders and shop.orders become
+// shop.orders, and sales.orders becomes shop.sales_orders. For MySQL, the URL's database is like public.
 func (r *Replication) lakeName(source string) string {
 	from, name, _ := strings.Cut(source, ".")
-	if from != "public" && from != r.Config.Into && !(strings.HasPrefix(r.Config.Source, "mysql:") && strings.HasSuffix(withoutPassword(r.Config.Source), "/"+from)) {
+	if from != "public" && from != r.Config.Into &&
+		!(strings.HasPrefix(r.Config.Source, "mysql:") &&
+			strings.HasSuffix(withoutPassword(r.Config.Source), "/"+from)) {
 		name = from + "_" + name
 	}
 	return wire.JoinName(r.Config.Into, plainName(name))
 }
 
-// choose returns a definition with the user's choices of columns, or the reason why the table cannot be replicated. It also omits the
-// columns that the table inherits as excluded.
+// choose returns a definition with the user's choices of columns, or the reason why the table cannot be replicated. It
+// also omits the columns that the table inherits as excluded.
 func (r *Replication) choose(t cdc.Table, inherited ...exclusion) (cdc.Table, error) {
 	omitted, mustOmit := replication.ColumnPatterns(r.Config.ExcludeColumns, t.Name)
 	texts, _ := replication.ColumnPatterns(r.Config.TextColumns, t.Name)
@@ -37,10 +39,15 @@ func (r *Replication) choose(t cdc.Table, inherited ...exclusion) (cdc.Table, er
 		if invalid != nil {
 			return t, fault.Errorf(fault.Unsupported, "column %q of %s: %w", c.Name, t.Name, invalid)
 		}
-		c.IsOmitted = slices.ContainsFunc(omitted, matches) || slices.ContainsFunc(inherited, func(excludes exclusion) bool { return excludes(t, i) })
-		c.IsText = typ.ID() != arrow.STRING && (slices.ContainsFunc(texts, matches) || (t.IsKey(*c) && (!schema.HasOrder(typ) || arrow.IsFloating(typ.ID()))))
+		c.IsOmitted = slices.ContainsFunc(omitted, matches) ||
+			slices.ContainsFunc(inherited, func(excludes exclusion) bool { return excludes(t, i) })
+		c.IsText = typ.ID() != arrow.STRING &&
+			(slices.ContainsFunc(texts, matches) ||
+				(t.IsKey(*c) && (!schema.HasOrder(typ) || arrow.IsFloating(typ.ID()))))
 		if c.IsOmitted && t.IsKey(*c) {
-			err = cmp.Or(err, excludeError("column %q of %s cannot be excluded, because it is part of the key", c.Name, t.Name))
+			err = cmp.Or(
+				err, excludeError("column %q of %s cannot be excluded, because it is part of the key", c.Name, t.Name),
+			)
 		}
 	}
 
@@ -62,7 +69,8 @@ func (r *Replication) choose(t cdc.Table, inherited ...exclusion) (cdc.Table, er
 func hasSameIDs(a, b cdc.Table) bool { return a.ID != "" && a.ID == b.ID }
 
 func excludeError(format string, args ...any) error {
-	return fault.Errorf(fault.InvalidArgument, format, args...).WithHint("change --exclude-columns or --exclude-tables; --recopy TABLE lifts earlier exclusions")
+	return fault.Errorf(fault.InvalidArgument, format, args...).
+		WithHint("change --exclude-columns or --exclude-tables; --recopy TABLE lifts earlier exclusions")
 }
 
 func hasSameColumns(a, b cdc.Table) bool {

@@ -9,7 +9,8 @@ import (
 	"github.com/tarnlake/tarn/cmd/internal/replication"
 )
 
-var errReplaced = fault.Errorf(fault.Conflict, "another tarn sync has taken over this replication, or has dropped it").WithHint("tarn sync status")
+var errReplaced = fault.Errorf(fault.Conflict, "another tarn sync has taken over this replication, or has dropped it").
+	WithHint("tarn sync status")
 
 // claim makes this run the owner of the replication in its first session, and otherwise checks that it still is.
 func (s *session) claim(ctx context.Context) error {
@@ -41,12 +42,15 @@ func (s *session) claim(ctx context.Context) error {
 // checkStart rejects the settings of a run before it changes anything.
 func (s *session) checkStart(ctx context.Context, restarts bool) error {
 	if s.exists() && s.Config.Once && !s.status.IsOnce {
-		return fault.Errorf(fault.InvalidArgument, "schema %q follows the source's log, so --once cannot copy into it", s.schema).
+		return fault.Errorf(fault.InvalidArgument, "schema %q follows the source's log, so --once cannot copy into it",
+			s.schema).
 			WithHint("omit --once, or use another schema")
 	}
 	for _, pattern := range s.Config.Recopy {
-		if pattern != "*" && !slices.ContainsFunc(s.tables, func(t *table) bool { return isNamed([]string{pattern}, t) }) {
-			return fault.Errorf(fault.InvalidArgument, "--recopy %s matches no replicated table", pattern).WithHint("tarn sync status")
+		if pattern != "*" &&
+			!slices.ContainsFunc(s.tables, func(t *table) bool { return isNamed([]string{pattern}, t) }) {
+			return fault.Errorf(fault.InvalidArgument, "--recopy %s matches no replicated table", pattern).
+				WithHint("tarn sync status")
 		}
 	}
 	if s.exists() && !s.status.IsOnce && !restarts {
@@ -70,7 +74,8 @@ func (s *state) checkFree(ctx context.Context, name string) error {
 	if err != nil || len(found.Tables)+len(found.Views) == 0 {
 		return err
 	}
-	return fault.Errorf(fault.TableExists, "the lake already has a table or view %q", name).WithHint("drop or rename it, and restart tarn sync")
+	return fault.Errorf(fault.TableExists, "the lake already has a table or view %q", name).
+		WithHint("drop or rename it, and restart tarn sync")
 }
 
 // checkSource rejects a source that is not the database of the replication.
@@ -78,7 +83,9 @@ func (s *session) checkSource(identity string) error {
 	if !s.exists() || s.status.Identity == identity {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "schema %q is a replica of %s, but the URL points to a different database, or to a restored copy", s.schema, s.status.Source).
+	return fault.Errorf(fault.InvalidArgument,
+		"schema %q is a replica of %s, but the URL points to a different database, or to a restored copy",
+		s.schema, s.status.Source).
 		WithHint("check the URL; to replace all tables, add --recopy '*'")
 }
 

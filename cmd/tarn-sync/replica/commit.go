@@ -81,7 +81,8 @@ func (c *commit) forget(t *table) {
 	c.save(t)
 }
 
-// finish saves the state, and commits. It returns errReplan if another program has committed, or if the transaction was lost.
+// finish saves the state, and commits. It returns errReplan if another program has committed, or if the transaction was
+// lost.
 func (c *commit) finish() error {
 	if len(c.in(wire.SyncCopying, wire.SyncCatchingUp, wire.SyncPending)) == 0 {
 		c.status.CopyPosition = ""
@@ -140,14 +141,24 @@ func (c *commit) unlock(t *table) error {
 		return nil
 	}
 	c.unlocked[t] = true
-	return c.lake.MovePosition(c.ctx, wire.MovePosition{Table: t.Name, Name: wire.SyncLock, From: c.schema, To: c.schema})
+	return c.lake.MovePosition(c.ctx, wire.MovePosition{
+		Table: t.Name,
+		Name:  wire.SyncLock,
+		From:  c.schema,
+		To:    c.schema,
+	})
 }
 
 func (c *commit) write(name, mode string, rows arrow.RecordBatch) error {
 	if rows.NumRows() == 0 {
 		return nil
 	}
-	_, err := c.lake.LoadChanges(c.ctx, name, client.Changes{Mode: mode, Immutable: true}, func(yield func(arrow.RecordBatch, error) bool) { yield(rows, nil) })
+	_, err := c.lake.LoadChanges(
+		c.ctx,
+		name,
+		client.Changes{Mode: mode, Immutable: true},
+		func(yield func(arrow.RecordBatch, error) bool) { yield(rows, nil) },
+	)
 	return err
 }
 
@@ -190,8 +201,9 @@ func jsonText(v any) string {
 // blame turns an error that a retry would repeat into an error of a table.
 func blame(t *table, err error) error {
 	codes := []fault.Code{
-		fault.InvalidArgument, fault.Unsupported, fault.BadInput, fault.SchemaMismatch, fault.TableExists, fault.ColumnNotFound,
-		fault.KeyExists, fault.NotNullViolation, fault.Held, fault.Archived, fault.PermissionDenied,
+		fault.InvalidArgument, fault.Unsupported, fault.BadInput, fault.SchemaMismatch, fault.TableExists,
+		fault.ColumnNotFound, fault.KeyExists, fault.NotNullViolation, fault.Held, fault.Archived,
+		fault.PermissionDenied,
 	}
 	_, isBlamed := err.(*cdc.TableError)
 	if isBlamed || err == nil || !slices.Contains(codes, fault.FromError(err).Code) {

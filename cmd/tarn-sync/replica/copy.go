@@ -21,7 +21,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// chunkPrefix begins the positions of a hidden table. Each chunk that is still missing has a position, which its commit drops.
+// chunkPrefix begins the positions of a hidden table. Each chunk that is still missing has a position, which its commit
+// drops.
 const chunkPrefix = "chunk "
 
 // chunk is a part of a source table.
@@ -32,7 +33,8 @@ type chunk struct {
 	mode       string
 }
 
-// toCopy returns the tables of the next copy. That waits while tables are catching up, because all hidden tables share one position.
+// toCopy returns the tables of the next copy. That waits while tables are catching up, because all hidden tables share
+// one position.
 func (s *session) toCopy() []*table {
 	if len(s.in(wire.SyncCatchingUp)) > 0 {
 		return nil
@@ -114,7 +116,9 @@ func (c *copier) addChunks(ctx context.Context, t *table) error {
 }
 
 // inParallel calls do for each task, with one task at a time for each reader.
-func inParallel[T any](ctx context.Context, readers []cdc.Reader, tasks []T, do func(context.Context, cdc.Reader, T) error) error {
+func inParallel[T any](
+	ctx context.Context, readers []cdc.Reader, tasks []T, do func(context.Context, cdc.Reader, T) error,
+) error {
 	queue := make(chan T, len(tasks))
 	for _, task := range tasks {
 		queue <- task
@@ -135,13 +139,16 @@ func inParallel[T any](ctx context.Context, readers []cdc.Reader, tasks []T, do 
 }
 
 // beginCopy creates a table's hidden table, or continues an interrupted copy, and returns the missing chunks.
-func (s *session) beginCopy(ctx context.Context, t *table, definition cdc.Table, snapshot *cdc.Snapshot) (_ []chunk, err error) {
+func (s *session) beginCopy(
+	ctx context.Context, t *table, definition cdc.Table, snapshot *cdc.Snapshot,
+) (_ []chunk, err error) {
 	if t.Copy != nil && !s.Config.Once {
 		missing, err := s.missingChunks(ctx, t, definition, wire.ModeUpsert)
 		switch {
 		case err != nil || len(missing) == 0:
 			return nil, err
-		case len(definition.Key) > 0 && bytes.Equal(definition.Detail, t.Definition.Detail) && hasSameColumns(definition, t.Definition):
+		case len(definition.Key) > 0 && bytes.Equal(definition.Detail, t.Definition.Detail) &&
+			hasSameColumns(definition, t.Definition):
 			s.printf("%s: resuming; %d of %s remain", t.Name, len(missing), fault.Count(len(t.Copy.Chunks), "chunk"))
 			return missing, s.update(ctx, func(c *commit) error {
 				t.Copy.Last = snapshot.Position
@@ -183,12 +190,18 @@ func (c *commit) createCopy(t *table, definition cdc.Table, copy *tableCopy) err
 	}
 	_, err := c.lake.CreateTable(c.ctx, wire.CreateTable{Name: t.target(), Fields: l.fields, Options: options})
 	for i := 0; err == nil && i < len(copy.Chunks); i++ {
-		err = c.lake.MovePosition(c.ctx, wire.MovePosition{Table: t.target(), Name: chunkPrefix + strconv.Itoa(i), To: copy.ID})
+		err = c.lake.MovePosition(c.ctx, wire.MovePosition{
+			Table: t.target(),
+			Name:  chunkPrefix + strconv.Itoa(i),
+			To:    copy.ID,
+		})
 	}
 	return err
 }
 
-func (s *session) missingChunks(ctx context.Context, t *table, definition cdc.Table, mode string) (missing []chunk, _ error) {
+func (s *session) missingChunks(
+	ctx context.Context, t *table, definition cdc.Table, mode string,
+) (missing []chunk, _ error) {
 	positions, err := s.Lake.Positions(ctx, t.target())
 	if fault.IsCode(err, fault.TableNotFound) {
 		return nil, cdc.Recopy(t.Source, "the hidden table was dropped")
@@ -211,7 +224,11 @@ func (s *session) copyChunk(ctx context.Context, reader cdc.Reader, c chunk) err
 	}
 	defer rollBack(ctx, tx)
 	ctx = tx.In(ctx)
-	err = s.Lake.MovePosition(ctx, wire.MovePosition{Table: t.target(), Name: fmt.Sprint(chunkPrefix, c.number), From: t.Copy.ID})
+	err = s.Lake.MovePosition(ctx, wire.MovePosition{
+		Table: t.target(),
+		Name:  fmt.Sprint(chunkPrefix, c.number),
+		From:  t.Copy.ID,
+	})
 	if err != nil {
 		return err
 	}
@@ -229,7 +246,9 @@ const batchBytes = 2 << 20
 var errEnough = errors.New("the consumer has stopped")
 
 // read yields the rows of a chunk in the lake's types.
-func (s *session) read(ctx context.Context, reader cdc.Reader, t *table, definition cdc.Table, chunk string) iter.Seq2[arrow.RecordBatch, error] {
+func (s *session) read(
+	ctx context.Context, reader cdc.Reader, t *table, definition cdc.Table, chunk string,
+) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		b := s.builder(t, layoutOf(definition))
 		flush := func() bool {
@@ -257,7 +276,8 @@ func (s *session) read(ctx context.Context, reader cdc.Reader, t *table, definit
 func (s *session) copyOnce(ctx context.Context) error {
 	for _, t := range s.in(wire.SyncStopped) {
 		if !t.HasProblem {
-			return fault.Errorf(fault.InvalidArgument, "%s cannot be copied, so no table was changed: %s", t.Source, t.Error)
+			return fault.Errorf(fault.InvalidArgument, "%s cannot be copied, so no table was changed: %s",
+				t.Source, t.Error)
 		}
 	}
 	tables := s.in(wire.SyncPending, wire.SyncCopying, wire.SyncCatchingUp)

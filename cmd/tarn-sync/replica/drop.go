@@ -20,8 +20,10 @@ func (r *Replication) openExisting(ctx context.Context) (*session, error) {
 	case !s.exists():
 		err = fault.Errorf(fault.InvalidArgument, "schema %q has no replication", s.schema).WithHint("tarn sync status")
 	case s.status.Identity != identity:
-		err = fault.Errorf(fault.InvalidArgument, "schema %q is a replica of %s, but the URL points to a different database", s.schema, s.status.Source).
-			WithHint("check the URL; if that database is gone: tarn sync detach TABLE…, and tarn table drop %s", s.name())
+		err = fault.Errorf(fault.InvalidArgument,
+			"schema %q is a replica of %s, but the URL points to a different database", s.schema, s.status.Source).
+			WithHint("check the URL; if that database is gone: tarn sync detach TABLE…, and tarn table drop %s",
+				s.name())
 	}
 	if err != nil {
 		s.source.Close()
@@ -29,8 +31,8 @@ func (r *Replication) openExisting(ctx context.Context) (*session, error) {
 	return s, err
 }
 
-// Drop ends a running replication, removes its objects from the source, and makes its tables ordinary tables. It can be repeated after
-// a failure.
+// Drop ends a running replication, removes its objects from the source, and makes its tables ordinary tables. It can be
+// repeated after a failure.
 func (r *Replication) Drop(ctx context.Context) error {
 	return retries.Do(ctx, func() (bool, error) {
 		err := r.drop(ctx)

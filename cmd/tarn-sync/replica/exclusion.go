@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 )
 
-// exclusion reports whether the column at an index may be a column that an earlier definition omits. Neither a rename nor a forgotten
-// flag may publish an excluded column.
+// exclusion reports whether the column at an index may be a column that an earlier definition omits. Neither a rename
+// nor a forgotten flag may publish an excluded column.
 type exclusion func(t cdc.Table, column int) bool
 
 // excludedIn returns the exclusions of an earlier definition of the same table.
@@ -24,13 +24,17 @@ func excludedIn(earlier cdc.Table) exclusion {
 
 func excludedByID(earlier cdc.Table) exclusion {
 	return func(t cdc.Table, i int) bool {
-		return slices.ContainsFunc(earlier.Columns, func(old cdc.Column) bool { return old.IsOmitted && old.ID == t.Columns[i].ID })
+		return slices.ContainsFunc(earlier.Columns, func(old cdc.Column) bool {
+			return old.IsOmitted && old.ID == t.Columns[i].ID
+		})
 	}
 }
 
 func excludedByName(earlier cdc.Table) exclusion {
 	return func(t cdc.Table, i int) bool {
-		return slices.ContainsFunc(earlier.Columns, func(old cdc.Column) bool { return old.IsOmitted && strings.EqualFold(old.Name, t.Columns[i].Name) })
+		return slices.ContainsFunc(earlier.Columns, func(old cdc.Column) bool {
+			return old.IsOmitted && strings.EqualFold(old.Name, t.Columns[i].Name)
+		})
 	}
 }
 
@@ -47,7 +51,8 @@ func mayBeRenamed(earlier, t cdc.Table, i int) bool {
 	return false
 }
 
-// inheritedBy returns the exclusions of the known tables for a new table, which may be a renamed table. names has all tables of the source.
+// inheritedBy returns the exclusions of the known tables for a new table, which may be a renamed table. names has all
+// tables of the source.
 func (s *state) inheritedBy(t cdc.Table, names []string) (inherited []exclusion) {
 	for _, old := range s.tables {
 		switch {
@@ -64,8 +69,10 @@ func (s *state) inheritedBy(t cdc.Table, names []string) (inherited []exclusion)
 func (r *Replication) announceInherited(name string, t cdc.Table) {
 	patterns, _ := replication.ColumnPatterns(r.Config.ExcludeColumns, t.Name)
 	for _, c := range t.Columns {
-		if c.IsOmitted && !slices.ContainsFunc(patterns, func(pattern string) bool { return replication.Matches(pattern, c.Name) }) {
-			r.printf("%s: column %q is omitted, because it may be an excluded column; to include it, restart with --recopy %[1]s", name, c.Name)
+		if c.IsOmitted &&
+			!slices.ContainsFunc(patterns, func(pattern string) bool { return replication.Matches(pattern, c.Name) }) {
+			r.printf("%s: column %q is omitted, because it may be an excluded column; "+
+				"to include it, restart with --recopy %[1]s", name, c.Name)
 		}
 	}
 }

@@ -11,15 +11,17 @@ import (
 )
 
 const (
-	// flushBytes limits the memory of the collected changes. A larger source transaction is written in parts, into one open commit.
+	// flushBytes limits the memory of the collected changes. A larger source transaction is written in parts, into one
+	// open commit.
 	flushBytes = 64 << 20
 
-	commitInterval  = 200 * time.Millisecond
-	backlogInterval = 2 * time.Second // between commits while the changes are older than that, because large commits are cheaper
+	commitInterval = 200 * time.Millisecond
+	// between commits while the changes are older than that, because large commits are cheaper
+	backlogInterval = 2 * time.Second
 )
 
-// follower applies the source's log to the tables that are following or catching up. If tables are catching up, it reads the log again
-// from their position, and skips the events that the other tables already have.
+// follower applies the source's log to the tables that are following or catching up. If tables are catching up, it
+// reads the log again from their position, and skips the events that the other tables already have.
 type follower struct {
 	*session
 	log        cdc.Log
@@ -137,7 +139,8 @@ func (f *follower) isDue(e cdc.Event) bool {
 	return waited >= commitInterval
 }
 
-// hasCaughtUp reports whether there are hidden tables, and whether they are consistent with the other tables at the current position.
+// hasCaughtUp reports whether there are hidden tables, and whether they are consistent with the other tables at the
+// current position.
 func (f *follower) hasCaughtUp() bool {
 	return len(f.catchingUp) > 0 && f.source.Includes(f.position, f.status.Position) &&
 		!slices.ContainsFunc(f.catchingUp, func(t *table) bool { return !f.source.Includes(f.position, t.Copy.Last) })

@@ -42,7 +42,8 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	})
 }
 
-// subscribe makes the source's log contain the changes of some tables. It waits for the source's locks while the other tables follow.
+// subscribe makes the source's log contain the changes of some tables. It waits for the source's locks while the other
+// tables follow.
 func (s *session) subscribe(ctx context.Context, tables []*table) error {
 	return retries.Do(ctx, func() (bool, error) {
 		err := s.source.Publish(ctx, sourceNames(tables))
@@ -127,9 +128,11 @@ func (s *session) planTable(t *table, found survey) step {
 	case !isSelected && !t.IsPublished && t.Copy == nil:
 		return func(c *commit) { c.forget(t) }
 	case !s.Config.Selects(t.Source):
-		problem = fault.Errorf(fault.InvalidArgument, "the table is no longer selected").WithHint("add it to --tables, or: tarn sync detach %s", t.Name)
+		problem = fault.Errorf(fault.InvalidArgument, "the table is no longer selected").
+			WithHint("add it to --tables, or: tarn sync detach %s", t.Name)
 	case !isSelected:
-		problem = fault.Errorf(fault.InvalidArgument, "the table was dropped or renamed in the source").WithHint("tarn sync detach %s", t.Name)
+		problem = fault.Errorf(fault.InvalidArgument, "the table was dropped or renamed in the source").
+			WithHint("tarn sync detach %s", t.Name)
 	case !isDescribed:
 		return nil
 	default:
@@ -157,7 +160,8 @@ func (s *session) checkName(t *table) error {
 		return nil
 	}
 	for _, other := range s.tables {
-		if other != t && strings.EqualFold(other.Name, t.Name) && (other.IsPublished || other.Copy != nil || other.Source < t.Source) {
+		if other != t && strings.EqualFold(other.Name, t.Name) &&
+			(other.IsPublished || other.Copy != nil || other.Source < t.Source) {
 			return nameTaken(t.Source, other.Source)
 		}
 	}
@@ -166,7 +170,11 @@ func (s *session) checkName(t *table) error {
 
 // admit adds a new source table to the state.
 func (s *session) admit(c *commit, definition cdc.Table, inherited []exclusion) {
-	t := &table{SyncTable: wire.SyncTable{Name: s.lakeName(definition.Name), Source: definition.Name, State: wire.SyncPending}}
+	t := &table{SyncTable: wire.SyncTable{
+		Name:   s.lakeName(definition.Name),
+		Source: definition.Name,
+		State:  wire.SyncPending,
+	}}
 	var problem error
 	t.Definition, problem = s.choose(definition, inherited...)
 	c.add(t)
@@ -219,7 +227,8 @@ var surveyInterval = 3 * time.Second
 
 func init() { tuning.InTests(&surveyInterval, 500*time.Millisecond) }
 
-// watchTables returns errReplan when the plan changes. Tables that wait for a copy do not end a session with a running copy.
+// watchTables returns errReplan when the plan changes. Tables that wait for a copy do not end a session with a running
+// copy.
 func (s *session) watchTables(ctx context.Context) error {
 	for {
 		began := time.Now()

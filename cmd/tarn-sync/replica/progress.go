@@ -28,7 +28,9 @@ func (p *progress) start(terminal io.Writer, rows int64) (stop func()) {
 	defer p.mu.Unlock()
 	p.total = rows
 	p.bars = mpb.New(mpb.WithOutput(terminal), mpb.WithAutoRefresh(), mpb.WithWidth(40))
-	p.bar = p.bars.AddBar(0, mpb.AppendDecorators(decor.CountersNoUnit("%d of about %d rows"), decor.AverageSpeed(nil, "  %.0f rows/s")))
+	p.bar = p.bars.AddBar(
+		0, mpb.AppendDecorators(decor.CountersNoUnit("%d of about %d rows"), decor.AverageSpeed(nil, "  %.0f rows/s")),
+	)
 	p.bar.SetTotal(rows, false)
 	return func() {
 		p.mu.Lock()

@@ -56,7 +56,8 @@ func (c *commit) rename(t *table) error {
 	return c.lake.MovePosition(c.ctx, wire.MovePosition{Table: t.Name, Name: wire.SyncLock, To: c.schema})
 }
 
-// refill publishes a later copy. It replaces the rows instead of the table, so that grants, masks, indexes, views and change feeds stay.
+// refill publishes a later copy. It replaces the rows instead of the table, so that grants, masks, indexes, views and
+// change feeds stay.
 func (c *commit) refill(t *table) error {
 	if err := c.unlock(t); err != nil {
 		return err
@@ -82,7 +83,8 @@ func (c *commit) refill(t *table) error {
 	return c.dropCopy(t)
 }
 
-// keptColumns returns for each new column its index in the published table, or -1 if it is new or has an incompatible type.
+// keptColumns returns for each new column its index in the published table, or -1 if it is new or has an incompatible
+// type.
 func keptColumns(have *schema.Schema, t *table) (from []int) {
 	l := layoutOf(t.Definition)
 	for i, column := range l.columns {
@@ -98,7 +100,8 @@ func keptColumns(have *schema.Schema, t *table) (from []int) {
 	return from
 }
 
-// checkTags rejects new columns that may have the values of a tagged column, because masks would no longer apply to them.
+// checkTags rejects new columns that may have the values of a tagged column, because masks would no longer apply to
+// them.
 func (c *commit) checkTags(old wire.TableInfo, t *table, from []int) error {
 	if !slices.Contains(from, -1) {
 		return nil
@@ -114,7 +117,9 @@ func (c *commit) checkTags(old wire.TableInfo, t *table, from []int) error {
 		for i := range int(batch.NumRows()) {
 			name := batch.Column(batch.Schema().FieldIndices("column_name")[0]).ValueStr(i)
 			if !hasSameIDs(t.Definition, t.Published) || !slices.Contains(from, old.Schema.Schema().Index(name)) {
-				return fault.Errorf(fault.InvalidArgument, "the new copy has new columns, which may hold the values of the tagged column %q without its masks", name).
+				return fault.Errorf(fault.InvalidArgument,
+					"the new copy has new columns, which may hold the values of the tagged column %q without its masks",
+					name).
 					WithHint("revoke access to %s, remove the tag, restart tarn sync, and tag the new columns", t.Name)
 			}
 		}
@@ -125,7 +130,9 @@ func (c *commit) checkTags(old wire.TableInfo, t *table, from []int) error {
 // redefine gives an empty table the columns and the key of a layout. from is from keptColumns.
 func (c *commit) redefine(old wire.TableInfo, l layout, from []int) error {
 	have := old.Schema.Fields
-	keepsKey := slices.EqualFunc(old.Options.PrimaryKey, l.key, func(name string, i int) bool { return from[i] >= 0 && have[from[i]].Name == name })
+	keepsKey := slices.EqualFunc(old.Options.PrimaryKey, l.key, func(name string, i int) bool {
+		return from[i] >= 0 && have[from[i]].Name == name
+	})
 
 	var changes []wire.AlterTable
 	if !keepsKey && len(old.Options.PrimaryKey) > 0 {

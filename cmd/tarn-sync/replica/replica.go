@@ -3,8 +3,8 @@
 //	pending ──▶ copying ──▶ catching up ──▶ following ──▶ stopped, or pending again
 //	            (into a hidden table)       (one commit has all tables and the source's position)
 //
-// All state is in the lake. A session loads it, and ends with the first error or change of plan; the next session loads it again. So
-// recovery from a failure is the same code as a start. See docs/decisions/0270-sync.md.
+// All state is in the lake. A session loads it, and ends with the first error or change of plan; the next session loads
+// it again. So recovery from a failure is the same code as a start. See docs/decisions/0270-sync.md.
 package replica
 
 import (
@@ -47,8 +47,8 @@ var errReplan = errors.New("the state of the replication has changed")
 
 var retries = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: wire.SyncHeartbeat, Jitter: true}
 
-// Run copies the tables, and then follows the log until ctx ends, which is no error. It retries while the source or the lake is
-// unavailable. A later Run for the same schema ends this run with fault.Conflict.
+// Run copies the tables, and then follows the log until ctx ends, which is no error. It retries while the source or the
+// lake is unavailable. A later Run for the same schema ends this run with fault.Conflict.
 func (r *Replication) Run(ctx context.Context) error {
 	r.owner = rand.Text()
 	for failures := 0; ; failures++ {
@@ -100,7 +100,9 @@ func (r *Replication) report(ctx context.Context, failure error) error {
 
 // isFatal reports whether an error needs the user.
 func isFatal(err error) bool {
-	codes := []fault.Code{fault.InvalidArgument, fault.Unsupported, fault.PermissionDenied, fault.Unauthenticated, fault.VersionNotFound}
+	codes := []fault.Code{
+		fault.InvalidArgument, fault.Unsupported, fault.PermissionDenied, fault.Unauthenticated, fault.VersionNotFound,
+	}
 	return err != nil && slices.Contains(codes, fault.FromError(err).Code)
 }
 

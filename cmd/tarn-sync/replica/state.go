@@ -32,7 +32,8 @@ type status struct {
 	// CurrentAt is the time up to which the following tables have all changes of the source.
 	CurrentAt time.Time `json:"current_at,omitzero"`
 
-	// CopyPosition is Position for the tables that are copying or catching up, or "". The source keeps its log from there.
+	// CopyPosition is Position for the tables that are copying or catching up, or "". The source keeps its log from
+	// there.
 	CopyPosition string `json:"copy_position,omitempty"`
 }
 
@@ -46,12 +47,14 @@ func (s *status) setError(err error) {
 // table is a row of the state table.
 type table struct {
 	wire.SyncTable
-	Definition  cdc.Table  `json:"definition"`                // with the user's choices
-	IsPublished bool       `json:"published,omitempty"`       // the lake has a table with this name and with wire.SyncLock
-	LakeID      string     `json:"lake_id,omitempty"`         // of the published table
-	Published   cdc.Table  `json:"stale_definition,omitzero"` // of the published table, while it is stale
-	HasProblem  bool       `json:"has_problem,omitempty"`     // it has stopped until the source's definition is replicable again
-	Copy        *tableCopy `json:"copy,omitempty"`            // set while the hidden table exists
+	Definition cdc.Table `json:"definition"` // with the user's choices
+	// the lake has a table with this name and with wire.SyncLock
+	IsPublished bool      `json:"published,omitempty"`
+	LakeID      string    `json:"lake_id,omitempty"`         // of the published table
+	Published   cdc.Table `json:"stale_definition,omitzero"` // of the published table, while it is stale
+	// it has stopped until the source's definition is replicable again
+	HasProblem bool       `json:"has_problem,omitempty"`
+	Copy       *tableCopy `json:"copy,omitempty"` // set while the hidden table exists
 }
 
 // tableCopy describes the rows of a hidden table.
@@ -59,8 +62,8 @@ type tableCopy struct {
 	ID     string   `json:"id"`
 	Chunks []string `json:"chunks"`
 
-	// First and Last are the positions of the first and the last snapshot. If an interrupted copy has made them differ, the rows
-	// are consistent only after the changes up to Last.
+	// First and Last are the positions of the first and the last snapshot. If an interrupted copy has made them differ,
+	// the rows are consistent only after the changes up to Last.
 	First string `json:"first"`
 	Last  string `json:"last"`
 }
@@ -76,7 +79,10 @@ func (t *table) target() string {
 	return t.Name
 }
 
-var stateFields = []schema.Field{{Name: "source", Type: arrow.BinaryTypes.String}, {Name: "state", Type: arrow.BinaryTypes.String, Nullable: true}}
+var stateFields = []schema.Field{
+	{Name: "source", Type: arrow.BinaryTypes.String},
+	{Name: "state", Type: arrow.BinaryTypes.String, Nullable: true},
+}
 
 // state is a replication's state in the lake.
 type state struct {
@@ -138,11 +144,14 @@ func (s *state) loadTables(ctx context.Context) error {
 }
 
 func (s *state) damaged(err error) error {
-	return fault.Errorf(fault.InvalidArgument, "table %q is not the state of a replication: %w", s.name(), err).WithHint("tarn table drop %s", s.name())
+	return fault.Errorf(fault.InvalidArgument, "table %q is not the state of a replication: %w", s.name(), err).
+		WithHint("tarn table drop %s", s.name())
 }
 
 func (s *state) search(source string) (int, bool) {
-	return slices.BinarySearchFunc(s.tables, source, func(t *table, source string) int { return cmp.Compare(t.Source, source) })
+	return slices.BinarySearchFunc(s.tables, source, func(t *table, source string) int {
+		return cmp.Compare(t.Source, source)
+	})
 }
 
 func (s *state) add(t *table) {
@@ -190,7 +199,8 @@ func (s *state) replicaIDs(ctx context.Context, tables []*table) (map[*table]str
 	return ids, err
 }
 
-// plainName replaces other letters and digits than ASCII's by their code points, as in u00f6, and all other characters by underscores.
+// plainName replaces other letters and digits than ASCII's by their code points, as in u00f6, and all other characters
+// by underscores.
 func plainName(name string) string {
 	var plain strings.Builder
 	for _, r := range name {

@@ -16,19 +16,22 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// The source's snapshot lies between two commits of the lake. A verification skips the rows that differ between these commits, and
-// compares all other rows. A row that changes and changes back in between would seem different, so a range must differ in several attempts.
+// The source's snapshot lies between two commits of the lake. A verification skips the rows that differ between these
+// commits, and compares all other rows. A row that changes and changes back in between would seem different, so a range
+// must differ in several attempts.
 const verifyAttempts = 3
 
-// Verify compares the checksums of the published tables with the source, which may be changing. The error is fault.BadInput if a table
-// differs.
+// Verify compares the checksums of the published tables with the source, which may be changing. The error is
+// fault.BadInput if a table differs.
 func (r *Replication) Verify(ctx context.Context) error {
 	s, err := r.openExisting(ctx)
 	if err != nil {
 		return err
 	}
 	defer s.source.Close()
-	tables := slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return t.State == wire.SyncDetached || !r.Config.Selects(t.Source) })
+	tables := slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool {
+		return t.State == wire.SyncDetached || !r.Config.Selects(t.Source)
+	})
 	if len(tables) == 0 {
 		return fault.Errorf(fault.InvalidArgument, "no replicated table is selected").WithHint("tarn sync status")
 	}
@@ -48,7 +51,8 @@ func (r *Replication) Verify(ctx context.Context) error {
 		}
 	}
 	if different+skipped > 0 {
-		return fault.Errorf(fault.BadInput, "of %s, %d differed and %d could not be compared", fault.Count(len(tables), "table"), different, skipped).
+		return fault.Errorf(fault.BadInput, "of %s, %d differed and %d could not be compared",
+			fault.Count(len(tables), "table"), different, skipped).
 			WithHint("tarn sync status; to copy a table again, restart tarn sync with --recopy TABLE")
 	}
 	return nil
@@ -74,7 +78,8 @@ func (s *session) verify(ctx context.Context, t *table) (isEqual bool, _ error) 
 	}
 
 	for _, i := range differing {
-		s.printf("%s: differs in %s: %s in the source, %d in the lake", t.Name, ranges.text(i), fault.Count(source.sums[i].rows, "row"), lake.sums[i].rows)
+		s.printf("%s: differs in %s: %s in the source, %d in the lake",
+			t.Name, ranges.text(i), fault.Count(source.sums[i].rows, "row"), lake.sums[i].rows)
 	}
 	if len(differing) == 0 {
 		rows := int64(0)
@@ -146,16 +151,18 @@ func (s *session) compare(ctx context.Context, t *table, ranges *keyRanges) (sou
 	if err != nil {
 		return nil, nil, err
 	}
-	return source, lake, inParallel(ctx, snapshot.Readers, chunks, func(ctx context.Context, reader cdc.Reader, chunk string) error {
-		return each(s.read(ctx, reader, t, definition, chunk), source.add)
-	})
+	return source, lake, inParallel(ctx, snapshot.Readers, chunks,
+		func(ctx context.Context, reader cdc.Reader, chunk string) error {
+			return each(s.read(ctx, reader, t, definition, chunk), source.add)
+		})
 }
 
 // withChoices returns a table's definition in a snapshot, with the column choices of the replication.
 func withChoices(snapshot *cdc.Snapshot, t *table) (cdc.Table, error) {
 	isSame := func(a, b cdc.Column) bool { return a.Name == b.Name && a.Type == b.Type }
 	if len(snapshot.Tables) == 0 || !slices.EqualFunc(snapshot.Tables[0].Columns, t.Definition.Columns, isSame) {
-		return cdc.Table{}, fault.Errorf(fault.Conflict, "the definition of %s has changed in the source", t.Source).WithHint("wait until tarn sync has followed, and verify again")
+		return cdc.Table{}, fault.Errorf(fault.Conflict, "the definition of %s has changed in the source", t.Source).
+			WithHint("wait until tarn sync has followed, and verify again")
 	}
 	definition := snapshot.Tables[0]
 	definition.Columns = t.Definition.Columns
@@ -184,7 +191,9 @@ func (s *session) awaitPosition(ctx context.Context, position string) error {
 }
 
 // changedUntil returns the identities of the rows that have changed between a version and a position.
-func (s *session) changedUntil(ctx context.Context, position string, before wire.TableInfo, ranges *keyRanges) (map[schema.RowHash]bool, error) {
+func (s *session) changedUntil(
+	ctx context.Context, position string, before wire.TableInfo, ranges *keyRanges,
+) (map[schema.RowHash]bool, error) {
 	if err := s.awaitPosition(ctx, position); err != nil {
 		return nil, err
 	}
@@ -193,7 +202,8 @@ func (s *session) changedUntil(ctx context.Context, position string, before wire
 		return nil, err
 	}
 	if diff.Schema().NumFields() != 1+len(ranges.layout.fields) {
-		return nil, fault.Errorf(fault.Conflict, "the columns of %s have changed during the verification", before.Name).WithHint("verify again")
+		return nil, fault.Errorf(fault.Conflict, "the columns of %s have changed during the verification", before.Name).
+			WithHint("verify again")
 	}
 	changed := map[schema.RowHash]bool{}
 	return changed, each(diff.Batches(), func(batch arrow.RecordBatch) {

@@ -10,8 +10,8 @@ import (
 // claims is the payload of a verified ID token.
 type claims map[string]json.RawMessage
 
-// find returns a claim, or nil if it is missing or null. A name such as realm_access.roles may also be a path, whose keys may
-// contain dots.
+// find returns a claim, or nil if it is missing or null. A name such as realm_access.roles may also be a path, whose
+// keys may contain dots.
 func (c claims) find(name string) json.RawMessage {
 	if value, ok := c[name]; ok && string(value) != "null" {
 		return value
@@ -36,7 +36,11 @@ func (c claims) text(name string) (value string) {
 
 // read returns the claims that the provider's settings name.
 func (c claims) read(p wire.Provider, subject string) (out wire.Claims, err error) {
-	out = wire.Claims{Account: wire.Account{Issuer: p.Issuer, Subject: subject}, Name: c.text(p.UserClaim), Attributes: map[string]*string{}}
+	out = wire.Claims{
+		Account:    wire.Account{Issuer: p.Issuer, Subject: subject},
+		Name:       c.text(p.UserClaim),
+		Attributes: map[string]*string{},
+	}
 	if out.Name == "" {
 		return out, refused("it lacks the claim %q with the user's name", p.UserClaim)
 	}
@@ -69,7 +73,8 @@ func (c claims) attribute(name string) (*string, error) {
 // groups returns the names in a claim, without the leading slash of Keycloak's group paths.
 func (c claims) groups(name string) (groups []string, _ error) {
 	switch value := c.find(name); {
-	case value == nil && (c.find("_claim_names."+name) != nil || c.find("hasgroups") != nil): // a restrictive policy may name an omitted group
+	case value == nil && (c.find("_claim_names."+name) != nil || c.find("hasgroups") != nil):
+		// a restrictive policy may name an omitted group
 		return nil, refused("the provider has omitted the claim %q, because the user has too many groups", name)
 	case value == nil:
 	case value[0] == '"':

@@ -1,6 +1,6 @@
-// Package openid is a node's client of an OpenID Connect provider. It verifies ID tokens, and runs the console's authorization code
-// flow. Callers have no credentials yet, so their number never determines the load on the provider. See
-// docs/decisions/0224-login-with-openid-connect.md.
+// Package openid is a node's client of an OpenID Connect provider. It verifies ID tokens, and runs the console's
+// authorization code flow. Callers have no credentials yet, so their number never determines the load on the provider.
+// See docs/decisions/0224-login-with-openid-connect.md.
 package openid
 
 import (
@@ -36,22 +36,29 @@ type Client struct {
 
 // New returns a client with an empty cache.
 func New() *Client {
-	return &Client{http: &http.Client{Transport: &transport{cache: map[string]cached{}}}, exchanges: make(chan struct{}, maxExchanges)}
+	return &Client{
+		http:      &http.Client{Transport: &transport{cache: map[string]cached{}}},
+		exchanges: make(chan struct{}, maxExchanges),
+	}
 }
 
 // Check rejects invalid settings, and a provider that does not answer.
 func Check(ctx context.Context, p wire.Provider) error {
 	switch {
 	case !isSecure(p.Issuer):
-		return fault.Errorf(fault.InvalidArgument, "the issuer %s is neither an https URL nor an http URL on loopback", credential.Quote(p.Issuer))
+		return fault.Errorf(fault.InvalidArgument, "the issuer %s is neither an https URL nor an http URL on loopback",
+			credential.Quote(p.Issuer))
 	case p.ClientID == "" || p.UserClaim == "" || p.GroupsClaim == "":
-		return fault.Errorf(fault.InvalidArgument, "the client id, the user claim and the groups claim must not be empty")
+		return fault.Errorf(fault.InvalidArgument,
+			"the client id, the user claim and the groups claim must not be empty")
 	case p.Lifetime < minLifetime || p.Lifetime > maxLifetime:
-		return fault.Errorf(fault.InvalidArgument, "the lifetime of login tokens must be between 10 seconds and 24 hours")
+		return fault.Errorf(fault.InvalidArgument,
+			"the lifetime of login tokens must be between 10 seconds and 24 hours")
 	}
 	for name, claim := range p.Attributes {
 		if name == "" || claim == "" {
-			return fault.Errorf(fault.InvalidArgument, "an attribute needs a name and a claim").WithHint("--attribute country=address.country")
+			return fault.Errorf(fault.InvalidArgument, "an attribute needs a name and a claim").
+				WithHint("--attribute country=address.country")
 		}
 	}
 	_, err := New().discover(ctx, p)
@@ -70,7 +77,8 @@ func isSecure(address string) bool {
 func (c *Client) discover(ctx context.Context, p wire.Provider) (*oidc.Provider, error) {
 	found, err := oidc.NewProvider(oidc.ClientContext(ctx, c.http), p.Issuer)
 	if err != nil {
-		return nil, fault.Errorf(fault.Unavailable, "the identity provider %s is unavailable: %.300s", p.Issuer, err.Error()).
+		return nil, fault.Errorf(fault.Unavailable, "the identity provider %s is unavailable: %.300s",
+			p.Issuer, err.Error()).
 			WithHint("check that the nodes can reach it and trust its certificate; existing tokens still work")
 	}
 	return found, nil
@@ -84,7 +92,8 @@ func (c *Client) DeviceFlow(ctx context.Context, p wire.Provider) (wire.DeviceFl
 	}
 	at := found.Endpoint()
 	if !isSecure(at.DeviceAuthURL) || !isSecure(at.TokenURL) {
-		return wire.DeviceFlow{}, fault.Errorf(fault.Unsupported, "the identity provider %s has no device authorization endpoint with TLS", p.Issuer).
+		return wire.DeviceFlow{}, fault.Errorf(fault.Unsupported,
+			"the identity provider %s has no device authorization endpoint with TLS", p.Issuer).
 			WithHint("an administrator can enable the device authorization grant at the provider")
 	}
 	flow := wire.DeviceFlow{ClientID: p.ClientID, Scopes: scopes(p), DeviceURL: at.DeviceAuthURL, TokenURL: at.TokenURL}
@@ -99,7 +108,8 @@ func (c *Client) DeviceFlow(ctx context.Context, p wire.Provider) (wire.DeviceFl
 
 func scopes(p wire.Provider) []string { return append([]string{oidc.ScopeOpenID}, p.Scopes...) }
 
-// Verify returns the claims of an ID token. It fails with fault.Unauthenticated unless the provider has recently issued it to Tarn.
+// Verify returns the claims of an ID token. It fails with fault.Unauthenticated unless the provider has recently issued
+// it to Tarn.
 func (c *Client) Verify(ctx context.Context, p wire.Provider, idToken string) (wire.Claims, error) {
 	return c.verify(ctx, p, idToken, "")
 }
@@ -122,7 +132,8 @@ func (c *Client) verify(ctx context.Context, p wire.Provider, idToken, nonce str
 	case hasParty && all.text("azp") != p.ClientID:
 		return wire.Claims{}, refused("it was issued to the client %s", party)
 	case time.Since(token.IssuedAt).Abs() > maxTokenAge:
-		return wire.Claims{}, refused("it was issued at %s, which is not within ten minutes of the node's time", credential.Stamp(token.IssuedAt))
+		return wire.Claims{}, refused("it was issued at %s, which is not within ten minutes of the node's time",
+			credential.Stamp(token.IssuedAt))
 	case nonce != "" && token.Nonce != nonce:
 		return wire.Claims{}, refused("its nonce belongs to another login")
 	case token.Subject == "":
@@ -154,7 +165,8 @@ func (c *Client) codeFlow(ctx context.Context, p wire.Provider, r Redirect) (*oa
 	}
 	flow := &oauth2.Config{ClientID: p.ClientID, Endpoint: found.Endpoint(), RedirectURL: r.Callback}
 	flow.Endpoint.AuthStyle = oauth2.AuthStyleInParams
-	flow.Scopes = slices.DeleteFunc(scopes(p), func(scope string) bool { return scope == oidc.ScopeOfflineAccess }) // the console renews nothing
+	// the console renews nothing
+	flow.Scopes = slices.DeleteFunc(scopes(p), func(scope string) bool { return scope == oidc.ScopeOfflineAccess })
 	return flow, nil
 }
 
@@ -182,7 +194,8 @@ func (c *Client) Exchange(ctx context.Context, p wire.Provider, r Redirect, code
 	}
 	tokens, err := flow.Exchange(oidc.ClientContext(ctx, c.http), code, oauth2.VerifierOption(r.Verifier))
 	if err != nil {
-		return wire.Claims{}, fault.Errorf(fault.Unauthenticated, "the identity provider did not complete the login: %.300s", err.Error())
+		return wire.Claims{}, fault.Errorf(fault.Unauthenticated,
+			"the identity provider did not complete the login: %.300s", err.Error())
 	}
 	idToken, _ := tokens.Extra("id_token").(string)
 	return c.verify(ctx, p, idToken, r.nonce())

@@ -17,8 +17,8 @@ const (
 	maxResponse = 1 << 20
 )
 
-// transport is an http.RoundTripper that limits the time and size of responses, and briefly caches the outcome of each GET, even a
-// failure. So forged tokens cause no requests of their own, and a withdrawn signing key is soon refused.
+// transport is an http.RoundTripper that limits the time and size of responses, and briefly caches the outcome of each
+// GET, even a failure. So forged tokens cause no requests of their own, and a withdrawn signing key is soon refused.
 type transport struct {
 	mu    sync.Mutex
 	cache map[string]cached // by URL

@@ -1,8 +1,8 @@
 // Package access gives API handlers the tables that their caller may use.
 //
-// Resolve is the only way from a table name to its snapshot, and check is the only privilege check for reads and writes of rows. The caller
-// is the principal in the context (see auth.PrincipalOf), and package rights decides on its privileges. Temporary tables are private to
-// their session, whatever the role.
+// Resolve is the only way from a table name to its snapshot, and check is the only privilege check for reads and writes
+// of rows. The caller is the principal in the context (see auth.PrincipalOf), and package rights decides on its
+// privileges. Temporary tables are private to their session, whatever the role.
 package access
 
 import (
@@ -32,17 +32,27 @@ type Need struct {
 	keepsRows  bool // the operation needs the privileges of a write, but changes no row
 }
 
-// The needs of operations. Read and Write are safe for any operation, because they refuse a caller with a row policy or mask.
+// The needs of operations. Read and Write are safe for any operation, because they refuse a caller with a row policy or
+// mask.
 var (
-	Describe = Need{verb: "reading", role: auth.Reader, restricted: true, columns: true}                          // the definition
-	Select   = Need{verb: "reading", role: auth.Reader, privileges: wire.Select, restricted: true, columns: true} // rows, through Query
-	Read     = Need{verb: "reading", role: auth.Reader, privileges: wire.Select}                                  // statistics, history and stored rows
-	Write    = Changing(wire.PolicyCommands)
-	Alter    = Need{verb: "altering", role: auth.Writer, manages: true}    // create, change and drop
-	Pin      = Need{verb: "pinning", role: auth.Gateway, restricted: true} // keep a version from expiring, without reading it
+	Describe = Need{verb: "reading", role: auth.Reader, restricted: true, columns: true} // the definition
+	// rows, through Query
+	Select = Need{verb: "reading", role: auth.Reader, privileges: wire.Select, restricted: true, columns: true}
+	Read   = Need{verb: "reading", role: auth.Reader, privileges: wire.Select} // statistics, history and stored rows
+	Write  = Changing(wire.PolicyCommands)
+	Alter  = Need{verb: "altering", role: auth.Writer, manages: true} // create, change and drop
+	// keep a version from expiring, without reading it
+	Pin = Need{verb: "pinning", role: auth.Gateway, restricted: true}
 
 	// Files is Select for the data files of the mount and the gateway.
-	Files = Need{verb: "reading", role: auth.Reader, privileges: wire.Select, restricted: true, columns: true, files: true}
+	Files = Need{
+		verb:       "reading",
+		role:       auth.Reader,
+		privileges: wire.Select,
+		restricted: true,
+		columns:    true,
+		files:      true,
+	}
 
 	// Restore is Write for copying archived rows back to the disks.
 	Restore = Need{verb: "writing", role: auth.Writer, privileges: wire.PolicyCommands, keepsRows: true}
@@ -68,8 +78,8 @@ func (n Need) Privileges() wire.Privileges { return n.privileges }
 
 type trustedKey struct{}
 
-// Trusted returns a context whose queries read all rows and values, subject only to their own expr.Query.Restriction. It is for
-// the node's own queries within a statement, whose results do not reach the caller.
+// Trusted returns a context whose queries read all rows and values, subject only to their own expr.Query.Restriction.
+// It is for the node's own queries within a statement, whose results do not reach the caller.
 func Trusted(ctx context.Context) context.Context { return context.WithValue(ctx, trustedKey{}, true) }
 
 // IsTrusted reports whether a context is from Trusted.
@@ -89,10 +99,12 @@ func Of(ctx context.Context, view *catalog.State, t *catalog.Snapshot) rights.Ac
 	return view.Rights.Access(Caller(ctx, view), t.Name, t.Rules)
 }
 
-// Authorize rejects a caller whose role or session rules out an operation on a name, whatever the grants. The table need not exist.
-// For DDL that is enough, because the catalog checks the rest.
+// Authorize rejects a caller whose role or session rules out an operation on a name, whatever the grants. The table
+// need not exist. For DDL that is enough, because the catalog checks the rest.
 func Authorize(ctx context.Context, name string, n Need) error {
-	return cmp.Or(auth.CheckRoleOrUser(ctx, n.role, n.verb+" "+name), checkSession(ctx, name), checkSystem(ctx, name, n))
+	return cmp.Or(
+		auth.CheckRoleOrUser(ctx, n.role, n.verb+" "+name), checkSession(ctx, name), checkSystem(ctx, name, n),
+	)
 }
 
 // check rejects an access that does not meet a need.
@@ -109,21 +121,24 @@ func check(a rights.Access, name string, n Need) error {
 	return nil
 }
 
-// Resolve returns a version of a table, if the caller meets a need on it. A zero at means the newest version. A table on which the
-// caller has no privilege gives the same error as a missing table.
+// Resolve returns a version of a table, if the caller meets a need on it. A zero at means the newest version. A table
+// on which the caller has no privilege gives the same error as a missing table.
 func Resolve(ctx context.Context, view *catalog.State, name string, at expr.At, n Need) (*catalog.Snapshot, error) {
 	t, _, err := resolve(ctx, view, name, at, n)
 	return t, err
 }
 
-func resolve(ctx context.Context, view *catalog.State, name string, at expr.At, n Need) (_ *catalog.Snapshot, a rights.Access, _ error) {
+func resolve(
+	ctx context.Context, view *catalog.State, name string, at expr.At, n Need,
+) (_ *catalog.Snapshot, a rights.Access, _ error) {
 	if err := checkSession(ctx, name); err != nil { // before any error that shows whether the table exists
 		return nil, a, err
 	}
 	who := Caller(ctx, view)
 	t, err := view.Snapshot(name, expr.At{Table: at.Table})
 	if err != nil {
-		if who.Rank == "" && (at.Table != "" || !view.AccessTo(who, name).IsVisible()) { // a visible view keeps its error
+		if who.Rank == "" && (at.Table != "" || !view.AccessTo(who, name).IsVisible()) {
+			// a visible view keeps its error
 			err = who.Hidden(name)
 		}
 		return nil, a, err
@@ -133,7 +148,14 @@ func resolve(ctx context.Context, view *catalog.State, name string, at expr.At, 
 	if n != Pin && (who.Rank == "" || wire.IsSyncInternal(t.Name)) && !a.IsVisible() {
 		return nil, a, a.Lacks(name, n.privileges, "")
 	}
-	err = cmp.Or(Authorize(ctx, t.Name, n), checkBucket(t, n), checkMaterialized(ctx, t, n), checkCompanion(ctx, a, t.Name, n), check(a, t.Name, n), checkUnchanged(ctx, t, n))
+	err = cmp.Or(
+		Authorize(ctx, t.Name, n),
+		checkBucket(t, n),
+		checkMaterialized(ctx, t, n),
+		checkCompanion(ctx, a, t.Name, n),
+		check(a, t.Name, n),
+		checkUnchanged(ctx, t, n),
+	)
 	if err != nil {
 		return nil, a, err
 	}
@@ -141,8 +163,8 @@ func resolve(ctx context.Context, view *catalog.State, name string, at expr.At, 
 	return t, a, err
 }
 
-// checkUnchanged rejects a use of a table in a transaction if the caller's access to the table has changed since the transaction began.
-// Otherwise an open transaction would outlast a revocation.
+// checkUnchanged rejects a use of a table in a transaction if the caller's access to the table has changed since the
+// transaction began. Otherwise an open transaction would outlast a revocation.
 func checkUnchanged(ctx context.Context, t *catalog.Snapshot, n Need) error {
 	tx := replica.TransactionOf(ctx)
 	if tx == nil {
@@ -160,25 +182,28 @@ func checkUnchanged(ctx context.Context, t *catalog.Snapshot, n Need) error {
 	if before == nil || now == nil {
 		return nil
 	}
-	changed := (base.Rights != newest.Rights || before.Rules != now.Rules) && !reflect.DeepEqual(Of(ctx, base, before), Of(ctx, newest, now))
+	changed := (base.Rights != newest.Rights || before.Rules != now.Rules) &&
+		!reflect.DeepEqual(Of(ctx, base, before), Of(ctx, newest, now))
 	named, err := newest.Table(before.Name)
 	isReplaced := err == nil && named.ID != t.ID // GRANT and REVOKE no longer reach a dropped table
 	if changed || (isReplaced && isRevoked(ctx, before.Name, n)) {
-		return fault.Errorf(fault.Conflict, "the privileges of %s on table %q have changed during the transaction", who.User, t.Name).
+		return fault.Errorf(fault.Conflict, "the privileges of %s on table %q have changed during the transaction",
+			who.User, t.Name).
 			WithHint("ROLLBACK, and run the transaction again")
 	}
 	return nil
 }
 
-// isRevoked reports whether the caller met a need on a name when its transaction began, but does not meet it in the newest state.
+// isRevoked reports whether the caller met a need on a name when its transaction began, but does not meet it in the
+// newest state.
 func isRevoked(ctx context.Context, name string, n Need) bool {
 	meets := func(view *catalog.State) bool { return check(view.AccessTo(Caller(ctx, view), name), name, n) == nil }
 	tx := replica.TransactionOf(ctx)
 	return tx != nil && !meets(tx.Newest()) && meets(tx.Base())
 }
 
-// Recheck rejects a caller who no longer meets a need on a table at the end of a write, or whose policies have changed since it had the
-// access before. A dropped table passes.
+// Recheck rejects a caller who no longer meets a need on a table at the end of a write, or whose policies have changed
+// since it had the access before. A dropped table passes.
 func Recheck(ctx context.Context, view *catalog.State, t *catalog.Snapshot, n Need, before rights.Access) error {
 	now, err := view.TableByID(t.ID)
 	if err != nil {
@@ -189,11 +214,12 @@ func Recheck(ctx context.Context, view *catalog.State, t *catalog.Snapshot, n Ne
 	if err != nil || !a.IsRestricted() || reflect.DeepEqual(a, before) {
 		return err
 	}
-	return fault.Errorf(fault.Conflict, "the policies or masks of table %q have changed during the write", t.Name).WithHint("try again")
+	return fault.Errorf(fault.Conflict, "the policies or masks of table %q have changed during the write", t.Name).
+		WithHint("try again")
 }
 
-// Query returns the table snapshot that a query reads (see catalog.State.Queried), and sets the query's restriction to the part that the
-// caller may read.
+// Query returns the table snapshot that a query reads (see catalog.State.Queried), and sets the query's restriction to
+// the part that the caller may read.
 func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Snapshot, error) {
 	need := Select
 	if q.Stored != 0 {

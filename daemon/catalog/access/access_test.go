@@ -20,7 +20,11 @@ import (
 func callOf(t *testing.T, role auth.Role) context.Context {
 	t.Helper()
 	state := auth.State{Tokens: map[string]auth.AccessToken{"id": {}}}
-	guard := auth.Guard{State: func() auth.State { return state }, Now: time.Now, Own: &auth.Principal{Role: role, Via: auth.ViaToken, ID: "id"}}
+	guard := auth.Guard{
+		State: func() auth.State { return state },
+		Now:   time.Now,
+		Own:   &auth.Principal{Role: role, Via: auth.ViaToken, ID: "id"},
+	}
 	guard.Refusals = auth.NewRefusals(slog.New(slog.DiscardHandler), time.Now)
 	ctx, err := guard.Tap(t.Context(), &tap.Info{FullMethodName: "/arrow.flight.protocol.FlightService/DoAction"})
 	if err != nil {
@@ -45,7 +49,9 @@ func TestPrivileges(t *testing.T) {
 		ctx := callOf(t, role)
 		for _, p := range []Need{Read, Write, Alter, Pin} {
 			_, err := Resolve(ctx, view, "t", expr.At{}, p)
-			if (may[p] && err != nil) || (!may[p] && !fault.IsCode(err, fault.PermissionDenied) && (role != auth.Gateway || !fault.IsCode(err, fault.TableNotFound))) {
+			if (may[p] && err != nil) ||
+				(!may[p] && !fault.IsCode(err, fault.PermissionDenied) &&
+					(role != auth.Gateway || !fault.IsCode(err, fault.TableNotFound))) {
 				t.Errorf("%s, %v: got %v; want allowed: %v", role, p, err, may[p])
 			}
 		}

@@ -15,13 +15,15 @@ import (
 // CheckReadsAudit rejects a caller who may not read the audit log. Neither a gateway nor a view lends that privilege.
 func CheckReadsAudit(ctx context.Context, view *catalog.State) error {
 	if p, _ := auth.PrincipalOf(ctx); p.Role == auth.Node || p.Via == auth.ViaGateway || p.Via == auth.ViaView {
-		return rights.Denied("permission denied: %s cannot be read through a gateway, or through a view that runs as its owner", wire.AuditTable)
+		return rights.Denied(
+			"permission denied: %s cannot be read through a gateway, or through a view that runs as its owner",
+			wire.AuditTable)
 	}
 	return view.Rights.CheckReadsAudit(Caller(ctx, view))
 }
 
-// Tags returns the tags of a table's columns. In a transaction it adds the newest tags, so that neither an old transaction nor an
-// uncommitted UNSET TAG escapes the audit. Do not change the result.
+// Tags returns the tags of a table's columns. In a transaction it adds the newest tags, so that neither an old
+// transaction nor an uncommitted UNSET TAG escapes the audit. Do not change the result.
 func Tags(ctx context.Context, t *catalog.Snapshot) (tags []wire.Tag) {
 	if t.Rules != nil {
 		tags = t.Rules.Tags

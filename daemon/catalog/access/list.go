@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
-// Allowed reports whether listings include a table or view: the caller meets a need on it, and it is neither a system table nor
-// an internal table of a replication.
+// Allowed reports whether listings include a table or view: the caller meets a need on it, and it is neither a system
+// table nor an internal table of a replication.
 func Allowed(ctx context.Context, view *catalog.State, name string, n Need) bool {
 	return isListed(ctx, view.AccessTo(Caller(ctx, view), name), name, n)
 }
@@ -25,11 +25,14 @@ func isNameUsable(ctx context.Context, view *catalog.State, name string, n Need)
 }
 
 func isUsable(ctx context.Context, a rights.Access, name string, n Need) bool {
-	return !wire.IsSystemTable(name) && checkSession(ctx, name) == nil && check(a, name, n) == nil && checkCompanion(ctx, a, name, n) == nil
+	return !wire.IsSystemTable(name) && checkSession(ctx, name) == nil && check(a, name, n) == nil &&
+		checkCompanion(ctx, a, name, n) == nil
 }
 
 // Segment returns a segment and its table, if the caller may read all of that table.
-func Segment(ctx context.Context, view *catalog.State, id catalog.SegmentID) (*catalog.Segment, *catalog.Snapshot, bool) {
+func Segment(
+	ctx context.Context, view *catalog.State, id catalog.SegmentID,
+) (*catalog.Segment, *catalog.Snapshot, bool) {
 	seg, t, ok := view.TableStore.SegmentOf(id)
 	if !ok || !isUsable(ctx, Of(ctx, view, t), t.Name, Read) {
 		return nil, nil, false
@@ -46,8 +49,8 @@ func View(ctx context.Context, view *catalog.State, name string) (*wire.View, bo
 	return v, true
 }
 
-// isReadable reports whether the caller may read a view. The query of a view that runs as its owner does not expand the views of other
-// owners, because they could replace them by any query.
+// isReadable reports whether the caller may read a view. The query of a view that runs as its owner does not expand the
+// views of other owners, because they could replace them by any query.
 func isReadable(ctx context.Context, view *catalog.State, v *wire.View) bool {
 	if p, _ := auth.PrincipalOf(ctx); p.Via == auth.ViaView && !v.AsOwner {
 		if name, role := rights.OwnerOf(v.Rules); role != auth.Admin && (name != p.Name || role != p.As) {
@@ -81,7 +84,9 @@ func Views(ctx context.Context, view *catalog.State) []*wire.View {
 
 // Dropped returns the restorable tables of which the caller may read all, most recently dropped first.
 func Dropped(ctx context.Context, view *catalog.State) []catalog.Dropped {
-	return slices.DeleteFunc(view.Dropped(), func(d catalog.Dropped) bool { return !isListed(ctx, Of(ctx, view, d.Table), d.Table.Name, Read) })
+	return slices.DeleteFunc(view.Dropped(), func(d catalog.Dropped) bool {
+		return !isListed(ctx, Of(ctx, view, d.Table), d.Table.Name, Read)
+	})
 }
 
 // Matching returns the names of the tables and views that the caller can see, and that equal name if case is ignored.

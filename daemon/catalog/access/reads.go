@@ -13,9 +13,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
-// A query's rows may be sent long after they were read: from a sort, the result cache or a cursor. So the caller's access to the query's
-// sources is recorded for the catalog state of its start, and checked until the last row is sent. Reads name tables and views by id, so
-// renaming or replacing them changes nothing.
+// A query's rows may be sent long after they were read: from a sort, the result cache or a cursor. So the caller's
+// access to the query's sources is recorded for the catalog state of its start, and checked until the last row is sent.
+// Reads name tables and views by id, so renaming or replacing them changes nothing.
 
 // Baseline is the catalog at the start of a query.
 type Baseline struct {
@@ -23,8 +23,8 @@ type Baseline struct {
 	Rules *catalog.State // the same, except in a transaction, where it is the newest committed state
 }
 
-// Reads returns the caller's access to the tables and views with these names, and to the dependencies of the views. It omits what the
-// caller cannot read, uncommitted objects, and the system tables other than audit logs.
+// Reads returns the caller's access to the tables and views with these names, and to the dependencies of the views. It
+// omits what the caller cannot read, uncommitted objects, and the system tables other than audit logs.
 func (b Baseline) Reads(ctx context.Context, names []string) []wire.Read {
 	r := &recorder{visible: newChecker(ctx, b.Names), seen: map[wire.Read]bool{}}
 	r.committed = r.visible
@@ -93,14 +93,16 @@ func (r *recorder) add(read wire.Read) {
 	}
 }
 
-// CheckReads rejects a caller who no longer has the access that Baseline.Reads has recorded. Purged tables and dropped views pass, except
-// for the sources of a view that ran as its owner.
+// CheckReads rejects a caller who no longer has the access that Baseline.Reads has recorded. Purged tables and dropped
+// views pass, except for the sources of a view that ran as its owner.
 func CheckReads(ctx context.Context, view *catalog.State, reads []wire.Read) error {
 	c := newChecker(ctx, view)
 	for _, read := range reads {
 		now := c.digest(read)
 		if now == noAccess || (now != read.Access && now != fullAccess && now != missing) {
-			return rights.Denied("the privileges, policies or masks of %s have changed since the query began", c.caller.User).WithHint("run the query again")
+			return rights.Denied("the privileges, policies or masks of %s have changed since the query began",
+				c.caller.User).
+				WithHint("run the query again")
 		}
 	}
 	return nil

@@ -1,5 +1,5 @@
-// Package audit is the catalog's part of the audit log: the ends of its hash chain, and the entries that are not yet in the table
-// system.audit. An entry passes three states:
+// Package audit is the catalog's part of the audit log: the ends of its hash chain, and the entries that are not yet in
+// the table system.audit. An entry passes three states:
 //
 //	open     it counts equal events for an hour: appends, reads or refusals. Other events skip this state
 //	sealed   it has a number and a hash, and never changes again
@@ -56,13 +56,14 @@ func WithQuery(ctx context.Context, text string) context.Context {
 	return context.WithValue(ctx, queryKey{}, clip(text))
 }
 
-// WithCallers returns a context that attributes a catalog change to several clients, such as appends that share a commit.
+// WithCallers returns a context that attributes a catalog change to several clients, such as appends that share a
+// commit.
 func WithCallers(ctx context.Context, all []Caller) context.Context {
 	return context.WithValue(ctx, callersKey{}, all)
 }
 
-// CallersOf returns the clients to record in the audit log for a call: those set by WithCallers, or else the authenticated caller. It is
-// empty for an anonymous call without a SQL statement.
+// CallersOf returns the clients to record in the audit log for a call: those set by WithCallers, or else the
+// authenticated caller. It is empty for an anonymous call without a SQL statement.
 func CallersOf(ctx context.Context) []Caller {
 	if all, ok := ctx.Value(callersKey{}).([]Caller); ok {
 		return all

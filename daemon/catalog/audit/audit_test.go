@@ -25,7 +25,8 @@ func TestAppendsWithinAnHourAreOneEntry(t *testing.T) {
 	}
 	l = l.With(appendBy("ana", noon.Add(2*time.Hour))).Seal(noon.Add(time.Hour))
 	all := l.All()
-	if len(all) != 3 || all[0].Times != 3 || all[0].Added != 30 || all[1].Times != 2 || all[1].Number != 2 || all[2].User != "ana" || all[2].Number != 0 {
+	if len(all) != 3 || all[0].Times != 3 || all[0].Added != 30 || all[1].Times != 2 || all[1].Number != 2 ||
+		all[2].User != "ana" || all[2].Number != 0 {
 		t.Errorf("got %+v; want 3 appends, 2 appends, and an open entry of ana", all)
 	}
 	if want := noon.Add(59 * time.Minute); !all[0].Last.Equal(want) {
@@ -36,12 +37,23 @@ func TestAppendsWithinAnHourAreOneEntry(t *testing.T) {
 // TestFloodLosesNoEntryOfAnother floods a log that is never stored with each class of events.
 func TestFloodLosesNoEntryOfAnother(t *testing.T) {
 	const events = 5000
-	for action, limit := range map[string]int{Refusal: maxRefusalBytes, Read: maxReadBytes, "table drop": maxChangeBytes} {
+	for action, limit := range map[string]int{
+		Refusal:      maxRefusalBytes,
+		Read:         maxReadBytes,
+		"table drop": maxChangeBytes,
+	} {
 		l := NewLog().With(Entry{Time: noon, User: "ana", Change: "token create"})
 		before := l
 		later := noon.Add(stalledAfter)
 		for n := range events {
-			l = l.With(Entry{Time: later, Times: 1, User: "eve", Change: action, Object: fmt.Sprint(n), Query: strings.Repeat("x", maxText)})
+			l = l.With(Entry{
+				Time:   later,
+				Times:  1,
+				User:   "eve",
+				Change: action,
+				Object: fmt.Sprint(n),
+				Query:  strings.Repeat("x", maxText),
+			})
 		}
 		l = l.With(Entry{Time: later, Times: 1, User: "ana", Change: action, Object: "kept"})
 
@@ -54,7 +66,8 @@ func TestFloodLosesNoEntryOfAnother(t *testing.T) {
 				others = append(others, e.Change+" "+e.Object)
 			}
 		}
-		if counted != events || len(l.All()) > limit/maxText || !slices.Equal(others, []string{"token create ", action + " kept"}) {
+		if counted != events || len(l.All()) > limit/maxText ||
+			!slices.Equal(others, []string{"token create ", action + " kept"}) {
 			t.Errorf("%s: %d events in %d entries, and %q", action, counted, len(l.All()), others)
 		}
 		if len(before.All()) != 1 {
@@ -160,7 +173,9 @@ func TestVerify(t *testing.T) {
 
 // TestHashIsAsDocumented has the example of docs/reference/audit.md.
 func TestHashIsAsDocumented(t *testing.T) {
-	want := fmt.Sprintf("%x", sha256.Sum256([]byte("1,1772366400000000,1772366400000000,1,0,0,0,0:,0:,0:,10:table drop,6:orders,0:,0:,0:,0:,")))
+	want := fmt.Sprintf("%x", sha256.Sum256([]byte(
+		"1,1772366400000000,1772366400000000,1,0,0,0,0:,0:,0:,10:table drop,6:orders,0:,0:,0:,0:,",
+	)))
 	if got := chainOf("orders").Head.Hash; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}

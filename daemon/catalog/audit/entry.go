@@ -67,22 +67,32 @@ func merged(e, more Entry) Entry {
 // overflow returns an event without its particulars, so that all such events of a user share an entry.
 func overflow(e Entry) Entry {
 	return Entry{
-		Time: e.Time, Last: e.Last, Times: max(e.Times, 1), User: e.User, Change: e.Change, Added: e.Added, Deleted: e.Deleted,
-		Detail: "too many different events; their details are omitted",
+		Time:    e.Time,
+		Last:    e.Last,
+		Times:   max(e.Times, 1),
+		User:    e.User,
+		Change:  e.Change,
+		Added:   e.Added,
+		Deleted: e.Deleted,
+		Detail:  "too many different events; their details are omitted",
 	}
 }
 
 // sizeOf estimates the memory of an entry, in bytes.
 func sizeOf(e Entry) int {
 	const overhead = 400
-	return overhead + len(e.User) + len(e.Credential) + len(e.Via) + len(e.Object) + len(e.Columns) + len(e.Detail) + len(e.Query)
+	return overhead + len(e.User) + len(e.Credential) + len(e.Via) + len(e.Object) + len(e.Columns) + len(e.Detail) +
+		len(e.Query)
 }
 
 // hashOf returns the hash of an entry. docs/reference/audit.md specifies it.
 func hashOf(e Entry) string {
 	h := sha256.New()
-	fmt.Fprintf(h, "%d,%d,%d,%d,%d,%d,%d,", e.Number, e.Time.UnixMicro(), e.Last.UnixMicro(), e.Times, e.Version, e.Added, e.Deleted)
-	for _, text := range []string{e.User, e.Credential, e.Via, e.Change, e.Object, e.Columns, e.Detail, e.Query, e.Previous} {
+	fmt.Fprintf(h, "%d,%d,%d,%d,%d,%d,%d,",
+		e.Number, e.Time.UnixMicro(), e.Last.UnixMicro(), e.Times, e.Version, e.Added, e.Deleted)
+	for _, text := range []string{
+		e.User, e.Credential, e.Via, e.Change, e.Object, e.Columns, e.Detail, e.Query, e.Previous,
+	} {
 		fmt.Fprintf(h, "%d:%s,", len(text), text)
 	}
 	return hex.EncodeToString(h.Sum(nil))

@@ -58,12 +58,17 @@ func accountOf(e Entry) account {
 
 // NewLog returns an empty audit log.
 func NewLog() Log {
-	return Log{open: collections.NewMap[string, Entry](), sealed: collections.NewMap[int64, Entry](), bytes: collections.NewMap[account, int]()}
+	return Log{
+		open:   collections.NewMap[string, Entry](),
+		sealed: collections.NewMap[int64, Entry](),
+		bytes:  collections.NewMap[account, int](),
+	}
 }
 
 func (l Log) clone() Log { return Log{l.Ends, l.open.Clone(), l.sealed.Clone(), l.bytes.Clone()} }
 
-// With returns the log with an event. It never removes an entry. If the event's user has reached a limit, the event is only counted.
+// With returns the log with an event. It never removes an entry. If the event's user has reached a limit, the event is
+// only counted.
 func (l Log) With(e Entry) Log {
 	e = normalized(e)
 	if !l.Fits(e) {
@@ -90,7 +95,8 @@ func (l Log) With(e Entry) Log {
 	return l
 }
 
-// Fits reports whether With keeps the particulars of an event. Changes have a limit only while system.audit cannot be written.
+// Fits reports whether With keeps the particulars of an event. Changes have a limit only while system.audit cannot be
+// written.
 func (l Log) Fits(e Entry) bool {
 	a := accountOf(e)
 	used, _ := l.bytes.Get(a)
@@ -135,7 +141,8 @@ func (l Log) Seal(until time.Time) Log {
 	return l
 }
 
-// Store returns the log without its n oldest sealed entries, of which the first has a hash. ok is false if it has no such entries.
+// Store returns the log without its n oldest sealed entries, of which the first has a hash. ok is false if it has no
+// such entries.
 func (l Log) Store(first string, n int64) (_ Log, ok bool) {
 	if oldest, _ := l.sealed.Get(l.sealed.Min()); oldest.Hash != first || n > int64(l.sealed.Len()) {
 		return l, false
@@ -164,7 +171,8 @@ func (l Log) Open() []Entry {
 // All returns the sealed entries, followed by the open entries.
 func (l Log) All() []Entry { return append(l.Sealed(), l.Open()...) }
 
-// IsLarge reports whether the entries should be stored now. Refusals do not count, so that a flood of them fills no disk.
+// IsLarge reports whether the entries should be stored now. Refusals do not count, so that a flood of them fills no
+// disk.
 func (l Log) IsLarge() bool {
 	total := 0
 	for a, used := range l.bytes.Scan {
@@ -175,7 +183,8 @@ func (l Log) IsLarge() bool {
 	return total >= maxReadBytes/2
 }
 
-// Restore adds an entry from a Raft snapshot to a log that is not shared yet. The log has its Ends, and entries come in the order of All.
+// Restore adds an entry from a Raft snapshot to a log that is not shared yet. The log has its Ends, and entries come in
+// the order of All.
 func (l *Log) Restore(e Entry) error {
 	isNext := l.sealed.Len() == 0 || e.Number == l.sealed.Max()+1
 	switch {

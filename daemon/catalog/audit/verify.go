@@ -15,8 +15,9 @@ type Verified struct {
 	Restored []string `json:"restored,omitempty"` // other audit logs, which were not verified
 }
 
-// Verify checks that no entry was edited, removed or inserted, and returns fault.Corrupt for the first such entry. anchor is the head of
-// an earlier verification, or zero. Only an anchor reveals a chain that was rewritten together with the catalog.
+// Verify checks that no entry was edited, removed or inserted, and returns fault.Corrupt for the first such entry.
+// anchor is the head of an earlier verification, or zero. Only an anchor reveals a chain that was rewritten together
+// with the catalog.
 func Verify(pages iter.Seq2[wire.AuditPage, error], anchor wire.AuditLink) (v Verified, _ error) {
 	var head wire.AuditLink
 	isAnchored := anchor == wire.AuditLink{}
@@ -45,7 +46,8 @@ func Verify(pages iter.Seq2[wire.AuditPage, error], anchor wire.AuditLink) (v Ve
 	case v.Head != head:
 		return v, broken("its last entry %d differs from the last entry %d in the catalog", v.Head.Number, head.Number)
 	case !isAnchored && anchor.Number < v.Head.Number-v.Entries:
-		return v, fault.Errorf(fault.VersionNotFound, "entry %d of the anchor has expired", anchor.Number).WithHint("use a newer anchor")
+		return v, fault.Errorf(fault.VersionNotFound, "entry %d of the anchor has expired", anchor.Number).
+			WithHint("use a newer anchor")
 	case !isAnchored:
 		return v, broken("it has no entry %d with the hash of the anchor", anchor.Number)
 	}
@@ -74,5 +76,6 @@ func missing(first, last int64) error {
 }
 
 func broken(format string, args ...any) error {
-	return fault.Errorf(fault.Corrupt, "the audit log is not intact: "+format, args...).WithHint("compare it with an earlier output of tarn audit export")
+	return fault.Errorf(fault.Corrupt, "the audit log is not intact: "+format, args...).
+		WithHint("compare it with an earlier output of tarn audit export")
 }

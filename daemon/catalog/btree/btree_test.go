@@ -94,7 +94,8 @@ func checkTree(t *testing.T, root *tree, want []int, key int) {
 	if _, rank, found := root.Find(key); rank != at || found != has || (has && root.At(at) != key) {
 		t.Fatalf("key %d has rank %d, %v; want %d, %v", key, rank, found, at, has)
 	}
-	if root.Entries != len(want) || !slices.Equal(collect(root, 0), want) || !slices.Equal(collect(root, key), want[at:]) {
+	if root.Entries != len(want) || !slices.Equal(collect(root, 0), want) ||
+		!slices.Equal(collect(root, key), want[at:]) {
 		t.Fatalf("%d entries differ from the model's %d", root.Entries, len(want))
 	}
 }

@@ -4,8 +4,8 @@
 //	tree = tree.Update(nil, added) // copies the changed paths into memory
 //	tree = tree.Spill(writer)      // writes them to a manifest; only the root stays in memory
 //
-// Trees are safe for concurrent use. An entry that is read twice may be decoded twice, so do not compare pointers. The same calls give
-// the same shape and the same pages on every node.
+// Trees are safe for concurrent use. An entry that is read twice may be decoded twice, so do not compare pointers. The
+// same calls give the same shape and the same pages on every node.
 package btree
 
 import (
@@ -16,12 +16,14 @@ import (
 	"github.com/tarnlake/tarn/internal/tuning"
 )
 
-// Fanout is the maximum number of children or entries of a node. Tests lower it, before they build any tree, to get deep trees.
+// Fanout is the maximum number of children or entries of a node. Tests lower it, before they build any tree, to get
+// deep trees.
 var Fanout = 32
 
 func init() { tuning.InTests(&Fanout, 4) }
 
-// Layout is the order and the encoding of entries of type E, whose subtrees have summaries of type S. It must be comparable.
+// Layout is the order and the encoding of entries of type E, whose subtrees have summaries of type S. It must be
+// comparable.
 type Layout[E, S any] interface {
 	Compare(a, b E) int
 	CodeEntry(c *manifest.Codec, entry *E)
@@ -52,7 +54,8 @@ func New[E, S any](l Layout[E, S], entries []E) *Node[E, S] {
 	return rootOf(l, leaves(l, slices.Clone(entries)))
 }
 
-// Items returns the subtrees of an inner node, or the entries of a leaf. Do not change the slices, because they are shared.
+// Items returns the subtrees of an inner node, or the entries of a leaf. Do not change the slices, because they are
+// shared.
 func (n *Node[E, S]) Items() (children []*Node[E, S], entries []E) {
 	in := n.items
 	if in == nil {
@@ -61,7 +64,8 @@ func (n *Node[E, S]) Items() (children []*Node[E, S], entries []E) {
 	return in.children, in.entries
 }
 
-// Walk yields the entries in order, and skips each subtree for which enter returns false. It reports whether yield wants more.
+// Walk yields the entries in order, and skips each subtree for which enter returns false. It reports whether yield
+// wants more.
 func (n *Node[E, S]) Walk(enter func(*Node[E, S]) bool, yield func(E) bool) bool {
 	children, entries := n.Items()
 	for _, e := range entries {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Update returns the tree without the entries of remove, and with the entries of add. An added entry replaces an equal entry. Both
-// slices are sorted, and are not retained.
+// Update returns the tree without the entries of remove, and with the entries of add. An added entry replaces an equal
+// entry. Both slices are sorted, and are not retained.
 func (n *Node[E, S]) Update(remove, add []E) *Node[E, S] {
 	if len(remove)+len(add) == 0 {
 		return n
@@ -138,8 +138,8 @@ func parents[E, S any](children []*Node[E, S]) (nodes []*Node[E, S]) {
 	return nodes
 }
 
-// evenChunks splits items into chunks of nearly equal size, up to Fanout. Several chunks are copies, so that a node does not keep the
-// former items of its siblings in memory.
+// evenChunks splits items into chunks of nearly equal size, up to Fanout. Several chunks are copies, so that a node
+// does not keep the former items of its siblings in memory.
 func evenChunks[T any](items []T) iter.Seq[[]T] {
 	return func(yield func([]T) bool) {
 		n := (len(items) + Fanout - 1) / Fanout

@@ -2,8 +2,8 @@ package collections
 
 import "sync/atomic"
 
-// List is a slice that shares its array with the lists from which it was derived. The first append to a list uses the array's
-// spare capacity. A second append to the same list copies the items.
+// List is a slice that shares its array with the lists from which it was derived. The first append to a list uses the
+// array's spare capacity. A second append to the same list copies the items.
 type List[T any] struct {
 	items []T
 	free  *atomic.Int64 // unused elements of the array after items
@@ -36,6 +36,6 @@ func (l List[T]) From(n int) List[T] { return List[T]{l.items[n:], l.free} }
 // Len returns the number of items.
 func (l List[T]) Len() int { return len(l.items) }
 
-// View returns the items as a slice without spare capacity, so that an append by the caller copies it. Do not change them,
-// because they are shared.
+// View returns the items as a slice without spare capacity, so that an append by the caller copies it. Do not change
+// them, because they are shared.
 func (l List[T]) View() []T { return l.items[:len(l.items):len(l.items)] }

@@ -7,10 +7,11 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Map is an ordered map with copy-on-write clones. Change only a map from [NewMap] or [Map.Clone], before readers can see it.
+// Map is an ordered map with copy-on-write clones. Change only a map from [NewMap] or [Map.Clone], before readers can
+// see it.
 //
-// Go compiles all methods of a generic type again in each package that can reach the type, even through unexported fields. So the B-tree
-// is behind an interface, and its values have one type (docs/decisions/0160-build-time.md).
+// Go compiles all methods of a generic type again in each package that can reach the type, even through unexported
+// fields. So the B-tree is behind an interface, and its values have one type (docs/decisions/0160-build-time.md).
 type Map[K cmp.Ordered, V any] struct{ tree mapTree[K] }
 
 type mapTree[K cmp.Ordered] interface {

@@ -1,9 +1,9 @@
-// Package collections has copy-on-write collections. A change creates a new collection that shares memory with the original, so
-// readers need no lock. Only one goroutine at a time may change collections with a common history.
+// Package collections has copy-on-write collections. A change creates a new collection that shares memory with the
+// original, so readers need no lock. Only one goroutine at a time may change collections with a common history.
 package collections
 
-// Window is a map that knows the age of its entries, so that the oldest can be dropped. Change only a copy-on-write clone from Edit,
-// before readers can see it.
+// Window is a map that knows the age of its entries, so that the oldest can be dropped. Change only a copy-on-write
+// clone from Edit, before readers can see it.
 type Window[V any] struct {
 	byKey Map[string, aged[V]]
 	byAge Map[uint64, string]

@@ -1,5 +1,5 @@
-// Package idset has run-length encoded sets of ids. Most segment ids are consecutive, so a few bytes can list the thousands of
-// segments that a merge has replaced.
+// Package idset has run-length encoded sets of ids. Most segment ids are consecutive, so a few bytes can list the
+// thousands of segments that a merge has replaced.
 package idset
 
 import (
@@ -18,8 +18,8 @@ type Set []byte
 // Run is a range of ids, including both ends.
 type Run[ID ~uint64] struct{ First, Last ID }
 
-// Pack encodes id ranges as a compressed set of limited size (most bytes), highest ids first. Ids that do not fit are all below cut; if
-// all fit, cut is 0.
+// Pack encodes id ranges as a compressed set of limited size (most bytes), highest ids first. Ids that do not fit are
+// all below cut; if all fit, cut is 0.
 func Pack[ID ~uint64](runs []Run[ID], most int) (set Set, cut ID) {
 	above := ID(0) // the lowest id so far
 	for i, r := range joined(runs) {

@@ -38,7 +38,9 @@ func TestSet(t *testing.T) {
 }
 
 func TestSetRefuses(t *testing.T) {
-	for _, s := range []Set{{1}, {0, 0}, {1, 1}, {5, 0, 5, 0}, {5, 0, 0, 0}, {0x80}, {5, 0x80}, {5, 0, 9, 0}, make(Set, 101)} {
+	for _, s := range []Set{
+		{1}, {0, 0}, {1, 1}, {5, 0, 5, 0}, {5, 0, 0, 0}, {0x80}, {5, 0x80}, {5, 0, 9, 0}, make(Set, 101),
+	} {
 		if s.Check(100) == nil {
 			t.Errorf("% x is taken", s)
 		}

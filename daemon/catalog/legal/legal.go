@@ -3,8 +3,8 @@
 //	case-4711   table orders                      until somebody releases it
 //	tax-2026    table orders, partition year=2026  until 2034-01-01, locked
 //
-// Not even an administrator can delete a held row. The package says which rows a hold covers, when it ends, and how it may
-// change. The catalog applies the rules to each command (see catalog.SetHold).
+// Not even an administrator can delete a held row. The package says which rows a hold covers, when it ends, and how it
+// may change. The catalog applies the rules to each command (see catalog.SetHold).
 package legal
 
 import (
@@ -30,7 +30,8 @@ type Hold struct {
 	// Version is the held table version, if not 0. The rows of newer versions are then not held.
 	Version int64 `json:"version,omitempty"`
 
-	// Vaults maps the names of the vaults that may keep held rows to their locations. Other held rows stay on the disks.
+	// Vaults maps the names of the vaults that may keep held rows to their locations. Other held rows stay on the
+	// disks.
 	Vaults map[string]string `json:"vaults,omitempty"`
 
 	Until  time.Time `json:"until,omitzero"`   // zero: until it is released
@@ -46,7 +47,8 @@ func (h Hold) Active(now time.Time) bool { return h.Until.IsZero() || now.Before
 
 // Covers reports whether the legal hold protects a partition's current rows. A hold on a table version does not.
 func (h Hold) Covers(partition []schema.PartitionValue) bool {
-	return h.Version == 0 && len(h.Partition) <= len(partition) && slices.Equal(h.Partition, partition[:len(h.Partition)])
+	return h.Version == 0 && len(h.Partition) <= len(partition) &&
+		slices.Equal(h.Partition, partition[:len(h.Partition)])
 }
 
 // VaultNames returns the names of the vaults that may keep held rows, sorted.
@@ -56,28 +58,37 @@ func (h Hold) VaultNames() []string { return slices.Sorted(maps.Keys(h.Vaults)) 
 func (h Hold) Check(now time.Time) error {
 	switch {
 	case h.Locked && h.Until.IsZero():
-		return fault.Errorf(fault.InvalidArgument, "hold %q is locked and has no end date, so it could never be released", h.Name).WithHint("add --for 7y or --until 2033-01-01")
+		return fault.Errorf(fault.InvalidArgument,
+			"hold %q is locked and has no end date, so it could never be released", h.Name).
+			WithHint("add --for 7y or --until 2033-01-01")
 	case !h.Active(now):
-		return fault.Errorf(fault.InvalidArgument, "hold %q would end on %s, which is in the past", h.Name, date(h.Until))
+		return fault.Errorf(fault.InvalidArgument, "hold %q would end on %s, which is in the past",
+			h.Name, date(h.Until))
 	case h.Until.After(now.AddDate(maxYears, 0, 0)):
-		return fault.Errorf(fault.InvalidArgument, "hold %q would end on %s; the limit is %d years", h.Name, date(h.Until), maxYears).WithHint("leave out the end")
+		return fault.Errorf(fault.InvalidArgument, "hold %q would end on %s; the limit is %d years",
+			h.Name, date(h.Until), maxYears).
+			WithHint("leave out the end")
 	}
 	return nil
 }
 
-// Extend returns the legal hold with the end date of by, a new hold with the same name. The end date cannot move earlier,
-// and a locked hold gets no further vaults.
+// Extend returns the legal hold with the end date of by, a new hold with the same name. The end date cannot move
+// earlier, and a locked hold gets no further vaults.
 func (h Hold) Extend(by Hold) (Hold, error) {
 	if !slices.Equal(h.Partition, by.Partition) || h.Version != by.Version {
-		return h, fault.Errorf(fault.InvalidArgument, "hold %q already exists for other rows of the table", h.Name).WithHint("choose another name; tarn hold list shows the holds")
+		return h, fault.Errorf(fault.InvalidArgument, "hold %q already exists for other rows of the table", h.Name).
+			WithHint("choose another name; tarn hold list shows the holds")
 	}
 	if h.endsAfter(by) {
-		return h, fault.Errorf(fault.InvalidArgument, "hold %q keeps rows %s, and can only be extended", h.Name, h.end())
+		return h, fault.Errorf(fault.InvalidArgument, "hold %q keeps rows %s, and can only be extended",
+			h.Name, h.end())
 	}
 
 	for _, name := range by.VaultNames() {
 		if h.Locked && h.Vaults[name] != by.Vaults[name] {
-			return h, fault.Errorf(fault.Held, "hold %q is locked %s, so vault %s cannot be added to it", h.Name, h.end(), name).WithHint("repeat the command without --vault")
+			return h, fault.Errorf(fault.Held, "hold %q is locked %s, so vault %s cannot be added to it",
+				h.Name, h.end(), name).
+				WithHint("repeat the command without --vault")
 		}
 	}
 
@@ -106,7 +117,8 @@ func (h Hold) endsAfter(other Hold) bool {
 // Release returns the legal hold with its end date set to now. A locked hold cannot be released.
 func (h Hold) Release(now time.Time) (Hold, error) {
 	if h.Locked {
-		return h, fault.Errorf(fault.Held, "hold %q is locked %s, and cannot be released earlier", h.Name, h.end()).WithHint("tarn hold list")
+		return h, fault.Errorf(fault.Held, "hold %q is locked %s, and cannot be released earlier", h.Name, h.end()).
+			WithHint("tarn hold list")
 	}
 	h.Until = now
 	return h, nil
@@ -122,7 +134,8 @@ func (h Hold) Refusal(change string) error {
 		details = append(details, "set by "+h.By)
 	}
 	details = append(details, h.end())
-	return fault.Errorf(fault.Held, "%s because of the hold %q (%s)", change, h.Name, strings.Join(details, "; ")).WithHint("tarn hold list")
+	return fault.Errorf(fault.Held, "%s because of the hold %q (%s)", change, h.Name, strings.Join(details, "; ")).
+		WithHint("tarn hold list")
 }
 
 // end describes when the legal hold ends: "until 2033-01-01" or "until it is released".

@@ -29,7 +29,10 @@ func TestCovers(t *testing.T) {
 		{"the partition", Hold{Partition: []schema.PartitionValue{de}}, []schema.PartitionValue{de}, true},
 		{"a partition within it", Hold{Partition: []schema.PartitionValue{de}}, []schema.PartitionValue{de, may}, true},
 		{"another partition", Hold{Partition: []schema.PartitionValue{de}}, []schema.PartitionValue{null}, false},
-		{"the partition around it", Hold{Partition: []schema.PartitionValue{de, may}}, []schema.PartitionValue{de}, false},
+		{
+			"the partition around it", Hold{Partition: []schema.PartitionValue{de, may}}, []schema.PartitionValue{de},
+			false,
+		},
 		{"a version", Hold{Version: 3}, []schema.PartitionValue{de}, false},
 	} {
 		if got := c.hold.Covers(c.of); got != c.want {
@@ -53,8 +56,14 @@ func TestEnds(t *testing.T) {
 		{"an end for an endless one", Hold{}, Hold{Until: year(2099)}, fault.InvalidArgument, time.Time{}, false},
 		{"locked now", Hold{Until: year(2030)}, Hold{Until: year(2030), Locked: true}, "", year(2030), true},
 		{"a locked one, later", Hold{Until: year(2030), Locked: true}, Hold{Until: year(2031)}, "", year(2031), true},
-		{"a locked one, for ever", Hold{Until: year(2030), Locked: true}, Hold{}, fault.InvalidArgument, time.Time{}, false},
-		{"after more than a lifetime", Hold{Until: year(2030)}, Hold{Until: year(2203)}, fault.InvalidArgument, time.Time{}, false},
+		{
+			"a locked one, for ever", Hold{Until: year(2030), Locked: true}, Hold{}, fault.InvalidArgument, time.Time{},
+			false,
+		},
+		{
+			"after more than a lifetime", Hold{Until: year(2030)}, Hold{Until: year(2203)}, fault.InvalidArgument,
+			time.Time{}, false,
+		},
 		{"other rows", Hold{}, Hold{Version: 3}, fault.InvalidArgument, time.Time{}, false},
 	} {
 		got, err := c.before.Extend(c.by)
@@ -97,7 +106,8 @@ func TestRelease(t *testing.T) {
 // TestRefusal: who is refused learns which hold it was, why, who has set it, and the next command.
 func TestRefusal(t *testing.T) {
 	err := Hold{Name: "case-4711", Reason: "lawsuit of Miller", By: "ana"}.Refusal(`table "orders" cannot be dropped`)
-	const want = "table \"orders\" cannot be dropped because of the hold \"case-4711\" (lawsuit of Miller; set by ana; until it is released)\n  try: tarn hold list"
+	const want = "table \"orders\" cannot be dropped because of the hold \"case-4711\" (lawsuit of Miller; " +
+		"set by ana; until it is released)\n  try: tarn hold list"
 	if err.Error() != want || !fault.IsCode(err, fault.Held) || fault.FromError(err).Retryable() {
 		t.Errorf("got %s\nwant %s", err, want)
 	}

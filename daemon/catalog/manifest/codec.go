@@ -14,7 +14,8 @@ import (
 //		c.String(&s.Hash)
 //	}
 //
-// Encoding only reads the values. Decoding fills zero values, and keeps the first error. A Codec is not safe for concurrent use.
+// Encoding only reads the values. Decoding fills zero values, and keeps the first error. A Codec is not safe for
+// concurrent use.
 type Codec struct {
 	buf      []byte
 	decoding bool

@@ -71,8 +71,8 @@ func (d Dir) read(keys *crypt.Keyring, name string, part func(source) ([]byte, e
 	return part(source{content, name})
 }
 
-// Write stores a manifest durably, and replaces an existing copy. Like a checkpoint, it ignores the watermarks of a disk. Only one
-// goroutine at a time may write to a directory.
+// Write stores a manifest durably, and replaces an existing copy. Like a checkpoint, it ignores the watermarks of a
+// disk. Only one goroutine at a time may write to a directory.
 func (d Dir) Write(keys *crypt.Keyring, name string, content []byte) error {
 	content = keys.Encrypt(content, 0)
 	if err := d.checkSpace(len(content)); err != nil {

@@ -5,8 +5,8 @@
 //	set = w.Finish(&ref)                    // the page is now readable, from memory
 //	store.Save(set.Names())                 // copies it to each directory of the node
 //
-// A manifest is named by the hash of its pages. All nodes derive the same manifests from the Raft log, so a [Store] can replace
-// a damaged copy from another disk or another node. See docs/decisions/0201-manifests.md.
+// A manifest is named by the hash of its pages. All nodes derive the same manifests from the Raft log, so a [Store] can
+// replace a damaged copy from another disk or another node. See docs/decisions/0201-manifests.md.
 package manifest
 
 import (

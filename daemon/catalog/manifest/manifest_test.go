@@ -99,7 +99,9 @@ func TestCopiesAreRepaired(t *testing.T) {
 			return errors.Join(flip(dirs[0]), dirs[1].crashFS().Flip(dirs[1].Path+"/"+name, 8*offsetAt(3)))
 		},
 		"fetched from the second peer": func() error {
-			store.cfg.Fetch = func(context.Context, string) iter.Seq[[]byte] { return slices.Values([][]byte{content[1:], content}) }
+			store.cfg.Fetch = func(context.Context, string) iter.Seq[[]byte] {
+				return slices.Values([][]byte{content[1:], content})
+			}
 			return errors.Join(dirs[0].remove(name), flip(dirs[1]))
 		},
 	} {
@@ -119,7 +121,8 @@ func TestLosingAllCopiesIsFatal(t *testing.T) {
 	store := Offline(nil, dir)
 	set, refs := write(Set{}, store, "a")
 	mustSave(t, store, set)
-	if err := dir.remove(set.Names()[0]); err != nil || set.Verify() == nil || store.Save(set.Names())[dir] == nil || store.Lost(set) != 1 {
+	if err := dir.remove(set.Names()[0]); err != nil || set.Verify() == nil || store.Save(set.Names())[dir] == nil ||
+		store.Lost(set) != 1 {
 		t.Fatal("the loss is not reported", err)
 	}
 	err := func() (err error) {

@@ -41,8 +41,8 @@ type pageKey struct {
 	kind    any
 }
 
-// Read returns the value that decode makes of the page, from the cache if possible. kind is comparable, and distinguishes the decoders.
-// If no disk and no node has an intact copy, Read calls Config.Fatal.
+// Read returns the value that decode makes of the page, from the cache if possible. kind is comparable, and
+// distinguishes the decoders. If no disk and no node has an intact copy, Read calls Config.Fatal.
 func (r *Ref) Read(kind any, decode func(*Codec) any) (value any) {
 	store := r.span.store
 	key := pageKey{r.span.history, r.file, r.page, r.oldest, kind}

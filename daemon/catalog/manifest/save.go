@@ -7,8 +7,9 @@ import (
 	"sync"
 )
 
-// Save makes the named manifests durable in Config.Dirs and in more, and returns the error of each directory that still lacks any.
-// It also writes new manifests, and replaces damaged copies. A manifest without an intact local copy is fetched from another node.
+// Save makes the named manifests durable in Config.Dirs and in more, and returns the error of each directory that still
+// lacks any. It also writes new manifests, and replaces damaged copies. A manifest without an intact local copy is
+// fetched from another node.
 func (s *Store) Save(names []string, more ...Dir) map[Dir]error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -29,8 +30,8 @@ func (s *Store) Save(names []string, more ...Dir) map[Dir]error {
 	return incomplete
 }
 
-// saveRest writes the new manifests and repairs damaged copies, as far as possible. A manifest that no state uses gets no further
-// copies, because a purge may have erased them.
+// saveRest writes the new manifests and repairs damaged copies, as far as possible. A manifest that no state uses gets
+// no further copies, because a purge may have erased them.
 func (s *Store) saveRest(dirs []Dir, failed map[Dir]error) {
 	names := s.unsaved()
 	unused := s.unpinned(names)
@@ -90,8 +91,8 @@ func (s *Store) unsaved() []string {
 	return slices.Compact(names)
 }
 
-// lacking returns the directories that need a copy of a manifest, and have not failed. A held manifest replaces all copies, because it
-// may have been fetched for damage in directories that were not listed yet.
+// lacking returns the directories that need a copy of a manifest, and have not failed. A held manifest replaces all
+// copies, because it may have been fetched for damage in directories that were not listed yet.
 func (s *Store) lacking(dirs []Dir, name string, failed map[Dir]error) (to []Dir) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,8 +104,8 @@ func (s *Store) lacking(dirs []Dir, name string, failed map[Dir]error) (to []Dir
 	return to
 }
 
-// copyTo writes a manifest to the directories that lack it, in parallel, and adds their errors to failed. It returns an error if
-// the manifest cannot be read.
+// copyTo writes a manifest to the directories that lack it, in parallel, and adds their errors to failed. It returns an
+// error if the manifest cannot be read.
 func (s *Store) copyTo(dirs []Dir, name string, failed map[Dir]error) error {
 	if len(s.lacking(dirs, name, failed)) == 0 {
 		return nil

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// Set is the list of manifests of one catalog state, numbered in the order of their creation. It is immutable. The zero value is empty.
+// Set is the list of manifests of one catalog state, numbered in the order of their creation. It is immutable. The zero
+// value is empty.
 type Set struct {
 	all    *span // nil: no manifest was ever written
 	live   int64 // bytes of the pages that were in use when the newest manifest was written
@@ -26,8 +27,8 @@ type File struct {
 	Bytes int64  `json:"bytes"` // of all pages, before deduplication and compression
 }
 
-// span is a range of consecutive manifests. Store.Sweep keeps their files while the span is reachable, so that a query can go on
-// reading an old catalog state.
+// span is a range of consecutive manifests. Store.Sweep keeps their files while the span is reachable, so that a query
+// can go on reading an old catalog state.
 type span struct {
 	*history
 	first int

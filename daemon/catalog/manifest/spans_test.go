@@ -17,7 +17,9 @@ func TestNamesOfOverlappingSpans(t *testing.T) {
 	}
 	one := new(history)
 	names := map[string]bool{}
-	addNames(names, []*span{of(one, 7, "h"), of(one, 2, "cde"), of(one, 0, "abcd"), of(one, 1, "b"), of(new(history), 1, "xy")})
+	addNames(names, []*span{
+		of(one, 7, "h"), of(one, 2, "cde"), of(one, 0, "abcd"), of(one, 1, "b"), of(new(history), 1, "xy"),
+	})
 	if got := strings.Join(slices.Sorted(maps.Keys(names)), ""); got != "abcdehxy" {
 		t.Errorf("manifests %q; want abcdehxy", got)
 	}

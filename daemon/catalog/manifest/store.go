@@ -162,7 +162,8 @@ func (s *Store) read(name string, part func(source) ([]byte, error)) ([]byte, er
 		s.markDamaged(d, name, err)
 		failures = append(failures, fmt.Sprintf("; %s: %v", d.Path, cmp.Or(errors.Unwrap(err), err)))
 	}
-	return nil, fault.Errorf(fault.Corrupt, "there is no intact copy of manifest %s%s", name, strings.Join(failures, ""))
+	return nil, fault.Errorf(fault.Corrupt, "there is no intact copy of manifest %s%s",
+		name, strings.Join(failures, ""))
 }
 
 func (s *Store) markDamaged(d Dir, name string, why error) {
@@ -170,7 +171,8 @@ func (s *Store) markDamaged(d Dir, name string, why error) {
 	defer s.mu.Unlock()
 	if s.intact[d][name] {
 		s.intact[d][name] = false
-		s.cfg.Logger.Warn("a copy of a manifest is damaged and will be replaced", "dir", d.Path, "manifest", name, "error", why)
+		s.cfg.Logger.Warn("a copy of a manifest is damaged and will be replaced", "dir", d.Path, "manifest", name,
+			"error", why)
 		s.Unsaved.Send()
 	}
 }
@@ -185,7 +187,8 @@ func (s *Store) fetch(ctx context.Context, name string) bool {
 	return false
 }
 
-// mustRead returns a page from any disk or node. A replica that cannot read its state can neither apply nor skip a command.
+// mustRead returns a page from any disk or node. A replica that cannot read its state can neither apply nor skip a
+// command.
 func (s *Store) mustRead(name string, number int) []byte {
 	for waited := time.Duration(0); ; waited += time.Second {
 		page, err := s.Page(name, number)

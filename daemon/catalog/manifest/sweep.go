@@ -53,8 +53,8 @@ func addNames(names map[string]bool, spans []*span) {
 	}
 }
 
-// unpinned returns the named manifests that this process no longer reads. A new manifest is usually the last of a recently pinned
-// span, so the search starts there, and seldom lists all pinned manifests.
+// unpinned returns the named manifests that this process no longer reads. A new manifest is usually the last of a
+// recently pinned span, so the search starts there, and seldom lists all pinned manifests.
 func (s *Store) unpinned(names []string) map[string]bool {
 	rest := map[string]bool{}
 	for _, name := range names {
@@ -79,8 +79,9 @@ func (s *span) isWithin(o *span) bool {
 	return o != nil && s.history == o.history && s.first >= o.first && s.end() <= o.end()
 }
 
-// Sweep deletes the manifests that neither this process nor a stored state needs. newest is the set of the current state. stored
-// returns the manifests that a directory must keep for Raft snapshots and checkpoints; if it fails, the directory is skipped.
+// Sweep deletes the manifests that neither this process nor a stored state needs. newest is the set of the current
+// state. stored returns the manifests that a directory must keep for Raft snapshots and checkpoints; if it fails, the
+// directory is skipped.
 func (s *Store) Sweep(newest Set, stored func(Dir) ([]string, error)) (errs error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -153,8 +154,8 @@ func (s *Store) removeCopy(d Dir, name string) error {
 	return err
 }
 
-// Erase is a durable Sweep of one directory, which Config.Dirs need not return. It returns the manifests that only readers of older states
-// need, including manifests that the directory lacks, because Save may yet write them.
+// Erase is a durable Sweep of one directory, which Config.Dirs need not return. It returns the manifests that only
+// readers of older states need, including manifests that the directory lacks, because Save may yet write them.
 func (s *Store) Erase(d Dir, newest Set, stored func() ([]string, error)) ([]string, error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()

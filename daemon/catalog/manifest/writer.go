@@ -5,10 +5,11 @@ import "slices"
 // fileBytes is the uncompressed size at which a Writer starts another manifest.
 const fileBytes = 16 << 20
 
-// Writer derives the next Set. It does no I/O, and its result depends only on its inputs. It is not safe for concurrent use.
+// Writer derives the next Set. It does no I/O, and its result depends only on its inputs. It is not safe for concurrent
+// use.
 //
-// Space is reclaimed as in a log-structured file system (Rosenblum and Ousterhout, 1992): while less than half of the bytes are in use,
-// the pages of the oldest manifests are written again, and these manifests leave the set.
+// Space is reclaimed as in a log-structured file system (Rosenblum and Ousterhout, 1992): while less than half of the
+// bytes are in use, the pages of the oldest manifests are written again, and these manifests leave the set.
 type Writer struct {
 	all     span
 	horizon int // pages of older manifests must be written again
@@ -19,8 +20,8 @@ type Writer struct {
 	codec   Codec
 }
 
-// NewWriter begins the set that follows s, in the store of s or else in the given store. live is the sum of Ref.Bytes over
-// all subtrees that are still in use.
+// NewWriter begins the set that follows s, in the store of s or else in the given store. live is the sum of Ref.Bytes
+// over all subtrees that are still in use.
 func (s Set) NewWriter(store *Store, live int64) *Writer {
 	h := &history{store}
 	if s.all != nil {

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A failed append to the log stops the node, because the state of the disk is then unknown. A full disk must not cause that, so
-// proposals check the free space first. The ballast is a file that only reserves space. When the disk is full it is removed, so
-// that deletes can still be committed.
+// A failed append to the log stops the node, because the state of the disk is then unknown. A full disk must not cause
+// that, so proposals check the free space first. The ballast is a file that only reserves space. When the disk is full
+// it is removed, so that deletes can still be committed.
 const (
 	ballastBytes = 16 << 20
 	lowSpace     = 8 << 20 // with less free bytes, only deletes are proposed
@@ -32,7 +32,8 @@ func (c *Catalog) checkSpace(cmd catalog.Command) error {
 	}
 	if cmd.AllowedOnFullDisk() {
 		if err := os.Remove(ballastPath(c.cfg.Dir)); err == nil {
-			c.cfg.Logger.Warn("the catalog's disk is full: the ballast was removed so that deletes still work", "dir", c.cfg.Dir, "free", free)
+			c.cfg.Logger.Warn("the catalog's disk is full: the ballast was removed so that deletes still work", "dir",
+				c.cfg.Dir, "free", free)
 			return nil
 		}
 		if free >= noSpace {
@@ -43,8 +44,8 @@ func (c *Catalog) checkSpace(cmd catalog.Command) error {
 		WithHint("free space on the disk that holds %s; reads still work\n%s", c.cfg.Dir, wire.ExpireHint)
 }
 
-// KeepBallast recreates the ballast file, which reserves disk space so that deletes can be committed on a full disk. It does nothing
-// while space is short.
+// KeepBallast recreates the ballast file, which reserves disk space so that deletes can be committed on a full disk. It
+// does nothing while space is short.
 func (c *Catalog) KeepBallast() error {
 	path := ballastPath(c.cfg.Dir)
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {

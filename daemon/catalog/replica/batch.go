@@ -36,7 +36,8 @@ type queuedCommit struct {
 // smallCommit returns the change of a command that may share a Raft log entry, or nil.
 func smallCommit(cmd catalog.Command) *catalog.CommitSegments {
 	c, _ := cmd.Change.(*catalog.CommitSegments)
-	if c == nil || cmd.Statement != "" || cmd.Needs != 0 || c.Create != nil || c.Restore != nil || len(c.Segments)+len(c.Remove) > maxBatchedSegments {
+	if c == nil || cmd.Statement != "" || cmd.Needs != 0 || c.Create != nil || c.Restore != nil ||
+		len(c.Segments)+len(c.Remove) > maxBatchedSegments {
 		return nil
 	}
 	return c
@@ -47,7 +48,10 @@ func (c *Catalog) proposeBatched(ctx context.Context, commit *catalog.CommitSegm
 	if err := context.Cause(ctx); err != nil {
 		return catalog.Result{}, notProposed(err)
 	}
-	own := &queuedCommit{BatchedCommit: catalog.BatchedCommit{Commit: *commit, By: audit.CallersOf(ctx)}, done: make(chan struct{})}
+	own := &queuedCommit{
+		BatchedCommit: catalog.BatchedCommit{Commit: *commit, By: audit.CallersOf(ctx)},
+		done:          make(chan struct{}),
+	}
 	if c.commits.add(own) {
 		go c.proposeQueued()
 	}
@@ -94,8 +98,9 @@ func (q *commitQueue) add(commit *queuedCommit) (start bool) {
 	return start
 }
 
-// take removes the commits of the next entry: at most one for each table. Versions of a table with the same Raft index count as one
-// transaction, so retention would not keep the version between them, and a rollback to it would be refused.
+// take removes the commits of the next entry: at most one for each table. Versions of a table with the same Raft index
+// count as one transaction, so retention would not keep the version between them, and a rollback to it would be
+// refused.
 func (q *commitQueue) take() (next []*queuedCommit) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -11,7 +11,13 @@ import (
 
 // TestCommitsShareAnEntry: each commit of a shared entry has its own result and author.
 func TestCommitsShareAnEntry(t *testing.T) {
-	c, err := Open(Config{Dir: t.TempDir(), Node: "n", Cluster: "c", Bootstrap: true, Logger: slog.New(slog.DiscardHandler)})
+	c, err := Open(Config{
+		Dir:       t.TempDir(),
+		Node:      "n",
+		Cluster:   "c",
+		Bootstrap: true,
+		Logger:    slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +32,10 @@ func TestCommitsShareAnEntry(t *testing.T) {
 
 	var all []*queuedCommit
 	for i, table := range c.View().Tables() {
-		commit := catalog.BatchedCommit{Commit: *smallCommit(commitOf(opened.Epoch, table, uint32(i+1))), By: []audit.Caller{{Name: table.Name}}}
+		commit := catalog.BatchedCommit{
+			Commit: *smallCommit(commitOf(opened.Epoch, table, uint32(i+1))),
+			By:     []audit.Caller{{Name: table.Name}},
+		}
 		all = append(all, &queuedCommit{BatchedCommit: commit, done: make(chan struct{})})
 		c.commits.add(all[i])
 	}
@@ -36,8 +45,10 @@ func TestCommitsShareAnEntry(t *testing.T) {
 	for i, table := range c.View().Tables() {
 		r := all[i].result
 		committed := i != 1
-		if all[i].err != nil || r.Index != all[0].result.Index || (r.Err == nil) != committed || (table.Commit.By == table.Name) != committed {
-			t.Errorf("table %s: %+v, %v, commit %+v; want committed: %v", table.Name, r, all[i].err, table.Commit, committed)
+		if all[i].err != nil || r.Index != all[0].result.Index || (r.Err == nil) != committed ||
+			(table.Commit.By == table.Name) != committed {
+			t.Errorf("table %s: %+v, %v, commit %+v; want committed: %v",
+				table.Name, r, all[i].err, table.Commit, committed)
 		}
 	}
 }
@@ -47,7 +58,9 @@ func TestCommitsOfOneTableHaveSeparateEntries(t *testing.T) {
 	var q commitQueue
 	var all []*queuedCommit
 	for i, table := range []catalog.TableID{1, 1, 2, 1} {
-		all = append(all, &queuedCommit{BatchedCommit: catalog.BatchedCommit{Commit: catalog.CommitSegments{Table: table}}})
+		all = append(all, &queuedCommit{BatchedCommit: catalog.BatchedCommit{Commit: catalog.CommitSegments{
+			Table: table,
+		}}})
 		q.add(all[i])
 	}
 	for i, want := range [][]*queuedCommit{{all[0], all[2]}, {all[1]}, {all[3]}, nil} {

@@ -37,8 +37,8 @@ const (
 
 var le = binary.LittleEndian
 
-// checkLog rejects a Raft log file that is damaged, or that another process writes (fault.Conflict). A missing file is no error, because
-// bbolt creates it.
+// checkLog rejects a Raft log file that is damaged, or that another process writes (fault.Conflict). A missing file is
+// no error, because bbolt creates it.
 func checkLog(path string) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -81,9 +81,15 @@ func walkPages(f io.ReaderAt, bytes, size int64) (map[uint64]bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &boltPages{f: f, pageSize: uint64(size), pages: le.Uint64(meta[40:]), reached: map[uint64]bool{0: true, 1: true}}
+	w := &boltPages{
+		f:        f,
+		pageSize: uint64(size),
+		pages:    le.Uint64(meta[40:]),
+		reached:  map[uint64]bool{0: true, 1: true},
+	}
 	if size < 512 || w.pages > uint64(bytes)/w.pageSize {
-		return nil, fmt.Errorf("%d bbolt pages of %d bytes do not fit into the file size of %d bytes", w.pages, size, bytes)
+		return nil, fmt.Errorf("%d bbolt pages of %d bytes do not fit into the file size of %d bytes",
+			w.pages, size, bytes)
 	}
 	if le.Uint64(meta[32:]) != boltNoFreelist {
 		return nil, errors.New("the bbolt file has a freelist, which Tarn never writes")
@@ -105,7 +111,8 @@ func newestMeta(f io.ReaderAt, pageSize int64) ([]byte, error) {
 	return metas[0][:], nil
 }
 
-// root validates a bbolt file from its root page. Raft's two buckets must exist, because bbolt would silently recreate them empty.
+// root validates a bbolt file from its root page. Raft's two buckets must exist, because bbolt would silently recreate
+// them empty.
 func (w *boltPages) root(id uint64) error {
 	buckets := map[string]bool{}
 	err := w.tree(id, nil, nil, 0, func(key, _ []byte, bucket bool) error {
@@ -146,9 +153,11 @@ func (w *boltPages) page(id uint64) ([]byte, error) {
 	return b, err
 }
 
-// tree validates a bbolt B-tree page and all pages below it. Its keys must be at least low, and less than high unless high is nil. each
-// is called for every leaf element.
-func (w *boltPages) tree(id uint64, low, high []byte, depth int, each func(key, value []byte, bucket bool) error) error {
+// tree validates a bbolt B-tree page and all pages below it. Its keys must be at least low, and less than high unless
+// high is nil. each is called for every leaf element.
+func (w *boltPages) tree(
+	id uint64, low, high []byte, depth int, each func(key, value []byte, bucket bool) error,
+) error {
 	b, err := w.page(id)
 	if err != nil {
 		return err
@@ -260,7 +269,8 @@ func (w *boltPages) leaf(b, low, high []byte, each func(key, value []byte, bucke
 	return ordered(keys, low, high)
 }
 
-// bucket validates a bbolt bucket's value: its root page or, for a small bucket, its inline content. Buckets must not be nested.
+// bucket validates a bbolt bucket's value: its root page or, for a small bucket, its inline content. Buckets must not
+// be nested.
 func (w *boltPages) bucket(b []byte) error {
 	if len(b) < boltBucketHead {
 		return errors.New("a bbolt bucket is truncated")
@@ -287,7 +297,8 @@ func (w *boltPages) bucket(b []byte) error {
 
 func ordered(keys [][]byte, low, high []byte) error {
 	for i, k := range keys {
-		if (i > 0 && bytes.Compare(keys[i-1], k) >= 0) || bytes.Compare(k, low) < 0 || (high != nil && bytes.Compare(k, high) >= 0) {
+		if (i > 0 && bytes.Compare(keys[i-1], k) >= 0) || bytes.Compare(k, low) < 0 ||
+			(high != nil && bytes.Compare(k, high) >= 0) {
 			return fmt.Errorf("B-tree key %d is out of order", i)
 		}
 	}

@@ -13,11 +13,12 @@ import (
 // and acknowledged commits would be lost. So an empty replica neither votes nor stands for election
 // until it has caught up.
 
-// keyCatchUp is the stable store key that marks a replica which started empty, and must not vote until it has caught up with the leader.
-// It is part of the disk format.
+// keyCatchUp is the stable store key that marks a replica which started empty, and must not vote until it has caught up
+// with the leader. It is part of the disk format.
 var keyCatchUp = []byte("tarn.catching_up")
 
-// catchUp records whether this replica started empty and must not vote yet, because it has not caught up with the Raft leader.
+// catchUp records whether this replica started empty and must not vote yet, because it has not caught up with the Raft
+// leader.
 type catchUp struct {
 	active atomic.Bool
 	store  raft.StableStore
@@ -50,7 +51,9 @@ func (f *catchUp) end() error {
 var errCatchUp = errors.New("this node started with an empty catalog and is still catching up: it cannot lead")
 
 // RequestVote requests a Raft vote, unless this node started empty and is still catching up.
-func (l *link) RequestVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (l *link) RequestVote(
+	id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
 	if l.catchUp.active.Load() {
 		return errCatchUp
 	}
@@ -58,7 +61,9 @@ func (l *link) RequestVote(id raft.ServerID, at raft.ServerAddress, req *raft.Re
 }
 
 // RequestPreVote asks whether a Raft election could succeed, unless this node started empty and is still catching up.
-func (l *link) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (l *link) RequestPreVote(
+	id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
 	if l.catchUp.active.Load() {
 		return errCatchUp
 	}

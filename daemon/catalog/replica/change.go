@@ -17,7 +17,8 @@ func (c *Catalog) Change(ctx context.Context, cmd catalog.Command) (catalog.Resu
 	return r, err
 }
 
-// Exit returns a handler for fatal catalog errors (Config.Fatal) that logs the reason and ends the process with status 1.
+// Exit returns a handler for fatal catalog errors (Config.Fatal) that logs the reason and ends the process with status
+// 1.
 func Exit(log *slog.Logger) func(error) {
 	return func(err error) {
 		log.Error("FATAL: the node stops to prevent data loss", "error", err)

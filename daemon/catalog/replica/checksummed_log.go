@@ -13,12 +13,13 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// checksummedLog adds checksums to Raft's log entries and stable store values. The checksum of an entry is the xxh3-64 of index, term,
-// type and data (little-endian, 8 bytes), stored in Raft's extensions field. The leader computes it, it travels with the entry, and each
-// read verifies it. So a bit that flips on one disk does not spread to another.
+// checksummedLog adds checksums to Raft's log entries and stable store values. The checksum of an entry is the xxh3-64
+// of index, term, type and data (little-endian, 8 bytes), stored in Raft's extensions field. The leader computes it, it
+// travels with the entry, and each read verifies it. So a bit that flips on one disk does not spread to another.
 type checksummedLog struct{ backend }
 
-// errInvalidEntry rejects an append to the Raft log that has a damaged or undecodable entry. None of its entries was written.
+// errInvalidEntry rejects an append to the Raft log that has a damaged or undecodable entry. None of its entries was
+// written.
 var errInvalidEntry = errors.New("invalid Raft log entry")
 
 // StoreLog appends a Raft log entry with its checksum.
@@ -49,8 +50,8 @@ func addChecksums(logs []*raft.Log, decode decoder) error {
 	return nil
 }
 
-// checkKind rejects Raft log entries that would crash the node at every start: commands that do not decode, unreadable configurations,
-// and entry types from before Raft had configurations.
+// checkKind rejects Raft log entries that would crash the node at every start: commands that do not decode, unreadable
+// configurations, and entry types from before Raft had configurations.
 func checkKind(l *raft.Log, decode decoder) (err error) {
 	switch l.Type {
 	case raft.LogNoop, raft.LogBarrier:
@@ -124,9 +125,10 @@ func (s checksummedLog) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(b), nil
 }
 
-// rejoinHint is the advice for a damaged Raft log. An older copy of a voter's log is no remedy: the node could vote twice in one term,
-// and forget entries that it has confirmed.
-const rejoinHint = "let this node join again with an empty catalog; if it is the only voter: tarn recover --from-disks --dir DIR"
+// rejoinHint is the advice for a damaged Raft log. An older copy of a voter's log is no remedy: the node could vote
+// twice in one term, and forget entries that it has confirmed.
+const rejoinHint = "let this node join again with an empty catalog; if it is the only voter: " +
+	"tarn recover --from-disks --dir DIR"
 
 func damagedValue(key []byte) error {
 	return fault.Errorf(fault.Corrupt, "value %q of the catalog's log is damaged", key).
@@ -168,7 +170,8 @@ func (s checksummedLog) verify() error {
 		return err
 	}
 	for i := first; i <= last; i++ {
-		if err := s.GetLog(i, new(raft.Log)); err != nil && !errors.Is(err, raft.ErrLogNotFound) { // a snapshot leaves a gap
+		if err := s.GetLog(i, new(raft.Log)); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
+			// a snapshot leaves a gap
 			return err
 		}
 	}

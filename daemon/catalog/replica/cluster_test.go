@@ -124,26 +124,42 @@ type wired struct {
 	node string
 }
 
-func (w *wired) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (w *wired) AppendEntries(
+	id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	if len(req.Entries) > 0 && w.net.starves(string(id)) {
 		return errCut
 	}
 	return w.net.call(w.node, string(id), func() error { return w.InmemTransport.AppendEntries(id, at, req, resp) })
 }
 
-func (w *wired) RequestVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (w *wired) RequestVote(
+	id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
 	return w.net.call(w.node, string(id), func() error { return w.InmemTransport.RequestVote(id, at, req, resp) })
 }
 
-func (w *wired) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (w *wired) RequestPreVote(
+	id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
 	return w.net.call(w.node, string(id), func() error { return w.InmemTransport.RequestPreVote(id, at, req, resp) })
 }
 
-func (w *wired) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	return w.net.call(w.node, string(id), func() error { return w.InmemTransport.InstallSnapshot(id, at, req, resp, data) })
+func (w *wired) InstallSnapshot(
+	id raft.ServerID,
+	at raft.ServerAddress,
+	req *raft.InstallSnapshotRequest,
+	resp *raft.InstallSnapshotResponse,
+	data io.Reader,
+) error {
+	return w.net.call(w.node, string(id), func() error {
+		return w.InmemTransport.InstallSnapshot(id, at, req, resp, data)
+	})
 }
 
-func (w *wired) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+func (w *wired) TimeoutNow(
+	id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse,
+) error {
 	return w.net.call(w.node, string(id), func() error { return w.InmemTransport.TimeoutNow(id, at, req, resp) })
 }
 
@@ -399,7 +415,8 @@ func (c *cluster) same() {
 			want = got
 		}
 		if string(got) != string(want) {
-			c.t.Errorf("node %s and %s differ:\n%s\n%s", m.cfg.Node, c.nodes[0].cfg.Node, plainRecords(c.t, got), plainRecords(c.t, want))
+			c.t.Errorf("node %s and %s differ:\n%s\n%s",
+				m.cfg.Node, c.nodes[0].cfg.Node, plainRecords(c.t, got), plainRecords(c.t, want))
 		}
 	}
 }

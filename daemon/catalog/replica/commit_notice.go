@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The Raft library sends the commit index only with the next entry, or after commitTimeout. But proposals and linearizable reads on a
-// follower wait for that index. So the leader sends it at once, as etcd does:
+// The Raft library sends the commit index only with the next entry, or after commitTimeout. But proposals and
+// linearizable reads on a follower wait for that index. So the leader sends it at once, as etcd does:
 //
 //	entries 6 and 7, commit index 5    from Raft
 //	no entries, commit index 7         the notice, when the leader has applied entry 7
@@ -23,10 +23,17 @@ func commitNotice(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	if last.Index <= req.LeaderCommitIndex {
 		return nil
 	}
-	return &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term, PrevLogEntry: last.Index, PrevLogTerm: last.Term, LeaderCommitIndex: last.Index}
+	return &raft.AppendEntriesRequest{
+		RPCHeader:         req.RPCHeader,
+		Term:              req.Term,
+		PrevLogEntry:      last.Index,
+		PrevLogTerm:       last.Term,
+		LeaderCommitIndex: last.Index,
+	}
 }
 
-// sendWhenCommitted sends a notice once its entries are committed in its term. In a later term, they may have been overwritten.
+// sendWhenCommitted sends a notice once its entries are committed in its term. In a later term, they may have been
+// overwritten.
 func (l *link) sendWhenCommitted(id raft.ServerID, at raft.ServerAddress, notice *raft.AppendEntriesRequest) {
 	ctx, cancel := context.WithTimeout(l.open, 2*commitTimeout)
 	defer cancel()
@@ -34,6 +41,7 @@ func (l *link) sendWhenCommitted(id raft.ServerID, at raft.ServerAddress, notice
 		return p.applied.index >= notice.LeaderCommitIndex && p.applied.term == notice.Term
 	})
 	if err == nil {
-		_ = l.AppendEntries(id, at, notice, new(raft.AppendEntriesResponse)) // Raft repeats the commit index after commitTimeout
+		// Raft repeats the commit index after commitTimeout
+		_ = l.AppendEntries(id, at, notice, new(raft.AppendEntriesResponse))
 	}
 }

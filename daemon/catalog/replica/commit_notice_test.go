@@ -15,7 +15,9 @@ type follower struct {
 	commits []uint64
 }
 
-func (f *follower) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (f *follower) AppendEntries(
+	_ raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	f.commits = append(f.commits, req.LeaderCommitIndex)
 	*resp = raft.AppendEntriesResponse{Term: req.Term, Success: !f.rejects}
 	return nil
@@ -37,8 +39,18 @@ func TestCommitNotice(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			to := &follower{rejects: c.rejects}
-			l := &link{Transport: to, stalled: func() bool { return false }, fsm: newFSM(nil, Config{}.withDefaults(), nil), open: t.Context()}
-			req := raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 5, LeaderCommitIndex: 5, Entries: []*raft.Log{{Index: 6, Term: 3}, {Index: 7, Term: 3}}}
+			l := &link{
+				Transport: to,
+				stalled:   func() bool { return false },
+				fsm:       newFSM(nil, Config{}.withDefaults(), nil),
+				open:      t.Context(),
+			}
+			req := raft.AppendEntriesRequest{
+				Term:              3,
+				PrevLogEntry:      5,
+				LeaderCommitIndex: 5,
+				Entries:           []*raft.Log{{Index: 6, Term: 3}, {Index: 7, Term: 3}},
+			}
 			if err := l.AppendEntries("b", "b", &req, new(raft.AppendEntriesResponse)); err != nil {
 				t.Fatal(err)
 			}

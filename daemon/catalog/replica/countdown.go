@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// countdown is a timer that ignores time in which the process is frozen or the machine sleeps. It counts short steps, and a
-// step that spans such a pause still counts as one.
+// countdown is a timer that ignores time in which the process is frozen or the machine sleeps. It counts short steps,
+// and a step that spans such a pause still counts as one.
 type countdown struct {
 	step  time.Duration
 	end   func()
@@ -15,7 +15,8 @@ type countdown struct {
 	timer *time.Timer
 }
 
-// countdownSteps is the number of ticks in a countdown timer, so that a process freeze uses up at most a tenth of its time.
+// countdownSteps is the number of ticks in a countdown timer, so that a process freeze uses up at most a tenth of its
+// time.
 const countdownSteps = 10
 
 func newCountdown(d time.Duration, end func()) *countdown {

@@ -40,8 +40,8 @@ func (d decodedCommands) take(entry []byte) (catalog.Command, error) {
 // largeBytes is the size from which an entry is decoded before it is proposed. Decoding it takes about 10 ms.
 const largeBytes = 256 << 10
 
-// prepare decodes a large entry that this node proposes, so that Raft's goroutines need not. Only one is in flight at a time, to limit
-// memory. Call done once it is applied.
+// prepare decodes a large entry that this node proposes, so that Raft's goroutines need not. Only one is in flight at a
+// time, to limit memory. Call done once it is applied.
 func (d decodedCommands) prepare(ctx context.Context, entry []byte) (done func(), err error) {
 	if len(entry) < largeBytes {
 		return func() {}, nil

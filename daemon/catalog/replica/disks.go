@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Staying returns the disks of a node that keep checkpoints and manifests. Disks that are being removed keep them only if the node has
-// no other disk, because a drain may never end, and until then a recovery needs them.
+// Staying returns the disks of a node that keep checkpoints and manifests. Disks that are being removed keep them only
+// if the node has no other disk, because a drain may never end, and until then a recovery needs them.
 func Staying(view *catalog.State, disks []*tiering.Disk) []*tiering.Disk {
 	without := func(excluded func(*catalog.State, string) bool) []*tiering.Disk {
 		return slices.DeleteFunc(slices.Clone(disks), func(m *tiering.Disk) bool { return excluded(view, m.ID()) })

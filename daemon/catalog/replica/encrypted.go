@@ -14,7 +14,8 @@ import (
 
 // Each node encrypts its own Raft log and snapshots, below Raft. Between nodes, TLS protects them.
 
-// encryptedLog encrypts the data of Raft log entries together with their checksum, which authenticates their term and type.
+// encryptedLog encrypts the data of Raft log entries together with their checksum, which authenticates their term and
+// type.
 type encryptedLog struct {
 	backend
 	keys *crypt.Keyring
@@ -49,7 +50,8 @@ func (s encryptedLog) GetLog(index uint64, l *raft.Log) error {
 	}
 	content, err := s.keys.Decrypt(l.Data, index)
 	if err != nil {
-		return fault.Errorf(fault.Corrupt, "entry %d of the catalog's log cannot be decrypted: %w", index, err).WithHint("never truncate the log: %s", rejoinHint)
+		return fault.Errorf(fault.Corrupt, "entry %d of the catalog's log cannot be decrypted: %w", index, err).
+			WithHint("never truncate the log: %s", rejoinHint)
 	}
 	l.Extensions = content[:min(len(content), checksumBytes)]
 	l.Data = content[len(l.Extensions):]
@@ -71,7 +73,9 @@ func encryptSnapshots(store raft.SnapshotStore, keys *crypt.Keyring) raft.Snapsh
 }
 
 // Create implements raft.SnapshotStore.
-func (s encryptedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (s encryptedSnapshots) Create(
+	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
 	sink, err := s.SnapshotStore.Create(v, index, term, c, at, t)
 	if err != nil {
 		return nil, err
@@ -79,7 +83,8 @@ func (s encryptedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c
 	return encryptedSink{sink, s.keys.NewWriter(sink, crypt.Label{Number: index})}, nil
 }
 
-// Open implements raft.SnapshotStore. It decrypts the snapshot in memory: segment entries, the bulk of a catalog, are in manifests.
+// Open implements raft.SnapshotStore. It decrypts the snapshot in memory: segment entries, the bulk of a catalog, are
+// in manifests.
 func (s encryptedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, r, err := s.SnapshotStore.Open(id)
 	if err != nil {

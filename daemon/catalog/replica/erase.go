@@ -10,15 +10,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// EraseBefore removes the Raft snapshots and log entries before an applied index from this node's disk, for a purge. It takes new snapshots
-// instead. A follower that still needs these entries receives a snapshot.
+// EraseBefore removes the Raft snapshots and log entries before an applied index from this node's disk, for a purge. It
+// takes new snapshots instead. A follower that still needs these entries receives a snapshot.
 func (c *Catalog) EraseBefore(index uint64) error {
 	for {
 		snapshots, err := c.Manifests.storage.snapshots.List()
 		if err != nil {
 			return err
 		}
-		if len(snapshots) > 0 && !slices.ContainsFunc(snapshots, func(s *raft.SnapshotMeta) bool { return s.Index < index }) {
+		if len(snapshots) > 0 &&
+			!slices.ContainsFunc(snapshots, func(s *raft.SnapshotMeta) bool { return s.Index < index }) {
 			break
 		}
 		if err := c.raft.Snapshot().Error(); err != nil {

@@ -22,7 +22,8 @@ type Hello struct {
 	Protocol  catalog.Protocol // the cluster's protocol, as the node knows it
 }
 
-// String formats the node handshake: the catalog's recovery id, the supported protocol versions and the cluster's, separated by spaces.
+// String formats the node handshake: the catalog's recovery id, the supported protocol versions and the cluster's,
+// separated by spaces.
 func (h Hello) String() string { return fmt.Sprintf("%s %s %d", h.Lineage, h.Protocols, h.Protocol) }
 
 // ParseHello parses the handshake that nodes exchange before catalog messages; see Hello.String.
@@ -44,19 +45,23 @@ func ParseHello(text string) (h Hello, err error) {
 	return h, nil
 }
 
-// CheckPeer rejects a peer whose catalog stems from a different recovery (fault.Conflict). It also rejects the peer if either
-// node does not support the protocol of the other's cluster (fault.Unsupported).
+// CheckPeer rejects a peer whose catalog stems from a different recovery (fault.Conflict). It also rejects the peer if
+// either node does not support the protocol of the other's cluster (fault.Unsupported).
 func (h Hello) CheckPeer(other Hello) error {
 	if !catalog.SameLineage(h.Lineage, other.Lineage) {
-		return fault.Errorf(fault.Conflict, "the other node has the catalog of recovery %.100q; this node has that of %q", other.Lineage, h.Lineage).
+		return fault.Errorf(fault.Conflict,
+			"the other node has the catalog of recovery %.100q; this node has that of %q", other.Lineage, h.Lineage).
 			WithHint("tarn recover --rejoin --dir DIR, on the node with the older catalog")
 	}
 	if own := h.Protocols.Known().Newest; max(other.Protocol, other.Protocols.Known().Oldest) > own {
-		return fault.Errorf(fault.Unsupported, "the other node supports protocols %s in a cluster that uses %d; this node supports up to %d", other.Protocols, other.Protocol, own).
+		return fault.Errorf(fault.Unsupported,
+			"the other node supports protocols %s in a cluster that uses %d; this node supports up to %d",
+			other.Protocols, other.Protocol, own).
 			WithHint("upgrade tarn on this node")
 	}
 	if h.Protocol > other.Protocols.Known().Newest {
-		return fault.Errorf(fault.Unsupported, "the other node supports protocols up to %d; the cluster uses %d", other.Protocols.Known().Newest, h.Protocol).
+		return fault.Errorf(fault.Unsupported, "the other node supports protocols up to %d; the cluster uses %d",
+			other.Protocols.Known().Newest, h.Protocol).
 			WithHint("upgrade tarn on that node, because a cluster cannot downgrade its protocol")
 	}
 	return nil
@@ -65,9 +70,9 @@ func (h Hello) CheckPeer(other Hello) error {
 // maxHello is the size limit for the handshake between nodes (Hello), in bytes.
 const maxHello = 200
 
-// FencedStreams restricts Raft's streams to nodes whose catalogs stem from the same recovery and whose protocol versions are compatible.
-// So a voter that missed a recovery neither gets nor gives votes. Each stream begins with a length byte and the dialer's handshake
-// (Hello). own returns this node's handshake, or an error while it is unknown.
+// FencedStreams restricts Raft's streams to nodes whose catalogs stem from the same recovery and whose protocol
+// versions are compatible. So a voter that missed a recovery neither gets nor gives votes. Each stream begins with a
+// length byte and the dialer's handshake (Hello). own returns this node's handshake, or an error while it is unknown.
 func FencedStreams(streams raft.StreamLayer, own func() (Hello, error)) raft.StreamLayer {
 	return &fencedStreams{streams, own}
 }
@@ -151,8 +156,8 @@ func (c *fencedConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// Lineage identifies the catalog recovery from which this replica stems, or is "" for an empty replica, which accepts any. It is known
-// from Open on, because a recovery is always in a Raft snapshot, never in the log.
+// Lineage identifies the catalog recovery from which this replica stems, or is "" for an empty replica, which accepts
+// any. It is known from Open on, because a recovery is always in a Raft snapshot, never in the log.
 func (c *Catalog) Lineage() string {
 	if c.raft.LastIndex() == 0 {
 		return ""
@@ -160,5 +165,6 @@ func (c *Catalog) Lineage() string {
 	return c.View().Lineage()
 }
 
-// Hello returns the handshake that this node sends before catalog messages: its catalog's recovery id and its protocol versions.
+// Hello returns the handshake that this node sends before catalog messages: its catalog's recovery id and its protocol
+// versions.
 func (c *Catalog) Hello() Hello { return Hello{c.Lineage(), c.cfg.Protocols, c.View().Protocol()} }

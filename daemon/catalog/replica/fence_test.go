@@ -16,7 +16,8 @@ func TestHellos(t *testing.T) {
 	lone := Hello{Lineage: "0", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}
 	both := Hello{Lineage: "0", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 2}, Protocol: 1}
 	raised := Hello{Lineage: "0", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 2}, Protocol: 2}
-	behind := Hello{Lineage: "0", Protocols: catalog.ProtocolRange{Oldest: 2, Newest: 3}, Protocol: 1} // a replica that has not heard of the raise
+	// a replica that has not heard of the raise
+	behind := Hello{Lineage: "0", Protocols: catalog.ProtocolRange{Oldest: 2, Newest: 3}, Protocol: 1}
 	recovered := Hello{Lineage: "1-x", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}
 	empty := Hello{Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}
 	for _, test := range []struct {
@@ -72,7 +73,8 @@ func TestFencedStreams(t *testing.T) {
 	}{{here, "hello"}, {left, ""}} {
 		a, b := net.Pipe()
 		go func() {
-			conn, err := FencedStreams(pipes{end: a}, func() (Hello, error) { return test.opener, nil }).Dial("b", time.Minute)
+			conn, err := FencedStreams(pipes{end: a}, func() (Hello, error) { return test.opener, nil }).
+				Dial("b", time.Minute)
 			if err == nil {
 				_, err = io.WriteString(conn, "hello")
 			}

@@ -31,7 +31,8 @@ type fsm struct {
 
 var _ raft.BatchingFSM = (*fsm)(nil)
 
-// published is the catalog state that readers see, with its Raft log position. Each channel is closed when its value is replaced.
+// published is the catalog state that readers see, with its Raft log position. Each channel is closed when its value is
+// replaced.
 type published struct {
 	state   *catalog.State
 	changed chan struct{}
@@ -43,7 +44,13 @@ type published struct {
 type position struct{ index, term uint64 }
 
 func newFSM(p *failStop, cfg Config, manifests *Manifests) *fsm {
-	f := &fsm{failStop: p, protocols: cfg.Protocols, manifests: manifests, spillAfter: cfg.SpillAfter, decoded: newDecodedCommands()}
+	f := &fsm{
+		failStop:   p,
+		protocols:  cfg.Protocols,
+		manifests:  manifests,
+		spillAfter: cfg.SpillAfter,
+		decoded:    newDecodedCommands(),
+	}
 	f.now.Store(&published{catalog.NewState(), make(chan struct{}), position{}, make(chan struct{})})
 	return f
 }
@@ -77,7 +84,8 @@ func (f *fsm) await(ctx context.Context, ok func(*published) bool) (*catalog.Sta
 // Apply applies one Raft log entry.
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch applies Raft log entries in order. Readers see the resulting catalog state before any of the entries is acknowledged.
+// ApplyBatch applies Raft log entries in order. Readers see the resulting catalog state before any of the entries is
+// acknowledged.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.applying.Lock()
 	defer f.applying.Unlock()

@@ -44,7 +44,10 @@ func TestCloseWaitsForHeartbeats(t *testing.T) {
 	c := openCatalog(t, cfg)
 
 	terms.slow.Store(true)
-	newLeader := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte("n2")}, Term: 99}
+	newLeader := &raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte("n2")},
+		Term:      99,
+	}
 	answers := make(chan raft.RPCResponse, 1)
 	go transport.heartbeat(raft.RPC{Command: newLeader, RespChan: answers})
 	<-terms.started

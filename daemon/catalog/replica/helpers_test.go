@@ -23,11 +23,14 @@ func openEpoch(node string) catalog.Command {
 
 // createTable makes a table with the columns id int64, price int32 and day date.
 func createTable(name string) catalog.Command {
-	return catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: name, Fields: []schema.Field{
-		{Name: "id", Type: arrow.PrimitiveTypes.Int64},
-		{Name: "price", Type: arrow.PrimitiveTypes.Int32, Nullable: true},
-		{Name: "day", Type: arrow.FixedWidthTypes.Date32, Nullable: true},
-	}}}}
+	return catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{
+		Name: name,
+		Fields: []schema.Field{
+			{Name: "id", Type: arrow.PrimitiveTypes.Int64},
+			{Name: "price", Type: arrow.PrimitiveTypes.Int32, Nullable: true},
+			{Name: "day", Type: arrow.FixedWidthTypes.Date32, Nullable: true},
+		},
+	}}}
 }
 
 func dropTable(name string) catalog.Command {
@@ -54,7 +57,11 @@ func stripeOf(seg catalog.Segment) catalog.NewStripe {
 // oneDisk makes a node with one disk, and a group on it.
 func oneDisk() []catalog.Command {
 	return []catalog.Command{
-		{Change: &catalog.RegisterNode{Node: "storage", Name: "storage", Disks: []catalog.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}}}},
+		{Change: &catalog.RegisterNode{
+			Node:  "storage",
+			Name:  "storage",
+			Disks: []catalog.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}},
+		}},
 		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d1"}}},
 	}
 }

@@ -53,7 +53,8 @@ func checkSnapshot(command any) error {
 		return nil
 	}
 	if req.SnapshotVersion < raft.SnapshotVersionMax {
-		return fmt.Errorf("the Raft snapshot has format version %d; this build reads %d", req.SnapshotVersion, raft.SnapshotVersionMax)
+		return fmt.Errorf("the Raft snapshot has format version %d; this build reads %d",
+			req.SnapshotVersion, raft.SnapshotVersionMax)
 	}
 	return checkConfiguration(req.Configuration)
 }

@@ -27,7 +27,10 @@ func TestInboxKeepsPanicsOut(t *testing.T) {
 			t.Errorf("%s: got %v, with %d bytes left in the stream; want a refusal and none", name, r.Error, body.Len())
 		}
 	}
-	good := &raft.InstallSnapshotRequest{SnapshotVersion: raft.SnapshotVersionMax, Configuration: raft.EncodeConfiguration(raft.Configuration{})}
+	good := &raft.InstallSnapshotRequest{
+		SnapshotVersion: raft.SnapshotVersionMax,
+		Configuration:   raft.EncodeConfiguration(raft.Configuration{}),
+	}
 	for _, command := range []any{good, &raft.AppendEntriesRequest{}} {
 		from <- raft.RPC{Command: command}
 		if rpc := <-b.to; rpc.Command != command {
@@ -40,7 +43,11 @@ func TestInboxKeepsPanicsOut(t *testing.T) {
 // would end the node at each start.
 func TestCommandsAreRead(t *testing.T) {
 	s := checksummedLog{&memStore{InmemStore: raft.NewInmemStore()}}
-	for name, data := range map[string][]byte{"short": []byte("garbage"), "not JSON": catalog.SealCommand([]byte("{")), "unknown": catalog.SealCommand([]byte(`{"x":1}`))} {
+	for name, data := range map[string][]byte{
+		"short":    []byte("garbage"),
+		"not JSON": catalog.SealCommand([]byte("{")),
+		"unknown":  catalog.SealCommand([]byte(`{"x":1}`)),
+	} {
 		if err := s.StoreLog(&raft.Log{Index: 1, Type: raft.LogCommand, Data: data}); !errors.Is(err, errInvalidEntry) {
 			t.Errorf("%s: got %v", name, err)
 		}

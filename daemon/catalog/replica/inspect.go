@@ -39,8 +39,9 @@ type Contents struct {
 	Entries  uint64   // number of log entries
 	Servers  []Server // of the newest configuration; none if the node was never added
 
-	// State is the newest snapshot with the log applied: every command that was acknowledged to this replica. It may include
-	// commands that were never acknowledged, because the replica does not know the commit index. Nil if Problems leave a gap.
+	// State is the newest snapshot with the log applied: every command that was acknowledged to this replica. It may
+	// include commands that were never acknowledged, because the replica does not know the commit index. Nil if
+	// Problems leave a gap.
 	State *catalog.State
 
 	// Problems describe what is damaged.
@@ -56,7 +57,12 @@ func Inspect(keys *crypt.Keyring, dir string, disks ...*tiering.Disk) (*Contents
 		return nil, fault.Errorf(fault.Corrupt, "the catalog is missing: %w", err).WithHint(missingHint)
 	}
 
-	x := &inspection{dir: dir, keys: keys, r: &Contents{}, manifests: manifest.Offline(keys, append(manifest.On(disks...), ManifestDir(dir))...)}
+	x := &inspection{
+		dir:       dir,
+		keys:      keys,
+		r:         &Contents{},
+		manifests: manifest.Offline(keys, append(manifest.On(disks...), ManifestDir(dir))...),
+	}
 	if err := x.snapshots(); err != nil {
 		return nil, err
 	}
@@ -113,8 +119,8 @@ func openReadOnly(log string) (*raftboltdb.BoltStore, error) {
 	return raftboltdb.New(raftboltdb.Options{Path: log, BoltOptions: &bbolt.Options{ReadOnly: true, Timeout: lockWait}})
 }
 
-// catchDamage calls f and turns panics and memory faults into errors about a damaged Raft log. Raft's decoders do not validate their
-// input.
+// catchDamage calls f and turns panics and memory faults into errors about a damaged Raft log. Raft's decoders do not
+// validate their input.
 func catchDamage(at string, f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -167,7 +173,8 @@ func (x *inspection) snapshots() error {
 		meta, s, err := x.readSnapshot(filepath.Join(at, e.Name()))
 		switch {
 		case err != nil:
-			x.problem(fault.Errorf(fault.Corrupt, "the catalog's snapshot %s is damaged: %w", filepath.Join(at, e.Name()), err))
+			x.problem(fault.Errorf(fault.Corrupt, "the catalog's snapshot %s is damaged: %w",
+				filepath.Join(at, e.Name()), err))
 		case x.state == nil || meta.Index > x.r.Snapshot:
 			x.state = s
 			x.r.Snapshot = meta.Index
@@ -280,7 +287,8 @@ func (x *inspection) entries(log checksummedLog) error {
 		return err
 	}
 	if (x.r.Snapshot == 0 && first > 1) || first > x.r.Snapshot+1 {
-		x.problem(fault.Errorf(fault.Corrupt, "the catalog's log begins at entry %d, and no snapshot reaches that far", first))
+		x.problem(fault.Errorf(fault.Corrupt, "the catalog's log begins at entry %d, and no snapshot reaches that far",
+			first))
 		x.broken = true
 	}
 

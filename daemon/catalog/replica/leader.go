@@ -39,8 +39,8 @@ func (l *leadership) changed() {
 	l.now, l.change = context.WithCancel(context.Background())
 }
 
-// observer returns a Raft observer that signals leader changes. It works in the filter function, which Raft calls synchronously, so no
-// change is missed.
+// observer returns a Raft observer that signals leader changes. It works in the filter function, which Raft calls
+// synchronously, so no change is missed.
 func (l *leadership) observer() *raft.Observer {
 	return raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 		switch seen := o.Data.(type) {
@@ -64,8 +64,8 @@ func (l *leadership) setLeader(known bool) {
 	}
 }
 
-// timeLeft returns how long a call should still wait for a Raft leader: the timeout (most) minus the time already spent without a leader,
-// but at least a second, because an election may end at any moment.
+// timeLeft returns how long a call should still wait for a Raft leader: the timeout (most) minus the time already spent
+// without a leader, but at least a second, because an election may end at any moment.
 func (l *leadership) timeLeft(most time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -81,11 +81,12 @@ func (c *Catalog) Leader() string {
 	return string(id)
 }
 
-// Leads reports whether this node believes that it is the Raft leader; another leader may already have been elected. Use it only for work
-// that is safe to do twice.
+// Leads reports whether this node believes that it is the Raft leader; another leader may already have been elected.
+// Use it only for work that is safe to do twice.
 func (c *Catalog) Leads() bool { return c.raft.State() == raft.Leader && c.ended() == nil }
 
-// LeaderChanged returns a channel that is closed when the Raft leader changes. To miss no change, get it before checking the leader.
+// LeaderChanged returns a channel that is closed when the Raft leader changes. To miss no change, get it before
+// checking the leader.
 func (c *Catalog) LeaderChanged() <-chan struct{} { return c.lead.current().Done() }
 
 // logLeaders logs each new Raft leader, and long periods without a leader, until the catalog is closed.
@@ -100,7 +101,9 @@ func (c *Catalog) logLeaders() {
 			c.cfg.Logger.Info("the catalog has a new leader", "node", leader, "term", c.raft.CurrentTerm())
 			logged = leader
 		case leader == "" && logged != "" && c.lead.timeLeft(leaderlessTimeout+time.Second) <= time.Second:
-			c.cfg.Logger.Warn("the catalog has no leader: writes are blocked until a majority of the voters is connected", "last", logged)
+			c.cfg.Logger.Warn(
+				"the catalog has no leader: writes are blocked until a majority of the voters is connected", "last",
+				logged)
 			logged = ""
 		}
 		if !waitFor(c.open, now, pause) {
@@ -117,10 +120,12 @@ const (
 	maxPause = 500 * time.Millisecond
 )
 
-// callLeader calls ask with the Raft leader's node id until the call succeeds or is rejected. It retries after a leader change, which
-// cancels the running call, and with backoff after a failure. It returns the last error when ctx ends, or when there has been no leader
-// for the duration leaderless.
-func (c *Catalog) callLeader(ctx context.Context, leaderless time.Duration, ask func(ctx context.Context, leader string) error) error {
+// callLeader calls ask with the Raft leader's node id until the call succeeds or is rejected. It retries after a leader
+// change, which cancels the running call, and with backoff after a failure. It returns the last error when ctx ends, or
+// when there has been no leader for the duration leaderless.
+func (c *Catalog) callLeader(
+	ctx context.Context, leaderless time.Duration, ask func(ctx context.Context, leader string) error,
+) error {
 	last := c.noLeader()
 	hint := ""
 	end := time.Now().Add(c.lead.timeLeft(leaderless))
@@ -146,7 +151,8 @@ func (c *Catalog) callLeader(ctx context.Context, leaderless time.Duration, ask 
 }
 
 func (c *Catalog) noLeader() error {
-	return fault.Errorf(fault.Unavailable, "node %s knows no leader of the catalog: it cannot reach a majority of the voters", c.cfg.Node)
+	return fault.Errorf(fault.Unavailable,
+		"node %s knows no leader of the catalog: it cannot reach a majority of the voters", c.cfg.Node)
 }
 
 var errOtherLeader = errors.New("the leader has changed")

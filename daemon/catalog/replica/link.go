@@ -35,7 +35,8 @@ type link struct {
 // Consumer returns the channel of incoming Raft requests.
 func (l *link) Consumer() <-chan raft.RPC { return l.inbox.to }
 
-// SetHeartbeatHandler gives the transport Raft's heartbeat handler, wrapped so that it is not called after the replica has closed.
+// SetHeartbeatHandler gives the transport Raft's heartbeat handler, wrapped so that it is not called after the replica
+// has closed.
 func (l *link) SetHeartbeatHandler(handle func(raft.RPC)) {
 	l.Transport.SetHeartbeatHandler(l.heartbeats.wrap(handle))
 }
@@ -46,9 +47,11 @@ func (l *link) LocalAddr() raft.ServerAddress { return raft.ServerAddress(l.node
 // errStalled stops the heartbeats of a leader whose disk hangs.
 var errStalled = errors.New("the catalog's disk hangs: this node steps down as leader")
 
-// AppendEntries sends Raft log entries or a heartbeat. If the log's disk hangs it sends nothing, so that the other voters elect another
-// leader.
-func (l *link) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+// AppendEntries sends Raft log entries or a heartbeat. If the log's disk hangs it sends nothing, so that the other
+// voters elect another leader.
+func (l *link) AppendEntries(
+	id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	if l.stalled() {
 		return errStalled
 	}
@@ -74,16 +77,22 @@ func (l *link) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.Ap
 }
 
 // InstallSnapshot sends a Raft snapshot, unless the log's disk hangs: followers would count it as a heartbeat.
-func (l *link) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (l *link) InstallSnapshot(
+	id raft.ServerID,
+	at raft.ServerAddress,
+	req *raft.InstallSnapshotRequest,
+	resp *raft.InstallSnapshotResponse,
+	data io.Reader,
+) error {
 	if l.stalled() {
 		return errStalled
 	}
 	return l.Transport.InstallSnapshot(id, at, req, resp, data)
 }
 
-// ack is a voter's confirmation of Raft leadership for a linearizable read: it has answered a request sent in this term after the
-// leadership check numbered probe began. raft.VerifyLeader is not enough, because it also counts answers to heartbeats that were sent
-// before the call, which may be arbitrarily old.
+// ack is a voter's confirmation of Raft leadership for a linearizable read: it has answered a request sent in this term
+// after the leadership check numbered probe began. raft.VerifyLeader is not enough, because it also counts answers to
+// heartbeats that were sent before the call, which may be arbitrarily old.
 type ack struct{ term, probe uint64 }
 
 // acks holds each Raft voter's newest confirmation of this node's leadership, for linearizable reads.
@@ -125,8 +134,8 @@ func (p *acks) record(voter string, a ack) {
 	}
 }
 
-// count returns how many Raft voters, including this node, have confirmed its leadership in a's term since a's leadership check began.
-// The next confirmation closes the channel.
+// count returns how many Raft voters, including this node, have confirmed its leadership in a's term since a's
+// leadership check began. The next confirmation closes the channel.
 func (p *acks) count(self string, voters []string, a ack) (n int, news <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -20,7 +20,9 @@ type slowVoter struct {
 	success      bool
 }
 
-func (s *slowVoter) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (s *slowVoter) AppendEntries(
+	_ raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	s.sent <- struct{}{}
 	<-s.answer
 	*resp = raft.AppendEntriesResponse{Term: req.Term, Success: s.success}

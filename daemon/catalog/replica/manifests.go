@@ -30,8 +30,15 @@ const patience = time.Minute
 func newManifests(c *Catalog, disk *storage) *Manifests {
 	m := &Manifests{catalog: c, storage: disk, started: make(chan struct{}), stopped: make(chan struct{})}
 	m.Store = manifest.NewStore(manifest.Config{
-		Dirs: m.Dirs, Sources: func() []manifest.Dir { return m.dirsOn(c.cfg.Disks()) }, Fetch: m.fromPeers, Running: c.open,
-		Keys: c.cfg.Keys, CacheBytes: c.cfg.CacheBytes, Logger: c.cfg.Logger, Fatal: c.failStop.kill, Patience: patience,
+		Dirs:       m.Dirs,
+		Sources:    func() []manifest.Dir { return m.dirsOn(c.cfg.Disks()) },
+		Fetch:      m.fromPeers,
+		Running:    c.open,
+		Keys:       c.cfg.Keys,
+		CacheBytes: c.cfg.CacheBytes,
+		Logger:     c.cfg.Logger,
+		Fatal:      c.failStop.kill,
+		Patience:   patience,
 	})
 	listed, _ := disk.snapshots.List() // Raft reports the error
 	m.snapshots = len(listed)
@@ -49,7 +56,8 @@ func (m *Manifests) dirsOn(disks []*tiering.Disk) []manifest.Dir {
 	return append([]manifest.Dir{own}, manifest.On(disks...)...)
 }
 
-// fromPeers yields the copies of a manifest on other nodes. The leader comes first, because a new replica knows no other node.
+// fromPeers yields the copies of a manifest on other nodes. The leader comes first, because a new replica knows no
+// other node.
 func (m *Manifests) fromPeers(ctx context.Context, name string) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		<-m.started
@@ -111,7 +119,8 @@ func (m *Manifests) snapshotAfter(replayBytes int64) {
 	}
 }
 
-// ScrubDisk verifies and repairs the copies on a data disk. The scrub of the first disk includes the copies beside the Raft log.
+// ScrubDisk verifies and repairs the copies on a data disk. The scrub of the first disk includes the copies beside the
+// Raft log.
 func (m *Manifests) ScrubDisk(ctx context.Context, disk *tiering.Disk) {
 	dirs := m.Dirs()
 	for i, d := range dirs {
@@ -121,13 +130,19 @@ func (m *Manifests) ScrubDisk(ctx context.Context, disk *tiering.Disk) {
 	}
 }
 
-// Collect deletes the manifests that no reader and no Raft snapshot needs. checkpointed lists the manifests of a disk's checkpoints.
+// Collect deletes the manifests that no reader and no Raft snapshot needs. checkpointed lists the manifests of a disk's
+// checkpoints.
 func (m *Manifests) Collect(checkpointed func(*tiering.Disk) ([]string, error)) error {
-	return m.Sweep(m.catalog.View().Manifests(), func(d manifest.Dir) ([]string, error) { return m.stored(d, checkpointed) })
+	return m.Sweep(m.catalog.View().Manifests(), func(d manifest.Dir) ([]string, error) {
+		return m.stored(d, checkpointed)
+	})
 }
 
-// Erase is Collect for a purge. It returns the manifests of older catalog states that readers have kept on a disk, or beside the log for nil.
-func (m *Manifests) Erase(disk *tiering.Disk, checkpointed func(*tiering.Disk) ([]string, error)) (kept []string, _ error) {
+// Erase is Collect for a purge. It returns the manifests of older catalog states that readers have kept on a disk, or
+// beside the log for nil.
+func (m *Manifests) Erase(
+	disk *tiering.Disk, checkpointed func(*tiering.Disk) ([]string, error),
+) (kept []string, _ error) {
 	dir := m.Dirs()[0]
 	if disk != nil {
 		dir = manifest.On(disk)[0]
@@ -136,7 +151,9 @@ func (m *Manifests) Erase(disk *tiering.Disk, checkpointed func(*tiering.Disk) (
 	if err := m.Collect(checkpointed); err != nil {
 		return nil, err
 	}
-	return m.Store.Erase(dir, m.catalog.View().Manifests(), func() ([]string, error) { return m.stored(dir, checkpointed) })
+	return m.Store.Erase(dir, m.catalog.View().Manifests(), func() ([]string, error) {
+		return m.stored(dir, checkpointed)
+	})
 }
 
 // stored returns the manifests that a directory must keep for snapshots and checkpoints.

@@ -17,8 +17,8 @@ type Server struct {
 	Voter bool   // counts in elections and for commits; other servers only follow
 }
 
-// Servers returns the members of the newest Raft configuration that this node knows, in the order in which they were added. It is empty
-// on a joining node that was not added yet.
+// Servers returns the members of the newest Raft configuration that this node knows, in the order in which they were
+// added. It is empty on a joining node that was not added yet.
 func (c *Catalog) Servers() []Server {
 	f := c.raft.GetConfiguration()
 	if f.Error() != nil {
@@ -31,11 +31,12 @@ func (c *Catalog) Servers() []Server {
 	return all
 }
 
-// AddNode adds a node as a non-voting replica. An existing replica keeps its voting status. Start the node with Config.Join.
+// AddNode adds a node as a non-voting replica. An existing replica keeps its voting status. Start the node with
+// Config.Join.
 //
-// All membership changes work alike. Only the leader accepts them; other nodes return *NotLeader and change nothing. The call
-// returns when the change is committed, and repeating it is harmless. After fault.Unavailable the change may or may not have
-// been made.
+// All membership changes work alike. Only the leader accepts them; other nodes return *NotLeader and change nothing.
+// The call returns when the change is committed, and repeating it is harmless. After fault.Unavailable the change may
+// or may not have been made.
 func (c *Catalog) AddNode(ctx context.Context, node string) error {
 	if err := catalog.CheckText("node id", node, catalog.MaxIDBytes); err != nil {
 		return err
@@ -45,7 +46,8 @@ func (c *Catalog) AddNode(ctx context.Context, node string) error {
 	})
 }
 
-// Promote makes a non-voting replica a Raft voter. It should have caught up (see Voters), because otherwise commits may wait for it.
+// Promote makes a non-voting replica a Raft voter. It should have caught up (see Voters), because otherwise commits may
+// wait for it.
 func (c *Catalog) Promote(ctx context.Context, node string) error {
 	if err := c.checkServer(node); err != nil {
 		return err
@@ -55,7 +57,8 @@ func (c *Catalog) Promote(ctx context.Context, node string) error {
 	})
 }
 
-// Demote makes a Raft voter a non-voting replica. The last voter cannot be demoted. A leader that demotes itself steps down.
+// Demote makes a Raft voter a non-voting replica. The last voter cannot be demoted. A leader that demotes itself steps
+// down.
 func (c *Catalog) Demote(ctx context.Context, node string) error {
 	if err := c.checkServer(node); err != nil {
 		return err
@@ -101,14 +104,15 @@ func (c *Catalog) configured(err error) error {
 		return nil
 	case errors.Is(err, raft.ErrNotLeader):
 		return c.notLeader()
-	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrRaftShutdown), errors.Is(err, raft.ErrLeadershipTransferInProgress):
+	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrRaftShutdown),
+		errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return unknownOutcome(err)
 	}
 	return fault.Errorf(fault.InvalidArgument, "the catalog's Raft membership cannot be changed: %w", err)
 }
 
-// TransferLeadership makes another voter the Raft leader, and returns when this node no longer leads. Proposals wait meanwhile. to is the
-// new leader's UUID; if it is empty, the most up-to-date voter is chosen.
+// TransferLeadership makes another voter the Raft leader, and returns when this node no longer leads. Proposals wait
+// meanwhile. to is the new leader's UUID; if it is empty, the most up-to-date voter is chosen.
 func (c *Catalog) TransferLeadership(ctx context.Context, to string) error {
 	if !c.Leads() {
 		return c.notLeader()
@@ -137,8 +141,8 @@ func (c *Catalog) TransferLeadership(ctx context.Context, to string) error {
 	}
 }
 
-// untilTransferEnds resends pending proposals a few times after a failed leadership transfer, because Raft may reject them for up to ten
-// more seconds. An entry that was accepted anyway takes effect only once.
+// untilTransferEnds resends pending proposals a few times after a failed leadership transfer, because Raft may reject
+// them for up to ten more seconds. An entry that was accepted anyway takes effect only once.
 func (c *Catalog) untilTransferEnds() {
 	for _, wait := range []time.Duration{50 * time.Millisecond, time.Second, 10 * time.Second} {
 		if retry.Sleep(c.open, wait) != nil {

@@ -21,7 +21,8 @@ func TestServersComeAndGo(t *testing.T) {
 		first := c.leader()
 		c.must(first.Demote(t.Context(), first.cfg.Node))
 		second := c.leader(c.others(first)...) // the first one takes a moment to step down
-		if second == first || len(second.Servers()) != 4 || slices.Contains(second.Servers(), Server{first.cfg.Node, true}) {
+		if second == first || len(second.Servers()) != 4 ||
+			slices.Contains(second.Servers(), Server{first.cfg.Node, true}) {
 			t.Errorf("%s was demoted; %s leads %v", first.cfg.Node, second.cfg.Node, second.Servers())
 		}
 		c.must(second.Remove(t.Context(), second.cfg.Node))
@@ -60,7 +61,9 @@ func TestOnlyTheLeaderChangesServers(t *testing.T) {
 			}
 		}
 		for name, err := range map[string]error{
-			"promote nobody": leader.Promote(t.Context(), "n9"), "demote nobody": leader.Demote(t.Context(), "n9"), "add nobody": leader.AddNode(t.Context(), ""),
+			"promote nobody": leader.Promote(t.Context(), "n9"),
+			"demote nobody":  leader.Demote(t.Context(), "n9"),
+			"add nobody":     leader.AddNode(t.Context(), ""),
 		} {
 			if !fault.IsCode(err, fault.InvalidArgument) {
 				t.Errorf("%s: got %v; want INVALID_ARGUMENT", name, err)

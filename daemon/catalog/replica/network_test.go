@@ -144,7 +144,11 @@ func (c *cluster) sees(ctx context.Context, m *member, name string) {
 	if err == nil && s.Epochs.Of(name) == 0 {
 		c.t.Errorf("node %s: %s was acknowledged before the read, and is not in it", m.cfg.Node, name)
 	}
-	if err != nil && !slices.Contains([]fault.Code{fault.OutcomeUnknown, fault.Unavailable, fault.DeadlineExceeded, fault.Canceled}, fault.FromError(err).Code) {
+	if err != nil &&
+		!slices.Contains(
+			[]fault.Code{fault.OutcomeUnknown, fault.Unavailable, fault.DeadlineExceeded, fault.Canceled},
+			fault.FromError(err).Code,
+		) {
 		c.t.Errorf("node %s: read: %v", m.cfg.Node, err)
 	}
 }
@@ -336,7 +340,10 @@ func TestWrongClockOfAProposer(t *testing.T) {
 			wrong.Catalog.cfg.Now = func() time.Time { return time.Now().AddDate(years, 0, 0) }
 			before := wrong.View().Time()
 			time.Sleep(10 * time.Second)
-			r, err := wrong.Propose(t.Context(), catalog.Command{Change: &catalog.RegisterNode{Node: fmt.Sprint("x", years), Name: fmt.Sprint("x", years)}})
+			r, err := wrong.Propose(t.Context(), catalog.Command{Change: &catalog.RegisterNode{
+				Node: fmt.Sprint("x", years),
+				Name: fmt.Sprint("x", years),
+			}})
 			if err != nil || r.Err != nil {
 				t.Fatal(err, r.Err)
 			}
@@ -367,7 +374,9 @@ func TestLeadersAreLogged(t *testing.T) {
 		c.stop(witness)
 
 		text := log.String()
-		for _, want := range []string{"new leader\" node=" + first.cfg.Node, "new leader\" node=" + second.cfg.Node, "the catalog has no leader"} {
+		for _, want := range []string{
+			"new leader\" node=" + first.cfg.Node, "new leader\" node=" + second.cfg.Node, "the catalog has no leader",
+		} {
 			if !strings.Contains(text, want) {
 				t.Errorf("the log has no %q:\n%s", want, text)
 			}

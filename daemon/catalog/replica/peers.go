@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Peers forwards proposals and read index requests to the Raft leader, and fetches manifests. All calls return when ctx ends.
+// Peers forwards proposals and read index requests to the Raft leader, and fetches manifests. All calls return when ctx
+// ends.
 type Peers interface {
 	// Propose sends an entry to a node, which calls Catalog.ApplyEntry. It returns the errors of
 	// that call, and fault.Unavailable if there is no answer.
@@ -21,8 +22,8 @@ type Peers interface {
 	Manifest(ctx context.Context, node, name string) ([]byte, error)
 }
 
-// NotLeader is the error that a follower returns for calls that only the leader answers. The call had no effect. Over the
-// network it is fault.Unavailable.
+// NotLeader is the error that a follower returns for calls that only the leader answers. The call had no effect. Over
+// the network it is fault.Unavailable.
 type NotLeader struct {
 	Node   string // that was called
 	Leader string // that Node knows; empty: none
@@ -53,7 +54,8 @@ func (noPeers) Manifest(_ context.Context, node, _ string) ([]byte, error) {
 }
 
 func unreachable(node string) error {
-	return fault.Errorf(fault.Unavailable, "node %s leads the catalog and cannot be reached: this node was started without a network", node)
+	return fault.Errorf(fault.Unavailable,
+		"node %s leads the catalog and cannot be reached: this node was started without a network", node)
 }
 
 // rejected reports whether err is a final rejection: the proposed entry is not in the Raft log and will not be.

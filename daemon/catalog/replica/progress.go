@@ -10,5 +10,10 @@ type Progress struct {
 
 // Progress returns this replica's position in the Raft log.
 func (c *Catalog) Progress() Progress {
-	return Progress{Term: c.raft.CurrentTerm(), Last: c.raft.LastIndex(), Committed: c.raft.CommitIndex(), Applied: c.raft.AppliedIndex()}
+	return Progress{
+		Term:      c.raft.CurrentTerm(),
+		Last:      c.raft.LastIndex(),
+		Committed: c.raft.CommitIndex(),
+		Applied:   c.raft.AppliedIndex(),
+	}
 }

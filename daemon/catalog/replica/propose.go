@@ -11,12 +11,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 )
 
-// callTimeout is how long a Raft proposal or a linearizable read is retried. A cluster with a majority of its voters elects a leader much
-// sooner.
+// callTimeout is how long a Raft proposal or a linearizable read is retried. A cluster with a majority of its voters
+// elects a leader much sooner.
 const callTimeout = 30 * time.Second
 
-// Propose sends a command through Raft, whichever node leads, and returns when it is durable and applied on this node. A
-// rejection by the state is in Result.Err.
+// Propose sends a command through Raft, whichever node leads, and returns when it is durable and applied on this node.
+// A rejection by the state is in Result.Err.
 //
 // An error means that there is no result:
 //
@@ -26,8 +26,8 @@ const callTimeout = 30 * time.Second
 //   - fault.Unavailable: no leader has received it. It was not applied and never will be.
 //   - fault.OutcomeUnknown: the command may have been applied, or may still be, but at most once.
 //
-// After fault.OutcomeUnknown, propose a CommitSegments again unchanged, with the same Txn, until there is a result. In a
-// transaction the command changes only the transaction's state.
+// After fault.OutcomeUnknown, propose a CommitSegments again unchanged, with the same Txn, until there is a result. In
+// a transaction the command changes only the transaction's state.
 func (c *Catalog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	if t := TransactionOf(ctx); t != nil {
 		return t.propose(ctx, cmd)
@@ -78,7 +78,8 @@ func (c *Catalog) proposeWhole(ctx context.Context, cmd catalog.Command) (catalo
 	}
 }
 
-// proposeOnce encodes a command as one Raft log entry, and sends it to the current leader until the local replica has applied it.
+// proposeOnce encodes a command as one Raft log entry, and sends it to the current leader until the local replica has
+// applied it.
 func (c *Catalog) proposeOnce(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	cmd.Proposal = c.newProposal()
 	entry, err := cmd.Encode()
@@ -108,11 +109,14 @@ func (c *Catalog) proposeOnce(ctx context.Context, cmd catalog.Command) (catalog
 
 // newProposal returns a unique id by which the catalog deduplicates a command's Raft log entries.
 func (c *Catalog) newProposal() catalog.Proposal {
-	return catalog.Proposal{ID: c.runID + "-" + strconv.FormatUint(c.proposals.Add(1), 36), After: c.raft.AppliedIndex()}
+	return catalog.Proposal{
+		ID:    c.runID + "-" + strconv.FormatUint(c.proposals.Add(1), 36),
+		After: c.raft.AppliedIndex(),
+	}
 }
 
-// submit sends a log entry to the Raft leader, and again to the next leader if it gets lost, until it is applied locally and w has the
-// result. The entry may then be in the log more than once, but takes effect once.
+// submit sends a log entry to the Raft leader, and again to the next leader if it gets lost, until it is applied
+// locally and w has the result. The entry may then be in the log more than once, but takes effect once.
 func (c *Catalog) submit(ctx context.Context, entry []byte, w *waiter) error {
 	ctx, cancel := c.whileOpen(ctx)
 	defer cancel()
@@ -157,9 +161,9 @@ func (c *Catalog) sendTo(ctx context.Context, leader string, entry []byte, w *wa
 	}
 }
 
-// ApplyEntry commits a Raft log entry that another node has forwarded, and returns its index once it is applied here. If this node does
-// not lead, it does nothing and returns *NotLeader. An entry that does not decode is fault.InvalidArgument and never reaches the log.
-// After fault.OutcomeUnknown the entry may be in the log.
+// ApplyEntry commits a Raft log entry that another node has forwarded, and returns its index once it is applied here.
+// If this node does not lead, it does nothing and returns *NotLeader. An entry that does not decode is
+// fault.InvalidArgument and never reaches the log. After fault.OutcomeUnknown the entry may be in the log.
 func (c *Catalog) ApplyEntry(ctx context.Context, entry []byte) (index uint64, err error) {
 	cmd, err := c.checkEntry(entry)
 	if err != nil {
@@ -209,12 +213,13 @@ func (c *Catalog) withLeaderTime(cmd catalog.Command, entry []byte) ([]byte, err
 	return cmd.Encode()
 }
 
-// checkEntry decodes and validates a Raft log entry from another node before it is appended, because an unreadable entry would stop every
-// node.
+// checkEntry decodes and validates a Raft log entry from another node before it is appended, because an unreadable
+// entry would stop every node.
 func (c *Catalog) checkEntry(entry []byte) (catalog.Command, error) {
 	cmd, err := c.fsm.decoded.decode(entry)
 	if err != nil {
-		return cmd, fault.Errorf(fault.InvalidArgument, "the Raft log entry was rejected: %w", err).WithHint("check that both nodes run the same version")
+		return cmd, fault.Errorf(fault.InvalidArgument, "the Raft log entry was rejected: %w", err).
+			WithHint("check that both nodes run the same version")
 	}
 	return cmd, catalog.CheckProposal(cmd.Proposal)
 }

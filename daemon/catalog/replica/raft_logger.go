@@ -19,13 +19,16 @@ func newRaftLogger(l *slog.Logger) hclog.Logger {
 
 type slogSink struct{ log *slog.Logger }
 
-// often lists the errors that Raft repeats for every message to an unreachable node. Package liveness already logs which nodes
-// are down.
-var often = []string{"failed to appendEntries to", "failed to heartbeat to", "failed to accept connection", "failed to decode incoming command",
-	"failed to make requestVote RPC", "failed to send snapshot to", "failed to contact", "failed to pipeline"}
+// often lists the errors that Raft repeats for every message to an unreachable node. Package liveness already logs
+// which nodes are down.
+var often = []string{
+	"failed to appendEntries to", "failed to heartbeat to", "failed to accept connection",
+	"failed to decode incoming command",
+	"failed to make requestVote RPC", "failed to send snapshot to", "failed to contact", "failed to pipeline",
+}
 
-// Accept receives one line of Raft's log. Raft's warnings go to the debug level, because it warns of every election, even at
-// startup. Its errors are for the operator.
+// Accept receives one line of Raft's log. Raft's warnings go to the debug level, because it warns of every election,
+// even at startup. Its errors are for the operator.
 func (s slogSink) Accept(name string, level hclog.Level, msg string, args ...any) {
 	if level < hclog.Warn {
 		return

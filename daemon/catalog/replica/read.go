@@ -11,10 +11,10 @@ import (
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// Read returns a state with all commands that any node acknowledged before the call (a linearizable read). It gets the read
-// index from the leader, which first confirms its leadership with the voters, and waits until this node has applied that index.
-// Concurrent calls share one request. Without a leader, or if this node does not catch up, the error is fault.Unavailable. In a
-// transaction it returns the transaction's state.
+// Read returns a state with all commands that any node acknowledged before the call (a linearizable read). It gets the
+// read index from the leader, which first confirms its leadership with the voters, and waits until this node has
+// applied that index. Concurrent calls share one request. Without a leader, or if this node does not catch up, the
+// error is fault.Unavailable. In a transaction it returns the transaction's state.
 func (c *Catalog) Read(ctx context.Context) (*catalog.State, error) {
 	if t := TransactionOf(ctx); t != nil {
 		return t.State(), nil
@@ -48,9 +48,9 @@ func (c *Catalog) Read(ctx context.Context) (*catalog.State, error) {
 	return s, nil
 }
 
-// readAlone is the fast path for linearizable reads: it returns the newest state if this node is the catalog's only replica, or nil. Only
-// this node acknowledges commands then, and only after it has applied them. So no other node is contacted, and a short query does not
-// wait while a large command is applied.
+// readAlone is the fast path for linearizable reads: it returns the newest state if this node is the catalog's only
+// replica, or nil. Only this node acknowledges commands then, and only after it has applied them. So no other node is
+// contacted, and a short query does not wait while a large command is applied.
 func (c *Catalog) readAlone() *catalog.State {
 	if !c.Leads() || !c.soleVoter() {
 		return nil
@@ -67,10 +67,12 @@ func (c *Catalog) readAlone() *catalog.State {
 	return now.state
 }
 
-var errBehind = errors.New("the local catalog replica is behind the leader and did not catch up within " + callTimeout.String())
+var errBehind = errors.New(
+	"the local catalog replica is behind the leader and did not catch up within " + callTimeout.String(),
+)
 
-// StateAt waits until this node has applied a Raft log index and returns the catalog state. If ctx ends first, it returns the newest
-// state and the reason.
+// StateAt waits until this node has applied a Raft log index and returns the catalog state. If ctx ends first, it
+// returns the newest state and the reason.
 func (c *Catalog) StateAt(ctx context.Context, index uint64) (*catalog.State, error) {
 	s, err := c.fsm.await(ctx, func(p *published) bool { return p.state.Index() >= index })
 	if err != nil {
@@ -90,11 +92,12 @@ func readError(ctx context.Context, err error) error {
 }
 
 func noAnswer(err error) error {
-	return fault.Errorf(fault.Unavailable, "this node cannot read the newest state of the catalog: %w", err).WithHint("tarn status shows which nodes are down: start them")
+	return fault.Errorf(fault.Unavailable, "this node cannot read the newest state of the catalog: %w", err).
+		WithHint("tarn status shows which nodes are down: start them")
 }
 
-// leaderlessTimeout is how long a catalog read waits if there is no Raft leader. Elections take less time. A node that is cut off from
-// the voters then returns an error, so that its client can try another node.
+// leaderlessTimeout is how long a catalog read waits if there is no Raft leader. Elections take less time. A node that
+// is cut off from the voters then returns an error, so that its client can try another node.
 const leaderlessTimeout = 5 * time.Second
 
 // askIndex gets the read index for a linearizable read from the Raft leader.
@@ -112,9 +115,9 @@ func (c *Catalog) askIndex() (index uint64, err error) {
 	return index, err
 }
 
-// ReadIndex returns a Raft log index that covers all commands acknowledged before the call: a node that has applied it may answer the
-// read. Only the leader answers, after a majority of the voters has confirmed its leadership; other nodes return *NotLeader. Concurrent
-// calls share one confirmation.
+// ReadIndex returns a Raft log index that covers all commands acknowledged before the call: a node that has applied it
+// may answer the read. Only the leader answers, after a majority of the voters has confirmed its leadership; other
+// nodes return *NotLeader. Concurrent calls share one confirmation.
 func (c *Catalog) ReadIndex(ctx context.Context) (uint64, error) {
 	if !c.Leads() {
 		return 0, c.notLeader()
@@ -122,8 +125,8 @@ func (c *Catalog) ReadIndex(ctx context.Context) (uint64, error) {
 	return c.verified.wait(ctx)
 }
 
-// verifyIndex returns the read index for linearizable reads, after a majority of the voters has confirmed that this node still leads. The
-// current Raft leader's log has all acknowledged entries.
+// verifyIndex returns the read index for linearizable reads, after a majority of the voters has confirmed that this
+// node still leads. The current Raft leader's log has all acknowledged entries.
 func (c *Catalog) verifyIndex() (uint64, error) {
 	now := c.lead.current()
 	if !c.Leads() {
@@ -162,8 +165,8 @@ func (c *Catalog) confirm(ctx context.Context, term uint64) (uint64, error) {
 	return s.Index(), nil
 }
 
-// applyEarlier waits until all Raft log entries of earlier terms are applied here. From then on the state machine sees every log entry,
-// so its position can be compared with the commit index.
+// applyEarlier waits until all Raft log entries of earlier terms are applied here. From then on the state machine sees
+// every log entry, so its position can be compared with the commit index.
 func (c *Catalog) applyEarlier(ctx context.Context, term uint64) error {
 	caughtUp := func(p *published) bool { return p.applied.term >= term }
 	if !caughtUp(c.fsm.now.Load()) {

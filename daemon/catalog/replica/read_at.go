@@ -14,10 +14,12 @@ import (
 // maxAhead is how long a read waits for a time that is still to come, because the client's clock may be ahead.
 const maxAhead = 2 * maxClockSkew
 
-// ReadAt is Read for a caller that will look up the named table at a version or time. The lookup must use the returned expr.At.
+// ReadAt is Read for a caller that will look up the named table at a version or time. The lookup must use the returned
+// expr.At.
 //
-// A commit gets its time before it is applied, so one that is under way could still change the answer for a recent time. ReadAt
-// therefore makes the time final first: all tables then have one state at that time, whenever they are read.
+// A commit gets its time before it is applied, so one that is under way could still change the answer for a recent
+// time. ReadAt therefore makes the time final first: all tables then have one state at that time, whenever they are
+// read.
 func (c *Catalog) ReadAt(ctx context.Context, name string, at expr.At) (*catalog.State, expr.At, error) {
 	view, err := c.Read(ctx)
 	if err != nil || at.Time.IsZero() {
@@ -34,7 +36,8 @@ func (c *Catalog) ReadAt(ctx context.Context, name string, at expr.At) (*catalog
 	return view, at, err
 }
 
-// advancePast returns a state whose cluster time is after at, unless that is in the future. It commits a command if view is too old.
+// advancePast returns a state whose cluster time is after at, unless that is in the future. It commits a command if
+// view is too old.
 func (c *Catalog) advancePast(ctx context.Context, view *catalog.State, at time.Time) (*catalog.State, error) {
 	ahead := at.Sub(c.cfg.Now())
 	if at.Before(view.Time()) || ahead > maxAhead {
@@ -57,7 +60,8 @@ func (t *Transaction) versionAt(ctx context.Context, name string, at expr.At) (e
 	}
 	seen, err := t.Base().TableByID(own.ID)
 	if err != nil {
-		return at, fault.Errorf(fault.VersionNotFound, "table %q has no committed version, because this transaction created it", name)
+		return at, fault.Errorf(fault.VersionNotFound,
+			"table %q has no committed version, because this transaction created it", name)
 	}
 
 	at.Table = fmt.Sprint(own.ID)
@@ -70,7 +74,9 @@ func (t *Transaction) versionAt(ctx context.Context, name string, at expr.At) (e
 		return at, err
 	}
 	if then.Version > seen.Version {
-		return at, fault.Errorf(fault.VersionNotFound, "table %q had version %d at that time, which is newer than this transaction's snapshot", name, then.Version).
+		return at, fault.Errorf(fault.VersionNotFound,
+			"table %q had version %d at that time, which is newer than this transaction's snapshot",
+			name, then.Version).
 			WithHint("read it after COMMIT, or as of %s", seen.Commit.Time.Format(time.RFC3339Nano))
 	}
 	return expr.At{Table: at.Table, Version: int64(then.Version)}, nil

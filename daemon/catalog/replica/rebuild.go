@@ -13,13 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Rebuild creates a new Raft store in cfg.Dir for a catalog recovery, with cfg.Node as its only voter and s as a snapshot of the given
-// term. An existing store is kept under another name, which is returned as before. The two stores are swapped atomically, so a crash
-// leaves one of them in place, and neither is ever removed.
+// Rebuild creates a new Raft store in cfg.Dir for a catalog recovery, with cfg.Node as its only voter and s as a
+// snapshot of the given term. An existing store is kept under another name, which is returned as before. The two stores
+// are swapped atomically, so a crash leaves one of them in place, and neither is ever removed.
 func Rebuild(cfg Config, s *catalog.State, term uint64) (before string, err error) {
 	cfg = cfg.withDefaults()
 	if cfg.Node == "" || cfg.Cluster == "" || term == 0 || s.Index() == 0 {
-		return "", fault.Errorf(fault.InvalidArgument, "a catalog needs the ids of its node and cluster, a term, and a state that is not empty")
+		return "", fault.Errorf(fault.InvalidArgument,
+			"a catalog needs the ids of its node and cluster, a term, and a state that is not empty")
 	}
 	if err := os.MkdirAll(cfg.Dir, dirMode); err != nil {
 		return "", err
@@ -45,7 +46,11 @@ func writeRebuilt(cfg Config, dir string, s *catalog.State, term uint64) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(d.bolt.Set(keyNode, []byte(cfg.Node)), d.bolt.Set(keyCluster, []byte(cfg.Cluster)), d.bolt.SetUint64(keyTerm, term))
+	err = errors.Join(
+		d.bolt.Set(keyNode, []byte(cfg.Node)),
+		d.bolt.Set(keyCluster, []byte(cfg.Cluster)),
+		d.bolt.SetUint64(keyTerm, term),
+	)
 	if err == nil {
 		err = putSnapshot(cfg, d, s, term)
 	}

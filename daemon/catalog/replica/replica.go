@@ -63,8 +63,9 @@ type Config struct {
 	CacheBytes int64 // for decoded pages of manifests; see manifest.Config
 	SpillAfter int   // see catalog.State.Spill; the same on all nodes
 
-	// Fatal is called once, when the Raft volume fails or hangs, or when the log cannot be applied. The process must end,
-	// because the state of the disk is unknown. If Fatal returns, the catalog answers no further calls. Default: panic.
+	// Fatal is called once, when the Raft volume fails or hangs, or when the log cannot be applied. The process must
+	// end, because the state of the disk is unknown. If Fatal returns, the catalog answers no further calls. Default:
+	// panic.
 	Fatal func(error)
 
 	wrap func(backend) backend           // tests inject a failing store
@@ -151,10 +152,12 @@ type Catalog struct {
 func Open(cfg Config) (*Catalog, error) {
 	cfg = cfg.withDefaults()
 	if cfg.Node == "" || cfg.Cluster == "" {
-		return nil, fault.Errorf(fault.InvalidArgument, "the catalog in %s needs the ids of its node and of its cluster", cfg.Dir)
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"the catalog in %s needs the ids of its node and of its cluster", cfg.Dir)
 	}
 	if cfg.Join && (cfg.Bootstrap || cfg.solo) {
-		return nil, fault.Errorf(fault.InvalidArgument, "the catalog in %s cannot join a cluster without a network, or while it bootstraps a new cluster", cfg.Dir)
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"the catalog in %s cannot join a cluster without a network, or while it bootstraps a new cluster", cfg.Dir)
 	}
 	if err := prepareDir(cfg); err != nil {
 		return nil, err
@@ -202,7 +205,12 @@ func open(cfg Config) (*Catalog, error) {
 
 	c.Manifests = newManifests(c, disk)
 	c.fsm = newFSM(c.failStop, cfg, c.Manifests)
-	c.store = &store{checksummedLog: checksummedLog{cfg.wrap(disk.bolt.backend)}, failStop: c.failStop, decode: c.fsm.decoded.decode, close: disk.Close}
+	c.store = &store{
+		checksummedLog: checksummedLog{cfg.wrap(disk.bolt.backend)},
+		failStop:       c.failStop,
+		decode:         c.fsm.decoded.decode,
+		close:          disk.Close,
+	}
 	if err := catchDamage(storeDir(cfg.Dir), c.store.verify); err != nil {
 		return nil, errors.Join(err, disk.Close())
 	}
@@ -219,7 +227,9 @@ func open(cfg Config) (*Catalog, error) {
 		c.link.stalled = c.store.watch.stalled
 	}
 
-	c.raft, err = raft.NewRaft(raftConfig(cfg), c.fsm, c.store, c.store, receivedSnapshots{disk.snapshots, c.fsm.check}, c.link)
+	c.raft, err = raft.NewRaft(
+		raftConfig(cfg), c.fsm, c.store, c.store, receivedSnapshots{disk.snapshots, c.fsm.check}, c.link,
+	)
 	if err != nil {
 		c.end(err)
 		return nil, errors.Join(fmt.Errorf("catalog in %s: %w", cfg.Dir, err), disk.Close())
@@ -246,7 +256,8 @@ const (
 	heartbeatTimeout = time.Second
 	leaseTimeout     = heartbeatTimeout / 2
 
-	// commitTimeout is the interval at which an idle leader repeats its commit index, in case a commitNotice was lost. Raft adds up to 100 % of jitter.
+	// commitTimeout is the interval at which an idle leader repeats its commit index, in case a commitNotice was lost.
+	// Raft adds up to 100 % of jitter.
 	commitTimeout = 150 * time.Millisecond
 )
 
@@ -302,9 +313,9 @@ func (c *Catalog) electSole() {
 	_ = c.raft.ReloadConfig(rc)
 }
 
-// Ready returns when all catalog commands that were acknowledged before the call are applied here. A single voter must lead for that. A
-// node of a larger cluster must know a leader and have caught up with it, and a joining node must have been added. If ctx ends first,
-// Ready returns the reason.
+// Ready returns when all catalog commands that were acknowledged before the call are applied here. A single voter must
+// lead for that. A node of a larger cluster must know a leader and have caught up with it, and a joining node must have
+// been added. If ctx ends first, Ready returns the reason.
 func (c *Catalog) Ready(ctx context.Context) error {
 	for {
 		_, err := c.Read(ctx)
@@ -323,18 +334,23 @@ func (c *Catalog) soleVoter() bool {
 	return len(s) == 1 && s[0].Node == c.cfg.Node && s[0].Voter
 }
 
-// checkVoter rejects, for a node without a network, a Raft configuration in which it is not the only voter: it could never be elected.
+// checkVoter rejects, for a node without a network, a Raft configuration in which it is not the only voter: it could
+// never be elected.
 func (c *Catalog) checkVoter() error {
 	if c.soleVoter() {
 		return nil
 	}
-	return damagedLog(c.cfg.Dir, fmt.Errorf("the Raft configuration has the servers %v; want only the voter %s", c.Servers(), c.cfg.Node))
+	return damagedLog(
+		c.cfg.Dir,
+		fmt.Errorf("the Raft configuration has the servers %v; want only the voter %s", c.Servers(), c.cfg.Node),
+	)
 }
 
 // View returns the newest catalog state that this node has applied. It takes no lock and may be behind the leader.
 func (c *Catalog) View() *catalog.State { return c.fsm.now.Load().state }
 
-// ViewIn returns the private catalog state of the transaction in ctx or, outside a transaction, this node's newest state.
+// ViewIn returns the private catalog state of the transaction in ctx or, outside a transaction, this node's newest
+// state.
 func (c *Catalog) ViewIn(ctx context.Context) *catalog.State {
 	if t := TransactionOf(ctx); t != nil {
 		return t.State()
@@ -345,13 +361,14 @@ func (c *Catalog) ViewIn(ctx context.Context) *catalog.State {
 // Now returns this node's clock, which timestamps its proposals.
 func (c *Catalog) Now() time.Time { return c.cfg.Now() }
 
-// DryRun returns this node's newest catalog state, and the state and result that cmd would give. Nothing is proposed. No command is
-// applied while it runs.
+// DryRun returns this node's newest catalog state, and the state and result that cmd would give. Nothing is proposed.
+// No command is applied while it runs.
 func (c *Catalog) DryRun(cmd catalog.Command) (now, then *catalog.State, r catalog.Result) {
 	return c.fsm.dryRun(cmd)
 }
 
-// Changed returns a channel that is closed when the catalog state changes. To miss no change, get it before reading the state (View).
+// Changed returns a channel that is closed when the catalog state changes. To miss no change, get it before reading the
+// state (View).
 func (c *Catalog) Changed() <-chan struct{} { return c.fsm.now.Load().changed }
 
 // Close stops the replica and closes its files. Waiting proposals get fault.OutcomeUnknown. A second

@@ -109,7 +109,8 @@ func TestAcknowledgedIsVisible(t *testing.T) {
 				return
 			}
 			if snap, err := s.Table("t"); err != nil || snap.Version < r.Version || c.View().Index() < r.Index {
-				t.Errorf("after version %d at index %d: read %v, %v; view at %d", r.Version, r.Index, snap, err, c.View().Index())
+				t.Errorf("after version %d at index %d: read %v, %v; view at %d",
+					r.Version, r.Index, snap, err, c.View().Index())
 			}
 		})
 	}
@@ -181,7 +182,8 @@ func TestOutcomeUnknown(t *testing.T) {
 				if proposeErr == nil && readErr == nil {
 					continue
 				}
-				if (proposeErr != nil && !isUnanswered(proposeErr)) || (readErr != nil && !fault.IsCode(readErr, fault.Unavailable)) {
+				if (proposeErr != nil && !isUnanswered(proposeErr)) ||
+					(readErr != nil && !fault.IsCode(readErr, fault.Unavailable)) {
 					t.Errorf("while closing: got %v and %v; want UNAVAILABLE", proposeErr, readErr)
 				}
 				return
@@ -202,7 +204,12 @@ func TestOutcomeUnknown(t *testing.T) {
 
 // TestRestart replays the log alone, a snapshot alone, and both.
 func TestRestart(t *testing.T) {
-	for name, snapshotAt := range map[string][]int{"log": nil, "snapshot": {12}, "snapshot and log": {6}, "two snapshots and log": {3, 9}} {
+	for name, snapshotAt := range map[string][]int{
+		"log":                   nil,
+		"snapshot":              {12},
+		"snapshot and log":      {6},
+		"two snapshots and log": {3, 9},
+	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := testConfig(t.TempDir())
 			c := openCatalog(t, cfg)
@@ -474,7 +481,8 @@ func TestFailedFsyncIsTheEnd(t *testing.T) {
 		t.Error("close: want the failure")
 	}
 	if n := broken.writes.Load(); n != 1 || len(fatal) != 0 || c.View() != before {
-		t.Errorf("after the failure: %d writes, %d more calls of Fatal, view changed %v; want 1, 0, false", n, len(fatal), c.View() != before)
+		t.Errorf("after the failure: %d writes, %d more calls of Fatal, view changed %v; want 1, 0, false",
+			n, len(fatal), c.View() != before)
 	}
 }
 
@@ -485,7 +493,8 @@ func TestRaftErrorsAreLogged(t *testing.T) {
 	l.Warn("heartbeat timeout reached", "node", 1)
 	l.Error("failed to vote", "error", errors.New("no pen"))
 	got := out.String()
-	if strings.Contains(got, "nothing new") || !strings.Contains(got, `level=DEBUG msg="raft: heartbeat timeout reached" node=1`) ||
+	if strings.Contains(got, "nothing new") ||
+		!strings.Contains(got, `level=DEBUG msg="raft: heartbeat timeout reached" node=1`) ||
 		!strings.Contains(got, `level=ERROR msg="raft: failed to vote" error="no pen"`) {
 		t.Errorf("got %s", got)
 	}

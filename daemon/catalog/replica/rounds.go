@@ -5,8 +5,9 @@ import (
 	"sync"
 )
 
-// rounds lets concurrent linearizable reads share one read index request. A read never joins a request that has started, because that may
-// miss the caller's last write. For example, A starts a request; B and C arrive and share the next request.
+// rounds lets concurrent linearizable reads share one read index request. A read never joins a request that has
+// started, because that may miss the caller's last write. For example, A starts a request; B and C arrive and share the
+// next request.
 type rounds struct {
 	ask func() (uint64, error)
 

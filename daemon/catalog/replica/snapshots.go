@@ -8,15 +8,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// receivedSnapshots validates Raft snapshots from other nodes before they are kept. Only the two newest snapshots are retained, so two
-// invalid snapshots would displace all valid ones.
+// receivedSnapshots validates Raft snapshots from other nodes before they are kept. Only the two newest snapshots are
+// retained, so two invalid snapshots would displace all valid ones.
 type receivedSnapshots struct {
 	raft.SnapshotStore
 	check func(io.Reader) error // reads to the end, or returns an error
 }
 
 // Create begins a Raft snapshot, which is either taken locally or received from the leader.
-func (s receivedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (s receivedSnapshots) Create(
+	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
 	// The store names a snapshot after its index and the millisecond. A purge takes two at one index, and equal names
 	// would stop the node.
 	time.Sleep(time.Millisecond)
@@ -75,7 +77,8 @@ func (s *checkedSink) Cancel() error {
 	return s.SnapshotSink.Cancel()
 }
 
-// end waits for a received Raft snapshot's validation and returns the result. why is nil if the snapshot was written completely.
+// end waits for a received Raft snapshot's validation and returns the result. why is nil if the snapshot was written
+// completely.
 func (s *checkedSink) end(why error) error {
 	if s.to == nil {
 		return nil

@@ -18,7 +18,8 @@ func notStale(t *testing.T, m *member, name string) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	if s, err := m.Read(ctx); err == nil && s.Epochs.Of(name) == 0 {
-		t.Errorf("a stale read: node %s shows state %d without %s, which was acknowledged before", m.cfg.Node, s.Index(), name)
+		t.Errorf("a stale read: node %s shows state %d without %s, which was acknowledged before",
+			m.cfg.Node, s.Index(), name)
 	}
 }
 

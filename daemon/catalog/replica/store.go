@@ -35,7 +35,8 @@ const logFile = "log.db"
 // dirMode denies access to other users, because the Raft log and snapshots hold the cluster's keys.
 const dirMode fs.FileMode = 0o700
 
-// prepareDir makes sure that the catalog's directory has a Raft store. It creates one only in an empty directory, to bootstrap or join.
+// prepareDir makes sure that the catalog's directory has a Raft store. It creates one only in an empty directory, to
+// bootstrap or join.
 func prepareDir(cfg Config) error {
 	if cfg.Volume != nil {
 		return prepareVolume(cfg)
@@ -44,7 +45,8 @@ func prepareDir(cfg Config) error {
 		return err
 	}
 	if !cfg.Bootstrap && !cfg.Join {
-		return fault.Errorf(fault.Corrupt, "the catalog is missing: there is no %s", storeDir(cfg.Dir)).WithHint(missingHint)
+		return fault.Errorf(fault.Corrupt, "the catalog is missing: there is no %s", storeDir(cfg.Dir)).
+			WithHint(missingHint)
 	}
 	if err := os.MkdirAll(cfg.Dir, dirMode); err != nil {
 		return err
@@ -57,7 +59,8 @@ func prepareDir(cfg Config) error {
 
 	for _, e := range entries {
 		if e.Name() != "store.tmp" {
-			return fault.Errorf(fault.InvalidArgument, "the catalog was not created in %s: the directory is not empty (it holds %q)", cfg.Dir, e.Name()).
+			return fault.Errorf(fault.InvalidArgument,
+				"the catalog was not created in %s: the directory is not empty (it holds %q)", cfg.Dir, e.Name()).
 				WithHint("use an empty or new directory")
 		}
 	}
@@ -65,8 +68,8 @@ func prepareDir(cfg Config) error {
 	return makeStore(cfg)
 }
 
-// makeStore creates an empty Raft store, or the store of a new cluster with this node as its only voter. It is renamed when it is
-// complete, so a crash leaves all of it or nothing.
+// makeStore creates an empty Raft store, or the store of a new cluster with this node as its only voter. It is renamed
+// when it is complete, so a crash leaves all of it or nothing.
 func makeStore(cfg Config) error {
 	tmp := storeDir(cfg.Dir) + ".tmp"
 	if err := os.RemoveAll(tmp); err != nil {
@@ -135,8 +138,8 @@ type storage struct {
 	close     func() error
 }
 
-// Volume is an alternative to files for Raft's log, votes and snapshots, as in a simulation. Every completed write must survive a crash
-// of the node. A new volume is empty.
+// Volume is an alternative to files for Raft's log, votes and snapshots, as in a simulation. Every completed write must
+// survive a crash of the node. A new volume is empty.
 type Volume struct {
 	Log interface {
 		raft.LogStore
@@ -148,10 +151,16 @@ type Volume struct {
 
 // storage returns the volume's stores, encrypted unless keys is nil.
 func (v *Volume) storage(keys *crypt.Keyring) *storage {
-	return &storage{checksummedLog{encryptLog(v.Log, keys)}, encryptSnapshots(v.Snapshots, keys), v.Manifests, func() error { return nil }}
+	return &storage{
+		checksummedLog{encryptLog(v.Log, keys)},
+		encryptSnapshots(v.Snapshots, keys),
+		v.Manifests,
+		func() error { return nil },
+	}
 }
 
-// prepareVolume initializes an empty Volume, the alternative to Raft's files, if the node is to bootstrap or join a cluster.
+// prepareVolume initializes an empty Volume, the alternative to Raft's files, if the node is to bootstrap or join a
+// cluster.
 func prepareVolume(cfg Config) error {
 	d := cfg.Volume.storage(cfg.Keys)
 	_, err := d.bolt.Get(keyNode)
@@ -185,7 +194,8 @@ func openStorage(cfg Config, dir string) (*storage, error) {
 	})
 
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, fault.Errorf(fault.Conflict, "the catalog in %s is in use by another process", cfg.Dir).WithHint("stop the other server, or use another directory")
+		return nil, fault.Errorf(fault.Conflict, "the catalog in %s is in use by another process", cfg.Dir).
+			WithHint("stop the other server, or use another directory")
 	}
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "the catalog's log %s cannot be opened: %w", at, err)
@@ -215,10 +225,12 @@ func (d *storage) checkIdentity(cfg Config) error {
 	}{{"cluster", keyCluster, cfg.Cluster}, {"node", keyNode, cfg.Node}} {
 		got, err := d.bolt.Get(want.key)
 		if err != nil {
-			return fault.Errorf(fault.Corrupt, "the node and cluster of the catalog in %s cannot be read: %w", cfg.Dir, err)
+			return fault.Errorf(fault.Corrupt, "the node and cluster of the catalog in %s cannot be read: %w",
+				cfg.Dir, err)
 		}
 		if string(got) != want.id {
-			return fault.Errorf(fault.Conflict, "the catalog in %s belongs to %s %s, not to %s", cfg.Dir, want.what, got, want.id).
+			return fault.Errorf(fault.Conflict, "the catalog in %s belongs to %s %s, not to %s",
+				cfg.Dir, want.what, got, want.id).
 				WithHint("check that the right disk is mounted")
 		}
 	}
@@ -226,8 +238,8 @@ func (d *storage) checkIdentity(cfg Config) error {
 	return nil
 }
 
-// failStop stops the node after the first failure of Raft's storage. The state of the disk is then unknown, so no write may be retried
-// and no request answered, not even a vote.
+// failStop stops the node after the first failure of Raft's storage. The state of the disk is then unknown, so no write
+// may be retried and no request answered, not even a vote.
 type failStop struct {
 	call  func(error)
 	once  sync.Once
@@ -276,7 +288,8 @@ type store struct {
 	pages    sync.RWMutex // read-locked by each transaction, so that a purge can overwrite free pages
 }
 
-// Close closes the storage. Later calls fail without stopping the node, because Raft does not wait for its metrics goroutine, which reads the log.
+// Close closes the storage. Later calls fail without stopping the node, because Raft does not wait for its metrics
+// goroutine, which reads the log.
 func (s *store) Close() error {
 	s.closed.Store(true)
 	return s.close()
@@ -291,7 +304,8 @@ func (s *store) write(op string, do func() error) error {
 
 // check stops the node for all errors of open Raft storage, except missing entries, missing keys and rejected appends.
 func (s *store) check(op string, err error) error {
-	if err == nil || s.closed.Load() || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, errInvalidEntry) || errors.Is(err, raftboltdb.ErrKeyNotFound) {
+	if err == nil || s.closed.Load() || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, errInvalidEntry) ||
+		errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return err
 	}
 	s.failStop.kill(fmt.Errorf("raft log: %s: %w", op, err))
@@ -324,7 +338,8 @@ func (s *store) GetLog(index uint64, l *raft.Log) error {
 // StoreLog appends a Raft log entry.
 func (s *store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs appends Raft log entries with one fsync. The watchdog for hanging disks does not count the time for validation.
+// StoreLogs appends Raft log entries with one fsync. The watchdog for hanging disks does not count the time for
+// validation.
 func (s *store) StoreLogs(logs []*raft.Log) error {
 	if err := addChecksums(logs, s.decode); err != nil {
 		return s.check("append", err)

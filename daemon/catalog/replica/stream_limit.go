@@ -47,8 +47,9 @@ type boundedConn struct {
 	hurried bool // a read deadline is set
 }
 
-// Read reads from a Raft stream, and fails on a message that is invalid or too large. Once a request has begun, its next bytes must
-// arrive soon, because a node that receives a snapshot handles no other request and gives no vote meanwhile.
+// Read reads from a Raft stream, and fails on a message that is invalid or too large. Once a request has begun, its
+// next bytes must arrive soon, because a node that receives a snapshot handles no other request and gives no vote
+// meanwhile.
 func (c *boundedConn) Read(p []byte) (int, error) {
 	if c.in.requests {
 		if err := c.hurry(c.in.within || c.in.raw > 0); err != nil {
@@ -74,7 +75,8 @@ func (c *boundedConn) hurry(now bool) error {
 	return nil
 }
 
-// installSnapshot is the type byte of Raft's InstallSnapshot request, which is followed by Size bytes of raw snapshot data.
+// installSnapshot is the type byte of Raft's InstallSnapshot request, which is followed by Size bytes of raw snapshot
+// data.
 const installSnapshot = 2
 
 // scanner finds the ends of Raft's messages in a stream. A message is one value in MessagePack
@@ -112,7 +114,14 @@ func (s *scanner) scan(p []byte) error {
 			s.raw -= n
 			p = p[n:]
 		default:
-			*s = scanner{requests: s.requests, maxBytes: s.maxBytes, within: true, items: 1, head: s.head[:0], key: s.key[:0]}
+			*s = scanner{
+				requests: s.requests,
+				maxBytes: s.maxBytes,
+				within:   true,
+				items:    1,
+				head:     s.head[:0],
+				key:      s.key[:0],
+			}
 			if s.requests {
 				s.kind = p[0]
 				p = p[1:]
@@ -165,8 +174,8 @@ func (s *scanner) item() error {
 	return nil
 }
 
-// field finds the Size field in a Raft InstallSnapshot request, which says how many snapshot bytes follow. If it occurs twice, the last
-// counts, as in Raft's decoder.
+// field finds the Size field in a Raft InstallSnapshot request, which says how many snapshot bytes follow. If it occurs
+// twice, the last counts, as in Raft's decoder.
 func (s *scanner) field(items int64) error {
 	switch b := s.head[0]; {
 	case s.seen == 0 && (b>>4 == 8 || (b >= 0xde && b <= 0xdf)): // the map of fields
@@ -194,7 +203,8 @@ func (s *scanner) field(items int64) error {
 	return nil
 }
 
-// headLens are the lengths of the MessagePack headers that begin with 0xc4 to 0xdf. All other headers are a single byte.
+// headLens are the lengths of the MessagePack headers that begin with 0xc4 to 0xdf. All other headers are a single
+// byte.
 var headLens = [...]int{
 	2, 3, 5, 2, 3, 5, // bin, ext
 	5, 9, 2, 3, 5, 9, 2, 3, 5, 9, // float, uint, int

@@ -23,11 +23,19 @@ func requests(t testing.TB, snapshot int) []byte {
 	}
 	entries := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: math.MaxUint64}
 	for i := range 60 {
-		entries.Entries = append(entries.Entries, &raft.Log{Index: uint64(i), Data: make([]byte, i*i*i), Extensions: []byte("Size")})
+		entries.Entries = append(entries.Entries, &raft.Log{
+			Index:      uint64(i),
+			Data:       make([]byte, i*i*i),
+			Extensions: []byte("Size"),
+		})
 	}
 	send(0, entries)
 	send(1, &raft.RequestVoteRequest{Term: 1 << 40, LeadershipTransfer: true})
-	send(installSnapshot, &raft.InstallSnapshotRequest{Size: int64(snapshot), Leader: []byte("Size"), Peers: []byte("Size\x05")})
+	send(installSnapshot, &raft.InstallSnapshotRequest{
+		Size:   int64(snapshot),
+		Leader: []byte("Size"),
+		Peers:  []byte("Size\x05"),
+	})
 	b.Write(bytes.Repeat([]byte{0xdd}, snapshot)) // each would announce an array
 	send(4, &raft.TimeoutNowRequest{})
 	return b.Bytes()
@@ -91,8 +99,11 @@ func FuzzRaftStream(f *testing.F) {
 			kind := stream[at]
 			r := bytes.NewReader(stream[at+1:])
 			message := map[byte]any{
-				0: &raft.AppendEntriesRequest{}, 1: &raft.RequestVoteRequest{}, installSnapshot: &raft.InstallSnapshotRequest{},
-				3: &raft.TimeoutNowRequest{}, 4: &raft.RequestPreVoteRequest{},
+				0:               &raft.AppendEntriesRequest{},
+				1:               &raft.RequestVoteRequest{},
+				installSnapshot: &raft.InstallSnapshotRequest{},
+				3:               &raft.TimeoutNowRequest{},
+				4:               &raft.RequestPreVoteRequest{},
 			}[kind]
 			if message == nil || codec.NewDecoder(r, &codec.MsgpackHandle{}).Decode(message) != nil {
 				return

@@ -30,7 +30,8 @@ type Transaction struct {
 	// Writes is read-locked by each running write, so that a rollback to a savepoint can wait for them.
 	Writes sync.RWMutex
 
-	// AppliesRecords is set before the first change if a typed topic owns the transaction. See catalog.CommitSegments.FromRecords.
+	// AppliesRecords is set before the first change if a typed topic owns the transaction. See
+	// catalog.CommitSegments.FromRecords.
 	AppliesRecords bool
 
 	// Requirements are checked atomically with the commit. Only the transaction's owner may change them.
@@ -79,11 +80,13 @@ func TransactionOf(ctx context.Context) *Transaction {
 // Base returns the catalog state at the transaction's start.
 func (t *Transaction) Base() *catalog.State { return t.base }
 
-// RollBackTable rolls a table back, and moves the transaction's start behind that change, because the commit adds the difference from the
-// start as new rows. It must precede all other uses of the transaction. The commit conflicts with any version after c.IfVersion.
+// RollBackTable rolls a table back, and moves the transaction's start behind that change, because the commit adds the
+// difference from the start as new rows. It must precede all other uses of the transaction. The commit conflicts with
+// any version after c.IfVersion.
 func (t *Transaction) RollBackTable(ctx context.Context, c *catalog.RollbackTable) error {
 	if len(t.changes) > len(t.rollbacks) || c.IfVersion == 0 {
-		return fault.Errorf(fault.InvalidArgument, "a rollback must begin its transaction, and name the table's newest version")
+		return fault.Errorf(fault.InvalidArgument,
+			"a rollback must begin its transaction, and name the table's newest version")
 	}
 	cmd := catalog.Command{Change: c, Time: t.catalog.cfg.Now(), By: audit.CallersOf(ctx)}
 	next, r := t.apply(t.state, cmd)
@@ -97,7 +100,8 @@ func (t *Transaction) RollBackTable(ctx context.Context, c *catalog.RollbackTabl
 	return nil
 }
 
-// WithRollbacks returns a state of the cluster after the transaction's table rollbacks, so that it can be compared with Base.
+// WithRollbacks returns a state of the cluster after the transaction's table rollbacks, so that it can be compared with
+// Base.
 func (t *Transaction) WithRollbacks(s *catalog.State) (*catalog.State, error) {
 	for _, cmd := range t.rollbacks {
 		next, r := t.apply(s, cmd)
@@ -126,8 +130,8 @@ func (t *Transaction) Changes() []catalog.Command {
 	return slices.Clip(t.changes)
 }
 
-// Hold calls begin to protect a table's segments from merges, the first time that the transaction changes its rows. The transaction's End
-// calls the returned release function.
+// Hold calls begin to protect a table's segments from merges, the first time that the transaction changes its rows. The
+// transaction's End calls the returned release function.
 func (t *Transaction) Hold(table catalog.TableID, begin func() (release func(), err error)) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -167,8 +171,8 @@ func (t *Transaction) End() {
 	}
 }
 
-// claims are the rows that open transactions of this node have deleted. They reveal a write conflict immediately, instead of at
-// commit.
+// claims are the rows that open transactions of this node have deleted. They reveal a write conflict immediately,
+// instead of at commit.
 type claims struct {
 	mu sync.Mutex
 	by map[catalog.SegmentID]map[*Transaction]*roaring.Bitmap
@@ -180,8 +184,8 @@ type claim struct {
 	rows    *roaring.Bitmap
 }
 
-// Claim records that the transaction deletes rows of a segment. It returns false if another open transaction of this node has
-// deleted any of them.
+// Claim records that the transaction deletes rows of a segment. It returns false if another open transaction of this
+// node has deleted any of them.
 func (t *Transaction) Claim(id catalog.SegmentID, rows *roaring.Bitmap) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -254,9 +258,11 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 		return t.reserve(ctx, cmd)
 	}
 	if !cmd.IsTransactional() {
-		return catalog.Result{}, fault.Errorf(fault.Unsupported, "this change is not possible in a transaction").WithHint("COMMIT, then run it")
+		return catalog.Result{}, fault.Errorf(fault.Unsupported, "this change is not possible in a transaction").
+			WithHint("COMMIT, then run it")
 	}
-	if create, ok := cmd.Change.(*catalog.CreateTable); ok && create.Reserved == 0 { // its id must be the same after the commit
+	if create, ok := cmd.Change.(*catalog.CreateTable); ok && create.Reserved == 0 {
+		// its id must be the same after the commit
 		reserved, err := t.reserve(ctx, catalog.Command{Change: &catalog.ReserveTable{}})
 		if err != nil || reserved.Err != nil {
 			return reserved, err
@@ -277,8 +283,8 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 	return r, nil
 }
 
-// apply applies a command to a private copy of a catalog state. It takes the Raft state machine's lock, because that state shares
-// memory with the cluster's; see State.Apply.
+// apply applies a command to a private copy of a catalog state. It takes the Raft state machine's lock, because that
+// state shares memory with the cluster's; see State.Apply.
 func (t *Transaction) apply(s *catalog.State, cmd catalog.Command) (*catalog.State, catalog.Result) {
 	newest := t.Newest()
 	t.catalog.fsm.applying.Lock()

@@ -32,8 +32,8 @@ const (
 	RemoveServer  ChangeKind = "remove"
 )
 
-// Voters plans the Raft membership changes for the given nodes. Make them one at a time, each when the one before is committed,
-// and call Voters again after each. Voters is a pure function.
+// Voters plans the Raft membership changes for the given nodes. Make them one at a time, each when the one before is
+// committed, and call Voters again after each. Voters is a pure function.
 //
 //   - Every node has a replica. With 1 or 2 nodes there is one voter, with 3 or 4 three, otherwise five.
 //   - The number of voters is odd, because an even number tolerates no more failures than one less.
@@ -90,7 +90,8 @@ func newPlan(servers []Server, nodes []Candidate) *plan {
 	return p
 }
 
-// pick returns the nodes that satisfy ok, in id order. ok is told whether the node is a Raft member and a voter in the plan so far.
+// pick returns the nodes that satisfy ok, in id order. ok is told whether the node is a Raft member and a voter in the
+// plan so far.
 func (p *plan) pick(ok func(c Candidate, server, voter bool) bool) []Candidate {
 	var picked []Candidate
 	for _, id := range p.order {
@@ -124,14 +125,18 @@ func (p *plan) current() []Candidate {
 	return p.pick(func(_ Candidate, _, voter bool) bool { return voter })
 }
 
-// bestCandidate returns the next replica to promote to Raft voter: an up-to-date replica in the zone with the fewest of the voters in
-// besides.
+// bestCandidate returns the next replica to promote to Raft voter: an up-to-date replica in the zone with the fewest of
+// the voters in besides.
 func (p *plan) bestCandidate(besides []Candidate) (best Candidate, ok bool) {
-	fit := p.pick(func(c Candidate, server, voter bool) bool { return server && !voter && !c.Gone && c.Up && c.CaughtUp })
+	fit := p.pick(func(c Candidate, server, voter bool) bool {
+		return server && !voter && !c.Gone && c.Up && c.CaughtUp
+	})
 	if len(fit) == 0 {
 		return best, false
 	}
-	return slices.MinFunc(fit, func(a, b Candidate) int { return cmp.Compare(inZone(besides, a), inZone(besides, b)) }), true
+	return slices.MinFunc(fit, func(a, b Candidate) int {
+		return cmp.Compare(inZone(besides, a), inZone(besides, b))
+	}), true
 }
 
 // inZone counts the nodes of a list that are in c's zone (failure domain), without c itself.
@@ -144,8 +149,8 @@ func inZone(those []Candidate, c Candidate) (n int) {
 	return n
 }
 
-// replacements plans to move the Raft votes of lost or removed nodes to other nodes, one for one. The new voter is promoted first. If no
-// node can take a vote, it stays, unless there are more voters than the target.
+// replacements plans to move the Raft votes of lost or removed nodes to other nodes, one for one. The new voter is
+// promoted first. If no node can take a vote, it stays, unless there are more voters than the target.
 func (p *plan) replacements() (changes []Change) {
 	for _, old := range p.current() {
 		if !old.Gone {
@@ -193,8 +198,9 @@ func (p *plan) undo(promotions []Change) {
 	}
 }
 
-// shrinking plans to demote surplus Raft voters, first those that are down or in the fullest zones. It also demotes one of an even number
-// of voters if no other node could make it odd, because that voter only adds a possible failure. Then it balances zones.
+// shrinking plans to demote surplus Raft voters, first those that are down or in the fullest zones. It also demotes one
+// of an even number of voters if no other node could make it odd, because that voter only adds a possible failure. Then
+// it balances zones.
 func (p *plan) shrinking() (changes []Change) {
 	for n := len(p.current()); n > p.target || (n > 0 && n%2 == 0 && !p.mayGrow()); n-- {
 		changes = append(changes, p.change(DemoteServer, p.leastNeeded()))
@@ -211,7 +217,12 @@ func (p *plan) mayGrow() bool {
 func (p *plan) leastNeeded() Candidate {
 	voters := p.current()
 	return slices.MaxFunc(voters, func(a, b Candidate) int {
-		return cmp.Or(compareBool(a.Gone, b.Gone), compareBool(!a.Up, !b.Up), cmp.Compare(inZone(voters, a), inZone(voters, b)), cmp.Compare(a.Node, b.Node))
+		return cmp.Or(
+			compareBool(a.Gone, b.Gone),
+			compareBool(!a.Up, !b.Up),
+			cmp.Compare(inZone(voters, a), inZone(voters, b)),
+			cmp.Compare(a.Node, b.Node),
+		)
 	})
 }
 
@@ -232,7 +243,9 @@ func (p *plan) balanceZones() []Change {
 	if len(voters)%2 == 0 || len(voters) < 3 {
 		return nil
 	}
-	crowded := slices.MaxFunc(voters, func(a, b Candidate) int { return cmp.Compare(inZone(voters, a), inZone(voters, b)) })
+	crowded := slices.MaxFunc(voters, func(a, b Candidate) int {
+		return cmp.Compare(inZone(voters, a), inZone(voters, b))
+	})
 	rest := slices.DeleteFunc(slices.Clone(voters), func(c Candidate) bool { return c.Node == crowded.Node })
 	successor, ok := p.bestCandidate(rest)
 	if !ok || inZone(rest, successor) >= inZone(rest, crowded) {

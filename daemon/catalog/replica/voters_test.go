@@ -19,7 +19,13 @@ func voterWorld(words string) (servers []Server, nodes []Candidate) {
 		if !strings.HasPrefix(w, "(") {
 			servers = append(servers, Server{id, strings.Contains(w, "+")})
 		}
-		c := Candidate{Node: id, Up: !strings.Contains(w, "!"), CaughtUp: !strings.Contains(w, "~"), Gone: strings.ContainsAny(w, "xX"), Left: strings.Contains(w, "X")}
+		c := Candidate{
+			Node:     id,
+			Up:       !strings.Contains(w, "!"),
+			CaughtUp: !strings.Contains(w, "~"),
+			Gone:     strings.ContainsAny(w, "xX"),
+			Left:     strings.Contains(w, "X"),
+		}
 		if _, zone, ok := strings.Cut(w, "/"); ok {
 			c.Zone = zone[:1]
 		}
@@ -99,8 +105,11 @@ func TestVotersAtRandom(t *testing.T) {
 		by := map[string]Candidate{}
 		for i := range rapid.IntRange(1, 9).Draw(t, "nodes") {
 			c := Candidate{
-				Node: fmt.Sprint("n", i), Zone: rapid.SampledFrom([]string{"", "1", "2", "3"}).Draw(t, "zone"),
-				Up: rapid.Bool().Draw(t, "up"), CaughtUp: rapid.Bool().Draw(t, "caught up"), Gone: i > 0 && rapid.IntRange(0, 5).Draw(t, "gone") == 0,
+				Node:     fmt.Sprint("n", i),
+				Zone:     rapid.SampledFrom([]string{"", "1", "2", "3"}).Draw(t, "zone"),
+				Up:       rapid.Bool().Draw(t, "up"),
+				CaughtUp: rapid.Bool().Draw(t, "caught up"),
+				Gone:     i > 0 && rapid.IntRange(0, 5).Draw(t, "gone") == 0,
 			}
 			c.Left = c.Gone && rapid.Bool().Draw(t, "left")
 			nodes = append(nodes, c)
@@ -175,7 +184,8 @@ func followPlan(t *rapid.T, servers []Server, nodes []Candidate, target int) {
 	for _, c := range nodes {
 		server := slices.ContainsFunc(servers, func(s Server) bool { return s.Node == c.Node })
 		if kept := c.Gone && free == 0 && slices.Contains(servers, Server{c.Node, true}); server == c.Gone && !kept {
-			t.Fatalf("node %s, gone %v, has a replica: %v, with %d nodes to take its vote", c.Node, c.Gone, server, free)
+			t.Fatalf("node %s, gone %v, has a replica: %v, with %d nodes to take its vote",
+				c.Node, c.Gone, server, free)
 		}
 	}
 	checkSpread(t, servers, nodes)

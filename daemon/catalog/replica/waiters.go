@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// waiters delivers the results of Raft proposals to the goroutines that wait for them. Results come from the local replica when it
-// applies the entry, so a lost response from the leader does not matter.
+// waiters delivers the results of Raft proposals to the goroutines that wait for them. Results come from the local
+// replica when it applies the entry, so a lost response from the leader does not matter.
 type waiters struct {
 	mu sync.Mutex
 	by map[string][]*waiter // proposal id
@@ -67,7 +67,8 @@ func (w *waiters) resolve(id string, r catalog.Result) {
 	delete(w.by, id)
 }
 
-// skipTo fails the pending proposals whose results will never come, because a Raft snapshot with the state s has replaced their entries.
+// skipTo fails the pending proposals whose results will never come, because a Raft snapshot with the state s has
+// replaced their entries.
 func (w *waiters) skipTo(s *catalog.State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Time limits for a Raft log write. A disk that hangs blocks all of Raft on its node, so the node cannot even transfer leadership. After
-// slowDisk the node stops its heartbeats (see link), and the other voters elect another leader. After deadDisk the process ends without
-// touching the disk again. Time in which the process was frozen does not count.
+// Time limits for a Raft log write. A disk that hangs blocks all of Raft on its node, so the node cannot even transfer
+// leadership. After slowDisk the node stops its heartbeats (see link), and the other voters elect another leader. After
+// deadDisk the process ends without touching the disk again. Time in which the process was frozen does not count.
 const (
 	slowDisk = 3 * time.Second
 	deadDisk = 10 * time.Second
@@ -25,7 +25,8 @@ type watchdog struct {
 // stalled reports whether a Raft log write is taking so long that the disk seems to hang.
 func (w *watchdog) stalled() bool { return w.hanging.Load() > 0 }
 
-// LogLatency returns this node's Raft log write latency, averaged over about a dozen writes. It is 0 on a node without a network.
+// LogLatency returns this node's Raft log write latency, averaged over about a dozen writes. It is 0 on a node without
+// a network.
 func (c *Catalog) LogLatency() time.Duration {
 	if w := c.store.watch; w != nil {
 		return time.Duration(w.latency.Load())
@@ -33,15 +34,17 @@ func (c *Catalog) LogLatency() time.Duration {
 	return 0
 }
 
-// during runs and times a Raft log write. If the write exceeds the fatal time limit, during never returns, because the failure was
-// already reported.
+// during runs and times a Raft log write. If the write exceeds the fatal time limit, during never returns, because the
+// failure was already reported.
 func (w *watchdog) during(op string, write func() error) error {
 	if w == nil {
 		return write()
 	}
 
 	slow := time.AfterFunc(w.slow, func() { w.hanging.Add(1) })
-	dead := newCountdown(w.dead, func() { w.failStop.kill(fmt.Errorf("raft log: %s has taken more than %v: the disk hangs", op, w.dead)) })
+	dead := newCountdown(w.dead, func() {
+		w.failStop.kill(fmt.Errorf("raft log: %s has taken more than %v: the disk hangs", op, w.dead))
+	})
 	began := time.Now()
 	err := write()
 	if !dead.stop() {

@@ -26,8 +26,8 @@ type Access struct {
 	masks    map[int32]wire.Mask       // by field id
 }
 
-// Access returns the access of a subject to the table or view with a name and rules, which may be nil. The internal tables of a
-// replication exist only for the subjects that manage them.
+// Access returns the access of a subject to the table or view with a name and rules, which may be nil. The internal
+// tables of a replication exist only for the subjects that manage them.
 func (s *State) Access(who Subject, name string, rules *wire.Rules) Access {
 	a := Access{Who: who, IsOwner: who.Owns(rules), table: granted(who, rules, 0)}
 	a.noUsage = who.Rank == "" && s.OnSchema(who, SchemaOf(name))&wire.Usage == 0
@@ -134,13 +134,14 @@ func (a Access) Using(s *schema.Schema, commands wire.Privileges) *expr.Expr {
 	return a.condition(s, commands, 0)
 }
 
-// Check returns the condition for the new rows of the commands, or nil for all rows. Add wire.Select if the statement reads rows.
+// Check returns the condition for the new rows of the commands, or nil for all rows. Add wire.Select if the statement
+// reads rows.
 func (a Access) Check(s *schema.Schema, commands wire.Privileges) *expr.Expr {
 	return a.condition(s, commands, wire.Insert|wire.Update)
 }
 
-// condition combines the policies of commands: for each command, one permissive policy and all restrictive policies must hold. It
-// prefers WITH CHECK to USING for the commands in checked.
+// condition combines the policies of commands: for each command, one permissive policy and all restrictive policies
+// must hold. It prefers WITH CHECK to USING for the commands in checked.
 func (a Access) condition(s *schema.Schema, commands, checked wire.Privileges) *expr.Expr {
 	if !a.filtered {
 		return nil
@@ -189,7 +190,8 @@ func fieldOf(column *expr.Expr) int32 {
 	return int32(id)
 }
 
-// Substitute replaces current_user, user_attribute and pg_has_role by their values for the subject. A missing attribute is null.
+// Substitute replaces current_user, user_attribute and pg_has_role by their values for the subject. A missing attribute
+// is null.
 func (who Subject) Substitute(condition *expr.Expr) *expr.Expr {
 	return expr.Rewrite(condition, func(e *expr.Expr) *expr.Expr {
 		switch {
@@ -222,9 +224,11 @@ func (who Subject) Masked(m wire.Mask, column string) *expr.Expr {
 	})
 }
 
-// Hidden returns the error for a table or view that the subject cannot see. It is the same whether or not the object exists.
+// Hidden returns the error for a table or view that the subject cannot see. It is the same whether or not the object
+// exists.
 func (who Subject) Hidden(name string) error {
-	return fault.Errorf(fault.TableNotFound, "table %q does not exist, or %s has no privilege on it", name, who.User).WithHint("tarn table list")
+	return fault.Errorf(fault.TableNotFound, "table %q does not exist, or %s has no privilege on it", name, who.User).
+		WithHint("tarn table list")
 }
 
 // Lacks returns the error for missing privileges on a table or view, or on one of its columns if column is not "".
@@ -235,7 +239,8 @@ func (a Access) Lacks(name string, p wire.Privileges, column string) error {
 	case a.noUsage:
 		return a.Who.LacksOnSchema(SchemaOf(name), wire.Usage)
 	case column != "":
-		return Denied("permission denied for table %q: %s lacks the privilege %s on column %q", name, a.Who.User, p, column).
+		return Denied("permission denied for table %q: %s lacks the privilege %s on column %q",
+			name, a.Who.User, p, column).
 			WithHint("the owner can run: GRANT %s (%s) ON %s TO %s", p, expr.Col(column), name, expr.Col(a.Who.User))
 	}
 	p &^= a.table
@@ -251,7 +256,8 @@ func (who Subject) LacksOnSchema(name string, p wire.Privileges) error {
 
 // NeedsAll returns the error for an operation that row-level security or a mask rules out.
 func (a Access) NeedsAll(name string) error {
-	return Denied("permission denied for table %q: the operation needs all rows and values, but a row policy or mask applies to %s", name, a.Who.User).
+	return Denied("permission denied for table %q: the operation needs all rows and values, "+
+		"but a row policy or mask applies to %s", name, a.Who.User).
 		WithHint("tarn access explain %s %s", a.Who.User, name)
 }
 

@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// CheckReadsAudit rejects a subject that may not read system.audit. The built-in roles reader and writer do not include that privilege.
+// CheckReadsAudit rejects a subject that may not read system.audit. The built-in roles reader and writer do not include
+// that privilege.
 func (s *State) CheckReadsAudit(who Subject) error {
 	if who.IsAdmin() || granted(who, s.Audit, 0)&wire.Select != 0 {
 		return nil
@@ -20,12 +21,15 @@ func (s *State) CheckReadsAudit(who Subject) error {
 // EditAudit changes the grants on system.audit.
 func (s *State) EditAudit(who Subject, change func(*Editor) error) error {
 	if !who.IsAdmin() {
-		return Denied("permission denied: %s needs the role admin to change the privileges on %s", who.User, wire.AuditTable)
+		return Denied("permission denied: %s needs the role admin to change the privileges on %s",
+			who.User, wire.AuditTable)
 	}
 	e := s.Edit(wire.AuditTable, s.Audit, nil)
 	err := change(e)
-	if fault.IsCode(err, fault.Unsupported) || e.Owner != "" || slices.ContainsFunc(e.Grants, func(g wire.Grant) bool { return g.Privileges != wire.Select }) {
-		err = fault.Errorf(fault.Unsupported, "%s has no other rule than the privilege SELECT on the whole table", wire.AuditTable).
+	if fault.IsCode(err, fault.Unsupported) || e.Owner != "" ||
+		slices.ContainsFunc(e.Grants, func(g wire.Grant) bool { return g.Privileges != wire.Select }) {
+		err = fault.Errorf(fault.Unsupported, "%s has no other rule than the privilege SELECT on the whole table",
+			wire.AuditTable).
 			WithHint("GRANT SELECT ON %s TO ROLE", wire.AuditTable)
 	}
 	if err == nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// ForFeed returns the rules of a table's change feed, which has the same field ids. A role that may read any column may also read the
-// feed's own columns. rules may be nil.
+// ForFeed returns the rules of a table's change feed, which has the same field ids. A role that may read any column may
+// also read the feed's own columns. rules may be nil.
 func ForFeed(rules *wire.Rules) *wire.Rules {
 	if rules == nil {
 		return nil
@@ -30,8 +30,9 @@ func ForFeed(rules *wire.Rules) *wire.Rules {
 // The field ids of key and value in wire.TopicFields and wire.RejectFields.
 const keyField, valueField = 4, 5
 
-// ForRawRecords returns the rules of a typed topic's log and rejected records. Privileges on columns do not count, and keys and values have
-// all tags of the table. A user with any policy or mask sees no record; see State.Access. rules may be nil.
+// ForRawRecords returns the rules of a typed topic's log and rejected records. Privileges on columns do not count, and
+// keys and values have all tags of the table. A user with any policy or mask sees no record; see State.Access. rules
+// may be nil.
 func ForRawRecords(rules *wire.Rules) *wire.Rules {
 	if rules == nil {
 		return nil
@@ -42,14 +43,17 @@ func ForRawRecords(rules *wire.Rules) *wire.Rules {
 	}
 	for _, tag := range rules.Tags {
 		if !slices.Contains(raw.Tags, wire.Tag{Field: keyField, Name: tag.Name}) {
-			raw.Tags = append(raw.Tags, wire.Tag{Field: keyField, Name: tag.Name}, wire.Tag{Field: valueField, Name: tag.Name})
+			raw.Tags = append(raw.Tags, wire.Tag{Field: keyField, Name: tag.Name}, wire.Tag{
+				Field: valueField,
+				Name:  tag.Name,
+			})
 		}
 	}
 	return raw
 }
 
-// ForCopy returns the rules that a copy of a table gets under another name. Masks cannot protect raw records, so a copy of tagged records
-// shows no rows until its owner creates a policy. rules may be nil.
+// ForCopy returns the rules that a copy of a table gets under another name. Masks cannot protect raw records, so a copy
+// of tagged records shows no rows until its owner creates a policy. rules may be nil.
 func ForCopy(name string, rules *wire.Rules) *wire.Rules {
 	if rules == nil || len(rules.Tags) == 0 || !wire.HasRawRecords(name) {
 		return rules

@@ -19,7 +19,8 @@ type Object struct {
 	AsCaller   bool           // a view that runs as its caller
 }
 
-// List returns the roles and masks, and the rules of objects, that a subject may see. The subject must be able to see the objects.
+// List returns the roles and masks, and the rules of objects, that a subject may see. The subject must be able to see
+// the objects.
 func (s *State) List(who Subject, objects []Object) (list wire.RightsList) {
 	list.Caller = s.describeCaller(who)
 	list.ReadOnly = who.readOnly
@@ -35,7 +36,9 @@ func (s *State) List(who Subject, objects []Object) (list wire.RightsList) {
 	}
 	for _, d := range s.Defaults {
 		if who.IsAdmin() || (d.Creator != "" && (d.Creator == who.Owner || who.Is(d.Creator))) {
-			list.Grants = appendGrants(list.Grants, wire.GrantInfo{Type: "future tables", Object: d.Schema, Creator: d.Creator}, d.Grant)
+			list.Grants = appendGrants(
+				list.Grants, wire.GrantInfo{Type: "future tables", Object: d.Schema, Creator: d.Creator}, d.Grant,
+			)
 		}
 	}
 	for _, m := range s.Masks {
@@ -49,13 +52,21 @@ func (s *State) describeCaller(who Subject) wire.RoleInfo {
 	if who.Rank == "" || who.Roles[0] == who.User {
 		return wire.RoleInfo{Name: who.User, Role: wire.Role{Login: true, MemberOf: s.Roles[who.User].MemberOf}}
 	}
-	return wire.RoleInfo{Name: wire.CredentialOwner + who.User, Role: wire.Role{Login: true, MemberOf: []string{string(who.Rank)}}}
+	return wire.RoleInfo{
+		Name: wire.CredentialOwner + who.User,
+		Role: wire.Role{Login: true, MemberOf: []string{string(who.Rank)}},
+	}
 }
 
 func (s *State) listRules(list *wire.RightsList, who Subject, o Object) {
 	rules := cmp.Or(o.Rules, &wire.Rules{})
 	sees := func(role string) bool { return who.Owns(rules) || who.Is(role) }
-	list.Grants = append(list.Grants, wire.GrantInfo{Type: o.Type, Object: o.Name, Grantee: cmp.Or(rules.Owner, Admin), Privilege: "OWNER"})
+	list.Grants = append(list.Grants, wire.GrantInfo{
+		Type:      o.Type,
+		Object:    o.Name,
+		Grantee:   cmp.Or(rules.Owner, Admin),
+		Privilege: "OWNER",
+	})
 	for _, g := range rules.Grants {
 		if column := o.column(g.Field); sees(g.Role) && (g.Field == 0 || column != "") {
 			list.Grants = appendGrants(list.Grants, wire.GrantInfo{Type: o.Type, Object: o.Name, Column: column}, g)
@@ -71,7 +82,12 @@ func (s *State) listRules(list *wire.RightsList, who Subject, o Object) {
 	}
 	for _, tag := range rules.Tags {
 		if m, _ := s.MaskOf(tag.Name); o.column(tag.Field) != "" {
-			list.Tags = append(list.Tags, wire.TagInfo{Table: o.Name, Column: o.column(tag.Field), Tag: tag.Name, Mask: m.Name})
+			list.Tags = append(list.Tags, wire.TagInfo{
+				Table:  o.Name,
+				Column: o.column(tag.Field),
+				Tag:    tag.Name,
+				Mask:   m.Name,
+			})
 		}
 	}
 }

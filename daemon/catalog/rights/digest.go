@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// RestrictionID identifies the part of a table that the subject may read, in all versions. It is "" for the whole table. Subjects
-// with equal columns, conditions and masks share the id. table identifies the table.
+// RestrictionID identifies the part of a table that the subject may read, in all versions. It is "" for the whole
+// table. Subjects with equal columns, conditions and masks share the id. table identifies the table.
 //
 // The hash is cryptographic, because equal ids share cached files and because it covers the keys of masks.
 func (a Access) RestrictionID(table string) string {
@@ -34,7 +34,8 @@ func (a Access) RestrictionID(table string) string {
 		masks[field] = a.Who.Masked(m, "")
 	}
 
-	text, _ := json.Marshal([]any{table, a.Has(wire.Select), columns, a.filtered, policies, masks}) // the catalog stores these types as JSON
+	// the catalog stores these types as JSON
+	text, _ := json.Marshal([]any{table, a.Has(wire.Select), columns, a.filtered, policies, masks})
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:16])
 }

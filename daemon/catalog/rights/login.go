@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// UserFor returns the name of an account's user, which may not exist yet. A user keeps its name if the provider renames the account.
-// An account never gets a role that already exists.
+// UserFor returns the name of an account's user, which may not exist yet. A user keeps its name if the provider renames
+// the account. An account never gets a role that already exists.
 func (s *State) UserFor(c wire.Claims) (string, error) {
 	named, isTaken := s.Roles[c.Name]
 	switch {
@@ -46,24 +46,33 @@ func (s *State) isFirstOf(a wire.Account, name string) bool {
 	return true
 }
 
-// GroupRoles returns the sorted roles that a user gets from groups: the existing roles with these names, except built-in roles and users.
+// GroupRoles returns the sorted roles that a user gets from groups: the existing roles with these names, except
+// built-in roles and users.
 func (s *State) GroupRoles(user string, groups []string) []string {
 	roles := without(groups, func(name string) bool {
 		r, exists := s.Roles[name]
-		return !exists || !credential.Role(name).IsUser() || r.Login || r.Account != (wire.Account{}) || slices.Contains(s.closure(name), user)
+		return !exists || !credential.Role(name).IsUser() || r.Login || r.Account != (wire.Account{}) ||
+			slices.Contains(s.closure(name), user)
 	})
 	slices.Sort(roles)
 	return slices.Compact(roles)
 }
 
-// AfterLogin returns the state in which a user from UserFor exists, and has the memberships and attributes of the claims. It returns
-// s itself if nothing differs.
+// AfterLogin returns the state in which a user from UserFor exists, and has the memberships and attributes of the
+// claims. It returns s itself if nothing differs.
 func (s *State) AfterLogin(user string, c wire.Claims) (*State, error) {
 	old, exists := s.Roles[user]
 	if exists && !old.Login {
-		return nil, fault.Errorf(fault.Unauthenticated, "user %s is not permitted to log in", user).WithHint("an administrator can run: ALTER USER %s LOGIN", user)
+		return nil, fault.Errorf(fault.Unauthenticated, "user %s is not permitted to log in", user).
+			WithHint("an administrator can run: ALTER USER %s LOGIN", user)
 	}
-	r := wire.Role{Login: true, Account: c.Account, MemberOf: s.GroupRoles(user, c.Groups), Attributes: withAttributes(old.Attributes, c.Attributes), Limits: old.Limits}
+	r := wire.Role{
+		Login:      true,
+		Account:    c.Account,
+		MemberOf:   s.GroupRoles(user, c.Groups),
+		Attributes: withAttributes(old.Attributes, c.Attributes),
+		Limits:     old.Limits,
+	}
 	if exists && slices.Equal(r.MemberOf, old.MemberOf) && maps.Equal(r.Attributes, old.Attributes) {
 		return s, nil
 	}

@@ -28,9 +28,11 @@ func (s *State) CreateMask(c wire.CreateMask) error {
 		case old.Name == c.Name && c.Replace:
 			c.Key = old.Key
 		case old.Name == c.Name:
-			return invalid("mask %q already exists", c.Name).WithState(fault.DuplicateObject).WithHint("CREATE OR REPLACE MASK")
+			return invalid("mask %q already exists", c.Name).WithState(fault.DuplicateObject).
+				WithHint("CREATE OR REPLACE MASK")
 		case old.Tag == c.Tag:
-			return invalid("tag %q already has the mask %q", c.Tag, old.Name).WithHint("CREATE OR REPLACE MASK %s", old.Name)
+			return invalid("tag %q already has the mask %q", c.Tag, old.Name).
+				WithHint("CREATE OR REPLACE MASK %s", old.Name)
 		}
 	}
 	s.Masks = append(without(s.Masks, func(m wire.Mask) bool { return m.Name == c.Name }), c.Mask)
@@ -61,7 +63,8 @@ func (s *State) CheckMasks(table string, rules *wire.Rules) error {
 	for _, tag := range rules.Tags {
 		m, masked := s.MaskOf(tag.Name)
 		if masked && first[tag.Field] != "" {
-			return invalid("a column of table %q would have two masks, %q and %q", table, first[tag.Field], m.Name).WithHint("SHOW TAGS ON %s", table)
+			return invalid("a column of table %q would have two masks, %q and %q", table, first[tag.Field], m.Name).
+				WithHint("SHOW TAGS ON %s", table)
 		}
 		if masked {
 			first[tag.Field] = m.Name

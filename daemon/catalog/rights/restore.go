@@ -9,7 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// Add adds the roles, schema rules, default privileges and masks of a backup that s lacks. Existing rules stay unchanged.
+// Add adds the roles, schema rules, default privileges and masks of a backup that s lacks. Existing rules stay
+// unchanged.
 func (s *State) Add(from *State) {
 	s.Roles = union(from.Roles, s.Roles)
 	s.Schemas = union(from.Schemas, s.Schemas)
@@ -40,8 +41,8 @@ func union[V any](other, preferred map[string]V) map[string]V {
 	return all
 }
 
-// WithKnownRoles returns the rules of a backup without the roles that do not exist, so that a later role with such a name gets no
-// privileges. rules may be nil.
+// WithKnownRoles returns the rules of a backup without the roles that do not exist, so that a later role with such a
+// name gets no privileges. rules may be nil.
 func (s *State) WithKnownRoles(rules *wire.Rules) *wire.Rules {
 	for _, role := range RolesIn(rules) {
 		if role != "" && !strings.HasPrefix(role, wire.CredentialOwner) && s.CheckRoles(role) != nil {
@@ -64,7 +65,8 @@ func (s *State) Admins() (users []string) {
 // CheckMemberships rejects memberships that no statement can create. A backup is not trusted.
 func (s *State) CheckMemberships() error {
 	for name, r := range s.Roles {
-		if (!credential.Role(name).IsUser() && r.MemberOf != nil) || slices.Contains(r.MemberOf, string(credential.Node)) {
+		if (!credential.Role(name).IsUser() && r.MemberOf != nil) ||
+			slices.Contains(r.MemberOf, string(credential.Node)) {
 			return invalid("the backup changes the memberships of a built-in role")
 		}
 	}

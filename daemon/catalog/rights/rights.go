@@ -4,8 +4,8 @@
 //	a := state.Access(who, "shop.orders", table.Rules)
 //	if a.Has(wire.Select) { query.Restriction = a.Restriction(table.Schema, now) }
 //
-// All functions are pure, and all values are immutable and safe for concurrent use. The semantics follow PostgreSQL 17, sections
-// 5.8 and 5.9 of its manual. See docs/decisions/0221-grants-policies-and-masks.md.
+// All functions are pure, and all values are immutable and safe for concurrent use. The semantics follow PostgreSQL 17,
+// sections 5.8 and 5.9 of its manual. See docs/decisions/0221-grants-policies-and-masks.md.
 package rights
 
 import (
@@ -17,8 +17,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// State has the rules that belong to no single table or view. Its JSON is part of the disk format. Methods that change it are
-// called on a copy, and replace its maps and slices instead of changing them.
+// State has the rules that belong to no single table or view. Its JSON is part of the disk format. Methods that change
+// it are called on a copy, and replace its maps and slices instead of changing them.
 type State struct {
 	Roles    map[string]wire.Role   `json:"roles,omitempty"`   // a built-in role is listed only if it has limits
 	Schemas  map[string]*wire.Rules `json:"schemas,omitempty"` // by name; see Schema
@@ -57,8 +57,8 @@ type Subject struct {
 // Superuser is the subject of calls without authentication, and of the cluster's own work.
 var Superuser = Subject{User: Admin, Roles: []string{Admin, Writer, Reader, wire.Public}, Rank: credential.Admin}
 
-// Subject returns the caller whose token or certificate has a name and a role, which is a built-in role or a user. It does not
-// check whether the user may log in.
+// Subject returns the caller whose token or certificate has a name and a role, which is a built-in role or a user. It
+// does not check whether the user may log in.
 func (s *State) Subject(name string, role credential.Role) Subject {
 	who := Subject{User: name, readOnly: role == credential.Reader}
 	switch r, exists := s.Roles[string(role)]; {
@@ -105,14 +105,19 @@ func (who Subject) Owns(rules *wire.Rules) bool {
 	return who.IsAdmin() || (rules != nil && rules.Owner != "" && (rules.Owner == who.Owner || who.Is(rules.Owner)))
 }
 
-// Limits returns the lowest limits among the subject's roles. Administrators have none, so that they can always change them.
+// Limits returns the lowest limits among the subject's roles. Administrators have none, so that they can always change
+// them.
 func (s *State) Limits(who Subject) (l wire.Limits) {
 	if who.IsAdmin() {
 		return l
 	}
 	for _, role := range who.Roles {
 		of := s.Roles[role].Limits
-		l = wire.Limits{Memory: lowest(l.Memory, of.Memory), Queries: lowest(l.Queries, of.Queries), Timeout: lowest(l.Timeout, of.Timeout)}
+		l = wire.Limits{
+			Memory:  lowest(l.Memory, of.Memory),
+			Queries: lowest(l.Queries, of.Queries),
+			Timeout: lowest(l.Timeout, of.Timeout),
+		}
 	}
 	return l
 }
@@ -151,7 +156,8 @@ func (s *State) SetSchema(name string, rules *wire.Rules) { s.Schemas = with(s.S
 
 // Mentions reports whether a schema has rules or default privileges.
 func (s *State) Mentions(schema string) bool {
-	return s.Schemas[schema] != nil || slices.ContainsFunc(s.Defaults, func(d Default) bool { return d.Schema == schema })
+	return s.Schemas[schema] != nil ||
+		slices.ContainsFunc(s.Defaults, func(d Default) bool { return d.Schema == schema })
 }
 
 // DropSchema removes the rules of a schema, and its default privileges.
@@ -177,8 +183,8 @@ func (s *State) OnSchema(who Subject, name string) wire.Privileges {
 	return granted(who, rules, 0)
 }
 
-// CreatesTables reports whether a subject has the privilege CREATE on some schema. Temporary tables need no more, because the subject
-// can store rows anyway.
+// CreatesTables reports whether a subject has the privilege CREATE on some schema. Temporary tables need no more,
+// because the subject can store rows anyway.
 func (s *State) CreatesTables(who Subject) bool {
 	for name := range s.Schemas {
 		if !wire.IsTemporary(name) && s.OnSchema(who, name)&wire.Create != 0 {
@@ -188,7 +194,8 @@ func (s *State) CreatesTables(who Subject) bool {
 	return who.Rank.May(credential.Writer)
 }
 
-// granted returns the privileges that grants give to a subject on a field, or with 0 on the whole object. rules may be nil.
+// granted returns the privileges that grants give to a subject on a field, or with 0 on the whole object. rules may be
+// nil.
 func granted(who Subject, rules *wire.Rules, field int32) (p wire.Privileges) {
 	if rules == nil {
 		return 0

@@ -67,12 +67,22 @@ func TestReplacedTableHasTheRulesOfItsSuccessor(t *testing.T) {
 
 // appendAs appends a batch with a fixed id, which package client does not offer.
 func appendAs(c *testnode.Cluster, name, role, table string, batch arrow.RecordBatch, id wire.BatchID) {
-	token := kit.Must(client.Call(c.T.Context(), c.Dial(0), wire.ActionCreateToken, wire.CreateToken{Name: name, Role: role})).Text
-	conn := kit.Must(flight.NewClientWithMiddleware(c.Nodes[0].Addr(), nil, nil, grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{InsecureSkipVerify: true}))))
+	token := kit.Must(client.Call(
+		c.T.Context(), c.Dial(0), wire.ActionCreateToken, wire.CreateToken{Name: name, Role: role},
+	)).Text
+	conn := kit.Must(flight.NewClientWithMiddleware(
+		c.Nodes[0].Addr(),
+		nil,
+		nil,
+		grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{InsecureSkipVerify: true})),
+	))
 	defer conn.Close()
 	stream := kit.Must(conn.DoPut(metadata.AppendToOutgoingContext(c.T.Context(), "authorization", "Bearer "+token)))
 	w := flight.NewRecordWriter(stream, ipc.WithSchema(batch.Schema()))
-	w.SetFlightDescriptor(&flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: kit.Must(json.Marshal(wire.Descriptor{Put: &wire.Put{Table: table, Mode: wire.ModeAppend}}))})
+	w.SetFlightDescriptor(&flight.FlightDescriptor{
+		Type: flight.DescriptorCMD,
+		Cmd:  kit.Must(json.Marshal(wire.Descriptor{Put: &wire.Put{Table: table, Mode: wire.ModeAppend}})),
+	})
 	kit.Must(0, w.WriteWithAppMetadata(batch, kit.Must(json.Marshal(id))))
 	kit.Must(stream.Recv())
 }
@@ -80,15 +90,23 @@ func appendAs(c *testnode.Cluster, name, role, table string, batch arrow.RecordB
 func TestIDsOfWritesBelongToTheirUser(t *testing.T) {
 	t.Parallel()
 	c, admin, _ := testnode.NewShop(t, 1)
-	testnode.RunScript(t, admin, "CREATE USER fra; CREATE USER eve; CREATE TABLE t (n BIGINT); GRANT INSERT ON t TO ana, fra")
+	testnode.RunScript(t, admin,
+		"CREATE USER fra; CREATE USER eve; CREATE TABLE t (n BIGINT); GRANT INSERT ON t TO ana, fra")
 	columns := arrow.NewSchema([]arrow.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}, nil)
 	id := wire.NewID(time.Now())
 	for i, role := range []string{"ana", "fra", "ana", "writer", "writer"} {
-		batch, _, err := array.RecordFromJSON(memory.DefaultAllocator, columns, strings.NewReader(fmt.Sprintf(`[{"n": %d}]`, i)))
+		batch, _, err := array.RecordFromJSON(
+			memory.DefaultAllocator, columns, strings.NewReader(fmt.Sprintf(`[{"n": %d}]`, i)),
+		)
 		kit.Must(0, err)
 		user := c.DialAs(0, fmt.Sprint("token", i), role)
-		kit.Must(user.Load(t.Context(), "t", "june.csv", func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) }))
-		for range kit.Must(user.Execute(t.Context(), wire.Statement{SQL: fmt.Sprintf("INSERT INTO t VALUES (%d)", i), ID: id})).Batches() {
+		kit.Must(user.Load(
+			t.Context(), "t", "june.csv", func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) },
+		))
+		for range kit.Must(user.Execute(t.Context(), wire.Statement{
+			SQL: fmt.Sprintf("INSERT INTO t VALUES (%d)", i),
+			ID:  id,
+		})).Batches() {
 		}
 		appendAs(c, fmt.Sprint("producer", i), role, "t", batch, wire.BatchID{Producer: "etl", Seq: 2})
 	}
@@ -113,7 +131,9 @@ func TestUserRepeatsACommit(t *testing.T) {
 	t.Parallel()
 	_, _, ana := testnode.NewShop(t, 1)
 	tx := testnode.Call(t, ana, wire.ActionBegin, wire.Begin{})
-	kit.Must(testnode.TrySQL(metadata.AppendToOutgoingContext(t.Context(), wire.TransactionHeader, tx.ID), ana, "DELETE FROM shop.orders"))
+	kit.Must(testnode.TrySQL(
+		metadata.AppendToOutgoingContext(t.Context(), wire.TransactionHeader, tx.ID), ana, "DELETE FROM shop.orders",
+	))
 	for range 2 {
 		testnode.Call(t, ana, wire.ActionTransaction, wire.TransactionStep{ID: tx.ID, Do: wire.StepCommit})
 	}
@@ -144,8 +164,11 @@ func TestOwnerViewIsIndependentOfItsReader(t *testing.T) {
 	admin := c.Dial(0)
 	testnode.RunScript(t, admin, `CREATE USER eve; CREATE TABLE events (ts TIMESTAMPTZ, name VARCHAR);
 		INSERT INTO events VALUES ('2026-01-01 12:00:00+00', 'public'), ('2026-01-02 05:00:00+00', 'secret'), ('2026-01-03 00:00:00+00', 'secret')`)
-	view := wire.CreateView{Name: "released", Query: "SELECT name FROM events WHERE ts < '2026-01-02'", AsOwner: true} // CREATE VIEW needs tarn-sqld
-	kit.Must(c.Nodes[0].Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.CreateView{CreateView: view}}))
+	// CREATE VIEW needs tarn-sqld
+	view := wire.CreateView{Name: "released", Query: "SELECT name FROM events WHERE ts < '2026-01-02'", AsOwner: true}
+	kit.Must(c.Nodes[0].Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.CreateView{
+		CreateView: view,
+	}}))
 	testnode.RunScript(t, admin, "GRANT SELECT ON released TO eve")
 
 	eve := c.DialAs(0, "laptop", "eve")
@@ -155,7 +178,8 @@ func TestOwnerViewIsIndependentOfItsReader(t *testing.T) {
 		}
 	}
 	testnode.WantSQL(t, eve, "SELECT name FROM released", "public")
-	testnode.WantSQL(t, eve, "SELECT count(*) > 0, count(*) FILTER (WHERE rows_read > 1) FROM system.query_log WHERE query LIKE '%released%'", "true|0")
+	testnode.WantSQL(t, eve, "SELECT count(*) > 0, count(*) FILTER (WHERE rows_read > 1) FROM system.query_log WHERE "+
+		"query LIKE '%released%'", "true|0")
 }
 
 func TestTransactionOnANodeThatIsCutOff(t *testing.T) {
@@ -309,7 +333,8 @@ func TestReplacedTableOnASecondSite(t *testing.T) {
 func TestWatchOmitsCommitsOfHiddenTables(t *testing.T) {
 	t.Parallel()
 	_, admin, ana := testnode.NewShop(t, 1)
-	testnode.RunScript(t, admin, "CREATE SCHEMA closed; CREATE TABLE a (n BIGINT); CREATE TABLE b (n BIGINT); CREATE TABLE c (n BIGINT); GRANT SELECT ON a, b, c TO ana")
+	testnode.RunScript(t, admin, "CREATE SCHEMA closed; CREATE TABLE a (n BIGINT); CREATE TABLE b (n BIGINT); "+
+		"CREATE TABLE c (n BIGINT); GRANT SELECT ON a, b, c TO ana")
 	changes := kit.Must(ana.Watch(t.Context(), wire.Cursor{}))
 	for script, removed := range map[string]int{
 		"INSERT INTO shop.salaries VALUES (1); CREATE TABLE hidden (n BIGINT)": 0,
@@ -328,12 +353,18 @@ func TestWatchOmitsCommitsOfHiddenTables(t *testing.T) {
 func TestAuditOfBounds(t *testing.T) {
 	t.Parallel()
 	c, admin, _ := testnode.NewShop(t, 1)
-	testnode.RunScript(t, admin, "CREATE TABLE t (mail VARCHAR); INSERT INTO t VALUES ('a'); ALTER TABLE t ALTER mail SET TAG unmasked")
+	testnode.RunScript(t, admin,
+		"CREATE TABLE t (mail VARCHAR); INSERT INTO t VALUES ('a'); ALTER TABLE t ALTER mail SET TAG unmasked")
 	table := kit.Must(admin.Table(t.Context(), "t", expr.At{}))
 	segment := testnode.Call(t, admin, wire.ActionSegments, wire.GetTable{Name: "t"}).Segments[0].ID
-	testnode.Call(t, c.DialAs(0, "zones", "reader"), wire.ActionStored, wire.GetStored{Table: table.ID, Schema: table.Schema.ID, Segments: []string{segment}})
+	testnode.Call(t, c.DialAs(0, "zones", "reader"), wire.ActionStored, wire.GetStored{
+		Table:    table.ID,
+		Schema:   table.Schema.ID,
+		Segments: []string{segment},
+	})
 	testnode.Call(t, c.DialAs(0, "blocks", "reader"), wire.ActionLayout, wire.GetLayout{Table: "t", Segment: segment})
-	testnode.WantSQL(t, admin, "SELECT DISTINCT user_name FROM system.audit WHERE action = 'read' AND column_names = 'mail' ORDER BY user_name", "blocks;zones")
+	testnode.WantSQL(t, admin, "SELECT DISTINCT user_name FROM system.audit WHERE action = 'read' AND column_names = "+
+		"'mail' ORDER BY user_name", "blocks;zones")
 }
 
 func TestSegmentsOfACloneHaveATime(t *testing.T) {

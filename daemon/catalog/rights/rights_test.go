@@ -21,10 +21,12 @@ func TestRightsOfReads(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		c, admin, ana := testnode.NewShop(t, 3)
 		testnode.WantSQL(t, ana, "SELECT id, email FROM shop.orders ORDER BY id", "1|***;3|***")
-		testnode.WantSQL(t, ana, "SELECT count(*), min(email), max(total), count(DISTINCT email) FROM shop.orders", "2|***|7|1")
+		testnode.WantSQL(t, ana, "SELECT count(*), min(email), max(total), count(DISTINCT email) FROM shop.orders",
+			"2|***|7|1")
 		testnode.WantSQL(t, ana, "SELECT count(*) FROM shop.orders WHERE email = 'secret1'", "0")
 		testnode.WantSQL(t, ana, "SELECT count(*) FROM shop.orders WHERE CAST(code AS INTEGER) > 20", "1")
-		testnode.WantSQL(t, ana, "SELECT a.id, b.email FROM shop.orders a JOIN shop.orders b ON a.id = b.id ORDER BY 1", "1|***;3|***")
+		testnode.WantSQL(t, ana, "SELECT a.id, b.email FROM shop.orders a JOIN shop.orders b ON a.id = b.id ORDER BY 1",
+			"1|***;3|***")
 		testnode.WantSQL(t, ana, "SELECT name, row_count FROM system.tables", "shop.orders|(null)")
 		testnode.WantSQL(t, c.DialAs(1, "r", "reader"), "SELECT count(*) FROM shop.orders", "0")
 		plan := kit.Must(testnode.TrySQL(t.Context(), ana, "EXPLAIN SELECT id FROM shop.orders WHERE id = 2"))
@@ -49,9 +51,11 @@ func TestRightsOfReads(t *testing.T) {
 
 		testnode.RunScript(t, admin, `ALTER TABLE shop.orders RENAME email TO mail; ALTER TABLE shop.orders RENAME country TO land; ALTER TABLE shop.orders RENAME TO sales;
 		CREATE TABLE shop.copy CLONE shop.sales; CREATE OR REPLACE MASK hide ON TAG pii USING keyed_hash(value)`)
-		testnode.WantSQL(t, ana, "SELECT count(DISTINCT email), max(length(email)) FROM shop.sales AS OF VERSION 2", "2|32")
+		testnode.WantSQL(t, ana, "SELECT count(DISTINCT email), max(length(email)) FROM shop.sales AS OF VERSION 2",
+			"2|32")
 		testnode.WantSQL(t, ana, "SELECT count(*) FROM shop.copy WHERE mail NOT LIKE 'secret%'", "2")
-		testnode.WantSQL(t, admin, "SHOW POLICIES ON shop.sales", "shop.sales|own|false|ALL|analyst|land = user_attribute('country')|(null)")
+		testnode.WantSQL(t, admin, "SHOW POLICIES ON shop.sales",
+			"shop.sales|own|false|ALL|analyst|land = user_attribute('country')|(null)")
 		testnode.WantRefusal(t, admin, "ALTER TABLE shop.sales DROP COLUMN land", `policy "own" reads it`)
 		testnode.RunScript(t, admin, "CREATE OR REPLACE TABLE shop.copy AS SELECT mail, land FROM shop.sales")
 		testnode.WantSQL(t, ana, "SELECT count(*) FROM shop.copy WHERE mail NOT LIKE 'secret%'", "2")
@@ -81,14 +85,16 @@ func TestWriterIsSubjectToPolicies(t *testing.T) {
 	testnode.WantRefusal(t, etl, "ALTER TABLE shop.orders ALTER email UNSET TAG pii", "must be the owner")
 	testnode.WantSQL(t, etl, "DELETE FROM shop.orders", "0")
 
-	testnode.RunScript(t, etl, "CREATE TABLE own (n BIGINT); CREATE POLICY none ON own USING (false); INSERT INTO own VALUES (1)")
+	testnode.RunScript(t, etl,
+		"CREATE TABLE own (n BIGINT); CREATE POLICY none ON own USING (false); INSERT INTO own VALUES (1)")
 	testnode.WantSQL(t, etl, "SELECT n FROM own", "1")
 	testnode.WantSQL(t, c.DialAs(0, "other", "writer"), "SELECT count(*) FROM own", "0")
 	testnode.RunScript(t, admin, "GRANT ALL ON shop.salaries TO PUBLIC")
 	testnode.WantRefusal(t, c.DialAs(0, "r", "reader"), "DELETE FROM shop.salaries", "needs the role writer")
 }
 
-// TestActionsHaveRules calls each declared action as a user without privileges, naming a hidden table wherever a request has a name.
+// TestActionsHaveRules calls each declared action as a user without privileges, naming a hidden table wherever a
+// request has a name.
 func TestActionsHaveRules(t *testing.T) {
 	t.Parallel()
 	c, admin, _ := testnode.NewShop(t, 1)
@@ -105,13 +111,20 @@ func TestActionsHaveRules(t *testing.T) {
 				continue
 			}
 			for _, table := range []string{info.Name, info.ID} {
-				request := map[string]any{"name": info.Name, "names": []string{info.Name}, "table": table, "as": "copy", "user": "ana"}
+				request := map[string]any{
+					"name":  info.Name,
+					"names": []string{info.Name},
+					"table": table,
+					"as":    "copy",
+					"user":  "ana",
+				}
 				response, err := client.Call(t.Context(), caller, wire.Action[any, json.RawMessage](a), any(request))
 				if !(a.ByGrants && role.IsUser()) && !fault.IsCode(err, fault.PermissionDenied) {
 					t.Errorf("%s as %s: %v; want a refusal", a.Name, role, err)
 				}
 				text := fmt.Sprint(string(response), err)
-				if strings.Contains(text, "secret1") || strings.Contains(text, "email") || strings.Contains(string(response), "orders") {
+				if strings.Contains(text, "secret1") || strings.Contains(text, "email") ||
+					strings.Contains(string(response), "orders") {
 					t.Errorf("%s as %s reveals the table: %s", a.Name, role, text)
 				}
 			}
@@ -130,15 +143,19 @@ func TestRoleLimits(t *testing.T) {
 
 		// The result has 400 MB, so the query runs until it is read.
 		wide := wire.Statement{SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t"}
-		testnode.RunScript(t, admin, "ALTER ROLE analyst RESET max_memory; ALTER USER ana SET max_concurrent_queries = 1")
-		defer runtime.KeepAlive(kit.Must(ana.Execute(t.Context(), wide))) // the collection of a result cancels its query
+		testnode.RunScript(t, admin,
+			"ALTER ROLE analyst RESET max_memory; ALTER USER ana SET max_concurrent_queries = 1")
+		// the collection of a result cancels its query
+		defer runtime.KeepAlive(kit.Must(ana.Execute(t.Context(), wide)))
 		testnode.WantRefusal(t, ana, "SELECT count(*) FROM t", "max_concurrent_queries")
 
-		testnode.RunScript(t, admin, "ALTER USER ana RESET max_concurrent_queries; ALTER ROLE public SET statement_timeout = '2s'")
+		testnode.RunScript(t, admin,
+			"ALTER USER ana RESET max_concurrent_queries; ALTER ROLE public SET statement_timeout = '2s'")
 		late, ended := ana.Execute(t.Context(), wire.Statement{SQL: wide.SQL + " AS late"})
 		if ended == nil { // on a slow machine, the timeout can precede the first rows
 			c.Until("the timeout", func() bool {
-				return kit.Must(testnode.TrySQL(t.Context(), admin, "SELECT count(*) FROM system.queries WHERE user_name = 'ana' AND query LIKE '%late'")) == "0"
+				return kit.Must(testnode.TrySQL(t.Context(), admin,
+					"SELECT count(*) FROM system.queries WHERE user_name = 'ana' AND query LIKE '%late'")) == "0"
 			})
 			for _, ended = range late.Batches() {
 			}
@@ -155,7 +172,11 @@ func TestRightsInBackups(t *testing.T) {
 	c, admin, ana := testnode.NewShop(t, 1, vault)
 	testnode.Call(t, admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
 	testnode.RunScript(t, admin, "ALTER POLICY own ON shop.orders USING (id = 3)")
-	testnode.Call(t, admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "shop.orders", As: "shop.old"})
+	testnode.Call(t, admin, wire.ActionRestoreBackup, wire.RestoreBackup{
+		Vault: vault,
+		Table: "shop.orders",
+		As:    "shop.old",
+	})
 	testnode.WantSQL(t, ana, "SELECT id, email FROM shop.old", "3|***")
 
 	c.Stop(0)
@@ -171,7 +192,8 @@ func TestRightsInBackups(t *testing.T) {
 		other := &testnode.Cluster{T: t, Config: daemon.Config{VaultRoots: []string{vault}}}
 		other.Form(1)
 		apply(other.Dial(0))
-		testnode.WantSQL(t, other.DialAs(0, "laptop", "ana"), "SELECT id, email FROM shop.orders ORDER BY id", "1|***;3|***")
+		testnode.WantSQL(t, other.DialAs(0, "laptop", "ana"), "SELECT id, email FROM shop.orders ORDER BY id",
+			"1|***;3|***")
 	}
 }
 
@@ -205,6 +227,8 @@ func TestQueryLogCountsNoHiddenRows(t *testing.T) {
 	c.Form(1)
 	testnode.RunScript(t, c.Dial(0), testnode.ShopScript)
 	ana := c.DialAs(0, "laptop", "ana")
-	testnode.RunScript(t, ana, "UPDATE shop.orders SET total = 1; DELETE FROM shop.orders WHERE id = 1; DELETE FROM shop.orders")
-	testnode.WantSQL(t, ana, "SELECT count(*), max(rows_read) FROM system.query_log WHERE query LIKE '%shop.orders%'", "3|0")
+	testnode.RunScript(t, ana,
+		"UPDATE shop.orders SET total = 1; DELETE FROM shop.orders WHERE id = 1; DELETE FROM shop.orders")
+	testnode.WantSQL(t, ana, "SELECT count(*), max(rows_read) FROM system.query_log WHERE query LIKE '%shop.orders%'",
+		"3|0")
 }

@@ -31,7 +31,8 @@ func isBuiltIn(role string) bool {
 func (s *State) CheckRoles(names ...string) error {
 	for _, name := range names {
 		if _, ok := s.Roles[name]; !ok && !isBuiltIn(name) {
-			return invalid("role %q does not exist", name).WithState(fault.UndefinedObject).WithHint("CREATE ROLE %s, or CREATE USER %[1]s", name)
+			return invalid("role %q does not exist", name).WithState(fault.UndefinedObject).
+				WithHint("CREATE ROLE %s, or CREATE USER %[1]s", name)
 		}
 	}
 	return nil
@@ -40,7 +41,9 @@ func (s *State) CheckRoles(names ...string) error {
 // CheckLogin rejects a role that a token or certificate cannot have.
 func (s *State) CheckLogin(role credential.Role) error {
 	if role.IsUser() && !s.Roles[string(role)].Login {
-		return invalid("%q is neither a built-in role nor a user", role).WithHint("use reader, writer, admin, gateway or write-gateway; or create a user: CREATE USER name [IN ROLE role]")
+		return invalid("%q is neither a built-in role nor a user", role).
+			WithHint("use reader, writer, admin, gateway or write-gateway; or create a user: " +
+				"CREATE USER name [IN ROLE role]")
 	}
 	return nil
 }
@@ -72,7 +75,8 @@ func (s *State) AlterRole(c wire.AlterRole) error {
 		return err
 	}
 	if c.Name == Admin || (isBuiltIn(c.Name) && (c.Login != nil || c.Attributes != nil)) {
-		return invalid("the built-in role %q cannot be altered", c.Name).WithHint("only the limits of reader, writer and public can be set")
+		return invalid("the built-in role %q cannot be altered", c.Name).
+			WithHint("only the limits of reader, writer and public can be set")
 	}
 
 	r := s.Roles[c.Name]
@@ -99,7 +103,8 @@ func (s *State) setRole(name string, r wire.Role) error {
 		bytes += len(key) + len(value)
 	}
 	if len(r.Attributes) > maxAttributes || bytes > maxAttributeBytes {
-		return fault.Errorf(fault.LimitExceeded, "a user may have %d attributes with %d bytes in total", maxAttributes, maxAttributeBytes)
+		return fault.Errorf(fault.LimitExceeded, "a user may have %d attributes with %d bytes in total",
+			maxAttributes, maxAttributeBytes)
 	}
 	s.Roles = with(s.Roles, name, r)
 	return nil
@@ -133,7 +138,8 @@ func (s *State) ChangeMembers(c wire.Membership) error {
 	return nil
 }
 
-// DropRole removes a role with its memberships, its privileges on schemas, its default privileges and its exceptions from masks.
+// DropRole removes a role with its memberships, its privileges on schemas, its default privileges and its exceptions
+// from masks.
 func (s *State) DropRole(name string) error {
 	if isBuiltIn(name) {
 		return invalid("the built-in role %q cannot be dropped", name)
@@ -156,7 +162,9 @@ func (s *State) DropRole(name string) error {
 	s.Masks = slices.Clone(s.Masks)
 	for i, m := range s.Masks {
 		if slices.Contains(testedRoles(m.Using), name) {
-			return invalid("role %q cannot be dropped, because mask %q names it", name, m.Name).WithState(fault.DependentObjects).WithHint("DROP MASK %s", m.Name)
+			return invalid("role %q cannot be dropped, because mask %q names it", name, m.Name).
+				WithState(fault.DependentObjects).
+				WithHint("DROP MASK %s", m.Name)
 		}
 		s.Masks[i].Except = without(m.Except, is)
 	}
@@ -179,25 +187,29 @@ func testedRoles(condition *expr.Expr) (roles []string) {
 	return roles
 }
 
-// CheckUnused rejects dropping a role that owns an object, or that one of its policies names. kind and name describe the object.
+// CheckUnused rejects dropping a role that owns an object, or that one of its policies names. kind and name describe
+// the object.
 func CheckUnused(rules *wire.Rules, role, kind, name string) error {
 	if rules == nil {
 		return nil
 	}
 	if rules.Owner == role {
-		return invalid("role %q cannot be dropped, because it owns %s %q", role, kind, name).WithState(fault.DependentObjects).
+		return invalid("role %q cannot be dropped, because it owns %s %q", role, kind, name).
+			WithState(fault.DependentObjects).
 			WithHint("ALTER %s %s OWNER TO admin", strings.ToUpper(kind), name)
 	}
 	for _, p := range rules.Policies {
 		if slices.Contains(rolesOf(p), role) {
-			return invalid("role %q cannot be dropped, because policy %q of table %q names it", role, p.Name, name).WithState(fault.DependentObjects).
+			return invalid("role %q cannot be dropped, because policy %q of table %q names it", role, p.Name, name).
+				WithState(fault.DependentObjects).
 				WithHint("DROP POLICY %s ON %s", p.Name, name)
 		}
 	}
 	return nil
 }
 
-// WithoutRole returns rules that do not name a role. It returns its argument, which may be nil, if that does not name the role.
+// WithoutRole returns rules that do not name a role. It returns its argument, which may be nil, if that does not name
+// the role.
 func WithoutRole(rules *wire.Rules, role string) *wire.Rules {
 	if !slices.Contains(RolesIn(rules), role) {
 		return rules

@@ -30,7 +30,8 @@ type Editor struct {
 	columns *schema.Schema // nil: not a table
 }
 
-// Edit returns an editor for the rules, which may be nil, of an object with a name. columns is nil unless the object is a table.
+// Edit returns an editor for the rules, which may be nil, of an object with a name. columns is nil unless the object is
+// a table.
 func (s *State) Edit(name string, rules *wire.Rules, columns *schema.Schema) *Editor {
 	return &Editor{Rules: *cmp.Or(rules, &wire.Rules{}), state: s, name: name, columns: columns}
 }
@@ -38,18 +39,21 @@ func (s *State) Edit(name string, rules *wire.Rules, columns *schema.Schema) *Ed
 // Result returns the changed rules.
 func (e *Editor) Result() (*wire.Rules, error) {
 	if len(e.Grants) > maxGrants || len(e.Policies) > maxPolicies || len(e.Tags) > maxTags {
-		return nil, fault.Errorf(fault.LimitExceeded, "%q may have %d grants, %d policies and %d tags", e.name, maxGrants, maxPolicies, maxTags)
+		return nil, fault.Errorf(fault.LimitExceeded, "%q may have %d grants, %d policies and %d tags",
+			e.name, maxGrants, maxPolicies, maxTags)
 	}
 	return new(e.Rules), e.state.CheckMasks(e.name, &e.Rules)
 }
 
 func (e *Editor) field(column string) (int32, error) {
 	if e.columns == nil {
-		return 0, fault.Errorf(fault.Unsupported, "%q is not a table, so it has no column privileges, tags or policies", e.name)
+		return 0, fault.Errorf(fault.Unsupported, "%q is not a table, so it has no column privileges, tags or policies",
+			e.name)
 	}
 	i := e.columns.Index(column)
 	if i < 0 {
-		return 0, fault.Errorf(fault.ColumnNotFound, "table %q has no column %q%s", e.name, column, fault.DidYouMean(column, e.columns.Names()))
+		return 0, fault.Errorf(fault.ColumnNotFound, "table %q has no column %q%s",
+			e.name, column, fault.DidYouMean(column, e.columns.Names()))
 	}
 	return e.columns.Fields[i].ID, nil
 }
@@ -101,13 +105,15 @@ func (e *Editor) Alter(who Subject, c wire.AlterRules) error {
 	case c.RowSecurity == nil:
 		return e.changePolicy(c)
 	case !*c.RowSecurity && len(e.Policies) > 0:
-		return invalid("table %q has policies, which always apply", e.name).WithHint("DROP POLICY %s ON %s", e.Policies[0].Name, e.name)
+		return invalid("table %q has policies, which always apply", e.name).
+			WithHint("DROP POLICY %s ON %s", e.Policies[0].Name, e.name)
 	}
 	e.RowSecurity = *c.RowSecurity
 	return nil
 }
 
-// setOwner gives the object to a role of the subject. Only administrators may give it to others, who would then bypass its rules.
+// setOwner gives the object to a role of the subject. Only administrators may give it to others, who would then bypass
+// its rules.
 func (e *Editor) setOwner(who Subject, role string) error {
 	switch {
 	case role == wire.Public || role == Reader:
@@ -127,7 +133,8 @@ func (e *Editor) tag(c wire.ColumnTags) error {
 	for _, name := range c.Names {
 		tag := wire.Tag{Field: field, Name: name}
 		if c.Unset && err == nil && !slices.Contains(e.Tags, tag) {
-			return invalid("column %q of table %q has no tag %q", c.Column, e.name, name).WithHint("SHOW TAGS ON %s", e.name)
+			return invalid("column %q of table %q has no tag %q", c.Column, e.name, name).
+				WithHint("SHOW TAGS ON %s", e.name)
 		}
 		e.Tags = without(e.Tags, func(other wire.Tag) bool { return other == tag })
 		if !c.Unset {
@@ -142,9 +149,11 @@ func (e *Editor) changePolicy(c wire.AlterRules) error {
 	i := slices.IndexFunc(e.Policies, func(old wire.Policy) bool { return old.Name == p.Name })
 	switch {
 	case i >= 0 && c.CreatePolicy != nil:
-		return invalid("policy %q of table %q already exists", p.Name, e.name).WithState(fault.DuplicateObject).WithHint("ALTER POLICY %s ON %s …", p.Name, e.name)
+		return invalid("policy %q of table %q already exists", p.Name, e.name).WithState(fault.DuplicateObject).
+			WithHint("ALTER POLICY %s ON %s …", p.Name, e.name)
 	case i < 0 && c.CreatePolicy == nil && !c.IfExists:
-		return invalid("policy %q of table %q does not exist", p.Name, e.name).WithState(fault.UndefinedObject).WithHint("SHOW POLICIES ON %s", e.name)
+		return invalid("policy %q of table %q does not exist", p.Name, e.name).WithState(fault.UndefinedObject).
+			WithHint("SHOW POLICIES ON %s", e.name)
 	}
 
 	var usingErr, checkErr error
@@ -203,8 +212,8 @@ func (e *Editor) withFields(condition *expr.Expr) (_ *expr.Expr, err error) {
 	return stored, err
 }
 
-// WithoutDropped returns rules without the privileges on columns that a schema lacks. It returns its argument, which may be nil, if there
-// are no such privileges. Tags remain, because older versions have these columns.
+// WithoutDropped returns rules without the privileges on columns that a schema lacks. It returns its argument, which
+// may be nil, if there are no such privileges. Tags remain, because older versions have these columns.
 func WithoutDropped(rules *wire.Rules, s *schema.Schema) *wire.Rules {
 	isDropped := func(g wire.Grant) bool { return g.Field != 0 && s.ByID(g.Field) < 0 }
 	if rules == nil || !slices.ContainsFunc(rules.Grants, isDropped) {
@@ -227,11 +236,12 @@ func PolicyUsing(rules *wire.Rules, field int32) string {
 
 // Reads reports whether a stored condition, which may be nil, reads a column.
 func Reads(condition *expr.Expr, field int32) bool {
-	return condition != nil && expr.Contains(condition, func(e *expr.Expr) bool { return e.Op == expr.Column && fieldOf(e) == field })
+	return condition != nil &&
+		expr.Contains(condition, func(e *expr.Expr) bool { return e.Op == expr.Column && fieldOf(e) == field })
 }
 
-// Carry returns the rules of a table for the table that replaces it, in which columns with the same names have other ids. It fails if a
-// policy reads a column that the new table lacks.
+// Carry returns the rules of a table for the table that replaces it, in which columns with the same names have other
+// ids. It fails if a policy reads a column that the new table lacks.
 func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (_ *wire.Rules, err error) {
 	if rules == nil {
 		return nil, nil
@@ -242,7 +252,8 @@ func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (
 		if i := to.Index(f.Name); i >= 0 {
 			ids[f.ID] = to.Fields[i].ID
 		} else if policy := PolicyUsing(rules, f.ID); policy != "" {
-			return nil, invalid("table %q cannot be replaced: its policy %q reads column %q, which the new table lacks", name, policy, f.Name).
+			return nil, invalid("table %q cannot be replaced: its policy %q reads column %q, which the new table lacks",
+				name, policy, f.Name).
 				WithHint("DROP POLICY %s ON %s", policy, name)
 		}
 	}
@@ -265,8 +276,9 @@ func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (
 	return e.Result()
 }
 
-// CarryBack returns the rules of a table for a table that it has replaced, and that had the rules own. Columns that the successor lacks
-// keep their tags. If a policy or tag has no column of the same name, only the owner has access, because the column may have been renamed.
+// CarryBack returns the rules of a table for a table that it has replaced, and that had the rules own. Columns that the
+// successor lacks keep their tags. If a policy or tag has no column of the same name, only the owner has access,
+// because the column may have been renamed.
 func (s *State) CarryBack(rules, own *wire.Rules, from, to *schema.Schema) *wire.Rules {
 	if rules == nil && own == nil {
 		return nil
@@ -284,12 +296,18 @@ func (s *State) CarryBack(rules, own *wire.Rules, from, to *schema.Schema) *wire
 	return carried
 }
 
-// OwnerOnly returns rules that hide all rows from everyone but the owner in owned, with the tags of tagged. Both may be nil.
+// OwnerOnly returns rules that hide all rows from everyone but the owner in owned, with the tags of tagged. Both may be
+// nil.
 func OwnerOnly(owned, tagged *wire.Rules) *wire.Rules {
-	return &wire.Rules{Owner: cmp.Or(owned, &wire.Rules{}).Owner, RowSecurity: true, Tags: cmp.Or(tagged, &wire.Rules{}).Tags}
+	return &wire.Rules{
+		Owner:       cmp.Or(owned, &wire.Rules{}).Owner,
+		RowSecurity: true,
+		Tags:        cmp.Or(tagged, &wire.Rules{}).Tags,
+	}
 }
 
-// ForNew returns the rules of a table or view that a subject creates. inherited has the rules of a clone's source, or is nil.
+// ForNew returns the rules of a table or view that a subject creates. inherited has the rules of a clone's source, or
+// is nil.
 func (s *State) ForNew(who Subject, name string, inherited *wire.Rules) *wire.Rules {
 	e := s.Edit(name, inherited, nil)
 	if !who.IsAdmin() || inherited == nil {
@@ -297,7 +315,8 @@ func (s *State) ForNew(who Subject, name string, inherited *wire.Rules) *wire.Ru
 	}
 	for _, d := range s.Defaults {
 		byCreator := d.Creator == "" || d.Creator == cmp.Or(who.Owner, Admin)
-		if byCreator && (d.Schema == "" || d.Schema == SchemaOf(name)) && !wire.IsTemporary(name) && !wire.IsSystemTable(name) {
+		if byCreator && (d.Schema == "" || d.Schema == SchemaOf(name)) && !wire.IsTemporary(name) &&
+			!wire.IsSystemTable(name) {
 			e.change(d.Grant, false)
 		}
 	}
@@ -307,8 +326,8 @@ func (s *State) ForNew(who Subject, name string, inherited *wire.Rules) *wire.Ru
 	return new(e.Rules)
 }
 
-// Redefined returns the rules of a view that a subject replaces or renames. A writer who is not its owner becomes the owner, because it
-// could otherwise choose a query that runs with the rights of another owner. rules may be nil.
+// Redefined returns the rules of a view that a subject replaces or renames. A writer who is not its owner becomes the
+// owner, because it could otherwise choose a query that runs with the rights of another owner. rules may be nil.
 func Redefined(who Subject, rules *wire.Rules) *wire.Rules {
 	if who.Owns(rules) {
 		return rules
@@ -343,7 +362,8 @@ func (s *State) GrantDefault(who Subject, c wire.GrantOn) error {
 
 	for _, creator := range creators {
 		if !who.IsAdmin() && (creator == "" || (creator != who.Owner && !who.Is(creator))) {
-			return Denied("permission denied: %s may only set the default privileges of its own tables", who.User).WithHint("ALTER DEFAULT PRIVILEGES GRANT …")
+			return Denied("permission denied: %s may only set the default privileges of its own tables", who.User).
+				WithHint("ALTER DEFAULT PRIVILEGES GRANT …")
 		}
 		for _, schema := range schemas {
 			for _, role := range c.Roles {

@@ -3,8 +3,9 @@
 //	subject orders-value   version 1 → id 1, version 2 → id 4
 //	subject returns-value  version 1 → id 1
 //
-// A schema has one id in all subjects. Package registry parses schemas, checks their compatibility and serves them. All values are
-// immutable, and their JSON is part of the disk and backup formats. See docs/decisions/0232-schema-registry.md.
+// A schema has one id in all subjects. Package registry parses schemas, checks their compatibility and serves them. All
+// values are immutable, and their JSON is part of the disk and backup formats. See
+// docs/decisions/0232-schema-registry.md.
 package subjects
 
 import (
@@ -45,7 +46,8 @@ type Schema struct {
 	Type       string      `json:"type"`
 	Text       string      `json:"text"`
 	References []Reference `json:"references,omitempty"`
-	Digest     string      `json:"digest"` // of the normalized text and the references; equal schemas have equal digests
+	// of the normalized text and the references; equal schemas have equal digests
+	Digest string `json:"digest"`
 }
 
 // Reference names a version that a schema imports.
@@ -91,7 +93,9 @@ func (s *State) Subject(name string) Subject {
 }
 
 func (s *State) findSubject(name string) (int, bool) {
-	return slices.BinarySearchFunc(s.Subjects, name, func(a *Subject, name string) int { return cmp.Compare(a.Name, name) })
+	return slices.BinarySearchFunc(s.Subjects, name, func(a *Subject, name string) int {
+		return cmp.Compare(a.Name, name)
+	})
 }
 
 // Live returns a copy of the versions that are not deleted.
@@ -120,8 +124,8 @@ type Edit struct {
 	Subject  *Subject `json:"subject,omitempty"` // replaces a subject
 }
 
-// Apply returns the state after an edit, without the schemas that are then in no subject. It returns fault.Conflict if the registry
-// has changed since the edit was validated.
+// Apply returns the state after an edit, without the schemas that are then in no subject. It returns fault.Conflict if
+// the registry has changed since the edit was validated.
 func (s *State) Apply(e Edit) (*State, error) {
 	if e.Revision != s.Revision {
 		return nil, fault.Errorf(fault.Conflict, "the schema registry was changed concurrently").WithHint("try again")
@@ -189,7 +193,8 @@ func (s *State) Check() error {
 	bytes := 0
 	for i, schema := range s.Schemas {
 		isBroken := func(r Reference) bool { return r.ID >= schema.ID || s.Schema(r.ID) == nil }
-		if (i > 0 && schema.ID <= s.Schemas[i-1].ID) || schema.ID > s.LastID || slices.ContainsFunc(schema.References, isBroken) {
+		if (i > 0 && schema.ID <= s.Schemas[i-1].ID) || schema.ID > s.LastID ||
+			slices.ContainsFunc(schema.References, isBroken) {
 			return damaged
 		}
 		bytes += len(schema.Text)
@@ -200,7 +205,8 @@ func (s *State) Check() error {
 
 	versions := 0
 	for i, subject := range s.Subjects {
-		if (i > 0 && subject.Name <= s.Subjects[i-1].Name) || slices.ContainsFunc(subject.Versions, func(v Version) bool { return s.Schema(v.ID) == nil }) {
+		if (i > 0 && subject.Name <= s.Subjects[i-1].Name) ||
+			slices.ContainsFunc(subject.Versions, func(v Version) bool { return s.Schema(v.ID) == nil }) {
 			return damaged
 		}
 		if len(subject.Versions) > MaxHistory {
@@ -221,22 +227,24 @@ func (s *State) Check() error {
 }
 
 func full(what string, limit int) error {
-	return fault.Errorf(fault.LimitExceeded, "the schema registry has reached its limit of %d %s", limit, what).WithHint("delete unused versions permanently")
+	return fault.Errorf(fault.LimitExceeded, "the schema registry has reached its limit of %d %s", limit, what).
+		WithHint("delete unused versions permanently")
 }
 
 // reservedIDs exceeds the ids that a registry can plausibly issue after its last checkpoint or backup.
 const reservedIDs = 100_000
 
-// SkipIDs returns the state with which a registry continues from an older copy. Producers may still use ids that the copy lacks, and
-// these must never mean another schema.
+// SkipIDs returns the state with which a registry continues from an older copy. Producers may still use ids that the
+// copy lacks, and these must never mean another schema.
 func (s *State) SkipIDs() *State {
 	next := s.successor()
 	next.LastID += min(reservedIDs, math.MaxInt32-next.LastID)
 	return next
 }
 
-// Restore returns the state with the schemas of a backup under their original ids. A version that a subject lacks is appended as
-// soft-deleted, so that its records can be read. Only a new subject from another cluster keeps its live versions.
+// Restore returns the state with the schemas of a backup under their original ids. A version that a subject lacks is
+// appended as soft-deleted, so that its records can be read. Only a new subject from another cluster keeps its live
+// versions.
 func (s *State) Restore(backup *State, isOwn bool) (*State, error) {
 	if err := backup.Check(); err != nil {
 		return nil, err
@@ -247,7 +255,8 @@ func (s *State) Restore(backup *State, isOwn bool) (*State, error) {
 		if !found {
 			next.Schemas = slices.Insert(next.Schemas, i, schema)
 		} else if next.Schemas[i].Digest != schema.Digest {
-			return nil, fault.Errorf(fault.Conflict, "schema id %d means different schemas in the backup and in this cluster", schema.ID).
+			return nil, fault.Errorf(fault.Conflict,
+				"schema id %d means different schemas in the backup and in this cluster", schema.ID).
 				WithHint("restore into a cluster without registered schemas, or omit the topics: --exclude TOPIC")
 		}
 	}

@@ -1,5 +1,5 @@
-// Package syncstate reads the state that tarn-sync records in positions, for system.replication, metrics and health warnings. A client
-// writes these positions, so any value may be invalid. See docs/decisions/0270-sync.md.
+// Package syncstate reads the state that tarn-sync records in positions, for system.replication, metrics and health
+// warnings. A client writes these positions, so any value may be invalid. See docs/decisions/0270-sync.md.
 package syncstate
 
 import (
@@ -44,7 +44,8 @@ func (r *Replication) StaleTables() (n int) {
 	return n
 }
 
-// Monitored returns the replications for which metrics and health warnings apply. A second site has only copies of their states.
+// Monitored returns the replications for which metrics and health warnings apply. A second site has only copies of
+// their states.
 func Monitored(view *catalog.State, now time.Time) []*Replication {
 	if view.Following() != nil {
 		return nil
@@ -83,7 +84,11 @@ func (r *Replication) readLog(p wire.Position, now time.Time) {
 
 func (r *Replication) readTable(view *catalog.State, p wire.Position) (t wire.SyncTable) {
 	if err := json.Unmarshal([]byte(p.Value), &t); err != nil || rights.SchemaOf(t.Name) != r.Schema {
-		return wire.SyncTable{Source: strings.TrimPrefix(p.Name, wire.SyncTablePrefix), State: wire.SyncStopped, Error: r.invalid(p)}
+		return wire.SyncTable{
+			Source: strings.TrimPrefix(p.Name, wire.SyncTablePrefix),
+			State:  wire.SyncStopped,
+			Error:  r.invalid(p),
+		}
 	}
 	wasReplica := t.State == wire.SyncFollowing || !t.StaleSince.IsZero()
 	if t.State == wire.SyncDetached || (wasReplica && !view.IsReplica(t.Name)) { // tarn-sync may not have noticed yet

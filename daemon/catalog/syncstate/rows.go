@@ -19,7 +19,8 @@ type Row struct {
 // hiddenError replaces an error that may quote values which the reader may not see.
 const hiddenError = "failed; the owner of the replication sees the error"
 
-// Rows returns a row for each replicated table that a subject sees. The subjects that manage a state table see all its rows and errors.
+// Rows returns a row for each replicated table that a subject sees. The subjects that manage a state table see all its
+// rows and errors.
 func Rows(view *catalog.State, who rights.Subject, now time.Time) (rows []Row) {
 	for _, r := range list(view, now) {
 		manages := view.AccessTo(who, r.state.Name).Manages()

@@ -58,8 +58,8 @@ func New(cfg Config) *Guard {
 	return &Guard{cfg: cfg, base: cfg.Wall().Round(0), baseAt: cfg.Elapsed()}
 }
 
-// update detects wall clock jumps by comparing it with the monotonic clock. Small differences, as from NTP adjustments, are accepted at
-// once; a jump only when it has lasted for JumpTimeout.
+// update detects wall clock jumps by comparing it with the monotonic clock. Small differences, as from NTP adjustments,
+// are accepted at once; a jump only when it has lasted for JumpTimeout.
 func (g *Guard) update() (wall time.Time, at time.Duration) {
 	wall = g.cfg.Wall().Round(0)
 	at = g.cfg.Elapsed()
@@ -138,7 +138,8 @@ func (g *Guard) Accept() time.Time {
 	return g.base
 }
 
-// Wall returns the wall clock, corrected if it differs from the other nodes' clocks. Unlike Now, it does not hide clock jumps.
+// Wall returns the wall clock, corrected if it differs from the other nodes' clocks. Unlike Now, it does not hide clock
+// jumps.
 func (g *Guard) Wall() time.Time {
 	g.mu.Lock()
 	defer g.mu.Unlock()

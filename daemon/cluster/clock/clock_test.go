@@ -19,7 +19,10 @@ func (m *machine) true() time.Time { return year2026.Add(m.elapsed) }
 
 func newMachine() (*machine, *Guard) {
 	m := &machine{}
-	return m, New(Config{Wall: func() time.Time { return m.true().Add(m.off) }, Elapsed: func() time.Duration { return m.elapsed }})
+	return m, New(Config{
+		Wall:    func() time.Time { return m.true().Add(m.off) },
+		Elapsed: func() time.Duration { return m.elapsed },
+	})
 }
 
 // TestJump: a jump, forwards or back, is told and not followed until it has
@@ -135,8 +138,14 @@ func TestCompare(t *testing.T) {
 		want    map[string]time.Duration
 	}{
 		{nil, map[string]time.Duration{"": 0}},
-		{map[string]Offset{"a": {time.Hour, ms}, "b": {ms, ms}}, map[string]time.Duration{"": -ms, "a": time.Hour - ms, "b": 0}},
-		{map[string]Offset{"a": {time.Hour, ms}, "b": {time.Hour, ms}}, map[string]time.Duration{"": -time.Hour, "a": 0, "b": 0}},
+		{
+			map[string]Offset{"a": {time.Hour, ms}, "b": {ms, ms}},
+			map[string]time.Duration{"": -ms, "a": time.Hour - ms, "b": 0},
+		},
+		{
+			map[string]Offset{"a": {time.Hour, ms}, "b": {time.Hour, ms}},
+			map[string]time.Duration{"": -time.Hour, "a": 0, "b": 0},
+		},
 		{map[string]Offset{"a": {2 * time.Second, ms}}, map[string]time.Duration{"": -time.Second, "a": time.Second}},
 		{map[string]Offset{"a": {400 * ms, 450 * ms}, "b": {0, ms}}, map[string]time.Duration{"": 0, "a": 0, "b": 0}},
 	} {

@@ -62,7 +62,8 @@ func (b *directory) setOwn(own Meta) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.own.Node != "" && b.own.Node != own.Node {
-		return fault.Errorf(fault.InvalidArgument, "the gossip identity cannot change from node %s to %s", b.own.Node, own.Node)
+		return fault.Errorf(fault.InvalidArgument, "the gossip identity cannot change from node %s to %s",
+			b.own.Node, own.Node)
 	}
 	b.own = own
 	b.ownText = text
@@ -82,7 +83,8 @@ func (b *directory) Members() []Member {
 	return slices.SortedFunc(maps.Values(b.members), func(x, y Member) int { return cmp.Compare(x.Node, y.Node) })
 }
 
-// Changes returns a channel that gets a value after the member list has changed. Several changes may give only one value.
+// Changes returns a channel that gets a value after the member list has changed. Several changes may give only one
+// value.
 func (b *directory) Changes() <-chan struct{} { return b.changes }
 
 func (b *directory) changed() {
@@ -92,7 +94,8 @@ func (b *directory) changed() {
 	}
 }
 
-// NotifyAlive implements memberlist.AliveDelegate. It accepts a node only if the metadata is valid and has that node's id.
+// NotifyAlive implements memberlist.AliveDelegate. It accepts a node only if the metadata is valid and has that node's
+// id.
 func (b *directory) NotifyAlive(n *memberlist.Node) error {
 	m, err := decodeMeta(n.Meta)
 	if err == nil && m.Node != n.Name {
@@ -139,7 +142,8 @@ func (b *directory) NotifyJoin(n *memberlist.Node) { b.note(n, Alive) }
 // NotifyUpdate records a node's new metadata. It implements memberlist.EventDelegate.
 func (b *directory) NotifyUpdate(n *memberlist.Node) { b.note(n, Alive) }
 
-// NotifyLeave marks a node as dead, or as left if it has announced that (Meta.Leaving). It implements memberlist.EventDelegate.
+// NotifyLeave marks a node as dead, or as left if it has announced that (Meta.Leaving). It implements
+// memberlist.EventDelegate.
 func (b *directory) NotifyLeave(n *memberlist.Node) { b.note(n, Dead) }
 
 func (b *directory) note(n *memberlist.Node, state State) {
@@ -193,15 +197,16 @@ type sighting struct {
 }
 
 const (
-	// copyMemory is how long a duplicate process is remembered. While it runs, it contacts one node every thirty seconds.
+	// copyMemory is how long a duplicate process is remembered. While it runs, it contacts one node every thirty
+	// seconds.
 	copyMemory = 3 * time.Minute
-	// deathTime is an upper bound for detecting a dead node. Until then, a node that has restarted at another address looks
-	// like a duplicate.
+	// deathTime is an upper bound for detecting a dead node. Until then, a node that has restarted at another address
+	// looks like a duplicate.
 	deathTime = 15 * time.Second
 )
 
-// Copies returns the addresses of duplicate processes, by node: they have the identity of a node that is alive elsewhere. The
-// usual cause is a copied node directory.
+// Copies returns the addresses of duplicate processes, by node: they have the identity of a node that is alive
+// elsewhere. The usual cause is a copied node directory.
 func (b *directory) Copies() map[string]string {
 	b.mu.Lock()
 	defer b.mu.Unlock()

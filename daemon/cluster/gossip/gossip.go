@@ -125,7 +125,8 @@ func advertised(cfg Config) (netip.AddrPort, error) {
 	}
 	host, _, _ := net.SplitHostPort(cfg.Bind)
 	if ip := net.ParseIP(host); cfg.Transport == nil && (host == "" || (ip != nil && ip.IsUnspecified())) {
-		return netip.AddrPort{}, fault.Errorf(fault.InvalidArgument, "gossip listens on every address (%s), so the address for other nodes must be given", cfg.Bind).
+		return netip.AddrPort{}, fault.Errorf(fault.InvalidArgument,
+			"gossip listens on every address (%s), so the address for other nodes must be given", cfg.Bind).
 			WithHint("set the address to advertise, HOST:PORT")
 	}
 	return netip.AddrPort{}, nil
@@ -138,14 +139,19 @@ func listen(cfg Config) (memberlist.Transport, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &memberlist.NetTransportConfig{BindAddrs: []string{bind.Addr().String()}, BindPort: int(bind.Port()), Logger: newLogger(cfg.Logger)}
+	c := &memberlist.NetTransportConfig{
+		BindAddrs: []string{bind.Addr().String()},
+		BindPort:  int(bind.Port()),
+		Logger:    newLogger(cfg.Logger),
+	}
 	for try := 1; ; try++ {
 		t, err := memberlist.NewNetTransport(c)
 		if err == nil {
 			return t, nil
 		}
 		if bind.Port() != 0 || try == 10 {
-			return nil, fault.Errorf(fault.Unavailable, "gossip cannot listen on %s: %w", cfg.Bind, err).WithHint("is another node running there?")
+			return nil, fault.Errorf(fault.Unavailable, "gossip cannot listen on %s: %w", cfg.Bind, err).
+				WithHint("is another node running there?")
 		}
 	}
 }
@@ -198,7 +204,8 @@ func (g *Gossip) Join(ctx context.Context, addrs ...string) (int, error) {
 	}
 	if answered == 0 {
 		return 0, fault.Errorf(fault.Unavailable, "no node answers in gossip: %w", errors.Join(errs...)).
-			WithHint("check that these are addresses (UDP and TCP) of nodes of this cluster; nodes of other clusters do not answer")
+			WithHint("check that these are addresses (UDP and TCP) of nodes of this cluster; " +
+				"nodes of other clusters do not answer")
 	}
 	return answered, nil
 }

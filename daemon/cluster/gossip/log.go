@@ -14,10 +14,15 @@ func newLogger(to *slog.Logger) *log.Logger { return log.New(logLines{to}, "", 0
 type logLines struct{ to *slog.Logger }
 
 var levels = map[string]slog.Level{
-	"DEBUG": slog.LevelDebug, "INFO": slog.LevelInfo, "WARN": slog.LevelWarn, "ERR": slog.LevelError, "ERROR": slog.LevelError,
+	"DEBUG": slog.LevelDebug,
+	"INFO":  slog.LevelInfo,
+	"WARN":  slog.LevelWarn,
+	"ERR":   slog.LevelError,
+	"ERROR": slog.LevelError,
 }
 
-// notEncrypted is memberlist's warning for public addresses. It is not logged, because this package encrypts gossip itself.
+// notEncrypted is memberlist's warning for public addresses. It is not logged, because this package encrypts gossip
+// itself.
 const notEncrypted = "Binding to public address without encryption"
 
 // tooShort is memberlist's warning for empty packets. It is not logged, because anybody can send them.

@@ -65,7 +65,8 @@ func (m Meta) check() (uuid.UUID, error) {
 		limit       int
 	}{{"address", m.Address, maxAddress}, {"version", m.Version, maxVersion}, {"zone", m.Zone, maxZone}} {
 		if len(text.value) > text.limit {
-			return id, fault.Errorf(fault.InvalidArgument, "the %s of node %s has %d bytes; the limit is %d", text.name, m.Node, len(text.value), text.limit)
+			return id, fault.Errorf(fault.InvalidArgument, "the %s of node %s has %d bytes; the limit is %d",
+				text.name, m.Node, len(text.value), text.limit)
 		}
 	}
 	return id, nil

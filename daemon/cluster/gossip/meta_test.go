@@ -59,7 +59,14 @@ func TestMetaCutOff(t *testing.T) {
 }
 
 func FuzzMeta(f *testing.F) {
-	whole, _ := Meta{Node: uuid.NewString(), Address: "node:7460", Epoch: 1 << 40, Version: "v1.2.3", Zone: "rack 1", Leaving: true}.encode()
+	whole, _ := Meta{
+		Node:    uuid.NewString(),
+		Address: "node:7460",
+		Epoch:   1 << 40,
+		Version: "v1.2.3",
+		Zone:    "rack 1",
+		Leaving: true,
+	}.encode()
 	f.Add(whole)
 	f.Add(whole[:20])
 	f.Add([]byte{metaVersion})

@@ -32,7 +32,8 @@ var (
 	errKey     = errors.New("the message is encrypted with an unknown key")
 )
 
-// sealer encrypts and decrypts the gossip messages of one cluster. keys is called for each message: the first key encrypts, all decrypt.
+// sealer encrypts and decrypts the gossip messages of one cluster. keys is called for each message: the first key
+// encrypts, all decrypt.
 type sealer struct {
 	cluster uuid.UUID
 	keys    func() [][]byte

@@ -22,8 +22,9 @@ const (
 	firstFrame    = 5 * time.Second // time for the first message
 )
 
-// sealedTransport wraps a memberlist transport with encryption. memberlist has labels and encryption of its own, but with this
-// transport it sees only messages from nodes with a key. So outsiders cannot make it allocate, decode or log anything.
+// sealedTransport wraps a memberlist transport with encryption. memberlist has labels and encryption of its own, but
+// with this transport it sees only messages from nodes with a key. So outsiders cannot make it allocate, decode or log
+// anything.
 type sealedTransport struct {
 	memberlist.Transport
 	box      *sealer
@@ -75,7 +76,8 @@ func (t *sealedTransport) DialTimeout(addr string, timeout time.Duration) (net.C
 	return &sealedConn{Conn: conn, box: t.box}, nil
 }
 
-// Shutdown stops the gossip transport. Remaining packets are read and dropped, because the wrapped transport may wait for that.
+// Shutdown stops the gossip transport. Remaining packets are read and dropped, because the wrapped transport may wait
+// for that.
 func (t *sealedTransport) Shutdown() error {
 	t.stop()
 	err := t.Transport.Shutdown()
@@ -126,7 +128,8 @@ func (t *sealedTransport) takeStreams() {
 	}
 }
 
-// takeStream passes an incoming gossip stream to memberlist, once its first message has proved that the sender belongs to the cluster.
+// takeStream passes an incoming gossip stream to memberlist, once its first message has proved that the sender belongs
+// to the cluster.
 func (t *sealedTransport) takeStream(raw net.Conn, leave func()) {
 	defer context.AfterFunc(t.ctx, func() { raw.Close() })()
 	conn := &sealedConn{Conn: raw, box: t.box}
@@ -199,7 +202,8 @@ func (c *sealedConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// fill reads and decrypts the stream's next gossip message. It allocates memory for received bytes, not for the announced length.
+// fill reads and decrypts the stream's next gossip message. It allocates memory for received bytes, not for the
+// announced length.
 func (c *sealedConn) fill() error {
 	var head [streamHead]byte
 	if _, err := io.ReadFull(c.Conn, head[:]); err != nil {

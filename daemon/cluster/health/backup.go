@@ -7,12 +7,12 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// A schedule is overdue after two intervals, but not before minOverdue, because a run takes time. The alert TarnBackupOverdue
-// has the same rule.
+// A schedule is overdue after two intervals, but not before minOverdue, because a run takes time. The alert
+// TarnBackupOverdue has the same rule.
 const minOverdue = 10 * time.Minute
 
-// schedules returns a problem for each schedule whose last run has failed, or that is overdue. The text omits the error, because
-// readers see it.
+// schedules returns a problem for each schedule whose last run has failed, or that is overdue. The text omits the
+// error, because readers see it.
 func (f Facts) schedules() (all []wire.Problem) {
 	for _, s := range f.Schedules {
 		subject := "the scheduled backup to vault " + s.Vault

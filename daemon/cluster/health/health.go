@@ -1,5 +1,5 @@
-// Package health describes the state of a cluster for operators: fault tolerance, repairs in progress, and problems, each with
-// the next command. It is behind "tarn status" and the health endpoint. For example:
+// Package health describes the state of a cluster for operators: fault tolerance, repairs in progress, and problems,
+// each with the next command. It is behind "tarn status" and the health endpoint. For example:
 //
 //	disk 7f3a… of node n2 is down (not mounted): …
 //	next: mount it and restart its node; …
@@ -39,9 +39,11 @@ type Facts struct {
 
 // Report is a node's own health data, such as disk usage, rebuild rate and clock errors. Nodes exchange it as JSON.
 type Report struct {
-	Node      string            `json:"node"`
-	Rate      int64             `json:"rate"`              // speed of rebuilds over the last minute, in bytes per second
-	Rebuilt   int64             `json:"rebuilt"`           // bytes rebuilt or moved since the cluster last had nothing to repair
+	Node string `json:"node"`
+	// speed of rebuilds over the last minute, in bytes per second
+	Rate int64 `json:"rate"`
+	// bytes rebuilt or moved since the cluster last had nothing to repair
+	Rebuilt   int64             `json:"rebuilt"`
 	Backlog   int               `json:"backlog"`           // fresh segments that wait for a merge
 	Log       time.Duration     `json:"log,omitempty"`     // Raft log write latency; 0: unknown
 	Clock     string            `json:"clock,omitempty"`   // description of a clock error
@@ -94,7 +96,12 @@ func Of(f Facts) wire.Health {
 	}
 	for _, a := range f.Shards.QuarantinedShards {
 		h.QuarantinedShards = append(h.QuarantinedShards, wire.QuarantinedShard{
-			Stripe: a.Stripe.String(), Slot: a.Slot, Disk: a.Disk, Node: f.nodeOf(a.Disk), Reason: a.Reason, Since: a.Since,
+			Stripe: a.Stripe.String(),
+			Slot:   a.Slot,
+			Disk:   a.Disk,
+			Node:   f.nodeOf(a.Disk),
+			Reason: a.Reason,
+			Since:  a.Since,
 		})
 	}
 	if moves(h.Work) {

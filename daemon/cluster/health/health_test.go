@@ -27,7 +27,9 @@ func healthy() Facts {
 			Classes: []repair.Class{{Spare: 2, Stripes: 10, Rows: 1000, Bytes: 10 << 20}},
 			Held:    map[string]repair.Held{},
 		},
-		Votes: map[string]string{"N1": "leader", "N2": "voter", "N3": "voter"}, Held: map[string]string{}, Reports: map[string]Report{},
+		Votes:   map[string]string{"N1": "leader", "N2": "voter", "N3": "voter"},
+		Held:    map[string]string{},
+		Reports: map[string]Report{},
 	}
 	for i := range 3 {
 		node := fmt.Sprint("N", i+1)
@@ -42,7 +44,13 @@ func healthy() Facts {
 
 // spoil takes down the last node of a cluster.
 func spoil(f *Facts) {
-	*f.Nodes[2] = catalog.Node{ID: "N3", Name: "n3", State: catalog.NodeDown, Since: now.Add(-time.Minute), Reason: "it does not answer"}
+	*f.Nodes[2] = catalog.Node{
+		ID:     "N3",
+		Name:   "n3",
+		State:  catalog.NodeDown,
+		Since:  now.Add(-time.Minute),
+		Reason: "it does not answer",
+	}
 	delete(f.Reports, "N3")
 	f.Shards.Spare = tiering.Loss{Disks: 1, Nodes: 1}
 	f.Shards.Classes[0].Spare = 1
@@ -96,7 +104,10 @@ next start node n3 again; if it will not come back: tarn node evict n3
 		f.Disks[2].Reason = "requested by an operator"
 		f.Shards.Missing = 3
 		f.Shards.Lost = 3
-		f.Shards.Pending = []repair.PendingShards{{Disk: "D1", Kind: repair.Rebuild, Spare: 1, Shards: 2, Bytes: 100 << 20}, {Disk: "D2", Kind: repair.Rebuild, Spare: 1, Shards: 1, Bytes: 30 << 20}}
+		f.Shards.Pending = []repair.PendingShards{
+			{Disk: "D1", Kind: repair.Rebuild, Spare: 1, Shards: 2, Bytes: 100 << 20},
+			{Disk: "D2", Kind: repair.Rebuild, Spare: 1, Shards: 1, Bytes: 30 << 20},
+		}
 		f.Reports["N1"] = Report{Rate: 10 << 20}
 		f.Reports["N2"] = Report{Rate: 10 << 20}
 	}, `
@@ -125,7 +136,10 @@ next add a disk or a node: tarn disk add PATH; or use it again: tarn disk use D3
 	{"draining", func(f *Facts) {
 		f.Disks[2].State = catalog.DiskDraining
 		f.Shards.Missing = 2
-		f.Shards.Pending = []repair.PendingShards{{Disk: "D1", Kind: repair.Drain, Spare: 2, Shards: 1, Bytes: 100 << 20}, {Disk: "D2", Kind: repair.Drain, Spare: 2, Shards: 1, Bytes: 30 << 20}}
+		f.Shards.Pending = []repair.PendingShards{
+			{Disk: "D1", Kind: repair.Drain, Spare: 2, Shards: 1, Bytes: 100 << 20},
+			{Disk: "D2", Kind: repair.Drain, Spare: 2, Shards: 1, Bytes: 30 << 20},
+		}
 		f.Reports["N1"] = Report{Rate: 10 << 20}
 	}, `
 busy: any 2 disks or 2 nodes may be lost; 2 shards are being moved or rebuilt
@@ -149,7 +163,11 @@ next tarn disk remove D3
 	{"rows are at risk", func(f *Facts) {
 		spoil(f)
 		f.Shards.Spare = tiering.Loss{}
-		f.Shards.Classes = []repair.Class{{Spare: -1, Stripes: 1, Rows: 7, Bytes: 100}, {Spare: 0, Stripes: 2, Rows: 20, Bytes: 2048}, {Spare: 2, Stripes: 8, Rows: 100, Bytes: 1 << 20}}
+		f.Shards.Classes = []repair.Class{
+			{Spare: -1, Stripes: 1, Rows: 7, Bytes: 100},
+			{Spare: 0, Stripes: 2, Rows: 20, Bytes: 2048},
+			{Spare: 2, Stripes: 8, Rows: 100, Bytes: 1 << 20},
+		}
 		f.Shards.Unreadable = 1
 	}, `
 danger: ROWS CANNOT BE READ for now: 1 stripe has too many shards on unreachable disks; bring these disks back
@@ -254,7 +272,9 @@ old_authority warning: the cluster has a new certificate authority, and still tr
   give clients new certificates, then: tarn cluster rotate-authority --finish
 next give clients new certificates, then: tarn cluster rotate-authority --finish
 `},
-	{"the master key is not saved", func(f *Facts) { f.Keys.Ring = crypt.Ring{Revision: 1, Wrapped: crypt.Wrapped{Master: "3bf9"}} }, `
+	{
+		"the master key is not saved",
+		func(f *Facts) { f.Keys.Ring = crypt.Ring{Revision: 1, Wrapped: crypt.Wrapped{Master: "3bf9"}} }, `
 warning: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
@@ -262,7 +282,8 @@ votes 3/3 n1
 key_not_saved warning: master key 3bf9 is not confirmed as saved; without it, neither disks nor backups can be read
   save a copy of the key outside the cluster, then run: tarn key confirm COPY
 next save a copy of the key outside the cluster, then run: tarn key confirm COPY
-`},
+`,
+	},
 	{"a node lacks the master key", func(f *Facts) {
 		f.Keys.Nodes = map[string]catalog.NodeKeys{f.Nodes[0].ID: {Refused: 2, Problem: "no key"}}
 	}, `
@@ -293,8 +314,17 @@ next tarn backup schedule list
 `},
 	{"replications fail or are behind", func(f *Facts) {
 		f.Replications = []*syncstate.Replication{
-			{Schema: "a", SyncStatus: wire.SyncStatus{Error: "no slot"}, Tables: []wire.SyncTable{{State: wire.SyncStopped}, {StaleSince: now}, {}}},
-			{Schema: "b", SyncStatus: wire.SyncStatus{Lag: time.Hour, HeldBytes: 11 << 30}, Heartbeat: now, IsDown: true},
+			{
+				Schema:     "a",
+				SyncStatus: wire.SyncStatus{Error: "no slot"},
+				Tables:     []wire.SyncTable{{State: wire.SyncStopped}, {StaleSince: now}, {}},
+			},
+			{
+				Schema:     "b",
+				SyncStatus: wire.SyncStatus{Lag: time.Hour, HeldBytes: 11 << 30},
+				Heartbeat:  now,
+				IsDown:     true,
+			},
 			{Schema: "c", SyncStatus: wire.SyncStatus{Lag: time.Hour}, Heartbeat: now},
 			{Schema: "d", SyncStatus: wire.SyncStatus{Lag: time.Minute}, Heartbeat: now, IsDown: true},
 		}
@@ -330,7 +360,14 @@ next wait until it has caught up; if it does not, read the log of node n2
 `},
 	{"what was found is rebuilt, and something else is being rebuilt", func(f *Facts) {
 		report(f, "N2", func(d *DiskReport) { d.Scrub = wire.Scrub{LastBad: 1, LastUnrecoverable: 1} })
-		f.Shards.Pending = []repair.PendingShards{{Disk: "D2", Kind: repair.Rebuild, Spare: 2, Shards: 1, Bytes: 10 << 20}} // another one
+		// another one
+		f.Shards.Pending = []repair.PendingShards{{
+			Disk:   "D2",
+			Kind:   repair.Rebuild,
+			Spare:  2,
+			Shards: 1,
+			Bytes:  10 << 20,
+		}}
 	}, `
 busy: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
@@ -343,10 +380,25 @@ rebuild: 1, 0 waiting, 10.0 MiB at 0 B/s, 0 s
 		report(f, "N2", func(d *DiskReport) { d.Free = 10 << 30; d.Scrub = wire.Scrub{LastBad: 3, Damaged: 1} })
 		f.Shards.Held["D2"] = repair.Held{Slots: 8, Bytes: 80 << 30}
 		report(f, "N3", func(d *DiskReport) {
-			d.Scrub = wire.Scrub{Running: true, Started: now.Add(-time.Minute), Bytes: 60 << 20, Left: 5 << 20, Bad: 2, BadUnrecoverable: 1, Damaged: 2, Unrecoverable: 1}
+			d.Scrub = wire.Scrub{
+				Running:          true,
+				Started:          now.Add(-time.Minute),
+				Bytes:            60 << 20,
+				Left:             5 << 20,
+				Bad:              2,
+				BadUnrecoverable: 1,
+				Damaged:          2,
+				Unrecoverable:    1,
+			}
 		})
 		f.Shards.Quarantined = 1
-		f.Shards.Pending = []repair.PendingShards{{Disk: "D2", Kind: repair.Rebuild, Spare: 1, Shards: 1, Bytes: 10 << 20}}
+		f.Shards.Pending = []repair.PendingShards{{
+			Disk:   "D2",
+			Kind:   repair.Rebuild,
+			Spare:  1,
+			Shards: 1,
+			Bytes:  10 << 20,
+		}}
 	}, `
 danger: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
@@ -376,7 +428,13 @@ next bring back disks and nodes that are down: tarn disk list
 		f.Disks[1].Reason = "it was not there when its node started"
 		f.Reports["N1"] = Report{Backlog: 1500, Evictions: []PendingEviction{{Disk: "D2", Seconds: 724}}}
 		f.Shards.Missing = 1
-		f.Shards.Pending = []repair.PendingShards{{Disk: "D2", Kind: repair.Rebuild, Spare: 1, Shards: 1, Bytes: 10 << 20}}
+		f.Shards.Pending = []repair.PendingShards{{
+			Disk:   "D2",
+			Kind:   repair.Rebuild,
+			Spare:  1,
+			Shards: 1,
+			Bytes:  10 << 20,
+		}}
 	}, `
 danger: any 2 disks or 2 nodes may be lost; 1 shard is being moved or rebuilt
 if one more disk fails, nothing is lost
@@ -440,7 +498,11 @@ next if node n2 has stopped, start it again; otherwise read its log
 `},
 	{"only old versions are affected", func(f *Facts) {
 		f.Shards.Spare = tiering.Loss{}
-		f.Shards.Classes = []repair.Class{{Spare: -1, Stripes: 1, Bytes: 100}, {Spare: 0, Stripes: 2, Bytes: 2048}, {Spare: 2, Stripes: 8, Rows: 100, Bytes: 1 << 20}}
+		f.Shards.Classes = []repair.Class{
+			{Spare: -1, Stripes: 1, Bytes: 100},
+			{Spare: 0, Stripes: 2, Bytes: 2048},
+			{Spare: 2, Stripes: 8, Rows: 100, Bytes: 1 << 20},
+		}
 		f.Shards.Unreadable = 1
 	}, `
 warning: older versions of tables cannot be read: 1 stripe has too many shards on lost or unreachable disks
@@ -540,7 +602,11 @@ votes 1/1 n1
 	{"shards are quarantined", func(f *Facts) {
 		f.Shards.Quarantined = 100
 		reason := "no sources: disk D1: input/output error\ndisk D2: input/output error"
-		f.Shards.QuarantinedShards = []repair.QuarantinedShard{{Quarantined: catalog.Quarantined{Reason: reason}, Stripe: catalog.NewSegmentID(3, 7), Disk: "D2"}}
+		f.Shards.QuarantinedShards = []repair.QuarantinedShard{{
+			Quarantined: catalog.Quarantined{Reason: reason},
+			Stripe:      catalog.NewSegmentID(3, 7),
+			Disk:        "D2",
+		}}
 	}, `
 warning: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
@@ -589,9 +655,11 @@ func TestWords(t *testing.T) {
 
 func render(h wire.Health) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s\n%s\nwriting %s\nvotes %d/%d %s\n", h.Level, h.Summary, h.NextLoss, h.Writing, h.Votes.Up, h.Votes.Voters, h.Votes.Leader)
+	fmt.Fprintf(&b, "%s: %s\n%s\nwriting %s\nvotes %d/%d %s\n",
+		h.Level, h.Summary, h.NextLoss, h.Writing, h.Votes.Up, h.Votes.Voters, h.Votes.Leader)
 	for _, w := range h.Work {
-		fmt.Fprintf(&b, "%s: %d, %d waiting, %s at %s/s, %d s\n", w.Kind, w.Count, w.Waiting, Bytes(w.Bytes), Bytes(w.Rate), w.Seconds)
+		fmt.Fprintf(&b, "%s: %d, %d waiting, %s at %s/s, %d s\n",
+			w.Kind, w.Count, w.Waiting, Bytes(w.Bytes), Bytes(w.Rate), w.Seconds)
 	}
 	for _, p := range h.Problems {
 		fmt.Fprintf(&b, "%s %s: %s\n  %s\n", p.Code, p.Level, p.Text, p.Next)
@@ -606,8 +674,19 @@ func render(h wire.Health) string {
 func TestQuarantinedItems(t *testing.T) {
 	f := healthy()
 	f.Shards.Quarantined = 1
-	f.Shards.QuarantinedShards = []repair.QuarantinedShard{{Quarantined: catalog.Quarantined{Slot: 2, Reason: "no sources", Since: now}, Stripe: catalog.NewSegmentID(3, 7), Disk: "D2"}}
-	want := wire.QuarantinedShard{Stripe: "00000003-00000007", Slot: 2, Disk: "D2", Node: "n2", Reason: "no sources", Since: now}
+	f.Shards.QuarantinedShards = []repair.QuarantinedShard{{
+		Quarantined: catalog.Quarantined{Slot: 2, Reason: "no sources", Since: now},
+		Stripe:      catalog.NewSegmentID(3, 7),
+		Disk:        "D2",
+	}}
+	want := wire.QuarantinedShard{
+		Stripe: "00000003-00000007",
+		Slot:   2,
+		Disk:   "D2",
+		Node:   "n2",
+		Reason: "no sources",
+		Since:  now,
+	}
 	if h := Of(f); len(h.QuarantinedShards) != 1 || h.QuarantinedShards[0] != want {
 		t.Errorf("got %+v; want %+v", h.QuarantinedShards, want)
 	}
@@ -668,10 +747,28 @@ func TestRemainingText(t *testing.T) {
 		rate   int64
 		want   string
 	}{
-		{repair.Held{Slots: 3, Bytes: 3 << 30}, false, 0, "disk D1 still has slots in 3 placement groups, with 3.0 GiB that are not being moved"},
-		{repair.Held{Slots: 1, Bytes: 3 << 30}, true, 100 << 20, "disk D1 still has slots in 1 placement group, with 3.0 GiB left to move: about 31s at 100.0 MiB/s"},
-		{repair.Held{Slots: 1, Bytes: 5}, true, 0, "disk D1 still has slots in 1 placement group, with 5 B left to move: nothing has moved for a minute"},
-		{repair.Held{Slots: 1}, true, 0, "disk D1 still has slots in 1 placement group, with 0 B left to move: the last shards are being moved"},
+		{
+			repair.Held{Slots: 3, Bytes: 3 << 30},
+			false,
+			0,
+			"disk D1 still has slots in 3 placement groups, with 3.0 GiB that are not being moved",
+		},
+		{
+			repair.Held{Slots: 1, Bytes: 3 << 30},
+			true,
+			100 << 20,
+			"disk D1 still has slots in 1 placement group, with 3.0 GiB left to move: about 31s at 100.0 MiB/s",
+		},
+		{
+			repair.Held{Slots: 1, Bytes: 5},
+			true,
+			0,
+			"disk D1 still has slots in 1 placement group, with 5 B left to move: nothing has moved for a minute",
+		},
+		{
+			repair.Held{Slots: 1}, true, 0,
+			"disk D1 still has slots in 1 placement group, with 0 B left to move: the last shards are being moved",
+		},
 	} {
 		if got := RemainingText("disk D1", c.held, c.leaves, c.rate); got != c.want {
 			t.Errorf("got %q; want %q", got, c.want)
@@ -686,7 +783,10 @@ func TestRepairProgress(t *testing.T) {
 	if got := Of(f).Repair; got != nil {
 		t.Errorf("without a repair: %+v", got)
 	}
-	f.Shards.Pending = []repair.PendingShards{{Disk: "D2", Kind: repair.Rebuild, Shards: 1, Bytes: 50}, {Disk: "D3", Kind: repair.Drain, Shards: 1, Bytes: 10}}
+	f.Shards.Pending = []repair.PendingShards{
+		{Disk: "D2", Kind: repair.Rebuild, Shards: 1, Bytes: 50},
+		{Disk: "D3", Kind: repair.Drain, Shards: 1, Bytes: 10},
+	}
 	if got := Of(f).Repair; got == nil || *got != (wire.RepairProgress{Done: 40, Total: 100}) {
 		t.Errorf("got %+v, want 40 of 100 bytes", got)
 	}

@@ -54,13 +54,14 @@ const (
 // Codes lists the codes of all problems.
 var Codes = []string{
 	RowsOutOfReach, RowsAtRisk, NoLeader, VotesShort, NodeDown, NodeLost, NodeHeld, NodeSilent, NodeUnready, NodeCopied,
-	DiskSuspect, DiskDown, DiskLost, DiskDrained, DiskNoPlace, DiskFilling, DiskBad, DiskTier, ShardsQuarantined, MergeBacklog, ManifestLost, CatalogClock, OldAuthority,
-	KeyNotSaved, KeyRingError,
+	DiskSuspect, DiskDown, DiskLost, DiskDrained, DiskNoPlace, DiskFilling, DiskBad, DiskTier, ShardsQuarantined,
+	MergeBacklog, ManifestLost, CatalogClock, OldAuthority, KeyNotSaved, KeyRingError,
 	BackupFailed, BackupOverdue, SyncFailed, SyncDown, SyncBehind, SyncStale, SyncHeldLog,
 }
 
 const (
-	// fillingPercent is the fill level at which a disk gets no more placement group slots, and the operator should add a disk.
+	// fillingPercent is the fill level at which a disk gets no more placement group slots, and the operator should add
+	// a disk.
 	fillingPercent = 85
 	// manyFreshSegments is half the number of unmerged segments at which a table rejects writes.
 	manyFreshSegments = 1024
@@ -68,7 +69,8 @@ const (
 
 // problems returns all health problems of the cluster, the worst first.
 func (f Facts) problems() []wire.Problem {
-	all := slices.Concat(f.rows(), f.agreement(), f.nodes(), f.copied(), f.disks(), f.quarantined(), f.merges(), f.manifests(), f.clock(), f.authority(), f.keys(), f.schedules(), f.replications())
+	all := slices.Concat(f.rows(), f.agreement(), f.nodes(), f.copied(), f.disks(), f.quarantined(), f.merges(),
+		f.manifests(), f.clock(), f.authority(), f.keys(), f.schedules(), f.replications())
 	slices.SortStableFunc(all, func(a, b wire.Problem) int { return cmp.Compare(rank(a.Level), rank(b.Level)) })
 	return all
 }
@@ -78,7 +80,9 @@ func (f Facts) manifests() (all []wire.Problem) {
 	for _, n := range f.Nodes {
 		if lost := f.Reports[n.ID].LostManifests; lost > 0 {
 			all = append(all, wire.Problem{Code: ManifestLost, Level: wire.LevelDanger, Node: n.Name,
-				Text: fmt.Sprintf("node %s has no intact copy of %s: it writes no checkpoints, and may stop at any time", n.Name, fault.Count(lost, "catalog manifest")),
+				Text: fmt.Sprintf(
+					"node %s has no intact copy of %s: it writes no checkpoints, and may stop at any time",
+					n.Name, fault.Count(lost, "catalog manifest")),
 				Next: "start the other nodes, which have copies; on a single node, make a backup before any restart"})
 		}
 	}
@@ -98,7 +102,12 @@ func (f Facts) authority() []wire.Problem {
 // keys returns the problems of encryption at rest.
 func (f Facts) keys() (all []wire.Problem) {
 	if err := f.Keys.CheckSaved(f.Keys.Ring); err != nil {
-		all = append(all, wire.Problem{Code: KeyNotSaved, Level: wire.LevelWarning, Text: fault.FromError(err).Message, Next: fault.FromError(err).Hint})
+		all = append(all, wire.Problem{
+			Code:  KeyNotSaved,
+			Level: wire.LevelWarning,
+			Text:  fault.FromError(err).Message,
+			Next:  fault.FromError(err).Hint,
+		})
 	}
 	for _, n := range f.Nodes {
 		if note := f.Keys.Nodes[n.ID]; note.Problem != "" && n.State == catalog.NodeUp {
@@ -143,29 +152,33 @@ func next(problems []wire.Problem) string {
 // stopsWriting reports whether a problem is a lost Raft quorum. That problem names all nodes to start.
 func stopsWriting(p wire.Problem) bool { return p.Code == VotesShort && p.Level == wire.LevelDanger }
 
-// rows returns health problems for rows that cannot be read, or that one more disk failure would destroy although the cluster has
-// redundant disks. Unreadable old table versions are only a warning.
+// rows returns health problems for rows that cannot be read, or that one more disk failure would destroy although the
+// cluster has redundant disks. Unreadable old table versions are only a warning.
 func (f Facts) rows() (all []wire.Problem) {
 	for _, c := range f.Shards.Classes {
 		switch {
 		case c.Spare < 0 && c.Rows == 0:
 			all = append(all, wire.Problem{Code: RowsOutOfReach, Level: wire.LevelWarning,
-				Text: fmt.Sprintf("older versions of tables cannot be read (%s in %s); the newest ones are complete", Bytes(c.Bytes), count(int64(c.Stripes), "stripe", "stripes")),
+				Text: fmt.Sprintf("older versions of tables cannot be read (%s in %s); the newest ones are complete",
+					Bytes(c.Bytes), count(int64(c.Stripes), "stripe", "stripes")),
 				Next: "bring back disks and nodes if you need these versions: tarn disk list"})
 		case c.Spare < 0:
 			all = append(all, wire.Problem{Code: RowsOutOfReach, Level: wire.LevelDanger,
-				Text: amount(c) + " cannot be read: too many of their disks are unreachable or lost; evict and remove none",
+				Text: amount(c) +
+					" cannot be read: too many of their disks are unreachable or lost; evict and remove none",
 				Next: "bring back disks and nodes, in any order: tarn disk list"})
 		case c.Spare == 0 && c.Rows > 0 && f.redundant():
 			all = append(all, wire.Problem{Code: RowsAtRisk, Level: wire.LevelDanger,
-				Text: amount(c) + " are lost if one more of their disks fails; change no other disk or node until they are rebuilt",
+				Text: amount(c) +
+					" are lost if one more of their disks fails; change no other disk or node until they are rebuilt",
 				Next: "wait until they are rebuilt: tarn status"})
 		}
 	}
 	return all
 }
 
-// redundant reports whether any tier has two disks, so that rows could survive a disk failure. Otherwise there is nothing to repair.
+// redundant reports whether any tier has two disks, so that rows could survive a disk failure. Otherwise there is
+// nothing to repair.
 func (f Facts) redundant() bool {
 	disks := map[string]int{}
 	for _, d := range f.Disks {
@@ -180,7 +193,9 @@ func (f Facts) redundant() bool {
 }
 
 func amount(c repair.Class) string {
-	return fmt.Sprintf("%s (%s in %s)", count(c.Rows, "row", "rows"), Bytes(c.Bytes), count(int64(c.Stripes), "stripe", "stripes"))
+	return fmt.Sprintf(
+		"%s (%s in %s)", count(c.Rows, "row", "rows"), Bytes(c.Bytes), count(int64(c.Stripes), "stripe", "stripes"),
+	)
 }
 
 // losesRows reports whether rows of current table versions cannot be read.
@@ -202,10 +217,12 @@ func (f Facts) agreement() (all []wire.Problem) {
 	switch majority := v.Voters/2 + 1; {
 	case v.Leader == "":
 		all = append(all, wire.Problem{Code: NoLeader, Level: wire.LevelDanger, Next: next,
-			Text: fmt.Sprintf("there is no known leader: nothing can be written until a majority of the voters (%d of %d) is connected", majority, v.Voters)})
+			Text: fmt.Sprintf("there is no known leader: nothing can be written until a majority of the voters (%d "+
+				"of %d) is connected", majority, v.Voters)})
 	case v.Up < majority:
 		all = append(all, wire.Problem{Code: VotesShort, Level: wire.LevelDanger, Next: next,
-			Text: fmt.Sprintf("%d of %d voters are up, which is no majority: nothing can be written until %d are", v.Up, v.Voters, majority)})
+			Text: fmt.Sprintf("%d of %d voters are up, which is no majority: nothing can be written until %d are",
+				v.Up, v.Voters, majority)})
 	case v.Voters > 1 && v.Up == majority:
 		all = append(all, wire.Problem{Code: VotesShort, Level: wire.LevelWarning, Next: next,
 			Text: fmt.Sprintf("%d of %d voters are up: if one more fails, nothing can be written", v.Up, v.Voters)})
@@ -214,8 +231,8 @@ func (f Facts) agreement() (all []wire.Problem) {
 	return all
 }
 
-// nodes returns the health problems of nodes that are down, evicted, unresponsive or not ready. Only down and evicted nodes have a start
-// time for their problem.
+// nodes returns the health problems of nodes that are down, evicted, unresponsive or not ready. Only down and evicted
+// nodes have a start time for their problem.
 func (f Facts) nodes() (all []wire.Problem) {
 	for _, n := range f.Nodes {
 		p := wire.Problem{Level: wire.LevelWarning, Node: n.Name}
@@ -224,12 +241,15 @@ func (f Facts) nodes() (all []wire.Problem) {
 		case n.State == catalog.NodeDown && n.InMaintenance(f.Now):
 			p.Code = NodeDown
 			p.Since = n.Since
-			p.Text = fmt.Sprintf("node %s is down for maintenance: its rows are read and written elsewhere, and are not rebuilt", n.Name)
+			p.Text = fmt.Sprintf(
+				"node %s is down for maintenance: its rows are read and written elsewhere, and are not rebuilt", n.Name,
+			)
 			p.Next = f.restart(n) + "; then: tarn node maintenance " + n.Name + " --end"
 		case n.State == catalog.NodeDown:
 			p.Code = NodeDown
 			p.Since = n.Since
-			p.Text = fmt.Sprintf("node %s is down%s: its rows are read and written elsewhere", n.Name, because(n.Reason))
+			p.Text = fmt.Sprintf("node %s is down%s: its rows are read and written elsewhere",
+				n.Name, because(n.Reason))
 			p.Next = f.restart(n)
 			if !f.losesRows() { // otherwise its disks may be needed
 				p.Next += "; if it will not come back: tarn node evict " + n.Name
@@ -237,7 +257,8 @@ func (f Facts) nodes() (all []wire.Problem) {
 		case n.State == catalog.NodeLost:
 			p.Code = NodeLost
 			p.Since = n.Since
-			p.Text = fmt.Sprintf("node %s was evicted%s: its shards are rebuilt on other nodes", n.Name, because(n.Reason))
+			p.Text = fmt.Sprintf("node %s was evicted%s: its shards are rebuilt on other nodes",
+				n.Name, because(n.Reason))
 			p.Next = f.restart(n) + "; if it is gone for good: tarn node evict " + n.ID
 			if n.LockedOut() {
 				f.lockedOut(n, &p)
@@ -263,8 +284,8 @@ func (f Facts) nodes() (all []wire.Problem) {
 	return all
 }
 
-// lockedOut fills in the problem text for a node that an operator has evicted. The node can be removed only after its shards
-// have moved, and a cluster of three may have no other node for them.
+// lockedOut fills in the problem text for a node that an operator has evicted. The node can be removed only after its
+// shards have moved, and a cluster of three may have no other node for them.
 func (f Facts) lockedOut(n *catalog.Node, p *wire.Problem) {
 	held := 0
 	unplaceable := 0
@@ -278,7 +299,9 @@ func (f Facts) lockedOut(n *catalog.Node, p *wire.Problem) {
 	remove := "tarn node remove " + n.ID
 	switch {
 	case unplaceable > 0:
-		p.Text = fmt.Sprintf("node %s was evicted%s: its shards wait for a new node, because the others cannot take them", n.Name, because(n.Reason))
+		p.Text = fmt.Sprintf(
+			"node %s was evicted%s: its shards wait for a new node, because the others cannot take them",
+			n.Name, because(n.Reason))
 		p.Next = "let a new node join: tarn cluster token; then: tarn node replace " + n.ID + " NEW"
 	case held > 0:
 		p.Next = "wait until its shards are rebuilt; then: " + remove
@@ -288,8 +311,8 @@ func (f Facts) lockedOut(n *catalog.Node, p *wire.Problem) {
 	}
 }
 
-// copied returns a health problem for each node whose identity a second process uses, as after copying its directory. That process takes
-// over when the original stops.
+// copied returns a health problem for each node whose identity a second process uses, as after copying its directory.
+// That process takes over when the original stops.
 func (f Facts) copied() (all []wire.Problem) {
 	for _, n := range f.Nodes {
 		at := ""
@@ -298,14 +321,18 @@ func (f Facts) copied() (all []wire.Problem) {
 		}
 		if at != "" {
 			all = append(all, wire.Problem{Code: NodeCopied, Level: wire.LevelDanger, Node: n.Name,
-				Text: fmt.Sprintf("a copy of node %s runs at %s, with the same identity: it takes the place of the node when that stops, and rows may be missing then", n.Name, at),
-				Next: fmt.Sprintf("stop the node at %s and delete its directory; a new node needs an empty one: tarn cluster token", at)})
+				Text: fmt.Sprintf("a copy of node %s runs at %s, with the same identity: "+
+					"it takes the place of the node when that stops, and rows may be missing then", n.Name, at),
+				Next: fmt.Sprintf(
+					"stop the node at %s and delete its directory; a new node needs an empty one: tarn cluster token",
+					at)})
 		}
 	}
 	return all
 }
 
-// restart returns the advice for bringing a node back. A node that missed a catalog recovery has an outdated catalog, and must rejoin.
+// restart returns the advice for bringing a node back. A node that missed a catalog recovery has an outdated catalog,
+// and must rejoin.
 func (f Facts) restart(n *catalog.Node) string {
 	again := fmt.Sprintf("start node %s again", n.Name)
 	if !f.Recovered.IsZero() && !n.Since.After(f.Recovered) {
@@ -317,7 +344,9 @@ func (f Facts) restart(n *catalog.Node) string {
 func (f Facts) disks() (all []wire.Problem) {
 	for _, d := range f.Disks {
 		report, reported := f.report(d)
-		for _, p := range []wire.Problem{f.stateOf(d, report), badOf(d, report), f.fillOf(d, report, reported), tierOf(d, report)} {
+		for _, p := range []wire.Problem{
+			f.stateOf(d, report), badOf(d, report), f.fillOf(d, report, reported), tierOf(d, report),
+		} {
 			if p.Code == "" {
 				continue
 			}
@@ -356,8 +385,12 @@ func (f Facts) stateOf(d *catalog.Disk, report DiskReport) wire.Problem {
 		return wire.Problem{Code: DiskSuspect, Text: "is slower than other disks" + why + ": it is used last",
 			Next: "check dmesg and other users of the disk; to remove it: tarn disk drain " + d.ID}
 	case d.State == catalog.DiskSuspect, d.State == catalog.DiskUp && report.Reason != "":
-		return wire.Problem{Code: DiskSuspect, Since: sinceFailure(d), Text: "failed or stalled" + why + ": it is read, but accepts no new data",
-			Next: "check dmesg; if the disk is fine, restart its node; otherwise: tarn disk replace " + d.ID + " PATH"}
+		return wire.Problem{
+			Code:  DiskSuspect,
+			Since: sinceFailure(d),
+			Text:  "failed or stalled" + why + ": it is read, but accepts no new data",
+			Next:  "check dmesg; if the disk is fine, restart its node; otherwise: tarn disk replace " + d.ID + " PATH",
+		}
 	case d.State == catalog.DiskDown:
 		return wire.Problem{Code: DiskDown, Since: d.Since, Text: "is down" + because(d.Reason) + f.evictionOf(d.ID),
 			Next: "mount it and restart its node; if it will not come back: tarn disk replace " + d.ID + " PATH"}
@@ -366,7 +399,8 @@ func (f Facts) stateOf(d *catalog.Disk, report DiskReport) wire.Problem {
 	return wire.Problem{}
 }
 
-// noPlace returns the health problem for a disk that cannot be emptied, because its placement groups have no other disk to use.
+// noPlace returns the health problem for a disk that cannot be emptied, because its placement groups have no other disk
+// to use.
 func (f Facts) noPlace(d *catalog.Disk) wire.Problem {
 	ofTier := ""
 	withTier := ""
@@ -378,8 +412,12 @@ func (f Facts) noPlace(d *catalog.Disk) wire.Problem {
 	if d.State == catalog.DiskLost {
 		state = "was evicted"
 	}
-	return wire.Problem{Code: DiskNoPlace, Since: d.Since, Text: state + ": its shards wait for a new disk" + ofTier + ", because the other disks cannot take them",
-		Next: "add a disk or a node: tarn disk add PATH" + withTier + f.takeBack(d)}
+	return wire.Problem{
+		Code:  DiskNoPlace,
+		Since: d.Since,
+		Text:  state + ": its shards wait for a new disk" + ofTier + ", because the other disks cannot take them",
+		Next:  "add a disk or a node: tarn disk add PATH" + withTier + f.takeBack(d),
+	}
 }
 
 // sinceFailure returns when a disk failed, or zero if the catalog has not recorded the failure yet.
@@ -391,8 +429,12 @@ func sinceFailure(d *catalog.Disk) time.Time {
 }
 
 func (f Facts) evicted(d *catalog.Disk) wire.Problem {
-	p := wire.Problem{Code: DiskLost, Since: d.Since, Text: "was evicted" + because(d.Reason) + ": its shards are rebuilt on " + destination(d),
-		Next: "when it is empty: tarn disk remove " + d.ID}
+	p := wire.Problem{
+		Code:  DiskLost,
+		Since: d.Since,
+		Text:  "was evicted" + because(d.Reason) + ": its shards are rebuilt on " + destination(d),
+		Next:  "when it is empty: tarn disk remove " + d.ID,
+	}
 	if f.Shards.Held[d.ID].Slots == 0 {
 		p.Text = "was evicted" + because(d.Reason) + ", and its shards are on other disks now"
 		p.Next = "tarn disk remove " + d.ID
@@ -403,7 +445,8 @@ func (f Facts) evicted(d *catalog.Disk) wire.Problem {
 	return p
 }
 
-// leaving returns the health problem for a disk that fails while it is drained or replaced. The operator only needs to wait.
+// leaving returns the health problem for a disk that fails while it is drained or replaced. The operator only needs to
+// wait.
 func leaving(d *catalog.Disk, why string) wire.Problem {
 	p := wire.Problem{Since: d.Since, Text: "is down" + why + ": its shards are rebuilt on " + destination(d),
 		Next: "wait until it is empty; then: tarn disk remove " + d.ID}
@@ -436,7 +479,8 @@ func (f Facts) evictionOf(disk string) string {
 			case eviction.Held != "":
 				return ", and is not evicted automatically: " + eviction.Held
 			default:
-				return fmt.Sprintf(": it is evicted in %v unless it comes back", time.Duration(eviction.Seconds)*time.Second)
+				return fmt.Sprintf(": it is evicted in %v unless it comes back",
+					time.Duration(eviction.Seconds)*time.Second)
 			}
 		}
 	}
@@ -460,7 +504,8 @@ func badOf(d *catalog.Disk, r DiskReport) wire.Problem {
 	switch {
 	case r.Scrub.Unrecoverable > 0:
 		return wire.Problem{Code: DiskBad, Level: wire.LevelDanger,
-			Text: fmt.Sprintf("has %s damaged or missing, and %d of them cannot be rebuilt now", damaged, r.Scrub.Unrecoverable),
+			Text: fmt.Sprintf("has %s damaged or missing, and %d of them cannot be rebuilt now",
+				damaged, r.Scrub.Unrecoverable),
 			Next: "bring back disks and nodes that are down: tarn disk list"}
 	case r.Scrub.Damaged > 0 && d.Leaves():
 		return wire.Problem{}
@@ -473,16 +518,20 @@ func badOf(d *catalog.Disk, r DiskReport) wire.Problem {
 
 func (f Facts) fillOf(d *catalog.Disk, r DiskReport, reported bool) wire.Problem {
 	used := r.Total - r.Free
-	if !reported || r.Total <= 0 || (float64(used) < float64(r.Total)/100*fillingPercent && r.Fill == tiering.FillOpen) {
+	if !reported || r.Total <= 0 ||
+		(float64(used) < float64(r.Total)/100*fillingPercent && r.Fill == tiering.FillOpen) {
 		return wire.Problem{}
 	}
 
 	p := wire.Problem{Code: DiskFilling,
-		Text: fmt.Sprintf("is %d%% full: %s of %s are free", int(float64(used)/float64(r.Total)*100), Bytes(r.Free), Bytes(r.Total)),
+		Text: fmt.Sprintf("is %d%% full: %s of %s are free",
+			int(float64(used)/float64(r.Total)*100), Bytes(r.Free), Bytes(r.Total)),
 		Next: "add a disk or a node: tarn disk add PATH; or drop tables"}
 	if own := f.Shards.Held[d.ID].Bytes; own < used/2 {
 		p.Text += fmt.Sprintf("; tables use only %s", Bytes(own))
-		p.Next = fmt.Sprintf("look for other large files on the file system of %s, on the machine of node %s; deleted tables are in %s", r.Path, f.nodeOf(d.ID), path.Join(r.Path, "trash"))
+		p.Next = fmt.Sprintf(
+			"look for other large files on the file system of %s, on the machine of node %s; deleted tables are in %s",
+			r.Path, f.nodeOf(d.ID), path.Join(r.Path, "trash"))
 	}
 	p.Next += "; " + wire.ExpireHint
 	return p
@@ -493,8 +542,13 @@ func tierOf(d *catalog.Disk, r DiskReport) wire.Problem {
 	if r.Tier == "" || r.Tier == d.Tier || d.Leaves() {
 		return wire.Problem{}
 	}
-	return wire.Problem{Code: DiskTier, Text: fmt.Sprintf("is of tier %s, although its node was started with --disk %s,tier=%s", d.Tier, r.Path, r.Tier),
-		Next: fmt.Sprintf("start the node without that tier; or change the disk's tier: tarn disk set %s tier=%s", d.ID, r.Tier)}
+	return wire.Problem{
+		Code: DiskTier,
+		Text: fmt.Sprintf("is of tier %s, although its node was started with --disk %s,tier=%s",
+			d.Tier, r.Path, r.Tier),
+		Next: fmt.Sprintf("start the node without that tier; or change the disk's tier: tarn disk set %s tier=%s",
+			d.ID, r.Tier),
+	}
 }
 
 func (f Facts) quarantined() []wire.Problem {
@@ -502,7 +556,8 @@ func (f Facts) quarantined() []wire.Problem {
 		return nil
 	}
 	p := wire.Problem{Code: ShardsQuarantined, Level: wire.LevelWarning,
-		Text: count(int64(f.Shards.Quarantined), "shard was", "shards were") + " quarantined, because rebuilding failed, and would fail again",
+		Text: count(int64(f.Shards.Quarantined), "shard was", "shards were") +
+			" quarantined, because rebuilding failed, and would fail again",
 		Next: "fix the reason; then: tarn stripe retry"}
 	if len(f.Shards.QuarantinedShards) > 0 {
 		first := f.Shards.QuarantinedShards[0]
@@ -532,10 +587,12 @@ func (f Facts) merges() []wire.Problem {
 		return nil
 	}
 	p := wire.Problem{Code: MergeBacklog, Level: wire.LevelWarning,
-		Text: fmt.Sprintf("%d fresh segments wait to be merged: writers are slowed down, and rejected at %d", waiting, 2*manyFreshSegments),
+		Text: fmt.Sprintf("%d fresh segments wait to be merged: writers are slowed down, and rejected at %d",
+			waiting, 2*manyFreshSegments),
 		Next: "append larger batches, or raise the flush interval: tarn table alter TABLE set flush-interval=200ms"}
 	if f.tooFullToMerge() {
-		p.Next = "free disk space first, because some disks are too full for merges: add a disk or a node; " + wire.ExpireHint
+		p.Next = "free disk space first, because some disks are too full for merges: add a disk or a node; " +
+			wire.ExpireHint
 	}
 	return []wire.Problem{p}
 }
@@ -546,7 +603,8 @@ func (f Facts) clock() []wire.Problem {
 		return nil
 	}
 	return []wire.Problem{{Code: CatalogClock, Level: wire.LevelWarning,
-		Text: fmt.Sprintf("the time of the catalog is %v ahead of the clocks: until then new versions get the wrong time, and old ones do not expire", f.Ahead.Round(time.Second)),
+		Text: fmt.Sprintf("the time of the catalog is %v ahead of the clocks: "+
+			"until then new versions get the wrong time, and old ones do not expire", f.Ahead.Round(time.Second)),
 		Next: "check the clocks (date, on each machine); then: tarn cluster clock --set"}}
 }
 

@@ -26,7 +26,12 @@ func (f Facts) replications() (all []wire.Problem) {
 func replicationProblems(r *syncstate.Replication) (all []wire.Problem) {
 	status := "tarn sync status " + r.Schema
 	warn := func(code, next, format string, args ...any) {
-		all = append(all, wire.Problem{Code: code, Level: wire.LevelWarning, Text: fmt.Sprintf(format, args...), Next: next})
+		all = append(all, wire.Problem{
+			Code:  code,
+			Level: wire.LevelWarning,
+			Text:  fmt.Sprintf(format, args...),
+			Next:  next,
+		})
 	}
 	isBehind := r.HasLag() && r.Lag > maxSyncLag
 	lag := r.Lag.Round(time.Second)
@@ -34,7 +39,8 @@ func replicationProblems(r *syncstate.Replication) (all []wire.Problem) {
 	case r.Error != "":
 		warn(SyncFailed, status, "the replication into schema %s has failed", r.Schema)
 	case isBehind && r.IsDown:
-		warn(SyncDown, "start tarn sync again; to end the replication: tarn sync drop", "tarn sync is not running for schema %s, which is %v behind its source", r.Schema, lag)
+		warn(SyncDown, "start tarn sync again; to end the replication: tarn sync drop",
+			"tarn sync is not running for schema %s, which is %v behind its source", r.Schema, lag)
 	case isBehind:
 		warn(SyncBehind, status, "schema %s is %v behind its source", r.Schema, lag)
 	}
@@ -46,7 +52,13 @@ func replicationProblems(r *syncstate.Replication) (all []wire.Problem) {
 		if r.HasOldHeldBytes() {
 			format = "the source of schema %s retained %s of log when tarn sync stopped, and may retain more now"
 		}
-		warn(SyncHeldLog, status+"; to release the log and end the replication: tarn sync drop", format, r.Schema, Bytes(r.HeldBytes))
+		warn(
+			SyncHeldLog,
+			status+"; to release the log and end the replication: tarn sync drop",
+			format,
+			r.Schema,
+			Bytes(r.HeldBytes),
+		)
 	}
 	return all
 }

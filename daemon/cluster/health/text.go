@@ -25,8 +25,8 @@ func nextLoss(h repair.Health) string {
 	return "if one more disk fails, more rows may be lost"
 }
 
-// writing describes how many nodes may fail before writes stop. This differs from the number of failures that the stored rows
-// survive.
+// writing describes how many nodes may fail before writes stop. This differs from the number of failures that the
+// stored rows survive.
 func (f Facts) writing() string {
 	v := f.votes()
 	spare := v.Up - (v.Voters/2 + 1)
@@ -61,7 +61,8 @@ func (f Facts) isFull() bool {
 	return full > 0
 }
 
-// ownLog returns a warning for a single-node cluster: its rows survive a disk failure, but the catalog's Raft log is on one disk only.
+// ownLog returns a warning for a single-node cluster: its rows survive a disk failure, but the catalog's Raft log is on
+// one disk only.
 func (f Facts) ownLog() string {
 	if f.Shards.Stripes == 0 || f.Shards.Spare.Disks == 0 {
 		return ""
@@ -69,10 +70,11 @@ func (f Facts) ownLog() string {
 	return "stops if the disk of --dir fails; then rebuild the catalog from the others: tarn recover --from-disks"
 }
 
-// RemainingText describes the shards that must leave a disk or node before it can be removed. leaves means that they are
-// moving, at rate bytes per second.
+// RemainingText describes the shards that must leave a disk or node before it can be removed. leaves means that they
+// are moving, at rate bytes per second.
 func RemainingText(what string, held repair.Held, leaves bool, rate int64) string {
-	text := fmt.Sprintf("%s still has slots in %s, with %s", what, count(int64(held.Slots), "placement group", "placement groups"), Bytes(held.Bytes))
+	text := fmt.Sprintf("%s still has slots in %s, with %s",
+		what, count(int64(held.Slots), "placement group", "placement groups"), Bytes(held.Bytes))
 	switch {
 	case !leaves:
 		return text + " that are not being moved"
@@ -81,7 +83,8 @@ func RemainingText(what string, held repair.Held, leaves bool, rate int64) strin
 	case rate <= 0:
 		return text + " left to move: nothing has moved for a minute"
 	}
-	return fmt.Sprintf("%s left to move: about %v at %s/s", text, time.Duration(seconds(held.Bytes, rate))*time.Second, Bytes(rate))
+	return fmt.Sprintf("%s left to move: about %v at %s/s",
+		text, time.Duration(seconds(held.Bytes, rate))*time.Second, Bytes(rate))
 }
 
 func count(n int64, one, many string) string {

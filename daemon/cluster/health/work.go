@@ -24,8 +24,8 @@ func (f Facts) work() (all []wire.Work) {
 	return all
 }
 
-// pendingWork sums up the shards waiting for one kind of repair: rebuild, replace, drain or rebalance. Each node writes the shards for
-// its own disks, all kinds in one queue, so the slowest node determines the remaining time.
+// pendingWork sums up the shards waiting for one kind of repair: rebuild, replace, drain or rebalance. Each node writes
+// the shards for its own disks, all kinds in one queue, so the slowest node determines the remaining time.
 func (f Facts) pendingWork(kind repair.Kind) wire.Work {
 	w := wire.Work{Kind: string(kind)}
 	nodes := map[string]bool{}
@@ -72,7 +72,8 @@ func (f Facts) repairProgress() *wire.RepairProgress {
 	return p
 }
 
-// accepts reports whether rebuilt or moved shards can be written to a disk now: it is up or draining, and its node is up.
+// accepts reports whether rebuilt or moved shards can be written to a disk now: it is up or draining, and its node is
+// up.
 func (f Facts) accepts(disk string) bool {
 	d := f.disk(disk)
 	if d == nil || (d.State != catalog.DiskUp && d.State != catalog.DiskDraining) {
@@ -119,7 +120,8 @@ func (f Facts) scrub() wire.Work {
 	return w
 }
 
-// backlog returns how many level 0 segments wait for a merge. Every node reports the total, so the largest number counts.
+// backlog returns how many level 0 segments wait for a merge. Every node reports the total, so the largest number
+// counts.
 func (f Facts) backlog() (most int) {
 	for _, r := range f.Reports {
 		most = max(most, r.Backlog)

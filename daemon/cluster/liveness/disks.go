@@ -27,8 +27,8 @@ func (c DiskConfig) withDefaults() DiskConfig {
 	return c
 }
 
-// After a pause of maxPause the disk failure detector restarts its timeouts, because its node may have been suspended. An eviction that
-// was postponed or had no effect is tried again after retryAfter.
+// After a pause of maxPause the disk failure detector restarts its timeouts, because its node may have been suspended.
+// An eviction that was postponed or had no effect is tried again after retryAfter.
 const (
 	maxPause   = time.Minute
 	retryAfter = time.Minute
@@ -48,8 +48,8 @@ type PendingLoss struct {
 	Held string        // why the loss is postponed after the timeout; for display
 }
 
-// DiskDetector declares a disk lost if it stays down while its node is up. It has no clock or I/O, and runs on the Raft leader. It is not
-// safe for concurrent use.
+// DiskDetector declares a disk lost if it stays down while its node is up. It has no clock or I/O, and runs on the Raft
+// leader. It is not safe for concurrent use.
 type DiskDetector struct {
 	cfg   DiskConfig
 	last  time.Duration // time of the last round; -1 before the first
@@ -71,10 +71,13 @@ func NewDiskDetector(cfg DiskConfig) *DiskDetector {
 	return &DiskDetector{cfg: cfg.withDefaults(), last: -1}
 }
 
-// Round runs the disk failure detector on the observed states of all disks, including lost disks, at a monotonic time. It returns the
-// disk to declare lost now, or "", and the pending evictions of all down disks. keep returns why a disk must not become lost, or "".
-// Because keep uses the catalog, only one disk becomes lost at a time; the next disk waits until the catalog shows the change.
-func (j *DiskDetector) Round(now time.Duration, disks []DiskSign, keep func(disk string) string) (lost string, pending []PendingLoss) {
+// Round runs the disk failure detector on the observed states of all disks, including lost disks, at a monotonic time.
+// It returns the disk to declare lost now, or "", and the pending evictions of all down disks. keep returns why a disk
+// must not become lost, or "". Because keep uses the catalog, only one disk becomes lost at a time; the next disk waits
+// until the catalog shows the change.
+func (j *DiskDetector) Round(
+	now time.Duration, disks []DiskSign, keep func(disk string) string,
+) (lost string, pending []PendingLoss) {
 	if j.last < 0 || now-j.last > maxPause {
 		j.disks = nil
 	}
@@ -129,7 +132,9 @@ func (j *DiskDetector) down(disks []DiskSign) (all []string) {
 // held returns why a disk that is down may not be declared lost yet, or "".
 func (j *DiskDetector) held(disk string, limit int, keep func(disk string) string) string {
 	if j.lost.spent(j.last-j.cfg.Window) >= limit {
-		return fmt.Sprintf("already %d of the disks were lost within %v: simultaneous failures usually have a common cause", limit, j.cfg.Window)
+		return fmt.Sprintf(
+			"already %d of the disks were lost within %v: simultaneous failures usually have a common cause",
+			limit, j.cfg.Window)
 	}
 	return keep(disk)
 }

@@ -47,8 +47,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Round has the leader's observations of all nodes at one moment. Rounds should be about a second apart. After a pause of more
-// than half of Config.Silence the detector starts again, because the leader itself may have been suspended.
+// Round has the leader's observations of all nodes at one moment. Rounds should be about a second apart. After a pause
+// of more than half of Config.Silence the detector starts again, because the leader itself may have been suspended.
 type Round struct {
 	Now   time.Duration // monotonic time; a smaller value than before counts as no progress
 	Self  string        // the leading node, which always counts as up
@@ -79,8 +79,8 @@ type Held struct {
 	Reason string            // for display
 }
 
-// Detector is the failure detector for nodes. A new Raft leader creates a new Detector, and so waits for the full timeouts. It is not
-// safe for concurrent use.
+// Detector is the failure detector for nodes. A new Raft leader creates a new Detector, and so waits for the full
+// timeouts. It is not safe for concurrent use.
 type Detector struct {
 	cfg   Config
 	last  time.Duration // time of the last round; -1 before the first
@@ -92,7 +92,8 @@ type Detector struct {
 // New returns a node failure detector without any observations.
 func New(cfg Config) *Detector { return &Detector{cfg: cfg.withDefaults(), last: -1} }
 
-// record tracks how long a node has been silent or responsive since it last started, and any state change proposed for it.
+// record tracks how long a node has been silent or responsive since it last started, and any state change proposed for
+// it.
 type record struct {
 	epoch  catalog.Epoch
 	silent span // no sign of either kind
@@ -130,8 +131,8 @@ func (j *Detector) Round(r Round) Verdict {
 	return v
 }
 
-// withSelf returns all nodes' gossip and ping results, with the Raft leader itself marked as alive. The previous leader may have marked
-// it as down, and no other node corrects that.
+// withSelf returns all nodes' gossip and ping results, with the Raft leader itself marked as alive. The previous leader
+// may have marked it as down, and no other node corrects that.
 func withSelf(r Round) []Sign {
 	nodes := slices.Clone(r.Nodes)
 	for i := range nodes {
@@ -198,8 +199,8 @@ func (j *Detector) newEvaluation(now time.Duration, nodes []Sign) *evaluation {
 	return h
 }
 
-// effective returns the state proposed for a node if the catalog does not show it yet, or else its catalog state. A proposal that has no
-// effect within Config.Silence counts as failed.
+// effective returns the state proposed for a node if the catalog does not show it yet, or else its catalog state. A
+// proposal that has no effect within Config.Silence counts as failed.
 func (j *Detector) effective(now time.Duration, state catalog.NodeState, rec *record) catalog.NodeState {
 	if state == rec.proposed || state == catalog.NodeLost || now-rec.proposedAt >= j.cfg.Silence {
 		rec.proposed = ""
@@ -212,7 +213,12 @@ func (h *evaluation) evaluate(s suspect, v *Verdict) {
 	case s.State == catalog.NodeUp && s.silent.lasts(h.now, h.cfg.Silence):
 		if h.allow(s, catalog.NodeDown, h.up-1, &h.downs, v) {
 			h.up--
-			h.command(s, catalog.NodeDown, fmt.Sprintf("no sign in gossip and no answer to the leader for %v", h.silence(s)), v)
+			h.command(
+				s,
+				catalog.NodeDown,
+				fmt.Sprintf("no sign in gossip and no answer to the leader for %v", h.silence(s)),
+				v,
+			)
 		}
 	case s.State == catalog.NodeDown && s.steady.lasts(h.now, h.cfg.Steady):
 		h.command(s, catalog.NodeUp, "", v)
@@ -227,8 +233,8 @@ func (h *evaluation) silence(s suspect) time.Duration {
 	return (h.now - s.silent.from).Truncate(time.Second)
 }
 
-// allow reports whether the safety limits permit marking one more node as down or lost; left is how many would stay up. If not,
-// it records the reason.
+// allow reports whether the safety limits permit marking one more node as down or lost; left is how many would stay up.
+// If not, it records the reason.
 func (h *evaluation) allow(s suspect, state catalog.NodeState, left int, a *allowance, v *Verdict) bool {
 	limit := max(1, h.all*h.cfg.Share/100)
 	reason := ""
@@ -236,9 +242,13 @@ func (h *evaluation) allow(s suspect, state catalog.NodeState, left int, a *allo
 	case state == catalog.NodeLost && left < 2:
 		reason = "only one node would be left, and rows would have a single copy: an operator must evict this node"
 	case left < minUp(h.all):
-		reason = fmt.Sprintf("only %d of %d nodes would be up, less than a majority: the leader or its network may be the cause", left, h.all)
+		reason = fmt.Sprintf(
+			"only %d of %d nodes would be up, less than a majority: the leader or its network may be the cause",
+			left, h.all)
 	case a.spent(h.now-h.cfg.Window) >= limit:
-		reason = fmt.Sprintf("%d of %d nodes already became %s within %v: simultaneous failures usually have a common cause", limit, h.all, state, h.cfg.Window)
+		reason = fmt.Sprintf(
+			"%d of %d nodes already became %s within %v: simultaneous failures usually have a common cause",
+			limit, h.all, state, h.cfg.Window)
 	default:
 		a.spend(h.now)
 		return true

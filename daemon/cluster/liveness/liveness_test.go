@@ -23,7 +23,13 @@ type testCluster struct {
 func newTestCluster(n int) *testCluster {
 	c := &testCluster{Detector: New(Config{}), now: time.Hour}
 	for i := range n {
-		c.nodes = append(c.nodes, Sign{Node: fmt.Sprintf("n%d", i), State: catalog.NodeUp, Epoch: catalog.Epoch(i + 1), Gossip: true, Ping: true})
+		c.nodes = append(c.nodes, Sign{
+			Node:   fmt.Sprintf("n%d", i),
+			State:  catalog.NodeUp,
+			Epoch:  catalog.Epoch(i + 1),
+			Gossip: true,
+			Ping:   true,
+		})
 	}
 	return c
 }

@@ -109,7 +109,9 @@ func step(t *rapid.T, c *testCluster, cfg Config, p *past) {
 			up++
 		}
 	}
-	downs := slices.ContainsFunc(v.Commands, func(cmd catalog.SetNodeState) bool { return cmd.State == catalog.NodeDown })
+	downs := slices.ContainsFunc(v.Commands, func(cmd catalog.SetNodeState) bool {
+		return cmd.State == catalog.NodeDown
+	})
 	if downs && up < minUp(len(c.nodes)) {
 		t.Fatalf("%d of %d nodes are left after %+v", up, len(c.nodes), v.Commands)
 	}

@@ -32,10 +32,11 @@ type ClientConfig struct {
 
 	// Locate returns a node's address. If nil, the address comes from View.
 	Locate func(node string) (address string, err error)
-	// IsDown reports whether a node is known to be down, so that calls to its disks fail at once instead of timing out. It may be nil.
+	// IsDown reports whether a node is known to be down, so that calls to its disks fail at once instead of timing out.
+	// It may be nil.
 	IsDown func(node string) bool
-	// TLS returns the configuration for a connection to a node, which verifies its identity (auth.Side.Client). Nil means no
-	// TLS, for tests.
+	// TLS returns the configuration for a connection to a node, which verifies its identity (auth.Side.Client). Nil
+	// means no TLS, for tests.
 	TLS func(node string) *tls.Config
 	// Dial opens a connection; default net.Dialer.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -49,8 +50,8 @@ type ClientConfig struct {
 	RetryDelay time.Duration
 }
 
-// Client calls other nodes over gRPC, with one connection to each. It is safe for concurrent use. Errors have a fault code; disk errors
-// also wrap the errors that shards.Disk describes.
+// Client calls other nodes over gRPC, with one connection to each. It is safe for concurrent use. Errors have a fault
+// code; disk errors also wrap the errors that shards.Disk describes.
 type Client struct {
 	cfg ClientConfig
 
@@ -108,8 +109,8 @@ func (c *Client) Close() error {
 	return errors.Join(errs...)
 }
 
-// Redial makes new calls use new connections, because this node has a new certificate. Running calls continue; the connections
-// that the previous Redial replaced are closed.
+// Redial makes new calls use new connections, because this node has a new certificate. Running calls continue; the
+// connections that the previous Redial replaced are closed.
 func (c *Client) Redial() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -120,19 +121,21 @@ func (c *Client) Redial() {
 	clear(c.conns)
 }
 
-// Ping returns another node's build, clock and catalog progress. If known is set, it also tells that node how far its clock is ahead.
+// Ping returns another node's build, clock and catalog progress. If known is set, it also tells that node how far its
+// clock is ahead.
 func (c *Client) Ping(ctx context.Context, node string, ahead time.Duration, known bool) (Pong, error) {
 	return call[Pong](ctx, c, node, ping, pingHeader{known, int64(ahead)}, nil)
 }
 
-// Propose makes the Raft leader append an encoded catalog command to its log, and returns the index at which it was applied there. After
-// the end of ctx the outcome is unknown.
+// Propose makes the Raft leader append an encoded catalog command to its log, and returns the index at which it was
+// applied there. After the end of ctx the outcome is unknown.
 func (c *Client) Propose(ctx context.Context, node string, entry []byte) (index uint64, err error) {
 	a, err := call[indexHeader](ctx, c, node, propose, empty{}, entry)
 	return a.Index, err
 }
 
-// ReadIndex asks the Raft leader, node, for a log index that covers all commands acknowledged before the call, for a linearizable read.
+// ReadIndex asks the Raft leader, node, for a log index that covers all commands acknowledged before the call, for a
+// linearizable read.
 func (c *Client) ReadIndex(ctx context.Context, node string) (uint64, error) {
 	a, err := call[indexHeader](ctx, c, node, readIndex, empty{}, nil)
 	return a.Index, err
@@ -145,7 +148,9 @@ func call[A any](ctx context.Context, c *Client, node, name string, header any, 
 }
 
 // callWithBody makes a unary RPC whose response has a body of up to most bytes.
-func callWithBody[A any](ctx context.Context, c *Client, node, name string, header any, body []byte, most int) (a A, answer []byte, err error) {
+func callWithBody[A any](
+	ctx context.Context, c *Client, node, name string, header any, body []byte, most int,
+) (a A, answer []byte, err error) {
 	limit := maxCall / 2
 	if _, has := ctx.Deadline(); !has {
 		limit = c.cfg.Stall
@@ -161,7 +166,9 @@ func callWithBody[A any](ctx context.Context, c *Client, node, name string, head
 		return a, nil, err
 	}
 	out := new(frame)
-	if err := conn.Invoke(c.withCaller(ctx, node), method(name), in, out, grpc.MaxCallRecvMsgSize(max(most, maxChunk)+maxHeader)); err != nil {
+	if err := conn.Invoke(
+		c.withCaller(ctx, node), method(name), in, out, grpc.MaxCallRecvMsgSize(max(most, maxChunk)+maxHeader),
+	); err != nil {
 		return a, nil, fault.FromError(err)
 	}
 	a, err = decode[A](out, most)
@@ -230,7 +237,8 @@ func (c *Client) dial(node, address string) (*grpc.ClientConn, error) {
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: c.cfg.Stall}),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(wire.Codec()), grpc.MaxCallRecvMsgSize(maxChunk+maxHeader)),
 		grpc.WithInitialWindowSize(wire.ReadAhead), grpc.WithInitialConnWindowSize(wire.ReadAhead),
-		grpc.WithReadBufferSize(wire.SocketBytes), grpc.WithWriteBufferSize(wire.SocketBytes), experimental.WithBufferPool(wire.Buffers()),
+		grpc.WithReadBufferSize(wire.SocketBytes), grpc.WithWriteBufferSize(wire.SocketBytes),
+		experimental.WithBufferPool(wire.Buffers()),
 	}
 	if c.cfg.Dial != nil {
 		options = append(options, grpc.WithContextDialer(c.cfg.Dial))
@@ -269,5 +277,9 @@ func (c *Client) readTime(bytes int64) time.Duration {
 
 // timeoutError is the error of a node that did not answer in time.
 func (c *Client) timeoutError(what string) error {
-	return fmt.Errorf("%w: %w", shards.ErrUnreachable, fault.Errorf(fault.DeadlineExceeded, "no answer to %s for %v", what, c.cfg.Stall))
+	return fmt.Errorf(
+		"%w: %w",
+		shards.ErrUnreachable,
+		fault.Errorf(fault.DeadlineExceeded, "no answer to %s for %v", what, c.cfg.Stall),
+	)
 }

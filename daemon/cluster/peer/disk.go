@@ -14,7 +14,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// disk is a handle for a remote disk. If it was unreachable or too slow, further calls except Create fail at once until retryAt.
+// disk is a handle for a remote disk. If it was unreachable or too slow, further calls except Create fail at once until
+// retryAt.
 type disk struct {
 	client  *Client
 	id      string
@@ -30,7 +31,8 @@ func (d *disk) header(file catalog.ShardFile) shardHeader {
 // node returns the disk's node, or an error while calls to the disk are backed off or the node is down.
 func (d *disk) node() (string, error) {
 	if left := time.Duration(d.retryAt.Load() - d.client.cfg.Now().UnixNano()); left > 0 {
-		return "", fault.Errorf(fault.Unavailable, "disk %s did not answer; next attempt in %v", d.id, left.Round(time.Millisecond))
+		return "", fault.Errorf(fault.Unavailable, "disk %s did not answer; next attempt in %v",
+			d.id, left.Round(time.Millisecond))
 	}
 	return d.liveNode()
 }
@@ -44,8 +46,8 @@ func (d *disk) liveNode() (string, error) {
 	return node, err
 }
 
-// checkError converts an RPC error to a shards.Disk error. If the remote disk did not answer, further calls to it fail fast for a while.
-// A canceled ctx does not count against the disk, unless it was canceled because of the disk.
+// checkError converts an RPC error to a shards.Disk error. If the remote disk did not answer, further calls to it fail
+// fast for a while. A canceled ctx does not count against the disk, unless it was canceled because of the disk.
 func (d *disk) checkError(ctx context.Context, err error) error {
 	err = decodeError(err)
 	if !errors.Is(err, shards.ErrUnreachable) {
@@ -154,13 +156,15 @@ func (c *Client) readRange(ctx context.Context, node string, h rangeHeader, p []
 		err = stream.RecvMsg(f)
 		if err == nil {
 			if len(f.DataBody) == 0 || len(f.DataBody) > len(p)-n {
-				return n, fault.Errorf(fault.Internal, "node %s sent %d bytes, but only %d remain of the requested range", node, len(f.DataBody), len(p)-n)
+				return n, fault.Errorf(fault.Internal,
+					"node %s sent %d bytes, but only %d remain of the requested range", node, len(f.DataBody), len(p)-n)
 			}
 			n += copy(p[n:], f.DataBody)
 		}
 	}
 	if errors.Is(err, io.EOF) {
-		return n, fault.Errorf(fault.Corrupt, "shard %s is truncated at byte %d", h.File, h.Offset+int64(n)) // it was longer when it was opened
+		// it was longer when it was opened
+		return n, fault.Errorf(fault.Corrupt, "shard %s is truncated at byte %d", h.File, h.Offset+int64(n))
 	}
 	if err != nil {
 		return n, fault.FromError(err)
@@ -179,7 +183,9 @@ func sent(stream grpc.ClientStream, err error) error {
 	return err
 }
 
-func (c *Client) stream(ctx context.Context, node string, desc *grpc.StreamDesc, name string) (grpc.ClientStream, error) {
+func (c *Client) stream(
+	ctx context.Context, node string, desc *grpc.StreamDesc, name string,
+) (grpc.ClientStream, error) {
 	conn, err := c.connect(node)
 	if err != nil {
 		return nil, err
@@ -191,8 +197,9 @@ func (c *Client) stream(ctx context.Context, node string, desc *grpc.StreamDesc,
 	return stream, nil
 }
 
-// Create starts writing a shard to a remote disk. Each send has the timeout ClientConfig.Stall; Commit, which waits for fsync, has three
-// times as long. Create is never backed off: a commit may need this disk, and writers avoid failed disks where they have a choice.
+// Create starts writing a shard to a remote disk. Each send has the timeout ClientConfig.Stall; Commit, which waits for
+// fsync, has three times as long. Create is never backed off: a commit may need this disk, and writers avoid failed
+// disks where they have a choice.
 func (d *disk) Create(ctx context.Context, file catalog.ShardFile) (shards.NewShard, error) {
 	node, err := d.liveNode()
 	if err != nil {

@@ -173,7 +173,10 @@ func TestOwnShardIsTrashed(t *testing.T) {
 	later.Epoch = func() catalog.Epoch { return 4 }
 	next := NewClient(later)
 	defer next.Close()
-	for who, disk := range map[string]shards.Disk{"another node": c.nodes["n3"].client.Disk("n2d1"), "a later life": next.Disk("n2d1")} {
+	for who, disk := range map[string]shards.Disk{
+		"another node": c.nodes["n3"].client.Disk("n2d1"),
+		"a later life": next.Disk("n2d1"),
+	} {
 		if err := disk.Trash(t.Context(), file, c.State().Index()); !errors.Is(err, shards.ErrUnreachable) {
 			t.Errorf("%s: got %v; want a refusal", who, err)
 		}
@@ -430,11 +433,20 @@ func TestNodeMoves(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.nodes["n2"].restart(ServerConfig{})
-	c.apply(catalog.Command{Change: &catalog.RegisterNode{Node: "n2", Name: "n2", Address: "n2:2", Disks: []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1}}}})
+	c.apply(catalog.Command{Change: &catalog.RegisterNode{
+		Node:    "n2",
+		Name:    "n2",
+		Address: "n2:2",
+		Disks:   []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1}},
+	}})
 	if _, err := c.remote().Open(t.Context(), file); err != nil {
 		t.Errorf("at its new address: %v", err)
 	}
-	c.apply(catalog.Command{Change: &catalog.RegisterNode{Node: "n2", Name: "n2", Disks: []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1}}}})
+	c.apply(catalog.Command{Change: &catalog.RegisterNode{
+		Node:  "n2",
+		Name:  "n2",
+		Disks: []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1}},
+	}})
 	if _, err := c.remote().Open(t.Context(), file); !errors.Is(err, shards.ErrUnreachable) {
 		t.Errorf("without an address: got %v; want %v", err, shards.ErrUnreachable)
 	}
@@ -461,7 +473,9 @@ func TestStoresOverGRPC(t *testing.T) {
 	read(t, c, "n7", st.ID, b)
 
 	contents := [][]byte{content(2, 1<<20), content(3, 2<<20), content(4, 700_000), content(5, 100)}
-	at := c.Stripe(c.Group(tiering.Scheme{Data: 4, Parity: 2}, "n1d1", "n2d1", "n3d1", "n4d1", "n5d1", "n6d1"), contents...)
+	at := c.Stripe(
+		c.Group(tiering.Scheme{Data: 4, Parity: 2}, "n1d1", "n2d1", "n3d1", "n4d1", "n5d1", "n6d1"), contents...,
+	)
 	c.nodes["n2"].server.Stop()
 	c.nodes["n6"].server.Stop()
 	for slot, want := range contents {

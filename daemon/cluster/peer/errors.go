@@ -39,8 +39,8 @@ func encodeError(err error) error {
 	return fault.Errorf(code, "%w", err)
 }
 
-// decodeError converts an RPC error to a shards.Disk error: the file does not exist, the disk is full, or the data is corrupt.
-// All other errors wrap ErrUnreachable.
+// decodeError converts an RPC error to a shards.Disk error: the file does not exist, the disk is full, or the data is
+// corrupt. All other errors wrap ErrUnreachable.
 func decodeError(err error) error {
 	if err == nil {
 		return nil

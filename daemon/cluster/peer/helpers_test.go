@@ -53,7 +53,13 @@ const (
 
 func newCluster(t testing.TB, nodes int) *cluster {
 	t.Helper()
-	c := &cluster{TestCluster: shardstest.New(t, nodes, 1), t: t, nodes: map[string]*testNode{}, changed: make(chan struct{}), clock: time.Unix(1e9, 0)}
+	c := &cluster{
+		TestCluster: shardstest.New(t, nodes, 1),
+		t:           t,
+		nodes:       map[string]*testNode{},
+		changed:     make(chan struct{}),
+		clock:       time.Unix(1e9, 0),
+	}
 	for i := range nodes {
 		n := &testNode{cluster: c, name: fmt.Sprint("n", i+1), asked: make(chan struct{}, 1)}
 		c.nodes[n.name] = n
@@ -86,7 +92,12 @@ func (n *testNode) serve(cfg ServerConfig) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	server := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()), grpc.MaxRecvMsgSize(16<<20), grpc.UnaryInterceptor(n.unary), grpc.StreamInterceptor(n.stream))
+	server := grpc.NewServer(
+		grpc.ForceServerCodecV2(wire.Codec()),
+		grpc.MaxRecvMsgSize(16<<20),
+		grpc.UnaryInterceptor(n.unary),
+		grpc.StreamInterceptor(n.stream),
+	)
 	Register(server, cfg)
 	go server.Serve(at)
 	n.t.Cleanup(server.Stop)
@@ -125,7 +136,9 @@ func (n *testNode) unary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, 
 	return handle(ctx, req)
 }
 
-func (n *testNode) stream(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+func (n *testNode) stream(
+	srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler,
+) error {
 	if err := n.arrive(stream.Context()); err != nil {
 		return err
 	}

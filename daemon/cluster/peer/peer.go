@@ -87,8 +87,9 @@ type (
 		Hash string `json:"hash,omitempty"` // xxh3-128 of the file on the receiver's disk, in hexadecimal
 	}
 	pingHeader struct {
-		Known bool  `json:"known,omitempty"`
-		Ahead int64 `json:"ahead,omitempty"` // nanoseconds by which the receiver's clock is ahead of the others, if Known
+		Known bool `json:"known,omitempty"`
+		// nanoseconds by which the receiver's clock is ahead of the others, if Known
+		Ahead int64 `json:"ahead,omitempty"`
 	}
 	workHeader struct { // of each message from a node that works on a fragment or statement
 		Rows     int64         `json:"rows,omitempty"` // read so far
@@ -110,8 +111,8 @@ type Pong struct {
 	Clock     int64                 `json:"clock"` // its wall clock, in nanoseconds since 1970
 
 	InUse []catalog.TableVersion `json:"in_use,omitempty"` // versions that its queries read
-	// Keys is the catalog index up to which the node has stored the certificate authorities, and has a certificate from the
-	// current signing authority.
+	// Keys is the catalog index up to which the node has stored the certificate authorities, and has a certificate from
+	// the current signing authority.
 	Keys uint64 `json:"keys,omitempty"`
 }
 
@@ -130,9 +131,11 @@ func newFrame(header any, body []byte) (*frame, error) {
 func decode[H any](f *frame, maxBody int) (h H, err error) {
 	switch {
 	case len(f.DataHeader) > maxHeader:
-		return h, fault.Errorf(fault.LimitExceeded, "the message header has %d bytes; the limit is %d", len(f.DataHeader), maxHeader)
+		return h, fault.Errorf(fault.LimitExceeded, "the message header has %d bytes; the limit is %d",
+			len(f.DataHeader), maxHeader)
 	case len(f.DataBody) > maxBody:
-		return h, fault.Errorf(fault.LimitExceeded, "the message has %d bytes; the limit is %d", len(f.DataBody), maxBody)
+		return h, fault.Errorf(fault.LimitExceeded, "the message has %d bytes; the limit is %d",
+			len(f.DataBody), maxBody)
 	}
 	d := json.NewDecoder(bytes.NewReader(f.DataHeader))
 	if err := d.Decode(&h); err != nil {
@@ -179,7 +182,8 @@ type caller struct {
 
 // addTo adds the sender's and receiver's identities to an outgoing call's gRPC metadata.
 func (c caller) addTo(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, keyCluster, c.cluster, keyNode, c.node, keyTo, c.to, keyHello, c.hello.String(),
+	return metadata.AppendToOutgoingContext(ctx, keyCluster, c.cluster, keyNode, c.node, keyTo, c.to, keyHello,
+		c.hello.String(),
 		keyEpoch, strconv.FormatUint(uint64(c.epoch), 10))
 }
 
@@ -187,7 +191,13 @@ func (c caller) addTo(ctx context.Context) context.Context {
 func callerOf(ctx context.Context) (c caller, err error) {
 	md, _ := metadata.FromIncomingContext(ctx)
 	var epoch, hello string
-	for key, to := range map[string]*string{keyCluster: &c.cluster, keyNode: &c.node, keyTo: &c.to, keyHello: &hello, keyEpoch: &epoch} {
+	for key, to := range map[string]*string{
+		keyCluster: &c.cluster,
+		keyNode:    &c.node,
+		keyTo:      &c.to,
+		keyHello:   &hello,
+		keyEpoch:   &epoch,
+	} {
 		values := md.Get(key)
 		if len(values) != 1 {
 			return c, fault.Errorf(fault.InvalidArgument, "the call has %d values of %s; want one", len(values), key)

@@ -26,20 +26,24 @@ const heartbeatInterval = 500 * time.Millisecond
 // ErrLost is wrapped by the error of a call whose node disconnected or stopped responding during the call.
 var ErrLost = errors.New("the connection to the node was lost during the call")
 
-// Scan makes a node execute its share of a distributed scan, and yields the encoded result messages, which the caller may keep. The last
-// element may be an error. A node that sends nothing for ClientConfig.Stall has failed. meter, which may be nil, counts the rows that the
-// node reads.
+// Scan makes a node execute its share of a distributed scan, and yields the encoded result messages, which the caller
+// may keep. The last element may be an error. A node that sends nothing for ClientConfig.Stall has failed. meter, which
+// may be nil, counts the rows that the node reads.
 func (c *Client) Scan(ctx context.Context, node string, share []byte, meter *progress.Meter) iter.Seq2[[]byte, error] {
 	return c.work(ctx, node, scanFragment, share, meter)
 }
 
 // Statement makes a node run an SQL statement in its tarn-sqld, and yields the encoded result messages as Scan does.
-func (c *Client) Statement(ctx context.Context, node string, request []byte, meter *progress.Meter) iter.Seq2[[]byte, error] {
+func (c *Client) Statement(
+	ctx context.Context, node string, request []byte, meter *progress.Meter,
+) iter.Seq2[[]byte, error] {
 	return c.work(ctx, node, runStatement, request, meter)
 }
 
 // work makes a long-running streaming call to a node, such as a scan or a statement.
-func (c *Client) work(ctx context.Context, node, name string, request []byte, meter *progress.Meter) iter.Seq2[[]byte, error] {
+func (c *Client) work(
+	ctx context.Context, node, name string, request []byte, meter *progress.Meter,
+) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		remote := &remoteProgress{meter: meter}
 		asked, cancel := context.WithTimeout(ctx, maxCall/2)
@@ -77,7 +81,8 @@ func (c *Client) work(ctx context.Context, node, name string, request []byte, me
 	}
 }
 
-// remoteProgress adds the row counts and CPU time that another node reports for a scan or statement to the local progress meter.
+// remoteProgress adds the row counts and CPU time that another node reports for a scan or statement to the local
+// progress meter.
 type remoteProgress struct {
 	meter *progress.Meter
 	last  workHeader
@@ -108,7 +113,12 @@ func (c *Client) askWork(ctx context.Context, node, name string, request []byte)
 	if err != nil {
 		return nil, err
 	}
-	stream, err := conn.NewStream(c.withCaller(ctx, node), &grpc.StreamDesc{ServerStreams: true}, method(name), grpc.MaxCallRecvMsgSize(maxFrame+maxHeader))
+	stream, err := conn.NewStream(
+		c.withCaller(ctx, node),
+		&grpc.StreamDesc{ServerStreams: true},
+		method(name),
+		grpc.MaxCallRecvMsgSize(maxFrame+maxHeader),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -138,8 +148,12 @@ func (s *Server) statement(stream grpc.ServerStream) error {
 	return answerWork(stream, s.cfg.Statement)
 }
 
-// answerWork serves a long-running streaming call: it passes the request to serve, and sends heartbeats until serve returns.
-func answerWork(stream grpc.ServerStream, serve func(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error) error {
+// answerWork serves a long-running streaming call: it passes the request to serve, and sends heartbeats until serve
+// returns.
+func answerWork(
+	stream grpc.ServerStream,
+	serve func(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error,
+) error {
 	if err := bounded(stream.Context()); err != nil {
 		return err
 	}

@@ -39,7 +39,9 @@ func newCastle(t *testing.T, nodes ...string) *castle {
 	}
 	c := &castle{t: t, trust: s, node: nodes[0], address: l.Addr().String(), view: catalog.NewState()}
 	for i, n := range nodes {
-		c.view, _ = c.view.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: n, Name: n, Address: c.address}}, uint64(2*i+1))
+		c.view, _ = c.view.Apply(
+			catalog.Command{Change: &catalog.RegisterNode{Node: n, Name: n, Address: c.address}}, uint64(2*i+1),
+		)
 		c.view, _ = c.view.Apply(catalog.Command{Change: &catalog.OpenEpoch{Node: n}}, uint64(2*i+2))
 	}
 	refusals := auth.NewRefusals(slog.New(slog.DiscardHandler), time.Now)
@@ -47,7 +49,13 @@ func newCastle(t *testing.T, nodes ...string) *castle {
 	go split.Serve()
 	guard := &auth.Guard{State: func() auth.State { return c.trust }, Now: time.Now, Refusals: refusals}
 	server := grpc.NewServer(append(guard.ServerOptions(), grpc.ForceServerCodecV2(wire.Codec()))...)
-	Register(server, ServerConfig{Cluster: s.Cluster, Node: c.node, Epoch: func() catalog.Epoch { return 1 }, Shards: shards.NewStore(), Catalog: c})
+	Register(server, ServerConfig{
+		Cluster: s.Cluster,
+		Node:    c.node,
+		Epoch:   func() catalog.Epoch { return 1 },
+		Shards:  shards.NewStore(),
+		Catalog: c,
+	})
 	go server.Serve(split.Listener(auth.ProtocolGRPC))
 	t.Cleanup(func() {
 		server.Stop()
@@ -62,7 +70,11 @@ func (c *castle) side(cert *tls.Certificate) auth.Side {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	return auth.Side{Roots: func() *auth.Roots { return roots }, Certificate: func() *tls.Certificate { return cert }, Now: time.Now}
+	return auth.Side{
+		Roots:       func() *auth.Roots { return roots },
+		Certificate: func() *tls.Certificate { return cert },
+		Now:         time.Now,
+	}
 }
 
 // certificate has a chain signed for a new key.

@@ -45,7 +45,8 @@ func (s *Server) createShard(stream grpc.ServerStream) error {
 	}
 }
 
-// receive writes a shard that another node streams to a local disk. It calls alive for each message, to reset the idle timeout.
+// receive writes a shard that another node streams to a local disk. It calls alive for each message, to reset the idle
+// timeout.
 func (s *Server) receive(stream grpc.ServerStream, alive func()) (err error) {
 	first := new(frame)
 	if err := stream.RecvMsg(first); err != nil {
@@ -101,7 +102,8 @@ func copyChunks(stream grpc.ServerStream, to shards.NewShard, alive func()) (int
 			return size, checkEnd(f, size)
 		}
 		if len(f.DataBody) > maxChunk {
-			return size, fault.Errorf(fault.LimitExceeded, "the shard chunk has %d bytes; the limit is %d", len(f.DataBody), maxChunk)
+			return size, fault.Errorf(fault.LimitExceeded, "the shard chunk has %d bytes; the limit is %d",
+				len(f.DataBody), maxChunk)
 		}
 		if _, err := to.Write(f.DataBody); err != nil {
 			return size, err

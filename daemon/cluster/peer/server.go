@@ -48,11 +48,13 @@ type ServerConfig struct {
 	// InUse returns the versions that queries of this node read; nil: none.
 	InUse func() []catalog.TableVersion
 
-	// Running returns the versions that this node is reading now. Reclaim deletes its garbage and trash; see Client.Reclaim.
+	// Running returns the versions that this node is reading now. Reclaim deletes its garbage and trash; see
+	// Client.Reclaim.
 	Running func() []catalog.TableVersion
 	Reclaim func(ctx context.Context, since uint64) (freed int64, _ error)
 
-	// Keys returns the catalog index up to which the node has adopted certificate authority changes (Pong.Keys); nil: no TLS.
+	// Keys returns the catalog index up to which the node has adopted certificate authority changes (Pong.Keys); nil:
+	// no TLS.
 	Keys func() uint64
 
 	// Scan executes a fragment of a scan and sends its result. The meter gets the rows that it reads. Nil
@@ -66,7 +68,9 @@ type ServerConfig struct {
 	Activity func(ctx context.Context, request []byte) ([]byte, error)
 
 	// Moved returns the new positions of a segment's rows after a merge on this node; nil: the node does not merge.
-	Moved func(table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
+	Moved func(
+		table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
+	) (map[catalog.SegmentID]index.RowNumbers, error)
 
 	// Manifest returns a catalog manifest. Nil rejects such calls.
 	Manifest func(name string) ([]byte, error)
@@ -137,7 +141,9 @@ var service = grpc.ServiceDesc{
 }
 
 // unary builds the descriptor of a unary RPC whose request body has up to maxBody bytes.
-func unary[Q, A any](name string, maxBody int, serve func(*Server, context.Context, Q, []byte) (A, error)) grpc.MethodDesc {
+func unary[Q, A any](
+	name string, maxBody int, serve func(*Server, context.Context, Q, []byte) (A, error),
+) grpc.MethodDesc {
 	handle := func(srv any, ctx context.Context, in any) (any, error) {
 		s := srv.(*Server)
 		f := in.(*frame)
@@ -160,17 +166,22 @@ func unary[Q, A any](name string, maxBody int, serve func(*Server, context.Conte
 		}
 		return newFrame(a, nil)
 	}
-	return grpc.MethodDesc{MethodName: name, Handler: func(srv any, ctx context.Context, read func(any) error, around grpc.UnaryServerInterceptor) (any, error) {
-		in := new(frame)
-		if err := read(in); err != nil {
-			return nil, err
-		}
-		if around == nil {
-			return handle(srv, ctx, in)
-		}
-		info := &grpc.UnaryServerInfo{Server: srv, FullMethod: method(name)}
-		return around(ctx, in, info, func(ctx context.Context, in any) (any, error) { return handle(srv, ctx, in) })
-	}}
+	return grpc.MethodDesc{
+		MethodName: name,
+		Handler: func(
+			srv any, ctx context.Context, read func(any) error, around grpc.UnaryServerInterceptor,
+		) (any, error) {
+			in := new(frame)
+			if err := read(in); err != nil {
+				return nil, err
+			}
+			if around == nil {
+				return handle(srv, ctx, in)
+			}
+			info := &grpc.UnaryServerInfo{Server: srv, FullMethod: method(name)}
+			return around(ctx, in, info, func(ctx context.Context, in any) (any, error) { return handle(srv, ctx, in) })
+		},
+	}
 }
 
 func streamed(serve func(*Server, grpc.ServerStream) error) grpc.StreamHandler {
@@ -183,7 +194,8 @@ func streamed(serve func(*Server, grpc.ServerStream) error) grpc.StreamHandler {
 	}
 }
 
-// beforeEpoch lists the RPCs that a starting node may make before the catalog has given it an epoch (incarnation number).
+// beforeEpoch lists the RPCs that a starting node may make before the catalog has given it an epoch (incarnation
+// number).
 var beforeEpoch = map[string]bool{ping: true, propose: true, readIndex: true, readManifest: true}
 
 // admit rejects calls that are not from an active node of the cluster, or not for this
@@ -194,11 +206,13 @@ func (s *Server) admit(ctx context.Context, lifeless bool) error {
 		return err
 	}
 	if p, known := auth.PrincipalOf(ctx); known && (p.Role != auth.Node || p.Name != c.node) {
-		return fault.Errorf(fault.PermissionDenied, "the caller claims to be node %s, but has the certificate of %s", c.node, p.Name)
+		return fault.Errorf(fault.PermissionDenied, "the caller claims to be node %s, but has the certificate of %s",
+			c.node, p.Name)
 	}
 	switch {
 	case c.cluster != s.cfg.Cluster:
-		return fault.Errorf(fault.Conflict, "the call comes from cluster %s; this node belongs to cluster %s", c.cluster, s.cfg.Cluster)
+		return fault.Errorf(fault.Conflict, "the call comes from cluster %s; this node belongs to cluster %s",
+			c.cluster, s.cfg.Cluster)
 	case c.to != s.cfg.Node:
 		return fault.Errorf(fault.Conflict, "the call is for node %s; this is %s", c.to, s.cfg.Node)
 	}
@@ -233,7 +247,12 @@ func (s *Server) ping(_ context.Context, h pingHeader, _ []byte) (Pong, error) {
 		s.cfg.ObserveClock(time.Duration(h.Ahead))
 	}
 	pong := Pong{
-		Node: s.cfg.Node, Epoch: s.cfg.Epoch(), Version: s.cfg.Version, Protocols: s.cfg.Hello().Protocols, Index: s.cfg.Catalog.View().Index(), Clock: s.cfg.Now().UnixNano(),
+		Node:      s.cfg.Node,
+		Epoch:     s.cfg.Epoch(),
+		Version:   s.cfg.Version,
+		Protocols: s.cfg.Hello().Protocols,
+		Index:     s.cfg.Catalog.View().Index(),
+		Clock:     s.cfg.Now().UnixNano(),
 	}
 	if s.cfg.InUse != nil {
 		pong.InUse = s.cfg.InUse()
@@ -296,8 +315,8 @@ func (s *Server) hashShard(ctx context.Context, h shardHeader, _ []byte) (receip
 	return receiptHeader{got.Size, got.Hash}, err
 }
 
-// trashShard moves a shard to the trash if it is garbage according to this node's catalog. The calling node may also trash uncommitted
-// files that it has created since it last started.
+// trashShard moves a shard to the trash if it is garbage according to this node's catalog. The calling node may also
+// trash uncommitted files that it has created since it last started.
 func (s *Server) trashShard(ctx context.Context, h trashHeader, _ []byte) (empty, error) {
 	disk, file, err := s.find(h.shardHeader)
 	if err != nil {

@@ -166,7 +166,9 @@ func TestLifeEndsWhileWriting(t *testing.T) {
 
 func TestMetadataOfCalls(t *testing.T) {
 	c := newCluster(t, 2)
-	whole := []string{keyCluster, shardstest.Cluster, keyNode, "n1", keyTo, "n2", keyHello, replica.Hello{}.String(), keyEpoch, "1"}
+	whole := []string{
+		keyCluster, shardstest.Cluster, keyNode, "n1", keyTo, "n2", keyHello, replica.Hello{}.String(), keyEpoch, "1",
+	}
 	for name, pairs := range map[string][]string{
 		"none": nil, "no cluster": whole[2:], "no epoch": whole[:8], "twice": append(whole[:10:10], keyNode, "n1"),
 		"epoch": append(whole[:9:9], "-1"), "large epoch": append(whole[:9:9], "4294967296"),
@@ -185,20 +187,27 @@ func TestStrangersAreRefused(t *testing.T) {
 	c := newCluster(t, 2)
 	own := replica.Hello{Lineage: "1-x", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 2}, Protocol: 2}
 	met := make(chan replica.Hello, 10)
-	c.nodes["n2"].restart(ServerConfig{Hello: func() replica.Hello { return own }, Foreign: func(h replica.Hello, _ error) { met <- h }})
+	c.nodes["n2"].restart(ServerConfig{
+		Hello:   func() replica.Hello { return own },
+		Foreign: func(h replica.Hello, _ error) { met <- h },
+	})
 	for _, test := range []struct {
 		hello replica.Hello
 		want  fault.Code
 	}{
 		{own, ""},
 		{replica.Hello{Lineage: "0", Protocols: own.Protocols, Protocol: 1}, fault.Conflict},
-		{replica.Hello{Lineage: "1-x", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1}, fault.Unsupported},
+		{
+			replica.Hello{Lineage: "1-x", Protocols: catalog.ProtocolRange{Oldest: 1, Newest: 1}, Protocol: 1},
+			fault.Unsupported,
+		},
 	} {
 		ctx := caller{cluster: shardstest.Cluster, node: "n1", to: "n2", hello: test.hello, epoch: 1}.addTo(t.Context())
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		err := dialTo(t, c).Invoke(ctx, method(ping), message(t, empty{}, nil), new(frame))
 		cancel()
-		if (test.want == "" && (err != nil || len(met) > 0)) || (test.want != "" && (!fault.IsCode(err, test.want) || len(met) != 1 || <-met != test.hello)) {
+		if (test.want == "" && (err != nil || len(met) > 0)) ||
+			(test.want != "" && (!fault.IsCode(err, test.want) || len(met) != 1 || <-met != test.hello)) {
 			t.Errorf("%q: %v; want %q, and that the node is told", test.hello, err, test.want)
 		}
 	}
@@ -218,22 +227,28 @@ func TestBadMessages(t *testing.T) {
 		call string
 		in   []*frame
 	}{
-		"no header":          {createShard, []*frame{chunk(10)}},
-		"no JSON":            {createShard, []*frame{raw("{")}},
-		"two headers":        {createShard, []*frame{raw("{}{}")}},
-		"other JSON":         {createShard, []*frame{raw("[1]")}},
-		"long header":        {createShard, []*frame{raw(`{"disk":"` + strings.Repeat("x", maxHeader) + `"}`)}},
-		"no disk":            {createShard, []*frame{message(t, shardHeader{"", file.File}, nil)}},
-		"path":               {createShard, []*frame{message(t, shardHeader{"n2d1", "../../etc/passwd"}, nil)}},
-		"header with bytes":  {createShard, []*frame{message(t, file, []byte("x"))}},
-		"long chunk":         {createShard, []*frame{begin, chunk(maxChunk + 1)}},
-		"too few bytes":      {createShard, []*frame{begin, chunk(10), message(t, endHeader{11}, nil)}},
-		"too many bytes":     {createShard, []*frame{begin, chunk(10), message(t, endHeader{-1}, nil)}},
-		"no end":             {createShard, []*frame{begin, chunk(10)}},
-		"read: no header":    {readShard, []*frame{chunk(0)}},
-		"read: negative":     {readShard, []*frame{message(t, rangeHeader{shardHeader{"n2d1", "00000001-00000001.seg"}, -1, 10}, nil)}},
-		"read: short":        {readShard, []*frame{message(t, rangeHeader{shardHeader{"n2d1", "00000001-00000001.seg"}, 0, -10}, nil)}},
-		"read: long":         {readShard, []*frame{message(t, rangeHeader{shardHeader{"n2d1", "00000001-00000001.seg"}, 0, 1 << 62}, nil)}},
+		"no header":         {createShard, []*frame{chunk(10)}},
+		"no JSON":           {createShard, []*frame{raw("{")}},
+		"two headers":       {createShard, []*frame{raw("{}{}")}},
+		"other JSON":        {createShard, []*frame{raw("[1]")}},
+		"long header":       {createShard, []*frame{raw(`{"disk":"` + strings.Repeat("x", maxHeader) + `"}`)}},
+		"no disk":           {createShard, []*frame{message(t, shardHeader{"", file.File}, nil)}},
+		"path":              {createShard, []*frame{message(t, shardHeader{"n2d1", "../../etc/passwd"}, nil)}},
+		"header with bytes": {createShard, []*frame{message(t, file, []byte("x"))}},
+		"long chunk":        {createShard, []*frame{begin, chunk(maxChunk + 1)}},
+		"too few bytes":     {createShard, []*frame{begin, chunk(10), message(t, endHeader{11}, nil)}},
+		"too many bytes":    {createShard, []*frame{begin, chunk(10), message(t, endHeader{-1}, nil)}},
+		"no end":            {createShard, []*frame{begin, chunk(10)}},
+		"read: no header":   {readShard, []*frame{chunk(0)}},
+		"read: negative": {
+			readShard, []*frame{message(t, rangeHeader{shardHeader{"n2d1", "00000001-00000001.seg"}, -1, 10}, nil)},
+		},
+		"read: short": {
+			readShard, []*frame{message(t, rangeHeader{shardHeader{"n2d1", "00000001-00000001.seg"}, 0, -10}, nil)},
+		},
+		"read: long": {
+			readShard, []*frame{message(t, rangeHeader{shardHeader{"n2d1", "00000001-00000001.seg"}, 0, 1 << 62}, nil)},
+		},
 		"read: no such file": {readShard, []*frame{message(t, rangeHeader{file, 0, 10}, nil)}},
 	} {
 		if _, err := talk(ctx, c, test.call, test.in...); err == nil || fault.IsCode(err, fault.Internal) {
@@ -252,19 +267,21 @@ func TestBadMessages(t *testing.T) {
 // TestProgress has a node count the rows of another one, but not those of a fragment that fails.
 func TestProgress(t *testing.T) {
 	c := newCluster(t, 2)
-	c.nodes["n2"].restart(ServerConfig{Scan: func(_ context.Context, fragment []byte, meter *progress.Meter, send func([]byte) error) error {
-		meter.Expect(100)
-		meter.Done(30)
-		if err := send([]byte("some")); err != nil {
-			return err
-		}
-		meter.Done(70)
-		if string(fragment) == "fails" {
-			return fault.Errorf(fault.Corrupt, "a bad block")
-		}
-		defer meter.AddCPU(time.Second) // after the last result
-		return send([]byte("rest"))
-	}})
+	c.nodes["n2"].restart(ServerConfig{
+		Scan: func(_ context.Context, fragment []byte, meter *progress.Meter, send func([]byte) error) error {
+			meter.Expect(100)
+			meter.Done(30)
+			if err := send([]byte("some")); err != nil {
+				return err
+			}
+			meter.Done(70)
+			if string(fragment) == "fails" {
+				return fault.Errorf(fault.Corrupt, "a bad block")
+			}
+			defer meter.AddCPU(time.Second) // after the last result
+			return send([]byte("rest"))
+		},
+	})
 
 	for fragment, want := range map[string][]int64{"works": {31, 101}, "fails": {31, 1}} {
 		var m progress.Meter
@@ -322,7 +339,8 @@ func message(t *testing.T, header any, body []byte) *frame {
 // dialTo connects to n2 without a Client.
 func dialTo(t testing.TB, c *cluster) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///n2:1", grpc.WithContextDialer(c.dial), grpc.WithTransportCredentials(insecure.NewCredentials()),
+	conn, err := grpc.NewClient("passthrough:///n2:1", grpc.WithContextDialer(c.dial),
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(wire.Codec())))
 	if err != nil {
 		t.Fatal(err)
@@ -346,7 +364,9 @@ func invoke(ctx context.Context, c *cluster, name string, header any, body []byt
 func talk(ctx context.Context, c *cluster, name string, in ...*frame) (out []*frame, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	stream, err := dialTo(c.t, c).NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method(name))
+	stream, err := dialTo(c.t, c).NewStream(
+		ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method(name),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -374,8 +394,14 @@ func talk(ctx context.Context, c *cluster, name string, in ...*frame) (out []*fr
 // limits, or an error; and what was read is written and read the same.
 func FuzzHeader(f *testing.F) {
 	for _, h := range []any{
-		shardHeader{"n2d1", "00000001-00000001.seg"}, rangeHeader{shardHeader{"d", "00000001-00000001.p3"}, 5, 7},
-		trashHeader{shardHeader{"d", "x"}, 9}, endHeader{12}, receiptHeader{1, "00"}, indexHeader{7}, Pong{"n", 3, "v", catalog.BuildProtocols(), 9, 11, []catalog.TableVersion{{Table: 1, Version: 7}}, 8}, pingHeader{true, -5},
+		shardHeader{"n2d1", "00000001-00000001.seg"},
+		rangeHeader{shardHeader{"d", "00000001-00000001.p3"}, 5, 7},
+		trashHeader{shardHeader{"d", "x"}, 9},
+		endHeader{12},
+		receiptHeader{1, "00"},
+		indexHeader{7},
+		Pong{"n", 3, "v", catalog.BuildProtocols(), 9, 11, []catalog.TableVersion{{Table: 1, Version: 7}}, 8},
+		pingHeader{true, -5},
 	} {
 		b, err := json.Marshal(h)
 		if err != nil {
@@ -391,7 +417,8 @@ func FuzzHeader(f *testing.F) {
 				t.Fatal("over the limits")
 			}
 			again(t, h)
-			if h.check() == nil && (h.Offset < 0 || h.Length < 0 || h.Length > maxRead || h.Offset+h.Length < h.Offset) {
+			if h.check() == nil &&
+				(h.Offset < 0 || h.Length < 0 || h.Length > maxRead || h.Offset+h.Length < h.Offset) {
 				t.Fatalf("range %+v was let pass", h)
 			}
 			if file, err := h.shard(); err == nil && file.String() != h.File {

@@ -19,7 +19,8 @@ func (l *term) suspendBrokers(ctx context.Context, view *catalog.State) {
 		if n.ID != l.Node && l.answerStreak[n.ID] == 0 {
 			misses[n.ID] = l.missStreak[n.ID] + 1
 		}
-		suspended := misses[n.ID] >= missesToSuspend || (n.BrokerSuspended && n.ID != l.Node && l.answerStreak[n.ID] < answersToResume)
+		suspended := misses[n.ID] >= missesToSuspend ||
+			(n.BrokerSuspended && n.ID != l.Node && l.answerStreak[n.ID] < answersToResume)
 		if n.Kafka == "" || suspended == n.BrokerSuspended {
 			continue
 		}

@@ -37,8 +37,8 @@ func (le *Leader) EvictionJob() job.Job {
 	}
 }
 
-// EvictDisks checks once for disks that have stayed down too long, and marks at most one as lost, so that its shards are
-// rebuilt elsewhere. now is the time since this node became the leader.
+// EvictDisks checks once for disks that have stayed down too long, and marks at most one as lost, so that its shards
+// are rebuilt elsewhere. now is the time since this node became the leader.
 func (le *Leader) EvictDisks(ctx context.Context, evaluate *liveness.DiskDetector, now time.Duration) {
 	view := le.Engine.Catalog.View()
 	lost, pending := evaluate.Round(now, diskSigns(view, le.Engine.Catalog.Now()), le.whyKept)
@@ -46,7 +46,8 @@ func (le *Leader) EvictDisks(ctx context.Context, evaluate *liveness.DiskDetecto
 	if lost == "" {
 		return
 	}
-	le.Logger.Warn("a disk is evicted; its shards are rebuilt on other disks", "disk", lost, "reason", catalog.StayedDown)
+	le.Logger.Warn("a disk is evicted; its shards are rebuilt on other disks", "disk", lost, "reason",
+		catalog.StayedDown)
 	if err := le.Engine.Must(ctx, evict(lost)); err != nil {
 		le.Logger.Warn("evicting a disk", "disk", lost, "error", err)
 	}
@@ -54,7 +55,11 @@ func (le *Leader) EvictDisks(ctx context.Context, evaluate *liveness.DiskDetecto
 }
 
 func evict(disk string) catalog.Command {
-	return catalog.Command{Change: &catalog.SetDiskState{Disk: disk, State: catalog.DiskLost, Reason: catalog.StayedDown}}
+	return catalog.Command{Change: &catalog.SetDiskState{
+		Disk:   disk,
+		State:  catalog.DiskLost,
+		Reason: catalog.StayedDown,
+	}}
 }
 
 // diskSigns returns each disk's state as input for the disk failure detector. Disks of a node that is unreachable or in
@@ -64,14 +69,15 @@ func diskSigns(view *catalog.State, now time.Time) (all []liveness.DiskSign) {
 		n, ok := view.Topology.Node(d.Node)
 		all = append(all, liveness.DiskSign{
 			Disk: d.ID, Epoch: view.Epochs.Of(d.Node),
-			Down: d.State == catalog.DiskDown && d.ReplacedBy == "" && ok && n.State == catalog.NodeUp && !n.InMaintenance(now),
+			Down: d.State == catalog.DiskDown && d.ReplacedBy == "" && ok && n.State == catalog.NodeUp &&
+				!n.InMaintenance(now),
 		})
 	}
 	return all
 }
 
-// whyKept returns why a disk that is down must not be evicted, or "": rows would be lost, it may be needed to read rows while
-// other disks are unreachable, or no other disk has space for any of its shards.
+// whyKept returns why a disk that is down must not be evicted, or "": rows would be lost, it may be needed to read rows
+// while other disks are unreachable, or no other disk has space for any of its shards.
 func (le *Leader) whyKept(disk string) string {
 	after, err := le.CheckRowLoss(evict(disk), "")
 	if err != nil {
@@ -110,6 +116,8 @@ func (le *Leader) CheckRowLoss(cmd catalog.Command, hint string) (after *catalog
 	if then <= now {
 		return after, nil
 	}
-	return after, fault.Errorf(fault.Conflict, "%d stripes would lose more shards than can be rebuilt: their rows would be lost for good", then-now).
-		WithHint("bring the disk or node back online, or wait for the repair to finish (tarn status); to lose these rows: %s --force", hint)
+	return after, fault.Errorf(fault.Conflict,
+		"%d stripes would lose more shards than can be rebuilt: their rows would be lost for good", then-now).
+		WithHint("bring the disk or node back online, or wait for the repair to finish (tarn status); "+
+			"to lose these rows: %s --force", hint)
 }

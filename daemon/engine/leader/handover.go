@@ -11,7 +11,8 @@ import (
 const (
 	// handOverTime is how long a stopping leader tries to transfer its leadership.
 	handOverTime = 2 * time.Second
-	// handOverPause is the delay between an unhealthy leader's transfer attempts, because proposals wait during an attempt.
+	// handOverPause is the delay between an unhealthy leader's transfer attempts, because proposals wait during an
+	// attempt.
 	handOverPause = 30 * time.Second
 )
 
@@ -36,8 +37,8 @@ func (le *Leader) othersVote() (others int) {
 	return others
 }
 
-// handOverTo transfers the Raft leadership to successor, or to the best voter if successor is "". It reports whether that has
-// succeeded.
+// handOverTo transfers the Raft leadership to successor, or to the best voter if successor is "". It reports whether
+// that has succeeded.
 func (le *Leader) handOverTo(ctx context.Context, successor, why string) bool {
 	if err := le.Engine.Catalog.TransferLeadership(ctx, successor); err != nil {
 		le.Logger.Info("the leadership could not be transferred", "reason", why, "error", err)
@@ -47,8 +48,8 @@ func (le *Leader) handOverTo(ctx context.Context, successor, why string) bool {
 	return true
 }
 
-// reasonToYield returns why this node should give up the leadership, or "". The leader's health matters most, because each
-// commit is written to its log first.
+// reasonToYield returns why this node should give up the leadership, or "". The leader's health matters most, because
+// each commit is written to its log first.
 func (l *term) reasonToYield() string {
 	if len(l.ahead) > 2 && l.ahead[""].Abs() > clock.MaxSkew { // with two clocks it is unknown which one is right
 		return "the clock of this node is wrong"
@@ -59,8 +60,8 @@ func (l *term) reasonToYield() string {
 	return ""
 }
 
-// yield transfers the Raft leadership if this node's clock was wrong or its log disk slow in several successive checks. It
-// reports whether the leadership moved.
+// yield transfers the Raft leadership if this node's clock was wrong or its log disk slow in several successive checks.
+// It reports whether the leadership moved.
 func (l *term) yield(ctx context.Context, view *catalog.State) bool {
 	why := l.reasonToYield()
 	if why == "" {
@@ -79,7 +80,8 @@ func (l *term) yield(ctx context.Context, view *catalog.State) bool {
 	return l.handOverTo(ctx, successor, why)
 }
 
-// successor picks the next Raft leader: a voter with a correct clock, a fast enough log disk and an up-to-date replica, or "".
+// successor picks the next Raft leader: a voter with a correct clock, a fast enough log disk and an up-to-date replica,
+// or "".
 func (l *term) successor(view *catalog.State) string {
 	for _, s := range l.Engine.Catalog.Servers() {
 		ahead, asked := l.ahead[s.Node]

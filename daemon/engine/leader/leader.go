@@ -22,7 +22,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 )
 
-// Leader holds the dependencies and the latest results of the leader's jobs. Every node has one. It is safe for concurrent use.
+// Leader holds the dependencies and the latest results of the leader's jobs. Every node has one. It is safe for
+// concurrent use.
 type Leader struct {
 	Node   string // id of this node
 	Engine *engine.Engine
@@ -46,8 +47,8 @@ func (le *Leader) Held() *[]liveness.Held { return le.held.Load() }
 // Evictions returns the pending evictions of disks that are down; nil on a follower.
 func (le *Leader) Evictions() *[]health.PendingEviction { return le.evictions.Load() }
 
-// VersionsInUse returns the table versions that queries on other nodes read. It returns false on a follower, and before the
-// leader's first round of pings.
+// VersionsInUse returns the table versions that queries on other nodes read. It returns false on a follower, and before
+// the leader's first round of pings.
 func (le *Leader) VersionsInUse() ([]catalog.TableVersion, bool) {
 	all := le.versions.Load()
 	if all == nil {

@@ -79,8 +79,8 @@ func (l *term) round(ctx context.Context) error {
 	return nil
 }
 
-// readCatalog waits until this node has applied all entries of earlier terms. While it replays its log after a restart, the
-// state has fewer nodes, and a leader acting on that state would demote the other voters.
+// readCatalog waits until this node has applied all entries of earlier terms. While it replays its log after a restart,
+// the state has fewer nodes, and a leader acting on that state would demote the other voters.
 func (l *term) readCatalog(ctx context.Context) error {
 	if l.hasRead {
 		return nil
@@ -93,8 +93,8 @@ func (l *term) readCatalog(ctx context.Context) error {
 // PingTimeout is the time limit of a ping.
 const PingTimeout = 900 * time.Millisecond
 
-// ping pings all other nodes in parallel, records their log indexes, clock offsets and table versions in use, and returns the
-// responders.
+// ping pings all other nodes in parallel, records their log indexes, clock offsets and table versions in use, and
+// returns the responders.
 func (l *term) ping(ctx context.Context, view *catalog.State) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, PingTimeout)
 	defer cancel()
@@ -115,7 +115,8 @@ func (l *term) ping(ctx context.Context, view *catalog.State) map[string]bool {
 			began := time.Now()
 			pong, err := l.Peers.Ping(ctx, node.ID, ahead, known)
 			offset, isMeasured := clock.Measure(sent, l.Wall(), time.Since(began), time.Unix(0, pong.Clock))
-			if err != nil || pong.Protocols.Check(node.Name, view.Protocol()) != nil { // an incompatible node counts as unreachable
+			if err != nil || pong.Protocols.Check(node.Name, view.Protocol()) != nil {
+				// an incompatible node counts as unreachable
 				return
 			}
 			mu.Lock()
@@ -182,7 +183,11 @@ func (l *term) evaluateNodes(ctx context.Context, view *catalog.State, answered 
 	round := liveness.Round{Now: time.Since(l.since), Self: l.Node}
 	for _, node := range view.Topology.Nodes() {
 		round.Nodes = append(round.Nodes, liveness.Sign{
-			Node: node.ID, State: node.State, Epoch: view.Epochs.Of(node.ID), Gossip: heard[node.ID], Ping: answered[node.ID],
+			Node:        node.ID,
+			State:       node.State,
+			Epoch:       view.Epochs.Of(node.ID),
+			Gossip:      heard[node.ID],
+			Ping:        answered[node.ID],
 			Maintenance: node.InMaintenance(l.Engine.Catalog.Now()),
 		})
 	}
@@ -198,7 +203,8 @@ func (l *term) evaluateNodes(ctx context.Context, view *catalog.State, answered 
 	l.held.Store(&verdict.Held)
 }
 
-// updateVoters adds, promotes, demotes and removes Raft members, one at a time, until they match the plan of replica.Voters.
+// updateVoters adds, promotes, demotes and removes Raft members, one at a time, until they match the plan of
+// replica.Voters.
 func (l *term) updateVoters(ctx context.Context, view *catalog.State) {
 	nodes := l.candidates(view)
 	for range maxChanges {
@@ -207,7 +213,8 @@ func (l *term) updateVoters(ctx context.Context, view *catalog.State) {
 			return
 		}
 		if err := l.change(ctx, changes[0]); err != nil {
-			l.Logger.Warn("changing replicas and voters", "change", changes[0].Kind, "node", changes[0].Node, "error", err)
+			l.Logger.Warn("changing replicas and voters", "change", changes[0].Kind, "node", changes[0].Node, "error",
+				err)
 			return
 		}
 		l.Logger.Info("replicas and voters have changed", "change", changes[0].Kind, "node", changes[0].Node)
@@ -223,13 +230,14 @@ const (
 // lockoutNotice is how long an evicted node keeps its catalog replica, so that it learns of its eviction and stops.
 const lockoutNotice = 5 * time.Second
 
-// mustLeave reports whether an evicted node must be cut off from the catalog even if it answers, because it may be compromised.
+// mustLeave reports whether an evicted node must be cut off from the catalog even if it answers, because it may be
+// compromised.
 func (l *term) mustLeave(n *catalog.Node) bool {
 	return n.LockedOut() && l.Engine.Catalog.Now().Sub(n.Since) > lockoutNotice
 }
 
-// candidates describes each node as input for choosing the Raft members and voters. A lost node has no catalog replica unless
-// it responds again: it then needs a replica to learn of its eviction, or to resume writing.
+// candidates describes each node as input for choosing the Raft members and voters. A lost node has no catalog replica
+// unless it responds again: it then needs a replica to learn of its eviction, or to resume writing.
 func (l *term) candidates(view *catalog.State) (all []replica.Candidate) {
 	servers := l.Engine.Catalog.Servers()
 	for _, n := range view.Topology.Nodes() {
@@ -238,7 +246,10 @@ func (l *term) candidates(view *catalog.State) (all []replica.Candidate) {
 		lost := n.State == catalog.NodeLost
 		answers := l.answerStreak[n.ID] >= minStreak
 		all = append(all, replica.Candidate{
-			Node: n.ID, Zone: n.Zone, Gone: lost && !answers, Left: lost && !answers && n.Reason == catalog.OperatorSaid,
+			Node:     n.ID,
+			Zone:     n.Zone,
+			Gone:     lost && !answers,
+			Left:     lost && !answers && n.Reason == catalog.OperatorSaid,
 			Up:       n.ID == l.Node || (answers && !lost) || waits,
 			CaughtUp: n.ID == l.Node || l.caughtUp(n.ID, view),
 		})
@@ -246,8 +257,8 @@ func (l *term) candidates(view *catalog.State) (all []replica.Candidate) {
 	return all
 }
 
-// caughtUp reports whether a node has answered successive pings and its catalog replica is nearly up to date, so that it may
-// become a Raft voter. An unresponsive voter would endanger the quorum.
+// caughtUp reports whether a node has answered successive pings and its catalog replica is nearly up to date, so that
+// it may become a Raft voter. An unresponsive voter would endanger the quorum.
 func (l *term) caughtUp(node string, view *catalog.State) bool {
 	return l.answerStreak[node] >= minStreak && l.indexes[node]+maxLag >= view.Index()
 }

@@ -21,15 +21,16 @@ type Task struct {
 	Run  func(context.Context) error
 }
 
-// Follower runs tasks when tables have changed. Each task has its own goroutine, so that a slow task delays no other table.
+// Follower runs tasks when tables have changed. Each task has its own goroutine, so that a slow task delays no other
+// table.
 type Follower struct {
 	Lake *Lake
 
 	// Follows reports whether a table can have tasks at all.
 	Follows func(*catalog.Snapshot) bool
 
-	// Due returns the tasks of a followed table that this node must run now. It is called after each commit to the table, after each of its
-	// tasks, and once a second.
+	// Due returns the tasks of a followed table that this node must run now. It is called after each commit to the
+	// table, after each of its tasks, and once a second.
 	Due func(*catalog.State, *catalog.Snapshot) []Task
 
 	seen     *catalog.State
@@ -104,7 +105,8 @@ func (f *Follower) run(ctx context.Context) error {
 	}
 }
 
-// startChanged starts the tasks of the tables that have changed since its last call. It returns the signal of the next change.
+// startChanged starts the tasks of the tables that have changed since its last call. It returns the signal of the next
+// change.
 func (f *Follower) startChanged(ctx context.Context) <-chan struct{} {
 	next := f.Lake.Engine.Catalog.Changed()
 	view := f.Lake.Engine.Catalog.View()
@@ -158,7 +160,8 @@ func (f *Follower) finish(o outcome) {
 	f.failures[o.task] = failure{o.err, count, time.Now().Add(taskRetries.Backoff(count))}
 }
 
-// persistentErrors returns the errors of the tasks that have failed repeatedly. It forgets the failures of tasks that are no longer due.
+// persistentErrors returns the errors of the tasks that have failed repeatedly. It forgets the failures of tasks that
+// are no longer due.
 func (f *Follower) persistentErrors() (all error) {
 	for _, name := range slices.Sorted(maps.Keys(f.failures)) {
 		switch last := f.failures[name]; {

@@ -1,5 +1,5 @@
-// Package stream has the parts that topics, change feeds and webhooks share: the choice of a table's node, commits of rows with positions,
-// and the Follower that runs their work after each commit.
+// Package stream has the parts that topics, change feeds and webhooks share: the choice of a table's node, commits of
+// rows with positions, and the Follower that runs their work after each commit.
 //
 // Ownership is only a hint. Every commit moves a position by compare-and-set, so a second owner only wastes its work.
 package stream
@@ -38,7 +38,8 @@ type Lake struct {
 	CheckSpace func() error
 }
 
-// Owns reports whether this node does the background work for a table. If any node has a Kafka port, that is the table's Kafka leader.
+// Owns reports whether this node does the background work for a table. If any node has a Kafka port, that is the
+// table's Kafka leader.
 func (l *Lake) Owns(view *catalog.State, table catalog.TableID) bool {
 	nodes := Brokers(view)
 	if len(nodes) == 0 {
@@ -55,14 +56,21 @@ func (l *Lake) Owns(view *catalog.State, table catalog.TableID) bool {
 
 // Brokers returns the nodes that are up and have a Kafka port, unless they are suspended.
 func Brokers(view *catalog.State) []*catalog.Node {
-	return slices.DeleteFunc(view.Topology.Nodes(), func(n *catalog.Node) bool { return n.State != catalog.NodeUp || n.Kafka == "" || n.BrokerSuspended })
+	return slices.DeleteFunc(view.Topology.Nodes(), func(n *catalog.Node) bool {
+		return n.State != catalog.NodeUp || n.Kafka == "" || n.BrokerSuspended
+	})
 }
 
-// Atomically runs a transaction, and repeats it after a write conflict; see transaction.Open.Run. view is the state at its start. A
-// transaction has no id, so it must move a position.
+// Atomically runs a transaction, and repeats it after a write conflict; see transaction.Open.Run. view is the state at
+// its start. A transaction has no id, so it must move a position.
 func (l *Lake) Atomically(ctx context.Context, run func(ctx context.Context, view *catalog.State) error) error {
 	g := l.Engine.Ingester()
-	open := transaction.Open{Catalog: l.Engine.Catalog, Keep: l.Engine.InUse.Keep, CommitChanges: g.CommitTransaction, Discard: g.DiscardChanges}
+	open := transaction.Open{
+		Catalog:       l.Engine.Catalog,
+		Keep:          l.Engine.InUse.Keep,
+		CommitChanges: g.CommitTransaction,
+		Discard:       g.DiscardChanges,
+	}
 	return open.Run(ctx, "", func(ctx context.Context) error { return run(ctx, l.Engine.Catalog.ViewIn(ctx)) })
 }
 
@@ -132,9 +140,15 @@ func NumberAt(column arrow.Array, row int) int64 {
 	return column.(*array.Int64).Value(row)
 }
 
-// Delete deletes the rows of a table that match a condition and, unless it is nil, a function of some columns. It pauses the table's
-// merges, which would otherwise starve it. Outside a transaction, it retries after a write conflict.
-func (l *Lake) Delete(ctx context.Context, t *catalog.Snapshot, where *expr.Expr, columns []*expr.Expr, matches func([]arrow.Array, int) bool) error {
+// Delete deletes the rows of a table that match a condition and, unless it is nil, a function of some columns. It
+// pauses the table's merges, which would otherwise starve it. Outside a transaction, it retries after a write conflict.
+func (l *Lake) Delete(
+	ctx context.Context,
+	t *catalog.Snapshot,
+	where *expr.Expr,
+	columns []*expr.Expr,
+	matches func([]arrow.Array, int) bool,
+) error {
 	return deleteRetries.Do(ctx, func() (again bool, _ error) {
 		err := l.deleteOnce(ctx, t, where, columns, matches)
 		return fault.IsCode(err, fault.Conflict) && replica.TransactionOf(ctx) == nil, err
@@ -143,7 +157,13 @@ func (l *Lake) Delete(ctx context.Context, t *catalog.Snapshot, where *expr.Expr
 
 var deleteRetries = retry.Policy{Attempts: 10, Delay: 10 * time.Millisecond, Jitter: true}
 
-func (l *Lake) deleteOnce(ctx context.Context, t *catalog.Snapshot, where *expr.Expr, columns []*expr.Expr, matches func([]arrow.Array, int) bool) error {
+func (l *Lake) deleteOnce(
+	ctx context.Context,
+	t *catalog.Snapshot,
+	where *expr.Expr,
+	columns []*expr.Expr,
+	matches func([]arrow.Array, int) bool,
+) error {
 	load, _, err := l.Engine.Ingester().NewStatement(ctx, t.Name, wire.Sent{}, access.Changing(wire.Delete))
 	if err != nil {
 		return err
@@ -152,7 +172,9 @@ func (l *Lake) deleteOnce(ctx context.Context, t *catalog.Snapshot, where *expr.
 		load.Abort()
 		return fault.Errorf(fault.TableNotFound, "table %q was renamed or dropped concurrently", t.Name)
 	}
-	deleted, err := l.markDeleted(ctx, load, Query(load.Table(), where, slices.Concat(columns, []*expr.Expr{expr.Col(wire.RowID)})...), matches)
+	deleted, err := l.markDeleted(
+		ctx, load, Query(load.Table(), where, slices.Concat(columns, []*expr.Expr{expr.Col(wire.RowID)})...), matches,
+	)
 	if err != nil || deleted == 0 {
 		load.Abort()
 		return err
@@ -162,7 +184,9 @@ func (l *Lake) deleteOnce(ctx context.Context, t *catalog.Snapshot, where *expr.
 }
 
 // markDeleted passes the row ids in the last column of a query to a load.
-func (l *Lake) markDeleted(ctx context.Context, load *ingest.Load, q *expr.Query, matches func([]arrow.Array, int) bool) (deleted int, _ error) {
+func (l *Lake) markDeleted(
+	ctx context.Context, load *ingest.Load, q *expr.Query, matches func([]arrow.Array, int) bool,
+) (deleted int, _ error) {
 	if err := load.HoldMerges(ctx); err != nil {
 		return 0, err
 	}

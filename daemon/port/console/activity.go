@@ -13,7 +13,9 @@ import (
 func activity(v *visit) {
 	d := data{"Jobs": fetchPage(v, "jobs", func(ctx context.Context) ([]wire.Job, error) {
 		list, err := client.Call(ctx, v.lake, wire.ActionJobs, wire.None{})
-		slices.SortStableFunc(list.Jobs, func(a, b wire.Job) int { return cmp.Or(urgency(b)-urgency(a), b.LastRun.Compare(a.LastRun)) })
+		slices.SortStableFunc(list.Jobs, func(a, b wire.Job) int {
+			return cmp.Or(urgency(b)-urgency(a), b.LastRun.Compare(a.LastRun))
+		})
 		return list.Jobs, err
 	})}
 	if v.Role == "admin" {
@@ -53,7 +55,8 @@ func (v *visit) withQueries(d data) data {
 
 // backups is separate from the Activity page, because a vault may be slow.
 func backups(v *visit) {
-	const text = `SELECT vault, name, "time", tables, row_count, bytes, problem FROM system.backups ORDER BY "time" DESC`
+	const text = `SELECT vault, name, "time", tables, row_count, bytes, ` +
+		`problem FROM system.backups ORDER BY "time" DESC`
 	d := data{"Status": call(v, wire.ActionStatus, wire.None{})}
 	if v.Role == "admin" {
 		d["Schedules"] = call(v, wire.ActionSchedules, wire.None{})

@@ -22,7 +22,10 @@ func (v *visit) showBuckets(failure error) {
 		status = statusOf(failure)
 	}
 	v.renderStatus(status, "buckets", "Buckets", data{
-		"Err": list.Err, "Buckets": paginate(v, "buckets", pageRows, list.Data.Buckets), "Failure": failure, "Form": v.r.PostForm,
+		"Err":     list.Err,
+		"Buckets": paginate(v, "buckets", pageRows, list.Data.Buckets),
+		"Failure": failure,
+		"Form":    v.r.PostForm,
 	})
 }
 
@@ -38,7 +41,8 @@ func createBucket(v *visit) {
 	http.Redirect(v.w, v.r, place{Bucket: req.Name}.FolderURL(), http.StatusSeeOther)
 }
 
-// place is an object or a folder in a bucket. It is always in the URL, because browsers change the line breaks in a form.
+// place is an object or a folder in a bucket. It is always in the URL, because browsers change the line breaks in a
+// form.
 type place struct {
 	Bucket string
 	Key    string // of a folder: "", or with a slash at its end
@@ -82,7 +86,13 @@ func folder(v *visit) {
 	at := v.place()
 	after := v.r.FormValue("after")
 	info := call(v, wire.ActionGetBucket, wire.BucketName{Name: at.Bucket})
-	list := call(v, wire.ActionListObjects, wire.ListObjects{Bucket: at.Bucket, Prefix: at.Key, Delimiter: "/", After: after, Limit: pageRows})
+	list := call(v, wire.ActionListObjects, wire.ListObjects{
+		Bucket:    at.Bucket,
+		Prefix:    at.Key,
+		Delimiter: "/",
+		After:     after,
+		Limit:     pageRows,
+	})
 	v.calls.Wait()
 	if info.Err != nil {
 		v.fail(info.Err)
@@ -94,5 +104,12 @@ func folder(v *visit) {
 	if at.Key != "" {
 		text += " WHERE starts_with(key, " + syntax.QuoteText(at.Key) + ")"
 	}
-	v.render("folder", "Buckets", data{"At": at, "Bucket": info.Data, "Table": table, "List": list, "After": after, "SQL": text + " ORDER BY key"})
+	v.render("folder", "Buckets", data{
+		"At":     at,
+		"Bucket": info.Data,
+		"Table":  table,
+		"List":   list,
+		"After":  after,
+		"SQL":    text + " ORDER BY key",
+	})
 }

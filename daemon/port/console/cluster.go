@@ -7,7 +7,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// mostCards is the number of nodes that the Cluster page shows in detail. A larger cluster has a small tile for each node.
+// mostCards is the number of nodes that the Cluster page shows in detail. A larger cluster has a small tile for each
+// node.
 const mostCards = 12
 
 type zone struct {
@@ -35,7 +36,12 @@ func cluster(v *visit) {
 	v.calls.Wait()
 
 	nodes := nodesOf(known.Data.Nodes, disks.Data.Disks, status.Data.Health.Problems)
-	d := data{"Status": status, "Zones": byZone(nodes), "Tiles": len(nodes) > mostCards, "Err": cmp.Or(known.Err, disks.Err)}
+	d := data{
+		"Status": status,
+		"Zones":  byZone(nodes),
+		"Tiles":  len(nodes) > mostCards,
+		"Err":    cmp.Or(known.Err, disks.Err),
+	}
 	if at := slices.IndexFunc(nodes, func(n node) bool { return n.Name == v.r.FormValue("node") }); at >= 0 {
 		d["Selected"] = nodes[at]
 	}
@@ -49,7 +55,9 @@ func compareTiers(a, b string) int { return slices.Index(tierOrder, a) - slices.
 // nodesOf returns the nodes with their disks, by zone and name.
 func nodesOf(known []wire.Node, disks []wire.Disk, problems []wire.Problem) (nodes []node) {
 	byNode := map[string][]wire.Disk{}
-	slices.SortFunc(disks, func(a, b wire.Disk) int { return cmp.Or(compareTiers(a.Tier, b.Tier), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(disks, func(a, b wire.Disk) int {
+		return cmp.Or(compareTiers(a.Tier, b.Tier), cmp.Compare(a.ID, b.ID))
+	})
 	for _, d := range disks {
 		byNode[d.Node] = append(byNode[d.Node], d)
 	}
@@ -58,7 +66,9 @@ func nodesOf(known []wire.Node, disks []wire.Disk, problems []wire.Problem) (nod
 		return cmp.Or(cmp.Compare(a.Zone, b.Zone), len(a.Name)-len(b.Name), cmp.Compare(a.Name, b.Name))
 	})
 	for _, n := range known {
-		isSilent := slices.ContainsFunc(problems, func(p wire.Problem) bool { return p.Code == "node_silent" && p.Node == n.Name })
+		isSilent := slices.ContainsFunc(problems, func(p wire.Problem) bool {
+			return p.Code == "node_silent" && p.Node == n.Name
+		})
 		if n.State == "up" && (isSilent || n.Held != "" || (n.Gossip != "" && n.Gossip != "alive")) {
 			n.State = "unreachable" // without a quorum, nobody can mark it as down
 		}
@@ -83,7 +93,9 @@ func (z *zone) add(n node) {
 		if d.State == "lost" {
 			continue
 		}
-		at, found := slices.BinarySearchFunc(z.Tiers, d.Tier, func(t tierSpace, tier string) int { return compareTiers(t.Tier, tier) })
+		at, found := slices.BinarySearchFunc(z.Tiers, d.Tier, func(t tierSpace, tier string) int {
+			return compareTiers(t.Tier, tier)
+		})
 		if !found {
 			z.Tiers = slices.Insert(z.Tiers, at, tierSpace{Tier: d.Tier})
 		}

@@ -1,7 +1,9 @@
-// Package console serves Tarn's web console: server-rendered pages for health, nodes, tables, buckets, SQL and running work.
+// Package console serves Tarn's web console: server-rendered pages for health, nodes, tables, buckets, SQL and running
+// work.
 //
-// The console is a client of the cluster, and has no rights of its own. A login link yields a connection with the rights of the user who
-// created the link, and every page of that session uses only this connection. GET requests never run a user's statement.
+// The console is a client of the cluster, and has no rights of its own. A login link yields a connection with the
+// rights of the user who created the link, and every page of that session uses only this connection. GET requests never
+// run a user's statement.
 package console
 
 import (
@@ -18,15 +20,17 @@ import (
 type Config struct {
 	Redeem    func(code string) (Login, error) // uses up the code of a login link
 	UploadDir string                           // holds dropped files until they are loaded; the console owns it
-	NoUploads bool                             // UploadDir must not get rows, because the lake is encrypted and the directory is not
+	// UploadDir must not get rows, because the lake is encrypted and the directory is not
+	NoUploads bool
 	Provider  Provider
 }
 
 // Login is the result of a login link, or of a login at the identity provider.
 type Login struct {
-	Serve   func(net.Conn) // starts to serve the node's API on a connection, with the user's rights, until its peer closes it
-	Role    string         // for display, and to refuse uploads early; the node checks all rights
-	Expires time.Time      // of the user's credentials; zero: unknown
+	// starts to serve the node's API on a connection, with the user's rights, until its peer closes it
+	Serve   func(net.Conn)
+	Role    string    // for display, and to refuse uploads early; the node checks all rights
+	Expires time.Time // of the user's credentials; zero: unknown
 }
 
 // Console is an http.Handler. It is safe for concurrent use.
@@ -52,12 +56,31 @@ func New(cfg Config) *Console {
 	mux.Handle("GET /login/provider", c.withProvider(c.redirectToProvider))
 	mux.Handle("GET "+callbackPath, c.withProvider(c.returnFromProvider))
 	for pattern, page := range map[string]func(*visit){
-		"GET /{$}": overview, "GET /plots": plots, "GET /cluster": cluster, "GET /tables": tables, "GET /table": table,
-		"POST /upload": c.upload, "POST /load": c.load, "POST /load-command": showLoadCommand,
-		"GET /buckets": buckets, "POST /buckets": createBucket, "GET /bucket": folder, "GET /object": object,
-		"GET /download": downloadObject, "POST /put": putObject, "POST /delete": deleteObject,
-		"GET /streams": streams, "GET /access": access, "GET /sql": editor, "POST /sql": runSQL, "POST /complete": complete,
-		"GET /activity": activity, "GET /queries": queries, "GET /backups": backups, "POST /kill": kill, "POST /logout": c.logout,
+		"GET /{$}":           overview,
+		"GET /plots":         plots,
+		"GET /cluster":       cluster,
+		"GET /tables":        tables,
+		"GET /table":         table,
+		"POST /upload":       c.upload,
+		"POST /load":         c.load,
+		"POST /load-command": showLoadCommand,
+		"GET /buckets":       buckets,
+		"POST /buckets":      createBucket,
+		"GET /bucket":        folder,
+		"GET /object":        object,
+		"GET /download":      downloadObject,
+		"POST /put":          putObject,
+		"POST /delete":       deleteObject,
+		"GET /streams":       streams,
+		"GET /access":        access,
+		"GET /sql":           editor,
+		"POST /sql":          runSQL,
+		"POST /complete":     complete,
+		"GET /activity":      activity,
+		"GET /queries":       queries,
+		"GET /backups":       backups,
+		"POST /kill":         kill,
+		"POST /logout":       c.logout,
 	} {
 		mux.Handle(pattern, c.authenticated(page))
 	}
@@ -77,7 +100,8 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cache-Control", "no-store")
 
 	if from, _ := netip.ParseAddrPort(r.RemoteAddr); r.TLS == nil && !from.Addr().IsLoopback() {
-		http.Error(w, "beyond loopback, the console needs TLS: restart the node with --http-cert and --http-key", http.StatusForbidden)
+		http.Error(w, "beyond loopback, the console needs TLS: restart the node with --http-cert and --http-key",
+			http.StatusForbidden)
 		return
 	}
 	c.handler.ServeHTTP(w, r)

@@ -108,7 +108,11 @@ func TestShellWord(t *testing.T) {
 
 func TestZonesSumUpTheirTiers(t *testing.T) {
 	zones := byZone(nodesOf(
-		[]wire.Node{{Name: "n10", Zone: "a", State: "up"}, {Name: "n1", Zone: "b", State: "up"}, {Name: "n9", Zone: "a", State: "up"}},
+		[]wire.Node{
+			{Name: "n10", Zone: "a", State: "up"},
+			{Name: "n1", Zone: "b", State: "up"},
+			{Name: "n9", Zone: "a", State: "up"},
+		},
 		[]wire.Disk{
 			{Node: "n9", Tier: "cold", Used: 1, Bytes: 10}, {Node: "n10", Tier: "cold", Used: 2, Bytes: 10},
 			{Node: "n10", Tier: "hot", Used: 3, Bytes: 5}, {Node: "n10", Tier: "hot", Bytes: 5, State: "lost"},

@@ -16,8 +16,8 @@ import (
 	"github.com/tarnlake/tarn/internal/inherit"
 )
 
-// A dropped file is parsed in a child process, because a small file may expand to any size, and must not exhaust the node's memory.
-// The child reads a loadRequest from standard input, and writes a loadResult to standard output.
+// A dropped file is parsed in a child process, because a small file may expand to any size, and must not exhaust the
+// node's memory. The child reads a loadRequest from standard input, and writes a loadResult to standard output.
 
 const (
 	loaderVariable = "TARN_CONSOLE_LOADER" // is set in the child's environment
@@ -62,12 +62,15 @@ func (s *session) runLoader(ctx context.Context, req loadRequest) (result loadRe
 
 	switch {
 	case err != nil && req.Table != "":
-		return result, fault.Errorf(fault.OutcomeUnknown, "the loader has stopped, and the outcome is unknown: %w", err).
+		return result, fault.Errorf(fault.OutcomeUnknown, "the loader has stopped, and the outcome is unknown: %w",
+			err).
 			WithHint("tarn table history %s", shellWord(req.Table))
 	case err != nil && ctx.Err() != nil:
-		return result, fault.Errorf(fault.LimitExceeded, "the loader has stopped: %w", err).WithHint("tarn ingest TABLE FILE --create")
+		return result, fault.Errorf(fault.LimitExceeded, "the loader has stopped: %w", err).
+			WithHint("tarn ingest TABLE FILE --create")
 	case err != nil:
-		return result, fault.Errorf(fault.LimitExceeded, "the loader has stopped; the file may need more than %s of memory: %w", byteText(loaderBytes), err).
+		return result, fault.Errorf(fault.LimitExceeded,
+			"the loader has stopped; the file may need more than %s of memory: %w", byteText(loaderBytes), err).
 			WithHint("tarn ingest TABLE FILE --create")
 	case result.Err != nil:
 		return result, result.Err
@@ -75,14 +78,15 @@ func (s *session) runLoader(ctx context.Context, req loadRequest) (result loadRe
 	return result, nil
 }
 
-// RunIfLoader does not return if a console has started this process to read a dropped file. A program that serves a console must call it
-// first.
+// RunIfLoader does not return if a console has started this process to read a dropped file. A program that serves a
+// console must call it first.
 func RunIfLoader() {
 	if os.Getenv(loaderVariable) == "" {
 		return
 	}
 	debug.SetMemoryLimit(loaderBytes / 4)
-	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // a hint: the kernel should kill this process before the node
+	// a hint: the kernel should kill this process before the node
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
 
 	result, err := loadInChild(context.Background())
 	if err != nil {
@@ -115,7 +119,8 @@ func loadInChild(ctx context.Context) (result loadResult, _ error) {
 	return loadResult{Findings: findings, Columns: inferred.Fields}, nil
 }
 
-// limitMemory lowers the limit of writable memory to loaderBytes. The race detector's shadow memory counts, and leaves about a fifth.
+// limitMemory lowers the limit of writable memory to loaderBytes. The race detector's shadow memory counts, and leaves
+// about a fifth.
 func limitMemory() error {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_DATA, &limit); err != nil {

@@ -37,14 +37,20 @@ func object(v *visit) {
 		v.fail(err)
 		return
 	}
-	v.render("object", "Buckets", data{"At": at, "Object": head.Data.Object, "IsVersioned": head.Data.IsVersioned, "Table": wire.BucketTable(at.Bucket)})
+	v.render("object", "Buckets", data{
+		"At":          at,
+		"Object":      head.Data.Object,
+		"IsVersioned": head.Data.IsVersioned,
+		"Table":       wire.BucketTable(at.Bucket),
+	})
 }
 
 // stallTime is how long a download waits for a browser that does not read.
 const stallTime = 5 * time.Minute
 
-// downloadObject streams an object as an attachment. It ignores the stored content type and headers, so that no browser runs the content
-// in the console's origin. After a later failure it breaks the connection, so that the browser discards the file.
+// downloadObject streams an object as an attachment. It ignores the stored content type and headers, so that no browser
+// runs the content in the console's origin. After a later failure it breaks the connection, so that the browser
+// discards the file.
 func downloadObject(v *visit) {
 	at := v.place()
 	r, err := v.lake.OpenObject(v.r.Context(), at.Bucket, wire.ObjectVersion{Key: at.Key})
@@ -54,7 +60,8 @@ func downloadObject(v *visit) {
 	}
 	if err == nil && r.Object.IsArchived {
 		err = fault.Errorf(fault.Archived, "object %q is archived in a vault", at.Key).
-			WithHint("restore it with S3's RestoreObject, or the whole bucket: tarn tier restore %s", wire.BucketTable(at.Bucket))
+			WithHint("restore it with S3's RestoreObject, or the whole bucket: tarn tier restore %s",
+				wire.BucketTable(at.Bucket))
 	}
 	if err != nil {
 		v.fail(err)
@@ -64,7 +71,10 @@ func downloadObject(v *visit) {
 	h := v.w.Header()
 	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
 	h.Set("Content-Type", "application/octet-stream")
-	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": strings.TrimSuffix(at.Name(), "/")}))
+	h.Set(
+		"Content-Disposition",
+		mime.FormatMediaType("attachment", map[string]string{"filename": strings.TrimSuffix(at.Name(), "/")}),
+	)
 	h.Set("Content-Length", strconv.FormatInt(r.Object.Size, 10))
 	if v.r.Method == http.MethodHead {
 		return
@@ -88,11 +98,16 @@ func deleteObject(v *visit) {
 		v.fail(fault.Errorf(fault.InvalidArgument, "the form does not name a version of the object; reload the page"))
 		return
 	}
-	results, err := v.lake.ChangeObjects(v.r.Context(), at.Bucket, wire.ObjectChange{Op: wire.DeleteObject, Object: wire.Object{Key: at.Key}, If: wire.Conditions{Sequence: sequence}})
+	results, err := v.lake.ChangeObjects(v.r.Context(), at.Bucket, wire.ObjectChange{
+		Op:     wire.DeleteObject,
+		Object: wire.Object{Key: at.Key},
+		If:     wire.Conditions{Sequence: sequence},
+	})
 	switch {
 	case err != nil:
 	case results[0].Refusal == wire.PreconditionFailed:
-		err = fault.Errorf(fault.Conflict, "object %q was overwritten since the page was shown, and was not deleted", at.Key)
+		err = fault.Errorf(fault.Conflict, "object %q was overwritten since the page was shown, and was not deleted",
+			at.Key)
 	default:
 		err = at.refusal(results[0], nil)
 	}
@@ -110,10 +125,12 @@ func (v *visit) showFolder(at place, failure error) {
 
 const maxPutFormBytes = wire.MaxPutBytes + maxFormBytes
 
-// putObject streams the file of a form into a bucket. It uses no temporary file, and an interrupted upload leaves no object.
+// putObject streams the file of a form into a bucket. It uses no temporary file, and an interrupted upload leaves no
+// object.
 func putObject(v *visit) {
 	if v.r.ContentLength > maxPutFormBytes {
-		v.fail(fault.Errorf(fault.InvalidArgument, "the console uploads files of up to %s", byteText(wire.MaxPutBytes)).WithHint("use an S3 client, which uploads in parts"))
+		v.fail(fault.Errorf(fault.InvalidArgument, "the console uploads files of up to %s", byteText(wire.MaxPutBytes)).
+			WithHint("use an S3 client, which uploads in parts"))
 		return
 	}
 	at := v.place()
@@ -126,7 +143,8 @@ func putObject(v *visit) {
 	at.Key = change.Object.Key
 	r, err := v.lake.PutObject(v.r.Context(), at.Bucket, change, file, nil)
 	if r.Refusal == wire.PreconditionFailed {
-		err = fault.Errorf(fault.Conflict, "object %q already exists, and was not replaced", at.Key).WithHint("select “Replace an existing object”, and upload it again")
+		err = fault.Errorf(fault.Conflict, "object %q already exists, and was not replaced", at.Key).
+			WithHint("select “Replace an existing object”, and upload it again")
 	}
 	v.showFolder(at, at.refusal(r, err))
 }
@@ -143,10 +161,14 @@ func (v *visit) readPutForm(prefix string) (wire.ObjectChange, *multipart.Part, 
 		case part.FormName() == "replace":
 			change.If.Absent = false
 		case part.FormName() == "folder":
-			text, _ := io.ReadAll(io.LimitReader(part, wire.MaxKeyBytes)) // the next part reports an error, and the node a long key
+			// the next part reports an error, and the node a long key
+			text, _ := io.ReadAll(io.LimitReader(part, wire.MaxKeyBytes))
 			subfolder = strings.TrimPrefix(strings.Trim(string(text), "/")+"/", "/")
 		case part.FileName() != "":
-			change.Object = wire.Object{Key: prefix + subfolder + part.FileName(), ContentType: part.Header.Get("Content-Type")}
+			change.Object = wire.Object{
+				Key:         prefix + subfolder + part.FileName(),
+				ContentType: part.Header.Get("Content-Type"),
+			}
 			if !utf8.ValidString(change.Object.Key) {
 				return change, nil, fault.Errorf(fault.InvalidArgument, "the key %q is not UTF-8", change.Object.Key)
 			}

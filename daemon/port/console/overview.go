@@ -28,9 +28,14 @@ func plots(v *visit) {
 		Chart      *section[template.HTML]
 	}
 	since := time.Now().Add(-6 * time.Hour).UTC().Format(time.DateTime)
-	newPlot := func(title, metric, columns, keys string, draw func(context.Context, *client.Client, string) (template.HTML, error)) plot {
-		text := fmt.Sprintf(`SELECT date_trunc('minute', "time") AS minute, %s FROM system.metrics WHERE name = '%s' AND "time" >= '%s' GROUP BY %s`, columns, metric, since, keys)
-		return plot{title, text, fetch(v, func(ctx context.Context) (template.HTML, error) { return draw(ctx, v.lake, text) })}
+	newPlot := func(
+		title, metric, columns, keys string, draw func(context.Context, *client.Client, string) (template.HTML, error),
+	) plot {
+		text := fmt.Sprintf(`SELECT date_trunc('minute', "time") AS minute, `+
+			`%s FROM system.metrics WHERE name = '%s' AND "time" >= '%s' GROUP BY %s`, columns, metric, since, keys)
+		return plot{
+			title, text, fetch(v, func(ctx context.Context) (template.HTML, error) { return draw(ctx, v.lake, text) }),
+		}
 	}
 	v.render("plots", "Overview", data{"Plots": []plot{
 		newPlot("Rows in", "rows_in_per_second", `node, avg(value) AS "rows per second"`, "1, 2", chartOfTotals),
@@ -40,8 +45,8 @@ func plots(v *visit) {
 	}})
 }
 
-// chartOfTotals runs a query of minutes, nodes and values, and draws the sum of all nodes. The query averages each node's samples, because
-// readers cause further samples within a minute. A sum of averages in SQL would need tarn-sqld.
+// chartOfTotals runs a query of minutes, nodes and values, and draws the sum of all nodes. The query averages each
+// node's samples, because readers cause further samples within a minute. A sum of averages in SQL would need tarn-sqld.
 func chartOfTotals(ctx context.Context, lake *client.Client, text string) (template.HTML, error) {
 	rows, err := lake.SQL(ctx, text)
 	if err != nil {
@@ -73,15 +78,17 @@ func chartOfTotals(ctx context.Context, lake *client.Client, text string) (templ
 		b.Field(0).(*array.TimestampBuilder).Append(minute)
 		b.Field(1).(*array.Float64Builder).Append(totals[minute])
 	}
-	markup, err := chart.HTML(columns, func(yield func(arrow.RecordBatch, error) bool) { yield(b.NewRecordBatch(), nil) })
+	markup, err := chart.HTML(columns, func(yield func(arrow.RecordBatch, error) bool) {
+		yield(b.NewRecordBatch(), nil)
+	})
 	return template.HTML(markup), err // chart.HTML escapes all text
 }
 
 // series has a value for each minute.
 type series map[arrow.Timestamp]float64
 
-// totalsOf sums the nodes' series. A value also counts for the next minute if the node has no sample there, because nodes
-// sample at different seconds.
+// totalsOf sums the nodes' series. A value also counts for the next minute if the node has no sample there, because
+// nodes sample at different seconds.
 func totalsOf(nodes map[string]series) series {
 	totals := series{}
 	for _, values := range nodes {

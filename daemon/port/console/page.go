@@ -46,7 +46,8 @@ func fetch[T any](v *visit, get func(context.Context) (T, error)) *section[T] {
 		defer cancel()
 		s.Data, s.Err = get(ctx)
 		if s.Err != nil && ctx.Err() != nil {
-			s.Err = fault.Errorf(fault.Unavailable, "the cluster did not answer within %s", sectionTime).WithHint("tarn status")
+			s.Err = fault.Errorf(fault.Unavailable, "the cluster did not answer within %s", sectionTime).
+				WithHint("tarn status")
 		}
 	})
 	return s
@@ -62,13 +63,22 @@ type data = map[string]any
 
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"bytes": byteText, "count": countText, "ago": ago, "word": shellWord, "type": schema.TypeText, "fault": fault.FromError,
-		"commands": withCommands, "percent": percent, "cut": strings.TrimPrefix, "clip": func(text string) string { return clip([]byte(text)) },
-		"integer": func(text string) (int64, error) { return strconv.ParseInt(text, 10, 64) },
-		"seconds": func(n int64) time.Duration { return time.Duration(n) * time.Second },
-		"span":    span.Text, "join": strings.Join,
-		"list":  func(items ...string) []string { return items },
-		"stamp": func(t time.Time) string { return t.UTC().Format(time.DateTime) },
+		"bytes":    byteText,
+		"count":    countText,
+		"ago":      ago,
+		"word":     shellWord,
+		"type":     schema.TypeText,
+		"fault":    fault.FromError,
+		"commands": withCommands,
+		"percent":  percent,
+		"cut":      strings.TrimPrefix,
+		"clip":     func(text string) string { return clip([]byte(text)) },
+		"integer":  func(text string) (int64, error) { return strconv.ParseInt(text, 10, 64) },
+		"seconds":  func(n int64) time.Duration { return time.Duration(n) * time.Second },
+		"span":     span.Text,
+		"join":     strings.Join,
+		"list":     func(items ...string) []string { return items },
+		"stamp":    func(t time.Time) string { return t.UTC().Format(time.DateTime) },
 	}).ParseFS(files, "pages/*.html"))
 })
 
@@ -107,7 +117,10 @@ func (v *visit) fail(err error) {
 	if status == http.StatusUnauthorized {
 		title = "Log in"
 	}
-	v.renderStatus(status, "failure", title, data{"Err": err, "Provider": v.hasProvider && status == http.StatusUnauthorized})
+	v.renderStatus(status, "failure", title, data{
+		"Err":      err,
+		"Provider": v.hasProvider && status == http.StatusUnauthorized,
+	})
 }
 
 // Lengths of one page of a list.
@@ -123,7 +136,8 @@ type paged[T any] struct {
 	Previous, Next     string // URLs; "": no such page
 }
 
-// paginate returns the page of a list that the query parameter name selects. The list's section must have name as its id.
+// paginate returns the page of a list that the query parameter name selects. The list's section must have name as its
+// id.
 func paginate[T any](v *visit, name string, rows int, all []T) paged[T] {
 	page, _ := strconv.Atoi(v.r.URL.Query().Get(name))
 	pages := max(len(all)-1, 0)/rows + 1

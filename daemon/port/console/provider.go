@@ -17,8 +17,8 @@ type Provider struct {
 	Exchange func(ctx context.Context, r Redirect, code string) (Login, error)
 }
 
-// Redirect is one browser's login at the identity provider. Its state and verifier are stored only in a cookie, so that anonymous
-// browsers take no memory.
+// Redirect is one browser's login at the identity provider. Its state and verifier are stored only in a cookie, so that
+// anonymous browsers take no memory.
 type Redirect struct {
 	Callback string // the redirect URI
 	State    string
@@ -53,7 +53,9 @@ func (c *Console) withProvider(step func(http.ResponseWriter, *http.Request) err
 	return func(w http.ResponseWriter, r *http.Request) {
 		v := &visit{w: w, r: r, hasProvider: c.hasProvider()}
 		if !v.hasProvider {
-			v.fail(fault.Errorf(fault.Unauthenticated, "The cluster has no identity provider.").WithHint("tarn console"))
+			v.fail(
+				fault.Errorf(fault.Unauthenticated, "The cluster has no identity provider.").WithHint("tarn console"),
+			)
 		} else if err := step(w, r); err != nil {
 			v.fail(err)
 		}
@@ -79,12 +81,14 @@ func (c *Console) returnFromProvider(w http.ResponseWriter, r *http.Request) err
 	}
 	answer := r.URL.Query()
 	if flow.State == "" || !sameSecret(flow.State, answer.Get("state")) {
-		return fault.Errorf(fault.Unauthenticated, "This login was not started in this browser, or is older than ten minutes.")
+		return fault.Errorf(fault.Unauthenticated,
+			"This login was not started in this browser, or is older than ten minutes.")
 	}
 
 	http.SetCookie(w, used)
 	if reason := answer.Get("error"); reason != "" {
-		return fault.Errorf(fault.Unauthenticated, "The identity provider refused the login: %s", credential.Clip(reason))
+		return fault.Errorf(fault.Unauthenticated, "The identity provider refused the login: %s",
+			credential.Clip(reason))
 	}
 	login, err := c.cfg.Provider.Exchange(r.Context(), flow, answer.Get("code"))
 	if err != nil {

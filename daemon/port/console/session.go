@@ -40,12 +40,20 @@ type session struct {
 // cookie returns the session cookie. Its name has the port, because the nodes of one host share their cookies.
 func cookie(r *http.Request, secret string) *http.Cookie {
 	_, port, _ := net.SplitHostPort(r.Host)
-	return &http.Cookie{Name: "tarn-" + port, Value: secret, Path: "/", HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteLaxMode}
+	return &http.Cookie{
+		Name:     "tarn-" + port,
+		Value:    secret,
+		Path:     "/",
+		HttpOnly: true,
+		Secure:   r.TLS != nil,
+		SameSite: http.SameSiteLaxMode,
+	}
 }
 
 func sameSecret(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-// confirmLogin shows a form that posts to the login link. A GET must not redeem the code, because chat programs fetch links for previews.
+// confirmLogin shows a form that posts to the login link. A GET must not redeem the code, because chat programs fetch
+// links for previews.
 func confirmLogin(w http.ResponseWriter, r *http.Request) {
 	(&visit{w: w, r: r}).render("login", "Log in", data{})
 }
@@ -103,8 +111,15 @@ func (c *Console) newSession(ctx context.Context, login Login) (*session, error)
 		expires = login.Expires
 	}
 	return &session{
-		User: cmp.Or(user.Name, "local user"), Role: login.Role, CSRF: rand.Text(), secret: rand.Text(),
-		uploads: filepath.Join(c.cfg.UploadDir, rand.Text()), expires: expires, lake: lake, serve: login.Serve, completer: shell.NewCompleter(lake),
+		User:      cmp.Or(user.Name, "local user"),
+		Role:      login.Role,
+		CSRF:      rand.Text(),
+		secret:    rand.Text(),
+		uploads:   filepath.Join(c.cfg.UploadDir, rand.Text()),
+		expires:   expires,
+		lake:      lake,
+		serve:     login.Serve,
+		completer: shell.NewCompleter(lake),
 	}, nil
 }
 
@@ -141,10 +156,13 @@ func (c *Console) sessionOf(r *http.Request) (*session, error) {
 			}
 		}
 	}
-	return nil, fault.Errorf(fault.Unauthenticated, "You are not logged in. Run this command, and open the link that it prints.").WithHint("tarn console")
+	return nil, fault.Errorf(fault.Unauthenticated,
+		"You are not logged in. Run this command, and open the link that it prints.").
+		WithHint("tarn console")
 }
 
-// authenticated serves a page to sessions whose credentials are still valid. A POST also needs the session's CSRF token.
+// authenticated serves a page to sessions whose credentials are still valid. A POST also needs the session's CSRF
+// token.
 func (c *Console) authenticated(page func(*visit)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v := &visit{w: w, r: r, hasProvider: c.hasProvider()}

@@ -52,7 +52,8 @@ func runSQL(v *visit) {
 	var err error
 	switch {
 	case len(statements) == 0 || len(statements) > maxStatements:
-		err = fault.Errorf(fault.InvalidArgument, "the console runs 1 to %d statements at a time, not %d", maxStatements, len(statements)).
+		err = fault.Errorf(fault.InvalidArgument, "the console runs 1 to %d statements at a time, not %d",
+			maxStatements, len(statements)).
 			WithHint("tarn sql FILE")
 	case view == "table":
 		d["Results"], err = v.runScript(ctx, statements)
@@ -83,7 +84,8 @@ type result struct {
 	Err  error
 }
 
-// runScript runs statements in one SQL session, until one fails. It rolls back a transaction that stays open, and returns that as an error.
+// runScript runs statements in one SQL session, until one fails. It rolls back a transaction that stays open, and
+// returns that as an error.
 func (v *visit) runScript(ctx context.Context, statements []syntax.Statement) (results []result, _ error) {
 	s := sqlsession.New(v.lake)
 	for _, statement := range statements {
@@ -101,7 +103,8 @@ func (v *visit) runScript(ctx context.Context, statements []syntax.Statement) (r
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sectionTime)
 	defer cancel()
 	_ = s.Close(ctx) // otherwise the transaction times out on the node
-	return results, fault.Errorf(fault.InvalidArgument, "the transaction was rolled back, because the statements ended without COMMIT")
+	return results, fault.Errorf(fault.InvalidArgument,
+		"the transaction was rolled back, because the statements ended without COMMIT")
 }
 
 // execute runs r.SQL, as one of so many statements.
@@ -145,7 +148,8 @@ func chartOf(ctx context.Context, lake *client.Client, text string) (template.HT
 				}
 			}
 			if cells > chartCells || size > chartCells*cellBytes {
-				err = fault.Errorf(fault.InvalidArgument, "the result is too large for a chart: group its rows, or add LIMIT")
+				err = fault.Errorf(fault.InvalidArgument,
+					"the result is too large for a chart: group its rows, or add LIMIT")
 			}
 			if !yield(batch, err) {
 				return
@@ -159,7 +163,8 @@ func chartOf(ctx context.Context, lake *client.Client, text string) (template.HT
 	return template.HTML(markup), err // chart.HTML escapes all text
 }
 
-// download streams a result as a file. After a later failure it breaks the connection, so that the browser discards the file.
+// download streams a result as a file. After a later failure it breaks the connection, so that the browser discards the
+// file.
 func (v *visit) download(ctx context.Context, text, format string) error {
 	if format != "csv" && format != "parquet" {
 		return fault.Errorf(fault.InvalidArgument, "a download is csv or parquet, not %q", format)
@@ -203,5 +208,6 @@ func complete(v *visit) {
 	before := v.r.PostForm.Get("before")
 	start, found := v.completer.Complete(before+v.r.PostForm.Get("after"), len(before))
 	v.w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(v.w).Encode(data{"start": start, "found": found[:min(len(found), 12)]}) // the browser may have left
+	// the browser may have left
+	_ = json.NewEncoder(v.w).Encode(data{"start": start, "found": found[:min(len(found), 12)]})
 }

@@ -34,7 +34,12 @@ func tables(v *visit) {
 		compare = func(a, b wire.TableInfo) int { return cmp.Compare(a.Name, b.Name) }
 	}
 	slices.SortStableFunc(all, compare)
-	v.render("tables", "Tables", data{"Err": list.Err, "Filter": filter, "Order": order, "Tables": paginate(v, "tables", pageRows, all)})
+	v.render("tables", "Tables", data{
+		"Err":    list.Err,
+		"Filter": filter,
+		"Order":  order,
+		"Tables": paginate(v, "tables", pageRows, all),
+	})
 }
 
 func table(v *visit) {
@@ -62,9 +67,12 @@ func table(v *visit) {
 		})
 		d["Cost"] = fetch(v, func(ctx context.Context) ([]wire.TierShare, error) {
 			report, err := client.Call(ctx, v.lake, wire.ActionTierReport, wire.None{})
-			return slices.DeleteFunc(report.Shares, func(s wire.TierShare) bool { return s.Table != info.Data.Name }), err
+			return slices.DeleteFunc(report.Shares, func(s wire.TierShare) bool {
+				return s.Table != info.Data.Name
+			}), err
 		})
-		partitions := "SELECT partition_name, tier, row_count, bytes FROM system.partitions WHERE table_name = '" + info.Data.Name + "' ORDER BY 1 DESC, 2"
+		partitions := "SELECT partition_name, tier, row_count, bytes FROM system.partitions WHERE table_name = '" +
+			info.Data.Name + "' ORDER BY 1 DESC, 2"
 		d["PartitionsSQL"] = partitions // a table name has no quotes
 		d["Partitions"] = fetchRecords(v, "partitions", partitions)
 	}

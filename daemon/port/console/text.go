@@ -68,7 +68,8 @@ func withCommands(text string) template.HTML {
 	var b strings.Builder
 	end := 0
 	for _, at := range commandInText.FindAllStringIndex(text, -1) {
-		fmt.Fprintf(&b, `%s<code class="command">%s</code>`, html.EscapeString(text[end:at[0]]), html.EscapeString(text[at[0]:at[1]]))
+		fmt.Fprintf(&b, `%s<code class="command">%s</code>`,
+			html.EscapeString(text[end:at[0]]), html.EscapeString(text[at[0]:at[1]]))
 		end = at[1]
 	}
 	return template.HTML(b.String() + html.EscapeString(text[end:]))

@@ -45,7 +45,8 @@ func (v *visit) openUpload(limit int64) string {
 // store replaces the session's file with the uploaded file, and returns its name.
 func (v *visit) store() (string, error) {
 	if credential.Role(v.Role) == credential.Reader { // the node checks the privileges of a user
-		return "", fault.Errorf(fault.PermissionDenied, "%s has the role %s; loading a file needs the role writer", v.User, v.Role)
+		return "", fault.Errorf(fault.PermissionDenied, "%s has the role %s; loading a file needs the role writer",
+			v.User, v.Role)
 	}
 	part, err := v.parts.NextPart()
 	if err != nil || part.FileName() == "" {
@@ -62,7 +63,8 @@ func (v *visit) store() (string, error) {
 	_, err = io.Copy(reserveKeeper{f}, part)
 	if err := errors.Join(err, f.Close()); err != nil {
 		_ = os.RemoveAll(v.uploads)
-		return "", fault.Errorf(fault.InvalidArgument, "receiving the file, which may have up to %s: %w", byteText(maxUploadBytes), err).
+		return "", fault.Errorf(fault.InvalidArgument, "receiving the file, which may have up to %s: %w",
+			byteText(maxUploadBytes), err).
 			WithHint("tarn ingest TABLE %s --create", shellWord(part.FileName()))
 	}
 	return part.FileName(), nil
@@ -102,12 +104,15 @@ func (c *Console) withLoader(v *visit, req loadRequest) (loadResult, error) {
 	case c.loading <- struct{}{}:
 		defer func() { <-c.loading }()
 	case <-time.After(loaderWait):
-		return loadResult{}, fault.Errorf(fault.Unavailable, "the node is still reading another uploaded file after %s; try again later", loaderWait).
+		return loadResult{}, fault.Errorf(fault.Unavailable,
+			"the node is still reading another uploaded file after %s; try again later", loaderWait).
 			WithHint("tarn ingest TABLE FILE --create")
 	case <-v.r.Context().Done():
 		return loadResult{}, v.r.Context().Err()
 	}
-	ctx, cancel := context.WithTimeoutCause(v.r.Context(), loaderTime, fmt.Errorf("it exceeded the time limit of %s", loaderTime))
+	ctx, cancel := context.WithTimeoutCause(
+		v.r.Context(), loaderTime, fmt.Errorf("it exceeded the time limit of %s", loaderTime),
+	)
 	defer cancel()
 	result, err := v.runLoader(ctx, req)
 	if err == nil {
@@ -124,7 +129,8 @@ var notInTableName = regexp.MustCompile(`[^\w-]+`)
 // upload receives a file, and shows its inferred types. It loads nothing.
 func (c *Console) upload(v *visit) {
 	if c.cfg.NoUploads {
-		v.fail(fault.Errorf(fault.Unsupported, "the lake is encrypted, and the node has no encrypted directory for uploaded files").
+		v.fail(fault.Errorf(fault.Unsupported,
+			"the lake is encrypted, and the node has no encrypted directory for uploaded files").
 			WithHint("load the file with tarn ingest, or start the node with --encrypted-temp-dir DIR"))
 		return
 	}
@@ -149,7 +155,12 @@ func (c *Console) showTypes(v *visit, req loadRequest, failure error) {
 	if failure != nil {
 		status = http.StatusBadRequest
 	}
-	v.renderStatus(status, "upload", "Tables", data{"File": filepath.Base(req.File), "Load": req, "Found": found, "Err": failure})
+	v.renderStatus(status, "upload", "Tables", data{
+		"File":  filepath.Base(req.File),
+		"Load":  req,
+		"Found": found,
+		"Err":   failure,
+	})
 }
 
 // loadForm returns the request in the form of showTypes.

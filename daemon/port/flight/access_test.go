@@ -14,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// TestHandlersUseAccess fails if a handler looks up a table or view in the catalog, and so bypasses the privilege check of package
-// access. Only a table that is already resolved may be looked up again, as in view.History(t.Name).
+// TestHandlersUseAccess fails if a handler looks up a table or view in the catalog, and so bypasses the privilege check
+// of package access. Only a table that is already resolved may be looked up again, as in view.History(t.Name).
 func TestHandlersUseAccess(t *testing.T) {
 	lookups := lookupMethods()
 	if lookups["Snapshot"] != 2 {
@@ -40,7 +40,8 @@ func TestHandlersUseAccess(t *testing.T) {
 	}
 }
 
-// lookupMethods returns the methods of catalog.State and its parts that find tables, views or their commits, with their number of arguments.
+// lookupMethods returns the methods of catalog.State and its parts that find tables, views or their commits, with their
+// number of arguments.
 func lookupMethods() map[string]int {
 	tableResult := regexp.MustCompile(`\) .*(catalog\.(Snapshot|Commit|Dropped)|wire\.View)\b`)
 	found := map[string]int{}
@@ -56,7 +57,8 @@ func lookupMethods() map[string]int {
 
 func isDirectLookup(call *ast.CallExpr, lookups map[string]int) bool {
 	method, ok := call.Fun.(*ast.SelectorExpr)
-	if !ok || types.ExprString(method.X) == "access" || strings.HasPrefix(types.ExprString(method.X), "syntax.") { // the names in a statement
+	if !ok || types.ExprString(method.X) == "access" || strings.HasPrefix(types.ExprString(method.X), "syntax.") {
+		// the names in a statement
 		return false
 	}
 	if arguments, isLookup := lookups[method.Sel.Name]; !isLookup || arguments != len(call.Args) {

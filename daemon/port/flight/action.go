@@ -26,7 +26,9 @@ type handler func(ctx context.Context, body []byte) (any, error)
 type handlers map[string]handler
 
 // handle registers the handler of an action. The compiler checks its request and response types.
-func handle[Request, Response any](h handlers, action wire.Action[Request, Response], f func(context.Context, Request) (Response, error)) {
+func handle[Request, Response any](
+	h handlers, action wire.Action[Request, Response], f func(context.Context, Request) (Response, error),
+) {
 	h[action.Name] = func(ctx context.Context, body []byte) (any, error) {
 		var req Request
 		if err := decodeRequest(body, &req); err != nil {
@@ -60,7 +62,8 @@ func (s *service) ListActions(_ *flight.Empty, stream flight.FlightService_ListA
 func (s *service) DoAction(req *flight.Action, stream flight.FlightService_DoActionServer) error {
 	run, known := s.handlers[req.GetType()]
 	if !known {
-		return fault.Errorf(fault.Unsupported, "no action %q; known: %s", req.GetType(), strings.Join(slices.Sorted(maps.Keys(s.handlers)), ", "))
+		return fault.Errorf(fault.Unsupported, "no action %q; known: %s",
+			req.GetType(), strings.Join(slices.Sorted(maps.Keys(s.handlers)), ", "))
 	}
 	ctx := stream.Context()
 	a := wire.ActionNamed(req.GetType())
@@ -82,7 +85,8 @@ func (s *service) DoAction(req *flight.Action, stream flight.FlightService_DoAct
 	return stream.Send(&flight.Result{Body: body})
 }
 
-// checkpoint saves the catalog after an administrative change, so that a recovery from disks does not undo a revocation or a legal hold.
+// checkpoint saves the catalog after an administrative change, so that a recovery from disks does not undo a revocation
+// or a legal hold.
 func (s *service) checkpoint(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -101,7 +105,9 @@ func propose(ctx context.Context, c *replica.Catalog, cmd catalog.Command) (cata
 }
 
 // resolve looks up a table version in the newest catalog state, and checks that the caller meets need p on it.
-func resolve(ctx context.Context, c *replica.Catalog, name string, at expr.At, p access.Need) (*catalog.Snapshot, error) {
+func resolve(
+	ctx context.Context, c *replica.Catalog, name string, at expr.At, p access.Need,
+) (*catalog.Snapshot, error) {
 	view, at, err := c.ReadAt(ctx, name, at)
 	if err != nil {
 		return nil, err

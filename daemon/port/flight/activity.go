@@ -98,7 +98,8 @@ func viewerOf(ctx context.Context) activity.Viewer {
 // activityTimeout limits the wait for a node that seems to be up.
 const activityTimeout = 3 * time.Second
 
-// broadcast sends a request to all nodes that are up, on behalf of the caller. A kill goes only to the node of its query.
+// broadcast sends a request to all nodes that are up, on behalf of the caller. A kill goes only to the node of its
+// query.
 func (s *activities) broadcast(call context.Context, req activityRequest) (all activityResponse) {
 	req.Viewer = viewerOf(call)
 	all.vaultIDs = map[string]string{}
@@ -136,7 +137,9 @@ func detached(call context.Context, timeout time.Duration) (context.Context, con
 	}
 }
 
-func (s *activities) send(ctx context.Context, node string, isUp bool, req activityRequest) (response activityResponse, _ error) {
+func (s *activities) send(
+	ctx context.Context, node string, isUp bool, req activityRequest,
+) (response activityResponse, _ error) {
 	if node == s.self {
 		return s.answer(ctx, req), nil
 	}
@@ -174,7 +177,9 @@ func (s *activities) answer(ctx context.Context, req activityRequest) (r activit
 	case req.Jobs:
 		r.Jobs = describeJobs(s.engine.Jobs.Status(), req.Viewer)
 	case req.Kill != "":
-		reason := fault.Errorf(fault.Canceled, "the query was killed by %s", cmp.Or(req.Viewer.User, "an administrator")).WithState(client.Killed)
+		reason := fault.Errorf(fault.Canceled, "the query was killed by %s",
+			cmp.Or(req.Viewer.User, "an administrator")).
+			WithState(client.Killed)
 		r.Found = s.registry.Kill(req.Viewer, req.Kill, reason)
 	case req.Signal != nil:
 		r.Found = s.registry.Signal(req.Viewer, req.Signal.ID, req.Signal.Signal)
@@ -190,7 +195,14 @@ func (s *activities) answer(ctx context.Context, req activityRequest) (r activit
 
 func describeJobs(all []job.Status, v activity.Viewer) (jobs []wire.Job) {
 	for _, s := range all {
-		j := wire.Job{Name: s.Name, LeaderOnly: s.Owner == job.Leader, Running: s.Running, LastRun: s.LastRun, NextRun: s.NextRun, Failures: s.Failures}
+		j := wire.Job{
+			Name:       s.Name,
+			LeaderOnly: s.Owner == job.Leader,
+			Running:    s.Running,
+			LastRun:    s.LastRun,
+			NextRun:    s.NextRun,
+			Failures:   s.Failures,
+		}
 		if s.LastError != nil && v.IsAdmin { // it may name paths and tables
 			j.Error = s.LastError.Error()
 		}
@@ -213,7 +225,9 @@ func (s *activities) sessions(ctx context.Context, _ wire.None) (wire.SessionLis
 
 func (s *activities) jobs(ctx context.Context, _ wire.None) (wire.JobList, error) {
 	r := s.broadcast(ctx, activityRequest{Jobs: true})
-	slices.SortFunc(r.Jobs, func(a, b wire.Job) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(r.Jobs, func(a, b wire.Job) int {
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Name, b.Name))
+	})
 	state := s.engine.Catalog.View()
 	r.Jobs = slices.Concat(r.Jobs, viewJobs(ctx, state, s.engine.Catalog.Now()), taskJobs(ctx, state))
 	return wire.JobList{Jobs: r.Jobs, Unreachable: r.unreachable}, nil
@@ -229,14 +243,20 @@ func (s *activities) kill(ctx context.Context, req wire.KillQuery) (wire.None, e
 	}
 	switch {
 	case r.Found != nil && r.Found.IsCommitted:
-		return wire.None{}, fault.Errorf(fault.InvalidArgument, "query %s cannot be killed, because its write has already committed", req.ID).WithHint("tarn table history TABLE")
+		return wire.None{}, fault.Errorf(fault.InvalidArgument,
+			"query %s cannot be killed, because its write has already committed", req.ID).
+			WithHint("tarn table history TABLE")
 	case r.Found != nil:
 		s.auditor.countKill(ctx, "query kill", req.ID, r.Found.User)
 		return wire.None{}, nil
 	case len(r.unreachable) > 0:
-		return wire.None{}, fault.Errorf(fault.DeadlineExceeded, "node %s, which ran query %s, does not respond", r.unreachable[0], req.ID).WithHint("tarn status")
+		return wire.None{}, fault.Errorf(fault.DeadlineExceeded, "node %s, which ran query %s, does not respond",
+			r.unreachable[0], req.ID).
+			WithHint("tarn status")
 	}
-	return wire.None{}, fault.Errorf(fault.InvalidArgument, "query %q is not running, or belongs to another user", req.ID).WithHint("tarn queries list")
+	return wire.None{}, fault.Errorf(fault.InvalidArgument, "query %q is not running, or belongs to another user",
+		req.ID).
+		WithHint("tarn queries list")
 }
 
 func (s *activities) signal(ctx context.Context, req wire.SignalSession) (wire.Signaled, error) {

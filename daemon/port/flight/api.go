@@ -1,8 +1,9 @@
 // Package flight serves the Arrow Flight API of a node: queries, writes, SQL statements and administrative actions.
 //
-// A call passes the gate (gate.go), authentication (package auth) and the lookup of its transaction. Then service (flight.go)
-// routes it to a part, such as tables, queries or disks. Each part has only the dependencies that it needs, and its register method
-// connects the actions of package wire to their handlers. Handlers get tables only from package access, which checks the caller.
+// A call passes the gate (gate.go), authentication (package auth) and the lookup of its transaction. Then service
+// (flight.go) routes it to a part, such as tables, queries or disks. Each part has only the dependencies that it needs,
+// and its register method connects the actions of package wire to their handlers. Handlers get tables only from package
+// access, which checks the caller.
 package flight
 
 import (
@@ -68,14 +69,15 @@ type Config struct {
 	Meters     *Meters
 	Work       *Work
 
-	Ready         func() bool // reports whether the node has started
-	Health        func(context.Context) wire.Health
-	Reports       func(context.Context, *catalog.State) map[string]health.Report // by node UUID
-	NodeStates    func() (votes, gossip, held map[string]string)                 // fields of wire.Node, by node UUID
-	AttachDisk    func(peer.AttachDisk) (catalog.DiskFacts, error)               // attaches a directory to this node
-	CheckRowLoss  func(cmd catalog.Command, hint string) (*catalog.State, error) // rejects an eviction that would lose rows
-	CheckLogSpace func() error                                                   // rejects rows while the catalog's disk is nearly full
-	RepairRate    func() int64                                                   // in bytes per second
+	Ready      func() bool // reports whether the node has started
+	Health     func(context.Context) wire.Health
+	Reports    func(context.Context, *catalog.State) map[string]health.Report // by node UUID
+	NodeStates func() (votes, gossip, held map[string]string)                 // fields of wire.Node, by node UUID
+	AttachDisk func(peer.AttachDisk) (catalog.DiskFacts, error)               // attaches a directory to this node
+	// rejects an eviction that would lose rows
+	CheckRowLoss  func(cmd catalog.Command, hint string) (*catalog.State, error)
+	CheckLogSpace func() error // rejects rows while the catalog's disk is nearly full
+	RepairRate    func() int64 // in bytes per second
 }
 
 // Server is the API of one node. It is safe for concurrent use.
@@ -102,15 +104,33 @@ func New(c Config) *Server {
 	sending := sendLimits{timeout: c.SendTimeout, readCatalog: e.Catalog.Read}
 	sqld := &fallback{relay: c.Relay, meters: c.Meters, sending: sending}
 	q := &queries{
-		engine: e, self: c.Node, peers: c.Peers, archiver: c.Archiver, fallback: sqld, scanMemory: c.ScanMemory, meters: c.Meters, metrics: counters,
-		planning: share.NewPool(share.WithReserve(int64(max(1, cpu.Count()/2)))), sending: sending, ready: c.Ready, parsed: sql.NewCache(),
+		engine:     e,
+		self:       c.Node,
+		peers:      c.Peers,
+		archiver:   c.Archiver,
+		fallback:   sqld,
+		scanMemory: c.ScanMemory,
+		meters:     c.Meters,
+		metrics:    counters,
+		planning:   share.NewPool(share.WithReserve(int64(max(1, cpu.Count()/2)))),
+		sending:    sending,
+		ready:      c.Ready,
+		parsed:     sql.NewCache(),
 	}
 	sqld.limitsOf = q.limitsOf
 	q.revocations.catalog = e.Catalog
 	registry, recorder := newActivity(c, counters)
 	q.registry = registry
 	q.auditor = newAuditor(e, c.Logger)
-	live := &activities{engine: e, self: c.Node, peers: c.Peers, registry: registry, recorder: recorder, auditor: q.auditor, backups: c.Backups}
+	live := &activities{
+		engine:   e,
+		self:     c.Node,
+		peers:    c.Peers,
+		registry: registry,
+		recorder: recorder,
+		auditor:  q.auditor,
+		backups:  c.Backups,
+	}
 	if c.ResultCache > 0 {
 		q.results = resultcache.New(c.ResultCache)
 	}
@@ -120,15 +140,36 @@ func New(c Config) *Server {
 	c.Metrics.MustRegister(q.streams.gauges()...)
 	tx := newTransactions(e)
 	t := &tables{engine: e, queries: q, fallback: sqld, memoryLimit: c.MemoryLimit}
-	q.external = &copy.Service{Lake: q.streams.topics.Lake, Buckets: q.buckets, Tables: loadedTables{t}, Limits: q.scanOptions}
+	q.external = &copy.Service{
+		Lake:    q.streams.topics.Lake,
+		Buckets: q.buckets,
+		Tables:  loadedTables{t},
+		Limits:  q.scanOptions,
+	}
 	st := &statements{
-		engine: e, transactions: tx, tables: t, queries: q, archiver: c.Archiver, memory: memory, meters: c.Meters, metrics: counters,
-		sending: sending, checkLogSpace: c.CheckLogSpace,
+		engine:        e,
+		transactions:  tx,
+		tables:        t,
+		queries:       q,
+		archiver:      c.Archiver,
+		memory:        memory,
+		meters:        c.Meters,
+		metrics:       counters,
+		sending:       sending,
+		checkLogSpace: c.CheckLogSpace,
 	}
 	q.views = newViews(st, c.Logger)
 	st.scheduler = newScheduler(st, c.Clock)
 	c.Metrics.MustRegister(scheduleGauges(e.Catalog)...)
-	w := &writes{engine: e, statements: st, positions: &positions{e.Catalog, tx}, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}
+	w := &writes{
+		engine:        e,
+		statements:    st,
+		positions:     &positions{e.Catalog, tx},
+		memory:        memory,
+		metrics:       counters,
+		work:          c.Work,
+		checkLogSpace: c.CheckLogSpace,
+	}
 
 	engines := newIcebergWrites(c.Cluster, st)
 	b := &buckets{Service: q.buckets, tables: t, writes: w, archiver: c.Archiver, uploads: engines.Service}
@@ -136,7 +177,12 @@ func New(c Config) *Server {
 	h := handlers{}
 	handle(h, wire.ActionConsoleLink, c.ConsoleLink)
 	logins := &Logins{tokens: &tokens{catalog: e.Catalog, self: c.Node, peers: c.Peers}, client: openid.New()}
-	for _, part := range append(adminParts(c, q.auditor), &laterRows{e, q.buckets}, logins, t, q, q.streams, remotes{q.external}, b, engines, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
+	for _, part := range append(adminParts(c, q.auditor), &laterRows{e, q.buckets}, logins, t, q, q.streams,
+		remotes{q.external}, b, engines, st, tx, live, w.positions, &segments{
+			engine:  e,
+			queries: q,
+			cluster: c.Cluster,
+		}) {
 		part.register(h)
 	}
 	c.Purges.Rebuild = q.views.Rebuild
@@ -149,13 +195,29 @@ func New(c Config) *Server {
 	handle(h, wire.ActionAuditDownload, q.auditor.recordDownload)
 
 	return &Server{
-		Logins:       logins,
-		Topics:       q.streams.topics,
-		Buckets:      q.buckets,
-		Tasks:        st.scheduler,
-		purges:       purges,
-		service:      &service{catalog: e.Catalog, queries: q, activities: live, statements: st, writes: w, buckets: b, handlers: h, work: c.Work, saveCheckpoint: e.SaveCheckpoint},
-		gate:         &gate{ready: c.Ready, work: c.Work, scanMemory: c.ScanMemory, metrics: counters, logger: c.Logger},
+		Logins:  logins,
+		Topics:  q.streams.topics,
+		Buckets: q.buckets,
+		Tasks:   st.scheduler,
+		purges:  purges,
+		service: &service{
+			catalog:        e.Catalog,
+			queries:        q,
+			activities:     live,
+			statements:     st,
+			writes:         w,
+			buckets:        b,
+			handlers:       h,
+			work:           c.Work,
+			saveCheckpoint: e.SaveCheckpoint,
+		},
+		gate: &gate{
+			ready:      c.Ready,
+			work:       c.Work,
+			scanMemory: c.ScanMemory,
+			metrics:    counters,
+			logger:     c.Logger,
+		},
 		transactions: tx,
 		maxReceive:   maxReceive,
 	}
@@ -170,8 +232,22 @@ func adminParts(c Config, a *auditor) []part {
 	node := wire.Status{Version: c.Version, Node: c.Node, Cluster: c.Cluster, Started: c.Started}
 	return []part{
 		&status{catalog: e.Catalog, node: node, health: c.Health, ready: c.Ready, clock: c.Clock, logger: c.Logger},
-		&nodes{engine: e, self: c.Node, peers: c.Peers, states: c.NodeStates, reports: c.Reports, checkRowLoss: c.CheckRowLoss},
-		&disks{engine: e, self: c.Node, peers: c.Peers, attachDisk: c.AttachDisk, reports: c.Reports, checkRowLoss: c.CheckRowLoss},
+		&nodes{
+			engine:       e,
+			self:         c.Node,
+			peers:        c.Peers,
+			states:       c.NodeStates,
+			reports:      c.Reports,
+			checkRowLoss: c.CheckRowLoss,
+		},
+		&disks{
+			engine:       e,
+			self:         c.Node,
+			peers:        c.Peers,
+			attachDisk:   c.AttachDisk,
+			reports:      c.Reports,
+			checkRowLoss: c.CheckRowLoss,
+		},
 		&stripes{engine: e},
 		&retention{engine: e, self: c.Node, peers: c.Peers},
 		&tiers{engine: e, auditor: a, archiver: c.Archiver, clock: c.Clock, repairRate: c.RepairRate},
@@ -184,8 +260,8 @@ func adminParts(c Config, a *auditor) []part {
 	}
 }
 
-// NewGRPC returns a gRPC server for the API. The interceptors in options, which authenticate the caller, run after admission
-// control (gate) and before the lookup of the caller's transaction.
+// NewGRPC returns a gRPC server for the API. The interceptors in options, which authenticate the caller, run after
+// admission control (gate) and before the lookup of the caller's transaction.
 func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
 	messages := s.service.writes.memory
 	server := grpc.NewServer(slices.Concat([]grpc.ServerOption{
@@ -193,9 +269,12 @@ func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
 		grpc.NumStreamWorkers(uint32(2 * cpu.Count())), // reused, because their stacks have grown already
 		grpc.ForceServerCodecV2(wire.Codec()),
 		grpc.InitialWindowSize(receive.CallBytes), grpc.InitialConnWindowSize(wire.PutAhead),
-		grpc.ReadBufferSize(wire.SocketBytes), grpc.WriteBufferSize(wire.SocketBytes), experimental.BufferPool(wire.Buffers()),
+		grpc.ReadBufferSize(wire.SocketBytes), grpc.WriteBufferSize(wire.SocketBytes),
+		experimental.BufferPool(wire.Buffers()),
 		grpc.ChainUnaryInterceptor(s.gate.guardUnary),
-		grpc.ChainStreamInterceptor(s.gate.guardStream, messages.Interceptor(gen.FlightService_ServiceDesc.ServiceName)),
+		grpc.ChainStreamInterceptor(
+			s.gate.guardStream, messages.Interceptor(gen.FlightService_ServiceDesc.ServiceName),
+		),
 	}, options, []grpc.ServerOption{
 		grpc.ChainUnaryInterceptor(s.service.queries.auditor.interceptUnary, s.transactions.interceptUnary),
 		grpc.ChainStreamInterceptor(s.service.queries.auditor.interceptStream, s.transactions.interceptStream),
@@ -204,7 +283,8 @@ func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
 	return server
 }
 
-// RegisterPeer adds the node-to-node service to a server from NewGRPC. It sets cfg.Scan, cfg.Statement and cfg.Activity.
+// RegisterPeer adds the node-to-node service to a server from NewGRPC. It sets cfg.Scan, cfg.Statement and
+// cfg.Activity.
 func (s *Server) RegisterPeer(server *grpc.Server, cfg peer.ServerConfig) {
 	cfg.Scan = s.service.queries.scanFragment
 	cfg.Statement = s.service.queries.fallback.answerStatement
@@ -254,8 +334,8 @@ func (s *Server) AuditConsoleLogin(p auth.Principal) {
 	a.count(a.event(p, "console login"))
 }
 
-// Close rolls back all open transactions, ends the calls that wait for signals, and writes the buffered rows of the system tables.
-// Call it once.
+// Close rolls back all open transactions, ends the calls that wait for signals, and writes the buffered rows of the
+// system tables. Call it once.
 func (s *Server) Close() {
 	s.transactions.open.Close()
 	s.service.activities.registry.Close()

@@ -23,8 +23,8 @@ const (
 	maxAuditBatch = 10_000 // entries in one commit
 )
 
-// auditor sends this node's reads and refusals to the catalog, and moves entries from the catalog to system.audit. It is safe for
-// concurrent use.
+// auditor sends this node's reads and refusals to the catalog, and moves entries from the catalog to system.audit. It
+// is safe for concurrent use.
 type auditor struct {
 	engine   *engine.Engine
 	logger   *slog.Logger
@@ -43,20 +43,26 @@ func (a *auditor) jobs() []job.Job {
 	last := time.Now()
 	return []job.Job{
 		{Name: "audit-flush", Delay: auditInterval, Every: auditInterval, Run: a.flush},
-		{Name: "audit-store", Owner: job.Leader, Delay: auditInterval, Pause: func() time.Duration { return auditInterval }, Run: func(ctx context.Context) (err error) {
-			switch {
-			case a.engine.Catalog.View().AuditLog().IsLarge():
-				err = a.store(ctx, 0)
-			case time.Since(last) >= flushInterval:
-				err = a.store(ctx, audit.MergeWindow)
-			default:
-				return nil
-			}
-			if err == nil {
-				last = time.Now()
-			}
-			return err
-		}},
+		{
+			Name:  "audit-store",
+			Owner: job.Leader,
+			Delay: auditInterval,
+			Pause: func() time.Duration { return auditInterval },
+			Run: func(ctx context.Context) (err error) {
+				switch {
+				case a.engine.Catalog.View().AuditLog().IsLarge():
+					err = a.store(ctx, 0)
+				case time.Since(last) >= flushInterval:
+					err = a.store(ctx, audit.MergeWindow)
+				default:
+					return nil
+				}
+				if err == nil {
+					last = time.Now()
+				}
+				return err
+			},
+		},
 	}
 }
 
@@ -103,7 +109,8 @@ func (a *auditor) record(call context.Context, e audit.Entry) error {
 	return nil
 }
 
-// notAudited returns the error for a call whose audit entry is not durable. Its code keeps the query from being tried in tarn-sqld.
+// notAudited returns the error for a call whose audit entry is not durable. Its code keeps the query from being tried
+// in tarn-sqld.
 func notAudited(call context.Context, e audit.Entry, cause error) error {
 	if call.Err() != nil {
 		return scanError(call, cause)
@@ -112,11 +119,14 @@ func notAudited(call context.Context, e audit.Entry, cause error) error {
 	if fault.IsCode(cause, fault.DiskFull) {
 		code = fault.DiskFull
 	}
-	return fault.Errorf(code, "the tagged columns of table %q cannot be read, because the audit entry cannot be stored: %s", e.Object, fault.FromError(cause).Message).
+	return fault.Errorf(code,
+		"the tagged columns of table %q cannot be read, because the audit entry cannot be stored: %s",
+		e.Object, fault.FromError(cause).Message).
 		WithHint("tarn status; columns without tags can still be read")
 }
 
-// flush sends the buffered events to the catalog. After a failure they stay in the buffer, so an unknown outcome may count them twice.
+// flush sends the buffered events to the catalog. After a failure they stay in the buffer, so an unknown outcome may
+// count them twice.
 func (a *auditor) flush(ctx context.Context) error {
 	if err := a.flushing.LockContext(ctx); err != nil {
 		return err
@@ -165,8 +175,8 @@ func (a *auditor) seal(ctx context.Context, age time.Duration) error {
 	return err
 }
 
-// store seals the open entries with a minimum age, and moves all sealed entries to system.audit. Any node may call it at any time,
-// because the catalog accepts each entry only once. ctx must not belong to a client.
+// store seals the open entries with a minimum age, and moves all sealed entries to system.audit. Any node may call it
+// at any time, because the catalog accepts each entry only once. ctx must not belong to a client.
 func (a *auditor) store(ctx context.Context, age time.Duration) error {
 	if err := a.seal(ctx, age); err != nil {
 		return err
@@ -178,13 +188,15 @@ func (a *auditor) store(ctx context.Context, age time.Duration) error {
 		err := a.write(auth.AsNode(ctx), sealed[:min(len(sealed), maxAuditBatch)])
 		log = a.engine.Catalog.View().AuditLog()
 		if log.Stored() == before {
-			return cmp.Or(err, error(fault.Errorf(fault.Internal, "%s already has the key of audit entry %d", wire.AuditTable, before+1)))
+			return cmp.Or(err, error(fault.Errorf(fault.Internal, "%s already has the key of audit entry %d",
+				wire.AuditTable, before+1)))
 		}
 	}
 	return nil
 }
 
-// write commits the oldest sealed entries. Unlike other rows, they may use the free space that is kept for the catalog's log.
+// write commits the oldest sealed entries. Unlike other rows, they may use the free space that is kept for the
+// catalog's log.
 func (a *auditor) write(ctx context.Context, entries []audit.Entry) error {
 	if err := createSystemTable(ctx, a.engine, wire.AuditTable, systable.Audit.Schema); err != nil {
 		return err

@@ -24,8 +24,8 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// event returns an event of a principal, which is zero if the caller is unknown. The query of a view that runs as its owner is
-// attributed to the view's reader.
+// event returns an event of a principal, which is zero if the caller is unknown. The query of a view that runs as its
+// owner is attributed to the view's reader.
 func (a *auditor) event(p auth.Principal, action string) audit.Entry {
 	e := audit.Entry{Time: a.engine.Catalog.Now(), Times: 1, Change: action}
 	if p.Name != "" {
@@ -42,7 +42,9 @@ func redacted(text string) string {
 }
 
 // recordQuery records that a planned query reads tagged columns, if it does.
-func (a *auditor) recordQuery(ctx context.Context, view *catalog.State, t *catalog.Snapshot, q *expr.Query, p *scan.Plan) error {
+func (a *auditor) recordQuery(
+	ctx context.Context, view *catalog.State, t *catalog.Snapshot, q *expr.Query, p *scan.Plan,
+) error {
 	tags := access.Tags(ctx, t)
 	if len(tags) == 0 || auth.IsNode(ctx) {
 		return nil
@@ -58,8 +60,11 @@ func (a *auditor) recordQuery(ctx context.Context, view *catalog.State, t *catal
 	return a.recordRead(ctx, view, t, tags, redacted(text))
 }
 
-// recordColumns records that an operation other than a query reads the stored values of some columns, if they have tags.
-func (a *auditor) recordColumns(ctx context.Context, view *catalog.State, t *catalog.Snapshot, reads func(field int32) bool) error {
+// recordColumns records that an operation other than a query reads the stored values of some columns, if they have
+// tags.
+func (a *auditor) recordColumns(
+	ctx context.Context, view *catalog.State, t *catalog.Snapshot, reads func(field int32) bool,
+) error {
 	tags := slices.DeleteFunc(slices.Clone(access.Tags(ctx, t)), func(tag wire.Tag) bool { return !reads(tag.Field) })
 	if len(tags) == 0 {
 		return nil
@@ -69,7 +74,9 @@ func (a *auditor) recordColumns(ctx context.Context, view *catalog.State, t *cat
 
 // recordPartitions is recordColumns for a listing with partition values. Listings omit masked columns.
 func (a *auditor) recordPartitions(ctx context.Context, view *catalog.State, t *catalog.Snapshot) error {
-	return a.recordColumns(ctx, view, t, func(field int32) bool { return isPartitionedBy(t, field) && !access.Of(ctx, view, t).IsMasked(field) })
+	return a.recordColumns(ctx, view, t, func(field int32) bool {
+		return isPartitionedBy(t, field) && !access.Of(ctx, view, t).IsMasked(field)
+	})
 }
 
 func isPartitionedBy(t *catalog.Snapshot, field int32) bool {
@@ -92,8 +99,11 @@ func (a *auditor) recordDownload(ctx context.Context, req wire.AuditDownload) (w
 	return wire.None{}, a.recordRead(ctx, view, t, access.Tags(ctx, t), "")
 }
 
-// recordRead records a read of the columns with some tags: one event for the stored values, and one for the masked values.
-func (a *auditor) recordRead(ctx context.Context, view *catalog.State, t *catalog.Snapshot, tags []wire.Tag, query string) error {
+// recordRead records a read of the columns with some tags: one event for the stored values, and one for the masked
+// values.
+func (a *auditor) recordRead(
+	ctx context.Context, view *catalog.State, t *catalog.Snapshot, tags []wire.Tag, query string,
+) error {
 	allowed := access.OfClient(ctx, view, t)
 	caller, _ := auth.PrincipalOf(ctx)
 	for _, action := range []string{audit.Read, audit.MaskedRead} {
@@ -161,14 +171,15 @@ type refusedStatement struct {
 
 func (r refusedStatement) Unwrap() error { return r.error }
 
-// isRefusal reports whether an error denies access. For a user who does not see all tables, a missing table counts too, because it has
-// the same error as a hidden table.
+// isRefusal reports whether an error denies access. For a user who does not see all tables, a missing table counts too,
+// because it has the same error as a hidden table.
 func isRefusal(p auth.Principal, err error) bool {
 	if err == nil {
 		return false
 	}
 	code := fault.FromError(err).Code
-	return code == fault.PermissionDenied || code == fault.Unauthenticated || (code == fault.TableNotFound && p.Role.IsUser())
+	return code == fault.PermissionDenied || code == fault.Unauthenticated ||
+		(code == fault.TableNotFound && p.Role.IsUser())
 }
 
 // withStatement adds the statement to a refusal.
@@ -197,13 +208,17 @@ func (a *auditor) countRefusal(ctx context.Context, p auth.Principal, err error)
 	a.count(e)
 }
 
-func (a *auditor) interceptUnary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+func (a *auditor) interceptUnary(
+	ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
+) (any, error) {
 	res, err := handle(ctx, req)
 	a.endCall(ctx, err)
 	return res, err
 }
 
-func (a *auditor) interceptStream(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+func (a *auditor) interceptStream(
+	srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler,
+) error {
 	err := handle(srv, stream)
 	a.endCall(stream.Context(), err)
 	return err

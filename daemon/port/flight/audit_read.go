@@ -41,18 +41,23 @@ func (s *system) auditState(call context.Context, table string) (auditState, err
 	return auditState{view.AuditLog(), t}, err
 }
 
-// restoredAudit returns the audit log of another cluster. The catalog does not have the ends of its chain, so they come from its rows.
+// restoredAudit returns the audit log of another cluster. The catalog does not have the ends of its chain, so they come
+// from its rows.
 func (s *system) restoredAudit(ctx context.Context, view *catalog.State, table string) (log auditState, err error) {
 	if !slices.Contains(view.RestoredAuditLogs(), table) {
-		return log, fault.Errorf(fault.TableNotFound, "%q is not a restored audit log", table).WithHint("tarn audit verify lists them")
+		return log, fault.Errorf(fault.TableNotFound, "%q is not a restored audit log", table).
+			WithHint("tarn audit verify lists them")
 	}
 	log.Log = audit.NewLog()
 	log.table, err = resolveStored(view, table, expr.At{})
 	if err != nil {
 		return log, err
 	}
-	if !slices.EqualFunc(log.table.Schema.Fields, systable.Audit.Schema.Fields, func(a, b schema.Field) bool { return arrow.TypeEqual(a.Type, b.Type) }) {
-		return log, fault.Errorf(fault.Corrupt, "%s does not have the columns of an audit log", table).WithHint("check who can write to the vault of its backup")
+	if !slices.EqualFunc(log.table.Schema.Fields, systable.Audit.Schema.Fields, func(a, b schema.Field) bool {
+		return arrow.TypeEqual(a.Type, b.Type)
+	}) {
+		return log, fault.Errorf(fault.Corrupt, "%s does not have the columns of an audit log", table).
+			WithHint("check who can write to the vault of its backup")
 	}
 	first, firstErr := s.firstAudit(ctx, log.table, nil, false)
 	last, lastErr := s.firstAudit(ctx, log.table, nil, true)
@@ -61,8 +66,14 @@ func (s *system) restoredAudit(ctx context.Context, view *catalog.State, table s
 }
 
 // firstAudit returns the first or last stored entry that meets a condition, or the zero value.
-func (s *system) firstAudit(ctx context.Context, t *catalog.Snapshot, where *expr.Expr, isLast bool) (audit.Entry, error) {
-	batches, err := s.collect(ctx, t, &expr.Query{Where: where, OrderBy: []expr.Order{{Expr: expr.Col("number"), Desc: isLast}}, Limit: new(int64(1))})
+func (s *system) firstAudit(
+	ctx context.Context, t *catalog.Snapshot, where *expr.Expr, isLast bool,
+) (audit.Entry, error) {
+	batches, err := s.collect(ctx, t, &expr.Query{
+		Where:   where,
+		OrderBy: []expr.Order{{Expr: expr.Col("number"), Desc: isLast}},
+		Limit:   new(int64(1)),
+	})
 	for _, batch := range batches {
 		if batch.NumRows() > 0 {
 			return systable.AuditEntries(batch)[0], nil
@@ -83,8 +94,8 @@ func (s *system) storeAudit(call context.Context) error {
 	return s.queries.auditor.store(ctx, 0)
 }
 
-// readAudit is read for an audit log. It first stores all entries. If that fails, as on full disks, it copies the table to memory and adds
-// the other entries, so that the result is complete.
+// readAudit is read for an audit log. It first stores all entries. If that fails, as on full disks, it copies the table
+// to memory and adds the other entries, so that the result is complete.
 func (s *system) readAudit(call context.Context, r systemRows, at expr.At) (systemRows, error) {
 	if err := access.CheckReadsAudit(call, s.newest(call)); err != nil {
 		return r, err
@@ -147,8 +158,8 @@ func (s *system) auditPage(call context.Context, req wire.ReadAudit) (page wire.
 	return page, err
 }
 
-// auditRange returns the stored and sealed entries whose numbers are at least from and below end. A bound of 0 is open, so that the pages
-// together have all rows, whatever their numbers.
+// auditRange returns the stored and sealed entries whose numbers are at least from and below end. A bound of 0 is open,
+// so that the pages together have all rows, whatever their numbers.
 func (s *system) auditRange(ctx context.Context, log auditState, from, end int64) (entries []audit.Entry, err error) {
 	number := expr.Col("number")
 	var bounds []*expr.Expr
@@ -179,8 +190,8 @@ func (s *system) auditRange(ctx context.Context, log auditState, from, end int64
 	return entries, err
 }
 
-// ExpireAudit ends the retention of the oldest entries of an audit log, up to the first entry with an event at or after a time. It returns the number
-// of the last expired entry. The caller deletes the rows.
+// ExpireAudit ends the retention of the oldest entries of an audit log, up to the first entry with an event at or after
+// a time. It returns the number of the last expired entry. The caller deletes the rows.
 func (s *Server) ExpireAudit(ctx context.Context, table string, before time.Time) (through int64, _ error) {
 	ctx, cancel := context.WithCancel(ctx) // releases the memory of the result
 	defer cancel()
@@ -189,7 +200,14 @@ func (s *Server) ExpireAudit(ctx context.Context, table string, before time.Time
 	if err != nil || log.table == nil {
 		return 0, err
 	}
-	kept, err := system.firstAudit(ctx, log.table, expr.New(expr.Ge, expr.Col("last_time"), expr.Lit(expr.Timestamp, before.UTC().Format("2006-01-02 15:04:05Z07:00"))), false)
+	kept, err := system.firstAudit(
+		ctx,
+		log.table,
+		expr.New(
+			expr.Ge, expr.Col("last_time"), expr.Lit(expr.Timestamp, before.UTC().Format("2006-01-02 15:04:05Z07:00")),
+		),
+		false,
+	)
 	through = cmp.Or(kept.Number, log.Stored()+1) - 1
 	if err != nil || through <= log.Expired {
 		return log.Expired, err

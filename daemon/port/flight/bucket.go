@@ -46,7 +46,9 @@ func (s *buckets) register(h handlers) {
 }
 
 // handleOutsideTransactions is handle for an action that cannot be part of a transaction.
-func handleOutsideTransactions[Request, Response any](h handlers, action wire.Action[Request, Response], f func(context.Context, Request) (Response, error)) {
+func handleOutsideTransactions[Request, Response any](
+	h handlers, action wire.Action[Request, Response], f func(context.Context, Request) (Response, error),
+) {
 	handle(h, action, func(ctx context.Context, req Request) (res Response, _ error) {
 		if err := checkNoTransaction(ctx); err != nil {
 			return res, err
@@ -57,7 +59,8 @@ func handleOutsideTransactions[Request, Response any](h handlers, action wire.Ac
 
 func checkNoTransaction(ctx context.Context) error {
 	if headerOf(ctx, wire.TransactionHeader) != "" {
-		return fault.Errorf(fault.Unsupported, "operations on buckets and objects, and Iceberg commits, cannot be part of a transaction")
+		return fault.Errorf(fault.Unsupported,
+			"operations on buckets and objects, and Iceberg commits, cannot be part of a transaction")
 	}
 	return nil
 }
@@ -91,7 +94,10 @@ func (s *buckets) drop(ctx context.Context, req wire.BucketName) (wire.None, err
 	if err := cmp.Or(err, access.Authorize(ctx, table, access.Alter)); err != nil {
 		return wire.None{}, err
 	}
-	_, err = propose(ctx, s.Engine.Catalog, catalog.Command{Change: &catalog.DropTable{Name: table, IsEmptyBucket: true}})
+	_, err = propose(ctx, s.Engine.Catalog, catalog.Command{Change: &catalog.DropTable{
+		Name:          table,
+		IsEmptyBucket: true,
+	}})
 	return wire.None{}, err
 }
 
@@ -100,7 +106,8 @@ const maxRestoreDays = 3650
 
 func (s *buckets) restore(ctx context.Context, req wire.RestoreObject) (wire.ObjectResult, error) {
 	if req.Days < 1 || req.Days > maxRestoreDays {
-		return wire.ObjectResult{}, fault.Errorf(fault.InvalidArgument, "an object is restored for 1 to %d days, not %d", maxRestoreDays, req.Days)
+		return wire.ObjectResult{}, fault.Errorf(fault.InvalidArgument,
+			"an object is restored for 1 to %d days, not %d", maxRestoreDays, req.Days)
 	}
 	if err := auth.CheckRole(ctx, auth.Writer, "restoring archived objects"); err != nil {
 		return wire.ObjectResult{}, err

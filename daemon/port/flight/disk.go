@@ -37,7 +37,8 @@ func (s *disks) register(h handlers) {
 	handle(h, wire.ActionMeasureDisk, s.measureDisk)
 }
 
-// disks lists the cluster's disks with their state, used bytes and number of shard positions in placement groups (slots).
+// disks lists the cluster's disks with their state, used bytes and number of shard positions in placement groups
+// (slots).
 func (s *disks) disks(ctx context.Context, _ wire.None) (wire.DiskList, error) {
 	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
@@ -80,7 +81,17 @@ func (s *disks) disksOf(ctx context.Context, view *catalog.State) (wire.DiskList
 
 // describeDisk combines the catalog entry of a disk with the report of its node.
 func describeDisk(view *catalog.State, d *catalog.Disk, report health.Report) wire.Disk {
-	out := wire.Disk{ID: d.ID, Node: d.Node, Tier: d.Tier, State: string(d.State), Reason: d.Reason, Since: d.Since, Bytes: d.Bytes, Cost: d.Cost, ReplacedBy: d.ReplacedBy}
+	out := wire.Disk{
+		ID:         d.ID,
+		Node:       d.Node,
+		Tier:       d.Tier,
+		State:      string(d.State),
+		Reason:     d.Reason,
+		Since:      d.Since,
+		Bytes:      d.Bytes,
+		Cost:       d.Cost,
+		ReplacedBy: d.ReplacedBy,
+	}
 	if n, ok := view.Topology.Node(d.Node); ok {
 		out.Node = n.Name
 	}
@@ -158,7 +169,10 @@ func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.Added
 	if err != nil {
 		return added, err
 	}
-	facts, err := s.attachInto(ctx, view, n.ID, peer.AttachDisk{Path: req.Path, Tier: cmp.Or(req.Tier, tiering.Tiers[0])})
+	facts, err := s.attachInto(ctx, view, n.ID, peer.AttachDisk{
+		Path: req.Path,
+		Tier: cmp.Or(req.Tier, tiering.Tiers[0]),
+	})
 	if err != nil {
 		return added, err
 	}
@@ -167,7 +181,8 @@ func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.Added
 	}
 	d, ok := view.Topology.Disk(facts.ID)
 	if ok && d.Node == n.ID && d.State != catalog.DiskUp && d.State != catalog.DiskDown {
-		return added, fault.Errorf(fault.Conflict, "%s is disk %s, which is %s", req.Path, d.ID, d.State).WithHint("tarn disk use %s", d.ID)
+		return added, fault.Errorf(fault.Conflict, "%s is disk %s, which is %s", req.Path, d.ID, d.State).
+			WithHint("tarn disk use %s", d.ID)
 	}
 	_, err = propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.AddDisk{Node: n.ID, Disk: facts}})
 	s.engine.WakeRepair()
@@ -175,7 +190,9 @@ func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.Added
 }
 
 // attachInto asks the node with the given id, local or remote, to open a directory as a disk.
-func (s *disks) attachInto(ctx context.Context, view *catalog.State, id string, p peer.AttachDisk) (catalog.DiskFacts, error) {
+func (s *disks) attachInto(
+	ctx context.Context, view *catalog.State, id string, p peer.AttachDisk,
+) (catalog.DiskFacts, error) {
 	if id == s.self {
 		return s.attachDisk(p)
 	}

@@ -33,8 +33,14 @@ func (s *encryption) status(ctx context.Context, _ wire.None) (wire.KeyStatus, e
 
 	keys := view.Keys
 	status := wire.KeyStatus{
-		Encrypted: true, MasterKey: keys.Ring.MasterText(), Saved: keys.CheckSaved(keys.Ring) == nil, Revision: keys.Ring.Revision, Changed: keys.Changed,
-		LakeKeys: len(keys.Ring.Keys), ActiveKey: keys.Active.String(), Outdated: append(outdatedNodes(view), outdatedVaults(view)...),
+		Encrypted: true,
+		MasterKey: keys.Ring.MasterText(),
+		Saved:     keys.CheckSaved(keys.Ring) == nil,
+		Revision:  keys.Ring.Revision,
+		Changed:   keys.Changed,
+		LakeKeys:  len(keys.Ring.Keys),
+		ActiveKey: keys.Active.String(),
+		Outdated:  append(outdatedNodes(view), outdatedVaults(view)...),
 	}
 	if keys.Active != keys.Ring.Newest {
 		status.NextKey = keys.Ring.Newest.String()
@@ -52,7 +58,10 @@ func (s *encryption) status(ctx context.Context, _ wire.None) (wire.KeyStatus, e
 func outdatedNodes(view *catalog.State) (all []wire.OldRing) {
 	for _, n := range view.Topology.Nodes() {
 		if note := view.Keys.Nodes[n.ID]; note.Revision != view.Keys.Ring.Revision && !n.LockedOut() {
-			all = append(all, wire.OldRing{Place: "node " + n.Name, Reason: cmp.Or(note.Problem, "the node is "+string(n.State)+", and has not stored the key ring yet")})
+			all = append(all, wire.OldRing{
+				Place:  "node " + n.Name,
+				Reason: cmp.Or(note.Problem, "the node is "+string(n.State)+", and has not stored the key ring yet"),
+			})
 		}
 	}
 	return all
@@ -63,7 +72,10 @@ func outdatedVaults(view *catalog.State) (all []wire.OldRing) {
 	named := view.Vaults.All()
 	for _, v := range named {
 		if revision, isArchive := view.Keys.Archives[v.Name]; isArchive && revision != view.Keys.Ring.Revision {
-			all = append(all, wire.OldRing{Place: "vault " + v.Name, Reason: "to store the key ring, run: tarn vault verify " + v.Name})
+			all = append(all, wire.OldRing{
+				Place:  "vault " + v.Name,
+				Reason: "to store the key ring, run: tarn vault verify " + v.Name,
+			})
 		}
 	}
 	for _, last := range view.Vaults.LastBackups() {
@@ -74,7 +86,10 @@ func outdatedVaults(view *catalog.State) (all []wire.OldRing) {
 		if i := slices.IndexFunc(named, func(v catalog.Vault) bool { return v.ID == last.Vault }); i >= 0 {
 			place = "vault " + named[i].Name
 		}
-		all = append(all, wire.OldRing{Place: place, Reason: "the next backup stores the key ring, if the node has the master keys of all rings in the vault"})
+		all = append(all, wire.OldRing{
+			Place:  place,
+			Reason: "the next backup stores the key ring, if the node has the master keys of all rings in the vault",
+		})
 	}
 	return all
 }
@@ -101,7 +116,8 @@ func (s *encryption) confirm(ctx context.Context, req wire.ConfirmKey) (wire.Non
 			return wire.None{}, err
 		}
 		if given != current {
-			return wire.None{}, fault.Errorf(fault.InvalidArgument, "the copy is master key %s, but the node's master key is %s", given, current).
+			return wire.None{}, fault.Errorf(fault.InvalidArgument,
+				"the copy is master key %s, but the node's master key is %s", given, current).
 				WithHint("save the first key of the node's key file again")
 		}
 	}

@@ -26,7 +26,14 @@ func (s *queries) exchange(ctx context.Context, p *scan.Plan) scan.Exchange {
 		return scan.Exchange{}
 	}
 	view := s.engine.Catalog.View()
-	nodes := &locations{self: s.self, user: userOf(ctx), view: view, peers: s.peers, meter: s.meters.Of(ctx), load: map[string]int64{}}
+	nodes := &locations{
+		self:  s.self,
+		user:  userOf(ctx),
+		view:  view,
+		peers: s.peers,
+		meter: s.meters.Of(ctx),
+		load:  map[string]int64{},
+	}
 	nodes.isLookup = p.IsKeyLookup()
 	return scan.Exchange{Index: view.Index(), Nodes: nodes}
 }
@@ -45,19 +52,20 @@ type locations struct {
 	load map[string]int64 // bytes assigned so far, by node
 }
 
-// minRemoteBytes is the number of bytes that this node scans locally before it assigns replicated segments to other nodes. Scanning
-// them takes about as long as a round trip.
+// minRemoteBytes is the number of bytes that this node scans locally before it assigns replicated segments to other
+// nodes. Scanning them takes about as long as a round trip.
 const minRemoteBytes = 1 << 20
 
 // Place returns the node that should scan a segment; "" is this node.
 func (h *locations) Place(seg *catalog.Segment) string { return h.named(h.assign(seg, h.of(seg.ID))) }
 
-// assign chooses among the nodes that store a segment. It prefers a hash of segment and node, so that the same node always has the
-// segment in its cache, unless that node is more than half a segment ahead of another.
+// assign chooses among the nodes that store a segment. It prefers a hash of segment and node, so that the same node
+// always has the segment in its cache, unless that node is more than half a segment ahead of another.
 func (h *locations) assign(seg *catalog.Segment, nodes []string) (node string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(nodes) == 0 || ((h.isLookup || h.load[h.self]+seg.Bytes < minRemoteBytes) && slices.Contains(nodes, h.self)) {
+	if len(nodes) == 0 ||
+		((h.isLookup || h.load[h.self]+seg.Bytes < minRemoteBytes) && slices.Contains(nodes, h.self)) {
 		node = h.self
 	} else {
 		least := slices.MinFunc(nodes, func(a, b string) int { return cmp.Compare(h.load[a], h.load[b]) })
@@ -70,8 +78,8 @@ func (h *locations) assign(seg *catalog.Segment, nodes []string) (node string) {
 	return node
 }
 
-// Instead chooses another node to scan segments whose node has failed: one that stores the first segment and is not in failed.
-// "" is this node.
+// Instead chooses another node to scan segments whose node has failed: one that stores the first segment and is not in
+// failed. "" is this node.
 func (h *locations) Instead(segments []*catalog.Segment, failed []string, _ error) string {
 	left := slices.DeleteFunc(h.of(segments[0].ID), func(node string) bool { return slices.Contains(failed, node) })
 	if len(left) == 0 || slices.Contains(left, h.self) {
@@ -136,7 +144,9 @@ const catchUpTimeout = 5 * time.Second
 
 // scanFragment executes a fragment of another node's scan. Data passed to send must not
 // be changed later.
-func (s *queries) scanFragment(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error {
+func (s *queries) scanFragment(
+	ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error,
+) error {
 	if !s.ready() {
 		return ErrStarting
 	}

@@ -54,7 +54,9 @@ func (s *retention) oldVersions(ctx context.Context, req wire.GetTable) (list wi
 // expire drops old versions and dropped tables, and makes all nodes remove their files.
 func (s *retention) expire(ctx context.Context, req wire.Expire) (done wire.Expired, _ error) {
 	if req.All == (req.Table != "") || req.OlderThan < 0 {
-		return done, fault.Errorf(fault.InvalidArgument, "expiry requires either one table or all tables, and a non-negative age").WithHint("tarn table expire --help")
+		return done, fault.Errorf(fault.InvalidArgument,
+			"expiry requires either one table or all tables, and a non-negative age").
+			WithHint("tarn table expire --help")
 	}
 	before, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
@@ -66,7 +68,8 @@ func (s *retention) expire(ctx context.Context, req wire.Expire) (done wire.Expi
 		return done, err
 	}
 
-	// A query that begins after the nodes have listed their queries reads a version that was current at early.Before, or a later version.
+	// A query that begins after the nodes have listed their queries reads a version that was current at early.Before,
+	// or a later version.
 	early := &catalog.ExpireEarly{Table: req.Table, Before: before.Time(), InUse: inUse, Force: req.Force}
 	if limit := s.engine.Catalog.Now().Add(-req.OlderThan); req.OlderThan > 0 && limit.Before(early.Before) {
 		early.Before = limit
@@ -118,7 +121,8 @@ func (s *retention) running(ctx context.Context, view *catalog.State) ([]catalog
 		return s.peers.Running(ctx, node)
 	})
 	if len(failed) > 0 {
-		return nil, fault.Errorf(fault.Unavailable, "no version was expired: these nodes did not list their running queries: %s", strings.Join(failed, ", ")).
+		return nil, fault.Errorf(fault.Unavailable,
+			"no version was expired: these nodes did not list their running queries: %s", strings.Join(failed, ", ")).
 			WithHint("retry when tarn node list shows them as reachable or down")
 	}
 	return slices.Concat(answers...), nil
@@ -140,7 +144,8 @@ func (s *retention) reclaim(ctx context.Context, view *catalog.State, since uint
 	return freed, append(failed, down...)
 }
 
-// askAll calls ask concurrently for the nodes that are up. It also returns the names of the nodes that fail, and that are down.
+// askAll calls ask concurrently for the nodes that are up. It also returns the names of the nodes that fail, and that
+// are down.
 func askAll[T any](view *catalog.State, ask func(node string) (T, error)) (answers []T, failed, down []string) {
 	nodes := view.Topology.Nodes()
 	answers = make([]T, len(nodes))

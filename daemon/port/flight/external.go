@@ -21,7 +21,9 @@ func (s remotes) register(h handlers) {
 }
 
 // sendFiles streams the rows of files in a bucket. end cancels ctx.
-func (s *queries) sendFiles(ctx context.Context, end context.CancelCauseFunc, files *copy.Scan, stream flight.FlightService_DoGetServer) error {
+func (s *queries) sendFiles(
+	ctx context.Context, end context.CancelCauseFunc, files *copy.Scan, stream flight.FlightService_DoGetServer,
+) error {
 	if err := sendVersion(stream, 0); err != nil {
 		return err
 	}
@@ -54,7 +56,8 @@ func (l loadedTables) DropTableIf(ctx context.Context, req wire.DropTable) error
 	return err
 }
 
-// withoutStatementID returns the context for a statement with several changes. With its id, the second would count as a retry of the first.
+// withoutStatementID returns the context for a statement with several changes. With its id, the second would count as a
+// retry of the first.
 func withoutStatementID(ctx context.Context) context.Context {
 	headers, _ := metadata.FromIncomingContext(ctx)
 	headers = headers.Copy()

@@ -26,7 +26,13 @@ type fallback struct {
 }
 
 // query runs a statement in tarn-sqld (DuckDB) after the built-in engine has rejected it, and streams the result.
-func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, request wire.Forwarded, refusal error, stream flight.FlightService_DoGetServer) error {
+func (s *fallback) query(
+	ctx context.Context,
+	end context.CancelCauseFunc,
+	request wire.Forwarded,
+	refusal error,
+	stream flight.FlightService_DoGetServer,
+) error {
 	statement, node, err := s.beyondEngine(ctx, request, refusal)
 	if err != nil {
 		return err
@@ -51,7 +57,8 @@ func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, reque
 		})
 	})
 	if err != nil && statement.MemoryBytes > 0 && fault.FromError(err).State == fault.OutOfMemory {
-		return fault.FromError(err).WithHint("select fewer rows or columns; the max_memory of %s is %d MiB", userOf(ctx), statement.MemoryBytes>>20)
+		return fault.FromError(err).WithHint("select fewer rows or columns; the max_memory of %s is %d MiB",
+			userOf(ctx), statement.MemoryBytes>>20)
 	}
 	return err
 }
@@ -73,16 +80,21 @@ func (s *fallback) viewSchema(ctx context.Context, v *wire.View) ([]byte, error)
 	return s.schema(ctx, request, sql.Lacks(fmt.Sprintf("view %q", v.Name)).WithHint("query its tables"))
 }
 
-// beyondEngine builds the tarn-sqld request for a statement that the built-in engine has rejected, and finds a node with
-// tarn-sqld. If the rejection has another cause than unsupported SQL, such as a lack of memory, it returns that error.
-func (s *fallback) beyondEngine(ctx context.Context, request wire.Forwarded, refusal error) (_ wire.Forwarded, node string, _ error) {
+// beyondEngine builds the tarn-sqld request for a statement that the built-in engine has rejected, and finds a node
+// with tarn-sqld. If the rejection has another cause than unsupported SQL, such as a lack of memory, it returns that
+// error.
+func (s *fallback) beyondEngine(
+	ctx context.Context, request wire.Forwarded, refusal error,
+) (_ wire.Forwarded, node string, _ error) {
 	e := fault.FromError(refusal)
-	known := e.Code == fault.InvalidArgument || e.Code == fault.Unsupported || e.Code == fault.TableNotFound || e.Code == fault.ColumnNotFound
+	known := e.Code == fault.InvalidArgument || e.Code == fault.Unsupported || e.Code == fault.TableNotFound ||
+		e.Code == fault.ColumnNotFound
 	if request.SQL == "" || !known {
 		return wire.Forwarded{}, "", refusal
 	}
 	if s.relay == nil {
-		return wire.Forwarded{}, "", withoutSQLD(request.SQL, refusal, "disabled on this node (--sqld none)", "start the node without --sqld none")
+		return wire.Forwarded{}, "", withoutSQLD(request.SQL, refusal, "disabled on this node (--sqld none)",
+			"start the node without --sqld none")
 	}
 
 	node, ok := s.relay.Find(ctx)
@@ -90,7 +102,9 @@ func (s *fallback) beyondEngine(ctx context.Context, request wire.Forwarded, ref
 	case !ok:
 		return wire.Forwarded{}, "", withoutSQLD(request.SQL, refusal, "not installed", "make sql")
 	case node != "" && !mayAskOthers(ctx) && (request.Postgres == nil || request.Postgres.Probe == ""):
-		return wire.Forwarded{}, "", fault.Errorf(fault.Unsupported, "this statement needs tarn-sqld on the node of its transaction, because other nodes cannot see uncommitted changes").
+		return wire.Forwarded{}, "", fault.Errorf(fault.Unsupported,
+			"this statement needs tarn-sqld on the node of its transaction, "+
+				"because other nodes cannot see uncommitted changes").
 			WithHint("connect to node %s, which has tarn-sqld, or COMMIT first", node)
 	}
 	request.Refusal = e
@@ -98,15 +112,16 @@ func (s *fallback) beyondEngine(ctx context.Context, request wire.Forwarded, ref
 	return request, node, nil
 }
 
-// withoutSQLD returns the error for a statement that the engine has rejected while tarn-sqld is unavailable. state says why it is,
-// and remedy how to change that.
+// withoutSQLD returns the error for a statement that the engine has rejected while tarn-sqld is unavailable. state says
+// why it is, and remedy how to change that.
 func withoutSQLD(text string, refusal error, state, remedy string) error {
 	e := fault.FromError(refusal)
 	if e.Hint != "" {
 		remedy += "; otherwise: " + e.Hint
 	}
 	if feature, ok := errors.AsType[sql.Feature](refusal); ok {
-		return fault.Errorf(fault.Unsupported, "%s needs tarn-sqld, which is %s", string(feature), state).WithHint("%s", remedy)
+		return fault.Errorf(fault.Unsupported, "%s needs tarn-sqld, which is %s", string(feature), state).
+			WithHint("%s", remedy)
 	}
 	if e.Code == fault.Unsupported && syntax.First(text).IsQuery() {
 		return e.WithHint("tarn-sqld, which runs all other queries, is %s: %s", state, remedy)
@@ -115,7 +130,9 @@ func withoutSQLD(text string, refusal error, state, remedy string) error {
 }
 
 // answerStatement runs a statement for a node that has no tarn-sqld. meter counts the rows read.
-func (s *fallback) answerStatement(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error {
+func (s *fallback) answerStatement(
+	ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error,
+) error {
 	if s.relay == nil {
 		return fault.Errorf(fault.Unsupported, "this node has no tarn-sqld")
 	}

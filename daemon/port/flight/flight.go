@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// service implements Arrow Flight by routing each call to a part of the API. Generic clients need no Tarn code: they read
-// with a table as path or SQL as command, and write with a table as path.
+// service implements Arrow Flight by routing each call to a part of the API. Generic clients need no Tarn code: they
+// read with a table as path or SQL as command, and write with a table as path.
 type service struct {
 	flight.BaseFlightServer
 	catalog        *replica.Catalog
@@ -36,7 +36,9 @@ type service struct {
 // GetFlightInfo plans a query and returns the ticket for its rows. There is always one
 // endpoint without a location, because many clients read only one.
 func (s *service) GetFlightInfo(ctx context.Context, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
-	p, err := s.queries.prepare(ctx, len(d.GetCmd()), func() (*sql.Statement, error) { return s.queries.describedBy(ctx, d) }, nil)
+	p, err := s.queries.prepare(
+		ctx, len(d.GetCmd()), func() (*sql.Statement, error) { return s.queries.describedBy(ctx, d) }, nil,
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -59,8 +61,8 @@ func (s *service) GetFlightInfo(ctx context.Context, d *flight.FlightDescriptor)
 	}, nil
 }
 
-// ticketFor returns a ticket for a statement. The ticket of a write has a new statement id, so the write takes effect only
-// once, however often the ticket is used.
+// ticketFor returns a ticket for a statement. The ticket of a write has a new statement id, so the write takes effect
+// only once, however often the ticket is used.
 func (s *service) ticketFor(p prepared) ([]byte, error) {
 	if p.files != nil {
 		return json.Marshal(wire.Ticket{Query: *p.Query})
@@ -89,7 +91,9 @@ func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*f
 		p, entry, err = s.queries.prepareCached(s.queries.withOneState(ctx), d.GetCmd(), nil)
 		defer entry.Close()
 	} else {
-		p, err = s.queries.prepare(ctx, len(d.GetCmd()), func() (*sql.Statement, error) { return s.queries.describedBy(ctx, d) }, nil)
+		p, err = s.queries.prepare(
+			ctx, len(d.GetCmd()), func() (*sql.Statement, error) { return s.queries.describedBy(ctx, d) }, nil,
+		)
 	}
 	switch {
 	case err != nil:
@@ -178,7 +182,13 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 }
 
 // execute runs the prepared statement of a ticket, and sends its result. cancel ends ctx.
-func (s *service) execute(ctx context.Context, cancel context.CancelCauseFunc, p prepared, t *flight.Ticket, stream flight.FlightService_DoGetServer) error {
+func (s *service) execute(
+	ctx context.Context,
+	cancel context.CancelCauseFunc,
+	p prepared,
+	t *flight.Ticket,
+	stream flight.FlightService_DoGetServer,
+) error {
 	defer s.queries.planJoins(ctx, &p, cancel, false)()
 	s.queries.useView(ctx, &p, cancel)
 	activity.Of(ctx).SetPlan(planOf(p))
@@ -249,8 +259,8 @@ func (s *service) ListFlights(_ *flight.Criteria, stream flight.FlightService_Li
 	return nil
 }
 
-// Handshake supports clients that require a handshake. It checks nothing, because each call is authenticated by certificate or
-// token, and a node without TLS listens only on loopback.
+// Handshake supports clients that require a handshake. It checks nothing, because each call is authenticated by
+// certificate or token, and a node without TLS listens only on loopback.
 func (s *service) Handshake(stream flight.FlightService_HandshakeServer) error {
 	req, err := stream.Recv()
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 )
 
-// maxExchangeBytes is the size of the responses after which a DoExchange call ends. gRPC buffers 64 KiB of a call, so even if the
-// client reads no result, the next result can send maxBuffered bytes without waiting.
+// maxExchangeBytes is the size of the responses after which a DoExchange call ends. gRPC buffers 64 KiB of a call, so
+// even if the client reads no result, the next result can send maxBuffered bytes without waiting.
 const maxExchangeBytes = 32 << 10
 
 // DoExchange runs tickets like DoGet, one after another. Package wire describes the messages.
@@ -25,14 +25,16 @@ func (s *service) DoExchange(stream flight.FlightService_DoExchangeServer) error
 	}
 	for _, name := range wire.DoGetHeaders {
 		if headerOf(ctx, name) != "" {
-			return fault.Errorf(fault.InvalidArgument, "DoExchange does not accept the header %s", name).WithHint("call DoGet")
+			return fault.Errorf(fault.InvalidArgument, "DoExchange does not accept the header %s", name).
+				WithHint("call DoGet")
 		}
 	}
 
 	out := &exchangeStream{ServerStream: stream}
 	for {
 		request, err := stream.Recv()
-		if errors.Is(err, io.EOF) || (grpcstatus.Code(err) == codes.Canceled && endReason(ctx) == nil) { // the client has left, and no query has failed
+		if errors.Is(err, io.EOF) || (grpcstatus.Code(err) == codes.Canceled && endReason(ctx) == nil) {
+			// the client has left, and no query has failed
 			return nil
 		}
 		if err == nil {
@@ -50,7 +52,9 @@ func (s *service) DoExchange(stream flight.FlightService_DoExchangeServer) error
 func (s *service) runTicket(ticket []byte, out *exchangeStream) error {
 	s.work.begin()
 	defer s.work.end()
-	return s.DoGet(&flight.Ticket{Ticket: ticket}, &grpc.GenericServerStream[flight.Ticket, flight.FlightData]{ServerStream: out})
+	return s.DoGet(
+		&flight.Ticket{Ticket: ticket}, &grpc.GenericServerStream[flight.Ticket, flight.FlightData]{ServerStream: out},
+	)
 }
 
 // exchangeStream makes a DoExchange call look like a DoGet call.

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// gate is the API's admission control: it rejects clients while the node starts, serializes retried calls that may have crashed
-// a node, and counts and logs errors.
+// gate is the API's admission control: it rejects clients while the node starts, serializes retried calls that may have
+// crashed a node, and counts and logs errors.
 type gate struct {
 	ready      func() bool
 	work       *Work
@@ -32,7 +32,9 @@ const (
 
 // guardUnary and guardStream convert a panic into an error of the call, and count and log
 // errors.
-func (s *gate) guardUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (res any, err error) {
+func (s *gate) guardUnary(
+	ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
+) (res any, err error) {
 	defer func() { err = s.guard(ctx, info.FullMethod, recover(), err) }()
 	if err := s.checkStarted(info.FullMethod); err != nil {
 		return nil, err
@@ -47,13 +49,16 @@ func (s *gate) guardUnary(ctx context.Context, req any, info *grpc.UnaryServerIn
 	return handle(ctx, req)
 }
 
-func (s *gate) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) (err error) {
+func (s *gate) guardStream(
+	srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler,
+) (err error) {
 	cpu.GrowStack()
 	defer func() { err = s.guard(stream.Context(), info.FullMethod, recover(), err) }()
 	if err := s.checkStarted(info.FullMethod); err != nil {
 		return err
 	}
-	if info.FullMethod == doPut || info.FullMethod == doExchange { // they begin work for each batch, load or ticket, because their streams may be idle
+	if info.FullMethod == doPut || info.FullMethod == doExchange {
+		// they begin work for each batch, load or ticket, because their streams may be idle
 		return handle(srv, stream)
 	}
 	leave, err := s.waitForTurn(stream.Context())
@@ -67,10 +72,11 @@ func (s *gate) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 }
 
 // ErrStarting is the error of calls that arrive before the node has started.
-var ErrStarting = fault.Errorf(fault.Unavailable, client.Starting+": it is catching up with its cluster").WithHint("try again, or use another node")
+var ErrStarting = fault.Errorf(fault.Unavailable, client.Starting+": it is catching up with its cluster").
+	WithHint("try again, or use another node")
 
-// checkStarted rejects clients until the node has started. Other nodes are served, because their own start may depend on this
-// node.
+// checkStarted rejects clients until the node has started. Other nodes are served, because their own start may depend
+// on this node.
 func (s *gate) checkStarted(method string) error {
 	if s.ready() || strings.HasPrefix(method, "/"+peer.ServiceName+"/") {
 		return nil
@@ -96,7 +102,8 @@ func (s *gate) guard(ctx context.Context, method string, panicked any, err error
 	}
 	e := fault.FromError(err)
 	s.metrics.errors.WithLabelValues(string(e.Code)).Inc()
-	if (e.Code == fault.Internal && ctx.Err() == nil) || e.Code == fault.Corrupt { // gRPC reports a disconnected client as internal
+	if (e.Code == fault.Internal && ctx.Err() == nil) || e.Code == fault.Corrupt {
+		// gRPC reports a disconnected client as internal
 		s.logger.Error("call failed", "method", method, "error", err)
 	}
 	return e

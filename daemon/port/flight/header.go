@@ -19,8 +19,8 @@ func headerOf(ctx context.Context, name string) string {
 	return values[0]
 }
 
-// userOf returns the user whose memory and worker quota a call uses: the owner of its token or certificate. A calling node
-// names the user in a header.
+// userOf returns the user whose memory and worker quota a call uses: the owner of its token or certificate. A calling
+// node names the user in a header.
 func userOf(ctx context.Context) string {
 	caller, _ := auth.PrincipalOf(ctx)
 	if caller.Role != auth.Node {
@@ -54,7 +54,8 @@ func acceptedPages(ctx context.Context) format.Features {
 	return format.Features(wire.ParsePagesAccepted(md.Get(wire.PagesHeader)))
 }
 
-// mayAskOthers reports whether other nodes can take part in a call. They cannot see the uncommitted changes of a transaction.
+// mayAskOthers reports whether other nodes can take part in a call. They cannot see the uncommitted changes of a
+// transaction.
 func mayAskOthers(ctx context.Context) bool {
 	t := replica.TransactionOf(ctx)
 	return t == nil || len(t.Changes()) == 0

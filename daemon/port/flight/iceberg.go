@@ -18,10 +18,15 @@ type icebergWrites struct {
 
 func newIcebergWrites(cluster string, s *statements) icebergWrites {
 	prepare := func(ctx context.Context, req wire.CreateTable) error {
-		return cmp.Or(s.bindCreate(ctx, req), s.tables.checkCreate(ctx, req), s.tables.checkRoom(catalog.SchemaBytes(req.Fields)))
+		return cmp.Or(
+			s.bindCreate(ctx, req), s.tables.checkCreate(ctx, req), s.tables.checkRoom(catalog.SchemaBytes(req.Fields)),
+		)
 	}
 	alter := func(ctx context.Context, req wire.AlterTable) error { return s.runner(ctx).RunAlter(ctx, req) }
-	return icebergWrites{&iceberg.Service{Service: s.queries.external, Transaction: s.atomically, PrepareCreate: prepare, Alter: alter}, history.Service{Cluster: cluster}}
+	return icebergWrites{
+		&iceberg.Service{Service: s.queries.external, Transaction: s.atomically, PrepareCreate: prepare, Alter: alter},
+		history.Service{Cluster: cluster},
+	}
 }
 
 func (s icebergWrites) register(h handlers) {

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Logins exchanges the ID tokens of an identity provider for login tokens. Until an ID token is verified, it reads only this node's
-// catalog replica, so that anonymous callers cause no work on other nodes.
+// Logins exchanges the ID tokens of an identity provider for login tokens. Until an ID token is verified, it reads only
+// this node's catalog replica, so that anonymous callers cause no work on other nodes.
 type Logins struct {
 	tokens *tokens
 	client *openid.Client
@@ -51,7 +51,8 @@ func (s *Logins) Provider() (wire.Provider, error) {
 	if p := s.tokens.catalog.View().Trust().Provider; p != nil {
 		return *p, nil
 	}
-	return wire.Provider{}, fault.Errorf(fault.Unsupported, "the cluster has no identity provider").WithHint("an administrator can run: tarn login provider set ISSUER --client-id ID")
+	return wire.Provider{}, fault.Errorf(fault.Unsupported, "the cluster has no identity provider").
+		WithHint("an administrator can run: tarn login provider set ISSUER --client-id ID")
 }
 
 func (s *Logins) logout(ctx context.Context, _ wire.None) (wire.None, error) {
@@ -97,9 +98,11 @@ func (s *Logins) login(ctx context.Context, req wire.Login) (res wire.LoginResul
 	return wire.LoginResult{User: token.Name, Token: text, Lifetime: p.Lifetime}, err
 }
 
-// issue stores a login token for verified claims. If renew is a valid login token, that token is extended, so that its connections,
-// statements and S3 key stay valid.
-func (s *Logins) issue(ctx context.Context, p wire.Provider, claims wire.Claims, renew string) (text string, token auth.AccessToken, err error) {
+// issue stores a login token for verified claims. If renew is a valid login token, that token is extended, so that its
+// connections, statements and S3 key stay valid.
+func (s *Logins) issue(
+	ctx context.Context, p wire.Provider, claims wire.Claims, renew string,
+) (text string, token auth.AccessToken, err error) {
 	view, err := s.tokens.catalog.Read(ctx)
 	if err != nil {
 		return "", token, err
@@ -123,7 +126,12 @@ func (s *Logins) issue(ctx context.Context, p wire.Provider, claims wire.Claims,
 		text = renew
 		token = old
 	}
-	return text, token, s.tokens.publish(ctx, &catalog.Login{ClientID: p.ClientID, Claims: claims, Token: token, Renews: old.ID})
+	return text, token, s.tokens.publish(ctx, &catalog.Login{
+		ClientID: p.ClientID,
+		Claims:   claims,
+		Token:    token,
+		Renews:   old.ID,
+	})
 }
 
 // LoginURL returns the provider's page at which a browser logs in.
@@ -135,7 +143,8 @@ func (s *Logins) LoginURL(ctx context.Context, r openid.Redirect) (string, error
 	return s.client.LoginURL(ctx, p, r)
 }
 
-// Exchange logs in a browser that has returned from the provider with an authorization code. Nobody learns the token's text.
+// Exchange logs in a browser that has returned from the provider with an authorization code. Nobody learns the token's
+// text.
 func (s *Logins) Exchange(ctx context.Context, r openid.Redirect, code string) (auth.AccessToken, error) {
 	p, err := s.Provider()
 	if err != nil {

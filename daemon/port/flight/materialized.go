@@ -30,8 +30,17 @@ func newViews(s *statements, logger *slog.Logger) *matview.Service {
 		return auth.AsOwner(ctx, name, role)
 	}
 	return &matview.Service{
-		Lake: q.streams.topics.Lake, Logger: logger, Limits: q.scanOptions, Describe: tableInfo, Query: q.query, InSnapshot: s.inSnapshot, Columns: q.columnsOf,
-		Transaction: s.atomically, CheckCreate: s.tables.checkCreate, AsOwner: asOwner, AsJob: q.asJob,
+		Lake:        q.streams.topics.Lake,
+		Logger:      logger,
+		Limits:      q.scanOptions,
+		Describe:    tableInfo,
+		Query:       q.query,
+		InSnapshot:  s.inSnapshot,
+		Columns:     q.columnsOf,
+		Transaction: s.atomically,
+		CheckCreate: s.tables.checkCreate,
+		AsOwner:     asOwner,
+		AsJob:       q.asJob,
 	}
 }
 
@@ -44,7 +53,8 @@ func (s *queries) asJob(ctx context.Context, kind, name string, role auth.Role) 
 	return auth.WithRank(auth.AsJob(ctx, kind, name, role), owner.Rank)
 }
 
-// inSnapshot calls run in the caller's transaction, or else in a read-only transaction, which also applies to the scans of tarn-sqld.
+// inSnapshot calls run in the caller's transaction, or else in a read-only transaction, which also applies to the scans
+// of tarn-sqld.
 func (s *statements) inSnapshot(ctx context.Context, run func(context.Context) error) error {
 	ctx = withArchived(ctx, wire.ArchivedFail)
 	if replica.TransactionOf(ctx) != nil {
@@ -83,7 +93,8 @@ func (s *queries) columnsOf(ctx context.Context, query wire.Statement) ([]schema
 	return statement.FieldsOf(columns)
 }
 
-// withNewestState returns a context for planning a query again, after the query has replaced a view; see matview.Service.ReplaceOutdated.
+// withNewestState returns a context for planning a query again, after the query has replaced a view; see
+// matview.Service.ReplaceOutdated.
 func (s *queries) withNewestState(ctx context.Context) context.Context {
 	return withState(ctx, s.engine.Catalog.View())
 }
@@ -109,13 +120,17 @@ func currentInfo(ctx context.Context, view *catalog.State, t *catalog.Snapshot) 
 	return info
 }
 
-// readsCurrent reports whether a query on an additive view adds the newest commits of its source. Versions and files have the stored rows.
+// readsCurrent reports whether a query on an additive view adds the newest commits of its source. Versions and files
+// have the stored rows.
 func readsCurrent(q *expr.Query) bool {
 	return (q.At.Source != 0 || !q.At.IsPinned()) && q.Except == expr.At{} && q.Stored == 0 && q.Segments == nil
 }
 
-// planCurrent is scan.New for the newest version of an additive view. It pins q to a version of the view's source, unless it is pinned.
-func (s *queries) planCurrent(ctx context.Context, view *catalog.State, t *catalog.Snapshot, q *expr.Query, opts scan.Options) (*scan.Plan, error) {
+// planCurrent is scan.New for the newest version of an additive view. It pins q to a version of the view's source,
+// unless it is pinned.
+func (s *queries) planCurrent(
+	ctx context.Context, view *catalog.State, t *catalog.Snapshot, q *expr.Query, opts scan.Options,
+) (*scan.Plan, error) {
 	if q.At.Source == 0 {
 		q.At.Source = matview.SourceVersion(view, t)
 	}
@@ -129,7 +144,8 @@ func (s *queries) planCurrent(ctx context.Context, view *catalog.State, t *catal
 	return scan.NewWithOverlay(ctx, t, pending, q, opts)
 }
 
-// useView replaces the plan of a query with a plan over a materialized view, if a view has its result. evict cancels ctx.
+// useView replaces the plan of a query with a plan over a materialized view, if a view has its result. evict cancels
+// ctx.
 func (s *queries) useView(ctx context.Context, p *prepared, evict func(error)) {
 	if p.plan == nil || p.Refusal != nil || archivedOf(ctx) == wire.ArchivedSkip {
 		return
@@ -146,7 +162,9 @@ func (s *queries) useView(ctx context.Context, p *prepared, evict func(error)) {
 	}
 	p.plain = p.plan
 	p.plan = plan
-	p.sides = append(p.sides, fmt.Sprintf("%-10smaterialized view %s, with the newer commits of %s", "view", name, p.pinned.Table))
+	p.sides = append(
+		p.sides, fmt.Sprintf("%-10smaterialized view %s, with the newer commits of %s", "view", name, p.pinned.Table),
+	)
 }
 
 func (s *queries) materializedViews(ctx context.Context) ([]wire.MaterializedViewInfo, error) {
@@ -179,14 +197,16 @@ func scheduleGauges(c *replica.Catalog) []prometheus.Collector {
 	}
 	views := func() []wire.MaterializedViewInfo { return matview.List(context.Background(), c.View(), c.Now()) }
 	return []prometheus.Collector{
-		gauge("tarn_view_max_lag_seconds", "The largest lag of an automatically refreshed materialized view, beyond its REFRESH EVERY.", func() (lag float64) {
-			for _, v := range views() {
-				if d := v.Definition; d.Mode != wire.Full || d.Every != 0 {
-					lag = max(lag, (v.Lag - d.Every).Seconds())
+		gauge("tarn_view_max_lag_seconds",
+			"The largest lag of an automatically refreshed materialized view, beyond its REFRESH EVERY.",
+			func() (lag float64) {
+				for _, v := range views() {
+					if d := v.Definition; d.Mode != wire.Full || d.Every != 0 {
+						lag = max(lag, (v.Lag - d.Every).Seconds())
+					}
 				}
-			}
-			return lag
-		}),
+				return lag
+			}),
 		gauge("tarn_views_failing", "Materialized views whose last automatic refresh has failed.", func() (n float64) {
 			for _, v := range views() {
 				if v.Error != "" {

@@ -21,11 +21,23 @@ type metrics struct {
 
 func newMetrics(registry prometheus.Registerer) *metrics {
 	m := &metrics{
-		rowsIn:  prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_rows_ingested_total", Help: "Rows committed by appends and loads."}),
-		appends: prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_appends_total", Help: "Batches of appends, and loads, that were committed."}),
-		rowsOut: prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_rows_returned_total", Help: "Rows sent to clients by scans."}),
-		scans:   prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_scans_total", Help: "Scans begun."}),
-		errors:  prometheus.NewCounterVec(prometheus.CounterOpts{Name: "tarn_call_errors_total", Help: "Calls that failed, by error code."}, []string{"code"}),
+		rowsIn: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "tarn_rows_ingested_total",
+			Help: "Rows committed by appends and loads.",
+		}),
+		appends: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "tarn_appends_total",
+			Help: "Batches of appends, and loads, that were committed.",
+		}),
+		rowsOut: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "tarn_rows_returned_total",
+			Help: "Rows sent to clients by scans.",
+		}),
+		scans: prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_scans_total", Help: "Scans begun."}),
+		errors: prometheus.NewCounterVec(
+			prometheus.CounterOpts{Name: "tarn_call_errors_total", Help: "Calls that failed, by error code."},
+			[]string{"code"},
+		),
 	}
 	for _, code := range []fault.Code{fault.Corrupt, fault.Internal} { // so that the first error is an increase
 		m.errors.WithLabelValues(string(code))
@@ -37,11 +49,18 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 // watchResultCache registers the metrics of the result cache, which may be nil.
 func watchResultCache(registry prometheus.Registerer, cache *resultcache.Cache) {
 	registry.MustRegister(
-		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "tarn_result_cache_hits_total", Help: "Calls that the result cache has answered."},
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "tarn_result_cache_hits_total",
+			Help: "Calls that the result cache has answered.",
+		},
 			func() float64 { return float64(cache.Stats().Hits) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "tarn_result_cache_misses_total", Help: "Calls whose cacheable result was not in the cache."},
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "tarn_result_cache_misses_total",
+			Help: "Calls whose cacheable result was not in the cache.",
+		},
 			func() float64 { return float64(cache.Stats().Misses) }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "tarn_result_cache_bytes", Help: "Bytes of results in the result cache."},
+		prometheus.NewGaugeFunc(
+			prometheus.GaugeOpts{Name: "tarn_result_cache_bytes", Help: "Bytes of results in the result cache."},
 			func() float64 { return float64(cache.Stats().Bytes) }),
 	)
 }

@@ -58,8 +58,19 @@ func (s *nodes) nodesOf(ctx context.Context, view *catalog.State) (list wire.Nod
 	reports := s.reports(ctx, view)
 	for _, n := range view.Topology.Nodes() {
 		node := wire.Node{
-			ID: n.ID, Name: n.Name, Address: n.Address, Zone: n.Zone, Version: n.Version, Protocols: n.Protocols.String(), State: string(n.State), Reason: cmp.Or(n.Reason, reports[n.ID].Clock), Since: n.Since,
-			Vote: votes[n.ID], Gossip: gossip[n.ID], Held: held[n.ID], Disks: disks[n.ID],
+			ID:        n.ID,
+			Name:      n.Name,
+			Address:   n.Address,
+			Zone:      n.Zone,
+			Version:   n.Version,
+			Protocols: n.Protocols.String(),
+			State:     string(n.State),
+			Reason:    cmp.Or(n.Reason, reports[n.ID].Clock),
+			Since:     n.Since,
+			Vote:      votes[n.ID],
+			Gossip:    gossip[n.ID],
+			Held:      held[n.ID],
+			Disks:     disks[n.ID],
 		}
 		if n.InMaintenance(s.engine.Catalog.Now()) {
 			node.MaintenanceUntil = n.MaintenanceUntil
@@ -95,7 +106,11 @@ func (s *nodes) drainNode(ctx context.Context, req wire.NodeName) (wire.None, er
 		return wire.None{}, err
 	}
 	return wire.None{}, s.eachDisk(ctx, view, n, func(d *catalog.Disk) catalog.Command {
-		return catalog.Command{Change: &catalog.SetDiskState{Disk: d.ID, State: catalog.DiskDraining, Reason: "an operator drains its node"}}
+		return catalog.Command{Change: &catalog.SetDiskState{
+			Disk:   d.ID,
+			State:  catalog.DiskDraining,
+			Reason: "an operator drains its node",
+		}}
 	})
 }
 
@@ -138,7 +153,11 @@ func (s *nodes) evictNode(ctx context.Context, req wire.NodeName) (wire.None, er
 			WithHint("tarn node drain %s, then tarn node remove %s", n.Name, n.Name)
 	}
 
-	cmd := catalog.Command{Change: &catalog.SetNodeState{Node: n.ID, State: catalog.NodeLost, Reason: catalog.OperatorSaid}}
+	cmd := catalog.Command{Change: &catalog.SetNodeState{
+		Node:   n.ID,
+		State:  catalog.NodeLost,
+		Reason: catalog.OperatorSaid,
+	}}
 	if _, err := s.checkRowLoss(cmd, "tarn node evict "+n.Name); err != nil && !req.Force {
 		return wire.None{}, err
 	}
@@ -159,7 +178,9 @@ func (s *nodes) answers(ctx context.Context, node string) bool {
 }
 
 // eachDisk proposes a command for each disk of a node.
-func (s *nodes) eachDisk(ctx context.Context, view *catalog.State, n *catalog.Node, cmd func(*catalog.Disk) catalog.Command) error {
+func (s *nodes) eachDisk(
+	ctx context.Context, view *catalog.State, n *catalog.Node, cmd func(*catalog.Disk) catalog.Command,
+) error {
 	for _, d := range view.Topology.Disks() {
 		if d.Node != n.ID {
 			continue
@@ -215,5 +236,6 @@ func findID[T any](what string, all []T, id string, idOf func(T) string) (found 
 		return found, fault.Errorf(fault.InvalidArgument, "there is no %s %q", what, id).WithHint("tarn %s list", what)
 	}
 
-	return found, fault.Errorf(fault.InvalidArgument, "ambiguous id: %d %ss begin with %q", n, what, id).WithHint("use a longer prefix: tarn %s list", what)
+	return found, fault.Errorf(fault.InvalidArgument, "ambiguous id: %d %ss begin with %q", n, what, id).
+		WithHint("use a longer prefix: tarn %s list", what)
 }

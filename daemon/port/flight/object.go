@@ -68,7 +68,9 @@ func sendObjectMessage(stream objectStream, metadata any, content ...mem.Buffer)
 var errOneChange = fault.Errorf(fault.InvalidArgument, "an upload has exactly one change")
 
 // upload receives the chunks after the first, and commits them.
-func (s *buckets) upload(ctx context.Context, stream objectStream, call *wire.ObjectCall, first []byte) ([]wire.ObjectResult, error) {
+func (s *buckets) upload(
+	ctx context.Context, stream objectStream, call *wire.ObjectCall, first []byte,
+) ([]wire.ObjectResult, error) {
 	if len(call.Changes) != 1 {
 		return nil, errOneChange
 	}
@@ -89,9 +91,11 @@ func (s *buckets) upload(ctx context.Context, stream objectStream, call *wire.Ob
 	return u.Commit(ctx, last)
 }
 
-// receiveChunks writes chunks until the message with the final change, which it returns. keepsBuffer allows it to hold a
-// chunk's memory between messages.
-func receiveChunks(ctx context.Context, stream objectStream, u *bucket.Upload, first []byte, keepsBuffer bool) (wire.ObjectChange, error) {
+// receiveChunks writes chunks until the message with the final change, which it returns. keepsBuffer allows it to hold
+// a chunk's memory between messages.
+func receiveChunks(
+	ctx context.Context, stream objectStream, u *bucket.Upload, first []byte, keepsBuffer bool,
+) (wire.ObjectChange, error) {
 	m := &wire.Piece{Content: first}
 	for {
 		if err := u.Write(ctx, m.Content); err != nil {
@@ -163,13 +167,15 @@ func (s *buckets) sendRange(ctx context.Context, stream objectStream, o *bucket.
 		return err
 	}
 	if r.Offset < 0 || r.Length < 0 || r.Length > o.Object.Size-r.Offset {
-		return fault.Errorf(fault.InvalidArgument, "%d bytes at offset %d are not within the object", r.Length, r.Offset)
+		return fault.Errorf(fault.InvalidArgument, "%d bytes at offset %d are not within the object",
+			r.Length, r.Offset)
 	}
 
 	held := s.writes.memory.Keep(ctx)
 	defer held.Close()
 	if !held.Add(min(r.Length, wire.ChunkBytes)) {
-		return fault.Errorf(fault.LimitExceeded, "the node has no memory for another download").WithHint("read fewer objects at once, or raise --memory-limit of the node")
+		return fault.Errorf(fault.LimitExceeded, "the node has no memory for another download").
+			WithHint("read fewer objects at once, or raise --memory-limit of the node")
 	}
 	return s.eachPiece(ctx, o, r, func(piece mem.Buffer) error { return sendObjectMessage(stream, nil, piece) })
 }

@@ -23,7 +23,8 @@ func (s *positions) register(h handlers) {
 	handle(h, wire.ActionPositions, s.listPositions)
 }
 
-// movePosition moves a position. A failure aborts the call's transaction, whose rows must not be committed without the position.
+// movePosition moves a position. A failure aborts the call's transaction, whose rows must not be committed without the
+// position.
 func (s *positions) movePosition(ctx context.Context, req wire.MovePosition) (wire.None, error) {
 	err := s.move(ctx, req)
 	if err != nil {
@@ -43,18 +44,27 @@ func (s *positions) move(ctx context.Context, req wire.MovePosition) error {
 		err = t.CheckNotTopic("moving a position")
 	}
 	if err == nil && catalog.IsOwnPosition(req.Name) && !dropsHistory {
-		err = fault.Errorf(fault.InvalidArgument, "position %q: names that begin with $ are reserved for change feeds, topics and COPY", req.Name)
+		err = fault.Errorf(fault.InvalidArgument,
+			"position %q: names that begin with $ are reserved for change feeds, topics and COPY", req.Name)
 	}
 	if err != nil {
 		return err
 	}
-	if tx := replica.TransactionOf(ctx); tx != nil && req.Retain != 0 { // the commit renumbers the transaction's own versions
+	if tx := replica.TransactionOf(ctx); tx != nil && req.Retain != 0 {
+		// the commit renumbers the transaction's own versions
 		if _, err := access.Resolve(ctx, tx.Base(), req.Table, expr.At{Version: req.Retain}, access.Write); err != nil {
-			return fault.Errorf(fault.VersionNotFound, "position %q can only retain a committed version: %w", req.Name, err)
+			return fault.Errorf(fault.VersionNotFound, "position %q can only retain a committed version: %w",
+				req.Name, err)
 		}
 	}
 
-	move := &catalog.MovePosition{Table: t.ID, Name: req.Name, From: req.From, To: req.To, Retain: catalog.Version(req.Retain)}
+	move := &catalog.MovePosition{
+		Table:  t.ID,
+		Name:   req.Name,
+		From:   req.From,
+		To:     req.To,
+		Retain: catalog.Version(req.Retain),
+	}
 	_, err = propose(ctx, s.catalog, catalog.Command{Change: move})
 	return err
 }

@@ -112,20 +112,29 @@ func putOf(d *flight.FlightDescriptor) (*wire.Descriptor, error) {
 
 // putModes reports for each stream mode whether it can commit each batch separately.
 var putModes = map[string]bool{
-	"": false, wire.ModeLoad: false, wire.ModeReplace: false, wire.ModeDeleteRows: false, wire.ModeAppend: true, wire.ModeUpsert: true, wire.ModeDelete: true,
+	"":                  false,
+	wire.ModeLoad:       false,
+	wire.ModeReplace:    false,
+	wire.ModeDeleteRows: false,
+	wire.ModeAppend:     true,
+	wire.ModeUpsert:     true,
+	wire.ModeDelete:     true,
 }
 
 func checkPut(put wire.Put) error {
 	hasEach, known := putModes[put.Mode]
 	switch {
 	case !known:
-		return fault.Errorf(fault.InvalidArgument, "unknown mode %q; known: load, append, upsert, delete, delete-rows, replace", put.Mode)
+		return fault.Errorf(fault.InvalidArgument,
+			"unknown mode %q; known: load, append, upsert, delete, delete-rows, replace", put.Mode)
 	case put.Each && !hasEach:
 		return fault.Errorf(fault.InvalidArgument, "mode %q cannot commit each batch separately", put.Mode)
 	case put.SequenceBy != "" && put.Mode != wire.ModeUpsert && put.Mode != wire.ModeDelete:
-		return fault.Errorf(fault.InvalidArgument, "mode %q does not support a sequence column; only %q and %q do", put.Mode, wire.ModeUpsert, wire.ModeDelete)
+		return fault.Errorf(fault.InvalidArgument, "mode %q does not support a sequence column; only %q and %q do",
+			put.Mode, wire.ModeUpsert, wire.ModeDelete)
 	case put.Where != "" && put.Mode != wire.ModeReplace:
-		return fault.Errorf(fault.InvalidArgument, "mode %q does not support a WHERE condition; only %q does", put.Mode, wire.ModeReplace)
+		return fault.Errorf(fault.InvalidArgument, "mode %q does not support a WHERE condition; only %q does",
+			put.Mode, wire.ModeReplace)
 	}
 	return checkStatementID(put.ID)
 }
@@ -161,7 +170,9 @@ func (s *writes) append(stream flight.FlightService_DoPutServer, rows *receive.R
 	return readError(stream.Context(), rows)
 }
 
-func (s *writes) appendBatch(stream flight.FlightService_DoPutServer, put *wire.Put, batch arrow.RecordBatch, sent wire.Sent) error {
+func (s *writes) appendBatch(
+	stream flight.FlightService_DoPutServer, put *wire.Put, batch arrow.RecordBatch, sent wire.Sent,
+) error {
 	end, err := s.begin(stream.Context())
 	if err != nil {
 		return err
@@ -236,7 +247,8 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 	}
 
 	if end != nil && end.Rows != received {
-		return fault.Errorf(fault.BadInput, "the client sent %d rows and %d arrived: nothing was committed", end.Rows, received)
+		return fault.Errorf(fault.BadInput, "the client sent %d rows and %d arrived: nothing was committed",
+			end.Rows, received)
 	}
 	if end != nil {
 		l.Content = end.Content
@@ -267,7 +279,8 @@ func readError(ctx context.Context, rows *receive.Rows) error {
 	case errors.As(err, &known):
 		return known
 	case errors.Is(err, wire.ErrBudget):
-		return fault.Errorf(fault.LimitExceeded, "reading the stream: %w", err).WithHint("send smaller batches, or raise --memory-limit of the node")
+		return fault.Errorf(fault.LimitExceeded, "reading the stream: %w", err).
+			WithHint("send smaller batches, or raise --memory-limit of the node")
 	}
 	return fault.Errorf(fault.BadInput, "reading the stream: %w", err)
 }

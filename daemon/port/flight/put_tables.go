@@ -21,8 +21,8 @@ import (
 	"github.com/tarnlake/tarn/internal/share"
 )
 
-// writeTables receives and commits a wire.Write. The transaction begins only after the last batch, so that a slow client holds no
-// row locks, and a write conflict can be retried.
+// writeTables receives and commits a wire.Write. The transaction begins only after the last batch, so that a slow
+// client holds no row locks, and a write conflict can be retried.
 func (s *writes) writeTables(stream flight.FlightService_DoPutServer, req *wire.Write, requestBytes int64) error {
 	ctx := stream.Context()
 	if err := cmp.Or(checkWrite(req), checkStatementID(headerOf(ctx, wire.StatementHeader))); err != nil {
@@ -34,7 +34,8 @@ func (s *writes) writeTables(stream flight.FlightService_DoPutServer, req *wire.
 		return errWriteMemory
 	}
 
-	deadline := time.AfterFunc(s.statements.sending.timeout, func() { receive.Interrupt(ctx, errWriteStalled) }) // the batches hold memory
+	// the batches hold memory
+	deadline := time.AfterFunc(s.statements.sending.timeout, func() { receive.Interrupt(ctx, errWriteStalled) })
 	batches, err := s.receiveChanges(stream, req.Changes, kept)
 	if !deadline.Stop() {
 		return errWriteStalled
@@ -53,24 +54,30 @@ var errWriteMemory = fault.Errorf(fault.LimitExceeded, "the node has no memory f
 
 func checkWrite(req *wire.Write) error {
 	if n := len(req.Changes) + len(req.Positions); n > wire.MaxWriteParts {
-		return fault.Errorf(fault.LimitExceeded, "the write has %d changes and positions; the limit is %d", n, wire.MaxWriteParts).WithHint("use a transaction")
+		return fault.Errorf(fault.LimitExceeded, "the write has %d changes and positions; the limit is %d",
+			n, wire.MaxWriteParts).
+			WithHint("use a transaction")
 	}
 	for _, change := range req.Changes {
 		if !slices.Contains([]string{"", wire.ModeAppend, wire.ModeUpsert, wire.ModeDelete}, change.Mode) {
-			return fault.Errorf(fault.InvalidArgument, "invalid mode %q for table %q; valid modes: append, upsert, delete", change.Mode, change.Table)
+			return fault.Errorf(fault.InvalidArgument,
+				"invalid mode %q for table %q; valid modes: append, upsert, delete", change.Mode, change.Table)
 		}
 	}
 	return checkMoves(req.Positions)
 }
 
-// checkMoves rejects contradictory moves of a position. The catalog would report a conflict, which no retry can resolve.
+// checkMoves rejects contradictory moves of a position. The catalog would report a conflict, which no retry can
+// resolve.
 func checkMoves(moves []wire.MovePosition) error {
 	type position struct{ table, name string }
 	values := map[position]string{}
 	for _, move := range moves {
 		p := position{move.Table, move.Name}
 		if value, isMoved := values[p]; isMoved && value != move.From {
-			return fault.Errorf(fault.InvalidArgument, "the write moves position %.100q of table %.100q to %.100q, and then from %.100q", p.name, p.table, value, move.From).
+			return fault.Errorf(fault.InvalidArgument,
+				"the write moves position %.100q of table %.100q to %.100q, and then from %.100q",
+				p.name, p.table, value, move.From).
 				WithHint("move each position once")
 		}
 		values[p] = move.To
@@ -78,11 +85,14 @@ func checkMoves(moves []wire.MovePosition) error {
 	return nil
 }
 
-var errWriteStalled = fault.Errorf(fault.DeadlineExceeded, "the rows of the write did not arrive in time; nothing was committed").
+var errWriteStalled = fault.Errorf(fault.DeadlineExceeded,
+	"the rows of the write did not arrive in time; nothing was committed").
 	WithHint("send them without pauses, or raise --send-timeout of the node")
 
 // receiveChanges reads the rest of the stream.
-func (s *writes) receiveChanges(stream flight.FlightService_DoPutServer, changes []wire.TableWrite, kept *share.Lease) (batches []arrow.RecordBatch, _ error) {
+func (s *writes) receiveChanges(
+	stream flight.FlightService_DoPutServer, changes []wire.TableWrite, kept *share.Lease,
+) (batches []arrow.RecordBatch, _ error) {
 	for _, change := range changes {
 		batch, err := s.receiveChange(stream, change.Table, kept)
 		if err != nil {
@@ -91,13 +101,14 @@ func (s *writes) receiveChanges(stream flight.FlightService_DoPutServer, changes
 		batches = append(batches, batch)
 	}
 	if _, err := stream.Recv(); !errors.Is(err, io.EOF) {
-		return nil, cmp.Or[error](err, fault.Errorf(fault.BadInput, "the stream has more messages than its %d changes; nothing was committed", len(batches)))
+		return nil, cmp.Or[error](err, fault.Errorf(fault.BadInput,
+			"the stream has more messages than its %d changes; nothing was committed", len(batches)))
 	}
 	return batches, nil
 }
 
-// encapsulated is a stream whose Arrow IPC messages may arrive as application metadata, because pyarrow cannot change the schema
-// of a stream.
+// encapsulated is a stream whose Arrow IPC messages may arrive as application metadata, because pyarrow cannot change
+// the schema of a stream.
 type encapsulated struct {
 	flight.FlightService_DoPutServer
 }
@@ -118,7 +129,9 @@ func (s encapsulated) Recv() (*flight.FlightData, error) {
 }
 
 // receiveChange reads a schema and one record batch, and charges them to kept.
-func (s *writes) receiveChange(stream flight.FlightService_DoPutServer, table string, kept *share.Lease) (arrow.RecordBatch, error) {
+func (s *writes) receiveChange(
+	stream flight.FlightService_DoPutServer, table string, kept *share.Lease,
+) (arrow.RecordBatch, error) {
 	in := s.memory.Put(encapsulated{stream})
 	defer in.Close()
 	rows, err := receive.NewRows(in, in.Allocator())
@@ -127,7 +140,10 @@ func (s *writes) receiveChange(stream flight.FlightService_DoPutServer, table st
 	}
 	defer rows.Release()
 	if !rows.Next() {
-		return nil, cmp.Or[error](readError(stream.Context(), rows), fault.Errorf(fault.BadInput, "the change of table %q has no record batch", table))
+		return nil, cmp.Or[error](
+			readError(stream.Context(), rows),
+			fault.Errorf(fault.BadInput, "the change of table %q has no record batch", table),
+		)
 	}
 
 	if !kept.Add(in.Total()) {
@@ -182,7 +198,9 @@ func changedTables(ctx context.Context, view *catalog.State, req *wire.Write) (i
 }
 
 // applyChanges makes the changes in the transaction of ctx, and returns the number of added rows.
-func (s *writes) applyChanges(ctx context.Context, changes []wire.TableWrite, batches []arrow.RecordBatch) (rows int64, _ error) {
+func (s *writes) applyChanges(
+	ctx context.Context, changes []wire.TableWrite, batches []arrow.RecordBatch,
+) (rows int64, _ error) {
 	for i, change := range changes {
 		put := wire.Put{Table: change.Table, Mode: cmp.Or(change.Mode, wire.ModeAppend)}
 		r, err := s.engine.Ingester().Change(ctx, put, batches[i], wire.Sent{})

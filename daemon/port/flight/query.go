@@ -67,7 +67,8 @@ func (s *queries) register(h handlers) {
 	handle(h, wire.ActionNamedVersions, s.namedVersions)
 
 	explain := h[wire.ActionExplain.Name]
-	h[wire.ActionExplain.Name] = func(ctx context.Context, body []byte) (any, error) { // waits for its turn as the query would
+	// waits for its turn as the query would
+	h[wire.ActionExplain.Name] = func(ctx context.Context, body []byte) (any, error) {
 		done, err := s.awaitPlanning(ctx, len(body))
 		if err != nil {
 			return nil, err
@@ -77,8 +78,8 @@ func (s *queries) register(h handlers) {
 	}
 }
 
-// query runs a query that a statement has generated, and sends its rows. The node's engine is tried first, unless the request
-// has a refusal.
+// query runs a query that a statement has generated, and sends its rows. The node's engine is tried first, unless the
+// request has a refusal.
 func (s *queries) query(request wire.Forwarded, stream flight.FlightService_DoGetServer) error {
 	ctx, end := context.WithCancelCause(stream.Context())
 	defer end(nil)
@@ -97,7 +98,8 @@ func (s *queries) query(request wire.Forwarded, stream flight.FlightService_DoGe
 		}
 		return parsed, err
 	}, end)
-	if err == nil && request.Target == nil && request.Now.IsZero() && request.Rows == nil { // it needs nothing of its statement
+	if err == nil && request.Target == nil && request.Now.IsZero() && request.Rows == nil {
+		// it needs nothing of its statement
 		defer s.planJoins(ctx, &p, end, false)()
 	}
 	switch {
@@ -115,16 +117,24 @@ func (s *queries) query(request wire.Forwarded, stream flight.FlightService_DoGe
 	return s.runOrSpill(ctx, end, p, func() wire.Forwarded { return request }, stream)
 }
 
-// runOrSpill is like run. If the query exceeds its memory limit before the first row, tarn-sqld runs its source instead, because
-// DuckDB spills sorts and groups to disk. It also runs a join that has failed on a value, because DuckDB's plan may skip that row.
-func (s *queries) runOrSpill(ctx context.Context, end context.CancelCauseFunc, query prepared, source func() wire.Forwarded, stream flight.FlightService_DoGetServer) error {
+// runOrSpill is like run. If the query exceeds its memory limit before the first row, tarn-sqld runs its source
+// instead, because DuckDB spills sorts and groups to disk. It also runs a join that has failed on a value, because
+// DuckDB's plan may skip that row.
+func (s *queries) runOrSpill(
+	ctx context.Context,
+	end context.CancelCauseFunc,
+	query prepared,
+	source func() wire.Forwarded,
+	stream flight.FlightService_DoGetServer,
+) error {
 	var started atomic.Bool
 	err := s.runOrSkipView(ctx, end, query, &started, stream)
 	if err == nil || started.Load() || ctx.Err() != nil {
 		return err
 	}
 	state := fault.FromError(err).State
-	if state != fault.QueryMemory && state != fault.OutOfMemory && !(query.isJoined && strings.HasPrefix(string(state), dataException)) {
+	if state != fault.QueryMemory && state != fault.OutOfMemory &&
+		!(query.isJoined && strings.HasPrefix(string(state), dataException)) {
 		return err
 	}
 
@@ -140,16 +150,24 @@ func (s *queries) runOrSpill(ctx context.Context, end context.CancelCauseFunc, q
 // dataException is the SQLSTATE class of overflows and invalid casts.
 const dataException = "22"
 
-// runOrSkipView is like run. If a query that uses a materialized view fails before the first row, its plain plan runs instead, because the
-// view may have been replaced or damaged.
-func (s *queries) runOrSkipView(ctx context.Context, end context.CancelCauseFunc, query prepared, started *atomic.Bool, stream flight.FlightService_DoGetServer) error {
+// runOrSkipView is like run. If a query that uses a materialized view fails before the first row, its plain plan runs
+// instead, because the view may have been replaced or damaged.
+func (s *queries) runOrSkipView(
+	ctx context.Context,
+	end context.CancelCauseFunc,
+	query prepared,
+	started *atomic.Bool,
+	stream flight.FlightService_DoGetServer,
+) error {
 	if query.plain != nil {
 		defer s.engine.InUse.Begin(query.plain.Version())(false)
 		err := s.run(ctx, end, query, started, stream)
 		if err == nil || started.Load() || ctx.Err() != nil {
 			return err
 		}
-		s.views.Logger.Info("a query runs again without its materialized view", "state", query.plan.Snapshot().Name, "code", fault.FromError(err).Code) // the message may quote values
+		// the message may quote values
+		s.views.Logger.Info("a query runs again without its materialized view", "state", query.plan.Snapshot().Name,
+			"code", fault.FromError(err).Code)
 		query.plan = query.plain
 		query.plain = nil
 		if !query.isGenerated {
@@ -159,14 +177,22 @@ func (s *queries) runOrSkipView(ctx context.Context, end context.CancelCauseFunc
 	return s.run(ctx, end, query, started, stream)
 }
 
-// run streams the rows of a query that the node's engine has planned, and sets started before the first message. end cancels ctx.
-func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query prepared, started *atomic.Bool, stream flight.FlightService_DoGetServer) error {
+// run streams the rows of a query that the node's engine has planned, and sets started before the first message. end
+// cancels ctx.
+func (s *queries) run(
+	ctx context.Context,
+	end context.CancelCauseFunc,
+	query prepared,
+	started *atomic.Bool,
+	stream flight.FlightService_DoGetServer,
+) error {
 	p := query.plan
 	defer s.engine.InUse.Begin(p.Version())(query.Query.At != (expr.At{})) // a pinned version may be read again
 	s.metrics.scans.Inc()
 	version := query.pinned.At.Version
 	pages := acceptedPages(ctx)
-	if query.isJoined || query.plain != nil || query.pinned.At.Source != 0 { // a client cannot repeat it at the same versions, as it does for a block that is too large
+	if query.isJoined || query.plain != nil || query.pinned.At.Source != 0 {
+		// a client cannot repeat it at the same versions, as it does for a block that is too large
 		version = 0
 		pages = 0
 	}
@@ -218,7 +244,9 @@ func (s *queries) rows(ctx context.Context, q *expr.Query) iter.Seq2[arrow.Recor
 }
 
 // scanUnrestricted implements filtered.Scan.
-func (s *queries) scanUnrestricted(ctx context.Context, snap *catalog.Snapshot, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+func (s *queries) scanUnrestricted(
+	ctx context.Context, snap *catalog.Snapshot, q *expr.Query,
+) iter.Seq2[arrow.RecordBatch, error] {
 	opts := s.scanOptions(ctx, nil)
 	opts.Meter = nil // it would count hidden rows
 	p, err := scan.New(ctx, snap, q, opts)

@@ -16,10 +16,12 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// track lists a client's statement in system.queries until end is called with its error. end returns the error for the client.
-// The statement must not run if overLimit is set.
-// The scans of tarn-sqld are not listed, because they are part of a listed statement.
-func (s *queries) track(ctx context.Context, cancel context.CancelCauseFunc) (_ context.Context, end func(error) error, overLimit error) {
+// track lists a client's statement in system.queries until end is called with its error. end returns the error for the
+// client. The statement must not run if overLimit is set. The scans of tarn-sqld are not listed, because they are part
+// of a listed statement.
+func (s *queries) track(
+	ctx context.Context, cancel context.CancelCauseFunc,
+) (_ context.Context, end func(error) error, overLimit error) {
 	if auth.IsDelegated(ctx) {
 		return ctx, func(err error) error { return err }, nil
 	}
@@ -28,7 +30,8 @@ func (s *queries) track(ctx context.Context, cancel context.CancelCauseFunc) (_ 
 	forget := s.meters.byID.Keep(headerOf(ctx, wire.ProgressHeader), &q.Meter)
 	return ctx, func(err error) error {
 		// An interrupted wait reports Unavailable, which would make the client repeat a killed statement.
-		if err != nil && endReason(ctx) != nil && slices.Contains([]fault.Code{fault.Canceled, fault.Unavailable}, fault.FromError(err).Code) {
+		if err != nil && endReason(ctx) != nil &&
+			slices.Contains([]fault.Code{fault.Canceled, fault.Unavailable}, fault.FromError(err).Code) {
 			err = endReason(ctx)
 		}
 		stop()
@@ -58,7 +61,12 @@ func planOf(p prepared) activity.Plan {
 	if p.plan.IsRestricted() {
 		return activity.Plan{Kind: "restricted scan"}
 	}
-	plan := activity.Plan{Kind: "scan", Table: p.pinned.Table, Read: len(p.plan.Segments()), Segments: p.plan.SegmentsBeforePruning()}
+	plan := activity.Plan{
+		Kind:     "scan",
+		Table:    p.pinned.Table,
+		Read:     len(p.plan.Segments()),
+		Segments: p.plan.SegmentsBeforePruning(),
+	}
 	if p.isJoined {
 		plan.Kind = "join and scan"
 	}

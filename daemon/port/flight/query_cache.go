@@ -31,9 +31,12 @@ type cached struct {
 	sources resultcache.Sources
 }
 
-// prepareCached is like prepare for the ticket or command of a client. If the result cache has the response to the call, it neither
-// parses nor plans the statement. ctx must be from withOneState. The caller must close the entry, even after an error.
-func (s *queries) prepareCached(ctx context.Context, request []byte, evict func(error)) (p prepared, c cached, err error) {
+// prepareCached is like prepare for the ticket or command of a client. If the result cache has the response to the
+// call, it neither parses nor plans the statement. ctx must be from withOneState. The caller must close the entry, even
+// after an error.
+func (s *queries) prepareCached(
+	ctx context.Context, request []byte, evict func(error),
+) (p prepared, c cached, err error) {
 	p, err = s.prepare(ctx, len(request), func() (*sql.Statement, error) {
 		d, err := descriptorOf(ctx, request)
 		if err != nil {
@@ -55,10 +58,12 @@ func (s *queries) prepareCached(ctx context.Context, request []byte, evict func(
 	return p, c, err
 }
 
-// mayCache reports whether a call may use the result cache. The scans of tarn-sqld belong to a statement that has used it already.
+// mayCache reports whether a call may use the result cache. The scans of tarn-sqld belong to a statement that has used
+// it already.
 func (s *queries) mayCache(ctx context.Context, d wire.Descriptor) bool {
 	isPlainSQL := d.Query == nil && d.At == (expr.At{}) && d.Postgres == nil && d.Repeat == 0
-	return s.results != nil && isPlainSQL && !d.NoResultCache && !d.NoPushdown && headerOf(ctx, wire.DelegateHeader) == "" && mayAskOthers(ctx)
+	return s.results != nil && isPlainSQL && !d.NoResultCache && !d.NoPushdown &&
+		headerOf(ctx, wire.DelegateHeader) == "" && mayAskOthers(ctx)
 }
 
 // lookUp opens the entry of a statement, if it is a deterministic query.
@@ -82,7 +87,10 @@ func (s *queries) lookUp(ctx context.Context, statement wire.Statement) (c cache
 	caller, _ := auth.PrincipalOf(ctx)
 	method, _ := grpc.Method(ctx)
 	isSchema := strings.HasSuffix(method, "/GetSchema")
-	key, err := json.Marshal([]any{isSchema, caller, acceptedPages(ctx), archivedOf(ctx), statement.TimeZone, statement.ExactDecimals, statement.Parameters})
+	key, err := json.Marshal([]any{
+		isSchema, caller, acceptedPages(ctx), archivedOf(ctx), statement.TimeZone, statement.ExactDecimals,
+		statement.Parameters,
+	})
 	if err != nil {
 		return cached{}
 	}
@@ -90,8 +98,8 @@ func (s *queries) lookUp(ctx context.Context, statement wire.Statement) (c cache
 	return c
 }
 
-// store completes the entry of a statement that has succeeded. The engine has read the state of the lookup. tarn-sqld has read a
-// later state, so its result is stored only if the sources are still the same.
+// store completes the entry of a statement that has succeeded. The engine has read the state of the lookup. tarn-sqld
+// has read a later state, so its result is stored only if the sources are still the same.
 func (s *queries) store(ctx context.Context, c cached) {
 	if c.Entry == nil {
 		return
@@ -133,7 +141,9 @@ func (s *recordingStream) SendMsg(m any) error {
 }
 
 // sendCached sends a result from the cache. end cancels ctx.
-func (s *queries) sendCached(ctx context.Context, end context.CancelCauseFunc, e *resultcache.Entry, stream flight.FlightService_DoGetServer) error {
+func (s *queries) sendCached(
+	ctx context.Context, end context.CancelCauseFunc, e *resultcache.Entry, stream flight.FlightService_DoGetServer,
+) error {
 	if err := stream.SetHeader(metadata.Pairs(wire.VersionHeader, e.Version)); err != nil {
 		return err
 	}
@@ -155,9 +165,12 @@ func (s *queries) sendCached(ctx context.Context, end context.CancelCauseFunc, e
 
 type stateKey struct{}
 
-// withOneState returns a context in which state reads the catalog at most once, because a read may cost a round trip to the leader.
+// withOneState returns a context in which state reads the catalog at most once, because a read may cost a round trip to
+// the leader.
 func (s *queries) withOneState(ctx context.Context) context.Context {
-	return context.WithValue(ctx, stateKey{}, sync.OnceValues(func() (*catalog.State, error) { return s.engine.Catalog.Read(ctx) }))
+	return context.WithValue(
+		ctx, stateKey{}, sync.OnceValues(func() (*catalog.State, error) { return s.engine.Catalog.Read(ctx) }),
+	)
 }
 
 // withState returns a context in which state returns view.

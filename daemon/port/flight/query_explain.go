@@ -83,11 +83,13 @@ func (s *queries) explainText(ctx context.Context, p prepared) (string, error) {
 	return strings.Join(texts, "\nUNION ALL\n"), nil
 }
 
-// sendExplain answers the EXPLAIN of a query that the node's engine runs. As in tarn-sqld, the first row names the engine, and
-// the second has the plan.
+// sendExplain answers the EXPLAIN of a query that the node's engine runs. As in tarn-sqld, the first row names the
+// engine, and the second has the plan.
 func (s *queries) sendExplain(ctx context.Context, p prepared, stream flight.FlightService_DoGetServer) error {
 	if format := p.Explain.Format; format != "" && format != "json" {
-		return fault.Errorf(fault.Unsupported, "the node's engine runs this query, and has no EXPLAIN format %s", format).WithHint("use FORMAT text or json")
+		return fault.Errorf(fault.Unsupported, "the node's engine runs this query, and has no EXPLAIN format %s",
+			format).
+			WithHint("use FORMAT text or json")
 	}
 	plan, err := s.explainText(ctx, p)
 	if err != nil {
@@ -106,7 +108,8 @@ func (s *queries) sendExplain(ctx context.Context, p prepared, stream flight.Fli
 	rows := b.NewRecordBatch()
 	defer rows.Release()
 
-	if err := stream.SetHeader(metadata.Pairs(wire.VersionHeader, "0")); err != nil { // no version, because the result cannot be read again
+	if err := stream.SetHeader(metadata.Pairs(wire.VersionHeader, "0")); err != nil {
+		// no version, because the result cannot be read again
 		return err
 	}
 	w := wire.NewBatchWriter(stream, explainSchema, true)

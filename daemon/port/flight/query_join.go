@@ -16,8 +16,9 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
 )
 
-// planJoins plans a refused query with joins, subqueries, views or UNION ALL in the engine, if that is possible, and clears the refusal.
-// It reads the small sides, unless only the schema is needed. Their memory is accounted for until release is called.
+// planJoins plans a refused query with joins, subqueries, views or UNION ALL in the engine, if that is possible, and
+// clears the refusal. It reads the small sides, unless only the schema is needed. Their memory is accounted for until
+// release is called.
 func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error), schemaOnly bool) (release func()) {
 	if p.Refusal == nil || p.Show != nil || p.Source.Postgres != nil || p.Source.NoPushdown {
 		return func() {}
@@ -33,9 +34,24 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 	}
 
 	opts := s.scanOptions(ctx, evict)
-	sides := &sideReader{queries: s, evict: evict, budget: opts.Pool.Open(ctx, quota.Config{User: opts.User, Limit: opts.MemoryLimit(), Small: true, Evict: evict})}
+	sides := &sideReader{
+		queries: s,
+		evict:   evict,
+		budget: opts.Pool.Open(ctx, quota.Config{
+			User:  opts.User,
+			Limit: opts.MemoryLimit(),
+			Small: true,
+			Evict: evict,
+		}),
+	}
 	_, _, unavailable := s.fallback.beyondEngine(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
-	planner := &pushdown.Planner{Scan: sides.scan, TimeZone: p.Source.TimeZone, Now: time.Now(), SchemaOnly: schemaOnly, Alone: unavailable != nil}
+	planner := &pushdown.Planner{
+		Scan:       sides.scan,
+		TimeZone:   p.Source.TimeZone,
+		Now:        time.Now(),
+		SchemaOnly: schemaOnly,
+		Alone:      unavailable != nil,
+	}
 	planner.ExactDecimals = p.Source.ExactDecimals
 	lookUp := lookUpSource(ctx, state)
 	hasReplaced := false
@@ -70,7 +86,9 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 }
 
 // planWhole sets the plan of p. For a UNION ALL it sets the result instead, or for its EXPLAIN the branches.
-func (s *queries) planWhole(ctx context.Context, p *prepared, planner *pushdown.Planner, text *pushdown.Text, evict func(error)) (isUnion bool, _ error) {
+func (s *queries) planWhole(
+	ctx context.Context, p *prepared, planner *pushdown.Planner, text *pushdown.Text, evict func(error),
+) (isUnion bool, _ error) {
 	first := 0
 	if p.Explain != nil {
 		first = p.Explain.End
@@ -125,10 +143,13 @@ type sideReader struct {
 	bytes  int64 // of all results
 }
 
-// sideCopies is the memory of a small side as a multiple of its size: the batches, their concatenation and their encoding.
+// sideCopies is the memory of a small side as a multiple of its size: the batches, their concatenation and their
+// encoding.
 const sideCopies = 3
 
-func (r *sideReader) scan(ctx context.Context, q *expr.Query) (*arrow.Schema, iter.Seq2[arrow.RecordBatch, error], error) {
+func (r *sideReader) scan(
+	ctx context.Context, q *expr.Query,
+) (*arrow.Schema, iter.Seq2[arrow.RecordBatch, error], error) {
 	p, _, err := r.plan(ctx, q, r.evict)
 	if err != nil {
 		return nil, nil, err

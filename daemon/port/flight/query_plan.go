@@ -22,8 +22,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// plan plans a query. The returned query is pinned to the version that it reads. evict cancels the call if other queries need
-// its memory; nil if the plan will not be run.
+// plan plans a query. The returned query is pinned to the version that it reads. evict cancels the call if other
+// queries need its memory; nil if the plan will not be run.
 func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*scan.Plan, *expr.Query, error) {
 	if err := scan.Check(q); err != nil {
 		return nil, nil, err
@@ -106,7 +106,9 @@ func (s *queries) readFor(ctx context.Context, q *expr.Query) (view *catalog.Sta
 }
 
 // restored replans a query that needs archived rows, after restoring the rows if the client has requested that.
-func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options, needed *scan.ArchivedError) (*scan.Plan, error) {
+func (s *queries) restored(
+	ctx context.Context, q *expr.Query, opts scan.Options, needed *scan.ArchivedError,
+) (*scan.Plan, error) {
 	if archivedOf(ctx) == wire.ArchivedRestore {
 		if err := auth.CheckRole(ctx, auth.Writer, "restoring archived rows"); err != nil {
 			return nil, err
@@ -127,17 +129,24 @@ func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options
 	p, err := scan.New(ctx, view.TableStore.WithRestored(snap), q, opts)
 	if needed, is := errors.AsType[*scan.ArchivedError](err); is {
 		if q.Restriction != nil { // the details name partitions and count rows
-			return nil, fault.Errorf(fault.Archived, "the query may need archived rows of table %q", snap.Name).WithHint("the owner can run: tarn tier restore %s", snap.Name)
+			return nil, fault.Errorf(fault.Archived, "the query may need archived rows of table %q", snap.Name).
+				WithHint("the owner can run: tarn tier restore %s", snap.Name)
 		}
 		return nil, cmp.Or[error](s.auditor.recordPartitions(ctx, view, snap), archive.Explain(view, snap, needed))
 	}
 	return p, err
 }
 
-// scanOptions returns a query's memory limits. It may use all query memory until other queries need some; then evict cancels it
-// (see quota.Config). A retried call that may have crashed a node gets a small separate pool.
+// scanOptions returns a query's memory limits. It may use all query memory until other queries need some; then evict
+// cancels it (see quota.Config). A retried call that may have crashed a node gets a small separate pool.
 func (s *queries) scanOptions(ctx context.Context, evict func(error)) scan.Options {
-	opts := scan.Options{MemoryBytes: s.scanMemory.Limit(), Pool: s.scanMemory, User: userOf(ctx), Evict: evict, Meter: s.meters.Of(ctx)}
+	opts := scan.Options{
+		MemoryBytes: s.scanMemory.Limit(),
+		Pool:        s.scanMemory,
+		User:        userOf(ctx),
+		Evict:       evict,
+		Meter:       s.meters.Of(ctx),
+	}
 	opts.RoleMemory = s.limitsOf(ctx).Memory
 	if isSuspect(ctx) {
 		opts.Pool = s.scanMemory.Suspects()
@@ -149,8 +158,8 @@ func (s *queries) scanOptions(ctx context.Context, evict func(error)) scan.Optio
 // shortRequest is the size in bytes up to which a query is planned at once, bypassing the limit on concurrent planning.
 const shortRequest = 4 << 10
 
-// awaitPlanning limits how many long requests are planned concurrently, because hundreds would starve all other work. Call done
-// when the query is planned.
+// awaitPlanning limits how many long requests are planned concurrently, because hundreds would starve all other work.
+// Call done when the query is planned.
 func (s *queries) awaitPlanning(ctx context.Context, size int) (done func(), err error) {
 	if size <= shortRequest {
 		return func() {}, nil
@@ -162,7 +171,8 @@ func (s *queries) awaitPlanning(ctx context.Context, size int) (done func(), err
 	return turn.Close, nil
 }
 
-// prepared is a parsed statement, with its plan if the node's engine runs it. Otherwise Change, result, files or Refusal is set.
+// prepared is a parsed statement, with its plan if the node's engine runs it. Otherwise Change, result, files or
+// Refusal is set.
 type prepared struct {
 	*sql.Statement
 	plan   *scan.Plan
@@ -181,7 +191,9 @@ type prepared struct {
 }
 
 // prepare parses and plans a request. size is its length in bytes.
-func (s *queries) prepare(ctx context.Context, size int, parse func() (*sql.Statement, error), evict func(error)) (p prepared, err error) {
+func (s *queries) prepare(
+	ctx context.Context, size int, parse func() (*sql.Statement, error), evict func(error),
+) (p prepared, err error) {
 	done, err := s.awaitPlanning(ctx, size)
 	if err != nil {
 		return p, err
@@ -218,8 +230,8 @@ func (s *queries) prepare(ctx context.Context, size int, parse func() (*sql.Stat
 	return p, nil
 }
 
-// travelsToVersion reports whether a query reads all rows of a committed version that it names. Differences and single segments may
-// come from any version.
+// travelsToVersion reports whether a query reads all rows of a committed version that it names. Differences and single
+// segments may come from any version.
 func travelsToVersion(ctx context.Context, q *expr.Query) bool {
 	return q.At.Version != 0 && q.Except == (expr.At{}) && len(q.Segments) == 0 && replica.TransactionOf(ctx) == nil
 }

@@ -16,8 +16,9 @@ import (
 // Meters has the progress meters of running calls, by the id in wire.ProgressHeader. The zero value is ready for use.
 type Meters struct{ byID progress.Meters }
 
-// Of returns a call's progress meter, or nil if it has none. The query of a view that runs as its owner has none, because the
-// reader may not know the sizes of its tables. A trusted query has none either, because it reads hidden rows.
+// Of returns a call's progress meter, or nil if it has none. The query of a view that runs as its owner has none,
+// because the reader may not know the sizes of its tables. A trusted query has none either, because it reads hidden
+// rows.
 func (m *Meters) Of(ctx context.Context) *progress.Meter {
 	if p, _ := auth.PrincipalOf(ctx); p.Via == auth.ViaView || access.IsTrusted(ctx) {
 		return nil
@@ -28,8 +29,8 @@ func (m *Meters) Of(ctx context.Context) *progress.Meter {
 	return m.byID.Of(headerOf(ctx, wire.ProgressHeader))
 }
 
-// share returns a context whose header wire.ProgressHeader identifies meter, until end is called. tarn-sqld passes the header on
-// with its scans.
+// share returns a context whose header wire.ProgressHeader identifies meter, until end is called. tarn-sqld passes the
+// header on with its scans.
 func (m *Meters) share(ctx context.Context, meter *progress.Meter) (_ context.Context, end func()) {
 	id, end := m.byID.Add(meter)
 	headers, _ := metadata.FromIncomingContext(ctx)

@@ -107,7 +107,12 @@ func TestSendTimeoutKeepsError(t *testing.T) {
 }
 
 func TestAuditResultsNeedAQuorum(t *testing.T) {
-	for table, want := range map[string]bool{"system.queries": true, "system.audit": false, "System.Audit": false, "orders": false} {
+	for table, want := range map[string]bool{
+		"system.queries": true,
+		"system.audit":   false,
+		"System.Audit":   false,
+		"orders":         false,
+	} {
 		got := isDiagnostic(prepared{Statement: &sql.Statement{Query: &expr.Query{Table: table}}}, cached{})
 		if got != want {
 			t.Errorf("%s is exempt from the quorum check: %v; want %v", table, got, want)

@@ -17,14 +17,17 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/statement"
 )
 
-// A view that runs as its owner is a security barrier. Its query runs to the end, with the owner's rights and apart from the reader's
-// query, which then scans the result in memory. So no condition of the reader meets a row that the view excludes. The view's query runs
-// in UTC, like a policy, because the reader's time zone would move its conditions.
+// A view that runs as its owner is a security barrier. Its query runs to the end, with the owner's rights and apart
+// from the reader's query, which then scans the result in memory. So no condition of the reader meets a row that the
+// view excludes. The view's query runs in UTC, like a policy, because the reader's time zone would move its conditions.
 
 // planOwnerView is plan for such a view.
-func (s *queries) planOwnerView(ctx context.Context, v *wire.View, q *expr.Query, evict func(error)) (*scan.Plan, error) {
+func (s *queries) planOwnerView(
+	ctx context.Context, v *wire.View, q *expr.Query, evict func(error),
+) (*scan.Plan, error) {
 	if q.At.IsPinned() || q.Except != (expr.At{}) || q.Stored != 0 || len(q.Segments) > 0 {
-		return nil, fault.Errorf(fault.Unsupported, "view %q has no old versions and no segments", v.Name).WithHint("query its current rows")
+		return nil, fault.Errorf(fault.Unsupported, "view %q has no old versions and no segments", v.Name).
+			WithHint("query its current rows")
 	}
 	columns, batches, err := s.runAsOwner(ctx, v, evict != nil)
 	if err != nil {
@@ -40,19 +43,23 @@ func (s *queries) planOwnerView(ctx context.Context, v *wire.View, q *expr.Query
 	return scan.NewInMemory(ctx, t, batches, q, s.scanOptions(ctx, evict))
 }
 
-// runAsOwner returns the columns of such a view, and its rows if withRows is set. Their memory is reserved until the call ends.
-func (s *queries) runAsOwner(ctx context.Context, v *wire.View, withRows bool) (_ *schema.Schema, batches []arrow.RecordBatch, _ error) {
+// runAsOwner returns the columns of such a view, and its rows if withRows is set. Their memory is reserved until the
+// call ends.
+func (s *queries) runAsOwner(
+	ctx context.Context, v *wire.View, withRows bool,
+) (_ *schema.Schema, batches []arrow.RecordBatch, _ error) {
 	request := wire.Forward(v.Query)
 	if !withRows {
 		request = wire.Forward("SELECT * FROM (" + v.Query + "\n) LIMIT 0")
 	}
 
 	name, role := rights.OwnerOf(v.Rules)
-	fields, err := statement.Collect(auth.AsOwner(withArchived(ctx, wire.ArchivedFail), name, role), s.query, request, func(batch arrow.RecordBatch) error {
-		batch.Retain()
-		batches = append(batches, batch)
-		return s.system.keep(ctx, batch)
-	})
+	fields, err := statement.Collect(auth.AsOwner(withArchived(ctx, wire.ArchivedFail), name, role), s.query, request,
+		func(batch arrow.RecordBatch) error {
+			batch.Retain()
+			batches = append(batches, batch)
+			return s.system.keep(ctx, batch)
+		})
 	if err != nil {
 		return nil, nil, cmp.Or(endReason(ctx), viewFailed(v, name, err))
 	}
@@ -65,8 +72,8 @@ func (s *queries) runAsOwner(ctx context.Context, v *wire.View, withRows bool) (
 	return &schema.Schema{ID: 1, Fields: fields}, batches, nil
 }
 
-// viewFailed hides the message of an error that may quote values which only a view's owner may see. Its code keeps tarn-sqld from
-// running the view again.
+// viewFailed hides the message of an error that may quote values which only a view's owner may see. Its code keeps
+// tarn-sqld from running the view again.
 func viewFailed(v *wire.View, owner string, err error) error {
 	switch code := fault.FromError(err).Code; code {
 	case fault.Canceled, fault.DeadlineExceeded, fault.Unavailable, fault.LimitExceeded, fault.Conflict:

@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/topic/registry"
 )
 
-// listSubjects lists the schemas that the caller may read. Many subjects may share a large schema, so that repeated definitions are left
-// out beyond the registry's size limit.
+// listSubjects lists the schemas that the caller may read. Many subjects may share a large schema, so that repeated
+// definitions are left out beyond the registry's size limit.
 func listSubjects(ctx context.Context, c Config) (all []systable.SchemaVersion, _ error) {
 	view, err := c.Engine.Catalog.Read(ctx)
 	if err != nil {
@@ -21,7 +21,13 @@ func listSubjects(ctx context.Context, c Config) (all []systable.SchemaVersion, 
 	for _, subject := range registry.Readable(ctx, view) {
 		for _, v := range subject.Versions {
 			schema := view.Registry.Schema(v.ID)
-			row := systable.SchemaVersion{Subject: subject.Name, Type: schema.Type, Version: int64(v.Number), ID: int64(v.ID), Deleted: v.Deleted}
+			row := systable.SchemaVersion{
+				Subject: subject.Name,
+				Type:    schema.Type,
+				Version: int64(v.Number),
+				ID:      int64(v.ID),
+				Deleted: v.Deleted,
+			}
 			bytes += len(schema.Text)
 			if !listed[v.ID] || bytes <= subjects.MaxBytes {
 				row.Text = schema.Text

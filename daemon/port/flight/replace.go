@@ -49,7 +49,9 @@ func (s *disks) replaceDisk(ctx context.Context, req wire.ReplaceDisk) (wire.Non
 
 // attachFor attaches a directory as the replacement of a disk, to the same node unless
 // the request names another.
-func (s *disks) attachFor(ctx context.Context, view *catalog.State, old *catalog.Disk, req wire.ReplaceDisk) (string, catalog.DiskFacts, error) {
+func (s *disks) attachFor(
+	ctx context.Context, view *catalog.State, old *catalog.Disk, req wire.ReplaceDisk,
+) (string, catalog.DiskFacts, error) {
 	at := old.Node
 	if req.Node != "" {
 		n, err := findNode(view, req.Node)
@@ -58,16 +60,23 @@ func (s *disks) attachFor(ctx context.Context, view *catalog.State, old *catalog
 		}
 		at = n.ID
 	}
-	facts, err := s.attachInto(ctx, view, at, peer.AttachDisk{Path: req.By, Tier: old.Tier, Instead: old.ID, Needs: bytesOn(view, old)})
+	facts, err := s.attachInto(ctx, view, at, peer.AttachDisk{
+		Path:    req.By,
+		Tier:    old.Tier,
+		Instead: old.ID,
+		Needs:   bytesOn(view, old),
+	})
 	return at, facts, err
 }
 
-// CheckReplacementSize rejects a replacement disk that is too small for the shards of the old disk. held and has are in bytes.
+// CheckReplacementSize rejects a replacement disk that is too small for the shards of the old disk. held and has are in
+// bytes.
 func CheckReplacementSize(old string, held, has int64) error {
 	if has == 0 || held == 0 || held < has/20*18 {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "disk %s holds %s, but its replacement has only %s", old, health.Bytes(held), health.Bytes(has)).
+	return fault.Errorf(fault.Conflict, "disk %s holds %s, but its replacement has only %s",
+		old, health.Bytes(held), health.Bytes(has)).
 		WithHint("use a larger disk, or move the shards to several disks: tarn disk drain %s", old)
 }
 
@@ -96,7 +105,8 @@ func (s *nodes) replaceNode(ctx context.Context, req wire.ReplaceNode) (wire.Non
 	}
 
 	if old.ID == by.ID {
-		return wire.None{}, fault.Errorf(fault.InvalidArgument, "node %q cannot replace itself", old.Name).WithHint("if two nodes have the same name, use their ids: tarn node list")
+		return wire.None{}, fault.Errorf(fault.InvalidArgument, "node %q cannot replace itself", old.Name).
+			WithHint("if two nodes have the same name, use their ids: tarn node list")
 	}
 
 	pairs, err := pairDisks(view, old, by)
@@ -126,8 +136,8 @@ func (s *nodes) replaceNode(ctx context.Context, req wire.ReplaceNode) (wire.Non
 	return wire.None{}, nil
 }
 
-// pairDisks assigns each disk of the old node a replacement on the new node, matched by tier and size. One disk may replace
-// several.
+// pairDisks assigns each disk of the old node a replacement on the new node, matched by tier and size. One disk may
+// replace several.
 func pairDisks(view *catalog.State, old, by *catalog.Node) (all []catalog.ReplaceDisk, err error) {
 	fresh := map[string][]*catalog.Disk{}
 	next := map[string]int{}
@@ -140,11 +150,16 @@ func pairDisks(view *catalog.State, old, by *catalog.Node) (all []catalog.Replac
 	for _, d := range disksBySize(view, old.ID) {
 		among := fresh[d.Tier]
 		if len(among) == 0 {
-			return nil, fault.Errorf(fault.Conflict, "node %q has no disk of tier %s that is up, for disk %s of node %q", by.Name, d.Tier, d.ID, old.Name).WithHint("tarn disk list")
+			return nil, fault.Errorf(fault.Conflict,
+				"node %q has no disk of tier %s that is up, for disk %s of node %q", by.Name, d.Tier, d.ID, old.Name).
+				WithHint("tarn disk list")
 		}
 		to := among[next[d.Tier]%len(among)]
 		next[d.Tier]++
-		all = append(all, catalog.ReplaceDisk{Disk: d.ID, By: catalog.DiskFacts{ID: to.ID, Tier: to.Tier, Bytes: to.Bytes}})
+		all = append(all, catalog.ReplaceDisk{
+			Disk: d.ID,
+			By:   catalog.DiskFacts{ID: to.ID, Tier: to.Tier, Bytes: to.Bytes},
+		})
 	}
 
 	return all, nil
@@ -158,7 +173,9 @@ func disksBySize(view *catalog.State, node string) []*catalog.Disk {
 
 // checkEmpty returns an error if shards still belong on any of the disks. It says how
 // much is left and how long the move will take. undo is the hint if nothing is moving.
-func checkEmpty(ctx context.Context, collect reports, view *catalog.State, what, undo string, disks ...*catalog.Disk) error {
+func checkEmpty(
+	ctx context.Context, collect reports, view *catalog.State, what, undo string, disks ...*catalog.Disk,
+) error {
 	all := repair.HealthOf(view).Held
 	held := repair.Held{}
 	leaves := true
@@ -187,5 +204,6 @@ func checkEmpty(ctx context.Context, collect reports, view *catalog.State, what,
 
 // checkDiskEmpty returns an error if shards still belong on a disk; see checkEmpty.
 func (s *disks) checkDiskEmpty(ctx context.Context, view *catalog.State, d *catalog.Disk) error {
-	return checkEmpty(ctx, s.reports, view, "disk "+d.ID, fmt.Sprintf("tarn disk drain %s, or tarn disk replace %s PATH", d.ID, d.ID), d)
+	return checkEmpty(ctx, s.reports, view, "disk "+d.ID,
+		fmt.Sprintf("tarn disk drain %s, or tarn disk replace %s PATH", d.ID, d.ID), d)
 }

@@ -20,8 +20,17 @@ func TestPairDisks(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 	}
-	register("old", catalog.DiskFacts{ID: "a", Tier: "hot", Bytes: 10}, catalog.DiskFacts{ID: "b", Tier: "hot", Bytes: 30}, catalog.DiskFacts{ID: "c", Tier: "hot", Bytes: 20})
-	register("new", catalog.DiskFacts{ID: "x", Tier: "hot", Bytes: 40}, catalog.DiskFacts{ID: "y", Tier: "hot", Bytes: 50})
+	register(
+		"old",
+		catalog.DiskFacts{ID: "a", Tier: "hot", Bytes: 10},
+		catalog.DiskFacts{ID: "b", Tier: "hot", Bytes: 30},
+		catalog.DiskFacts{ID: "c", Tier: "hot", Bytes: 20},
+	)
+	register("new", catalog.DiskFacts{
+		ID:    "x",
+		Tier:  "hot",
+		Bytes: 40,
+	}, catalog.DiskFacts{ID: "y", Tier: "hot", Bytes: 50})
 	register("cold", catalog.DiskFacts{ID: "z", Tier: "cold", Bytes: 40})
 	node := func(id string) *catalog.Node { n, _ := s.Topology.Node(id); return n }
 	pairs, err := pairDisks(s, node("old"), node("new"))

@@ -17,8 +17,8 @@ import (
 // maxRequest is the maximum size of a JSON query or action, in bytes.
 const maxRequest = 16 << 20
 
-// maxElements limits the elements in a JSON request, counted by commas. An element such as null or "" takes a few bytes as
-// text, but up to 64 after parsing.
+// maxElements limits the elements in a JSON request, counted by commas. An element such as null or "" takes a few bytes
+// as text, but up to 64 after parsing.
 const maxElements = 1 << 20
 
 // checkSize rejects a request that would need much more memory than its size after
@@ -28,10 +28,12 @@ func checkSize(request []byte) error {
 		return fault.Errorf(fault.LimitExceeded, "the request has %d bytes; the limit is %d", len(request), maxRequest)
 	}
 	if bytes.Count(request, []byte("{")) > 3*expr.MaxNodes {
-		return fault.Errorf(fault.LimitExceeded, "the query has more than %d terms", expr.MaxNodes).WithHint("split the query")
+		return fault.Errorf(fault.LimitExceeded, "the query has more than %d terms", expr.MaxNodes).
+			WithHint("split the query")
 	}
 	if bytes.Count(request, []byte(",")) > maxElements {
-		return fault.Errorf(fault.LimitExceeded, "the request has more than %d elements", maxElements).WithHint("split the request")
+		return fault.Errorf(fault.LimitExceeded, "the request has more than %d elements", maxElements).
+			WithHint("split the request")
 	}
 	return nil
 }
@@ -39,19 +41,21 @@ func checkSize(request []byte) error {
 // describedBy parses the query or statement in a descriptor.
 func (s *queries) describedBy(ctx context.Context, d *flight.FlightDescriptor) (*sql.Statement, error) {
 	if d == nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "the call has no flight descriptor").WithHint("give a table as path, or SQL as command")
+		return nil, fault.Errorf(fault.InvalidArgument, "the call has no flight descriptor").
+			WithHint("give a table as path, or SQL as command")
 	}
 	if d.Type == flight.DescriptorPATH {
 		if len(d.Path) != 1 {
-			return nil, fault.Errorf(fault.InvalidArgument, "the descriptor path has %d elements; want only the table name", len(d.Path))
+			return nil, fault.Errorf(fault.InvalidArgument,
+				"the descriptor path has %d elements; want only the table name", len(d.Path))
 		}
 		return &sql.Statement{Query: &expr.Query{Table: d.Path[0]}}, nil
 	}
 	return s.parseRequest(ctx, d.Cmd)
 }
 
-// parseRequest parses a ticket or command: plain SQL, or a wire.Descriptor in JSON. The result has no Source if tarn-sqld must
-// not run it.
+// parseRequest parses a ticket or command: plain SQL, or a wire.Descriptor in JSON. The result has no Source if
+// tarn-sqld must not run it.
 func (s *queries) parseRequest(ctx context.Context, request []byte) (*sql.Statement, error) {
 	d, err := descriptorOf(ctx, request)
 	if err != nil {
@@ -65,7 +69,10 @@ func (s *queries) parseDescriptor(d wire.Descriptor) (*sql.Statement, error) {
 		return &sql.Statement{Query: d.Query}, nil
 	}
 	if d.Postgres != nil {
-		return &sql.Statement{Source: d.Statement, Refusal: sql.Lacks("a query of PostgreSQL's system catalogs, or without tables,")}, nil
+		return &sql.Statement{
+			Source:  d.Statement,
+			Refusal: sql.Lacks("a query of PostgreSQL's system catalogs, or without tables,"),
+		}, nil
 	}
 
 	p, err := s.parsed.Prepare(d.Statement)
@@ -77,7 +84,9 @@ func (s *queries) parseDescriptor(d wire.Descriptor) (*sql.Statement, error) {
 	case err != nil || d.At == (expr.At{}):
 		return st, err
 	case st.Query == nil || st.Explain != nil:
-		return nil, cmp.Or(st.Refusal, error(fault.Errorf(fault.InvalidArgument, "%s cannot run at an old version", st.Verb)))
+		return nil, cmp.Or(
+			st.Refusal, error(fault.Errorf(fault.InvalidArgument, "%s cannot run at an old version", st.Verb)),
+		)
 	}
 	st.Query.At = d.At
 	return &sql.Statement{Query: st.Query}, nil
@@ -105,7 +114,8 @@ func decodeDescriptor(request []byte) (d wire.Descriptor, err error) {
 	if err := json.Unmarshal(request, &d); fault.IsCode(err, fault.LimitExceeded) {
 		return d, err
 	} else if err != nil {
-		return d, fault.Errorf(fault.InvalidArgument, "the request is neither SQL nor a query in JSON: %w", err).WithHint("get a ticket with GetFlightInfo")
+		return d, fault.Errorf(fault.InvalidArgument, "the request is neither SQL nor a query in JSON: %w", err).
+			WithHint("get a ticket with GetFlightInfo")
 	}
 	return d, nil
 }

@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// revocations cancels running scans and queries whose caller's access has changed. They share one timer, because most end before their
-// first check. It is safe for concurrent use.
+// revocations cancels running scans and queries whose caller's access has changed. They share one timer, because most
+// end before their first check. It is safe for concurrent use.
 type revocations struct {
 	catalog *replica.Catalog
 
@@ -42,7 +42,8 @@ func isRevocable(ctx context.Context) bool {
 	return guarded && p.Issued() != auth.Admin
 }
 
-// baselineOf returns the baseline of a query that reads a catalog state. newest is the newest committed state at its start.
+// baselineOf returns the baseline of a query that reads a catalog state. newest is the newest committed state at its
+// start.
 func baselineOf(ctx context.Context, view, newest *catalog.State) access.Baseline {
 	if replica.TransactionOf(ctx) != nil {
 		return access.Baseline{Names: view, Rules: newest}
@@ -58,7 +59,8 @@ func (r *revocations) watchScan(ctx context.Context, view *catalog.State, t *cat
 	}
 }
 
-// watchName watches the read of a view or system table, which is materialized during planning. cancel is nil if the plan is not run.
+// watchName watches the read of a view or system table, which is materialized during planning. cancel is nil if the
+// plan is not run.
 func (r *revocations) watchName(ctx context.Context, view *catalog.State, name string, cancel func(error)) {
 	if cancel != nil && isRevocable(ctx) {
 		start := baselineOf(ctx, view, r.catalog.View())
@@ -66,9 +68,12 @@ func (r *revocations) watchName(ctx context.Context, view *catalog.State, name s
 	}
 }
 
-// watchStatement watches a client's query, whose result may outlast its scans, and answers wire.ReadsHeader. For a write it only sets
-// p.watchResult, because a commit must not be canceled. newest is the newest committed state before planning.
-func (s *queries) watchStatement(ctx context.Context, p *prepared, c cached, newest *catalog.State, cancel func(error), stream grpc.ServerStream) (err error) {
+// watchStatement watches a client's query, whose result may outlast its scans, and answers wire.ReadsHeader. For a
+// write it only sets p.watchResult, because a commit must not be canceled. newest is the newest committed state before
+// planning.
+func (s *queries) watchStatement(
+	ctx context.Context, p *prepared, c cached, newest *catalog.State, cancel func(error), stream grpc.ServerStream,
+) (err error) {
 	if !isRevocable(ctx) || auth.IsDelegated(ctx) {
 		return nil
 	}
@@ -119,12 +124,14 @@ func sourceNames(p prepared, c cached) (names []string) {
 	return names
 }
 
-// needsQuorum is false for system.queries, pg_stat_activity and the like, which help to diagnose a cluster without a quorum.
+// needsQuorum is false for system.queries, pg_stat_activity and the like, which help to diagnose a cluster without a
+// quorum.
 func needsQuorum(name string) bool {
 	return !wire.IsSystemTable(name) && !strings.HasPrefix(name, "pg_")
 }
 
-// isDiagnostic reports whether a statement reads only sources that need no quorum. Access to an audit log can be revoked, so it needs one.
+// isDiagnostic reports whether a statement reads only sources that need no quorum. Access to an audit log can be
+// revoked, so it needs one.
 func isDiagnostic(p prepared, c cached) bool {
 	names := sourceNames(p, c)
 	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool {

@@ -72,7 +72,9 @@ func (s grants) explain(ctx context.Context, req wire.ExplainAccess) (wire.Acces
 
 	who := access.Caller(ctx, view)
 	if req.User != who.User && !who.Owns(o.Rules) {
-		return wire.Access{}, rights.Denied("permission denied: %s must be the owner of %q to see the access of other users", who.User, o.Name).
+		return wire.Access{}, rights.Denied(
+			"permission denied: %s must be the owner of %q to see the access of other users", who.User, o.Name,
+		).
 			WithHint("tarn access explain %s %s", who.User, o.Name)
 	}
 	if req.User != who.User {
@@ -96,7 +98,8 @@ func subjectNamed(view *catalog.State, name string) (rights.Subject, error) {
 			return view.Rights.Subject(name, c.Role), nil
 		}
 	}
-	return rights.Subject{}, fault.Errorf(fault.InvalidArgument, "there is no role, token or certificate %q", name).WithHint("SHOW ROLES, or tarn token list")
+	return rights.Subject{}, fault.Errorf(fault.InvalidArgument, "there is no role, token or certificate %q", name).
+		WithHint("SHOW ROLES, or tarn token list")
 }
 
 // limitsOf returns the limits of the caller's roles.
@@ -108,18 +111,23 @@ func (s *queries) limitsOf(ctx context.Context) wire.Limits {
 	return view.Rights.Limits(access.Caller(ctx, view))
 }
 
-// enforceLimits rejects a statement beyond the caller's max_concurrent_queries, and cancels it after its statement_timeout. Call stop
-// when the statement ends.
-func (s *queries) enforceLimits(ctx context.Context, q *activity.Query, cancel context.CancelCauseFunc) (stop func() bool, err error) {
+// enforceLimits rejects a statement beyond the caller's max_concurrent_queries, and cancels it after its
+// statement_timeout. Call stop when the statement ends.
+func (s *queries) enforceLimits(
+	ctx context.Context, q *activity.Query, cancel context.CancelCauseFunc,
+) (stop func() bool, err error) {
 	l := s.limitsOf(ctx)
 	if l.Queries > 0 && s.registry.Preceding(q) >= l.Queries {
-		err = fault.Errorf(fault.LimitExceeded, "%s has reached max_concurrent_queries (%d) on this node", userOf(ctx), l.Queries).
+		err = fault.Errorf(fault.LimitExceeded, "%s has reached max_concurrent_queries (%d) on this node",
+			userOf(ctx), l.Queries).
 			WithHint("try again later; tarn queries list")
 	}
 	if l.Timeout == 0 {
 		return func() bool { return false }, err
 	}
 	return time.AfterFunc(l.Timeout, func() {
-		cancel(fault.Errorf(fault.DeadlineExceeded, "the statement took longer than %v, the statement_timeout of %s", l.Timeout, userOf(ctx)).WithHint("SHOW ROLES"))
+		cancel(fault.Errorf(fault.DeadlineExceeded, "the statement took longer than %v, the statement_timeout of %s",
+			l.Timeout, userOf(ctx)).
+			WithHint("SHOW ROLES"))
 	}).Stop, err
 }

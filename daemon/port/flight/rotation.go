@@ -67,9 +67,9 @@ func (s *rotation) rekey(ctx context.Context, _ wire.None) (wire.None, error) {
 	return wire.None{}, nil
 }
 
-// rotateAuthority replaces the certificate authority (CA) and the keys of all nodes. The first call creates the new CA, which
-// then issues client certificates. A call with Finish completes the rotation. An interrupted rotation resumes, because the
-// catalog records the current step.
+// rotateAuthority replaces the certificate authority (CA) and the keys of all nodes. The first call creates the new CA,
+// which then issues client certificates. A call with Finish completes the rotation. An interrupted rotation resumes,
+// because the catalog records the current step.
 func (s *rotation) rotateAuthority(ctx context.Context, req wire.RotateAuthority) (out wire.Rotation, err error) {
 	t, err := trustState(ctx, s.catalog)
 	if err != nil {
@@ -116,8 +116,8 @@ func (s *rotation) rotate(ctx context.Context, to auth.Rotation, next *auth.CA) 
 }
 
 // finishRotation gives all nodes new certificates, changes the gossip key, and then removes the old
-// authority and the other old secrets. All nodes must be up, because a node that returns with an old certificate would be
-// refused.
+// authority and the other old secrets. All nodes must be up, because a node that returns with an old certificate would
+// be refused.
 func (s *rotation) finishRotation(ctx context.Context, t auth.State, force bool) error {
 	if old := t.OutdatedClients(s.catalog.Now()); len(old) > 0 && !force {
 		return outdatedClients(old)
@@ -153,20 +153,25 @@ func exposedSecrets(view *catalog.State) (all []wire.ExposedSecret) {
 	for _, v := range view.Vaults.All() {
 		if v.Encrypted {
 			all = append(all, wire.ExposedSecret{
-				Secret:  "the encryption key of vault " + v.Name,
-				Replace: "tarn vault add NEW PLACE --encrypt; tarn backup create NEW; when it has no archived rows: tarn vault remove " + v.Name,
+				Secret: "the encryption key of vault " + v.Name,
+				Replace: "tarn vault add NEW PLACE --encrypt; tarn backup create NEW; when it has no archived rows: " +
+					"tarn vault remove " + v.Name,
 			})
 		}
 		if strings.HasPrefix(v.Place, "s3://") {
 			all = append(all, wire.ExposedSecret{
-				Secret:  "the bucket credentials of vault " + v.Name,
-				Replace: "revoke them at the provider, and restart each node with a new AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+				Secret: "the bucket credentials of vault " + v.Name,
+				Replace: "revoke them at the provider, and restart each node with a new AWS_ACCESS_KEY_ID and " +
+					"AWS_SECRET_ACCESS_KEY",
 			})
 		}
 	}
 	for _, r := range view.External.Remotes {
 		if r.KeyID != "" {
-			all = append(all, wire.ExposedSecret{Secret: "the secret key of remote " + r.Name, Replace: "revoke it at the provider, and store a new one: tarn remote set " + r.Name})
+			all = append(all, wire.ExposedSecret{
+				Secret:  "the secret key of remote " + r.Name,
+				Replace: "revoke it at the provider, and store a new one: tarn remote set " + r.Name,
+			})
 		}
 	}
 	return all
@@ -179,15 +184,19 @@ func outdatedClients(old []auth.Certificate) error {
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	return fault.Errorf(fault.Conflict, "these clients would be refused, because their certificates were issued by the old authority: %s", strings.Join(names, ", ")).
-		WithHint("tarn cluster cert issue %s --role ROLE --out FILE; to refuse them: tarn cluster rotate-authority --finish --force", names[0])
+	return fault.Errorf(fault.Conflict,
+		"these clients would be refused, because their certificates were issued by the old authority: %s",
+		strings.Join(names, ", ")).
+		WithHint("tarn cluster cert issue %s --role ROLE --out FILE; to refuse them: "+
+			"tarn cluster rotate-authority --finish --force", names[0])
 }
 
 // checkAllUp returns an error if any node is neither up nor lost.
 func (s *rotation) checkAllUp() error {
 	for _, node := range s.catalog.View().Topology.Nodes() {
 		if node.State != catalog.NodeUp && node.State != catalog.NodeLost {
-			return fault.Errorf(fault.Unavailable, "node %s is %s and would not receive the new key", node.Name, node.State).
+			return fault.Errorf(fault.Unavailable, "node %s is %s and would not receive the new key",
+				node.Name, node.State).
 				WithHint("start the node, or evict it: tarn node evict %s", node.Name)
 		}
 	}
@@ -196,23 +205,26 @@ func (s *rotation) checkAllUp() error {
 
 // untilKeys waits until all nodes use the CAs and certificates that the catalog has at a Raft log index; see peer.Pong.
 func (s *rotation) untilKeys(ctx context.Context, index uint64) error {
-	return s.untilNodes(ctx, func(p peer.Pong) bool { return p.Keys >= index }, "has not adopted the new certificate authority; the old authority is still trusted")
+	return s.untilNodes(ctx, func(p peer.Pong) bool { return p.Keys >= index },
+		"has not adopted the new certificate authority; the old authority is still trusted")
 }
 
 // untilApplied waits until all nodes, except lost ones, have applied the catalog up to a
 // log index.
 func (s *rotation) untilApplied(ctx context.Context, index uint64) error {
-	return s.untilNodes(ctx, func(p peer.Pong) bool { return p.Index >= index }, "has not received the new key; the old key is still valid")
+	return s.untilNodes(ctx, func(p peer.Pong) bool { return p.Index >= index },
+		"has not received the new key; the old key is still valid")
 }
 
-// untilNodes waits until the ping response of every node that is not lost, also this one, satisfies wanted. otherwise is the error text for
-// a node that times out.
+// untilNodes waits until the ping response of every node that is not lost, also this one, satisfies wanted. otherwise
+// is the error text for a node that times out.
 func (s *rotation) untilNodes(ctx context.Context, wanted func(peer.Pong) bool, otherwise string) error {
 	ctx, cancel := context.WithTimeout(ctx, rekeyStep)
 	defer cancel()
 	for _, node := range s.catalog.View().Topology.Nodes() {
 		if node.State != catalog.NodeLost && !awaitPong(ctx, s.peers, node.ID, wanted) {
-			return fault.Errorf(fault.Unavailable, "node %s %s", node.Name, otherwise).WithHint("tarn node list, then try again")
+			return fault.Errorf(fault.Unavailable, "node %s %s", node.Name, otherwise).
+				WithHint("tarn node list, then try again")
 		}
 	}
 	return nil

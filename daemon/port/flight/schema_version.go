@@ -10,7 +10,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// schemaVersions names the definitions of the catalog for clients; see wire.ActionSchemaVersion. The zero value is ready for use.
+// schemaVersions names the definitions of the catalog for clients; see wire.ActionSchemaVersion. The zero value is
+// ready for use.
 type schemaVersions struct {
 	mu          sync.Mutex
 	definitions catalog.Definitions
@@ -44,7 +45,8 @@ func (s *queries) checkSchemaVersion(ctx context.Context, planned string) error 
 	}
 	current, err := s.schemaVersion(ctx, wire.None{})
 	if err == nil && current.Version != planned {
-		return fault.Errorf(fault.InvalidArgument, "tables or views have changed since the statement was planned").WithState(wire.StalePlan)
+		return fault.Errorf(fault.InvalidArgument, "tables or views have changed since the statement was planned").
+			WithState(wire.StalePlan)
 	}
 	return err
 }

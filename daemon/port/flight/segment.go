@@ -29,7 +29,9 @@ type segments struct {
 }
 
 func (s *segments) register(h handlers) {
-	s.filtered = filtered.New(func(ctx context.Context, view *catalog.State, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+	s.filtered = filtered.New(func(
+		ctx context.Context, view *catalog.State, q *expr.Query,
+	) iter.Seq2[arrow.RecordBatch, error] {
 		return s.queries.rows(withState(ctx, view), q)
 	}, s.queries.scanUnrestricted)
 	s.queries.filtered = s.filtered
@@ -38,10 +40,16 @@ func (s *segments) register(h handlers) {
 	handle(h, wire.ActionLayout, s.layout)
 	handle(h, wire.ActionKeep, s.keepVersions)
 
-	ledgers := history.Service{Cluster: s.cluster, Read: s.engine.Catalog.Read, Open: s.engine.Readers.OpenSegment, Filtered: s.filtered}
+	ledgers := history.Service{
+		Cluster:  s.cluster,
+		Read:     s.engine.Catalog.Read,
+		Open:     s.engine.Readers.OpenSegment,
+		Filtered: s.filtered,
+	}
 	handle(h, wire.ActionLedger, ledgers.Ledger)
 	handle(h, wire.ActionStored, func(ctx context.Context, req wire.GetStored) (wire.StoredList, error) {
-		if _, err := s.queries.auditor.recordDownload(ctx, wire.AuditDownload{Table: req.Table}); err != nil { // zone maps have values
+		if _, err := s.queries.auditor.recordDownload(ctx, wire.AuditDownload{Table: req.Table}); err != nil {
+			// zone maps have values
 			return wire.StoredList{}, err
 		}
 		return ledgers.Stored(ctx, req)
@@ -87,15 +95,18 @@ func describeSegments(t *catalog.Snapshot, commits []catalog.Commit, segments []
 	return all
 }
 
-// committed returns the commit time of a version. For a version that has expired, or that a clone has from its source, it returns the time
-// of the next retained version.
+// committed returns the commit time of a version. For a version that has expired, or that a clone has from its source,
+// it returns the time of the next retained version.
 func committed(history []catalog.Commit, v catalog.Version) time.Time {
-	i, _ := slices.BinarySearchFunc(history, v, func(c catalog.Commit, v catalog.Version) int { return cmp.Compare(c.Version, v) })
+	i, _ := slices.BinarySearchFunc(history, v, func(c catalog.Commit, v catalog.Version) int {
+		return cmp.Compare(c.Version, v)
+	})
 	return history[i].Time
 }
 
-// layout returns a segment's per-block row counts and sizes, for clients that present it as a Parquet, Arrow or text file.
-// layout forbids the caching of layouts in an encrypted lake, because they have values of rows and clients cache them in files.
+// layout returns a segment's per-block row counts and sizes, for clients that present it as a Parquet, Arrow or text
+// file. layout forbids the caching of layouts in an encrypted lake, because they have values of rows and clients cache
+// them in files.
 func (s *segments) layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
 	layout, err := s.measure(ctx, req)
 	layout.Measured = layout.Measured && s.engine.Shards.Keys == nil
@@ -107,7 +118,13 @@ func (s *segments) measure(ctx context.Context, req wire.GetLayout) (wire.Layout
 	if err != nil {
 		return wire.Layout{}, err
 	}
-	t, err := access.Query(ctx, view, &expr.Query{Table: req.Table, At: at, Segments: []string{req.Segment}, Stored: req.Stored, RestrictionID: &req.Restriction})
+	t, err := access.Query(ctx, view, &expr.Query{
+		Table:         req.Table,
+		At:            at,
+		Segments:      []string{req.Segment},
+		Stored:        req.Stored,
+		RestrictionID: &req.Restriction,
+	})
 	if err != nil {
 		return wire.Layout{}, err
 	}
@@ -127,7 +144,8 @@ func (s *segments) measure(ctx context.Context, req wire.GetLayout) (wire.Layout
 	if req.Text {
 		return source.Text(ctx, t, segments[0])
 	}
-	if err := s.queries.auditor.recordColumns(ctx, view, t, func(int32) bool { return true }); err != nil { // it has the bounds of each block
+	if err := s.queries.auditor.recordColumns(ctx, view, t, func(int32) bool { return true }); err != nil {
+		// it has the bounds of each block
 		return wire.Layout{}, err
 	}
 	return source.Columns(ctx, t, segments[0])
@@ -135,11 +153,13 @@ func (s *segments) measure(ctx context.Context, req wire.GetLayout) (wire.Layout
 
 func (s *segments) keepVersions(ctx context.Context, req wire.KeepVersions) (wire.None, error) {
 	if len(req.Versions) > wire.MaxKeepVersions {
-		return wire.None{}, fault.Errorf(fault.LimitExceeded, "%d versions to keep; the limit is %d", len(req.Versions), wire.MaxKeepVersions)
+		return wire.None{}, fault.Errorf(fault.LimitExceeded, "%d versions to keep; the limit is %d",
+			len(req.Versions), wire.MaxKeepVersions)
 	}
 	for _, v := range req.Versions {
 		at := expr.At{Table: v.Table, Version: v.Version}
-		if t, err := access.Resolve(ctx, s.engine.Catalog.View(), "", at, access.Pin); err == nil { // otherwise the version has already expired
+		if t, err := access.Resolve(ctx, s.engine.Catalog.View(), "", at, access.Pin); err == nil {
+			// otherwise the version has already expired
 			s.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true)
 		}
 	}

@@ -54,7 +54,8 @@ func chooseSegments(t *catalog.Snapshot, ids []string) ([]*catalog.Segment, erro
 		parsed, _ := catalog.ParseSegmentID(id) // no segment has id 0
 		seg := t.Segment(parsed)
 		if seg == nil {
-			return nil, fault.Errorf(fault.InvalidArgument, "table %q has no segment %q", t.Name, id).WithHint("tarn segment list %s", t.Name)
+			return nil, fault.Errorf(fault.InvalidArgument, "table %q has no segment %q", t.Name, id).
+				WithHint("tarn segment list %s", t.Name)
 		}
 		chosen = append(chosen, seg)
 	}

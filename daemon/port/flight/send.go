@@ -21,7 +21,8 @@ import (
 // maxSend limits a sent message, because many clients accept at most 4 MiB.
 const maxSend = 3 << 20
 
-// suspectSendTimeout is the send timeout for calls that may have crashed a node. It is short, because they run one at a time.
+// suspectSendTimeout is the send timeout for calls that may have crashed a node. It is short, because they run one at a
+// time.
 const suspectSendTimeout = 10 * time.Second
 
 // sendLimits are a node's limits for the results of clients.
@@ -43,9 +44,9 @@ type sender struct {
 	confirmed time.Time // when the local catalog was last known to be current
 }
 
-// sendRows calls run, which sends rows on the stream of a call, and returns its error. end cancels ctx. If the node calls end,
-// because a send exceeds its timeout or other queries need the memory, a blocked send is abandoned and sendRows returns the reason.
-// The caller must then end the gRPC call at once, which unblocks the send.
+// sendRows calls run, which sends rows on the stream of a call, and returns its error. end cancels ctx. If the node
+// calls end, because a send exceeds its timeout or other queries need the memory, a blocked send is abandoned and
+// sendRows returns the reason. The caller must then end the gRPC call at once, which unblocks the send.
 func (l sendLimits) sendRows(ctx context.Context, end context.CancelCauseFunc, run func(*sender) error) error {
 	if isSuspect(ctx) {
 		l.timeout = min(l.timeout, suspectSendTimeout)
@@ -57,8 +58,9 @@ func (l sendLimits) sendRows(ctx context.Context, end context.CancelCauseFunc, r
 	return err
 }
 
-// confirmQuorum updates the local catalog during a long result, at most once in wire.ReadCheckInterval. A node that is cut off would
-// otherwise miss a revocation. The result pauses during an election, and fails with fault.Unavailable if there is no quorum.
+// confirmQuorum updates the local catalog during a long result, at most once in wire.ReadCheckInterval. A node that is
+// cut off would otherwise miss a revocation. The result pauses during an election, and fails with fault.Unavailable if
+// there is no quorum.
 func (s *sender) confirmQuorum() error {
 	now := time.Now()
 	if s.readCatalog == nil || now.Sub(s.confirmed) < wire.ReadCheckInterval || !mustConfirmQuorum(s.ctx) {
@@ -72,8 +74,8 @@ func (s *sender) confirmQuorum() error {
 // maxBuffered is the size in bytes up to which gRPC buffers a response without waiting for the client.
 const maxBuffered = 16 << 10
 
-// send calls write, which sends a message of the given size in bytes, and ends the query if that exceeds the send timeout. An
-// abandoned write continues in the background, so its message must stay valid.
+// send calls write, which sends a message of the given size in bytes, and ends the query if that exceeds the send
+// timeout. An abandoned write continues in the background, so its message must stay valid.
 func (s *sender) send(bytes int, write func() error) error {
 	s.sent += bytes
 	if s.sent <= maxBuffered {
@@ -84,7 +86,8 @@ func (s *sender) send(bytes int, write func() error) error {
 	}
 
 	timer := time.AfterFunc(s.timeout, func() {
-		s.end(fault.Errorf(fault.DeadlineExceeded, "the client received nothing for %v; the scan was ended to free its memory", s.timeout).
+		s.end(fault.Errorf(fault.DeadlineExceeded,
+			"the client received nothing for %v; the scan was ended to free its memory", s.timeout).
 			WithHint("read results without pauses, or raise --send-timeout of the node"))
 	})
 	defer timer.Stop()
@@ -123,7 +126,12 @@ func (s timedStream) SendMsg(m any) error {
 
 func sendPart(w *wire.BatchWriter, part scan.Part) error {
 	if part.Batch == nil {
-		return w.WriteBlock(wire.Block{Rows: part.Rows, Pages: part.Pages, Mask: part.Mask, Dictionaries: part.Dictionaries})
+		return w.WriteBlock(wire.Block{
+			Rows:         part.Rows,
+			Pages:        part.Pages,
+			Mask:         part.Mask,
+			Dictionaries: part.Dictionaries,
+		})
 	}
 	return sendBatch(w, part.Batch)
 }

@@ -13,8 +13,8 @@ import (
 // settingKeys maps settings to their keys in the schema metadata.
 var settingKeys = map[string]string{sql.TimeZone: wire.TimeZoneKey, sql.ResultCache: wire.ResultCacheKey}
 
-// settingResult returns the result of SET, RESET or SHOW: one row with the setting's value. After a change, the schema's metadata
-// tells the client to adopt the value.
+// settingResult returns the result of SET, RESET or SHOW: one row with the setting's value. After a change, the
+// schema's metadata tells the client to adopt the value.
 func settingResult(s *sql.Setting) arrow.RecordBatch {
 	labels := map[string]string{}
 	if s.Changes {

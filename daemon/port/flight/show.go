@@ -73,7 +73,10 @@ func showColumns(info wire.TableInfo) arrow.RecordBatch {
 
 func showHistory(commits []wire.Commit) arrow.RecordBatch {
 	type row = wire.Commit
-	times := array.NewTimestampBuilder(memory.DefaultAllocator, &arrow.TimestampType{Unit: arrow.Microsecond, TimeZone: "UTC"})
+	times := array.NewTimestampBuilder(memory.DefaultAllocator, &arrow.TimestampType{
+		Unit:     arrow.Microsecond,
+		TimeZone: "UTC",
+	})
 	for _, c := range commits {
 		times.Append(arrow.Timestamp((c.Time.UnixNano() + 999) / 1000)) // rounded up, so that AS OF finds the version
 	}
@@ -123,7 +126,9 @@ func resultOf(columns ...resultColumn) arrow.RecordBatch {
 }
 
 // sendResult sends rows that the node has computed in memory.
-func (l sendLimits) sendResult(ctx context.Context, stream flight.FlightService_DoGetServer, as *arrow.Schema, batches ...arrow.RecordBatch) error {
+func (l sendLimits) sendResult(
+	ctx context.Context, stream flight.FlightService_DoGetServer, as *arrow.Schema, batches ...arrow.RecordBatch,
+) error {
 	if err := sendVersion(stream, 0); err != nil { // no version, because the result cannot be read again
 		return err
 	}

@@ -44,8 +44,11 @@ type statements struct {
 	scheduler     *task.Scheduler
 }
 
-// change runs a SQL statement that changes tables, and sends its row count or its RETURNING rows. watchResult may be nil.
-func (s *statements) change(parsed *sql.Statement, watchResult func() error, stream flight.FlightService_DoGetServer) error {
+// change runs a SQL statement that changes tables, and sends its row count or its RETURNING rows. watchResult may be
+// nil.
+func (s *statements) change(
+	parsed *sql.Statement, watchResult func() error, stream flight.FlightService_DoGetServer,
+) error {
 	ctx, sent, err := sentAs(stream.Context(), parsed.Source.ID)
 	if err != nil {
 		return err
@@ -62,7 +65,8 @@ func (s *statements) change(parsed *sql.Statement, watchResult func() error, str
 	kept := s.memory.Keep(ctx)
 	defer kept.Close()
 	wanted := ctx
-	if c.Modified() != "" { // skipping archived rows would change the result, and they cannot be restored while the statement blocks merges
+	if c.Modified() != "" {
+		// skipping archived rows would change the result, and they cannot be restored while the statement blocks merges
 		ctx = withArchived(ctx, wire.ArchivedFail)
 	}
 	node := s.runner(ctx)
@@ -75,7 +79,9 @@ func (s *statements) change(parsed *sql.Statement, watchResult func() error, str
 			if fault.IsCode(s.orHeld(ctx, c.Modified(), err), fault.Held) {
 				break
 			}
-			if _, err := s.archiver.RestoreSegments(ctx, needed.Segments, archive.DefaultFor, true, s.meters.Of(ctx)); err != nil {
+			if _, err := s.archiver.RestoreSegments(
+				ctx, needed.Segments, archive.DefaultFor, true, s.meters.Of(ctx),
+			); err != nil {
 				return err
 			}
 			receipt, err = node.Run(ctx, c, sent)
@@ -143,10 +149,18 @@ func (s *statements) register(h handlers) {
 // runner returns the executor for a call's SQL statement.
 func (s *statements) runner(ctx context.Context) *statement.Node {
 	return &statement.Node{
-		Ingester: s.engine.Ingester(), Query: s.queries.query, Scan: s.queries.rows,
-		Create: s.tables.createTable, CheckCreate: s.tables.checkCreate, Alter: s.tables.alterTable, Drop: s.tables.dropTable,
-		Clone: s.tables.cloneTable, Rollback: s.tables.rollbackTable, Undrop: s.tables.undropTable,
-		CheckView: s.tables.checkView, Atomically: s.atomically,
+		Ingester:    s.engine.Ingester(),
+		Query:       s.queries.query,
+		Scan:        s.queries.rows,
+		Create:      s.tables.createTable,
+		CheckCreate: s.tables.checkCreate,
+		Alter:       s.tables.alterTable,
+		Drop:        s.tables.dropTable,
+		Clone:       s.tables.cloneTable,
+		Rollback:    s.tables.rollbackTable,
+		Undrop:      s.tables.undropTable,
+		CheckView:   s.tables.checkView,
+		Atomically:  s.atomically,
 		Services: statement.Services{
 			CopyFrom:           s.queries.external.Load,
 			CopyTo:             s.queries.external.Export,
@@ -163,8 +177,8 @@ func (s *statements) runner(ctx context.Context) *statement.Node {
 	}
 }
 
-// orHeld replaces an error about archived rows with a legal hold error if these rows are held, because restoring them would not
-// help.
+// orHeld replaces an error about archived rows with a legal hold error if these rows are held, because restoring them
+// would not help.
 func (s *statements) orHeld(ctx context.Context, table string, err error) error {
 	needed, is := errors.AsType[*scan.ArchivedError](err)
 	if !is {
@@ -175,7 +189,9 @@ func (s *statements) orHeld(ctx context.Context, table string, err error) error 
 	if unknown != nil || t.ID != needed.Table {
 		return err
 	}
-	return cmp.Or(view.CheckHeld(t.ID, needed.Segments), error(fault.FromError(err).WithHint("restore the archived rows: tarn tier restore %s --for 7d; or: --archived=restore", table)))
+	return cmp.Or(view.CheckHeld(t.ID, needed.Segments), error(fault.FromError(err).WithHint(
+		"restore the archived rows: tarn tier restore %s --for 7d; or: --archived=restore", table,
+	)))
 }
 
 // sentAs identifies a statement by the id that the client has assigned. The returned context has the id as a header.
@@ -191,7 +207,10 @@ func sentAs(ctx context.Context, id string) (context.Context, wire.Sent, error) 
 	md, _ := metadata.FromIncomingContext(ctx)
 	md = md.Copy()
 	md.Set(wire.StatementHeader, id)
-	return metadata.NewIncomingContext(ctx, md), wire.Sent{BatchID: wire.BatchID{Producer: scoped(ctx, id), Seq: 1}, Waited: waited}, nil
+	return metadata.NewIncomingContext(ctx, md), wire.Sent{
+		BatchID: wire.BatchID{Producer: scoped(ctx, id), Seq: 1},
+		Waited:  waited,
+	}, nil
 }
 
 // schema returns the serialized result schema of a statement that changes tables, without running it.
@@ -230,7 +249,9 @@ func (s *statements) queryUnheld(request wire.Forwarded, out flight.FlightServic
 		return err
 	}
 
-	candidates, err := scan.New(out.Context(), t, &expr.Query{Table: t.Name, Where: q.Where}, scan.Options{SkipArchived: true})
+	candidates, err := scan.New(
+		out.Context(), t, &expr.Query{Table: t.Name, Where: q.Where}, scan.Options{SkipArchived: true},
+	)
 	if err != nil {
 		return err
 	}

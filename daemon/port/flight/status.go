@@ -32,10 +32,19 @@ func (s *status) status(ctx context.Context, _ wire.None) (wire.Status, error) {
 	h := s.health(ctx)
 	vaults := &s.catalog.View().Vaults
 	return wire.Status{
-		Version: s.node.Version, Node: s.node.Node, Cluster: s.node.Cluster,
-		Started: s.node.Started, Ready: s.ready() && h.Votes.Leader != "", Tables: len(access.Tables(ctx, s.catalog.View(), access.Describe)),
-		Redundancy: h.Summary, Health: h, Protocol: int(s.catalog.View().Protocol()), Standby: s.standby(),
-		LastBackup: vaults.LastBackup(), Schedules: len(vaults.Schedules()), Maintenance: s.maintenance(),
+		Version:     s.node.Version,
+		Node:        s.node.Node,
+		Cluster:     s.node.Cluster,
+		Started:     s.node.Started,
+		Ready:       s.ready() && h.Votes.Leader != "",
+		Tables:      len(access.Tables(ctx, s.catalog.View(), access.Describe)),
+		Redundancy:  h.Summary,
+		Health:      h,
+		Protocol:    int(s.catalog.View().Protocol()),
+		Standby:     s.standby(),
+		LastBackup:  vaults.LastBackup(),
+		Schedules:   len(vaults.Schedules()),
+		Maintenance: s.maintenance(),
 	}, nil
 }
 
@@ -58,7 +67,13 @@ func (s *status) standby() *wire.Standby {
 
 func (s *status) whoAmI(ctx context.Context, _ wire.None) (wire.User, error) {
 	who := access.Caller(ctx, s.catalog.View())
-	return wire.User{ID: auth.UserOf(ctx).Credential, Name: who.User, Admin: who.IsAdmin(), Cluster: s.node.Cluster, Standby: s.standby() != nil}, nil
+	return wire.User{
+		ID:      auth.UserOf(ctx).Credential,
+		Name:    who.User,
+		Admin:   who.IsAdmin(),
+		Cluster: s.node.Cluster,
+		Standby: s.standby() != nil,
+	}, nil
 }
 
 // setClock returns the time of the catalog's commit clock. With req.Set, it first resets that clock to wall-clock time.

@@ -26,7 +26,11 @@ type streams struct {
 func newStreams(c Config, q *queries) *streams {
 	lake := &stream.Lake{Engine: c.Engine, Node: c.Node, Rows: q.rows, CheckSpace: c.CheckLogSpace}
 	feeds := feed.New(lake, c.ScanMemory, c.MemoryLimit/16)
-	return &streams{topics: topic.New(topic.Config{Lake: lake, Feeds: feeds, Memory: c.MemoryLimit / 8}), feeds: feeds, webhooks: webhook.New(feeds)}
+	return &streams{
+		topics:   topic.New(topic.Config{Lake: lake, Feeds: feeds, Memory: c.MemoryLimit / 8}),
+		feeds:    feeds,
+		webhooks: webhook.New(feeds),
+	}
 }
 
 func (s *streams) register(h handlers) {
@@ -42,8 +46,8 @@ func (s *streams) jobs() []job.Job {
 	return []job.Job{s.topics.BackfillJob(), s.feeds.Job()}
 }
 
-// awaitFeeds waits until the change feeds that a statement names have all earlier commits, so that a client reads its own writes. The
-// statement itself reports any error.
+// awaitFeeds waits until the change feeds that a statement names have all earlier commits, so that a client reads its
+// own writes. The statement itself reports any error.
 func (s *streams) awaitFeeds(ctx context.Context, sql string) {
 	if !strings.Contains(sql, "$") || !strings.Contains(strings.ToLower(sql), wire.FeedSuffix) {
 		return
@@ -59,7 +63,8 @@ func (s *streams) awaitFeeds(ctx context.Context, sql string) {
 	}
 }
 
-// withFormat returns the table that replaces a raw topic when ALTER TABLE gives it a format, or nil for any other change.
+// withFormat returns the table that replaces a raw topic when ALTER TABLE gives it a format, or nil for any other
+// change.
 func (s *streams) withFormat(ctx context.Context, req wire.AlterTable) (*wire.CreateTable, error) {
 	if req.Options == nil || !req.Options.IsTypedTopic() || req.Options.Topic.Format == wire.Auto {
 		return nil, nil
@@ -73,11 +78,18 @@ func (s *streams) withFormat(ctx context.Context, req wire.AlterTable) (*wire.Cr
 		return nil, nil // the catalog reports any error
 	}
 
-	create := &wire.CreateTable{Name: req.Name, Replace: true, Options: catalog.MergeOptions(wire.TableOptions{Comment: t.Table.Options.Comment}, *req.Options)}
+	create := &wire.CreateTable{
+		Name:    req.Name,
+		Replace: true,
+		Options: catalog.MergeOptions(wire.TableOptions{Comment: t.Table.Options.Comment}, *req.Options),
+	}
 	create.Fields, err = s.topics.InferColumns(ctx, t, create.Options)
 	if err == nil && len(create.Fields) == 0 {
-		err = fault.Errorf(fault.InvalidArgument, "the columns of topic %q cannot be inferred, because it has no recent record in the format %s", req.Name, req.Options.Topic.Format).
-			WithHint("name at least one column: CREATE OR REPLACE TABLE %s (id BIGINT) WITH (topic = '%s') keeps the records", req.Name, req.Options.Topic.Format)
+		err = fault.Errorf(fault.InvalidArgument,
+			"the columns of topic %q cannot be inferred, because it has no recent record in the format %s",
+			req.Name, req.Options.Topic.Format).
+			WithHint("name at least one column: CREATE OR REPLACE TABLE %s (id BIGINT) WITH (topic = '%s') keeps "+
+				"the records", req.Name, req.Options.Topic.Format)
 	}
 	return create, err
 }

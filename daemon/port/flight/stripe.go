@@ -42,11 +42,13 @@ func stripeOf(ctx context.Context, view *catalog.State, name string) (wire.Strip
 	id, _, _ := strings.Cut(name, ".") // accepts a file name, too
 	segment, err := catalog.ParseSegmentID(id)
 	if err != nil {
-		return wire.StripeList{}, fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("tarn stripe show --table TABLE")
+		return wire.StripeList{}, fault.Errorf(fault.InvalidArgument, "%w", err).
+			WithHint("tarn stripe show --table TABLE")
 	}
 	at, ok := view.Topology.Locate(segment)
 	if !ok {
-		return wire.StripeList{}, fault.Errorf(fault.InvalidArgument, "%s is not in any version of a table: it never existed or has expired", segment).
+		return wire.StripeList{}, fault.Errorf(fault.InvalidArgument,
+			"%s is not in any version of a table: it never existed or has expired", segment).
 			WithHint("tarn stripe show --table TABLE")
 	}
 	return wire.StripeList{Stripes: []wire.Stripe{describeStripe(ctx, view, at)}}, nil
@@ -86,7 +88,13 @@ func stripesOfTable(ctx context.Context, view *catalog.State, table, from string
 }
 
 func describeStripe(ctx context.Context, view *catalog.State, at catalog.Location) wire.Stripe {
-	st := wire.Stripe{ID: at.ID.String(), Scheme: at.Group.Scheme.String(), Group: int(at.Group.ID), Tier: at.Group.Tier, Spare: at.Group.Scheme.Parity}
+	st := wire.Stripe{
+		ID:     at.ID.String(),
+		Scheme: at.Group.Scheme.String(),
+		Group:  int(at.Group.ID),
+		Tier:   at.Group.Tier,
+		Spare:  at.Group.Scheme.Parity,
+	}
 	for slot := range at.Group.Slots {
 		if _, used := at.Shard(at.Group.Scheme, slot); !used {
 			continue
@@ -120,7 +128,8 @@ func describeShard(ctx context.Context, view *catalog.State, at catalog.Location
 	m.Segment = file.Segment.String()
 	if seg, t, ok := access.Segment(ctx, view, file.Segment); ok {
 		m.Table = t.Name
-		if !slices.ContainsFunc(access.Tags(ctx, t), func(tag wire.Tag) bool { return isPartitionedBy(t, tag.Field) }) { // it is not audited
+		if !slices.ContainsFunc(access.Tags(ctx, t), func(tag wire.Tag) bool { return isPartitionedBy(t, tag.Field) }) {
+			// it is not audited
 			m.Partition = t.PartitionText(seg.Partition)
 		}
 		m.Rows = seg.LiveRows()
@@ -171,8 +180,8 @@ func (s *stripes) retryQuarantined(ctx context.Context, _ wire.None) (wire.None,
 	return wire.None{}, err
 }
 
-// newestState returns the newest catalog state. Without a quorum it returns the local state, because operators inspect stripes
-// during outages.
+// newestState returns the newest catalog state. Without a quorum it returns the local state, because operators inspect
+// stripes during outages.
 func (s *stripes) newestState(ctx context.Context) *catalog.State {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()

@@ -11,8 +11,17 @@ import (
 // TestStripeStates checks the state of a shard for each state of the catalog.
 func TestStripeStates(t *testing.T) {
 	m := func(change func(*catalog.Location)) string {
-		view := shardstest.StateWith(t, "d1", catalog.Segment{ID: catalog.NewSegmentID(1, 1), SchemaID: 1, Rows: 1, Bytes: 1, Hash: strings.Repeat("0", 32)})
-		at := catalog.Location{Stripe: &catalog.Stripe{ID: 1, Data: []catalog.Shard{{Segment: 1}}}, Group: catalog.Group{Slots: []catalog.Slot{{Disk: "d1"}}}}
+		view := shardstest.StateWith(t, "d1", catalog.Segment{
+			ID:       catalog.NewSegmentID(1, 1),
+			SchemaID: 1,
+			Rows:     1,
+			Bytes:    1,
+			Hash:     strings.Repeat("0", 32),
+		})
+		at := catalog.Location{
+			Stripe: &catalog.Stripe{ID: 1, Data: []catalog.Shard{{Segment: 1}}},
+			Group:  catalog.Group{Slots: []catalog.Slot{{Disk: "d1"}}},
+		}
 		change(&at)
 		state, reason := stateOfShard(view, at, 0)
 		return strings.TrimSpace(state + " " + reason)

@@ -45,7 +45,9 @@ func computed[T any](t *systable.Table[T], list func(context.Context) ([]T, erro
 }
 
 // listed returns a function that runs an action without arguments, and selects the rows in its response.
-func listed[Response, T any](h handlers, action wire.Action[wire.None, Response], rows func(Response) []T) func(context.Context) ([]T, error) {
+func listed[Response, T any](
+	h handlers, action wire.Action[wire.None, Response], rows func(Response) []T,
+) func(context.Context) ([]T, error) {
 	return func(ctx context.Context) ([]T, error) {
 		if !action.ByGrants {
 			if err := auth.CheckRole(ctx, action.Role, "this system table"); err != nil {
@@ -63,35 +65,69 @@ func listed[Response, T any](h handlers, action wire.Action[wire.None, Response]
 // newSystem returns the system tables.
 func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.Memory) *system {
 	return &system{queries: q, activities: a, memory: memory, tables: map[string]systemTable{
-		wire.QueryLogTable:          {schema: systable.QueryLog.Schema},
-		wire.AuditTable:             {schema: systable.Audit.Schema},
-		wire.MetricsTable:           {schema: systable.Metrics.Schema},
-		"system.queries":            computed(systable.Queries, listed(h, wire.ActionQueries, func(l wire.QueryList) []wire.RunningQuery { return l.Queries })),
-		"system.sessions":           computed(systable.Sessions, listed(h, wire.ActionSessions, func(l wire.SessionList) []wire.OpenSession { return l.Sessions })),
-		"system.jobs":               computed(systable.Jobs, listed(h, wire.ActionJobs, func(l wire.JobList) []wire.Job { return l.Jobs })),
-		"system.nodes":              computed(systable.Nodes, listed(h, wire.ActionNodes, func(l wire.NodeList) []wire.Node { return l.Nodes })),
-		"system.disks":              computed(systable.Disks, listed(h, wire.ActionDisks, func(l wire.DiskList) []wire.Disk { return l.Disks })),
-		"system.tables":             computed(systable.Tables, listed(h, wire.ActionListTables, func(l wire.TableList) []wire.TableInfo { return l.Tables })),
-		"system.buckets":            computed(systable.Buckets, q.listBuckets),
-		"system.roles":              computed(systable.Roles, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.RoleInfo { return l.Roles })),
-		"system.grants":             computed(systable.Grants, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.GrantInfo { return l.Grants })),
-		"system.policies":           computed(systable.Policies, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.PolicyInfo { return l.Policies })),
-		"system.tags":               computed(systable.Tags, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.TagInfo { return l.Tags })),
-		"system.masks":              computed(systable.Masks, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.MaskInfo { return l.Masks })),
-		"system.topics":             computed(systable.Topics, q.streams.partitions),
-		"system.consumer_offsets":   computed(systable.ConsumerOffsets, q.streams.offsets),
-		"system.change_feeds":       computed(systable.ChangeFeeds, q.streams.changeFeeds),
-		"system.webhooks":           computed(systable.Webhooks, listed(h, wire.ActionWebhooks, func(l wire.WebhookList) []wire.WebhookInfo { return l.Webhooks })),
+		wire.QueryLogTable: {schema: systable.QueryLog.Schema},
+		wire.AuditTable:    {schema: systable.Audit.Schema},
+		wire.MetricsTable:  {schema: systable.Metrics.Schema},
+		"system.queries": computed(
+			systable.Queries,
+			listed(h, wire.ActionQueries, func(l wire.QueryList) []wire.RunningQuery { return l.Queries }),
+		),
+		"system.sessions": computed(
+			systable.Sessions,
+			listed(h, wire.ActionSessions, func(l wire.SessionList) []wire.OpenSession { return l.Sessions }),
+		),
+		"system.jobs": computed(
+			systable.Jobs, listed(h, wire.ActionJobs, func(l wire.JobList) []wire.Job { return l.Jobs }),
+		),
+		"system.nodes": computed(
+			systable.Nodes, listed(h, wire.ActionNodes, func(l wire.NodeList) []wire.Node { return l.Nodes }),
+		),
+		"system.disks": computed(
+			systable.Disks, listed(h, wire.ActionDisks, func(l wire.DiskList) []wire.Disk { return l.Disks }),
+		),
+		"system.tables": computed(
+			systable.Tables,
+			listed(h, wire.ActionListTables, func(l wire.TableList) []wire.TableInfo { return l.Tables }),
+		),
+		"system.buckets": computed(systable.Buckets, q.listBuckets),
+		"system.roles": computed(
+			systable.Roles, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.RoleInfo { return l.Roles }),
+		),
+		"system.grants": computed(
+			systable.Grants, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.GrantInfo { return l.Grants }),
+		),
+		"system.policies": computed(
+			systable.Policies,
+			listed(h, wire.ActionRights, func(l wire.RightsList) []wire.PolicyInfo { return l.Policies }),
+		),
+		"system.tags": computed(
+			systable.Tags, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.TagInfo { return l.Tags }),
+		),
+		"system.masks": computed(
+			systable.Masks, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.MaskInfo { return l.Masks }),
+		),
+		"system.topics":           computed(systable.Topics, q.streams.partitions),
+		"system.consumer_offsets": computed(systable.ConsumerOffsets, q.streams.offsets),
+		"system.change_feeds":     computed(systable.ChangeFeeds, q.streams.changeFeeds),
+		"system.webhooks": computed(
+			systable.Webhooks,
+			listed(h, wire.ActionWebhooks, func(l wire.WebhookList) []wire.WebhookInfo { return l.Webhooks }),
+		),
 		"system.copy_jobs":          computed(systable.CopyJobs, q.external.Jobs),
 		"system.materialized_views": computed(systable.MaterializedViews, q.materializedViews),
 		"system.tasks":              computed(systable.Tasks, q.tasks),
 		"system.task_history":       computed(systable.TaskHistory, q.taskHistory),
 		"system.replication":        computed(systable.Replication, q.replications),
-		"system.subjects":           computed(systable.Subjects, func(ctx context.Context) ([]systable.SchemaVersion, error) { return listSubjects(ctx, c) }),
-		"system.partitions":         computed(systable.Partitions, q.partitions),
-		"system.positions":          computed(systable.Positions, q.positions),
-		"system.purges":             computed(systable.Purges, listed(h, wire.ActionReceipts, systable.PurgeSteps)),
-		"system.backups":            computed(systable.Backups, func(ctx context.Context) ([]systable.Backup, error) { return listBackups(ctx, c) }),
+		"system.subjects": computed(
+			systable.Subjects,
+			func(ctx context.Context) ([]systable.SchemaVersion, error) { return listSubjects(ctx, c) },
+		),
+		"system.partitions": computed(systable.Partitions, q.partitions),
+		"system.positions":  computed(systable.Positions, q.positions),
+		"system.purges":     computed(systable.Purges, listed(h, wire.ActionReceipts, systable.PurgeSteps)),
+		"system.backups": computed(
+			systable.Backups, func(ctx context.Context) ([]systable.Backup, error) { return listBackups(ctx, c) },
+		),
 	}}
 }
 
@@ -123,7 +159,11 @@ func (s *system) empty(name string) (systemRows, error) {
 		return systemRows{}, fault.Errorf(fault.TableNotFound, "table %q does not exist", name).
 			WithHint("the system tables are %s", strings.Join(slices.Sorted(maps.Keys(s.tables)), ", "))
 	}
-	return systemRows{Snapshot: &catalog.Snapshot{Name: name, Schema: columns, Schemas: map[int]*schema.Schema{columns.ID: columns}}}, nil
+	return systemRows{Snapshot: &catalog.Snapshot{
+		Name:    name,
+		Schema:  columns,
+		Schemas: map[int]*schema.Schema{columns.ID: columns},
+	}}, nil
 }
 
 // read returns the rows of a system table. Only a stored snapshot has versions.
@@ -153,7 +193,9 @@ func (s *system) read(ctx context.Context, name string, at expr.At) (systemRows,
 	case err != nil:
 		return r, err
 	case r.Name == wire.QueryLogTable && !viewerOf(ctx).IsAdmin:
-		r.restriction = &expr.Restriction{Where: expr.New(expr.Eq, expr.Col("user_name"), expr.Lit(expr.String, userOf(ctx)))}
+		r.restriction = &expr.Restriction{
+			Where: expr.New(expr.Eq, expr.Col("user_name"), expr.Lit(expr.String, userOf(ctx))),
+		}
 	}
 	r.Snapshot = stored
 	return r, nil
@@ -170,8 +212,8 @@ func (s *system) keep(call context.Context, batch arrow.RecordBatch) error {
 	return nil
 }
 
-// stored returns a version of a stored system table, whatever the caller's role. For the newest version, all nodes first write
-// their buffered rows.
+// stored returns a version of a stored system table, whatever the caller's role. For the newest version, all nodes
+// first write their buffered rows.
 func (s *system) stored(call context.Context, name string, at expr.At) (*catalog.Snapshot, error) {
 	at.Table = ""
 	if at == (expr.At{}) {
@@ -185,7 +227,8 @@ func resolveStored(view *catalog.State, name string, at expr.At) (*catalog.Snaps
 	return access.Resolve(auth.AsNode(context.Background()), view, name, at, access.Read)
 }
 
-// newest returns the newest catalog state, outside the call's transaction. Without a quorum it returns the state that this node has.
+// newest returns the newest catalog state, outside the call's transaction. Without a quorum it returns the state that
+// this node has.
 func (s *system) newest(call context.Context) *catalog.State {
 	ctx, cancel := detached(call, activityTimeout)
 	defer cancel()
@@ -196,9 +239,15 @@ func (s *system) newest(call context.Context) *catalog.State {
 }
 
 // collect runs a query on a stored system table. The memory of its result is reserved until the call ends.
-func (s *system) collect(ctx context.Context, t *catalog.Snapshot, q *expr.Query) (batches []arrow.RecordBatch, _ error) {
+func (s *system) collect(
+	ctx context.Context, t *catalog.Snapshot, q *expr.Query,
+) (batches []arrow.RecordBatch, _ error) {
 	q.Table = t.Name
-	p, err := scan.New(ctx, t, q, scan.Options{MemoryBytes: s.queries.scanMemory.Limit(), Pool: s.queries.scanMemory, User: userOf(ctx)})
+	p, err := scan.New(ctx, t, q, scan.Options{
+		MemoryBytes: s.queries.scanMemory.Limit(),
+		Pool:        s.queries.scanMemory,
+		User:        userOf(ctx),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -225,8 +274,10 @@ func (s *system) plan(ctx context.Context, q *expr.Query, evict func(error)) (*s
 	switch hasVersion := q.At.IsPinned(); {
 	case err != nil:
 		return nil, err
-	case (hasVersion && evict != nil && !r.isStored()) || q.Except != (expr.At{}) || q.Stored != 0 || len(q.Segments) > 0:
-		return nil, fault.Errorf(fault.Unsupported, "%s has no old versions and no segments", r.Name).WithHint("query its current rows")
+	case (hasVersion && evict != nil && !r.isStored()) || q.Except != (expr.At{}) || q.Stored != 0 ||
+		len(q.Segments) > 0:
+		return nil, fault.Errorf(fault.Unsupported, "%s has no old versions and no segments", r.Name).
+			WithHint("query its current rows")
 	}
 
 	q.At = expr.At{Version: int64(r.Version)}
@@ -301,8 +352,8 @@ func (s *queries) partitions(ctx context.Context) (rows []systable.Partition, _ 
 // vaultTimeout limits the wait for the list of a vault's backups.
 const vaultTimeout = 10 * time.Second
 
-// listBackups returns the rows of system.backups, which only administrators see. A vault that cannot be read gets a row with the
-// problem.
+// listBackups returns the rows of system.backups, which only administrators see. A vault that cannot be read gets a row
+// with the problem.
 func listBackups(ctx context.Context, c Config) (rows []systable.Backup, _ error) {
 	if !viewerOf(ctx).IsAdmin {
 		return nil, nil

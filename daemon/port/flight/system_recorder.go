@@ -28,8 +28,8 @@ const (
 	flushTimeout      = 30 * time.Second
 )
 
-// recorder writes this node's rows of system.query_log and system.metrics in batches. A batch that fails is dropped and counted.
-// A nil recorder records nothing. It is safe for concurrent use.
+// recorder writes this node's rows of system.query_log and system.metrics in batches. A batch that fails is dropped and
+// counted. A nil recorder records nothing. It is safe for concurrent use.
 type recorder struct {
 	engine        *engine.Engine
 	self          string // UUID of this node
@@ -57,12 +57,19 @@ type counters struct {
 // newActivity returns the registry of a node's statements, and its recorder if c.SystemRetention is set.
 func newActivity(c Config, m *metrics) (*activity.Registry, *recorder) {
 	r := &recorder{
-		engine: c.Engine, self: c.Node, log: activity.NewLog(), rowsIn: &m.rowsCommitted, checkLogSpace: c.CheckLogSpace,
-		turn: make(chan struct{}, 1), last: counters{time: time.Now()},
+		engine:        c.Engine,
+		self:          c.Node,
+		log:           activity.NewLog(),
+		rowsIn:        &m.rowsCommitted,
+		checkLogSpace: c.CheckLogSpace,
+		turn:          make(chan struct{}, 1),
+		last:          counters{time: time.Now()},
 	}
 	for table, count := range map[string]*atomic.Int64{"query_log": &r.log.Dropped, "metrics": &r.droppedSamples} {
 		c.Metrics.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "tarn_system_rows_dropped_total", Help: "Rows of a system table that could not be stored, by table.", ConstLabels: prometheus.Labels{"table": table},
+			Name:        "tarn_system_rows_dropped_total",
+			Help:        "Rows of a system table that could not be stored, by table.",
+			ConstLabels: prometheus.Labels{"table": table},
 		}, func() float64 { return float64(count.Load()) }))
 	}
 	if c.SystemRetention == 0 {
@@ -81,9 +88,15 @@ func (r *recorder) jobs() []job.Job {
 			r.sample()
 			return nil
 		}},
-		{Name: "system-flush", Delay: flushInterval, Every: flushInterval, Wake: r.log.Due, Run: func(ctx context.Context) error {
-			return errors.Join(r.flush(ctx, wire.QueryLogTable), r.flush(ctx, wire.MetricsTable))
-		}},
+		{
+			Name:  "system-flush",
+			Delay: flushInterval,
+			Every: flushInterval,
+			Wake:  r.log.Due,
+			Run: func(ctx context.Context) error {
+				return errors.Join(r.flush(ctx, wire.QueryLogTable), r.flush(ctx, wire.MetricsTable))
+			},
+		},
 	}
 }
 
@@ -102,7 +115,12 @@ func (r *recorder) sample() {
 	seconds := now.time.Sub(r.last.time).Seconds()
 	node := r.nodeName()
 	add := func(name string, value float64) {
-		r.samples = append(r.samples, systable.Sample{Time: now.time.Truncate(time.Second), Node: node, Name: name, Value: math.Round(value*1000) / 1000})
+		r.samples = append(r.samples, systable.Sample{
+			Time:  now.time.Truncate(time.Second),
+			Node:  node,
+			Name:  name,
+			Value: math.Round(value*1000) / 1000,
+		})
 	}
 
 	queries := float64(now.Queries - r.last.Queries)
@@ -138,8 +156,8 @@ func spaceOf(view *catalog.State, node string) (used, capacity int64) {
 	return used, capacity
 }
 
-// flushForReader writes the buffered rows of a table that is about to be read. It returns when ctx ends, but the write goes on,
-// so that an impatient reader loses no rows.
+// flushForReader writes the buffered rows of a table that is about to be read. It returns when ctx ends, but the write
+// goes on, so that an impatient reader loses no rows.
 func (r *recorder) flushForReader(ctx context.Context, table string) {
 	if r == nil {
 		return
@@ -210,7 +228,9 @@ func (r *recorder) flush(ctx context.Context, table string) error {
 }
 
 // write appends rows to a table, and creates the table if necessary. After a failure it adds their number to dropped.
-func (r *recorder) write(ctx context.Context, table string, columns *schema.Schema, rows arrow.RecordBatch, dropped *atomic.Int64) error {
+func (r *recorder) write(
+	ctx context.Context, table string, columns *schema.Schema, rows arrow.RecordBatch, dropped *atomic.Int64,
+) error {
 	if rows.NumRows() == 0 {
 		return nil
 	}
@@ -233,8 +253,11 @@ func createSystemTable(ctx context.Context, e *engine.Engine, table string, colu
 		return nil
 	}
 	_, err := e.Catalog.Change(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{
-		Name: table, Fields: columns.Fields, IfNotExists: true, PartitionBy: []string{"day(" + columns.Fields[0].Name + ")"},
-		Options: wire.TableOptions{RetainFor: time.Hour},
+		Name:        table,
+		Fields:      columns.Fields,
+		IfNotExists: true,
+		PartitionBy: []string{"day(" + columns.Fields[0].Name + ")"},
+		Options:     wire.TableOptions{RetainFor: time.Hour},
 	}}})
 	return err
 }

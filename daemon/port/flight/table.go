@@ -58,8 +58,8 @@ func (s *tables) commit(ctx context.Context, c catalog.Change) (wire.TableInfo, 
 	return s.describeResult(ctx, r)
 }
 
-// describeResult describes the table of a command's result as the caller sees it now. With IF NOT EXISTS it may be the table of
-// another user, and with a repeated statement id the table of another command.
+// describeResult describes the table of a command's result as the caller sees it now. With IF NOT EXISTS it may be the
+// table of another user, and with a repeated statement id the table of another command.
 func (s *tables) describeResult(ctx context.Context, r catalog.Result) (wire.TableInfo, error) {
 	if r.Table == nil {
 		return wire.TableInfo{}, fault.Errorf(fault.InvalidArgument, "the statement id belongs to another command").
@@ -135,19 +135,21 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 	return s.describeResult(ctx, r)
 }
 
-// checkNewName authorizes the new name of a table or view, if there is one. A permanent table cannot become temporary, because it
-// would then be dropped without a chance to undrop it.
+// checkNewName authorizes the new name of a table or view, if there is one. A permanent table cannot become temporary,
+// because it would then be dropped without a chance to undrop it.
 func checkNewName(ctx context.Context, name, to string) error {
 	if to == "" {
 		return nil
 	}
 	if wire.TemporarySchema(to) != wire.TemporarySchema(name) {
-		return fault.Errorf(fault.Unsupported, "%q cannot be moved into or out of a temporary schema", name).WithHint("copy it with CREATE TABLE … AS SELECT")
+		return fault.Errorf(fault.Unsupported, "%q cannot be moved into or out of a temporary schema", name).
+			WithHint("copy it with CREATE TABLE … AS SELECT")
 	}
 	return access.Authorize(ctx, to, access.Alter)
 }
 
-// proposeAlter changes a table. It validates the rows against a new constraint first, and again if rows are added concurrently.
+// proposeAlter changes a table. It validates the rows against a new constraint first, and again if rows are added
+// concurrently.
 func (s *tables) proposeAlter(ctx context.Context, req wire.AlterTable) (catalog.Result, error) {
 	const tries = 20
 	rows := &validation{s, map[catalog.SegmentID]bool{}}
@@ -180,11 +182,13 @@ func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) error {
 	req.ValidatedAt = int64(t.Version)
 	for seg := range t.InVaults() {
 		if seg.IsArchived() {
-			return fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
+			return fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).
+				WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
 		}
 	}
 	isKey := func(field int32) bool { return slices.Contains(req.Options.PrimaryKey, columnName(t, field)) }
-	if err := s.queries.auditor.recordColumns(ctx, s.engine.Catalog.ViewIn(ctx), t, isKey); err != nil { // the error quotes a duplicate
+	if err := s.queries.auditor.recordColumns(ctx, s.engine.Catalog.ViewIn(ctx), t, isKey); err != nil {
+		// the error quotes a duplicate
 		return err
 	}
 	return s.engine.Ingester().CheckKey(ctx, t, req.Options.PrimaryKey)
@@ -217,12 +221,13 @@ func (s *tables) undropTable(ctx context.Context, req wire.UndropTable) (wire.Ta
 	return s.commit(ctx, &catalog.UndropTable{Name: req.Name, As: req.As})
 }
 
-// resolveNamed is resolve for a command that names its table. A table id in at would override the name, so that the rights on
-// another table were checked.
+// resolveNamed is resolve for a command that names its table. A table id in at would override the name, so that the
+// rights on another table were checked.
 func (s *tables) resolveNamed(ctx context.Context, name string, at expr.At, p access.Need) (*catalog.Snapshot, error) {
 	t, err := resolve(ctx, s.engine.Catalog, name, at, p)
 	if err == nil && at.Table != "" && t.Name != name {
-		return nil, fault.Errorf(fault.InvalidArgument, "table %q does not have the id %s", name, at.Table).WithHint("give only the version or the time")
+		return nil, fault.Errorf(fault.InvalidArgument, "table %q does not have the id %s", name, at.Table).
+			WithHint("give only the version or the time")
 	}
 	return t, err
 }

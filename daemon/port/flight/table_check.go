@@ -22,7 +22,8 @@ const (
 	maxDoc     = 4_000 // bytes of a comment or of a check's condition
 	maxChecks  = 1_000
 
-	// maxHistory limits the total number of columns in all schema versions of a table, because the catalog keeps them all.
+	// maxHistory limits the total number of columns in all schema versions of a table, because the catalog keeps them
+	// all.
 	maxHistory = 2_000_000
 )
 
@@ -32,9 +33,13 @@ func checkTable(req wire.CreateTable) error {
 		what    string
 		n, most int
 	}{
-		{"columns", len(req.Fields), maxColumns}, {"partition expressions", len(req.PartitionBy), maxKeys}, {"sort keys", len(req.SortBy), maxKeys},
-		{"lookup keys", len(req.Options.Lookup), maxIndexed}, {"text columns", len(req.Options.Text), maxIndexed},
-		{"primary key columns", len(req.Options.PrimaryKey), maxKeys}, {"check constraints", len(req.Options.Checks), maxChecks},
+		{"columns", len(req.Fields), maxColumns},
+		{"partition expressions", len(req.PartitionBy), maxKeys},
+		{"sort keys", len(req.SortBy), maxKeys},
+		{"lookup keys", len(req.Options.Lookup), maxIndexed},
+		{"text columns", len(req.Options.Text), maxIndexed},
+		{"primary key columns", len(req.Options.PrimaryKey), maxKeys},
+		{"check constraints", len(req.Options.Checks), maxChecks},
 		{"bytes in its comment", len(req.Options.Comment), maxDoc},
 	} {
 		if c.n > c.most {
@@ -44,7 +49,8 @@ func checkTable(req wire.CreateTable) error {
 
 	for _, f := range req.Fields {
 		if len(f.Doc) > maxDoc {
-			return fault.Errorf(fault.LimitExceeded, "column %q has a description of %d bytes; the limit is %d", f.Name, len(f.Doc), maxDoc)
+			return fault.Errorf(fault.LimitExceeded, "column %q has a description of %d bytes; the limit is %d",
+				f.Name, len(f.Doc), maxDoc)
 		}
 	}
 
@@ -61,7 +67,9 @@ func checkChange(t *catalog.Snapshot, req wire.AlterTable) error {
 		return fault.Errorf(fault.LimitExceeded, "table %q has %d columns, which is the limit", t.Name, columns)
 	}
 	if changesColumns(req) && (t.Schema.ID+1)*(columns+1) > maxHistory {
-		return fault.Errorf(fault.LimitExceeded, "the %d columns of table %q have changed %d times, and the catalog keeps all former schemas", columns, t.Name, t.Schema.ID-1).
+		return fault.Errorf(fault.LimitExceeded,
+			"the %d columns of table %q have changed %d times, and the catalog keeps all former schemas",
+			columns, t.Name, t.Schema.ID-1).
 			WithHint("create a new table with the final columns, and load the rows into it")
 	}
 	return nil
@@ -69,18 +77,22 @@ func checkChange(t *catalog.Snapshot, req wire.AlterTable) error {
 
 // changesColumns reports whether an ALTER TABLE creates a new schema version.
 func changesColumns(req wire.AlterTable) bool {
-	return req.Options == nil && req.RenameTo == "" && req.Comment == nil && req.Properties == nil && req.RefreshEvery == nil && req.DropConstraint == ""
+	return req.Options == nil && req.RenameTo == "" && req.Comment == nil && req.Properties == nil &&
+		req.RefreshEvery == nil && req.DropConstraint == ""
 }
 
-// checkRoom rejects a new schema or view of the given size if all definitions together would exceed a quarter of the memory
-// limit. Every node keeps all definitions in memory.
+// checkRoom rejects a new schema or view of the given size if all definitions together would exceed a quarter of the
+// memory limit. Every node keeps all definitions in memory.
 func (s *tables) checkRoom(bytes int64) error {
 	most := s.memoryLimit / 4
 	if s.engine.Catalog.View().DefinitionBytes()+bytes <= most {
 		return nil
 	}
-	return fault.Errorf(fault.LimitExceeded, "the columns of all tables, with their descriptions and former schemas, would take more than %d MiB of memory", most>>20).
-		WithHint("raise --memory-limit of all nodes, or drop tables that have many columns; dropped tables count until they expire: tarn table expire --help")
+	return fault.Errorf(fault.LimitExceeded,
+		"the columns of all tables, with their descriptions and former schemas, would take more than %d MiB of memory",
+		most>>20).
+		WithHint("raise --memory-limit of all nodes, or drop tables that have many columns; " +
+			"dropped tables count until they expire: tarn table expire --help")
 }
 
 // checkZones rejects time zones that this machine does not know. The catalog itself
@@ -101,7 +113,9 @@ func (s *tables) checkStorageClass(ctx context.Context, table string, o wire.Tab
 	view := s.engine.Catalog.View()
 	if t, err := access.Resolve(ctx, view, table, expr.At{}, access.Alter); err == nil {
 		if by := catalog.PolicyOf(o); by != nil && len(by.Keep) > 0 && len(t.PartitionBy) == 0 {
-			return fault.Errorf(fault.InvalidArgument, "reads are counted by partition, but table %q is not partitioned", t.Name).WithHint("leave out: keep %s while read …", by.Keep[0].Tier)
+			return fault.Errorf(fault.InvalidArgument,
+				"reads are counted by partition, but table %q is not partitioned", t.Name).
+				WithHint("leave out: keep %s while read …", by.Keep[0].Tier)
 		}
 		o = catalog.MergeOptions(t.Options, o)
 		if t.Options.Scheme == o.Scheme && t.Options.Tier == o.Tier {

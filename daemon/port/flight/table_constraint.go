@@ -28,15 +28,16 @@ func checkRules(t *catalog.Snapshot) error {
 	}
 	for _, c := range t.Options.Checks {
 		if n := len(c.Condition.String()); n > maxDoc {
-			return fault.Errorf(fault.LimitExceeded, "check constraint %q has %d bytes; the limit is %d", c.Name, n, maxDoc)
+			return fault.Errorf(fault.LimitExceeded, "check constraint %q has %d bytes; the limit is %d",
+				c.Name, n, maxDoc)
 		}
 	}
 	_, err := constraint.Bind(t.Name, t.Schema, t.Options.Checks)
 	return err
 }
 
-// validation verifies that a table's rows satisfy the constraints that an ALTER TABLE adds. After a write conflict it reads only
-// the new segments, so that it catches up with concurrent writers.
+// validation verifies that a table's rows satisfy the constraints that an ALTER TABLE adds. After a write conflict it
+// reads only the new segments, so that it catches up with concurrent writers.
 type validation struct {
 	*tables
 	valid map[catalog.SegmentID]bool
@@ -134,7 +135,8 @@ func verify(table string, s *schema.Schema, checks *constraint.Checks, batch arr
 			return fault.Errorf(fault.InvalidArgument, "table %q: column %q: %w", table, f.Name, err)
 		}
 		if !f.Nullable && cols[i].NullN() > 0 {
-			return fault.Errorf(fault.NotNullViolation, "table %q: column %q cannot be NOT NULL, because it contains nulls", table, f.Name).
+			return fault.Errorf(fault.NotNullViolation,
+				"table %q: column %q cannot be NOT NULL, because it contains nulls", table, f.Name).
 				WithHint("UPDATE %s SET %[2]s = … WHERE %[2]s IS NULL", expr.Col(table), expr.Col(f.Name))
 		}
 	}

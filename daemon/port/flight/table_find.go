@@ -51,7 +51,8 @@ func (s *tables) findTables(ctx context.Context, req wire.FindTables) (list wire
 	return list, nil
 }
 
-// withDependencies returns the sorted names of the tables and views that match names, and of their transitive dependencies.
+// withDependencies returns the sorted names of the tables and views that match names, and of their transitive
+// dependencies.
 func (s *tables) withDependencies(ctx context.Context, view *catalog.State, names []string) []string {
 	found := map[string]bool{}
 	for i := 0; i < len(names); i++ {

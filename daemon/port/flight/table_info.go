@@ -82,7 +82,13 @@ func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, e
 	list.Schemas = access.Schemas(ctx, view)
 	for _, d := range access.Dropped(ctx, view) {
 		list.Dropped = append(list.Dropped, wire.DroppedTable{
-			Name: d.Table.Name, ID: fmt.Sprint(d.Table.ID), Rows: d.Table.Commit.TotalRows, Bytes: d.Bytes, Time: d.Time, By: d.By, Until: d.Until,
+			Name:  d.Table.Name,
+			ID:    fmt.Sprint(d.Table.ID),
+			Rows:  d.Table.Commit.TotalRows,
+			Bytes: d.Bytes,
+			Time:  d.Time,
+			By:    d.By,
+			Until: d.Until,
 		})
 	}
 	return list, nil
@@ -158,9 +164,20 @@ func historyOf(view *catalog.State, t *catalog.Snapshot) (wire.History, error) {
 	h := wire.History{Commits: make([]wire.Commit, len(commits))}
 	for i, c := range commits {
 		h.Commits[i] = wire.Commit{
-			Version: int64(c.Version), Time: c.Time, Operation: c.Operation, Detail: c.Detail,
-			Rows: c.Rows, Deleted: c.Deleted, Bytes: c.Bytes, Segments: c.Segments, TotalRows: c.TotalRows, SchemaID: c.SchemaID, Key: unscoped(c.Key), By: c.By,
-			Snapshot: c.Snapshot, Validity: validity[i],
+			Version:   int64(c.Version),
+			Time:      c.Time,
+			Operation: c.Operation,
+			Detail:    c.Detail,
+			Rows:      c.Rows,
+			Deleted:   c.Deleted,
+			Bytes:     c.Bytes,
+			Segments:  c.Segments,
+			TotalRows: c.TotalRows,
+			SchemaID:  c.SchemaID,
+			Key:       unscoped(c.Key),
+			By:        c.By,
+			Snapshot:  c.Snapshot,
+			Validity:  validity[i],
 		}
 		if c.Snapshot != nil {
 			h.Commits[i].Detail = c.Snapshot.String()

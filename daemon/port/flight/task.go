@@ -26,7 +26,13 @@ func newScheduler(s *statements, c *clock.Guard) *task.Scheduler {
 	fence := func(ctx context.Context, t *catalog.Task, sent wire.Sent) (wire.Outcome, error) {
 		return s.resolveWrite(s.asOwnerOf(ctx, t), sent)
 	}
-	return &task.Scheduler{Catalog: s.engine.Catalog, Now: now, Execute: s.executeTask, Fence: fence, Wake: job.NewSignal()}
+	return &task.Scheduler{
+		Catalog: s.engine.Catalog,
+		Now:     now,
+		Execute: s.executeTask,
+		Fence:   fence,
+		Wake:    job.NewSignal(),
+	}
 }
 
 func (s *statements) asOwnerOf(ctx context.Context, t *catalog.Task) context.Context {
@@ -36,7 +42,12 @@ func (s *statements) asOwnerOf(ctx context.Context, t *catalog.Task) context.Con
 
 // executeTask runs a task's statement like a client's, so it is in system.queries and the query log, and can be killed.
 func (s *statements) executeTask(ctx context.Context, t *catalog.Task, sent wire.Sent) (rows int64, err error) {
-	parsed, err := sql.ParseStatement(wire.Statement{SQL: t.Statement, TimeZone: t.TimeZone, ExactDecimals: t.ExactDecimals, ID: sent.Producer})
+	parsed, err := sql.ParseStatement(wire.Statement{
+		SQL:           t.Statement,
+		TimeZone:      t.TimeZone,
+		ExactDecimals: t.ExactDecimals,
+		ID:            sent.Producer,
+	})
 	owner, role := rights.OwnerOf(t.Rules())
 	if err := cmp.Or(err, s.engine.Catalog.View().Trust().CheckOwner(s.engine.Catalog.Now(), owner, role)); err != nil {
 		return 0, err
@@ -63,7 +74,8 @@ func (s *statements) executeTask(ctx context.Context, t *catalog.Task, sent wire
 	return rows, err
 }
 
-// ownTasks returns the tasks that the caller owns. Statements and errors may contain values, so other users see nothing.
+// ownTasks returns the tasks that the caller owns. Statements and errors may contain values, so other users see
+// nothing.
 func ownTasks(ctx context.Context, state *catalog.State) []*catalog.Task {
 	who := access.Caller(ctx, state)
 	return slices.DeleteFunc(slices.Clone(state.Tasks), func(t *catalog.Task) bool { return !who.Owns(t.Rules()) })
@@ -100,7 +112,13 @@ func (s *queries) taskHistory(ctx context.Context) (all []systable.TaskRun, _ er
 // taskJobs returns a row of system.jobs for each task that the caller owns.
 func taskJobs(ctx context.Context, state *catalog.State) (all []wire.Job) {
 	for _, t := range ownTasks(ctx, state) {
-		j := wire.Job{Name: "task " + t.Name, LeaderOnly: true, Running: t.IsRunning(), NextRun: task.NextRun(t), Failures: failuresOf(t)}
+		j := wire.Job{
+			Name:       "task " + t.Name,
+			LeaderOnly: true,
+			Running:    t.IsRunning(),
+			NextRun:    task.NextRun(t),
+			Failures:   failuresOf(t),
+		}
 		if runs := finishedRuns(t); len(runs) > 0 {
 			j.LastRun = runs[len(runs)-1].Started
 			j.Error = runs[len(runs)-1].Error

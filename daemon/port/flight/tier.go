@@ -47,7 +47,8 @@ func (s *tiers) tiers(ctx context.Context, req wire.GetTable) (list wire.TierLis
 	by := catalog.PolicyOf(t.Options)
 	if by == nil {
 		name := wire.BucketParent(t.Name)
-		return list, fault.Errorf(fault.InvalidArgument, "table %q has no storage policy", name).WithHint("tarn tier set %s '%s'", name, policy.Example)
+		return list, fault.Errorf(fault.InvalidArgument, "table %q has no storage policy", name).
+			WithHint("tarn tier set %s '%s'", name, policy.Example)
 	}
 
 	if err := s.auditor.recordPartitions(ctx, view, t); err != nil {
@@ -107,9 +108,11 @@ func placeOf(view *catalog.State, g *lifecycle.Group, seg *catalog.Segment) (tie
 	return tier, cmp.Or(g.Tier, tier)
 }
 
-// placesOf summarizes a partition's segments, with one entry for each pair of current and target tier. If problem says why the
-// target tier cannot take them, the current tier is reported as the target.
-func placesOf(view *catalog.State, t *catalog.Snapshot, g *lifecycle.Group, by *policy.Policy, now time.Time, problem error) (all []wire.TierPlace) {
+// placesOf summarizes a partition's segments, with one entry for each pair of current and target tier. If problem says
+// why the target tier cannot take them, the current tier is reported as the target.
+func placesOf(
+	view *catalog.State, t *catalog.Snapshot, g *lifecycle.Group, by *policy.Policy, now time.Time, problem error,
+) (all []wire.TierPlace) {
 	at := map[string]int{}
 	for _, seg := range g.Segments {
 		tier, target := placeOf(view, g, seg)
@@ -130,7 +133,15 @@ func placesOf(view *catalog.State, t *catalog.Snapshot, g *lifecycle.Group, by *
 		if !known {
 			i = len(all)
 			at[key] = i
-			p := wire.TierPlace{Table: t.Name, Partition: t.PartitionText(seg.Partition), Newest: g.Newest, Tier: tier, Target: target, Reason: reason, Expired: g.Expired}
+			p := wire.TierPlace{
+				Table:     t.Name,
+				Partition: t.PartitionText(seg.Partition),
+				Newest:    g.Newest,
+				Tier:      tier,
+				Target:    target,
+				Reason:    reason,
+				Expired:   g.Expired,
+			}
 			if g.Next > 0 {
 				p.Until = now.Add(g.Next)
 			}
@@ -152,6 +163,8 @@ func (s *tiers) tierReport(ctx context.Context, _ wire.None) (wire.TierReport, e
 		return wire.TierReport{}, err
 	}
 	report := lifecycle.Report(view)
-	report.Shares = slices.DeleteFunc(report.Shares, func(share wire.TierShare) bool { return !access.Allowed(ctx, view, share.Table, access.Read) })
+	report.Shares = slices.DeleteFunc(report.Shares, func(share wire.TierShare) bool {
+		return !access.Allowed(ctx, view, share.Table, access.Read)
+	})
 	return report, nil
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 )
 
-// tokens issues and revokes join tokens, access tokens and client certificates, and authenticates the users of gateways.
+// tokens issues and revokes join tokens, access tokens and client certificates, and authenticates the users of
+// gateways.
 type tokens struct {
 	catalog *replica.Catalog
 	self    string       // UUID of this node
@@ -54,7 +55,8 @@ func trustState(ctx context.Context, c *replica.Catalog) (auth.State, error) {
 		return auth.State{}, err
 	}
 	if view.Trust().Cluster == "" {
-		return auth.State{}, fault.Errorf(fault.Unsupported, "this node is not in a cluster: it has no certificates or tokens").
+		return auth.State{}, fault.Errorf(fault.Unsupported,
+			"this node is not in a cluster: it has no certificates or tokens").
 			WithHint("stop it, and make it the first node of a cluster: tarn cluster init --dir DIR")
 	}
 	return view.Trust(), nil
@@ -63,8 +65,8 @@ func trustState(ctx context.Context, c *replica.Catalog) (auth.State, error) {
 // publishTimeout limits how long a change of credentials waits for a node that does not respond.
 const publishTimeout = 2 * time.Second
 
-// publish commits a change of credentials, and waits until the nodes that are up have applied it, because each node authenticates
-// callers with its own replica. Otherwise a node could refuse a token that was just created.
+// publish commits a change of credentials, and waits until the nodes that are up have applied it, because each node
+// authenticates callers with its own replica. Otherwise a node could refuse a token that was just created.
 func (s *tokens) publish(ctx context.Context, change catalog.Change) error {
 	r, err := propose(ctx, s.catalog, catalog.Command{Change: change})
 	if err != nil {
@@ -89,7 +91,9 @@ func (s *tokens) joinToken(ctx context.Context, req wire.CreateJoinToken) (wire.
 	if err != nil {
 		return wire.Secret{}, err
 	}
-	text, secret, err := t.NewJoinToken(s.catalog.Now(), rand.Reader, cmp.Or(req.Uses, 1), cmp.Or(req.For, joinTokenLife))
+	text, secret, err := t.NewJoinToken(
+		s.catalog.Now(), rand.Reader, cmp.Or(req.Uses, 1), cmp.Or(req.For, joinTokenLife),
+	)
 	if err != nil {
 		return wire.Secret{}, err
 	}
@@ -156,7 +160,13 @@ func (s *tokens) tokens(ctx context.Context, _ wire.None) (list wire.TokenList, 
 		return list, err
 	}
 	for _, token := range t.AccessTokens() {
-		list.Tokens = append(list.Tokens, wire.Token{ID: token.ID, Name: token.Name, Role: string(token.Role), Created: token.Created, Expires: token.Expires})
+		list.Tokens = append(list.Tokens, wire.Token{
+			ID:      token.ID,
+			Name:    token.Name,
+			Role:    string(token.Role),
+			Created: token.Created,
+			Expires: token.Expires,
+		})
 	}
 	return list, nil
 }
@@ -165,7 +175,8 @@ func (s *tokens) revokeToken(ctx context.Context, req wire.Revoke) (wire.None, e
 	return wire.None{}, s.publish(ctx, &catalog.RevokeToken{Token: req.Name, Force: req.Force})
 }
 
-// issueCertificate signs a client's certificate request. The catalog records the certificate first, so that it can be revoked.
+// issueCertificate signs a client's certificate request. The catalog records the certificate first, so that it can be
+// revoked.
 func (s *tokens) issueCertificate(ctx context.Context, req wire.IssueCertificate) (wire.IssuedCertificate, error) {
 	t, err := trustState(ctx, s.catalog)
 	if err != nil {
@@ -195,7 +206,14 @@ func (s *tokens) certificates(ctx context.Context, _ wire.None) (list wire.Certi
 		return list, err
 	}
 	for _, c := range t.ClientCertificates() {
-		list.Certificates = append(list.Certificates, wire.Certificate{Serial: c.Serial, Name: c.Name, Role: string(c.Role), Created: c.Created, Expires: c.Expires, Revoked: c.Revoked})
+		list.Certificates = append(list.Certificates, wire.Certificate{
+			Serial:  c.Serial,
+			Name:    c.Name,
+			Role:    string(c.Role),
+			Created: c.Created,
+			Expires: c.Expires,
+			Revoked: c.Revoked,
+		})
 	}
 	return list, nil
 }

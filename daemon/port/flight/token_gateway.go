@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// trustWithS3 returns the cluster's authentication state, including the root secret from which S3 keys are derived. The first
-// call creates that secret, and so does the first call after a rotation of the authority.
+// trustWithS3 returns the cluster's authentication state, including the root secret from which S3 keys are derived. The
+// first call creates that secret, and so does the first call after a rotation of the authority.
 func (s *tokens) trustWithS3(ctx context.Context) (auth.State, error) {
 	t, err := trustState(ctx, s.catalog)
 	if err != nil || t.S3Root != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/topic"
 )
 
-// Do runs an action for another port than Flight. Its handler must check the caller's grants; see wire.Declaration.ByGrants.
+// Do runs an action for another port than Flight. Its handler must check the caller's grants; see
+// wire.Declaration.ByGrants.
 func (s *Server) Do(ctx context.Context, action string, request any) error {
 	body, err := json.Marshal(request)
 	if err == nil {
@@ -28,7 +29,14 @@ func partitionOf(t *topic.Topic, p int32) systable.TopicPartition {
 	if t.Feed != nil {
 		format = "changes"
 	}
-	return systable.TopicPartition{Topic: t.Name, Format: format, Partition: int64(p), Start: t.Start(p), End: t.End(p), Unapplied: t.Unapplied(p)}
+	return systable.TopicPartition{
+		Topic:     t.Name,
+		Format:    format,
+		Partition: int64(p),
+		Start:     t.Start(p),
+		End:       t.End(p),
+		Unapplied: t.Unapplied(p),
+	}
 }
 
 // partitions lists the partitions of the topics that the caller may read.
@@ -64,7 +72,13 @@ func (s *streams) offsets(ctx context.Context) ([]systable.ConsumerOffset, error
 func offsetsIn(ctx context.Context, view *catalog.State) (all []systable.ConsumerOffset) {
 	for _, t := range topic.All(ctx, view, access.Read) {
 		for _, o := range t.Offsets("") {
-			all = append(all, systable.ConsumerOffset{TopicPartition: partitionOf(t, o.Partition), Group: o.Group, User: o.User, Offset: o.Offset, Committed: o.Committed})
+			all = append(all, systable.ConsumerOffset{
+				TopicPartition: partitionOf(t, o.Partition),
+				Group:          o.Group,
+				User:           o.User,
+				Offset:         o.Offset,
+				Committed:      o.Committed,
+			})
 		}
 	}
 	return all
@@ -88,37 +102,43 @@ func (s *streams) changeFeeds(ctx context.Context) (all []*catalog.Feed, _ error
 func (s *streams) gauges() []prometheus.Collector {
 	ctx := context.Background()
 	gauge := func(name, help string, value func(*catalog.State) int64) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value(s.topics.Engine.Catalog.View())) })
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
+			return float64(value(s.topics.Engine.Catalog.View()))
+		})
 	}
 	return []prometheus.Collector{
-		gauge("tarn_kafka_max_consumer_lag", "The largest lag of a consumer group in a partition, in offsets.", func(view *catalog.State) (lag int64) {
-			for _, o := range offsetsIn(ctx, view) {
-				lag = max(lag, o.Lag())
-			}
-			return lag
-		}),
-		gauge("tarn_kafka_rejected_records", "Rejected records of typed topics that were neither replayed nor deleted.", func(view *catalog.State) (n int64) {
-			for _, t := range topic.All(ctx, view, access.Describe) {
-				if rejects := t.Rejects(); rejects != nil {
-					n += rejects.Commit.TotalRows
+		gauge("tarn_kafka_max_consumer_lag", "The largest lag of a consumer group in a partition, in offsets.",
+			func(view *catalog.State) (lag int64) {
+				for _, o := range offsetsIn(ctx, view) {
+					lag = max(lag, o.Lag())
 				}
-			}
-			return n
-		}),
-		gauge("tarn_feed_max_lag_versions", "The largest number of table versions that a change feed has not reached.", func(view *catalog.State) (lag int64) {
-			for _, t := range topic.All(ctx, view, access.Describe) {
-				if t.Feed != nil && !t.Feed.IsBroken {
-					lag = max(lag, int64(t.Source.Version-t.Feed.Reached))
+				return lag
+			}),
+		gauge("tarn_kafka_rejected_records", "Rejected records of typed topics that were neither replayed nor deleted.",
+			func(view *catalog.State) (n int64) {
+				for _, t := range topic.All(ctx, view, access.Describe) {
+					if rejects := t.Rejects(); rejects != nil {
+						n += rejects.Commit.TotalRows
+					}
 				}
-			}
-			return lag
-		}),
-		gauge("tarn_webhook_max_lag", "The largest number of changes that a webhook has not delivered.", func(view *catalog.State) (lag int64) {
-			for _, w := range webhook.Describe(view) {
-				lag = max(lag, w.Lag)
-			}
-			return lag
-		}),
+				return n
+			}),
+		gauge("tarn_feed_max_lag_versions", "The largest number of table versions that a change feed has not reached.",
+			func(view *catalog.State) (lag int64) {
+				for _, t := range topic.All(ctx, view, access.Describe) {
+					if t.Feed != nil && !t.Feed.IsBroken {
+						lag = max(lag, int64(t.Source.Version-t.Feed.Reached))
+					}
+				}
+				return lag
+			}),
+		gauge("tarn_webhook_max_lag", "The largest number of changes that a webhook has not delivered.",
+			func(view *catalog.State) (lag int64) {
+				for _, w := range webhook.Describe(view) {
+					lag = max(lag, w.Lag)
+				}
+				return lag
+			}),
 		gauge("tarn_webhooks_failing", "Webhooks that are retrying or stopped.", func(view *catalog.State) (n int64) {
 			for _, w := range webhook.Describe(view) {
 				if w.State != wire.WebhookActive && view.Following() == nil {

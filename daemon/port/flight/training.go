@@ -73,7 +73,8 @@ func (s *queries) countBlocks(ctx context.Context, req wire.Statement) (counts w
 	t := p.plan.Snapshot()
 	counts.Query = *p.pinned
 	counts.IsVolatile = expr.Contains(p.pinned.Where, func(e *expr.Expr) bool {
-		return (e.Op == expr.Call && e.Name == "now") || (e.Op == expr.Column && expr.Clock(e.Name) != nil && t.Schema.Index(e.Name) < 0)
+		return (e.Op == expr.Call && e.Name == "now") ||
+			(e.Op == expr.Column && expr.Clock(e.Name) != nil && t.Schema.Index(e.Name) < 0)
 	})
 	counts.Query.At.Table = fmt.Sprint(t.ID)
 	counts.Query.Restriction = nil
@@ -94,9 +95,13 @@ func checkNumbered(ctx context.Context, view *catalog.State, p prepared) error {
 	case p.Refusal != nil && !fault.IsCode(p.Refusal, fault.Unsupported):
 		return p.Refusal
 	case p.Refusal != nil:
-		return fault.Errorf(fault.Unsupported, "a reader or take requires a table, and a filter that the node's engine supports: %s", fault.FromError(p.Refusal).Message).WithHint(hint)
+		return fault.Errorf(fault.Unsupported,
+			"a reader or take requires a table, and a filter that the node's engine supports: %s",
+			fault.FromError(p.Refusal).Message).
+			WithHint(hint)
 	case !isTable || p.Explain != nil:
-		return fault.Errorf(fault.Unsupported, "a reader or take requires a table, not a view or system table").WithHint(hint)
+		return fault.Errorf(fault.Unsupported, "a reader or take requires a table, not a view or system table").
+			WithHint(hint)
 	}
 	return p.plan.CheckTake()
 }

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// transactions has the open transactions of the node. A client begins a transaction with an action and names it in a header
-// of later calls, which then read and change the transaction's own catalog state; see replica.Transaction.
+// transactions has the open transactions of the node. A client begins a transaction with an action and names it in a
+// header of later calls, which then read and change the transaction's own catalog state; see replica.Transaction.
 type transactions struct {
 	engine *engine.Engine
 	open   transaction.Open
@@ -23,8 +23,14 @@ type transactions struct {
 
 func newTransactions(e *engine.Engine) *transactions {
 	s := &transactions{engine: e}
-	s.open = transaction.Open{Catalog: e.Catalog, Idle: transaction.DefaultIdle, CommitChanges: s.commitChanges, Keep: e.InUse.Keep}
-	s.open.Discard = func(changes []catalog.Command) { e.Ingester().DiscardChanges(changes) } // the ingester starts later
+	s.open = transaction.Open{
+		Catalog:       e.Catalog,
+		Idle:          transaction.DefaultIdle,
+		CommitChanges: s.commitChanges,
+		Keep:          e.InUse.Keep,
+	}
+	// the ingester starts later
+	s.open.Discard = func(changes []catalog.Command) { e.Ingester().DiscardChanges(changes) }
 	return s
 }
 
@@ -46,7 +52,9 @@ func (s *transactions) beginTransaction(ctx context.Context, req wire.Begin) (t 
 func (s *transactions) stepTransaction(ctx context.Context, req wire.TransactionStep) (wire.None, error) {
 	user := userOf(ctx)
 	if replica.TransactionOf(ctx) != nil {
-		return wire.None{}, fault.Errorf(fault.InvalidArgument, "a commit, rollback or savepoint call must not carry the transaction header").WithHint("leave out the header %s", wire.TransactionHeader)
+		return wire.None{}, fault.Errorf(fault.InvalidArgument,
+			"a commit, rollback or savepoint call must not carry the transaction header").
+			WithHint("leave out the header %s", wire.TransactionHeader)
 	}
 	switch {
 	case req.Do == wire.StepCommit:
@@ -60,7 +68,8 @@ func (s *transactions) stepTransaction(ctx context.Context, req wire.Transaction
 	case req.Do == wire.StepRelease:
 		return wire.None{}, s.open.Release(user, req.ID, req.Savepoint)
 	}
-	return wire.None{}, fault.Errorf(fault.InvalidArgument, "unknown transaction step %q; known: %s, %s, %s, %s", req.Do, wire.StepCommit, wire.StepRollBack, wire.StepSave, wire.StepRelease)
+	return wire.None{}, fault.Errorf(fault.InvalidArgument, "unknown transaction step %q; known: %s, %s, %s, %s",
+		req.Do, wire.StepCommit, wire.StepRollBack, wire.StepSave, wire.StepRelease)
 }
 
 // commitChanges commits a transaction if its caller may still write.
@@ -91,8 +100,9 @@ func (s *transactions) withTransaction(ctx context.Context) (_ context.Context, 
 	return s.open.Enter(ctx, userOf(ctx), id)
 }
 
-// awaitRevocations makes a linearizable read before a call in a transaction, whose privileges are checked against this node's newest
-// state. Otherwise a node that is cut off would miss a revocation. The scans of tarn-sqld rely on the read of their statement.
+// awaitRevocations makes a linearizable read before a call in a transaction, whose privileges are checked against this
+// node's newest state. Otherwise a node that is cut off would miss a revocation. The scans of tarn-sqld rely on the
+// read of their statement.
 func (s *transactions) awaitRevocations(ctx context.Context) error {
 	if !isRevocable(ctx) || auth.IsDelegated(ctx) {
 		return nil
@@ -101,7 +111,9 @@ func (s *transactions) awaitRevocations(ctx context.Context) error {
 	return err
 }
 
-func (s *transactions) interceptUnary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+func (s *transactions) interceptUnary(
+	ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
+) (any, error) {
 	ctx, leave, err := s.withTransaction(ctx)
 	if err != nil {
 		return nil, err
@@ -110,7 +122,9 @@ func (s *transactions) interceptUnary(ctx context.Context, req any, _ *grpc.Unar
 	return handle(ctx, req)
 }
 
-func (s *transactions) interceptStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+func (s *transactions) interceptStream(
+	srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler,
+) error {
 	ctx, leave, err := s.withTransaction(stream.Context())
 	if err != nil {
 		return err
@@ -132,8 +146,9 @@ func (s *transactions) abort(ctx context.Context, failure error) {
 	s.open.Abort(userOf(ctx), headerOf(ctx, wire.TransactionHeader), failure)
 }
 
-// aborts reports whether a call's error aborts its transaction: the call is a failed write, or a client's failed SQL statement.
-// A result that the client abandons is no failure, and neither is a failed scan on behalf of tarn-sqld, or a stale plan.
+// aborts reports whether a call's error aborts its transaction: the call is a failed write, or a client's failed SQL
+// statement. A result that the client abandons is no failure, and neither is a failed scan on behalf of tarn-sqld, or a
+// stale plan.
 func aborts(ctx context.Context, method string, err error) bool {
 	switch {
 	case err == nil || ctx.Err() != nil || fault.FromError(err).State == wire.StalePlan:

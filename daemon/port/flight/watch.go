@@ -93,7 +93,9 @@ func (w watcher) watchTable(ctx context.Context, req wire.WatchTable) (wire.Tabl
 }
 
 // changesAfter returns the segment changes from a cursor to the version t.
-func (w watcher) changesAfter(ctx context.Context, view *catalog.State, t *catalog.Snapshot, after wire.TableCursor) (wire.TableChanges, error) {
+func (w watcher) changesAfter(
+	ctx context.Context, view *catalog.State, t *catalog.Snapshot, after wire.TableCursor,
+) (wire.TableChanges, error) {
 	commits, err := view.History(t.Name)
 	if err != nil {
 		return wire.TableChanges{}, err
@@ -112,9 +114,11 @@ func (w watcher) changesAfter(ctx context.Context, view *catalog.State, t *catal
 	}, nil
 }
 
-// filteredSegments lists all segments with visible rows. Its cursor names no table, so the next response is complete too, whatever the
-// caller's restriction is by then.
-func filteredSegments(ctx context.Context, t *catalog.Snapshot, f *filtered.Table, commits []catalog.Commit, lineage string) (wire.TableChanges, error) {
+// filteredSegments lists all segments with visible rows. Its cursor names no table, so the next response is complete
+// too, whatever the caller's restriction is by then.
+func filteredSegments(
+	ctx context.Context, t *catalog.Snapshot, f *filtered.Table, commits []catalog.Commit, lineage string,
+) (wire.TableChanges, error) {
 	out := wire.TableChanges{Cursor: wire.TableCursor{Lineage: lineage}, Table: f.Info, Reset: true}
 	for seg := range t.All() {
 		rows, err := f.Count(ctx, seg, t.Version)

@@ -39,7 +39,8 @@ func newAccessLog(w io.Writer) *slog.Logger {
 	}}))
 }
 
-// logRequest writes a request to the access log. It omits the query string, because in a presigned URL that grants access.
+// logRequest writes a request to the access log. It omits the query string, because in a presigned URL that grants
+// access.
 func (g *Gateway) logRequest(r *request, start time.Time) {
 	if g.log == nil {
 		return

@@ -33,7 +33,9 @@ func TestCachedDownloadsAreAudited(t *testing.T) {
 		kit.Must(l.s3(l.Gateway, key.ID, key.Secret, "").get(file))
 
 		entries := kit.Must(client.Call(t.Context(), l.admin, wire.ActionAudit, wire.ReadAudit{Newest: true})).Entries
-		if !slices.ContainsFunc(entries, func(e wire.AuditEntry) bool { return e.User == user && e.Change == "read" && e.Columns == "id" }) {
+		if !slices.ContainsFunc(entries, func(e wire.AuditEntry) bool {
+			return e.User == user && e.Change == "read" && e.Columns == "id"
+		}) {
 			t.Errorf("the audit log lacks the download of %s: %+v", file, entries)
 		}
 	}

@@ -23,8 +23,8 @@ import (
 //	.csv/orders/…, .ndjson/…, .arrow/…     other formats
 //	.iceberg/7/…                           Iceberg's files of the table with the id 7
 //
-// Only the first kind is in every listing. The others are listed if the prefix names them, so that a copy of the bucket has
-// each row once.
+// Only the first kind is in every listing. The others are listed if the prefix names them, so that a copy of the bucket
+// has each row once.
 type bucket struct{ reader }
 
 // Open implements s3.Bucket.
@@ -80,7 +80,8 @@ func (r reader) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordB
 	return r.lake.Scan(client.For(ctx, r.user), q)
 }
 
-// lazyFile is a part's file that is opened only if its bytes are needed, or if its size cannot be computed from the catalog.
+// lazyFile is a part's file that is opened only if its bytes are needed, or if its size cannot be computed from the
+// catalog.
 type lazyFile struct {
 	files  *part.Files
 	lake   part.Lake
@@ -92,7 +93,9 @@ type lazyFile struct {
 
 func (f *lazyFile) open(ctx context.Context) (err error) {
 	if f.file == nil {
-		f.file, err = s3.Patiently(ctx, func() (*part.File, error) { return f.files.Open(ctx, f.lake, f.part, f.cache) })
+		f.file, err = s3.Patiently(ctx, func() (*part.File, error) {
+			return f.files.Open(ctx, f.lake, f.part, f.cache)
+		})
 	}
 	return err
 }
@@ -114,21 +117,29 @@ func (f *lazyFile) size(ctx context.Context) (int64, error) {
 
 func (f *lazyFile) bytesAt(ctx context.Context, off int64, most int) ([]byte, error) {
 	if vaults := f.part.Segment.Archived; len(vaults) > 0 {
-		return nil, s3.Errorf(s3.InvalidObjectState, "the rows are archived in vault %s (tarn tier restore %s --for 7d; then read the newest version)", strings.Join(vaults, " and "), f.part.Table)
+		return nil, s3.Errorf(s3.InvalidObjectState,
+			"the rows are archived in vault %s (tarn tier restore %s --for 7d; then read the newest version)",
+			strings.Join(vaults, " and "), f.part.Table)
 	}
 	if err := f.open(ctx); err != nil {
 		return nil, err
 	}
 	loan, err := s3.Patiently(ctx, func() (part.Loan, error) { return f.file.Borrow(ctx, off, most) })
 	defer loan.Return()
-	f.buffer = append(f.buffer[:0], loan.Bytes...) // so that a client that stops reading does not keep the whole piece in memory
+	// so that a client that stops reading does not keep the whole piece in memory
+	f.buffer = append(f.buffer[:0], loan.Bytes...)
 	return f.buffer, err
 }
 
 // object returns the file as an S3 object, for use by one request at a time.
 func (f *lazyFile) object(ctx context.Context, contentType string) (s3.Object, error) {
 	size, err := f.size(ctx)
-	info := s3.Info{Size: size, ETag: f.part.Key, Modified: f.part.Segment.Committed, Archived: len(f.part.Segment.Archived) > 0}
+	info := s3.Info{
+		Size:     size,
+		ETag:     f.part.Key,
+		Modified: f.part.Segment.Committed,
+		Archived: len(f.part.Segment.Archived) > 0,
+	}
 	return s3.Object{Info: info, Type: contentType, BytesAt: f.bytesAt}, err
 }
 

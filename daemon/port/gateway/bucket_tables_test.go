@@ -14,7 +14,13 @@ func TestTablesOfBucketsHaveNoFiles(t *testing.T) {
 	l := newTestLake(t)
 	l.create("t")
 	kit.Must(0, client.Do(t.Context(), l.admin, wire.ActionCreateBucket, wire.AlterBucket{Name: "photos"}))
-	kit.Must(l.admin.PutObject(t.Context(), "photos", wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: "k"}}, strings.NewReader("x"), nil))
+	kit.Must(l.admin.PutObject(
+		t.Context(),
+		"photos",
+		wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: "k"}},
+		strings.NewReader("x"),
+		nil,
+	))
 
 	if keys := l.ana().list("", true); len(keys) != 1 || !strings.HasPrefix(keys[0], "t/") {
 		t.Errorf("the bucket lake has %q", keys)

@@ -26,7 +26,11 @@ const photos = "photos"
 // newBucketLake returns a lake with a gateway that writes, and the owner of the bucket photos.
 func newBucketLake(t *testing.T) (*testLake, testUser) {
 	l := newTestLake(t)
-	l.own = testnode.Dial(t, l.node.Addr(), client.WithToken(l.newToken("s3", "write-gateway"), kit.Must(l.admin.Authorities(t.Context()))))
+	l.own = testnode.Dial(
+		t,
+		l.node.Addr(),
+		client.WithToken(l.newToken("s3", "write-gateway"), kit.Must(l.admin.Authorities(t.Context()))),
+	)
 	l.Gateway = l.startGateway()
 	l.sql("CREATE USER olga IN ROLE writer")
 	olga := l.login("olga")
@@ -35,7 +39,9 @@ func newBucketLake(t *testing.T) (*testLake, testUser) {
 }
 
 func (c s3Client) put(key, content string) error {
-	_, err := c.Client.PutObject(c.Context(), photos, key, strings.NewReader(content), int64(len(content)), minio.PutObjectOptions{})
+	_, err := c.Client.PutObject(
+		c.Context(), photos, key, strings.NewReader(content), int64(len(content)), minio.PutObjectOptions{},
+	)
 	return err
 }
 
@@ -50,7 +56,11 @@ func (c s3Client) read(key string) (string, error) {
 }
 
 func (c s3Client) copy(bucket, from, to string) error {
-	_, err := c.Client.CopyObject(c.Context(), minio.CopyDestOptions{Bucket: photos, Object: to}, minio.CopySrcOptions{Bucket: bucket, Object: from})
+	_, err := c.Client.CopyObject(
+		c.Context(),
+		minio.CopyDestOptions{Bucket: photos, Object: to},
+		minio.CopySrcOptions{Bucket: bucket, Object: from},
+	)
 	return err
 }
 
@@ -66,7 +76,8 @@ func wantRefusal(t *testing.T, err error, code, text string) {
 func TestRightsOnBuckets(t *testing.T) {
 	l, olga := newBucketLake(t)
 	kit.Must(0, olga.put("private/a", "secret"))
-	l.script("CREATE USER bob; CREATE USER eve; GRANT USAGE ON SCHEMA photos TO bob; GRANT SELECT, INSERT ON photos.objects TO bob")
+	l.script("CREATE USER bob; CREATE USER eve; GRANT USAGE ON SCHEMA photos TO bob; " +
+		"GRANT SELECT, INSERT ON photos.objects TO bob")
 	l.sql("CREATE POLICY p ON photos.objects TO bob USING (key LIKE 'bob/%')")
 	bob := l.login("bob")
 	kit.Must(0, bob.put("bob/a", "mine"))
@@ -87,12 +98,18 @@ func TestRightsOnBuckets(t *testing.T) {
 		}
 	}
 
-	l.own = testnode.Dial(t, l.node.Addr(), client.WithToken(l.newToken("iceberg", "gateway"), kit.Must(l.admin.Authorities(t.Context()))))
+	l.own = testnode.Dial(
+		t,
+		l.node.Addr(),
+		client.WithToken(l.newToken("iceberg", "gateway"), kit.Must(l.admin.Authorities(t.Context()))),
+	)
 	l.Gateway = l.startGateway()
 	for _, user := range []testUser{l.reconnect(olga), l.reconnect(bob)} {
 		kit.Must(user.read("bob/a"))
 		wantRefusal(t, user.put("bob/c", ""), "AccessDenied", "--role write-gateway")
-		wantRefusal(t, user.MakeBucket(t.Context(), "other", minio.MakeBucketOptions{}), "AccessDenied", "--role write-gateway")
+		wantRefusal(
+			t, user.MakeBucket(t.Context(), "other", minio.MakeBucketOptions{}), "AccessDenied", "--role write-gateway",
+		)
 	}
 }
 
@@ -145,12 +162,19 @@ func TestPresignedUploadCannotCopy(t *testing.T) {
 // TestChunkSignaturesOfAnotherLibrary uploads with signed chunks, with and without a trailer.
 func TestChunkSignaturesOfAnotherLibrary(t *testing.T) {
 	l, olga := newBucketLake(t)
-	options := &minio.Options{Creds: credentials.NewStaticV4(olga.key.ID, olga.key.Secret, ""), Region: "tarn", TrailingHeaders: true}
+	options := &minio.Options{
+		Creds:           credentials.NewStaticV4(olga.key.ID, olga.key.Secret, ""),
+		Region:          "tarn",
+		TrailingHeaders: true,
+	}
 	c := kit.Must(minio.New(strings.TrimPrefix(l.URL(), "http://"), options))
 	content := strings.Repeat("0123456789", 700_000)
 	for key, o := range map[string]minio.PutObjectOptions{
-		"md5": {SendContentMd5: true}, "trailer": {Checksum: minio.ChecksumSHA256}, "unsigned": {Checksum: minio.ChecksumCRC32C, DisableContentSha256: true},
-		"parts": {Checksum: minio.ChecksumFullObjectCRC32, PartSize: 5 << 20}, "default parts": {PartSize: 5 << 20},
+		"md5":           {SendContentMd5: true},
+		"trailer":       {Checksum: minio.ChecksumSHA256},
+		"unsigned":      {Checksum: minio.ChecksumCRC32C, DisableContentSha256: true},
+		"parts":         {Checksum: minio.ChecksumFullObjectCRC32, PartSize: 5 << 20},
+		"default parts": {PartSize: 5 << 20},
 	} {
 		_, err := c.PutObject(t.Context(), photos, key, strings.NewReader(content), int64(len(content)), o)
 		if err != nil {
@@ -178,7 +202,9 @@ func openGateway(t *testing.T, cfg Config) (*Gateway, *client.Client) {
 func send(g *Gateway, length int, headers, body string) string {
 	conn := kit.Must(net.Dial("tcp", strings.TrimPrefix(g.URL(), "http://")))
 	defer conn.Close()
-	fmt.Fprintf(conn, "PUT /photos/a HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: %d\r\n%s\r\n%s", length, headers, body)
+	fmt.Fprintf(conn,
+		"PUT /photos/a HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: %d\r\n%s\r\n%s",
+		length, headers, body)
 	if length > len(body) {
 		kit.Must(0, conn.(*net.TCPConn).CloseWrite())
 	}
@@ -191,12 +217,16 @@ func TestFailedUploadsLeaveNothing(t *testing.T) {
 	for _, size := range []int{100, 2 * wire.ChunkBytes, 2*wire.ChunkBytes + 100} {
 		content := strings.Repeat("x", size)
 		chunked := fmt.Sprintf("%x\r\n%s\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n", size, content)
-		streaming := fmt.Sprintf("X-Amz-Content-Sha256: STREAMING-UNSIGNED-PAYLOAD-TRAILER\r\nX-Amz-Trailer: x-amz-checksum-crc32\r\nX-Amz-Decoded-Content-Length: %d\r\n", size)
+		streaming := fmt.Sprintf("X-Amz-Content-Sha256: STREAMING-UNSIGNED-PAYLOAD-TRAILER\r\nX-Amz-Trailer: "+
+			"x-amz-checksum-crc32\r\nX-Amz-Decoded-Content-Length: %d\r\n", size)
 		for _, c := range []struct{ want, got string }{
 			{"IncompleteBody", send(g, size+1, "", content)},
 			{"BadDigest", send(g, size, "Content-MD5: 1B2M2Y8AsgTpgAmY7PhCfg==\r\n", content)},
 			{"BadDigest", send(g, size, "X-Amz-Checksum-Crc64nvme: AAAAAAAAAAA=\r\n", content)},
-			{"XAmzContentSHA256Mismatch", send(g, size, "X-Amz-Content-Sha256: "+strings.Repeat("0", 64)+"\r\n", content)},
+			{
+				"XAmzContentSHA256Mismatch",
+				send(g, size, "X-Amz-Content-Sha256: "+strings.Repeat("0", 64)+"\r\n", content),
+			},
 			{"BadDigest", send(g, len(chunked), streaming, chunked)},
 			{"IncompleteBody", send(g, len(chunked)-2, streaming, chunked[:len(chunked)-2])},
 			{"NoSuchKey", send(g, size, "If-Match: other\r\n", content)},

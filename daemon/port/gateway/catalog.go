@@ -128,7 +128,12 @@ func (c call) config() (object, error) {
 
 // whereS3 returns the Iceberg client properties (endpoint, region, path style) for reaching the gateway's S3 bucket.
 func (c call) whereS3() map[string]string {
-	return map[string]string{"s3.endpoint": c.endpoint(c.Request), "s3.path-style-access": "true", "s3.region": s3.Region, "client.region": s3.Region}
+	return map[string]string{
+		"s3.endpoint":          c.endpoint(c.Request),
+		"s3.path-style-access": "true",
+		"s3.region":            s3.Region,
+		"client.region":        s3.Region,
+	}
 }
 
 // namespaces returns the names of the tables in each namespace.
@@ -161,11 +166,13 @@ func (c call) listTables() (object, error) {
 	if err == nil && !exists {
 		err = noSuchNamespace(c.namespace)
 	}
-	return c.page("identifiers", names, func(name string) any { return object{"namespace": levelsOf(c.namespace), "name": name} }), err
+	return c.page("identifiers", names, func(name string) any {
+		return object{"namespace": levelsOf(c.namespace), "name": name}
+	}), err
 }
 
-// page returns one page of a namespace or table listing in the Iceberg REST format. The page token is the previous page's last
-// name.
+// page returns one page of a namespace or table listing in the Iceberg REST format. The page token is the previous
+// page's last name.
 func (c call) page(field string, names []string, show func(string) any) object {
 	query := c.URL.Query()
 	slices.Sort(names)
@@ -191,7 +198,10 @@ func (c call) theTable() (*iceberg.Table, error) {
 	case fault.IsCode(err, fault.TableNotFound):
 		return nil, c.noSuchTable(err)
 	case fault.IsCode(err, fault.Unsupported):
-		return nil, &catalogError{http.StatusNotFound, "NoSuchTableException", fault.FromError(err).Message + "; the Iceberg catalog does not expose views"}
+		return nil, &catalogError{
+			http.StatusNotFound, "NoSuchTableException",
+			fault.FromError(err).Message + "; the Iceberg catalog does not expose views",
+		}
 	}
 	return t, err
 }
@@ -199,7 +209,11 @@ func (c call) theTable() (*iceberg.Table, error) {
 func (c call) tableName() string { return wire.JoinName(c.namespace, c.table) }
 
 func (c call) noSuchTable(cause error) error {
-	return &catalogError{http.StatusNotFound, "NoSuchTableException", fmt.Sprintf("Table does not exist: %.300s.%.300s (%s)", dotted(c.namespace), c.table, fault.FromError(cause).Message)}
+	return &catalogError{
+		http.StatusNotFound, "NoSuchTableException",
+		fmt.Sprintf("Table does not exist: %.300s.%.300s (%s)",
+			dotted(c.namespace), c.table, fault.FromError(cause).Message),
+	}
 }
 
 func (c call) tableExists() (object, error) {
@@ -229,7 +243,11 @@ func (c call) loadTable() (object, error) {
 
 func (c call) withCredentials(t *iceberg.Table, metadata []byte) (object, error) {
 	keys, err := c.vend(t)
-	return object{"metadata": json.RawMessage(metadata), "config": keys, "storage-credentials": c.storageCredentials(t, keys)}, err
+	return object{
+		"metadata":            json.RawMessage(metadata),
+		"config":              keys,
+		"storage-credentials": c.storageCredentials(t, keys),
+	}, err
 }
 
 func (c call) loadCredentials() (object, error) {
@@ -241,8 +259,8 @@ func (c call) loadCredentials() (object, error) {
 	return object{"storage-credentials": c.storageCredentials(t, keys)}, err
 }
 
-// storageCredentials returns Iceberg's storage-credentials list: a table's temporary S3 keys plus the endpoint. The table's
-// config must not contain the endpoint, because ClickHouse then doubles the path.
+// storageCredentials returns Iceberg's storage-credentials list: a table's temporary S3 keys plus the endpoint. The
+// table's config must not contain the endpoint, because ClickHouse then doubles the path.
 func (c call) storageCredentials(t *iceberg.Table, keys map[string]string) []object {
 	all := c.whereS3()
 	maps.Copy(all, keys)

@@ -11,7 +11,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
 )
 
-// catalogError is an error response of the Iceberg REST catalog. After a write, only a 4xx status guarantees that nothing has changed.
+// catalogError is an error response of the Iceberg REST catalog. After a write, only a 4xx status guarantees that
+// nothing has changed.
 type catalogError struct {
 	Code    int    `json:"code"`
 	Type    string `json:"type"`
@@ -23,17 +24,27 @@ func (e *catalogError) Error() string { return e.Type + ": " + e.Message }
 
 // exceptions maps HTTP statuses to Iceberg exception types.
 var exceptions = map[int]string{
-	http.StatusBadRequest: "BadRequestException", http.StatusForbidden: "ForbiddenException", http.StatusNotFound: "NoSuchTableException",
-	http.StatusNotAcceptable: "UnsupportedOperationException", http.StatusConflict: "CommitFailedException",
-	http.StatusInternalServerError: "ServiceFailureException", http.StatusServiceUnavailable: "ServiceUnavailableException",
+	http.StatusBadRequest:          "BadRequestException",
+	http.StatusForbidden:           "ForbiddenException",
+	http.StatusNotFound:            "NoSuchTableException",
+	http.StatusNotAcceptable:       "UnsupportedOperationException",
+	http.StatusConflict:            "CommitFailedException",
+	http.StatusInternalServerError: "ServiceFailureException",
+	http.StatusServiceUnavailable:  "ServiceUnavailableException",
 }
 
 // statuses overrides the S3 mapping from error codes to HTTP statuses.
 var statuses = map[fault.Code]int{
-	fault.Unsupported: http.StatusNotAcceptable, fault.Conflict: http.StatusConflict, fault.TableExists: http.StatusConflict,
-	fault.ReadOnly: http.StatusForbidden,
-	fault.BadInput: http.StatusBadRequest, fault.SchemaMismatch: http.StatusBadRequest, fault.ColumnNotFound: http.StatusBadRequest,
-	fault.NotNullViolation: http.StatusBadRequest, fault.CheckViolation: http.StatusBadRequest, fault.KeyExists: http.StatusBadRequest,
+	fault.Unsupported:      http.StatusNotAcceptable,
+	fault.Conflict:         http.StatusConflict,
+	fault.TableExists:      http.StatusConflict,
+	fault.ReadOnly:         http.StatusForbidden,
+	fault.BadInput:         http.StatusBadRequest,
+	fault.SchemaMismatch:   http.StatusBadRequest,
+	fault.ColumnNotFound:   http.StatusBadRequest,
+	fault.NotNullViolation: http.StatusBadRequest,
+	fault.CheckViolation:   http.StatusBadRequest,
+	fault.KeyExists:        http.StatusBadRequest,
 }
 
 func catalogErrorOf(err error) *catalogError {
@@ -75,7 +86,9 @@ func noSuchNamespace(name string) error {
 }
 
 func alreadyExists(what, name string) error {
-	return &catalogError{http.StatusConflict, "AlreadyExistsException", fmt.Sprintf("%s already exists: %.600s", what, name)}
+	return &catalogError{
+		http.StatusConflict, "AlreadyExistsException", fmt.Sprintf("%s already exists: %.600s", what, name),
+	}
 }
 
 func writeCatalogError(w http.ResponseWriter, err error) {

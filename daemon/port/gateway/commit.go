@@ -42,10 +42,16 @@ func (c call) decode(req any) error {
 
 // act calls an action on behalf of the user. It retries only after errors that guarantee that nothing has changed.
 func act[Req, Res any](ctx context.Context, r reader, action wire.Action[Req, Res], req Req) (Res, error) {
-	return ask(ctx, r.user, func(ctx context.Context, req Req) (Res, error) { return client.Call(ctx, r.lake, action, req) }, req)
+	return ask(
+		ctx,
+		r.user,
+		func(ctx context.Context, req Req) (Res, error) { return client.Call(ctx, r.lake, action, req) },
+		req,
+	)
 }
 
-// write is like act, but is not canceled if the engine disconnects, because a long commit may exceed the engine's timeout.
+// write is like act, but is not canceled if the engine disconnects, because a long commit may exceed the engine's
+// timeout.
 func write[Req, Res any](c call, action wire.Action[Req, Res], req Req) (Res, error) {
 	return act(context.WithoutCancel(c.Context()), c.reader, action, req)
 }
@@ -77,7 +83,8 @@ func (c call) checkNewName() error {
 		return err
 	}
 	if _, table := wire.SplitName(c.tableName()); table != c.table {
-		return fault.Errorf(fault.InvalidArgument, "table name %.300q: in the namespace %s, a name cannot contain '.'", c.table, c.namespace)
+		return fault.Errorf(fault.InvalidArgument, "table name %.300q: in the namespace %s, a name cannot contain '.'",
+			c.table, c.namespace)
 	}
 	return nil
 }
@@ -139,7 +146,11 @@ func (c call) renameTable() (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, to.commit(wire.IcebergChange{Name: t.Name, Table: t.Table, Alter: []wire.AlterTable{{RenameTo: to.tableName()}}})
+	return nil, to.commit(wire.IcebergChange{
+		Name:  t.Name,
+		Table: t.Table,
+		Alter: []wire.AlterTable{{RenameTo: to.tableName()}},
+	})
 }
 
 func (c call) updateTable() (object, error) {
@@ -151,7 +162,9 @@ func (c call) updateTable() (object, error) {
 	switch {
 	case err != nil:
 	case change.Create != nil:
-		_, err = write(c, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: []wire.IcebergChange{change.IcebergChange}})
+		_, err = write(c, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: []wire.IcebergChange{
+			change.IcebergChange,
+		}})
 		if fault.IsCode(err, fault.TableExists) {
 			err = alreadyExists("Requirement failed: table", dotted(c.namespace)+"."+c.table)
 		}
@@ -255,7 +268,10 @@ func (c *commitFiles) read(url string) ([]byte, error) {
 
 	o, err := c.openIceberg(c.Context(), table, key)
 	if fault.IsCode(err, fault.VersionNotFound) {
-		return nil, &catalogError{http.StatusConflict, exceptions[http.StatusConflict], fmt.Sprintf("%.500s has expired; load the table again", url)}
+		return nil, &catalogError{
+			http.StatusConflict, exceptions[http.StatusConflict],
+			fmt.Sprintf("%.500s has expired; load the table again", url),
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -274,7 +290,8 @@ func (c *commitFiles) readUpload(url, key string) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case r.Object.Size > icebergfile.MaxManifestBytes:
-		return nil, fault.Errorf(fault.BadInput, "%.500s: a manifest may have at most %d MiB", url, icebergfile.MaxManifestBytes>>20)
+		return nil, fault.Errorf(fault.BadInput, "%.500s: a manifest may have at most %d MiB",
+			url, icebergfile.MaxManifestBytes>>20)
 	}
 	if c.oldest.IsZero() || r.Object.Modified.Before(c.oldest) {
 		c.oldest = r.Object.Modified

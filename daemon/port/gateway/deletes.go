@@ -22,13 +22,19 @@ import (
 // deleted returns the deleted row numbers that an Iceberg delete file lists.
 func (r reader) deleted(ctx context.Context, t *iceberg.Table, f iceberg.File) (index.RowNumbers, error) {
 	b, err := r.bodies.get(ctx, "rows of "+fileKey(t, f), forever, func(ctx context.Context) (body, error) {
-		bitmap, err := ask(ctx, r.user, r.lake.Deleted, wire.GetDeleted{Table: t.Table, Segment: wire.SegmentID(f.Entry.Segment), Since: f.Entry.Since})
+		bitmap, err := ask(ctx, r.user, r.lake.Deleted, wire.GetDeleted{
+			Table:   t.Table,
+			Segment: wire.SegmentID(f.Entry.Segment),
+			Since:   f.Entry.Since,
+		})
 		return body{bytes: bitmap}, err
 	})
 	return b.bytes, err
 }
 
-func (r reader) deletionVector(ctx context.Context, t *iceberg.Table, f iceberg.File) (file []byte, vectorSize int64, _ error) {
+func (r reader) deletionVector(
+	ctx context.Context, t *iceberg.Table, f iceberg.File,
+) (file []byte, vectorSize int64, _ error) {
 	rows, err := r.deleted(ctx, t, f)
 	if err != nil {
 		return nil, 0, err
@@ -40,22 +46,31 @@ func (r reader) deletionVector(ctx context.Context, t *iceberg.Table, f iceberg.
 // positionFiles renders position delete files. Parquet supports their column types, so there is no error.
 var positionFiles, _ = part.NewFiles(part.Parquet, icebergfile.PositionColumns)
 
-// positionDeletes returns an Iceberg position delete file. It is rendered as Parquet from a virtual segment, so its size
-// follows from the row count, and only the blocks that are read are rendered.
+// positionDeletes returns an Iceberg position delete file. It is rendered as Parquet from a virtual segment, so its
+// size follows from the row count, and only the blocks that are read are rendered.
 func (r reader) positionDeletes(t *iceberg.Table, f iceberg.File) *lazyFile {
 	const blockRoom = 128 // for the headers of two pages
-	lake := positions{url: t.DataURL(f), count: f.Entry.Deleted, load: func(ctx context.Context) (index.RowNumbers, error) { return r.deleted(ctx, t, f) }}
+	lake := positions{
+		url:   t.DataURL(f),
+		count: f.Entry.Deleted,
+		load:  func(ctx context.Context) (index.RowNumbers, error) { return r.deleted(ctx, t, f) },
+	}
 	blocks := format.BlocksOf(lake.count)
 	seg := wire.Segment{
 		ID: wire.SegmentID(f.Entry.Segment), Rows: lake.count, Blocks: blocks, Committed: icebergTime,
 		Bounds: &schema.FileBounds{Parquet: int64(blocks*(blockRoom+len(lake.url))) + lake.count/8},
 	}
-	p := part.Part{Key: fileKey(t, f), Table: t.Name, Segment: seg, At: func(context.Context) expr.At { return expr.At{} }}
+	p := part.Part{
+		Key:     fileKey(t, f),
+		Table:   t.Name,
+		Segment: seg,
+		At:      func(context.Context) expr.At { return expr.At{} },
+	}
 	return &lazyFile{files: positionFiles, lake: lake, part: p, cache: r.pieces}
 }
 
-// positions is the row source (a part.Lake) for one Iceberg position delete file: a virtual segment with a (file_path, pos) row
-// per deleted row.
+// positions is the row source (a part.Lake) for one Iceberg position delete file: a virtual segment with a (file_path,
+// pos) row per deleted row.
 type positions struct {
 	url   string
 	count int64
@@ -73,7 +88,13 @@ func (p positions) Layout(context.Context, wire.GetLayout) (wire.Layout, error) 
 	for b := range blocks {
 		n := p.rowsOf(b)
 		out.Rows = append(out.Rows, n)
-		out.Columns[0].Leaves = append(out.Columns[0].Leaves, []wire.LeafSize{{Entries: n, Values: n, Bytes: n * len(p.url), Distinct: 1, DistinctBytes: len(p.url)}})
+		out.Columns[0].Leaves = append(out.Columns[0].Leaves, []wire.LeafSize{{
+			Entries:       n,
+			Values:        n,
+			Bytes:         n * len(p.url),
+			Distinct:      1,
+			DistinctBytes: len(p.url),
+		}})
 	}
 	return out, nil
 }
@@ -108,7 +129,8 @@ func (p positions) from(ctx context.Context, block int) (roaring.IntPeekable, er
 	}
 	bitmap, err := numbers.Bitmap()
 	if err != nil || int64(bitmap.GetCardinality()) != p.count {
-		return nil, fault.Errorf(fault.Corrupt, "the deleted row count for %s does not match the catalog, which records %d", p.url, p.count)
+		return nil, fault.Errorf(fault.Corrupt,
+			"the deleted row count for %s does not match the catalog, which records %d", p.url, p.count)
 	}
 	first, err := bitmap.Select(uint32(block * format.BlockRows))
 	rows := bitmap.Iterator()

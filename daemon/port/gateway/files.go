@@ -35,8 +35,11 @@ func (r reader) stored(ctx context.Context, t *iceberg.Table, files []iceberg.Fi
 	return all, nil
 }
 
-// details returns an Iceberg file's size and column statistics for its manifest entry, usually without another cluster request.
-func (r reader) details(ctx context.Context, t *iceberg.Table, f iceberg.File, seg wire.Stored) (d iceberg.Details, err error) {
+// details returns an Iceberg file's size and column statistics for its manifest entry, usually without another cluster
+// request.
+func (r reader) details(
+	ctx context.Context, t *iceberg.Table, f iceberg.File, seg wire.Stored,
+) (d iceberg.Details, err error) {
 	d.Segment = seg
 	switch f.Kind {
 	case iceberg.Data:
@@ -103,14 +106,15 @@ func dataFormatBytes(f dataFormat) int64 { return int64(1000 * f.columns) }
 
 func (r reader) dataFile(ctx context.Context, t *iceberg.Table, f iceberg.File, seg wire.Segment) (*lazyFile, error) {
 	s := f.Schema
-	format, err := r.formats.get(ctx, memoKey(t, fmt.Sprint(s.ID)), forever, func(context.Context) (format dataFormat, err error) {
-		format.columns = len(s.File.Fields)
-		format.widens = slices.ContainsFunc(s.Stored.Fields, func(f schema.Field) bool {
-			return schema.HasLeaves(f.Type) && !arrow.TypeEqual(f.Type, iceberg.FileType(f.Type))
+	format, err := r.formats.get(ctx, memoKey(t, fmt.Sprint(s.ID)), forever,
+		func(context.Context) (format dataFormat, err error) {
+			format.columns = len(s.File.Fields)
+			format.widens = slices.ContainsFunc(s.Stored.Fields, func(f schema.Field) bool {
+				return schema.HasLeaves(f.Type) && !arrow.TypeEqual(f.Type, iceberg.FileType(f.Type))
+			})
+			format.Files, err = part.NewNumberedFiles(s.File, s.FieldIDs())
+			return format, err
 		})
-		format.Files, err = part.NewNumberedFiles(s.File, s.FieldIDs())
-		return format, err
-	})
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +124,13 @@ func (r reader) dataFile(ctx context.Context, t *iceberg.Table, f iceberg.File, 
 	}
 	seg.Committed = icebergTime
 	at := expr.At{Table: t.Table}
-	p := part.Part{Key: fileKey(t, f), Table: t.Name, Segment: seg, At: func(context.Context) expr.At { return at }, Restriction: t.Restriction}
+	p := part.Part{
+		Key:         fileKey(t, f),
+		Table:       t.Name,
+		Segment:     seg,
+		At:          func(context.Context) expr.At { return at },
+		Restriction: t.Restriction,
+	}
 	if t.Restriction == "" {
 		p.Stored = s.ID
 	} else {
@@ -174,7 +184,9 @@ func toFile(stored arrow.RecordBatch) (arrow.RecordBatch, error) {
 	for i, a := range stored.Columns() {
 		converted, err := iceberg.ToFile(a)
 		if err != nil {
-			return nil, fault.Errorf(fault.Unsupported, "column %q cannot be represented in Iceberg: %w", fields[i].Name, err).WithHint("read the table as Arrow, CSV or NDJSON")
+			return nil, fault.Errorf(fault.Unsupported, "column %q cannot be represented in Iceberg: %w",
+				fields[i].Name, err).
+				WithHint("read the table as Arrow, CSV or NDJSON")
 		}
 		defer converted.Release()
 		columns[i] = converted

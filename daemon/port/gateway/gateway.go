@@ -1,5 +1,5 @@
-// Package gateway serves a cluster to other machines, on one port: its buckets over S3, and its tables as files over S3 and as tables
-// of an Iceberg REST catalog.
+// Package gateway serves a cluster to other machines, on one port: its buckets over S3, and its tables as files over S3
+// and as tables of an Iceberg REST catalog.
 //
 //	g, err := gateway.Start(ctx, lake, gateway.Config{Listen: ":9000", CertFile: "cert.pem", KeyFile: "key.pem"})
 //	…
@@ -42,7 +42,8 @@ const Bucket = wire.TablesBucket
 
 // Config has a gateway's options. Only Listen is required.
 type Config struct {
-	Listen            string // host:port; port 0: any free port. If the node has no tokens, an empty host means loopback.
+	// host:port; port 0: any free port. If the node has no tokens, an empty host means loopback.
+	Listen            string
 	CertFile, KeyFile string // PEM certificate chain and key for HTTPS; reloaded when they change
 	PlainHTTP         bool   // allows HTTP beyond loopback
 	URL               string // public URL of the gateway; default: the URL of each request
@@ -86,8 +87,8 @@ type Gateway struct {
 	ended    chan error
 }
 
-// Start starts a gateway, which serves until Close. The client lake must have the role gateway, write-gateway or admin, and stay
-// open until then. ctx applies only to startup.
+// Start starts a gateway, which serves until Close. The client lake must have the role gateway, write-gateway or admin,
+// and stay open until then. ctx applies only to startup.
 func Start(ctx context.Context, lake *client.Client, cfg Config) (*Gateway, error) {
 	hello, err := lake.Hello(ctx)
 	if err != nil {
@@ -120,8 +121,12 @@ func newGateway(lake *client.Client, cluster wire.Hello, cfg Config) *Gateway {
 
 	unit := cfg.MemoryBytes / 64
 	g := &Gateway{
-		cfg: cfg, lake: lake, cluster: cluster, ended: make(chan error, 1),
-		port: share.NewPort(connections), requests: share.NewPool(share.WithReserve(max(cfg.MemoryBytes/requestBytes, 64))),
+		cfg:       cfg,
+		lake:      lake,
+		cluster:   cluster,
+		ended:     make(chan error, 1),
+		port:      share.NewPort(connections),
+		requests:  share.NewPool(share.WithReserve(max(cfg.MemoryBytes/requestBytes, 64))),
 		users:     newMemo(cfg.now, unit/4, constant[wire.User](1000)),
 		seen:      newMemo(cfg.now, unit/4, constant[string](200)),
 		bases:     newMemo(cfg.now, unit/4, constant[string](200)),
@@ -179,7 +184,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = control.SetWriteDeadline(time.Now().Add(answerTime)) // the server of Start has deadlines
 	if r.ContentLength != 0 {
 		_ = control.SetReadDeadline(time.Now().Add(readTime))
-	} else if r.Header.Get("Expect") != "" { // net/http omits it without a body, and botocore then misreads the next response
+	} else if r.Header.Get("Expect") != "" {
+		// net/http omits it without a body, and botocore then misreads the next response
 		w.WriteHeader(http.StatusContinue)
 	}
 	req := &request{Request: r, w: &recorder{ResponseWriter: w, status: http.StatusOK}, leave: func() {}}
@@ -187,7 +193,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer g.logRequest(req, time.Now())
 
 	err := g.serve(req)
-	if fault.IsCode(err, fault.Unauthenticated) { // a token was just revoked: this user's, or that of a user who shared the load
+	if fault.IsCode(err, fault.Unauthenticated) {
+		// a token was just revoked: this user's, or that of a user who shared the load
 		g.users.entries.Clear()
 		if r.Method == http.MethodGet || r.Method == http.MethodHead { // a write has consumed its body
 			err = g.serve(req)
@@ -215,7 +222,8 @@ func (g *Gateway) fail(r *request, err error) {
 	_, broken := errors.AsType[*s3.Broken](err)
 	status := catalogErrorOf(err).Code
 	r.reason = catalogErrorOf(err).Message
-	if r.Context().Err() == nil && (broken || (status >= http.StatusInternalServerError && status != http.StatusNotImplemented)) {
+	if r.Context().Err() == nil &&
+		(broken || (status >= http.StatusInternalServerError && status != http.StatusNotImplemented)) {
 		g.cfg.Logger.Warn("request failed", "method", r.Method, "path", r.URL.Path, "user", r.user.Name, "error", err)
 	}
 	switch {
@@ -258,6 +266,8 @@ type reader struct {
 func (g *Gateway) readerFor(user wire.User) reader { return reader{g, user} }
 
 // ask calls a client method on behalf of a user, with retries.
-func ask[Req, Res any](ctx context.Context, user wire.User, method func(context.Context, Req) (Res, error), req Req) (Res, error) {
+func ask[Req, Res any](
+	ctx context.Context, user wire.User, method func(context.Context, Req) (Res, error), req Req,
+) (Res, error) {
 	return s3.Patiently(ctx, func() (Res, error) { return method(client.For(ctx, user), req) })
 }

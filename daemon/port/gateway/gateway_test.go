@@ -39,7 +39,10 @@ func TestSnapshots(t *testing.T) {
 	l.append("t", 100_000, 100_100, "a", "b/c")
 	l.sql("DELETE FROM t WHERE id % 20 <> 0") // more positions than a block has
 	l.sql("ALTER TABLE t ADD COLUMN n INTEGER")
-	kit.Must(l.admin.AlterTable(t.Context(), wire.AlterTable{Name: "t", Widen: &wire.Widen{Column: "id", Type: "decimal(12,1)"}}))
+	kit.Must(l.admin.AlterTable(t.Context(), wire.AlterTable{
+		Name:  "t",
+		Widen: &wire.Widen{Column: "id", Type: "decimal(12,1)"},
+	}))
 	kit.Must(l.admin.RollbackTable(t.Context(), "t", expr.At{Version: 2}))
 	kit.Must(l.admin.AlterTable(t.Context(), wire.AlterTable{Name: "t", RenameTo: "u"}))
 
@@ -114,7 +117,8 @@ func TestListings(t *testing.T) {
 	c.wantCode(strings.Replace(old, "@2", "@99", 1), "NoSuchKey")
 }
 
-// TestVersionInsideTransaction: version 3 is not a snapshot and cannot be listed, although it is the last version with the files of an earlier listing.
+// TestVersionInsideTransaction: version 3 is not a snapshot and cannot be listed, although it is the last version with
+// the files of an earlier listing.
 func TestVersionInsideTransaction(t *testing.T) {
 	l := newTestLake(t)
 	l.create("t")
@@ -133,7 +137,8 @@ func TestVersionInsideTransaction(t *testing.T) {
 
 	snapshots := l.load("t").Metadata.Snapshots
 	if got, _ := c.scan(snapshots[2].List); len(snapshots) != 3 || !slices.Equal(got, l.values("t", 5)) {
-		t.Errorf("the third of %d snapshots has the rows %v; want 3 snapshots and the rows of version 5", len(snapshots), got)
+		t.Errorf("the third of %d snapshots has the rows %v; want 3 snapshots and the rows of version 5",
+			len(snapshots), got)
 	}
 }
 
@@ -255,7 +260,8 @@ func TestCatalog(t *testing.T) {
 	for _, table := range []string{"a", "b", "shop.orders", "world~eu~se.orders"} {
 		l.create(table)
 	}
-	_, answer := rest(l.Gateway, "", "POST oauth/tokens", "grant_type=client_credentials&client_id="+l.key.ID+"&client_secret="+l.key.Secret)
+	_, answer := rest(l.Gateway, "", "POST oauth/tokens",
+		"grant_type=client_credentials&client_id="+l.key.ID+"&client_secret="+l.key.Secret)
 	var login struct {
 		Token string `json:"access_token"`
 	}
@@ -278,18 +284,34 @@ func TestCatalog(t *testing.T) {
 		{"GET namespaces?parent=shop", "", 200, `[]`},
 		{"GET namespaces/pond", "", 404, "NoSuchNamespaceException"},
 		{"HEAD namespaces/shop", "", 204, ""},
-		{"GET namespaces/public/tables?pageToken=&pageSize=1", "", 200, `[{"name":"a","namespace":["public"]}],"next-page-token":"a"`},
+		{
+			"GET namespaces/public/tables?pageToken=&pageSize=1", "", 200,
+			`[{"name":"a","namespace":["public"]}],"next-page-token":"a"`,
+		},
 		{"GET namespaces/public/tables?pageToken=a&pageSize=1", "", 200, `[{"name":"b","namespace":["public"]}]}`},
 		{"HEAD namespaces/shop/tables/orders", "", 204, ""},
 		{"GET namespaces/shop/tables/orders/credentials", "", 200, `"prefix":"s3://lake/.iceberg/3/"`},
 		{"GET namespaces/shop/tables/a", "", 404, "NoSuchTableException"},
 		{"POST namespaces/public/register", "{}", 406, "support registerTable"},
-		{"POST namespaces/public/tables/a", `{"updates": [{"action": "add-spec"}]}`, 406, "changing the partition spec"},
-		{"POST namespaces/public/tables/a", `{"updates": [{"action": "set-properties", "updates": {"a": "b"}}]}`, 403, "read-only"},
+		{
+			"POST namespaces/public/tables/a", `{"updates": [{"action": "add-spec"}]}`, 406,
+			"changing the partition spec",
+		},
+		{
+			"POST namespaces/public/tables/a", `{"updates": [{"action": "set-properties", "updates": {"a": "b"}}]}`,
+			403, "read-only",
+		},
 		{"POST namespaces/public/tables/a", "{", 400, "request body is invalid"},
 		{"DELETE namespaces/public/tables/a", "", 403, "read-only"},
-		{"POST oauth/tokens", "grant_type=client_credentials&client_id=x&client_secret=" + l.token, 200, "tarn_session_"},
-		{"POST oauth/tokens", "grant_type=urn:ietf:params:oauth:grant-type:token-exchange&subject_token=" + login.Token, 200, "tarn_session_"},
+		{
+			"POST oauth/tokens", "grant_type=client_credentials&client_id=x&client_secret=" + l.token, 200,
+			"tarn_session_",
+		},
+		{
+			"POST oauth/tokens",
+			"grant_type=urn:ietf:params:oauth:grant-type:token-exchange&subject_token=" + login.Token, 200,
+			"tarn_session_",
+		},
 		{"POST oauth/tokens", "grant_type=client_credentials&client_id=" + l.key.ID, 401, "invalid_client"},
 		{"POST oauth/tokens", "grant_type=password", 400, "unsupported_grant_type"},
 	} {
@@ -338,7 +360,11 @@ func TestWithoutTokens(t *testing.T) {
 
 	g := kit.Must(Start(t.Context(), lake, Config{Listen: ":0"}))
 	defer g.Close()
-	for host, want := range map[string]int{"localhost:9000": http.StatusOK, "[::1]": http.StatusOK, "example.com": http.StatusForbidden} {
+	for host, want := range map[string]int{
+		"localhost:9000": http.StatusOK,
+		"[::1]":          http.StatusOK,
+		"example.com":    http.StatusForbidden,
+	} {
 		r := kit.Must(http.NewRequest(http.MethodGet, g.URL()+"/lake", nil))
 		r.Host = host
 		answer := kit.Must(http.DefaultClient.Do(r))
@@ -363,21 +389,32 @@ func TestCertificateIsReloaded(t *testing.T) {
 		t.Errorf("on all addresses without a certificate: %v", err)
 	}
 
-	cfg := Config{Listen: "127.0.0.1:0", CertFile: filepath.Join(t.TempDir(), "cert"), KeyFile: filepath.Join(t.TempDir(), "key"), Logger: quiet}
+	cfg := Config{
+		Listen:   "127.0.0.1:0",
+		CertFile: filepath.Join(t.TempDir(), "cert"),
+		KeyFile:  filepath.Join(t.TempDir(), "key"),
+		Logger:   quiet,
+	}
 	write := func(path, kind string, der []byte) {
 		kit.Must(0, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
 	}
 	renew := func(serial int64) (writeKey func()) {
 		key := kit.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 		template := &x509.Certificate{SerialNumber: big.NewInt(serial)}
-		write(cfg.CertFile, "CERTIFICATE", kit.Must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)))
+		write(
+			cfg.CertFile,
+			"CERTIFICATE",
+			kit.Must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)),
+		)
 		return func() { write(cfg.KeyFile, "PRIVATE KEY", kit.Must(x509.MarshalPKCS8PrivateKey(key))) }
 	}
 	renew(1)()
 	g := kit.Must(Start(t.Context(), l.own, cfg))
 	defer g.Close()
 	serial := func() int64 {
-		conn := kit.Must(tls.Dial("tcp", strings.TrimPrefix(g.URL(), "https://"), &tls.Config{InsecureSkipVerify: true}))
+		conn := kit.Must(tls.Dial(
+			"tcp", strings.TrimPrefix(g.URL(), "https://"), &tls.Config{InsecureSkipVerify: true},
+		))
 		defer conn.Close()
 		return conn.ConnectionState().PeerCertificates[0].SerialNumber.Int64()
 	}

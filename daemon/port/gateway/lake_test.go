@@ -50,13 +50,17 @@ func newTestLake(t *testing.T) *testLake {
 	l.admin = l.node.Client
 	l.token = l.newToken("ana", "reader")
 	l.key = kit.Must(client.Call(t.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: "ana"}))
-	l.own = testnode.Dial(t, l.node.Addr(), client.WithToken(l.newToken("gw", "gateway"), kit.Must(l.admin.Authorities(t.Context()))))
+	l.own = testnode.Dial(
+		t, l.node.Addr(), client.WithToken(l.newToken("gw", "gateway"), kit.Must(l.admin.Authorities(t.Context()))),
+	)
 	l.Gateway = l.startGateway()
 	return l
 }
 
 func (l *testLake) newToken(name, role string) string {
-	return kit.Must(client.Call(l.Context(), l.admin, wire.ActionCreateToken, wire.CreateToken{Name: name, Role: role})).Text
+	return kit.Must(client.Call(
+		l.Context(), l.admin, wire.ActionCreateToken, wire.CreateToken{Name: name, Role: role},
+	)).Text
 }
 
 // startGateway returns a gateway that knows nothing yet.
@@ -88,13 +92,23 @@ func (l *testLake) transaction(statements string) {
 }
 
 func (l *testLake) create(table string) {
-	fields := []schema.Field{{Name: "id", Type: arrow.PrimitiveTypes.Uint32, Nullable: true}, {Name: "p", Type: arrow.BinaryTypes.String, Nullable: true}}
-	kit.Must(l.admin.CreateTable(l.Context(), wire.CreateTable{Name: table, Fields: fields, PartitionBy: []string{"p"}}))
+	fields := []schema.Field{
+		{Name: "id", Type: arrow.PrimitiveTypes.Uint32, Nullable: true},
+		{Name: "p", Type: arrow.BinaryTypes.String, Nullable: true},
+	}
+	kit.Must(l.admin.CreateTable(l.Context(), wire.CreateTable{
+		Name:        table,
+		Fields:      fields,
+		PartitionBy: []string{"p"},
+	}))
 }
 
 // append adds the ids from first to end-1, in turn to each of some partitions.
 func (l *testLake) append(table string, first, end int, partitions ...string) {
-	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Uint32}, {Name: "p", Type: arrow.BinaryTypes.String}}, nil))
+	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema(
+		[]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Uint32}, {Name: "p", Type: arrow.BinaryTypes.String}},
+		nil,
+	))
 	for id := first; id < end; id++ {
 		b.Field(0).(*array.Uint32Builder).Append(uint32(id))
 		b.Field(1).(*array.StringBuilder).Append(partitions[id%len(partitions)])
@@ -125,7 +139,11 @@ func (c s3Client) get(key string) ([]byte, error) {
 }
 
 func (c s3Client) list(prefix string, recursive bool) (keys []string) {
-	for o := range c.ListObjectsIter(c.Context(), Bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: recursive, MaxKeys: 2}) {
+	for o := range c.ListObjectsIter(c.Context(), Bucket, minio.ListObjectsOptions{
+		Prefix:    prefix,
+		Recursive: recursive,
+		MaxKeys:   2,
+	}) {
 		keys = append(keys, kit.Must(o.Key, o.Err))
 		if !strings.HasSuffix(o.Key, "/") && int64(len(kit.Must(c.get(o.Key)))) != o.Size {
 			c.Errorf("%s does not have the %d bytes of its listing", o.Key, o.Size)
@@ -143,7 +161,9 @@ func (c s3Client) wantCode(key, code string) {
 
 // column returns the values of a column of a Parquet file as text.
 func (c s3Client) column(file []byte, i int) (values []string) {
-	table := kit.Must(pqarrow.ReadTable(c.Context(), bytes.NewReader(file), nil, pqarrow.ArrowReadProperties{}, memory.DefaultAllocator))
+	table := kit.Must(pqarrow.ReadTable(
+		c.Context(), bytes.NewReader(file), nil, pqarrow.ArrowReadProperties{}, memory.DefaultAllocator,
+	))
 	for _, a := range table.Column(i).Data().Chunks() {
 		for row := range a.Len() {
 			values = append(values, a.ValueStr(row))
@@ -164,7 +184,8 @@ func (c s3Client) avro(key string) (all []map[string]any) {
 	}
 }
 
-// scan reads the first column of a snapshot as an engine does. It returns the sorted values, and the paths of the data files.
+// scan reads the first column of a snapshot as an engine does. It returns the sorted values, and the paths of the data
+// files.
 func (c s3Client) scan(manifestList string) (values, paths []string) {
 	rows := map[string]string{} // by path and position
 	for _, manifest := range c.avro(manifestList) {

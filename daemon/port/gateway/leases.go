@@ -12,15 +12,15 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// An engine plans a query once and reads its files much later. Meanwhile merges replace segments, which retention may drop
-// after ten seconds. So a version that an engine has planned with is leased for a while.
+// An engine plans a query once and reads its files much later. Meanwhile merges replace segments, which retention may
+// drop after ten seconds. So a version that an engine has planned with is leased for a while.
 const (
 	leaseTime  = 15 * time.Minute
 	renewEvery = 3 * time.Second
 )
 
-// leases tracks the table versions that query engines may still be reading, to protect them from retention. The zero value is
-// empty. It is safe for concurrent use.
+// leases tracks the table versions that query engines may still be reading, to protect them from retention. The zero
+// value is empty. It is safe for concurrent use.
 type leases struct {
 	mu    sync.Mutex
 	until map[wire.TableVersion]time.Time
@@ -53,8 +53,8 @@ func (l *leases) extend(table string, e wire.Entry, now time.Time) {
 	}
 }
 
-// leastNeeded picks the lease to evict: the version with the nearest neighbors, which share most of its segments. If no version
-// lies between two others, it picks the lease that expires first.
+// leastNeeded picks the lease to evict: the version with the nearest neighbors, which share most of its segments. If no
+// version lies between two others, it picks the lease that expires first.
 func (l *leases) leastNeeded() wire.TableVersion {
 	all := l.sorted()
 	least := slices.MinFunc(all, func(a, b wire.TableVersion) int { return l.until[a].Compare(l.until[b]) })
@@ -82,8 +82,8 @@ func (l *leases) running(now time.Time) []wire.TableVersion {
 	return l.sorted()
 }
 
-// renewLeases periodically tells a node which table versions to retain for running queries. The leases expire on the node, and
-// the gateway may have switched nodes.
+// renewLeases periodically tells a node which table versions to retain for running queries. The leases expire on the
+// node, and the gateway may have switched nodes.
 func (g *Gateway) renewLeases(ctx context.Context) {
 	tick := time.NewTicker(renewEvery)
 	defer tick.Stop()

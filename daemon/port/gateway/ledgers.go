@@ -71,8 +71,8 @@ func (r reader) recent(ctx context.Context, which wire.GetLedger) (*iceberg.Tabl
 	return r.newest(ctx, which)
 }
 
-// revocable returns an object of table t whose download fails within a second after the user's access to the table changes. The node
-// does not see a download from the gateway's caches.
+// revocable returns an object of table t whose download fails within a second after the user's access to the table
+// changes. The node does not see a download from the gateway's caches.
 func (r reader) revocable(t *iceberg.Table, o s3.Object) s3.Object {
 	bytesAt := o.BytesAt
 	o.BytesAt = func(ctx context.Context, off int64, most int) ([]byte, error) {
@@ -88,7 +88,8 @@ func (r reader) revocable(t *iceberg.Table, o s3.Object) s3.Object {
 	return o
 }
 
-var errRestriction = fault.Errorf(fault.VersionNotFound, "the privileges, policies or masks of the table have changed").WithHint("list or load the table again")
+var errRestriction = fault.Errorf(fault.VersionNotFound, "the privileges, policies or masks of the table have changed").
+	WithHint("list or load the table again")
 
 // checkRestriction fails unless t has the user's current restriction.
 func checkRestriction(t *iceberg.Table, current string) error {

@@ -34,7 +34,8 @@ func (g *Gateway) listen() (net.Listener, error) {
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {
-		return nil, fault.Errorf(fault.Unavailable, "listening on %s: %w", address, err).WithHint("choose another port for S3")
+		return nil, fault.Errorf(fault.Unavailable, "listening on %s: %w", address, err).
+			WithHint("choose another port for S3")
 	}
 	if err := g.checkExposed(l.Addr().(*net.TCPAddr), secure != nil); err != nil {
 		l.Close()
@@ -55,8 +56,10 @@ func (g *Gateway) listen() (net.Listener, error) {
 
 func checkURL(text string) error {
 	u, err := url.Parse(text)
-	if text != "" && (err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || strings.Trim(u.Path, "/") != "") {
-		return fault.Errorf(fault.InvalidArgument, "%q is not a valid gateway URL", text).WithHint("write it like https://lake.example.com:9000, without a path")
+	if text != "" &&
+		(err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || strings.Trim(u.Path, "/") != "") {
+		return fault.Errorf(fault.InvalidArgument, "%q is not a valid gateway URL", text).
+			WithHint("write it like https://lake.example.com:9000, without a path")
 	}
 	return nil
 }
@@ -71,13 +74,14 @@ func (g *Gateway) checkExposed(addr *net.TCPAddr, secure bool) error {
 			WithHint("tarn cluster init --dir DIR enables tokens; then restart the node")
 	case !secure && !g.cfg.PlainHTTP:
 		return fault.Errorf(fault.InvalidArgument, "S3 on %s would send rows and tokens without encryption", addr).
-			WithHint("give a certificate (tarn gateway: --tls-cert and --tls-key; tarn server: --s3-cert and --s3-key), or allow it (--plain-http; --s3-plain-http on)")
+			WithHint("give a certificate (tarn gateway: --tls-cert and --tls-key; tarn server: " +
+				"--s3-cert and --s3-key), or allow it (--plain-http; --s3-plain-http on)")
 	}
 	return nil
 }
 
-// checkLocal protects a gateway without authentication from other local users and from web pages, including a page whose host name
-// resolves to 127.0.0.1 (DNS rebinding).
+// checkLocal protects a gateway without authentication from other local users and from web pages, including a page
+// whose host name resolves to 127.0.0.1 (DNS rebinding).
 func (g *Gateway) checkLocal(r *http.Request) error {
 	if !g.cluster.Open {
 		return nil
@@ -91,7 +95,8 @@ func (g *Gateway) checkLocal(r *http.Request) error {
 	if _, err := netip.ParseAddr(host); err == nil || host == "localhost" || host == public.Hostname() {
 		return nil
 	}
-	return s3.Errorf(s3.AccessDenied, "this gateway has no authentication, so it serves only path-style requests to localhost or an IP address, not to %.80q", host)
+	return s3.Errorf(s3.AccessDenied, "this gateway has no authentication, "+
+		"so it serves only path-style requests to localhost or an IP address, not to %.80q", host)
 }
 
 // endpoint returns the URL under which a client reaches the gateway.
@@ -106,11 +111,14 @@ func (g *Gateway) tlsConfig() (*tls.Config, error) {
 	case g.cfg.CertFile == "" && g.cfg.KeyFile == "":
 		return nil, nil
 	case g.cfg.CertFile == "" || g.cfg.KeyFile == "":
-		return nil, fault.Errorf(fault.InvalidArgument, "HTTPS needs both a certificate and its key").WithHint("if one file has both, pass it for both")
+		return nil, fault.Errorf(fault.InvalidArgument, "HTTPS needs both a certificate and its key").
+			WithHint("if one file has both, pass it for both")
 	}
 	c := &certificate{paths: [2]string{g.cfg.CertFile, g.cfg.KeyFile}, logger: g.cfg.Logger}
 	if err := c.reload(); err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "certificate %s with key %s: %w", g.cfg.CertFile, g.cfg.KeyFile, err).WithHint("both must be PEM files")
+		return nil, fault.Errorf(fault.InvalidArgument, "certificate %s with key %s: %w",
+			g.cfg.CertFile, g.cfg.KeyFile, err).
+			WithHint("both must be PEM files")
 	}
 	return &tls.Config{GetCertificate: c.get}, nil
 }
@@ -131,7 +139,8 @@ func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	defer c.mu.Unlock()
 	before := c.read
 	if err := c.reload(); err != nil && c.read != before {
-		c.logger.Warn("cannot reload the gateway certificate; keeping the old one", "certificate", c.paths[0], "error", err)
+		c.logger.Warn("cannot reload the gateway certificate; keeping the old one", "certificate", c.paths[0], "error",
+			err)
 	}
 	return c.current, nil
 }

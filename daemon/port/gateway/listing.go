@@ -13,9 +13,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
 )
 
-// listParts fills an S3 listing page with the tables' data files. All pages of a listing use one table version, because a merge
-// between pages would otherwise duplicate or lose rows. The continuation token or marker carries the version; for clients that
-// continue from the last key, the gateway remembers it.
+// listParts fills an S3 listing page with the tables' data files. All pages of a listing use one table version, because
+// a merge between pages would otherwise duplicate or lose rows. The continuation token or marker carries the version;
+// for clients that continue from the last key, the gateway remembers it.
 func (r reader) listParts(ctx context.Context, page *s3.Page) error {
 	at := placeOf(page.Prefix)
 	dirs, err := r.tableDirs(ctx, at, page.Prefix)
@@ -43,8 +43,8 @@ func (r reader) listParts(ctx context.Context, page *s3.Page) error {
 	return nil
 }
 
-// listTable adds a table's files to a listing page, if the table exists. It fails if the table is dropped midway, because a
-// short listing would look complete. A listing of several tables omits those that the user may not read.
+// listTable adds a table's files to a listing page, if the table exists. It fails if the table is dropped midway,
+// because a short listing would look complete. A listing of several tables omits those that the user may not read.
 func (r reader) listTable(ctx context.Context, dir string, page *s3.Page) error {
 	const dropped = "table %q was dropped during the listing"
 	v, continues, err := r.versionToList(ctx, dir, page)
@@ -78,13 +78,20 @@ func (r reader) tableDirs(ctx context.Context, at place, prefix string) (dirs []
 
 // list returns the schemas, and the tables that have data files.
 func (r reader) list(ctx context.Context) (wire.TableList, error) {
-	list, err := ask(ctx, r.user, func(ctx context.Context, _ struct{}) (wire.TableList, error) { return r.lake.List(ctx) }, struct{}{})
-	list.Tables = slices.DeleteFunc(list.Tables, func(t wire.TableInfo) bool { return wire.IsOfBucket(t.Name, t.Options) })
+	list, err := ask(
+		ctx,
+		r.user,
+		func(ctx context.Context, _ struct{}) (wire.TableList, error) { return r.lake.List(ctx) },
+		struct{}{},
+	)
+	list.Tables = slices.DeleteFunc(list.Tables, func(t wire.TableInfo) bool {
+		return wire.IsOfBucket(t.Name, t.Options)
+	})
 	return list, err
 }
 
-// versionToList picks the table version for an S3 listing: the version in the directory name (orders@42/), else the previous
-// page's version, else the newest. It also reports whether the previous page ended in this directory.
+// versionToList picks the table version for an S3 listing: the version in the directory name (orders@42/), else the
+// previous page's version, else the newest. It also reports whether the previous page ended in this directory.
 func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (_ *version, continues bool, _ error) {
 	at := placeOf(dir)
 	which := wire.GetLedger{Name: at.table}

@@ -45,8 +45,8 @@ func notAuthorized(message string) error {
 	return &catalogError{http.StatusUnauthorized, "NotAuthorizedException", message}
 }
 
-// login issues a bearer token that is valid for an hour. It supports the client credentials grant (RFC 6749) and token exchange
-// (RFC 8693).
+// login issues a bearer token that is valid for an hour. It supports the client credentials grant (RFC 6749) and token
+// exchange (RFC 8693).
 func (g *Gateway) login(r *request) error {
 	const maxForm = 16 << 10
 	refuse := func(status int, code, description string) error {
@@ -61,7 +61,8 @@ func (g *Gateway) login(r *request) error {
 	}
 	claim, known := claimOf(r.Request)
 	if !known {
-		return refuse(http.StatusBadRequest, "unsupported_grant_type", "grant_type must be client_credentials or token-exchange")
+		return refuse(http.StatusBadRequest, "unsupported_grant_type",
+			"grant_type must be client_credentials or token-exchange")
 	}
 
 	session, err := g.sessionFor(r, claim)
@@ -72,14 +73,16 @@ func (g *Gateway) login(r *request) error {
 		return err
 	}
 	writeJSON(r.w, http.StatusOK, object{
-		"access_token": session.Token, "token_type": "bearer", "issued_token_type": "urn:ietf:params:oauth:token-type:access_token",
-		"expires_in": int(session.Expires.Sub(g.cfg.now()).Seconds()),
+		"access_token":      session.Token,
+		"token_type":        "bearer",
+		"issued_token_type": "urn:ietf:params:oauth:token-type:access_token",
+		"expires_in":        int(session.Expires.Sub(g.cfg.now()).Seconds()),
 	})
 	return nil
 }
 
-// claimOf extracts the credentials of a login request. The client secret is an access token, with any client id, or the secret
-// of an S3 key.
+// claimOf extracts the credentials of a login request. The client secret is an access token, with any client id, or the
+// secret of an S3 key.
 func claimOf(r *http.Request) (claim wire.Claim, known bool) {
 	id, secret, isBasic := r.BasicAuth()
 	if !isBasic {
@@ -109,7 +112,11 @@ func (g *Gateway) sessionFor(r *request, claim wire.Claim) (session wire.Session
 
 func (g *Gateway) newSession(ctx context.Context, req wire.NewSession) (wire.Session, error) {
 	if g.cluster.Open {
-		return wire.Session{Token: anyone, Key: wire.AccessKey{ID: anyone, Secret: anyone}, Expires: g.cfg.now().Add(time.Hour)}, nil
+		return wire.Session{
+			Token:   anyone,
+			Key:     wire.AccessKey{ID: anyone, Secret: anyone},
+			Expires: g.cfg.now().Add(time.Hour),
+		}, nil
 	}
 	return ask(ctx, wire.User{}, g.lake.NewSession, req)
 }
@@ -118,8 +125,13 @@ func (g *Gateway) newSession(ctx context.Context, req wire.NewSession) (wire.Ses
 func (c call) vend(t *iceberg.Table) (map[string]string, error) {
 	session, err := c.newSession(c.Context(), wire.NewSession{User: c.user.ID, Table: t.Table})
 	return map[string]string{
-		"s3.access-key-id": session.Key.ID, "s3.secret-access-key": session.Key.Secret, "s3.session-token": session.Token,
-		"s3.session-token-expires-at-ms": fmt.Sprint(session.Expires.UnixMilli()), "s3.region": s3.Region, "client.region": s3.Region,
-		"client.refresh-credentials-endpoint": "v1/namespaces/" + url.PathEscape(c.namespace) + "/tables/" + url.PathEscape(c.table) + "/credentials",
+		"s3.access-key-id":               session.Key.ID,
+		"s3.secret-access-key":           session.Key.Secret,
+		"s3.session-token":               session.Token,
+		"s3.session-token-expires-at-ms": fmt.Sprint(session.Expires.UnixMilli()),
+		"s3.region":                      s3.Region,
+		"client.region":                  s3.Region,
+		"client.refresh-credentials-endpoint": "v1/namespaces/" + url.PathEscape(c.namespace) + "/tables/" +
+			url.PathEscape(c.table) + "/credentials",
 	}, err
 }

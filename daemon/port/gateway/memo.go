@@ -61,9 +61,12 @@ func (m *memo[V]) put(key string, value V, at time.Time) {
 	}
 }
 
-// get returns a cached value younger than maxAge, or loads it. Concurrent callers share one load, which continues if its first
-// caller cancels. Errors are not cached. A refusal is not shared, because the load runs on behalf of its first caller.
-func (m *memo[V]) get(ctx context.Context, key string, maxAge time.Duration, load func(context.Context) (V, error)) (V, error) {
+// get returns a cached value younger than maxAge, or loads it. Concurrent callers share one load, which continues if
+// its first caller cancels. Errors are not cached. A refusal is not shared, because the load runs on behalf of its
+// first caller.
+func (m *memo[V]) get(
+	ctx context.Context, key string, maxAge time.Duration, load func(context.Context) (V, error),
+) (V, error) {
 	const loadTime = 10 * time.Minute // older segments have to be measured
 	value, found := m.find(key, maxAge)
 	if found {
@@ -97,7 +100,8 @@ func (m *memo[V]) get(ctx context.Context, key string, maxAge time.Duration, loa
 
 // isRefusal reports whether an error may result from a user's privileges or restriction.
 func isRefusal(err error) bool {
-	return fault.IsCode(err, fault.PermissionDenied) || fault.IsCode(err, fault.TableNotFound) || fault.IsCode(err, fault.VersionNotFound)
+	return fault.IsCode(err, fault.PermissionDenied) || fault.IsCode(err, fault.TableNotFound) ||
+		fault.IsCode(err, fault.VersionNotFound)
 }
 
 // recoverInto turns a panic into an error, because a gateway may share its process with a node. It must be deferred.

@@ -56,7 +56,8 @@ func (l *testLake) changeRandomly(random *rand.Rand) {
 		l.sql("DROP TABLE old")
 	case 7, 8:
 		commits := kit.Must(l.admin.History(l.Context(), "t"))
-		_, _ = l.admin.RollbackTable(l.Context(), "t", expr.At{Version: commits[random.IntN(len(commits))].Version}) // it may be the newest
+		// it may be the newest
+		_, _ = l.admin.RollbackTable(l.Context(), "t", expr.At{Version: commits[random.IntN(len(commits))].Version})
 	default:
 		l.append("t", 0, 6, "a", fmt.Sprint("b", random.IntN(3)))
 	}
@@ -78,13 +79,21 @@ func TestGatewayForgetsPurgedRows(t *testing.T) {
 	newReader := func() reader { return newGateway(l.admin, wire.Hello{}, Config{}).readerFor(wire.User{}) }
 	old := func(r reader) string {
 		table := kit.Must(r.newest(t.Context(), wire.GetLedger{Name: "t"}))
-		return fmt.Sprint(table.Lineage, kit.Must(r.version(t.Context(), table, 2)).parts.Keys(), kit.Must(table.Manifests(2)))
+		return fmt.Sprint(
+			table.Lineage, kit.Must(r.version(t.Context(), table, 2)).parts.Keys(), kit.Must(table.Manifests(2)),
+		)
 	}
 	running := newReader()
 	before := old(running)
 
-	kit.Must(client.Call(t.Context(), l.admin, wire.ActionPurge, wire.Purge{Table: "t", Column: "id", Values: []string{"1"}}))
-	for kit.Must(client.Call(t.Context(), l.admin, wire.ActionReceipts, wire.None{})).Receipts[0].State == wire.PurgeRunning {
+	kit.Must(client.Call(t.Context(), l.admin, wire.ActionPurge, wire.Purge{
+		Table:  "t",
+		Column: "id",
+		Values: []string{"1"},
+	}))
+	for kit.Must(client.Call(
+		t.Context(), l.admin, wire.ActionReceipts, wire.None{},
+	)).Receipts[0].State == wire.PurgeRunning {
 		time.Sleep(50 * time.Millisecond)
 	}
 	want := old(newReader())

@@ -11,7 +11,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
 )
 
-// A namespace is a schema: sales.eu is the schema sales~eu. The namespace sales then exists even without a schema of that name.
+// A namespace is a schema: sales.eu is the schema sales~eu. The namespace sales then exists even without a schema of
+// that name.
 
 // schemaOf returns the schema for a namespace in a URL, where a unit separator joins the levels.
 func schemaOf(encoded string) string { return strings.ReplaceAll(encoded, "\x1f", wire.LevelSeparator) }
@@ -32,7 +33,9 @@ func (c call) children() ([]string, error) {
 	if _, exists := all[c.namespace]; err == nil && !exists && c.namespace != "" {
 		err = noSuchNamespace(c.namespace)
 	}
-	return slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(name string) bool { return parentOf(name) != c.namespace }), err
+	return slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(name string) bool {
+		return parentOf(name) != c.namespace
+	}), err
 }
 
 func (c call) listNamespaces() (object, error) {
@@ -41,8 +44,8 @@ func (c call) listNamespaces() (object, error) {
 	return c.page("namespaces", names, func(name string) any { return levelsOf(name) }), err
 }
 
-// lookUpNamespace returns the stored properties of the namespace, or the error for a missing namespace. isSchema is false for a namespace
-// that exists only as a parent.
+// lookUpNamespace returns the stored properties of the namespace, or the error for a missing namespace. isSchema is
+// false for a namespace that exists only as a parent.
 func (c call) lookUpNamespace() (_ wire.Properties, isSchema bool, _ error) {
 	properties, err := act(c.Context(), c.reader, wire.ActionSchemaProperties, wire.SchemaName{Name: c.namespace})
 	if !fault.IsCode(err, fault.TableNotFound) {
@@ -73,7 +76,8 @@ func (c call) createNamespace() (object, error) {
 	}
 	c = c.on(identifier{Namespace: req.Namespace})
 	if !slices.Equal(levelsOf(c.namespace), req.Namespace) {
-		return nil, fault.Errorf(fault.InvalidArgument, "namespace %.300q: want one or more levels without '%s'", strings.Join(req.Namespace, "."), wire.LevelSeparator)
+		return nil, fault.Errorf(fault.InvalidArgument, "namespace %.300q: want one or more levels without '%s'",
+			strings.Join(req.Namespace, "."), wire.LevelSeparator)
 	}
 	if wire.IsSystemSchema(c.namespace) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the namespace name %.80q is reserved", c.namespace)
@@ -95,7 +99,9 @@ func (c call) dropNamespace() (object, error) {
 }
 
 func (c call) notEmpty() error {
-	return &catalogError{http.StatusConflict, "NamespaceNotEmptyException", "Namespace " + dotted(c.namespace) + " is not empty"}
+	return &catalogError{
+		http.StatusConflict, "NamespaceNotEmptyException", "Namespace " + dotted(c.namespace) + " is not empty",
+	}
 }
 
 func (c call) updateProperties() (object, error) {
@@ -115,14 +121,21 @@ func (c call) updateProperties() (object, error) {
 	for name, value := range req.Updates {
 		changes[name] = &value
 	}
-	outcomes := map[string][]string{"updated": slices.AppendSeq([]string{}, maps.Keys(req.Updates)), "removed": {}, "missing": {}}
+	outcomes := map[string][]string{
+		"updated": slices.AppendSeq([]string{}, maps.Keys(req.Updates)),
+		"removed": {},
+		"missing": {},
+	}
 	for _, name := range req.Removals {
 		outcome := "missing"
 		if _, exists := before[name]; exists {
 			outcome = "removed"
 		}
 		if changes[name] != nil {
-			return nil, &catalogError{http.StatusUnprocessableEntity, "UnprocessableEntityException", "a property is both updated and removed"}
+			return nil, &catalogError{
+				http.StatusUnprocessableEntity, "UnprocessableEntityException",
+				"a property is both updated and removed",
+			}
 		}
 		changes[name] = nil
 		outcomes[outcome] = append(outcomes[outcome], name)

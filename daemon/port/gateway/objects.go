@@ -21,8 +21,8 @@ type body struct {
 
 func newBody(b []byte) body { return body{b, fmt.Sprintf("%x", xxh3.Hash128(b).Bytes())} }
 
-// icebergTime is the fixed modification time of all Iceberg files. Commit times are forgotten when versions expire, but an
-// object's time must never change.
+// icebergTime is the fixed modification time of all Iceberg files. Commit times are forgotten when versions expire, but
+// an object's time must never change.
 var icebergTime = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
 const binaryType = "application/octet-stream"
@@ -39,7 +39,8 @@ func memoKey(t *iceberg.Table, name string) string {
 	return t.Cluster + t.Lineage + t.Dir() + "/" + name
 }
 
-var errUnknownFile = fault.Errorf(fault.VersionNotFound, "no retained version of the table has this file").WithHint("load the table again")
+var errUnknownFile = fault.Errorf(fault.VersionNotFound, "no retained version of the table has this file").
+	WithHint("load the table again")
 
 // openIceberg returns one of a table's Iceberg files (metadata, manifest, data or deletes) as an S3 object.
 func (r reader) openIceberg(ctx context.Context, table, key string) (s3.Object, error) {
@@ -65,7 +66,9 @@ func (r reader) openIceberg(ctx context.Context, table, key string) (s3.Object, 
 func (r reader) icebergObject(ctx context.Context, t *iceberg.Table, key string) (s3.Object, error) {
 	name, isBelow := strings.CutPrefix(key, t.Dir()+"/")
 	if !isBelow {
-		return s3.Object{}, fault.Errorf(fault.VersionNotFound, "for this user, the location of the table is %s", t.Location()).WithHint("load the table again")
+		return s3.Object{}, fault.Errorf(fault.VersionNotFound, "for this user, the location of the table is %s",
+			t.Location()).
+			WithHint("load the table again")
 	}
 	if f, is := t.FindFile(name); is {
 		r.leases.extend(t.Table, f.Entry, r.cfg.now())

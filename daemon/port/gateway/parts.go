@@ -45,7 +45,10 @@ func placeOf(key string) place {
 }
 
 var contentTypes = map[part.Format]string{
-	part.Parquet: "application/vnd.apache.parquet", part.CSV: "text/csv; charset=utf-8", part.NDJSON: "application/x-ndjson", part.Arrow: "application/vnd.apache.arrow.file",
+	part.Parquet: "application/vnd.apache.parquet",
+	part.CSV:     "text/csv; charset=utf-8",
+	part.NDJSON:  "application/x-ndjson",
+	part.Arrow:   "application/vnd.apache.arrow.file",
 }
 
 // partObject returns a data file in table version v as an S3 object.
@@ -55,13 +58,18 @@ func (r reader) partObject(ctx context.Context, v *version, p *placedPart, forma
 		return s3.Object{}, err
 	}
 	at := func(context.Context) expr.At { return expr.At{Table: v.info.ID, Version: v.info.Version} }
-	f := lazyFile{files: files, lake: r, cache: r.pieces, part: part.Part{Key: p.key, Table: v.info.Name, Segment: p.segment, At: at, Restriction: v.info.Restriction}}
+	f := lazyFile{
+		files: files,
+		lake:  r,
+		cache: r.pieces,
+		part:  part.Part{Key: p.key, Table: v.info.Name, Segment: p.segment, At: at, Restriction: v.info.Restriction},
+	}
 	o, err := f.object(ctx, contentTypes[format])
 	return r.audited(v.info.ID, o), err
 }
 
-// openPart returns a table's data file as an S3 object. The file may belong to any retained version, because merges replace
-// segments while engines work through a listing.
+// openPart returns a table's data file as an S3 object. The file may belong to any retained version, because merges
+// replace segments while engines work through a listing.
 func (r reader) openPart(ctx context.Context, key string) (s3.Object, error) {
 	at := placeOf(key)
 	stem, isFile := strings.CutSuffix(at.rest, string(at.format))
@@ -98,8 +106,8 @@ type candidate struct {
 	entry   wire.Entry
 }
 
-// candidates returns the table versions in which to look for a requested data file: for each state of its segment's deleted
-// rows, the newest version with each schema.
+// candidates returns the table versions in which to look for a requested data file: for each state of its segment's
+// deleted rows, the newest version with each schema.
 func candidates(t *iceberg.Table, at place) (found []candidate) {
 	const most = 8
 	if at.version != 0 {
@@ -123,8 +131,8 @@ func candidates(t *iceberg.Table, at place) (found []candidate) {
 	return found
 }
 
-// emptyVersions returns the versions that may contain an empty table's placeholder file: the newest version, and the version
-// before the first rows.
+// emptyVersions returns the versions that may contain an empty table's placeholder file: the newest version, and the
+// version before the first rows.
 func emptyVersions(t *iceberg.Table) []candidate {
 	first := t.Newest() + 1
 	for _, e := range t.EntriesOf(0, math.MaxUint64) {

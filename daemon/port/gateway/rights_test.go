@@ -94,7 +94,8 @@ func TestRevocationReachesCaches(t *testing.T) {
 	l := newTestLake(t)
 	l.create("t")
 	l.append("t", 0, 6, "a", "b")
-	l.script("DELETE FROM t WHERE id = 0; ALTER TABLE t ALTER p SET TAG pii; CREATE USER bob; GRANT SELECT ON t TO bob; CREATE USER boss IN ROLE admin")
+	l.script("DELETE FROM t WHERE id = 0; ALTER TABLE t ALTER p SET TAG pii; CREATE USER bob; " +
+		"GRANT SELECT ON t TO bob; CREATE USER boss IN ROLE admin")
 	bob := l.login("bob")
 	boss := l.login("boss")
 	for _, change := range revocations {
@@ -120,7 +121,9 @@ func TestRevocationEndsDownloads(t *testing.T) {
 	l.sql("CREATE OR REPLACE TABLE t AS SELECT * FROM t") // one segment of 25 MB, which exceeds the socket buffers
 	bob := l.login("bob")
 	for _, change := range [][2]string{revocations[0], revocations[3]} {
-		download, info, _, err := bob.GetObject(t.Context(), Bucket, bob.list(".csv/t/", true)[0], minio.GetObjectOptions{})
+		download, info, _, err := bob.GetObject(
+			t.Context(), Bucket, bob.list(".csv/t/", true)[0], minio.GetObjectOptions{},
+		)
 		kit.Must(0, err)
 		l.script(change[0])
 		l.aSecondLater()
@@ -133,8 +136,9 @@ func TestRevocationEndsDownloads(t *testing.T) {
 	}
 }
 
-// newSharedLake returns a lake in which anna sees the German rows of table t with masked addresses, and bob the French rows without the column
-// email. Each note has a marker of its country. All values that are hidden from both have the word secret or deleted.
+// newSharedLake returns a lake in which anna sees the German rows of table t with masked addresses, and bob the French
+// rows without the column email. Each note has a marker of its country. All values that are hidden from both have the
+// word secret or deleted.
 func newSharedLake(t *testing.T, partitionBy string) (l *testLake, ana, bob testUser) {
 	l = newTestLake(t)
 	l.script(`CREATE TABLE t (id BIGINT, country VARCHAR, note VARCHAR, email VARCHAR NOT NULL) ` + partitionBy + `;
@@ -196,7 +200,8 @@ func TestTwoUsersReadOneTable(t *testing.T) {
 			loaded := l.loadAs(ana.token, "t")
 			l.Gateway = l.startGateway()
 			for key, want := range objects[0] {
-				if strings.Contains(key, ".iceberg/") && !bytes.Equal(kit.Must(l.vended(l.Gateway, loaded).get(key)), want) {
+				if strings.Contains(key, ".iceberg/") &&
+					!bytes.Equal(kit.Must(l.vended(l.Gateway, loaded).get(key)), want) {
 					t.Errorf("%s differs on another gateway", key)
 				}
 			}
@@ -204,7 +209,8 @@ func TestTwoUsersReadOneTable(t *testing.T) {
 	}
 }
 
-// TestHiddenValuesDoNotChangeFiles compares two tables with several blocks that differ only in hidden rows and masked values.
+// TestHiddenValuesDoNotChangeFiles compares two tables with several blocks that differ only in hidden rows and masked
+// values.
 func TestHiddenValuesDoNotChangeFiles(t *testing.T) {
 	l := newTestLake(t)
 	l.script("CREATE USER bob; CREATE MASK hide ON TAG pii USING NULL; CREATE TABLE numbers (id UINTEGER, p VARCHAR)")
@@ -232,8 +238,8 @@ func TestHiddenValuesDoNotChangeFiles(t *testing.T) {
 	}
 }
 
-// TestStaleListingFillsNoCache: within the second in which the gateway knows a user's former restriction, the user's new rows must not
-// be cached under the names that other users share.
+// TestStaleListingFillsNoCache: within the second in which the gateway knows a user's former restriction, the user's
+// new rows must not be cached under the names that other users share.
 func TestStaleListingFillsNoCache(t *testing.T) {
 	l, ana, _ := newSharedLake(t, "")
 	l.script("CREATE USER eva ATTRIBUTES (country = 'DE'); GRANT SELECT ON t TO eva")
@@ -241,7 +247,11 @@ func TestStaleListingFillsNoCache(t *testing.T) {
 	want := l.objects(ana)
 
 	frozen := time.Now()
-	l.Gateway = kit.Must(Start(t.Context(), l.own, Config{Listen: "127.0.0.1:0", Logger: quiet, now: func() time.Time { return frozen }}))
+	l.Gateway = kit.Must(Start(t.Context(), l.own, Config{
+		Listen: "127.0.0.1:0",
+		Logger: quiet,
+		now:    func() time.Time { return frozen },
+	}))
 	defer l.Close()
 	ana = l.reconnect(ana)
 	eva = l.reconnect(eva)
@@ -292,7 +302,8 @@ func TestFilteredTableFollowsChanges(t *testing.T) {
 	}
 }
 
-// TestFilteredFilesAfterRollback gives a segment two states with equally many visible rows, which must not share a file.
+// TestFilteredFilesAfterRollback gives a segment two states with equally many visible rows, which must not share a
+// file.
 func TestFilteredFilesAfterRollback(t *testing.T) {
 	l, ana, _ := newSharedLake(t, "")
 	l.sql("DELETE FROM t WHERE id = 1")
@@ -313,21 +324,43 @@ func TestNodeRefusesOtherRestrictions(t *testing.T) {
 	trusted := kit.Must(l.admin.Authorities(ctx))
 	c := testnode.Dial(t, l.node.Addr(), client.WithToken(ana.token, trusted))
 	own := kit.Must(c.Ledger(ctx, wire.GetLedger{Name: "t"}))
-	other := kit.Must(testnode.Dial(t, l.node.Addr(), client.WithToken(bob.token, trusted)).Ledger(ctx, wire.GetLedger{Name: "t"}))
+	other := kit.Must(
+		testnode.Dial(t, l.node.Addr(), client.WithToken(bob.token, trusted)).Ledger(ctx, wire.GetLedger{Name: "t"}),
+	)
 	segments := kit.Must(l.admin.WatchTable(ctx, wire.WatchTable{Name: "t"})).Added
 	mixed := segments[0].ID
 	hidden := segments[1].ID
 
 	accepted := func(restriction, segment string, stored int) (n int) {
-		_, described := c.Stored(ctx, wire.GetStored{Table: own.Table, Schema: 1, Segments: []string{segment}, Restriction: restriction})
-		_, measured := c.Layout(ctx, wire.GetLayout{Table: "t", Segment: segment, Stored: stored, Restriction: restriction})
+		_, described := c.Stored(ctx, wire.GetStored{
+			Table:       own.Table,
+			Schema:      1,
+			Segments:    []string{segment},
+			Restriction: restriction,
+		})
+		_, measured := c.Layout(ctx, wire.GetLayout{
+			Table:       "t",
+			Segment:     segment,
+			Stored:      stored,
+			Restriction: restriction,
+		})
 		_, deleted := c.Deleted(ctx, wire.GetDeleted{Table: own.Table, Segment: segment, Since: 3})
 		var scanned error
-		for _, scanned = range c.Scan(ctx, &expr.Query{Table: "t", Segments: []string{segment}, Stored: stored, RestrictionID: &restriction}) {
+		for _, scanned = range c.Scan(ctx, &expr.Query{
+			Table:         "t",
+			Segments:      []string{segment},
+			Stored:        stored,
+			RestrictionID: &restriction,
+		}) {
 		}
-		return len(slices.DeleteFunc([]error{described, measured, deleted, scanned}, func(err error) bool { return err != nil }))
+		return len(slices.DeleteFunc(
+			[]error{described, measured, deleted, scanned}, func(err error) bool { return err != nil },
+		))
 	}
-	got := []int{accepted(own.Restriction, mixed, 0), accepted(own.Restriction, mixed, 1), accepted(own.Restriction, hidden, 0), accepted(other.Restriction, mixed, 0), accepted("", mixed, 0)}
+	got := []int{
+		accepted(own.Restriction, mixed, 0), accepted(own.Restriction, mixed, 1), accepted(own.Restriction, hidden, 0),
+		accepted(other.Restriction, mixed, 0), accepted("", mixed, 0),
+	}
 	if want := []int{3, 1, 0, 0, 0}; !slices.Equal(got, want) {
 		t.Errorf("accepted %v calls; want %v", got, want)
 	}

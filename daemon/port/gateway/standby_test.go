@@ -11,8 +11,9 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-// TestSecondSiteSnapshots: an incremental scan skips all operations but "append", and fails unless its start is an ancestor of its end.
-// So a backup that adds files must be an append of exactly the new rows, or must not descend from the previous backup.
+// TestSecondSiteSnapshots: an incremental scan skips all operations but "append", and fails unless its start is an
+// ancestor of its end. So a backup that adds files must be an append of exactly the new rows, or must not descend from
+// the previous backup.
 func TestSecondSiteSnapshots(t *testing.T) {
 	site := newTestLake(t)
 	node := testnode.Start(t, daemon.Config{NoMerge: true})
@@ -38,13 +39,17 @@ func TestSecondSiteSnapshots(t *testing.T) {
 		for _, text := range step.statements {
 			primary.sql(text)
 		}
-		kit.Must(client.Call(t.Context(), primary.admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: i == 0}))
+		kit.Must(client.Call(
+			t.Context(), primary.admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: i == 0},
+		))
 		kit.Must(client.Call(t.Context(), site.admin, wire.ActionFollow, wire.FollowBackups{Vault: vault}))
 
 		for range 2 { // expiry must not change the snapshot
 			snapshots := site.load("t").Metadata.Snapshots
 			last := snapshots[len(snapshots)-1]
-			got := fmt.Sprint(last.Summary["operation"], " ", last.Summary["added-records"], " ", last.Parent == int64(i))
+			got := fmt.Sprint(
+				last.Summary["operation"], " ", last.Summary["added-records"], " ", last.Parent == int64(i),
+			)
 			if got != step.want {
 				t.Errorf("%q: %s; want %s", step.statements, got, step.want)
 			}

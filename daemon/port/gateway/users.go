@@ -15,8 +15,8 @@ import (
 	"github.com/tarnlake/tarn/internal/share"
 )
 
-// identify authenticates credentials and returns their user, or an *s3.Error. The result is cached for only a second, so that a
-// revocation also stops reads from the gateway's caches.
+// identify authenticates credentials and returns their user, or an *s3.Error. The result is cached for only a second,
+// so that a revocation also stops reads from the gateway's caches.
 func (g *Gateway) identify(ctx context.Context, claim wire.Claim) (wire.User, error) {
 	key := sha256.Sum256(fmt.Appendf(nil, "%q", claim))
 	user, err := g.users.get(ctx, string(key[:]), recently, func(ctx context.Context) (wire.User, error) {
@@ -33,8 +33,8 @@ func (g *Gateway) identify(ctx context.Context, claim wire.Claim) (wire.User, er
 	return user, nil
 }
 
-// signer returns the user who signed a request for a service, or for any if service is empty. If the cluster has no tokens, it returns
-// the zero User and no signature for any request.
+// signer returns the user who signed a request for a service, or for any if service is empty. If the cluster has no
+// tokens, it returns the zero User and no signature for any request.
 func (g *Gateway) signer(r *http.Request, service string) (wire.User, *s3.Signature, error) {
 	if g.cluster.Open {
 		return wire.User{}, nil, nil
@@ -43,7 +43,11 @@ func (g *Gateway) signer(r *http.Request, service string) (wire.User, *s3.Signat
 	if err != nil {
 		return wire.User{}, nil, err
 	}
-	user, err := g.identify(r.Context(), wire.Claim{KeyID: s.KeyID, Session: s.SessionToken, Scope: wire.Scope{Date: s.Date, Region: s.Region, Service: s.Service}})
+	user, err := g.identify(r.Context(), wire.Claim{
+		KeyID:   s.KeyID,
+		Session: s.SessionToken,
+		Scope:   wire.Scope{Date: s.Date, Region: s.Region, Service: s.Service},
+	})
 	if err == nil {
 		err = s.Verify(r, user.SigningKey)
 	}
@@ -56,8 +60,8 @@ func (g *Gateway) signer(r *http.Request, service string) (wire.User, *s3.Signat
 // requestBytes is the memory that a request may hold while its client does not read.
 const requestBytes = 1 << 20
 
-// admit counts an authenticated request and its connection toward the user's shares. Both end when the user's token does. A user
-// with too many requests waits for a while.
+// admit counts an authenticated request and its connection toward the user's shares. Both end when the user's token
+// does. A user with too many requests waits for a while.
 func (g *Gateway) admit(r *request) error {
 	r.leave() // of the first attempt
 	r.leave = func() {}
@@ -73,15 +77,17 @@ func (g *Gateway) admit(r *request) error {
 		slot.Close()
 		done()
 	}
-	return retry.Policy{Timeout: s3.Patience, Delay: 10 * time.Millisecond, MaxDelay: s3.Patience / 100}.Do(r.Context(), func() (bool, error) {
-		if slot.Set(1) {
-			return false, nil
-		}
-		return true, errRequests
-	})
+	return retry.Policy{Timeout: s3.Patience, Delay: 10 * time.Millisecond, MaxDelay: s3.Patience / 100}.Do(r.Context(),
+		func() (bool, error) {
+			if slot.Set(1) {
+				return false, nil
+			}
+			return true, errRequests
+		})
 }
 
-var errRequests = fault.Errorf(fault.LimitExceeded, "too many requests are in progress, and this user has reached its fair share").
+var errRequests = fault.Errorf(fault.LimitExceeded,
+	"too many requests are in progress, and this user has reached its fair share").
 	WithHint("read or close open downloads, or raise the memory limit of the gateway")
 
 // owner returns a user as the owner of shares.

@@ -14,7 +14,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// version is a table version with its data file paths. It is immutable, and shares unchanged paths with its predecessor.
+// version is a table version with its data file paths. It is immutable, and shares unchanged paths with its
+// predecessor.
 type version struct {
 	info    wire.TableInfo
 	cursor  wire.TableCursor
@@ -25,8 +26,8 @@ type version struct {
 	incomplete *fault.Error // see wire.TableChanges.Incomplete
 }
 
-// placedPart is a segment with its data file's path in the table's directory. The path ends with the dot before the format's
-// extension.
+// placedPart is a segment with its data file's path in the table's directory. The path ends with the dot before the
+// format's extension.
 type placedPart struct {
 	path, key string
 	segment   wire.Segment
@@ -34,7 +35,8 @@ type placedPart struct {
 
 func versionBytes(v *version) int64 { return int64(600*v.parts.Len() + 1000*len(v.info.Schema.Fields)) }
 
-// version returns a table version with its data file paths. It fetches only the changes after the newest cached version.
+// version returns a table version with its data file paths. It fetches only the changes after the newest cached
+// version.
 func (r reader) version(ctx context.Context, t *iceberg.Table, number int64) (*version, error) {
 	if _, err := t.SchemaAt(number); err != nil {
 		return nil, err
@@ -43,7 +45,11 @@ func (r reader) version(ctx context.Context, t *iceberg.Table, number int64) (*v
 	key := memoKey(t, fmt.Sprint(number))
 	return r.versions.get(ctx, key, forever, func(ctx context.Context) (*version, error) {
 		base := r.baseVersion(t)
-		changes, err := ask(ctx, r.user, r.lake.WatchTable, wire.WatchTable{Name: t.Name, At: expr.At{Table: t.Table, Version: number}, After: base.cursor})
+		changes, err := ask(ctx, r.user, r.lake.WatchTable, wire.WatchTable{
+			Name:  t.Name,
+			At:    expr.At{Table: t.Table, Version: number},
+			After: base.cursor,
+		})
 		if err == nil {
 			err = checkRestriction(t, changes.Table.Restriction)
 		}

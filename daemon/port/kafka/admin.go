@@ -37,7 +37,12 @@ func (r *call) createTopics(req *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsRe
 			created.NumPartitions = int32(options.Partitions)
 			created.ReplicationFactor = 1
 			for _, c := range describeOptions(options, nil) {
-				created.Configs = append(created.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: c.Name, Value: c.Value, ReadOnly: c.ReadOnly, Source: int8(c.Source)})
+				created.Configs = append(created.Configs, kmsg.CreateTopicsResponseTopicConfig{
+					Name:     c.Name,
+					Value:    c.Value,
+					ReadOnly: c.ReadOnly,
+					Source:   int8(c.Source),
+				})
 			}
 		}
 		if t, failure := topic.Resolve(r.ctx, r.view(), asked.Topic, access.Describe); err == nil && failure == nil {
@@ -60,8 +65,11 @@ func (r *call) createTopic(asked kmsg.CreateTopicsRequestTopic, onlyValidates bo
 		return o, errAssignment
 	case asked.NumPartitions < -1 || asked.NumPartitions == 0 || asked.NumPartitions > wire.MaxTopicPartitions:
 		return o, code.Errorf(code.InvalidPartitions, "a topic has 1 to %d partitions", wire.MaxTopicPartitions)
-	case asked.ReplicationFactor < -1 || asked.ReplicationFactor == 0 || int(asked.ReplicationFactor) > min(nodes, maxCopies):
-		return o, code.Errorf(code.InvalidReplicationFactor, "the replication factor is %d; want -1, or at most %d in a cluster of %s", asked.ReplicationFactor, min(nodes, maxCopies), fault.Count(nodes, "node"))
+	case asked.ReplicationFactor < -1 || asked.ReplicationFactor == 0 ||
+		int(asked.ReplicationFactor) > min(nodes, maxCopies):
+		return o, code.Errorf(code.InvalidReplicationFactor,
+			"the replication factor is %d; want -1, or at most %d in a cluster of %s",
+			asked.ReplicationFactor, min(nodes, maxCopies), fault.Count(nodes, "node"))
 	}
 	for _, c := range asked.Configs {
 		if err := setConfig(&o, c.Name, c.Value); err != nil {
@@ -80,7 +88,8 @@ func (r *call) createTopic(asked kmsg.CreateTopicsRequestTopic, onlyValidates bo
 // maxCopies is the number of copies of a new segment in a large cluster.
 const maxCopies = 3
 
-var errAssignment = code.Errorf(code.InvalidReplicaAssignment, "replicas cannot be assigned to brokers, because Tarn places the data itself")
+var errAssignment = code.Errorf(code.InvalidReplicaAssignment,
+	"replicas cannot be assigned to brokers, because Tarn places the data itself")
 
 // dryRun returns the error that a change by the caller would have.
 func (r *call) dryRun(change catalog.Change) error {
@@ -98,13 +107,19 @@ func (r *call) deleteTopics(req *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsRe
 		if err == nil {
 			err = r.Do(r.ctx, wire.ActionDropTable.Name, wire.DropTable{Name: name})
 		}
-		res.Topics = append(res.Topics, kmsg.DeleteTopicsResponseTopic{Topic: &name, ErrorCode: r.adminCode(err, code.InvalidRequest), ErrorMessage: messageOf(err)})
+		res.Topics = append(res.Topics, kmsg.DeleteTopicsResponseTopic{
+			Topic:        &name,
+			ErrorCode:    r.adminCode(err, code.InvalidRequest),
+			ErrorMessage: messageOf(err),
+		})
 	}
 	return res, nil
 }
 
 // alterTopic applies the changes that a function makes to empty options.
-func (r *call) alterTopic(name string, onlyValidates bool, change func(t *topic.Topic, changes *wire.TopicOptions) error) error {
+func (r *call) alterTopic(
+	name string, onlyValidates bool, change func(t *topic.Topic, changes *wire.TopicOptions) error,
+) error {
 	t, err := r.resolveNewest(name, access.Alter)
 	if err != nil {
 		return err
@@ -125,12 +140,17 @@ func (r *call) createPartitions(req *kmsg.CreatePartitionsRequest) (*kmsg.Create
 				return errAssignment
 			}
 			if asked.Count <= t.Partitions || asked.Count > wire.MaxTopicPartitions {
-				return code.Errorf(code.InvalidPartitions, "topic %q has %s; want more, and at most %d", asked.Topic, fault.Count(int(t.Partitions), "partition"), wire.MaxTopicPartitions)
+				return code.Errorf(code.InvalidPartitions, "topic %q has %s; want more, and at most %d",
+					asked.Topic, fault.Count(int(t.Partitions), "partition"), wire.MaxTopicPartitions)
 			}
 			changes.Partitions = int64(asked.Count)
 			return nil
 		})
-		res.Topics = append(res.Topics, kmsg.CreatePartitionsResponseTopic{Topic: asked.Topic, ErrorCode: r.adminCode(err, code.InvalidPartitions), ErrorMessage: messageOf(err)})
+		res.Topics = append(res.Topics, kmsg.CreatePartitionsResponseTopic{
+			Topic:        asked.Topic,
+			ErrorCode:    r.adminCode(err, code.InvalidPartitions),
+			ErrorMessage: messageOf(err),
+		})
 	}
 	return res, nil
 }
@@ -138,7 +158,10 @@ func (r *call) createPartitions(req *kmsg.CreatePartitionsRequest) (*kmsg.Create
 func (r *call) deleteRecords(req *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsResponse, error) {
 	res := &kmsg.DeleteRecordsResponse{}
 	for _, asked := range req.Topics {
-		res.Topics = append(res.Topics, kmsg.DeleteRecordsResponseTopic{Topic: asked.Topic, Partitions: r.truncate(asked)})
+		res.Topics = append(res.Topics, kmsg.DeleteRecordsResponseTopic{
+			Topic:      asked.Topic,
+			Partitions: r.truncate(asked),
+		})
 	}
 	return res, nil
 }
@@ -155,7 +178,11 @@ func (r *call) truncate(asked kmsg.DeleteRecordsRequestTopic) (parts []kmsg.Dele
 		if err == nil {
 			starts[p.Partition] = start
 		}
-		parts = append(parts, kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, LowWatermark: start, ErrorCode: r.codeOf(r.ctx, err)})
+		parts = append(parts, kmsg.DeleteRecordsResponseTopicPartition{
+			Partition:    p.Partition,
+			LowWatermark: start,
+			ErrorCode:    r.codeOf(r.ctx, err),
+		})
 	}
 	if len(starts) == 0 {
 		return parts

@@ -19,29 +19,48 @@ type api struct {
 	min, max int16 // versions
 	maxBytes int
 
-	// expansion is the most memory for each byte of a decoded request. An element of two bytes can become a large struct.
+	// expansion is the most memory for each byte of a decoded request. An element of two bytes can become a large
+	// struct.
 	expansion int
 
-	// begin runs before earlier requests have their responses. Unless overlaps is set, the next request waits for the response.
+	// begin runs before earlier requests have their responses. Unless overlaps is set, the next request waits for the
+	// response.
 	begin    func(*call) responder
 	overlaps bool
 }
 
-// responder returns the response to a request, or nil for none. It runs after the earlier responses. An error closes the connection.
+// responder returns the response to a request, or nil for none. It runs after the earlier responses. An error closes
+// the connection.
 type responder func() (kmsg.Response, error)
 
 // apis has the supported requests. It is constant after initialization.
 var apis = map[kmsg.Key]api{}
 
-func declare[Request kmsg.Request, Response kmsg.Response](key kmsg.Key, min, max int16, handle func(*call, Request) (Response, error)) {
-	apis[key] = api{key: key, min: min, max: max, maxBytes: maxRequestBytes, expansion: 100, begin: func(r *call) responder {
-		return func() (kmsg.Response, error) { return handle(r, r.request.(Request)) }
-	}}
+func declare[Request kmsg.Request, Response kmsg.Response](
+	key kmsg.Key, min, max int16, handle func(*call, Request) (Response, error),
+) {
+	apis[key] = api{
+		key:       key,
+		min:       min,
+		max:       max,
+		maxBytes:  maxRequestBytes,
+		expansion: 100,
+		begin: func(r *call) responder {
+			return func() (kmsg.Response, error) { return handle(r, r.request.(Request)) }
+		},
+	}
 }
 
 func init() {
 	// Produce begins at version 0, or older librdkafka does not compress.
-	apis[kmsg.Produce] = api{key: kmsg.Produce, max: 8, maxBytes: maxProduceBytes, expansion: 8, begin: (*call).produce, overlaps: true}
+	apis[kmsg.Produce] = api{
+		key:       kmsg.Produce,
+		max:       8,
+		maxBytes:  maxProduceBytes,
+		expansion: 8,
+		begin:     (*call).produce,
+		overlaps:  true,
+	}
 	declare(kmsg.Fetch, 4, 12, (*call).fetch)
 	declare(kmsg.ListOffsets, 1, 7, (*call).listOffsets)
 	declare(kmsg.InitProducerID, 0, 4, (*call).initProducerID)
@@ -93,9 +112,13 @@ func (c *conn) apiFor(key kmsg.Key, size int) (api, error) {
 	}
 	switch {
 	case !ok:
-		return a, fmt.Errorf("the request %s (key %d) is not supported, or the client does not use this port's security protocol", key.Name(), key)
+		return a, fmt.Errorf(
+			"the request %s (key %d) is not supported, or the client does not use this port's security protocol",
+			key.Name(), key)
 	case c.isAnonymous() && key != kmsg.ApiVersions && key != kmsg.SASLHandshake && key != kmsg.SASLAuthenticate:
-		return a, errors.New("the client has not logged in; it needs sasl.mechanism=PLAIN, with an access token as its password")
+		return a, errors.New(
+			"the client has not logged in; it needs sasl.mechanism=PLAIN, with an access token as its password",
+		)
 	case size < minRequestBytes || size > limit:
 		return a, fmt.Errorf("the request %s has %d bytes; the limit is %d", key.Name(), size, limit)
 	}
@@ -180,7 +203,11 @@ func (r *call) apiVersions(req *kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsRespo
 		res.ErrorCode = code.UnsupportedVersion
 	}
 	for _, key := range slices.Sorted(maps.Keys(apis)) {
-		res.ApiKeys = append(res.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MinVersion: apis[key].min, MaxVersion: apis[key].max})
+		res.ApiKeys = append(res.ApiKeys, kmsg.ApiVersionsResponseApiKey{
+			ApiKey:     key.Int16(),
+			MinVersion: apis[key].min,
+			MaxVersion: apis[key].max,
+		})
 	}
 	return res, nil
 }

@@ -32,7 +32,11 @@ var configs = map[string]config{
 	"retention.ms":        {func(o *wire.TopicOptions) *string { return &o.Retention }, unlimited, true},
 	"retention.bytes":     {func(o *wire.TopicOptions) *string { return &o.RetentionBytes }, unlimited, false},
 	"delete.retention.ms": {func(o *wire.TopicOptions) *string { return &o.TombstoneRetention }, "86400000", true},
-	"max.message.bytes":   {func(o *wire.TopicOptions) *string { return &o.MaxBatchBytes }, strconv.Itoa(wire.MaxTopicBatchBytes), false},
+	"max.message.bytes": {
+		func(o *wire.TopicOptions) *string { return &o.MaxBatchBytes },
+		strconv.Itoa(wire.MaxTopicBatchBytes),
+		false,
+	},
 }
 
 // fixedConfigs are the configurations that have the same value in every topic.
@@ -61,7 +65,8 @@ func setConfig(o *wire.TopicOptions, name string, value *string) error {
 	case otherConfigs[name] != "":
 		return setOtherConfig(o, name, value)
 	case !isOption:
-		return code.Errorf(code.InvalidConfig, "the topic configuration %.100q is not supported; use %s", name, strings.Join(changeableConfigs, ", "))
+		return code.Errorf(code.InvalidConfig, "the topic configuration %.100q is not supported; use %s",
+			name, strings.Join(changeableConfigs, ", "))
 	}
 
 	text, err := c.optionFor(*cmp.Or(value, &c.standard))
@@ -69,7 +74,8 @@ func setConfig(o *wire.TopicOptions, name string, value *string) error {
 	*c.option(&alone) = text
 	_, invalid := catalog.ParseTopic(alone)
 	if err != nil || invalid != nil || (text == "" && value != nil && *value == "") {
-		return code.Errorf(code.InvalidConfig, "invalid value %.40q for %s: %v", *value, name, cmp.Or(invalid, err, errEmpty))
+		return code.Errorf(code.InvalidConfig, "invalid value %.40q for %s: %v",
+			*value, name, cmp.Or(invalid, err, errEmpty))
 	}
 	*c.option(o) = cmp.Or(text, wire.Auto)
 	return nil
@@ -113,7 +119,11 @@ func (c config) optionFor(value string) (string, error) {
 // describeOptions returns the configurations of a topic, or only those with the given names.
 func describeOptions(o wire.TopicOptions, names []string) (all []kmsg.DescribeConfigsResponseResourceConfig) {
 	for name, c := range configs {
-		d := kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &c.standard, Source: kmsg.ConfigSourceDefaultConfig}
+		d := kmsg.DescribeConfigsResponseResourceConfig{
+			Name:   name,
+			Value:  &c.standard,
+			Source: kmsg.ConfigSourceDefaultConfig,
+		}
 		if text := *c.option(&o); text != "" {
 			if duration, err := span.Parse(text); c.isMillis && err == nil {
 				text = strconv.FormatInt(duration.Milliseconds(), 10)
@@ -125,7 +135,11 @@ func describeOptions(o wire.TopicOptions, names []string) (all []kmsg.DescribeCo
 	}
 	set := catalog.SplitTopicConfig(o.Config)
 	for name, standard := range otherConfigs {
-		d := kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &standard, Source: kmsg.ConfigSourceDefaultConfig}
+		d := kmsg.DescribeConfigsResponseResourceConfig{
+			Name:   name,
+			Value:  &standard,
+			Source: kmsg.ConfigSourceDefaultConfig,
+		}
 		if value, isSet := set[name]; isSet {
 			d.Value = &value
 			d.Source = kmsg.ConfigSourceDynamicTopicConfig
@@ -133,9 +147,16 @@ func describeOptions(o wire.TopicOptions, names []string) (all []kmsg.DescribeCo
 		all = append(all, d)
 	}
 	for name, value := range fixedConfigs {
-		all = append(all, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value, ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig})
+		all = append(all, kmsg.DescribeConfigsResponseResourceConfig{
+			Name:     name,
+			Value:    &value,
+			ReadOnly: true,
+			Source:   kmsg.ConfigSourceDefaultConfig,
+		})
 	}
-	slices.SortFunc(all, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int {
+		return cmp.Compare(a.Name, b.Name)
+	})
 	return slices.DeleteFunc(all, func(d kmsg.DescribeConfigsResponseResourceConfig) bool {
 		return len(names) > 0 && !slices.Contains(names, d.Name)
 	})
@@ -170,10 +191,17 @@ func (r *call) alterConfigs(req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.Inc
 	for _, asked := range req.Resources {
 		err := errNotTopic
 		if asked.ResourceType == kmsg.ConfigResourceTypeTopic {
-			err = r.alterTopic(asked.ResourceName, req.ValidateOnly, func(_ *topic.Topic, changes *wire.TopicOptions) error { return applyConfigs(changes, asked.Configs) })
+			err = r.alterTopic(
+				asked.ResourceName,
+				req.ValidateOnly,
+				func(_ *topic.Topic, changes *wire.TopicOptions) error { return applyConfigs(changes, asked.Configs) },
+			)
 		}
 		res.Resources = append(res.Resources, kmsg.IncrementalAlterConfigsResponseResource{
-			ResourceType: asked.ResourceType, ResourceName: asked.ResourceName, ErrorCode: r.adminCode(err, code.InvalidConfig), ErrorMessage: messageOf(err),
+			ResourceType: asked.ResourceType,
+			ResourceName: asked.ResourceName,
+			ErrorCode:    r.adminCode(err, code.InvalidConfig),
+			ErrorMessage: messageOf(err),
 		})
 	}
 	return res, nil
@@ -183,12 +211,20 @@ func (r *call) alterConfigs(req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.Inc
 func (r *call) replaceConfigs(req *kmsg.AlterConfigsRequest) (*kmsg.AlterConfigsResponse, error) {
 	incremental := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: req.ValidateOnly}
 	for _, asked := range req.Resources {
-		changes := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: asked.ResourceType, ResourceName: asked.ResourceName}
+		changes := kmsg.IncrementalAlterConfigsRequestResource{
+			ResourceType: asked.ResourceType,
+			ResourceName: asked.ResourceName,
+		}
 		for _, name := range changeableConfigs {
-			changes.Configs = append(changes.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
+			changes.Configs = append(changes.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
+				Name: name,
+				Op:   kmsg.IncrementalAlterConfigOpDelete,
+			})
 		}
 		for _, c := range asked.Configs {
-			changes.Configs = append(changes.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c.Name, Value: c.Value})
+			changes.Configs = append(
+				changes.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c.Name, Value: c.Value},
+			)
 		}
 		incremental.Resources = append(incremental.Resources, changes)
 	}
@@ -208,7 +244,8 @@ func applyConfigs(changes *wire.TopicOptions, all []kmsg.IncrementalAlterConfigs
 		case kmsg.IncrementalAlterConfigOpDelete:
 			err = cmp.Or(err, setConfig(changes, c.Name, nil))
 		default:
-			return code.Errorf(code.InvalidConfig, "%.100s can be set or deleted, but not appended to or subtracted from", c.Name)
+			return code.Errorf(code.InvalidConfig,
+				"%.100s can be set or deleted, but not appended to or subtracted from", c.Name)
 		}
 	}
 	return err

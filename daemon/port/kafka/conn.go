@@ -25,8 +25,8 @@ const (
 	transferTime = 30 * time.Second // for a request or response, which holds memory
 )
 
-// conn is a client's connection. One goroutine reads and handles the requests, and another writes the responses in the same order. Only
-// produce requests overlap.
+// conn is a client's connection. One goroutine reads and handles the requests, and another writes the responses in the
+// same order. Only produce requests overlap.
 type conn struct {
 	*Server
 	socket *share.Conn
@@ -56,7 +56,13 @@ type call struct {
 func (s *Server) serve(socket *share.Conn) {
 	defer socket.Close()
 	defer context.AfterFunc(s.ctx, func() { socket.Close() })()
-	c := &conn{Server: s, socket: socket, stream: socket, pending: make(chan *call, readAhead), written: make(chan struct{}, 1)}
+	c := &conn{
+		Server:  s,
+		socket:  socket,
+		stream:  socket,
+		pending: make(chan *call, readAhead),
+		written: make(chan struct{}, 1),
+	}
 	if s.TLS != nil {
 		c.stream = tls.Server(socket, s.TLS)
 	}
@@ -171,9 +177,12 @@ func (r *call) receive(size int) error {
 // elementBytes is the memory of a topic, partition or other element of a request, with its response.
 const elementBytes = 400
 
-var errRequestMemory = fault.Errorf(fault.LimitExceeded, "the node has no memory for a request with so many partitions").WithHint("raise --memory-limit")
+var errRequestMemory = fault.Errorf(fault.LimitExceeded,
+	"the node has no memory for a request with so many partitions").
+	WithHint("raise --memory-limit")
 
-// chargeElements accounts for a decoded request. It does not wait, because a fetch holds this memory while it waits for records.
+// chargeElements accounts for a decoded request. It does not wait, because a fetch holds this memory while it waits for
+// records.
 func (r *call) chargeElements() error {
 	n := elementsIn(reflect.ValueOf(r.request).Elem())
 	if n > maxElements {

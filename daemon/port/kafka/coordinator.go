@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/internal/share"
 )
 
-// coordinator has the members of the consumer groups that this node coordinates. They are only in memory: after a change of the
-// coordinator, members join again. It is safe for concurrent use.
+// coordinator has the members of the consumer groups that this node coordinates. They are only in memory: after a
+// change of the coordinator, members join again. It is safe for concurrent use.
 type coordinator struct {
 	server *Server
 	memory *share.Pool
@@ -34,7 +34,11 @@ type ownedGroup struct {
 const tickInterval = 250 * time.Millisecond
 
 func newCoordinator(s *Server) *coordinator {
-	return &coordinator{server: s, memory: share.NewPool(share.WithReserve(s.Memory / 2)), groups: map[string]*ownedGroup{}}
+	return &coordinator{
+		server: s,
+		memory: share.NewPool(share.WithReserve(s.Memory / 2)),
+		groups: map[string]*ownedGroup{},
+	}
 }
 
 func (c *coordinator) run() {
@@ -85,8 +89,11 @@ func (c *coordinator) check(view *catalog.State, id string) code.Code {
 	return code.None
 }
 
-// with calls use for a group, which may be new and empty, and returns its code. growth is the most memory that use can add.
-func (c *coordinator) with(ctx context.Context, view *catalog.State, id string, growth int, use func(*group.Group) code.Code) code.Code {
+// with calls use for a group, which may be new and empty, and returns its code. growth is the most memory that use can
+// add.
+func (c *coordinator) with(
+	ctx context.Context, view *catalog.State, id string, growth int, use func(*group.Group) code.Code,
+) code.Code {
 	if refusal := c.check(view, id); refusal != code.None {
 		return refusal
 	}

@@ -109,10 +109,19 @@ func (w *feedWorkload) step() {
 	case n < 15:
 		table := kit.Must(w.Engine.Catalog.View().Table(w.name))
 		if table.SegmentCount() > 1 {
-			_, _ = w.Merger().Run(w.T.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}}) // it may lose to the node's merger
+			// it may lose to the node's merger
+			_, _ = w.Merger().Run(w.T.Context(), &merge.Job{
+				Table: table,
+				Parts: []merge.Part{{Inputs: table.Segments()}},
+			})
 		}
 	case n < 17:
-		_, _ = testnode.TrySQL(w.T.Context(), w.Client, fmt.Sprintf("RESTORE TABLE %s TO VERSION AS OF %d", w.name, w.versions[w.rng.IntN(len(w.versions))])) // it may have expired
+		// it may have expired
+		_, _ = testnode.TrySQL(
+			w.T.Context(),
+			w.Client,
+			fmt.Sprintf("RESTORE TABLE %s TO VERSION AS OF %d", w.name, w.versions[w.rng.IntN(len(w.versions))]),
+		)
 	default:
 		w.alter(n - 17)
 	}
@@ -171,8 +180,15 @@ func TestSnapshotPlusFeedEqualsTable(t *testing.T) {
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			w := &feedWorkload{rng: rand.New(rand.NewPCG(45, uint64(seed))), name: "t", column: "v", isKeyed: seed%2 == 0, versions: []int64{1}}
-			w.Node, _ = kafkatest.StartNode(t, "CREATE TABLE t (id BIGINT"+map[bool]string{true: " PRIMARY KEY"}[w.isKeyed]+", v INTEGER, note TEXT)")
+			w := &feedWorkload{
+				rng:      rand.New(rand.NewPCG(45, uint64(seed))),
+				name:     "t",
+				column:   "v",
+				isKeyed:  seed%2 == 0,
+				versions: []int64{1},
+			}
+			w.Node, _ = kafkatest.StartNode(t,
+				"CREATE TABLE t (id BIGINT"+map[bool]string{true: " PRIMARY KEY"}[w.isKeyed]+", v INTEGER, note TEXT)")
 			w.insert()
 			w.Query("ALTER TABLE t SET (changes = '7 days')")
 			var followers []*follower
@@ -214,18 +230,27 @@ func events(k *kafkatest.Client, topic string, offset int64) string {
 func TestFeedOnEveryPort(t *testing.T) {
 	t.Parallel()
 	r, k := kafkatest.StartNode(t, ordersWithFeed)
-	const changes = "SELECT _change_offset, _change_type, id, country FROM t$changes SINCE VERSION %s ORDER BY 1, 2 DESC"
-	r.Want(fmt.Sprintf(changes, "1"), "0|insert|1|DE 1|insert|2|FR 2|update_preimage|2|FR 2|update_postimage|2|DE 3|delete|1|DE")
+	const changes = "SELECT _change_offset, _change_type, id, " +
+		"country FROM t$changes SINCE VERSION %s ORDER BY 1, 2 DESC"
+	r.Want(fmt.Sprintf(changes, "1"),
+		"0|insert|1|DE 1|insert|2|FR 2|update_preimage|2|FR 2|update_postimage|2|DE 3|delete|1|DE")
 	r.Want(fmt.Sprintf(changes, r.Query("SELECT max(_commit_version) FROM t$changes WHERE id = 2")[0]), "3|delete|1|DE")
-	kit.WantEqual(t, "topic", events(k, "t.changes", 1), "1:{id:2}={before:null,after:{id:2,country:FR,email:b@x},op:c "+
-		"2:{id:2}={before:{id:2,country:FR,email:b@x},after:{id:2,country:DE,email:b@x},op:u 3:{id:1}={before:{id:1,country:DE,email:a@x},after:null,op:d end 4")
+	kit.WantEqual(t, "topic", events(k, "t.changes", 1), "1:{id:2}={before:null,after:{id:2,country:FR,"+
+		"email:b@x},op:c "+
+		"2:{id:2}={before:{id:2,country:FR,email:b@x},after:{id:2,country:DE,email:b@x},op:u "+
+		"3:{id:1}={before:{id:1,country:DE,email:a@x},after:null,op:d end 4")
 	small, _, _ := k.Consume("t.changes", 0, 1)
 	kit.WantEqual(t, "events with a limit of one byte", len(small), 4)
 	kit.WantEqual(t, "commit", k.Commit("g", "t.changes", 1), code.None)
 	r.Want("SELECT topic, lag FROM system.consumer_offsets", "t.changes|3")
 	r.Want("SELECT table_name, end_offset, table_version - reached_version FROM system.change_feeds", "t|4|0")
 
-	kit.WantEqual(t, "produce", k.Produce("t.changes", kafkatest.Anonymous, kafkatest.Keyed("a=1")), kafkatest.ErrorText(code.InvalidTopic))
+	kit.WantEqual(
+		t,
+		"produce",
+		k.Produce("t.changes", kafkatest.Anonymous, kafkatest.Keyed("a=1")),
+		kafkatest.ErrorText(code.InvalidTopic),
+	)
 	testnode.WantRefusal(t, r.Client, "DELETE FROM t$changes", "is maintained by")
 	testnode.WantRefusal(t, r.Client, "INSERT INTO t$changes SELECT * FROM t$changes", "is maintained by")
 	testnode.WantRefusal(t, r.Client, "TRUNCATE t$changes", "is maintained by")
@@ -258,7 +283,8 @@ func TestLateReaderOfFeedGetsAnError(t *testing.T) {
 	r.WantCode(current.catchUp(t, r.Client, "t"), fault.VersionNotFound)
 	kit.WantEqual(t, "consumer of the earlier feed", k.Log("t.changes", 0), kafkatest.ErrorText(code.OffsetOutOfRange))
 
-	r.RunAll("CREATE OR REPLACE TABLE t WITH (changes = '1 day', primary_key = 'id') AS SELECT id FROM t; INSERT INTO t VALUES (7); INSERT INTO t VALUES (8)")
+	r.RunAll("CREATE OR REPLACE TABLE t WITH (changes = '1 day', primary_key = 'id') AS SELECT id FROM t; " +
+		"INSERT INTO t VALUES (7); INSERT INTO t VALUES (8)")
 	testnode.WantRefusal(t, r.Client, "SELECT * FROM t$changes SINCE VERSION 3", "lacks the changes")
 }
 
@@ -273,10 +299,17 @@ func TestVersionOfAnotherTableIsAnError(t *testing.T) {
 	t.Parallel()
 	const create = "CREATE TABLE %s (id BIGINT) WITH (changes = '1 day')"
 	for name, c := range map[string]struct{ leave, take, want string }{
-		"recreated":  {"DROP TABLE t", fmt.Sprintf(create, "t"), "lacks the changes"},
-		"later feed": {"ALTER TABLE t RESET (changes); DROP TABLE t", "CREATE TABLE t (id BIGINT); ALTER TABLE t SET (changes = '1 day')", "lacks the changes"},
-		"cloned":     {"ALTER TABLE t RENAME TO old", fmt.Sprintf(create+"; CREATE TABLE t CLONE u", "u"), "lacks the changes"},
-		"renamed":    {"ALTER TABLE t RENAME TO old", fmt.Sprintf(create+"; ALTER TABLE u RENAME TO t", "u"), "ambiguous"},
+		"recreated": {"DROP TABLE t", fmt.Sprintf(create, "t"), "lacks the changes"},
+		"later feed": {
+			"ALTER TABLE t RESET (changes); DROP TABLE t",
+			"CREATE TABLE t (id BIGINT); ALTER TABLE t SET (changes = '1 day')", "lacks the changes",
+		},
+		"cloned": {
+			"ALTER TABLE t RENAME TO old", fmt.Sprintf(create+"; CREATE TABLE t CLONE u", "u"), "lacks the changes",
+		},
+		"renamed": {
+			"ALTER TABLE t RENAME TO old", fmt.Sprintf(create+"; ALTER TABLE u RENAME TO t", "u"), "ambiguous",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, _ := kafkatest.StartNode(t, ordersWithFeed)
@@ -299,7 +332,9 @@ func TestVersionOfAnotherTableIsAnError(t *testing.T) {
 
 func TestTableKeepsItsOwnVersions(t *testing.T) {
 	t.Parallel()
-	r, _ := kafkatest.StartNode(t, ordersWithFeed+"; ALTER TABLE t RENAME TO u; ALTER TABLE u RENAME TO t; DROP TABLE t")
+	r, _ := kafkatest.StartNode(
+		t, ordersWithFeed+"; ALTER TABLE t RENAME TO u; ALTER TABLE u RENAME TO t; DROP TABLE t",
+	)
 	kit.Must(client.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{Name: "t"}))
 	r.Want("SELECT count(*) FROM t$changes SINCE VERSION 1", "5")
 }
@@ -315,14 +350,18 @@ func TestFeedRestartsAfterRestoreAndRecovery(t *testing.T) {
 	wantRestart := func(r *testnode.Node) {
 		t.Helper()
 		r.WantCode(reader.catchUp(t, r.Client, "t"), fault.VersionNotFound)
-		kit.WantEqual(t, "consumer", kafkatest.Dial(t, r).Log("t.changes", 4), kafkatest.ErrorText(code.OffsetOutOfRange))
+		kit.WantEqual(
+			t, "consumer", kafkatest.Dial(t, r).Log("t.changes", 4), kafkatest.ErrorText(code.OffsetOutOfRange),
+		)
 		var again follower
 		again.wantEqual(t, r.Client, "t", r.Query("SELECT * FROM t"))
 		r.Query("INSERT INTO t VALUES (9, 'PL', NULL)")
 		again.wantEqual(t, r.Client, "t", r.Query("SELECT * FROM t"))
 		r.Want("SELECT count(*) FROM t$changes", "6")
 		insertUpTo(r, lost)
-		testnode.WantRefusal(t, r.Client, fmt.Sprint("SELECT * FROM t$changes SINCE VERSION ", lost), "lacks the changes")
+		testnode.WantRefusal(
+			t, r.Client, fmt.Sprint("SELECT * FROM t$changes SINCE VERSION ", lost), "lacks the changes",
+		)
 		r.Want(fmt.Sprint("SELECT count(*) FROM t$changes SINCE VERSION ", r.VersionOf("t")), "0")
 	}
 
@@ -349,7 +388,8 @@ func TestFeedRestartsAfterRestoreAndRecovery(t *testing.T) {
 
 func TestCompanionsFollowTheirTable(t *testing.T) {
 	t.Parallel()
-	r, k := kafkatest.StartNode(t, "CREATE SCHEMA s; CREATE TABLE s.a (id BIGINT) WITH (topic = 'json', changes = '1 day'); CREATE TABLE s.b (id BIGINT) WITH (changes = '1 day')")
+	r, k := kafkatest.StartNode(t, "CREATE SCHEMA s; CREATE TABLE s.a (id BIGINT) WITH (topic = 'json', "+
+		"changes = '1 day'); CREATE TABLE s.b (id BIGINT) WITH (changes = '1 day')")
 	wantTables := func(want string) {
 		t.Helper()
 		var names []string
@@ -362,7 +402,9 @@ func TestCompanionsFollowTheirTable(t *testing.T) {
 	}
 	k.Produce("s.a", kafkatest.Anonymous, values(`{"id": 1}`, "bad"))
 	tx := kit.Must(r.Client.Begin(t.Context()))
-	for _, statement := range []string{"ALTER TABLE s.a RENAME TO c", "ALTER TABLE s.b RENAME TO a", "ALTER TABLE s.c RENAME TO b"} {
+	for _, statement := range []string{
+		"ALTER TABLE s.a RENAME TO c", "ALTER TABLE s.b RENAME TO a", "ALTER TABLE s.c RENAME TO b",
+	} {
 		kit.Must(testnode.TrySQL(tx.In(t.Context()), r.Client, statement))
 	}
 	r.WantCode(tx.Commit(t.Context()), "")
@@ -389,16 +431,23 @@ func TestFeedObeysRights(t *testing.T) {
 	ana := c.DialAs(0, "ana", "ana")
 	var f follower
 	f.wantEqual(t, ana, "t", []string{"2|DE|hidden"})
-	testnode.RunScript(t, admin, "INSERT INTO t VALUES (3, 'DE', 'c@x'), (4, 'PL', 'd@x'); UPDATE t SET country = 'PL' WHERE id = 2; ALTER TABLE t RENAME COLUMN country TO land")
+	testnode.RunScript(t, admin, "INSERT INTO t VALUES (3, 'DE', 'c@x'), (4, 'PL', 'd@x'); "+
+		"UPDATE t SET country = 'PL' WHERE id = 2; ALTER TABLE t RENAME COLUMN country TO land")
 	f.wantEqual(t, ana, "t", []string{"3|DE|hidden"})
 	testnode.WantSQL(t, ana, "SELECT count(*) FROM t$changes WHERE land <> 'DE' OR email <> 'hidden'", "0")
 	(&follower{position: "1"}).wantEqual(t, c.DialAs(0, "bob", "bob"), "t", []string{"2|PL", "3|DE", "4|PL"})
 
 	events := events(kafkaAs(c, 0, tokenFor(c, admin, "ana")), "t.changes", 1)
-	if !strings.HasPrefix(events, "2:{id:2}={before:null,after:{id:2,land:DE,email:hidden},op:c") || slices.ContainsFunc([]string{"@", "FR", "PL"}, func(s string) bool { return strings.Contains(events, s) }) {
+	if !strings.HasPrefix(events, "2:{id:2}={before:null,after:{id:2,land:DE,email:hidden},op:c") ||
+		slices.ContainsFunc([]string{"@", "FR", "PL"}, func(s string) bool { return strings.Contains(events, s) }) {
 		t.Errorf("ana consumed %s", events)
 	}
-	kit.WantEqual(t, "without a grant", kafkaAs(c, 0, tokenFor(c, admin, "eve")).Log("t.changes", 0), kafkatest.ErrorText(code.UnknownTopicOrPartition))
+	kit.WantEqual(
+		t,
+		"without a grant",
+		kafkaAs(c, 0, tokenFor(c, admin, "eve")).Log("t.changes", 0),
+		kafkatest.ErrorText(code.UnknownTopicOrPartition),
+	)
 	testnode.RunScript(t, admin, "REVOKE SELECT ON t FROM ana")
 	kit.WantEqual(t, "revoked", fault.FromError(f.catchUp(t, ana, "t")).Code, fault.TableNotFound)
 }

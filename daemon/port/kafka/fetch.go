@@ -40,19 +40,23 @@ type fetchPlan struct {
 	hasError bool
 }
 
-// fetch waits for records, and reads them. It declines fetch sessions. Raw records cannot be masked, so it refuses restricted users.
+// fetch waits for records, and reads them. It declines fetch sessions. Raw records cannot be masked, so it refuses
+// restricted users.
 func (r *call) fetch(req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	if req.SessionID != 0 && req.SessionEpoch > 0 {
 		return &kmsg.FetchResponse{ErrorCode: code.FetchSessionIDNotFound}, nil
 	}
 	plan := r.awaitRecords(req)
-	if plan.hasError || len(plan.parts) == 0 { // a node that lags or is cut off must neither reset nor starve a consumer
+	if plan.hasError || len(plan.parts) == 0 {
+		// a node that lags or is cut off must neither reset nor starve a consumer
 		view, err := r.read(r.ctx)
 		plan = r.planFetch(req, view, err, true)
 	}
 	err := r.readRecords(req, plan.parts)
-	if len(plan.parts) > 0 && !slices.ContainsFunc(plan.parts, func(f fetchable) bool { return !record.IsEmpty(f.response.RecordBatches) }) {
-		_ = retry.Sleep(r.ctx, min(time.Duration(req.MaxWaitMillis)*time.Millisecond, time.Second)) // a client that cannot skip a gap would spin
+	if len(plan.parts) > 0 &&
+		!slices.ContainsFunc(plan.parts, func(f fetchable) bool { return !record.IsEmpty(f.response.RecordBatches) }) {
+		// a client that cannot skip a gap would spin
+		_ = retry.Sleep(r.ctx, min(time.Duration(req.MaxWaitMillis)*time.Millisecond, time.Second))
 	}
 	return plan.response, err
 }
@@ -88,8 +92,8 @@ func (p fetchPlan) isReady(req *kmsg.FetchRequest) bool {
 	return p.hasError || p.bytes >= int64(req.MinBytes)
 }
 
-// planFetch checks the partitions of a fetch in a catalog state. If failure is set, all partitions get that error. Errors are reported
-// only if the state is the newest.
+// planFetch checks the partitions of a fetch in a catalog state. If failure is set, all partitions get that error.
+// Errors are reported only if the state is the newest.
 func (r *call) planFetch(req *kmsg.FetchRequest, view *catalog.State, failure error, isNewest bool) fetchPlan {
 	plan := fetchPlan{response: &kmsg.FetchResponse{Topics: make([]kmsg.FetchResponseTopic, len(req.Topics))}}
 	for i, asked := range req.Topics {
@@ -144,8 +148,8 @@ func (f fetchable) begin(err error) error {
 // firstVersionWithZstd is the version of Fetch from which consumers know all compression types.
 const firstVersionWithZstd = 10
 
-// readRecords reads partitions until the response is full. The first batch is sent whatever its size. It begins at a random partition, so
-// that a busy partition cannot starve the other partitions.
+// readRecords reads partitions until the response is full. The first batch is sent whatever its size. It begins at a
+// random partition, so that a busy partition cannot starve the other partitions.
 func (r *call) readRecords(req *kmsg.FetchRequest, parts []fetchable) error {
 	if len(parts) == 0 {
 		return nil
@@ -165,7 +169,8 @@ func (r *call) readRecords(req *kmsg.FetchRequest, parts []fetchable) error {
 	return err
 }
 
-// readWithin reads partitions up to a size limit. If the first partition needs more, it reads nothing and returns that size.
+// readWithin reads partitions up to a size limit. If the first partition needs more, it reads nothing and returns that
+// size.
 func (r *call) readWithin(req *kmsg.FetchRequest, parts []fetchable, limit int) (needed int, _ error) {
 	memory, err := r.reserve(r.responses, fetchCopies*limit)
 	if err != nil {
@@ -173,7 +178,9 @@ func (r *call) readWithin(req *kmsg.FetchRequest, parts []fetchable, limit int) 
 	}
 	total := 0
 	for i, f := range parts {
-		batches, err := r.readPartition(f, min(limit-total, max(1, int(f.asked.PartitionMaxBytes))), req.Version >= firstVersionWithZstd)
+		batches, err := r.readPartition(
+			f, min(limit-total, max(1, int(f.asked.PartitionMaxBytes))), req.Version >= firstVersionWithZstd,
+		)
 		size, isTooLarge := errors.AsType[topic.TooLarge](err)
 		switch {
 		case isTooLarge && i == 0:

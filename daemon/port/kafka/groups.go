@@ -19,7 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// groupCoordinator is the coordinator type of FindCoordinator for consumer groups. The other types are for transactions and share groups.
+// groupCoordinator is the coordinator type of FindCoordinator for consumer groups. The other types are for transactions
+// and share groups.
 const groupCoordinator = 0
 
 func (r *call) findCoordinator(req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
@@ -28,7 +29,12 @@ func (r *call) findCoordinator(req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoor
 		return nil, err
 	}
 	if req.CoordinatorType != groupCoordinator {
-		return &kmsg.FindCoordinatorResponse{ErrorCode: code.Of(errTransactions), ErrorMessage: messageOf(errTransactions), NodeID: noBroker, Port: -1}, nil
+		return &kmsg.FindCoordinatorResponse{
+			ErrorCode:    code.Of(errTransactions),
+			ErrorMessage: messageOf(errTransactions),
+			NodeID:       noBroker,
+			Port:         -1,
+		}, nil
 	}
 	b := brokerOf(topic.Coordinator(view, req.CoordinatorKey))
 	res := &kmsg.FindCoordinatorResponse{NodeID: b.NodeID, Host: b.Host, Port: b.Port}
@@ -38,7 +44,8 @@ func (r *call) findCoordinator(req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoor
 	return res, nil
 }
 
-// withGroup is coordinator.with after a linearizable read, so that a node in a network partition stops coordinating the group.
+// withGroup is coordinator.with after a linearizable read, so that a node in a network partition stops coordinating the
+// group.
 func (r *call) withGroup(id string, growth int, use func(*group.Group) code.Code) (*catalog.State, code.Code) {
 	view, err := r.read(r.ctx)
 	if err != nil {
@@ -47,8 +54,8 @@ func (r *call) withGroup(id string, growth int, use func(*group.Group) code.Code
 	return view, r.coordinator.with(r.ctx, view, id, growth, use)
 }
 
-// await waits for a JoinGroup or SyncGroup response. It releases the request's memory first, because the group's own lease covers
-// member metadata and assignments.
+// await waits for a JoinGroup or SyncGroup response. It releases the request's memory first, because the group's own
+// lease covers member metadata and assignments.
 func await[Response any](r *call, answer chan Response) (res Response, _ error) {
 	r.release()
 	select {
@@ -75,7 +82,12 @@ func (r *call) joinGroup(req *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse, e
 		return code.None
 	})
 	if refusal != code.None {
-		return &kmsg.JoinGroupResponse{ErrorCode: refusal, Generation: -1, MemberID: req.MemberID, Protocol: new("")}, nil
+		return &kmsg.JoinGroupResponse{
+			ErrorCode:  refusal,
+			Generation: -1,
+			MemberID:   req.MemberID,
+			Protocol:   new(""),
+		}, nil
 	}
 	return await(r, answer)
 }
@@ -100,8 +112,11 @@ func (r *call) heartbeat(req *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, e
 	return &kmsg.HeartbeatResponse{ErrorCode: c}, nil
 }
 
-// consumerGroupHeartbeat refuses the group protocol of KIP-848. If the request were not listed, librdkafka would retry silently.
-func (r *call) consumerGroupHeartbeat(*kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
+// consumerGroupHeartbeat refuses the group protocol of KIP-848. If the request were not listed, librdkafka would retry
+// silently.
+func (r *call) consumerGroupHeartbeat(
+	*kmsg.ConsumerGroupHeartbeatRequest,
+) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
 	reason := "group.protocol=consumer is not supported by Tarn; set group.protocol=classic"
 	return &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: code.UnsupportedVersion, ErrorMessage: &reason}, nil
 }
@@ -113,7 +128,11 @@ func (r *call) leaveGroup(req *kmsg.LeaveGroupRequest) (*kmsg.LeaveGroupResponse
 			return g.Leave(time.Now(), req.MemberID, nil)
 		}
 		for _, m := range req.Members {
-			res.Members = append(res.Members, kmsg.LeaveGroupResponseMember{MemberID: m.MemberID, InstanceID: m.InstanceID, ErrorCode: g.Leave(time.Now(), m.MemberID, m.InstanceID)})
+			res.Members = append(res.Members, kmsg.LeaveGroupResponseMember{
+				MemberID:   m.MemberID,
+				InstanceID: m.InstanceID,
+				ErrorCode:  g.Leave(time.Now(), m.MemberID, m.InstanceID),
+			})
 		}
 		return code.None
 	})
@@ -172,9 +191,14 @@ func (r *call) listGroups(req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse
 	res := &kmsg.ListGroupsResponse{}
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		d := r.describeGroup(view, id, true)
-		isWanted := len(req.StatesFilter) == 0 || slices.ContainsFunc(req.StatesFilter, func(state string) bool { return strings.EqualFold(state, d.State) })
+		isWanted := len(req.StatesFilter) == 0 ||
+			slices.ContainsFunc(req.StatesFilter, func(state string) bool { return strings.EqualFold(state, d.State) })
 		if d.ErrorCode == code.None && isWanted {
-			res.Groups = append(res.Groups, kmsg.ListGroupsResponseGroup{Group: id, ProtocolType: d.ProtocolType, GroupState: d.State})
+			res.Groups = append(res.Groups, kmsg.ListGroupsResponseGroup{
+				Group:        id,
+				ProtocolType: d.ProtocolType,
+				GroupState:   d.State,
+			})
 		}
 	}
 	return res, nil

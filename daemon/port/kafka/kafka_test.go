@@ -47,7 +47,11 @@ func randomRecord(rng *rand.Rand) kmsg.Record {
 	bytes := func() []byte {
 		return [][]byte{nil, {}, {0, 0xff}, []byte("text"), []byte(strings.Repeat("long", rng.IntN(2000)))}[rng.IntN(5)]
 	}
-	r := kmsg.Record{Key: bytes(), Value: bytes(), TimestampDelta64: []int64{-1, 0, -5000, 253402300799999, 1_800_000_000_000 + rng.Int64N(1e6)}[rng.IntN(5)]}
+	r := kmsg.Record{
+		Key:              bytes(),
+		Value:            bytes(),
+		TimestampDelta64: []int64{-1, 0, -5000, 253402300799999, 1_800_000_000_000 + rng.Int64N(1e6)}[rng.IntN(5)],
+	}
 	for range rng.IntN(4) {
 		r.Headers = append(r.Headers, kmsg.Header{Key: []string{"", "a", "é"}[rng.IntN(3)], Value: bytes()})
 	}
@@ -72,7 +76,12 @@ func TestRecordsComeBackExactly(t *testing.T) {
 		kit.WantEqual(t, "offset", k.Produce("t", kafkatest.Anonymous, sent[first:]), fmt.Sprint(first))
 		k.Do(kafkatest.ProduceRequest("t", 2, kafkatest.Anonymous, kafkatest.Keyed("other=partition")))
 	}
-	kit.WantEqual(t, "SQL", fmt.Sprint(r.Query(`SELECT count(*), max("offset") FROM t WHERE partition = 0`)), fmt.Sprintf("[%d|%d]", len(sent), len(sent)-1))
+	kit.WantEqual(
+		t,
+		"SQL",
+		fmt.Sprint(r.Query(`SELECT count(*), max("offset") FROM t WHERE partition = 0`)),
+		fmt.Sprintf("[%d|%d]", len(sent), len(sent)-1),
+	)
 
 	compare := func(from string) {
 		for _, limit := range []int32{1, 5000, 1 << 20} {
@@ -90,7 +99,10 @@ func TestRecordsComeBackExactly(t *testing.T) {
 	compare("the cache")
 	k = restartBroker(r)
 	compare("fresh segments")
-	kit.Must(r.Merger().Run(t.Context(), &merge.Job{Table: r.Table(), Parts: []merge.Part{{Inputs: r.Table().Segments()}}}))
+	kit.Must(r.Merger().Run(t.Context(), &merge.Job{
+		Table: r.Table(),
+		Parts: []merge.Part{{Inputs: r.Table().Segments()}},
+	}))
 	compare("merged segments")
 	kit.WantEqual(t, "after the end", k.Log("t", int64(len(sent))+1), kafkatest.ErrorText(code.OffsetOutOfRange))
 }
@@ -102,20 +114,59 @@ func TestIdempotentProducers(t *testing.T) {
 	steps := func(all ...any) {
 		t.Helper()
 		for i := 0; i < len(all); i += 2 {
-			kit.WantEqual(t, fmt.Sprint(all[i]), k.Produce("t", all[i].(kafkatest.Sender), kafkatest.Keyed("a=1", "b=2")), all[i+1].(string))
+			kit.WantEqual(
+				t,
+				fmt.Sprint(all[i]),
+				k.Produce("t", all[i].(kafkatest.Sender), kafkatest.Keyed("a=1", "b=2")),
+				all[i+1].(string),
+			)
 		}
 	}
-	steps(kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 2}, outOfOrder, kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0}, "0", kafkatest.Sender{ID: 8, Epoch: 0, Sequence: 0}, "2", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 2}, "4")
+	steps(
+		kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 2},
+		outOfOrder,
+		kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0},
+		"0",
+		kafkatest.Sender{ID: 8, Epoch: 0, Sequence: 0},
+		"2",
+		kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 2},
+		"4",
+	)
 	for range 2 {
-		steps(kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0}, "0", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 2}, "4", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 6}, outOfOrder, kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 3}, outOfOrder, kafkatest.Sender{ID: 7, Epoch: 1, Sequence: 4}, outOfOrder)
+		steps(
+			kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0},
+			"0",
+			kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 2},
+			"4",
+			kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 6},
+			outOfOrder,
+			kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 3},
+			outOfOrder,
+			kafkatest.Sender{ID: 7, Epoch: 1, Sequence: 4},
+			outOfOrder,
+		)
 		k = restartBroker(r)
 	}
-	steps(kafkatest.Sender{ID: 7, Epoch: 1, Sequence: 0}, "6", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 4}, kafkatest.ErrorText(code.InvalidProducerEpoch))
+	steps(
+		kafkatest.Sender{ID: 7, Epoch: 1, Sequence: 0},
+		"6",
+		kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 4},
+		kafkatest.ErrorText(code.InvalidProducerEpoch),
+	)
 
 	// After a deletion, the producer's last records may be missing.
 	r.Query(`DELETE FROM t WHERE producer_id = 8`)
 	k = restartBroker(r)
-	steps(kafkatest.Sender{ID: 8, Epoch: 0, Sequence: math.MaxInt32}, "8", kafkatest.Sender{ID: 8, Epoch: 0, Sequence: 1}, "10", kafkatest.Sender{ID: 8, Epoch: 0, Sequence: math.MaxInt32}, "8", kafkatest.Sender{ID: 8, Epoch: 0, Sequence: 5}, outOfOrder)
+	steps(
+		kafkatest.Sender{ID: 8, Epoch: 0, Sequence: math.MaxInt32},
+		"8",
+		kafkatest.Sender{ID: 8, Epoch: 0, Sequence: 1},
+		"10",
+		kafkatest.Sender{ID: 8, Epoch: 0, Sequence: math.MaxInt32},
+		"8",
+		kafkatest.Sender{ID: 8, Epoch: 0, Sequence: 5},
+		outOfOrder,
+	)
 
 	// A batch that was overtaken is never acknowledged, and a producer that is newer than the deletion has no gaps.
 	steps(kafkatest.Sender{ID: 8, Epoch: 0, Sequence: math.MaxInt32 - 2}, outOfOrder)
@@ -126,7 +177,9 @@ func TestIdempotentProducers(t *testing.T) {
 	// Retries that overlap their first attempts.
 	var sent []kmsg.Request
 	for _, sequence := range []int32{0, 0, 1, 0, 1, 2} {
-		sent = append(sent, kafkatest.ProduceRequest("t", 0, kafkatest.Sender{ID: 9, Epoch: 0, Sequence: sequence}, kafkatest.Keyed("c=3")))
+		sent = append(sent, kafkatest.ProduceRequest(
+			"t", 0, kafkatest.Sender{ID: 9, Epoch: 0, Sequence: sequence}, kafkatest.Keyed("c=3"),
+		))
 		k.Send(sent[len(sent)-1])
 	}
 	for i, want := range []string{"13", "13", "14", "13", "14", "15"} {
@@ -142,11 +195,15 @@ func TestTopicRetention(t *testing.T) {
 	r, k := newBroker(t, ", topic_retention = '2 hours'")
 	records := kafkatest.Keyed("a=old", "b=old", "c=new", "d=old", "e=new")
 	for i, record := range records {
-		records[i].TimestampDelta64 = time.Now().Add(map[string]time.Duration{"old": -3 * time.Hour}[string(record.Value)]).UnixMilli()
+		records[i].TimestampDelta64 = time.Now().Add(
+			map[string]time.Duration{"old": -3 * time.Hour}[string(record.Value)],
+		).UnixMilli()
 	}
 	k.Produce("t", kafkatest.Anonymous, records)
 	for _, never := range []int64{-1, time.Now().Add(2 * time.Hour).UnixMilli()} {
-		kit.WantEqual(t, "a record that would not expire", k.Produce("t", kafkatest.Anonymous, []kmsg.Record{{TimestampDelta64: never}}), kafkatest.ErrorText(code.InvalidTimestamp))
+		kit.WantEqual(t, "a record that would not expire",
+			k.Produce("t", kafkatest.Anonymous, []kmsg.Record{{TimestampDelta64: never}}),
+			kafkatest.ErrorText(code.InvalidTimestamp))
 	}
 	r.CleanTopics(0)
 	kit.WantEqual(t, "before the start", k.Log("t", 1), kafkatest.ErrorText(code.OffsetOutOfRange))
@@ -165,18 +222,27 @@ func TestTopicRetentionBySize(t *testing.T) {
 	r.Query(`DELETE FROM t WHERE "offset" BETWEEN 1 AND 2998`)
 	large := make([]kmsg.Record, 4000)
 	for i := range large {
-		large[i].Value = fmt.Append(nil, rand.Uint64(), rand.Uint64(), rand.Uint64(), rand.Uint64(), rand.Uint64(), rand.Uint64())
+		large[i].Value = fmt.Append(
+			nil, rand.Uint64(), rand.Uint64(), rand.Uint64(), rand.Uint64(), rand.Uint64(), rand.Uint64(),
+		)
 	}
 	k.Do(kafkatest.ProduceRequest("t", 1, kafkatest.Anonymous, large))
 	r.CleanTopics(0)
 	kit.WantEqual(t, "the small partition", k.Log("t", 0), "0:a=1 2999:a=1 end 3000")
-	kit.WantEqual(t, "the large partition", fmt.Sprint(r.Query("SELECT start_offset BETWEEN 1 AND 3900 FROM system.topics WHERE partition = 1")), "[true]")
+	kit.WantEqual(
+		t,
+		"the large partition",
+		fmt.Sprint(r.Query("SELECT start_offset BETWEEN 1 AND 3900 FROM system.topics WHERE partition = 1")),
+		"[true]",
+	)
 }
 
 func TestTopicCompaction(t *testing.T) {
 	t.Parallel()
 	r, k := newBroker(t, ", topic_cleanup = 'compact'")
-	kit.WantEqual(t, "no key", k.Produce("t", kafkatest.Anonymous, []kmsg.Record{{}}), kafkatest.ErrorText(code.InvalidRecord))
+	kit.WantEqual(
+		t, "no key", k.Produce("t", kafkatest.Anonymous, []kmsg.Record{{}}), kafkatest.ErrorText(code.InvalidRecord),
+	)
 	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed("a=1", "b=1", "a=2", "c=1"))
 	r.CleanTopics(0)
 	kit.WantEqual(t, "first", k.Log("t", 0), "1:b=1 2:a=2 3:c=1 end 4")
@@ -250,7 +316,12 @@ func TestOnlyProducersAddRecords(t *testing.T) {
 		kit.WantEqual(t, name, k.Describe(name), code.None)
 		kit.WantEqual(t, name, k.Produce(name, kafkatest.Anonymous, kafkatest.Keyed("a=1")), "0")
 	}
-	kit.WantEqual(t, "in SQL", fmt.Sprint(r.Query(`SELECT count(*) FROM _schemas`), r.Query(`SELECT count(*) FROM "__debezium-heartbeat".x`)), "[1] [1]")
+	kit.WantEqual(
+		t,
+		"in SQL",
+		fmt.Sprint(r.Query(`SELECT count(*) FROM _schemas`), r.Query(`SELECT count(*) FROM "__debezium-heartbeat".x`)),
+		"[1] [1]",
+	)
 	for _, name := range []string{"system.topics", "system.new", ".private", "a b"} {
 		if k.Describe(name) == code.None {
 			t.Errorf("topic %q was created", name)
@@ -271,13 +342,30 @@ func TestTopicsInBackups(t *testing.T) {
 	kit.Must(second.Follow(vault))
 	k = kafkatest.Dial(t, second)
 	kit.WantEqual(t, "on the second site", k.Log("t", 0), "0:a=1 1:b=2 end 2")
-	kit.WantEqual(t, "read-only", k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed("c=3")), kafkatest.ErrorText(code.PolicyViolation))
+	kit.WantEqual(
+		t,
+		"read-only",
+		k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed("c=3")),
+		kafkatest.ErrorText(code.PolicyViolation),
+	)
 
 	second.Commit(&catalog.Promote{Backup: second.Engine.Catalog.View().Following().Backup})
-	kit.WantEqual(t, "a retry", k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0}, kafkatest.Keyed("a=1", "b=2")), "0")
-	kit.WantEqual(t, "the next batch", k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 2}, kafkatest.Keyed("c=3")), "2")
+	kit.WantEqual(
+		t,
+		"a retry",
+		k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0}, kafkatest.Keyed("a=1", "b=2")),
+		"0",
+	)
+	kit.WantEqual(
+		t,
+		"the next batch",
+		k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 2}, kafkatest.Keyed("c=3")),
+		"2",
+	)
 	kit.WantEqual(t, "committed", k.Committed("billing", "t"), 1)
-	kit.WantEqual(t, "lag", fmt.Sprint(second.Query("SELECT group_id, lag FROM system.consumer_offsets")), "[billing|2]")
+	kit.WantEqual(
+		t, "lag", fmt.Sprint(second.Query("SELECT group_id, lag FROM system.consumer_offsets")), "[billing|2]",
+	)
 }
 
 func TestRecoveredTopicReusesNoOffset(t *testing.T) {
@@ -306,7 +394,10 @@ func newKafkaCluster(t *testing.T, nodes int, script string) (*testnode.Cluster,
 
 // tokenFor creates a token for a user or role.
 func tokenFor(c *testnode.Cluster, admin *client.Client, role string) string {
-	return kit.Must(client.Call(c.T.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "kafka-" + role, Role: role})).Text
+	return kit.Must(client.Call(c.T.Context(), admin, wire.ActionCreateToken, wire.CreateToken{
+		Name: "kafka-" + role,
+		Role: role,
+	})).Text
 }
 
 func kafkaAs(c *testnode.Cluster, i int, token string) *kafkatest.Client {
@@ -323,7 +414,9 @@ func TestKafkaRights(t *testing.T) {
 	ana := kafkaAs(c, 0, tokenFor(c, admin, "ana"))
 	bob := kafkaAs(c, 0, tokenFor(c, admin, "bob"))
 	denied := kafkatest.ErrorText(code.TopicAuthorizationFailed)
-	kit.WantEqual(t, "producer", app.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0}, kafkatest.Keyed("a=1")), "0")
+	kit.WantEqual(
+		t, "producer", app.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0}, kafkatest.Keyed("a=1")), "0",
+	)
 	kit.WantEqual(t, "producer reads", app.Log("t", 0), denied)
 	kit.WantEqual(t, "consumer", ana.Log("t", 0), "0:a=1 end 1")
 	kit.WantEqual(t, "consumer writes", ana.Produce("t", kafkatest.Anonymous, kafkatest.Keyed("a=2")), denied)
@@ -332,17 +425,33 @@ func TestKafkaRights(t *testing.T) {
 		kit.WantEqual(t, name, ana.Log(name, 0), kafkatest.ErrorText(code.UnknownTopicOrPartition))
 	}
 	kit.WantEqual(t, "listed", len(ana.Do(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse).Topics), 1)
-	kit.WantEqual(t, "drop", ana.Do(&kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"t"}}).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode, code.TopicAuthorizationFailed)
+	kit.WantEqual(
+		t,
+		"drop",
+		ana.Do(&kmsg.DeleteTopicsRequest{
+			Version:    5,
+			TopicNames: []string{"t"},
+		}).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode,
+		code.TopicAuthorizationFailed,
+	)
 	kit.WantEqual(t, "own group", ana.Commit("g", "t", 1), code.None)
-	join := &kmsg.JoinGroupRequest{Group: "g", SessionTimeoutMillis: 10_000, ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{}}}
-	kit.WantEqual(t, "joining another user's group", app.Do(join).(*kmsg.JoinGroupResponse).ErrorCode, code.GroupAuthorizationFailed)
+	join := &kmsg.JoinGroupRequest{
+		Group:                "g",
+		SessionTimeoutMillis: 10_000,
+		ProtocolType:         "consumer",
+		Protocols:            []kmsg.JoinGroupRequestProtocol{{}},
+	}
+	kit.WantEqual(t, "joining another user's group", app.Do(join).(*kmsg.JoinGroupResponse).ErrorCode,
+		code.GroupAuthorizationFailed)
 	kit.WantEqual(t, "another user's group", bob.Commit("g", "t", 0), code.GroupAuthorizationFailed)
 
-	testnode.RunScript(t, admin, `ALTER TABLE t ALTER "value" SET TAG pii; CREATE MASK hide ON TAG pii USING NULL EXCEPT bob`)
+	testnode.RunScript(t, admin,
+		`ALTER TABLE t ALTER "value" SET TAG pii; CREATE MASK hide ON TAG pii USING NULL EXCEPT bob`)
 	kit.WantEqual(t, "masked", ana.Log("t", 0), denied)
 	kit.WantEqual(t, "masked producer", app.Produce("t", kafkatest.Anonymous, kafkatest.Keyed("b=2")), "1")
 	kit.WantEqual(t, "exempt", bob.Log("t", 1), "1:b=2 end 2")
-	testnode.WantSQL(t, admin, "SELECT count(*) > 0 FROM system.audit WHERE user_name = 'bob' AND action = 'read'", "true")
+	testnode.WantSQL(t, admin, "SELECT count(*) > 0 FROM system.audit WHERE user_name = 'bob' AND action = 'read'",
+		"true")
 	testnode.RunScript(t, admin, `CREATE POLICY none ON t USING (false)`)
 	kit.WantEqual(t, "filtered", bob.Log("t", 0), denied)
 	kit.WantEqual(t, "filtered producer", app.Produce("t", kafkatest.Anonymous, kafkatest.Keyed("c=3")), denied)
@@ -351,7 +460,8 @@ func TestKafkaRights(t *testing.T) {
 	kit.Must(client.Call(t.Context(), admin, wire.ActionRevokeToken, wire.Revoke{Name: "kafka-ana"}))
 	for name, k := range map[string]*kafkatest.Client{"revoked": ana, "anonymous": kafkatest.Dial(t, c.Nodes[0])} {
 		req := &kmsg.MetadataRequest{Version: 12}
-		_, _ = k.Conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)) // the connection may be closed already
+		// the connection may be closed already
+		_, _ = k.Conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1))
 		if _, err := k.Receive(req); err == nil {
 			t.Errorf("a %s client got metadata", name)
 		}
@@ -377,16 +487,38 @@ func TestTopicLeaderFailsOver(t *testing.T) {
 			return found
 		}
 		first := leader()
-		kit.WantEqual(t, "on a follower", kafkaAs(c, (first+1)%3, token).Produce("t", kafkatest.Anonymous, kafkatest.Keyed("x=0")), kafkatest.ErrorText(code.NotLeaderOrFollower))
-		kit.WantEqual(t, "on the leader", kafkaAs(c, first, token).Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0}, kafkatest.Keyed("a=1")), "0")
+		kit.WantEqual(
+			t,
+			"on a follower",
+			kafkaAs(c, (first+1)%3, token).Produce("t", kafkatest.Anonymous, kafkatest.Keyed("x=0")),
+			kafkatest.ErrorText(code.NotLeaderOrFollower),
+		)
+		kit.WantEqual(
+			t,
+			"on the leader",
+			kafkaAs(c, first, token).Produce(
+				"t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0}, kafkatest.Keyed("a=1"),
+			),
+			"0",
+		)
 
 		c.Stop(first)
 		c.Until("the broker to be suspended", func() bool {
-			return slices.ContainsFunc(c.Running().Engine.Catalog.View().Topology.Nodes(), func(n *catalog.Node) bool { return n.BrokerSuspended })
+			return slices.ContainsFunc(
+				c.Running().Engine.Catalog.View().Topology.Nodes(),
+				func(n *catalog.Node) bool { return n.BrokerSuspended },
+			)
 		})
 		k := kafkaAs(c, leader(), token)
-		kit.WantEqual(t, "a retry", k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0}, kafkatest.Keyed("a=1")), "0")
-		kit.WantEqual(t, "the next batch", k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 1}, kafkatest.Keyed("b=2")), "1")
+		kit.WantEqual(
+			t, "a retry", k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0}, kafkatest.Keyed("a=1")), "0",
+		)
+		kit.WantEqual(
+			t,
+			"the next batch",
+			k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 1}, kafkatest.Keyed("b=2")),
+			"1",
+		)
 		kit.WantEqual(t, "log", k.Log("t", 0), "0:a=1 1:b=2 end 2")
 	})
 }
@@ -394,20 +526,29 @@ func TestTopicLeaderFailsOver(t *testing.T) {
 // FuzzKafkaPort sends one request on a new connection. The node must answer or close it, and must not panic.
 func FuzzKafkaPort(f *testing.F) {
 	var log kit.Buffer
-	r := testnode.NewManual(f, daemon.Config{Kafka: daemon.KafkaConfig{Listen: "127.0.0.1:0"}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	r := testnode.NewManual(f, daemon.Config{
+		Kafka:  daemon.KafkaConfig{Listen: "127.0.0.1:0"},
+		Logger: slog.New(slog.NewTextHandler(&log, nil)),
+	})
 	r.Start()
 	r.Query("CREATE TABLE t WITH (topic = 'raw')")
 	for key := range int16(kmsg.MaxKey) {
-		for req := kmsg.RequestForKey(key); req != nil && req.GetVersion() <= req.MaxVersion(); req.SetVersion(req.GetVersion() + 1) {
+		for req := kmsg.RequestForKey(key); req != nil &&
+			req.GetVersion() <= req.MaxVersion(); req.SetVersion(req.GetVersion() + 1) {
 			fillRequest(reflect.ValueOf(req).Elem())
 			f.Add(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)[4:])
 		}
 	}
-	f.Add(kmsg.NewRequestFormatter().AppendRequest(nil, kafkatest.ProduceRequest("t", 0, kafkatest.Sender{ID: 1, Epoch: 0, Sequence: 0}, kafkatest.Keyed("a=1")), 1)[4:])
+	f.Add(kmsg.NewRequestFormatter().AppendRequest(
+		nil,
+		kafkatest.ProduceRequest("t", 0, kafkatest.Sender{ID: 1, Epoch: 0, Sequence: 0}, kafkatest.Keyed("a=1")),
+		1,
+	)[4:])
 	f.Fuzz(func(t *testing.T, request []byte) {
 		conn := kit.Must(net.Dial("tcp", r.KafkaAddr())).(*net.TCPConn)
 		defer conn.Close()
-		_, _ = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(request))), request...)) // the node may close the connection
+		// the node may close the connection
+		_, _ = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(request))), request...))
 		_ = conn.CloseWrite()
 		_ = conn.SetReadDeadline(time.Now().Add(2 * time.Second)) // a fetch or join may wait
 		_, _ = io.Copy(io.Discard, conn)

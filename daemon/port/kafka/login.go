@@ -11,7 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// login is the state of a connection's SASL exchange. The reading goroutine sees a change after the response was written.
+// login is the state of a connection's SASL exchange. The reading goroutine sees a change after the response was
+// written.
 type login struct {
 	hasMechanism bool
 	token        string
@@ -49,7 +50,8 @@ func (r *call) saslHandshake(req *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshak
 	return res, nil
 }
 
-// saslAuthenticate takes the password as an access token, and ignores the user name. A node without logins accepts any password.
+// saslAuthenticate takes the password as an access token, and ignores the user name. A node without logins accepts any
+// password.
 func (r *call) saslAuthenticate(req *kmsg.SASLAuthenticateRequest) (*kmsg.SASLAuthenticateResponse, error) {
 	if r.Guard == nil {
 		return &kmsg.SASLAuthenticateResponse{}, nil
@@ -59,12 +61,16 @@ func (r *call) saslAuthenticate(req *kmsg.SASLAuthenticateRequest) (*kmsg.SASLAu
 	if r.login.hasMechanism && r.isAnonymous() && len(fields) == 3 {
 		_, err = r.Guard.WithToken(r.ctx, portName, r.socket, fields[2])
 	}
-	if fault.IsCode(err, fault.Unavailable) || fault.IsCode(err, fault.LimitExceeded) { // clients give up after a failed login
+	if fault.IsCode(err, fault.Unavailable) || fault.IsCode(err, fault.LimitExceeded) {
+		// clients give up after a failed login
 		return nil, err
 	}
 	if err != nil {
 		r.login.failure = err
-		return &kmsg.SASLAuthenticateResponse{ErrorCode: code.SASLAuthenticationFailed, ErrorMessage: messageOf(err)}, nil
+		return &kmsg.SASLAuthenticateResponse{
+			ErrorCode:    code.SASLAuthenticationFailed,
+			ErrorMessage: messageOf(err),
+		}, nil
 	}
 	r.login.token = fields[2]
 	return &kmsg.SASLAuthenticateResponse{}, r.socket.SetDeadline(time.Time{})

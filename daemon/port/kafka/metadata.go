@@ -19,7 +19,8 @@ import (
 // noBroker is the id of a broker that is not known.
 const noBroker = -1
 
-// brokerOf describes a node, which may be nil. Its id is below 2³⁰, because the Java client counts coordinators down from 2³¹.
+// brokerOf describes a node, which may be nil. Its id is below 2³⁰, because the Java client counts coordinators down
+// from 2³¹.
 func brokerOf(n *catalog.Node) kmsg.MetadataResponseBroker {
 	if n == nil {
 		return kmsg.MetadataResponseBroker{NodeID: noBroker, Port: -1}
@@ -48,7 +49,12 @@ func (r *call) describeCluster(*kmsg.DescribeClusterRequest) (*kmsg.DescribeClus
 	res.ControllerID = r.controller(view)
 	for _, n := range stream.Brokers(view) {
 		b := brokerOf(n)
-		res.Brokers = append(res.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
+		res.Brokers = append(res.Brokers, kmsg.DescribeClusterResponseBroker{
+			NodeID: b.NodeID,
+			Host:   b.Host,
+			Port:   b.Port,
+			Rack:   b.Rack,
+		})
 	}
 	return res, nil
 }
@@ -80,7 +86,9 @@ func (r *call) metadata(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, erro
 			res.Topics = append(res.Topics, topicWithID(byID(), asked.TopicID))
 		case asked.TopicID == [16]byte{} && asked.Topic != nil && !seen[*asked.Topic]:
 			seen[*asked.Topic] = true
-			res.Topics = append(res.Topics, r.topicNamed(view, *asked.Topic, req.AllowAutoTopicCreation || req.Version < 4))
+			res.Topics = append(
+				res.Topics, r.topicNamed(view, *asked.Topic, req.AllowAutoTopicCreation || req.Version < 4),
+			)
 		}
 	}
 	return res, nil
@@ -106,11 +114,16 @@ func topicWithID(byID map[[16]byte]*topic.Topic, id [16]byte) kmsg.MetadataRespo
 	return missing
 }
 
-// topicNamed describes a topic. If mayCreate is set, it creates a missing topic, provided that the caller may create a table of that name.
+// topicNamed describes a topic. If mayCreate is set, it creates a missing topic, provided that the caller may create a
+// table of that name.
 func (r *call) topicNamed(view *catalog.State, name string, mayCreate bool) kmsg.MetadataResponseTopic {
 	t, err := topic.Resolve(r.ctx, view, name, access.Describe)
-	if mayCreate && fault.IsCode(err, fault.TableNotFound) && view.CheckCreates(access.Caller(r.ctx, view), name) == nil {
-		failure := r.Do(r.ctx, wire.ActionCreateTable.Name, wire.CreateTable{Name: name, Options: wire.TableOptions{Topic: wire.TopicOptions{Format: wire.TopicRaw}}})
+	if mayCreate && fault.IsCode(err, fault.TableNotFound) &&
+		view.CheckCreates(access.Caller(r.ctx, view), name) == nil {
+		failure := r.Do(r.ctx, wire.ActionCreateTable.Name, wire.CreateTable{
+			Name:    name,
+			Options: wire.TableOptions{Topic: wire.TopicOptions{Format: wire.TopicRaw}},
+		})
 		t, err = r.resolveNewest(name, access.Describe)
 		if fault.IsCode(failure, fault.InvalidArgument) {
 			err = code.Errorf(code.InvalidTopic, "%v", failure)
@@ -149,8 +162,8 @@ func (r *call) led(view *catalog.State, failure error, name string, need access.
 	return t, r.Topics.CheckLeads(t)
 }
 
-// describeTopic lists the leader as the only replica, because the storage layer provides redundancy. Without leader epochs, clients do not
-// check for truncation, which cannot happen.
+// describeTopic lists the leader as the only replica, because the storage layer provides redundancy. Without leader
+// epochs, clients do not check for truncation, which cannot happen.
 func describeTopic(t *topic.Topic) kmsg.MetadataResponseTopic {
 	d := kmsg.NewMetadataResponseTopic()
 	d.Topic = &t.Name
@@ -172,7 +185,11 @@ func describeTopic(t *topic.Topic) kmsg.MetadataResponseTopic {
 // initProducerID refuses transactions with a code that clients treat as fatal.
 func (r *call) initProducerID(req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
 	if req.TransactionalID != nil {
-		return &kmsg.InitProducerIDResponse{ErrorCode: code.TransactionalIDAuthorizationFailed, ProducerID: -1, ProducerEpoch: -1}, nil
+		return &kmsg.InitProducerIDResponse{
+			ErrorCode:     code.TransactionalIDAuthorizationFailed,
+			ProducerID:    -1,
+			ProducerEpoch: -1,
+		}, nil
 	}
 	return &kmsg.InitProducerIDResponse{ProducerID: r.Topics.NewProducerID()}, nil
 }

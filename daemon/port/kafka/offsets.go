@@ -25,8 +25,8 @@ type offsetChanges struct {
 // maxOffsetTries limits the attempts of a request whose offsets are changed concurrently.
 const maxOffsetTries = 5
 
-// changeOffsets commits the changes that collect makes, if check accepts the group. The compare-and-set of each offset keeps a former
-// coordinator from overwriting a later commit. It returns the code for the whole group.
+// changeOffsets commits the changes that collect makes, if check accepts the group. The compare-and-set of each offset
+// keeps a former coordinator from overwriting a later commit. It returns the code for the whole group.
 func (r *call) changeOffsets(id string, check func(*group.Group) code.Code, collect func(*offsetChanges)) code.Code {
 	for try := 1; ; try++ {
 		c := &offsetChanges{call: r, changes: topic.OffsetChanges{Group: id}}
@@ -71,16 +71,22 @@ func (c *offsetChanges) set(name string, partition int32, to *topic.Offset, resu
 
 func (r *call) offsetCommit(req *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommitResponse, error) {
 	res := &kmsg.OffsetCommitResponse{Topics: make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))}
-	r.changeOffsets(req.Group, func(g *group.Group) code.Code { return g.CheckCommit(time.Now(), req) }, func(c *offsetChanges) {
-		for i, asked := range req.Topics {
-			parts := make([]kmsg.OffsetCommitResponseTopicPartition, len(asked.Partitions))
-			res.Topics[i] = kmsg.OffsetCommitResponseTopic{Topic: asked.Topic, Partitions: parts}
-			for j, p := range asked.Partitions {
-				parts[j].Partition = p.Partition
-				c.set(asked.Topic, p.Partition, &topic.Offset{Offset: p.Offset, Metadata: []byte(*cmp.Or(p.Metadata, new("")))}, &parts[j].ErrorCode)
+	r.changeOffsets(req.Group, func(g *group.Group) code.Code { return g.CheckCommit(time.Now(), req) },
+		func(c *offsetChanges) {
+			for i, asked := range req.Topics {
+				parts := make([]kmsg.OffsetCommitResponseTopicPartition, len(asked.Partitions))
+				res.Topics[i] = kmsg.OffsetCommitResponseTopic{Topic: asked.Topic, Partitions: parts}
+				for j, p := range asked.Partitions {
+					parts[j].Partition = p.Partition
+					c.set(
+						asked.Topic,
+						p.Partition,
+						&topic.Offset{Offset: p.Offset, Metadata: []byte(*cmp.Or(p.Metadata, new("")))},
+						&parts[j].ErrorCode,
+					)
+				}
 			}
-		}
-	})
+		})
 	return res, nil
 }
 
@@ -146,7 +152,8 @@ func (r *call) deleteGroup(id string) code.Code {
 	return outcome
 }
 
-// offsetsOf returns a group's offsets in the topics that the caller may read, by topic. It returns none after a refusal.
+// offsetsOf returns a group's offsets in the topics that the caller may read, by topic. It returns none after a
+// refusal.
 func (r *call) offsetsOf(view *catalog.State, refusal code.Code, id string) map[string][]topic.Offset {
 	all := map[string][]topic.Offset{}
 	if refusal != code.None {
@@ -184,7 +191,9 @@ func (r *call) offsetFetch(req *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchRespo
 }
 
 // fetchOffsets returns -1 for a partition without an offset, even if its topic is missing.
-func (r *call) fetchOffsets(view *catalog.State, refusal code.Code, id string, asked kmsg.OffsetFetchRequestTopic) kmsg.OffsetFetchResponseTopic {
+func (r *call) fetchOffsets(
+	view *catalog.State, refusal code.Code, id string, asked kmsg.OffsetFetchRequestTopic,
+) kmsg.OffsetFetchResponseTopic {
 	var t *topic.Topic
 	if refusal == code.None {
 		var err error
@@ -195,7 +204,13 @@ func (r *call) fetchOffsets(view *catalog.State, refusal code.Code, id string, a
 	}
 	res := kmsg.OffsetFetchResponseTopic{Topic: asked.Topic}
 	for _, partition := range asked.Partitions {
-		p := kmsg.OffsetFetchResponseTopicPartition{Partition: partition, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: refusal}
+		p := kmsg.OffsetFetchResponseTopicPartition{
+			Partition:   partition,
+			Offset:      -1,
+			LeaderEpoch: -1,
+			Metadata:    new(""),
+			ErrorCode:   refusal,
+		}
 		if t != nil {
 			if o, found := t.Offset(id, partition); found {
 				p.Offset = o.Offset

@@ -29,15 +29,18 @@ type topicPartition struct {
 // minProduceTimeout is the least time for a commit, whatever the request says.
 const minProduceTimeout = time.Second
 
-// produce queues the batches of a request, and returns a function that waits for their commits. Every value of acks waits for the commit,
-// but acks=0 gets no response.
+// produce queues the batches of a request, and returns a function that waits for their commits. Every value of acks
+// waits for the commit, but acks=0 gets no response.
 func (r *call) produce() responder {
 	req := r.request.(*kmsg.ProduceRequest)
 	res := &kmsg.ProduceResponse{Topics: make([]kmsg.ProduceResponseTopic, len(req.Topics))}
 	var all []produced
 	seen := map[topicPartition]bool{}
 	for i, asked := range req.Topics {
-		res.Topics[i] = kmsg.ProduceResponseTopic{Topic: asked.Topic, Partitions: make([]kmsg.ProduceResponseTopicPartition, len(asked.Partitions))}
+		res.Topics[i] = kmsg.ProduceResponseTopic{
+			Topic:      asked.Topic,
+			Partitions: make([]kmsg.ProduceResponseTopicPartition, len(asked.Partitions)),
+		}
 		t, err := r.producedTopic(req, asked.Topic)
 		for j, part := range asked.Partitions {
 			p := produced{response: &res.Topics[i].Partitions[j], err: err}
@@ -58,7 +61,9 @@ func (r *call) produce() responder {
 	r.release()
 
 	return func() (kmsg.Response, error) {
-		ctx, cancel := context.WithTimeout(r.ctx, max(time.Duration(req.TimeoutMillis)*time.Millisecond, minProduceTimeout))
+		ctx, cancel := context.WithTimeout(
+			r.ctx, max(time.Duration(req.TimeoutMillis)*time.Millisecond, minProduceTimeout),
+		)
 		defer cancel()
 		var failure error
 		for _, p := range all {
@@ -88,18 +93,23 @@ func (r *call) producedTopic(req *kmsg.ProduceRequest, name string) (*topic.Topi
 	return t, err
 }
 
-var errTransactions = code.Errorf(code.TransactionalIDAuthorizationFailed, "Kafka transactions are not supported by Tarn; remove transactional.id, and use an idempotent producer")
+var errTransactions = code.Errorf(code.TransactionalIDAuthorizationFailed,
+	"Kafka transactions are not supported by Tarn; remove transactional.id, and use an idempotent producer")
 
-// maxRetainedBytes is the size of the rest of a request that its batch may keep in memory. That saves a copy if it is the only batch.
+// maxRetainedBytes is the size of the rest of a request that its batch may keep in memory. That saves a copy if it is
+// the only batch.
 const maxRetainedBytes = 128
 
 // append validates and queues a batch.
-func (r *call) append(t *topic.Topic, part kmsg.ProduceRequestTopicPartition) (_ *topic.Append, records int32, _ error) {
+func (r *call) append(
+	t *topic.Topic, part kmsg.ProduceRequestTopicPartition,
+) (_ *topic.Append, records int32, _ error) {
 	if err := t.CheckPartition(part.Partition); err != nil {
 		return nil, 0, err
 	}
 	if int64(len(part.Records)) > t.MaxBatchBytes {
-		return nil, 0, code.Errorf(code.MessageTooLarge, "the record batch has %d bytes; the limit of topic %q is %d", len(part.Records), t.Name, t.MaxBatchBytes)
+		return nil, 0, code.Errorf(code.MessageTooLarge, "the record batch has %d bytes; the limit of topic %q is %d",
+			len(part.Records), t.Name, t.MaxBatchBytes)
 	}
 	if record.IsCompressed(part.Records) {
 		memory, err := r.decoding.Wait(r.ctx, share.CallerOf(r.ctx).User, record.DecompressionBytes)

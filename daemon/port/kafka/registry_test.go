@@ -112,7 +112,12 @@ func TestRegistryAPI(t *testing.T) {
 	)
 
 	restartBroker(r)
-	kit.WantEqual(t, "system table", fmt.Sprint(r.Query("SELECT subject, version, schema_id FROM system.subjects ORDER BY 1")), "[b|1|2 c|1|5 lib/e|1|4]")
+	kit.WantEqual(
+		t,
+		"system table",
+		fmt.Sprint(r.Query("SELECT subject, version, schema_id FROM system.subjects ORDER BY 1")),
+		"[b|1|2 c|1|5 lib/e|1|4]",
+	)
 	kit.WantEqual(t, "reference", kit.Must(registry.Schemas(r.Engine.Catalog.View(), "t")(5)).References[0].Name, "E")
 }
 
@@ -142,11 +147,13 @@ func TestRegistryRights(t *testing.T) {
 		"GET /schemas/ids/1", "", "error 40403",
 		"GET /subjects/secret-value/versions/1", "", "error 40401",
 		"POST /subjects/t-value/versions", longSchema, denied)
-	as("reader").want("GET /schemas/ids/4", "", "id 4", "POST /subjects/t-value/versions", longSchema, denied, "DELETE /subjects/new-value", "", denied)
+	as("reader").want("GET /schemas/ids/4", "", "id 4", "POST /subjects/t-value/versions", longSchema, denied,
+		"DELETE /subjects/new-value", "", denied)
 	for _, token := range []string{"", "tarn_wrong"} {
 		registryClient{t, c.Nodes[0], token}.want("GET /subjects", "", "error 401")
 	}
-	testnode.WantSQL(t, admin, "SELECT count(*) FROM system.audit WHERE user_name = 'app' AND action = 'registry register'", "2")
+	testnode.WantSQL(t, admin,
+		"SELECT count(*) FROM system.audit WHERE user_name = 'app' AND action = 'registry register'", "2")
 }
 
 func TestRegistryOnAllNodes(t *testing.T) {
@@ -157,8 +164,12 @@ func TestRegistryOnAllNodes(t *testing.T) {
 		for i := range 8 {
 			wg.Go(func() {
 				schema := fmt.Sprintf(`{"type":"fixed","name":"F","size":%d}`, i+1)
-				id := registryClient{t, c.Nodes[i%2], token}.call(fmt.Sprintf("POST /subjects/s%d/versions", i), avroBody(schema))
-				registryClient{t, c.Nodes[1-i%2], token}.want("GET /schemas/ids/"+strings.TrimPrefix(id, "id ")+"/schema", "", schema)
+				id := registryClient{t, c.Nodes[i%2], token}.call(
+					fmt.Sprintf("POST /subjects/s%d/versions", i), avroBody(schema),
+				)
+				registryClient{t, c.Nodes[1-i%2], token}.want(
+					"GET /schemas/ids/"+strings.TrimPrefix(id, "id ")+"/schema", "", schema,
+				)
 			})
 		}
 		wg.Wait()
@@ -180,7 +191,8 @@ func TestRegistrySurvives(t *testing.T) {
 
 	second := fresh()
 	kit.Must(second.Follow(vault))
-	on(second).want("POST /subjects/t-value/versions", intSchema, "id 1", "POST /subjects/t-value/versions", longSchema, "error 42205")
+	on(second).want("POST /subjects/t-value/versions", intSchema, "id 1", "POST /subjects/t-value/versions", longSchema,
+		"error 42205")
 	second.Commit(&catalog.Promote{Backup: second.Engine.Catalog.View().Following().Backup})
 	on(second).want("POST /subjects/t-value/versions", longSchema, "id 100002")
 
@@ -190,7 +202,8 @@ func TestRegistrySurvives(t *testing.T) {
 	other.WantCode(err, fault.Conflict)
 	on(other).want("DELETE /subjects/x", "", "[1]", "DELETE /subjects/x?permanent=true", "", "[1]")
 	kit.Must(other.Restore(wire.RestoreBackup{Vault: vault}))
-	on(other).want("GET /subjects/t-value/versions/1/schema", "", `"int"`, "POST /subjects/t-value/versions", longSchema, "id 100002")
+	on(other).want("GET /subjects/t-value/versions/1/schema", "", `"int"`, "POST /subjects/t-value/versions",
+		longSchema, "id 100002")
 
 	on(r).want("DELETE /subjects/t-value", "", "[1]", "DELETE /subjects/t-value?permanent=true", "", "[1]")
 	kit.Must(r.Restore(wire.RestoreBackup{Vault: vault, Table: "t", As: "u"}))

@@ -1,5 +1,5 @@
-// Package kafka serves the Kafka protocol (https://kafka.apache.org/protocol) for the topics of package topic. Each node with a Kafka
-// port is a broker.
+// Package kafka serves the Kafka protocol (https://kafka.apache.org/protocol) for the topics of package topic. Each
+// node with a Kafka port is a broker.
 //
 //	conn.go      framing, read-ahead and memory of a connection
 //	api.go       the supported requests and versions
@@ -49,8 +49,14 @@ type Metrics struct{ produced, fetched prometheus.Counter }
 // NewMetrics registers the counters. A node without a Kafka port has them too.
 func NewMetrics(r prometheus.Registerer) Metrics {
 	m := Metrics{
-		produced: prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_kafka_produced_records_total", Help: "Records that were acknowledged to Kafka producers."}),
-		fetched:  prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_kafka_fetched_bytes_total", Help: "Bytes of record batches that were sent to Kafka consumers."}),
+		produced: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "tarn_kafka_produced_records_total",
+			Help: "Records that were acknowledged to Kafka producers.",
+		}),
+		fetched: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "tarn_kafka_fetched_bytes_total",
+			Help: "Bytes of record batches that were sent to Kafka consumers.",
+		}),
 	}
 	r.MustRegister(m.produced, m.fetched)
 	return m
@@ -134,7 +140,8 @@ func (s *Server) read(ctx context.Context) (*catalog.State, error) {
 	return view, nil
 }
 
-// codeOf returns the Kafka code for an error, which may be nil. It audits refusals, and logs the failures that a code cannot explain.
+// codeOf returns the Kafka code for an error, which may be nil. It audits refusals, and logs the failures that a code
+// cannot explain.
 func (s *Server) codeOf(ctx context.Context, err error) code.Code {
 	c := code.Of(err)
 	if p, guarded := auth.PrincipalOf(ctx); guarded && err != nil && s.Guard.Refused != nil {

@@ -28,7 +28,9 @@ func values(all ...string) (records []kmsg.Record) {
 
 func wantReplayed(r *testnode.Node, want wire.Replayed) {
 	r.T.Helper()
-	kit.WantEqual(r.T, "replay", kit.Must(client.Call(r.T.Context(), r.Client, wire.ActionReplay, wire.Replay{Topic: "t"})), want)
+	kit.WantEqual(
+		r.T, "replay", kit.Must(client.Call(r.T.Context(), r.Client, wire.ActionReplay, wire.Replay{Topic: "t"})), want,
+	)
 }
 
 func untilBackfilled(r *testnode.Node) {
@@ -40,15 +42,19 @@ func untilBackfilled(r *testnode.Node) {
 
 func TestRecordsBecomeRows(t *testing.T) {
 	t.Parallel()
-	r, k := kafkatest.StartNode(t, "CREATE TABLE t (id SMALLINT NOT NULL, total DECIMAL(9,2) CHECK (total > 0), state TEXT DEFAULT 'new') WITH (topic = 'json')")
-	first := values(`{"id": 1, "total": 1.50}`, `{"id": 70000}`, `not json`, `{"id": 2, "total": -1}`, `{"id": 3, "state": null, "note": "x"}`)
+	r, k := kafkatest.StartNode(t, "CREATE TABLE t (id SMALLINT NOT NULL, total DECIMAL(9,2) CHECK (total > 0), "+
+		"state TEXT DEFAULT 'new') WITH (topic = 'json')")
+	first := values(`{"id": 1, "total": 1.50}`, `{"id": 70000}`, `not json`, `{"id": 2, "total": -1}`,
+		`{"id": 3, "state": null, "note": "x"}`)
 	kit.WantEqual(t, "offset", k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0}, first), "0")
 	kit.WantEqual(t, "a retry", k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0}, first), "0")
 	r.Want("SELECT * FROM t ORDER BY id", "1|1.5|new|(null) 3|(null)|(null)|x")
 	r.Want(`SELECT "offset", reason LIKE '%check constraint%' FROM t$rejects ORDER BY 1`, "1|false 2|false 3|true")
 	r.Want("SELECT format, end_offset, rejected_records FROM system.topics", "json|5|3")
 	kit.WantEqual(t, "log", k.Log("t", 3), `3:={"id": 2, "total": -1} 4:={"id": 3, "state": null, "note": "x"} end 5`)
-	kit.WantEqual(t, "one commit", kit.Must(r.Engine.Catalog.View().Table("t$log")).Commit.Index, r.Table().Commit.Index)
+	kit.WantEqual(
+		t, "one commit", kit.Must(r.Engine.Catalog.View().Table("t$log")).Commit.Index, r.Table().Commit.Index,
+	)
 
 	r.RunAll("ALTER TABLE t ALTER COLUMN id TYPE BIGINT; ALTER TABLE t DROP CONSTRAINT t_total_check")
 	wantReplayed(r, wire.Replayed{Applied: 2, Rejected: 1})
@@ -65,29 +71,45 @@ func TestRecordsBecomeRows(t *testing.T) {
 
 func TestKeyedTopic(t *testing.T) {
 	t.Parallel()
-	r, k := kafkatest.StartNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n TINYINT) WITH (topic = 'json', changes = '1 day')")
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(`1={"n": 1}`, `2={"n": 1}`, `3={"n": 1}`, `1={"n": 2}`, `2`, `3`, `3={"n": 3}`))
+	r, k := kafkatest.StartNode(t,
+		"CREATE TABLE t (id BIGINT PRIMARY KEY, n TINYINT) WITH (topic = 'json', changes = '1 day')")
+	k.Produce(
+		"t",
+		kafkatest.Anonymous,
+		kafkatest.Keyed(`1={"n": 1}`, `2={"n": 1}`, `3={"n": 1}`, `1={"n": 2}`, `2`, `3`, `3={"n": 3}`),
+	)
 	r.Want("SELECT * FROM t ORDER BY id", "1|2 3|3")
 	r.Want("SELECT _change_type, id FROM t$changes ORDER BY id", "insert|1 insert|3")
 
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(`1={"n": 1000}`, `3={"n": 3000}`, `4={"n": 4000}`, `4={"n": 4001}`, `5={"n": 5000}`))
+	k.Produce(
+		"t",
+		kafkatest.Anonymous,
+		kafkatest.Keyed(`1={"n": 1000}`, `3={"n": 3000}`, `4={"n": 4000}`, `4={"n": 4001}`, `5={"n": 5000}`),
+	)
 	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(`1={"n": 4}`, `5`))
 	r.Query("ALTER TABLE t ALTER COLUMN n TYPE BIGINT")
 	wantReplayed(r, wire.Replayed{Applied: 3, Superseded: 2})
 	r.Want("SELECT * FROM t ORDER BY id", "1|4 3|3000 4|4001")
 
 	r.Query("ALTER TABLE t SET (sequence_by = 'n')")
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(`1={"n": 3}`, `3`, `4={"n": 4002}`, `6`, `7={"n": 10}`, `7`, `7={"n": 5}`))
+	k.Produce(
+		"t",
+		kafkatest.Anonymous,
+		kafkatest.Keyed(`1={"n": 3}`, `3`, `4={"n": 4002}`, `6`, `7={"n": 10}`, `7`, `7={"n": 5}`),
+	)
 	r.Want("SELECT * FROM t ORDER BY id", "1|4 4|4002")
 
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(append(slices.Repeat([]string{`1={}`}, 200), `4={"n": 4003}`)...))
+	k.Produce(
+		"t", kafkatest.Anonymous, kafkatest.Keyed(append(slices.Repeat([]string{`1={}`}, 200), `4={"n": 4003}`)...),
+	)
 	r.Want("SELECT * FROM t ORDER BY id", "1|4 4|4003")
 	r.Want("SELECT count(*) FROM t$rejects WHERE reason LIKE '%sequence column%'", "200")
 }
 
 func TestHeldTopicDoesNotBlock(t *testing.T) {
 	t.Parallel()
-	r, k := kafkatest.StartNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n INT) WITH (topic = 'json', topic_retention = '1 hour')")
+	r, k := kafkatest.StartNode(t,
+		"CREATE TABLE t (id BIGINT PRIMARY KEY, n INT) WITH (topic = 'json', topic_retention = '1 hour')")
 	now := time.Now().UnixMilli()
 	produce := func(pairs ...string) {
 		records := kafkatest.Keyed(pairs...)
@@ -115,16 +137,23 @@ func TestRawTopicGetsAFormat(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r, k := kafkatest.StartNode(t, "CREATE TABLE t WITH (topic = 'raw', topic_partitions = 2)")
 		testnode.WantRefusal(t, r.Client, "ALTER TABLE t SET (topic = 'json')", "cannot be inferred")
-		k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0}, values(`{"id": 1, "page": "/a"}`, `{"id": 1, "page": "/b"}`, "bad"))
+		k.Produce(
+			"t",
+			kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 0},
+			values(`{"id": 1, "page": "/a"}`, `{"id": 1, "page": "/b"}`, "bad"),
+		)
 		k.Do(kafkatest.ProduceRequest("t", 1, kafkatest.Anonymous, values(`{"id": 2}`)))
 		kit.WantEqual(t, "commit", k.Commit("g", "t", 1), code.None)
 
 		r.Query("ALTER TABLE t SET (topic = 'json')")
-		kit.WantEqual(t, "offset", k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 3}, values(`{"id": 3}`)), "3")
+		kit.WantEqual(
+			t, "offset", k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 3}, values(`{"id": 3}`)), "3",
+		)
 		r.Want("SELECT * FROM t ORDER BY 1, 2", "1|/a 1|/b 2|(null) 3|(null)")
 		kit.WantEqual(t, "committed", k.Committed("g", "t"), 1)
 
-		testnode.WantRefusal(t, r.Client, "CREATE OR REPLACE TABLE t WITH (topic = 'json') AS SELECT * FROM t", "filled from the topic's log")
+		testnode.WantRefusal(t, r.Client, "CREATE OR REPLACE TABLE t WITH (topic = 'json') AS SELECT * FROM t",
+			"filled from the topic's log")
 		r.Query("CREATE OR REPLACE TABLE t (id INT PRIMARY KEY, page TEXT) WITH (topic = 'json')")
 		untilBackfilled(r)
 		r.Want("SELECT * FROM t ORDER BY 1", "1|/b 2|(null) 3|(null)")
@@ -134,7 +163,12 @@ func TestRawTopicGetsAFormat(t *testing.T) {
 		r.BackUpTo(vault)
 		r.Query("DROP TABLE t")
 		kit.Must(r.Restore(wire.RestoreBackup{Vault: vault, Table: "t"}))
-		kit.WantEqual(t, "offset after a restore", k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 4}, values(`{"id": 4}`)), "4")
+		kit.WantEqual(
+			t,
+			"offset after a restore",
+			k.Produce("t", kafkatest.Sender{ID: 7, Epoch: 0, Sequence: 4}, values(`{"id": 4}`)),
+			"4",
+		)
 		r.Want("SELECT count(*) FROM t", "4")
 		r.Want("SELECT count(*) FROM t$rejects", "1")
 	})
@@ -161,48 +195,72 @@ func TestDebeziumTopic(t *testing.T) {
 	r, k := kafkatest.StartNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n INT, body TEXT) WITH (topic = 'debezium')")
 	const unchanged = "__debezium_unavailable_value"
 	event := func(op string, id, n int, body string) string {
-		return fmt.Sprintf(`{"id": %d}={"op": %q, "before": null, "after": {"id": %[1]d, "n": %[3]d, "body": %q}}`, id, op, n, body)
+		return fmt.Sprintf(`{"id": %d}={"op": %q, "before": null, "after": {"id": %[1]d, "n": %[3]d, "body": %q}}`,
+			id, op, n, body)
 	}
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(event("r", 1, 0, "one"), event("c", 2, 0, "two"), event("u", 2, 1, unchanged), event("u", 2, 2, unchanged)))
-	moved := kafkatest.Keyed(`{"id": 2}={"op": "d", "before": {"id": 2}}`, `{"id": 2}`, event("c", 3, 3, unchanged), event("u", 1, 1, unchanged), event("u", 9, 1, unchanged))
+	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(
+		event("r", 1, 0, "one"), event("c", 2, 0, "two"), event("u", 2, 1, unchanged), event("u", 2, 2, unchanged),
+	))
+	moved := kafkatest.Keyed(`{"id": 2}={"op": "d", "before": {"id": 2}}`, `{"id": 2}`, event("c", 3, 3, unchanged),
+		event("u", 1, 1, unchanged), event("u", 9, 1, unchanged))
 	moved[2].Headers = []kmsg.Header{{Key: "__debezium.oldkey", Value: []byte(`{"id": 2}`)}}
 	k.Produce("t", kafkatest.Anonymous, moved)
 	r.Want("SELECT * FROM t ORDER BY id", "1|1|one 3|3|two")
 	r.Want("SELECT reason LIKE '%REPLICA IDENTITY%' FROM t$rejects", "true")
 
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(event("c", 4, 0, "four"), `={"op": "t"}`, event("c", 5, 0, "five")))
+	k.Produce(
+		"t", kafkatest.Anonymous, kafkatest.Keyed(event("c", 4, 0, "four"), `={"op": "t"}`, event("c", 5, 0, "five")),
+	)
 	r.Want("SELECT id FROM t", "5")
 }
 
 func TestDebeziumDeletesHaveASequenceValue(t *testing.T) {
 	t.Parallel()
-	r, k := kafkatest.StartNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n INT NOT NULL, small TINYINT) WITH (topic = 'debezium', sequence_by = 'n')")
+	r, k := kafkatest.StartNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n INT NOT NULL, "+
+		"small TINYINT) WITH (topic = 'debezium', sequence_by = 'n')")
 	upsert := func(id, n int) string { return fmt.Sprintf(`%d={"op": "u", "after": {"n": %d}}`, id, n) }
 	remove := func(id int, n, connector string) string {
 		return fmt.Sprintf(`%d={"op": "d", "before": {"n": %s}, "source": {"connector": %q}}`, id, n, connector)
 	}
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(upsert(1, 5), upsert(2, 5), upsert(3, 5), upsert(4, 5), upsert(5, 5), upsert(6, 5)))
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(remove(1, "4", "mysql"), "1", remove(2, "0", "mysql"), remove(3, `"x"`, "mysql"),
-		remove(3, "5", "mysql"), "3", remove(4, "null", "mysql"), "4", remove(5, "0", "postgresql"), "5", remove(6, "8", "mysql"), remove(7, "8", "mysql")))
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(upsert(6, 7), upsert(7, 7), remove(8, "8", "mysql"), upsert(8, 7), remove(9, "8", "mysql"), upsert(9, 9)))
+	k.Produce(
+		"t",
+		kafkatest.Anonymous,
+		kafkatest.Keyed(upsert(1, 5), upsert(2, 5), upsert(3, 5), upsert(4, 5), upsert(5, 5), upsert(6, 5)),
+	)
+	k.Produce("t", kafkatest.Anonymous,
+		kafkatest.Keyed(remove(1, "4", "mysql"), "1", remove(2, "0", "mysql"), remove(3, `"x"`, "mysql"),
+			remove(3, "5", "mysql"), "3", remove(4, "null", "mysql"), "4", remove(5, "0", "postgresql"), "5",
+			remove(6, "8", "mysql"), remove(7, "8", "mysql")))
+	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(
+		upsert(6, 7), upsert(7, 7), remove(8, "8", "mysql"), upsert(8, 7), remove(9, "8", "mysql"), upsert(9, 9),
+	))
 	r.Want("SELECT id, n FROM t ORDER BY id", "1|5 2|5 9|9")
 	r.Want(`SELECT "offset", reason LIKE '%not deleted%' FROM t$rejects ORDER BY 1`, "6|true 7|true 8|true 9|false")
 
 	r.Query("DELETE FROM t$rejects")
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(`1={"op": "u", "after": {"n": 9, "small": 1000}}`, remove(1, "5", "mysql")))
+	k.Produce(
+		"t",
+		kafkatest.Anonymous,
+		kafkatest.Keyed(`1={"op": "u", "after": {"n": 9, "small": 1000}}`, remove(1, "5", "mysql")),
+	)
 	r.Query("ALTER TABLE t ALTER COLUMN small TYPE BIGINT")
 	wantReplayed(r, wire.Replayed{Rejected: 1})
 }
 
 func TestPlaceholderAfterRejectedRecord(t *testing.T) {
 	t.Parallel()
-	r, k := kafkatest.StartNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n SMALLINT, body TEXT) WITH (topic = 'debezium')")
+	r, k := kafkatest.StartNode(t,
+		"CREATE TABLE t (id BIGINT PRIMARY KEY, n SMALLINT, body TEXT) WITH (topic = 'debezium')")
 	const unchanged = "__debezium_unavailable_value"
 	update := func(id, n int, body string) string {
 		return fmt.Sprintf(`{"id": %d}={"op": "u", "after": {"id": %[1]d, "n": %d, "body": %q}}`, id, n, body)
 	}
 	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(update(1, 0, "old"), update(2, 0, "old"), update(3, 0, "old")))
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(update(1, 1e6, "new"), update(1, 1, unchanged), update(2, 1e6, "new")))
+	k.Produce(
+		"t",
+		kafkatest.Anonymous,
+		kafkatest.Keyed(update(1, 1e6, "new"), update(1, 1, unchanged), update(2, 1e6, "new")),
+	)
 	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(update(2, 2, unchanged), update(3, 3, unchanged)))
 	r.Want("SELECT * FROM t ORDER BY id", "1|0|old 2|0|old 3|3|old")
 
@@ -212,14 +270,22 @@ func TestPlaceholderAfterRejectedRecord(t *testing.T) {
 	r.Want("SELECT * FROM t ORDER BY id", "1|1|new 2|2|new 3|3|old")
 	r.Want("SELECT count(*) FROM t$rejects", "0")
 
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(`{"id": 3}={"op": "u", "after": {"id": 3, "n": "many", "body": "new"}}`))
+	k.Produce(
+		"t",
+		kafkatest.Anonymous,
+		kafkatest.Keyed(`{"id": 3}={"op": "u", "after": {"id": 3, "n": "many", "body": "new"}}`),
+	)
 	moved := kafkatest.Keyed(`{"id": 3}={"op": "d", "before": {"id": 3}}`, update(4, 4, unchanged))
 	moved[1].Headers = []kmsg.Header{{Key: "__debezium.oldkey", Value: []byte(`{"id":3}`)}}
 	k.Produce("t", kafkatest.Anonymous, moved)
 	r.Want("SELECT id FROM t ORDER BY id", "1 2")
 	r.Want("SELECT count(*) FROM t$rejects", "2")
 
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(`{"id": 2}={"op": "u", "after": {"id": 2, "n": "many", "body": "newest"}}`))
+	k.Produce(
+		"t",
+		kafkatest.Anonymous,
+		kafkatest.Keyed(`{"id": 2}={"op": "u", "after": {"id": 2, "n": "many", "body": "newest"}}`),
+	)
 	early := kafkatest.Keyed(update(5, 5, unchanged)) // its delete is in another partition, and is committed later
 	early[0].Headers = []kmsg.Header{{Key: "__debezium.oldkey", Value: []byte(`{"id":2}`)}}
 	k.Produce("t", kafkatest.Anonymous, early)
@@ -238,7 +304,9 @@ func TestTypedTopicRights(t *testing.T) {
 	app := kafkaAs(c, 0, tokenFor(c, admin, "app"))
 	ana := kafkaAs(c, 0, tokenFor(c, admin, "ana"))
 	denied := kafkatest.ErrorText(code.TopicAuthorizationFailed)
-	kit.WantEqual(t, "producer", app.Produce("t", kafkatest.Anonymous, values(`{"id": 1, "email": "a@x", "new": 1}`, "b@x")), "0")
+	kit.WantEqual(
+		t, "producer", app.Produce("t", kafkatest.Anonymous, values(`{"id": 1, "email": "a@x", "new": 1}`, "b@x")), "0",
+	)
 	kit.WantEqual(t, "an upsert with INSERT only", app.Produce("k", kafkatest.Anonymous, values(`{"id": 1}`)), denied)
 	kit.WantEqual(t, "consumer", ana.Log("t", 1), "1:=b@x end 2")
 	kit.WantEqual(t, "a privilege on one column", kafkaAs(c, 0, tokenFor(c, admin, "bob")).Log("t", 0), denied)
@@ -248,7 +316,9 @@ func TestTypedTopicRights(t *testing.T) {
 	for _, user := range []string{"ana", "bob"} {
 		as := c.DialAs(0, user, user)
 		testnode.WantSQL(t, as, "SELECT id FROM t", "1")
-		for _, statement := range []string{"SELECT count(*) FROM t$log", "SELECT reason FROM t$rejects", "CREATE TABLE copy CLONE t$log"} {
+		for _, statement := range []string{
+			"SELECT count(*) FROM t$log", "SELECT reason FROM t$rejects", "CREATE TABLE copy CLONE t$log",
+		} {
 			got, err := testnode.TrySQL(t.Context(), as, statement)
 			if err == nil || !strings.Contains(err.Error(), user) {
 				t.Errorf("%s as %s: %s, %v", statement, user, got, err)
@@ -277,10 +347,13 @@ func TestLaterRowsOfTypedTopic(t *testing.T) {
 
 func TestReplayNeverUndoesALaterRecord(t *testing.T) {
 	t.Parallel()
-	r, k := kafkatest.StartNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n TINYINT) WITH (topic = 'json', topic_cleanup = 'compact')")
-	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(`1={"n": 1000}`, `1`, `2={"n": 2000}`, `2={"n": "junk"}`, `3={"n": 3000}`, `3={"n": 3}`, `3={"n": "junk"}`, `4={"n": 4000}`))
+	r, k := kafkatest.StartNode(t,
+		"CREATE TABLE t (id BIGINT PRIMARY KEY, n TINYINT) WITH (topic = 'json', topic_cleanup = 'compact')")
+	k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(`1={"n": 1000}`, `1`, `2={"n": 2000}`, `2={"n": "junk"}`,
+		`3={"n": 3000}`, `3={"n": 3}`, `3={"n": "junk"}`, `4={"n": 4000}`))
 	r.CleanTopics(0)
-	r.RunAll(`DELETE FROM t$log WHERE "offset" = 1; DELETE FROM t$rejects WHERE "offset" = 3; ALTER TABLE t ALTER COLUMN n TYPE BIGINT`)
+	r.RunAll(`DELETE FROM t$log WHERE "offset" = 1; DELETE FROM t$rejects WHERE "offset" = 3; ` +
+		`ALTER TABLE t ALTER COLUMN n TYPE BIGINT`)
 	wantReplayed(r, wire.Replayed{Applied: 1, Superseded: 1, Rejected: 3})
 	r.Want("SELECT * FROM t ORDER BY id", "3|3 4|4000")
 	r.Want(`SELECT "offset" FROM t$rejects ORDER BY 1`, "0 2 6")
@@ -290,7 +363,8 @@ func TestReplayRefusesToUndoADirectWrite(t *testing.T) {
 	t.Parallel()
 	for _, write := range []string{"UPDATE t SET n = 5", "DELETE FROM t", "INSERT INTO t VALUES (7, 7)"} {
 		t.Run(write, func(t *testing.T) {
-			r, k := kafkatest.StartNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n TINYINT) WITH (topic = 'json'); INSERT INTO t VALUES (1, 1)")
+			r, k := kafkatest.StartNode(t,
+				"CREATE TABLE t (id BIGINT PRIMARY KEY, n TINYINT) WITH (topic = 'json'); INSERT INTO t VALUES (1, 1)")
 			k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(`1={"n": 1000}`))
 			k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(`2={"n": 2}`))
 			wantReplayed(r, wire.Replayed{Rejected: 1})
@@ -310,22 +384,28 @@ func TestReplayRefusesToUndoADirectWrite(t *testing.T) {
 
 func TestFieldsWithReservedAndFormerNames(t *testing.T) {
 	t.Parallel()
-	r, k := kafkatest.StartNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, email TEXT, phone TEXT) WITH (topic = 'json', changes = '1 day')")
-	r.RunAll("ALTER TABLE t RENAME COLUMN id TO key; ALTER TABLE t RENAME COLUMN email TO mail; ALTER TABLE t DROP COLUMN phone")
-	k.Produce("t", kafkatest.Anonymous, values(`{"id": 1, "tarn.rowid": "x"}`, `{"id": 2, "_Change_Type": "x"}`, `{"id": 3, "email": "a@x", "phone": "1", "fine": true}`))
+	r, k := kafkatest.StartNode(t,
+		"CREATE TABLE t (id BIGINT PRIMARY KEY, email TEXT, phone TEXT) WITH (topic = 'json', changes = '1 day')")
+	r.RunAll("ALTER TABLE t RENAME COLUMN id TO key; ALTER TABLE t RENAME COLUMN email TO mail; " +
+		"ALTER TABLE t DROP COLUMN phone")
+	k.Produce("t", kafkatest.Anonymous, values(`{"id": 1, "tarn.rowid": "x"}`, `{"id": 2, "_Change_Type": "x"}`,
+		`{"id": 3, "email": "a@x", "phone": "1", "fine": true}`))
 	r.Want("SELECT * FROM t", "3|a@x|true")
 	r.Want("SELECT count(*) FROM t$rejects WHERE reason LIKE '%reserved%'", "2")
 	testnode.WantRefusal(t, r.Client, `ALTER TABLE t ADD COLUMN "tarn.rowid" TEXT`, "reserves that name")
 
 	r.Query("ALTER TABLE t ALTER mail SET TAG pii")
-	testnode.WantRefusal(t, r.Client, "CREATE OR REPLACE TABLE t (key BIGINT) WITH (topic = 'json')", "lacks a tagged column")
+	testnode.WantRefusal(t, r.Client, "CREATE OR REPLACE TABLE t (key BIGINT) WITH (topic = 'json')",
+		"lacks a tagged column")
 }
 
 func TestFeedFillsADebeziumTopic(t *testing.T) {
 	t.Parallel()
 	const columns = "(id BIGINT PRIMARY KEY, doc JSON, data BLOB, total DECIMAL(9,2), day DATE)"
-	r, k := kafkatest.StartNode(t, "CREATE TABLE s "+columns+" WITH (changes = '1 day'); CREATE TABLE t "+columns+" WITH (topic = 'debezium')")
-	r.RunAll(`INSERT INTO s VALUES (1, '"123"', 'abc', 1.5, '2026-03-01'), (2, '{"a":1}', NULL, NULL, NULL); DELETE FROM s WHERE id = 2`)
+	r, k := kafkatest.StartNode(t,
+		"CREATE TABLE s "+columns+" WITH (changes = '1 day'); CREATE TABLE t "+columns+" WITH (topic = 'debezium')")
+	r.RunAll(`INSERT INTO s VALUES (1, '"123"', 'abc', 1.5, '2026-03-01'), (2, '{"a":1}', NULL, NULL, NULL); ` +
+		`DELETE FROM s WHERE id = 2`)
 	r.Want("SELECT count(*) FROM s$changes", "3")
 	events, _, _ := k.Consume("s.changes", 0, 1<<20)
 	for i, e := range events {

@@ -20,14 +20,16 @@ import (
 
 func TestWebhookOutlivesFailures(t *testing.T) {
 	t.Parallel()
-	c, admin := newKafkaCluster(t, 3, "CREATE TABLE t (id BIGINT PRIMARY KEY) WITH (changes = '1 day'); INSERT INTO t VALUES (0)")
+	c, admin := newKafkaCluster(t, 3,
+		"CREATE TABLE t (id BIGINT PRIMARY KEY) WITH (changes = '1 day'); INSERT INTO t VALUES (0)")
 	r := webhooktest.NewReceiver(t, admin, wire.CreateWebhook{WebhookName: wire.WebhookName{Table: "t", Name: "all"}})
 	r.Set(func() { r.Status = http.StatusTemporaryRedirect })
 	testnode.RunScript(t, admin, "INSERT INTO t VALUES (1)")
 	c.Until("the first request has failed", r.Has(1, 1))
 	testnode.RunScript(t, admin, "INSERT INTO t VALUES (2)")
 	c.Until("the first request was retried", r.Has(1, 2))
-	testnode.WantSQL(t, admin, "SELECT count(*) FROM system.webhooks WHERE state = 'retrying' AND error LIKE '%307%' AND target NOT LIKE '%hidden%'", "1")
+	testnode.WantSQL(t, admin, "SELECT count(*) FROM system.webhooks WHERE state = 'retrying' AND error LIKE '%307%' "+
+		"AND target NOT LIKE '%hidden%'", "1")
 
 	view := c.Nodes[0].Engine.Catalog.View()
 	owner := slices.IndexFunc(c.Nodes, func(n *testnode.Node) bool {
@@ -52,7 +54,9 @@ func TestWebhookConditionAndRights(t *testing.T) {
 	c.Until("the delete has arrived", r.Has(2, 0))
 	r.Want("umap[email:x id:1 n:1] map[email:x id:1 n:9]", "dmap[email:x id:1 m:9] map[]")
 
-	for _, statement := range []string{"ALTER TABLE t DROP COLUMN m", "ALTER TABLE t RESET (changes)", "CREATE OR REPLACE TABLE t (id BIGINT)"} {
+	for _, statement := range []string{
+		"ALTER TABLE t DROP COLUMN m", "ALTER TABLE t RESET (changes)", "CREATE OR REPLACE TABLE t (id BIGINT)",
+	} {
 		_, err := testnode.TrySQL(t.Context(), admin, statement)
 		if err == nil || !strings.Contains(err.Error(), `webhook "large"`) {
 			t.Errorf("%s: %v", statement, err)
@@ -60,16 +64,22 @@ func TestWebhookConditionAndRights(t *testing.T) {
 	}
 	other := wire.WebhookName{Table: "t", Name: "other"}
 	for want, req := range map[string]wire.CreateWebhook{
-		"HTTP or HTTPS": {WebhookName: other, URL: "file:///etc/passwd"}, "link-local": {WebhookName: other, URL: "http://169.254.169.254/"},
-		"no privilege": {WebhookName: other, URL: "http://x", User: "eve"}, "missing": {WebhookName: other, URL: "http://x", Where: "missing > 1"},
-		"already has": {WebhookName: name, URL: "http://x"}, "whsec_": {WebhookName: other, URL: "http://x", Secret: "short"},
+		"HTTP or HTTPS": {WebhookName: other, URL: "file:///etc/passwd"},
+		"link-local":    {WebhookName: other, URL: "http://169.254.169.254/"},
+		"no privilege":  {WebhookName: other, URL: "http://x", User: "eve"},
+		"missing":       {WebhookName: other, URL: "http://x", Where: "missing > 1"},
+		"already has":   {WebhookName: name, URL: "http://x"},
+		"whsec_":        {WebhookName: other, URL: "http://x", Secret: "short"},
 	} {
 		_, err := client.Call(t.Context(), admin, wire.ActionCreateWebhook, req)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v; want %q", req, err, want)
 		}
 	}
-	_, err := client.Call(t.Context(), c.DialAs(0, "writer", "writer"), wire.ActionCreateWebhook, wire.CreateWebhook{WebhookName: other, URL: "http://x"})
+	_, err := client.Call(t.Context(), c.DialAs(0, "writer", "writer"), wire.ActionCreateWebhook, wire.CreateWebhook{
+		WebhookName: other,
+		URL:         "http://x",
+	})
 	kit.WantEqual(t, "a writer", fault.FromError(err).Code, fault.PermissionDenied)
 }
 
@@ -79,8 +89,12 @@ func TestWebhookSkipsOnlyTheFailingChange(t *testing.T) {
 	name := wire.WebhookName{Table: "t", Name: "numbers"}
 	r := webhooktest.NewReceiver(t, node.Client, wire.CreateWebhook{WebhookName: name, Where: "CAST(s AS INTEGER) > 5"})
 	node.Query("INSERT INTO t VALUES ('7'), ('x'), ('9')")
-	node.Until("the condition has failed", func(view *catalog.State) bool { return webhook.Describe(view)[0].State == wire.WebhookRetrying })
+	node.Until("the condition has failed", func(view *catalog.State) bool {
+		return webhook.Describe(view)[0].State == wire.WebhookRetrying
+	})
 	node.WantCode(client.Do(t.Context(), node.Client, wire.ActionSkipWebhook, name), "")
-	node.Until("the last change was delivered", func(view *catalog.State) bool { return webhook.Describe(view)[0].Lag == 0 })
+	node.Until("the last change was delivered", func(view *catalog.State) bool {
+		return webhook.Describe(view)[0].Lag == 0
+	})
 	r.Want("cmap[] map[s:7]", "cmap[] map[s:9]")
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// Block has the occurrences of a query's terms in at most index.BlockRows texts. The zero value is ready for Segment.Read and
-// Query.Tokenize, which reuse its memory.
+// Block has the occurrences of a query's terms in at most index.BlockRows texts. The zero value is ready for
+// Segment.Read and Query.Tokenize, which reuse its memory.
 type Block struct {
 	terms   []index.Postings // as in the query
 	lengths index.Lengths
@@ -28,7 +28,9 @@ func (q *Query) Find(x *format.TextIndex) (_ *Segment, err error) {
 	s := &Segment{index: x, lists: make([][]index.PostingList, len(q.terms))}
 	for i, t := range q.terms {
 		if q.stems {
-			s.lists[i], err = x.FindStem(t.text, []byte(t.prefix), func(token []byte) bool { return len(token) <= index.MaxTokenBytes && cachedStem(token) == t.text })
+			s.lists[i], err = x.FindStem(t.text, []byte(t.prefix), func(token []byte) bool {
+				return len(token) <= index.MaxTokenBytes && cachedStem(token) == t.text
+			})
 		} else {
 			s.lists[i], err = x.Find([]byte(t.text))
 		}
@@ -73,8 +75,8 @@ func (q *Query) Tokenize(n int, text func(row int) string, b *Block) {
 	b.lengths = index.NewLengths(lengths)
 }
 
-// Statistics describe a set of texts for one query: the number of texts with a token, the number of tokens, and for each term the number
-// of texts that contain it. The statistics of a union are the sums.
+// Statistics describe a set of texts for one query: the number of texts with a token, the number of tokens, and for
+// each term the number of texts that contain it. The statistics of a union are the sums.
 type Statistics []int64
 
 // totals is the number of Statistics before the first term's.

@@ -1,5 +1,5 @@
-// Package bm25 scores texts by their relevance for the words of a query. For the query "wing flutter", a text with 80 tokens, of which
-// three are "wing", has the score
+// Package bm25 scores texts by their relevance for the words of a query. For the query "wing flutter", a text with 80
+// tokens, of which three are "wing", has the score
 //
 //	ln(1 + (N - n + 0.5) / (n + 0.5))  ×  3 × (k1 + 1) / (3 + k1 × (1 - b + b × 80 / average length))
 //
@@ -52,7 +52,8 @@ func Parse(words, language string) (*Query, error) {
 	return q, nil
 }
 
-// MaxTerms limits the terms of a statement, because a worker needs 10 to 30 KiB for each. Parse stops at the first term above the limit.
+// MaxTerms limits the terms of a statement, because a worker needs 10 to 30 KiB for each. Parse stops at the first term
+// above the limit.
 const MaxTerms = 512
 
 func (q *Query) add(token string) {

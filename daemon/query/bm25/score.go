@@ -71,7 +71,8 @@ func (s *Scorer) sum(terms []weighted, b *Block, row int, floor float64) (score 
 }
 
 func (s *Scorer) norm(length uint64) float64 {
-	return k1*(1-lengthWeight) + float64(s.perToken*float64(int64(length))) // the conversion prevents a fused multiply-add
+	// the conversion prevents a fused multiply-add
+	return k1*(1-lengthWeight) + float64(s.perToken*float64(int64(length)))
 }
 
 // Hit is a row with its score.
@@ -83,11 +84,11 @@ type Hit struct {
 // roundingMargin keeps rounding errors from dropping a row that ties with the k-th best.
 const roundingMargin = 1e-9
 
-// Top returns the k best of the candidate rows and all that tie with them, in no order. It omits the rows with a score of 0 or below
-// floor, and it changes candidates. k must be positive.
+// Top returns the k best of the candidate rows and all that tie with them, in no order. It omits the rows with a score
+// of 0 or below floor, and it changes candidates. k must be positive.
 //
-// It is MaxScore, term by term. For "the flutter", the rows with "flutter" come first. If k of them score 7, the rows with only "the",
-// whose weight is 1.5, are never visited.
+// It is MaxScore, term by term. For "the flutter", the rows with "flutter" come first. If k of them score 7, the rows
+// with only "the", whose weight is 1.5, are never visited.
 func (s *Scorer) Top(b *Block, candidates *index.Mask, k int, floor float64) []Hit {
 	best := bestHits{k: k, floor: floor}
 	for i, t := range s.terms {
@@ -102,7 +103,8 @@ func (s *Scorer) Top(b *Block, candidates *index.Mask, k int, floor float64) []H
 			}
 			candidates[w] &^= word
 			share := (best.floor-(t.rest-t.weight))/t.weight - roundingMargin // of its weight that the term must add
-			if share*(1+s.norm(1)) > 1 {                                      // one occurrence is too little even in the shortest text
+			if share*(1+s.norm(1)) > 1 {
+				// one occurrence is too little even in the shortest text
 				word &= p.Repeated(w)
 			}
 			for ; word != 0; word &= word - 1 {

@@ -9,8 +9,8 @@ import (
 	"github.com/blevesearch/snowballstem/english"
 )
 
-// An index has whole words, so a search by stems first finds the words with each stem. For "happi" it stems the index terms that start
-// with "happ", and merges the posting lists of "happy" and "happiness".
+// An index has whole words, so a search by stems first finds the words with each stem. For "happi" it stems the index
+// terms that start with "happ", and merges the posting lists of "happy" and "happiness".
 
 // stem returns the Snowball stem of an English token.
 func stem(token string) string {
@@ -19,7 +19,8 @@ func stem(token string) string {
 	return env.Current()
 }
 
-// recentStems is a direct-mapped cache, because the stemmer takes ten times as long as a lookup. Its size is at most 10 MiB.
+// recentStems is a direct-mapped cache, because the stemmer takes ten times as long as a lookup. Its size is at most 10
+// MiB.
 var (
 	recentStems [1 << 15]atomic.Pointer[stemmed]
 	stemSeed    = maphash.MakeSeed()
@@ -39,8 +40,8 @@ func cachedStem(token []byte) string {
 	return known.stem
 }
 
-// prefixOf returns a prefix of all tokens with this stem. The stemmer removes suffixes, and writes only the letters that are cut here:
-// probability → probabl, happy → happi, hoping → hope, skies → sky, dying → die.
+// prefixOf returns a prefix of all tokens with this stem. The stemmer removes suffixes, and writes only the letters
+// that are cut here: probability → probabl, happy → happi, hoping → hope, skies → sky, dying → die.
 func prefixOf(stem string) string {
 	const kept = 2 // the stemmer changes no earlier letter, except for the three stems below
 	n := len(stem)

@@ -15,7 +15,8 @@ func checkPrefix(t *testing.T, token string) {
 
 // TestPrefixOfStem tries the stemmer's exceptions, and all pairs of its suffixes after some roots.
 func TestPrefixOfStem(t *testing.T) {
-	for _, token := range strings.Fields("skis skies dying lying tying idly gently ugly early only singly sky news howe atlas cosmos bias andes innings proceeds") {
+	for _, token := range strings.Fields("skis skies dying lying tying idly gently ugly early only singly sky news " +
+		"howe atlas cosmos bias andes innings proceeds") {
 		checkPrefix(t, token)
 	}
 	suffixes := append(strings.Fields(`s sses ied ies us ss eed eedly ed edly ing ingly at bl iz y e l ll tional enci ency anci ancy abli ably entli izer

@@ -24,22 +24,25 @@ type AmongNode struct {
 	table func() []uint8 // 1 for each key from Keys.First on, and a final 0; nil if the range is wide
 }
 
-// among binds a test for membership in an integer set. It adds the set's range as a separate condition, so that zone maps can
-// prune blocks.
+// among binds a test for membership in an integer set. It adds the set's range as a separate condition, so that zone
+// maps can prune blocks.
 func (b *Binder) among(e *expr.Expr) (Node, error) {
 	x, err := b.Bind(e.Args[0])
 	if err != nil {
 		return nil, err
 	}
 	if PhysicalOf(x.Typ()) != PhysicalInt || !IsInteger(x.Typ()) {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s is a %s, but a key set filter needs an integer", e.Args[0], TypeText(x.Typ()))
+		return nil, fault.Errorf(fault.InvalidArgument, "%s is a %s, but a key set filter needs an integer",
+			e.Args[0], TypeText(x.Typ()))
 	}
 
 	last := e.Keys.First + int64(len(e.Keys.Bits))*8 - 1
 	if last < e.Keys.First {
 		last = math.MaxInt64
 	}
-	between := expr.New(expr.Between, e.Args[0], expr.Num(strconv.FormatInt(e.Keys.First, 10)), expr.Num(strconv.FormatInt(last, 10)))
+	between := expr.New(
+		expr.Between, e.Args[0], expr.Num(strconv.FormatInt(e.Keys.First, 10)), expr.Num(strconv.FormatInt(last, 10)),
+	)
 	bounds, err := b.Bind(between)
 	if err != nil {
 		return nil, err
@@ -80,8 +83,8 @@ func (a *AmongNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	return boolVec(x.N, Fill(x.N, func(i int) bool { return a.Keys.Has(x.Ints[i]) }), x.Valid), nil
 }
 
-// Keep filters an encoded integer column: it deselects the rows whose value is not in the key set. masks has one row mask per
-// vector.
+// Keep filters an encoded integer column: it deselects the rows whose value is not in the key set. masks has one row
+// mask per vector.
 func (a *AmongNode) Keep(masks []kern.Mask, stored *codec.Ints) {
 	values := new([kern.Vector]int64)
 	if a.decidesRuns(masks, stored.RunValues(), values) {
@@ -103,8 +106,8 @@ func (a *AmongNode) Keep(masks []kern.Mask, stored *codec.Ints) {
 	}
 }
 
-// decidesRuns applies the test to a block of few runs whose values are all keys, or all no keys, and reports whether that is so.
-// runs may be nil.
+// decidesRuns applies the test to a block of few runs whose values are all keys, or all no keys, and reports whether
+// that is so. runs may be nil.
 func (a *AmongNode) decidesRuns(masks []kern.Mask, runs *codec.Ints, buffer *[kern.Vector]int64) bool {
 	if runs == nil || runs.Len() > kern.Vector {
 		return false
@@ -165,7 +168,8 @@ func (a *AmongNode) keepByBits(m *kern.Mask, values *[kern.Vector]int64) {
 	}
 }
 
-// maxSparse is the number of selected rows in 64 up to which Keep uses foundSparse. With 9 rows and rare matches, it is six times as fast as found.
+// maxSparse is the number of selected rows in 64 up to which Keep uses foundSparse. With 9 rows and rare matches, it is
+// six times as fast as found.
 const maxSparse = 16
 
 // foundSparse is like found, but tests only the values whose bit is set in selected.

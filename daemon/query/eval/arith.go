@@ -13,8 +13,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Integers are computed in the common type of the operands, and decimals in at most 38 digits. A result that does not fit its
-// type is an error, as is a remainder or an integer division by zero. Floats follow IEEE 754: a division by zero returns infinity or NaN.
+// Integers are computed in the common type of the operands, and decimals in at most 38 digits. A result that does not
+// fit its type is an error, as is a remainder or an integer division by zero. Floats follow IEEE 754: a division by
+// zero returns infinity or NaN.
 
 // ArithNode computes X Op Y, with a result of type T. The operands have that type too, except for decimals and dates.
 type ArithNode struct {
@@ -38,7 +39,9 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	if a.divides() && PhysicalOf(a.T) != PhysicalFloat {
 		for i := range n {
 			if isZero(y, i&y.Step()) && isLive(out, i, live) {
-				return nil, fault.Errorf(fault.InvalidArgument, "%s: division by zero", a.e).WithState(fault.DivisionByZero).WithHint("test the divisor with CASE WHEN")
+				return nil, fault.Errorf(fault.InvalidArgument, "%s: division by zero", a.e).
+					WithState(fault.DivisionByZero).
+					WithHint("test the divisor with CASE WHEN")
 			}
 		}
 	}
@@ -62,8 +65,8 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 
 func (a *ArithNode) divides() bool { return a.Op == expr.Mod || a.Op == expr.IntDiv }
 
-// run applies the arithmetic operator f to x and y, row by row. An overflow is an error, except in null rows and rows outside
-// live.
+// run applies the arithmetic operator f to x and y, row by row. An overflow is an error, except in null rows and rows
+// outside live.
 func run[T any](a *ArithNode, v *Vec, live Bits, x, y, out []T, xs, ys int, f func(x, y T) (T, bool)) error {
 	for i := range out {
 		r, ok := f(x[i&xs], y[i&ys])
@@ -185,8 +188,8 @@ func fmod(x, y float64) float64 {
 	return product / product
 }
 
-// roundTo rounds values to the width of the float type t. For a single operation on FLOAT values, the result is the same as that
-// of 32-bit arithmetic.
+// roundTo rounds values to the width of the float type t. For a single operation on FLOAT values, the result is the
+// same as that of 32-bit arithmetic.
 func roundTo(t arrow.DataType, values []float64) {
 	if t.ID() == arrow.FLOAT32 {
 		for i, f := range values {
@@ -340,9 +343,13 @@ func (n *negNode) Eval(b *Batch, live Bits) (*Vec, error) {
 			func(d decimal128.Num) (decimal128.Num, bool) { return subDec(decimal128.Num{}, d) })
 	case PhysicalInt:
 		lo, hi := Limits(x.Typ)
-		out.Ints, fits = negate(n, x, live, x.Ints, func(v int64) bool { return v < 0 }, func(v int64) (int64, bool) { return -v, -hi <= v && lo <= -v })
+		out.Ints, fits = negate(n, x, live, x.Ints, func(v int64) bool { return v < 0 }, func(v int64) (int64, bool) {
+			return -v, -hi <= v && lo <= -v
+		})
 	case PhysicalUint:
-		out.Uints, fits = negate(n, x, live, x.Uints, func(uint64) bool { return false }, func(v uint64) (uint64, bool) { return 0, v == 0 })
+		out.Uints, fits = negate(
+			n, x, live, x.Uints, func(uint64) bool { return false }, func(v uint64) (uint64, bool) { return 0, v == 0 },
+		)
 	}
 
 	if !fits {
@@ -352,7 +359,9 @@ func (n *negNode) Eval(b *Batch, live Bits) (*Vec, error) {
 }
 
 // negate applies minus to the values of x that n negates, and reports whether the results of all live rows fit.
-func negate[T any](n *negNode, x *Vec, live Bits, values []T, isNegative func(T) bool, minus func(T) (T, bool)) ([]T, bool) {
+func negate[T any](
+	n *negNode, x *Vec, live Bits, values []T, isNegative func(T) bool, minus func(T) (T, bool),
+) ([]T, bool) {
 	out := slices.Clone(values)
 	for i, v := range values {
 		if n.onlyNegative && !isNegative(v) {

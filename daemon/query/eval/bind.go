@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Binder compiles expressions into typed nodes that refer to the columns of a batch. The nodes compute DuckDB's values, types
-// and errors. An expression for which they would not is rejected here, before any row is read.
+// Binder compiles expressions into typed nodes that refer to the columns of a batch. The nodes compute DuckDB's values,
+// types and errors. An expression for which they would not is rejected here, before any row is read.
 type Binder struct {
 	// Column looks up a column by its exact name, as returned by Resolver.
 	Column func(name string) (*ColNode, error)
@@ -77,7 +77,8 @@ func (b *Binder) Bind(e *expr.Expr) (Node, error) {
 	}
 
 	if e.Op.IsAggregate() {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s: an aggregate is not allowed inside another aggregate, in WHERE or in GROUP BY", e).
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"%s: an aggregate is not allowed inside another aggregate, in WHERE or in GROUP BY", e).
 			WithHint("filter aggregates with HAVING")
 	}
 	return b.predicate(e)
@@ -92,7 +93,8 @@ func (b *Binder) column(name string) (Node, error) {
 	return b.Column(name)
 }
 
-// Result is like Bind for a value that is returned or grouped. As in tarn-sqld, a NULL without a type is a VARCHAR then.
+// Result is like Bind for a value that is returned or grouped. As in tarn-sqld, a NULL without a type is a VARCHAR
+// then.
 func (b *Binder) Result(e *expr.Expr) (Node, error) {
 	n, err := b.Bind(e)
 	if isUntypedNull(n) {

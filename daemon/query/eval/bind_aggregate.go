@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 )
 
-// Aggregated binds the values that an aggregate consumes, in the type in which it computes. grouped means that the query has GROUP BY
-// keys.
+// Aggregated binds the values that an aggregate consumes, in the type in which it computes. grouped means that the
+// query has GROUP BY keys.
 func (b *Binder) Aggregated(e *expr.Expr, grouped bool) (Node, error) {
 	switch e.Op {
 	case expr.Count, expr.Min, expr.Max:

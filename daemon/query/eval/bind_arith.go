@@ -25,9 +25,11 @@ func (b *Binder) arithmetic(e *expr.Expr) (Node, error) {
 	t := arithType(e.Op, x, y)
 	switch {
 	case t == nil:
-		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s is not defined for %s and %s", e, e.Op, TypeText(x.Typ()), TypeText(y.Typ())).
+		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s is not defined for %s and %s",
+			e, e.Op, TypeText(x.Typ()), TypeText(y.Typ())).
 			WithHint("cast the operands, as in CAST(x AS INTEGER)")
-	case isDecimal(t) && slices.ContainsFunc(args, isUntypedNull): // DuckDB derives no decimal type from an untyped NULL
+	case isDecimal(t) && slices.ContainsFunc(args, isUntypedNull):
+		// DuckDB derives no decimal type from an untyped NULL
 		return null, nil
 	case slices.ContainsFunc(args, IsNull):
 		return nullOf(t), nil
@@ -40,8 +42,8 @@ func (b *Binder) arithmetic(e *expr.Expr) (Node, error) {
 	return b.fold(&ArithNode{e.Op, args[0], args[1], t, e})
 }
 
-// castsOperands reports whether numbers are cast to the result type t first. ArithNode aligns decimals itself, but a cast that
-// overflows must fail even if the other operand is null.
+// castsOperands reports whether numbers are cast to the result type t first. ArithNode aligns decimals itself, but a
+// cast that overflows must fail even if the other operand is null.
 func castsOperands(op expr.Op, t arrow.DataType, x, y Node) bool {
 	return !isDecimal(t) || (op != expr.Mul && !(holds(t, x.Typ()) && holds(t, y.Typ())))
 }
@@ -84,8 +86,8 @@ func dateArithType(op expr.Op, x, y Node) arrow.DataType {
 	return nil
 }
 
-// decimalArithType returns the result type of decimal arithmetic. A sum has one digit more than the larger operand. A product
-// adds up precisions and scales, but keeps to 64 bits if its operands do.
+// decimalArithType returns the result type of decimal arithmetic. A sum has one digit more than the larger operand. A
+// product adds up precisions and scales, but keeps to 64 bits if its operands do.
 func decimalArithType(op expr.Op, x, y arrow.DataType) arrow.DataType {
 	whole, scale := commonDigits(x, y)
 	switch {

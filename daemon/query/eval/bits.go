@@ -117,7 +117,8 @@ func (b Bits) All(yield func(row int) bool) {
 	}
 }
 
-// chooseBits returns the bits of x for the n rows in first, and the bits of y for the other rows. A nil x or y means all rows.
+// chooseBits returns the bits of x for the n rows in first, and the bits of y for the other rows. A nil x or y means
+// all rows.
 func chooseBits(first, x, y Bits, n int) Bits {
 	out := minus(y, first, n)
 	for w, word := range Intersect(first, x) {

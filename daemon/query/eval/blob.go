@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Binary values use DuckDB's BLOB text format: most ASCII characters are literal, and any byte can be escaped as in \x0A.
+// Binary values use DuckDB's BLOB text format: most ASCII characters are literal, and any byte can be escaped as in
+// \x0A.
 
 // blobText formats bytes as BLOB text.
 func blobText(bytes string) string {

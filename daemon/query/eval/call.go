@@ -82,7 +82,9 @@ func (b *Binder) call(e *expr.Expr) (Node, error) {
 		return nil, fault.Errorf(fault.Unsupported, "unknown function %s", e.Name).
 			WithHint("one of %s", strings.Join(expr.FunctionNames(), ", "))
 	case !arity.Allows(len(e.Args)):
-		return nil, fault.Errorf(fault.InvalidArgument, "%s cannot take %s", e.Name, fault.Count(len(e.Args), "argument"))
+		return nil, fault.Errorf(
+			fault.InvalidArgument, "%s cannot take %s", e.Name, fault.Count(len(e.Args), "argument"),
+		)
 	case expr.IsRanking(e) && b.Rank == nil:
 		return nil, wire.RefuseRanking()
 	case expr.IsRanking(e):
@@ -184,8 +186,8 @@ func (b *Binder) intArgument(e *expr.Expr, i int, t arrow.DataType, lo, hi int64
 	return 0, unsupported(e, "needs a constant of type %s from %d to %d as argument %d", TypeText(t), lo, hi, i+1)
 }
 
-// wrongArgument returns the error for a function argument that has the wrong type t. The hint suggests a cast to the type named
-// as.
+// wrongArgument returns the error for a function argument that has the wrong type t. The hint suggests a cast to the
+// type named as.
 func wrongArgument(e *expr.Expr, t arrow.DataType, want, as string) error {
 	return fault.Errorf(fault.InvalidArgument, "%s: the argument is of type %s, not %s", e, TypeText(t), want).
 		WithHint("cast the argument, as in CAST(%s AS %s)", e.Args[0], as)

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// CastNode computes CAST(X AS T). A value that T cannot hold is an error, but digits after the point are rounded: from a float
-// to an integer half to even, otherwise half away from zero.
+// CastNode computes CAST(X AS T). A value that T cannot hold is an error, but digits after the point are rounded: from
+// a float to an integer half to even, otherwise half away from zero.
 type CastNode struct {
 	X    Node
 	T    arrow.DataType
@@ -54,7 +54,8 @@ func castable(x Node, to arrow.DataType) bool {
 		return f != Durations
 	case f == Timestamps && t == Timestamps: // DuckDB lacks some casts from nanoseconds
 		unit, hasUnit := unitOf(to)
-		return !isNanos(from) || !hasUnit || unit == arrow.Nanosecond || schema.IsZoned(to) || (!schema.IsZoned(from) && unit != arrow.Second)
+		return !isNanos(from) || !hasUnit || unit == arrow.Nanosecond || schema.IsZoned(to) ||
+			(!schema.IsZoned(from) && unit != arrow.Second)
 	case f == Timestamps && t == Times:
 		return from.ID() == arrow.TIMESTAMP && !schema.IsZoned(from) && (isNanos(from) || !isNanos(to))
 	case f == Blobs || f == UUIDs:
@@ -89,7 +90,8 @@ func castVec(x *Vec, t arrow.DataType, zone *time.Location, live Bits) (*Vec, er
 }
 
 func castError(text string, from, to arrow.DataType) error {
-	err := fault.Errorf(fault.InvalidArgument, "%.80q of type %s cannot be cast to %s", text, TypeText(from), TypeText(to))
+	err := fault.Errorf(fault.InvalidArgument, "%.80q of type %s cannot be cast to %s",
+		text, TypeText(from), TypeText(to))
 	switch {
 	case from.ID() != arrow.STRING:
 		return err.WithState(fault.OutOfRange)
@@ -193,7 +195,13 @@ func numeric(x *Vec) *Vec {
 	if PhysicalOf(x.Typ) != PhysicalBool {
 		return x
 	}
-	return &Vec{Typ: bigint, N: x.N, One: x.One, Valid: x.Valid, Ints: Convert(BytesOf(x), func(b uint8) int64 { return int64(b) })}
+	return &Vec{
+		Typ:   bigint,
+		N:     x.N,
+		One:   x.One,
+		Valid: x.Valid,
+		Ints:  Convert(BytesOf(x), func(b uint8) int64 { return int64(b) }),
+	}
 }
 
 func fitsWidth(t arrow.DataType, s string) bool {

@@ -129,7 +129,8 @@ func adapts(n, other Node) bool {
 	case stringLiteral:
 		return !isUntypedNull(other)
 	case integerLiteral:
-		return literalKindOf(other) == typed && IsInteger(other.Typ()) && inRange(unscaledAt(n.(*ConstNode).V), other.Typ())
+		return literalKindOf(other) == typed && IsInteger(other.Typ()) &&
+			inRange(unscaledAt(n.(*ConstNode).V), other.Typ())
 	}
 	return false
 }
@@ -171,8 +172,8 @@ func commonInteger(x, y arrow.DataType, purpose coercion) arrow.DataType {
 	return signedOf[bits]
 }
 
-// lacksZone reports whether n is a TIMESTAMP_NS that DuckDB cannot combine with the zoned timestamp other. A constant that is
-// compared with nanoseconds is exempt.
+// lacksZone reports whether n is a TIMESTAMP_NS that DuckDB cannot combine with the zoned timestamp other. A constant
+// that is compared with nanoseconds is exempt.
 func lacksZone(n, other Node) bool {
 	return sameType(n.Typ(), nanos) && schema.IsZoned(other.Typ()) && !(isConst(n) && isNanos(other.Typ()))
 }

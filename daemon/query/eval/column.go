@@ -6,8 +6,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// ColumnBuilder builds a column value by value, for example the GROUP BY keys. It copies strings, so that it does not pin the
-// memory of scanned blocks.
+// ColumnBuilder builds a column value by value, for example the GROUP BY keys. It copies strings, so that it does not
+// pin the memory of scanned blocks.
 type ColumnBuilder struct {
 	V     Vec   // the values so far, without Valid
 	valid Bits  // one bit for each value

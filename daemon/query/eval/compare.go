@@ -96,11 +96,13 @@ func compare(op expr.Op, x, y *Vec) *Vec {
 // isNaN reports whether v is the constant NaN.
 func isNaN(v *Vec) bool { return v.One && math.IsNaN(v.Floats[0]) }
 
-// compareWithFloat compares floats with a constant, which is either x or y. NaN is greater than all other values, but every
-// hardware comparison with NaN is false. So "greater than c" is computed as "not less than or equal to c".
+// compareWithFloat compares floats with a constant, which is either x or y. NaN is greater than all other values, but
+// every hardware comparison with NaN is false. So "greater than c" is computed as "not less than or equal to c".
 func compareWithFloat(op expr.Op, x, y *Vec) Bits {
 	if y.One {
-		return compareTo(map[expr.Op]kern.Op{expr.Eq: kern.Eq, expr.Lt: kern.Lt, expr.Le: kern.Le}[op], x.Floats, y.Floats[0], false)
+		return compareTo(
+			map[expr.Op]kern.Op{expr.Eq: kern.Eq, expr.Lt: kern.Lt, expr.Le: kern.Le}[op], x.Floats, y.Floats[0], false,
+		)
 	}
 	by := kern.Eq
 	above := op != expr.Eq
@@ -134,8 +136,8 @@ func compareTo(op kern.Op, x []float64, c float64, negated bool) Bits {
 	return out
 }
 
-// comparePhysical compares n value pairs and returns the matching rows. xs and ys are index masks, 0 for a constant (see
-// Vec.Step). The loops build one result word at a time and do not branch on values.
+// comparePhysical compares n value pairs and returns the matching rows. xs and ys are index masks, 0 for a constant
+// (see Vec.Step). The loops build one result word at a time and do not branch on values.
 func comparePhysical[T cmp.Ordered](op expr.Op, x, y []T, xs, ys, n int) Bits {
 	out := NewBits(n)
 	for w := range out {

@@ -29,7 +29,8 @@ func (b *Binder) bindCoalesce(e *expr.Expr) (Node, error) {
 	return n, nil
 }
 
-// bindNullIf binds nullif(x, y) as CASE WHEN x = y THEN NULL ELSE x END. x is bound twice, so it must not contain another nullif.
+// bindNullIf binds nullif(x, y) as CASE WHEN x = y THEN NULL ELSE x END. x is bound twice, so it must not contain
+// another nullif.
 func (b *Binder) bindNullIf(e *expr.Expr) (Node, error) {
 	nested := false
 	expr.Walk(e.Args[0], func(e *expr.Expr) bool {
@@ -120,7 +121,8 @@ func (n *ifNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	return choose(truth, x, y), nil
 }
 
-// choose returns the values of x for the rows in first, and the values of y for all other rows. Both have the same type.
+// choose returns the values of x for the rows in first, and the values of y for all other rows. Both have the same
+// type.
 func choose(first Bits, x, y *Vec) *Vec {
 	out := &Vec{Typ: x.Typ, N: x.N}
 	if x.Valid != nil || y.Valid != nil {
@@ -180,8 +182,8 @@ func Choice(n Node) (condition, x, y Node) {
 	return nil, nil, nil
 }
 
-// ConstantBranches returns the conditions of a CASE whose results are all constants. values has the ELSE result, followed by the THEN
-// results. It is nil for other expressions.
+// ConstantBranches returns the conditions of a CASE whose results are all constants. values has the ELSE result,
+// followed by the THEN results. It is nil for other expressions.
 func ConstantBranches(n Node) (conditions []Node, values *Vec) {
 	var results []Node
 	for branch, ok := n.(*ifNode); ok && isConst(branch.x); branch, ok = n.(*ifNode) {
@@ -200,8 +202,8 @@ func ConstantBranches(n Node) (conditions []Node, values *Vec) {
 	return conditions, column.Vec()
 }
 
-// PerBranch evaluates a CASE whose results are all constants. Row i of b has the result values[codes[i]]. values is nil for other
-// expressions.
+// PerBranch evaluates a CASE whose results are all constants. Row i of b has the result values[codes[i]]. values is nil
+// for other expressions.
 func PerBranch(n Node, b *Batch) (values *Vec, codes []int32, err error) {
 	conditions, values := ConstantBranches(n)
 	if values == nil {

@@ -36,7 +36,9 @@ func modulo(n, offset int64) func(int64) int64 {
 }
 
 func ofDate(part func(time.Time) int) datePart {
-	return datePart{secondsPerDay, func(days int64) int64 { return int64(part(time.Unix(days*secondsPerDay, 0).UTC())) }}
+	return datePart{secondsPerDay, func(days int64) int64 {
+		return int64(part(time.Unix(days*secondsPerDay, 0).UTC()))
+	}}
 }
 
 // datePart binds a function of dateParts. The parts of infinity are null.
@@ -69,10 +71,15 @@ func (b *Binder) datePart(e *expr.Expr) (Node, error) {
 		}
 	}
 
-	return b.fold(&funcNode{x: x, t: bigint, grain: grainOver(x, part.seconds, zone), apply: neverFailing(func(x, out *Vec) {
-		out.Valid = finiteRows(x)
-		out.Ints = convertByTable(periodsOf(x, part.seconds, zone), part.of)
-	})})
+	return b.fold(&funcNode{
+		x:     x,
+		t:     bigint,
+		grain: grainOver(x, part.seconds, zone),
+		apply: neverFailing(func(x, out *Vec) {
+			out.Valid = finiteRows(x)
+			out.Ints = convertByTable(periodsOf(x, part.seconds, zone), part.of)
+		}),
+	})
 }
 
 // periodsOf returns the whole periods of the given number of seconds since 1970, in local time.
@@ -93,8 +100,8 @@ func periodsOf(x *Vec, seconds int64, zone *time.Location) []int64 {
 	return out
 }
 
-// periodAround returns the local period of v, which counts 1/per seconds, and a range [from, until) with the same period. The range
-// is empty or shorter if a bound overflows.
+// periodAround returns the local period of v, which counts 1/per seconds, and a range [from, until) with the same
+// period. The range is empty or shorter if a bound overflows.
 func periodAround(v, per, seconds int64, zone *time.Location) (period, from, until int64) {
 	if zone == time.UTC {
 		period = floorDiv(v, per*seconds)

@@ -117,7 +117,8 @@ var powersOfTen = Convert(Pow10[:], func(n decimal128.Num) float64 {
 	return f
 })
 
-// floatOf returns the float64 nearest to a decimal. Like DuckDB, it converts the halves of a 128-bit integer separately.
+// floatOf returns the float64 nearest to a decimal. Like DuckDB, it converts the halves of a 128-bit integer
+// separately.
 func floatOf(n decimal128.Num, scale int32) float64 {
 	if fitsInt64(n) && magnitude(n) < 1<<53 && scale >= 0 && scale <= 22 {
 		f := float64(int64(n.LowBits()))

@@ -5,7 +5,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// drift bounds f(x) - x, in microseconds, for a function of timestamps. A comparison of f(x) with a constant then prunes by x:
+// drift bounds f(x) - x, in microseconds, for a function of timestamps. A comparison of f(x) with a constant then
+// prunes by x:
 //
 //	date_trunc('hour', ts) = '10:00'    is false for ts < '10:00' and for ts > '11:00'
 //
@@ -17,7 +18,8 @@ const (
 	maxPrunedTime = 1 << 62 // no drift overflows from here; about 146,000 years from 1970
 )
 
-// comparePred returns the index predicate of f(x) op k. It is opaque for values of x near k, and for values for which f may fail.
+// comparePred returns the index predicate of f(x) op k. It is opaque for values of x near k, and for values for which f
+// may fail.
 func (f *funcNode) comparePred(op expr.Op, k *Vec) *index.Pred {
 	if f.inPred != nil && op == expr.Eq && !k.Null(0) {
 		return f.inPred(k.Ints)

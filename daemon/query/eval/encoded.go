@@ -117,7 +117,8 @@ func vecOfColumn(c *Column, rows []int32) *Vec {
 	return v
 }
 
-// ValidRows returns the validity bitmap of the given rows, or of all rows if rows is nil. The result is nil if no row is null.
+// ValidRows returns the validity bitmap of the given rows, or of all rows if rows is nil. The result is nil if no row
+// is null.
 func ValidRows(col *format.Column, rows []int32) Bits {
 	bitmap, nulls := col.Validity()
 	switch {
@@ -166,8 +167,8 @@ func DictionaryOf(c *Column) (values *Vec, codes *codec.Ints) {
 	return c.values, c.codes
 }
 
-// CodesOf returns a column's dictionary codes, or nil if it has no dictionary. It records the dictionary's size in c.Distinct,
-// but does not decode its values.
+// CodesOf returns a column's dictionary codes, or nil if it has no dictionary. It records the dictionary's size in
+// c.Distinct, but does not decode its values.
 func CodesOf(c *Column) *codec.Ints {
 	if c.codes != nil || c.Enc == nil || c.Enc.Floats() != nil {
 		return c.codes
@@ -222,8 +223,8 @@ func (c *Column) dictionary() *Vec {
 	return v
 }
 
-// SharedValues returns entries of the string dictionary that a segment's blocks share: those at the given indexes, or all for
-// nil.
+// SharedValues returns entries of the string dictionary that a segment's blocks share: those at the given indexes, or
+// all for nil.
 func SharedValues(t arrow.DataType, d *codec.SharedTexts, numbers []uint32) *Vec {
 	if numbers == nil {
 		return &Vec{Typ: t, N: d.Len(), Strs: d.Texts()}
@@ -232,8 +233,8 @@ func SharedValues(t arrow.DataType, d *codec.SharedTexts, numbers []uint32) *Vec
 	return &Vec{Typ: t, N: len(numbers), Strs: Convert(numbers, func(n uint32) string { return texts[n] })}
 }
 
-// arrayOfVec is the fast path for converting a vector to an Arrow array, by a bulk copy. It returns nil for constants and
-// uncommon types.
+// arrayOfVec is the fast path for converting a vector to an Arrow array, by a bulk copy. It returns nil for constants
+// and uncommon types.
 func arrayOfVec(v *Vec) arrow.Array {
 	if v.One {
 		return nil

@@ -9,7 +9,8 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// FetchNode is a binary column whose values are stored outside its table, such as the content of objects. It fetches only the live rows.
+// FetchNode is a binary column whose values are stored outside its table, such as the content of objects. It fetches
+// only the live rows.
 type FetchNode struct {
 	Args     []Node                                     // the value is null if the first argument is null
 	Fetch    func(args []*Vec, row int) ([]byte, error) // the result must never change
@@ -41,7 +42,8 @@ func (n *FetchNode) Eval(b *Batch, live Bits) (_ *Vec, err error) {
 		}
 		left -= int64(len(value))
 		if left < 0 {
-			return nil, fault.Errorf(fault.LimitExceeded, "the content of %d objects exceeds the %d MiB that the query may hold at once", row+1, n.MaxBytes>>20).
+			return nil, fault.Errorf(fault.LimitExceeded,
+				"the content of %d objects exceeds the %d MiB that the query may hold at once", row+1, n.MaxBytes>>20).
 				WithHint("select fewer rows with ORDER BY, or raise --memory-limit of the node")
 		}
 		out.Strs[row] = unsafe.String(unsafe.SliceData(value), len(value))

@@ -56,7 +56,8 @@ func (b *Binder) concat(e *expr.Expr) (Node, error) {
 		return nil, err
 	}
 	strict := e.Op == expr.Concat
-	if strict && slices.ContainsFunc(args, func(n Node) bool { return isUntypedNull(n) || FamilyOf(n.Typ()) == Blobs }) {
+	if strict &&
+		slices.ContainsFunc(args, func(n Node) bool { return isUntypedNull(n) || FamilyOf(n.Typ()) == Blobs }) {
 		return nil, unsupported(e, "does not support NULL or a BLOB here")
 	}
 	args, err = b.castAll(args, varchar)

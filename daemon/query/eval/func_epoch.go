@@ -38,14 +38,15 @@ func (b *Binder) epoch(e *expr.Expr) (Node, error) {
 	})
 }
 
-// subtractedTimestamps returns the operands of e if it subtracts two TIMESTAMP values, or nil. Operands with calls are not bound here,
-// because the caller would bind them again at each level of nesting.
+// subtractedTimestamps returns the operands of e if it subtracts two TIMESTAMP values, or nil. Operands with calls are
+// not bound here, because the caller would bind them again at each level of nesting.
 func (b *Binder) subtractedTimestamps(e *expr.Expr) (x, y Node) {
 	if e.Op != expr.Sub || expr.Contains(e, func(e *expr.Expr) bool { return e.Op == expr.Call }) {
 		return nil, nil
 	}
 	args, err := b.operands(e.Args)
-	if err != nil || slices.ContainsFunc(args, func(n Node) bool { return IsNull(n) || !arrow.TypeEqual(n.Typ(), micros) }) {
+	if err != nil ||
+		slices.ContainsFunc(args, func(n Node) bool { return IsNull(n) || !arrow.TypeEqual(n.Typ(), micros) }) {
 		return nil, nil // the caller reports the error
 	}
 	return args[0], args[1]
@@ -53,23 +54,29 @@ func (b *Binder) subtractedTimestamps(e *expr.Expr) (x, y Node) {
 
 // epochOfDifference binds epoch(x - y), the seconds between two timestamps.
 func (b *Binder) epochOfDifference(e *expr.Expr, x, y Node) (Node, error) {
-	difference := &callNode{args: []Node{x, y}, t: double, apply: func(args []*Vec) *Vec { return secondsBetween(args[0], args[1]) }}
+	difference := &callNode{
+		args:  []Node{x, y},
+		t:     double,
+		apply: func(args []*Vec) *Vec { return secondsBetween(args[0], args[1]) },
+	}
 	return b.fold(&funcNode{x: difference, t: double, mayFail: true, apply: func(x, out *Vec, live Bits) error {
 		out.Floats = x.Floats
 		for i, seconds := range x.Floats {
 			switch {
 			case math.IsNaN(seconds) && isLive(x, i, live):
-				return fault.Errorf(fault.InvalidArgument, "%s: cannot subtract infinite timestamps", e).WithState(fault.InvalidValue)
+				return fault.Errorf(fault.InvalidArgument, "%s: cannot subtract infinite timestamps", e).
+					WithState(fault.InvalidValue)
 			case math.IsInf(seconds, 0) && isLive(x, i, live):
-				return fault.Errorf(fault.InvalidArgument, "%s: the difference is out of range", e).WithState(fault.InvalidText)
+				return fault.Errorf(fault.InvalidArgument, "%s: the difference is out of range", e).
+					WithState(fault.InvalidText)
 			}
 		}
 		return nil
 	}})
 }
 
-// secondsBetween returns x - y in seconds: NaN if a timestamp is infinite, and +Inf if the microseconds overflow. Like DuckDB, it
-// converts the whole days and the rest separately.
+// secondsBetween returns x - y in seconds: NaN if a timestamp is infinite, and +Inf if the microseconds overflow. Like
+// DuckDB, it converts the whole days and the rest separately.
 func secondsBetween(x, y *Vec) *Vec {
 	const microsPerDay = secondsPerDay * microsPerSecond
 	out, n := result(double, x, y)
@@ -90,7 +97,8 @@ func secondsBetween(x, y *Vec) *Vec {
 	return out
 }
 
-// epochGrain returns the grain of floor(x), if x is epoch(ts) divided by a whole number. Grafana sends this form of time buckets.
+// epochGrain returns the grain of floor(x), if x is epoch(ts) divided by a whole number. Grafana sends this form of
+// time buckets.
 func epochGrain(x Node) grain {
 	quotient, ok := x.(*ArithNode)
 	if !ok || quotient.Op != expr.Div || quotient.e.Args[0].Op != expr.Call || quotient.e.Args[0].Name != "epoch" {
@@ -125,7 +133,8 @@ func (b *Binder) toTimestamp(e *expr.Expr) (Node, error) {
 			if math.Abs(v) < 1<<63 {
 				out.Ints[i] = int64(v)
 			} else if isLive(x, i, live) {
-				return fault.Errorf(fault.InvalidArgument, "%s is out of range for %s", e, TypeText(zonedMicros)).WithState(fault.OutOfRange)
+				return fault.Errorf(fault.InvalidArgument, "%s is out of range for %s", e, TypeText(zonedMicros)).
+					WithState(fault.OutOfRange)
 			}
 		}
 		return nil

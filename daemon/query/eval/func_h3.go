@@ -8,9 +8,9 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// An H3 cell index (https://h3geo.org/docs/library/index/cell) has, from the most significant bit: the byte 8, a resolution of 4 bits, a
-// base cell of 7 bits, and 15 digits of 3 bits. The digits beyond the resolution are 7. The functions return null for any other first byte.
-// cmd/tarn-sqld/duck/h3.sql has the same functions for DuckDB.
+// An H3 cell index (https://h3geo.org/docs/library/index/cell) has, from the most significant bit: the byte 8, a
+// resolution of 4 bits, a base cell of 7 bits, and 15 digits of 3 bits. The digits beyond the resolution are 7. The
+// functions return null for any other first byte. cmd/tarn-sqld/duck/h3.sql has the same functions for DuckDB.
 const (
 	h3First           = 8 << 56
 	h3End             = 9 << 56
@@ -62,7 +62,10 @@ func (b *Binder) h3Function(e *expr.Expr) (Node, error) {
 // h3Node returns a function that is null unless x is a cell with at least the given resolution.
 func h3Node(x Node, t arrow.DataType, resolution int, apply func(x, out *Vec)) *funcNode {
 	return &funcNode{x: x, t: t, apply: neverFailing(func(x, out *Vec) {
-		out.Valid = Intersect(x.Valid, Fill(len(x.Ints), func(i int) bool { return isH3Cell(x.Ints[i]) && h3Resolution(x.Ints[i]) >= resolution }))
+		out.Valid = Intersect(
+			x.Valid,
+			Fill(len(x.Ints), func(i int) bool { return isH3Cell(x.Ints[i]) && h3Resolution(x.Ints[i]) >= resolution }),
+		)
 		apply(x, out)
 	})}
 }
@@ -77,9 +80,13 @@ func (b *Binder) h3CellToParent(e *expr.Expr, x Node) (Node, error) {
 	f := h3Node(x, bigint, resolution, func(x, out *Vec) { out.Ints = Convert(x.Ints, parentOf) })
 
 	between := func(first, last int64) *index.Pred {
-		return andPred(PredOf(compareConstant(expr.Ge, x, intOf(first, bigint).V)), PredOf(compareConstant(expr.Le, x, intOf(last, bigint).V)))
+		return andPred(
+			PredOf(compareConstant(expr.Ge, x, intOf(first, bigint).V)),
+			PredOf(compareConstant(expr.Le, x, intOf(last, bigint).V)),
+		)
 	}
-	f.inPred = func(parents []int64) *index.Pred { // the descendants of a cell are a range of integers at each resolution
+	// the descendants of a cell are a range of integers at each resolution
+	f.inPred = func(parents []int64) *index.Pred {
 		descends := &index.Pred{Op: index.Or, Args: []*index.Pred{{Op: index.Never}}}
 		for _, parent := range parents {
 			for r := resolution; r <= h3MaxResolution && isH3Cell(parent) && parentOf(parent) == parent; r++ {
@@ -106,6 +113,9 @@ func (b *Binder) h3StringToH3(e *expr.Expr) (Node, error) {
 			cell, _ := strconv.ParseUint(text, 16, 64) // not a cell after an error
 			return int64(cell)
 		})
-		out.Valid = Intersect(x.Valid, Fill(len(x.Strs), func(i int) bool { return len(x.Strs[i]) == h3TextBytes && isH3Cell(out.Ints[i]) }))
+		out.Valid = Intersect(
+			x.Valid,
+			Fill(len(x.Strs), func(i int) bool { return len(x.Strs[i]) == h3TextBytes && isH3Cell(out.Ints[i]) }),
+		)
 	})
 }

@@ -30,7 +30,8 @@ func (b *Binder) jsonField(e *expr.Expr) (Node, error) {
 	return b.jsonText(e, e.Args[0], jsonPath{steps: path}, normalJSON)
 }
 
-// postgresJSONField binds PostgreSQL's x -> a -> b ->> c. It returns values as they are written, and the last of equal keys.
+// postgresJSONField binds PostgreSQL's x -> a -> b ->> c. It returns values as they are written, and the last of equal
+// keys.
 func (b *Binder) postgresJSONField(e *expr.Expr) (Node, error) {
 	if e.Name == "pg_json_get" {
 		return nil, unsupported(e, "supports -> only before ->>")
@@ -65,7 +66,8 @@ var (
 	jsonPlainKey = regexp.MustCompile(`^[^$/"*\\\x00][^"*\\\x00]*$`)
 )
 
-// parseJSONPath parses a key, or a path such as $.items[0]."unit price". ok is false for wildcards, escapes and JSON pointers.
+// parseJSONPath parses a key, or a path such as $.items[0]."unit price". ok is false for wildcards, escapes and JSON
+// pointers.
 func parseJSONPath(text string) (path []jsonStep, ok bool) {
 	rest, ok := strings.CutPrefix(text, "$")
 	if !ok {
@@ -87,7 +89,8 @@ func parseJSONPath(text string) (path []jsonStep, ok bool) {
 	return path, true
 }
 
-// jsonText returns the node that extracts a value from documents. It unquotes a string, and passes other values to format.
+// jsonText returns the node that extracts a value from documents. It unquotes a string, and passes other values to
+// format.
 func (b *Binder) jsonText(e, document *expr.Expr, path jsonPath, format func(string) string) (Node, error) {
 	state := fault.InvalidValue
 	for document.Op == expr.Cast && document.Name == "JSON" { // the scan validates the text

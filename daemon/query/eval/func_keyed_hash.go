@@ -13,7 +13,8 @@ import (
 // hashBytes is the length of a keyed hash before it is written in hexadecimal.
 const hashBytes = 16
 
-// keyedHash binds keyed_hash(text, key): HMAC-SHA256 (RFC 2104), truncated. Only masks have the function, and package rights adds the key.
+// keyedHash binds keyed_hash(text, key): HMAC-SHA256 (RFC 2104), truncated. Only masks have the function, and package
+// rights adds the key.
 func (b *Binder) keyedHash(e *expr.Expr) (Node, error) {
 	x, err := b.operand(e.Args[0])
 	if err != nil {

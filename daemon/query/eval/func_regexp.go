@@ -8,12 +8,13 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 )
 
-// maxRegexp limits the bytes of a regular expression, and its terms after repetitions are expanded. Compiling and matching take
-// time in proportion, and cannot be interrupted.
+// maxRegexp limits the bytes of a regular expression, and its terms after repetitions are expanded. Compiling and
+// matching take time in proportion, and cannot be interrupted.
 const maxRegexp = 200
 
-// unlikeRE2 matches the constructs in which Go differs from DuckDB's version of RE2: \B within a character, Unicode classes and
-// names of groups. It also matches flags before non-ASCII characters, because case folding of large ranges is slow.
+// unlikeRE2 matches the constructs in which Go differs from DuckDB's version of RE2: \B within a character, Unicode
+// classes and names of groups. It also matches flags before non-ASCII characters, because case folding of large ranges
+// is slow.
 var unlikeRE2 = regexp.MustCompile(`\\[BpP]|\(\?<|\(\?[a-zA-Z](?s:.*)(\\x\{|[^[:ascii:]])`)
 
 // regexpArgument compiles the second argument of a call.
@@ -110,7 +111,8 @@ type replacementPart struct {
 	group int
 }
 
-// parseReplacement splits a replacement at \0 to \9. ok is false for other escapes than \\, and for groups that do not exist.
+// parseReplacement splits a replacement at \0 to \9. ok is false for other escapes than \\, and for groups that do not
+// exist.
 func parseReplacement(text string, groups int) (parts []replacementPart, ok bool) {
 	var literal strings.Builder
 	for {

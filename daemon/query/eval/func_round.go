@@ -22,7 +22,8 @@ func (b *Binder) numberArgument(e *expr.Expr) (Node, error) {
 	return x, nil
 }
 
-// round binds round(x) and round(x, digits). Halves are rounded away from zero, except that pg_round rounds floats to even.
+// round binds round(x) and round(x, digits). Halves are rounded away from zero, except that pg_round rounds floats to
+// even.
 func (b *Binder) round(e *expr.Expr) (Node, error) {
 	const maxDigits = 22 // higher powers of ten are not exact as a DOUBLE
 	x, err := b.numberArgument(e)

@@ -16,20 +16,28 @@ type timeField struct {
 }
 
 var timeFields = map[string]timeField{
-	"%Y": {secondsPerDay, appendYear},
-	"%y": numberField(secondsPerDay, "%02d", func(t time.Time) int { return max(t.Year(), -t.Year()) % 100 }),
-	"%V": numberField(secondsPerDay, "%02d", func(t time.Time) int { _, week := t.ISOWeek(); return week }),
-	"%w": numberField(secondsPerDay, "%d", func(t time.Time) int { return int(t.Weekday()) }),
-	"%u": numberField(secondsPerDay, "%d", func(t time.Time) int { return int(t.Weekday()+6)%7 + 1 }),
-	"%m": layoutField(secondsPerDay, "01"), "%-m": layoutField(secondsPerDay, "1"),
-	"%b": layoutField(secondsPerDay, "Jan"), "%B": layoutField(secondsPerDay, "January"),
-	"%d": layoutField(secondsPerDay, "02"), "%-d": layoutField(secondsPerDay, "2"), "%j": layoutField(secondsPerDay, "002"),
-	"%a": layoutField(secondsPerDay, "Mon"), "%A": layoutField(secondsPerDay, "Monday"),
-	"%H": layoutField(3600, "15"), "%-H": numberField(3600, "%d", time.Time.Hour),
-	"%I": layoutField(3600, "03"), "%-I": layoutField(3600, "3"), "%p": layoutField(3600, "PM"),
-	"%M": layoutField(60, "04"),
-	"%S": layoutField(1, "05"),
-	"%%": literalField("%"),
+	"%Y":  {secondsPerDay, appendYear},
+	"%y":  numberField(secondsPerDay, "%02d", func(t time.Time) int { return max(t.Year(), -t.Year()) % 100 }),
+	"%V":  numberField(secondsPerDay, "%02d", func(t time.Time) int { _, week := t.ISOWeek(); return week }),
+	"%w":  numberField(secondsPerDay, "%d", func(t time.Time) int { return int(t.Weekday()) }),
+	"%u":  numberField(secondsPerDay, "%d", func(t time.Time) int { return int(t.Weekday()+6)%7 + 1 }),
+	"%m":  layoutField(secondsPerDay, "01"),
+	"%-m": layoutField(secondsPerDay, "1"),
+	"%b":  layoutField(secondsPerDay, "Jan"),
+	"%B":  layoutField(secondsPerDay, "January"),
+	"%d":  layoutField(secondsPerDay, "02"),
+	"%-d": layoutField(secondsPerDay, "2"),
+	"%j":  layoutField(secondsPerDay, "002"),
+	"%a":  layoutField(secondsPerDay, "Mon"),
+	"%A":  layoutField(secondsPerDay, "Monday"),
+	"%H":  layoutField(3600, "15"),
+	"%-H": numberField(3600, "%d", time.Time.Hour),
+	"%I":  layoutField(3600, "03"),
+	"%-I": layoutField(3600, "3"),
+	"%p":  layoutField(3600, "PM"),
+	"%M":  layoutField(60, "04"),
+	"%S":  layoutField(1, "05"),
+	"%%":  literalField("%"),
 }
 
 func layoutField(seconds int64, layout string) timeField {
@@ -114,5 +122,11 @@ func (b *Binder) strftime(e *expr.Expr) (Node, error) {
 	}
 
 	apply := neverFailing(func(x, out *Vec) { out.Strs = format.apply(x, zone) })
-	return b.lengthening(e, &funcNode{x: x, t: varchar, apply: apply, grain: grainOver(x, format.seconds, zone), bytes: maxGrowth * int64(len(text))})
+	return b.lengthening(e, &funcNode{
+		x:     x,
+		t:     varchar,
+		apply: apply,
+		grain: grainOver(x, format.seconds, zone),
+		bytes: maxGrowth * int64(len(text)),
+	})
 }

@@ -56,9 +56,15 @@ func textFunctions(name string) stringMap {
 		return func(*Binder, *expr.Expr) (func(string) string, error) { return f, nil }
 	}
 	return map[string]stringMap{
-		"lower": plain(strings.ToLower), "upper": plain(toUpper),
-		"substr": (*Binder).substr, "left": (*Binder).left, "right": (*Binder).right, "split_part": (*Binder).splitPart,
-		"trim": trimming(strings.TrimFunc), "ltrim": trimming(strings.TrimLeftFunc), "rtrim": trimming(strings.TrimRightFunc),
+		"lower":      plain(strings.ToLower),
+		"upper":      plain(toUpper),
+		"substr":     (*Binder).substr,
+		"left":       (*Binder).left,
+		"right":      (*Binder).right,
+		"split_part": (*Binder).splitPart,
+		"trim":       trimming(strings.TrimFunc),
+		"ltrim":      trimming(strings.TrimLeftFunc),
+		"rtrim":      trimming(strings.TrimRightFunc),
 	}[name]
 }
 
@@ -120,7 +126,8 @@ func (b *Binder) splitPart(e *expr.Expr) (func(string) string, error) {
 	}, err
 }
 
-// trimming returns the binder of trim, ltrim or rtrim. By default they remove Unicode's spaces, but not tabs or newlines.
+// trimming returns the binder of trim, ltrim or rtrim. By default they remove Unicode's spaces, but not tabs or
+// newlines.
 func trimming(trim func(string, func(rune) bool) string) stringMap {
 	return func(b *Binder, e *expr.Expr) (_ func(string) string, err error) {
 		removes := func(r rune) bool { return r == ' ' || (r >= utf8.RuneSelf && unicode.Is(unicode.Zs, r)) }

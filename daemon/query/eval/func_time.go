@@ -65,34 +65,44 @@ func (b *Binder) timestampArgument(e *expr.Expr, i int) (Node, *time.Location, e
 	return x, zone, err
 }
 
-// timestampMap computes a function of the finite timestamp v. The result also holds for all timestamps in [from, until). ok is
-// false if it is out of range.
+// timestampMap computes a function of the finite timestamp v. The result also holds for all timestamps in [from,
+// until). ok is false if it is out of range.
 type timestampMap func(v int64) (result, from, until int64, ok bool)
 
-// timestampFunction returns the node that applies f to x, once for each run of values with the same result. Infinity is unchanged.
+// timestampFunction returns the node that applies f to x, once for each run of values with the same result. Infinity is
+// unchanged.
 func (b *Binder) timestampFunction(e *expr.Expr, x Node, moves *drift, g grain, f timestampMap) (Node, error) {
-	return b.fold(&funcNode{x: x, t: x.Typ(), mayFail: true, drift: moves, grain: g, apply: func(x, out *Vec, live Bits) error {
-		out.Ints = make([]int64, len(x.Ints))
-		var result, from, until int64
-		for i, v := range x.Ints {
-			if v < from || v >= until {
-				ok := true
-				result = v
-				until = from // an empty run
-				if !isInfinite(x.Typ, v) && isLive(x, i, live) {
-					result, from, until, ok = f(v)
+	return b.fold(&funcNode{
+		x:       x,
+		t:       x.Typ(),
+		mayFail: true,
+		drift:   moves,
+		grain:   g,
+		apply: func(x, out *Vec, live Bits) error {
+			out.Ints = make([]int64, len(x.Ints))
+			var result, from, until int64
+			for i, v := range x.Ints {
+				if v < from || v >= until {
+					ok := true
+					result = v
+					until = from // an empty run
+					if !isInfinite(x.Typ, v) && isLive(x, i, live) {
+						result, from, until, ok = f(v)
+					}
+					if !ok {
+						return fault.Errorf(fault.InvalidArgument, "%s is out of range for %s", e, TypeText(x.Typ)).
+							WithState(fault.OutOfRange)
+					}
 				}
-				if !ok {
-					return fault.Errorf(fault.InvalidArgument, "%s is out of range for %s", e, TypeText(x.Typ)).WithState(fault.OutOfRange)
-				}
+				out.Ints[i] = result
 			}
-			out.Ints[i] = result
-		}
-		return nil
-	}})
+			return nil
+		},
+	})
 }
 
-// Buckets of days start on a Monday, and buckets of months in a January. These are the origins of TimescaleDB and DuckDB.
+// Buckets of days start on a Monday, and buckets of months in a January. These are the origins of TimescaleDB and
+// DuckDB.
 const (
 	originMonday  = 10959 * secondsPerDay // 2000-01-03
 	originJanuary = 2000 * 12
@@ -149,7 +159,8 @@ func (b *Binder) buckets(e *expr.Expr, x Node, width interval, zone *time.Locati
 	if zone != time.UTC { // the start may have another offset, or be the second occurrence of a local time
 		moves = &drift{-longest - microsPerDay, microsPerDay}
 	}
-	keepsOffset := (0 < width.micros && width.micros < timeUnits["hour"].micros) || (width == timeUnits["hour"] && e.Name == "pg_date_trunc")
+	keepsOffset := (0 < width.micros && width.micros < timeUnits["hour"].micros) ||
+		(width == timeUnits["hour"] && e.Name == "pg_date_trunc")
 	g := grainOver(x, cmp.Or(width.micros/microsPerSecond, secondsPerDay), zone)
 
 	return b.timestampFunction(e, x, moves, g, func(v int64) (result, from, until int64, ok bool) {
@@ -171,7 +182,8 @@ func (b *Binder) buckets(e *expr.Expr, x Node, width interval, zone *time.Locati
 	})
 }
 
-// offsetAround returns a zone's offset at a time, and a range [from, until) around that time with the same offset, in seconds.
+// offsetAround returns a zone's offset at a time, and a range [from, until) around that time with the same offset, in
+// seconds.
 func offsetAround(sec int64, zone *time.Location) (offset, from, until int64) {
 	from = math.MinInt64
 	until = math.MaxInt64

@@ -41,7 +41,8 @@ func (b *Binder) Distance(e *expr.Expr) (d Distance, err error) {
 	}
 	dimensions := schema.Dimensions(d.Vector.Typ())
 	if dimensions == 0 || isConst(d.Vector) || withoutCast(constant).Op != expr.Literal {
-		return d, refuseDistance(e, "needs a column of type FLOAT[n] and a constant vector; "+vector.String()+" is "+TypeText(d.Vector.Typ()))
+		return d, refuseDistance(e,
+			"needs a column of type FLOAT[n] and a constant vector; "+vector.String()+" is "+TypeText(d.Vector.Typ()))
 	}
 	d.Query, err = constantVector(e, constant, dimensions)
 	if err != nil {
@@ -101,8 +102,8 @@ func withoutCast(e *expr.Expr) *expr.Expr {
 	return e
 }
 
-// constantVector returns the value of a list or string literal, which may have a cast. As in DuckDB, an exact distance needs the type
-// FLOAT[n].
+// constantVector returns the value of a list or string literal, which may have a cast. As in DuckDB, an exact distance
+// needs the type FLOAT[n].
 func constantVector(call, e *expr.Expr, dimensions int) ([]float32, error) {
 	literal := withoutCast(e).Lit
 	typeName := literal.Type
@@ -113,7 +114,8 @@ func constantVector(call, e *expr.Expr, dimensions int) ([]float32, error) {
 	switch {
 	case literal.Kind == expr.Null:
 		return nil, nil
-	case typeName != want && (!expr.IsRanking(call) || (e.Op == expr.Cast && typeName != "FLOAT[]" && typeName != "DOUBLE[]")):
+	case typeName != want &&
+		(!expr.IsRanking(call) || (e.Op == expr.Cast && typeName != "FLOAT[]" && typeName != "DOUBLE[]")):
 		return nil, refuseDistance(call, "needs a constant of type "+want).WithHint("cast the constant: $1::%s", want)
 	}
 

@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// grain is the precision that an expression needs of a timestamp column. Its result is constant during each local period of this
-// length:
+// grain is the precision that an expression needs of a timestamp column. Its result is constant during each local
+// period of this length:
 //
 //	year(ts), date_trunc('week', ts), CAST(ts AS DATE)    a day
 //	isodow(ts) * 24 + hour(ts)                            an hour
@@ -21,7 +21,8 @@ type grain struct {
 // grainOver returns the grain of a function that depends only on the period of x, if x is a timestamp column.
 func grainOver(x Node, seconds int64, zone *time.Location) grain {
 	c, ok := x.(*CastNode)
-	if ok && c.X.Typ().ID() == arrow.TIMESTAMP && schema.IsZoned(c.X.Typ()) == schema.IsZoned(c.T) && perSecond(c.X.Typ()) < perSecond(c.T) {
+	if ok && c.X.Typ().ID() == arrow.TIMESTAMP && schema.IsZoned(c.X.Typ()) == schema.IsZoned(c.T) &&
+		perSecond(c.X.Typ()) < perSecond(c.T) {
 		x = c.X // only the unit changes
 	}
 	if _, ok := x.(*ColNode); !ok || x.Typ().ID() != arrow.TIMESTAMP {
@@ -65,7 +66,8 @@ func (c *CastNode) grain() grain {
 	return grainOver(c.X, secondsPerDay, time.UTC)
 }
 
-// start returns the start of the period that contains lo, in 1/per seconds. ok is false if the periods up to hi are irregular.
+// start returns the start of the period that contains lo, in 1/per seconds. ok is false if the periods up to hi are
+// irregular.
 func (g grain) start(lo, hi, per int64) (_ int64, ok bool) {
 	const farthest = 1 << 32 // seconds from 1970; up to here, epoch() does not round into the next period
 	first := floorDiv(lo, per)

@@ -24,7 +24,13 @@ type inNode struct {
 }
 
 func newInNode(x Node) *inNode {
-	return &inNode{x: x, ints: map[int64]struct{}{}, uints: map[uint64]struct{}{}, decs: map[decimal128.Num]struct{}{}, strs: map[string]struct{}{}}
+	return &inNode{
+		x:     x,
+		ints:  map[int64]struct{}{},
+		uints: map[uint64]struct{}{},
+		decs:  map[decimal128.Num]struct{}{},
+		strs:  map[string]struct{}{},
+	}
 }
 
 // add adds a value to the IN list. The value must have the operand's type.

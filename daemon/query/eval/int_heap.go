@@ -11,8 +11,8 @@ type RowValue struct {
 	Row int32
 }
 
-// IntHeap is a bounded max-heap for top-N: it keeps the n smallest values with their rows. Values[0] is the largest value, and
-// among equal values has the highest row.
+// IntHeap is a bounded max-heap for top-N: it keeps the n smallest values with their rows. Values[0] is the largest
+// value, and among equal values has the highest row.
 type IntHeap struct{ Values []RowValue }
 
 func (r RowValue) before(o RowValue) bool { return r.V < o.V || (r.V == o.V && r.Row < o.Row) }

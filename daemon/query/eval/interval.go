@@ -9,7 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema/tzdb"
 )
 
-// The engine has no values of type INTERVAL. It recognizes constants with one unit where they shift or bucket a timestamp:
+// The engine has no values of type INTERVAL. It recognizes constants with one unit where they shift or bucket a
+// timestamp:
 //
 //	ts >= now() - INTERVAL 7 DAY
 //	time_bucket(INTERVAL '5 minutes', ts)
@@ -24,8 +25,14 @@ type interval struct{ months, days, micros int64 }
 
 // timeUnits are the units of intervals and of date_trunc.
 var timeUnits = map[string]interval{
-	"year": {months: 12}, "quarter": {months: 3}, "month": {months: 1}, "week": {days: 7}, "day": {days: 1},
-	"hour": {micros: 3600 * microsPerSecond}, "minute": {micros: 60 * microsPerSecond}, "second": {micros: microsPerSecond},
+	"year":    {months: 12},
+	"quarter": {months: 3},
+	"month":   {months: 1},
+	"week":    {days: 7},
+	"day":     {days: 1},
+	"hour":    {micros: 3600 * microsPerSecond},
+	"minute":  {micros: 60 * microsPerSecond},
+	"second":  {micros: microsPerSecond},
 }
 
 // unitNamed returns the length of a unit, whose name may be in the plural and in any case.
@@ -51,7 +58,8 @@ func (i interval) times(n int64) interval { return interval{i.months * n, i.days
 
 // span returns bounds on the interval's length in microseconds, in any month and time zone.
 func (i interval) span() (shortest, longest int64) {
-	const calendarSlack = 3 * microsPerDay // the last day of a month is clamped, and a zone's offset may change by a day
+	// the last day of a month is clamped, and a zone's offset may change by a day
+	const calendarSlack = 3 * microsPerDay
 	if i.months == 0 && i.days == 0 {
 		return i.micros, i.micros
 	}
@@ -112,8 +120,8 @@ func addMonths(local, months int64) int64 {
 	return first.Unix() + int64(day-1)*secondsPerDay
 }
 
-// addDays adds days to a time in seconds, as ICU's Calendar::add does: it corrects a change of the offset afterwards, and
-// takes the later time if the local time does not exist.
+// addDays adds days to a time in seconds, as ICU's Calendar::add does: it corrects a change of the offset afterwards,
+// and takes the later time if the local time does not exist.
 func addDays(sec, days int64, zone *time.Location) int64 {
 	before := tzdb.OffsetAt(sec, zone)
 	sec += days * secondsPerDay

@@ -12,12 +12,14 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// A join to a small side with unique keys is an expression: it finds the row of the key, and reads a column of that row.
+// A join to a small side with unique keys is an expression: it finds the row of the key, and reads a column of that
+// row.
 //
 //	SELECT p.category FROM lines l JOIN products p ON p.id = l.product
 //	SELECT p.category[product] FROM lines WHERE product IN p
 
-// Join is the decoded small side of a join; see expr.Join. It is not safe for concurrent use, but the nodes that read it are.
+// Join is the decoded small side of a join; see expr.Join. It is not safe for concurrent use, but the nodes that read
+// it are.
 type Join struct {
 	names   []string
 	columns []*Vec
@@ -26,8 +28,8 @@ type Join struct {
 	payload map[string]*joinColumn // by name, built on first use
 }
 
-// DecodeJoins decodes the small sides of a query, which may be hostile. They take at most wire.DecodedLimit of their size. The
-// error is fault.InvalidArgument, also if keys repeat that must be unique.
+// DecodeJoins decodes the small sides of a query, which may be hostile. They take at most wire.DecodedLimit of their
+// size. The error is fault.InvalidArgument, also if keys repeat that must be unique.
 func DecodeJoins(all map[string]expr.Join) (map[string]*Join, error) {
 	size := 0
 	for _, j := range all {
@@ -234,7 +236,9 @@ func (c *joinColumn) encode() (*joinColumn, *Vec) {
 	all := &Batch{N: len(codes), Cols: []Column{{Vec: c.withNull}}}
 	done := 0
 	for part := range all.Chunks(maxJoinDictionary + 1) {
-		distinct.Number(codes[done:][:part.N], part.Cols[0].Vec, func(row int) { first = append(first, int32(done+row)) })
+		distinct.Number(codes[done:][:part.N], part.Cols[0].Vec, func(row int) {
+			first = append(first, int32(done+row))
+		})
 		done += part.N
 		if len(first) > maxJoinDictionary {
 			return nil, nil
@@ -272,8 +276,8 @@ func HasLookup(n Node) bool {
 	return is || slices.ContainsFunc(Operands(n), HasLookup)
 }
 
-// Encoded returns a node that computes the index of each value in a dictionary, which has the distinct values and a null. Both are
-// nil if there are many distinct values.
+// Encoded returns a node that computes the index of each value in a dictionary, which has the distinct values and a
+// null. Both are nil if there are many distinct values.
 func (l *LookupNode) Encoded() (codes Node, dictionary *Vec) {
 	column, dictionary := l.column.encoded()
 	if column == nil {

@@ -7,7 +7,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 )
 
-// joinIndex numbers the distinct keys of the small side of a join, from 0. Keys with a null are left out. It is immutable.
+// joinIndex numbers the distinct keys of the small side of a join, from 0. Keys with a null are left out. It is
+// immutable.
 type joinIndex struct {
 	keys       int     // number of key columns
 	rows       []int32 // by key number: its row in the small side

@@ -9,8 +9,8 @@ import (
 	"unicode/utf16"
 )
 
-// A JSON document is validated and searched in one pass, without building a tree. Like DuckDB, the grammar extends RFC 8259 by
-// trailing commas, NaN and Infinity, and rejects unpaired surrogates.
+// A JSON document is validated and searched in one pass, without building a tree. Like DuckDB, the grammar extends RFC
+// 8259 by trailing commas, NaN and Infinity, and rejects unpaired surrogates.
 //
 // Each function takes a start offset, and returns the end offset of the scanned token or value.
 
@@ -77,7 +77,8 @@ func (s *jsonStep) selects(i int, key string) bool {
 	switch {
 	case key == "" || s.index != byKey:
 		return key == "" && i == s.index
-	case len(key) < len(s.key)+2, key[1] != '\\' && s.key != "" && key[1] != s.key[0]: // it differs, even if it has escapes
+	case len(key) < len(s.key)+2, key[1] != '\\' && s.key != "" && key[1] != s.key[0]:
+		// it differs, even if it has escapes
 		return false
 	}
 	return unquoteJSON(key) == s.key
@@ -97,8 +98,9 @@ func skipJSON(text string, at int) int {
 	}
 }
 
-// skipIntegerElements is the fast path for arrays of positive integers. From an opening bracket, it reads to the comma after the last
-// such element. If they fill the array, it stops at the last digit, and the closing bracket follows as it would after a comma.
+// skipIntegerElements is the fast path for arrays of positive integers. From an opening bracket, it reads to the comma
+// after the last such element. If they fill the array, it stops at the last digit, and the closing bracket follows as
+// it would after a comma.
 func skipIntegerElements(text string, at int) int {
 	for end := at + 1; end < len(text) && text[end]-'1' <= 8; end++ {
 		for end++; end < len(text) && text[end]-'0' <= 9; {
@@ -116,8 +118,8 @@ func skipIntegerElements(text string, at int) int {
 	return at
 }
 
-// skipJSONContainer reads the rest of an array or object, from its opening bracket or a comma. It is not recursive, because the depth
-// is unlimited.
+// skipJSONContainer reads the rest of an array or object, from its opening bracket or a comma. It is not recursive,
+// because the depth is unlimited.
 func skipJSONContainer(text string, at int, closer byte) int {
 	_, at, more := jsonMember(text, at+1, closer)
 	if !more {
@@ -158,8 +160,8 @@ func skipJSONContainer(text string, at int, closer byte) int {
 	}
 }
 
-// jsonMember reads from after a bracket or comma up to the next value, and returns its quoted key in an object. If no value follows, it
-// reads the closer.
+// jsonMember reads from after a bracket or comma up to the next value, and returns its quoted key in an object. If no
+// value follows, it reads the closer.
 func jsonMember(text string, at int, closer byte) (key string, end int, more bool) {
 	c, at := jsonToken(text, at)
 	switch {
@@ -233,8 +235,8 @@ func skipJSONString(text string, at int) int {
 	return malformed
 }
 
-// plainJSONBytes counts the low bytes of a word that precede the first quote, backslash or control character. The tests for zero and
-// small bytes are from Warren, Hacker's Delight, section 6-1.
+// plainJSONBytes counts the low bytes of a word that precede the first quote, backslash or control character. The tests
+// for zero and small bytes are from Warren, Hacker's Delight, section 6-1.
 func plainJSONBytes(word uint64) int {
 	const each = 0x0101010101010101
 	special := ((word ^ each*'"') - each) | ((word ^ each*'\\') - each) | (word - each*' ')

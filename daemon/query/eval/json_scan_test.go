@@ -10,7 +10,8 @@ import (
 
 // TestJSONGrammar compares with encoding/json on random sequences of tokens, whether a value is skipped or searched.
 func TestJSONGrammar(t *testing.T) {
-	tokens := strings.Split(`{|}|[|]|[|]|,|:|"a"|"a":|{"a":|"\n"|"\|"|1|0|-|.|e|true|null| |[12,|"abcdéfghi|`+"\x01", "|")
+	tokens := strings.Split(`{|}|[|]|[|]|,|:|"a"|"a":|{"a":|"\n"|"\|"|1|0|-|.|e|true|null| |[12,|"abcdéfghi|`+"\x01",
+		"|")
 	trailingComma := regexp.MustCompile(`([^\[{, ]) *, *([\]}])`)
 	rng := rand.New(rand.NewPCG(1, 1))
 	valid := 0

@@ -54,7 +54,8 @@ func normalJSON(value string) string {
 	return ViewString(out)
 }
 
-// normalJSONScalar is normalJSON for a number or a keyword. Integers and numbers beyond the range of a DOUBLE stay as written.
+// normalJSONScalar is normalJSON for a number or a keyword. Integers and numbers beyond the range of a DOUBLE stay as
+// written.
 func normalJSONScalar(value string) string {
 	switch {
 	case value == "-0":

@@ -66,15 +66,17 @@ func VecOfKeys(t arrow.DataType, keys [][]byte) (*Vec, bool) {
 	return v, true
 }
 
-// PrefixOfKey maps an index key of type t to an abbreviated sort key: an int64 with the same order. A string is abbreviated to
-// its leading bytes, so different strings may tie. It returns false if the key has the wrong length.
+// PrefixOfKey maps an index key of type t to an abbreviated sort key: an int64 with the same order. A string is
+// abbreviated to its leading bytes, so different strings may tie. It returns false if the key has the wrong length.
 func PrefixOfKey(t arrow.DataType, key []byte) (prefix int64, ok bool) {
 	if width := KeyWidth(t); width >= 0 && len(key) != width {
 		return 0, false
 	}
 	switch PhysicalOf(t) {
 	case PhysicalDec:
-		return PrefixOfDec(decimal128.New(int64(binary.BigEndian.Uint64(key)^1<<63), binary.BigEndian.Uint64(key[8:]))), true
+		return PrefixOfDec(decimal128.New(
+			int64(binary.BigEndian.Uint64(key)^1<<63), binary.BigEndian.Uint64(key[8:]),
+		)), true
 	case PhysicalStr:
 		return codec.Head(key), true
 	case PhysicalBool:
@@ -83,7 +85,8 @@ func PrefixOfKey(t arrow.DataType, key []byte) (prefix int64, ok bool) {
 	return int64(binary.BigEndian.Uint64(key) ^ 1<<63), true // for a float, this is its rank
 }
 
-// floatRankOfKey converts a float's index key, an order-preserving unsigned integer, to the signed form that Ranks uses.
+// floatRankOfKey converts a float's index key, an order-preserving unsigned integer, to the signed form that Ranks
+// uses.
 func floatRankOfKey(k uint64) uint64 { return k ^ 1<<63 }
 
 // KeyWidth returns the index key width for type t in bytes, or -1 if it varies.

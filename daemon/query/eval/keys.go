@@ -11,9 +11,10 @@ import (
 // a third of the memory of Go's maps, and half the time. Memory limits the number of groups
 // of a query.
 
-// slots is the bucket array of an open-addressing hash table with 32-bit hashes. The high bits of a hash select the slot. A slot
-// holds the remaining bits of the hash (the tag) above the key's id plus one, or 0 if it is free. Collisions thus rarely read a key.
-// At most half of the slots are used, and at most a quarter of a table that fits the CPU cache.
+// slots is the bucket array of an open-addressing hash table with 32-bit hashes. The high bits of a hash select the
+// slot. A slot holds the remaining bits of the hash (the tag) above the key's id plus one, or 0 if it is free.
+// Collisions thus rarely read a key. At most half of the slots are used, and at most a quarter of a table that fits the
+// CPU cache.
 type slots struct {
 	table []uint32
 	bits  uint8 // log2 of the table size
@@ -27,8 +28,8 @@ const (
 // holdsKeys reports whether a table of the given size has room for more than n keys.
 func holdsKeys(size, n int) bool { return 4*n < size || (2*n < size && size >= sparseSlots) }
 
-// lookupBatch is the number of keys that are looked up together. Each step of a lookup runs for all of them, without branches, so
-// that the processor overlaps their cache misses:
+// lookupBatch is the number of keys that are looked up together. Each step of a lookup runs for all of them, without
+// branches, so that the processor overlaps their cache misses:
 //
 //  1. hash the keys;
 //  2. take a candidate id from the first two slots of each hash;
@@ -62,8 +63,8 @@ func (l *lookup) allMisses(n int) []uint8 {
 	return l.misses[:n]
 }
 
-// grow resizes the hash table for more than n keys. It reports whether it reallocated, in which case all keys must be inserted
-// again.
+// grow resizes the hash table for more than n keys. It reports whether it reallocated, in which case all keys must be
+// inserted again.
 func (s *slots) grow(n int) bool {
 	if holdsKeys(len(s.table), n) {
 		return false
@@ -80,7 +81,8 @@ func (s *slots) grow(n int) bool {
 // home returns the first slot to probe for a hash.
 func (s *slots) home(hash uint32) uint32 { return hash >> ((32 - s.bits) & 31) }
 
-// probe searches linearly from slot at for a key with the hash's tag. It returns the key's slot and id, or a free slot and -1.
+// probe searches linearly from slot at for a key with the hash's tag. It returns the key's slot and id, or a free slot
+// and -1.
 func (s *slots) probe(hash, at uint32) (slot uint32, id int32) {
 	mask := uint32(len(s.table) - 1)
 	for tag := hash << (s.bits & 31); ; at++ {
@@ -107,7 +109,8 @@ func (s *slots) insertAll(hashes []uint32, first int) {
 	}
 }
 
-// load sets out to the entry in each hash's first slot. It serves as a prefetch: the shorter a loop, the more cache misses overlap.
+// load sets out to the entry in each hash's first slot. It serves as a prefetch: the shorter a loop, the more cache
+// misses overlap.
 //
 //go:noinline
 func (s *slots) load(out []int32, hashes []uint32) {
@@ -154,8 +157,8 @@ func locateMisses[K comparable](s *slots, keys []K, l *lookup, out []int32, valu
 	}
 }
 
-// IntKeys assigns consecutive ids, from 0, to distinct int64 values. Dense values are looked up in a directly indexed array
-// instead of a hash table. The zero value is an empty table.
+// IntKeys assigns consecutive ids, from 0, to distinct int64 values. Dense values are looked up in a directly indexed
+// array instead of a hash table. The zero value is an empty table.
 type IntKeys struct {
 	slots
 	Keys []int64 // by number
@@ -194,8 +197,8 @@ func (t *IntKeys) Number(v int64) (n int32, fresh bool) {
 	return t.search(v)
 }
 
-// Reserve presizes an empty hash table for values that will be added: if they are dense, it switches to a directly indexed
-// array.
+// Reserve presizes an empty hash table for values that will be added: if they are dense, it switches to a directly
+// indexed array.
 func (t *IntKeys) Reserve(values []int64) {
 	if len(t.Keys) > 0 || len(values) < minDirectKeys {
 		return
@@ -248,8 +251,8 @@ func (t *IntKeys) match(l *lookup, out []int32, values []int64) (misses []uint8)
 	return l.listMisses(len(values))
 }
 
-// makeDirect replaces the hash table with a directly indexed array if its keys and v are dense enough, and reports whether it
-// did.
+// makeDirect replaces the hash table with a directly indexed array if its keys and v are dense enough, and reports
+// whether it did.
 func (t *IntKeys) makeDirect(v int64) bool {
 	lo, hi := RangeOfInts(t.Keys)
 	lo = min(lo, v)
@@ -311,8 +314,8 @@ func (t *IntKeys) rehash() {
 	}
 }
 
-// Grow is slices.Grow for the columns of a hash table. They grow by half, because the quarter that append adds would copy each
-// element four times.
+// Grow is slices.Grow for the columns of a hash table. They grow by half, because the quarter that append adds would
+// copy each element four times.
 func Grow[T any](s []T, n int) []T {
 	if n > cap(s)-len(s) {
 		return append(make([]T, 0, len(s)+max(n, len(s)/2, 8)), s...)
@@ -325,8 +328,8 @@ func (t *IntKeys) Bytes() int64 {
 	return 4*int64(len(t.table)+len(t.direct)) + 8*int64(cap(t.Keys))
 }
 
-// TextKeys is a hash table that assigns consecutive ids, from 0, to distinct strings. It copies them. The zero value is an
-// empty table.
+// TextKeys is a hash table that assigns consecutive ids, from 0, to distinct strings. It copies them. The zero value is
+// an empty table.
 type TextKeys struct {
 	slots
 	Keys   []string // by number; the table owns their memory

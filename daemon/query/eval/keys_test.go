@@ -42,7 +42,12 @@ func TestKeysWithEqualHashes(t *testing.T) {
 		ints.Ints[i] = rng.Int64()
 		want[i] = int32(i)
 	}
-	texts := &Vec{Typ: varchar, N: n, Valid: ints.Valid, Strs: Convert(ints.Ints, func(v int64) string { return "(" + strconv.FormatInt(v, 36) + ")" })}
+	texts := &Vec{
+		Typ:   varchar,
+		N:     n,
+		Valid: ints.Valid,
+		Strs:  Convert(ints.Ints, func(v int64) string { return "(" + strconv.FormatInt(v, 36) + ")" }),
+	}
 
 	for _, v := range []*Vec{ints, texts} {
 		var keys VecKeys

@@ -59,8 +59,8 @@ func (p Pattern) prefix() string {
 	return ""
 }
 
-// matcher returns a function that tests strings against the LIKE pattern. Equality, prefix, suffix and substring have fast
-// paths.
+// matcher returns a function that tests strings against the LIKE pattern. Equality, prefix, suffix and substring have
+// fast paths.
 func (p Pattern) matcher() func(string) bool {
 	any := func(i int) bool { return p[i].Wild == '%' }
 	lit := func(i int) bool { return p[i].Wild == 0 }
@@ -82,8 +82,8 @@ func (p Pattern) matcher() func(string) bool {
 	return p.match
 }
 
-// match tests s against any LIKE pattern. It backtracks only to the last %, because an earlier % could not match more, so it
-// takes at most |s|·|p| steps.
+// match tests s against any LIKE pattern. It backtracks only to the last %, because an earlier % could not match more,
+// so it takes at most |s|·|p| steps.
 func (p Pattern) match(s string) bool {
 	i := 0
 	retry := -1

@@ -58,8 +58,8 @@ func blobOf(e *expr.Expr) (Node, error) {
 	return &ConstNode{V: &Vec{Typ: arrow.BinaryTypes.Binary, N: 1, One: true, Strs: []string{string(bytes)}}}, nil
 }
 
-// number binds a numeric literal. An integer is the first of INTEGER, BIGINT and HUGEINT that holds it. With a point, it is a
-// decimal of the digits as written. With an exponent, or a point and more than 38 digits, it is a DOUBLE.
+// number binds a numeric literal. An integer is the first of INTEGER, BIGINT and HUGEINT that holds it. With a point,
+// it is a decimal of the digits as written. With an exponent, or a point and more than 38 digits, it is a DOUBLE.
 func (b *Binder) number(e *expr.Expr) (Node, error) {
 	text := e.Lit.Text
 	n, ok := ParseNumber(text)
@@ -78,14 +78,16 @@ func (b *Binder) number(e *expr.Expr) (Node, error) {
 			return &ConstNode{V: constantOf(n.Digits, t), literal: integerLiteral}, nil
 		}
 	}
-	return nil, fault.Errorf(fault.Unsupported, "%.60s exceeds the range of HUGEINT", text).WithHint("for a DOUBLE, write an exponent, as in 1.5e40")
+	return nil, fault.Errorf(fault.Unsupported, "%.60s exceeds the range of HUGEINT", text).
+		WithHint("for a DOUBLE, write an exponent, as in 1.5e40")
 }
 
 // parameter binds a value with a given type, whose text is that of schema.TextOf.
 func (b *Binder) parameter(e *expr.Expr) (Node, error) {
 	stored, err := schema.ParseType(e.Lit.Type)
 	if err != nil || FamilyOf(stored) == Opaque {
-		return nil, fault.Errorf(fault.Unsupported, "the node's engine does not support parameters of type %.80s", e.Lit.Type)
+		return nil, fault.Errorf(fault.Unsupported, "the node's engine does not support parameters of type %.80s",
+			e.Lit.Type)
 	}
 
 	t := operandType(stored)

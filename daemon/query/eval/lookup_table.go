@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// LookupTable holds the results of an expression over one stored column of a block, so that it is not computed for each row. It has
-// an entry for each
+// LookupTable holds the results of an expression over one stored column of a block, so that it is not computed for each
+// row. It has an entry for each
 //
 //	dictionary value             split_part(page, '/', 2)
 //	integer of a narrow range    year(day), qty % 7
@@ -26,8 +26,8 @@ type LookupTable struct {
 	base, width int64
 }
 
-// Tabulate returns the lookup table of n for the block that b is part of. It returns nil if the table would have more than most
-// entries, or if n fails for an entry, which may have no rows.
+// Tabulate returns the lookup table of n for the block that b is part of. It returns nil if the table would have more
+// than most entries, or if n fails for an entry, which may have no rows.
 func Tabulate(n Node, b *Batch, most int) *LookupTable {
 	slots := SlotsOf(n)
 	if len(slots) != 1 || b.Cols[slots[0]].Enc == nil || most == 0 {
@@ -71,7 +71,8 @@ func (t *LookupTable) inputs(n Node, c *Column, most int) *Vec {
 		t.width = period.seconds * perSecond(c.Typ)
 	}
 
-	lo, hi, ok := t.ints.BoundsWithin(uint64(t.width) * uint64(min(most, kern.Vector))) // a small limit tightens loose bounds
+	// a small limit tightens loose bounds
+	lo, hi, ok := t.ints.BoundsWithin(uint64(t.width) * uint64(min(most, kern.Vector)))
 	if !ok {
 		lo, hi, ok = t.ints.BoundsWithin(uint64(t.width) * uint64(most))
 	}

@@ -9,13 +9,14 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// DuckDB's casts from VARCHAR drop nanoseconds, and an offset that the type lacks. For string literals and parameters, Tarn
-// keeps both, here and in tarn-sqld:
+// DuckDB's casts from VARCHAR drop nanoseconds, and an offset that the type lacks. For string literals and parameters,
+// Tarn keeps both, here and in tarn-sqld:
 //
 //	TIMESTAMP '2024-01-01 01:00:00+02'        is 2023-12-31 23:00:00
 //	ts = '2024-01-01 01:00:00.000000001'      compares as TIMESTAMP_NS
 
-// preciseType returns the variant of t with nanoseconds if t has microseconds and the string literal n needs more, or else t.
+// preciseType returns the variant of t with nanoseconds if t has microseconds and the string literal n needs more, or
+// else t.
 func preciseType(n Node, t arrow.DataType) arrow.DataType {
 	unit, _ := unitOf(t)
 	if literalKindOf(n) != stringLiteral || unit != arrow.Microsecond || t.ID() == arrow.DURATION {
@@ -55,7 +56,9 @@ func isUTC(suffix string) bool {
 // applyOffset casts text with an offset to the timestamp type t, in UTC.
 func (b *Binder) applyOffset(text string, t arrow.DataType) (Node, error) {
 	if FamilyOf(t) == Times {
-		return nil, fault.Errorf(fault.InvalidArgument, "%.80q has a time zone or another suffix, which the type TIME would lose", text).WithHint("remove the suffix")
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"%.80q has a time zone or another suffix, which the type TIME would lose", text).
+			WithHint("remove the suffix")
 	}
 
 	unit, _ := unitOf(t)
@@ -67,8 +70,9 @@ func (b *Binder) applyOffset(text string, t arrow.DataType) (Node, error) {
 	return inUTC.Cast(zoned, t)
 }
 
-// ParseInstant parses text for the date, time or timestamp type t without rounding it, and applies its offset. A timestamp with
-// a time zone is in zone, unless the text has an offset. infinite is 1 for infinity and -1 for -infinity.
+// ParseInstant parses text for the date, time or timestamp type t without rounding it, and applies its offset. A
+// timestamp with a time zone is in zone, unless the text has an offset. infinite is 1 for infinity and -1 for
+// -infinity.
 func ParseInstant(text string, t arrow.DataType, zone *time.Location) (seconds, nanos, infinite int64, ok bool) {
 	if FamilyOf(t) == Times {
 		at, ok := parseTime(text)

@@ -20,21 +20,23 @@ type Resolver struct {
 	repeated int // see Repeat
 }
 
-// Repeat returns the expression of an output column that another clause references by name or position. A short alias can
-// expand to thousands of terms, so Repeat counts the expanded terms and fails above a limit.
+// Repeat returns the expression of an output column that another clause references by name or position. A short alias
+// can expand to thousands of terms, so Repeat counts the expanded terms and fails above a limit.
 func (n *Resolver) Repeat(e *expr.Expr) (*expr.Expr, error) {
 	expr.Walk(e, func(e *expr.Expr) bool {
 		n.repeated += e.Terms()
 		return n.repeated <= expr.MaxNodes
 	})
 	if n.repeated > expr.MaxNodes {
-		return nil, fault.Errorf(fault.LimitExceeded, "references to output columns expand to more than %d terms", expr.MaxNodes).WithHint("split the query")
+		return nil, fault.Errorf(fault.LimitExceeded, "references to output columns expand to more than %d terms",
+			expr.MaxNodes).
+			WithHint("split the query")
 	}
 	return e, nil
 }
 
-// Resolve returns a copy of e with column names spelled as in the schema. A select list alias is replaced by its expression,
-// unless the table has a column of that name.
+// Resolve returns a copy of e with column names spelled as in the schema. A select list alias is replaced by its
+// expression, unless the table has a column of that name.
 func (n *Resolver) Resolve(e *expr.Expr) (*expr.Expr, error) {
 	if e == nil {
 		return nil, nil

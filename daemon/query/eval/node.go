@@ -14,9 +14,9 @@ type Node interface {
 	// Typ returns the type of the values.
 	Typ() arrow.DataType
 
-	// Eval computes the values for the rows of b. A failed computation, such as an overflow or an invalid cast, is an error
-	// only for rows in live; nil means all rows. Thus "x = 0 OR 1 / x > 2" raises no error for rows in which the left side is
-	// true.
+	// Eval computes the values for the rows of b. A failed computation, such as an overflow or an invalid cast, is an
+	// error only for rows in live; nil means all rows. Thus "x = 0 OR 1 / x > 2" raises no error for rows in which the
+	// left side is true.
 	Eval(b *Batch, live Bits) (*Vec, error)
 }
 
@@ -171,7 +171,8 @@ func (c *ConstNode) pred() *index.Pred {
 // unknown is the predicate of a condition that indexes cannot evaluate.
 var unknown = &index.Pred{Op: index.Opaque}
 
-// PredOf translates the condition n into a predicate for pruning by indexes and zone maps. It returns nil for a nil node.
+// PredOf translates the condition n into a predicate for pruning by indexes and zone maps. It returns nil for a nil
+// node.
 func PredOf(n Node) *index.Pred {
 	if n == nil {
 		return nil
@@ -200,8 +201,8 @@ func evalPair(x, y Node, b *Batch, live Bits) (*Vec, *Vec, error) {
 	return xv, yv, err
 }
 
-// result returns an empty result vector for a binary operation, and how many values it needs: 1 if both operands are constants.
-// It is null where x or y is null.
+// result returns an empty result vector for a binary operation, and how many values it needs: 1 if both operands are
+// constants. It is null where x or y is null.
 func result(t arrow.DataType, x, y *Vec) (out *Vec, values int) {
 	out = &Vec{Typ: t, N: x.N, One: x.One && y.One}
 	if out.One {
@@ -212,8 +213,8 @@ func result(t arrow.DataType, x, y *Vec) (out *Vec, values int) {
 	return out, x.N
 }
 
-// isLive reports whether an evaluation error in row i matters: the value is not null, and the row is in the selection live
-// (nil: all).
+// isLive reports whether an evaluation error in row i matters: the value is not null, and the row is in the selection
+// live (nil: all).
 func isLive(v *Vec, i int, live Bits) bool {
 	if v.Valid != nil && !v.Valid.Has(i) {
 		return false

@@ -15,8 +15,8 @@ import (
 
 const spaces = " \t\n\v\f\r"
 
-// parsable reports whether the engine can cast the strings of x to t. DuckDB knows more time zone names and interval units, so
-// for these types only a constant can be checked before the rows are read.
+// parsable reports whether the engine can cast the strings of x to t. DuckDB knows more time zone names and interval
+// units, so for these types only a constant can be checked before the rows are read.
 func parsable(x Node, t arrow.DataType) bool {
 	c, constant := x.(*ConstNode)
 	switch {
@@ -90,7 +90,8 @@ func parseNumberInto(out *Vec, i int, text string) bool {
 		plain = strings.TrimSuffix(plain, ".")
 	}
 	n, ok := ParseNumber(plain)
-	return ok && (IsInteger(out.Typ) || mantissaFits(plain, out.Typ)) && putUnscaled(out, i, n.rounded(ScaleOf(out.Typ)))
+	return ok && (IsInteger(out.Typ) || mantissaFits(plain, out.Typ)) &&
+		putUnscaled(out, i, n.rounded(ScaleOf(out.Typ)))
 }
 
 const decimalDigits = "0123456789"
@@ -117,7 +118,8 @@ func withoutSeparators(text, digits string) (string, bool) {
 	return strings.ReplaceAll(text, "_", ""), true
 }
 
-// mantissaFits reports whether the decimal type t holds the digits before the point. DuckDB checks that before the exponent.
+// mantissaFits reports whether the decimal type t holds the digits before the point. DuckDB checks that before the
+// exponent.
 func mantissaFits(text string, t arrow.DataType) bool {
 	whole := strings.TrimLeft(text, "+-0")
 	return int32(len(whole)-len(strings.TrimLeft(whole, decimalDigits))) <= digitsOf(t)-ScaleOf(t)

@@ -43,12 +43,13 @@ func parseTemporal(text string, t arrow.DataType, zone *time.Location) (int64, b
 	return v, fits
 }
 
-// parseDuration parses hours, minutes, seconds, milliseconds and microseconds, as in 1h30m: the syntax that Go and DuckDB
-// read alike. In DuckDB a sign only applies to the first number.
+// parseDuration parses hours, minutes, seconds, milliseconds and microseconds, as in 1h30m: the syntax that Go and
+// DuckDB read alike. In DuckDB a sign only applies to the first number.
 func parseDuration(text string, t arrow.DataType) (int64, bool) {
 	d, err := time.ParseDuration(text)
 	unit, _ := unitOf(t)
-	shared := !strings.ContainsAny(text, "+nµμ") && (d >= 0 || strings.Trim(strings.TrimRight(text, "hmsu"), decimalDigits+"-.") == "")
+	shared := !strings.ContainsAny(text, "+nµμ") &&
+		(d >= 0 || strings.Trim(strings.TrimRight(text, "hmsu"), decimalDigits+"-.") == "")
 	return int64(d / unit.Multiplier()), err == nil && shared && d%unit.Multiplier() == 0
 }
 
@@ -74,7 +75,8 @@ type timestampText struct {
 	zone      string // the name of a time zone
 }
 
-// utc returns the point in time, and whether its time zone is known. Without an offset or a name it is in zone; nil: UTC.
+// utc returns the point in time, and whether its time zone is known. Without an offset or a name it is in zone; nil:
+// UTC.
 func (t timestampText) utc(zone *time.Location) (at instant, known bool) {
 	at = t.local
 	if t.zone != "" {

@@ -91,8 +91,8 @@ func (b *Binder) compare(op expr.Op, x, y Node) Node {
 	return &CmpNode{op, x, y}
 }
 
-// keepsError reports whether n is a constant that could not be folded. It must be evaluated for its error, instead of being rewritten
-// by compareConstant.
+// keepsError reports whether n is a constant that could not be folded. It must be evaluated for its error, instead of
+// being rewritten by compareConstant.
 func keepsError(n Node) bool { return !isConst(n) && !readsColumn(n) }
 
 func readsColumn(n Node) bool {
@@ -100,7 +100,8 @@ func readsColumn(n Node) bool {
 	return isColumn || slices.ContainsFunc(Operands(n), readsColumn)
 }
 
-// in binds x IN (list). Constants become a hash set, in the type of the innermost operand that they can be compared with.
+// in binds x IN (list). Constants become a hash set, in the type of the innermost operand that they can be compared
+// with.
 func (b *Binder) in(x Node, list []Node) (Node, error) {
 	var set *inNode
 	var others []Node
@@ -142,7 +143,8 @@ func (b *Binder) like(e *expr.Expr) (Node, error) {
 	return b.fold(n)
 }
 
-// searchOperands binds the operands of LIKE or has_token: a string, and a constant. wanted is nil if one of them is null.
+// searchOperands binds the operands of LIKE or has_token: a string, and a constant. wanted is nil if one of them is
+// null.
 func (b *Binder) searchOperands(e *expr.Expr, name string) (x Node, wanted *string, err error) {
 	args, err := b.operands(e.Args)
 	if err != nil {
@@ -151,7 +153,8 @@ func (b *Binder) searchOperands(e *expr.Expr, name string) (x Node, wanted *stri
 
 	for i, n := range args {
 		if n.Typ().ID() != arrow.STRING && !isUntypedNull(n) {
-			return nil, nil, fault.Errorf(fault.InvalidArgument, "%s: %s is a %s, but %s needs a string", e, e.Args[i], TypeText(n.Typ()), name).
+			return nil, nil, fault.Errorf(fault.InvalidArgument, "%s: %s is a %s, but %s needs a string",
+				e, e.Args[i], TypeText(n.Typ()), name).
 				WithHint("CAST(%s AS VARCHAR)", e.Args[i])
 		}
 	}

@@ -7,9 +7,9 @@ import (
 	"unicode/utf8"
 )
 
-// Package regexp records every state that it visits, which guarantees linear time, but takes about 20 ns per character. Most patterns
-// hardly backtrack. A matcher therefore runs the same program by plain backtracking, and consumes a loop such as [^/]+ in one step.
-// If it needs too many steps, package regexp takes over, so the time stays linear.
+// Package regexp records every state that it visits, which guarantees linear time, but takes about 20 ns per character.
+// Most patterns hardly backtrack. A matcher therefore runs the same program by plain backtracking, and consumes a loop
+// such as [^/]+ in one step. If it needs too many steps, package regexp takes over, so the time stays linear.
 
 // program is a compiled regular expression. It is immutable.
 type program struct {
@@ -61,7 +61,8 @@ func newInstruction(all []syntax.Inst, pc uint32) instruction {
 
 // consumes reports whether an instruction matches one character.
 func consumes(in *syntax.Inst) bool {
-	return in.Op == syntax.InstRune || in.Op == syntax.InstRune1 || in.Op == syntax.InstRuneAny || in.Op == syntax.InstRuneAnyNotNL
+	return in.Op == syntax.InstRune || in.Op == syntax.InstRune1 || in.Op == syntax.InstRuneAny ||
+		in.Op == syntax.InstRuneAnyNotNL
 }
 
 // next returns the offset after the character at text[at:], or at if the instruction does not consume it.
@@ -215,7 +216,8 @@ func (m *matcher) runCapture(in *instruction, at, depth int) bool {
 	return false
 }
 
-// byteAsRune returns -1 outside the text. A byte is enough for assertions such as \b, which distinguish only ASCII characters.
+// byteAsRune returns -1 outside the text. A byte is enough for assertions such as \b, which distinguish only ASCII
+// characters.
 func byteAsRune(text string, at int) rune {
 	if at < 0 || at >= len(text) {
 		return -1

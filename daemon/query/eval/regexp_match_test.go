@@ -11,14 +11,22 @@ import (
 func randomPattern(r *rand.Rand, depth int) string {
 	pick := func(options ...string) string { return options[r.IntN(len(options))] }
 	if depth == 0 {
-		return pick("a", "ab", "/", "é", "k", ".", "(?s:.)", "[^/]", "[a-c]", `\w`, "(?i:K)", "(?i:ab)", "^", "$", "(?m:^)", "(?m:$)", `\b`, "", `[^\s\S]`)
+		return pick("a", "ab", "/", "é", "k", ".", "(?s:.)", "[^/]", "[a-c]", `\w`, "(?i:K)", "(?i:ab)", "^", "$",
+			"(?m:^)", "(?m:$)", `\b`, "", `[^\s\S]`)
 	}
 	x := randomPattern(r, r.IntN(depth))
 	y := randomPattern(r, depth-1)
-	return pick(x+y, y+x, x+"|"+y, "("+y+")", pick("(", "(?:")+y+")"+pick("*", "+", "?", "*?", "+?", "??", "{2}", "{0,2}", "{0}")+x)
+	return pick(
+		x+y,
+		y+x,
+		x+"|"+y,
+		"("+y+")",
+		pick("(", "(?:")+y+")"+pick("*", "+", "?", "*?", "+?", "??", "{2}", "{0,2}", "{0}")+x,
+	)
 }
 
-// TestMatcher compares matches and groups with package regexp, for patterns that the matcher finishes and for those that it abandons.
+// TestMatcher compares matches and groups with package regexp, for patterns that the matcher finishes and for those
+// that it abandons.
 func TestMatcher(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	abandoned := map[bool]int{}

@@ -12,16 +12,16 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// Zone maps, indexes and the filters on encoded data need a plain column on one side of a comparison. So casts and constant
-// operands are moved to the other side, without changing the result:
+// Zone maps, indexes and the filters on encoded data need a plain column on one side of a comparison. So casts and
+// constant operands are moved to the other side, without changing the result:
 //
 //	CAST(qty AS DECIMAL(11,1)) < 2.5             qty < 3
 //	CAST(tiny AS INTEGER) = 1000                 false, or null for a null
 //	CAST(ts AS DATE) = DATE '2024-05-06'         ts >= '2024-05-06' AND ts < '2024-05-07'
 //	qty + 1 > 5                                  qty > 4
 //
-// Rewritten arithmetic cannot overflow. That is DuckDB's behavior too, because its optimizer has the same rules. A cast that may
-// overflow is not moved, and its rewritten comparison only prunes; see comparePred.
+// Rewritten arithmetic cannot overflow. That is DuckDB's behavior too, because its optimizer has the same rules. A cast
+// that may overflow is not moved, and its rewritten comparison only prunes; see comparePred.
 
 // compareConstant returns the node for x op k, where k is a non-null constant of the type of x.
 func compareConstant(op expr.Op, x Node, k *Vec) Node {
@@ -111,7 +111,8 @@ func moveCast(op expr.Op, c *CastNode, k *Vec) Node {
 	return c.compareOperand(op, k)
 }
 
-// compareOperand returns the comparison of a monotonic cast's operand that equals CAST(x) op k, where the cast does not overflow.
+// compareOperand returns the comparison of a monotonic cast's operand that equals CAST(x) op k, where the cast does not
+// overflow.
 func (c *CastNode) compareOperand(op expr.Op, k *Vec) Node {
 	first := c.search(k, 0)
 	end := c.search(k, 1)
@@ -121,8 +122,8 @@ func (c *CastNode) compareOperand(op expr.Op, k *Vec) Node {
 	return compareRange(op, c.X, first, end)
 }
 
-// comparePred returns the index predicate of CAST(x) op k for a cast that may overflow. It is opaque for the values that
-// overflow, so that the cast is evaluated for these rows and fails.
+// comparePred returns the index predicate of CAST(x) op k for a cast that may overflow. It is opaque for the values
+// that overflow, so that the cast is evaluated for these rows and fails.
 func (c *CastNode) comparePred(op expr.Op, k *Vec) *index.Pred {
 	if k.Null(0) || !c.keepsOrder(k) || !c.mayOverflow() {
 		return unknown
@@ -137,7 +138,8 @@ func (c *CastNode) comparePred(op expr.Op, k *Vec) *index.Pred {
 	return choosePred(fits, PredOf(c.compareOperand(op, k)), unknown)
 }
 
-// mayOverflow reports whether a monotonic cast fails for large numbers, or for timestamps outside the years 1677 to 2262.
+// mayOverflow reports whether a monotonic cast fails for large numbers, or for timestamps outside the years 1677 to
+// 2262.
 func (c *CastNode) mayOverflow() bool {
 	from := c.X.Typ()
 	return (isExact(c.T) && !holds(c.T, from)) || (FamilyOf(from) == Timestamps && isNanos(c.T) && !isNanos(from))
@@ -184,8 +186,8 @@ func (c *CastNode) keepsOrder(k *Vec) bool {
 	return tzdb.OffsetAt(at-margin, c.zone) == tzdb.OffsetAt(at+margin, c.zone)
 }
 
-// search returns the smallest value of the operand's type whose cast compares with k as least or higher (-1, 0 or 1). If there
-// is none, it returns the largest value plus one.
+// search returns the smallest value of the operand's type whose cast compares with k as least or higher (-1, 0 or 1).
+// If there is none, it returns the largest value plus one.
 func (c *CastNode) search(k *Vec, least int) *big.Int {
 	lo, hi := rangeOf(c.X.Typ())
 	hi.Add(hi, one)

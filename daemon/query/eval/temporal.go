@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema/tzdb"
 )
 
-// instant is a point in time since 1970, a time of day since midnight, or a duration. Seconds and nanoseconds are separate
-// fields, so that no year overflows.
+// instant is a point in time since 1970, a time of day since midnight, or a duration. Seconds and nanoseconds are
+// separate fields, so that no year overflows.
 type instant struct {
 	sec  int64
 	nsec int64 // 0 … 999,999,999
@@ -89,8 +89,8 @@ func convertTime(v int64, from, to arrow.DataType, zone *time.Location) (int64, 
 	return at.in(to)
 }
 
-// roundedFor rounds an instant half away from 1970 to the unit of the type to. On the way to a date, DuckDB rounds a TIMESTAMP_NS
-// to microseconds.
+// roundedFor rounds an instant half away from 1970 to the unit of the type to. On the way to a date, DuckDB rounds a
+// TIMESTAMP_NS to microseconds.
 func (at instant) roundedFor(from, to arrow.DataType) instant {
 	if to.ID() == arrow.DATE32 && !schema.IsZoned(from) {
 		to = micros
@@ -128,7 +128,8 @@ func unitOf(t arrow.DataType) (arrow.TimeUnit, bool) {
 	return 0, false
 }
 
-// SameUnit reports whether two types store integers in the same unit, for example both in milliseconds, or both without a unit.
+// SameUnit reports whether two types store integers in the same unit, for example both in milliseconds, or both without
+// a unit.
 func SameUnit(x, y arrow.DataType) bool {
 	return perSecond(x) == perSecond(y) && (x.ID() == arrow.DATE32) == (y.ID() == arrow.DATE32)
 }

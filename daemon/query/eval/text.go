@@ -74,8 +74,8 @@ func floatText(f float64, t arrow.DataType) string {
 	return text
 }
 
-// shortestSingle returns the double with the shortest digits that identify f. If there is a tie, as for 225.671875, or if the
-// digits are exactly between two floats, DuckDB's Grisu algorithm gives up, and prints f as a double.
+// shortestSingle returns the double with the shortest digits that identify f. If there is a tie, as for 225.671875, or
+// if the digits are exactly between two floats, DuckDB's Grisu algorithm gives up, and prints f as a double.
 func shortestSingle(f float32) float64 {
 	exact := float64(f)
 	shortest, _ := strconv.ParseFloat(strconv.FormatFloat(exact, 'e', -1, 32), 64)

@@ -24,7 +24,8 @@ func (b *Binder) bindHasToken(e *expr.Expr) (Node, error) {
 
 	tokens := index.Tokens(*word)
 	if len(tokens) != 1 {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s: has_token searches for one word, but %s has %d", e, e.Args[1], len(tokens)).
+		return nil, fault.Errorf(fault.InvalidArgument, "%s: has_token searches for one word, but %s has %d",
+			e, e.Args[1], len(tokens)).
 			WithHint("%s", tokenHint(e.Args[0], tokens))
 	}
 

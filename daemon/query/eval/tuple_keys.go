@@ -6,8 +6,8 @@ import (
 	"github.com/tarnlake/tarn/internal/seeded"
 )
 
-// TupleKeys is an IntKeys whose keys are tuples of integers. All tuples have the same width, and follow each other in Keys. The
-// zero value is an empty table.
+// TupleKeys is an IntKeys whose keys are tuples of integers. All tuples have the same width, and follow each other in
+// Keys. The zero value is an empty table.
 type TupleKeys struct{ IntKeys }
 
 // NumberAll sets out to each tuple's id, adding new tuples. words has len(out) tuples.

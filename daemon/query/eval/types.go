@@ -9,21 +9,22 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// Hugeint is DuckDB's 128-bit integer, the type of a sum of integers. Arrow represents it as DECIMAL(38,0), but arithmetic
-// treats it as an integer. Only the identity of this pointer distinguishes the two.
+// Hugeint is DuckDB's 128-bit integer, the type of a sum of integers. Arrow represents it as DECIMAL(38,0), but
+// arithmetic treats it as an integer. Only the identity of this pointer distinguishes the two.
 var Hugeint arrow.DataType = &arrow.Decimal128Type{Precision: MaxDigits}
 
 var (
-	boolean  = arrow.FixedWidthTypes.Boolean
-	integer  = arrow.PrimitiveTypes.Int32
-	bigint   = arrow.PrimitiveTypes.Int64
-	float    = arrow.PrimitiveTypes.Float32
-	double   = arrow.PrimitiveTypes.Float64
-	varchar  = arrow.BinaryTypes.String
-	date     = arrow.FixedWidthTypes.Date32
-	micros   = &arrow.TimestampType{Unit: arrow.Microsecond}
-	nanos    = &arrow.TimestampType{Unit: arrow.Nanosecond}
-	signedOf = map[int]arrow.DataType{16: arrow.PrimitiveTypes.Int16, 32: integer, 64: bigint, 128: Hugeint} // by width in bits
+	boolean = arrow.FixedWidthTypes.Boolean
+	integer = arrow.PrimitiveTypes.Int32
+	bigint  = arrow.PrimitiveTypes.Int64
+	float   = arrow.PrimitiveTypes.Float32
+	double  = arrow.PrimitiveTypes.Float64
+	varchar = arrow.BinaryTypes.String
+	date    = arrow.FixedWidthTypes.Date32
+	micros  = &arrow.TimestampType{Unit: arrow.Microsecond}
+	nanos   = &arrow.TimestampType{Unit: arrow.Nanosecond}
+	// by width in bits
+	signedOf = map[int]arrow.DataType{16: arrow.PrimitiveTypes.Int16, 32: integer, 64: bigint, 128: Hugeint}
 )
 
 // Family is a group of types whose values can be compared with each other.

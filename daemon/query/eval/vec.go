@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Physical is the representation in which values are computed. All column types map to seven physical types, so each operation
-// has at most seven implementations.
+// Physical is the representation in which values are computed. All column types map to seven physical types, so each
+// operation has at most seven implementations.
 type Physical uint8
 
 // The physical types.
@@ -51,9 +51,9 @@ func PhysicalOf(t arrow.DataType) Physical {
 	return PhysicalInt
 }
 
-// Vec holds the values of one expression for N rows. The slice of its physical type has one value per row, or a single constant
-// if One is set. Values of null rows are arbitrary, but false in Bools. A Vec is immutable once shared, and its slices may
-// share memory with an Arrow array.
+// Vec holds the values of one expression for N rows. The slice of its physical type has one value per row, or a single
+// constant if One is set. Values of null rows are arbitrary, but false in Bools. A Vec is immutable once shared, and
+// its slices may share memory with an Arrow array.
 type Vec struct {
 	Typ   arrow.DataType
 	N     int
@@ -219,7 +219,8 @@ func VecOf(a arrow.Array) *Vec {
 	return v
 }
 
-func widen[T int8 | int16 | int32 | int64 | uint8 | uint16 | uint32 | arrow.Date32 | arrow.Time32 | arrow.Time64 | arrow.Duration](in []T) []int64 {
+func widen[T int8 | int16 | int32 | int64 | uint8 | uint16 | uint32 | arrow.Date32 | arrow.Time32 | arrow.Time64 |
+	arrow.Duration](in []T) []int64 {
 	out := make([]int64, len(in))
 	for i, v := range in {
 		out[i] = int64(v)
@@ -337,7 +338,9 @@ func (v *Vec) Array() arrow.Array {
 }
 
 // narrow appends v's integers, converted to the narrower type T.
-func narrow[T ~int8 | ~int16 | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32](v *Vec, appendValue func(T), appendBit func(bool)) {
+func narrow[T ~int8 | ~int16 | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32](
+	v *Vec, appendValue func(T), appendBit func(bool),
+) {
 	for i, x := range v.Ints {
 		if v.Null(i) {
 			appendBit(false)
@@ -375,7 +378,8 @@ func (v *Vec) Take(rows []int32) *Vec {
 	return v.Pick(rows)
 }
 
-// Pick returns a vector with v's values at the given indexes. Unlike Take, it also expands a constant to one value per row.
+// Pick returns a vector with v's values at the given indexes. Unlike Take, it also expands a constant to one value per
+// row.
 func (v *Vec) Pick(rows []int32) *Vec {
 	out := &Vec{Typ: v.Typ, N: len(rows)}
 	if v.Valid != nil {
@@ -419,8 +423,8 @@ func Gather[T any, R int32 | int64](in []T, rows []R) []T {
 	return out
 }
 
-// Ranks converts floats to integers with the same order, called ranks. All NaNs share the highest rank, and -0 equals 0. Floats
-// are compared, grouped, counted and sorted by rank, so that no other code must handle NaN.
+// Ranks converts floats to integers with the same order, called ranks. All NaNs share the highest rank, and -0 equals
+// 0. Floats are compared, grouped, counted and sorted by rank, so that no other code must handle NaN.
 func Ranks(floats []float64) []int64 {
 	out := make([]int64, len(floats))
 	for i, f := range floats {

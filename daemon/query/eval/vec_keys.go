@@ -1,7 +1,7 @@
 package eval
 
-// VecKeys is a hash table that assigns ids, from 0, to a column's distinct values in order of first appearance. Null is an
-// ordinary value. The zero value is an empty table. All input vectors must have the same type.
+// VecKeys is a hash table that assigns ids, from 0, to a column's distinct values in order of first appearance. Null is
+// an ordinary value. The zero value is an empty table. All input vectors must have the same type.
 type VecKeys struct {
 	ints  IntKeys
 	texts TextKeys // numbers strings, and the sort keys of other types
@@ -9,8 +9,8 @@ type VecKeys struct {
 	n     int      // values, with null
 }
 
-// Number sets out to the id of each row's value, adding new values; v must not be a constant. It calls fresh for the first row
-// with each new value, after setting that row's id.
+// Number sets out to the id of each row's value, adding new values; v must not be a constant. It calls fresh for the
+// first row with each new value, after setting that row's id.
 func (t *VecKeys) Number(out []int32, v *Vec, fresh func(row int)) {
 	ints, texts := hashedValues(v, len(out))
 	t.ints.Reserve(ints)
@@ -44,7 +44,8 @@ func (t *VecKeys) Number(out []int32, v *Vec, fresh func(row int)) {
 	}
 }
 
-// Find sets out to the id of each row's value, or to -1 if it is absent; v must not be a constant. Calls of Find may run concurrently.
+// Find sets out to the id of each row's value, or to -1 if it is absent; v must not be a constant. Calls of Find may
+// run concurrently.
 func (t *VecKeys) Find(out []int32, v *Vec) {
 	ints, texts := hashedValues(v, len(out))
 	var l lookup

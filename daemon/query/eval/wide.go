@@ -42,7 +42,9 @@ func (w Wide) Text() string {
 // WideOfText decodes a 192-bit integer from the 24 bytes that Wide.Text returns.
 func WideOfText(s string) Wide {
 	b := []byte(s)
-	return Wide{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:]), int64(binary.LittleEndian.Uint64(b[16:]))}
+	return Wide{
+		binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:]), int64(binary.LittleEndian.Uint64(b[16:])),
+	}
 }
 
 func (w Wide) big() *big.Int {
@@ -72,7 +74,9 @@ func (w Wide) Mean(scale int32, count int64) float64 {
 			return float64(v) / d
 		}
 	}
-	den := new(big.Int).Mul(big.NewInt(count), new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(max(scale, -scale))), nil))
+	den := new(big.Int).Mul(
+		big.NewInt(count), new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(max(scale, -scale))), nil),
+	)
 	num := w.big()
 	if scale < 0 {
 		num.Mul(num, den.Quo(den, big.NewInt(count)))

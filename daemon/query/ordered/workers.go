@@ -91,8 +91,8 @@ func (p *Workers[T, R]) wakeAll() {
 	p.changed.Broadcast()
 }
 
-// consume is the calling goroutine's loop: it yields results in order, and processes tasks itself while the next result is not
-// ready.
+// consume is the calling goroutine's loop: it yields results in order, and processes tasks itself while the next result
+// is not ready.
 func (p *Workers[T, R]) consume(ctx context.Context, yield func(R, error) bool) {
 	for {
 		j, end := p.waitFirst(ctx)
@@ -148,7 +148,8 @@ func (p *Workers[T, R]) mayBegin() bool {
 	return !p.ended && p.held <= p.HeldBytes && len(p.queue) < 2*p.Budget.Workers()
 }
 
-// mayStillBegin rechecks whether another task may start. The caller holds the pulling mutex, so no other task starts meanwhile.
+// mayStillBegin rechecks whether another task may start. The caller holds the pulling mutex, so no other task starts
+// meanwhile.
 func (p *Workers[T, R]) mayStillBegin() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -218,8 +219,8 @@ func (p *Workers[T, R]) admit(ctx context.Context) bool {
 	return err == nil
 }
 
-// begin takes the next task and processes it. The caller has taken a worker from the pool. Tasks start in order, so that the
-// result that the consumer needs never waits for later tasks.
+// begin takes the next task and processes it. The caller has taken a worker from the pool. Tasks start in order, so
+// that the result that the consumer needs never waits for later tasks.
 func (p *Workers[T, R]) begin(ctx context.Context, consumer bool) {
 	start := time.Now()
 	defer func() { p.Budget.Leave(time.Since(start)) }()
@@ -238,8 +239,9 @@ func (p *Workers[T, R]) begin(ctx context.Context, consumer bool) {
 	p.finish(j, err)
 }
 
-// pull takes the next task from the iterator and queues its job. It returns nil if no task may start. The consumer peeks at the
-// second task and starts other workers only if it exists, because waking a thread takes as long as a point lookup.
+// pull takes the next task from the iterator and queues its job. It returns nil if no task may start. The consumer
+// peeks at the second task and starts other workers only if it exists, because waking a thread takes as long as a point
+// lookup.
 func (p *Workers[T, R]) pull(ctx context.Context, consumer bool) *job[T, R] {
 	p.pulling.Lock()
 	defer p.pulling.Unlock()
@@ -254,7 +256,8 @@ func (p *Workers[T, R]) pull(ctx context.Context, consumer bool) *job[T, R] {
 	}
 
 	p.append(j)
-	if consumer && p.helpers == 0 && p.Budget.Workers() > 1 && j != nil && !j.done && (!p.Brief || time.Since(p.began) > aloneTime) {
+	if consumer && p.helpers == 0 && p.Budget.Workers() > 1 && j != nil && !j.done &&
+		(!p.Brief || time.Since(p.began) > aloneTime) {
 		p.peeked = new(p.take())
 		if p.peeked.err != nil || p.peeked.more {
 			p.startHelpers(ctx, p.Budget.Workers()-1)

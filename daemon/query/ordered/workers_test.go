@@ -51,7 +51,11 @@ func slowFirst(ctx context.Context, task int) (weight, error) {
 
 func TestWorkersKeepOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &Workers[int, weight]{HeldBytes: 1 << 20, Budget: openPool(quota.NewPool(math.MaxInt64, 4)), Work: slowFirst}
+		p := &Workers[int, weight]{
+			HeldBytes: 1 << 20,
+			Budget:    openPool(quota.NewPool(math.MaxInt64, 4)),
+			Work:      slowFirst,
+		}
 		var got []int
 		for r, err := range p.Run(t.Context(), counting(50)) {
 			if err != nil {
@@ -104,11 +108,37 @@ func TestWorkersFewTasks(t *testing.T) {
 		"two":            {tasks: counting(2), work: slowFirst, end: time.Hour, want: 2},
 		"none, too late": {tasks: counting(0), work: slowFirst, says: "deadline"},
 		"one, too late":  {tasks: counting(1), work: slowFirst, end: time.Second, says: "deadline"},
-		"work fails":     {tasks: counting(1), work: func(context.Context, int) (weight, error) { return 0, broken }, end: time.Hour, says: "broken"},
-		"work panics":    {tasks: counting(1), work: func(context.Context, int) (weight, error) { panic("odd") }, end: time.Hour, says: "in the scan: odd"},
-		"tasks fail":     {tasks: func(yield func(int, error) bool) { yield(0, broken) }, work: slowFirst, end: time.Hour, says: "broken"},
-		"tasks panic":    {tasks: func(func(int, error) bool) { panic("odd") }, work: slowFirst, end: time.Hour, says: "in the scan: odd"},
-		"second fails":   {tasks: func(yield func(int, error) bool) { _ = yield(0, nil) && yield(0, broken) }, work: slowFirst, end: time.Hour, want: 1, says: "broken"},
+		"work fails": {
+			tasks: counting(1),
+			work:  func(context.Context, int) (weight, error) { return 0, broken },
+			end:   time.Hour,
+			says:  "broken",
+		},
+		"work panics": {
+			tasks: counting(1),
+			work:  func(context.Context, int) (weight, error) { panic("odd") },
+			end:   time.Hour,
+			says:  "in the scan: odd",
+		},
+		"tasks fail": {
+			tasks: func(yield func(int, error) bool) { yield(0, broken) },
+			work:  slowFirst,
+			end:   time.Hour,
+			says:  "broken",
+		},
+		"tasks panic": {
+			tasks: func(func(int, error) bool) { panic("odd") },
+			work:  slowFirst,
+			end:   time.Hour,
+			says:  "in the scan: odd",
+		},
+		"second fails": {
+			tasks: func(yield func(int, error) bool) { _ = yield(0, nil) && yield(0, broken) },
+			work:  slowFirst,
+			end:   time.Hour,
+			want:  1,
+			says:  "broken",
+		},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -199,7 +229,11 @@ func TestWorkersStop(t *testing.T) {
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n, err := test.run(t, &Workers[int, weight]{HeldBytes: 1 << 20, Budget: openPool(quota.NewPool(math.MaxInt64, 4)), Work: slowFirst})
+				n, err := test.run(t, &Workers[int, weight]{
+					HeldBytes: 1 << 20,
+					Budget:    openPool(quota.NewPool(math.MaxInt64, 4)),
+					Work:      slowFirst,
+				})
 				if n != test.want || !errors.Is(err, test.err) {
 					t.Errorf("got %d results, %v; want %d, %v", n, err, test.want, test.err)
 				}
@@ -306,7 +340,11 @@ func TestPoolFull(t *testing.T) {
 				other := openPool(pool)
 				other.Hold(1000)
 				time.AfterFunc(test.after, other.Close)
-				p := &Workers[int, weight]{HeldBytes: 1 << 20, Budget: openPool(pool), Work: func(context.Context, int) (weight, error) { return 7, nil }}
+				p := &Workers[int, weight]{
+					HeldBytes: 1 << 20,
+					Budget:    openPool(pool),
+					Work:      func(context.Context, int) (weight, error) { return 7, nil },
+				}
 				got, err := drain(p.Run(t.Context(), counting(100)))
 				time.Sleep(2 * patience)
 				switch {
@@ -326,7 +364,11 @@ func TestPoolFull(t *testing.T) {
 // its client pauses.
 func TestPoolSlowConsumer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &Workers[int, weight]{HeldBytes: 1 << 20, Budget: openPool(quota.NewPool(10, 2)), Work: func(context.Context, int) (weight, error) { return 7, nil }}
+		p := &Workers[int, weight]{
+			HeldBytes: 1 << 20,
+			Budget:    openPool(quota.NewPool(10, 2)),
+			Work:      func(context.Context, int) (weight, error) { return 7, nil },
+		}
 		got := 0
 		for _, err := range p.Run(t.Context(), counting(20)) {
 			if err != nil {
@@ -362,7 +404,11 @@ func TestPanicFailsOneQuery(t *testing.T) {
 		"before a task": {bad, func(context.Context, int) (weight, error) { return 1, nil }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := &Workers[int, weight]{HeldBytes: 1 << 20, Budget: openPool(quota.NewPool(math.MaxInt64, 2)), Work: test.work}
+			p := &Workers[int, weight]{
+				HeldBytes: 1 << 20,
+				Budget:    openPool(quota.NewPool(math.MaxInt64, 2)),
+				Work:      test.work,
+			}
 			if n, err := drain(p.Run(t.Context(), test.tasks)); n != 0 || !fault.IsCode(err, fault.Internal) {
 				t.Errorf("got %d results, %v; want INTERNAL", n, err)
 			}

@@ -6,11 +6,12 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// pauseTime is how long sending a result to the client may block before the query counts as paused, and is evicted first.
+// pauseTime is how long sending a result to the client may block before the query counts as paused, and is evicted
+// first.
 const pauseTime = time.Second
 
-// makeRoom cancels other queries until q can reserve the given bytes of memory. It returns false if that is impossible. Evicted
-// queries release their memory asynchronously. The caller holds the lock.
+// makeRoom cancels other queries until q can reserve the given bytes of memory. It returns false if that is impossible.
+// Evicted queries release their memory asynchronously. The caller holds the lock.
 func (p *Pool) makeRoom(q *Query, bytes int64) bool {
 	missing := bytes - p.free(q)
 	for other := range p.queries {
@@ -60,9 +61,12 @@ func (q *Query) paused(now time.Time) bool {
 
 func (q *Query) evictError() error {
 	if q.paused(time.Now()) {
-		return fault.Errorf(fault.LimitExceeded, "query evicted: the client did not read the result, and other queries needed its %s of memory", SizeText(q.bytes)).
+		return fault.Errorf(fault.LimitExceeded,
+			"query evicted: the client did not read the result, and other queries needed its %s of memory",
+			SizeText(q.bytes)).
 			WithHint("read results without pauses, or write them to a file first")
 	}
-	return fault.Errorf(fault.LimitExceeded, "query evicted: it held %s, and other users needed their share of query memory", SizeText(q.bytes)).
+	return fault.Errorf(fault.LimitExceeded,
+		"query evicted: it held %s, and other users needed their share of query memory", SizeText(q.bytes)).
 		WithHint("retry when fewer queries are running, narrow the filter, or raise the memory limit of the node")
 }

@@ -22,8 +22,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Pool holds the workers and the memory that all queries of a node share. Total query memory is bounded by the pool's limit
-// plus TaskBytes per worker. It is safe for concurrent use.
+// Pool holds the workers and the memory that all queries of a node share. Total query memory is bounded by the pool's
+// limit plus TaskBytes per worker. It is safe for concurrent use.
 type Pool struct {
 	limit     int64
 	taskBytes int64
@@ -75,7 +75,13 @@ func NewPool(limit int64, workers int) *Pool {
 }
 
 func newPool(limit int64, workers int) *Pool {
-	return &Pool{limit: limit, alone: make(chan struct{}, 1), workers: queue{workers: workers, reserved: (workers + 3) / 4, lastResort: 1}, queries: map[*Query]bool{}, users: map[string]*user{}}
+	return &Pool{
+		limit:   limit,
+		alone:   make(chan struct{}, 1),
+		workers: queue{workers: workers, reserved: (workers + 3) / 4, lastResort: 1},
+		queries: map[*Query]bool{},
+		users:   map[string]*user{},
+	}
 }
 
 // BorrowFrom makes the cache shrink by the memory that queries use. Call it before the first query.
@@ -84,16 +90,16 @@ func (p *Pool) BorrowFrom(c Lender) {
 	p.suspects.cache = c
 }
 
-// Suspects returns the small, separate pool for queries that may have crashed a node. Call Alone first, so that they run one at
-// a time.
+// Suspects returns the small, separate pool for queries that may have crashed a node. Call Alone first, so that they
+// run one at a time.
 func (p *Pool) Suspects() *Pool { return p.suspects }
 
-// maxTurn limits how long a query that may have crashed a node keeps other such queries waiting. A crash comes early, whereas a
-// client may read its result for hours.
+// maxTurn limits how long a query that may have crashed a node keeps other such queries waiting. A crash comes early,
+// whereas a client may read its result for hours.
 const maxTurn = 10 * time.Second
 
-// Alone admits queries that may have crashed a node one at a time. It waits for the caller's turn, which lasts until leave is
-// called, as it must be, or for maxTurn.
+// Alone admits queries that may have crashed a node one at a time. It waits for the caller's turn, which lasts until
+// leave is called, as it must be, or for maxTurn.
 func (p *Pool) Alone(ctx context.Context) (leave func(), err error) {
 	select {
 	case p.alone <- struct{}{}:
@@ -118,7 +124,8 @@ func (p *Pool) Held() int64 {
 	return p.used
 }
 
-// free returns how much memory query q may still reserve. It is negative if the pool is full. The caller holds the lock.
+// free returns how much memory query q may still reserve. It is negative if the pool is full. The caller holds the
+// lock.
 func (p *Pool) free(q *Query) int64 {
 	free := p.limit - p.used
 	if q.cfg.Small {
@@ -129,8 +136,8 @@ func (p *Pool) free(q *Query) int64 {
 	return free
 }
 
-// mayStart reports whether there is memory for a task of q. Under memory pressure, a query whose client has stopped reading
-// starts no tasks, so that it does not take the memory freed by evictions. The caller holds the lock.
+// mayStart reports whether there is memory for a task of q. Under memory pressure, a query whose client has stopped
+// reading starts no tasks, so that it does not take the memory freed by evictions. The caller holds the lock.
 func (p *Pool) mayStart(q *Query) bool {
 	if p.used > p.limit/2 && q.paused(time.Now()) {
 		return false
@@ -168,8 +175,11 @@ func (p *Pool) whenFreed() <-chan struct{} {
 }
 
 func (p *Pool) errFull() error {
-	return fault.Errorf(fault.LimitExceeded, "out of query memory: other queries use all of the node's %s, and released none for %v", SizeText(p.limit), maxIdleWait).
-		WithHint("retry when fewer queries are running or their clients have read the results, or raise the memory limit of the node")
+	return fault.Errorf(fault.LimitExceeded,
+		"out of query memory: other queries use all of the node's %s, and released none for %v",
+		SizeText(p.limit), maxIdleWait).
+		WithHint("retry when fewer queries are running or their clients have read the results, " +
+			"or raise the memory limit of the node")
 }
 
 // maxIdleWait is how long a query waits for memory while other queries release none.

@@ -66,7 +66,8 @@ func TestSmallQueriesHaveMemory(t *testing.T) {
 	}
 }
 
-// TestReservesAreShared: one user's small queries take neither all workers nor all memory from another user's small query.
+// TestReservesAreShared: one user's small queries take neither all workers nor all memory from another user's small
+// query.
 func TestReservesAreShared(t *testing.T) {
 	pool := NewPool(1600, 1)
 	ann := pool.Open(t.Context(), Config{User: "ann", Limit: 1600, Small: true})

@@ -14,8 +14,8 @@ type Config struct {
 	Limit int64  // memory limit for Take, in bytes
 	Small bool   // the query reads little, and does not queue behind large queries
 
-	// Evict cancels the query and its RPC when other queries need its memory. It must not block. If nil, the query is never
-	// evicted.
+	// Evict cancels the query and its RPC when other queries need its memory. It must not block. If nil, the query is
+	// never evicted.
 	Evict func(reason error)
 }
 
@@ -71,8 +71,8 @@ func (q *Query) Workers() int { return q.pool.workers.workers }
 // Err returns an error if the query was canceled.
 func (q *Query) Err() error { return q.ctx.Err() }
 
-// Canceled returns a cheap cancellation check for tight loops. It polls the context only every few thousand calls, because that
-// costs more than a comparison.
+// Canceled returns a cheap cancellation check for tight loops. It polls the context only every few thousand calls,
+// because that costs more than a comparison.
 func (q *Query) Canceled() func() bool {
 	calls := 0
 	canceled := false
@@ -85,8 +85,8 @@ func (q *Query) Canceled() func() bool {
 	}
 }
 
-// Hold accounts for memory that is already allocated, or releases it if bytes is negative. Hold cannot fail, but no task starts
-// while the pool is full.
+// Hold accounts for memory that is already allocated, or releases it if bytes is negative. Hold cannot fail, but no
+// task starts while the pool is full.
 func (q *Query) Hold(bytes int64) {
 	q.pool.lend(bytes)
 	q.pool.mu.Lock()
@@ -94,15 +94,15 @@ func (q *Query) Hold(bytes int64) {
 	q.pool.add(q, bytes)
 }
 
-// Borrow shrinks the cache by the memory of a running task, or returns the memory if bytes is negative. It does not count
-// toward the limits.
+// Borrow shrinks the cache by the memory of a running task, or returns the memory if bytes is negative. It does not
+// count toward the limits.
 func (q *Query) Borrow(bytes int64) { q.pool.lend(bytes) }
 
 // Crowded reports whether more than half of the node's query memory is in use.
 func (q *Query) Crowded() bool { return q.pool.Held() > q.pool.limit/2 }
 
-// Take reserves memory before it is allocated, or releases it if bytes is negative. It returns an error if the query's limit or
-// the pool's limit would be exceeded. what names the SQL clause for the error message.
+// Take reserves memory before it is allocated, or releases it if bytes is negative. It returns an error if the query's
+// limit or the pool's limit would be exceeded. what names the SQL clause for the error message.
 func (q *Query) Take(bytes int64, what string) error {
 	for {
 		freed, err := q.tryTake(bytes, what)
@@ -119,8 +119,8 @@ func (q *Query) Take(bytes int64, what string) error {
 	}
 }
 
-// tryTake reserves memory without blocking. If evicted queries are about to free the memory, it returns a channel to wait on
-// instead.
+// tryTake reserves memory without blocking. If evicted queries are about to free the memory, it returns a channel to
+// wait on instead.
 func (q *Query) tryTake(bytes int64, what string) (freed <-chan struct{}, err error) {
 	p := q.pool
 	p.mu.Lock()
@@ -138,26 +138,30 @@ func (q *Query) tryTake(bytes int64, what string) (freed <-chan struct{}, err er
 	case 2*(q.bytes+bytes) > p.limit: // this query alone, with its blocks in transit, would approach the limit
 		return nil, q.errLimit(what)
 	}
-	return nil, fault.Errorf(fault.LimitExceeded, "out of query memory: the running queries need more than the node's %s; this query uses %s for %s",
+	return nil, fault.Errorf(fault.LimitExceeded,
+		"out of query memory: the running queries need more than the node's %s; this query uses %s for %s",
 		SizeText(p.limit), SizeText(q.taken+bytes), what).WithState(fault.OutOfMemory).
 		WithHint("retry when fewer queries are running, or raise the memory limit of the node")
 }
 
 func (q *Query) errLimit(what string) error {
-	return fault.Errorf(fault.LimitExceeded, "the query exceeds its memory limit of %s in %s", SizeText(q.cfg.Limit), what).WithState(fault.QueryMemory).
-		WithHint("narrow the filter, group by fewer values, or add a LIMIT to an ORDER BY; or raise the memory limit of the node")
+	return fault.Errorf(fault.LimitExceeded, "the query exceeds its memory limit of %s in %s",
+		SizeText(q.cfg.Limit), what).
+		WithState(fault.QueryMemory).
+		WithHint("narrow the filter, group by fewer values, or add a LIMIT to an ORDER BY; " +
+			"or raise the memory limit of the node")
 }
 
-// Send calls one, which sends a result to the client, and tracks how long it blocks. A query whose client does not read is
-// evicted first.
+// Send calls one, which sends a result to the client, and tracks how long it blocks. A query whose client does not read
+// is evicted first.
 func (q *Query) Send(one func() bool) bool {
 	q.sending.Store(time.Now().UnixNano())
 	defer q.sending.Store(0)
 	return one()
 }
 
-// Enter waits for a worker and for free memory. The caller must call Leave. Enter fails if no memory is released for a long
-// time while the query is idle, because an idle query cannot free any memory itself.
+// Enter waits for a worker and for free memory. The caller must call Leave. Enter fails if no memory is released for a
+// long time while the query is idle, because an idle query cannot free any memory itself.
 func (q *Query) Enter(ctx context.Context, idle func() bool) error {
 	for {
 		if err := q.waitForMemory(ctx, idle); err != nil {
@@ -173,8 +177,8 @@ func (q *Query) Enter(ctx context.Context, idle func() bool) error {
 	}
 }
 
-// TryEnter takes a worker for one task if a worker and memory are free now, and reports whether it did. The caller must then
-// call Leave.
+// TryEnter takes a worker for one task if a worker and memory are free now, and reports whether it did. The caller must
+// then call Leave.
 func (q *Query) TryEnter() bool {
 	p := q.pool
 	p.mu.Lock()
@@ -223,7 +227,8 @@ func (q *Query) waitForMemory(ctx context.Context, idle func() bool) error {
 	}
 }
 
-// memoryFreed returns nil if there is memory for a task. Otherwise it returns a channel that is closed when memory is released.
+// memoryFreed returns nil if there is memory for a task. Otherwise it returns a channel that is closed when memory is
+// released.
 func (q *Query) memoryFreed(evict bool) <-chan struct{} {
 	p := q.pool
 	p.mu.Lock()

@@ -5,20 +5,22 @@ import (
 	"time"
 )
 
-// queue assigns free workers to tasks by fair queuing: the waiting flow that has used the least worker time goes first. For
+// queue assigns free workers to tasks by fair queuing: the waiting flow that has used the least worker time goes first.
+// For
 //
 //	flow   used     waiting
 //	ann    900 ms   a1 a2 a3
 //	bob     40 ms   b1
 //
-// the order is b1, a1, a2, a3. A flow that resumes after a pause starts at the virtual time of the flow served last, so idle
-// flows accumulate no credit and cannot starve waiting flows.
+// the order is b1, a1, a2, a3. A flow that resumes after a pause starts at the virtual time of the flow served last, so
+// idle flows accumulate no credit and cannot starve waiting flows.
 //
 // A queue is not synchronized; the pool's lock guards it.
 type queue struct {
-	workers    int // for all tasks
-	reserved   int // additional workers, for small queries only
-	lastResort int // additional workers, for small flows without a running task, so that no single user can occupy all workers
+	workers  int // for all tasks
+	reserved int // additional workers, for small queries only
+	// additional workers, for small flows without a running task, so that no single user can occupy all workers
+	lastResort int
 
 	running int // running tasks
 	large   int // running tasks of large queries
@@ -27,7 +29,8 @@ type queue struct {
 	free    []*waiter     // for reuse; their channels are empty
 }
 
-// flow is one user's task queue and used worker time, the unit of fair queuing. Small and large queries have separate flows.
+// flow is one user's task queue and used worker time, the unit of fair queuing. Small and large queries have separate
+// flows.
 type flow struct {
 	user    string
 	small   bool
@@ -72,8 +75,8 @@ func (q *queue) hasWorker(f *flow) bool {
 	return q.running < q.workers+q.reserved && (f.small || q.large < q.workers)
 }
 
-// tryStart assigns a free worker to a task in flow f, if there is any. This never overtakes a waiting task, because end hands
-// workers to waiters first.
+// tryStart assigns a free worker to a task in flow f, if there is any. This never overtakes a waiting task, because end
+// hands workers to waiters first.
 func (q *queue) tryStart(f *flow) bool {
 	if !q.hasWorker(f) {
 		return false
@@ -83,8 +86,8 @@ func (q *queue) tryStart(f *flow) bool {
 	return true
 }
 
-// arrive advances an idle fair-queuing flow to the current virtual time, so that idling earns no credit. Call it before each
-// new task.
+// arrive advances an idle fair-queuing flow to the current virtual time, so that idling earns no credit. Call it before
+// each new task.
 func (q *queue) arrive(f *flow) {
 	if f.running == 0 && len(f.waiting) == 0 {
 		f.had = max(f.had, q.now)
@@ -140,8 +143,8 @@ func (q *queue) end(f *flow, took time.Duration) {
 	}
 }
 
-// next returns the fair-queuing flow to serve next: the waiting flow with the least used worker time for which a worker is
-// free, or nil.
+// next returns the fair-queuing flow to serve next: the waiting flow with the least used worker time for which a worker
+// is free, or nil.
 func (q *queue) next() (first *flow) {
 	for _, f := range q.flows {
 		if len(f.waiting) > 0 && q.hasWorker(f) && (first == nil || f.had < first.had) {

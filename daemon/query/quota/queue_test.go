@@ -29,7 +29,9 @@ func served(q *queue, waiting []string, took map[string]time.Duration) string {
 				order = append(order, name)
 				delete(names, w)
 				user, small := strings.CutSuffix(name, "-small")
-				running = before[slices.IndexFunc(before, func(f *flow) bool { return f.user == user && f.small == small })]
+				running = before[slices.IndexFunc(before, func(f *flow) bool {
+					return f.user == user && f.small == small
+				})]
 			default:
 			}
 		}
@@ -46,7 +48,10 @@ func TestQueueIsFair(t *testing.T) {
 	}{
 		{"ann ann ann ann bob", even, "ann bob ann ann ann"},
 		{"ann ann ann bob bob cy", even, "ann bob cy ann bob ann"},
-		{"ann ann bob bob bob bob", map[string]time.Duration{"ann": 3 * time.Second, "bob": time.Second}, "ann bob bob bob ann bob"},
+		{
+			"ann ann bob bob bob bob", map[string]time.Duration{"ann": 3 * time.Second, "bob": time.Second},
+			"ann bob bob bob ann bob",
+		},
 		{"ann ann ann ann-small ann-small", even, "ann ann-small ann ann-small ann"},
 	} {
 		if got := served(&queue{workers: 1}, strings.Fields(test.waiting), test.took); got != test.want {

@@ -11,12 +11,12 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// aggregate is the state of one aggregate function, such as sum(qty), for all groups. Each row has a group number; a nil groups
-// slice puts all rows in group 0. Each block fills its own state, and the states are merged in block order, so the result does
-// not depend on the number of workers.
+// aggregate is the state of one aggregate function, such as sum(qty), for all groups. Each row has a group number; a
+// nil groups slice puts all rows in group 0. Each block fills its own state, and the states are merged in block order,
+// so the result does not depend on the number of workers.
 //
-// To add an aggregate function, implement this interface, return it from aggSpec.new, and give its type in resultType. To
-// run on several nodes, the state must also be a columnState or a setState.
+// To add an aggregate function, implement this interface, return it from aggSpec.new, and give its type in resultType.
+// To run on several nodes, the state must also be a columnState or a setState.
 type aggregate interface {
 	grow(groups int)                        // ensures at least this many groups
 	add(groups []int32, n int, v *eval.Vec) // adds n rows; v is nil for count(*)
@@ -25,7 +25,8 @@ type aggregate interface {
 	Bytes() int64                           // approximate memory use
 }
 
-// Nodes exchange aggregate states in one of two forms: as columns with one row per group, or as a set with one row per value.
+// Nodes exchange aggregate states in one of two forms: as columns with one row per group, or as a set with one row per
+// value.
 type (
 	columnState interface {
 		aggregate
@@ -35,8 +36,8 @@ type (
 	}
 	setState interface {
 		aggregate
-		// members yields the values of the groups [from, to) with their group numbers, in batches of limited size. It returns
-		// false if yield does.
+		// members yields the values of the groups [from, to) with their group numbers, in batches of limited size. It
+		// returns false if yield does.
 		members(from, to, most int, yield func(groups []int32, v *eval.Vec) bool) bool
 	}
 )
@@ -71,11 +72,20 @@ type aggSpec struct {
 }
 
 // sameAggregate maps aggregates to those that compute them from the argument that eval.Binder.Aggregated returns.
-var sameAggregate = map[expr.Op]expr.Op{expr.CountIf: expr.Sum, expr.BoolAnd: expr.Min, expr.BoolOr: expr.Max, expr.Median: expr.QuantileCont}
+var sameAggregate = map[expr.Op]expr.Op{
+	expr.CountIf: expr.Sum,
+	expr.BoolAnd: expr.Min,
+	expr.BoolOr:  expr.Max,
+	expr.Median:  expr.QuantileCont,
+}
 
 // bindAggregate binds the argument of an aggregate and sets its type. grouped means that the query has GROUP BY keys.
 func bindAggregate(e *expr.Expr, b *eval.Binder, grouped bool) (s *aggSpec, err error) {
-	s = &aggSpec{op: cmp.Or(sameAggregate[e.Op], e.Op), distinct: e.Distinct || e.Op == expr.ApproxCountDistinct, text: e.String()}
+	s = &aggSpec{
+		op:       cmp.Or(sameAggregate[e.Op], e.Op),
+		distinct: e.Distinct || e.Op == expr.ApproxCountDistinct,
+		text:     e.String(),
+	}
 	switch {
 	case e.Args[0].Op == expr.Star && (e.Op != expr.Count || e.Distinct):
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: * is only allowed in count(*), without DISTINCT", e)
@@ -97,7 +107,8 @@ func bindAggregate(e *expr.Expr, b *eval.Binder, grouped bool) (s *aggSpec, err 
 
 	s.out = s.resultType(s.arg.Typ())
 	if s.out == nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s does not accept arguments of type %s", e, e.Op, eval.TypeText(s.arg.Typ())).
+		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s does not accept arguments of type %s",
+			e, e.Op, eval.TypeText(s.arg.Typ())).
 			WithHint("cast the argument, as in %s(CAST(x AS BIGINT))", e.Op)
 	}
 	return s, nil
@@ -111,7 +122,8 @@ func (s *aggSpec) resultType(t arrow.DataType) arrow.DataType {
 		return arrow.PrimitiveTypes.Int64
 	case family == eval.Opaque, adds && family != eval.Numbers:
 		return nil
-	case s.op == expr.Avg, adds && eval.PhysicalOf(t) == eval.PhysicalFloat, s.op == expr.QuantileCont && eval.IsInteger(t):
+	case s.op == expr.Avg, adds && eval.PhysicalOf(t) == eval.PhysicalFloat,
+		s.op == expr.QuantileCont && eval.IsInteger(t):
 		return arrow.PrimitiveTypes.Float64
 	case adds:
 		return sumType(t)
@@ -173,7 +185,8 @@ func groupAt(groups []int32, i int) int32 {
 	return groups[i]
 }
 
-// each calls f for each non-null row of an aggregate's argument v, with the row's group number and its index into v's values.
+// each calls f for each non-null row of an aggregate's argument v, with the row's group number and its index into v's
+// values.
 func each(groups []int32, n int, v *eval.Vec, f func(group int32, i int)) {
 	step := v.Step()
 	for i := range n {

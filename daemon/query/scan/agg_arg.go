@@ -6,20 +6,22 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// argExtreme is arg_min(value, key) or arg_max(value, key). It ignores rows with a null in either argument. Of equal keys, the
-// first one that is added or merged wins.
+// argExtreme is arg_min(value, key) or arg_max(value, key). It ignores rows with a null in either argument. Of equal
+// keys, the first one that is added or merged wins.
 type argExtreme struct{ values, keys extremeState }
 
 // extremeState is an extreme of any type.
 type extremeState interface {
 	columnState
-	improvements(groups []int32, n int, v *eval.Vec) []int32 // returns the row of v with each group's new extreme, or -1
-	replace(rows []int32, v *eval.Vec)                       // sets each group to a copy of its row of v, unless that is -1
+	// returns the row of v with each group's new extreme, or -1
+	improvements(groups []int32, n int, v *eval.Vec) []int32
+	replace(rows []int32, v *eval.Vec) // sets each group to a copy of its row of v, unless that is -1
 }
 
 func newArgExtreme(s *aggSpec) *argExtreme {
 	values := newExtreme(s.out, false)
-	if floats, ok := values.(*extreme[int64]); ok && eval.PhysicalOf(s.out) == eval.PhysicalFloat { // ranks would lose the sign of -0
+	if floats, ok := values.(*extreme[int64]); ok && eval.PhysicalOf(s.out) == eval.PhysicalFloat {
+		// ranks would lose the sign of -0
 		floats.values = orderedInts
 		floats.store = storeOrderedInts
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// distinct is count(DISTINCT x): the exact set of values of each group. With many groups, adding row by row would miss the cache in
-// each set. Values are therefore buffered, sorted by group, and added in runs.
+// distinct is count(DISTINCT x): the exact set of values of each group. With many groups, adding row by row would miss
+// the cache in each set. Values are therefore buffered, sorted by group, and added in runs.
 type distinct[T comparable] struct {
 	typ    arrow.DataType
 	values func(*eval.Vec) []T
@@ -50,7 +50,8 @@ func (s *textSet) merge(from keySet[string]) { s.putAll(from.members()) }
 func newDistinct(t arrow.DataType) aggregate {
 	switch eval.PhysicalOf(t) {
 	case eval.PhysicalUint:
-		return distinctInts(t, func(v *eval.Vec) []int64 { return eval.Convert(v.Uints, func(x uint64) int64 { return int64(x) }) },
+		return distinctInts(t,
+			func(v *eval.Vec) []int64 { return eval.Convert(v.Uints, func(x uint64) int64 { return int64(x) }) },
 			func(v *eval.Vec, keys []int64) {
 				v.Uints = eval.Convert(keys, func(x int64) uint64 { return uint64(x) })
 			})
@@ -68,10 +69,14 @@ func newDistinct(t arrow.DataType) aggregate {
 		return distinctTexts(t, func(v *eval.Vec) []string { return eval.Convert(v.Decimals(), decimalBytes) },
 			func(v *eval.Vec, keys []string) { v.Decs = eval.Convert(keys, decimalOfBytes) })
 	case eval.PhysicalStr:
-		return distinctTexts(t, func(v *eval.Vec) []string { return v.Strs }, func(v *eval.Vec, keys []string) { v.Strs = keys })
+		return distinctTexts(
+			t, func(v *eval.Vec) []string { return v.Strs }, func(v *eval.Vec, keys []string) { v.Strs = keys },
+		)
 	}
 
-	return distinctInts(t, func(v *eval.Vec) []int64 { return v.Ints }, func(v *eval.Vec, keys []int64) { v.Ints = keys })
+	return distinctInts(
+		t, func(v *eval.Vec) []int64 { return v.Ints }, func(v *eval.Vec, keys []int64) { v.Ints = keys },
+	)
 }
 
 func distinctInts(t arrow.DataType, values func(*eval.Vec) []int64, store func(*eval.Vec, []int64)) aggregate {
@@ -79,7 +84,13 @@ func distinctInts(t arrow.DataType, values func(*eval.Vec) []int64, store func(*
 }
 
 func distinctTexts(t arrow.DataType, values func(*eval.Vec) []string, store func(*eval.Vec, []string)) aggregate {
-	return &distinct[string]{typ: t, values: values, store: store, borrows: true, new: func() keySet[string] { return &textSet{} }}
+	return &distinct[string]{
+		typ:     t,
+		values:  values,
+		store:   store,
+		borrows: true,
+		new:     func() keySet[string] { return &textSet{} },
+	}
 }
 
 func decimalBytes(d decimal128.Num) string {
@@ -234,8 +245,8 @@ func (d *distinct[T]) result() (*eval.Vec, error) {
 	return &eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(counts), Ints: counts}, nil
 }
 
-// codedValues returns the distinct (group, value) pairs for count(DISTINCT) over a dictionary-encoded column, reading only the
-// rows' codes. It returns nil if this fast path does not apply.
+// codedValues returns the distinct (group, value) pairs for count(DISTINCT) over a dictionary-encoded column, reading
+// only the rows' codes. It returns nil if this fast path does not apply.
 func (a *aggSpec) codedValues(s *selection, ids []int32, groups int) ([]int32, *eval.Vec) {
 	col, ok := a.arg.(*eval.ColNode)
 	if !ok || !a.distinct || s.Cols[col.Slot].Enc == nil {

@@ -33,18 +33,42 @@ func newExtreme(t arrow.DataType, isMax bool) extremeState {
 
 	switch eval.PhysicalOf(t) {
 	case eval.PhysicalUint:
-		return &extreme[uint64]{typ: t, sign: sign, order: cmp.Compare[uint64], clone: same[uint64],
-			values: func(v *eval.Vec) []uint64 { return v.Uints }, store: func(v *eval.Vec, best []uint64) { v.Uints = best }}
+		return &extreme[uint64]{
+			typ:    t,
+			sign:   sign,
+			order:  cmp.Compare[uint64],
+			clone:  same[uint64],
+			values: func(v *eval.Vec) []uint64 { return v.Uints },
+			store:  func(v *eval.Vec, best []uint64) { v.Uints = best },
+		}
 	case eval.PhysicalFloat:
-		return &extreme[int64]{typ: t, sign: sign, order: cmp.Compare[int64], clone: same[int64],
-			values: func(v *eval.Vec) []int64 { return eval.Ranks(v.Floats) }, store: func(v *eval.Vec, best []int64) { v.Floats = eval.Convert(best, kern.Unrank) },
-			bestOf: func(v *eval.Vec, sign int) int64 { return bestFloat(v.Floats, sign) }}
+		return &extreme[int64]{
+			typ:    t,
+			sign:   sign,
+			order:  cmp.Compare[int64],
+			clone:  same[int64],
+			values: func(v *eval.Vec) []int64 { return eval.Ranks(v.Floats) },
+			store:  func(v *eval.Vec, best []int64) { v.Floats = eval.Convert(best, kern.Unrank) },
+			bestOf: func(v *eval.Vec, sign int) int64 { return bestFloat(v.Floats, sign) },
+		}
 	case eval.PhysicalDec:
-		return &extreme[decimal128.Num]{typ: t, sign: sign, order: decimal128.Num.Cmp, clone: same[decimal128.Num],
-			values: func(v *eval.Vec) []decimal128.Num { return v.Decimals() }, store: func(v *eval.Vec, best []decimal128.Num) { v.Decs = best }}
+		return &extreme[decimal128.Num]{
+			typ:    t,
+			sign:   sign,
+			order:  decimal128.Num.Cmp,
+			clone:  same[decimal128.Num],
+			values: func(v *eval.Vec) []decimal128.Num { return v.Decimals() },
+			store:  func(v *eval.Vec, best []decimal128.Num) { v.Decs = best },
+		}
 	case eval.PhysicalStr:
-		return &extreme[string]{typ: t, sign: sign, order: strings.Compare, clone: strings.Clone,
-			values: func(v *eval.Vec) []string { return v.Strs }, store: func(v *eval.Vec, best []string) { v.Strs = best }}
+		return &extreme[string]{
+			typ:    t,
+			sign:   sign,
+			order:  strings.Compare,
+			clone:  strings.Clone,
+			values: func(v *eval.Vec) []string { return v.Strs },
+			store:  func(v *eval.Vec, best []string) { v.Strs = best },
+		}
 	case eval.PhysicalBool:
 		return &extreme[uint8]{typ: t, sign: sign, order: cmp.Compare[uint8], clone: same[uint8],
 			values: eval.BytesOf, store: func(v *eval.Vec, best []uint8) {
@@ -65,8 +89,8 @@ func bestInt(values []int64, sign int) int64 {
 	return hi
 }
 
-// bestFloat returns the minimum (sign < 0) or maximum float, as an order-preserving integer (see eval.Ranks). NaN is the
-// largest.
+// bestFloat returns the minimum (sign < 0) or maximum float, as an order-preserving integer (see eval.Ranks). NaN is
+// the largest.
 func bestFloat(values []float64, sign int) int64 {
 	least := int64(math.MaxInt64) // a rank
 	most := int64(math.MinInt64)  // a rank
@@ -122,8 +146,8 @@ func (e *extreme[T]) add(groups []int32, n int, v *eval.Vec) {
 	each(groups, n, v, func(g int32, i int) { e.put(g, values[i]) })
 }
 
-// addInts updates each group's min or max with its rows' integers. For min, the comparison inverts the bits of both values,
-// which reverses their order.
+// addInts updates each group's min or max with its rows' integers. For min, the comparison inverts the bits of both
+// values, which reverses their order.
 func (e *extreme[T]) addInts(groups []int32, values []int64) {
 	best := any(e.best).([]int64)
 	turn := int64(0)

@@ -12,8 +12,8 @@ import (
 
 // intSet is a set of integers, in one of three forms:
 //
-//   - A small set is a list. Duplicates are removed whenever it has grown enough, with a temporary hash table that stays in the CPU
-//     cache. Thousands of sets with their own hash tables would not.
+//   - A small set is a list. Duplicates are removed whenever it has grown enough, with a temporary hash table that
+//     stays in the CPU cache. Thousands of sets with their own hash tables would not.
 //   - A large, dense set is a bitmap. Bitmaps merge quickly, which matters if every block contains most of the values.
 //   - Other sets are hash tables.
 type intSet struct {
@@ -141,8 +141,8 @@ func (s *intSet) deduplicate() {
 	s.unique = int(n)
 }
 
-// noteKeys extends the range by the hash table's keys from index before. Whenever their number has doubled, it converts a dense set
-// to a bitmap.
+// noteKeys extends the range by the hash table's keys from index before. Whenever their number has doubled, it converts
+// a dense set to a bitmap.
 func (s *intSet) noteKeys(before int) {
 	if before == 0 {
 		s.lo = math.MaxInt64
@@ -189,8 +189,8 @@ func (s *intSet) scatter() {
 	}
 }
 
-// cover extends the integer set's bitmap to [lo, hi], unless a hash table with n more keys would be smaller. It reports whether
-// the bitmap covers the range.
+// cover extends the integer set's bitmap to [lo, hi], unless a hash table with n more keys would be smaller. It reports
+// whether the bitmap covers the range.
 func (s *intSet) cover(lo, hi int64, n int) bool {
 	last := s.base + 64*int64(len(s.words)) - 1
 	from := min(s.base, lo&^63)

@@ -66,7 +66,8 @@ func TestIntKeys(t *testing.T) {
 		k := &eval.IntKeys{}
 		want := map[int64]int32{}
 		for range rapid.IntRange(1, 6).Draw(t, "steps") {
-			base := rapid.SampledFrom([]int64{0, 500, -70_000, 1e15, math.MinInt64, math.MaxInt64 - 80_000}).Draw(t, "base")
+			base := rapid.SampledFrom([]int64{0, 500, -70_000, 1e15, math.MinInt64, math.MaxInt64 - 80_000}).
+				Draw(t, "base")
 			step := rapid.SampledFrom([]int64{1, 7, 8, 15, 16, 17}).Draw(t, "step")
 			values := make([]int64, rapid.SampledFrom([]int{1, 1023, 1024, 4000}).Draw(t, "values"))
 			for i := range values {

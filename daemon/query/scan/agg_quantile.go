@@ -95,11 +95,12 @@ func (q *quantile) merge(into []int32, from aggregate) {
 }
 
 func (q *quantile) members(from, to, most int, yield func([]int32, *eval.Vec) bool) bool {
-	return yieldMembers(from, to, most, func(g int) []int64 { return q.values[g] }, func(groups []int32, ints []int64) bool {
-		v := &eval.Vec{Typ: q.spec.arg.Typ(), N: len(ints)}
-		storeOrderedInts(v, ints)
-		return yield(groups, v)
-	})
+	return yieldMembers(from, to, most, func(g int) []int64 { return q.values[g] },
+		func(groups []int32, ints []int64) bool {
+			v := &eval.Vec{Typ: q.spec.arg.Typ(), N: len(ints)}
+			storeOrderedInts(v, ints)
+			return yield(groups, v)
+		})
 }
 
 func (q *quantile) result() (*eval.Vec, error) { return q.spec.quantiles(q.values), nil }
@@ -114,7 +115,8 @@ type sharedQuantile struct {
 func sharingValues(a aggregate, earlier []aggregate) aggregate {
 	q, ok := a.(*quantile)
 	for i := 0; ok && i < len(earlier); i++ {
-		if o, is := earlier[i].(*quantile); is && o.spec.values == q.spec.values && o.spec.arg.Typ().ID() == q.spec.arg.Typ().ID() {
+		if o, is := earlier[i].(*quantile); is && o.spec.values == q.spec.values &&
+			o.spec.arg.Typ().ID() == q.spec.arg.Typ().ID() {
 			return &sharedQuantile{q.spec, o}
 		}
 	}
@@ -129,7 +131,11 @@ func (s *sharedQuantile) result() (*eval.Vec, error) { return s.spec.quantiles(s
 
 // quantiles returns the quantile of each group. It reorders the values.
 func (s *aggSpec) quantiles(groups [][]int64) *eval.Vec {
-	out := &eval.Vec{Typ: s.out, N: len(groups), Valid: eval.Fill(len(groups), func(g int) bool { return len(groups[g]) > 0 })}
+	out := &eval.Vec{
+		Typ:   s.out,
+		N:     len(groups),
+		Valid: eval.Fill(len(groups), func(g int) bool { return len(groups[g]) > 0 }),
+	}
 	ints := make([]int64, len(groups))
 	fraction, _ := s.fraction.Float64()
 	for g := range out.Valid.All {
@@ -179,7 +185,8 @@ func (s *aggSpec) interpolate(values []int64, i int, weight float64) int64 {
 	return orderedBits(math.FMA(x, 1-weight, y*weight))
 }
 
-// nthSmallest returns the value that sorting would move to index n, by radix selection in linear time. It reorders the values.
+// nthSmallest returns the value that sorting would move to index n, by radix selection in linear time. It reorders the
+// values.
 func nthSmallest(values []int64, n int) int64 {
 	const digitBits = 9
 	const few = 48

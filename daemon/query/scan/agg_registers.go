@@ -21,11 +21,12 @@ import (
 //	register 2    affine: register 1 * -1 + 100         1 - discount, scale 2
 //	register 3    product: register 0 * register 2      scale 4
 //
-// Registers are vectors of 64-bit integers that stay in the processor's cache. The range of each column in the block shows that
-// no result can overflow. Rows therefore need no overflow checks, and only the values that later steps need are decoded.
+// Registers are vectors of 64-bit integers that stay in the processor's cache. The range of each column in the block
+// shows that no result can overflow. Rows therefore need no overflow checks, and only the values that later steps need
+// are decoded.
 
-// registers is a small program that computes aggregate arguments, 1,024 rows at a time. Each register is an integer vector that
-// holds an input column or an operation's result. Equal expressions share a register.
+// registers is a small program that computes aggregate arguments, 1,024 rows at a time. Each register is an integer
+// vector that holds an input column or an operation's result. Equal expressions share a register.
 type registers struct {
 	slots  []int   // batch slots of the input columns
 	ops    []intOp // ops[i] computes register len(slots)+i
@@ -42,7 +43,8 @@ type limit struct {
 	valueSpan
 }
 
-// intOp is one instruction for computing aggregate arguments: an addition or multiplication of integer vectors (registers).
+// intOp is one instruction for computing aggregate arguments: an addition or multiplication of integer vectors
+// (registers).
 type intOp struct {
 	kind      intOpKind
 	x, y      int   // references to operands: i for ops[i], ^i for slots[i]; see index
@@ -60,7 +62,8 @@ const (
 	constant // plus
 )
 
-// operand is a compiled subexpression of an aggregate argument: a constant, or the vector register with its unscaled values.
+// operand is a compiled subexpression of an aggregate argument: a constant, or the vector register with its unscaled
+// values.
 type operand struct {
 	reg      int // a reference as in intOp
 	constant bool
@@ -68,8 +71,8 @@ type operand struct {
 	scale    int32
 }
 
-// add compiles an aggregate argument into vector instructions. It returns false unless the expression has only integers,
-// decimals, casts, +, -, * and CASE.
+// add compiles an aggregate argument into vector instructions. It returns false unless the expression has only
+// integers, decimals, casts, +, -, * and CASE.
 func (r *registers) add(n eval.Node) (v operand, ok bool) {
 	switch n := n.(type) {
 	case *eval.ColNode:
@@ -104,7 +107,15 @@ func (r *registers) choice(n eval.Node) (operand, bool) {
 		return operand{}, false
 	}
 	r.notNull = append(r.notNull, valueSlots(n)...)
-	return operand{reg: r.opRegister(intOp{kind: choice, x: r.register(x), y: r.register(y), condition: r.addCondition(condition)}), scale: x.scale}, true
+	return operand{
+		reg: r.opRegister(intOp{
+			kind:      choice,
+			x:         r.register(x),
+			y:         r.register(y),
+			condition: r.addCondition(condition),
+		}),
+		scale: x.scale,
+	}, true
 }
 
 // addCondition returns the index of a new condition.
@@ -233,7 +244,10 @@ func (r *registers) plus(x, y operand, sign int64, scale int32) (operand, bool) 
 		x, y, fx, fy = y, x, fy, fx
 	}
 	if !y.constant {
-		return operand{reg: r.opRegister(intOp{kind: sum, x: r.scaled(x.reg, fx), y: r.scaled(y.reg, fy)}), scale: scale}, true
+		return operand{
+			reg:   r.opRegister(intOp{kind: sum, x: r.scaled(x.reg, fx), y: r.scaled(y.reg, fy)}),
+			scale: scale,
+		}, true
 	}
 	c, ok := eval.MulInt(y.literal, fy)
 	return operand{reg: r.opRegister(intOp{kind: affine, x: x.reg, by: fx, plus: c}), scale: scale}, ok
@@ -272,7 +286,8 @@ func (r *registers) use(reg int) {
 	}
 }
 
-// index converts an instruction's operand reference (^i for input column i, i for operation i) to a vector register number.
+// index converts an instruction's operand reference (^i for input column i, i for operation i) to a vector register
+// number.
 func (r *registers) index(reg int) int {
 	if reg < 0 {
 		return ^reg
@@ -282,8 +297,8 @@ func (r *registers) index(reg int) int {
 
 func (r *registers) len() int { return len(r.slots) + len(r.ops) }
 
-// bounds appends each vector register's value range in a block to dst, by interval arithmetic. It returns false if a column is
-// not stored as integers, or if a result may overflow.
+// bounds appends each vector register's value range in a block to dst, by interval arithmetic. It returns false if a
+// column is not stored as integers, or if a result may overflow.
 func (r *registers) bounds(dst []valueSpan, b *eval.Batch) (_ []valueSpan, ok bool) {
 	for _, slot := range r.slots {
 		enc := b.Cols[slot].Enc

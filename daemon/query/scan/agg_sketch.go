@@ -11,15 +11,15 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// sketches is approx_count_distinct: a HyperLogLog sketch for each group. The hash function, the number of registers and the
-// estimator are DuckDB's, so that the estimate is equal in both engines; see decision 0188.
+// sketches is approx_count_distinct: a HyperLogLog sketch for each group. The hash function, the number of registers
+// and the estimator are DuckDB's, so that the estimate is equal in both engines; see decision 0188.
 type sketches struct {
 	groups []sketch
 	held   int64 // bytes of all registers and updates
 }
 
-// ranks are the registers of a sketch. They hold, for the hashes with the same low bits, the most trailing zeros in the other
-// bits, plus one.
+// ranks are the registers of a sketch. They hold, for the hashes with the same low bits, the most trailing zeros in the
+// other bits, plus one.
 type ranks [sketchRegisters]uint8
 
 // sketch is a list of updates while it is small, so that many small groups need little memory.
@@ -55,8 +55,8 @@ func (s sketch) registers() (r ranks) {
 	return r
 }
 
-// estimate is the improved estimator in Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", 2017. It
-// omits the correction for saturated registers, which matters only near 2^64 values.
+// estimate is the improved estimator in Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches",
+// 2017. It omits the correction for saturated registers, which matters only near 2^64 values.
 func (r *ranks) estimate() int64 {
 	var counts [256]int
 	for _, rank := range r {

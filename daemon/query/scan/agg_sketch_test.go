@@ -36,7 +36,11 @@ func TestHashes(t *testing.T) {
 		{"abcdefghijklmnopqrs", "BLOB", 16729650883019694857},
 		{"a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11", "UUID", 3217178604649190934},
 	} {
-		n, err := new(eval.Binder).Bind(&expr.Expr{Op: expr.Cast, Name: test.typ, Args: []*expr.Expr{expr.Str(test.text)}})
+		n, err := new(eval.Binder).Bind(&expr.Expr{
+			Op:   expr.Cast,
+			Name: test.typ,
+			Args: []*expr.Expr{expr.Str(test.text)},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

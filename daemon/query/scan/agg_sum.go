@@ -64,7 +64,8 @@ func (s *exactSum) plusAll(groups []int32, values []int64) {
 	}
 }
 
-// addWhileFits adds each value to the sum of its group, up to the first overflow. It returns the number of values added.
+// addWhileFits adds each value to the sum of its group, up to the first overflow. It returns the number of values
+// added.
 func addWhileFits(sums []int64, groups []int32, values []int64) int {
 	values = values[:len(groups)]
 	for i, g := range groups {
@@ -124,7 +125,8 @@ func (s *exactSum) add(groups []int32, n int, v *eval.Vec) {
 	}
 }
 
-// wholeInts returns v's values as a plain int64 slice, or nil if v is a constant, has nulls or is not stored as integers.
+// wholeInts returns v's values as a plain int64 slice, or nil if v is a constant, has nulls or is not stored as
+// integers.
 func wholeInts(v *eval.Vec) []int64 {
 	switch {
 	case v.Valid != nil || v.One:
@@ -252,8 +254,8 @@ func (s *floatSum) add(groups []int32, n int, v *eval.Vec) {
 	})
 }
 
-// addAll adds floats to an ungrouped sum. It uses four independent sums, which the CPU can update in parallel. Rounding errors
-// are compensated without a branch (Knuth's two-sum).
+// addAll adds floats to an ungrouped sum. It uses four independent sums, which the CPU can update in parallel. Rounding
+// errors are compensated without a branch (Knuth's two-sum).
 func (s *floatSum) addAll(values []float64) {
 	var sums, errs [4]float64
 	for rest := values; len(rest) >= 4; rest = rest[4:] {
@@ -268,7 +270,8 @@ func (s *floatSum) addAll(values []float64) {
 	}
 
 	s.counts[0] += int64(len(values))
-	if whole := sums[0] + sums[1] + sums[2] + sums[3]; whole-whole != 0 { // infinite or NaN: add one by one, because the total may be finite
+	if whole := sums[0] + sums[1] + sums[2] + sums[3]; whole-whole != 0 {
+		// infinite or NaN: add one by one, because the total may be finite
 		for _, v := range values {
 			s.put(0, v)
 		}

@@ -8,8 +8,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// variance is the variance or standard deviation of a sample or population. Rows are added by Welford's method, and states are
-// merged by the parallel algorithm of Chan, Golub and LeVeque. Unlike sums of squares, both are accurate for large means.
+// variance is the variance or standard deviation of a sample or population. Rows are added by Welford's method, and
+// states are merged by the parallel algorithm of Chan, Golub and LeVeque. Unlike sums of squares, both are accurate for
+// large means.
 type variance struct {
 	op      expr.Op
 	moments []moments // by group

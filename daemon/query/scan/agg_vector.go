@@ -28,15 +28,15 @@ import (
 //	rowCounts      1   2   0
 //	sums of qty    7   8   0
 //
-// Codes 0 and 1 have rows, so these are presentCodes. Row 0 has code 1, so firstSeenOrder is 1, 0, and the result is (FR, 2,
-// 8), (DE, 1, 7).
+// Codes 0 and 1 have rows, so these are presentCodes. Row 0 has code 1, so firstSeenOrder is 1, 0, and the result is
+// (FR, 2, 8), (DE, 1, 7).
 //
-// With several keys, a code combines those of all keys: code1 * size2 + code2. Up to maxPasses codes, each code gets a mask of
-// its rows, and the kernels run once for each mask. With more codes, the kernels add row by row, by code, unless
-// each vector has only a few of them, like the days of a time series.
+// With several keys, a code combines those of all keys: code1 * size2 + code2. Up to maxPasses codes, each code gets a
+// mask of its rows, and the kernels run once for each mask. With more codes, the kernels add row by row, by code,
+// unless each vector has only a few of them, like the days of a time series.
 //
-// This works if keys are dictionaries or integers in a narrow range, and if the aggregates are counts, or sums, minima and
-// maxima of integers and decimals. agg_vector_computed.go extends it to computed keys and to conditions.
+// This works if keys are dictionaries or integers in a narrow range, and if the aggregates are counts, or sums, minima
+// and maxima of integers and decimals. agg_vector_computed.go extends it to computed keys and to conditions.
 
 // vectorAggPlan is the per-query plan of vectorized aggregation.
 type vectorAggPlan struct {
@@ -50,8 +50,8 @@ type vectorAggPlan struct {
 	freePartials sync.Pool // merged partials, for reuse
 }
 
-// vectorAggInput is an aggregate argument in vectorized aggregation. Aggregates with the same argument, as in min(x), sum(x),
-// share it.
+// vectorAggInput is an aggregate argument in vectorized aggregation. Aggregates with the same argument, as in min(x),
+// sum(x), share it.
 type vectorAggInput struct {
 	reg                       int   // as in intOp
 	countOnly                 bool  // count(x): only nulls matter, so there is no register
@@ -60,16 +60,16 @@ type vectorAggInput struct {
 	wantSum, wantMin, wantMax bool  // the results that the aggregates need
 }
 
-// vectorAggOutput is the source of an aggregate. sum(x*by + plus) is computed as sum(x)*by + count(x)*plus, so that such sums share
-// an input.
+// vectorAggOutput is the source of an aggregate. sum(x*by + plus) is computed as sum(x)*by + count(x)*plus, so that
+// such sums share an input.
 type vectorAggOutput struct {
 	input    int // index in inputs; -1: count(*)
 	reg      int // the whole argument, as in intOp
 	by, plus int64
 }
 
-// newVectorAggPlan plans vectorized aggregation. It returns nil unless all aggregates are counts or operate on integers and
-// decimals.
+// newVectorAggPlan plans vectorized aggregation. It returns nil unless all aggregates are counts or operate on integers
+// and decimals.
 func newVectorAggPlan(p *Plan) *vectorAggPlan {
 	if !p.grouped {
 		return nil
@@ -82,9 +82,10 @@ func newVectorAggPlan(p *Plan) *vectorAggPlan {
 		}
 	}
 
-	t.onlySums = len(p.keys) == 0 && !slices.Contains(t.used, true) && len(t.conditions) == 0 && !slices.ContainsFunc(t.inputs, func(i vectorAggInput) bool {
-		return i.countOnly || i.wantMin || i.wantMax
-	})
+	t.onlySums = len(p.keys) == 0 && !slices.Contains(t.used, true) && len(t.conditions) == 0 &&
+		!slices.ContainsFunc(t.inputs, func(i vectorAggInput) bool {
+			return i.countOnly || i.wantMin || i.wantMax
+		})
 	return t
 }
 
@@ -123,7 +124,8 @@ func (t *vectorAggPlan) add(a *aggSpec) bool {
 	}
 
 	at := slices.IndexFunc(t.inputs, func(o vectorAggInput) bool {
-		return o.countOnly == input.countOnly && o.reg == input.reg && o.filter == input.filter && slices.Equal(o.slots, input.slots)
+		return o.countOnly == input.countOnly && o.reg == input.reg && o.filter == input.filter &&
+			slices.Equal(o.slots, input.slots)
 	})
 
 	if at < 0 {
@@ -207,8 +209,8 @@ type vectorAgg struct {
 	scratchMask    kern.Mask // see eachCode
 }
 
-// vectorAggState holds one aggregate argument's counts, sums, minima and maxima in a block, indexed by the GROUP BY keys'
-// combined code.
+// vectorAggState holds one aggregate argument's counts, sums, minima and maxima in a block, indexed by the GROUP BY
+// keys' combined code.
 type vectorAggState struct {
 	hasNulls   bool    // in this block, or the input has a filter
 	counts     []int64 // rows that are not null; only if hasNulls
@@ -225,7 +227,8 @@ const (
 	maxStates    = 1 << 20 // codes times aggregates; up to 32 bytes each
 )
 
-// maxPasses is the largest number of groups for which one masked SIMD pass per group is faster than aggregating row by row.
+// maxPasses is the largest number of groups for which one masked SIMD pass per group is faster than aggregating row by
+// row.
 const maxPasses = 8
 
 // maxClusteredPasses is maxPasses for the groups of one vector, if the block has more groups.
@@ -258,8 +261,8 @@ func aggregateVectors(p *Plan, b blockRows) *partial {
 	return t.finish(p, b.masks)
 }
 
-// begin prepares vectorized aggregation for a block. It returns false if the columns' encodings or value ranges do not allow
-// it.
+// begin prepares vectorized aggregation for a block. It returns false if the columns' encodings or value ranges do not
+// allow it.
 func (t *vectorAgg) begin(p *Plan, b blockRows) (ok bool) {
 	plan := p.vectorAgg
 	t.spans, ok = plan.bounds(t.spans[:0], b.Batch)
@@ -281,7 +284,8 @@ func (t *vectorAgg) begin(p *Plan, b blockRows) (ok bool) {
 	t.rowCounts = cleared(t.rowCounts, t.codeCount)
 	t.states = extend(t.states, len(plan.inputs))
 	for i := range plan.inputs {
-		if !t.states[i].begin(&plan.inputs[i], b.Batch, t.codeCount) || (plan.inputs[i].wantSum && !t.span(plan, i).sumsFit(b.N)) {
+		if !t.states[i].begin(&plan.inputs[i], b.Batch, t.codeCount) ||
+			(plan.inputs[i].wantSum && !t.span(plan, i).sumsFit(b.N)) {
 			return false
 		}
 	}
@@ -296,12 +300,13 @@ func (t *vectorAgg) begin(p *Plan, b blockRows) (ok bool) {
 	return true
 }
 
-// pickJointInput selects an aggregate argument whose sum can share one integer, and thus one pass, with the group's row count.
-// This helps if there are too many groups for one masked pass each.
+// pickJointInput selects an aggregate argument whose sum can share one integer, and thus one pass, with the group's row
+// count. This helps if there are too many groups for one masked pass each.
 func (t *vectorAgg) pickJointInput(plan *vectorAggPlan) {
 	t.jointInput = -1
 	for i := range plan.inputs {
-		if t.codeCount > maxPasses && plan.inputs[i].wantSum && !t.states[i].hasNulls && t.span(plan, i).magnitude() < 1<<(63-kern.CountBits-16) {
+		if t.codeCount > maxPasses && plan.inputs[i].wantSum && !t.states[i].hasNulls &&
+			t.span(plan, i).magnitude() < 1<<(63-kern.CountBits-16) {
 			t.jointInput = i
 			t.jointCountSums = cleared(t.jointCountSums, t.codeCount)
 			return
@@ -421,8 +426,8 @@ func (t *vectorAgg) addVector(plan *vectorAggPlan, b *eval.Batch, m *kern.Mask, 
 	}
 }
 
-// addSums is the fast path for ungrouped sums: it adds up vector k of each column without decoding it. It returns false, and
-// adds nothing, if a column has nulls or an unsuitable encoding.
+// addSums is the fast path for ungrouped sums: it adds up vector k of each column without decoding it. It returns
+// false, and adds nothing, if a column has nulls or an unsuitable encoding.
 func (t *vectorAgg) addSums(plan *vectorAggPlan, b *eval.Batch, k int) bool {
 	t.vectorSums = resized(t.vectorSums, len(plan.inputs))
 	for i := range plan.inputs {
@@ -439,8 +444,8 @@ func (t *vectorAgg) addSums(plan *vectorAggPlan, b *eval.Batch, k int) bool {
 	return true
 }
 
-// makeCodeMasks splits the row mask m into one mask per GROUP BY group, and adds new groups to firstSeenOrder. It returns false if
-// aggregating row by row is faster.
+// makeCodeMasks splits the row mask m into one mask per GROUP BY group, and adds new groups to firstSeenOrder. It
+// returns false if aggregating row by row is faster.
 func (t *vectorAgg) makeCodeMasks(m *kern.Mask) bool {
 	t.splitMask = m
 	t.passCodes = t.passCodes[:0]
@@ -478,8 +483,8 @@ func (t *vectorAgg) addPass(code uint16) *kern.Mask {
 	return rows
 }
 
-// eachCode calls f for each GROUP BY group with rows in the mask m, passing the group's code and rows. m must be a subset of
-// splitMask.
+// eachCode calls f for each GROUP BY group with rows in the mask m, passing the group's code and rows. m must be a
+// subset of splitMask.
 func (t *vectorAgg) eachCode(m *kern.Mask, f func(code int, rows *kern.Mask)) {
 	for i, code := range t.passCodes {
 		rows := &t.codeMasks[i]

@@ -14,7 +14,8 @@ import (
 //	month(ts), lower(city)                     an entry of a lookup table, see eval.LookupTable
 //	CASE WHEN total < 50 THEN 'small' … END    the first branch whose mask has the row
 //
-// They are computed for the whole block. If that fails, the block takes the general path, which ignores errors in excluded rows.
+// They are computed for the whole block. If that fails, the block takes the general path, which ignores errors in
+// excluded rows.
 
 // conjunction is a condition of CASE or FILTER, split at its ANDs.
 type conjunction []*conjunct
@@ -48,7 +49,8 @@ func (b blockRows) where(c conjunction) []kern.Mask {
 	return masks
 }
 
-// keyPlan is a GROUP BY key. If it is a CASE with constant results, branches and values are as in eval.ConstantBranches.
+// keyPlan is a GROUP BY key. If it is a CASE with constant results, branches and values are as in
+// eval.ConstantBranches.
 type keyPlan struct {
 	node     eval.Node
 	branches []conjunction
@@ -83,7 +85,11 @@ func (k *keyPlan) computed(b blockRows) *computedCodes {
 		if table == nil {
 			return nil
 		}
-		return &computedCodes{table: table, codes: eval.Convert(table.Values.Ints, func(code int64) uint16 { return uint16(code) }), values: dictionary}
+		return &computedCodes{
+			table:  table,
+			codes:  eval.Convert(table.Values.Ints, func(code int64) uint16 { return uint16(code) }),
+			values: dictionary,
+		}
 	}
 
 	c := &computedCodes{}
@@ -103,7 +109,8 @@ func (k *keyPlan) computed(b blockRows) *computedCodes {
 		values = c.table.Values
 	}
 
-	if slices.ContainsFunc(values.Floats, func(f float64) bool { return f == 0 && math.Signbit(f) }) { // a group shows the zero of its first row
+	if slices.ContainsFunc(values.Floats, func(f float64) bool { return f == 0 && math.Signbit(f) }) {
+		// a group shows the zero of its first row
 		return nil
 	}
 	distinct := codesOfVec(values)
@@ -137,8 +144,8 @@ func (c *computedCodes) read(dst *[kern.Vector]uint16, k int) {
 	}
 }
 
-// codedGroups returns the group of each selected row by the codes of the keys, and adds groups for new keys. It serves aggregates
-// that are not vectorized. It returns nil if a key has no codes.
+// codedGroups returns the group of each selected row by the codes of the keys, and adds groups for new keys. It serves
+// aggregates that are not vectorized. It returns nil if a key has no codes.
 func codedGroups(p *Plan, g *groups, b blockRows) []int32 {
 	t := freeVectorAggs.Get().(*vectorAgg)
 	defer freeVectorAggs.Put(t)

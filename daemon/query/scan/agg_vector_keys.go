@@ -8,11 +8,11 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Keys in vectorized aggregation: GROUP BY columns are converted to codes, and codes to the groups of a block. See the example
-// in agg_vector.go.
+// Keys in vectorized aggregation: GROUP BY columns are converted to codes, and codes to the groups of a block. See the
+// example in agg_vector.go.
 
-// vectorAggKey is one GROUP BY column in a block, as small integer codes from 0 to size-1: dictionary codes, or offsets from
-// the minimum.
+// vectorAggKey is one GROUP BY column in a block, as small integer codes from 0 to size-1: dictionary codes, or offsets
+// from the minimum.
 type vectorAggKey struct {
 	column       *eval.Column
 	hasNulls     bool // the code of null is size-1
@@ -24,7 +24,8 @@ type vectorAggKey struct {
 	computed *computedCodes // instead of the column
 }
 
-// beginKeys prepares the codes of the GROUP BY keys for a block. It returns false if a key has none, or if there are too many.
+// beginKeys prepares the codes of the GROUP BY keys for a block. It returns false if a key has none, or if there are
+// too many.
 func (t *vectorAgg) beginKeys(keys []keyPlan, b blockRows) bool {
 	t.codeCount = 1
 	for i := range keys {
@@ -48,7 +49,8 @@ func (k *keyPlan) codesIn(b blockRows) (_ vectorAggKey, ok bool) {
 	return vectorAggKey{}, false
 }
 
-// vectorAggKeyOf returns a GROUP BY column as small integer codes, if it is dictionary-encoded or has a narrow integer range.
+// vectorAggKeyOf returns a GROUP BY column as small integer codes, if it is dictionary-encoded or has a narrow integer
+// range.
 func vectorAggKeyOf(c *eval.Column) (k vectorAggKey, ok bool) {
 	if c.Enc == nil {
 		return k, false
@@ -120,8 +122,8 @@ func (t *vectorAgg) listPresentCodes() []int32 {
 	return t.presentCodes
 }
 
-// inFirstSeenOrder sorts a block's GROUP BY groups, given as key codes, by their first row. It rereads rows until it has seen
-// every group.
+// inFirstSeenOrder sorts a block's GROUP BY groups, given as key codes, by their first row. It rereads rows until it
+// has seen every group.
 func (t *vectorAgg) inFirstSeenOrder(present []int32, masks []kern.Mask) []int32 {
 	if len(t.firstSeenOrder) == len(present) { // see makeCodeMasks
 		return t.firstSeenOrder

@@ -17,7 +17,8 @@ import (
 // vectorAggLake returns two blocks with columns in many encodings: runs, dictionaries, packed
 // words with and without nulls, decimals, wide integers.
 func vectorAggLake(t testing.TB, rng *rand.Rand, n int) *lake {
-	l := newLake(t, "runs int16", "tiny tinyint", "some int32", "day date", "price decimal(12,2)", "rate decimal(4,2)", "wide int64", "huge int64", "word string", "flag string", "f float64")
+	l := newLake(t, "runs int16", "tiny tinyint", "some int32", "day date", "price decimal(12,2)", "rate decimal(4,2)",
+		"wide int64", "huge int64", "word string", "flag string", "f float64")
 	b := array.NewRecordBuilder(eval.Mem, l.snap.Schema.Arrow())
 	at := func(i int) array.Builder { return b.Field(i) }
 	orNull := func(f array.Builder, rare int, add func()) {
@@ -49,16 +50,23 @@ func TestVectorAgg(t *testing.T) {
 	rng := rand.New(rand.NewPCG(11, 1))
 	l := vectorAggLake(t, rng, 1<<16+5000)
 	keys := []string{"tiny", "some", "day", "word", "flag", "runs", "rate",
-		"month(day)", "some % 3", "substr(word, 6, 1)", "CASE WHEN price < 100 THEN 'a' WHEN some > tiny THEN NULL WHEN flag = 'Y' THEN 'a' ELSE 'b' END"}
+		"month(day)", "some % 3", "substr(word, 6, 1)",
+		"CASE WHEN price < 100 THEN 'a' WHEN some > tiny THEN NULL WHEN flag = 'Y' THEN 'a' ELSE 'b' END"}
 	aggs := []string{
-		"count(*)", "count(some)", "count(word)", "sum(some)", "avg(some)", "sum(price)", "min(price)", "max(day)", "min(wide)", "max(wide)", "sum(wide)",
-		"sum(price * rate)", "sum(price * (1 - rate))", "sum(price * (1 - rate) * (1 + rate))", "avg(price)", "sum(some * tiny + 3)", "sum(2 - some)", "max(some - tiny)",
-		"sum(price + some)", "sum(rate - price)", "sum(day - DATE '2020-01-01')", "sum(tiny * 0.25)",
-		"count(*) FILTER (WHERE word LIKE '%1' AND some > 0)", "sum(rate) FILTER (WHERE some < tiny)", "avg(CASE WHEN some > 15 THEN 1 ELSE 0 END)",
-		"min(CASE WHEN flag = 'Y' THEN price WHEN tiny = 1 THEN 2 ELSE -1 * price END)", "sum(CASE WHEN tiny = 0 THEN some ELSE 1 END)",
+		"count(*)", "count(some)", "count(word)", "sum(some)", "avg(some)", "sum(price)", "min(price)", "max(day)",
+		"min(wide)", "max(wide)", "sum(wide)", "sum(price * rate)", "sum(price * (1 - rate))",
+		"sum(price * (1 - rate) * (1 + rate))", "avg(price)", "sum(some * tiny + 3)", "sum(2 - some)",
+		"max(some - tiny)", "sum(price + some)", "sum(rate - price)", "sum(day - DATE '2020-01-01')",
+		"sum(tiny * 0.25)", "count(*) FILTER (WHERE word LIKE '%1' AND some > 0)",
+		"sum(rate) FILTER (WHERE some < tiny)", "avg(CASE WHEN some > 15 THEN 1 ELSE 0 END)",
+		"min(CASE WHEN flag = 'Y' THEN price WHEN tiny = 1 THEN 2 ELSE -1 * price END)",
+		"sum(CASE WHEN tiny = 0 THEN some ELSE 1 END)",
 	}
-	filters := []string{"", " WHERE tiny > 0", " WHERE price BETWEEN 100 AND 20000.5 AND flag = 'Y'", " WHERE some IS NULL", " WHERE word LIKE '%7' OR some < 0",
-		" WHERE day = DATE '2019-07-01'", " WHERE runs = 3", " WHERE tiny > 100", " WHERE huge > 0"}
+	filters := []string{
+		"", " WHERE tiny > 0", " WHERE price BETWEEN 100 AND 20000.5 AND flag = 'Y'", " WHERE some IS NULL",
+		" WHERE word LIKE '%7' OR some < 0", " WHERE day = DATE '2019-07-01'", " WHERE runs = 3", " WHERE tiny > 100",
+		" WHERE huge > 0",
+	}
 	vectorized := 0
 	queries := 80
 	if testing.Short() {
@@ -73,7 +81,8 @@ func TestVectorAgg(t *testing.T) {
 		}
 		got, want := runBothWays(t, l, query)
 		if !slices.Equal(got, want) {
-			t.Fatalf("query %d: %s\n got %d rows: %q\nwant %d rows: %q", n, query, len(got), clip(got), len(want), clip(want))
+			t.Fatalf("query %d: %s\n got %d rows: %q\nwant %d rows: %q",
+				n, query, len(got), clip(got), len(want), clip(want))
 		}
 		if isVectorized(t, l, query) {
 			vectorized++
@@ -138,21 +147,26 @@ func isVectorized(t *testing.T, l *lake, query string) bool {
 func TestVectorAggApplies(t *testing.T) {
 	l := vectorAggLake(t, rand.New(rand.NewPCG(3, 3)), 5000)
 	for query, want := range map[string]bool{
-		"SELECT count(*) FROM t WHERE tiny = 1":                                                  true,
-		"SELECT flag, sum(price * rate) FROM t GROUP BY flag":                                    true,
-		"SELECT some, count(*) FROM t GROUP BY some":                                             true,
-		"SELECT some, runs, count(*) FROM t GROUP BY some, runs":                                 true,
-		"SELECT wide, count(*) FROM t GROUP BY wide":                                             false, // too far apart
-		"SELECT some, day, count(*) FROM t GROUP BY some, day":                                   false, // too many
-		"SELECT sum(huge) FROM t":                                                                false, // could overflow
-		"SELECT sum(wide * wide) FROM t WHERE wide < 2":                                          false, // could overflow
-		"SELECT sum(f) FROM t":                                                                   false, // a float
-		"SELECT count(DISTINCT some) FROM t":                                                     false,
+		"SELECT count(*) FROM t WHERE tiny = 1":                  true,
+		"SELECT flag, sum(price * rate) FROM t GROUP BY flag":    true,
+		"SELECT some, count(*) FROM t GROUP BY some":             true,
+		"SELECT some, runs, count(*) FROM t GROUP BY some, runs": true,
+		// too far apart
+		"SELECT wide, count(*) FROM t GROUP BY wide":           false,
+		"SELECT some, day, count(*) FROM t GROUP BY some, day": false, // too many
+		// could overflow
+		"SELECT sum(huge) FROM t": false,
+		// could overflow
+		"SELECT sum(wide * wide) FROM t WHERE wide < 2": false,
+		"SELECT sum(f) FROM t":                          false, // a float
+		"SELECT count(DISTINCT some) FROM t":            false,
 		"SELECT year(day), lower(word), count(*) FILTER (WHERE some > 0) FROM t GROUP BY 1, 2":   true,
 		"SELECT CASE WHEN price > 5 THEN 'a' END, sum(if(some > 0, price, 0)) FROM t GROUP BY 1": true,
-		"SELECT 10 // tiny, count(*) FROM t WHERE tiny > 0 GROUP BY 1":                           false, // fails for an excluded row
-		"SELECT sum(if(tiny > 0, some, 0)) FROM t":                                               false, // a branch has nulls
-		"SELECT sum(some / 2) FROM t":                                                            false,
+		// fails for an excluded row
+		"SELECT 10 // tiny, count(*) FROM t WHERE tiny > 0 GROUP BY 1": false,
+		// a branch has nulls
+		"SELECT sum(if(tiny > 0, some, 0)) FROM t": false,
+		"SELECT sum(some / 2) FROM t":              false,
 	} {
 		if got := isVectorized(t, l, query); got != want {
 			t.Errorf("%s: vectorized: %v; want %v", query, got, want)
@@ -160,12 +174,14 @@ func TestVectorAggApplies(t *testing.T) {
 	}
 }
 
-// TestVectorAggClustered groups by keys that form runs. The filter makes the rest of a block switch to aggregation by row.
+// TestVectorAggClustered groups by keys that form runs. The filter makes the rest of a block switch to aggregation by
+// row.
 func TestVectorAggClustered(t *testing.T) {
 	l := vectorAggLake(t, rand.New(rand.NewPCG(5, 5)), 20_000)
 	for _, key := range []string{"runs", "runs * 7 % 11", "flag"} {
 		for _, filter := range []string{"runs <> 3", "runs < 9 OR tiny = 0", "tiny < 2"} {
-			query := fmt.Sprintf("SELECT %s, count(*), sum(price), min(wide), sum(some) FILTER (WHERE tiny > 0) FROM t WHERE %s GROUP BY 1", key, filter)
+			query := fmt.Sprintf("SELECT %s, count(*), sum(price), min(wide), "+
+				"sum(some) FILTER (WHERE tiny > 0) FROM t WHERE %s GROUP BY 1", key, filter)
 			if got, want := runBothWays(t, l, query); !slices.Equal(got, want) || !isVectorized(t, l, query) {
 				t.Errorf("%s\n got %q\nwant %q, vectorized", query, clip(got), clip(want))
 			}

@@ -22,10 +22,18 @@ var allocQueries = []struct {
 	most      float64
 }{
 	{"count", `SELECT count(*) FROM t WHERE part BETWEEN 1000 AND 150000`, 0},
-	{"product", `SELECT sum(price * discount), count(*) FROM t WHERE day >= 4000 AND day < 16000 AND discount BETWEEN 0.05 AND 0.07 AND quantity < 24`, 0},
+	{
+		"product",
+		`SELECT sum(price * discount), count(*) FROM t WHERE day >= 4000 AND day < 16000 AND discount BETWEEN 0.05 ` +
+			`AND 0.07 AND quantity < 24`, 0,
+	},
 	{"like", `SELECT count(*) FROM t WHERE comment LIKE '%zeppelin%'`, 0},
 	{"extremes", `SELECT min(price), max(price), avg(quantity) FROM t WHERE part < 150000`, 0},
-	{"two texts", `SELECT flag, mode, sum(quantity), sum(price), avg(discount), min(day), max(price), count(*) FROM t WHERE day <= 80000 GROUP BY flag, mode ORDER BY flag, mode`, 0},
+	{
+		"two texts",
+		`SELECT flag, mode, sum(quantity), sum(price), avg(discount), min(day), max(price), ` +
+			`count(*) FROM t WHERE day <= 80000 GROUP BY flag, mode ORDER BY flag, mode`, 0,
+	},
 	{"text as it comes", `SELECT mode, count(*), sum(quantity) FROM t GROUP BY mode`, 0},
 	{"number", `SELECT quantity, count(*), sum(price) FROM t GROUP BY quantity`, 0},
 	{"one text", `SELECT count(*), sum(price) FROM t WHERE mode = 'RAIL' AND flag IN ('A', 'N')`, 0},
@@ -90,7 +98,8 @@ func BenchmarkBlock(b *testing.B) {
 // linesInCache returns a lake of one segment of so many blocks of order lines,
 // all of which fits the cache.
 func linesInCache(t testing.TB, blocks int) *lake {
-	l := newLake(t, "part int32", "day int32", "quantity int32", "price decimal(12,2)", "discount decimal(12,2)", "flag string", "mode string", "comment string", "tax int32")
+	l := newLake(t, "part int32", "day int32", "quantity int32", "price decimal(12,2)", "discount decimal(12,2)",
+		"flag string", "mode string", "comment string", "tax int32")
 	l.cache = format.NewCache(1 << 30)
 	s := l.snap.Schema.Arrow()
 	rng := rand.New(rand.NewPCG(1, uint64(blocks)))
@@ -127,7 +136,9 @@ func orderBlock(s *arrow.Schema, rng *rand.Rand, nth int) arrow.RecordBatch {
 		b.Field(5).(*array.StringBuilder).Append([]string{"A", "N", "R"}[rng.IntN(3)])
 		b.Field(6).(*array.StringBuilder).Append([]string{"AIR", "RAIL", "SHIP", "TRUCK", "MAIL"}[rng.IntN(5)])
 		comment := b.Field(7).(*array.StringBuilder)
-		text := slices.Concat([]byte(words[rng.IntN(8)]), []byte(" "), []byte(words[rng.IntN(8)]), []byte{byte('a' + rng.IntN(26)), byte('a' + rng.IntN(26)), byte('a' + rng.IntN(26)), byte('a' + rng.IntN(26))})
+		text := slices.Concat([]byte(words[rng.IntN(8)]), []byte(" "), []byte(words[rng.IntN(8)]), []byte{
+			byte('a' + rng.IntN(26)), byte('a' + rng.IntN(26)), byte('a' + rng.IntN(26)), byte('a' + rng.IntN(26)),
+		})
 		comment.BinaryBuilder.Append(text)
 		if tax := b.Field(8).(*array.Int32Builder); row%7 == 0 {
 			tax.AppendNull()

@@ -20,8 +20,8 @@ import (
 //	SELECT country, count(*) FROM t WHERE country <> 'DE' GROUP BY country
 //	SELECT count(DISTINCT country) FROM t
 
-// groupsFromIndexes computes a segment's partial aggregation from its indexes, without reading rows. It returns nil if that is
-// impossible.
+// groupsFromIndexes computes a segment's partial aggregation from its indexes, without reading rows. It returns nil if
+// that is impossible.
 func groupsFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader) (*partial, error) {
 	if !seg.IsWhole() { // indexes include deleted rows
 		return nil, nil
@@ -32,8 +32,8 @@ func groupsFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *fo
 	return distinctFromIndexes(ctx, p, seg, r)
 }
 
-// distinctFromIndexes aggregates a segment for a query without WHERE and GROUP BY: count(DISTINCT) from the distinct values in
-// the column's index, and other aggregates from zone maps. It returns nil if that is impossible.
+// distinctFromIndexes aggregates a segment for a query without WHERE and GROUP BY: count(DISTINCT) from the distinct
+// values in the column's index, and other aggregates from zone maps. It returns nil if that is impossible.
 func distinctFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader) (*partial, error) {
 	if !p.grouped || p.opts.NoPrune || len(p.keys) > 0 || p.filter != nil {
 		return nil, nil
@@ -63,18 +63,19 @@ func distinctFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *
 	return part, nil
 }
 
-// valueDirectory returns the index part that lists a column's distinct values with their row counts. It returns nil if there is
-// none, if the column's type has changed, and for floats.
+// valueDirectory returns the index part that lists a column's distinct values with their row counts. It returns nil if
+// there is none, if the column's type has changed, and for floats.
 func valueDirectory(ctx context.Context, p *Plan, r *format.Reader, col *eval.ColNode) (*index.Values, error) {
 	at := r.Schema().ByID(col.Field)
-	if at < 0 || !arrow.TypeEqual(r.Schema().Fields[at].Type, col.T) || eval.PhysicalOf(col.T) == eval.PhysicalFloat { // 0 and -0 form one group, which must show the value of its first row
+	if at < 0 || !arrow.TypeEqual(r.Schema().Fields[at].Type, col.T) || eval.PhysicalOf(col.T) == eval.PhysicalFloat {
+		// 0 and -0 form one group, which must show the value of its first row
 		return nil, nil
 	}
 	return r.Values(ctx, col.Field)
 }
 
-// countedColumn returns the only column of a grouped query, if that column's distinct values and their row counts can answer
-// the query.
+// countedColumn returns the only column of a grouped query, if that column's distinct values and their row counts can
+// answer the query.
 func countedColumn(p *Plan) (*eval.ColNode, bool) {
 	if !p.grouped || p.opts.NoPrune || len(p.keys) > 1 || p.IsRestricted() {
 		return nil, false
@@ -100,8 +101,8 @@ func countedColumn(p *Plan) (*eval.ColNode, bool) {
 	return col, true
 }
 
-// onlyColumn returns the single column that the expressions read, or nil if they read none or several. Nil expressions are
-// ignored.
+// onlyColumn returns the single column that the expressions read, or nil if they read none or several. Nil expressions
+// are ignored.
 func onlyColumn(nodes ...eval.Node) (only *eval.ColNode) {
 	for _, n := range nodes {
 		if n == nil {
@@ -123,12 +124,12 @@ func onlyColumn(nodes ...eval.Node) (only *eval.ColNode) {
 	return only
 }
 
-// rowsPerValue is the minimum average number of rows per distinct value at which a filter is evaluated on values instead of
-// rows.
+// rowsPerValue is the minimum average number of rows per distinct value at which a filter is evaluated on values
+// instead of rows.
 const rowsPerValue = 16
 
-// groupsFromValues aggregates a segment for a single-column query from the distinct values and row counts in the column's
-// index. It returns nil if there is no suitable index.
+// groupsFromValues aggregates a segment for a single-column query from the distinct values and row counts in the
+// column's index. It returns nil if there is no suitable index.
 func groupsFromValues(ctx context.Context, p *Plan, r *format.Reader) (*partial, error) {
 	col, ok := countedColumn(p)
 	if !ok {
@@ -156,8 +157,8 @@ func groupsFromValues(ctx context.Context, p *Plan, r *format.Reader) (*partial,
 	return partialOfCounts(p, groups, counts), nil
 }
 
-// passingValues returns the values that pass a single-column filter. It returns false if evaluation fails for a value. The
-// caller must then evaluate the rows, because other conditions may exclude that value first.
+// passingValues returns the values that pass a single-column filter. It returns false if evaluation fails for a value.
+// The caller must then evaluate the rows, because other conditions may exclude that value first.
 func passingValues(p *Plan, col *eval.ColNode, groups *eval.Vec, counts []int64) (_ *eval.Vec, _ []int64, sure bool) {
 	b := &eval.Batch{N: groups.N, Cols: make([]eval.Column, len(p.inputs))}
 	b.Cols[col.Slot].Vec = groups
@@ -207,8 +208,8 @@ func groupPerValue(p *Plan, n int) []int32 {
 	return firstRows(n)
 }
 
-// groupsOfValues returns the distinct values and row counts in a column's index, in order of first appearance in the segment.
-// Null counts as a value.
+// groupsOfValues returns the distinct values and row counts in a column's index, in order of first appearance in the
+// segment. Null counts as a value.
 func groupsOfValues(t arrow.DataType, values *index.Values) (*eval.Vec, []int64, error) {
 	n := values.Len()
 	if values.Nulls() > 0 {

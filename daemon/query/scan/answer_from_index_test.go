@@ -40,7 +40,8 @@ func TestCountsFromDirectories(t *testing.T) {
 			t.Errorf("%s: %d rows are read, %v; want none", query, e.RowsRead, err)
 		}
 		plan := strings.Join(e.Plan, "; ")
-		if !strings.Contains(plan, "answer 2 segments from their indexes, without reading rows") || strings.Contains(plan, "pruned") {
+		if !strings.Contains(plan, "answer 2 segments from their indexes, without reading rows") ||
+			strings.Contains(plan, "pruned") {
 			t.Errorf("%s: the plan is %s; want two segments answered and nothing pruned", query, plan)
 		}
 	}
@@ -53,7 +54,8 @@ func TestCountsFromDirectories(t *testing.T) {
 	} {
 		e, err := mustPlan(t, l, query, Options{}).Explain(t.Context(), l, Exchange{})
 		if err != nil || e.RowsRead == 0 {
-			t.Errorf("%s: %d rows are read, %v; want some, the directory of k is not all it asks for", query, e.RowsRead, err)
+			t.Errorf("%s: %d rows are read, %v; want some, the directory of k is not all it asks for",
+				query, e.RowsRead, err)
 		}
 	}
 }

@@ -43,10 +43,23 @@ func BenchmarkLines(b *testing.B) {
 	l := orderLines(b, 1<<20)
 	for _, c := range []struct{ name, query string }{
 		{"count-range", `SELECT count(*) FROM t WHERE part_key BETWEEN 1000 AND 150000`},
-		{"sum-product", `SELECT sum(extended_price * discount), count(*) FROM t WHERE shipped >= DATE '2019-01-01' AND shipped < DATE '2020-01-01' AND discount BETWEEN 0.05 AND 0.07 AND quantity < 24`},
-		{"group-eight", `SELECT return_flag, line_status, sum(quantity), sum(extended_price), sum(extended_price * (1 - discount)), sum(extended_price * (1 - discount) * (1 + tax)), avg(quantity), avg(extended_price), avg(discount), count(*) FROM t WHERE shipped <= DATE '2023-08-01' GROUP BY return_flag, line_status ORDER BY return_flag, line_status`},
+		{
+			"sum-product",
+			`SELECT sum(extended_price * discount), count(*) FROM t WHERE shipped >= DATE '2019-01-01' AND shipped < ` +
+				`DATE '2020-01-01' AND discount BETWEEN 0.05 AND 0.07 AND quantity < 24`,
+		},
+		{
+			"group-eight",
+			`SELECT return_flag, line_status, sum(quantity), sum(extended_price), sum(extended_price * (1 - ` +
+				`discount)), sum(extended_price * (1 - discount) * (1 + tax)), avg(quantity), avg(extended_price), ` +
+				`avg(discount), count(*) FROM t WHERE shipped <= DATE '2023-08-01' GROUP BY return_flag, ` +
+				`line_status ORDER BY return_flag, line_status`,
+		},
 		{"group-string", `SELECT mode, count(*), sum(quantity) FROM t GROUP BY mode ORDER BY mode`},
-		{"group-keys", `SELECT supplier_key, count(*), sum(quantity) FROM t GROUP BY supplier_key ORDER BY supplier_key LIMIT 5`},
+		{
+			"group-keys",
+			`SELECT supplier_key, count(*), sum(quantity) FROM t GROUP BY supplier_key ORDER BY supplier_key LIMIT 5`,
+		},
 		{"top", `SELECT * FROM t ORDER BY extended_price DESC LIMIT 10`},
 		{"lookup", `SELECT * FROM t WHERE order_key = 439869`},
 	} {

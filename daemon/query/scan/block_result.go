@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// blockResult is the result of scanning one block: output columns and, for ORDER BY, a sort key for each row. In a grouped
-// query it is the block's partial aggregation.
+// blockResult is the result of scanning one block: output columns and, for ORDER BY, a sort key for each row. In a
+// grouped query it is the block's partial aggregation.
 type blockResult struct {
 	n      int
 	nth    int     // index of the segment in Plan.segments
@@ -65,8 +65,8 @@ func (p *Plan) newPartial() *partial {
 	return part
 }
 
-// blockPartial returns an empty partial aggregation for a block. Vectorized aggregation recycles those that were already
-// merged.
+// blockPartial returns an empty partial aggregation for a block. Vectorized aggregation recycles those that were
+// already merged.
 func (p *Plan) blockPartial() *partial {
 	if p.vectorAgg == nil {
 		return p.newPartial()
@@ -110,9 +110,11 @@ func (p *partial) merge(o *partial) {
 	}
 }
 
-// work scans one block. It returns nil if no row passes the filter, or if the rows went into a partial aggregation that spans
-// several blocks. The result may stay encoded if accept includes the block's format features.
-func (p *Plan) work(ctx context.Context, t task, accept format.Features, kept *keptPartials, limit *groupLimit) (*blockResult, error) {
+// work scans one block. It returns nil if no row passes the filter, or if the rows went into a partial aggregation that
+// spans several blocks. The result may stay encoded if accept includes the block's format features.
+func (p *Plan) work(
+	ctx context.Context, t task, accept format.Features, kept *keptPartials, limit *groupLimit,
+) (*blockResult, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -248,7 +250,8 @@ func (p *Plan) workGrouped(ctx context.Context, t task, kept *keptPartials, limi
 	return kept.put(taken, s.N), nil
 }
 
-// aggregateMasks aggregates a block's selected rows on the vectorized fast path. It returns nil if that is not possible.
+// aggregateMasks aggregates a block's selected rows on the vectorized fast path. It returns nil if that is not
+// possible.
 func (p *Plan) aggregateMasks(s *selection) *partial {
 	if p.vectorAgg == nil || s.Rows != nil {
 		return nil
@@ -256,8 +259,8 @@ func (p *Plan) aggregateMasks(s *selection) *partial {
 	return aggregateVectors(p, s.blockRows())
 }
 
-// groupsOf returns each selected row's group number, and adds groups for new keys. Without GROUP BY it returns nil: all rows
-// are in group 0. It materializes the selection.
+// groupsOf returns each selected row's group number, and adds groups for new keys. Without GROUP BY it returns nil: all
+// rows are in group 0. It materializes the selection.
 func (p *Plan) groupsOf(part *partial, s *selection) (ids []int32, _ error) {
 	if len(p.keys) > 0 && s.Rows == nil {
 		ids = codedGroups(p, part.groups, s.blockRows())
@@ -286,8 +289,8 @@ func (p *Plan) answeredBy(seg *catalog.Segment) bool {
 	return ok
 }
 
-// fromZones computes count, min and max for a block or segment from zone maps, if all its rows pass the filter. It reports
-// whether that was possible.
+// fromZones computes count, min and max for a block or segment from zone maps, if all its rows pass the filter. It
+// reports whether that was possible.
 func (p *Plan) fromZones(t task) (*partial, bool) {
 	if !t.all || !t.whole() || len(p.keys) > 0 || p.opts.NoPrune {
 		return nil, false

@@ -20,8 +20,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// task is a scan's unit of work: one block that may contain result rows. If r is nil, it is a whole segment that the catalog's
-// zone maps can answer.
+// task is a scan's unit of work: one block that may contain result rows. If r is nil, it is a whole segment that the
+// catalog's zone maps can answer.
 type task struct {
 	seg   *catalog.Segment
 	nth   int // index of seg in Plan.segments
@@ -62,14 +62,14 @@ func (p *Plan) segmentRows() (rows int64) {
 // skippedBlocks counts the blocks that zone maps and indexes exclude.
 type skippedBlocks struct{ zone, index int }
 
-// tasks yields the blocks to read, in table order. Blocks with wide rows are split into row ranges. Segments are opened lazily,
-// as tasks are consumed.
+// tasks yields the blocks to read, in table order. Blocks with wide rows are split into row ranges. Segments are opened
+// lazily, as tasks are consumed.
 func (p *Plan) tasks(ctx context.Context, o Opener, accept format.Features) iter.Seq2[task, error] {
 	return prefetch(p.tasksOf(ctx, o, accept, slices.All(p.segments)), func(t task) { t.prefetch(p) })
 }
 
-// prefetch yields items with a lookahead of one: it calls expect for the next item before it yields the current item, so that
-// I/O overlaps with processing.
+// prefetch yields items with a lookahead of one: it calls expect for the next item before it yields the current item,
+// so that I/O overlaps with processing.
 func prefetch[T any](items iter.Seq2[T, error], expect func(T)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var waiting, none T
@@ -94,8 +94,8 @@ func prefetch[T any](items iter.Seq2[T, error], expect func(T)) iter.Seq2[T, err
 	}
 }
 
-// prefetch starts reading the columns that a block certainly needs: the filter columns, or all columns if rows are known to
-// pass. For ORDER BY with LIMIT, it reads only the sort keys.
+// prefetch starts reading the columns that a block certainly needs: the filter columns, or all columns if rows are
+// known to pass. For ORDER BY with LIMIT, it reads only the sort keys.
 func (t *task) prefetch(p *Plan) {
 	if t.r == nil || t.groups != nil {
 		return
@@ -112,7 +112,9 @@ func (t *task) prefetch(p *Plan) {
 }
 
 // tasksOf yields the blocks to read in segments, which come with their index in p.segments, without prefetching them.
-func (p *Plan) tasksOf(ctx context.Context, o Opener, accept format.Features, segments iter.Seq2[int, *catalog.Segment]) iter.Seq2[task, error] {
+func (p *Plan) tasksOf(
+	ctx context.Context, o Opener, accept format.Features, segments iter.Seq2[int, *catalog.Segment],
+) iter.Seq2[task, error] {
 	return func(yield func(task, error) bool) {
 		deleted := &deletion.Files{Open: o.OpenSegment}
 		for i, seg := range segments {
@@ -134,9 +136,11 @@ func (p *Plan) tasksOf(ctx context.Context, o Opener, accept format.Features, se
 	}
 }
 
-// segmentTasks yields one segment's blocks to read, or a single task if metadata answers the query. It returns false if yield
-// does.
-func (p *Plan) segmentTasks(ctx context.Context, o Opener, deleted *deletion.Files, seg *catalog.Segment, yield func(task, error) bool) bool {
+// segmentTasks yields one segment's blocks to read, or a single task if metadata answers the query. It returns false if
+// yield does.
+func (p *Plan) segmentTasks(
+	ctx context.Context, o Opener, deleted *deletion.Files, seg *catalog.Segment, yield func(task, error) bool,
+) bool {
 	if p.answeredBy(seg) {
 		p.opts.Meter.Done(seg.Rows - seg.LiveRows())
 		return yield(task{seg: seg, rows: int(seg.LiveRows()), all: true}, nil)
@@ -167,7 +171,8 @@ func (p *Plan) segmentTasks(ctx context.Context, o Opener, deleted *deletion.Fil
 	return p.blockTasks(ctx, seg, r, gone, &skippedBlocks{}, yield)
 }
 
-// failure is a scan error with the index of the segment in which it occurred. Results of earlier segments are still valid.
+// failure is a scan error with the index of the segment in which it occurred. Results of earlier segments are still
+// valid.
 type failure struct {
 	nth int
 	err error
@@ -176,9 +181,16 @@ type failure struct {
 func (f *failure) Error() string { return f.err.Error() }
 func (f *failure) Unwrap() error { return f.err }
 
-// blockTasks yields the blocks of a segment that remain after pruning by zone maps, indexes and deleted rows, and counts the
-// pruned blocks.
-func (p *Plan) blockTasks(ctx context.Context, seg *catalog.Segment, r *format.Reader, deleted index.RowNumbers, out *skippedBlocks, yield func(task, error) bool) bool {
+// blockTasks yields the blocks of a segment that remain after pruning by zone maps, indexes and deleted rows, and
+// counts the pruned blocks.
+func (p *Plan) blockTasks(
+	ctx context.Context,
+	seg *catalog.Segment,
+	r *format.Reader,
+	deleted index.RowNumbers,
+	out *skippedBlocks,
+	yield func(task, error) bool,
+) bool {
 	pred := p.inBuckets(p.pred, seg)
 	indexed := indexes{pred: p.older[seg.SchemaID].indexed(pred), r: r}
 	zones := p.zonesOf(seg, r, 0)
@@ -353,14 +365,14 @@ func (z *blockZones) of(field int32) (index.Zone, bool) {
 	return z.older.zone(field, zone), err == nil
 }
 
-// read reads the block's columns that the query needs up to a stage (filter, sort keys or output), unless they were read
-// before.
+// read reads the block's columns that the query needs up to a stage (filter, sort keys or output), unless they were
+// read before.
 func (p *Plan) read(ctx context.Context, t task, s *selection, upTo step) error {
 	return p.readSlots(ctx, t, s, func(slot int) bool { return p.inputs[slot].step <= upTo })
 }
 
-// readSlots reads the block's wanted columns into the selection's batch, unless they were read before. A slot is a batch column
-// index.
+// readSlots reads the block's wanted columns into the selection's batch, unless they were read before. A slot is a
+// batch column index.
 func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(slot int) bool) error {
 	if err := p.readScores(ctx, t, s, wanted); err != nil {
 		return err
@@ -404,12 +416,13 @@ func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(
 	return nil
 }
 
-// setColumn stores a column in the selection's batch: still encoded if eval supports the encoding, otherwise as an Arrow array
-// of the selected rows.
+// setColumn stores a column in the selection's batch: still encoded if eval supports the encoding, otherwise as an
+// Arrow array of the selected rows.
 func (p *Plan) setColumn(ctx context.Context, t task, s *selection, slot int, c *format.Column) error {
 	f := p.inputs[slot].field
 	if c.Rows() != t.rows {
-		return fault.Errorf(fault.Corrupt, "segment %s block %d: column %s has %d rows, expected %d", t.seg.ID, t.block, f.Name, c.Rows(), t.rows)
+		return fault.Errorf(fault.Corrupt, "segment %s block %d: column %s has %d rows, expected %d",
+			t.seg.ID, t.block, f.Name, c.Rows(), t.rows)
 	}
 
 	if c.IsFramed() && s.Rows != nil {
@@ -442,7 +455,8 @@ func (p *Plan) setColumn(ctx context.Context, t task, s *selection, slot int, c 
 	}
 
 	mem := format.Unzeroed
-	if arena != nil || (len(s.Rows) > 0 && eval.PhysicalOf(f.Type) == eval.PhysicalFloat) { // convertColumn copies the selected rows
+	if arena != nil || (len(s.Rows) > 0 && eval.PhysicalOf(f.Type) == eval.PhysicalFloat) {
+		// convertColumn copies the selected rows
 		mem = &s.scratch.arena
 	}
 
@@ -491,7 +505,8 @@ func sameType(a, b arrow.DataType) bool {
 // convertColumn returns the given rows of a column, converted to the column's current type.
 func (p *Plan) convertColumn(t task, a arrow.Array, rows []int32, f schema.Field) (arrow.Array, error) {
 	if a.Len() != t.rows {
-		return nil, fault.Errorf(fault.Corrupt, "segment %s block %d: column %s has %d rows, expected %d", t.seg.ID, t.block, f.Name, a.Len(), t.rows)
+		return nil, fault.Errorf(fault.Corrupt, "segment %s block %d: column %s has %d rows, expected %d",
+			t.seg.ID, t.block, f.Name, a.Len(), t.rows)
 	}
 	if rows != nil {
 		a = eval.TakeArray(a, rows)

@@ -15,8 +15,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// compiler fills a Plan from a query: it resolves names, binds expressions, and notes which stage (filter, sort or output)
-// first needs each column.
+// compiler fills a Plan from a query: it resolves names, binds expressions, and notes which stage (filter, sort or
+// output) first needs each column.
 type compiler struct {
 	p     *Plan
 	names eval.Resolver
@@ -71,9 +71,17 @@ func hasAggregate(e *expr.Expr) bool {
 	return expr.Contains(e, func(e *expr.Expr) bool { return e.Op.IsAggregate() })
 }
 
-// input returns a binder for table columns. It adds newly referenced columns to the plan's inputs, to be read at query stage s.
+// input returns a binder for table columns. It adds newly referenced columns to the plan's inputs, to be read at query
+// stage s.
 func (c *compiler) input(s step) *eval.Binder {
-	b := &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, ExactDecimals: c.p.q.ExactDecimals, Joins: c.joins, Column: c.columns(s)}
+	b := &eval.Binder{
+		Zone:          c.zone,
+		Now:           c.p.q.Now,
+		Lazy:          c.p.q.SQL,
+		ExactDecimals: c.p.q.ExactDecimals,
+		Joins:         c.joins,
+		Column:        c.columns(s),
+	}
 	b.Rank = func(e *expr.Expr) (eval.Node, error) { return c.score(s, e) }
 	b.Mask = func(name string) (eval.Node, error) {
 		if c.p.q.Restriction != nil {
@@ -121,8 +129,8 @@ func (c *compiler) where(e *expr.Expr) error {
 	return nil
 }
 
-// selectList resolves the output columns and records their aliases. An empty list means all columns, or, except in SQL, all
-// GROUP BY keys. An item can use the aliases before it. Of equal aliases, the last counts.
+// selectList resolves the output columns and records their aliases. An empty list means all columns, or, except in SQL,
+// all GROUP BY keys. An item can use the aliases before it. Of equal aliases, the last counts.
 func (c *compiler) selectList(q *expr.Query) error {
 	list := q.Select
 	if len(list) == 0 && !q.SQL {
@@ -143,7 +151,9 @@ func (c *compiler) selectList(q *expr.Query) error {
 
 		c.items = append(c.items, e)
 		c.as = append(c.as, c.outputName(item, e))
-		c.stored = append(c.stored, strings.HasPrefix(item.As, wire.KeptMark) || strings.HasPrefix(item.Expr.Name, wire.KeptMark))
+		c.stored = append(
+			c.stored, strings.HasPrefix(item.As, wire.KeptMark) || strings.HasPrefix(item.Expr.Name, wire.KeptMark),
+		)
 		if item.As != "" {
 			c.names.Alias[strings.ToLower(item.As)] = e
 		}
@@ -185,7 +195,8 @@ func (c *compiler) groupKeys(list []*expr.Expr) error {
 			return err
 		}
 		if hasAggregate(e) {
-			return fault.Errorf(fault.InvalidArgument, "GROUP BY %s: aggregate functions are not allowed in GROUP BY", e)
+			return fault.Errorf(fault.InvalidArgument, "GROUP BY %s: aggregate functions are not allowed in GROUP BY",
+				e)
 		}
 		c.groupBy = append(c.groupBy, e)
 		c.keyTexts[e.String()] = true
@@ -209,7 +220,8 @@ func (c *compiler) position(e *expr.Expr, clause string) (*expr.Expr, error) {
 	if i, err := strconv.Atoi(e.Lit.Text); err == nil && i >= 1 && i <= len(c.items) {
 		return c.names.Repeat(c.items[i-1])
 	}
-	return nil, fault.Errorf(fault.InvalidArgument, "%s %s: position is not in the select list, which has columns 1 to %d", clause, e, len(c.items))
+	return nil, fault.Errorf(fault.InvalidArgument,
+		"%s %s: position is not in the select list, which has columns 1 to %d", clause, e, len(c.items))
 }
 
 // having resolves HAVING. Outside GROUP BY keys and aggregates, an alias comes before a column of the table.
@@ -253,7 +265,8 @@ func (c *compiler) orderExpr(e *expr.Expr) (*expr.Expr, error) {
 	case e.IsInteger():
 		return c.position(e, "ORDER BY")
 	case e.Op == expr.Literal && e.Lit.Kind != expr.Date && e.Lit.Kind != expr.Timestamp:
-		return nil, fault.Errorf(fault.InvalidArgument, "ORDER BY %s has no effect", e).WithHint("quote a column's name with double quotes")
+		return nil, fault.Errorf(fault.InvalidArgument, "ORDER BY %s has no effect", e).
+			WithHint("quote a column's name with double quotes")
 	case c.names.Aliased(e) != nil:
 		return c.names.Repeat(c.names.Aliased(e))
 	}
@@ -296,9 +309,16 @@ func (c *compiler) groupedQuery(all, order []*expr.Expr, having *expr.Expr) erro
 // ORDER BY and the output, whose batch has a column for each key, then for each aggregate, then for each derived key.
 func (c *compiler) outer(all []*expr.Expr) (*eval.Binder, error) {
 	inner := c.input(forOutput)
-	outer := &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, ExactDecimals: c.p.q.ExactDecimals, Known: map[string]*eval.ColNode{}}
+	outer := &eval.Binder{
+		Zone:          c.zone,
+		Now:           c.p.q.Now,
+		Lazy:          c.p.q.SQL,
+		ExactDecimals: c.p.q.ExactDecimals,
+		Known:         map[string]*eval.ColNode{},
+	}
 	outer.Column = func(name string) (*eval.ColNode, error) {
-		return nil, fault.Errorf(fault.InvalidArgument, "column %s is neither in GROUP BY nor inside an aggregate", name).
+		return nil, fault.Errorf(fault.InvalidArgument, "column %s is neither in GROUP BY nor inside an aggregate",
+			name).
 			WithHint("add %s to GROUP BY, or use min(%s)", name, name)
 	}
 
@@ -326,8 +346,8 @@ func (c *compiler) outer(all []*expr.Expr) (*eval.Binder, error) {
 	return outer, nil
 }
 
-// bindKeys binds the GROUP BY keys, and returns the derived keys: those that depend only on columns that are keys, like x - 1 in
-// GROUP BY x, x - 1. They split no group, so they are computed once per group.
+// bindKeys binds the GROUP BY keys, and returns the derived keys: those that depend only on columns that are keys, like
+// x - 1 in GROUP BY x, x - 1. They split no group, so they are computed once per group.
 func (c *compiler) bindKeys(inner, outer *eval.Binder) (derived []*expr.Expr, _ error) {
 	nodes := make([]eval.Node, len(c.groupBy))
 	columns := *outer
@@ -338,10 +358,12 @@ func (c *compiler) bindKeys(inner, outer *eval.Binder) (derived []*expr.Expr, _ 
 			return nil, err
 		}
 		if eval.FamilyOf(n.Typ()) == eval.Opaque {
-			return nil, fault.Errorf(fault.Unsupported, "GROUP BY or DISTINCT over %s: values of type %s cannot be compared", e, schema.TypeText(n.Typ()))
+			return nil, fault.Errorf(fault.Unsupported,
+				"GROUP BY or DISTINCT over %s: values of type %s cannot be compared", e, schema.TypeText(n.Typ()))
 		}
 		nodes[i] = n
-		if e.Op == expr.Column && eval.PhysicalOf(n.Typ()) != eval.PhysicalFloat { // 1 / x differs for the equal keys 0 and -0
+		if e.Op == expr.Column && eval.PhysicalOf(n.Typ()) != eval.PhysicalFloat {
+			// 1 / x differs for the equal keys 0 and -0
 			columns.Known[e.String()] = &eval.ColNode{T: n.Typ()}
 		}
 	}
@@ -384,7 +406,8 @@ func (c *compiler) orderKeys(order []*expr.Expr, binderOf func(i int) *eval.Bind
 			return err
 		}
 		if eval.FamilyOf(n.Typ()) == eval.Opaque {
-			return fault.Errorf(fault.Unsupported, "ORDER BY %s: values of type %s cannot be compared", e, schema.TypeText(n.Typ()))
+			return fault.Errorf(fault.Unsupported, "ORDER BY %s: values of type %s cannot be compared",
+				e, schema.TypeText(n.Typ()))
 		}
 		o := c.p.q.OrderBy[i]
 		c.p.order = append(c.p.order, orderKey{n, o.Desc, o.NullsFirst})

@@ -7,10 +7,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// The column content of a bucket is an expression over other columns, like a masked column. So no zone map or index applies to it, and
-// only the objects that reach the expression are read.
+// The column content of a bucket is an expression over other columns, like a masked column. So no zone map or index
+// applies to it, and only the objects that reach the expression are read.
 
-// ContentReader returns an object's content, given the values of its columns content_id, size and parts. It is safe for concurrent use.
+// ContentReader returns an object's content, given the values of its columns content_id, size and parts. It is safe for
+// concurrent use.
 type ContentReader func(id, size int64, parts string) ([]byte, error)
 
 // content returns the expression for the column content of a bucket, or nil for any other column.
@@ -35,9 +36,12 @@ func (p *Plan) fetchContent(args []*eval.Vec, row int) ([]byte, error) {
 	size := args[1].Ints[row&args[1].Step()]
 	switch {
 	case p.opts.Content == nil:
-		return nil, fault.Errorf(fault.InvalidArgument, "the column content of table %q can only be read by a query", p.snap.Name)
+		return nil, fault.Errorf(fault.InvalidArgument, "the column content of table %q can only be read by a query",
+			p.snap.Name)
 	case size > wire.MaxContentBytes:
-		return nil, fault.Errorf(fault.LimitExceeded, "an object in table %q has more than %d MiB, the limit for its content in SQL", p.snap.Name, wire.MaxContentBytes>>20).
+		return nil, fault.Errorf(fault.LimitExceeded,
+			"an object in table %q has more than %d MiB, the limit for its content in SQL",
+			p.snap.Name, wire.MaxContentBytes>>20).
 			WithHint("add WHERE size <= %d, or omit the column content", wire.MaxContentBytes)
 	}
 	parts := ""

@@ -14,9 +14,9 @@ import (
 	"github.com/tarnlake/tarn/internal/longlock"
 )
 
-// remoteFragment fetches one node's share of a distributed scan (a fragment), with failover. Aggregates are delivered once all
-// have arrived; rows are streamed. After a failure, another node restarts at the interrupted segment. It must send the same
-// rows, and rows that were already delivered are skipped.
+// remoteFragment fetches one node's share of a distributed scan (a fragment), with failover. Aggregates are delivered
+// once all have arrived; rows are streamed. After a failure, another node restarts at the interrupted segment. It must
+// send the same rows, and rows that were already delivered are skipped.
 type remoteFragment struct {
 	part     *Plan // with the segments of the fragment only
 	opener   Opener
@@ -40,24 +40,36 @@ type remoteFragment struct {
 	kept []chunk // groups, buffered until all have arrived
 }
 
-// maxWaiting limits the result batches buffered from one node in a distributed scan. Usually the byte limit maxHeld is reached
-// first.
+// maxWaiting limits the result batches buffered from one node in a distributed scan. Usually the byte limit maxHeld is
+// reached first.
 const maxWaiting = 64
 
-func newRemoteFragment(p *Plan, part assignment, o Opener, accept format.Features, s Exchange, g *gather) *remoteFragment {
-	return &remoteFragment{part: withSegments(p, part.segments), node: part.node, places: part.places, opener: o, accept: accept, exchange: s, budget: g.budget, suspects: &g.suspects,
-		waiting: make(chan chunk, maxWaiting), taken: make(chan struct{}, 1)}
+func newRemoteFragment(
+	p *Plan, part assignment, o Opener, accept format.Features, s Exchange, g *gather,
+) *remoteFragment {
+	return &remoteFragment{
+		part:     withSegments(p, part.segments),
+		node:     part.node,
+		places:   part.places,
+		opener:   o,
+		accept:   accept,
+		exchange: s,
+		budget:   g.budget,
+		suspects: &g.suspects,
+		waiting:  make(chan chunk, maxWaiting),
+		taken:    make(chan struct{}, 1),
+	}
 }
 
-// delivered records how much of a node's scan result was passed on, for failover: all segments before nth, plus the given rows
-// of segment nth. Sorted rows are counted across all segments.
+// delivered records how much of a node's scan result was passed on, for failover: all segments before nth, plus the
+// given rows of segment nth. Sorted rows are counted across all segments.
 type delivered struct {
 	nth  int
 	rows rowHash
 }
 
-// run fetches a scan fragment's result and queues it for the gather step, failing over to other nodes. If that fails, the last
-// queued item is the error.
+// run fetches a scan fragment's result and queues it for the gather step, failing over to other nodes. If that fails,
+// the last queued item is the error.
 func (c *remoteFragment) run(ctx context.Context) {
 	defer close(c.waiting)
 	var failed []string
@@ -83,8 +95,9 @@ func (c *remoteFragment) run(ctx context.Context) {
 	}
 }
 
-// suspectTurn is a query's exclusive use of the pool for queries that may have crashed a node (quota.Pool.Suspects). All scan
-// fragments that the query reruns there share it, because one fragment may have to wait for the rows of another.
+// suspectTurn is a query's exclusive use of the pool for queries that may have crashed a node (quota.Pool.Suspects).
+// All scan fragments that the query reruns there share it, because one fragment may have to wait for the rows of
+// another.
 type suspectTurn struct {
 	pool  *Pool
 	mu    longlock.Mutex
@@ -174,8 +187,8 @@ func shifted(err error, base int) error {
 	return err
 }
 
-// chunks runs a scan fragment on its assigned node, remote or local, and yields the result batches. Scan errors have the type
-// failure; other errors come from the node or the connection.
+// chunks runs a scan fragment on its assigned node, remote or local, and yields the result batches. Scan errors have
+// the type failure; other errors come from the node or the connection.
 func (c *remoteFragment) chunks(ctx context.Context, part *Plan) iter.Seq2[chunk, error] {
 	if c.node == "" {
 		return c.localChunks(ctx, part)
@@ -226,8 +239,8 @@ func (c *remoteFragment) localChunks(ctx context.Context, part *Plan) iter.Seq2[
 	}
 }
 
-// deliver queues a scan fragment's result batch for the gather step, and blocks while the queue is full. Partial aggregates are
-// held back until the fragment is complete.
+// deliver queues a scan fragment's result batch for the gather step, and blocks while the queue is full. Partial
+// aggregates are held back until the fragment is complete.
 func (c *remoteFragment) deliver(ctx context.Context, it chunk) error {
 	if c.part.grouped && it.err == nil {
 		c.kept = append(c.kept, it)
@@ -283,8 +296,8 @@ func (c *remoteFragment) deliverGroups(ctx context.Context) error {
 	return nil
 }
 
-// full reports whether a scan fragment's receive buffer is at its limit. One fragment's buffered rows must not use the memory
-// that another fragment needs to make progress.
+// full reports whether a scan fragment's receive buffer is at its limit. One fragment's buffered rows must not use the
+// memory that another fragment needs to make progress.
 func (c *remoteFragment) full() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -334,8 +347,8 @@ func (c *remoteFragment) take() {
 	c.next = nil
 }
 
-// replay handles a scan's failover: it skips the rows that the failed node has already delivered, and verifies that they are
-// the same.
+// replay handles a scan's failover: it skips the rows that the failed node has already delivered, and verifies that
+// they are the same.
 type replay struct {
 	want *rowHash // must not change before left is 0
 	seen rowHash
@@ -369,12 +382,14 @@ func (r *replay) cut(it *chunk) error {
 	return nil
 }
 
-// errDiffers ends a scan whose failover node returned different rows. That is a bug, and a third node could not show which
-// result is right.
+// errDiffers ends a scan whose failover node returned different rows. That is a bug, and a third node could not show
+// which result is right.
 var errDiffers = errors.New("the rows differ")
 
 func (r *replay) differs() error {
-	return fault.Errorf(fault.Internal, "a node failed during the scan, and its replacement returned a different result for the first %d rows: %w", r.want.rows, errDiffers).
+	return fault.Errorf(fault.Internal,
+		"a node failed during the scan, and its replacement returned a different result for the first %d rows: %w",
+		r.want.rows, errDiffers).
 		WithHint("retry, and run the same version of tarn on all nodes")
 }
 

@@ -46,9 +46,11 @@ var farQueries = []string{
 	`SELECT id FROM t ORDER BY id % 7, id LIMIT 9 OFFSET 60000`,
 	`SELECT s, id * 2 FROM t ORDER BY s, id DESC LIMIT 9000 OFFSET 7`,
 	`SELECT id % 9000, count(*), sum(id), avg(id), min(s), max(id), count(DISTINCT s) FROM t GROUP BY id % 9000`,
-	`SELECT s, count(DISTINCT id) AS ids, sum(CAST(id AS DOUBLE)) FROM t GROUP BY s HAVING ids > 2 ORDER BY ids DESC LIMIT 50`,
+	`SELECT s, count(DISTINCT id) AS ids, sum(CAST(id AS DOUBLE)) FROM t GROUP BY s HAVING ids > 2 ORDER BY ids ` +
+		`DESC LIMIT 50`,
 	`SELECT count(DISTINCT id), count(DISTINCT s), sum(id), min(s) FROM t WHERE id % 5 = 0`,
-	`SELECT id % 3, median(id), quantile_disc(id, 0.9), approx_count_distinct(s), arg_max(s, id), round(stddev(id), 3) FROM t WHERE id % 4 = 0 GROUP BY 1`,
+	`SELECT id % 3, median(id), quantile_disc(id, 0.9), approx_count_distinct(s), arg_max(s, id), round(stddev(id), ` +
+		`3) FROM t WHERE id % 4 = 0 GROUP BY 1`,
 }
 
 // TestExchangeFaults lets a node fail at each frame of each result. The rows must be the same,
@@ -80,9 +82,12 @@ func TestExchangeFaults(t *testing.T) {
 						}
 						return nodeFault{}
 					}
-					checkSame(t, fmt.Sprintf("%s: node %s, fault %d at frame %d of %d", query, node, kind, frame, count), p, l, all, want)
+					checkSame(t,
+						fmt.Sprintf("%s: node %s, fault %d at frame %d of %d", query, node, kind, frame, count), p, l,
+						all, want)
 					if len(all.failed) != 1 && !strings.Contains(query, "LIMIT") { // which may be met before
-						t.Errorf("%s: fault %d at frame %d of node %s: failed %q; want it", query, kind, frame, node, all.failed)
+						t.Errorf("%s: fault %d at frame %d of node %s: failed %q; want it",
+							query, kind, frame, node, all.failed)
 					}
 				}
 			}
@@ -151,7 +156,9 @@ func TestExchangeStored(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := newNodes(l, Options{}, inTurn(3))
-	got, _, exchange, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{Nodes: all}))
+	got, _, exchange, err := decoded(
+		p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{Nodes: all}),
+	)
 	if err != nil || exchange != blocks || !sameRows(t, p.Schema(), got, want) {
 		t.Errorf("%d blocks, %v; want the rows of one node in %d", exchange, err, blocks)
 	}
@@ -177,7 +184,9 @@ func TestExchangeOtherRows(t *testing.T) {
 			}
 			return nodeFault{breaks, 3}
 		}
-		_, rows, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{Nodes: all}))
+		_, rows, _, err := decoded(
+			p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{Nodes: all}),
+		)
 		if !fault.IsCode(err, fault.Internal) || !strings.Contains(err.Error(), errDiffers.Error()) {
 			t.Errorf("%s: %d rows, %v; want an error that tells of other rows", query, rows, err)
 		}
@@ -207,17 +216,21 @@ func TestExchangeQueryFails(t *testing.T) {
 	}
 	for _, test := range tests {
 		for count := 1; count <= 3; count++ {
-			all := newNodes(l, Options{}, func(seg *catalog.Segment) string { return nodeName(1 + int(seg.ID&0xffff)%count) })
+			all := newNodes(l, Options{}, func(seg *catalog.Segment) string {
+				return nodeName(1 + int(seg.ID&0xffff)%count)
+			})
 			rows, err := exchangeRows(l, parse(t, test.query), Options{}, all)
 			got := strings.Join(rows, " ")
 			if err != nil {
 				got = err.Error()
 			}
-			if (!strings.HasPrefix(got, test.want) && !(err != nil && strings.Contains(got, test.want))) || (err != nil && !fault.IsCode(err, fault.InvalidArgument)) {
+			if (!strings.HasPrefix(got, test.want) && !(err != nil && strings.Contains(got, test.want))) ||
+				(err != nil && !fault.IsCode(err, fault.InvalidArgument)) {
 				t.Errorf("%s on %d nodes: got %s; want %s", test.query, count, got, test.want)
 			}
 			if len(all.failed) > 0 {
-				t.Errorf("%s: nodes %q were replaced; want none, for it is the query that fails", test.query, all.failed)
+				t.Errorf("%s: nodes %q were replaced; want none, for it is the query that fails",
+					test.query, all.failed)
 			}
 		}
 	}
@@ -236,7 +249,9 @@ func TestExchangeLimits(t *testing.T) {
 	}
 	for _, query := range farQueries {
 		p := mustPlan(t, l, query, Options{Pool: pool})
-		for part, err := range p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{Nodes: newNodes(l, Options{}, inTurn(3))}) {
+		for part, err := range p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{
+			Nodes: newNodes(l, Options{}, inTurn(3)),
+		}) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -293,7 +308,10 @@ func TestExchangeLimitsBytes(t *testing.T) {
 		l.addPlain(t, texts(i*10_000, 2000))
 	}
 	synctest.Test(t, func(t *testing.T) {
-		p := mustPlan(t, l, `SELECT * FROM t WHERE id % 2 = 0`, Options{MemoryBytes: 8 << 10, Pool: NewPool(math.MaxInt64, 2)})
+		p := mustPlan(t, l, `SELECT * FROM t WHERE id % 2 = 0`, Options{
+			MemoryBytes: 8 << 10,
+			Pool:        NewPool(math.MaxInt64, 2),
+		})
 		all := newNodes(l, Options{}, func(seg *catalog.Segment) string { return nodeName(1 + int(seg.ID&0xffff)/20) })
 		counts := &counted{nodes: all, frames: map[string]int{}}
 		for _, err := range p.RunExchange(t.Context(), openLake{l}, 0, Exchange{Nodes: counts}) {
@@ -324,7 +342,8 @@ func TestExchangeLocal(t *testing.T) {
 		got, err := exchangeRows(l, parse(t, query), Options{}, all)
 		want, err2 := l.query(parse(t, query), Options{})
 		if err != nil || err2 != nil || !slices.Equal(got, want) || len(all.served) > 0 {
-			t.Errorf("%s: %d rows, %v, asked %v; want %d rows, and nobody asked", query, len(got), err, slices.Collect(maps.Keys(all.served)), len(want))
+			t.Errorf("%s: %d rows, %v, asked %v; want %d rows, and nobody asked",
+				query, len(got), err, slices.Collect(maps.Keys(all.served)), len(want))
 		}
 	}
 }
@@ -351,7 +370,9 @@ func TestExchangeFloats(t *testing.T) {
 	}
 	p := mustPlan(t, l, `SELECT sum(f) FROM t GROUP BY g ORDER BY g`, Options{})
 	sums := func(place func(*catalog.Segment) string) (out []float64) {
-		batches, _, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, 0, Exchange{Nodes: newNodes(l, Options{}, place)}))
+		batches, _, _, err := decoded(
+			p, p.RunExchange(t.Context(), openLake{l}, 0, Exchange{Nodes: newNodes(l, Options{}, place)}),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -376,7 +397,10 @@ func TestExchangeExplain(t *testing.T) {
 	l := far(t, 0)
 	tests := []struct{ query, want string }{
 		{`SELECT id FROM t WHERE id < 1000000`, `gather rows of 6 segments: 2 on node n1, 2 on node n2, 2 here`},
-		{`SELECT s, count(*) FROM t WHERE id > 250000 GROUP BY s`, `gather groups of 3 segments: 1 on node n1, 1 on node n2, 1 here`},
+		{
+			`SELECT s, count(*) FROM t WHERE id > 250000 GROUP BY s`,
+			`gather groups of 3 segments: 1 on node n1, 1 on node n2, 1 here`,
+		},
 		{`SELECT s FROM t ORDER BY id LIMIT 3`, `gather top of 1 segment: 1 on node n1`},
 		{`SELECT s FROM t ORDER BY -id LIMIT 3`, `gather top of 6 segments: 2 on node n1, 2 on node n2, 2 here`},
 		{`SELECT count(*) FROM t`, ``},
@@ -387,7 +411,9 @@ func TestExchangeExplain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := slices.DeleteFunc(slices.Clone(e.Plan), func(line string) bool { return !strings.HasPrefix(line, "gather") })
+		got := slices.DeleteFunc(slices.Clone(e.Plan), func(line string) bool {
+			return !strings.HasPrefix(line, "gather")
+		})
 		if strings.Join(got, "\n") != test.want {
 			t.Errorf("%s: got %q; want %q", test.query, e.Plan, test.want)
 		}

@@ -17,7 +17,8 @@ import (
 type Fragment struct {
 	Format int             `json:"format"` // fragmentFormat
 	Table  catalog.TableID `json:"table"`
-	Index  uint64          `json:"index"`            // catalog log index at planning time; the node must have applied it
+	// catalog log index at planning time; the node must have applied it
+	Index  uint64          `json:"index"`
 	Query  expr.Query      `json:"query"`            // with a pinned version, and segments in table order
 	Yield  Yield           `json:"yield"`            // must match what the node derives from the query
 	Pages  format.Features `json:"pages,omitempty"`  // accepted features of stored pages, as in RunStored
@@ -68,8 +69,17 @@ func newFragment(p *Plan, index uint64, accept format.Features) *Fragment {
 	for i, seg := range p.segments {
 		q.Segments[i] = seg.ID.String()
 	}
-	return &Fragment{Format: fragmentFormat, Table: p.snap.ID, Index: index, Query: q, Yield: yieldOf(p), Pages: accept, Memory: p.opts.RoleMemory,
-		Counts: p.opts.counts, Statistics: p.opts.statistics}
+	return &Fragment{
+		Format:     fragmentFormat,
+		Table:      p.snap.ID,
+		Index:      index,
+		Query:      q,
+		Yield:      yieldOf(p),
+		Pages:      accept,
+		Memory:     p.opts.RoleMemory,
+		Counts:     p.opts.counts,
+		Statistics: p.opts.statistics,
+	}
 }
 
 // withSegments returns a copy of p that scans the given segments.
@@ -84,14 +94,16 @@ func withSegments(p *Plan, segments []*catalog.Segment) *Plan {
 func (s *Fragment) Bytes() ([]byte, error) {
 	b, err := json.Marshal(s)
 	if err == nil && len(b) > MaxFragment {
-		err = fault.Errorf(fault.LimitExceeded, "the scan request for %d segments on one node has %d bytes; the limit is %d", len(s.Query.Segments), len(b), MaxFragment).
+		err = fault.Errorf(fault.LimitExceeded,
+			"the scan request for %d segments on one node has %d bytes; the limit is %d",
+			len(s.Query.Segments), len(b), MaxFragment).
 			WithHint("narrow the filter to fewer segments")
 	}
 	return b, err
 }
 
-// ParseFragment parses an untrusted scan request from another node. It checks the syntax; Serve checks the request against the
-// catalog.
+// ParseFragment parses an untrusted scan request from another node. It checks the syntax; Serve checks the request
+// against the catalog.
 func ParseFragment(request []byte) (*Fragment, error) {
 	s := &Fragment{request: request}
 	if len(request) > MaxFragment {
@@ -131,7 +143,9 @@ func badFragment(format string, args ...any) error {
 // plan compiles another node's scan request against the local catalog.
 func (s *Fragment) plan(ctx context.Context, view *catalog.State, opts Options) (*Plan, error) {
 	if view.Index() < s.Index {
-		return nil, fault.Errorf(fault.Unavailable, "the catalog of this node is behind: it is at entry %d, and the query needs entry %d", view.Index(), s.Index)
+		return nil, fault.Errorf(fault.Unavailable,
+			"the catalog of this node is behind: it is at entry %d, and the query needs entry %d",
+			view.Index(), s.Index)
 	}
 	newest, err := view.TableByID(s.Table)
 	if err != nil {
@@ -161,7 +175,9 @@ func (s *Fragment) planOn(ctx context.Context, snap *catalog.Snapshot, opts Opti
 		return nil, err
 	}
 
-	same := slices.EqualFunc(p.segments, s.Query.Segments, func(seg *catalog.Segment, id string) bool { return seg.ID.String() == id })
+	same := slices.EqualFunc(p.segments, s.Query.Segments, func(seg *catalog.Segment, id string) bool {
+		return seg.ID.String() == id
+	})
 	if !same {
 		return nil, badFragment("segments are not in table order")
 	}
@@ -173,10 +189,12 @@ func (s *Fragment) planOn(ctx context.Context, snap *catalog.Snapshot, opts Opti
 	return p, nil
 }
 
-// Serve scans the requested segments locally, using o and the limits of opts. It calls send for each result frame, of at most
-// MaxFrame bytes; send may retain the frames. A scan error is sent in the last frame, so Serve returns only errors of send. The
-// local catalog must have applied Index.
-func (s *Fragment) Serve(ctx context.Context, view *catalog.State, o Opener, opts Options, send func(frame []byte) error) error {
+// Serve scans the requested segments locally, using o and the limits of opts. It calls send for each result frame, of
+// at most MaxFrame bytes; send may retain the frames. A scan error is sent in the last frame, so Serve returns only
+// errors of send. The local catalog must have applied Index.
+func (s *Fragment) Serve(
+	ctx context.Context, view *catalog.State, o Opener, opts Options, send func(frame []byte) error,
+) error {
 	return s.serve(ctx, o, send, func() (*Plan, error) { return s.plan(ctx, view, opts) })
 }
 

@@ -28,12 +28,20 @@ func catalogOf(t testing.TB, l *lake) *catalog.State {
 		own := *seg
 		own.Hash = strings.Repeat("0", 32)
 		commit.Segments = append(commit.Segments, own)
-		stripe := catalog.Stripe{ID: own.ID, Group: 1, Data: []catalog.Shard{{Segment: own.ID, Bytes: own.Bytes, Hash: own.Hash}}}
+		stripe := catalog.Stripe{
+			ID:    own.ID,
+			Group: 1,
+			Data:  []catalog.Shard{{Segment: own.ID, Bytes: own.Bytes, Hash: own.Hash}},
+		}
 		commit.Stripes = append(commit.Stripes, catalog.NewStripe{Stripe: stripe, Placed: []string{"d1"}})
 	}
 	s := catalog.NewState()
 	for i, cmd := range []catalog.Command{
-		{Change: &catalog.RegisterNode{Node: "a", Name: "a", Disks: []catalog.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}}}},
+		{Change: &catalog.RegisterNode{
+			Node:  "a",
+			Name:  "a",
+			Disks: []catalog.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}},
+		}},
 		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d1"}}},
 		{Change: &catalog.OpenEpoch{Node: "a"}},
 		{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: l.snap.Schema.Fields}}},
@@ -70,18 +78,42 @@ func TestFragmentServe(t *testing.T) {
 		code   fault.Code // none: it is served
 		text   string
 	}{
-		"as it is":            {func(*Fragment) {}, "", ""},
-		"some segments":       {func(s *Fragment) { s.Query.Segments = s.Query.Segments[1:] }, "", ""},
-		"a newer catalog":     {func(s *Fragment) { s.Index = 6 }, fault.Unavailable, "is behind"},
-		"another table":       {func(s *Fragment) { s.Table = 9 }, fault.TableNotFound, "table id 9"},
-		"another version":     {func(s *Fragment) { s.Query.At.Version = 3 }, fault.VersionNotFound, "version 3"},
-		"an earlier version":  {func(s *Fragment) { s.Query.At.Version = 1 }, fault.InvalidArgument, "is not part of table t"},
-		"a foreign segment":   {func(s *Fragment) { s.Query.Segments[1] = foreign }, fault.InvalidArgument, "is not part of table t"},
-		"a segment twice":     {func(s *Fragment) { s.Query.Segments[1] = s.Query.Segments[0] }, fault.InvalidArgument, "not in table order"},
-		"segments turned":     {func(s *Fragment) { slices.Reverse(s.Query.Segments) }, fault.InvalidArgument, "not in table order"},
-		"another kind":        {func(s *Fragment) { s.Yield = YieldGroups }, fault.InvalidArgument, `result kind "groups" was requested`},
-		"no such column":      {func(s *Fragment) { s.Query.Select[0].Expr.Name = "x" }, fault.ColumnNotFound, `"x"`},
-		"a name of a segment": {func(s *Fragment) { s.Query.Segments[0] = "../x" }, fault.InvalidArgument, "is not part of table t"},
+		"as it is":        {func(*Fragment) {}, "", ""},
+		"some segments":   {func(s *Fragment) { s.Query.Segments = s.Query.Segments[1:] }, "", ""},
+		"a newer catalog": {func(s *Fragment) { s.Index = 6 }, fault.Unavailable, "is behind"},
+		"another table":   {func(s *Fragment) { s.Table = 9 }, fault.TableNotFound, "table id 9"},
+		"another version": {func(s *Fragment) { s.Query.At.Version = 3 }, fault.VersionNotFound, "version 3"},
+		"an earlier version": {
+			func(s *Fragment) { s.Query.At.Version = 1 },
+			fault.InvalidArgument,
+			"is not part of table t",
+		},
+		"a foreign segment": {
+			func(s *Fragment) { s.Query.Segments[1] = foreign },
+			fault.InvalidArgument,
+			"is not part of table t",
+		},
+		"a segment twice": {
+			func(s *Fragment) { s.Query.Segments[1] = s.Query.Segments[0] },
+			fault.InvalidArgument,
+			"not in table order",
+		},
+		"segments turned": {
+			func(s *Fragment) { slices.Reverse(s.Query.Segments) },
+			fault.InvalidArgument,
+			"not in table order",
+		},
+		"another kind": {
+			func(s *Fragment) { s.Yield = YieldGroups },
+			fault.InvalidArgument,
+			`result kind "groups" was requested`,
+		},
+		"no such column": {func(s *Fragment) { s.Query.Select[0].Expr.Name = "x" }, fault.ColumnNotFound, `"x"`},
+		"a name of a segment": {
+			func(s *Fragment) { s.Query.Segments[0] = "../x" },
+			fault.InvalidArgument,
+			"is not part of table t",
+		},
 	}
 	for name, test := range tests {
 		fragment := newFragment(p, view.Index(), 0)
@@ -166,7 +198,9 @@ func TestFragmentErrors(t *testing.T) {
 }
 
 func idRows(n int) arrow.RecordBatch {
-	b := array.NewRecordBuilder(eval.Mem, arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64, Nullable: true}}, nil))
+	b := array.NewRecordBuilder(
+		eval.Mem, arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64, Nullable: true}}, nil),
+	)
 	for i := range n {
 		b.Field(0).(*array.Int64Builder).Append(int64(i))
 	}
@@ -177,7 +211,8 @@ func idRows(n int) arrow.RecordBatch {
 // that answer it.
 func answers(t testing.TB) (all []answer) {
 	l := newLake(t, "id BIGINT", "s VARCHAR", "tags VARCHAR[]", "d DECIMAL(9,2)")
-	l.addJSON(t, `[{"id": 1, "s": "a", "tags": ["x", null], "d": "1.25"}, {"id": 2, "s": null, "tags": null, "d": null}]`)
+	l.addJSON(t,
+		`[{"id": 1, "s": "a", "tags": ["x", null], "d": "1.25"}, {"id": 2, "s": null, "tags": null, "d": null}]`)
 	l.addJSON(t, `[{"id": 3, "s": "b", "tags": [], "d": "-7.00"}]`)
 	stored := newLake(t, "id BIGINT", "s VARCHAR")
 	stored.addPlain(t, texts(0, 8200))
@@ -185,7 +220,8 @@ func answers(t testing.TB) (all []answer) {
 		`SELECT * FROM t`,
 		`SELECT s, tags FROM t ORDER BY d`,
 		`SELECT tags, id + 1 FROM t ORDER BY id DESC LIMIT 2`,
-		`SELECT s, count(*), sum(d), avg(id), sum(CAST(id AS DOUBLE)), min(s), max(d), count(DISTINCT d) FROM t GROUP BY s`,
+		`SELECT s, count(*), sum(d), avg(id), sum(CAST(id AS DOUBLE)), min(s), max(d), ` +
+			`count(DISTINCT d) FROM t GROUP BY s`,
 		`SELECT count(DISTINCT s) FROM t`,
 	} {
 		all = append(all, answerOf(t, l, query, 0))
@@ -215,7 +251,9 @@ func answerOf(t testing.TB, l *lake, query string, pages format.Features) answer
 		t.Fatal(err)
 	}
 	send := func(frame []byte) error { a.frames = append(a.frames, slices.Clone(frame)); return nil }
-	err = fragment.serve(t.Context(), openLake{l}, send, func() (*Plan, error) { return fragment.planOn(t.Context(), l.snap, Options{}) })
+	err = fragment.serve(t.Context(), openLake{l}, send, func() (*Plan, error) {
+		return fragment.planOn(t.Context(), l.snap, Options{})
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -350,7 +388,8 @@ func TestFailedFrame(t *testing.T) {
 		}
 		_, _, err := newFrameReader(p, nil, 0).chunk(frame)
 		f, ok := err.(*failure)
-		if !ok || f.nth != 1 || !fault.IsCode(err, want.Code) || !strings.HasPrefix(want.Message, fault.FromError(err).Message) {
+		if !ok || f.nth != 1 || !fault.IsCode(err, want.Code) ||
+			!strings.HasPrefix(want.Message, fault.FromError(err).Message) {
 			t.Errorf("got %.100v; want %.100v in segment 1", err, want)
 		}
 	}
@@ -362,7 +401,14 @@ func TestRowHash(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	as := arrow.NewSchema([]arrow.Field{{Name: "x", Type: s, Nullable: true}, {Name: "y", Type: arrow.BinaryTypes.String, Nullable: true}, {Name: "z", Type: arrow.FixedWidthTypes.Boolean, Nullable: true}}, nil)
+	as := arrow.NewSchema(
+		[]arrow.Field{
+			{Name: "x", Type: s, Nullable: true},
+			{Name: "y", Type: arrow.BinaryTypes.String, Nullable: true},
+			{Name: "z", Type: arrow.FixedWidthTypes.Boolean, Nullable: true},
+		},
+		nil,
+	)
 	rows := func(text string) arrow.RecordBatch {
 		rec, _, err := array.RecordFromJSON(eval.Mem, as, strings.NewReader(text))
 		if err != nil {
@@ -379,15 +425,25 @@ func TestRowHash(t *testing.T) {
 		}
 		return h
 	}
-	const text = `[{"x": {"a": ["p", null], "b": 1}, "y": "ab", "z": true}, {"x": null, "y": null, "z": null}, {"x": {"a": null, "b": null}, "y": "", "z": false}, {"x": {"a": [], "b": 2}, "y": "c", "z": null}]`
+	const text = `[{"x": {"a": ["p", null], "b": 1}, "y": "ab", "z": true}, {"x": null, "y": null, "z": null}, {"x": ` +
+		`{"a": null, "b": null}, "y": "", "z": false}, {"x": {"a": [], "b": 2}, "y": "c", "z": null}]`
 	want := hashed(rows(text))
 	for _, ends := range [][]int64{{1}, {2}, {3}, {1, 2, 3}, {0, 4}} {
 		if !hashed(rows(text), ends...).equal(want) {
 			t.Errorf("cut at %v the hash is another", ends)
 		}
 	}
-	for _, change := range [][2]string{{`"p", null`, `null, "p"`}, {`["p", null]`, `["p"]`}, {`"b": 1`, `"b": 3`}, {`"a": []`, `"a": null`}, {`"y": "ab"`, `"y": "a"`},
-		{`"y": null`, `"y": ""`}, {`"z": true`, `"z": false`}, {`"z": false`, `"z": null`}, {`"y": "", "z": false}`, `"y": "c", "z": false}`}} {
+	for _, change := range [][2]string{
+		{`"p", null`, `null, "p"`},
+		{`["p", null]`, `["p"]`},
+		{`"b": 1`, `"b": 3`},
+		{`"a": []`, `"a": null`},
+		{`"y": "ab"`, `"y": "a"`},
+		{`"y": null`, `"y": ""`},
+		{`"z": true`, `"z": false`},
+		{`"z": false`, `"z": null`},
+		{`"y": "", "z": false}`, `"y": "c", "z": false}`},
+	} {
 		other := strings.Replace(text, change[0], change[1], 1)
 		if other == text || hashed(rows(other)).equal(want) {
 			t.Errorf("with %s for %s the hash is the same", change[1], change[0])

@@ -88,7 +88,9 @@ func (w *frameWriter) frame(kind frameKind, nth, agg int, payload ...[]byte) err
 
 func (w *frameWriter) put(frame []byte) error {
 	if len(frame) > MaxFrame {
-		return fault.Errorf(fault.LimitExceeded, "a result row of %s exceeds the limit of %s for transfers between nodes", quota.SizeText(int64(len(frame))), quota.SizeText(MaxFrame)).
+		return fault.Errorf(fault.LimitExceeded,
+			"a result row of %s exceeds the limit of %s for transfers between nodes",
+			quota.SizeText(int64(len(frame))), quota.SizeText(MaxFrame)).
 			WithHint("select fewer columns, or shorten long strings")
 	}
 	w.next++
@@ -147,7 +149,8 @@ func (w *frameWriter) end(err error) error {
 	return w.frame(frameFailed, nth, 0, text)
 }
 
-// clipped truncates an error message or hint, so that the error frame stays far below its size limit, even with JSON escapes.
+// clipped truncates an error message or hint, so that the error frame stays far below its size limit, even with JSON
+// escapes.
 func clipped(s string) string { return s[:min(len(s), maxFailure/16)] }
 
 // blockFrame returns the body of a frame with a stored block: the number of rows, of pages and
@@ -169,8 +172,8 @@ func blockFrame(b *Part) [][]byte {
 	return append([][]byte{prefix}, parts...)
 }
 
-// frameReader decodes the frames of another node's scan result. The sender may run another version, be damaged or be hostile,
-// so everything that does not match the request is an error.
+// frameReader decodes the frames of another node's scan result. The sender may run another version, be damaged or be
+// hostile, so everything that does not match the request is an error.
 type frameReader struct {
 	p       *Plan // with the segments of the fragment
 	request []byte
@@ -186,7 +189,13 @@ type frameReader struct {
 }
 
 func newFrameReader(p *Plan, request []byte, accept format.Features) *frameReader {
-	r := &frameReader{p: p, request: request, pages: accept != 0, masks: accept&format.Masks != 0, shapes: map[frameKind]*arrow.Schema{}}
+	r := &frameReader{
+		p:       p,
+		request: request,
+		pages:   accept != 0,
+		masks:   accept&format.Masks != 0,
+		shapes:  map[frameKind]*arrow.Schema{},
+	}
 	if p.grouped {
 		r.shapes[frameStates] = stateSchema(p)
 	} else {
@@ -200,8 +209,8 @@ func badFrame(format string, args ...any) error {
 		WithHint("run the same version of tarn on all nodes")
 }
 
-// chunk decodes and validates the next frame of a scan result. any is false for a control frame, which has no data. The data
-// shares the frame's memory.
+// chunk decodes and validates the next frame of a scan result. any is false for a control frame, which has no data. The
+// data shares the frame's memory.
 func (r *frameReader) chunk(frame []byte) (it chunk, any bool, err error) {
 	defer func() {
 		if v := recover(); v != nil { // Arrow panics on some damaged input
@@ -217,7 +226,11 @@ func (r *frameReader) read(frame []byte) (it chunk, any bool, err error) {
 	}
 
 	number := binary.LittleEndian.Uint32(frame[4:])
-	it = chunk{kind: frameKind(frame[0]), nth: int(binary.LittleEndian.Uint32(frame[8:])), agg: int(binary.LittleEndian.Uint32(frame[12:]))}
+	it = chunk{
+		kind: frameKind(frame[0]),
+		nth:  int(binary.LittleEndian.Uint32(frame[8:])),
+		agg:  int(binary.LittleEndian.Uint32(frame[12:])),
+	}
 	switch {
 	case r.ended || number != r.next || ((number == 0) != (it.kind == frameBegin) && it.kind != frameFailed):
 		return it, false, badFrame("frame %d of kind %d instead of frame %d", number, it.kind, r.next)
@@ -294,7 +307,8 @@ func (r *frameReader) block(body []byte) (*Part, error) {
 	dictionaries := le.Uint32(body[8:])
 	width := uint32(r.p.schema.NumFields())
 	masked := pages == width+1 && r.masks
-	if b.Rows == 0 || (pages != width && !masked) || (dictionaries != 0 && dictionaries != width) || len(body) < 12+4*int(pages+dictionaries) {
+	if b.Rows == 0 || (pages != width && !masked) || (dictionaries != 0 && dictionaries != width) ||
+		len(body) < 12+4*int(pages+dictionaries) {
 		return nil, badFrame("a block of %d rows, %d pages and %d dictionaries", b.Rows, pages, dictionaries)
 	}
 
@@ -342,7 +356,8 @@ func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 	}
 
 	if want == nil {
-		return nil, badFrame("unexpected frame of kind %d (aggregate %d) in a result of kind %s", it.kind, it.agg, yieldOf(r.p))
+		return nil, badFrame("unexpected frame of kind %d (aggregate %d) in a result of kind %s",
+			it.kind, it.agg, yieldOf(r.p))
 	}
 
 	batch, err := readStream(body, want)
@@ -405,12 +420,14 @@ func readStream(stream []byte, want *arrow.Schema) (arrow.RecordBatch, error) {
 	return batch, nil
 }
 
-// validate adds the checks that Arrow's reader omits: buffer lengths and offset bounds. It does not validate UTF-8, because
-// ingest has done that.
+// validate adds the checks that Arrow's reader omits: buffer lengths and offset bounds. It does not validate UTF-8,
+// because ingest has done that.
 func validate(a arrow.Array) error {
 	if s, ok := a.(*array.String); ok {
 		d := s.Data()
-		a = array.NewBinaryData(array.NewData(arrow.BinaryTypes.Binary, d.Len(), d.Buffers(), nil, d.NullN(), d.Offset()))
+		a = array.NewBinaryData(array.NewData(
+			arrow.BinaryTypes.Binary, d.Len(), d.Buffers(), nil, d.NullN(), d.Offset(),
+		))
 	}
 	return array.ValidateFull(a)
 }

@@ -20,26 +20,27 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Nodes gives a scan access to the other nodes. An instance serves one query and must be safe for concurrent use. The empty
-// name means the local node.
+// Nodes gives a scan access to the other nodes. An instance serves one query and must be safe for concurrent use. The
+// empty name means the local node.
 type Nodes interface {
 	// Place returns the node that scans a segment. It is called once for each
 	// segment that must be read, in the order of the table.
 	Place(seg *catalog.Segment) string
 
-	// Instead returns the failover node for segments. failed lists the nodes that have failed so far, and err is the error of
-	// the last. If Instead returns a node in failed, the local node scans the segments, because it can read any segment.
+	// Instead returns the failover node for segments. failed lists the nodes that have failed so far, and err is the
+	// error of the last. If Instead returns a node in failed, the local node scans the segments, because it can read
+	// any segment.
 	Instead(segments []*catalog.Segment, failed []string, err error) string
 
-	// Scan sends a fragment to another node (see ParseFragment) and yields the result frames, which the caller may retain. An
-	// error is the last item and means that the node or the connection failed; a hanging node must time out. The remote scan
-	// stops when the loop ends or ctx is canceled. The error wraps ErrNodeLost if the node died or stopped responding during
-	// the scan.
+	// Scan sends a fragment to another node (see ParseFragment) and yields the result frames, which the caller may
+	// retain. An error is the last item and means that the node or the connection failed; a hanging node must time out.
+	// The remote scan stops when the loop ends or ctx is canceled. The error wraps ErrNodeLost if the node died or
+	// stopped responding during the scan.
 	Scan(ctx context.Context, node string, fragment []byte) iter.Seq2[[]byte, error]
 }
 
-// ErrNodeLost means that a node died or hung during a scan, which may have caused that. The work is not retried on another
-// node: the local node scans the remainder in a small, separate memory pool (see quota.Pool.Suspects).
+// ErrNodeLost means that a node died or hung during a scan, which may have caused that. The work is not retried on
+// another node: the local node scans the remainder in a small, separate memory pool (see quota.Pool.Suspects).
 var ErrNodeLost = errors.New("a node was lost during a scan")
 
 // Exchange describes the nodes that run a plan. The zero value runs the plan locally.
@@ -55,8 +56,8 @@ type assignment struct {
 	places   []int // index of each segment in the whole plan
 }
 
-// assignments divides the segments of p among nodes, with the local assignment last. It also returns the assignment index of
-// each segment.
+// assignments divides the segments of p among nodes, with the local assignment last. It also returns the assignment
+// index of each segment.
 func (p *Plan) assignments(s Exchange) (all []assignment, of []int) {
 	places := map[string][]int{}
 	for i, seg := range p.segments {
@@ -88,9 +89,9 @@ func (p *Plan) assignments(s Exchange) (all []assignment, of []int) {
 // isLocal reports whether all of a query's segments are assigned to the local node.
 func isLocal(all []assignment) bool { return len(all) == 0 || (len(all) == 1 && all[0].node == "") }
 
-// RunExchange is the distributed form of RunStored: each node scans its own segments, and o opens the local segments. It
-// returns the same rows in the same order as RunStored. If a node fails, another node takes over, until all nodes have been
-// tried. The result is complete, or the last item is an error.
+// RunExchange is the distributed form of RunStored: each node scans its own segments, and o opens the local segments.
+// It returns the same rows in the same order as RunStored. If a node fails, another node takes over, until all nodes
+// have been tried. The result is complete, or the last item is an error.
 func (p *Plan) RunExchange(ctx context.Context, o Opener, accept format.Features, s Exchange) iter.Seq2[Part, error] {
 	if p.counting != nil {
 		return p.runRanked(ctx, o, s)
@@ -196,8 +197,8 @@ func (g *gather) resultOf(it *chunk) *blockResult {
 	return &blockResult{n: int(it.batch.NumRows()), arrays: it.batch.Columns()}
 }
 
-// sortPlace is a row's position in a distributed ORDER BY: its sort key, then its segment index. All rows of a segment come
-// from one node, which sends them in order.
+// sortPlace is a row's position in a distributed ORDER BY: its sort key, then its segment index. All rows of a segment
+// come from one node, which sends them in order.
 type sortPlace struct {
 	key []byte
 	nth int32
@@ -258,8 +259,8 @@ type merge struct {
 	w      *writer
 }
 
-// mergeSorted merges all nodes' sorted rows into the query result. It applies OFFSET itself, because the output of skipped rows
-// need not be computed.
+// mergeSorted merges all nodes' sorted rows into the query result. It applies OFFSET itself, because the output of
+// skipped rows need not be computed.
 func (g *gather) mergeSorted(ctx context.Context, w *writer) error {
 	m := &merge{g: g, skip: w.skip, left: g.p.limit, w: w}
 	w.skip = 0
@@ -327,7 +328,8 @@ func (m *merge) advance(ctx context.Context, h *mergeInput) (more bool, err erro
 	return true, nil
 }
 
-// locate sets a k-way merge cursor's sort position from its current row, with the segment index translated to the whole plan.
+// locate sets a k-way merge cursor's sort position from its current row, with the segment index translated to the whole
+// plan.
 func (m *merge) locate(h *mergeInput) {
 	h.at = h.rows.place(h.row)
 	h.at.nth = int32(h.from.places[h.at.nth])
@@ -397,5 +399,6 @@ func (s Exchange) text(p *Plan) string {
 			where[i] = fmt.Sprintf("%d here", len(part.segments))
 		}
 	}
-	return fmt.Sprintf("gather %s of %s: %s", yieldOf(p), fault.Count(len(p.segments), "segment"), strings.Join(where, ", "))
+	return fmt.Sprintf("gather %s of %s: %s",
+		yieldOf(p), fault.Count(len(p.segments), "segment"), strings.Join(where, ", "))
 }

@@ -54,7 +54,13 @@ const (
 )
 
 func newNodes(l *lake, opts Options, place func(*catalog.Segment) string) *nodes {
-	return &nodes{lake: l, opts: opts, place: place, served: map[string]int{}, fault: func(string, []byte) nodeFault { return nodeFault{} }}
+	return &nodes{
+		lake:   l,
+		opts:   opts,
+		place:  place,
+		served: map[string]int{},
+		fault:  func(string, []byte) nodeFault { return nodeFault{} },
+	}
 }
 
 func (n *nodes) Place(seg *catalog.Segment) string { return n.place(seg) }
@@ -193,7 +199,11 @@ func TestExchange(t *testing.T) {
 		}
 		for n := range 20 {
 			q := g.query()
-			opts := Options{Pool: NewPool(math.MaxInt64, 2), BatchRows: cmp.Or(g.IntN(3)*5, 0), SliceRows: []int{0, 4}[n%2]}
+			opts := Options{
+				Pool:      NewPool(math.MaxInt64, 2),
+				BatchRows: cmp.Or(g.IntN(3)*5, 0),
+				SliceRows: []int{0, 4}[n%2],
+			}
 			want, err := g.lake.query(q, opts)
 			if err != nil {
 				t.Fatal(err)
@@ -204,8 +214,10 @@ func TestExchange(t *testing.T) {
 			}
 			got, err := exchangeRows(g.lake, q, opts, all)
 			if err != nil || !slices.Equal(got, want) {
-				t.Fatalf("seed %d query %d %+v (failed %q):\nselect %v\nwhere %v\ngroup %v having %v order %v limit %v offset %d\n got %q, %v\nwant %q",
-					seed, n, opts, all.failed, itemsText(q), q.Where, q.GroupBy, q.Having, orderTexts(q), text(q.Limit), q.Offset, got, err, want)
+				t.Fatalf("seed %d query %d %+v (failed %q):\nselect %v\nwhere %v\n"+
+					"group %v having %v order %v limit %v offset %d\n got %q, %v\nwant %q",
+					seed, n, opts, all.failed, itemsText(q), q.Where, q.GroupBy, q.Having, orderTexts(q), text(q.Limit),
+					q.Offset, got, err, want)
 			}
 			replaced += len(all.failed)
 		}

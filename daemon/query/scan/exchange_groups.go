@@ -13,8 +13,9 @@ import (
 //
 //	SELECT country, sum(qty), count(DISTINCT day) FROM t GROUP BY country
 //
-// there are states (country, sum, number of values), and members (country, day) with one row for each distinct day. They are
-// sent by the segment of a group's first row, so that the receiver can order the groups of all fragments like the table.
+// there are states (country, sum, number of values), and members (country, day) with one row for each distinct day.
+// They are sent by the segment of a group's first row, so that the receiver can order the groups of all fragments like
+// the table.
 
 // stateRows is the maximum number of groups, or count(DISTINCT) values, in one batch sent between nodes.
 const stateRows = 8 << 10
@@ -46,7 +47,8 @@ func memberSchema(p *Plan, agg int) *arrow.Schema {
 	return arrow.NewSchema(append(keyFields(p), arrow.Field{Name: "member", Type: p.aggs[agg].arg.Typ()}), nil)
 }
 
-// sendGroups aggregates this node's share of a distributed scan, and sends the groups with their partial aggregate states.
+// sendGroups aggregates this node's share of a distributed scan, and sends the groups with their partial aggregate
+// states.
 func sendGroups(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
 	ends := make([]int, len(p.segments)) // how many groups there were after each segment
 	total, err := p.mergeGroups(p.blockResults(ctx, o, 0, nil, b), b, func(total *partial, result *blockResult) bool {
@@ -154,7 +156,8 @@ func (s *groupSender) members(nth, agg int, a setState, from, to int) (err error
 	return err
 }
 
-// partialOfChunk converts aggregate states or count(DISTINCT) values received from another node to a partial aggregation.
+// partialOfChunk converts aggregate states or count(DISTINCT) values received from another node to a partial
+// aggregation.
 func partialOfChunk(p *Plan, it *chunk) *partial {
 	part := p.newPartial()
 	n := int(it.batch.NumRows())

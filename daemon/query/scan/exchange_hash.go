@@ -11,8 +11,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// rowHash hashes a scan's result rows, to verify that a failover node repeats the same rows. It depends neither on batch sizes
-// nor on the values under nulls.
+// rowHash hashes a scan's result rows, to verify that a failover node repeats the same rows. It depends neither on
+// batch sizes nor on the values under nulls.
 type rowHash struct {
 	columns []columnHash
 	blocks  xxh3.Hasher // hashes blocks in their stored form
@@ -54,7 +54,8 @@ type columnHash struct {
 }
 
 func (h *columnHash) equal(o *columnHash) bool {
-	return h.rows == o.rows && h.nulls.Sum64() == o.nulls.Sum64() && h.values.Sum64() == o.values.Sum64() && h.widths.Sum64() == o.widths.Sum64() &&
+	return h.rows == o.rows && h.nulls.Sum64() == o.nulls.Sum64() && h.values.Sum64() == o.values.Sum64() &&
+		h.widths.Sum64() == o.widths.Sum64() &&
 		slices.EqualFunc(h.children, o.children, func(a, b columnHash) bool { return a.equal(&b) })
 }
 

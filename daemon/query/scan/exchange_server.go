@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// chunk is one message of a node's result in a distributed scan: a batch of rows or partial aggregates, an encoded block, or an
-// error.
+// chunk is one message of a node's result in a distributed scan: a batch of rows or partial aggregates, an encoded
+// block, or an error.
 type chunk struct {
 	kind   frameKind         // rows, a block, states or members
 	nth    int               // index of the segment with the rows, or with the first row of the groups
@@ -49,8 +49,8 @@ func blockChunk(nth int, part Part) chunk {
 	return it
 }
 
-// runFragment executes one node's share of a distributed scan, and calls put for each result batch. The order is deterministic:
-// rows by segment, or by sort key and segment; groups by the segment of their first row.
+// runFragment executes one node's share of a distributed scan, and calls put for each result batch. The order is
+// deterministic: rows by segment, or by sort key and segment; groups by the segment of their first row.
 func runFragment(ctx context.Context, p *Plan, o Opener, accept format.Features, put func(chunk) error) error {
 	b := openQuery(ctx, p)
 	defer b.Close()
@@ -72,7 +72,9 @@ func runFragment(ctx context.Context, p *Plan, o Opener, accept format.Features,
 }
 
 // sendRows sends this node's rows for a distributed scan without ORDER BY or aggregates, in table order.
-func sendRows(ctx context.Context, p *Plan, o Opener, accept format.Features, b *quota.Query, put func(chunk) error) error {
+func sendRows(
+	ctx context.Context, p *Plan, o Opener, accept format.Features, b *quota.Query, put func(chunk) error,
+) error {
 	left := p.window()
 	var shared dictionaries
 	for result, err := range p.blockResults(ctx, o, accept, nil, b) {
@@ -172,8 +174,8 @@ func sortedChunk(s *arrow.Schema, arrays []arrow.Array, keys []string, nths []in
 	return batchChunk(frameRows, 0, s, append(slices.Clone(arrays), key.Array(), nth.Array()), n)
 }
 
-// sendTop sends this node's candidate rows for a distributed ORDER BY with LIMIT. It sends the select list's input columns, not
-// the computed output, because an expression may only raise errors for rows of the final result.
+// sendTop sends this node's candidate rows for a distributed ORDER BY with LIMIT. It sends the select list's input
+// columns, not the computed output, because an expression may only raise errors for rows of the final result.
 func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
 	rows, err := findTopRows(ctx, p, o, b)
 	if len(rows) == 0 || err != nil {
@@ -190,7 +192,8 @@ func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(ch
 	return put(sortedChunk(rowSchema(p), arrays, keys, nths))
 }
 
-// projectShown evaluates the select list on the input columns that nodes have sent for a distributed ORDER BY with LIMIT.
+// projectShown evaluates the select list on the input columns that nodes have sent for a distributed ORDER BY with
+// LIMIT.
 func projectShown(p *Plan, columns []arrow.Array, n int) ([]arrow.Array, error) {
 	b := &eval.Batch{N: n, Cols: make([]eval.Column, len(p.inputs))}
 	for i, slot := range shownSlots(p) {

@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 )
 
-// Explain reports what Run would read. It opens the segments that the catalog cannot prune, to consult their zone maps and
-// indexes, but reads no rows. The caller adds the SQL text of the query.
+// Explain reports what Run would read. It opens the segments that the catalog cannot prune, to consult their zone maps
+// and indexes, but reads no rows. The caller adds the SQL text of the query.
 func (p *Plan) Explain(ctx context.Context, o Opener, s Exchange) (wire.Explanation, error) {
 	e := wire.Explanation{
 		Version: int64(p.snap.Version), Segments: p.pruned.requested, Rows: p.pruned.rows,
@@ -62,7 +62,8 @@ func (u unread) text() string {
 	return fmt.Sprintf("answer %s from %s, without reading rows", strings.Join(parts, " and "), indexes)
 }
 
-// count sets the numbers of segments, blocks and rows that the query would read, and returns the counts answered from metadata.
+// count sets the numbers of segments, blocks and rows that the query would read, and returns the counts answered from
+// metadata.
 func (p *Plan) count(ctx context.Context, o Opener, e *wire.Explanation) (done unread, err error) {
 	deleted := &deletion.Files{Open: o.OpenSegment}
 	done.segments = p.pruned.summarized
@@ -170,11 +171,13 @@ func (p *Plan) steps(e wire.Explanation, done unread, exchange string) []string 
 	}
 
 	if e.PrunedPartition+e.PrunedZone > 0 {
-		add("pruned %d of %s by partition, %d by zone map", e.PrunedPartition, fault.Count(e.Segments, "segment"), e.PrunedZone)
+		add("pruned %d of %s by partition, %d by zone map",
+			e.PrunedPartition, fault.Count(e.Segments, "segment"), e.PrunedZone)
 	}
 
 	if p.nearest != nil {
-		add("search the vector index of %s in each block for the %d nearest rows", p.inputs[p.nearest.column.Slot].field.Name, p.nearest.query.K)
+		add("search the vector index of %s in each block for the %d nearest rows",
+			p.inputs[p.nearest.column.Slot].field.Name, p.nearest.query.K)
 	}
 	if p.counting != nil {
 		add("count the words of bm25 in %s", fault.Count(len(p.counting.segments), "segment"))

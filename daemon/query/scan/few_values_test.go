@@ -127,7 +127,9 @@ func TestFewValues(t *testing.T) {
 			if rng.IntN(2) == 0 {
 				query += " WHERE " + condition(rng)
 			}
-			query += fmt.Sprintf(" ORDER BY %s %s NULLS %s", []string{"k", "d", "g", "id", "s"}[rng.IntN(5)], []string{"ASC", "DESC"}[rng.IntN(2)], []string{"FIRST", "LAST"}[rng.IntN(2)])
+			query += fmt.Sprintf(" ORDER BY %s %s NULLS %s",
+				[]string{"k", "d", "g", "id", "s"}[rng.IntN(5)], []string{"ASC", "DESC"}[rng.IntN(2)],
+				[]string{"FIRST", "LAST"}[rng.IntN(2)])
 			limit := 1 + rng.IntN(30)
 			offset := rng.IntN(2) * rng.IntN(40)
 			all := answer(l, query, Options{NoPrune: true})

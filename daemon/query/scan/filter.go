@@ -20,8 +20,8 @@ import (
 // (filter_stored.go): a range by kernels on packed numbers, and LIKE once for each value of
 // the dictionary. The third one is evaluated by its eval.Node, for the rows that are left.
 
-// applyFilter reads the filter columns of a block, and reduces s to at most limit matching rows, possibly represented as masks.
-// It reports whether any row remains.
+// applyFilter reads the filter columns of a block, and reduces s to at most limit matching rows, possibly represented
+// as masks. It reports whether any row remains.
 func applyFilter(ctx context.Context, p *Plan, t task, s *selection, limit int64) (some bool, err error) {
 	switch {
 	case t.all && t.whole():
@@ -39,8 +39,8 @@ func applyFilter(ctx context.Context, p *Plan, t task, s *selection, limit int64
 	return s.atMost(limit), nil
 }
 
-// candidates returns the masks and the number of the task's rows that may pass the filter: the index hits, or all rows. It releases
-// t.mask, so call it only once.
+// candidates returns the masks and the number of the task's rows that may pass the filter: the index hits, or all rows.
+// It releases t.mask, so call it only once.
 func (t *task) candidates(s *selection) (masks []kern.Mask, rows int) {
 	masks = s.scratch.allMasks(t.rows)
 	if t.mask == nil && t.whole() {
@@ -62,9 +62,9 @@ func (t *task) candidates(s *selection) (masks []kern.Mask, rows int) {
 	return masks, kern.CountMasks(masks)
 }
 
-// filterRows reduces masks to the rows that pass the filter. Conditions that work on encoded columns cannot fail, so they run
-// first, cheapest first. The remaining conditions run in query order, because an earlier condition may exclude rows for which a
-// later condition raises an error. left is the number of rows in masks.
+// filterRows reduces masks to the rows that pass the filter. Conditions that work on encoded columns cannot fail, so
+// they run first, cheapest first. The remaining conditions run in query order, because an earlier condition may exclude
+// rows for which a later condition raises an error. left is the number of rows in masks.
 func filterRows(p *Plan, s *selection, masks []kern.Mask, left int) error {
 	done := s.scratch.doneOf(len(p.conjuncts))
 	s.scratch.order = conjunctOrder(p, s.scratch.order[:0])
@@ -142,8 +142,8 @@ func (r *passRate) share() float64 {
 	return (float64(r.passed.Load()) + 1) / (float64(r.tried.Load()) + 3)
 }
 
-// cost returns a filter condition's average nanoseconds per row. The initial guess counts as 1,024 measured rows, so that
-// conditions can be ordered for the first block.
+// cost returns a filter condition's average nanoseconds per row. The initial guess counts as 1,024 measured rows, so
+// that conditions can be ordered for the first block.
 func (r *passRate) cost(guess float64) float64 {
 	return (float64(r.nanos.Load()) + guess*kern.Vector) / float64(r.tried.Load()+kern.Vector)
 }
@@ -160,11 +160,18 @@ func conjuncts(filter eval.Node, slotsOf func(eval.Node) []int) []*conjunct {
 		}
 		return out
 	}
-	return []*conjunct{{node: filter, slots: slotsOf(filter), span: spanOf(filter), find: findOf(filter), among: amongOf(filter), joins: eval.HasLookup(filter)}}
+	return []*conjunct{{
+		node:  filter,
+		slots: slotsOf(filter),
+		span:  spanOf(filter),
+		find:  findOf(filter),
+		among: amongOf(filter),
+		joins: eval.HasLookup(filter),
+	}}
 }
 
-// conjunctOrder appends the conditions to dst, ordered by the time needed to eliminate one row. A cheap range check may thus
-// precede a more selective text search. This order is optimal for independent conditions.
+// conjunctOrder appends the conditions to dst, ordered by the time needed to eliminate one row. A cheap range check may
+// thus precede a more selective text search. This order is optimal for independent conditions.
 func conjunctOrder(p *Plan, dst []priced) []priced {
 	for i, c := range p.conjuncts {
 		dst = append(dst, priced{i, c.price()})

@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// triedTexts caches the result of a condition for each string of a segment dictionary. Only the latest dictionary is cached,
-// because the blocks of a segment are consecutive.
+// triedTexts caches the result of a condition for each string of a segment dictionary. Only the latest dictionary is
+// cached, because the blocks of a segment are consecutive.
 type triedTexts struct {
 	of     *codec.SharedTexts
 	passes eval.Bits
@@ -24,8 +24,8 @@ type triedTexts struct {
 // valueSpan is an inclusive integer range. Floats are first mapped to order-preserving integers (see eval.Ranks).
 type valueSpan struct{ lo, hi int64 }
 
-// spanOf converts a comparison between a column and a constant to the range of matching values, or nil. Both have the same
-// type, which must be stored as integers or floats.
+// spanOf converts a comparison between a column and a constant to the range of matching values, or nil. Both have the
+// same type, which must be stored as integers or floats.
 func spanOf(n eval.Node) *valueSpan {
 	c, ok := n.(*eval.CmpNode)
 	if !ok {
@@ -77,8 +77,8 @@ func rangeOf(op expr.Op, v int64) *valueSpan {
 	return nil
 }
 
-// tryStored evaluates a single-column condition directly on the encoded column, and deselects the failing rows in masks. It
-// returns false if the condition must be evaluated on decoded rows instead.
+// tryStored evaluates a single-column condition directly on the encoded column, and deselects the failing rows in
+// masks. It returns false if the condition must be evaluated on decoded rows instead.
 func (c *conjunct) tryStored(b *eval.Batch, masks []kern.Mask) bool {
 	if len(c.slots) != 1 {
 		return false
@@ -129,7 +129,8 @@ func (c *conjunct) tryStored(b *eval.Batch, masks []kern.Mask) bool {
 	return ok
 }
 
-// tryTable evaluates the condition once for each value in the range of its column, and reports whether that was possible.
+// tryTable evaluates the condition once for each value in the range of its column, and reports whether that was
+// possible.
 func (c *conjunct) tryTable(b *eval.Batch, masks []kern.Mask) bool {
 	table := eval.Tabulate(c.node, b, kern.CountMasks(masks)/2)
 	if table == nil {
@@ -159,8 +160,8 @@ func amongOf(n eval.Node) *eval.AmongNode {
 // textFind is a string search on an encoded column. It deselects the rows that do not match.
 type textFind func(t kern.Text, found []kern.Mask)
 
-// findOf returns a fast search for conditions on a text column: equality, prefix, suffix or substring. It returns nil for other
-// conditions.
+// findOf returns a fast search for conditions on a text column: equality, prefix, suffix or substring. It returns nil
+// for other conditions.
 func findOf(n eval.Node) textFind {
 	var wanted []byte
 	switch n := n.(type) {
@@ -209,7 +210,8 @@ func findPattern(p eval.Pattern) textFind {
 	return nil
 }
 
-// findPlain evaluates a string condition on a column without a dictionary, and reports whether the encoding allowed that.
+// findPlain evaluates a string condition on a column without a dictionary, and reports whether the encoding allowed
+// that.
 func (c *conjunct) findPlain(col *format.Column, masks []kern.Mask) bool {
 	text, ok := col.Text().Search()
 	if !ok {
@@ -220,8 +222,8 @@ func (c *conjunct) findPlain(col *format.Column, masks []kern.Mask) bool {
 	return true
 }
 
-// passing returns the dictionary codes whose values satisfy the condition. A dictionary shared by all blocks of a segment is
-// evaluated once, unless this block has few of its values.
+// passing returns the dictionary codes whose values satisfy the condition. A dictionary shared by all blocks of a
+// segment is evaluated once, unless this block has few of its values.
 func (c *conjunct) passing(b *eval.Batch, col *eval.Column) (eval.Bits, bool) {
 	const few = 16 // fewer than 1/16 of the values
 	if col.Shared == nil || col.Distinct < col.Shared.Len()/few {
@@ -252,8 +254,8 @@ func codesEqualTo(dictionary *eval.Vec, text string) eval.Bits {
 	return set
 }
 
-// tryAll evaluates a single-column condition on dictionary values, and returns those that pass. It returns false if evaluation
-// fails. The caller must then evaluate the rows, because an earlier condition may exclude the failing value.
+// tryAll evaluates a single-column condition on dictionary values, and returns those that pass. It returns false if
+// evaluation fails. The caller must then evaluate the rows, because an earlier condition may exclude the failing value.
 func (c *conjunct) tryAll(b *eval.Batch, values *eval.Vec) (eval.Bits, bool) {
 	one := &eval.Batch{N: values.N, Cols: make([]eval.Column, len(b.Cols))}
 	one.Cols[c.slots[0]].Vec = values

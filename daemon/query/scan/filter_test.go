@@ -27,9 +27,18 @@ func TestConditionOrder(t *testing.T) {
 		wantedFirst string
 	}{
 		{"nothing is known: the range is taken to be cheap", seen{}, seen{}, "k"},
-		{"the text throws out more, the range in a hundredth of the time", seen{rows, rows / 1000, 10 * time.Millisecond}, seen{rows, rows / 10, 100 * time.Microsecond}, "k"},
-		{"the range throws out next to nothing", seen{rows, rows / 1000, 10 * time.Millisecond}, seen{rows, rows - 100, 100 * time.Microsecond}, "s"},
-		{"one takes as long as the other", seen{rows, rows / 1000, time.Millisecond}, seen{rows, rows / 2, time.Millisecond}, "s"},
+		{
+			"the text throws out more, the range in a hundredth of the time",
+			seen{rows, rows / 1000, 10 * time.Millisecond}, seen{rows, rows / 10, 100 * time.Microsecond}, "k",
+		},
+		{
+			"the range throws out next to nothing", seen{rows, rows / 1000, 10 * time.Millisecond},
+			seen{rows, rows - 100, 100 * time.Microsecond}, "s",
+		},
+		{
+			"one takes as long as the other", seen{rows, rows / 1000, time.Millisecond},
+			seen{rows, rows / 2, time.Millisecond}, "s",
+		},
 	} {
 		p, err := New(t.Context(), l.snap, parse(t, "SELECT count(*) FROM t WHERE s LIKE '%b%' AND k < 500"), Options{})
 		if err != nil {
@@ -53,7 +62,12 @@ func TestConditionOrder(t *testing.T) {
 func TestConditionTimes(t *testing.T) {
 	l := newLake(t, "k int32", "s string")
 	l.addJSON(t, `[{"k":1,"s":"ab"},{"k":2,"s":"cb"},{"k":900,"s":"b"}]`)
-	p, err := New(t.Context(), l.snap, parse(t, "SELECT count(*) FROM t WHERE s LIKE '%b%' AND k < 500 AND k % 2 = 0"), Options{NoPrune: true})
+	p, err := New(
+		t.Context(),
+		l.snap,
+		parse(t, "SELECT count(*) FROM t WHERE s LIKE '%b%' AND k < 500 AND k % 2 = 0"),
+		Options{NoPrune: true},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

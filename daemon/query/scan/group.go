@@ -4,11 +4,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// groups numbers the distinct GROUP BY keys in order of first appearance. Null is an ordinary key. Without keys there is one
-// group.
+// groups numbers the distinct GROUP BY keys in order of first appearance. Null is an ordinary key. Without keys there
+// is one group.
 //
-// Keys are packed into integers. Groups that do not come from rows, such as groups received from another node, store their keys
-// as columns.
+// Keys are packed into integers. Groups that do not come from rows, such as groups received from another node, store
+// their keys as columns.
 type groups struct {
 	shared *keyPacker // shared by the whole query; nil without keys
 	n      int
@@ -65,8 +65,8 @@ func (g *groups) numberColumns(keys []*eval.Vec, n int) []int32 {
 	return g.number(eval.Convert(keys, keyOfVec), n, nil)
 }
 
-// setPacked replaces the GROUP BY groups with n groups, given as packed keys. It retains the slice. No group can be added
-// afterwards, unless n is 0.
+// setPacked replaces the GROUP BY groups with n groups, given as packed keys. It retains the slice. No group can be
+// added afterwards, unless n is 0.
 func (g *groups) setPacked(packed []int64, layout *packedLayout, n int) {
 	g.packed = eval.TupleKeys{}
 	g.packed.Keys = packed

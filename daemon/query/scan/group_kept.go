@@ -32,15 +32,16 @@ type keptPartials struct {
 	bypassRows int // rows to merge without pre-aggregation, before the next trial
 }
 
-// keptPartial is a partial aggregation that is reused across blocks, with the memory already charged to the query for it.
+// keptPartial is a partial aggregation that is reused across blocks, with the memory already charged to the query for
+// it.
 type keptPartial struct {
 	part *partial
 	size int64
 	rows int
 }
 
-// maxKeptSize limits a partial aggregation that is reused across blocks to about one worker's share of the CPU cache. Beyond
-// that, reuse is no faster than starting anew for each block.
+// maxKeptSize limits a partial aggregation that is reused across blocks to about one worker's share of the CPU cache.
+// Beyond that, reuse is no faster than starting anew for each block.
 const maxKeptSize = 32 << 20
 
 func newKeptPartials(p *Plan, b *quota.Query) *keptPartials {
@@ -80,8 +81,8 @@ func (k *keptPartials) take() keptPartial {
 	return kept
 }
 
-// put keeps a partial aggregation for the next block; rows is the number of rows just added. If it is too large, put returns it
-// as this block's result instead.
+// put keeps a partial aggregation for the next block; rows is the number of rows just added. If it is too large, put
+// returns it as this block's result instead.
 func (k *keptPartials) put(kept keptPartial, rows int) *blockResult {
 	kept.rows += rows
 	size := kept.part.Bytes()
@@ -104,9 +105,9 @@ func (k *keptPartials) put(kept keptPartial, rows int) *blockResult {
 // bypassFactor is the ratio of the rows that bypass pre-aggregation to the rows of the trial that has failed.
 const bypassFactor = 32
 
-// bypasses reports whether the next rows skip pre-aggregation. They do after a full partial result that has not halved its rows, and
-// after a trial in which nearly all rows had distinct keys. Each trial is longer, because keys may repeat only after many rows.
-// Float sums are always pre-aggregated, because they depend on the order of additions.
+// bypasses reports whether the next rows skip pre-aggregation. They do after a full partial result that has not halved
+// its rows, and after a trial in which nearly all rows had distinct keys. Each trial is longer, because keys may repeat
+// only after many rows. Float sums are always pre-aggregated, because they depend on the order of additions.
 func (k *keptPartials) bypasses(kept keptPartial, full bool) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -22,7 +22,8 @@ type numberGroup struct {
 
 func (g numberGroup) String() string { return fmt.Sprintf("%d|%d|%d|%d", g.a, g.b, g.count, g.sum) }
 
-// TestDistinctByGroup counts distinct values in few groups, whose sets are filled at once, and in many, whose values are buffered.
+// TestDistinctByGroup counts distinct values in few groups, whose sets are filled at once, and in many, whose values
+// are buffered.
 func TestDistinctByGroup(t *testing.T) {
 	for _, groups := range []int64{3, 2_000, 30_000} {
 		l := newLake(t, "a int64", "n int64")
@@ -40,9 +41,14 @@ func TestDistinctByGroup(t *testing.T) {
 		}
 		l.addAll(t, slices.Values([]arrow.RecordBatch{b.NewRecordBatch()}), format.Options{})
 
-		want := eval.Convert(slices.Sorted(maps.Keys(counts)), func(a int64) string { return fmt.Sprintf("%d|%d", a, counts[a]) })
+		want := eval.Convert(slices.Sorted(maps.Keys(counts)), func(a int64) string {
+			return fmt.Sprintf("%d|%d", a, counts[a])
+		})
 		for _, order := range []string{"a", "min(a)"} { // only the first keeps partials across blocks
-			got, err := l.query(parse(t, "SELECT a, count(DISTINCT n) FROM t GROUP BY a ORDER BY "+order), Options{Pool: NewPool(1<<30, 3)})
+			got, err := l.query(
+				parse(t, "SELECT a, count(DISTINCT n) FROM t GROUP BY a ORDER BY "+order),
+				Options{Pool: NewPool(1<<30, 3)},
+			)
 			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("%d groups by %s: %v\n got %q\nwant %q", groups, order, err, clip(got), clip(want))
 			}
@@ -77,8 +83,12 @@ func TestKeptPartials(t *testing.T) {
 		}
 		l.addAll(t, slices.Values([]arrow.RecordBatch{b.NewRecordBatch()}), format.Options{})
 
-		byKey := slices.SortedFunc(slices.Values(groups), func(x, y numberGroup) int { return cmp.Or(cmp.Compare(x.a, y.a), cmp.Compare(x.b, y.b)) })
-		bySum := slices.SortedStableFunc(slices.Values(byKey), func(x, y numberGroup) int { return cmp.Compare(y.sum, x.sum) })
+		byKey := slices.SortedFunc(slices.Values(groups), func(x, y numberGroup) int {
+			return cmp.Or(cmp.Compare(x.a, y.a), cmp.Compare(x.b, y.b))
+		})
+		bySum := slices.SortedStableFunc(slices.Values(byKey), func(x, y numberGroup) int {
+			return cmp.Compare(y.sum, x.sum)
+		})
 		got, err := l.query(parse(t, "SELECT a, b FROM t GROUP BY a, b LIMIT 99"), Options{})
 		want := eval.Convert(groups[:99], func(g numberGroup) string { return fmt.Sprintf("%d|%d", g.a, g.b) })
 		if err != nil || !slices.Equal(got, want) {
@@ -92,14 +102,17 @@ func TestKeptPartials(t *testing.T) {
 			"ORDER BY total DESC, a, b LIMIT 9": bySum[:9],
 		} {
 			text := eval.Convert(want, numberGroup.String)
-			for _, opts := range []Options{{}, {MemoryBytes: 100 << 20, Pool: NewPool(400<<20, 4)}, {Pool: NewPool(1<<30, 1)}} {
+			for _, opts := range []Options{
+				{}, {MemoryBytes: 100 << 20, Pool: NewPool(400<<20, 4)}, {Pool: NewPool(1<<30, 1)},
+			} {
 				query := "SELECT a, b, count(*), sum(n) AS total FROM t GROUP BY a, b " + query
 				got, err := l.query(parse(t, query), opts)
 				if err != nil {
 					t.Fatalf("%s: %v", query, err)
 				}
 				if !slices.Equal(got, text) {
-					t.Fatalf("%d keys: %s\n got %d rows: %q\nwant %d rows: %q", distinct, query, len(got), clip(got), len(text), clip(text))
+					t.Fatalf("%d keys: %s\n got %d rows: %q\nwant %d rows: %q",
+						distinct, query, len(got), clip(got), len(text), clip(text))
 				}
 			}
 		}

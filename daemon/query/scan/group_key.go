@@ -46,15 +46,18 @@ func rowKeysOf(p *Plan, s *selection) ([]rowKey, error) {
 	return keys, nil
 }
 
-// computedKey evaluates a GROUP BY key. Strings are computed and hashed once for each dictionary value or branch of a CASE, if
-// that is possible.
+// computedKey evaluates a GROUP BY key. Strings are computed and hashed once for each dictionary value or branch of a
+// CASE, if that is possible.
 func computedKey(n eval.Node, s *selection) (k rowKey, err error) {
 	if codes, dictionary := encodedLookup(n); codes != nil && dictionary.N <= s.N {
 		v, err := codes.Eval(s.Batch, nil)
 		if err != nil {
 			return k, err
 		}
-		return rowKey{values: dictionary, codes: eval.Convert(v.Ints, func(code int64) int32 { return int32(code) })}, nil
+		return rowKey{
+			values: dictionary,
+			codes:  eval.Convert(v.Ints, func(code int64) int32 { return int32(code) }),
+		}, nil
 	}
 
 	var values *eval.Vec
@@ -176,7 +179,8 @@ func rangeOfValid(ints []int64, valid eval.Bits) (lo, hi int64) {
 	return lo, hi
 }
 
-// keyNumbers is the query-wide dictionary for one GROUP BY column: it gives each distinct value the same id in all blocks.
+// keyNumbers is the query-wide dictionary for one GROUP BY column: it gives each distinct value the same id in all
+// blocks.
 //
 // keyPacker.mu guards it. Changes of values also hold mu, so that workers can look up values in parallel.
 type keyNumbers struct {
@@ -210,8 +214,8 @@ func (n *keyNumbers) number(k *rowKey) {
 	}
 }
 
-// numberValues maps all entries of a block's own dictionary to query-wide ids. Either every entry occurs in a row, or there are
-// few.
+// numberValues maps all entries of a block's own dictionary to query-wide ids. Either every entry occurs in a row, or
+// there are few.
 func (n *keyNumbers) numberValues(k *rowKey) {
 	v := k.values
 	null := int32(v.N)
@@ -225,8 +229,8 @@ func (n *keyNumbers) numberValues(k *rowKey) {
 	n.add(k.numbers, v)
 }
 
-// numberShared maps the entries of a segment-wide dictionary to query-wide ids. It adds only strings that occur in rows,
-// because a filter may leave few out of thousands.
+// numberShared maps the entries of a segment-wide dictionary to query-wide ids. It adds only strings that occur in
+// rows, because a filter may leave few out of thousands.
 func (n *keyNumbers) numberShared(k *rowKey) {
 	texts := k.shared.Texts()
 	known := n.shared[k.shared]
@@ -275,7 +279,8 @@ func (n *keyNumbers) find(out []int32, v *eval.Vec) {
 	n.values.Find(out, v)
 }
 
-// addTexts returns the query-wide ids of the strings at the given places, adding new ones. len(texts) stands for null, and comes last.
+// addTexts returns the query-wide ids of the strings at the given places, adding new ones. len(texts) stands for null,
+// and comes last.
 func (n *keyNumbers) addTexts(texts []string, places []int32) []int32 {
 	if len(places) == 0 {
 		return nil

@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// packedLayout describes how GROUP BY keys are packed into words, which are mixed-radix integers; see keyPacker. It is immutable.
+// packedLayout describes how GROUP BY keys are packed into words, which are mixed-radix integers; see keyPacker. It is
+// immutable.
 type packedLayout struct {
 	digits []packedDigit
 	width  int // words per row
@@ -28,15 +29,15 @@ type packedDigit struct {
 const (
 	maxPacked = 1 << 62 // the largest number of combinations in a word
 
-	// wholeWord is the size of an integer range that exceeds maxPacked. Its digits wrap around, so they can represent all integers
-	// except low-1, whose digit stands for null.
+	// wholeWord is the size of an integer range that exceeds maxPacked. Its digits wrap around, so they can represent
+	// all integers except low-1, whose digit stands for null.
 	wholeWord = maxPacked + 1
 
 	maxNumbers = 1 << 31 // of a query-wide dictionary
 )
 
-// newPackedLayout assigns the digits to words. If they need several, value numbers get their largest size, so that a growing
-// dictionary does not change the layout again.
+// newPackedLayout assigns the digits to words. If they need several, value numbers get their largest size, so that a
+// growing dictionary does not change the layout again.
 func newPackedLayout(digits []packedDigit, nth int) *packedLayout {
 	if placeDigits(digits) > 1 {
 		for i, d := range digits {
@@ -48,8 +49,8 @@ func newPackedLayout(digits []packedDigit, nth int) *packedLayout {
 	return &packedLayout{digits: digits, width: placeDigits(digits), nth: nth}
 }
 
-// placeDigits puts each digit into the first word with room for it, and returns the number of words. Earlier keys are more
-// significant.
+// placeDigits puts each digit into the first word with room for it, and returns the number of words. Earlier keys are
+// more significant.
 func placeDigits(digits []packedDigit) int {
 	var used []uint64 // by word: its combinations so far
 	for i := range slices.Backward(digits) {
@@ -65,13 +66,17 @@ func placeDigits(digits []packedDigit) int {
 	return len(used)
 }
 
-// isCompatible reports whether two layouts pack keys alike: they differ only in the sizes of their most significant digits.
+// isCompatible reports whether two layouts pack keys alike: they differ only in the sizes of their most significant
+// digits.
 func (l *packedLayout) isCompatible(o *packedLayout) bool {
-	return l == o || slices.EqualFunc(l.digits, o.digits, func(a, b packedDigit) bool { return a.low == b.low && a.word == b.word && a.unit == b.unit })
+	return l == o ||
+		slices.EqualFunc(l.digits, o.digits, func(a, b packedDigit) bool {
+			return a.low == b.low && a.word == b.word && a.unit == b.unit
+		})
 }
 
-// coverRange extends the digit's integer range to include k's values. An existing range is doubled, because the next block often
-// continues in the same direction.
+// coverRange extends the digit's integer range to include k's values. An existing range is doubled, because the next
+// block often continues in the same direction.
 func (d *packedDigit) coverRange(k *rowKey) {
 	if d.size < wholeWord && k.lo <= k.hi { // otherwise k has only nulls
 		d.extend(k.lo, k.hi)

@@ -7,12 +7,14 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// groupLimit applies LIMIT without ORDER BY while a query is still grouping. Groups are returned in order of first appearance, so in
+// groupLimit applies LIMIT without ORDER BY while a query is still grouping. Groups are returned in order of first
+// appearance, so in
 //
 //	SELECT user_id, count(*) FROM clicks GROUP BY user_id LIMIT 10
 //
-// only the rows of the first 10 users matter. Once these are known, workers drop the other rows, and a query without aggregates
-// ends. A fragment of a distributed scan cannot do this, because other nodes may have seen other groups first.
+// only the rows of the first 10 users matter. Once these are known, workers drop the other rows, and a query without
+// aggregates ends. A fragment of a distributed scan cannot do this, because other nodes may have seen other groups
+// first.
 //
 // The nil groupLimit keeps all rows. It is safe for concurrent use.
 type groupLimit struct {
@@ -48,8 +50,8 @@ func (l *groupLimit) update(p *Plan, g *groups) bool {
 	return true
 }
 
-// keepRows drops the rows with a key value that no result row has, and reports whether any row is left. The remaining rows may
-// form additional groups, which come after the limit.
+// keepRows drops the rows with a key value that no result row has, and reports whether any row is left. The remaining
+// rows may form additional groups, which come after the limit.
 func (l *groupLimit) keepRows(p *Plan, s *selection) (some bool, _ error) {
 	if l == nil || l.wanted.Load() == nil {
 		return true, nil

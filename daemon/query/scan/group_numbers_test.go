@@ -59,9 +59,14 @@ func TestSharedDictionaries(t *testing.T) {
 	}
 	checkIsShared(t, large, map[int32]bool{1: true, 2: true, 3: true, 4: false})
 	keys := []string{"city", "mode", "thing", "n"}
-	aggs := []string{"count(*)", "sum(n)", "min(city)", "max(thing)", "sum(f)", "count(DISTINCT mode)", "count(thing)", "avg(n)"}
-	filters := []string{"", "city = 'city 7'", "city IN ('city 1', 'city 229', 'none')", "thing LIKE '%99'", "thing LIKE 'thing 1%' AND mode <> ''", "city > 'city 5'",
-		"city IS NULL", "thing IS NULL AND mode = 'air'", "length(city) > 7 OR thing = 'thing 28'", "mode = ''", "ordered = 'order 77'", "thing < 'thing 2' AND n < 100"}
+	aggs := []string{
+		"count(*)", "sum(n)", "min(city)", "max(thing)", "sum(f)", "count(DISTINCT mode)", "count(thing)", "avg(n)",
+	}
+	filters := []string{
+		"", "city = 'city 7'", "city IN ('city 1', 'city 229', 'none')", "thing LIKE '%99'",
+		"thing LIKE 'thing 1%' AND mode <> ''", "city > 'city 5'", "city IS NULL", "thing IS NULL AND mode = 'air'",
+		"length(city) > 7 OR thing = 'thing 28'", "mode = ''", "ordered = 'order 77'", "thing < 'thing 2' AND n < 100",
+	}
 	queries := 60
 	if testing.Short() {
 		queries = 12
@@ -75,7 +80,8 @@ func TestSharedDictionaries(t *testing.T) {
 		case i%5 == 4:
 			query = "SELECT city, thing, n " + query + " ORDER BY thing DESC, city, n LIMIT 20"
 		case len(by) > 0:
-			query = fmt.Sprint("SELECT ", list(append(slices.Clone(by), sample(rng, aggs, 1+rng.IntN(3))...)), " ", query, " GROUP BY ", list(by))
+			query = fmt.Sprint("SELECT ", list(append(slices.Clone(by), sample(rng, aggs, 1+rng.IntN(3))...)), " ",
+				query, " GROUP BY ", list(by))
 		default:
 			query = "SELECT " + list(sample(rng, aggs, 2)) + " " + query
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// keyPacker packs a row's GROUP BY keys into integers, the same in all blocks of a query. Groups are thus found and merged
-// without comparing values. For
+// keyPacker packs a row's GROUP BY keys into integers, the same in all blocks of a query. Groups are thus found and
+// merged without comparing values. For
 //
 //	GROUP BY country, qty
 //
@@ -97,8 +97,9 @@ func (p *keyPacker) numberRows(i int, v *eval.Vec) rowKey {
 	return k
 }
 
-// repack re-encodes packed GROUP BY keys in the newest layout, after the columns' value ranges have grown. It unpacks one column at
-// a time, because all columns together can be much larger than the packed keys, which the query's budget counts.
+// repack re-encodes packed GROUP BY keys in the newest layout, after the columns' value ranges have grown. It unpacks
+// one column at a time, because all columns together can be much larger than the packed keys, which the query's budget
+// counts.
 func (p *keyPacker) repack(packed []int64, from *packedLayout) ([]int64, *packedLayout) {
 	to := p.fit(nil)
 	n := len(packed) / from.width

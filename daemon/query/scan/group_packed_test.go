@@ -27,17 +27,24 @@ func intSource(typ arrow.DataType, value func(r *rand.Rand, block int) int64) ke
 }
 
 var keySources = map[string]keySource{
-	"few":       intSource(arrow.PrimitiveTypes.Int32, func(r *rand.Rand, _ int) int64 { return r.Int64N(5) - 2 }),
-	"ascending": intSource(arrow.PrimitiveTypes.Int64, func(r *rand.Rand, block int) int64 { return int64(block)*1000 + r.Int64N(10) }),
-	"falling":   intSource(arrow.PrimitiveTypes.Int64, func(r *rand.Rand, block int) int64 { return -int64(block)*1e6 + r.Int64N(10) }),
+	"few": intSource(arrow.PrimitiveTypes.Int32, func(r *rand.Rand, _ int) int64 { return r.Int64N(5) - 2 }),
+	"ascending": intSource(arrow.PrimitiveTypes.Int64, func(r *rand.Rand, block int) int64 {
+		return int64(block)*1000 + r.Int64N(10)
+	}),
+	"falling": intSource(arrow.PrimitiveTypes.Int64, func(r *rand.Rand, block int) int64 {
+		return -int64(block)*1e6 + r.Int64N(10)
+	}),
 	"any": intSource(arrow.PrimitiveTypes.Int64, func(r *rand.Rand, block int) int64 {
 		if block < 2 {
 			return r.Int64N(100)
 		}
 		return int64(r.Uint64())
 	}),
-	"limits": intSource(arrow.PrimitiveTypes.Int64, func(r *rand.Rand, block int) int64 { // the last takes the digit of null
-		return []int64{0, 1 << 61, 1<<62 - 2, 1<<62 - 1, math.MaxInt64, math.MinInt64 + 1, math.MinInt64}[r.IntN(min(7, block+1))]
+	// the last takes the digit of null
+	"limits": intSource(arrow.PrimitiveTypes.Int64, func(r *rand.Rand, block int) int64 {
+		return []int64{
+			0, 1 << 61, 1<<62 - 2, 1<<62 - 1, math.MaxInt64, math.MinInt64 + 1, math.MinInt64,
+		}[r.IntN(min(7, block+1))]
 	}),
 	"text": {arrow.BinaryTypes.String, func(r *rand.Rand, block int, v *eval.Vec) {
 		for range v.N {
@@ -113,7 +120,9 @@ func checkGroups(t *testing.T, r *rand.Rand, keys []string, what string) {
 func TestRepackKeepsKeysApartFromNull(t *testing.T) {
 	p := newKeyPacker(&Plan{keys: []eval.Node{&eval.ColNode{T: arrow.PrimitiveTypes.Int64}}})
 	want := []int64{math.MinInt64 + 1, 7, math.MaxInt64}
-	packed, from := p.pack(nil, []rowKey{keyOfVec(&eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(want), Ints: want})}, len(want))
+	packed, from := p.pack(
+		nil, []rowKey{keyOfVec(&eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(want), Ints: want})}, len(want),
+	)
 	p.layout = newPackedLayout([]packedDigit{{size: wholeWord, ranged: true, low: 8}}, from.nth+1)
 
 	packed, to := p.repack(packed, from)

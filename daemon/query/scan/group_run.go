@@ -9,8 +9,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/quota"
 )
 
-// mergeGroups merges all blocks' partial aggregations into one. It calls each after every block, and stops if that returns false.
-func (p *Plan) mergeGroups(results iter.Seq2[*blockResult, error], b *quota.Query, each func(*partial, *blockResult) bool) (*partial, error) {
+// mergeGroups merges all blocks' partial aggregations into one. It calls each after every block, and stops if that
+// returns false.
+func (p *Plan) mergeGroups(
+	results iter.Seq2[*blockResult, error], b *quota.Query, each func(*partial, *blockResult) bool,
+) (*partial, error) {
 	total := p.newPartial()
 	held := int64(0)
 	for result, err := range results {
@@ -58,10 +61,12 @@ func keyBytes(p *Plan, groups int) (n int64) {
 	return n + packed*int64(groups)
 }
 
-// runGrouped finishes a grouped query: it merges all blocks' partial aggregations, applies HAVING and ORDER BY, and writes the
-// result. limit may be nil.
+// runGrouped finishes a grouped query: it merges all blocks' partial aggregations, applies HAVING and ORDER BY, and
+// writes the result. limit may be nil.
 func (p *Plan) runGrouped(results iter.Seq2[*blockResult, error], limit *groupLimit, w *writer) error {
-	total, err := p.mergeGroups(results, w.budget, func(total *partial, _ *blockResult) bool { return limit.update(p, total.groups) })
+	total, err := p.mergeGroups(results, w.budget, func(total *partial, _ *blockResult) bool {
+		return limit.update(p, total.groups)
+	})
 	if err != nil {
 		return err
 	}
@@ -114,8 +119,8 @@ func (p *Plan) groupBlockResult(rows *eval.Batch) (out *blockResult, err error) 
 	return out, err
 }
 
-// groupRows returns groups as rows, with a column for each key and each aggregate. It omits the groups that HAVING excludes,
-// and most groups that ORDER BY with LIMIT excludes.
+// groupRows returns groups as rows, with a column for each key and each aggregate. It omits the groups that HAVING
+// excludes, and most groups that ORDER BY with LIMIT excludes.
 func (p *Plan) groupRows(total *partial, b *quota.Query) (*eval.Batch, error) {
 	if err := b.Take(valuesBytes(p, total.groups.n), forGroups); err != nil {
 		return nil, err
@@ -131,7 +136,12 @@ func (p *Plan) groupRows(total *partial, b *quota.Query) (*eval.Batch, error) {
 	}
 
 	if rows := p.limitedGroups(total.groups, values); rows != nil { // unpacks few keys
-		return &eval.Batch{N: len(rows), Cols: append(columnsOf(total.groups.keysAt(rows)), (&eval.Batch{N: total.groups.n, Cols: values}).Take(rows).Cols...)}, nil
+		return &eval.Batch{
+			N: len(rows),
+			Cols: append(
+				columnsOf(total.groups.keysAt(rows)), (&eval.Batch{N: total.groups.n, Cols: values}).Take(rows).Cols...,
+			),
+		}, nil
 	}
 
 	if err := b.Take(keyBytes(p, total.groups.n), forGroups); err != nil {
@@ -176,7 +186,8 @@ func (p *Plan) limitedGroups(g *groups, values []eval.Column) []int32 {
 	})
 }
 
-// derivedKey computes a derived GROUP BY key from the keys of all groups, so that it fails if it would fail for any row.
+// derivedKey computes a derived GROUP BY key from the keys of all groups, so that it fails if it would fail for any
+// row.
 func (p *Plan) derivedKey(n eval.Node, keys []eval.Column, b *quota.Query) (*eval.Vec, error) {
 	all := &eval.Batch{N: keys[0].Vec.N, Cols: keys}
 	if _, isConst := n.(*eval.ConstNode); isConst {
@@ -217,8 +228,9 @@ func (p *Plan) hasTopGroups(n int) bool {
 	return p.topKey != nil && p.topKey.col != nil && p.window() > 0 && int64(n) > p.window()
 }
 
-// topGroups returns the groups that may be in the result of ORDER BY with LIMIT, in ascending order. Each sort key only decides
-// among the groups that tie for the last place so far. column returns a column for some groups, or for all if rows is nil.
+// topGroups returns the groups that may be in the result of ORDER BY with LIMIT, in ascending order. Each sort key only
+// decides among the groups that tie for the last place so far. column returns a column for some groups, or for all if
+// rows is nil.
 func (p *Plan) topGroups(column func(slot int, rows []int32) *eval.Vec) []int32 {
 	top := []int32{}
 	var tied []int32

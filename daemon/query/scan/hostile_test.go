@@ -21,23 +21,27 @@ import (
 // hostileColumns have among them every way in which pages are looked at
 // without being decoded.
 var hostileColumns = []string{
-	"id int64", "run int32", "code int16", "spike int64", "rare int32", "step int64", "even int64", "flag bool", "price float64", "wide decimal(38,2)",
-	"kind string", "note string", "key string", "day date", "list list<int32>",
+	"id int64", "run int32", "code int16", "spike int64", "rare int32", "step int64", "even int64", "flag bool",
+	"price float64", "wide decimal(38,2)", "kind string", "note string", "key string", "day date", "list list<int32>",
 }
 
 // hostileQueries go through conditions on encoded data, indexes, vectorized aggregates,
 // groups by codes, top rows and plain rows.
 var hostileQueries = []string{
 	"SELECT * FROM t",
-	"SELECT count(*), sum(id), min(step), max(step), sum(spike), sum(rare), avg(price), sum(wide) FROM t WHERE code BETWEEN 10 AND 60 AND even > 5000 AND spike < 100",
+	"SELECT count(*), sum(id), min(step), max(step), sum(spike), sum(rare), avg(price), " +
+		"sum(wide) FROM t WHERE code BETWEEN 10 AND 60 AND even > 5000 AND spike < 100",
 	"SELECT kind, count(*) FROM t GROUP BY kind",
 	"SELECT kind, code, count(*), sum(even), min(note) FROM t WHERE flag GROUP BY kind, code",
-	"SELECT run, flag, count(*), sum(price), max(day) FROM t WHERE rare IN (1, 2, 3, 5) OR kind = 'b' GROUP BY run, flag",
+	"SELECT run, flag, count(*), sum(price), max(day) FROM t WHERE rare IN (1, 2, 3, " +
+		"5) OR kind = 'b' GROUP BY run, flag",
 	"SELECT DISTINCT code FROM t WHERE note LIKE '%ox%' AND NOT key LIKE 'k-00%'",
 	"SELECT * FROM t ORDER BY spike DESC, kind LIMIT 7",
-	"SELECT id, note FROM t WHERE has_token(note, 'fox') AND key IN ('k-0007-q', 'k-0100-q') OR has_token(note, 'rare7')",
+	"SELECT id, note FROM t WHERE has_token(note, 'fox') AND key IN ('k-0007-q', " +
+		"'k-0100-q') OR has_token(note, 'rare7')",
 	"SELECT count(*), min(key) FROM t WHERE key = 'k-0042-q' OR kind <> 'a' AND id > 30",
-	"SELECT count(DISTINCT kind), count(kind), max(length(note)) FROM t WHERE price IN (1.25, 2.5) OR price > 99 OR kind IS NULL",
+	"SELECT count(DISTINCT kind), count(kind), max(length(note)) FROM t WHERE price IN (1.25, " +
+		"2.5) OR price > 99 OR kind IS NULL",
 	"SELECT id FROM t WHERE step = 70 OR run <= 1 OR NOT flag AND day < DATE '1970-01-20'",
 	"SELECT sum(price * (1 - code)), sum(wide * 2) FROM t WHERE note >= 'f' AND note < 'q'",
 }
@@ -61,10 +65,14 @@ func hostileBatch(t testing.TB, l *lake, rows int) arrow.RecordBatch {
 			note += fmt.Sprintf(" rare%d", r.IntN(9))
 		}
 		kind := []string{`"a"`, `"b"`, `"long kind"`, "null"}[r.IntN(4)]
-		out = append(out, fmt.Sprintf(`{"id":%d,"run":%d,"code":%d,"spike":%d,"rare":%d,"step":%d,"even":%d,"flag":%t,"price":%d.25,"wide":"%d.50","kind":%s,"note":"%s","key":"k-%04d-q","day":%d,"list":[%d]}`,
-			i, i/50, r.IntN(90), spike, rare, step, 1000*r.IntN(90), i/30%2 == 0, r.IntN(100), r.Int64(), kind, note, i, i/40, i))
+		out = append(out, fmt.Sprintf(`{"id":%d,"run":%d,"code":%d,"spike":%d,"rare":%d,"step":%d,"even":%d,`+
+			`"flag":%t,"price":%d.25,"wide":"%d.50","kind":%s,"note":"%s","key":"k-%04d-q","day":%d,"list":[%d]}`,
+			i, i/50, r.IntN(90), spike, rare, step, 1000*r.IntN(90), i/30%2 == 0, r.IntN(100), r.Int64(), kind, note, i,
+			i/40, i))
 	}
-	rec, _, err := array.RecordFromJSON(eval.Mem, l.snap.Schema.Arrow(), strings.NewReader("["+strings.Join(out, ",")+"]"))
+	rec, _, err := array.RecordFromJSON(
+		eval.Mem, l.snap.Schema.Arrow(), strings.NewReader("["+strings.Join(out, ",")+"]"),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,13 @@ import (
 
 // smallSide returns a join whose rows have a key and a name, given as JSON.
 func smallSide(t testing.TB, key arrow.DataType, rows string) expr.Join {
-	columns := arrow.NewSchema([]arrow.Field{{Name: "key", Type: key, Nullable: true}, {Name: "name", Type: arrow.BinaryTypes.String, Nullable: true}}, nil)
+	columns := arrow.NewSchema(
+		[]arrow.Field{
+			{Name: "key", Type: key, Nullable: true},
+			{Name: "name", Type: arrow.BinaryTypes.String, Nullable: true},
+		},
+		nil,
+	)
 	batch, _, err := array.RecordFromJSON(eval.Mem, columns, strings.NewReader("["+rows+"]"))
 	if err != nil {
 		t.Fatal(err)
@@ -59,14 +65,21 @@ func TestJoin(t *testing.T) {
 		side := smallSide(t, l.snap.Schema.Fields[l.snap.Schema.Index(column)].Type, strings.Join(rows, ","))
 
 		for _, inner := range []bool{false, true} {
-			q := parse(t, fmt.Sprintf("SELECT %s END, count(*), sum(runs) FROM t WHERE %s IN (%s) GROUP BY 1 ORDER BY 1", choice, column, strings.Join(keys, ", ")))
+			q := parse(t, fmt.Sprintf(
+				"SELECT %s END, count(*), sum(runs) FROM t WHERE %s IN (%s) GROUP BY 1 ORDER BY 1",
+				choice, column, strings.Join(keys, ", ")))
 			if !inner {
 				q.Where = nil
 			}
 			want, wantErr := l.query(q, Options{})
 
 			q.Joins = map[string]expr.Join{"s": side}
-			q.Select[0].Expr = &expr.Expr{Op: expr.Lookup, Table: "s", Name: "name", Args: []*expr.Expr{expr.Col(column)}}
+			q.Select[0].Expr = &expr.Expr{
+				Op:    expr.Lookup,
+				Table: "s",
+				Name:  "name",
+				Args:  []*expr.Expr{expr.Col(column)},
+			}
 			q.GroupBy[0] = q.Select[0].Expr
 			if inner {
 				q.Where = &expr.Expr{Op: expr.Match, Table: "s", Args: []*expr.Expr{expr.Col(column)}}
@@ -96,7 +109,9 @@ func TestJoinRefusesDuplicateKeys(t *testing.T) {
 
 // FuzzDecodeJoins checks that no small side makes the decoder panic.
 func FuzzDecodeJoins(f *testing.F) {
-	f.Add(smallSide(f, arrow.PrimitiveTypes.Int64, `{"key": -9223372036854775808}, {"key": 9223372036854775807}`).Rows, 1)
+	f.Add(
+		smallSide(f, arrow.PrimitiveTypes.Int64, `{"key": -9223372036854775808}, {"key": 9223372036854775807}`).Rows, 1,
+	)
 	f.Add(smallSide(f, arrow.BinaryTypes.String, `{"key": "a", "name": "b"}, {"key": null}`).Rows, 2)
 	f.Add(smallSide(f, arrow.PrimitiveTypes.Int8, "").Rows, 1)
 	f.Fuzz(func(_ *testing.T, rows []byte, keys int) {

@@ -51,8 +51,10 @@ func newLake(t testing.TB, columns ...string) *lake {
 		s.Fields = append(s.Fields, schema.Field{ID: int32(i + 1), Name: name, Type: dt, Nullable: true})
 	}
 	return &lake{
-		snap:  &catalog.Snapshot{ID: 1, Name: "t", Version: 7, Schema: s, Schemas: map[int]*schema.Schema{1: s}},
-		cache: format.NewCache(16 << 10), readers: map[catalog.SegmentID]*format.Reader{}, opened: map[catalog.SegmentID]int{},
+		snap:    &catalog.Snapshot{ID: 1, Name: "t", Version: 7, Schema: s, Schemas: map[int]*schema.Schema{1: s}},
+		cache:   format.NewCache(16 << 10),
+		readers: map[catalog.SegmentID]*format.Reader{},
+		opened:  map[catalog.SegmentID]int{},
 	}
 }
 
@@ -125,7 +127,10 @@ func (l *lake) delete(t testing.TB, seg *catalog.Segment, rows ...uint32) {
 	}
 	var file bytes.Buffer
 	id := catalog.NewSegmentID(2, uint32(len(l.readers)+1))
-	err = deletion.Write(&file, id, l.snap.ID, map[catalog.SegmentID]deletion.Delta{seg.ID: {Rows: deleted}, seg.ID + 1: {}})
+	err = deletion.Write(&file, id, l.snap.ID, map[catalog.SegmentID]deletion.Delta{
+		seg.ID:     {Rows: deleted},
+		seg.ID + 1: {},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// TestPeriods compares time functions that are computed once per period with those computed for each row. The segments have sorted
-// and unsorted times, before 1970, and around a change of the zones' offsets.
+// TestPeriods compares time functions that are computed once per period with those computed for each row. The segments
+// have sorted and unsorted times, before 1970, and around a change of the zones' offsets.
 func TestPeriods(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 1))
 	l := newLake(t, "ts TIMESTAMP", "tz TIMESTAMPTZ_MS", "id BIGINT")
@@ -21,15 +21,19 @@ func TestPeriods(t *testing.T) {
 		for row := range int64(3000) {
 			millis := 1000*start + []int64{row * 60_000, rng.Int64N(200_000_000), row*60_000 - 1}[i]
 			b.Field(0).(*array.TimestampBuilder).Append(arrow.Timestamp(1000 * millis))
-			b.Field(1).(*array.TimestampBuilder).AppendValues([]arrow.Timestamp{arrow.Timestamp(millis)}, []bool{row%50 != 7})
+			b.Field(1).(*array.TimestampBuilder).AppendValues(
+				[]arrow.Timestamp{arrow.Timestamp(millis)}, []bool{row%50 != 7},
+			)
 			b.Field(2).(*array.Int64Builder).Append(row)
 		}
 		l.add(t, b.NewRecordBatch())
 	}
 
 	for _, key := range []string{
-		"year(%s)", "isodow(%s) * 24 + hour(%[1]s)", "CAST(%s AS DATE)", "date_trunc('week', %s)", "date_trunc('hour', %s)", "pg_date_trunc('hour', %s)",
-		"time_bucket(INTERVAL 35 MINUTE, %s)", "strftime(%s, '%%d %%H')", "floor(epoch(%s) / 420) * 420", "hour(%s) + floor(epoch(%[1]s) / 3600)",
+		"year(%s)", "isodow(%s) * 24 + hour(%[1]s)", "CAST(%s AS DATE)", "date_trunc('week', %s)",
+		"date_trunc('hour', %s)", "pg_date_trunc('hour', %s)",
+		"time_bucket(INTERVAL 35 MINUTE, %s)", "strftime(%s, '%%d %%H')", "floor(epoch(%s) / 420) * 420",
+		"hour(%s) + floor(epoch(%[1]s) / 3600)",
 	} {
 		for _, use := range [][2]string{{"ts", "UTC"}, {"tz", "Europe/Berlin"}, {"tz", "Asia/Kathmandu"}} {
 			run := func(column string) []string {

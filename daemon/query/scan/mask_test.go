@@ -14,7 +14,11 @@ import (
 func TestIndexMasks(t *testing.T) {
 	var counts [5]int
 	for seed := range uint64(60) {
-		g := &generator{Rand: rand.New(rand.NewPCG(seed, 2)), ref: reference{meant: map[*expr.Expr]val{}}, keepsRows: true}
+		g := &generator{
+			Rand:      rand.New(rand.NewPCG(seed, 2)),
+			ref:       reference{meant: map[*expr.Expr]val{}},
+			keepsRows: true,
+		}
 		g.makeLake(t)
 		for range 20 {
 			q := &expr.Query{Table: "t", Where: g.condition(3)}
@@ -53,7 +57,8 @@ func checkMask(t *testing.T, p *Plan, task task) {
 		is := truth.Has(i)
 		in := task.mask != nil && task.mask.Has(i)
 		if (task.all && !is) || (task.mask != nil && is && !in) || (task.found == index.Exact && in && !is) {
-			t.Fatalf("%s: row %d of block %d of %s is %v; found %d, in its mask %v", p.q.Where, i, task.block, task.seg.ID, is, task.found, in)
+			t.Fatalf("%s: row %d of block %d of %s is %v; found %d, in its mask %v",
+				p.q.Where, i, task.block, task.seg.ID, is, task.found, in)
 		}
 	}
 	left := newSelection(p, task)
@@ -64,6 +69,7 @@ func checkMask(t *testing.T, p *Plan, task task) {
 	left.materialize()
 	if want := truth.Rows(task.rows); some != (len(want) > 0) || (some && left.N != len(want)) ||
 		(some && left.Rows != nil && !slices.Equal(left.Rows, want)) {
-		t.Fatalf("%s: block %d of %s, found %d: got %+v; want rows %v", p.q.Where, task.block, task.seg.ID, task.found, left, want)
+		t.Fatalf("%s: block %d of %s, found %d: got %+v; want rows %v",
+			p.q.Where, task.block, task.seg.ID, task.found, left, want)
 	}
 }

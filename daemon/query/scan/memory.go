@@ -34,14 +34,18 @@ type deletedInMemory struct {
 	rows   *roaring.Bitmap
 }
 
-// NewInMemory is like New for rows that are in no table of the catalog, such as the rows of a system table. snap has their name
-// and schema, and no segments. The plan ignores the Opener, and must run without other nodes.
-func NewInMemory(ctx context.Context, snap *catalog.Snapshot, batches []arrow.RecordBatch, q *expr.Query, opts Options) (*Plan, error) {
+// NewInMemory is like New for rows that are in no table of the catalog, such as the rows of a system table. snap has
+// their name and schema, and no segments. The plan ignores the Opener, and must run without other nodes.
+func NewInMemory(
+	ctx context.Context, snap *catalog.Snapshot, batches []arrow.RecordBatch, q *expr.Query, opts Options,
+) (*Plan, error) {
 	return NewWithOverlay(ctx, snap, Overlay{Added: batches}, q, opts)
 }
 
 // NewWithOverlay is like New for a snapshot with changes. The plan must run without other nodes if IsInMemory is true.
-func NewWithOverlay(ctx context.Context, snap *catalog.Snapshot, o Overlay, q *expr.Query, opts Options) (*Plan, error) {
+func NewWithOverlay(
+	ctx context.Context, snap *catalog.Snapshot, o Overlay, q *expr.Query, opts Options,
+) (*Plan, error) {
 	if len(o.Added)+len(o.Deleted) == 0 {
 		return New(ctx, snap, q, opts)
 	}

@@ -12,8 +12,8 @@ import (
 //
 //	SELECT id FROM t WHERE year > 1960 ORDER BY approx_cosine_distance(v, $1) LIMIT 10
 //
-// keepNearest asks each block's index for the 10 nearest of the rows that have passed the filter, the deletions and the row policy. The
-// blocks do not share a cutoff, so the result does not depend on their order.
+// keepNearest asks each block's index for the 10 nearest of the rows that have passed the filter, the deletions and the
+// row policy. The blocks do not share a cutoff, so the result does not depend on their order.
 
 // nearest is a top-N whose first sort key is an approximate distance from a stored column.
 type nearest struct {

@@ -1,5 +1,5 @@
-// Package scan answers a query over one snapshot of one table. New binds the query and prunes segments, Plan.Run reads the
-// remaining segments block by block in parallel, and Plan.RunExchange does the same with several nodes. For
+// Package scan answers a query over one snapshot of one table. New binds the query and prunes segments, Plan.Run reads
+// the remaining segments block by block in parallel, and Plan.RunExchange does the same with several nodes. For
 //
 //	SELECT country, sum(qty) FROM t WHERE day > DATE '2025-01-01' GROUP BY country
 //
@@ -22,8 +22,9 @@
 // A new SQL function goes into package eval, file call.go. A new aggregate function goes into agg.go: see aggregate and
 // aggSpec.
 //
-// Results are in table order: by segment, then by row. Groups are in the order of their first row, and ORDER BY keeps this
-// order among equal keys. The result does not depend on the number of workers, not even in the last digit of a sum of floats.
+// Results are in table order: by segment, then by row. Groups are in the order of their first row, and ORDER BY keeps
+// this order among equal keys. The result does not depend on the number of workers, not even in the last digit of a sum
+// of floats.
 //
 // The package neither locates segments (see Opener) nor parses SQL.
 package scan
@@ -64,15 +65,16 @@ func NewPool(limit int64, workers int) *Pool { return quota.NewPool(limit, worke
 
 // Options are the limits of one query. Zero values select the defaults.
 type Options struct {
-	MemoryBytes int64           // limit for groups, sort buffers and buffered results; default 256 MiB
-	RoleMemory  int64           // the caller's max_memory, which lowers MemoryBytes here and on other nodes; 0: none
-	Pool        *Pool           // shared by all queries; default: a private pool with unlimited memory and one worker per CPU
-	User        string          // identity for fair sharing of the pool
-	Evict       func(error)     // see quota.Config
-	Meter       *progress.Meter // counts the rows read; may be nil
-	BatchRows   int             // maximum rows in a batch of the result; default 16,384
-	SliceRows   int             // maximum rows that a worker processes at once; default: derived from the row width
-	NoPrune     bool            // read every block, without zone maps and indexes; for tests
+	MemoryBytes int64 // limit for groups, sort buffers and buffered results; default 256 MiB
+	RoleMemory  int64 // the caller's max_memory, which lowers MemoryBytes here and on other nodes; 0: none
+	// shared by all queries; default: a private pool with unlimited memory and one worker per CPU
+	Pool      *Pool
+	User      string          // identity for fair sharing of the pool
+	Evict     func(error)     // see quota.Config
+	Meter     *progress.Meter // counts the rows read; may be nil
+	BatchRows int             // maximum rows in a batch of the result; default 16,384
+	SliceRows int             // maximum rows that a worker processes at once; default: derived from the row width
+	NoPrune   bool            // read every block, without zone maps and indexes; for tests
 
 	SkipArchived bool // skip rows that are in vaults instead of returning an ArchivedError
 
@@ -166,8 +168,8 @@ type input struct {
 	kept  bool // used for the output, which may share its memory
 }
 
-// step is the stage of a query at which a column is read. If no row of a block reaches a step, the columns of that step are not
-// read.
+// step is the stage of a query at which a column is read. If no row of a block reaches a step, the columns of that step
+// are not read.
 type step uint8
 
 const (
@@ -191,7 +193,8 @@ func (p *Plan) Version() catalog.TableVersion {
 
 // Reads reports whether the query, its row policy or a mask uses a column.
 func (p *Plan) Reads(field int32) bool {
-	return (p.readsContent && field == p.snap.ContentField()) || slices.ContainsFunc(p.inputs, func(in input) bool { return in.field.ID == field })
+	return (p.readsContent && field == p.snap.ContentField()) ||
+		slices.ContainsFunc(p.inputs, func(in input) bool { return in.field.ID == field })
 }
 
 // SegmentsBeforePruning returns the number of segments that the query would read without its filter.
@@ -215,8 +218,8 @@ func (p *Plan) Segments() []*catalog.Segment {
 }
 
 // New binds q to snap, and prunes segments using catalog metadata. It does no I/O, and stops if ctx
-// is canceled. The errors are COLUMN_NOT_FOUND, INVALID_ARGUMENT for an invalid query, UNSUPPORTED for a query that the scan
-// cannot execute, and ArchivedError.
+// is canceled. The errors are COLUMN_NOT_FOUND, INVALID_ARGUMENT for an invalid query, UNSUPPORTED for a query that the
+// scan cannot execute, and ArchivedError.
 func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Options) (*Plan, error) {
 	if err := Check(q); err != nil {
 		return nil, err
@@ -238,16 +241,24 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 		return nil, err
 	}
 
-	c := &compiler{p: p, zone: zone, joins: joins, names: eval.Resolver{Table: snap.Name, Schema: snap.Schema}, slots: map[string]int{}}
+	c := &compiler{
+		p:     p,
+		zone:  zone,
+		joins: joins,
+		names: eval.Resolver{Table: snap.Name, Schema: snap.Schema},
+		slots: map[string]int{},
+	}
 	p.compiled = c
 	if err := c.compile(q); err != nil {
 		return nil, err
 	}
 	if q.Blocks != nil && (len(q.Segments) != 1 || p.grouped) {
-		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: a block range requires exactly one segment and no aggregates")
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"malformed query: a block range requires exactly one segment and no aggregates")
 	}
 	if q.Stored != 0 && len(q.Segments) != 1 {
-		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: reading stored rows requires exactly one segment")
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"malformed query: reading stored rows requires exactly one segment")
 	}
 	if q.Take != nil {
 		if err := p.CheckTake(); err != nil {

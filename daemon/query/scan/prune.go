@@ -77,7 +77,8 @@ func (p *Plan) archivedError(needed []*catalog.Segment) *fault.Error {
 	if p.q.Where != nil {
 		where = fmt.Sprintf(" --where %q", p.q.Where.String())
 	}
-	return fault.Errorf(fault.Archived, "%s of table %q are archived: %s in vault %s", what, p.snap.Name, quota.SizeText(bytes), strings.Join(vaults, " and ")).
+	return fault.Errorf(fault.Archived, "%s of table %q are archived: %s in vault %s",
+		what, p.snap.Name, quota.SizeText(bytes), strings.Join(vaults, " and ")).
 		WithHint("restore them: tarn tier restore %s%s --for 7d; or skip them: --archived=skip", p.snap.Name, where)
 }
 
@@ -98,8 +99,8 @@ func (p *Plan) pruneBy(seg *catalog.Segment, z zones) index.Verdict {
 	return index.Prune(p.inBuckets(p.pred, seg), z)
 }
 
-// catalogZones returns the catalog's zone maps for seg. A column that was added after the segment was written is null in all
-// rows.
+// catalogZones returns the catalog's zone maps for seg. A column that was added after the segment was written is null
+// in all rows.
 func (p *Plan) catalogZones(seg *catalog.Segment) zones {
 	return func(field int32) (index.Zone, bool) {
 		if field == 0 { // a row id
@@ -125,10 +126,11 @@ func (p *Plan) partitionZones(seg *catalog.Segment) zones {
 	}
 }
 
-// inBuckets specializes a filter for a segment of a hash-partitioned table: it drops the = and IN values that hash to other
-// partitions. The result has the same meaning for the segment's rows.
+// inBuckets specializes a filter for a segment of a hash-partitioned table: it drops the = and IN values that hash to
+// other partitions. The result has the same meaning for the segment's rows.
 func (p *Plan) inBuckets(pred *index.Pred, seg *catalog.Segment) *index.Pred {
-	if pred == nil || !slices.ContainsFunc(p.snap.PartitionBy, func(t schema.Transform) bool { return t.Kind == schema.Bucket }) {
+	if pred == nil ||
+		!slices.ContainsFunc(p.snap.PartitionBy, func(t schema.Transform) bool { return t.Kind == schema.Bucket }) {
 		return pred
 	}
 	if pred.Op == index.Eq || pred.Op == index.In {
@@ -177,8 +179,8 @@ func (p *Plan) bucketOf(t schema.Transform, key []byte) (schema.PartitionValue, 
 	return n.Values()[0], true
 }
 
-// A column may have had a different type when a segment was written. If its index keys are unchanged (schema.Widens), the
-// segment is used as it is. Otherwise, for example after a change from int32 to decimal(12,2),
+// A column may have had a different type when a segment was written. If its index keys are unchanged (schema.Widens),
+// the segment is used as it is. Otherwise, for example after a change from int32 to decimal(12,2),
 //
 //   - blocks are decoded, and their values are converted (Plan.convertColumn);
 //   - zone maps are converted, or have no bounds if the order has changed;
@@ -186,8 +188,8 @@ func (p *Plan) bucketOf(t schema.Transform, key []byte) (schema.PartitionValue, 
 //
 // A merge rewrites the segment with the new type.
 
-// olderTypes maps the field id of a column whose type has changed to its type history, from the segment's type to the current
-// type.
+// olderTypes maps the field id of a column whose type has changed to its type history, from the segment's type to the
+// current type.
 type olderTypes map[int32][]arrow.DataType
 
 // findOlderTypes records in p.older the columns whose types have changed since the segments were written.
@@ -222,8 +224,8 @@ func (p *Plan) olderTypesOf(schemaID int) olderTypes {
 	return older
 }
 
-// hasOtherKeys reports whether the index keys of a column with this type history differ from the keys of its current type.
-// Stored float16 keys may come from Arrow's own conversion, which is wrong below 2^-14.
+// hasOtherKeys reports whether the index keys of a column with this type history differ from the keys of its current
+// type. Stored float16 keys may come from Arrow's own conversion, which is wrong below 2^-14.
 func hasOtherKeys(types []arrow.DataType, now arrow.DataType) bool {
 	return len(types) > 0 && (types[0].ID() == arrow.FLOAT16 || (!schema.Widens(types[0], now) && len(types) > 1))
 }
@@ -238,8 +240,8 @@ func (o olderTypes) zone(field int32, z index.Zone) index.Zone {
 	return converted
 }
 
-// indexed returns the filter without its conditions on columns whose type has changed, because the segment's indexes cannot
-// answer them.
+// indexed returns the filter without its conditions on columns whose type has changed, because the segment's indexes
+// cannot answer them.
 func (o olderTypes) indexed(pred *index.Pred) *index.Pred {
 	if len(o) == 0 {
 		return pred

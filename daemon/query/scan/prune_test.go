@@ -12,13 +12,15 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// TestPruneAcrossTypesAndZones checks that parameters, constants of other types and every session zone prune, and keep the
-// matching rows.
+// TestPruneAcrossTypesAndZones checks that parameters, constants of other types and every session zone prune, and keep
+// the matching rows.
 func TestPruneAcrossTypesAndZones(t *testing.T) {
-	l := newLake(t, "id INTEGER", "price DECIMAL(10,2)", "zoned TIMESTAMPTZ_MS('Europe/Berlin')", "plain TIMESTAMP", "day DATE")
+	l := newLake(t, "id INTEGER", "price DECIMAL(10,2)", "zoned TIMESTAMPTZ_MS('Europe/Berlin')", "plain TIMESTAMP",
+		"day DATE")
 	l.snap.PartitionBy = []schema.Transform{{Kind: schema.Day, FieldID: 3}}
 	for day := 1; day <= 4; day++ { // one segment per UTC day, with the rows 11, 12, 21, 22 …
-		row := `{"id":%[1]d%[2]d, "price":"%[1]d.%[2]d", "zoned":"2024-01-0%[1]dT%[3]s:30:00Z", "plain":"2024-01-0%[1]d %[3]s:30:00", "day":"2024-01-0%[1]d"}`
+		row := `{"id":%[1]d%[2]d, "price":"%[1]d.%[2]d", "zoned":"2024-01-0%[1]dT%[3]s:30:00Z", ` +
+			`"plain":"2024-01-0%[1]d %[3]s:30:00", "day":"2024-01-0%[1]d"}`
 		l.addJSON(t, "["+fmt.Sprintf(row, day, 1, "00")+","+fmt.Sprintf(row, day, 2, "23")+"]")
 	}
 
@@ -53,7 +55,11 @@ func TestPruneAcrossTypesAndZones(t *testing.T) {
 		{"America/New_York", "zoned >= DATE '2024-01-02' AND zoned < '2024-01-03'", nil, "22 31", 2},
 		{"America/New_York", "day(zoned) = 2", nil, "22 31", 4},
 	} {
-		s, err := sql.ParseStatement(wire.Statement{SQL: "SELECT id FROM t WHERE " + test.where, Parameters: parameters(t, test.values), TimeZone: test.zone})
+		s, err := sql.ParseStatement(wire.Statement{
+			SQL:        "SELECT id FROM t WHERE " + test.where,
+			Parameters: parameters(t, test.values),
+			TimeZone:   test.zone,
+		})
 		if err != nil || s.Refusal != nil {
 			t.Fatalf("%s: %v, %v", test.where, err, s)
 		}
@@ -64,7 +70,8 @@ func TestPruneAcrossTypesAndZones(t *testing.T) {
 
 		rows, err := rowsOf(p, l)
 		if got := strings.Join(rows, " "); err != nil || got != test.want || len(p.Segments()) != test.segments {
-			t.Errorf("%s in %q: got %q, %v from %d segments; want %q from %d", test.where, test.zone, got, err, len(p.Segments()), test.want, test.segments)
+			t.Errorf("%s in %q: got %q, %v from %d segments; want %q from %d",
+				test.where, test.zone, got, err, len(p.Segments()), test.want, test.segments)
 		}
 	}
 }
@@ -85,7 +92,11 @@ func TestIsKeyLookup(t *testing.T) {
 	l := newLake(t, "a int64", "b string", "c int64")
 	l.snap.Options.PrimaryKey = []string{"a", "b"}
 	for where, want := range map[string]bool{
-		"a = 1 AND c > 2 AND b = 'x'": true, "a = 1": false, "a = 1 OR b = 'x'": false, "a > 1 AND b = 'x'": false, "a = c AND b = 'x'": false,
+		"a = 1 AND c > 2 AND b = 'x'": true,
+		"a = 1":                       false,
+		"a = 1 OR b = 'x'":            false,
+		"a > 1 AND b = 'x'":           false,
+		"a = c AND b = 'x'":           false,
 	} {
 		p, err := New(t.Context(), l.snap, parse(t, "SELECT * FROM t WHERE "+where), Options{Pool: NewPool(1<<30, 1)})
 		if err != nil || p.IsKeyLookup() != want {

@@ -23,7 +23,9 @@ func (p *Plan) pruneSegments(ctx context.Context) error {
 	if len(p.q.Segments) > 0 {
 		named, err := p.snap.Named(p.q.Segments)
 		if err != nil && p.q.Take != nil {
-			err = fault.Errorf(fault.VersionNotFound, "rows were purged from version %d of table %q after they were numbered", p.snap.Version, p.snap.Name).WithHint("create the reader again")
+			err = fault.Errorf(fault.VersionNotFound,
+				"rows were purged from version %d of table %q after they were numbered", p.snap.Version, p.snap.Name).
+				WithHint("create the reader again")
 		}
 		if err != nil {
 			return err
@@ -110,7 +112,10 @@ func (d *descent) prunes(n int, bounds ...*catalog.Segment) bool {
 
 // excludesAll reports whether zone maps show that no row of the segments passes the filter.
 func (p *Plan) excludesAll(segments []*catalog.Segment, zonesOf func(*catalog.Segment) zones) bool {
-	return p.pred != nil && !slices.ContainsFunc(segments, func(seg *catalog.Segment) bool { return p.pruneBy(seg, zonesOf(seg)) != index.None })
+	return p.pred != nil &&
+		!slices.ContainsFunc(segments, func(seg *catalog.Segment) bool {
+			return p.pruneBy(seg, zonesOf(seg)) != index.None
+		})
 }
 
 // takesAnyRows reports whether the query only returns the table's first rows.

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// manySegments returns 1,100 segments of four rows, a tree of three levels. id ascends; near overlaps between segments, and has ties
-// and nulls. Some rows are deleted. Halfway, near becomes a decimal, and the column late is added.
+// manySegments returns 1,100 segments of four rows, a tree of three levels. id ascends; near overlaps between segments,
+// and has ties and nulls. Some rows are deleted. Halfway, near becomes a decimal, and the column late is added.
 func manySegments(t *testing.T) *lake {
 	l := newLake(t, "id int64", "near int32", "name string")
 	r := rand.New(rand.NewPCG(1, 2))
@@ -20,7 +20,12 @@ func manySegments(t *testing.T) *lake {
 		if n == 555 {
 			fields := slices.Clone(l.snap.Schema.Fields)
 			fields[1].Type = &arrow.Decimal128Type{Precision: 12, Scale: 2}
-			l.evolve(append(fields, schema.Field{ID: 4, Name: "late", Type: arrow.PrimitiveTypes.Int64, Nullable: true})...)
+			l.evolve(append(fields, schema.Field{
+				ID:       4,
+				Name:     "late",
+				Type:     arrow.PrimitiveTypes.Int64,
+				Nullable: true,
+			})...)
 		}
 		var rows []string
 		for id := 4 * n; id < 4*n+4; id++ {
@@ -28,7 +33,9 @@ func manySegments(t *testing.T) *lake {
 			if r.IntN(40) == 0 {
 				near = "null"
 			}
-			rows = append(rows, fmt.Sprintf(`{"id": %d, "near": %s, "name": "name %05d", "late": %d}`, id, near, id, id%7))
+			rows = append(
+				rows, fmt.Sprintf(`{"id": %d, "near": %s, "name": "name %05d", "late": %d}`, id, near, id, id%7),
+			)
 		}
 		seg := l.addJSON(t, "["+strings.Join(rows, ",")+"]")
 		if n%157 == 0 {
@@ -57,17 +64,22 @@ func TestSegmentTree(t *testing.T) {
 			_, err = rowsOf(p, l)
 		}
 		if err != nil || len(p.segments) > most.planned || len(l.opened) > most.opened {
-			t.Errorf("%s: planned %d segments and opened %d files, %v; want at most %+v", text, len(p.segments), len(l.opened), err, most)
+			t.Errorf("%s: planned %d segments and opened %d files, %v; want at most %+v",
+				text, len(p.segments), len(l.opened), err, most)
 		}
 	}
 }
 
 func compareWithoutPruning(t *testing.T, l *lake) {
-	for _, where := range []string{"", "WHERE id BETWEEN 901 AND 3801", "WHERE near < 300", "WHERE late IS NULL", "WHERE late = 3 OR id = 5"} {
+	for _, where := range []string{
+		"", "WHERE id BETWEEN 901 AND 3801", "WHERE near < 300", "WHERE late IS NULL", "WHERE late = 3 OR id = 5",
+	} {
 		for _, form := range []string{
 			"SELECT count(*) FROM t %s", "SELECT count(near), min(near), max(name), max(id), count(late) FROM t %s",
-			"SELECT id FROM t %s LIMIT 5 OFFSET 124", "SELECT id FROM t %s ORDER BY id DESC LIMIT 4", "SELECT id FROM t %s ORDER BY id LIMIT 3 OFFSET 200",
-			"SELECT id FROM t %s ORDER BY near DESC LIMIT 90", "SELECT id FROM t %s ORDER BY near NULLS FIRST, id DESC LIMIT 150",
+			"SELECT id FROM t %s LIMIT 5 OFFSET 124", "SELECT id FROM t %s ORDER BY id DESC LIMIT 4",
+			"SELECT id FROM t %s ORDER BY id LIMIT 3 OFFSET 200",
+			"SELECT id FROM t %s ORDER BY near DESC LIMIT 90",
+			"SELECT id FROM t %s ORDER BY near NULLS FIRST, id DESC LIMIT 150",
 			"SELECT id FROM t %s ORDER BY name DESC LIMIT 7", "SELECT id FROM t %s ORDER BY late DESC LIMIT 9",
 		} {
 			text := fmt.Sprintf(form, where)

@@ -34,11 +34,18 @@ func TestRandomQueries(t *testing.T) {
 		for n := range 20 {
 			q := g.query()
 			want := g.ref.query(q, g.rows)
-			for _, opts := range []Options{{Pool: NewPool(math.MaxInt64, 1)}, {Pool: NewPool(math.MaxInt64, 4), BatchRows: 7}, {Pool: NewPool(math.MaxInt64, 4), NoPrune: true}, {Pool: NewPool(math.MaxInt64, 4), SliceRows: 3}} {
+			for _, opts := range []Options{
+				{Pool: NewPool(math.MaxInt64, 1)},
+				{Pool: NewPool(math.MaxInt64, 4), BatchRows: 7},
+				{Pool: NewPool(math.MaxInt64, 4), NoPrune: true},
+				{Pool: NewPool(math.MaxInt64, 4), SliceRows: 3},
+			} {
 				got, err := g.lake.query(q, opts)
 				if err != nil || !slices.Equal(got, want) {
-					t.Fatalf("seed %d query %d %+v:\nselect %v\nwhere %v\ngroup %v having %v order %v limit %v offset %d\n got %q, %v\nwant %q",
-						seed, n, opts, itemsText(q), q.Where, q.GroupBy, q.Having, orderTexts(q), text(q.Limit), q.Offset, got, err, want)
+					t.Fatalf("seed %d query %d %+v:\nselect %v\nwhere %v\n"+
+						"group %v having %v order %v limit %v offset %d\n got %q, %v\nwant %q",
+						seed, n, opts, itemsText(q), q.Where, q.GroupBy, q.Having, orderTexts(q), text(q.Limit),
+						q.Offset, got, err, want)
 				}
 			}
 		}
@@ -77,8 +84,9 @@ type generator struct {
 }
 
 var randomColumns = []string{
-	"a TINYINT", "b INTEGER", "c BIGINT", "d UBIGINT", "e DOUBLE", "f FLOAT", "g DECIMAL(12,3)", "h VARCHAR", "i BOOLEAN", "j DATE",
-	"k TIMESTAMP", "l TIMESTAMPTZ_S", "m BLOB", "n TIME_MS", "o USMALLINT", "p DECIMAL(38,10)", "q BINARY(2)", "r DURATION_MS", "s INTEGER[]", "t UUID",
+	"a TINYINT", "b INTEGER", "c BIGINT", "d UBIGINT", "e DOUBLE", "f FLOAT", "g DECIMAL(12,3)", "h VARCHAR",
+	"i BOOLEAN", "j DATE", "k TIMESTAMP", "l TIMESTAMPTZ_S", "m BLOB", "n TIME_MS", "o USMALLINT", "p DECIMAL(38,10)",
+	"q BINARY(2)", "r DURATION_MS", "s INTEGER[]", "t UUID",
 }
 
 // earlier has types that columns may have had before, from the oldest on. "" means that the
@@ -90,7 +98,10 @@ var earlier = map[string][][2]string{
 	"e": {{"FLOAT", "FLOAT"}, {"SMALLINT", "INTEGER"}, {"UTINYINT", "DECIMAL(9,0)"}},
 	"f": {{"SMALLINT", "SMALLINT"}, {"", "FLOAT"}},
 	"g": {{"", ""}, {"INTEGER", "INTEGER"}, {"INTEGER", "DECIMAL(11,1)"}, {"DECIMAL(7,2)", "DECIMAL(9,2)"}},
-	"h": {{"", ""}, {"INTEGER", "DECIMAL(12,2)"}, {"DECIMAL(9,1)", "DECIMAL(12,2)"}, {"DATE", "TIMESTAMP_S"}, {"BOOLEAN", "VARCHAR"}, {"FLOAT", "DOUBLE"}},
+	"h": {
+		{"", ""}, {"INTEGER", "DECIMAL(12,2)"}, {"DECIMAL(9,1)", "DECIMAL(12,2)"}, {"DATE", "TIMESTAMP_S"},
+		{"BOOLEAN", "VARCHAR"}, {"FLOAT", "DOUBLE"},
+	},
 	"k": {{"DATE", "TIMESTAMP_S"}, {"TIMESTAMP_S", "TIMESTAMP_MS"}},
 	"l": {{"TIMESTAMPTZ_S", ""}},
 	"n": {{"TIME_S", "TIME_S"}},
@@ -450,7 +461,11 @@ func (g *generator) aggregate() *expr.Expr {
 	case 0:
 		return expr.New(expr.Count, expr.New(expr.Star))
 	case 1:
-		return &expr.Expr{Op: expr.Count, Distinct: g.IntN(2) == 0, Args: []*expr.Expr{expr.Col(g.column("abcdefghijklmnopqrt"))}}
+		return &expr.Expr{
+			Op:       expr.Count,
+			Distinct: g.IntN(2) == 0,
+			Args:     []*expr.Expr{expr.Col(g.column("abcdefghijklmnopqrt"))},
+		}
 	case 2, 3:
 		op := []expr.Op{expr.Min, expr.Max}[g.IntN(2)]
 		return expr.New(op, expr.Col(g.column("abcdefghijklmnopqrt")))
@@ -460,7 +475,9 @@ func (g *generator) aggregate() *expr.Expr {
 		return expr.New(op, expr.New(expr.Mul, g.widened(), g.widened()))
 	}
 	if g.IntN(3) == 0 {
-		return expr.New(op, expr.New([]expr.Op{expr.Add, expr.Sub, expr.Mul}[g.IntN(3)], g.literal(intVal(3), expr.Number, "3"), g.widened()))
+		return expr.New(op, expr.New(
+			[]expr.Op{expr.Add, expr.Sub, expr.Mul}[g.IntN(3)], g.literal(intVal(3), expr.Number, "3"), g.widened(),
+		))
 	}
 	return expr.New(op, expr.Col(g.column("abefgop"))) // the floats are quarters, so that their sums are exact
 }
@@ -527,7 +544,11 @@ func (g *generator) condition(depth int) *expr.Expr {
 	case 4:
 		if g.IntN(3) == 0 {
 			word := []string{"ü", "aü1", "AÜ1", "1", "00"}[g.IntN(5)]
-			return &expr.Expr{Op: expr.Call, Name: "has_token", Args: []*expr.Expr{expr.Col("h"), g.literal(textVal(word), expr.String, word)}}
+			return &expr.Expr{
+				Op:   expr.Call,
+				Name: "has_token",
+				Args: []*expr.Expr{expr.Col("h"), g.literal(textVal(word), expr.String, word)},
+			}
 		}
 		op := []expr.Op{expr.Like, expr.ILike}[g.IntN(2)]
 		p := []string{"a%", "%1", "%ü%", "_ü_", "", "%", "aü1", "a\\%\\_\\\\%", "%Ü_%1", "000%3"}[g.IntN(10)]

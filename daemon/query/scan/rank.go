@@ -68,7 +68,8 @@ func (c *compiler) newSearch(e *expr.Expr) (*search, error) {
 		return nil, err
 	}
 	if e.Args[0].Op != expr.Column || text.Typ().ID() != arrow.STRING {
-		return nil, fault.Errorf(fault.InvalidArgument, "%.200s: the first argument must be a VARCHAR column of the table", e).
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"%.200s: the first argument must be a VARCHAR column of the table", e).
 			WithHint("for several columns, add their scores: 2 * bm25(title, 'words') + bm25(body, 'words')")
 	}
 
@@ -92,7 +93,8 @@ func constantText(b *eval.Binder, call, arg *expr.Expr) (string, error) {
 	if c, ok := n.(*eval.ConstNode); ok && c.Typ().ID() == arrow.STRING {
 		return c.V.Strs[0], nil
 	}
-	return "", fault.Errorf(fault.InvalidArgument, "%.200s: %.200s is not a constant string", call, arg).WithHint("use a string literal or a parameter")
+	return "", fault.Errorf(fault.InvalidArgument, "%.200s: %.200s is not a constant string", call, arg).
+		WithHint("use a string literal or a parameter")
 }
 
 // maxSearches limits the distinct calls of bm25 in a query.
@@ -104,13 +106,15 @@ func (c *compiler) checkTerms() error {
 		terms += s.query.Terms()
 	}
 	if terms > bm25.MaxTerms || len(c.p.searches) > maxSearches {
-		return fault.Errorf(fault.LimitExceeded, "a query can have %d different calls of bm25, with %d words in total", maxSearches, bm25.MaxTerms).
+		return fault.Errorf(fault.LimitExceeded, "a query can have %d different calls of bm25, with %d words in total",
+			maxSearches, bm25.MaxTerms).
 			WithHint("search for fewer words")
 	}
 	return nil
 }
 
-// findTerms looks up the terms of each search in a segment. An element is nil if no index applies, as for a masked column.
+// findTerms looks up the terms of each search in a segment. An element is nil if no index applies, as for a masked
+// column.
 func (p *Plan) findTerms(ctx context.Context, seg *catalog.Segment, r *format.Reader) ([]*bm25.Segment, error) {
 	found := make([]*bm25.Segment, len(p.searches))
 	for i, s := range p.searches {
@@ -129,8 +133,8 @@ func (p *Plan) findTerms(ctx context.Context, seg *catalog.Segment, r *format.Re
 	return found, nil
 }
 
-// readTerms returns the occurrences of the terms of search i, which are valid until the next call. They have all rows of the block if
-// the segment has an index, and otherwise the rows of s.Batch.
+// readTerms returns the occurrences of the terms of search i, which are valid until the next call. They have all rows
+// of the block if the segment has an index, and otherwise the rows of s.Batch.
 func (p *Plan) readTerms(ctx context.Context, t task, s *selection, i int) (*bm25.Block, error) {
 	block := &s.scratch.terms
 	if t.terms[i] != nil {
@@ -183,11 +187,13 @@ func (p *Plan) readScores(ctx context.Context, t task, s *selection, wanted func
 // leadingSearch returns the index of the search whose score is the first sort key, in descending order, or -1.
 func (p *Plan) leadingSearch() int {
 	k := p.topKey
-	return slices.IndexFunc(p.searches, func(s *search) bool { return k != nil && k.col != nil && k.desc && k.col.Slot == s.slot })
+	return slices.IndexFunc(p.searches, func(s *search) bool {
+		return k != nil && k.col != nil && k.desc && k.col.Slot == s.slot
+	})
 }
 
-// keepBest materializes the selection. If the query sorts by a score that an index can compute, it keeps only the rows that may be in
-// the result.
+// keepBest materializes the selection. If the query sorts by a score that an index can compute, it keeps only the rows
+// that may be in the result.
 func (p *Plan) keepBest(ctx context.Context, t task, s *selection, bound *topBound) error {
 	i := p.leadingSearch()
 	if i < 0 || t.terms[i] == nil || s.Cols[p.searches[i].slot].Arr != nil {
@@ -246,7 +252,8 @@ func (s *selection) blockMask(rows int) *index.Mask {
 	return m
 }
 
-// keepBlockRows reduces the selection to some of its rows, given by their ascending numbers in the block. It keeps the slice.
+// keepBlockRows reduces the selection to some of its rows, given by their ascending numbers in the block. It keeps the
+// slice.
 func (s *selection) keepBlockRows(rows []int32) {
 	for i := 0; i < len(rows) && s.Rows != nil; i++ {
 		at, _ := slices.BinarySearch(s.Rows, rows[i])
@@ -256,8 +263,8 @@ func (s *selection) keepBlockRows(rows []int32) {
 	s.keep(rows)
 }
 
-// checkRanking rejects a query that calls a ranking function, and is not a top-N over one whole table. LIMIT 0 needs no order, because
-// it only asks for the schema.
+// checkRanking rejects a query that calls a ranking function, and is not a top-N over one whole table. LIMIT 0 needs no
+// order, because it only asks for the schema.
 func (p *Plan) checkRanking() error {
 	q := p.q
 	isFragment := p.opts.isFragment

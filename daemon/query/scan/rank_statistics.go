@@ -10,9 +10,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// A query with bm25 first runs a counting plan on the same version. That plan has the caller's row policy and masks, but no WHERE. For
-// each block it returns the bm25.Statistics of all searches as one column of integers, so the nodes run it like any query without ORDER
-// BY. The sums then travel with the fragments of the query.
+// A query with bm25 first runs a counting plan on the same version. That plan has the caller's row policy and masks,
+// but no WHERE. For each block it returns the bm25.Statistics of all searches as one column of integers, so the nodes
+// run it like any query without ORDER BY. The sums then travel with the fragments of the query.
 
 var countsSchema = arrow.NewSchema([]arrow.Field{{Name: "count", Type: arrow.PrimitiveTypes.Int64}}, nil)
 

@@ -87,13 +87,19 @@ func naiveScores(docs []document, query string, stems bool) map[int]float64 {
 		}
 		n := float64(len(frequencies))
 		for i, f := range frequencies {
-			scores[docs[i].id] += math.Log(1+(texts-n+0.5)/(n+0.5)) * f * 2.2 / (f + 1.2*(0.25+0.75*float64(len(words[i]))*texts/tokens))
+			scores[docs[i].id] += math.Log(1+(texts-n+0.5)/(n+0.5)) * f * 2.2 /
+				(f + 1.2*(0.25+0.75*float64(len(words[i]))*texts/tokens))
 		}
 	}
 	return scores
 }
 
-var vocabulary = append(strings.Fields("the of a Wing wings flutter fluttering happy happiness dying die Ärger probable probability x1 be being"), strings.Repeat("long", 40))
+var vocabulary = append(
+	strings.Fields(
+		"the of a Wing wings flutter fluttering happy happiness dying die Ärger probable probability x1 be being",
+	),
+	strings.Repeat("long", 40),
+)
 
 // randomWords has mostly the first words of the vocabulary, and a few rare words.
 func randomWords(r *rand.Rand, words int) string {
@@ -143,22 +149,29 @@ var rankedFilters = map[string]func(id int, score float64) bool{
 func randomCase(r *rand.Rand) rankedCase {
 	pick := func(all ...string) string { return all[r.IntN(len(all))] }
 	return rankedCase{
-		words: randomWords(r, r.IntN(5)), stems: r.IntN(2) == 0, limit: 1 + r.IntN(1+r.IntN(150)), offset: r.IntN(2) * 3,
-		where: pick("", "", "", "WHERE kind = 3", "WHERE id % 5 < kind", "WHERE id < 9", "WHERE s > 0 AND id > 3"),
-		order: pick("s DESC", "s DESC", "s DESC, id DESC", "s * 2 DESC", "s"),
+		words:  randomWords(r, r.IntN(5)),
+		stems:  r.IntN(2) == 0,
+		limit:  1 + r.IntN(1+r.IntN(150)),
+		offset: r.IntN(2) * 3,
+		where:  pick("", "", "", "WHERE kind = 3", "WHERE id % 5 < kind", "WHERE id < 9", "WHERE s > 0 AND id > 3"),
+		order:  pick("s DESC", "s DESC", "s DESC, id DESC", "s * 2 DESC", "s"),
 	}
 }
 
 func (c rankedCase) sql() string {
 	language := map[bool]string{true: ", 'English'"}[c.stems]
-	return fmt.Sprintf("SELECT id, bm25(body, '%s'%s) AS s FROM t %s ORDER BY %s LIMIT %d OFFSET %d", c.words, language, c.where, c.order, c.limit, c.offset)
+	return fmt.Sprintf("SELECT id, bm25(body, '%s'%s) AS s FROM t %s ORDER BY %s LIMIT %d OFFSET %d",
+		c.words, language, c.where, c.order, c.limit, c.offset)
 }
 
-// check compares a result with naiveScores. Rounding may order the rows of equal scores differently, unless the score is 0.
+// check compares a result with naiveScores. Rounding may order the rows of equal scores differently, unless the score
+// is 0.
 func (c rankedCase) check(t *testing.T, docs []document, got []string) {
 	t.Helper()
 	scores := naiveScores(docs, c.words, c.stems)
-	want := slices.DeleteFunc(slices.Clone(docs), func(d document) bool { return !rankedFilters[c.where](d.id, scores[d.id]) })
+	want := slices.DeleteFunc(slices.Clone(docs), func(d document) bool {
+		return !rankedFilters[c.where](d.id, scores[d.id])
+	})
 	if strings.HasSuffix(c.order, "id DESC") {
 		slices.Reverse(want)
 	}
@@ -173,7 +186,8 @@ func (c rankedCase) check(t *testing.T, docs []document, got []string) {
 		idText, scoreText, _ := strings.Cut(row, "|")
 		id, _ := strconv.Atoi(idText)
 		score, err := strconv.ParseFloat(scoreText, 64)
-		isRight := math.Abs(score-scores[id]) < 1e-9 && math.Abs(score-scores[want[i].id]) < 1e-9 && rankedFilters[c.where](id, score)
+		isRight := math.Abs(score-scores[id]) < 1e-9 && math.Abs(score-scores[want[i].id]) < 1e-9 &&
+			rankedFilters[c.where](id, score)
 		if err != nil || !isRight || (score == 0 && id != want[i].id) {
 			t.Fatalf("%s: row %d is %s; want %d|%v", c.sql(), i, row, want[i].id, scores[want[i].id])
 		}
@@ -189,8 +203,8 @@ func mustQuery(t *testing.T, l *lake, q *expr.Query, opts Options) []string {
 	return rows
 }
 
-// TestRanking compares random searches with a naive implementation. The results on several failing nodes, without indexes, in slices, and
-// in one merged segment must be the same in every bit.
+// TestRanking compares random searches with a naive implementation. The results on several failing nodes, without
+// indexes, in slices, and in one merged segment must be the same in every bit.
 func TestRanking(t *testing.T) {
 	for seed := range uint64(12) {
 		r := rand.New(rand.NewPCG(seed, 25))
@@ -212,8 +226,10 @@ func TestRanking(t *testing.T) {
 			all.fault = randomFaults(seed)
 			distributed, err := exchangeRows(l, q, Options{}, all)
 			for name, got := range map[string][]string{
-				"on several nodes": distributed, "merged": mustQuery(t, merged, q, Options{}),
-				"without indexes": mustQuery(t, l, q, Options{NoPrune: true}), "in slices": mustQuery(t, l, q, Options{SliceRows: 64}),
+				"on several nodes": distributed,
+				"merged":           mustQuery(t, merged, q, Options{}),
+				"without indexes":  mustQuery(t, l, q, Options{NoPrune: true}),
+				"in slices":        mustQuery(t, l, q, Options{SliceRows: 64}),
 			} {
 				if err != nil || !slices.Equal(got, want) {
 					t.Fatalf("seed %d, %s, %s:\n got %q, %v\nwant %q", seed, c.sql(), name, got, err, want)
@@ -227,7 +243,10 @@ func TestRankingInSeveralBlocks(t *testing.T) {
 	r := rand.New(rand.NewPCG(2, 25))
 	l := newDocuments(t)
 	docs := l.randomDocuments(t, r, 0, format.BlockRows+9000, true)
-	for _, c := range []rankedCase{{words: "the rare7 wing", order: "s DESC", limit: 120}, {words: "being happy", stems: true, where: "WHERE kind = 3", order: "s DESC, id DESC", limit: 10}} {
+	for _, c := range []rankedCase{
+		{words: "the rare7 wing", order: "s DESC", limit: 120},
+		{words: "being happy", stems: true, where: "WHERE kind = 3", order: "s DESC, id DESC", limit: 10},
+	} {
 		c.check(t, docs, mustQuery(t, l, parse(t, c.sql()), Options{}))
 	}
 }
@@ -237,18 +256,33 @@ func TestRankingUnderRestriction(t *testing.T) {
 	condition := func(text string) *expr.Expr { return parse(t, "SELECT * FROM t WHERE "+text).Where }
 	r := rand.New(rand.NewPCG(3, 25))
 	l := newDocuments(t)
-	docs := slices.Concat(l.randomDocuments(t, r, 0, 300, true), l.randomDocuments(t, r, 300, 200, false), l.randomDocuments(t, r, 500, 200, true))
+	docs := slices.Concat(
+		l.randomDocuments(t, r, 0, 300, true),
+		l.randomDocuments(t, r, 300, 200, false),
+		l.randomDocuments(t, r, 500, 200, true),
+	)
 	for _, test := range []struct {
 		expr.Restriction
 		visible func(*document) bool
 	}{
-		{expr.Restriction{Where: condition("kind > 1 AND id < 450")}, func(d *document) bool { return d.id%7 > 1 && d.id < 450 }},
+		{expr.Restriction{
+			Where: condition("kind > 1 AND id < 450"),
+		}, func(d *document) bool { return d.id%7 > 1 && d.id < 450 }},
 		{expr.Restriction{Where: condition("kind = 3 OR id < kind")}, func(d *document) bool { return d.id%7 == 3 }},
-		{expr.Restriction{Masks: map[string]*expr.Expr{"body": expr.Str("the")}}, func(d *document) bool { d.body = "the"; return true }},
-		{expr.Restriction{Where: condition("kind <> 5"), Masks: map[string]*expr.Expr{"body": condition("CASE WHEN kind > 2 THEN body END")}}, func(d *document) bool {
-			d.body = map[bool]string{true: d.body}[d.id%7 > 2]
-			return d.id%7 != 5
+		{expr.Restriction{Masks: map[string]*expr.Expr{"body": expr.Str("the")}}, func(d *document) bool {
+			d.body = "the"
+			return true
 		}},
+		{
+			expr.Restriction{
+				Where: condition("kind <> 5"),
+				Masks: map[string]*expr.Expr{"body": condition("CASE WHEN kind > 2 THEN body END")},
+			},
+			func(d *document) bool {
+				d.body = map[bool]string{true: d.body}[d.id%7 > 2]
+				return d.id%7 != 5
+			},
+		},
 	} {
 		var visible []document
 		for _, d := range docs {
@@ -283,7 +317,13 @@ func TestRankingTwoColumns(t *testing.T) {
 	l.addJSON(t, `[{"id": 1, "body": "wing"}, {"id": 2, "body": "tail"}]`)
 	l.evolve(fields...)
 	l.addJSON(t, `[{"id": 3, "body": "tail", "title": "wing"}, {"id": 4, "body": "wing", "title": "tail"}]`)
-	got := mustQuery(t, l, parse(t, "SELECT id, title, round(2 * bm25(title, 'wing') + bm25(body, 'wing'), 3) FROM t ORDER BY 3 DESC LIMIT 3"), Options{})
+	got := mustQuery(
+		t,
+		l,
+		parse(t,
+			"SELECT id, title, round(2 * bm25(title, 'wing') + bm25(body, 'wing'), 3) FROM t ORDER BY 3 DESC LIMIT 3"),
+		Options{},
+	)
 	if want := []string{"3|wing|1.386", "1|∅|0.693", "4|tail|0.693"}; !slices.Equal(got, want) { // each match has ln 2
 		t.Errorf("got %q; want %q", got, want)
 	}
@@ -297,17 +337,18 @@ func TestRankingErrors(t *testing.T) {
 		fmt.Fprint(&many, " w", i)
 	}
 	for query, want := range map[string]string{
-		"SELECT bm25(body, 'a') FROM t":                                         wire.RankingRule,
-		"SELECT id FROM t WHERE bm25(body, 'a') > 0 LIMIT 5":                    wire.RankingRule,
-		"SELECT id FROM t ORDER BY bm25(body, 'a')":                             wire.RankingRule,
-		"SELECT id FROM t ORDER BY bm25(body, 'a') LIMIT 10001":                 wire.RankingRule,
-		"SELECT max(bm25(body, 'a')) FROM t ORDER BY 1 LIMIT 1":                 wire.RankingRule,
-		"SELECT body FROM t GROUP BY body ORDER BY bm25(body, 'a') LIMIT 1":     wire.RankingRule,
-		"SELECT id FROM t ORDER BY bm25(id, 'a') LIMIT 1":                       "must be a VARCHAR column",
-		"SELECT id FROM t ORDER BY bm25(lower(body), 'a') LIMIT 1":              "must be a VARCHAR column",
-		"SELECT id FROM t ORDER BY bm25(body, body) LIMIT 1":                    "not a constant string",
-		"SELECT id FROM t ORDER BY bm25(body, 5) LIMIT 1":                       "not a constant string",
-		"SELECT id FROM t ORDER BY bm25(body, 'a', 'latin') LIMIT 1":            `stemming is not supported for the language "latin"`,
+		"SELECT bm25(body, 'a') FROM t":                                     wire.RankingRule,
+		"SELECT id FROM t WHERE bm25(body, 'a') > 0 LIMIT 5":                wire.RankingRule,
+		"SELECT id FROM t ORDER BY bm25(body, 'a')":                         wire.RankingRule,
+		"SELECT id FROM t ORDER BY bm25(body, 'a') LIMIT 10001":             wire.RankingRule,
+		"SELECT max(bm25(body, 'a')) FROM t ORDER BY 1 LIMIT 1":             wire.RankingRule,
+		"SELECT body FROM t GROUP BY body ORDER BY bm25(body, 'a') LIMIT 1": wire.RankingRule,
+		"SELECT id FROM t ORDER BY bm25(id, 'a') LIMIT 1":                   "must be a VARCHAR column",
+		"SELECT id FROM t ORDER BY bm25(lower(body), 'a') LIMIT 1":          "must be a VARCHAR column",
+		"SELECT id FROM t ORDER BY bm25(body, body) LIMIT 1":                "not a constant string",
+		"SELECT id FROM t ORDER BY bm25(body, 5) LIMIT 1":                   "not a constant string",
+		"SELECT id FROM t ORDER BY bm25(body, 'a', 'latin') LIMIT 1": `stemming is not supported for the ` +
+			`language "latin"`,
 		"SELECT id FROM t ORDER BY bm25(body, '" + many.String() + "') LIMIT 1": "512 words",
 	} {
 		if _, err := l.query(parse(t, query), Options{}); err == nil || !strings.Contains(err.Error(), want) {

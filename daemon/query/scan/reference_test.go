@@ -136,7 +136,14 @@ func (r *reference) eval(e *expr.Expr, row refRow) val {
 		return boolVal(refLike(*args[0].text, *args[1].text, e.Op == expr.ILike))
 	case expr.Eq, expr.Ne, expr.Lt, expr.Le, expr.Gt, expr.Ge:
 		c := compareVals(args[0], args[1])
-		return boolVal(map[expr.Op]bool{expr.Eq: c == 0, expr.Ne: c != 0, expr.Lt: c < 0, expr.Le: c <= 0, expr.Gt: c > 0, expr.Ge: c >= 0}[e.Op])
+		return boolVal(map[expr.Op]bool{
+			expr.Eq: c == 0,
+			expr.Ne: c != 0,
+			expr.Lt: c < 0,
+			expr.Le: c <= 0,
+			expr.Gt: c > 0,
+			expr.Ge: c >= 0,
+		}[e.Op])
 	}
 	return refArith(e.Op, args[0], args[1])
 }

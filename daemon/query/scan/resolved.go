@@ -13,8 +13,8 @@ func (p *Plan) Snapshot() *catalog.Snapshot { return p.snap }
 // IsGrouped reports whether the query has GROUP BY or aggregates.
 func (p *Plan) IsGrouped() bool { return p.grouped }
 
-// Resolved returns the query with exact column names, without aliases and positions, and with a Name for each output column. Equal
-// expressions then have the same text. The caller may change the query, but not its expressions.
+// Resolved returns the query with exact column names, without aliases and positions, and with a Name for each output
+// column. Equal expressions then have the same text. The caller may change the query, but not its expressions.
 func (p *Plan) Resolved() *expr.Query {
 	c := p.compiled
 	q := *p.q

@@ -13,12 +13,17 @@ import (
 //	SELECT email FROM t WHERE CAST(code AS INT) > 5
 //	SELECT keyed_hash(email) FROM t WHERE country = 'DE' AND CAST(code AS INT) > 5
 //
-// The policy precedes the caller's conditions, and filterRows keeps the order of conditions that can fail. So no error comes from a
-// hidden row. A masked column is an expression, for which the scan uses no zone maps, indexes or stored pages.
+// The policy precedes the caller's conditions, and filterRows keeps the order of conditions that can fail. So no error
+// comes from a hidden row. A masked column is an expression, for which the scan uses no zone maps, indexes or stored
+// pages.
 
 // restrictionBinder returns the binder for policies and masks, which depends on no setting of the caller.
 func (c *compiler) restrictionBinder(s step) *eval.Binder {
-	return &eval.Binder{Now: c.p.q.Restriction.Now, Column: c.columns(s), Mask: func(name string) (eval.Node, error) { return c.content(s, name) }}
+	return &eval.Binder{
+		Now:    c.p.q.Restriction.Now,
+		Column: c.columns(s),
+		Mask:   func(name string) (eval.Node, error) { return c.content(s, name) },
+	}
 }
 
 // applyPolicy puts the row policy in front of the filter.
@@ -47,7 +52,8 @@ func (c *compiler) mask(s step, name string) (eval.Node, error) {
 	r := c.p.q.Restriction
 	t := c.p.snap
 	if slices.Contains(r.Denied, name) {
-		return nil, fault.Errorf(fault.PermissionDenied, "permission denied for table %q: the privilege SELECT on column %q is missing", t.Name, name).
+		return nil, fault.Errorf(fault.PermissionDenied,
+			"permission denied for table %q: the privilege SELECT on column %q is missing", t.Name, name).
 			WithHint("select only the granted columns: SHOW GRANTS ON %s", t.Name)
 	}
 	if r.Masks[name] == nil {
@@ -75,15 +81,19 @@ func (c *compiler) mask(s step, name string) (eval.Node, error) {
 var errMayFail = fault.Errorf(fault.InvalidArgument, "it can fail for some values, and the error would reveal them").
 	WithHint("arithmetic, narrowing casts and date_trunc can overflow; compare the column with a constant, or use CASE")
 
-// unusable returns the error for a policy or mask that cannot be bound. The cause may quote the key of a mask, so only Options.Validate
-// adds it. The code keeps the query from being tried in tarn-sqld.
+// unusable returns the error for a policy or mask that cannot be bound. The cause may quote the key of a mask, so only
+// Options.Validate adds it. The code keeps the query from being tried in tarn-sqld.
 func (c *compiler) unusable(what string, cause error) error {
 	if c.p.opts.Validate {
 		return fault.Errorf(fault.InvalidArgument, "%s is invalid for table %q: %w", what, c.p.snap.Name, cause)
 	}
-	return fault.Errorf(fault.PermissionDenied, "%s of table %q cannot be evaluated for this user and table version", what, c.p.snap.Name).
-		WithHint("an administrator can compare the column types with the user's attributes: tarn access explain USER %s", c.p.snap.Name)
+	return fault.Errorf(fault.PermissionDenied, "%s of table %q cannot be evaluated for this user and table version",
+		what, c.p.snap.Name).
+		WithHint(
+			"an administrator can compare the column types with the user's attributes: tarn access explain USER %s",
+			c.p.snap.Name)
 }
 
-// IsRestricted reports whether the caller may not read all of the table. Counts of rows and segments must then stay on the node.
+// IsRestricted reports whether the caller may not read all of the table. Counts of rows and segments must then stay on
+// the node.
 func (p *Plan) IsRestricted() bool { return p.q.Restriction != nil }

@@ -17,9 +17,9 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Run yields the result in batches. A batch is valid until the next batch; call Retain to keep it longer. An error is the last
-// item: CANCELED or DEADLINE_EXCEEDED if ctx ends, LIMIT_EXCEEDED for too much memory, INVALID_ARGUMENT for a value that cannot
-// be computed, or an error of the Opener or a reader. When the loop ends, all work has stopped.
+// Run yields the result in batches. A batch is valid until the next batch; call Retain to keep it longer. An error is
+// the last item: CANCELED or DEADLINE_EXCEEDED if ctx ends, LIMIT_EXCEEDED for too much memory, INVALID_ARGUMENT for a
+// value that cannot be computed, or an error of the Opener or a reader. When the loop ends, all work has stopped.
 func (p *Plan) Run(ctx context.Context, o Opener) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for part, err := range p.RunStored(ctx, o, 0) {
@@ -58,7 +58,12 @@ var errEnough = errors.New("enough rows")
 
 // openQuery registers one execution of the plan with the node's pool of query workers and memory.
 func openQuery(ctx context.Context, p *Plan) *quota.Query {
-	b := p.opts.Pool.Open(ctx, quota.Config{User: p.opts.User, Limit: p.opts.MemoryBytes, Small: isSmall(p), Evict: p.opts.Evict})
+	b := p.opts.Pool.Open(ctx, quota.Config{
+		User:  p.opts.User,
+		Limit: p.opts.MemoryBytes,
+		Small: isSmall(p),
+		Evict: p.opts.Evict,
+	})
 	for _, j := range p.q.Joins {
 		b.Hold(joinCopies * int64(len(j.Rows)))
 	}
@@ -71,8 +76,8 @@ const joinCopies = 4
 // smallRows is the row limit up to which a query gets the priority of small queries.
 const smallRows = 4 * format.BlockRows
 
-// isSmall reports whether catalog metadata shows that a query reads few rows. Examples are count(*), which the catalog answers,
-// and the first rows of a table.
+// isSmall reports whether catalog metadata shows that a query reads few rows. Examples are count(*), which the catalog
+// answers, and the first rows of a table.
 func isSmall(p *Plan) bool {
 	if p.opts.SliceRows < format.BlockRows {
 		return false
@@ -105,8 +110,8 @@ func heldBytes(p *Plan) int64 {
 	return p.opts.MemoryBytes / 4
 }
 
-// taskBytes returns the scratch memory to borrow from the cache for each running task. It is 0 unless the query's rows are so
-// wide that blocks are split.
+// taskBytes returns the scratch memory to borrow from the cache for each running task. It is 0 unless the query's rows
+// are so wide that blocks are split.
 func taskBytes(p *Plan) int64 {
 	if p.opts.SliceRows >= format.BlockRows {
 		return 0
@@ -145,23 +150,31 @@ func (p *Plan) run(ctx context.Context, o Opener, accept format.Features, w *wri
 }
 
 // blockResults scans the plan's blocks in parallel and yields their results in table order. limit may be nil.
-func (p *Plan) blockResults(ctx context.Context, o Opener, accept format.Features, limit *groupLimit, b *quota.Query) iter.Seq2[*blockResult, error] {
+func (p *Plan) blockResults(
+	ctx context.Context, o Opener, accept format.Features, limit *groupLimit, b *quota.Query,
+) iter.Seq2[*blockResult, error] {
 	kept := newKeptPartials(p, b)
-	workers := &ordered.Workers[task, *blockResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Brief: p.opts.counts, Work: func(ctx context.Context, t task) (*blockResult, error) {
-		defer p.opts.Meter.AddBusy(time.Now())
-		out, err := p.work(ctx, t, accept, kept, limit)
-		if err != nil {
-			return nil, &failure{t.nth, err}
-		}
-		p.opts.Meter.Done(t.count())
-		if p.analyzed != nil && p.readsRows(t) {
-			p.analyzed.add(t)
-		}
-		if out != nil {
-			out.nth = t.nth
-		}
-		return out, nil
-	}}
+	workers := &ordered.Workers[task, *blockResult]{
+		HeldBytes: heldBytes(p),
+		TaskBytes: taskBytes(p),
+		Budget:    b,
+		Brief:     p.opts.counts,
+		Work: func(ctx context.Context, t task) (*blockResult, error) {
+			defer p.opts.Meter.AddBusy(time.Now())
+			out, err := p.work(ctx, t, accept, kept, limit)
+			if err != nil {
+				return nil, &failure{t.nth, err}
+			}
+			p.opts.Meter.Done(t.count())
+			if p.analyzed != nil && p.readsRows(t) {
+				p.analyzed.add(t)
+			}
+			if out != nil {
+				out.nth = t.nth
+			}
+			return out, nil
+		},
+	}
 	return func(yield func(*blockResult, error) bool) {
 		for result, err := range workers.Run(ctx, p.tasks(ctx, o, accept)) {
 			if result == nil && err == nil {

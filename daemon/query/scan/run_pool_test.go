@@ -32,7 +32,8 @@ func TestPoolBorrows(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := l.cache.Stats().Bytes; filled <= held || got >= filled {
-		t.Errorf("the cache held %d bytes, %d after a query, %d when another held all memory; want it to give way", held, filled, got)
+		t.Errorf("the cache held %d bytes, %d after a query, %d when another held all memory; want it to give way",
+			held, filled, got)
 	}
 	b.Close()
 }

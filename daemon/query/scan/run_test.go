@@ -56,16 +56,26 @@ func TestManyBlocks(t *testing.T) {
 	l := numbers(t, 1, n)
 	sum := n * (n - 1) / 2
 	tests := []struct{ query, want string }{
-		{`SELECT count(*), sum(id), count(DISTINCT k), max(s) FROM t WHERE id >= 0 AND s != ''`, fmt.Sprintf("%d|%d|10|text 99999", n, sum)},
+		{
+			`SELECT count(*), sum(id), count(DISTINCT k), max(s) FROM t WHERE id >= 0 AND s != ''`,
+			fmt.Sprintf("%d|%d|10|text 99999", n, sum),
+		},
 		{`SELECT id FROM t WHERE id % 65536 = 1`, "1, 65537, 131073"},
 		{`SELECT id, s FROM t ORDER BY id DESC LIMIT 2`, fmt.Sprintf("%d|text %d, %d|text %d", n-1, n-1, n-2, n-2)},
 		{`SELECT id FROM t ORDER BY k, id LIMIT 3 OFFSET 7000`, "70000, 70010, 70020"},
-		{`SELECT k, count(*) FROM t WHERE id < 70003 GROUP BY k`, "0|7001, 1|7001, 2|7001, 3|7000, 4|7000, 5|7000, 6|7000, 7|7000, 8|7000, 9|7000"},
+		{
+			`SELECT k, count(*) FROM t WHERE id < 70003 GROUP BY k`,
+			"0|7001, 1|7001, 2|7001, 3|7000, 4|7000, 5|7000, 6|7000, 7|7000, 8|7000, 9|7000",
+		},
 		{`SELECT s FROM t LIMIT 2 OFFSET 65535`, "text 65535, text 65536"},
 		{`SELECT s FROM t WHERE id > 131000 LIMIT 1`, "text 131001"},
 	}
 	for _, test := range tests {
-		for _, opts := range []Options{{Pool: NewPool(math.MaxInt64, 1)}, {Pool: NewPool(math.MaxInt64, 4)}, {Pool: NewPool(math.MaxInt64, 4), NoPrune: true}} {
+		for _, opts := range []Options{
+			{Pool: NewPool(math.MaxInt64, 1)},
+			{Pool: NewPool(math.MaxInt64, 4)},
+			{Pool: NewPool(math.MaxInt64, 4), NoPrune: true},
+		} {
 			rows, err := rowsOf(mustPlan(t, l, test.query, opts), l)
 			if got := strings.Join(rows, ", "); err != nil || got != test.want {
 				t.Errorf("%s %+v:\n got %s, %v\nwant %s", test.query, opts, got, err, test.want)
@@ -173,7 +183,9 @@ func TestConsumerStops(t *testing.T) {
 
 func TestCancel(t *testing.T) {
 	l := numbers(t, 20, 50)
-	for _, query := range []string{`SELECT id FROM t`, `SELECT id FROM t ORDER BY s`, `SELECT count(DISTINCT s) FROM t`} {
+	for _, query := range []string{
+		`SELECT id FROM t`, `SELECT id FROM t ORDER BY s`, `SELECT count(DISTINCT s) FROM t`,
+	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		opens := 0
 		blocking := openerFunc(func(ctx context.Context, seg *catalog.Segment) (*format.Reader, error) {
@@ -233,7 +245,9 @@ func TestMemoryLimit(t *testing.T) {
 			t.Errorf("%s with the default limit: %v", query, err)
 		}
 	}
-	for _, query := range []string{`SELECT id, s FROM t`, `SELECT id, s FROM t ORDER BY s LIMIT 3`, `SELECT k, sum(id) FROM t GROUP BY k`} {
+	for _, query := range []string{
+		`SELECT id, s FROM t`, `SELECT id, s FROM t ORDER BY s LIMIT 3`, `SELECT k, sum(id) FROM t GROUP BY k`,
+	} {
 		if _, err := rowsOf(mustPlan(t, l, query, tight), l); err != nil {
 			t.Errorf("%s needs little memory: %v", query, err)
 		}
@@ -250,7 +264,8 @@ func TestSegmentsOfQuery(t *testing.T) {
 	}
 	q.Segments = []string{"00000009-00000009"}
 	_, err = l.query(q, Options{})
-	if !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), "00000009-00000009 is not part of table t at version 7") {
+	if !fault.IsCode(err, fault.InvalidArgument) ||
+		!strings.Contains(err.Error(), "00000009-00000009 is not part of table t at version 7") {
 		t.Errorf("got %v; want an error that names the segment", err)
 	}
 }
@@ -285,7 +300,10 @@ func TestSchemaEvolution(t *testing.T) {
 
 func TestExplain(t *testing.T) {
 	l := newLake(t, "id int64", "country string")
-	l.snap.PartitionBy = []schema.Transform{{Kind: schema.Identity, FieldID: 2}, {Kind: schema.Bucket, FieldID: 1, N: 4}}
+	l.snap.PartitionBy = []schema.Transform{
+		{Kind: schema.Identity, FieldID: 2},
+		{Kind: schema.Bucket, FieldID: 1, N: 4},
+	}
 	bucket := func(id int64) schema.PartitionValue {
 		v := &eval.Vec{Typ: l.snap.Schema.Fields[0].Type, N: 1, Ints: []int64{id}}
 		n := schema.NewNumbering(l.snap.PartitionBy[1])
@@ -296,7 +314,9 @@ func TestExplain(t *testing.T) {
 	}
 	for _, country := range []string{"DE", "FR"} {
 		for id := range int64(4) { // each a segment of two rows of one bucket
-			seg := l.addJSON(t, fmt.Sprintf(`[{"id":%d,"country":%q},{"id":%d,"country":%q}]`, id, country, id, country))
+			seg := l.addJSON(
+				t, fmt.Sprintf(`[{"id":%d,"country":%q},{"id":%d,"country":%q}]`, id, country, id, country),
+			)
 			seg.Partition = []schema.PartitionValue{{Text: country}, bucket(id)}
 		}
 	}
@@ -317,12 +337,14 @@ func TestExplain(t *testing.T) {
 	}
 	// Zones of id rule out the rest, but id is a column of the partition too.
 	got := fmt.Sprintf("%d segments, %d read, %d+%d pruned, %d/%d blocks, %d/%d rows, columns %v",
-		e.Segments, e.SegmentsRead, e.PrunedPartition, e.PrunedZone, e.BlocksRead, e.Blocks, e.RowsRead, e.Rows, e.Columns)
+		e.Segments, e.SegmentsRead, e.PrunedPartition, e.PrunedZone, e.BlocksRead, e.Blocks, e.RowsRead, e.Rows,
+		e.Columns)
 	if want := "8 segments, 1 read, 7+0 pruned, 1/1 blocks, 2/16 rows, columns [country id]"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	steps := strings.Join(e.Plan, "\n")
-	want := "compute count(*)\ngroup by id: count(*)\nfilter (country = 'DE') AND (id = 2)\nread 2 of 16 rows in 1 block of 1 segment of t, version 7\npruned 7 of 8 segments by partition, 0 by zone map"
+	want := "compute count(*)\ngroup by id: count(*)\nfilter (country = 'DE') AND (id = 2)\n" +
+		"read 2 of 16 rows in 1 block of 1 segment of t, version 7\npruned 7 of 8 segments by partition, 0 by zone map"
 	if steps != want {
 		t.Errorf("got\n%s\nwant\n%s", steps, want)
 	}
@@ -358,8 +380,18 @@ func TestMalformedQuery(t *testing.T) {
 		{Table: "t", Select: []expr.Item{{}}}, {Table: "t", Offset: -1},
 		{Table: "t", Where: expr.New(expr.Star)}, {Table: "t", Select: []expr.Item{{Expr: expr.New(expr.Star)}}},
 		{Table: "t", Select: []expr.Item{{Expr: expr.New(expr.Sum, expr.New(expr.Star))}}},
-		{Table: "t", Select: []expr.Item{{Expr: &expr.Expr{Op: expr.Cast, Name: "nosuch", Args: []*expr.Expr{expr.Col("id")}}}}},
-		{Table: "t", Select: []expr.Item{{Expr: &expr.Expr{Op: expr.Cast, Name: "timestamp[s, Nowhere/Land]", Args: []*expr.Expr{expr.Str("x")}}}}},
+		{
+			Table:  "t",
+			Select: []expr.Item{{Expr: &expr.Expr{Op: expr.Cast, Name: "nosuch", Args: []*expr.Expr{expr.Col("id")}}}},
+		},
+		{
+			Table: "t",
+			Select: []expr.Item{{Expr: &expr.Expr{
+				Op:   expr.Cast,
+				Name: "timestamp[s, Nowhere/Land]",
+				Args: []*expr.Expr{expr.Str("x")},
+			}}},
+		},
 		{Table: "t", Select: []expr.Item{{Expr: &expr.Expr{Op: expr.Call, Name: "nosuch"}}}},
 		{Table: "t", Select: []expr.Item{{Expr: &expr.Expr{Op: expr.Call, Name: "coalesce"}}}},
 		{Table: "t", Where: expr.New(expr.Eq, expr.Col("id"), expr.Num("1e99999999"))},

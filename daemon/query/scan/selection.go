@@ -15,13 +15,13 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// selection holds a block's rows that have passed the filter so far, with the columns read so far. The rows are either all rows
-// of the batch, or those that the row masks select.
+// selection holds a block's rows that have passed the filter so far, with the columns read so far. The rows are either
+// all rows of the batch, or those that the row masks select.
 type selection struct {
 	*eval.Batch
 
-	// masks has a bit set for each remaining row of the block. It is nil after materialize, when the batch holds only these
-	// rows.
+	// masks has a bit set for each remaining row of the block. It is nil after materialize, when the batch holds only
+	// these rows.
 	masks []kern.Mask
 	left  int // bits set in masks
 
@@ -94,8 +94,8 @@ func firstRows(n int) []int32 {
 // keep reduces the batch to the given rows.
 func (s *selection) keep(picks []int32) { s.Batch = s.Take(picks) }
 
-// scratch is a worker's temporary memory for one block. It is reused for the next block, so results must not refer to it:
-// arrays, keys and groups use their own memory or cached pages.
+// scratch is a worker's temporary memory for one block. It is reused for the next block, so results must not refer to
+// it: arrays, keys and groups use their own memory or cached pages.
 type scratch struct {
 	all    selection
 	whole  eval.Batch      // all rows of the block
@@ -152,14 +152,16 @@ func fillMasks(masks []kern.Mask, n int) {
 	}
 }
 
-// allMasks returns masks with the first n rows set, up to one block. They are valid until the next call of allMasks or masksOf.
+// allMasks returns masks with the first n rows set, up to one block. They are valid until the next call of allMasks or
+// masksOf.
 func (m *scratch) allMasks(n int) []kern.Mask {
 	masks := m.masks[:kern.MasksFor(n)]
 	fillMasks(masks, n)
 	return masks
 }
 
-// masksOf converts a row bitmap to one row mask per vector. The masks are valid until the next call of allMasks or masksOf.
+// masksOf converts a row bitmap to one row mask per vector. The masks are valid until the next call of allMasks or
+// masksOf.
 func (m *scratch) masksOf(b eval.Bits, n int) []kern.Mask {
 	masks := m.masks[:kern.MasksFor(n)]
 	for k := range masks {

@@ -16,8 +16,9 @@ import (
 //
 //	SELECT * FROM t ORDER BY a + 1, a + 2, …, a + 1000
 //
-// each row needs about 25 KB for its values and sort keys, so the 65,536 rows of a block would need 1.6 GB. The worker then
-// processes the block in slices of fewer rows. This bounds its memory use and its cancellation latency for any query.
+// each row needs about 25 KB for its values and sort keys, so the 65,536 rows of a block would need 1.6 GB. The worker
+// then processes the block in slices of fewer rows. This bounds its memory use and its cancellation latency for any
+// query.
 
 // sliceRows returns how many rows of a block a worker may process at once.
 func sliceRows(p *Plan) int {
@@ -36,8 +37,8 @@ const (
 	maxSteps     = 1 << 28 // operations between cancellation checks: a fraction of a second
 	minSliceRows = 64
 
-	// keySteps is the per-row cost of an ORDER BY or GROUP BY key, in operations. Keys are encoded, hashed and copied one by
-	// one, whereas operations are vectorized.
+	// keySteps is the per-row cost of an ORDER BY or GROUP BY key, in operations. Keys are encoded, hashed and copied
+	// one by one, whereas operations are vectorized.
 	keySteps = 256
 )
 
@@ -134,8 +135,8 @@ func stepsOf(n eval.Node) int64 {
 // whole reports whether a scan task covers its entire block rather than a row range.
 func (t *task) whole() bool { return t.to == 0 }
 
-// inSlices yields a block's scan task, split into row ranges if the whole block needs too much memory. It returns false if
-// yield does.
+// inSlices yields a block's scan task, split into row ranges if the whole block needs too much memory. It returns false
+// if yield does.
 func inSlices(ctx context.Context, p *Plan, t task, accept format.Features, yield func(task, error) bool) bool {
 	if t.r == nil || t.groups != nil || t.rows <= p.opts.SliceRows || needsNoRows(ctx, p, t, accept) {
 		return yield(t, nil)
@@ -159,8 +160,8 @@ func inSlices(ctx context.Context, p *Plan, t task, accept format.Features, yiel
 	return true
 }
 
-// needsNoRows reports whether a block needs no decoding, because its zone maps answer the query or it is sent still encoded. A counting
-// plan has one result for each whole block, on any node.
+// needsNoRows reports whether a block needs no decoding, because its zone maps answer the query or it is sent still
+// encoded. A counting plan has one result for each whole block, on any node.
 func needsNoRows(ctx context.Context, p *Plan, t task, accept format.Features) bool {
 	if p.opts.counts {
 		return true

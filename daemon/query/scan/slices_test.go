@@ -34,7 +34,10 @@ func TestWideRowsAreSliced(t *testing.T) {
 		values int // of 8 bytes, for each row
 	}{
 		{`SELECT * FROM t`, 0},
-		{`SELECT k, s, count(*), sum(n), avg(n), min(n), max(n), min(s) FROM t WHERE n > 5 AND s LIKE '%a%' GROUP BY k, s ORDER BY 3 DESC`, 0},
+		{
+			`SELECT k, s, count(*), sum(n), avg(n), min(n), max(n), ` +
+				`min(s) FROM t WHERE n > 5 AND s LIKE '%a%' GROUP BY k, s ORDER BY 3 DESC`, 0,
+		},
 		{`SELECT n, s, k, n + k, n * 2 FROM t WHERE k = 3 ORDER BY s, n DESC LIMIT 100`, 0},
 		{`SELECT n FROM t ORDER BY ` + terms("n+%d", 1000) + ` LIMIT 1`, 2000},
 		{`SELECT ` + terms("n+%d", 9000) + ` FROM t`, 9000},
@@ -48,7 +51,8 @@ func TestWideRowsAreSliced(t *testing.T) {
 		bytes := int64(8 * test.values * p.opts.SliceRows)
 		switch {
 		case bytes > pool.TaskBytes():
-			t.Errorf("%.60s: a slice of %d rows needs at least %d MiB; want at most %d", test.query, p.opts.SliceRows, bytes>>20, pool.TaskBytes()>>20)
+			t.Errorf("%.60s: a slice of %d rows needs at least %d MiB; want at most %d",
+				test.query, p.opts.SliceRows, bytes>>20, pool.TaskBytes()>>20)
 		case (len(p.order)+len(p.keys))*p.opts.SliceRows > 1<<20:
 			t.Errorf("%.60s: a slice of %d rows has more than a million keys", test.query, p.opts.SliceRows)
 		case test.values == 0 && p.opts.SliceRows != format.BlockRows:
@@ -66,10 +70,11 @@ func TestSlicedBlocks(t *testing.T) {
 	}
 	l.addPlain(t, b.NewRecordBatch())
 	for query, want := range map[string]string{
-		`SELECT n FROM t ORDER BY ` + terms("n+%d", 300) + ` LIMIT 3 OFFSET 1`:              "1, 2, 3",
-		`SELECT count(*), min(n) FROM t GROUP BY ` + terms("n %% 2 + %d", 300):              "32768|0, 32768|1",
-		`SELECT ` + terms("n+%d", 300) + ` FROM t WHERE n = 65535`:                          numbersFrom(65536, 1, 300),
-		`SELECT min(n), max(n), count(*), ` + terms("sum(n*0+%d)", 300) + ` FROM t LIMIT 1`: "0|65535|65536|" + numbersFrom(format.BlockRows, format.BlockRows, 300),
+		`SELECT n FROM t ORDER BY ` + terms("n+%d", 300) + ` LIMIT 3 OFFSET 1`: "1, 2, 3",
+		`SELECT count(*), min(n) FROM t GROUP BY ` + terms("n %% 2 + %d", 300): "32768|0, 32768|1",
+		`SELECT ` + terms("n+%d", 300) + ` FROM t WHERE n = 65535`:             numbersFrom(65536, 1, 300),
+		`SELECT min(n), max(n), count(*), ` + terms("sum(n*0+%d)", 300) +
+			` FROM t LIMIT 1`: "0|65535|65536|" + numbersFrom(format.BlockRows, format.BlockRows, 300),
 	} {
 		p := mustPlan(t, l, query, Options{Pool: NewPool(64<<20, 2)})
 		if strings.Contains(query, "ORDER") && p.opts.SliceRows >= format.BlockRows {
@@ -122,12 +127,18 @@ func TestQueryLimits(t *testing.T) {
 	l := newLake(t, "n int64")
 	long := strings.Repeat("n + ", 150) + "n"
 	for query, want := range map[string]string{
-		`SELECT n FROM t ORDER BY ` + terms("n+%d", 9000) + ` LIMIT 1`:                                      "ORDER BY has 9000 keys; the limit is 1000",
-		`SELECT n FROM t GROUP BY ` + terms("n+%d", 1001):                                                   "GROUP BY has 1001 keys",
-		`SELECT ` + terms("%d", 10_001) + ` FROM t`:                                                         "SELECT has 10001 columns",
-		`SELECT ` + long + ` AS x FROM t ORDER BY x` + strings.Repeat(", x", 900):                           "references to output columns",
-		`SELECT ` + long + ` FROM t ORDER BY 1` + strings.Repeat(", 1", 900):                                "references to output columns",
-		`SELECT ` + long + ` AS x FROM t ORDER BY coalesce(x, 1)` + strings.Repeat(", coalesce(x, 1)", 900): "references to output columns",
+		`SELECT n FROM t ORDER BY ` + terms("n+%d", 9000) +
+			` LIMIT 1`: "ORDER BY has 9000 keys; the limit is 1000",
+		`SELECT n FROM t GROUP BY ` +
+			terms("n+%d", 1001): "GROUP BY has 1001 keys",
+		`SELECT ` + terms("%d", 10_001) +
+			` FROM t`: "SELECT has 10001 columns",
+		`SELECT ` + long + ` AS x FROM t ORDER BY x` +
+			strings.Repeat(", x", 900): "references to output columns",
+		`SELECT ` + long + ` FROM t ORDER BY 1` +
+			strings.Repeat(", 1", 900): "references to output columns",
+		`SELECT ` + long + ` AS x FROM t ORDER BY coalesce(x, 1)` +
+			strings.Repeat(", coalesce(x, 1)", 900): "references to output columns",
 	} {
 		_, err := New(t.Context(), l.snap, parse(t, query), Options{})
 		if !fault.IsCode(err, fault.LimitExceeded) || !strings.Contains(err.Error(), want) {
@@ -184,7 +195,9 @@ func TestLostNodes(t *testing.T) {
 			all.fault = func(string, []byte) nodeFault { return nodeFault{ends, frame} }
 			checkSame(t, fmt.Sprintf("%s: lost at frame %d", query, frame), p, l, all, want)
 			if len(all.failed) > 0 || all.served["n1"] > 1 || all.served["n2"] > 1 {
-				t.Errorf("%s: fragments begun by node: %v, replaced %q; want at most one each, and this node to do the rest", query, all.served, all.failed)
+				t.Errorf(
+					"%s: fragments begun by node: %v, replaced %q; want at most one each, and this node to do the rest",
+					query, all.served, all.failed)
 			}
 		}
 	}

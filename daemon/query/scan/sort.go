@@ -42,7 +42,8 @@ func sortKeys(p *Plan, b *eval.Batch) ([][]byte, error) {
 	return keys, nil
 }
 
-// smallest returns the rows with the n smallest sort keys, in row order. Among equal keys, the earlier row counts as smaller.
+// smallest returns the rows with the n smallest sort keys, in row order. Among equal keys, the earlier row counts as
+// smaller.
 func smallest(keys [][]byte, n int) []int32 {
 	if n == 0 {
 		return nil

@@ -12,16 +12,16 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Part is a portion of a query result: an Arrow batch or, if the caller can decode it, a block's encoded pages as they are on
-// disk.
+// Part is a portion of a query result: an Arrow batch or, if the caller can decode it, a block's encoded pages as they
+// are on disk.
 type Part struct {
 	Batch arrow.RecordBatch // nil: a block
 	Rows  int               // in the batch or the pages
 	Pages [][]byte          // encoded pages of the block, one per result column; read-only
 	Mask  schema.Mask       // the rows of the block that belong to the result; nil: all
 
-	// Dictionaries holds the segment dictionary of each result column, or nil for a column without one. It is set only in the
-	// first block of a segment that needs a dictionary.
+	// Dictionaries holds the segment dictionary of each result column, or nil for a column without one. It is set only
+	// in the first block of a segment that needs a dictionary.
 	Dictionaries [][]byte
 }
 
@@ -42,9 +42,9 @@ const (
 	maxDecodedBytes = 64 << 20 // applies to a lower bound computed from the column types
 )
 
-// RunStored is like Run, for a caller that can decode pages with the features in accept. A block is returned in its stored form
-// if the query selects all its rows and only plain columns; with format.Masks, most of its rows suffice. The rows and their
-// order are the same as for Run.
+// RunStored is like Run, for a caller that can decode pages with the features in accept. A block is returned in its
+// stored form if the query selects all its rows and only plain columns; with format.Masks, most of its rows suffice.
+// The rows and their order are the same as for Run.
 func (p *Plan) RunStored(ctx context.Context, o Opener, accept format.Features) iter.Seq2[Part, error] {
 	if p.counting != nil {
 		return p.runRanked(ctx, o, Exchange{})
@@ -55,8 +55,8 @@ func (p *Plan) RunStored(ctx context.Context, o Opener, accept format.Features) 
 	return p.result(ctx, func(w *writer) error { return p.run(ctx, o, accept, w) })
 }
 
-// result registers the query with the node's pool, calls run with a result writer, and yields the batches and blocks that it
-// writes.
+// result registers the query with the node's pool, calls run with a result writer, and yields the batches and blocks
+// that it writes.
 func (p *Plan) result(ctx context.Context, run func(*writer) error) iter.Seq2[Part, error] {
 	return func(yield func(Part, error) bool) {
 		b := openQuery(ctx, p)
@@ -76,8 +76,8 @@ func (p *Plan) result(ctx context.Context, run func(*writer) error) iter.Seq2[Pa
 	}
 }
 
-// passesThrough reports whether the query only selects plain columns, without aggregates, ORDER BY, LIMIT or OFFSET. Its blocks
-// can then be sent without decoding, unless they have rows that the caller may not see.
+// passesThrough reports whether the query only selects plain columns, without aggregates, ORDER BY, LIMIT or OFFSET.
+// Its blocks can then be sent without decoding, unless they have rows that the caller may not see.
 func (p *Plan) passesThrough() bool {
 	if p.IsRestricted() || p.grouped || len(p.order) > 0 || p.limit != math.MaxInt64 || p.offset != 0 {
 		return false
@@ -99,7 +99,8 @@ type storedBlock struct {
 	usesDictionaries bool // a page refers to a dictionary of the segment
 }
 
-// storedBlockOf describes a block that can be sent to the client still encoded, or returns nil. It does not read the pages.
+// storedBlockOf describes a block that can be sent to the client still encoded, or returns nil. It does not read the
+// pages.
 func (p *Plan) storedBlockOf(ctx context.Context, t task, accept format.Features) (*storedBlock, error) {
 	if accept == 0 || !t.whole() || t.rows < minStoredRows {
 		return nil, nil
@@ -117,9 +118,11 @@ func (p *Plan) storedBlockOf(ctx context.Context, t task, accept format.Features
 	return b, nil
 }
 
-// storedResult reads a block's pages to send them still encoded, or returns nil if that is impossible. mask selects the result
-// rows; nil: all.
-func (p *Plan) storedResult(ctx context.Context, t task, accept format.Features, mask schema.Mask) (*blockResult, error) {
+// storedResult reads a block's pages to send them still encoded, or returns nil if that is impossible. mask selects the
+// result rows; nil: all.
+func (p *Plan) storedResult(
+	ctx context.Context, t task, accept format.Features, mask schema.Mask,
+) (*blockResult, error) {
 	b, err := p.storedBlockOf(ctx, t, accept)
 	if b == nil || err != nil {
 		return nil, err
@@ -142,8 +145,8 @@ func (p *Plan) storedResult(ctx context.Context, t task, accept format.Features,
 	return out, nil
 }
 
-// filteredResult returns a filtered block as encoded pages plus a row mask if most rows passed, or nil. Letting the receiver
-// drop the other rows is cheaper than decoding the block and sending values.
+// filteredResult returns a filtered block as encoded pages plus a row mask if most rows passed, or nil. Letting the
+// receiver drop the other rows is cheaper than decoding the block and sending values.
 func (p *Plan) filteredResult(ctx context.Context, t task, s *selection, accept format.Features) (*blockResult, error) {
 	if accept&format.Masks == 0 || !t.whole() {
 		return nil, nil
@@ -158,8 +161,8 @@ func (p *Plan) filteredResult(ctx context.Context, t task, s *selection, accept 
 	return p.storedResult(ctx, t, accept, s.mask(t.rows))
 }
 
-// canSendStored reports whether a block can be sent without decoding: its columns exist, have the result's types, and are
-// within the size limits. It sets usesDictionaries.
+// canSendStored reports whether a block can be sent without decoding: its columns exist, have the result's types, and
+// are within the size limits. It sets usesDictionaries.
 func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.Features) (bool, error) {
 	var stored, dictionaries, decoded int64
 	for i, id := range b.fields {
@@ -170,7 +173,8 @@ func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.
 		if err != nil {
 			return false, readError(b.task, err)
 		}
-		if c.Needs&^accept != 0 || !sameEncoding(c.Type, p.output.Field(i).Type) || schema.HoldsExtension(c.Type) { // the client cannot decode such pages
+		if c.Needs&^accept != 0 || !sameEncoding(c.Type, p.output.Field(i).Type) || schema.HoldsExtension(c.Type) {
+			// the client cannot decode such pages
 			return false, nil
 		}
 		b.usesDictionaries = b.usesDictionaries || c.Shares
@@ -185,11 +189,12 @@ func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.
 
 // sameEncoding reports whether pages of the stored type can be decoded as the type t. A time zone is only a label.
 func sameEncoding(stored, t arrow.DataType) bool {
-	return arrow.TypeEqual(stored, t) || (stored.ID() == arrow.TIMESTAMP && t.ID() == arrow.TIMESTAMP && eval.SameUnit(stored, t))
+	return arrow.TypeEqual(stored, t) ||
+		(stored.ID() == arrow.TIMESTAMP && t.ID() == arrow.TIMESTAMP && eval.SameUnit(stored, t))
 }
 
-// dictionaries remembers the segment whose string dictionaries were last sent with its encoded blocks, so that they are sent
-// only once.
+// dictionaries remembers the segment whose string dictionaries were last sent with its encoded blocks, so that they are
+// sent only once.
 type dictionaries struct{ of *format.Reader }
 
 // part converts an encoded block to a result Part, including its segment's dictionaries unless they were already sent.

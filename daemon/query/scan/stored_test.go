@@ -38,7 +38,9 @@ func wideRows(first, n int) arrow.RecordBatch {
 
 // storedBatches returns the rows of a plan in their order, and how many blocks
 // came as they are stored.
-func storedBatches(p *Plan, o Opener, accept format.Features) (batches []arrow.RecordBatch, rows int64, blocks int, err error) {
+func storedBatches(
+	p *Plan, o Opener, accept format.Features,
+) (batches []arrow.RecordBatch, rows int64, blocks int, err error) {
 	return decoded(p, p.RunStored(context.Background(), o, accept))
 }
 
@@ -125,10 +127,14 @@ func TestRunStored(t *testing.T) {
 		if err != nil || none != 0 {
 			t.Fatalf("%s: %d blocks, %v; want batches alone", test.query, none, err)
 		}
-		for accept, wantBlocks := range map[format.Features]int{format.PageAbilities: test.blocks, format.PageAbilities | format.Masks: test.masked} {
+		for accept, wantBlocks := range map[format.Features]int{
+			format.PageAbilities:                test.blocks,
+			format.PageAbilities | format.Masks: test.masked,
+		} {
 			got, gotRows, blocks, err := storedBatches(p, l, accept)
 			if err != nil || blocks != wantBlocks || gotRows != rows || !sameRows(t, p.Schema(), got, want) {
-				t.Errorf("%s: %d rows, %d blocks, %v; want the %d rows of the plain way, %d blocks", test.query, gotRows, blocks, err, rows, wantBlocks)
+				t.Errorf("%s: %d rows, %d blocks, %v; want the %d rows of the plain way, %d blocks",
+					test.query, gotRows, blocks, err, rows, wantBlocks)
 			}
 		}
 	}
@@ -183,7 +189,8 @@ func TestRunStoredDictionaries(t *testing.T) {
 		}
 		batches, gotRows, blocks, err := storedBatches(p, l, format.PageAbilities)
 		if err != nil || blocks != len(got) || gotRows != rows || !sameRows(t, p.Schema(), batches, plain) {
-			t.Errorf("%s: %d rows, %d blocks, %v; want the %d rows of the plain way, %d blocks", query, gotRows, blocks, err, rows, len(got))
+			t.Errorf("%s: %d rows, %d blocks, %v; want the %d rows of the plain way, %d blocks",
+				query, gotRows, blocks, err, rows, len(got))
 		}
 	}
 }
@@ -216,7 +223,8 @@ func checkAccept(t *testing.T, l *lake, all int64, queries ...string) {
 			}
 			_, rows, blocks, err := storedBatches(p, l, format.PageAbilities&^bit)
 			if err != nil || blocks != want || rows != all {
-				t.Errorf("%s without %#x: %d rows, %d blocks, %v; want %d in %d", query, bit, rows, blocks, err, all, want)
+				t.Errorf("%s without %#x: %d rows, %d blocks, %v; want %d in %d",
+					query, bit, rows, blocks, err, all, want)
 			}
 		}
 	}

@@ -9,18 +9,21 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// A query with expr.Query.Take returns rows by their rank among the rows of a block that pass the filter. Unlike a row number, a rank reveals
-// nothing about the rows that a policy hides.
+// A query with expr.Query.Take returns rows by their rank among the rows of a block that pass the filter. Unlike a row
+// number, a rank reveals nothing about the rows that a policy hides.
 
 // CheckTake fails unless the plan only selects and filters, so that its rows can be read by rank.
 func (p *Plan) CheckTake() error {
-	if p.grouped || len(p.order) > 0 || p.q.Limit != nil || p.offset > 0 || p.q.At.Source != 0 || p.q.Except != (expr.At{}) {
-		return fault.Errorf(fault.InvalidArgument, "rows cannot be read by number from a query with aggregates, ORDER BY, LIMIT or OFFSET")
+	if p.grouped || len(p.order) > 0 || p.q.Limit != nil || p.offset > 0 || p.q.At.Source != 0 ||
+		p.q.Except != (expr.At{}) {
+		return fault.Errorf(fault.InvalidArgument,
+			"rows cannot be read by number from a query with aggregates, ORDER BY, LIMIT or OFFSET")
 	}
 	return nil
 }
 
-// taking returns the task for some ranks of a block. The first worker of the block's slices evaluates the filter for all of them.
+// taking returns the task for some ranks of a block. The first worker of the block's slices evaluates the filter for
+// all of them.
 func (p *Plan) taking(ctx context.Context, t task, ranks expr.Ranks) task {
 	taken := t
 	taken.all = false

@@ -131,9 +131,11 @@ func TestIndexSkipsBlocks(t *testing.T) {
 			t.Fatal(err)
 		}
 		if e.BlocksRead != wantBlocks || e.BlocksRead+e.BlocksByIndex > e.Blocks {
-			t.Errorf("%s: reads %d of %d blocks, %d pruned by index; want %d", where, e.BlocksRead, e.Blocks, e.BlocksByIndex, wantBlocks)
+			t.Errorf("%s: reads %d of %d blocks, %d pruned by index; want %d",
+				where, e.BlocksRead, e.Blocks, e.BlocksByIndex, wantBlocks)
 		}
-		if wantBlocks < 3 && !slices.ContainsFunc(e.Plan, func(s string) bool { return strings.Contains(s, "by index") }) {
+		if wantBlocks < 3 &&
+			!slices.ContainsFunc(e.Plan, func(s string) bool { return strings.Contains(s, "by index") }) {
 			t.Errorf("%s: the plan does not say so: %q", where, e.Plan)
 		}
 	}

@@ -35,21 +35,22 @@ type rowPlace struct {
 	cachedRow int32          // index of the row in cached
 }
 
-// cachedColumns keeps the columns that were read to find a block's top-N candidates and that the output also needs, to avoid a
-// second read.
+// cachedColumns keeps the columns that were read to find a block's top-N candidates and that the output also needs, to
+// avoid a second read.
 type cachedColumns struct {
 	cols  []arrow.Array // by slot; nil: not read
 	bytes int64         // size per row
 }
 
-// Limits on LIMIT + OFFSET and on bytes for keeping a block's columns between the two top-N steps. A single result row keeps
-// the columns of all its block's candidates in memory.
+// Limits on LIMIT + OFFSET and on bytes for keeping a block's columns between the two top-N steps. A single result row
+// keeps the columns of all its block's candidates in memory.
 const (
 	maxCachedWindow = 100
 	maxCachedBytes  = 16 << 10
 )
 
-// cacheColumns copies the already read output columns of a block's top-N candidates, or returns nil if they are too large.
+// cacheColumns copies the already read output columns of a block's top-N candidates, or returns nil if they are too
+// large.
 func cacheColumns(p *Plan, s *selection) *cachedColumns {
 	if p.window() > maxCachedWindow {
 		return nil
@@ -68,7 +69,8 @@ func cacheColumns(p *Plan, s *selection) *cachedColumns {
 	return seen
 }
 
-// restoreCached fills in the columns that the top-N search has already read for the selected rows, which belong to one block.
+// restoreCached fills in the columns that the top-N search has already read for the selected rows, which belong to one
+// block.
 func restoreCached(s *selection, places []rowPlace) {
 	seen := places[0].cached
 	if seen == nil {
@@ -96,7 +98,8 @@ func compareTopRows(a, b topRow) int {
 	return cmp.Or(cmp.Compare(a.position, b.position), cmp.Compare(a.row, b.row))
 }
 
-// runTop executes ORDER BY with a small LIMIT: it finds the top rows by their sort keys, and then reads their other columns.
+// runTop executes ORDER BY with a small LIMIT: it finds the top rows by their sort keys, and then reads their other
+// columns.
 func runTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, w *writer) error {
 	best, err := findTopRows(ctx, p, o, b)
 	if err != nil {
@@ -126,14 +129,22 @@ func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topR
 		}
 		return findTopInBlock(ctx, p, t, bound)
 	}
-	workers := &ordered.Workers[rankedTask, *topResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: find, Brief: p.leadingSearch() >= 0}
+	workers := &ordered.Workers[rankedTask, *topResult]{
+		HeldBytes: heldBytes(p),
+		TaskBytes: taskBytes(p),
+		Budget:    b,
+		Work:      find,
+		Brief:     p.leadingSearch() >= 0,
+	}
 	expect := func(t rankedTask) {
 		if !bound.excludes(t) {
 			t.prefetch(p)
 		}
 	}
 
-	for found, err := range workers.Run(ctx, prefetch(bestFirst(p, p.tasksOf(ctx, o, 0, p.rankedSegments(bound)), bound), expect)) {
+	for found, err := range workers.Run(
+		ctx, prefetch(bestFirst(p, p.tasksOf(ctx, o, 0, p.rankedSegments(bound)), bound), expect),
+	) {
 		if err == nil && found != nil {
 			err = best.add(found.rows)
 		}
@@ -175,7 +186,8 @@ func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound)
 		return nil, err
 	}
 
-	if bound.excludes(t) && (t.all || !eval.MayFail(p.filter)) { // whether a filter fails must not depend on the order of blocks
+	if bound.excludes(t) && (t.all || !eval.MayFail(p.filter)) {
+		// whether a filter fails must not depend on the order of blocks
 		return nil, nil
 	}
 
@@ -194,14 +206,15 @@ func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound)
 	out := &topResult{rows: make([]topRow, s.N)}
 	cached := cacheColumns(p, s)
 	for i, key := range keys {
-		out.rows[i] = topRow{bytes.Clone(key), rowPlace{t.position, int32(s.rowOf(i)), t.task, cached, int32(i)}} // the clone lets the block's keys be freed
+		// the clone lets the block's keys be freed
+		out.rows[i] = topRow{bytes.Clone(key), rowPlace{t.position, int32(s.rowOf(i)), t.task, cached, int32(i)}}
 	}
 
 	return out, nil
 }
 
-// cutToTop drops a block's rows that cannot be in the top-N result, because enough other rows sort before them. It returns the
-// sort keys of the remaining rows.
+// cutToTop drops a block's rows that cannot be in the top-N result, because enough other rows sort before them. It
+// returns the sort keys of the remaining rows.
 func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBound) ([][]byte, error) {
 	if p.nearest != nil {
 		if err := p.keepNearest(ctx, t, s); err != nil {
@@ -237,8 +250,8 @@ func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBoun
 	return eval.Gather(keys, best), nil
 }
 
-// cut drops the rows whose first ORDER BY key sorts after the current top-N cutoff, or after the block's first LIMIT + OFFSET
-// rows. It reports whether any row is left.
+// cut drops the rows whose first ORDER BY key sorts after the current top-N cutoff, or after the block's first LIMIT +
+// OFFSET rows. It reports whether any row is left.
 func (k *topKey) cut(s *selection, bound *topBound) (some bool, err error) {
 	if k.col != nil && s.Rows == nil && s.Cols[k.col.Slot].Vec == nil {
 		if s.masks == nil {
@@ -294,15 +307,23 @@ func (r *topRows) cut() {
 	}
 }
 
-// readTopRows reads the remaining columns of the top-N rows, block by block. It returns the output columns in the order of
-// rows.
-func readTopRows(ctx context.Context, p *Plan, rows []topRow, b *quota.Query, output func(*eval.Batch) ([]arrow.Array, error)) ([]arrow.Array, error) {
+// readTopRows reads the remaining columns of the top-N rows, block by block. It returns the output columns in the order
+// of rows.
+func readTopRows(
+	ctx context.Context, p *Plan, rows []topRow, b *quota.Query, output func(*eval.Batch) ([]arrow.Array, error),
+) ([]arrow.Array, error) {
 	blocks, places := byBlock(rows)
 	read := func(ctx context.Context, places []rowPlace) (*blockResult, error) {
 		return readPlaces(ctx, p, places, output)
 	}
 
-	workers := &ordered.Workers[[]rowPlace, *blockResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: read, Brief: true}
+	workers := &ordered.Workers[[]rowPlace, *blockResult]{
+		HeldBytes: heldBytes(p),
+		TaskBytes: taskBytes(p),
+		Budget:    b,
+		Work:      read,
+		Brief:     true,
+	}
 	var parts []*blockResult
 	for part, err := range workers.Run(ctx, withoutErrors(blocks)) {
 		if err == nil {
@@ -358,7 +379,9 @@ func withoutErrors[T any](items []T) iter.Seq2[T, error] {
 }
 
 // readPlaces computes the output columns for the given rows of one block.
-func readPlaces(ctx context.Context, p *Plan, places []rowPlace, output func(*eval.Batch) ([]arrow.Array, error)) (*blockResult, error) {
+func readPlaces(
+	ctx context.Context, p *Plan, places []rowPlace, output func(*eval.Batch) ([]arrow.Array, error),
+) (*blockResult, error) {
 	t := places[0].t
 	s := newSelection(p, t)
 	defer s.release()
@@ -374,8 +397,8 @@ func readPlaces(ctx context.Context, p *Plan, places []rowPlace, output func(*ev
 	return out, err
 }
 
-// rankedTask is a block to scan for ORDER BY with LIMIT, with its position in the table and the best sort key that its zone map
-// allows.
+// rankedTask is a block to scan for ORDER BY with LIMIT, with its position in the table and the best sort key that its
+// zone map allows.
 type rankedTask struct {
 	task
 	position int
@@ -383,8 +406,8 @@ type rankedTask struct {
 	attained bool // a row that passes the filter has this key
 }
 
-// bestFirst orders the blocks of a top-N query so that those with the best sort keys come first, and later blocks can be
-// skipped. If enough blocks certainly contain their best key, the worst of these keys is the initial cutoff.
+// bestFirst orders the blocks of a top-N query so that those with the best sort keys come first, and later blocks can
+// be skipped. If enough blocks certainly contain their best key, the worst of these keys is the initial cutoff.
 func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2[rankedTask, error] {
 	key := p.topKey
 	return func(yield func(rankedTask, error) bool) {
@@ -419,7 +442,9 @@ func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2
 			if (len(some) == sortedTasks || segments == sortedSegments) && !flush() {
 				return
 			}
-			some = append(some, rankedTask{t, t.nth<<32 + t.block*format.BlockRows + t.from, best, has && t.all && t.from == 0})
+			some = append(some, rankedTask{
+				t, t.nth<<32 + t.block*format.BlockRows + t.from, best, has && t.all && t.from == 0,
+			})
 		}
 		flush()
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// topBound is the cutoff for ORDER BY with LIMIT, shared by all workers: once LIMIT + OFFSET rows are known, rows and blocks
-// that sort after the last of them are skipped. It compares the first sort key, abbreviated to an int64 for which smaller comes
-// first. It is safe for concurrent use.
+// topBound is the cutoff for ORDER BY with LIMIT, shared by all workers: once LIMIT + OFFSET rows are known, rows and
+// blocks that sort after the last of them are skipped. It compares the first sort key, abbreviated to an int64 for
+// which smaller comes first. It is safe for concurrent use.
 type topBound struct {
 	bound  atomic.Int64
 	window int
@@ -42,8 +42,8 @@ func (t *topBound) add(rows []eval.RowValue) {
 	}
 }
 
-// lowerTo tightens the top-N bound if enough blocks certainly contain their zone map's best sort key. Blocks must be sorted by
-// that key.
+// lowerTo tightens the top-N bound if enough blocks certainly contain their zone map's best sort key. Blocks must be
+// sorted by that key.
 func (t *topBound) lowerTo(blocks []rankedTask) {
 	enough := 0
 	for _, b := range blocks {
@@ -71,8 +71,9 @@ func (t *topBound) lower(v int64) {
 	}
 }
 
-// topKey is the first key of ORDER BY with LIMIT, which eliminates most rows. Each value maps to a prefix: an integer with the
-// same order. Strings with the same leading bytes have equal prefixes; such ties are broken later by the full sort key.
+// topKey is the first key of ORDER BY with LIMIT, which eliminates most rows. Each value maps to a prefix: an integer
+// with the same order. Strings with the same leading bytes have equal prefixes; such ties are broken later by the full
+// sort key.
 type topKey struct {
 	eval.Node
 	col              *eval.ColNode // the key, if it is a column; else nil
@@ -80,12 +81,12 @@ type topKey struct {
 	alone            bool // it is the only key
 }
 
-// minPrefix is the smallest abbreviated sort key. It also stands for an unknown zone map bound, so that the block is not
-// skipped.
+// minPrefix is the smallest abbreviated sort key. It also stands for an unknown zone map bound, so that the block is
+// not skipped.
 const minPrefix = math.MinInt64
 
-// newTopKey returns the first ORDER BY key if a top-N query can drop rows by it early, or nil. The other keys must be plain
-// columns, because an expression may fail, and the rows that it is evaluated for would depend on block order.
+// newTopKey returns the first ORDER BY key if a top-N query can drop rows by it early, or nil. The other keys must be
+// plain columns, because an expression may fail, and the rows that it is evaluated for would depend on block order.
 func newTopKey(p *Plan) *topKey {
 	if len(p.order) == 0 || p.window() > maxTop {
 		return nil
@@ -111,8 +112,8 @@ func (k *topKey) ordered(v int64) int64 {
 	return v
 }
 
-// prefixesIn returns each selected row's first ORDER BY key, abbreviated to an int64, valid until the next call. exact means
-// that rows with equal abbreviations tie in ORDER BY.
+// prefixesIn returns each selected row's first ORDER BY key, abbreviated to an int64, valid until the next call. exact
+// means that rows with equal abbreviations tie in ORDER BY.
 func (k *topKey) prefixesIn(s *selection) (prefixes []int64, exact bool, err error) {
 	if text := k.plainText(s); text != nil {
 		s.scratch.prefixes = resized(s.scratch.prefixes, s.N)
@@ -127,8 +128,8 @@ func (k *topKey) prefixesIn(s *selection) (prefixes []int64, exact bool, err err
 	return prefixes, exact, nil
 }
 
-// plainText returns the first ORDER BY key's encoded string column if it has neither dictionary nor nulls and the whole block
-// is selected, or nil. Its leading bytes can be read without decoding.
+// plainText returns the first ORDER BY key's encoded string column if it has neither dictionary nor nulls and the whole
+// block is selected, or nil. Its leading bytes can be read without decoding.
 func (k *topKey) plainText(s *selection) *codec.Text {
 	if k.col == nil || s.Rows != nil {
 		return nil
@@ -144,7 +145,8 @@ func (k *topKey) plainText(s *selection) *codec.Text {
 	return c.Enc.Text()
 }
 
-// prefixes abbreviates the ORDER BY values in v to order-preserving int64s. exact means that rows with equal abbreviations tie.
+// prefixes abbreviates the ORDER BY values in v to order-preserving int64s. exact means that rows with equal
+// abbreviations tie.
 func (k *topKey) prefixes(m *scratch, v *eval.Vec) (prefixes []int64, exact bool) {
 	if ints := wholeInts(v); ints != nil {
 		return ints, k.alone
@@ -155,7 +157,8 @@ func (k *topKey) prefixes(m *scratch, v *eval.Vec) (prefixes []int64, exact bool
 	prefixes = m.prefixes
 	prefixesOf(prefixes, v)
 	if v.Valid == nil {
-		return prefixes, k.alone && eval.PhysicalOf(v.Typ) != eval.PhysicalStr && eval.PhysicalOf(v.Typ) != eval.PhysicalDec
+		return prefixes, k.alone && eval.PhysicalOf(v.Typ) != eval.PhysicalStr &&
+			eval.PhysicalOf(v.Typ) != eval.PhysicalDec
 	}
 
 	null := int64(math.MaxInt64)
@@ -227,8 +230,8 @@ func (k *topKey) dropPast(t *topBound, c *eval.Column, masks []kern.Mask) {
 	}
 }
 
-// top returns a block's top-N candidate rows in row order: the LIMIT + OFFSET rows with the best abbreviated sort keys, plus
-// ties unless exact is set. It tightens the shared cutoff.
+// top returns a block's top-N candidate rows in row order: the LIMIT + OFFSET rows with the best abbreviated sort keys,
+// plus ties unless exact is set. It tightens the shared cutoff.
 func (k *topKey) top(t *topBound, prefixes []int64, exact bool) []int32 {
 	h, bound := k.bestOf(t, prefixes)
 	t.add(h.Values)
@@ -244,8 +247,8 @@ func (k *topKey) top(t *topBound, prefixes []int64, exact bool) []int32 {
 	return rows
 }
 
-// bestOf returns a block's best LIMIT + OFFSET abbreviated sort keys, and the resulting top-N cutoff. Rows are often sorted by
-// this key, so it scans from the better end, which minimizes heap updates.
+// bestOf returns a block's best LIMIT + OFFSET abbreviated sort keys, and the resulting top-N cutoff. Rows are often
+// sorted by this key, so it scans from the better end, which minimizes heap updates.
 func (k *topKey) bestOf(t *topBound, prefixes []int64) (best *eval.IntHeap, bound int64) {
 	best = &eval.IntHeap{}
 	bound = t.bound.Load()

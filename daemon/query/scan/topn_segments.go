@@ -15,14 +15,15 @@ import (
 //
 //	SELECT * FROM t ORDER BY id DESC LIMIT 10
 //
-// the planner descends to the segments with the highest ids until they certainly have 10 result rows, and prunes all segments below
-// their lowest id (topCutoff). The scan then opens the remaining segments best first, and stops when the rest cannot matter
-// (rankedSegments). The second step also helps if only the rows can decide the filter.
+// the planner descends to the segments with the highest ids until they certainly have 10 result rows, and prunes all
+// segments below their lowest id (topCutoff). The scan then opens the remaining segments best first, and stops when the
+// rest cannot matter (rankedSegments). The second step also helps if only the rows can decide the filter.
 
-// ranksSegments reports whether the sort key can prune segments. A filter that may fail must see all rows, so that an error does not
-// depend on the order of the scan.
+// ranksSegments reports whether the sort key can prune segments. A filter that may fail must see all rows, so that an
+// error does not depend on the order of the scan.
 func (p *Plan) ranksSegments() bool {
-	return p.isTop() && p.topKey != nil && p.topKey.col != nil && p.topKey.col.Field != 0 && !p.opts.NoPrune && (p.filter == nil || !eval.MayFail(p.filter))
+	return p.isTop() && p.topKey != nil && p.topKey.col != nil && p.topKey.col.Field != 0 && !p.opts.NoPrune &&
+		(p.filter == nil || !eval.MayFail(p.filter))
 }
 
 // bestKeyOf returns the best abbreviated sort key that the catalog allows for the segments.
@@ -81,7 +82,8 @@ func (p *Plan) descendBestFirst(tree *catalog.Tree, visit func(*catalog.Segment)
 	return true
 }
 
-// certainRows returns a lower bound for a segment's rows that pass the filter and have a sort key, and their worst abbreviated key.
+// certainRows returns a lower bound for a segment's rows that pass the filter and have a sort key, and their worst
+// abbreviated key.
 func (p *Plan) certainRows(seg *catalog.Segment) (rows, worst int64) {
 	zones := p.catalogZones(seg)
 	z, known := zones(p.topKey.col.Field)
@@ -100,7 +102,8 @@ func (p *Plan) certainRows(seg *catalog.Segment) (rows, worst int64) {
 	return seg.LiveRows() - z.Nulls, p.topKey.ordered(prefix)
 }
 
-// rankedSegments yields the plan's segments with their indexes, best first, except those that are beyond the bound by their turn.
+// rankedSegments yields the plan's segments with their indexes, best first, except those that are beyond the bound by
+// their turn.
 func (p *Plan) rankedSegments(bound *topBound) iter.Seq2[int, *catalog.Segment] {
 	if !p.ranksSegments() {
 		return slices.All(p.segments)
@@ -122,7 +125,9 @@ func ascending(n int, key func(int) int64) iter.Seq2[int, int64] {
 	for i := range all {
 		all[i] = eval.RowValue{V: key(i), Row: int32(i)}
 	}
-	slices.SortFunc(all, func(a, b eval.RowValue) int { return cmp.Or(cmp.Compare(a.V, b.V), cmp.Compare(a.Row, b.Row)) })
+	slices.SortFunc(all, func(a, b eval.RowValue) int {
+		return cmp.Or(cmp.Compare(a.V, b.V), cmp.Compare(a.Row, b.Row))
+	})
 	return func(yield func(int, int64) bool) {
 		for _, item := range all {
 			if !yield(int(item.Row), item.V) {

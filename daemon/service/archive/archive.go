@@ -3,8 +3,9 @@
 //	a := archive.New(e, id, roots.Store, logger)
 //	e.Jobs.Start(ctx, a.Job())
 //
-// Storage policies assign rows to vaults ("… cold until 7 years, then vault tape and bucket"). Every node serves the vaults
-// that it can reach, because a vault disk may be connected to any node. Each of the four steps can be interrupted:
+// Storage policies assign rows to vaults ("… cold until 7 years, then vault tape and bucket"). Every node serves the
+// vaults that it can reach, because a vault disk may be connected to any node. Each of the four steps can be
+// interrupted:
 //
 //	copy.go      a node copies segments to a vault, verifies the copies and records them in the catalog
 //	commit.go    when all vaults of the policy have a segment, the leader replaces it by an entry without files
@@ -54,8 +55,14 @@ const interval = 20 * time.Second
 // New returns an archiver.
 func New(e *engine.Engine, cluster string, places vaultcopy.Places, logger *slog.Logger) *Archiver {
 	return &Archiver{
-		Engine: e, Cluster: cluster, Logger: logger, Places: places, wake: job.NewSignal(),
-		windows: lifecycle.Sweep{Tables: usesVaults}, busy: map[catalog.Vault]time.Time{}, problems: map[string]string{},
+		Engine:   e,
+		Cluster:  cluster,
+		Logger:   logger,
+		Places:   places,
+		wake:     job.NewSignal(),
+		windows:  lifecycle.Sweep{Tables: usesVaults},
+		busy:     map[catalog.Vault]time.Time{},
+		problems: map[string]string{},
 	}
 }
 
@@ -67,8 +74,8 @@ func (a *Archiver) Job() job.Job {
 // Wake starts the next archiver run now.
 func (a *Archiver) Wake() { a.wake.Send() }
 
-// Step is one archiver run: it copies segments to vaults and restores requested segments; the leader also commits copied
-// segments as archived. It returns that commit's error; errors of single vaults are logged.
+// Step is one archiver run: it copies segments to vaults and restores requested segments; the leader also commits
+// copied segments as archived. It returns that commit's error; errors of single vaults are logged.
 func (a *Archiver) Step(ctx context.Context) error {
 	a.step.Lock()
 	defer a.step.Unlock()
@@ -81,11 +88,13 @@ func (a *Archiver) Step(ctx context.Context) error {
 	return errors.Join(a.commit(ctx, view, lifecycle.SmallTables(view)...), a.sweepLargeTables(ctx))
 }
 
-// maxWait is how long an archiver run waits for its vaults. A hanging vault, such as a dead NFS mount, blocks only its own
-// goroutine.
+// maxWait is how long an archiver run waits for its vaults. A hanging vault, such as a dead NFS mount, blocks only its
+// own goroutine.
 const maxWait = time.Minute
 
-func (a *Archiver) serveAll(ctx context.Context, view *catalog.State, vaults []catalog.Vault, missing map[string]missing) {
+func (a *Archiver) serveAll(
+	ctx context.Context, view *catalog.State, vaults []catalog.Vault, missing map[string]missing,
+) {
 	var group sync.WaitGroup
 	for _, v := range vaults {
 		if !a.begin(v) {
@@ -145,7 +154,8 @@ func (a *Archiver) serve(ctx context.Context, view *catalog.State, v catalog.Vau
 		missing.archived = nil
 	}
 	toRestore := wantedFrom(view, v.Name, a.Engine.Catalog.Now())
-	if (missing.isEmpty() && len(toRestore) == 0) || (vaultcopy.IsBucket(v) && !a.Engine.Catalog.Leads()) || !a.Places.Reachable(ctx, v) {
+	if (missing.isEmpty() && len(toRestore) == 0) || (vaultcopy.IsBucket(v) && !a.Engine.Catalog.Leads()) ||
+		!a.Places.Reachable(ctx, v) {
 		return nil
 	}
 	var restored error
@@ -194,8 +204,14 @@ type inTable struct {
 	segments []*catalog.Segment
 }
 
-// archivable calls f with each segment that a policy assigns to vaults, including archived segments, and with the vault names.
-func (a *Archiver) archivable(ctx context.Context, view *catalog.State, tables []*catalog.Snapshot, f func(t *catalog.Snapshot, seg *catalog.Segment, names []string)) {
+// archivable calls f with each segment that a policy assigns to vaults, including archived segments, and with the vault
+// names.
+func (a *Archiver) archivable(
+	ctx context.Context,
+	view *catalog.State,
+	tables []*catalog.Snapshot,
+	f func(t *catalog.Snapshot, seg *catalog.Segment, names []string),
+) {
 	now := a.Engine.Catalog.Now()
 	for _, t := range tables {
 		by := catalog.PolicyOf(t.Options)
@@ -222,8 +238,8 @@ func (a *Archiver) eachOld(ctx context.Context, t *catalog.Snapshot, by *policy.
 	}
 }
 
-// hasOrigin reports whether a restored segment is unchanged and its original files are in the named vaults. It can then be
-// archived again without a copy.
+// hasOrigin reports whether a restored segment is unchanged and its original files are in the named vaults. It can then
+// be archived again without a copy.
 func hasOrigin(seg *catalog.Segment, names []string) bool {
 	return seg.Archived != nil && seg.IsCopied() && containsAll(seg.Archived.Vaults, names)
 }

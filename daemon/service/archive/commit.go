@@ -85,7 +85,13 @@ func (a *Archiver) expire(ctx context.Context, view *catalog.State, t *catalog.S
 	if by == nil || by.Delete == 0 || t.Totals().Archived == 0 {
 		return nil
 	}
-	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: "delete", Expired: true, Detail: "archived rows after " + policy.Text(by.Delete)}
+	cmd := catalog.CommitSegments{
+		Table:     t.ID,
+		SchemaID:  t.Schema.ID,
+		Operation: "delete",
+		Expired:   true,
+		Detail:    "archived rows after " + policy.Text(by.Delete),
+	}
 	for _, g := range a.Engine.Places.Of(ctx, t, by) {
 		if g.Err != nil || !g.Expired {
 			continue
@@ -103,8 +109,8 @@ func (a *Archiver) expire(ctx context.Context, view *catalog.State, t *catalog.S
 	return err
 }
 
-// replace commits one table's swap of on-disk segments for archived catalog entries. After a write conflict, the next archiver
-// run retries.
+// replace commits one table's swap of on-disk segments for archived catalog entries. After a write conflict, the next
+// archiver run retries.
 func (a *Archiver) replace(ctx context.Context, t *catalog.Snapshot, changes []change) error {
 	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: catalog.OperationMerge}
 	for _, c := range changes {

@@ -12,8 +12,13 @@ func restoredSegment(deletedRows int64) *catalog.Segment {
 	return &catalog.Segment{
 		ID: 9, Rows: 10, Hash: "restored", Deleted: &catalog.Deleted{File: 8, Rows: deletedRows},
 		Archived: &catalog.Archived{
-			File: 1, Hash: "original", Vaults: []string{"tape", "cloud"}, Until: time.Unix(1, 0), Intact: []string{"tape"},
-			Deleted: &catalog.FileHash{File: 2, Hash: "bitmap"}, DeletedRows: 3,
+			File:        1,
+			Hash:        "original",
+			Vaults:      []string{"tape", "cloud"},
+			Until:       time.Unix(1, 0),
+			Intact:      []string{"tape"},
+			Deleted:     &catalog.FileHash{File: 2, Hash: "bitmap"},
+			DeletedRows: 3,
 		},
 	}
 }
@@ -35,11 +40,13 @@ func TestHasOrigin(t *testing.T) {
 	}
 }
 
-// TestArchiveAgain expects an entry that refers to the original files only. The restored entry belongs to the catalog and must not change.
+// TestArchiveAgain expects an entry that refers to the original files only. The restored entry belongs to the catalog
+// and must not change.
 func TestArchiveAgain(t *testing.T) {
 	seg := restoredSegment(3)
 	to := again(seg, []string{"tape"}).to
-	if !to.IsArchived() || to.Hash != "original" || to.LiveRows() != 7 || to.DeletedFile() != 0 || to.Archived.Intact != nil ||
+	if !to.IsArchived() || to.Hash != "original" || to.LiveRows() != 7 || to.DeletedFile() != 0 ||
+		to.Archived.Intact != nil ||
 		!slices.Equal(to.Archived.Vaults, []string{"tape"}) || len(refsOf(to)) != 2 {
 		t.Errorf("got %+v in %+v", to, to.Archived)
 	}

@@ -29,7 +29,8 @@ func (m missing) count() int {
 
 func (m missing) isEmpty() bool { return len(m.segments)+len(m.restored)+len(m.archived) == 0 }
 
-// missing returns, by vault name, the segments that storage policies assign to a vault but that it is not known to have.
+// missing returns, by vault name, the segments that storage policies assign to a vault but that it is not known to
+// have.
 func (a *Archiver) missing(ctx context.Context, view *catalog.State, tables ...*catalog.Snapshot) map[string]missing {
 	all := map[string]missing{}
 	a.archivable(ctx, view, tables, func(t *catalog.Snapshot, seg *catalog.Segment, names []string) {
@@ -66,9 +67,11 @@ func appendTo(all []inTable, t *catalog.Snapshot, seg *catalog.Segment) []inTabl
 	return all
 }
 
-// copy copies segments to a vault, verifies the copies, and records them in the catalog. After an error, such as a full vault,
-// it still records the finished copies.
-func (a *Archiver) copy(ctx context.Context, view *catalog.State, open *vault.Vault, v catalog.Vault, all []inTable) error {
+// copy copies segments to a vault, verifies the copies, and records them in the catalog. After an error, such as a full
+// vault, it still records the finished copies.
+func (a *Archiver) copy(
+	ctx context.Context, view *catalog.State, open *vault.Vault, v catalog.Vault, all []inTable,
+) error {
 	if len(all) == 0 {
 		return nil
 	}
@@ -83,7 +86,8 @@ func (a *Archiver) copy(ctx context.Context, view *catalog.State, open *vault.Va
 	return errors.Join(err, a.note(ctx, open, v, ids))
 }
 
-// saveKeys writes the key ring of an encrypted lake to a vault. It skips the vault of another lake, whose archived rows a restore has adopted.
+// saveKeys writes the key ring of an encrypted lake to a vault. It skips the vault of another lake, whose archived rows
+// a restore has adopted.
 func (a *Archiver) saveKeys(ctx context.Context, view *catalog.State, open *vault.Vault, name string) error {
 	if !view.Keys.IsEncrypted() || errors.Is(vaultcopy.CheckOwner(open, a.Cluster), vaultcopy.ErrForeign) {
 		return nil
@@ -92,12 +96,17 @@ func (a *Archiver) saveKeys(ctx context.Context, view *catalog.State, open *vaul
 	if err != nil || view.Keys.Archives[name] == view.Keys.Ring.Revision {
 		return err
 	}
-	return a.Engine.Must(ctx, catalog.Command{Change: &catalog.NoteArchiveKeyRing{Vault: name, Revision: view.Keys.Ring.Revision}})
+	return a.Engine.Must(ctx, catalog.Command{Change: &catalog.NoteArchiveKeyRing{
+		Vault:    name,
+		Revision: view.Keys.Ring.Revision,
+	}})
 }
 
-// copyAll copies segments to a vault, and adds the copied files to ids. Unreadable segments are skipped and reported in the
-// error.
-func (a *Archiver) copyAll(ctx context.Context, c *vaultcopy.Copier, all []inTable, ids map[vault.Ref]catalog.SegmentID) error {
+// copyAll copies segments to a vault, and adds the copied files to ids. Unreadable segments are skipped and reported in
+// the error.
+func (a *Archiver) copyAll(
+	ctx context.Context, c *vaultcopy.Copier, all []inTable, ids map[vault.Ref]catalog.SegmentID,
+) error {
 	var unread []error
 	for _, in := range all {
 		for _, seg := range in.segments {
@@ -124,15 +133,21 @@ func (a *Archiver) copyAll(ctx context.Context, c *vaultcopy.Copier, all []inTab
 }
 
 // note verifies files in a vault, and records the intact copies in the catalog.
-func (a *Archiver) note(ctx context.Context, open *vault.Vault, v catalog.Vault, ids map[vault.Ref]catalog.SegmentID) error {
-	damaged, err := open.Verify(func(r vault.Ref) bool { return ids[r] != 0 }, func(vault.File) error { return ctx.Err() })
+func (a *Archiver) note(
+	ctx context.Context, open *vault.Vault, v catalog.Vault, ids map[vault.Ref]catalog.SegmentID,
+) error {
+	damaged, err := open.Verify(
+		func(r vault.Ref) bool { return ids[r] != 0 }, func(vault.File) error { return ctx.Err() },
+	)
 	if err != nil {
 		return err
 	}
 	var errs []error
 	for _, d := range damaged {
 		if d.Name != "" {
-			errs = append(errs, fmt.Errorf("%s in volume %s differs from what was written: %w", d.Name, d.Volume, d.Err))
+			errs = append(
+				errs, fmt.Errorf("%s in volume %s differs from what was written: %w", d.Name, d.Volume, d.Err),
+			)
 		}
 	}
 
@@ -148,7 +163,8 @@ func (a *Archiver) note(ctx context.Context, open *vault.Vault, v catalog.Vault,
 // maxAtOnce is the maximum number of segments in one catalog command.
 const maxAtOnce = 1000
 
-// confirm verifies that a vault has intact files for segments that were archived before, and records the result in the catalog.
+// confirm verifies that a vault has intact files for segments that were archived before, and records the result in the
+// catalog.
 func (a *Archiver) confirm(ctx context.Context, open *vault.Vault, v catalog.Vault, all []*catalog.Segment) error {
 	if len(all) == 0 {
 		return nil
@@ -191,7 +207,9 @@ func refsOf(seg *catalog.Segment) []vault.Ref {
 }
 
 // noteCopies records vault copies in the catalog, in batches. note is the template of each command.
-func (a *Archiver) noteCopies(ctx context.Context, v catalog.Vault, note catalog.NoteCopies, ids []catalog.SegmentID) error {
+func (a *Archiver) noteCopies(
+	ctx context.Context, v catalog.Vault, note catalog.NoteCopies, ids []catalog.SegmentID,
+) error {
 	note.Vault = v.Name
 	note.Added = v.Added
 	slices.Sort(ids)

@@ -37,8 +37,8 @@ func wantedFrom(view *catalog.State, name string, now time.Time) (all []inTable)
 	return all
 }
 
-// restoreAll restores the requested segments from a vault. It takes no lock, so it also works for write-protected vaults and a
-// lost cluster's vaults.
+// restoreAll restores the requested segments from a vault. It takes no lock, so it also works for write-protected
+// vaults and a lost cluster's vaults.
 func (a *Archiver) restoreAll(ctx context.Context, view *catalog.State, name string, all []inTable) error {
 	v, err := a.Places.Read(ctx, view, name)
 	if err != nil {
@@ -69,9 +69,16 @@ func (a *Archiver) restore(ctx context.Context, v *vault.Vault, name string, in 
 }
 
 // restoreSome restores segments in one commit. It skips segments that are damaged in this vault.
-func (a *Archiver) restoreSome(ctx context.Context, v *vault.Vault, name string, t *catalog.Snapshot, segments []*catalog.Segment) error {
+func (a *Archiver) restoreSome(
+	ctx context.Context, v *vault.Vault, name string, t *catalog.Snapshot, segments []*catalog.Segment,
+) error {
 	wanted := a.Engine.Catalog.View().Vaults.Wanted()
-	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: catalog.OperationMerge, Detail: "restored from vault " + name}
+	cmd := catalog.CommitSegments{
+		Table:     t.ID,
+		SchemaID:  t.Schema.ID,
+		Operation: catalog.OperationMerge,
+		Detail:    "restored from vault " + name,
+	}
 	f := vaultcopy.NewFetcher(a.Engine, v, t)
 	var damaged []error
 	for _, seg := range segments {

@@ -28,7 +28,13 @@ func (a *Archiver) List(ctx context.Context, _ struct{}) (list wire.VaultList, e
 	}
 	waiting := a.waitingBytes(ctx, view)
 	for _, v := range view.Vaults.All() {
-		out := wire.Vault{Name: v.Name, Place: v.Place, Durable: v.Durable, Encrypted: v.Key != "", Connected: a.reachesSoon(ctx, v)}
+		out := wire.Vault{
+			Name:      v.Name,
+			Place:     v.Place,
+			Durable:   v.Durable,
+			Encrypted: v.Key != "",
+			Connected: a.reachesSoon(ctx, v),
+		}
 		for _, t := range view.Tables() {
 			for seg := range t.InVaults() {
 				if seg.IsArchived() && slices.Contains(seg.Archived.Vaults, v.Name) {
@@ -102,9 +108,12 @@ const DefaultFor = 7 * 24 * time.Hour
 const maxFor = 10 * 365 * 24 * time.Hour
 
 // Restore requests a temporary restore of archived rows. If req.Wait is set, it waits until they are on disk.
-func (a *Archiver) Restore(ctx context.Context, req wire.RestoreRows, meter *progress.Meter) (done wire.RestoredRows, err error) {
+func (a *Archiver) Restore(
+	ctx context.Context, req wire.RestoreRows, meter *progress.Meter,
+) (done wire.RestoredRows, err error) {
 	if req.For <= 0 || req.For > maxFor {
-		return done, fault.Errorf(fault.InvalidArgument, "invalid restore period %v", req.For).WithHint("tarn tier restore %s --for 7d", req.Table)
+		return done, fault.Errorf(fault.InvalidArgument, "invalid restore period %v", req.For).
+			WithHint("tarn tier restore %s --for 7d", req.Table)
 	}
 	view, err := a.Engine.Catalog.Read(ctx)
 	if err != nil {
@@ -126,8 +135,11 @@ func (a *Archiver) Restore(ctx context.Context, req wire.RestoreRows, meter *pro
 	return done, err
 }
 
-// archivedIn returns the archived segments that may match a condition, and the matching segments that are already restored.
-func archivedIn(ctx context.Context, t *catalog.Snapshot, where *expr.Expr) (needed, restored []*catalog.Segment, err error) {
+// archivedIn returns the archived segments that may match a condition, and the matching segments that are already
+// restored.
+func archivedIn(
+	ctx context.Context, t *catalog.Snapshot, where *expr.Expr,
+) (needed, restored []*catalog.Segment, err error) {
 	q := &expr.Query{Table: t.Name, Where: where}
 	p, err := scan.New(ctx, t, q, scan.Options{SkipArchived: true})
 	if err != nil {
@@ -156,8 +168,8 @@ func (a *Archiver) want(ctx context.Context, ids []catalog.SegmentID, until time
 	return nil
 }
 
-// nowArchived maps archived segments from any table version to their catalog entries in the newest version. It skips restored
-// segments.
+// nowArchived maps archived segments from any table version to their catalog entries in the newest version. It skips
+// restored segments.
 func nowArchived(view *catalog.State, segments []*catalog.Segment) (now []*catalog.Segment) {
 	wanted := map[catalog.FileHash]bool{}
 	for _, seg := range segments {
@@ -173,8 +185,8 @@ func nowArchived(view *catalog.State, segments []*catalog.Segment) (now []*catal
 	return now
 }
 
-// Explain returns the error for a query that needs archived rows of t. Only segments of the newest version can be restored; if
-// t needs other segments, the hint suggests a clone.
+// Explain returns the error for a query that needs archived rows of t. Only segments of the newest version can be
+// restored; if t needs other segments, the hint suggests a clone.
 func Explain(view *catalog.State, t *catalog.Snapshot, needed *scan.ArchivedError) error {
 	newest, err := view.Table(t.Name)
 	if err != nil || newest.Version == t.Version {
@@ -184,12 +196,13 @@ func Explain(view *catalog.State, t *catalog.Snapshot, needed *scan.ArchivedErro
 		return needed
 	}
 	clone := fmt.Sprintf("%s_%d", t.Name, t.Version)
-	return fault.Errorf(fault.Archived, "version %d of table %q has archived rows that the newest version does not have", t.Version, t.Name).
+	return fault.Errorf(fault.Archived,
+		"version %d of table %q has archived rows that the newest version does not have", t.Version, t.Name).
 		WithHint("tarn table clone %s %s --at %d; then query %[2]s with --archived=restore", t.Name, clone, t.Version)
 }
 
-// patience is how long a restore waits without progress before it assumes that the vault is disconnected. The shorter limit
-// applies if this node knows that no vault is available.
+// patience is how long a restore waits without progress before it assumes that the vault is disconnected. The shorter
+// limit applies if this node knows that no vault is available.
 const (
 	patience = time.Minute
 	shortly  = 5 * time.Second
@@ -217,7 +230,9 @@ func (a *Archiver) Obstacle(ctx context.Context, name string) string {
 }
 
 // RestoreSegments restores archived segments for a limited time, and extends the time of restored segments.
-func (a *Archiver) RestoreSegments(ctx context.Context, segments []*catalog.Segment, span time.Duration, wait bool, meter *progress.Meter) (done wire.RestoredRows, err error) {
+func (a *Archiver) RestoreSegments(
+	ctx context.Context, segments []*catalog.Segment, span time.Duration, wait bool, meter *progress.Meter,
+) (done wire.RestoredRows, err error) {
 	done.Until = a.Engine.Catalog.Now().Add(span)
 	left := map[catalog.SegmentID]*catalog.Segment{}
 	var ids []catalog.SegmentID
@@ -251,7 +266,9 @@ func (a *Archiver) RestoreSegments(ctx context.Context, segments []*catalog.Segm
 }
 
 // await waits until segments are restored to disk, and removes them from left.
-func (a *Archiver) await(ctx context.Context, left map[catalog.SegmentID]*catalog.Segment, names []string, meter *progress.Meter) error {
+func (a *Archiver) await(
+	ctx context.Context, left map[catalog.SegmentID]*catalog.Segment, names []string, meter *progress.Meter,
+) error {
 	for _, seg := range left {
 		meter.Expect(seg.LiveRows())
 	}
@@ -276,7 +293,8 @@ func (a *Archiver) await(ctx context.Context, left map[catalog.SegmentID]*catalo
 					why += fmt.Sprintf("; vault %s: %s", name, p)
 				}
 			}
-			return fault.Errorf(fault.Unavailable, "no rows were restored from vault %s for %v%s", strings.Join(names, " or "), waited, why).
+			return fault.Errorf(fault.Unavailable, "no rows were restored from vault %s for %v%s",
+				strings.Join(names, " or "), waited, why).
 				WithHint("connect the vault to a node, and the restore continues automatically; tarn vault list")
 		}
 	}

@@ -30,13 +30,19 @@ func (a *Archiver) sweepLargeTables(ctx context.Context) (err error) {
 	return err
 }
 
-// maxBusy is how long a sweep waits for a vault to copy a window. After that the vault may hang, and must not stop the other vaults.
+// maxBusy is how long a sweep waits for a vault to copy a window. After that the vault may hang, and must not stop the
+// other vaults.
 const maxBusy = time.Hour
 
-// copyWindow copies a window's missing segments to the vaults. It reports whether it made progress, and whether a copy is still running.
-func (a *Archiver) copyWindow(ctx context.Context, view *catalog.State, window *catalog.Snapshot) (copied, copying bool) {
+// copyWindow copies a window's missing segments to the vaults. It reports whether it made progress, and whether a copy
+// is still running.
+func (a *Archiver) copyWindow(
+	ctx context.Context, view *catalog.State, window *catalog.Snapshot,
+) (copied, copying bool) {
 	before := a.missing(ctx, view, window)
-	vaults := slices.DeleteFunc(slices.Clone(view.Vaults.All()), func(v catalog.Vault) bool { return before[v.Name].isEmpty() })
+	vaults := slices.DeleteFunc(slices.Clone(view.Vaults.All()), func(v catalog.Vault) bool {
+		return before[v.Name].isEmpty()
+	})
 	if len(vaults) == 0 {
 		return false, false
 	}
@@ -45,7 +51,9 @@ func (a *Archiver) copyWindow(ctx context.Context, view *catalog.State, window *
 
 	view, window = a.refresh(window)
 	after := a.missing(ctx, view, window)
-	return slices.ContainsFunc(vaults, func(v catalog.Vault) bool { return after[v.Name].count() < before[v.Name].count() }), copying
+	return slices.ContainsFunc(vaults, func(v catalog.Vault) bool {
+		return after[v.Name].count() < before[v.Name].count()
+	}), copying
 }
 
 func (a *Archiver) isBusy(v catalog.Vault) bool {
@@ -54,7 +62,8 @@ func (a *Archiver) isBusy(v catalog.Vault) bool {
 	return time.Since(a.busy[v]) < maxBusy
 }
 
-// refresh returns the newest state, and its entries for the segments of a window. There are none unless the table is still large.
+// refresh returns the newest state, and its entries for the segments of a window. There are none unless the table is
+// still large.
 func (a *Archiver) refresh(window *catalog.Snapshot) (*catalog.State, *catalog.Snapshot) {
 	view := a.Engine.Catalog.View()
 	t, err := view.TableByID(window.ID)

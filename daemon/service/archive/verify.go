@@ -14,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Verify reads the archived files in a vault, and replaces damaged and missing files from another vault. The report lists each
-// such file and whether it was repaired.
+// Verify reads the archived files in a vault, and replaces damaged and missing files from another vault. The report
+// lists each such file and whether it was repaired.
 func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultReport, err error) {
 	view, err := a.Engine.Catalog.Read(ctx)
 	if err != nil {
@@ -38,11 +38,12 @@ func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultRe
 	if err := a.saveKeys(ctx, view, v, name); err != nil && !vault.IsReadOnly(err) {
 		return report, err
 	}
-	if _, err := v.Verify(func(r vault.Ref) bool { return needed[r] != nil || onDisks[r] != 0 }, func(f vault.File) error {
-		report.Files++
-		report.Bytes += f.Size
-		return ctx.Err()
-	}); err != nil && !vault.IsReadOnly(err) {
+	if _, err := v.Verify(func(r vault.Ref) bool { return needed[r] != nil || onDisks[r] != 0 },
+		func(f vault.File) error {
+			report.Files++
+			report.Bytes += f.Size
+			return ctx.Err()
+		}); err != nil && !vault.IsReadOnly(err) {
 		return report, err
 	}
 
@@ -124,7 +125,14 @@ func archivedFiles(view *catalog.State, name string) map[vault.Ref]*archivedFile
 }
 
 // copyAgain repairs a vault by copying files from other vaults.
-func (a *Archiver) copyAgain(ctx context.Context, view *catalog.State, v *vault.Vault, name string, missing []vault.Ref, needed map[vault.Ref]*archivedFile) (problems []string, err error) {
+func (a *Archiver) copyAgain(
+	ctx context.Context,
+	view *catalog.State,
+	v *vault.Vault,
+	name string,
+	missing []vault.Ref,
+	needed map[vault.Ref]*archivedFile,
+) (problems []string, err error) {
 	if len(missing) == 0 {
 		return nil, nil
 	}
@@ -134,7 +142,10 @@ func (a *Archiver) copyAgain(ctx context.Context, view *catalog.State, v *vault.
 		volume, err = v.Begin(true)
 	}
 	if vault.IsReadOnly(err) {
-		return []string{fmt.Sprintf("%d files with archived rows are damaged or missing, and the vault is write-protected", len(missing))}, nil
+		return []string{
+			fmt.Sprintf("%d files with archived rows are damaged or missing, and the vault is write-protected",
+				len(missing)),
+		}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -143,16 +154,22 @@ func (a *Archiver) copyAgain(ctx context.Context, view *catalog.State, v *vault.
 	for _, ref := range missing {
 		from := a.copyFrom(ctx, view, volume, ref, needed[ref], name)
 		if from == "" {
-			problems = append(problems, fmt.Sprintf("%s/%s is damaged, and no other vault that is connected has it", needed[ref].folder, ref.Base))
+			problems = append(problems, fmt.Sprintf("%s/%s is damaged, and no other vault that is connected has it",
+				needed[ref].folder, ref.Base))
 			continue
 		}
-		problems = append(problems, fmt.Sprintf("%s/%s was damaged, and was copied again from vault %s", needed[ref].folder, ref.Base, from))
+		problems = append(
+			problems,
+			fmt.Sprintf("%s/%s was damaged, and was copied again from vault %s", needed[ref].folder, ref.Base, from),
+		)
 	}
 	return problems, volume.Close()
 }
 
 // copyArchived copies archived files from other vaults to a vault that was added to the policy.
-func (a *Archiver) copyArchived(ctx context.Context, view *catalog.State, open *vault.Vault, v catalog.Vault, all []inTable) error {
+func (a *Archiver) copyArchived(
+	ctx context.Context, view *catalog.State, open *vault.Vault, v catalog.Vault, all []inTable,
+) error {
 	needed := map[vault.Ref]*archivedFile{}
 	var missing []vault.Ref
 	var segments []*catalog.Segment
@@ -180,7 +197,9 @@ func (a *Archiver) copyArchived(ctx context.Context, view *catalog.State, open *
 }
 
 // copyFrom copies a file from the first other vault with an intact copy, and returns that vault's name, or "".
-func (a *Archiver) copyFrom(ctx context.Context, view *catalog.State, to *vault.Volume, ref vault.Ref, file *archivedFile, not string) string {
+func (a *Archiver) copyFrom(
+	ctx context.Context, view *catalog.State, to *vault.Volume, ref vault.Ref, file *archivedFile, not string,
+) string {
 	for _, name := range file.vaults {
 		if name == not {
 			continue
@@ -193,7 +212,10 @@ func (a *Archiver) copyFrom(ctx context.Context, view *catalog.State, to *vault.
 		if err != nil {
 			continue
 		}
-		err = to.Add(vault.File{Name: path.Join(file.folder, ref.Base), Size: src.Size(), Hash: ref.Hash}, io.NewSectionReader(src, 0, src.Size()))
+		err = to.Add(
+			vault.File{Name: path.Join(file.folder, ref.Base), Size: src.Size(), Hash: ref.Hash},
+			io.NewSectionReader(src, 0, src.Size()),
+		)
 		src.Close()
 		if err == nil {
 			return name

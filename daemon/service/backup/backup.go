@@ -4,8 +4,8 @@
 //	b, err := backup.Vault{Vault: v, Keys: engine.Keys}.Find(ctx, "2026-12-23")
 //	restored, err := backup.Restore(ctx, engine, v, b, wire.RestoreBackup{Table: "orders", As: "orders_before"}, nil)
 //
-// A backup is one catalog state, so it is consistent across all tables. Backups are incremental: segments are immutable, and a
-// segment that the vault already has is not copied again. See docs/decisions/0147-backups.md and
+// A backup is one catalog state, so it is consistent across all tables. Backups are incremental: segments are
+// immutable, and a segment that the vault already has is not copied again. See docs/decisions/0147-backups.md and
 // 0178-a-backup-is-applied-in-one-commit.md.
 package backup
 
@@ -42,7 +42,8 @@ type Backup struct {
 	SchemaProperties map[string]wire.Properties `json:"schema_properties,omitempty"`
 
 	Rights *rights.State `json:"rights,omitempty"`
-	Audit  []Table       `json:"audit,omitempty"` // the audit logs of the cluster and its predecessors, named by wire.RestoredAuditTable
+	// the audit logs of the cluster and its predecessors, named by wire.RestoredAuditTable
+	Audit []Table `json:"audit,omitempty"`
 
 	Vaults []catalog.Vault `json:"vaults,omitempty"` // that hold archived rows, without their keys
 	Holds  []wire.Hold     `json:"holds,omitempty"`
@@ -82,7 +83,15 @@ const (
 // describe returns the backup manifest for a catalog state.
 func describe(whole *catalog.State, cluster string, now time.Time) *Backup {
 	view := whole.WithoutTemporary()
-	b := &Backup{Name: now.UTC().Format(nameLayout), Cluster: cluster, Time: now.UTC(), Index: view.Index(), Views: view.Namespace.Views(), Schemas: view.Namespace.CreatedSchemas(), Holds: view.LegalHolds()}
+	b := &Backup{
+		Name:    now.UTC().Format(nameLayout),
+		Cluster: cluster,
+		Time:    now.UTC(),
+		Index:   view.Index(),
+		Views:   view.Namespace.Views(),
+		Schemas: view.Namespace.CreatedSchemas(),
+		Holds:   view.LegalHolds(),
+	}
 	b.SchemaProperties = view.Namespace.SchemaProperties()
 	b.Purged = view.Purged()
 	b.Tasks = view.Tasks
@@ -101,7 +110,8 @@ func describe(whole *catalog.State, cluster string, now time.Time) *Backup {
 	return b
 }
 
-// describeAudit returns the audit logs in a catalog state. The cluster's own log supersedes a copy that has returned with a restore.
+// describeAudit returns the audit logs in a catalog state. The cluster's own log supersedes a copy that has returned
+// with a restore.
 func describeAudit(view *catalog.State, cluster string) (logs []Table) {
 	own := wire.RestoredAuditTable(cluster)
 	for _, t := range view.Tables() {
@@ -120,9 +130,16 @@ func (b *Backup) allTables() []Table { return slices.Concat(b.Tables, b.Audit) }
 
 func describeTable(view *catalog.State, t *catalog.Snapshot) Table {
 	out := Table{
-		TableDefinition: view.TableStore.Definition(t.ID), ID: t.ID, Version: t.Version, Rows: t.Commit.TotalRows, Positions: view.TableStore.Positions(t.ID),
-		Segments: t.Segments(), Deleted: map[string]string{}, Loads: view.TableStore.Loads(t.ID), TotalDeleted: t.Commit.TotalDeleted,
-		Provenance: view.TableStore.Provenance(t.ID),
+		TableDefinition: view.TableStore.Definition(t.ID),
+		ID:              t.ID,
+		Version:         t.Version,
+		Rows:            t.Commit.TotalRows,
+		Positions:       view.TableStore.Positions(t.ID),
+		Segments:        t.Segments(),
+		Deleted:         map[string]string{},
+		Loads:           view.TableStore.Loads(t.ID),
+		TotalDeleted:    t.Commit.TotalDeleted,
+		Provenance:      view.TableStore.Provenance(t.ID),
 	}
 	for _, seg := range view.TableStore.RemovedTombstones(t) {
 		out.Segments = append(out.Segments, seg.AllDeleted())
@@ -182,7 +199,8 @@ func Names(v *vault.Vault) ([]string, error) {
 	var names []string
 	for _, name := range all {
 		if strings.HasSuffix(name, suffix+encrypted.Suffix) {
-			return nil, fault.Errorf(fault.InvalidArgument, "the vault is encrypted").WithHint("tarn vault add NAME PLACE --key-file FILE; then use its name")
+			return nil, fault.Errorf(fault.InvalidArgument, "the vault is encrypted").
+				WithHint("tarn vault add NAME PLACE --key-file FILE; then use its name")
 		}
 		name, ok := strings.CutSuffix(name, suffix)
 		name = strings.TrimSuffix(name, rewritten)
@@ -226,7 +244,9 @@ func (v Vault) Find(ctx context.Context, prefix string) (*Backup, error) {
 		}
 	}
 	if len(names) == 0 {
-		return nil, fault.Errorf(fault.InvalidArgument, "the vault has no backup").WithHint("tarn backup create VAULT --new")
+		return nil, fault.Errorf(fault.InvalidArgument, "the vault has no backup").
+			WithHint("tarn backup create VAULT --new")
 	}
-	return nil, fault.Errorf(fault.InvalidArgument, "the vault has no backup %q; the newest is %s", prefix, names[0]).WithHint("tarn backup list VAULT")
+	return nil, fault.Errorf(fault.InvalidArgument, "the vault has no backup %q; the newest is %s", prefix, names[0]).
+		WithHint("tarn backup list VAULT")
 }

@@ -19,7 +19,8 @@ func TestFind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const first, second, damaged, newest = "2024-01-01T00-00-00.000Z", "2024-01-02T00-00-00.000Z", "2023-01-01T00-00-00.000Z", "2024-02-01T00-00-00.000Z"
+	const first, second, damaged, newest = "2024-01-01T00-00-00.000Z", "2024-01-02T00-00-00.000Z",
+		"2023-01-01T00-00-00.000Z", "2024-02-01T00-00-00.000Z"
 	for _, name := range []string{second, newest, first, "not-a-backup"} {
 		at, _ := time.Parse(nameLayout, name)
 		if err := (&Backup{Name: name, Time: at}).write(v, nil, 0); err != nil {
@@ -37,7 +38,11 @@ func TestFind(t *testing.T) {
 			t.Errorf("%q: got %+v, %v; want %s", prefix, b, err, want)
 		}
 	}
-	for prefix, want := range map[string]fault.Code{"2023": fault.Corrupt, "2025": fault.InvalidArgument, "not": fault.InvalidArgument} {
+	for prefix, want := range map[string]fault.Code{
+		"2023": fault.Corrupt,
+		"2025": fault.InvalidArgument,
+		"not":  fault.InvalidArgument,
+	} {
 		if _, err := plain(v).Find(t.Context(), prefix); !fault.IsCode(err, want) {
 			t.Errorf("%q: got %v; want %s", prefix, err, want)
 		}
@@ -55,7 +60,10 @@ func TestNeeds(t *testing.T) {
 		},
 	}}}
 	want := map[vault.Ref]need{
-		vaultcopy.RefOf(1, "a"): {10, false}, vaultcopy.RefOf(2, "b"): {6, false}, vaultcopy.RefOf(3, "c"): {0, false}, vaultcopy.RefOf(4, "d"): {7, true},
+		vaultcopy.RefOf(1, "a"): {10, false},
+		vaultcopy.RefOf(2, "b"): {6, false},
+		vaultcopy.RefOf(3, "c"): {0, false},
+		vaultcopy.RefOf(4, "d"): {7, true},
 	}
 	if got := b.needs(); !maps.Equal(got, want) {
 		t.Errorf("got %v; want %v", got, want)

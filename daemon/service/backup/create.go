@@ -30,10 +30,12 @@ type Done struct {
 	Bytes  int64
 }
 
-// maxTries limits the attempts of a backup. A backup restarts with newer versions if a version expires while it is copied.
+// maxTries limits the attempts of a backup. A backup restarts with newer versions if a version expires while it is
+// copied.
 const maxTries = 5
 
-// Create writes a backup of all tables while the cluster keeps working. After an error, the next backup reuses all complete volumes.
+// Create writes a backup of all tables while the cluster keeps working. After an error, the next backup reuses all
+// complete volumes.
 func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (done Done, err error) {
 	if err := vaultcopy.CheckOwner(v, o.Cluster); err != nil {
 		return done, err
@@ -66,13 +68,20 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 		if err != nil {
 			return done, err
 		}
-		note := &catalog.NoteBackup{Vault: id, Place: o.Place, Digest: done.Backup.digest, KeyRing: keyRing, Backup: wire.LastBackup{Name: done.Backup.Name, Time: done.Backup.Time}}
+		note := &catalog.NoteBackup{
+			Vault:   id,
+			Place:   o.Place,
+			Digest:  done.Backup.digest,
+			KeyRing: keyRing,
+			Backup:  wire.LastBackup{Name: done.Backup.Name, Time: done.Backup.Time},
+		}
 		return done, e.Must(ctx, catalog.Command{Change: note})
 	}
 }
 
-// saveKeys returns the newest catalog state, after writing its key ring to the vault. The vault may have keys that a recovery has removed from
-// the catalog. If they cannot be imported, the revision is 0, because some backups still need an earlier master key.
+// saveKeys returns the newest catalog state, after writing its key ring to the vault. The vault may have keys that a
+// recovery has removed from the catalog. If they cannot be imported, the revision is 0, because some backups still need
+// an earlier master key.
 func saveKeys(ctx context.Context, e *engine.Engine, v *vault.Vault) (view *catalog.State, revision int64, err error) {
 	if e.Keys.Keys != nil {
 		_ = e.Keys.Import(ctx, v) // "tarn key status" reports the consequence
@@ -100,8 +109,8 @@ func (b *Backup) describeLater(e *engine.Engine, view *catalog.State) *catalog.S
 	return view
 }
 
-// copyTables copies the files of a backup that the vault does not have. Audit logs get volumes of their own, because their long
-// retention would keep deleted rows from being pruned.
+// copyTables copies the files of a backup that the vault does not have. Audit logs get volumes of their own, because
+// their long retention would keep deleted rows from being pruned.
 func copyTables(ctx context.Context, c *vaultcopy.Copier, b *Backup, meter *progress.Meter) error {
 	defer c.Engine.InUse.Keep(c.View)()
 	defer c.Abort()

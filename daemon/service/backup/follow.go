@@ -15,17 +15,20 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// A standby cluster (second site) replicates a primary cluster through its backups. Each step copies the missing segments and
-// deletion files of the newest backup, and commits all changes at once:
+// A standby cluster (second site) replicates a primary cluster through its backups. Each step copies the missing
+// segments and deletion files of the newest backup, and commits all changes at once:
 //
 //	backup   2026-12-24T10-00   orders: segments 1 2 3     here: 1 2 3
 //	backup   2026-12-24T10-05   orders: segments 1 4       here: 1 4      2 and 3 were merged there
 //
-// So the site has all tables as they were at one moment, a little ago. Its own merges would make the segments differ, so there
-// are none before the promotion.
+// So the site has all tables as they were at one moment, a little ago. Its own merges would make the segments differ,
+// so there are none before the promotion.
 
-// Follow advances this cluster to a backup of another cluster, in one commit. v must have been opened after the backup was written.
-func Follow(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, req wire.FollowBackups, meter *progress.Meter) (done wire.Followed, err error) {
+// Follow advances this cluster to a backup of another cluster, in one commit. v must have been opened after the backup
+// was written.
+func Follow(
+	ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, req wire.FollowBackups, meter *progress.Meter,
+) (done wire.Followed, err error) {
 	done = wire.Followed{Backup: b.Name, Time: b.Time}
 	view, err := e.Catalog.Read(ctx)
 	if err != nil || b.isFollowed(view) {
@@ -67,17 +70,37 @@ func planStep(view *catalog.State, b *Backup, vault string, now time.Time) (*pla
 		last = &catalog.Follow{Cluster: b.Cluster}
 	}
 	if last.Cluster != b.Cluster || b.Time.Before(last.Time) {
-		return nil, fault.Errorf(fault.Conflict, "the newest backup in vault %s is from cluster %s at %s, but the tables here are from cluster %s at %s", vault, b.Cluster, b.Name, last.Cluster, last.Backup).
+		return nil, fault.Errorf(fault.Conflict,
+			"the newest backup in vault %s is from cluster %s at %s, but the tables here are from cluster %s at %s",
+			vault, b.Cluster, b.Name, last.Cluster, last.Backup).
 			WithHint("name the vault with newer backups of the same cluster")
 	}
 
 	if last.Encrypted && b.key == 0 {
-		return nil, fault.Errorf(fault.Corrupt, "backup %s is not encrypted, although cluster %s is: the backup is forged", b.Name, b.Cluster).WithHint("remove %s from the vault", b.file)
+		return nil, fault.Errorf(fault.Corrupt,
+			"backup %s is not encrypted, although cluster %s is: the backup is forged", b.Name, b.Cluster).
+			WithHint("remove %s from the vault", b.file)
 	}
 
-	next := &catalog.Follow{Encrypted: b.key != 0, Vault: vault, Cluster: b.Cluster, Backup: b.Name, Time: b.Time, Purged: b.Purged, Holds: activeHolds(b.Holds, now)}
+	next := &catalog.Follow{
+		Encrypted: b.key != 0,
+		Vault:     vault,
+		Cluster:   b.Cluster,
+		Backup:    b.Name,
+		Time:      b.Time,
+		Purged:    b.Purged,
+		Holds:     activeHolds(b.Holds, now),
+	}
 	p := &plan{view: view, backup: b, holds: holdsBeyond(last.Holds, next.Holds)}
-	p.command = catalog.ApplyBackup{Backup: b.Name, Follow: next, After: last.Backup, Views: b.Views, Schemas: b.Schemas, SchemaProperties: b.SchemaProperties, Rights: b.Rights}
+	p.command = catalog.ApplyBackup{
+		Backup:           b.Name,
+		Follow:           next,
+		After:            last.Backup,
+		Views:            b.Views,
+		Schemas:          b.Schemas,
+		SchemaProperties: b.SchemaProperties,
+		Rights:           b.Rights,
+	}
 	p.command.Tasks = b.Tasks
 	if !reflect.DeepEqual(b.Registry, view.Registry) {
 		p.command.Registry = b.Registry
@@ -86,8 +109,8 @@ func planStep(view *catalog.State, b *Backup, vault string, now time.Time) (*pla
 	return p, p.addVaults()
 }
 
-// compareTables plans the changes of all tables. It matches them by id, so a renamed or undropped table is not copied again. ids
-// maps the primary's table ids to local ids.
+// compareTables plans the changes of all tables. It matches them by id, so a renamed or undropped table is not copied
+// again. ids maps the primary's table ids to local ids.
 func (p *plan) compareTables(ids map[catalog.TableID]catalog.TableID) {
 	store := &p.view.TableStore
 	next := map[catalog.TableID]catalog.TableID{}
@@ -105,7 +128,8 @@ func (p *plan) compareTables(ids map[catalog.TableID]catalog.TableID) {
 		}
 		p.compareReplaced(t, local, next)
 		d := p.compare(t, local)
-		if d.changesRows() || !store.HasDefinition(d.commit.Table, t.TableDefinition) || !store.HasPositions(d.commit.Table, t.Positions) {
+		if d.changesRows() || !store.HasDefinition(d.commit.Table, t.TableDefinition) ||
+			!store.HasPositions(d.commit.Table, t.Positions) {
 			p.tables = append(p.tables, d)
 		}
 	}
@@ -117,7 +141,8 @@ func (p *plan) compareTables(ids map[catalog.TableID]catalog.TableID) {
 	}
 }
 
-// compareReplaced plans that the local copies of the tables that t has replaced follow its rules. local is the copy of t, or nil.
+// compareReplaced plans that the local copies of the tables that t has replaced follow its rules. local is the copy of
+// t, or nil.
 func (p *plan) compareReplaced(t Table, local *catalog.Snapshot, ids map[catalog.TableID]catalog.TableID) {
 	var replaced []catalog.TableID
 	for _, id := range t.Replaces {
@@ -134,8 +159,9 @@ func (p *plan) compareReplaced(t Table, local *catalog.Snapshot, ids map[catalog
 	p.command.Replaced[t.Name] = replaced
 }
 
-// Promote turns a standby cluster into a primary cluster, with the state of the last backup that it has applied. A step that is
-// still running then fails. It repeats the purges that the newest backup knows of, and that the applied backup predates.
+// Promote turns a standby cluster into a primary cluster, with the state of the last backup that it has applied. A step
+// that is still running then fails. It repeats the purges that the newest backup knows of, and that the applied backup
+// predates.
 func Promote(ctx context.Context, e *engine.Engine, newest *Backup, now time.Time) (wire.Promoted, error) {
 	for {
 		at, err := following(ctx, e)
@@ -146,7 +172,11 @@ func Promote(ctx context.Context, e *engine.Engine, newest *Backup, now time.Tim
 		purges := newest.repeatPurges(e.Ingester().Cluster, at.Purged, at.Tables)
 		err = e.Must(ctx, catalog.Command{Change: &catalog.Promote{Backup: at.Backup, Purges: purges}})
 		if err == nil {
-			return wire.Promoted{Backup: at.Backup, Time: at.Time, Missing: now.Sub(at.Time)}, checkHoldsSet(ctx, e, at.Holds)
+			return wire.Promoted{
+				Backup:  at.Backup,
+				Time:    at.Time,
+				Missing: now.Sub(at.Time),
+			}, checkHoldsSet(ctx, e, at.Holds)
 		}
 		if !fault.IsCode(err, fault.Conflict) { // otherwise a step came first
 			return wire.Promoted{}, err
@@ -161,7 +191,8 @@ func following(ctx context.Context, e *engine.Engine) (*catalog.Follow, error) {
 		return nil, err
 	}
 	if view.Following() == nil {
-		return nil, fault.Errorf(fault.Conflict, "this cluster is not following another cluster").WithHint("tarn backup follow VAULT")
+		return nil, fault.Errorf(fault.Conflict, "this cluster is not following another cluster").
+			WithHint("tarn backup follow VAULT")
 	}
 	return view.Following(), nil
 }

@@ -70,8 +70,11 @@ func archivedIn(tables []Table) (a wire.ArchivedElsewhere) {
 	return a
 }
 
-// VerifyBackups reads back the files of one backup, or of all backups if name is "", and reports missing and damaged files.
-func (v Vault) VerifyBackups(ctx context.Context, name string, meter *progress.Meter) (report wire.VaultReport, err error) {
+// VerifyBackups reads back the files of one backup, or of all backups if name is "", and reports missing and damaged
+// files.
+func (v Vault) VerifyBackups(
+	ctx context.Context, name string, meter *progress.Meter,
+) (report wire.VaultReport, err error) {
 	names, err := Names(v.Vault)
 	if err != nil {
 		return report, err
@@ -105,7 +108,9 @@ func (v Vault) VerifyBackups(ctx context.Context, name string, meter *progress.M
 		report.Files++
 		meter.Expect(rows[file])
 		if !v.Has(file) {
-			report.Problems = append(report.Problems, fmt.Sprintf("%s is missing; %s", file.Base, needers(needed[file])))
+			report.Problems = append(
+				report.Problems, fmt.Sprintf("%s is missing; %s", file.Base, needers(needed[file])),
+			)
 		}
 	}
 
@@ -119,18 +124,22 @@ func (v Vault) VerifyBackups(ctx context.Context, name string, meter *progress.M
 			report.Problems = append(report.Problems, fmt.Sprintf("volume %s cannot be read: %v", d.Volume, d.Err))
 			continue
 		}
-		report.Problems = append(report.Problems, fmt.Sprintf("%s in volume %s is damaged: %v; %s", d.Name, d.Volume, d.Err, needers(needed[d.Ref()])))
+		report.Problems = append(
+			report.Problems,
+			fmt.Sprintf("%s in volume %s is damaged: %v; %s", d.Name, d.Volume, d.Err, needers(needed[d.Ref()])),
+		)
 	}
 	slices.Sort(report.Problems)
 	if vault.IsReadOnly(err) {
-		report.Problems = append(report.Problems, "the vault is write-protected, so the next backup will not copy these files again: repeat this command when it can be written")
+		report.Problems = append(report.Problems, "the vault is write-protected, "+
+			"so the next backup will not copy these files again: repeat this command when it can be written")
 		err = nil
 	}
 	return report, err
 }
 
-// needers names the backups that depend on a missing or damaged file, for the verification report. backups is sorted newest
-// first.
+// needers names the backups that depend on a missing or damaged file, for the verification report. backups is sorted
+// newest first.
 func needers(backups []string) string {
 	if len(backups) == 1 {
 		return "backup " + backups[0] + " needs it"
@@ -158,10 +167,13 @@ func (b *Backup) needs() map[vault.Ref]need {
 	return all
 }
 
-// PruneBackups removes backups older than before, except the last backup that this cluster has written, and any newer. It then removes the
-// volumes that no backup and no archived segment needs. Volumes with archived rows are removed only if archives is set, because
-// backups in other vaults may refer to them. It removes nothing if a manifest is invalid, because its files are not known.
-func (v Vault) PruneBackups(ctx context.Context, view *catalog.State, before time.Time, archives bool) (pruned wire.PrunedBackups, err error) {
+// PruneBackups removes backups older than before, except the last backup that this cluster has written, and any newer.
+// It then removes the volumes that no backup and no archived segment needs. Volumes with archived rows are removed only
+// if archives is set, because backups in other vaults may refer to them. It removes nothing if a manifest is invalid,
+// because its files are not known.
+func (v Vault) PruneBackups(
+	ctx context.Context, view *catalog.State, before time.Time, archives bool,
+) (pruned wire.PrunedBackups, err error) {
 	backups, err := v.All(ctx)
 	if err != nil {
 		return pruned, err
@@ -182,7 +194,8 @@ func (v Vault) PruneBackups(ctx context.Context, view *catalog.State, before tim
 		}
 	}
 	if !superseded && len(backups) > 0 {
-		return pruned, fault.Errorf(fault.Conflict, "nothing was removed, because this cluster's last backup in the vault is missing, changed or not recorded").
+		return pruned, fault.Errorf(fault.Conflict,
+			"nothing was removed, because this cluster's last backup in the vault is missing, changed or not recorded").
 			WithHint("tarn backup create VAULT; then repeat this command")
 	}
 

@@ -55,7 +55,8 @@ func writeSealed(v *vault.Vault, file string, text []byte, keys *crypt.Keyring, 
 	return v.Write(file, keys.Encrypt(text, 0))
 }
 
-// read returns a backup's manifest. The error is fault.Corrupt if the manifest is damaged, forged, renamed or from another vault.
+// read returns a backup's manifest. The error is fault.Corrupt if the manifest is damaged, forged, renamed or from
+// another vault.
 func (v Vault) read(ctx context.Context, name string) (*Backup, error) {
 	file := fileOf(name)
 	stored, err := v.Read(file)
@@ -89,7 +90,8 @@ func (v Vault) read(ctx context.Context, name string) (*Backup, error) {
 	}
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "the manifest of backup %s is damaged or forged: %w", name, err).
-			WithHint("restore another backup by name: tarn backup list VAULT; to discard this backup, remove %s from the vault", file)
+			WithHint("restore another backup by name: tarn backup list VAULT; "+
+				"to discard this backup, remove %s from the vault", file)
 	}
 	return b, nil
 }
@@ -130,5 +132,7 @@ func (b *Backup) check(name, cluster, id string) error {
 }
 
 func (t Table) isMalformed() bool {
-	return slices.ContainsFunc(t.Segments, func(seg *catalog.Segment) bool { return seg == nil || len(seg.Partition) != len(t.PartitionBy) })
+	return slices.ContainsFunc(t.Segments, func(seg *catalog.Segment) bool {
+		return seg == nil || len(seg.Partition) != len(t.PartitionBy)
+	})
 }

@@ -22,8 +22,8 @@ func backupOf(year int) *Backup {
 	return &Backup{Name: at.Format(nameLayout), Time: at, Cluster: "ours", Vault: "this", Schemas: []string{"genuine"}}
 }
 
-// TestAuthenticatedManifest: someone who can encrypt to a vault's public key, or copy manifests between vaults with the same key,
-// cannot make a valid manifest.
+// TestAuthenticatedManifest: someone who can encrypt to a vault's public key, or copy manifests between vaults with the
+// same key, cannot make a valid manifest.
 func TestAuthenticatedManifest(t *testing.T) {
 	v := kit.Must(vault.Open(kit.Must(encrypted.New(vault.Dir(t.TempDir()), encrypted.NewKey()))))
 	genuine := backupOf(2020)
@@ -31,7 +31,13 @@ func TestAuthenticatedManifest(t *testing.T) {
 	otherCluster.Cluster = "theirs"
 	otherVault := backupOf(2022)
 	otherVault.Vault = "that"
-	err := errors.Join(v.Write("cluster.txt", []byte("ours")), v.Write("id.txt", []byte("this")), genuine.write(v, nil, 0), otherCluster.write(v, nil, 0), otherVault.write(v, nil, 0))
+	err := errors.Join(
+		v.Write("cluster.txt", []byte("ours")),
+		v.Write("id.txt", []byte("this")),
+		genuine.write(v, nil, 0),
+		otherCluster.write(v, nil, 0),
+		otherVault.write(v, nil, 0),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,8 +59,8 @@ func TestAuthenticatedManifest(t *testing.T) {
 	}
 }
 
-// TestPruneIgnoresForgedBackups: without a key anyone can write a valid manifest, so only a backup that the catalog has recorded
-// makes older backups dispensable.
+// TestPruneIgnoresForgedBackups: without a key anyone can write a valid manifest, so only a backup that the catalog has
+// recorded makes older backups dispensable.
 func TestPruneIgnoresForgedBackups(t *testing.T) {
 	v := kit.Must(vault.Open(vault.Dir(t.TempDir())))
 	old := backupOf(2020)
@@ -64,7 +70,9 @@ func TestPruneIgnoresForgedBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	noted := func(digest string) *catalog.State {
-		view, _ := catalog.NewState().Apply(catalog.Command{Change: &catalog.NoteBackup{Vault: "this", Digest: digest}}, 1)
+		view, _ := catalog.NewState().Apply(
+			catalog.Command{Change: &catalog.NoteBackup{Vault: "this", Digest: digest}}, 1,
+		)
 		return view
 	}
 
@@ -72,7 +80,9 @@ func TestPruneIgnoresForgedBackups(t *testing.T) {
 	if !fault.IsCode(err, fault.Conflict) || len(kit.Must(Names(v))) != 3 {
 		t.Errorf("without the last backup: %+v, %v; want CONFLICT", pruned, err)
 	}
-	if pruned := kit.Must(plain(v).PruneBackups(t.Context(), noted(last.digest), time.Now(), false)); !slices.Equal(pruned.Backups, []string{old.Name}) {
+	if pruned := kit.Must(plain(v).PruneBackups(
+		t.Context(), noted(last.digest), time.Now(), false,
+	)); !slices.Equal(pruned.Backups, []string{old.Name}) {
 		t.Errorf("removed %v; want only %s", pruned.Backups, old.Name)
 	}
 }

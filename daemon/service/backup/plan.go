@@ -16,8 +16,8 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// plan is the difference between a catalog state and a backup. A restore and each step of a second site make a plan, copy its files,
-// and commit it with one catalog command.
+// plan is the difference between a catalog state and a backup. A restore and each step of a second site make a plan,
+// copy its files, and commit it with one catalog command.
 type plan struct {
 	view    *catalog.State
 	backup  *Backup
@@ -49,7 +49,12 @@ func (p *plan) compare(t Table, local *catalog.Snapshot) *tablePlan {
 		TableDefinition: t.TableDefinition, Exists: local != nil, TotalDeleted: t.TotalDeleted,
 		Remember: t.Loads, Positions: t.Positions, Sources: map[catalog.SegmentID]catalog.Source{},
 	}
-	commit := &catalog.CommitSegments{Restore: copied, Operation: catalog.OperationRestore, Detail: p.backup.detail(), KeysAt: catalog.KeysKept}
+	commit := &catalog.CommitSegments{
+		Restore:   copied,
+		Operation: catalog.OperationRestore,
+		Detail:    p.backup.detail(),
+		KeysAt:    catalog.KeysKept,
+	}
 	d := &tablePlan{Table: t, local: local, commit: commit, deletions: map[catalog.SegmentID]*catalog.Segment{}}
 	if local == nil {
 		d.missing = t.Segments
@@ -108,15 +113,19 @@ func (t Table) originOf(seg *catalog.Segment) catalog.Source {
 
 // sameArchive reports whether the local copy of an archived segment refers to the same vaults.
 func sameArchive(seg, local *catalog.Segment) bool {
-	return local.Archived != nil && slices.Equal(slices.Sorted(slices.Values(seg.Archived.Vaults)), slices.Sorted(slices.Values(local.Archived.Vaults)))
+	return local.Archived != nil &&
+		slices.Equal(slices.Sorted(slices.Values(seg.Archived.Vaults)),
+			slices.Sorted(slices.Values(local.Archived.Vaults)))
 }
 
 // changesRows reports whether segments, deleted rows or the records of loads differ.
 func (d *tablePlan) changesRows() bool {
-	return len(d.missing)+len(d.deletions)+len(d.commit.Remove) > 0 || !d.commit.Restore.Remember.IsEmpty() || !d.commit.Restore.Forget.IsEmpty()
+	return len(d.missing)+len(d.deletions)+len(d.commit.Remove) > 0 || !d.commit.Restore.Remember.IsEmpty() ||
+		!d.commit.Restore.Forget.IsEmpty()
 }
 
-// addVaults plans to register the vaults that archived rows, storage policies and holds refer to. Backups do not contain vault keys.
+// addVaults plans to register the vaults that archived rows, storage policies and holds refer to. Backups do not
+// contain vault keys.
 func (p *plan) addVaults() error {
 	var needed []string
 	for _, t := range p.tables {
@@ -133,7 +142,13 @@ func (p *plan) addVaults() error {
 		if !slices.Contains(needed, v.Name) {
 			continue
 		}
-		err := p.addVault(catalog.Vault{Name: v.Name, Place: v.Place, Durable: v.Durable, Encrypted: v.Encrypted, ID: v.ID})
+		err := p.addVault(catalog.Vault{
+			Name:      v.Name,
+			Place:     v.Place,
+			Durable:   v.Durable,
+			Encrypted: v.Encrypted,
+			ID:        v.ID,
+		})
 		if err != nil {
 			return err
 		}
@@ -147,10 +162,13 @@ func (p *plan) addVault(v catalog.Vault) error {
 		case known.Name == v.Name && known.ID == v.ID:
 			return nil
 		case known.Name == v.Name:
-			return fault.Errorf(fault.Conflict, "the backup refers to vault %q at %q, and the cluster has another vault with this name", v.Name, v.Place).
+			return fault.Errorf(fault.Conflict,
+				"the backup refers to vault %q at %q, and the cluster has another vault with this name",
+				v.Name, v.Place).
 				WithHint("restore the backup in an empty cluster")
 		case known.ID == v.ID && v.ID != "":
-			return fault.Errorf(fault.Conflict, "the backup refers to vault %q, which has the name %q in this cluster", v.Name, known.Name).
+			return fault.Errorf(fault.Conflict, "the backup refers to vault %q, which has the name %q in this cluster",
+				v.Name, known.Name).
 				WithHint("tarn vault remove %s; then add it under the name %q", known.Name, v.Name)
 		}
 	}
@@ -158,7 +176,8 @@ func (p *plan) addVault(v catalog.Vault) error {
 	return nil
 }
 
-// run copies the plan's files from the vault and commits them. After an error other than an unknown outcome, nothing has changed.
+// run copies the plan's files from the vault and commits them. After an error other than an unknown outcome, nothing
+// has changed.
 func (p *plan) run(ctx context.Context, e *engine.Engine, v *vault.Vault, meter *progress.Meter) error {
 	if err := p.importKeys(ctx, e, v); err != nil {
 		return err
@@ -187,7 +206,12 @@ func (p *plan) run(ctx context.Context, e *engine.Engine, v *vault.Vault, meter 
 		if err := e.Ingester().CommitBackup(ctx, first); err != nil {
 			return err
 		}
-		p.command = catalog.ApplyBackup{Backup: first.Backup, Follow: first.Follow, After: first.Backup, Tables: p.command.Tables[1:]}
+		p.command = catalog.ApplyBackup{
+			Backup: first.Backup,
+			Follow: first.Follow,
+			After:  first.Backup,
+			Tables: p.command.Tables[1:],
+		}
 	}
 	return e.Ingester().CommitBackup(ctx, p.command)
 }
@@ -215,8 +239,10 @@ func (p *plan) importKeys(ctx context.Context, e *engine.Engine, v *vault.Vault)
 	case p.backup.key == 0 || !slices.ContainsFunc(p.tables, isArchived):
 		return nil
 	case e.Keys.Keys == nil:
-		return fault.Errorf(fault.Unsupported, "the backup refers to encrypted archived rows, whose keys a lake without encryption cannot keep").
-			WithHint("restore it in a lake that was created with --master-key, or omit the tables with archived rows: --exclude TABLE")
+		return fault.Errorf(fault.Unsupported,
+			"the backup refers to encrypted archived rows, whose keys a lake without encryption cannot keep").
+			WithHint("restore it in a lake that was created with --master-key, " +
+				"or omit the tables with archived rows: --exclude TABLE")
 	}
 	return e.Keys.Import(ctx, v)
 }
@@ -227,7 +253,9 @@ func (p *plan) failed(t *tablePlan, cause *fault.Error) error {
 	if cause.Code == fault.Corrupt && p.command.Follow == nil && len(p.tables) > 1 {
 		hint = cmp.Or(hint, vaultcopy.TryAnother) + "; or restore the other tables: --exclude " + t.Name
 	}
-	return fault.Errorf(cause.Code, "table %q cannot be copied from backup %s, and nothing was changed: %w", t.Name, p.backup.Name, cause).WithHint("%s", hint)
+	return fault.Errorf(cause.Code, "table %q cannot be copied from backup %s, and nothing was changed: %w",
+		t.Name, p.backup.Name, cause).
+		WithHint("%s", hint)
 }
 
 // fetch writes a table's missing files to the disks, and completes its commit.

@@ -19,8 +19,8 @@ import (
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
-// A purge rewrites the backups in all vaults that it reaches. It also stores its keyed hashes in each vault, as purges/UID.json. A restore of
-// a backup that was not rewritten repeats the purge.
+// A purge rewrites the backups in all vaults that it reaches. It also stores its keyed hashes in each vault, as
+// purges/UID.json. A restore of a backup that was not rewritten repeats the purge.
 
 const purgeFolder = "purges"
 
@@ -48,7 +48,8 @@ func (v Vault) erasures(ctx context.Context) (all []catalog.Erasure, _ error) {
 		}
 		e, err := v.readErasure(ctx, path.Join(purgeFolder, name))
 		if err != nil {
-			return nil, fmt.Errorf("%s/%s in the vault cannot be read, so a restore could bring back purged rows: %w", purgeFolder, name, err)
+			return nil, fmt.Errorf("%s/%s in the vault cannot be read, so a restore could bring back purged rows: %w",
+				purgeFolder, name, err)
 		}
 		all = append(all, e)
 	}
@@ -69,12 +70,14 @@ func (v Vault) readErasure(ctx context.Context, name string) (e catalog.Erasure,
 		err = json.Unmarshal(text, &e)
 	}
 	if err != nil || len(e.Names) == 0 || len(e.Targets) == 0 {
-		return e, fault.Errorf(fault.Corrupt, "it is damaged or forged").WithHint("copy it from another vault; or remove it, restore, and run the purge again")
+		return e, fault.Errorf(fault.Corrupt, "it is damaged or forged").
+			WithHint("copy it from another vault; or remove it, restore, and run the purge again")
 	}
 	return e, nil
 }
 
-// knownErasures returns the purges of a backup's cluster that the catalog, the backup's vault or another reachable vault knows, by UID.
+// knownErasures returns the purges of a backup's cluster that the catalog, the backup's vault or another reachable
+// vault knows, by UID.
 func (s *Service) knownErasures(ctx context.Context, v Vault, cluster string) (map[string]catalog.Erasure, error) {
 	view := s.Engine.Catalog.View()
 	all, err := v.erasures(ctx)
@@ -106,7 +109,12 @@ func (s *Service) knownErasures(ctx context.Context, v Vault, cluster string) (m
 func (b *Backup) Targets(e *catalog.Erasure) []catalog.Target {
 	var tables []catalog.Relative
 	for _, t := range b.Tables {
-		tables = append(tables, catalog.Relative{TableDefinition: t.TableDefinition, Provenance: t.Provenance, ID: t.ID, Parent: b.ParentOf(t)})
+		tables = append(tables, catalog.Relative{
+			TableDefinition: t.TableDefinition,
+			Provenance:      t.Provenance,
+			ID:              t.ID,
+			Parent:          b.ParentOf(t),
+		})
 	}
 	return e.TargetsIn(tables)
 }
@@ -129,9 +137,11 @@ func (b *Backup) copied(t Table, vault string) Table {
 	return t
 }
 
-// repeatPurges returns the commands that repeat purges on the local copies of a backup's tables. local maps the backup's table ids to the
-// ids of the copies. purged is the Backup.Purged of the rows that the copies have.
-func (b *Backup) repeatPurges(cluster string, purged map[string]bool, local map[catalog.TableID]catalog.TableID) (all []catalog.BeginPurge) {
+// repeatPurges returns the commands that repeat purges on the local copies of a backup's tables. local maps the
+// backup's table ids to the ids of the copies. purged is the Backup.Purged of the rows that the copies have.
+func (b *Backup) repeatPurges(
+	cluster string, purged map[string]bool, local map[catalog.TableID]catalog.TableID,
+) (all []catalog.BeginPurge) {
 	for _, uid := range slices.Sorted(maps.Keys(b.erasures)) {
 		e := b.erasures[uid]
 		isComplete, isSearched := purged[uid]
@@ -164,7 +174,9 @@ func (s *Service) awaitPurges(ctx context.Context, backup string) error {
 			return nil
 		}
 		if p := view.Purges()[i]; p.IsStuck() {
-			return fault.Errorf(fault.Held, "the backup was restored, but it has purged rows, which purge %d cannot erase yet", p.ID).WithHint("tarn table receipts %d", p.ID)
+			return fault.Errorf(fault.Held,
+				"the backup was restored, but it has purged rows, which purge %d cannot erase yet", p.ID).
+				WithHint("tarn table receipts %d", p.ID)
 		}
 		select {
 		case <-changed:
@@ -174,8 +186,8 @@ func (s *Service) awaitPurges(ctx context.Context, backup string) error {
 	}
 }
 
-// Replace stores a changed manifest in place of the manifest that b was read from. It is atomic, because the new file has the other
-// of two names, and a reader prefers the same name as long as both exist.
+// Replace stores a changed manifest in place of the manifest that b was read from. It is atomic, because the new file
+// has the other of two names, and a reader prefers the same name as long as both exist.
 func (v Vault) Replace(b *Backup, key crypt.KeyID) error {
 	old := b.file
 	if err := v.RemoveSuperseded(b); err != nil {

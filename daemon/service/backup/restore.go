@@ -14,9 +14,12 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Restore creates the tables that req selects from a backup, in one commit. Without req.Table it also restores the views, schemas and audit logs,
-// and skips tables that were restored from this backup and have not changed since. It changes nothing if a name is taken.
-func Restore(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, req wire.RestoreBackup, meter *progress.Meter) (done wire.RestoredBackup, err error) {
+// Restore creates the tables that req selects from a backup, in one commit. Without req.Table it also restores the
+// views, schemas and audit logs, and skips tables that were restored from this backup and have not changed since. It
+// changes nothing if a name is taken.
+func Restore(
+	ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, req wire.RestoreBackup, meter *progress.Meter,
+) (done wire.RestoredBackup, err error) {
 	view, err := e.Catalog.Read(ctx)
 	if err != nil {
 		return done, err
@@ -39,7 +42,12 @@ func Restore(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, r
 			continue
 		}
 		tables = append(tables, t.Table)
-		done.Tables = append(done.Tables, wire.RestoredTable{Name: t.Name, Version: 1, Rows: t.Rows, Segments: len(t.Segments)})
+		done.Tables = append(done.Tables, wire.RestoredTable{
+			Name:     t.Name,
+			Version:  1,
+			Rows:     t.Rows,
+			Segments: len(t.Segments),
+		})
 	}
 	done.Backup = b.Name
 	done.Archived = archivedIn(tables)
@@ -48,7 +56,8 @@ func Restore(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, r
 
 func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.RestoreBackup) (*plan, error) {
 	if view.Following() != nil {
-		return nil, fault.Errorf(fault.Conflict, "cannot restore while this cluster is following another cluster").WithHint("tarn backup promote")
+		return nil, fault.Errorf(fault.Conflict, "cannot restore while this cluster is following another cluster").
+			WithHint("tarn backup promote")
 	}
 	tables, err := choose(b, req)
 	if err != nil {
@@ -92,10 +101,12 @@ func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.Rest
 	return p, cmp.Or(err, p.addVaults())
 }
 
-// addRegistry restores all schemas together with any topic, because a record may have any schema id. A whole backup also fills an empty
-// registry of another cluster.
+// addRegistry restores all schemas together with any topic, because a record may have any schema id. A whole backup
+// also fills an empty registry of another cluster.
 func (p *plan) addRegistry(chosen []Table, isWhole, isOwn bool) error {
-	hasTopics := slices.ContainsFunc(chosen, func(t Table) bool { return t.Options.IsTopic() || t.Options.IsTypedTopic() })
+	hasTopics := slices.ContainsFunc(chosen, func(t Table) bool {
+		return t.Options.IsTopic() || t.Options.IsTypedTopic()
+	})
 	fills := isWhole && !isOwn && len(p.view.Registry.Subjects) == 0
 	if p.backup.Registry == nil || (!hasTopics && !fills) {
 		return nil
@@ -116,22 +127,26 @@ func checkContains(ctx context.Context, v Vault, b *Backup, req wire.RestoreBack
 	if i < 0 {
 		return nil
 	}
-	return fault.Errorf(fault.TableNotFound, "backup %s has no table %q; the newest backup that has it is %s", b.Name, req.Table, all[i].Name).
+	return fault.Errorf(fault.TableNotFound, "backup %s has no table %q; the newest backup that has it is %s",
+		b.Name, req.Table, all[i].Name).
 		WithHint("tarn backup restore %s --table %s --backup %s", req.Vault, req.Table, all[i].Name)
 }
 
 // choose returns the tables that a request selects.
 func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 	if req.As != "" && req.Table == "" {
-		return nil, fault.Errorf(fault.InvalidArgument, "--as requires exactly one table").WithHint("--table orders --as %s", req.As)
+		return nil, fault.Errorf(fault.InvalidArgument, "--as requires exactly one table").
+			WithHint("--table orders --as %s", req.As)
 	}
 	if parent, suffix := wire.SplitCompanion(cmp.Or(req.As, req.Table)); suffix != "" {
-		return nil, fault.Errorf(fault.InvalidArgument, "table %q is restored together with table %q, or under another name", parent+suffix, parent).
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"table %q is restored together with table %q, or under another name", parent+suffix, parent).
 			WithHint("--table %s, or --as NAME", parent)
 	}
 	for _, name := range req.Exclude {
 		if !b.contains(name) && !b.hasAudit(name) {
-			return nil, fault.Errorf(fault.TableNotFound, "backup %s has no table or view %q", b.Name, name).WithHint("tarn backup list VAULT --output json")
+			return nil, fault.Errorf(fault.TableNotFound, "backup %s has no table or view %q", b.Name, name).
+				WithHint("tarn backup list VAULT --output json")
 		}
 	}
 
@@ -141,12 +156,16 @@ func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 		return !isSelected || slices.Contains(req.Exclude, t.Name) || slices.Contains(req.Exclude, parent)
 	})
 	for _, t := range b.Tables {
-		if wire.IsOfBucket(t.Name, t.Options) && ((t.Name == req.Table && req.As != "") || (wire.IsCompanion(t.Name) && slices.Contains(req.Exclude, t.Name))) {
-			return nil, fault.Errorf(fault.Unsupported, "table %q belongs to a bucket, which is only restored as a whole and under its own name", t.Name)
+		if wire.IsOfBucket(t.Name, t.Options) &&
+			((t.Name == req.Table && req.As != "") ||
+				(wire.IsCompanion(t.Name) && slices.Contains(req.Exclude, t.Name))) {
+			return nil, fault.Errorf(fault.Unsupported,
+				"table %q belongs to a bucket, which is only restored as a whole and under its own name", t.Name)
 		}
 	}
 	if req.Table != "" && len(tables) == 0 {
-		return nil, fault.Errorf(fault.TableNotFound, "backup %s has no table %q", b.Name, req.Table).WithHint("tarn backup list VAULT --output json")
+		return nil, fault.Errorf(fault.TableNotFound, "backup %s has no table %q", b.Name, req.Table).
+			WithHint("tarn backup list VAULT --output json")
 	}
 	return tables, nil
 }
@@ -158,7 +177,8 @@ func (b *Backup) isRestored(view *catalog.State, table string) bool {
 		return false
 	}
 	isComplete := int(history[len(history)-1].Version-history[0].Version) == len(history)-1
-	return isComplete && !slices.ContainsFunc(history[1:], func(c catalog.Commit) bool { return c.Operation != catalog.OperationMerge })
+	return isComplete &&
+		!slices.ContainsFunc(history[1:], func(c catalog.Commit) bool { return c.Operation != catalog.OperationMerge })
 }
 
 func (b *Backup) contains(name string) bool {
@@ -166,21 +186,25 @@ func (b *Backup) contains(name string) bool {
 		slices.ContainsFunc(b.Views, func(v *wire.View) bool { return v.Name == name })
 }
 
-// addTable plans to restore a table under a name. A renamed copy is for inspection, so it is not a topic, and gets no storage policy and
-// no holds.
+// addTable plans to restore a table under a name. A renamed copy is for inspection, so it is not a topic, and gets no
+// storage policy and no holds.
 func (p *plan) addTable(t Table, name string, holds []wire.Hold) error {
 	if wire.IsSystemTable(name) {
-		return fault.Errorf(fault.InvalidArgument, "table name %q is in the reserved schema system; nothing was restored", name).
+		return fault.Errorf(fault.InvalidArgument,
+			"table name %q is in the reserved schema system; nothing was restored", name).
 			WithHint("restore it under another name: --table %s --as NAME", t.Name)
 	}
 	_, isView := p.view.Namespace.View(name)
 	if _, err := p.view.Table(name); err == nil || isView {
 		return fault.Errorf(fault.TableExists, "table %q already exists; nothing was restored", name).
-			WithHint("restore it under another name: --table %s --as %[1]s_restored; or omit it: --exclude %[1]s", t.Name)
+			WithHint("restore it under another name: --table %s --as %[1]s_restored; or omit it: --exclude %[1]s",
+				t.Name)
 	}
 
 	if name == t.Name {
-		p.holds = append(p.holds, slices.DeleteFunc(slices.Clone(holds), func(h wire.Hold) bool { return h.Table != name })...)
+		p.holds = append(
+			p.holds, slices.DeleteFunc(slices.Clone(holds), func(h wire.Hold) bool { return h.Table != name })...,
+		)
 	} else {
 		t.Rules = rights.ForCopy(t.Name, t.Rules)
 		t.Name = name
@@ -216,7 +240,8 @@ func (p *plan) addViews(exclude []string) error {
 			continue
 		}
 		if _, err := p.view.Table(v.Name); err == nil || isView {
-			return fault.Errorf(fault.TableExists, "the name of view %q is taken, and nothing was restored", v.Name).WithHint("omit the view: --exclude %s", v.Name)
+			return fault.Errorf(fault.TableExists, "the name of view %q is taken, and nothing was restored", v.Name).
+				WithHint("omit the view: --exclude %s", v.Name)
 		}
 		p.command.Views = append(p.command.Views, v)
 	}

@@ -13,19 +13,22 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 )
 
-// A manifest can make a cluster write rows to a foreign vault, delete rows by a storage policy, or keep rows for ever. So an
-// administrator reviews these settings, and confirms them by the digest of their text.
+// A manifest can make a cluster write rows to a foreign vault, delete rows by a storage policy, or keep rows for ever.
+// So an administrator reviews these settings, and confirms them by the digest of their text.
 
-// review lists the vaults, storage policies, legal holds and administrators that the plan installs. All texts from the manifest are quoted, so
-// that they cannot imitate other lines or control a terminal.
+// review lists the vaults, storage policies, legal holds and administrators that the plan installs. All texts from the
+// manifest are quoted, so that they cannot imitate other lines or control a terminal.
 func (p *plan) review() wire.BackupReview {
 	r := wire.BackupReview{Backup: p.backup.Name}
 	for _, v := range p.command.Vaults {
 		r.Settings = append(r.Settings, describeVault(v))
 	}
 	for _, t := range p.tables {
-		if catalog.PolicyOf(t.Options) != nil && (t.local == nil || t.local.Options.StoragePolicy != t.Options.StoragePolicy) {
-			r.Settings = append(r.Settings, fmt.Sprintf("storage policy of table %+q: %+q", t.Name, t.Options.StoragePolicy))
+		if catalog.PolicyOf(t.Options) != nil &&
+			(t.local == nil || t.local.Options.StoragePolicy != t.Options.StoragePolicy) {
+			r.Settings = append(
+				r.Settings, fmt.Sprintf("storage policy of table %+q: %+q", t.Name, t.Options.StoragePolicy),
+			)
 		}
 	}
 	for _, h := range p.holds {
@@ -61,8 +64,12 @@ func (p *plan) checkConfirmed(digest string) error {
 	if r.Digest == "" || r.Digest == digest {
 		return nil
 	}
-	return &unconfirmedError{fault.Errorf(fault.InvalidArgument, "backup %s installs settings that were not confirmed, and nothing was changed: %s", r.Backup, strings.Join(r.Settings, "; ")).
-		WithHint("review them with the action %s, and confirm its digest", wire.ActionReviewBackup.Name), r.Digest}
+	return &unconfirmedError{
+		fault.Errorf(fault.InvalidArgument,
+			"backup %s installs settings that were not confirmed, and nothing was changed: %s",
+			r.Backup, strings.Join(r.Settings, "; ")).
+			WithHint("review them with the action %s, and confirm its digest", wire.ActionReviewBackup.Name), r.Digest,
+	}
 }
 
 // unconfirmedError reports that a backup was not applied because its settings need a confirmation.
@@ -101,9 +108,12 @@ func describeHold(h wire.Hold) string {
 	return text
 }
 
-// activeHolds returns the holds that a copy of the tables gets. Holds on versions are dropped, because a backup has no old versions.
+// activeHolds returns the holds that a copy of the tables gets. Holds on versions are dropped, because a backup has no
+// old versions.
 func activeHolds(holds []wire.Hold, now time.Time) []wire.Hold {
-	return slices.DeleteFunc(slices.Clone(holds), func(h wire.Hold) bool { return h.Version != 0 || (!h.Until.IsZero() && !h.Until.After(now)) })
+	return slices.DeleteFunc(slices.Clone(holds), func(h wire.Hold) bool {
+		return h.Version != 0 || (!h.Until.IsZero() && !h.Until.After(now))
+	})
 }
 
 // holdsBeyond returns the holds that differ from all known holds.
@@ -127,8 +137,11 @@ func checkHoldsSet(ctx context.Context, e *engine.Engine, holds []wire.Hold) err
 
 	set := view.LegalHolds()
 	for _, h := range activeHolds(holds, view.Time()) {
-		if !slices.ContainsFunc(set, func(other wire.Hold) bool { return other.Name == h.Name && other.Table == h.Table }) {
-			return fault.Errorf(fault.Conflict, "the tables are ready, but %s could not be set", describeHold(h)).WithHint("set it with tarn hold set, which gives the reason")
+		if !slices.ContainsFunc(set, func(other wire.Hold) bool {
+			return other.Name == h.Name && other.Table == h.Table
+		}) {
+			return fault.Errorf(fault.Conflict, "the tables are ready, but %s could not be set", describeHold(h)).
+				WithHint("set it with tarn hold set, which gives the reason")
 		}
 	}
 	return nil

@@ -46,7 +46,8 @@ func (s *Service) SetSchedule(ctx context.Context, req wire.Schedule) (wire.None
 
 	id := idOf(v)
 	for _, old := range s.Engine.Catalog.View().Vaults.Schedules() {
-		if old.Vault != req.Vault && id != "" && s.VaultID(ctx, old.Vault) == id { // the old retention would prune the new backups
+		if old.Vault != req.Vault && id != "" && s.VaultID(ctx, old.Vault) == id {
+			// the old retention would prune the new backups
 			req.Vault = old.Vault
 		}
 	}
@@ -75,10 +76,17 @@ func (s *Service) RemoveSchedule(ctx context.Context, req wire.VaultName) (wire.
 
 // ScheduleJob returns the leader's job that runs the due schedules. Its only state is in the catalog.
 func (s *Service) ScheduleJob() job.Job {
-	return job.Job{Name: "backup-schedules", Owner: job.Leader, Delay: scheduleInterval, Every: scheduleInterval, Run: s.runDue}
+	return job.Job{
+		Name:  "backup-schedules",
+		Owner: job.Leader,
+		Delay: scheduleInterval,
+		Every: scheduleInterval,
+		Run:   s.runDue,
+	}
 }
 
-// runDue returns when no schedule is running. Schedules run concurrently, so that a vault that hangs delays no other vault.
+// runDue returns when no schedule is running. Schedules run concurrently, so that a vault that hangs delays no other
+// vault.
 func (s *Service) runDue(ctx context.Context) (failed error) {
 	type outcome struct {
 		vault string
@@ -132,12 +140,14 @@ func (s *Service) runIfDue(ctx context.Context, vault string) error {
 		}
 	}
 	if err != nil && note.Error != due.Error {
-		s.Logger.Warn("a scheduled run has failed and will be retried", "vault", due.Vault, "follow", due.Follow, "error", err)
+		s.Logger.Warn("a scheduled run has failed and will be retried", "vault", due.Vault, "follow", due.Follow,
+			"error", err)
 	}
 	return s.Engine.Must(ctx, catalog.Command{Change: note})
 }
 
-// isDue reports whether a schedule should run now. A last run in the future was timed by a wrong clock, so its schedule is due too.
+// isDue reports whether a schedule should run now. A last run in the future was timed by a wrong clock, so its schedule
+// is due too.
 func (s *Service) isDue(schedule wire.ScheduleState) bool {
 	wait := schedule.NextRun().Sub(s.Now())
 	return wait <= 0 || wait > schedule.Every+time.Minute
@@ -161,7 +171,8 @@ func (s *Service) runFollow(ctx context.Context, schedule wire.Schedule) error {
 	case !is:
 		return err
 	case !schedule.AcceptSettings:
-		return fault.Errorf(fault.InvalidArgument, "the newest backup has settings that need a confirmation: tarn backup follow %s", schedule.Vault)
+		return fault.Errorf(fault.InvalidArgument,
+			"the newest backup has settings that need a confirmation: tarn backup follow %s", schedule.Vault)
 	}
 	_, err = s.Follow(ctx, wire.FollowBackups{Vault: schedule.Vault, Continue: true, Confirm: unconfirmed.digest})
 	return err

@@ -56,11 +56,17 @@ func (s *Service) Create(ctx context.Context, req wire.CreateBackup) (created wi
 	meter, end := s.Meter(ctx)
 	defer end()
 	s.storeAudit(ctx)
-	done, err := Create(ctx, s.Engine, v, Options{Cluster: s.Cluster, Place: vaultcopy.PlaceOf(s.Engine.Catalog.View(), req.Vault), Now: s.Now(), Meter: meter})
+	done, err := Create(ctx, s.Engine, v, Options{
+		Cluster: s.Cluster,
+		Place:   vaultcopy.PlaceOf(s.Engine.Catalog.View(), req.Vault),
+		Now:     s.Now(),
+		Meter:   meter,
+	})
 	if err != nil {
 		return created, err
 	}
-	s.Logger.Info("a backup was written", "backup", done.Backup.Name, "vault", req.Vault, "tables", len(done.Backup.Tables), "copied_bytes", done.Bytes)
+	s.Logger.Info("a backup was written", "backup", done.Backup.Name, "vault", req.Vault, "tables",
+		len(done.Backup.Tables), "copied_bytes", done.Bytes)
 	return wire.CreatedBackup{Backup: done.Backup.summary(), CopiedFiles: done.Files, CopiedBytes: done.Bytes}, nil
 }
 
@@ -110,7 +116,8 @@ func (s *Service) Verify(ctx context.Context, req wire.VerifyBackup) (report wir
 // Prune removes old backups and their unused volumes.
 func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire.PrunedBackups, err error) {
 	if req.Keep <= 0 {
-		return pruned, fault.Errorf(fault.InvalidArgument, "invalid backup retention period %v", req.Keep).WithHint("tarn backup prune VAULT --keep 30d")
+		return pruned, fault.Errorf(fault.InvalidArgument, "invalid backup retention period %v", req.Keep).
+			WithHint("tarn backup prune VAULT --keep 30d")
 	}
 	v, leave, err := s.open(ctx, req.Vault, false)
 	if err != nil {
@@ -124,12 +131,14 @@ func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire
 	if err != nil {
 		return pruned, err
 	}
-	if err := s.Engine.Checkpoints.Save(); err != nil { // an older checkpoint may need archived rows that view has dropped
+	if err := s.Engine.Checkpoints.Save(); err != nil {
+		// an older checkpoint may need archived rows that view has dropped
 		return pruned, err
 	}
 	pruned, err = s.withKeys(v).PruneBackups(ctx, view, s.Now().Add(-req.Keep), req.Archives)
 	if n := len(pruned.Backups); n > 0 {
-		s.Logger.Info("old backups were pruned", "vault", req.Vault, "backups", n, "oldest", pruned.Backups[n-1], "newest", pruned.Backups[0])
+		s.Logger.Info("old backups were pruned", "vault", req.Vault, "backups", n, "oldest", pruned.Backups[n-1],
+			"newest", pruned.Backups[0])
 		err = cmp.Or(err, s.recordPruned(ctx, req.Vault, pruned.Backups))
 	}
 	return pruned, err
@@ -137,7 +146,11 @@ func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire
 
 // recordPruned adds the removal of backups, newest first, to the audit log.
 func (s *Service) recordPruned(ctx context.Context, vault string, names []string) error {
-	e := audit.Entry{Change: "backup prune", Object: vault, Detail: fault.Count(len(names), "backup") + " from " + names[len(names)-1] + " to " + names[0]}
+	e := audit.Entry{
+		Change: "backup prune",
+		Object: vault,
+		Detail: fault.Count(len(names), "backup") + " from " + names[len(names)-1] + " to " + names[0],
+	}
 	if by := audit.CallersOf(ctx); len(by) > 0 {
 		e = by[0].Attribute(e)
 	}
@@ -172,15 +185,16 @@ func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wir
 	}
 	err = s.awaitPurges(ctx, b.Name)
 	for i, restored := range done.Tables {
-		if history, _ := s.Engine.Catalog.View().History(restored.Name); len(history) > 0 { // a purge may have erased rows
+		if history, _ := s.Engine.Catalog.View().History(restored.Name); len(history) > 0 {
+			// a purge may have erased rows
 			done.Tables[i].Rows = history[0].TotalRows
 		}
 	}
 	return done, err
 }
 
-// Follow advances a standby cluster to the newest backup in a vault. It does not lock the vault, so that the primary cluster can
-// write its next backup concurrently.
+// Follow advances a standby cluster to the newest backup in a vault. It does not lock the vault, so that the primary
+// cluster can write its next backup concurrently.
 func (s *Service) Follow(ctx context.Context, req wire.FollowBackups) (done wire.Followed, err error) {
 	v, b, err := s.find(ctx, req.Vault, "")
 	isNew := err == nil && !b.isFollowed(s.Engine.Catalog.View())
@@ -189,7 +203,8 @@ func (s *Service) Follow(ctx context.Context, req wire.FollowBackups) (done wire
 	}
 	if err == nil && isNew && len(b.Purged) > 0 {
 		b.erasures, err = s.knownErasures(ctx, s.withKeys(v), b.Cluster)
-		maps.DeleteFunc(b.erasures, func(uid string, _ catalog.Erasure) bool { return !b.Purged[uid] }) // the live segments still have their rows
+		// the live segments still have their rows
+		maps.DeleteFunc(b.erasures, func(uid string, _ catalog.Erasure) bool { return !b.Purged[uid] })
 	}
 	if err != nil {
 		return done, err
@@ -198,7 +213,8 @@ func (s *Service) Follow(ctx context.Context, req wire.FollowBackups) (done wire
 	defer end()
 	done, err = Follow(ctx, s.Engine, v, b, req, meter)
 	if err == nil && isNew {
-		s.Logger.Info("a backup of the primary cluster was applied", "backup", b.Name, "vault", req.Vault, "tables", done.Tables, "copied_bytes", done.Bytes)
+		s.Logger.Info("a backup of the primary cluster was applied", "backup", b.Name, "vault", req.Vault, "tables",
+			done.Tables, "copied_bytes", done.Bytes)
 	}
 	return done, err
 }
@@ -227,7 +243,8 @@ func (s *Service) Promote(ctx context.Context, req wire.Promote) (done wire.Prom
 	if !req.AsIs {
 		_, problem = s.Follow(ctx, wire.FollowBackups{Vault: at.Vault, Continue: true, Confirm: req.Confirm})
 	}
-	if _, is := errors.AsType[*unconfirmedError](problem); is || errors.Is(problem, keystore.ErrLocked) { // going on would lose the backup's commits for good
+	if _, is := errors.AsType[*unconfirmedError](problem); is || errors.Is(problem, keystore.ErrLocked) {
+		// going on would lose the backup's commits for good
 		return done, problem
 	}
 
@@ -241,7 +258,8 @@ func (s *Service) Promote(ctx context.Context, req wire.Promote) (done wire.Prom
 	}
 	done, err = Promote(ctx, s.Engine, b, s.Now())
 	if done.Backup != "" {
-		s.Logger.Warn("this cluster was promoted and accepts writes", "backup", done.Backup, "missing", done.Missing.Round(time.Second))
+		s.Logger.Warn("this cluster was promoted and accepts writes", "backup", done.Backup, "missing",
+			done.Missing.Round(time.Second))
 	}
 	if problem != nil {
 		done.Problem = fault.FromError(problem).Message
@@ -281,7 +299,8 @@ func (s *Service) Review(ctx context.Context, req wire.ReviewBackup) (r wire.Bac
 // checkNoTransaction rejects a call in a transaction, whose catalog state includes uncommitted rows.
 func checkNoTransaction(ctx context.Context) error {
 	if replica.TransactionOf(ctx) != nil {
-		return fault.Errorf(fault.Unsupported, "backups cannot be used in a transaction").WithHint("COMMIT or ROLLBACK first")
+		return fault.Errorf(fault.Unsupported, "backups cannot be used in a transaction").
+			WithHint("COMMIT or ROLLBACK first")
 	}
 	return nil
 }

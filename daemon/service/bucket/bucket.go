@@ -6,8 +6,9 @@
 //	photos.objects$parts      their parts
 //	photos.objects$chunks     the content of all of them, in chunks of 1 MiB
 //
-// Each content belongs to exactly one row, and is added and deleted in the same commit as that row. So there is no garbage to collect, and
-// each catalog state, in a backup too, is a consistent bucket. Package gateway has the S3 protocol. See docs/decisions/0240-buckets.md.
+// Each content belongs to exactly one row, and is added and deleted in the same commit as that row. So there is no
+// garbage to collect, and each catalog state, in a backup too, is a consistent bucket. Package gateway has the S3
+// protocol. See docs/decisions/0240-buckets.md.
 //
 //	read.go, list.go, scanner.go   lookups and listings, which merge the sorted segments
 //	content.go                     chunks
@@ -45,7 +46,8 @@ type Config struct {
 	RecordRead func(context.Context, *catalog.State, *catalog.Snapshot) error
 }
 
-// Service reads and writes the objects of all buckets, with the rights of the caller in the context. It is safe for concurrent use.
+// Service reads and writes the objects of all buckets, with the rights of the caller in the context. It is safe for
+// concurrent use.
 type Service struct {
 	Config
 	ctx    context.Context // ends with Close
@@ -90,14 +92,20 @@ func bucketOf(view *catalog.State, t *catalog.Snapshot) (_ *bucket, err error) {
 		return c
 	}
 	b := &bucket{
-		BucketOptions: *t.Options.Bucket, view: view, objects: t, versions: companion(wire.VersionsSuffix),
-		uploads: companion(wire.UploadsSuffix), parts: companion(wire.PartsSuffix), chunks: companion(wire.ChunksSuffix),
+		BucketOptions: *t.Options.Bucket,
+		view:          view,
+		objects:       t,
+		versions:      companion(wire.VersionsSuffix),
+		uploads:       companion(wire.UploadsSuffix),
+		parts:         companion(wire.PartsSuffix),
+		chunks:        companion(wire.ChunksSuffix),
 	}
 	return b, err
 }
 
 func noSuchBucket(name string) error {
-	return fault.Errorf(fault.TableNotFound, "bucket %.80q does not exist, or you have no privilege on it", name).WithHint("tarn bucket list")
+	return fault.Errorf(fault.TableNotFound, "bucket %.80q does not exist, or you have no privilege on it", name).
+		WithHint("tarn bucket list")
 }
 
 // resolve returns a bucket that the caller can see.
@@ -159,7 +167,12 @@ func (s *Service) List(ctx context.Context, _ wire.None) (list wire.BucketList, 
 }
 
 func (b *bucket) describe(a rights.Access) wire.Bucket {
-	info := wire.Bucket{Name: wire.BucketOf(b.objects.Name), Created: b.objects.Created, Options: b.BucketOptions, IsOwn: a.Manages()}
+	info := wire.Bucket{
+		Name:    wire.BucketOf(b.objects.Name),
+		Created: b.objects.Created,
+		Options: b.BucketOptions,
+		IsOwn:   a.Manages(),
+	}
 	info.Restricted = !a.ReadsAll()
 	if !info.Restricted {
 		info.Objects = b.objects.Commit.TotalRows

@@ -23,14 +23,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-var compliance = wire.BucketOptions{Versioning: wire.VersioningEnabled, ObjectLock: &wire.DefaultRetention{Mode: wire.Compliance, Years: 1}}
+var compliance = wire.BucketOptions{
+	Versioning: wire.VersioningEnabled,
+	ObjectLock: &wire.DefaultRetention{Mode: wire.Compliance, Years: 1},
+}
 
 func TestWebhookTellsOfNewObjects(t *testing.T) {
 	t.Parallel()
 	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{Versioning: wire.VersioningEnabled})
 	b.Put("in/earlier", "x")
 	r.Query("ALTER TABLE photos.objects SET (changes = '1 day')")
-	hook := webhooktest.NewReceiver(t, r.Client, wire.CreateWebhook{WebhookName: wire.WebhookName{Table: "photos.objects", Name: "new"}, Where: "key LIKE 'in/%'"})
+	hook := webhooktest.NewReceiver(t, r.Client, wire.CreateWebhook{
+		WebhookName: wire.WebhookName{Table: "photos.objects", Name: "new"},
+		Where:       "key LIKE 'in/%'",
+	})
 	put := buckettest.Change(wire.PutObject, "in/a")
 	put.Object.Tags = map[string]string{"kind": "cat"}
 	b.Want("", put, "secret")
@@ -40,9 +46,16 @@ func TestWebhookTellsOfNewObjects(t *testing.T) {
 	r.Until("three events", func(*catalog.State) bool { return hook.Has(3, 0)() })
 
 	hook.Set(func() {
-		for i, want := range [][]string{{"cmap[] ", "size:6", "cat"}, {"umap[", "size:6", "size:13"}, {"dmap[", "size:13"}} {
+		for i, want := range [][]string{
+			{"cmap[] ", "size:6", "cat"},
+			{"umap[", "size:6", "size:13"},
+			{"dmap[", "size:13"},
+		} {
 			got := hook.Changes[i]
-			if !strings.HasPrefix(got, want[0]) || strings.Contains(got, " content:") || slices.ContainsFunc(append(want, "key:in/a"), func(s string) bool { return !strings.Contains(got, s) }) {
+			if !strings.HasPrefix(got, want[0]) || strings.Contains(got, " content:") ||
+				slices.ContainsFunc(append(want, "key:in/a"), func(s string) bool {
+					return !strings.Contains(got, s)
+				}) {
 				t.Errorf("event %d is %s; want %q, and no content", i, got, want)
 			}
 		}
@@ -69,12 +82,16 @@ func TestBucketOnSecondSite(t *testing.T) {
 	primary.Put("a", "new")
 	primary.Want("", buckettest.Change(wire.DeleteObject, "b"), "")
 	upload := primary.Want("", buckettest.Change(wire.CreateUpload, "u"), "").Sequence
-	part := primary.Want("", wire.ObjectChange{Op: wire.PutPart, Object: wire.Object{Key: "u"}, Upload: upload, Part: 1}, "part")
+	part := primary.Want(
+		"", wire.ObjectChange{Op: wire.PutPart, Object: wire.Object{Key: "u"}, Upload: upload, Part: 1}, "part",
+	)
 	step()
 	second.WantKeys(wire.ListVersions, "a a b b")
 	secondNode.Want("SELECT key, content FROM photos.objects", "a|"+base64Of("new"))
 	for _, content := range []string{"small", large} {
-		_, err := secondNode.Client.PutObject(t.Context(), buckettest.Name, buckettest.Change(wire.PutObject, "c"), strings.NewReader(content), nil)
+		_, err := secondNode.Client.PutObject(
+			t.Context(), buckettest.Name, buckettest.Change(wire.PutObject, "c"), strings.NewReader(content), nil,
+		)
 		if !fault.IsCode(err, fault.ReadOnly) {
 			t.Errorf("a PUT of %d bytes on the second site: %v", len(content), err)
 		}
@@ -85,10 +102,20 @@ func TestBucketOnSecondSite(t *testing.T) {
 	if next := second.Put("c", large); next.Version <= lost.Version {
 		t.Errorf("after the promotion a version has the id %d; the primary has used %d", next.Version, lost.Version)
 	}
-	second.Want("", wire.ObjectChange{Op: wire.CompleteUpload, Object: wire.Object{Key: "u", Parts: []wire.ObjectPart{{Number: 1, Content: part.Content}}}, Upload: upload}, "")
+	second.Want(
+		"",
+		wire.ObjectChange{
+			Op:     wire.CompleteUpload,
+			Object: wire.Object{Key: "u", Parts: []wire.ObjectPart{{Number: 1, Content: part.Content}}},
+			Upload: upload,
+		},
+		"",
+	)
 	second.WantContent("u", "part")
 	second.WantContent("c", large)
-	second.Want(wire.ObjectLocked, wire.ObjectChange{Op: wire.DeleteObject, Object: locked, Version: &locked.Version}, "")
+	second.Want(
+		wire.ObjectLocked, wire.ObjectChange{Op: wire.DeleteObject, Object: locked, Version: &locked.Version}, "",
+	)
 
 	third := testnode.StartWithDisks(t, 1)
 	kit.Must(third.Restore(wire.RestoreBackup{Vault: vault, Table: "photos.objects"}))
@@ -96,7 +123,9 @@ func TestBucketOnSecondSite(t *testing.T) {
 	if next := restored.Put("c", "x"); next.Version <= lost.Version {
 		t.Errorf("after a restore a version has the id %d; the primary has used %d", next.Version, lost.Version)
 	}
-	restored.Want(wire.ObjectLocked, wire.ObjectChange{Op: wire.DeleteObject, Object: locked, Version: &locked.Version}, "")
+	restored.Want(
+		wire.ObjectLocked, wire.ObjectChange{Op: wire.DeleteObject, Object: locked, Version: &locked.Version}, "",
+	)
 }
 
 func TestBucketTiersAndCost(t *testing.T) {
@@ -115,10 +144,18 @@ func TestBucketTiersAndCost(t *testing.T) {
 		r.Query("ALTER TABLE photos.objects SET (storage_policy = 'hot for 30 days, then cold')")
 		r.Until("the content to be cold", func(*catalog.State) bool {
 			places := kit.Must(r.Client.Tiers(t.Context(), "photos.objects")).Places
-			return len(places) > 0 && !slices.ContainsFunc(places, func(p wire.TierPlace) bool { return p.Tier != "cold" })
+			return len(places) > 0 &&
+				!slices.ContainsFunc(places, func(p wire.TierPlace) bool { return p.Tier != "cold" })
 		})
 		b.WantContent("a", content)
-		kit.WantEqual(t, "the storage class", kit.Must(r.Client.HeadObject(t.Context(), buckettest.Name, wire.ObjectVersion{Key: "a"})).Object.StorageClass, "GLACIER_IR")
+		kit.WantEqual(
+			t,
+			"the storage class",
+			kit.Must(r.Client.HeadObject(
+				t.Context(), buckettest.Name, wire.ObjectVersion{Key: "a"},
+			)).Object.StorageClass,
+			"GLACIER_IR",
+		)
 
 		data := map[string]int64{}
 		for _, share := range kit.Must(client.Call(t.Context(), r.Client, wire.ActionTierReport, wire.None{})).Shares {
@@ -127,7 +164,8 @@ func TestBucketTiersAndCost(t *testing.T) {
 				t.Errorf("the report has a line for %s", share.Table)
 			}
 		}
-		if data["photos.objects cold"] < 2<<20+100_000 || data["photos.objects hot"] == 0 || data["photos.objects hot"] > 100_000 {
+		if data["photos.objects cold"] < 2<<20+100_000 || data["photos.objects hot"] == 0 ||
+			data["photos.objects hot"] > 100_000 {
 			t.Errorf("the report has %v; want all content cold, and the metadata hot", data)
 		}
 	})
@@ -141,7 +179,9 @@ func TestBucketIsRepaired(t *testing.T) {
 		b.Put("large", large)
 		b.Put("small", "s")
 
-		stripe, _ := r.Engine.Catalog.View().Topology.Locate(kit.Must(r.Engine.Catalog.View().Table("photos.objects$chunks")).Segments()[0].ID)
+		stripe, _ := r.Engine.Catalog.View().Topology.Locate(
+			kit.Must(r.Engine.Catalog.View().Table("photos.objects$chunks")).Segments()[0].ID,
+		)
 		var paths []string
 		for _, slot := range stripe.Group.Slots {
 			for _, d := range r.Config.Disks {
@@ -162,7 +202,10 @@ func TestBucketIsRepaired(t *testing.T) {
 		}
 
 		wipe(paths[0])
-		kit.NoError(t, client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: stripe.Group.Slots[0].Disk, Change: wire.DiskEvict}))
+		kit.NoError(t, client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+			ID:     stripe.Group.Slots[0].Disk,
+			Change: wire.DiskEvict,
+		}))
 		r.Until("the shards to be rebuilt", testnode.IsRepaired)
 		wipe(paths[1], paths[2]) // without the repair, the stripe would lack three shards
 	})
@@ -174,7 +217,9 @@ func TestBucketsInSystemTables(t *testing.T) {
 	admin.Put("ana/1", "secret")
 	testnode.RunScript(t, admin.Client, "CREATE USER ana; GRANT USAGE ON SCHEMA photos TO ana")
 	ana := c.DialAs(0, "laptop", "ana")
-	testnode.WantSQL(t, admin.Client, "SELECT name, table_name, objects, bytes > 0, versioning, object_lock, lifecycle_rules FROM system.buckets", "photos|photos.objects|1|true|Enabled|COMPLIANCE for 1 year|0")
+	testnode.WantSQL(t, admin.Client,
+		"SELECT name, table_name, objects, bytes > 0, versioning, object_lock, lifecycle_rules FROM system.buckets",
+		"photos|photos.objects|1|true|Enabled|COMPLIANCE for 1 year|0")
 	testnode.WantSQL(t, admin.Client, "SELECT count(*) FROM system.tables WHERE name LIKE 'photos.%'", "5")
 	testnode.WantSQL(t, ana, "SELECT count(*) FROM system.buckets", "0")
 
@@ -191,7 +236,8 @@ func TestBucketsInSystemTables(t *testing.T) {
 	admin.WantContent("after the comment", "x")
 }
 
-// TestNothingRemovesLockedVersions tries the operations that remove rows or tables. TestObjectLock has those on objects.
+// TestNothingRemovesLockedVersions tries the operations that remove rows or tables. TestObjectLock has those on
+// objects.
 func TestNothingRemovesLockedVersions(t *testing.T) {
 	t.Parallel()
 	r, kafka := kafkatest.StartNode(t, "CREATE TABLE other (key VARCHAR)")
@@ -209,35 +255,70 @@ func TestNothingRemovesLockedVersions(t *testing.T) {
 	for _, suffix := range []string{"", wire.VersionsSuffix, wire.ChunksSuffix} {
 		name := "photos.objects" + suffix
 		for _, statement := range []string{
-			"DELETE FROM @", "TRUNCATE @", "UPDATE @ SET content_id = 0", "DROP TABLE @", "DROP TABLE IF EXISTS @ CASCADE", "DROP SCHEMA photos CASCADE",
-			"MERGE INTO @ t USING (SELECT 1 AS n) s ON true WHEN MATCHED THEN DELETE", "INSERT OR REPLACE INTO @ SELECT * FROM @",
+			"DELETE FROM @", "TRUNCATE @", "UPDATE @ SET content_id = 0", "DROP TABLE @",
+			"DROP TABLE IF EXISTS @ CASCADE", "DROP SCHEMA photos CASCADE",
+			"MERGE INTO @ t USING (SELECT 1 AS n) s ON true WHEN MATCHED THEN DELETE",
+			"INSERT OR REPLACE INTO @ SELECT * FROM @",
 			"CREATE OR REPLACE TABLE @ AS SELECT * FROM other",
-			"CREATE OR REPLACE TABLE @ WITH (topic = 'raw')", "CREATE TABLE copy CLONE @", "ALTER TABLE @ RENAME TO swapped", "ALTER TABLE @ ADD COLUMN n INT DEFAULT 1",
-			"ALTER TABLE @ SET (topic = 'json')", "ALTER TABLE @ SET (topic_retention = '1 hour')", "ALTER TABLE @ SET (primary_key = 'content_id')",
-			"ALTER TABLE @ SET (sequence_by = 'content_id')", "ALTER TABLE @ SET (storage_policy = 'hot; delete after 1 hour; by last_modified')",
+			"CREATE OR REPLACE TABLE @ WITH (topic = 'raw')", "CREATE TABLE copy CLONE @",
+			"ALTER TABLE @ RENAME TO swapped", "ALTER TABLE @ ADD COLUMN n INT DEFAULT 1",
+			"ALTER TABLE @ SET (topic = 'json')", "ALTER TABLE @ SET (topic_retention = '1 hour')",
+			"ALTER TABLE @ SET (primary_key = 'content_id')",
+			"ALTER TABLE @ SET (sequence_by = 'content_id')",
+			"ALTER TABLE @ SET (storage_policy = 'hot; delete after 1 hour; by last_modified')",
 		} {
 			statement = strings.ReplaceAll(statement, "@", `photos."objects`+suffix+`"`)
 			tx := kit.Must(r.Client.Begin(ctx))
-			if failure(testnode.TrySQL(ctx, r.Client, statement)) == nil || cmp.Or(failure(testnode.TrySQL(tx.In(ctx), r.Client, statement)), tx.Commit(ctx)) == nil {
+			if failure(testnode.TrySQL(ctx, r.Client, statement)) == nil ||
+				cmp.Or(failure(testnode.TrySQL(tx.In(ctx), r.Client, statement)), tx.Commit(ctx)) == nil {
 				t.Errorf("%s has succeeded", statement)
 			}
 		}
 
 		for what, err := range map[string]error{
-			"a rollback":      failure(client.Call(ctx, r.Client, wire.ActionRollback, wire.RollbackTable{Name: name, To: expr.At{Version: 1}})),
-			"an overwrite":    failure(r.Client.LoadChanges(ctx, name, client.Changes{Mode: wire.ModeReplace, Where: "content_id > 0"}, func(func(arrow.RecordBatch, error) bool) {})),
-			"a new bucket":    failure(r.Client.CreateTable(ctx, wire.CreateTable{Name: name, Replace: true, Options: wire.TableOptions{Bucket: &wire.BucketOptions{}}})),
-			"a view":          r.Engine.Must(ctx, catalog.Command{Change: &catalog.CreateView{CreateView: wire.CreateView{Name: name, Query: "SELECT 1", Replace: true}}}),
-			"a swap":          failure(r.Client.AlterTable(ctx, wire.AlterTable{Name: "other", RenameTo: name})),
-			"suspending":      failure(r.Client.AlterTable(ctx, wire.AlterTable{Name: name, Options: &wire.TableOptions{Bucket: &wire.BucketOptions{Versioning: wire.VersioningSuspended}}})),
-			"an invalid lock": failure(r.Client.AlterTable(ctx, wire.AlterTable{Name: name, Options: &wire.TableOptions{Bucket: &wire.BucketOptions{ObjectLock: &wire.DefaultRetention{Mode: "NONE"}}}})),
-			"a position":      client.Do(ctx, r.Client, wire.ActionMovePosition, wire.MovePosition{Table: name, Name: "p", To: "1"}),
+			"a rollback": failure(client.Call(ctx, r.Client, wire.ActionRollback, wire.RollbackTable{
+				Name: name,
+				To:   expr.At{Version: 1},
+			})),
+			"an overwrite": failure(r.Client.LoadChanges(
+				ctx,
+				name,
+				client.Changes{Mode: wire.ModeReplace, Where: "content_id > 0"},
+				func(func(arrow.RecordBatch, error) bool) {},
+			)),
+			"a new bucket": failure(r.Client.CreateTable(ctx, wire.CreateTable{
+				Name:    name,
+				Replace: true,
+				Options: wire.TableOptions{Bucket: &wire.BucketOptions{}},
+			})),
+			"a view": r.Engine.Must(ctx, catalog.Command{Change: &catalog.CreateView{
+				CreateView: wire.CreateView{Name: name, Query: "SELECT 1", Replace: true},
+			}}),
+			"a swap": failure(r.Client.AlterTable(ctx, wire.AlterTable{Name: "other", RenameTo: name})),
+			"suspending": failure(r.Client.AlterTable(ctx, wire.AlterTable{
+				Name:    name,
+				Options: &wire.TableOptions{Bucket: &wire.BucketOptions{Versioning: wire.VersioningSuspended}},
+			})),
+			"an invalid lock": failure(r.Client.AlterTable(ctx, wire.AlterTable{
+				Name: name,
+				Options: &wire.TableOptions{Bucket: &wire.BucketOptions{ObjectLock: &wire.DefaultRetention{
+					Mode: "NONE",
+				}}},
+			})),
+			"a position": client.Do(ctx, r.Client, wire.ActionMovePosition, wire.MovePosition{
+				Table: name,
+				Name:  "p",
+				To:    "1",
+			}),
 		} {
 			if err == nil {
 				t.Errorf("%s has succeeded on %s", what, name)
 			}
 		}
-		drop := &kmsg.DeleteTopicsRequest{TopicNames: []string{name}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}}
+		drop := &kmsg.DeleteTopicsRequest{
+			TopicNames: []string{name},
+			Topics:     []kmsg.DeleteTopicsRequestTopic{{Topic: &name}},
+		}
 		if kafka.Do(drop).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode == 0 {
 			t.Errorf("the Kafka port has deleted %s", name)
 		}
@@ -267,10 +348,14 @@ func TestBucketExpiresAsAWhole(t *testing.T) {
 	b.Put("k", "erased")
 	b.Put("k", "kept")
 	kit.Must(client.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "photos.objects"}))
-	kit.WantEqual(t, "the versions of the chunks", len(kit.Must(r.Client.History(t.Context(), "photos.objects$chunks"))), 1)
+	kit.WantEqual(t, "the versions of the chunks",
+		len(kit.Must(r.Client.History(t.Context(), "photos.objects$chunks"))), 1)
 
 	r.Query("DROP TABLE photos.objects")
-	_, err := client.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{Name: "photos.objects$chunks", As: "chunks"})
+	_, err := client.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{
+		Name: "photos.objects$chunks",
+		As:   "chunks",
+	})
 	r.WantCode(err, fault.Unsupported)
 	kit.Must(client.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "photos.objects$chunks"}))
 	_, err = client.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{Name: "photos.objects"})

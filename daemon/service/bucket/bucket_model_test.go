@@ -74,7 +74,9 @@ func (m *bucketModel) list(req wire.ListObjects) (entries, prefixes []string) {
 			if matches && isBelow && req.Delimiter != "" {
 				prefixes = append(prefixes, req.Prefix+dir+req.Delimiter)
 			} else if matches {
-				entries = append(entries, fmt.Sprint(key, " ", v.id, len(v.content), v.isMarker, i == 0 && req.Of != ""))
+				entries = append(
+					entries, fmt.Sprint(key, " ", v.id, len(v.content), v.isMarker, i == 0 && req.Of != ""),
+				)
 			}
 		}
 	}
@@ -127,7 +129,10 @@ func (m *bucketModel) step(b buckettest.Bucket, rng *rand.Rand) {
 
 func (m *bucketModel) checkListing(b buckettest.Bucket, rng *rand.Rand) {
 	req := wire.ListObjects{
-		Of: []string{"", wire.ListVersions}[rng.IntN(2)], Prefix: randomKey(rng, rng.IntN(2)), Delimiter: randomKey(rng, rng.IntN(3)), Limit: 1 + rng.IntN(30),
+		Of:        []string{"", wire.ListVersions}[rng.IntN(2)],
+		Prefix:    randomKey(rng, rng.IntN(2)),
+		Delimiter: randomKey(rng, rng.IntN(3)),
+		Limit:     1 + rng.IntN(30),
 	}
 	objects, prefixes := b.List(req)
 	var got []string

@@ -18,7 +18,9 @@ import (
 // loadLaterObjects loads the later rows of the bucket, and returns the numbers of loaded and skipped versions.
 func loadLaterObjects(b buckettest.Bucket) (counts [2]int64) {
 	for _, rows := range kit.Must(client.Call(b.T.Context(), b.Client, wire.ActionLaterRows, wire.None{})).Tables {
-		done := kit.Must(client.Call(b.T.Context(), b.Client, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: rows.ID}))
+		done := kit.Must(client.Call(
+			b.T.Context(), b.Client, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: rows.ID},
+		))
 		counts[0] += done.Rows
 		counts[1] += done.Skipped
 	}
@@ -26,7 +28,10 @@ func loadLaterObjects(b buckettest.Bucket) (counts [2]int64) {
 }
 
 func head(b buckettest.Bucket, o wire.Object) wire.Object {
-	return kit.Must(b.Client.HeadObject(b.T.Context(), buckettest.Name, wire.ObjectVersion{Key: o.Key, Version: &o.Version})).Object
+	return kit.Must(b.Client.HeadObject(b.T.Context(), buckettest.Name, wire.ObjectVersion{
+		Key:     o.Key,
+		Version: &o.Version,
+	})).Object
 }
 
 func TestLaterObjectVersions(t *testing.T) {
@@ -42,11 +47,25 @@ func TestLaterObjectVersions(t *testing.T) {
 	parts = []wire.ObjectPart{b.PutPart("parts", upload, 1, large), parts[0]}
 	later := []wire.Object{
 		old, b.Put("a", "later"), b.Put("large", large), b.Put("empty", ""), b.Put("b", "first"), b.Put("b", "second"),
-		b.Want("", wire.ObjectChange{Op: wire.CompleteUpload, Object: wire.Object{Key: "parts", Parts: parts}, Upload: upload}, ""),
+		b.Want(
+			"",
+			wire.ObjectChange{Op: wire.CompleteUpload, Object: wire.Object{Key: "parts", Parts: parts}, Upload: upload},
+			"",
+		),
 	}
-	b.Want("", wire.ObjectChange{Op: wire.SetTags, Object: wire.Object{Key: "b", Tags: map[string]string{"k": "v"}}}, "")
+	b.Want(
+		"", wire.ObjectChange{Op: wire.SetTags, Object: wire.Object{Key: "b", Tags: map[string]string{"k": "v"}}}, "",
+	)
 	longer := wire.Retention{Mode: wire.Compliance, Until: old.Retention.Until.Add(time.Hour)}
-	b.Want("", wire.ObjectChange{Op: wire.SetRetention, Object: wire.Object{Key: "a", Retention: longer}, Version: &old.Version}, "")
+	b.Want(
+		"",
+		wire.ObjectChange{
+			Op:      wire.SetRetention,
+			Object:  wire.Object{Key: "a", Retention: longer},
+			Version: &old.Version,
+		},
+		"",
+	)
 	for i, o := range later {
 		later[i] = head(b, o)
 	}

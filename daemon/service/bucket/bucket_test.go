@@ -43,7 +43,8 @@ func wantChunks(r *testnode.Node, want int) {
 
 func TestSmallObjectsAreMergedIntoStripes(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
-		r := testnode.StartMerging(t, 6, 0) // merges between slow uploads would leave segments that are too small for a stripe
+		// merges between slow uploads would leave segments that are too small for a stripe
+		r := testnode.StartMerging(t, 6, 0)
 		b := buckettest.Create(t, r.Client, wire.BucketOptions{})
 		for i := range 60 {
 			b.Put(fmt.Sprint(i), buckettest.RandomContent(byte(i), wire.ChunkBytes))
@@ -54,10 +55,11 @@ func TestSmallObjectsAreMergedIntoStripes(t *testing.T) {
 		r.Start()
 		b.Client = r.Client
 		r.Until("a stripe with parity", func(view *catalog.State) bool {
-			return slices.ContainsFunc(kit.Must(view.Table("photos.objects$chunks")).Segments(), func(seg *catalog.Segment) bool {
-				at, _ := view.Topology.Locate(seg.ID)
-				return len(at.Stripe.Data) == 4
-			})
+			return slices.ContainsFunc(kit.Must(view.Table("photos.objects$chunks")).Segments(),
+				func(seg *catalog.Segment) bool {
+					at, _ := view.Topology.Locate(seg.ID)
+					return len(at.Stripe.Data) == 4
+				})
 		})
 		for i := range 60 {
 			b.WantContent(fmt.Sprint(i), buckettest.RandomContent(byte(i), wire.ChunkBytes))
@@ -84,7 +86,13 @@ func TestLargeObjects(t *testing.T) {
 	open := kit.Must(r.Client.OpenObject(t.Context(), buckettest.Name, wire.ObjectVersion{Key: "known size"}))
 	defer open.Close()
 	content := buckettest.RandomContent(9, 3<<20+7)
-	kit.Must(r.Client.PutObject(t.Context(), buckettest.Name, buckettest.Change(wire.PutObject, "known size"), iotest.HalfReader(strings.NewReader(content)), nil))
+	kit.Must(r.Client.PutObject(
+		t.Context(),
+		buckettest.Name,
+		buckettest.Change(wire.PutObject, "known size"),
+		iotest.HalfReader(strings.NewReader(content)),
+		nil,
+	))
 	b.WantContent("known size", content)
 	piece := make([]byte, 100)
 	_, err := open.ReadAt(piece, 9<<20-50)
@@ -105,7 +113,9 @@ func TestFailedUploadsLeaveNothing(t *testing.T) {
 	put := buckettest.Change(wire.PutObject, "k")
 	for _, size := range []int64{0, 40 << 20} {
 		put.Object.Size = size
-		_, err := r.Client.PutObject(t.Context(), buckettest.Name, put, io.MultiReader(strings.NewReader(content), iotest.ErrReader(cut)), nil)
+		_, err := r.Client.PutObject(
+			t.Context(), buckettest.Name, put, io.MultiReader(strings.NewReader(content), iotest.ErrReader(cut)), nil,
+		)
 		if err != cut {
 			t.Errorf("a cut body: %v", err)
 		}
@@ -117,7 +127,9 @@ func TestFailedUploadsLeaveNothing(t *testing.T) {
 	put.If.Absent = true
 	b.Want(wire.PreconditionFailed, put, content)
 
-	r.Until("the uploads' files to be discarded", func(*catalog.State) bool { return maps.Equal(r.SegmentFiles(), before) })
+	r.Until("the uploads' files to be discarded", func(*catalog.State) bool {
+		return maps.Equal(r.SegmentFiles(), before)
+	})
 	b.WantContent("k", "old")
 	wantChunks(r, 1)
 }
@@ -152,12 +164,15 @@ func TestPutOnFullDisk(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := testnode.StartWithDisks(t, 1)
 		buckettest.Create(t, r.Client, wire.BucketOptions{})
-		err := putInterrupted(r, func() { r.Engine.Shards.LocalDisks()[0].SetWatermarks(tiering.Watermarks{1e-9, 1e-9, 1e-9, 1e-9}) })
+		err := putInterrupted(r, func() {
+			r.Engine.Shards.LocalDisks()[0].SetWatermarks(tiering.Watermarks{1e-9, 1e-9, 1e-9, 1e-9})
+		})
 		if !fault.IsCode(err, fault.DiskFull) {
 			t.Errorf("the disk fills during an upload: %v", err)
 		}
 		for _, size := range []int{1, 3 << 20} {
-			_, err := r.Client.PutObject(t.Context(), buckettest.Name, buckettest.Change(wire.PutObject, "k"), bytes.NewReader(make([]byte, size)), nil)
+			_, err := r.Client.PutObject(t.Context(), buckettest.Name, buckettest.Change(wire.PutObject, "k"),
+				bytes.NewReader(make([]byte, size)), nil)
 			if !fault.IsCode(err, fault.DiskFull) {
 				t.Errorf("%d bytes: %v", size, err)
 			}
@@ -180,9 +195,15 @@ func TestStopDuringUpload(t *testing.T) {
 
 func TestRetentionEndsBeforeYear10000(t *testing.T) {
 	t.Parallel()
-	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{Versioning: wire.VersioningEnabled, ObjectLock: &wire.DefaultRetention{}})
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{
+		Versioning: wire.VersioningEnabled,
+		ObjectLock: &wire.DefaultRetention{},
+	})
 	put := buckettest.Change(wire.PutObject, "k")
-	put.Object.Retention = wire.Retention{Mode: wire.Governance, Until: time.Date(9999, 12, 31, 23, 0, 0, 0, time.FixedZone("", -3600))}
+	put.Object.Retention = wire.Retention{
+		Mode:  wire.Governance,
+		Until: time.Date(9999, 12, 31, 23, 0, 0, 0, time.FixedZone("", -3600)),
+	}
 	_, err := r.Client.PutObject(t.Context(), buckettest.Name, put, strings.NewReader("x"), nil)
 	if err == nil || !strings.Contains(err.Error(), "before the year 10000") {
 		t.Errorf("the year 10000 in UTC: %v", err)
@@ -201,7 +222,11 @@ func TestMultipartUpload(t *testing.T) {
 	upload := b.Want("", create, "").Sequence
 	other := b.Want("", create, "").Sequence
 	putPart := func(upload int64, number int, content string) wire.ObjectPart {
-		part := b.Want("", wire.ObjectChange{Op: wire.PutPart, Object: wire.Object{Key: "k"}, Upload: upload, Part: number}, content)
+		part := b.Want(
+			"",
+			wire.ObjectChange{Op: wire.PutPart, Object: wire.Object{Key: "k"}, Upload: upload, Part: number},
+			content,
+		)
 		return wire.ObjectPart{Number: number, Content: part.Content}
 	}
 	large := buckettest.RandomContent(1, 2<<20+3)
@@ -210,12 +235,22 @@ func TestMultipartUpload(t *testing.T) {
 	putPart(upload, 2, "unused")
 	putPart(other, 1, "aborted")
 	b.WantKeys(wire.ListUploads, "k k")
-	list := kit.Must(client.Call(t.Context(), r.Client, wire.ActionListParts, wire.ListParts{Bucket: buckettest.Name, Key: "k", Upload: upload, After: 1, Limit: 2}))
+	list := kit.Must(client.Call(t.Context(), r.Client, wire.ActionListParts, wire.ListParts{
+		Bucket: buckettest.Name,
+		Key:    "k",
+		Upload: upload,
+		After:  1,
+		Limit:  2,
+	}))
 	if !list.IsTruncated || list.Parts[1].Number != 7 {
 		t.Errorf("the parts after the first: %+v", list)
 	}
 
-	complete := wire.ObjectChange{Op: wire.CompleteUpload, Object: wire.Object{Key: "k", Parts: []wire.ObjectPart{stale}}, Upload: upload}
+	complete := wire.ObjectChange{
+		Op:     wire.CompleteUpload,
+		Object: wire.Object{Key: "k", Parts: []wire.ObjectPart{stale}},
+		Upload: upload,
+	}
 	b.Want(wire.InvalidPart, complete, "")
 	complete.Object.Parts = parts
 	b.Want("", complete, "")
@@ -241,7 +276,9 @@ func TestConcurrentConditionalPuts(t *testing.T) {
 			b := buckettest.Bucket{T: t, Client: c.Dial(i % 3)}
 			wg.Go(func() {
 				for range 10 {
-					old := kit.Must(b.Client.HeadObject(t.Context(), buckettest.Name, wire.ObjectVersion{Key: "counter"})).Object
+					old := kit.Must(b.Client.HeadObject(
+						t.Context(), buckettest.Name, wire.ObjectVersion{Key: "counter"},
+					)).Object
 					put := buckettest.Change(wire.PutObject, "counter")
 					put.If.ETag = old.ETag
 					if b.Write(put, make([]byte, old.Size+1)).Refusal == "" {
@@ -263,7 +300,10 @@ func TestConcurrentConditionalPuts(t *testing.T) {
 
 func TestObjectLock(t *testing.T) {
 	t.Parallel()
-	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{Versioning: wire.VersioningEnabled, ObjectLock: &wire.DefaultRetention{Mode: wire.Compliance, Days: 1}})
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{
+		Versioning: wire.VersioningEnabled,
+		ObjectLock: &wire.DefaultRetention{Mode: wire.Compliance, Days: 1},
+	})
 	locked := b.Put("k", "kept")
 	on := func(op wire.ObjectOp, o wire.Object, bypass bool) wire.ObjectChange {
 		return wire.ObjectChange{Op: op, Object: o, Version: &o.Version, BypassGovernance: bypass}
@@ -271,8 +311,15 @@ func TestObjectLock(t *testing.T) {
 	b.Put("k", "newer")
 	b.Want("", buckettest.Change(wire.DeleteObject, "k"), "")
 	b.Want(wire.ObjectLocked, on(wire.DeleteObject, locked, true), "")
-	for _, weaker := range []wire.Retention{{}, {Mode: wire.Governance, Until: locked.Retention.Until}, {Mode: wire.Compliance, Until: time.Now().Add(time.Hour)}} {
-		b.Want(wire.ObjectLocked, on(wire.SetRetention, wire.Object{Key: "k", Version: locked.Version, Retention: weaker}, true), "")
+	for _, weaker := range []wire.Retention{
+		{}, {Mode: wire.Governance, Until: locked.Retention.Until},
+		{Mode: wire.Compliance, Until: time.Now().Add(time.Hour)},
+	} {
+		b.Want(
+			wire.ObjectLocked,
+			on(wire.SetRetention, wire.Object{Key: "k", Version: locked.Version, Retention: weaker}, true),
+			"",
+		)
 	}
 	locked.Retention.Until = locked.Retention.Until.AddDate(1, 0, 0)
 	b.Want("", on(wire.SetRetention, locked, false), "")
@@ -290,7 +337,10 @@ func TestObjectLock(t *testing.T) {
 	if err := b.Alter(wire.BucketOptions{Versioning: wire.VersioningSuspended}); err == nil {
 		t.Error("versioning was suspended")
 	}
-	err := errors.Join(b.Alter(wire.BucketOptions{Lifecycle: []wire.LifecycleRule{{NoncurrentDays: 1}}}), r.API.Buckets.Expire(auth.AsNode(t.Context()), time.Now().AddDate(0, 1, 0)))
+	err := errors.Join(
+		b.Alter(wire.BucketOptions{Lifecycle: []wire.LifecycleRule{{NoncurrentDays: 1}}}),
+		r.API.Buckets.Expire(auth.AsNode(t.Context()), time.Now().AddDate(0, 1, 0)),
+	)
 	if err != nil {
 		t.Error(err)
 	}
@@ -309,7 +359,10 @@ func TestObjectLock(t *testing.T) {
 	} {
 		testnode.WantRefusal(t, r.Client, statement, text)
 	}
-	_, err = client.Call(t.Context(), r.Client, wire.ActionRollback, wire.RollbackTable{Name: "photos.objects", To: expr.At{Version: 1}})
+	_, err = client.Call(t.Context(), r.Client, wire.ActionRollback, wire.RollbackTable{
+		Name: "photos.objects",
+		To:   expr.At{Version: 1},
+	})
 	if !fault.IsCode(err, fault.Unsupported) {
 		t.Errorf("a rollback: %v", err)
 	}
@@ -318,18 +371,25 @@ func TestObjectLock(t *testing.T) {
 
 func TestBucketLifecycle(t *testing.T) {
 	t.Parallel()
-	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{Versioning: wire.VersioningEnabled, Lifecycle: []wire.LifecycleRule{
-		{Prefix: "logs/", ExpireDays: 10},
-		{Prefix: "logs/", NoncurrentDays: 20},
-		{Prefix: "docs/", NoncurrentDays: 5, NewerNoncurrent: 1},
-		{Tags: map[string]string{"tmp": "1"}, LargerThan: new(int64(1)), ExpireDays: 3},
-		{Disabled: true, ExpireDays: 1},
-	}})
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{
+		Versioning: wire.VersioningEnabled,
+		Lifecycle: []wire.LifecycleRule{
+			{Prefix: "logs/", ExpireDays: 10},
+			{Prefix: "logs/", NoncurrentDays: 20},
+			{Prefix: "docs/", NoncurrentDays: 5, NewerNoncurrent: 1},
+			{Tags: map[string]string{"tmp": "1"}, LargerThan: new(int64(1)), ExpireDays: 3},
+			{Disabled: true, ExpireDays: 1},
+		},
+	})
 	for _, key := range []string{"docs/a", "docs/a", "docs/a", "logs/a", "other"} {
 		b.Put(key, "x")
 	}
 	for key, content := range map[string]string{"tmp/small": "x", "tmp/large": "xx"} {
-		b.Want("", wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: key, Tags: map[string]string{"tmp": "1"}}}, content)
+		b.Want(
+			"",
+			wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: key, Tags: map[string]string{"tmp": "1"}}},
+			content,
+		)
 	}
 	upload := b.Want("", buckettest.Change(wire.CreateUpload, "u"), "").Sequence
 	b.Want("", wire.ObjectChange{Op: wire.PutPart, Object: wire.Object{Key: "u"}, Upload: upload, Part: 1}, "part")
@@ -361,11 +421,18 @@ func TestArchivedObjects(t *testing.T) {
 	r.AddDisks(2)
 	r.Start()
 	r.AddVault("tape")
-	b := buckettest.Create(t, r.Client, wire.BucketOptions{Lifecycle: []wire.LifecycleRule{{Transitions: []wire.Transition{{Days: 30, StorageClass: "GLACIER"}}}}})
+	b := buckettest.Create(t, r.Client, wire.BucketOptions{Lifecycle: []wire.LifecycleRule{{
+		Transitions: []wire.Transition{{Days: 30, StorageClass: "GLACIER"}},
+	}}})
 	b.Put("restored", "a")
 	b.Put("deleted", "b")
 	restore := wire.RestoreObject{Bucket: buckettest.Name, ObjectVersion: wire.ObjectVersion{Key: "restored"}, Days: 1}
-	kit.WantEqual(t, "a restore on disk", kit.Must(client.Call(t.Context(), r.Client, wire.ActionRestoreObject, restore)).Refusal, wire.NotArchived)
+	kit.WantEqual(
+		t,
+		"a restore on disk",
+		kit.Must(client.Call(t.Context(), r.Client, wire.ActionRestoreObject, restore)).Refusal,
+		wire.NotArchived,
+	)
 	archived := func(rows int64) {
 		r.Until("archived chunks", func(view *catalog.State) bool {
 			_ = r.Archiver.Step(t.Context())
@@ -383,7 +450,11 @@ func TestArchivedObjects(t *testing.T) {
 
 	b.WantContent("restored", "[ARCHIVED]")
 	t.Run("mount", func(t *testing.T) {
-		m, err := fuse.Mount(t.Context(), t.TempDir(), r.Client, fuse.Options{Buckets: r.Client, CacheDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+		m, err := fuse.Mount(t.Context(), t.TempDir(), r.Client, fuse.Options{
+			Buckets:  r.Client,
+			CacheDir: t.TempDir(),
+			Logger:   slog.New(slog.DiscardHandler),
+		})
 		if err != nil {
 			t.Skip("cannot mount here:", err)
 		}
@@ -409,7 +480,11 @@ func TestArchivedObjects(t *testing.T) {
 
 	clock.Passed.Add(int64(2 * 24 * time.Hour))
 	archived(1)
-	kit.Must(client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{Table: "photos.objects", For: time.Hour, Wait: true}))
+	kit.Must(client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
+		Table: "photos.objects",
+		For:   time.Hour,
+		Wait:  true,
+	}))
 	b.WantContent("restored", "a")
 
 	until := func() time.Time {
@@ -438,7 +513,8 @@ func TestBucketAsTable(t *testing.T) {
 	r.Want("SELECT content FROM photos.objects AS OF VERSION "+first, base64Of("one"))
 	testnode.WantRefusal(t, r.Client, "SELECT * FROM photos.objects", "more than 64 MiB")
 	b.Want("", buckettest.Change(wire.DeleteObject, "huge"), "")
-	r.Want(`SELECT _change_type, key FROM photos."objects$changes" ORDER BY _change_offset, 1 DESC`, "insert|a update_preimage|a update_postimage|a insert|b insert|huge delete|huge")
+	r.Want(`SELECT _change_type, key FROM photos."objects$changes" ORDER BY _change_offset, 1 DESC`,
+		"insert|a update_preimage|a update_postimage|a insert|b insert|huge delete|huge")
 
 	large := buckettest.RandomContent(1, 2<<20)
 	b.Put("large", large)
@@ -473,14 +549,19 @@ func TestRightsOnBuckets(t *testing.T) {
 	ana := buckettest.Bucket{T: t, Client: c.DialAs(0, "laptop", "ana")}
 	ana.WantContent("ana/1", "[TABLE_NOT_FOUND]")
 
-	testnode.RunScript(t, admin.Client, "GRANT SELECT, INSERT ON photos.objects TO ana; CREATE POLICY own ON photos.objects USING (key LIKE 'ana/%')")
+	testnode.RunScript(t, admin.Client,
+		"GRANT SELECT, INSERT ON photos.objects TO ana; CREATE POLICY own ON photos.objects USING (key LIKE 'ana/%')")
 	ana.WantContent("ana/1", "x")
 	ana.WantContent("secret", "[no such key]")
 	ana.Put("ana/2", "y")
 	ana.Want(wire.AccessDenied, buckettest.Change(wire.PutObject, "ana/1"), "overwritten")
 	ana.Want(wire.AccessDenied, buckettest.Change(wire.PutObject, "new"), buckettest.RandomContent(1, 2<<20))
 	for _, op := range []wire.ObjectOp{wire.PutObject, wire.CreateUpload} {
-		ana.Want(wire.AccessDenied, wire.ObjectChange{Op: op, Object: wire.Object{Key: "ana/held", LegalHold: wire.HoldOn}}, "")
+		ana.Want(
+			wire.AccessDenied,
+			wire.ObjectChange{Op: op, Object: wire.Object{Key: "ana/held", LegalHold: wire.HoldOn}},
+			"",
+		)
 	}
 	testnode.RunScript(t, admin.Client, "GRANT UPDATE, DELETE ON photos.objects TO ana")
 	ana.Put("ana/1", "overwritten")
@@ -492,7 +573,8 @@ func TestRightsOnBuckets(t *testing.T) {
 	ana.WantKeys(wire.ListUploads, "")
 	_, prefixes := ana.List(wire.ListObjects{Delimiter: "/", Limit: 5})
 	kit.WantEqual(t, "the prefixes", fmt.Sprint(prefixes), "[ana/]")
-	testnode.WantSQL(t, ana.Client, "SELECT key, content FROM photos.objects ORDER BY key", "ana/1|"+base64Of("overwritten")+";ana/2|"+base64Of("y"))
+	testnode.WantSQL(t, ana.Client, "SELECT key, content FROM photos.objects ORDER BY key",
+		"ana/1|"+base64Of("overwritten")+";ana/2|"+base64Of("y"))
 	testnode.WantRefusal(t, ana.Client, `SELECT count(*) FROM photos."objects$chunks"`, "permission denied")
 
 	user := wire.User{ID: kit.Must(ana.Client.WhoAmI(t.Context())).ID}
@@ -514,7 +596,9 @@ func TestRightsOnBuckets(t *testing.T) {
 		t.Error(err)
 	}
 	writer := wire.User{ID: kit.Must(c.DialAs(0, "w", "writer").WhoAmI(t.Context())).ID}
-	err := client.Do(client.For(t.Context(), writer), writing, wire.ActionCreateBucket, wire.AlterBucket{Name: "second"})
+	err := client.Do(
+		client.For(t.Context(), writer), writing, wire.ActionCreateBucket, wire.AlterBucket{Name: "second"},
+	)
 	if err != nil {
 		t.Error(err)
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// reserve is an internal change that returns a content id as Object.Content, for content that is staged before its commit.
+// reserve is an internal change that returns a content id as Object.Content, for content that is staged before its
+// commit.
 const reserve wire.ObjectOp = "reserve"
 
 // change is one wire.ObjectChange with the request that it belongs to.
@@ -17,7 +18,8 @@ type change struct {
 	*request
 }
 
-// apply applies a change to the draft. With a refusal, the draft is unchanged. Rights are checked before anything that reveals a row.
+// apply applies a change to the draft. With a refusal, the draft is unchanged. Rights are checked before anything that
+// reveals a row.
 func (d *draft) apply(c change) (*row, wire.Refusal) {
 	switch c.Op {
 	case reserve:
@@ -70,7 +72,8 @@ func (d *draft) admit(c change, current, next *row) wire.Refusal {
 	return check(c.If, current)
 }
 
-// checkLock checks the retention and the legal hold of a new row. Like a later change of them, they need the privilege UPDATE.
+// checkLock checks the retention and the legal hold of a new row. Like a later change of them, they need the privilege
+// UPDATE.
 func (d *draft) checkLock(c change, r *row) wire.Refusal {
 	switch {
 	case r.Retention.Mode == "" && r.LegalHold == "":
@@ -148,8 +151,8 @@ func (d *draft) supersede(current, next *row) {
 	d.insert(d.objects, next)
 }
 
-// mayUse reports whether the caller may apply a command to a row. For a missing row the policy must allow the key, so that a refusal does
-// not tell whether a hidden key exists.
+// mayUse reports whether the caller may apply a command to a row. For a missing row the policy must allow the key, so
+// that a refusal does not tell whether a hidden key exists.
 func (d *draft) mayUse(c change, command wire.Privileges, r *row) bool {
 	return c.Permit.allows(d.objects, command, cmp.Or(r, d.newObject(&wire.Object{Key: c.Object.Key})), nil)
 }
@@ -166,7 +169,12 @@ func (d *draft) deleteCurrent(c change) (*row, wire.Refusal) {
 		d.destroy(current)
 		return nil, ""
 	}
-	marker := &row{Object: wire.Object{Key: c.Object.Key, Modified: d.now, Sequence: d.nextSequence(), IsDeleteMarker: true}}
+	marker := &row{Object: wire.Object{
+		Key:            c.Object.Key,
+		Modified:       d.now,
+		Sequence:       d.nextSequence(),
+		IsDeleteMarker: true,
+	}}
 	d.supersede(current, marker)
 	return marker, ""
 }

@@ -11,17 +11,20 @@ import (
 // maxAttributeBytes limits the text of an object besides its key: metadata, tags and headers.
 const maxAttributeBytes = 32 << 10
 
-var errTooLarge = fault.Errorf(fault.InvalidArgument, "a single PUT is limited to %d GiB", wire.MaxPutBytes>>30).WithHint("use a multipart upload")
+var errTooLarge = fault.Errorf(fault.InvalidArgument, "a single PUT is limited to %d GiB", wire.MaxPutBytes>>30).
+	WithHint("use a multipart upload")
 
 var clientOps = []wire.ObjectOp{
-	wire.PutObject, wire.DeleteObject, wire.SetTags, wire.SetRetention, wire.SetLegalHold, wire.CreateUpload, wire.PutPart, wire.CompleteUpload, wire.AbortUpload,
+	wire.PutObject, wire.DeleteObject, wire.SetTags, wire.SetRetention, wire.SetLegalHold, wire.CreateUpload,
+	wire.PutPart, wire.CompleteUpload, wire.AbortUpload,
 }
 
 // checkChanges validates a client's changes, whose content has size bytes, and sets their Object.Size.
 func checkChanges(changes []wire.ObjectChange, size int64) error {
 	switch {
 	case len(changes) == 0 || len(changes) > wire.MaxObjectChanges:
-		return fault.Errorf(fault.InvalidArgument, "the call has %d changes; want 1 to %d", len(changes), wire.MaxObjectChanges)
+		return fault.Errorf(fault.InvalidArgument, "the call has %d changes; want 1 to %d",
+			len(changes), wire.MaxObjectChanges)
 	case size > 0 && (len(changes) > 1 || (changes[0].Op != wire.PutObject && changes[0].Op != wire.PutPart)):
 		return fault.Errorf(fault.InvalidArgument, "only a single put or part can have content")
 	case size > wire.MaxPutBytes:
@@ -49,7 +52,8 @@ func problemOf(c *wire.ObjectChange) string {
 		return "a part number is from 1 to 10,000"
 	case c.Op == wire.CompleteUpload && len(o.Parts) == 0:
 		return "an upload needs at least one part"
-	case !isMode(o.Retention.Mode) || (o.Retention.Mode == "") != o.Retention.Until.IsZero() || o.Retention.Until.UTC().Year() > 9999:
+	case !isMode(o.Retention.Mode) || (o.Retention.Mode == "") != o.Retention.Until.IsZero() ||
+		o.Retention.Until.UTC().Year() > 9999:
 		return "a retention needs the mode GOVERNANCE or COMPLIANCE, and a date before the year 10000"
 	case o.LegalHold != wire.HoldOn && o.LegalHold != wire.HoldOff && (o.LegalHold != "" || c.Op == wire.SetLegalHold):
 		return "a legal hold is ON or OFF"

@@ -66,8 +66,8 @@ func chunkBatch(t *catalog.Snapshot, now time.Time, chunks ...chunk) arrow.Recor
 	return array.NewRecordBatch(fields, append(b.NewRecordBatch().Columns(), data), int64(len(chunks)))
 }
 
-// contentReader finds chunks in one version of a bucket's chunks. Content ids grow with time, so zone maps leave few segments. It is not
-// safe for concurrent use.
+// contentReader finds chunks in one version of a bucket's chunks. Content ids grow with time, so zone maps leave few
+// segments. It is not safe for concurrent use.
 type contentReader struct {
 	ctx     context.Context
 	table   *catalog.Snapshot
@@ -88,9 +88,17 @@ func (c *contentReader) locate(id, first, last int64) (found []place, archived [
 	compare := func(field int32, op index.PredOp, n int64) *index.Pred {
 		return &index.Pred{Op: op, Field: field, Keys: [][]byte{index.IntKey(nil, n)}}
 	}
-	pred := &index.Pred{Op: index.And, Args: []*index.Pred{compare(contentField, index.Eq, id), compare(numberField, index.Ge, first), compare(numberField, index.Le, last)}}
+	pred := &index.Pred{
+		Op: index.And,
+		Args: []*index.Pred{
+			compare(contentField, index.Eq, id), compare(numberField, index.Ge, first),
+			compare(numberField, index.Le, last),
+		},
+	}
 	mayMatch := func(seg *catalog.Segment) bool { return index.Prune(pred, seg.Zones.Of) != index.None }
-	for seg := range c.table.Search(contentField).Walk(func(sub *catalog.Tree) bool { return slices.ContainsFunc(sub.Bounds(), mayMatch) }) {
+	for seg := range c.table.Search(contentField).Walk(func(sub *catalog.Tree) bool {
+		return slices.ContainsFunc(sub.Bounds(), mayMatch)
+	}) {
 		switch {
 		case !mayMatch(seg):
 		case seg.IsArchived():
@@ -177,15 +185,19 @@ func (c *contentReader) readChunk(id, offset int64, n int) (mem.Buffer, error) {
 		return nil, err
 	case len(found) == 0 && len(archived) > 0:
 		return nil, fault.Errorf(fault.Archived, "the content of the object is archived in a vault").
-			WithHint("--archived does not apply to objects: use S3's RestoreObject, or restore the whole bucket: tarn tier restore %s", wire.BucketParent(c.table.Name))
+			WithHint("--archived does not apply to objects: use S3's RestoreObject, or restore the whole bucket: "+
+				"tarn tier restore %s", wire.BucketParent(c.table.Name))
 	case len(found) == 0:
-		return nil, fault.Errorf(fault.VersionNotFound, "table %q has no chunk %d of content %d: the object was deleted, and its version has expired", c.table.Name, number, id)
+		return nil, fault.Errorf(fault.VersionNotFound,
+			"table %q has no chunk %d of content %d: the object was deleted, and its version has expired",
+			c.table.Name, number, id)
 	}
 
 	buffer := wire.Buffers().Get(n + format.ValueSlack)
 	piece, err := c.readAt(found[0], *buffer, int(offset%wire.ChunkBytes), n)
 	if err == nil && len(piece) != n {
-		err = fault.Errorf(fault.Corrupt, "segment %s: chunk %d of content %d is too short", found[0].segment.ID, number, id)
+		err = fault.Errorf(fault.Corrupt, "segment %s: chunk %d of content %d is too short",
+			found[0].segment.ID, number, id)
 	}
 	if err != nil {
 		return nil, err
@@ -215,8 +227,8 @@ type enclosing struct {
 // Put implements mem.BufferPool.
 func (e enclosing) Put(*[]byte) { e.BufferPool.Put(e.buffer) }
 
-// ContentFor returns the reader of the column content for a query of a table version, or nil for a table without that column. It keeps the
-// content from expiring until ctx ends.
+// ContentFor returns the reader of the column content for a query of a table version, or nil for a table without that
+// column. It keeps the content from expiring until ctx ends.
 func (s *Service) ContentFor(ctx context.Context, view *catalog.State, t *catalog.Snapshot) scan.ContentReader {
 	if t.ContentField() == 0 {
 		return nil
@@ -246,7 +258,9 @@ func (s *Service) ContentFor(ctx context.Context, view *catalog.State, t *catalo
 	}
 }
 
-func (s *Service) readAll(ctx context.Context, chunks func() (*catalog.Snapshot, error), o *wire.Object) ([]byte, error) {
+func (s *Service) readAll(
+	ctx context.Context, chunks func() (*catalog.Snapshot, error), o *wire.Object,
+) ([]byte, error) {
 	t, err := chunks()
 	if err != nil {
 		return nil, err

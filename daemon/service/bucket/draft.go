@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// draft is a bucket with the uncommitted changes of one group commit. After an error in a read, its methods return no rows, and it must not
-// be committed.
+// draft is a bucket with the uncommitted changes of one group commit. After an error in a read, its methods return no
+// rows, and it must not be committed.
 type draft struct {
 	*bucket
 	s   *Service
@@ -47,7 +47,8 @@ func (s *Service) newDraft(ctx context.Context, b *bucket) *draft {
 		added: map[tableKey][]*row{}, removed: map[catalog.TableID]map[int64]bool{}, hasContent: map[string]bool{},
 	}
 	d.sequence, _ = strconv.ParseInt(d.move().From, 10, 64) // 0 if it is absent
-	if b.view.Recovery().Number > 0 {                       // clients may still have the ids of lost versions and uploads
+	if b.view.Recovery().Number > 0 {
+		// clients may still have the ids of lost versions and uploads
 		d.sequence = max(d.sequence, int64(b.view.Recovery().Number)<<48)
 	}
 	return d
@@ -56,7 +57,12 @@ func (s *Service) newDraft(ctx context.Context, b *bucket) *draft {
 // move returns the move of the bucket's sequence number, which fails if another node has written since.
 func (d *draft) move() catalog.MovePosition {
 	from := d.view.TableStore.Position(d.objects.ID, catalog.SequencePosition).Value
-	return catalog.MovePosition{Table: d.objects.ID, Name: catalog.SequencePosition, From: from, To: strconv.FormatInt(d.sequence+1, 10)}
+	return catalog.MovePosition{
+		Table: d.objects.ID,
+		Name:  catalog.SequencePosition,
+		From:  from,
+		To:    strconv.FormatInt(d.sequence+1, 10),
+	}
 }
 
 // nextSequence returns a number that the bucket has never used.
@@ -108,7 +114,8 @@ func (d *draft) removeAt(t *catalog.Snapshot, at place) {
 	d.isChanged = true
 }
 
-// destroy removes a row with its content, unless r is nil. Archived chunks stay until sweepArchived removes their segment.
+// destroy removes a row with its content, unless r is nil. Archived chunks stay until sweepArchived removes their
+// segment.
 func (d *draft) destroy(r *row) {
 	if r == nil {
 		return
@@ -126,7 +133,8 @@ func (d *draft) destroy(r *row) {
 	}
 }
 
-// write writes the draft's segments and deletion files, for all tables in parallel. The returned commits exclude staged content.
+// write writes the draft's segments and deletion files, for all tables in parallel. The returned commits exclude staged
+// content.
 func (d *draft) write() ([]*catalog.CommitSegments, error) {
 	g := d.s.Engine.Ingester()
 	tables := []*catalog.Snapshot{d.objects, d.versions, d.uploads, d.parts, d.chunks}
@@ -155,6 +163,8 @@ func (d *draft) newRows(t *catalog.Snapshot) arrow.RecordBatch {
 			rows = append(rows, some...)
 		}
 	}
-	slices.SortFunc(rows, func(a, b *row) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Sequence, b.Sequence)) })
+	slices.SortFunc(rows, func(a, b *row) int {
+		return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Sequence, b.Sequence))
+	})
 	return batchOf(t, rows)
 }

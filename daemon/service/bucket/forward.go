@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// Nodes that write to the same bucket reject each other's commits, so they forward their requests to the owner of its table. A message is
-// forwardTag, the request as a line of JSON, and its content.
+// Nodes that write to the same bucket reject each other's commits, so they forward their requests to the owner of its
+// table. A message is forwardTag, the request as a line of JSON, and its content.
 const forwardTag = 'B'
 
 // answer carries the owner's error in the message, so that it cannot be mistaken for a network error.
@@ -39,7 +39,9 @@ func (s *Service) submit(ctx context.Context, r *request) ([]wire.ObjectResult, 
 	case fault.IsCode(err, fault.Unavailable):
 		return s.commitHere(ctx, r)
 	case err != nil:
-		return nil, fault.Errorf(fault.OutcomeUnknown, "node %s has not answered, and may still commit the write", owner).WithHint("repeat the request")
+		return nil, fault.Errorf(fault.OutcomeUnknown, "node %s has not answered, and may still commit the write",
+			owner).
+			WithHint("repeat the request")
 	case a.Err == nil:
 		return a.Results, nil
 	case a.Err.Code == fault.Unavailable && len(r.Changes) == 1:

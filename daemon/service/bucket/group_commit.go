@@ -37,8 +37,9 @@ func (p *pending) finish(err error) {
 	p.done.Done()
 }
 
-// writer is the group commit of one bucket on this node. It applies the waiting changes in order to the newest state, and commits the result
-// with a compare-and-set on the bucket's sequence number. So writes and failed preconditions are both linearizable.
+// writer is the group commit of one bucket on this node. It applies the waiting changes in order to the newest state,
+// and commits the result with a compare-and-set on the bucket's sequence number. So writes and failed preconditions are
+// both linearizable.
 type writer struct {
 	*Service
 	table   catalog.TableID
@@ -50,7 +51,8 @@ type writer struct {
 
 var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
 
-// commitHere queues a request, and waits for all its changes, even after ctx has ended, because they still use its memory.
+// commitHere queues a request, and waits for all its changes, even after ctx has ended, because they still use its
+// memory.
 func (s *Service) commitHere(ctx context.Context, r *request) ([]wire.ObjectResult, error) {
 	var done sync.WaitGroup
 	all := make([]*pending, len(r.Changes))
@@ -65,7 +67,8 @@ func (s *Service) commitHere(ctx context.Context, r *request) ([]wire.ObjectResu
 
 	results := make([]wire.ObjectResult, len(all))
 	for i, p := range all {
-		if p.err != nil && len(all) > 1 && fault.IsCode(p.err, fault.Unavailable) { // a client must not repeat the other changes
+		if p.err != nil && len(all) > 1 && fault.IsCode(p.err, fault.Unavailable) {
+			// a client must not repeat the other changes
 			return nil, fault.Errorf(fault.OutcomeUnknown, "some of the changes may be committed: %v", p.err)
 		}
 		if p.err != nil {
@@ -171,7 +174,8 @@ func (w *writer) commit(all []*pending) (rest []*pending) {
 
 	taken, rest, err := w.attempt(all)
 	for conflicts := 1; fault.IsCode(err, fault.Conflict) && conflicts < maxConflicts; conflicts++ {
-		_ = retry.Sleep(w.ctx, rand.N(time.Duration(conflicts*conflicts)*time.Millisecond)) // after Close, the attempt fails
+		// after Close, the attempt fails
+		_ = retry.Sleep(w.ctx, rand.N(time.Duration(conflicts*conflicts)*time.Millisecond))
 		taken, rest, err = w.attempt(all)
 	}
 	if err != nil && len(taken) > 1 && mayBeOneFault(err) {
@@ -193,10 +197,13 @@ func (w *writer) commitAll(all []*pending) {
 	}
 }
 
-// mayBeOneFault reports whether a group commit was definitely rejected, possibly because of a single change: for example a PUT on a
-// full disk, or a DELETE under a legal hold.
+// mayBeOneFault reports whether a group commit was definitely rejected, possibly because of a single change: for
+// example a PUT on a full disk, or a DELETE under a legal hold.
 func mayBeOneFault(err error) bool {
-	return !slices.Contains([]fault.Code{fault.OutcomeUnknown, fault.Unavailable, fault.TableNotFound, fault.Canceled}, fault.FromError(err).Code)
+	return !slices.Contains(
+		[]fault.Code{fault.OutcomeUnknown, fault.Unavailable, fault.TableNotFound, fault.Canceled},
+		fault.FromError(err).Code,
+	)
 }
 
 // attempt plans one commit, and proposes it. It sets the results of the changes that it has taken.

@@ -23,8 +23,8 @@ import (
 // abandonedDays is the age at which a multipart upload is aborted, unless a lifecycle rule says otherwise.
 const abandonedDays = 7
 
-// Expire applies the lifecycle rules of all buckets as of a time, aborts abandoned uploads, and drops archived content that no object needs.
-// Locked versions stay. Any node may call it; ctx must not belong to a client.
+// Expire applies the lifecycle rules of all buckets as of a time, aborts abandoned uploads, and drops archived content
+// that no object needs. Locked versions stay. Any node may call it; ctx must not belong to a client.
 func (s *Service) Expire(ctx context.Context, now time.Time) (failures error) {
 	view, err := s.Engine.Catalog.Read(ctx)
 	if err != nil || view.Following() != nil {
@@ -48,7 +48,10 @@ func (s *Service) expire(ctx context.Context, name string, now time.Time) error 
 		return err
 	}
 	defer s.Engine.InUse.Keep(b.view)()
-	l := lifecycle{now: now, rules: slices.DeleteFunc(slices.Clone(b.Lifecycle), func(r wire.LifecycleRule) bool { return r.Disabled })}
+	l := lifecycle{
+		now:   now,
+		rules: slices.DeleteFunc(slices.Clone(b.Lifecycle), func(r wire.LifecycleRule) bool { return r.Disabled }),
+	}
 	err = s.sweep(ctx, b, "", l.expiredUploads, b.uploads)
 	if prefix, some := l.expiringPrefix(); some {
 		err = errors.Join(err, s.sweep(ctx, b, prefix, l.expiredVersions, b.objects, b.versions))
@@ -57,7 +60,9 @@ func (s *Service) expire(ctx context.Context, name string, now time.Time) error 
 }
 
 // sweep commits the changes that decide returns for the rows of each key, which it gets with the newest first.
-func (s *Service) sweep(ctx context.Context, b *bucket, prefix string, decide func([]*row) []wire.ObjectChange, tables ...*catalog.Snapshot) error {
+func (s *Service) sweep(
+	ctx context.Context, b *bucket, prefix string, decide func([]*row) []wire.ObjectChange, tables ...*catalog.Snapshot,
+) error {
 	all := &permit{Privileges: wire.PolicyCommands}
 	sc := s.scan(ctx, withPrefix(prefix), allFields, tables...)
 	for {
@@ -65,7 +70,9 @@ func (s *Service) sweep(ctx context.Context, b *bucket, prefix string, decide fu
 		if err != nil || len(rows) == 0 {
 			return err
 		}
-		slices.SortFunc(rows, func(a, b *row) int { return cmp.Or(strings.Compare(a.Key, b.Key), cmp.Compare(b.Sequence, a.Sequence)) })
+		slices.SortFunc(rows, func(a, b *row) int {
+			return cmp.Or(strings.Compare(a.Key, b.Key), cmp.Compare(b.Sequence, a.Sequence))
+		})
 		var changes []wire.ObjectChange
 		for len(rows) > 0 {
 			n := 1
@@ -89,7 +96,8 @@ type lifecycle struct {
 	now   time.Time
 }
 
-// hasPassed reports whether some days, unless 0, have passed since a time. Like S3, it counts from the next midnight in UTC.
+// hasPassed reports whether some days, unless 0, have passed since a time. Like S3, it counts from the next midnight in
+// UTC.
 func (l lifecycle) hasPassed(days int, since time.Time) bool {
 	const day = 24 * time.Hour
 	return days > 0 && !l.now.Before(since.Add(day-1).Truncate(day).Add(time.Duration(days)*day))
@@ -128,17 +136,28 @@ func (l lifecycle) any(o *row, isDue func(wire.LifecycleRule) bool) bool {
 func (l lifecycle) expiredUploads(uploads []*row) (changes []wire.ObjectChange) {
 	for _, u := range uploads {
 		hasRule := l.any(u, func(r wire.LifecycleRule) bool { return r.AbortUploadDays > 0 })
-		if (!hasRule && l.hasPassed(abandonedDays, u.Modified)) || l.any(u, func(r wire.LifecycleRule) bool { return l.hasPassed(r.AbortUploadDays, u.Modified) }) {
-			changes = append(changes, wire.ObjectChange{Op: wire.AbortUpload, Object: wire.Object{Key: u.Key}, Upload: u.Sequence})
+		if (!hasRule && l.hasPassed(abandonedDays, u.Modified)) ||
+			l.any(u, func(r wire.LifecycleRule) bool { return l.hasPassed(r.AbortUploadDays, u.Modified) }) {
+			changes = append(changes, wire.ObjectChange{
+				Op:     wire.AbortUpload,
+				Object: wire.Object{Key: u.Key},
+				Upload: u.Sequence,
+			})
 		}
 	}
 	return changes
 }
 
-// expiredVersions returns the deletes for one key. Each names the sequence number that it has seen, so a concurrent PUT is never deleted.
+// expiredVersions returns the deletes for one key. Each names the sequence number that it has seen, so a concurrent PUT
+// is never deleted.
 func (l lifecycle) expiredVersions(versions []*row) (changes []wire.ObjectChange) {
 	remove := func(r *row, version *int64) {
-		changes = append(changes, wire.ObjectChange{Op: wire.DeleteObject, Object: wire.Object{Key: r.Key}, Version: version, If: wire.Conditions{Sequence: r.Sequence}})
+		changes = append(changes, wire.ObjectChange{
+			Op:      wire.DeleteObject,
+			Object:  wire.Object{Key: r.Key},
+			Version: version,
+			If:      wire.Conditions{Sequence: r.Sequence},
+		})
 	}
 	for newer, old := range versions[1:] {
 		since := versions[newer].Modified
@@ -152,7 +171,8 @@ func (l lifecycle) expiredVersions(versions []*row) (changes []wire.ObjectChange
 
 	top := versions[0]
 	isExpired := func(r wire.LifecycleRule) bool {
-		return l.hasPassed(r.ExpireDays, top.Modified) || (!r.ExpireDate.IsZero() && !l.now.Before(r.ExpireDate)) || (top.IsDeleteMarker && r.ExpireDeleteMarkers)
+		return l.hasPassed(r.ExpireDays, top.Modified) || (!r.ExpireDate.IsZero() && !l.now.Before(r.ExpireDate)) ||
+			(top.IsDeleteMarker && r.ExpireDeleteMarkers)
 	}
 	switch {
 	case !l.any(top, isExpired):
@@ -164,10 +184,17 @@ func (l lifecycle) expiredVersions(versions []*row) (changes []wire.ObjectChange
 	return changes
 }
 
-// sweepArchived removes the archived segments of chunks that no row can refer to, because deletes cannot change a segment in a vault. All
-// content ids of a row lie between its content_id and its sequence, and no later row gets an id of a committed chunk.
+// sweepArchived removes the archived segments of chunks that no row can refer to, because deletes cannot change a
+// segment in a vault. All content ids of a row lie between its content_id and its sequence, and no later row gets an id
+// of a committed chunk.
 func (s *Service) sweepArchived(ctx context.Context, b *bucket) error {
-	cmd := catalog.CommitSegments{Table: b.chunks.ID, SchemaID: b.chunks.Schema.ID, Operation: catalog.OperationObjects, Expired: true, Detail: "archived content of deleted objects"}
+	cmd := catalog.CommitSegments{
+		Table:     b.chunks.ID,
+		SchemaID:  b.chunks.Schema.ID,
+		Operation: catalog.OperationObjects,
+		Expired:   true,
+		Detail:    "archived content of deleted objects",
+	}
 	for seg := range b.chunks.InVaults() {
 		if !seg.IsArchived() || len(cmd.Remove) == wire.MaxObjectChanges {
 			continue
@@ -194,7 +221,9 @@ func (s *Service) isReferenced(ctx context.Context, b *bucket, seg *catalog.Segm
 	if !hasLeast || !hasGreatest {
 		return true, nil
 	}
-	where := expr.AllOf([]*expr.Expr{stream.Compare(expr.Col("content_id"), expr.Le, greatest), stream.Compare(expr.Col("sequence"), expr.Ge, least)})
+	where := expr.AllOf([]*expr.Expr{
+		stream.Compare(expr.Col("content_id"), expr.Le, greatest), stream.Compare(expr.Col("sequence"), expr.Ge, least),
+	})
 	for _, t := range []*catalog.Snapshot{b.objects, b.versions, b.parts} {
 		q := stream.Query(t, where, expr.Col("sequence"))
 		q.Limit = new(int64(1))

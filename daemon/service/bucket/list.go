@@ -38,7 +38,8 @@ func (s *Service) ListObjects(ctx context.Context, req wire.ListObjects) (wire.O
 		tables[0] = b.uploads
 		l.policy = p.forUploads()
 	default:
-		return wire.ObjectList{}, fault.Errorf(fault.InvalidArgument, "cannot list %.40q; want versions or uploads", req.Of)
+		return wire.ObjectList{}, fault.Errorf(fault.InvalidArgument, "cannot list %.40q; want versions or uploads",
+			req.Of)
 	}
 
 	fields := listedFields
@@ -127,13 +128,16 @@ func (l *listing) ordered(rows []*row) []*row {
 	}
 
 	after := *l.AfterID
-	if after == 0 && l.Of == wire.ListVersions { // if the null version was deleted between pages, its sort position is unknown
+	if after == 0 && l.Of == wire.ListVersions {
+		// if the null version was deleted between pages, its sort position is unknown
 		after = math.MaxInt64
 		if null := where(rows, func(r *row) bool { return r.Key == l.After && r.Version == 0 }); null != nil {
 			after = null.Sequence
 		}
 	}
-	return slices.DeleteFunc(rows, func(r *row) bool { return r.Key == l.After && direction*cmp.Compare(r.Sequence, after) <= 0 })
+	return slices.DeleteFunc(rows, func(r *row) bool {
+		return r.Key == l.After && direction*cmp.Compare(r.Sequence, after) <= 0
+	})
 }
 
 // add adds a row or its common prefix to the page, and reports whether it had room.
@@ -159,8 +163,16 @@ func (l *listing) add(r *row, sc *scanner) bool {
 		page.AfterID = &r.Sequence
 	}
 	page.Objects = append(page.Objects, wire.Object{
-		Key: r.Key, Size: r.Size, ETag: r.ETag, Modified: r.Modified, Version: r.Version, Sequence: r.Sequence, IsDeleteMarker: r.IsDeleteMarker,
-		Checksum: wire.Checksum{Algorithm: r.Checksum.Algorithm, Type: r.Checksum.Type}, IsLatest: r.IsLatest, StorageClass: l.classOf(r.Modified),
+		Key:            r.Key,
+		Size:           r.Size,
+		ETag:           r.ETag,
+		Modified:       r.Modified,
+		Version:        r.Version,
+		Sequence:       r.Sequence,
+		IsDeleteMarker: r.IsDeleteMarker,
+		Checksum:       wire.Checksum{Algorithm: r.Checksum.Algorithm, Type: r.Checksum.Type},
+		IsLatest:       r.IsLatest,
+		StorageClass:   l.classOf(r.Modified),
 	})
 	return true
 }
@@ -173,7 +185,14 @@ func partKeys(upload int64) keyRange { return withPrefix(fmt.Sprint(upload, "/")
 func partOf(r *row) wire.ObjectPart {
 	_, text, _ := strings.Cut(r.Key, "/")
 	number, _ := strconv.Atoi(text) // partKey has written it
-	return wire.ObjectPart{Number: number, Size: r.Size, Content: r.Content, Checksum: r.Checksum.Value, ETag: r.ETag, Modified: r.Modified}
+	return wire.ObjectPart{
+		Number:   number,
+		Size:     r.Size,
+		Content:  r.Content,
+		Checksum: r.Checksum.Value,
+		ETag:     r.ETag,
+		Modified: r.Modified,
+	}
 }
 
 // ListParts handles wire.ActionListParts.

@@ -43,7 +43,14 @@ func (d *draft) abort(upload *row) {
 
 func (d *draft) putPart(c change) *row {
 	o := &c.Object
-	part := &row{Object: wire.Object{Key: partKey(c.Upload, c.Part), Size: o.Size, ETag: o.ETag, Checksum: o.Checksum, Modified: d.now, Sequence: d.nextSequence()}}
+	part := &row{Object: wire.Object{
+		Key:      partKey(c.Upload, c.Part),
+		Size:     o.Size,
+		ETag:     o.ETag,
+		Checksum: o.Checksum,
+		Modified: d.now,
+		Sequence: d.nextSequence(),
+	}}
 	d.destroy(first(d.rows(d.parts, part.Key)))
 	d.addContent(c, part)
 	d.insert(d.parts, part)
@@ -66,9 +73,15 @@ func (d *draft) complete(c change, upload *row) (*row, wire.Refusal) {
 		}
 		listed = listed[1:]
 		used = append(used, r)
-		next.Parts = append(next.Parts, wire.ObjectPart{Number: part.Number, Size: part.Size, Content: part.Content, Checksum: part.Checksum})
+		next.Parts = append(next.Parts, wire.ObjectPart{
+			Number:   part.Number,
+			Size:     part.Size,
+			Content:  part.Content,
+			Checksum: part.Checksum,
+		})
 		next.Size += part.Size
-		next.Content = min(next.Content, part.Content) // for sweepArchived: an export stages its first part before the upload exists
+		// for sweepArchived: an export stages its first part before the upload exists
+		next.Content = min(next.Content, part.Content)
 	}
 	if len(listed) > 0 {
 		return nil, wire.InvalidPart

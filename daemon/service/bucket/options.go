@@ -41,8 +41,8 @@ func (s *Service) storageClasses(b *bucket) classByAge {
 	}
 }
 
-// TableOptions validates a new bucket's options or a change of them, and returns the options for its table. Transitions become a storage
-// policy.
+// TableOptions validates a new bucket's options or a change of them, and returns the options for its table. Transitions
+// become a storage policy.
 func (s *Service) TableOptions(ctx context.Context, req wire.AlterBucket) (o wire.TableOptions, _ error) {
 	o.Bucket = &req.Options
 	if err := CheckOptions(req.Options); err != nil || req.Options.Lifecycle == nil {
@@ -70,11 +70,14 @@ const (
 // CheckOptions rejects options that exceed a limit, and invalid rules.
 func CheckOptions(o wire.BucketOptions) error {
 	if text, err := json.Marshal(o); err != nil || len(text) > maxOptionBytes || len(o.Lifecycle) > maxRules {
-		return fault.Errorf(fault.InvalidArgument, "the options of a bucket have at most %d lifecycle rules and %d KiB", maxRules, maxOptionBytes>>10)
+		return fault.Errorf(fault.InvalidArgument, "the options of a bucket have at most %d lifecycle rules and %d KiB",
+			maxRules, maxOptionBytes>>10)
 	}
 	if lock := o.ObjectLock; lock != nil && *lock != (wire.DefaultRetention{}) {
-		if !isMode(lock.Mode) || lock.Mode == "" || !areDays(lock.Days, lock.Years) || lock.Years > maxDays/365 || (lock.Days == 0) == (lock.Years == 0) {
-			return fault.Errorf(fault.InvalidArgument, "a default retention needs the mode GOVERNANCE or COMPLIANCE, and either days or years, up to 100 years")
+		if !isMode(lock.Mode) || lock.Mode == "" || !areDays(lock.Days, lock.Years) || lock.Years > maxDays/365 ||
+			(lock.Days == 0) == (lock.Years == 0) {
+			return fault.Errorf(fault.InvalidArgument, "a default retention needs the mode GOVERNANCE or COMPLIANCE, "+
+				"and either days or years, up to 100 years")
 		}
 	}
 	for i, r := range o.Lifecycle {
@@ -92,7 +95,8 @@ func problemOfRule(r wire.LifecycleRule) string {
 	switch {
 	case !areDays(r.ExpireDays, r.NoncurrentDays, r.NewerNoncurrent, r.AbortUploadDays):
 		return "days must be from 1 to 36,500"
-	case r.ExpireDays+r.NoncurrentDays+r.AbortUploadDays+len(r.Transitions) == 0 && r.ExpireDate.IsZero() && !r.ExpireDeleteMarkers:
+	case r.ExpireDays+r.NoncurrentDays+r.AbortUploadDays+len(r.Transitions) == 0 && r.ExpireDate.IsZero() &&
+		!r.ExpireDeleteMarkers:
 		return "it has no action"
 	case r.NewerNoncurrent > 0 && r.NoncurrentDays == 0:
 		return "NewerNoncurrentVersions requires NoncurrentDays"
@@ -106,7 +110,8 @@ func problemOfRule(r wire.LifecycleRule) string {
 	return ""
 }
 
-// storagePolicy translates the transitions of lifecycle rules, for example to "hot for 30 days, warm until 1 year, then vault tape".
+// storagePolicy translates the transitions of lifecycle rules, for example to "hot for 30 days, warm until 1 year, then
+// vault tape".
 func storagePolicy(view *catalog.State, rules []wire.LifecycleRule) (string, error) {
 	var all []wire.Transition
 	for _, r := range rules {
@@ -123,8 +128,10 @@ func storagePolicy(view *catalog.State, rules []wire.LifecycleRule) (string, err
 			tier = strings.ToLower(t.StorageClass)
 		}
 		if (!known && !slices.Contains(tiering.Tiers, tier)) || by.Vaults != nil {
-			return "", fault.Errorf(fault.InvalidArgument, "cannot move objects to the storage class %.40q", t.StorageClass).
-				WithHint("the classes are, in this order: STANDARD_IA (warm), GLACIER_IR (cold), ARCHIVE, and GLACIER or DEEP_ARCHIVE (the vaults)")
+			return "", fault.Errorf(fault.InvalidArgument, "cannot move objects to the storage class %.40q",
+				t.StorageClass).
+				WithHint("the classes are, in this order: STANDARD_IA (warm), GLACIER_IR (cold), ARCHIVE, " +
+					"and GLACIER or DEEP_ARCHIVE (the vaults)")
 		}
 		by.Steps[len(by.Steps)-1].Until = max(time.Duration(t.Days)*policy.Day, time.Hour)
 		if tier != "" {
@@ -135,7 +142,9 @@ func storagePolicy(view *catalog.State, rules []wire.LifecycleRule) (string, err
 			by.Vaults = append(by.Vaults, v.Name)
 		}
 		if by.Vaults == nil {
-			return "", fault.Errorf(fault.InvalidArgument, "the storage class %s needs a vault, and the cluster has none", t.StorageClass).WithHint("tarn vault add NAME PLACE --durable")
+			return "", fault.Errorf(fault.InvalidArgument,
+				"the storage class %s needs a vault, and the cluster has none", t.StorageClass).
+				WithHint("tarn vault add NAME PLACE --durable")
 		}
 	}
 	return by.String(), nil

@@ -27,7 +27,8 @@ type permit struct {
 	IsOwner    bool                           `json:"is_owner,omitempty"`
 }
 
-// permitOf returns a caller's permit. It fails unless the caller has at least one of the needed privileges on all columns, without a mask.
+// permitOf returns a caller's permit. It fails unless the caller has at least one of the needed privileges on all
+// columns, without a mask.
 func permitOf(b *bucket, a rights.Access, needed wire.Privileges) (*permit, error) {
 	t := b.objects
 	p := &permit{IsOwner: a.Manages()}
@@ -68,12 +69,15 @@ func (p *permit) forUploads() *expr.Expr {
 	return p.Using[wire.Select]
 }
 
-// passing returns the rows for which a row policy holds, in the memory of rows. A condition that cannot be evaluated holds for no row.
+// passing returns the rows for which a row policy holds, in the memory of rows. A condition that cannot be evaluated
+// holds for no row.
 func passing(t *catalog.Snapshot, condition *expr.Expr, rows []*row) []*row {
 	if condition == nil || len(rows) == 0 {
 		return rows
 	}
-	if expr.Contains(condition, func(e *expr.Expr) bool { return e.Op == expr.Column && e.Name == wire.ContentColumn }) {
+	if expr.Contains(condition, func(e *expr.Expr) bool {
+		return e.Op == expr.Column && e.Name == wire.ContentColumn
+	}) {
 		return nil
 	}
 	holds, err := constraint.Holds(t.Schema, condition, time.Now(), batchOf(t, rows).Columns())

@@ -63,7 +63,9 @@ func (s *Service) forReading(ctx context.Context, name string, needed wire.Privi
 }
 
 // lookUp returns a version as the caller sees it. With a refusal, the row is a delete marker or nil.
-func (s *Service) lookUp(ctx context.Context, b *bucket, p *permit, v wire.ObjectVersion) (_ *row, _ wire.Refusal, err error) {
+func (s *Service) lookUp(
+	ctx context.Context, b *bucket, p *permit, v wire.ObjectVersion,
+) (_ *row, _ wire.Refusal, err error) {
 	found, refusal := versionOf(v.Version, func(t *catalog.Snapshot) (rows []*row) {
 		if err == nil {
 			rows, err = s.find(ctx, v.Key, t)
@@ -76,7 +78,8 @@ func (s *Service) lookUp(ctx context.Context, b *bucket, p *permit, v wire.Objec
 	return found, refusal, err
 }
 
-// versionOf chooses a version among the rows of one key. nil is the current version. With a refusal, the row is a delete marker or nil.
+// versionOf chooses a version among the rows of one key. nil is the current version. With a refusal, the row is a
+// delete marker or nil.
 func versionOf(version *int64, rowsIn func(*catalog.Snapshot) []*row, b *bucket) (*row, wire.Refusal) {
 	if current := first(rowsIn(b.objects)); current != nil && (version == nil || *version == current.Version) {
 		return current, ""
@@ -132,8 +135,8 @@ func where(rows []*row, matches func(*row) bool) *row {
 	return nil
 }
 
-// Range yields the bytes of a range of the content, in pieces that the caller should free. It fails once the caller has lost its right to
-// read the object.
+// Range yields the bytes of a range of the content, in pieces that the caller should free. It fails once the caller has
+// lost its right to read the object.
 func (o *Object) Range(ctx context.Context, offset, length int64) iter.Seq2[mem.Buffer, error] {
 	return func(yield func(mem.Buffer, error) bool) {
 		for piece, err := range o.s.content(ctx, o.bucket.chunks).read(&o.Object, offset, length) {
@@ -196,7 +199,9 @@ func (o *Object) noteArchived(ctx context.Context) error {
 	if info.IsArchived {
 		wanted := o.bucket.view.Vaults.Wanted()
 		info.RestoredUntil = time.Time{}
-		info.IsRestoring = !slices.ContainsFunc(o.Archived, func(seg *catalog.Segment) bool { return seg.IsArchived() && wanted[seg.ID].IsZero() })
+		info.IsRestoring = !slices.ContainsFunc(o.Archived, func(seg *catalog.Segment) bool {
+			return seg.IsArchived() && wanted[seg.ID].IsZero()
+		})
 	}
 	return nil
 }

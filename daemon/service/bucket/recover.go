@@ -17,16 +17,17 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Later has the segments of a bucket that a catalog recovery has found on the disks, and that are newer than the recovered state.
+// Later has the segments of a bucket that a catalog recovery has found on the disks, and that are newer than the
+// recovered state.
 type Later struct {
 	Versions []*catalog.Segment // of its objects and versions, the newest first
 	Chunks   []*catalog.Segment
 	Open     func(context.Context, *catalog.Segment) (*format.Reader, error) // must be safe for concurrent use
 }
 
-// Recover adds the later versions of objects to a bucket, with their version ids, times and locks. It never replaces a newer version, and
-// does not repeat deletes. skipped counts the versions whose content is incomplete, or belongs to another object. After an error it can be
-// repeated. The caller must be an administrator.
+// Recover adds the later versions of objects to a bucket, with their version ids, times and locks. It never replaces a
+// newer version, and does not repeat deletes. skipped counts the versions whose content is incomplete, or belongs to
+// another object. After an error it can be repeated. The caller must be an administrator.
 func (s *Service) Recover(ctx context.Context, name string, later Later) (loaded, skipped int64, _ error) {
 	r := &recovery{Service: s, Later: later, name: name, chunks: map[chunkKey][]place{}}
 	err := r.indexChunks(ctx)
@@ -90,19 +91,24 @@ func (r *recovery) loadSegment(ctx context.Context, seg *catalog.Segment) error 
 	}
 }
 
-// enableOptions enables versioning and object lock if the rows need them, because the recovery may have lost these settings.
+// enableOptions enables versioning and object lock if the rows need them, because the recovery may have lost these
+// settings.
 func (r *recovery) enableOptions(ctx context.Context, rows []*row) error {
 	b, _, err := r.newest(ctx, r.name)
 	if err != nil {
 		return err
 	}
 	enabled := wire.BucketOptions{Versioning: wire.VersioningEnabled}
-	if b.ObjectLock == nil && slices.ContainsFunc(rows, func(o *row) bool { return o.Retention.Mode != "" || o.LegalHold != "" }) {
+	if b.ObjectLock == nil &&
+		slices.ContainsFunc(rows, func(o *row) bool { return o.Retention.Mode != "" || o.LegalHold != "" }) {
 		enabled.ObjectLock = &wire.DefaultRetention{}
 	} else if b.Versioning != "" || !slices.ContainsFunc(rows, func(o *row) bool { return o.Version != 0 }) {
 		return nil
 	}
-	return r.Engine.Must(ctx, catalog.Command{Change: &catalog.AlterTable{Name: b.objects.Name, Options: &wire.TableOptions{Bucket: &enabled}}})
+	return r.Engine.Must(ctx, catalog.Command{Change: &catalog.AlterTable{
+		Name:    b.objects.Name,
+		Options: &wire.TableOptions{Bucket: &enabled},
+	}})
 }
 
 // load commits one version. It copies the content only if the version is new, and skips a superseded null version.
@@ -117,7 +123,11 @@ func (r *recovery) load(ctx context.Context, o *wire.Object) error {
 		return err
 	}
 
-	req := &request{Table: b.objects.ID, Changes: []wire.ObjectChange{{Op: recoverVersion, Object: *o}}, By: audit.CallersOf(ctx)}
+	req := &request{
+		Table:   b.objects.ID,
+		Changes: []wire.ObjectChange{{Op: recoverVersion, Object: *o}},
+		By:      audit.CallersOf(ctx),
+	}
 	isNew := withSequence(rows, o.Sequence) == nil
 	if isNew && o.Size > 0 {
 		err = r.addContent(ctx, b, req)
@@ -154,7 +164,9 @@ func (r *recovery) addContent(ctx context.Context, b *bucket, req *request) (err
 	for _, part := range byContent(o) {
 		for number := int64(0); number < chunksFor(part.Size) && err == nil; number++ {
 			var data []byte
-			data, err = r.readChunk(ctx, b, chunkKey{part.Content, number}, min(wire.ChunkBytes, part.Size-number*wire.ChunkBytes))
+			data, err = r.readChunk(
+				ctx, b, chunkKey{part.Content, number}, min(wire.ChunkBytes, part.Size-number*wire.ChunkBytes),
+			)
 			if err == nil {
 				err = stager.Write(ctx, chunkBatch(b.chunks, o.Modified, chunk{part.Content, number, data}))
 			}
@@ -169,7 +181,8 @@ func (r *recovery) addContent(ctx context.Context, b *bucket, req *request) (err
 	return err
 }
 
-// smallContent returns the chunk whose MD5 equals the object's ETag. Content ids are not unique here, because the ids of a failed commit are reused.
+// smallContent returns the chunk whose MD5 equals the object's ETag. Content ids are not unique here, because the ids
+// of a failed commit are reused.
 func (r *recovery) smallContent(ctx context.Context, o *wire.Object) ([]byte, error) {
 	for _, at := range r.chunks[chunkKey{o.Content, 0}] {
 		data, err := r.files(ctx).readAt(at, nil, 0, wire.ChunkBytes)

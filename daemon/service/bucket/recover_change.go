@@ -7,7 +7,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// recoverVersion is an internal change that adds a version with its original sequence number and content ids; see Service.Recover.
+// recoverVersion is an internal change that adds a version with its original sequence number and content ids; see
+// Service.Recover.
 const recoverVersion wire.ObjectOp = "recover"
 
 // isObsolete reports whether o is a null version that a newer null version supersedes.
@@ -18,7 +19,9 @@ func isObsolete(o *wire.Object, rows []*row) bool {
 
 // byContent returns an object's parts sorted by content id, which is the sort key of chunks.
 func byContent(o *wire.Object) []wire.ObjectPart {
-	return slices.SortedFunc(slices.Values(partsOf(o)), func(a, b wire.ObjectPart) int { return cmp.Compare(a.Content, b.Content) })
+	return slices.SortedFunc(slices.Values(partsOf(o)), func(a, b wire.ObjectPart) int {
+		return cmp.Compare(a.Content, b.Content)
+	})
 }
 
 func (d *draft) recoverVersion(c change) wire.Refusal {
@@ -50,7 +53,8 @@ func (d *draft) recoverVersion(c change) wire.Refusal {
 	return ""
 }
 
-// extendLock applies the legal hold and the retention of a later row to the same version in the bucket, unless that would weaken its lock.
+// extendLock applies the legal hold and the retention of a later row to the same version in the bucket, unless that
+// would weaken its lock.
 func (d *draft) extendLock(known, later *row) {
 	next := *known
 	if later.LegalHold == wire.HoldOn {
@@ -66,8 +70,8 @@ func (d *draft) extendLock(known, later *row) {
 	}
 }
 
-// releaseContent frees the content ids of a recovered version, by aborting the multipart upload that it has completed. It reports false, and
-// changes nothing, if another row has one of these ids.
+// releaseContent frees the content ids of a recovered version, by aborting the multipart upload that it has completed.
+// It reports false, and changes nothing, if another row has one of these ids.
 func (d *draft) releaseContent(r *row) bool {
 	taken := map[int64]bool{}
 	for _, part := range partsOf(&r.Object) {
@@ -82,7 +86,9 @@ func (d *draft) releaseContent(r *row) bool {
 	}
 
 	for _, upload := range d.rows(d.uploads, r.Key) {
-		used := slices.DeleteFunc(d.stored(d.parts, partKeys(upload.Sequence)), func(part *row) bool { return !taken[part.Content] })
+		used := slices.DeleteFunc(d.stored(d.parts, partKeys(upload.Sequence)), func(part *row) bool {
+			return !taken[part.Content]
+		})
 		if len(used) == len(taken) {
 			d.abort(upload)
 			return true

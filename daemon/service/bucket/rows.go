@@ -35,7 +35,8 @@ type column struct {
 	read  func(o *wire.Object, a arrow.Array, i int) // of a value that is not null
 }
 
-// columns has the columns in the order of wire.ObjectFields, followed by is_delete_marker. A field id is the index plus one.
+// columns has the columns in the order of wire.ObjectFields, followed by is_delete_marker. A field id is the index plus
+// one.
 var columns = []column{
 	text(func(o *wire.Object) *string { return &o.Key }),
 	{
@@ -74,7 +75,9 @@ var (
 )
 
 // nullable returns a column that is null for the zero value.
-func nullable[T any](field func(*wire.Object) *T, isZero func(T) bool, write func(array.Builder, T), read func(arrow.Array, int) T) column {
+func nullable[T any](
+	field func(*wire.Object) *T, isZero func(T) bool, write func(array.Builder, T), read func(arrow.Array, int) T,
+) column {
 	return column{
 		write: func(b array.Builder, o *wire.Object) {
 			if value := *field(o); isZero(value) {

@@ -36,8 +36,9 @@ func (r keyRange) overlaps(z index.Zone) bool {
 	return (z.Max == nil || string(z.Max) >= r.from) && (z.Min == nil || !r.endsBefore(string(z.Min)))
 }
 
-// scanner reads the live rows of some tables in key order, by a k-way merge of their sorted segments. It opens a segment only when the
-// merge reaches the segment's zone map, and skips keys by binary search. It is not safe for concurrent use.
+// scanner reads the live rows of some tables in key order, by a k-way merge of their sorted segments. It opens a
+// segment only when the merge reaches the segment's zone map, and skips keys by binary search. It is not safe for
+// concurrent use.
 type scanner struct {
 	ctx     context.Context
 	deleted deletion.Files
@@ -66,7 +67,9 @@ func (s *Service) scan(ctx context.Context, keys keyRange, fields []int32, table
 		return keys.overlaps(zone)
 	}
 	for _, t := range tables {
-		for seg := range t.Search(keyField).Walk(func(sub *catalog.Tree) bool { return slices.ContainsFunc(sub.Bounds(), overlaps) }) {
+		for seg := range t.Search(keyField).Walk(func(sub *catalog.Tree) bool {
+			return slices.ContainsFunc(sub.Bounds(), overlaps)
+		}) {
 			if zone, _ := seg.Zones.Of(keyField); keys.overlaps(zone) {
 				sc.cursors = append(sc.cursors, &cursor{table: t, segment: seg, key: max(keys.from, string(zone.Min))})
 			}
@@ -179,7 +182,8 @@ func (s *scanner) seekInBlock(c *cursor) (found bool, err error) {
 	return false, nil
 }
 
-// readKeys returns the keys of a cursor's block, or nil if the block has none of the remaining keys. They are cached in decoded form.
+// readKeys returns the keys of a cursor's block, or nil if the block has none of the remaining keys. They are cached in
+// decoded form.
 func (s *scanner) readKeys(c *cursor) (*array.String, error) {
 	if may, err := s.mayHaveKeys(c); !may || err != nil {
 		return nil, err
@@ -202,7 +206,11 @@ func (s *scanner) mayHaveKeys(c *cursor) (bool, error) {
 	if c.reader.Blocks() == 1 || !s.keys.isOneKey() {
 		return true, nil
 	}
-	candidates, err := c.reader.FindRows(s.ctx, &index.Pred{Op: index.Eq, Field: keyField, Keys: [][]byte{[]byte(s.keys.from)}})
+	candidates, err := c.reader.FindRows(s.ctx, &index.Pred{
+		Op:    index.Eq,
+		Field: keyField,
+		Keys:  [][]byte{[]byte(s.keys.from)},
+	})
 	if err != nil {
 		return false, err
 	}

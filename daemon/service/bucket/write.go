@@ -27,9 +27,12 @@ type request struct {
 	content  []byte
 }
 
-// Change applies changes, and returns when they are durable. Changes of one key keep their order. content has at most one chunk, and
-// belongs to the only change. After fault.OutcomeUnknown, or any error with several changes, changes may be committed.
-func (s *Service) Change(ctx context.Context, bucket string, changes []wire.ObjectChange, content []byte) ([]wire.ObjectResult, error) {
+// Change applies changes, and returns when they are durable. Changes of one key keep their order. content has at most
+// one chunk, and belongs to the only change. After fault.OutcomeUnknown, or any error with several changes, changes may
+// be committed.
+func (s *Service) Change(
+	ctx context.Context, bucket string, changes []wire.ObjectChange, content []byte,
+) ([]wire.ObjectResult, error) {
 	if err := checkChanges(changes, int64(len(content))); err != nil {
 		return nil, err
 	}
@@ -57,7 +60,9 @@ func (s *Service) authorize(ctx context.Context, name string, changes []wire.Obj
 	return requestIn(ctx, view, name, changes)
 }
 
-func requestIn(ctx context.Context, view *catalog.State, name string, changes []wire.ObjectChange) (*request, *bucket, error) {
+func requestIn(
+	ctx context.Context, view *catalog.State, name string, changes []wire.ObjectChange,
+) (*request, *bucket, error) {
 	b, a, err := resolve(ctx, view, name)
 	if err == nil {
 		err = access.Authorize(ctx, b.objects.Name, access.Write)
@@ -79,10 +84,11 @@ func privilegeFor(op wire.ObjectOp) wire.Privileges {
 	return wire.Insert
 }
 
-var errChunkSize = fault.Errorf(fault.InvalidArgument, "each chunk but the last must have exactly %d bytes, and no chunk more", wire.ChunkBytes)
+var errChunkSize = fault.Errorf(fault.InvalidArgument,
+	"each chunk but the last must have exactly %d bytes, and no chunk more", wire.ChunkBytes)
 
-// Upload is a PutObject or PutPart with more than one chunk. This node writes the chunks as they arrive, and they are committed together with
-// the row. It is not safe for concurrent use. End it with Commit or Abort.
+// Upload is a PutObject or PutPart with more than one chunk. This node writes the chunks as they arrive, and they are
+// committed together with the row. It is not safe for concurrent use. End it with Commit or Abort.
 type Upload struct {
 	s      *Service
 	name   string
@@ -112,7 +118,9 @@ func (s *Service) BeginUpload(ctx context.Context, bucket string, c wire.ObjectC
 
 	u := &Upload{s: s, name: bucket, bucket: b, id: reserved[0].Object.Content}
 	u.began, _ = s.Now()
-	u.stager, err = s.Engine.Ingester().Stage(b.chunks, repair.StorageClassOf(b.view, b.chunks.Options), chunksFor(max(c.Object.Size, 0)))
+	u.stager, err = s.Engine.Ingester().Stage(
+		b.chunks, repair.StorageClassOf(b.view, b.chunks.Options), chunksFor(max(c.Object.Size, 0)),
+	)
 	return u, err
 }
 
@@ -134,8 +142,8 @@ func (u *Upload) Write(ctx context.Context, data []byte) error {
 // Abort discards the content.
 func (u *Upload) Abort() { u.stager.Abort() }
 
-// Commit applies the change with the written content, under the caller's current rights. The content is discarded unless the change succeeds
-// or its outcome is unknown.
+// Commit applies the change with the written content, under the caller's current rights. The content is discarded
+// unless the change succeeds or its outcome is unknown.
 func (u *Upload) Commit(ctx context.Context, c wire.ObjectChange) ([]wire.ObjectResult, error) {
 	results, err := u.commit(ctx, []wire.ObjectChange{c})
 	if isRejected(results, err) {

@@ -72,7 +72,8 @@ func (b *batch) reading(opts source.Options) source.Options {
 	return opts
 }
 
-// revealsTypes reports whether an object has rows or declares its types. It is true after an error, which the load reports.
+// revealsTypes reports whether an object has rows or declares its types. It is true after an error, which the load
+// reports.
 func (b *batch) revealsTypes(opts source.Options) bool {
 	return slices.ContainsFunc(b.urls, func(url string) bool {
 		src, err := source.Open(b.ctx, url, b.reading(opts))

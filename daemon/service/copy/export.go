@@ -26,11 +26,20 @@ type export struct {
 }
 
 // exportFormats has the format for each extension.
-var exportFormats = map[string]string{".parquet": "parquet", ".csv": "csv", ".ndjson": "ndjson", ".jsonl": "ndjson", ".json": "json", ".arrow": "arrow"}
+var exportFormats = map[string]string{
+	".parquet": "parquet",
+	".csv":     "csv",
+	".ndjson":  "ndjson",
+	".jsonl":   "ndjson",
+	".json":    "json",
+	".arrow":   "arrow",
+}
 
 func newExport(key string, given map[string]string) (*export, error) {
 	if key == "" || strings.HasSuffix(key, "/") || strings.ContainsAny(key, wildcards) {
-		return nil, fault.Errorf(fault.InvalidArgument, "COPY TO writes one object, so its URL needs a whole key without wildcards").WithHint("COPY t TO 's3://BUCKET/FOLDER/t.parquet'")
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"COPY TO writes one object, so its URL needs a whole key without wildcards").
+			WithHint("COPY t TO 's3://BUCKET/FOLDER/t.parquet'")
 	}
 	e := &export{}
 	name := strings.ToLower(key)
@@ -48,9 +57,11 @@ func newExport(key string, given map[string]string) (*export, error) {
 	switch {
 	case err != nil:
 	case e.format == "":
-		err = fault.Errorf(fault.InvalidArgument, "cannot infer the format from the file extension").WithHint("add (FORMAT parquet), or csv, ndjson, json or arrow")
+		err = fault.Errorf(fault.InvalidArgument, "cannot infer the format from the file extension").
+			WithHint("add (FORMAT parquet), or csv, ndjson, json or arrow")
 	case e.compression == ".bz2" || e.compression == ".zip" || (e.compression != "" && e.format == "parquet"):
-		err = fault.Errorf(fault.Unsupported, "COPY TO cannot compress %s as %s", e.format, e.compression).WithHint("use .gz or .zst; Parquet is compressed internally")
+		err = fault.Errorf(fault.Unsupported, "COPY TO cannot compress %s as %s", e.format, e.compression).
+			WithHint("use .gz or .zst; Parquet is compressed internally")
 	case !hasHeader:
 		err = fault.Errorf(fault.Unsupported, "COPY TO always writes the header of a CSV file")
 	}
@@ -59,15 +70,23 @@ func newExport(key string, given map[string]string) (*export, error) {
 
 func (e *export) contentType() string {
 	return map[string]string{
-		".gz": "application/gzip", ".zst": "application/zstd", "parquet": "application/vnd.apache.parquet", "csv": "text/csv",
-		"ndjson": "application/x-ndjson", "json": "application/json", "arrow": "application/vnd.apache.arrow.file",
+		".gz":     "application/gzip",
+		".zst":    "application/zstd",
+		"parquet": "application/vnd.apache.parquet",
+		"csv":     "text/csv",
+		"ndjson":  "application/x-ndjson",
+		"json":    "application/json",
+		"arrow":   "application/vnd.apache.arrow.file",
 	}[cmp.Or(e.compression, e.format)]
 }
 
 var errAborted = fault.Errorf(fault.Canceled, "the export was aborted")
 
-// Export runs COPY … TO for a result, which each passes to its argument. It returns the number of rows. The object appears only after all of them.
-func (s *Service) Export(ctx context.Context, c *sql.Copy, columns *arrow.Schema, each func(func(arrow.RecordBatch) error) error) (int64, error) {
+// Export runs COPY … TO for a result, which each passes to its argument. It returns the number of rows. The object
+// appears only after all of them.
+func (s *Service) Export(
+	ctx context.Context, c *sql.Copy, columns *arrow.Schema, each func(func(arrow.RecordBatch) error) error,
+) (int64, error) {
 	n, err := s.begin(ctx, c.URL)
 	if err != nil {
 		return 0, err
@@ -96,7 +115,8 @@ func (s *Service) Export(ctx context.Context, c *sql.Copy, columns *arrow.Schema
 		err = failure
 	}
 	if fault.IsCode(err, fault.OutcomeUnknown) { // a client could not resolve it with the statement's id
-		err = fault.Errorf(fault.Unavailable, "it is unknown whether the object was written").WithHint("run the statement again")
+		err = fault.Errorf(fault.Unavailable, "it is unknown whether the object was written").
+			WithHint("run the statement again")
 	}
 	return e.rows, n.explain(err, "")
 }

@@ -4,7 +4,8 @@
 //	SELECT * FROM 's3://inbox/orders/*.parquet'   scan.go
 //	COPY orders TO 's3://archive@old/orders.csv'  export.go
 //
-// A bucket is one of the cluster's own (own.go), or belongs to a remote (remote.go). See docs/decisions/0241-files-in-buckets.md.
+// A bucket is one of the cluster's own (own.go), or belongs to a remote (remote.go). See
+// docs/decisions/0241-files-in-buckets.md.
 package copy
 
 import (
@@ -28,7 +29,8 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// Service runs the statements, with the rights of the caller in the context. All fields are required. It is safe for concurrent use.
+// Service runs the statements, with the rights of the caller in the context. All fields are required. It is safe for
+// concurrent use.
 type Service struct {
 	*stream.Lake
 	Buckets *bucket.Service
@@ -93,7 +95,12 @@ func (s *Service) reserve(ctx context.Context, at location) (_ *session, err err
 	n := &session{location: at}
 	n.ctx, n.end = context.WithCancelCause(ctx)
 	limits := s.Limits(n.ctx, n.end)
-	n.memory = limits.Pool.Open(n.ctx, quota.Config{User: limits.User, Limit: limits.MemoryLimit(), Small: true, Evict: n.end})
+	n.memory = limits.Pool.Open(n.ctx, quota.Config{
+		User:  limits.User,
+		Limit: limits.MemoryLimit(),
+		Small: true,
+		Evict: n.end,
+	})
 	n.bytes = min(max(limits.MemoryLimit()/16, minMemory), maxMemory)
 	n.store = &ownBucket{s.Buckets, n.ctx, n.bucket}
 	err = memoryWait.Do(n.ctx, func() (bool, error) {
@@ -139,12 +146,14 @@ func (n *session) pages() iter.Seq2[[]object, error] {
 }
 
 func (n *session) errNoMatch() error {
-	return fault.Errorf(fault.BadInput, "no object matches %s", n.urlOf(n.pattern)).WithHint("check the prefix; ** matches any number of folders")
+	return fault.Errorf(fault.BadInput, "no object matches %s", n.urlOf(n.pattern)).
+		WithHint("check the prefix; ** matches any number of folders")
 }
 
 var inputErrors = []fault.Code{fault.BadInput, fault.SchemaMismatch, fault.InvalidArgument, fault.Unsupported}
 
-// explain returns the reason if the node has ended the session. hint, unless it is "", replaces the hints that name flags of tarn ingest.
+// explain returns the reason if the node has ended the session. hint, unless it is "", replaces the hints that name
+// flags of tarn ingest.
 func (n *session) explain(err error, hint string) error {
 	if err == nil {
 		return nil
@@ -153,7 +162,8 @@ func (n *session) explain(err error, hint string) error {
 		return reason
 	}
 	if errors.Is(err, wire.ErrBudget) {
-		return fault.FromError(err).WithHint("the limit follows from the %d MiB of query memory reserved for the URL; raise the memory limit, or load the file with tarn ingest", n.bytes>>20)
+		return fault.FromError(err).WithHint("the limit follows from the %d MiB of query memory reserved for the "+
+			"URL; raise the memory limit, or load the file with tarn ingest", n.bytes>>20)
 	}
 	if e := fault.FromError(err); hint != "" && strings.Contains(e.Hint, "--") && slices.Contains(inputErrors, e.Code) {
 		return e.WithHint("%s", hint)

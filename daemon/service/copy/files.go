@@ -10,7 +10,8 @@ import (
 	"github.com/tarnlake/tarn/format/files/source"
 )
 
-// Files reads objects of one of the cluster's buckets by key, with query memory for decoding them. It is not safe for concurrent use.
+// Files reads objects of one of the cluster's buckets by key, with query memory for decoding them. It is not safe for
+// concurrent use.
 type Files struct {
 	session *session
 	bucket  *ownBucket
@@ -31,7 +32,8 @@ func (f *Files) Close() { f.session.close() }
 // Memory returns the memory for decoding one file at a time.
 func (f *Files) Memory() source.Reservation { return source.Reservation(f.session.bytes) }
 
-// Explain replaces hints of the file readers that name flags of tarn ingest. It returns the reason if the node has ended the reading.
+// Explain replaces hints of the file readers that name flags of tarn ingest. It returns the reason if the node has
+// ended the reading.
 func (f *Files) Explain(err error) error {
 	return f.session.explain(err, "correct the file, or alter the table")
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// The load history of table t is its companion t$files. An object's rows and its entry are one transaction. If two transactions load
-// the same object, the history's primary key rejects the second.
+// The load history of table t is its companion t$files. An object's rows and its entry are one transaction. If two
+// transactions load the same object, the history's primary key rejects the second.
 
 // loadedFile is a row of the load history.
 type loadedFile struct {
@@ -33,7 +33,8 @@ type loadedFile struct {
 
 func (l *loader) history() string { return l.opts.Table + wire.FilesSuffix }
 
-// createHistory creates the load history if it is missing. A transaction could not write to a companion that it creates.
+// createHistory creates the load history if it is missing. A transaction could not write to a companion that it
+// creates.
 func (l *loader) createHistory() error {
 	view, err := l.findTable(l.ctx)
 	if err != nil || view.HasName(l.history()) {
@@ -48,7 +49,9 @@ func (l *loader) noteFiles(ctx context.Context) error {
 }
 
 // unloaded returns the objects of a page that need a load, and the load_number for their URLs.
-func (l *loader) unloaded(ctx context.Context, view *catalog.State, page []object) (pending []object, numbers map[string]int64, _ error) {
+func (l *loader) unloaded(
+	ctx context.Context, view *catalog.State, page []object,
+) (pending []object, numbers map[string]int64, _ error) {
 	urls := make([]string, len(page))
 	for i, o := range page {
 		urls[i] = l.urlOf(o.key)
@@ -65,8 +68,10 @@ func (l *loader) unloaded(ctx context.Context, view *catalog.State, page []objec
 			pending = append(pending, o)
 			numbers[urls[i]] = last.number + 1
 		case last.etag != o.etag && l.opts.onChange == changeFails:
-			return nil, nil, fault.Errorf(fault.BadInput, "%s was overwritten after its load into table %q", urls[i], l.opts.Table).
-				WithHint("add the option ON_CHANGE skip, or ON_CHANGE load; to load only this object again: DELETE FROM %s WHERE url = %s", l.history(), syntax.QuoteText(urls[i]))
+			return nil, nil, fault.Errorf(fault.BadInput, "%s was overwritten after its load into table %q",
+				urls[i], l.opts.Table).
+				WithHint("add the option ON_CHANGE skip, or ON_CHANGE load; to load only this object again: "+
+					"DELETE FROM %s WHERE url = %s", l.history(), syntax.QuoteText(urls[i]))
 		}
 	}
 	return pending, numbers, nil
@@ -87,8 +92,14 @@ func (l *loader) lastLoads(ctx context.Context, view *catalog.State, urls []stri
 	}
 
 	column := expr.Col("url")
-	inRange := expr.New(expr.And, expr.New(expr.Ge, column, expr.Str(slices.Min(urls))), expr.New(expr.Le, column, expr.Str(slices.Max(urls))))
-	for batch, err := range l.s.Rows(access.Trusted(ctx), stream.Query(t, inRange, column, expr.Col("load_number"), expr.Col("etag"))) {
+	inRange := expr.New(
+		expr.And,
+		expr.New(expr.Ge, column, expr.Str(slices.Min(urls))),
+		expr.New(expr.Le, column, expr.Str(slices.Max(urls))),
+	)
+	for batch, err := range l.s.Rows(
+		access.Trusted(ctx), stream.Query(t, inRange, column, expr.Col("load_number"), expr.Col("etag")),
+	) {
 		if err != nil {
 			return nil, err
 		}
@@ -96,7 +107,10 @@ func (l *loader) lastLoads(ctx context.Context, view *catalog.State, urls []stri
 			url := batch.Column(0).ValueStr(row)
 			number := stream.NumberAt(batch.Column(1), row)
 			if known, isWanted := last[url]; isWanted && number > known.number {
-				last[strings.Clone(url)] = loadedFile{number: number, object: object{etag: strings.Clone(batch.Column(2).ValueStr(row))}}
+				last[strings.Clone(url)] = loadedFile{
+					number: number,
+					object: object{etag: strings.Clone(batch.Column(2).ValueStr(row))},
+				}
 			}
 		}
 	}

@@ -17,13 +17,21 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// A copy job repeats its statement on the node that owns the table. Its cursor is the load history, so a second owner only wastes its work.
+// A copy job repeats its statement on the node that owns the table. Its cursor is the load history, so a second owner
+// only wastes its work.
 
 func (l *loader) createJob(c *sql.Copy) error {
 	if err := l.createHistory(); err != nil {
 		return err
 	}
-	j := &catalog.SetCopyJob{Table: l.table, URL: c.URL, Options: c.Options, Every: l.opts.watch, Name: rights.Admin, Role: auth.Admin}
+	j := &catalog.SetCopyJob{
+		Table:   l.table,
+		URL:     c.URL,
+		Options: c.Options,
+		Every:   l.opts.watch,
+		Name:    rights.Admin,
+		Role:    auth.Admin,
+	}
 	if p, guarded := auth.PrincipalOf(l.ctx); guarded && p.Role != auth.Node {
 		j.Name = p.Name
 		j.Role = p.Issued()
@@ -34,7 +42,11 @@ func (l *loader) createJob(c *sql.Copy) error {
 
 // Job returns the node's job that runs the copy jobs.
 func (s *Service) Job() job.Job {
-	follower := &stream.Follower{Lake: s.Lake, Follows: func(t *catalog.Snapshot) bool { return strings.HasSuffix(t.Name, wire.FilesSuffix) }, Due: s.due}
+	follower := &stream.Follower{
+		Lake:    s.Lake,
+		Follows: func(t *catalog.Snapshot) bool { return strings.HasSuffix(t.Name, wire.FilesSuffix) },
+		Due:     s.due,
+	}
 	return follower.Job("copy-jobs")
 }
 
@@ -44,7 +56,8 @@ type lastRun struct {
 	inputs inputs // zero after a failure, and for a remote
 }
 
-// inputs has all that decides the outcome of a run on a bucket of this cluster. While they stay the same, the job lists nothing.
+// inputs has all that decides the outcome of a run on a bucket of this cluster. While they stay the same, the job lists
+// nothing.
 type inputs struct {
 	bucket    catalog.TableVersion
 	rules     *wire.Rules
@@ -62,7 +75,13 @@ func inputsOf(view *catalog.State, j catalog.CopyJob, history *catalog.Snapshot)
 	if err != nil {
 		return inputs{}
 	}
-	return inputs{catalog.TableVersion{Table: t.ID, Version: t.Version}, t.Rules, view.Rights, history.ID, history.Commit.TotalDeleted}
+	return inputs{
+		catalog.TableVersion{Table: t.ID, Version: t.Version},
+		t.Rules,
+		view.Rights,
+		history.ID,
+		history.Commit.TotalDeleted,
+	}
 }
 
 var backoff = retry.Policy{Delay: time.Second, MaxDelay: 5 * time.Minute}
@@ -79,7 +98,10 @@ func (s *Service) due(view *catalog.State, history *catalog.Snapshot) (tasks []s
 		}
 		if now := inputsOf(view, j, history); s.isDue(j, now) {
 			name := fmt.Sprintf("copy job %d of table %q", j.ID, t.Name)
-			tasks = append(tasks, stream.Task{Name: name, Run: func(ctx context.Context) error { return s.runJob(ctx, j, t.Name, now) }})
+			tasks = append(tasks, stream.Task{
+				Name: name,
+				Run:  func(ctx context.Context) error { return s.runJob(ctx, j, t.Name, now) },
+			})
 		}
 	}
 	return tasks

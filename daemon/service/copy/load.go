@@ -24,11 +24,14 @@ import (
 // activeTransaction is PostgreSQL's SQLSTATE for a statement that cannot run in a transaction block.
 const activeTransaction fault.State = "25001"
 
-// Load runs COPY … FROM, and returns the number of loaded rows. Each batch of objects is one commit, which remains after an error.
+// Load runs COPY … FROM, and returns the number of loaded rows. Each batch of objects is one commit, which remains
+// after an error.
 func (s *Service) Load(ctx context.Context, c *sql.Copy) (rows int64, _ error) {
 	if replica.TransactionOf(ctx) != nil {
-		return 0, fault.Errorf(fault.Unsupported, "COPY from a bucket cannot run inside a transaction, because it commits each batch of objects").
-			WithState(activeTransaction).WithHint("run it alone, in autocommit mode; or: INSERT INTO t SELECT * FROM 's3://…'")
+		return 0, fault.Errorf(fault.Unsupported,
+			"COPY from a bucket cannot run inside a transaction, because it commits each batch of objects").
+			WithState(activeTransaction).
+			WithHint("run it alone, in autocommit mode; or: INSERT INTO t SELECT * FROM 's3://…'")
 	}
 	l, err := s.newLoader(ctx, c.Table, c.URL, c.Options)
 	if err != nil {
@@ -42,7 +45,8 @@ func (s *Service) Load(ctx context.Context, c *sql.Copy) (rows int64, _ error) {
 	case l.matched == 0 && l.opts.watch == 0:
 		err = l.errNoMatch()
 	case l.matched == 0 && l.table == 0:
-		err = fault.FromError(l.errNoMatch()).WithHint("CREATE infers the columns from objects; to watch an empty prefix, create the table first")
+		err = fault.FromError(l.errNoMatch()).
+			WithHint("CREATE infers the columns from objects; to watch an empty prefix, create the table first")
 	case l.opts.watch > 0:
 		err = l.createJob(c)
 	}
@@ -94,7 +98,8 @@ func (l *loader) run() error {
 		return err
 	}
 	if l.table == 0 {
-		return fault.Errorf(fault.BadInput, "no object that matches %s has a row, so CREATE cannot infer the column types", l.urlOf(l.pattern)).
+		return fault.Errorf(fault.BadInput,
+			"no object that matches %s has a row, so CREATE cannot infer the column types", l.urlOf(l.pattern)).
 			WithHint("create the table first, or run the statement again when an object has rows")
 	}
 	return l.loadPages()
@@ -113,15 +118,17 @@ func (l *loader) loadPages() error {
 	return nil
 }
 
-// findTable authorizes the caller, and returns the newest catalog state. A caller with a row policy or mask is refused, because the load
-// history is shared with the table's other writers.
+// findTable authorizes the caller, and returns the newest catalog state. A caller with a row policy or mask is refused,
+// because the load history is shared with the table's other writers.
 func (l *loader) findTable(ctx context.Context) (*catalog.State, error) {
 	view, err := l.s.Engine.Catalog.Read(ctx)
 	if err := cmp.Or(err, auth.CheckRoleOrUser(ctx, auth.Writer, "COPY")); err != nil {
 		return nil, err
 	}
 	if wire.IsTemporary(l.opts.Table) {
-		return nil, fault.Errorf(fault.Unsupported, "a temporary table has no load history, so COPY from a bucket cannot load it").WithHint("INSERT INTO t SELECT * FROM 's3://…'")
+		return nil, fault.Errorf(fault.Unsupported,
+			"a temporary table has no load history, so COPY from a bucket cannot load it").
+			WithHint("INSERT INTO t SELECT * FROM 's3://…'")
 	}
 
 	t, err := access.Resolve(ctx, view, l.opts.Table, expr.At{}, access.Changing(wire.Insert))
@@ -130,7 +137,9 @@ func (l *loader) findTable(ctx context.Context) (*catalog.State, error) {
 		return view, nil
 	case fault.IsCode(err, fault.TableNotFound) && l.table == 0 && l.job == 0:
 		e := fault.FromError(err)
-		return nil, e.WithHint("%s", strings.TrimSpace("the option CREATE creates the table from the objects: COPY … FROM 's3://…' (CREATE)\n"+e.Hint))
+		return nil, e.WithHint("%s", strings.TrimSpace(
+			"the option CREATE creates the table from the objects: COPY … FROM 's3://…' (CREATE)\n"+e.Hint,
+		))
 	case err != nil:
 		return nil, err
 	case l.table != 0 && t.ID != l.table:
@@ -193,8 +202,11 @@ func (l *loader) loadBatch(b *batch, numbers map[string]int64) error {
 	return nil
 }
 
-// write adds the rows of a batch and their history to a transaction. It omits the objects that a concurrent statement has loaded.
-func (l *loader) write(ctx context.Context, b *batch, files load.Prepared, numbers map[string]int64) (loaded []loadedFile, _ error) {
+// write adds the rows of a batch and their history to a transaction. It omits the objects that a concurrent statement
+// has loaded.
+func (l *loader) write(
+	ctx context.Context, b *batch, files load.Prepared, numbers map[string]int64,
+) (loaded []loadedFile, _ error) {
 	view, err := l.findTable(ctx)
 	if err != nil {
 		return nil, err
@@ -250,7 +262,9 @@ func (l *loader) writeFile(ctx context.Context, rows *ingest.Load, files load.Pr
 		}
 	}
 	if l.rejectBytes > maxRejectBytes {
-		return fault.Errorf(fault.BadInput, "%s: the rejected rows of one batch exceed %d MiB", f.url, maxRejectBytes>>20).WithHint("correct the objects, or load fewer at a time")
+		return fault.Errorf(fault.BadInput, "%s: the rejected rows of one batch exceed %d MiB",
+			f.url, maxRejectBytes>>20).
+			WithHint("correct the objects, or load fewer at a time")
 	}
 	rows.Noncanonical = append(rows.Noncanonical, src.Noncanonical()...)
 	f.rows, _, _ = src.Progress()
@@ -269,12 +283,14 @@ func (l *loader) reject(r source.Reject) {
 	}
 }
 
-const loadHint = "correct or delete the object, or set options of COPY such as CREATE, EVOLVE, MAX_REJECTS, FORMAT, HEADER and DELIMITER"
+const loadHint = "correct or delete the object, or set options of COPY such as CREATE, EVOLVE, MAX_REJECTS, FORMAT, " +
+	"HEADER and DELIMITER"
 
-const headerHint = "set the option HEADER true if the first row has the column names; with HEADER false, a file needs all columns of the table, in their order"
+const headerHint = "set the option HEADER true if the first row has the column names; " +
+	"with HEADER false, a file needs all columns of the table, in their order"
 
-// withProgress adds to an error that earlier commits remain. An unknown outcome becomes an error after which clients repeat the statement,
-// because they could not resolve it with the statement's id.
+// withProgress adds to an error that earlier commits remain. An unknown outcome becomes an error after which clients
+// repeat the statement, because they could not resolve it with the statement's id.
 func (l *loader) withProgress(err error) error {
 	if err == nil {
 		return nil
@@ -286,9 +302,11 @@ func (l *loader) withProgress(err error) error {
 	e := *fault.FromError(l.explain(err, hint))
 	switch {
 	case e.Code == fault.OutcomeUnknown:
-		return fault.Errorf(fault.Unavailable, "the outcome of the last batch of objects is unknown").WithHint("run the statement again: it skips the loaded objects")
+		return fault.Errorf(fault.Unavailable, "the outcome of the last batch of objects is unknown").
+			WithHint("run the statement again: it skips the loaded objects")
 	case l.loaded > 0:
-		e.Message = fmt.Sprintf("after %s had been loaded, the next batch failed: %s", fault.Count(l.loaded, "object"), e.Message)
+		e.Message = fmt.Sprintf("after %s had been loaded, the next batch failed: %s",
+			fault.Count(l.loaded, "object"), e.Message)
 	}
 	return &e
 }

@@ -68,7 +68,8 @@ func parseLoadOptions(given map[string]string) (loadOptions, error) {
 func checkCSVOptions(format string, given map[string]string) error {
 	for _, name := range []string{"header", "pad", "skip", "null", "delimiter", "quote", "escape", "comment"} {
 		if _, isGiven := given[name]; isGiven && format != "" && format != "csv" && format != "tsv" {
-			return fault.Errorf(fault.InvalidArgument, "COPY option %s is only for CSV, not for %s", strings.ToUpper(name), format)
+			return fault.Errorf(fault.InvalidArgument, "COPY option %s is only for CSV, not for %s",
+				strings.ToUpper(name), format)
 		}
 	}
 	return nil
@@ -84,14 +85,17 @@ func setOptions(statement string, given map[string]string, setters map[string]se
 		set := setters[name]
 		value := given[name]
 		if set == nil {
-			return fault.Errorf(fault.Unsupported, "%s does not support the option %.80s", statement, strings.ToUpper(name)).
+			return fault.Errorf(fault.Unsupported, "%s does not support the option %.80s",
+				statement, strings.ToUpper(name)).
 				WithHint("its options are %s", strings.ToUpper(strings.Join(slices.Sorted(maps.Keys(setters)), ", ")))
 		}
 		if len(value) > maxValueBytes {
-			return fault.Errorf(fault.InvalidArgument, "COPY option %s has more than %d bytes", strings.ToUpper(name), maxValueBytes)
+			return fault.Errorf(fault.InvalidArgument, "COPY option %s has more than %d bytes",
+				strings.ToUpper(name), maxValueBytes)
 		}
 		if want := set(value); want != "" {
-			return fault.Errorf(fault.InvalidArgument, "COPY option %s is %q; want %s", strings.ToUpper(name), value, want)
+			return fault.Errorf(fault.InvalidArgument, "COPY option %s is %q; want %s",
+				strings.ToUpper(name), value, want)
 		}
 	}
 	return nil

@@ -24,7 +24,12 @@ type ownBucket struct {
 }
 
 func (b *ownBucket) list(prefix, after string) (page []object, _ error) {
-	found, err := b.buckets.ListObjects(b.ctx, wire.ListObjects{Bucket: b.name, Prefix: prefix, After: after, Limit: pageObjects})
+	found, err := b.buckets.ListObjects(b.ctx, wire.ListObjects{
+		Bucket: b.name,
+		Prefix: prefix,
+		After:  after,
+		Limit:  pageObjects,
+	})
 	for _, o := range found.Objects {
 		page = append(page, object{o.Key, o.ETag, o.Size})
 	}
@@ -38,7 +43,9 @@ func (b *ownBucket) open(listed object) (source.File, error) {
 	}
 	if o.Refusal != "" || o.Object.ETag != listed.etag {
 		o.Close()
-		return nil, fault.Errorf(fault.Conflict, "s3://%s/%s was overwritten or deleted while it was read", b.name, listed.key).WithHint("run the statement again")
+		return nil, fault.Errorf(fault.Conflict, "s3://%s/%s was overwritten or deleted while it was read",
+			b.name, listed.key).
+			WithHint("run the statement again")
 	}
 	return ownFile{b.ctx, o}, nil
 }
@@ -145,7 +152,14 @@ func (u *upload) fill(content *bucket.Upload) (c wire.ObjectChange, isLast bool,
 	}
 
 	u.sums = hash.Sum(u.sums)
-	c = wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: u.object.Key, ContentType: u.object.ContentType, ETag: hex.EncodeToString(hash.Sum(nil))}}
+	c = wire.ObjectChange{
+		Op: wire.PutObject,
+		Object: wire.Object{
+			Key:         u.object.Key,
+			ContentType: u.object.ContentType,
+			ETag:        hex.EncodeToString(hash.Sum(nil)),
+		},
+	}
 	if u.id == 0 && !isLast {
 		created, err := u.apply(wire.CreateUpload)
 		if err != nil {
@@ -161,7 +175,9 @@ func (u *upload) fill(content *bucket.Upload) (c wire.ObjectChange, isLast bool,
 
 // apply applies a change without content.
 func (u *upload) apply(op wire.ObjectOp) (wire.Object, error) {
-	return u.outcome(u.buckets.Change(u.ctx, u.name, []wire.ObjectChange{{Op: op, Object: u.object, Upload: u.id}}, nil))
+	return u.outcome(u.buckets.Change(
+		u.ctx, u.name, []wire.ObjectChange{{Op: op, Object: u.object, Upload: u.id}}, nil,
+	))
 }
 
 func (u *upload) outcome(results []wire.ObjectResult, err error) (wire.Object, error) {
@@ -175,5 +191,6 @@ func (u *upload) outcome(results []wire.ObjectResult, err error) (wire.Object, e
 	case wire.AccessDenied:
 		code = fault.PermissionDenied
 	}
-	return wire.Object{}, fault.Errorf(code, "s3://%s/%s cannot be written: %s", u.name, u.object.Key, results[0].Refusal)
+	return wire.Object{}, fault.Errorf(code, "s3://%s/%s cannot be written: %s",
+		u.name, u.object.Key, results[0].Refusal)
 }

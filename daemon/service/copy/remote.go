@@ -43,7 +43,8 @@ func serverOf(r wire.Remote) s3.Server {
 	return s3.Server{Endpoint: r.Endpoint, Region: r.Region, KeyID: r.KeyID, Secret: r.Secret}
 }
 
-// remoteBucket is a bucket of a remote. Each read and write checks the caller's roles, so that a revocation ends a running statement.
+// remoteBucket is a bucket of a remote. Each read and write checks the caller's roles, so that a revocation ends a
+// running statement.
 type remoteBucket struct {
 	*s3.Remote
 	catalog *replica.Catalog
@@ -63,7 +64,8 @@ func (s *Service) connect(ctx context.Context, at location) (*remoteBucket, erro
 
 	r, _ := view.External.Remote(at.remote)
 	if r.KeyID != "" && r.Secret == "" {
-		return nil, fault.Errorf(fault.InvalidArgument, "remote %q has lost its secret key in a recovery", r.Name).WithHint("an administrator can run: tarn remote set")
+		return nil, fault.Errorf(fault.InvalidArgument, "remote %q has lost its secret key in a recovery", r.Name).
+			WithHint("an administrator can run: tarn remote set")
 	}
 	b.Remote, err = serverOf(r).Connect(ctx, at.bucket)
 	return b, err
@@ -83,7 +85,8 @@ func (b *remoteBucket) check(verb string, roles func(wire.Remote) []string) erro
 	if r, exists := view.External.Remote(b.name); exists && (who.IsAdmin() || slices.ContainsFunc(roles(r), who.Is)) {
 		return nil
 	}
-	return rights.Denied("remote %.80q does not exist, or %s may not %s it", b.name, who.User, verb).WithHint("an administrator can run: tarn remote list")
+	return rights.Denied("remote %.80q does not exist, or %s may not %s it", b.name, who.User, verb).
+		WithHint("an administrator can run: tarn remote list")
 }
 
 func (b *remoteBucket) list(prefix, after string) (page []object, _ error) {

@@ -20,9 +20,11 @@ import (
 // sampledObjects is the number of objects from which a query's columns are inferred.
 const sampledObjects = 10
 
-var scanHint = "a query infers its columns from a sample of " + fault.Count(sampledObjects, "object") + "; narrow the URL, or load the objects with COPY, which has options"
+var scanHint = "a query infers its columns from a sample of " + fault.Count(sampledObjects, "object") +
+	"; narrow the URL, or load the objects with COPY, which has options"
 
-// Describe returns the columns of the files that match a URL. Bytes is the size of the objects up to the first page with rows.
+// Describe returns the columns of the files that match a URL. Bytes is the size of the objects up to the first page
+// with rows.
 func (s *Service) Describe(ctx context.Context, url string) (wire.TableInfo, error) {
 	n, err := s.begin(ctx, url)
 	if err != nil {
@@ -43,7 +45,11 @@ func (n *session) describe() (info wire.TableInfo, _ error) {
 		if err != nil {
 			return info, err
 		}
-		found, err := load.Infer(n.ctx, load.Options{Files: b.urls, Roots: n.roots(), Source: b.reading(source.Options{})})
+		found, err := load.Infer(n.ctx, load.Options{
+			Files:  b.urls,
+			Roots:  n.roots(),
+			Source: b.reading(source.Options{}),
+		})
 		if err != nil {
 			return info, err
 		}
@@ -83,7 +89,8 @@ type Scan struct {
 
 // Plan returns the scan for a query whose table is a URL; see wire.IsURL.
 func (s *Service) Plan(ctx context.Context, q *expr.Query) (*Scan, error) {
-	errClause := fault.Errorf(fault.Unsupported, "a query of files without SQL can only select columns").WithHint("send it as SQL: SELECT … FROM 's3://…'")
+	errClause := fault.Errorf(fault.Unsupported, "a query of files without SQL can only select columns").
+		WithHint("send it as SQL: SELECT … FROM 's3://…'")
 	if !reflect.DeepEqual(q, &expr.Query{Table: q.Table, Select: q.Select}) {
 		return nil, errClause
 	}
@@ -118,7 +125,8 @@ func pick[T any](all []T, indexes []int) []T {
 	return some
 }
 
-// Run calls send with the rows of each object, in the order of the keys. evict cancels the call if other queries need its memory.
+// Run calls send with the rows of each object, in the order of the keys. evict cancels the call if other queries need
+// its memory.
 func (p *Scan) Run(ctx context.Context, evict func(error), send func(arrow.RecordBatch) error) error {
 	n, err := p.s.begin(ctx, p.url)
 	if err != nil {

@@ -31,7 +31,8 @@ func parseURL(url string) (l location, _ error) {
 	switch deep := strings.Count(pattern, anyDepth); {
 	case strings.Contains(host, ":") || strings.Contains(pattern, "?endpoint="):
 		problem = "cannot have credentials or an endpoint; an administrator names other servers with tarn remote set"
-	case !wire.IsURL(url) || bucket == "" || (hasRemote && remote == "") || len(url) > 2*wire.MaxKeyBytes || badPattern != nil:
+	case !wire.IsURL(url) || bucket == "" || (hasRemote && remote == "") || len(url) > 2*wire.MaxKeyBytes ||
+		badPattern != nil:
 		problem = "is malformed"
 	case deep > 1 || (deep == 1 && !slices.Contains(strings.Split(pattern, "/"), anyDepth)):
 		problem = "may have ** only once, and only between slashes"
@@ -40,7 +41,8 @@ func parseURL(url string) (l location, _ error) {
 	default:
 		return location{bucket, remote, pattern}, nil
 	}
-	return l, fault.Errorf(fault.InvalidArgument, "the URL %s", problem).WithHint("s3://BUCKET/PREFIX/*.csv, or s3://BUCKET@REMOTE/PREFIX/*.csv")
+	return l, fault.Errorf(fault.InvalidArgument, "the URL %s", problem).
+		WithHint("s3://BUCKET/PREFIX/*.csv, or s3://BUCKET@REMOTE/PREFIX/*.csv")
 }
 
 // TableOf returns the table whose rules apply to a URL, or "" for a remote and for any other text.
@@ -75,7 +77,8 @@ func (l location) matches(key string) bool {
 	return matchNames(pattern, strings.Split(key, "/"))
 }
 
-// matchNames matches the names between slashes. A name such as _SUCCESS or .staging matches only a pattern with the same first character.
+// matchNames matches the names between slashes. A name such as _SUCCESS or .staging matches only a pattern with the
+// same first character.
 func matchNames(pattern, names []string) bool {
 	switch {
 	case len(pattern) == 0:
@@ -86,5 +89,6 @@ func matchNames(pattern, names []string) bool {
 		return matchNames(pattern[1:], names) || (!source.IsAuxiliary(names[0]) && matchNames(pattern, names[1:]))
 	}
 	isMatch, _ := path.Match(pattern[0], names[0]) // parseURL has checked the pattern
-	return isMatch && (!source.IsAuxiliary(names[0]) || strings.HasPrefix(pattern[0], names[0][:1])) && matchNames(pattern[1:], names[1:])
+	return isMatch && (!source.IsAuxiliary(names[0]) || strings.HasPrefix(pattern[0], names[0][:1])) &&
+		matchNames(pattern[1:], names[1:])
 }

@@ -33,7 +33,10 @@ func TestPatterns(t *testing.T) {
 }
 
 func TestInvalidURLs(t *testing.T) {
-	for _, url := range []string{"s3://", "s3://b@/a", "s3://key:secret@b/a", "s3://b@host:9000/a", "s3://b/a?endpoint=http://secret", "s3://b/[", "s3://b/a**", "s3://b/**/**", "s3://lake/t/*"} {
+	for _, url := range []string{
+		"s3://", "s3://b@/a", "s3://key:secret@b/a", "s3://b@host:9000/a", "s3://b/a?endpoint=http://secret",
+		"s3://b/[", "s3://b/a**", "s3://b/**/**", "s3://lake/t/*",
+	} {
 		if _, err := parseURL(url); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", url, err)
 		}

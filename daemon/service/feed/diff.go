@@ -15,8 +15,8 @@ import (
 //	(3, 'c')              offset 8: delete
 //	           (4, 'd')   offset 9: insert
 //
-// It reads the removed rows once, because they are scattered over large segments, and keeps only hashes of the added rows. Inserts come
-// last, so that an update of a table without a key is a delete and then an insert.
+// It reads the removed rows once, because they are scattered over large segments, and keeps only hashes of the added
+// rows. Inserts come last, so that an update of a table without a key is a delete and then an insert.
 type diff struct {
 	added, removed batches
 	key            []int // columns; nil: the table has no primary key
@@ -73,7 +73,14 @@ const bytesPerAddedRow = 96
 func (d *diff) withPairs(passes uint64) error {
 	inserts := roaring64.New()
 	for number := range passes {
-		p := &pass{diff: d, number: number, of: passes, rows: map[schema.RowHash]int32{}, keys: map[schema.RowHash]keyState{}, inserts: inserts}
+		p := &pass{
+			diff:    d,
+			number:  number,
+			of:      passes,
+			rows:    map[schema.RowHash]int32{},
+			keys:    map[schema.RowHash]keyState{},
+			inserts: inserts,
+		}
 		for _, step := range []struct {
 			rows  batches
 			visit func(candidate) (change, bool)

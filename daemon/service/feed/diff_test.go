@@ -15,7 +15,13 @@ import (
 type row struct{ key, value int64 }
 
 func batchesOf(rows []row) batches {
-	columns := arrow.NewSchema([]arrow.Field{{Name: "key", Type: arrow.PrimitiveTypes.Int64}, {Name: "value", Type: arrow.PrimitiveTypes.Int64}}, nil)
+	columns := arrow.NewSchema(
+		[]arrow.Field{
+			{Name: "key", Type: arrow.PrimitiveTypes.Int64},
+			{Name: "value", Type: arrow.PrimitiveTypes.Int64},
+		},
+		nil,
+	)
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for part := range slices.Chunk(rows, 3) {
 			b := array.NewRecordBuilder(memory.DefaultAllocator, columns)
@@ -60,22 +66,29 @@ func TestDiffAgreesWithItsModel(t *testing.T) {
 		var gained, lost []row
 		kinds := map[int64]string{} // by offset
 		offsetsOfKeys := map[int64]map[int64]bool{}
-		d := &diff{added: cached(batchesOf(added)), removed: batchesOf(removed), emit: func(batch arrow.RecordBatch, changes []change) error {
-			for _, c := range changes {
-				r := row{batch.Column(0).(*array.Int64).Value(int(c.row)), batch.Column(1).(*array.Int64).Value(int(c.row))}
-				if c.kind == wire.ChangeInsert || c.kind == wire.ChangePostimage {
-					gained = append(gained, r)
-				} else {
-					lost = append(lost, r)
+		d := &diff{
+			added:   cached(batchesOf(added)),
+			removed: batchesOf(removed),
+			emit: func(batch arrow.RecordBatch, changes []change) error {
+				for _, c := range changes {
+					r := row{
+						batch.Column(0).(*array.Int64).Value(int(c.row)),
+						batch.Column(1).(*array.Int64).Value(int(c.row)),
+					}
+					if c.kind == wire.ChangeInsert || c.kind == wire.ChangePostimage {
+						gained = append(gained, r)
+					} else {
+						lost = append(lost, r)
+					}
+					kinds[c.offset] += c.kind
+					if offsetsOfKeys[r.key] == nil {
+						offsetsOfKeys[r.key] = map[int64]bool{}
+					}
+					offsetsOfKeys[r.key][c.offset] = true
 				}
-				kinds[c.offset] += c.kind
-				if offsetsOfKeys[r.key] == nil {
-					offsetsOfKeys[r.key] = map[int64]bool{}
-				}
-				offsetsOfKeys[r.key][c.offset] = true
-			}
-			return nil
-		}}
+				return nil
+			},
+		}
 		if isKeyed {
 			d.key = []int{0}
 		}
@@ -91,7 +104,8 @@ func TestDiffAgreesWithItsModel(t *testing.T) {
 		for offset := range d.next {
 			kind := kinds[offset]
 			isUpdate := kind == wire.ChangePreimage+wire.ChangePostimage
-			if kind == "" || (isUpdate && !isKeyed) || (isUnique && !isUpdate && kind != wire.ChangeInsert && kind != wire.ChangeDelete) {
+			if kind == "" || (isUpdate && !isKeyed) ||
+				(isUnique && !isUpdate && kind != wire.ChangeInsert && kind != wire.ChangeDelete) {
 				t.Fatalf("offset %d has %q", offset, kind)
 			}
 			if offset > 0 && kinds[offset-1] == wire.ChangeInsert && kind != wire.ChangeInsert {

@@ -32,19 +32,26 @@ type Event struct {
 	Value  []byte
 }
 
-// Events returns the events from an offset on that the caller may read, and the offset after them. They end before end, and have
-// about limit bytes, or else there is only one event. With a condition, an event is returned if either of its rows matches.
-func (s *Service) Events(ctx context.Context, f *catalog.Feed, from, end int64, limit int, where *expr.Expr) ([]Event, int64, error) {
+// Events returns the events from an offset on that the caller may read, and the offset after them. They end before end,
+// and have about limit bytes, or else there is only one event. With a condition, an event is returned if either of its
+// rows matches.
+func (s *Service) Events(
+	ctx context.Context, f *catalog.Feed, from, end int64, limit int, where *expr.Expr,
+) ([]Event, int64, error) {
 	end = min(end, windowEnd(f, from, int64(limit)))
 	for {
 		r := newEventReader(f, s.readable(ctx, f.Table), end, limit)
 		q := changesQuery(f, r.columns, from, end)
-		q.Select = append(q.Select, expr.Item{Expr: asBoolean(cmp.Or(where, expr.Lit(expr.Bool, "true"))), As: matchColumn})
+		q.Select = append(q.Select, expr.Item{
+			Expr: asBoolean(cmp.Or(where, expr.Lit(expr.Bool, "true"))),
+			As:   matchColumn,
+		})
 		err := r.read(s.Rows(ctx, q))
 		if err == nil || end-from <= 1 || ctx.Err() != nil || fault.FromError(err).Retryable() {
 			return r.events, r.end, err
 		}
-		end = from + max(1, (end-from)/4) // the rows are larger than their estimate, or the condition fails on a later row
+		// the rows are larger than their estimate, or the condition fails on a later row
+		end = from + max(1, (end-from)/4)
 	}
 }
 
@@ -149,7 +156,8 @@ func jsonObjects(batch arrow.RecordBatch, columns []int) [][]byte {
 	return bytes.Split(sink.NewJSONLines(part.Schema()).Append(nil, part), []byte("\n"))
 }
 
-// finishEvent adds the current event, if there is one that matches. It returns false if the event exceeds the size limit.
+// finishEvent adds the current event, if there is one that matches. It returns false if the event exceeds the size
+// limit.
 func (r *eventReader) finishEvent() bool {
 	c := r.current
 	r.current.before = nil
@@ -169,7 +177,8 @@ func (r *eventReader) finishEvent() bool {
 		op = "d"
 		c.after = null
 	}
-	c.Value = fmt.Appendf(nil, `{"before":%s,"after":%s,"source":{%s,"ts_ms":%d,"commit_version":%d,"offset":%d},"op":%q,"ts_ms":%[4]d}`,
+	c.Value = fmt.Appendf(nil,
+		`{"before":%s,"after":%s,"source":{%s,"ts_ms":%d,"commit_version":%d,"offset":%d},"op":%q,"ts_ms":%[4]d}`,
 		c.before, c.after, r.source, c.Millis, c.version, c.Offset, op)
 
 	r.bytes += len(c.Key) + len(c.Value) + EventOverhead
@@ -184,11 +193,13 @@ func (r *eventReader) finishEvent() bool {
 // EventOverhead is the size that an event has in addition to its key and value, for the limit of Events.
 const EventOverhead = 32
 
-// FirstAt returns the offset and the commit time of the first change that was committed at or after a time, or stream.None for both.
-// Times are in milliseconds.
+// FirstAt returns the offset and the commit time of the first change that was committed at or after a time, or
+// stream.None for both. Times are in milliseconds.
 func (s *Service) FirstAt(ctx context.Context, f *catalog.Feed, millis int64) (offset, timestamp int64, _ error) {
 	where := expr.AllOf([]*expr.Expr{between(f.Start, f.End), compareTime(expr.Ge, time.UnixMilli(millis))})
-	rows, err := s.Numbers(ctx, stream.Query(f.Table, where, expr.New(expr.Min, offsetColumn), expr.New(expr.Min, timestampColumn)))
+	rows, err := s.Numbers(
+		ctx, stream.Query(f.Table, where, expr.New(expr.Min, offsetColumn), expr.New(expr.Min, timestampColumn)),
+	)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -1,8 +1,9 @@
 // Package feed writes and reads the change feeds of tables.
 //
-// A write never waits for a feed. One node follows the table's commits, compares each version with the previous version, and appends the
-// difference to the companion table t$changes. The same commit moves the position that retains the next versions. Readers get the feed by
-// SQL, in pages (Service.Next), or in Debezium's envelope (Service.Events). See docs/decisions/0233-change-feeds.md.
+// A write never waits for a feed. One node follows the table's commits, compares each version with the previous
+// version, and appends the difference to the companion table t$changes. The same commit moves the position that retains
+// the next versions. Readers get the feed by SQL, in pages (Service.Next), or in Debezium's envelope (Service.Events).
+// See docs/decisions/0233-change-feeds.md.
 package feed
 
 import (
@@ -25,14 +26,16 @@ import (
 type Service struct {
 	*stream.Lake
 
-	// Committed, if not nil, is called after this node has added changes to a feed's table. Set it before the job starts.
+	// Committed, if not nil, is called after this node has added changes to a feed's table. Set it before the job
+	// starts.
 	Committed func(catalog.TableID)
 
 	scans  *scan.Pool
 	memory *share.Pool
 }
 
-// New returns a Service. Its scans share a pool with queries. memory limits the hashes and cached rows of comparisons, in bytes.
+// New returns a Service. Its scans share a pool with queries. memory limits the hashes and cached rows of comparisons,
+// in bytes.
 func New(lake *stream.Lake, scans *scan.Pool, memory int64) *Service {
 	return &Service{Lake: lake, scans: scans, memory: share.NewPool(share.WithReserve(memory))}
 }
@@ -48,7 +51,11 @@ const writeInterval = 50 * time.Millisecond
 
 // Job returns the job that writes the feeds.
 func (s *Service) Job() job.Job {
-	follower := &stream.Follower{Lake: s.Lake, Follows: func(t *catalog.Snapshot) bool { return t.Options.Changes != "" }, Due: s.due}
+	follower := &stream.Follower{
+		Lake:    s.Lake,
+		Follows: func(t *catalog.Snapshot) bool { return t.Options.Changes != "" },
+		Due:     s.due,
+	}
 	return follower.Job("change-feeds")
 }
 
@@ -70,7 +77,8 @@ func (s *Service) due(view *catalog.State, t *catalog.Snapshot) []stream.Task {
 	}}}
 }
 
-// Advance appends the changes of a table's next versions to its feed. If these changes are unknown, it restarts the feed.
+// Advance appends the changes of a table's next versions to its feed. If these changes are unknown, it restarts the
+// feed.
 func (s *Service) Advance(ctx context.Context, table string) error {
 	if err := s.CheckSpace(); err != nil {
 		return err
@@ -84,7 +92,8 @@ func (s *Service) Advance(ctx context.Context, table string) error {
 			err = s.appendChanges(ctx, view, f)
 		}
 		if _, isArchived := errors.AsType[*scan.ArchivedError](err); f.IsBroken || isArchived {
-			s.Engine.Jobs.Logger.Warn("a change feed restarts, so its readers need a new snapshot", "table", table, "reached", f.Reached, "error", err)
+			s.Engine.Jobs.Logger.Warn("a change feed restarts, so its readers need a new snapshot", "table", table,
+				"reached", f.Reached, "error", err)
 			return s.Move(ctx, f.Restart(s.Engine.Catalog.Now())...)
 		}
 		return err

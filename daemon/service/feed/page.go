@@ -34,7 +34,8 @@ func Resolve(ctx context.Context, view *catalog.State, table string) (*catalog.F
 	return view.Feed(table)
 }
 
-// CatchUp waits until the feed of a table has all changes that were committed before the call, for at most wire.MaxChangesWait.
+// CatchUp waits until the feed of a table has all changes that were committed before the call, for at most
+// wire.MaxChangesWait.
 func (s *Service) CatchUp(ctx context.Context, table string) (*catalog.Feed, error) {
 	view, err := s.Engine.Catalog.Read(ctx)
 	if err != nil {
@@ -50,7 +51,9 @@ func (s *Service) CatchUp(ctx context.Context, table string) (*catalog.Feed, err
 }
 
 // await returns the feed of a table once it meets a condition, or after a timeout.
-func (s *Service) await(ctx context.Context, table string, timeout time.Duration, isReady func(*catalog.Feed) bool) (*catalog.Feed, error) {
+func (s *Service) await(
+	ctx context.Context, table string, timeout time.Duration, isReady func(*catalog.Feed) bool,
+) (*catalog.Feed, error) {
 	late := time.NewTimer(timeout)
 	defer late.Stop()
 	for {
@@ -72,14 +75,16 @@ func (s *Service) await(ctx context.Context, table string, timeout time.Duration
 // Next handles wire.ActionNextChanges.
 func (s *Service) Next(ctx context.Context, req wire.NextChanges) (page wire.ChangePage, _ error) {
 	if replica.TransactionOf(ctx) != nil {
-		return page, fault.Errorf(fault.Unsupported, "a change feed cannot be followed in a transaction").WithHint("FROM %s%s SINCE VERSION …", req.Table, wire.FeedSuffix)
+		return page, fault.Errorf(fault.Unsupported, "a change feed cannot be followed in a transaction").
+			WithHint("FROM %s%s SINCE VERSION …", req.Table, wire.FeedSuffix)
 	}
 	f, err := s.CatchUp(ctx, req.Table)
 	switch {
 	case err != nil:
 		return page, err
 	case f.Source.Name != req.Table:
-		return page, fault.Errorf(fault.InvalidArgument, "%q is a change feed", req.Table).WithHint("name its table: tarn changes %s", f.Source.Name)
+		return page, fault.Errorf(fault.InvalidArgument, "%q is a change feed", req.Table).
+			WithHint("name its table: tarn changes %s", f.Source.Name)
 	case f.IsBroken:
 		return page, errBroken(s.Engine.Catalog.View(), f)
 	case req.Since == "":
@@ -89,7 +94,9 @@ func (s *Service) Next(ctx context.Context, req wire.NextChanges) (page wire.Cha
 	from, err := s.offsetOf(ctx, f, req.Since)
 	if err == nil && from == f.End {
 		position := positionOf(f, from)
-		f, err = s.await(ctx, req.Table, min(req.Wait, wire.MaxChangesWait), func(now *catalog.Feed) bool { return positionOf(now, now.End) != position })
+		f, err = s.await(ctx, req.Table, min(req.Wait, wire.MaxChangesWait), func(now *catalog.Feed) bool {
+			return positionOf(now, now.End) != position
+		})
 		if err == nil {
 			from, err = s.offsetOf(ctx, f, position)
 		}
@@ -111,15 +118,20 @@ func (s *Service) Next(ctx context.Context, req wire.NextChanges) (page wire.Cha
 
 func errBroken(view *catalog.State, f *catalog.Feed) error {
 	if view.Following() != nil {
-		return fault.Errorf(fault.Unsupported, "the change feed of table %q cannot be followed on a second site", f.Source.Name).WithHint("read it on the primary cluster")
+		return fault.Errorf(fault.Unsupported, "the change feed of table %q cannot be followed on a second site",
+			f.Source.Name).
+			WithHint("read it on the primary cluster")
 	}
-	return fault.Errorf(fault.Unavailable, "the change feed of table %q has not restarted yet", f.Source.Name).WithHint("SELECT * FROM system.jobs WHERE name = 'change-feeds'")
+	return fault.Errorf(fault.Unavailable, "the change feed of table %q has not restarted yet", f.Source.Name).
+		WithHint("SELECT * FROM system.jobs WHERE name = 'change-feeds'")
 }
 
-// positionOf returns a position such as "1200@5f1c9a3e". Its second part identifies the feed, because a new table or a recovered cluster
-// repeats versions and offsets.
+// positionOf returns a position such as "1200@5f1c9a3e". Its second part identifies the feed, because a new table or a
+// recovered cluster repeats versions and offsets.
 func positionOf(f *catalog.Feed, offset int64) string {
-	return fmt.Sprintf("%d@%08x", offset, uint32(xxh3.HashString(fmt.Sprint(f.Table.ID, " ", f.Table.Created.UnixNano()))))
+	return fmt.Sprintf(
+		"%d@%08x", offset, uint32(xxh3.HashString(fmt.Sprint(f.Table.ID, " ", f.Table.Created.UnixNano()))),
+	)
 }
 
 // offsetOf returns the offset of the first change after wire.NextChanges.Since.
@@ -131,7 +143,9 @@ func (s *Service) offsetOf(ctx context.Context, f *catalog.Feed, since string) (
 	n, err := strconv.ParseInt(number, 10, 64)
 	switch {
 	case err != nil || n < 0:
-		return 0, fault.Errorf(fault.InvalidArgument, "%.40q is neither a position of a change feed nor a table version", since).WithHint("for example 1200@5f1c9a3e, 42 or now")
+		return 0, fault.Errorf(fault.InvalidArgument,
+			"%.40q is neither a position of a change feed nor a table version", since).
+			WithHint("for example 1200@5f1c9a3e, 42 or now")
 	case !isPosition:
 		return s.offsetAfter(ctx, f, catalog.Version(n))
 	case since != positionOf(f, n) || n < f.Start || n > f.End:
@@ -145,14 +159,18 @@ func (s *Service) offsetAfter(ctx context.Context, f *catalog.Feed, v catalog.Ve
 		return 0, err
 	}
 	if v > f.Reached {
-		return 0, fault.Errorf(fault.Unavailable, "the change feed of table %q is at version %d, and has not reached version %d yet", f.Source.Name, f.Reached, v)
+		return 0, fault.Errorf(fault.Unavailable,
+			"the change feed of table %q is at version %d, and has not reached version %d yet",
+			f.Source.Name, f.Reached, v)
 	}
 	return s.first(ctx, f, stream.Compare(versionColumn, expr.Gt, int64(v)))
 }
 
 // first returns the offset of the first readable change that matches a condition, or the end of the feed.
 func (s *Service) first(ctx context.Context, f *catalog.Feed, where *expr.Expr) (int64, error) {
-	rows, err := s.Numbers(access.Trusted(ctx), stream.Query(f.Table, expr.AllOf([]*expr.Expr{where, between(f.Start, f.End)}), expr.New(expr.Min, offsetColumn)))
+	rows, err := s.Numbers(access.Trusted(ctx), stream.Query(
+		f.Table, expr.AllOf([]*expr.Expr{where, between(f.Start, f.End)}), expr.New(expr.Min, offsetColumn),
+	))
 	if err != nil || rows[0][0] == stream.None {
 		return f.End, err
 	}
@@ -165,7 +183,8 @@ func (s *Service) snapshot(ctx context.Context, f *catalog.Feed) (page wire.Chan
 	if err != nil {
 		return page, err
 	}
-	own, err := sql.ParseExprs(t.Name, fmt.Sprintf("'%s', CAST(%d AS BIGINT), TIMESTAMPTZ '%s', CAST(NULL AS BIGINT)", wire.ChangeSnapshot, t.Version, timeText(t.Commit.Time)))
+	own, err := sql.ParseExprs(t.Name, fmt.Sprintf("'%s', CAST(%d AS BIGINT), TIMESTAMPTZ '%s', CAST(NULL AS BIGINT)",
+		wire.ChangeSnapshot, t.Version, timeText(t.Commit.Time)))
 	if err != nil {
 		return page, err
 	}
@@ -217,10 +236,13 @@ func windowEnd(f *catalog.Feed, from, bytes int64) int64 {
 }
 
 func between(from, end int64) *expr.Expr {
-	return expr.AllOf([]*expr.Expr{stream.Compare(offsetColumn, expr.Ge, from), stream.Compare(offsetColumn, expr.Lt, end)})
+	return expr.AllOf([]*expr.Expr{
+		stream.Compare(offsetColumn, expr.Ge, from), stream.Compare(offsetColumn, expr.Lt, end),
+	})
 }
 
-// changesQuery returns the query for some columns of the changes from an offset to end-1, with each preimage before its postimage.
+// changesQuery returns the query for some columns of the changes from an offset to end-1, with each preimage before its
+// postimage.
 func changesQuery(f *catalog.Feed, columns []string, from, end int64) *expr.Query {
 	q := stream.Query(f.Table, between(from, end), columnsOf(columns)...)
 	q.OrderBy = []expr.Order{{Expr: offsetColumn}, {Expr: typeColumn, Desc: true}}

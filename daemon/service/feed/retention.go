@@ -11,12 +11,14 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 )
 
-// Expire deletes the changes of a feed that are older than its retention at a time. It marks them expired first, so that a reader gets
-// an error instead of a gap. Changes under a legal hold stay in the feed's table.
+// Expire deletes the changes of a feed that are older than its retention at a time. It marks them expired first, so
+// that a reader gets an error instead of a gap. Changes under a legal hold stay in the feed's table.
 func (s *Service) Expire(ctx context.Context, f *catalog.Feed, now time.Time) error {
 	ctx = access.Trusted(ctx)
 	expired := compareTime(expr.Lt, now.Add(-f.Retention))
-	rows, err := s.Numbers(ctx, stream.Query(f.Table, expired, expr.New(expr.Max, offsetColumn), expr.New(expr.ArgMax, versionColumn, offsetColumn)))
+	rows, err := s.Numbers(ctx, stream.Query(
+		f.Table, expired, expr.New(expr.Max, offsetColumn), expr.New(expr.ArgMax, versionColumn, offsetColumn),
+	))
 	if err != nil || rows[0][0] == stream.None || f.IsBroken {
 		return err
 	}

@@ -13,11 +13,13 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 )
 
-// maxCheckpoints limits the streaming jobs that a table remembers. A Flink job gets a new id with each start from a savepoint.
+// maxCheckpoints limits the streaming jobs that a table remembers. A Flink job gets a new id with each start from a
+// savepoint.
 const maxCheckpoints = 100
 
-// checkpointMoves records the progress of a streaming job, and forgets the job that has been idle longest if there are too many. A forged
-// checkpoint would make a job skip rows, so only a caller who may delete all rows can change the positions of other users.
+// checkpointMoves records the progress of a streaming job, and forgets the job that has been idle longest if there are
+// too many. A forged checkpoint would make a job skip rows, so only a caller who may delete all rows can change the
+// positions of other users.
 func (w *write) checkpointMoves() (moves []catalog.MovePosition, _ error) {
 	c := w.Checkpoint
 	if c == nil {
@@ -40,7 +42,8 @@ func (w *write) checkpointMoves() (moves []catalog.MovePosition, _ error) {
 
 	switch {
 	case from.Value != "" && isForeign(from):
-		return nil, fault.Errorf(fault.PermissionDenied, "position %q of table %q belongs to the streaming job of another user", c.Name, w.table.Name)
+		return nil, fault.Errorf(fault.PermissionDenied,
+			"position %q of table %q belongs to the streaming job of another user", c.Name, w.table.Name)
 	case isFull && len(all) > 0:
 		oldest := slices.MinFunc(all, func(a, b wire.Position) int { return a.Moved.Compare(b.Moved) })
 		moves = append(moves, catalog.MovePosition{Name: oldest.Name, From: oldest.Value})

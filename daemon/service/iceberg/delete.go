@@ -73,16 +73,20 @@ func (w *write) bySegment(byURL map[string]*roaring.Bitmap) (map[*catalog.Segmen
 	return all, nil
 }
 
-// segmentOf returns the entry of a data file's segment in the parent version, or its last entry if a merge had replaced it by then.
+// segmentOf returns the entry of a data file's segment in the parent version, or its last entry if a merge had replaced
+// it by then.
 func (w *write) segmentOf(url string) (*catalog.Segment, error) {
 	const idBytes = len("00000001-0000002a")
 	name, isSegment := strings.CutPrefix(url, w.SegmentPrefix)
 	if !isSegment || len(name) < idBytes || !slices.Contains(w.SegmentSuffixes, name[idBytes:]) {
-		return nil, fault.Errorf(fault.BadInput, "the commit deletes rows of %.500s, which is not a data file of table %q", url, w.table.Name)
+		return nil, fault.Errorf(fault.BadInput,
+			"the commit deletes rows of %.500s, which is not a data file of table %q", url, w.table.Name)
 	}
 	entries, err := w.Engine.Catalog.ViewIn(w.ctx).TableStore.EntriesOf(w.table, name[:idBytes])
 	if err != nil {
-		return nil, fault.Errorf(fault.Conflict, "write conflict in table %q: the data file %s has expired", w.table.Name, url).WithHint("run the statement again")
+		return nil, fault.Errorf(fault.Conflict, "write conflict in table %q: the data file %s has expired",
+			w.table.Name, url).
+			WithHint("run the statement again")
 	}
 	for _, seg := range slices.Backward(entries) {
 		if seg.Since() <= catalog.Version(w.Parent) {
@@ -92,8 +96,8 @@ func (w *write) segmentOf(url string) (*catalog.Segment, error) {
 	return entries[0], nil
 }
 
-// checkUnseenRows rejects an overwrite whose parent lacks rows that were added before the engine began to upload, as after a table was
-// loaded long ago. Later rows are concurrent with the overwrite, and count as added after it.
+// checkUnseenRows rejects an overwrite whose parent lacks rows that were added before the engine began to upload, as
+// after a table was loaded long ago. Later rows are concurrent with the overwrite, and count as added after it.
 func (w *write) checkUnseenRows() error {
 	view := w.Engine.Catalog.ViewIn(w.ctx)
 	parent, err := view.Snapshot(w.table.Name, expr.At{Version: w.Parent})
@@ -107,7 +111,9 @@ func (w *write) checkUnseenRows() error {
 			return nil
 		}
 	}
-	return fault.Errorf(fault.Conflict, "write conflict in table %q: branch main has changed, because rows were added after the table was loaded", w.table.Name)
+	return fault.Errorf(fault.Conflict,
+		"write conflict in table %q: branch main has changed, because rows were added after the table was loaded",
+		w.table.Name)
 }
 
 // began returns the time of the oldest manifest, or of a data or delete file if that is older.
@@ -147,10 +153,13 @@ func (w *write) deleteKeys(files []wire.IcebergFile) error {
 // markKeys passes the rows with the keys of a file to a load, unless they are in deleted, which it extends.
 func (w *write) markKeys(load *ingest.Load, f wire.IcebergFile, deleted *roaring64.Bitmap) error {
 	key := w.table.Options.PrimaryKey
-	ids := slices.SortedFunc(slices.Values(f.EqualityIDs), func(a, b int32) int { return slices.Index(key, w.Columns[a]) - slices.Index(key, w.Columns[b]) })
+	ids := slices.SortedFunc(slices.Values(f.EqualityIDs), func(a, b int32) int {
+		return slices.Index(key, w.Columns[a]) - slices.Index(key, w.Columns[b])
+	})
 	columns, ok := w.columns().Only(ids)
 	if !ok || !slices.Equal(columns.Want.Names(), key) {
-		return fault.Errorf(fault.Unsupported, "%s: equality deletes must compare exactly the primary key of table %q", f.URL, w.table.Name).
+		return fault.Errorf(fault.Unsupported, "%s: equality deletes must compare exactly the primary key of table %q",
+			f.URL, w.table.Name).
 			WithHint("ALTER TABLE %s ADD PRIMARY KEY (…), and use its columns as the equality fields", w.table.Name)
 	}
 
@@ -160,7 +169,9 @@ func (w *write) markKeys(load *ingest.Load, f wire.IcebergFile, deleted *roaring
 			rows, err = w.Engine.Ingester().FindRows(w.ctx, load.Table(), batch.Columns())
 		}
 		if err == nil {
-			err = load.Delete(slices.DeleteFunc(rows, func(id int64) bool { return id < 0 || !deleted.CheckedAdd(uint64(id)) }))
+			err = load.Delete(slices.DeleteFunc(rows, func(id int64) bool {
+				return id < 0 || !deleted.CheckedAdd(uint64(id))
+			}))
 		}
 		if err != nil {
 			return err

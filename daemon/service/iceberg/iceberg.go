@@ -22,7 +22,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 )
 
-// Service runs commits with the rights of the caller in the context. All fields are required. It is safe for concurrent use.
+// Service runs commits with the rights of the caller in the context. All fields are required. It is safe for concurrent
+// use.
 type Service struct {
 	*copy.Service
 
@@ -42,7 +43,8 @@ const maxTables = 1000
 // Commit handles wire.ActionIcebergCommit.
 func (s *Service) Commit(ctx context.Context, req wire.IcebergCommit) (none wire.None, _ error) {
 	if len(req.Tables) > maxTables {
-		return none, fault.Errorf(fault.LimitExceeded, "the commit changes %d tables; the limit is %d", len(req.Tables), maxTables)
+		return none, fault.Errorf(fault.LimitExceeded, "the commit changes %d tables; the limit is %d",
+			len(req.Tables), maxTables)
 	}
 	err := s.Transaction(ctx, func(ctx context.Context) error {
 		isDone, err := s.isCommitted(ctx, req)
@@ -83,7 +85,8 @@ func (s *Service) isCommitted(ctx context.Context, req wire.IcebergCommit) (bool
 	k, found := view.TableStore.CommittedKey(t.ID, keyOf(c.Write))
 	isRestart := c.Write.Checkpoint != nil && len(req.Tables) == 1
 	if found && (k.IsUndone() || (k.Content != fmt.Sprint(c.Write.Snapshot.ID) && !isRestart)) {
-		return false, fault.Errorf(fault.InvalidArgument, "table %q: snapshot %s has already committed the same files, as version %d", t.Name, k.Content, k.Version).
+		return false, fault.Errorf(fault.InvalidArgument,
+			"table %q: snapshot %s has already committed the same files, as version %d", t.Name, k.Content, k.Version).
 			WithHint("write new files")
 	}
 	return found, nil

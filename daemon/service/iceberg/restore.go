@@ -15,8 +15,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 )
 
-// restoreRows inserts the rows of a data file that only its removed delete file has deleted. They are new rows for Tarn, because a segment's
-// deleted rows only grow, and because their keys and checks must be verified again.
+// restoreRows inserts the rows of a data file that only its removed delete file has deleted. They are new rows for
+// Tarn, because a segment's deleted rows only grow, and because their keys and checks must be verified again.
 func (w *write) restoreRows(url string, files *deletion.Files) error {
 	if _, err := access.Resolve(w.ctx, w.Engine.Catalog.ViewIn(w.ctx), w.table.Name, expr.At{}, deleting); err != nil {
 		return err
@@ -41,7 +41,9 @@ func (w *write) restoreRows(url string, files *deletion.Files) error {
 	case rows.IsEmpty():
 		return nil
 	case now == nil || now.DeletedFile() != seg.DeletedFile():
-		return fault.Errorf(fault.Conflict, "write conflict in table %q: the data file %s was changed concurrently, so its rows were not restored", w.table.Name, url)
+		return fault.Errorf(fault.Conflict,
+			"write conflict in table %q: the data file %s was changed concurrently, so its rows were not restored",
+			w.table.Name, url)
 	}
 	return w.load(w.storedRows(*seg, rows))
 }

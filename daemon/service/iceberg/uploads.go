@@ -17,12 +17,14 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 )
 
-// Uploads are isolated per user, so that no user can read or replace another user's uncommitted rows. In wire.UploadsBucket:
+// Uploads are isolated per user, so that no user can read or replace another user's uncommitted rows. In
+// wire.UploadsBucket:
 //
 //	7/ana/data/00000.parquet   ana's upload to s3://lake/.iceberg/7/data/00000.parquet
 //	7/ana                      ana has staged the table with the id 7
 
-// uploadDays is the age at which an upload without a commit expires. A streaming job may be restored from a savepoint of that age.
+// uploadDays is the age at which an upload without a commit expires. A streaming job may be restored from a savepoint
+// of that age.
 const uploadDays = 7
 
 func tableID(text string) catalog.TableID {
@@ -41,14 +43,15 @@ func inUploads(ctx context.Context) context.Context {
 	return access.Trusted(replica.OutsideTransaction(ctx))
 }
 
-// Redirect turns keys of wire.TablesBucket into the keys of the caller's uploads, and returns the context for their use in
-// wire.UploadsBucket. With writes, it checks that the caller may insert into or delete from their tables.
+// Redirect turns keys of wire.TablesBucket into the keys of the caller's uploads, and returns the context for their use
+// in wire.UploadsBucket. With writes, it checks that the caller may insert into or delete from their tables.
 func (s *Service) Redirect(ctx context.Context, writes bool, keys ...*string) (context.Context, error) {
 	checked := ""
 	for _, key := range keys {
 		table, rest, ok := wire.SplitIcebergKey(*key)
 		if !ok {
-			return nil, fault.Errorf(fault.PermissionDenied, "key %.200q is not in the location of an Iceberg table", *key)
+			return nil, fault.Errorf(fault.PermissionDenied, "key %.200q is not in the location of an Iceberg table",
+				*key)
 		}
 		if writes && table != checked {
 			if err := s.checkWriter(ctx, table); err != nil {
@@ -94,7 +97,10 @@ func (s *Service) createBucket(ctx context.Context) error {
 	if _, err := view.Table(name); err == nil {
 		return nil
 	}
-	options := wire.TableOptions{RetainFor: time.Minute, Bucket: &wire.BucketOptions{Lifecycle: []wire.LifecycleRule{{ExpireDays: uploadDays}}}}
+	options := wire.TableOptions{
+		RetainFor: time.Minute,
+		Bucket:    &wire.BucketOptions{Lifecycle: []wire.LifecycleRule{{ExpireDays: uploadDays}}},
+	}
 	create := &catalog.CreateTable{CreateTable: wire.CreateTable{Name: name, IfNotExists: true, Options: options}}
 	_, err := s.Engine.Catalog.Change(audit.WithCallers(inUploads(ctx), nil), catalog.Command{Change: create})
 	return err
@@ -104,7 +110,12 @@ func (s *Service) markStaged(ctx context.Context, table string) error {
 	if err := s.createBucket(ctx); err != nil {
 		return err
 	}
-	_, err := s.Buckets.Change(inUploads(ctx), wire.UploadsBucket, []wire.ObjectChange{{Op: wire.PutObject, Object: wire.Object{Key: folder(ctx, table)}}}, nil)
+	_, err := s.Buckets.Change(
+		inUploads(ctx),
+		wire.UploadsBucket,
+		[]wire.ObjectChange{{Op: wire.PutObject, Object: wire.Object{Key: folder(ctx, table)}}},
+		nil,
+	)
 	return err
 }
 
@@ -115,7 +126,8 @@ func (s *Service) checkStaged(ctx context.Context, table string) error {
 		defer o.Close()
 	}
 	if fault.IsCode(err, fault.TableNotFound) || (err == nil && o.Refusal != "") {
-		return fault.Errorf(fault.PermissionDenied, "table id %s does not exist, or you have no privilege on it", table).
+		return fault.Errorf(fault.PermissionDenied, "table id %s does not exist, or you have no privilege on it",
+			table).
 			WithHint("a staged table must be committed within %d days", uploadDays)
 	}
 	return err
@@ -125,13 +137,15 @@ func (s *Service) checkStaged(ctx context.Context, table string) error {
 func uploadKey(ctx context.Context, table, address string) (string, error) {
 	id, rest, ok := wire.SplitIcebergURL(address)
 	if !ok || id != table {
-		return "", fault.Errorf(fault.BadInput, "%.500s: the file is outside the table's location, s3://%s/%s%s", address, wire.TablesBucket, wire.IcebergRoot, table).
+		return "", fault.Errorf(fault.BadInput, "%.500s: the file is outside the table's location, s3://%s/%s%s",
+			address, wire.TablesBucket, wire.IcebergRoot, table).
 			WithHint("to load existing files: COPY t FROM 's3://…', or tarn ingest")
 	}
 	return folder(ctx, table) + "/" + rest, nil
 }
 
-// deleteUploads removes the data files, delete files and staging marks of a successful commit. All other uploads expire.
+// deleteUploads removes the data files, delete files and staging marks of a successful commit. All other uploads
+// expire.
 func (s *Service) deleteUploads(ctx context.Context, req wire.IcebergCommit) {
 	var changes []wire.ObjectChange
 	remove := func(key string) {

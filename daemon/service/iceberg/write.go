@@ -16,7 +16,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// keyOf returns the idempotency key of a write. It is a hash of the file list, because a restarted job commits them with another snapshot id.
+// keyOf returns the idempotency key of a write. It is a hash of the file list, because a restarted job commits them
+// with another snapshot id.
 func keyOf(w *wire.IcebergWrite) string {
 	var files []string
 	for _, f := range w.Files {
@@ -65,13 +66,21 @@ func (s *Service) write(ctx context.Context, c wire.IcebergChange) error {
 	}
 	moves, err := w.checkpointMoves()
 	if err == nil {
-		cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Key: keyOf(c.Write), Content: fmt.Sprint(snapshot.ID), Snapshot: snapshot, Positions: moves}
+		cmd := catalog.CommitSegments{
+			Table:     t.ID,
+			SchemaID:  t.Schema.ID,
+			Key:       keyOf(c.Write),
+			Content:   fmt.Sprint(snapshot.ID),
+			Snapshot:  snapshot,
+			Positions: moves,
+		}
 		_, err = s.Engine.Ingester().Commit(ctx, cmd)
 	}
 	return err
 }
 
-// changeRows applies the files in the order of Iceberg's sequence numbers: equality deletes affect only older data files.
+// changeRows applies the files in the order of Iceberg's sequence numbers: equality deletes affect only older data
+// files.
 func (w *write) changeRows() error {
 	uploads, err := w.OpenBucket(inUploads(w.ctx), wire.UploadsBucket)
 	if err != nil {

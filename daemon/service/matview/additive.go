@@ -13,7 +13,9 @@ func (w *work) stateTable(view *catalog.Snapshot) (*catalog.Snapshot, error) {
 }
 
 // additive returns the changes of an additive view and of its state that lead to the rows of source.
-func (w *work) additive(d *definition, view *catalog.Snapshot, changes delta, source relation) (rows, state change, err error) {
+func (w *work) additive(
+	d *definition, view *catalog.Snapshot, changes delta, source relation,
+) (rows, state change, err error) {
 	if d.state == nil {
 		rows, err = w.projected(d, view, changes)
 		return rows, state, err
@@ -65,7 +67,8 @@ func concatenated(all []batches) batches {
 	}
 }
 
-// partials returns the state rows for the added and the removed rows of a delta. The rows for removed rows are negative if that is possible.
+// partials returns the state rows for the added and the removed rows of a delta. The rows for removed rows are negative
+// if that is possible.
 func (w *work) partials(d *definition, changes delta) (added, removed []arrow.RecordBatch, err error) {
 	s := d.state
 	q := s.query(d.query.Where)
@@ -79,9 +82,12 @@ func (w *work) partials(d *definition, changes delta) (added, removed []arrow.Re
 	return added, removed, err
 }
 
-// changedGroups returns the old and the new state rows of the groups that a delta touches, and the ids of the old rows. A minimum, a maximum
-// and a sum of floats cannot be subtracted, so their groups are computed from the source after a deletion.
-func (w *work) changedGroups(d *definition, t *catalog.Snapshot, changes delta, source relation) (old, next []arrow.RecordBatch, ids []int64, _ error) {
+// changedGroups returns the old and the new state rows of the groups that a delta touches, and the ids of the old rows.
+// A minimum, a maximum and a sum of floats cannot be subtracted, so their groups are computed from the source after a
+// deletion.
+func (w *work) changedGroups(
+	d *definition, t *catalog.Snapshot, changes delta, source relation,
+) (old, next []arrow.RecordBatch, ids []int64, _ error) {
 	s := d.state
 	added, removed, err := w.partials(d, changes)
 	if err != nil || (added == nil && removed == nil) {

@@ -24,12 +24,22 @@ const (
 
 // periods has the units of date_trunc, and the functions whose results are constant within such a unit.
 var periods = map[string]period{
-	"second": {seconds: 1}, "minute": {seconds: 60}, "hour": {seconds: hour}, "week": {seconds: 7 * day},
-	"day": {seconds: day}, "date": {seconds: day}, "dayofyear": {seconds: day}, "dayofweek": {seconds: day}, "isodow": {seconds: day},
-	"month": {months: 1}, "quarter": {months: 3}, "year": {months: 12},
+	"second":    {seconds: 1},
+	"minute":    {seconds: 60},
+	"hour":      {seconds: hour},
+	"week":      {seconds: 7 * day},
+	"day":       {seconds: day},
+	"date":      {seconds: day},
+	"dayofyear": {seconds: day},
+	"dayofweek": {seconds: day},
+	"isodow":    {seconds: day},
+	"month":     {months: 1},
+	"quarter":   {months: 3},
+	"year":      {months: 12},
 }
 
-// divides reports whether each period of the length coarser consists of whole periods p. All weeks and time_bucket begin on a Monday.
+// divides reports whether each period of the length coarser consists of whole periods p. All weeks and time_bucket
+// begin on a Monday.
 func (p period) divides(coarser period) bool {
 	switch {
 	case p.months > 0:
@@ -108,30 +118,40 @@ func bucketOf(key *expr.Expr, source *schema.Schema, zone string) *bucket {
 	return b
 }
 
-// coarsened returns e as a function of the bucket's start, if e is constant within each bucket. Otherwise, or for a nil bucket, it returns nil.
+// coarsened returns e as a function of the bucket's start, if e is constant within each bucket. Otherwise, or for a nil
+// bucket, it returns nil.
 func (b *bucket) coarsened(e, start *expr.Expr) *expr.Expr {
 	f, ok := timeFunctionOf(e)
-	if b == nil || !ok || e.Args[f.arg].Name != b.column.Name || !b.period.divides(f.period) || (b.isLocal && (b.isOrigin || f.isOrigin)) {
+	if b == nil || !ok || e.Args[f.arg].Name != b.column.Name || !b.period.divides(f.period) ||
+		(b.isLocal && (b.isOrigin || f.isOrigin)) {
 		return nil
 	}
 	return f.of(cast(start, b.column.Type))
 }
 
-// covering returns a condition on the column that holds for all rows in the buckets with starts from first to last. Zone maps can use it.
+// covering returns a condition on the column that holds for all rows in the buckets with starts from first to last.
+// Zone maps can use it.
 func (b *bucket) covering(first, last *expr.Expr) *expr.Expr {
 	slack := int64(0)
 	if b.isLocal { // for changes of the offset
 		slack = day
 	}
 	shifted := func(op expr.Op, t *expr.Expr, seconds int64) *expr.Expr {
-		return expr.New(op, cast(t, b.column.Type), cast(expr.Str(fmt.Sprint(seconds, " seconds")), arrow.FixedWidthTypes.MonthDayNanoInterval))
+		return expr.New(
+			op,
+			cast(t, b.column.Type),
+			cast(expr.Str(fmt.Sprint(seconds, " seconds")), arrow.FixedWidthTypes.MonthDayNanoInterval),
+		)
 	}
 	column := expr.Col(b.column.Name)
-	return allOf(expr.New(expr.Ge, column, shifted(expr.Sub, first, slack)), expr.New(expr.Le, column, shifted(expr.Add, last, b.period.seconds+31*day*b.period.months+slack)))
+	return allOf(
+		expr.New(expr.Ge, column, shifted(expr.Sub, first, slack)),
+		expr.New(expr.Le, column, shifted(expr.Add, last, b.period.seconds+31*day*b.period.months+slack)),
+	)
 }
 
-// irregularUntil returns the time of the last change of a zone's offset that falls inside a bucket or inside an hour, or zero. Such
-// a bucket has rows of several local hours or days. Most zones had their last such change before 1950.
+// irregularUntil returns the time of the last change of a zone's offset that falls inside a bucket or inside an hour,
+// or zero. Such a bucket has rows of several local hours or days. Most zones had their last such change before 1950.
 func (b *bucket) irregularUntil(zone *time.Location) time.Time {
 	if b == nil || !b.isLocal || !schema.IsZoned(b.column.Type) {
 		return time.Time{}
@@ -149,7 +169,8 @@ func (b *bucket) irregularUntil(zone *time.Location) time.Time {
 // irregularChanges caches lastIrregularChange for the zones and buckets of views.
 var irregularChanges sync.Map
 
-// lastIrregularChange returns the time of the last change of a zone's offset that is not at a multiple of step seconds, or zero.
+// lastIrregularChange returns the time of the last change of a zone's offset that is not at a multiple of step seconds,
+// or zero.
 func lastIrregularChange(zone *time.Location, step int64) (last time.Time) {
 	const lastYear = 2100
 	for t := (time.Time{}).In(zone); t.Year() < lastYear; {

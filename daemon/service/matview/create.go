@@ -16,7 +16,8 @@ import (
 	"github.com/tarnlake/tarn/internal/span"
 )
 
-// Create creates a view as the caller. c has no fields, and no mode in its View. The notice says how the view is maintained.
+// Create creates a view as the caller. c has no fields, and no mode in its View. The notice says how the view is
+// maintained.
 func (s *Service) Create(outer context.Context, c wire.CreateTable, withNoData bool) (notice string, _ error) {
 	if err := cmp.Or(s.CheckSpace(), access.Authorize(outer, c.Name, access.Alter)); err != nil {
 		return "", err
@@ -45,7 +46,9 @@ func (s *Service) Create(outer context.Context, c wire.CreateTable, withNoData b
 		if withNoData {
 			return w.createUnpopulated(outer, c)
 		}
-		return w.withResult(outer, c.Name, v, func(columns *schema.Schema, rows batches, p progress) error { return w.create(c, columns, rows, p) })
+		return w.withResult(outer, c.Name, v, func(columns *schema.Schema, rows batches, p progress) error {
+			return w.create(c, columns, rows, p)
+		})
 	})
 	if err == nil && v.State != nil {
 		s.fillState(outer, c.Name)
@@ -73,7 +76,8 @@ func (w *work) chooseMode(name string, v *wire.Materialized) error {
 	reason, isFull := errors.AsType[notIncremental](err)
 	switch {
 	case isFull && v.Incremental:
-		return fault.Errorf(fault.Unsupported, "materialized view %q cannot be INCREMENTAL, because %s", name, reason).WithHint("replace INCREMENTAL with REFRESH EVERY 5 MINUTES")
+		return fault.Errorf(fault.Unsupported, "materialized view %q cannot be INCREMENTAL, because %s", name, reason).
+			WithHint("replace INCREMENTAL with REFRESH EVERY 5 MINUTES")
 	case isFull:
 		v.Mode = wire.Full
 		v.Reason = fmt.Sprintf("%.500s", reason)
@@ -91,10 +95,13 @@ const maxViews = 100
 
 func (w *work) checkViewCount(name string, source catalog.TableID) error {
 	views, _ := viewsOn(w.catalog, source)
-	if len(views) < maxViews || slices.ContainsFunc(views, func(view *catalog.Snapshot) bool { return view.Name == name }) {
+	if len(views) < maxViews ||
+		slices.ContainsFunc(views, func(view *catalog.Snapshot) bool { return view.Name == name }) {
 		return nil
 	}
-	return fault.Errorf(fault.LimitExceeded, "the source of materialized view %q has reached the limit of %d incremental materialized views", name, maxViews).
+	return fault.Errorf(fault.LimitExceeded,
+		"the source of materialized view %q has reached the limit of %d incremental materialized views",
+		name, maxViews).
 		WithHint("SELECT name, source_versions FROM system.materialized_views")
 }
 
@@ -121,7 +128,9 @@ func describeMode(name string, v *wire.Materialized) string {
 }
 
 // withResult runs a view's query in one catalog state, with the principal and the transaction of ctx.
-func (w *work) withResult(ctx context.Context, name string, v *wire.Materialized, consume func(*schema.Schema, batches, progress) error) error {
+func (w *work) withResult(
+	ctx context.Context, name string, v *wire.Materialized, consume func(*schema.Schema, batches, progress) error,
+) error {
 	return w.InSnapshot(ctx, func(ctx context.Context) error {
 		in := newInputs(ctx, w.Engine.Catalog.ViewIn(ctx))
 		in.isExact = v.Mode == wire.Full
@@ -137,13 +146,14 @@ func (w *work) withResult(ctx context.Context, name string, v *wire.Materialized
 			p.IsAhead = true
 		}
 
-		return w.Query.Stream(ctx, wire.Forwarded{Statement: statementOf(v)}, func(fields []schema.Field, rows batches) error {
-			columns, err := named(fields, v)
-			if err != nil {
-				return err
-			}
-			return consume(columns, rows, p)
-		})
+		return w.Query.Stream(ctx, wire.Forwarded{Statement: statementOf(v)},
+			func(fields []schema.Field, rows batches) error {
+				columns, err := named(fields, v)
+				if err != nil {
+					return err
+				}
+				return consume(columns, rows, p)
+			})
 	})
 }
 
@@ -152,7 +162,9 @@ func (in *inputs) soleSource(v *wire.Materialized) *catalog.Snapshot {
 	if v.Mode == wire.Full || v.State != nil || len(in.tables) == 0 {
 		return nil
 	}
-	return slices.MaxFunc(in.tables, func(a, b *catalog.Snapshot) int { return cmp.Compare(a.Commit.TotalRows, b.Commit.TotalRows) })
+	return slices.MaxFunc(in.tables, func(a, b *catalog.Snapshot) int {
+		return cmp.Compare(a.Commit.TotalRows, b.Commit.TotalRows)
+	})
 }
 
 // createUnpopulated commits a new view without running its query. ctx belongs to the statement.
@@ -187,7 +199,8 @@ func (w *work) create(c wire.CreateTable, columns *schema.Schema, rows batches, 
 	if err != nil {
 		return err
 	}
-	if source, err := state.TableByID(p.Source); err != nil || source.Version < p.Version { // the query has read a newer state than the transaction
+	if source, err := state.TableByID(p.Source); err != nil || source.Version < p.Version {
+		// the query has read a newer state than the transaction
 		p.Source = 0
 		p.Version = 0
 	}

@@ -66,11 +66,14 @@ func (w *work) analyze(v *wire.Materialized, in *inputs) (*definition, error) {
 	return d, d.chooseMode(isSingle)
 }
 
-// planJoins turns a query with joins, subqueries or views into a query over its largest table. refusal, if not nil, is the error of the plain parser.
+// planJoins turns a query with joins, subqueries or views into a query over its largest table. refusal, if not nil, is
+// the error of the plain parser.
 func (w *work) planJoins(v *wire.Materialized, in *inputs, refusal error) (*expr.Query, error) {
 	sides := map[string]bool{}
 	planner := &pushdown.Planner{TimeZone: v.TimeZone, ExactDecimals: v.ExactDecimals, Now: time.Now(), Alone: true}
-	planner.Scan = func(ctx context.Context, q *expr.Query) (*arrow.Schema, iter.Seq2[arrow.RecordBatch, error], error) {
+	planner.Scan = func(
+		ctx context.Context, q *expr.Query,
+	) (*arrow.Schema, iter.Seq2[arrow.RecordBatch, error], error) {
 		t, err := access.Resolve(in.reader, in.catalog, q.Table, expr.At{}, access.Select)
 		if err != nil {
 			return nil, nil, err
@@ -89,7 +92,9 @@ func (w *work) planJoins(v *wire.Materialized, in *inputs, refusal error) (*expr
 		}, nil
 	}
 
-	queries, err := planner.Whole(w.ctx, pushdown.Resolve(v.Query, func(name string) (wire.TableInfo, bool) { return w.lookUp(in, name) }), 0)
+	queries, err := planner.Whole(
+		w.ctx, pushdown.Resolve(v.Query, func(name string) (wire.TableInfo, bool) { return w.lookUp(in, name) }), 0,
+	)
 	switch {
 	case err != nil && (w.ctx.Err() != nil || fault.IsCode(err, fault.Unavailable)):
 		return nil, err
@@ -153,7 +158,8 @@ func (d *definition) bind(w *work, q *expr.Query, v *wire.Materialized) error {
 func named(fields []schema.Field, v *wire.Materialized) (*schema.Schema, error) {
 	names := v.Columns
 	if len(names) > len(fields) {
-		return nil, fault.Errorf(fault.InvalidArgument, "the view names %d columns, but its query has %d", len(names), len(fields))
+		return nil, fault.Errorf(fault.InvalidArgument, "the view names %d columns, but its query has %d",
+			len(names), len(fields))
 	}
 	if err := checkPositions(fields, v); err != nil {
 		return nil, err
@@ -167,13 +173,15 @@ func named(fields []schema.Field, v *wire.Materialized) (*schema.Schema, error) 
 	return &schema.Schema{ID: 1, Fields: fields}, nil
 }
 
-// checkPositions rejects a query whose * has moved a column under another name of the view's column list, and so under other privileges and masks.
+// checkPositions rejects a query whose * has moved a column under another name of the view's column list, and so under
+// other privileges and masks.
 func checkPositions(fields []schema.Field, v *wire.Materialized) error {
 	for i, f := range fields {
 		old := slices.Index(v.QueryColumns, f.Name)
 		hasMoved := old >= 0 && (i >= len(v.QueryColumns) || v.QueryColumns[i] != f.Name)
 		if hasMoved && min(i, old) < len(v.Columns) {
-			return fault.Errorf(fault.SchemaMismatch, "the column list of the view no longer matches its query, whose column %q has moved from position %d to %d", f.Name, old+1, i+1).
+			return fault.Errorf(fault.SchemaMismatch, "the column list of the view no longer matches its query, "+
+				"whose column %q has moved from position %d to %d", f.Name, old+1, i+1).
 				WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and name the columns in its query instead of *")
 		}
 	}
@@ -204,10 +212,13 @@ func (d *definition) chooseMode(isSingle bool) error {
 	return nil
 }
 
-// keyColumns returns the positions of the view's columns that are the same for all versions of a row, and can be compared exactly.
+// keyColumns returns the positions of the view's columns that are the same for all versions of a row, and can be
+// compared exactly.
 func (d *definition) keyColumns() (positions []int) {
 	for i, item := range d.query.Select {
-		isKey := slices.ContainsFunc(d.query.GroupBy, func(key *expr.Expr) bool { return key.String() == item.Expr.String() })
+		isKey := slices.ContainsFunc(d.query.GroupBy, func(key *expr.Expr) bool {
+			return key.String() == item.Expr.String()
+		})
 		if isKey && isComparable(d.columns.Fields[i].Type) {
 			positions = append(positions, i)
 		}
@@ -221,9 +232,12 @@ func isComparable(t arrow.DataType) bool { return schema.HasOrder(t) && !arrow.I
 // fits reports whether a view was created with this definition's mode and columns.
 func (d *definition) fits(view *catalog.Snapshot) bool {
 	v := view.Options.View
-	return v.Mode == d.mode && sameColumns(view.Schema.Fields, d.columns.Fields) && sameColumns(v.State, d.state.fields())
+	return v.Mode == d.mode && sameColumns(view.Schema.Fields, d.columns.Fields) &&
+		sameColumns(v.State, d.state.fields())
 }
 
 func sameColumns(a, b []schema.Field) bool {
-	return slices.EqualFunc(a, b, func(a, b schema.Field) bool { return a.Name == b.Name && arrow.TypeEqual(a.Type, b.Type) })
+	return slices.EqualFunc(a, b, func(a, b schema.Field) bool {
+		return a.Name == b.Name && arrow.TypeEqual(a.Type, b.Type)
+	})
 }

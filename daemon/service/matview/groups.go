@@ -100,8 +100,9 @@ func (b *bounds) measure(rows []arrow.RecordBatch, column int) {
 	}
 }
 
-// condition returns a condition that holds for all rows of the groups, and for few other rows. keys has an expression for each column of
-// the groups. A key that is a time bucket of source also restricts its column, so that segments are pruned.
+// condition returns a condition that holds for all rows of the groups, and for few other rows. keys has an expression
+// for each column of the groups. A key that is a time bucket of source also restricts its column, so that segments are
+// pruned.
 func (g *groups) condition(keys []*expr.Expr, source *schema.Schema, zone string) *expr.Expr {
 	var all []*expr.Expr
 	for i, b := range g.bounds {
@@ -157,8 +158,13 @@ func (g *groups) take(batch arrow.RecordBatch) func(int) bool {
 // candidates returns the rows of a table that may belong to the groups, with their ids in a last column.
 func (w *work) candidates(t *catalog.Snapshot, g *groups) batches {
 	columns := columnsOf(t.Schema)
-	q := expr.Query{Select: selecting(append(columns, expr.Col(wire.RowID))...), Where: g.condition(pick(columns, g.columns), t.Schema, "")}
-	withIDs := &schema.Schema{Fields: append(slices.Clip(t.Schema.Fields), schema.Field{Name: wire.RowID, Type: arrow.PrimitiveTypes.Int64})}
+	q := expr.Query{
+		Select: selecting(append(columns, expr.Col(wire.RowID))...),
+		Where:  g.condition(pick(columns, g.columns), t.Schema, ""),
+	}
+	withIDs := &schema.Schema{
+		Fields: append(slices.Clip(t.Schema.Fields), schema.Field{Name: wire.RowID, Type: arrow.PrimitiveTypes.Int64}),
+	}
 	return w.scan(relation{Snapshot: t}, q, withIDs)
 }
 
@@ -173,10 +179,12 @@ func (w *work) split(t *catalog.Snapshot, found batches) (rows []arrow.RecordBat
 	return rows, ids, err
 }
 
-// replace returns the change that removes one copy of each old row from a table, and adds the new rows. Equal rows cancel each other.
-// keys has the columns that find the old rows best.
+// replace returns the change that removes one copy of each old row from a table, and adds the new rows. Equal rows
+// cancel each other. keys has the columns that find the old rows best.
 func (w *work) replace(t *catalog.Snapshot, old, next []arrow.RecordBatch, keys []int) (c change, _ error) {
-	all := slices.Concat(keys, slices.DeleteFunc(upTo(len(t.Schema.Fields)), func(i int) bool { return slices.Contains(keys, i) }))
+	all := slices.Concat(
+		keys, slices.DeleteFunc(upTo(len(t.Schema.Fields)), func(i int) bool { return slices.Contains(keys, i) }),
+	)
 	gone := groupsOf(old, t.Schema, all)
 	added, err := w.collect(filtered(each(next), func(batch arrow.RecordBatch) func(int) bool {
 		isCanceled := gone.take(batch)

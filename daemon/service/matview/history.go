@@ -9,7 +9,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// errNeedsAllRows means that the changes of a source do not lead to a view's rows, or that they cost more than the whole source.
+// errNeedsAllRows means that the changes of a source do not lead to a view's rows, or that they cost more than the
+// whole source.
 var errNeedsAllRows = errors.New("the view must be computed from all rows of its source")
 
 // delta has the rows that a table has gained and lost between two versions. A row may be in both lists.
@@ -18,7 +19,8 @@ type delta struct {
 	rows           int64 // in both lists, at most
 }
 
-// deltaSince returns the changes of a definition's source from the version in p to the version of target, which may be older.
+// deltaSince returns the changes of a definition's source from the version in p to the version of target, which may be
+// older.
 func (w *work) deltaSince(d *definition, p progress, target *catalog.Snapshot) (delta, error) {
 	if p.Source != d.source.ID || target.ID != p.Source || d.inputs.volatile != "" {
 		return delta{}, errNeedsAllRows
@@ -43,7 +45,8 @@ func (w *work) deltaSince(d *definition, p progress, target *catalog.Snapshot) (
 func (d *definition) readsSameColumns(old *catalog.Snapshot) bool {
 	return !slices.ContainsFunc(d.source.Schema.Fields, func(f schema.Field) bool {
 		i := old.Schema.ByID(f.ID)
-		return d.plan.Reads(f.ID) && (i < 0 || old.Schema.Fields[i].Name != f.Name || len(d.source.TypesSince(old.Schema.ID, f.ID)) > 1)
+		return d.plan.Reads(f.ID) &&
+			(i < 0 || old.Schema.Fields[i].Name != f.Name || len(d.source.TypesSince(old.Schema.ID, f.ID)) > 1)
 	})
 }
 
@@ -53,7 +56,9 @@ func (w *work) deltaBetween(source relation, from, to catalog.Version) (d delta,
 	if err != nil {
 		return d, err
 	}
-	first, _ := slices.BinarySearchFunc(history, from+1, func(c catalog.Commit, v catalog.Version) int { return int(c.Version - v) })
+	first, _ := slices.BinarySearchFunc(
+		history, from+1, func(c catalog.Commit, v catalog.Version) int { return int(c.Version - v) },
+	)
 	end := first + int(to-from)
 	if end > len(history) || (end > first && history[end-1].Version != to) { // some versions have expired
 		return d, errNeedsAllRows

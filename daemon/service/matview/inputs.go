@@ -25,7 +25,8 @@ import (
 const (
 	progressPosition = "$view"  // on the view: a progress
 	failurePosition  = "$error" // on the view: the error of the last refresh
-	readerPrefix     = "$view/" // on a source, followed by the id of a view: retains the versions that the view still needs
+	// on a source, followed by the id of a view: retains the versions that the view still needs
+	readerPrefix = "$view/"
 )
 
 // progress records the source versions of a view's stored rows. Its JSON is part of the disk format.
@@ -33,9 +34,11 @@ type progress struct {
 	Digest   uint64    `json:"digest,omitempty"`   // see inputs.digest; 0: unknown
 	Versions string    `json:"versions,omitempty"` // see wire.MaterializedViewInfo.Sources
 	Time     time.Time `json:"time"`
-	IsAhead  bool      `json:"is_ahead,omitempty"` // the rows of a by-group view include changes that an additive input had not stored
+	// the rows of a by-group view include changes that an additive input had not stored
+	IsAhead bool `json:"is_ahead,omitempty"`
 
-	IsUnpopulated bool `json:"is_unpopulated,omitempty"` // the view was created WITH NO DATA, and has not been refreshed
+	// the view was created WITH NO DATA, and has not been refreshed
+	IsUnpopulated bool `json:"is_unpopulated,omitempty"`
 
 	// The changes of this table after this version lead to the view's next rows. 0: the next refresh is complete.
 	Source  catalog.TableID `json:"source,omitempty"`
@@ -43,7 +46,8 @@ type progress struct {
 }
 
 func progressOf(state *catalog.State, view *catalog.Snapshot) (p progress) {
-	_ = json.Unmarshal([]byte(state.TableStore.Position(view.ID, progressPosition).Value), &p) // without it, the inputs are unknown
+	// without it, the inputs are unknown
+	_ = json.Unmarshal([]byte(state.TableStore.Position(view.ID, progressPosition).Value), &p)
 	return p
 }
 
@@ -52,10 +56,12 @@ func IsPopulated(state *catalog.State, t *catalog.Snapshot) bool {
 	return t.Options.View == nil || !progressOf(state, t).IsUnpopulated
 }
 
-// WithoutRows returns the positions for a view whose rows were removed from a backup. A read of an additive view then computes its rows.
-// Other views are unpopulated. v may be nil.
+// WithoutRows returns the positions for a view whose rows were removed from a backup. A read of an additive view then
+// computes its rows. Other views are unpopulated. v may be nil.
 func WithoutRows(v *wire.Materialized, positions []wire.Position) []wire.Position {
-	positions = slices.DeleteFunc(slices.Clone(positions), func(p wire.Position) bool { return p.Name == progressPosition })
+	positions = slices.DeleteFunc(slices.Clone(positions), func(p wire.Position) bool {
+		return p.Name == progressPosition
+	})
 	if v == nil || v.IsAdditive() {
 		return positions
 	}
@@ -67,7 +73,8 @@ func CheckPopulated(state *catalog.State, t *catalog.Snapshot) error {
 	if IsPopulated(state, t) {
 		return nil
 	}
-	return fault.Errorf(fault.SchemaMismatch, "materialized view %q has not been populated", t.Name).WithState(fault.NotInPrerequisiteState).
+	return fault.Errorf(fault.SchemaMismatch, "materialized view %q has not been populated", t.Name).
+		WithState(fault.NotInPrerequisiteState).
 		WithHint("REFRESH MATERIALIZED VIEW %s", t.Name)
 }
 
@@ -123,16 +130,22 @@ func (in *inputs) add(query string, within []string) error {
 		name := in.match(wire.JoinName(ref.Schema, ref.Name))
 		switch {
 		case slices.Contains(within, name) || len(within) > maxNesting:
-			return fault.Errorf(fault.InvalidArgument, "view %q depends on itself, or on more than %d nested views", within[0], maxNesting).WithState(fault.InvalidDefinition)
+			return fault.Errorf(fault.InvalidArgument, "view %q depends on itself, or on more than %d nested views",
+				within[0], maxNesting).
+				WithState(fault.InvalidDefinition)
 		case wire.IsTemporary(name):
-			return fault.Errorf(fault.InvalidArgument, "a materialized view cannot read the temporary table %q", ref.Name).WithState(fault.InvalidDefinition)
-		case ref.Database != "" || wire.IsSystemSchema(ref.Schema) || wire.IsURL(ref.Name) || (strings.HasPrefix(name, "pg_") && !in.catalog.HasName(name)):
+			return fault.Errorf(fault.InvalidArgument, "a materialized view cannot read the temporary table %q",
+				ref.Name).
+				WithState(fault.InvalidDefinition)
+		case ref.Database != "" || wire.IsSystemSchema(ref.Schema) || wire.IsURL(ref.Name) ||
+			(strings.HasPrefix(name, "pg_") && !in.catalog.HasName(name)):
 			in.volatile = unversioned(ref, within)
 		default:
 			if err := in.addNamed(name, append(slices.Clip(within), name)); err != nil {
 				return err
 			}
-			if t, err := in.catalog.Table(name); err == nil && ref.TimeTravel != nil { // a name can move to another version
+			if t, err := in.catalog.Table(name); err == nil && ref.TimeTravel != nil {
+				// a name can move to another version
 				for _, n := range in.catalog.TableStore.NamedVersions(t.ID, in.catalog.Time()) {
 					in.definitions = append(in.definitions, fmt.Sprintln(n.Name, n.Version))
 				}
@@ -173,7 +186,9 @@ func (in *inputs) addNamed(name string, within []string) error {
 		}
 		owner, role := rights.OwnerOf(v.Rules)
 		if role != auth.Admin && v.Rules.Owner != access.Caller(in.reader, in.catalog).Owner {
-			return rights.Denied("a materialized view cannot read view %q, because its owner %s could replace it with any query", name, owner).
+			return rights.Denied(
+				"a materialized view cannot read view %q, because its owner %s could replace it with any query",
+				name, owner).
 				WithHint("give both views the same owner, or create view %s WITH (security_invoker = false)", name)
 		}
 		return in.add(v.Query, within)
@@ -234,7 +249,8 @@ func (in *inputs) table(id catalog.TableID) *catalog.Snapshot {
 	return nil
 }
 
-// digest identifies the rows and columns of the inputs. Merges do not change it, but a restore does. older, if not nil, replaces the newest version of its table.
+// digest identifies the rows and columns of the inputs. Merges do not change it, but a restore does. older, if not nil,
+// replaces the newest version of its table.
 func (in *inputs) digest(older *catalog.Snapshot) uint64 {
 	h := xxh3.New()
 	for _, t := range in.tables {
@@ -281,7 +297,8 @@ func (in *inputs) lagsBehind(at time.Time) bool {
 // endOfTime is later than each refresh.
 var endOfTime = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// progress returns the record of a refresh from these inputs. source, which may be nil, is the table whose changes the next refresh can use.
+// progress returns the record of a refresh from these inputs. source, which may be nil, is the table whose changes the
+// next refresh can use.
 func (in *inputs) progress(source *catalog.Snapshot, now time.Time) progress {
 	var versions []string
 	for _, t := range in.tables {

@@ -24,15 +24,22 @@ func (s *Service) Job() job.Job {
 	return (&stream.Follower{Lake: s.Lake, Follows: follows, Due: s.due}).Job("materialized-views")
 }
 
-// due returns the refreshes of a table and of the views that follow it, and the removal of the positions of dropped views.
+// due returns the refreshes of a table and of the views that follow it, and the removal of the positions of dropped
+// views.
 func (s *Service) due(state *catalog.State, t *catalog.Snapshot) (tasks []stream.Task) {
 	views, orphans := viewsOn(state, t.ID)
 	if orphans != nil && s.Owns(state, t.ID) {
-		tasks = append(tasks, stream.Task{Name: fmt.Sprintf("table %q", t.Name), Run: func(ctx context.Context) error { return s.Move(ctx, orphans...) }})
+		tasks = append(tasks, stream.Task{
+			Name: fmt.Sprintf("table %q", t.Name),
+			Run:  func(ctx context.Context) error { return s.Move(ctx, orphans...) },
+		})
 	}
 	for _, view := range append(views, t) {
 		if view.Options.View != nil && s.isDue(state, view) {
-			tasks = append(tasks, stream.Task{Name: fmt.Sprint("materialized view ", view.ID), Run: func(ctx context.Context) error { return s.runDue(ctx, view) }})
+			tasks = append(tasks, stream.Task{
+				Name: fmt.Sprint("materialized view ", view.ID),
+				Run:  func(ctx context.Context) error { return s.runDue(ctx, view) },
+			})
 		}
 	}
 	return tasks
@@ -41,7 +48,8 @@ func (s *Service) due(state *catalog.State, t *catalog.Snapshot) (tasks []stream
 func (s *Service) isDue(state *catalog.State, view *catalog.Snapshot) bool {
 	v := view.Options.View
 	next, _ := s.nextRefresh.Load(view.ID)
-	if next, waits := next.(time.Time); (waits && time.Now().Before(next)) || (v.Mode == wire.Full && v.Every == 0) || !s.Owns(state, view.ID) {
+	if next, waits := next.(time.Time); (waits && time.Now().Before(next)) || (v.Mode == wire.Full && v.Every == 0) ||
+		!s.Owns(state, view.ID) {
 		return false
 	}
 	p := progressOf(state, view)
@@ -50,7 +58,8 @@ func (s *Service) isDue(state *catalog.State, view *catalog.Snapshot) bool {
 	}
 
 	in, err := inputsOf(state, view)
-	if err != nil || !in.areAsIn(p) || p.lacksState(v) || state.TableStore.Position(view.ID, failurePosition).Value != "" {
+	if err != nil || !in.areAsIn(p) || p.lacksState(v) ||
+		state.TableStore.Position(view.ID, failurePosition).Value != "" {
 		return true
 	}
 	source := in.table(p.Source)
@@ -70,8 +79,8 @@ var minPause = time.Second
 
 func init() { tuning.InTests(&minPause, 100*time.Millisecond) }
 
-// pauseAfter returns the time between two refreshes. It limits the share of a core that a busy view takes: to 2 % for a refresh
-// of up to 100 ms, and to 20 % for a slow refresh.
+// pauseAfter returns the time between two refreshes. It limits the share of a core that a busy view takes: to 2 % for a
+// refresh of up to 100 ms, and to 20 % for a slow refresh.
 func pauseAfter(took time.Duration) time.Duration {
 	return max(minPause, min(50*took, 5*minPause), 4*took)
 }
@@ -91,7 +100,8 @@ func (s *Service) runDue(ctx context.Context, view *catalog.Snapshot) error {
 	return err
 }
 
-// recordFailure records the error of a refresh, if any, so that all nodes show it. It returns how long the view has had that error.
+// recordFailure records the error of a refresh, if any, so that all nodes show it. It returns how long the view has had
+// that error.
 func (s *Service) recordFailure(ctx context.Context, view *catalog.Snapshot, failure error) (time.Duration, error) {
 	state := s.Engine.Catalog.View()
 	_, dropped := state.TableByID(view.ID)
@@ -111,8 +121,8 @@ func (s *Service) forget(view catalog.TableID) {
 	}
 }
 
-// List describes the views that the caller sees. It omits the errors of the views that the caller may not alter, and the sources of views
-// that the caller may not read entirely.
+// List describes the views that the caller sees. It omits the errors of the views that the caller may not alter, and
+// the sources of views that the caller may not read entirely.
 func List(ctx context.Context, state *catalog.State, now time.Time) (all []wire.MaterializedViewInfo) {
 	for _, view := range access.Tables(ctx, state, access.Describe) {
 		if view.Options.View == nil {
@@ -120,7 +130,12 @@ func List(ctx context.Context, state *catalog.State, now time.Time) (all []wire.
 		}
 		p := progressOf(state, view)
 		owner, _ := rights.OwnerOf(view.Rules)
-		info := wire.MaterializedViewInfo{Name: view.Name, Definition: view.Options.View, Owner: owner, IsPopulated: !p.IsUnpopulated}
+		info := wire.MaterializedViewInfo{
+			Name:        view.Name,
+			Definition:  view.Options.View,
+			Owner:       owner,
+			IsPopulated: !p.IsUnpopulated,
+		}
 		if p.IsUnpopulated {
 			all = append(all, info)
 			continue
@@ -152,7 +167,9 @@ func lagOf(state *catalog.State, view *catalog.Snapshot, p progress, now time.Ti
 	var changes []time.Time
 	for _, t := range in.tables {
 		history, _ := state.History(t.Name) // an input exists
-		first, _ := slices.BinarySearchFunc(history, p.Time, func(c catalog.Commit, t time.Time) int { return c.Time.Compare(t) })
+		first, _ := slices.BinarySearchFunc(
+			history, p.Time, func(c catalog.Commit, t time.Time) int { return c.Time.Compare(t) },
+		)
 		if i := slices.IndexFunc(history[first:], catalog.Commit.ChangesRows); i >= 0 {
 			changes = append(changes, history[first+i].Time)
 		}

@@ -31,7 +31,8 @@ func newSales(t *testing.T) (*testnode.Cluster, *client.Client) {
 func wantPlan(t *testing.T, c *client.Client, zone, query, view string) {
 	t.Helper()
 	plan := ""
-	for batch, err := range kit.Must(c.Execute(t.Context(), wire.Statement{SQL: "EXPLAIN " + query, TimeZone: zone})).Batches() {
+	for batch, err := range kit.Must(c.Execute(t.Context(), wire.Statement{SQL: "EXPLAIN " + query, TimeZone: zone})).
+		Batches() {
 		plan += kit.Must(batch, err).Column(1).ValueStr(1)
 	}
 	if _, used, _ := strings.Cut(plan, "materialized view "); strings.Split(used, ",")[0] != view {
@@ -48,14 +49,17 @@ func TestViewIsRefreshedInTheBackground(t *testing.T) {
 		c.UntilSQL(admin, "SELECT _change_type, total FROM daily$changes ORDER BY total", "delete|2;insert|10")
 		c.UntilSQL(admin, "SELECT * FROM top", "b")
 
-		testnode.RunScript(t, admin, "ALTER TABLE sales RENAME amount TO price; INSERT INTO sales VALUES ('2026-03-28 11:00Z', 'b', 16, NULL)")
-		c.UntilSQL(admin, "SELECT failures, lag_ms > 0, error LIKE '%amount%' FROM system.jobs WHERE name = 'materialized view daily'", "1|true|true")
+		testnode.RunScript(t, admin,
+			"ALTER TABLE sales RENAME amount TO price; INSERT INTO sales VALUES ('2026-03-28 11:00Z', 'b', 16, NULL)")
+		c.UntilSQL(admin, "SELECT failures, lag_ms > 0, error LIKE '%amount%' FROM system.jobs WHERE name = "+
+			"'materialized view daily'", "1|true|true")
 		testnode.WantRefusal(t, admin, "SELECT * FROM daily", "amount")
 		testnode.RunScript(t, admin, "ALTER TABLE sales RENAME price TO amount")
 		testnode.WantSQL(t, admin, "SELECT sum(total) FROM daily", "31")
 		c.UntilSQL(admin, "SELECT failures, lag_ms FROM system.jobs WHERE name = 'materialized view daily'", "0|0")
 
-		testnode.RunScript(t, admin, "CREATE OR REPLACE TABLE sales AS SELECT at, shop, CAST(amount AS DOUBLE) / 2 AS amount FROM sales")
+		testnode.RunScript(t, admin,
+			"CREATE OR REPLACE TABLE sales AS SELECT at, shop, CAST(amount AS DOUBLE) / 2 AS amount FROM sales")
 		testnode.WantSQL(t, admin, "SELECT sum(total) FROM daily", "15.5")
 		testnode.RunScript(t, admin, "DROP MATERIALIZED VIEW top, daily")
 		c.Until("the source has no position", func() bool {
@@ -81,7 +85,8 @@ func TestRebuildKeepsCommentsAndWebhooks(t *testing.T) {
 func TestViewLimitCountsViewsWithNoData(t *testing.T) {
 	t.Parallel()
 	_, admin := newSales(t)
-	testnode.RunScript(t, admin, "CREATE TABLE t (x INT); CREATE MATERIALIZED VIEW late AS SELECT x FROM t WITH NO DATA")
+	testnode.RunScript(t, admin,
+		"CREATE TABLE t (x INT); CREATE MATERIALIZED VIEW late AS SELECT x FROM t WITH NO DATA")
 	for i := range 100 {
 		testnode.RunScript(t, admin, fmt.Sprintf("CREATE MATERIALIZED VIEW v%d AS SELECT x FROM t", i))
 	}
@@ -93,7 +98,8 @@ func TestViewLimitCountsViewsWithNoData(t *testing.T) {
 func TestViewOfASystemTable(t *testing.T) {
 	t.Parallel()
 	admin := testnode.StartRecording(t, 48*time.Hour).Client
-	testnode.RunScript(t, admin, "CREATE TABLE t (x INT); CREATE MATERIALIZED VIEW v AS SELECT * FROM system.query_log; REFRESH MATERIALIZED VIEW v")
+	testnode.RunScript(t, admin, "CREATE TABLE t (x INT); CREATE MATERIALIZED VIEW v AS SELECT * FROM "+
+		"system.query_log; REFRESH MATERIALIZED VIEW v")
 	testnode.WantSQL(t, admin, "SELECT count(*) > 0 FROM v", "true")
 }
 
@@ -101,7 +107,8 @@ func TestQuerySkipsAnUnreadableView(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
 	const query = "SELECT id, sum(x) FROM t GROUP BY id"
-	r.RunAll("CREATE TABLE t (id INT, x INT); INSERT INTO t VALUES (1, 1), (1, 2), (2, 4); CREATE MATERIALIZED VIEW v AS " + query)
+	r.RunAll("CREATE TABLE t (id INT, x INT); INSERT INTO t VALUES (1, 1), (1, 2), (2, 4); " +
+		"CREATE MATERIALIZED VIEW v AS " + query)
 	state := kit.Must(r.Engine.Catalog.View().Table("v" + wire.StateSuffix))
 	for seg := range state.All() {
 		kit.NoError(t, os.Truncate(r.Engine.Shards.LocalDisks()[0].Path(catalog.SegmentFile(seg.ID).String()), 0))
@@ -133,9 +140,16 @@ func TestClientsCannotDefineViewsByOptions(t *testing.T) {
 	t.Parallel()
 	_, admin := newSales(t)
 	info := kit.Must(admin.Table(t.Context(), "daily", expr.At{}))
-	_, err := client.Call(t.Context(), admin, wire.ActionCreateTable, wire.CreateTable{Name: "forged", Fields: info.Schema.Fields, Options: info.Options})
+	_, err := client.Call(t.Context(), admin, wire.ActionCreateTable, wire.CreateTable{
+		Name:    "forged",
+		Fields:  info.Schema.Fields,
+		Options: info.Options,
+	})
 	kit.WantEqual(t, "refused", err != nil && strings.Contains(err.Error(), "option view"), true)
-	kit.Must(client.Call(t.Context(), admin, wire.ActionAlterTable, wire.AlterTable{Name: "sales", Options: &info.Options}))
+	kit.Must(client.Call(t.Context(), admin, wire.ActionAlterTable, wire.AlterTable{
+		Name:    "sales",
+		Options: &info.Options,
+	}))
 	testnode.WantSQL(t, admin, "SELECT name FROM system.materialized_views", "daily")
 }
 
@@ -159,8 +173,10 @@ func TestViewAfterARestore(t *testing.T) {
 	vault := t.TempDir()
 	source := testnode.StartWithDisks(t, 1)
 	for _, statement := range []string{
-		"CREATE TABLE a (x INT)", "INSERT INTO a VALUES (1)", "CREATE MATERIALIZED VIEW v REFRESH EVERY 1 HOUR AS SELECT sum(x) FROM a",
-		"CREATE OR REPLACE TABLE a (x INT)", "INSERT INTO a VALUES (500)", "CREATE TASK t SCHEDULE '@daily' AS DELETE FROM a",
+		"CREATE TABLE a (x INT)", "INSERT INTO a VALUES (1)",
+		"CREATE MATERIALIZED VIEW v REFRESH EVERY 1 HOUR AS SELECT sum(x) FROM a",
+		"CREATE OR REPLACE TABLE a (x INT)", "INSERT INTO a VALUES (500)",
+		"CREATE TASK t SCHEDULE '@daily' AS DELETE FROM a",
 	} {
 		source.Query(statement)
 	}

@@ -1,7 +1,8 @@
 // Package matview maintains and reads materialized views.
 //
-// A view is a table whose position names the source versions of its rows. One node follows the sources, and commits the changed rows
-// together with that position, so no write waits for a view. A grouped additive view also has partial aggregates in the companion v$state:
+// A view is a table whose position names the source versions of its rows. One node follows the sources, and commits the
+// changed rows together with that position, so no write waits for a view. A grouped additive view also has partial
+// aggregates in the companion v$state:
 //
 //	v         SELECT day, avg(x) FROM t GROUP BY day
 //	v$state   day, count(*), count(x), sum(x)
@@ -36,7 +37,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/statement"
 )
 
-// Service maintains the views that this node owns, and reads any view. All fields are required. It is safe for concurrent use.
+// Service maintains the views that this node owns, and reads any view. All fields are required. It is safe for
+// concurrent use.
 type Service struct {
 	*stream.Lake
 	Logger *slog.Logger

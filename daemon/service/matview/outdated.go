@@ -8,10 +8,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 )
 
-// ReplaceOutdated replaces an additive view, and the additive views that it reads, if their queries now have other columns. A read calls it
-// first, because the job may be late. It reports whether the view is gone from the newest catalog state, so that the read must start again.
+// ReplaceOutdated replaces an additive view, and the additive views that it reads, if their queries now have other
+// columns. A read calls it first, because the job may be late. It reports whether the view is gone from the newest
+// catalog state, so that the read must start again.
 //
-// A transaction's snapshot cannot change, and neither can a second site. There Pending decides, as it does after a permanent failure.
+// A transaction's snapshot cannot change, and neither can a second site. There Pending decides, as it does after a
+// permanent failure.
 func (s *Service) ReplaceOutdated(ctx context.Context, view *catalog.Snapshot) (bool, error) {
 	state := s.Engine.Catalog.View()
 	if replica.TransactionOf(ctx) != nil || state.Following() != nil {
@@ -22,14 +24,16 @@ func (s *Service) ReplaceOutdated(ctx context.Context, view *catalog.Snapshot) (
 			continue
 		}
 		if err := s.replaceOnce(ctx, t); fault.IsCode(err, fault.Unavailable) {
-			return false, fault.Errorf(fault.Unavailable, "materialized view %q cannot be rebuilt for its new columns now: %w", view.Name, err)
+			return false, fault.Errorf(fault.Unavailable,
+				"materialized view %q cannot be rebuilt for its new columns now: %w", view.Name, err)
 		}
 	}
 	_, err := s.Engine.Catalog.View().TableByID(view.ID)
 	return err != nil, nil
 }
 
-// replaceOutdatedInputs is ReplaceOutdated for the inputs of a query, which then runs in a transaction. The query reports any error.
+// replaceOutdatedInputs is ReplaceOutdated for the inputs of a query, which then runs in a transaction. The query
+// reports any error.
 func (s *Service) replaceOutdatedInputs(ctx, reader context.Context, query string) {
 	in := newInputs(reader, s.Engine.Catalog.View())
 	if in.add(query, []string{""}) == nil {
@@ -83,7 +87,9 @@ func (d *definition) keepColumns(view *catalog.Snapshot) error {
 	for i, f := range view.Schema.Fields {
 		at := d.columns.Index(f.Name)
 		if at < 0 || !sameColumns(view.Schema.Fields[i:i+1], d.columns.Fields[at:at+1]) {
-			return fault.Errorf(fault.VersionNotFound, "materialized view %q must be rebuilt, because its column %q has changed in its source", view.Name, f.Name).
+			return fault.Errorf(fault.VersionNotFound,
+				"materialized view %q must be rebuilt, because its column %q has changed in its source",
+				view.Name, f.Name).
 				WithHint("run REFRESH MATERIALIZED VIEW %s, or start the transaction again", view.Name)
 		}
 		kept = append(kept, at)

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/scan"
 )
 
-// Sources returns the tables whose newest commits a read of a view adds: the source of an additive view, its source if that is an additive
-// view too, and so on. It returns nil for other tables.
+// Sources returns the tables whose newest commits a read of a view adds: the source of an additive view, its source if
+// that is an additive view too, and so on. It returns nil for other tables.
 func Sources(state *catalog.State, view *catalog.Snapshot) (all []*catalog.Snapshot) {
 	for view.Options.View.IsAdditive() && len(all) < maxNesting {
 		in, err := inputsOf(state, view)
@@ -41,9 +41,11 @@ func SourceVersion(state *catalog.State, t *catalog.Snapshot) int64 {
 	return int64(all[len(all)-1].Version)
 }
 
-// Pending returns the changes that the newest version of an additive view lacks at a version of its last source; see Sources. Their memory
-// is reserved until ctx ends. evict cancels ctx.
-func (s *Service) Pending(ctx context.Context, state *catalog.State, view *catalog.Snapshot, version int64, evict func(error)) (scan.Overlay, error) {
+// Pending returns the changes that the newest version of an additive view lacks at a version of its last source; see
+// Sources. Their memory is reserved until ctx ends. evict cancels ctx.
+func (s *Service) Pending(
+	ctx context.Context, state *catalog.State, view *catalog.Snapshot, version int64, evict func(error),
+) (scan.Overlay, error) {
 	o, err := s.begin(ctx, state, evict).pending(view, catalog.Version(version))
 	if err != nil {
 		return o, readError(ctx, state, view, err)
@@ -130,7 +132,8 @@ func (w *work) sourceAt(view *catalog.Snapshot, in *inputs, version catalog.Vers
 	return source, err
 }
 
-// olderSource returns an older version of a source, with the newest columns. A view does not show versions from before its creation.
+// olderSource returns an older version of a source, with the newest columns. A view does not show versions from before
+// its creation.
 func (w *work) olderSource(view, source *catalog.Snapshot, version catalog.Version) (*catalog.Snapshot, error) {
 	history, err := w.catalog.History(source.Name)
 	if err != nil {
@@ -139,7 +142,8 @@ func (w *work) olderSource(view, source *catalog.Snapshot, version catalog.Versi
 	i := slices.IndexFunc(history, func(c catalog.Commit) bool { return c.Version == version+1 })
 	older, err := w.catalog.Snapshot(source.Name, expr.At{Version: int64(version)})
 	if i < 0 || err != nil || history[i].Time.Before(view.Created) || older.Schema != source.Schema {
-		return nil, fault.Errorf(fault.VersionNotFound, "materialized view %q is no longer available as of version %d of its source", view.Name, version).
+		return nil, fault.Errorf(fault.VersionNotFound,
+			"materialized view %q is no longer available as of version %d of its source", view.Name, version).
 			WithHint("run the query again")
 	}
 	return older, nil

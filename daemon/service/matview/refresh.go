@@ -21,7 +21,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 )
 
-// Refresh brings a view's stored rows up to date, in one commit. The caller must be allowed to alter the view. Its query runs as its owner.
+// Refresh brings a view's stored rows up to date, in one commit. The caller must be allowed to alter the view. Its
+// query runs as its owner.
 func (s *Service) Refresh(ctx context.Context, name string) error {
 	return s.refresh(refresh{outer: ctx, atomically: s.Transaction, isRequested: true}, name)
 }
@@ -45,7 +46,8 @@ func (s *Service) refresh(r refresh, name string) error {
 	return err
 }
 
-// StorePending refreshes an additive view after the additive views that it reads, so that a clone has the rows that a read returns.
+// StorePending refreshes an additive view after the additive views that it reads, so that a clone has the rows that a
+// read returns.
 func (s *Service) StorePending(ctx context.Context, view *catalog.Snapshot) (err error) {
 	state := s.Engine.Catalog.View()
 	for _, t := range withSources(state, view) {
@@ -66,13 +68,15 @@ func (s *Service) StorePending(ctx context.Context, view *catalog.Snapshot) (err
 // fillState computes the state of a new view, which exists only after the view's commit.
 func (s *Service) fillState(ctx context.Context, name string) {
 	view, err := s.Engine.Catalog.ViewIn(ctx).Table(name)
-	if err == nil && view.Options.View != nil && view.Options.View.State != nil { // otherwise it was dropped or replaced concurrently
+	if err == nil && view.Options.View != nil && view.Options.View.State != nil {
+		// otherwise it was dropped or replaced concurrently
 		s.refreshAfterCommit(ctx, view.ID)
 	}
 }
 
-// refreshAfterCommit refreshes a populated view when the transaction of ctx has committed, or at once without a transaction. The statement
-// can then no longer fail, so an error is recorded as for an automatic refresh, which also tries again.
+// refreshAfterCommit refreshes a populated view when the transaction of ctx has committed, or at once without a
+// transaction. The statement can then no longer fail, so an error is recorded as for an automatic refresh, which also
+// tries again.
 func (s *Service) refreshAfterCommit(ctx context.Context, id catalog.TableID) {
 	if tx := replica.TransactionOf(ctx); tx != nil {
 		tx.AfterCommit(func(ctx context.Context) { s.refreshAfterCommit(ctx, id) })
@@ -104,7 +108,8 @@ func (s *Service) refreshAsOwner(ctx context.Context, view *catalog.Snapshot, r 
 	return s.refresh(r, view.Name)
 }
 
-// Rebuild replaces all rows of a populated view and of its state, even if its sources seem unchanged. It runs as the view's owner.
+// Rebuild replaces all rows of a populated view and of its state, even if its sources seem unchanged. It runs as the
+// view's owner.
 func (s *Service) Rebuild(ctx context.Context, view *catalog.Snapshot) error {
 	if !IsPopulated(s.Engine.Catalog.View(), view) {
 		return nil
@@ -112,7 +117,8 @@ func (s *Service) Rebuild(ctx context.Context, view *catalog.Snapshot) error {
 	return s.refreshAsOwner(ctx, view, refresh{isComplete: true, isForced: true})
 }
 
-// errIncremental marks the error of an incremental refresh. A deleted row may have caused it, so a full refresh follows.
+// errIncremental marks the error of an incremental refresh. A deleted row may have caused it, so a full refresh
+// follows.
 var errIncremental = errors.New("incremental refresh")
 
 // refresh is one attempt to refresh a view, within a transaction.
@@ -196,14 +202,16 @@ func (r *refresh) run() error {
 // explain completes an error of analyze.
 func (r *refresh) explain(err error) error {
 	if reason, isFull := errors.AsType[notIncremental](err); isFull {
-		return fault.Errorf(fault.InvalidArgument, "materialized view %q can no longer be maintained incrementally, because %s", r.view.Name, reason).
+		return fault.Errorf(fault.InvalidArgument,
+			"materialized view %q can no longer be maintained incrementally, because %s", r.view.Name, reason).
 			WithHint("restore its source, or run CREATE OR REPLACE MATERIALIZED VIEW")
 	}
 	return err
 }
 
-// runInTransaction is run in a client's transaction, whose snapshot the automatic refresh may have overtaken. A read of an additive view does
-// not depend on its stored rows, so these are updated after the commit. Other views are overwritten, which supersedes concurrent refreshes.
+// runInTransaction is run in a client's transaction, whose snapshot the automatic refresh may have overtaken. A read of
+// an additive view does not depend on its stored rows, so these are updated after the commit. Other views are
+// overwritten, which supersedes concurrent refreshes.
 func (r *refresh) runInTransaction(in *inputs, p progress) error {
 	v := r.view.Options.View
 	r.supersedes = true
@@ -251,7 +259,8 @@ func firstError(rows batches) error {
 	return nil
 }
 
-// skip records a refresh without changes, which clears an old error and releases the source's versions before its last merges.
+// skip records a refresh without changes, which clears an old error and releases the source's versions before its last
+// merges.
 func (r *refresh) skip(in *inputs, p progress) error {
 	source := in.table(p.Source)
 	hasFailed := r.catalog.TableStore.Position(r.view.ID, failurePosition).Value != ""
@@ -264,7 +273,8 @@ func (r *refresh) skip(in *inputs, p progress) error {
 	return r.record(r.view, p)
 }
 
-// hasUncommitted reports whether the transaction of ctx has changed an input. The versions of the input may then differ after the commit.
+// hasUncommitted reports whether the transaction of ctx has changed an input. The versions of the input may then differ
+// after the commit.
 func hasUncommitted(ctx context.Context, in *inputs) bool {
 	tx := replica.TransactionOf(ctx)
 	return tx != nil && slices.ContainsFunc(in.tables, func(t *catalog.Snapshot) bool {
@@ -303,7 +313,9 @@ func (r *refresh) rebuild(d *definition) error {
 	if err != nil {
 		return err
 	}
-	return r.write(r.view.Name, change{added: r.scan(relation{Snapshot: t}, newRollup(d).query(d.query), r.view.Schema)}, true)
+	return r.write(
+		r.view.Name, change{added: r.scan(relation{Snapshot: t}, newRollup(d).query(d.query), r.view.Schema)}, true,
+	)
 }
 
 // write changes a table. With overwrite, the added rows replace all rows.
@@ -356,15 +368,31 @@ func (w *work) record(view *catalog.Snapshot, p progress) error {
 		return err
 	}
 	tables := &w.Engine.Catalog.ViewIn(w.ctx).TableStore
-	moves := []catalog.MovePosition{{Table: view.ID, Name: progressPosition, From: tables.Position(view.ID, progressPosition).Value, To: string(text), Supersedes: w.supersedes}}
+	moves := []catalog.MovePosition{{
+		Table:      view.ID,
+		Name:       progressPosition,
+		From:       tables.Position(view.ID, progressPosition).Value,
+		To:         string(text),
+		Supersedes: w.supersedes,
+	}}
 	if failure := tables.Position(view.ID, failurePosition); failure.Value != "" {
-		moves = append(moves, catalog.MovePosition{Table: view.ID, Name: failurePosition, From: failure.Value, Supersedes: w.supersedes})
+		moves = append(moves, catalog.MovePosition{
+			Table:      view.ID,
+			Name:       failurePosition,
+			From:       failure.Value,
+			Supersedes: w.supersedes,
+		})
 	}
 	if p.Source == 0 {
 		return w.Move(w.ctx, moves...)
 	}
 
-	reader := catalog.MovePosition{Table: p.Source, Name: fmt.Sprint(readerPrefix, view.ID), To: fmt.Sprint(p.Version), Retain: p.Version}
+	reader := catalog.MovePosition{
+		Table:  p.Source,
+		Name:   fmt.Sprint(readerPrefix, view.ID),
+		To:     fmt.Sprint(p.Version),
+		Retain: p.Version,
+	}
 	old := tables.Position(p.Source, reader.Name)
 	if old.Value == "" { // WITH NO DATA and transactions create views without this position
 		if err := w.checkViewCount(view.Name, p.Source); err != nil {
@@ -379,18 +407,20 @@ func (w *work) record(view *catalog.Snapshot, p progress) error {
 	return w.Move(w.ctx, append(moves, reader)...)
 }
 
-// runQuery replaces a view's rows with the result of its query, which may run in tarn-sqld. Other columns replace the view.
+// runQuery replaces a view's rows with the result of its query, which may run in tarn-sqld. Other columns replace the
+// view.
 func (r *refresh) runQuery() error {
 	v := r.view.Options.View
-	return r.withResult(r.AsOwner(r.outer, r.view.Rules), r.view.Name, v, func(columns *schema.Schema, rows batches, p progress) error {
-		if !sameColumns(columns.Fields, r.view.Schema.Fields) {
-			return r.replaceWith(*v, columns, rows, p)
-		}
-		if err := r.write(r.view.Name, change{added: rows}, true); err != nil {
-			return err
-		}
-		return r.record(r.view, p)
-	})
+	return r.withResult(r.AsOwner(r.outer, r.view.Rules), r.view.Name, v,
+		func(columns *schema.Schema, rows batches, p progress) error {
+			if !sameColumns(columns.Fields, r.view.Schema.Fields) {
+				return r.replaceWith(*v, columns, rows, p)
+			}
+			if err := r.write(r.view.Name, change{added: rows}, true); err != nil {
+				return err
+			}
+			return r.record(r.view, p)
+		})
 }
 
 // replaceView gives a view the columns and the mode that its query has now.
@@ -433,14 +463,18 @@ func (r *refresh) checkReplaceable(columns *schema.Schema) error {
 	}
 	for _, tag := range cmp.Or(t.Rules, &wire.Rules{}).Tags {
 		if i := t.Schema.ByID(tag.Field); i >= 0 && columns.Index(t.Schema.Fields[i].Name) < 0 {
-			return fault.Errorf(fault.SchemaMismatch, "the query of materialized view %q no longer has the tagged column %q", t.Name, t.Schema.Fields[i].Name).
+			return fault.Errorf(fault.SchemaMismatch,
+				"the query of materialized view %q no longer has the tagged column %q",
+				t.Name, t.Schema.Fields[i].Name).
 				WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and tag its columns again")
 		}
 	}
 	feed, err := r.catalog.Table(t.Name + wire.FeedSuffix)
 	if err == nil && len(r.catalog.TableStore.Webhooks(feed.ID)) > 0 {
-		return fault.Errorf(fault.SchemaMismatch, "the columns of materialized view %q have changed, and a rebuild would drop its webhooks", t.Name).
-			WithState(fault.DependentObjects).WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and create its webhooks again")
+		return fault.Errorf(fault.SchemaMismatch,
+			"the columns of materialized view %q have changed, and a rebuild would drop its webhooks", t.Name).
+			WithState(fault.DependentObjects).
+			WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and create its webhooks again")
 	}
 	return nil
 }

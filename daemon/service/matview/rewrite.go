@@ -33,9 +33,12 @@ func viewsOn(state *catalog.State, source catalog.TableID) (views []*catalog.Sna
 	return views, orphans
 }
 
-// Rewrite returns a plan with the same result as plain that reads the state of an additive view, and that view. It returns nil if no view
-// can answer the query, or if plain is cheaper. The plan's memory is reserved until ctx ends. evict cancels ctx.
-func (s *Service) Rewrite(ctx context.Context, state *catalog.State, plain *scan.Plan, evict func(error)) (*scan.Plan, *catalog.Snapshot) {
+// Rewrite returns a plan with the same result as plain that reads the state of an additive view, and that view. It
+// returns nil if no view can answer the query, or if plain is cheaper. The plan's memory is reserved until ctx ends.
+// evict cancels ctx.
+func (s *Service) Rewrite(
+	ctx context.Context, state *catalog.State, plain *scan.Plan, evict func(error),
+) (*scan.Plan, *catalog.Snapshot) {
 	source := plain.Snapshot()
 	if !plain.IsGrouped() || plain.IsRestricted() || plain.IsLocal() {
 		return nil, nil
@@ -78,11 +81,14 @@ func (w *work) candidatesFor(views []*catalog.Snapshot, q *expr.Query, rows int6
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(a.table.Commit.TotalRows, b.table.Commit.TotalRows) })
+	slices.SortFunc(all, func(a, b candidate) int {
+		return cmp.Compare(a.table.Commit.TotalRows, b.table.Commit.TotalRows)
+	})
 	return all
 }
 
-// plan returns the rollup of the stored state, of the newer commits, and of the source rows in the buckets that the query's filter cuts.
+// plan returns the rollup of the stored state, of the newer commits, and of the source rows in the buckets that the
+// query's filter cuts.
 func (c candidate) plan(plain *scan.Plan, q expr.Query) (*scan.Plan, error) {
 	in, err := inputsOf(c.catalog, c.view)
 	if err != nil {
@@ -115,7 +121,8 @@ func (c candidate) plan(plain *scan.Plan, q expr.Query) (*scan.Plan, error) {
 	return c.work.plan(all, out)
 }
 
-// currentState returns the state at a version of the source. It has no rows for deleted groups, on which an expression could fail.
+// currentState returns the state at a version of the source. It has no rows for deleted groups, on which an expression
+// could fail.
 func (c candidate) currentState(d *definition, source *catalog.Snapshot) (all relation, err error) {
 	all.Snapshot = c.table
 	changes, err := c.deltaSince(d, progressOf(c.catalog, c.view), source)
@@ -124,7 +131,9 @@ func (c candidate) currentState(d *definition, source *catalog.Snapshot) (all re
 	case changes.removed == nil:
 		all.overlay.Added, _, err = c.partials(d, changes)
 	default:
-		_, all.overlay.Added, all.overlay.Deleted, err = c.changedGroups(d, c.table, changes, relation{Snapshot: source})
+		_, all.overlay.Added, all.overlay.Deleted, err = c.changedGroups(
+			d, c.table, changes, relation{Snapshot: source},
+		)
 	}
 	return all, err
 }
@@ -139,7 +148,9 @@ func (c candidate) hasIrregularBuckets(r *rollup, all relation) bool {
 		}
 		q := r.session
 		q.Select = selecting(r.column(i))
-		q.Where = expr.New(expr.Le, r.column(i), cast(expr.Str(until.AddDate(0, 0, 2).Format(time.DateOnly)), r.types[i]))
+		q.Where = expr.New(
+			expr.Le, r.column(i), cast(expr.Str(until.AddDate(0, 0, 2).Format(time.DateOnly)), r.types[i]),
+		)
 		q.Limit = new(int64(1))
 		found, err := c.collect(c.scan(all, q, &schema.Schema{Fields: r.columns.Fields[i : i+1]}))
 		if err != nil || found != nil {
@@ -153,7 +164,9 @@ func (c candidate) hasIrregularBuckets(r *rollup, all relation) bool {
 var cutColumn = schema.Field{Name: "cut", Type: arrow.FixedWidthTypes.Boolean, Nullable: true}
 
 // withCutBuckets adds the state rows for the source rows that match a query's filter and a condition.
-func (c candidate) withCutBuckets(all relation, s *state, source *catalog.Snapshot, q expr.Query, cut *expr.Expr) (_ relation, err error) {
+func (c candidate) withCutBuckets(
+	all relation, s *state, source *catalog.Snapshot, q expr.Query, cut *expr.Expr,
+) (_ relation, err error) {
 	marked := &schema.Schema{ID: all.Schema.ID + 1, Fields: append(slices.Clip(all.Schema.Fields), cutColumn)}
 	marked.Fields[len(marked.Fields)-1].ID = int32(len(marked.Fields))
 	t := *all.Snapshot
@@ -163,14 +176,19 @@ func (c candidate) withCutBuckets(all relation, s *state, source *catalog.Snapsh
 
 	for i, batch := range all.overlay.Added {
 		nulls := array.MakeArrayOfNull(memory.DefaultAllocator, cutColumn.Type, int(batch.NumRows()))
-		all.overlay.Added[i] = array.NewRecordBatch(marked.Arrow(), append(slices.Clip(batch.Columns()), nulls), batch.NumRows())
+		all.overlay.Added[i] = array.NewRecordBatch(
+			marked.Arrow(), append(slices.Clip(batch.Columns()), nulls), batch.NumRows(),
+		)
 	}
 	partial := s.query(allOf(cut, q.Where))
 	partial.Select = append(partial.Select, selecting(expr.Lit(expr.Bool, "true"))...)
 	partial.Now = q.Now
 	partial.Joins = q.Joins
 	rows, err := c.collect(c.scan(relation{Snapshot: source}, partial, marked))
-	return relation{Snapshot: &t, overlay: scan.Overlay{Added: append(all.overlay.Added, rows...), Deleted: all.overlay.Deleted}}, err
+	return relation{
+		Snapshot: &t,
+		overlay:  scan.Overlay{Added: append(all.overlay.Added, rows...), Deleted: all.overlay.Deleted},
+	}, err
 }
 
 // filter is a query's WHERE in terms of a state. All fields may be nil.
@@ -206,7 +224,8 @@ func (r *rollup) filter(q expr.Query, ofView *expr.Expr) (f filter) {
 	return f
 }
 
-// timeBound splits the comparison of a column with a constant time at the bucket of that time. whole is nil for any other condition.
+// timeBound splits the comparison of a column with a constant time at the bucket of that time. whole is nil for any
+// other condition.
 //
 //	ts >= '10:20'   whole: hour > '10:00'   cut: date_trunc('hour', ts) = '10:00'
 func (r *rollup) timeBound(e *expr.Expr, q *expr.Query) (whole, cut *expr.Expr) {
@@ -218,7 +237,8 @@ func (r *rollup) timeBound(e *expr.Expr, q *expr.Query) (whole, cut *expr.Expr) 
 	}
 	finest := -1
 	for i, b := range r.buckets {
-		if b != nil && e.Args[0].Op == expr.Column && e.Args[0].Name == b.column.Name && (finest < 0 || b.period.divides(r.buckets[finest].period)) {
+		if b != nil && e.Args[0].Op == expr.Column && e.Args[0].Name == b.column.Name &&
+			(finest < 0 || b.period.divides(r.buckets[finest].period)) {
 			finest = i
 		}
 	}
@@ -228,14 +248,17 @@ func (r *rollup) timeBound(e *expr.Expr, q *expr.Query) (whole, cut *expr.Expr) 
 		return nil, nil
 	}
 	b := r.buckets[finest]
-	if b.isLocal && schema.IsZoned(bound.Typ()) && !schema.IsZoned(b.column.Type) { // the conversion of the column is not monotonic
+	if b.isLocal && schema.IsZoned(bound.Typ()) && !schema.IsZoned(b.column.Type) {
+		// the conversion of the column is not monotonic
 		return nil, nil
 	}
 
 	t := cast(e.Args[1], b.column.Type)
 	start := b.of(t)
 	before := expr.New(expr.Sub, t, cast(expr.Str("1 microsecond"), arrow.FixedWidthTypes.MonthDayNanoInterval))
-	if (e.Op == expr.Ge || e.Op == expr.Lt) && holds(constants, allOf(expr.New(expr.Eq, cast(start, b.column.Type), e.Args[1]), expr.New(expr.Lt, b.of(before), start))) {
+	if (e.Op == expr.Ge || e.Op == expr.Lt) &&
+		holds(constants,
+			allOf(expr.New(expr.Eq, cast(start, b.column.Type), e.Args[1]), expr.New(expr.Lt, b.of(before), start))) {
 		return expr.New(e.Op, r.column(finest), start), nil
 	}
 	strict := expr.Lt
@@ -248,7 +271,11 @@ func (r *rollup) timeBound(e *expr.Expr, q *expr.Query) (whole, cut *expr.Expr) 
 // binderFor returns a binder for the constant expressions of a query.
 func binderFor(q *expr.Query) *eval.Binder {
 	zone, _ := schema.LoadZone(q.TimeZone) // the query was planned with it
-	return &eval.Binder{Zone: zone, Now: q.Now, Column: func(string) (*eval.ColNode, error) { return nil, errNeedsAllRows }}
+	return &eval.Binder{
+		Zone:   zone,
+		Now:    q.Now,
+		Column: func(string) (*eval.ColNode, error) { return nil, errNeedsAllRows },
+	}
 }
 
 // holds reports whether a constant condition is true.

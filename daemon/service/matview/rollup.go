@@ -83,7 +83,8 @@ func (r rollup) tryTranslate(e *expr.Expr) *expr.Expr {
 	return nil
 }
 
-// aggregateOfKeys translates a count, a minimum or a maximum of an expression of the keys, such as count(1). Otherwise it returns nil.
+// aggregateOfKeys translates a count, a minimum or a maximum of an expression of the keys, such as count(1). Otherwise
+// it returns nil.
 func (r *rollup) aggregateOfKeys(e *expr.Expr) *expr.Expr {
 	if (e.Op != expr.Count && e.Op != expr.Min && e.Op != expr.Max) || e.Args[0].Op == expr.Star {
 		return nil

@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/scan"
 )
 
-// state describes the partial aggregates of a grouped additive view. Its columns are the GROUP BY keys, count(*) and the other partial
-// aggregates. A group may have several rows, which a rollup combines:
+// state describes the partial aggregates of a grouped additive view. Its columns are the GROUP BY keys, count(*) and
+// the other partial aggregates. A group may have several rows, which a rollup combines:
 //
 //	avg(x)   is computed as   count(x), sum(x)   and read as   sum(sums) / sum(counts)
 type state struct {
@@ -126,7 +126,12 @@ func (s *state) setTypes(p *scan.Plan) error {
 			s.isInvertible = s.isInvertible && isSum(e) && !arrow.IsFloating(t.ID())
 		}
 		s.types = append(s.types, t)
-		s.columns.Fields = append(s.columns.Fields, schema.Field{ID: int32(i + 1), Name: name, Type: stored, Nullable: true})
+		s.columns.Fields = append(s.columns.Fields, schema.Field{
+			ID:       int32(i + 1),
+			Name:     name,
+			Type:     stored,
+			Nullable: true,
+		})
 	}
 	return nil
 }

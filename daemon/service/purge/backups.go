@@ -27,7 +27,8 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// backupRewrite replaces the segments with purged rows in the backups of a vault. Backups that share a segment share its successor.
+// backupRewrite replaces the segments with purged rows in the backups of a vault. Backups that share a segment share
+// its successor.
 type backupRewrite struct {
 	*vaultWork
 	finder     *finder
@@ -61,7 +62,12 @@ func (w *vaultWork) rewriteBackups(ctx context.Context) error {
 		return err
 	}
 
-	r := &backupRewrite{vaultWork: w, found: found{}, successors: map[successorKey]*catalog.Rewritten{}, hashes: map[catalog.SegmentID]string{}}
+	r := &backupRewrite{
+		vaultWork:  w,
+		found:      found{},
+		successors: map[successorKey]*catalog.Rewritten{},
+		hashes:     map[catalog.SegmentID]string{},
+	}
 	r.finder, err = newFinder(w.view, &w.purge.Erasure, nil)
 	tables := make([][]backedUp, len(backups))
 	for i, b := range backups {
@@ -140,7 +146,11 @@ func (r *backupRewrite) rewrite(ctx context.Context, b *backup.Backup, tables []
 	if err := r.Replace(b, r.view.Keys.Active); err != nil || !r.view.Vaults.IsLastBackup(before) {
 		return err
 	}
-	return r.Engine.Must(ctx, catalog.Command{Change: &catalog.NoteBackup{Vault: r.at.ID, Digest: b.Digest(), Replaces: before}})
+	return r.Engine.Must(ctx, catalog.Command{Change: &catalog.NoteBackup{
+		Vault:    r.at.ID,
+		Digest:   b.Digest(),
+		Replaces: before,
+	}})
 }
 
 func (r *backupRewrite) rewriteTable(ctx context.Context, t backedUp, onlyArchived bool) error {
@@ -165,8 +175,11 @@ func (r *backupRewrite) rewriteTable(ctx context.Context, t backedUp, onlyArchiv
 	return nil
 }
 
-// successor returns the entry of a segment without some rows, or nil if no row is left. It writes the files that the vault lacks.
-func (r *backupRewrite) successor(ctx context.Context, t backedUp, seg *catalog.Segment, rows *roaring.Bitmap) (*catalog.Segment, error) {
+// successor returns the entry of a segment without some rows, or nil if no row is left. It writes the files that the
+// vault lacks.
+func (r *backupRewrite) successor(
+	ctx context.Context, t backedUp, seg *catalog.Segment, rows *roaring.Bitmap,
+) (*catalog.Segment, error) {
 	from := t.stored.SourceOf(seg)
 	src, file, err := r.source(ctx, t.ID, from)
 	if err != nil {
@@ -196,7 +209,9 @@ func (r *backupRewrite) successor(ctx context.Context, t backedUp, seg *catalog.
 }
 
 // withDeleted returns the successor of an entry, and writes its deletion file.
-func (r *backupRewrite) withDeleted(ctx context.Context, t backedUp, seg *catalog.Segment, src source, to catalog.Rewritten) (*catalog.Segment, error) {
+func (r *backupRewrite) withDeleted(
+	ctx context.Context, t backedUp, seg *catalog.Segment, src source, to catalog.Rewritten,
+) (*catalog.Segment, error) {
 	var deleted catalog.Deleted
 	var delta deletion.Delta
 	var err error
@@ -218,8 +233,11 @@ func (r *backupRewrite) withDeleted(ctx context.Context, t backedUp, seg *catalo
 	return next, err
 }
 
-// store adds a new file to the current volume. It goes through a temporary file, because a tar header has the size and the hash.
-func (r *backupRewrite) store(t backedUp, seg *catalog.Segment, write func(io.Writer, catalog.SegmentID) error) (file catalog.Shard, err error) {
+// store adds a new file to the current volume. It goes through a temporary file, because a tar header has the size and
+// the hash.
+func (r *backupRewrite) store(
+	t backedUp, seg *catalog.Segment, write func(io.Writer, catalog.SegmentID) error,
+) (file catalog.Shard, err error) {
 	temp, err := os.CreateTemp(r.TempDir, "purge-")
 	if err != nil {
 		return file, err
@@ -245,5 +263,7 @@ func (r *backupRewrite) store(t backedUp, seg *catalog.Segment, write func(io.Wr
 		return file, err
 	}
 	name := path.Join(vaultcopy.FolderOf(r.view, t.Snapshot, seg), backup.BaseOf(id))
-	return file, r.volume.Add(vault.File{Name: name, Size: file.Bytes, Hash: file.Hash}, io.NewSectionReader(temp, 0, file.Bytes))
+	return file, r.volume.Add(
+		vault.File{Name: name, Size: file.Bytes, Hash: file.Hash}, io.NewSectionReader(temp, 0, file.Bytes),
+	)
 }

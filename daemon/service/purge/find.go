@@ -84,7 +84,9 @@ func (f *finder) rowsIn(ctx context.Context, t table, r *format.Reader) (rows *r
 }
 
 // eachBlock calls do with some columns of each block, and the number of its first row.
-func eachBlock(ctx context.Context, r *format.Reader, fields []int32, do func(first int, columns []arrow.Array) error) error {
+func eachBlock(
+	ctx context.Context, r *format.Reader, fields []int32, do func(first int, columns []arrow.Array) error,
+) error {
 	for block := range r.Blocks() {
 		columns, err := r.ReadBlock(ctx, memory.DefaultAllocator, block, fields)
 		if err == nil {
@@ -105,8 +107,8 @@ func fieldsNamed(r *format.Reader, names ...string) (ids []int32) {
 	return ids
 }
 
-// findValues compares a column as it is stored, in its newest type, and in the type that it had at the purge. After a conversion from
-// text to a number, the value 7 thus also finds "007".
+// findValues compares a column as it is stored, in its newest type, and in the type that it had at the purge. After a
+// conversion from text to a number, the value 7 thus also finds "007".
 func (f *finder) findValues(ctx context.Context, t table, r *format.Reader, field int32, rows *roaring.Bitmap) error {
 	return eachBlock(ctx, r, []int32{field}, func(first int, columns []arrow.Array) error {
 		values := columns[0]
@@ -116,7 +118,8 @@ func (f *finder) findValues(ctx context.Context, t table, r *format.Reader, fiel
 			if arrow.TypeEqual(values.DataType(), to) || schema.Converts(values.DataType(), to) == schema.NoValues {
 				continue
 			}
-			if converted, err := schema.Convert(memory.DefaultAllocator, values, to); err == nil { // otherwise no version has shown them so
+			if converted, err := schema.Convert(memory.DefaultAllocator, values, to); err == nil {
+				// otherwise no version has shown them so
 				values = converted
 				f.values.each(values, add)
 			}
@@ -151,8 +154,11 @@ func (f *finder) findRecords(ctx context.Context, t table, r *format.Reader, row
 func (f *finder) decoderConfig(t table) decode.Config {
 	topic, _ := wire.SplitCompanion(t.Name)
 	c := decode.Config{
-		Format: cmp.Or(t.Format, decode.JSON), Table: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: f.Column, Type: f.typ, Nullable: true}}},
-		IgnoreFields: true, FormerNames: map[string]string{}, Schemas: registry.Schemas(f.view, topic),
+		Format:       cmp.Or(t.Format, decode.JSON),
+		Table:        &schema.Schema{Fields: []schema.Field{{ID: 1, Name: f.Column, Type: f.typ, Nullable: true}}},
+		IgnoreFields: true,
+		FormerNames:  map[string]string{},
+		Schemas:      registry.Schemas(f.view, topic),
 	}
 	for _, name := range t.Names {
 		c.FormerNames[strings.ToLower(name)] = f.Column
@@ -163,7 +169,8 @@ func (f *finder) decoderConfig(t table) decode.Config {
 	return c
 }
 
-// hasWord reports whether a value of the purge stands between quotes, separators or spaces. A number must follow a name of the column.
+// hasWord reports whether a value of the purge stands between quotes, separators or spaces. A number must follow a name
+// of the column.
 func (f *finder) hasWord(text []byte, names []string) bool {
 	isQuote := func(r rune) bool { return r == '"' || r == '\'' }
 	isSeparator := func(r rune) bool {
@@ -181,8 +188,8 @@ func (f *finder) hasWord(text []byte, names []string) bool {
 	return false
 }
 
-// findOrphans finds the parts or chunks of a bucket to which no remaining row refers. They do not have the key of their object, and the
-// row of a deleted object may be gone long before its chunks.
+// findOrphans finds the parts or chunks of a bucket to which no remaining row refers. They do not have the key of their
+// object, and the row of a deleted object may be gone long before its chunks.
 func (f *finder) findOrphans(ctx context.Context, t table, r *format.Reader, rows *roaring.Bitmap) error {
 	if t.parent == 0 {
 		return fault.Errorf(fault.Internal, "the bucket of table %q is unknown", t.Name)
@@ -193,7 +200,8 @@ func (f *finder) findOrphans(ctx context.Context, t table, r *format.Reader, row
 	}
 	return eachBlock(ctx, r, []int32{r.Schema().Fields[0].ID}, func(first int, columns []arrow.Array) error {
 		for i := range columns[0].Len() {
-			owner, _, _ := strings.Cut(columns[0].ValueStr(i), "/") // a content id, or the key of a part, such as 17/00003
+			// a content id, or the key of a part, such as 17/00003
+			owner, _, _ := strings.Cut(columns[0].ValueStr(i), "/")
 			id, err := strconv.ParseUint(owner, 10, 64)
 			if err != nil {
 				return err
@@ -211,7 +219,8 @@ type usedKey struct {
 	match  catalog.Match
 }
 
-// usedBy returns the ids of the uploads, for a table of parts, or else the content ids, that the remaining rows of the bucket have.
+// usedBy returns the ids of the uploads, for a table of parts, or else the content ids, that the remaining rows of the
+// bucket have.
 func (f *finder) usedBy(ctx context.Context, of table) (*roaring64.Bitmap, error) {
 	key := usedKey{of.parent, of.Match}
 	if used := f.used[key]; used != nil {
@@ -219,7 +228,8 @@ func (f *finder) usedBy(ctx context.Context, of table) (*roaring64.Bitmap, error
 	}
 	used := roaring64.New()
 	for _, t := range f.tables {
-		isOwner := strings.HasSuffix(t.Name, wire.UploadsSuffix) || (of.Match == catalog.MatchChunks && t.Match != catalog.MatchChunks)
+		isOwner := strings.HasSuffix(t.Name, wire.UploadsSuffix) ||
+			(of.Match == catalog.MatchChunks && t.Match != catalog.MatchChunks)
 		if t.parent != of.parent || !isOwner || !wire.IsOfBucket(t.Name, t.Options) {
 			continue
 		}
@@ -233,7 +243,9 @@ func (f *finder) usedBy(ctx context.Context, of table) (*roaring64.Bitmap, error
 	return used, nil
 }
 
-func (f *finder) addUsed(ctx context.Context, t table, seg *catalog.Segment, match catalog.Match, used *roaring64.Bitmap) error {
+func (f *finder) addUsed(
+	ctx context.Context, t table, seg *catalog.Segment, match catalog.Match, used *roaring64.Bitmap,
+) error {
 	r, file, err := t.open(ctx, seg)
 	if err != nil {
 		return err

@@ -19,7 +19,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// maxDrain is how long a purge waits for the queries and transactions that read replaced segments. They fail afterwards.
+// maxDrain is how long a purge waits for the queries and transactions that read replaced segments. They fail
+// afterwards.
 const maxDrain = time.Minute
 
 // drain reports when this node's readers of the replaced segments have ended.
@@ -35,9 +36,11 @@ func (s *Service) drain(ctx context.Context, p *catalog.Purge, r *run) error {
 func (s *Service) clean(ctx context.Context, p *catalog.Purge, r *run) error {
 	view := s.Engine.Catalog.View()
 	disks := slices.DeleteFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
-		return d.Node != s.Node || !p.IsOpen(catalog.DiskStep, d.ID) || (d.State == catalog.DiskLost && !s.hasDisk(d.ID))
+		return d.Node != s.Node || !p.IsOpen(catalog.DiskStep, d.ID) ||
+			(d.State == catalog.DiskLost && !s.hasDisk(d.ID))
 	})
-	if (len(disks) == 0 && !p.IsOpen(catalog.NodeStep, s.Node)) || s.Engine.Rebuild.RunsBefore(p.Index) { // a rebuild may write a replaced shard
+	if (len(disks) == 0 && !p.IsOpen(catalog.NodeStep, s.Node)) || s.Engine.Rebuild.RunsBefore(p.Index) {
+		// a rebuild may write a replaced shard
 		return nil
 	}
 
@@ -96,22 +99,29 @@ func (s *Service) cleanDisk(ctx context.Context, p *catalog.Purge, r *run, id st
 	if err != nil {
 		return err
 	}
-	waiting := cmp.Or(r.awaitRemoval(id, slices.Collect(maps.Keys(files)), errUncommitted), r.awaitRemoval(id+" manifests", manifests, errManifestsInUse))
+	waiting := cmp.Or(
+		r.awaitRemoval(id, slices.Collect(maps.Keys(files)), errUncommitted),
+		r.awaitRemoval(id+" manifests", manifests, errManifestsInUse),
+	)
 	return cmp.Or(s.abandon(ctx, p, files, r.leftovers[id], time.Since(r.since)), waiting)
 }
 
-// How long uncommitted files may stay. Parity and chunks do not tell whose rows they have, so they may belong to an unrelated upload or merge.
+// How long uncommitted files may stay. Parity and chunks do not tell whose rows they have, so they may belong to an
+// unrelated upload or merge.
 const (
 	maxUncommitted = 5 * time.Second
 	maxUncertain   = time.Hour
 )
 
 // abandon turns uncommitted files into garbage, which makes their commit fail.
-func (s *Service) abandon(ctx context.Context, p *catalog.Purge, limits map[string]time.Duration, files map[string]bool, waited time.Duration) error {
+func (s *Service) abandon(
+	ctx context.Context, p *catalog.Purge, limits map[string]time.Duration, files map[string]bool, waited time.Duration,
+) error {
 	c := &catalog.NotePurge{ID: p.ID}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		file, _ := catalog.ParseShardFile(name) // it was parsed before
-		if waited >= limits[name] && s.Engine.Catalog.View().Epochs.IsOpen(file.ID.Epoch()) && !slices.Contains(p.Abandoned, file.ID) {
+		if waited >= limits[name] && s.Engine.Catalog.View().Epochs.IsOpen(file.ID.Epoch()) &&
+			!slices.Contains(p.Abandoned, file.ID) {
 			c.Abandon = append(c.Abandon, file.ID)
 		}
 	}
@@ -122,9 +132,11 @@ func (s *Service) abandon(ctx context.Context, p *catalog.Purge, limits map[stri
 }
 
 var errUncommitted = fault.Errorf(fault.Conflict, "the disk has uncommitted files that may contain the rows").
-	WithHint("they are deleted within an hour, or when the node that wrote them restarts; after a recovery, see tarn recover --help")
+	WithHint("they are deleted within an hour, or when the node that wrote them restarts; " +
+		"after a recovery, see tarn recover --help")
 
-// awaitRemoval returns reason until each file that the first call for a place has listed is missing from a list. Later files lack the rows.
+// awaitRemoval returns reason until each file that the first call for a place has listed is missing from a list. Later
+// files lack the rows.
 func (r *run) awaitRemoval(place string, files []string, reason error) error {
 	before, isKnown := r.leftovers[place]
 	left := map[string]bool{}
@@ -140,8 +152,11 @@ func (r *run) awaitRemoval(place string, files []string, reason error) error {
 	return nil
 }
 
-// uncommittedFiles returns how long each file on a disk may stay that belongs to no stripe, and may have the rows of a purge.
-func (s *Service) uncommittedFiles(ctx context.Context, p *catalog.Purge, disk *tiering.Disk) (map[string]time.Duration, error) {
+// uncommittedFiles returns how long each file on a disk may stay that belongs to no stripe, and may have the rows of a
+// purge.
+func (s *Service) uncommittedFiles(
+	ctx context.Context, p *catalog.Purge, disk *tiering.Disk,
+) (map[string]time.Duration, error) {
 	temporary, failed := disk.Temporary() // first, because these files move into the inventory
 	entries, err := disk.Inventory()
 	if failed != nil || err != nil {
@@ -166,7 +181,9 @@ func (s *Service) uncommittedFiles(ctx context.Context, p *catalog.Purge, disk *
 }
 
 // limitOf returns how long an uncommitted file may stay, or 0 if it lacks the rows.
-func (s *Service) limitOf(ctx context.Context, f *finder, disk *tiering.Disk, file catalog.ShardFile, size int64) time.Duration {
+func (s *Service) limitOf(
+	ctx context.Context, f *finder, disk *tiering.Disk, file catalog.ShardFile, size int64,
+) time.Duration {
 	stored, err := disk.Open(file.String())
 	if err != nil {
 		return maxUncertain
@@ -198,5 +215,6 @@ func (f *finder) mayHaveRows(ctx context.Context, r *format.Reader) (bool, error
 		}
 	}
 	name, _ := wire.SplitCompanion(info.Properties["table_name"])
-	return (name == f.Table && f.Repeats == "") || slices.ContainsFunc(f.Targets, func(t catalog.Target) bool { return fmt.Sprint(t.Table) == info.Table }), nil
+	return (name == f.Table && f.Repeats == "") ||
+		slices.ContainsFunc(f.Targets, func(t catalog.Target) bool { return fmt.Sprint(t.Table) == info.Table }), nil
 }

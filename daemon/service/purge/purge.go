@@ -80,7 +80,9 @@ func (s *Service) Begin(ctx context.Context, req wire.Purge) (wire.PurgeReceipt,
 	}
 	s.wake.Send()
 	view := s.Engine.Catalog.View()
-	return view.Receipt(view.Purges()[slices.IndexFunc(view.Purges(), func(p *catalog.Purge) bool { return p.UID == e.UID })]), nil
+	return view.Receipt(
+		view.Purges()[slices.IndexFunc(view.Purges(), func(p *catalog.Purge) bool { return p.UID == e.UID })],
+	), nil
 }
 
 // Count handles wire.ActionCountPurge.
@@ -91,7 +93,13 @@ func (s *Service) Count(ctx context.Context, req wire.Purge) (wire.PurgeReceipt,
 	}
 	defer s.Engine.InUse.Keep(view)()
 	dirty, err := s.search(ctx, view, &catalog.Purge{Erasure: e}, found{})
-	r := wire.PurgeReceipt{Table: e.Table, Column: e.Column, Values: len(e.Hashes) / catalog.HashBytes, State: wire.PurgeDryRun, Requested: s.Engine.Catalog.Now()}
+	r := wire.PurgeReceipt{
+		Table:     e.Table,
+		Column:    e.Column,
+		Values:    len(e.Hashes) / catalog.HashBytes,
+		State:     wire.PurgeDryRun,
+		Requested: s.Engine.Catalog.Now(),
+	}
 	r.Stripes = len(dirty.stripes)
 	r.Steps = dirty.steps
 	return r, err
@@ -112,14 +120,27 @@ func (s *Service) Receipts(ctx context.Context, _ wire.None) (list wire.PurgeRec
 // Jobs returns the background jobs of a node. Vaults have their own job, because a vault may hang.
 func (s *Service) Jobs() []job.Job {
 	return []job.Job{
-		{Name: "purge", Pause: s.pause, Wake: s.wake, Retry: retry.Policy{Delay: 200 * time.Millisecond, MaxDelay: 5 * time.Second}, Run: s.each(s.step)},
-		{Name: "purge-vaults", Pause: s.pause, Retry: retry.Policy{Delay: time.Second, MaxDelay: 30 * time.Second}, Run: s.each(s.stepVaults)},
+		{
+			Name:  "purge",
+			Pause: s.pause,
+			Wake:  s.wake,
+			Retry: retry.Policy{Delay: 200 * time.Millisecond, MaxDelay: 5 * time.Second},
+			Run:   s.each(s.step),
+		},
+		{
+			Name:  "purge-vaults",
+			Pause: s.pause,
+			Retry: retry.Policy{Delay: time.Second, MaxDelay: 30 * time.Second},
+			Run:   s.each(s.stepVaults),
+		},
 	}
 }
 
 func (s *Service) pause() time.Duration {
 	view := s.Engine.Catalog.View()
-	if slices.ContainsFunc(view.Purges(), func(p *catalog.Purge) bool { return isUnfinished(p) && view.Receipt(p).State == wire.PurgeRunning }) {
+	if slices.ContainsFunc(view.Purges(), func(p *catalog.Purge) bool {
+		return isUnfinished(p) && view.Receipt(p).State == wire.PurgeRunning
+	}) {
 		return 100 * time.Millisecond
 	}
 	return 2 * time.Second
@@ -127,10 +148,12 @@ func (s *Service) pause() time.Duration {
 
 func isUnfinished(p *catalog.Purge) bool {
 	return p.Stage < catalog.Cleaning || (!p.IsComplete() && p.Stage != catalog.Refused) ||
-		(p.Stage == catalog.Cleaning && p.HasOpen(catalog.NodeStep, catalog.DiskStep, catalog.BackupsStep, catalog.VolumesStep))
+		(p.Stage == catalog.Cleaning &&
+			p.HasOpen(catalog.NodeStep, catalog.DiskStep, catalog.BackupsStep, catalog.VolumesStep))
 }
 
-// each returns a function that takes a step of each unfinished purge. A conflict is no failure, because the next run sees the change.
+// each returns a function that takes a step of each unfinished purge. A conflict is no failure, because the next run
+// sees the change.
 func (s *Service) each(step func(context.Context, *catalog.Purge) error) func(context.Context) error {
 	return func(ctx context.Context) (errs error) {
 		for _, p := range s.Engine.Catalog.View().Purges() {

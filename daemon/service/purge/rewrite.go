@@ -44,7 +44,8 @@ const (
 	maxBytes   = 64 << 20
 )
 
-// rewriteStripes replaces the stripes with purged rows. Their other segments are copied, because parity would give the old segments back.
+// rewriteStripes replaces the stripes with purged rows. Their other segments are copied, because parity would give the
+// old segments back.
 func (s *Service) rewriteStripes(ctx context.Context, view *catalog.State, p *catalog.Purge, d *dirty) error {
 	ids := slices.Sorted(maps.Keys(d.stripes))
 	for len(ids) > 0 {
@@ -60,7 +61,9 @@ func (s *Service) rewriteStripes(ctx context.Context, view *catalog.State, p *ca
 	return nil
 }
 
-func (w *rewrite) addStripe(ctx context.Context, view *catalog.State, at catalog.Location, rows map[catalog.SegmentID]*roaring.Bitmap) error {
+func (w *rewrite) addStripe(
+	ctx context.Context, view *catalog.State, at catalog.Location, rows map[catalog.SegmentID]*roaring.Bitmap,
+) error {
 	var sources []source
 	for _, member := range at.Data {
 		seg, t, isReferenced := view.TableStore.SegmentOf(member.Segment)
@@ -76,7 +79,8 @@ func (w *rewrite) addStripe(ctx context.Context, view *catalog.State, at catalog
 	return w.add(ctx, shards.StorageClass{Tier: at.Group.Tier, Scheme: at.Group.Scheme}, sources...)
 }
 
-// add writes segments as one stripe. It writes copies instead if one segment is left, or if a disk for the stripe is missing.
+// add writes segments as one stripe. It writes copies instead if one segment is left, or if a disk for the stripe is
+// missing.
 func (w *rewrite) add(ctx context.Context, class shards.StorageClass, sources ...source) error {
 	w.cmd.Replaces++
 	for _, src := range sources {
@@ -103,7 +107,11 @@ func (w *rewrite) record(src source, next *catalog.Segment, file catalog.Shard) 
 	}
 	w.bytes += file.Bytes
 	w.sources = append(w.sources, src)
-	w.cmd.Segments = append(w.cmd.Segments, catalog.Rewritten{Old: src.id, New: next, Deletions: map[catalog.SegmentID]catalog.Deleted{}})
+	w.cmd.Segments = append(w.cmd.Segments, catalog.Rewritten{
+		Old:       src.id,
+		New:       next,
+		Deletions: map[catalog.SegmentID]catalog.Deleted{},
+	})
 }
 
 func (w *rewrite) writeStripe(ctx context.Context, class shards.StorageClass, sources []source) error {
@@ -149,7 +157,12 @@ func (w *rewrite) writeCopies(ctx context.Context, tier string, src source) erro
 }
 
 // write writes the successor of a segment to the file that create returns.
-func (w *rewrite) write(ctx context.Context, src source, create func(catalog.SegmentID) (io.Writer, error), commit func() (catalog.Shard, error)) error {
+func (w *rewrite) write(
+	ctx context.Context,
+	src source,
+	create func(catalog.SegmentID) (io.Writer, error),
+	commit func() (catalog.Shard, error),
+) error {
 	id, err := w.Engine.Ingester().NewSegmentID()
 	if err != nil {
 		return err
@@ -173,7 +186,8 @@ const (
 	leaseFor = 2 * time.Second
 )
 
-// commit writes the deletion files and replaces the segments, unless there was a failure. It discards the files unless they may be committed.
+// commit writes the deletion files and replaces the segments, unless there was a failure. It discards the files unless
+// they may be committed.
 func (w *rewrite) commit(ctx context.Context, failure error) error {
 	for try := 1; failure == nil; try++ {
 		var rejected bool
@@ -208,7 +222,12 @@ func (w *rewrite) lease(ctx context.Context) error {
 		}
 	}
 	for table, segments := range live { // without a lease, the commit may still succeed
-		_, err := w.Engine.Catalog.Propose(ctx, catalog.Command{Change: &catalog.HoldSegments{Table: table, ID: w.cmd.Hold, For: leaseFor, Segments: segments}})
+		_, err := w.Engine.Catalog.Propose(ctx, catalog.Command{Change: &catalog.HoldSegments{
+			Table:    table,
+			ID:       w.cmd.Hold,
+			For:      leaseFor,
+			Segments: segments,
+		}})
 		if err != nil {
 			return err
 		}
@@ -243,7 +262,9 @@ func (w *rewrite) writeDeletions(ctx context.Context) error {
 	return nil
 }
 
-func (w *rewrite) writeDeletion(ctx context.Context, old catalog.SegmentID, entries map[int]*catalog.Segment) (err error) {
+func (w *rewrite) writeDeletion(
+	ctx context.Context, old catalog.SegmentID, entries map[int]*catalog.Segment,
+) (err error) {
 	deltas := map[catalog.SegmentID]deletion.Delta{}
 	counts := map[int]int64{}
 	for i, seg := range entries {
@@ -260,7 +281,9 @@ func (w *rewrite) writeDeletion(ctx context.Context, old catalog.SegmentID, entr
 	var file catalog.NewStripe
 	share := int64(0)
 	if len(deltas) > 0 {
-		file, err = w.Engine.Ingester().WriteDeleted(w.sources[slices.Min(slices.Collect(maps.Keys(entries)))].table, deltas)
+		file, err = w.Engine.Ingester().WriteDeleted(
+			w.sources[slices.Min(slices.Collect(maps.Keys(entries)))].table, deltas,
+		)
 		if err != nil {
 			return err
 		}

@@ -26,7 +26,8 @@ func (s *Service) lead(ctx context.Context, p *catalog.Purge, r *run) error {
 	}
 	p = view.Purges()[p.ID-1]
 	isDraining := func(n *catalog.Node) bool { return n.State == catalog.NodeUp && p.IsOpen(catalog.NodeStep, n.ID) }
-	if (p.Stage == catalog.Draining && slices.ContainsFunc(view.Topology.Nodes(), isDraining)) || view.TableStore.IsDeletingTables() {
+	if (p.Stage == catalog.Draining && slices.ContainsFunc(view.Topology.Nodes(), isDraining)) ||
+		view.TableStore.IsDeletingTables() {
 		return nil
 	}
 
@@ -45,9 +46,11 @@ func (s *Service) lead(ctx context.Context, p *catalog.Purge, r *run) error {
 	return err
 }
 
-// rewriteTables rewrites the stripes that have rows of a purge in a catalog state, and reports whether there were none. Merges may
-// copy such rows during a rewrite, so only a search without a result is final.
-func (s *Service) rewriteTables(ctx context.Context, view *catalog.State, p *catalog.Purge, known found) (isClean bool, _ error) {
+// rewriteTables rewrites the stripes that have rows of a purge in a catalog state, and reports whether there were none.
+// Merges may copy such rows during a rewrite, so only a search without a result is final.
+func (s *Service) rewriteTables(
+	ctx context.Context, view *catalog.State, p *catalog.Purge, known found,
+) (isClean bool, _ error) {
 	d, err := s.search(ctx, view, p, known)
 	if err == nil && d.held != nil {
 		err = d.held
@@ -108,7 +111,10 @@ func (s *Service) search(ctx context.Context, view *catalog.State, p *catalog.Pu
 		}
 	}
 	if missed := len(f.values.hashes) - len(f.values.matched); missed > 0 {
-		d.steps = append(d.steps, wire.PurgeStep{Place: "values", Problem: fmt.Sprintf("no stored row matches %d of the values; check their spaces and case", missed)})
+		d.steps = append(d.steps, wire.PurgeStep{
+			Place:   "values",
+			Problem: fmt.Sprintf("no stored row matches %d of the values; check their spaces and case", missed),
+		})
 	}
 	d.table = cmp.Or(d.table, p.Targets[0].Table)
 	return d, err
@@ -142,7 +148,8 @@ func (s *Service) searchTable(ctx context.Context, f *finder, t table, known fou
 	case held != nil:
 		step.Problem = problemOf(held)
 	case t.Match == catalog.MatchView:
-		step.Problem = "it will be rebuilt, which needs the archived rows of its sources, and will lose its old versions"
+		step.Problem = "it will be rebuilt, which needs the archived rows of its sources, " +
+			"and will lose its old versions"
 	case archived > 0:
 		step.Problem = "the count omits " + fault.Count(archived, "archived segment")
 	}
@@ -151,9 +158,11 @@ func (s *Service) searchTable(ctx context.Context, f *finder, t table, known fou
 	return nil
 }
 
-// searchStripe returns the rows of a segment. It also searches the other segments of its stripe, which stay on the disks after they
-// have expired.
-func (d *dirty) searchStripe(ctx context.Context, f *finder, t table, seg *catalog.Segment, known found) (own *roaring.Bitmap, _ error) {
+// searchStripe returns the rows of a segment. It also searches the other segments of its stripe, which stay on the
+// disks after they have expired.
+func (d *dirty) searchStripe(
+	ctx context.Context, f *finder, t table, seg *catalog.Segment, known found,
+) (own *roaring.Bitmap, _ error) {
 	at, ok := f.view.Topology.Locate(seg.ID)
 	if !ok {
 		return nil, fault.Errorf(fault.Corrupt, "segment %s is in no stripe", seg.ID)
@@ -188,7 +197,9 @@ func (known found) rowsOf(ctx context.Context, f *finder, t table, seg *catalog.
 }
 
 // checkLocks returns fault.Held if any of the rows is an object version under retention or a legal hold.
-func (s *Service) checkLocks(ctx context.Context, view *catalog.State, t table, seg *catalog.Segment, rows *roaring.Bitmap) error {
+func (s *Service) checkLocks(
+	ctx context.Context, view *catalog.State, t table, seg *catalog.Segment, rows *roaring.Bitmap,
+) error {
 	if _, dropped := view.TableByID(t.ID); dropped != nil || seg.Removed != 0 || t.ContentField() == 0 {
 		return nil
 	}
@@ -202,21 +213,27 @@ func (s *Service) checkLocks(ctx context.Context, view *catalog.State, t table, 
 	}
 
 	live := roaring.AndNot(rows, deleted)
-	return eachBlock(ctx, r, fieldsNamed(r, "retain_until", "legal_hold"), func(first int, columns []arrow.Array) error {
-		for i := range columns[0].Len() {
-			isRetained := columns[0].IsValid(i) && time.UnixMicro(int64(columns[0].(*array.Timestamp).Value(i))).After(s.Engine.Catalog.Now())
-			if live.ContainsInt(first+i) && (isRetained || columns[1].ValueStr(i) == "ON") {
-				return fault.Errorf(fault.Held, "an object of bucket %q cannot be purged because of its object lock", wire.BucketOf(wire.BucketParent(t.Name))).
-					WithHint("release its legal hold, or wait until its retention has ended")
+	return eachBlock(ctx, r, fieldsNamed(r, "retain_until", "legal_hold"),
+		func(first int, columns []arrow.Array) error {
+			for i := range columns[0].Len() {
+				isRetained := columns[0].IsValid(i) &&
+					time.UnixMicro(int64(columns[0].(*array.Timestamp).Value(i))).After(s.Engine.Catalog.Now())
+				if live.ContainsInt(first+i) && (isRetained || columns[1].ValueStr(i) == "ON") {
+					return fault.Errorf(fault.Held,
+						"an object of bucket %q cannot be purged because of its object lock",
+						wire.BucketOf(wire.BucketParent(t.Name))).
+						WithHint("release its legal hold, or wait until its retention has ended")
+				}
 			}
-		}
-		return nil
-	})
+			return nil
+		})
 }
 
-// rebuildViews computes the materialized views again, and returns their first new versions. A view that cannot be computed stays open
-// in the receipt.
-func (s *Service) rebuildViews(ctx context.Context, view *catalog.State, p *catalog.Purge) (map[catalog.TableID]catalog.Version, error) {
+// rebuildViews computes the materialized views again, and returns their first new versions. A view that cannot be
+// computed stays open in the receipt.
+func (s *Service) rebuildViews(
+	ctx context.Context, view *catalog.State, p *catalog.Purge,
+) (map[catalog.TableID]catalog.Version, error) {
 	rebuilt := map[catalog.TableID]catalog.Version{}
 	failures := map[string]error{} // by view
 	views := slices.DeleteFunc(s.tablesIn(view, p), func(t table) bool { return t.Match != catalog.MatchView })
@@ -237,8 +254,15 @@ func (s *Service) rebuildViews(ctx context.Context, view *catalog.State, p *cata
 		case ctx.Err() != nil || isTransient(err):
 			return nil, err
 		default: // its message may quote a value
-			problem := fmt.Sprintf("the view cannot be computed; fix the error of REFRESH MATERIALIZED VIEW %s, or drop the view; then purge again", name)
-			c := &catalog.NotePurge{ID: p.ID, Index: p.Index, Kind: catalog.TableStep, Step: fmt.Sprint(t.ID), Problem: problem}
+			problem := fmt.Sprintf("the view cannot be computed; "+
+				"fix the error of REFRESH MATERIALIZED VIEW %s, or drop the view; then purge again", name)
+			c := &catalog.NotePurge{
+				ID:      p.ID,
+				Index:   p.Index,
+				Kind:    catalog.TableStep,
+				Step:    fmt.Sprint(t.ID),
+				Problem: problem,
+			}
 			if err := s.Engine.Must(ctx, catalog.Command{Change: c}); err != nil {
 				return nil, err
 			}
@@ -249,5 +273,7 @@ func (s *Service) rebuildViews(ctx context.Context, view *catalog.State, p *cata
 
 func isTransient(err error) bool {
 	e := fault.FromError(err)
-	return e.Retryable() || slices.Contains([]fault.Code{fault.Conflict, fault.OutcomeUnknown, fault.VersionNotFound, fault.DiskFull}, e.Code)
+	return e.Retryable() ||
+		slices.Contains([]fault.Code{fault.Conflict, fault.OutcomeUnknown, fault.VersionNotFound, fault.DiskFull},
+			e.Code)
 }

@@ -84,9 +84,11 @@ func (v *valueSet) each(a arrow.Array, match func(i int)) {
 func (s *Service) erasure(ctx context.Context, req wire.Purge) (view *catalog.State, e catalog.Erasure, err error) {
 	switch {
 	case replica.TransactionOf(ctx) != nil:
-		return nil, e, fault.Errorf(fault.Unsupported, "rows cannot be purged in a transaction").WithHint("COMMIT or ROLLBACK first")
+		return nil, e, fault.Errorf(fault.Unsupported, "rows cannot be purged in a transaction").
+			WithHint("COMMIT or ROLLBACK first")
 	case len(req.Values) == 0 || len(req.Values) > wire.MaxPurgeValues:
-		return nil, e, fault.Errorf(fault.InvalidArgument, "a purge needs 1 to %d values, not %d", wire.MaxPurgeValues, len(req.Values))
+		return nil, e, fault.Errorf(fault.InvalidArgument, "a purge needs 1 to %d values, not %d",
+			wire.MaxPurgeValues, len(req.Values))
 	}
 	view, err = s.Engine.Catalog.Read(ctx)
 	if err != nil {
@@ -102,8 +104,14 @@ func (s *Service) erasure(ctx context.Context, req wire.Purge) (view *catalog.St
 	}
 
 	e = catalog.Erasure{
-		UID: rand.Text(), Cluster: s.Cluster, Table: t.Name, Column: column.Name, Field: column.ID, Type: schema.ArrowText(column.Type),
-		Key: []byte(rand.Text()), Targets: []catalog.Target{{Table: t.ID}},
+		UID:     rand.Text(),
+		Cluster: s.Cluster,
+		Table:   t.Name,
+		Column:  column.Name,
+		Field:   column.ID,
+		Type:    schema.ArrowText(column.Type),
+		Key:     []byte(rand.Text()),
+		Targets: []catalog.Target{{Table: t.ID}},
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
 		if i := t.Schemas[id].ByID(column.ID); i >= 0 {
@@ -129,9 +137,11 @@ func tableOf(view *catalog.State, name string) (*catalog.Snapshot, error) {
 	case wire.IsSystemTable(name):
 		return nil, fault.Errorf(fault.Unsupported, "system table %q cannot be purged", name)
 	case suffix != "":
-		return nil, fault.Errorf(fault.InvalidArgument, "table %q is purged together with table %q", name, parent).WithHint("tarn table purge %s", parent)
+		return nil, fault.Errorf(fault.InvalidArgument, "table %q is purged together with table %q", name, parent).
+			WithHint("tarn table purge %s", parent)
 	case t.Options.View != nil:
-		return nil, fault.Errorf(fault.InvalidArgument, "%q is a materialized view", name).WithHint("purge its source, which also rebuilds the view")
+		return nil, fault.Errorf(fault.InvalidArgument, "%q is a materialized view", name).
+			WithHint("purge its source, which also rebuilds the view")
 	}
 	return t, nil
 }
@@ -153,16 +163,22 @@ func columnOf(t *catalog.Snapshot, name string) (f schema.Field, _ error) {
 
 	switch {
 	case f.ID == 0:
-		return f, fault.Errorf(fault.InvalidArgument, "table %q has no column %q%s", t.Name, name, fault.DidYouMean(name, names)).WithHint("tarn table describe %s", t.Name)
+		return f, fault.Errorf(fault.InvalidArgument, "table %q has no column %q%s",
+			t.Name, name, fault.DidYouMean(name, names)).
+			WithHint("tarn table describe %s", t.Name)
 	case t.Options.Bucket != nil && name != "key":
-		return f, fault.Errorf(fault.InvalidArgument, "objects are purged by key, not by column %q", name).WithHint("--column key")
+		return f, fault.Errorf(fault.InvalidArgument, "objects are purged by key, not by column %q", name).
+			WithHint("--column key")
 	case arrow.IsNested(f.Type.ID()) || arrow.IsFloating(f.Type.ID()):
-		return f, fault.Errorf(fault.Unsupported, "column %q has the type %s, whose values do not identify rows", name, schema.TypeText(f.Type)).WithHint("purge by a key column")
+		return f, fault.Errorf(fault.Unsupported, "column %q has the type %s, whose values do not identify rows",
+			name, schema.TypeText(f.Type)).
+			WithHint("purge by a key column")
 	}
 	return f, nil
 }
 
-// hashValues returns the sorted, distinct hashes of values. An error does not quote a value, because logs may keep the error.
+// hashValues returns the sorted, distinct hashes of values. An error does not quote a value, because logs may keep the
+// error.
 func hashValues(e *catalog.Erasure, values []string, to arrow.DataType) ([]byte, error) {
 	set := newValueSet(e)
 	var hashes [][]byte
@@ -171,7 +187,9 @@ func hashValues(e *catalog.Erasure, values []string, to arrow.DataType) ([]byte,
 		b.Append(value)
 		typed, err := assign.To(b.NewArray(), to, time.UTC)
 		if err != nil || typed.IsNull(0) || isRounded(value, typed) {
-			return nil, fault.Errorf(fault.InvalidArgument, "value %d is not a valid %s, the type of column %q; nothing was purged", i+1, schema.TypeText(to), e.Column)
+			return nil, fault.Errorf(fault.InvalidArgument,
+				"value %d is not a valid %s, the type of column %q; nothing was purged",
+				i+1, schema.TypeText(to), e.Column)
 		}
 		h := set.hash(schema.TextOf(typed)(nil, 0))
 		hashes = append(hashes, h[:])

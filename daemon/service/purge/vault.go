@@ -41,7 +41,13 @@ func (s *Service) stepVaults(ctx context.Context, p *catalog.Purge) (errs error)
 		case s.Places.Reachable(ctx, v):
 			errs = errors.Join(errs, s.note(ctx, p, kind, v.ID, s.stepVault(ctx, p, v, kind)))
 		case leads && p.Problem(kind, v.ID) == "":
-			errs = errors.Join(errs, s.Engine.Must(ctx, catalog.Command{Change: &catalog.NotePurge{ID: p.ID, Index: p.Index, Kind: kind, Step: v.ID, Problem: offline}}))
+			errs = errors.Join(errs, s.Engine.Must(ctx, catalog.Command{Change: &catalog.NotePurge{
+				ID:      p.ID,
+				Index:   p.Index,
+				Kind:    kind,
+				Step:    v.ID,
+				Problem: offline,
+			}}))
 		}
 	}
 	return errs
@@ -71,7 +77,10 @@ func (s *Service) stepVault(ctx context.Context, p *catalog.Purge, at catalog.Va
 	if err != nil {
 		return err
 	}
-	w := &vaultWork{s, backup.Vault{Vault: v, Keys: s.Engine.Keys}, at, view, view.Purges()[p.ID-1], map[string]*vaultcopy.Reader{"": vaultcopy.NewReader(s.Engine.Keys, v)}}
+	w := &vaultWork{
+		s, backup.Vault{Vault: v, Keys: s.Engine.Keys}, at, view, view.Purges()[p.ID-1],
+		map[string]*vaultcopy.Reader{"": vaultcopy.NewReader(s.Engine.Keys, v)},
+	}
 	if err := w.searchArchived(ctx); err != nil {
 		return err
 	}
@@ -104,14 +113,20 @@ func (w *vaultWork) readerOf(ctx context.Context, seg *catalog.Segment) (_ *vaul
 }
 
 // source opens a segment in a vault. The caller must close file.
-func (w *vaultWork) source(ctx context.Context, table catalog.TableID, from vaultcopy.Source) (src source, file io.Closer, _ error) {
+func (w *vaultWork) source(
+	ctx context.Context, table catalog.TableID, from vaultcopy.Source,
+) (src source, file io.Closer, _ error) {
 	r, err := w.readerOf(ctx, from.Segment)
 	if err != nil {
 		return src, nil, err
 	}
-	src = source{id: from.Segment.ID, table: table, deleted: func(ctx context.Context, _ *catalog.Segment) (*roaring.Bitmap, error) {
-		return r.DeletedRows(ctx, from)
-	}}
+	src = source{
+		id:    from.Segment.ID,
+		table: table,
+		deleted: func(ctx context.Context, _ *catalog.Segment) (*roaring.Bitmap, error) {
+			return r.DeletedRows(ctx, from)
+		},
+	}
 	src.reader, file, err = r.Open(ctx, from.File)
 	return src, file, err
 }
@@ -119,7 +134,8 @@ func (w *vaultWork) source(ctx context.Context, table catalog.TableID, from vaul
 // errRestarted means that a rewrite has returned the purge to its first stage.
 var errRestarted = fault.Errorf(fault.Conflict, "archived segments were rewritten")
 
-// searchArchived searches the archived segments in the vault. A segment with purged rows returns to the disks, and is archived again later.
+// searchArchived searches the archived segments in the vault. A segment with purged rows returns to the disks, and is
+// archived again later.
 func (w *vaultWork) searchArchived(ctx context.Context) (restarted error) {
 	f, err := newFinder(w.view, &w.purge.Erasure, w.tablesIn(w.view, w.purge))
 	var clean []catalog.SegmentID

@@ -41,7 +41,8 @@ func (s *salvager) tablesOf(b laterBucket) (all []catalog.LaterTable) {
 	return all
 }
 
-// prepare creates a bucket that the recovered state lacks. It refuses an older bucket with the same name, because their ids would collide.
+// prepare creates a bucket that the recovered state lacks. It refuses an older bucket with the same name, because their
+// ids would collide.
 func (s *salvager) prepare(ctx context.Context, b laterBucket, all []catalog.LaterTable) error {
 	t, missing := s.view.Table(b.table)
 	_, dropped := s.view.TableByID(s.later.TableID)
@@ -50,8 +51,11 @@ func (s *salvager) prepare(ctx context.Context, b laterBucket, all []catalog.Lat
 	case (!b.isNew && dropped != nil) || s.view.TableStore.IsDropped(s.later.TableID):
 		return errDropped(b.table)
 	case !isLast || (b.isNew && missing == nil && t.Created.Before(s.view.Recovery().Time)):
-		return fault.Errorf(fault.Conflict, "the later rows of table %q belong to another bucket with the name %q", s.later.Table, wire.BucketOf(b.table)).
-			WithHint("the bucket was dropped and created again; drop the recovered bucket first, or copy the rows with --as")
+		return fault.Errorf(fault.Conflict, "the later rows of table %q belong to another bucket with the name %q",
+			s.later.Table, wire.BucketOf(b.table)).
+			WithHint(
+				"the bucket was dropped and created again; drop the recovered bucket first, or copy the rows with --as",
+			)
 	case missing == nil:
 		return nil
 	}
@@ -75,7 +79,8 @@ func (s *salvager) loadBucket(ctx context.Context, b laterBucket) (done wire.Loa
 	return done, err
 }
 
-// segmentsOf returns the segments of objects, versions and chunks that are not loaded yet. It omits unfinished multipart uploads.
+// segmentsOf returns the segments of objects, versions and chunks that are not loaded yet. It omits unfinished
+// multipart uploads.
 func (s *salvager) segmentsOf(tables []catalog.LaterTable) (later bucket.Later) {
 	var stripes []catalog.LaterStripe
 	for _, t := range tables {

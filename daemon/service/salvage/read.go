@@ -27,7 +27,9 @@ type reader struct {
 	deleted deletion.Files
 }
 
-func newReader(store *shards.Store, view *catalog.State, stripes []catalog.LaterStripe, names map[int32]string) *reader {
+func newReader(
+	store *shards.Store, view *catalog.State, stripes []catalog.LaterStripe, names map[int32]string,
+) *reader {
 	r := &reader{shards: store, view: view, stripes: map[catalog.SegmentID]*catalog.LaterStripe{}, names: names}
 	r.deleted.Open = r.open
 	for i, st := range stripes {
@@ -41,7 +43,8 @@ func newReader(store *shards.Store, view *catalog.State, stripes []catalog.Later
 func (r *reader) open(_ context.Context, seg *catalog.Segment) (*format.Reader, error) {
 	f, err := r.shards.OpenAt(r.view, r.stripes[seg.ID].Locate(seg.ID), nil)
 	if err != nil {
-		return nil, fault.Errorf(fault.Unavailable, "segment %s: %w", seg.ID, err).WithHint("attach the disks that the recovery had: tarn disk list")
+		return nil, fault.Errorf(fault.Unavailable, "segment %s: %w", seg.ID, err).
+			WithHint("attach the disks that the recovery had: tarn disk list")
 	}
 	return shards.OpenReader(r.shards.Keys, seg.ID, f, f.Size())
 }
@@ -74,7 +77,8 @@ func (r *reader) copy(ctx context.Context, later catalog.LaterSegment, to *inges
 	return nil
 }
 
-// liveRows returns the rows of a block that are not deleted, in the order of their arrival, so that the last row with a key wins.
+// liveRows returns the rows of a block that are not deleted, in the order of their arrival, so that the last row with a
+// key wins.
 func liveRows(ctx context.Context, file *format.Reader, block int, deleted index.RowNumbers) ([]int32, error) {
 	var live index.Mask
 	live.First(file.BlockRows(block))

@@ -1,5 +1,6 @@
-// Package salvage loads later rows: rows that a catalog recovery found on the disks, and that are newer than the recovered state. They
-// take the path of an ordinary load, which checks types, constraints and primary keys, and commits once.
+// Package salvage loads later rows: rows that a catalog recovery found on the disks, and that are newer than the
+// recovered state. They take the path of an ordinary load, which checks types, constraints and primary keys, and
+// commits once.
 package salvage
 
 import (
@@ -19,14 +20,17 @@ import (
 )
 
 // Load loads the later rows of one table; see wire.LoadLaterRows. After an error it can be repeated.
-func Load(ctx context.Context, e *engine.Engine, buckets *bucket.Service, req wire.LoadLaterRows) (wire.LoadedRows, error) {
+func Load(
+	ctx context.Context, e *engine.Engine, buckets *bucket.Service, req wire.LoadLaterRows,
+) (wire.LoadedRows, error) {
 	view, err := e.Catalog.Read(ctx)
 	if err != nil {
 		return wire.LoadedRows{}, err
 	}
 	i := slices.IndexFunc(view.Recovery().Later, func(t catalog.LaterTable) bool { return t.ID == req.ID })
 	if i < 0 {
-		return wire.LoadedRows{}, fault.Errorf(fault.InvalidArgument, "there are no later rows with id %.80q", req.ID).WithHint("tarn recover rows")
+		return wire.LoadedRows{}, fault.Errorf(fault.InvalidArgument, "there are no later rows with id %.80q", req.ID).
+			WithHint("tarn recover rows")
 	}
 
 	s := &salvager{e, buckets, view, view.Recovery().Later[i]}
@@ -47,7 +51,9 @@ type salvager struct {
 // copyTo writes all later rows to a new table without constraints.
 func (s *salvager) copyTo(ctx context.Context, name string) (wire.LoadedRows, error) {
 	if len(s.later.Segments) == 0 {
-		return wire.LoadedRows{}, fault.Errorf(fault.InvalidArgument, "table %q has no later rows to copy", s.later.Table).WithHint("tarn recover rows")
+		return wire.LoadedRows{}, fault.Errorf(fault.InvalidArgument, "table %q has no later rows to copy",
+			s.later.Table).
+			WithHint("tarn recover rows")
 	}
 	create := wire.CreateTable{Name: name}
 	names := map[int32]string{}
@@ -83,7 +89,9 @@ func (s *salvager) load(ctx context.Context, force bool) (wire.LoadedRows, error
 	case s.isMaterialized(): // it is refreshed from its sources
 		done = wire.LoadedRows{Table: s.later.Table}
 	case wire.IsCompanion(s.later.Table):
-		return wire.LoadedRows{}, fault.Errorf(fault.Unsupported, "the later records of table %q cannot be loaded, because their offsets may have been assigned again", s.later.Table)
+		return wire.LoadedRows{}, fault.Errorf(fault.Unsupported,
+			"the later records of table %q cannot be loaded, because their offsets may have been assigned again",
+			s.later.Table)
 	case !committed:
 		t, err := s.table(ctx)
 		if err == nil {
@@ -96,7 +104,8 @@ func (s *salvager) load(ctx context.Context, force bool) (wire.LoadedRows, error
 	return done, s.engine.Must(ctx, catalog.Command{Change: &catalog.MarkLaterRowsLoaded{ID: s.later.ID}})
 }
 
-// isMaterialized reports whether the later rows belong to a materialized view that the recovered state has, or to the state of any view.
+// isMaterialized reports whether the later rows belong to a materialized view that the recovered state has, or to the
+// state of any view.
 func (s *salvager) isMaterialized() bool {
 	t, err := s.view.TableByID(s.later.TableID)
 	return (err == nil && t.Options.View != nil) || strings.HasSuffix(s.later.Table, wire.StateSuffix)
@@ -113,7 +122,10 @@ func (s *salvager) table(ctx context.Context) (*catalog.Snapshot, error) {
 
 	create := s.later.Definition
 	create.Name = s.later.Table
-	r, err := s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: create, Reserved: s.later.TableID}})
+	r, err := s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.CreateTable{
+		CreateTable: create,
+		Reserved:    s.later.TableID,
+	}})
 	return r.Table, err
 }
 
@@ -121,9 +133,12 @@ func errDropped(table string) error {
 	return fault.Errorf(fault.TableNotFound, "table %q was dropped", table).WithHint("tarn table undrop %s", table)
 }
 
-// errOutOfOrder leaves the decision to the user, because a segment does not record whether its rows were subject to the sequence column.
+// errOutOfOrder leaves the decision to the user, because a segment does not record whether its rows were subject to the
+// sequence column.
 func errOutOfOrder(table string) error {
-	return fault.Errorf(fault.Conflict, "table %q has later rows with decreasing sequence values, which may be late upserts or committed SQL changes", table).
+	return fault.Errorf(fault.Conflict,
+		"table %q has later rows with decreasing sequence values, which may be late upserts or committed SQL changes",
+		table).
 		WithHint("to keep the highest sequence value of each key: tarn recover rows --load --table %s --force", table)
 }
 
@@ -169,7 +184,8 @@ func (s *salvager) loadInto(ctx context.Context, t *catalog.Snapshot, force bool
 	return done, err
 }
 
-// checkRisks returns fault.Conflict if loading the later rows into t requires force. It lists all reasons, because force overrides all.
+// checkRisks returns fault.Conflict if loading the later rows into t requires force. It lists all reasons, because
+// force overrides all.
 func (s *salvager) checkRisks(t *catalog.Snapshot) error {
 	var risks []string
 	hint := "load them anyway"
@@ -190,7 +206,8 @@ func (s *salvager) checkRisks(t *catalog.Snapshot) error {
 	if len(risks) == 0 {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "table %q %s", t.Name, strings.Join(risks, "; it also ")).WithHint("%s: tarn recover rows --load --table %s --force", hint, t.Name)
+	return fault.Errorf(fault.Conflict, "table %q %s", t.Name, strings.Join(risks, "; it also ")).
+		WithHint("%s: tarn recover rows --load --table %s --force", hint, t.Name)
 }
 
 // wasRepeated reports whether the load that wrote a segment has been committed again under its idempotency key.
@@ -207,7 +224,8 @@ func (s *salvager) hasChanged(t *catalog.Snapshot) bool {
 	})
 }
 
-// columnsIn returns the column of t for each field id in the later segments. It adds the columns that the recovery has lost.
+// columnsIn returns the column of t for each field id in the later segments. It adds the columns that the recovery has
+// lost.
 func (s *salvager) columnsIn(ctx context.Context, t *catalog.Snapshot) (map[int32]string, error) {
 	names := map[int32]string{}
 	for _, f := range t.Schema.Fields {
@@ -220,7 +238,8 @@ func (s *salvager) columnsIn(ctx context.Context, t *catalog.Snapshot) (map[int3
 		if f.ID <= s.later.LastField {
 			continue
 		}
-		maps.DeleteFunc(names, func(_ int32, name string) bool { return name == f.Name }) // it was dropped and added again
+		// it was dropped and added again
+		maps.DeleteFunc(names, func(_ int32, name string) bool { return name == f.Name })
 		names[f.ID] = f.Name
 		if t.Schema.Index(f.Name) >= 0 {
 			continue
@@ -235,7 +254,9 @@ func (s *salvager) columnsIn(ctx context.Context, t *catalog.Snapshot) (map[int3
 }
 
 // commit writes segments to a load, and ends it. names has the column for each field id; other fields are left out.
-func (s *salvager) commit(ctx context.Context, load *ingest.Load, segments []catalog.LaterSegment, names map[int32]string) (wire.LoadedRows, error) {
+func (s *salvager) commit(
+	ctx context.Context, load *ingest.Load, segments []catalog.LaterSegment, names map[int32]string,
+) (wire.LoadedRows, error) {
 	r := newReader(s.engine.Shards, s.view, s.later.Stripes, names)
 	for _, seg := range segments {
 		if err := r.copy(ctx, seg, load); err != nil {
@@ -244,5 +265,10 @@ func (s *salvager) commit(ctx context.Context, load *ingest.Load, segments []cat
 		}
 	}
 	receipt, err := load.Commit()
-	return wire.LoadedRows{Table: load.Table().Name, Rows: receipt.Rows, Replaced: receipt.Replaced, Duplicate: receipt.Duplicate}, err
+	return wire.LoadedRows{
+		Table:     load.Table().Name,
+		Rows:      receipt.Rows,
+		Replaced:  receipt.Replaced,
+		Duplicate: receipt.Duplicate,
+	}, err
 }

@@ -31,8 +31,10 @@ func parseSchedule(t wire.Task) (schedule, error) {
 	spec, isCron := parsed.(*cron.SpecSchedule)
 	if err != nil || !isCron {
 		err = cmp.Or(err, errors.New("expected five fields"))
-		return schedule{}, fault.Errorf(fault.InvalidArgument, "task %q: the schedule %.80q is not a cron expression: %.200s", t.Name, t.Schedule, err).
-			WithHint("give minute, hour, day of month, month and day of week: SCHEDULE '30 2 * * MON-FRI' TIME ZONE 'Europe/Rome'")
+		return schedule{}, fault.Errorf(fault.InvalidArgument,
+			"task %q: the schedule %.80q is not a cron expression: %.200s", t.Name, t.Schedule, err).
+			WithHint("give minute, hour, day of month, month and day of week: " +
+				"SCHEDULE '30 2 * * MON-FRI' TIME ZONE 'Europe/Rome'")
 	}
 	return schedule{*spec, zone}, nil
 }
@@ -56,9 +58,9 @@ func withSundayAsZero(text string) string {
 	return strings.Join(fields, " ")
 }
 
-// next returns the first scheduled time after t, or zero if there is none within five years. It follows Vixie cron when the offset of the
-// time zone changes. A schedule for all hours follows the real time. Any other schedule runs once for each local time: at the first
-// occurrence of a repeated time, and at the end of the gap for a skipped time.
+// next returns the first scheduled time after t, or zero if there is none within five years. It follows Vixie cron when
+// the offset of the time zone changes. A schedule for all hours follows the real time. Any other schedule runs once for
+// each local time: at the first occurrence of a repeated time, and at the end of the gap for a skipped time.
 func (s schedule) next(t time.Time) time.Time {
 	const allHours = 1<<24 - 1
 	if s.spec.Hour&allHours == allHours {
@@ -74,7 +76,8 @@ func (s schedule) next(t time.Time) time.Time {
 	return time.Time{}
 }
 
-// nextElapsed searches each period with a fixed offset separately. The library would skip a day that does not begin at midnight.
+// nextElapsed searches each period with a fixed offset separately. The library would skip a day that does not begin at
+// midnight.
 func (s schedule) nextElapsed(t time.Time) time.Time {
 	for from := t.In(s.zone); ; {
 		s.spec.Location = time.FixedZone(from.Zone())
@@ -117,7 +120,8 @@ func Check(t wire.Task, now time.Time) (notice string, _ error) {
 	}
 	first := s.next(now)
 	if first.IsZero() {
-		return "", fault.Errorf(fault.InvalidArgument, "task %q would never run, because no date matches the schedule %q", t.Name, t.Schedule)
+		return "", fault.Errorf(fault.InvalidArgument,
+			"task %q would never run, because no date matches the schedule %q", t.Name, t.Schedule)
 	}
 	return fmt.Sprintf("task %q first runs at %s", t.Name, first.In(s.zone).Format("2006-01-02 15:04 MST")), nil
 }

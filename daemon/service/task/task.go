@@ -29,8 +29,8 @@ type Scheduler struct {
 	// Now returns the time, or an error while the clock is wrong.
 	Now func() (time.Time, error)
 
-	// Execute runs a task's statement as its owner, and returns the number of affected rows. Fence reports whether such a statement has
-	// committed; see catalog.Fence.
+	// Execute runs a task's statement as its owner, and returns the number of affected rows. Fence reports whether such
+	// a statement has committed; see catalog.Fence.
 	Execute func(context.Context, *catalog.Task, wire.Sent) (rows int64, _ error)
 	Fence   func(context.Context, *catalog.Task, wire.Sent) (wire.Outcome, error)
 
@@ -134,11 +134,14 @@ func (s *Scheduler) run(ctx context.Context, t *catalog.Task, next catalog.TaskR
 // attempts outlasts the election of a leader and the detection of a failed node.
 var attempts = retry.Policy{Attempts: 10, Delay: 100 * time.Millisecond, MaxDelay: 30 * time.Second, Jitter: true}
 
-func (s *Scheduler) execute(ctx context.Context, t *catalog.Task, r catalog.TaskRun, isRetry bool) (rows int64, _ error) {
+func (s *Scheduler) execute(
+	ctx context.Context, t *catalog.Task, r catalog.TaskRun, isRetry bool,
+) (rows int64, _ error) {
 	err := attempts.Do(ctx, func() (again bool, err error) {
 		rows, err = s.Execute(ctx, t, s.sent(r, isRetry))
 		isRetry = true
-		return fault.IsCode(err, fault.Unavailable) || fault.IsCode(err, fault.OutcomeUnknown) || fault.IsCode(err, fault.Conflict), err
+		return fault.IsCode(err, fault.Unavailable) || fault.IsCode(err, fault.OutcomeUnknown) ||
+			fault.IsCode(err, fault.Conflict), err
 	})
 	return rows, err
 }
@@ -151,7 +154,8 @@ func (s *Scheduler) sent(r catalog.TaskRun, isRetry bool) wire.Sent {
 	return sent
 }
 
-// outcomeOf returns the error to record for a run whose attempts have failed, or "" if an attempt has committed after all.
+// outcomeOf returns the error to record for a run whose attempts have failed, or "" if an attempt has committed after
+// all.
 func (s *Scheduler) outcomeOf(ctx context.Context, t *catalog.Task, r catalog.TaskRun, failure error) (string, error) {
 	outcome, err := s.Fence(ctx, t, s.sent(r, true))
 	switch {

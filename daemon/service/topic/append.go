@@ -32,7 +32,8 @@ type Append struct {
 	err    error
 }
 
-// Wait returns the offset of the batch's first record once it is durable and visible. If ctx ends first, the batch may still be committed.
+// Wait returns the offset of the batch's first record once it is durable and visible. If ctx ends first, the batch may
+// still be committed.
 func (a *Append) Wait(ctx context.Context) (int64, error) {
 	select {
 	case <-a.done:
@@ -53,8 +54,8 @@ var errOtherLeader = fault.Errorf(fault.Conflict, "another node has appended to 
 
 var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
 
-// Append queues a batch for a topic that was resolved with Produce, and takes ownership of it. It waits for memory, but not for the commit.
-// Batches are committed in the order of the calls.
+// Append queues a batch for a topic that was resolved with Produce, and takes ownership of it. It waits for memory, but
+// not for the commit. Batches are committed in the order of the calls.
 func (s *Service) Append(ctx context.Context, t *Topic, partition int32, b *record.Batch) (*Append, error) {
 	if err := s.admit(ctx, t, b); err != nil {
 		return nil, err
@@ -92,16 +93,20 @@ func (s *Service) admit(ctx context.Context, t *Topic, b *record.Batch) error {
 		return err
 	}
 	if a.Check(t.Source.Schema, wire.Insert) != nil {
-		return rights.Denied("permission denied for topic %q: Kafka producers cannot be subject to row policies", t.Name)
+		return rights.Denied("permission denied for topic %q: Kafka producers cannot be subject to row policies",
+			t.Name)
 	}
 	if t.Compacts && !b.HasKeys {
 		return code.Errorf(code.InvalidRecord, "topic %q is compacted, so each record needs a key", t.Name)
 	}
 	if memoryOf(b) > 4*s.waiting.Limit() {
-		return code.Errorf(code.MessageTooLarge, "the batch of %d records needs too much memory; send smaller batches, or raise --memory-limit", b.Count)
+		return code.Errorf(code.MessageTooLarge,
+			"the batch of %d records needs too much memory; send smaller batches, or raise --memory-limit", b.Count)
 	}
-	if t.Deletes && t.Retention != 0 && (!b.HasTimestamps || b.Latest > s.Engine.Catalog.Now().Add(maxTimestampLead).UnixMilli()) {
-		return code.Errorf(code.InvalidTimestamp, "topic %q has a retention, so each record needs a timestamp that is at most an hour ahead", t.Name)
+	if t.Deletes && t.Retention != 0 &&
+		(!b.HasTimestamps || b.Latest > s.Engine.Catalog.Now().Add(maxTimestampLead).UnixMilli()) {
+		return code.Errorf(code.InvalidTimestamp,
+			"topic %q has a retention, so each record needs a timestamp that is at most an hour ahead", t.Name)
 	}
 	return nil
 }
@@ -113,7 +118,8 @@ func signal(c chan struct{}) {
 	}
 }
 
-// appender forms the group commits of a topic. An idle topic commits at once; batches that arrive during a commit share the next commit.
+// appender forms the group commits of a topic. An idle topic commits at once; batches that arrive during a commit share
+// the next commit.
 type appender struct {
 	*Service
 	table  catalog.TableID

@@ -14,8 +14,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Compaction keeps the last record of each key, as Kafka's log cleaner does: it maps the keys of the records since the last compaction to
-// their last offsets, and then deletes the earlier records with these keys.
+// Compaction keeps the last record of each key, as Kafka's log cleaner does: it maps the keys of the records since the
+// last compaction to their last offsets, and then deletes the earlier records with these keys.
 
 const (
 	compactionStep = 100_000 // offsets in one scan for the key map
@@ -24,7 +24,8 @@ const (
 	smallTopic = 1_000_000 // rows up to which any new record is worth a compaction, by default
 )
 
-// compact compacts the partitions of a topic that have expired tombstones, or enough new records to pay for a scan of their keys.
+// compact compacts the partitions of a topic that have expired tombstones, or enough new records to pay for a scan of
+// their keys.
 func (s *Service) compact(ctx context.Context, t *Topic, now time.Time) error {
 	rejected, err := s.Rejected(ctx, t)
 	if err != nil {
@@ -54,7 +55,9 @@ func (t *Topic) isCompactionDue() bool {
 		dirty += t.End(p) - t.compacted(p)
 	}
 	rows := t.Table.Commit.TotalRows
-	ratio, err := strconv.ParseFloat(catalog.SplitTopicConfig(t.Table.Options.Topic.Config)[catalog.DirtyRatioConfig], 64)
+	ratio, err := strconv.ParseFloat(
+		catalog.SplitTopicConfig(t.Table.Options.Topic.Config)[catalog.DirtyRatioConfig], 64,
+	)
 	if err != nil { // it is not set
 		return rows <= smallTopic || 2*dirty >= rows
 	}
@@ -63,8 +66,8 @@ func (t *Topic) isCompactionDue() bool {
 
 func (t *Topic) compacted(p int32) int64 { return max(t.offset(compactedPrefix, p), t.Start(p)) }
 
-// expiredTombstones returns the offset before which tombstones have expired, or 0. Their age counts from their first compaction, because
-// producers choose timestamps.
+// expiredTombstones returns the offset before which tombstones have expired, or 0. Their age counts from their first
+// compaction, because producers choose timestamps.
 func (t *Topic) expiredTombstones(p int32, now time.Time) int64 {
 	if now.Sub(t.position(agingPrefix, p).Moved) < t.TombstoneRetention {
 		return 0
@@ -106,7 +109,9 @@ func (t *Topic) movesAfterCompaction(p int32, until, expired int64) []catalog.Mo
 }
 
 // lastOffsets returns the last offset of each key from the previous compaction to the offset until.
-func (s *Service) lastOffsets(ctx context.Context, t *Topic, p int32) (last map[xxh3.Uint128]int64, until int64, _ error) {
+func (s *Service) lastOffsets(
+	ctx context.Context, t *Topic, p int32,
+) (last map[xxh3.Uint128]int64, until int64, _ error) {
 	last = map[xxh3.Uint128]int64{}
 	for until = t.compacted(p); until < t.End(p) && len(last) < maxKeys; {
 		first := until
@@ -132,11 +137,17 @@ func hashKey(key []byte) xxh3.Uint128 { return xxh3.Hash128Seed(key, keySeed) }
 
 var keySeed = rand.Uint64()
 
-// deleteSuperseded deletes the records before the offset until whose keys have a later offset in last, and the tombstones before expired.
-func (s *Service) deleteSuperseded(ctx context.Context, t *Topic, p int32, until int64, last map[xxh3.Uint128]int64, expired int64) error {
-	where := and(between(p, 0, min(until, t.End(p)-1)), hasKey) // the last record stays, because some clients cannot skip a gap at the end
-	return s.Delete(ctx, t.Table, where, []*expr.Expr{offsetColumn, keyColumn, expr.New(expr.IsNull, valueColumn)}, func(columns []arrow.Array, row int) bool {
-		offset := columns[0].(*array.Int64).Value(row)
-		return offset < last[hashKey(columns[1].(*array.Binary).Value(row))] || (offset < expired && columns[2].(*array.Boolean).Value(row))
-	})
+// deleteSuperseded deletes the records before the offset until whose keys have a later offset in last, and the
+// tombstones before expired.
+func (s *Service) deleteSuperseded(
+	ctx context.Context, t *Topic, p int32, until int64, last map[xxh3.Uint128]int64, expired int64,
+) error {
+	// the last record stays, because some clients cannot skip a gap at the end
+	where := and(between(p, 0, min(until, t.End(p)-1)), hasKey)
+	return s.Delete(ctx, t.Table, where, []*expr.Expr{offsetColumn, keyColumn, expr.New(expr.IsNull, valueColumn)},
+		func(columns []arrow.Array, row int) bool {
+			offset := columns[0].(*array.Int64).Value(row)
+			return offset < last[hashKey(columns[1].(*array.Binary).Value(row))] ||
+				(offset < expired && columns[2].(*array.Boolean).Value(row))
+		})
 }

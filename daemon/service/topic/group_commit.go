@@ -63,7 +63,8 @@ func (s *Service) newest(ctx context.Context, id catalog.TableID) (*Topic, error
 	return of(view, table)
 }
 
-// adoptRecovered moves the ends of a topic past the rows that a recovery from disks has found, so that no offset is assigned again.
+// adoptRecovered moves the ends of a topic past the rows that a recovery from disks has found, so that no offset is
+// assigned again.
 func (s *Service) adoptRecovered(ctx context.Context, t *Topic) (*Topic, error) {
 	if t.view.Recovery().Number == 0 {
 		return t, nil
@@ -81,7 +82,8 @@ func (s *Service) adoptRecovered(ctx context.Context, t *Topic) (*Topic, error) 
 	return s.newest(ctx, t.Table.ID)
 }
 
-// fill assigns offsets to batches, and answers retries and invalid batches. rest begins with the retry of a batch in this commit.
+// fill assigns offsets to batches, and answers retries and invalid batches. rest begins with the retry of a batch in
+// this commit.
 func (g *groupCommit) fill(all []*Append) (rest []*Append) {
 	for i, a := range all {
 		isRetry, err := g.checkSequence(a)
@@ -124,9 +126,19 @@ func (g *groupCommit) checkSequence(a *Append) (isRetry bool, err error) {
 		return isRetry, err
 	}
 	if !e.isExact { // if the commit fails, the next batch must not overtake this batch
-		p.partitions[a.partition] = expected{epoch: b.ProducerEpoch, sequence: b.BaseSequence, isKnown: e.isKnown, isExact: true}
+		p.partitions[a.partition] = expected{
+			epoch:    b.ProducerEpoch,
+			sequence: b.BaseSequence,
+			isKnown:  e.isKnown,
+			isExact:  true,
+		}
 	}
-	g.expected[key] = expected{epoch: b.ProducerEpoch, sequence: addSequence(b.BaseSequence, b.Count), isKnown: true, isExact: true}
+	g.expected[key] = expected{
+		epoch:    b.ProducerEpoch,
+		sequence: addSequence(b.BaseSequence, b.Count),
+		isKnown:  true,
+		isExact:  true,
+	}
 	return false, nil
 }
 

@@ -22,7 +22,8 @@ const (
 	MaxGroupBytes    = 240  // of a group id
 	MaxMetadataBytes = 1024 // of an offset's metadata
 
-	maxGroupOffsets = catalog.MaxTopicPositions - 5000 // in a topic; the other positions are reserved for its partitions
+	// in a topic; the other positions are reserved for its partitions
+	maxGroupOffsets = catalog.MaxTopicPositions - 5000
 )
 
 // Offset is a consumer group's committed offset in a partition. Its JSON is the value of a position.
@@ -33,7 +34,8 @@ type Offset struct {
 
 	Offset   int64  `json:"offset"`
 	Metadata []byte `json:"metadata,omitempty"`
-	User     string `json:"user,omitempty"` // who committed first; only this user and administrators can change the offset
+	// who committed first; only this user and administrators can change the offset
+	User string `json:"user,omitempty"`
 }
 
 // Offsets returns the committed offsets of a group, or of all groups if group is "".
@@ -66,7 +68,8 @@ func parseOffset(p wire.Position) (Offset, bool) {
 	return o, ok
 }
 
-// MayStartGroup reports whether the caller may be the first member of a group: it has no committed offsets, or some are the caller's.
+// MayStartGroup reports whether the caller may be the first member of a group: it has no committed offsets, or some are
+// the caller's.
 func MayStartGroup(ctx context.Context, view *catalog.State, group string) bool {
 	isFree := true
 	for _, t := range All(context.Background(), view, access.Describe) {
@@ -109,23 +112,28 @@ func (c *OffsetChanges) Set(ctx context.Context, t *Topic, partition int32, to *
 
 	switch {
 	case !MayActFor(ctx, owner.User):
-		return code.Errorf(code.GroupAuthorizationFailed, "the offsets of consumer group %q belong to another user", c.Group)
+		return code.Errorf(code.GroupAuthorizationFailed, "the offsets of consumer group %q belong to another user",
+			c.Group)
 	case to == nil && move.From == "":
 		return nil
 	case to == nil:
 	case len(to.Metadata) > MaxMetadataBytes:
-		return code.Errorf(code.OffsetMetadataTooLarge, "the metadata of an offset has more than %d bytes", MaxMetadataBytes)
+		return code.Errorf(code.OffsetMetadataTooLarge, "the metadata of an offset has more than %d bytes",
+			MaxMetadataBytes)
 	case move.From == "" && !c.reserve(t, owner.User):
-		return code.Errorf(code.InvalidCommitOffsetSize, "topic %q has too many committed offsets; delete unused consumer groups", t.Name)
+		return code.Errorf(code.InvalidCommitOffsetSize,
+			"topic %q has too many committed offsets; delete unused consumer groups", t.Name)
 	default:
-		value, _ := json.Marshal(Offset{Offset: to.Offset, Metadata: to.Metadata, User: owner.User}) // these types always have JSON
+		// these types always have JSON
+		value, _ := json.Marshal(Offset{Offset: to.Offset, Metadata: to.Metadata, User: owner.User})
 		move.To = string(value)
 	}
 	c.add(offsetKey{t.Table.ID, partition}, move)
 	return nil
 }
 
-// reserve reports whether a user may add an offset to a topic. A user gets at most half of the limit, so that other users have room.
+// reserve reports whether a user may add an offset to a topic. A user gets at most half of the limit, so that other
+// users have room.
 func (c *OffsetChanges) reserve(t *Topic, user string) bool {
 	room, known := c.room[t.Table.ID]
 	if !known {
@@ -156,8 +164,8 @@ func (s *Service) CommitOffsets(ctx context.Context, c *OffsetChanges) error {
 	return s.Move(ctx, c.moves...)
 }
 
-// MayActFor reports whether the caller is the given user or an administrator. The user "" is the owner of a node without logins, whose
-// consumer groups anyone may take over.
+// MayActFor reports whether the caller is the given user or an administrator. The user "" is the owner of a node
+// without logins, whose consumer groups anyone may take over.
 func MayActFor(ctx context.Context, user string) bool {
 	return user == "" || user == share.CallerOf(ctx).User || auth.HasRole(ctx, auth.Admin)
 }

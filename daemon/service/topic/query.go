@@ -42,7 +42,11 @@ func and(conditions ...*expr.Expr) *expr.Expr { return expr.AllOf(conditions) }
 
 // between returns the condition for a partition's offsets from first to end-1.
 func between(p int32, first, end int64) *expr.Expr {
-	return and(stream.Compare(partitionColumn, expr.Eq, p), stream.Compare(offsetColumn, expr.Ge, first), stream.Compare(offsetColumn, expr.Lt, end))
+	return and(
+		stream.Compare(partitionColumn, expr.Eq, p),
+		stream.Compare(offsetColumn, expr.Ge, first),
+		stream.Compare(offsetColumn, expr.Lt, end),
+	)
 }
 
 // aggregate returns min or max of the offsets that match a condition, or record.None.

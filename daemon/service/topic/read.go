@@ -19,15 +19,20 @@ type TooLarge int
 // Error implements error.
 func (e TooLarge) Error() string { return fmt.Sprintf("the next records need %d bytes", int(e)) }
 
-// Read scans the records of a partition from an offset between its start and its end. It returns one record batch, whose records have at
-// most limit bytes. The batch is empty if the next records were deleted; the consumer then continues behind them. It needs up to three
-// times limit in memory.
+// Read scans the records of a partition from an offset between its start and its end. It returns one record batch,
+// whose records have at most limit bytes. The batch is empty if the next records were deleted; the consumer then
+// continues behind them. It needs up to three times limit in memory.
 func (s *Service) Read(ctx context.Context, t *Topic, partition int32, offset int64, limit int) ([]byte, error) {
 	if t.Feed != nil {
 		return s.readFeed(ctx, t, offset, limit)
 	}
-	w := window{end: min(t.End(partition), offset+min(format.BlockRows, minWindow+int64(limit)/t.RecordBytes())), limit: limit}
-	for batch, err := range s.Rows(ctx, t.query(between(partition, offset, w.end), offsetColumn, timestampColumn, keyColumn, valueColumn, headersColumn)) {
+	w := window{
+		end:   min(t.End(partition), offset+min(format.BlockRows, minWindow+int64(limit)/t.RecordBytes())),
+		limit: limit,
+	}
+	for batch, err := range s.Rows(ctx, t.query(
+		between(partition, offset, w.end), offsetColumn, timestampColumn, keyColumn, valueColumn, headersColumn,
+	)) {
 		if err != nil {
 			return nil, err
 		}
@@ -95,7 +100,8 @@ func (w *window) add(rows storedRows) {
 	}
 }
 
-// trim sorts the records, and keeps the first records up to the limit. A recovery from disks may have found two rows for an offset.
+// trim sorts the records, and keeps the first records up to the limit. A recovery from disks may have found two rows
+// for an offset.
 func (w *window) trim() {
 	slices.SortStableFunc(w.records, func(a, b record.Stored) int { return cmp.Compare(a.Offset, b.Offset) })
 	w.records = slices.CompactFunc(w.records, func(a, b record.Stored) bool { return a.Offset == b.Offset })
@@ -110,9 +116,11 @@ func (w *window) trim() {
 	}
 }
 
-// FirstAt returns the offset and timestamp of a partition's first record whose timestamp is not before a time, or record.None for both.
-// Timestamps are in milliseconds.
-func (s *Service) FirstAt(ctx context.Context, t *Topic, partition int32, millis int64) (offset, timestamp int64, _ error) {
+// FirstAt returns the offset and timestamp of a partition's first record whose timestamp is not before a time, or
+// record.None for both. Timestamps are in milliseconds.
+func (s *Service) FirstAt(
+	ctx context.Context, t *Topic, partition int32, millis int64,
+) (offset, timestamp int64, _ error) {
 	if millis > record.MaxTimestamp {
 		return record.None, record.None, nil
 	}
@@ -120,7 +128,9 @@ func (s *Service) FirstAt(ctx context.Context, t *Topic, partition int32, millis
 		return s.Feeds.FirstAt(ctx, t.Feed, millis)
 	}
 	where := and(between(partition, t.Start(partition), t.End(partition)), compareTime(expr.Ge, time.UnixMilli(millis)))
-	rows, err := s.Numbers(ctx, t.query(where, expr.New(expr.Min, offsetColumn), expr.New(expr.ArgMin, timestampColumn, offsetColumn)))
+	rows, err := s.Numbers(
+		ctx, t.query(where, expr.New(expr.Min, offsetColumn), expr.New(expr.ArgMin, timestampColumn, offsetColumn)),
+	)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/topic/typed"
 )
 
-// Replay handles wire.ActionReplay. It applies the rejected records in several commits, each of which also removes its records from
-// t$rejects. A record that fails again gets its new reason.
+// Replay handles wire.ActionReplay. It applies the rejected records in several commits, each of which also removes its
+// records from t$rejects. A record that fails again gets its new reason.
 func (s *Service) Replay(ctx context.Context, req wire.Replay) (total wire.Replayed, _ error) {
 	view, err := s.Engine.Catalog.Read(ctx)
 	if err != nil {
@@ -29,7 +29,8 @@ func (s *Service) Replay(ctx context.Context, req wire.Replay) (total wire.Repla
 	case err != nil:
 		return total, err
 	case !table.Options.IsTypedTopic():
-		return total, fault.Errorf(fault.InvalidArgument, "table %q is not a typed topic, so it has no rejected records", req.Topic)
+		return total, fault.Errorf(fault.InvalidArgument,
+			"table %q is not a typed topic, so it has no rejected records", req.Topic)
 	case replica.TransactionOf(ctx) != nil:
 		return total, fault.Errorf(fault.Unsupported, "records cannot be replayed in a transaction")
 	}
@@ -39,9 +40,18 @@ func (s *Service) Replay(ctx context.Context, req wire.Replay) (total wire.Repla
 	}
 
 	ctx = access.Trusted(ctx)
-	rows, err := s.Numbers(ctx, byPartition(t.Rejects(), nil, expr.New(expr.Min, offsetColumn), expr.New(expr.Max, offsetColumn)))
+	rows, err := s.Numbers(
+		ctx, byPartition(t.Rejects(), nil, expr.New(expr.Min, offsetColumn), expr.New(expr.Max, offsetColumn)),
+	)
 	for _, row := range rows {
-		r := &replay{Service: s, partition: int32(row[0]), next: row[1], end: row[2] + 1, overwrite: req.Overwrite, total: &total}
+		r := &replay{
+			Service:   s,
+			partition: int32(row[0]),
+			next:      row[1],
+			end:       row[2] + 1,
+			overwrite: req.Overwrite,
+			total:     &total,
+		}
 		for r.next < r.end && err == nil {
 			err = r.step(ctx, table.ID)
 		}
@@ -113,24 +123,32 @@ func (r *replay) step(ctx context.Context, table catalog.TableID) error {
 	return err
 }
 
-// checkDirectWrites refuses a replay that could undo a direct write. The versions that would tell which keys changed may have expired.
+// checkDirectWrites refuses a replay that could undo a direct write. The versions that would tell which keys changed
+// may have expired.
 func (r *replay) checkDirectWrites(ctx context.Context, t *Topic) error {
 	written := t.Source.Commit.DirectWrite.UTC()
 	if r.overwrite || written.IsZero() || !typed.DependsOnOrder(t.Source) {
 		return nil
 	}
-	isOlder := expr.New(expr.Le, expr.Col("rejected_at"), expr.Lit(expr.Timestamp, written.Format("2006-01-02 15:04:05.000000Z07:00")))
+	isOlder := expr.New(
+		expr.Le, expr.Col("rejected_at"), expr.Lit(expr.Timestamp, written.Format("2006-01-02 15:04:05.000000Z07:00")),
+	)
 	rows, err := r.Numbers(ctx, stream.Query(t.Rejects(), isOlder, expr.New(expr.Count, offsetColumn)))
 	if err != nil || rows[0][0] == 0 {
 		return err
 	}
-	return fault.Errorf(fault.Conflict, "table %q was changed by a statement, load, rollback or restore at %s, after the rejection of %s; "+
-		"the replay would overwrite changes to the same keys", t.Source.Name, written.Format(time.RFC3339), fault.Count(int(rows[0][0]), "record")).
-		WithHint("delete the obsolete records from %s, then run: tarn topic replay %s --overwrite", t.Rejects().Name, t.Source.Name)
+	return fault.Errorf(fault.Conflict, "table %q was changed by a statement, load, rollback or restore at %s, "+
+		"after the rejection of %s; "+
+		"the replay would overwrite changes to the same keys", t.Source.Name, written.Format(time.RFC3339),
+		fault.Count(int(rows[0][0]), "record")).
+		WithHint("delete the obsolete records from %s, then run: tarn topic replay %s --overwrite",
+			t.Rejects().Name, t.Source.Name)
 }
 
 // apply replays the records before next, unless that could undo a later record.
-func (r *replay) apply(ctx context.Context, c *converter, t *Topic, records arrow.RecordBatch, next int64) (counts wire.Replayed, err error) {
+func (r *replay) apply(
+	ctx context.Context, c *converter, t *Topic, records arrow.RecordBatch, next int64,
+) (counts wire.Replayed, err error) {
 	staleness := make([]typed.Staleness, records.NumRows())
 	if typed.DependsOnOrder(t.Source) {
 		staleness, err = r.compare(ctx, c, t, records)
@@ -152,7 +170,9 @@ func (r *replay) apply(ctx context.Context, c *converter, t *Topic, records arro
 		}
 	}
 	leaves := func(columns []arrow.Array, row int) bool { return !stay[stream.NumberAt(columns[0], row)] }
-	if err := r.Delete(ctx, t.Rejects(), between(r.partition, r.next, next), []*expr.Expr{offsetColumn}, leaves); err != nil {
+	if err := r.Delete(
+		ctx, t.Rejects(), between(r.partition, r.next, next), []*expr.Expr{offsetColumn}, leaves,
+	); err != nil {
 		return counts, err
 	}
 
@@ -166,8 +186,11 @@ func (r *replay) apply(ctx context.Context, c *converter, t *Topic, records arro
 	return counts, err
 }
 
-// compare compares rejected records with the later records in the log. A record is doubtful if any of these was deleted.
-func (r *replay) compare(ctx context.Context, c *converter, t *Topic, records arrow.RecordBatch) ([]typed.Staleness, error) {
+// compare compares rejected records with the later records in the log. A record is doubtful if any of these was
+// deleted.
+func (r *replay) compare(
+	ctx context.Context, c *converter, t *Topic, records arrow.RecordBatch,
+) ([]typed.Staleness, error) {
 	end := t.applied(r.partition)
 	rejected, err := r.offsetsIn(ctx, t.Rejects(), end)
 	if err != nil {
@@ -180,7 +203,9 @@ func (r *replay) compare(ctx context.Context, c *converter, t *Topic, records ar
 	missing := roaring64.Flip(roaring64.Or(logged, rejected), uint64(r.next), uint64(max(r.next, end)))
 
 	later := r.Rows(ctx, stream.Query(t.Table, between(r.partition, r.next, end), recordColumns...))
-	staleness, err := c.Compare(t.Source, records, later, func(offset int64) bool { return !rejected.Contains(uint64(offset)) })
+	staleness, err := c.Compare(t.Source, records, later, func(offset int64) bool {
+		return !rejected.Contains(uint64(offset))
+	})
 	for row := range staleness {
 		if !missing.IsEmpty() && stream.NumberAt(records.Column(1), row) < int64(missing.Maximum()) {
 			staleness[row] = max(staleness[row], typed.Doubtful)

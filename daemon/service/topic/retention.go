@@ -14,7 +14,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/topic/record"
 )
 
-// Clean applies the retention and compaction of all topics and change feeds at a time. A failure in one topic does not stop the other topics.
+// Clean applies the retention and compaction of all topics and change feeds at a time. A failure in one topic does not
+// stop the other topics.
 func (s *Service) Clean(ctx context.Context, now time.Time) (failures error) {
 	view := s.Engine.Catalog.View()
 	if view.Following() != nil {
@@ -49,8 +50,8 @@ func (s *Service) clean(ctx context.Context, id catalog.TableID, now time.Time) 
 	return s.compact(ctx, t, now)
 }
 
-// retainedFrom returns the first offsets that retention keeps, by partition. Retention removes only a prefix, because consumers treat a
-// gap as lost data: an expired record is retained while any record with a lower offset is retained.
+// retainedFrom returns the first offsets that retention keeps, by partition. Retention removes only a prefix, because
+// consumers treat a gap as lost data: an expired record is retained while any record with a lower offset is retained.
 func (s *Service) retainedFrom(ctx context.Context, t *Topic, now time.Time) (map[int32]int64, error) {
 	if !t.Deletes {
 		return nil, nil
@@ -77,7 +78,8 @@ func (s *Service) retainedFrom(ctx context.Context, t *Topic, now time.Time) (ma
 	return starts, err
 }
 
-// retainedBySize is retainedFrom for the size limit, with the topic's average record size. A partition with gaps may need several runs.
+// retainedBySize is retainedFrom for the size limit, with the topic's average record size. A partition with gaps may
+// need several runs.
 func (s *Service) retainedBySize(ctx context.Context, t *Topic) (map[int32]int64, error) {
 	starts := map[int32]int64{}
 	totals := t.Table.Totals()
@@ -85,7 +87,9 @@ func (s *Service) retainedBySize(ctx context.Context, t *Topic) (map[int32]int64
 		return starts, nil
 	}
 	allowed := int64(float64(t.RetentionBytes)/float64(totals.Bytes)*float64(totals.Rows)) + 1
-	rows, err := s.Numbers(ctx, byPartition(t.Table, nil, expr.New(expr.Min, offsetColumn), expr.New(expr.Count, offsetColumn)))
+	rows, err := s.Numbers(
+		ctx, byPartition(t.Table, nil, expr.New(expr.Min, offsetColumn), expr.New(expr.Count, offsetColumn)),
+	)
 	for _, row := range rows {
 		if excess := row[2] - allowed; excess > 0 {
 			starts[int32(row[0])] = row[1] + excess
@@ -94,8 +98,8 @@ func (s *Service) retainedBySize(ctx context.Context, t *Topic) (map[int32]int64
 	return starts, err
 }
 
-// Truncate advances the first offsets of partitions, and deletes all rows before the first offsets. Rows under a legal hold stay in the table,
-// but consumers no longer get them. starts must not exceed the ends.
+// Truncate advances the first offsets of partitions, and deletes all rows before the first offsets. Rows under a legal
+// hold stay in the table, but consumers no longer get them. starts must not exceed the ends.
 func (s *Service) Truncate(ctx context.Context, t *Topic, starts map[int32]int64) error {
 	var moves []catalog.MovePosition
 	var before []*expr.Expr
@@ -105,7 +109,9 @@ func (s *Service) Truncate(ctx context.Context, t *Topic, starts map[int32]int64
 			moves = append(moves, t.move(startPrefix, p, start))
 		}
 		if start > 0 {
-			before = append(before, and(stream.Compare(partitionColumn, expr.Eq, p), stream.Compare(offsetColumn, expr.Lt, start)))
+			before = append(
+				before, and(stream.Compare(partitionColumn, expr.Eq, p), stream.Compare(offsetColumn, expr.Lt, start)),
+			)
 		}
 	}
 	if err := s.Move(ctx, moves...); err != nil || len(before) == 0 {

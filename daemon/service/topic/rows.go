@@ -19,7 +19,8 @@ const (
 	headerBytes = 16
 )
 
-// memoryOf estimates the memory of a batch until its commit: as it was produced, decompressed, as rows, and in the segment writer.
+// memoryOf estimates the memory of a batch until its commit: as it was produced, decompressed, as rows, and in the
+// segment writer.
 func memoryOf(b *record.Batch) int64 {
 	return int64(len(b.Bytes) + 3*b.RecordBytes() + 2*(rowBytes*int(b.Count)+headerBytes*b.Headers) + 512)
 }
@@ -45,12 +46,23 @@ func rowsOf(columns *arrow.Schema, batches []*Append) arrow.RecordBatch {
 		bytes += a.batch.RecordBytes()
 	}
 	b := &rowBuilder{
-		partition: make([]int32, rows), epoch: make([]int32, rows), sequence: make([]int32, rows),
-		offset: make([]int64, rows), timestamp: make([]int64, rows), producer: make([]int64, rows),
-		hasTimestamp: newBitmap(rows), hasProducer: newBitmap(rows), key: newBytesBuilder(rows, 0), value: newBytesBuilder(rows, bytes),
-		headerEnds: make([]int32, rows+1), headerName: newBytesBuilder(headers, 0), headerValue: newBytesBuilder(headers, 0),
+		partition:    make([]int32, rows),
+		epoch:        make([]int32, rows),
+		sequence:     make([]int32, rows),
+		offset:       make([]int64, rows),
+		timestamp:    make([]int64, rows),
+		producer:     make([]int64, rows),
+		hasTimestamp: newBitmap(rows),
+		hasProducer:  newBitmap(rows),
+		key:          newBytesBuilder(rows, 0),
+		value:        newBytesBuilder(rows, bytes),
+		headerEnds:   make([]int32, rows+1),
+		headerName:   newBytesBuilder(headers, 0),
+		headerValue:  newBytesBuilder(headers, 0),
 	}
-	for _, a := range slices.SortedStableFunc(slices.Values(batches), func(a, b *Append) int { return cmp.Compare(a.partition, b.partition) }) {
+	for _, a := range slices.SortedStableFunc(slices.Values(batches), func(a, b *Append) int {
+		return cmp.Compare(a.partition, b.partition)
+	}) {
 		b.addBatch(a)
 	}
 	return b.finish(columns)
@@ -93,13 +105,17 @@ func (b *rowBuilder) addRecord(r record.Record) {
 func (b *rowBuilder) finish(columns *arrow.Schema) arrow.RecordBatch {
 	typeOf := func(i int) arrow.DataType { return columns.Field(i).Type }
 	header := array.NewData(typeOf(5).(*arrow.ListType).Elem(), int(b.headerEnds[b.row]), []*memory.Buffer{nil},
-		[]arrow.ArrayData{b.headerName.finish(arrow.BinaryTypes.String), b.headerValue.finish(arrow.BinaryTypes.Binary)}, 0, 0)
+		[]arrow.ArrayData{
+			b.headerName.finish(arrow.BinaryTypes.String), b.headerValue.finish(arrow.BinaryTypes.Binary),
+		}, 0, 0)
 	var arrays []arrow.Array
 	for _, data := range []arrow.ArrayData{
-		numbersOf(typeOf(0), nil, b.partition), numbersOf(typeOf(1), nil, b.offset), numbersOf(typeOf(2), b.hasTimestamp, b.timestamp),
+		numbersOf(typeOf(0), nil, b.partition), numbersOf(typeOf(1), nil, b.offset),
+		numbersOf(typeOf(2), b.hasTimestamp, b.timestamp),
 		b.key.finish(typeOf(3)), b.value.finish(typeOf(4)),
 		array.NewData(typeOf(5), b.row, []*memory.Buffer{nil, bufferOf(b.headerEnds)}, []arrow.ArrayData{header}, 0, 0),
-		numbersOf(typeOf(6), b.hasProducer, b.producer), numbersOf(typeOf(7), b.hasProducer, b.epoch), numbersOf(typeOf(8), b.hasProducer, b.sequence),
+		numbersOf(typeOf(6), b.hasProducer, b.producer), numbersOf(typeOf(7), b.hasProducer, b.epoch),
+		numbersOf(typeOf(8), b.hasProducer, b.sequence),
 	} {
 		arrays = append(arrays, array.MakeFromData(data))
 	}
@@ -118,7 +134,9 @@ func numbersOf[N int32 | int64](t arrow.DataType, isValid []byte, values []N) ar
 		return array.NewData(t, len(values), []*memory.Buffer{nil, bufferOf(values)}, nil, 0, 0)
 	}
 	nulls := len(values) - bitutil.CountSetBits(isValid, 0, len(values))
-	return array.NewData(t, len(values), []*memory.Buffer{memory.NewBufferBytes(isValid), bufferOf(values)}, nil, nulls, 0)
+	return array.NewData(
+		t, len(values), []*memory.Buffer{memory.NewBufferBytes(isValid), bufferOf(values)}, nil, nulls, 0,
+	)
 }
 
 // bytesBuilder builds a column of byte strings with a known number of rows.
@@ -159,8 +177,13 @@ func newStoredRows(batch arrow.RecordBatch) storedRows {
 	headers := batch.Column(4).(*array.List)
 	header := headers.ListValues().(*array.Struct)
 	return storedRows{
-		offset: batch.Column(0).(*array.Int64), timestamp: batch.Column(1), key: batch.Column(2).(*array.Binary), value: batch.Column(3).(*array.Binary),
-		headers: headers, headerName: header.Field(0).(*array.String), headerValue: header.Field(1).(*array.Binary),
+		offset:      batch.Column(0).(*array.Int64),
+		timestamp:   batch.Column(1),
+		key:         batch.Column(2).(*array.Binary),
+		value:       batch.Column(3).(*array.Binary),
+		headers:     headers,
+		headerName:  header.Field(0).(*array.String),
+		headerValue: header.Field(1).(*array.Binary),
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// The leader keeps the newest batches as they were produced, so that a consumer that keeps up needs no scan. A topic without
-// consumers is not cached.
+// The leader keeps the newest batches as they were produced, so that a consumer that keeps up needs no scan. A topic
+// without consumers is not cached.
 
 // tailKey identifies a batch. Any deletion in the table makes the cached batches unreachable.
 type tailKey struct {
@@ -33,10 +33,15 @@ func (w *appender) publish(r catalog.Result, batches []*Append) {
 	w.mu.Lock()
 	hasConsumers := time.Since(w.fetched) < consumerIdle || w.watchers[w.table] != nil
 	w.mu.Unlock()
-	if hasConsumers && r.Table != nil && r.Table.Version == r.Version { // otherwise a later version may have deleted them
+	if hasConsumers && r.Table != nil && r.Table.Version == r.Version {
+		// otherwise a later version may have deleted them
 		for _, a := range batches {
 			a.batch.SetBaseOffset(a.offset)
-			w.tail.Put(tailKey{w.table, r.Table.Commit.TotalDeleted, a.partition, a.offset}, tailBatch{a.batch.Bytes, a.batch.Count}, int64(len(a.batch.Bytes))+tailEntryBytes)
+			w.tail.Put(
+				tailKey{w.table, r.Table.Commit.TotalDeleted, a.partition, a.offset},
+				tailBatch{a.batch.Bytes, a.batch.Count},
+				int64(len(a.batch.Bytes))+tailEntryBytes,
+			)
 		}
 	}
 	w.wakeConsumers(w.table)
@@ -50,7 +55,8 @@ func (s *Service) wakeConsumers(table catalog.TableID) {
 	}
 }
 
-// ReadTail is like Read, for the newest batches only. It returns nil if the batch at offset is not cached, or if the read must be audited.
+// ReadTail is like Read, for the newest batches only. It returns nil if the batch at offset is not cached, or if the
+// read must be audited.
 func (s *Service) ReadTail(t *Topic, partition int32, offset int64, limit int) (batches []byte, _ error) {
 	if t.Table.Rules != nil && len(t.Table.Rules.Tags) > 0 {
 		return nil, nil

@@ -1,12 +1,13 @@
-// Package topic stores Kafka topics as tables. A record is a row, and the bounds of the partitions and the offsets of consumer groups
-// are positions of the table:
+// Package topic stores Kafka topics as tables. A record is a row, and the bounds of the partitions and the offsets of
+// consumer groups are positions of the table:
 //
 //	start/3          the first offset of partition 3; absent: 0
 //	end/3            its next offset
 //	group/billing/3  the committed offset of the consumer group billing
 //
-// One node leads all partitions of a topic. It assigns offsets, and commits the rows together with the moves of end. So a second leader
-// only loses a commit, and a new leader needs no data. Package kafka has the protocol. See docs/decisions/0230-topics.md.
+// One node leads all partitions of a topic. It assigns offsets, and commits the rows together with the moves of end. So
+// a second leader only loses a commit, and a new leader needs no data. Package kafka has the protocol. See
+// docs/decisions/0230-topics.md.
 package topic
 
 import (
@@ -60,9 +61,12 @@ type Service struct {
 // New returns a Service. Close it after the engine's ingester.
 func New(cfg Config) *Service {
 	s := &Service{
-		Config: cfg, waiting: share.NewPool(share.WithReserve(cfg.Memory)), tail: lru.New[tailKey, tailBatch](cfg.Memory / 4),
+		Config:     cfg,
+		waiting:    share.NewPool(share.WithReserve(cfg.Memory)),
+		tail:       lru.New[tailKey, tailBatch](cfg.Memory / 4),
 		converters: lru.New[catalog.TableID, *converter](maxConverters),
-		appenders:  map[catalog.TableID]*appender{}, watchers: map[catalog.TableID]map[chan struct{}]bool{},
+		appenders:  map[catalog.TableID]*appender{},
+		watchers:   map[catalog.TableID]map[chan struct{}]bool{},
 	}
 	cfg.Feeds.Committed = s.wakeConsumers
 	s.producerIDs.Store(rand.Uint32())
@@ -80,16 +84,17 @@ func (s *Service) Close() {
 
 // Topic is a topic in one catalog state. It is immutable.
 type Topic struct {
-	Name   string
-	Table  *catalog.Snapshot // has the records and the positions
-	Source *catalog.Snapshot // whose grants and options apply: Table itself, a typed table, or the table of a change feed
-	Feed   *catalog.Feed     // nil: it is not a change feed
+	Name  string
+	Table *catalog.Snapshot // has the records and the positions
+	// whose grants and options apply: Table itself, a typed table, or the table of a change feed
+	Source *catalog.Snapshot
+	Feed   *catalog.Feed // nil: it is not a change feed
 	catalog.Topic
 	view *catalog.State
 }
 
-// Resolve returns a topic, if the caller meets a need on its table. The error has code.UnknownTopicOrPartition for a missing or hidden
-// table, and code.InvalidTopic for an ordinary table.
+// Resolve returns a topic, if the caller meets a need on its table. The error has code.UnknownTopicOrPartition for a
+// missing or hidden table, and code.InvalidTopic for an ordinary table.
 func Resolve(ctx context.Context, view *catalog.State, name string, need access.Need) (*Topic, error) {
 	if source, isFeed := strings.CutSuffix(name, FeedSuffix); isFeed && view.HasFeed(source) {
 		return resolveFeed(ctx, view, source, need)
@@ -191,7 +196,12 @@ func (t *Topic) offset(prefix string, p int32) int64 {
 
 // move returns the change of a partition's position, which fails if the position has moved since t.
 func (t *Topic) move(prefix string, p int32, to int64) catalog.MovePosition {
-	return catalog.MovePosition{Table: t.Table.ID, Name: prefix + strconv.Itoa(int(p)), From: t.position(prefix, p).Value, To: strconv.FormatInt(to, 10)}
+	return catalog.MovePosition{
+		Table: t.Table.ID,
+		Name:  prefix + strconv.Itoa(int(p)),
+		From:  t.position(prefix, p).Value,
+		To:    strconv.FormatInt(to, 10),
+	}
 }
 
 // Leader returns the broker that leads all partitions of the topic, or nil.

@@ -21,8 +21,9 @@ import (
 	"github.com/tarnlake/tarn/internal/longlock"
 )
 
-// The records of a typed topic and their rows are one commit. Only a topic that has just been given its format, or whose table was replaced,
-// has records that were not applied yet. Then a backfill applies them, and producers write only the log until it has nearly caught up.
+// The records of a typed topic and their rows are one commit. Only a topic that has just been given its format, or
+// whose table was replaced, has records that were not applied yet. Then a backfill applies them, and producers write
+// only the log until it has nearly caught up.
 
 // converter serializes this node's commits to a typed table.
 type converter struct {
@@ -54,7 +55,12 @@ func (t *Topic) applied(p int32) int64 {
 
 func (t *Topic) moveApplied(p int32, to int64) catalog.MovePosition {
 	name := catalog.AppliedPrefix + strconv.Itoa(int(p))
-	return catalog.MovePosition{Table: t.Source.ID, Name: name, From: t.view.TableStore.Position(t.Source.ID, name).Value, To: strconv.FormatInt(to, 10)}
+	return catalog.MovePosition{
+		Table: t.Source.ID,
+		Name:  name,
+		From:  t.view.TableStore.Position(t.Source.ID, name).Value,
+		To:    strconv.FormatInt(to, 10),
+	}
 }
 
 // IsTyped reports whether the topic's records become rows of Source.
@@ -78,8 +84,11 @@ func (t *Topic) allUnapplied() (n int64) {
 // maxCatchUp is the number of unapplied records up to which a producer's commit waits for them.
 const maxCatchUp = 50_000
 
-// write commits the records of a group commit, and for a typed topic also their rows. ends are the moves of the partitions' ends.
-func (g *groupCommit) write(records arrow.RecordBatch, ends []catalog.MovePosition) (r catalog.Result, due time.Time, err error) {
+// write commits the records of a group commit, and for a typed topic also their rows. ends are the moves of the
+// partitions' ends.
+func (g *groupCommit) write(
+	records arrow.RecordBatch, ends []catalog.MovePosition,
+) (r catalog.Result, due time.Time, err error) {
 	appendLog := func(ctx context.Context) (err error) {
 		r, due, err = g.w.Engine.Ingester().AppendAt(ctx, g.topic.Table, records, ends, g.callers())
 		return err
@@ -104,7 +113,14 @@ func (g *groupCommit) write(records arrow.RecordBatch, ends []catalog.MovePositi
 	return r, due, err
 }
 
-func (g *groupCommit) writeTyped(ctx context.Context, c *converter, view *catalog.State, table *catalog.Snapshot, records arrow.RecordBatch, appendLog func(context.Context) error) error {
+func (g *groupCommit) writeTyped(
+	ctx context.Context,
+	c *converter,
+	view *catalog.State,
+	table *catalog.Snapshot,
+	records arrow.RecordBatch,
+	appendLog func(context.Context) error,
+) error {
 	t, err := of(view, table)
 	if err != nil {
 		return err
@@ -131,7 +147,11 @@ func (g *groupCommit) writeTyped(ctx context.Context, c *converter, view *catalo
 
 // BackfillJob returns the job that fills typed tables from their logs.
 func (s *Service) BackfillJob() job.Job {
-	follower := &stream.Follower{Lake: s.Lake, Follows: func(t *catalog.Snapshot) bool { return t.Options.IsTypedTopic() }, Due: s.backfillDue}
+	follower := &stream.Follower{
+		Lake:    s.Lake,
+		Follows: func(t *catalog.Snapshot) bool { return t.Options.IsTypedTopic() },
+		Due:     s.backfillDue,
+	}
 	return follower.Job("topic-backfill")
 }
 
@@ -185,9 +205,11 @@ const (
 	maxRecordBytes = 8 << 20 // unless the first record is larger
 )
 
-// readRecords returns the first records of a log or of rejected records between two offsets of a partition, in order, and the offset after
-// them. The batch is nil if there are none.
-func (s *Service) readRecords(ctx context.Context, t *catalog.Snapshot, p int32, first, end int64) (_ arrow.RecordBatch, next int64, _ error) {
+// readRecords returns the first records of a log or of rejected records between two offsets of a partition, in order,
+// and the offset after them. The batch is nil if there are none.
+func (s *Service) readRecords(
+	ctx context.Context, t *catalog.Snapshot, p int32, first, end int64,
+) (_ arrow.RecordBatch, next int64, _ error) {
 	next, err := s.windowEnd(ctx, t, p, first, end)
 	if err != nil {
 		return nil, 0, err
@@ -216,8 +238,8 @@ func (s *Service) readRecords(ctx context.Context, t *catalog.Snapshot, p int32,
 
 var recordColumns = []*expr.Expr{partitionColumn, offsetColumn, timestampColumn, keyColumn, valueColumn, headersColumn}
 
-// windowEnd returns the offset up to which the records from first on are within the limits. It measures them, because their compressed size
-// says little about their memory.
+// windowEnd returns the offset up to which the records from first on are within the limits. It measures them, because
+// their compressed size says little about their memory.
 func (s *Service) windowEnd(ctx context.Context, t *catalog.Snapshot, p int32, first, end int64) (int64, error) {
 	rows, err := s.Numbers(ctx, stream.Query(t, between(p, first, end), expr.New(expr.Min, offsetColumn)))
 	if err != nil || rows[0][0] == stream.None {
@@ -225,7 +247,9 @@ func (s *Service) windowEnd(ctx context.Context, t *catalog.Snapshot, p int32, f
 	}
 	first = rows[0][0]
 	sizes := make([]int, min(end-first, maxRecords))
-	for batch, err := range s.Rows(ctx, stream.Query(t, between(p, first, first+int64(len(sizes))), recordColumns[1:]...)) {
+	for batch, err := range s.Rows(
+		ctx, stream.Query(t, between(p, first, first+int64(len(sizes))), recordColumns[1:]...),
+	) {
 		if err != nil {
 			return 0, err
 		}

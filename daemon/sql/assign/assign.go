@@ -5,8 +5,8 @@
 //	'2024-05-06 12:00'         TIMESTAMPTZ    noon in the session's time zone
 //	{'b': [1.5]}               STRUCT(a INT, b INT[])  {'a': NULL, 'b': [2]}
 //
-// A value is rounded to the column's scale, and is an error if it is out of range. Text is read and written in DuckDB's formats.
-// Loads do not use this package, because they never round; see source.Convert.
+// A value is rounded to the column's scale, and is an error if it is out of range. Text is read and written in DuckDB's
+// formats. Loads do not use this package, because they never round; see source.Convert.
 package assign
 
 import (
@@ -23,8 +23,8 @@ import (
 
 var mem = memory.DefaultAllocator
 
-// To converts values of a result type (see schema.ResultType) to a column type. zone is the session's time zone. The result may
-// share memory with a.
+// To converts values of a result type (see schema.ResultType) to a column type. zone is the session's time zone. The
+// result may share memory with a.
 func To(a arrow.Array, to arrow.DataType, zone *time.Location) (arrow.Array, error) {
 	from := a.DataType()
 	switch {
@@ -59,7 +59,8 @@ var (
 	errRange  = fault.Errorf(fault.SchemaMismatch, "is out of range for type").WithState(fault.OutOfRange)
 )
 
-// converterOf returns the converter from a to a scalar type, or nil if values of these types are never rounded or parsed.
+// converterOf returns the converter from a to a scalar type, or nil if values of these types are never rounded or
+// parsed.
 func converterOf(a arrow.Array, to arrow.DataType, zone *time.Location) converter {
 	switch from := a.DataType(); {
 	case IsNumber(to):

@@ -17,10 +17,19 @@ var intervalUnits = map[string]intervalUnit{}
 
 func init() {
 	for names, unit := range map[string]intervalUnit{
-		"millennium millennia mil": {months: 12000}, "century centuries cent c": {months: 1200}, "decade dec": {months: 120},
-		"year yr y": {months: 12}, "quarter": {months: 3}, "month mon": {months: 1}, "week w": {days: 7}, "day d": {days: 1},
-		"hour hr h": {nanos: int64(time.Hour)}, "minute min m": {nanos: int64(time.Minute)}, "second sec s": {nanos: billion},
-		"millisecond msecond msec ms": {nanos: 1_000_000}, "microsecond usecond usec us": {nanos: 1000},
+		"millennium millennia mil":    {months: 12000},
+		"century centuries cent c":    {months: 1200},
+		"decade dec":                  {months: 120},
+		"year yr y":                   {months: 12},
+		"quarter":                     {months: 3},
+		"month mon":                   {months: 1},
+		"week w":                      {days: 7},
+		"day d":                       {days: 1},
+		"hour hr h":                   {nanos: int64(time.Hour)},
+		"minute min m":                {nanos: int64(time.Minute)},
+		"second sec s":                {nanos: billion},
+		"millisecond msecond msec ms": {nanos: 1_000_000},
+		"microsecond usecond usec us": {nanos: 1000},
 	} {
 		for name := range strings.FieldsSeq(names) {
 			intervalUnits[name] = unit
@@ -28,8 +37,8 @@ func init() {
 	}
 }
 
-// parseInterval parses the exact forms of schema.ParseInterval, and also 1.5 days, 1h 30m, 2:30, 90 and @ 1 year ago. As in
-// PostgreSQL, a fraction of a year is rounded to months, and a fraction of a month has 30 days to the month.
+// parseInterval parses the exact forms of schema.ParseInterval, and also 1.5 days, 1h 30m, 2:30, 90 and @ 1 year ago.
+// As in PostgreSQL, a fraction of a year is rounded to months, and a fraction of a month has 30 days to the month.
 func parseInterval(text string) (arrow.MonthDayNanoInterval, bool) {
 	if v, ok := schema.ParseInterval(text); ok {
 		return v, true
@@ -121,5 +130,9 @@ func (s *intervalSum) value(negate, valid bool) (arrow.MonthDayNanoInterval, boo
 		}
 		valid = valid && field.IsInt64() && (field == &s.nanos || field.CmpAbs(big.NewInt(math.MaxInt32)) <= 0)
 	}
-	return arrow.MonthDayNanoInterval{Months: int32(s.months.Int64()), Days: int32(s.days.Int64()), Nanoseconds: s.nanos.Int64()}, valid
+	return arrow.MonthDayNanoInterval{
+		Months:      int32(s.months.Int64()),
+		Days:        int32(s.days.Int64()),
+		Nanoseconds: s.nanos.Int64(),
+	}, valid
 }

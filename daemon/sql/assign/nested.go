@@ -43,8 +43,8 @@ func toNested(a arrow.Array, to arrow.DataType, zone *time.Location) (_ arrow.Ar
 	return withChildren(a, to, elements.Data()), nil
 }
 
-// compact copies a nested array without the elements that lie outside its slice or under a null, because those must not cause
-// errors.
+// compact copies a nested array without the elements that lie outside its slice or under a null, because those must not
+// cause errors.
 func compact(a arrow.Array) (arrow.Array, error) {
 	rows := make([]int32, a.Len())
 	for i := range rows {

@@ -8,8 +8,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// parseNested parses the outermost level of nested values. The result has the shape of type to, and its elements are text. It
-// accepts DuckDB's formats, JSON, and PostgreSQL's arrays:
+// parseNested parses the outermost level of nested values. The result has the shape of type to, and its elements are
+// text. It accepts DuckDB's formats, JSON, and PostgreSQL's arrays:
 //
 //	list    [1, NULL]        {1,NULL}
 //	struct  {'a': 1, b: x}   (1, x)
@@ -158,8 +158,8 @@ func cutPair(text string, separator byte) (key, value string, ok bool) {
 	return parts[0], text[len(parts[0])+1:], true
 }
 
-// split splits text at each separator outside quotes and brackets, and reports whether these are balanced. Blank text has no
-// parts.
+// split splits text at each separator outside quotes and brackets, and reports whether these are balanced. Blank text
+// has no parts.
 func split(text string, separator byte) (parts []string, ok bool) {
 	if strings.TrimSpace(text) == "" {
 		return nil, true

@@ -25,7 +25,8 @@ func scaleOf(t arrow.DataType) int {
 	return 0
 }
 
-// numberConverter returns the converter to a number type, or nil. Digits are rounded as text, which is exact for all types.
+// numberConverter returns the converter to a number type, or nil. Digits are rounded as text, which is exact for all
+// types.
 func numberConverter(a arrow.Array, to arrow.DataType) converter {
 	switch from := a.DataType(); {
 	case from.ID() == arrow.STRING:
@@ -60,9 +61,9 @@ func floatConverter(x *eval.Vec, to arrow.DataType) converter {
 	}
 }
 
-// decimalDigits returns the number that a float stands for in a decimal column. As in PostgreSQL, that is its 15 reliable digits
-// (6 of a REAL), so 1.005e0 rounds up although its binary value is smaller. A column that stores all these digits gets the
-// remaining digits, too.
+// decimalDigits returns the number that a float stands for in a decimal column. As in PostgreSQL, that is its 15
+// reliable digits (6 of a REAL), so 1.005e0 rounds up although its binary value is smaller. A column that stores all
+// these digits gets the remaining digits, too.
 func decimalDigits(f float64, t arrow.DataType, scale int) string {
 	bits := 32
 	reliable := 6

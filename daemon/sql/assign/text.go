@@ -29,7 +29,14 @@ func formatterOf(a arrow.Array, zone *time.Location) formatter {
 	t := a.DataType()
 	if arrow.IsNested(t.ID()) {
 		element := func(a arrow.Array) formatter { return elementFormatter(a, zone) }
-		return nestedFormatter(a, nestedStyle{comma: ", ", colon: ": ", equals: "=", name: quoted, key: element, element: element})
+		return nestedFormatter(a, nestedStyle{
+			comma:   ", ",
+			colon:   ": ",
+			equals:  "=",
+			name:    quoted,
+			key:     element,
+			element: element,
+		})
 	}
 
 	if t.ID() == arrow.DURATION { // an INTERVAL in SQL
@@ -97,7 +104,8 @@ func elementFormatter(a arrow.Array, zone *time.Location) formatter {
 			return "NULL"
 		}
 		text := format(i)
-		isPlain := text != "" && text == strings.TrimSpace(text) && !strings.EqualFold(text, "null") && !strings.ContainsAny(text, `"'(),:=[]{}\`)
+		isPlain := text != "" && text == strings.TrimSpace(text) && !strings.EqualFold(text, "null") &&
+			!strings.ContainsAny(text, `"'(),:=[]{}\`)
 		if isPlain || arrow.IsNested(a.DataType().ID()) {
 			return text
 		}

@@ -45,7 +45,8 @@ func timeConverter(a arrow.Array, to arrow.DataType, zone *time.Location) conver
 		read = func(i int) (moment, bool) { return parseMoment(a.(*array.String).Value(i), to, zone) }
 	case from.ID() == arrow.INTERVAL_MONTH_DAY_NANO && to.ID() == arrow.DURATION:
 		read = func(i int) (moment, bool) { return lengthOf(a.(*array.MonthDayNanoInterval).Value(i)) }
-	case isCalendar(from) && isCalendar(to), isClock(to) && (isClock(from) || from.ID() == arrow.TIMESTAMP), from.ID() == to.ID():
+	case isCalendar(from) && isCalendar(to), isClock(to) && (isClock(from) || from.ID() == arrow.TIMESTAMP),
+		from.ID() == to.ID():
 		x := eval.VecOf(a)
 		read = func(i int) (moment, bool) { return momentOf(x.Ints[i], from), true }
 	default:
@@ -112,7 +113,8 @@ func (m moment) as(t arrow.DataType, zone *time.Location) (int64, error) {
 	if m.seconds < 0 || (isCalendar(t) && m.seconds < postgresEpoch) {
 		half = (unit - 1) / 2
 	}
-	v := decimal128.FromI64(m.seconds).Mul(decimal128.FromI64(billion / unit)).Add(decimal128.FromI64((m.nanos + half) / unit))
+	v := decimal128.FromI64(m.seconds).Mul(decimal128.FromI64(billion / unit)).
+		Add(decimal128.FromI64((m.nanos + half) / unit))
 	return int64(v.LowBits()), inRange(v.Abs().Less(decimal128.FromI64(infinityOf(t))))
 }
 

@@ -1,5 +1,5 @@
-// Package relay sends SQL that the built-in engine does not support to a tarn-sqld, on this node or another node. So only one
-// node of a cluster needs tarn-sqld installed.
+// Package relay sends SQL that the built-in engine does not support to a tarn-sqld, on this node or another node. So
+// only one node of a cluster needs tarn-sqld installed.
 package relay
 
 import (
@@ -24,8 +24,8 @@ type Relay struct {
 	Own       *sidecar.Sidecar // this node's tarn-sqld
 	Delegates *auth.Delegates  // the callers for whom Own may read
 
-	// Others returns a new slice of the nodes that may have a tarn-sqld. Ask sends a request to the Answer method of such a
-	// node.
+	// Others returns a new slice of the nodes that may have a tarn-sqld. Ask sends a request to the Answer method of
+	// such a node.
 	Others func() []string
 	Ask    func(ctx context.Context, node string, request []byte) iter.Seq2[[]byte, error]
 
@@ -34,11 +34,12 @@ type Relay struct {
 
 // request is the message with which a node asks another node to run a statement in its tarn-sqld.
 type request struct {
-	Statement wire.Forwarded  `json:"statement"`
-	Caller    auth.Principal  `json:"caller"`            // the statement uses this caller's rights, memory quota and process
-	Session   wire.SessionKey `json:"session,omitempty"` // of the caller
-	Schema    bool            `json:"schema,omitempty"`  // returns only the result schema
-	Probe     bool            `json:"probe,omitempty"`   // only checks that tarn-sqld is installed
+	Statement wire.Forwarded `json:"statement"`
+	// the statement uses this caller's rights, memory quota and process
+	Caller  auth.Principal  `json:"caller"`
+	Session wire.SessionKey `json:"session,omitempty"` // of the caller
+	Schema  bool            `json:"schema,omitempty"`  // returns only the result schema
+	Probe   bool            `json:"probe,omitempty"`   // only checks that tarn-sqld is installed
 }
 
 // Find returns the node whose tarn-sqld can run a statement. "" is this node. ok is false if there is none.
@@ -73,9 +74,11 @@ func (r *Relay) has(ctx context.Context, node string) bool {
 	return true
 }
 
-// Query runs a statement in the tarn-sqld of the given node (see Find), with the calling user's rights, and sends the rows to
-// out.
-func (r *Relay) Query(ctx context.Context, node string, statement wire.Forwarded, out func(*flight.FlightData) error) error {
+// Query runs a statement in the tarn-sqld of the given node (see Find), with the calling user's rights, and sends the
+// rows to out.
+func (r *Relay) Query(
+	ctx context.Context, node string, statement wire.Forwarded, out func(*flight.FlightData) error,
+) error {
 	caller, _ := auth.PrincipalOf(ctx)
 	if node == "" {
 		return r.query(ctx, caller, statement, out)
@@ -152,7 +155,9 @@ func (r *Relay) Answer(ctx context.Context, text []byte, send func([]byte) error
 }
 
 // query runs a statement in the tarn-sqld of this node.
-func (r *Relay) query(ctx context.Context, caller auth.Principal, statement wire.Forwarded, out func(*flight.FlightData) error) error {
+func (r *Relay) query(
+	ctx context.Context, caller auth.Principal, statement wire.Forwarded, out func(*flight.FlightData) error,
+) error {
 	id, done := r.Delegates.Begin(caller)
 	defer done()
 	return r.Own.Query(forOwn(ctx, id), caller, statement, out)
@@ -161,7 +166,9 @@ func (r *Relay) query(ctx context.Context, caller auth.Principal, statement wire
 // forOwn returns the outgoing context for a call to the local tarn-sqld, with the caller's headers.
 func forOwn(ctx context.Context, delegate string) context.Context {
 	out := metadata.AppendToOutgoingContext(ctx, wire.DelegateHeader, delegate)
-	for _, header := range []string{wire.ProgressHeader, wire.TransactionHeader, wire.ArchivedHeader, wire.SessionHeader} {
+	for _, header := range []string{
+		wire.ProgressHeader, wire.TransactionHeader, wire.ArchivedHeader, wire.SessionHeader,
+	} {
 		for _, id := range metadata.ValueFromIncomingContext(ctx, header) {
 			out = metadata.AppendToOutgoingContext(out, header, id)
 		}

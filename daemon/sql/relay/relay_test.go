@@ -20,7 +20,9 @@ func TestFind(t *testing.T) {
 	}
 
 	r := &Relay{Own: without.Own, Others: func() []string { return []string{"a", "b", "c"} }}
-	for _, step := range []struct{ installed, asked, want string }{{"", "abc", ""}, {"c", "abc", "c"}, {"ac", "c", "c"}, {"b", "cb", "b"}} {
+	for _, step := range []struct{ installed, asked, want string }{
+		{"", "abc", ""}, {"c", "abc", "c"}, {"ac", "c", "c"}, {"b", "cb", "b"},
+	} {
 		asked := ""
 		r.Ask = func(ctx context.Context, node string, request []byte) iter.Seq2[[]byte, error] {
 			asked += node

@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cpuAccount charges the CPU time of a process to its running statements, in equal parts. It is safe for concurrent use.
+// cpuAccount charges the CPU time of a process to its running statements, in equal parts. It is safe for concurrent
+// use.
 type cpuAccount struct {
 	mu      sync.Mutex
 	charged time.Duration // the process's CPU time at the last charge

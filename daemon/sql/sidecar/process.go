@@ -54,8 +54,8 @@ type process struct {
 	lastUsed   time.Time
 }
 
-// run starts the process, reports the outcome to started, and returns when its calls have ended and its files are removed. It locks
-// its thread, because Linux sends Pdeathsig when the parent thread exits.
+// run starts the process, reports the outcome to started, and returns when its calls have ended and its files are
+// removed. It locks its thread, because Linux sends Pdeathsig when the parent thread exits.
 func (p *process) run(started chan<- error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread() // an exiting thread would also signal the other children that it has started
@@ -134,8 +134,9 @@ func (p *process) exec(spillDir string, files ...*os.File) error {
 	p.cmd.ExtraFiles = files
 	p.cmd.Env = []string{ // a minimal environment, without tokens or addresses
 		"PATH=" + os.Getenv("PATH"),
-		fmt.Sprintf("GOMAXPROCS=%d", cpu.Count()),                            // it may use as many processors as the node
-		"GLIBC_TUNABLES=glibc.malloc.tcache_count=256:glibc.malloc.mxfast=0", // planning frees many small objects; saves 2 to 8 ms in TPC-H queries
+		fmt.Sprintf("GOMAXPROCS=%d", cpu.Count()), // it may use as many processors as the node
+		// planning frees many small objects; saves 2 to 8 ms in TPC-H queries
+		"GLIBC_TUNABLES=glibc.malloc.tcache_count=256:glibc.malloc.mxfast=0",
 	}
 	if failpoint.On(failpoint.SkipStatementCheck) {
 		p.cmd.Env = append(p.cmd.Env, fmt.Sprintf("TARN_FAILPOINT=%d", failpoint.SkipStatementCheck))
@@ -164,8 +165,8 @@ func (p *process) kill() {
 	_ = p.cmd.Process.Kill() // it may have ended
 }
 
-// reason returns why the process exited: the node's cause, or else its first line of output, which precedes any stack trace, or
-// else its exit status.
+// reason returns why the process exited: the node's cause, or else its first line of output, which precedes any stack
+// trace, or else its exit status.
 func (p *process) reason() string {
 	if cause := p.cause.Load(); cause != nil {
 		return fault.FromError(*cause).Message
@@ -213,8 +214,8 @@ func (p *process) schema(ctx context.Context, statement wire.Forwarded) ([]byte,
 	return found.GetSchema(), nil
 }
 
-// explain replaces a connection error with the reason why tarn-sqld exited. The code of a crash is not fault.Unavailable, because
-// clients would retry the statement on the next node.
+// explain replaces a connection error with the reason why tarn-sqld exited. The code of a crash is not
+// fault.Unavailable, because clients would retry the statement on the next node.
 func (p *process) explain(err error) error {
 	if !p.exited.Load() && (status.Code(err) != codes.Unavailable || fault.FromError(err).Unwrap() == nil) {
 		return err
@@ -226,11 +227,14 @@ func (p *process) explain(err error) error {
 		return *cause
 	}
 	if strings.Contains(p.reason(), "duckdb::OutOfMemoryException") { // thrown where DuckDB does not catch it
-		return fault.Errorf(fault.LimitExceeded, "tarn-sqld ended because a statement needs too much memory").WithState(fault.OutOfMemory).
+		return fault.Errorf(fault.LimitExceeded, "tarn-sqld ended because a statement needs too much memory").
+			WithState(fault.OutOfMemory).
 			WithHint("select fewer rows or columns, or raise --sqld-memory of the node")
 	}
 	return fault.Errorf(fault.Internal, "tarn-sqld ended unexpectedly while running this statement (%s)", p.reason()).
-		WithHint("run the statement again; if the process was killed, dmesg shows whether the machine ran out of memory")
+		WithHint(
+			"run the statement again; if the process was killed, dmesg shows whether the machine ran out of memory",
+		)
 }
 
 // dial returns a client for the process at the other end of conn.

@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// A user's process has a share of the memory while it runs statements. A share never shrinks under a running statement, and all
-// shares together never exceed the total. With 1 GiB:
+// A user's process has a share of the memory while it runs statements. A share never shrinks under a running statement,
+// and all shares together never exceed the total. With 1 GiB:
 //
 //	ana starts a join      896 MiB   all but the reserve, because she is alone
 //	ben starts a query      64 MiB   from the reserve, and so does cleo
@@ -26,7 +26,8 @@ const (
 	fullShare                // after a smaller share was not enough
 )
 
-// scheduler admits statements in order of arrival, and assigns memory shares to their users. It is safe for concurrent use.
+// scheduler admits statements in order of arrival, and assigns memory shares to their users. It is safe for concurrent
+// use.
 type scheduler struct {
 	total, full, small int64 // bytes
 
@@ -89,8 +90,8 @@ func (s *scheduler) release(t *ticket) {
 	})
 }
 
-// stall marks a statement as waiting for its consumer, until resume is called. The consumer may need another statement first, as
-// INSERT … SELECT … RETURNING and clients with cursors do.
+// stall marks a statement as waiting for its consumer, until resume is called. The consumer may need another statement
+// first, as INSERT … SELECT … RETURNING and clients with cursors do.
 func (s *scheduler) stall(t *ticket) (resume func()) {
 	s.update(t.user, func(a *account) { a.stalled++ })
 	return func() { s.update(t.user, func(a *account) { a.stalled-- }) }
@@ -121,7 +122,8 @@ func (s *scheduler) update(user string, change func(*account)) {
 	s.queue = waiting
 }
 
-// offer returns the share with which a statement can run now, or 0 if it must wait. ahead are the earlier statements that wait.
+// offer returns the share with which a statement can run now, or 0 if it must wait. ahead are the earlier statements
+// that wait.
 func (s *scheduler) offer(t *ticket, ahead []*ticket) int64 {
 	own := s.active[t.user]
 	free, inSmallShares := s.usage(t.user)
@@ -142,7 +144,8 @@ func (s *scheduler) offer(t *ticket, ahead []*ticket) int64 {
 	return 0
 }
 
-// mayUseReserve reports whether a statement can run with the smallest share. Other waiting statements do not keep it from the reserve.
+// mayUseReserve reports whether a statement can run with the smallest share. Other waiting statements do not keep it
+// from the reserve.
 func (s *scheduler) mayUseReserve(t *ticket) bool {
 	return t.demand != fullShare && s.active[t.user].share <= s.small
 }

@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// TestShares plays scripts on 1 GiB. A step starts a statement (ana1), with a small (ana1-) or the full share (ana1+), stalls it (~ana1)
-// or ends it (/ana1). The result has the share of each remaining statement in MiB, which is 0 while it waits.
+// TestShares plays scripts on 1 GiB. A step starts a statement (ana1), with a small (ana1-) or the full share (ana1+),
+// stalls it (~ana1) or ends it (/ana1). The result has the share of each remaining statement in MiB, which is 0 while
+// it waits.
 func TestShares(t *testing.T) {
 	for _, test := range []struct{ name, script, want string }{
 		{"one user has nearly all", "ana1 ana2", "896 896"},
@@ -35,7 +36,10 @@ func TestShares(t *testing.T) {
 				s.release(byName[name])
 				order = slices.DeleteFunc(order, func(t *ticket) bool { return t == byName[name] })
 			default:
-				byName[name] = &ticket{user: name[:len(name)-1], demand: map[string]demand{"-": smallShare, "": fairShare, "+": fullShare}[step[len(name):]]}
+				byName[name] = &ticket{
+					user:   name[:len(name)-1],
+					demand: map[string]demand{"-": smallShare, "": fairShare, "+": fullShare}[step[len(name):]],
+				}
 				order = append(order, byName[name])
 				s.enqueue(byName[name])
 			}
@@ -51,7 +55,8 @@ func TestShares(t *testing.T) {
 	}
 }
 
-// TestSharesAreBounded: the shares of random statements never exceed the total or shrink, and nobody waits for an idle node.
+// TestSharesAreBounded: the shares of random statements never exceed the total or shrink, and nobody waits for an idle
+// node.
 func TestSharesAreBounded(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, total := range []int64{64 << 20, 300 << 20, 1 << 30, 16 << 30} {
@@ -62,7 +67,11 @@ func TestSharesAreBounded(t *testing.T) {
 				s.release(open[i])
 				open = slices.Delete(open, i, i+1)
 			} else {
-				open = append(open, &ticket{user: fmt.Sprint(rng.IntN(8)), demand: demand(rng.IntN(3)), nested: rng.IntN(10) == 0})
+				open = append(open, &ticket{
+					user:   fmt.Sprint(rng.IntN(8)),
+					demand: demand(rng.IntN(3)),
+					nested: rng.IntN(10) == 0,
+				})
 				s.enqueue(open[len(open)-1])
 			}
 

@@ -1,5 +1,6 @@
-// Package sidecar runs tarn-sqld beside a node, in child processes that may crash or run out of memory without harm to the node.
-// Each user has a separate process, which starts with the user's first statement and never serves another user.
+// Package sidecar runs tarn-sqld beside a node, in child processes that may crash or run out of memory without harm to
+// the node. Each user has a separate process, which starts with the user's first statement and never serves another
+// user.
 //
 //	s := sidecar.New(sidecar.Config{Path: "/usr/bin/tarn-sqld", SpillDir: dir, MemoryBytes: 1 << 30, Serve: serve})
 //	defer s.Close()
@@ -27,15 +28,17 @@ import (
 
 // Config configures the tarn-sqld processes.
 type Config struct {
-	Path         string             // tarn-sqld executable
-	SpillDir     string             // has a directory for each process, for data that does not fit in memory; removed by New and Close
+	Path string // tarn-sqld executable
+	// has a directory for each process, for data that does not fit in memory; removed by New and Close
+	SpillDir     string
 	SpillBytes   int64              // for all processes together
 	EncryptSpill bool               // a statement fails rather than spill rows in plain text
 	MemoryBytes  int64              // for all processes together
 	Serve        func(net.Listener) // answers the calls of a process, until the listener is closed
 	Logger       *slog.Logger
 
-	// Recheck rejects a user whose token or certificate is no longer valid. It is nil on a node without logins, which has one user.
+	// Recheck rejects a user whose token or certificate is no longer valid. It is nil on a node without logins, which
+	// has one user.
 	Recheck func(auth.Principal) error
 }
 
@@ -54,7 +57,11 @@ type Sidecar struct {
 // New returns a Sidecar without starting a process. It removes temporary files left by a killed node.
 func New(cfg Config) *Sidecar {
 	_ = os.RemoveAll(cfg.SpillDir) // no process gets an existing directory
-	return &Sidecar{cfg: cfg, scheduler: newScheduler(cfg.MemoryBytes, cfg.Recheck != nil), processes: map[string]*process{}}
+	return &Sidecar{
+		cfg:       cfg,
+		scheduler: newScheduler(cfg.MemoryBytes, cfg.Recheck != nil),
+		processes: map[string]*process{},
+	}
 }
 
 var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
@@ -78,9 +85,11 @@ func (s *Sidecar) Installed() bool {
 	return err == nil
 }
 
-// Query runs a statement in the user's process, and sends the rows to out. It waits while other users have all the memory. The
-// gRPC metadata in ctx is passed on.
-func (s *Sidecar) Query(ctx context.Context, user auth.Principal, statement wire.Forwarded, out func(*flight.FlightData) error) error {
+// Query runs a statement in the user's process, and sends the rows to out. It waits while other users have all the
+// memory. The gRPC metadata in ctx is passed on.
+func (s *Sidecar) Query(
+	ctx context.Context, user auth.Principal, statement wire.Forwarded, out func(*flight.FlightData) error,
+) error {
 	demand := fairShare
 	if statement.Postgres != nil {
 		demand = smallShare
@@ -104,7 +113,8 @@ func (s *Sidecar) Schema(ctx context.Context, user auth.Principal, statement wir
 	return found, err
 }
 
-// withLimits adds the user's share of the memory to a statement, unless it has a lower limit, and the same fraction of the spill space.
+// withLimits adds the user's share of the memory to a statement, unless it has a lower limit, and the same fraction of
+// the spill space.
 func (s *Sidecar) withLimits(statement wire.Forwarded, t *ticket) wire.Forwarded {
 	limit := statement.MemoryBytes
 	statement.MemoryBytes = min(t.share, cmp.Or(limit, t.share))
@@ -119,14 +129,18 @@ func (s *Sidecar) withLimits(statement wire.Forwarded, t *ticket) wire.Forwarded
 // call runs an admitted statement. sent reports whether a part of the result has reached the consumer.
 type call func(*process, *ticket) (sent bool, err error)
 
-// run calls the user's process. If a partial share is not enough, it repeats the call with the full share, and then with an overdraft
-// that stays below the watchdog's limit. That is safe, because tarn-sqld only reads.
+// run calls the user's process. If a partial share is not enough, it repeats the call with the full share, and then
+// with an overdraft that stays below the watchdog's limit. That is safe, because tarn-sqld only reads.
 func (s *Sidecar) run(ctx context.Context, user auth.Principal, demand demand, f call) error {
 	if s.cfg.Recheck == nil {
 		user = auth.Principal{}
 	}
 
-	t := &ticket{user: user.ID, demand: demand, nested: len(metadata.ValueFromIncomingContext(ctx, wire.DelegateHeader)) > 0}
+	t := &ticket{
+		user:   user.ID,
+		demand: demand,
+		nested: len(metadata.ValueFromIncomingContext(ctx, wire.DelegateHeader)) > 0,
+	}
 	final, err := s.attempt(ctx, user, t, f)
 	if !final && t.share < s.scheduler.full && fault.IsCode(err, fault.LimitExceeded) {
 		final, err = s.attempt(ctx, user, &ticket{user: t.user, demand: fullShare, nested: t.nested}, f)
@@ -140,7 +154,8 @@ func (s *Sidecar) run(ctx context.Context, user auth.Principal, demand demand, f
 // attempt waits for a share, and calls the user's process. final is true if the call must not be repeated.
 func (s *Sidecar) attempt(ctx context.Context, user auth.Principal, t *ticket, f call) (final bool, _ error) {
 	if err := s.scheduler.admit(ctx, t); err != nil {
-		return true, fault.Errorf(fault.FromError(err).Code, "the statement was waiting for tarn-sqld memory that is in use by other users: %w", err).
+		return true, fault.Errorf(fault.FromError(err).Code,
+			"the statement was waiting for tarn-sqld memory that is in use by other users: %w", err).
 			WithHint("try again later, or raise --sqld-memory of the node")
 	}
 	defer s.scheduler.release(t)

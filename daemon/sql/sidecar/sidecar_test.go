@@ -83,7 +83,10 @@ func newSidecar(t *testing.T) *Sidecar {
 		t.Fatal(err)
 	}
 	s := New(Config{
-		Path: path, SpillDir: filepath.Join(t.TempDir(), "spill"), MemoryBytes: 1 << 30, Logger: slog.New(slog.DiscardHandler),
+		Path:        path,
+		SpillDir:    filepath.Join(t.TempDir(), "spill"),
+		MemoryBytes: 1 << 30,
+		Logger:      slog.New(slog.DiscardHandler),
 		Recheck: func(p auth.Principal) error {
 			if _, ok := revoked.Load(t.Name() + p.ID); ok {
 				return fault.Errorf(fault.Unauthenticated, "revoked")
@@ -168,7 +171,8 @@ func TestCrash(t *testing.T) {
 	}
 }
 
-// TestStatementDuringCleanup: removing large spill files takes seconds, and a statement in that interval needs a new process.
+// TestStatementDuringCleanup: removing large spill files takes seconds, and a statement in that interval needs a new
+// process.
 func TestStatementDuringCleanup(t *testing.T) {
 	s := newSidecar(t)
 	cleaning := make(chan struct{})
@@ -181,7 +185,10 @@ func TestStatementDuringCleanup(t *testing.T) {
 		}
 		return a
 	}
-	s.cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: pause}))
+	s.cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{
+		Level:       slog.LevelWarn,
+		ReplaceAttr: pause,
+	}))
 
 	killed, err := s.acquire(auth.Principal{}, 0)
 	if err != nil {

@@ -35,9 +35,11 @@ func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
 	case a.Materialized && (isView || (missing == nil && t.Options.View == nil)):
 		return catalog.NotMaterializedError(a.Name)
 	case a.View && missing == nil && t.Options.View == nil:
-		return fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", a.Name).WithHint("write TABLE instead of VIEW")
+		return fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", a.Name).
+			WithHint("write TABLE instead of VIEW")
 	case isView && first.Column != nil:
-		return fault.Errorf(fault.Unsupported, "the columns of view %q cannot have comments, defaults or constraints", a.Name)
+		return fault.Errorf(fault.Unsupported, "the columns of view %q cannot have comments, defaults or constraints",
+			a.Name)
 	case len(a.Actions) == 1 && len(a.Actions[0].Changes) == 1 && !fills(first):
 		return n.runAction(ctx, a.Name, a.Actions[0])
 	}
@@ -55,7 +57,8 @@ func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
 // fills reports whether a change adds a column whose default the existing rows must receive.
 func fills(change wire.AlterTable) bool { return change.Add != nil && change.Add.HasDefault() }
 
-// RunAlter applies a change as ALTER TABLE does, so existing rows receive the default of a new column. ctx must have a transaction.
+// RunAlter applies a change as ALTER TABLE does, so existing rows receive the default of a new column. ctx must have a
+// transaction.
 func (n *Node) RunAlter(ctx context.Context, change wire.AlterTable) error {
 	n.now = time.Now().Truncate(time.Microsecond).UTC()
 	return n.runAction(ctx, change.Name, sql.Action{Changes: []wire.AlterTable{change}})
@@ -72,7 +75,8 @@ func (n *Node) runAction(ctx context.Context, name string, a sql.Action) error {
 	case a.Optional && isDone(t, a.Changes[0]), hasType(t, a.Changes[0].Widen):
 		return nil
 	case a.AddsKey && len(t.Options.PrimaryKey) > 0:
-		return fault.Errorf(fault.InvalidArgument, "table %q already has the primary key (%s)", t.Name, strings.Join(t.Options.PrimaryKey, ", ")).
+		return fault.Errorf(fault.InvalidArgument, "table %q already has the primary key (%s)",
+			t.Name, strings.Join(t.Options.PrimaryKey, ", ")).
 			WithHint("to replace it: ALTER TABLE %s SET (primary_key = '…')", expr.Col(t.Name))
 	}
 
@@ -169,7 +173,11 @@ func (n *Node) refill(ctx context.Context, load *ingest.Load) error {
 			err = load.Delete(batch.Column(0).(*array.Int64).Int64Values())
 		}
 		if err == nil {
-			err = load.Write(ctx, batchOf(t.Schema.Fields, slices.Concat(batch.Columns()[1:], []arrow.Array{values}), values.Len()), 0)
+			err = load.Write(
+				ctx,
+				batchOf(t.Schema.Fields, slices.Concat(batch.Columns()[1:], []arrow.Array{values}), values.Len()),
+				0,
+			)
 		}
 		if err != nil {
 			return err

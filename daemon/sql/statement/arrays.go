@@ -36,8 +36,8 @@ func (s *scattered) add(columns []arrow.Array, positions []int32) {
 	s.positions = append(s.positions, positions...)
 }
 
-// gather returns the columns of all rows, ordered by position. Positions are distinct and less than limit; unused positions
-// are left out. There must be a group.
+// gather returns the columns of all rows, ordered by position. Positions are distinct and less than limit; unused
+// positions are left out. There must be a group.
 func (s *scattered) gather(limit int) ([]arrow.Array, error) {
 	byPosition := make([]int32, limit) // row + 1
 	for row, position := range s.positions {

@@ -10,7 +10,10 @@ import (
 )
 
 func TestColumnLists(t *testing.T) {
-	orders := &catalog.Snapshot{Name: "orders", Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "id"}, {ID: 2, Name: "price"}}}}
+	orders := &catalog.Snapshot{
+		Name:   "orders",
+		Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "id"}, {ID: 2, Name: "price"}}},
+	}
 	orders.Options.PrimaryKey = []string{"id"}
 	for _, c := range []struct {
 		columns []string

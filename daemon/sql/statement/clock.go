@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// checkClocks rejects an unquoted current_date, or a relative, if a table of the statement has a column with that name. In DuckDB
-// it means the column, but sql.FreezeTime would replace it by the time of the statement.
+// checkClocks rejects an unquoted current_date, or a relative, if a table of the statement has a column with that name.
+// In DuckDB it means the column, but sql.FreezeTime would replace it by the time of the statement.
 func (n *Node) checkClocks(ctx context.Context) error {
 	clocks, tables := sql.Clocks(n.Source.SQL)
 	if len(clocks) == 0 {
@@ -27,7 +27,8 @@ func (n *Node) checkClocks(ctx context.Context) error {
 		table, err := access.Resolve(ctx, view, wire.JoinName(t.Schema, t.Name), expr.At{}, access.Describe)
 		for _, name := range clocks {
 			if err == nil && table.Schema.Index(name) >= 0 { // the statement reports an unknown table
-				return fault.Errorf(fault.InvalidArgument, "%s is ambiguous: table %q has a column with that name", name, table.Name).
+				return fault.Errorf(fault.InvalidArgument, "%s is ambiguous: table %q has a column with that name",
+					name, table.Name).
 					WithHint("write %s for the column, or use now()", syntax.QuoteName(name))
 			}
 		}

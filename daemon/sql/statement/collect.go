@@ -16,9 +16,13 @@ type Runner func(wire.Forwarded, flight.FlightService_DoGetServer) error
 
 var errStopped = errors.New("the consumer has stopped")
 
-// Stream runs a query, and calls consume with the columns of a table for its result, and with its rows in these types. consume may range
-// over the rows once, and must retain a batch to keep it.
-func (run Runner) Stream(ctx context.Context, request wire.Forwarded, consume func([]schema.Field, iter.Seq2[arrow.RecordBatch, error]) error) error {
+// Stream runs a query, and calls consume with the columns of a table for its result, and with its rows in these types.
+// consume may range over the rows once, and must retain a batch to keep it.
+func (run Runner) Stream(
+	ctx context.Context,
+	request wire.Forwarded,
+	consume func([]schema.Field, iter.Seq2[arrow.RecordBatch, error]) error,
+) error {
 	rows, err := start(ctx, func(out *stream) error { return run(request, out) })
 	if err != nil {
 		return err
@@ -43,7 +47,9 @@ func (run Runner) Stream(ctx context.Context, request wire.Forwarded, consume fu
 }
 
 // Collect is like Runner.Stream, but calls add with each batch, and returns the columns.
-func Collect(ctx context.Context, run Runner, request wire.Forwarded, add func(arrow.RecordBatch) error) (columns []schema.Field, _ error) {
+func Collect(
+	ctx context.Context, run Runner, request wire.Forwarded, add func(arrow.RecordBatch) error,
+) (columns []schema.Field, _ error) {
 	err := run.Stream(ctx, request, func(fields []schema.Field, rows iter.Seq2[arrow.RecordBatch, error]) error {
 		columns = fields
 		for batch, err := range rows {

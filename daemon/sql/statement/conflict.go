@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// conflictUpdate evaluates ON CONFLICT DO UPDATE for pairs of an existing and a proposed row. The node copies plain columns and
-// constants itself; tarn-sqld evaluates other expressions and the condition.
+// conflictUpdate evaluates ON CONFLICT DO UPDATE for pairs of an existing and a proposed row. The node copies plain
+// columns and constants itself; tarn-sqld evaluates other expressions and the condition.
 type conflictUpdate struct {
 	node   *Node
 	insert *sql.Insert
@@ -55,9 +55,11 @@ func (u *conflictUpdate) unchanged(p *rowPlan, f schema.Field) columnSource {
 	return storedValues(p, f)
 }
 
-// apply calls f with the new values and the numbers of the pairs that satisfy the condition. Unassigned columns come from
-// stored, because the existing rows in pairs may be masked.
-func (u *conflictUpdate) apply(ctx context.Context, pairs, stored []arrow.Array, f func(updated arrow.RecordBatch, rows []int32) error) error {
+// apply calls f with the new values and the numbers of the pairs that satisfy the condition. Unassigned columns come
+// from stored, because the existing rows in pairs may be masked.
+func (u *conflictUpdate) apply(
+	ctx context.Context, pairs, stored []arrow.Array, f func(updated arrow.RecordBatch, rows []int32) error,
+) error {
 	update := func(computed []arrow.Array, rows []int32) error {
 		existing, err := schema.TakeColumns(stored, rows)
 		if err != nil {
@@ -78,9 +80,10 @@ func (u *conflictUpdate) apply(ctx context.Context, pairs, stored []arrow.Array,
 	u.hasQueried = true
 	fields := append(slices.Clip(u.pair.Fields), schema.Field{Name: sql.RowNumber, Type: numbers.DataType()})
 	input := batchOf(fields, append(slices.Clip(pairs), numbers), numbers.Len())
-	_, err := u.node.eachOver(ctx, u.node.generated(u.insert.ConflictQuery(u.plan.computed)), input, func(batch arrow.RecordBatch) error {
-		return update(batch.Columns()[1:], batch.Column(0).(*array.Int32).Int32Values())
-	})
+	_, err := u.node.eachOver(ctx, u.node.generated(u.insert.ConflictQuery(u.plan.computed)), input,
+		func(batch arrow.RecordBatch) error {
+			return update(batch.Columns()[1:], batch.Column(0).(*array.Int32).Int32Values())
+		})
 	return err
 }
 
@@ -89,5 +92,10 @@ func (u *conflictUpdate) validate(ctx context.Context) error {
 	if u.hasQueried {
 		return nil
 	}
-	return u.apply(ctx, noRows(u.pair.Fields).Columns(), noRows(u.plan.fields).Columns(), func(arrow.RecordBatch, []int32) error { return nil })
+	return u.apply(
+		ctx,
+		noRows(u.pair.Fields).Columns(),
+		noRows(u.plan.fields).Columns(),
+		func(arrow.RecordBatch, []int32) error { return nil },
+	)
 }

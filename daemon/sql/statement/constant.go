@@ -14,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// constant is a value of a statement that the node evaluates without a query. So it has the same meaning wherever the rest of
-// the statement runs.
+// constant is a value of a statement that the node evaluates without a query. So it has the same meaning wherever the
+// rest of the statement runs.
 type constant struct {
 	sql.Constant
 	cast arrow.DataType // nil: none
@@ -42,7 +42,8 @@ func (n *Node) constantOf(e sql.Expression) *constant {
 	case c.Literal.Kind == expr.String && schema.IsInterval(c.cast):
 		_, ok = schema.ParseInterval(c.Literal.Text) // DuckDB has its own rules for fractions
 	default:
-		ok = c.Literal.Kind == expr.Null || (c.Literal.Kind == expr.String && isAssignmentCast(arrow.BinaryTypes.String, c.cast))
+		ok = c.Literal.Kind == expr.Null ||
+			(c.Literal.Kind == expr.String && isAssignmentCast(arrow.BinaryTypes.String, c.cast))
 	}
 	if !ok {
 		return nil
@@ -50,7 +51,8 @@ func (n *Node) constantOf(e sql.Expression) *constant {
 	return c
 }
 
-// isAssignmentCast reports whether a CAST gives the same values as an assignment. Drivers add such casts to every parameter.
+// isAssignmentCast reports whether a CAST gives the same values as an assignment. Drivers add such casts to every
+// parameter.
 func isAssignmentCast(from, to arrow.DataType) bool {
 	switch {
 	case from.ID() == arrow.NULL:
@@ -58,9 +60,11 @@ func isAssignmentCast(from, to arrow.DataType) bool {
 	case arrow.TypeEqual(schema.SQLType(from, ""), to):
 		return schema.Dimensions(from) == schema.Dimensions(to)
 	case from.ID() == arrow.STRING:
-		return assign.IsNumber(to) || to.ID() == arrow.EXTENSION || to.ID() == arrow.DATE32 || to.ID() == arrow.TIMESTAMP || to.ID() == arrow.TIME64
+		return assign.IsNumber(to) || to.ID() == arrow.EXTENSION || to.ID() == arrow.DATE32 ||
+			to.ID() == arrow.TIMESTAMP || to.ID() == arrow.TIME64
 	}
-	return (arrow.IsInteger(from.ID()) || from.ID() == arrow.DECIMAL128) && (arrow.IsInteger(to.ID()) || to.ID() == arrow.DECIMAL128)
+	return (arrow.IsInteger(from.ID()) || from.ID() == arrow.DECIMAL128) &&
+		(arrow.IsInteger(to.ID()) || to.ID() == arrow.DECIMAL128)
 }
 
 // text returns the text that a column of type t reads for a literal, if the literal needs no type of its own. A number
@@ -90,7 +94,8 @@ func (n *Node) evaluate(c *constant, t arrow.DataType) (value arrow.Array, err e
 	return assign.To(value, withNanoseconds(c.cast, value), n.now.Location())
 }
 
-// withNanoseconds returns the nanosecond variant of TIMESTAMP, TIMESTAMPTZ or TIME for a text that needs it, and otherwise t.
+// withNanoseconds returns the nanosecond variant of TIMESTAMP, TIMESTAMPTZ or TIME for a text that needs it, and
+// otherwise t.
 func withNanoseconds(t arrow.DataType, value arrow.Array) arrow.DataType {
 	text, isText := value.(*array.String)
 	timed, hasUnit := t.(arrow.TemporalWithUnit)

@@ -11,7 +11,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// copyFiles runs COPY. It needs no statement id, because a second load skips the loaded objects, and a second export overwrites the first.
+// copyFiles runs COPY. It needs no statement id, because a second load skips the loaded objects, and a second export
+// overwrites the first.
 func (n *Node) copyFiles(ctx context.Context, c *sql.Copy) (*wire.Receipt, error) {
 	if c.Query == "" {
 		count, err := n.CopyFrom(ctx, c)
@@ -33,6 +34,10 @@ func (n *Node) dropCopyJob(ctx context.Context, d *sql.DropCopyJob) error {
 	if err := access.Authorize(ctx, d.Table, access.Alter); err != nil {
 		return err
 	}
-	_, err := n.Propose(ctx, catalog.Command{Change: &catalog.DropCopyJob{Table: d.Table, URL: d.URL, IfExists: d.IfExists}})
+	_, err := n.Propose(ctx, catalog.Command{Change: &catalog.DropCopyJob{
+		Table:    d.Table,
+		URL:      d.URL,
+		IfExists: d.IfExists,
+	}})
 	return err
 }

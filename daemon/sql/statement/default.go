@@ -67,7 +67,8 @@ func (n *Node) bindDefault(ctx context.Context, f schema.Field) (schema.Default,
 		return schema.Default{}, nil
 	}
 	if len(f.Default.SQL) > maxDefault {
-		return schema.Default{}, fault.Errorf(fault.LimitExceeded, "the default of column %q has %d bytes; the limit is %d", f.Name, len(f.Default.SQL), maxDefault)
+		return schema.Default{}, fault.Errorf(fault.LimitExceeded,
+			"the default of column %q has %d bytes; the limit is %d", f.Name, len(f.Default.SQL), maxDefault)
 	}
 	d, err := sql.ParseDefault(f.Default.SQL)
 	if err != nil || d.Function != "" {
@@ -80,14 +81,16 @@ func (n *Node) bindDefault(ctx context.Context, f schema.Field) (schema.Default,
 		if known := fault.FromError(err).Code; known != fault.Internal {
 			code = known
 		}
-		return schema.Default{}, fault.Errorf(code, "column %q cannot have the default %s: %w", f.Name, f.Default.SQL, err)
+		return schema.Default{}, fault.Errorf(code, "column %q cannot have the default %s: %w",
+			f.Name, f.Default.SQL, err)
 	}
 	if value.NullN() > 0 {
 		return schema.Default{}, nil
 	}
 
 	text := f.Default.SQL
-	if t, ok := f.Type.(*arrow.TimestampType); ok && t.TimeZone != "" { // the text may depend on the session's time zone
+	if t, ok := f.Type.(*arrow.TimestampType); ok && t.TimeZone != "" {
+		// the text may depend on the session's time zone
 		text = expr.Str(string(schema.TextOf(value)(nil, 0))).String()
 	}
 	return schema.ConstantDefault(text, value)

@@ -20,7 +20,8 @@ func (n *Node) drop(ctx context.Context, d *sql.Drop) error {
 	case err != nil:
 		return err
 	case d.Restrict && len(dependents) > 0:
-		return fault.Errorf(fault.InvalidArgument, "%s cannot be dropped with RESTRICT, because view %q depends on it", strings.Join(d.Names, ", "), dependents[0]).
+		return fault.Errorf(fault.InvalidArgument, "%s cannot be dropped with RESTRICT, because view %q depends on it",
+			strings.Join(d.Names, ", "), dependents[0]).
 			WithHint("CASCADE drops dependent views, too")
 	case len(d.Names)+len(dependents) == 1:
 		return n.dropAll(ctx, d)
@@ -40,7 +41,8 @@ func (n *Node) drop(ctx context.Context, d *sql.Drop) error {
 	})
 }
 
-// dependents returns the views that read a dropped object, directly or indirectly, if the statement has CASCADE or RESTRICT.
+// dependents returns the views that read a dropped object, directly or indirectly, if the statement has CASCADE or
+// RESTRICT.
 func (n *Node) dependents(ctx context.Context, d *sql.Drop) (views []string, err error) {
 	if !d.Cascade && !d.Restrict {
 		return nil, nil
@@ -57,9 +59,13 @@ func (n *Node) dependents(ctx context.Context, d *sql.Drop) (views []string, err
 	})
 	views = readersOf(ctx, state, gone)
 	if d.Restrict && len(views) == 0 {
-		managed := slices.DeleteFunc(gone, func(name string) bool { return !state.AccessTo(access.Caller(ctx, state), name).Manages() })
+		managed := slices.DeleteFunc(gone, func(name string) bool {
+			return !state.AccessTo(access.Caller(ctx, state), name).Manages()
+		})
 		if len(readersOf(access.Trusted(ctx), state, managed)) > 0 {
-			return nil, fault.Errorf(fault.InvalidArgument, "%s cannot be dropped with RESTRICT, because a view of another user depends on it", strings.Join(d.Names, ", ")).
+			return nil, fault.Errorf(fault.InvalidArgument,
+				"%s cannot be dropped with RESTRICT, because a view of another user depends on it",
+				strings.Join(d.Names, ", ")).
 				WithState(fault.DependentObjects).WithHint("without RESTRICT, that view remains and fails")
 		}
 	}
@@ -78,7 +84,9 @@ func readersOf(ctx context.Context, state *catalog.State, gone []string) []strin
 	}
 	for i := 0; i < len(gone); i++ {
 		for _, v := range all {
-			reads := slices.ContainsFunc(v.Dependencies, func(name string) bool { return strings.EqualFold(name, gone[i]) })
+			reads := slices.ContainsFunc(v.Dependencies, func(name string) bool {
+				return strings.EqualFold(name, gone[i])
+			})
 			if reads && !slices.Contains(gone, v.Name) {
 				gone = append(gone, v.Name)
 			}

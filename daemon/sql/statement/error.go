@@ -11,7 +11,8 @@ import (
 )
 
 func (n *Node) aggregateError() error {
-	return fault.Errorf(fault.InvalidArgument, "aggregate functions are not allowed in %s", syntax.First(n.Source.SQL).Verb()).
+	return fault.Errorf(fault.InvalidArgument, "aggregate functions are not allowed in %s",
+		syntax.First(n.Source.SQL).Verb()).
 		WithHint("use a subquery: (SELECT max(price) FROM orders)")
 }
 
@@ -21,7 +22,8 @@ var (
 	excerpt = regexp.MustCompile(`\n+[^\n]*\n *\^+`)
 
 	// hiddenName matches a hidden column or relation, as an element of a list of candidates.
-	hiddenName = regexp.MustCompile(`(, | or )?"([^"\n]*\.)?(` + regexp.QuoteMeta(sql.HiddenPrefix) + `[^"\n]*|` + wire.TargetTable + `|` + sql.ReturnedRows + `)"`)
+	hiddenName = regexp.MustCompile(`(, | or )?"([^"\n]*\.)?(` + regexp.QuoteMeta(sql.HiddenPrefix) + `[^"\n]*|` +
+		wire.TargetTable + `|` + sql.ReturnedRows + `)"`)
 
 	// danglingIntro matches the start of a list that has lost its first or all elements.
 	danglingIntro = regexp.MustCompile(`(?m)(: ), |\s*(Candidate \w+:|[;,]? ?[Dd]id you mean:?) *\??$`)
@@ -33,12 +35,14 @@ func (n *Node) withoutGenerated(err error) error {
 		return nil
 	}
 	e := fault.FromError(err)
-	if e.Code != fault.InvalidArgument && e.Code != fault.Unsupported && e.Code != fault.ColumnNotFound && e.Code != fault.TableNotFound {
+	if e.Code != fault.InvalidArgument && e.Code != fault.Unsupported && e.Code != fault.ColumnNotFound &&
+		e.Code != fault.TableNotFound {
 		return err
 	}
 
 	message := excerpt.ReplaceAllString(e.Message, "")
-	if (hiddenName.MatchString(message) || strings.Contains(message, sql.HiddenPrefix)) && strings.Contains(message, "GROUP BY") {
+	if (hiddenName.MatchString(message) || strings.Contains(message, sql.HiddenPrefix)) &&
+		strings.Contains(message, "GROUP BY") {
 		return n.aggregateError() // the hidden column is the only one outside the aggregate
 	}
 	return fault.Errorf(e.Code, "%s", withoutHidden(message)).WithHint("%s", withoutHidden(e.Hint)).WithState(e.State)

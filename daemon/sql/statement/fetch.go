@@ -20,29 +20,40 @@ import (
 type block struct{ segment, number int }
 
 // Fetch returns all columns of the rows with the given distinct ids, in that order. scan is Node.Scan.
-func Fetch(ctx context.Context, scan func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error], t *catalog.Snapshot, ids []int64) ([]arrow.Array, error) {
+func Fetch(
+	ctx context.Context,
+	scan func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error],
+	t *catalog.Snapshot,
+	ids []int64,
+) ([]arrow.Array, error) {
 	if err := checkColumns(t); err != nil {
 		return nil, err
 	}
 	return (&Node{Scan: scan}).fetch(ctx, t, ids, nil)
 }
 
-// fetch returns all columns of the rows with the given distinct ids, in that order. r may be nil, and must hide none of these rows.
-func (n *Node) fetch(ctx context.Context, t *catalog.Snapshot, ids []int64, r *expr.Restriction) ([]arrow.Array, error) {
+// fetch returns all columns of the rows with the given distinct ids, in that order. r may be nil, and must hide none of
+// these rows.
+func (n *Node) fetch(
+	ctx context.Context, t *catalog.Snapshot, ids []int64, r *expr.Restriction,
+) ([]arrow.Array, error) {
 	found, err := n.fetchSome(ctx, t, t.Schema.Fields, ids, r)
 	if err != nil {
 		return nil, err
 	}
 	if len(found.positions) != len(ids) {
-		return nil, fault.Errorf(fault.Archived, "%d of the conflicting rows of table %q cannot be read", len(ids)-len(found.positions), t.Name).
+		return nil, fault.Errorf(fault.Archived, "%d of the conflicting rows of table %q cannot be read",
+			len(ids)-len(found.positions), t.Name).
 			WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
 	}
 	return found.gather(len(ids))
 }
 
-// fetchSome returns columns of those rows with the given distinct ids that pass a restriction, which may be nil. It reads only the
-// blocks with these rows.
-func (n *Node) fetchSome(ctx context.Context, t *catalog.Snapshot, columns []schema.Field, ids []int64, r *expr.Restriction) (*scattered, error) {
+// fetchSome returns columns of those rows with the given distinct ids that pass a restriction, which may be nil. It
+// reads only the blocks with these rows.
+func (n *Node) fetchSome(
+	ctx context.Context, t *catalog.Snapshot, columns []schema.Field, ids []int64, r *expr.Restriction,
+) (*scattered, error) {
 	positions := make(map[int64]int32, len(ids))
 	blocks := map[block]bool{}
 	for i, id := range ids {
@@ -68,8 +79,12 @@ func (n *Node) fetchSome(ctx context.Context, t *catalog.Snapshot, columns []sch
 // blockQuery returns the query for the ids and some columns of a block's rows.
 func blockQuery(t *catalog.Snapshot, columns []schema.Field, b block, r *expr.Restriction) *expr.Query {
 	q := &expr.Query{
-		Table: t.Name, At: expr.At{Version: int64(t.Version), Table: fmt.Sprint(t.ID)}, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}},
-		Segments: []string{t.SegmentAt(b.segment).ID.String()}, Blocks: &expr.Blocks{First: b.number, End: b.number + 1}, Restriction: r,
+		Table:       t.Name,
+		At:          expr.At{Version: int64(t.Version), Table: fmt.Sprint(t.ID)},
+		Select:      []expr.Item{{Expr: expr.Col(wire.RowID)}},
+		Segments:    []string{t.SegmentAt(b.segment).ID.String()},
+		Blocks:      &expr.Blocks{First: b.number, End: b.number + 1},
+		Restriction: r,
 	}
 	for _, f := range columns {
 		q.Select = append(q.Select, expr.Item{Expr: expr.Col(f.Name)})

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// createIndex runs CREATE INDEX, which adds columns to the table's lookup index. Of two concurrent statements, the second may
-// undo the first.
+// createIndex runs CREATE INDEX, which adds columns to the table's lookup index. Of two concurrent statements, the
+// second may undo the first.
 func (n *Node) createIndex(ctx context.Context, i *sql.Index) error {
 	if i.Table == "" { // DROP INDEX IF EXISTS
 		return nil

@@ -22,9 +22,13 @@ func (n *Node) insert(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire
 	need := insertNeed(i)
 	switch {
 	case i.Conflict != nil:
-		return n.untilCommitted(ctx, i.Table, sent, need, func(load *ingest.Load) (int64, error) { return n.upsert(ctx, load, i) })
+		return n.untilCommitted(ctx, i.Table, sent, need, func(load *ingest.Load) (int64, error) {
+			return n.upsert(ctx, load, i)
+		})
 	case i.Overwrite:
-		return n.untilCommitted(ctx, i.Table, sent, need, func(load *ingest.Load) (int64, error) { return n.overwrite(ctx, load, i) })
+		return n.untilCommitted(ctx, i.Table, sent, need, func(load *ingest.Load) (int64, error) {
+			return n.overwrite(ctx, load, i)
+		})
 	case i.Rows != nil:
 		return n.insertValues(ctx, i, sent)
 	}
@@ -86,8 +90,8 @@ func (n *Node) insertValues(ctx context.Context, i *sql.Insert, sent wire.Sent) 
 	return &r, err
 }
 
-// isRepeatable reports whether each run of INSERT … VALUES has the same rows, because its values are constants that do not
-// depend on the time, and so are the defaults that it may use.
+// isRepeatable reports whether each run of INSERT … VALUES has the same rows, because its values are constants that do
+// not depend on the time, and so are the defaults that it may use.
 func isRepeatable(t *catalog.Snapshot, i *sql.Insert) bool {
 	varies := func(f schema.Field) bool { return f.HasDefault() && f.Default.Value == "" }
 	if len(i.Rows[0]) < len(t.Schema.Fields) && slices.ContainsFunc(t.Schema.Fields, varies) {
@@ -105,7 +109,9 @@ func isRepeatable(t *catalog.Snapshot, i *sql.Insert) bool {
 
 // overwrite adds the rows of INSERT OVERWRITE to a load, and returns their number.
 func (n *Node) overwrite(ctx context.Context, load *ingest.Load, i *sql.Insert) (int64, error) {
-	readsView := slices.ContainsFunc(access.Views(ctx, n.Ingester.Catalog.ViewIn(ctx)), func(v *wire.View) bool { return i.Mentions(v.Name) })
+	readsView := slices.ContainsFunc(
+		access.Views(ctx, n.Ingester.Catalog.ViewIn(ctx)), func(v *wire.View) bool { return i.Mentions(v.Name) },
+	)
 	load.Overwrite(readsView || i.Mentions(load.Table().Name))
 	err := n.insertInto(ctx, load, i)
 	return load.Rows(), err
@@ -126,7 +132,9 @@ func (n *Node) insertInto(ctx context.Context, load *ingest.Load, i *sql.Insert)
 }
 
 // eachProposed calls f with the rows of an INSERT's VALUES or query, assigned to its target columns.
-func (n *Node) eachProposed(ctx context.Context, t *catalog.Snapshot, i *sql.Insert, f func(arrow.RecordBatch) error) error {
+func (n *Node) eachProposed(
+	ctx context.Context, t *catalog.Snapshot, i *sql.Insert, f func(arrow.RecordBatch) error,
+) error {
 	if i.Rows != nil {
 		rows, err := n.values(ctx, t, i)
 		if err == nil {
@@ -164,7 +172,8 @@ func (n *Node) eachProposed(ctx context.Context, t *catalog.Snapshot, i *sql.Ins
 	}))
 }
 
-// inserted completes new rows, and evaluates RETURNING for them. Omitted columns without a default are added only for RETURNING.
+// inserted completes new rows, and evaluates RETURNING for them. Omitted columns without a default are added only for
+// RETURNING.
 func (n *Node) inserted(ctx context.Context, t *catalog.Snapshot, rows arrow.RecordBatch) (arrow.RecordBatch, error) {
 	rows, err := n.withDefaults(t, rows, n.answer != nil)
 	if err != nil {
@@ -173,8 +182,8 @@ func (n *Node) inserted(ctx context.Context, t *catalog.Snapshot, rows arrow.Rec
 	return rows, n.answer.add(ctx, rows)
 }
 
-// withDefaults returns rows in the table's column order, with the defaults of omitted columns. nulls is whether to add the
-// columns without a default.
+// withDefaults returns rows in the table's column order, with the defaults of omitted columns. nulls is whether to add
+// the columns without a default.
 func (n *Node) withDefaults(t *catalog.Snapshot, rows arrow.RecordBatch, nulls bool) (arrow.RecordBatch, error) {
 	var fields []schema.Field
 	var columns []arrow.Array

@@ -16,10 +16,17 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-var mergePrivileges = map[sql.MergeAction]wire.Privileges{sql.MergeInsert: wire.Insert, sql.MergeUpdate: wire.Update, sql.MergeDelete: wire.Delete}
+var mergePrivileges = map[sql.MergeAction]wire.Privileges{
+	sql.MergeInsert: wire.Insert,
+	sql.MergeUpdate: wire.Update,
+	sql.MergeDelete: wire.Delete,
+}
 
 // mergeChecks has the commands whose policies the new rows of an action must pass.
-var mergeChecks = map[sql.MergeAction]wire.Privileges{sql.MergeInsert: wire.Insert, sql.MergeUpdate: wire.Update | wire.Select}
+var mergeChecks = map[sql.MergeAction]wire.Privileges{
+	sql.MergeInsert: wire.Insert,
+	sql.MergeUpdate: wire.Update | wire.Select,
+}
 
 // merge runs MERGE.
 func (n *Node) merge(ctx context.Context, m *sql.Merge, sent wire.Sent) (*wire.Receipt, error) {
@@ -31,7 +38,9 @@ func (n *Node) merge(ctx context.Context, m *sql.Merge, sent wire.Sent) (*wire.R
 		privileges |= mergePrivileges[c.Action]
 	}
 	need := access.Changing(privileges).WithPolicies().WithColumns()
-	return n.untilCommitted(ctx, m.Table, sent, need, func(load *ingest.Load) (int64, error) { return n.mergeInto(ctx, load, m) })
+	return n.untilCommitted(ctx, m.Table, sent, need, func(load *ingest.Load) (int64, error) {
+		return n.mergeInto(ctx, load, m)
+	})
 }
 
 // mergeInto adds the changes of a MERGE to a load, and returns the affected row count.
@@ -107,7 +116,9 @@ func (n *Node) planClause(ctx context.Context, t *catalog.Snapshot, m *sql.Merge
 }
 
 // assignmentsOf returns the assignments of a MERGE's UPDATE or INSERT, also if it does not name its columns.
-func (n *Node) assignmentsOf(ctx context.Context, t *catalog.Snapshot, m *sql.Merge, c sql.WhenClause) (set []sql.Assignment, err error) {
+func (n *Node) assignmentsOf(
+	ctx context.Context, t *catalog.Snapshot, m *sql.Merge, c sql.WhenClause,
+) (set []sql.Assignment, err error) {
 	if c.Set != nil {
 		return c.Set, nil
 	}
@@ -129,7 +140,9 @@ func (n *Node) assignmentsOf(ctx context.Context, t *catalog.Snapshot, m *sql.Me
 
 	fields, err := targetColumns(t, names, len(values))
 	if err != nil && c.Values == nil {
-		return nil, fault.FromError(err).WithHint("%s copies all columns of the source by position, and %[1]s BY NAME by name; select or list the columns", c.Action)
+		return nil, fault.FromError(err).WithHint(
+			"%s copies all columns of the source by position, and %[1]s BY NAME by name; select or list the columns",
+			c.Action)
 	}
 	for i, f := range fields {
 		set = append(set, sql.Assignment{Column: f.Name, Value: values[i]})
@@ -137,8 +150,11 @@ func (n *Node) assignmentsOf(ctx context.Context, t *catalog.Snapshot, m *sql.Me
 	return set, err
 }
 
-// applyClause applies a WHEN clause to some rows of a result batch. columns has the row ids and then the clause's values.
-func (n *Node) applyClause(ctx context.Context, load *ingest.Load, action sql.MergeAction, plan *rowPlan, columns []arrow.Array, rows []int32) error {
+// applyClause applies a WHEN clause to some rows of a result batch. columns has the row ids and then the clause's
+// values.
+func (n *Node) applyClause(
+	ctx context.Context, load *ingest.Load, action sql.MergeAction, plan *rowPlan, columns []arrow.Array, rows []int32,
+) error {
 	if len(rows) == 0 {
 		return nil
 	}
@@ -170,8 +186,11 @@ func (n *Node) applyClause(ctx context.Context, load *ingest.Load, action sql.Me
 	return n.writeChanged(ctx, load, changed)
 }
 
-// deleteMatched deletes the rows that a WHEN clause updates or deletes. For a restricted caller, it returns their stored columns.
-func (n *Node) deleteMatched(ctx context.Context, load *ingest.Load, columns []schema.Field, rowIDs arrow.Array, command wire.Privileges) ([]arrow.Array, error) {
+// deleteMatched deletes the rows that a WHEN clause updates or deletes. For a restricted caller, it returns their
+// stored columns.
+func (n *Node) deleteMatched(
+	ctx context.Context, load *ingest.Load, columns []schema.Field, rowIDs arrow.Array, command wire.Privileges,
+) ([]arrow.Array, error) {
 	ids, err := n.plainIDs(ctx, load.Table(), rowIDs)
 	if err == nil {
 		err = load.Delete(ids)

@@ -19,14 +19,15 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// DELETE, UPDATE and MERGE read the rows that they change from one version of the table, with a query like those of clients.
-// The first column has their ids:
+// DELETE, UPDATE and MERGE read the rows that they change from one version of the table, with a query like those of
+// clients. The first column has their ids:
 //
 //	UPDATE orders SET price = 2 * price WHERE id = 7
 //	SELECT "tarn.rowid", id, (2 * price) FROM "target table" AS orders WHERE (id = 7)
 //
-// One commit deletes the old rows and adds the new rows. The statement restarts after a write conflict, or if a merge has moved its
-// rows to unknown positions. A restart after a merge blocks further merges, because they would starve a long statement.
+// One commit deletes the old rows and adds the new rows. The statement restarts after a write conflict, or if a merge
+// has moved its rows to unknown positions. A restart after a merge blocks further merges, because they would starve a
+// long statement.
 
 // maxConflicts limits the retries of a statement after write conflicts.
 const maxConflicts = 50
@@ -34,9 +35,15 @@ const maxConflicts = 50
 // starvedAfter is the number of write conflicts after which a statement pauses the other writers of its table.
 const starvedAfter = 8
 
-// untilCommitted runs a statement that changes rows, and retries it after write conflicts. collect reads the affected rows and
-// returns their number.
-func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent, need access.Need, collect func(*ingest.Load) (rows int64, err error)) (*wire.Receipt, error) {
+// untilCommitted runs a statement that changes rows, and retries it after write conflicts. collect reads the affected
+// rows and returns their number.
+func (n *Node) untilCommitted(
+	ctx context.Context,
+	table string,
+	sent wire.Sent,
+	need access.Need,
+	collect func(*ingest.Load) (rows int64, err error),
+) (*wire.Receipt, error) {
 	ctx, priority := n.Ingester.WithPriority(ctx)
 	lostToMerge := false
 	var read *catalog.Snapshot
@@ -57,14 +64,21 @@ func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent,
 		if !fault.IsCode(err, fault.Conflict) || try == maxConflicts || replica.TransactionOf(ctx) != nil {
 			return r, n.withoutValues(table, err, fault.KeyExists, fault.Conflict)
 		}
-		lostToMerge = lostToMerge || (read != nil && n.Ingester.Catalog.View().TableStore.MergedSince(read.ID, read.Version))
+		lostToMerge = lostToMerge ||
+			(read != nil && n.Ingester.Catalog.View().TableStore.MergedSince(read.ID, read.Version))
 		if retry.Sleep(ctx, time.Duration(min(try, 20))*5*time.Millisecond) != nil {
 			return nil, ctx.Err()
 		}
 	}
 }
 
-func (n *Node) tryOnce(ctx context.Context, table string, sent wire.Sent, need access.Need, collect func(*ingest.Load) (rows int64, err error)) (*wire.Receipt, error) {
+func (n *Node) tryOnce(
+	ctx context.Context,
+	table string,
+	sent wire.Sent,
+	need access.Need,
+	collect func(*ingest.Load) (rows int64, err error),
+) (*wire.Receipt, error) {
 	load, before, err := n.newLoad(ctx, table, sent, need)
 	if err != nil || before != nil {
 		return before, err
@@ -97,8 +111,8 @@ func (n *Node) tryOnce(ctx context.Context, table string, sent wire.Sent, need a
 	return &r, err
 }
 
-// orConflict turns fault.KeyExists into fault.Conflict if t was changed concurrently. The new rows may have the key, so INSERT
-// … ON CONFLICT and MERGE must retry to see them.
+// orConflict turns fault.KeyExists into fault.Conflict if t was changed concurrently. The new rows may have the key, so
+// INSERT … ON CONFLICT and MERGE must retry to see them.
 func (n *Node) orConflict(ctx context.Context, t *catalog.Snapshot, err error) error {
 	if !fault.IsCode(err, fault.KeyExists) {
 		return err
@@ -144,14 +158,18 @@ func (n *Node) modify(ctx context.Context, m *sql.Modify, sent wire.Sent) (*wire
 			return nil, err
 		}
 	}
-	return n.untilCommitted(ctx, m.Table, sent, needOf(m), func(load *ingest.Load) (int64, error) { return n.modifyRows(ctx, load, m) })
+	return n.untilCommitted(ctx, m.Table, sent, needOf(m), func(load *ingest.Load) (int64, error) {
+		return n.modifyRows(ctx, load, m)
+	})
 }
 
 // modifyRows adds the changes of a DELETE, UPDATE or TRUNCATE to a load, and returns the affected row count.
 func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify) (count int64, err error) {
 	t := load.Table()
-	if m.Truncate && !slices.ContainsFunc(slices.Collect(t.InVaults()), (*catalog.Segment).IsArchived) { // otherwise the scan names the rows to restore
-		// An empty table may have tombstones in old versions, and a transaction's commit must detect a concurrent reload.
+	if m.Truncate && !slices.ContainsFunc(slices.Collect(t.InVaults()), (*catalog.Segment).IsArchived) {
+		// otherwise the scan names the rows to restore
+		// An empty table may have tombstones in old versions, and a transaction's commit must detect a concurrent
+		// reload.
 		if t.SegmentCount() > 0 || len(t.Options.PrimaryKey) > 0 || replica.TransactionOf(ctx) != nil {
 			load.Truncate()
 		}
@@ -192,12 +210,13 @@ func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify)
 	return count, err
 }
 
-// checkColumns rejects a table with a column name that UPDATE, DELETE and MERGE reserve for their generated query, such as the
-// row id.
+// checkColumns rejects a table with a column name that UPDATE, DELETE and MERGE reserve for their generated query, such
+// as the row id.
 func checkColumns(t *catalog.Snapshot) error {
 	for _, f := range t.Schema.Fields {
 		if name := strings.ToLower(f.Name); name == wire.RowID || strings.HasPrefix(name, wire.KeptMark) {
-			return fault.Errorf(fault.Unsupported, "rows of table %q cannot be changed, because it has a column %q", t.Name, f.Name).
+			return fault.Errorf(fault.Unsupported, "rows of table %q cannot be changed, because it has a column %q",
+				t.Name, f.Name).
 				WithHint("ALTER TABLE %s RENAME COLUMN %q TO …", expr.Col(t.Name), f.Name)
 		}
 	}

@@ -20,7 +20,8 @@ func (n *Node) checkSchema(ctx context.Context, name string) error {
 	if err != nil || (view.Namespace.HasSchema(name) && view.SeesSchema(access.Caller(ctx, view), name)) {
 		return err
 	}
-	return fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", name, fault.DidYouMean(name, access.Schemas(ctx, view))).
+	return fault.Errorf(fault.TableNotFound, "schema %q does not exist%s",
+		name, fault.DidYouMean(name, access.Schemas(ctx, view))).
 		WithHint("CREATE SCHEMA %s", expr.Col(name))
 }
 

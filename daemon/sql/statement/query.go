@@ -82,7 +82,9 @@ func (q *query) each(f func(arrow.RecordBatch) error) error {
 const sentBytes = 1 << 20
 
 // eachOver is like each, for a query that reads rows as sql.ReturnedRows. It runs once for each slice of the rows.
-func (n *Node) eachOver(ctx context.Context, r wire.Forwarded, rows arrow.RecordBatch, f func(arrow.RecordBatch) error) (result *arrow.Schema, err error) {
+func (n *Node) eachOver(
+	ctx context.Context, r wire.Forwarded, rows arrow.RecordBatch, f func(arrow.RecordBatch) error,
+) (result *arrow.Schema, err error) {
 	r = inDuckDB(r, "an expression in RETURNING or DO UPDATE", "use only plain column names in these clauses")
 	r.Target = nil
 	for part := range wire.Slices(rows, sentBytes) {
@@ -146,7 +148,8 @@ func (s *stream) fill(run func() error) {
 	defer close(s.messages)
 	defer func() {
 		if v := recover(); v != nil {
-			s.err = fault.Errorf(fault.Internal, "internal error in the query of the statement: %v\n%s", v, debug.Stack())
+			s.err = fault.Errorf(fault.Internal, "internal error in the query of the statement: %v\n%s",
+				v, debug.Stack())
 		}
 	}()
 	s.err = run()

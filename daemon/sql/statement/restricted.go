@@ -18,9 +18,10 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// A caller who may not read all of a table changes its rows in two steps. The statement's query runs with the caller's rights, so it
-// sees only visible rows and masked values. It returns the row ids and the values of SET. Then the node reads the stored rows with these
-// ids, keeps the rows that the policies for UPDATE or DELETE allow, and takes all unassigned columns from them.
+// A caller who may not read all of a table changes its rows in two steps. The statement's query runs with the caller's
+// rights, so it sees only visible rows and masked values. It returns the row ids and the values of SET. Then the node
+// reads the stored rows with these ids, keeps the rows that the policies for UPDATE or DELETE allow, and takes all
+// unassigned columns from them.
 
 // needOf returns what a DELETE, UPDATE or TRUNCATE needs, besides the privileges of its query.
 func needOf(m *sql.Modify) access.Need {
@@ -34,7 +35,9 @@ func needOf(m *sql.Modify) access.Need {
 }
 
 // modifyRestricted is modifyRows for a restricted caller.
-func (n *Node) modifyRestricted(ctx context.Context, load *ingest.Load, m *sql.Modify, columns []schema.Field) (count int64, err error) {
+func (n *Node) modifyRestricted(
+	ctx context.Context, load *ingest.Load, m *sql.Modify, columns []schema.Field,
+) (count int64, err error) {
 	t := load.Table()
 	plan, err := n.planRows(t, columns, m.Set, storedValues)
 	if err == nil {
@@ -47,8 +50,10 @@ func (n *Node) modifyRestricted(ctx context.Context, load *ingest.Load, m *sql.M
 		return 0, err
 	}
 
-	load.ReadsRows = load.ReadsRows || m.Where.MayRead() || !m.From.IsEmpty() || !m.With.IsEmpty() || len(plan.computed) > 0
-	asCaller := access.Trusted(ctx) // a query without expressions of the caller needs neither the privilege SELECT nor its policies
+	load.ReadsRows = load.ReadsRows || m.Where.MayRead() || !m.From.IsEmpty() || !m.With.IsEmpty() ||
+		len(plan.computed) > 0
+	// a query without expressions of the caller needs neither the privilege SELECT nor its policies
+	asCaller := access.Trusted(ctx)
 	commands := needOf(m).Privileges()
 	if load.ReadsRows {
 		asCaller = ctx
@@ -103,9 +108,11 @@ func (n *Node) plainIDs(ctx context.Context, t *catalog.Snapshot, column arrow.A
 	return plain, nil
 }
 
-// fetchAllowed returns the stored columns of those rows with the given distinct ids that the caller's policies for commands allow, and
-// the ascending positions of these rows in ids.
-func (n *Node) fetchAllowed(ctx context.Context, t *catalog.Snapshot, columns []schema.Field, ids []int64, commands wire.Privileges) (stored []arrow.Array, kept []int32, err error) {
+// fetchAllowed returns the stored columns of those rows with the given distinct ids that the caller's policies for
+// commands allow, and the ascending positions of these rows in ids.
+func (n *Node) fetchAllowed(
+	ctx context.Context, t *catalog.Snapshot, columns []schema.Field, ids []int64, commands wire.Privileges,
+) (stored []arrow.Array, kept []int32, err error) {
 	allowed := &expr.Restriction{Where: n.access.Using(t.Schema, commands), Now: n.now}
 	found, err := n.fetchSome(access.Trusted(ctx), t, columns, ids, allowed)
 	if err != nil || len(found.positions) == 0 {
@@ -115,19 +122,24 @@ func (n *Node) fetchAllowed(ctx context.Context, t *catalog.Snapshot, columns []
 	return stored, slices.Sorted(slices.Values(found.positions)), err
 }
 
-// fetchMatched returns the stored columns of the rows that a MERGE or upsert changes. As in PostgreSQL, it fails if a policy does not
-// allow the command for a row.
-func (n *Node) fetchMatched(ctx context.Context, t *catalog.Snapshot, columns []schema.Field, ids []int64, command wire.Privileges) ([]arrow.Array, error) {
+// fetchMatched returns the stored columns of the rows that a MERGE or upsert changes. As in PostgreSQL, it fails if a
+// policy does not allow the command for a row.
+func (n *Node) fetchMatched(
+	ctx context.Context, t *catalog.Snapshot, columns []schema.Field, ids []int64, command wire.Privileges,
+) ([]arrow.Array, error) {
 	stored, kept, err := n.fetchAllowed(ctx, t, columns, ids, wire.Select|command)
 	if err == nil && len(kept) < len(ids) {
-		err = rights.Denied("existing row violates row-level security policy (USING expression) for table %q", t.Name).WithHint("SHOW POLICIES ON %s", t.Name)
+		err = rights.Denied("existing row violates row-level security policy (USING expression) for table %q", t.Name).
+			WithHint("SHOW POLICIES ON %s", t.Name)
 	}
 	return stored, err
 }
 
 // writeChanged writes rows that have stored values, which an error must not quote to a restricted caller.
 func (n *Node) writeChanged(ctx context.Context, load *ingest.Load, rows arrow.RecordBatch) error {
-	return n.withoutValues(load.Table().Name, load.Write(ctx, rows, 0), fault.CheckViolation, fault.InvalidArgument, fault.BadInput)
+	return n.withoutValues(
+		load.Table().Name, load.Write(ctx, rows, 0), fault.CheckViolation, fault.InvalidArgument, fault.BadInput,
+	)
 }
 
 // storedValues plans a column that keeps its value. The stored row's columns follow the computed values.
@@ -145,7 +157,9 @@ func (n *Node) checkAssignments(t *catalog.Snapshot, set []sql.Assignment) error
 		}
 		for _, f := range t.Schema.Fields {
 			if n.access.IsMasked(f.ID) && (f.ID == target.ID || a.Value.Mentions(f.Name)) {
-				return rights.Denied("permission denied for table %q: column %q is masked for %s, so SET can neither assign nor read it", t.Name, f.Name, n.access.Who.User).
+				return rights.Denied(
+					"permission denied for table %q: column %q is masked for %s, so SET can neither assign nor read it",
+					t.Name, f.Name, n.access.Who.User).
 					WithHint("leave the column out: it keeps its stored value")
 			}
 		}
@@ -157,7 +171,9 @@ func (n *Node) checkAssignments(t *catalog.Snapshot, set []sql.Assignment) error
 func (n *Node) checkUpsert(t *catalog.Snapshot, set []sql.Assignment) error {
 	for _, name := range t.Options.PrimaryKey {
 		if n.access.IsMasked(t.Schema.Fields[t.Schema.Index(name)].ID) {
-			return rights.Denied("permission denied for table %q: key column %q is masked for %s, so ON CONFLICT cannot update", t.Name, name, n.access.Who.User).
+			return rights.Denied(
+				"permission denied for table %q: key column %q is masked for %s, so ON CONFLICT cannot update",
+				t.Name, name, n.access.Who.User).
 				WithHint("use UPDATE, and INSERT … ON CONFLICT DO NOTHING")
 		}
 	}
@@ -183,8 +199,8 @@ func (n *Node) checkInsertedValues(t *catalog.Snapshot, set []sql.Assignment) er
 	return n.checkInserted(t, columnsOf(set))
 }
 
-// checkReturned rejects a RETURNING list that may read a hidden column, because it is evaluated over stored values. places is nil for a
-// list with expressions.
+// checkReturned rejects a RETURNING list that may read a hidden column, because it is evaluated over stored values.
+// places is nil for a list with expressions.
 func (n *Node) checkReturned(columns []schema.Field, places []int) error {
 	for i, f := range columns {
 		switch {
@@ -192,22 +208,25 @@ func (n *Node) checkReturned(columns []schema.Field, places []int) error {
 		case !n.access.HasOn(f.ID, wire.Select):
 			return n.access.Lacks(n.returning.Table, wire.Select, f.Name)
 		case n.access.IsMasked(f.ID):
-			return rights.Denied("permission denied for table %q: column %q is masked for %s", n.returning.Table, f.Name, n.access.Who.User).
+			return rights.Denied("permission denied for table %q: column %q is masked for %s",
+				n.returning.Table, f.Name, n.access.Who.User).
 				WithHint("list only plain, unmasked columns in RETURNING")
 		}
 	}
 	return nil
 }
 
-// withoutValues replaces the message of an error with one of the codes for a restricted caller, because it may quote stored values. err
-// may be nil.
+// withoutValues replaces the message of an error with one of the codes for a restricted caller, because it may quote
+// stored values. err may be nil.
 func (n *Node) withoutValues(table string, err error, codes ...fault.Code) error {
-	if err == nil || !n.access.IsVisible() || n.access.ReadsAll() || !slices.Contains(codes, fault.FromError(err).Code) {
+	if err == nil || !n.access.IsVisible() || n.access.ReadsAll() ||
+		!slices.Contains(codes, fault.FromError(err).Code) {
 		return err
 	}
 	code := fault.FromError(err).Code
 	if code == fault.Conflict {
 		return fault.Errorf(code, "write conflict in table %q", table).WithHint("try again")
 	}
-	return fault.Errorf(code, "a changed row violates a constraint of table %q; its values are hidden", table).WithHint("SHOW CREATE TABLE %s", table)
+	return fault.Errorf(code, "a changed row violates a constraint of table %q; its values are hidden", table).
+		WithHint("SHOW CREATE TABLE %s", table)
 }

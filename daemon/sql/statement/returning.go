@@ -16,8 +16,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// answer collects the RETURNING rows of a statement. They are computed before the commit, so that an error changes nothing, and
-// sent after it. A nil answer ignores rows.
+// answer collects the RETURNING rows of a statement. They are computed before the commit, so that an error changes
+// nothing, and sent after it. A nil answer ignores rows.
 //
 // The node evaluates plain column lists itself; tarn-sqld evaluates expressions.
 type answer struct {
@@ -29,8 +29,8 @@ type answer struct {
 	bytes   int64 // of batches
 }
 
-// mergeAction is the virtual column that tells RETURNING whether MERGE inserted, updated or deleted a row. It follows the table
-// columns, has no id, and is not included in *.
+// mergeAction is the virtual column that tells RETURNING whether MERGE inserted, updated or deleted a row. It follows
+// the table columns, has no id, and is not included in *.
 var mergeAction = schema.Field{Name: sql.MergeActionColumn, Type: arrow.BinaryTypes.String}
 
 // returnedColumns returns the columns that RETURNING needs, or nil without RETURNING.
@@ -108,7 +108,8 @@ func (n *Node) beginAnswer(ctx context.Context, columns []schema.Field) error {
 		err = cmp.Or(checkNames(n.returning, columns), err)
 	}
 	if other := n.returning.ForeignColumn(names); err != nil && other != "" {
-		return fault.Errorf(fault.Unsupported, "RETURNING cannot have %s, because it only has the columns of table %q", other, n.returning.Table).
+		return fault.Errorf(fault.Unsupported, "RETURNING cannot have %s, because it only has the columns of table %q",
+			other, n.returning.Table).
 			WithHint("SELECT from both tables afterwards")
 	}
 	if err != nil {
@@ -150,7 +151,11 @@ func (a *answer) picked(columns []schema.Field) *arrow.Schema {
 
 	fields := make([]arrow.Field, len(names))
 	for i, name := range schema.UniqueNames(names) {
-		fields[i] = arrow.Field{Name: name, Type: schema.SQLType(columns[a.places[i]].Type, a.node.Source.TimeZone), Nullable: true}
+		fields[i] = arrow.Field{
+			Name:     name,
+			Type:     schema.SQLType(columns[a.places[i]].Type, a.node.Source.TimeZone),
+			Nullable: true,
+		}
 	}
 	return arrow.NewSchema(fields, nil)
 }
@@ -190,7 +195,8 @@ func (a *answer) keep(values []arrow.Array, rows int64) error {
 	batch := array.NewRecordBatch(a.schema, values, rows)
 	size := schema.BatchBytes(batch)
 	if !a.node.Keep(size) {
-		return fault.Errorf(fault.LimitExceeded, "not enough memory for %d bytes of RETURNING rows: nothing was changed", a.bytes+size).
+		return fault.Errorf(fault.LimitExceeded,
+			"not enough memory for %d bytes of RETURNING rows: nothing was changed", a.bytes+size).
 			WithHint("change fewer rows at once, leave RETURNING out, or raise --memory-limit of the node")
 	}
 	a.bytes += size
@@ -208,7 +214,9 @@ func (a *answer) addMerged(ctx context.Context, rows arrow.RecordBatch, action s
 		return err
 	}
 	fields := append(rows.Schema().Fields(), arrow.Field{Name: mergeAction.Name, Type: mergeAction.Type})
-	return a.add(ctx, array.NewRecordBatch(arrow.NewSchema(fields, nil), append(slices.Clip(rows.Columns()), actions), rows.NumRows()))
+	return a.add(ctx, array.NewRecordBatch(
+		arrow.NewSchema(fields, nil), append(slices.Clip(rows.Columns()), actions), rows.NumRows(),
+	))
 }
 
 // Schema returns a statement's result schema without running the statement.
@@ -243,13 +251,17 @@ func (n *Node) Result(ctx context.Context, r *wire.Receipt) (*arrow.Schema, []ar
 		return countSchema, []arrow.RecordBatch{countOf(r)}, nil
 	}
 	if r.Duplicate && !n.repeatable && replica.TransactionOf(ctx) != nil {
-		return nil, nil, fault.Errorf(fault.Conflict, "the statement has run before in this transaction, and the rows of RETURNING are not kept; nothing was committed").
+		return nil, nil, fault.Errorf(fault.Conflict, "the statement has run before in this transaction, "+
+			"and the rows of RETURNING are not kept; nothing was committed").
 			WithHint("ROLLBACK, and run the transaction again")
 	}
 	if r.Duplicate && !n.repeatable {
 		name := expr.Col(n.returning.Table)
-		return nil, nil, fault.Errorf(fault.OutcomeUnknown, "the statement was already committed, as version %d of table %s, but the rows of RETURNING were lost with the connection", r.Version, name).
-			WithHint("do not run it again; the new rows: SELECT * FROM %s AS OF VERSION %d EXCEPT ALL SELECT * FROM %s AS OF VERSION %d", name, r.Version, name, r.Version-1)
+		return nil, nil, fault.Errorf(fault.OutcomeUnknown,
+			"the statement was already committed, as version %d of table %s, "+
+				"but the rows of RETURNING were lost with the connection", r.Version, name).
+			WithHint("do not run it again; the new rows: SELECT * FROM %s AS OF VERSION %d EXCEPT ALL SELECT * FROM "+
+				"%s AS OF VERSION %d", name, r.Version, name, r.Version-1)
 	}
 	return n.answer.schema, n.answer.batches, nil
 }

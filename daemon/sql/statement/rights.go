@@ -16,8 +16,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/scan"
 )
 
-// changeRights runs GRANT, CREATE POLICY and the other statements that change roles or access rules. It validates the expressions of
-// policies and masks. The catalog checks everything else, including the caller's rights.
+// changeRights runs GRANT, CREATE POLICY and the other statements that change roles or access rules. It validates the
+// expressions of policies and masks. The catalog checks everything else, including the caller's rights.
 func (n *Node) changeRights(ctx context.Context, c wire.ChangeRights) error {
 	view, err := n.Ingester.Catalog.Read(ctx)
 	switch {
@@ -86,11 +86,14 @@ func checkTagged(ctx context.Context, t *catalog.Snapshot, m wire.Mask) (err err
 func checkMask(ctx context.Context, t *catalog.Snapshot, column string, m wire.Mask) error {
 	return forAnyUser(m.Using, func(e *expr.Expr) error {
 		sample := wire.Mask{Using: e} // without the key, which an error may quote
-		return bind(ctx, t, expr.Col(column), expr.Restriction{Masks: map[string]*expr.Expr{column: rights.Superuser.Masked(sample, column)}})
+		return bind(ctx, t, expr.Col(column), expr.Restriction{Masks: map[string]*expr.Expr{
+			column: rights.Superuser.Masked(sample, column),
+		}})
 	})
 }
 
-// forAnyUser validates an expression whose attributes are not known yet. It must be valid for a sample value, or else for null.
+// forAnyUser validates an expression whose attributes are not known yet. It must be valid for a sample value, or else
+// for null.
 func forAnyUser(e *expr.Expr, validate func(*expr.Expr) error) error {
 	err := validate(expr.Rewrite(e, func(e *expr.Expr) *expr.Expr {
 		if e.Op == expr.Call && e.Name == wire.UserAttribute {
@@ -107,6 +110,11 @@ func forAnyUser(e *expr.Expr, validate func(*expr.Expr) error) error {
 // bind plans a query of one value under a restriction.
 func bind(ctx context.Context, t *catalog.Snapshot, value *expr.Expr, r expr.Restriction) error {
 	r.Now = time.Now()
-	_, err := scan.New(ctx, t.WithSegments(nil), &expr.Query{Table: t.Name, Select: []expr.Item{{Expr: value}}, Restriction: &r}, scan.Options{Validate: true})
+	_, err := scan.New(
+		ctx,
+		t.WithSegments(nil),
+		&expr.Query{Table: t.Name, Select: []expr.Item{{Expr: value}}, Restriction: &r},
+		scan.Options{Validate: true},
+	)
 	return err
 }

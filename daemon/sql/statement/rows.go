@@ -26,7 +26,9 @@ func misfit(t *catalog.Snapshot, f schema.Field, err error) error {
 }
 
 // assignRows assigns the columns of a query's result to table columns, by position.
-func (n *Node) assignRows(t *catalog.Snapshot, fields []schema.Field, batch arrow.RecordBatch) (_ arrow.RecordBatch, err error) {
+func (n *Node) assignRows(
+	t *catalog.Snapshot, fields []schema.Field, batch arrow.RecordBatch,
+) (_ arrow.RecordBatch, err error) {
 	columns := make([]arrow.Array, len(fields))
 	for i, f := range fields {
 		columns[i], err = n.assign(t, f, batch.Column(i))
@@ -37,7 +39,8 @@ func (n *Node) assignRows(t *catalog.Snapshot, fields []schema.Field, batch arro
 	return batchOf(fields, columns, int(batch.NumRows())), nil
 }
 
-// rowPlan builds the new rows of an UPDATE, or of one clause of a MERGE or upsert. A query computes some of their values.
+// rowPlan builds the new rows of an UPDATE, or of one clause of a MERGE or upsert. A query computes some of their
+// values.
 type rowPlan struct {
 	node     *Node
 	table    *catalog.Snapshot
@@ -52,9 +55,11 @@ type columnSource func(computed []arrow.Array, n int) (arrow.Array, error)
 // unassigned plans a column that a SET clause does not assign.
 type unassigned func(*rowPlan, schema.Field) columnSource
 
-// planRows plans rows with the given columns of a table. It rejects a SET clause that names an unknown column or assigns a
-// column twice.
-func (n *Node) planRows(t *catalog.Snapshot, fields []schema.Field, set []sql.Assignment, otherwise unassigned) (*rowPlan, error) {
+// planRows plans rows with the given columns of a table. It rejects a SET clause that names an unknown column or
+// assigns a column twice.
+func (n *Node) planRows(
+	t *catalog.Snapshot, fields []schema.Field, set []sql.Assignment, otherwise unassigned,
+) (*rowPlan, error) {
 	assigned, err := targetColumns(t, columnsOf(set), len(set))
 	if err != nil {
 		return nil, err

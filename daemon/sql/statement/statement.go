@@ -3,8 +3,8 @@
 //	parsed, err := sql.ParseStatement(wire.Statement{SQL: "INSERT INTO t SELECT …"})
 //	receipt, err := node.Run(ctx, parsed.Change, sent)
 //
-// A statement's query runs like a client query, but its rows go into the table without leaving the node. Each statement but COPY is
-// one commit, and is idempotent under its id; see wire.Sent.
+// A statement's query runs like a client query, but its rows go into the table without leaving the node. Each statement
+// but COPY is one commit, and is idempotent under its id; see wire.Sent.
 package statement
 
 import (
@@ -32,7 +32,9 @@ import (
 type Services struct {
 	// CopyFrom loads files into a table. CopyTo writes the batches that each yields to files. Both return a row count.
 	CopyFrom func(ctx context.Context, c *sql.Copy) (int64, error)
-	CopyTo   func(ctx context.Context, c *sql.Copy, columns *arrow.Schema, each func(func(arrow.RecordBatch) error) error) (int64, error)
+	CopyTo   func(
+		ctx context.Context, c *sql.Copy, columns *arrow.Schema, each func(func(arrow.RecordBatch) error) error,
+	) (int64, error)
 
 	// CheckTask validates the definition of a task.
 	CheckTask func(task wire.Task, now time.Time) (notice string, _ error)
@@ -42,7 +44,8 @@ type Services struct {
 	Refresh            func(ctx context.Context, view string) error
 }
 
-// Node executes one DML or DDL statement. Its fields are callbacks into the server node's catalog, ingester and query engine.
+// Node executes one DML or DDL statement. Its fields are callbacks into the server node's catalog, ingester and query
+// engine.
 type Node struct {
 	Ingester *ingest.Ingester
 	Create   func(context.Context, wire.CreateTable) (wire.TableInfo, error)
@@ -111,7 +114,9 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 		return nil, err
 	}
 	if n.DryRun && c.Modify == nil && c.Merge == nil {
-		return nil, fault.Errorf(fault.Unsupported, "a dry run is only possible with UPDATE, DELETE, MERGE and TRUNCATE").WithHint("run the query of the statement")
+		return nil, fault.Errorf(fault.Unsupported,
+			"a dry run is only possible with UPDATE, DELETE, MERGE and TRUNCATE").
+			WithHint("run the query of the statement")
 	}
 
 	if c.Insert != nil || c.Modify != nil || c.Merge != nil || c.Create != nil || c.Copy != nil {
@@ -214,7 +219,9 @@ func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wi
 }
 
 // newLoad begins the load of a statement that changes the rows of a table; see ingest.Ingester.NewStatement.
-func (n *Node) newLoad(ctx context.Context, table string, sent wire.Sent, need access.Need) (*ingest.Load, *wire.Receipt, error) {
+func (n *Node) newLoad(
+	ctx context.Context, table string, sent wire.Sent, need access.Need,
+) (*ingest.Load, *wire.Receipt, error) {
 	load, before, err := n.Ingester.NewStatement(ctx, table, sent, need)
 	if load != nil {
 		n.access = load.Access()

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// targetColumns resolves the columns that a statement assigns; nil names means all table columns. It fails unless there are
-// exactly given columns.
+// targetColumns resolves the columns that a statement assigns; nil names means all table columns. It fails unless there
+// are exactly given columns.
 func targetColumns(t *catalog.Snapshot, names []string, given int) (fields []schema.Field, err error) {
 	if names == nil {
 		fields = t.Schema.Fields
@@ -24,7 +24,8 @@ func targetColumns(t *catalog.Snapshot, names []string, given int) (fields []sch
 			return nil, missingColumn(t.Name, name, t.Schema.Fields)
 		}
 		if position(fields, t.Schema.Fields[i]) >= 0 {
-			return nil, fault.Errorf(fault.InvalidArgument, "column %q is assigned more than once", t.Schema.Fields[i].Name)
+			return nil, fault.Errorf(fault.InvalidArgument, "column %q is assigned more than once",
+				t.Schema.Fields[i].Name)
 		}
 		fields = append(fields, t.Schema.Fields[i])
 	}
@@ -50,13 +51,15 @@ func position(fields []schema.Field, f schema.Field) int {
 
 func missingColumn(table, name string, columns []schema.Field) error {
 	known := schema.Schema{Fields: columns}
-	return fault.Errorf(fault.ColumnNotFound, "table %q has no column %q%s", table, name, fault.DidYouMean(name, known.Names())).
+	return fault.Errorf(fault.ColumnNotFound, "table %q has no column %q%s",
+		table, name, fault.DidYouMean(name, known.Names())).
 		WithHint("columns are %s", strings.Join(known.Names(), ", "))
 }
 
 func wrongNumber(t *catalog.Snapshot, fields []schema.Field, given int) error {
 	names := (&schema.Schema{Fields: fields}).Names()
-	return fault.Errorf(fault.InvalidArgument, "the statement gives %s for %s of table %q", fault.Count(given, "value"), fault.Count(len(names), "column"), t.Name).
+	return fault.Errorf(fault.InvalidArgument, "the statement gives %s for %s of table %q",
+		fault.Count(given, "value"), fault.Count(len(names), "column"), t.Name).
 		WithHint("list the target columns: INSERT INTO %s (%s) …", t.Name, strings.Join(names, ", "))
 }
 

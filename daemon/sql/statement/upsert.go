@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// upserter runs INSERT … ON CONFLICT, INSERT OR REPLACE and INSERT OR IGNORE. The proposed rows are assigned to the table's
-// columns as in any INSERT, and then their primary keys are looked up.
+// upserter runs INSERT … ON CONFLICT, INSERT OR REPLACE and INSERT OR IGNORE. The proposed rows are assigned to the
+// table's columns as in any INSERT, and then their primary keys are looked up.
 type upserter struct {
 	node   *Node
 	load   *ingest.Load
@@ -85,8 +85,8 @@ func (u *upserter) add(ctx context.Context, rows arrow.RecordBatch) (err error) 
 	return u.flush(ctx)
 }
 
-// flush inserts the buffered rows, or updates the rows with their keys. The new rows keep the order of the proposed rows,
-// because ORMs match RETURNING to VALUES by position.
+// flush inserts the buffered rows, or updates the rows with their keys. The new rows keep the order of the proposed
+// rows, because ORMs match RETURNING to VALUES by position.
 func (u *upserter) flush(ctx context.Context) error {
 	if u.pending == nil {
 		return nil
@@ -139,9 +139,11 @@ func (u *upserter) flush(ctx context.Context) error {
 	return u.node.writeChanged(ctx, u.load, rows)
 }
 
-// updateRows applies DO UPDATE to the conflicting proposed rows: it deletes the existing rows, and adds their new values to
-// written. ids has the existing row's id for each proposed row.
-func (u *upserter) updateRows(ctx context.Context, proposed []arrow.Array, ids []int64, conflicting []int32, written *scattered) error {
+// updateRows applies DO UPDATE to the conflicting proposed rows: it deletes the existing rows, and adds their new
+// values to written. ids has the existing row's id for each proposed row.
+func (u *upserter) updateRows(
+	ctx context.Context, proposed []arrow.Array, ids []int64, conflicting []int32, written *scattered,
+) error {
 	excluded, err := schema.TakeColumns(proposed, conflicting)
 	if err != nil {
 		return err
@@ -151,19 +153,22 @@ func (u *upserter) updateRows(ctx context.Context, proposed []arrow.Array, ids [
 		return err
 	}
 
-	return u.update.apply(ctx, slices.Concat(visible, excluded), stored, func(updated arrow.RecordBatch, rows []int32) error {
-		if err := u.load.VerifyPolicy(wire.Update, updated.Columns()); err != nil {
-			return err
-		}
-		positions := pick(conflicting, rows)
-		written.add(updated.Columns(), positions)
-		return u.load.Delete(pick(ids, positions))
-	})
+	return u.update.apply(ctx, slices.Concat(visible, excluded), stored,
+		func(updated arrow.RecordBatch, rows []int32) error {
+			if err := u.load.VerifyPolicy(wire.Update, updated.Columns()); err != nil {
+				return err
+			}
+			positions := pick(conflicting, rows)
+			written.add(updated.Columns(), positions)
+			return u.load.Delete(pick(ids, positions))
+		})
 }
 
-// existingRows returns the rows with these ids as the caller sees them, and as they are stored. excluded has the same keys, so it stands
-// for both if the update needs no other column.
-func (u *upserter) existingRows(ctx context.Context, ids []int64, excluded []arrow.Array) (visible, stored []arrow.Array, err error) {
+// existingRows returns the rows with these ids as the caller sees them, and as they are stored. excluded has the same
+// keys, so it stands for both if the update needs no other column.
+func (u *upserter) existingRows(
+	ctx context.Context, ids []int64, excluded []arrow.Array,
+) (visible, stored []arrow.Array, err error) {
 	n := u.node
 	t := u.load.Table()
 	switch {

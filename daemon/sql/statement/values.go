@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// valuesColumn collects one column of a VALUES list. Each value keeps its own type until it is assigned, so the rows never get
-// a common type. Values of the same type are assigned together.
+// valuesColumn collects one column of a VALUES list. Each value keeps its own type until it is assigned, so the rows
+// never get a common type. Values of the same type are assigned together.
 type valuesColumn struct {
 	field       schema.Field
 	texts       *array.StringBuilder // literals that the column reads as text, and nulls
@@ -28,7 +28,8 @@ type pendingValue struct {
 	row    int32
 }
 
-// valuesPerQuery limits the columns of a query that evaluates VALUES, because planning time grows faster than their number.
+// valuesPerQuery limits the columns of a query that evaluates VALUES, because planning time grows faster than their
+// number.
 const valuesPerQuery = 2000
 
 // values evaluates the rows of INSERT … VALUES, and assigns them to the target columns.
@@ -92,7 +93,9 @@ func (n *Node) addConstant(to *valuesColumn, row int32, c *constant) error {
 }
 
 // addComputed has tarn-sqld evaluate expressions, and adds each value to its column.
-func (n *Node) addComputed(ctx context.Context, i *sql.Insert, expressions []sql.Expression, pending []pendingValue) error {
+func (n *Node) addComputed(
+	ctx context.Context, i *sql.Insert, expressions []sql.Expression, pending []pendingValue,
+) error {
 	size := valuesPerQuery
 	if i.HasWith() {
 		size = max(size, len(expressions)) // a common table expression is evaluated once
@@ -125,7 +128,9 @@ func (c *valuesColumn) add(row int32, value arrow.Array) {
 		return
 	}
 
-	at := slices.IndexFunc(c.typed, func(s *scattered) bool { return arrow.TypeEqual(s.groups[0][0].DataType(), value.DataType()) })
+	at := slices.IndexFunc(c.typed, func(s *scattered) bool {
+		return arrow.TypeEqual(s.groups[0][0].DataType(), value.DataType())
+	})
 	if at < 0 {
 		at = len(c.typed)
 		c.typed = append(c.typed, &scattered{})

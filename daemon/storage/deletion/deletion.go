@@ -2,8 +2,8 @@
 //
 //	DELETE FROM orders WHERE country = 'DE'
 //
-// one new file has a bitmap for each affected segment: a [Delta] to an earlier file. The catalog refers to the file until no
-// version needs it (see catalog.Deleted).
+// one new file has a bitmap for each affected segment: a [Delta] to an earlier file. The catalog refers to the file
+// until no version needs it (see catalog.Deleted).
 //
 // A deletion file is a segment of four columns, so it is stored, verified and repaired like any segment.
 package deletion
@@ -46,7 +46,11 @@ var columns = &schema.Schema{ID: 1, Fields: []schema.Field{
 
 // Write writes a deletion file that lists the deleted rows for segments of one table.
 func Write(to io.Writer, id catalog.SegmentID, table catalog.TableID, deleted map[catalog.SegmentID]Delta) error {
-	info := format.Info{Segment: id.String(), Table: strconv.FormatInt(int64(table), 10), Properties: map[string]string{Property: "1"}}
+	info := format.Info{
+		Segment:    id.String(),
+		Table:      strconv.FormatInt(int64(table), 10),
+		Properties: map[string]string{Property: "1"},
+	}
 	w, err := format.NewWriter(to, columns, info, format.Options{})
 	if err != nil {
 		return err
@@ -90,9 +94,9 @@ type entry struct {
 	err    error // the bitmap is malformed, which fails only the reads of its own segment
 }
 
-// Rows returns a segment's deleted rows, or nil; callers must not modify them. If seg.Except names another table version's
-// entry for the segment, the rows that are live in that version count as deleted, too. The error is fault.Corrupt if a
-// deletion file does not match the catalog.
+// Rows returns a segment's deleted rows, or nil; callers must not modify them. If seg.Except names another table
+// version's entry for the segment, the rows that are live in that version count as deleted, too. The error is
+// fault.Corrupt if a deletion file does not match the catalog.
 func (f *Files) Rows(ctx context.Context, seg *catalog.Segment) (index.RowNumbers, error) {
 	deleted, err := f.deleted(ctx, seg)
 	if err != nil || seg.Except == nil {

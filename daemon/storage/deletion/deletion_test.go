@@ -38,7 +38,11 @@ func TestFile(t *testing.T) {
 		"first": {10, 9, 2, first}, "last": {30, 9, 1, second},
 		"not in the file": {20, 9, 1, nil}, "wrong count": {10, 9, 3, nil}, "row out of range": {30, 7, 1, nil},
 	} {
-		got, err := files.Rows(t.Context(), &catalog.Segment{ID: c.id, Rows: c.rows, Deleted: &catalog.Deleted{File: 100, Rows: c.deleted}})
+		got, err := files.Rows(t.Context(), &catalog.Segment{
+			ID:      c.id,
+			Rows:    c.rows,
+			Deleted: &catalog.Deleted{File: 100, Rows: c.deleted},
+		})
 		if !bytes.Equal(got, c.want) || fault.IsCode(err, fault.Corrupt) != (c.want == nil) {
 			t.Errorf("%s: got %v, %v; want %v", name, got, err, c.want)
 		}

@@ -10,7 +10,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// A segment's deleted rows are a chain of disjoint bitmaps. A new bitmap absorbs the bitmaps that are not much larger than itself:
+// A segment's deleted rows are a chain of disjoint bitmaps. A new bitmap absorbs the bitmaps that are not much larger
+// than itself:
 //
 //	before              10,000 ← 900 ← 100
 //	delete 10 rows      10,000 ← 900 ← 100 ← 10
@@ -30,7 +31,8 @@ type Delta struct {
 	BaseRows int64             // in Base and its bases
 }
 
-// Extend returns the delta that deletes more rows of a segment. They must be live. It reads only the files that the delta absorbs.
+// Extend returns the delta that deletes more rows of a segment. They must be live. It reads only the files that the
+// delta absorbs.
 func (f *Files) Extend(ctx context.Context, seg *catalog.Segment, more *roaring.Bitmap) (d Delta, err error) {
 	total := seg.Rows - seg.LiveRows() + int64(more.GetCardinality())
 	if base := baseFor(seg, total); base != nil {
@@ -72,7 +74,8 @@ func (c Chain) Intersects(rows *roaring.Bitmap) bool {
 	return slices.ContainsFunc(c, func(e entry) bool { return e.bitmap.Intersects(rows) })
 }
 
-// Chain returns a segment's deleted rows without computing their union, which is cheaper than Rows. It ignores seg.Except.
+// Chain returns a segment's deleted rows without computing their union, which is cheaper than Rows. It ignores
+// seg.Except.
 func (f *Files) Chain(ctx context.Context, seg *catalog.Segment) (Chain, error) {
 	return f.chainAbove(ctx, seg, 0)
 }
@@ -90,10 +93,12 @@ func (f *Files) chainAbove(ctx context.Context, seg *catalog.Segment, baseRows i
 			return nil, fault.Errorf(fault.Corrupt, "deletion file %s has no deleted rows of segment %s", id, seg.ID)
 		}
 		if d.err != nil {
-			return nil, fault.Errorf(fault.Corrupt, "deletion file %s: deleted rows of segment %s: %w", id, seg.ID, d.err)
+			return nil, fault.Errorf(fault.Corrupt, "deletion file %s: deleted rows of segment %s: %w",
+				id, seg.ID, d.err)
 		}
 		if d.count != left-d.BaseRows || int64(d.bitmap.Maximum()) >= seg.Rows {
-			return nil, fault.Errorf(fault.Corrupt, "deletion file %s does not have %d of the %d rows of segment %s", id, left-d.BaseRows, seg.Rows, seg.ID)
+			return nil, fault.Errorf(fault.Corrupt, "deletion file %s does not have %d of the %d rows of segment %s",
+				id, left-d.BaseRows, seg.Rows, seg.ID)
 		}
 
 		chain = append(chain, d)

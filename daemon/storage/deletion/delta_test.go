@@ -49,7 +49,8 @@ func TestChain(t *testing.T) {
 		}
 		numbers, err := files.Rows(t.Context(), seg)
 		if got, _ := numbers.Bitmap(); err != nil || !got.Equals(want) || len(seg.Files()) > 1+maxChain {
-			t.Fatalf("step %d: %d rows in the files %v, %v; want %d", step, got.GetCardinality(), seg.Files(), err, total)
+			t.Fatalf("step %d: %d rows in the files %v, %v; want %d",
+				step, got.GetCardinality(), seg.Files(), err, total)
 		}
 	}
 	if written > 3*seg.Deleted.Rows {

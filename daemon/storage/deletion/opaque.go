@@ -6,8 +6,9 @@ import (
 	"encoding/binary"
 )
 
-// IDCipher encrypts row ids for a caller with a row policy, because the gaps between plain ids count the hidden rows. It is a 64-bit
-// Feistel network with AES as the round function (Luby and Rackoff, 1988). It is not safe for concurrent use.
+// IDCipher encrypts row ids for a caller with a row policy, because the gaps between plain ids count the hidden rows.
+// It is a 64-bit Feistel network with AES as the round function (Luby and Rackoff, 1988). It is not safe for concurrent
+// use.
 type IDCipher struct {
 	aes   cipher.Block
 	block [aes.BlockSize]byte
@@ -37,7 +38,8 @@ func (c *IDCipher) Decrypt(id int64) int64 {
 	return id
 }
 
-// mix XORs one half of id with a function of the other half, so it is its own inverse. The halves alternate between rounds.
+// mix XORs one half of id with a function of the other half, so it is its own inverse. The halves alternate between
+// rounds.
 func (c *IDCipher) mix(id int64, round int) int64 {
 	shift := 32 * (round % 2)
 	c.block = [aes.BlockSize]byte{4: byte(round)}

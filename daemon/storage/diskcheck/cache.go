@@ -30,7 +30,8 @@ func EvaluatePower(cache WriteCache, took time.Duration) (slog.Level, string) {
 	case cache == cacheMemory:
 		return slog.LevelWarn, "a disk of this node is in memory and is lost when the machine restarts"
 	case cache == cacheVolatile && took < tooFast:
-		return slog.LevelWarn, "a disk of this node has a volatile cache, but syncs faster than a cache can be flushed: " +
+		return slog.LevelWarn, "a disk of this node has a volatile cache, " +
+			"but syncs faster than a cache can be flushed: " +
 			"it may lose synced data in a power failure"
 	case cache == cacheVolatile:
 		return slog.LevelInfo, "a disk of this node has a volatile cache; it must flush it in each fsync"

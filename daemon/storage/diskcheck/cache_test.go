@@ -59,7 +59,10 @@ func TestCacheOfDevice(t *testing.T) {
 	for _, c := range []struct {
 		major, minor uint32
 		want         WriteCache
-	}{{259, 0, cacheVolatile}, {259, 1, cacheVolatile}, {8, 0, cacheNone}, {8, 16, cacheUnknown}, {0, 43, cacheUnknown}} {
+	}{
+		{259, 0, cacheVolatile}, {259, 1, cacheVolatile}, {8, 0, cacheNone}, {8, 16, cacheUnknown},
+		{0, 43, cacheUnknown},
+	} {
 		if got := cacheOfDevice(sys, c.major, c.minor); got != c.want {
 			t.Errorf("%d:%d: got %q; want %q", c.major, c.minor, got, c.want)
 		}

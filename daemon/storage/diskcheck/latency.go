@@ -1,6 +1,7 @@
 // Package diskcheck judges whether a disk is slow, and whether it is likely to lose synced data in a power failure.
 //
-// Durability cannot be tested, so the node logs two indications for each disk: the type of its write cache and its fsync latency.
+// Durability cannot be tested, so the node logs two indications for each disk: the type of its write cache and its
+// fsync latency.
 package diskcheck
 
 import (
@@ -18,13 +19,15 @@ const (
 	slowFor   = time.Minute
 )
 
-// Latencies records since when each local disk has been slow. The zero value is ready for use. It is safe for concurrent use.
+// Latencies records since when each local disk has been slow. The zero value is ready for use. It is safe for
+// concurrent use.
 type Latencies struct {
 	mu   sync.Mutex
 	slow map[string]time.Time
 }
 
-// Evaluate returns why a disk is slow, or nil. took is the disk's fsync latency; others has the latencies of comparable disks.
+// Evaluate returns why a disk is slow, or nil. took is the disk's fsync latency; others has the latencies of comparable
+// disks.
 func (p *Latencies) Evaluate(now time.Time, disk string, took time.Duration, others []time.Duration) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -45,7 +48,8 @@ func (p *Latencies) Evaluate(now time.Time, disk string, took time.Duration, oth
 		return nil
 	}
 
-	return fmt.Errorf("the disk is slow: an fsync takes %v, but %v on comparable disks", took.Round(time.Millisecond), median(others).Round(100*time.Microsecond))
+	return fmt.Errorf("the disk is slow: an fsync takes %v, but %v on comparable disks",
+		took.Round(time.Millisecond), median(others).Round(100*time.Microsecond))
 }
 
 func median(all []time.Duration) time.Duration {

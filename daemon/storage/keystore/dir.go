@@ -73,8 +73,8 @@ func RingsIn(cluster string, dirs ...Dir) (rings []crypt.Ring, damage error) {
 
 func newestFirst(a, b crypt.Ring) int { return cmp.Compare(b.Revision, a.Revision) }
 
-// RingAbove returns the newest key ring with a lake key in the directories above a file, which has an absolute path; or the zero value. It
-// finds the rings of node directories, disks and vaults.
+// RingAbove returns the newest key ring with a lake key in the directories above a file, which has an absolute path; or
+// the zero value. It finds the rings of node directories, disks and vaults.
 func RingAbove(path string, id crypt.KeyID) (newest crypt.Ring) {
 	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
 		folder := filepath.Join(filepath.Dir(path), Folder)

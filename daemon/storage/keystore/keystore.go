@@ -1,4 +1,5 @@
-// Package keystore keeps the encryption keys of a node. The key ring is in three places, always encrypted with the master key:
+// Package keystore keeps the encryption keys of a node. The key ring is in three places, always encrypted with the
+// master key:
 //
 //	the catalog           distributes a new revision to all nodes
 //	the node directory    unlocks the catalog at a start
@@ -39,7 +40,8 @@ type Store struct {
 	node    atomic.Pointer[Node]
 	ring    atomic.Pointer[crypt.Ring] // as stored in home
 
-	storing chan struct{}                // a lock; the simulation's clock would stand still while goroutines wait for a mutex
+	// a lock; the simulation's clock would stand still while goroutines wait for a mutex
+	storing chan struct{}
 	onDisks map[*tiering.Disk]crypt.Ring // guarded by storing
 	checked time.Time                    // of the last successful check; guarded by storing
 }
@@ -56,8 +58,9 @@ func Plain(backup crypt.Master) *Store {
 	return &Store{cfg: Config{Backup: backup}, foreign: crypt.NewKeyring(nil)}
 }
 
-// Open decrypts a key ring. It writes nothing. home is the node directory. Older rings may have further keys, if a recovery has made the
-// rings diverge; an older ring that cannot be decrypted is skipped, because only files with its keys depend on it.
+// Open decrypts a key ring. It writes nothing. home is the node directory. Older rings may have further keys, if a
+// recovery has made the rings diverge; an older ring that cannot be decrypted is skipped, because only files with its
+// keys depend on it.
 func Open(ctx context.Context, cfg Config, home Dir, ring crypt.Ring, older ...crypt.Ring) (*Store, error) {
 	secrets, err := ring.Unwrap(ctx, cfg.Master)
 	if err != nil {
@@ -119,7 +122,8 @@ func (s *Store) adopt(ctx context.Context) (revision int64, _ error) {
 	return keys.Ring.Revision, err
 }
 
-// store decrypts a key ring, unless the node's ring supersedes it. It replaces the node's ring only if no key would be lost.
+// store decrypts a key ring, unless the node's ring supersedes it. It replaces the node's ring only if no key would be
+// lost.
 func (s *Store) store(ctx context.Context, ring crypt.Ring) error {
 	own := s.Ring()
 	if ring.Equal(own) || (ring.Revision < own.Revision && own.Covers(ring)) {
@@ -152,14 +156,16 @@ func (s *Store) check(ctx context.Context) error {
 		}
 	}
 	if _, err := s.Ring().Unwrap(ctx, s.cfg.Master); err != nil {
-		return fault.Errorf(fault.FromError(err).Code, "the node could not start again: %s", fault.FromError(err).Message)
+		return fault.Errorf(fault.FromError(err).Code, "the node could not start again: %s",
+			fault.FromError(err).Message)
 	}
 	s.checked = time.Now()
 	return nil
 }
 
-// replicate writes the key ring to the disks that lack it, and replaces damaged copies. It never overwrites a key: the additional keys of a
-// disk, as of a disk from a node that a recovery has left behind, are added to the keyring, and the next revision covers them.
+// replicate writes the key ring to the disks that lack it, and replaces damaged copies. It never overwrites a key: the
+// additional keys of a disk, as of a disk from a node that a recovery has left behind, are added to the keyring, and
+// the next revision covers them.
 func (s *Store) replicate(ctx context.Context) (err error) {
 	defer s.lock()()
 	if time.Since(s.checked) > checkInterval {
@@ -174,15 +180,16 @@ func (s *Store) replicate(ctx context.Context) (err error) {
 			current[m] = copyTo(m, ring)
 		}
 		if failed := addKeys(ctx, s.Keys, current[m], s.cfg.Master); failed != nil {
-			err = fault.Errorf(fault.FromError(failed).Code, "disk %s has additional lake keys: %s", m.Dir(), fault.FromError(failed).Message)
+			err = fault.Errorf(fault.FromError(failed).Code, "disk %s has additional lake keys: %s",
+				m.Dir(), fault.FromError(failed).Message)
 		}
 	}
 	s.onDisks = current
 	return err
 }
 
-// copyTo writes a key ring to a disk, unless the disk's ring has additional keys. It returns the disk's ring, or the zero value after an
-// error, which the disk check reports.
+// copyTo writes a key ring to a disk, unless the disk's ring has additional keys. It returns the disk's ring, or the
+// zero value after an error, which the disk check reports.
 func copyTo(m *tiering.Disk, ring crypt.Ring) crypt.Ring {
 	dir := Dir{m.FS(), m.Dir()}
 	stored, err := dir.Read()
@@ -195,8 +202,8 @@ func copyTo(m *tiering.Disk, ring crypt.Ring) crypt.Ring {
 	return ring
 }
 
-// Sync stores the catalog's key ring, and records the result in the catalog. If the catalog lacks keys of this node, as at the first start
-// or after a recovery, it adds them. It does nothing in a lake without encryption.
+// Sync stores the catalog's key ring, and records the result in the catalog. If the catalog lacks keys of this node, as
+// at the first start or after a recovery, it adds them. It does nothing in a lake without encryption.
 func (s *Store) Sync(ctx context.Context) error {
 	if s.Keys == nil {
 		return nil
@@ -272,20 +279,23 @@ func (s *Store) propose(ctx context.Context, ring crypt.Ring) error {
 	return err
 }
 
-// Begin is Sync for a node that starts. It fails only if the node cannot write with the active key, so an unfinished rotation prevents no start.
+// Begin is Sync for a node that starts. It fails only if the node cannot write with the active key, so an unfinished
+// rotation prevents no start.
 func (s *Store) Begin(ctx context.Context) error {
 	err := s.Sync(ctx)
 	switch keys := s.node.Load().Catalog.View().Keys; {
 	case s.Keys == nil && keys.IsEncrypted():
-		return fault.Errorf(fault.Conflict, "the cluster is encrypted, but this node has no key ring").WithHint("join again with an empty directory and --master-key")
+		return fault.Errorf(fault.Conflict, "the cluster is encrypted, but this node has no key ring").
+			WithHint("join again with an empty directory and --master-key")
 	case s.Keys == nil || s.Ring().Has(keys.Active):
 		return nil
 	}
 	return err
 }
 
-// Rotate adds a lake key, and encrypts the key ring with the current master key, which the operator must have saved. It returns when new
-// files use the new key, or after patience with an error; the rotation then completes in the background.
+// Rotate adds a lake key, and encrypts the key ring with the current master key, which the operator must have saved. It
+// returns when new files use the new key, or after patience with an error; the rotation then completes in the
+// background.
 func (s *Store) Rotate(ctx context.Context, patience time.Duration) error {
 	view, err := s.current(ctx)
 	if err != nil {
@@ -331,5 +341,6 @@ func (s *Store) awaitActivation(ctx context.Context, revision int64, timeout <-c
 
 func pendingError(reason string) error {
 	return fault.Errorf(fault.Unavailable, "the rotation is pending: %s", reason).
-		WithHint("the rotation completes automatically when all nodes that are up have the key ring; keep the previous master key, and see: tarn key status")
+		WithHint("the rotation completes automatically when all nodes that are up have the key ring; " +
+			"keep the previous master key, and see: tarn key status")
 }

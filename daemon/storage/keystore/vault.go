@@ -17,11 +17,12 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Segments reach a vault as they are stored, so they stay encrypted. The vault also gets the key ring, and the master key alone unlocks it.
+// Segments reach a vault as they are stored, so they stay encrypted. The vault also gets the key ring, and the master
+// key alone unlocks it.
 
-// SaveToVault writes the key ring of an encrypted lake to a locked vault, and removes the revisions that it replaces. It writes two copies,
-// because all backups depend on them. It fails unless the operator has saved the master key. isOnlyRing is false if an earlier ring
-// with additional keys remains.
+// SaveToVault writes the key ring of an encrypted lake to a locked vault, and removes the revisions that it replaces.
+// It writes two copies, because all backups depend on them. It fails unless the operator has saved the master key.
+// isOnlyRing is false if an earlier ring with additional keys remains.
 func SaveToVault(v *vault.Vault, keys catalog.Keys) (isOnlyRing bool, _ error) {
 	if err := keys.CheckSaved(keys.Ring); err != nil || !keys.IsEncrypted() {
 		return true, err
@@ -96,7 +97,8 @@ func ringsWith(v *vault.Vault, id crypt.KeyID) ([]crypt.Ring, error) {
 	maps.DeleteFunc(rings, func(_ string, ring crypt.Ring) bool { return !ring.Has(id) })
 	if err == nil && len(rings) == 0 {
 		err = fault.Errorf(fault.Corrupt, "the vault has no intact key ring with lake key %s", id).
-			WithHint("take a new backup, or copy %s/ring.json from any node or disk of the lake to the vault's directory %[1]s", Folder)
+			WithHint("take a new backup, or copy %s/ring.json from any node or disk of the lake to the vault's "+
+				"directory %[1]s", Folder)
 	}
 	return slices.SortedFunc(maps.Values(rings), newestFirst), err
 }
@@ -109,8 +111,8 @@ func lockedError(cause error) error {
 		WithHint("start this node with --backup-key and the master key of the lake that has written the files")
 }
 
-// KeysFor returns the keyring that decrypts a file in a vault, or nil if the file is not encrypted. For a file of another lake, it decrypts
-// the vault's key ring with the node's master key or backup key.
+// KeysFor returns the keyring that decrypts a file in a vault, or nil if the file is not encrypted. For a file of
+// another lake, it decrypts the vault's key ring with the node's master key or backup key.
 func (s *Store) KeysFor(ctx context.Context, v *vault.Vault, file io.ReaderAt) (*crypt.Keyring, error) {
 	id, isEncrypted := crypt.KeyOf(file)
 	switch {
@@ -133,8 +135,8 @@ func (s *Store) KeysFor(ctx context.Context, v *vault.Vault, file io.ReaderAt) (
 	return nil, err
 }
 
-// Import adds the keys of a vault to the lake's key ring, so that their files do not depend on another master key. The lake must be
-// encrypted.
+// Import adds the keys of a vault to the lake's key ring, so that their files do not depend on another master key. The
+// lake must be encrypted.
 func (s *Store) Import(ctx context.Context, v *vault.Vault) error {
 	rings, err := ringsIn(v)
 	if err != nil {

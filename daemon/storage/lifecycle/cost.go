@@ -11,8 +11,8 @@ import (
 
 const terabyte = 1e12
 
-// Report returns each table's bytes and cost on each tier. All shards on the cluster's disks count, including the shards of old
-// versions.
+// Report returns each table's bytes and cost on each tier. All shards on the cluster's disks count, including the
+// shards of old versions.
 func Report(view *catalog.State) (r wire.TierReport) {
 	owners := map[catalog.SegmentID]string{}
 	for _, t := range view.Tables() {
@@ -41,7 +41,9 @@ func Report(view *catalog.State) (r wire.TierReport) {
 		r.Shares = append(r.Shares, *s)
 	}
 	slices.SortFunc(r.Shares, func(a, b wire.TierShare) int {
-		return cmp.Or(cmp.Compare(a.Table, b.Table), slices.Index(tiering.Tiers, a.Tier)-slices.Index(tiering.Tiers, b.Tier))
+		return cmp.Or(
+			cmp.Compare(a.Table, b.Table), slices.Index(tiering.Tiers, a.Tier)-slices.Index(tiering.Tiers, b.Tier),
+		)
 	})
 	r.Hot = float64(total) / terabyte * hotPrice(view)
 	r.Prices = Prices(view)

@@ -24,8 +24,8 @@ import (
 //
 //	count = sum of exp(-age / week) over all reads
 //
-// So a partition that is always read n times a week has a count of about n. The node that plans a query counts it, and nodes
-// exchange their counts. It is safe for concurrent use.
+// So a partition that is always read n times a week has a count of about n. The node that plans a query counts it, and
+// nodes exchange their counts. It is safe for concurrent use.
 type Reads struct {
 	Now func() time.Time
 
@@ -110,7 +110,9 @@ func (r *Reads) Own() (all []PartitionReads) {
 		all = append(all, PartitionReads{at.table, at.partition, count})
 	}
 	slices.SortFunc(all, func(a, b PartitionReads) int {
-		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Table, b.Table), cmp.Compare(a.Partition, b.Partition))
+		return cmp.Or(
+			cmp.Compare(b.Count, a.Count), cmp.Compare(a.Table, b.Table), cmp.Compare(a.Partition, b.Partition),
+		)
 	})
 	return all
 }
@@ -135,7 +137,8 @@ func (r *Reads) Forget(table catalog.TableID) {
 	maps.DeleteFunc(r.own, func(at readKey, _ readCount) bool { return at.table == table })
 }
 
-// Save writes this node's read counts to a file, encrypted unless keys is nil, because partition names are values of rows.
+// Save writes this node's read counts to a file, encrypted unless keys is nil, because partition names are values of
+// rows.
 func (r *Reads) Save(keys *crypt.Keyring, file string) error {
 	text, err := json.Marshal(r.Own())
 	if err != nil {

@@ -17,7 +17,13 @@ import (
 func TestReads(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	r := &Reads{Now: func() time.Time { return now }}
-	table := &catalog.Snapshot{ID: 7, PartitionBy: []schema.Transform{{}}, Options: wire.TableOptions{StoragePolicy: "hot for 1 day, then cold; keep hot while read more than 3 times a week"}}
+	table := &catalog.Snapshot{
+		ID:          7,
+		PartitionBy: []schema.Transform{{}},
+		Options: wire.TableOptions{
+			StoragePolicy: "hot for 1 day, then cold; keep hot while read more than 3 times a week",
+		},
+	}
 	old := &catalog.Segment{ID: 1}
 	recent := &catalog.Segment{ID: 2}
 	check := func(when string, seg *catalog.Segment, want float64) {

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// When rows take more than fullAt of a tier's capacity, the oldest partitions move to the next tier of their policy early. They
-// return when space is free again. The remaining capacity is for old versions, merges and repair.
+// When rows take more than fullAt of a tier's capacity, the oldest partitions move to the next tier of their policy
+// early. They return when space is free again. The remaining capacity is for old versions, merges and repair.
 const (
 	fullAt = 0.75
 	roomAt = 0.65 // lower than fullAt, so that partitions do not oscillate
@@ -66,8 +66,8 @@ func (p *Placer) demotedTo(t *catalog.Snapshot, g *Group) (tier string) {
 	return tier
 }
 
-// fit demotes partitions to slower tiers until no tier is overfull, and returns their new tiers. used has the bytes of tables
-// without a storage policy by tier, and size the tier capacities.
+// fit demotes partitions to slower tiers until no tier is overfull, and returns their new tiers. used has the bytes of
+// tables without a storage policy by tier, and size the tier capacities.
 func fit(members []*member, used, size map[string]float64) map[readKey]string {
 	moved := map[readKey]string{}
 	for _, tier := range tiering.Tiers { // a demoted group needs space on the next tier
@@ -93,8 +93,8 @@ func fit(members []*member, used, size map[string]float64) map[readKey]string {
 	return moved
 }
 
-// members returns the partitions of all tables with a storage policy, by priority: frequently read, then newest. used has the
-// bytes of the other tables by tier.
+// members returns the partitions of all tables with a storage policy, by priority: frequently read, then newest. used
+// has the bytes of the other tables by tier.
 func (p *Placer) members(view *catalog.State) (members []*member, used map[string]float64) {
 	used = map[string]float64{}
 	samples := map[catalog.TableID]sample{}
@@ -120,7 +120,9 @@ func (p *Placer) members(view *catalog.State) (members []*member, used map[strin
 }
 
 func byPriority(a, b *Group) int {
-	return cmp.Or(before(a.Kept != nil, b.Kept != nil), before(a.Newest.IsZero(), b.Newest.IsZero()), b.Newest.Compare(a.Newest))
+	return cmp.Or(
+		before(a.Kept != nil, b.Kept != nil), before(a.Newest.IsZero(), b.Newest.IsZero()), b.Newest.Compare(a.Newest),
+	)
 }
 
 // The space of a large table is estimated from about sampleSize evenly spaced segments.

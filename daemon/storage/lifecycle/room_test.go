@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// TestRoom: a partition of 10 bytes a day arrives on tiers of 100, 200 and 1,000 bytes. The policy would keep all of them on the
-// first one.
+// TestRoom: a partition of 10 bytes a day arrives on tiers of 100, 200 and 1,000 bytes. The policy would keep all of
+// them on the first one.
 func TestRoom(t *testing.T) {
 	by, err := policy.Parse("hot for 90 days, warm until 180 days, then cold")
 	if err != nil {
@@ -44,7 +44,13 @@ func TestRoom(t *testing.T) {
 	}
 
 	for day := range 40 {
-		all = slices.Insert(all, 0, &member{Group: &Group{Newest: begin.AddDate(0, 0, day)}, at: readKey{partition: begin.AddDate(0, 0, day).String()}, policy: by, on: "hot", bytes: 10})
+		all = slices.Insert(all, 0, &member{
+			Group:  &Group{Newest: begin.AddDate(0, 0, day)},
+			at:     readKey{partition: begin.AddDate(0, 0, day).String()},
+			policy: by,
+			on:     "hot",
+			bytes:  10,
+		})
 		step(map[string]float64{})
 	}
 	if want := strings.Repeat("h", 7) + strings.Repeat("w", 15) + strings.Repeat("c", 18); places() != want {

@@ -35,8 +35,11 @@ func storageOf(t *catalog.Snapshot) [3]string {
 	return [...]string{t.Options.Tier, t.Options.Scheme, t.Options.StoragePolicy}
 }
 
-// Step visits one window of each table that is due. If visit reports work, so does Step, and the same window is due again at once.
-func (s *Sweep) Step(newest func() *catalog.State, now time.Time, visit func(*catalog.State, *catalog.Snapshot) bool) (busy bool) {
+// Step visits one window of each table that is due. If visit reports work, so does Step, and the same window is due
+// again at once.
+func (s *Sweep) Step(
+	newest func() *catalog.State, now time.Time, visit func(*catalog.State, *catalog.Snapshot) bool,
+) (busy bool) {
 	if now.Sub(s.listed) >= windowPause {
 		s.listTables(newest(), now)
 	}
@@ -56,7 +59,8 @@ func (s *Sweep) Step(newest func() *catalog.State, now time.Time, visit func(*ca
 	return busy
 }
 
-// listTables gives each large table a cursor. It starts at a random segment, so that frequent restarts starve no part of a table.
+// listTables gives each large table a cursor. It starts at a random segment, so that frequent restarts starve no part
+// of a table.
 func (s *Sweep) listTables(view *catalog.State, now time.Time) {
 	cursors := map[catalog.TableID]*cursor{}
 	for _, t := range view.Tables() {

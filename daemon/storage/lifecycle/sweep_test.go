@@ -33,12 +33,19 @@ func lakeOf(t *testing.T, segments int) *catalog.State {
 			t.Fatal(r.Err)
 		}
 	}
-	apply(&catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: testSegments * 6 / 7}}})
+	apply(&catalog.RegisterNode{
+		Node:  "n",
+		Name:  "n",
+		Disks: []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: testSegments * 6 / 7}},
+	})
 	apply(&catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d"}})
 	apply(&catalog.OpenEpoch{Node: "n"})
 	apply(&catalog.CreateTable{CreateTable: wire.CreateTable{
 		Name: "t", PartitionBy: []string{"p"}, Options: wire.TableOptions{StoragePolicy: "hot for 90 days, then cold"},
-		Fields: []schema.Field{{Name: "at", Type: arrow.FixedWidthTypes.Timestamp_us}, {Name: "p", Type: arrow.PrimitiveTypes.Int64}},
+		Fields: []schema.Field{
+			{Name: "at", Type: arrow.FixedWidthTypes.Timestamp_us},
+			{Name: "p", Type: arrow.PrimitiveTypes.Int64},
+		},
 	}})
 
 	table := s.Tables()[0]
@@ -48,8 +55,12 @@ func lakeOf(t *testing.T, segments int) *catalog.State {
 			id := catalog.NewSegmentID(1, uint32(i))
 			at := index.IntKey(nil, int64(i)*1e6)
 			c.Segments = append(c.Segments, catalog.Segment{
-				ID: id, SchemaID: c.SchemaID, Rows: 1, Bytes: 1, Partition: []schema.PartitionValue{{Text: fmt.Sprint(i / perPartition)}},
-				Zones: index.ZonesOf(map[int32]index.Zone{table.Schema.Fields[0].ID: {Rows: 1, Min: at, Max: at}}),
+				ID:        id,
+				SchemaID:  c.SchemaID,
+				Rows:      1,
+				Bytes:     1,
+				Partition: []schema.PartitionValue{{Text: fmt.Sprint(i / perPartition)}},
+				Zones:     index.ZonesOf(map[int32]index.Zone{table.Schema.Fields[0].ID: {Rows: 1, Min: at, Max: at}}),
 			})
 			stripe := catalog.Stripe{ID: id, Group: 1, Data: []catalog.Shard{{Segment: id, Bytes: 1}}}
 			c.Stripes = append(c.Stripes, catalog.NewStripe{Stripe: stripe, Placed: []string{"d"}})
@@ -93,7 +104,8 @@ func TestSweepPausesOnlyWithoutWork(t *testing.T) {
 	}
 }
 
-// TestWindowsAgreeOnTiers cuts partitions into windows. The three oldest do not fit on the hot tier. No file can be opened.
+// TestWindowsAgreeOnTiers cuts partitions into windows. The three oldest do not fit on the hot tier. No file can be
+// opened.
 func TestWindowsAgreeOnTiers(t *testing.T) {
 	view := largeLake(t)
 	p := &Placer{Now: func() time.Time { return time.Unix(testSegments, 0) }}

@@ -4,8 +4,8 @@
 //	placer.ByTier(state)       // for package merge, which rewrites segments that are on the wrong tier
 //	placer.Of(ctx, t, policy)  // for reports
 //
-// A segment's age is the age of its newest row, and a partition's age is the age of its newest segment. So a partition moves as
-// a whole, and its stripes stay complete. See docs/decisions/0144-storage-policies.md.
+// A segment's age is the age of its newest row, and a partition's age is the age of its newest segment. So a partition
+// moves as a whole, and its stripes stay complete. See docs/decisions/0144-storage-policies.md.
 package lifecycle
 
 import (
@@ -26,8 +26,8 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// Placer computes each segment's target tier. It caches the newest row time of segments, which are immutable. It is safe for
-// concurrent use.
+// Placer computes each segment's target tier. It caches the newest row time of segments, which are immutable. It is
+// safe for concurrent use.
 type Placer struct {
 	Open   func(context.Context, *catalog.Segment) (*format.Reader, error)
 	Now    func() time.Time
@@ -44,7 +44,8 @@ type Placer struct {
 	policies []string // as of movedAt
 }
 
-// division is the target tier of each segment of a table version. It holds no snapshot, which would pin obsolete manifests.
+// division is the target tier of each segment of a table version. It holds no snapshot, which would pin obsolete
+// manifests.
 type division struct {
 	version catalog.Version
 	at      time.Time
@@ -71,8 +72,8 @@ type Group struct {
 	policy.Decision
 }
 
-// Of returns a table's partitions with their target tiers, according to its storage policy and the tiers' last known free
-// space.
+// Of returns a table's partitions with their target tiers, according to its storage policy and the tiers' last known
+// free space.
 func (p *Placer) Of(ctx context.Context, t *catalog.Snapshot, by *policy.Policy) []*Group {
 	groups := p.decided(ctx, t, by)
 	p.mu.Lock()
@@ -102,7 +103,8 @@ func (p *Placer) decided(ctx context.Context, t *catalog.Snapshot, by *policy.Po
 	return groups
 }
 
-// findNewest sets g.Newest. In a large table g may be part of a partition, whose age then comes from the bounds of its subtrees.
+// findNewest sets g.Newest. In a large table g may be part of a partition, whose age then comes from the bounds of its
+// subtrees.
 func (p *Placer) findNewest(ctx context.Context, t *catalog.Snapshot, g *Group, field int32) error {
 	segments := slices.Values(g.Segments)
 	if t.IsLarge() && len(g.Partition) > 0 {
@@ -118,7 +120,8 @@ func (p *Placer) findNewest(ctx context.Context, t *catalog.Snapshot, g *Group, 
 	return nil
 }
 
-// includeBounds raises g.Newest to the newest row of a subtree. It returns false if the bounds do not tell that for g's partition.
+// includeBounds raises g.Newest to the newest row of a subtree. It returns false if the bounds do not tell that for g's
+// partition.
 func (g *Group) includeBounds(t *catalog.Snapshot, sub *catalog.Tree, field int32) bool {
 	for _, bounds := range sub.Bounds() {
 		newest, known := newestInCatalog(t, bounds, field)
@@ -142,7 +145,9 @@ func (g *Group) decide(by *policy.Policy, now time.Time) {
 	if !g.Newest.IsZero() {
 		age = now.Sub(g.Newest)
 	}
-	g.Decision = by.At(max(0, age), func(per time.Duration) float64 { return g.Reads * float64(per) / float64(policy.Week) })
+	g.Decision = by.At(max(0, age), func(per time.Duration) float64 {
+		return g.Reads * float64(per) / float64(policy.Week)
+	})
 	switch {
 	case g.Newest.IsZero():
 		g.Next = 0
@@ -166,13 +171,17 @@ func groupsOf(t *catalog.Snapshot) []*Group {
 }
 
 // newestRow returns the time of a segment's newest row. Rows without a time never age.
-func (p *Placer) newestRow(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, field int32) (time.Time, error) {
+func (p *Placer) newestRow(
+	ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, field int32,
+) (time.Time, error) {
 	if newest, known := newestInCatalog(t, seg, field); known && (seg.IsArchived() || t.IsLarge()) {
 		return newest, nil
 	}
 	if seg.IsArchived() {
 		column := t.Schema.Fields[t.Schema.ByID(field)].Name
-		return time.Time{}, fmt.Errorf("segment %s is archived, and the catalog does not know its newest value in column %s", seg.ID, column)
+		return time.Time{}, fmt.Errorf(
+			"segment %s is archived, and the catalog does not know its newest value in column %s", seg.ID, column,
+		)
 	}
 
 	at := segmentColumn{seg.ID, field}
@@ -256,8 +265,9 @@ func timeOf(t arrow.DataType, value int64) time.Time {
 	return time.Time{}
 }
 
-// ByTier returns the merge job's input: all small tables, without the segments that have copies in vaults. A table with a storage
-// policy appears once per target tier, with the segments that belong there. Segments whose age cannot be read are left out.
+// ByTier returns the merge job's input: all small tables, without the segments that have copies in vaults. A table with
+// a storage policy appears once per target tier, with the segments that belong there. Segments whose age cannot be read
+// are left out.
 func (p *Placer) ByTier(view *catalog.State) []*catalog.Snapshot {
 	p.updateRoom(view)
 	var all []*catalog.Snapshot
@@ -280,7 +290,8 @@ func (p *Placer) ByTier(view *catalog.State) []*catalog.Snapshot {
 	return all
 }
 
-// Divide is ByTier for some partitions of one table, or any Subset of a large table. It uses the free space that ByTier last found.
+// Divide is ByTier for some partitions of one table, or any Subset of a large table. It uses the free space that ByTier
+// last found.
 func (p *Placer) Divide(view *catalog.State, t *catalog.Snapshot) []*catalog.Snapshot {
 	all := []*catalog.Snapshot{t}
 	if by := catalog.PolicyOf(t.Options); by != nil {
@@ -349,7 +360,8 @@ func (p *Placer) divide(t *catalog.Snapshot, by *policy.Policy) division {
 	on := map[string]map[catalog.SegmentID]bool{}
 	for _, g := range p.Of(context.Background(), t, by) {
 		if g.Err != nil {
-			p.Logger.Warn("cannot determine the age of rows; they stay on their tier", "table", t.Name, "segments", len(g.Segments), "error", g.Err)
+			p.Logger.Warn("cannot determine the age of rows; they stay on their tier", "table", t.Name, "segments",
+				len(g.Segments), "error", g.Err)
 			continue
 		}
 		if on[g.Tier] == nil {

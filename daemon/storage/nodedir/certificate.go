@@ -22,7 +22,8 @@ func WriteCertificate(keys *crypt.Keyring, dir string, cert *tls.Certificate) er
 	return ReplaceFile(filepath.Join(dir, CertificateName), keys.Encrypt(b, 0), 0o600)
 }
 
-// CertifyNode issues a certificate for a node with the authority in t, and writes it with a new key to the node directory.
+// CertifyNode issues a certificate for a node with the authority in t, and writes it with a new key to the node
+// directory.
 func CertifyNode(keys *crypt.Keyring, dir string, t auth.State, node string) error {
 	key, csr, err := credential.NewRequest()
 	if err != nil {

@@ -35,7 +35,15 @@ func TestDiskIsLocked(t *testing.T) {
 
 // TestSharing finds disks that share a file system with something else.
 func TestSharing(t *testing.T) {
-	devices := map[string]uint64{"/": 1, "/lake": 1, "/lake/disks/0": 1, "/mnt/unmounted": 1, "/mnt/a": 2, "/mnt/b": 3, "/mnt/b/again": 3}
+	devices := map[string]uint64{
+		"/":              1,
+		"/lake":          1,
+		"/lake/disks/0":  1,
+		"/mnt/unmounted": 1,
+		"/mnt/a":         2,
+		"/mnt/b":         3,
+		"/mnt/b/again":   3,
+	}
 	device := func(dir string) (uint64, bool) { at, ok := devices[dir]; return at, ok }
 	for _, c := range []struct {
 		own   string

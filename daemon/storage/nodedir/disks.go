@@ -31,7 +31,8 @@ func ParseDisk(text string) (DiskConfig, error) {
 	if given {
 		tier, ok := strings.CutPrefix(options, "tier=")
 		if !ok || !slices.Contains(tiering.Tiers, tier) {
-			return d, fault.Errorf(fault.InvalidArgument, "disk %q: want PATH,tier=%s", text, strings.Join(tiering.Tiers, "|"))
+			return d, fault.Errorf(fault.InvalidArgument, "disk %q: want PATH,tier=%s",
+				text, strings.Join(tiering.Tiers, "|"))
 		}
 		d.Tier = tier
 	}
@@ -63,8 +64,8 @@ type Dir struct {
 	FS func(disk string) tiering.FS
 }
 
-// Open creates a node directory if it does not exist, and locks it. Operations on its disks that take longer than stallAfter
-// fail. Call Close in the end, even after an error.
+// Open creates a node directory if it does not exist, and locks it. Operations on its disks that take longer than
+// stallAfter fail. Call Close in the end, even after an error.
 func Open(path string, stallAfter time.Duration, logger *slog.Logger) (*Dir, error) {
 	n := &Dir{path: path, stallAfter: stallAfter, Logger: logger}
 	lock, err := LockDir(path)
@@ -75,7 +76,8 @@ func Open(path string, stallAfter time.Duration, logger *slog.Logger) (*Dir, err
 	return n, n.closeToOthers(path)
 }
 
-// Load reads the node's identity. A new node gets an identity in the given cluster, or in a new cluster if cluster is empty.
+// Load reads the node's identity. A new node gets an identity in the given cluster, or in a new cluster if cluster is
+// empty.
 func (n *Dir) Load(cluster string) (err error) {
 	n.Identity, err = LoadIdentity(n.path, cluster)
 	return err
@@ -91,9 +93,9 @@ func (n *Dir) Close() error {
 	return errors.Join(errs...)
 }
 
-// MountDisks mounts the known disks of the node, and adds the given disks. An empty directory is formatted; a disk from another
-// node of the cluster keeps its files. A known disk that is missing is never formatted again: the node starts without it,
-// unless no disk is left.
+// MountDisks mounts the known disks of the node, and adds the given disks. An empty directory is formatted; a disk from
+// another node of the cluster keeps its files. A known disk that is missing is never formatted again: the node starts
+// without it, unless no disk is left.
 func (n *Dir) MountDisks(given []DiskConfig) ([]*tiering.Disk, error) {
 	if len(given) == 0 && len(n.Disks) == 0 {
 		given = []DiskConfig{{Path: filepath.Join(n.path, "disks", "0"), Tier: tiering.Tiers[0]}}
@@ -174,7 +176,9 @@ func (n *Dir) AddDisk(d DiskConfig) (*tiering.Disk, error) {
 		return nil, err
 	}
 
-	if slices.ContainsFunc(id.Disks, func(have DiskEntry) bool { return Absolute(dir, have.Path) == Absolute(dir, at) }) {
+	if slices.ContainsFunc(id.Disks, func(have DiskEntry) bool {
+		return Absolute(dir, have.Path) == Absolute(dir, at)
+	}) {
 		return nil, nil
 	}
 
@@ -184,7 +188,8 @@ func (n *Dir) AddDisk(d DiskConfig) (*tiering.Disk, error) {
 	}
 
 	if slices.ContainsFunc(id.Disks, func(have DiskEntry) bool { return have.ID == m.ID() }) {
-		return nil, fault.Errorf(fault.Conflict, "the disk in %s is already attached to this node at another path: it was copied or moved", at).
+		return nil, fault.Errorf(fault.Conflict,
+			"the disk in %s is already attached to this node at another path: it was copied or moved", at).
 			WithHint("mount it at its original path, or remove the copy")
 	}
 
@@ -208,7 +213,8 @@ func (n *Dir) lockDisk(at string) error {
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
-		return fault.Errorf(fault.Conflict, "the disk in %s belongs to a running node", at).WithHint("give each node directories of its own")
+		return fault.Errorf(fault.Conflict, "the disk in %s belongs to a running node", at).
+			WithHint("give each node directories of its own")
 	}
 	if err := n.closeToOthers(at); err != nil {
 		f.Close()
@@ -247,24 +253,26 @@ func (n *Dir) ForgetRejected(reason error) {
 	}
 }
 
-// WarnShared warns about disks that share a file system with other data, usually because the right device is not mounted. There
-// is no warning if the node directory and all disks are on one file system, because that is a trial setup.
+// WarnShared warns about disks that share a file system with other data, usually because the right device is not
+// mounted. There is no warning if the node directory and all disks are on one file system, because that is a trial
+// setup.
 func (n *Dir) WarnShared(disks []*tiering.Disk) {
 	var dirs []string
 	for _, m := range disks {
 		dirs = append(dirs, m.Dir())
 	}
 	for _, s := range findShared(n.path, dirs, deviceOf) {
-		n.Logger.Warn("a disk shares its file system with other data and may be lost together with it: is the right device mounted?", "disk", s.disk, "other", s.other)
+		n.Logger.Warn("a disk shares its file system with other data and may be lost together with it: "+
+			"is the right device mounted?", "disk", s.disk, "other", s.other)
 	}
 }
 
 // shared names a disk and another directory on the same file system.
 type shared struct{ disk, other string }
 
-// findShared finds the disks that share a file system with the root directory or with an earlier disk. A disk below own, the
-// node directory, may be on the root file system, because a node without --disk has its disk there. It finds nothing if
-// everything is on one file system.
+// findShared finds the disks that share a file system with the root directory or with an earlier disk. A disk below
+// own, the node directory, may be on the root file system, because a node without --disk has its disk there. It finds
+// nothing if everything is on one file system.
 func findShared(own string, disks []string, device func(dir string) (uint64, bool)) (all []shared) {
 	if onOneDevice(own, disks, device) {
 		return nil
@@ -314,7 +322,8 @@ func mountOrFormat(disk tiering.FS, at, cluster string) (*tiering.Disk, error) {
 	}
 
 	if errors.Is(err, tiering.ErrForeign) {
-		return nil, fault.Errorf(fault.Conflict, "%w", err).WithHint("use an empty directory; the existing files were left unchanged")
+		return nil, fault.Errorf(fault.Conflict, "%w", err).
+			WithHint("use an empty directory; the existing files were left unchanged")
 	}
 
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -338,7 +347,8 @@ func mountOrFormat(disk tiering.FS, at, cluster string) (*tiering.Disk, error) {
 	return tiering.Mount(disk, at, cluster)
 }
 
-// Relative returns a path below dir relative to dir, so that a node directory can be moved. Other paths are returned unchanged.
+// Relative returns a path below dir relative to dir, so that a node directory can be moved. Other paths are returned
+// unchanged.
 func Relative(dir, path string) string {
 	if abs, err := filepath.Abs(dir); err == nil {
 		if rel, err := filepath.Rel(abs, path); err == nil && filepath.IsLocal(rel) {

@@ -7,11 +7,13 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Enclosing returns the directory of any node or disk on this machine that is dir or contains dir, or "". A node removes files in
-// these directories, so they cannot hold a vault or a further disk. dir is absolute and has no symbolic links.
+// Enclosing returns the directory of any node or disk on this machine that is dir or contains dir, or "". A node
+// removes files in these directories, so they cannot hold a vault or a further disk. dir is absolute and has no
+// symbolic links.
 func Enclosing(dir string) string {
 	for ; dir != "/"; dir = filepath.Dir(dir) {
-		if (exists(filepath.Join(dir, IdentityName)) && exists(filepath.Join(dir, LockName))) || exists(filepath.Join(dir, tiering.HeaderName)) {
+		if (exists(filepath.Join(dir, IdentityName)) && exists(filepath.Join(dir, LockName))) ||
+			exists(filepath.Join(dir, tiering.HeaderName)) {
 			return dir
 		}
 	}

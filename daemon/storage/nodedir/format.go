@@ -28,11 +28,14 @@ func CheckFormat(dir string) error {
 	case id.FormatVersion < IdentityVersion:
 		return oldFormatError("node directory", dir)
 	}
-	return fault.Errorf(fault.Unsupported, "the node directory %s has format version %d; this build reads version %d", dir, id.FormatVersion, IdentityVersion).
+	return fault.Errorf(fault.Unsupported, "the node directory %s has format version %d; this build reads version %d",
+		dir, id.FormatVersion, IdentityVersion).
 		WithHint("use a newer tarn")
 }
 
 func oldFormatError(kind, dir string) error {
-	return fault.Errorf(fault.Unsupported, "the %s %s was written by a development build before Tarn 0.1.0, whose format this build cannot read; it was left unchanged", kind, dir).
-		WithHint("use an empty directory; to keep the tables, run with the old build: tarn backup create PATH --new, and then with this build: tarn backup restore PATH")
+	return fault.Errorf(fault.Unsupported, "the %s %s was written by a development build before Tarn 0.1.0, "+
+		"whose format this build cannot read; it was left unchanged", kind, dir).
+		WithHint("use an empty directory; to keep the tables, run with the old build: " +
+			"tarn backup create PATH --new, and then with this build: tarn backup restore PATH")
 }

@@ -9,8 +9,8 @@
 //	peers.json    last known addresses of the other nodes
 //	node.key      key of a joining node that has no certificate yet
 //
-// A running node holds the lock of the directory and of each of its disks, so that no two processes use the same files. Files
-// are replaced atomically. The package does not read the catalog.
+// A running node holds the lock of the directory and of each of its disks, so that no two processes use the same files.
+// Files are replaced atomically. The package does not read the catalog.
 package nodedir
 
 import (
@@ -92,7 +92,13 @@ func newIdentity(dir, cluster string) (Identity, error) {
 	if err := CheckForeign(dir); err != nil {
 		return Identity{}, err
 	}
-	id := Identity{FormatVersion: IdentityVersion, Node: uuid.NewString(), Cluster: cluster, Joining: cluster != "", Fresh: true}
+	id := Identity{
+		FormatVersion: IdentityVersion,
+		Node:          uuid.NewString(),
+		Cluster:       cluster,
+		Joining:       cluster != "",
+		Fresh:         true,
+	}
 	if cluster == "" {
 		id.Cluster = uuid.NewString()
 	}
@@ -109,13 +115,20 @@ func CheckForeign(dir string) error {
 	if len(foreign) == 0 || slices.ContainsFunc(foreign, func(e os.DirEntry) bool { return e.Name() == "node.json" }) {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "%s is not a node's directory and not empty (it holds %q)", dir, foreign[0].Name()).
+	return fault.Errorf(fault.InvalidArgument, "%s is not a node's directory and not empty (it holds %q)",
+		dir, foreign[0].Name()).
 		WithHint("give --dir an empty or new directory")
 }
 
 // ownNames are files that may exist before node.json: after a crash in the first start, or because
 // an operator has copied the keys of the cluster for a recovery.
-var ownNames = map[string]bool{LockName: true, identityTmp: true, KnownPeersName: true, keystore.Folder: true, "lost+found": true}
+var ownNames = map[string]bool{
+	LockName:        true,
+	identityTmp:     true,
+	KnownPeersName:  true,
+	keystore.Folder: true,
+	"lost+found":    true,
+}
 
 // DirError wraps the error of a directory that cannot be created, read or written.
 func DirError(dir string, err error) error {
@@ -175,8 +188,8 @@ const (
 	identityTmp = "node.json.tmp" // temporary file of ReplaceFile
 )
 
-// LockDir creates a node directory if it does not exist, and locks it. It creates nothing in a directory with other files. The
-// kernel releases the lock when the process ends, in whatever way.
+// LockDir creates a node directory if it does not exist, and locks it. It creates nothing in a directory with other
+// files. The kernel releases the lock when the process ends, in whatever way.
 func LockDir(dir string) (*os.File, error) {
 	if dir == "" {
 		return nil, fault.Errorf(fault.InvalidArgument, "a node needs a directory").WithHint("tarn server --dir DIR")

@@ -16,9 +16,11 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Unlock decrypts the newest key ring in a node's directory, on its disks and on the additional disks. It writes nothing. A master key is required for
-// an encrypted lake, and rejected for a lake without encryption.
-func (id Identity) Unlock(ctx context.Context, cfg keystore.Config, dir string, more ...DiskConfig) (*keystore.Store, error) {
+// Unlock decrypts the newest key ring in a node's directory, on its disks and on the additional disks. It writes
+// nothing. A master key is required for an encrypted lake, and rejected for a lake without encryption.
+func (id Identity) Unlock(
+	ctx context.Context, cfg keystore.Config, dir string, more ...DiskConfig,
+) (*keystore.Store, error) {
 	dirs := []keystore.Dir{keystore.In(dir)}
 	for _, d := range id.Disks {
 		dirs = append(dirs, keystore.In(Absolute(dir, d.Path)))
@@ -29,22 +31,32 @@ func (id Identity) Unlock(ctx context.Context, cfg keystore.Config, dir string, 
 	rings, damage := keystore.RingsIn(id.Cluster, dirs...)
 
 	switch {
-	case rings == nil && (id.Encrypted || errors.Is(damage, crypt.ErrDamaged) || slices.ContainsFunc(dirs[1:], id.hasEncryptedCheckpoint)):
-		return nil, fault.Errorf(fault.Corrupt, "the lake is encrypted, but no intact key ring was found; nothing was changed: %w", cmp.Or(damage, fs.ErrNotExist)).
-			WithHint("copy a key ring from the directory %s of another node, a disk or a backup vault to %s", keystore.Folder, dirs[0].File())
+	case rings == nil &&
+		(id.Encrypted || errors.Is(damage, crypt.ErrDamaged) ||
+			slices.ContainsFunc(dirs[1:], id.hasEncryptedCheckpoint)):
+		return nil, fault.Errorf(fault.Corrupt,
+			"the lake is encrypted, but no intact key ring was found; nothing was changed: %w",
+			cmp.Or(damage, fs.ErrNotExist)).
+			WithHint("copy a key ring from the directory %s of another node, a disk or a backup vault to %s",
+				keystore.Folder, dirs[0].File())
 	case rings == nil && cfg.Master == nil:
 		return keystore.Plain(cfg.Backup), nil
 	case rings == nil:
-		return nil, fault.Errorf(fault.InvalidArgument, "a master key was specified, but the lake in %s was created without encryption; nothing was changed", dir).
-			WithHint("omit --master-key; to encrypt the lake, take a backup and restore it in a new lake that has --master-key")
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"a master key was specified, but the lake in %s was created without encryption; nothing was changed", dir).
+			WithHint("omit --master-key; to encrypt the lake, " +
+				"take a backup and restore it in a new lake that has --master-key")
 	case cfg.Master == nil:
-		return nil, fault.Errorf(fault.InvalidArgument, "the lake in %s is encrypted with master key %s, but no master key was specified; nothing was changed", dir, rings[0].MasterText()).
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"the lake in %s is encrypted with master key %s, but no master key was specified; nothing was changed",
+			dir, rings[0].MasterText()).
 			WithHint("--master-key SOURCE, which is %s", crypt.SourceSyntax)
 	}
 
 	store, err := keystore.Open(ctx, cfg, dirs[0], rings[0], rings[1:]...)
 	if e := fault.FromError(err); err != nil && e.Code == fault.InvalidArgument && id.Secured {
-		err = e.WithHint("%s; if this node has missed a rotation, copy the key ring of another node to %s", e.Hint, dirs[0].File())
+		err = e.WithHint("%s; if this node has missed a rotation, copy the key ring of another node to %s",
+			e.Hint, dirs[0].File())
 	}
 	return store, err
 }
@@ -64,8 +76,8 @@ func (id Identity) hasEncryptedCheckpoint(disk keystore.Dir) (found bool) {
 	return found
 }
 
-// OpenKeys is Unlock for a node that starts. It creates the keys of a new lake if there is a master key. It reads the disks, which may hang,
-// only if the directory of an encrypted node has no key ring.
+// OpenKeys is Unlock for a node that starts. It creates the keys of a new lake if there is a master key. It reads the
+// disks, which may hang, only if the directory of an encrypted node has no key ring.
 func (id *Identity) OpenKeys(ctx context.Context, cfg keystore.Config, dir string) (*keystore.Store, error) {
 	own, _ := keystore.RingsIn(id.Cluster, keystore.In(dir)) // Unlock reports damage
 	_, err := os.Stat(RaftDir(dir))
@@ -89,7 +101,9 @@ func (id *Identity) OpenKeys(ctx context.Context, cfg keystore.Config, dir strin
 }
 
 // AdoptKeys decrypts a cluster's key ring, and stores it in the directory of a new node.
-func (id *Identity) AdoptKeys(ctx context.Context, cfg keystore.Config, dir string, ring crypt.Ring) (*keystore.Store, error) {
+func (id *Identity) AdoptKeys(
+	ctx context.Context, cfg keystore.Config, dir string, ring crypt.Ring,
+) (*keystore.Store, error) {
 	store, err := keystore.Open(ctx, cfg, keystore.In(dir), ring)
 	if err != nil {
 		return nil, err
@@ -115,13 +129,14 @@ func ReadFile(keys *crypt.Keyring, path string) ([]byte, error) {
 	return keys.Decrypt(stored, 0)
 }
 
-// CheckMasterKey rejects a key file in a node's directory or on one of its disks, because a thief would get it together with the data. For a
-// new node it also checks that the master key is usable, before anything is written.
+// CheckMasterKey rejects a key file in a node's directory or on one of its disks, because a thief would get it together
+// with the data. For a new node it also checks that the master key is usable, before anything is written.
 func CheckMasterKey(ctx context.Context, master crypt.Master, dir string, disks []DiskConfig) error {
 	for _, file := range crypt.Files(master) {
 		for _, d := range append([]DiskConfig{{Path: dir}}, disks...) {
 			if isBelow(file, d.Path) {
-				return fault.Errorf(fault.InvalidArgument, "%s, which unlocks the master key, is in %s, beside the data that it protects", file, d.Path).
+				return fault.Errorf(fault.InvalidArgument,
+					"%s, which unlocks the master key, is in %s, beside the data that it protects", file, d.Path).
 					WithHint("move the file to a different device, or use a systemd credential")
 			}
 		}

@@ -16,10 +16,10 @@ import (
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
-// KnownPeers is the file with everything that a node needs to contact its cluster after a start: addresses of the other nodes,
-// gossip keys and certificate authorities. A starting node cannot read them from its own catalog replica, because only the
-// other nodes can tell how much of it is committed. The file is updated whenever the catalog changes. It is safe for concurrent
-// use.
+// KnownPeers is the file with everything that a node needs to contact its cluster after a start: addresses of the other
+// nodes, gossip keys and certificate authorities. A starting node cannot read them from its own catalog replica,
+// because only the other nodes can tell how much of it is committed. The file is updated whenever the catalog changes.
+// It is safe for concurrent use.
 type KnownPeers struct {
 	path string
 	keys *crypt.Keyring
@@ -34,8 +34,8 @@ type KnownPeersFile struct {
 	Nodes []auth.NodeAddress `json:"nodes"`
 	Index uint64             `json:"index"` // of the catalog state in which the content last changed
 
-	// CAs are the cluster's certificate authorities. They let a node renew its own certificate if it expired while the node was
-	// off.
+	// CAs are the cluster's certificate authorities. They let a node renew its own certificate if it expired while the
+	// node was off.
 	CAs []auth.CA `json:"cas,omitempty"`
 
 	// Rotation determines which authority signs.
@@ -59,14 +59,15 @@ func LoadKnownPeers(keys *crypt.Keyring, dir string) (*KnownPeers, error) {
 		err = json.Unmarshal(b, &f.known)
 	}
 	if err != nil {
-		return nil, fault.Errorf(fault.Corrupt, "the addresses of the other nodes in %s cannot be read: %w", f.path, err).
+		return nil, fault.Errorf(fault.Corrupt, "the addresses of the other nodes in %s cannot be read: %w",
+			f.path, err).
 			WithHint("copy the file from another node of the cluster")
 	}
 	return f, nil
 }
 
-// Save durably replaces peers.json, which holds the other nodes' addresses and the cluster's keys. It writes nothing if nothing
-// has changed.
+// Save durably replaces peers.json, which holds the other nodes' addresses and the cluster's keys. It writes nothing if
+// nothing has changed.
 func (f *KnownPeers) Save(known KnownPeersFile) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -146,10 +147,17 @@ func (f *KnownPeers) NodesExcept(but string) []string {
 func (f *KnownPeers) Trust(cluster string) (t auth.State, known bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return auth.State{Cluster: cluster, CAs: f.known.CAs, Rotation: f.known.Rotation, GossipKeys: f.known.Keys, S3Root: f.known.S3Root}, len(f.known.CAs) > 0
+	return auth.State{
+		Cluster:    cluster,
+		CAs:        f.known.CAs,
+		Rotation:   f.known.Rotation,
+		GossipKeys: f.known.Keys,
+		S3Root:     f.known.S3Root,
+	}, len(f.known.CAs) > 0
 }
 
-// KeysIn returns the cluster keys saved in a stopped node's directory. They are empty if the file is missing or damaged.
+// KeysIn returns the cluster keys saved in a stopped node's directory. They are empty if the file is missing or
+// damaged.
 func KeysIn(keys *crypt.Keyring, dir, cluster string) auth.State {
 	f, err := LoadKnownPeers(keys, dir)
 	if err != nil {

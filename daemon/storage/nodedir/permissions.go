@@ -6,7 +6,8 @@ import (
 	"os"
 )
 
-// others are the permission bits for group and other users. A node's files never have them, because they contain rows and keys.
+// others are the permission bits for group and other users. A node's files never have them, because they contain rows
+// and keys.
 const others fs.FileMode = 0o077
 
 // closeToOthers removes the permissions of group and others from a directory that the operator

@@ -19,11 +19,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ExportCheckpoint copies the newest intact catalog checkpoint on a node's disks to a new file, and returns its log index. The
-// node may be running. The file contains the secrets of the cluster, and is encrypted if the lake is.
+// ExportCheckpoint copies the newest intact catalog checkpoint on a node's disks to a new file, and returns its log
+// index. The node may be running. The file contains the secrets of the cluster, and is encrypted if the lake is.
 func ExportCheckpoint(ctx context.Context, master crypt.Master, dir, file string) (index uint64, err error) {
 	if _, err := os.Stat(filepath.Join(dir, "node.json")); err != nil {
-		return 0, fault.Errorf(fault.InvalidArgument, "%s is not a node's directory: %w", dir, err).WithHint("--dir DIR")
+		return 0, fault.Errorf(fault.InvalidArgument, "%s is not a node's directory: %w", dir, err).
+			WithHint("--dir DIR")
 	}
 
 	n, err := openNode(ctx, master, dir)
@@ -59,8 +60,8 @@ func (n node) export(file string) (index uint64, _ error) {
 	return s.Index(), nil
 }
 
-// NewestCheckpoint returns the newest intact catalog checkpoint on a node's disks, with the cluster's secret keys from the node
-// directory.
+// NewestCheckpoint returns the newest intact catalog checkpoint on a node's disks, with the cluster's secret keys from
+// the node directory.
 func NewestCheckpoint(keys *crypt.Keyring, dir string, id nodedir.Identity) (*catalog.State, error) {
 	var disks []*tiering.Disk
 	var errs []error
@@ -83,7 +84,9 @@ func NewestCheckpoint(keys *crypt.Keyring, dir string, id nodedir.Identity) (*ca
 // RecoverFromCheckpoint replaces the catalog of a stopped node by a checkpoint, with the
 // node as the only voter. Later commits are lost, and their rows are listed. confirm is as
 // in Recover.
-func RecoverFromCheckpoint(ctx context.Context, master crypt.Master, dir, file string, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
+func RecoverFromCheckpoint(
+	ctx context.Context, master crypt.Master, dir, file string, confirm func(RecoveryPlan) (string, error),
+) (done RecoveryResult, err error) {
 	lock, n, err := openStopped(ctx, master, dir, unix.LOCK_EX)
 	if err != nil {
 		return done, err
@@ -97,7 +100,9 @@ func RecoverFromCheckpoint(ctx context.Context, master crypt.Master, dir, file s
 
 	id := n.id
 	if t := s.Trust().Cluster; (t != "" && t != id.Cluster) || (len(s.Topology.Nodes()) > 0 && !hasNode(s, id)) {
-		return done, fault.Errorf(fault.Conflict, "the checkpoint belongs to another cluster: it does not contain this node, %s of cluster %s", id.Node, id.Cluster)
+		return done, fault.Errorf(fault.Conflict,
+			"the checkpoint belongs to another cluster: it does not contain this node, %s of cluster %s",
+			id.Node, id.Cluster)
 	}
 
 	hadTrust := s.Trust().Cluster != ""
@@ -108,7 +113,11 @@ func RecoverFromCheckpoint(ctx context.Context, master crypt.Master, dir, file s
 
 	r := &recoverer{node: n, base: s, disks: availableDisks(dir, id)}
 	if newest, _ := n.newestOn(r.disks); newest != nil && recovery.CheckpointName(newest) > recovery.CheckpointName(s) {
-		r.problem(recovery.Problem{Kind: recovery.Unknown, Where: dir, What: "the disks have a newer checkpoint, which --from-disks would use"})
+		r.problem(recovery.Problem{
+			Kind:  recovery.Unknown,
+			Where: dir,
+			What:  "the disks have a newer checkpoint, which --from-disks would use",
+		})
 	}
 	return r.run(ctx, confirm)
 }
@@ -117,8 +126,10 @@ func manifestDir(nodeDir string) manifest.Dir { return replica.ManifestDir(noded
 
 // noKeys returns the error for a recovery that cannot find the cluster's keys.
 func noKeys(dir string) error {
-	return fault.Errorf(fault.Conflict, "the cluster's keys are neither in the checkpoint nor in %s", filepath.Join(dir, nodedir.KnownPeersName)).
-		WithHint("copy that file from another node or a backup, or use a checkpoint from tarn checkpoint export; without any: tarn recover --from-disks")
+	return fault.Errorf(fault.Conflict, "the cluster's keys are neither in the checkpoint nor in %s",
+		filepath.Join(dir, nodedir.KnownPeersName)).
+		WithHint("copy that file from another node or a backup, or use a checkpoint from tarn checkpoint export; " +
+			"without any: tarn recover --from-disks")
 }
 
 func hasNode(s *catalog.State, id nodedir.Identity) bool {

@@ -7,7 +7,8 @@
 //
 // Each command takes the lock of the directory first, so that the node cannot start
 // meanwhile; ExportCheckpoint and Undelete also work while it runs. Commands that change a
-// catalog ask for a confirmation first, and keep the old catalog under another name. Their parameter master is nil for a lake without encryption.
+// catalog ask for a confirmation first, and keep the old catalog under another name. Their parameter master is nil for
+// a lake without encryption.
 package offline
 
 import (
@@ -114,11 +115,12 @@ func (n node) savedTrust() auth.State { return nodedir.KeysIn(n.keys, n.dir, n.i
 
 // CatalogReport describes the catalog replica of a stopped node.
 type CatalogReport struct {
-	Intact   bool      `json:"intact"`
-	Term     uint64    `json:"term"`      // term of the newest vote
-	Last     uint64    `json:"last"`      // index of the newest entry
-	LastTerm uint64    `json:"last_term"` // its term; the node with the highest (last_term, last) has the newest catalog
-	Time     time.Time `json:"time"`      // of the newest command
+	Intact bool   `json:"intact"`
+	Term   uint64 `json:"term"` // term of the newest vote
+	Last   uint64 `json:"last"` // index of the newest entry
+	// its term; the node with the highest (last_term, last) has the newest catalog
+	LastTerm uint64    `json:"last_term"`
+	Time     time.Time `json:"time"` // of the newest command
 	Snapshot uint64    `json:"snapshot"`
 	Entries  uint64    `json:"entries"`
 	Voters   []string  `json:"voters"`
@@ -129,7 +131,13 @@ type CatalogReport struct {
 
 func reportCatalog(r *replica.Contents) CatalogReport {
 	c := CatalogReport{
-		Intact: r.State != nil && len(r.Problems) == 0, Term: r.Term, Last: r.Last, LastTerm: r.LastTerm, Time: r.Time, Snapshot: r.Snapshot, Entries: r.Entries,
+		Intact:   r.State != nil && len(r.Problems) == 0,
+		Term:     r.Term,
+		Last:     r.Last,
+		LastTerm: r.LastTerm,
+		Time:     r.Time,
+		Snapshot: r.Snapshot,
+		Entries:  r.Entries,
 	}
 	for _, s := range r.Servers {
 		if s.Voter {
@@ -163,8 +171,8 @@ type FsckReport struct {
 
 func (c *FsckReport) problem(p recovery.Problem) { c.Problems = append(c.Problems, p) }
 
-// Fsck verifies a stopped node: its identity, its catalog, and every file on its disks and on the additional disks. It changes
-// nothing. Damage is in the report; the error is only for something that cannot be checked at all.
+// Fsck verifies a stopped node: its identity, its catalog, and every file on its disks and on the additional disks. It
+// changes nothing. Damage is in the report; the error is only for something that cannot be checked at all.
 func Fsck(ctx context.Context, master crypt.Master, dir string, disks []nodedir.DiskConfig) (c FsckReport, err error) {
 	lock, n, err := openStopped(ctx, master, dir, unix.LOCK_SH)
 	if err != nil {
@@ -183,14 +191,20 @@ func Fsck(ctx context.Context, master crypt.Master, dir string, disks []nodedir.
 
 func (c *FsckReport) keyRing(dir string) {
 	if _, err := keystore.In(dir).Read(); err != nil {
-		c.problem(recovery.Problem{Kind: recovery.Damaged, Where: dir, What: err.Error(), Next: "start the node, which replaces the key ring"})
+		c.problem(recovery.Problem{
+			Kind:  recovery.Damaged,
+			Where: dir,
+			What:  err.Error(),
+			Next:  "start the node, which replaces the key ring",
+		})
 	}
 }
 
-const nextCatalog = "in a cluster: tarn recover --rejoin --dir DIR, if other voters have the catalog; else: tarn recover --from-disks --dir DIR"
+const nextCatalog = "in a cluster: tarn recover --rejoin --dir DIR, if other voters have the catalog; else: " +
+	"tarn recover --from-disks --dir DIR"
 
-// catalog checks a stopped node's catalog replica and records its problems. It returns the catalog state, or nil if it is
-// unreadable.
+// catalog checks a stopped node's catalog replica and records its problems. It returns the catalog state, or nil if it
+// is unreadable.
 func (c *FsckReport) catalog(n node) (*catalog.State, error) {
 	dir := n.dir
 	id := n.id
@@ -201,17 +215,32 @@ func (c *FsckReport) catalog(n node) (*catalog.State, error) {
 	}
 
 	if err != nil {
-		c.problem(recovery.Problem{Kind: recovery.Unreadable, Where: nodedir.RaftDir(dir), What: err.Error(), Next: nextCatalog})
+		c.problem(recovery.Problem{
+			Kind:  recovery.Unreadable,
+			Where: nodedir.RaftDir(dir),
+			What:  err.Error(),
+			Next:  nextCatalog,
+		})
 		return nil, nil
 	}
 
 	for _, p := range r.Problems {
-		c.problem(recovery.Problem{Kind: recovery.Damaged, Where: nodedir.RaftDir(dir), What: p.Error(), Next: nextCatalog})
+		c.problem(recovery.Problem{
+			Kind:  recovery.Damaged,
+			Where: nodedir.RaftDir(dir),
+			What:  p.Error(),
+			Next:  nextCatalog,
+		})
 	}
 
 	if r.Node != "" && (r.Node != id.Node || r.Cluster != id.Cluster) {
-		c.problem(recovery.Problem{Kind: recovery.Unreadable, Where: nodedir.RaftDir(dir), Next: "put back the right directory",
-			What: fmt.Sprintf("it is the catalog of node %s in cluster %s; this is node %s in cluster %s", r.Node, r.Cluster, id.Node, id.Cluster)})
+		c.problem(recovery.Problem{
+			Kind:  recovery.Unreadable,
+			Where: nodedir.RaftDir(dir),
+			Next:  "put back the right directory",
+			What: fmt.Sprintf("it is the catalog of node %s in cluster %s; this is node %s in cluster %s",
+				r.Node, r.Cluster, id.Node, id.Cluster),
+		})
 	}
 
 	c.Catalog = reportCatalog(r)
@@ -220,7 +249,12 @@ func (c *FsckReport) catalog(n node) (*catalog.State, error) {
 		return nil, nil
 	}
 	if err := r.State.Check(); err != nil {
-		c.problem(recovery.Problem{Kind: recovery.Damaged, Where: nodedir.RaftDir(dir), What: err.Error(), Next: nextCatalog})
+		c.problem(recovery.Problem{
+			Kind:  recovery.Damaged,
+			Where: nodedir.RaftDir(dir),
+			What:  err.Error(),
+			Next:  nextCatalog,
+		})
 	}
 	return r.State, nil
 }

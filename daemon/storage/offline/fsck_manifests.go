@@ -13,14 +13,23 @@ import (
 
 // manifests checks the manifests beside the Raft log and on the disks. state is nil if the catalog is unreadable.
 func (c *FsckReport) manifests(n node, disks []*tiering.Disk, state *catalog.State) {
-	check := manifestCheck{report: c, keys: n.keys, store: manifest.Offline(n.keys, append(manifest.On(disks...), manifestDir(n.dir))...)}
+	check := manifestCheck{
+		report: c,
+		keys:   n.keys,
+		store:  manifest.Offline(n.keys, append(manifest.On(disks...), manifestDir(n.dir))...),
+	}
 	if state != nil {
 		check.current = state.Manifests().Names()
 	}
 	for _, d := range manifest.On(disks...) {
 		names, err := recovery.ManifestsOn(n.keys, d.Disk())
 		if err != nil {
-			c.problem(recovery.Problem{Kind: recovery.Damaged, Where: d.Disk().Dir(), What: err.Error(), Next: "start the node: new checkpoints replace the file"})
+			c.problem(recovery.Problem{
+				Kind:  recovery.Damaged,
+				Where: d.Disk().Dir(),
+				What:  err.Error(),
+				Next:  "start the node: new checkpoints replace the file",
+			})
 		}
 		check.directory(d, names)
 	}
@@ -38,7 +47,12 @@ type manifestCheck struct {
 func (m manifestCheck) directory(d manifest.Dir, required []string) {
 	names, err := d.Names()
 	if err != nil {
-		m.report.problem(recovery.Problem{Kind: recovery.Unreadable, Where: d.Path, What: err.Error(), Next: "check the directory's permissions and its disk"})
+		m.report.problem(recovery.Problem{
+			Kind:  recovery.Unreadable,
+			Where: d.Path,
+			What:  err.Error(),
+			Next:  "check the directory's permissions and its disk",
+		})
 	}
 	names = append(names, required...)
 	slices.Sort(names)
@@ -47,7 +61,12 @@ func (m manifestCheck) directory(d manifest.Dir, required []string) {
 		if err == nil {
 			continue
 		}
-		p := recovery.Problem{Kind: recovery.Damaged, Where: filepath.Join(d.Path, name), What: err.Error(), Next: m.advice(name)}
+		p := recovery.Problem{
+			Kind:  recovery.Damaged,
+			Where: filepath.Join(d.Path, name),
+			What:  err.Error(),
+			Next:  m.advice(name),
+		}
 		if tiering.IsNotExist(err) {
 			p.Kind = recovery.Missing
 		}
@@ -63,5 +82,6 @@ func (m manifestCheck) advice(name string) string {
 	if _, err := m.store.Content(name); err == nil {
 		return "start the node: a scrub replaces the copy"
 	}
-	return "start the node, which fetches a copy in a cluster, and replaces damaged checkpoints; if the problem remains: tarn recover --from-checkpoint FILE, or restore a backup"
+	return "start the node, which fetches a copy in a cluster, and replaces damaged checkpoints; " +
+		"if the problem remains: tarn recover --from-checkpoint FILE, or restore a backup"
 }

@@ -59,7 +59,14 @@ func InitCluster(ctx context.Context, master crypt.Master, dir string, logger *s
 	}
 
 	c, err := replica.Open(replica.Config{
-		Keys: store.Keys, Dir: nodedir.RaftDir(dir), Node: id.Node, Cluster: id.Cluster, Bootstrap: id.Fresh, Logger: logger, Now: time.Now, Fatal: replica.Exit(logger),
+		Keys:      store.Keys,
+		Dir:       nodedir.RaftDir(dir),
+		Node:      id.Node,
+		Cluster:   id.Cluster,
+		Bootstrap: id.Fresh,
+		Logger:    logger,
+		Now:       time.Now,
+		Fatal:     replica.Exit(logger),
 	})
 	if err != nil {
 		return f, err

@@ -26,8 +26,9 @@ type RecoveryPlan struct {
 	Others    []string      `json:"others"`     // names of nodes that would be down
 	SoleVoter bool          `json:"sole_voter"` // the node is already the only voter and needs no recovery
 
-	Checkpoint bool                   `json:"checkpoint"` // Catalog describes a checkpoint, not the node's own replica; its Last is 0 if none was found
-	Disks      int                    `json:"disks"`      // that were examined; Rejoin examines none
+	// Catalog describes a checkpoint, not the node's own replica; its Last is 0 if none was found
+	Checkpoint bool                   `json:"checkpoint"`
+	Disks      int                    `json:"disks"` // that were examined; Rejoin examines none
 	Later      []wire.LaterRows       `json:"later"`
 	Missing    []recovery.MissingRows `json:"missing"`
 	Problems   []recovery.Problem     `json:"problems"`
@@ -46,7 +47,9 @@ type RecoveryResult struct {
 // Recover makes a stopped node the only voter of its cluster, with everything in its log,
 // including entries that were never committed by a majority. confirm receives the plan
 // and must return the id of the cluster; otherwise nothing is changed.
-func Recover(ctx context.Context, master crypt.Master, dir string, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
+func Recover(
+	ctx context.Context, master crypt.Master, dir string, confirm func(RecoveryPlan) (string, error),
+) (done RecoveryResult, err error) {
 	lock, n, err := openStopped(ctx, master, dir, unix.LOCK_EX)
 	if err != nil {
 		return done, err
@@ -72,13 +75,17 @@ func Recover(ctx context.Context, master crypt.Master, dir string, confirm func(
 func checkReplica(r *replica.Contents, id nodedir.Identity) error {
 	if r.State == nil {
 		return fault.Errorf(fault.Corrupt, "the catalog of this node is damaged: %w", r.Problems[0]).
-			WithHint("choose another survivor; if there is none: tarn recover --from-disks --dir DIR, which takes the newest checkpoint on the disks")
+			WithHint("choose another survivor; if there is none: " +
+				"tarn recover --from-disks --dir DIR, which takes the newest checkpoint on the disks")
 	}
 	if r.Node != id.Node || r.Cluster != id.Cluster {
-		return fault.Errorf(fault.Conflict, "the catalog belongs to node %s in cluster %s; this is node %s in cluster %s", r.Node, r.Cluster, id.Node, id.Cluster)
+		return fault.Errorf(fault.Conflict,
+			"the catalog belongs to node %s in cluster %s; this is node %s in cluster %s",
+			r.Node, r.Cluster, id.Node, id.Cluster)
 	}
 	if r.Last == 0 {
-		return fault.Errorf(fault.InvalidArgument, "this node's catalog replica is empty").WithHint("choose another survivor")
+		return fault.Errorf(fault.InvalidArgument, "this node's catalog replica is empty").
+			WithHint("choose another survivor")
 	}
 	return nil
 }
@@ -89,7 +96,8 @@ func checkConfirmation(confirm func(RecoveryPlan) (string, error), s RecoveryPla
 		return err
 	}
 	if typed != s.Cluster {
-		return fault.Errorf(fault.InvalidArgument, "%.100q is not the id of this cluster, %s: nothing was changed", typed, s.Cluster)
+		return fault.Errorf(fault.InvalidArgument, "%.100q is not the id of this cluster, %s: nothing was changed",
+			typed, s.Cluster)
 	}
 	return nil
 }
@@ -118,7 +126,9 @@ func otherNodes(s *catalog.State, node string) (names []string) {
 // without this node, and returns the new path. At its next start the node gets the
 // catalog of the cluster and compares its disks with it. The only voter may have the only
 // catalog, so it is rejected unless anyway is set. confirm is as in Recover.
-func Rejoin(ctx context.Context, master crypt.Master, dir string, anyway bool, confirm func(RecoveryPlan) (string, error)) (before string, err error) {
+func Rejoin(
+	ctx context.Context, master crypt.Master, dir string, anyway bool, confirm func(RecoveryPlan) (string, error),
+) (before string, err error) {
 	lock, n, err := openStopped(ctx, master, dir, unix.LOCK_EX)
 	if err != nil {
 		return "", err
@@ -127,7 +137,8 @@ func Rejoin(ctx context.Context, master crypt.Master, dir string, anyway bool, c
 	defer lock.Close()
 	id := n.id
 	if !id.Secured {
-		return "", fault.Errorf(fault.InvalidArgument, "the node in %s is a single node: its catalog is the only one", dir)
+		return "", fault.Errorf(fault.InvalidArgument, "the node in %s is a single node: its catalog is the only one",
+			dir)
 	}
 
 	s := RecoveryPlan{Node: id.Node, Cluster: id.Cluster}
@@ -137,8 +148,10 @@ func Rejoin(ctx context.Context, master crypt.Master, dir string, anyway bool, c
 	}
 
 	if s.SoleVoter && !anyway {
-		return "", fault.Errorf(fault.Conflict, "the catalog in %s may be the only one, because it names no other voter", dir).
-			WithHint("start this node, and run --rejoin on the node that missed the recovery; if the cluster runs without this node: tarn recover --rejoin --force --dir %s", dir)
+		return "", fault.Errorf(fault.Conflict,
+			"the catalog in %s may be the only one, because it names no other voter", dir).
+			WithHint("start this node, and run --rejoin on the node that missed the recovery; "+
+				"if the cluster runs without this node: tarn recover --rejoin --force --dir %s", dir)
 	}
 
 	if err := checkConfirmation(confirm, s); err != nil {

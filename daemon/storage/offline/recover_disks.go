@@ -18,10 +18,17 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// RecoverFromDisks restores the catalog of a stopped node from its disks and from the additional disks in more, which then belong to
-// the node. It takes the newest of the node's own catalog and all checkpoints, or else an empty catalog, and lists the later rows. A
-// node that can start normally is rejected. An empty dir becomes a node of the cluster that the disks belong to. confirm is as in Recover.
-func RecoverFromDisks(ctx context.Context, master crypt.Master, dir string, more []nodedir.DiskConfig, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
+// RecoverFromDisks restores the catalog of a stopped node from its disks and from the additional disks in more, which
+// then belong to the node. It takes the newest of the node's own catalog and all checkpoints, or else an empty catalog,
+// and lists the later rows. A node that can start normally is rejected. An empty dir becomes a node of the cluster that
+// the disks belong to. confirm is as in Recover.
+func RecoverFromDisks(
+	ctx context.Context,
+	master crypt.Master,
+	dir string,
+	more []nodedir.DiskConfig,
+	confirm func(RecoveryPlan) (string, error),
+) (done RecoveryResult, err error) {
 	for _, d := range more {
 		if err := nodedir.CheckFormat(d.Path); err != nil {
 			return done, err
@@ -46,7 +53,8 @@ func RecoverFromDisks(ctx context.Context, master crypt.Master, dir string, more
 	return r.run(ctx, confirm)
 }
 
-// succeedSingleNode gives a new directory the id of the catalog's only node, which would otherwise keep its name and count as down.
+// succeedSingleNode gives a new directory the id of the catalog's only node, which would otherwise keep its name and
+// count as down.
 func (r *recoverer) succeedSingleNode() {
 	if nodes := r.base.Topology.Nodes(); len(nodes) == 1 {
 		r.id.Node = nodes[0].ID
@@ -63,7 +71,8 @@ func (r *recoverer) identify(ctx context.Context, master crypt.Master, more []no
 	case errors.Is(err, fs.ErrNotExist) && len(more) > 0:
 		r.id, err = identityOfDisk(r.dir, more[0].Path)
 	case errors.Is(err, fs.ErrNotExist):
-		err = fault.Errorf(fault.InvalidArgument, "%s is not a node's directory, and no disk was given", r.dir).WithHint("--disk PATH")
+		err = fault.Errorf(fault.InvalidArgument, "%s is not a node's directory, and no disk was given", r.dir).
+			WithHint("--disk PATH")
 	}
 
 	if err == nil {
@@ -81,8 +90,10 @@ func (r *recoverer) identify(ctx context.Context, master crypt.Master, more []no
 		return err
 	}
 
-	if r.own != nil && len(r.own.Problems) == 0 && r.own.SoleVoter(r.id.Node) && recovery.AheadOf(r.own.State, r.disks) == nil {
-		return fault.Errorf(fault.Conflict, "the node in %s needs no recovery: its catalog is intact and it is the only voter", r.dir).
+	if r.own != nil && len(r.own.Problems) == 0 && r.own.SoleVoter(r.id.Node) &&
+		recovery.AheadOf(r.own.State, r.disks) == nil {
+		return fault.Errorf(fault.Conflict,
+			"the node in %s needs no recovery: its catalog is intact and it is the only voter", r.dir).
 			WithHint("tarn server --dir %s", r.dir)
 	}
 
@@ -119,7 +130,10 @@ func (r *recoverer) mount(more []nodedir.DiskConfig) error {
 		if err != nil {
 			return err
 		}
-		r.id.Disks = append(r.id.Disks, nodedir.DiskEntry{Path: nodedir.Relative(r.dir, at), Tier: cmp.Or(d.Tier, tiering.Tiers[0])})
+		r.id.Disks = append(r.id.Disks, nodedir.DiskEntry{
+			Path: nodedir.Relative(r.dir, at),
+			Tier: cmp.Or(d.Tier, tiering.Tiers[0]),
+		})
 	}
 
 	var mounted []nodedir.DiskEntry
@@ -129,7 +143,12 @@ func (r *recoverer) mount(more []nodedir.DiskConfig) error {
 			err = fmt.Errorf("the disk in %s is %s; this node's is %s", d.Path, m.ID(), d.ID)
 		}
 		if err != nil && i < known {
-			r.problem(recovery.Problem{Kind: recovery.Unreadable, Where: d.Path, What: err.Error(), Next: "mount the disk, if possible"})
+			r.problem(recovery.Problem{
+				Kind:  recovery.Unreadable,
+				Where: d.Path,
+				What:  err.Error(),
+				Next:  "mount the disk, if possible",
+			})
 			mounted = append(mounted, d)
 			continue
 		}
@@ -146,7 +165,8 @@ func (r *recoverer) mount(more []nodedir.DiskConfig) error {
 
 	r.id.Disks = mounted
 	if len(r.disks) == 0 {
-		return fault.Errorf(fault.InvalidArgument, "there is no disk to recover the catalog from").WithHint("--disk PATH")
+		return fault.Errorf(fault.InvalidArgument, "there is no disk to recover the catalog from").
+			WithHint("--disk PATH")
 	}
 
 	return nil

@@ -17,8 +17,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// recoverer makes a stopped node the only voter of an earlier catalog state. All forms of recovery share it, and differ only in how they
-// choose that state. The tables of the state are never changed, so the result is a state that existed.
+// recoverer makes a stopped node the only voter of an earlier catalog state. All forms of recovery share it, and differ
+// only in how they choose that state. The tables of the state are never changed, so the result is a state that existed.
 type recoverer struct {
 	node
 	hasIdentity bool              // dir had an identity before RecoverFromDisks
@@ -31,7 +31,8 @@ type recoverer struct {
 
 func (r *recoverer) problem(p recovery.Problem) { r.problems = append(r.problems, p) }
 
-// chooseNewest chooses the node's own catalog or a checkpoint on the disks, whichever is newer, or else an empty catalog.
+// chooseNewest chooses the node's own catalog or a checkpoint on the disks, whichever is newer, or else an empty
+// catalog.
 func (r *recoverer) chooseNewest() {
 	r.base = catalog.NewState()
 	if r.own != nil {
@@ -40,7 +41,12 @@ func (r *recoverer) chooseNewest() {
 
 	s, damage := r.newestOn(r.disks)
 	if damage != nil {
-		r.problem(recovery.Problem{Kind: recovery.Damaged, Where: "checkpoint", What: damage.Error(), Next: "nothing: the newest intact state is used"})
+		r.problem(recovery.Problem{
+			Kind:  recovery.Damaged,
+			Where: "checkpoint",
+			What:  damage.Error(),
+			Next:  "nothing: the newest intact state is used",
+		})
 	}
 	if s != nil && recovery.CheckpointName(s) > recovery.CheckpointName(r.base) {
 		r.base = s.KeysFrom(r.trust())
@@ -58,22 +64,31 @@ func (r *recoverer) trust() auth.State {
 }
 
 // run compares the disks with the chosen state, asks for the confirmation, and installs the state.
-func (r *recoverer) run(ctx context.Context, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
+func (r *recoverer) run(
+	ctx context.Context, confirm func(RecoveryPlan) (string, error),
+) (done RecoveryResult, err error) {
 	if t := r.base.Trust().Cluster; t != "" && t != r.id.Cluster {
-		return done, fault.Errorf(fault.Corrupt, "the checkpoint belongs to cluster %s; the disks belong to %s", t, r.id.Cluster)
+		return done, fault.Errorf(fault.Corrupt, "the checkpoint belongs to cluster %s; the disks belong to %s",
+			t, r.id.Cluster)
 	}
 
 	g := &recovery.Gatherer{Keys: r.keys, Report: r.problem}
 	for _, m := range r.disks {
 		if err := g.Add(m); err != nil {
-			r.problem(recovery.Problem{Kind: recovery.Unreadable, Where: m.Dir(), What: err.Error(), Next: "check the filesystem"})
+			r.problem(recovery.Problem{
+				Kind:  recovery.Unreadable,
+				Where: m.Dir(),
+				What:  err.Error(),
+				Next:  "check the filesystem",
+			})
 		}
 	}
 	later, err := g.Later(ctx, r.base)
 	if err != nil {
 		return done, err
 	}
-	next := r.base.AfterRecovery(r.lastRecovery()).Recovered(r.id.Node, uuid.NewString(), time.Now(), g.LastEpoch()).WithLaterRows(later)
+	next := r.base.AfterRecovery(r.lastRecovery()).Recovered(r.id.Node, uuid.NewString(), time.Now(), g.LastEpoch()).
+		WithLaterRows(later)
 	if err := checkRecovered(next); err != nil {
 		return done, fault.Errorf(fault.Internal, "the recovered catalog is inconsistent; nothing was changed: %w", err)
 	}
@@ -86,11 +101,16 @@ func (r *recoverer) run(ctx context.Context, confirm func(RecoveryPlan) (string,
 		return done, err
 	}
 	before, err := r.install(next, plan.NoTrust)
-	return RecoveryResult{Number: next.Recovery().Number, OldCatalog: before, LaterRows: len(plan.Later) > 0, NoTrust: plan.NoTrust}, err
+	return RecoveryResult{
+		Number:     next.Recovery().Number,
+		OldCatalog: before,
+		LaterRows:  len(plan.Later) > 0,
+		NoTrust:    plan.NoTrust,
+	}, err
 }
 
-// lastRecovery returns the number of the latest catalog recovery that the node's replica or checkpoints record. The next
-// recovery needs a higher number, or it would count as older.
+// lastRecovery returns the number of the latest catalog recovery that the node's replica or checkpoints record. The
+// next recovery needs a higher number, or it would count as older.
 func (r *recoverer) lastRecovery() (last uint64) {
 	if own, err := r.inspect(r.disks); err == nil && own.State != nil {
 		last = own.State.Recovery().Number
@@ -103,7 +123,8 @@ func (r *recoverer) lastRecovery() (last uint64) {
 	return last
 }
 
-// checkRecovered encodes and decodes a recovered catalog state, so that an inconsistency shows now and not at the next start.
+// checkRecovered encodes and decodes a recovered catalog state, so that an inconsistency shows now and not at the next
+// start.
 func checkRecovered(s *catalog.State) error {
 	var b bytes.Buffer
 	if err := s.EncodeRoot(&b); err != nil {
@@ -115,9 +136,15 @@ func checkRecovered(s *catalog.State) error {
 
 func (r *recoverer) plan(next *catalog.State, g *recovery.Gatherer) RecoveryPlan {
 	p := RecoveryPlan{
-		Node: r.id.Node, Cluster: r.id.Cluster, Others: otherNodes(next, r.id.Node), Checkpoint: r.own == nil || r.own.State != r.base,
-		Disks: len(r.disks), Later: next.LaterRows(), Missing: g.Missing(next), Problems: r.problems,
-		NoTrust: next.Trust().Cluster == "" && (r.id.Secured || r.keyless),
+		Node:       r.id.Node,
+		Cluster:    r.id.Cluster,
+		Others:     otherNodes(next, r.id.Node),
+		Checkpoint: r.own == nil || r.own.State != r.base,
+		Disks:      len(r.disks),
+		Later:      next.LaterRows(),
+		Missing:    g.Missing(next),
+		Problems:   r.problems,
+		NoTrust:    next.Trust().Cluster == "" && (r.id.Secured || r.keyless),
 	}
 	if p.Checkpoint {
 		p.Catalog = reportCatalog(&replica.Contents{State: r.base, Last: r.base.Index(), Time: r.base.Time()})
@@ -148,5 +175,7 @@ func (r *recoverer) install(s *catalog.State, noTrust bool) (before string, err 
 	if r.own != nil {
 		term += max(r.own.Term, r.own.LastTerm)
 	}
-	return replica.Rebuild(replica.Config{Dir: nodedir.RaftDir(r.dir), Node: r.id.Node, Cluster: r.id.Cluster, Keys: r.keys}, s, term)
+	return replica.Rebuild(
+		replica.Config{Dir: nodedir.RaftDir(r.dir), Node: r.id.Node, Cluster: r.id.Cluster, Keys: r.keys}, s, term,
+	)
 }

@@ -52,9 +52,12 @@ func Undelete(dir string, names []string) (back int, err error) {
 
 // undelete restores the first file in trash with that name.
 func undelete(m *tiering.Disk, trash []tiering.Deleted, name string) error {
-	i := slices.IndexFunc(trash, func(d tiering.Deleted) bool { return d.Name == name || fmt.Sprintf("%d/%s", d.Index, d.Name) == name })
+	i := slices.IndexFunc(trash, func(d tiering.Deleted) bool {
+		return d.Name == name || fmt.Sprintf("%d/%s", d.Index, d.Name) == name
+	})
 	if i < 0 {
-		return fault.Errorf(fault.InvalidArgument, "there is no %q in the trash of %s", name, m.Dir()).WithHint("tarn disk undelete %s lists the trash", m.Dir())
+		return fault.Errorf(fault.InvalidArgument, "there is no %q in the trash of %s", name, m.Dir()).
+			WithHint("tarn disk undelete %s lists the trash", m.Dir())
 	}
 	name = trash[i].Name
 	err := m.Undelete(name, trash[i].Index)
@@ -76,7 +79,8 @@ func mountDisk(dir string) (*tiering.Disk, error) {
 	}
 	cluster, err := tiering.ClusterOf(tiering.OSFS{}, at)
 	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s is not a disk of a node: %w", at, err).WithHint("give the directory of the disk: the path in \"tarn disk list\"")
+		return nil, fault.Errorf(fault.InvalidArgument, "%s is not a disk of a node: %w", at, err).
+			WithHint("give the directory of the disk: the path in \"tarn disk list\"")
 	}
 	return tiering.Mount(tiering.OSFS{}, at, cluster)
 }

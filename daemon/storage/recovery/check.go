@@ -1,8 +1,8 @@
 // Package recovery writes catalog checkpoints to a node's disks, and examines the disks of a stopped node.
 //
-// [Checkpointer] saves the states to which a recovery can return. [Checker] compares files with their checksums and with a
-// catalog state, and reports each [Problem]. [Gatherer] compares disks with the state of a recovery: it finds the rows that are
-// missing from the disks, and the later rows that the state does not know.
+// [Checkpointer] saves the states to which a recovery can return. [Checker] compares files with their checksums and
+// with a catalog state, and reports each [Problem]. [Gatherer] compares disks with the state of a recovery: it finds
+// the rows that are missing from the disks, and the later rows that the state does not know.
 package recovery
 
 import (
@@ -82,8 +82,8 @@ func References(s *catalog.State, disk string) map[string]Reference {
 	return want
 }
 
-// Disk reads every file of a disk and changes nothing. It returns an error only if ctx ends; all other failures are reported as
-// problems.
+// Disk reads every file of a disk and changes nothing. It returns an error only if ctx ends; all other failures are
+// reported as problems.
 func (c *Checker) Disk(ctx context.Context, m *tiering.Disk) (DiskReport, error) {
 	r := DiskReport{Disk: m.ID(), Path: m.Dir()}
 	c.stripes = map[string]Reference{}
@@ -93,7 +93,8 @@ func (c *Checker) Disk(ctx context.Context, m *tiering.Disk) (DiskReport, error)
 
 	files, err := m.Inventory()
 	if err != nil {
-		c.problem(Unreadable, m.Dir(), "tarn disk list: stop using the disk if the problem persists", "its files cannot be listed: %v", err)
+		c.problem(Unreadable, m.Dir(), "tarn disk list: stop using the disk if the problem persists",
+			"its files cannot be listed: %v", err)
 		return r, nil
 	}
 
@@ -107,7 +108,8 @@ func (c *Checker) Disk(ctx context.Context, m *tiering.Disk) (DiskReport, error)
 
 	for _, name := range sortedKeys(c.stripes) {
 		if !c.stripes[name].Missing {
-			c.problem(Missing, m.Path(name), "tarn server --dir DIR: the node reports it, and the cluster rebuilds it from other copies if there are any",
+			c.problem(Missing, m.Path(name), "tarn server --dir DIR: "+
+				"the node reports it, and the cluster rebuilds it from other copies if there are any",
 				"the catalog lists this file, but it does not exist")
 		}
 	}
@@ -127,12 +129,14 @@ func (c *Checker) problem(kind Kind, where, next, what string, args ...any) {
 
 const nextUnknown = "keep it; after a recovery: tarn recover rows"
 
-// file verifies one shard file, and counts it in the disk's report as intact, garbage or unknown, or reports it as damaged.
+// file verifies one shard file, and counts it in the disk's report as intact, garbage or unknown, or reports it as
+// damaged.
 func (c *Checker) file(ctx context.Context, m *tiering.Disk, f tiering.Entry, r *DiskReport) {
 	name, err := catalog.ParseShardFile(f.Name)
 	if err != nil {
 		r.Unknown++
-		c.problem(Unknown, m.Dir(), "move the file elsewhere if you need it", "file %q among the shards does not belong to Tarn", f.Name)
+		c.problem(Unknown, m.Dir(), "move the file elsewhere if you need it",
+			"file %q among the shards does not belong to Tarn", f.Name)
 		return
 	}
 
@@ -140,7 +144,8 @@ func (c *Checker) file(ctx context.Context, m *tiering.Disk, f tiering.Entry, r 
 	switch {
 	case c.State == nil || expected:
 		if err := verifyFile(ctx, c.Keys, m, name, want.Shard); err != nil {
-			c.problem(Damaged, m.Path(f.Name), "tarn server --dir DIR: scans and scrub replace it from other copies if there are any", "%v", err)
+			c.problem(Damaged, m.Path(f.Name),
+				"tarn server --dir DIR: scans and scrub replace it from other copies if there are any", "%v", err)
 			return
 		}
 		r.Shards++
@@ -150,13 +155,16 @@ func (c *Checker) file(ctx context.Context, m *tiering.Disk, f tiering.Entry, r 
 	default:
 		r.Unknown++
 		c.problem(Unknown, m.Path(f.Name), nextUnknown,
-			"the newest state on this node does not know this file: it was not committed when the node stopped, or its commit has not reached this node")
+			"the newest state on this node does not know this file: "+
+				"it was not committed when the node stopped, or its commit has not reached this node")
 	}
 }
 
 // verifyFile verifies a file: first against size and hash in the catalog, if want has them, then
 // with its own checksums.
-func verifyFile(ctx context.Context, keys *crypt.Keyring, m *tiering.Disk, name catalog.ShardFile, want catalog.Shard) error {
+func verifyFile(
+	ctx context.Context, keys *crypt.Keyring, m *tiering.Disk, name catalog.ShardFile, want catalog.Shard,
+) error {
 	f, err := m.Open(name.String())
 	if err != nil {
 		return err

@@ -16,13 +16,14 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// CheckpointName returns a catalog checkpoint's file name. Names sort by age. They begin with the count of catalog recoveries,
-// because a recovery may return to a lower log index.
+// CheckpointName returns a catalog checkpoint's file name. Names sort by age. They begin with the count of catalog
+// recoveries, because a recovery may return to a lower log index.
 func CheckpointName(s *catalog.State) string {
 	return fmt.Sprintf("%08x-%016x", s.Recovery().Number, s.Index())
 }
 
-// NewestName returns the catalog recovery count and the log index from the file name of a disk's newest catalog checkpoint.
+// NewestName returns the catalog recovery count and the log index from the file name of a disk's newest catalog
+// checkpoint.
 func NewestName(m *tiering.Disk) (recovery, index uint64, ok bool) {
 	all, err := m.Checkpoints()
 	if err != nil || len(all) == 0 {
@@ -39,7 +40,9 @@ func AheadOf(s *catalog.State, disks []*tiering.Disk) error {
 	for _, m := range disks {
 		recovery, index, ok := NewestName(m)
 		if ok && (recovery > s.Recovery().Number || (recovery == s.Recovery().Number && index > s.Index())) {
-			return fmt.Errorf("disk %s has a checkpoint of entry %d of recovery %d; the catalog ends with entry %d of recovery %d", m.Dir(), index, recovery, s.Index(), s.Recovery().Number)
+			return fmt.Errorf(
+				"disk %s has a checkpoint of entry %d of recovery %d; the catalog ends with entry %d of recovery %d",
+				m.Dir(), index, recovery, s.Index(), s.Recovery().Number)
 		}
 		files, err := m.Inventory()
 		if err != nil {
@@ -47,15 +50,16 @@ func AheadOf(s *catalog.State, disks []*tiering.Disk) error {
 		}
 		for _, f := range files {
 			if file, err := catalog.ParseShardFile(f.Name); err == nil && s.Epochs.Misses(file.ID.Epoch()) {
-				return fmt.Errorf("disk %s has segments of epoch %d, which the catalog does not know", m.Dir(), file.ID.Epoch())
+				return fmt.Errorf("disk %s has segments of epoch %d, which the catalog does not know",
+					m.Dir(), file.ID.Epoch())
 			}
 		}
 	}
 	return nil
 }
 
-// NewestOf reads the newest intact catalog checkpoint on several disks, and returns the errors of newer, damaged ones. Without an
-// intact checkpoint the state is nil. more has further copies of the manifests.
+// NewestOf reads the newest intact catalog checkpoint on several disks, and returns the errors of newer, damaged ones.
+// Without an intact checkpoint the state is nil. more has further copies of the manifests.
 func NewestOf(keys *crypt.Keyring, disks []*tiering.Disk, more ...manifest.Dir) (s *catalog.State, damage error) {
 	on := map[string]*tiering.Disk{} // by path
 	for _, m := range disks {
@@ -93,7 +97,8 @@ func readCheckpoint(keys *crypt.Keyring, m *tiering.Disk, path string, read func
 	})
 }
 
-// ReadCheckpoint reads the catalog state in an exported checkpoint, or in a checkpoint on its disk, and verifies its checksums.
+// ReadCheckpoint reads the catalog state in an exported checkpoint, or in a checkpoint on its disk, and verifies its
+// checksums.
 func ReadCheckpoint(keys *crypt.Keyring, path string) (*catalog.State, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -16,9 +16,9 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Checkpointer writes catalog checkpoints to all disks of a node. A node saves a checkpoint before it collects garbage, so the
-// newest checkpoint on any set of disks refers to no file that was removed from them. See docs/decisions/0177-recovery-to-a-checkpoint.md.
-// It is safe for concurrent use.
+// Checkpointer writes catalog checkpoints to all disks of a node. A node saves a checkpoint before it collects garbage,
+// so the newest checkpoint on any set of disks refers to no file that was removed from them. See
+// docs/decisions/0177-recovery-to-a-checkpoint.md. It is safe for concurrent use.
 type Checkpointer struct {
 	cfg    CheckpointConfig
 	base   *base         // guarded by saving; nil: the newest checkpoint is complete in itself
@@ -41,7 +41,8 @@ type CheckpointConfig struct {
 	// Log returns the commands after one index up to another index, or an error if they were compacted.
 	Log func(after, last uint64) ([]replica.Entry, error)
 
-	// IncrementalFrom is the size of a complete checkpoint, in bytes, from which the next checkpoints are incremental; default 32 KiB.
+	// IncrementalFrom is the size of a complete checkpoint, in bytes, from which the next checkpoints are incremental;
+	// default 32 KiB.
 	IncrementalFrom int
 }
 
@@ -51,8 +52,8 @@ func NewCheckpointer(cfg CheckpointConfig) *Checkpointer {
 	return &Checkpointer{cfg: cfg, saving: make(chan struct{}, 1)}
 }
 
-// Save writes a checkpoint of the current state, unless the disks have it. It fails only if no disk accepts it; the error then
-// wraps tiering.ErrDiskFull if a disk had no space.
+// Save writes a checkpoint of the current state, unless the disks have it. It fails only if no disk accepts it; the
+// error then wraps tiering.ErrDiskFull if a disk had no space.
 func (c *Checkpointer) Save() error {
 	c.saving <- struct{}{}
 	defer func() { <-c.saving }()
@@ -81,8 +82,8 @@ func (c *Checkpointer) Save() error {
 	return nil
 }
 
-// write stores a checkpoint and its manifests on all disks in parallel. It deletes checkpoints and manifests from disks that are
-// being removed.
+// write stores a checkpoint and its manifests on all disks in parallel. It deletes checkpoints and manifests from disks
+// that are being removed.
 func (c *Checkpointer) write(view *catalog.State, encoded []byte, manifests []string) error {
 	disks := c.cfg.Disks()
 	staying := replica.Staying(view, disks)
@@ -114,14 +115,16 @@ func (c *Checkpointer) write(view *catalog.State, encoded []byte, manifests []st
 	return nil
 }
 
-// Drop deletes the checkpoints and manifests of a disk that is being removed, unless another disk is mounted at its path.
+// Drop deletes the checkpoints and manifests of a disk that is being removed, unless another disk is mounted at its
+// path.
 func (c *Checkpointer) Drop(m *tiering.Disk) {
 	err := m.Check()
 	if err == nil {
 		err = errors.Join(m.DropCheckpoints(), c.cfg.Manifests.Drop(manifest.On(m)[0]))
 	}
 	if err != nil {
-		c.cfg.Logger.Warn("cannot delete the catalog checkpoint from a disk that is being removed", "disk", m.ID(), "path", m.Dir(), "error", err)
+		c.cfg.Logger.Warn("cannot delete the catalog checkpoint from a disk that is being removed", "disk", m.ID(),
+			"path", m.Dir(), "error", err)
 	}
 }
 
@@ -132,8 +135,8 @@ func (c *Checkpointer) Newest() *catalog.State {
 	return c.newest
 }
 
-// Previous returns the log index of the checkpoint before the newest, or 0. A recovery falls back to it if the newest is damaged
-// on all disks, and then needs the files that were trashed after that index.
+// Previous returns the log index of the checkpoint before the newest, or 0. A recovery falls back to it if the newest
+// is damaged on all disks, and then needs the files that were trashed after that index.
 func (c *Checkpointer) Previous() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,9 +19,9 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Gatherer scans disks for the segments and stripes that a recovered catalog does not know. It reads replicas and parity
-// shards completely. Of an erasure-coded data shard it reads only the metadata, because the parity shards have its hash and
-// every reader verifies the rest. A Gatherer is not safe for concurrent use.
+// Gatherer scans disks for the segments and stripes that a recovered catalog does not know. It reads replicas and
+// parity shards completely. Of an erasure-coded data shard it reads only the metadata, because the parity shards have
+// its hash and every reader verifies the rest. A Gatherer is not safe for concurrent use.
 type Gatherer struct {
 	Keys   *crypt.Keyring // nil: no encryption
 	Report func(Problem)
@@ -102,7 +102,8 @@ func (g *Gatherer) Add(m *tiering.Disk) error {
 	return err
 }
 
-// LastEpoch returns the highest epoch (the number of the node run that wrote a segment) in the names of the shard files found.
+// LastEpoch returns the highest epoch (the number of the node run that wrote a segment) in the names of the shard files
+// found.
 func (g *Gatherer) LastEpoch() (last catalog.Epoch) {
 	for f := range g.files {
 		last = max(last, f.ID.Epoch())
@@ -114,7 +115,12 @@ func (g *Gatherer) LastEpoch() (last catalog.Epoch) {
 }
 
 func (g *Gatherer) problem(kind Kind, where, what string, args ...any) {
-	g.Report(Problem{Kind: kind, Where: where, What: fmt.Sprintf(what, args...), Next: "keep it; see docs/operations/recovery.md"})
+	g.Report(Problem{
+		Kind:  kind,
+		Where: where,
+		What:  fmt.Sprintf(what, args...),
+		Next:  "keep it; see docs/operations/recovery.md",
+	})
 }
 
 // Gather verifies the shard files that want selects, and returns their segments and stripes. Damage is reported;
@@ -317,7 +323,8 @@ func (g *Gatherer) stripe(ctx context.Context, id catalog.SegmentID) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		g.problem(Damaged, id.String(), "the stripe's parity is unusable, so only its intact data shards are kept: %v", err)
+		g.problem(Damaged, id.String(), "the stripe's parity is unusable, so only its intact data shards are kept: %v",
+			err)
 		return nil // its data shards are treated as copies
 	}
 
@@ -362,7 +369,8 @@ func (o *openStripe) close() {
 	}
 }
 
-// describe opens a stripe's parity shards, and reports whether any of them has an intact trailer with the stripe's shard list.
+// describe opens a stripe's parity shards, and reports whether any of them has an intact trailer with the stripe's
+// shard list.
 func (o *openStripe) describe(id catalog.SegmentID) bool {
 	for n := 0; o.described == nil || n < o.described.Scheme.Parity; n++ {
 		if n > maxParity {

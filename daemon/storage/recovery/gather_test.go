@@ -132,7 +132,8 @@ func all(catalog.ShardFile) bool { return true }
 // have is found whole, with the same hashes; of fewer, what is there itself.
 func TestGatherAnyShards(t *testing.T) {
 	whole, problems := newDiskSet(t).gather(all)
-	if len(problems) > 0 || len(whole.Stripes) != 1 || len(whole.Segments) != 2 || !slices.Equal(whole.Stripes[0].Disks, []string{"disk0", "disk1", "disk2", "disk3"}) {
+	if len(problems) > 0 || len(whole.Stripes) != 1 || len(whole.Segments) != 2 ||
+		!slices.Equal(whole.Stripes[0].Disks, []string{"disk0", "disk1", "disk2", "disk3"}) {
 		t.Fatalf("of all members it finds %+v, %v", whole, problems)
 	}
 	for lost := range 1 << 4 {
@@ -198,7 +199,8 @@ func TestGatherDamage(t *testing.T) {
 		}
 		found, problems := s.gather(all)
 		if len(found.Stripes) != 1 || len(found.Segments) != 2 || len(problems) != 1 {
-			t.Errorf("with member %d damaged it finds %+v, %v; want both segments, and what is damaged", i, found, problems)
+			t.Errorf("with member %d damaged it finds %+v, %v; want both segments, and what is damaged",
+				i, found, problems)
 			continue
 		}
 		if found.Stripes[0].Disks[i] != "" {
@@ -215,7 +217,8 @@ func TestGatherOnlyWhatIsWanted(t *testing.T) {
 		s.put(disk, catalog.SegmentFile(fresh).String(), segment(t, fresh, 10))
 	}
 	found, problems := s.gather(func(f catalog.ShardFile) bool { return f.ID == fresh })
-	if len(problems) > 0 || len(found.Segments) != 1 || len(found.Stripes) != 1 || found.Stripes[0].ID != fresh || !slices.Equal(found.Stripes[0].Disks, []string{"disk0", "disk1"}) {
+	if len(problems) > 0 || len(found.Segments) != 1 || len(found.Stripes) != 1 || found.Stripes[0].ID != fresh ||
+		!slices.Equal(found.Stripes[0].Disks, []string{"disk0", "disk1"}) {
 		t.Errorf("it finds %+v, %v; want one stripe of two copies, and its segment", found, problems)
 	}
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// increment is a checkpoint that consists of an earlier state, its base, and the commands since. Its file has incrementMagic, the xxh3
-// checksum of the rest, and the fields. See docs/decisions/0202-incremental-checkpoints.md.
+// increment is a checkpoint that consists of an earlier state, its base, and the commands since. Its file has
+// incrementMagic, the xxh3 checksum of the rest, and the fields. See docs/decisions/0202-incremental-checkpoints.md.
 type increment struct {
 	manifests []string // the first has the encoded base as its only page; the base refers to the others
 	batches   [][]byte // S2 blocks of commands
@@ -73,7 +73,8 @@ type base struct {
 	budget int             // bytes of batches that may be written before a new base is cheaper
 }
 
-// rewriteRatio is the cost of a byte of a base, which must be encoded, relative to a byte of a batch, which is only written again.
+// rewriteRatio is the cost of a byte of a base, which must be encoded, relative to a byte of a batch, which is only
+// written again.
 const rewriteRatio = 16
 
 // encode returns the checkpoint of a state, and the manifests that it needs.
@@ -114,7 +115,8 @@ func (c *Checkpointer) extend(view *catalog.State) bool {
 	return b.budget > 0
 }
 
-// decodeCheckpoint returns the state in a checkpoint, or nil if the checkpoint or all copies of one of its manifests are damaged.
+// decodeCheckpoint returns the state in a checkpoint, or nil if the checkpoint or all copies of one of its manifests
+// are damaged.
 func decodeCheckpoint(from io.Reader, store *manifest.Store) (*catalog.State, error) {
 	r := bufio.NewReader(from)
 	in, err := readIncrement(r)

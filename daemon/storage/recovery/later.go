@@ -13,10 +13,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
 )
 
-// Later finds the rows on the disks that are newer than a catalog state, by table. It returns an error only if ctx ends.
+// Later finds the rows on the disks that are newer than a catalog state, by table. It returns an error only if ctx
+// ends.
 //
-// For example, the checkpoint has segment A. Then B and C were appended, and all three were merged into M. The later rows are B and C.
-// They still exist, because collecting them would have saved a newer checkpoint. M is ignored, so no row is counted twice.
+// For example, the checkpoint has segment A. Then B and C were appended, and all three were merged into M. The later
+// rows are B and C. They still exist, because collecting them would have saved a newer checkpoint. M is ignored, so no
+// row is counted twice.
 func (g *Gatherer) Later(ctx context.Context, base *catalog.State) ([]catalog.LaterTable, error) {
 	found, err := g.Gather(ctx, base.MayCommit)
 	if err != nil {
@@ -26,7 +28,9 @@ func (g *Gatherer) Later(ctx context.Context, base *catalog.State) ([]catalog.La
 }
 
 // laterTables groups the found files by table. lineage returns the merge inputs that a segment of base lists, or nil.
-func laterTables(base *catalog.State, found Found, lineage func(catalog.SegmentID) *catalog.Merged) (tables []catalog.LaterTable) {
+func laterTables(
+	base *catalog.State, found Found, lineage func(catalog.SegmentID) *catalog.Merged,
+) (tables []catalog.LaterTable) {
 	files := map[catalog.TableID]*tableFiles{}
 	of := func(id catalog.TableID) *tableFiles {
 		if files[id] == nil {
@@ -57,7 +61,8 @@ func laterTables(base *catalog.State, found Found, lineage func(catalog.SegmentI
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(files))) { // the newest table gets a contested name
 		files[id].dropMergedBefore(lineage)
 		t, changed := files[id].summarize(id)
-		if !changed || wire.IsTemporary(t.Table) || wire.IsSystemTable(t.Table) { // its session has ended, or its rows are expendable
+		if !changed || wire.IsTemporary(t.Table) || wire.IsSystemTable(t.Table) {
+			// its session has ended, or its rows are expendable
 			continue
 		}
 		if _, err := base.Table(t.Table); t.New && (err == nil || names[t.Table]) {
@@ -80,7 +85,8 @@ type tableFiles struct {
 	deleted  map[catalog.SegmentID]catalog.Deleted // the newest deletion file of each segment, which has the most rows
 }
 
-// addDeletion records a deletion file. For a segment that the catalog lacks, a delta counts only if all its bases were found.
+// addDeletion records a deletion file. For a segment that the catalog lacks, a delta counts only if all its bases were
+// found.
 func (t *tableFiles) addDeletion(d Deletion, all deletionFiles) {
 	for id, total := range d.Rows {
 		chain, whole := all.chain(d.File, id)
@@ -107,8 +113,8 @@ func (all deletionFiles) chain(file, segment catalog.SegmentID) (d *catalog.Dele
 
 func (t *tableFiles) recovered() *catalog.Snapshot { return cmp.Or(t.table, new(catalog.Snapshot)) }
 
-// dropMergedBefore drops the files whose rows were merged into segments of the recovered table, and the outputs of failed merges of
-// such files. A disk that was away when they were collected still has them.
+// dropMergedBefore drops the files whose rows were merged into segments of the recovered table, and the outputs of
+// failed merges of such files. A disk that was away when they were collected still has them.
 func (t *tableFiles) dropMergedBefore(lineage func(catalog.SegmentID) *catalog.Merged) {
 	var ids []catalog.SegmentID
 	for _, f := range t.segments {
@@ -128,10 +134,13 @@ func (t *tableFiles) dropMergedBefore(lineage func(catalog.SegmentID) *catalog.M
 		}
 	}
 	isMerged := func(id catalog.SegmentID) bool { return merged[id] }
-	t.segments = slices.DeleteFunc(t.segments, func(f Segment) bool { return merged[f.ID] || slices.ContainsFunc(f.inputs(), isMerged) })
+	t.segments = slices.DeleteFunc(t.segments, func(f Segment) bool {
+		return merged[f.ID] || slices.ContainsFunc(f.inputs(), isMerged)
+	})
 }
 
-// lacksInputs reports whether a merge's input is neither on the disks nor in the catalog, so that only the output has its rows.
+// lacksInputs reports whether a merge's input is neither on the disks nor in the catalog, so that only the output has
+// its rows.
 func (t *tableFiles) lacksInputs() bool {
 	found := map[catalog.SegmentID]bool{}
 	for _, f := range t.segments {
@@ -143,9 +152,14 @@ func (t *tableFiles) lacksInputs() bool {
 
 // summarize returns the table's later rows, and whether any change was found.
 func (t *tableFiles) summarize(id catalog.TableID) (later catalog.LaterTable, changed bool) {
-	later = catalog.LaterTable{TableID: id, LaterRows: wire.LaterRows{ID: "recovery " + uuid.NewString(), New: t.table == nil}}
+	later = catalog.LaterTable{
+		TableID:   id,
+		LaterRows: wire.LaterRows{ID: "recovery " + uuid.NewString(), New: t.table == nil},
+	}
 	if len(t.segments) > 0 {
-		later.Definition = definitionOf(slices.MaxFunc(t.segments, func(a, b Segment) int { return cmp.Or(cmp.Compare(a.Schema.ID, b.Schema.ID), byAge(a, b)) }))
+		later.Definition = definitionOf(slices.MaxFunc(t.segments, func(a, b Segment) int {
+			return cmp.Or(cmp.Compare(a.Schema.ID, b.Schema.ID), byAge(a, b))
+		}))
 		later.Table = later.Definition.Name
 	}
 	if t.table != nil {
@@ -168,7 +182,8 @@ func byAge(a, b Segment) int {
 	return cmp.Or(cmp.Compare(a.Origin.Version, b.Origin.Version), cmp.Compare(a.ID, b.ID))
 }
 
-// addWrittenRows adds the segments as clients wrote them. Deletions are only counted, because an uncommitted one must not hide a row.
+// addWrittenRows adds the segments as clients wrote them. Deletions are only counted, because an uncommitted one must
+// not hide a row.
 func (t *tableFiles) addWrittenRows(later *catalog.LaterTable) {
 	later.Incomplete = t.lacksInputs()
 	for seg := range t.recovered().All() {
@@ -189,12 +204,17 @@ func (t *tableFiles) addWrittenRows(later *catalog.LaterTable) {
 			later.Inserted += f.Rows
 		}
 		later.Deleted += t.deleted[f.ID].Rows
-		later.Segments = append(later.Segments, catalog.LaterSegment{ID: f.ID, Rows: f.Rows, Updates: f.Origin.Change == catalog.ChangeUpdate, Key: f.Origin.Key})
+		later.Segments = append(later.Segments, catalog.LaterSegment{
+			ID:      f.ID,
+			Rows:    f.Rows,
+			Updates: f.Origin.Change == catalog.ChangeUpdate,
+			Key:     f.Origin.Key,
+		})
 	}
 }
 
-// addNewestRows adds the rows of a table whose history is no longer on the disks, as when there is no checkpoint: the newest generation
-// of merges, without deleted rows.
+// addNewestRows adds the rows of a table whose history is no longer on the disks, as when there is no checkpoint: the
+// newest generation of merges, without deleted rows.
 func (t *tableFiles) addNewestRows(later *catalog.LaterTable) {
 	skipped := superseded(t.segments, t.deleted)
 	for _, f := range t.segments {
@@ -225,7 +245,12 @@ func stripesOf(segments []catalog.LaterSegment, all map[catalog.SegmentID]catalo
 
 // definitionOf returns the definition that a segment's table had when the segment was written.
 func definitionOf(f Segment) wire.CreateTable {
-	d := wire.CreateTable{Name: f.Origin.Table, Fields: f.Schema.Fields, SortBy: wire.SortKeys(f.Schema, f.Origin.SortBy), Options: f.Origin.Options}
+	d := wire.CreateTable{
+		Name:    f.Origin.Table,
+		Fields:  f.Schema.Fields,
+		SortBy:  wire.SortKeys(f.Schema, f.Origin.SortBy),
+		Options: f.Origin.Options,
+	}
 	for _, p := range f.Origin.PartitionBy {
 		d.PartitionBy = append(d.PartitionBy, p.Text(f.Schema))
 	}

@@ -25,7 +25,12 @@ type lakeFiles struct {
 }
 
 func newLakeFiles(seed uint64) *lakeFiles {
-	return &lakeFiles{rng: rand.New(rand.NewPCG(seed, 1)), last: new(uint32), rows: map[catalog.SegmentID][]int{}, origin: map[catalog.SegmentID]catalog.Origin{}}
+	return &lakeFiles{
+		rng:    rand.New(rand.NewPCG(seed, 1)),
+		last:   new(uint32),
+		rows:   map[catalog.SegmentID][]int{},
+		origin: map[catalog.SegmentID]catalog.Origin{},
+	}
 }
 
 func (l *lakeFiles) write(rows []int, merged *catalog.Merged) catalog.SegmentID {
@@ -45,7 +50,8 @@ func (l *lakeFiles) append() {
 	l.live = append(l.live, l.write(rows, nil))
 }
 
-// merge rewrites some live segments. Either the merge commits, or the node crashes and leaves some or all outputs as orphans.
+// merge rewrites some live segments. Either the merge commits, or the node crashes and leaves some or all outputs as
+// orphans.
 func (l *lakeFiles) merge() {
 	if len(l.live) < 2 {
 		return
@@ -151,8 +157,8 @@ func TestLaterHasEachRowOnce(t *testing.T) {
 	}
 }
 
-// TestLaterWithoutGenerations: any subset of the replaced merge inputs may be missing. Each row is found exactly once if all live
-// segments exist.
+// TestLaterWithoutGenerations: any subset of the replaced merge inputs may be missing. Each row is found exactly once
+// if all live segments exist.
 func TestLaterWithoutGenerations(t *testing.T) {
 	for seed := range uint64(300) {
 		l := newLakeFiles(seed)

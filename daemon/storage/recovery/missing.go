@@ -15,7 +15,8 @@ type MissingRows struct {
 	Rows  int64  `json:"rows"`
 }
 
-// Missing returns the tables of s with segments or deletion files of which too few shards are on the disks or in their trash.
+// Missing returns the tables of s with segments or deletion files of which too few shards are on the disks or in their
+// trash.
 func (g *Gatherer) Missing(s *catalog.State) (missing []MissingRows) {
 	for _, t := range s.Tables() {
 		rows := int64(0)

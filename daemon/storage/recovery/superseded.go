@@ -18,8 +18,8 @@ import (
 // No file records whether it was committed itself. But each lists all segments that it was merged
 // from, and these were committed once.
 
-// mergedPart describes a merge whose output segments a catalog recovery has found on disk. Together, all its outputs have exactly the
-// rows of its inputs; a large merge has several such parts.
+// mergedPart describes a merge whose output segments a catalog recovery has found on disk. Together, all its outputs
+// have exactly the rows of its inputs; a large merge has several such parts.
 type mergedPart struct {
 	catalog.Merged
 	version   catalog.Version // table version when the merge began, after its inputs were committed
@@ -47,8 +47,8 @@ type merges struct {
 	gone map[catalog.SegmentID]bool        // superseded segments
 }
 
-// superseded returns the segments to skip, because merges have put their rows into other segments too. deleted has the segments with
-// deleted rows, which proves that they were committed.
+// superseded returns the segments to skip, because merges have put their rows into other segments too. deleted has the
+// segments with deleted rows, which proves that they were committed.
 func superseded(found []Segment, deleted map[catalog.SegmentID]catalog.Deleted) map[catalog.SegmentID]bool {
 	m := &merges{
 		rows: map[catalog.SegmentID]int64{}, gone: map[catalog.SegmentID]bool{},
@@ -92,8 +92,8 @@ func (m *merges) keepInputs(p *mergedPart) {
 	m.markSuperseded(p.outputs)
 }
 
-// dropUncommitted makes a catalog recovery skip the outputs of merges that cannot have been committed, because another merge used one of
-// their inputs.
+// dropUncommitted makes a catalog recovery skip the outputs of merges that cannot have been committed, because another
+// merge used one of their inputs.
 func (m *merges) dropUncommitted(all []*mergedPart) {
 	replacing := map[catalog.SegmentID][]*mergedPart{}
 	for _, p := range all {
@@ -114,9 +114,9 @@ func (m *merges) dropUncommitted(all []*mergedPart) {
 	}
 }
 
-// prefersOutputs reports whether a recovery takes a merge's outputs instead of its inputs. It does not if another restored
-// merge has replaced one of the inputs, because then this merge was not committed. Without proof of its commit, complete inputs win, because rows may
-// have been deleted from them while the merge ran.
+// prefersOutputs reports whether a recovery takes a merge's outputs instead of its inputs. It does not if another
+// restored merge has replaced one of the inputs, because then this merge was not committed. Without proof of its
+// commit, complete inputs win, because rows may have been deleted from them while the merge ran.
 func (m *merges) prefersOutputs(p *mergedPart) bool {
 	if slices.ContainsFunc(p.Replaces, func(id catalog.SegmentID) bool { return m.gone[id] }) {
 		return false
@@ -160,9 +160,9 @@ func (m *merges) keepOutputs(p *mergedPart) {
 	}
 }
 
-// parts returns the merges that a catalog recovery has found, in the order in which it decides on them. Certainly committed merges come
-// first: their outputs were merged again, or their inputs were deleted. Then later merges come before earlier merges, because of several
-// merges with the same input only the last can have been committed.
+// parts returns the merges that a catalog recovery has found, in the order in which it decides on them. Certainly
+// committed merges come first: their outputs were merged again, or their inputs were deleted. Then later merges come
+// before earlier merges, because of several merges with the same input only the last can have been committed.
 func (m *merges) parts() []*mergedPart {
 	names := slices.Sorted(maps.Keys(m.part))
 	all := make([]*mergedPart, 0, len(names))
@@ -177,7 +177,8 @@ func (m *merges) parts() []*mergedPart {
 	}
 
 	slices.SortFunc(all, func(a, b *mergedPart) int {
-		return cmp.Or(falseFirst(b.proven && b.whole(), a.proven && a.whole()), falseFirst(b.committed(), a.committed()),
+		return cmp.Or(falseFirst(b.proven && b.whole(), a.proven && a.whole()),
+			falseFirst(b.committed(), a.committed()),
 			cmp.Compare(b.version, a.version), falseFirst(b.whole(), a.whole()), cmp.Compare(b.Part, a.Part))
 	})
 
@@ -202,7 +203,8 @@ func (m *merges) collect(found []Segment) {
 	}
 }
 
-// findAncestors finds the earlier merges whose outputs went into the merge p. names are the sorted ids of all merges found on disk.
+// findAncestors finds the earlier merges whose outputs went into the merge p. names are the sorted ids of all merges
+// found on disk.
 func (m *merges) findAncestors(p *mergedPart, names []catalog.SegmentID) {
 	p.older = idset.Among(p.Older, m.ids)
 	for _, name := range slices.Concat(idset.Among(p.Older, names), idset.Among(p.Parts, names)) {
@@ -216,8 +218,8 @@ func (m *merges) findAncestors(p *mergedPart, names []catalog.SegmentID) {
 	}
 }
 
-// addAncestor records that the outputs of merge q went into merge p, which proves that q was committed. It ignores a merge that lists
-// itself as its input.
+// addAncestor records that the outputs of merge q went into merge p, which proves that q was committed. It ignores a
+// merge that lists itself as its input.
 func (m *merges) addAncestor(p, q *mergedPart) {
 	if q != nil && q != p {
 		p.ancestors = append(p.ancestors, q)

@@ -9,14 +9,23 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// HealthOf computes the cluster's redundancy and pending repairs from a catalog state. It visits every placement group, but
-// single stripes only if they miss shards or their group is less safe than others. The nodes in silent count as unreachable,
-// although the catalog says that they are up.
+// HealthOf computes the cluster's redundancy and pending repairs from a catalog state. It visits every placement group,
+// but single stripes only if they miss shards or their group is less safe than others. The nodes in silent count as
+// unreachable, although the catalog says that they are up.
 func HealthOf(view *catalog.State, silent ...string) Health {
 	j := assessment{
-		view: view, Health: Health{Spare: tiering.Loss{Disks: 1 << 30, Nodes: 1 << 30, Zones: 1 << 30}, Held: map[string]Held{}, Unplaceable: map[string]int{}},
-		topologies: map[string]*tiering.Topology{}, unreadable: UnreadableDisks(view, silent...), staying: stayingDisks(view),
-		classes: map[int]*Class{}, pending: map[pendingKey]*PendingShards{}, counted: map[loss]bool{},
+		view: view,
+		Health: Health{
+			Spare:       tiering.Loss{Disks: 1 << 30, Nodes: 1 << 30, Zones: 1 << 30},
+			Held:        map[string]Held{},
+			Unplaceable: map[string]int{},
+		},
+		topologies: map[string]*tiering.Topology{},
+		unreadable: UnreadableDisks(view, silent...),
+		staying:    stayingDisks(view),
+		classes:    map[int]*Class{},
+		pending:    map[pendingKey]*PendingShards{},
+		counted:    map[loss]bool{},
 		incomplete: map[catalog.GroupID]*Class{},
 	}
 	view.Topology.Incomplete(func(at catalog.Location) bool {
@@ -29,7 +38,9 @@ func HealthOf(view *catalog.State, silent ...string) Health {
 		j.Spare = tiering.Loss{}
 	}
 
-	j.Classes = slices.SortedFunc(deref(maps.Values(j.classes)), func(a, b Class) int { return cmp.Compare(a.Spare, b.Spare) })
+	j.Classes = slices.SortedFunc(deref(maps.Values(j.classes)), func(a, b Class) int {
+		return cmp.Compare(a.Spare, b.Spare)
+	})
 	j.Pending = slices.SortedFunc(deref(maps.Values(j.pending)), func(a, b PendingShards) int {
 		return cmp.Or(cmp.Compare(a.Disk, b.Disk), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Spare, b.Spare))
 	})
@@ -101,8 +112,8 @@ type loss struct {
 	slots catalog.Slots
 }
 
-// UnreadableDisks returns the disks that cannot be read now, according to the catalog or because their node is among the
-// unresponsive nodes in silent.
+// UnreadableDisks returns the disks that cannot be read now, according to the catalog or because their node is among
+// the unresponsive nodes in silent.
 func UnreadableDisks(view *catalog.State, silent ...string) map[string]bool {
 	away := map[string]bool{}
 	for _, d := range view.Topology.Disks() {
@@ -113,8 +124,8 @@ func UnreadableDisks(view *catalog.State, silent ...string) map[string]bool {
 	return away
 }
 
-// groups adds the stripes without missing shards to the redundancy summary. For the placement groups with the most parity,
-// which hold most stripes, it uses the group totals.
+// groups adds the stripes without missing shards to the redundancy summary. For the placement groups with the most
+// parity, which hold most stripes, it uses the group totals.
 func (j *assessment) groups() {
 	most := -1
 	data := int64(0)
@@ -173,8 +184,8 @@ func (j *assessment) addWholeGroup(g catalog.Group, unread catalog.Slots, rowsPe
 // maxExactStripes is the size of a lake up to which the rows of each redundancy class are counted exactly.
 const maxExactStripes = 50_000
 
-// addWeakerGroup adds the complete stripes of a group that has less redundancy than others. In a large lake it estimates their rows, and
-// assumes that they use all slots. Unreadable stripes are always counted exactly.
+// addWeakerGroup adds the complete stripes of a group that has less redundancy than others. In a large lake it
+// estimates their rows, and assumes that they use all slots. Unreadable stripes are always counted exactly.
 func (j *assessment) addWeakerGroup(g catalog.Group, rowsPerByte float64) {
 	if unread := j.unreadableSlots(g); j.Stripes > maxExactStripes && unread.Len() <= g.Scheme.Parity {
 		j.addWholeGroup(g, unread, rowsPerByte)
@@ -282,7 +293,11 @@ func (j *assessment) addQuarantined(i item) {
 	}
 	for _, p := range i.at.Quarantined {
 		if p.Slot == i.slot {
-			j.QuarantinedShards = append(j.QuarantinedShards, QuarantinedShard{Quarantined: p, Stripe: i.at.ID, Disk: i.disk()})
+			j.QuarantinedShards = append(j.QuarantinedShards, QuarantinedShard{
+				Quarantined: p,
+				Stripe:      i.at.ID,
+				Disk:        i.disk(),
+			})
 		}
 	}
 }
@@ -334,8 +349,8 @@ func (j *assessment) addHeld(g catalog.Group) {
 	}
 }
 
-// addUnplaceable counts a placement group's slots (shard positions) that cannot move off a drained or evicted disk, because
-// the tier has too few other disks to give each slot its own.
+// addUnplaceable counts a placement group's slots (shard positions) that cannot move off a drained or evicted disk,
+// because the tier has too few other disks to give each slot its own.
 func (j *assessment) addUnplaceable(g catalog.Group) {
 	stripes, _, _ := j.view.Topology.GroupLoad(g.ID)
 	if stripes == 0 || j.staying[g.Tier] >= len(g.Slots) {
@@ -364,8 +379,8 @@ func mustEmpty(d *catalog.Disk) bool {
 	return d.ReplacedBy == "" && (d.State == catalog.DiskLost || d.Leaves())
 }
 
-// updateSpare lowers the cluster's tolerated disk, node and zone failures to those of a placement group that lacks the given
-// shards.
+// updateSpare lowers the cluster's tolerated disk, node and zone failures to those of a placement group that lacks the
+// given shards.
 func (j *assessment) updateSpare(g catalog.Group, without catalog.Slots) {
 	if j.counted[loss{g.ID, without}] {
 		return
@@ -395,7 +410,11 @@ func (j *assessment) updateSpare(g catalog.Group, without catalog.Slots) {
 	}
 
 	now := top.Survives(tiering.Group{ID: uint64(g.ID), Scheme: g.Scheme, Slots: slots})
-	j.Spare = tiering.Loss{Disks: min(j.Spare.Disks, now.Disks), Nodes: min(j.Spare.Nodes, now.Nodes), Zones: min(j.Spare.Zones, now.Zones)}
+	j.Spare = tiering.Loss{
+		Disks: min(j.Spare.Disks, now.Disks),
+		Nodes: min(j.Spare.Nodes, now.Nodes),
+		Zones: min(j.Spare.Zones, now.Zones),
+	}
 }
 
 // newestRows counts the rows of the newest versions of all tables.

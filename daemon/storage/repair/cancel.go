@@ -2,9 +2,9 @@ package repair
 
 import "github.com/tarnlake/tarn/daemon/catalog"
 
-// cancelMoves cancels a placement group's shard moves whose destination disk has failed or is down: it may never return, and
-// the group's other moves wait meanwhile. No data is lost, because the old disk keeps its shards until all have moved. A move
-// to a replacement disk that an operator has chosen is not canceled.
+// cancelMoves cancels a placement group's shard moves whose destination disk has failed or is down: it may never
+// return, and the group's other moves wait meanwhile. No data is lost, because the old disk keeps its shards until all
+// have moved. A move to a replacement disk that an operator has chosen is not canceled.
 func (p *planner) cancelMoves() {
 	for _, g := range p.groups {
 		for slot, s := range g.Slots {
@@ -30,8 +30,9 @@ func (p *planner) isReplacement(s catalog.Slot) bool {
 	return ok && from.ReplacedBy == s.Disk
 }
 
-// canReturn reports whether the move of a placement group's slot (shard position) can be canceled: the old disk is readable,
-// and no stripe loses data. Stripes that were written during the move may have their shard only on the new disk.
+// canReturn reports whether the move of a placement group's slot (shard position) can be canceled: the old disk is
+// readable, and no stripe loses data. Stripes that were written during the move may have their shard only on the new
+// disk.
 func (p *planner) canReturn(g catalog.Group, slot int) bool {
 	if !p.view.Topology.Readable(g.Slots[slot].From) {
 		return false

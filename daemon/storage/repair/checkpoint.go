@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// mayCollect saves a checkpoint unless the newest one already knows that some files are garbage, and reports whether they may go to
-// the trash. With force they may also go if no disk has space for the checkpoint; see Sweeper.Reclaim.
+// mayCollect saves a checkpoint unless the newest one already knows that some files are garbage, and reports whether
+// they may go to the trash. With force they may also go if no disk has space for the checkpoint; see Sweeper.Reclaim.
 func (s *Sweeper) mayCollect(force bool, knows func(checkpoint *catalog.State) bool) bool {
 	if s.Checkpoints == nil || failpoint.On(failpoint.SweepCheckpointed) {
 		return true

@@ -19,7 +19,12 @@ func checkpointed(t *testing.T) (*shardstest.TestCluster, *Sweeper, catalog.Shar
 	r := shardstest.New(t, 3, 1)
 	at := r.Stripe(r.Group(tiering.Scheme{Data: 1, Parity: 1}, "n1d1", "n2d1"), content(1, 1000))
 	s := reconciler(r, "n1")
-	s.Checkpoints = recovery.NewCheckpointer(recovery.CheckpointConfig{View: r.State, Disks: r.Store("n1").LocalDisks, Manifests: manifest.Offline(nil), Logger: s.Logger})
+	s.Checkpoints = recovery.NewCheckpointer(recovery.CheckpointConfig{
+		View:      r.State,
+		Disks:     r.Store("n1").LocalDisks,
+		Manifests: manifest.Offline(nil),
+		Logger:    s.Logger,
+	})
 	if err := s.Checkpoints.Save(); err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +36,8 @@ func purgeTable(r *shardstest.TestCluster) {
 	r.Apply(catalog.Command{Change: &catalog.PurgeDropped{}})
 }
 
-// collections are the ways in which the file of the first node becomes garbage, followed by the background work that collects it.
+// collections are the ways in which the file of the first node becomes garbage, followed by the background work that
+// collects it.
 func collections(t *testing.T) map[string]func(*shardstest.TestCluster, *Sweeper) {
 	return map[string]func(*shardstest.TestCluster, *Sweeper){
 		"expired": func(r *shardstest.TestCluster, s *Sweeper) {
@@ -46,7 +52,8 @@ func collections(t *testing.T) map[string]func(*shardstest.TestCluster, *Sweeper
 	}
 }
 
-// TestCheckpointPrecedesCollection expects that a file leaves a disk only when the newest checkpoint there does not need it.
+// TestCheckpointPrecedesCollection expects that a file leaves a disk only when the newest checkpoint there does not
+// need it.
 func TestCheckpointPrecedesCollection(t *testing.T) {
 	for name, collect := range collections(t) {
 		r, s, file := checkpointed(t)

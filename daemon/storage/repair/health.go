@@ -81,11 +81,15 @@ func (h Health) String() string {
 func (h Health) promise() string {
 	switch {
 	case h.Unreadable > 0 && !h.losesRows():
-		return fmt.Sprintf("older versions of tables cannot be read: %s too many shards on lost or unreachable disks", count(h.Unreadable, "stripe has", "stripes have"))
+		return fmt.Sprintf("older versions of tables cannot be read: %s too many shards on lost or unreachable disks",
+			count(h.Unreadable, "stripe has", "stripes have"))
 	case h.Unrecoverable > 0:
-		return fmt.Sprintf("ROWS CANNOT BE READ: %s lost more shards than can be rebuilt; bring the missing disks back", count(h.Unrecoverable, "stripe has", "stripes have"))
+		return fmt.Sprintf("ROWS CANNOT BE READ: %s lost more shards than can be rebuilt; bring the missing disks back",
+			count(h.Unrecoverable, "stripe has", "stripes have"))
 	case h.Unreadable > 0:
-		return fmt.Sprintf("ROWS CANNOT BE READ for now: %s too many shards on unreachable disks; bring these disks back", count(h.Unreadable, "stripe has", "stripes have"))
+		return fmt.Sprintf(
+			"ROWS CANNOT BE READ for now: %s too many shards on unreachable disks; bring these disks back",
+			count(h.Unreadable, "stripe has", "stripes have"))
 	case h.Stripes == 0:
 		return "there are no rows yet"
 	case h.Spare.Disks == 0:
@@ -93,7 +97,8 @@ func (h Health) promise() string {
 	case h.Spare.Nodes == 0:
 		return fmt.Sprintf("any %s may be lost, but not a node", count(h.Spare.Disks, "disk", "disks"))
 	}
-	return fmt.Sprintf("any %s or %s may be lost", count(h.Spare.Disks, "disk", "disks"), count(h.Spare.Nodes, "node", "nodes"))
+	return fmt.Sprintf("any %s or %s may be lost",
+		count(h.Spare.Disks, "disk", "disks"), count(h.Spare.Nodes, "node", "nodes"))
 }
 
 // losesRows reports whether the current version of any table has rows that cannot be read.
@@ -110,7 +115,8 @@ func (h Health) work() string {
 		text += fmt.Sprintf(", %d of them from other shards", h.Lost)
 	}
 	if h.Quarantined > 0 {
-		text += fmt.Sprintf("; %s quarantined, because rebuilding failed", count(h.Quarantined, "shard is", "shards are"))
+		text += fmt.Sprintf("; %s quarantined, because rebuilding failed",
+			count(h.Quarantined, "shard is", "shards are"))
 	}
 	return text
 }

@@ -23,7 +23,13 @@ func setDisk(disk string, state catalog.DiskState) catalog.Command {
 // move assigns other disks to the slots of a group.
 func move(r *shardstest.TestCluster, id catalog.GroupID, disks ...string) catalog.Command {
 	g := r.State().Topology.Groups()[id-1]
-	return catalog.Command{Change: &catalog.SetGroup{ID: id, IfIndex: g.Index, Tier: g.Tier, Scheme: g.Scheme, Disks: disks}}
+	return catalog.Command{Change: &catalog.SetGroup{
+		ID:      id,
+		IfIndex: g.Index,
+		Tier:    g.Tier,
+		Scheme:  g.Scheme,
+		Disks:   disks,
+	}}
 }
 
 // TestHealth checks what the cluster can lose after failures of disks and nodes.
@@ -45,15 +51,23 @@ func TestHealth(t *testing.T) {
 		},
 			"any 1 disk or 1 node may be lost", []Class{{1, 1, 4, 100}, {2, 1, 1, 50}}},
 		{"three nodes are down", func(*shardstest.TestCluster) []catalog.Command {
-			return []catalog.Command{setNode("n1", catalog.NodeDown), setNode("n2", catalog.NodeDown), setNode("n3", catalog.NodeDown)}
-		}, "ROWS CANNOT BE READ for now: 2 stripes have too many shards on unreachable disks; bring these disks back", []Class{{-1, 2, 5, 150}}},
+			return []catalog.Command{
+				setNode("n1", catalog.NodeDown), setNode("n2", catalog.NodeDown), setNode("n3", catalog.NodeDown),
+			}
+		}, "ROWS CANNOT BE READ for now: 2 stripes have too many shards on unreachable disks; bring these disks back",
+			[]Class{{-1, 2, 5, 150}}},
 		{"a disk is lost", func(*shardstest.TestCluster) []catalog.Command {
 			return []catalog.Command{setDisk("n4d1", catalog.DiskLost)}
 		},
-			"any 1 disk or 1 node may be lost; 1 shard is being moved or rebuilt, 1 of them from other shards", []Class{{1, 1, 4, 100}, {2, 1, 1, 50}}},
+			"any 1 disk or 1 node may be lost; 1 shard is being moved or rebuilt, 1 of them from other shards",
+			[]Class{{1, 1, 4, 100}, {2, 1, 1, 50}}},
 		{"three disks are lost", func(*shardstest.TestCluster) []catalog.Command {
-			return []catalog.Command{setDisk("n4d1", catalog.DiskLost), setDisk("n5d1", catalog.DiskLost), setDisk("n6d1", catalog.DiskLost)}
-		}, "ROWS CANNOT BE READ: 1 stripe has lost more shards than can be rebuilt; bring the missing disks back; 3 shards are being moved or rebuilt, 3 of them from other shards",
+			return []catalog.Command{
+				setDisk("n4d1", catalog.DiskLost), setDisk("n5d1", catalog.DiskLost), setDisk("n6d1", catalog.DiskLost),
+			}
+		},
+			"ROWS CANNOT BE READ: 1 stripe has lost more shards than can be rebuilt; bring the missing disks back; " +
+				"3 shards are being moved or rebuilt, 3 of them from other shards",
 			[]Class{{-1, 1, 4, 100}, {2, 1, 1, 50}}},
 		{"a slot moves", func(r *shardstest.TestCluster) []catalog.Command {
 			return []catalog.Command{move(r, 1, "n1d1", "n2d1", "n4d1")}
@@ -94,7 +108,11 @@ func TestHealthOfWork(t *testing.T) {
 	if got, want := h.Held["n2d1"], (Held{1, 120}); got != want {
 		t.Errorf("got %v held by the disk that drains; want %v", got, want)
 	}
-	r.Apply(catalog.Command{Change: &catalog.PlaceShards{Shards: []catalog.ShardAt{{Stripe: at.ID, Slot: 1, Disk: "n4d1"}}}})
+	r.Apply(catalog.Command{Change: &catalog.PlaceShards{Shards: []catalog.ShardAt{{
+		Stripe: at.ID,
+		Slot:   1,
+		Disk:   "n4d1",
+	}}}})
 	r.Apply(setDisk("n2d1", catalog.DiskDown))
 	h = HealthOf(r.State())
 	if want := []PendingShards{{"n4d1", Rebuild, 1, 1, 50}}; !slices.Equal(h.Pending, want) {
@@ -105,7 +123,8 @@ func TestHealthOfWork(t *testing.T) {
 	}
 	r.Apply(catalog.Command{Change: &catalog.QuarantineShard{Stripe: at.ID - 1, Slot: 1, Reason: "in vain"}})
 	h = HealthOf(r.State())
-	if len(h.Pending) != 0 || h.Quarantined != 1 || len(h.QuarantinedShards) != 1 || h.QuarantinedShards[0].Disk != "n4d1" || h.QuarantinedShards[0].Reason != "in vain" {
+	if len(h.Pending) != 0 || h.Quarantined != 1 || len(h.QuarantinedShards) != 1 ||
+		h.QuarantinedShards[0].Disk != "n4d1" || h.QuarantinedShards[0].Reason != "in vain" {
 		t.Errorf("got %v on its way and %+v aside; want none and one", h.Pending, h.QuarantinedShards)
 	}
 }
@@ -177,10 +196,18 @@ func TestHealthAgainstWalk(t *testing.T) {
 				r.Stripe(id, data...)
 			},
 			"node": func(t *rapid.T) {
-				_ = r.Try(setNode(node.Draw(t, "n"), rapid.SampledFrom([]catalog.NodeState{catalog.NodeUp, catalog.NodeDown}).Draw(t, "state")))
+				_ = r.Try(setNode(
+					node.Draw(t, "n"),
+					rapid.SampledFrom([]catalog.NodeState{catalog.NodeUp, catalog.NodeDown}).Draw(t, "state"),
+				))
 			},
 			"disk": func(t *rapid.T) {
-				_ = r.Try(setDisk(disk.Draw(t, "d"), rapid.SampledFrom([]catalog.DiskState{catalog.DiskUp, catalog.DiskDown, catalog.DiskDraining, catalog.DiskLost}).Draw(t, "state")))
+				_ = r.Try(setDisk(
+					disk.Draw(t, "d"),
+					rapid.SampledFrom([]catalog.DiskState{
+						catalog.DiskUp, catalog.DiskDown, catalog.DiskDraining, catalog.DiskLost,
+					}).Draw(t, "state"),
+				))
 			},
 			"move": func(t *rapid.T) {
 				id := catalog.GroupID(rapid.IntRange(1, 3).Draw(t, "group"))
@@ -194,7 +221,9 @@ func TestHealthAgainstWalk(t *testing.T) {
 
 // checkHealth computes the health from every stripe and compares it with HealthOf.
 func checkHealth(t *rapid.T, view *catalog.State) {
-	silent := rapid.SliceOfNDistinct(rapid.SampledFrom(view.Topology.Nodes()), 0, 2, func(n *catalog.Node) string { return n.ID }).Draw(t, "silent")
+	silent := rapid.SliceOfNDistinct(
+		rapid.SampledFrom(view.Topology.Nodes()), 0, 2, func(n *catalog.Node) string { return n.ID },
+	).Draw(t, "silent")
 	var ids []string
 	for _, n := range silent {
 		ids = append(ids, n.ID)

@@ -4,12 +4,12 @@
 //   - Scrub reads all shards of a disk back and reports damage.
 //   - Sweeper compares disks with the catalog and moves garbage to the trash.
 //
-// Example: a disk is lost. PlanPlacement assigns its slots (its shard positions in placement groups) to other disks; the
-// catalog then calls the shards of these slots missing; the Rebuilder of each new disk's node copies or decodes them, most
-// endangered stripes first, and confirms them in the catalog.
+// Example: a disk is lost. PlanPlacement assigns its slots (its shard positions in placement groups) to other disks;
+// the catalog then calls the shards of these slots missing; the Rebuilder of each new disk's node copies or decodes
+// them, most endangered stripes first, and confirms them in the catalog.
 //
-// HealthOf computes the fault tolerance. Plans are pure functions of a catalog state, and it is harmless to execute a plan
-// twice or in part. The package does not decide when a disk or node is lost; see package liveness.
+// HealthOf computes the fault tolerance. Plans are pure functions of a catalog state, and it is harmless to execute a
+// plan twice or in part. The package does not decide when a disk or node is lost; see package liveness.
 package repair
 
 import (
@@ -27,9 +27,14 @@ import (
 // maxMoves is how many placement group slots (shard positions) may be moving to another disk at a time.
 const maxMoves = 16
 
-// UpdatePlacement adapts the placement groups to the current disks: it commits PlanPlacement's commands, until one fails. Only
-// the leader should call it.
-func UpdatePlacement(ctx context.Context, view *catalog.State, fill func(disk string) tiering.Fill, propose func(context.Context, catalog.Command) error) error {
+// UpdatePlacement adapts the placement groups to the current disks: it commits PlanPlacement's commands, until one
+// fails. Only the leader should call it.
+func UpdatePlacement(
+	ctx context.Context,
+	view *catalog.State,
+	fill func(disk string) tiering.Fill,
+	propose func(context.Context, catalog.Command) error,
+) error {
 	plan, err := PlanPlacement(view, maxMoves, fill)
 	if err != nil {
 		return err
@@ -51,11 +56,12 @@ func UpdatePlacement(ctx context.Context, view *catalog.State, fill func(disk st
 //   - an end of moves to disks that have failed, so that the next plan chooses others;
 //   - removal of empty groups with an outdated scheme.
 //
-// Slots of lost disks get another disk at once; the argument most limits how many other slots move at a time. If nothing is to
-// be done there are no commands.
+// Slots of lost disks get another disk at once; the argument most limits how many other slots move at a time. If
+// nothing is to be done there are no commands.
 //
-// fill returns the fill level of a disk; nil: all are empty. From FillNoGroups on a disk gets no slots, except additional
-// copies and slots of lost or draining disks that fit nowhere else; from FillNoRepair on it gets none at all.
+// fill returns the fill level of a disk; nil: all are empty. From FillNoGroups on a disk gets no slots, except
+// additional copies and slots of lost or draining disks that fit nowhere else; from FillNoRepair on it gets none at
+// all.
 func PlanPlacement(view *catalog.State, most int, fill func(disk string) tiering.Fill) ([]catalog.Command, error) {
 	all := retierGroups(view)
 	if len(all) > 0 { // the other plans follow once the groups are on their new tier
@@ -86,9 +92,11 @@ func PlanPlacement(view *catalog.State, most int, fill func(disk string) tiering
 	return all, nil
 }
 
-// CountUnplaceable returns how many placement groups use a lost disk, and how many of them would find no other disk to replace
-// it.
-func CountUnplaceable(view *catalog.State, disk string, fill func(disk string) tiering.Fill) (slots, kept int, err error) {
+// CountUnplaceable returns how many placement groups use a lost disk, and how many of them would find no other disk to
+// replace it.
+func CountUnplaceable(
+	view *catalog.State, disk string, fill func(disk string) tiering.Fill,
+) (slots, kept int, err error) {
 	d, ok := view.Topology.Disk(disk)
 	if !ok {
 		return 0, 0, nil
@@ -184,8 +192,8 @@ func markFull(disks []tiering.Candidate, fill func(string) tiering.Fill, level t
 	return disks
 }
 
-// StorageClassOf returns where merged segments of a table with these options are stored. It uses the table's scheme if the tier
-// has enough disks, and otherwise the default scheme.
+// StorageClassOf returns where merged segments of a table with these options are stored. It uses the table's scheme if
+// the tier has enough disks, and otherwise the default scheme.
 func StorageClassOf(view *catalog.State, o wire.TableOptions) shards.StorageClass {
 	tier := shards.TierOf(view, o)
 	return shards.StorageClass{Tier: tier, Scheme: mergedScheme(tier, disksOf(view, tier), o)}
@@ -205,8 +213,8 @@ func mergedScheme(tier string, disks []tiering.Candidate, o wire.TableOptions) t
 }
 
 // LessSafe reports whether stripes with an old scheme survive fewer node failures than both newly merged stripes and L0
-// segments. Such stripes are written while the cluster is smaller: 4+2 on four nodes keeps two shards on one node, also after
-// the fifth node returns.
+// segments. Such stripes are written while the cluster is smaller: 4+2 on four nodes keeps two shards on one node, also
+// after the fifth node returns.
 func LessSafe(view *catalog.State, tier string, old, merged tiering.Scheme) bool {
 	disks := disksOf(view, tier)
 	t, err := tiering.NewTopology(disks, tier)
@@ -233,15 +241,17 @@ func mergedSchemes(view *catalog.State, tier string, disks []tiering.Candidate) 
 	return all
 }
 
-// CheckStorageClass rejects table options whose tier has no disks, has too few disks for the scheme, or would store merged rows
-// less safely than newly ingested rows.
+// CheckStorageClass rejects table options whose tier has no disks, has too few disks for the scheme, or would store
+// merged rows less safely than newly ingested rows.
 func CheckStorageClass(view *catalog.State, o wire.TableOptions) error {
 	if slices.Contains(tiering.Tiers, o.Tier) && len(disksOf(view, o.Tier)) == 0 {
-		return fault.Errorf(fault.InvalidArgument, "there are no disks of tier %s", o.Tier).WithHint("add disks first: tarn disk add PATH,tier=%s", o.Tier)
+		return fault.Errorf(fault.InvalidArgument, "there are no disks of tier %s", o.Tier).
+			WithHint("add disks first: tarn disk add PATH,tier=%s", o.Tier)
 	}
 
 	if slices.Contains(tiering.Tiers, o.Tier) && !shards.SafeTier(view, o.Tier) {
-		return fault.Errorf(fault.InvalidArgument, "merged rows would be less safe on tier %s than newly appended rows: the tier has too few disks, or disks on too few nodes", o.Tier).
+		return fault.Errorf(fault.InvalidArgument, "merged rows would be less safe on tier %s than newly appended "+
+			"rows: the tier has too few disks, or disks on too few nodes", o.Tier).
 			WithHint("add disks first: tarn disk add PATH,tier=%s --node NODE", o.Tier)
 	}
 
@@ -255,14 +265,15 @@ func CheckStorageClass(view *catalog.State, o wire.TableOptions) error {
 	}
 
 	if err := own.Fits(disksOf(view, tier)); err != nil {
-		return fault.Errorf(fault.InvalidArgument, "%v", err).WithHint("use a scheme with fewer data shards or more parity, or add disks first: tarn disk list")
+		return fault.Errorf(fault.InvalidArgument, "%v", err).
+			WithHint("use a scheme with fewer data shards or more parity, or add disks first: tarn disk list")
 	}
 
 	return nil
 }
 
-// disksOf returns a tier's disks that are not lost, as placement candidates. Suspect and unreachable disks keep their shards,
-// but get no more.
+// disksOf returns a tier's disks that are not lost, as placement candidates. Suspect and unreachable disks keep their
+// shards, but get no more.
 func disksOf(view *catalog.State, tier string) []tiering.Candidate {
 	var all []tiering.Candidate
 	for _, d := range view.Topology.Disks() {
@@ -277,14 +288,21 @@ func disksOf(view *catalog.State, tier string) []tiering.Candidate {
 		case d.State == catalog.DiskUp && n.State == catalog.NodeUp:
 			state = tiering.DiskOpen
 		}
-		all = append(all, tiering.Candidate{ID: d.ID, Node: d.Node, Zone: n.Zone, Tier: d.Tier, Weight: max(d.Bytes, 1), State: state})
+		all = append(all, tiering.Candidate{
+			ID:     d.ID,
+			Node:   d.Node,
+			Zone:   n.Zone,
+			Tier:   d.Tier,
+			Weight: max(d.Bytes, 1),
+			State:  state,
+		})
 	}
 
 	return all
 }
 
-// addGroups plans new placement groups with a scheme, until the tier has enough for its disks. Existing groups count if like
-// accepts their scheme. Groups with an outdated scheme keep their stripes and get no more.
+// addGroups plans new placement groups with a scheme, until the tier has enough for its disks. Existing groups count if
+// like accepts their scheme. Groups with an outdated scheme keep their stripes and get no more.
 func (p *planner) addGroups(scheme tiering.Scheme, like func(tiering.Scheme) bool) {
 	there := 0
 	for _, g := range p.groups {
@@ -303,7 +321,8 @@ func (p *planner) addGroups(scheme tiering.Scheme, like func(tiering.Scheme) boo
 	}
 }
 
-// removeEmptyGroups plans the removal of empty erasure-coded placement groups whose scheme is no longer used for new stripes.
+// removeEmptyGroups plans the removal of empty erasure-coded placement groups whose scheme is no longer used for new
+// stripes.
 func (p *planner) removeEmptyGroups() {
 	p.groups = slices.DeleteFunc(p.groups, func(g catalog.Group) bool {
 		stripes, _, _ := p.view.Topology.GroupLoad(g.ID)
@@ -335,13 +354,19 @@ func (p *planner) addCopies() {
 		if err != nil || !slices.Equal(slots[:len(g.Slots)], slotsOf(g)) {
 			continue // a slot has to move first
 		}
-		p.changed = append(p.changed, catalog.SetGroup{ID: g.ID, IfIndex: g.Index, Tier: g.Tier, Scheme: p.want.L0, Disks: slots})
+		p.changed = append(p.changed, catalog.SetGroup{
+			ID:      g.ID,
+			IfIndex: g.Index,
+			Tier:    g.Tier,
+			Scheme:  p.want.L0,
+			Disks:   slots,
+		})
 		p.groups[i].Slots = nil // done for now
 	}
 }
 
-// moving counts the placement group slots (shard positions) that are moving to another disk. A move to an unwritable disk does
-// not count, because it may wait for long and must not block other moves.
+// moving counts the placement group slots (shard positions) that are moving to another disk. A move to an unwritable
+// disk does not count, because it may wait for long and must not block other moves.
 func (p *planner) moving() int {
 	n := 0
 	for _, g := range p.groups {
@@ -364,7 +389,8 @@ func movingSlots(g catalog.Group) int {
 	return n
 }
 
-// isMoving reports whether a placement group has a shard move in progress or planned, for which its further moves must wait.
+// isMoving reports whether a placement group has a shard move in progress or planned, for which its further moves must
+// wait.
 func (p *planner) isMoving(g catalog.Group) bool {
 	_, given := p.reassigned[g.ID]
 	return given || movingSlots(g) > 0
@@ -378,9 +404,9 @@ func slotsOf(g catalog.Group) []string {
 	return disks
 }
 
-// replaceLostDisks plans a new disk for each lost disk in a placement group: the replacement that an operator has named, else
-// any disk, else a nearly full disk. These changes do not wait for other moves, because redundancy is reduced until the shards
-// are rebuilt.
+// replaceLostDisks plans a new disk for each lost disk in a placement group: the replacement that an operator has
+// named, else any disk, else a nearly full disk. These changes do not wait for other moves, because redundancy is
+// reduced until the shards are rebuilt.
 func (p *planner) replaceLostDisks() {
 	for _, g := range p.groups {
 		for slot, s := range g.Slots {
@@ -394,7 +420,9 @@ func (p *planner) replaceLostDisks() {
 	}
 
 	for _, disks := range []*tiering.Topology{p.disks, p.overflow} {
-		if !slices.ContainsFunc(p.groups, func(g catalog.Group) bool { return slices.ContainsFunc(p.disksOf(g), p.isLost) }) {
+		if !slices.ContainsFunc(p.groups, func(g catalog.Group) bool {
+			return slices.ContainsFunc(p.disksOf(g), p.isLost)
+		}) {
 			return
 		}
 		groups, at := p.currentGroups()
@@ -416,7 +444,13 @@ func (p *planner) assign(g catalog.Group, slot int, disk string) {
 	i, ok := p.reassigned[g.ID]
 	if !ok {
 		i = len(p.changed)
-		p.changed = append(p.changed, catalog.SetGroup{ID: g.ID, IfIndex: g.Index, Tier: g.Tier, Scheme: g.Scheme, Disks: slotsOf(g)})
+		p.changed = append(p.changed, catalog.SetGroup{
+			ID:      g.ID,
+			IfIndex: g.Index,
+			Tier:    g.Tier,
+			Scheme:  g.Scheme,
+			Disks:   slotsOf(g),
+		})
 		p.reassigned[g.ID] = i
 	}
 	p.changed[i].Disks[slot] = disk
@@ -438,7 +472,14 @@ func (p *planner) currentGroups() (groups []tiering.Group, at map[uint64]catalog
 			continue
 		}
 		_, bytes, _ := p.view.Topology.GroupLoad(g.ID)
-		groups = append(groups, tiering.Group{ID: uint64(g.ID), Scheme: g.Scheme, Slots: p.disksOf(g), Bytes: bytes, Moving: p.isMoving(g), From: sourcesOf(g)})
+		groups = append(groups, tiering.Group{
+			ID:     uint64(g.ID),
+			Scheme: g.Scheme,
+			Slots:  p.disksOf(g),
+			Bytes:  bytes,
+			Moving: p.isMoving(g),
+			From:   sourcesOf(g),
+		})
 		at[uint64(g.ID)] = g
 	}
 	return groups, at
@@ -454,8 +495,8 @@ func sourcesOf(g catalog.Group) (disks []string) {
 	return disks
 }
 
-// rebalance plans up to most shard moves that even out disk usage, keeping only those that wanted accepts. It returns their
-// count.
+// rebalance plans up to most shard moves that even out disk usage, keeping only those that wanted accepts. It returns
+// their count.
 func (p *planner) rebalance(disks *tiering.Topology, most int, wanted func(tiering.Move) bool) (moved int) {
 	groups, at := p.currentGroups()
 	for _, m := range disks.Rebalance(groups, max(most, 0)) {
@@ -467,8 +508,8 @@ func (p *planner) rebalance(disks *tiering.Topology, most int, wanted func(tieri
 	return moved
 }
 
-// drainToFullerDisks plans shard moves from lost and draining disks to nearly full disks, for placement groups that found no
-// emptier disk.
+// drainToFullerDisks plans shard moves from lost and draining disks to nearly full disks, for placement groups that
+// found no emptier disk.
 func (p *planner) drainToFullerDisks(most int) {
 	planned := map[catalog.GroupID]bool{}
 	for _, cmd := range p.changed {

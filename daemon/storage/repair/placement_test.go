@@ -78,8 +78,11 @@ func TestPlacementOfMerged(t *testing.T) {
 		disks  int
 		merged tiering.Scheme
 	}{
-		{3, tiering.Scheme{Data: 1, Parity: 2}}, {4, tiering.Scheme{Data: 2, Parity: 2}}, {5, tiering.Scheme{Data: 3, Parity: 2}},
-		{6, tiering.Scheme{Data: 4, Parity: 2}}, {8, tiering.Scheme{Data: 4, Parity: 2}},
+		{3, tiering.Scheme{Data: 1, Parity: 2}},
+		{4, tiering.Scheme{Data: 2, Parity: 2}},
+		{5, tiering.Scheme{Data: 3, Parity: 2}},
+		{6, tiering.Scheme{Data: 4, Parity: 2}},
+		{8, tiering.Scheme{Data: 4, Parity: 2}},
 	} {
 		c.node("n", "hot", step.disks)
 		c.place()
@@ -100,7 +103,11 @@ func TestPlacementOfTables(t *testing.T) {
 	c := &cluster{t: t, view: catalog.NewState()}
 	c.node("n", "hot", 8)
 	own := wire.TableOptions{Scheme: "6+2"}
-	c.apply(catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, Options: own}}})
+	c.apply(catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{
+		Name:    "t",
+		Fields:  []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
+		Options: own,
+	}}})
 	usual := tiering.Scheme{Data: 4, Parity: 2}
 	asked := tiering.Scheme{Data: 6, Parity: 2}
 	check := func(when string, scheme tiering.Scheme, groups bool) {
@@ -178,17 +185,35 @@ func TestGroupLocations(t *testing.T) {
 	}
 	check("without disks", []string{"hot"}, shards.StorageClass{Tier: "hot", Scheme: tiering.Scheme{Data: 1}})
 	c.node("a", "warm", 6)
-	check("with warm ones", []string{"warm"}, shards.StorageClass{Tier: "warm", Scheme: tiering.Scheme{Data: 4, Parity: 2}})
+	check("with warm ones", []string{"warm"}, shards.StorageClass{
+		Tier:   "warm",
+		Scheme: tiering.Scheme{Data: 4, Parity: 2},
+	})
 	c.node("b", "hot", 1)
-	check("with a single hot one", []string{"warm"}, shards.StorageClass{Tier: "warm", Scheme: tiering.Scheme{Data: 4, Parity: 2}})
+	check("with a single hot one", []string{"warm"}, shards.StorageClass{
+		Tier:   "warm",
+		Scheme: tiering.Scheme{Data: 4, Parity: 2},
+	})
 	c.node("b", "hot", 4)
-	check("with several hot ones", []string{"hot", "warm"}, shards.StorageClass{Tier: "hot", Scheme: tiering.Scheme{Data: 2, Parity: 2}})
+	check("with several hot ones", []string{"hot", "warm"}, shards.StorageClass{
+		Tier:   "hot",
+		Scheme: tiering.Scheme{Data: 2, Parity: 2},
+	})
 	c.node("c", "cold", 5)
-	check("with cold ones", []string{"hot", "warm", "cold"}, shards.StorageClass{Tier: "cold", Scheme: tiering.Scheme{Data: 3, Parity: 2}})
+	check("with cold ones", []string{"hot", "warm", "cold"}, shards.StorageClass{
+		Tier:   "cold",
+		Scheme: tiering.Scheme{Data: 3, Parity: 2},
+	})
 	c.node("d", "hot", 1)
-	check("with hot ones on two nodes", []string{"hot"}, shards.StorageClass{Tier: "hot", Scheme: tiering.Scheme{Data: 1, Parity: 1}})
+	check("with hot ones on two nodes", []string{"hot"}, shards.StorageClass{
+		Tier:   "hot",
+		Scheme: tiering.Scheme{Data: 1, Parity: 1},
+	})
 	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "d-0", State: catalog.DiskLost}})
-	check("with one of them lost", []string{"hot", "warm", "cold"}, shards.StorageClass{Tier: "cold", Scheme: tiering.Scheme{Data: 3, Parity: 2}})
+	check("with one of them lost", []string{"hot", "warm", "cold"}, shards.StorageClass{
+		Tier:   "cold",
+		Scheme: tiering.Scheme{Data: 3, Parity: 2},
+	})
 }
 
 // TestPlacementFromAnywhere starts with random slots, as after failures. The catalog
@@ -208,7 +233,13 @@ func TestPlacementFromAnywhere(t *testing.T) {
 			if g.Scheme.Copies() && !slices.ContainsFunc(disks[:3], func(d string) bool {
 				return slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool { return s.Disk == d })
 			}) {
-				c.apply(catalog.Command{Change: &catalog.SetGroup{ID: g.ID, IfIndex: g.Index, Tier: g.Tier, Scheme: g.Scheme, Disks: slices.Clone(disks[:3])}})
+				c.apply(catalog.Command{Change: &catalog.SetGroup{
+					ID:      g.ID,
+					IfIndex: g.Index,
+					Tier:    g.Tier,
+					Scheme:  g.Scheme,
+					Disks:   slices.Clone(disks[:3]),
+				}})
 			}
 		}
 		c.place()
@@ -237,7 +268,8 @@ func TestPlacementHeedsFill(t *testing.T) {
 	fills["n-3"] = tiering.FillNoMerges
 	c.place()
 	if lost, got := c.on("n-1"), c.on("n-3"); lost != 0 || got == 0 {
-		t.Errorf("%d slots are left on the lost disk and %d went to the one with room for repair; want 0, and some", lost, got)
+		t.Errorf("%d slots are left on the lost disk and %d went to the one with room for repair; want 0, and some",
+			lost, got)
 	}
 }
 
@@ -325,15 +357,21 @@ func TestMoveToADeadNode(t *testing.T) {
 		if to.From != "n1d1" {
 			t.Fatalf("%s: slot 0 is %+v; want it on its way from the disk that drains", name, to)
 		}
-		r.Apply(catalog.Command{Change: &catalog.PlaceShards{Shards: []catalog.ShardAt{{Stripe: first.ID, Slot: 0, Disk: to.Disk}}}})
+		r.Apply(catalog.Command{Change: &catalog.PlaceShards{Shards: []catalog.ShardAt{{
+			Stripe: first.ID,
+			Slot:   0,
+			Disk:   to.Disk,
+		}}}})
 
 		r.Apply(fails(to.Disk))
 		if now := plan(); now.Slots[0] != (catalog.Slot{Disk: "n1d1"}) {
 			t.Errorf("%s: slot 0 is %+v; want it back on its old disk", name, now.Slots[0])
 		}
 		now := plan()
-		if now.Slots[0].Disk == to.Disk || now.Slots[0].From != "n1d1" || now.Slots[1].Disk != "n2d1" || now.Slots[2].Disk != "n3d1" {
-			t.Errorf("%s: the slots are %+v; want the first one on its way to another disk than %s", name, now.Slots, to.Disk)
+		if now.Slots[0].Disk == to.Disk || now.Slots[0].From != "n1d1" || now.Slots[1].Disk != "n2d1" ||
+			now.Slots[2].Disk != "n3d1" {
+			t.Errorf("%s: the slots are %+v; want the first one on its way to another disk than %s",
+				name, now.Slots, to.Disk)
 		}
 		if h := HealthOf(r.State()); h.Lost != 0 {
 			t.Errorf("%s: %d shards are lost; want none", name, h.Lost)
@@ -408,7 +446,10 @@ func TestBlockedMoves(t *testing.T) {
 		}
 	}
 	r.Apply(setDisk("n7d1", catalog.DiskUp))
-	r.Apply(catalog.Command{Change: &catalog.ReplaceDisk{Disk: "n1d1", By: catalog.DiskFacts{ID: "n7d1", Tier: "hot", Bytes: 1 << 40}}})
+	r.Apply(catalog.Command{Change: &catalog.ReplaceDisk{
+		Disk: "n1d1",
+		By:   catalog.DiskFacts{ID: "n7d1", Tier: "hot", Bytes: 1 << 40},
+	}})
 	plan()
 	if got := moving(toFull); got != 16 {
 		t.Fatalf("%d slots are on their way to the new disk; want as many as may", got)

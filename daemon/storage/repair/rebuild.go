@@ -39,9 +39,9 @@ type Rebuilder struct {
 	// damaged and is not.
 	Whole func(catalog.ShardAt)
 
-	// Throttle, if not nil, is called before shard bytes are written or read back, and blocks to limit the rate. An error ends
-	// the rebuild. It may be called concurrently. lost means that no disk has the shard. Stripes that cannot lose another shard
-	// are not throttled.
+	// Throttle, if not nil, is called before shard bytes are written or read back, and blocks to limit the rate. An
+	// error ends the rebuild. It may be called concurrently. lost means that no disk has the shard. Stripes that cannot
+	// lose another shard are not throttled.
 	Throttle func(ctx context.Context, lost bool, bytes int64) error
 
 	damaged map[catalog.ShardAt]bool // cannot be rebuilt yet; used by ReportDamaged and RetryDamaged only
@@ -88,7 +88,8 @@ func (r *Rebuilder) Pass(ctx context.Context, view *catalog.State) (placed int, 
 		default:
 			done = append(done, o.shard())
 		}
-		if len(done) == maxConfirmed || (len(done) > 0 && len(outcomes) == 0) { // shards that arrive during a commit share the next one
+		if len(done) == maxConfirmed || (len(done) > 0 && len(outcomes) == 0) {
+			// shards that arrive during a commit share the next one
 			err = r.confirm(ctx, done)
 			if err != nil {
 				stop()
@@ -149,8 +150,8 @@ func (r *Rebuilder) missesShards(view *catalog.State) bool {
 	return false
 }
 
-// isWritable reports whether a rebuilt shard can be written to its disk. A draining disk still receives the shards that were
-// already moving to it, because they can move elsewhere only after they have arrived.
+// isWritable reports whether a rebuilt shard can be written to its disk. A draining disk still receives the shards that
+// were already moving to it, because they can move elsewhere only after they have arrived.
 func (r *Rebuilder) isWritable(view *catalog.State, i item) bool {
 	d, ok := view.Topology.Disk(i.disk())
 	if !ok || d.State != catalog.DiskDraining || i.at.Group.Slots[i.slot].From == "" {
@@ -183,8 +184,8 @@ func (r *Rebuilder) RunsBefore(index uint64) bool {
 	return false
 }
 
-// rebuild restores one missing or damaged shard on its assigned disk, unless it is there intact, and verifies it by reading it
-// back.
+// rebuild restores one missing or damaged shard on its assigned disk, unless it is there intact, and verifies it by
+// reading it back.
 func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, i item) error {
 	if failpoint.On(failpoint.PlaceUnwritten) {
 		return nil
@@ -192,12 +193,14 @@ func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, i item) er
 
 	r.running.Store(i.shard(), view.Index())
 	defer r.running.Delete(i.shard())
-	if r.View != nil && r.View().Verdict(i.disk(), i.file()) == catalog.Trash { // after Store, so that a purge misses no rebuild
+	if r.View != nil && r.View().Verdict(i.disk(), i.file()) == catalog.Trash {
+		// after Store, so that a purge misses no rebuild
 		return errObsolete
 	}
 
 	found := r.readBack(ctx, i)
-	if found == nil { // it was there already: the disk was unreachable, its writer was slow, or the shard has moved back
+	if found == nil {
+		// it was there already: the disk was unreachable, its writer was slow, or the shard has moved back
 		found = r.syncExisting(i)
 		if !tiering.IsNotExist(found) { // otherwise the sweeper has just trashed it
 			return found
@@ -225,7 +228,8 @@ func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, i item) er
 	return errors.Join(errs...)
 }
 
-// syncExisting syncs the directory entry of a shard file that already exists, because its writer may have failed before that.
+// syncExisting syncs the directory entry of a shard file that already exists, because its writer may have failed before
+// that.
 func (r *Rebuilder) syncExisting(i item) error {
 	disk, here := r.Shards.LocalDisk(i.disk())
 	if !here {
@@ -238,9 +242,9 @@ func (r *Rebuilder) syncExisting(i item) error {
 // content.
 type method func(ctx context.Context, i item, to io.Writer) error
 
-// methods yields the ways to rebuild a shard, the cheapest first: copy it from the disk that it is moving away from; decode it
-// from the other shards; encode lost parity from the data; and, if too few shards are left or readable, copy it from any disk
-// that has it.
+// methods yields the ways to rebuild a shard, the cheapest first: copy it from the disk that it is moving away from;
+// decode it from the other shards; encode lost parity from the data; and, if too few shards are left or readable, copy
+// it from any disk that has it.
 func (r *Rebuilder) methods(ctx context.Context, view *catalog.State, i item) iter.Seq[method] {
 	if failpoint.On(failpoint.BlindRebuild) {
 		return slices.Values([]method{r.copyBlindly})
@@ -276,7 +280,11 @@ func (r *Rebuilder) copyFromSource(ctx context.Context, i item, to io.Writer) er
 func (r *Rebuilder) copyFrom(ctx context.Context, disk string, i item, to io.Writer) error {
 	name := i.file().String()
 	want := i.want()
-	copied, err := tiering.NewStripe(name, tiering.Scheme{Data: 1, Parity: 1}, []tiering.Shard{{Name: name, Size: want.Bytes, Hash: want.Hash}})
+	copied, err := tiering.NewStripe(name, tiering.Scheme{Data: 1, Parity: 1}, []tiering.Shard{{
+		Name: name,
+		Size: want.Bytes,
+		Hash: want.Hash,
+	}})
 	if err != nil {
 		return err
 	}
@@ -311,8 +319,8 @@ func (r *Rebuilder) encode(ctx context.Context, i item, to io.Writer) error {
 	return nil
 }
 
-// rebuildBy rebuilds a shard with one method. A damaged file is trashed only after a trial run has succeeded, because it may be
-// the last copy.
+// rebuildBy rebuilds a shard with one method. A damaged file is trashed only after a trial run has succeeded, because
+// it may be the last copy.
 func (r *Rebuilder) rebuildBy(ctx context.Context, way method, i item, damaged bool, index uint64) error {
 	disk, _ := r.Shards.LocalDisk(i.disk())
 	name := i.file().String()
@@ -344,7 +352,9 @@ func (r *Rebuilder) rebuildBy(ctx context.Context, way method, i item, damaged b
 
 // readBack reads a shard from its disk, bypassing caches, and verifies it.
 func (r *Rebuilder) readBack(ctx context.Context, i item) error {
-	got, err := r.Shards.HashLocal(ctx, i.disk(), i.file(), func(ctx context.Context, bytes int64) error { return r.limitRate(ctx, i, bytes) })
+	got, err := r.Shards.HashLocal(ctx, i.disk(), i.file(), func(ctx context.Context, bytes int64) error {
+		return r.limitRate(ctx, i, bytes)
+	})
 	if err != nil {
 		return err
 	}
@@ -368,7 +378,8 @@ func verifyOn(ctx context.Context, disk shards.Disk, i item) error {
 // verify compares a shard's size and hash with the catalog.
 func (i item) verify(got tiering.Receipt) error {
 	if want := i.want(); got.Size != want.Bytes || got.Hash != want.Hash {
-		return fmt.Errorf("%w: %s has %d bytes with hash %s; the catalog expects %d bytes with hash %s", tiering.ErrCorrupt, i.file(), got.Size, got.Hash, want.Bytes, want.Hash)
+		return fmt.Errorf("%w: %s has %d bytes with hash %s; the catalog expects %d bytes with hash %s",
+			tiering.ErrCorrupt, i.file(), got.Size, got.Hash, want.Bytes, want.Hash)
 	}
 	return nil
 }
@@ -421,8 +432,8 @@ func (r *Rebuilder) ReportDamaged(ctx context.Context, view *catalog.State, m ca
 	return err == nil
 }
 
-// RetryDamaged rechecks the damaged shards that could not be rebuilt before, and reports whether any of them is now queued for
-// a rebuild.
+// RetryDamaged rechecks the damaged shards that could not be rebuilt before, and reports whether any of them is now
+// queued for a rebuild.
 func (r *Rebuilder) RetryDamaged(ctx context.Context, view *catalog.State) (rebuild bool) {
 	for _, m := range slices.Collect(maps.Keys(r.damaged)) {
 		if r.View != nil { // newer, because reading shards takes long
@@ -433,8 +444,8 @@ func (r *Rebuilder) RetryDamaged(ctx context.Context, view *catalog.State) (rebu
 	return rebuild
 }
 
-// noteDamaged remembers a damaged shard that cannot be rebuilt now, for a later retry. If the list is full, the next scrub
-// finds the shard again.
+// noteDamaged remembers a damaged shard that cannot be rebuilt now, for a later retry. If the list is full, the next
+// scrub finds the shard again.
 func (r *Rebuilder) noteDamaged(m catalog.ShardAt) {
 	if r.damaged == nil {
 		r.damaged = map[catalog.ShardAt]bool{}
@@ -499,7 +510,8 @@ func (r *Rebuilder) markWhole(shards ...catalog.ShardAt) {
 
 // quarantine records in the catalog why a shard's rebuild failed, so that repair skips the shard.
 func (r *Rebuilder) quarantine(ctx context.Context, i item, why error) {
-	r.Logger.Error("a shard cannot be rebuilt and is quarantined", "stripe", i.at.ID, "slot", i.slot, "disk", i.disk(), "error", why)
+	r.Logger.Error("a shard cannot be rebuilt and is quarantined", "stripe", i.at.ID, "slot", i.slot, "disk", i.disk(),
+		"error", why)
 	cmd := catalog.Command{Change: &catalog.QuarantineShard{Stripe: i.at.ID, Slot: i.slot, Reason: why.Error()}}
 	if err := r.Propose(ctx, cmd); err != nil {
 		r.Logger.Warn("a shard could not be quarantined", "stripe", i.at.ID, "slot", i.slot, "error", err)
@@ -512,11 +524,12 @@ type waitingShard struct {
 	why error
 }
 
-// logWaiting logs that rebuilds wait for unreachable disks: once per outage, again when their number doubles, and when it
-// reaches zero.
+// logWaiting logs that rebuilds wait for unreachable disks: once per outage, again when their number doubles, and when
+// it reaches zero.
 func (r *Rebuilder) logWaiting() {
 	for _, w := range r.waiting {
-		r.Logger.Debug("a shard waits to be rebuilt", "stripe", w.at.ID, "slot", w.slot, "disk", w.disk(), "error", w.why)
+		r.Logger.Debug("a shard waits to be rebuilt", "stripe", w.at.ID, "slot", w.slot, "disk", w.disk(), "error",
+			w.why)
 	}
 	switch n := len(r.waiting); {
 	case n == 0 && r.loggedWaiting > 0:
@@ -532,10 +545,13 @@ func (r *Rebuilder) logWaiting() {
 	}
 }
 
-// isTemporary reports whether a failed shard rebuild may succeed later: the target disk is full or failing, source disks are
-// unreachable, or the shard is being written right now.
+// isTemporary reports whether a failed shard rebuild may succeed later: the target disk is full or failing, source
+// disks are unreachable, or the shard is being written right now.
 func isTemporary(err error) bool {
-	for _, may := range []error{tiering.ErrDiskFull, tiering.ErrSuspect, shards.ErrUnreachable, fs.ErrExist, errObsolete, context.Canceled, context.DeadlineExceeded} {
+	for _, may := range []error{
+		tiering.ErrDiskFull, tiering.ErrSuspect, shards.ErrUnreachable, fs.ErrExist, errObsolete, context.Canceled,
+		context.DeadlineExceeded,
+	} {
 		if errors.Is(err, may) {
 			return true
 		}

@@ -28,7 +28,12 @@ func content(seed uint64, n int) []byte {
 
 // bench returns a rebuilder on a node of a test cluster.
 func bench(r *shardstest.TestCluster, node string) *Rebuilder {
-	return &Rebuilder{Shards: r.Store(node), Logger: slog.New(slog.DiscardHandler), Meter: NewMeter(time.Now), Propose: func(_ context.Context, cmd catalog.Command) error { return r.Try(cmd) }}
+	return &Rebuilder{
+		Shards:  r.Store(node),
+		Logger:  slog.New(slog.DiscardHandler),
+		Meter:   NewMeter(time.Now),
+		Propose: func(_ context.Context, cmd catalog.Command) error { return r.Try(cmd) },
+	}
 }
 
 var (
@@ -40,7 +45,11 @@ var (
 
 // miss reports a shard of a disk as missing.
 func miss(r *shardstest.TestCluster, at catalog.Location, disk string) {
-	r.Apply(catalog.Command{Change: &catalog.MissShards{Shards: []catalog.ShardAt{{Stripe: at.ID, Slot: slotOf(at, disk), Disk: disk}}}})
+	r.Apply(catalog.Command{Change: &catalog.MissShards{Shards: []catalog.ShardAt{{
+		Stripe: at.ID,
+		Slot:   slotOf(at, disk),
+		Disk:   disk,
+	}}}})
 }
 
 func slotOf(at catalog.Location, disk string) int {
@@ -60,7 +69,8 @@ func whole(t *testing.T, r *shardstest.TestCluster, id catalog.SegmentID, disk s
 	want, _ := at.Shard(at.Group.Scheme, slot)
 	got, err := r.Content(disk, at.FileOf(at.Group.Scheme, slot))
 	if err != nil || shardstest.Hash(got) != want.Hash {
-		t.Errorf("disk %s has %d bytes of hash %s, %v; want %d of %s", disk, len(got), shardstest.Hash(got), err, want.Bytes, want.Hash)
+		t.Errorf("disk %s has %d bytes of hash %s, %v; want %d of %s",
+			disk, len(got), shardstest.Hash(got), err, want.Bytes, want.Hash)
 	}
 	if at.Missing.Has(slot) || len(at.Quarantined) > 0 {
 		t.Errorf("the catalog misses slots %b, quarantined %v; want none", at.Missing, at.Quarantined)
@@ -187,7 +197,8 @@ func TestUnreachableIsNotQuarantined(t *testing.T) {
 	if placed, err := bench(r, "n1").Pass(t.Context(), r.State()); placed != 0 || err != nil {
 		t.Errorf("placed %d, %v; want none", placed, err)
 	}
-	if at, _ := r.State().Topology.Locate(at.ID); len(at.Quarantined) != 1 || !strings.Contains(at.Quarantined[0].Reason, "too few") {
+	if at, _ := r.State().Topology.Locate(at.ID); len(at.Quarantined) != 1 ||
+		!strings.Contains(at.Quarantined[0].Reason, "too few") {
 		t.Errorf("quarantined %v; want slot 0, as too few are left", at.Quarantined)
 	}
 }
@@ -250,7 +261,9 @@ func TestGarbledSource(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		var mu sync.Mutex
 		r := shardstest.New(t, 6, 1)
-		stripes := []catalog.Location{r.Stripe(r.Group(four2, six...), contents()...), r.Stripe(r.Group(copies3, three...), content(5, 1<<20))}
+		stripes := []catalog.Location{
+			r.Stripe(r.Group(four2, six...), contents()...), r.Stripe(r.Group(copies3, three...), content(5, 1<<20)),
+		}
 		r.Wipe("n1d1")
 		for _, at := range stripes {
 			miss(r, at, "n1d1")
@@ -338,7 +351,13 @@ func TestDrainedOnTheWay(t *testing.T) {
 	r := shardstest.New(t, 4, 1)
 	group := r.Group(copies3, three...)
 	at := r.Stripe(group, content(1, 1000))
-	r.Apply(catalog.Command{Change: &catalog.SetGroup{ID: group, IfIndex: r.State().Topology.Groups()[0].Index, Tier: "hot", Scheme: copies3, Disks: []string{"n4d1", "n2d1", "n3d1"}}})
+	r.Apply(catalog.Command{Change: &catalog.SetGroup{
+		ID:      group,
+		IfIndex: r.State().Topology.Groups()[0].Index,
+		Tier:    "hot",
+		Scheme:  copies3,
+		Disks:   []string{"n4d1", "n2d1", "n3d1"},
+	}})
 	r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n4d1", State: catalog.DiskDraining}})
 	if placed, err := bench(r, "n4").Pass(t.Context(), r.State()); placed != 1 || err != nil {
 		t.Fatalf("placed %d, %v; want 1", placed, err)

@@ -6,8 +6,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// moveToReplacements plans up to most shard moves from disks that an operator is replacing to their replacement disks, and
-// returns the unused part of the limit. Further moves wait for a later plan.
+// moveToReplacements plans up to most shard moves from disks that an operator is replacing to their replacement disks,
+// and returns the unused part of the limit. Further moves wait for a later plan.
 func (p *planner) moveToReplacements(most int) (left int) {
 	for i, g := range p.groups {
 		if g.Slots == nil || p.isMoving(g) {
@@ -27,15 +27,21 @@ func (p *planner) moveToReplacements(most int) (left int) {
 		p.groups[i].Slots = nil // done for now
 		if moves <= most {
 			most -= moves
-			p.changed = append(p.changed, catalog.SetGroup{ID: g.ID, IfIndex: g.Index, Tier: g.Tier, Scheme: g.Scheme, Disks: disks})
+			p.changed = append(p.changed, catalog.SetGroup{
+				ID:      g.ID,
+				IfIndex: g.Index,
+				Tier:    g.Tier,
+				Scheme:  g.Scheme,
+				Disks:   disks,
+			})
 		}
 	}
 
 	return most
 }
 
-// replacement returns the disk that an operator has named to replace a placement group's disk at position slot, or "" if there
-// is none or it is unsuitable. disks lists the group's disks in shard order.
+// replacement returns the disk that an operator has named to replace a placement group's disk at position slot, or ""
+// if there is none or it is unsuitable. disks lists the group's disks in shard order.
 func (p *planner) replacement(g catalog.Group, slot int, disks []string) string {
 	old, ok := p.view.Topology.Disk(disks[slot])
 	if !ok || old.ReplacedBy == "" || slices.Contains(disks, old.ReplacedBy) {
@@ -52,8 +58,8 @@ func (p *planner) replacement(g catalog.Group, slot int, disks []string) string 
 	return by.ID
 }
 
-// reducesSafety reports whether replacing disk old with disk by would put more of a placement group's shards in one node or
-// zone.
+// reducesSafety reports whether replacing disk old with disk by would put more of a placement group's shards in one
+// node or zone.
 func (p *planner) reducesSafety(by, old *catalog.Disk, disks []string) bool {
 	if by.Node == old.Node {
 		return false

@@ -120,7 +120,12 @@ func TestReplacedDiskComesBack(t *testing.T) {
 	r.Stripe(r.Group(copies3, three...), content(1, 100))
 	r.Apply(setDisk("n1d1", catalog.DiskDown))
 	r.Apply(replaceBy("n1d1", "n4d1"))
-	r.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: "n1", Name: "n1", Address: "n1:1", Disks: []catalog.DiskFacts{{ID: "n1d1", Tier: "hot", Bytes: 1 << 40}}}})
+	r.Apply(catalog.Command{Change: &catalog.RegisterNode{
+		Node:    "n1",
+		Name:    "n1",
+		Address: "n1:1",
+		Disks:   []catalog.DiskFacts{{ID: "n1d1", Tier: "hot", Bytes: 1 << 40}},
+	}})
 	if d, _ := r.State().Topology.Disk("n1d1"); d.State != catalog.DiskDraining || d.ReplacedBy != "n4d1" {
 		t.Errorf("got %+v; want it to drain", d)
 	}
@@ -131,7 +136,13 @@ func TestReplacedDiskComesBack(t *testing.T) {
 func TestDrainSurvivesFailure(t *testing.T) {
 	r := shardstest.New(t, 4, 1)
 	start := func(node string, disks ...catalog.DiskFacts) {
-		r.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: node, Name: node, Address: node + ":1", Protocols: catalog.BuildProtocols(), Disks: disks}})
+		r.Apply(catalog.Command{Change: &catalog.RegisterNode{
+			Node:      node,
+			Name:      node,
+			Address:   node + ":1",
+			Protocols: catalog.BuildProtocols(),
+			Disks:     disks,
+		}})
 	}
 	disk := func(id string) catalog.DiskFacts { return catalog.DiskFacts{ID: id, Tier: "hot", Bytes: 1 << 40} }
 	for _, node := range []string{"n1", "n2", "n3", "n4"} {

@@ -8,9 +8,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// When retention drops old versions, the input segments of merges go to the trash. They are the least useful files there,
-// because newer segments have their rows, and a busy table produces several times its own size of them each day. So they may
-// take only a sixteenth of the disk's data, and the oldest are deleted first.
+// When retention drops old versions, the input segments of merges go to the trash. They are the least useful files
+// there, because newer segments have their rows, and a busy table produces several times its own size of them each day.
+// So they may take only a sixteenth of the disk's data, and the oldest are deleted first.
 const (
 	replacedShare = 16
 	maxReplaced   = 10_000 // files of a disk, because their names are kept in memory
@@ -23,8 +23,9 @@ type trashedFile struct {
 	space int64  // bytes
 }
 
-// replacedFiles are the trashed files of each disk whose rows are in newer segments, the oldest first. The list does not
-// survive a restart; such files then leave the trash by age. It is safe for concurrent use; the zero value is empty.
+// replacedFiles are the trashed files of each disk whose rows are in newer segments, the oldest first. The list does
+// not survive a restart; such files then leave the trash by age. It is safe for concurrent use; the zero value is
+// empty.
 type replacedFiles struct {
 	mu    sync.Mutex
 	files map[string][]trashedFile // by disk
@@ -39,8 +40,9 @@ func (r *replacedFiles) add(disk string, f trashedFile) {
 	r.files[disk] = append(r.files[disk], f)
 }
 
-// excess selects a disk's oldest trashed merge inputs for permanent deletion, until the rest take at most limit bytes. It
-// removes them from the list, and returns their names by trash directory. Files that were trashed after the catalog index last stay.
+// excess selects a disk's oldest trashed merge inputs for permanent deletion, until the rest take at most limit bytes.
+// It removes them from the list, and returns their names by trash directory. Files that were trashed after the catalog
+// index last stay.
 func (r *replacedFiles) excess(disk string, limit int64, last uint64) map[uint64][]string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -63,7 +65,8 @@ func (r *replacedFiles) excess(disk string, limit int64, last uint64) map[uint64
 	return old
 }
 
-// emptyReplaced permanently deletes the oldest merge input segments from the local disks' trash, if they take too much space.
+// emptyReplaced permanently deletes the oldest merge input segments from the local disks' trash, if they take too much
+// space.
 func (s *Sweeper) emptyReplaced(view *catalog.State) {
 	last := uint64(math.MaxUint64)
 	if s.Checkpoints != nil {

@@ -8,15 +8,15 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// An operator can give a disk another tier while it has shards. The placement groups of its old tier then leave it, as if it
-// were draining:
+// An operator can give a disk another tier while it has shards. The placement groups of its old tier then leave it, as
+// if it were draining:
 //
 //	hot: A B C    tarn disk set C tier=cold    hot: A B, and groups that move from C    cold: C
 //
 // A tier whose last disk leaves in this way, or drains, gives its groups to another tier.
 
-// formerDisks returns the disks that were moved to another tier but still hold shards of this tier, as draining placement
-// candidates.
+// formerDisks returns the disks that were moved to another tier but still hold shards of this tier, as draining
+// placement candidates.
 func formerDisks(view *catalog.State, tier string) (all []tiering.Candidate) {
 	seen := map[string]bool{}
 	for _, g := range view.Topology.Groups() {
@@ -31,16 +31,23 @@ func formerDisks(view *catalog.State, tier string) (all []tiering.Candidate) {
 				}
 				seen[id] = true
 				n, _ := view.Topology.Node(d.Node)
-				all = append(all, tiering.Candidate{ID: d.ID, Node: d.Node, Zone: n.Zone, Tier: tier, Weight: max(d.Bytes, 1), State: tiering.DiskLeaving})
+				all = append(all, tiering.Candidate{
+					ID:     d.ID,
+					Node:   d.Node,
+					Zone:   n.Zone,
+					Tier:   tier,
+					Weight: max(d.Bytes, 1),
+					State:  tiering.DiskLeaving,
+				})
 			}
 		}
 	}
 	return all
 }
 
-// retierGroups moves the placement groups of tiers without disks to another tier. Replicated groups on a draining disk also go
-// to a faster tier if their tier has too few disks left: with two cold and two hot disks, the second cold disk would otherwise
-// never become empty.
+// retierGroups moves the placement groups of tiers without disks to another tier. Replicated groups on a draining disk
+// also go to a faster tier if their tier has too few disks left: with two cold and two hot disks, the second cold disk
+// would otherwise never become empty.
 func retierGroups(view *catalog.State) (all []catalog.Command) {
 	staying := map[string]int{} // disks of each tier
 	for _, tier := range tiering.Tiers {
@@ -57,7 +64,13 @@ func retierGroups(view *catalog.State) (all []catalog.Command) {
 		}
 		to := successorOf(view, g, staying)
 		if to != "" && (!hasDisks || (policy.Slower(g.Tier, to) && staying[to] >= g.Scheme.Width())) {
-			all = append(all, catalog.Command{Change: &catalog.SetGroup{ID: g.ID, IfIndex: g.Index, Tier: to, Scheme: g.Scheme, Disks: slotsOf(g)}})
+			all = append(all, catalog.Command{Change: &catalog.SetGroup{
+				ID:      g.ID,
+				IfIndex: g.Index,
+				Tier:    to,
+				Scheme:  g.Scheme,
+				Disks:   slotsOf(g),
+			}})
 		}
 	}
 	return all
@@ -71,8 +84,9 @@ func drains(view *catalog.State, g catalog.Group) bool {
 	})
 }
 
-// successorOf returns the tier that takes over a placement group whose tier has too few disks left, or "" if no other tier has
-// disks. It prefers tiers with enough disks, then the tier of most of the group's disks, then the nearest tier.
+// successorOf returns the tier that takes over a placement group whose tier has too few disks left, or "" if no other
+// tier has disks. It prefers tiers with enough disks, then the tier of most of the group's disks, then the nearest
+// tier.
 func successorOf(view *catalog.State, g catalog.Group, staying map[string]int) string {
 	now := map[string]int{}
 	for _, s := range g.Slots {

@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// tiersOf returns the tiers of all groups, and whether each of their slots is on a disk of its tier that does not leave.
+// tiersOf returns the tiers of all groups, and whether each of their slots is on a disk of its tier that does not
+// leave.
 func (c *cluster) tiersOf() (tiers []string, fit bool) {
 	fit = true
 	for _, g := range c.view.Topology.Groups() {
@@ -22,7 +23,8 @@ func (c *cluster) tiersOf() (tiers []string, fit bool) {
 	return slices.Compact(tiers), fit
 }
 
-// TestOtherTier: disks get another tier while they have slots. The last disk of a tier leaves its groups to another one.
+// TestOtherTier: disks get another tier while they have slots. The last disk of a tier leaves its groups to another
+// one.
 func TestOtherTier(t *testing.T) {
 	c := &cluster{t: t, view: catalog.NewState()}
 	for _, n := range []string{"n1", "n2", "n3"} {
@@ -36,7 +38,8 @@ func TestOtherTier(t *testing.T) {
 	check := func(when string, want ...string) {
 		t.Helper()
 		if got, fit := c.tiersOf(); !slices.Equal(got, want) || !fit {
-			t.Errorf("%s: the groups are on %v, and all slots on disks of their tier: %v; want %v", when, got, fit, want)
+			t.Errorf("%s: the groups are on %v, and all slots on disks of their tier: %v; want %v",
+				when, got, fit, want)
 		}
 	}
 
@@ -48,7 +51,11 @@ func TestOtherTier(t *testing.T) {
 	}
 	check("all are cold", "cold")
 	set("n2-1", "warm")
-	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n2-1", State: catalog.DiskDraining, Reason: catalog.OperatorSaid}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{
+		Disk:   "n2-1",
+		State:  catalog.DiskDraining,
+		Reason: catalog.OperatorSaid,
+	}})
 	c.place()
 	check("the only warm disk drains", "cold")
 	if class := StorageClassOf(c.view, wire.TableOptions{}); class.Tier != "cold" {
@@ -56,7 +63,8 @@ func TestOtherTier(t *testing.T) {
 	}
 }
 
-// TestDrainToFasterTier: two of three cold disks are too few for three copies, so the third one drains to the hot disks.
+// TestDrainToFasterTier: two of three cold disks are too few for three copies, so the third one drains to the hot
+// disks.
 func TestDrainToFasterTier(t *testing.T) {
 	c := &cluster{t: t, view: catalog.NewState()}
 	for _, n := range []string{"n1", "n2", "n3"} {
@@ -69,7 +77,11 @@ func TestDrainToFasterTier(t *testing.T) {
 	if tiers, fit := c.tiersOf(); !slices.Equal(tiers, []string{"cold", "hot"}) || !fit {
 		t.Fatalf("the groups are on %v, and all slots on disks of their tier: %v", tiers, fit)
 	}
-	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n1-0", State: catalog.DiskDraining, Reason: catalog.OperatorSaid}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{
+		Disk:   "n1-0",
+		State:  catalog.DiskDraining,
+		Reason: catalog.OperatorSaid,
+	}})
 	c.place()
 	for _, g := range c.view.Topology.Groups() {
 		if slices.Contains(slotsOf(g), "n1-0") {

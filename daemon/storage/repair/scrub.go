@@ -209,12 +209,13 @@ func (s *Scrub) finish() {
 	last.Group = 0
 	last.Stripe = 0
 	s.state = ScrubState{Last: last, Damage: s.state.Damage}
-	s.cfg.Logger.Info("a disk was scrubbed", "disk", s.cfg.Disk, "shards", last.Shards, "bytes", last.Bytes, "bad", last.Bad, "unrecoverable", last.Unrecoverable,
+	s.cfg.Logger.Info("a disk was scrubbed", "disk", s.cfg.Disk, "shards", last.Shards, "bytes", last.Bytes, "bad",
+		last.Bad, "unrecoverable", last.Unrecoverable,
 		"took", last.Ended.Sub(last.Started).Round(time.Second))
 }
 
-// next returns the next shard to scrub and advances the scrub position. After the disk's last shard it marks the scrub as
-// finished.
+// next returns the next shard to scrub and advances the scrub position. After the disk's last shard it marks the scrub
+// as finished.
 func (s *Scrub) next() (at catalog.Location, slot int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -251,8 +252,8 @@ func holds(at catalog.Location, slot int) bool {
 	return used
 }
 
-// slotOn returns a disk's shard position in a placement group, even if the shards are moving away; -1 if the group does not use
-// the disk.
+// slotOn returns a disk's shard position in a placement group, even if the shards are moving away; -1 if the group does
+// not use the disk.
 func slotOn(g catalog.Group, disk string) int {
 	return slices.IndexFunc(g.Slots, func(s catalog.Slot) bool { return s.Disk == disk || s.From == disk })
 }
@@ -335,10 +336,12 @@ func (s *Scrub) reportDamage(ctx context.Context, i item, err error) error {
 // belongs reports whether the catalog still expects a shard on the disk.
 func (s *Scrub) belongs(i item) bool {
 	now, ok := s.cfg.View().Topology.Locate(i.at.ID)
-	return ok && now.Group.ID == i.at.Group.ID && i.slot < len(now.Group.Slots) && slices.Contains(now.DisksOf(i.slot), s.cfg.Disk)
+	return ok && now.Group.ID == i.at.Group.ID && i.slot < len(now.Group.Slots) &&
+		slices.Contains(now.DisksOf(i.slot), s.cfg.Disk)
 }
 
-// limitRate throttles the scrub: it blocks while there is more urgent work, or while the scrub is ahead of its schedule.
+// limitRate throttles the scrub: it blocks while there is more urgent work, or while the scrub is ahead of its
+// schedule.
 func (s *Scrub) limitRate(ctx context.Context, bytes int64) error {
 	if s.cfg.Yield != nil {
 		if err := s.cfg.Yield(ctx); err != nil {

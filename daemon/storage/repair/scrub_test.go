@@ -49,7 +49,12 @@ func TestScrubFindsAll(t *testing.T) {
 		r := shardstest.New(t, 6, 1)
 		parity := r.Stripe(r.Group(four2, six...), contents()...)
 		copies := r.Stripe(r.Group(copies3, three...), content(5, 1<<20))
-		want := []catalog.ShardAt{{Stripe: parity.ID, Slot: 1, Disk: "n2d1"}, {Stripe: copies.ID, Slot: 1, Disk: "n2d1"}, {Stripe: copies.ID, Slot: 2, Disk: "n3d1"}, {Stripe: parity.ID, Slot: 5, Disk: "n6d1"}}
+		want := []catalog.ShardAt{
+			{Stripe: parity.ID, Slot: 1, Disk: "n2d1"},
+			{Stripe: copies.ID, Slot: 1, Disk: "n2d1"},
+			{Stripe: copies.ID, Slot: 2, Disk: "n3d1"},
+			{Stripe: parity.ID, Slot: 5, Disk: "n6d1"},
+		}
 		for i, at := range want {
 			l, _ := r.State().Topology.Locate(at.Stripe)
 			file := l.FileOf(l.Group.Scheme, at.Slot)
@@ -65,7 +70,8 @@ func TestScrubFindsAll(t *testing.T) {
 			before := len(found)
 			pass := scrubbed(t, scrubOf(r, disk, ScrubState{}, &found))
 			if int(pass.Bad) != len(found)-before || pass.Unrecoverable != 0 {
-				t.Errorf("disk %s: %d bad and %d stuck; want %d and 0", disk, pass.Bad, pass.Unrecoverable, len(found)-before)
+				t.Errorf("disk %s: %d bad and %d stuck; want %d and 0",
+					disk, pass.Bad, pass.Unrecoverable, len(found)-before)
 			}
 		}
 		if !slices.Equal(found, want) {
@@ -98,12 +104,14 @@ func TestScrubGoesOn(t *testing.T) {
 		}
 		s := scrubOf(r, "n1d1", from, &found)
 		pass := scrubbed(t, s)
-		if pass.Shards != 8 || pass.Bad != 2 || !pass.Started.Equal(started) || len(found) != 2 || found[0].Stripe != stripes[6].ID {
+		if pass.Shards != 8 || pass.Bad != 2 || !pass.Started.Equal(started) || len(found) != 2 ||
+			found[0].Stripe != stripes[6].ID {
 			t.Errorf("the pass is %+v and found %v; want stripes 6 and 9", pass, found)
 		}
 		again := scrubbed(t, s)
 		if again.Bad != 2 || again.Started.Sub(started) < DefaultScrub {
-			t.Errorf("the next pass began %v later and is %+v; want stripes 0 and 5 after %v", again.Started.Sub(started), again, DefaultScrub)
+			t.Errorf("the next pass began %v later and is %+v; want stripes 0 and 5 after %v",
+				again.Started.Sub(started), again, DefaultScrub)
 		}
 	})
 }
@@ -175,7 +183,8 @@ func TestScrubRate(t *testing.T) {
 		}
 		pass := scrubbed(t, s)
 		if took := pass.Ended.Sub(pass.Started); took < 30*time.Second || took > 40*time.Second || urgent != 32 {
-			t.Errorf("32 MiB took %v with %d times of giving way; want about 32 s at the lowest rate, and 32", took, urgent)
+			t.Errorf("32 MiB took %v with %d times of giving way; want about 32 s at the lowest rate, and 32",
+				took, urgent)
 		}
 		s.Start()
 		pass = scrubbed(t, s)

@@ -26,9 +26,9 @@ func tooFewReadable(view *catalog.State, at catalog.Location) bool {
 	return at.Unread(view.Topology.Readable).Len() > at.Group.Scheme.Parity
 }
 
-// search yields a rebuild method for each disk that has a shard although the catalog does not expect it there, such as a lost
-// disk that has returned after its shards were reassigned. Only the right hash counts. An unreachable disk is included, because
-// it may have the shard; its method fails with ErrUnreachable.
+// search yields a rebuild method for each disk that has a shard although the catalog does not expect it there, such as
+// a lost disk that has returned after its shards were reassigned. Only the right hash counts. An unreachable disk is
+// included, because it may have the shard; its method fails with ErrUnreachable.
 func (r *Rebuilder) search(ctx context.Context, view *catalog.State, i item) iter.Seq[method] {
 	return func(yield func(method) bool) {
 		for _, d := range view.Topology.Disks() {

@@ -11,7 +11,12 @@ import (
 
 // comeBack starts an evicted node with its disk.
 func comeBack(r *shardstest.TestCluster, node string) {
-	r.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: node, Name: node, Address: node + ":1", Disks: []catalog.DiskFacts{{ID: node + "d1", Tier: "hot", Bytes: 1 << 40}}}})
+	r.Apply(catalog.Command{Change: &catalog.RegisterNode{
+		Node:    node,
+		Name:    node,
+		Address: node + ":1",
+		Disks:   []catalog.DiskFacts{{ID: node + "d1", Tier: "hot", Bytes: 1 << 40}},
+	}})
 	r.Apply(catalog.Command{Change: &catalog.OpenEpoch{Node: node}})
 }
 
@@ -36,8 +41,14 @@ func TestEvictedDisksReturn(t *testing.T) {
 		then   []string // slots after
 		rows   [][]byte
 	}{
-		{"copies", tiering.Scheme{Data: 1, Parity: 1}, []string{"n1d1", "n2d1"}, []string{"n1", "n2"}, []string{"n3d1", "n4d1"}, contents()[:1]},
-		{"parity", tiering.Scheme{Data: 2, Parity: 2}, []string{"n1d1", "n2d1", "n3d1", "n4d1"}, []string{"n1", "n2", "n3"}, []string{"n5d1", "n6d1", "n7d1", "n4d1"}, contents()[:2]},
+		{
+			"copies", tiering.Scheme{Data: 1, Parity: 1}, []string{"n1d1", "n2d1"}, []string{"n1", "n2"},
+			[]string{"n3d1", "n4d1"}, contents()[:1],
+		},
+		{
+			"parity", tiering.Scheme{Data: 2, Parity: 2}, []string{"n1d1", "n2d1", "n3d1", "n4d1"},
+			[]string{"n1", "n2", "n3"}, []string{"n5d1", "n6d1", "n7d1", "n4d1"}, contents()[:2],
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := shardstest.New(t, 7, 1)
@@ -148,7 +159,8 @@ func TestDamageWhileANodeIsAway(t *testing.T) {
 
 		r.Apply(setNode("n3", catalog.NodeDown))
 		reported := scrubbed && reconciler(r, "n1").Damaged(t.Context(), damaged, tiering.ErrCorrupt)
-		if reported || rebuilder.ReportDamaged(t.Context(), r.State(), damaged) || rebuilder.RetryDamaged(t.Context(), r.State()) || missing() {
+		if reported || rebuilder.ReportDamaged(t.Context(), r.State(), damaged) ||
+			rebuilder.RetryDamaged(t.Context(), r.State()) || missing() {
 			t.Error("it is missing now, and with it the segments of the node that is away")
 		}
 		comeBack(r, "n3")

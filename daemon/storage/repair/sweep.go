@@ -35,7 +35,8 @@ type Sweeper struct {
 	// Forget is called for each segment whose files are removed, so that caches can drop it.
 	Forget func(catalog.SegmentID)
 
-	// Checkpoints saves the catalog before files are removed, so that a recovery from disks finds the files of its checkpoint.
+	// Checkpoints saves the catalog before files are removed, so that a recovery from disks finds the files of its
+	// checkpoint.
 	Checkpoints *recovery.Checkpointer
 
 	waiting  waitingFiles
@@ -46,12 +47,13 @@ type Sweeper struct {
 // maxPerCommand limits the stripes or shards in one catalog command, to keep it below catalog.MaxCommandBytes.
 const maxPerCommand = 1000
 
-// Sweep moves garbage on the disks of this node to the trash, and then confirms that to the catalog. After a crash in between
-// the move is repeated. Sweep also rechecks the old copies of moved shards, which are kept until their stripe is complete.
+// Sweep moves garbage on the disks of this node to the trash, and then confirms that to the catalog. After a crash in
+// between the move is repeated. Sweep also rechecks the old copies of moved shards, which are kept until their stripe
+// is complete.
 func (s *Sweeper) Sweep(ctx context.Context, view *catalog.State) { s.sweep(ctx, view, false) }
 
-// Reclaim is Sweep for a command that frees space. If even the reserve of the disks is used up, it collects garbage that the newest
-// checkpoint needs, because nothing else could end that state.
+// Reclaim is Sweep for a command that frees space. If even the reserve of the disks is used up, it collects garbage
+// that the newest checkpoint needs, because nothing else could end that state.
 func (s *Sweeper) Reclaim(ctx context.Context, view *catalog.State) { s.sweep(ctx, view, true) }
 
 func (s *Sweeper) sweep(ctx context.Context, view *catalog.State, force bool) {
@@ -98,7 +100,8 @@ func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64, force bool) 
 		}
 	}
 
-	if len(files) == 0 || !s.mayCollect(force, func(checkpoint *catalog.State) bool { return checkpoint.Index() >= index }) {
+	if len(files) == 0 ||
+		!s.mayCollect(force, func(checkpoint *catalog.State) bool { return checkpoint.Index() >= index }) {
 		return nil
 	}
 
@@ -160,10 +163,14 @@ func (s *Sweeper) Reconcile(ctx context.Context, disks ...*tiering.Disk) (missin
 		return 0, errors.Join(append(errs, err)...)
 	}
 
-	missing = s.reportMissing(ctx, view, there) // first, because a missing shard keeps the rest of its stripe from being garbage
+	// first, because a missing shard keeps the rest of its stripe from being garbage
+	missing = s.reportMissing(ctx, view, there)
 	for disk, files := range there {
 		m, _ := s.Shards.LocalDisk(disk)
-		for _, f := range slices.SortedFunc(maps.Keys(files), func(a, b catalog.ShardFile) int { return cmp.Compare(a.ID, b.ID) }) { // in the order of the manifests
+		// in the order of the manifests
+		for _, f := range slices.SortedFunc(maps.Keys(files), func(a, b catalog.ShardFile) int {
+			return cmp.Compare(a.ID, b.ID)
+		}) {
 			if view.Verdict(disk, f) != catalog.Keep {
 				s.trashIfGarbage(m, f, false)
 			}
@@ -201,10 +208,14 @@ func (s *Sweeper) inventory(m *tiering.Disk) (map[catalog.ShardFile]bool, error)
 
 // reportMissing reports the shards that the catalog expects on the listed disks and that
 // are not there. It returns their number.
-func (s *Sweeper) reportMissing(ctx context.Context, view *catalog.State, there map[string]map[catalog.ShardFile]bool) int {
+func (s *Sweeper) reportMissing(
+	ctx context.Context, view *catalog.State, there map[string]map[catalog.ShardFile]bool,
+) int {
 	var missed []catalog.ShardAt
 	for _, g := range view.Topology.Groups() {
-		if !slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool { return there[s.Disk] != nil || there[s.From] != nil }) {
+		if !slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool {
+			return there[s.Disk] != nil || there[s.From] != nil
+		}) {
 			continue
 		}
 		view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
@@ -224,7 +235,8 @@ func (s *Sweeper) reportMissing(ctx context.Context, view *catalog.State, there 
 	}
 
 	for some := range slices.Chunk(missed, maxPerCommand) {
-		s.Logger.Error("shard files are missing from their disk", "files", len(some), "stripe", some[0].Stripe, "slot", some[0].Slot, "disk", some[0].Disk)
+		s.Logger.Error("shard files are missing from their disk", "files", len(some), "stripe", some[0].Stripe, "slot",
+			some[0].Slot, "disk", some[0].Disk)
 		if err := s.Propose(ctx, catalog.Command{Change: &catalog.MissShards{Shards: some}}); err != nil {
 			s.Logger.Warn("reporting missing files", "error", err)
 		}

@@ -10,21 +10,24 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// trashIfGarbage moves a shard file to the trash if the newest catalog state does not need it. Shards may be reassigned to this
-// disk at any time, so the verdict is checked again under the lock that a rebuild needs to adopt the file (tiering.Disk.Keep).
-// For force, see mayCollect.
+// trashIfGarbage moves a shard file to the trash if the newest catalog state does not need it. Shards may be reassigned
+// to this disk at any time, so the verdict is checked again under the lock that a rebuild needs to adopt the file
+// (tiering.Disk.Keep). For force, see mayCollect.
 func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile, force bool) {
 	view := s.View()
 	verdict := view.Verdict(m.ID(), f)
 	known := inStripe(view, f)
 	lingered := s.waiting.note(onDisk{m.ID(), f}, verdict == catalog.Wait && known)
 	forgotten := lingered && !known // its stripe was dropped and forgotten since
-	garbage := verdict == catalog.Trash || forgotten || (verdict == catalog.Wait && failpoint.On(failpoint.CleanUnknown))
+	garbage := verdict == catalog.Trash || forgotten ||
+		(verdict == catalog.Wait && failpoint.On(failpoint.CleanUnknown))
 	if !garbage {
 		return
 	}
 
-	if !s.mayCollect(force, func(checkpoint *catalog.State) bool { return checkpoint.Verdict(m.ID(), f) == catalog.Trash }) {
+	if !s.mayCollect(force, func(checkpoint *catalog.State) bool {
+		return checkpoint.Verdict(m.ID(), f) == catalog.Trash
+	}) {
 		s.waiting.note(onDisk{m.ID(), f}, true)
 		return
 	}
@@ -39,8 +42,8 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile, force boo
 	}
 }
 
-// trashCount counts trashed files, so that they are logged in at most one line per minute. It is safe for concurrent use; the
-// zero value is empty.
+// trashCount counts trashed files, so that they are logged in at most one line per minute. It is safe for concurrent
+// use; the zero value is empty.
 type trashCount struct {
 	mu    sync.Mutex
 	files int
@@ -64,8 +67,8 @@ func (c *trashCount) log(to *slog.Logger) {
 	c.since = time.Now()
 }
 
-// inStripe reports whether the catalog knows a shard file's stripe. An unexpected file is then left over from a move, not
-// awaiting its commit.
+// inStripe reports whether the catalog knows a shard file's stripe. An unexpected file is then left over from a move,
+// not awaiting its commit.
 func inStripe(view *catalog.State, f catalog.ShardFile) bool {
 	_, known := view.Topology.Locate(f.ID)
 	return known
@@ -77,8 +80,8 @@ type onDisk struct {
 	file catalog.ShardFile
 }
 
-// waitingFiles are the files that each sweep checks again: old copies of moved shards, which are kept until their stripe is
-// complete, and garbage that waits for a checkpoint. It is safe for concurrent use; the zero value is empty.
+// waitingFiles are the files that each sweep checks again: old copies of moved shards, which are kept until their
+// stripe is complete, and garbage that waits for a checkpoint. It is safe for concurrent use; the zero value is empty.
 type waitingFiles struct {
 	mu    sync.Mutex
 	files map[onDisk]bool

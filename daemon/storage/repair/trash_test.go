@@ -132,7 +132,11 @@ func TestGarbageInBatches(t *testing.T) {
 	for range 2*maxPerCommand + 1 {
 		id := r.NewID("n1")
 		stripes = append(stripes, catalog.NewStripe{
-			Stripe: catalog.Stripe{ID: id, Group: group, Data: []catalog.Shard{{Segment: id, Bytes: 1, Hash: shardstest.Hash(nil)}}},
+			Stripe: catalog.Stripe{
+				ID:    id,
+				Group: group,
+				Data:  []catalog.Shard{{Segment: id, Bytes: 1, Hash: shardstest.Hash(nil)}},
+			},
 			Placed: []string{"n1d1"},
 		})
 	}
@@ -148,7 +152,8 @@ func TestGarbageInBatches(t *testing.T) {
 	s.Sweep(t.Context(), r.State())
 	want := []int{maxPerCommand, maxPerCommand, 1}
 	if !slices.Equal(parts, want) || len(r.State().Topology.Garbage()) > 0 {
-		t.Errorf("commands for %v stripes, %d are left; want %v and none", parts, len(r.State().Topology.Garbage()), want)
+		t.Errorf("commands for %v stripes, %d are left; want %v and none",
+			parts, len(r.State().Topology.Garbage()), want)
 	}
 }
 
@@ -173,7 +178,8 @@ func TestTrashIsOneLogLine(t *testing.T) {
 			time.Sleep(10 * time.Second)
 		}
 		text := log.String()
-		if strings.Count(text, "\n") != 2 || !strings.Contains(text, "files=20\n") || !strings.Contains(text, "files=6\n") {
+		if strings.Count(text, "\n") != 2 || !strings.Contains(text, "files=20\n") ||
+			!strings.Contains(text, "files=6\n") {
 			t.Errorf("two minutes are in the log as\n%swant one line for 20 files, and one for 6", text)
 		}
 	})

@@ -43,8 +43,8 @@ func (r *Rebuilder) rebuildAll(ctx context.Context, l *workQueue) <-chan outcome
 	return outcomes
 }
 
-// workQueue holds the shards to rebuild in one repair pass, the most urgent first. A pass may take hours, in which more disks
-// fail, so the queue is refreshed from the newest catalog state. It is safe for concurrent use.
+// workQueue holds the shards to rebuild in one repair pass, the most urgent first. A pass may take hours, in which more
+// disks fail, so the queue is refreshed from the newest catalog state. It is safe for concurrent use.
 type workQueue struct {
 	r *Rebuilder
 
@@ -56,14 +56,15 @@ type workQueue struct {
 	closed  bool                        // the pass has ended
 }
 
-// attempt holds a postponed rebuild's retry time and last delay. again is zero while the shard is being rebuilt and afterwards.
+// attempt holds a postponed rebuild's retry time and last delay. again is zero while the shard is being rebuilt and
+// afterwards.
 type attempt struct {
 	again time.Time
 	delay time.Duration
 }
 
-// Refreshing the rebuild queue visits all missing shards, so it may take only 1/refreshShare of the time. A shard that had to
-// wait is retried after retryAfter, with exponential backoff, so that it does not starve other shards.
+// Refreshing the rebuild queue visits all missing shards, so it may take only 1/refreshShare of the time. A shard that
+// had to wait is retried after retryAfter, with exponential backoff, so that it does not starve other shards.
 const (
 	refreshInterval = 2 * time.Second
 	refreshShare    = 20

@@ -32,8 +32,8 @@ const (
 	heartbeatInterval = 20 * time.Second
 )
 
-// startAsync starts a goroutine that writes one segment replica to a disk. It calls ended once, at the end; ended must not
-// block.
+// startAsync starts a goroutine that writes one segment replica to a disk. It calls ended once, at the end; ended must
+// not block.
 func startAsync(disk Disk, file catalog.ShardFile, queue int, ended func()) *asyncWriter {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	l := &asyncWriter{chunks: make(chan []byte, queue), cancel: cancel}

@@ -24,9 +24,10 @@ type quorum struct{ copies, nodes int }
 
 func (q quorum) reaches(want quorum) bool { return q.copies >= want.copies && q.nodes >= want.nodes }
 
-// quorumOf returns how many replicas of a segment, on how many nodes, must be durable before it can be committed. If the tier
-// has disks on several nodes, that is two replicas on two nodes; a placement group on a single node must then wait for a disk
-// on another. Otherwise it is two replicas, or one if the group has no second disk. tierNodes is the result of nodesOf.
+// quorumOf returns how many replicas of a segment, on how many nodes, must be durable before it can be committed. If
+// the tier has disks on several nodes, that is two replicas on two nodes; a placement group on a single node must then
+// wait for a disk on another. Otherwise it is two replicas, or one if the group has no second disk. tierNodes is the
+// result of nodesOf.
 func quorumOf(view *catalog.State, g catalog.Group, tierNodes int) quorum {
 	if failpoint.On(failpoint.AckOneCopy) {
 		return quorum{1, 1}
@@ -64,18 +65,29 @@ type groupScore struct {
 }
 
 func (p groupScore) compare(q groupScore) int {
-	return cmp.Or(compareBools(p.enough, q.enough), cmp.Compare(p.open, q.open), compareBools(p.here, q.here), cmp.Compare(p.weight, q.weight))
+	return cmp.Or(
+		compareBools(p.enough, q.enough),
+		cmp.Compare(p.open, q.open),
+		compareBools(p.here, q.here),
+		cmp.Compare(p.weight, q.weight),
+	)
 }
 
-// groupFor chooses the replicated placement group for a new segment, preferring more writable disks and then a local disk. Ties
-// are broken by a hash of the segment id.
-func (s *Store) groupFor(view *catalog.State, tier string, id catalog.SegmentID, kind tiering.Fill) (catalog.Group, error) {
+// groupFor chooses the replicated placement group for a new segment, preferring more writable disks and then a local
+// disk. Ties are broken by a hash of the segment id.
+func (s *Store) groupFor(
+	view *catalog.State, tier string, id catalog.SegmentID, kind tiering.Fill,
+) (catalog.Group, error) {
 	groups := s.groupsOf(view, tier, kind)
 	if len(groups) == 0 {
 		if kind == merged && len(s.groupsOf(view, tier, fresh)) > 0 {
-			return catalog.Group{}, fmt.Errorf("%w: no placement group of tier %s has room for merged segments on all of its disks", tiering.ErrDiskFull, tier)
+			return catalog.Group{}, fmt.Errorf(
+				"%w: no placement group of tier %s has room for merged segments on all of its disks",
+				tiering.ErrDiskFull, tier)
 		}
-		return catalog.Group{}, fault.Errorf(fault.Unavailable, "there is no placement group of copies on tier %s", tier).WithHint("tarn status")
+		return catalog.Group{}, fault.Errorf(fault.Unavailable, "there is no placement group of copies on tier %s",
+			tier).
+			WithHint("tarn status")
 	}
 	best := groups[0]
 	most := groupScore{open: -1}
@@ -96,8 +108,8 @@ func weight(id catalog.SegmentID, g catalog.Group) uint64 {
 	return xxh3.HashSeed(binary.LittleEndian.AppendUint64(make([]byte, 0, 8), uint64(id)), uint64(g.ID))
 }
 
-// groupsOf returns a tier's replicated placement groups that may receive a new L0 or merged segment, as kind says. For a merged
-// segment all disks must have space, because missing replicas would have to be rebuilt.
+// groupsOf returns a tier's replicated placement groups that may receive a new L0 or merged segment, as kind says. For
+// a merged segment all disks must have space, because missing replicas would have to be rebuilt.
 func (s *Store) groupsOf(view *catalog.State, tier string, kind tiering.Fill) []catalog.Group {
 	return slices.DeleteFunc(view.Topology.Groups(), func(g catalog.Group) bool {
 		full := func(slot catalog.Slot) bool { return s.Fill(slot.Disk) >= kind }
@@ -106,7 +118,9 @@ func (s *Store) groupsOf(view *catalog.State, tier string, kind tiering.Fill) []
 }
 
 // scoreGroup rates a placement group for a new segment by its writable disks, ignoring slow disks and those in avoid.
-func (s *Store) scoreGroup(view *catalog.State, g catalog.Group, tierNodes int, kind tiering.Fill, avoid map[string]bool) (p groupScore) {
+func (s *Store) scoreGroup(
+	view *catalog.State, g catalog.Group, tierNodes int, kind tiering.Fill, avoid map[string]bool,
+) (p groupScore) {
 	nodes := map[string]bool{}
 	for _, slot := range g.Slots {
 		if avoid[slot.Disk] || s.avoids(slot.Disk) || s.isSlow(slot.Disk) || !s.open(view, slot.Disk, kind) {
@@ -150,11 +164,14 @@ func (s *Store) isSlow(disk string) bool {
 func (s *Store) hasAlternative(view *catalog.State, without map[string]bool) bool {
 	return slices.ContainsFunc(IngestTiers(view), func(tier string) bool {
 		tierNodes := nodesOf(view, tier)
-		return slices.ContainsFunc(s.groupsOf(view, tier, fresh), func(g catalog.Group) bool { return s.scoreGroup(view, g, tierNodes, fresh, without).enough })
+		return slices.ContainsFunc(s.groupsOf(view, tier, fresh), func(g catalog.Group) bool {
+			return s.scoreGroup(view, g, tierNodes, fresh, without).enough
+		})
 	})
 }
 
-// AcceptsFresh reports whether any placement group can take a new L0 segment now, so that a failed write is worth a retry.
+// AcceptsFresh reports whether any placement group can take a new L0 segment now, so that a failed write is worth a
+// retry.
 func (s *Store) AcceptsFresh(view *catalog.State) bool { return s.hasAlternative(view, nil) }
 
 // AcceptsMerged reports whether some placement group of a tier has space for merged
@@ -163,8 +180,8 @@ func (s *Store) AcceptsMerged(view *catalog.State, tier string) bool {
 	return len(s.groupsOf(view, tier, merged)) > 0
 }
 
-// avoid keeps new segments away from a disk for a while after a failed write. A timeout suggests a node failure, so all disks
-// of that node are then avoided.
+// avoid keeps new segments away from a disk for a while after a failed write. A timeout suggests a node failure, so all
+// disks of that node are then avoided.
 func (s *Store) avoid(view *catalog.State, disk string, err error, silent bool) {
 	s.failures.note(disk, err)
 	if d, ok := view.Topology.Disk(disk); ok && silent {

@@ -11,9 +11,10 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Complete writes the replicas that an uncommitted segment lacks because its placement group changed after it was written, for
-// example during a load of several hours. st is the result of Writer.Commit. Replicas on disks that left the group go to the
-// trash. Complete returns the stripe with its current disks, or st itself after an error or if st can be committed as it is.
+// Complete writes the replicas that an uncommitted segment lacks because its placement group changed after it was
+// written, for example during a load of several hours. st is the result of Writer.Commit. Replicas on disks that left
+// the group go to the trash. Complete returns the stripe with its current disks, or st itself after an error or if st
+// can be committed as it is.
 func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.NewStripe) (catalog.NewStripe, error) {
 	g, ok := view.Topology.Group(st.Group)
 	if !ok || !g.Scheme.Copies() || view.Topology.IsDurable(st) {
@@ -24,7 +25,15 @@ func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.Ne
 		return st, err
 	}
 	defer from.Close()
-	w := &Writer{store: s, id: st.ID, group: g, kind: fresh, view: view, fixedGroup: true, copies: make([]*replicaWriter, len(g.Slots))}
+	w := &Writer{
+		store:      s,
+		id:         st.ID,
+		group:      g,
+		kind:       fresh,
+		view:       view,
+		fixedGroup: true,
+		copies:     make([]*replicaWriter, len(g.Slots)),
+	}
 	w.content = encrypt(nil, w.writeStored, 0, st.ID) // the source is encrypted already
 	placed := make([]string, len(g.Slots))
 	kept := 0
@@ -51,7 +60,9 @@ func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.Ne
 		}
 	}
 	left := st
-	left.Placed = slices.DeleteFunc(slices.Clone(st.Placed), func(disk string) bool { return slices.Contains(placed, disk) })
+	left.Placed = slices.DeleteFunc(slices.Clone(st.Placed), func(disk string) bool {
+		return slices.Contains(placed, disk)
+	})
 	_ = s.Discard(left, view.Index()) // the rest becomes garbage when the epoch is closed
 	st.Placed = placed
 	return st, nil

@@ -21,7 +21,13 @@ func movedMeanwhile(t *testing.T, disks ...string) (r *shardstest.TestCluster, s
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Apply(catalog.Command{Change: &catalog.SetGroup{ID: id, IfIndex: r.State().Topology.Groups()[0].Index, Tier: "hot", Scheme: copies(2), Disks: disks}})
+	r.Apply(catalog.Command{Change: &catalog.SetGroup{
+		ID:      id,
+		IfIndex: r.State().Topology.Groups()[0].Index,
+		Tier:    "hot",
+		Scheme:  copies(2),
+		Disks:   disks,
+	}})
 	return r, st, b
 }
 
@@ -41,7 +47,9 @@ func TestComplete(t *testing.T) {
 	if got := has(t, r, catalog.SegmentFile(st.ID), b, three...); got != "n1d1 n3d1" {
 		t.Errorf("the segment is on %q; want it on the disks of its group alone", got)
 	}
-	if again, err := r.Store("n1").Complete(t.Context(), r.State(), whole); err != nil || &again.Placed[0] != &whole.Placed[0] {
+	if again, err := r.Store("n1").Complete(
+		t.Context(), r.State(), whole,
+	); err != nil || &again.Placed[0] != &whole.Placed[0] {
 		t.Errorf("a whole one is placed as %v, %v; want it as it is", again.Placed, err)
 	}
 }

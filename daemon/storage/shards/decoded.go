@@ -28,8 +28,8 @@ type decoded struct {
 	st *Stripe
 }
 
-// ReadAt reconstructs a byte range of the missing shard. If that fails while other shards are unreachable, the error wraps
-// ErrUnreachable, because nothing is lost yet.
+// ReadAt reconstructs a byte range of the missing shard. If that fails while other shards are unreachable, the error
+// wraps ErrUnreachable, because nothing is lost yet.
 func (d decoded) ReadAt(p []byte, off int64) (int, error) {
 	n, err := d.Source.ReadAt(p, off)
 	if err != nil && !errors.Is(err, io.EOF) {

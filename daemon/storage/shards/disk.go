@@ -32,8 +32,8 @@ type Disk interface {
 	Trash(ctx context.Context, file catalog.ShardFile, index uint64) error
 }
 
-// ErrUnreachable is wrapped by errors of disks that cannot be accessed now: their node is down, too slow or refuses the call,
-// or the disk is stalled.
+// ErrUnreachable is wrapped by errors of disks that cannot be accessed now: their node is down, too slow or refuses the
+// call, or the disk is stalled.
 var ErrUnreachable = tiering.ErrUnreachable
 
 // unavailable gives errors of unreachable disks the code fault.Unavailable.
@@ -86,17 +86,22 @@ func (l local) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receip
 	return hashFile(ctx, l.disk, file, nil)
 }
 
-// HashLocal reads a shard from a local disk, bypassing the page cache, and returns its size and hash. throttle, if not nil, is
-// called after each MiB and blocks to limit the rate.
-func (s *Store) HashLocal(ctx context.Context, disk string, file catalog.ShardFile, throttle func(ctx context.Context, bytes int64) error) (tiering.Receipt, error) {
+// HashLocal reads a shard from a local disk, bypassing the page cache, and returns its size and hash. throttle, if not
+// nil, is called after each MiB and blocks to limit the rate.
+func (s *Store) HashLocal(
+	ctx context.Context, disk string, file catalog.ShardFile, throttle func(ctx context.Context, bytes int64) error,
+) (tiering.Receipt, error) {
 	m, here := s.LocalDisk(disk)
 	if !here {
-		return tiering.Receipt{}, fault.Errorf(fault.Unavailable, "%w: disk %s is not attached to this node", ErrUnreachable, disk)
+		return tiering.Receipt{}, fault.Errorf(fault.Unavailable, "%w: disk %s is not attached to this node",
+			ErrUnreachable, disk)
 	}
 	return hashFile(ctx, m, file, throttle)
 }
 
-func hashFile(ctx context.Context, m *tiering.Disk, file catalog.ShardFile, throttle func(context.Context, int64) error) (tiering.Receipt, error) {
+func hashFile(
+	ctx context.Context, m *tiering.Disk, file catalog.ShardFile, throttle func(context.Context, int64) error,
+) (tiering.Receipt, error) {
 	f, err := m.Open(file.String())
 	if err != nil {
 		return tiering.Receipt{}, err

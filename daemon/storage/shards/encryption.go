@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
-// Segments are encrypted before their parity is computed. So repair, scrubs, moves, the block cache and vaults handle only ciphertext, and
-// need no keys.
+// Segments are encrypted before their parity is computed. So repair, scrubs, moves, the block cache and vaults handle
+// only ciphertext, and need no keys.
 
 // encrypt returns the writer for the content of a segment; without keys, it passes the content on.
 func encrypt(keys *crypt.Keyring, store writerFunc, table catalog.TableID, id catalog.SegmentID) io.WriteCloser {
@@ -31,8 +31,9 @@ func OpenReader(keys *crypt.Keyring, id catalog.SegmentID, stored io.ReaderAt, s
 	return format.Open(content, size)
 }
 
-// Decrypt returns the content and size of a segment file; without keys, the file itself. If the file is format.Mirrored, a frame that fails
-// authentication is reported as damage and read from another copy. The errors for damage wrap format.ErrCorrupt.
+// Decrypt returns the content and size of a segment file; without keys, the file itself. If the file is
+// format.Mirrored, a frame that fails authentication is reported as damage and read from another copy. The errors for
+// damage wrap format.ErrCorrupt.
 func Decrypt(keys *crypt.Keyring, id catalog.SegmentID, stored io.ReaderAt, size int64) (io.ReaderAt, int64, error) {
 	if keys == nil {
 		return stored, size, nil
@@ -48,7 +49,8 @@ func Decrypt(keys *crypt.Keyring, id catalog.SegmentID, stored io.ReaderAt, size
 	return d, d.file.Size(), nil
 }
 
-// decrypted is the content of an encrypted segment. It implements format.Mirrored, and passes on the optional methods of the stored file.
+// decrypted is the content of an encrypted segment. It implements format.Mirrored, and passes on the optional methods
+// of the stored file.
 type decrypted struct {
 	file   *crypt.File
 	stored format.Mirrored

@@ -67,8 +67,8 @@ func (s *Store) Open(view *catalog.State, id catalog.SegmentID, report Report) (
 	return s.OpenAt(view, at, report)
 }
 
-// withMovedShards adds the shards on local disks whose move or rebuild a catalog recovery has lost. They may be the only intact
-// shards, so they are read until repair has confirmed or copied them.
+// withMovedShards adds the shards on local disks whose move or rebuild a catalog recovery has lost. They may be the
+// only intact shards, so they are read until repair has confirmed or copied them.
 func (s *Store) withMovedShards(view *catalog.State, at catalog.Location) catalog.Location {
 	at.Group.Slots = slices.Clone(at.Group.Slots)
 	for _, m := range s.LocalDisks() {
@@ -105,7 +105,8 @@ func (s *Store) OpenAt(view *catalog.State, at catalog.Location, report Report) 
 	}
 	slices.SortStableFunc(seg.copies, func(a, b *segmentCopy) int { return cmp.Compare(a.rank, b.rank) })
 	if len(seg.copies) == 0 {
-		return nil, fault.Errorf(fault.Corrupt, "segment %s is lost: none of the remaining disks has it", id).WithHint("tarn status")
+		return nil, fault.Errorf(fault.Corrupt, "segment %s is lost: none of the remaining disks has it", id).
+			WithHint("tarn status")
 	}
 	return seg, seg.openAny()
 }

@@ -245,7 +245,10 @@ func rows(t *testing.T, seg *shards.Segment) []int64 {
 func parityCluster(t *testing.T, contents ...[]byte) (*shardstest.TestCluster, catalog.Location) {
 	t.Helper()
 	r := shardstest.New(t, 8, 1)
-	return r, r.Stripe(r.Group(tiering.Scheme{Data: 5, Parity: 2}, "n1d1", "n2d1", "n3d1", "n4d1", "n5d1", "n6d1", "n7d1"), contents...)
+	return r, r.Stripe(
+		r.Group(tiering.Scheme{Data: 5, Parity: 2}, "n1d1", "n2d1", "n3d1", "n4d1", "n5d1", "n6d1", "n7d1"),
+		contents...,
+	)
 }
 
 func fourContents() [][]byte {
@@ -270,7 +273,8 @@ func TestDegradedRead(t *testing.T) {
 				off := rng.IntN(len(want))
 				got := make([]byte, rng.IntN(len(want)-off)+1)
 				if _, err := seg.ReadAt(got, int64(off)); err != nil || !bytes.Equal(got, want[off:off+len(got)]) {
-					t.Fatalf("%s and %s are down: %d bytes at %d of shard %d are wrong: %v", a, b, len(got), off, slot, err)
+					t.Fatalf("%s and %s are down: %d bytes at %d of shard %d are wrong: %v",
+						a, b, len(got), off, slot, err)
 				}
 			}
 		}
@@ -302,10 +306,19 @@ func TestReadsShardsMovedAfterCheckpoint(t *testing.T) {
 
 		unassigned := r.State()
 		r.Apply(catalog.Command{Change: &catalog.SetGroup{
-			ID: at.Group.ID, IfIndex: at.Group.Index, Tier: "hot", Scheme: at.Group.Scheme, Disks: append(disks[:data+1], "n5d1"),
+			ID:      at.Group.ID,
+			IfIndex: at.Group.Index,
+			Tier:    "hot",
+			Scheme:  at.Group.Scheme,
+			Disks:   append(disks[:data+1], "n5d1"),
 		}})
-		for name, checkpoint := range map[string]*catalog.State{"before the move": unassigned, "during the move": r.State()} {
-			seg, err := r.Store("n5").Open(checkpoint.Recovered("n5", "recovery", time.Time{}, 0), at.Data[0].Segment, nil)
+		for name, checkpoint := range map[string]*catalog.State{
+			"before the move": unassigned,
+			"during the move": r.State(),
+		} {
+			seg, err := r.Store("n5").Open(
+				checkpoint.Recovered("n5", "recovery", time.Time{}, 0), at.Data[0].Segment, nil,
+			)
 			if err != nil || !bytes.Equal(readAll(t, seg), contents[0]) {
 				t.Errorf("%d+2, checkpoint %s: the segment cannot be read: %v", data, name, err)
 			}
@@ -392,7 +405,9 @@ func TestDegradedReadComesBack(t *testing.T) {
 func TestManyReaders(t *testing.T) {
 	contents := fourContents()
 	r, at := parityCluster(t, contents...)
-	seg, err := r.Store("n8").Open(r.State(), at.ID, func(at catalog.ShardAt, err error) { t.Errorf("%v is reported: %v", at, err) })
+	seg, err := r.Store("n8").Open(r.State(), at.ID, func(at catalog.ShardAt, err error) {
+		t.Errorf("%v is reported: %v", at, err)
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -415,7 +430,8 @@ func TestManyReaders(t *testing.T) {
 				off := rng.IntN(len(contents[0]))
 				got := make([]byte, rng.IntN(len(contents[0])-off))
 				_, err := seg.ReadAt(got, int64(off))
-				if (err != nil && !errors.Is(err, shards.ErrUnreachable)) || (err == nil && !bytes.Equal(got, contents[0][off:off+len(got)])) {
+				if (err != nil && !errors.Is(err, shards.ErrUnreachable)) ||
+					(err == nil && !bytes.Equal(got, contents[0][off:off+len(got)])) {
 					t.Errorf("%d bytes at %d are wrong: %v", len(got), off, err)
 				}
 			}

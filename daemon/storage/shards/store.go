@@ -1,5 +1,5 @@
-// Package shards writes, finds and reads the shards of stripes: the files that hold the rows of a cluster, each on a disk of
-// some node.
+// Package shards writes, finds and reads the shards of stripes: the files that hold the rows of a cluster, each on a
+// disk of some node.
 //
 // Where a stripe is written:
 //   - [Writer] (writer.go) writes one segment as a stripe of copies, for example 1+2: the
@@ -8,13 +8,14 @@
 //     segments and two parity files on six disks. Package merge uses it.
 //
 // When a node dies meanwhile, a Writer goes on without the copies on its disks, as long as two nodes have a copy (see
-// quorumOf). A StripeWriter fails and trashes what it has written; its rows are still in the segments that were to be merged.
+// quorumOf). A StripeWriter fails and trashes what it has written; its rows are still in the segments that were to be
+// merged.
 //
-// [Segment] reads a segment from the best copy, then from the other copies, and then by decoding it from the other shards of
-// its stripe.
+// [Segment] reads a segment from the best copy, then from the other copies, and then by decoding it from the other
+// shards of its stripe.
 //
-// The package does not decide which disks a placement group has, or which shards are missing or garbage: its callers pass a
-// catalog.State. Package repair rebuilds shards.
+// The package does not decide which disks a placement group has, or which shards are missing or garbage: its callers
+// pass a catalog.State. Package repair rebuilds shards.
 package shards
 
 import (
@@ -73,15 +74,16 @@ func (s *Store) SetRemoteDisks(remote func(disk string) Disk) {
 	s.remote = remote
 }
 
-// SetRemoteFills sets the function that returns which usage watermark a remote disk has reached. fills must not block; it
-// returns tiering.FillOpen for unknown disks.
+// SetRemoteFills sets the function that returns which usage watermark a remote disk has reached. fills must not block;
+// it returns tiering.FillOpen for unknown disks.
 func (s *Store) SetRemoteFills(fills func(disk string) tiering.Fill) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fills = fills
 }
 
-// SetRemoteSlow sets the function that reports whether a remote disk is slower than comparable disks. slow must not block.
+// SetRemoteSlow sets the function that reports whether a remote disk is slower than comparable disks. slow must not
+// block.
 func (s *Store) SetRemoteSlow(slow func(disk string) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Stripe is a stripe open for reading, with its reachable shards. Close it when done. Shard positions follow the stripe's own
-// scheme, which may be narrower than its placement group's; see StripeSlot.
+// Stripe is a stripe open for reading, with its reachable shards. Close it when done. Shard positions follow the
+// stripe's own scheme, which may be narrower than its placement group's; see StripeSlot.
 type Stripe struct {
 	at     catalog.Location
 	scheme tiering.Scheme // of the stripe, which may have fewer data shards than its group allows
@@ -54,8 +54,8 @@ func (s *Store) openShard(ctx context.Context, at catalog.Location, slot int) so
 	return source{err: errors.Join(errs...)}
 }
 
-// StripeSlot converts a shard's position in the placement group to its position in the stripe. They differ if the stripe has
-// fewer data shards than the group allows: parity follows the last data shard.
+// StripeSlot converts a shard's position in the placement group to its position in the stripe. They differ if the
+// stripe has fewer data shards than the group allows: parity follows the last data shard.
 func (st *Stripe) StripeSlot(slot int) int {
 	if st.at.Group.Scheme.Copies() || slot < len(st.at.Data) {
 		return slot
@@ -80,13 +80,17 @@ func (st *Stripe) Unreachable() error {
 func (st *Stripe) describe(sources []tiering.Source) (*tiering.Stripe, error) {
 	if st.scheme.Copies() {
 		m := st.at.Data[0]
-		return tiering.NewStripe(st.at.ID.String(), st.scheme, []tiering.Shard{{Name: catalog.SegmentFile(m.Segment).String(), Size: m.Bytes, Hash: m.Hash}})
+		return tiering.NewStripe(st.at.ID.String(), st.scheme, []tiering.Shard{{
+			Name: catalog.SegmentFile(m.Segment).String(),
+			Size: m.Bytes,
+			Hash: m.Hash,
+		}})
 	}
 	return tiering.FindStripe(st.at.ID.String(), st.scheme, sources)
 }
 
-// Decoder returns a decoder that reconstructs the stripe's lost shards, numbered as by StripeSlot. report may be nil. Errors
-// wrap ErrUnreachable if an unreachable shard could have helped.
+// Decoder returns a decoder that reconstructs the stripe's lost shards, numbered as by StripeSlot. report may be nil.
+// Errors wrap ErrUnreachable if an unreachable shard could have helped.
 func (st *Stripe) Decoder(report Report) (*tiering.Decoder, error) {
 	sources := st.sources()
 	tell := func(d tiering.Damage) {

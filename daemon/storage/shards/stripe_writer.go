@@ -20,9 +20,9 @@ import (
 //	for each segment: Create, Write…, Commit    // data shards, one after the other
 //	Seal                                        // parity shards, then verification
 //
-// Shard i goes to the placement group's disk i, on any node. Parity is computed from the bytes on the disks, not from the bytes
-// that were sent, and every shard is read back twice before Seal succeeds: by the node that has it and by this node. A
-// StripeWriter is not safe for concurrent use. It ends with Seal or Abort.
+// Shard i goes to the placement group's disk i, on any node. Parity is computed from the bytes on the disks, not from
+// the bytes that were sent, and every shard is read back twice before Seal succeeds: by the node that has it and by
+// this node. A StripeWriter is not safe for concurrent use. It ends with Seal or Abort.
 type StripeWriter struct {
 	store   *Store
 	index   uint64 // catalog index at which the group was chosen
@@ -41,7 +41,9 @@ type StripeWriter struct {
 func (s *Store) BeginStripe(view *catalog.State, home StorageClass, id catalog.SegmentID) (*StripeWriter, error) {
 	groups := s.stripeGroups(view, home)
 	if len(groups) == 0 {
-		return nil, fault.Errorf(fault.Unavailable, "no placement group of %s on tier %s has all of its disks", home.Scheme, home.Tier).WithHint("tarn disk list")
+		return nil, fault.Errorf(fault.Unavailable, "no placement group of %s on tier %s has all of its disks",
+			home.Scheme, home.Tier).
+			WithHint("tarn disk list")
 	}
 	slow := func(g catalog.Group) bool {
 		return slices.ContainsFunc(g.Slots, func(slot catalog.Slot) bool { return s.isSlow(slot.Disk) })
@@ -56,19 +58,25 @@ func (s *Store) BeginStripe(view *catalog.State, home StorageClass, id catalog.S
 
 // stripeGroups returns the placement groups with a given tier and scheme whose disks all accept merged segments.
 func (s *Store) stripeGroups(view *catalog.State, home StorageClass) []catalog.Group {
-	return slices.DeleteFunc(view.Topology.Groups(), func(g catalog.Group) bool { return !s.acceptsStripes(view, g, home) })
-}
-
-func (s *Store) acceptsStripes(view *catalog.State, g catalog.Group, home StorageClass) bool {
-	return g.Tier == home.Tier && g.Scheme == home.Scheme && !slices.ContainsFunc(g.Slots, func(slot catalog.Slot) bool {
-		return s.avoids(slot.Disk) || !s.open(view, slot.Disk, merged)
+	return slices.DeleteFunc(view.Topology.Groups(), func(g catalog.Group) bool {
+		return !s.acceptsStripes(view, g, home)
 	})
 }
 
-// CanStripe reports whether an erasure-coded stripe can be written now: a placement group with this tier and scheme has all its
-// disks writable.
+func (s *Store) acceptsStripes(view *catalog.State, g catalog.Group, home StorageClass) bool {
+	return g.Tier == home.Tier && g.Scheme == home.Scheme &&
+		!slices.ContainsFunc(g.Slots, func(slot catalog.Slot) bool {
+			return s.avoids(slot.Disk) || !s.open(view, slot.Disk, merged)
+		})
+}
+
+// CanStripe reports whether an erasure-coded stripe can be written now: a placement group with this tier and scheme has
+// all its disks writable.
 func (s *Store) CanStripe(view *catalog.State, home StorageClass) bool {
-	return !home.Scheme.Copies() && slices.ContainsFunc(view.Topology.Groups(), func(g catalog.Group) bool { return s.acceptsStripes(view, g, home) })
+	return !home.Scheme.Copies() &&
+		slices.ContainsFunc(view.Topology.Groups(), func(g catalog.Group) bool {
+			return s.acceptsStripes(view, g, home)
+		})
 }
 
 // Create begins the next data shard, after the previous shard's Commit. It panics if the stripe is full.
@@ -116,7 +124,9 @@ func (s *StripeWriter) Commit() (catalog.Shard, error) {
 	m := catalog.Shard{Segment: s.id, Bytes: r.Size, Hash: r.Hash}
 	s.markPlaced(len(s.made.Data))
 	if want := hashText(s.sent); (r.Size != s.size || r.Hash != want) && !failpoint.On(failpoint.TrustReceipt) {
-		err = fault.Errorf(fault.Corrupt, "segment %s: its disk received %d bytes with hash %s; %d bytes with hash %s were sent", s.id, r.Size, r.Hash, s.size, want)
+		err = fault.Errorf(fault.Corrupt,
+			"segment %s: its disk received %d bytes with hash %s; %d bytes with hash %s were sent",
+			s.id, r.Size, r.Hash, s.size, want)
 	}
 	s.made.Data = append(s.made.Data, m)
 	if len(s.made.Data) == 1 {
@@ -200,7 +210,8 @@ func (s *StripeWriter) commitParity(files []NewShard, sent []tiering.Receipt) er
 		if err == nil {
 			s.markPlaced(s.group.Scheme.Data + n)
 			if r != sent[n] {
-				err = fault.Errorf(fault.Corrupt, "parity %d of stripe %s: the disk received %v; %v was sent", n, s.made.ID, r, sent[n])
+				err = fault.Errorf(fault.Corrupt, "parity %d of stripe %s: the disk received %v; %v was sent",
+					n, s.made.ID, r, sent[n])
 			}
 		}
 		if err != nil {
@@ -219,8 +230,8 @@ func abortAll(files []NewShard) error {
 	return errors.Join(errs...)
 }
 
-// EncodeParity recomputes parity shard n of a stripe from its data shards, which must all be readable. It is for stripes that
-// have lost all parity, and with it the trailer that a Decoder needs. After an error, discard the output.
+// EncodeParity recomputes parity shard n of a stripe from its data shards, which must all be readable. It is for
+// stripes that have lost all parity, and with it the trailer that a Decoder needs. After an error, discard the output.
 func (st *Stripe) EncodeParity(ctx context.Context, n int, to io.Writer) error {
 	described, err := describeData(st.at.ID, st.scheme, st.at.Data)
 	if err != nil {
@@ -233,7 +244,8 @@ func (st *Stripe) EncodeParity(ctx context.Context, n int, to io.Writer) error {
 	writers[n] = to
 	_, made, err := described.Encode(ctx, st.sources()[:st.scheme.Data], writers)
 	if want := st.at.Parity[n]; err == nil && made[n].Hash != want.Hash {
-		err = fault.Errorf(fault.Corrupt, "parity %d of stripe %s was recomputed with hash %s; the catalog says %s", n, st.at.ID, made[n].Hash, want.Hash)
+		err = fault.Errorf(fault.Corrupt, "parity %d of stripe %s was recomputed with hash %s; the catalog says %s",
+			n, st.at.ID, made[n].Hash, want.Hash)
 	}
 	return err
 }
@@ -256,7 +268,8 @@ func (s *StripeWriter) readBack(ctx context.Context) error {
 		return err
 	}
 	if !slices.Equal(found.Data, want.Data) {
-		return fault.Errorf(fault.Corrupt, "stripe %s: its parity describes the shards %v; want %v", s.made.ID, found.Data, want.Data)
+		return fault.Errorf(fault.Corrupt, "stripe %s: its parity describes the shards %v; want %v",
+			s.made.ID, found.Data, want.Data)
 	}
 	return found.Verify(ctx, all.sources())
 }
@@ -284,7 +297,9 @@ func (s *StripeWriter) hashOnDisk(ctx context.Context, slot int, want catalog.Sh
 	file := at.FileOf(s.group.Scheme, slot)
 	got, err := disk.Hash(ctx, file)
 	if err == nil && (got.Size != want.Bytes || got.Hash != want.Hash) {
-		err = fault.Errorf(fault.Corrupt, "%s was read back as %d bytes with hash %s; %d bytes with hash %s were written", file, got.Size, got.Hash, want.Bytes, want.Hash)
+		err = fault.Errorf(fault.Corrupt,
+			"%s was read back as %d bytes with hash %s; %d bytes with hash %s were written",
+			file, got.Size, got.Hash, want.Bytes, want.Hash)
 	}
 	return err
 }

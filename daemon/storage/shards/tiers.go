@@ -16,8 +16,8 @@ type StorageClass struct {
 	Scheme tiering.Scheme
 }
 
-// IngestTiers returns the tiers that may receive new L0 segments: those with the most redundancy, the fastest first. A single
-// fast disk could lose rows that two slow disks keep.
+// IngestTiers returns the tiers that may receive new L0 segments: those with the most redundancy, the fastest first. A
+// single fast disk could lose rows that two slow disks keep.
 func IngestTiers(view *catalog.State) []string {
 	kept := tiersWithCopies(view)
 	if len(kept) == 0 {
@@ -39,8 +39,8 @@ func tiersWithCopies(view *catalog.State) (tiers []string) {
 	return tiers
 }
 
-// TierOf returns the tier for a table's merged segments: the tier in its options, if that is as redundant as the ingest tier,
-// and otherwise the ingest tier.
+// TierOf returns the tier for a table's merged segments: the tier in its options, if that is as redundant as the ingest
+// tier, and otherwise the ingest tier.
 func TierOf(view *catalog.State, o wire.TableOptions) string {
 	if o.Tier != "" && slices.Contains(tiersWithCopies(view), o.Tier) && SafeTier(view, o.Tier) {
 		return o.Tier
@@ -54,7 +54,8 @@ func SafeTier(view *catalog.State, tier string) bool {
 	return safe[tier].compare(safe[IngestTiers(view)[0]]) >= 0
 }
 
-// safeties returns each tier's write quorum: its copies and nodes, both capped at two, because a commit waits for no more.
+// safeties returns each tier's write quorum: its copies and nodes, both capped at two, because a commit waits for no
+// more.
 func safeties(view *catalog.State) map[string]quorum {
 	nodes := map[[2]string]bool{}
 	safe := map[string]quorum{}
@@ -77,8 +78,8 @@ func (q quorum) compare(p quorum) int {
 	return cmp.Or(cmp.Compare(q.nodes, p.nodes), cmp.Compare(q.copies, p.copies))
 }
 
-// MergeTier returns the tier to which a merge can write now: the table's tier or, while its disks are too full, an ingest tier,
-// from where the rows move later. It returns false if no tier accepts merged segments.
+// MergeTier returns the tier to which a merge can write now: the table's tier or, while its disks are too full, an
+// ingest tier, from where the rows move later. It returns false if no tier accepts merged segments.
 func (s *Store) MergeTier(view *catalog.State, o wire.TableOptions) (tier string, ok bool) {
 	for _, tier := range append([]string{TierOf(view, o)}, IngestTiers(view)...) {
 		if s.AcceptsMerged(view, tier) {

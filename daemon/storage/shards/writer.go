@@ -25,8 +25,8 @@ const (
 	stallTimeout = 30 * time.Second
 )
 
-// ErrNoSecondNode means that a placement group needs replicas on two nodes, but has disks on only one node. The leader assigns
-// it a disk on a second node within seconds.
+// ErrNoSecondNode means that a placement group needs replicas on two nodes, but has disks on only one node. The leader
+// assigns it a disk on a second node within seconds.
 var ErrNoSecondNode = fmt.Errorf("%w: the placement group has no disk on a second node yet", ErrUnreachable)
 
 // Reasons why a segment write skips a replica.
@@ -73,8 +73,9 @@ type replicaWriter struct {
 // groupsTried is how many placement groups are tried for a new segment before the write fails.
 const groupsTried = 3
 
-// Create starts writing a replicated L0 segment in the best placement group. If too few of its disks accept the segment it
-// tries other groups. It does not wait for other nodes. The error is fault.Unavailable if other nodes are the reason.
+// Create starts writing a replicated L0 segment in the best placement group. If too few of its disks accept the segment
+// it tries other groups. It does not wait for other nodes. The error is fault.Unavailable if other nodes are the
+// reason.
 func (s *Store) Create(view *catalog.State, table catalog.TableID, id catalog.SegmentID) (*Writer, error) {
 	var first error // error of the preferred tier
 	for _, tier := range IngestTiers(view) {
@@ -89,13 +90,17 @@ func (s *Store) Create(view *catalog.State, table catalog.TableID, id catalog.Se
 	return nil, first
 }
 
-// CreateMerged begins a merged segment on a tier, in a replicated placement group in which all disks have space for merged
-// segments. If there is none the error wraps tiering.ErrDiskFull.
-func (s *Store) CreateMerged(view *catalog.State, tier string, table catalog.TableID, id catalog.SegmentID) (*Writer, error) {
+// CreateMerged begins a merged segment on a tier, in a replicated placement group in which all disks have space for
+// merged segments. If there is none the error wraps tiering.ErrDiskFull.
+func (s *Store) CreateMerged(
+	view *catalog.State, tier string, table catalog.TableID, id catalog.SegmentID,
+) (*Writer, error) {
 	return s.create(view, tier, table, id, merged)
 }
 
-func (s *Store) create(view *catalog.State, tier string, table catalog.TableID, id catalog.SegmentID, kind tiering.Fill) (w *Writer, err error) {
+func (s *Store) create(
+	view *catalog.State, tier string, table catalog.TableID, id catalog.SegmentID, kind tiering.Fill,
+) (w *Writer, err error) {
 	for range groupsTried {
 		g, none := s.groupFor(view, tier, id, kind)
 		if none != nil {
@@ -110,8 +115,18 @@ func (s *Store) create(view *catalog.State, tier string, table catalog.TableID, 
 	return nil, err
 }
 
-func (s *Store) createIn(view *catalog.State, g catalog.Group, id catalog.SegmentID, kind tiering.Fill) (*Writer, error) {
-	w := &Writer{store: s, id: id, group: g, kind: kind, need: quorumOf(view, g, nodesOf(view, g.Tier)), view: view, copies: make([]*replicaWriter, len(g.Slots))}
+func (s *Store) createIn(
+	view *catalog.State, g catalog.Group, id catalog.SegmentID, kind tiering.Fill,
+) (*Writer, error) {
+	w := &Writer{
+		store:  s,
+		id:     id,
+		group:  g,
+		kind:   kind,
+		need:   quorumOf(view, g, nodesOf(view, g.Tier)),
+		view:   view,
+		copies: make([]*replicaWriter, len(g.Slots)),
+	}
 	var avoided []int
 	for slot := range g.Slots {
 		if s.avoids(g.Slots[slot].Disk) || s.isSlow(g.Slots[slot].Disk) {
@@ -134,8 +149,8 @@ func (s *Store) createIn(view *catalog.State, g catalog.Group, id catalog.Segmen
 	return w, nil
 }
 
-// tryBegin starts writing the segment's replica on the placement group's disk at position slot. After an error it skips that
-// replica.
+// tryBegin starts writing the segment's replica on the placement group's disk at position slot. After an error it skips
+// that replica.
 func (w *Writer) tryBegin(slot int, standby bool) {
 	c, err := w.begin(w.view, slot, standby)
 	if err != nil {
@@ -217,7 +232,8 @@ func (w *Writer) enough(which func(*replicaWriter) bool) error {
 	if why == nil {
 		why = ErrNoSecondNode
 	}
-	return unavailable(fmt.Errorf("segment %s: %d of %d disks of group %d accept it, on %d nodes; a commit needs %d disks on %d nodes: %w",
+	return unavailable(fmt.Errorf(
+		"segment %s: %d of %d disks of group %d accept it, on %d nodes; a commit needs %d disks on %d nodes: %w",
 		w.id, have.copies, len(w.copies), w.group.ID, have.nodes, w.need.copies, w.need.nodes, why))
 }
 
@@ -286,7 +302,8 @@ func (w *Writer) flush() {
 	}
 }
 
-// push queues a chunk of the segment for one remote replica. The replica is abandoned if its queue stays full for too long.
+// push queues a chunk of the segment for one remote replica. The replica is abandoned if its queue stays full for too
+// long.
 func (w *Writer) push(slot int, chunk []byte) {
 	l := w.copies[slot].async
 	select {
@@ -312,8 +329,8 @@ func (w *Writer) push(slot int, chunk []byte) {
 	}
 }
 
-// stallTimeoutWith returns how long one stalled replica may delay the segment write: only briefly if the quorum does not need
-// it.
+// stallTimeoutWith returns how long one stalled replica may delay the segment write: only briefly if the quorum does
+// not need it.
 func (w *Writer) stallTimeoutWith(slot int) time.Duration {
 	if w.sufficeWithout(slot) {
 		return spareStallTimeout
@@ -362,7 +379,8 @@ func (w *Writer) dropEnded() {
 	}
 }
 
-// collect records the result of one replica's background writer, after comparing the disk's size and hash with the sent data.
+// collect records the result of one replica's background writer, after comparing the disk's size and hash with the sent
+// data.
 func (w *Writer) collect(slot int) {
 	c := w.copies[slot]
 	if c == nil {
@@ -510,9 +528,9 @@ func (w *Writer) Abort() error {
 // discardTime is how long to wait for other nodes when deleting an uncommitted stripe's shards.
 const discardTime = 2 * time.Second
 
-// Discard moves an uncommitted stripe's shards to the trash. This node must have written them since its start, and no commit
-// may ever refer to them; index is the catalog log index on which that decision is based. Other nodes refuse if they know of a
-// commit. Shards on unreachable disks become garbage after this node's next restart.
+// Discard moves an uncommitted stripe's shards to the trash. This node must have written them since its start, and no
+// commit may ever refer to them; index is the catalog log index on which that decision is based. Other nodes refuse if
+// they know of a commit. Shards on unreachable disks become garbage after this node's next restart.
 func (s *Store) Discard(st catalog.NewStripe, index uint64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), discardTime)
 	defer cancel()
@@ -535,7 +553,8 @@ func (s *Store) Discard(st catalog.NewStripe, index uint64) error {
 	return errors.Join(errs...)
 }
 
-// schemeOf derives a new stripe's redundancy scheme. st.Placed must have an element for each disk of the placement group.
+// schemeOf derives a new stripe's redundancy scheme. st.Placed must have an element for each disk of the placement
+// group.
 func schemeOf(st catalog.NewStripe) tiering.Scheme {
 	if len(st.Data) > 1 {
 		return tiering.Scheme{Data: len(st.Placed) - len(st.Parity), Parity: len(st.Parity)}

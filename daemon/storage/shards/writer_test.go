@@ -489,7 +489,8 @@ func TestSilentNodesAreAvoided(t *testing.T) {
 	})
 }
 
-// TestAvoidedDiskStandsBy checks that a disk which has failed and recovered takes the place of the next disk that fails.
+// TestAvoidedDiskStandsBy checks that a disk which has failed and recovered takes the place of the next disk that
+// fails.
 func TestAvoidedDiskStandsBy(t *testing.T) {
 	for _, step := range shardstest.Writing {
 		for _, isSilent := range []bool{false, true} {
@@ -500,7 +501,8 @@ func TestAvoidedDiskStandsBy(t *testing.T) {
 					t.Helper()
 					st, err := write(r, "n1", r.NewID("n1"), content(1, 2<<20))
 					if err != nil || strings.Join(st.Placed, " ") != want {
-						t.Errorf("%s fails, silently: %v: placed on %q, %v; want %q", step, isSilent, st.Placed, err, want)
+						t.Errorf("%s fails, silently: %v: placed on %q, %v; want %q",
+							step, isSilent, st.Placed, err, want)
 					}
 					synctest.Wait()
 				}
@@ -552,7 +554,11 @@ func TestTwoNodesTwoCopies(t *testing.T) {
 	if st, err := write(r, "n1", r.NewID("n1"), nil); err != nil || st.Group != 2 {
 		t.Errorf("alone: placed on %v, %v; want both disks of n1", st.Placed, err)
 	}
-	r.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: "n2", Name: "n2", Disks: []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1 << 40}}}})
+	r.Apply(catalog.Command{Change: &catalog.RegisterNode{
+		Node:  "n2",
+		Name:  "n2",
+		Disks: []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1 << 40}},
+	}})
 	both := r.Group(copies(2), "n1d1", "n2d1")
 	for range 20 {
 		if st, err := write(r, "n1", r.NewID("n1"), nil); err != nil || st.Group != both {
@@ -636,7 +642,9 @@ func TestStalledDiskOfThisNode(t *testing.T) {
 				t.Errorf("segment %d was held up for %v", i, took)
 			}
 		}
-		seg, err := r.Store("n1").Open(r.State(), old, func(at catalog.ShardAt, err error) { t.Errorf("%v is said to be damaged: %v", at, err) })
+		seg, err := r.Store("n1").Open(r.State(), old, func(at catalog.ShardAt, err error) {
+			t.Errorf("%v is said to be damaged: %v", at, err)
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,8 +3,8 @@
 //	checks, err := constraint.Bind("orders", s, options.Checks)
 //	err = checks.Verify(columns)
 //
-// The node's engine computes the conditions in UTC, so that a result never depends on a session. A row violates a constraint if
-// its condition is false; null passes.
+// The node's engine computes the conditions in UTC, so that a result never depends on a session. A row violates a
+// constraint if its condition is false; null passes.
 package constraint
 
 import (
@@ -41,7 +41,8 @@ func Bind(table string, s *schema.Schema, checks []wire.Check) (*Checks, error) 
 	for _, c := range checks {
 		next, err := bind(s, c, time.Time{})
 		if err != nil {
-			return nil, fault.Errorf(fault.FromError(err).Code, "table %q: CHECK (%s): %w", table, c.Condition, err).WithHint("%s", fault.FromError(err).Hint)
+			return nil, fault.Errorf(fault.FromError(err).Code, "table %q: CHECK (%s): %w", table, c.Condition, err).
+				WithHint("%s", fault.FromError(err).Hint)
 		}
 		bound.all = append(bound.all, next)
 	}
@@ -64,14 +65,16 @@ func bind(s *schema.Schema, c wire.Check, now time.Time) (bound check, err error
 	return bound, err
 }
 
-// Verify returns fault.CheckViolation if any row violates a constraint. cols has one array for each column of the schema.
+// Verify returns fault.CheckViolation if any row violates a constraint. cols has one array for each column of the
+// schema.
 func (c *Checks) Verify(cols []arrow.Array) error {
 	return c.checkViolations(cols, func(_ int, reason string) error {
 		return fault.Errorf(fault.CheckViolation, "a row of table %q %s", c.table, reason)
 	})
 }
 
-// Violations calls found for each invalid vector, and for each row and constraint that it violates. It stops at the first error.
+// Violations calls found for each invalid vector, and for each row and constraint that it violates. It stops at the
+// first error.
 func (c *Checks) Violations(cols []arrow.Array, found func(row int, reason string) error) error {
 	for i, f := range c.schema.Fields {
 		for row, problem := range schema.InvalidVectors(cols[i], f.Type) {
@@ -91,7 +94,8 @@ func (c *Checks) checkViolations(cols []arrow.Array, found func(row int, reason 
 	for _, check := range c.all {
 		result, err := check.violated.Eval(batch, nil)
 		if err != nil {
-			return fault.Errorf(fault.FromError(err).Code, "table %q: check constraint %q: %w", c.table, check.Name, err)
+			return fault.Errorf(fault.FromError(err).Code, "table %q: check constraint %q: %w",
+				c.table, check.Name, err)
 		}
 		violated := result.Truth()
 		for row := range batch.N {
@@ -124,5 +128,8 @@ func (c *Checks) reason(check check, cols []arrow.Array, row int) string {
 		}
 		values = append(values, fmt.Sprintf("%s = %.100s", c.schema.Fields[i].Name, value))
 	}
-	return strings.TrimSuffix(fmt.Sprintf("violates check constraint %q (%s): %s", check.Name, check.Condition, strings.Join(values, ", ")), ": ")
+	return strings.TrimSuffix(
+		fmt.Sprintf("violates check constraint %q (%s): %s", check.Name, check.Condition, strings.Join(values, ", ")),
+		": ",
+	)
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// VerifyPolicy returns fault.PermissionDenied unless the condition of a row policy is true for all new rows. cols has one array for
-// each column of s. The error quotes no value, because an UPDATE carries over values that its caller may not see.
+// VerifyPolicy returns fault.PermissionDenied unless the condition of a row policy is true for all new rows. cols has
+// one array for each column of s. The error quotes no value, because an UPDATE carries over values that its caller may
+// not see.
 func VerifyPolicy(table string, s *schema.Schema, condition *expr.Expr, now time.Time, cols []arrow.Array) error {
 	holds := &expr.Expr{Op: expr.Call, Name: "coalesce", Args: []*expr.Expr{condition, expr.Lit(expr.Bool, "false")}}
 	bound, err := bind(s, wire.Check{Condition: holds}, now)
@@ -20,7 +21,8 @@ func VerifyPolicy(table string, s *schema.Schema, condition *expr.Expr, now time
 		err = (&Checks{table: table, schema: s, all: []check{bound}}).Verify(cols)
 	}
 	if err != nil {
-		return fault.Errorf(fault.PermissionDenied, "new row violates row-level security policy for table %q", table).WithHint("SHOW POLICIES ON %s", table)
+		return fault.Errorf(fault.PermissionDenied, "new row violates row-level security policy for table %q", table).
+			WithHint("SHOW POLICIES ON %s", table)
 	}
 	return nil
 }

@@ -40,16 +40,19 @@ func (g *Ingester) canMerge(id catalog.TableID) bool {
 	return room
 }
 
-// checkBacklog rejects rows for a table with too many unmerged segments. The error is fault.DiskFull if merges lack disk space,
-// because a retry cannot succeed until space is freed.
+// checkBacklog rejects rows for a table with too many unmerged segments. The error is fault.DiskFull if merges lack
+// disk space, because a retry cannot succeed until space is freed.
 func (g *Ingester) checkBacklog(id catalog.TableID, name string) error {
 	n := g.backlog(id)
 	if n < maxBacklog {
 		return nil
 	}
 	if !g.canMerge(id) {
-		return diskFullError(fmt.Errorf("%d small segments of table %q wait to be merged (limit %d), and the disks are too full for merges", n, name, maxBacklog))
+		return diskFullError(fmt.Errorf(
+			"%d small segments of table %q wait to be merged (limit %d), and the disks are too full for merges",
+			n, name, maxBacklog))
 	}
-	return fault.Errorf(fault.Unavailable, "table %q accepts no rows now: %d small segments wait to be merged (limit %d)", name, n, maxBacklog).
+	return fault.Errorf(fault.Unavailable,
+		"table %q accepts no rows now: %d small segments wait to be merged (limit %d)", name, n, maxBacklog).
 		WithHint("try again in a few seconds; append larger batches, or raise the table's flush interval")
 }

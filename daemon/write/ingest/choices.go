@@ -10,7 +10,8 @@ import (
 	"github.com/tarnlake/tarn/format/codec"
 )
 
-// For a small segment, searching for encodings and training symbol tables costs more than encoding. So the effort depends on its size:
+// For a small segment, searching for encodings and training symbol tables costs more than encoding. So the effort
+// depends on its size:
 //
 //	tiny    the profile fast, because compression would save only a few disk blocks
 //	small   first the encodings of the table's previous segment of a similar size

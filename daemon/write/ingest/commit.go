@@ -28,13 +28,15 @@ type newSegment struct {
 	stripe catalog.NewStripe
 }
 
-// prepareCommit builds a commit command without the new segments; its only stripes are deletion files. It also returns the
-// table version that the commit depends on, or 0.
+// prepareCommit builds a commit command without the new segments; its only stripes are deletion files. It also returns
+// the table version that the commit depends on, or 0.
 type prepareCommit func(context.Context) (cmd catalog.CommitSegments, at catalog.Version, err error)
 
-// commit adds segments to a table on behalf of the given clients; see Commit. After a write conflict on the table version, it
-// prepares the commit again.
-func (g *Ingester) commit(ctx context.Context, table catalog.TableID, prepare prepareCommit, segments []newSegment, by []audit.Caller) (catalog.Result, error) {
+// commit adds segments to a table on behalf of the given clients; see Commit. After a write conflict on the table
+// version, it prepares the commit again.
+func (g *Ingester) commit(
+	ctx context.Context, table catalog.TableID, prepare prepareCommit, segments []newSegment, by []audit.Caller,
+) (catalog.Result, error) {
 	ctx = audit.WithCallers(ctx, by)
 	last := catalog.Version(0)
 	contender := g.newContender(ctx, table)
@@ -59,7 +61,8 @@ func (g *Ingester) commit(ctx context.Context, table catalog.TableID, prepare pr
 
 		r, rejected, err := g.Offer(ctx, cmd)
 		mayDiffer := at > last || r.Err == catalog.ErrLeased
-		again := rejected && err == nil && mayDiffer && try < maxKeyConflicts && r.Err != nil && r.Err.Code == fault.Conflict && r.Err != catalog.ErrFenced && len(r.Duplicates) == 0
+		again := rejected && err == nil && mayDiffer && try < maxKeyConflicts && r.Err != nil &&
+			r.Err.Code == fault.Conflict && r.Err != catalog.ErrFenced && len(r.Duplicates) == 0
 		if !again {
 			if rejected {
 				g.discardStripes(cmd.Stripes, max(r.Index, g.Catalog.View().Index()))
@@ -83,8 +86,8 @@ func conflictPause(conflicts int) time.Duration {
 	return rand.N(time.Duration(min(conflicts, 50)) * 2 * time.Millisecond)
 }
 
-// complete writes an uncommitted stripe's copies that are missing because the placement group changed during a long load. If
-// that fails, the catalog rejects the commit and names the missing copies.
+// complete writes an uncommitted stripe's copies that are missing because the placement group changed during a long
+// load. If that fails, the catalog rejects the commit and names the missing copies.
 func (g *Ingester) complete(st catalog.NewStripe) catalog.NewStripe {
 	whole, err := g.Shards.Complete(g.ctx, g.Catalog.View(), st)
 	if err != nil {
@@ -93,9 +96,9 @@ func (g *Ingester) complete(st catalog.NewStripe) catalog.NewStripe {
 	return whole
 }
 
-// Commit proposes a segment commit to the catalog, setting its Txn and Epoch. While the outcome is unknown, it proposes the
-// same transaction again until ctx ends. The commit's files are trashed only if the catalog rejects it or reports a duplicate.
-// After an unanswered proposal they stay until the next start, when the outcome is known.
+// Commit proposes a segment commit to the catalog, setting its Txn and Epoch. While the outcome is unknown, it proposes
+// the same transaction again until ctx ends. The commit's files are trashed only if the catalog rejects it or reports a
+// duplicate. After an unanswered proposal they stay until the next start, when the outcome is known.
 func (g *Ingester) Commit(ctx context.Context, cmd catalog.CommitSegments) (catalog.Result, error) {
 	cmd.Txn = g.newTxn()
 	cmd.Epoch = g.Epoch
@@ -110,8 +113,8 @@ func (g *Ingester) Commit(ctx context.Context, cmd catalog.CommitSegments) (cata
 	return r, err
 }
 
-// Offer proposes a segment commit like Commit, for a caller that may amend and retry it after a rejection. A rejected commit's
-// files stay until the caller passes them to Discard.
+// Offer proposes a segment commit like Commit, for a caller that may amend and retry it after a rejection. A rejected
+// commit's files stay until the caller passes them to Discard.
 func (g *Ingester) Offer(ctx context.Context, cmd catalog.CommitSegments) (r catalog.Result, rejected bool, err error) {
 	cmd.Txn = g.newTxn()
 	cmd.Epoch = g.Epoch
@@ -125,9 +128,11 @@ func (g *Ingester) Discard(stripes []catalog.NewStripe) {
 
 type proposer func(context.Context, catalog.Command) (catalog.Result, error)
 
-// proposeUntilAnswered proposes a commit to the catalog until its outcome is known. After a rejection its files go to the
-// trash.
-func (g *Ingester) proposeUntilAnswered(ctx context.Context, cmd catalog.CommitSegments, propose proposer) (catalog.Result, error) {
+// proposeUntilAnswered proposes a commit to the catalog until its outcome is known. After a rejection its files go to
+// the trash.
+func (g *Ingester) proposeUntilAnswered(
+	ctx context.Context, cmd catalog.CommitSegments, propose proposer,
+) (catalog.Result, error) {
 	r, rejected, err := g.offer(ctx, cmd.Txn, catalog.Command{Change: &cmd}, propose)
 	if rejected {
 		g.discardStripes(cmd.Stripes, max(r.Index, g.Catalog.View().Index()))
@@ -135,9 +140,11 @@ func (g *Ingester) proposeUntilAnswered(ctx context.Context, cmd catalog.CommitS
 	return r, err
 }
 
-// offer proposes a commit to the catalog until its outcome is known. Only a rejection of the first proposal is final, because
-// an earlier unanswered proposal may still be applied. id identifies the commit in log messages.
-func (g *Ingester) offer(ctx context.Context, id string, cmd catalog.Command, propose proposer) (r catalog.Result, rejected bool, err error) {
+// offer proposes a commit to the catalog until its outcome is known. Only a rejection of the first proposal is final,
+// because an earlier unanswered proposal may still be applied. id identifies the commit in log messages.
+func (g *Ingester) offer(
+	ctx context.Context, id string, cmd catalog.Command, propose proposer,
+) (r catalog.Result, rejected bool, err error) {
 	for inDoubt := false; ; inDoubt = true {
 		r, err := propose(ctx, cmd)
 		switch {

@@ -10,9 +10,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 )
 
-// A commit that depends on a table's newest version is rebuilt whenever another commit comes first, so steady writers could starve it.
-// After several such attempts it takes a commit lease, and the table's writers on all nodes wait for it. The lease is advisory: the
-// catalog detects conflicts without it. See docs/decisions/0294-commit-leases.md.
+// A commit that depends on a table's newest version is rebuilt whenever another commit comes first, so steady writers
+// could starve it. After several such attempts it takes a commit lease, and the table's writers on all nodes wait for
+// it. The lease is advisory: the catalog detects conflicts without it. See docs/decisions/0294-commit-leases.md.
 
 const (
 	attemptsPerLease = 4 // before the first lease, and under each lease
@@ -50,7 +50,8 @@ func (c *contender) beginAttempt() {
 
 func (c *contender) hasLease() bool { return len(c.leased) > 0 }
 
-// noteRejection takes or releases leases after a write conflict. A conflict without a new table version is not caused by other writers.
+// noteRejection takes or releases leases after a write conflict. A conflict without a new table version is not caused
+// by other writers.
 func (c *contender) noteRejection() {
 	attempt := time.Since(c.began)
 	if !c.noteVersions() {
@@ -86,7 +87,8 @@ func (c *contender) noteVersions() (changed bool) {
 	return changed
 }
 
-// acquire queues for the contended tables in id order. After an error, the commit continues without the remaining leases.
+// acquire queues for the contended tables in id order. After an error, the commit continues without the remaining
+// leases.
 func (c *contender) acquire(d time.Duration) {
 	c.leaseID = "commit " + c.g.newTxn()
 	for _, table := range slices.Sorted(maps.Keys(c.contended)) {
@@ -106,12 +108,18 @@ func (c *contender) release() {
 }
 
 func (g *Ingester) proposeLease(table catalog.TableID, id string, d time.Duration) error {
-	_, err := g.Catalog.Change(g.ctx, catalog.Command{Change: &catalog.HoldSegments{Table: table, ID: id, For: d, IsCommitLease: true}})
+	_, err := g.Catalog.Change(g.ctx, catalog.Command{Change: &catalog.HoldSegments{
+		Table:         table,
+		ID:            id,
+		For:           d,
+		IsCommitLease: true,
+	}})
 	return err
 }
 
-// awaitLeases waits for a table's current commit leases that precede the lease own. It ignores later leases, so that lease holders
-// cannot starve other writers. It releases an expired lease, because cluster time stands still after a clock error.
+// awaitLeases waits for a table's current commit leases that precede the lease own. It ignores later leases, so that
+// lease holders cannot starve other writers. It releases an expired lease, because cluster time stands still after a
+// clock error.
 func (g *Ingester) awaitLeases(table catalog.TableID, own string) {
 	began := time.Now()
 	for _, lease := range g.Catalog.View().CommitLeases(table) {
@@ -129,7 +137,9 @@ func (g *Ingester) awaitRelease(table catalog.TableID, id string, timeout time.D
 	defer cancel()
 	for {
 		changed := g.Catalog.Changed()
-		if !slices.ContainsFunc(g.Catalog.View().CommitLeases(table), func(l catalog.CommitLease) bool { return l.ID == id }) {
+		if !slices.ContainsFunc(
+			g.Catalog.View().CommitLeases(table), func(l catalog.CommitLease) bool { return l.ID == id },
+		) {
 			return true
 		}
 		select {

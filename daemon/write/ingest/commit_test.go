@@ -16,12 +16,15 @@ func TestRefusedAfterUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := New(Config{Logger: slog.New(slog.DiscardHandler)})
 		defer g.Close()
-		answers := []error{fault.Errorf(fault.OutcomeUnknown, "unknown"), fault.Errorf(fault.DiskFull, "no room for the entry"), nil}
+		answers := []error{
+			fault.Errorf(fault.OutcomeUnknown, "unknown"), fault.Errorf(fault.DiskFull, "no room for the entry"), nil,
+		}
 		tries := 0
-		r, err := g.proposeUntilAnswered(t.Context(), catalog.CommitSegments{Txn: "1"}, func(context.Context, catalog.Command) (catalog.Result, error) {
-			tries++
-			return catalog.Result{Version: 7}, answers[tries-1]
-		})
+		r, err := g.proposeUntilAnswered(t.Context(), catalog.CommitSegments{Txn: "1"},
+			func(context.Context, catalog.Command) (catalog.Result, error) {
+				tries++
+				return catalog.Result{Version: 7}, answers[tries-1]
+			})
 		if err != nil || r.Version != 7 || tries != 3 {
 			t.Errorf("got version %d, %v after %d tries; want 7 after 3", r.Version, err, tries)
 		}
@@ -36,10 +39,11 @@ func TestCommitEndsWithContext(t *testing.T) {
 		defer g.Close()
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { synctest.Wait(); cancel() }()
-		_, err := g.proposeUntilAnswered(ctx, catalog.CommitSegments{Txn: "1"}, func(ctx context.Context, _ catalog.Command) (catalog.Result, error) {
-			<-ctx.Done()
-			return catalog.Result{}, fault.Errorf(fault.OutcomeUnknown, "unknown")
-		})
+		_, err := g.proposeUntilAnswered(ctx, catalog.CommitSegments{Txn: "1"},
+			func(ctx context.Context, _ catalog.Command) (catalog.Result, error) {
+				<-ctx.Done()
+				return catalog.Result{}, fault.Errorf(fault.OutcomeUnknown, "unknown")
+			})
 		if !fault.IsCode(err, fault.OutcomeUnknown) {
 			t.Errorf("got %v; want %s", err, fault.OutcomeUnknown)
 		}

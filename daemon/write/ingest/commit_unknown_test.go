@@ -29,16 +29,29 @@ func newLoneIngester(t *testing.T) *Ingester {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := replica.Open(replica.Config{Dir: t.TempDir(), Node: "n", Cluster: "c", Bootstrap: true, Logger: slog.New(slog.DiscardHandler)})
+	c, err := replica.Open(replica.Config{
+		Dir:       t.TempDir(),
+		Node:      "n",
+		Cluster:   "c",
+		Bootstrap: true,
+		Logger:    slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
 	var epoch catalog.Epoch
 	for _, cmd := range []catalog.Command{
-		{Change: &catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}}}},
+		{Change: &catalog.RegisterNode{
+			Node:  "n",
+			Name:  "n",
+			Disks: []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}},
+		}},
 		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d"}}},
-		{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}}}},
+		{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{
+			Name:   "t",
+			Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
+		}}},
 		{Change: &catalog.OpenEpoch{Node: "n"}},
 	} {
 		r, err := c.Propose(t.Context(), cmd)
@@ -47,7 +60,13 @@ func newLoneIngester(t *testing.T) *Ingester {
 		}
 		epoch = r.Epoch
 	}
-	g := New(Config{Catalog: c, Shards: shards.NewStore(m), Epoch: epoch, Cluster: "c", Logger: slog.New(slog.DiscardHandler)})
+	g := New(Config{
+		Catalog: c,
+		Shards:  shards.NewStore(m),
+		Epoch:   epoch,
+		Cluster: "c",
+		Logger:  slog.New(slog.DiscardHandler),
+	})
 	t.Cleanup(g.Close)
 	return g
 }
@@ -76,7 +95,9 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 			}
 			b := array.NewInt64Builder(memory.DefaultAllocator)
 			b.Append(7)
-			s, err := g.writeSegmentWithRetry(t.Context(), table, table.Origin(nil, nil), []arrow.RecordBatch{array.NewRecordBatch(table.Schema.Arrow(), []arrow.Array{b.NewArray()}, 1)})
+			s, err := g.writeSegmentWithRetry(t.Context(), table, table.Origin(nil, nil), []arrow.RecordBatch{
+				array.NewRecordBatch(table.Schema.Arrow(), []arrow.Array{b.NewArray()}, 1),
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -85,23 +106,26 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 				Segments: []catalog.Segment{s.Segment}, Stripes: []catalog.NewStripe{s.stripe},
 			}
 			n := 0
-			r, err := g.proposeUntilAnswered(t.Context(), cmd, func(ctx context.Context, cmd catalog.Command) (r catalog.Result, err error) {
-				try := tries[n]
-				n++
-				if try.made {
-					r, err = g.Catalog.Propose(ctx, cmd)
-				}
-				switch {
-				case try.err == rejected:
-					return catalog.Result{Err: rejected}, nil
-				case try.err != nil:
-					return catalog.Result{}, try.err
-				}
-				return r, err
-			})
+			r, err := g.proposeUntilAnswered(t.Context(), cmd,
+				func(ctx context.Context, cmd catalog.Command) (r catalog.Result, err error) {
+					try := tries[n]
+					n++
+					if try.made {
+						r, err = g.Catalog.Propose(ctx, cmd)
+					}
+					switch {
+					case try.err == rejected:
+						return catalog.Result{Err: rejected}, nil
+					case try.err != nil:
+						return catalog.Result{}, try.err
+					}
+					return r, err
+				})
 			late := tries[n-1].err == rejected // a rejection says nothing about the unanswered try before it
-			if fault.IsCode(err, fault.OutcomeUnknown) != late || (!late && (err != nil || r.Err != nil)) || n != len(tries) {
-				t.Errorf("got %v, %v after %d tries; want it done after %d, with an unknown outcome: %v", err, r.Err, n, len(tries), late)
+			if fault.IsCode(err, fault.OutcomeUnknown) != late || (!late && (err != nil || r.Err != nil)) ||
+				n != len(tries) {
+				t.Errorf("got %v, %v after %d tries; want it done after %d, with an unknown outcome: %v",
+					err, r.Err, n, len(tries), late)
 			}
 			if late {
 				_, _ = g.Catalog.Propose(t.Context(), catalog.Command{Change: &cmd}) // a try on its way comes late
@@ -122,7 +146,8 @@ func (g *Ingester) checkCommitted(t *testing.T, id catalog.SegmentID) {
 	for _, m := range at.DataCopies() {
 		got, err := g.Shards.HashLocal(t.Context(), m.Disk, catalog.SegmentFile(id), nil)
 		if err != nil || got.Hash != at.Data[0].Hash {
-			t.Errorf("the catalog counts on a file that is not there: got hash %q, %v; want %s", got.Hash, err, at.Data[0].Hash)
+			t.Errorf("the catalog counts on a file that is not there: got hash %q, %v; want %s",
+				got.Hash, err, at.Data[0].Hash)
 		}
 	}
 }

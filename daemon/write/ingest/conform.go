@@ -14,10 +14,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/constraint"
 )
 
-// check validates a client's Arrow batch: too many rows are fault.LimitExceeded, and inconsistent buffers are fault.BadInput.
+// check validates a client's Arrow batch: too many rows are fault.LimitExceeded, and inconsistent buffers are
+// fault.BadInput.
 func check(batch arrow.RecordBatch) error {
 	if n := batch.NumRows(); n > maxBatchRows {
-		return fault.Errorf(fault.LimitExceeded, "a batch has %d rows; the limit is %d", n, maxBatchRows).WithHint("send smaller batches")
+		return fault.Errorf(fault.LimitExceeded, "a batch has %d rows; the limit is %d", n, maxBatchRows).
+			WithHint("send smaller batches")
 	}
 	for i, col := range batch.Columns() {
 		if err := schema.Validate(col); err != nil {
@@ -30,7 +32,9 @@ func check(batch arrow.RecordBatch) error {
 // conform converts a valid batch to the columns of the table: in the order and the types
 // of s, with the defaults at time now for missing columns. A batch that does not fit is
 // fault.SchemaMismatch or fault.NotNullViolation.
-func conform(mem memory.Allocator, table string, s *schema.Schema, batch arrow.RecordBatch, now time.Time) ([]arrow.Array, error) {
+func conform(
+	mem memory.Allocator, table string, s *schema.Schema, batch arrow.RecordBatch, now time.Time,
+) ([]arrow.Array, error) {
 	from, err := sourceColumns(table, s, batch.Schema())
 	if err != nil {
 		return nil, err
@@ -47,7 +51,8 @@ func conform(mem memory.Allocator, table string, s *schema.Schema, batch arrow.R
 			return nil, err
 		}
 		if !f.Nullable && cols[i].NullN() > 0 {
-			return nil, fault.Errorf(fault.NotNullViolation, "null value in NOT NULL column %q of table %q", f.Name, table)
+			return nil, fault.Errorf(fault.NotNullViolation, "null value in NOT NULL column %q of table %q",
+				f.Name, table)
 		}
 	}
 
@@ -80,7 +85,8 @@ func sourceColumns(table string, s *schema.Schema, batch *arrow.Schema) ([]int, 
 	for i, f := range batch.Fields() {
 		at := s.Index(f.Name)
 		if at < 0 {
-			return nil, fault.Errorf(fault.SchemaMismatch, "table %q has no column %q%s", table, f.Name, fault.DidYouMean(f.Name, s.Names())).
+			return nil, fault.Errorf(fault.SchemaMismatch, "table %q has no column %q%s",
+				table, f.Name, fault.DidYouMean(f.Name, s.Names())).
 				WithHint("tarn table alter %s add '%s TYPE'", table, f.Name)
 		}
 		if from[at] >= 0 {
@@ -106,13 +112,15 @@ func conformColumn(mem memory.Allocator, table string, f schema.Field, col arrow
 	}
 	wide, err := convert(mem, plain, f.Type)
 	if err != nil && schema.Converts(plain.DataType(), f.Type) != schema.NoValues {
-		return nil, fault.Errorf(fault.SchemaMismatch, "table %q: column %q is %s: %w", table, f.Name, schema.TypeText(f.Type), err).
+		return nil, fault.Errorf(fault.SchemaMismatch, "table %q: column %q is %s: %w",
+			table, f.Name, schema.TypeText(f.Type), err).
 			WithHint("omit the row, or widen the column with: tarn table alter %s widen %s TYPE", table, f.Name)
 	}
 	if err != nil {
 		return nil, fault.Errorf(fault.SchemaMismatch, "table %q: column %q is %s, and the batch has %s",
 			table, f.Name, schema.TypeText(f.Type), schema.TypeText(plain.DataType())).
-			WithHint("send %s, or widen the column with: tarn table alter %s widen %s TYPE", schema.TypeText(f.Type), table, f.Name)
+			WithHint("send %s, or widen the column with: tarn table alter %s widen %s TYPE",
+				schema.TypeText(f.Type), table, f.Name)
 	}
 	if err := cmp.Or(schema.CheckValues(wide), schema.CheckVectors(wide, f.Type)); err != nil {
 		return nil, fault.Errorf(fault.BadInput, "table %q: column %q: %w", table, f.Name, err)

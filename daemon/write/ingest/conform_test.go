@@ -65,12 +65,29 @@ func TestConformRefuses(t *testing.T) {
 		code  fault.Code
 		says  string
 	}{
-		{"unknown column", batchOf(t, `[{"id":1,"nome":"x"}]`, id, arrow.Field{Name: "nome", Type: arrow.BinaryTypes.String}), fault.SchemaMismatch, `"name"`},
-		{"same column twice", batchOf(t, `[{"id":1,"ID":2}]`, id, arrow.Field{Name: "ID", Type: arrow.PrimitiveTypes.Int32}), fault.SchemaMismatch, "twice"},
+		{
+			"unknown column",
+			batchOf(t, `[{"id":1,"nome":"x"}]`, id, arrow.Field{Name: "nome", Type: arrow.BinaryTypes.String}),
+			fault.SchemaMismatch, `"name"`,
+		},
+		{
+			"same column twice",
+			batchOf(t, `[{"id":1,"ID":2}]`, id, arrow.Field{Name: "ID", Type: arrow.PrimitiveTypes.Int32}),
+			fault.SchemaMismatch, "twice",
+		},
 		{"null in NOT NULL", batchOf(t, `[{"id":null}]`, id), fault.NotNullViolation, "NOT NULL"},
-		{"missing NOT NULL", batchOf(t, `[{"name":"x"}]`, arrow.Field{Name: "name", Type: arrow.BinaryTypes.String}), fault.NotNullViolation, "NOT NULL"},
-		{"narrowing", batchOf(t, `[{"id":1}]`, arrow.Field{Name: "id", Type: arrow.PrimitiveTypes.Int64}), fault.SchemaMismatch, "BIGINT"},
-		{"another type", batchOf(t, `[{"id":"1"}]`, arrow.Field{Name: "id", Type: arrow.BinaryTypes.String}), fault.SchemaMismatch, "VARCHAR"},
+		{
+			"missing NOT NULL", batchOf(t, `[{"name":"x"}]`, arrow.Field{Name: "name", Type: arrow.BinaryTypes.String}),
+			fault.NotNullViolation, "NOT NULL",
+		},
+		{
+			"narrowing", batchOf(t, `[{"id":1}]`, arrow.Field{Name: "id", Type: arrow.PrimitiveTypes.Int64}),
+			fault.SchemaMismatch, "BIGINT",
+		},
+		{
+			"another type", batchOf(t, `[{"id":"1"}]`, arrow.Field{Name: "id", Type: arrow.BinaryTypes.String}),
+			fault.SchemaMismatch, "VARCHAR",
+		},
 		{"not UTF-8", notUTF8(), fault.BadInput, "utf8"},
 		{"offsets outside their buffer", badOffsets(), fault.BadInput, "name"},
 		{"a validity bitmap that is too short", shortValidity(), fault.BadInput, "id"},
@@ -107,6 +124,9 @@ func badOffsets() arrow.RecordBatch {
 // shortValidity has a bitmap of no bytes for a thousand rows.
 func shortValidity() arrow.RecordBatch {
 	values := memory.NewBufferBytes(arrow.Int32Traits.CastToBytes(make([]int32, 1000)))
-	id := array.NewInt32Data(array.NewData(arrow.PrimitiveTypes.Int32, 1000, []*memory.Buffer{memory.NewBufferBytes(nil), values}, nil, array.UnknownNullCount, 0))
-	return array.NewRecordBatch(arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int32}}, nil), []arrow.Array{id}, 1000)
+	id := array.NewInt32Data(array.NewData(arrow.PrimitiveTypes.Int32, 1000,
+		[]*memory.Buffer{memory.NewBufferBytes(nil), values}, nil, array.UnknownNullCount, 0))
+	return array.NewRecordBatch(
+		arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int32}}, nil), []arrow.Array{id}, 1000,
+	)
 }

@@ -27,8 +27,8 @@ type deletedRows struct {
 }
 
 // Delete deletes rows of the load's base version by row id (see deletion.RowID), in any order. Commit then fails with
-// fault.Conflict if another commit has changed any of them. The error is fault.LimitExceeded if the ids exceed the load's
-// memory.
+// fault.Conflict if another commit has changed any of them. The error is fault.LimitExceeded if the ids exceed the
+// load's memory.
 func (l *Load) Delete(ids []int64) error {
 	d := &l.deleted
 	for _, id := range ids {
@@ -42,7 +42,9 @@ func (l *Load) Delete(ids []int64) error {
 			return fault.Errorf(fault.InvalidArgument, "table %q has no row with the id %d", l.table.Name, id)
 		}
 		if !d.by[segment].CheckedAdd(row) {
-			return fault.Errorf(fault.InvalidArgument, "a row of table %q would be changed twice, because it matches several rows of the source", l.table.Name).
+			return fault.Errorf(fault.InvalidArgument,
+				"a row of table %q would be changed twice, because it matches several rows of the source",
+				l.table.Name).
 				WithHint("deduplicate the source: SELECT DISTINCT ON (id) …")
 		}
 	}
@@ -52,19 +54,23 @@ func (l *Load) Delete(ids []int64) error {
 // DeleteBatch is Delete for a client's batch of wire.ModeDeleteRows.
 func (l *Load) DeleteBatch(batch arrow.RecordBatch) error {
 	if replica.TransactionOf(l.ctx) == nil {
-		return fault.Errorf(fault.InvalidArgument, "mode %q needs a transaction, because a merge changes the row ids", wire.ModeDeleteRows)
+		return fault.Errorf(fault.InvalidArgument, "mode %q needs a transaction, because a merge changes the row ids",
+			wire.ModeDeleteRows)
 	}
 	if err := check(batch); err != nil {
 		return err
 	}
-	if batch.NumCols() != 1 || batch.ColumnName(0) != wire.RowID || batch.Column(0).DataType().ID() != arrow.INT64 || batch.Column(0).NullN() > 0 {
-		return fault.Errorf(fault.SchemaMismatch, "mode %q needs exactly one column %q, of type BIGINT and without nulls", wire.ModeDeleteRows, wire.RowID)
+	if batch.NumCols() != 1 || batch.ColumnName(0) != wire.RowID || batch.Column(0).DataType().ID() != arrow.INT64 ||
+		batch.Column(0).NullN() > 0 {
+		return fault.Errorf(fault.SchemaMismatch,
+			"mode %q needs exactly one column %q, of type BIGINT and without nulls", wire.ModeDeleteRows, wire.RowID)
 	}
 	return l.Delete(batch.Column(0).(*array.Int64).Int64Values())
 }
 
-// DeleteOlder is Delete for rows of the segment entries of older versions, which it follows through merges. A nil bitmap means all
-// rows. It ignores the rows that an entry has already lost. The error is fault.Conflict if any other row was deleted since.
+// DeleteOlder is Delete for rows of the segment entries of older versions, which it follows through merges. A nil
+// bitmap means all rows. It ignores the rows that an entry has already lost. The error is fault.Conflict if any other
+// row was deleted since.
 func (l *Load) DeleteOlder(deleted map[*catalog.Segment]*roaring.Bitmap) (some bool, _ error) {
 	now := l.g.newPlaces(l.ctx, l.table)
 	for seg, rows := range deleted {
@@ -72,7 +78,8 @@ func (l *Load) DeleteOlder(deleted map[*catalog.Segment]*roaring.Bitmap) (some b
 			rows = roaring.Flip(roaring.New(), 0, uint64(seg.Rows))
 		}
 		if seg.IsArchived() {
-			return false, fault.Errorf(fault.Archived, "table %q: segment %s is archived", l.table.Name, seg.ID).WithHint("tarn tier restore %s --for 7d", l.table.Name)
+			return false, fault.Errorf(fault.Archived, "table %q: segment %s is archived", l.table.Name, seg.ID).
+				WithHint("tarn tier restore %s --for 7d", l.table.Name)
 		}
 		free, err := now.add(seg, rows)
 		if err != nil || !free {
@@ -84,8 +91,8 @@ func (l *Load) DeleteOlder(deleted map[*catalog.Segment]*roaring.Bitmap) (some b
 	return len(now.found) > 0, nil
 }
 
-// enter makes a segment's deletion bitmap the current one for adding rows, and compresses the previous bitmap. The error is
-// fault.LimitExceeded if the other segments' bitmaps exceed limit bytes.
+// enter makes a segment's deletion bitmap the current one for adding rows, and compresses the previous bitmap. The
+// error is fault.LimitExceeded if the other segments' bitmaps exceed limit bytes.
 func (d *deletedRows) enter(t *catalog.Snapshot, segment int, limit int64) error {
 	if segment < 0 || segment >= t.SegmentCount() {
 		return fault.Errorf(fault.InvalidArgument, "table %q has no segment at position %d", t.Name, segment)
@@ -133,9 +140,15 @@ func (d *deletedRows) byID(t *catalog.Snapshot) map[catalog.SegmentID]*roaring.B
 	return rows
 }
 
-// deleteRows adds deletions to a commit: rows of version t, and superseded rows of the commit's own segments. For partly
-// deleted segments it writes a deletion file, whose stripe becomes part of the commit.
-func (g *Ingester) deleteRows(ctx context.Context, cmd *catalog.CommitSegments, t *catalog.Snapshot, deleted map[int]*roaring.Bitmap, replaced map[catalog.SegmentID]*roaring.Bitmap) error {
+// deleteRows adds deletions to a commit: rows of version t, and superseded rows of the commit's own segments. For
+// partly deleted segments it writes a deletion file, whose stripe becomes part of the commit.
+func (g *Ingester) deleteRows(
+	ctx context.Context,
+	cmd *catalog.CommitSegments,
+	t *catalog.Snapshot,
+	deleted map[int]*roaring.Bitmap,
+	replaced map[catalog.SegmentID]*roaring.Bitmap,
+) error {
 	before := deletion.Files{Open: g.Open}
 	all := map[catalog.SegmentID]deletion.Delta{}
 	var from []catalog.DeletedFrom
@@ -185,12 +198,16 @@ func (g *Ingester) deleteRows(ctx context.Context, cmd *catalog.CommitSegments, 
 
 // DeleteNew sets the deleted rows of a commit's new segments, or of those in catalog.TableCopy.Sources.
 // It writes a deletion file, whose stripe becomes part of the commit.
-func (g *Ingester) DeleteNew(ctx context.Context, cmd *catalog.CommitSegments, t *catalog.Snapshot, rows map[catalog.SegmentID]*roaring.Bitmap) error {
+func (g *Ingester) DeleteNew(
+	ctx context.Context, cmd *catalog.CommitSegments, t *catalog.Snapshot, rows map[catalog.SegmentID]*roaring.Bitmap,
+) error {
 	return g.deleteRows(ctx, cmd, t, nil, rows)
 }
 
 // WriteDeleted writes a durable deletion file that is not yet committed.
-func (g *Ingester) WriteDeleted(table catalog.TableID, rows map[catalog.SegmentID]deletion.Delta) (st catalog.NewStripe, err error) {
+func (g *Ingester) WriteDeleted(
+	table catalog.TableID, rows map[catalog.SegmentID]deletion.Delta,
+) (st catalog.NewStripe, err error) {
 	id, err := g.NewSegmentID()
 	if err != nil {
 		return st, err

@@ -11,13 +11,15 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 )
 
-// A draft is a table's part of a commit whose files are durable. It is for a writer that forms its own group commits over several tables,
-// and that excludes other writers with a position. So the keys of a draft are not checked, and it needs no lease against merges: after a
-// conflict, the writer plans again.
+// A draft is a table's part of a commit whose files are durable. It is for a writer that forms its own group commits
+// over several tables, and that excludes other writers with a position. So the keys of a draft are not checked, and it
+// needs no lease against merges: after a conflict, the writer plans again.
 
-// Draft writes the files that add rows to a table version and delete rows by their ids (see deletion.RowID). rows has the schema of t, or is
-// nil. The caller must pass the draft to CommitDrafts, or its stripes to Discard.
-func (g *Ingester) Draft(ctx context.Context, t *catalog.Snapshot, rows arrow.RecordBatch, deleted []int64) (*catalog.CommitSegments, error) {
+// Draft writes the files that add rows to a table version and delete rows by their ids (see deletion.RowID). rows has
+// the schema of t, or is nil. The caller must pass the draft to CommitDrafts, or its stripes to Discard.
+func (g *Ingester) Draft(
+	ctx context.Context, t *catalog.Snapshot, rows arrow.RecordBatch, deleted []int64,
+) (*catalog.CommitSegments, error) {
 	draft := g.newDraft(t)
 	if rows != nil {
 		if err := g.checkBacklog(t.ID, t.Name); err != nil {
@@ -46,7 +48,12 @@ func (g *Ingester) Draft(ctx context.Context, t *catalog.Snapshot, rows arrow.Re
 
 func (g *Ingester) newDraft(t *catalog.Snapshot) *catalog.CommitSegments {
 	return &catalog.CommitSegments{
-		Txn: g.newTxn(), Epoch: g.Epoch, Table: t.ID, SchemaID: t.Schema.ID, Operation: catalog.OperationObjects, KeysAt: catalog.KeysKept,
+		Txn:       g.newTxn(),
+		Epoch:     g.Epoch,
+		Table:     t.ID,
+		SchemaID:  t.Schema.ID,
+		Operation: catalog.OperationObjects,
+		KeysAt:    catalog.KeysKept,
 	}
 }
 
@@ -59,9 +66,12 @@ func (g *Ingester) completeDraft(draft *catalog.CommitSegments) {
 // draftTimeout is how long CommitDrafts tries to learn an outcome.
 const draftTimeout = 30 * time.Second
 
-// CommitDrafts commits drafts, also those of other nodes, together with the move of a position. After an error other than
-// fault.OutcomeUnknown nothing was committed, and the caller must discard its drafts. due is the earliest time for the writer's next commit.
-func (g *Ingester) CommitDrafts(drafts []*catalog.CommitSegments, move catalog.MovePosition, by []audit.Caller) (due time.Time, _ error) {
+// CommitDrafts commits drafts, also those of other nodes, together with the move of a position. After an error other
+// than fault.OutcomeUnknown nothing was committed, and the caller must discard its drafts. due is the earliest time for
+// the writer's next commit.
+func (g *Ingester) CommitDrafts(
+	drafts []*catalog.CommitSegments, move catalog.MovePosition, by []audit.Caller,
+) (due time.Time, _ error) {
 	all := &catalog.Transaction{Changes: []catalog.Command{{Change: &move}}}
 	var files, backlog int
 	for _, draft := range drafts {

@@ -5,15 +5,17 @@ import (
 	"time"
 )
 
-// Each file of a group commit costs two disk flushes for each copy. So a node's tables share a budget of files. For example, 100 busy
-// tables with 2 partitions each commit every 100 ms. See docs/decisions/0204-the-cost-of-small-commits.md.
+// Each file of a group commit costs two disk flushes for each copy. So a node's tables share a budget of files. For
+// example, 100 busy tables with 2 partitions each commit every 100 ms. See
+// docs/decisions/0204-the-cost-of-small-commits.md.
 const (
 	filesPerSecond = 2000
 	fileBurst      = 250 * time.Millisecond // the unused budget that a node can save
 	maxFileDebt    = 2 * time.Second        // less than forwardTimeout
 )
 
-// fileBudget is a token bucket that is charged after a commit, so that an idle table never waits. It is safe for concurrent use.
+// fileBudget is a token bucket that is charged after a commit, so that an idle table never waits. It is safe for
+// concurrent use.
 type fileBudget struct {
 	mu   sync.Mutex
 	paid time.Time // when the bucket is full again

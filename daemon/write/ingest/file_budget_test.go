@@ -8,7 +8,9 @@ import (
 // TestFileBudget lets tables commit as often as they may, on a simulated clock.
 func TestFileBudget(t *testing.T) {
 	const seconds = 40
-	for _, c := range []struct{ tables, partitions, want int }{{1, 1, 50}, {32, 1, 1600}, {1000, 1, filesPerSecond}, {3, 200, filesPerSecond}} {
+	for _, c := range []struct{ tables, partitions, want int }{
+		{1, 1, 50}, {32, 1, 1600}, {1000, 1, filesPerSecond}, {3, 200, filesPerSecond},
+	} {
 		var budget fileBudget
 		due := make([]time.Time, c.tables)
 		files := 0

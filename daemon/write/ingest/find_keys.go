@@ -10,8 +10,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/keys"
 )
 
-// FindKeys looks up the primary keys of new rows. For each new row, ids has the id of the existing row (see deletion.RowID) or
-// -1, and again reports whether an earlier new row has the same key. The table must have a primary key.
+// FindKeys looks up the primary keys of new rows. For each new row, ids has the id of the existing row (see
+// deletion.RowID) or -1, and again reports whether an earlier new row has the same key. The table must have a primary
+// key.
 //
 // The keys of earlier calls count, as far as they fit the load's memory. The commit rejects the remaining duplicates.
 func (l *Load) FindKeys(ctx context.Context, rows arrow.RecordBatch) (ids []int64, again []bool, err error) {
@@ -25,8 +26,8 @@ func (l *Load) FindKeys(ctx context.Context, rows arrow.RecordBatch) (ids []int6
 	return l.findKeys(ctx, keys.Of(l.table).From(all))
 }
 
-// FindRows looks up values of a table's primary key, and returns the id of each row (see deletion.RowID). The id is -1 for a missing key and
-// for the repetition of a key.
+// FindRows looks up values of a table's primary key, and returns the id of each row (see deletion.RowID). The id is -1
+// for a missing key and for the repetition of a key.
 func (g *Ingester) FindRows(ctx context.Context, t *catalog.Snapshot, key []arrow.Array) (ids []int64, err error) {
 	ids, _, err = (&Load{g: g, table: t}).findKeys(ctx, key)
 	return ids, err
@@ -41,7 +42,9 @@ func (l *Load) findKeys(ctx context.Context, cols []arrow.Array) (ids []int64, a
 	for row, key := range columns.Keys(nil, cols) {
 		ids = append(ids, -1)
 		_, added := set.Add(key)
-		again = append(again, !added || slices.ContainsFunc(l.proposed, func(s *keys.Set) bool { return s.Find(key) >= 0 }))
+		again = append(
+			again, !added || slices.ContainsFunc(l.proposed, func(s *keys.Set) bool { return s.Find(key) >= 0 }),
+		)
 		if added {
 			firsts = append(firsts, row)
 		}

@@ -24,8 +24,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// group is the group commit of one table. One goroutine collects, writes and commits; requests that arrive meanwhile form the
-// next group.
+// group is the group commit of one table. One goroutine collects, writes and commits; requests that arrive meanwhile
+// form the next group.
 type group struct {
 	g     *Ingester
 	table catalog.TableID
@@ -46,21 +46,28 @@ type group struct {
 // Append adds the rows of batch to a table and returns when they are durable and visible.
 // The batch must not change before that. If id has a producer, a batch that is already
 // committed is not added again.
-func (g *Ingester) Append(ctx context.Context, table string, batch arrow.RecordBatch, id wire.BatchID) (wire.Receipt, error) {
+func (g *Ingester) Append(
+	ctx context.Context, table string, batch arrow.RecordBatch, id wire.BatchID,
+) (wire.Receipt, error) {
 	return g.AppendRetry(ctx, table, batch, id, 0)
 }
 
-// AppendRetry is Append for a retried batch. waited is the time since the first attempt, or 0. The error is fault.OutcomeUnknown
-// if the catalog may have forgotten the producer since then, because a duplicate cannot be detected.
-func (g *Ingester) AppendRetry(ctx context.Context, table string, batch arrow.RecordBatch, id wire.BatchID, waited time.Duration) (wire.Receipt, error) {
+// AppendRetry is Append for a retried batch. waited is the time since the first attempt, or 0. The error is
+// fault.OutcomeUnknown if the catalog may have forgotten the producer since then, because a duplicate cannot be
+// detected.
+func (g *Ingester) AppendRetry(
+	ctx context.Context, table string, batch arrow.RecordBatch, id wire.BatchID, waited time.Duration,
+) (wire.Receipt, error) {
 	r, _, err := g.change(ctx, wire.Put{Table: table}, batch, wire.Sent{BatchID: id, Waited: waited})
 	return r, err
 }
 
-// Change is AppendRetry with a mode: wire.ModeUpsert replaces the rows with the same primary keys, and wire.ModeDelete deletes
-// them. Even if ctx ends, it returns only after the batch is no longer in use, so that the caller's memory accounting stays
-// correct.
-func (g *Ingester) Change(ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent) (wire.Receipt, error) {
+// Change is AppendRetry with a mode: wire.ModeUpsert replaces the rows with the same primary keys, and wire.ModeDelete
+// deletes them. Even if ctx ends, it returns only after the batch is no longer in use, so that the caller's memory
+// accounting stays correct.
+func (g *Ingester) Change(
+	ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent,
+) (wire.Receipt, error) {
 	r, inUse, err := g.change(ctx, put, batch, sent)
 	if inUse != nil {
 		<-inUse
@@ -68,9 +75,11 @@ func (g *Ingester) Change(ctx context.Context, put wire.Put, batch arrow.RecordB
 	return r, err
 }
 
-// change applies a batch like Change, but may return after a cancellation while the group commit still reads the batch. inUse,
-// if not nil, is closed when that use ends.
-func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent) (_ wire.Receipt, inUse <-chan struct{}, err error) {
+// change applies a batch like Change, but may return after a cancellation while the group commit still reads the batch.
+// inUse, if not nil, is closed when that use ends.
+func (g *Ingester) change(
+	ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent,
+) (_ wire.Receipt, inUse <-chan struct{}, err error) {
 	if replica.TransactionOf(ctx) != nil {
 		r, err := g.changeAlone(ctx, put, batch, sent)
 		return r, nil, err
@@ -99,7 +108,9 @@ func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordB
 }
 
 // submit queues a request for the group commit of t, and waits for its answer. See change for inUse.
-func (g *Ingester) submit(ctx context.Context, t *catalog.Snapshot, own *request) (_ wire.Receipt, inUse <-chan struct{}, err error) {
+func (g *Ingester) submit(
+	ctx context.Context, t *catalog.Snapshot, own *request,
+) (_ wire.Receipt, inUse <-chan struct{}, err error) {
 	if own.release == nil {
 		own.bytes, own.release, err = g.reserveAppend(ctx, t, own.batch)
 		if err != nil {
@@ -129,12 +140,13 @@ func (g *Ingester) submit(ctx context.Context, t *catalog.Snapshot, own *request
 		return receipt, nil, r.err
 	case <-ctx.Done():
 		gr.leave(r)
-		return wire.Receipt{}, r.done, fault.Errorf(fault.OutcomeUnknown, "the append was canceled before its outcome was known: %w", ctx.Err())
+		return wire.Receipt{}, r.done, fault.Errorf(fault.OutcomeUnknown,
+			"the append was canceled before its outcome was known: %w", ctx.Err())
 	}
 }
 
-// find returns a table from the local catalog state. If it is missing, find reads the newest state, because another node may
-// just have created it.
+// find returns a table from the local catalog state. If it is missing, find reads the newest state, because another
+// node may just have created it.
 func (g *Ingester) find(ctx context.Context, table string) (*catalog.Snapshot, error) {
 	need := access.Changing(0).WithPolicies() // see isUnchecked
 	if t, err := access.Resolve(ctx, g.Catalog.View(), table, expr.At{}, need); err == nil {
@@ -147,7 +159,8 @@ func (g *Ingester) find(ctx context.Context, table string) (*catalog.Snapshot, e
 	return access.Resolve(ctx, view, table, expr.At{}, need)
 }
 
-// group returns a table's group committer, starting it if necessary. It cannot stop for idleness until the caller calls joined.
+// group returns a table's group committer, starting it if necessary. It cannot stop for idleness until the caller calls
+// joined.
 func (g *Ingester) group(t *catalog.Snapshot) (*group, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -184,8 +197,8 @@ func (gr *group) endIfIdle() bool {
 // groupIdleTimeout is the idle time after which a table's group committer stops.
 const groupIdleTimeout = 10 * time.Minute
 
-// join queues an append for the next group commit. For a retry of a batch that is still pending, it returns the first attempt's
-// request.
+// join queues an append for the next group commit. For a retry of a batch that is still pending, it returns the first
+// attempt's request.
 func (gr *group) join(ctx context.Context, r *request) (*request, error) {
 	r.callers.Store(1)
 	if r.id.Producer != "" {
@@ -306,7 +319,9 @@ func (gr *group) flush(all []*request) {
 
 // flushFirst writes and commits as many appends as fit into one group commit, and returns the remaining appends.
 func (gr *group) flushFirst(all []*request) (rest []*request) {
-	defer gr.g.lockTable(gr.g.ctx, gr.table, slices.ContainsFunc(all, func(r *request) bool { return r.statement != nil }))()
+	defer gr.g.lockTable(
+		gr.g.ctx, gr.table, slices.ContainsFunc(all, func(r *request) bool { return r.statement != nil }),
+	)()
 	view, err := gr.g.Catalog.Read(gr.g.ctx)
 	if err != nil {
 		gr.answerAll(all, wire.Receipt{}, err)
@@ -362,8 +377,8 @@ type buffered struct {
 	batches []arrow.RecordBatch
 }
 
-// prepare converts a group commit's appends to the table's schema, and replies at once to duplicate, empty and invalid appends.
-// rest is deferred to a later commit, because it cannot share this one, or this one has too many partitions.
+// prepare converts a group commit's appends to the table's schema, and replies at once to duplicate, empty and invalid
+// appends. rest is deferred to a later commit, because it cannot share this one, or this one has too many partitions.
 func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*request) (fit []fitting, rest []*request) {
 	partitions := map[string]bool{}
 	for i, r := range all {
@@ -428,7 +443,9 @@ func (p *plannedCommit) prepare(ctx context.Context) (catalog.CommitSegments, ca
 	if err := k.resolveAgain(ctx, p.outcome); err != nil {
 		return p.base, 0, err
 	}
-	if slices.ContainsFunc(p.requests, func(r *request) bool { return r.mayBeForgotten(k.g.Catalog.View(), k.table.ID) }) {
+	if slices.ContainsFunc(p.requests, func(r *request) bool {
+		return r.mayBeForgotten(k.g.Catalog.View(), k.table.ID)
+	}) {
 		return p.base, 0, rowConflict(k.table)
 	}
 	cmd, err := k.complete(ctx, p.outcome, p.base)
@@ -457,7 +474,11 @@ func (gr *group) plan(t *catalog.Snapshot, all []fitting) (*plannedCommit, error
 	}
 
 	out.base = catalog.CommitSegments{
-		Table: t.ID, SchemaID: t.Schema.ID, Operation: k.operation(o), Producers: producersOf(out.requests), Affected: affectedBy(out.requests),
+		Table:     t.ID,
+		SchemaID:  t.Schema.ID,
+		Operation: k.operation(o),
+		Producers: producersOf(out.requests),
+		Affected:  affectedBy(out.requests),
 	}
 	return out, nil
 }
@@ -490,7 +511,8 @@ func producersOf(all []*request) []wire.BatchID {
 func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			gr.g.Logger.Error("panic while processing a batch", "table", t.Name, "panic", p, "stack", string(debug.Stack()))
+			gr.g.Logger.Error("panic while processing a batch", "table", t.Name, "panic", p, "stack",
+				string(debug.Stack()))
 			err = fault.Errorf(fault.Internal, "internal error while reading this batch: %v", p)
 		}
 	}()
@@ -613,7 +635,8 @@ func (gr *group) writePartition(t *catalog.Snapshot, fresh []*request, b *buffer
 	return []newSegment{*s}, nil
 }
 
-// commit commits a group commit's segments and replies to its requests. It returns the requests to retry after a rejection.
+// commit commits a group commit's segments and replies to its requests. It returns the requests to retry after a
+// rejection.
 func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*request) {
 	by := audit.Distinct(next.requests, func(r *request) []audit.Caller { return r.by })
 	if failpoint.On(failpoint.AckEarly) {
@@ -632,7 +655,8 @@ func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*re
 		gr.answerEach(next, res.Version, len(segments))
 	case mayTryAgain(next.all, err):
 		return next.all
-	case rejected && len(next.all) > 1 && (res.Err.Code == fault.Archived || res.Err.Code == fault.Held): // only some may be at fault
+	case rejected && len(next.all) > 1 && (res.Err.Code == fault.Archived || res.Err.Code == fault.Held):
+		// only some may be at fault
 		for _, r := range next.all {
 			r.alone = true
 		}
@@ -645,7 +669,8 @@ func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*re
 	return nil
 }
 
-// answerEach replies to the requests of a finished group commit. The failed ones have waited for it, because it may be their cause.
+// answerEach replies to the requests of a finished group commit. The failed ones have waited for it, because it may be
+// their cause.
 func (gr *group) answerEach(done *plannedCommit, version catalog.Version, segments int) {
 	gr.regroup.Expected = len(done.requests) + len(gr.in)
 	for i, r := range done.all {

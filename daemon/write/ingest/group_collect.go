@@ -34,9 +34,9 @@ func (gr *group) collect(first *request) []*request {
 	return all
 }
 
-// delay returns how long a request waits for its group to fill, which has the given number of requests so far. The flush interval limits the
-// number of versions, and counts from the start of the last commit, so an idle table commits at once. Statements ignore it, because waiting
-// makes conflicts likelier. They do wait for the file budget.
+// delay returns how long a request waits for its group to fill, which has the given number of requests so far. The
+// flush interval limits the number of versions, and counts from the start of the last commit, so an idle table commits
+// at once. Statements ignore it, because waiting makes conflicts likelier. They do wait for the file budget.
 func (gr *group) delay(r *request, arrived int) time.Duration {
 	interval := time.Duration(0)
 	if r.statement == nil {

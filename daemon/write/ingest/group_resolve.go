@@ -13,7 +13,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/keys"
 )
 
-// resolver applies the requests of a group commit in order, and enforces the primary key. For example, if the table has the key 1:
+// resolver applies the requests of a group commit in order, and enforces the primary key. For example, if the table has
+// the key 1:
 //
 //	request   keys    outcome
 //	upsert    1, 2    replaces the row of the table with the key 1
@@ -40,8 +41,8 @@ func (r fitting) needsKeys() bool {
 	return r.statement == nil || (!r.statement.KeepsKeys && r.batch.NumRows() > 0)
 }
 
-// outcome says what a group commit's appends, upserts and deletes do when applied in order to one table version: which row owns
-// each primary key, which requests fail, and which existing rows are deleted.
+// outcome says what a group commit's appends, upserts and deletes do when applied in order to one table version: which
+// row owns each primary key, which requests fail, and which existing rows are deleted.
 type outcome struct {
 	owners   []int32         // by the number of a key, see below
 	highest  []keys.Sequence // by the number of a key: its sequence value; nil: the last row wins
@@ -50,8 +51,8 @@ type outcome struct {
 	deleted  map[int]*roaring.Bitmap // rows of the table, by the position of their segment
 }
 
-// Special owners of a primary key in a group commit: an existing table row, or no row. Higher values are 1 + the number of a
-// new row.
+// Special owners of a primary key in a group commit: an existing table row, or no row. Higher values are 1 + the number
+// of a new row.
 const (
 	ownerTable int32 = -1
 	ownerNone  int32 = 0
@@ -92,7 +93,11 @@ func newResolver(g *Ingester, t *catalog.Snapshot, all []fitting) *resolver {
 // resolve looks up a group commit's primary keys in a table version, and computes the effect of its requests, in order.
 func (k *resolver) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, error) {
 	k.table = t
-	o := &outcome{receipts: make([]wire.Receipt, len(k.all)), errs: make([]error, len(k.all)), deleted: map[int]*roaring.Bitmap{}}
+	o := &outcome{
+		receipts: make([]wire.Receipt, len(k.all)),
+		errs:     make([]error, len(k.all)),
+		deleted:  map[int]*roaring.Bitmap{},
+	}
 	found, err := k.lookUp(ctx, o)
 	if err != nil {
 		return nil, err
@@ -169,7 +174,9 @@ func (o *outcome) advance(key uint32, sequence []keys.Sequence, row int) bool {
 // writesSame reports whether the same requests succeed in two outcomes, with the same new rows.
 func (o *outcome) writesSame(other *outcome) bool {
 	return slices.EqualFunc(o.errs, other.errs, func(a, b error) bool { return (a == nil) == (b == nil) }) &&
-		slices.EqualFunc(o.owners, other.owners, func(a, b int32) bool { return max(a, ownerNone) == max(b, ownerNone) })
+		slices.EqualFunc(o.owners, other.owners, func(a, b int32) bool {
+			return max(a, ownerNone) == max(b, ownerNone)
+		})
 }
 
 func (o *outcome) delete(numbers []uint32) (rows int64) {
@@ -261,8 +268,11 @@ func (k *resolver) lasting(o *outcome, request int) ([]part, error) {
 	return parts, nil
 }
 
-// complete adds the deletions and the key check of an outcome to a group commit's command, and writes its deletion file.
-func (k *resolver) complete(ctx context.Context, o *outcome, cmd catalog.CommitSegments) (catalog.CommitSegments, error) {
+// complete adds the deletions and the key check of an outcome to a group commit's command, and writes its deletion
+// file.
+func (k *resolver) complete(
+	ctx context.Context, o *outcome, cmd catalog.CommitSegments,
+) (catalog.CommitSegments, error) {
 	if k.search != nil {
 		cmd.KeysAt = k.table.Version
 	} else if len(k.table.Options.PrimaryKey) > 0 {
@@ -272,7 +282,8 @@ func (k *resolver) complete(ctx context.Context, o *outcome, cmd catalog.CommitS
 	return cmd, err
 }
 
-// resolveAgain updates o for the table's newest version. The error is fault.Conflict if the written segments do not fit that version.
+// resolveAgain updates o for the table's newest version. The error is fault.Conflict if the written segments do not fit
+// that version.
 func (k *resolver) resolveAgain(ctx context.Context, o *outcome) error {
 	t, err := k.g.newestOf(ctx, k.table)
 	if err == nil {

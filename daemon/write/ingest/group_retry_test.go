@@ -50,7 +50,13 @@ func TestForgottenProducer(t *testing.T) {
 
 // forgetProducers commits batches of the producers p0 to p10000.
 func forgetProducers(t *testing.T, g *Ingester, table *catalog.Snapshot) {
-	c := &catalog.CommitSegments{Txn: g.newTxn(), Epoch: g.Epoch, Table: table.ID, SchemaID: table.Schema.ID, KeysAt: catalog.KeysKept}
+	c := &catalog.CommitSegments{
+		Txn:      g.newTxn(),
+		Epoch:    g.Epoch,
+		Table:    table.ID,
+		SchemaID: table.Schema.ID,
+		KeysAt:   catalog.KeysKept,
+	}
 	for i := range 10_001 { // one more than are remembered
 		c.Producers = append(c.Producers, wire.BatchID{Producer: fmt.Sprint("p", i), Seq: 1})
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/keys"
 )
 
-// Statements that change few rows share group commits. Each has read some version, and its rows are located in the newest one:
+// Statements that change few rows share group commits. Each has read some version, and its rows are located in the
+// newest one:
 //
 //	UPDATE … WHERE id = 1    has read version 7    committed in version 9
 //	UPDATE … WHERE id = 2    has read version 8    committed in version 9
@@ -36,9 +37,11 @@ const (
 	smallStatementSegments = 64 // from which it deletes
 )
 
-// isSmallStatement reports whether the load changes few rows outside of a transaction, and all new rows are still in memory.
+// isSmallStatement reports whether the load changes few rows outside of a transaction, and all new rows are still in
+// memory.
 func (l *Load) isSmallStatement() bool {
-	if l.mode != "" || replica.TransactionOf(l.ctx) != nil || hasPriority(l.ctx, l.table.ID) || l.writer.failed() != nil {
+	if l.mode != "" || replica.TransactionOf(l.ctx) != nil || hasPriority(l.ctx, l.table.ID) ||
+		l.writer.failed() != nil {
 		return false
 	}
 	buffered := 0
@@ -46,7 +49,8 @@ func (l *Load) isSmallStatement() bool {
 		buffered += p.rows
 	}
 	changes := len(l.deleted.by) > 0 || (l.rows > 0 && l.writer.change == catalog.ChangeUpdate)
-	return changes && int64(buffered) == l.rows && l.writer.held <= smallStatementBytes && len(l.deleted.by) <= smallStatementSegments
+	return changes && int64(buffered) == l.rows && l.writer.held <= smallStatementBytes &&
+		len(l.deleted.by) <= smallStatementSegments
 }
 
 // commitInGroup commits a small statement in a group commit.
@@ -92,8 +96,8 @@ func (l *Load) bufferedRows() (arrow.RecordBatch, error) {
 	return schema.TakeBatches(batches, rows)
 }
 
-// applyStatement adds the effect of a statement to o, or returns an error and leaves o unchanged. found has the table's rows with the
-// group's new primary keys.
+// applyStatement adds the effect of a statement to o, or returns an error and leaves o unchanged. found has the table's
+// rows with the group's new primary keys.
 func (k *resolver) applyStatement(o *outcome, request int, newest *places, found map[int][]keys.Match) error {
 	deleted, err := newest.rebase(k.all[request].statement.deleted)
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// newKeyedTable returns a table (id, seq) with the ids 0 to 4 in one segment. Its group commits only when the test calls flush.
+// newKeyedTable returns a table (id, seq) with the ids 0 to 4 in one segment. Its group commits only when the test
+// calls flush.
 func newKeyedTable(t *testing.T) (*group, *catalog.Snapshot) {
 	g := newLoneIngester(t)
 	g.Open = func(ctx context.Context, seg *catalog.Segment) (*format.Reader, error) {
@@ -29,7 +30,11 @@ func newKeyedTable(t *testing.T) (*group, *catalog.Snapshot) {
 		return format.Open(f, f.Size())
 	}
 	create := wire.CreateTable{
-		Name: "keyed", Fields: []schema.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}, {Name: "seq", Type: arrow.PrimitiveTypes.Int64}},
+		Name: "keyed",
+		Fields: []schema.Field{
+			{Name: "id", Type: arrow.PrimitiveTypes.Int64},
+			{Name: "seq", Type: arrow.PrimitiveTypes.Int64},
+		},
 		Options: wire.TableOptions{PrimaryKey: []string{"id"}, SequenceBy: "seq"},
 	}
 	created, err := g.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.CreateTable{CreateTable: create}})
@@ -77,8 +82,17 @@ func TestStatementsShareACommit(t *testing.T) {
 	}
 	var all []*request
 	for i, c := range cases {
-		s := &statement{SchemaID: table.Schema.ID, deleted: map[catalog.SegmentID]*roaring.Bitmap{table.SegmentAt(0).ID: roaring.BitmapOf(c.row)}, Operation: "update", Affected: 1}
-		all = append(all, &request{batch: keyedRows(table, 5, c.id), id: wire.BatchID{Producer: fmt.Sprint(i), Seq: 1}, statement: s})
+		s := &statement{
+			SchemaID:  table.Schema.ID,
+			deleted:   map[catalog.SegmentID]*roaring.Bitmap{table.SegmentAt(0).ID: roaring.BitmapOf(c.row)},
+			Operation: "update",
+			Affected:  1,
+		}
+		all = append(all, &request{
+			batch:     keyedRows(table, 5, c.id),
+			id:        wire.BatchID{Producer: fmt.Sprint(i), Seq: 1},
+			statement: s,
+		})
 	}
 
 	now := flushAll(gr, all)
@@ -115,7 +129,8 @@ func TestSequencedUpsertsShareACommit(t *testing.T) {
 	}
 }
 
-// TestAppendsHaveTheirOwnCommit: Iceberg's incremental scans would skip appended rows in the commit of an upsert or delete.
+// TestAppendsHaveTheirOwnCommit: Iceberg's incremental scans would skip appended rows in the commit of an upsert or
+// delete.
 func TestAppendsHaveTheirOwnCommit(t *testing.T) {
 	gr, table := newKeyedTable(t)
 	now := flushAll(gr, []*request{
@@ -129,14 +144,19 @@ func TestAppendsHaveTheirOwnCommit(t *testing.T) {
 	}
 }
 
-// TestAbandonedStatementCausesNoConflict: the client of the first statement has left, so the second statement may change its row.
+// TestAbandonedStatementCausesNoConflict: the client of the first statement has left, so the second statement may
+// change its row.
 func TestAbandonedStatementCausesNoConflict(t *testing.T) {
 	gr, table := newKeyedTable(t)
 	var all []*request
 	for callers := range int32(2) {
 		r := &request{
 			batch: keyedRows(table, 6, 0), release: func() {}, done: make(chan struct{}),
-			statement: &statement{SchemaID: table.Schema.ID, Operation: "update", deleted: map[catalog.SegmentID]*roaring.Bitmap{table.Segments()[0].ID: roaring.BitmapOf(0)}},
+			statement: &statement{
+				SchemaID:  table.Schema.ID,
+				Operation: "update",
+				deleted:   map[catalog.SegmentID]*roaring.Bitmap{table.Segments()[0].ID: roaring.BitmapOf(0)},
+			},
 		}
 		r.callers.Store(callers)
 		all = append(all, r)

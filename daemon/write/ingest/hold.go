@@ -9,9 +9,9 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// Hold blocks merges of the segments in one table version, so that merges cannot starve a long statement. Newer segments are
-// still merged. A hold lasts until Release, or until a commit with its ID in CommitSegments.Hold. If the node dies, it expires
-// within catalog.MaxHold.
+// Hold blocks merges of the segments in one table version, so that merges cannot starve a long statement. Newer
+// segments are still merged. A hold lasts until Release, or until a commit with its ID in CommitSegments.Hold. If the
+// node dies, it expires within catalog.MaxHold.
 type Hold struct {
 	ID string // "": the cluster uses a protocol without holds, and there is none
 
@@ -21,11 +21,16 @@ type Hold struct {
 	ended   chan struct{} // closed when nothing renews it any more
 }
 
-// HoldMerges blocks merges of a table version's segments. The error is fault.Conflict if a merge has already replaced any of
-// them.
+// HoldMerges blocks merges of a table version's segments. The error is fault.Conflict if a merge has already replaced
+// any of them.
 func (g *Ingester) HoldMerges(ctx context.Context, table catalog.TableID, version catalog.Version) (*Hold, error) {
 	h := &Hold{g: g, ended: make(chan struct{})}
-	h.request = catalog.HoldSegments{Table: table, ID: "statement " + g.newTxn(), For: catalog.MaxHold, Version: version}
+	h.request = catalog.HoldSegments{
+		Table:   table,
+		ID:      "statement " + g.newTxn(),
+		For:     catalog.MaxHold,
+		Version: version,
+	}
 	if err := h.propose(ctx, catalog.MaxHold); err != nil {
 		return nil, err
 	}
@@ -53,7 +58,8 @@ func (h *Hold) renew(ctx context.Context) {
 			return // the statement's commit reports the drop or the merge
 		}
 		if err != nil && ctx.Err() == nil {
-			h.g.Logger.Warn("cannot renew a merge hold; the statement may be retried", "table", h.request.Table, "error", err)
+			h.g.Logger.Warn("cannot renew a merge hold; the statement may be retried", "table", h.request.Table,
+				"error", err)
 		}
 	}
 }

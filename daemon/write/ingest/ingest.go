@@ -1,7 +1,8 @@
 // Package ingest turns batches of rows into durable, visible segments.
 //
 // An append, step by step:
-//  1. group.collect gathers the appends to a table until a flush interval, 20 ms by default, after the last commit began.
+//  1. group.collect gathers the appends to a table until a flush interval, 20 ms by default, after the last commit
+//     began.
 //  2. group.prepare checks each batch against the schema and splits it by partition.
 //  3. Ingester.writeSegment writes one segment for each partition. Its shards.Writer stores
 //     copies on the disks of at least two nodes, if there are two.
@@ -52,15 +53,19 @@ type Config struct {
 
 	Open func(context.Context, *catalog.Segment) (*format.Reader, error) // opens a segment to read its deleted rows
 
-	Memory int64 // limit in bytes for the rows and unfinished segments of all loads, default 128 MiB; half as much is for rows that are being converted
+	// limit in bytes for the rows and unfinished segments of all loads, default 128 MiB; half as much is for rows that
+	// are being converted
+	Memory int64
 
 	// Backlog returns how many fresh segments of a table wait for a merge. It is nil
 	// if there are no merges.
 	Backlog func(catalog.TableID) int
 
-	// Moved returns the new positions of a segment's rows after a merge on a node, or nil if they are unknown. If Moved is nil, statements
-	// and transactions conflict with such merges.
-	Moved func(ctx context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
+	// Moved returns the new positions of a segment's rows after a merge on a node, or nil if they are unknown. If Moved
+	// is nil, statements and transactions conflict with such merges.
+	Moved func(
+		ctx context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
+	) (map[catalog.SegmentID]index.RowNumbers, error)
 }
 
 const defaultMemory = 128 << 20
@@ -95,9 +100,15 @@ func New(cfg Config) *Ingester {
 		cfg.Memory = defaultMemory
 	}
 	g := &Ingester{
-		Config: cfg, groups: map[catalog.TableID]*group{}, locks: map[catalog.TableID]chan struct{}{},
-		appends: newWorkMemory(cfg.Memory / 4), slices: newWorkMemory(cfg.Memory / 4), running: share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
-		cpus: newProcessors(), forwards: newWorkMemory(cfg.Memory / 8), choices: lru.New[choiceKey, recentChoices](cfg.Memory / 32),
+		Config:   cfg,
+		groups:   map[catalog.TableID]*group{},
+		locks:    map[catalog.TableID]chan struct{}{},
+		appends:  newWorkMemory(cfg.Memory / 4),
+		slices:   newWorkMemory(cfg.Memory / 4),
+		running:  share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
+		cpus:     newProcessors(),
+		forwards: newWorkMemory(cfg.Memory / 8),
+		choices:  lru.New[choiceKey, recentChoices](cfg.Memory / 32),
 	}
 	g.ctx, g.cancel = context.WithCancel(auth.AsNode(context.Background()))
 	return g
@@ -112,7 +123,8 @@ func (g *Ingester) Close() {
 	g.wg.Wait()
 }
 
-// NewSegmentID returns an unused segment id. The id contains the epoch, a number that is unique to this node and this start.
+// NewSegmentID returns an unused segment id. The id contains the epoch, a number that is unique to this node and this
+// start.
 func (g *Ingester) NewSegmentID() (catalog.SegmentID, error) {
 	n := g.lastID.Add(1)
 	if n == 0 {
@@ -124,7 +136,8 @@ func (g *Ingester) NewSegmentID() (catalog.SegmentID, error) {
 var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
 
 // errOutcomeUnknown is returned if the rows may have been committed, or may still be.
-var errOutcomeUnknown = fault.Errorf(fault.OutcomeUnknown, "the catalog did not confirm the commit, and the outcome is unknown")
+var errOutcomeUnknown = fault.Errorf(fault.OutcomeUnknown,
+	"the catalog did not confirm the commit, and the outcome is unknown")
 
 // retryCommit is the pause before a commit of unknown outcome is proposed again.
 const retryCommit = 50 * time.Millisecond

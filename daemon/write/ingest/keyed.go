@@ -11,13 +11,14 @@ import (
 // A table with a primary key has each key at most once, in every version. So all new rows take the same way:
 //
 //  1. The node looks for their keys in the newest version of the table. Changes of one table wait for each other here.
-//  2. The mode of the request says what happens with a row that has the key: wire.ModeUpsert replaces it, wire.ModeDelete
-//     deletes it, and for all others it is an error.
+//  2. The mode of the request says what happens with a row that has the key: wire.ModeUpsert replaces it,
+//     wire.ModeDelete deletes it, and for all others it is an error.
 //  3. The commit names that version. If another node has added rows since, the catalog rejects it.
 //  4. Then the node looks at the segments of these rows, too, and commits again.
 
-// lockTable serializes this node's commits that depend on a table's newest version, because they delete rows or the table has a
-// primary key. It does nothing for other commits. The lock only saves retries: the catalog detects all conflicts.
+// lockTable serializes this node's commits that depend on a table's newest version, because they delete rows or the
+// table has a primary key. It does nothing for other commits. The lock only saves retries: the catalog detects all
+// conflicts.
 func (g *Ingester) lockTable(ctx context.Context, id catalog.TableID, deletes bool) (unlock func()) {
 	t, err := g.Catalog.View().TableByID(id)
 	if err != nil || (len(t.Options.PrimaryKey) == 0 && !deletes) || hasPriority(ctx, id) {
@@ -50,7 +51,8 @@ func checkSameSchema(before int, now *catalog.Snapshot) error {
 	if now.Schema.ID == before {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "the schema of table %q was changed concurrently", now.Name).WithHint("try again")
+	return fault.Errorf(fault.Conflict, "the schema of table %q was changed concurrently", now.Name).
+		WithHint("try again")
 }
 
 // modeOf returns the write mode, such as upsert, or "" for a plain insert.
@@ -70,6 +72,6 @@ func checkMode(t *catalog.Snapshot, mode string) error {
 		WithHint("tarn table alter %s set primary-key=COL,…", t.Name)
 }
 
-// keyBytes is the memory per appended row for the primary key lookup. An append reserves twice its size, so each key gets twice
-// this amount.
+// keyBytes is the memory per appended row for the primary key lookup. An append reserves twice its size, so each key
+// gets twice this amount.
 const keyBytes = 24

@@ -47,8 +47,8 @@ type Load struct {
 	// KeepsKeys means that the new rows have the same primary keys as the deleted rows. Set it before Commit.
 	KeepsKeys bool
 
-	// OutOfOrderError, if not nil, is returned by Commit instead of skipping a row that has a lower sequence value than an earlier
-	// change of its primary key. Set it before Commit.
+	// OutOfOrderError, if not nil, is returned by Commit instead of skipping a row that has a lower sequence value than
+	// an earlier change of its primary key. Set it before Commit.
 	OutOfOrderError error
 
 	// AllowsNullSequence accepts upserts whose sequence value is NULL, which sorts first. Set it before Write.
@@ -60,7 +60,8 @@ type Load struct {
 	// ReadsRows means that new rows must also pass the caller's policies for SELECT. Set it before Write.
 	ReadsRows bool
 
-	// VerifiesPolicies means that the writer calls VerifyPolicy, because it inserts some rows and updates other rows. Set it before Write.
+	// VerifiesPolicies means that the writer calls VerifyPolicy, because it inserts some rows and updates other rows.
+	// Set it before Write.
 	VerifiesPolicies bool
 
 	access  rights.Access // of the caller, when the load began
@@ -98,14 +99,21 @@ func (g *Ingester) NewChange(ctx context.Context, put wire.Put) (*Load, *wire.Re
 		return nil, nil, err
 	}
 	if k, ok := view.TableStore.CommittedKey(t.ID, put.Key); ok {
-		return nil, &wire.Receipt{Version: int64(k.Version), Duplicate: true, Content: k.Content, Undone: k.IsUndone()}, nil
+		return nil, &wire.Receipt{
+			Version:   int64(k.Version),
+			Duplicate: true,
+			Content:   k.Content,
+			Undone:    k.IsUndone(),
+		}, nil
 	}
 	l, err := g.beginChange(ctx, view, t, put)
 	return l, nil, err
 }
 
 // beginChange begins a load into t in the mode that put requests.
-func (g *Ingester) beginChange(ctx context.Context, view *catalog.State, t *catalog.Snapshot, put wire.Put) (*Load, error) {
+func (g *Ingester) beginChange(
+	ctx context.Context, view *catalog.State, t *catalog.Snapshot, put wire.Put,
+) (*Load, error) {
 	if err := checkMode(t, modeOf(put)); err != nil {
 		return nil, err
 	}
@@ -129,7 +137,9 @@ func (g *Ingester) beginChange(ctx context.Context, view *catalog.State, t *cata
 }
 
 // tableNamed looks up a load's table, and also returns the catalog state that contains it.
-func (g *Ingester) tableNamed(ctx context.Context, name string, need access.Need) (*catalog.State, *catalog.Snapshot, error) {
+func (g *Ingester) tableNamed(
+	ctx context.Context, name string, need access.Need,
+) (*catalog.State, *catalog.Snapshot, error) {
 	if g.ctx.Err() != nil {
 		return nil, nil, errStopping
 	}
@@ -151,7 +161,15 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string) 
 		return nil, err
 	}
 	g.loads.Add(1)
-	l := &Load{slot: slot, g: g, ctx: inheritPriority(g.within(ctx), ctx), table: t, mode: mode, by: audit.CallersOf(ctx), began: g.Catalog.Now().UTC()}
+	l := &Load{
+		slot:  slot,
+		g:     g,
+		ctx:   inheritPriority(g.within(ctx), ctx),
+		table: t,
+		mode:  mode,
+		by:    audit.CallersOf(ctx),
+		began: g.Catalog.Now().UTC(),
+	}
 	to := t
 	if l.lastWins() {
 		to = staged(t, mode)
@@ -164,14 +182,17 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string) 
 }
 
 // changeOf has the load modes whose segments do not consist of new rows.
-var changeOf = map[string]catalog.RowChange{wire.ModeDelete: catalog.ChangeDelete, wire.ModeReplace: catalog.ChangeUpdate}
+var changeOf = map[string]catalog.RowChange{
+	wire.ModeDelete:  catalog.ChangeDelete,
+	wire.ModeReplace: catalog.ChangeUpdate,
+}
 
-// MarkUpdate notes in the load's segments that their rows may be new versions of other rows, so that a recovery does not offer them as
-// new rows. Call it before the first Write.
+// MarkUpdate notes in the load's segments that their rows may be new versions of other rows, so that a recovery does
+// not offer them as new rows. Call it before the first Write.
 func (l *Load) MarkUpdate() { l.writer.change = catalog.ChangeUpdate }
 
-// Write adds the rows of a batch. The caller may release the batch afterwards. message is the size in bytes of the enclosing
-// message, or 0; the whole message stays in memory while any part of it is in use.
+// Write adds the rows of a batch. The caller may release the batch afterwards. message is the size in bytes of the
+// enclosing message, or 0; the whole message stays in memory while any part of it is in use.
 func (l *Load) Write(ctx context.Context, batch arrow.RecordBatch, message int64) error {
 	if err := l.writer.failed(); err != nil {
 		return err
@@ -232,8 +253,8 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 	return l.split(ctx)
 }
 
-// conform converts a batch to the table's schema. If the last row with a primary key wins, it adds a hidden column with each
-// row's input position.
+// conform converts a batch to the table's schema. If the last row with a primary key wins, it adds a hidden column with
+// each row's input position.
 func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) {
 	if l.mode == wire.ModeDelete {
 		cols, err = l.onlyKeys(batch)
@@ -263,8 +284,8 @@ func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) 
 	return append(cols, b.NewArray()), nil
 }
 
-// mixedBytes is how many bytes of rows are buffered before they are split by partition. A smaller buffer would give many tiny
-// batches.
+// mixedBytes is how many bytes of rows are buffered before they are split by partition. A smaller buffer would give
+// many tiny batches.
 const mixedBytes = 6 << 20
 
 // split splits the buffered rows by partition and passes them to the writer.

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/constraint"
 )
 
-// needOf returns what a write needs of its caller. The modes that remove rows refuse a caller with a row policy or mask, because they
-// would change hidden rows.
+// needOf returns what a write needs of its caller. The modes that remove rows refuse a caller with a row policy or
+// mask, because they would change hidden rows.
 func needOf(put wire.Put) access.Need {
 	switch put.Mode {
 	case wire.ModeUpsert:
@@ -25,7 +25,8 @@ func needOf(put wire.Put) access.Need {
 	return access.Changing(wire.Insert).WithPolicies()
 }
 
-// isUnchecked reports whether a caller's batch needs no check beyond the table's constraints, so that it can share a group commit.
+// isUnchecked reports whether a caller's batch needs no check beyond the table's constraints, so that it can share a
+// group commit.
 func (g *Ingester) isUnchecked(ctx context.Context, t *catalog.Snapshot, put wire.Put) bool {
 	a := access.Of(ctx, g.Catalog.View(), t)
 	return a.Has(needOf(put).Privileges()) && !a.IsRestricted()
@@ -41,8 +42,8 @@ func (l *Load) guard(ctx context.Context, view *catalog.State, need access.Need)
 // Access returns the caller's access to the table when the load began.
 func (l *Load) Access() rights.Access { return l.access }
 
-// VerifyPolicy rejects new rows that the caller's policies for commands do not allow. cols has all columns of the table. Write calls it
-// for all commands of the load, unless VerifiesPolicies is set.
+// VerifyPolicy rejects new rows that the caller's policies for commands do not allow. cols has all columns of the
+// table. Write calls it for all commands of the load, unless VerifiesPolicies is set.
 func (l *Load) VerifyPolicy(commands wire.Privileges, cols []arrow.Array) error {
 	if l.ReadsRows {
 		commands |= wire.Select

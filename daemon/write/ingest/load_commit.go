@@ -76,7 +76,12 @@ func (l *Load) receipt(r catalog.Result, err error) (wire.Receipt, error) {
 		return wire.Receipt{}, err
 	}
 	if r.Duplicate {
-		return wire.Receipt{Version: int64(r.Version), Duplicate: true, Content: r.Keyed.Content, Undone: r.Keyed.IsUndone()}, nil
+		return wire.Receipt{
+			Version:   int64(r.Version),
+			Duplicate: true,
+			Content:   r.Keyed.Content,
+			Undone:    r.Keyed.IsUndone(),
+		}, nil
 	}
 
 	l.committed = true
@@ -110,14 +115,22 @@ func (l *Load) needsKeys() bool {
 
 // lastWins reports whether the last row wins if several rows of the load have the same key.
 func (l *Load) lastWins() bool {
-	return l.mode == wire.ModeUpsert || l.mode == wire.ModeDelete || (l.mode == wire.ModeReplace && l.overwrite == nil && len(l.table.Options.PrimaryKey) > 0)
+	return l.mode == wire.ModeUpsert || l.mode == wire.ModeDelete ||
+		(l.mode == wire.ModeReplace && l.overwrite == nil && len(l.table.Options.PrimaryKey) > 0)
 }
 
 // prepare builds the load's commit command; see prepareCommit.
 func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at catalog.Version, err error) {
 	cmd = catalog.CommitSegments{
-		Table: l.table.ID, SchemaID: l.table.Schema.ID, Create: l.create,
-		Key: l.key, Content: l.content(), Noncanonical: l.noncanonical(), Operation: l.operation(), Truncates: l.replacesTable(), Where: l.where(),
+		Table:        l.table.ID,
+		SchemaID:     l.table.Schema.ID,
+		Create:       l.create,
+		Key:          l.key,
+		Content:      l.content(),
+		Noncanonical: l.noncanonical(),
+		Operation:    l.operation(),
+		Truncates:    l.replacesTable(),
+		Where:        l.where(),
 	}
 	if l.hold != nil {
 		cmd.Hold = l.hold.ID
@@ -181,8 +194,8 @@ func (l *Load) affected() map[string]int64 {
 	return map[string]int64{l.batch.Producer: l.Affected}
 }
 
-// allRows returns all rows that a delete-mode load has written, so that its commit marks them deleted. They remain only as
-// tombstones with their sequence values. It returns nil without a sequence column.
+// allRows returns all rows that a delete-mode load has written, so that its commit marks them deleted. They remain only
+// as tombstones with their sequence values. It returns nil without a sequence column.
 func (l *Load) allRows() map[catalog.SegmentID]*roaring.Bitmap {
 	if l.sequence == nil {
 		return nil

@@ -18,8 +18,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// loadKeys looks up a load's primary keys in the table, reading them from the load's durable segments. If the keys exceed the
-// load's memory, it takes several passes, one per hash partition.
+// loadKeys looks up a load's primary keys in the table, reading them from the load's durable segments. If the keys
+// exceed the load's memory, it takes several passes, one per hash partition.
 type loadKeys struct {
 	l       *Load
 	columns *keys.Columns
@@ -61,8 +61,8 @@ func (l *Load) newLoadKeys(ctx context.Context) (*loadKeys, error) {
 	return k, nil
 }
 
-// addFilter summarizes the load's primary keys as exact values or ranges, so that the lookup can prune the table's segments and
-// blocks.
+// addFilter summarizes the load's primary keys as exact values or ranges, so that the lookup can prune the table's
+// segments and blocks.
 func (k *loadKeys) addFilter(ctx context.Context) (err error) {
 	if k.rows <= keys.FewKeys {
 		k.filter, err = k.columns.FilterOf(ctx, k.new)
@@ -106,8 +106,8 @@ func (k *loadKeys) close() {
 	}
 }
 
-// find looks up a load's primary keys in a table version. In upsert and delete mode it adds the matching rows to deleted.
-// Otherwise a match that is not already deleted is fault.KeyExists.
+// find looks up a load's primary keys in a table version. In upsert and delete mode it adds the matching rows to
+// deleted. Otherwise a match that is not already deleted is fault.KeyExists.
 func (k *loadKeys) find(ctx context.Context, t *catalog.Snapshot, deleted *deletedRows) error {
 	memory := k.l.g.loadMemory() / 2
 	parts := int(keys.NewestBytes(k.rows)/memory) + 1
@@ -143,9 +143,11 @@ func (k *loadKeys) find(ctx context.Context, t *catalog.Snapshot, deleted *delet
 	return nil
 }
 
-// take handles an existing segment's rows that have one of the load's primary keys. Upserts and deletes add them to deleted;
-// other modes return a duplicate key error, unless the rows are deleted anyway.
-func (k *loadKeys) take(ctx context.Context, t *catalog.Snapshot, segment int, rows []keys.Match, deleted *deletedRows, memory int64) error {
+// take handles an existing segment's rows that have one of the load's primary keys. Upserts and deletes add them to
+// deleted; other modes return a duplicate key error, unless the rows are deleted anyway.
+func (k *loadKeys) take(
+	ctx context.Context, t *catalog.Snapshot, segment int, rows []keys.Match, deleted *deletedRows, memory int64,
+) error {
 	if k.l.lastWins() && k.l.mode != wire.ModeReplace {
 		if err := deleted.enter(t, segment, memory); err != nil {
 			return err
@@ -170,7 +172,8 @@ func (k *loadKeys) take(ctx context.Context, t *catalog.Snapshot, segment int, r
 	return nil
 }
 
-// part collects one hash partition of the load's primary keys, and finds the rows that later rows with the same key supersede.
+// part collects one hash partition of the load's primary keys, and finds the rows that later rows with the same key
+// supersede.
 func (k *loadKeys) part(ctx context.Context, part keys.Part) (*keyPart, error) {
 	if k.whole != nil {
 		return k.whole, nil
@@ -217,8 +220,8 @@ func (k *loadKeys) keepLost(lost []*roaring.Bitmap) {
 	}
 }
 
-// notAdded returns the load's rows that never become visible, because a later row or a higher sequence value supersedes their
-// primary key.
+// notAdded returns the load's rows that never become visible, because a later row or a higher sequence value supersedes
+// their primary key.
 func (k *loadKeys) notAdded() map[catalog.SegmentID]*roaring.Bitmap {
 	all := maps.Clone(k.lost)
 	for id, rows := range k.late {
@@ -231,8 +234,8 @@ func (k *loadKeys) notAdded() map[catalog.SegmentID]*roaring.Bitmap {
 	return all
 }
 
-// staged returns t with the schema for the segments of an upsert or delete load: it adds a hidden column with each row's input
-// position, and for deletes makes the non-key columns nullable.
+// staged returns t with the schema for the segments of an upsert or delete load: it adds a hidden column with each
+// row's input position, and for deletes makes the non-key columns nullable.
 func staged(t *catalog.Snapshot, mode string) *catalog.Snapshot {
 	fields := slices.Clone(t.Schema.Fields)
 	if mode == wire.ModeDelete { // its rows only have a key
@@ -241,7 +244,14 @@ func staged(t *catalog.Snapshot, mode string) *catalog.Snapshot {
 		}
 	}
 	next := *t
-	next.Schema = &schema.Schema{ID: t.Schema.ID, Fields: append(fields, schema.Field{ID: catalog.ArrivalField, Name: wire.Arrival, Type: arrow.PrimitiveTypes.Int64})}
+	next.Schema = &schema.Schema{
+		ID: t.Schema.ID,
+		Fields: append(fields, schema.Field{
+			ID:   catalog.ArrivalField,
+			Name: wire.Arrival,
+			Type: arrow.PrimitiveTypes.Int64,
+		}),
+	}
 	return &next
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// replacedRange tracks the rows that match the condition of a replace-mode load. Only the first attempt to commit scans the table.
-// Later attempts read the changed segments, so that a commit lease blocks other writers only briefly.
+// replacedRange tracks the rows that match the condition of a replace-mode load. Only the first attempt to commit scans
+// the table. Later attempts read the changed segments, so that a commit lease blocks other writers only briefly.
 type replacedRange struct {
 	*rowRange
 	scan    func(catalog.Version, func([]int64) error) error
@@ -16,8 +16,9 @@ type replacedRange struct {
 	rows    map[catalog.SegmentID]*roaring.Bitmap
 }
 
-// Replace makes a wire.ModeReplace load delete the rows that match a condition, instead of whole partitions. scan calls found with
-// their row ids in a version (see deletion.RowID). Write rejects rows that do not match. Call Replace before the first Write.
+// Replace makes a wire.ModeReplace load delete the rows that match a condition, instead of whole partitions. scan calls
+// found with their row ids in a version (see deletion.RowID). Write rejects rows that do not match. Call Replace before
+// the first Write.
 func (l *Load) Replace(where *expr.Expr, scan func(at catalog.Version, found func(ids []int64) error) error) error {
 	bound, err := bindRange(l.table, where)
 	l.replaced = &replacedRange{rowRange: bound, scan: scan}
@@ -31,8 +32,8 @@ func (l *Load) where() *expr.Expr {
 	return l.replaced.where
 }
 
-// replacedIn returns the rows of a table version that a replace-mode load deletes: the rows that match its condition, or else all
-// rows in the partitions that it has written.
+// replacedIn returns the rows of a table version that a replace-mode load deletes: the rows that match its condition,
+// or else all rows in the partitions that it has written.
 func (l *Load) replacedIn(t *catalog.Snapshot) (*deletedRows, error) {
 	if l.replaced != nil {
 		return l.replaced.rowsIn(l.g.newPlaces(l.ctx, t))

@@ -10,9 +10,9 @@ import (
 	"github.com/tarnlake/tarn/internal/share"
 )
 
-// workMemory limits the memory for converting rows. Rows may take much more memory in the columns of a table than in their
-// message, because dictionaries, runs and missing columns expand. So the size is known before rows are converted, and they wait
-// until there is memory for it:
+// workMemory limits the memory for converting rows. Rows may take much more memory in the columns of a table than in
+// their message, because dictionaries, runs and missing columns expand. So the size is known before rows are converted,
+// and they wait until there is memory for it:
 //
 //	an append  holds its memory until it has its receipt
 //	a load     holds it while it converts a slice; then the rows count as memory of the load
@@ -24,8 +24,8 @@ func newWorkMemory(limit int64) workMemory {
 	return workMemory{share.NewPool(share.Limits{Max: limit})}
 }
 
-// reserve waits for the memory to hold and copy rows of the given size. A reservation above the limit waits until all memory is
-// free.
+// reserve waits for the memory to hold and copy rows of the given size. A reservation above the limit waits until all
+// memory is free.
 func (m workMemory) reserve(ctx context.Context, bytes int64) (release func(), err error) {
 	lease, err := m.Wait(ctx, share.CallerOf(ctx).User, 2*bytes)
 	if err != nil {
@@ -35,7 +35,9 @@ func (m workMemory) reserve(ctx context.Context, bytes int64) (release func(), e
 }
 
 // reserveAppend validates a batch and reserves memory for it.
-func (g *Ingester) reserveAppend(ctx context.Context, t *catalog.Snapshot, batch arrow.RecordBatch) (bytes int64, release func(), err error) {
+func (g *Ingester) reserveAppend(
+	ctx context.Context, t *catalog.Snapshot, batch arrow.RecordBatch,
+) (bytes int64, release func(), err error) {
 	if err := check(batch); err != nil {
 		return 0, nil, err
 	}
@@ -64,6 +66,7 @@ func (g *Ingester) enterLoad(ctx context.Context) (*share.Lease, error) {
 	if err == nil || ctx.Err() != nil {
 		return slot, err
 	}
-	return nil, fault.Errorf(fault.Unavailable, "this node is running %s, the limit for its memory", fault.Count(g.running.Used(), "load")).
+	return nil, fault.Errorf(fault.Unavailable, "this node is running %s, the limit for its memory",
+		fault.Count(g.running.Used(), "load")).
 		WithHint("retry when some loads have finished, or raise --memory-limit of the node")
 }

@@ -23,7 +23,9 @@ func repeated(text string, n int) arrow.RecordBatch {
 	codes.AppendValues(make([]int32, n), nil)
 	typ := &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int32, ValueType: arrow.BinaryTypes.String}
 	col := array.NewDictionaryArray(typ, codes.NewArray(), texts.NewArray())
-	return array.NewRecordBatch(arrow.NewSchema([]arrow.Field{{Name: "s", Type: typ, Nullable: true}}, nil), []arrow.Array{col}, int64(n))
+	return array.NewRecordBatch(
+		arrow.NewSchema([]arrow.Field{{Name: "s", Type: typ, Nullable: true}}, nil), []arrow.Array{col}, int64(n),
+	)
 }
 
 // TestAppendReservesItsSizeInTheTable, which for a dictionary is much more than was sent.
@@ -141,14 +143,16 @@ func TestDetach(t *testing.T) {
 		copied  bool
 	}{{0, false}, {10_000, false}, {1 << 20, true}} {
 		buffer := make([]int64, 1000)
-		data := array.NewData(arrow.PrimitiveTypes.Int64, len(buffer), []*memory.Buffer{nil, memory.NewBufferBytes(arrow.Int64Traits.CastToBytes(buffer))}, nil, 0, 0)
+		data := array.NewData(arrow.PrimitiveTypes.Int64, len(buffer),
+			[]*memory.Buffer{nil, memory.NewBufferBytes(arrow.Int64Traits.CastToBytes(buffer))}, nil, 0, 0)
 		cols := []arrow.Array{array.NewInt64Data(data)}
 		if err := detach(cols, test.message); err != nil {
 			t.Fatal(err)
 		}
 		buffer[7] = 1
 		if changed := cols[0].(*array.Int64).Value(7) == 1; cols[0].Len() != len(buffer) || changed == test.copied {
-			t.Errorf("a message of %d bytes: %d rows, copied %t; want %d, %t", test.message, cols[0].Len(), !changed, len(buffer), test.copied)
+			t.Errorf("a message of %d bytes: %d rows, copied %t; want %d, %t",
+				test.message, cols[0].Len(), !changed, len(buffer), test.copied)
 		}
 	}
 }

@@ -17,14 +17,17 @@ type mixedRows struct {
 }
 
 func newMixedRows(t *catalog.Snapshot) *mixedRows {
-	return &mixedRows{partitioner: *newPartitioner(t.Schema, t.PartitionBy), batches: make([][]arrow.Array, len(t.Schema.Fields))}
+	return &mixedRows{
+		partitioner: *newPartitioner(t.Schema, t.PartitionBy),
+		batches:     make([][]arrow.Array, len(t.Schema.Fields)),
+	}
 }
 
 // minClusteredRows is the smallest batch that is worth passing on without a copy. Smaller batches are combined.
 const minClusteredRows = 1 << 10
 
-// add buffers a batch, given as table columns, and computes each row's partition for the later split (divide). If a large batch
-// has only one partition, add returns that partition instead.
+// add buffers a batch, given as table columns, and computes each row's partition for the later split (divide). If a
+// large batch has only one partition, add returns that partition instead.
 func (m *mixedRows) add(cols []arrow.Array) (only *part, err error) {
 	before := len(m.parts)
 	codes, err := m.codes(cols)

@@ -14,8 +14,11 @@ const movedTimeout = 2 * time.Second
 
 type movedRows = map[catalog.SegmentID]index.RowNumbers
 
-// movedAnywhere returns the positions of a segment's rows after a merge on any responsive node, or nil if they are unknown.
-func (g *Ingester) movedAnywhere(ctx context.Context, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (movedRows, error) {
+// movedAnywhere returns the positions of a segment's rows after a merge on any responsive node, or nil if they are
+// unknown.
+func (g *Ingester) movedAnywhere(
+	ctx context.Context, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
+) (movedRows, error) {
 	if to, err := g.Moved(ctx, g.Node, table, id, rows); to != nil || err != nil {
 		return to, err
 	}
@@ -24,7 +27,9 @@ func (g *Ingester) movedAnywhere(ctx context.Context, table catalog.TableID, id 
 }
 
 // movedOn queries nodes concurrently, and returns the first positions that arrive.
-func (g *Ingester) movedOn(ctx context.Context, nodes []string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) movedRows {
+func (g *Ingester) movedOn(
+	ctx context.Context, nodes []string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
+) movedRows {
 	ctx, cancel := context.WithTimeout(ctx, movedTimeout)
 	defer cancel()
 	answers := make(chan movedRows, len(nodes))

@@ -12,7 +12,9 @@ import (
 func TestFrozenNodeDoesNotDelayMovedRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := new(Ingester)
-		g.Moved = func(ctx context.Context, node string, _ catalog.TableID, _ catalog.SegmentID, _ index.RowNumbers) (movedRows, error) {
+		g.Moved = func(
+			ctx context.Context, node string, _ catalog.TableID, _ catalog.SegmentID, _ index.RowNumbers,
+		) (movedRows, error) {
 			if node == "merger" {
 				return movedRows{2: nil}, nil
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// conformOnly extracts the named table columns from a batch and ignores its other columns. A missing column or a null is
-// fault.SchemaMismatch.
+// conformOnly extracts the named table columns from a batch and ignores its other columns. A missing column or a null
+// is fault.SchemaMismatch.
 func conformOnly(t *catalog.Snapshot, names []string, batch arrow.RecordBatch) ([]arrow.Array, error) {
 	sent := &schema.Schema{}
 	for _, f := range batch.Schema().Fields() {
@@ -28,14 +28,16 @@ func conformOnly(t *catalog.Snapshot, names []string, batch arrow.RecordBatch) (
 			continue
 		}
 		if at < 0 {
-			return nil, fault.Errorf(fault.SchemaMismatch, "the input has no column %q, which is required to delete rows from table %q", name, t.Name)
+			return nil, fault.Errorf(fault.SchemaMismatch,
+				"the input has no column %q, which is required to delete rows from table %q", name, t.Name)
 		}
 		col, err := conformColumn(memAllocator, t.Name, field, batch.Column(at))
 		if err != nil {
 			return nil, err
 		}
 		if col.NullN() > 0 {
-			return nil, fault.Errorf(fault.SchemaMismatch, "column %q is required to delete rows from table %q, but is missing or contains nulls", name, t.Name).
+			return nil, fault.Errorf(fault.SchemaMismatch,
+				"column %q is required to delete rows from table %q, but is missing or contains nulls", name, t.Name).
 				WithHint("give each row values for %s", strings.Join(names, ", "))
 		}
 		cols = append(cols, col)
@@ -43,8 +45,8 @@ func conformOnly(t *catalog.Snapshot, names []string, batch arrow.RecordBatch) (
 	return cols, nil
 }
 
-// onlyKeys converts a batch of deletes to the table's columns. All columns except the primary key and the sequence column are
-// null.
+// onlyKeys converts a batch of deletes to the table's columns. All columns except the primary key and the sequence
+// column are null.
 func (l *Load) onlyKeys(batch arrow.RecordBatch) ([]arrow.Array, error) {
 	names := slices.Clone(l.table.Options.PrimaryKey)
 	if l.sequence != nil && !slices.Contains(names, l.sequence.Name) {

@@ -10,16 +10,16 @@ import (
 // overwrite describes a load that replaces all rows of its table.
 type overwrite struct{ readsTable, isTruncate bool }
 
-// Overwrite makes a statement's load replace all rows that the table has at the commit. Duplicate primary keys remain an error.
-// readsTable means that the new rows may be derived from the table. Commit then fails with fault.Conflict if its rows have changed
-// since the load began, because that change would be lost.
+// Overwrite makes a statement's load replace all rows that the table has at the commit. Duplicate primary keys remain
+// an error. readsTable means that the new rows may be derived from the table. Commit then fails with fault.Conflict if
+// its rows have changed since the load began, because that change would be lost.
 func (l *Load) Overwrite(readsTable bool) {
 	l.mode = wire.ModeReplace
 	l.overwrite = &overwrite{readsTable: readsTable}
 }
 
-// Truncate makes a statement's load delete all rows and tombstones of the newest version that Commit reads, without a scan. Rows
-// that are added concurrently may stay. Commit sets Affected. The load must have no rows.
+// Truncate makes a statement's load delete all rows and tombstones of the newest version that Commit reads, without a
+// scan. Rows that are added concurrently may stay. Commit sets Affected. The load must have no rows.
 func (l *Load) Truncate() { l.overwrite = &overwrite{isTruncate: true} }
 
 // replacesTable reports whether the load replaces the whole table; see catalog.Commit.LastTruncate.
@@ -27,8 +27,8 @@ func (l *Load) replacesTable() bool {
 	return l.overwrite != nil || (l.mode == wire.ModeReplace && l.replaced == nil && len(l.table.PartitionBy) == 0)
 }
 
-// guardEmptyReplace rejects a replacement of all rows by an empty input, which a failed export or pipe can cause. For a new table,
-// the load becomes an empty append, so that it cannot delete concurrently inserted rows.
+// guardEmptyReplace rejects a replacement of all rows by an empty input, which a failed export or pipe can cause. For a
+// new table, the load becomes an empty append, so that it cannot delete concurrently inserted rows.
 func (l *Load) guardEmptyReplace() error {
 	if l.rows > 0 || l.overwrite != nil || !l.replacesTable() {
 		return nil
@@ -37,15 +37,18 @@ func (l *Load) guardEmptyReplace() error {
 		l.mode = ""
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "table %q was not replaced, because the input has no rows", l.table.Name).
+	return fault.Errorf(fault.InvalidArgument, "table %q was not replaced, because the input has no rows",
+		l.table.Name).
 		WithHint("to delete all rows: TRUNCATE %s", l.table.Name)
 }
 
 // overwrittenIn returns all rows of t, the table's newest version.
 func (l *Load) overwrittenIn(t *catalog.Snapshot) (*deletedRows, error) {
-	changed := t.Commit.TotalRows != l.table.Commit.TotalRows || l.g.Catalog.ViewIn(l.ctx).TableStore.MayHaveNewKeys(t.ID, l.table.Version)
+	changed := t.Commit.TotalRows != l.table.Commit.TotalRows ||
+		l.g.Catalog.ViewIn(l.ctx).TableStore.MayHaveNewKeys(t.ID, l.table.Version)
 	if l.overwrite != nil && l.overwrite.readsTable && changed {
-		return nil, fault.Errorf(fault.Conflict, "write conflict in table %q: its rows were changed while INSERT OVERWRITE read them", t.Name).
+		return nil, fault.Errorf(fault.Conflict,
+			"write conflict in table %q: its rows were changed while INSERT OVERWRITE read them", t.Name).
 			WithHint("pause the other writers, or use UPDATE, DELETE or MERGE")
 	}
 

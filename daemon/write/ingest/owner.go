@@ -10,8 +10,9 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Nodes that change the same table reject each other's commits. So they forward small changes to one node, the table's owner, where
-// all share group commits. Any node may still commit. See docs/decisions/0198-shared-entries-and-table-owners.md.
+// Nodes that change the same table reject each other's commits. So they forward small changes to one node, the table's
+// owner, where all share group commits. Any node may still commit. See
+// docs/decisions/0198-shared-entries-and-table-owners.md.
 
 // Forwarder calls Ingester.Receive on another node, at most once.
 type Forwarder func(ctx context.Context, node string, change []byte) (answer []byte, err error)
@@ -22,8 +23,8 @@ const (
 	avoidSilentOwner  = 10 * time.Second
 )
 
-// OwnerOf returns the node among up that is responsible for a table's partition, by rendezvous hashing: a node that comes or goes
-// changes only its own partitions. The partition "" stands for the whole table.
+// OwnerOf returns the node among up that is responsible for a table's partition, by rendezvous hashing: a node that
+// comes or goes changes only its own partitions. The partition "" stands for the whole table.
 func OwnerOf(up []string, t catalog.TableID, partition string) (best string) {
 	most := uint64(0)
 	seed := xxh3.HashStringSeed(partition, uint64(t))
@@ -45,7 +46,8 @@ func (g *Ingester) ownerFor(t *catalog.Snapshot, r *request) string {
 	return g.OwnerElsewhere(t.ID)
 }
 
-// OwnerElsewhere returns the node that owns a table, or "" if that is this node. It skips nodes that have recently failed to answer.
+// OwnerElsewhere returns the node that owns a table, or "" if that is this node. It skips nodes that have recently
+// failed to answer.
 func (g *Ingester) OwnerElsewhere(table catalog.TableID) string {
 	if g.Forward == nil {
 		return ""
@@ -68,7 +70,9 @@ func (g *Ingester) responsiveNodes() (up []string) {
 }
 
 // route is submit on the table's owner, or on this node if the owner cannot commit the request.
-func (g *Ingester) route(ctx context.Context, t *catalog.Snapshot, r *request) (_ wire.Receipt, inUse <-chan struct{}, err error) {
+func (g *Ingester) route(
+	ctx context.Context, t *catalog.Snapshot, r *request,
+) (_ wire.Receipt, inUse <-chan struct{}, err error) {
 	if now, err := g.Catalog.View().TableByID(t.ID); err == nil {
 		r.since = now.Version
 	}
@@ -85,7 +89,8 @@ func (g *Ingester) route(ctx context.Context, t *catalog.Snapshot, r *request) (
 
 	receipt, inUse, err = g.submit(ctx, t, r)
 	if err != nil && inDoubt {
-		err = fault.Errorf(fault.OutcomeUnknown, "node %s may still commit the change, and a second attempt failed: %v", owner, err)
+		err = fault.Errorf(fault.OutcomeUnknown, "node %s may still commit the change, and a second attempt failed: %v",
+			owner, err)
 	}
 	return receipt, inUse, err
 }
@@ -115,8 +120,8 @@ func (g *Ingester) forward(ctx context.Context, node string, t *catalog.Snapshot
 	return decodeAnswer(answer)
 }
 
-// AskOwner sends a message to the handler that another node has for its first byte; see engine.Engine.HandleForwarded. The error is
-// fault.Unavailable if the message was not sent, and fault.OutcomeUnknown if there was no answer.
+// AskOwner sends a message to the handler that another node has for its first byte; see engine.Engine.HandleForwarded.
+// The error is fault.Unavailable if the message was not sent, and fault.OutcomeUnknown if there was no answer.
 func (g *Ingester) AskOwner(ctx context.Context, node string, message []byte) ([]byte, error) {
 	if len(message) > 2*maxForwardedBytes {
 		return nil, errNotForwarded

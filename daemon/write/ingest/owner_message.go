@@ -92,7 +92,14 @@ func decodeRequest(change []byte) (catalog.TableID, *request, error) {
 		f.Statement.deleted = deleted
 	}
 	batch, err := stream.Read()
-	return f.Table, &request{mode: f.Mode, batch: batch, id: f.ID, since: f.Since, by: f.By, statement: f.Statement}, err
+	return f.Table, &request{
+		mode:      f.Mode,
+		batch:     batch,
+		id:        f.ID,
+		since:     f.Since,
+		by:        f.By,
+		statement: f.Statement,
+	}, err
 }
 
 func encodeAnswer(receipt wire.Receipt, err error) ([]byte, error) {

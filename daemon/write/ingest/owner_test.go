@@ -9,7 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// TestForward loses a forwarded append or its answer. The row is added once, and an error is definite only if the owner has answered.
+// TestForward loses a forwarded append or its answer. The row is added once, and an error is definite only if the owner
+// has answered.
 func TestForward(t *testing.T) {
 	for name, c := range map[string]struct {
 		id               int64 // 0 exists
@@ -53,7 +54,8 @@ func TestForward(t *testing.T) {
 	}
 }
 
-// TestLateForwardedUpsert delivers an upsert after its sender has committed it, and the catalog has forgotten its producer.
+// TestLateForwardedUpsert delivers an upsert after its sender has committed it, and the catalog has forgotten its
+// producer.
 func TestLateForwardedUpsert(t *testing.T) {
 	gr, table := newKeyedTable(t)
 	g := gr.g
@@ -63,7 +65,12 @@ func TestLateForwardedUpsert(t *testing.T) {
 		late = change
 		return nil, io.EOF
 	}
-	_, err := g.Change(t.Context(), wire.Put{Table: table.Name, Mode: wire.ModeUpsert}, keyedRows(table, 5, 9), wire.Sent{BatchID: wire.BatchID{Producer: "late", Seq: 1}})
+	_, err := g.Change(
+		t.Context(),
+		wire.Put{Table: table.Name, Mode: wire.ModeUpsert},
+		keyedRows(table, 5, 9),
+		wire.Sent{BatchID: wire.BatchID{Producer: "late", Seq: 1}},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -101,8 +101,17 @@ type task struct {
 	after   progress
 }
 
-func newPartitionWriter(ctx context.Context, g *Ingester, t *catalog.Snapshot, written func(*newSegment) error) partitionWriter {
-	f := partitionWriter{g: g, table: t, written: written, maxOpen: segmentsOpen, parts: map[string]*openPartition{}, passed: map[string]bool{}}
+func newPartitionWriter(
+	ctx context.Context, g *Ingester, t *catalog.Snapshot, written func(*newSegment) error,
+) partitionWriter {
+	f := partitionWriter{
+		g:       g,
+		table:   t,
+		written: written,
+		maxOpen: segmentsOpen,
+		parts:   map[string]*openPartition{},
+		passed:  map[string]bool{},
+	}
 	f.recent = g.recentChoices(t)
 	f.group, f.ctx = errgroup.WithContext(ctx)
 	return f
@@ -144,8 +153,9 @@ func (f *partitionWriter) add(key string, values []schema.PartitionValue, batch 
 	return f.limitMemory()
 }
 
-// addClustered is add for an input batch with a single partition. Such input usually has one partition after the other, so the
-// previous partition's segment is closed, which frees its memory early. This stops when the input returns to a closed partition.
+// addClustered is add for an input batch with a single partition. Such input usually has one partition after the other,
+// so the previous partition's segment is closed, which frees its memory early. This stops when the input returns to a
+// closed partition.
 func (f *partitionWriter) addClustered(key string, values []schema.PartitionValue, batch arrow.RecordBatch) error {
 	previous := f.current
 	f.current = key
@@ -171,15 +181,15 @@ func (f *partitionWriter) writeFull(key string, p *openPartition) error {
 	return nil
 }
 
-// isFull reports whether a partition's open segment should be closed: it has reached the target size or, with the rows still
-// pending, approaches the row limit for lookup indexes.
+// isFull reports whether a partition's open segment should be closed: it has reached the target size or, with the rows
+// still pending, approaches the row limit for lookup indexes.
 func (f *partitionWriter) isFull(p *openPartition) bool {
 	const block = 2 * format.BlockRows // and a batch that goes past it
 	return p.written.size >= maxSegmentBytes || p.written.rows+int64(p.rows)+smallTasks*block > index.MaxLookupRows
 }
 
-// memoryShare returns the writer's memory limit in bytes. With partitions, an eighth of the load's share is reserved for rows
-// that are not yet split.
+// memoryShare returns the writer's memory limit in bytes. With partitions, an eighth of the load's share is reserved
+// for rows that are not yet split.
 func (f *partitionWriter) memoryShare() int64 {
 	share := f.g.loadMemory()
 	if len(f.table.PartitionBy) > 0 {
@@ -188,8 +198,8 @@ func (f *partitionWriter) memoryShare() int64 {
 	return share
 }
 
-// limitMemory closes segments and waits for background writes until the load is within its memory and open file limits. A
-// quarter of the memory is for running writes, so that rows can be buffered meanwhile.
+// limitMemory closes segments and waits for background writes until the load is within its memory and open file limits.
+// A quarter of the memory is for running writes, so that rows can be buffered meanwhile.
 func (f *partitionWriter) limitMemory() error {
 	for f.held > f.memoryShare()*3/4 {
 		if err := f.end(f.nextLargest()); err != nil {
@@ -207,8 +217,8 @@ func (f *partitionWriter) limitMemory() error {
 	return nil
 }
 
-// nextLargest returns the partition that holds the most memory. With many partitions it sorts only occasionally, so the result
-// may be any partition that was recently in the largest eighth.
+// nextLargest returns the partition that holds the most memory. With many partitions it sorts only occasionally, so the
+// result may be any partition that was recently in the largest eighth.
 func (f *partitionWriter) nextLargest() string {
 	for {
 		for len(f.largest) > 0 {
@@ -238,7 +248,8 @@ func (f *partitionWriter) compareHeld(a, b string) int {
 	return cmp.Or(cmp.Compare(f.parts[a].held(), f.parts[b].held()), cmp.Compare(b, a))
 }
 
-// held returns the memory of a partition's buffered rows and open segment, in bytes, excluding running background writes.
+// held returns the memory of a partition's buffered rows and open segment, in bytes, excluding running background
+// writes.
 func (p *openPartition) held() int64 { return p.bytes + p.written.held }
 
 // end starts a background write that flushes a partition's buffered rows and closes its segment.
@@ -260,8 +271,8 @@ func (f *partitionWriter) isBusy(size int64) bool {
 	return running >= smallTasks || (running >= tasksPerLoad && f.taskBytes+size > smallTaskBytes)
 }
 
-// startTask starts a background write of a partition's buffered rows. It first waits for the oldest writes if too many are
-// running.
+// startTask starts a background write of a partition's buffered rows. It first waits for the oldest writes if too many
+// are running.
 func (f *partitionWriter) startTask(p *openPartition, end bool) (err error) {
 	for f.isBusy(p.bytes) {
 		f.awaitOldest()
@@ -305,8 +316,8 @@ func (f *partitionWriter) startTask(p *openPartition, end bool) (err error) {
 	return nil
 }
 
-// run performs one background write to a partition's segment, after the previous write to it. The last write makes the segment
-// durable.
+// run performs one background write to a partition's segment, after the previous write to it. The last write makes the
+// segment durable.
 func (f *partitionWriter) run(t *task) error {
 	s := t.part.segment
 	if t.end {
@@ -368,8 +379,8 @@ func (f *partitionWriter) awaitOldest() {
 	p.written = t.after
 }
 
-// learn saves a finished segment's encoding choices, unless the saved choices come from a segment of similar size. With many small partitions,
-// choosing encodings for each would take as long as writing them.
+// learn saves a finished segment's encoding choices, unless the saved choices come from a segment of similar size. With
+// many small partitions, choosing encodings for each would take as long as writing them.
 func (f *partitionWriter) learn(s *openSegment) {
 	if s.profile == profileOf(f.table) && f.outgrowsChoices(s.rows.Rows()) {
 		f.choices = s.rows.Choices()
@@ -377,19 +388,22 @@ func (f *partitionWriter) learn(s *openSegment) {
 	}
 }
 
-// encodingOf returns the options for a partition's new segment. isWhole is false if more rows may follow the buffered rows.
+// encodingOf returns the options for a partition's new segment. isWhole is false if more rows may follow the buffered
+// rows.
 func (f *partitionWriter) encodingOf(p *openPartition, isWhole bool) format.Options {
 	opts := f.recent.encoding(f.table, int64(p.rows), p.bytes)
 	if !isWhole {
 		opts.Profile = profileOf(f.table)
 	}
-	if opts.Profile == profileOf(f.table) && !f.outgrowsChoices(int64(p.rows)) { // choices are valid only for their profile
+	if opts.Profile == profileOf(f.table) && !f.outgrowsChoices(int64(p.rows)) {
+		// choices are valid only for their profile
 		opts.Choices = f.choices
 	}
 	return opts
 }
 
-// outgrowsChoices reports whether a segment is much larger than the source of the choices, and so may have room for more indexes.
+// outgrowsChoices reports whether a segment is much larger than the source of the choices, and so may have room for
+// more indexes.
 func (f *partitionWriter) outgrowsChoices(rows int64) bool { return rows > f.choiceRows+f.choiceRows/4 }
 
 // finish closes all segments and returns when they are durable.

@@ -41,7 +41,13 @@ func newIngester(t *testing.T, memory int64) *Ingester {
 		t.Fatal(err)
 	}
 	m.SetReserve(0)
-	g := New(Config{Catalog: openCatalog(t, "m"), Shards: shards.NewStore(m), Epoch: 1, Logger: slog.New(slog.DiscardHandler), Memory: memory})
+	g := New(Config{
+		Catalog: openCatalog(t, "m"),
+		Shards:  shards.NewStore(m),
+		Epoch:   1,
+		Logger:  slog.New(slog.DiscardHandler),
+		Memory:  memory,
+	})
 	g.loads.Add(1)
 	return g
 }
@@ -49,13 +55,23 @@ func newIngester(t *testing.T, memory int64) *Ingester {
 // openCatalog makes a catalog that knows one disk.
 func openCatalog(t *testing.T, disk string) *replica.Catalog {
 	t.Helper()
-	c, err := replica.Open(replica.Config{Dir: filepath.Join(t.TempDir(), "raft"), Node: "n", Cluster: "c", Bootstrap: true, Logger: slog.New(slog.DiscardHandler)})
+	c, err := replica.Open(replica.Config{
+		Dir:       filepath.Join(t.TempDir(), "raft"),
+		Node:      "n",
+		Cluster:   "c",
+		Bootstrap: true,
+		Logger:    slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
 	for _, cmd := range []catalog.Command{
-		{Change: &catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: disk, Tier: "hot", Bytes: 1 << 40}}}},
+		{Change: &catalog.RegisterNode{
+			Node:  "n",
+			Name:  "n",
+			Disks: []catalog.DiskFacts{{ID: disk, Tier: "hot", Bytes: 1 << 40}},
+		}},
 		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{disk}}},
 	} {
 		if r, err := c.Propose(t.Context(), cmd); err != nil || r.Err != nil {
@@ -95,8 +111,10 @@ func TestPartitionWriterIsBounded(t *testing.T) {
 					if err := f.add(fmt.Sprint(part), nil, batch); err != nil {
 						t.Fatal(err)
 					}
-					if f.open > f.maxOpen || f.held+f.taskBytes > f.memoryShare() || f.held < 0 || f.taskBytes < 0 || len(f.tasks) > smallTasks || (len(f.tasks) > tasksPerLoad && f.taskBytes > smallTaskBytes) {
-						t.Fatalf("%+v: %d segments are open, %d bytes held, %d by %d tasks; may be %d, %d, %d", c, f.open, f.held, f.taskBytes, len(f.tasks), f.maxOpen, f.memoryShare(), smallTasks)
+					if f.open > f.maxOpen || f.held+f.taskBytes > f.memoryShare() || f.held < 0 || f.taskBytes < 0 ||
+						len(f.tasks) > smallTasks || (len(f.tasks) > tasksPerLoad && f.taskBytes > smallTaskBytes) {
+						t.Fatalf("%+v: %d segments are open, %d bytes held, %d by %d tasks; may be %d, %d, %d",
+							c, f.open, f.held, f.taskBytes, len(f.tasks), f.maxOpen, f.memoryShare(), smallTasks)
 					}
 				}
 			}
@@ -107,16 +125,20 @@ func TestPartitionWriterIsBounded(t *testing.T) {
 			for _, s := range all {
 				rows += s.rows
 			}
-			slices.SortFunc(all, func(a, b written) int { return cmp.Or(cmp.Compare(a.rows, b.rows), cmp.Compare(a.bytes, b.bytes)) })
+			slices.SortFunc(all, func(a, b written) int {
+				return cmp.Or(cmp.Compare(a.rows, b.rows), cmp.Compare(a.bytes, b.bytes))
+			})
 			if want := int64(7 * c.times * c.rows); rows != want || (before != nil && !slices.Equal(all, before)) {
-				t.Errorf("%+v: segments of %v rows, together %d, before %v; want %d, and the same", c, all, rows, before, want)
+				t.Errorf("%+v: segments of %v rows, together %d, before %v; want %d, and the same",
+					c, all, rows, before, want)
 			}
 			before = all
 		}
 	}
 }
 
-// TestClusteredInput: a partition is closed when the input moves on, unless it is small or the input has returned to a closed one.
+// TestClusteredInput: a partition is closed when the input moves on, unless it is small or the input has returned to a
+// closed one.
 func TestClusteredInput(t *testing.T) {
 	table := &catalog.Snapshot{Schema: testSchema(t, "x int64 not null")}
 	for _, c := range []struct {

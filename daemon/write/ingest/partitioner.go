@@ -15,8 +15,8 @@ type partitioner struct {
 	parts   []part // without rows
 }
 
-// partitionColumn assigns ids to the values of one partition expression, and in pairs to their combinations with the preceding
-// expressions.
+// partitionColumn assigns ids to the values of one partition expression, and in pairs to their combinations with the
+// preceding expressions.
 type partitionColumn struct {
 	by     schema.Transform
 	values *schema.Numbering
@@ -49,8 +49,8 @@ func (p *partitioner) codes(cols []arrow.Array) ([]uint32, error) {
 	return all, p.learn(all, each)
 }
 
-// combine merges two partition expressions' value ids: it numbers the distinct pairs (a[i], b[i]) in order of first appearance.
-// It may return b.
+// combine merges two partition expressions' value ids: it numbers the distinct pairs (a[i], b[i]) in order of first
+// appearance. It may return b.
 func (c partitionColumn) combine(a, b []uint32) []uint32 {
 	if a == nil {
 		return b

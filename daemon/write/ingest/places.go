@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// places maps rows of an older table version to their positions in the newest version. Merges may have moved them, and other
-// commits may have deleted them. It is not safe for concurrent use.
+// places maps rows of an older table version to their positions in the newest version. Merges may have moved them, and
+// other commits may have deleted them. It is not safe for concurrent use.
 type places struct {
 	g     *Ingester
 	ctx   context.Context
@@ -26,7 +26,8 @@ func (g *Ingester) newPlaces(ctx context.Context, t *catalog.Snapshot) *places {
 	return &places{g: g, ctx: ctx, table: t, found: map[int]*roaring.Bitmap{}, files: deletion.Files{Open: g.Open}}
 }
 
-// rebase returns the newest positions of rows that were live in an older version. The error is fault.Conflict if any of them is not.
+// rebase returns the newest positions of rows that were live in an older version. The error is fault.Conflict if any of
+// them is not.
 func (p *places) rebase(deleted map[catalog.SegmentID]*roaring.Bitmap) (map[int]*roaring.Bitmap, error) {
 	p.found = map[int]*roaring.Bitmap{}
 	for id, rows := range deleted {
@@ -42,7 +43,8 @@ func (p *places) rebase(deleted map[catalog.SegmentID]*roaring.Bitmap) (map[int]
 }
 
 func rowConflict(t *catalog.Snapshot) error {
-	return fault.Errorf(fault.Conflict, "write conflict in table %q: the same rows were changed concurrently", t.Name).WithHint("try again")
+	return fault.Errorf(fault.Conflict, "write conflict in table %q: the same rows were changed concurrently", t.Name).
+		WithHint("try again")
 }
 
 // conflictReason explains why a transaction cannot delete its rows.
@@ -54,8 +56,8 @@ func (p *places) conflictReason() string {
 	return changed
 }
 
-// add finds rows of the older snapshot's segment old in the newest table version, and records them for deletion. It returns
-// false if another commit has deleted any of them, or if their position after a merge is unknown.
+// add finds rows of the older snapshot's segment old in the newest table version, and records them for deletion. It
+// returns false if another commit has deleted any of them, or if their position after a merge is unknown.
 func (p *places) add(old *catalog.Segment, rows *roaring.Bitmap) (free bool, err error) {
 	before, err := p.deleted(p.ctx, old)
 	if err != nil {
@@ -64,7 +66,8 @@ func (p *places) add(old *catalog.Segment, rows *roaring.Bitmap) (free bool, err
 	return p.follow(old.ID, roaring.AndNot(rows, before))
 }
 
-// follow locates rows in a segment, or in the merge outputs that replaced it. The rows must be live in the older version.
+// follow locates rows in a segment, or in the merge outputs that replaced it. The rows must be live in the older
+// version.
 func (p *places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, err error) {
 	if p.table == nil {
 		return false, nil
@@ -128,7 +131,8 @@ func (p *places) live(seg *catalog.Segment) (*roaring.Bitmap, error) {
 	return rows, err
 }
 
-// addedSince returns the live rows that a segment has gained by an insert, merge or rollback. old is its earlier entry, or nil.
+// addedSince returns the live rows that a segment has gained by an insert, merge or rollback. old is its earlier entry,
+// or nil.
 func (p *places) addedSince(old, now *catalog.Segment) (*roaring.Bitmap, error) {
 	if old == nil {
 		return p.live(now)
@@ -136,8 +140,8 @@ func (p *places) addedSince(old, now *catalog.Segment) (*roaring.Bitmap, error) 
 	return p.deletedSince(p.ctx, now, old)
 }
 
-// deletedSince returns a segment's rows that were deleted between two table versions. old and now are its catalog entries in
-// them.
+// deletedSince returns a segment's rows that were deleted between two table versions. old and now are its catalog
+// entries in them.
 func (p *places) deletedSince(ctx context.Context, old, now *catalog.Segment) (*roaring.Bitmap, error) {
 	if now.DeletedFile() == old.DeletedFile() {
 		return roaring.New(), nil

@@ -12,10 +12,13 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// AppendAt commits a batch together with moves of the table's positions, for a writer that forms its own group commits. The batch has
-// the schema of t, which has neither partitions nor constraints. The error is fault.Conflict if a position has moved. due is the earliest
-// time for the writer's next commit. Only the transaction in ctx counts, not its cancellation.
-func (g *Ingester) AppendAt(ctx context.Context, t *catalog.Snapshot, batch arrow.RecordBatch, moves []catalog.MovePosition, by []audit.Caller) (r catalog.Result, due time.Time, err error) {
+// AppendAt commits a batch together with moves of the table's positions, for a writer that forms its own group commits.
+// The batch has the schema of t, which has neither partitions nor constraints. The error is fault.Conflict if a
+// position has moved. due is the earliest time for the writer's next commit. Only the transaction in ctx counts, not
+// its cancellation.
+func (g *Ingester) AppendAt(
+	ctx context.Context, t *catalog.Snapshot, batch arrow.RecordBatch, moves []catalog.MovePosition, by []audit.Caller,
+) (r catalog.Result, due time.Time, err error) {
 	due = time.Now().Add(backlogInterval(t.Options.FlushInterval, g.backlog(t.ID)))
 	if err := g.checkBacklog(t.ID, t.Name); err != nil {
 		return r, due, err
@@ -40,14 +43,15 @@ func (g *Ingester) AppendAt(ctx context.Context, t *catalog.Snapshot, batch arro
 // FullTopicSegment is the size in bytes from which a commit to a topic compresses its segment.
 const FullTopicSegment = 12 << 20
 
-// IsEventLog reports whether a table is a topic, or the chunks of a bucket, whose commits each append one segment. A primary key excludes that, because each upsert
-// searches the unmerged segments.
+// IsEventLog reports whether a table is a topic, or the chunks of a bucket, whose commits each append one segment. A
+// primary key excludes that, because each upsert searches the unmerged segments.
 func IsEventLog(t *catalog.Snapshot) bool {
-	return t.Options.IsTopic() || wire.IsChunks(t.Name) || (t.Options.IsTypedTopic() && len(t.Options.PrimaryKey)+len(t.PartitionBy) == 0)
+	return t.Options.IsTopic() || wire.IsChunks(t.Name) ||
+		(t.Options.IsTypedTopic() && len(t.Options.PrimaryKey)+len(t.PartitionBy) == 0)
 }
 
-// asFresh returns a table with the options for the level 0 segment of a batch. That of an event log is not compressed, because that is half
-// of the cost of a commit, and a merge soon replaces it, unless it is large.
+// asFresh returns a table with the options for the level 0 segment of a batch. That of an event log is not compressed,
+// because that is half of the cost of a commit, and a merge soon replaces it, unless it is large.
 func asFresh(t *catalog.Snapshot, batch arrow.RecordBatch) *catalog.Snapshot {
 	if !IsEventLog(t) || schema.BatchBytes(batch) >= FullTopicSegment {
 		return t

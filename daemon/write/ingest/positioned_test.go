@@ -16,7 +16,10 @@ func TestOnlyEventLogsPostponeCompression(t *testing.T) {
 		key    []string
 		want   string
 	}{{wire.TopicRaw, nil, "fast"}, {"json", nil, "fast"}, {"json", []string{"id"}, ""}, {"", nil, ""}} {
-		table := &catalog.Snapshot{Options: wire.TableOptions{Topic: wire.TopicOptions{Format: c.format}, PrimaryKey: c.key}}
+		table := &catalog.Snapshot{Options: wire.TableOptions{
+			Topic:      wire.TopicOptions{Format: c.format},
+			PrimaryKey: c.key,
+		}}
 		if got := asFresh(table, batch).Options.Profile; got != c.want {
 			t.Errorf("format %q with the key %q has the profile %q, want %q", c.format, c.key, got, c.want)
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// Priority prevents the starvation of a retried statement or transaction, by blocking other writers of its tables on this node. It is
-// not safe for concurrent use.
+// Priority prevents the starvation of a retried statement or transaction, by blocking other writers of its tables on
+// this node. It is not safe for concurrent use.
 type Priority struct {
 	g       *Ingester
 	tables  []catalog.TableID
@@ -19,7 +19,8 @@ type Priority struct {
 
 type priorityKey struct{}
 
-// maxPriority limits the pause, because the transaction may be waiting for the memory or the rows of the paused commits.
+// maxPriority limits the pause, because the transaction may be waiting for the memory or the rows of the paused
+// commits.
 const maxPriority = time.Second
 
 // WithPriority returns the context for the attempts of a transaction. Call Priority.Release afterwards.
@@ -37,7 +38,8 @@ func hasPriority(ctx context.Context, table catalog.TableID) bool {
 	return ok && slices.Contains(p.tables, table) && p.held.Err() == nil
 }
 
-// Take queues for the locks of tables, and holds them until Release or the next Take, for at most maxPriority. After that timeout it has no effect.
+// Take queues for the locks of tables, and holds them until Release or the next Take, for at most maxPriority. After
+// that timeout it has no effect.
 func (p *Priority) Take(tables []catalog.TableID) {
 	p.Release()
 	if p.held != nil && p.held.Err() == context.DeadlineExceeded {

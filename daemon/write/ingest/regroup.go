@@ -2,17 +2,19 @@ package ingest
 
 import "time"
 
-// RegroupDelay is the minimum time after a shared commit, so that clients that got their receipts together share the next one, too.
+// RegroupDelay is the minimum time after a shared commit, so that clients that got their receipts together share the
+// next one, too.
 const RegroupDelay = 2 * time.Millisecond
 
 // maxRegroupDelay limits the delay after a slow commit. Dozens of statements must fit into it, even on a busy node.
 const maxRegroupDelay = 100 * time.Millisecond
 
-// Regrouping delays the commit after a shared commit while its clients keep sending their next requests. Otherwise, clients that wait for
-// each receipt split into two groups that alternate, with twice the files and flushes. It is not safe for concurrent use.
-// See docs/decisions/0204-the-cost-of-small-commits.md.
+// Regrouping delays the commit after a shared commit while its clients keep sending their next requests. Otherwise,
+// clients that wait for each receipt split into two groups that alternate, with twice the files and flushes. It is not
+// safe for concurrent use. See docs/decisions/0204-the-cost-of-small-commits.md.
 type Regrouping struct {
-	Expected int // requests of the next commit: those that the last commit answered, and those that were queued behind it
+	// requests of the next commit: those that the last commit answered, and those that were queued behind it
+	Expected int
 
 	ended time.Time
 	took  time.Duration
@@ -24,8 +26,8 @@ func (r *Regrouping) Begin(began, ended time.Time) {
 	r.took = ended.Sub(began)
 }
 
-// Delay returns how long a group with the given number of requests waits for its next request: about as long as a commit takes. All
-// waits end after four times that duration, or after maxRegroupDelay.
+// Delay returns how long a group with the given number of requests waits for its next request: about as long as a
+// commit takes. All waits end after four times that duration, or after maxRegroupDelay.
 func (r *Regrouping) Delay(now time.Time, arrived int) time.Duration {
 	since := now.Sub(r.ended)
 	delay := max(0, RegroupDelay-since)

@@ -33,8 +33,8 @@ type request struct {
 	err     error
 }
 
-// sharesWith reports whether two requests may be in one commit. Each shares only with its own kind, so that the history, the
-// audit log, a recovery and Iceberg's incremental scans can tell updates from appends.
+// sharesWith reports whether two requests may be in one commit. Each shares only with its own kind, so that the
+// history, the audit log, a recovery and Iceberg's incremental scans can tell updates from appends.
 func (r *request) sharesWith(other *request) bool {
 	return !r.alone && !other.alone && r.kind() == other.kind()
 }
@@ -52,7 +52,8 @@ func (r *request) kind() requestKind {
 
 // requestKind is equal for requests that may share a commit.
 type requestKind struct {
-	rank      int    // commit order: statements, then upserts and deletes, then appends. Only statements restart after a conflict.
+	// commit order: statements, then upserts and deletes, then appends. Only statements restart after a conflict.
+	rank      int
 	operation string // of a statement
 }
 
@@ -62,8 +63,8 @@ func compareKinds(a, b *request) int {
 	return cmp.Or(cmp.Compare(x.rank, y.rank), cmp.Compare(y.operation, x.operation))
 }
 
-// mayBeForgotten reports whether the request may have been committed by another node, and then evicted from the deduplication window,
-// for example while this node was paused.
+// mayBeForgotten reports whether the request may have been committed by another node, and then evicted from the
+// deduplication window, for example while this node was paused.
 func (r *request) mayBeForgotten(view *catalog.State, table catalog.TableID) bool {
 	return r.id.Producer != "" && r.since != 0 && view.TableStore.MayHaveForgottenAfter(table, r.since)
 }
@@ -79,8 +80,8 @@ func (r *request) finish(receipt wire.Receipt, err error) {
 	close(r.done)
 }
 
-// errGone is the error for an append whose client disconnected before the commit. It is Unavailable, not Canceled, so that a
-// retry that was waiting for the same queued append is sent again.
+// errGone is the error for an append whose client disconnected before the commit. It is Unavailable, not Canceled, so
+// that a retry that was waiting for the same queued append is sent again.
 var errGone = fault.Errorf(fault.Unavailable, "the client disconnected before the append was committed")
 
 // isWanted reports whether a client still waits for any of the queued appends.

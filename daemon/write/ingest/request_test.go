@@ -92,7 +92,11 @@ func TestWriteEndsWithItsClients(t *testing.T) {
 // with it every append in it.
 func TestManyPartitionsHaveTheirOwnCommit(t *testing.T) {
 	g := newLoneIngester(t)
-	create := &wire.CreateTable{Name: "parts", PartitionBy: []string{"x"}, Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}}
+	create := &wire.CreateTable{
+		Name:        "parts",
+		PartitionBy: []string{"x"},
+		Fields:      []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
+	}
 	r, err := g.Catalog.Propose(t.Context(), catalog.Command{Change: &catalog.CreateTable{CreateTable: *create}})
 	if err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)

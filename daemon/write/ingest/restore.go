@@ -9,9 +9,11 @@ import (
 )
 
 // Restore writes a segment from a vault to the disks under a new id, with the same rows, encodings and schema; see
-// catalog.CommitSegments.Restore. Its stripe is durable but uncommitted. replaces is the archived segment that it replaces, or
-// 0.
-func (g *Ingester) Restore(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, from *format.Reader, replaces catalog.SegmentID) (next catalog.Segment, st catalog.NewStripe, err error) {
+// catalog.CommitSegments.Restore. Its stripe is durable but uncommitted. replaces is the archived segment that it
+// replaces, or 0.
+func (g *Ingester) Restore(
+	ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, from *format.Reader, replaces catalog.SegmentID,
+) (next catalog.Segment, st catalog.NewStripe, err error) {
 	id, err := g.NewSegmentID()
 	if err != nil {
 		return next, st, err

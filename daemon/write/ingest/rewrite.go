@@ -14,9 +14,11 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Rewrite writes a segment again under a new id, without some of its rows. The other rows keep their columns, types and order. At least one row
-// must be left. It returns the fields of a catalog entry that describe the content.
-func Rewrite(ctx context.Context, to io.Writer, id catalog.SegmentID, r *format.Reader, without *roaring.Bitmap) (*catalog.Segment, error) {
+// Rewrite writes a segment again under a new id, without some of its rows. The other rows keep their columns, types and
+// order. At least one row must be left. It returns the fields of a catalog entry that describe the content.
+func Rewrite(
+	ctx context.Context, to io.Writer, id catalog.SegmentID, r *format.Reader, without *roaring.Bitmap,
+) (*catalog.Segment, error) {
 	t, origin, err := writtenFor(r, id, r.Rows()-int64(without.GetCardinality()))
 	if err != nil {
 		return nil, err
@@ -40,14 +42,31 @@ func writtenFor(r *format.Reader, successor catalog.SegmentID, rows int64) (*cat
 		o.Merged, err = catalog.NewMerged(successor, rows, []catalog.Input{{ID: id, Merged: o.Merged}})
 	}
 
-	t := &catalog.Snapshot{ID: catalog.TableID(table), Name: o.Table, Schema: r.Schema(), PartitionBy: o.PartitionBy, SortBy: o.SortBy, Options: o.Options}
-	isRenamed := func(name string) bool { return t.Schema.Index(name) < 0 } // a restored segment has newer options than columns
+	t := &catalog.Snapshot{
+		ID:          catalog.TableID(table),
+		Name:        o.Table,
+		Schema:      r.Schema(),
+		PartitionBy: o.PartitionBy,
+		SortBy:      o.SortBy,
+		Options:     o.Options,
+	}
+	// a restored segment has newer options than columns
+	isRenamed := func(name string) bool { return t.Schema.Index(name) < 0 }
 	t.Options.PrimaryKey = slices.DeleteFunc(slices.Clone(o.Options.PrimaryKey), isRenamed)
 	return t, o, err
 }
 
-func writeWithout(ctx context.Context, to io.Writer, t *catalog.Snapshot, origin catalog.Origin, id catalog.SegmentID, r *format.Reader, without *roaring.Bitmap) (format.Summary, error) {
-	w, err := NewSegmentWriter(to, t, origin, id, format.Options{Profile: profileOf(t)}) // cached encodings may have parts of the values
+func writeWithout(
+	ctx context.Context,
+	to io.Writer,
+	t *catalog.Snapshot,
+	origin catalog.Origin,
+	id catalog.SegmentID,
+	r *format.Reader,
+	without *roaring.Bitmap,
+) (format.Summary, error) {
+	// cached encodings may have parts of the values
+	w, err := NewSegmentWriter(to, t, origin, id, format.Options{Profile: profileOf(t)})
 	if err != nil {
 		return format.Summary{}, err
 	}
@@ -77,7 +96,8 @@ func writeWithout(ctx context.Context, to io.Writer, t *catalog.Snapshot, origin
 	return w.Close()
 }
 
-// OfferRewrite proposes c until its outcome is known. After a rejection, its files stay until the caller passes them to Discard.
+// OfferRewrite proposes c until its outcome is known. After a rejection, its files stay until the caller passes them to
+// Discard.
 func (g *Ingester) OfferRewrite(ctx context.Context, c catalog.RewriteSegments) (rejected bool, err error) {
 	c.Epoch = g.Epoch
 	for i, st := range c.Stripes {

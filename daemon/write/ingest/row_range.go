@@ -28,7 +28,8 @@ func bindRange(t *catalog.Snapshot, where *expr.Expr) (r *rowRange, err error) {
 	columns := &eval.Binder{Column: func(name string) (*eval.ColNode, error) {
 		i := t.Schema.Index(name)
 		if i < 0 {
-			return nil, fault.Errorf(fault.ColumnNotFound, "table %q has no column %q%s", t.Name, name, fault.DidYouMean(name, t.Schema.Names())).
+			return nil, fault.Errorf(fault.ColumnNotFound, "table %q has no column %q%s",
+				t.Name, name, fault.DidYouMean(name, t.Schema.Names())).
 				WithHint("columns are %s", strings.Join(t.Schema.Names(), ", "))
 		}
 		f := t.Schema.Fields[i]
@@ -52,7 +53,8 @@ func (r *rowRange) verify(cols []arrow.Array) error {
 	passes := result.Truth()
 	for row := range batch.N {
 		if !passes.Has(row) {
-			return fault.Errorf(fault.BadInput, "a row of the load does not match %s, and nothing was changed: %s", r.where, rowText(r.table, cols, row)).
+			return fault.Errorf(fault.BadInput, "a row of the load does not match %s, and nothing was changed: %s",
+				r.where, rowText(r.table, cols, row)).
 				WithHint("widen the condition, or leave the row out")
 		}
 	}
@@ -100,7 +102,9 @@ func (r *rowRange) filter(p *places, seg *catalog.Segment, rows *roaring.Bitmap)
 }
 
 // read returns the condition's columns for some rows of a block, in the table's types.
-func (r *rowRange) read(ctx context.Context, seg *catalog.Segment, file *format.Reader, block int, rows []int32) (*eval.Batch, error) {
+func (r *rowRange) read(
+	ctx context.Context, seg *catalog.Segment, file *format.Reader, block int, rows []int32,
+) (*eval.Batch, error) {
 	batch := &eval.Batch{N: len(rows), Cols: make([]eval.Column, len(r.table.Schema.Fields))}
 	for i, f := range r.reads {
 		if !file.Has(f.ID) {

@@ -26,7 +26,9 @@ import (
 
 // writeSegment writes batches of one partition as one durable segment, sorted by the sort
 // key of the table. No version refers to the segment yet.
-func (g *Ingester) writeSegment(ctx context.Context, t *catalog.Snapshot, from catalog.Origin, batches []arrow.RecordBatch) (*newSegment, error) {
+func (g *Ingester) writeSegment(
+	ctx context.Context, t *catalog.Snapshot, from catalog.Origin, batches []arrow.RecordBatch,
+) (*newSegment, error) {
 	var rows, bytes int64
 	for _, b := range batches {
 		rows += b.NumRows()
@@ -47,7 +49,9 @@ func (g *Ingester) writeSegment(ctx context.Context, t *catalog.Snapshot, from c
 }
 
 // writeSegmentWithRetry is writeSegment with retries in another placement group after disk failures.
-func (g *Ingester) writeSegmentWithRetry(ctx context.Context, t *catalog.Snapshot, from catalog.Origin, batches []arrow.RecordBatch) (s *newSegment, err error) {
+func (g *Ingester) writeSegmentWithRetry(
+	ctx context.Context, t *catalog.Snapshot, from catalog.Origin, batches []arrow.RecordBatch,
+) (s *newSegment, err error) {
 	for range maxSegmentTries {
 		s, err = g.writeSegment(ctx, t, from, batches)
 		if !fault.IsCode(err, fault.Unavailable) || ctx.Err() != nil || !g.Shards.AcceptsFresh(g.Catalog.View()) {
@@ -96,8 +100,8 @@ func (g *Ingester) openSegment(t *catalog.Snapshot, from catalog.Origin, opts fo
 	return s, nil
 }
 
-// create creates a new segment's file, with copies on a placement group's disks. If the cluster has just got its second node,
-// create waits until the placement group includes a disk there.
+// create creates a new segment's file, with copies on a placement group's disks. If the cluster has just got its second
+// node, create waits until the placement group includes a disk there.
 func (g *Ingester) create(table catalog.TableID, id catalog.SegmentID) (*shards.Writer, error) {
 	file, err := g.Shards.Create(g.Catalog.View(), table, id)
 	if !errors.Is(err, shards.ErrNoSecondNode) {
@@ -123,9 +127,11 @@ func (g *Ingester) create(table catalog.TableID, id catalog.SegmentID) (*shards.
 // secondNodeTimeout limits the wait for a placement group to include a newly joined second node.
 const secondNodeTimeout = 10 * time.Second
 
-// NewSegmentWriter returns a writer for a segment of t, with the indexes that the table options ask for. opts is a result of
-// Ingester.Encoding. Close the writer to end the file.
-func NewSegmentWriter(to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, opts format.Options) (*format.Writer, error) {
+// NewSegmentWriter returns a writer for a segment of t, with the indexes that the table options ask for. opts is a
+// result of Ingester.Encoding. Close the writer to end the file.
+func NewSegmentWriter(
+	to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, opts format.Options,
+) (*format.Writer, error) {
 	info := infoOf(t, from, id)
 	opts.Lookup = fieldIDs(t.Schema, lookedUp(t))
 	opts.Text = fieldIDs(t.Schema, t.Options.Text)
@@ -140,20 +146,27 @@ func NewSegmentWriter(to io.Writer, t *catalog.Snapshot, from catalog.Origin, id
 }
 
 func infoOf(t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID) format.Info {
-	return format.Info{Segment: id.String(), Table: strconv.FormatInt(int64(t.ID), 10), Properties: segmentProperties(t, from)}
+	return format.Info{
+		Segment:    id.String(),
+		Table:      strconv.FormatInt(int64(t.ID), 10),
+		Properties: segmentProperties(t, from),
+	}
 }
 
 // CopySegment copies a segment of t under a new id without encoding it again; see IsAsNew.
-func CopySegment(ctx context.Context, to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, r *format.Reader) (format.Summary, error) {
+func CopySegment(
+	ctx context.Context, to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, r *format.Reader,
+) (format.Summary, error) {
 	info := infoOf(t, from, id)
 	info.Properties[storageProperty] = r.Info().Properties[storageProperty]
 	return format.Copy(ctx, to, r, info)
 }
 
-// IsAsNew reports whether a segment already has the columns, encodings, indexes and sort order that a new segment of t would
-// get.
+// IsAsNew reports whether a segment already has the columns, encodings, indexes and sort order that a new segment of t
+// would get.
 func IsAsNew(t *catalog.Snapshot, seg *catalog.Segment, r *format.Reader) bool {
-	return seg.SchemaID == t.Schema.ID && !r.Has(catalog.ArrivalField) && r.Info().Properties[storageProperty] == storageOf(t)
+	return seg.SchemaID == t.Schema.ID && !r.Has(catalog.ArrivalField) &&
+		r.Info().Properties[storageProperty] == storageOf(t)
 }
 
 // storageProperty names the segment property that records the storage options; see storageOf.
@@ -161,7 +174,9 @@ const storageProperty = "storage"
 
 // storageOf describes profile, indexes and sort key of new segments, for example "compact lookup=3,5 text= sort=2".
 func storageOf(t *catalog.Snapshot) string {
-	return fmt.Sprintf("%s lookup=%v text=%v sort=%v", cmp.Or(t.Options.Profile, "default"), fieldIDs(t.Schema, lookedUp(t)), fieldIDs(t.Schema, t.Options.Text), t.SortBy)
+	return fmt.Sprintf("%s lookup=%v text=%v sort=%v",
+		cmp.Or(t.Options.Profile, "default"), fieldIDs(t.Schema, lookedUp(t)), fieldIDs(t.Schema, t.Options.Text),
+		t.SortBy)
 }
 
 // lookedUp returns the columns that get a point lookup index: those in the table options, and primary key columns with
@@ -170,7 +185,8 @@ func lookedUp(t *catalog.Snapshot) []string {
 	names := t.Options.Lookup
 	for _, name := range t.Options.PrimaryKey {
 		f := t.Schema.Fields[t.Schema.Index(name)]
-		isOrdered := arrow.IsInteger(f.Type.ID()) || arrow.IsFloating(f.Type.ID()) || f.Type.ID() == arrow.BOOL || f.Type.ID() == arrow.DATE32 || f.Type.ID() == arrow.TIMESTAMP
+		isOrdered := arrow.IsInteger(f.Type.ID()) || arrow.IsFloating(f.Type.ID()) || f.Type.ID() == arrow.BOOL ||
+			f.Type.ID() == arrow.DATE32 || f.Type.ID() == arrow.TIMESTAMP
 		if !isOrdered && !slices.Contains(names, name) {
 			names = append(slices.Clip(names), name)
 		}
@@ -241,7 +257,9 @@ func (s *openSegment) commit() (_ *newSegment, err error) {
 }
 
 // NewSegment returns the catalog entry of a durable segment.
-func NewSegment(t *catalog.Snapshot, values []schema.PartitionValue, m catalog.Shard, s format.Summary) catalog.Segment {
+func NewSegment(
+	t *catalog.Snapshot, values []schema.PartitionValue, m catalog.Shard, s format.Summary,
+) catalog.Segment {
 	return catalog.Segment{
 		ID: m.Segment, SchemaID: t.Schema.ID, Partition: values,
 		Rows: s.Rows, Bytes: m.Bytes, Hash: m.Hash, Zones: zonesOf(t, s), Sizes: sizesOf(s),
@@ -251,7 +269,8 @@ func NewSegment(t *catalog.Snapshot, values []schema.PartitionValue, m catalog.S
 // recover turns a panic into an error.
 func (s *openSegment) recover(err *error) {
 	if p := recover(); p != nil {
-		s.g.Logger.Error("panic while writing a segment", "table", s.table.Name, "panic", p, "stack", string(debug.Stack()))
+		s.g.Logger.Error("panic while writing a segment", "table", s.table.Name, "panic", p, "stack",
+			string(debug.Stack()))
 		*err = fault.Errorf(fault.Internal, "internal error while writing these rows: %v", p)
 	}
 }
@@ -320,7 +339,9 @@ func sortRows(t *catalog.Snapshot, batches []arrow.RecordBatch) ([]arrow.RecordB
 // diskFullError is the error for writes that fail until disk space is freed.
 func diskFullError(why error) error {
 	return fault.Errorf(fault.DiskFull, "no rows were accepted: %w", why).
-		WithHint("tarn disk list shows which disks are full; add a disk or a node, or drop tables; reads still work\n%s", wire.ExpireHint)
+		WithHint(
+			"tarn disk list shows which disks are full; add a disk or a node, or drop tables; reads still work\n%s",
+			wire.ExpireHint)
 }
 
 // storeError adds a code and a hint to disk errors.
@@ -329,7 +350,8 @@ func storeError(err error) error {
 	case errors.Is(err, tiering.ErrDiskFull):
 		return diskFullError(err)
 	case errors.Is(err, tiering.ErrSuspect):
-		return fault.Errorf(fault.Unavailable, "no rows were accepted: %w", err).WithHint("check the disk (kernel log), then restart the node")
+		return fault.Errorf(fault.Unavailable, "no rows were accepted: %w", err).
+			WithHint("check the disk (kernel log), then restart the node")
 	}
 	return err
 }

@@ -20,8 +20,8 @@ import (
 //	delete  id 7, seq 5     the row is deleted
 //	upsert  id 7, seq 4     has no effect, because it is older than the deletion
 //
-// The deletion is stored as a tombstone: a row with id 7 and seq 5 that its own commit deletes, so no version shows it. Retention,
-// clones and backups keep segments of tombstones; see catalog.TableStore.Tombstones.
+// The deletion is stored as a tombstone: a row with id 7 and seq 5 that its own commit deletes, so no version shows it.
+// Retention, clones and backups keep segments of tombstones; see catalog.TableStore.Tombstones.
 
 // sequenceOf returns the sequence column, which orders changes to the same key, or nil.
 func sequenceOf(t *catalog.Snapshot, put wire.Put) (*schema.Field, error) {
@@ -35,12 +35,15 @@ func sequenceOf(t *catalog.Snapshot, put wire.Put) (*schema.Field, error) {
 	return &t.Schema.Fields[t.Schema.Index(name)], nil
 }
 
-// requireSequence rejects upserts without a sequence value, which would otherwise be skipped as late. cols has all columns of t.
+// requireSequence rejects upserts without a sequence value, which would otherwise be skipped as late. cols has all
+// columns of t.
 func requireSequence(t *catalog.Snapshot, column string, cols []arrow.Array) error {
 	if cols[t.Schema.Index(column)].NullN() == 0 {
 		return nil
 	}
-	return fault.Errorf(fault.NotNullViolation, "sequence column %q is required to upsert rows into table %q, but is missing or contains nulls", column, t.Name).
+	return fault.Errorf(fault.NotNullViolation,
+		"sequence column %q is required to upsert rows into table %q, but is missing or contains nulls",
+		column, t.Name).
 		WithHint("give each row a value for %s, or change the rows with UPDATE or MERGE", column)
 }
 
@@ -53,14 +56,18 @@ func sequencedKeys(t *catalog.Snapshot) *keys.Columns {
 	return columns
 }
 
-// needsLoad reports whether a batch cannot share a group commit, because it writes tombstones or has its own sequence column.
+// needsLoad reports whether a batch cannot share a group commit, because it writes tombstones or has its own sequence
+// column.
 func needsLoad(t *catalog.Snapshot, put wire.Put) bool {
 	name := cmp.Or(put.SequenceBy, t.Options.SequenceBy)
 	return modeOf(put) != "" && name != "" && (put.Mode != wire.ModeUpsert || name != t.Options.SequenceBy)
 }
 
-// changeAlone applies a batch as its own load, bypassing the group commit. That is needed in transactions; see also needsLoad.
-func (g *Ingester) changeAlone(ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent) (wire.Receipt, error) {
+// changeAlone applies a batch as its own load, bypassing the group commit. That is needed in transactions; see also
+// needsLoad.
+func (g *Ingester) changeAlone(
+	ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent,
+) (wire.Receipt, error) {
 	view, t, err := g.tableNamed(ctx, put.Table, needOf(put))
 	if err != nil {
 		return wire.Receipt{}, err
@@ -83,8 +90,8 @@ func (g *Ingester) changeAlone(ctx context.Context, put wire.Put, batch arrow.Re
 	return r, err
 }
 
-// dropLate finds the load's rows whose sequence value is lower than that of the table's row or tombstone. It removes their keys
-// from found, so that the table's rows stay.
+// dropLate finds the load's rows whose sequence value is lower than that of the table's row or tombstone. It removes
+// their keys from found, so that the table's rows stay.
 func (k *loadKeys) dropLate(ctx context.Context, t *catalog.Snapshot, part *keyPart, found map[int][]keys.Match) error {
 	highest, err := part.search.Sequences(ctx, t, k.l.g.Catalog.ViewIn(ctx).TableStore.Tombstones(t.ID), found)
 	if err != nil {

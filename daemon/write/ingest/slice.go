@@ -46,8 +46,8 @@ func defaultBytes(f schema.Field) int64 {
 	return schema.PlainBytes(one, maxRowBytes)
 }
 
-// appendBytes returns a valid batch's size after conversion to the table's schema, plus the memory for its primary keys. It
-// fails if the size exceeds the append limit.
+// appendBytes returns a valid batch's size after conversion to the table's schema, plus the memory for its primary
+// keys. It fails if the size exceeds the append limit.
 func appendBytes(t *catalog.Snapshot, batch arrow.RecordBatch) (int64, error) {
 	bytes := plainBytes(t.Schema, batch, maxAppend)
 	if len(t.Options.PrimaryKey) > 0 {
@@ -80,8 +80,8 @@ func cut(s *schema.Schema, batch arrow.RecordBatch, yield func(arrow.RecordBatch
 	return false
 }
 
-// detach copies columns out of a network message that is much larger than they are, so that the message can be freed. Memory
-// accounting counts only the columns, and a client may send 60 MB with each row.
+// detach copies columns out of a network message that is much larger than they are, so that the message can be freed.
+// Memory accounting counts only the columns, and a client may send 60 MB with each row.
 func detach(cols []arrow.Array, message int64) (err error) {
 	size := int64(len(cols)) * arrayBytes
 	for _, col := range cols {

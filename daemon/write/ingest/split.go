@@ -21,8 +21,8 @@ type part struct {
 	at  []int32       // rows of the partition in it; nil: all
 }
 
-// split splits n rows by partition, in order of first appearance. Rows keep their order within a partition. The caller copies
-// the columns of one partition at a time, to limit memory.
+// split splits n rows by partition, in order of first appearance. Rows keep their order within a partition. The caller
+// copies the columns of one partition at a time, to limit memory.
 func split(s *schema.Schema, by []schema.Transform, cols []arrow.Array, n int) ([]part, error) {
 	if len(by) == 0 || n == 0 {
 		return []part{{all: cols, rows: n}}, nil
@@ -48,8 +48,8 @@ func split(s *schema.Schema, by []schema.Transform, cols []arrow.Array, n int) (
 // maxPartitions is an upper bound on the segments in one commit.
 const maxPartitions = catalog.MaxCommandBytes / minSegmentCommand
 
-// minSegmentCommand and minZoneCommand are the minimum encoded sizes of a segment and of one zone map in a commit command.
-// Typical sizes are two or three times larger.
+// minSegmentCommand and minZoneCommand are the minimum encoded sizes of a segment and of one zone map in a commit
+// command. Typical sizes are two or three times larger.
 const (
 	minSegmentCommand = 256
 	minZoneCommand    = 24
@@ -60,8 +60,8 @@ func minCommandBytes(s *schema.Schema, segments int) int {
 	return segments * (minSegmentCommand + minZoneCommand*len(s.Fields))
 }
 
-// maxGroupCommand limits minCommandBytes for a commit that several appends share. A larger append is committed alone, so that
-// no other append fails with it.
+// maxGroupCommand limits minCommandBytes for a commit that several appends share. A larger append is committed alone,
+// so that no other append fails with it.
 const maxGroupCommand = catalog.MaxCommandBytes / 8
 
 var errManyPartitions = fault.Errorf(fault.LimitExceeded, "the rows have too many partitions for one commit").

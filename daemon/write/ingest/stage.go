@@ -18,8 +18,9 @@ const (
 	minStripedRows = 8  // of each data shard
 )
 
-// Stager streams the chunks of a large object into the segments of a draft, with the memory of one chunk. If their number is known and large
-// enough, it writes stripes with parity at once, instead of copies that a merge would have to rewrite. It is not safe for concurrent use.
+// Stager streams the chunks of a large object into the segments of a draft, with the memory of one chunk. If their
+// number is known and large enough, it writes stripes with parity at once, instead of copies that a merge would have to
+// rewrite. It is not safe for concurrent use.
 type Stager struct {
 	g     *Ingester
 	table *catalog.Snapshot
@@ -81,7 +82,9 @@ func (s *Stager) open() (err error) {
 	if err != nil {
 		return err
 	}
-	s.rows, err = NewSegmentWriter(file, s.table, s.table.Origin(nil, nil), s.id, format.Options{Profile: profileOf(s.table)})
+	s.rows, err = NewSegmentWriter(
+		file, s.table, s.table.Origin(nil, nil), s.id, format.Options{Profile: profileOf(s.table)},
+	)
 	return err
 }
 
@@ -141,7 +144,8 @@ func (s *Stager) commitFile() (catalog.Shard, error) {
 	return st.Data[0], nil
 }
 
-// Finish returns the draft, for CommitDrafts on any node. Call Abort after an error, or once it is certain that the draft is never committed.
+// Finish returns the draft, for CommitDrafts on any node. Call Abort after an error, or once it is certain that the
+// draft is never committed.
 func (s *Stager) Finish(ctx context.Context) (*catalog.CommitSegments, error) {
 	if s.written != s.expected && s.expected > 0 {
 		return nil, errStagedSize

@@ -13,12 +13,14 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 )
 
-// A SQL statement is a load that counts as one batch, with the statement id as its producer. So the catalog recognizes a
-// retried statement.
+// A SQL statement is a load that counts as one batch, with the statement id as its producer. So the catalog recognizes
+// a retried statement.
 
 // NewStatement begins the load that writes a SQL statement's changes. If the table has already committed the statement,
 // NewStatement returns the receipt of that commit and no Load.
-func (g *Ingester) NewStatement(ctx context.Context, table string, sent wire.Sent, need access.Need) (*Load, *wire.Receipt, error) {
+func (g *Ingester) NewStatement(
+	ctx context.Context, table string, sent wire.Sent, need access.Need,
+) (*Load, *wire.Receipt, error) {
 	view, t, err := g.tableNamed(ctx, table, need)
 	if err != nil {
 		return nil, nil, err
@@ -39,7 +41,9 @@ func (g *Ingester) NewStatement(ctx context.Context, table string, sent wire.Sen
 }
 
 // NewTable begins the load for CREATE TABLE … AS, like NewStatement. One commit creates the table and adds its rows.
-func (g *Ingester) NewTable(ctx context.Context, create wire.CreateTable, sent wire.Sent) (*Load, *wire.Receipt, error) {
+func (g *Ingester) NewTable(
+	ctx context.Context, create wire.CreateTable, sent wire.Sent,
+) (*Load, *wire.Receipt, error) {
 	if g.ctx.Err() != nil {
 		return nil, nil, errStopping
 	}
@@ -79,7 +83,9 @@ func (g *Ingester) NewTable(ctx context.Context, create wire.CreateTable, sent w
 }
 
 // committed returns the receipt of a statement that was committed before, or nil.
-func (g *Ingester) committed(ctx context.Context, view *catalog.State, t *catalog.Snapshot, sent wire.Sent) (*wire.Receipt, error) {
+func (g *Ingester) committed(
+	ctx context.Context, view *catalog.State, t *catalog.Snapshot, sent wire.Sent,
+) (*wire.Receipt, error) {
 	if v, ok := view.TableStore.CommittedBatch(t.ID, sent.BatchID); ok {
 		r, err := receiptOf(view, t.ID, sent.Producer, v)
 		return &r, err
@@ -91,8 +97,8 @@ func (g *Ingester) committed(ctx context.Context, view *catalog.State, t *catalo
 	return nil, err
 }
 
-// retried returns the receipt of a retried batch that was committed, even to a table that has another name by now. The error is
-// fault.OutcomeUnknown if the catalog may have evicted the producer's record since the first attempt.
+// retried returns the receipt of a retried batch that was committed, even to a table that has another name by now. The
+// error is fault.OutcomeUnknown if the catalog may have evicted the producer's record since the first attempt.
 func (g *Ingester) retried(ctx context.Context, t *catalog.Snapshot, sent wire.Sent) (*wire.Receipt, error) {
 	if sent.Waited == 0 || sent.Producer == "" {
 		return nil, nil
@@ -108,7 +114,9 @@ func (g *Ingester) retried(ctx context.Context, t *catalog.Snapshot, sent wire.S
 	if !view.TableStore.MayHaveForgotten(t.ID, g.Catalog.Now().Add(-sent.Waited-catalog.ClockSlack)) {
 		return nil, nil
 	}
-	return nil, fault.Errorf(fault.OutcomeUnknown, "batch %d of producer %q was first sent %v ago; table %q has had too many producers since then to know whether it is committed", sent.Seq, sent.Producer, sent.Waited.Round(time.Second), t.Name).
+	return nil, fault.Errorf(fault.OutcomeUnknown, "batch %d of producer %q was first sent %v ago; "+
+		"table %q has had too many producers since then to know whether it is committed", sent.Seq, sent.Producer,
+		sent.Waited.Round(time.Second), t.Name).
 		WithHint("check whether its rows are in the table before you append them again")
 }
 

@@ -6,8 +6,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// supersede resolves catalog.MovePosition.Supersedes: the first move of such a position starts at its value in now. If the position moves
-// again before the commit, the commit is rebuilt. tables has the tables whose rows in now the commit must delete.
+// supersede resolves catalog.MovePosition.Supersedes: the first move of such a position starts at its value in now. If
+// the position moves again before the commit, the commit is rebuilt. tables has the tables whose rows in now the commit
+// must delete.
 func supersede(changes []catalog.Command, now *catalog.State) (_ []catalog.Command, tables map[catalog.TableID]bool) {
 	type position struct {
 		table catalog.TableID
@@ -21,7 +22,8 @@ func supersede(changes []catalog.Command, now *catalog.State) (_ []catalog.Comma
 		if !ok || !move.Supersedes || moved[position{move.Table, move.Name}] {
 			continue
 		}
-		if _, err := now.TableByID(move.Table); err != nil { // the transaction has created the table, or will conflict with its drop
+		if _, err := now.TableByID(move.Table); err != nil {
+			// the transaction has created the table, or will conflict with its drop
 			continue
 		}
 		moved[position{move.Table, move.Name}] = true

@@ -16,9 +16,9 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// A transaction writes its segments and deletions like other commits, but only its own state of the catalog knows them; see
-// replica.Transaction. At its end one command makes them visible. That has for each table one commit, with the difference
-// between the table at the beginning and at the end of the transaction:
+// A transaction writes its segments and deletions like other commits, but only its own state of the catalog knows them;
+// see replica.Transaction. At its end one command makes them visible. That has for each table one commit, with the
+// difference between the table at the beginning and at the end of the transaction:
 //
 //	BEGIN                                    segment S, 10 rows
 //	DELETE FROM t WHERE id IN (1, 2)         S without {1, 2}
@@ -29,7 +29,8 @@ import (
 // Concurrent deletions of other rows of S are kept. If the same row was deleted concurrently, the commit fails with
 // fault.Conflict.
 
-// within returns a context that carries the transaction from ctx, if any, but is canceled only when the Ingester closes.
+// within returns a context that carries the transaction from ctx, if any, but is canceled only when the Ingester
+// closes.
 func (g *Ingester) within(ctx context.Context) context.Context {
 	if t := replica.TransactionOf(ctx); t != nil {
 		return t.In(g.ctx)
@@ -37,8 +38,8 @@ func (g *Ingester) within(ctx context.Context) context.Context {
 	return g.ctx
 }
 
-// deleteWithin locks the rows that a load deletes in a transaction, and blocks the table's merges. It does nothing outside
-// transactions. The error is fault.Conflict if any of the rows was deleted concurrently.
+// deleteWithin locks the rows that a load deletes in a transaction, and blocks the table's merges. It does nothing
+// outside transactions. The error is fault.Conflict if any of the rows was deleted concurrently.
 func (l *Load) deleteWithin(t *catalog.Snapshot, deleted *deletedRows) error {
 	tx := replica.TransactionOf(l.ctx)
 	if tx == nil || len(deleted.by) == 0 {
@@ -57,7 +58,8 @@ func (l *Load) deleteWithin(t *catalog.Snapshot, deleted *deletedRows) error {
 	return l.claim(tx, base, t, deleted)
 }
 
-// holdWithin blocks merges of a table from which a transaction deletes rows, so that the commit need not locate the rows again.
+// holdWithin blocks merges of a table from which a transaction deletes rows, so that the commit need not locate the
+// rows again.
 func (l *Load) holdWithin(tx *replica.Transaction, table catalog.TableID) error {
 	return tx.Hold(table, func() (func(), error) {
 		for {
@@ -114,9 +116,11 @@ func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted
 	return nil
 }
 
-// changedSegments returns at least the segment entries that only t has, and by id those that only its earlier version base has. base
-// may be nil.
-func changedSegments(base, t *catalog.Snapshot) (added []*catalog.Segment, before map[catalog.SegmentID]*catalog.Segment) {
+// changedSegments returns at least the segment entries that only t has, and by id those that only its earlier version
+// base has. base may be nil.
+func changedSegments(
+	base, t *catalog.Snapshot,
+) (added []*catalog.Segment, before map[catalog.SegmentID]*catalog.Segment) {
 	if base == nil {
 		return t.Segments(), nil
 	}
@@ -158,7 +162,14 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 	defer contender.release()
 	for attempt := 1; ; attempt++ {
 		contender.beginAttempt()
-		c := &transactionCommit{g: g, t: t, kept: kept, checked: checked, stripes: stripesOf(changes), used: map[catalog.SegmentID]bool{}}
+		c := &transactionCommit{
+			g:       g,
+			t:       t,
+			kept:    kept,
+			checked: checked,
+			stripes: stripesOf(changes),
+			used:    map[catalog.SegmentID]bool{},
+		}
 		cmd, err := c.command(ctx, changes)
 		if err != nil {
 			g.Discard(c.made)
@@ -304,8 +315,9 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 	return catalog.Command{Change: &all}, nil
 }
 
-// rebased makes an ALTER TABLE refer to the cluster's versions instead of the transaction's own: of the committed rows, it has
-// validated those at the transaction's start. renamed maps table names to the names at that start, and is updated.
+// rebased makes an ALTER TABLE refer to the cluster's versions instead of the transaction's own: of the committed rows,
+// it has validated those at the transaction's start. renamed maps table names to the names at that start, and is
+// updated.
 func (c *transactionCommit) rebased(change catalog.Change, renamed map[string]string) catalog.Change {
 	alter, ok := change.(*catalog.AlterTable)
 	if !ok {
@@ -325,8 +337,8 @@ func (c *transactionCommit) rebased(change catalog.Change, renamed map[string]st
 	return &next
 }
 
-// checkSchema rejects changes to a table that was dropped, and a schema change after a concurrent schema change, because both have
-// the same schema id.
+// checkSchema rejects changes to a table that was dropped, and a schema change after a concurrent schema change,
+// because both have the same schema id.
 func (c *transactionCommit) checkSchema(t *catalog.Snapshot) error {
 	base, _ := c.t.Base().TableByID(t.ID) // nil if the transaction has created the table
 	now, _ := c.now.TableByID(t.ID)
@@ -343,7 +355,8 @@ func (c *transactionCommit) checkSchema(t *catalog.Snapshot) error {
 
 // conflict returns the error for a transaction that cannot commit its changes to table t.
 func conflict(t *catalog.Snapshot, reason string) error {
-	return fault.Errorf(fault.Conflict, "write conflict in table %q: %s; nothing was committed", t.Name, reason).WithHint("run the transaction again")
+	return fault.Errorf(fault.Conflict, "write conflict in table %q: %s; nothing was committed", t.Name, reason).
+		WithHint("run the transaction again")
 }
 
 // withoutRows returns the DDL part of a change, or false if it only changes rows.
@@ -360,8 +373,8 @@ func withoutRows(change catalog.Command) (catalog.Command, bool) {
 	return catalog.Command{Change: &catalog.CreateTable{CreateTable: *rows.Create, Reserved: rows.Table}}, true
 }
 
-// noteNames records the table id that each name in a DDL change had when the transaction began, so that the catalog can detect
-// conflicts.
+// noteNames records the table id that each name in a DDL change had when the transaction began, so that the catalog can
+// detect conflicts.
 func (c *transactionCommit) noteNames(names map[string]catalog.TableID, change catalog.Command) {
 	for _, name := range change.TableNames() {
 		names[name] = 0
@@ -371,7 +384,8 @@ func (c *transactionCommit) noteNames(names map[string]catalog.TableID, change c
 	}
 }
 
-// rowsOf returns the commits with a transaction's added and deleted rows in a table: one for each schema of its new segments.
+// rowsOf returns the commits with a transaction's added and deleted rows in a table: one for each schema of its new
+// segments.
 func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegments, error) {
 	base, _ := c.t.Base().TableByID(t.ID) // nil if the transaction has created the table
 	added, before := changedSegments(base, t)
@@ -391,7 +405,12 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 			before[seg.ID] = seg
 		}
 	}
-	d := &transactionDeletions{c: c, table: t, own: map[catalog.SegmentID]*roaring.Bitmap{}, places: c.g.newPlaces(c.g.ctx, now)}
+	d := &transactionDeletions{
+		c:      c,
+		table:  t,
+		own:    map[catalog.SegmentID]*roaring.Bitmap{},
+		places: c.g.newPlaces(c.g.ctx, now),
+	}
 	for _, seg := range added {
 		old := before[seg.ID]
 		delete(before, seg.ID)
@@ -434,14 +453,22 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 // newCommit returns an empty commit command for one table and schema version, as part of a transaction.
 func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *catalog.CommitSegments {
 	return &catalog.CommitSegments{
-		Txn: c.g.newTxn(), Epoch: c.g.Epoch, Table: t.ID, SchemaID: schema, ValidatedIn: t.Schema.ID, Operation: "append", Detail: catalog.DetailTransaction,
+		Txn:         c.g.newTxn(),
+		Epoch:       c.g.Epoch,
+		Table:       t.ID,
+		SchemaID:    schema,
+		ValidatedIn: t.Schema.ID,
+		Operation:   "append",
+		Detail:      catalog.DetailTransaction,
 		FromRecords: c.t.AppliesRecords && t.Options.IsTypedTopic(),
 	}
 }
 
-// withLoadKeys adds the idempotency keys, Iceberg snapshots and positions of the transaction's loads to a table's commits. Each commit carries at most
-// one key.
-func (c *transactionCommit) withLoadKeys(t *catalog.Snapshot, commits []*catalog.CommitSegments) []*catalog.CommitSegments {
+// withLoadKeys adds the idempotency keys, Iceberg snapshots and positions of the transaction's loads to a table's
+// commits. Each commit carries at most one key.
+func (c *transactionCommit) withLoadKeys(
+	t *catalog.Snapshot, commits []*catalog.CommitSegments,
+) []*catalog.CommitSegments {
 	next := 0
 	for _, change := range c.t.Changes() {
 		load, _ := change.Change.(*catalog.CommitSegments)

@@ -15,8 +15,8 @@ type transactionDeletions struct {
 	truncates bool // it has replaced the whole table
 }
 
-// add collects the rows that the transaction deleted from a segment. old and seg are the segment's catalog entries at the
-// transaction's start and end; old is nil for a new segment.
+// add collects the rows that the transaction deleted from a segment. old and seg are the segment's catalog entries at
+// the transaction's start and end; old is nil for a new segment.
 func (d *transactionDeletions) add(old, seg *catalog.Segment) error {
 	if seg.Deleted == nil || (old != nil && old.DeletedFile() == seg.DeletedFile()) {
 		return nil
@@ -56,8 +56,8 @@ func (d *transactionDeletions) addOlder(old *catalog.Segment, rows *roaring.Bitm
 	return err
 }
 
-// commit adds the deleted rows of its own segments to a commit command, and writes the deletion file. The table's first commit also
-// deletes the older rows. So no version has a primary key twice, or a tombstone as a live row.
+// commit adds the deleted rows of its own segments to a commit command, and writes the deletion file. The table's first
+// commit also deletes the older rows. So no version has a primary key twice, or a tombstone as a live row.
 func (d *transactionDeletions) commit(to *catalog.CommitSegments, isFirst bool) error {
 	own := map[catalog.SegmentID]*roaring.Bitmap{}
 	for _, seg := range to.Segments {

@@ -9,12 +9,15 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/keys"
 )
 
-// A transaction checks its new primary keys against its snapshot. If rows were added concurrently, the commit also checks the
-// new segments. The commit names the version that it checked, and the catalog rejects it if rows were added after that.
+// A transaction checks its new primary keys against its snapshot. If rows were added concurrently, the commit also
+// checks the new segments. The commit names the version that it checked, and the catalog rejects it if rows were added
+// after that.
 
-// keepKeys verifies that no concurrent commit has added the transaction's new primary keys. base is the table at the start of
-// the transaction, or nil if the transaction created it.
-func (c *transactionCommit) keepKeys(base, t *catalog.Snapshot, commits []*catalog.CommitSegments, deleted *places) error {
+// keepKeys verifies that no concurrent commit has added the transaction's new primary keys. base is the table at the
+// start of the transaction, or nil if the transaction created it.
+func (c *transactionCommit) keepKeys(
+	base, t *catalog.Snapshot, commits []*catalog.CommitSegments, deleted *places,
+) error {
 	at := catalog.Version(1)
 	if base != nil {
 		at = base.Version
@@ -35,8 +38,8 @@ func (c *transactionCommit) keepKeys(base, t *catalog.Snapshot, commits []*catal
 	return nil
 }
 
-// findKeys returns fault.Conflict if concurrently added rows share a primary key with the transaction's new rows, or fail
-// checkSequences or checkTombstones.
+// findKeys returns fault.Conflict if concurrently added rows share a primary key with the transaction's new rows, or
+// fail checkSequences or checkTombstones.
 func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places) error {
 	if base == nil || !sameKey(base, t) || !sameKey(base, deleted.table) {
 		return conflict(t, "its primary key was altered, and rows were added concurrently")
@@ -68,9 +71,11 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 	return nil
 }
 
-// survivors returns the sequence values of the searched keys that have a live row in a concurrently changed segment. It omits rows that
-// the transaction deletes.
-func (c *transactionCommit) survivors(search *keys.Search, theirs *catalog.Snapshot, deleted *places) (map[uint32]keys.Sequence, error) {
+// survivors returns the sequence values of the searched keys that have a live row in a concurrently changed segment. It
+// omits rows that the transaction deletes.
+func (c *transactionCommit) survivors(
+	search *keys.Search, theirs *catalog.Snapshot, deleted *places,
+) (map[uint32]keys.Sequence, error) {
 	found, err := search.In(c.g.ctx, theirs)
 	live := map[uint32]keys.Sequence{}
 	for segment, matches := range found {
@@ -119,8 +124,9 @@ type keptKeys struct {
 	bytes int64
 }
 
-// ownKeys yields the transaction's keys of a table, in parts that fit in memory. A single part is kept for later attempts, which then
-// search only the newest segments. Otherwise steady commits of other nodes would starve a large transaction.
+// ownKeys yields the transaction's keys of a table, in parts that fit in memory. A single part is kept for later
+// attempts, which then search only the newest segments. Otherwise steady commits of other nodes would starve a large
+// transaction.
 func (c *transactionCommit) ownKeys(base, t *catalog.Snapshot) iter.Seq2[*ownKeys, error] {
 	return func(yield func(*ownKeys, error) bool) {
 		if kept := c.kept.keys[t.ID]; kept != nil {
@@ -128,7 +134,9 @@ func (c *transactionCommit) ownKeys(base, t *catalog.Snapshot) iter.Seq2[*ownKey
 			return
 		}
 		segments, before := changedSegments(base, t)
-		segments = slices.DeleteFunc(slices.Clone(segments), func(seg *catalog.Segment) bool { return before[seg.ID] != nil })
+		segments = slices.DeleteFunc(slices.Clone(segments), func(seg *catalog.Segment) bool {
+			return before[seg.ID] != nil
+		})
 		rows := int64(0)
 		for _, seg := range segments {
 			rows += seg.Rows
@@ -178,21 +186,33 @@ func (c *transactionCommit) openWritten(table *catalog.Snapshot) (w writtenSegme
 // collectKeys reads a part of the keys in the transaction's new segments. size is the expected number of keys.
 func (c *transactionCommit) collectKeys(w writtenSegments, part keys.Part, size int) (*ownKeys, error) {
 	inside := c.t.In(c.g.ctx)
-	own := &ownKeys{live: keys.Search{Open: c.g.Open, Columns: w.columns, Set: w.columns.NewSet(size), Filter: w.filter}}
+	own := &ownKeys{live: keys.Search{
+		Open:    c.g.Open,
+		Columns: w.columns,
+		Set:     w.columns.NewSet(size),
+		Filter:  w.filter,
+	}}
 	if err := w.columns.Collect(inside, own.live.Set, part, w.sources); err != nil || w.table.Options.SequenceBy == "" {
 		return own, err
 	}
-	own.sequenced = keys.Search{Open: c.g.Open, Columns: sequencedKeys(w.table), Set: w.columns.NewSet(size), Filter: w.filter}
+	own.sequenced = keys.Search{
+		Open:    c.g.Open,
+		Columns: sequencedKeys(w.table),
+		Set:     w.columns.NewSet(size),
+		Filter:  w.filter,
+	}
 	return own, keys.CollectAll(inside, own.sequenced.Set, part, w.sources)
 }
 
-// checkSequences returns fault.Conflict if a concurrent commit has added a higher tombstone for a key that the transaction wrote or
-// deleted. t and now are the transaction's and the cluster's version of the table.
+// checkSequences returns fault.Conflict if a concurrent commit has added a higher tombstone for a key that the
+// transaction wrote or deleted. t and now are the transaction's and the cluster's version of the table.
 func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, own *ownKeys) error {
 	if t.Schema.ID != now.Schema.ID || t.Options.SequenceBy != now.Options.SequenceBy {
 		return conflict(t, "it was altered, and rows were added concurrently")
 	}
-	kept := c.t.Base().TableStore.Tombstones(t.ID).Only(func(seg *catalog.Segment) bool { return c.now.TableStore.IsReferenced(seg.ID) })
+	kept := c.t.Base().TableStore.Tombstones(t.ID).Only(func(seg *catalog.Segment) bool {
+		return c.now.TableStore.IsReferenced(seg.ID)
+	})
 	before, err := own.sequenced.Sequences(c.g.ctx, now, kept, nil)
 	if err != nil {
 		return err

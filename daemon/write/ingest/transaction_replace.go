@@ -23,9 +23,9 @@ type segmentEntry struct {
 	segment, deletionFile catalog.SegmentID
 }
 
-// guardReplacement returns fault.Conflict if rows were added concurrently to a table, partition or range that the transaction has
-// reloaded. Two reloads of an empty table delete no common row, so both would otherwise commit. It sets KeysAt in the commits, so that
-// the catalog rejects them if rows are added after this check.
+// guardReplacement returns fault.Conflict if rows were added concurrently to a table, partition or range that the
+// transaction has reloaded. Two reloads of an empty table delete no common row, so both would otherwise commit. It sets
+// KeysAt in the commits, so that the catalog rejects them if rows are added after this check.
 func (d *transactionDeletions) guardReplacement(base *catalog.Snapshot, commits []*catalog.CommitSegments) error {
 	if base == nil || base.Options.View != nil { // a view's position orders its refreshes
 		return nil
@@ -62,8 +62,8 @@ func (d *transactionDeletions) guardReplacement(base *catalog.Snapshot, commits 
 	return nil
 }
 
-// replacement collects the transaction's replace-mode loads of a table. After a schema change, a range stands for the whole table,
-// because its column names may have another meaning.
+// replacement collects the transaction's replace-mode loads of a table. After a schema change, a range stands for the
+// whole table, because its column names may have another meaning.
 func (d *transactionDeletions) replacement(base *catalog.Snapshot) (*replacement, error) {
 	r := &replacement{all: d.truncates, partitions: map[string]bool{}}
 	for _, change := range d.c.t.Changes() {
@@ -87,8 +87,8 @@ func (d *transactionDeletions) replacement(base *catalog.Snapshot) (*replacement
 	return r, nil
 }
 
-// checkAddedRows returns fault.Conflict if a concurrently changed segment would leave a row in the replacement. old is the segment's
-// entry at the transaction's start, or nil.
+// checkAddedRows returns fault.Conflict if a concurrently changed segment would leave a row in the replacement. old is
+// the segment's entry at the transaction's start, or nil.
 func (d *transactionDeletions) checkAddedRows(r *replacement, old, seg *catalog.Segment) error {
 	isInside := r.all || r.partitions[schema.PartitionKey(seg.Partition)]
 	if !isInside && len(r.ranges) == 0 {
@@ -105,13 +105,14 @@ func (d *transactionDeletions) checkAddedRows(r *replacement, old, seg *catalog.
 		isInside, err = d.isInRange(r.ranges, seg, rows)
 	}
 	if isInside && !rows.IsEmpty() {
-		return conflict(d.table, "rows were added concurrently to the table, partition or range that the transaction replaces")
+		return conflict(d.table,
+			"rows were added concurrently to the table, partition or range that the transaction replaces")
 	}
 	return err
 }
 
-// isInRange reports whether any of the given rows of a segment is in a range. A row on which a condition fails, as in a cast, counts
-// as inside.
+// isInRange reports whether any of the given rows of a segment is in a range. A row on which a condition fails, as in a
+// cast, counts as inside.
 func (d *transactionDeletions) isInRange(ranges []*rowRange, seg *catalog.Segment, rows *roaring.Bitmap) (bool, error) {
 	for _, r := range ranges {
 		matches, err := r.filter(d.places, seg, rows)

@@ -29,8 +29,8 @@ type Source struct {
 	Deleted index.RowNumbers
 }
 
-// Collect adds the primary keys from the source segments to a set, restricted to one hash partition. A duplicate or null key is
-// fault.KeyExists.
+// Collect adds the primary keys from the source segments to a set, restricted to one hash partition. A duplicate or
+// null key is fault.KeyExists.
 func (c *Columns) Collect(ctx context.Context, to *Set, part Part, from []Source) error {
 	var keys []Key
 	for _, s := range from {
@@ -106,7 +106,8 @@ func (s Source) live(ctx context.Context, block int) (rows index.Mask, err error
 
 func (c *Columns) nullError(column int) error {
 	name := c.fields[column].Name
-	return fault.Errorf(fault.KeyExists, "table %q has rows without a value in column %q, which would be in the primary key", c.table, name).
+	return fault.Errorf(fault.KeyExists,
+		"table %q has rows without a value in column %q, which would be in the primary key", c.table, name).
 		WithHint("DELETE FROM %s WHERE %s IS NULL", c.table, name)
 }
 

@@ -9,12 +9,12 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// FewKeys is the largest key count for which a primary key lookup prunes by exact values; beyond it, the lookup prunes by
-// range.
+// FewKeys is the largest key count for which a primary key lookup prunes by exact values; beyond it, the lookup prunes
+// by range.
 const FewKeys = 1000
 
-// Filter summarizes the searched keys for pruning by zone maps and indexes: the exact values of each key column for up to
-// FewKeys rows, and otherwise their range.
+// Filter summarizes the searched keys for pruning by zone maps and indexes: the exact values of each key column for up
+// to FewKeys rows, and otherwise their range.
 type Filter struct {
 	columns *Columns
 	rows    int
@@ -86,7 +86,11 @@ func (f *Filter) pred() *index.Pred {
 			}
 			all.Args = append(all.Args, in)
 		case zone.Min != nil && zone.Max != nil:
-			all.Args = append(all.Args, &index.Pred{Op: index.Ge, Field: field.ID, Keys: [][]byte{zone.Min}}, &index.Pred{Op: index.Le, Field: field.ID, Keys: [][]byte{zone.Max}})
+			all.Args = append(
+				all.Args,
+				&index.Pred{Op: index.Ge, Field: field.ID, Keys: [][]byte{zone.Min}},
+				&index.Pred{Op: index.Le, Field: field.ID, Keys: [][]byte{zone.Max}},
+			)
 		}
 	}
 	if len(all.Args) == 0 {

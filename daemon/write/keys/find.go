@@ -22,8 +22,8 @@ type Match struct {
 	Sequence Sequence
 }
 
-// Search finds the rows of a table whose keys are in a set. Segments are immutable, so each is searched only once, even across
-// table versions.
+// Search finds the rows of a table whose keys are in a set. Segments are immutable, so each is searched only once, even
+// across table versions.
 type Search struct {
 	Open    Opener
 	Columns *Columns
@@ -64,10 +64,12 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 	return live, nil
 }
 
-// Sequences returns the current sequence value of each searched primary key, indexed like the Set. live is the result of In.
-// A key with a live row has that row's value. Any other key has its highest tombstone value, or NULL without a tombstone.
-// Deleted rows are ignored, because a later statement may have assigned the key a lower value.
-func (s *Search) Sequences(ctx context.Context, t *catalog.Snapshot, tombstones catalog.Walker, live map[int][]Match) ([]Sequence, error) {
+// Sequences returns the current sequence value of each searched primary key, indexed like the Set. live is the result
+// of In. A key with a live row has that row's value. Any other key has its highest tombstone value, or NULL without a
+// tombstone. Deleted rows are ignored, because a later statement may have assigned the key a lower value.
+func (s *Search) Sequences(
+	ctx context.Context, t *catalog.Snapshot, tombstones catalog.Walker, live map[int][]Match,
+) ([]Sequence, error) {
 	segments, err := s.searchNew(ctx, t, tombstones)
 	if err != nil {
 		return nil, err
@@ -97,9 +99,11 @@ const (
 	blocksAtOnceForFewInts = 64 // most blocks are pruned, or take microseconds
 )
 
-// searchNew looks for the primary keys in the segments of walk that have no cached result yet. It returns all segments whose zone maps
-// may have a key.
-func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot, walk catalog.Walker) (candidates []*catalog.Segment, _ error) {
+// searchNew looks for the primary keys in the segments of walk that have no cached result yet. It returns all segments
+// whose zone maps may have a key.
+func (s *Search) searchNew(
+	ctx context.Context, t *catalog.Snapshot, walk catalog.Walker,
+) (candidates []*catalog.Segment, _ error) {
 	if s.found == nil {
 		s.found = map[catalog.SegmentID][]Match{}
 		s.sorted = s.Set.fewInts()
@@ -121,7 +125,9 @@ func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot, walk catalo
 }
 
 // searchEach searches segments in parallel, and records the results in s.found.
-func (s *Search) searchEach(ctx context.Context, t *catalog.Snapshot, segments []*catalog.Segment, pred *index.Pred) error {
+func (s *Search) searchEach(
+	ctx context.Context, t *catalog.Snapshot, segments []*catalog.Segment, pred *index.Pred,
+) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(cpu.Count())
 	step := blocksAtOnce
@@ -184,7 +190,9 @@ func (s *Search) predFor(t *catalog.Snapshot, seg *catalog.Segment, pred *index.
 }
 
 // open opens a segment for a primary key lookup, or returns nil if it lacks a key column.
-func (s *Search) open(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, pred *index.Pred) (*searched, error) {
+func (s *Search) open(
+	ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, pred *index.Pred,
+) (*searched, error) {
 	in, err := s.Columns.Open(ctx, s.Open, t, seg)
 	if in == nil || err != nil {
 		return nil, err
@@ -250,7 +258,8 @@ func (s *Search) search(ctx context.Context, in *searched, from, end int) (rows 
 	return rows, nil
 }
 
-// some reads only the candidate rows that an index found in a block, and appends those with a searched primary key to rows.
+// some reads only the candidate rows that an index found in a block, and appends those with a searched primary key to
+// rows.
 func (s *Search) some(ctx context.Context, in *Segment, b int, candidates []int32, rows []Match) ([]Match, error) {
 	cols, err := eval.ReadRows(ctx, in.r, b, in.ids, candidates)
 	if err != nil {

@@ -23,7 +23,8 @@ func (s *Set) fewInts() (sorted []int64) {
 	return sorted
 }
 
-// ints appends the rows of an integer key column that have a searched key, in row order. first is the number of its first row.
+// ints appends the rows of an integer key column that have a searched key, in row order. first is the number of its
+// first row.
 func (s *Search) ints(column *codec.Ints, first uint32, rows []Match) []Match {
 	if s.sorted == nil {
 		return s.hashInts(column, first, rows)

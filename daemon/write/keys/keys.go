@@ -5,8 +5,8 @@
 //	search.Set.Add(…)                 // 7 and 42, and the same in the filter
 //	found, err := search.In(ctx, table)
 //
-// found then has the rows of the table whose id is 7 or 42, by segment. Zone maps and indexes rule out segments and blocks.
-// Only the key columns of the remaining blocks are read.
+// found then has the rows of the table whose id is 7 or 42, by segment. Zone maps and indexes rule out segments and
+// blocks. Only the key columns of the remaining blocks are read.
 package keys
 
 import (
@@ -32,7 +32,8 @@ type Columns struct {
 	order  index.Order
 	ints   bool // the key is one integer or time
 
-	// Sequence is an integer or time column that orders rows with the same key: the highest value is the newest. Nil: none.
+	// Sequence is an integer or time column that orders rows with the same key: the highest value is the newest. Nil:
+	// none.
 	Sequence *schema.Field
 }
 
@@ -105,7 +106,8 @@ func (c *Columns) Keys(dst []Key, cols []arrow.Array) []Key {
 	return dst
 }
 
-// ExistsError returns the duplicate key error for a new row whose key is already in the table. cols are the key columns.
+// ExistsError returns the duplicate key error for a new row whose key is already in the table. cols are the key
+// columns.
 func (c *Columns) ExistsError(cols []arrow.Array, row int) *fault.Error {
 	return fault.Errorf(fault.KeyExists, "duplicate primary key in table %q: %s", c.table, c.text(cols, row)).
 		WithHint("to replace it: tarn ingest %s FILE --mode upsert, or INSERT OR REPLACE INTO %s …", c.table, c.table)
@@ -113,7 +115,8 @@ func (c *Columns) ExistsError(cols []arrow.Array, row int) *fault.Error {
 
 // TwiceError returns the error for a key that occurs more than once in the new rows.
 func (c *Columns) TwiceError(cols []arrow.Array, row int) *fault.Error {
-	return fault.Errorf(fault.KeyExists, "several rows for table %q have the primary key %s", c.table, c.text(cols, row)).
+	return fault.Errorf(fault.KeyExists, "several rows for table %q have the primary key %s",
+		c.table, c.text(cols, row)).
 		WithHint("deduplicate the rows: SELECT DISTINCT ON (%s) …", strings.Join(c.Names(), ", "))
 }
 

@@ -21,7 +21,13 @@ import (
 // numbersOf is a table of one segment with the columns id and text, and a reader of it.
 func numbersOf(t *testing.T, ids []int64, key ...string) (*catalog.Snapshot, Opener) {
 	t.Helper()
-	s := &schema.Schema{ID: 1, Fields: []schema.Field{{ID: 1, Name: "id", Type: arrow.PrimitiveTypes.Int64}, {ID: 2, Name: "text", Type: arrow.BinaryTypes.String}}}
+	s := &schema.Schema{
+		ID: 1,
+		Fields: []schema.Field{
+			{ID: 1, Name: "id", Type: arrow.PrimitiveTypes.Int64},
+			{ID: 2, Name: "text", Type: arrow.BinaryTypes.String},
+		},
+	}
 	b := array.NewRecordBuilder(memory.DefaultAllocator, s.Arrow())
 	for _, id := range ids {
 		b.Field(0).(*array.Int64Builder).Append(id)
@@ -42,7 +48,9 @@ func numbersOf(t *testing.T, ids []int64, key ...string) (*catalog.Snapshot, Ope
 	if err != nil {
 		t.Fatal(err)
 	}
-	table := (&catalog.Snapshot{Name: "t", Schema: s, Options: wire.TableOptions{PrimaryKey: key}}).WithSegments([]*catalog.Segment{{ID: 1, SchemaID: 1, Rows: int64(len(ids))}})
+	table := (&catalog.Snapshot{Name: "t", Schema: s, Options: wire.TableOptions{PrimaryKey: key}}).WithSegments(
+		[]*catalog.Segment{{ID: 1, SchemaID: 1, Rows: int64(len(ids))}},
+	)
 	return table, func(context.Context, *catalog.Segment) (*format.Reader, error) { return r, nil }
 }
 

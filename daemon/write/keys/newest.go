@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Newest deduplicates a load's new segments by primary key: the row with the highest sequence value wins, and then the last row
-// in input order. The segments need not be in input order.
+// Newest deduplicates a load's new segments by primary key: the row with the highest sequence value wins, and then the
+// last row in input order. The segments need not be in input order.
 type Newest struct {
 	Set  *Set
 	Lost []*roaring.Bitmap // by source: superseded rows; nil: none
@@ -27,11 +27,16 @@ func NewestBytes(n int64) int64 { return SetBytes(n) + 25*n }
 
 // NewNewest returns an empty deduplication table for at most n primary keys, read from the given number of segments.
 func (c *Columns) NewNewest(n, sources int) *Newest {
-	return &Newest{Set: c.NewSet(n), Lost: make([]*roaring.Bitmap, sources), places: make([]uint64, 0, n), arrived: make([]int64, 0, n)}
+	return &Newest{
+		Set:     c.NewSet(n),
+		Lost:    make([]*roaring.Bitmap, sources),
+		places:  make([]uint64, 0, n),
+		arrived: make([]int64, 0, n),
+	}
 }
 
-// Collect deduplicates the source segments' rows whose primary keys are in one hash partition. arrival is the field id of the
-// hidden column with each row's input position.
+// Collect deduplicates the source segments' rows whose primary keys are in one hash partition. arrival is the field id
+// of the hidden column with each row's input position.
 func (w *Newest) Collect(ctx context.Context, part Part, from []Source, arrival int32) error {
 	var keys []Key
 	for n, s := range from {

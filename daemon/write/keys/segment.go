@@ -22,8 +22,8 @@ type Segment struct {
 	since   []arrow.DataType   // the same for the sequence column
 }
 
-// Open opens a segment for reading its primary keys. It returns nil if the segment predates a key column, because then all its
-// rows are deleted or have no key.
+// Open opens a segment for reading its primary keys. It returns nil if the segment predates a key column, because then
+// all its rows are deleted or have no key.
 func (c *Columns) Open(ctx context.Context, open Opener, t *catalog.Snapshot, seg *catalog.Segment) (*Segment, error) {
 	r, err := open(ctx, seg)
 	if err != nil {
@@ -113,7 +113,9 @@ func (s *Segment) Read(ctx context.Context, block int) ([]arrow.Array, error) {
 }
 
 // explain reads a row's primary key, and returns the duplicate key error that the function as builds for it.
-func (s *Segment) explain(ctx context.Context, block, row int, as func(cols []arrow.Array, row int) *fault.Error) error {
+func (s *Segment) explain(
+	ctx context.Context, block, row int, as func(cols []arrow.Array, row int) *fault.Error,
+) error {
 	cols, err := s.Read(ctx, block)
 	if err != nil {
 		return err

@@ -5,8 +5,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// Sequence is a value of a sequence column: a validity byte, then the 8-byte key of index.AppendKey. The zero value is NULL, which
-// sorts before all other values.
+// Sequence is a value of a sequence column: a validity byte, then the 8-byte key of index.AppendKey. The zero value is
+// NULL, which sorts before all other values.
 type Sequence [9]byte
 
 // Less reports whether s sorts before other. Both values must have the same column type.

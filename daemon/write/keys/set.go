@@ -27,7 +27,13 @@ const filterBits = 8
 // NewSet returns an empty hash set for at most n primary keys.
 func (c *Columns) NewSet(n int) *Set {
 	width := bits.Len(uint(max(n, 32)*4/3 - 1))
-	s := &Set{slots: make([]uint32, 1<<width), filter: make([]uint64, filterBits<<width/64), shift: 64 - width, wide: !c.ints, lo: make([]uint64, 0, n)}
+	s := &Set{
+		slots:  make([]uint32, 1<<width),
+		filter: make([]uint64, filterBits<<width/64),
+		shift:  64 - width,
+		wide:   !c.ints,
+		lo:     make([]uint64, 0, n),
+	}
 	if s.wide {
 		s.hi = make([]uint64, 0, n)
 	}

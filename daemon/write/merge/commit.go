@@ -25,8 +25,9 @@ const (
 	maxCarries = 5
 )
 
-// commit replaces a merge's input segments with its output segments in the table. Rows that were deleted from the inputs since
-// the merge read them are deleted from the outputs, too. After a rejection, the caller discards the outputs (output.abort).
+// commit replaces a merge's input segments with its output segments in the table. Rows that were deleted from the
+// inputs since the merge read them are deleted from the outputs, too. After a rejection, the caller discards the
+// outputs (output.abort).
 func (m *Merger) commit(ctx context.Context, out *output) (merged Result, _ error) {
 	if out.isObsolete(m.View()) { // its record would hide the record of the committed merge
 		return Result{}, nil
@@ -51,7 +52,8 @@ func (m *Merger) commit(ctx context.Context, out *output) (merged Result, _ erro
 		}
 
 		m.Ingest.Discard(cmd.Stripes[len(out.stripes):]) // the file with deleted rows
-		// A statement that began after the merge's hold blocks this commit, and would itself wait until that hold expires.
+		// A statement that began after the merge's hold blocks this commit, and would itself wait until that hold
+		// expires.
 		if cmd.Hold != "" {
 			m.release(ctx, out)
 		}
@@ -116,8 +118,8 @@ func (o *output) result(version catalog.Version) Result {
 	return done
 }
 
-// carryOver locks a merge's input segments and rebuilds its commit, so that rows deleted from the inputs meanwhile are also
-// deleted from the outputs. again is false if the outputs are obsolete.
+// carryOver locks a merge's input segments and rebuilds its commit, so that rows deleted from the inputs meanwhile are
+// also deleted from the outputs. again is false if the outputs are obsolete.
 func (m *Merger) carryOver(ctx context.Context, out *output) (cmd catalog.CommitSegments, again bool, err error) {
 	if out.sources.tooMany || len(out.segments) == 0 {
 		return cmd, false, nil
@@ -148,8 +150,8 @@ func (m *Merger) carryOver(ctx context.Context, out *output) (cmd catalog.Commit
 	return cmd, err == nil, err
 }
 
-// holdInputs locks a merge's input segments against changes. If a SQL statement has locked them, it waits at most as long as
-// the merge has taken so far.
+// holdInputs locks a merge's input segments against changes. If a SQL statement has locked them, it waits at most as
+// long as the merge has taken so far.
 func (m *Merger) holdInputs(ctx context.Context, out *output) (held bool, err error) {
 	worked := time.Since(out.began)
 	for waited := time.Duration(0); ; waited += holdPause {
@@ -180,10 +182,12 @@ func (m *Merger) release(ctx context.Context, out *output) {
 
 func (o *output) holdID() string { return "merge " + o.segments[0].ID.String() }
 
-// lostRows returns the rows that were deleted from each input segment since the merge read it, as positions among the rows
-// read. It adds the remaining inputs to the commit. ok is false if the outputs are obsolete: another merge replaced an input,
-// or a rollback restored some of its rows.
-func (m *Merger) lostRows(ctx context.Context, view *catalog.State, out *output, cmd *catalog.CommitSegments) (lost []*roaring.Bitmap, ok bool, err error) {
+// lostRows returns the rows that were deleted from each input segment since the merge read it, as positions among the
+// rows read. It adds the remaining inputs to the commit. ok is false if the outputs are obsolete: another merge
+// replaced an input, or a rollback restored some of its rows.
+func (m *Merger) lostRows(
+	ctx context.Context, view *catalog.State, out *output, cmd *catalog.CommitSegments,
+) (lost []*roaring.Bitmap, ok bool, err error) {
 	files := deletion.Files{Open: m.Open}
 	for _, in := range out.inputs {
 		now, moved := view.TableStore.Current(out.table.ID, in.ID)
@@ -212,18 +216,23 @@ func (m *Merger) lostRows(ctx context.Context, view *catalog.State, out *output,
 	return lost, len(cmd.Remove) > 0, nil
 }
 
-// deleteFromOutputs marks the rows in a merge's output segments that were deleted from its inputs. lost has their positions in
-// each input.
-func (m *Merger) deleteFromOutputs(ctx context.Context, out *output, lost []*roaring.Bitmap, cmd *catalog.CommitSegments) error {
+// deleteFromOutputs marks the rows in a merge's output segments that were deleted from its inputs. lost has their
+// positions in each input.
+func (m *Merger) deleteFromOutputs(
+	ctx context.Context, out *output, lost []*roaring.Bitmap, cmd *catalog.CommitSegments,
+) error {
 	rows, err := placesOf(out.sources, out.segments, lost)
 	if err != nil {
-		return fault.Errorf(fault.Internal, "cannot locate the rows that were deleted during a merge of table %q: %w", out.table.Name, err)
+		return fault.Errorf(fault.Internal, "cannot locate the rows that were deleted during a merge of table %q: %w",
+			out.table.Name, err)
 	}
 	return m.Ingest.DeleteNew(ctx, cmd, out.table, rows)
 }
 
 // placesOf maps row positions in a merge's inputs to rows in each output.
-func placesOf(sources *rowSources, outputs []catalog.Segment, positions []*roaring.Bitmap) (map[catalog.SegmentID]*roaring.Bitmap, error) {
+func placesOf(
+	sources *rowSources, outputs []catalog.Segment, positions []*roaring.Bitmap,
+) (map[catalog.SegmentID]*roaring.Bitmap, error) {
 	rows := map[catalog.SegmentID]*roaring.Bitmap{}
 	at := 0           // segment of the next row
 	first := int64(0) // its first row

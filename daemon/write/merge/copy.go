@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 )
 
-// copyPart copies a partition's only input segment without re-encoding it, if that gives the same result. That holds for most
-// moves into a stripe or to another storage tier, and saves most of the CPU time.
+// copyPart copies a partition's only input segment without re-encoding it, if that gives the same result. That holds
+// for most moves into a stripe or to another storage tier, and saves most of the CPU time.
 func (m *Merger) copyPart(ctx context.Context, job *Job, out *output, p Part) (copied bool, err error) {
 	if _, files := split(p, out.target); len(p.Inputs) != 1 || files != 1 || p.Inputs[0].Deleted != nil {
 		return false, nil

@@ -15,8 +15,8 @@ type destination struct {
 	owners   []string // the nodes that merge
 }
 
-// destinations caches destinations by tier and scheme for one pass over the tables, because computing a destination reads all disks and
-// placement groups.
+// destinations caches destinations by tier and scheme for one pass over the tables, because computing a destination
+// reads all disks and placement groups.
 type destinations map[[2]string]destination
 
 func (known destinations) of(m *Merger, view *catalog.State, t *catalog.Snapshot) destination {
@@ -26,7 +26,12 @@ func (known destinations) of(m *Merger, view *catalog.State, t *catalog.Snapshot
 	}
 
 	class := m.StorageClassOf(view, t)
-	to := destination{class: class, hasSpace: m.Shards.AcceptsMerged(view, class.Tier), lessSafe: m.lessSafe(view, class), owners: upNodes(view)}
+	to := destination{
+		class:    class,
+		hasSpace: m.Shards.AcceptsMerged(view, class.Tier),
+		lessSafe: m.lessSafe(view, class),
+		owners:   upNodes(view),
+	}
 	if (class.Scheme.Copies() && to.hasSpace) || m.Shards.CanStripe(view, class) {
 		to.width = class.Scheme.Data
 	}

@@ -14,9 +14,11 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// concatenated yields the input segments' rows one segment after the other, if that is their sort order; see areInOrder. It records each
-// row's input in sources.
-func concatenated(ctx context.Context, as *arrow.Schema, inputs []*input, sources *rowSources) iter.Seq2[arrow.RecordBatch, error] {
+// concatenated yields the input segments' rows one segment after the other, if that is their sort order; see
+// areInOrder. It records each row's input in sources.
+func concatenated(
+	ctx context.Context, as *arrow.Schema, inputs []*input, sources *rowSources,
+) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for _, in := range inputs {
 			for {
@@ -93,8 +95,11 @@ type kWayMerge struct {
 	sources *rowSources // gets the input of each row
 }
 
-// newKWayMerge starts a merge of as many leading inputs as fit into budget bytes, but at least two. It returns the input count.
-func newKWayMerge(ctx context.Context, as *arrow.Schema, o index.Order, inputs []*input, budget int64) (*kWayMerge, int, error) {
+// newKWayMerge starts a merge of as many leading inputs as fit into budget bytes, but at least two. It returns the
+// input count.
+func newKWayMerge(
+	ctx context.Context, as *arrow.Schema, o index.Order, inputs []*input, budget int64,
+) (*kWayMerge, int, error) {
 	s := &kWayMerge{as: as, order: o}
 	held := int64(0)
 	for n, in := range inputs {
@@ -138,8 +143,8 @@ func (s *kWayMerge) rows(ctx context.Context) iter.Seq2[arrow.RecordBatch, error
 	}
 }
 
-// pick advances the k-way merge to choose the next batch's rows. It stops when the batch is full, or when an input's current
-// block is exhausted; that input is then at the top of the heap.
+// pick advances the k-way merge to choose the next batch's rows. It stops when the batch is full, or when an input's
+// current block is exhausted; that input is then at the top of the heap.
 func (s *kWayMerge) pick() (ended bool) {
 	s.picks = s.picks[:0]
 	for len(s.picks) < format.BlockRows {
@@ -154,8 +159,8 @@ func (s *kWayMerge) pick() (ended bool) {
 	return false
 }
 
-// record notes which input segment each row of the next batch comes from, so that concurrent deletions can be applied to the
-// output.
+// record notes which input segment each row of the next batch comes from, so that concurrent deletions can be applied
+// to the output.
 func (s *kWayMerge) record() {
 	inputs := make([]byte, len(s.picks))
 	for i, c := range s.picks {
@@ -164,8 +169,8 @@ func (s *kWayMerge) record() {
 	s.sources.add(inputs)
 }
 
-// take builds the k-way merge's next batch: it concatenates the rows chosen from each input segment, and permutes them into
-// sort order.
+// take builds the k-way merge's next batch: it concatenates the rows chosen from each input segment, and permutes them
+// into sort order.
 func (s *kWayMerge) take() (arrow.RecordBatch, error) {
 	starts := map[*cursor]int32{}
 	var runs []*cursor

@@ -33,14 +33,21 @@ type world struct {
 
 // columnTypes are those of random columns; the first ones have an order.
 var columnTypes = []string{
-	"BIGINT", "VARCHAR", "DOUBLE", "DECIMAL(12,2)", "BOOLEAN", "SMALLINT", "UBIGINT", "FLOAT", "FLOAT16", "DATE", "BLOB", "BINARY(3)", "UUID",
-	"TIMESTAMP", "DECIMAL(38,0)", "INTEGER[]", "STRUCT(a VARCHAR, b DOUBLE[])", "MAP(VARCHAR, BIGINT)", "JSON", "INTERVAL", "JSON[]",
+	"BIGINT", "VARCHAR", "DOUBLE", "DECIMAL(12,2)", "BOOLEAN", "SMALLINT", "UBIGINT", "FLOAT", "FLOAT16", "DATE",
+	"BLOB", "BINARY(3)", "UUID", "TIMESTAMP", "DECIMAL(38,0)", "INTEGER[]", "STRUCT(a VARCHAR, b DOUBLE[])",
+	"MAP(VARCHAR, BIGINT)", "JSON", "INTERVAL", "JSON[]",
 }
 
 const withOrder = 14
 
 // widened are types that a column may have had before.
-var widened = map[string]string{"BIGINT": "TINYINT", "DOUBLE": "FLOAT", "DECIMAL(12,2)": "DECIMAL(5,2)", "SMALLINT": "TINYINT", "FLOAT": "FLOAT16"}
+var widened = map[string]string{
+	"BIGINT":        "TINYINT",
+	"DOUBLE":        "FLOAT",
+	"DECIMAL(12,2)": "DECIMAL(5,2)",
+	"SMALLINT":      "TINYINT",
+	"FLOAT":         "FLOAT16",
+}
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{Rand: rand.New(rand.NewPCG(seed, 6)), now: &schema.Schema{ID: 3}}
@@ -120,7 +127,9 @@ func (w *world) value(b array.Builder, nullable bool) {
 	case *array.Float32Builder:
 		b.Append([]float32{float32(math.NaN()), -1.5, float32(math.Copysign(0, -1)), 0, 1, 2, 3, 4, 5}[n+4])
 	case *array.Float16Builder:
-		b.Append(float16.New([]float32{float32(math.NaN()), -1.5, float32(math.Copysign(0, -1)), 0, 1, 2, 3, 4, 5}[n+4]))
+		b.Append(float16.New(
+			[]float32{float32(math.NaN()), -1.5, float32(math.Copysign(0, -1)), 0, 1, 2, 3, 4, 5}[n+4],
+		))
 	case *array.BooleanBuilder:
 		b.Append(n > 0)
 	case *array.Decimal128Builder:
@@ -221,7 +230,11 @@ func (w *world) inputs(t *testing.T, most int) (all []*input, rows arrow.RecordB
 			s = w.before(t)
 		}
 		b := w.inOrder(t, s, w.batch(s, w.IntN(most)))
-		all = append(all, &input{segment: &catalog.Segment{ID: catalog.SegmentID(n)}, reader: segmentOf(t, s, b), table: w.now})
+		all = append(all, &input{
+			segment: &catalog.Segment{ID: catalog.SegmentID(n)},
+			reader:  segmentOf(t, s, b),
+			table:   w.now,
+		})
 		batches = append(batches, w.today(t, s, b))
 	}
 	cols := make([]arrow.Array, len(w.now.Fields))
@@ -311,7 +324,10 @@ func TestRowsAgainstSort(t *testing.T) {
 // TestRowsOfManyBlocks: inputs of several blocks, of which only parts are in
 // memory.
 func TestRowsOfManyBlocks(t *testing.T) {
-	w := &world{Rand: rand.New(rand.NewPCG(1, 6)), now: &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "BIGINT"), columnOf(t, 1, "VARCHAR")}}}
+	w := &world{
+		Rand: rand.New(rand.NewPCG(1, 6)),
+		now:  &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "BIGINT"), columnOf(t, 1, "VARCHAR")}},
+	}
 	w.sortBy = []schema.SortKey{{FieldID: 1}}
 	var inputs []*input
 	var want []int64
@@ -322,7 +338,11 @@ func TestRowsOfManyBlocks(t *testing.T) {
 			b.Field(1).(*array.StringBuilder).Append("x")
 			want = append(want, int64(i*(n+1)+n))
 		}
-		inputs = append(inputs, &input{segment: &catalog.Segment{}, reader: segmentOf(t, w.now, b.NewRecordBatch()), table: w.now})
+		inputs = append(inputs, &input{
+			segment: &catalog.Segment{},
+			reader:  segmentOf(t, w.now, b.NewRecordBatch()),
+			table:   w.now,
+		})
 	}
 	slices.Sort(want)
 	s, _, err := newKWayMerge(t.Context(), w.now.Arrow(), index.NewOrder(w.now, w.sortBy), inputs, math.MaxInt64)
@@ -342,11 +362,18 @@ func TestRowsOfManyBlocks(t *testing.T) {
 }
 
 func TestDeletedBlockIsSkipped(t *testing.T) {
-	w := &world{Rand: rand.New(rand.NewPCG(1, 6)), now: &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "BIGINT")}}}
+	w := &world{
+		Rand: rand.New(rand.NewPCG(1, 6)),
+		now:  &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "BIGINT")}},
+	}
 	w.sortBy = []schema.SortKey{{FieldID: 1}}
 	var inputs []*input
 	for _, rows := range []int{format.BlockRows + 10, 20} {
-		inputs = append(inputs, &input{segment: &catalog.Segment{}, reader: segmentOf(t, w.now, w.inOrder(t, w.now, w.batch(w.now, rows))), table: w.now})
+		inputs = append(inputs, &input{
+			segment: &catalog.Segment{},
+			reader:  segmentOf(t, w.now, w.inOrder(t, w.now, w.batch(w.now, rows))),
+			table:   w.now,
+		})
 	}
 	first := roaring.New()
 	first.AddRange(0, format.BlockRows)
@@ -359,7 +386,10 @@ func TestDeletedBlockIsSkipped(t *testing.T) {
 
 // TestBudget expects as many inputs as fit into memory, but at least two.
 func TestBudget(t *testing.T) {
-	w := &world{Rand: rand.New(rand.NewPCG(1, 6)), now: &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "BIGINT")}}}
+	w := &world{
+		Rand: rand.New(rand.NewPCG(1, 6)),
+		now:  &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "BIGINT")}},
+	}
 	w.sortBy = []schema.SortKey{{FieldID: 1}}
 	for _, c := range []struct {
 		budget int64
@@ -367,7 +397,11 @@ func TestBudget(t *testing.T) {
 	}{{0, 2}, {90_000, 3}, {1 << 30, 5}} {
 		var inputs []*input
 		for range 5 {
-			inputs = append(inputs, &input{segment: &catalog.Segment{}, reader: segmentOf(t, w.now, w.inOrder(t, w.now, w.batch(w.now, 1000))), table: w.now})
+			inputs = append(inputs, &input{
+				segment: &catalog.Segment{},
+				reader:  segmentOf(t, w.now, w.inOrder(t, w.now, w.batch(w.now, 1000))),
+				table:   w.now,
+			})
 		}
 		s, n, err := newKWayMerge(t.Context(), w.now.Arrow(), index.NewOrder(w.now, w.sortBy), inputs, c.budget)
 		if err != nil || n != c.want {
@@ -381,9 +415,16 @@ func TestBudget(t *testing.T) {
 
 // TestDamagedInput: the error names the segment that cannot be read.
 func TestDamagedInput(t *testing.T) {
-	w := &world{Rand: rand.New(rand.NewPCG(1, 6)), now: &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "VARCHAR")}}}
+	w := &world{
+		Rand: rand.New(rand.NewPCG(1, 6)),
+		now:  &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "VARCHAR")}},
+	}
 	r := segmentOf(t, w.now, w.batch(w.now, 10))
-	in := &input{segment: &catalog.Segment{ID: 7}, reader: r, table: &schema.Schema{ID: 2, Fields: []schema.Field{columnOf(t, 0, "BIGINT")}}}
+	in := &input{
+		segment: &catalog.Segment{ID: 7},
+		reader:  r,
+		table:   &schema.Schema{ID: 2, Fields: []schema.Field{columnOf(t, 0, "BIGINT")}},
+	}
 	var bad *InputError
 	for _, err := range concatenated(t.Context(), in.table.Arrow(), []*input{in}, nil) {
 		if !errors.As(err, &bad) || bad.Segment != 7 {

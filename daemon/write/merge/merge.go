@@ -43,12 +43,13 @@ import (
 // Config has the dependencies and limits of a Merger. Target, Memory and HasMemory are
 // optional.
 type Config struct {
-	Node           string // id of this node; each node merges its own partitions
-	View           func() *catalog.State
-	Ingest         *ingest.Ingester // assigns segment ids and commits
-	Shards         *shards.Store
-	Open           func(context.Context, *catalog.Segment) (*format.Reader, error)
-	StorageClassOf func(*catalog.State, *catalog.Snapshot) shards.StorageClass // for merged segments; depends only on the table's tier and scheme
+	Node   string // id of this node; each node merges its own partitions
+	View   func() *catalog.State
+	Ingest *ingest.Ingester // assigns segment ids and commits
+	Shards *shards.Store
+	Open   func(context.Context, *catalog.Segment) (*format.Reader, error)
+	// for merged segments; depends only on the table's tier and scheme
+	StorageClassOf func(*catalog.State, *catalog.Snapshot) shards.StorageClass
 	Tiers          *lifecycle.Placer
 	Logger         *slog.Logger
 
@@ -85,11 +86,12 @@ type Result struct {
 	Version         catalog.Version // the new version; 0: the commit was rejected
 }
 
-// maxChunkBlock limits the content in a merged segment of a bucket, because a later merge, perhaps on a smaller node, holds it in memory.
+// maxChunkBlock limits the content in a merged segment of a bucket, because a later merge, perhaps on a smaller node,
+// holds it in memory.
 const maxChunkBlock = 64 << 20
 
-// chunkTarget returns the segment size with which a large merge of a bucket's chunks fills whole stripes. A single output segment would be
-// stored as copies, until a second merge rewrites it together with segments of other sizes.
+// chunkTarget returns the segment size with which a large merge of a bucket's chunks fills whole stripes. A single
+// output segment would be stored as copies, until a second merge rewrites it together with segments of other sizes.
 func chunkTarget(job *Job, scheme tiering.Scheme) int64 {
 	if job.Tier == FinalLevel || scheme.Copies() || job.Bytes() < 2*ingest.FullTopicSegment {
 		return math.MaxInt64
@@ -98,10 +100,17 @@ func chunkTarget(job *Job, scheme tiering.Scheme) int64 {
 	return ceil(job.Bytes(), width*ceil(job.Bytes(), width*maxChunkBlock/2))
 }
 
-// Run performs one merge and commits it. The Result has no version if an input was changed concurrently. An error that wraps
-// *InputError names the unreadable segment.
+// Run performs one merge and commits it. The Result has no version if an input was changed concurrently. An error that
+// wraps *InputError names the unreadable segment.
 func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
-	out := &output{m: m, table: job.Table, class: m.currentClass(m.View(), job), target: m.Target, maxHeld: m.Memory / (2 * workers), began: time.Now()}
+	out := &output{
+		m:       m,
+		table:   job.Table,
+		class:   m.currentClass(m.View(), job),
+		target:  m.Target,
+		maxHeld: m.Memory / (2 * workers),
+		began:   time.Now(),
+	}
 	if wire.IsChunks(job.Table.Name) {
 		out.maxHeld = min(out.maxHeld, maxChunkBlock)
 		out.target = min(out.target, chunkTarget(job, out.class.Scheme))
@@ -116,7 +125,8 @@ func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
 			err = fault.Errorf(fault.Internal, "internal error in a merge: %v", p)
 		}
 		if abort := out.abort(); abort != nil {
-			m.Logger.Warn("files of an aborted merge stay until the next start", "table", job.Table.Name, "error", abort)
+			m.Logger.Warn("files of an aborted merge stay until the next start", "table", job.Table.Name, "error",
+				abort)
 		}
 	}()
 	if err := m.write(ctx, job, out); err != nil {
@@ -125,8 +135,9 @@ func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
 	return m.commit(ctx, out)
 }
 
-// currentClass returns the storage tier and scheme for a merge's output segments. If a disk is unreachable, they are stored as
-// copies and move into a stripe later. If the tier is too full, segments that will be merged again go to another tier.
+// currentClass returns the storage tier and scheme for a merge's output segments. If a disk is unreachable, they are
+// stored as copies and move into a stripe later. If the tier is too full, segments that will be merged again go to
+// another tier.
 func (m *Merger) currentClass(view *catalog.State, job *Job) shards.StorageClass {
 	class := m.StorageClassOf(view, job.Table)
 	if job.Tier < FinalLevel {
@@ -168,7 +179,14 @@ func (m *Merger) write(ctx context.Context, job *Job, out *output) error {
 	return out.finish(ctx)
 }
 
-func (m *Merger) writePart(ctx context.Context, job *Job, out *output, part Part, from []catalog.Input, rows iter.Seq2[arrow.RecordBatch, error]) error {
+func (m *Merger) writePart(
+	ctx context.Context,
+	job *Job,
+	out *output,
+	part Part,
+	from []catalog.Input,
+	rows iter.Seq2[arrow.RecordBatch, error],
+) error {
 	made := len(out.segments)
 	out.begin(part, from)
 	moves := m.Throttle != nil && m.movesTo(out.class.Tier, part)
@@ -188,7 +206,8 @@ func (m *Merger) writePart(ctx context.Context, job *Job, out *output, part Part
 	}
 
 	if out.rows != 0 {
-		return fault.Errorf(fault.Corrupt, "table %q: the inputs of a merge have %d rows fewer than in the catalog", job.Table.Name, out.rows)
+		return fault.Errorf(fault.Corrupt, "table %q: the inputs of a merge have %d rows fewer than in the catalog",
+			job.Table.Name, out.rows)
 	}
 
 	return out.finishPart(ctx, made, func(segments int, bytes int64) int {
@@ -196,8 +215,8 @@ func (m *Merger) writePart(ctx context.Context, job *Job, out *output, part Part
 	})
 }
 
-// movesTo reports whether a merge moves a partition's segments to another storage tier, and must be throttled. Merges with
-// level 0 inputs never count, because a backlog of them slows down ingest.
+// movesTo reports whether a merge moves a partition's segments to another storage tier, and must be throttled. Merges
+// with level 0 inputs never count, because a backlog of them slows down ingest.
 func (m *Merger) movesTo(tier string, p Part) bool {
 	view := m.View()
 	return !slices.ContainsFunc(p.Inputs, func(s *catalog.Segment) bool { return s.Level == 0 }) &&
@@ -207,9 +226,11 @@ func (m *Merger) movesTo(tier string, p Part) bool {
 		})
 }
 
-// rows opens one partition's input segments and registers them in out. It returns p reduced to the inputs that fit into memory,
-// their merge lineage, and an iterator over the merged rows.
-func (m *Merger) rows(ctx context.Context, out *output, p Part) (Part, []catalog.Input, iter.Seq2[arrow.RecordBatch, error], error) {
+// rows opens one partition's input segments and registers them in out. It returns p reduced to the inputs that fit into
+// memory, their merge lineage, and an iterator over the merged rows.
+func (m *Merger) rows(
+	ctx context.Context, out *output, p Part,
+) (Part, []catalog.Input, iter.Seq2[arrow.RecordBatch, error], error) {
 	t := out.table
 	as := t.Schema.Arrow()
 	var inputs []*input
@@ -250,7 +271,8 @@ func (m *Merger) open(ctx context.Context, t *catalog.Snapshot, s *catalog.Segme
 		return nil, catalog.Origin{}, err
 	}
 	if r.Rows() != s.Rows {
-		return nil, catalog.Origin{}, fault.Errorf(fault.Corrupt, "the file has %d rows; the catalog says %d", r.Rows(), s.Rows)
+		return nil, catalog.Origin{}, fault.Errorf(fault.Corrupt, "the file has %d rows; the catalog says %d",
+			r.Rows(), s.Rows)
 	}
 	o, err := catalog.ParseOrigin(r.Info().Properties[catalog.OriginProperty])
 	if err != nil {

@@ -72,7 +72,12 @@ type Totals struct {
 
 // New returns a Merger. It does nothing until Start.
 func New(cfg Config) *Merger {
-	m := &Merger{Config: cfg.withDefaults(), skipped: map[catalog.SegmentID]time.Time{}, backlog: map[catalog.TableID]int{}, waiting: map[catalog.SegmentID]time.Time{}}
+	m := &Merger{
+		Config:  cfg.withDefaults(),
+		skipped: map[catalog.SegmentID]time.Time{},
+		backlog: map[catalog.TableID]int{},
+		waiting: map[catalog.SegmentID]time.Time{},
+	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
@@ -121,9 +126,17 @@ func (m *Merger) watch() {
 
 // work is a merge worker's loop: it runs the merges for segment size tiers [from, to), one at a time.
 func (m *Merger) work(every time.Duration, from, to int) {
-	w := &worker{Merger: m, from: from, to: to, list: newWorklist(m.Target, from, to), sweeps: newTableSweeps(m.View()), known: destinations{}}
+	w := &worker{
+		Merger: m,
+		from:   from,
+		to:     to,
+		list:   newWorklist(m.Target, from, to),
+		sweeps: newTableSweeps(m.View()),
+		known:  destinations{},
+	}
 	if to <= FinalLevel {
-		w.windows.Segments = w.list.policy.hasMergeable(&catalog.Snapshot{}) // with the limit of an ordinary table, which is the highest
+		// with the limit of an ordinary table, which is the highest
+		w.windows.Segments = w.list.policy.hasMergeable(&catalog.Snapshot{})
 	}
 	m.eachView(every, func(*catalog.State) {
 		for busy := true; busy && m.ctx.Err() == nil; {
@@ -217,8 +230,8 @@ func (m *Merger) pending(view *catalog.State, list *worklist) (all []*catalog.Sn
 	return all
 }
 
-// mergeEach runs at most one job for each table. It reports whether there may be more to do at once, and whether a job was one that only
-// a sweep finds.
+// mergeEach runs at most one job for each table. It reports whether there may be more to do at once, and whether a job
+// was one that only a sweep finds.
 func (w *worker) mergeEach(tables []*catalog.Snapshot, from, to int) (busy, moved bool) {
 	for _, t := range tables {
 		job := w.policy(w.View(), w.known, t, true).Next(t, from, to)
@@ -286,14 +299,16 @@ func (m *Merger) lessSafe(view *catalog.State, class shards.StorageClass) func(t
 	return func(old tiering.Scheme) bool {
 		less, asked := known[old]
 		if !asked {
-			less = m.LessSafe != nil && m.hasRoomToMove(view, class.Tier) && m.LessSafe(view, class.Tier, old, class.Scheme)
+			less = m.LessSafe != nil && m.hasRoomToMove(view, class.Tier) &&
+				m.LessSafe(view, class.Tier, old, class.Scheme)
 			known[old] = less
 		}
 		return less
 	}
 }
 
-// hasRoomToMove reports whether all disks in a storage tier have enough free space to rewrite stripes with a safer scheme.
+// hasRoomToMove reports whether all disks in a storage tier have enough free space to rewrite stripes with a safer
+// scheme.
 func (m *Merger) hasRoomToMove(view *catalog.State, tier string) bool {
 	return !slices.ContainsFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
 		return d.Tier == tier && d.State != catalog.DiskLost && m.Shards.Fill(d.ID) >= tiering.FillNoGroups
@@ -302,7 +317,13 @@ func (m *Merger) hasRoomToMove(view *catalog.State, tier string) bool {
 
 // placement reports whether a segment's tier and scheme match its table. A mismatch matters only if the table sets them
 // explicitly, or if the stripe is less safe than new stripes; see docs/decisions/0125-stripes-that-survive-less.md.
-func placement(view *catalog.State, id catalog.SegmentID, class shards.StorageClass, o wire.TableOptions, lessSafe func(tiering.Scheme) bool) Placement {
+func placement(
+	view *catalog.State,
+	id catalog.SegmentID,
+	class shards.StorageClass,
+	o wire.TableOptions,
+	lessSafe func(tiering.Scheme) bool,
+) Placement {
 	at, ok := view.Topology.Locate(id)
 	switch g := at.Group; {
 	case !ok:
@@ -311,7 +332,8 @@ func placement(view *catalog.State, id catalog.SegmentID, class shards.StorageCl
 		return Misplaced
 	case g.Scheme.Copies() && !class.Scheme.Copies():
 		return Unstriped
-	case g.Tier == class.Tier && !g.Scheme.Copies() && g.Scheme != class.Scheme && (o.Scheme == class.Scheme.String() || lessSafe(g.Scheme)):
+	case g.Tier == class.Tier && !g.Scheme.Copies() && g.Scheme != class.Scheme &&
+		(o.Scheme == class.Scheme.String() || lessSafe(g.Scheme)):
 		return Misplaced
 	}
 	return Final
@@ -328,15 +350,17 @@ func upNodes(view *catalog.State) []string {
 	return up
 }
 
-// waitedLongEnough reports whether a level 0 segment that needs a rewrite, for example to another storage tier, has waited
-// maxFreshWait for more segments to merge with. The first call starts the clock.
+// waitedLongEnough reports whether a level 0 segment that needs a rewrite, for example to another storage tier, has
+// waited maxFreshWait for more segments to merge with. The first call starts the clock.
 func (m *Merger) waitedLongEnough(id catalog.SegmentID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	since, seen := m.waiting[id]
 	if !seen {
 		if len(m.waiting) == maxWaiting { // most of the old ones have been merged
-			maps.DeleteFunc(m.waiting, func(_ catalog.SegmentID, since time.Time) bool { return time.Since(since) > 10*maxFreshWait })
+			maps.DeleteFunc(m.waiting, func(_ catalog.SegmentID, since time.Time) bool {
+				return time.Since(since) > 10*maxFreshWait
+			})
 		}
 		if len(m.waiting) < maxWaiting {
 			m.waiting[id] = time.Now()
@@ -365,7 +389,8 @@ func (m *Merger) skippedNow() map[catalog.SegmentID]bool {
 	return out
 }
 
-// tiersOf returns the storage tiers of a merge's input and output. Both are "" for fresh segments, whose merges are routine.
+// tiersOf returns the storage tiers of a merge's input and output. Both are "" for fresh segments, whose merges are
+// routine.
 func (m *Merger) tiersOf(job *Job) (from, to string) {
 	view := m.View()
 	first := job.Parts[0].Inputs[0]
@@ -392,10 +417,12 @@ func (m *Merger) runJob(job *Job) bool {
 
 	m.count(done, err)
 	if err == nil && from != to {
-		m.Logger.Info("segments were moved to another tier", "table", job.Table.Name, "segments", done.Inputs, "bytes", done.Written, "from", from, "tier", to)
+		m.Logger.Info("segments were moved to another tier", "table", job.Table.Name, "segments", done.Inputs, "bytes",
+			done.Written, "from", from, "tier", to)
 	}
 	if err == nil {
-		m.Logger.Debug("merged", "table", job.Table.Name, "segments", done.Inputs, "to", done.Outputs, "bytes", done.Written, "stripes", done.Stripes, "took", time.Since(began))
+		m.Logger.Debug("merged", "table", job.Table.Name, "segments", done.Inputs, "to", done.Outputs, "bytes",
+			done.Written, "stripes", done.Stripes, "took", time.Since(began))
 		return true
 	}
 
@@ -421,7 +448,8 @@ func (m *Merger) runJob(job *Job) bool {
 
 // isDiskError reports whether an error is caused by the disks rather than by the segments.
 func isDiskError(err error) bool {
-	return errors.Is(err, tiering.ErrDiskFull) || errors.Is(err, tiering.ErrSuspect) || fault.IsCode(err, fault.Unavailable)
+	return errors.Is(err, tiering.ErrDiskFull) || errors.Is(err, tiering.ErrSuspect) ||
+		fault.IsCode(err, fault.Unavailable)
 }
 
 func (m *Merger) skip(id catalog.SegmentID) {

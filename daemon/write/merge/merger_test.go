@@ -10,7 +10,9 @@ import (
 // TestUpNodes expects no partitions for a node that merges nothing.
 func TestUpNodes(t *testing.T) {
 	view := catalog.NewState()
-	for i, c := range []catalog.RegisterNode{{Node: "a", Name: "a"}, {Node: "b", Name: "b", NoMerge: true}, {Node: "c", Name: "c"}} {
+	for i, c := range []catalog.RegisterNode{
+		{Node: "a", Name: "a"}, {Node: "b", Name: "b", NoMerge: true}, {Node: "c", Name: "c"},
+	} {
 		next, r := view.Apply(catalog.Command{Change: &c}, uint64(i+1))
 		if r.Err != nil {
 			t.Fatal(r.Err)

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// moves remembers where the last merges have put their rows. A statement or transaction that began before a merge has read and
-// deleted rows of its inputs. At the commit these rows are in the outputs:
+// moves remembers where the last merges have put their rows. A statement or transaction that began before a merge has
+// read and deleted rows of its inputs. At the commit these rows are in the outputs:
 //
 //	BEGIN                          row 7 of segment A is to be deleted
 //	  merge of A and B to C        and goes on as row 12 of C
@@ -19,9 +19,10 @@ import (
 //
 // It is safe for concurrent use; the zero value remembers nothing.
 type moves struct {
-	mu    sync.Mutex
-	of    map[moveInput][]*move // oldest first: a segment can be merged again after a rollback, or by a merge that will be rejected
-	all   []*move               // the oldest first
+	mu sync.Mutex
+	// oldest first: a segment can be merged again after a rollback, or by a merge that will be rejected
+	of    map[moveInput][]*move
+	all   []*move // the oldest first
 	bytes int64
 }
 
@@ -47,8 +48,11 @@ func (k *moves) keep(out *output, limit int64) (forget func()) {
 	}
 	last := bytes.Clone(out.sources.inputs) // without the unused rest of its memory
 	m := &move{
-		table: out.table.ID, inputs: out.inputs, outputs: out.segments, sources: &rowSources{inputs: last, packed: out.sources.packed},
-		bytes: out.sources.bytes + int64(len(last)),
+		table:   out.table.ID,
+		inputs:  out.inputs,
+		outputs: out.segments,
+		sources: &rowSources{inputs: last, packed: out.sources.packed},
+		bytes:   out.sources.bytes + int64(len(last)),
 	}
 	for _, in := range m.inputs {
 		m.bytes += int64(len(in.deleted)) + 200
@@ -100,9 +104,11 @@ func (k *moves) newest(key moveInput) *move {
 	return nil
 }
 
-// Moved maps rows of a table's segment that this node has merged to rows of the new segments. It returns nil if the merge is unknown,
-// or if any of the rows was deleted before the merge.
-func (m *Merger) Moved(table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error) {
+// Moved maps rows of a table's segment that this node has merged to rows of the new segments. It returns nil if the
+// merge is unknown, or if any of the rows was deleted before the merge.
+func (m *Merger) Moved(
+	table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
+) (map[catalog.SegmentID]index.RowNumbers, error) {
 	of := m.moves.newest(moveInput{table, id})
 	if of == nil {
 		return nil, nil
@@ -135,8 +141,8 @@ func (m *Merger) Moved(table catalog.TableID, id catalog.SegmentID, rows index.R
 	return to, nil
 }
 
-// positionsOf converts a segment's row numbers to positions among its non-deleted rows. ok is false if any of the rows is
-// deleted.
+// positionsOf converts a segment's row numbers to positions among its non-deleted rows. ok is false if any of the rows
+// is deleted.
 func positionsOf(rows, deleted index.RowNumbers) (positions *roaring.Bitmap, ok bool, err error) {
 	more, err := rows.Bitmap()
 	if err != nil {

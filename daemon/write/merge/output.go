@@ -16,12 +16,12 @@ import (
 
 // output writes the rows of a merge as segments, and groups the segments into stripes.
 //
-// Example: a partition with 1.1 GB of input with a target of 256 MiB becomes four segments. With the scheme 4+2 they form one
-// stripe with two parity shards; a fifth segment would make two stripes of three and two.
+// Example: a partition with 1.1 GB of input with a target of 256 MiB becomes four segments. With the scheme 4+2 they
+// form one stripe with two parity shards; a fifth segment would make two stripes of three and two.
 //
-// The number of rows of each segment follows from its partition's input size. Which segments share a stripe is decided when the
-// stripe begins, from the segments that are still to come: two or more form a stripe with parity, and a single one is stored as
-// copies.
+// The number of rows of each segment follows from its partition's input size. Which segments share a stripe is decided
+// when the stripe begins, from the segments that are still to come: two or more form a stripe with parity, and a single
+// one is stored as copies.
 type output struct {
 	m       *Merger
 	table   *catalog.Snapshot
@@ -69,8 +69,8 @@ type outputSegment struct {
 	copy *shards.Writer // nil if it is a data shard of output.stripe
 }
 
-// split divides one partition's merge input into output segments of about target bytes. It returns the rows per segment and
-// their count.
+// split divides one partition's merge input into output segments of about target bytes. It returns the rows per segment
+// and their count.
 func split(p Part, target int64) (perFile, files int64) {
 	rows := p.rows()
 	if rows == 0 {
@@ -166,8 +166,8 @@ func (o *output) createFile(f *outputSegment) (io.Writer, error) {
 	return f.copy, err
 }
 
-// beginStripe begins a stripe with parity if the merge will write at least two more segments. There may be more segments than
-// expected, because a segment can end early, but never fewer.
+// beginStripe begins a stripe with parity if the merge will write at least two more segments. There may be more
+// segments than expected, because a segment can end early, but never fewer.
 func (o *output) beginStripe(id catalog.SegmentID) (err error) {
 	coming := ceil(o.rows, o.perFile) + o.laterSegments
 	if o.class.Scheme.Copies() || coming < 2 {

@@ -9,8 +9,9 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// areInOrder reports whether the zone maps of sorted segments prove that their concatenation is sorted. That is typical of a table that is
-// sorted by time or offset. Its merges then compare no keys, and hold one block instead of a block of each input.
+// areInOrder reports whether the zone maps of sorted segments prove that their concatenation is sorted. That is typical
+// of a table that is sorted by time or offset. Its merges then compare no keys, and hold one block instead of a block
+// of each input.
 func areInOrder(s *schema.Schema, keys []schema.SortKey, segments []*catalog.Segment) bool {
 	for i := 1; i < len(segments); i++ {
 		if !precedes(s, keys, segments[i-1], segments[i]) {
@@ -35,7 +36,8 @@ func precedes(s *schema.Schema, keys []schema.SortKey, a, b *catalog.Segment) bo
 	return true
 }
 
-// boundsOf returns a sort column's zone map, and whether it bounds all rows in their sort order. Nulls and NaN sort last in both directions.
+// boundsOf returns a sort column's zone map, and whether it bounds all rows in their sort order. Nulls and NaN sort
+// last in both directions.
 func boundsOf(s *schema.Schema, k schema.SortKey, segment *catalog.Segment) (index.Zone, bool) {
 	z, ok := segment.Zones.Of(k.FieldID)
 	isFloat := arrow.IsFloating(s.Fields[s.ByID(k.FieldID)].Type.ID())

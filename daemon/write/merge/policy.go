@@ -24,9 +24,11 @@ const (
 	maxInputs = 64 // inputs of one merge; each is an open file with a block in memory
 	maxTotal  = 8  // size limit for the inputs of one merge, in targets
 
-	// An event log (ingest.IsEventLog) commits many times a second, and is mostly read by offset or time. So it has more segments, and is merged less often.
-	topicFanIn       = 32
-	topicMaxInputs   = 256       // so that one merge makes a full segment; rowSources has one byte for an input's number
+	// An event log (ingest.IsEventLog) commits many times a second, and is mostly read by offset or time. So it has
+	// more segments, and is merged less often.
+	topicFanIn = 32
+	// so that one merge makes a full segment; rowSources has one byte for an input's number
+	topicMaxInputs   = 256
 	topicCompression = 4         // of a merged segment, relative to the uncompressed level 0 segments
 	minUncompressed  = 256 << 10 // bytes from which such a segment is compressed even if it stays alone
 
@@ -34,8 +36,8 @@ const (
 	// segments have level 0.
 	FinalLevel = catalog.FinalLevel
 
-	// large is the first size tier whose merges are slow. These merges have a separate worker, so that fresh segments do not
-	// wait for them.
+	// large is the first size tier whose merges are slow. These merges have a separate worker, so that fresh segments
+	// do not wait for them.
 	large = 4
 )
 
@@ -68,8 +70,8 @@ func (p Part) bytes() (total int64) {
 	return total
 }
 
-// isFresh reports whether the inputs are level 0 segments without deleted rows. The output of any other merge depends only on its rows, so
-// that no symbol table keeps fragments of deleted values.
+// isFresh reports whether the inputs are level 0 segments without deleted rows. The output of any other merge depends
+// only on its rows, so that no symbol table keeps fragments of deleted values.
 func (p Part) isFresh() bool {
 	return !slices.ContainsFunc(p.Inputs, func(s *catalog.Segment) bool { return s.Level > 0 || s.Deleted != nil })
 }
@@ -108,16 +110,19 @@ const (
 	Misplaced                  // on the wrong tier or in a stripe of another scheme; moves even if it is alone
 )
 
-// full returns the size in bytes from which a table's segments are no longer merged with other segments: 3/4 of the target size. A topic
-// has smaller segments, which saves one encoding of each record, unless compaction will shrink them.
+// full returns the size in bytes from which a table's segments are no longer merged with other segments: 3/4 of the
+// target size. A topic has smaller segments, which saves one encoding of each record, unless compaction will shrink
+// them.
 func (p Policy) full(t *catalog.Snapshot) int64 {
-	if wire.IsChunks(t.Name) || (t.Options.IsTopic() && !strings.Contains(t.Options.Topic.Cleanup, wire.CleanupCompact)) {
+	if wire.IsChunks(t.Name) ||
+		(t.Options.IsTopic() && !strings.Contains(t.Options.Topic.Cleanup, wire.CleanupCompact)) {
 		return min(p.Target*3/4, ingest.FullTopicSegment)
 	}
 	return p.Target * 3 / 4
 }
 
-// hasMergeable returns a predicate that reports whether any of a table's summarized segments is in a size tier below FinalLevel.
+// hasMergeable returns a predicate that reports whether any of a table's summarized segments is in a size tier below
+// FinalLevel.
 func (p Policy) hasMergeable(t *catalog.Snapshot) func(catalog.Totals) bool {
 	full := p.full(t)
 	return func(sum catalog.Totals) bool { return sum.Smallest < full }
@@ -207,7 +212,8 @@ func (p Policy) isDue(t *catalog.Snapshot, segments []*catalog.Segment) bool {
 	return output >= enough || (n >= topicFanIn && output*int64(maxInputsOf(t))/n < enough)
 }
 
-// Next returns the next merge for size tiers [from, to), or nil. The partition and size tier with the most segments goes first.
+// Next returns the next merge for size tiers [from, to), or nil. The partition and size tier with the most segments
+// goes first.
 func (p Policy) Next(t *catalog.Snapshot, from, to int) *Job {
 	var best tierBucket
 	most := 0
@@ -232,8 +238,9 @@ func (p Policy) Next(t *catalog.Snapshot, from, to int) *Job {
 	return p.stripeJob(t, all)
 }
 
-// moveMisplaced returns a merge for small segments that are too few for a regular merge, but have the wrong storage tier or
-// scheme, many deleted rows, or no compression. Level 0 segments wait for a while, because more of them may come.
+// moveMisplaced returns a merge for small segments that are too few for a regular merge, but have the wrong storage
+// tier or scheme, many deleted rows, or no compression. Level 0 segments wait for a while, because more of them may
+// come.
 func (p Policy) moveMisplaced(t *catalog.Snapshot, all map[tierBucket][]*catalog.Segment) *Job {
 	if p.Width == 0 {
 		return nil
@@ -242,7 +249,8 @@ func (p Policy) moveMisplaced(t *catalog.Snapshot, all map[tierBucket][]*catalog
 	for at, segments := range all {
 		misplaced := slices.DeleteFunc(slices.Clone(segments), func(s *catalog.Segment) bool {
 			wastesSpace := isUncompressed(t, s) && s.Bytes >= minUncompressed
-			return (!wastesSpace && !hasManyDeleted(s) && (!mayMove || p.Placement(s.ID) != Misplaced)) || (s.Level == 0 && (p.WaitedLongEnough == nil || !p.WaitedLongEnough(s.ID)))
+			return (!wastesSpace && !hasManyDeleted(s) && (!mayMove || p.Placement(s.ID) != Misplaced)) ||
+				(s.Level == 0 && (p.WaitedLongEnough == nil || !p.WaitedLongEnough(s.ID)))
 		})
 		if at.tier < FinalLevel && len(misplaced) > 0 {
 			inputs := p.cut(t, misplaced)
@@ -272,9 +280,9 @@ func (p Policy) cut(t *catalog.Snapshot, segments []*catalog.Segment) []*catalog
 	return segments[:n]
 }
 
-// stripeJob returns a job that rewrites full-size segments that are stored as copies, have the wrong storage tier or scheme, or
-// have many deleted rows. It puts the largest segments into one stripe, because parity is as long as the stripe's longest
-// segment.
+// stripeJob returns a job that rewrites full-size segments that are stored as copies, have the wrong storage tier or
+// scheme, or have many deleted rows. It puts the largest segments into one stripe, because parity is as long as the
+// stripe's longest segment.
 func (p Policy) stripeJob(t *catalog.Snapshot, all map[tierBucket][]*catalog.Segment) *Job {
 	var unstriped []*catalog.Segment
 	enough := p.Width
@@ -301,7 +309,9 @@ func (p Policy) stripeJob(t *catalog.Snapshot, all map[tierBucket][]*catalog.Seg
 		return nil
 	}
 
-	slices.SortFunc(unstriped, func(a, b *catalog.Segment) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(unstriped, func(a, b *catalog.Segment) int {
+		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.ID, b.ID))
+	})
 	job := &Job{Table: t, Tier: FinalLevel}
 	for _, s := range unstriped[:min(p.Width, len(unstriped))] {
 		job.Parts = append(job.Parts, Part{s.Partition, []*catalog.Segment{s}})
@@ -310,8 +320,8 @@ func (p Policy) stripeJob(t *catalog.Snapshot, all map[tierBucket][]*catalog.Seg
 	return job
 }
 
-// Backlog counts a table's level 0 segments in the partitions that have enough segments for a merge. An event log has an allowance
-// of 192 segments, because its merges wait for more inputs.
+// Backlog counts a table's level 0 segments in the partitions that have enough segments for a merge. An event log has
+// an allowance of 192 segments, because its merges wait for more inputs.
 func (p Policy) Backlog(t *catalog.Snapshot) (waiting int) {
 	for _, segments := range p.tierBuckets(t, 0, FinalLevel) {
 		if !p.isDue(t, segments) {

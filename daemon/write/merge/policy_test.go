@@ -43,7 +43,13 @@ func (l *ledger) placement(id catalog.SegmentID) Placement {
 
 func (l *ledger) add(partition string, level int, bytes int64) *catalog.Segment {
 	l.last++
-	s := &catalog.Segment{ID: l.last, Level: level, Bytes: bytes, Rows: bytes, Partition: []schema.PartitionValue{{Text: partition}}}
+	s := &catalog.Segment{
+		ID:        l.last,
+		Level:     level,
+		Bytes:     bytes,
+		Rows:      bytes,
+		Partition: []schema.PartitionValue{{Text: partition}},
+	}
 	*l.t = *l.t.WithSegments(append(l.t.Segments(), s))
 	return s
 }
@@ -70,7 +76,8 @@ func (l *ledger) step(t *rapid.T, from, to int) bool {
 			t.Fatalf("inputs are not in the order of commit")
 		}
 		for _, s := range p.Inputs {
-			if schema.PartitionKey(s.Partition) != schema.PartitionKey(p.Values) || l.policy.tier(l.t, s) != job.Tier || (l.striped[s.ID] && !l.misplaced[s.ID]) {
+			if schema.PartitionKey(s.Partition) != schema.PartitionKey(p.Values) || l.policy.tier(l.t, s) != job.Tier ||
+				(l.striped[s.ID] && !l.misplaced[s.ID]) {
 				t.Fatalf("segment %+v in a merge of tier %d of %v", s, job.Tier, p.Values)
 			}
 			i := slices.Index(l.t.Segments(), s)
@@ -135,7 +142,8 @@ func (l *ledger) check(t *rapid.T, partitions int, steps float64) {
 	if l.policy.Width > 1 && loose >= l.policy.Width {
 		t.Fatalf("%d segments could form stripes of %d", loose, l.policy.Width)
 	}
-	most := math.Log(steps)/math.Log(fanIn) + 3 // one for the sizes that differ by a factor of two, one for the end, one to seal
+	// one for the sizes that differ by a factor of two, one for the end, one to seal
+	most := math.Log(steps)/math.Log(fanIn) + 3
 	if got := float64(l.merged) / float64(l.ingested); got > most {
 		t.Fatalf("every byte was written %.1f times more; want at most %.1f", got, most)
 	}
@@ -150,7 +158,11 @@ func TestMoves(t *testing.T) {
 		l.misplaced = map[catalog.SegmentID]bool{}
 		l.policy.WaitedLongEnough = func(catalog.SegmentID) bool { return true }
 		for range rapid.IntRange(1, 40).Draw(t, "segments") {
-			s := l.add("a", rapid.SampledFrom([]int{0, 1, 3, FinalLevel}).Draw(t, "level"), rapid.Int64Range(1, 1<<20).Draw(t, "bytes"))
+			s := l.add(
+				"a",
+				rapid.SampledFrom([]int{0, 1, 3, FinalLevel}).Draw(t, "level"),
+				rapid.Int64Range(1, 1<<20).Draw(t, "bytes"),
+			)
 			l.ingested += s.Bytes
 			l.striped[s.ID] = s.Level == FinalLevel && rapid.Bool().Draw(t, "striped")
 			l.misplaced[s.ID] = rapid.Bool().Draw(t, "misplaced")
@@ -211,7 +223,10 @@ func TestSkip(t *testing.T) {
 // target size.
 func TestSplit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		p := Part{Inputs: []*catalog.Segment{{Rows: rapid.Int64Range(0, 1<<30).Draw(t, "rows"), Bytes: rapid.Int64Range(0, 1<<34).Draw(t, "bytes")}}}
+		p := Part{Inputs: []*catalog.Segment{{
+			Rows:  rapid.Int64Range(0, 1<<30).Draw(t, "rows"),
+			Bytes: rapid.Int64Range(0, 1<<34).Draw(t, "bytes"),
+		}}}
 		perFile, files := split(p, 1<<20)
 		rows := p.rows()
 		if (files == 0) != (rows == 0) || perFile*files < rows || (files > 0 && perFile*(files-1) >= rows) {

@@ -9,8 +9,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// rowSources remembers from which input each row of the outputs came, so that rows can be deleted that were deleted from
-// the inputs during the merge. It takes a byte for each row, the number of its input, and compresses them.
+// rowSources remembers from which input each row of the outputs came, so that rows can be deleted that were deleted
+// from the inputs during the merge. It takes a byte for each row, the number of its input, and compresses them.
 //
 // Example: the inputs 0 and 1 have the rows a c d and b e. The outputs together are a b c d e, which is 0 1 0 0 1. If
 // the second row of input 0 is deleted meanwhile, that is the second 0: row 2 of the outputs.
@@ -27,7 +27,9 @@ type rowSources struct {
 const sourceRows = 1 << 16
 
 func newRowSources(limit int64) (*rowSources, error) {
-	coder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(sourceRows))
+	coder, err := zstd.NewWriter(
+		nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(sourceRows),
+	)
 	return &rowSources{limit: limit, coder: coder}, err
 }
 
@@ -74,7 +76,8 @@ func (s *rowSources) find(positions []*roaring.Bitmap) iter.Seq2[int64, error] {
 			}
 			for _, input := range inputs {
 				if int(input) >= len(next) {
-					yield(0, fmt.Errorf("merge output row %d refers to input %d, but there are only %d inputs", row, input, len(next)))
+					yield(0, fmt.Errorf("merge output row %d refers to input %d, but there are only %d inputs",
+						row, input, len(next)))
 					return
 				}
 				in := &next[input]

@@ -8,10 +8,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// A sweep visits all segments of a table, to find moves between tiers, stripes to form, and segments with many deleted rows. Tables
-// are swept after their commits. The whole lake is swept for work that no commit triggers: rows have aged, disks were added, or
-// space was freed. Intervals grow with the number of segments, so that sweeps take a constant share of a core.
-// Of a large table only the newest window is swept after commits, and a lifecycle.Sweep finds all other work.
+// A sweep visits all segments of a table, to find moves between tiers, stripes to form, and segments with many deleted
+// rows. Tables are swept after their commits. The whole lake is swept for work that no commit triggers: rows have aged,
+// disks were added, or space was freed. Intervals grow with the number of segments, so that sweeps take a constant
+// share of a core. Of a large table only the newest window is swept after commits, and a lifecycle.Sweep finds all
+// other work.
 const (
 	freeSweep        = 1000 // segments that are swept at every poll
 	sweepPerSegment  = 5 * time.Millisecond
@@ -42,15 +43,17 @@ type tableSweeps struct {
 }
 
 type tableSweep struct {
-	at   time.Time
-	last bool // otherwise another sweep follows after maxFreshWait, for the fresh segments that this sweep leaves waiting
+	at time.Time
+	// otherwise another sweep follows after maxFreshWait, for the fresh segments that this sweep leaves waiting
+	last bool
 }
 
 func newTableSweeps(swept *catalog.State) *tableSweeps {
 	return &tableSweeps{seen: swept, pending: map[catalog.TableID]tableSweep{}}
 }
 
-// due returns the tables to sweep now. wholeLake reports that storage options have changed, which affects the free space of tiers.
+// due returns the tables to sweep now. wholeLake reports that storage options have changed, which affects the free
+// space of tiers.
 func (s *tableSweeps) due(view *catalog.State, now time.Time) (tables []*catalog.Snapshot, wholeLake bool) {
 	for _, t := range view.TablesChangedSince(s.seen) {
 		before, err := s.seen.TableByID(t.ID)
@@ -86,5 +89,6 @@ func (s *tableSweeps) schedule(table catalog.TableID, at time.Time) {
 }
 
 func sameStorage(a, b *catalog.Snapshot) bool {
-	return a.Options.Tier == b.Options.Tier && a.Options.Scheme == b.Options.Scheme && a.Options.StoragePolicy == b.Options.StoragePolicy
+	return a.Options.Tier == b.Options.Tier && a.Options.Scheme == b.Options.Scheme &&
+		a.Options.StoragePolicy == b.Options.StoragePolicy
 }

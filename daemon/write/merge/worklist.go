@@ -8,9 +8,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// worklist follows the commits of the catalog, and keeps the partitions that have enough segments for a merge in the size tiers
-// [from, to). Only new segments can cause that, so the cost follows the commits and not the size of the lake. It is not safe for
-// concurrent use.
+// worklist follows the commits of the catalog, and keeps the partitions that have enough segments for a merge in the
+// size tiers [from, to). Only new segments can cause that, so the cost follows the commits and not the size of the
+// lake. It is not safe for concurrent use.
 type worklist struct {
 	policy   Policy // only Target is set
 	from, to int
@@ -23,7 +23,13 @@ type worklist struct {
 type partitions map[string][]schema.PartitionValue
 
 func newWorklist(target int64, from, to int) *worklist {
-	return &worklist{policy: Policy{Target: target}, from: from, to: min(to, FinalLevel), seen: catalog.NewState(), pending: map[catalog.TableID]partitions{}}
+	return &worklist{
+		policy:  Policy{Target: target},
+		from:    from,
+		to:      min(to, FinalLevel),
+		seen:    catalog.NewState(),
+		pending: map[catalog.TableID]partitions{},
+	}
 }
 
 // tables returns the tables that have work, each with the mergeable segments of the partitions that have work.
@@ -68,9 +74,11 @@ func (w *worklist) noteAdded(t *catalog.Snapshot) {
 	}
 }
 
-// pendingSegments returns the mergeable segments of a table's pending partitions, and forgets the partitions without work.
+// pendingSegments returns the mergeable segments of a table's pending partitions, and forgets the partitions without
+// work.
 func (w *worklist) pendingSegments(t *catalog.Snapshot) (all []*catalog.Segment) {
-	agesTogether := t.Options.StoragePolicy != "" && len(t.PartitionBy) > 0 // the storage tier depends on all segments of the partition
+	// the storage tier depends on all segments of the partition
+	agesTogether := t.Options.StoragePolicy != "" && len(t.PartitionBy) > 0
 	left := partitions{}
 	for key, values := range w.pending[t.ID] {
 		segments := t.InPartition(values, w.policy.hasMergeable(t))
@@ -97,5 +105,7 @@ func (w *worklist) fillsTier(t *catalog.Snapshot, segments []*catalog.Segment) b
 		tier := w.policy.tier(t, seg)
 		tiers[tier] = append(tiers[tier], seg)
 	}
-	return slices.ContainsFunc(tiers[w.from:w.to], func(tier []*catalog.Segment) bool { return w.policy.isDue(t, tier) })
+	return slices.ContainsFunc(tiers[w.from:w.to], func(tier []*catalog.Segment) bool {
+		return w.policy.isDue(t, tier)
+	})
 }

@@ -23,9 +23,15 @@ type testCatalog struct {
 // newTestCatalog returns a catalog with the empty table t.
 func newTestCatalog(t *testing.T) *testCatalog {
 	c := &testCatalog{catalog.NewState(), t}
-	c.apply(&catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}}},
-		&catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d"}}, &catalog.OpenEpoch{Node: "n"},
-		&catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "p", Type: arrow.PrimitiveTypes.Int64}}, PartitionBy: []string{"p"}}})
+	c.apply(
+		&catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}}},
+		&catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d"}},
+		&catalog.OpenEpoch{Node: "n"},
+		&catalog.CreateTable{CreateTable: wire.CreateTable{
+			Name:        "t",
+			Fields:      []schema.Field{{Name: "p", Type: arrow.PrimitiveTypes.Int64}},
+			PartitionBy: []string{"p"},
+		}})
 	return c
 }
 
@@ -44,8 +50,18 @@ func (c *testCatalog) commit(table *catalog.Snapshot, part Part, bytes int64, le
 	id := catalog.NewSegmentID(1, uint32(c.Index()))
 	commit := &catalog.CommitSegments{
 		Txn: id.String(), Epoch: 1, Table: table.ID, SchemaID: table.Schema.ID,
-		Segments: []catalog.Segment{{ID: id, SchemaID: table.Schema.ID, Partition: part.Values, Rows: 1, Bytes: bytes, Level: level}},
-		Stripes:  []catalog.NewStripe{{Stripe: catalog.Stripe{ID: id, Group: 1, Data: []catalog.Shard{{Segment: id, Bytes: bytes}}}, Placed: []string{"d"}}},
+		Segments: []catalog.Segment{{
+			ID:        id,
+			SchemaID:  table.Schema.ID,
+			Partition: part.Values,
+			Rows:      1,
+			Bytes:     bytes,
+			Level:     level,
+		}},
+		Stripes: []catalog.NewStripe{{
+			Stripe: catalog.Stripe{ID: id, Group: 1, Data: []catalog.Shard{{Segment: id, Bytes: bytes}}},
+			Placed: []string{"d"},
+		}},
 	}
 	for _, seg := range part.Inputs {
 		commit.Remove = append(commit.Remove, seg.ID)
@@ -74,7 +90,12 @@ func TestWorklistAgainstSweep(t *testing.T) {
 			c.commit(table, job.Parts[0], job.Bytes(), job.Tier+1)
 			merges++
 		default:
-			c.commit(table, Part{Values: []schema.PartitionValue{{Text: fmt.Sprint(r.IntN(12))}}}, []int64{100, 100, 1 << 20, DefaultTarget}[r.IntN(4)], 0)
+			c.commit(
+				table,
+				Part{Values: []schema.PartitionValue{{Text: fmt.Sprint(r.IntN(12))}}},
+				[]int64{100, 100, 1 << 20, DefaultTarget}[r.IntN(4)],
+				0,
+			)
 		}
 		if r.IntN(3) > 0 {
 			continue

@@ -20,8 +20,8 @@ type finalError struct{ error }
 
 func (e finalError) Unwrap() error { return e.error }
 
-// Run makes the changes of run atomic: under a savepoint of the transaction in ctx, or else in an implicit transaction. That is
-// retried after write conflicts, and skipped if its id was committed before.
+// Run makes the changes of run atomic: under a savepoint of the transaction in ctx, or else in an implicit transaction.
+// That is retried after write conflicts, and skipped if its id was committed before.
 func (o *Open) Run(ctx context.Context, id string, run func(context.Context) error) error {
 	if t := replica.TransactionOf(ctx); t != nil {
 		return o.underSavepoint(ctx, t, run)

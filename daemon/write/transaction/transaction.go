@@ -90,9 +90,16 @@ func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.count(user) >= maxOpen {
-		return "", fault.Errorf(fault.LimitExceeded, "you have %d open transactions, which is the limit", maxOpen).WithHint("COMMIT or ROLLBACK some of them")
+		return "", fault.Errorf(fault.LimitExceeded, "you have %d open transactions, which is the limit", maxOpen).
+			WithHint("COMMIT or ROLLBACK some of them")
 	}
-	e := &entry{Transaction: t, id: wire.NewID(t.Base().Time()) + ownerOf(user), user: user, release: func() {}, done: make(chan struct{})}
+	e := &entry{
+		Transaction: t,
+		id:          wire.NewID(t.Base().Time()) + ownerOf(user),
+		user:        user,
+		release:     func() {},
+		done:        make(chan struct{}),
+	}
 	close(e.done)
 	if o.Keep != nil {
 		e.release = o.Keep(t.Base())
@@ -108,7 +115,8 @@ func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
 	return e.id, nil
 }
 
-// SetWriter makes a transaction the only open transaction of a user's named writer, and rolls back the previous transaction.
+// SetWriter makes a transaction the only open transaction of a user's named writer, and rolls back the previous
+// transaction.
 func (o *Open) SetWriter(ctx context.Context, user, id, writer string) {
 	hash := sha256.Sum256([]byte(writer))
 	var previous []string
@@ -126,8 +134,8 @@ func (o *Open) SetWriter(ctx context.Context, user, id, writer string) {
 	}
 }
 
-// OwnerMark occurs in the ids of transactions, and in no other id. A hash of the user's name follows it, so that every node can tell
-// who may fence a transaction.
+// OwnerMark occurs in the ids of transactions, and in no other id. A hash of the user's name follows it, so that every
+// node can tell who may fence a transaction.
 const OwnerMark = "@@"
 
 func ownerOf(user string) string {
@@ -147,7 +155,8 @@ func (o *Open) count(user string) (n int) {
 func (o *Open) find(user, id string) (*entry, error) {
 	e := o.byID[id]
 	if e == nil || e.user != user {
-		return nil, fault.Errorf(fault.Conflict, "this node has no such transaction: it has ended, its node has stopped, or it was idle for %v", o.Idle).
+		return nil, fault.Errorf(fault.Conflict,
+			"this node has no such transaction: it has ended, its node has stopped, or it was idle for %v", o.Idle).
 			WithHint("run the transaction again")
 	}
 	return e, nil
@@ -157,14 +166,15 @@ func (o *Open) find(user, id string) (*entry, error) {
 func (o *Open) findActive(user, id string) (*entry, error) {
 	e, err := o.find(user, id)
 	if err == nil && e.failure != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "the transaction is aborted by an earlier error: %s", fault.FromError(e.failure).Message).
+		return nil, fault.Errorf(fault.InvalidArgument, "the transaction is aborted by an earlier error: %s",
+			fault.FromError(e.failure).Message).
 			WithHint("ROLLBACK, or ROLLBACK TO a savepoint")
 	}
 	return e, err
 }
 
-// Abort records that a statement has failed. As in PostgreSQL, the transaction then accepts only a rollback, complete or to a
-// savepoint, because its earlier statements must not be committed without the failed statement.
+// Abort records that a statement has failed. As in PostgreSQL, the transaction then accepts only a rollback, complete
+// or to a savepoint, because its earlier statements must not be committed without the failed statement.
 func (o *Open) Abort(user, id string, failure error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -201,8 +211,8 @@ func (o *Open) leave(e *entry) {
 	}
 }
 
-// Commit commits a transaction atomically; see ingest.CommitTransaction for its errors. A client without an answer can repeat
-// the call, also on another node.
+// Commit commits a transaction atomically; see ingest.CommitTransaction for its errors. A client without an answer can
+// repeat the call, also on another node.
 func (o *Open) Commit(ctx context.Context, user, id string) error {
 	e, err := o.end(user, id)
 	if err != nil {
@@ -224,7 +234,8 @@ func (o *Open) commit(ctx context.Context, t *replica.Transaction, id string) er
 	return err
 }
 
-// rolledBack returns the error for the commit of an aborted transaction. A write conflict keeps its code, so that clients retry.
+// rolledBack returns the error for the commit of an aborted transaction. A write conflict keeps its code, so that
+// clients retry.
 func rolledBack(failure *fault.Error) error {
 	code := fault.InvalidArgument
 	if failure.Code == fault.Conflict {
@@ -234,22 +245,25 @@ func rolledBack(failure *fault.Error) error {
 		WithHint("run the transaction again; to continue after an error, use SAVEPOINT and ROLLBACK TO")
 }
 
-// resolve decides the outcome of a transaction that is not open on this node. An earlier commit call may still be running, so it
-// fences the transaction before it reports a failure.
+// resolve decides the outcome of a transaction that is not open on this node. An earlier commit call may still be
+// running, so it fences the transaction before it reports a failure.
 func (o *Open) resolve(ctx context.Context, user, id string) error {
 	if !strings.HasSuffix(id, ownerOf(user)) {
 		return fault.Errorf(fault.PermissionDenied, "this user has no transaction with the id %.80q", id)
 	}
-	lost := fault.Errorf(fault.Conflict, "the transaction was not committed: its connection or node has failed, or it was idle for %v", o.Idle).
+	lost := fault.Errorf(fault.Conflict,
+		"the transaction was not committed: its connection or node has failed, or it was idle for %v", o.Idle).
 		WithHint("run the transaction again")
-	if fault.IsCode(auth.CheckRoleOrUser(ctx, auth.Writer, "a commit"), fault.PermissionDenied) { // so it has no changes
+	if fault.IsCode(auth.CheckRoleOrUser(ctx, auth.Writer, "a commit"), fault.PermissionDenied) {
+		// so it has no changes
 		return lost
 	}
 
 	r, err := o.Catalog.Change(ctx, catalog.Command{Change: &catalog.Fence{BatchID: wire.BatchID{Producer: id}}})
 	switch {
 	case err != nil:
-		return fault.Errorf(fault.OutcomeUnknown, "the outcome of the transaction is unknown: %s", fault.FromError(err).Message)
+		return fault.Errorf(fault.OutcomeUnknown, "the outcome of the transaction is unknown: %s",
+			fault.FromError(err).Message)
 	case r.Duplicate:
 		return nil
 	}
@@ -292,10 +306,12 @@ func (o *Open) Save(user, id, name string) error {
 		return err
 	}
 	if len(name) > maxNameBytes {
-		return fault.Errorf(fault.LimitExceeded, "a savepoint name has %d bytes; the limit is %d", len(name), maxNameBytes)
+		return fault.Errorf(fault.LimitExceeded, "a savepoint name has %d bytes; the limit is %d",
+			len(name), maxNameBytes)
 	}
 	if len(e.savepoints) == maxOpen {
-		return fault.Errorf(fault.LimitExceeded, "the transaction has %d savepoints, which is the limit", maxOpen).WithHint("RELEASE SAVEPOINT")
+		return fault.Errorf(fault.LimitExceeded, "the transaction has %d savepoints, which is the limit", maxOpen).
+			WithHint("RELEASE SAVEPOINT")
 	}
 	e.savepoints = append(e.savepoints, savepoint{name, e.Transaction.Save()})
 	return nil
@@ -348,7 +364,8 @@ func (o *Open) savepoint(user, id, name string) (*entry, int, error) {
 			return e, i, nil
 		}
 	}
-	return nil, 0, fault.Errorf(fault.InvalidArgument, "savepoint %q does not exist", name).WithHint("SAVEPOINT %s", name)
+	return nil, 0, fault.Errorf(fault.InvalidArgument, "savepoint %q does not exist", name).
+		WithHint("SAVEPOINT %s", name)
 }
 
 // Close rolls back all transactions.

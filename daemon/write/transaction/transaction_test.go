@@ -13,7 +13,13 @@ import (
 
 func TestLifecycle(t *testing.T) {
 	ctx := t.Context()
-	c, err := replica.Open(replica.Config{Dir: t.TempDir(), Node: "n", Cluster: "c", Bootstrap: true, Logger: slog.New(slog.DiscardHandler)})
+	c, err := replica.Open(replica.Config{
+		Dir:       t.TempDir(),
+		Node:      "n",
+		Cluster:   "c",
+		Bootstrap: true,
+		Logger:    slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +67,8 @@ func TestLifecycle(t *testing.T) {
 		ids = append(ids, id)
 	}
 	<-released
-	if o.RollBack(ctx, "ada", ids[0]) == nil || o.RollBack(ctx, "bob", ids[1]) != nil || o.RollBack(ctx, "ada", ids[2]) != nil {
+	if o.RollBack(ctx, "ada", ids[0]) == nil || o.RollBack(ctx, "bob", ids[1]) != nil ||
+		o.RollBack(ctx, "ada", ids[2]) != nil {
 		t.Error("a named writer must replace only its own user's previous transaction")
 	}
 	<-released
@@ -75,11 +82,17 @@ func TestLifecycle(t *testing.T) {
 	}
 }
 
-// TestRetryOvertakesCommit retries a commit on another node while the first call is under way. Only the owner can do that, and "not
-// committed" stays true.
+// TestRetryOvertakesCommit retries a commit on another node while the first call is under way. Only the owner can do
+// that, and "not committed" stays true.
 func TestRetryOvertakesCommit(t *testing.T) {
 	ctx := t.Context()
-	c, err := replica.Open(replica.Config{Dir: t.TempDir(), Node: "n", Cluster: "c", Bootstrap: true, Logger: slog.New(slog.DiscardHandler)})
+	c, err := replica.Open(replica.Config{
+		Dir:       t.TempDir(),
+		Node:      "n",
+		Cluster:   "c",
+		Bootstrap: true,
+		Logger:    slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,13 +100,17 @@ func TestRetryOvertakesCommit(t *testing.T) {
 
 	for user, want := range map[string]fault.Code{"ada": fault.Conflict, "bob": fault.PermissionDenied} {
 		second := &Open{Catalog: c}
-		first := &Open{Catalog: c, Idle: time.Hour, CommitChanges: func(ctx context.Context, _ *replica.Transaction, id string) error {
-			if err := second.Commit(ctx, user, id); !fault.IsCode(err, want) {
-				t.Errorf("the retry of %s: %v; want %s", user, err, want)
-			}
-			_, err := c.Change(ctx, catalog.Command{Statement: id, Change: &catalog.Transaction{}})
-			return err
-		}}
+		first := &Open{
+			Catalog: c,
+			Idle:    time.Hour,
+			CommitChanges: func(ctx context.Context, _ *replica.Transaction, id string) error {
+				if err := second.Commit(ctx, user, id); !fault.IsCode(err, want) {
+					t.Errorf("the retry of %s: %v; want %s", user, err, want)
+				}
+				_, err := c.Change(ctx, catalog.Command{Statement: id, Change: &catalog.Transaction{}})
+				return err
+			},
+		}
 		id, err := first.Begin(ctx, "ada")
 		if err != nil {
 			t.Fatal(err)

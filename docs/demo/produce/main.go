@@ -1,5 +1,5 @@
-// Produce sends the lines of its standard input to partition 0 of a Kafka topic, as one batch. The demo uses it instead of kcat -P, so
-// that it installs no Kafka client:
+// Produce sends the lines of its standard input to partition 0 of a Kafka topic, as one batch. The demo uses it instead
+// of kcat -P, so that it installs no Kafka client:
 //
 //	produce 127.0.0.1:9092 clicks < clicks.ndjson
 package main
@@ -40,7 +40,10 @@ func produce(broker, topic string, lines io.Reader) error {
 	defer conn.Close()
 
 	req := &kmsg.ProduceRequest{Version: 8, Acks: -1, TimeoutMillis: 30_000}
-	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}
+	req.Topics = []kmsg.ProduceRequestTopic{{
+		Topic:      topic,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}},
+	}}
 	res := &kmsg.ProduceResponse{Version: req.Version}
 	if err := call(conn, req, res); err != nil {
 		return err
@@ -53,7 +56,14 @@ func produce(broker, topic string, lines io.Reader) error {
 
 func batchOf(lines io.Reader) ([]byte, error) {
 	now := time.Now().UnixMilli()
-	batch := kmsg.RecordBatch{Magic: 2, FirstTimestamp: now, MaxTimestamp: now, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1}
+	batch := kmsg.RecordBatch{
+		Magic:          2,
+		FirstTimestamp: now,
+		MaxTimestamp:   now,
+		ProducerID:     -1,
+		ProducerEpoch:  -1,
+		FirstSequence:  -1,
+	}
 	in := bufio.NewScanner(lines)
 	for ; in.Scan(); batch.NumRecords++ {
 		r := kmsg.Record{OffsetDelta: batch.NumRecords, Value: in.Bytes()}

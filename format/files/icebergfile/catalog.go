@@ -16,7 +16,8 @@ import (
 	"github.com/tarnlake/tarn/format/files/source"
 )
 
-// CatalogProperties are the properties of a REST catalog that LoadTable understands, with the names of PyIceberg and Java.
+// CatalogProperties are the properties of a REST catalog that LoadTable understands, with the names of PyIceberg and
+// Java.
 var CatalogProperties = []string{
 	"warehouse", "token", "credential", "scope", "oauth2-server-uri",
 	"s3.endpoint", "s3.region", "s3.access-key-id", "s3.secret-access-key", "s3.session-token", "s3.path-style-access",
@@ -42,17 +43,23 @@ type loadedTable struct {
 	} `json:"storage-credentials"`
 }
 
-// LoadTable returns the current snapshot of a table of a REST catalog. name is NAMESPACE.TABLE. The table's files are on an S3 server or
-// on this machine. The result is not safe for concurrent use.
+// LoadTable returns the current snapshot of a table of a REST catalog. name is NAMESPACE.TABLE. The table's files are
+// on an S3 server or on this machine. The result is not safe for concurrent use.
 func LoadTable(ctx context.Context, uri string, properties map[string]string, name string) (*source.Table, error) {
 	dot := strings.LastIndexByte(name, '.')
 	if dot < 0 {
-		return nil, fault.Errorf(fault.InvalidArgument, "the Iceberg table name %q has no namespace", name).WithHint("write NAMESPACE.%s", name)
+		return nil, fault.Errorf(fault.InvalidArgument, "the Iceberg table name %q has no namespace", name).
+			WithHint("write NAMESPACE.%s", name)
 	}
 	if !strings.HasPrefix(uri, "http://") && !strings.HasPrefix(uri, "https://") {
-		return nil, fault.Errorf(fault.InvalidArgument, "the URL of an Iceberg catalog must begin with http:// or https://")
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"the URL of an Iceberg catalog must begin with http:// or https://")
 	}
-	c := &restCatalog{ctx: ctx, uri: strings.TrimSuffix(strings.TrimRight(uri, "/"), "/v1") + "/v1/", properties: map[string]string{}}
+	c := &restCatalog{
+		ctx:        ctx,
+		uri:        strings.TrimSuffix(strings.TrimRight(uri, "/"), "/v1") + "/v1/",
+		properties: map[string]string{},
+	}
 	maps.Copy(c.properties, properties)
 	if err := c.login(); err != nil {
 		return nil, err
@@ -62,7 +69,8 @@ func LoadTable(ctx context.Context, uri string, properties map[string]string, na
 	}
 
 	namespace := strings.ReplaceAll(name[:dot], ".", "\x1f")
-	c.path = strings.TrimPrefix(c.properties["prefix"]+"/namespaces/", "/") + url.PathEscape(namespace) + "/tables/" + url.PathEscape(name[dot+1:])
+	c.path = strings.TrimPrefix(c.properties["prefix"]+"/namespaces/", "/") + url.PathEscape(namespace) + "/tables/" +
+		url.PathEscape(name[dot+1:])
 	m, err := c.load()
 	if err != nil {
 		return nil, err
@@ -81,12 +89,19 @@ func (c *restCatalog) login() error {
 		id = ""
 		secret = credential
 	}
-	form := url.Values{"grant_type": {"client_credentials"}, "client_id": {id}, "client_secret": {secret}, "scope": {cmp.Or(c.properties["scope"], "catalog")}}
+	form := url.Values{
+		"grant_type":    {"client_credentials"},
+		"client_id":     {id},
+		"client_secret": {secret},
+		"scope":         {cmp.Or(c.properties["scope"], "catalog")},
+	}
 	var answer struct {
 		Token string `json:"access_token"`
 	}
 	delete(c.properties, "token")
-	err := c.call(http.MethodPost, cmp.Or(c.properties["oauth2-server-uri"], c.uri+"oauth/tokens"), form.Encode(), &answer)
+	err := c.call(
+		http.MethodPost, cmp.Or(c.properties["oauth2-server-uri"], c.uri+"oauth/tokens"), form.Encode(), &answer,
+	)
 	c.properties["token"] = answer.Token
 	return err
 }
@@ -143,7 +158,8 @@ func (c *restCatalog) call(method, address, form string, answer any) error {
 	if err != nil || res.StatusCode != http.StatusOK || json.Unmarshal(body, answer) != nil {
 		var failure struct{ Error struct{ Message string } }
 		_ = json.Unmarshal(body, &failure) // other bodies are shown as they are
-		return fault.Errorf(fault.BadInput, "%s %s: %s: %.500s", method, address, res.Status, cmp.Or(failure.Error.Message, string(body))).
+		return fault.Errorf(fault.BadInput, "%s %s: %s: %.500s", method, address, res.Status,
+			cmp.Or(failure.Error.Message, string(body))).
 			WithHint("check the table name, and the catalog properties warehouse, and token or credential")
 	}
 	return nil

@@ -15,14 +15,16 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// Default converts the field's InitialDefault or WriteDefault. Source: Iceberg Table Spec, "JSON single-value serialization".
+// Default converts the field's InitialDefault or WriteDefault. Source: Iceberg Table Spec, "JSON single-value
+// serialization".
 func (f Field) Default(value json.RawMessage) (schema.Default, error) {
 	column, err := f.Column()
 	if err != nil || value == nil || string(value) == "null" {
 		return schema.Default{}, err
 	}
 	if arrow.IsNested(column.Type.ID()) {
-		return schema.Default{}, fault.Errorf(fault.Unsupported, "column %q: Iceberg default values of nested types are not supported", f.Name)
+		return schema.Default{}, fault.Errorf(fault.Unsupported,
+			"column %q: Iceberg default values of nested types are not supported", f.Name)
 	}
 
 	sql, arrowJSON := literal(column.Type, value)
@@ -32,7 +34,8 @@ func (f Field) Default(value json.RawMessage) (schema.Default, error) {
 	}
 	constant, _, err := array.FromJSON(memory.DefaultAllocator, plain, strings.NewReader("["+arrowJSON+"]"))
 	if err != nil {
-		return schema.Default{}, fault.Errorf(fault.InvalidArgument, "column %q: the default value %.80s is not a valid %s", f.Name, value, f.Type.Name)
+		return schema.Default{}, fault.Errorf(fault.InvalidArgument,
+			"column %q: the default value %.80s is not a valid %s", f.Name, value, f.Type.Name)
 	}
 	return schema.ConstantDefault(sql, constant)
 }

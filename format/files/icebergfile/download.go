@@ -35,7 +35,8 @@ func (c *restCatalog) open(address string) (_ source.File, err error) {
 	case scheme == "s3" || scheme == "s3a" || scheme == "s3n":
 		file, err = c.download(strings.TrimPrefix(path, "//"))
 	default:
-		return nil, fault.Errorf(fault.Unsupported, "%s: tarn ingest reads Iceberg tables only from S3 and from local files", address)
+		return nil, fault.Errorf(fault.Unsupported,
+			"%s: tarn ingest reads Iceberg tables only from S3 and from local files", address)
 	}
 	if err != nil {
 		return nil, fault.Errorf(fault.BadInput, "%s: %v", address, err)
@@ -71,7 +72,8 @@ func (c *restCatalog) download(path string) (*os.File, error) {
 	return file, err
 }
 
-// s3 returns an S3 client. It uses vended credentials, and falls back to the AWS environment variables and credentials file.
+// s3 returns an S3 client. It uses vended credentials, and falls back to the AWS environment variables and credentials
+// file.
 func (c *restCatalog) s3() (*minio.Client, error) {
 	if time.Since(c.vended) > credentialAge {
 		if err := c.login(); err != nil {
@@ -90,8 +92,13 @@ func (c *restCatalog) s3() (*minio.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	options := &minio.Options{Secure: endpoint.Scheme == "https", Region: cmp.Or(p["s3.region"], p["client.region"], os.Getenv("AWS_REGION"))}
-	options.Creds = credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})
+	options := &minio.Options{
+		Secure: endpoint.Scheme == "https",
+		Region: cmp.Or(p["s3.region"], p["client.region"], os.Getenv("AWS_REGION")),
+	}
+	options.Creds = credentials.NewChainCredentials([]credentials.Provider{
+		&credentials.EnvAWS{}, &credentials.FileAWSCredentials{},
+	})
 	if id := p["s3.access-key-id"]; id != "" {
 		options.Creds = credentials.NewStaticV4(id, p["s3.secret-access-key"], p["s3.session-token"])
 	}

@@ -19,7 +19,11 @@ import (
 // vectorOf frames a 64-bit roaring bitmap as a deletion vector.
 func vectorOf(bitmaps []byte) []byte {
 	vector := append([]byte(VectorMagic), bitmaps...)
-	return slices.Concat(binary.BigEndian.AppendUint32(nil, uint32(len(vector))), vector, binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(vector)))
+	return slices.Concat(
+		binary.BigEndian.AppendUint32(nil, uint32(len(vector))),
+		vector,
+		binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(vector)),
+	)
 }
 
 func bitmapsOf(high byte, rows ...uint32) []byte {
@@ -59,7 +63,11 @@ func manifestOf() []byte {
 	var file bytes.Buffer
 	w := kit.Must(ocf.NewWriter(&file, entry))
 	for status, sequence := range []any{int64(3), nil, int64(2)} {
-		kit.Must(0, w.Encode(map[string]any{"status": int32(status), "sequence_number": sequence, "data_file": map[string]any{"file_path": "abc"[status:]}}))
+		kit.Must(0, w.Encode(map[string]any{
+			"status":          int32(status),
+			"sequence_number": sequence,
+			"data_file":       map[string]any{"file_path": "abc"[status:]},
+		}))
 	}
 	kit.Must(0, w.Close())
 	return file.Bytes()
@@ -88,7 +96,8 @@ func FuzzManifest(f *testing.F) {
 }
 
 func FuzzType(f *testing.F) {
-	f.Add(`{"type": "map", "key": "decimal(9, 2)", "value": {"type": "struct", "fields": [{"name": "a", "type": {"type": "list", "element": "fixed[3]"}}]}}`)
+	f.Add(`{"type": "map", "key": "decimal(9, 2)", "value": {"type": "struct", "fields": [{"name": "a", "type": ` +
+		`{"type": "list", "element": "fixed[3]"}}]}}`)
 	f.Fuzz(func(_ *testing.T, text string) {
 		var field Field
 		if json.Unmarshal([]byte(text), &field.Type) == nil {
@@ -99,11 +108,15 @@ func FuzzType(f *testing.F) {
 
 func TestSmallListsCannotExhaustMemory(t *testing.T) {
 	for field, value := range map[string]any{
-		`{"name": "x", "type": {"type": "array", "items": {"type": "array", "items": "null"}}}`: slices.Repeat([]any{make([]any, 4000)}, 1000),
+		`{"name": "x", "type": {"type": "array", "items": {"type": "array", "items": "null"}}}`: slices.Repeat(
+			[]any{make([]any, 4000)}, 1000,
+		),
 		`{"name": "x", "type": "int"}`: int32(0),
 	} {
 		var file bytes.Buffer
-		entry := kit.Must(avro.Parse(`{"type": "record", "name": "e", "fields": [{"name": "manifest_path", "type": "string"}, ` + field + `]}`))
+		entry := kit.Must(avro.Parse(
+			`{"type": "record", "name": "e", "fields": [{"name": "manifest_path", "type": "string"}, ` + field + `]}`,
+		))
 		w := kit.Must(ocf.NewWriter(&file, entry, ocf.WithCodec(ocf.DeflateCodec(1))))
 		for range 23 {
 			kit.Must(0, w.Encode(map[string]any{"manifest_path": strings.Repeat("a", 3<<20), "x": value}))
@@ -120,7 +133,12 @@ func TestSmallListsCannotExhaustMemory(t *testing.T) {
 
 func TestHeaderIsLimited(t *testing.T) {
 	var file bytes.Buffer
-	kit.Must(0, kit.Must(ocf.NewWriter(&file, kit.Must(avro.Parse(`{"type": "int", "note": "`+strings.Repeat("x", maxHeaderBytes)+`"}`)))).Close())
+	kit.Must(
+		0,
+		kit.Must(ocf.NewWriter(
+			&file, kit.Must(avro.Parse(`{"type": "int", "note": "`+strings.Repeat("x", maxHeaderBytes)+`"}`)),
+		)).Close(),
+	)
 	if _, err := ReadList(file.Bytes()); err == nil || !strings.Contains(err.Error(), "header has more than") {
 		t.Errorf("got %v", err)
 	}

@@ -57,7 +57,8 @@ func numberOf(v any) int64 {
 
 var errTooLarge = errors.New("its entries need too much memory")
 
-// budget limits decoding. The size of a block does not, because it is compressed, and records and nulls need no bytes in it.
+// budget limits decoding. The size of a block does not, because it is compressed, and records and nulls need no bytes
+// in it.
 type budget struct{ record, all int }
 
 func (b *budget) account(v any, _ *avro.SchemaNode) (any, error) {
@@ -88,7 +89,12 @@ func eachRecord(file []byte, visit func(record, *avro.SchemaNode) (int, error)) 
 		accounted = append(accounted, avro.CustomType{AvroType: name, Decode: b.account})
 	}
 	header := &io.LimitedReader{R: bytes.NewReader(file), N: maxHeaderBytes}
-	r, err := ocf.NewReader(header, ocf.WithMaxBlockBytes(maxBlockBytes), ocf.WithMaxDecompressedBlockBytes(maxBlockBytes), ocf.WithSchemaOpts(accounted...))
+	r, err := ocf.NewReader(
+		header,
+		ocf.WithMaxBlockBytes(maxBlockBytes),
+		ocf.WithMaxDecompressedBlockBytes(maxBlockBytes),
+		ocf.WithSchemaOpts(accounted...),
+	)
 	if err != nil && header.N == 0 {
 		return fmt.Errorf("its header has more than %d MiB", maxHeaderBytes>>20)
 	}
@@ -129,7 +135,10 @@ type Manifest struct {
 // ReadList decodes a manifest list.
 func ReadList(file []byte) (all []Manifest, err error) {
 	err = eachRecord(file, func(r record, _ *avro.SchemaNode) (int, error) {
-		m := Manifest{r.text("manifest_path"), r.number("manifest_length"), r.number("partition_spec_id"), r.number("sequence_number")}
+		m := Manifest{
+			r.text("manifest_path"), r.number("manifest_length"), r.number("partition_spec_id"),
+			r.number("sequence_number"),
+		}
 		if m.URL == "" {
 			return 0, errors.New("an entry has no manifest_path")
 		}
@@ -168,8 +177,14 @@ func ReadManifest(file []byte, m Manifest) (live []wire.IcebergFile, err error) 
 
 func fileOf(r record) wire.IcebergFile {
 	f := wire.IcebergFile{
-		URL: r.text("file_path"), Content: int(r.number("content")), Format: strings.ToUpper(r.text("file_format")), Rows: r.number("record_count"),
-		Bytes: r.number("file_size_in_bytes"), DataFile: r.text("referenced_data_file"), Offset: r.number("content_offset"), Length: r.number("content_size_in_bytes"),
+		URL:      r.text("file_path"),
+		Content:  int(r.number("content")),
+		Format:   strings.ToUpper(r.text("file_format")),
+		Rows:     r.number("record_count"),
+		Bytes:    r.number("file_size_in_bytes"),
+		DataFile: r.text("referenced_data_file"),
+		Offset:   r.number("content_offset"),
+		Length:   r.number("content_size_in_bytes"),
 	}
 	ids, _ := r["equality_ids"].([]any)
 	for _, id := range ids {

@@ -25,7 +25,8 @@ const (
 	PositionField = 2147483545
 )
 
-// PositionColumns is the schema of a position delete file: a data file's URL, and a row number in that file. Callers must not modify it.
+// PositionColumns is the schema of a position delete file: a data file's URL, and a row number in that file. Callers
+// must not modify it.
 var PositionColumns = &schema.Schema{Fields: []schema.Field{
 	{ID: PathField, Name: "file_path", Type: arrow.BinaryTypes.String},
 	{ID: PositionField, Name: "pos", Type: arrow.PrimitiveTypes.Int64},
@@ -68,7 +69,8 @@ func (r Reader) add(p *Positions, url string, rows *roaring.Bitmap) error {
 	all.Or(rows)
 	p.bytes += int64(all.GetSizeInBytes())
 	if p.bytes > r.limit() {
-		return fault.Errorf(fault.LimitExceeded, "the deleted positions need more than %d MiB", r.limit()>>20).WithHint("change fewer rows at a time, or raise --memory-limit of the node")
+		return fault.Errorf(fault.LimitExceeded, "the deleted positions need more than %d MiB", r.limit()>>20).
+			WithHint("change fewer rows at a time, or raise --memory-limit of the node")
 	}
 	return nil
 }
@@ -115,7 +117,8 @@ func (r Reader) addBatch(to *Positions, f wire.IcebergFile, urls *array.String, 
 
 func (r Reader) readVector(f wire.IcebergFile) (*roaring.Bitmap, error) {
 	if f.Offset < 0 || f.Length < 0 || f.Length > min(f.Bytes-f.Offset, r.limit()/4) {
-		return nil, damaged(f, "the deletion vector of %d bytes at offset %d is outside the file, or too large", f.Length, f.Offset)
+		return nil, damaged(f, "the deletion vector of %d bytes at offset %d is outside the file, or too large",
+			f.Length, f.Offset)
 	}
 	file, err := r.open(f)
 	if err != nil {

@@ -25,7 +25,8 @@ type Columns struct {
 	Names map[int32]string // see source.Options.FieldNames
 }
 
-// Only returns the projection on the given field ids, in their order. ok is false unless all of them are top-level columns.
+// Only returns the projection on the given field ids, in their order. ok is false unless all of them are top-level
+// columns.
 func (c Columns) Only(ids []int32) (some Columns, ok bool) {
 	some = Columns{&schema.Schema{}, map[int32]string{}}
 	for id := range c.Names {
@@ -56,8 +57,11 @@ func (r Reader) open(f wire.IcebergFile) (source.File, error) {
 	return file, err
 }
 
-// Rows yields the rows of a Parquet or Avro file, except the deleted positions, which may be nil. The caller owns the batches.
-func (r Reader) Rows(ctx context.Context, f wire.IcebergFile, c Columns, deleted *roaring.Bitmap) iter.Seq2[arrow.RecordBatch, error] {
+// Rows yields the rows of a Parquet or Avro file, except the deleted positions, which may be nil. The caller owns the
+// batches.
+func (r Reader) Rows(
+	ctx context.Context, f wire.IcebergFile, c Columns, deleted *roaring.Bitmap,
+) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		if err := r.read(ctx, f, c, deleted, func(b arrow.RecordBatch) bool { return yield(b, nil) }); err != nil {
 			yield(nil, err)
@@ -65,16 +69,25 @@ func (r Reader) Rows(ctx context.Context, f wire.IcebergFile, c Columns, deleted
 	}
 }
 
-func (r Reader) read(ctx context.Context, f wire.IcebergFile, c Columns, deleted *roaring.Bitmap, yield func(arrow.RecordBatch) bool) error {
+func (r Reader) read(
+	ctx context.Context, f wire.IcebergFile, c Columns, deleted *roaring.Bitmap, yield func(arrow.RecordBatch) bool,
+) error {
 	if f.Format != "PARQUET" && f.Format != "AVRO" {
-		return fault.Errorf(fault.Unsupported, "%s: the file format is %.20s, but Tarn reads only Parquet and Avro files of Iceberg", f.URL, f.Format).
+		return fault.Errorf(fault.Unsupported,
+			"%s: the file format is %.20s, but Tarn reads only Parquet and Avro files of Iceberg", f.URL, f.Format).
 			WithHint("set the table property write.format.default to parquet")
 	}
 	if err := CheckPositions(f, deleted); err != nil {
 		return err
 	}
 	open := func(string) (source.File, error) { return r.open(f) }
-	src, err := source.Open(ctx, f.URL, source.Options{Format: strings.ToLower(f.Format), Want: c.Want, FieldNames: c.Names, Open: open, Memory: r.Memory})
+	src, err := source.Open(ctx, f.URL, source.Options{
+		Format:     strings.ToLower(f.Format),
+		Want:       c.Want,
+		FieldNames: c.Names,
+		Open:       open,
+		Memory:     r.Memory,
+	})
 	if err != nil {
 		return err
 	}

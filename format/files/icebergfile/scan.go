@@ -41,7 +41,8 @@ type equalityDeletes struct {
 	sequences map[schema.RowHash]int64
 }
 
-// Table reads the manifests and delete files of a table's current snapshot, and returns its rows with the current schema.
+// Table reads the manifests and delete files of a table's current snapshot, and returns its rows with the current
+// schema.
 func (r Reader) Table(ctx context.Context, m Metadata) (_ *source.Table, err error) {
 	s := &scan{Reader: r, equality: map[string][]*equalityDeletes{}}
 	s.columns, err = m.columns()
@@ -94,7 +95,9 @@ func (s *scan) plan(ctx context.Context, m Metadata) error {
 func (s *scan) addList(ctx context.Context, url string) error {
 	manifests, err := Decode(s.whole, url, ReadList)
 	for _, m := range manifests {
-		files, err := Decode(s.whole, m.URL, func(file []byte) ([]wire.IcebergFile, error) { return ReadManifest(file, m) })
+		files, err := Decode(s.whole, m.URL, func(file []byte) ([]wire.IcebergFile, error) {
+			return ReadManifest(file, m)
+		})
 		for i := 0; err == nil && i < len(files); i++ {
 			err = s.addFile(ctx, files[i])
 		}
@@ -141,7 +144,8 @@ func (s *scan) addFile(ctx context.Context, f wire.IcebergFile) error {
 func (s *scan) addEqualityDeletes(ctx context.Context, f wire.IcebergFile) error {
 	keys, ok := s.columns.Only(f.EqualityIDs)
 	if !ok {
-		return fault.Errorf(fault.Unsupported, "%s: equality deletes compare a nested or dropped column", f.URL).WithHint("compact the source table first")
+		return fault.Errorf(fault.Unsupported, "%s: equality deletes compare a nested or dropped column", f.URL).
+			WithHint("compact the source table first")
 	}
 	d := s.deletesFor(f, keys)
 	for batch, err := range s.Rows(ctx, f, keys, nil) {

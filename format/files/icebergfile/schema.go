@@ -1,5 +1,5 @@
-// Package icebergfile reads the files that Iceberg engines write. The gateway reads the manifests of a commit with it, the node the data
-// and delete files, and tarn ingest whole tables:
+// Package icebergfile reads the files that Iceberg engines write. The gateway reads the manifests of a commit with it,
+// the node the data and delete files, and tarn ingest whole tables:
 //
 //	manifests, err := icebergfile.ReadList(list)
 //	files, err := icebergfile.ReadManifest(body, manifests[0])
@@ -84,11 +84,20 @@ func rawJSON(tree any) (text json.RawMessage) {
 }
 
 var primitives = map[string]arrow.DataType{
-	"boolean": arrow.FixedWidthTypes.Boolean, "int": arrow.PrimitiveTypes.Int32, "long": arrow.PrimitiveTypes.Int64,
-	"float": arrow.PrimitiveTypes.Float32, "double": arrow.PrimitiveTypes.Float64, "date": arrow.FixedWidthTypes.Date32,
-	"time": arrow.FixedWidthTypes.Time64us, "string": arrow.BinaryTypes.String, "binary": arrow.BinaryTypes.Binary, "uuid": schema.UUID,
-	"timestamp": &arrow.TimestampType{Unit: arrow.Microsecond}, "timestamptz": arrow.FixedWidthTypes.Timestamp_us,
-	"timestamp_ns": &arrow.TimestampType{Unit: arrow.Nanosecond}, "timestamptz_ns": arrow.FixedWidthTypes.Timestamp_ns,
+	"boolean":        arrow.FixedWidthTypes.Boolean,
+	"int":            arrow.PrimitiveTypes.Int32,
+	"long":           arrow.PrimitiveTypes.Int64,
+	"float":          arrow.PrimitiveTypes.Float32,
+	"double":         arrow.PrimitiveTypes.Float64,
+	"date":           arrow.FixedWidthTypes.Date32,
+	"time":           arrow.FixedWidthTypes.Time64us,
+	"string":         arrow.BinaryTypes.String,
+	"binary":         arrow.BinaryTypes.Binary,
+	"uuid":           schema.UUID,
+	"timestamp":      &arrow.TimestampType{Unit: arrow.Microsecond},
+	"timestamptz":    arrow.FixedWidthTypes.Timestamp_us,
+	"timestamp_ns":   &arrow.TimestampType{Unit: arrow.Nanosecond},
+	"timestamptz_ns": arrow.FixedWidthTypes.Timestamp_ns,
 }
 
 // Arrow returns the Arrow type, in which all nested fields are nullable.

@@ -11,9 +11,9 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// arrowFiles renders segments in Arrow's IPC file format, one record batch per block. The segment's size statistics give exact
-// buffer sizes, except for the inner levels of nested columns, where they give an upper bound; so a message body may end with
-// padding. Source: Apache Arrow, "Columnar Format", version 1.5.
+// arrowFiles renders segments in Arrow's IPC file format, one record batch per block. The segment's size statistics
+// give exact buffer sizes, except for the inner levels of nested columns, where they give an upper bound; so a message
+// body may end with padding. Source: Apache Arrow, "Columnar Format", version 1.5.
 type arrowFiles struct {
 	columns *arrow.Schema
 	schema  []byte // the schema message, without its prefix
@@ -50,7 +50,8 @@ func (a *arrowFiles) size(s wire.Segment) (int64, bool) {
 		return 0, false
 	}
 	blocks := int64(s.Blocks)
-	size := int64(len(a.head)) + blocks*(a.header+blockBytes) + s.Bounds.Arrow + int64(len(endOfStream)+len(a.footer(nil)))
+	size := int64(len(a.head)) + blocks*(a.header+blockBytes) + s.Bounds.Arrow +
+		int64(len(endOfStream)+len(a.footer(nil)))
 	for _, f := range a.columns.Fields() {
 		if !schema.HasLeaves(f.Type) {
 			size += s.Rows*int64(1+schema.BitWidth(f.Type))/8 + blocks*2*alignment
@@ -93,8 +94,8 @@ func (a *arrowFiles) plan(layout wire.Layout) (*plan, error) {
 	return p, nil
 }
 
-// bufferBytes returns an upper bound on a column's Arrow buffer size in one block. No nesting level has more values than its
-// first leaf column has entries.
+// bufferBytes returns an upper bound on a column's Arrow buffer size in one block. No nesting level has more values
+// than its first leaf column has entries.
 func bufferBytes(t arrow.DataType, leaves []wire.LeafSize) (size int) {
 	first := leaves[0]
 	if first.Values < first.Entries {
@@ -118,7 +119,8 @@ func bufferBytes(t arrow.DataType, leaves []wire.LeafSize) (size int) {
 	return size
 }
 
-// encode writes a record batch of size bytes. The last batch includes the end-of-stream marker, so its size is not aligned.
+// encode writes a record batch of size bytes. The last batch includes the end-of-stream marker, so its size is not
+// aligned.
 func (a *arrowFiles) encode(dst []byte, batches []arrow.RecordBatch, rows, size int) ([]byte, error) {
 	body := arrowBody{b: dst[:a.header], start: int(a.header)}
 	for i, f := range a.columns.Fields() {
@@ -143,7 +145,8 @@ func checkLayout(layout wire.Layout, columns *arrow.Schema) error {
 	for i, c := range layout.Columns {
 		f := columns.Field(i)
 		fits := len(c.Nulls) == blocks && len(c.Min) == len(c.Max) && (c.Min == nil || len(c.Min) == blocks)
-		fits = fits && ((c.Leaves == nil && !schema.HasLeaves(f.Type)) || (len(c.Leaves) == blocks && schema.HasLeaves(f.Type)))
+		fits = fits &&
+			((c.Leaves == nil && !schema.HasLeaves(f.Type)) || (len(c.Leaves) == blocks && schema.HasLeaves(f.Type)))
 		for _, leaves := range c.Leaves {
 			fits = fits && len(leaves) == schema.CountLeaves(f.Type)
 		}

@@ -16,8 +16,8 @@ func aligned(n int) int { return (n + alignment - 1) &^ (alignment - 1) }
 
 func pad(b []byte) []byte { return append(b, make([]byte, aligned(len(b))-len(b))...) }
 
-// arrowBody writes the buffers of a record batch. Arrow leaves the bytes under a null undefined, so they differ between scans.
-// To make the output deterministic, a null is written as zeros, an empty string or an empty list.
+// arrowBody writes the buffers of a record batch. Arrow leaves the bytes under a null undefined, so they differ between
+// scans. To make the output deterministic, a null is written as zeros, an empty string or an empty list.
 type arrowBody struct {
 	b       []byte
 	start   int        // of the body in b
@@ -69,7 +69,9 @@ func (w *arrowBody) column(t arrow.DataType, runs []run) {
 	w.nodes = append(w.nodes, [2]int64{int64(length), int64(nulls)})
 	w.buffer(func() {
 		if nulls > 0 {
-			w.bits(runs, length, func(bits []byte, at int, r run) { bitutil.SetBitsTo(bits, int64(at), int64(r.to-r.from), true) })
+			w.bits(runs, length, func(bits []byte, at int, r run) {
+				bitutil.SetBitsTo(bits, int64(at), int64(r.to-r.from), true)
+			})
 		}
 	})
 

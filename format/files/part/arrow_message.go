@@ -2,10 +2,10 @@ package part
 
 import "encoding/binary"
 
-// The metadata of an Arrow file are FlatBuffers. The two kinds here always have the same fields, so they are laid out by hand,
-// and their size does not depend on their values. A table begins with the distance back to its vtable, which holds the vtable
-// size, the table size and each field's offset. Sources: Message.fbs and File.fbs of Apache Arrow; FlatBuffers,
-// "Internals".
+// The metadata of an Arrow file are FlatBuffers. The two kinds here always have the same fields, so they are laid out
+// by hand, and their size does not depend on their values. A table begins with the distance back to its vtable, which
+// holds the vtable size, the table size and each field's offset. Sources: Message.fbs and File.fbs of Apache Arrow;
+// FlatBuffers, "Internals".
 
 const (
 	prefixBytes     = 8  // before each message
@@ -64,13 +64,14 @@ func (w *arrowBody) message(rows, bodyBytes int) []byte {
 	return b
 }
 
-// footer returns the footer and the closing magic string of an Arrow IPC file with these record batches. The footer embeds a
-// copy of the schema message.
+// footer returns the footer and the closing magic string of an Arrow IPC file with these record batches. The footer
+// embeds a copy of the schema message.
 func (a *arrowFiles) footer(batches []piece) []byte {
 	messageAt := 48 + blockBytes*len(batches)
 
-	b := append32(nil, 16)                                  //  0: offset of the Footer
-	b = append16(b, 12, 20, 4, 8, 12, 16)                   //  4: its vtable: version, schema, dictionaries, record batches
+	b := append32(nil, 16) //  0: offset of the Footer
+	//  4: its vtable: version, schema, dictionaries, record batches
+	b = append16(b, 12, 20, 4, 8, 12, 16)
 	b = append32(b, 12, metadataVersion)                    // 16: Footer
 	b = append32(b, messageAt+headerOf(a.schema)-24, 8, 12) // 24
 	b = append32(b, 0, 0, len(batches))                     // 36: no dictionaries; 44: the record batches

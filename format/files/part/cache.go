@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/internal/cpu"
 )
 
-// Cache holds the rendered byte ranges (pieces) of parts and their offset tables (plans) in memory, and limits concurrent
-// rendering. It serves any number of files and is safe for concurrent use.
+// Cache holds the rendered byte ranges (pieces) of parts and their offset tables (plans) in memory, and limits
+// concurrent rendering. It serves any number of files and is safe for concurrent use.
 type Cache struct {
 	plans, pieces *pool
 	memory        memory.Allocator // for pieces
@@ -21,22 +21,23 @@ type Cache struct {
 	workers chan struct{} // semaphore that limits concurrent scans
 }
 
-// NewCache returns a cache for rendered files that uses about memory bytes: half for cached data, half for the rows being
-// rendered and for garbage. A byte range that exceeds the limit is rendered only while nothing else is cached. Segment size
-// statistics that a node had to compute are stored in the directory layouts, unless it is "".
+// NewCache returns a cache for rendered files that uses about memory bytes: half for cached data, half for the rows
+// being rendered and for garbage. A byte range that exceeds the limit is rendered only while nothing else is cached.
+// Segment size statistics that a node had to compute are stored in the directory layouts, unless it is "".
 func NewCache(memory int64, layouts string) *Cache {
 	const workerBytes = 32 << 20 // of memory
 	workers := min(max(memory/workerBytes, 2), 2*int64(cpu.Count()))
 	c := &Cache{memory: format.Recycled, layouts: layouts, workers: make(chan struct{}, workers)}
 	c.plans = newPool(memory/8, memory/8)
-	c.pieces = newPool(memory*3/8, memory/32) // keep few fully read pieces: the page cache has them, and reused memory causes no page faults
+	// keep few fully read pieces: the page cache has them, and reused memory causes no page faults
+	c.pieces = newPool(memory*3/8, memory/32)
 	c.pieces.free = func(piece any) { format.Recycled.Free(piece.([]byte)) }
 	c.work, c.stop = context.WithCancel(context.Background())
 	return c
 }
 
-// NewServerCache is NewCache for a network server, whose readers have no kernel page cache. It retains rendered data after it
-// is read.
+// NewServerCache is NewCache for a network server, whose readers have no kernel page cache. It retains rendered data
+// after it is read.
 func NewServerCache(memory int64) *Cache {
 	c := NewCache(memory, "")
 	c.memory = format.Unzeroed
@@ -55,9 +56,11 @@ func (c *Cache) scanBytes() int64 { return min(16<<20, c.pieces.limit/int64(2*ca
 
 var errClosed = fault.Errorf(fault.Unavailable, "the file cache is closed")
 
-// get returns the cache entry for key, which the caller must release. On a miss it calls make in a new goroutine to fill the
-// entry. Canceling ctx does not stop make, because other readers may be waiting for the same entry.
-func (c *Cache) get(ctx context.Context, from *pool, key pieceKey, bytes int64, make func(context.Context, *entry)) (*entry, error) {
+// get returns the cache entry for key, which the caller must release. On a miss it calls make in a new goroutine to
+// fill the entry. Canceling ctx does not stop make, because other readers may be waiting for the same entry.
+func (c *Cache) get(
+	ctx context.Context, from *pool, key pieceKey, bytes int64, make func(context.Context, *entry),
+) (*entry, error) {
 	e, isNew, err := from.take(ctx, key, bytes)
 	if err != nil {
 		return nil, err

@@ -9,8 +9,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// plan is a rendered file's offset table. It locates the header, the footer and each piece (a byte range that is rendered on
-// demand):
+// plan is a rendered file's offset table. It locates the header, the footer and each piece (a byte range that is
+// rendered on demand):
 //
 //	head │ piece │ piece │ unused │ piece │ … │ unused │ footer
 type plan struct {
@@ -23,8 +23,8 @@ type plan struct {
 	encode func(dst []byte, piece int, rows []arrow.RecordBatch, column int) ([]byte, error)
 }
 
-// piece is a byte range of a file that is rendered and cached as a unit. It encodes one column of a block, or all the block's
-// columns.
+// piece is a byte range of a file that is rendered and cached as a unit. It encodes one column of a block, or all the
+// block's columns.
 type piece struct {
 	at, size      int64
 	block, column int
@@ -64,8 +64,8 @@ func (f *File) Size() int64 { return f.size }
 // footerAt returns the offset of the footer, which ends the file.
 func (f *file) footerAt() int64 { return f.size - int64(len(f.footer)) }
 
-// extent returns the end of the file region that contains an offset: the header, rendered byte range i, the footer, or unused
-// padding.
+// extent returns the end of the file region that contains an offset: the header, rendered byte range i, the footer, or
+// unused padding.
 func (f *file) extent(off int64) (end int64, i int, unused bool) {
 	i = sort.Search(len(f.pieces), func(i int) bool { return f.pieces[i].at+f.pieces[i].size > off })
 	switch {
@@ -81,8 +81,8 @@ func (f *file) extent(off int64) (end int64, i int, unused bool) {
 	return f.pieces[i].at + f.pieces[i].size, i, false
 }
 
-// SeekData returns the offset of the next data at or after an offset, or that of the next hole, like lseek(2). Unused bytes are a hole,
-// and so is the end of the file. It returns false for an offset outside the file.
+// SeekData returns the offset of the next data at or after an offset, or that of the next hole, like lseek(2). Unused
+// bytes are a hole, and so is the end of the file. It returns false for an offset outside the file.
 func (f *File) SeekData(off int64, hole bool) (int64, bool) {
 	if off < 0 || off >= f.size {
 		return 0, false
@@ -97,8 +97,8 @@ func (f *File) SeekData(off int64, hole bool) (int64, bool) {
 	return off, true
 }
 
-// ReadAt fills b from an offset. It reads less only at the end of the file, and then returns io.EOF. For other errors, see
-// Borrow.
+// ReadAt fills b from an offset. It reads less only at the end of the file, and then returns io.EOF. For other errors,
+// see Borrow.
 func (f *File) ReadAt(ctx context.Context, b []byte, off int64) (n int, err error) {
 	for n < len(b) {
 		some, err := f.Borrow(ctx, off+int64(n), len(b)-n)
@@ -119,8 +119,8 @@ type Loan struct {
 	pool  *pool
 }
 
-// Return releases the borrowed bytes, after which their memory may be reused. Call it exactly once, and promptly, because other
-// readers may be waiting for memory.
+// Return releases the borrowed bytes, after which their memory may be reused. Call it exactly once, and promptly,
+// because other readers may be waiting for memory.
 func (l Loan) Return() {
 	if l.piece != nil {
 		l.pool.release(l.piece, int64(len(l.Bytes)))
@@ -129,9 +129,9 @@ func (l Loan) Return() {
 
 var zeros [256 << 10]byte
 
-// Borrow returns a zero-copy view of 1 to most bytes at a non-negative file offset, or io.EOF at the end of the file. It passes
-// on cluster errors, and fails with fault.Corrupt if the rows do not match the segment's size statistics. A caller must call
-// Loan.Return before it borrows again.
+// Borrow returns a zero-copy view of 1 to most bytes at a non-negative file offset, or io.EOF at the end of the file.
+// It passes on cluster errors, and fails with fault.Corrupt if the rows do not match the segment's size statistics. A
+// caller must call Loan.Return before it borrows again.
 func (f *File) Borrow(ctx context.Context, off int64, most int) (Loan, error) {
 	if off >= f.size {
 		return Loan{}, io.EOF
@@ -149,10 +149,13 @@ func (f *File) Borrow(ctx context.Context, off int64, most int) (Loan, error) {
 	return Loan{Bytes: f.footer[off-f.footerAt():][:n]}, nil
 }
 
-// borrowPiece returns a zero-copy view of n bytes within the file's byte range f.pieces[i], which it renders on a cache miss.
+// borrowPiece returns a zero-copy view of n bytes within the file's byte range f.pieces[i], which it renders on a cache
+// miss.
 func (f *File) borrowPiece(ctx context.Context, i int, from, n int64) (Loan, error) {
 	f.files.projection.add(f.pieces[i].column)
-	e, err := f.cache.get(ctx, f.cache.pieces, f.key(i), f.pieces[i].size, func(ctx context.Context, e *entry) { f.make(ctx, i, e) })
+	e, err := f.cache.get(
+		ctx, f.cache.pieces, f.key(i), f.pieces[i].size, func(ctx context.Context, e *entry) { f.make(ctx, i, e) },
+	)
 	if err != nil {
 		return Loan{}, err
 	}

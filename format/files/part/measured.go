@@ -12,8 +12,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// layout returns a segment's layout (its value sizes per block). Layouts that a node had to compute are cached on disk. If a
-// cache file is damaged or cannot be written, the node computes the layout again.
+// layout returns a segment's layout (its value sizes per block). Layouts that a node had to compute are cached on disk.
+// If a cache file is damaged or cannot be written, the node computes the layout again.
 func (c *Cache) layout(ctx context.Context, lake Lake, p Part, text bool) (wire.Layout, error) {
 	path := filepath.Join(c.layouts, p.Key+".columns")
 	if text {
@@ -25,7 +25,14 @@ func (c *Cache) layout(ctx context.Context, lake Lake, p Part, text bool) (wire.
 		}
 	}
 
-	layout, err := lake.Layout(ctx, wire.GetLayout{Table: p.Table, At: p.At(ctx), Segment: p.Segment.ID, Text: text, Stored: p.Stored, Restriction: p.Restriction})
+	layout, err := lake.Layout(ctx, wire.GetLayout{
+		Table:       p.Table,
+		At:          p.At(ctx),
+		Segment:     p.Segment.ID,
+		Text:        text,
+		Stored:      p.Stored,
+		Restriction: p.Restriction,
+	})
 	if err == nil && layout.Measured && c.layouts != "" {
 		writeLayout(path, layout)
 	}
@@ -41,14 +48,16 @@ func writeLayout(path string, layout wire.Layout) {
 
 func readLayout(path string) (layout wire.Layout, ok bool) {
 	b, err := os.ReadFile(path)
-	if err != nil || len(b) < 8 || binary.LittleEndian.Uint64(b) != xxh3.Hash(b[8:]) || json.Unmarshal(b[8:], &layout) != nil {
+	if err != nil || len(b) < 8 || binary.LittleEndian.Uint64(b) != xxh3.Hash(b[8:]) ||
+		json.Unmarshal(b[8:], &layout) != nil {
 		return wire.Layout{}, false
 	}
 	_ = os.Chtimes(path, time.Time{}, time.Now()) // see DropLayouts
 	return layout, true
 }
 
-// DropLayouts removes from the disk cache the segment size statistics (layouts) that have not been used since the given time.
+// DropLayouts removes from the disk cache the segment size statistics (layouts) that have not been used since the given
+// time.
 func (c *Cache) DropLayouts(since time.Time) {
 	files, _ := os.ReadDir(c.layouts) // without a directory there is nothing to remove
 	for _, f := range files {

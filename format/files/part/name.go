@@ -18,8 +18,8 @@ const Revision = 2
 //
 //	part-00000003-00000001-5f0c2a9e71d4
 //
-// The segment id is followed by a hash of everything that the file content depends on, so the name changes with the rows, the
-// columns, the reader's restriction and Revision. A Namer is immutable.
+// The segment id is followed by a hash of everything that the file content depends on, so the name changes with the
+// rows, the columns, the reader's restriction and Revision. A Namer is immutable.
 type Namer struct{ table string }
 
 // NewNamer returns the Namer for a table version's files.
@@ -31,7 +31,8 @@ func NewNamer(info wire.TableInfo) (Namer, error) {
 	return Namer{fmt.Sprintf("%d %s %x%s", Revision, info.ID, xxh3.Hash128(columns).Bytes(), Generation(&info))}, nil
 }
 
-// Generation identifies the rows that a caller may see in a table's files. It changes with the caller's restriction, and with each purge.
+// Generation identifies the rows that a caller may see in a table's files. It changes with the caller's restriction,
+// and with each purge.
 func Generation(info *wire.TableInfo) string {
 	if info.LastPurge == 0 {
 		return info.Restriction
@@ -39,8 +40,8 @@ func Generation(info *wire.TableInfo) string {
 	return fmt.Sprint(info.Restriction, " purge ", info.LastPurge)
 }
 
-// Name returns the base name of a segment's files, and the full hash as key. The key identifies the content, even across
-// clusters.
+// Name returns the base name of a segment's files, and the full hash as key. The key identifies the content, even
+// across clusters.
 func (n Namer) Name(s wire.Segment) (name, key string) {
 	text := fmt.Appendf(nil, "%s %s %s %s %d", n.table, s.ID, s.Hash, s.Deleted, s.Rows)
 	if s.Bounds != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/format/files/sink"
 )
 
-// parquetFiles renders segments as Parquet, one row group per block. Column chunks are ordered by column, not by row group, so
-// that kernel read-ahead fetches the data that a query needs next.
+// parquetFiles renders segments as Parquet, one row group per block. Column chunks are ordered by column, not by row
+// group, so that kernel read-ahead fetches the data that a query needs next.
 type parquetFiles struct {
 	stored *arrow.Schema // columns of the table
 	file   *arrow.Schema // the same columns with Parquet's types
@@ -51,15 +51,18 @@ func (p *parquetFiles) largestGroup() int64 {
 			if l.physical != typeByteArray {
 				bound = bound[:min(longestBound, max(1, l.plainWidth()))]
 			}
-			c := chunk{leaf: &leaves[i], LeafSize: wire.LeafSize{Entries: most, Bytes: most, Distinct: most, DistinctBytes: most}}
+			c := chunk{
+				leaf:     &leaves[i],
+				LeafSize: wire.LeafSize{Entries: most, Bytes: most, Distinct: most, DistinctBytes: most},
+			}
 			g.chunks = append(g.chunks, placed{chunk: c, at: math.MaxInt64 >> 2, min: bound, max: bound})
 		}
 	}
 	return int64(len(p.schema.appendFooter(nil, []rowGroup{g})))
 }
 
-// ColumnGap is the padding in bytes after each column of a large Parquet file, which covers Linux's read-ahead. Without it, reading one
-// column would also render data from both neighboring columns.
+// ColumnGap is the padding in bytes after each column of a large Parquet file, which covers Linux's read-ahead. Without
+// it, reading one column would also render data from both neighboring columns.
 const ColumnGap = 256 << 10
 
 // gapOf returns the padding between columns for a file with this row count.
@@ -131,7 +134,8 @@ func (p *parquetFiles) plan(layout wire.Layout) (*plan, error) {
 	return out, nil
 }
 
-// join makes all columns of a small, single-block Parquet file one unit of rendering, so that one scan produces the whole file.
+// join makes all columns of a small, single-block Parquet file one unit of rendering, so that one scan produces the
+// whole file.
 func (p *parquetFiles) join(out *plan, chunks [][]chunk) {
 	first := out.pieces[0]
 	out.pieces = []piece{{at: first.at, size: out.end - first.at, block: first.block, column: allColumns}}
@@ -148,7 +152,10 @@ func (p *parquetFiles) chunksOf(column int, layout wire.Layout, block int) (chun
 	c := &layout.Columns[column]
 	leaves := p.schema.leaves[column]
 	if c.Leaves == nil {
-		return []chunk{{leaf: &leaves[0], LeafSize: wire.LeafSize{Entries: layout.Rows[block], Values: layout.Rows[block] - c.Nulls[block]}}}
+		return []chunk{{
+			leaf:     &leaves[0],
+			LeafSize: wire.LeafSize{Entries: layout.Rows[block], Values: layout.Rows[block] - c.Nulls[block]},
+		}}
 	}
 	for i, size := range c.Leaves[block] {
 		chunks = append(chunks, chunk{leaf: &leaves[i], LeafSize: size})
@@ -175,7 +182,8 @@ func (p *parquetFiles) encode(dst []byte, f arrow.Field, chunks []chunk, rows []
 			a, err = sink.ToParquet(a, f.Type)
 		}
 		if err != nil {
-			return nil, fault.Errorf(fault.Unsupported, "column %q: %w", f.Name, err).WithHint("read the table as Arrow, CSV or NDJSON")
+			return nil, fault.Errorf(fault.Unsupported, "column %q: %w", f.Name, err).
+				WithHint("read the table as Arrow, CSV or NDJSON")
 		}
 		for i, l := range schema.Leaves(a, f.Nullable) {
 			leaves[i] = append(leaves[i], l)

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/internal/seeded"
 )
 
-// dictionary assigns codes to strings in order of first occurrence. It is a hash table with linear probing, because a Go map is
-// five times slower and every row passes through it.
+// dictionary assigns codes to strings in order of first occurrence. It is a hash table with linear probing, because a
+// Go map is five times slower and every row passes through it.
 type dictionary struct {
 	texts [][]byte // by code; they share the memory of the arrays
 	bytes int      // of all texts
@@ -18,15 +18,15 @@ type dictionary struct {
 	shift uint     // turns a hash into a slot index
 }
 
-// slot is a hash table entry: a string's key and dictionary code. The key for a string below 8 bytes is the string itself with
-// its length, so it needs no comparison. Other keys are hashes. Key 0 marks a free slot.
+// slot is a hash table entry: a string's key and dictionary code. The key for a string below 8 bytes is the string
+// itself with its length, so it needs no comparison. Other keys are hashes. Key 0 marks a free slot.
 type slot struct {
 	key  uint64
 	code uint32
 }
 
-// encodeTexts builds the Parquet dictionary for a string column chunk, and stores each value's dictionary code in codes. It
-// returns false if there are more than distinct different values.
+// encodeTexts builds the Parquet dictionary for a string column chunk, and stores each value's dictionary code in
+// codes. It returns false if there are more than distinct different values.
 func encodeTexts(codes []uint32, parts []schema.Leaf, distinct int) (d *dictionary, ok bool) {
 	width := uint(max(6, 2+bits.Len(uint(distinct))))
 	d = &dictionary{texts: make([][]byte, 0, distinct), slots: make([]slot, 1<<width), shift: 64 - width}
@@ -43,7 +43,8 @@ func encodeTexts(codes []uint32, parts []schema.Leaf, distinct int) (d *dictiona
 	return d, true
 }
 
-// recode sets the Parquet dictionary codes for input that is already dictionary-encoded. It looks up each distinct value once.
+// recode sets the Parquet dictionary codes for input that is already dictionary-encoded. It looks up each distinct
+// value once.
 func (d *dictionary) recode(codes []uint32, l schema.Leaf) bool {
 	a := l.Values.(*array.Dictionary)
 	known := make([]uint32, a.Dictionary().Len()) // new code plus 1, indexed by the page's code
@@ -58,8 +59,8 @@ func (d *dictionary) recode(codes []uint32, l schema.Leaf) bool {
 	return true
 }
 
-// translate sets codes up to the first stored code that is not known, and returns their number. It is not inlined, so that its
-// variables stay in registers.
+// translate sets codes up to the first stored code that is not known, and returns their number. It is not inlined, so
+// that its variables stay in registers.
 //
 //go:noinline
 func translate(codes []uint32, stored []uint16, known []uint32) int {
@@ -72,8 +73,8 @@ func translate(codes []uint32, stored []uint16, known []uint32) int {
 	return len(codes)
 }
 
-// encode sets the dictionary code for each value in a leaf column. The common case, a short string found at the first probe,
-// needs no call.
+// encode sets the dictionary code for each value in a leaf column. The common case, a short string found at the first
+// probe, needs no call.
 func (d *dictionary) encode(codes []uint32, l schema.Leaf) (ok bool) {
 	offsets, all := textsOf(l)
 	slots := d.slots
@@ -104,7 +105,8 @@ func shortKey(word uint64, n int) uint64 {
 
 func (d *dictionary) home(key uint64) uint64 { return seeded.Word(key) >> (d.shift & 63) }
 
-// codeOf returns a string's dictionary code, and adds the string if it is new. It returns false if the dictionary is full.
+// codeOf returns a string's dictionary code, and adds the string if it is new. It returns false if the dictionary is
+// full.
 func (d *dictionary) codeOf(text []byte) (code uint32, ok bool) {
 	var key uint64
 	if len(text) < 8 {

@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// placed is a column chunk with its file offset, and its min and max values in Parquet's plain encoding (nil if unknown).
+// placed is a column chunk with its file offset, and its min and max values in Parquet's plain encoding (nil if
+// unknown).
 type placed struct {
 	chunk
 	at       int64
@@ -48,7 +49,8 @@ func (s *parquetSchema) appendFooter(b []byte, groups []rowGroup) []byte {
 	c.i64(3, rows)
 	c.structures(4, len(groups), func(i int) { groups[i].write(&c) })
 	c.bytes(6, []byte("tarn"))
-	c.structures(7, leaves, func(int) { c.structure(1, func() {}) }) // the order of each type, for min_value and max_value
+	// the order of each type, for min_value and max_value
+	c.structures(7, leaves, func(int) { c.structure(1, func() {}) })
 	c.end()
 	b = le.AppendUint32(c.b, uint32(len(c.b)-start))
 	return append(b, parquetMagic...)
@@ -100,8 +102,8 @@ func (p *placed) write(c *compact) {
 	})
 }
 
-// plainBound converts a zone map's min or max (upper) from its key encoding (see index.AppendKey) to Parquet's plain encoding,
-// for column statistics. It returns nil if the value is unknown. t is the table column's type.
+// plainBound converts a zone map's min or max (upper) from its key encoding (see index.AppendKey) to Parquet's plain
+// encoding, for column statistics. It returns nil if the value is unknown. t is the table column's type.
 func (l *leaf) plainBound(t arrow.DataType, key []byte, upper bool) []byte {
 	if (len(key) == 0 && l.physical != typeByteArray) || key == nil {
 		return nil
@@ -131,8 +133,8 @@ func (l *leaf) plainBound(t arrow.DataType, key []byte, upper bool) []byte {
 	return le.AppendUint64(nil, v)
 }
 
-// floatBound converts a float column's zone map min or max to Parquet's plain encoding. Zero becomes -0 as a min and +0 as a
-// max.
+// floatBound converts a float column's zone map min or max to Parquet's plain encoding. Zero becomes -0 as a min and +0
+// as a max.
 func floatBound(t arrow.DataType, key []byte, upper bool) []byte {
 	v := index.FloatOfKey(key)
 	if math.IsNaN(v) {

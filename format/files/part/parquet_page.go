@@ -20,8 +20,9 @@ const (
 	rleDictionary = 8
 )
 
-// chunk is a Parquet column chunk: one leaf column of one block, with an optional dictionary page and a data page. Its size
-// follows from the segment's size statistics, because nothing is compressed, and levels and dictionary codes are bit-packed.
+// chunk is a Parquet column chunk: one leaf column of one block, with an optional dictionary page and a data page. Its
+// size follows from the segment's size statistics, because nothing is compressed, and levels and dictionary codes are
+// bit-packed.
 type chunk struct {
 	leaf *leaf
 	wire.LeafSize
@@ -75,8 +76,8 @@ func (l *leaf) plainWidth() int {
 	return l.width
 }
 
-// isFlat reports whether all entries of a Parquet column chunk have the same definition level, because the column is not nested
-// and all or none of its values are null.
+// isFlat reports whether all entries of a Parquet column chunk have the same definition level, because the column is
+// not nested and all or none of its values are null.
 func (c *chunk) isFlat() bool {
 	return c.leaf.maxDef == 1 && c.leaf.maxRep == 0 && (c.Values == 0 || c.Values == c.Entries)
 }
@@ -109,8 +110,8 @@ func pageHeader(dictionary bool, size, n int, encoding int32) []byte {
 	return c.b
 }
 
-// levelBytes returns the encoded size of n Parquet definition or repetition levels with maximum most, including the length
-// prefix: one RLE run if they are all the same, otherwise bit-packed.
+// levelBytes returns the encoded size of n Parquet definition or repetition levels with maximum most, including the
+// length prefix: one RLE run if they are all the same, otherwise bit-packed.
 func levelBytes(most, n int, same bool) int {
 	switch {
 	case most == 0:
@@ -129,8 +130,8 @@ func packedBytes(n, width int) int {
 
 func uvarintBytes(v uint64) int { return max(1, (bits.Len64(v)+6)/7) }
 
-// codeBits returns the bit width for the codes of an n-entry Parquet dictionary. It is at least 1, because some readers reject
-// 0.
+// codeBits returns the bit width for the codes of an n-entry Parquet dictionary. It is at least 1, because some readers
+// reject 0.
 func codeBits(n int) int { return max(1, bits.Len(uint(n-1))) }
 
 // append encodes the column chunk. parts holds the leaf column's values for one block, in consecutive slices.
@@ -141,7 +142,8 @@ func (c *chunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
 		have.Values += l.Count()
 	}
 	if have.Entries != c.Entries || have.Values != c.Values {
-		return nil, fmt.Errorf("column chunk has %d values in %d entries; the segment layout predicts %d in %d", have.Values, have.Entries, c.Values, c.Entries)
+		return nil, fmt.Errorf("column chunk has %d values in %d entries; the segment layout predicts %d in %d",
+			have.Values, have.Entries, c.Values, c.Entries)
 	}
 
 	switch {
@@ -162,7 +164,8 @@ func (c *chunk) appendTexts(b []byte, parts []schema.Leaf) ([]byte, error) {
 	codes := arrow.GetData[uint32](scratch)
 	d, ok := encodeTexts(codes, parts, c.Distinct)
 	if !ok || len(d.texts) != c.Distinct || d.bytes != c.DistinctBytes {
-		return nil, fmt.Errorf("the dictionary does not match the layout, which has %d distinct values in %d bytes", c.Distinct, c.DistinctBytes)
+		return nil, fmt.Errorf("the dictionary does not match the layout, which has %d distinct values in %d bytes",
+			c.Distinct, c.DistinctBytes)
 	}
 	b = append(b, pageHeader(true, c.dictionaryBytes(), c.Distinct, plain)...)
 	for _, text := range d.texts {
@@ -202,8 +205,8 @@ func (c *chunk) appendLevels(b []byte, parts []schema.Leaf) []byte {
 	return b
 }
 
-// appendPacked writes the differences between values and base as one bit-packed run of Parquet's hybrid encoding, lowest bit first. It
-// returns false if a difference exceeds most.
+// appendPacked writes the differences between values and base as one bit-packed run of Parquet's hybrid encoding,
+// lowest bit first. It returns false if a difference exceeds most.
 func appendPacked[T uint8 | uint32 | uint64](b []byte, values []T, base, most T) (_ []byte, ok bool) {
 	width := codeBits(int(most) + 1)
 	groups := (len(values) + 7) / 8
@@ -236,8 +239,8 @@ func appendPacked[T uint8 | uint32 | uint64](b []byte, values []T, base, most T)
 	return b, true
 }
 
-// packGroups is the fast path of appendPacked for groups of eight valid values with less than 16 bits, and returns the number of
-// groups. It needs 16 spare bytes in out. It multiplies, because shifts by a variable are slower.
+// packGroups is the fast path of appendPacked for groups of eight valid values with less than 16 bits, and returns the
+// number of groups. It needs 16 spare bytes in out. It multiplies, because shifts by a variable are slower.
 func packGroups[T uint8 | uint32 | uint64](out []byte, values []T, base, most T, width int) (n int) {
 	one := uint64(1) << width
 	four := uint64(1) << (4 * width)
@@ -253,7 +256,9 @@ func packGroups[T uint8 | uint32 | uint64](out []byte, values []T, base, most T,
 		if v[4]-base > most || v[5]-base > most || v[6]-base > most || v[7]-base > most {
 			break
 		}
-		carry, high := bits.Mul64(four, uint64(v[4]-base)+one*(uint64(v[5]-base)+one*(uint64(v[6]-base)+one*uint64(v[7]-base))))
+		carry, high := bits.Mul64(
+			four, uint64(v[4]-base)+one*(uint64(v[5]-base)+one*(uint64(v[6]-base)+one*uint64(v[7]-base))),
+		)
 		le.PutUint64(group[:], low|high)
 		le.PutUint64(group[8:], carry)
 	}

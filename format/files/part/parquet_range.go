@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// useRange gives an integer column chunk a dictionary of all integers between its bounds, if that saves a third of its bytes. This
-// is frame-of-reference encoding in Parquet's terms, and its size follows from the zone map:
+// useRange gives an integer column chunk a dictionary of all integers between its bounds, if that saves a third of its
+// bytes. This is frame-of-reference encoding in Parquet's terms, and its size follows from the zone map:
 //
 //	values 103 100 103    dictionary 100 101 102 103    codes 3 0 3
 func (p *placed) useRange() {

@@ -50,9 +50,11 @@ func rowsInRanges(t *testing.T, rows int64, ranges ...valueRange) arrow.RecordBa
 func TestRangeDictionaries(t *testing.T) {
 	types := arrow.PrimitiveTypes
 	ranges := []valueRange{
-		{types.Int8, -128, 256}, {types.Uint16, 65000, 536}, {types.Int32, -5, 10}, {types.Uint32, math.MaxInt32 - 5, 10},
+		{types.Int8, -128, 256}, {types.Uint16, 65000, 536}, {types.Int32, -5, 10},
+		{types.Uint32, math.MaxInt32 - 5, 10},
 		{types.Int64, math.MinInt64, 1}, {types.Int64, math.MaxInt64 - 2, 3}, {types.Uint64, math.MaxInt64 - 5, 10},
-		{&arrow.Decimal128Type{Precision: 7, Scale: 1}, -5, 10}, {&arrow.Decimal128Type{Precision: 18, Scale: 2}, -5, 10},
+		{&arrow.Decimal128Type{Precision: 7, Scale: 1}, -5, 10},
+		{&arrow.Decimal128Type{Precision: 18, Scale: 2}, -5, 10},
 	}
 	for width := range 15 {
 		ranges = append(ranges, valueRange{types.Int64, -3, 1<<width + 1})

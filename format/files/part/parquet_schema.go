@@ -40,7 +40,8 @@ type element struct {
 	logical    func(c *compact) // writes the LogicalType; nil: none
 }
 
-// leaf is a primitive (leaf) column of a Parquet schema, with its path and its maximum definition and repetition levels.
+// leaf is a primitive (leaf) column of a Parquet schema, with its path and its maximum definition and repetition
+// levels.
 type leaf struct {
 	element
 	path           []string
@@ -66,8 +67,8 @@ func newParquetSchema(s *arrow.Schema) (*parquetSchema, error) {
 	return out, nil
 }
 
-// number assigns field ids to the Parquet schema elements. Repeated groups get none, because they are only Parquet's encoding
-// of lists and maps.
+// number assigns field ids to the Parquet schema elements. Repeated groups get none, because they are only Parquet's
+// encoding of lists and maps.
 func (s *parquetSchema) number(ids []int32) {
 	for i := range s.elements {
 		if s.elements[i].repetition != repeated {
@@ -108,7 +109,9 @@ func (b *schemaBuilder) column(f arrow.Field, at leaf) error {
 		e.converted = 1
 		e.logical = func(c *compact) { c.structure(2, func() {}) }
 		e.children = 1
-		at = b.group(element{name: "key_value", repetition: repeated, physical: -1, converted: -1, children: 2}, b.group(e, at))
+		at = b.group(
+			element{name: "key_value", repetition: repeated, physical: -1, converted: -1, children: 2}, b.group(e, at),
+		)
 		if err := b.column(arrow.Field{Name: "key", Type: t.KeyType()}, at); err != nil {
 			return err
 		}
@@ -117,7 +120,9 @@ func (b *schemaBuilder) column(f arrow.Field, at leaf) error {
 		e.converted = 3
 		e.logical = func(c *compact) { c.structure(3, func() {}) }
 		e.children = 1
-		at = b.group(element{name: "list", repetition: repeated, physical: -1, converted: -1, children: 1}, b.group(e, at))
+		at = b.group(
+			element{name: "list", repetition: repeated, physical: -1, converted: -1, children: 1}, b.group(e, at),
+		)
 		return b.column(arrow.Field{Name: "element", Type: t.Elem(), Nullable: true}, at)
 	}
 	if err := e.setType(f.Type); err != nil {
@@ -256,7 +261,8 @@ func DecimalWidth(digits int32) int {
 func (e *element) time(logical int16, unit arrow.TimeUnit, utc bool) {
 	id := map[arrow.TimeUnit]int16{arrow.Millisecond: 1, arrow.Microsecond: 2, arrow.Nanosecond: 3}[unit]
 	if utc && unit != arrow.Nanosecond {
-		e.converted = int32(2*logical-7) + int32(id) - 1 // TIME_MILLIS 7, TIME_MICROS 8, TIMESTAMP_MILLIS 9, TIMESTAMP_MICROS 10
+		// TIME_MILLIS 7, TIME_MICROS 8, TIMESTAMP_MILLIS 9, TIMESTAMP_MICROS 10
+		e.converted = int32(2*logical-7) + int32(id) - 1
 	}
 	e.logical = func(c *compact) {
 		c.structure(logical, func() {

@@ -1,5 +1,5 @@
-// Package part presents a segment as a Parquet, CSV, NDJSON or Arrow file. The file size is known in advance, and each piece of
-// a file (a block, or one column of a block) is rendered on demand.
+// Package part presents a segment as a Parquet, CSV, NDJSON or Arrow file. The file size is known in advance, and each
+// piece of a file (a block, or one column of a block) is rendered on demand.
 //
 //	files, err := part.NewFiles(part.Parquet, table.Schema.Schema())
 //	…
@@ -8,11 +8,11 @@
 //	…
 //	n, err := file.ReadAt(ctx, buffer, offset)
 //
-// Files are uncompressed, so the size of each piece follows from the segment's layout: stored statistics about value sizes.
-// Parquet and Arrow files are padded to an upper bound that is computed from the catalog.
+// Files are uncompressed, so the size of each piece follows from the segment's layout: stored statistics about value
+// sizes. Parquet and Arrow files are padded to an upper bound that is computed from the catalog.
 //
-// A file depends on nothing but the segment, its deleted rows, the table's columns and the reader's restriction, so it has
-// the same bytes on every node. See [Namer] for what keeps that true from release to release, and
+// A file depends on nothing but the segment, its deleted rows, the table's columns and the reader's restriction, so it
+// has the same bytes on every node. See [Namer] for what keeps that true from release to release, and
 // docs/decisions/0152-files-without-rendering.md for the reasons.
 package part
 
@@ -51,7 +51,8 @@ type Lake interface {
 	// Layout returns a segment's row counts and value sizes per block.
 	Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error)
 
-	// Scan runs q. A batch is valid until the next iteration, unless it is retained. It may have the types that wire.Decoding in ctx allows.
+	// Scan runs q. A batch is valid until the next iteration, unless it is retained. It may have the types that
+	// wire.Decoding in ctx allows.
 	Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error]
 }
 
@@ -76,8 +77,8 @@ func Empty() wire.Segment {
 
 const emptyID = "empty"
 
-// AddedOrEmpty returns the segments that changes add to a table's files. A table without segments gets Empty, because engines
-// treat a glob without matches as an error.
+// AddedOrEmpty returns the segments that changes add to a table's files. A table without segments gets Empty, because
+// engines treat a glob without matches as an error.
 func AddedOrEmpty(changes wire.TableChanges) []wire.Segment {
 	if changes.Table.Segments > 0 {
 		return changes.Added
@@ -87,7 +88,8 @@ func AddedOrEmpty(changes wire.TableChanges) []wire.Segment {
 	return []wire.Segment{empty}
 }
 
-// FilesOf returns a function that gives the file renderer for these columns in a format. Each renderer is created on first use.
+// FilesOf returns a function that gives the file renderer for these columns in a format. Each renderer is created on
+// first use.
 func FilesOf(columns wire.SchemaInfo) func(Format) (*Files, error) {
 	all := map[Format]func() (*Files, error){}
 	for _, f := range Formats() {
@@ -106,7 +108,11 @@ type Files struct {
 }
 
 func newFiles(format Format, s *schema.Schema) *Files {
-	return &Files{format: format, columns: s.Arrow(), projection: projection{expires: make([]atomic.Int64, len(s.Fields))}}
+	return &Files{
+		format:     format,
+		columns:    s.Arrow(),
+		projection: projection{expires: make([]atomic.Int64, len(s.Fields))},
+	}
 }
 
 // encoding renders segments in one file format: Parquet, Arrow, or text (CSV and NDJSON).
@@ -118,8 +124,8 @@ type encoding interface {
 	plan(wire.Layout) (*plan, error)
 }
 
-// NewFiles returns a renderer that presents a table's segments as files in one format. It fails with fault.Unsupported if the
-// format cannot represent a column type in schema s.
+// NewFiles returns a renderer that presents a table's segments as files in one format. It fails with fault.Unsupported
+// if the format cannot represent a column type in schema s.
 func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 	f := newFiles(format, s)
 	var err error
@@ -139,8 +145,8 @@ func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 	return f, nil
 }
 
-// NewNumberedFiles returns a Parquet renderer whose files have field ids at all nesting levels, as Iceberg requires. ids lists
-// the ids of all columns and their nested fields, elements, keys and values, in preorder.
+// NewNumberedFiles returns a Parquet renderer whose files have field ids at all nesting levels, as Iceberg requires.
+// ids lists the ids of all columns and their nested fields, elements, keys and values, in preorder.
 func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
 	f := newFiles(Parquet, s)
 	p, err := newParquetFiles(f.columns, ids)
@@ -151,14 +157,14 @@ func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
 	return f, nil
 }
 
-// Size returns the file size for a segment without contacting the cluster. If the size is not known, the file must be opened.
-// That applies to segments without size statistics, after a nested column changed type, and for CSV and NDJSON after rows were
-// deleted or columns were dropped or changed type.
+// Size returns the file size for a segment without contacting the cluster. If the size is not known, the file must be
+// opened. That applies to segments without size statistics, after a nested column changed type, and for CSV and NDJSON
+// after rows were deleted or columns were dropped or changed type.
 func (f *Files) Size(s wire.Segment) (size int64, known bool) { return f.size(s) }
 
-// Open opens a segment for reading as a file. It fetches the segment's size statistics unless they are cached, and renders a
-// small file at once. Besides the errors of File.Borrow, it fails with fault.Internal if the statistics do not match the
-// catalog.
+// Open opens a segment for reading as a file. It fetches the segment's size statistics unless they are cached, and
+// renders a small file at once. Besides the errors of File.Borrow, it fails with fault.Internal if the statistics do
+// not match the catalog.
 func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*File, error) {
 	const pieceBytes, fileBytes = 400, 1 << 10 // of the plan and the footer; estimates
 	pieces := p.Segment.Blocks
@@ -166,14 +172,15 @@ func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*Fil
 		pieces *= f.columns.NumFields()
 	}
 
-	e, err := cache.get(ctx, cache.plans, pieceKey{part: p.Key, format: f.format}, int64(fileBytes+pieces*pieceBytes), func(ctx context.Context, e *entry) {
-		var opened *file
-		err := guarded(p, func() (err error) {
-			opened, err = f.open(ctx, lake, p, cache)
-			return err
+	e, err := cache.get(ctx, cache.plans, pieceKey{part: p.Key, format: f.format}, int64(fileBytes+pieces*pieceBytes),
+		func(ctx context.Context, e *entry) {
+			var opened *file
+			err := guarded(p, func() (err error) {
+				opened, err = f.open(ctx, lake, p, cache)
+				return err
+			})
+			cache.plans.fill(e, opened, err)
 		})
-		cache.plans.fill(e, opened, err)
-	})
 	if err != nil {
 		return nil, err
 	}
@@ -181,8 +188,8 @@ func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*Fil
 	return &File{e.value.(*file), lake, p}, nil
 }
 
-// smallFile is the size up to which a file is rendered on open, because the kernel reads all of it anyway. Programs that use
-// mmap survive a failed open, but not a failed read.
+// smallFile is the size up to which a file is rendered on open, because the kernel reads all of it anyway. Programs
+// that use mmap survive a failed open, but not a failed read.
 const smallFile = 256 << 10
 
 func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*file, error) {
@@ -206,7 +213,9 @@ func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*fil
 		size = needed
 	}
 	if size < needed || (size > needed && plan.footer == nil) {
-		return nil, fault.Errorf(fault.Internal, "segment %s of table %q: its %s file has %d bytes, but was listed with %d", p.Segment.ID, p.Table, f.format, needed, size)
+		return nil, fault.Errorf(fault.Internal,
+			"segment %s of table %q: its %s file has %d bytes, but was listed with %d",
+			p.Segment.ID, p.Table, f.format, needed, size)
 	}
 
 	opened := &file{plan: plan, files: f, cache: cache, rows: layout.Rows, size: size, streams: map[int]stream{}}

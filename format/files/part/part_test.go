@@ -61,18 +61,31 @@ var columnTypes = []struct {
 	{arrow.FixedWidthTypes.Date32, [2]string{`"1969-07-20"`, `"2026-02-28"`}},
 	{arrow.FixedWidthTypes.Time64us, [2]string{`"12:34:56.000007"`, `"00:00:00"`}},
 	{&arrow.TimestampType{Unit: arrow.Microsecond}, [2]string{`"1969-07-20 20:17:40"`, `"2026-02-28 01:02:03.000004"`}},
-	{&arrow.TimestampType{Unit: arrow.Nanosecond, TimeZone: "UTC"}, [2]string{`"1969-07-20 20:17:40Z"`, `"2026-02-28 01:02:03.000000004Z"`}},
+	{
+		&arrow.TimestampType{Unit: arrow.Nanosecond, TimeZone: "UTC"},
+		[2]string{`"1969-07-20 20:17:40Z"`, `"2026-02-28 01:02:03.000000004Z"`},
+	},
 	{&arrow.TimestampType{Unit: arrow.Second}, [2]string{`"1969-07-20 20:17:40"`, `"2026-02-28 01:02:03"`}},
 	{schema.JSON, [2]string{`"{\"a\":\n[1, \"é\"]}"`, `"7"`}},
 	{schema.Interval, [2]string{`{"months": -14, "days": 3, "nanoseconds": 1000}`, `{}`}},
-	{arrow.MapOf(schema.Interval, arrow.ListOf(schema.JSON)), [2]string{`[{"key": {"days": 1}, "value": ["[]", null]}]`, `[]`}},
+	{
+		arrow.MapOf(schema.Interval, arrow.ListOf(schema.JSON)),
+		[2]string{`[{"key": {"days": 1}, "value": ["[]", null]}]`, `[]`},
+	},
 	{arrow.ListOf(arrow.PrimitiveTypes.Int32), [2]string{"[1, null, 3]", "[]"}},
 	{arrow.ListOf(arrow.ListOf(arrow.BinaryTypes.String)), [2]string{`[["a", null], [], null]`, `[["bc"]]`}},
 	{
-		arrow.StructOf(arrow.Field{Name: "x", Type: arrow.PrimitiveTypes.Int64, Nullable: true}, arrow.Field{Name: "y", Type: arrow.BinaryTypes.String, Nullable: true}),
+		arrow.StructOf(arrow.Field{
+			Name:     "x",
+			Type:     arrow.PrimitiveTypes.Int64,
+			Nullable: true,
+		}, arrow.Field{Name: "y", Type: arrow.BinaryTypes.String, Nullable: true}),
 		[2]string{`{"x": 5, "y": null}`, `{"x": null, "y": "z"}`},
 	},
-	{arrow.MapOf(arrow.BinaryTypes.String, arrow.PrimitiveTypes.Int64), [2]string{`[{"key": "k", "value": 1}, {"key": "l", "value": null}]`, `[]`}},
+	{
+		arrow.MapOf(arrow.BinaryTypes.String, arrow.PrimitiveTypes.Int64),
+		[2]string{`[{"key": "k", "value": 1}, {"key": "l", "value": null}]`, `[]`},
+	},
 }
 
 // rowsOfAllTypes returns so many rows. Every seventh value is null, and the second column of each type has no null.
@@ -117,7 +130,9 @@ func createTable(t testing.TB, c *client.Client, name string, batch arrow.Record
 }
 
 // openParts returns the files of all segments of a table, and how many of their sizes the catalog has told.
-func openParts(t testing.TB, c *client.Client, table string, format part.Format, cache *part.Cache) (files []*part.File, listed int) {
+func openParts(
+	t testing.TB, c *client.Client, table string, format part.Format, cache *part.Cache,
+) (files []*part.File, listed int) {
 	t.Helper()
 	info, err := c.Table(t.Context(), table, expr.At{})
 	if err != nil {
@@ -142,7 +157,12 @@ func openParts(t testing.TB, c *client.Client, table string, format part.Format,
 
 	for _, seg := range list.Segments {
 		_, key := namer.Name(seg)
-		f, err := all.Open(t.Context(), c, part.Part{Key: key, Table: table, Segment: seg, At: func(context.Context) expr.At { return at }}, cache)
+		f, err := all.Open(
+			t.Context(),
+			c,
+			part.Part{Key: key, Table: table, Segment: seg, At: func(context.Context) expr.At { return at }},
+			cache,
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -215,7 +235,8 @@ func arrowRowsOf(t testing.TB, b []byte) arrow.Table {
 	return array.NewTableFromRecords(r.Schema(), batches)
 }
 
-// checkTable compares the files of a table, which has one segment at most, with its rows. It returns the formats whose sizes were measured.
+// checkTable compares the files of a table, which has one segment at most, with its rows. It returns the formats whose
+// sizes were measured.
 func checkTable(t *testing.T, c *client.Client, table string) (measured []part.Format) {
 	t.Helper()
 	r, err := c.Query(t.Context(), &expr.Query{Table: table})
@@ -254,11 +275,12 @@ func checkTable(t *testing.T, c *client.Client, table string) (measured []part.F
 func written(t *testing.T, format part.Format, s *arrow.Schema, rows []arrow.RecordBatch) []byte {
 	t.Helper()
 	var file bytes.Buffer
-	_, err := sink.Printer{Out: &file, Format: string(format)}.Print(s, func(yield func(arrow.RecordBatch, error) bool) {
-		for _, batch := range rows {
-			yield(batch, nil)
-		}
-	}, 0)
+	_, err := sink.Printer{Out: &file, Format: string(format)}.Print(s,
+		func(yield func(arrow.RecordBatch, error) bool) {
+			for _, batch := range rows {
+				yield(batch, nil)
+			}
+		}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -268,7 +290,8 @@ func written(t *testing.T, format part.Format, s *arrow.Schema, rows []arrow.Rec
 func sameRows(t *testing.T, format part.Format, got, want arrow.Table) {
 	t.Helper()
 	if got.NumRows() != want.NumRows() || got.NumCols() != want.NumCols() {
-		t.Fatalf("%s: %d rows of %d columns; want %d of %d", format, got.NumRows(), got.NumCols(), want.NumRows(), want.NumCols())
+		t.Fatalf("%s: %d rows of %d columns; want %d of %d",
+			format, got.NumRows(), got.NumCols(), want.NumRows(), want.NumCols())
 	}
 	for i, f := range want.Schema().Fields() {
 		if g := got.Schema().Field(i); g.Name != f.Name || !arrow.TypeEqual(g.Type, f.Type) {
@@ -446,8 +469,8 @@ func TestBytesOutliveTheirPiece(t *testing.T) {
 	}
 }
 
-// TestNamesKeepTheirBytes fails if a release would give a name other bytes. Then raise Revision in name.go, and replace the name and the
-// hashes here together.
+// TestNamesKeepTheirBytes fails if a release would give a name other bytes. Then raise Revision in name.go, and replace
+// the name and the hashes here together.
 func TestNamesKeepTheirBytes(t *testing.T) {
 	namer, err := part.NewNamer(wire.TableInfo{ID: "1"})
 	if err != nil {
@@ -460,7 +483,10 @@ func TestNamesKeepTheirBytes(t *testing.T) {
 	c := startLake(t)
 	createTable(t, c, "t", rowsOfAllTypes(t, 100))
 	for format, want := range map[part.Format]string{
-		part.Parquet: "b3d4f6bf0841ee35", part.CSV: "7c681e0bdddc3ad0", part.NDJSON: "b374b71b727a39ce", part.Arrow: "c656cc097f0d2eb8",
+		part.Parquet: "b3d4f6bf0841ee35",
+		part.CSV:     "7c681e0bdddc3ad0",
+		part.NDJSON:  "b374b71b727a39ce",
+		part.Arrow:   "c656cc097f0d2eb8",
 	} {
 		files, _ := openParts(t, c, "t", format, newCache())
 		if got := fmt.Sprintf("%016x", xxh3.Hash(contents(t, files[0]))); got != want {

@@ -104,24 +104,28 @@ type partitionKey struct {
 	name string // before the "="
 	text bool   // the value is a string
 
-	// other replaces name for a value that some reader would misinterpret. It is empty if name is not a column name, because
-	// the value then overrides no column.
+	// other replaces name for a value that some reader would misinterpret. It is empty if name is not a column name,
+	// because the value then overrides no column.
 	other string
 }
 
-// partitionKeys chooses the keys for key=value partition directories, so that readers get the same values with and without
-// support for Hive partitions.
+// partitionKeys chooses the keys for key=value partition directories, so that readers get the same values with and
+// without support for Hive partitions.
 //
-// DuckDB replaces a column by the directory value of the same name, and guesses its type among DATE, TIMESTAMP, BIGINT and
-// VARCHAR. So a key has the name of its column only if the values survive that: integers within BIGINT, dates, and strings (see
-// dir). Other keys are called NAME_text, a column that the file does not have.
+// DuckDB replaces a column by the directory value of the same name, and guesses its type among DATE, TIMESTAMP, BIGINT
+// and VARCHAR. So a key has the name of its column only if the values survive that: integers within BIGINT, dates, and
+// strings (see dir). Other keys are called NAME_text, a column that the file does not have.
 func partitionKeys(s *schema.Schema, by []schema.Transform) []partitionKey {
 	keys := make([]partitionKey, len(by))
 	taken := map[string]bool{}
 	for i, t := range by {
 		dt := t.SourceType(s)
-		k := partitionKey{name: t.Name(s), text: dt != nil && dt.ID() == arrow.STRING && (t.Kind == schema.Identity || t.Kind == schema.Truncate)}
-		standsForColumn := t.Kind == schema.Identity && t.Path == "" && survivesGuess(dt) && !taken[strings.ToLower(k.name)]
+		k := partitionKey{
+			name: t.Name(s),
+			text: dt != nil && dt.ID() == arrow.STRING && (t.Kind == schema.Identity || t.Kind == schema.Truncate),
+		}
+		standsForColumn := t.Kind == schema.Identity && t.Path == "" && survivesGuess(dt) &&
+			!taken[strings.ToLower(k.name)]
 		if standsForColumn {
 			k.other = k.name + "-text"
 		} else if t.Kind == schema.Identity && !survivesGuess(dt) {
@@ -156,22 +160,24 @@ func survivesGuess(dt arrow.DataType) bool {
 		return false
 	}
 	switch dt.ID() {
-	case arrow.STRING, arrow.DATE32, arrow.INT8, arrow.INT16, arrow.INT32, arrow.INT64, arrow.UINT8, arrow.UINT16, arrow.UINT32:
+	case arrow.STRING, arrow.DATE32, arrow.INT8, arrow.INT16, arrow.INT32, arrow.INT64, arrow.UINT8, arrow.UINT16,
+		arrow.UINT32:
 		return true
 	}
 	return false
 }
 
-// dir returns the key=value directory name for one partition value. A value that some reader would misread gets an alternative
-// key:
+// dir returns the key=value directory name for one partition value. A value that some reader would misread gets an
+// alternative key:
 //
 //	country-text=a%2Fb                       ClickHouse does not decode %XX
 //	country-text=%3007                       DuckDB reads 007 as a number
 //	country-text=__HIVE_DEFAULT_PARTITION__  ClickHouse reads this text
 //	country=SE
 //
-// Readers then take the value from the file, or fail because the keys differ. ClickHouse looks for partitions in the first path
-// only, so the alternative key sorts before the column name. A name that is too long gets a different key, too.
+// Readers then take the value from the file, or fail because the keys differ. ClickHouse looks for partitions in the
+// first path only, so the alternative key sorts before the column name. A name that is too long gets a different key,
+// too.
 func (k partitionKey) dir(v schema.PartitionValue) string {
 	value := escape(v.Text)
 	switch {

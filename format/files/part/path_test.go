@@ -13,7 +13,10 @@ func val(text string) schema.PartitionValue { return schema.PartitionValue{Text:
 
 var null = schema.PartitionValue{Null: true}
 
-var oddTexts = []string{"", "a/b", "..", ".csv", "a=b", "%41", "漢字", "a\x00b", "\xff\xfe", "NULL", "01", strings.Repeat("ü", 300), strings.Repeat("/", 300)}
+var oddTexts = []string{
+	"", "a/b", "..", ".csv", "a=b", "%41", "漢字", "a\x00b", "\xff\xfe", "NULL", "01", strings.Repeat("ü", 300),
+	strings.Repeat("/", 300),
+}
 
 func FuzzEscape(f *testing.F) {
 	for _, s := range oddTexts {
@@ -31,7 +34,10 @@ func FuzzEscape(f *testing.F) {
 		if strings.HasPrefix(escapeVisible(s), ".") {
 			t.Errorf("%q becomes hidden", s)
 		}
-		for _, name := range []string{TableDir("t" + s), partitionKey{name: "k" + s, text: true}.dir(val("v")), partitionKey{name: "k", text: true}.dir(val(s))} {
+		for _, name := range []string{
+			TableDir("t" + s), partitionKey{name: "k" + s, text: true}.dir(val("v")),
+			partitionKey{name: "k", text: true}.dir(val(s)),
+		} {
 			if len(name) > maxName || !utf8.ValidString(name) || strings.ContainsAny(name, "/\x00") {
 				t.Errorf("%q becomes %q", s, name)
 			}
@@ -90,7 +96,8 @@ func TestPartitionKeys(t *testing.T) {
 		return schema.Field{ID: id, Name: name, Type: dt}
 	}
 	s := &schema.Schema{ID: 1, Fields: []schema.Field{
-		field(1, "country", "string"), field(2, "n", "int32"), field(3, "big", "uint64"), field(4, "price", "decimal(9,2)"),
+		field(1, "country", "string"), field(2, "n", "int32"), field(3, "big", "uint64"),
+		field(4, "price", "decimal(9,2)"),
 		field(5, "ts", "timestamp[us, UTC]"), field(6, "TS_DAY", "string"), field(7, "day", "date"),
 	}}
 	for want, exprs := range map[string][]string{

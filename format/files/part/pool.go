@@ -28,11 +28,17 @@ type pool struct {
 }
 
 func newPool(limit, keep int64) *pool {
-	return &pool{limit: limit, keep: keep, freed: make(chan struct{}, 1), turn: make(chan struct{}, 1), all: map[pieceKey]*entry{}}
+	return &pool{
+		limit: limit,
+		keep:  keep,
+		freed: make(chan struct{}, 1),
+		turn:  make(chan struct{}, 1),
+		all:   map[pieceKey]*entry{},
+	}
 }
 
-// A partly read cache entry is protected from eviction for grace after each read, unless other readers have waited for memory
-// for mostBlocked.
+// A partly read cache entry is protected from eviction for grace after each read, unless other readers have waited for
+// memory for mostBlocked.
 const (
 	grace       = 200 * time.Millisecond
 	mostBlocked = time.Second
@@ -45,7 +51,8 @@ type pieceKey struct {
 	piece  int
 }
 
-// entry is a cache entry: a file's rendered byte range, or its offset table. value and err are set before ready is closed.
+// entry is a cache entry: a file's rendered byte range, or its offset table. value and err are set before ready is
+// closed.
 type entry struct {
 	key   pieceKey
 	bytes int64
@@ -123,8 +130,8 @@ func (p *pool) use(e *entry) *entry {
 	return e
 }
 
-// takeNew returns a new cache entry for the caller to fill, or nil if the key is already cached or readers are waiting for
-// memory.
+// takeNew returns a new cache entry for the caller to fill, or nil if the key is already cached or readers are waiting
+// for memory.
 func (p *pool) takeNew(key pieceKey, bytes int64) *entry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,8 +141,8 @@ func (p *pool) takeNew(key pieceKey, bytes int64) *entry {
 	return p.add(key, bytes)
 }
 
-// add evicts cache entries until the new entry fits, and adds it with one reference. It returns nil if too little can be
-// evicted yet.
+// add evicts cache entries until the new entry fits, and adds it with one reference. It returns nil if too little can
+// be evicted yet.
 func (p *pool) add(key pieceKey, bytes int64) *entry {
 	for (p.used > 0 && p.used+bytes > p.limit) || p.readBytes > p.keep {
 		oldest := p.evictable()
@@ -162,7 +169,9 @@ func (p *pool) evictable() *entry {
 	switch {
 	case p.read.Len() > 0 && (unread == nil || time.Since(unread.Value.(*entry).idle) < abandoned):
 		return p.read.Front().Value.(*entry)
-	case unread != nil && (time.Since(unread.Value.(*entry).idle) >= grace || (!p.blocked.IsZero() && time.Since(p.blocked) >= mostBlocked)):
+	case unread != nil &&
+		(time.Since(unread.Value.(*entry).idle) >= grace ||
+			(!p.blocked.IsZero() && time.Since(p.blocked) >= mostBlocked)):
 		return unread.Value.(*entry)
 	}
 	return nil
@@ -180,7 +189,8 @@ func (p *pool) unlist(e *entry) {
 	e.place = nil
 }
 
-// fill stores a value or an error in a pending cache entry, and wakes its readers. After an error, the next reader tries again.
+// fill stores a value or an error in a pending cache entry, and wakes its readers. After an error, the next reader
+// tries again.
 func (p *pool) fill(e *entry, value any, err error) {
 	p.mu.Lock()
 	e.value = value

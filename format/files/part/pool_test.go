@@ -19,7 +19,8 @@ func read(t *testing.T, p *pool, piece int, size, bytes int64) (made bool) {
 	return made
 }
 
-// TestPiecesOutliveTheirReads: with room for two pieces and ten readers, each piece is made once. The clock is that of synctest.
+// TestPiecesOutliveTheirReads: with room for two pieces and ten readers, each piece is made once. The clock is that of
+// synctest.
 func TestPiecesOutliveTheirReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(200, 200)

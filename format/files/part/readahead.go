@@ -24,8 +24,8 @@ type window struct {
 	entries []*entry // to be filled; nil for a piece that is cached already
 }
 
-// projection predicts the columns that a query reads in its next file or block from the columns that it read recently. It is
-// safe for concurrent use.
+// projection predicts the columns that a query reads in its next file or block from the columns that it read recently.
+// It is safe for concurrent use.
 type projection struct {
 	scans   atomic.Int64
 	expires []atomic.Int64 // by column, as a value of scans
@@ -42,8 +42,8 @@ func (p *projection) add(column int) {
 
 func (p *projection) has(column int) bool { return p.scans.Load() < p.expires[column].Load() }
 
-// reserve returns the cache entries for one scan to fill: e, which is for f.pieces[first], the following blocks of its column, and the
-// same blocks of the predicted columns.
+// reserve returns the cache entries for one scan to fill: e, which is for f.pieces[first], the following blocks of its
+// column, and the same blocks of the predicted columns.
 func (f *File) reserve(first int, e *entry) []window {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -58,7 +58,8 @@ func (f *File) reserve(first int, e *entry) []window {
 	budget := f.cache.scanBytes() - f.bytesOf(first, n)
 	for i := first % perColumn; i < len(f.pieces); i += perColumn {
 		column := f.pieces[i].column
-		cost := max(f.bytesOf(i, n), 8*min(f.part.Segment.Rows, format.BlockRows)) // a decoded block may be larger than its pieces
+		// a decoded block may be larger than its pieces
+		cost := max(f.bytesOf(i, n), 8*min(f.part.Segment.Rows, format.BlockRows))
 		if !f.files.projection.has(column) || f.streams[column].next > i || cost > budget {
 			continue
 		}

@@ -94,7 +94,8 @@ func TestOneScanRendersThePredictedColumns(t *testing.T) {
 	want, first := read(3, 0, 1)
 	got, second := read(3, 0, 1)
 	if !slices.Equal(first, []int{1, 1, 1}) || !slices.Equal(second, []int{3}) || !bytes.Equal(got, want) {
-		t.Errorf("the scans of two files have %v and %v columns; equal bytes: %t", first, second, bytes.Equal(got, want))
+		t.Errorf("the scans of two files have %v and %v columns; equal bytes: %t",
+			first, second, bytes.Equal(got, want))
 	}
 
 	for range 8 {

@@ -12,15 +12,16 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// make scans the segment to fill cache entry e with the file's byte range f.pieces[first]. The same scan renders the read-ahead.
+// make scans the segment to fill cache entry e with the file's byte range f.pieces[first]. The same scan renders the
+// read-ahead.
 func (f *File) make(ctx context.Context, first int, e *entry) {
 	f.cache.workers <- struct{}{}
 	defer func() { <-f.cache.workers }()
 	f.fill(ctx, f.reserve(first, e))
 }
 
-// fill stores data or an error in all entries. A failed scan is repeated for each column, because damage in one column must not
-// affect the readers of another.
+// fill stores data or an error in all entries. A failed scan is repeated for each column, because damage in one column
+// must not affect the readers of another.
 func (f *File) fill(ctx context.Context, windows []window) {
 	err := guarded(f.part, func() error { return f.render(ctx, windows) })
 	for i, w := range windows {
@@ -36,18 +37,20 @@ func (f *File) fill(ctx context.Context, windows []window) {
 	}
 }
 
-// guarded turns a panic during rendering into an error, so that one segment with wrong size statistics does not crash the
-// process.
+// guarded turns a panic during rendering into an error, so that one segment with wrong size statistics does not crash
+// the process.
 func guarded(p Part, work func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = fault.Errorf(fault.Internal, "segment %s of table %q: %v\n%s", p.Segment.ID, p.Table, cause, debug.Stack())
+			err = fault.Errorf(fault.Internal, "segment %s of table %q: %v\n%s",
+				p.Segment.ID, p.Table, cause, debug.Stack())
 		}
 	}()
 	return work()
 }
 
-// render fills windows over the same blocks with one scan. The last block is held back until the scan ends, to detect surplus rows.
+// render fills windows over the same blocks with one scan. The last block is held back until the scan ends, to detect
+// surplus rows.
 func (f *File) render(ctx context.Context, windows []window) error {
 	pieces := f.pieces[windows[0].first:][:len(windows[0].entries)]
 	columns := f.columnsOf(windows)
@@ -56,7 +59,11 @@ func (f *File) render(ctx context.Context, windows []window) error {
 	next := 0
 	missing := int64(f.rows[pieces[next].block])
 
-	decoding := wire.Decoding{Recycle: true, Unexpanded: f.files.format != Arrow, WholeBlocks: f.files.format == Parquet}
+	decoding := wire.Decoding{
+		Recycle:     true,
+		Unexpanded:  f.files.format != Arrow,
+		WholeBlocks: f.files.format == Parquet,
+	}
 	for batch, err := range f.lake.Scan(wire.WithDecoding(ctx, decoding), f.query(ctx, pieces, columns)) {
 		if err == nil {
 			err = f.checkColumns(batch, columns)
@@ -104,8 +111,12 @@ func (f *File) columnsOf(windows []window) (columns []arrow.Field) {
 
 func (f *File) query(ctx context.Context, pieces []piece, columns []arrow.Field) *expr.Query {
 	q := &expr.Query{
-		Table: f.part.Table, At: f.part.At(ctx), Segments: []string{f.part.Segment.ID}, Stored: f.part.Stored, RestrictionID: &f.part.Restriction,
-		Blocks: &expr.Blocks{First: pieces[0].block, End: pieces[len(pieces)-1].block + 1},
+		Table:         f.part.Table,
+		At:            f.part.At(ctx),
+		Segments:      []string{f.part.Segment.ID},
+		Stored:        f.part.Stored,
+		RestrictionID: &f.part.Restriction,
+		Blocks:        &expr.Blocks{First: pieces[0].block, End: pieces[len(pieces)-1].block + 1},
 	}
 	if pieces[0].column != allColumns || f.part.Restriction != "" { // SELECT * needs the privilege on all columns
 		for _, c := range columns {
@@ -119,7 +130,8 @@ func (f *File) query(ctx context.Context, pieces []piece, columns []arrow.Field)
 func (f *File) checkColumns(batch arrow.RecordBatch, want []arrow.Field) error {
 	hasType := func(a arrow.Array, c arrow.Field) bool { return arrow.TypeEqual(format.Expanded(a.DataType()), c.Type) }
 	if !slices.EqualFunc(batch.Columns(), want, hasType) {
-		return fault.Errorf(fault.Internal, "a scan of table %q returned unexpected columns: %s", f.part.Table, batch.Schema())
+		return fault.Errorf(fault.Internal, "a scan of table %q returned unexpected columns: %s",
+			f.part.Table, batch.Schema())
 	}
 	return nil
 }
@@ -152,7 +164,8 @@ func (f *File) encodePiece(i int, rows []arrow.RecordBatch, column int) ([]byte,
 		return nil, f.damaged("block %d: %v", f.pieces[i].block, err)
 	}
 	if int64(len(data)) != size {
-		return nil, f.damaged("block %d has %d bytes as %s, but its layout predicts %d", f.pieces[i].block, len(data), f.files.format, size)
+		return nil, f.damaged("block %d has %d bytes as %s, but its layout predicts %d",
+			f.pieces[i].block, len(data), f.files.format, size)
 	}
 	return data, nil
 }
@@ -166,7 +179,9 @@ func release(rows []arrow.RecordBatch) (empty []arrow.RecordBatch) {
 }
 
 func (f *File) damaged(text string, args ...any) error {
-	return fault.Errorf(fault.Corrupt, "segment %s of table %q: "+text, append([]any{f.part.Segment.ID, f.part.Table}, args...)...).WithHint("tarn segment verify")
+	return fault.Errorf(fault.Corrupt, "segment %s of table %q: "+text,
+		append([]any{f.part.Segment.ID, f.part.Table}, args...)...).
+		WithHint("tarn segment verify")
 }
 
 // columnOf returns one column of several batches.

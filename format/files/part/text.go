@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/format/files/sink"
 )
 
-// textFiles renders segments as CSV or NDJSON, block by block, in the form that package sink writes. A block's size is known in
-// advance: the segment stores the values' text length, and every line has the same separators and keys.
+// textFiles renders segments as CSV or NDJSON, block by block, in the form that package sink writes. A block's size is
+// known in advance: the segment stores the values' text length, and every line has the same separators and keys.
 type textFiles struct {
 	head       []byte
 	separators int64 // bytes of a line besides its values
@@ -40,7 +40,8 @@ func (t *textFiles) size(s wire.Segment) (int64, bool) {
 
 func (t *textFiles) plan(layout wire.Layout) (*plan, error) {
 	if len(layout.Text) != len(layout.Rows) {
-		return nil, fmt.Errorf("the layout has text lengths for %d blocks; expected %d", len(layout.Text), len(layout.Rows))
+		return nil, fmt.Errorf("the layout has text lengths for %d blocks; expected %d",
+			len(layout.Text), len(layout.Rows))
 	}
 	p := newPlan(t.head)
 	for block, rows := range layout.Rows {

@@ -2,8 +2,8 @@ package part
 
 import "encoding/binary"
 
-// compact writes Thrift's compact protocol, in which Parquet has its headers and its footer. Fields of a struct are written in ascending
-// order of their ids. Source: Apache Thrift, doc/specs/thrift-compact-protocol.md.
+// compact writes Thrift's compact protocol, in which Parquet has its headers and its footer. Fields of a struct are
+// written in ascending order of their ids. Source: Apache Thrift, doc/specs/thrift-compact-protocol.md.
 type compact struct {
 	b    []byte
 	last []int16 // id of the last field of each open struct

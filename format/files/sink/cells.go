@@ -16,8 +16,8 @@ type run struct {
 	from, to int
 }
 
-// lineColumn renders one column's values as CSV or JSON cells. Each cell starts with prefix, unless it points directly into the
-// array.
+// lineColumn renders one column's values as CSV or JSON cells. Each cell starts with prefix, unless it points directly
+// into the array.
 type lineColumn struct {
 	prefix  []byte // separator and key
 	null    []byte // the cell for null

@@ -16,7 +16,9 @@ import (
 // through every format and back.
 func TestFilesRoundTrip(t *testing.T) {
 	dir := kit.Data(t, "formats")
-	files, err := source.Expand([]string{filepath.Join(dir, "parquet"), filepath.Join(dir, "avro", "*.avro"), filepath.Join(dir, "events")})
+	files, err := source.Expand([]string{
+		filepath.Join(dir, "parquet"), filepath.Join(dir, "avro", "*.avro"), filepath.Join(dir, "events"),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,8 +10,8 @@ import (
 
 // Lines writes rows as lines of CSV or JSON. It is not safe for concurrent use.
 //
-// It processes a few rows at a time (a run): each column renders its cells, and then all cells are joined. These loops are
-// short, and their branches are predictable.
+// It processes a few rows at a time (a run): each column renders its cells, and then all cells are joined. These loops
+// are short, and their branches are predictable.
 type Lines struct {
 	columns []lineColumn
 	end     []byte // line terminator
@@ -26,8 +26,8 @@ const (
 	runCells = 640
 )
 
-// NewCSVLines returns a CSV renderer for a schema of result types (see schema.ResultType). null is the text that represents
-// NULL.
+// NewCSVLines returns a CSV renderer for a schema of result types (see schema.ResultType). null is the text that
+// represents NULL.
 func NewCSVLines(s *arrow.Schema, null string) *Lines {
 	l := &Lines{end: padded("\n"), null: null}
 	separator := ""
@@ -67,8 +67,8 @@ func (l *Lines) Separators() int {
 	return n
 }
 
-// Append appends the lines of a batch to dst. It may overwrite 32 bytes of dst's capacity past the result. The batch may come
-// from format.DecodeUnexpanded.
+// Append appends the lines of a batch to dst. It may overwrite 32 bytes of dst's capacity past the result. The batch
+// may come from format.DecodeUnexpanded.
 func (l *Lines) Append(dst []byte, batch arrow.RecordBatch) []byte {
 	line := l.prepare(batch)
 	rows := int(batch.NumRows())
@@ -93,7 +93,8 @@ func (l *Lines) Append(dst []byte, batch arrow.RecordBatch) []byte {
 	return dst
 }
 
-// prepare sets up the columns for a batch. It returns a line template, in which the cells common to all lines are filled in.
+// prepare sets up the columns for a batch. It returns a line template, in which the cells common to all lines are
+// filled in.
 func (l *Lines) prepare(batch arrow.RecordBatch) (line [][]byte) {
 	for i, a := range batch.Columns() {
 		c := &l.columns[i]
@@ -107,8 +108,8 @@ func (l *Lines) prepare(batch arrow.RecordBatch) (line [][]byte) {
 	return append(line, l.end)
 }
 
-// shortBytes is the longest CSV or JSON cell that is copied with a fixed-size move instead of a memmove call. The cell's slice
-// must have this much capacity.
+// shortBytes is the longest CSV or JSON cell that is copied with a fixed-size move instead of a memmove call. The
+// cell's slice must have this much capacity.
 const shortBytes = 32
 
 func padded(text string) []byte { return append(make([]byte, 0, len(text)+shortBytes), text...) }
@@ -128,9 +129,9 @@ func join(dst []byte, cells [][]byte) []byte {
 	return dst
 }
 
-// joinShort concatenates cells into room from offset at, until a cell exceeds shortBytes or room is full. It returns the end
-// offset and the number of cells copied. It is a separate function because a loop without calls keeps its variables in
-// registers.
+// joinShort concatenates cells into room from offset at, until a cell exceeds shortBytes or room is full. It returns
+// the end offset and the number of cells copied. It is a separate function because a loop without calls keeps its
+// variables in registers.
 //
 //go:noinline
 func joinShort(room []byte, at int, cells [][]byte) (end, n int) {

@@ -25,7 +25,8 @@ func TestLinesRemember(t *testing.T) {
 	}{
 		{"tinyint", number(200)}, {"int16", number(20_000)}, {"int32", number(9000)}, {"int64", number(1 << 60)},
 		{"bool", oneOf("true", "false")}, {"float64", oneOf("0", "-0", "NaN", "1.5", "-1.2345678901234567e-300")},
-		{"decimal(12,2)", number(500)}, {"decimal(38,0)", oneOf("1", "18446744073709551617")}, {"date", oneOf("1970-01-01", "2026-02-28")},
+		{"decimal(12,2)", number(500)}, {"decimal(38,0)", oneOf("1", "18446744073709551617")},
+		{"date", oneOf("1970-01-01", "2026-02-28")},
 		{"timestamp[us]", oneOf("1970-01-01 00:00:00", "2026-02-28 01:02:03.000004")},
 		{"string", oneOf("", "a", "a text of more than thirty-two bytes", "Malmö")}, {"string", oneOf("", "a,b", `"`)},
 	} {
@@ -75,15 +76,27 @@ func TestLinesOfUnexpandedColumns(t *testing.T) {
 		var batches [2]arrow.RecordBatch
 		for i, types := range [][2]arrow.DataType{
 			{arrow.BinaryTypes.String, &arrow.Decimal128Type{Precision: 18, Scale: 3}},
-			{&arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Uint16, ValueType: arrow.BinaryTypes.String}, &arrow.Decimal64Type{Precision: 18, Scale: 3}},
+			{
+				&arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Uint16, ValueType: arrow.BinaryTypes.String},
+				&arrow.Decimal64Type{Precision: 18, Scale: 3},
+			},
 		} {
 			var objects []map[string]any
 			for row := range rows {
-				objects = append(objects, map[string]any{"text": texts[row%len(texts)], "price": fmt.Sprint(row%9-4, ".125")})
+				objects = append(objects, map[string]any{
+					"text":  texts[row%len(texts)],
+					"price": fmt.Sprint(row%9-4, ".125"),
+				})
 			}
 			objects[7] = map[string]any{}
 			text, _ := json.Marshal(objects)
-			s := arrow.NewSchema([]arrow.Field{{Name: "text", Type: types[0], Nullable: true}, {Name: "price", Type: types[1], Nullable: true}}, nil)
+			s := arrow.NewSchema(
+				[]arrow.Field{
+					{Name: "text", Type: types[0], Nullable: true},
+					{Name: "price", Type: types[1], Nullable: true},
+				},
+				nil,
+			)
 			batch, _, err := array.RecordFromJSON(mem, s, bytes.NewReader(text))
 			if err != nil {
 				t.Fatal(err)

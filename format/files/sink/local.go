@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// localizer wraps a Sink for text. It replaces each timestamp whose type has a time zone by its local time and offset, such as
-// 2024-05-06 22:04:06+09:00. The wrapped Sink would write it in UTC.
+// localizer wraps a Sink for text. It replaces each timestamp whose type has a time zone by its local time and offset,
+// such as 2024-05-06 22:04:06+09:00. The wrapped Sink would write it in UTC.
 type localizer struct{ Sink }
 
 func (l localizer) Write(b arrow.RecordBatch) error {
@@ -30,7 +30,9 @@ func localized(data arrow.ArrayData) arrow.ArrayData {
 		for _, child := range data.Children() {
 			children = append(children, localized(child))
 		}
-		return array.NewData(typeWith(t.(arrow.NestedType), children), data.Len(), data.Buffers(), children, data.NullN(), data.Offset())
+		return array.NewData(
+			typeWith(t.(arrow.NestedType), children), data.Len(), data.Buffers(), children, data.NullN(), data.Offset(),
+		)
 	}
 	return data
 }
@@ -52,8 +54,8 @@ func typeWith(t arrow.NestedType, children []arrow.ArrayData) arrow.DataType {
 	return arrow.StructOf(fields...)
 }
 
-// localTimes formats timestamps in a zone. Those that ISO 8601 cannot express, because of their year or an offset with seconds,
-// remain in UTC.
+// localTimes formats timestamps in a zone. Those that ISO 8601 cannot express, because of their year or an offset with
+// seconds, remain in UTC.
 func localTimes(a *array.Timestamp, unit arrow.TimeUnit, zone *time.Location) arrow.Array {
 	fraction := "." + strings.Repeat("000", int(unit))
 	inUTC := schema.TextOf(a)

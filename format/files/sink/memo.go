@@ -14,8 +14,8 @@ const (
 	memoColumns = 64       // and so are wider rows, because a memo takes up to 150 KiB
 )
 
-// memo caches the formatted text of a column's recent values, because looking up a date or a price is several times faster than
-// formatting it. The key is the value's bit pattern.
+// memo caches the formatted text of a column's recent values, because looking up a date or a price is several times
+// faster than formatting it. The key is the value's bit pattern.
 type memo struct {
 	slots [1 << memoBits]memoSlot // by hash
 	texts []byte
@@ -24,15 +24,15 @@ type memo struct {
 	rows, misses int
 }
 
-// memoSlot is a hash table entry that locates a value's cached text. Texts are never empty, so the zero value is an empty
-// entry.
+// memoSlot is a hash table entry that locates a value's cached text. Texts are never empty, so the zero value is an
+// empty entry.
 type memoSlot struct {
 	key        uint64
 	start, end uint32
 }
 
-// fetch prepares lookups in the formatted-value cache: it reads an array's rows [from, to) as 64-bit keys. It returns false if
-// the values do not fit 64 bits, or if most lookups miss.
+// fetch prepares lookups in the formatted-value cache: it reads an array's rows [from, to) as 64-bit keys. It returns
+// false if the values do not fit 64 bits, or if most lookups miss.
 func (m *memo) fetch(a arrow.Array, from, to int) bool {
 	if m.misses > 2*len(m.slots)+m.rows/2 || !m.readKeys(a, from, to) {
 		return false
@@ -45,8 +45,8 @@ func (m *memo) fetch(a arrow.Array, from, to int) bool {
 	return true
 }
 
-// setCells sets the text cells for the non-null rows in r from the formatted-value cache, and formats and caches each miss.
-// fetch must be called first; the cells are valid until the next fetch.
+// setCells sets the text cells for the non-null rows in r from the formatted-value cache, and formats and caches each
+// miss. fetch must be called first; the cells are valid until the next fetch.
 func (m *memo) setCells(r run, c *lineColumn) {
 	for i := m.setKnown(r, 0); i < r.to-r.from; i = m.setKnown(r, i+1) {
 		if c.nulls != nil && c.nulls.IsNull(r.from+i) {
@@ -60,8 +60,8 @@ func (m *memo) setCells(r run, c *lineColumn) {
 	}
 }
 
-// setKnown fills text cells from the formatted-value cache, starting at position i, and returns the position of the first miss.
-// It has no calls; see joinShort.
+// setKnown fills text cells from the formatted-value cache, starting at position i, and returns the position of the
+// first miss. It has no calls; see joinShort.
 //
 //go:noinline
 func (m *memo) setKnown(r run, i int) int {

@@ -36,12 +36,16 @@ func newParquet(w io.Writer, s *arrow.Schema) (*parquetSink, error) {
 	}
 	p := &parquetSink{schema: s}
 	props := parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd), parquet.WithStats(true),
-		parquet.WithVersion(parquet.V2_LATEST), parquet.WithCreatedBy("tarn"), parquet.WithMaxRowGroupLength(groupRows), parquet.WithAllocator(mem))
-	p.file, err = pqarrow.NewFileWriter(p.schema, unclosed{w}, props, pqarrow.NewArrowWriterProperties(pqarrow.WithAllocator(mem)))
+		parquet.WithVersion(parquet.V2_LATEST), parquet.WithCreatedBy("tarn"), parquet.WithMaxRowGroupLength(groupRows),
+		parquet.WithAllocator(mem))
+	p.file, err = pqarrow.NewFileWriter(
+		p.schema, unclosed{w}, props, pqarrow.NewArrowWriterProperties(pqarrow.WithAllocator(mem)),
+	)
 	return p, err
 }
 
-// ParquetSchema returns s with the types that Parquet stores. The error names the first column that Parquet cannot store.
+// ParquetSchema returns s with the types that Parquet stores. The error names the first column that Parquet cannot
+// store.
 func ParquetSchema(s *arrow.Schema) (*arrow.Schema, error) {
 	fields := make([]arrow.Field, s.NumFields())
 	for i, f := range s.Fields() {
@@ -97,7 +101,9 @@ func parquetType(t arrow.DataType) (arrow.DataType, error) {
 		return arrow.BinaryTypes.String, nil
 	case *arrow.Decimal128Type:
 		if t.Scale < 0 && t.Precision-t.Scale > 38 {
-			return nil, fmt.Errorf("DECIMAL(%d,%d) cannot be written to Parquet, which does not support a negative scale", t.Precision, t.Scale)
+			return nil, fmt.Errorf(
+				"DECIMAL(%d,%d) cannot be written to Parquet, which does not support a negative scale",
+				t.Precision, t.Scale)
 		}
 		if t.Scale < 0 {
 			return &arrow.Decimal128Type{Precision: t.Precision - t.Scale}, nil
@@ -145,7 +151,9 @@ func ToParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) {
 		return rebuild(a, t, func(b array.Builder, i int) error {
 			hi, lo := bits.Mul64(uint64(max(a.Value(i), -a.Value(i))), 1000)
 			if hi != 0 || lo > 1<<63-1 {
-				return fmt.Errorf("row %d: timestamp %s (seconds since 1970) is out of range for Parquet's milliseconds", i, a.ValueStr(i))
+				return fmt.Errorf(
+					"row %d: timestamp %s (seconds since 1970) is out of range for Parquet's milliseconds",
+					i, a.ValueStr(i))
 			}
 			b.(*array.TimestampBuilder).Append(a.Value(i) * 1000)
 			return nil
@@ -186,7 +194,9 @@ func rebuild(a arrow.Array, t arrow.DataType, value func(array.Builder, int) err
 }
 
 // withChildren rebuilds a nested array as type t, converting each child array with change.
-func withChildren(a arrow.Array, t arrow.DataType, change func(arrow.Array, int) (arrow.Array, error)) (arrow.Array, error) {
+func withChildren(
+	a arrow.Array, t arrow.DataType, change func(arrow.Array, int) (arrow.Array, error),
+) (arrow.Array, error) {
 	d := a.Data()
 	children := make([]arrow.ArrayData, len(d.Children()))
 	for i, c := range d.Children() {

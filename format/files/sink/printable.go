@@ -28,8 +28,8 @@ func Printable(s string) string {
 	return b.String()
 }
 
-// PrintableWriter escapes control characters other than newline and tab, as Printable does, because names and values from files
-// or other machines could control the terminal. It is safe for concurrent use.
+// PrintableWriter escapes control characters other than newline and tab, as Printable does, because names and values
+// from files or other machines could control the terminal. It is safe for concurrent use.
 type PrintableWriter struct {
 	w    io.Writer
 	mu   sync.Mutex

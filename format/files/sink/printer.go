@@ -25,21 +25,31 @@ type Printer struct {
 func (p Printer) Check() error {
 	switch {
 	case !slices.Contains(Formats(), p.Format):
-		return fault.Errorf(fault.InvalidArgument, "unknown output format %q%s", p.Format, fault.DidYouMean(p.Format, Formats())).
+		return fault.Errorf(fault.InvalidArgument, "unknown output format %q%s",
+			p.Format, fault.DidYouMean(p.Format, Formats())).
 			WithHint("the formats are %s", strings.Join(Formats(), ", "))
 	case p.Terminal && (p.Format == "arrow" || p.Format == "parquet"):
-		return fault.Errorf(fault.InvalidArgument, "%s cannot be shown on a terminal", p.Format).WithHint("write it to a file: … > FILE.%s", p.Format)
+		return fault.Errorf(fault.InvalidArgument, "%s cannot be shown on a terminal", p.Format).
+			WithHint("write it to a file: … > FILE.%s", p.Format)
 	}
 	return nil
 }
 
-// Print writes all batches and returns the number of rows. The table format shows at most maxRows rows; see Options.MaxRows.
-func (p Printer) Print(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error], maxRows int) (rows int64, err error) {
+// Print writes all batches and returns the number of rows. The table format shows at most maxRows rows; see
+// Options.MaxRows.
+func (p Printer) Print(
+	s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error], maxRows int,
+) (rows int64, err error) {
 	if err := p.Check(); err != nil {
 		return 0, err
 	}
 
-	out, err := New(p.Format, p.out(), s, Options{MaxRows: maxRows, Color: p.Color, Width: p.Width, LocalTimes: p.LocalTimes})
+	out, err := New(p.Format, p.out(), s, Options{
+		MaxRows:    maxRows,
+		Color:      p.Color,
+		Width:      p.Width,
+		LocalTimes: p.LocalTimes,
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -73,7 +83,8 @@ func (p Printer) PrintText(batches iter.Seq2[arrow.RecordBatch, error]) error {
 	return nil
 }
 
-// out returns the writer for rows. On a terminal it escapes control characters for formats that do not do so themselves.
+// out returns the writer for rows. On a terminal it escapes control characters for formats that do not do so
+// themselves.
 func (p Printer) out() io.Writer {
 	if p.Terminal && p.Format != "table" {
 		return NewPrintableWriter(p.Out)

@@ -23,11 +23,12 @@ var mem = memory.NewGoAllocator()
 
 // allTypes is one of each canonical type, and nested ones.
 var allTypes = []string{
-	"bool", "tinyint", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float16", "float32", "float64",
-	"decimal(9,2)", "decimal(18,0)", "decimal(38,38)", "decimal(38,10)", "decimal(5,-2)", "string", "binary", "fixed[3]", "uuid", "date",
-	"time[s]", "time[ms]", "time[us]", "time[ns]", "timestamp[s]", "timestamp[ms]", "timestamp[us]", "timestamp[ns]",
-	"timestamp[us, UTC]", "timestamp[s, Europe/Berlin]", "duration[s]", "duration[ns]",
-	"list<int64>", "list<list<string>>", "map<string, float64>", "map<int64, list<decimal(9,2)>>",
+	"bool", "tinyint", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float16", "float32",
+	"float64",
+	"decimal(9,2)", "decimal(18,0)", "decimal(38,38)", "decimal(38,10)", "decimal(5,-2)", "string", "binary",
+	"fixed[3]", "uuid", "date", "time[s]", "time[ms]", "time[us]", "time[ns]", "timestamp[s]", "timestamp[ms]",
+	"timestamp[us]", "timestamp[ns]", "timestamp[us, UTC]", "timestamp[s, Europe/Berlin]", "duration[s]",
+	"duration[ns]", "list<int64>", "list<list<string>>", "map<string, float64>", "map<int64, list<decimal(9,2)>>",
 	"struct<a: int64, b: string>", "list<struct<at: timestamp[s], took: duration[ms], n: decimal(5,-2)>>",
 	"struct<l: list<time[s]>, m: map<date, struct<x: bool>>>", "list<uuid>", "map<uuid, struct<u: uuid>>",
 	"JSON", "INTERVAL", "MAP(INTERVAL, JSON[])", "STRUCT(j JSON, i INTERVAL)",
@@ -41,7 +42,12 @@ func TestRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want.Fields = append(want.Fields, schema.Field{ID: int32(i + 1), Name: fmt.Sprintf("c%d", i), Type: typ, Nullable: true})
+		want.Fields = append(want.Fields, schema.Field{
+			ID:       int32(i + 1),
+			Name:     fmt.Sprintf("c%d", i),
+			Type:     typ,
+			Nullable: true,
+		})
 	}
 	for _, format := range []string{"parquet", "arrow", "csv", "ndjson", "json"} {
 		t.Run(format, func(t *testing.T) {
@@ -115,7 +121,8 @@ func wantEqual(t failer, want, got []arrow.RecordBatch) {
 	for i, f := range want[0].Schema().Fields() {
 		w := column(t, want, i)
 		g := column(t, got, i)
-		if !arrow.TypeEqual(w.DataType(), g.DataType()) || (w.String() != g.String() && !(schema.HoldsExtension(f.Type) && array.Equal(w, g))) {
+		if !arrow.TypeEqual(w.DataType(), g.DataType()) ||
+			(w.String() != g.String() && !(schema.HoldsExtension(f.Type) && array.Equal(w, g))) {
 			t.Fatalf("column %s (%s): got %s; want %s", f.Name, f.Type, g, w)
 		}
 	}
@@ -137,11 +144,13 @@ func column(t failer, batches []arrow.RecordBatch, i int) arrow.Array {
 func drawInt(t *rapid.T, bits int) int64 {
 	lo := int64(math.MinInt64) >> (64 - bits)
 	hi := int64(math.MaxInt64) >> (64 - bits)
-	return rapid.OneOf(rapid.SampledFrom([]int64{lo, lo + 1, -1, 0, 1, hi - 1, hi}), rapid.Int64Range(lo, hi)).Draw(t, "int")
+	return rapid.OneOf(rapid.SampledFrom([]int64{lo, lo + 1, -1, 0, 1, hi - 1, hi}), rapid.Int64Range(lo, hi)).
+		Draw(t, "int")
 }
 
 func drawDecimal(t *rapid.T, precision int32) decimal128.Num {
-	text := rapid.StringMatching(`-?[0-9]{1,38}`).Filter(func(s string) bool { return len(s) <= int(precision) }).Draw(t, "decimal")
+	text := rapid.StringMatching(`-?[0-9]{1,38}`).Filter(func(s string) bool { return len(s) <= int(precision) }).
+		Draw(t, "decimal")
 	n, err := decimal128.FromString(text, 38, 0)
 	if err != nil {
 		t.Fatalf("decimal %s: %v", text, err)
@@ -149,10 +158,20 @@ func drawDecimal(t *rapid.T, precision int32) decimal128.Num {
 	return n
 }
 
-var floats = rapid.OneOf(rapid.SampledFrom([]float64{0, 1, -1.5, 1e-7, 1e21, 1e22, 0.1, math.NaN(), math.Inf(1), math.Inf(-1), math.MaxFloat32}), rapid.Float64())
+var floats = rapid.OneOf(
+	rapid.SampledFrom([]float64{
+		0, 1, -1.5, 1e-7, 1e21, 1e22, 0.1, math.NaN(), math.Inf(1), math.Inf(-1), math.MaxFloat32,
+	}),
+	rapid.Float64(),
+)
 
 // texts like to be what CSV and JSON stumble over.
-var texts = rapid.OneOf(rapid.SampledFrom([]string{"", " ", "NULL", "NA", `"`, "a,b", "a\nb", "a\r\n", "\r", `\N`, "null", "1", "é\x00\u2028", "\ufeff"}), rapid.String())
+var texts = rapid.OneOf(
+	rapid.SampledFrom([]string{
+		"", " ", "NULL", "NA", `"`, "a,b", "a\nb", "a\r\n", "\r", `\N`, "null", "1", "é\x00\u2028", "\ufeff",
+	}),
+	rapid.String(),
+)
 
 func draw(t *rapid.T, b array.Builder, nullable bool) {
 	if nullable && rapid.IntRange(0, 3).Draw(t, "null") == 0 {
@@ -195,10 +214,16 @@ func draw(t *rapid.T, b array.Builder, nullable bool) {
 	case *array.FixedSizeBinaryBuilder:
 		b.Append(rapid.SliceOfN(rapid.Byte(), 3, 3).Draw(t, "bytes"))
 	case *array.MonthDayNanoIntervalBuilder:
-		b.Append(arrow.MonthDayNanoInterval{Months: int32(drawInt(t, 32)), Days: int32(drawInt(t, 32)), Nanoseconds: drawInt(t, 64) / 1000 * 1000})
+		b.Append(arrow.MonthDayNanoInterval{
+			Months:      int32(drawInt(t, 32)),
+			Days:        int32(drawInt(t, 32)),
+			Nanoseconds: drawInt(t, 64) / 1000 * 1000,
+		})
 	case *array.ExtensionBuilder:
 		if documents, ok := b.StorageBuilder().(*array.StringBuilder); ok {
-			documents.Append(rapid.SampledFrom([]string{`""`, `"a,\"b"`, "1.50", `{"a": [null, "é"], "a": {}}`}).Draw(t, "json"))
+			documents.Append(
+				rapid.SampledFrom([]string{`""`, `"a,\"b"`, "1.50", `{"a": [null, "é"], "a": {}}`}).Draw(t, "json"),
+			)
 			break
 		}
 		b.StorageBuilder().(*array.FixedSizeBinaryBuilder).Append(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "uuid"))

@@ -53,9 +53,9 @@ type Sink interface {
 // Formats returns the names of the formats that New accepts.
 func Formats() []string { return []string{"table", "csv", "ndjson", "json", "arrow", "parquet"} }
 
-// New returns a Sink that writes batches to w in the named format (see Formats). Values are converted to the types used in
-// query results (see schema.ResultType); an unsupported type is an error that names the column. Duplicate column names are
-// numbered: a, a_2.
+// New returns a Sink that writes batches to w in the named format (see Formats). Values are converted to the types used
+// in query results (see schema.ResultType); an unsupported type is an error that names the column. Duplicate column
+// names are numbered: a, a_2.
 func New(format string, w io.Writer, s *arrow.Schema, opts Options) (Sink, error) {
 	s, err := canonical(s)
 	if err != nil {
@@ -76,7 +76,8 @@ func New(format string, w io.Writer, s *arrow.Schema, opts Options) (Sink, error
 	case "parquet":
 		out, err = newParquet(w, s)
 	default:
-		return nil, fault.Errorf(fault.InvalidArgument, "unknown output format %q%s", format, fault.DidYouMean(format, Formats())).
+		return nil, fault.Errorf(fault.InvalidArgument, "unknown output format %q%s",
+			format, fault.DidYouMean(format, Formats())).
 			WithHint("formats are %s", strings.Join(Formats(), ", "))
 	}
 	if err != nil {
@@ -88,7 +89,8 @@ func New(format string, w io.Writer, s *arrow.Schema, opts Options) (Sink, error
 	return &canonicalizer{out, s}, nil
 }
 
-// canonical returns the schema with the types used in query results (see schema.ResultType) and with unique column names.
+// canonical returns the schema with the types used in query results (see schema.ResultType) and with unique column
+// names.
 func canonical(s *arrow.Schema) (*arrow.Schema, error) {
 	fields := slices.Clone(s.Fields())
 	names := make([]string, len(fields))

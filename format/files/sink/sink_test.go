@@ -18,8 +18,11 @@ import (
 func sample(t *testing.T) (*schema.Schema, arrow.RecordBatch) {
 	t.Helper()
 	s := &schema.Schema{ID: 1}
-	for i, c := range [][2]string{{"id", "int64"}, {"text", "string"}, {"price", "decimal(9,2)"}, {"f", "float64"}, {"ok", "bool"}, {"day", "date"},
-		{"at", "timestamp[us]"}, {"zoned", "timestamp[ms, Europe/Berlin]"}, {"clock", "time[us]"}, {"took", "duration[ms]"}, {"bytes", "binary"}, {"tags", "list<string>"}, {"m", "map<string, int64>"}} {
+	for i, c := range [][2]string{
+		{"id", "int64"}, {"text", "string"}, {"price", "decimal(9,2)"}, {"f", "float64"}, {"ok", "bool"},
+		{"day", "date"}, {"at", "timestamp[us]"}, {"zoned", "timestamp[ms, Europe/Berlin]"}, {"clock", "time[us]"},
+		{"took", "duration[ms]"}, {"bytes", "binary"}, {"tags", "list<string>"}, {"m", "map<string, int64>"},
+	} {
 		typ, err := schema.ParseType(c[1])
 		if err != nil {
 			t.Fatal(err)
@@ -64,7 +67,11 @@ func TestNDJSON(t *testing.T) {
 
 // TestEqualNames: readers that keep one column for each name lose nothing.
 func TestEqualNames(t *testing.T) {
-	fields := []arrow.Field{{Name: "a", Type: arrow.PrimitiveTypes.Int64}, {Name: "A", Type: arrow.PrimitiveTypes.Int64}, {Name: "a", Type: arrow.PrimitiveTypes.Int64}}
+	fields := []arrow.Field{
+		{Name: "a", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "A", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "a", Type: arrow.PrimitiveTypes.Int64},
+	}
 	b := array.NewRecordBuilder(mem, arrow.NewSchema(fields, nil))
 	for i := range fields {
 		b.Field(i).(*array.Int64Builder).Append(int64(i))
@@ -117,7 +124,10 @@ func TestTable(t *testing.T) {
 // TestTableIsOneLineACell wants no line end or escape sequence of the data in
 // the terminal.
 func TestTableIsOneLineACell(t *testing.T) {
-	s := &schema.Schema{ID: 1, Fields: []schema.Field{{ID: 1, Name: "s", Type: arrow.BinaryTypes.String, Nullable: true}}}
+	s := &schema.Schema{
+		ID:     1,
+		Fields: []schema.Field{{ID: 1, Name: "s", Type: arrow.BinaryTypes.String, Nullable: true}},
+	}
 	b, _, err := array.RecordFromJSON(mem, s.Arrow(), strings.NewReader(`[{"s": "a\nb\u001b[31m"}]`))
 	if err != nil {
 		t.Fatal(err)
@@ -131,7 +141,11 @@ func TestTableIsOneLineACell(t *testing.T) {
 // TestNoRows wants files without rows that still have columns.
 func TestNoRows(t *testing.T) {
 	s, b := sample(t)
-	for format, want := range map[string]string{"json": "[]\n", "ndjson": "", "csv": "id,text,price,f,ok,day,at,zoned,clock,took,bytes,tags,m\n"} {
+	for format, want := range map[string]string{
+		"json":   "[]\n",
+		"ndjson": "",
+		"csv":    "id,text,price,f,ok,day,at,zoned,clock,took,bytes,tags,m\n",
+	} {
 		if got := string(render(t, format, s, nil)); got != want {
 			t.Errorf("%s: got %q; want %q", format, got, want)
 		}
@@ -151,7 +165,9 @@ func TestNoRows(t *testing.T) {
 func TestSameBytes(t *testing.T) {
 	s, b := sample(t)
 	for _, format := range sink.Formats() {
-		if !bytes.Equal(render(t, format, s, []arrow.RecordBatch{b, b}), render(t, format, s, []arrow.RecordBatch{b, b})) {
+		if !bytes.Equal(
+			render(t, format, s, []arrow.RecordBatch{b, b}), render(t, format, s, []arrow.RecordBatch{b, b}),
+		) {
 			t.Errorf("%s: two files of the same rows differ", format)
 		}
 	}
@@ -170,8 +186,12 @@ func TestParquetForOthers(t *testing.T) {
 	}
 	root := f.MetaData().Schema.Root()
 	for i, want := range map[int]string{
-		2: "Decimal(precision=9, scale=2)", 6: "Timestamp(isAdjustedToUTC=false, timeUnit=microseconds, is_from_converted_type=false, force_set_converted_type=false)",
-		7: "Timestamp(isAdjustedToUTC=true, timeUnit=milliseconds, is_from_converted_type=false, force_set_converted_type=false)", 11: "List"} {
+		2: "Decimal(precision=9, scale=2)",
+		6: "Timestamp(isAdjustedToUTC=false, timeUnit=microseconds, is_from_converted_type=false, " +
+			"force_set_converted_type=false)",
+		7: "Timestamp(isAdjustedToUTC=true, timeUnit=milliseconds, is_from_converted_type=false, " +
+			"force_set_converted_type=false)",
+		11: "List"} {
 		if got := root.Field(i).LogicalType().String(); got != want {
 			t.Errorf("%s: got %s; want %s", root.Field(i).Name(), got, want)
 		}
@@ -214,7 +234,13 @@ func TestOtherTypes(t *testing.T) {
 	if got != want {
 		t.Errorf("got %q; want %q", got, want)
 	}
-	union := arrow.NewSchema([]arrow.Field{{Name: "u", Type: arrow.SparseUnionOf([]arrow.Field{{Name: "a", Type: arrow.PrimitiveTypes.Int8}}, []int8{0})}}, nil)
+	union := arrow.NewSchema(
+		[]arrow.Field{{
+			Name: "u",
+			Type: arrow.SparseUnionOf([]arrow.Field{{Name: "a", Type: arrow.PrimitiveTypes.Int8}}, []int8{0}),
+		}},
+		nil,
+	)
 	if _, err := sink.New("csv", &out, union, sink.Options{}); !fault.IsCode(err, fault.Unsupported) {
 		t.Errorf("a union: got %v; want UNSUPPORTED", err)
 	}

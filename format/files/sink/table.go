@@ -16,8 +16,8 @@ const (
 	maxRecordCell  = 600 // cell limit in record layout, where long text wraps
 )
 
-// tableSink prints rows as a text table: column names and types, the first rows, and the row count. If the table is wider than
-// the terminal, it prints one column per line instead, like psql's expanded display.
+// tableSink prints rows as a text table: column names and types, the first rows, and the row count. If the table is
+// wider than the terminal, it prints one column per line instead, like psql's expanded display.
 type tableSink struct {
 	w      io.Writer
 	schema *arrow.Schema
@@ -47,7 +47,11 @@ func (t *tableSink) box() string {
 	for i, f := range t.schema.Fields() {
 		names = append(names, Printable(f.Name))
 		types = append(types, t.dim(shorten(schema.TypeText(f.Type), maxCellWidth)))
-		columns = append(columns, table.ColumnConfig{Number: i + 1, Align: alignment(f.Type), AlignHeader: text.AlignCenter})
+		columns = append(columns, table.ColumnConfig{
+			Number:      i + 1,
+			Align:       alignment(f.Type),
+			AlignHeader: text.AlignCenter,
+		})
 	}
 	out.AppendHeader(names)
 	out.AppendHeader(types)

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// foreign is an unsupported file format, with a command that converts it. FILE and TABLE in the command are replaced by the
-// user's arguments.
+// foreign is an unsupported file format, with a command that converts it. FILE and TABLE in the command are replaced by
+// the user's arguments.
 type foreign struct{ prefix, what, command string }
 
 // Magic strings that are not at the start of a file, and their offsets.
@@ -29,9 +29,19 @@ var foreigners = []foreign{
 	{"\x04\x22\x4d\x18", "is compressed with lz4", "lz4 -dc FILE | tarn ingest TABLE -"},
 	{"7z\xbc\xaf\x27\x1c", "is a 7z archive", "7z x -so FILE | tarn ingest TABLE -"},
 	{"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "is an Excel workbook", toCSV},
-	{"\x89HDF\r\n", "is an HDF5 file", `python3 -c 'import sys, pandas; pandas.read_hdf(sys.argv[1]).to_parquet("out.parquet")' FILE`},
-	{"SQLite format 3\x00", "is an SQLite database", "sqlite3 -csv -header FILE 'SELECT * FROM …' | tarn ingest TABLE - --header"},
-	{"ORC", "is an ORC file", `python3 -c 'import sys; from pyarrow import orc, parquet; parquet.write_table(orc.read_table(sys.argv[1]), "out.parquet")' FILE`},
+	{
+		"\x89HDF\r\n", "is an HDF5 file",
+		`python3 -c 'import sys, pandas; pandas.read_hdf(sys.argv[1]).to_parquet("out.parquet")' FILE`,
+	},
+	{
+		"SQLite format 3\x00", "is an SQLite database",
+		"sqlite3 -csv -header FILE 'SELECT * FROM …' | tarn ingest TABLE - --header",
+	},
+	{
+		"ORC", "is an ORC file",
+		`python3 -c 'import sys; from pyarrow import orc, parquet; ` +
+			`parquet.write_table(orc.read_table(sys.argv[1]), "out.parquet")' FILE`,
+	},
 }
 
 const toCSV = "save it as CSV, or: soffice --headless --convert-to csv FILE"
@@ -39,10 +49,17 @@ const toCSV = "save it as CSV, or: soffice --headless --convert-to csv FILE"
 // refuse returns an error if head is the start of a file in a known but unsupported format.
 func refuse(name string, head []byte) error {
 	if len(head) > tarMarkAt && bytes.HasPrefix(head[tarMarkAt:], []byte(tarMark)) {
-		return foreign{what: "is a tar archive", command: "unpack it and ingest its files, or, for a single file: tar -xOf FILE | tarn ingest TABLE -"}.refuse(name)
+		return foreign{
+			what:    "is a tar archive",
+			command: "unpack it and ingest its files, or, for a single file: tar -xOf FILE | tarn ingest TABLE -",
+		}.refuse(name)
 	}
-	if len(head) > duckDBMarkAt && bytes.HasPrefix(head[duckDBMarkAt:], []byte(duckDBMark)) && bytes.IndexByte(head, 0) >= 0 {
-		return foreign{what: "is a DuckDB database", command: `duckdb FILE "EXPORT DATABASE 'out' (FORMAT parquet)"`}.refuse(name)
+	if len(head) > duckDBMarkAt && bytes.HasPrefix(head[duckDBMarkAt:], []byte(duckDBMark)) &&
+		bytes.IndexByte(head, 0) >= 0 {
+		return foreign{
+			what:    "is a DuckDB database",
+			command: `duckdb FILE "EXPORT DATABASE 'out' (FORMAT parquet)"`,
+		}.refuse(name)
 	}
 	for _, f := range foreigners {
 		if bytes.HasPrefix(head, []byte(f.prefix)) && (f.prefix != "ORC" || bytes.IndexByte(head, 0) >= 0) {
@@ -53,7 +70,8 @@ func refuse(name string, head []byte) error {
 }
 
 func (f foreign) refuse(name string) error {
-	return fault.Errorf(fault.Unsupported, "%s: %s, which Tarn does not read", name, f.what).WithHint("%s", f.commandFor(name))
+	return fault.Errorf(fault.Unsupported, "%s: %s, which Tarn does not read", name, f.what).
+		WithHint("%s", f.commandFor(name))
 }
 
 // commandFor returns the conversion command for an input name.
@@ -108,7 +126,8 @@ func (in *input) openZip() (string, error) {
 // onlyMember returns the only file with data in an archive, or an error.
 func onlyMember(name string, all []*zip.File) (*zip.File, error) {
 	files := slices.DeleteFunc(slices.Clone(all), func(f *zip.File) bool {
-		return f.FileInfo().IsDir() || strings.HasPrefix(f.Name, "__MACOSX/") || strings.HasPrefix(path.Base(f.Name), ".")
+		return f.FileInfo().IsDir() || strings.HasPrefix(f.Name, "__MACOSX/") ||
+			strings.HasPrefix(path.Base(f.Name), ".")
 	})
 	has := func(name string) bool {
 		return slices.ContainsFunc(files, func(f *zip.File) bool { return f.Name == name })
@@ -121,10 +140,14 @@ func onlyMember(name string, all []*zip.File) (*zip.File, error) {
 	case len(files) == 0:
 		return nil, fault.Errorf(fault.BadInput, "%s: there is no file in this archive", name)
 	case len(files) > 1:
-		return nil, fault.Errorf(fault.Unsupported, "%s: has %d files, such as %s and %s; only archives with a single file are supported", name, len(files), files[0].Name, files[1].Name).
-			WithHint("unzip it and ingest the files, or extract one file: unzip -p %s '%s' | tarn ingest TABLE -", name, files[0].Name)
+		return nil, fault.Errorf(fault.Unsupported,
+			"%s: has %d files, such as %s and %s; only archives with a single file are supported",
+			name, len(files), files[0].Name, files[1].Name).
+			WithHint("unzip it and ingest the files, or extract one file: unzip -p %s '%s' | tarn ingest TABLE -",
+				name, files[0].Name)
 	case files[0].Flags&1 != 0:
-		return nil, fault.Errorf(fault.Unsupported, "%s: is encrypted", name).WithHint("unzip -p %s | tarn ingest TABLE -", name)
+		return nil, fault.Errorf(fault.Unsupported, "%s: is encrypted", name).
+			WithHint("unzip -p %s | tarn ingest TABLE -", name)
 	}
 	return files[0], nil
 }

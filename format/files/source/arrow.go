@@ -28,7 +28,8 @@ func (s *Source) startArrow(opts Options) error {
 		return err
 	}
 	if bytes.HasPrefix(head, []byte("FEA1")) {
-		return fault.Errorf(fault.Unsupported, "%s: is Feather version 1; Tarn reads Arrow IPC files and streams (Feather version 2)", s.name)
+		return fault.Errorf(fault.Unsupported,
+			"%s: is Feather version 1; Tarn reads Arrow IPC files and streams (Feather version 2)", s.name)
 	}
 	r := &arrowReader{maxRows: int64(opts.BatchRows), mem: opts.Memory.budget()}
 	messages, err := newIPCMessages(s.in.head, r.mem, opts.Memory)
@@ -74,8 +75,8 @@ func (r *arrowReader) next() (arrow.RecordBatch, error) {
 	return out, nil
 }
 
-// sound validates a batch and converts it to the source's schema. Offsets, indices and lengths need checking, because a file
-// can make them point outside of the data.
+// sound validates a batch and converts it to the source's schema. Offsets, indices and lengths need checking, because a
+// file can make them point outside of the data.
 func (r *arrowReader) sound(batch arrow.RecordBatch) (arrow.RecordBatch, error) {
 	first := r.done + 1
 	r.done += batch.NumRows()

@@ -21,8 +21,9 @@ const (
 
 const fileMagic = "ARROW1"
 
-// ipcMessages reads the messages of an Arrow stream or file. A file is a stream between two magic strings, with an index at the
-// end that sequential reading does not need. Each message is verified first, so that damaged counts do no harm.
+// ipcMessages reads the messages of an Arrow stream or file. A file is a stream between two magic strings, with an
+// index at the end that sequential reading does not need. Each message is verified first, so that damaged counts do no
+// harm.
 //
 //	file    "ARROW1" 0 0, stream, index, "ARROW1"
 //	message [ffffffff] length of metadata, metadata, body
@@ -67,7 +68,8 @@ func (m *ipcMessages) Message() (*ipc.Message, error) {
 		return nil, err
 	}
 	if message.BodyBytes < 0 || message.BodyBytes > maxIPCBody {
-		return nil, fmt.Errorf("a message has %d bytes; the limit is %d: write smaller batches", message.BodyBytes, maxIPCBody)
+		return nil, fmt.Errorf("a message has %d bytes; the limit is %d: write smaller batches",
+			message.BodyBytes, maxIPCBody)
 	}
 	body, err := m.body(message.BodyBytes)
 	if err != nil {
@@ -76,8 +78,8 @@ func (m *ipcMessages) Message() (*ipc.Message, error) {
 	return ipc.NewMessage(memory.NewBufferBytes(meta), memory.NewBufferBytes(body)), nil
 }
 
-// metadataLength reads the next Arrow IPC message's metadata length, which is 0 for the end-of-stream marker. A stream may also
-// end without that marker; a file may not.
+// metadataLength reads the next Arrow IPC message's metadata length, which is 0 for the end-of-stream marker. A stream
+// may also end without that marker; a file may not.
 func (m *ipcMessages) metadataLength() (uint32, error) {
 	var word [4]byte
 	_, err := io.ReadFull(m.r, word[:])
@@ -90,7 +92,8 @@ func (m *ipcMessages) metadataLength() (uint32, error) {
 	return binary.LittleEndian.Uint32(word[:]), noEOF(err)
 }
 
-// body reads a message body incrementally, so that a corrupt length cannot cause a huge allocation. Reserved memory is allocated at once.
+// body reads a message body incrementally, so that a corrupt length cannot cause a huge allocation. Reserved memory is
+// allocated at once.
 func (m *ipcMessages) body(n int64) ([]byte, error) {
 	if n <= 1<<20 || m.memory != 0 {
 		buf := m.mem.Allocate(int(n))

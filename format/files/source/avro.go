@@ -100,7 +100,9 @@ func (r *avroReader) open(in io.Reader) (err error) {
 	limit := r.memory.limit(math.MaxInt, perHeaderByte)
 	header := &io.LimitedReader{R: in, N: int64(limit)}
 	block := int64(r.blockBytes())
-	r.file, err = ocf.NewReader(header, ocf.WithMaxBlockBytes(block), ocf.WithMaxDecompressedBlockBytes(block), ocf.WithSchemaOpts(types...))
+	r.file, err = ocf.NewReader(
+		header, ocf.WithMaxBlockBytes(block), ocf.WithMaxDecompressedBlockBytes(block), ocf.WithSchemaOpts(types...),
+	)
 	if header.N == 0 {
 		return errExceeds("the Avro header", limit)
 	}
@@ -108,7 +110,8 @@ func (r *avroReader) open(in io.Reader) (err error) {
 	return cutOff("Avro", err)
 }
 
-// account limits the memory of a row while it is decoded. The size of its block does not, because records and nulls need no bytes there.
+// account limits the memory of a row while it is decoded. The size of its block does not, because records and nulls
+// need no bytes there.
 func (r *avroReader) account(v any, _ *avro.SchemaNode) (any, error) {
 	switch v := v.(type) {
 	case []any:
@@ -140,7 +143,11 @@ func (s *Source) avroColumns(root *avro.SchemaNode, types avroTypes) (*schema.Sc
 			return nil, fault.Errorf(fault.Unsupported, "%s: column %q: %w", s.name, f.Name, err).
 				WithHint("omit the column, or write it as another type")
 		}
-		columns.Fields = append(columns.Fields, schema.Field{Name: types.names.of(f.Name, avroFieldID(&f)), Type: t, Nullable: true})
+		columns.Fields = append(columns.Fields, schema.Field{
+			Name:     types.names.of(f.Name, avroFieldID(&f)),
+			Type:     t,
+			Nullable: true,
+		})
 	}
 	return columns, nil
 }
@@ -157,7 +164,9 @@ func (r *avroReader) next() (arrow.RecordBatch, error) {
 		if errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 			break
 		}
-		if (err != nil && strings.Contains(err.Error(), "(raise WithMax")) || errors.Is(err, zstd.ErrDecoderSizeExceeded) { // ocf has no error type
+		if (err != nil && strings.Contains(err.Error(), "(raise WithMax")) ||
+			errors.Is(err, zstd.ErrDecoderSizeExceeded) {
+			// ocf has no error type
 			err = errExceeds("the Avro block", r.blockBytes())
 		}
 		if err != nil {

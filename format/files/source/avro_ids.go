@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/avro"
 )
 
-// An Avro file of Iceberg is decoded like any other. Its arrays then get the names and types that the annotations of its schema imply, which
-// have the same layout. Source: the Iceberg Table Spec, appendix A.
+// An Avro file of Iceberg is decoded like any other. Its arrays then get the names and types that the annotations of
+// its schema imply, which have the same layout. Source: the Iceberg Table Spec, appendix A.
 
 func avroFieldID(f *avro.SchemaField) int32 {
 	if id, ok := f.Props["field-id"].(int64); ok && 0 <= id && id <= math.MaxInt32 {

@@ -26,7 +26,9 @@ func TestAvroByFieldIDs(t *testing.T) {
 		t.Fatal(err)
 	}
 	entry := map[string]any{"key": int32(7), "value": map[string]any{"old": "x"}}
-	err = errors.Join(w.Encode(map[string]any{"dropped": int32(1), "a_x20b": int64(0), "at": int64(0), "m": []any{entry}}), w.Close())
+	err = errors.Join(
+		w.Encode(map[string]any{"dropped": int32(1), "a_x20b": int64(0), "at": int64(0), "m": []any{entry}}), w.Close(),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +48,8 @@ func TestAvroByFieldIDs(t *testing.T) {
 			got = append(got, f.Name, schema.TypeText(f.Type), batch.Column(i).ValueStr(0))
 		}
 	}
-	const want = `a b|TIMESTAMP|1970-01-01T00:00:00|at|TIMESTAMP|1970-01-01T00:00:00|map|MAP(INTEGER, STRUCT(new VARCHAR))|[{"key":7,"value":{"new":"x"}}]`
+	const want = `a b|TIMESTAMP|1970-01-01T00:00:00|at|TIMESTAMP|1970-01-01T00:00:00|map|MAP(INTEGER, ` +
+		`STRUCT(new VARCHAR))|[{"key":7,"value":{"new":"x"}}]`
 	if got := strings.Join(got, "|"); got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
@@ -58,19 +61,25 @@ func TestAvroByFieldIDs(t *testing.T) {
 	}
 }
 
-// A skipped column defines named types, each with references to the previous type. The other column expands the last type.
+// A skipped column defines named types, each with references to the previous type. The other column expands the last
+// type.
 func TestAvroReferencesCannotExhaustMemory(t *testing.T) {
 	for references, types := range map[int]int{1: 900, 2: 30} {
 		definitions := `{"name": "f0", "type": {"type": "fixed", "name": "t0", "size": 1}}`
 		for i := 1; i <= types; i++ {
 			fields := repeatNumbered(fmt.Sprintf(`{"name": "f%%d", "type": ["null", "t%d"]},`, i-1), references)
-			definitions += fmt.Sprintf(`, {"name": "f%d", "type": {"type": "record", "name": "t%[1]d", "fields": [%s]}}`, i, strings.TrimSuffix(fields, ","))
+			definitions += fmt.Sprintf(
+				`, {"name": "f%d", "type": {"type": "record", "name": "t%[1]d", "fields": [%s]}}`,
+				i, strings.TrimSuffix(fields, ","))
 		}
 		file := avroBlock(t, fmt.Sprintf(`{"type": "record", "name": "r", "fields": [
 			{"name": "skipped", "field-id": 1, "type": {"type": "record", "name": "all", "fields": [%s]}},
 			{"name": "a", "field-id": 2, "type": "t%d"}]}`, definitions, types), nil)
 
-		_, err := OpenReader(t.Context(), strings.NewReader(file), "f.avro", Options{FieldNames: map[int32]string{1: "", 2: "a"}, Memory: testReservation})
+		_, err := OpenReader(t.Context(), strings.NewReader(file), "f.avro", Options{
+			FieldNames: map[int32]string{1: "", 2: "a"},
+			Memory:     testReservation,
+		})
 		if err == nil || !strings.Contains(err.Error(), "the expanded Avro schema has more than") {
 			t.Errorf("%d references: %.300v", references, err)
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/avro"
 )
 
-// rawLogical lists the Avro logical types that are decoded as their underlying integers or bytes. These convert to Arrow
-// exactly, unlike time.Time and big.Rat.
+// rawLogical lists the Avro logical types that are decoded as their underlying integers or bytes. These convert to
+// Arrow exactly, unlike time.Time and big.Rat.
 var rawLogical = []string{
 	"date", "time-millis", "time-micros", "timestamp-millis", "timestamp-micros", "timestamp-nanos",
 	"local-timestamp-millis", "local-timestamp-micros", "local-timestamp-nanos", "decimal", "uuid", "duration",
@@ -50,7 +50,8 @@ type avroTypes struct {
 	open  []string   // enclosing named types, to detect recursive types
 	names fieldNames // not nil: Iceberg's annotations apply
 
-	// A named type is expanded at each reference, so the size of the schema limits neither the number of nodes nor their depth.
+	// A named type is expanded at each reference, so the size of the schema limits neither the number of nodes nor
+	// their depth.
 	nodes, maxNodes int
 }
 
@@ -91,7 +92,8 @@ func fullName(n *avro.SchemaNode) string {
 func (t *avroTypes) arrowType(n *avro.SchemaNode) (arrow.DataType, error) {
 	t.nodes++
 	if t.nodes > t.maxNodes || len(t.open) > schema.MaxDepth+1 {
-		return nil, fmt.Errorf("the expanded Avro schema has more than %d types or %d levels", t.maxNodes, schema.MaxDepth)
+		return nil, fmt.Errorf("the expanded Avro schema has more than %d types or %d levels",
+			t.maxNodes, schema.MaxDepth)
 	}
 	if def, ok := t.named[n.Type]; ok && n.Name == "" {
 		n = def

@@ -24,7 +24,13 @@ type batchBuilder struct {
 }
 
 func newBatchBuilder(s *schema.Schema, r Reservation) *batchBuilder {
-	b := &batchBuilder{mem: r.builderMemory(), schema: s.Arrow(), fields: s.Fields, now: time.Now().UTC(), omitted: make([][]int32, len(s.Fields))}
+	b := &batchBuilder{
+		mem:     r.builderMemory(),
+		schema:  s.Arrow(),
+		fields:  s.Fields,
+		now:     time.Now().UTC(),
+		omitted: make([][]int32, len(s.Fields)),
+	}
 	for _, f := range s.Fields {
 		b.builders = append(b.builders, array.NewBuilder(b.mem, f.Type))
 	}
@@ -50,7 +56,8 @@ func cellsOf(t arrow.DataType) (cells int) {
 	return 1
 }
 
-// finish returns the collected batch without the rejected rows, and begins a new batch. Columns without any value get their default.
+// finish returns the collected batch without the rejected rows, and begins a new batch. Columns without any value get
+// their default.
 func (b *batchBuilder) finish() (arrow.RecordBatch, error) {
 	if budget, ok := b.mem.(*wire.Budget); ok {
 		budget.Renew()

@@ -12,12 +12,12 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// caster converts an Arrow array from one storable type to another, without loss. A value that the target type cannot hold is
-// an error.
+// caster converts an Arrow array from one storable type to another, without loss. A value that the target type cannot
+// hold is an error.
 type caster func(arrow.Array) (arrow.Array, error)
 
-// Convert casts a column to type to by the rules for loading files: a lossy conversion is an error, and so are incompatible
-// types.
+// Convert casts a column to type to by the rules for loading files: a lossy conversion is an error, and so are
+// incompatible types.
 func Convert(a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	if a.NullN() == a.Len() {
 		return array.MakeArrayOfNull(mem, to, a.Len()), nil
@@ -28,7 +28,8 @@ func Convert(a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	}
 	cast := newCaster(a.DataType(), to)
 	if cast == nil {
-		return nil, fmt.Errorf("type %s cannot be implicitly cast to %s", schema.TypeText(a.DataType()), schema.TypeText(to))
+		return nil, fmt.Errorf("type %s cannot be implicitly cast to %s",
+			schema.TypeText(a.DataType()), schema.TypeText(to))
 	}
 	return cast(a)
 }
@@ -266,7 +267,8 @@ func nested(t arrow.DataType) bool {
 	return t.ID() == arrow.LIST || t.ID() == arrow.STRUCT || t.ID() == arrow.MAP
 }
 
-// nestedCaster returns a converter between nested types. Struct fields are matched by name, and missing fields are null.
+// nestedCaster returns a converter between nested types. Struct fields are matched by name, and missing fields are
+// null.
 func nestedCaster(from, to arrow.DataType) caster {
 	var children []conformed
 	if from.ID() == arrow.STRUCT {

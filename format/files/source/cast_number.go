@@ -9,8 +9,9 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// scalarCaster returns a lossless cast between type families, such as from the float 3.0 to the integer 3, or from a date to
-// its midnight timestamp. A float is never cast to a decimal, because its exact value is rarely the printed value.
+// scalarCaster returns a lossless cast between type families, such as from the float 3.0 to the integer 3, or from a
+// date to its midnight timestamp. A float is never cast to a decimal, because its exact value is rarely the printed
+// value.
 func scalarCaster(from, to arrow.DataType) caster {
 	number := func(t arrow.DataType) bool { return arrow.IsInteger(t.ID()) || arrow.IsFloating(t.ID()) }
 	clock, isTimestamp := to.(*arrow.TimestampType)
@@ -21,14 +22,15 @@ func scalarCaster(from, to arrow.DataType) caster {
 		return byText(to)
 	case from.ID() == arrow.DATE32 && isTimestamp && clock.TimeZone == "":
 		return byText(to)
-	case to.ID() == arrow.STRING && (number(from) || from.ID() == arrow.DECIMAL128 || from.ID() == arrow.BOOL || from.ID() == arrow.DATE32):
+	case to.ID() == arrow.STRING &&
+		(number(from) || from.ID() == arrow.DECIMAL128 || from.ID() == arrow.BOOL || from.ID() == arrow.DATE32):
 		return byText(to)
 	}
 	return nil
 }
 
-// byText returns a cast that prints each value and parses it as the target type, like a CSV cell. It is slow, but correct for
-// all types and rarely needed.
+// byText returns a cast that prints each value and parses it as the target type, like a CSV cell. It is slow, but
+// correct for all types and rarely needed.
 func byText(to arrow.DataType) caster {
 	return func(a arrow.Array) (arrow.Array, error) {
 		var add appender
@@ -102,7 +104,8 @@ func floatAt(a arrow.Array, i int) (v float64, same bool) {
 	return v, err == nil && strconv.FormatFloat(v, 'f', 0, 64) == text
 }
 
-// floatAppender returns a function that adds a float to a float or integer column, and reports whether it was stored exactly.
+// floatAppender returns a function that adds a float to a float or integer column, and reports whether it was stored
+// exactly.
 func floatAppender(b array.Builder) func(float64) bool {
 	switch b := b.(type) {
 	case *array.Float64Builder:

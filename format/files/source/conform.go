@@ -62,7 +62,8 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*conformer, error)
 			s.spellingOf(col.field.Name).noncanonical = true
 		}
 		if col.cast == nil {
-			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is %s in the file and %s in the table, which cannot hold all values of the file",
+			return nil, fault.Errorf(fault.SchemaMismatch,
+				"%s: column %q is %s in the file and %s in the table, which cannot hold all values of the file",
 				s.name, names[i], schema.TypeText(from.Field(i).Type), schema.TypeText(col.field.Type))
 		}
 	}
@@ -70,8 +71,8 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*conformer, error)
 	return c, nil
 }
 
-// losesText reports whether a cast produces integers, at any nesting depth, from values that the file may spell differently,
-// such as the string or decimal 17850.0.
+// losesText reports whether a cast produces integers, at any nesting depth, from values that the file may spell
+// differently, such as the string or decimal 17850.0.
 func losesText(from, to arrow.DataType) bool {
 	if arrow.IsInteger(to.ID()) {
 		d, isDecimal := from.(*arrow.Decimal128Type)
@@ -89,8 +90,8 @@ func losesText(from, to arrow.DataType) bool {
 	return false
 }
 
-// childType returns a nested type's child type; struct fields are matched by name. It returns nil for a missing struct field,
-// and from itself if from is not nested, such as a JSON string.
+// childType returns a nested type's child type; struct fields are matched by name. It returns nil for a missing struct
+// field, and from itself if from is not nested, such as a JSON string.
 func childType(from arrow.DataType, i int, name string) arrow.DataType {
 	switch t := from.(type) {
 	case *arrow.StructType:
@@ -108,7 +109,8 @@ func (s *Source) tidy(from *arrow.Schema, table *schema.Schema) (*arrow.Schema, 
 		return nil, fault.Errorf(fault.BadInput, "%s: has no columns", s.name)
 	}
 	if from.NumFields() > maxColumns {
-		return nil, fault.Errorf(fault.LimitExceeded, "%s: has %d columns; the limit is %d", s.name, from.NumFields(), maxColumns)
+		return nil, fault.Errorf(fault.LimitExceeded, "%s: has %d columns; the limit is %d",
+			s.name, from.NumFields(), maxColumns)
 	}
 	names := make([]string, from.NumFields())
 	for i := range names {
@@ -156,8 +158,8 @@ func (s *Source) fileSchema(file, from *arrow.Schema, opts Options) (*schema.Sch
 	return out, out.Validate()
 }
 
-// sampledType returns the table column type for a file column. It keeps arrow.Null within lists, because pandas writes a
-// list<null> if all lists are empty.
+// sampledType returns the table column type for a file column. It keeps arrow.Null within lists, because pandas writes
+// a list<null> if all lists are empty.
 func sampledType(file, stored arrow.DataType) arrow.DataType {
 	if file.ID() == arrow.NULL {
 		return file
@@ -182,15 +184,16 @@ func sampledType(file, stored arrow.DataType) arrow.DataType {
 	return stored
 }
 
-// conform casts a batch from the file's column types to the output schema. firstRow is its first row's number, for error
-// messages.
+// conform casts a batch from the file's column types to the output schema. firstRow is its first row's number, for
+// error messages.
 func (c *conformer) conform(batch arrow.RecordBatch, firstRow int64) (arrow.RecordBatch, error) {
 	cols := make([]arrow.Array, len(c.columns))
 	for i, col := range c.columns {
 		var err error
 		cols[i], err = c.column(col, batch)
 		if err != nil {
-			return nil, fault.Errorf(fault.BadInput, "%s: column %q, rows %d to %d: %w", c.name, col.field.Name, firstRow, firstRow+batch.NumRows()-1, err)
+			return nil, fault.Errorf(fault.BadInput, "%s: column %q, rows %d to %d: %w",
+				c.name, col.field.Name, firstRow, firstRow+batch.NumRows()-1, err)
 		}
 	}
 	return array.NewRecordBatch(c.schema, cols, batch.NumRows()), nil

@@ -84,7 +84,10 @@ func TestCasts(t *testing.T) {
 		{"list<int32>", `[[1, null], null, []]`, "list<int64>", "[1,null]|∅|[]"},
 		{"struct<a: int32>", `[{"a": 1}, null]`, "struct<b: string, a: int64>", `{"a":1,"b":null}|∅`},
 		{"struct<a: int32, x: bool>", `[]`, "struct<a: int32>", "refused"},
-		{"map<string, time[s]>", `[[{"key": "k", "value": "08:26:00"}]]`, "map<string, time[us]>", `[{"key":"k","value":"08:26:00"}]`},
+		{
+			"map<string, time[s]>", `[[{"key": "k", "value": "08:26:00"}]]`, "map<string, time[us]>",
+			`[{"key":"k","value":"08:26:00"}]`,
+		},
 	} {
 		data := arrowFile(t, typeOf(t, c.from), c.values)
 		want := &schema.Schema{ID: 1, Fields: []schema.Field{{ID: 1, Name: "c", Type: typeOf(t, c.to), Nullable: true}}}
@@ -115,7 +118,11 @@ func castText(data []byte, want *schema.Schema) string {
 
 // TestNullType reads columns without a type, as pandas writes them if all values are None.
 func TestNullType(t *testing.T) {
-	nested := arrow.StructOf(arrow.Field{Name: "x", Type: arrow.Null, Nullable: true}, arrow.Field{Name: "y", Type: arrow.PrimitiveTypes.Int64, Nullable: true})
+	nested := arrow.StructOf(arrow.Field{Name: "x", Type: arrow.Null, Nullable: true}, arrow.Field{
+		Name:     "y",
+		Type:     arrow.PrimitiveTypes.Int64,
+		Nullable: true,
+	})
 	for _, c := range []struct {
 		typ              arrow.DataType
 		values, to, want string
@@ -127,7 +134,10 @@ func TestNullType(t *testing.T) {
 	} {
 		var want *schema.Schema
 		if c.to != "" {
-			want = &schema.Schema{ID: 1, Fields: []schema.Field{{ID: 1, Name: "c", Type: typeOf(t, c.to), Nullable: true}}}
+			want = &schema.Schema{
+				ID:     1,
+				Fields: []schema.Field{{ID: 1, Name: "c", Type: typeOf(t, c.to), Nullable: true}},
+			}
 		}
 		if got := castText(arrowFile(t, c.typ, c.values), want); got != c.want {
 			t.Errorf("%s to %q: got %s; want %s", c.typ, c.to, got, c.want)

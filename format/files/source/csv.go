@@ -59,10 +59,14 @@ func (s *Source) startCSV(format string, opts Options) error {
 	}
 	d := text.Dialect
 	if i := slices.IndexFunc(first.Fields, func(f field) bool { return !utf8.Valid(f.Text) }); d.Header && i >= 0 {
-		return rejectError(s.name, Reject{Line: first.Line, Reason: fmt.Sprintf("the name %s %s", quoted(first.Fields[i].Text), notUTF8)})
+		return rejectError(s.name, Reject{
+			Line:   first.Line,
+			Reason: fmt.Sprintf("the name %s %s", quoted(first.Fields[i].Text), notUTF8),
+		})
 	}
 	if d.NoNames && opts.Want != nil {
-		return fault.Errorf(fault.BadInput, "%s: line %d: the header has one field fewer than the rows", s.name, first.Line-1).
+		return fault.Errorf(fault.BadInput, "%s: line %d: the header has one field fewer than the rows",
+			s.name, first.Line-1).
 			WithHint("add the missing name; or match the columns by position: --header=false --skip %d", first.Line-1)
 	}
 	names := s.columnNames(first.Fields, d, opts.Want)
@@ -70,7 +74,12 @@ func (s *Source) startCSV(format string, opts Options) error {
 	if err != nil {
 		return err
 	}
-	r := &csvReader{batch: newBatchBuilder(target, opts.Memory), maxBytes: opts.Memory.batchBytes(), rejects: s.rejects, oneByOne: opts.Check != nil}
+	r := &csvReader{
+		batch:    newBatchBuilder(target, opts.Memory),
+		maxBytes: opts.Memory.batchBytes(),
+		rejects:  s.rejects,
+		oneByOne: opts.Check != nil,
+	}
 	r.maxRows = r.batch.maxRows(opts)
 	r.columns, err = s.csvColumns(names, target, r.batch, opts, d)
 	if err != nil {
@@ -117,7 +126,8 @@ func (s *Source) calledInFile(err error) error {
 	return e.WithHint("%s", strings.Join(append(mended[:min(len(mended), 3)], e.Hint), "\n"))
 }
 
-// csvSchema returns the output schema for a CSV file: Options.Want, or else a schema inferred from the file's first rows.
+// csvSchema returns the output schema for a CSV file: Options.Want, or else a schema inferred from the file's first
+// rows.
 func (s *Source) csvSchema(names []string, text csvText, opts Options) (*schema.Schema, error) {
 	if opts.Want != nil {
 		return opts.Want, nil
@@ -149,13 +159,15 @@ func (s *Source) csvSchema(names []string, text csvText, opts Options) (*schema.
 	return out, nil
 }
 
-// overrides parses the user's column type overrides (Options.Types), and checks that names, the file's columns, include each
-// column.
+// overrides parses the user's column type overrides (Options.Types), and checks that names, the file's columns, include
+// each column.
 func overrides(file string, types map[string]string, names []string) (map[string]arrow.DataType, error) {
 	out := map[string]arrow.DataType{}
 	for name, text := range types {
 		if !slices.Contains(names, name) {
-			return nil, fault.Errorf(fault.ColumnNotFound, "%s: a type is given for column %q, which the file does not have%s", file, name, fault.DidYouMean(name, names))
+			return nil, fault.Errorf(fault.ColumnNotFound,
+				"%s: a type is given for column %q, which the file does not have%s",
+				file, name, fault.DidYouMean(name, names))
 		}
 		t, err := schema.ParseType(text)
 		if err != nil {
@@ -191,7 +203,9 @@ func guessColumns(n int, text csvText) []guess {
 }
 
 // csvColumns matches a CSV file's columns to the target schema, and returns a cell parser for each column.
-func (s *Source) csvColumns(names []string, target *schema.Schema, b *batchBuilder, opts Options, d dialect.Dialect) ([]csvColumn, error) {
+func (s *Source) csvColumns(
+	names []string, target *schema.Schema, b *batchBuilder, opts Options, d dialect.Dialect,
+) ([]csvColumn, error) {
 	positions, err := matchColumns(s.name, names, target, d.Header || opts.Want == nil)
 	if err != nil {
 		return nil, err
@@ -200,7 +214,12 @@ func (s *Source) csvColumns(names []string, target *schema.Schema, b *batchBuild
 	for i, p := range positions {
 		f := target.Fields[p]
 		builder := b.builders[p]
-		c := csvColumn{name: f.Name, add: newTextAppender(builder, s.spellingOf(f.Name)), null: builder.AppendNull, nullable: f.Nullable}
+		c := csvColumn{
+			name:     f.Name,
+			add:      newTextAppender(builder, s.spellingOf(f.Name)),
+			null:     builder.AppendNull,
+			nullable: f.Nullable,
+		}
 		c.text = f.Type.ID() == arrow.STRING || f.Type.ID() == arrow.BINARY
 		c.json = schema.IsJSON(f.Type)
 		switch {
@@ -228,11 +247,12 @@ func refuseExtra(text []byte) error {
 	return fmt.Errorf("unexpected value %s after the last column", quoted(text))
 }
 
-// matchColumns returns the target schema's field index for each file column, matched by name, or by position if byName is
-// false. Fields that the file lacks must be nullable or have a default.
+// matchColumns returns the target schema's field index for each file column, matched by name, or by position if byName
+// is false. Fields that the file lacks must be nullable or have a default.
 func matchColumns(file string, names []string, target *schema.Schema, byName bool) ([]int, error) {
 	if !byName && len(names) != len(target.Fields) {
-		return nil, fault.Errorf(fault.SchemaMismatch, "%s: has %d columns and no header; the table has %d", file, len(names), len(target.Fields)).
+		return nil, fault.Errorf(fault.SchemaMismatch, "%s: has %d columns and no header; the table has %d",
+			file, len(names), len(target.Fields)).
 			WithHint("columns without a header are matched by position; use --header if the first row has names")
 	}
 	positions := make([]int, len(names))
@@ -243,22 +263,27 @@ func matchColumns(file string, names []string, target *schema.Schema, byName boo
 			p = fieldNamed(target, name)
 		}
 		if p < 0 && !slices.ContainsFunc(names, func(name string) bool { return fieldNamed(target, name) >= 0 }) {
-			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is not in the table%s", file, name, fault.DidYouMean(name, target.Names())).
-				WithHint("use --header=false if the first row is data; otherwise add the column (tarn table alter … add '%s TYPE')", name)
+			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is not in the table%s",
+				file, name, fault.DidYouMean(name, target.Names())).
+				WithHint("use --header=false if the first row is data; "+
+					"otherwise add the column (tarn table alter … add '%s TYPE')", name)
 		}
 		if p < 0 {
-			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is not in the table%s", file, name, fault.DidYouMean(name, target.Names())).
+			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is not in the table%s",
+				file, name, fault.DidYouMean(name, target.Names())).
 				WithHint("add the column (tarn table alter … add '%s TYPE'), or remove it from the file", name)
 		}
 		if filled[p] {
-			return nil, fault.Errorf(fault.SchemaMismatch, "%s: two columns have the name %q", file, target.Fields[p].Name)
+			return nil, fault.Errorf(fault.SchemaMismatch, "%s: two columns have the name %q",
+				file, target.Fields[p].Name)
 		}
 		positions[i] = p
 		filled[p] = true
 	}
 	for p, f := range target.Fields {
 		if !filled[p] && !f.Nullable && !f.HasDefault() {
-			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is missing, and may not be null", file, f.Name)
+			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is missing, and may not be null",
+				file, f.Name)
 		}
 	}
 	return positions, nil

@@ -30,58 +30,162 @@ func TestCSVAsPeopleWriteIt(t *testing.T) {
 		text string
 		want []string
 	}{
-		"trailing delimiter in all rows":      {"id,name,\n1,x,\n2,y,", []string{"id BIGINT|name VARCHAR|column3 VARCHAR", "1|x|∅", "2|y|∅"}},
-		"trailing delimiter below":            {"a,b\n1,2,\n3,4,", []string{"a BIGINT|b BIGINT", "1|2", "3|4"}},
-		"trailing delimiter in the header":    {"a,b,\n1,2\n3,4", []string{"a BIGINT|b BIGINT", "1|2", "3|4"}},
-		"trailing delimiter in some rows":     {"a,b\n1,2\n3,4,\n5,6\n", []string{"a BIGINT|b BIGINT", "1|2", "3|4", "5|6"}},
-		"the delimiter, as Excel writes it":   {"sep=;\r\nid;v\r\n1;2,5\r\n3;4\r\n", []string{"id BIGINT|v VARCHAR", "1|2,5", "3|4"}},
-		"index columns of pandas":             {",,x\na,1,5\nb,2,6", []string{"column1 VARCHAR|column2 BIGINT|x BIGINT", "a|1|5", "b|2|6"}},
-		"title":                               {"Report of May\n\nid,name,n\n1,x,2\n2,y,3", []string{"id BIGINT|name VARCHAR|n BIGINT", "1|x|2", "2|y|3"}},
-		"title with delimiters":               {"Report of May,,\n,,\nid,name,n\n1,x,2\n2,y,3", []string{"id BIGINT|name VARCHAR|n BIGINT", "1|x|2", "2|y|3"}},
-		"title above two columns":             {"Report of May\nid;n\n1;2,5\n2;3,5", []string{"id BIGINT|n VARCHAR", "1|2,5", "2|3,5"}},
-		"title with a comma":                  {"Report, of May\nid,name,n\n1,x,2\n2,y,3", []string{"id BIGINT|name VARCHAR|n BIGINT", "1|x|2", "2|y|3"}},
-		"backslash before quotes":             {"id,t\n1,\"he said \\\"hi\\\"\"", []string{"id BIGINT|t VARCHAR", `1|he said "hi"`}},
-		"backslash before delimiters":         {"id,t\n1,a\\,b\n2,c\n3,d\n", []string{"id BIGINT|t VARCHAR", "1|a,b", "2|c", "3|d"}},
-		"a path is not escaped":               {"id,t\n1,\"C:\\new\\\"\n2,\"x\"\n", []string{"id BIGINT|t VARCHAR", `1|C:\new\`, "2|x"}},
-		"backslashes, all doubled":            {"id,t\n1,\"C:\\\\new \\\"x\\\"\"\n2,\"\\N\"\n", []string{"id BIGINT|t VARCHAR", `1|C:\new "x"`, `2|\N`}},
-		"backslashes, doubled before quotes":  {"id,t\n1,\"C:\\new\"\n2,\"C:\\\\new \\\"x\\\"\"\n3,\"\\\\\"\n", []string{"id BIGINT|t VARCHAR", `1|C:\new`, `2|C:\\new "x"`, `3|\`}},
-		"a comment with a comma":              {"# made by x, 2024\nid,name\n1,x\n2,y\n3,z\n", []string{"id BIGINT|name VARCHAR", "1|x", "2|y", "3|z"}},
-		"a comment with a comma above texts":  {"# made by x, 2024\nid,name\na,x\nb,y\nc,z\n", []string{"id VARCHAR|name VARCHAR", "a|x", "b|y", "c|z"}},
-		"a header that is a comment":          {"# id,name\na,x\nb,y\nc,z\n", []string{"# id VARCHAR|name VARCHAR", "a|x", "b|y", "c|z"}},
-		"apostrophes around a text":           {"id,t\n1,'q'\n2,x\n3,'r'\n", []string{"id BIGINT|t VARCHAR", "1|'q'", "2|x", "3|'r'"}},
-		"names that differ in case":           {"v,V\n1,2\n", []string{"v BIGINT|V_2 BIGINT", "1|2"}},
-		"single quotes":                       {"id,t\n1,'x,y'\n2,'it''s'\n", []string{"id BIGINT|t VARCHAR", "1|x,y", "2|it's"}},
-		"apostrophes":                         {"id,t\n1,'tis\n2,don't\n", []string{"id BIGINT|t VARCHAR", "1|'tis", "2|don't"}},
-		"inches":                              {"id,t\n1,\"5\n2,\"6\n3,\"7\n", []string{"id BIGINT|t VARCHAR", `1|"5`, `2|"6`, `3|"7`}},
-		"quotes in quotes, not doubled":       {"id,t\n1,\"the \"Blue\" bus\"\n2,\"x\"\n", []string{"id BIGINT|t VARCHAR", `1|the "Blue" bus`, "2|x"}},
-		"spaces behind quotes":                {"id,t\n1,\"x, y\"  \n\"2\" ,z\n", []string{"id BIGINT|t VARCHAR", "1|x, y", "2|z"}},
-		"spaces before quotes":                {"id, t\n1, \"x, y\"\n2, \"z\"\n", []string{"id BIGINT|t VARCHAR", "1|x, y", "2|z"}},
-		"titles of pages":                     {"ns\tpage\n0\t\"\n0\t\"\"\"\n0\t\"A\"_b\n0\tc\n0\td\"e\n0\t\"f\n0\t\"g\n", []string{"ns BIGINT|page VARCHAR", `0|"`, `0|"""`, `0|"A"_b`, "0|c", `0|d"e`, `0|"f`, `0|"g`}},
-		"a zero byte in one column":           {"a\nx\x00y\nz\n", []string{"a VARCHAR", "x\x00y", "z"}},
-		"comments above, and a value with #":  {"# made by x\n# and y\na,b\n#1,2\n#2,4\n", []string{"a VARCHAR|b BIGINT", "#1|2", "#2|4"}},
-		"comments that look like rows":        {"a;b\n1;2\n" + strings.Repeat("# x\n3;4\n", 11) + "# 5\n", append([]string{"a BIGINT|b BIGINT", "1|2"}, slices.Repeat([]string{"3|4"}, 11)...)},
-		"comments":                            {"# made by x\na,b\n1,2\n# 3,4,5\n3,4\n", []string{"a BIGINT|b BIGINT", "1|2", "3|4"}},
-		"header that begins with #":           {"#id,name\n1,x\n2,y\n", []string{"#id BIGINT|name VARCHAR", "1|x", "2|y"}},
-		"values that begin with #":            {"id,tag\n#1,x\n#2,y\n", []string{"id VARCHAR|tag VARCHAR", "#1|x", "#2|y"}},
-		"decimal commas":                      {"1,5;2,5\n3,5;4,5\n", []string{"column1 VARCHAR|column2 VARCHAR", "1,5|2,5", "3,5|4,5"}},
-		"one column of decimal commas":        {"v\n1,5\n2,5\n", []string{"v VARCHAR", "1,5", "2,5"}},
-		"one column of names":                 {"name\nSmith, John\nDoe, Jane\n", []string{"name VARCHAR", "Smith, John", "Doe, Jane"}},
-		"prose":                               {"text\nfirst\nsecond, or so\nthird\nfourth\n", []string{"text VARCHAR", "first", "second, or so", "third", "fourth"}},
-		"years as names":                      {"land,2019,2020\nIT,5,6\nNO,7,8\n", []string{"land VARCHAR|2019 BIGINT|2020 BIGINT", "IT|5|6", "NO|7|8"}},
-		"days as names":                       {"land,2020-01-01,2020-01-02\nIT,5,6\nNO,7,8\n", []string{"land VARCHAR|2020-01-01 BIGINT|2020-01-02 BIGINT", "IT|5|6", "NO|7|8"}},
-		"values above values":                 {"7,x,2.5\n8,y,3\n", []string{"column1 BIGINT|column2 VARCHAR|column3 DECIMAL(18,3)", "7|x|2.5", "8|y|3"}},
-		"a first row with a hole":             {"bob,,rome\namy,x,oslo\n", []string{"column1 VARCHAR|column2 VARCHAR|column3 VARCHAR", "bob|∅|rome", "amy|x|oslo"}},
-		"dates that no type reads":            {"28/01/2018;$9,50\n29/01/2018;$9,60\n", []string{"column1 VARCHAR|column2 VARCHAR", "28/01/2018|$9,50", "29/01/2018|$9,60"}},
-		"short rows":                          {"id,name,note\n1,x\n2,y,z\n3,w\n4\n", []string{"id BIGINT|name VARCHAR|note VARCHAR", "1|x|∅", "2|y|z", "3|w|∅", "4|∅|∅"}},
-		"line ends of all kinds":              {"a,b\r1,2\n3,4\r\n5,6\n", []string{"a BIGINT|b BIGINT", "1|2", "3|4", "5|6"}},
-		"carriage returns, some of them text": {"a,b\r1,\"x\ry\"\r2,z\r", []string{"a BIGINT|b VARCHAR", "1|x\ry", "2|z"}},
-		"an unnamed last column":              {"a,b\n1,2,\n3,4,\n5,6,7\n", []string{"a BIGINT|b BIGINT|column3 BIGINT", "1|2|∅", "3|4|∅", "5|6|7"}},
-		"names of rows, as R writes them":     {"\"a b\",\"c\"\n\"r1\",1,2\n\"r2\",3,4\n", []string{"row VARCHAR|a b BIGINT|c BIGINT", "r1|1|2", "r2|3|4"}},
-		"facts above the header":              {"Station,North\nFrom,2024-01-01\nTo,2024-02-01\n\nid,t,n\n1,x,2\n2,y,3\n", []string{"id BIGINT|t VARCHAR|n BIGINT", "1|x|2", "2|y|3"}},
-		"names too few":                       {"a,b\nx,1,2\ny,3,4\nz,5,6\n", []string{"column1 VARCHAR|column2 BIGINT|column3 BIGINT", "x|1|2", "y|3|4", "z|5|6"}},
-		"a late backslash":                    {"id,t\n" + strings.Repeat("1,\"x\"\n", 2) + "2,\"a \\\"b\\\" c\"\n", []string{"id BIGINT|t VARCHAR", "1|x", "1|x", `2|a "b" c`}},
-		"blank lines with spaces":             {"a,b\n  \n1,2\n\n3,4\n", []string{"a BIGINT|b BIGINT", "1|2", "3|4"}},
-		"tabs, and a text with commas":        {"a\tb\n1\tx,y\n2\tz,w\n", []string{"a BIGINT|b VARCHAR", "1|x,y", "2|z,w"}},
+		"trailing delimiter in all rows": {
+			"id,name,\n1,x,\n2,y,", []string{"id BIGINT|name VARCHAR|column3 VARCHAR", "1|x|∅", "2|y|∅"},
+		},
+		"trailing delimiter below":         {"a,b\n1,2,\n3,4,", []string{"a BIGINT|b BIGINT", "1|2", "3|4"}},
+		"trailing delimiter in the header": {"a,b,\n1,2\n3,4", []string{"a BIGINT|b BIGINT", "1|2", "3|4"}},
+		"trailing delimiter in some rows": {
+			"a,b\n1,2\n3,4,\n5,6\n", []string{"a BIGINT|b BIGINT", "1|2", "3|4", "5|6"},
+		},
+		"the delimiter, as Excel writes it": {
+			"sep=;\r\nid;v\r\n1;2,5\r\n3;4\r\n", []string{"id BIGINT|v VARCHAR", "1|2,5", "3|4"},
+		},
+		"index columns of pandas": {
+			",,x\na,1,5\nb,2,6", []string{"column1 VARCHAR|column2 BIGINT|x BIGINT", "a|1|5", "b|2|6"},
+		},
+		"title": {
+			"Report of May\n\nid,name,n\n1,x,2\n2,y,3", []string{"id BIGINT|name VARCHAR|n BIGINT", "1|x|2", "2|y|3"},
+		},
+		"title with delimiters": {
+			"Report of May,,\n,,\nid,name,n\n1,x,2\n2,y,3",
+			[]string{"id BIGINT|name VARCHAR|n BIGINT", "1|x|2", "2|y|3"},
+		},
+		"title above two columns": {
+			"Report of May\nid;n\n1;2,5\n2;3,5", []string{"id BIGINT|n VARCHAR", "1|2,5", "2|3,5"},
+		},
+		"title with a comma": {
+			"Report, of May\nid,name,n\n1,x,2\n2,y,3", []string{"id BIGINT|name VARCHAR|n BIGINT", "1|x|2", "2|y|3"},
+		},
+		"backslash before quotes": {
+			"id,t\n1,\"he said \\\"hi\\\"\"", []string{"id BIGINT|t VARCHAR", `1|he said "hi"`},
+		},
+		"backslash before delimiters": {
+			"id,t\n1,a\\,b\n2,c\n3,d\n", []string{"id BIGINT|t VARCHAR", "1|a,b", "2|c", "3|d"},
+		},
+		"a path is not escaped": {
+			"id,t\n1,\"C:\\new\\\"\n2,\"x\"\n", []string{"id BIGINT|t VARCHAR", `1|C:\new\`, "2|x"},
+		},
+		"backslashes, all doubled": {
+			"id,t\n1,\"C:\\\\new \\\"x\\\"\"\n2,\"\\N\"\n", []string{"id BIGINT|t VARCHAR", `1|C:\new "x"`, `2|\N`},
+		},
+		"backslashes, doubled before quotes": {
+			"id,t\n1,\"C:\\new\"\n2,\"C:\\\\new \\\"x\\\"\"\n3,\"\\\\\"\n",
+			[]string{"id BIGINT|t VARCHAR", `1|C:\new`, `2|C:\\new "x"`, `3|\`},
+		},
+		"a comment with a comma": {
+			"# made by x, 2024\nid,name\n1,x\n2,y\n3,z\n", []string{"id BIGINT|name VARCHAR", "1|x", "2|y", "3|z"},
+		},
+		"a comment with a comma above texts": {
+			"# made by x, 2024\nid,name\na,x\nb,y\nc,z\n", []string{"id VARCHAR|name VARCHAR", "a|x", "b|y", "c|z"},
+		},
+		"a header that is a comment": {
+			"# id,name\na,x\nb,y\nc,z\n", []string{"# id VARCHAR|name VARCHAR", "a|x", "b|y", "c|z"},
+		},
+		"apostrophes around a text": {
+			"id,t\n1,'q'\n2,x\n3,'r'\n", []string{"id BIGINT|t VARCHAR", "1|'q'", "2|x", "3|'r'"},
+		},
+		"names that differ in case": {"v,V\n1,2\n", []string{"v BIGINT|V_2 BIGINT", "1|2"}},
+		"single quotes": {
+			"id,t\n1,'x,y'\n2,'it''s'\n", []string{"id BIGINT|t VARCHAR", "1|x,y", "2|it's"},
+		},
+		"apostrophes": {
+			"id,t\n1,'tis\n2,don't\n", []string{"id BIGINT|t VARCHAR", "1|'tis", "2|don't"},
+		},
+		"inches": {
+			"id,t\n1,\"5\n2,\"6\n3,\"7\n", []string{"id BIGINT|t VARCHAR", `1|"5`, `2|"6`, `3|"7`},
+		},
+		"quotes in quotes, not doubled": {
+			"id,t\n1,\"the \"Blue\" bus\"\n2,\"x\"\n", []string{"id BIGINT|t VARCHAR", `1|the "Blue" bus`, "2|x"},
+		},
+		"spaces behind quotes": {
+			"id,t\n1,\"x, y\"  \n\"2\" ,z\n", []string{"id BIGINT|t VARCHAR", "1|x, y", "2|z"},
+		},
+		"spaces before quotes": {
+			"id, t\n1, \"x, y\"\n2, \"z\"\n", []string{"id BIGINT|t VARCHAR", "1|x, y", "2|z"},
+		},
+		"titles of pages": {
+			"ns\tpage\n0\t\"\n0\t\"\"\"\n0\t\"A\"_b\n0\tc\n0\td\"e\n0\t\"f\n0\t\"g\n",
+			[]string{"ns BIGINT|page VARCHAR", `0|"`, `0|"""`, `0|"A"_b`, "0|c", `0|d"e`, `0|"f`, `0|"g`},
+		},
+		"a zero byte in one column": {"a\nx\x00y\nz\n", []string{"a VARCHAR", "x\x00y", "z"}},
+		"comments above, and a value with #": {
+			"# made by x\n# and y\na,b\n#1,2\n#2,4\n", []string{"a VARCHAR|b BIGINT", "#1|2", "#2|4"},
+		},
+		"comments that look like rows": {
+			"a;b\n1;2\n" + strings.Repeat("# x\n3;4\n", 11) + "# 5\n",
+			append([]string{"a BIGINT|b BIGINT", "1|2"}, slices.Repeat([]string{"3|4"}, 11)...),
+		},
+		"comments": {
+			"# made by x\na,b\n1,2\n# 3,4,5\n3,4\n", []string{"a BIGINT|b BIGINT", "1|2", "3|4"},
+		},
+		"header that begins with #": {
+			"#id,name\n1,x\n2,y\n", []string{"#id BIGINT|name VARCHAR", "1|x", "2|y"},
+		},
+		"values that begin with #": {
+			"id,tag\n#1,x\n#2,y\n", []string{"id VARCHAR|tag VARCHAR", "#1|x", "#2|y"},
+		},
+		"decimal commas": {
+			"1,5;2,5\n3,5;4,5\n", []string{"column1 VARCHAR|column2 VARCHAR", "1,5|2,5", "3,5|4,5"},
+		},
+		"one column of decimal commas": {"v\n1,5\n2,5\n", []string{"v VARCHAR", "1,5", "2,5"}},
+		"one column of names": {
+			"name\nSmith, John\nDoe, Jane\n", []string{"name VARCHAR", "Smith, John", "Doe, Jane"},
+		},
+		"prose": {
+			"text\nfirst\nsecond, or so\nthird\nfourth\n",
+			[]string{"text VARCHAR", "first", "second, or so", "third", "fourth"},
+		},
+		"years as names": {
+			"land,2019,2020\nIT,5,6\nNO,7,8\n", []string{"land VARCHAR|2019 BIGINT|2020 BIGINT", "IT|5|6", "NO|7|8"},
+		},
+		"days as names": {
+			"land,2020-01-01,2020-01-02\nIT,5,6\nNO,7,8\n",
+			[]string{"land VARCHAR|2020-01-01 BIGINT|2020-01-02 BIGINT", "IT|5|6", "NO|7|8"},
+		},
+		"values above values": {
+			"7,x,2.5\n8,y,3\n", []string{"column1 BIGINT|column2 VARCHAR|column3 DECIMAL(18,3)", "7|x|2.5", "8|y|3"},
+		},
+		"a first row with a hole": {
+			"bob,,rome\namy,x,oslo\n",
+			[]string{"column1 VARCHAR|column2 VARCHAR|column3 VARCHAR", "bob|∅|rome", "amy|x|oslo"},
+		},
+		"dates that no type reads": {
+			"28/01/2018;$9,50\n29/01/2018;$9,60\n",
+			[]string{"column1 VARCHAR|column2 VARCHAR", "28/01/2018|$9,50", "29/01/2018|$9,60"},
+		},
+		"short rows": {
+			"id,name,note\n1,x\n2,y,z\n3,w\n4\n",
+			[]string{"id BIGINT|name VARCHAR|note VARCHAR", "1|x|∅", "2|y|z", "3|w|∅", "4|∅|∅"},
+		},
+		"line ends of all kinds": {
+			"a,b\r1,2\n3,4\r\n5,6\n", []string{"a BIGINT|b BIGINT", "1|2", "3|4", "5|6"},
+		},
+		"carriage returns, some of them text": {
+			"a,b\r1,\"x\ry\"\r2,z\r", []string{"a BIGINT|b VARCHAR", "1|x\ry", "2|z"},
+		},
+		"an unnamed last column": {
+			"a,b\n1,2,\n3,4,\n5,6,7\n", []string{"a BIGINT|b BIGINT|column3 BIGINT", "1|2|∅", "3|4|∅", "5|6|7"},
+		},
+		"names of rows, as R writes them": {
+			"\"a b\",\"c\"\n\"r1\",1,2\n\"r2\",3,4\n", []string{"row VARCHAR|a b BIGINT|c BIGINT", "r1|1|2", "r2|3|4"},
+		},
+		"facts above the header": {
+			"Station,North\nFrom,2024-01-01\nTo,2024-02-01\n\nid,t,n\n1,x,2\n2,y,3\n",
+			[]string{"id BIGINT|t VARCHAR|n BIGINT", "1|x|2", "2|y|3"},
+		},
+		"names too few": {
+			"a,b\nx,1,2\ny,3,4\nz,5,6\n",
+			[]string{"column1 VARCHAR|column2 BIGINT|column3 BIGINT", "x|1|2", "y|3|4", "z|5|6"},
+		},
+		"a late backslash": {
+			"id,t\n" + strings.Repeat("1,\"x\"\n", 2) + "2,\"a \\\"b\\\" c\"\n",
+			[]string{"id BIGINT|t VARCHAR", "1|x", "1|x", `2|a "b" c`},
+		},
+		"blank lines with spaces": {"a,b\n  \n1,2\n\n3,4\n", []string{"a BIGINT|b BIGINT", "1|2", "3|4"}},
+		"tabs, and a text with commas": {
+			"a\tb\n1\tx,y\n2\tz,w\n", []string{"a BIGINT|b VARCHAR", "1|x,y", "2|z,w"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := readAll(t, c.text, Options{}); !slices.Equal(got, c.want) {
@@ -94,14 +198,16 @@ func TestCSVAsPeopleWriteIt(t *testing.T) {
 // TestCSVRejectsWhatIsUnclear: rows that a guess could lose or bend are told, not loaded.
 func TestCSVRejectsWhatIsUnclear(t *testing.T) {
 	for text, want := range map[string]string{
-		"a,b\n1,x\n2,y,z\n":                                              "line 3: has 3 fields where most rows have 2",
-		"1,x,2\n2,y\n3,z,4\n4,w,5\n":                                     "line 2: has 2 fields where most rows have 3",
-		"1,2\n1,x,2\n2,y,3\n3,z,4\n":                                     "line 1: has 2 fields where most rows have 3",
-		"id,t,n\n1,one\ntext,5\n2,x,6\n3,y,7\n":                          "line 2: has 2 fields where most rows have 3",
-		"a,b\n1,2,\n3,4,\n" + strings.Repeat("5,6,\n", 1000) + "5,6,7\n": `line 1004: unexpected value "7" after the last column`,
-		"a,b\n1,2\n3,4\nx,y,z\n1,2,3\n4,5,6\n7,8,9\n8,9,1\n":             "line 1: has 2 fields where most rows have 3",
-		"x,y\na,b,c\nd,e,f\ng,h,i\n":                                     "line 1: has 2 fields where most rows have 3",
-		"caf\xe9,b\n1,2\n":                                               `line 1: the name "caf\xe9" is not valid UTF-8`,
+		"a,b\n1,x\n2,y,z\n":                     "line 3: has 3 fields where most rows have 2",
+		"1,x,2\n2,y\n3,z,4\n4,w,5\n":            "line 2: has 2 fields where most rows have 3",
+		"1,2\n1,x,2\n2,y,3\n3,z,4\n":            "line 1: has 2 fields where most rows have 3",
+		"id,t,n\n1,one\ntext,5\n2,x,6\n3,y,7\n": "line 2: has 2 fields where most rows have 3",
+		"a,b\n1,2,\n3,4,\n" + strings.Repeat("5,6,\n", 1000) +
+			"5,6,7\n": `line 1004: unexpected value "7" after the last column`,
+		"a,b\n1,2\n3,4\nx,y,z\n1,2,3\n4,5,6\n7,8,9\n8,9,1\n": "line 1: has 2 fields where most rows have 3",
+		"x,y\na,b,c\nd,e,f\ng,h,i\n":                         "line 1: has 2 fields where most rows have 3",
+		"caf\xe9,b\n1,2\n": `line 1: the name "caf\xe9" is not ` +
+			`valid UTF-8`,
 	} {
 		_, _, err := readText(t, "x.csv", text, Options{})
 		if err == nil || !strings.HasPrefix(err.Error(), "x.csv: "+want+"\n") {
@@ -128,10 +234,12 @@ func TestCSVOptionsWin(t *testing.T) {
 		"doubled":         {"a,b\n1,\"x\\\"\"\"\n", CSVOptions{Escape: '"'}, []string{"a BIGINT|b VARCHAR", `1|x\"`}},
 		"comment":         {"a,b\n%x\n1,2\n", CSVOptions{Comment: '%'}, []string{"a BIGINT|b BIGINT", "1|2"}},
 		"no comment":      {"a\n#x\ny\n", CSVOptions{Comment: NoCharacter}, []string{"a VARCHAR", "#x", "y"}},
-		"no header":       {"a,b\n1,2\n", CSVOptions{Header: &no}, []string{"column1 VARCHAR|column2 VARCHAR", "a|b", "1|2"}},
-		"header":          {"1,2\n3,4\n", CSVOptions{Header: &yes}, []string{"1 BIGINT|2 BIGINT", "3|4"}},
-		"pad":             {"a,b\n1\n", CSVOptions{Pad: &yes}, []string{"a BIGINT|b VARCHAR", "1|∅"}},
-		"delimiter":       {"a:b\n1:2\n", CSVOptions{Delimiter: ':'}, []string{"a BIGINT|b BIGINT", "1|2"}},
+		"no header": {
+			"a,b\n1,2\n", CSVOptions{Header: &no}, []string{"column1 VARCHAR|column2 VARCHAR", "a|b", "1|2"},
+		},
+		"header":    {"1,2\n3,4\n", CSVOptions{Header: &yes}, []string{"1 BIGINT|2 BIGINT", "3|4"}},
+		"pad":       {"a,b\n1\n", CSVOptions{Pad: &yes}, []string{"a BIGINT|b VARCHAR", "1|∅"}},
+		"delimiter": {"a:b\n1:2\n", CSVOptions{Delimiter: ':'}, []string{"a BIGINT|b BIGINT", "1|2"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := readAll(t, c.text, Options{CSV: c.opts}); !slices.Equal(got, c.want) {
@@ -149,7 +257,11 @@ func TestCSVExplainsDialect(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := fmt.Sprint(s.Explain())
-	for _, want := range []string{"delimiter ';'", `quote '\''`, `escape '\\'`, "comment '#'", `table from line 2: the lines above are not rows, such as "Report of May"`, "trailing delimiter", `header: "id" is above a column of numbers`} {
+	for _, want := range []string{
+		"delimiter ';'", `quote '\''`, `escape '\\'`, "comment '#'",
+		`table from line 2: the lines above are not rows, such as "Report of May"`, "trailing delimiter",
+		`header: "id" is above a column of numbers`,
+	} {
 		if !strings.Contains(all, want) {
 			t.Errorf("%s is missing in %s", want, all)
 		}
@@ -207,8 +319,8 @@ func TestEncodings(t *testing.T) {
 	}
 }
 
-// TestLateLoneEscape rejects a row whose single backslash contradicts the rows of the sample, because it would be the same
-// text as a doubled one.
+// TestLateLoneEscape rejects a row whose single backslash contradicts the rows of the sample, because it would be the
+// same text as a doubled one.
 func TestLateLoneEscape(t *testing.T) {
 	row := "1,\"C:\\\\new \\\"x\\\"\"\n"
 	text := "id,t\n" + strings.Repeat(row, sampleBytes/len(row)+1) + "2,\"C:\\new\"\n"

@@ -70,7 +70,8 @@ func makeCSV(seed uint64, file int) *madeCSV {
 	m.fill()
 	m.write()
 	m.encode()
-	m.dialect = fmt.Sprintf("delimiter %q quote %s escape %s line end %q header %v quoted %v trailing %d short %v comments %v encoding %q",
+	m.dialect = fmt.Sprintf(
+		"delimiter %q quote %s escape %s line end %q header %v quoted %v trailing %d short %v comments %v encoding %q",
 		m.delim, m.quote, m.escape, m.eol, m.header, m.quoteAll, m.trailing, m.short, m.comments, m.opts.Encoding)
 	return m
 }
@@ -268,7 +269,8 @@ func TestGeneratedCSV(t *testing.T) {
 			for at < min(len(got), len(rows)) && got[at] == rows[at] {
 				at++
 			}
-			t.Errorf("-csv.seed %d -csv.file %d: %s\nerror %v\nrow %d:\ngot  %.300q\nwant %.300q\n%.600q", *csvSeed, i, m.dialect, err, at, got[at:min(at+1, len(got))], rows[at:min(at+1, len(rows))], m.data)
+			t.Errorf("-csv.seed %d -csv.file %d: %s\nerror %v\nrow %d:\ngot  %.300q\nwant %.300q\n%.600q",
+				*csvSeed, i, m.dialect, err, at, got[at:min(at+1, len(got))], rows[at:min(at+1, len(rows))], m.data)
 		}
 	}
 	if bad > 0 {

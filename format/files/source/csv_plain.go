@@ -25,8 +25,8 @@ type stretch struct {
 	fields int    // of a row
 }
 
-// Size limits for the CSV rows that the fast path splits at once, so that their fields stay in the CPU cache until they are
-// parsed.
+// Size limits for the CSV rows that the fast path splits at once, so that their fields stay in the CPU cache until they
+// are parsed.
 const (
 	stretchBytes = 64 << 10
 	stretchRows  = 4096
@@ -51,8 +51,8 @@ func (s *stretch) cell(row, column int, quote byte) field {
 	return field{Text: s.data[at.from:at.to], Quoted: at.from > 0 && s.data[at.from-1] == quote}
 }
 
-// cut splits the simple CSV rows (one line each, no escapes) at the start of data into fields. It stops after rows rows, or at
-// a row that starts at or after limit.
+// cut splits the simple CSV rows (one line each, no escapes) at the start of data into fields. It stops after rows
+// rows, or at a row that starts at or after limit.
 func (s *stretch) cut(data []byte, delim, quote byte, rows, limit int) {
 	s.data = data
 	s.spans = s.spans[:0]
@@ -80,8 +80,8 @@ const (
 	highBits = 0x8080808080808080
 )
 
-// equals sets the high bit of each byte in w that equals the byte repeated in pattern. Bytes after the first match may be false
-// positives.
+// equals sets the high bit of each byte in w that equals the byte repeated in pattern. Bytes after the first match may
+// be false positives.
 func equals(w, pattern uint64) uint64 {
 	w ^= pattern
 	return (w - lowBits) &^ w & highBits
@@ -142,8 +142,8 @@ func (c *plainCutter) endRow(next int) bool {
 	return len(c.ends) < c.rows && next < c.limit
 }
 
-// quoted reads a quoted CSV field and the delimiter or line end after it. It returns false if the field contains quotes or line
-// ends, which the fast path does not handle.
+// quoted reads a quoted CSV field and the delimiter or line end after it. It returns false if the field contains quotes
+// or line ends, which the fast path does not handle.
 func (c *plainCutter) quoted(at int) bool {
 	if c.quote == 0 {
 		return false // a zero byte in a file without quotes
@@ -172,8 +172,8 @@ func (c *plainCutter) quoted(at int) bool {
 	return false
 }
 
-// nextPlain is the CSV fast path: it adds to the batch the next single-line rows that begin within limit bytes. It returns the
-// bytes consumed, or 0 if the next row needs the general splitter.
+// nextPlain is the CSV fast path: it adds to the batch the next single-line rows that begin within limit bytes. It
+// returns the bytes consumed, or 0 if the next row needs the general splitter.
 func (r *csvReader) nextPlain(limit int) (int, error) {
 	s := &r.plain
 	data := r.split.w.rest()
@@ -201,7 +201,12 @@ func (r *csvReader) nextPlain(limit int) (int, error) {
 			continue // report only the first column that fails
 		}
 		r.batch.bad = append(r.batch.bad, first+m.row)
-		err := r.rejects.add(Reject{Line: line + int64(m.row), Column: m.column.name, Reason: m.why.Error(), Text: string(s.raw(m.row))})
+		err := r.rejects.add(Reject{
+			Line:   line + int64(m.row),
+			Column: m.column.name,
+			Reason: m.why.Error(),
+			Text:   string(s.raw(m.row)),
+		})
 		if err != nil {
 			return 0, err
 		}
@@ -209,8 +214,8 @@ func (r *csvReader) nextPlain(limit int) (int, error) {
 	return s.ends[rows-1], nil
 }
 
-// plainLimit returns the offset of the first line with a comment or an escape, which the CSV fast path cannot handle, or else
-// limit.
+// plainLimit returns the offset of the first line with a comment or an escape, which the CSV fast path cannot handle,
+// or else limit.
 func (r *csvReader) plainLimit(data []byte, limit int) int {
 	data = data[:min(len(data), limit, stretchBytes)]
 	if r.split.Comment != 0 && len(data) > 0 && data[0] == r.split.Comment {
@@ -237,8 +242,8 @@ type misfitCell struct {
 	why    error
 }
 
-// takeColumn parses CSV column i for the rows that the fast path has split: values in common notations in bulk, the rest
-// individually.
+// takeColumn parses CSV column i for the rows that the fast path has split: values in common notations in bulk, the
+// rest individually.
 func (r *csvReader) takeColumn(i int) {
 	c := &r.columns[i]
 	s := &r.plain

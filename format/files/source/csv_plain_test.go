@@ -15,15 +15,22 @@ import (
 )
 
 // plainTypes are read in plain rows, but for the last.
-var plainTypes = []string{"VARCHAR", "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "DOUBLE", "DECIMAL(5,2)", "DECIMAL(18,0)", "DECIMAL(38,20)", "DATE",
-	"TIMESTAMP_S", "TIMESTAMP_NS", "TIMESTAMP WITH TIME ZONE", "TIMESTAMPTZ_MS('Europe/Berlin')", "BOOLEAN"}
+var plainTypes = []string{
+	"VARCHAR", "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "DOUBLE", "DECIMAL(5,2)", "DECIMAL(18,0)", "DECIMAL(38,20)",
+	"DATE", "TIMESTAMP_S", "TIMESTAMP_NS", "TIMESTAMP WITH TIME ZONE", "TIMESTAMPTZ_MS('Europe/Berlin')", "BOOLEAN",
+}
 
 // cells are values of those types, and what is like them.
-var cells = strings.Split("|NULL|-|\\N|0|-0|+7|7|007|-12|127|128|-128|-129|32768|2147483647|2147483648|-2147483648|12345678|123456789|"+
-	"1234567890123456|12345678901234567|9223372036854775807|9223372036854775808|-9223372036854775808|1:|/1|1e5|1_0|0x1|inf|nan|17850.0|"+
-	"1.5|1.50|1.500|-1.25|.5|5.|.|-.|--1|1.2.3|999.99|1000.00|9999999|1234567.8|12345678.9|0.001|1234567890.12|123456789012345678.9|"+
-	"2010-12-01|1900-01-01|1899-12-31|2199-12-31|2200-01-01|2000-02-29|1900-02-29|2010-13-01|2010-00-01|2010-1-011|2010-12-00|2010-12-32|2010/12/01|20I0-12-01|"+
-	"2010-12-01 08:26:00|2010-12-01T23:59:59|2010-12-01t08:26:00|2010-12-01 24:00:00|2010-12-01 08:26|2010-12-01 08:26:0x|2010-12-01 08:26:00Z|2010-12-01 08:26:00.5|"+
+var cells = strings.Split("|NULL|-|\\N|0|-0|+7|7|007|-12|127|128|-128|-129|32768|2147483647|2147483648|-2147483648|"+
+	"12345678|123456789|"+
+	"1234567890123456|12345678901234567|9223372036854775807|9223372036854775808|-9223372036854775808|1:|/1|1e5|1_0|"+
+	"0x1|inf|nan|17850.0|"+
+	"1.5|1.50|1.500|-1.25|.5|5.|.|-.|--1|1.2.3|999.99|1000.00|9999999|1234567.8|12345678.9|0.001|1234567890.12|"+
+	"123456789012345678.9|"+
+	"2010-12-01|1900-01-01|1899-12-31|2199-12-31|2200-01-01|2000-02-29|1900-02-29|2010-13-01|2010-00-01|2010-1-011|"+
+	"2010-12-00|2010-12-32|2010/12/01|20I0-12-01|"+
+	"2010-12-01 08:26:00|2010-12-01T23:59:59|2010-12-01t08:26:00|2010-12-01 24:00:00|2010-12-01 08:26|2010-12-01 "+
+	"08:26:0x|2010-12-01 08:26:00Z|2010-12-01 08:26:00.5|"+
 	"2262-04-11 23:47:16|2262-04-12 00:00:00|true|T|plain words|caf\u00e9|caf\xe9|5\" pipe|\u00a0", "|")
 
 // readBoth reads a file with rows taken together where they are plain, and
@@ -79,7 +86,12 @@ func schemaOfTypes(t testing.TB, types ...string) *schema.Schema {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.Fields = append(s.Fields, schema.Field{ID: int32(i + 1), Name: fmt.Sprintf("c%d", i), Type: typ, Nullable: i%4 != 3})
+		s.Fields = append(s.Fields, schema.Field{
+			ID:       int32(i + 1),
+			Name:     fmt.Sprintf("c%d", i),
+			Type:     typ,
+			Nullable: i%4 != 3,
+		})
 	}
 	return s
 }
@@ -135,7 +147,9 @@ func randomCSV(r *rand.Rand, fits [][]string, rows, oddity int) []byte {
 			}
 			b.WriteString(c)
 		}
-		b.WriteString([]string{"\n", "\r\n", "\n\n", ",\n", "\"\n", "x\n"}[min(r.IntN(2)+r.IntN(2*oddity)/(2*oddity-1)*r.IntN(5), 5)])
+		b.WriteString([]string{"\n", "\r\n", "\n\n", ",\n", "\"\n", "x\n"}[min(
+			r.IntN(2)+r.IntN(2*oddity)/(2*oddity-1)*r.IntN(5), 5,
+		)])
 	}
 	return b.Bytes()
 }

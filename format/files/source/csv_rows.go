@@ -36,7 +36,8 @@ func (s *splitter) row() ([]field, error) {
 			if failed == nil {
 				continue
 			}
-			if errors.As(failed, new(errTooLong)) && s.w.max >= maxRowBytes { // below that, the quote may well be closed
+			if errors.As(failed, new(errTooLong)) && s.w.max >= maxRowBytes {
+				// below that, the quote may well be closed
 				n, err = s.Incomplete(s.w.rest())
 			}
 			if err == dialect.ErrMore {

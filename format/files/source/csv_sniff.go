@@ -12,22 +12,25 @@ import (
 
 // CSVOptions is a CSV dialect. Zero fields are inferred.
 type CSVOptions struct {
-	Delimiter rune     // one ASCII character; sniffed among , ; tab |
-	Quote     rune     // one ASCII character, or NoCharacter; sniffed among " ' and none
-	Escape    rune     // escapes a quote inside quotes; equal to Quote if quotes are doubled; sniffed among Quote and \
-	Comment   rune     // starts comment lines, or NoCharacter; sniffed among # and none
-	Parts     bool     // other files of the same export use \ as escape (see AnyEscapes), even if this file does not show it
-	Skip      *int     // lines above the header or the first row
-	Header    *bool    // whether the first row is column names
-	Pad       *bool    // whether rows may end early: the missing fields are null
-	Null      []string // texts that mean null; nil: the empty field, and in non-string columns also NULL, null, NA, N/A, #N/A, \N, None and -
+	Delimiter rune // one ASCII character; sniffed among , ; tab |
+	Quote     rune // one ASCII character, or NoCharacter; sniffed among " ' and none
+	Escape    rune // escapes a quote inside quotes; equal to Quote if quotes are doubled; sniffed among Quote and \
+	Comment   rune // starts comment lines, or NoCharacter; sniffed among # and none
+	// other files of the same export use \ as escape (see AnyEscapes), even if this file does not show it
+	Parts  bool
+	Skip   *int  // lines above the header or the first row
+	Header *bool // whether the first row is column names
+	Pad    *bool // whether rows may end early: the missing fields are null
+	// texts that mean null; nil: the empty field, and in non-string columns also NULL, null, NA, N/A, #N/A, \N, None
+	// and -
+	Null []string
 }
 
 // NoCharacter, as CSVOptions.Quote or CSVOptions.Comment, disables quoting or comments.
 const NoCharacter = dialect.None
 
-// NamesByLook is the reason (Finding.Why) reported when a CSV header was assumed only because the first row has no number, date
-// or empty cell. The guess may be wrong if all rows are text.
+// NamesByLook is the reason (Finding.Why) reported when a CSV header was assumed only because the first row has no
+// number, date or empty cell. The guess may be wrong if all rows are text.
 const NamesByLook = dialect.ByLook
 
 // csvText is a CSV file's detected dialect and its sampled text, starting at the header or first row.
@@ -96,7 +99,17 @@ func (o Options) dialect(format string) dialect.Options {
 	if format == "tsv" && c.Delimiter == 0 {
 		c.Delimiter = '\t'
 	}
-	out := dialect.Options{Delimiter: c.Delimiter, Quote: c.Quote, Escape: c.Escape, Comment: c.Comment, Parts: c.Parts, Skip: c.Skip, Header: c.Header, Pad: c.Pad, Look: new(guess).look}
+	out := dialect.Options{
+		Delimiter: c.Delimiter,
+		Quote:     c.Quote,
+		Escape:    c.Escape,
+		Comment:   c.Comment,
+		Parts:     c.Parts,
+		Skip:      c.Skip,
+		Header:    c.Header,
+		Pad:       c.Pad,
+		Look:      new(guess).look,
+	}
 	if o.Want != nil {
 		out.Known = func(name string) bool { return o.Want.Index(name) >= 0 }
 	}

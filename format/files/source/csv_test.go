@@ -52,23 +52,39 @@ func TestCSVDialects(t *testing.T) {
 		text string
 		want []string
 	}{
-		"comma in quotes":      {"first,last,address,city,zip\nJohn,Doe,120 any st.,\"Anytown, WW\",08123\n", []string{"John|Doe|120 any st.|Anytown, WW|08123"}},
-		"empty":                {"a,b,c\n1,\"\",\"\"\n2,3,4\n", []string{"1|∅|∅", "2|3|4"}},
-		"empty crlf":           {"a,b,c\r\n1,\"\",\"\"\r\n2,3,4\r\n", []string{"1|∅|∅", "2|3|4"}},
-		"escaped quotes":       {"a,b\n1,\"ha \"\"ha\"\" ha\"\n3,4\n", []string{`1|ha "ha" ha`, "3|4"}},
-		"json":                 {"key,val\n1,\"{\"\"type\"\": \"\"Point\"\", \"\"coordinates\"\": [102.0, 0.5]}\"\n", []string{`1|{"type": "Point", "coordinates": [102.0, 0.5]}`}},
-		"location coordinates": {"Contact Phone Number,Location Coordinates,Cities,Counties\n4,\"37°36'37.8\"\"N 121°2'17.9\"\"W\",Livermore,Alameda\n", []string{`4|37°36'37.8"N 121°2'17.9"W|Livermore|Alameda`}},
-		"newlines":             {"a,b,c\n1,2,3\n\"Once upon \na time\",5,6\n7,8,9\n", []string{"1|2|3", "Once upon \na time|5|6", "7|8|9"}},
-		"newlines crlf":        {"a,b,c\r\n1,2,3\r\n\"Once upon \r\na time\",5,6\r\n7,8,9\r\n", []string{"1|2|3", "Once upon \r\na time|5|6", "7|8|9"}},
-		"quotes and newlines":  {"a,b\n1,\"ha \n\"\"ha\"\" \nha\"\n3,4\n", []string{"1|ha \n\"ha\" \nha", "3|4"}},
-		"simple":               {"a,b,c\n1,2,3\n", []string{"1|2|3"}},
-		"simple crlf":          {"a,b,c\r\n1,2,3\r\n", []string{"1|2|3"}},
-		"utf8":                 {"a,b,c\n1,2,3\n4,5,ʤ\n", []string{"1|2|3", "4|5|ʤ"}},
-		"no line end":          {"a,b\n1,\"x\"", []string{"1|x"}},
-		"no line end, CR":      {"a,b\r\n1,\"x\"\r", []string{"1|x"}},
-		"byte order mark":      {"\xef\xbb\xbfa,b\n1,x\n", []string{"1|x"}},
-		"CR alone":             {"a,b\r1,x\r2,\"y\rz\"\r", []string{"1|x", "2|y\rz"}},
-		"texts with bars":      {"\"id\",\"t\"\n\"1\",\"a\"\n\"2\",\"x; y\nfoo|bar|baz\"\n", []string{"1|a", "2|x; y\nfoo|bar|baz"}},
+		"comma in quotes": {
+			"first,last,address,city,zip\nJohn,Doe,120 any st.,\"Anytown, WW\",08123\n",
+			[]string{"John|Doe|120 any st.|Anytown, WW|08123"},
+		},
+		"empty":          {"a,b,c\n1,\"\",\"\"\n2,3,4\n", []string{"1|∅|∅", "2|3|4"}},
+		"empty crlf":     {"a,b,c\r\n1,\"\",\"\"\r\n2,3,4\r\n", []string{"1|∅|∅", "2|3|4"}},
+		"escaped quotes": {"a,b\n1,\"ha \"\"ha\"\" ha\"\n3,4\n", []string{`1|ha "ha" ha`, "3|4"}},
+		"json": {
+			"key,val\n1,\"{\"\"type\"\": \"\"Point\"\", \"\"coordinates\"\": [102.0, 0.5]}\"\n",
+			[]string{`1|{"type": "Point", "coordinates": [102.0, 0.5]}`},
+		},
+		"location coordinates": {
+			"Contact Phone Number,Location Coordinates,Cities,Counties\n4,\"37°36'37.8\"\"N " +
+				"121°2'17.9\"\"W\",Livermore,Alameda\n", []string{`4|37°36'37.8"N 121°2'17.9"W|Livermore|Alameda`},
+		},
+		"newlines": {
+			"a,b,c\n1,2,3\n\"Once upon \na time\",5,6\n7,8,9\n", []string{"1|2|3", "Once upon \na time|5|6", "7|8|9"},
+		},
+		"newlines crlf": {
+			"a,b,c\r\n1,2,3\r\n\"Once upon \r\na time\",5,6\r\n7,8,9\r\n",
+			[]string{"1|2|3", "Once upon \r\na time|5|6", "7|8|9"},
+		},
+		"quotes and newlines": {"a,b\n1,\"ha \n\"\"ha\"\" \nha\"\n3,4\n", []string{"1|ha \n\"ha\" \nha", "3|4"}},
+		"simple":              {"a,b,c\n1,2,3\n", []string{"1|2|3"}},
+		"simple crlf":         {"a,b,c\r\n1,2,3\r\n", []string{"1|2|3"}},
+		"utf8":                {"a,b,c\n1,2,3\n4,5,ʤ\n", []string{"1|2|3", "4|5|ʤ"}},
+		"no line end":         {"a,b\n1,\"x\"", []string{"1|x"}},
+		"no line end, CR":     {"a,b\r\n1,\"x\"\r", []string{"1|x"}},
+		"byte order mark":     {"\xef\xbb\xbfa,b\n1,x\n", []string{"1|x"}},
+		"CR alone":            {"a,b\r1,x\r2,\"y\rz\"\r", []string{"1|x", "2|y\rz"}},
+		"texts with bars": {
+			"\"id\",\"t\"\n\"1\",\"a\"\n\"2\",\"x; y\nfoo|bar|baz\"\n", []string{"1|a", "2|x; y\nfoo|bar|baz"},
+		},
 		"doubled names":        {"a,A,a\n1,x,2\n", []string{"1|x|2"}},
 		"long name":            {strings.Repeat("n", 5000) + ",b\n1,x\n", []string{"1|x"}},
 		"semicolon":            {"a;b\n1,5;x\n2,5;y\n", []string{"1,5|x", "2,5|y"}},
@@ -98,7 +114,8 @@ func TestCSVDialects(t *testing.T) {
 // over.
 func TestCSVBrokenFirstRow(t *testing.T) {
 	want := &schema.Schema{ID: 1, Fields: []schema.Field{
-		{ID: 1, Name: "id", Type: arrow.PrimitiveTypes.Int64, Nullable: true}, {ID: 2, Name: "name", Type: arrow.BinaryTypes.String, Nullable: true}}}
+		{ID: 1, Name: "id", Type: arrow.PrimitiveTypes.Int64, Nullable: true},
+		{ID: 2, Name: "name", Type: arrow.BinaryTypes.String, Nullable: true}}}
 	for _, opts := range []Options{{}, {Want: want}, {Want: want, MaxRejects: 5}} {
 		_, _, err := readText(t, "x.csv", "\"1\"lost,row\nid,name\n1,a\n", opts)
 		if !fault.IsCode(err, fault.BadInput) {
@@ -170,7 +187,8 @@ func TestCSVExplainsText(t *testing.T) {
 func TestCSVRejects(t *testing.T) {
 	const text = "id,n\n1,1\n2,x\n3\n4,\"4\"4\n5,5\n\"6\n6\",y\n7,7\n8,\xff\n"
 	want := &schema.Schema{ID: 1, Fields: []schema.Field{
-		{ID: 1, Name: "id", Type: arrow.BinaryTypes.String}, {ID: 2, Name: "n", Type: arrow.PrimitiveTypes.Int64, Nullable: true}}}
+		{ID: 1, Name: "id", Type: arrow.BinaryTypes.String},
+		{ID: 2, Name: "n", Type: arrow.PrimitiveTypes.Int64, Nullable: true}}}
 	var got []string
 	s, batches, err := readText(t, "x.csv", text, Options{Want: want, MaxRejects: 5, OnReject: func(r Reject) {
 		got = append(got, fmt.Sprintf("%d %s %s %q", r.Line, r.Column, r.Reason, r.Text))
@@ -215,12 +233,18 @@ func TestCSVUnclosedQuote(t *testing.T) {
 		want string
 		rows []string
 	}{
-		"a,b\n1,2\n3,\"x\n4,5\n":          {"x.csv: line 3: the quote that opens field 2 never closes", []string{"1|2", "4|5"}},
-		"1,\"y,3\n2,z,4":                  {"x.csv: line 1: the quote that opens field 2 never closes", nil},
-		"a,b\n1,\"x\n2,\"y\"\n3,z\n4,w\n": {"x.csv: line 2: the quote that opens field 2 closes only 1 lines below, and text follows it", []string{"2|y", "3|z", "4|w"}},
+		"a,b\n1,2\n3,\"x\n4,5\n": {
+			"x.csv: line 3: the quote that opens field 2 never closes", []string{"1|2", "4|5"},
+		},
+		"1,\"y,3\n2,z,4": {"x.csv: line 1: the quote that opens field 2 never closes", nil},
+		"a,b\n1,\"x\n2,\"y\"\n3,z\n4,w\n": {
+			"x.csv: line 2: the quote that opens field 2 closes only 1 lines below, and text follows it",
+			[]string{"2|y", "3|z", "4|w"},
+		},
 	} {
 		_, _, err := readText(t, "x.csv", text, Options{})
-		if !fault.IsCode(err, fault.BadInput) || err.(*fault.Error).Message != c.want || !strings.Contains(err.(*fault.Error).Hint, "--quote none") {
+		if !fault.IsCode(err, fault.BadInput) || err.(*fault.Error).Message != c.want ||
+			!strings.Contains(err.(*fault.Error).Hint, "--quote none") {
 			t.Errorf("%q: got %v; want %s", text, err, c.want)
 		}
 		if c.rows == nil {

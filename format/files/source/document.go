@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// Document parses single JSON values, such as the records of a topic, and reuses its memory. The zero value is ready for use.
+// Document parses single JSON values, such as the records of a topic, and reuses its memory. The zero value is ready
+// for use.
 type Document struct{ v value }
 
 // Parse parses text, which must be exactly one JSON value. The nodes refer to text, and are valid until the next call.
@@ -25,8 +26,8 @@ func (d *Document) Parse(text []byte) (Node, error) {
 	return Node{&d.v, 0}, nil
 }
 
-// The elements of a document's lists and maps may take this many bytes in Arrow. Without a limit, each {} in a list of wide
-// structs would take kilobytes.
+// The elements of a document's lists and maps may take this many bytes in Arrow. Without a limit, each {} in a list of
+// wide structs would take kilobytes.
 const (
 	baseBudget    = 16 << 10
 	budgetPerByte = 64
@@ -117,8 +118,8 @@ func (n Node) Get(key string) Node {
 	return Node{}
 }
 
-// Inference infers a column's type from its values, by the rules for JSON files. But numbers with a fraction are floats, because a few
-// records say nothing about the scale of later numbers. The zero value is ready for use.
+// Inference infers a column's type from its values, by the rules for JSON files. But numbers with a fraction are
+// floats, because a few records say nothing about the scale of later numbers. The zero value is ready for use.
 type Inference struct{ shape shape }
 
 // See adds a value to the sample.

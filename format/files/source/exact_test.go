@@ -17,8 +17,11 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-var exactTypes = []string{"string", "bool", "tinyint", "int32", "int64", "uint8", "uint64", "float16", "float32", "float64", "decimal(5,2)", "decimal(18,3)",
-	"decimal(38,0)", "decimal(38,20)", "date", "timestamp[s]", "timestamp[us]", "timestamp[ns]", "time[us]"}
+var exactTypes = []string{
+	"string", "bool", "tinyint", "int32", "int64", "uint8", "uint64", "float16", "float32", "float64", "decimal(5,2)",
+	"decimal(18,3)", "decimal(38,0)", "decimal(38,20)", "date", "timestamp[s]", "timestamp[us]", "timestamp[ns]",
+	"time[us]",
+}
 
 // TestExactValues loads random texts into columns of every type. Each text is
 // either rejected or stored as the value that it has, as math/big reads it.
@@ -39,7 +42,11 @@ func checkStored(t *testing.T, typ string, texts []string) int {
 		fmt.Fprintf(&file, "%d,%s\n", i, text)
 	}
 	no := false
-	opts := Options{Want: schemaOfTypes(t, "int64", typ), MaxRejects: 1 << 40, CSV: CSVOptions{Delimiter: ',', Header: &no}}
+	opts := Options{
+		Want:       schemaOfTypes(t, "int64", typ),
+		MaxRejects: 1 << 40,
+		CSV:        CSVOptions{Delimiter: ',', Header: &no},
+	}
 	_, batches, err := readText(t, "x.csv", file.String(), opts)
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +113,10 @@ func randomNumber(r *rand.Rand) string {
 
 func randomClock(r *rand.Rand) string {
 	at := time.Unix(r.Int64N(1<<35)-1<<34, r.Int64N(1e9)).UTC()
-	layouts := []string{time.DateOnly, time.DateTime, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.000", "15:04:05", "15:04:05.999999", "15:04"}
+	layouts := []string{
+		time.DateOnly, time.DateTime, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.000", "15:04:05",
+		"15:04:05.999999", "15:04",
+	}
 	return at.Format(layouts[r.IntN(len(layouts))])
 }
 
@@ -174,12 +184,17 @@ func halfOfLastDigit(text string) *big.Rat {
 // positive, and leap years are the same on both sides of 0.
 func parseInstant(text string) (time.Time, error) {
 	plain, negative := strings.CutPrefix(text, "-")
-	for _, layout := range []string{time.DateOnly, time.DateTime, "2006-01-02T15:04:05", "2006-01-02t15:04:05", "2006-01-02 15:04", "2006-01-02T15:04"} {
+	for _, layout := range []string{
+		time.DateOnly, time.DateTime, "2006-01-02T15:04:05", "2006-01-02t15:04:05", "2006-01-02 15:04",
+		"2006-01-02T15:04",
+	} {
 		at, err := time.Parse(layout, plain)
 		switch {
 		case err != nil:
 		case negative:
-			return time.Date(-at.Year(), at.Month(), at.Day(), at.Hour(), at.Minute(), at.Second(), at.Nanosecond(), time.UTC), nil
+			return time.Date(
+				-at.Year(), at.Month(), at.Day(), at.Hour(), at.Minute(), at.Second(), at.Nanosecond(), time.UTC,
+			), nil
 		default:
 			return at, nil
 		}
@@ -206,16 +221,31 @@ func sameInstant(a arrow.Array, i int, text string) bool {
 // says of them.
 func TestTexts(t *testing.T) {
 	for typ, c := range map[string]struct{ takes, refuses string }{
-		"int64":          {"0|-0|7|-12|17850.0|9223372036854775807", "01234|+1234| 1234|1234 |1e3|1.5|00|-01|9223372036854775808|0x10|1_000|12a"},
-		"uint8":          {"0|255|-0", "256|-1|007"},
-		"float64":        {"0.1|1e0|-0|1.10|inf|-Infinity|nan|0.10000000000000001|0.30000000000000004|9007199254740992|1e23|9.999999999999999E22|5.684341886080802e-14|4.9E-324|0.1000000000000000055511151231257827", "9007199254740993|01.5|+1.5|1e400|1e-400|1.1234567890123456|3.14159265358979323846|0x1p-2|1_0|1 "},
-		"float32":        {"0.1|0.10000000149011612|16777216|3.4028235e38", "16777217|0.1234567891|1e39|1e-50"},
-		"float16":        {"0.1|0.5|2048|65504", "2049|65520|0.12345|1e-9"},
-		"decimal(5,2)":   {"1.10|1.1|1|-1.5|.5|1.1000", "1.105|01.10|+1.10|1000|1e0"},
-		"bool":           {"true|false|TRUE|False", "t|f|1|0|yes|no|T| true"},
-		"date":           {"2010-12-01|2010-12-01 00:00:00", "02010-12-01|2010-12-01 08:26:00|2010-13-01|-0000-01-01|2010-12-1|2010-12-01Z"},
-		"timestamp[us]":  {"2010-12-01|2010-12-01 08:26|2010-12-01T08:26:00.000001|2010-12-01 08:26:00.0000010", "2010-12-01 08:26:00.0000001|2010-12-01 08:26:00Z|2010-12-01 24:00:00"},
-		"timestamp[ns]":  {"2262-04-11 23:47:16.854775807", "9999-12-31 23:59:59.9999999|2262-04-11 23:47:16.854775808"},
+		"int64": {
+			"0|-0|7|-12|17850.0|9223372036854775807",
+			"01234|+1234| 1234|1234 |1e3|1.5|00|-01|9223372036854775808|0x10|1_000|12a",
+		},
+		"uint8": {"0|255|-0", "256|-1|007"},
+		"float64": {
+			"0.1|1e0|-0|1.10|inf|-Infinity|nan|0.10000000000000001|0.30000000000000004|9007199254740992|1e23|" +
+				"9.999999999999999E22|5.684341886080802e-14|4.9E-324|0.1000000000000000055511151231257827",
+			"9007199254740993|01.5|+1.5|1e400|1e-400|1.1234567890123456|3.14159265358979323846|0x1p-2|1_0|1 ",
+		},
+		"float32":      {"0.1|0.10000000149011612|16777216|3.4028235e38", "16777217|0.1234567891|1e39|1e-50"},
+		"float16":      {"0.1|0.5|2048|65504", "2049|65520|0.12345|1e-9"},
+		"decimal(5,2)": {"1.10|1.1|1|-1.5|.5|1.1000", "1.105|01.10|+1.10|1000|1e0"},
+		"bool":         {"true|false|TRUE|False", "t|f|1|0|yes|no|T| true"},
+		"date": {
+			"2010-12-01|2010-12-01 00:00:00",
+			"02010-12-01|2010-12-01 08:26:00|2010-13-01|-0000-01-01|2010-12-1|2010-12-01Z",
+		},
+		"timestamp[us]": {
+			"2010-12-01|2010-12-01 08:26|2010-12-01T08:26:00.000001|2010-12-01 08:26:00.0000010",
+			"2010-12-01 08:26:00.0000001|2010-12-01 08:26:00Z|2010-12-01 24:00:00",
+		},
+		"timestamp[ns]": {
+			"2262-04-11 23:47:16.854775807", "9999-12-31 23:59:59.9999999|2262-04-11 23:47:16.854775808",
+		},
 		"duration[ms]":   {"1500|1500ms|-3", "007|+7|1.5|1500us|1 month|00:00:00.0015|1:2|9999999 days"},
 		"string":         {" a |a\x00b|01234|+1", "caf\xe9"},
 		"binary":         {"00ff|\\x00ff|0x00FF", "0|0g"},

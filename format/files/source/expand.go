@@ -98,15 +98,17 @@ func isFile(path string, d fs.DirEntry) bool {
 // IsAuxiliary reports whether the load of a directory skips a file or directory, because it is hidden or has no data.
 func IsAuxiliary(path string) bool { return path != "" && (hidden(path) || marker(path)) }
 
-// marker reports whether a file name denotes metadata that a directory load skips, such as _SUCCESS, _delta_log, README or
-// LICENSE.
+// marker reports whether a file name denotes metadata that a directory load skips, such as _SUCCESS, _delta_log, README
+// or LICENSE.
 func marker(path string) bool {
 	name := strings.ToUpper(filepath.Base(path))
 	if strings.HasPrefix(name, "_") || strings.HasSuffix(name, ".MD") {
 		return true
 	}
 	name = strings.TrimSuffix(name, ".TXT")
-	return slices.Contains([]string{"README", "LICENSE", "LICENCE", "COPYING", "NOTICE", "CHANGELOG", "MD5SUMS", "SHA256SUMS"}, name)
+	return slices.Contains(
+		[]string{"README", "LICENSE", "LICENCE", "COPYING", "NOTICE", "CHANGELOG", "MD5SUMS", "SHA256SUMS"}, name,
+	)
 }
 
 func hidden(path string) bool { return strings.HasPrefix(filepath.Base(path), ".") }

@@ -58,8 +58,8 @@ func mantissaDigits(b []byte) (n int, ok bool) {
 	return n, len(b) > 0
 }
 
-// spells reports whether text survives a round trip through the float v: it equals v printed with as many digits, or v's
-// shortest form.
+// spells reports whether text survives a round trip through the float v: it equals v printed with as many digits, or
+// v's shortest form.
 func spells(v float64, text []byte, bitSize int) bool {
 	var room, room2, room3 [48]byte
 	want, exponent := significand(text, room[:0])

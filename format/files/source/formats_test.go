@@ -22,7 +22,10 @@ const formatsDoc = "../../../docs/reference/file-formats.md"
 // becomes of each stands in docs/reference/file-formats.md, which must say the same.
 func TestFormats(t *testing.T) {
 	for _, c := range []struct{ mark, folder, pattern string }{
-		{"parquet", "formats/parquet", "*.parquet"}, {"avro", "formats/avro", "*.avro*"}, {"avro-schemas", "formats/avro/schemas", "*/*.avro"}, {"events", "formats/events", "*"},
+		{"parquet", "formats/parquet", "*.parquet"},
+		{"avro", "formats/avro", "*.avro*"},
+		{"avro-schemas", "formats/avro/schemas", "*/*.avro"},
+		{"events", "formats/events", "*"},
 	} {
 		folder := kit.Data(t, c.folder)
 		files, err := filepath.Glob(filepath.Join(folder, c.pattern))
@@ -97,7 +100,8 @@ func compareDoc(t *testing.T, mark, want string) {
 		return
 	}
 	if !*update {
-		t.Errorf("docs/reference/file-formats.md, table %s is out of date (go test ./format/files/source -run Formats -update)\ngot\n%s\nwant\n%s", mark, got, want)
+		t.Errorf("docs/reference/file-formats.md, table %s is out of date (go test ./format/files/source -run "+
+			"Formats -update)\ngot\n%s\nwant\n%s", mark, got, want)
 		return
 	}
 	if err := os.WriteFile(formatsDoc, []byte(before+start+want+end+after), 0o644); err != nil {

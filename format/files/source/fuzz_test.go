@@ -36,7 +36,10 @@ func wantSound(t *testing.T, batches []arrow.RecordBatch) {
 // FuzzCSV holds the splitter against encoding/csv: what that reads, ours reads
 // as the same rows; and the whole reader never panics.
 func FuzzCSV(f *testing.F) {
-	for _, seed := range []string{"a,b\n1,\"x\"\"y\n\"\n", "a;b\r\n1;2\r\n", "\"", "a\n\n\"\"\n", "\xef\xbb\xbfx,y\n,", "1,2,3", "a\"b,c\r", "\"a\r\nb\",\r\n"} {
+	for _, seed := range []string{
+		"a,b\n1,\"x\"\"y\n\"\n", "a;b\r\n1;2\r\n", "\"", "a\n\n\"\"\n", "\xef\xbb\xbfx,y\n,", "1,2,3", "a\"b,c\r",
+		"\"a\r\nb\",\r\n",
+	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -74,7 +77,8 @@ func wantSameRows(t *testing.T, data []byte) {
 		}
 		var texts []string
 		for _, f := range row {
-			texts = append(texts, strings.ReplaceAll(string(f.Text), "\r\n", "\n")) // encoding/csv makes LF of CRLF in quotes
+			// encoding/csv makes LF of CRLF in quotes
+			texts = append(texts, strings.ReplaceAll(string(f.Text), "\r\n", "\n"))
 		}
 		if strings.Join(texts, "\x00") != strings.Join(want[0], "\x00") {
 			t.Fatalf("%q: got %q; want %q", data, texts, want[0])
@@ -97,7 +101,15 @@ func seedBatch() arrow.RecordBatch {
 		{Name: "i", Type: arrow.PrimitiveTypes.Int64, Nullable: true},
 		{Name: "s", Type: arrow.BinaryTypes.String, Nullable: true},
 		{Name: "d", Type: &arrow.Decimal128Type{Precision: 9, Scale: 2}, Nullable: true},
-		{Name: "l", Type: arrow.ListOf(arrow.StructOf(arrow.Field{Name: "x", Type: arrow.FixedWidthTypes.Date32, Nullable: true})), Nullable: true},
+		{
+			Name: "l",
+			Type: arrow.ListOf(arrow.StructOf(arrow.Field{
+				Name:     "x",
+				Type:     arrow.FixedWidthTypes.Date32,
+				Nullable: true,
+			})),
+			Nullable: true,
+		},
 		{Name: "t", Type: &arrow.TimestampType{Unit: arrow.Microsecond, TimeZone: "UTC"}, Nullable: true},
 	}, nil)
 	text := `{"i":1,"s":"a","d":"1.25","l":[{"x":"2010-12-01"},null],"t":"2010-12-01 08:26:00Z"}
@@ -113,7 +125,9 @@ func seedBatch() arrow.RecordBatch {
 func seedParquet(codec compress.Compression) []byte {
 	var out bytes.Buffer
 	b := seedBatch()
-	w, err := pqarrow.NewFileWriter(b.Schema(), &out, parquet.NewWriterProperties(parquet.WithCompression(codec)), pqarrow.DefaultWriterProps())
+	w, err := pqarrow.NewFileWriter(
+		b.Schema(), &out, parquet.NewWriterProperties(parquet.WithCompression(codec)), pqarrow.DefaultWriterProps(),
+	)
 	if err != nil {
 		panic(err)
 	}
@@ -158,8 +172,17 @@ func seedAvro(codec ocf.WriterOpt) []byte {
 		panic(err)
 	}
 	for i := range int64(3) {
-		row := map[string]any{"a": i, "b": []any{"x", "y"}, "c": []byte{255, 6}, "d": map[string]any{"k": 1.5, "j": 2.5}, "e": "Y",
-			"f": []byte("abc"), "g": i * 1e6, "h": int32(i), "i": nil}
+		row := map[string]any{
+			"a": i,
+			"b": []any{"x", "y"},
+			"c": []byte{255, 6},
+			"d": map[string]any{"k": 1.5, "j": 2.5},
+			"e": "Y",
+			"f": []byte("abc"),
+			"g": i * 1e6,
+			"h": int32(i),
+			"i": nil,
+		}
 		if err := w.Encode(row); err != nil {
 			panic(err)
 		}
@@ -192,15 +215,28 @@ func readHostile(t *testing.T, name string, data []byte) error {
 }
 
 func FuzzParquet(f *testing.F) {
-	fuzzBinary(f, "x.parquet", seedParquet(compress.Codecs.Uncompressed), seedParquet(compress.Codecs.Snappy), seedParquet(compress.Codecs.Zstd))
+	fuzzBinary(
+		f,
+		"x.parquet",
+		seedParquet(compress.Codecs.Uncompressed),
+		seedParquet(compress.Codecs.Snappy),
+		seedParquet(compress.Codecs.Zstd),
+	)
 }
 
 func FuzzAvro(f *testing.F) {
-	fuzzBinary(f, "x.avro", seedAvro(ocf.WithCodec(ocf.DeflateCodec(1))), seedAvro(ocf.WithCodec(ocf.SnappyCodec())), seedAvro(nil))
+	fuzzBinary(
+		f,
+		"x.avro",
+		seedAvro(ocf.WithCodec(ocf.DeflateCodec(1))),
+		seedAvro(ocf.WithCodec(ocf.SnappyCodec())),
+		seedAvro(nil),
+	)
 }
 
 func FuzzArrow(f *testing.F) {
-	fuzzBinary(f, "x.arrow", seedArrow(true), seedArrow(false), seedArrow(true, ipc.WithZstd()), seedArrow(false, ipc.WithLZ4()))
+	fuzzBinary(f, "x.arrow", seedArrow(true), seedArrow(false), seedArrow(true, ipc.WithZstd()),
+		seedArrow(false, ipc.WithLZ4()))
 }
 
 // TestDamage cuts small files short at every byte and flips a bit of every

@@ -24,16 +24,16 @@ type Part struct {
 	Text string // the value; meaningless where Null
 	Null bool
 
-	// Maybe is set if the directory is at or above the path that the user gave, as when loading the files of one day. The
-	// column is then used only if the table has it.
+	// Maybe is set if the directory is at or above the path that the user gave, as when loading the files of one day.
+	// The column is then used only if the table has it.
 	Maybe bool
 }
 
 // hiveNull is the directory value that means null.
 const hiveNull = "__HIVE_DEFAULT_PARTITION__"
 
-// Roots returns the base directories for input paths; key=value directories below a base are Hive partition columns. The base
-// is a directory itself, a glob's part before the first wildcard, or the common parent of single files.
+// Roots returns the base directories for input paths; key=value directories below a base are Hive partition columns.
+// The base is a directory itself, a glob's part before the first wildcard, or the common parent of single files.
 func Roots(patterns []string) []string {
 	var roots, dirs []string
 	for _, p := range patterns {
@@ -67,11 +67,12 @@ func plainPrefix(glob string) string {
 
 func below(root, path string) bool {
 	rel, err := filepath.Rel(root, path)
-	return (err == nil && rel != ".." && !strings.HasPrefix(rel, ".."+string(filepath.Separator))) || filepath.Dir(root) == root
+	return (err == nil && rel != ".." && !strings.HasPrefix(rel, ".."+string(filepath.Separator))) ||
+		filepath.Dir(root) == root
 }
 
-// PathParts returns the Hive partition columns (key=value directories) in a file's path, outermost first. Those at or above the
-// file's base directory in roots are marked as optional (Part.Maybe).
+// PathParts returns the Hive partition columns (key=value directories) in a file's path, outermost first. Those at or
+// above the file's base directory in roots are marked as optional (Part.Maybe).
 func PathParts(roots []string, file string) []Part {
 	i := slices.IndexFunc(roots, func(root string) bool { return below(root, file) })
 	if i < 0 || file == "-" {
@@ -85,7 +86,8 @@ func PathParts(roots []string, file string) []Part {
 	for dir := range strings.SplitSeq(filepath.ToSlash(roots[i]), "/") {
 		if p, ok := partOf(dir); ok {
 			p.Maybe = true
-			parts = slices.DeleteFunc(parts, func(outer Part) bool { return strings.EqualFold(outer.Name, p.Name) }) // the innermost value wins
+			// the innermost value wins
+			parts = slices.DeleteFunc(parts, func(outer Part) bool { return strings.EqualFold(outer.Name, p.Name) })
 			parts = append(parts, p)
 		}
 	}
@@ -97,7 +99,8 @@ func PathParts(roots []string, file string) []Part {
 	return parts
 }
 
-// partOf parses a Hive-style directory name, such as country=IT, as a partition column. It returns false for other names.
+// partOf parses a Hive-style directory name, such as country=IT, as a partition column. It returns false for other
+// names.
 func partOf(dir string) (Part, bool) {
 	name, value, ok := strings.Cut(dir, "=")
 	return Part{Name: unescape(name), Text: unescape(value), Null: value == hiveNull}, ok && name != ""
@@ -138,7 +141,8 @@ func openParts(ctx context.Context, path string, opts Options) (*Source, error) 
 // openWith opens a file, and returns the Hive partition columns that the file lacks.
 func openWith(ctx context.Context, path string, opts Options, parts []Part) (*Source, []Part, error) {
 	if twice := doubled(parts); twice != "" {
-		return nil, nil, fault.Errorf(fault.BadInput, "%s: %s= appears twice in the path", path, twice).WithHint("use --hive=false to ignore columns in paths")
+		return nil, nil, fault.Errorf(fault.BadInput, "%s: %s= appears twice in the path", path, twice).
+			WithHint("use --hive=false to ignore columns in paths")
 	}
 	opts.Parts = nil
 	plain := opts
@@ -174,8 +178,8 @@ func openWith(ctx context.Context, path string, opts Options, parts []Part) (*So
 // mountPart matches a Tarn mount's file names, such as part-00000003-00000001-5f0c2a9e71d4.parquet.
 var mountPart = regexp.MustCompile(`^part-[0-9a-f]{8}-[0-9a-f]{8}-`)
 
-// ofMount reports whether a partition key in a path was derived by a Tarn mount. Mounted files contain all columns, but their
-// directories may be named country-text=007 or time_day=2025-01-02, after the columns country and time.
+// ofMount reports whether a partition key in a path was derived by a Tarn mount. Mounted files contain all columns, but
+// their directories may be named country-text=007 or time_day=2025-01-02, after the columns country and time.
 func ofMount(path, name string, s *schema.Schema) bool {
 	return mountPart.MatchString(filepath.Base(path)) && slices.ContainsFunc(s.Names(), func(column string) bool {
 		n := len(column)
@@ -215,8 +219,10 @@ func withoutParts(path string, want *schema.Schema, parts []Part) (*schema.Schem
 	for _, p := range parts {
 		i := want.Index(p.Name)
 		if i < 0 {
-			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q of the path is not in the table%s", path, p.Name, fault.DidYouMean(p.Name, want.Names())).
-				WithHint("add the column (tarn table alter … add '%s TYPE'), or ignore columns in paths: --hive=false", p.Name)
+			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q of the path is not in the table%s",
+				path, p.Name, fault.DidYouMean(p.Name, want.Names())).
+				WithHint("add the column (tarn table alter … add '%s TYPE'), or ignore columns in paths: --hive=false",
+					p.Name)
 		}
 		taken[i] = true
 	}
@@ -229,7 +235,8 @@ func withoutParts(path string, want *schema.Schema, parts []Part) (*schema.Schem
 	return out, nil
 }
 
-// addParts adds Hive partition columns to the source: at their positions in Options.Want, or else after the file's own columns.
+// addParts adds Hive partition columns to the source: at their positions in Options.Want, or else after the file's own
+// columns.
 func (s *Source) addParts(parts []Part, opts Options) error {
 	if len(parts) == 0 {
 		return nil
@@ -243,10 +250,16 @@ func (s *Source) addParts(parts []Part, opts Options) error {
 				return fault.Errorf(fault.InvalidArgument, "column %q: %w", p.Name, err)
 			}
 			s.found(p.Name, schema.TypeText(t), why)
-			target.Fields = append(target.Fields, schema.Field{ID: int32(len(target.Fields) + 1), Name: p.Name, Type: t, Nullable: true})
+			target.Fields = append(target.Fields, schema.Field{
+				ID:       int32(len(target.Fields) + 1),
+				Name:     p.Name,
+				Type:     t,
+				Nullable: true,
+			})
 		}
 		if err := target.Validate(); err != nil {
-			return fault.Errorf(fault.BadInput, "%s: %w", s.name, err).WithHint("use --hive=false to ignore columns in paths")
+			return fault.Errorf(fault.BadInput, "%s: %w", s.name, err).
+				WithHint("use --hive=false to ignore columns in paths")
 		}
 	}
 	r := &partReader{inner: s.rows, schema: target.Arrow(), constant: make([]*constant, len(target.Fields))}
@@ -254,7 +267,8 @@ func (s *Source) addParts(parts []Part, opts Options) error {
 		i := target.Index(p.Name)
 		c, err := newConstant(p, target.Fields[i], s.spellingOf(target.Fields[i].Name))
 		if err != nil {
-			return fault.Errorf(fault.BadInput, "%s: %s= in the path: %w", s.name, p.Name, err).WithHint("use --hive=false to ignore columns in paths")
+			return fault.Errorf(fault.BadInput, "%s: %s= in the path: %w", s.name, p.Name, err).
+				WithHint("use --hive=false to ignore columns in paths")
 		}
 		r.constant[i] = c
 	}
@@ -263,8 +277,8 @@ func (s *Source) addParts(parts []Part, opts Options) error {
 	return nil
 }
 
-// decide returns a Hive partition column's type, and the reason. The type is int64 or date only if the value is in that type's
-// canonical form, so that no value changes.
+// decide returns a Hive partition column's type, and the reason. The type is int64 or date only if the value is in that
+// type's canonical form, so that no value changes.
 func (p Part) decide(types map[string]string) (arrow.DataType, string, error) {
 	for name, text := range types {
 		if strings.EqualFold(name, p.Name) {

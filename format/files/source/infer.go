@@ -29,7 +29,10 @@ const (
 	kinds
 )
 
-var kindNames = [kinds]string{"null", "null word", "bool", "integer", "whole number", "decimal", "float", "date", "timestamp", "timestamp with offset", "text"}
+var kindNames = [kinds]string{
+	"null", "null word", "bool", "integer", "whole number", "decimal", "float", "date", "timestamp",
+	"timestamp with offset", "text",
+}
 
 // nullTokens are texts that mean null, unless the column is of type string.
 var nullTokens = []string{"NULL", "null", "NA", "N/A", "#N/A", `\N`, "None", "-"}
@@ -85,7 +88,9 @@ func (g *guess) classify(text []byte) kind {
 
 func isFloatWord(text []byte) bool {
 	word := bytes.TrimLeft(text, "-+")
-	return len(text)-len(word) <= 1 && (bytes.EqualFold(word, []byte("nan")) || bytes.EqualFold(word, []byte("inf")) || bytes.EqualFold(word, []byte("infinity")))
+	return len(text)-len(word) <= 1 &&
+		(bytes.EqualFold(word, []byte("nan")) || bytes.EqualFold(word, []byte("inf")) ||
+			bytes.EqualFold(word, []byte("infinity")))
 }
 
 // classifyNumber distinguishes numbers from codes. A number with a leading zero (00123) or a plus sign (+49
@@ -181,8 +186,8 @@ const maxNanoDays = 106_750
 // NoValue is the reason given when a column defaults to string because the sample has no value for it.
 const NoValue = "no value in the sample"
 
-// IsEmpty reports whether a type inference result says that a column had only nulls, empty lists or empty objects in the
-// sample. Another file may then decide the column's type.
+// IsEmpty reports whether a type inference result says that a column had only nulls, empty lists or empty objects in
+// the sample. Another file may then decide the column's type.
 func IsEmpty(f Finding) bool {
 	why := f.Why
 	for strings.HasPrefix(why, elementsWhy) {
@@ -208,13 +213,15 @@ func (g *guess) decide() (arrow.DataType, string) {
 	case g.only(kindInt):
 		return arrow.PrimitiveTypes.Int64, all
 	case g.only(kindInt, kindWhole):
-		return arrow.PrimitiveTypes.Int64, all + fmt.Sprintf("; they are whole, though written like %s", g.first[kindWhole].text)
+		return arrow.PrimitiveTypes.Int64, all +
+			fmt.Sprintf("; they are whole, though written like %s", g.first[kindWhole].text)
 	case g.only(kindInt, kindWhole, kindDecimal):
 		return g.decideDecimal(all)
 	case g.only(kindInt, kindWhole, kindDecimal, kindFloat):
 		f := g.first[kindFloat]
 		if g.notFloat != "" {
-			return arrow.BinaryTypes.String, fmt.Sprintf("line %d has %s, and %s has more digits than a float holds", f.line, f.text, g.notFloat)
+			return arrow.BinaryTypes.String, fmt.Sprintf("line %d has %s, and %s has more digits than a float holds",
+				f.line, f.text, g.notFloat)
 		}
 		return arrow.PrimitiveTypes.Float64, fmt.Sprintf("line %d has %s", f.line, f.text)
 	case g.only(kindDate):
@@ -236,8 +243,8 @@ func (g *guess) unit() arrow.TimeUnit {
 	return arrow.Microsecond
 }
 
-// decideDecimal infers a decimal type for a sampled column, with spare digits for later rows: a scale of at least 3, as in
-// DECIMAL(18,3), at least two more integer digits than sampled, and a precision of 18 or 38.
+// decideDecimal infers a decimal type for a sampled column, with spare digits for later rows: a scale of at least 3, as
+// in DECIMAL(18,3), at least two more integer digits than sampled, and a precision of 18 or 38.
 func (g *guess) decideDecimal(all string) (arrow.DataType, string) {
 	scale := max(3, g.frac)
 	if g.frac == 0 && g.bigInt {

@@ -49,8 +49,8 @@ func openStdin(ctx context.Context, opts Options) (*Source, error) {
 	return open(ctx, newInput(interruptible(ctx, os.Stdin), opts.Name), "", opts)
 }
 
-// interruptible returns a reader whose reads fail when ctx is canceled, even while r is a pipe that blocks. The goroutine that
-// reads r may block longer.
+// interruptible returns a reader whose reads fail when ctx is canceled, even while r is a pipe that blocks. The
+// goroutine that reads r may block longer.
 func interruptible(ctx context.Context, r io.Reader) *io.PipeReader {
 	out, in := io.Pipe()
 	go func() {
@@ -70,7 +70,8 @@ func openFile(ctx context.Context, path string, opts Options) (*input, error) {
 		return nil, ctx.Err()
 	}
 	if err != nil {
-		return nil, fault.Errorf(fault.BadInput, "%w", err).WithHint("check the path; tarn reads files on this machine, not on the node")
+		return nil, fault.Errorf(fault.BadInput, "%w", err).
+			WithHint("check the path; tarn reads files on this machine, not on the node")
 	}
 	info, err := f.Stat()
 	if err == nil && info.IsDir() {
@@ -137,7 +138,8 @@ var formats = []string{"csv", "tsv", "ndjson", "json", "parquet", "avro", "arrow
 
 var extensions = map[string]string{
 	".csv": "csv", ".tsv": "tsv", ".tab": "tsv", ".ndjson": "ndjson", ".jsonl": "ndjson", ".json": "json",
-	".parquet": "parquet", ".pq": "parquet", ".avro": "avro", ".arrow": "arrow", ".arrows": "arrow", ".ipc": "arrow", ".feather": "arrow",
+	".parquet": "parquet", ".pq": "parquet", ".avro": "avro", ".arrow": "arrow", ".arrows": "arrow", ".ipc": "arrow",
+	".feather": "arrow",
 }
 
 // detect sets up decompression and returns the file format. It records the reason in in.why.
@@ -173,7 +175,8 @@ func (in *input) detect(path, asked, encoding string) (string, error) {
 	}
 	if asked != "" {
 		if !slices.Contains(formats, asked) {
-			return "", fault.Errorf(fault.InvalidArgument, "unknown input format %q%s", asked, fault.DidYouMean(asked, formats)).
+			return "", fault.Errorf(fault.InvalidArgument, "unknown input format %q%s",
+				asked, fault.DidYouMean(asked, formats)).
 				WithHint("formats are %s", strings.Join(formats, ", "))
 		}
 		in.why = "as asked"
@@ -194,8 +197,8 @@ func (in *input) detect(path, asked, encoding string) (string, error) {
 // maxPacked limits the layers of compression. Some files are compressed twice by mistake.
 const maxPacked = 3
 
-// compare checks the format that the file extension suggests against the file's first bytes. Text with a binary format's
-// extension is an error, and so is the reverse. JSON is always read as JSON.
+// compare checks the format that the file extension suggests against the file's first bytes. Text with a binary
+// format's extension is an error, and so is the reverse. JSON is always read as JSON.
 func (in *input) compare(named string, head []byte) (string, error) {
 	switch is := magicFormat(head); {
 	case !isBinary(named):
@@ -205,7 +208,8 @@ func (in *input) compare(named string, head []byte) (string, error) {
 	case is != "" && is != named:
 		return "", in.looksLike(is, named)
 	case is == "" && len(head) > 0 && bytes.IndexByte(head, 0) < 0:
-		return "", fault.Errorf(fault.BadInput, "%s: is text, not a file of format %s", in.name, named).WithHint("--format %s", textFormat(head))
+		return "", fault.Errorf(fault.BadInput, "%s: is text, not a file of format %s", in.name, named).
+			WithHint("--format %s", textFormat(head))
 	}
 
 	if (named == "csv" || named == "tsv") && in.startsWithObject() {
@@ -227,7 +231,8 @@ func (in *input) startsWithObject() bool {
 	var object map[string]json.RawMessage
 	d := json.NewDecoder(bytes.NewReader(text))
 	if err := d.Decode(&object); err != nil {
-		return errors.Is(err, io.ErrUnexpectedEOF) && bytes.HasPrefix(text, []byte(`{"`)) // it is longer than the buffer
+		// it is longer than the buffer
+		return errors.Is(err, io.ErrUnexpectedEOF) && bytes.HasPrefix(text, []byte(`{"`))
 	}
 	rest := bytes.TrimLeft(text[d.InputOffset():], " \t\r")
 	if isList {
@@ -295,13 +300,15 @@ func (in *input) checkText(format string, head []byte) error {
 }
 
 func (in *input) looksLike(is, named string) error {
-	return fault.Errorf(fault.BadInput, "%s: looks like a file of format %s, not %s", in.name, is, named).WithHint("--format %s", is)
+	return fault.Errorf(fault.BadInput, "%s: looks like a file of format %s, not %s", in.name, is, named).
+		WithHint("--format %s", is)
 }
 
 // checkNoBinary rejects a file that is neither text nor of a known binary format.
 func (in *input) checkNoBinary(head []byte) error {
 	if bytes.IndexByte(head, 0) >= 0 {
-		return fault.Errorf(fault.BadInput, "%s: is not text: it has a zero byte among its first %d bytes", in.name, len(head)).
+		return fault.Errorf(fault.BadInput, "%s: is not text: it has a zero byte among its first %d bytes",
+			in.name, len(head)).
 			WithHint("set --format to one of %s", strings.Join(formats, ", "))
 	}
 	return nil
@@ -314,7 +321,8 @@ func (in *input) decode(head []byte, format, encoding string) ([]byte, error) {
 		found := false
 		name, found = charset.Find(encoding)
 		if !found {
-			return nil, fault.Errorf(fault.InvalidArgument, "unknown encoding %q", encoding).WithHint("encodings are %s", charset.Names)
+			return nil, fault.Errorf(fault.InvalidArgument, "unknown encoding %q", encoding).
+				WithHint("encodings are %s", charset.Names)
 		}
 		why = "as asked"
 	}
@@ -395,7 +403,9 @@ func (in *input) decompressor(packer string) (io.Reader, error) {
 	if packer == "bzip2" {
 		return bzip2.NewReader(in.head), nil
 	}
-	r, err := zstd.NewReader(in.head, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(uint64(in.zstdWindow())))
+	r, err := zstd.NewReader(
+		in.head, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(uint64(in.zstdWindow())),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -409,7 +419,9 @@ func (in *input) randomAccess() (io.ReaderAt, int64, error) {
 		return &countingReaderAt{in.at, &in.read, in.size}, in.size, nil
 	}
 	if in.noSpool {
-		return nil, 0, fault.Errorf(fault.Unsupported, "%s: a compressed Parquet or zip file cannot be read in place", in.name).WithHint("store it uncompressed, or load it with tarn ingest")
+		return nil, 0, fault.Errorf(fault.Unsupported, "%s: a compressed Parquet or zip file cannot be read in place",
+			in.name).
+			WithHint("store it uncompressed, or load it with tarn ingest")
 	}
 	f, err := os.CreateTemp("", "tarn-spool-*")
 	if err != nil {
@@ -426,8 +438,8 @@ func (in *input) randomAccess() (io.ReaderAt, int64, error) {
 	return f, n, nil
 }
 
-// spoolError explains a failure to write the temporary copy, such as a full or missing directory. Input errors are returned
-// unchanged.
+// spoolError explains a failure to write the temporary copy, such as a full or missing directory. Input errors are
+// returned unchanged.
 func (in *input) spoolError(err error) error {
 	var ofFile *fs.PathError
 	if !errors.As(err, &ofFile) {

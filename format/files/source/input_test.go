@@ -20,7 +20,10 @@ import (
 
 func TestExpand(t *testing.T) {
 	dir := t.TempDir()
-	for _, name := range []string{"b.csv", "a.csv", ".hidden.csv", "sub/c.csv", "sub/.git/d.csv", "odd[1].csv", "README.txt", "LICENSE", "notes.md", "_SUCCESS"} {
+	for _, name := range []string{
+		"b.csv", "a.csv", ".hidden.csv", "sub/c.csv", "sub/.git/d.csv", "odd[1].csv", "README.txt", "LICENSE",
+		"notes.md", "_SUCCESS",
+	} {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			t.Fatal(err)
@@ -76,7 +79,11 @@ func TestFormatBySight(t *testing.T) {
 	io.WriteString(zs, text)
 	zs.Close()
 	for name, data := range map[string][]byte{
-		"plain": []byte(text), "x.csv.gz": packed.Bytes(), "gz": packed.Bytes(), "x.csv.zst": strong.Bytes(), "json": []byte(`[{"a":1,"b":"x"},{"a":2,"b":"y"}]`),
+		"plain":     []byte(text),
+		"x.csv.gz":  packed.Bytes(),
+		"gz":        packed.Bytes(),
+		"x.csv.zst": strong.Bytes(),
+		"json":      []byte(`[{"a":1,"b":"x"},{"a":2,"b":"y"}]`),
 	} {
 		_, batches, err := readText(t, name, string(data), Options{})
 		if err != nil {
@@ -85,7 +92,12 @@ func TestFormatBySight(t *testing.T) {
 		}
 		wantRows(t, batches, "1|x", "2|y")
 	}
-	for name, data := range map[string][]byte{"parquet": seedParquet(0), "file": seedArrow(true), "stream": seedArrow(false), "avro": seedAvro(nil)} {
+	for name, data := range map[string][]byte{
+		"parquet": seedParquet(0),
+		"file":    seedArrow(true),
+		"stream":  seedArrow(false),
+		"avro":    seedAvro(nil),
+	} {
 		_, batches, err := readText(t, name, string(data), Options{})
 		if err != nil || countRows(batches) != 3 {
 			t.Errorf("%s: got %d rows, %v; want 3", name, countRows(batches), err)
@@ -196,7 +208,11 @@ func TestNoTemporarySpace(t *testing.T) {
 		t.Errorf("without the directory: %v, %s; want UNAVAILABLE and TMPDIR", err, hint)
 	}
 
-	full := (&input{name: "x.parquet"}).spoolError(&os.PathError{Op: "write", Path: "/tmp/tarn-spool-1", Err: syscall.ENOSPC})
+	full := (&input{name: "x.parquet"}).spoolError(&os.PathError{
+		Op:   "write",
+		Path: "/tmp/tarn-spool-1",
+		Err:  syscall.ENOSPC,
+	})
 	hint := fault.FromError(full).Hint
 	if !fault.IsCode(full, fault.DiskFull) || fault.ExitCode(full) != 10 || !strings.Contains(hint, "TMPDIR") {
 		t.Errorf("with a full directory: %v, %s; want DISK_FULL and TMPDIR", full, hint)

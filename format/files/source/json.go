@@ -224,8 +224,8 @@ func isLines(sample []byte, whole bool) bool {
 	return err == nil
 }
 
-// isDocument reports whether a file named as NDJSON is really a multi-line JSON document: its first value extends past the
-// first line or the sample.
+// isDocument reports whether a file named as NDJSON is really a multi-line JSON document: its first value extends past
+// the first line or the sample.
 func isDocument(sample []byte, whole bool) bool {
 	text := bytes.TrimLeft(sample, " \t\r\n")
 	line, _, found := bytes.Cut(text, newline)
@@ -240,7 +240,8 @@ func isDocument(sample []byte, whole bool) bool {
 	return err == nil || (errors.Is(err, errShort) && !whole)
 }
 
-// hasArrays reports whether more values follow a document's leading array. Each array is then one row, instead of each element.
+// hasArrays reports whether more values follow a document's leading array. Each array is then one row, instead of each
+// element.
 func hasArrays(sample []byte) bool {
 	text := bytes.TrimLeft(sample, " \t\r\n")
 	if len(text) == 0 || text[0] != '[' {
@@ -287,7 +288,13 @@ func (s *Source) startJSON(format string, opts Options) error {
 			return err
 		}
 	}
-	r := &jsonReader{batch: newBatchBuilder(target, opts.Memory), fields: target.Fields, byKey: byKey, maxBytes: opts.Memory.batchBytes(), rejects: s.rejects}
+	r := &jsonReader{
+		batch:    newBatchBuilder(target, opts.Memory),
+		fields:   target.Fields,
+		byKey:    byKey,
+		maxBytes: opts.Memory.batchBytes(),
+		rejects:  s.rejects,
+	}
 	r.maxRows = r.batch.maxRows(opts)
 	for i, b := range r.batch.builders {
 		r.columns = append(r.columns, newJSONAppender(b, s.spellingOf(target.Fields[i].Name), nil))
@@ -300,9 +307,16 @@ func (s *Source) startJSON(format string, opts Options) error {
 	return nil
 }
 
-// sampleShape collects type statistics for the sample's JSON rows. bad is the error for the first line that is not JSON.
+// sampleShape collects type statistics for the sample's JSON rows. bad is the error for the first line that is not
+// JSON.
 func sampleShape(sample []byte, whole, lines bool, memory Reservation) (root *shape, bad, err error) {
-	scan := &jsonScanner{w: &window{buf: sample, end: len(sample), eof: whole}, v: value{memory: memory}, lines: lines, arrays: hasArrays(sample), line: 1}
+	scan := &jsonScanner{
+		w:      &window{buf: sample, end: len(sample), eof: whole},
+		v:      value{memory: memory},
+		lines:  lines,
+		arrays: hasArrays(sample),
+		line:   1,
+	}
 	root = &shape{}
 	for {
 		err := scan.next()
@@ -319,7 +333,8 @@ func sampleShape(sample []byte, whole, lines bool, memory Reservation) (root *sh
 			root.see(&scan.v, 0, scan.start, 0)
 		}
 		if scan.v.paths > scan.v.maxPaths() {
-			return root, bad, fmt.Errorf("%w: the JSON values have more than %d different paths", wire.ErrBudget, scan.v.maxPaths())
+			return root, bad, fmt.Errorf("%w: the JSON values have more than %d different paths",
+				wire.ErrBudget, scan.v.maxPaths())
 		}
 	}
 }
@@ -381,9 +396,9 @@ func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*sc
 	return out, byKey, out.Validate()
 }
 
-// wantedKeys maps each JSON object key in the sample to a column index in the target table. Case matters only if several
-// columns match; keys that first appear after the sample must match exactly. A key that is not a valid column name is renamed
-// as in schema inference.
+// wantedKeys maps each JSON object key in the sample to a column index in the target table. Case matters only if
+// several columns match; keys that first appear after the sample must match exactly. A key that is not a valid column
+// name is renamed as in schema inference.
 func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schema) (map[string]int, error) {
 	root, _, err := sampleShape(sample, whole, lines, s.in.memory)
 	if err != nil {
@@ -393,7 +408,8 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 	if bare := (!root.areRows() || whole) && root.typed()+root.seen[nodeNull] > 0; bare && len(want.Fields) == 1 {
 		return nil, nil
 	} else if bare && root.typed() > 0 {
-		return nil, fault.Errorf(fault.SchemaMismatch, "%s: some rows are not objects, but the table has %d columns", s.name, len(want.Fields))
+		return nil, fault.Errorf(fault.SchemaMismatch, "%s: some rows are not objects, but the table has %d columns",
+			s.name, len(want.Fields))
 	}
 	byKey := map[string]int{}
 	for i, f := range want.Fields {
@@ -405,11 +421,13 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 	for k, key := range keys {
 		i := fieldNamed(want, names[k])
 		if i < 0 {
-			return nil, fault.Errorf(fault.SchemaMismatch, "%s: line %d: key %q is not a column of the table%s", s.name, root.fields[key].line(), key, fault.DidYouMean(key, want.Names())).
+			return nil, fault.Errorf(fault.SchemaMismatch, "%s: line %d: key %q is not a column of the table%s",
+				s.name, root.fields[key].line(), key, fault.DidYouMean(key, want.Names())).
 				WithHint("add the column (tarn table alter … add '%s TYPE'), or remove the key from the file", key)
 		}
 		if other, ok := of[i]; ok {
-			return nil, fault.Errorf(fault.SchemaMismatch, "%s: keys %q and %q are both column %q", s.name, other, key, want.Fields[i].Name)
+			return nil, fault.Errorf(fault.SchemaMismatch, "%s: keys %q and %q are both column %q",
+				s.name, other, key, want.Fields[i].Name)
 		}
 		byKey[key] = i
 		of[i] = key
@@ -417,10 +435,12 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 	return byKey, nil
 }
 
-// areRows reports whether most sampled JSON values are objects. If so, each object is a row, and all other values are rejected.
+// areRows reports whether most sampled JSON values are objects. If so, each object is a row, and all other values are
+// rejected.
 func (s *shape) areRows() bool { return 2*s.seen[nodeObject] > s.typed() }
 
-// haveKeys reports whether the JSON objects' keys can become columns, which requires that most objects have no duplicate key.
+// haveKeys reports whether the JSON objects' keys can become columns, which requires that most objects have no
+// duplicate key.
 func (s *shape) haveKeys() bool {
 	return s.areRows() && len(s.keys) > 0 && 2*s.repeated <= s.seen[nodeObject]
 }
@@ -477,7 +497,8 @@ func (r *jsonReader) row() error {
 	return r.reject(column, err)
 }
 
-// fill appends a JSON row's fields to the column builders, exactly one value each. It returns the first error and its column.
+// fill appends a JSON row's fields to the column builders, exactly one value each. It returns the first error and its
+// column.
 func (r *jsonReader) fill(v *value) (column string, err error) {
 	isRow := r.byKey == nil || v.nodes[0].kind == nodeObject
 	switch {

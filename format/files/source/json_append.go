@@ -16,7 +16,8 @@ import (
 // meaningless after an error.
 type jsonAppender func(v *value, i int32) error
 
-// newJSONAppender returns the appender for b. declared is the values' type according to their schema, or nil for plain JSON.
+// newJSONAppender returns the appender for b. declared is the values' type according to their schema, or nil for plain
+// JSON.
 func newJSONAppender(b array.Builder, s *spelling, declared arrow.DataType) jsonAppender {
 	add := valueAppender(b, s, declared)
 	return func(v *value, i int32) error {
@@ -55,8 +56,8 @@ func misfitNode(n node, t arrow.DataType) error {
 	return fmt.Errorf("%s %s is not of type %s", nodeNames[n.kind], quoted(n.raw), schema.TypeText(t))
 }
 
-// scalarAppender returns a function that appends JSON numbers, booleans and strings to a scalar column, parsing their text with
-// add. A JSON column takes any value verbatim.
+// scalarAppender returns a function that appends JSON numbers, booleans and strings to a scalar column, parsing their
+// text with add. A JSON column takes any value verbatim.
 func scalarAppender(b array.Builder, add appender) jsonAppender {
 	if schema.IsJSON(b.Type()) {
 		return func(v *value, i int32) error { return add(v.nodes[i].raw) }
@@ -65,7 +66,8 @@ func scalarAppender(b array.Builder, add appender) jsonAppender {
 	isBool := b.Type().ID() == arrow.BOOL
 	return func(v *value, i int32) error {
 		n := v.nodes[i]
-		if n.kind == nodeArray || n.kind == nodeObject || (n.kind == nodeBool && !isBool) || (n.kind == nodeNumber && isBool) {
+		if n.kind == nodeArray || n.kind == nodeObject || (n.kind == nodeBool && !isBool) ||
+			(n.kind == nodeNumber && isBool) {
 			b.AppendNull()
 			return misfitNode(n, b.Type())
 		}
@@ -73,8 +75,8 @@ func scalarAppender(b array.Builder, add appender) jsonAppender {
 	}
 }
 
-// textValueAppender returns a function that appends JSON values to a string column: strings unchanged, other values as JSON
-// text.
+// textValueAppender returns a function that appends JSON values to a string column: strings unchanged, other values as
+// JSON text.
 func textValueAppender(b *array.StringBuilder) jsonAppender {
 	return func(v *value, i int32) error {
 		b.BinaryBuilder.Append(v.nodes[i].text)
@@ -108,7 +110,8 @@ func listAppender(b *array.ListBuilder, s *spelling, declared arrow.DataType) js
 	}
 }
 
-// roundingAppender appends the numbers of a vector, whatever their precision; see schema.RoundsToVector. It passes other values to strict.
+// roundingAppender appends the numbers of a vector, whatever their precision; see schema.RoundsToVector. It passes
+// other values to strict.
 func roundingAppender(b *array.Float32Builder, strict jsonAppender) jsonAppender {
 	return func(v *value, i int32) error {
 		x, err := strconv.ParseFloat(string(v.nodes[i].raw), 32)
@@ -120,8 +123,8 @@ func roundingAppender(b *array.Float32Builder, strict jsonAppender) jsonAppender
 	}
 }
 
-// structAppender returns a function that appends JSON objects to a struct column. An unknown or duplicate key is an error,
-// because its value would be lost.
+// structAppender returns a function that appends JSON objects to a struct column. An unknown or duplicate key is an
+// error, because its value would be lost.
 func structAppender(b *array.StructBuilder, s *spelling, declared arrow.DataType) jsonAppender {
 	t := b.Type().(*arrow.StructType)
 	fields := make([]jsonAppender, t.NumFields())
@@ -150,8 +153,8 @@ func structAppender(b *array.StructBuilder, s *spelling, declared arrow.DataType
 	}
 }
 
-// locate matches the JSON object at node i to a struct's fields: it sets at[f] to the node with field f's value, or to 0 if the
-// key is missing. An unknown or duplicate key is an error.
+// locate matches the JSON object at node i to a struct's fields: it sets at[f] to the node with field f's value, or to
+// 0 if the key is missing. An unknown or duplicate key is an error.
 func locate(v *value, i int32, index map[string]int, at []int32) error {
 	clear(at)
 	var bad error
@@ -182,8 +185,8 @@ func (e errKey) Error() string {
 	return fmt.Sprintf("has key %q, which the type does not have", e.key)
 }
 
-// mapAppender returns a function that appends to a map column from JSON objects, or from arrays of {"key": …, "value": …}, the
-// form for non-string keys.
+// mapAppender returns a function that appends to a map column from JSON objects, or from arrays of {"key": …, "value":
+// …}, the form for non-string keys.
 func mapAppender(b *array.MapBuilder, s *spelling, declared arrow.DataType) jsonAppender {
 	checkKey := keyChecker(b.KeyBuilder().Type(), declaredChild(declared, "key"))
 	key := newJSONAppender(b.KeyBuilder(), s, declaredChild(declared, "key"))
@@ -226,8 +229,8 @@ func mapAppender(b *array.MapBuilder, s *spelling, declared arrow.DataType) json
 	}
 }
 
-// keyChecker returns a function that converts a map key and discards it. A bad key must not reach the map's builder, because it
-// would be appended as null, and Arrow panics on a null key.
+// keyChecker returns a function that converts a map key and discards it. A bad key must not reach the map's builder,
+// because it would be appended as null, and Arrow panics on a null key.
 func keyChecker(t, declared arrow.DataType) jsonAppender {
 	if t.ID() == arrow.STRING && (declared == nil || declared.ID() == arrow.STRING) {
 		return func(*value, int32) error { return nil }

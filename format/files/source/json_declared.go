@@ -8,15 +8,16 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// A JSON value has a declared type if it stands for a value of Avro or another format with a schema. It is then converted like a
-// column of that type in a file: the bytes "6869" become the string hi, and the double 0.1 is not a decimal.
+// A JSON value has a declared type if it stands for a value of Avro or another format with a schema. It is then
+// converted like a column of that type in a file: the bytes "6869" become the string hi, and the double 0.1 is not a
+// decimal.
 
-// QuotedJSON is the declared type of a JSON document inside a JSON string. With the declared type schema.JSON, the value itself is
-// the document.
+// QuotedJSON is the declared type of a JSON document inside a JSON string. With the declared type schema.JSON, the
+// value itself is the document.
 var QuotedJSON arrow.DataType = &schema.JSONType{ExtensionBase: schema.JSON.ExtensionBase}
 
-// castsByText reports whether parsing the JSON form of a declared type as type to has the result of the cast. For nested types
-// it considers only the outermost level.
+// castsByText reports whether parsing the JSON form of a declared type as type to has the result of the cast. For
+// nested types it considers only the outermost level.
 func castsByText(from, to arrow.DataType) bool {
 	_, fromClass, _ := unitOf(from)
 	_, toClass, _ := unitOf(to)
@@ -37,8 +38,8 @@ func castsByText(from, to arrow.DataType) bool {
 	return arrow.TypeEqual(from, to)
 }
 
-// declaredChild returns the declared type of a struct's field, a list's "item", or a map's "key" or "value". It returns nil if
-// there is none.
+// declaredChild returns the declared type of a struct's field, a list's "item", or a map's "key" or "value". It returns
+// nil if there is none.
 func declaredChild(declared arrow.DataType, name string) arrow.DataType {
 	switch t := declared.(type) {
 	case *arrow.MapType:

@@ -117,8 +117,8 @@ func (s *shape) typed() (n int64) {
 	return n
 }
 
-// decide returns the inferred type for the values at one JSON path, and the reason. Nested fields without any value have type
-// arrow.Null.
+// decide returns the inferred type for the values at one JSON path, and the reason. Nested fields without any value
+// have type arrow.Null.
 func (s *shape) decide(depth int) (arrow.DataType, string) {
 	all := fmt.Sprintf("all %s sampled values", count(s.typed()))
 	switch {
@@ -143,7 +143,8 @@ func (s *shape) decide(depth int) (arrow.DataType, string) {
 	return arrow.BinaryTypes.String, s.whyMixed()
 }
 
-// decideString returns a temporal type if all strings are dates or times, and string otherwise, even for "17" and "true".
+// decideString returns a temporal type if all strings are dates or times, and string otherwise, even for "17" and
+// "true".
 func (s *shape) decideString() (arrow.DataType, string) {
 	g := &s.strings
 	if g.only(kindDate) || g.only(kindDate, kindStamp) || g.only(kindZoned) {
@@ -161,7 +162,8 @@ func (s *shape) decideObject(all string, depth int) (arrow.DataType, string) {
 	case s.repeated > 0:
 		return arrow.BinaryTypes.String, "some objects have a key twice: JSON text"
 	case len(s.keys) > maxNestedKeys:
-		return arrow.BinaryTypes.String, fmt.Sprintf("objects with more than %d different keys: JSON text", maxNestedKeys)
+		return arrow.BinaryTypes.String, fmt.Sprintf("objects with more than %d different keys: JSON text",
+			maxNestedKeys)
 	}
 	fields := make([]arrow.Field, len(s.keys))
 	for i, key := range s.keys {

@@ -48,20 +48,39 @@ func TestJSONForms(t *testing.T) {
 		types      string
 		want       []string
 	}{
-		"lines":               {"x.ndjson", "{\"a\":1,\"b\":\"x\"}\n\n{\"b\":\"y\"}\n", "BIGINT VARCHAR", []string{"1|x", "∅|y"}},
-		"lines named json":    {"x.json", "{\"a\":1}\n{\"a\":2}\n", "BIGINT", []string{"1", "2"}},
-		"array of objects":    {"x.json", "[{\"a\":1},\n {\"a\":2}\n]\n", "BIGINT", []string{"1", "2"}},
-		"pretty objects":      {"x.json", "{\n \"a\": 1\n}\n{\n \"a\": 2\n}", "BIGINT", []string{"1", "2"}},
-		"scalars":             {"x.ndjson", "1\n2\nnull\n", "BIGINT", []string{"1", "2", "∅"}},
-		"arrays in lines":     {"x.ndjson", "[1,2]\n[]\n", "BIGINT[]", []string{"[1,2]", "[]"}},
-		"mixed":               {"x.ndjson", "{\"a\":1}\n{\"a\":\"x\"}\n{\"a\":[null,{\"b\": 1}]}\n", "VARCHAR", []string{"1", "x", `[null,{"b": 1}]`}},
-		"nested":              {"x.ndjson", "{\"a\":{\"b\":[1,2],\"c\":null}}\n{\"a\":{\"d\":true}}\n", "STRUCT(b BIGINT[], c VARCHAR, d BOOLEAN)", []string{`{"b":[1,2],"c":null,"d":null}`, `{"b":null,"c":null,"d":true}`}},
-		"decimal and float":   {"x.ndjson", "{\"a\":1.5,\"b\":1e3}\n{\"a\":2,\"b\":2}\n", "DECIMAL(18,3) DOUBLE", []string{"1.5|1000", "2|2"}},
-		"beyond BIGINT":       {"x.ndjson", "{\"a\":18446744073709551616}\n", "DECIMAL(38,0)", []string{"18446744073709551616"}},
-		"times":               {"x.ndjson", "{\"a\":\"2010-12-01T08:26:00Z\",\"b\":\"2010-12-01\",\"c\":\"17\"}\n", "TIMESTAMP WITH TIME ZONE DATE VARCHAR", []string{"2010-12-01T08:26:00Z|2010-12-01|17"}},
-		"key there twice":     {"x.ndjson", "{\"a\":1,\"a\":2}\n", "VARCHAR", []string{`{"a":1,"a":2}`}},
-		"key twice inside":    {"x.ndjson", "{\"a\":{\"b\":1,\"b\":2}}\n", "VARCHAR", []string{`{"b":1,"b":2}`}},
-		"no line ends":        {"x.ndjson", "{\"a\":1}{\"a\":2} {\"a\":3}\n{\"a\":4}", "BIGINT", []string{"1", "2", "3", "4"}},
+		"lines": {
+			"x.ndjson", "{\"a\":1,\"b\":\"x\"}\n\n{\"b\":\"y\"}\n", "BIGINT VARCHAR", []string{"1|x", "∅|y"},
+		},
+		"lines named json": {"x.json", "{\"a\":1}\n{\"a\":2}\n", "BIGINT", []string{"1", "2"}},
+		"array of objects": {"x.json", "[{\"a\":1},\n {\"a\":2}\n]\n", "BIGINT", []string{"1", "2"}},
+		"pretty objects":   {"x.json", "{\n \"a\": 1\n}\n{\n \"a\": 2\n}", "BIGINT", []string{"1", "2"}},
+		"scalars":          {"x.ndjson", "1\n2\nnull\n", "BIGINT", []string{"1", "2", "∅"}},
+		"arrays in lines":  {"x.ndjson", "[1,2]\n[]\n", "BIGINT[]", []string{"[1,2]", "[]"}},
+		"mixed": {
+			"x.ndjson", "{\"a\":1}\n{\"a\":\"x\"}\n{\"a\":[null,{\"b\": 1}]}\n", "VARCHAR",
+			[]string{"1", "x", `[null,{"b": 1}]`},
+		},
+		"nested": {
+			"x.ndjson", "{\"a\":{\"b\":[1,2],\"c\":null}}\n{\"a\":{\"d\":true}}\n",
+			"STRUCT(b BIGINT[], c VARCHAR, d BOOLEAN)",
+			[]string{`{"b":[1,2],"c":null,"d":null}`, `{"b":null,"c":null,"d":true}`},
+		},
+		"decimal and float": {
+			"x.ndjson", "{\"a\":1.5,\"b\":1e3}\n{\"a\":2,\"b\":2}\n", "DECIMAL(18,3) DOUBLE",
+			[]string{"1.5|1000", "2|2"},
+		},
+		"beyond BIGINT": {
+			"x.ndjson", "{\"a\":18446744073709551616}\n", "DECIMAL(38,0)", []string{"18446744073709551616"},
+		},
+		"times": {
+			"x.ndjson", "{\"a\":\"2010-12-01T08:26:00Z\",\"b\":\"2010-12-01\",\"c\":\"17\"}\n",
+			"TIMESTAMP WITH TIME ZONE DATE VARCHAR", []string{"2010-12-01T08:26:00Z|2010-12-01|17"},
+		},
+		"key there twice":  {"x.ndjson", "{\"a\":1,\"a\":2}\n", "VARCHAR", []string{`{"a":1,"a":2}`}},
+		"key twice inside": {"x.ndjson", "{\"a\":{\"b\":1,\"b\":2}}\n", "VARCHAR", []string{`{"b":1,"b":2}`}},
+		"no line ends": {
+			"x.ndjson", "{\"a\":1}{\"a\":2} {\"a\":3}\n{\"a\":4}", "BIGINT", []string{"1", "2", "3", "4"},
+		},
 		"pretty, no line end": {"x.json", "{\n\"a\":1\n}{\n\"a\":2}", "BIGINT", []string{"1", "2"}},
 		"pretty lines":        {"x.jsonl", "{\n\"a\":1\n}\n", "BIGINT", []string{"1"}},
 		"strings":             {"x.json", `"duck""goose"`, "VARCHAR", []string{"duck", "goose"}},
@@ -107,8 +126,10 @@ func TestJSONKeyTwice(t *testing.T) {
 
 func TestJSONRejects(t *testing.T) {
 	want := &schema.Schema{ID: 1, Fields: []schema.Field{
-		{ID: 1, Name: "a", Type: arrow.PrimitiveTypes.Int64}, {ID: 2, Name: "b", Type: arrow.ListOf(arrow.PrimitiveTypes.Int64), Nullable: true}}}
-	text := "{\"a\":1,\"b\":[1]}\n{\"a\":\"x\",\"b\":[2]}\n{\"a\":2,\n{\"b\":[3]}\n{\"a\":3,\"b\":[1,\"y\",3]}\n[4]\n{\"a\":5,\"b\":null}\n"
+		{ID: 1, Name: "a", Type: arrow.PrimitiveTypes.Int64},
+		{ID: 2, Name: "b", Type: arrow.ListOf(arrow.PrimitiveTypes.Int64), Nullable: true}}}
+	text := "{\"a\":1,\"b\":[1]}\n{\"a\":\"x\",\"b\":[2]}\n{\"a\":2,\n{\"b\":[3]}\n{\"a\":3,\"b\":[1,\"y\",3]}\n[4]\n" +
+		"{\"a\":5,\"b\":null}\n"
 	var got []string
 	_, batches, err := readText(t, "x.ndjson", text, Options{Want: want, MaxRejects: 5, OnReject: func(r Reject) {
 		got = append(got, fmt.Sprintf("%d %s %s", r.Line, r.Column, r.Reason))
@@ -211,7 +232,10 @@ func TestJSONLargeArray(t *testing.T) {
 // too; what it refuses although that takes it is half a surrogate pair, bad
 // UTF-8, or too deep.
 func FuzzJSON(f *testing.F) {
-	for _, seed := range []string{`{"a":[1,-2.5e3,true,null,"x\u00e9\ud834\udd1e"]}`, ` 0 `, `[[[]]]`, `"\ud800"`, `01`, `{"a":1,}`, "\"\x01\"", "\"\xff\"", `1.`, `-`, `nul`, `{"":{}}x`} {
+	for _, seed := range []string{
+		`{"a":[1,-2.5e3,true,null,"x\u00e9\ud834\udd1e"]}`, ` 0 `, `[[[]]]`, `"\ud800"`, `01`, `{"a":1,}`, "\"\x01\"",
+		"\"\xff\"", `1.`, `-`, `nul`, `{"":{}}x`,
+	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -220,7 +244,9 @@ func FuzzJSON(f *testing.F) {
 		if err == nil && !valid {
 			t.Fatalf("%q: taken; encoding/json refuses it", data)
 		}
-		lenient := err != nil && (strings.Contains(err.Error(), "surrogate") || strings.Contains(err.Error(), "UTF-8") || strings.Contains(err.Error(), "deeper"))
+		lenient := err != nil &&
+			(strings.Contains(err.Error(), "surrogate") || strings.Contains(err.Error(), "UTF-8") ||
+				strings.Contains(err.Error(), "deeper"))
 		if err != nil && valid && !lenient {
 			t.Fatalf("%q: refused (%v); encoding/json takes it", data, err)
 		}
@@ -245,7 +271,10 @@ func wantSameString(t *testing.T, data []byte) {
 // FuzzNDJSON reads hostile files, whole and in small pieces: both give the
 // same rows or an error, never a panic.
 func FuzzNDJSON(f *testing.F) {
-	for _, seed := range []string{"{\"a\":1,\"b\":[{\"c\":2.5}]}\n{\"a\":2}\n", "[{\"a\":1},\n2]", "{\"a\":\"2010-12-01\"}\n{\"a\":3}\n", "[]", "{\n\"a\":{\"k\":{}}}\n{}"} {
+	for _, seed := range []string{
+		"{\"a\":1,\"b\":[{\"c\":2.5}]}\n{\"a\":2}\n", "[{\"a\":1},\n2]", "{\"a\":\"2010-12-01\"}\n{\"a\":3}\n", "[]",
+		"{\n\"a\":{\"k\":{}}}\n{}",
+	} {
 		f.Add([]byte(seed), true)
 	}
 	f.Fuzz(func(t *testing.T, data []byte, lines bool) {

@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// value is a parsed JSON value, flattened into nodes in text order. An array or object node precedes its members, and records
-// where they end. The memory is reused for the next value.
+// value is a parsed JSON value, flattened into nodes in text order. An array or object node precedes its members, and
+// records where they end. The memory is reused for the next value.
 type value struct {
 	nodes   []node
 	scratch []byte // strings that had escapes
@@ -63,8 +63,8 @@ func (v *value) parse(data []byte, final bool) (n int, err error) {
 	return p.pos, err
 }
 
-// joins returns the first byte of a JSON value that may follow v without a separator, or 0. An object may follow an object, as
-// in {"a":1}{"a":2}, and a string may follow a string.
+// joins returns the first byte of a JSON value that may follow v without a separator, or 0. An object may follow an
+// object, as in {"a":1}{"a":2}, and a string may follow a string.
 func (v *value) joins() byte {
 	switch v.nodes[0].kind {
 	case nodeObject:
@@ -302,8 +302,8 @@ func (p *jsonParser) string() error {
 	return errShort
 }
 
-// unescapedASCII returns the number of bytes before the first quote, backslash, control character or byte outside ASCII. It tests eight
-// bytes at a time, and does not count a shorter rest.
+// unescapedASCII returns the number of bytes before the first quote, backslash, control character or byte outside
+// ASCII. It tests eight bytes at a time, and does not count a shorter rest.
 func unescapedASCII(b []byte) (n int) {
 	const ones = 0x0101010101010101
 	for ; len(b)-n >= 8; n += 8 {

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/format/files/source/dialect"
 )
 
-// columnNames returns a CSV file's column names: from its header, or else column1, column2 and so on. Invalid or duplicate
-// names are changed, and Source.Explain reports each change.
+// columnNames returns a CSV file's column names: from its header, or else column1, column2 and so on. Invalid or
+// duplicate names are changed, and Source.Explain reports each change.
 func (s *Source) columnNames(first []field, d dialect.Dialect, table *schema.Schema) []string {
 	if d.RowNames {
 		first = slices.Insert(slices.Clone(first), 0, field{Text: []byte("row")})
@@ -26,8 +26,9 @@ func (s *Source) columnNames(first []field, d dialect.Dialect, table *schema.Sch
 	return s.mendNames(names, table)
 }
 
-// mendNames names unnamed columns, and numbers names that differ only in case. Names that are in table, which may be nil, are
-// kept: a file with V,v creates the columns V and v_2, and a file with v,V matches them. It modifies and returns names.
+// mendNames names unnamed columns, and numbers names that differ only in case. Names that are in table, which may be
+// nil, are kept: a file with V,v creates the columns V and v_2, and a file with v,V matches them. It modifies and
+// returns names.
 func (s *Source) mendNames(names []string, table *schema.Schema) []string {
 	seen := map[string]bool{}
 	for _, i := range exactFirst(names, table) {
@@ -80,8 +81,8 @@ func mendName(name string, i int) string {
 	return name
 }
 
-// fieldNamed returns the index of the table column for a name in the file, or -1. In a table with V and v_2, created from a
-// file with V and v, the name v maps to v_2.
+// fieldNamed returns the index of the table column for a name in the file, or -1. In a table with V and v_2, created
+// from a file with V and v, the name v maps to v_2.
 func fieldNamed(table *schema.Schema, name string) int {
 	i := table.Index(name)
 	if i < 0 || table.Fields[i].Name == name {

@@ -17,7 +17,8 @@ type numeral struct {
 	whole, frac []byte // digits before and after the point
 }
 
-// splitNumeral parses [-]digits[.digits] with at least one digit. It rejects a plus sign or leading zeros, as in +49 and 01234.
+// splitNumeral parses [-]digits[.digits] with at least one digit. It rejects a plus sign or leading zeros, as in +49
+// and 01234.
 func splitNumeral(b []byte) (n numeral, ok bool) {
 	if isCode(b) {
 		return n, false
@@ -38,15 +39,15 @@ func splitNumeral(b []byte) (n numeral, ok bool) {
 // maybeThousands reports whether a number such as 1.000 may mean a thousand, as in many European countries.
 func (n numeral) maybeThousands() bool { return len(n.frac) == 3 && len(n.whole) <= 3 }
 
-// spelling records whether a file spells an integer in a non-canonical form, such as 17850.0 or -0. A nil *spelling records
-// nothing.
+// spelling records whether a file spells an integer in a non-canonical form, such as 17850.0 or -0. A nil *spelling
+// records nothing.
 type spelling struct {
 	column       string
 	noncanonical bool
 }
 
-// noting wraps an integer column's parser, to record whether the file spells any value in a non-canonical form, such as 17850.0
-// or -0.
+// noting wraps an integer column's parser, to record whether the file spells any value in a non-canonical form, such as
+// 17850.0 or -0.
 func (s *spelling) noting(add appender) appender {
 	if s == nil {
 		return add

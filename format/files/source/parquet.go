@@ -107,7 +107,9 @@ func (s *Source) startParquet(opts Options) error {
 		return err
 	}
 	r.conform.mem = budget
-	r.columns, fileSchema, err = fr.GetFieldReaders(s.ctx, upTo(pf.MetaData().Schema.NumColumns()), upTo(pf.NumRowGroups()))
+	r.columns, fileSchema, err = fr.GetFieldReaders(
+		s.ctx, upTo(pf.MetaData().Schema.NumColumns()), upTo(pf.NumRowGroups()),
+	)
 	if err != nil {
 		return err
 	}
@@ -139,7 +141,8 @@ func (s *Source) badParquetColumn(pf *file.Reader, err error) error {
 			continue
 		}
 		if _, err := pqarrow.FromParquet(pqschema.NewSchema(one), nil, nil); err != nil {
-			return fault.Errorf(fault.Unsupported, "%s: column %q (%s): %w", s.name, field.Name(), parquetTypeText(field), err).
+			return fault.Errorf(fault.Unsupported, "%s: column %q (%s): %w",
+				s.name, field.Name(), parquetTypeText(field), err).
 				WithHint("omit the column, or write it as another type")
 		}
 	}
@@ -190,7 +193,8 @@ func touchChunks(pf *file.Reader, size int64) error {
 			}
 			start, length := thrift.ChunkRange(chunk)
 			if start < 0 || length < 0 || start+length > size || start+length < start {
-				return fmt.Errorf("row group %d, column %q: bytes %d to %d are outside the file", g, chunk.PathInSchema(), start, start+length)
+				return fmt.Errorf("row group %d, column %q: bytes %d to %d are outside the file",
+					g, chunk.PathInSchema(), start, start+length)
 			}
 			if _, err := pf.RowGroup(g).GetColumnPageReader(c); err != nil {
 				return fmt.Errorf("row group %d, column %q (%s): %w", g, chunk.PathInSchema(), chunk.Type(), err)
@@ -253,7 +257,8 @@ func (r *parquetReader) column(i int) (_ arrow.Array, err error) {
 	return a, err
 }
 
-// recoverBadPage turns a panic of arrow-go, whose decoders trust the lengths and codes in a page, into errBadPage. It must be deferred.
+// recoverBadPage turns a panic of arrow-go, whose decoders trust the lengths and codes in a page, into errBadPage. It
+// must be deferred.
 func recoverBadPage(err *error) {
 	p := recover()
 	cause, _ := p.(error)

@@ -14,8 +14,8 @@ func init() {
 	compress.RegisterCodec(compress.Codecs.Lz4, hadoopLZ4{raw})
 }
 
-// emptyPages is a codec that accepts zero-length Parquet pages, which Spark writes for all-null columns although they are not
-// valid Snappy.
+// emptyPages is a codec that accepts zero-length Parquet pages, which Spark writes for all-null columns although they
+// are not valid Snappy.
 type emptyPages struct {
 	compress.Codec
 	compress.StreamingCodec
@@ -39,7 +39,8 @@ func (c hadoopLZ4) DecodeWithError(dst, src []byte) ([]byte, error) {
 	return compress.Decode(c.Codec, dst, src)
 }
 
-// frames decodes Hadoop's LZ4 framing, in which each block follows its decoded and compressed sizes, in big-endian order.
+// frames decodes Hadoop's LZ4 framing, in which each block follows its decoded and compressed sizes, in big-endian
+// order.
 func (c hadoopLZ4) frames(dst, src []byte) ([]byte, bool) {
 	n := 0
 	for len(src) >= 8 {

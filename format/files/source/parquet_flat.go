@@ -16,8 +16,9 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// flatColumn decodes the plain and dictionary pages of a Parquet column that is not nested, straight into Arrow buffers. arrow-go reads and
-// decompresses the pages. Its own decoders are slower, because they allocate for each run and append each string to an array builder.
+// flatColumn decodes the plain and dictionary pages of a Parquet column that is not nested, straight into Arrow
+// buffers. arrow-go reads and decompresses the pages. Its own decoders are slower, because they allocate for each run
+// and append each string to an array builder.
 type flatColumn struct {
 	file     *file.Reader
 	leaf     int
@@ -59,7 +60,13 @@ func (r *parquetReader) openFlat(manifest *pqarrow.SchemaManifest, s *arrow.Sche
 		column := r.file.MetaData().Schema.Column(leaf)
 		values, t := newFlatValues(column.PhysicalType(), f.Type, r.mem)
 		if values != nil && column.MaxRepetitionLevel() == 0 {
-			r.flat[i] = &flatColumn{file: r.file, leaf: leaf, t: t, optional: column.MaxDefinitionLevel() > 0, values: values}
+			r.flat[i] = &flatColumn{
+				file:     r.file,
+				leaf:     leaf,
+				t:        t,
+				optional: column.MaxDefinitionLevel() > 0,
+				values:   values,
+			}
 			r.flatTypes[i] = t
 			fields[i].Type = t
 		}
@@ -99,7 +106,8 @@ func (c *flatColumn) read(rows int) (arrow.Array, error) {
 	return a, schema.Validate(a)
 }
 
-// readLevels returns the number of rows that are not null. If some are, levels has 0 for each null, and 1 for each value.
+// readLevels returns the number of rows that are not null. If some are, levels has 0 for each null, and 1 for each
+// value.
 func (c *flatColumn) readLevels(levels []uint32) (present int, ok bool) {
 	if !c.optional || c.levels.skipRun(1, len(levels)) {
 		return len(levels), true
@@ -141,7 +149,8 @@ func (c *flatColumn) nextPage() (err error) {
 
 func (c *flatColumn) openPage(page file.Page) error {
 	encoding := parquet.Encoding(page.Encoding())
-	if encoding != parquet.Encodings.Plain && encoding != parquet.Encodings.PlainDict && encoding != parquet.Encodings.RLEDict {
+	if encoding != parquet.Encodings.Plain && encoding != parquet.Encodings.PlainDict &&
+		encoding != parquet.Encodings.RLEDict {
 		return errEncoding
 	}
 	if page.Type() == file.PageTypeDictionaryPage {

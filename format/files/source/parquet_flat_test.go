@@ -34,12 +34,15 @@ func TestParquetText(t *testing.T) {
 	}
 	table := array.NewTableFromRecords(b.Schema(), []arrow.RecordBatch{b.NewRecordBatch()})
 
-	for _, encoding := range []parquet.Encoding{parquet.Encodings.Plain, parquet.Encodings.DeltaByteArray, parquet.Encodings.DeltaLengthByteArray} {
+	for _, encoding := range []parquet.Encoding{
+		parquet.Encodings.Plain, parquet.Encodings.DeltaByteArray, parquet.Encodings.DeltaLengthByteArray,
+	} {
 		f, err := os.Create(filepath.Join(t.TempDir(), "t.parquet"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		props := parquet.NewWriterProperties(parquet.WithEncoding(encoding), parquet.WithDictionaryDefault(encoding == parquet.Encodings.Plain),
+		props := parquet.NewWriterProperties(parquet.WithEncoding(encoding),
+			parquet.WithDictionaryDefault(encoding == parquet.Encodings.Plain),
 			parquet.WithDictionaryPageSizeLimit(2000), parquet.WithDataPageSize(4000), parquet.WithBatchSize(100))
 		err = pqarrow.WriteTable(table, f, 1100, props, pqarrow.NewArrowWriterProperties(pqarrow.WithStoreSchema()))
 		if err != nil {
@@ -72,10 +75,12 @@ func TestParquetText(t *testing.T) {
 	}
 }
 
-// TestParquetNumbers reads numbers in both page versions. A small dictionary limit changes the encoding within a column chunk.
+// TestParquetNumbers reads numbers in both page versions. A small dictionary limit changes the encoding within a column
+// chunk.
 func TestParquetNumbers(t *testing.T) {
 	types := []arrow.DataType{
-		arrow.PrimitiveTypes.Int32, arrow.PrimitiveTypes.Int64, arrow.PrimitiveTypes.Float32, arrow.PrimitiveTypes.Float64,
+		arrow.PrimitiveTypes.Int32, arrow.PrimitiveTypes.Int64, arrow.PrimitiveTypes.Float32,
+		arrow.PrimitiveTypes.Float64,
 		&arrow.Decimal128Type{Precision: 9, Scale: 2}, &arrow.Decimal128Type{Precision: 18, Scale: 2},
 	}
 	var fields []arrow.Field
@@ -104,7 +109,8 @@ func TestParquetNumbers(t *testing.T) {
 		}
 		props := parquet.NewWriterProperties(option, parquet.WithStoreDecimalAsInteger(true),
 			parquet.WithDictionaryPageSizeLimit(2000), parquet.WithDataPageSize(500), parquet.WithBatchSize(100))
-		err = pqarrow.WriteTable(array.NewTableFromRecords(want.Schema(), []arrow.RecordBatch{want}), f, 2000, props, pqarrow.DefaultWriterProps())
+		err = pqarrow.WriteTable(array.NewTableFromRecords(want.Schema(), []arrow.RecordBatch{want}), f, 2000, props,
+			pqarrow.DefaultWriterProps())
 		if err != nil {
 			t.Fatal(err)
 		}

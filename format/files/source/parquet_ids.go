@@ -42,7 +42,9 @@ func renamedNode(n pqschema.Node, names fieldNames) (pqschema.Node, error) {
 	case name == n.Name():
 		return n, nil
 	}
-	return pqschema.NewPrimitiveNodeLogical(name, n.RepetitionType(), n.LogicalType(), leaf.PhysicalType(), leaf.TypeLength(), n.FieldID())
+	return pqschema.NewPrimitiveNodeLogical(
+		name, n.RepetitionType(), n.LogicalType(), leaf.PhysicalType(), leaf.TypeLength(), n.FieldID(),
+	)
 }
 
 func renamedGroup(g *pqschema.GroupNode, name string, names fieldNames) (_ *pqschema.GroupNode, err error) {

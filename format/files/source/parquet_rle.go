@@ -2,7 +2,8 @@ package source
 
 import "encoding/binary"
 
-// rleDecoder reads Parquet's hybrid of run-length encoding and bit-packing. Each run starts with a varint. With 3 bits per value:
+// rleDecoder reads Parquet's hybrid of run-length encoding and bit-packing. Each run starts with a varint. With 3 bits
+// per value:
 //
 //	0a 07        5 times the value 7
 //	03 88 c6 fa  one group of eight packed values: 0 to 7

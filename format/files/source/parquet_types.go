@@ -21,11 +21,12 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// arrow-go rejects some columns, or reads them as the wrong type. So their types are changed before it reads the schema, and
-// the values are converted afterwards. For example, an INT96 is read as 12 bytes, which are then converted to a timestamp.
+// arrow-go rejects some columns, or reads them as the wrong type. So their types are changed before it reads the
+// schema, and the values are converted afterwards. For example, an INT96 is read as 12 bytes, which are then converted
+// to a timestamp.
 
-// remedy is a workaround for a Parquet column that arrow-go misreads: the column's actual type, and the cast from the type that
-// arrow-go returns.
+// remedy is a workaround for a Parquet column that arrow-go misreads: the column's actual type, and the cast from the
+// type that arrow-go returns.
 type remedy struct {
 	t     arrow.DataType
 	cast  caster // nil: arrow-go is right
@@ -34,7 +35,8 @@ type remedy struct {
 	leaves []arrow.DataType // for each leaf column: JSON or INTERVAL, which arrow-go reads as their storage, or nil
 }
 
-// remedyTypes patches the Parquet column types that arrow-go misreads, and returns each column's conversion to its actual type.
+// remedyTypes patches the Parquet column types that arrow-go misreads, and returns each column's conversion to its
+// actual type.
 func remedyTypes(pf *file.Reader) ([]remedy, error) {
 	meta := pf.MetaData()
 	root := meta.Schema.Root()
@@ -103,7 +105,9 @@ func remedied(s *arrow.Schema, remedies []remedy) *arrow.Schema {
 // remedyOf returns a top-level column as arrow-go should read it, and the conversion to its actual type.
 func remedyOf(n pqschema.Node) (pqschema.Node, remedy, error) {
 	if g, ok := n.(*pqschema.GroupNode); ok && hasOptionalKeys(g) {
-		list, err := pqschema.NewGroupNodeLogical(g.Name(), g.RepetitionType(), pqschema.FieldList{g.Field(0)}, pqschema.NewListLogicalType(), g.FieldID())
+		list, err := pqschema.NewGroupNodeLogical(
+			g.Name(), g.RepetitionType(), pqschema.FieldList{g.Field(0)}, pqschema.NewListLogicalType(), g.FieldID(),
+		)
 		return list, remedy{toMap: true}, err
 	}
 	p, ok := n.(*pqschema.PrimitiveNode)
@@ -114,10 +118,13 @@ func remedyOf(n pqschema.Node) (pqschema.Node, remedy, error) {
 		return n, clockRemedy(clock.TimeUnit()), nil
 	}
 	if p.PhysicalType() == parquet.Types.Int96 {
-		bytes, err := pqschema.NewPrimitiveNode(n.Name(), n.RepetitionType(), parquet.Types.FixedLenByteArray, n.FieldID(), int32(parquet.Int96SizeBytes))
+		bytes, err := pqschema.NewPrimitiveNode(
+			n.Name(), n.RepetitionType(), parquet.Types.FixedLenByteArray, n.FieldID(), int32(parquet.Int96SizeBytes),
+		)
 		return bytes, int96Remedy(arrow.Nanosecond), err
 	}
-	if d, ok := p.LogicalType().(pqschema.DecimalLogicalType); ok && p.PhysicalType() == parquet.Types.ByteArray && d.Precision() <= 38 {
+	if d, ok := p.LogicalType().(pqschema.DecimalLogicalType); ok && p.PhysicalType() == parquet.Types.ByteArray &&
+		d.Precision() <= 38 {
 		t := &arrow.Decimal128Type{Precision: d.Precision(), Scale: d.Scale()}
 		bytes, err := pqschema.NewPrimitiveNode(n.Name(), n.RepetitionType(), parquet.Types.ByteArray, n.FieldID(), -1)
 		return bytes, remedy{t: t, cast: bytesDecimal(t)}, err
@@ -192,19 +199,23 @@ func listToMap(t *arrow.MapType) caster {
 		}
 		entries := relabel(pairs, t.Elem()).Data()
 		d := a.Data()
-		return array.MakeFromData(array.NewData(t, d.Len(), d.Buffers(), []arrow.ArrayData{entries}, d.NullN(), d.Offset())), nil
+		return array.MakeFromData(array.NewData(
+			t, d.Len(), d.Buffers(), []arrow.ArrayData{entries}, d.NullN(), d.Offset(),
+		)), nil
 	}
 }
 
-// textNode returns a Parquet schema node with STRING in place of the logical types JSON and ENUM, which arrow-go would read as
-// bytes.
+// textNode returns a Parquet schema node with STRING in place of the logical types JSON and ENUM, which arrow-go would
+// read as bytes.
 func textNode(n pqschema.Node) (pqschema.Node, error) {
 	if group, ok := n.(*pqschema.GroupNode); ok {
 		return textGroup(group)
 	}
 	switch n.LogicalType().(type) {
 	case pqschema.JSONLogicalType, pqschema.EnumLogicalType:
-		return pqschema.NewPrimitiveNodeLogical(n.Name(), n.RepetitionType(), pqschema.StringLogicalType{}, parquet.Types.ByteArray, -1, n.FieldID())
+		return pqschema.NewPrimitiveNodeLogical(
+			n.Name(), n.RepetitionType(), pqschema.StringLogicalType{}, parquet.Types.ByteArray, -1, n.FieldID(),
+		)
 	}
 	return n, nil
 }
@@ -230,8 +241,8 @@ func textGroup(n *pqschema.GroupNode) (pqschema.Node, error) {
 	return pqschema.NewGroupNodeLogical(n.Name(), n.RepetitionType(), fields, logical, n.FieldID())
 }
 
-// clockRemedy returns a cast that wraps Parquet TIME values into the range of one day, because some programs write 20:08:21 UTC
-// as -03:51:39.
+// clockRemedy returns a cast that wraps Parquet TIME values into the range of one day, because some programs write
+// 20:08:21 UTC as -03:51:39.
 func clockRemedy(unit pqschema.TimeUnitType) remedy {
 	if unit == pqschema.TimeUnitMillis {
 		return remedy{t: arrow.FixedWidthTypes.Time32ms, cast: func(a arrow.Array) (arrow.Array, error) {
@@ -244,7 +255,10 @@ func clockRemedy(unit pqschema.TimeUnitType) remedy {
 		t = arrow.FixedWidthTypes.Time64ns
 		day *= 1000
 	}
-	return remedy{t: t, cast: func(a arrow.Array) (arrow.Array, error) { return withinDay(a, a.(*array.Time64).Time64Values(), day) }}
+	return remedy{
+		t:    t,
+		cast: func(a arrow.Array) (arrow.Array, error) { return withinDay(a, a.(*array.Time64).Time64Values(), day) },
+	}
 }
 
 func withinDay[T arrow.Time32 | arrow.Time64](a arrow.Array, values []T, day T) (arrow.Array, error) {
@@ -261,7 +275,8 @@ func withinDay[T arrow.Time32 | arrow.Time64](a arrow.Array, values []T, day T) 
 	})
 }
 
-// bytesDecimal returns a cast from Parquet's variable-length, big-endian decimals to decimal128. An empty value means zero.
+// bytesDecimal returns a cast from Parquet's variable-length, big-endian decimals to decimal128. An empty value means
+// zero.
 func bytesDecimal(t *arrow.Decimal128Type) caster {
 	return func(a arrow.Array) (arrow.Array, error) {
 		return convert(a, t, func(b array.Builder, i int) error {
@@ -274,7 +289,8 @@ func bytesDecimal(t *arrow.Decimal128Type) caster {
 				v = decimal128.New(v.HighBits()<<8|int64(v.LowBits()>>56), v.LowBits()<<8|uint64(c))
 			}
 			if len(bytes) > 16 || !v.FitsInPrecision(t.Precision) {
-				return fmt.Errorf("the %d bytes %x are not of type %s", len(bytes), bytes[:min(len(bytes), 20)], schema.TypeText(t))
+				return fmt.Errorf("the %d bytes %x are not of type %s",
+					len(bytes), bytes[:min(len(bytes), 20)], schema.TypeText(t))
 			}
 			b.(*array.Decimal128Builder).Append(v)
 			return nil
@@ -282,8 +298,8 @@ func bytesDecimal(t *arrow.Decimal128Type) caster {
 	}
 }
 
-// int96Remedy returns a cast from Parquet's INT96 (a Julian day and the nanoseconds within it) to UTC timestamps in the given
-// unit.
+// int96Remedy returns a cast from Parquet's INT96 (a Julian day and the nanoseconds within it) to UTC timestamps in the
+// given unit.
 func int96Remedy(unit arrow.TimeUnit) remedy {
 	t := &arrow.TimestampType{Unit: unit, TimeZone: "UTC"}
 	return remedy{t: t, cast: func(a arrow.Array) (arrow.Array, error) {
@@ -291,7 +307,8 @@ func int96Remedy(unit arrow.TimeUnit) remedy {
 			at := parquet.Int96(a.(*array.FixedSizeBinary).Value(i))
 			v, ok := int96In(at, unit)
 			if !ok && unit == arrow.Nanosecond {
-				return fmt.Errorf("INT96 timestamp %s is not of type %s: load the column as TIMESTAMPTZ", at, schema.TypeText(t))
+				return fmt.Errorf("INT96 timestamp %s is not of type %s: load the column as TIMESTAMPTZ",
+					at, schema.TypeText(t))
 			}
 			if !ok {
 				return fmt.Errorf("INT96 timestamp %s is not of type %s", at, schema.TypeText(t))
@@ -316,8 +333,8 @@ func int96In(at parquet.Int96, unit arrow.TimeUnit) (int64, bool) {
 
 const secondsPerDay = 24 * 60 * 60
 
-// chooseUnits sets each INT96 column's timestamp unit: the target column's unit, or else nanoseconds, or microseconds if the
-// first values do not fit, because nanoseconds end in 2262.
+// chooseUnits sets each INT96 column's timestamp unit: the target column's unit, or else nanoseconds, or microseconds
+// if the first values do not fit, because nanoseconds end in 2262.
 func (s *Source) chooseUnits(fr *pqarrow.FileReader, remedies []remedy, rows int64, opts Options) {
 	root := fr.ParquetReader().MetaData().Schema.Root()
 	for i, r := range remedies {
@@ -333,7 +350,8 @@ func (s *Source) chooseUnits(fr *pqarrow.FileReader, remedies []remedy, rows int
 			continue // the error recurs during reading
 		}
 		chunks, err := c.NextBatch(rows)
-		if err == nil && slices.ContainsFunc(chunks.Chunks(), func(a arrow.Array) bool { _, err := r.cast(a); return err != nil }) {
+		if err == nil &&
+			slices.ContainsFunc(chunks.Chunks(), func(a arrow.Array) bool { _, err := r.cast(a); return err != nil }) {
 			remedies[i] = int96Remedy(arrow.Microsecond)
 		}
 		c.Release()

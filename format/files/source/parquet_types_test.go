@@ -23,7 +23,9 @@ import (
 )
 
 // oneColumn writes a Parquet file of one column with those values.
-func oneColumn[T any](t *testing.T, column pqschema.Node, write func(file.ColumnChunkWriter, []T) (int64, error), values ...T) []byte {
+func oneColumn[T any](
+	t *testing.T, column pqschema.Node, write func(file.ColumnChunkWriter, []T) (int64, error), values ...T,
+) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	root, err := pqschema.NewGroupNode("schema", parquet.Repetitions.Required, pqschema.FieldList{column}, -1)
@@ -101,23 +103,58 @@ func TestParquetTypes(t *testing.T) {
 		file       []byte
 		typ, value string
 	}{
-		"json":    {oneColumn(t, json, writeTexts, text), "JSON", `["{\"a\":1}"]`},
-		"enum":    {oneColumn(t, leaf(t, pqschema.EnumLogicalType{}, parquet.Types.ByteArray, -1), writeTexts, parquet.ByteArray("red")), "VARCHAR", `["red"]`},
-		"bson":    {oneColumn(t, leaf(t, pqschema.BSONLogicalType{}, parquet.Types.ByteArray, -1), writeTexts, parquet.ByteArray("ab")), "BLOB", `["ab"]`},
+		"json": {oneColumn(t, json, writeTexts, text), "JSON", `["{\"a\":1}"]`},
+		"enum": {
+			oneColumn(
+				t,
+				leaf(t, pqschema.EnumLogicalType{}, parquet.Types.ByteArray, -1),
+				writeTexts,
+				parquet.ByteArray("red"),
+			), "VARCHAR", `["red"]`,
+		},
+		"bson": {
+			oneColumn(
+				t,
+				leaf(t, pqschema.BSONLogicalType{}, parquet.Types.ByteArray, -1),
+				writeTexts,
+				parquet.ByteArray("ab"),
+			), "BLOB", `["ab"]`,
+		},
 		"in json": {oneColumn(t, in(t, nil, json), writeTexts, text), "STRUCT(c JSON)", `{["{\"a\":1}"]}`},
-		"UUID":    {oneColumn(t, leaf(t, pqschema.UUIDLogicalType{}, parquet.Types.FixedLenByteArray, 16), writeFixed, id), "UUID", `["a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"]`},
-		"interval": {oneColumn(t, leaf(t, pqschema.IntervalLogicalType{}, parquet.Types.FixedLenByteArray, 12), writeFixed, interval, minute, nothing),
-			"INTERVAL", `[{14 3 4500000000} {0 0 60000000000} {0 0 0}]`},
-		"nested interval": {oneColumn(t, in(t, nil, leaf(t, pqschema.IntervalLogicalType{}, parquet.Types.FixedLenByteArray, 12)), writeFixed, minute),
-			"STRUCT(c INTERVAL)", `{[{0 0 60000000000}]}`},
-		"decimal of bytes": {oneColumn(t, leaf(t, pqschema.NewDecimalLogicalType(5, 2), parquet.Types.ByteArray, -1), writeTexts,
-			parquet.ByteArray{}, parquet.ByteArray{0xff}, parquet.ByteArray{0, 0, 1, 0}), "DECIMAL(5,2)", `[0 -0.01 2.56]`},
-		"time before midnight": {oneColumn(t, leaf(t, pqschema.NewTimeLogicalType(true, pqschema.TimeUnitMillis), parquet.Types.Int32, -1), writeInt32,
-			-13899000, 1000), "TIME_MS", `[72501000 1000]`},
+		"UUID": {
+			oneColumn(t, leaf(t, pqschema.UUIDLogicalType{}, parquet.Types.FixedLenByteArray, 16), writeFixed, id),
+			"UUID", `["a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"]`,
+		},
+		"interval": {
+			oneColumn(t, leaf(t, pqschema.IntervalLogicalType{}, parquet.Types.FixedLenByteArray, 12), writeFixed,
+				interval, minute, nothing),
+			"INTERVAL", `[{14 3 4500000000} {0 0 60000000000} {0 0 0}]`,
+		},
+		"nested interval": {
+			oneColumn(
+				t,
+				in(t, nil, leaf(t, pqschema.IntervalLogicalType{}, parquet.Types.FixedLenByteArray, 12)),
+				writeFixed,
+				minute,
+			),
+			"STRUCT(c INTERVAL)", `{[{0 0 60000000000}]}`,
+		},
+		"decimal of bytes": {
+			oneColumn(t, leaf(t, pqschema.NewDecimalLogicalType(5, 2), parquet.Types.ByteArray, -1), writeTexts,
+				parquet.ByteArray{}, parquet.ByteArray{0xff}, parquet.ByteArray{0, 0, 1, 0}), "DECIMAL(5,2)",
+			`[0 -0.01 2.56]`,
+		},
+		"time before midnight": {
+			oneColumn(t, leaf(t, pqschema.NewTimeLogicalType(true, pqschema.TimeUnitMillis), parquet.Types.Int32, -1),
+				writeInt32,
+				-13899000, 1000), "TIME_MS", `[72501000 1000]`,
+		},
 		"int96": {oneColumn(t, leaf(t, nil, parquet.Types.Int96, -1), writeInt96, int96(0, 1), int96(-1, 0)),
 			"TIMESTAMPTZ_NS", `[1 -86400000000000]`},
-		"int96 beyond nanoseconds": {oneColumn(t, leaf(t, nil, parquet.Types.Int96, -1), writeInt96, int96(2932896, 86399999999000)),
-			"TIMESTAMP WITH TIME ZONE", `[253402300799999999]`},
+		"int96 beyond nanoseconds": {
+			oneColumn(t, leaf(t, nil, parquet.Types.Int96, -1), writeInt96, int96(2932896, 86399999999000)),
+			"TIMESTAMP WITH TIME ZONE", `[253402300799999999]`,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, err := OpenReader(context.Background(), bytes.NewReader(c.file), "x.parquet", Options{})
@@ -153,12 +190,18 @@ func TestUnknownLogicalTypes(t *testing.T) {
 	}{
 		"type": {oneColumn(t, id, writeFixed, parquet.FixedLenByteArray("0123456789abcdef")),
 			"\xec\x00\x00\x00", "\x9c\x00\x00\x00", "BINARY(16)", `["0123456789abcdef"]`}, // field 14 becomes 9
-		"unit": {oneColumn(t, nanos, writeInt64, 7), "\x1c\x3c\x00\x00\x00", "\x1c\x4c\x00\x00\x00", "BIGINT", `[7]`}, // unit 3 becomes 4
+		// unit 3 becomes 4
+		"unit": {oneColumn(t, nanos, writeInt64, 7), "\x1c\x3c\x00\x00\x00", "\x1c\x4c\x00\x00\x00", "BIGINT", `[7]`},
 	} {
 		if n := bytes.Count(c.file, []byte(c.known)); n != 1 {
 			t.Fatalf("%s: the logical type is there %d times", name, n)
 		}
-		s, err := OpenReader(t.Context(), bytes.NewReader(bytes.Replace(c.file, []byte(c.known), []byte(c.new), 1)), "x.parquet", Options{})
+		s, err := OpenReader(
+			t.Context(),
+			bytes.NewReader(bytes.Replace(c.file, []byte(c.known), []byte(c.new), 1)),
+			"x.parquet",
+			Options{},
+		)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -194,7 +237,9 @@ func TestInt96Column(t *testing.T) {
 
 // TestEarlyEnd: a page that ends too early is an error, not the end of the rows.
 func TestEarlyEnd(t *testing.T) {
-	s, err := Open(context.Background(), filepath.Join(kit.Data(t, "duckdb/parquet"), "page_size_corruption.parquet"), Options{})
+	s, err := Open(
+		context.Background(), filepath.Join(kit.Data(t, "duckdb/parquet"), "page_size_corruption.parquet"), Options{},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,15 +253,16 @@ func TestEarlyEnd(t *testing.T) {
 func TestVariants(t *testing.T) {
 	folder := kit.Data(t, "duckdb/parquet")
 	for name, want := range map[string]string{
-		"variant_array_array_string_and_integer": `["[[\"string\",\"iceberg\",34],[34,null],[],[\"string\",\"iceberg\"],34]"]`,
-		"variant_shredded_object2":               `["{\"a\":null,\"d\":\"iceberg\"}"]`,
-		"variant_shredded_uuid":                  `["f24f9b64-81fa-49d1-b74e-8c09a6e31c56"]`,
-		"variant_shredded_decimal4_negative":     `["-123456.789"]`,
-		"variant_timestamp_nanos_ntz":            `["1957-11-07 12:33:54.123456789"]`,
-		"variant_timestamp_micros":               `["1957-11-07 12:33:54.123456Z"]`,
-		"variant_time_ntz":                       `["12:33:54.123456"]`,
-		"variant_string":                         `["iceberg"]`,
-		"variant_binary":                         `["0a0b0c0d"]`,
+		"variant_array_array_string_and_integer": `["[[\"string\",\"iceberg\",34],[34,null],[],[\"string\",` +
+			`\"iceberg\"],34]"]`,
+		"variant_shredded_object2":           `["{\"a\":null,\"d\":\"iceberg\"}"]`,
+		"variant_shredded_uuid":              `["f24f9b64-81fa-49d1-b74e-8c09a6e31c56"]`,
+		"variant_shredded_decimal4_negative": `["-123456.789"]`,
+		"variant_timestamp_nanos_ntz":        `["1957-11-07 12:33:54.123456789"]`,
+		"variant_timestamp_micros":           `["1957-11-07 12:33:54.123456Z"]`,
+		"variant_time_ntz":                   `["12:33:54.123456"]`,
+		"variant_string":                     `["iceberg"]`,
+		"variant_binary":                     `["0a0b0c0d"]`,
 	} {
 		s, err := Open(context.Background(), filepath.Join(folder, name+".parquet"), Options{})
 		if err != nil {
@@ -247,7 +293,13 @@ func TestDurationsOfPandas(t *testing.T) {
 	b.Field(0).(*array.Int64Builder).AppendValues([]int64{1500, 0}, []bool{true, false})
 	rows := b.NewRecordBatch()
 	defer rows.Release()
-	err = errors.Join(w.Write(rows), w.AppendKeyValueMetadata("ARROW:schema", base64.StdEncoding.EncodeToString(flight.SerializeSchema(stored, mem))), w.Close())
+	err = errors.Join(
+		w.Write(rows),
+		w.AppendKeyValueMetadata(
+			"ARROW:schema", base64.StdEncoding.EncodeToString(flight.SerializeSchema(stored, mem)),
+		),
+		w.Close(),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

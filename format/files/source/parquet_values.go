@@ -24,13 +24,16 @@ type flatValues interface {
 	finish() []*memory.Buffer
 }
 
-// newFlatValues returns the builder for a column that arrow-go reads as type t, and the type that it builds. It returns nil for other types.
+// newFlatValues returns the builder for a column that arrow-go reads as type t, and the type that it builds. It returns
+// nil for other types.
 func newFlatValues(physical parquet.Type, t arrow.DataType, mem memory.Allocator) (flatValues, arrow.DataType) {
 	id := t.ID()
 	switch {
-	case physical == parquet.Types.Int32 && (id == arrow.INT32 || id == arrow.DATE32 || id == arrow.DECIMAL128), physical == parquet.Types.Float:
+	case physical == parquet.Types.Int32 && (id == arrow.INT32 || id == arrow.DATE32 || id == arrow.DECIMAL128),
+		physical == parquet.Types.Float:
 		return &flatWords[int32]{isDecimal: id == arrow.DECIMAL128}, t
-	case physical == parquet.Types.Int64 && (id == arrow.INT64 || id == arrow.TIMESTAMP || id == arrow.DECIMAL128), physical == parquet.Types.Double:
+	case physical == parquet.Types.Int64 && (id == arrow.INT64 || id == arrow.TIMESTAMP || id == arrow.DECIMAL128),
+		physical == parquet.Types.Double:
 		return &flatWords[int64]{isDecimal: id == arrow.DECIMAL128}, t
 	case physical == parquet.Types.ByteArray:
 		if t, err := schema.Canonical(t); err == nil && (t.ID() == arrow.STRING || t.ID() == arrow.BINARY) {
@@ -159,7 +162,8 @@ func (s *flatStrings) appendPlain(data []byte, n int) ([]byte, bool) {
 	return data, true
 }
 
-// shortString is the length up to which a string is copied with a single move, in bytes. The next string overwrites the surplus.
+// shortString is the length up to which a string is copied with a single move, in bytes. The next string overwrites the
+// surplus.
 const shortString = 16
 
 func (s *flatStrings) appendCodes(codes []uint32) bool {

@@ -55,8 +55,8 @@ func holdsVariant(t arrow.DataType) bool {
 	return isVariant(t)
 }
 
-// variantText converts a Parquet VARIANT column to strings: a string value stays unchanged, and any other value becomes JSON
-// text.
+// variantText converts a Parquet VARIANT column to strings: a string value stays unchanged, and any other value becomes
+// JSON text.
 func variantText(a arrow.Array) (arrow.Array, error) {
 	v := a.(*arrowext.VariantArray)
 	b := array.NewStringBuilder(mem)
@@ -83,8 +83,8 @@ func variantText(a arrow.Array) (arrow.Array, error) {
 	return b.NewArray(), nil
 }
 
-// variantScalar returns the text for a Parquet VARIANT value that JSON represents as a string, such as a date, a UUID or NaN.
-// It returns false for other values.
+// variantScalar returns the text for a Parquet VARIANT value that JSON represents as a string, such as a date, a UUID
+// or NaN. It returns false for other values.
 func variantScalar(v variant.Value) (string, bool) {
 	switch x := v.Value().(type) {
 	case string:

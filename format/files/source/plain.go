@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// plainColumn is the CSV fast path for one column. It parses and appends fields in bulk, starting at row, until a field is null
-// or in an unusual notation, and returns the number appended. The general parser would produce the same values.
+// plainColumn is the CSV fast path for one column. It parses and appends fields in bulk, starting at row, until a field
+// is null or in an unusual notation, and returns the number appended. The general parser would produce the same values.
 type plainColumn func(s *stretch, column, row int) int
 
 // newPlainColumn returns the fast bulk CSV parser for a column's type, or nil if the type has none.
@@ -30,7 +30,9 @@ func newPlainColumn(b array.Builder) plainColumn {
 	case *array.Int64Builder:
 		return plainValues(b, plainInt[int64])
 	case *array.Float64Builder:
-		return plainValues(b, func(s *stretch, at span) (float64, bool) { return parseFloat(s.data[at.from:at.to], 64) })
+		return plainValues(b, func(s *stretch, at span) (float64, bool) {
+			return parseFloat(s.data[at.from:at.to], 64)
+		})
 	case *array.Decimal128Builder:
 		return plainDecimals(b, b.Type().(*arrow.Decimal128Type))
 	case *array.Date32Builder:
@@ -158,8 +160,8 @@ var powers = func() (p [20]uint64) {
 	return p
 }()
 
-// plainDecimals returns the CSV fast path for a decimal column. It handles values with up to 16 digits that do not exceed the
-// column's scale.
+// plainDecimals returns the CSV fast path for a decimal column. It handles values with up to 16 digits that do not
+// exceed the column's scale.
 func plainDecimals(b *array.Decimal128Builder, t *arrow.Decimal128Type) plainColumn {
 	if t.Scale < 0 || t.Scale > t.Precision {
 		return nil
@@ -203,8 +205,8 @@ func plainFixed(s *stretch, at span) (v uint64, behind int, ok bool) {
 	return v, 7 - place/8, ok && n > 1
 }
 
-// longFixed parses a number such as 12.50 byte by byte. It is plainFixed's fallback for long numbers and for the end of the
-// buffer.
+// longFixed parses a number such as 12.50 byte by byte. It is plainFixed's fallback for long numbers and for the end of
+// the buffer.
 func longFixed(s *stretch, at span) (v uint64, behind int, ok bool) {
 	text := s.data[at.from:at.to]
 	if len(text) == 0 || len(text) > 17 {
@@ -270,8 +272,8 @@ func dateOf(b []byte) (arrow.Date32, bool) {
 	return arrow.Date32(int(start) + day - 1), day >= 1 && day <= int(monthStarts[place+1]-start)
 }
 
-// plainStamps returns the CSV fast path for timestamps of the form YYYY-MM-DD HH:MM:SS, or nil if the column's time zone
-// requires an offset.
+// plainStamps returns the CSV fast path for timestamps of the form YYYY-MM-DD HH:MM:SS, or nil if the column's time
+// zone requires an offset.
 func plainStamps(b *array.TimestampBuilder, t *arrow.TimestampType) plainColumn {
 	if !readsUTC(t) {
 		return nil

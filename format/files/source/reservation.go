@@ -9,8 +9,9 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// Reservation is the memory in bytes that the caller has set aside for reading an untrusted file. Each size that the file controls is limited to
-// a share of it, and the error for a larger one matches wire.ErrBudget. 0 means that only the fixed limits apply.
+// Reservation is the memory in bytes that the caller has set aside for reading an untrusted file. Each size that the
+// file controls is limited to a share of it, and the error for a larger one matches wire.ErrBudget. 0 means that only
+// the fixed limits apply.
 type Reservation int64
 
 // Divisors of a Reservation. They allow for the memory that each unit needs when it is decoded.

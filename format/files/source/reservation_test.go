@@ -49,7 +49,8 @@ func avroBlock(t *testing.T, schema string, row []byte) string {
 	if err != nil || w.Close() != nil {
 		t.Fatal(err)
 	}
-	return b.String() + string(binary.AppendVarint([]byte{2}, int64(len(row)))) + string(row) + "\x01" + strings.Repeat("\x00", 15)
+	return b.String() + string(binary.AppendVarint([]byte{2}, int64(len(row)))) + string(row) + "\x01" +
+		strings.Repeat("\x00", 15)
 }
 
 // avroZeroes returns the encoding of a length, followed by that many zeroes and extra more.
@@ -70,7 +71,9 @@ func TestReservation(t *testing.T) {
 	member, _ := files.Create("a.csv")
 	member.Write([]byte("a\n1\n"))
 	files.Close()
-	blobs := array.NewRecordBuilder(mem, arrow.NewSchema([]arrow.Field{{Name: "a", Type: arrow.BinaryTypes.Binary}}, nil))
+	blobs := array.NewRecordBuilder(
+		mem, arrow.NewSchema([]arrow.Field{{Name: "a", Type: arrow.BinaryTypes.Binary}}, nil),
+	)
 	blobs.Field(0).(*array.BinaryBuilder).Append(make([]byte, testReservation))
 	w := ipc.NewWriter(&stream, ipc.WithSchema(blobs.Schema()))
 	w.Write(blobs.NewRecordBatch())
@@ -89,9 +92,14 @@ func TestReservation(t *testing.T) {
 		"a.zip":        {archive.String(), "zip directory has more than 2 MiB"},
 		"a.arrows":     {stream.String(), "a batch needs more than 64 MiB"},
 		"block.avro":   {avroBlock(t, `"bytes"`, avroZeroes(3<<20, 0)), "Avro block has more than 2 MiB"},
-		"header.avro":  {avroBlock(t, `{"type":"bytes","note":"`+long+`"}`, []byte{0}), "Avro header has more than 2 MiB"},
-		"row.avro": {avroBlock(t, `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"a","type":"int"}]}}`, avroZeroes(100000, 1)),
-			"decoded row has more than 32 MiB"},
+		"header.avro": {
+			avroBlock(t, `{"type":"bytes","note":"`+long+`"}`, []byte{0}), "Avro header has more than 2 MiB",
+		},
+		"row.avro": {
+			avroBlock(t, `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"a","type":"int"}]}}`,
+				avroZeroes(100000, 1)),
+			"decoded row has more than 32 MiB",
+		},
 	} {
 		if _, err := largestBatch(t, name, c.content, 0); err != nil {
 			t.Errorf("%s without a reservation: %.200v", name, err)

@@ -19,7 +19,9 @@ func TestRetail(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := inferred(t, files[0])
-	for i, text := range []string{"VARCHAR", "VARCHAR", "VARCHAR", "BIGINT", "TIMESTAMP", "DECIMAL(18,3)", "BIGINT", "VARCHAR"} {
+	for i, text := range []string{
+		"VARCHAR", "VARCHAR", "VARCHAR", "BIGINT", "TIMESTAMP", "DECIMAL(18,3)", "BIGINT", "VARCHAR",
+	} {
 		if got := schema.TypeText(want.Fields[i].Type); got != text {
 			t.Errorf("column %s: got %s; want %s", want.Fields[i].Name, got, text)
 		}

@@ -5,8 +5,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// RowBuilder converts the values of Documents to rows of a table, by the rules for files. For each row, call Append once for
-// each column, and then EndRow. It is not safe for concurrent use.
+// RowBuilder converts the values of Documents to rows of a table, by the rules for files. For each row, call Append
+// once for each column, and then EndRow. It is not safe for concurrent use.
 type RowBuilder struct {
 	table    *schema.Schema
 	batch    *batchBuilder
@@ -25,7 +25,12 @@ const maxDeclaredTypes = 16
 
 // NewRowBuilder returns a builder for rows with the columns of table.
 func NewRowBuilder(table *schema.Schema) *RowBuilder {
-	r := &RowBuilder{table: table, batch: newBatchBuilder(table, 0), byName: map[string]int{}, declared: map[declaredColumn]jsonAppender{}}
+	r := &RowBuilder{
+		table:    table,
+		batch:    newBatchBuilder(table, 0),
+		byName:   map[string]int{},
+		declared: map[declaredColumn]jsonAppender{},
+	}
 	for i, b := range r.batch.builders {
 		r.byName[table.Fields[i].Name] = i
 		r.plain = append(r.plain, newJSONAppender(b, nil, nil))
@@ -45,8 +50,9 @@ func (r *RowBuilder) Column(field []byte) int {
 	return i
 }
 
-// Append sets a cell of the current row; a missing value is null. declared is the value's type according to its schema, or nil for
-// plain JSON. A value with a declared type must have the form that schema.JSONOf writes. After an error, the row must be dropped.
+// Append sets a cell of the current row; a missing value is null. declared is the value's type according to its schema,
+// or nil for plain JSON. A value with a declared type must have the form that schema.JSONOf writes. After an error, the
+// row must be dropped.
 func (r *RowBuilder) Append(column int, n Node, declared arrow.DataType) error {
 	switch {
 	case n.v == nil:

@@ -7,8 +7,9 @@ import (
 	"io"
 )
 
-// sample reads the start of a text file, without its byte order mark. whole reports whether that is the entire file. covered returns
-// the length of the complete rows in a text. While they are less than half of the sample, the sample grows to include the long row.
+// sample reads the start of a text file, without its byte order mark. whole reports whether that is the entire file.
+// covered returns the length of the complete rows in a text. While they are less than half of the sample, the sample
+// grows to include the long row.
 func (in *input) sample(covered func(text []byte) int) (sample []byte, whole bool, err error) {
 	if head, _ := in.head.Peek(3); bytes.Equal(head, utf8BOM) {
 		in.head.Discard(3)
@@ -37,8 +38,8 @@ func coveredByLines(text []byte) int {
 	return max(bytes.LastIndexByte(text, '\n'), bytes.LastIndexByte(text, '\r')) + 1
 }
 
-// coveredByValues returns the length of the complete JSON values in a text, or of the complete elements of its leading array. It
-// stops counting at half of the usual sample size.
+// coveredByValues returns the length of the complete JSON values in a text, or of the complete elements of its leading
+// array. It stops counting at half of the usual sample size.
 func coveredByValues(text []byte) int {
 	scan := &jsonScanner{w: &window{buf: text, end: len(text)}, v: value{skims: true}}
 	for scan.w.pos < sampleBytes/2 {

@@ -21,7 +21,8 @@ func TestRowLongerThanSample(t *testing.T) {
 		s, batches, err := readText(t, name, text, Options{})
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
-		} else if fields := s.Schema().Fields; len(rowsText(batches)) != 2 || len(fields) != 2 || fields[1].Type.Name() != "int64" {
+		} else if fields := s.Schema().Fields; len(rowsText(batches)) != 2 || len(fields) != 2 ||
+			fields[1].Type.Name() != "int64" {
 			t.Errorf("%s: the columns are %v; want two rows with the integer column b", name, fields)
 		}
 	}
@@ -31,16 +32,25 @@ func TestRowLongerThanSample(t *testing.T) {
 func TestUnreadableFiles(t *testing.T) {
 	for _, c := range []struct{ name, text, message, hint string }{
 		{"x.arrow", "\xff\xff\xff\xff\x00\x00\x00\x00", "x.arrow: the Arrow file is empty or cut off", "again"},
-		{"x.arrow", "ARROW1\x00\x00\xff\xff\xff\xff\x70\x00\x00\x00\x10", "the Arrow file is empty or cut off", "again"},
+		{
+			"x.arrow", "ARROW1\x00\x00\xff\xff\xff\xff\x70\x00\x00\x00\x10", "the Arrow file is empty or cut off",
+			"again",
+		},
 		{"x.arrows", "\xff\xff\xff\xff\x70", "the Arrow file is empty or cut off", "again"},
-		{"x.parquet", "PAR1\x15\x04\x15\x20\x15\x24\x4c\x15\x04\x15\x00", "the Parquet file is empty or cut off", "again"},
+		{
+			"x.parquet", "PAR1\x15\x04\x15\x20\x15\x24\x4c\x15\x04\x15\x00", "the Parquet file is empty or cut off",
+			"again",
+		},
 		{"x.avro", "Obj\x01\x04\x16avro.sch", "the Avro file is empty or cut off", "again"},
 		{"x.xls", "\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\x00", "Excel workbook", "--convert-to csv x.xls"},
 		{"x.db", "SQLite format 3\x00", "SQLite database", "sqlite3 -csv -header x.db"},
 		{"x.db", "12345678DUCK\x40\x00", "DuckDB database", "duckdb x.db"},
 		{"x.db.gz", "SQLite format 3\x00", "SQLite database", "decompress the file; then sqlite3 -csv -header x.db '"},
 		{"May 2026.xls", "\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\x00", "Excel workbook", "csv 'May 2026.xls'"},
-		{"x.csv.gz", "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\x4b\xd4\x49\xe2\x32", "gzip stream is incomplete", "again"},
+		{
+			"x.csv.gz", "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\x4b\xd4\x49\xe2\x32", "gzip stream is incomplete",
+			"again",
+		},
 		{"x.orc", "ORC\x00", "ORC file", "orc.read_table"},
 	} {
 		_, _, err := readText(t, c.name, c.text, Options{})

@@ -1,8 +1,8 @@
-// Package source reads CSV, NDJSON, JSON, Parquet, Avro and Arrow files into Arrow batches of canonical types. It explains what
-// it has inferred, reports bad rows with their line, and needs little memory for files of any size.
+// Package source reads CSV, NDJSON, JSON, Parquet, Avro and Arrow files into Arrow batches of canonical types. It
+// explains what it has inferred, reports bad rows with their line, and needs little memory for files of any size.
 //
-// The sample is the first bytes of a text file, from which the dialect and the types are inferred. A finding is one inferred
-// fact. A reject is a row that could not be read.
+// The sample is the first bytes of a text file, from which the dialect and the types are inferred. A finding is one
+// inferred fact. A reject is a row that could not be read.
 //
 // The package does not connect to a cluster; see client.Load.
 package source
@@ -43,12 +43,13 @@ type Options struct {
 	// is the only file of a zip archive.
 	Format string
 
-	// Want is the target schema. Columns are matched by name; case matters only if several names match. Text is parsed as the
-	// target types, and columns that the file lacks get their default. Extra columns in the file are an error. nil: the file's own
-	// schema, stored or inferred.
+	// Want is the target schema. Columns are matched by name; case matters only if several names match. Text is parsed
+	// as the target types, and columns that the file lacks get their default. Extra columns in the file are an error.
+	// nil: the file's own schema, stored or inferred.
 	Want *schema.Schema
 
-	// Types overrides inferred column types by name, in the syntax of schema.ParseType. It cannot be combined with Want.
+	// Types overrides inferred column types by name, in the syntax of schema.ParseType. It cannot be combined with
+	// Want.
 	Types map[string]string
 
 	// Parts are the partition columns in the file's path, for Open. A column in the file itself takes precedence.
@@ -61,8 +62,8 @@ type Options struct {
 	// CSV is the dialect of csv and tsv. Zero fields are inferred.
 	CSV CSVOptions
 
-	// MaxRejects is the number of bad rows that may be skipped. Exceeding it is a BAD_INPUT error that names the file, line,
-	// column and reason.
+	// MaxRejects is the number of bad rows that may be skipped. Exceeding it is a BAD_INPUT error that names the file,
+	// line, column and reason.
 	MaxRejects int64
 
 	// OnReject, if not nil, receives each rejected row, including the row that exceeds MaxRejects. It is called by the
@@ -84,11 +85,13 @@ type Options struct {
 	// OnWait, if not nil, is called if the file is a named pipe without a writer.
 	OnWait func(name string)
 
-	// Open, if not nil, opens paths instead of the file system. No temporary copy is then written, so Parquet must not be compressed as a whole.
+	// Open, if not nil, opens paths instead of the file system. No temporary copy is then written, so Parquet must not
+	// be compressed as a whole.
 	Open func(path string) (File, error)
 
-	// FieldNames, if not nil, names the columns and nested fields of a Parquet or Avro file by their field ids, as Iceberg does. A field with
-	// the name "" is skipped, and so is a column with an id that Iceberg has reserved, unless it has a name. Other unknown ids are an error.
+	// FieldNames, if not nil, names the columns and nested fields of a Parquet or Avro file by their field ids, as
+	// Iceberg does. A field with the name "" is skipped, and so is a column with an id that Iceberg has reserved,
+	// unless it has a name. Other unknown ids are an error.
 	FieldNames map[int32]string
 
 	// Table, if not nil, is read instead of a file. Only Want, Types, Check and the options for rejects then apply.
@@ -134,8 +137,8 @@ func (f Finding) String() string {
 	return fmt.Sprintf("%s: %s: %s", f.Column, f.Found, f.Why)
 }
 
-// Source reads an input file as Arrow batches. Only one goroutine may call Batches and Close; Progress and Rejects are safe for
-// concurrent use.
+// Source reads an input file as Arrow batches. Only one goroutine may call Batches and Close; Progress and Rejects are
+// safe for concurrent use.
 type Source struct {
 	ctx      context.Context
 	name     string
@@ -151,8 +154,8 @@ type Source struct {
 	noRows   bool
 }
 
-// reader decodes one file format. next returns a batch in the output schema, which the caller owns, or io.EOF. It is not called
-// again after an error.
+// reader decodes one file format. next returns a batch in the output schema, which the caller owns, or io.EOF. It is
+// not called again after an error.
 type reader interface {
 	next() (arrow.RecordBatch, error)
 	close() error
@@ -179,9 +182,9 @@ func Open(ctx context.Context, path string, opts Options) (*Source, error) {
 	return open(ctx, in, path, opts)
 }
 
-// OpenReader opens a stream as an input file, and does not close r. name's extension selects the format, and name appears in
-// messages unless Options.Name is set. Parquet and zip input is first copied to a temporary file, because it needs random
-// access.
+// OpenReader opens a stream as an input file, and does not close r. name's extension selects the format, and name
+// appears in messages unless Options.Name is set. Parquet and zip input is first copied to a temporary file, because it
+// needs random access.
 func OpenReader(ctx context.Context, r io.Reader, name string, opts Options) (*Source, error) {
 	if opts.Name == "" {
 		opts.Name = name
@@ -240,8 +243,8 @@ func (s *Source) found(column, what, why string) {
 	s.findings = append(s.findings, Finding{column, what, why})
 }
 
-// Schema returns the output schema: Options.Want, or else the file's schema with field ids from 1. The caller must not change
-// it.
+// Schema returns the output schema: Options.Want, or else the file's schema with field ids from 1. The caller must not
+// change it.
 func (s *Source) Schema() *schema.Schema { return s.schema }
 
 // SampledType returns a column's type as seen in the sample. Nested fields without any value have the type arrow.Null:
@@ -284,8 +287,8 @@ func (s *Source) NoRows() bool { return s.noRows }
 // Explain returns what was inferred and why: first for the file, then for each column.
 func (s *Source) Explain() []Finding { return s.findings }
 
-// Batches iterates over the file's rows, and can be used only once. The caller owns each batch, whose memory is never reused. An
-// error ends the iteration; it is a *fault.Error or the context's error.
+// Batches iterates over the file's rows, and can be used only once. The caller owns each batch, whose memory is never
+// reused. An error ends the iteration; it is a *fault.Error or the context's error.
 func (s *Source) Batches() iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for {
@@ -352,7 +355,8 @@ func guard(name string, f func() error) (err error) {
 		return other
 	}
 	if truncated, ok := errors.AsType[cutOffError](err); ok {
-		return fault.Errorf(fault.BadInput, "%s: %w", name, truncated).WithHint("download, copy or export the file again")
+		return fault.Errorf(fault.BadInput, "%s: %w", name, truncated).
+			WithHint("download, copy or export the file again")
 	}
 	if _, ok := errors.AsType[packedError](err); ok {
 		return fault.Errorf(fault.BadInput, "%s: %w", name, err).WithHint("download or copy the file again")
@@ -433,8 +437,8 @@ func (r *rejects) add(x Reject) error {
 	return err
 }
 
-// rejectError returns the error for a bad row, with its file, line and column, the reason, and a hint that names a helpful
-// flag.
+// rejectError returns the error for a bad row, with its file, line and column, the reason, and a hint that names a
+// helpful flag.
 func rejectError(file string, x Reject) *fault.Error {
 	where := fmt.Sprintf("%s: line %d", file, x.Line)
 	hint := "--max-rejects N skips up to N bad rows"
@@ -459,6 +463,6 @@ func rejectError(file string, x Reject) *fault.Error {
 	return fault.Errorf(fault.BadInput, "%s: %s", where, x.Reason).WithHint("%s", hint)
 }
 
-// maxTitleLine is the highest line number at which a one-field CSV row is probably a title, so that the error hint suggests
-// --skip.
+// maxTitleLine is the highest line number at which a one-field CSV row is probably a title, so that the error hint
+// suggests --skip.
 const maxTitleLine = 20

@@ -15,12 +15,13 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// appender parses a text cell and appends the value to an Arrow builder. It always appends exactly one value, which is null
-// after an error. The error does not name the line or column.
+// appender parses a text cell and appends the value to an Arrow builder. It always appends exactly one value, which is
+// null after an error. The error does not name the line or column.
 type appender func(text []byte) error
 
-// TextAppender returns a function that parses a database's text like a cell of a CSV file, and appends the value to b. Text that the
-// builder's type cannot represent exactly is an error. Unlike in a file, a date or a timestamp may be infinite.
+// TextAppender returns a function that parses a database's text like a cell of a CSV file, and appends the value to b.
+// Text that the builder's type cannot represent exactly is an error. Unlike in a file, a date or a timestamp may be
+// infinite.
 func TextAppender(b array.Builder) func(text []byte) error {
 	parse := newTextAppender(b, nil)
 	switch b := b.(type) {
@@ -46,8 +47,8 @@ func withInfinity[T arrow.Date32 | arrow.Timestamp](add func(T), infinity T, par
 	}
 }
 
-// newTextAppender returns a function that parses text as the builder's type and appends the value. Nested types are parsed as
-// JSON. Non-canonical integers, such as 17850.0, are recorded in s.
+// newTextAppender returns a function that parses text as the builder's type and appends the value. Nested types are
+// parsed as JSON. Non-canonical integers, such as 17850.0, are recorded in s.
 func newTextAppender(b array.Builder, s *spelling) appender {
 	if add := integerAppender(b); add != nil {
 		return s.noting(add)
@@ -66,7 +67,9 @@ func newTextAppender(b array.Builder, s *spelling) appender {
 		return scalar(b, t, func(text []byte) (float64, bool) { return parseFloat(text, 64) })
 	case *array.Decimal128Builder:
 		d := t.(*arrow.Decimal128Type)
-		return scalar(b, t, func(text []byte) (decimal128.Num, bool) { return parseDecimal(text, d.Precision, d.Scale) })
+		return scalar(b, t, func(text []byte) (decimal128.Num, bool) {
+			return parseDecimal(text, d.Precision, d.Scale)
+		})
 	case *array.BinaryBuilder:
 		return scalar(b, t, parseHex)
 	case *array.FixedSizeBinaryBuilder:
@@ -158,8 +161,8 @@ func stringAppender(b *array.StringBuilder) appender {
 	}
 }
 
-// parseBool accepts only true and false. 1 and t are rejected, because they may be a number or a letter, and would not be
-// written back the same way.
+// parseBool accepts only true and false. 1 and t are rejected, because they may be a number or a letter, and would not
+// be written back the same way.
 func parseBool(text []byte) (v, ok bool) {
 	v = bytes.EqualFold(text, []byte("true"))
 	return v, v || bytes.EqualFold(text, []byte("false"))
@@ -273,7 +276,8 @@ func stampAppender(b *array.TimestampBuilder, t *arrow.TimestampType) appender {
 	}
 }
 
-// readsUTC reports whether a timestamp type accepts text without a UTC offset, because the type has no zone or its zone is UTC.
+// readsUTC reports whether a timestamp type accepts text without a UTC offset, because the type has no zone or its zone
+// is UTC.
 func readsUTC(t *arrow.TimestampType) bool {
 	switch t.TimeZone {
 	case "", "UTC", "Z", "Etc/UTC", "+00:00":

@@ -24,7 +24,8 @@ func newWindow(r io.Reader, max int) *window {
 	return &window{r: r, buf: make([]byte, windowBytes), max: max}
 }
 
-// windowAfter returns the window over a sample and the rest of the input. whole means that there is no rest, so a small file needs little memory.
+// windowAfter returns the window over a sample and the rest of the input. whole means that there is no rest, so a small
+// file needs little memory.
 func (in *input) windowAfter(sample []byte, whole bool) *window {
 	r := io.MultiReader(bytes.NewReader(sample), in.head)
 	if whole && len(sample) < windowBytes {

@@ -1,5 +1,5 @@
-// Command gen writes the SIMD kernels of the packages kern and packed from one template, once for each tier. It is run by go
-// generate in format/kern; a test of that package checks that the generated files are current.
+// Command gen writes the SIMD kernels of the packages kern and packed from one template, once for each tier. It is run
+// by go generate in format/kern; a test of that package checks that the generated files are current.
 package main
 
 import (
@@ -113,8 +113,8 @@ func (t tier) Kernels(bits int) []kernel {
 	return ks
 }
 
-// ALPKernels returns the ALP float decoding kernels to generate: one for each bit width that fits a float64 mantissa, with room
-// for the base.
+// ALPKernels returns the ALP float decoding kernels to generate: one for each bit width that fits a float64 mantissa,
+// with room for the base.
 func (t tier) ALPKernels() []kernel { return t.Kernels(64)[:51] }
 
 // Lanes returns how many values of the given bit size fit in a register.

@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// A row of packed data is 128 bytes: two ZMM or four YMM registers. Kernels are straight-line code with constant shifts, which
-// makes them two to three times as fast as a loop over rows with variable shifts. To keep that code small it is one period
-// long, and for AVX2 one half of the lanes wide, inside loops. The loops advance pointers, because the compiler would compute
-// and spill every address derived from an index.
+// A row of packed data is 128 bytes: two ZMM or four YMM registers. Kernels are straight-line code with constant
+// shifts, which makes them two to three times as fast as a loop over rows with variable shifts. To keep that code small
+// it is one period long, and for AVX2 one half of the lanes wide, inside loops. The loops advance pointers, because the
+// compiler would compute and spill every address derived from an index.
 const rowBytes = 128
 const halfBytes = 64
 
@@ -18,8 +18,8 @@ type kernel struct {
 	Bits, Width int
 }
 
-// Period returns how many 128-byte rows a kernel's loop body unrolls: the bit shifts repeat after that many. It is at least 8, to
-// make the loop cheap.
+// Period returns how many 128-byte rows a kernel's loop body unrolls: the bit shifts repeat after that many. It is at
+// least 8, to make the loop cheap.
 func (k kernel) Period() int {
 	p := k.Bits
 	if k.Funnel { // the kernels are bound by vector ports, so every loop has a cost
@@ -34,7 +34,8 @@ func (k kernel) Period() int {
 // Repeat returns how often the kernel's unrolled loop body runs per vector.
 func (k kernel) Repeat() int { return k.Bits / k.Period() }
 
-// Halves returns the number of passes, each over a subset of the SIMD lanes, that a generated kernel makes: 1 for AVX-512, 2 for AVX2.
+// Halves returns the number of passes, each over a subset of the SIMD lanes, that a generated kernel makes: 1 for
+// AVX-512, 2 for AVX2.
 func (k kernel) Halves() int { return rowBytes / k.span() }
 
 func (k kernel) span() int {
@@ -95,7 +96,8 @@ func (k kernel) value(f field, part int) string {
 		return and(k.right(lo, f.From), bytesMask(0xff>>f.From&ones)) + k.asBytes()
 	case k.Bits == 8:
 		up := 8 - f.From
-		return and(k.right(lo, f.From), bytesMask(0xff>>f.From&ones)) + ".Or(" + and(left(hi, up), bytesMask(0xff<<up&ones)) + ")" + k.asBytes()
+		return and(k.right(lo, f.From), bytesMask(0xff>>f.From&ones)) + ".Or(" +
+			and(left(hi, up), bytesMask(0xff<<up&ones)) + ")" + k.asBytes()
 	case k.Width == k.Bits:
 		return lo
 	case f.Lo == f.Hi:
@@ -106,21 +108,22 @@ func (k kernel) value(f field, part int) string {
 	return fmt.Sprintf("%s.Or(%s).And(m)", k.right(lo, f.From), left(hi, k.Bits-f.From))
 }
 
-// ALP generates the ALP decoding loop body, with one line of Go per register: it shifts each packed value to the top, then down
-// into the mantissa of 2^52.
+// ALP generates the ALP decoding loop body, with one line of Go per register: it shifts each packed value to the top,
+// then down into the mantissa of 2^52.
 func (k kernel) ALP() string {
 	var b strings.Builder
 	for row := range k.Bits {
 		for part := 0; part < rowBytes; part += k.Bytes {
-			fmt.Fprintf(&b, "%s.ShiftAllRightConcat(%d, e).AsFloat64x8().Sub(c).Mul(x).Mul(y).Store((*[8]float64)(unsafe.Add(d, %d)))\n",
+			fmt.Fprintf(&b, "%s.ShiftAllRightConcat(%d, "+
+				"e).AsFloat64x8().Sub(c).Mul(x).Mul(y).Store((*[8]float64)(unsafe.Add(d, %d)))\n",
 				k.top(k.field(row), part), k.Bits-k.Width, row*rowBytes+part)
 		}
 	}
 	return b.String()
 }
 
-// Within generates the range filter's loop body, with one line of Go per half row. Values and bounds are shifted to the top
-// bits, so that the lower bits need no masking.
+// Within generates the range filter's loop body, with one line of Go per half row. Values and bounds are shifted to the
+// top bits, so that the lower bits need no masking.
 func (k kernel) Within() string {
 	var b strings.Builder
 	for row := range k.Period() {
@@ -153,7 +156,8 @@ func (k kernel) top(f field, part int) string {
 	case k.Bits == 8 && f.Lo == f.Hi:
 		return left(hi, up) + k.asBytes()
 	case k.Bits == 8:
-		return and(left(hi, up), bytesMask(0xff<<up)) + ".Or(" + and(k.right(lo, f.To), bytesMask(1<<up-1)) + ")" + k.asBytes()
+		return and(left(hi, up), bytesMask(0xff<<up)) + ".Or(" + and(k.right(lo, f.To), bytesMask(1<<up-1)) + ")" +
+			k.asBytes()
 	case f.Lo == f.Hi:
 		return left(hi, up)
 	case k.Funnel:
@@ -164,8 +168,8 @@ func (k kernel) top(f field, part int) string {
 
 func (k kernel) asBytes() string { return fmt.Sprintf(".AsUint8x%d()", k.Bytes) }
 
-// Loops wraps a kernel's unrolled body in the loops that cover a whole vector. dest is the destination stride per iteration, and
-// half the stride per half of the lanes.
+// Loops wraps a kernel's unrolled body in the loops that cover a whole vector. dest is the destination stride per
+// iteration, and half the stride per half of the lanes.
 func (k kernel) Loops(code string, dest, half int) string {
 	if n := k.Repeat(); n > 1 {
 		code = fmt.Sprintf("for i := range %d {\nif i > 0 {\nd, s = unsafe.Add(d, %d), unsafe.Add(s, %d)\n}\n%s}\n",
@@ -173,7 +177,8 @@ func (k kernel) Loops(code string, dest, half int) string {
 	}
 	if n := k.Halves(); n > 1 {
 		back := k.Repeat() - 1
-		code = fmt.Sprintf("for half := range %d {\nif half > 0 {\nd, s = unsafe.Add(d, %d), unsafe.Add(s, %d)\n}\n%s}\n",
+		code = fmt.Sprintf(
+			"for half := range %d {\nif half > 0 {\nd, s = unsafe.Add(d, %d), unsafe.Add(s, %d)\n}\n%s}\n",
 			n, half-back*dest, halfBytes-back*k.Source(), code)
 	}
 	return code
@@ -201,9 +206,9 @@ func left(x string, by int) string {
 	return fmt.Sprintf("%s.ShiftAllLeft(%d)", x, by)
 }
 
-// right returns an expression that shifts x right; bits that a funnel shift brings in must be masked. The compiler has no
-// immediate form of ShiftAllRight for unsigned registers, and emits a MOVQ that stalls on the AVX-SSE transition. AVX2
-// therefore uses variable shifts, or a multiplication for 16-bit words, which have no variable shift.
+// right returns an expression that shifts x right; bits that a funnel shift brings in must be masked. The compiler has
+// no immediate form of ShiftAllRight for unsigned registers, and emits a MOVQ that stalls on the AVX-SSE transition.
+// AVX2 therefore uses variable shifts, or a multiplication for 16-bit words, which have no variable shift.
 func (k kernel) right(x string, by int) string {
 	bits := max(k.Bits, 16)
 	switch {

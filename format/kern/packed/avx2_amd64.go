@@ -4,8 +4,8 @@ package packed
 
 import "simd/archsimd"
 
-// Right16 holds multipliers that shift 16-bit lanes right: multiply by Right16[n] and keep the high halves to shift by n bits,
-// 1 <= n <= 15.
+// Right16 holds multipliers that shift 16-bit lanes right: multiply by Right16[n] and keep the high halves to shift by
+// n bits, 1 <= n <= 15.
 var Right16 [16][16]uint16
 
 // right32 and right64 hold shift counts for variable shifts, broadcast to all lanes.
@@ -42,13 +42,19 @@ func Bits32(a, b archsimd.Mask32x8) uint16 { return uint16(a.ToBits()) | uint16(
 func Bits64(a, b archsimd.Mask64x4) uint8 { return a.ToBits() | b.ToBits()<<4 }
 
 var (
-	evenLow  = [32]int8{0, 2, 4, 6, 8, 10, 12, 14, -1, -1, -1, -1, -1, -1, -1, -1, 0, 2, 4, 6, 8, 10, 12, 14, -1, -1, -1, -1, -1, -1, -1, -1}
-	evenHigh = [32]int8{-1, -1, -1, -1, -1, -1, -1, -1, 0, 2, 4, 6, 8, 10, 12, 14, -1, -1, -1, -1, -1, -1, -1, -1, 0, 2, 4, 6, 8, 10, 12, 14}
+	evenLow = [32]int8{
+		0, 2, 4, 6, 8, 10, 12, 14, -1, -1, -1, -1, -1, -1, -1, -1, 0, 2, 4, 6, 8, 10, 12, 14, -1, -1, -1, -1, -1, -1,
+		-1, -1,
+	}
+	evenHigh = [32]int8{
+		-1, -1, -1, -1, -1, -1, -1, -1, 0, 2, 4, 6, 8, 10, 12, 14, -1, -1, -1, -1, -1, -1, -1, -1, 0, 2, 4, 6, 8, 10,
+		12, 14,
+	}
 	quarters = [8]uint32{0, 1, 4, 5, 2, 3, 6, 7}
 )
 
-// Bits16 joins two comparison results with 16-bit lanes into one bit mask. It takes one byte per lane, because AVX2 has no
-// 16-bit movemask.
+// Bits16 joins two comparison results with 16-bit lanes into one bit mask. It takes one byte per lane, because AVX2 has
+// no 16-bit movemask.
 func Bits16(a, b archsimd.Mask16x16) uint32 {
 	low := a.ToInt16x16().AsInt8x32().PermuteOrZeroGrouped(archsimd.LoadInt8x32(&evenLow))
 	high := b.ToInt16x16().AsInt8x32().PermuteOrZeroGrouped(archsimd.LoadInt8x32(&evenHigh))

@@ -11,14 +11,14 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 )
 
-// DuckDB groups the rows of a fragment again, so the fragment may have finer groups than the block. A key or condition that the
-// engine lacks is replaced by its input columns:
+// DuckDB groups the rows of a fragment again, so the fragment may have finer groups than the block. A key or condition
+// that the engine lacks is replaced by its input columns:
 //
 //	SELECT md5(os), count(*) FROM clicks GROUP BY 1
 //	SELECT md5(os), sum("1") FROM (SELECT os, count(*) AS "1" FROM clicks GROUP BY os) GROUP BY 1
 //
-// A key that the engine computes keeps its text too. The fragment returns one input value of each group, from which DuckDB computes
-// the key again:
+// A key that the engine computes keeps its text too. The fragment returns one input value of each group, from which
+// DuckDB computes the key again:
 //
 //	SELECT year(ts), "1" FROM (SELECT min(ts) AS ts, count(*) AS "1" FROM clicks GROUP BY year(ts))
 //
@@ -31,13 +31,14 @@ type call struct {
 	columns []int      // of the fragment: the result, or the sum and count of a partial average
 	partial bool       // the block has several rows of the fragment in a group
 
-	// remainder is the last part of the call, which DuckDB evaluates because the engine lacks a function there. It is empty, or the
-	// FILTER clause, or the argument with that clause; see divide.
+	// remainder is the last part of the call, which DuckDB evaluates because the engine lacks a function there. It is
+	// empty, or the FILTER clause, or the argument with that clause; see divide.
 	remainder span
 }
 
-// findAggregates lists the block's aggregates in calls. It returns the parts of aggregates that the engine lacks, because the fragment
-// must group by their inputs. ok is false if that would change a result, and for volatile functions.
+// findAggregates lists the block's aggregates in calls. It returns the parts of aggregates that the engine lacks,
+// because the fragment must group by their inputs. ok is false if that would change a result, and for volatile
+// functions.
 func (x *split) findAggregates() (unknown []span, ok bool) {
 	t := x.text
 	ok = true
@@ -74,7 +75,8 @@ func (x *split) findAggregates() (unknown []span, ok bool) {
 	return unknown, ok
 }
 
-// callAt returns the function call at token i with its WITHIN GROUP and FILTER clauses, and whether it is a window function.
+// callAt returns the function call at token i with its WITHIN GROUP and FILTER clauses, and whether it is a window
+// function.
 func (t *Text) callAt(i int) (at span, isWindow bool) {
 	s := t.Original
 	end := s.Closing(i+1) + 1
@@ -89,7 +91,8 @@ func (t *Text) callAt(i int) (at span, isWindow bool) {
 
 func (t *Text) ignoresDuplicates(call span) bool {
 	s := t.Original
-	hasOneArgument := len(t.split(span{call.start + 2, min(s.Closing(call.start+1), call.end)}, ",")) == 1 // min(x, 3) is a list
+	// min(x, 3) is a list
+	hasOneArgument := len(t.split(span{call.start + 2, min(s.Closing(call.start+1), call.end)}, ",")) == 1
 	return s.Is(call.start+2, "distinct") || ((s.Is(call.start, "min") || s.Is(call.start, "max")) && hasOneArgument)
 }
 
@@ -111,7 +114,8 @@ func (x *split) planGroups(inputs []span) bool {
 	x.recomputes = len(raw) > 0 || !all(keys, x.isPlainColumn)
 	x.r.grouped = true
 	x.addKeys(keys, known, raw)
-	if slices.Contains(x.r.groupBy, nil) || (len(keys)+len(x.r.groupBy) > 0 && !slices.ContainsFunc(x.r.groupBy, isVariable)) {
+	if slices.Contains(x.r.groupBy, nil) ||
+		(len(keys)+len(x.r.groupBy) > 0 && !slices.ContainsFunc(x.r.groupBy, isVariable)) {
 		return false
 	}
 
@@ -135,14 +139,17 @@ func (x *split) isPlainColumn(key span) bool {
 	return len(columns) == 1 && value == columns[0].value
 }
 
-// mayHaveMerged reports whether a fragment may have put inputs into one group that DuckDB can tell apart: 0 and -0, or NaNs.
+// mayHaveMerged reports whether a fragment may have put inputs into one group that DuckDB can tell apart: 0 and -0, or
+// NaNs.
 func (x *split) mayHaveMerged(f *Fragment) bool {
 	for i, field := range f.Schema.Fields() {
-		isInput := !slices.ContainsFunc(x.calls, func(c call) bool { return slices.Contains(c.columns, i) }) || slices.Contains(slices.Collect(maps.Values(x.names)), field.Name)
+		isInput := !slices.ContainsFunc(x.calls, func(c call) bool { return slices.Contains(c.columns, i) }) ||
+			slices.Contains(slices.Collect(maps.Values(x.names)), field.Name)
 		if !x.recomputes || !isInput || !arrow.IsFloating(field.Type.ID()) {
 			continue
 		}
-		if f.again != nil || slices.ContainsFunc(f.first, func(batch arrow.RecordBatch) bool { return hasZeroOrNaN(batch.Column(i)) }) {
+		if f.again != nil ||
+			slices.ContainsFunc(f.first, func(batch arrow.RecordBatch) bool { return hasZeroOrNaN(batch.Column(i)) }) {
 			return true
 		}
 	}
@@ -163,8 +170,8 @@ func (x *split) isAggregated(unknown []span) bool {
 	return len(x.calls)+len(unknown) > 0 || !x.groupBy.isEmpty()
 }
 
-// keys returns the keys of GROUP BY or DISTINCT, and whether they form a single grouping set. mixed has the items of GROUP BY ALL
-// with aggregates, whose other columns may be keys.
+// keys returns the keys of GROUP BY or DISTINCT, and whether they form a single grouping set. mixed has the items of
+// GROUP BY ALL with aggregates, whose other columns may be keys.
 func (x *split) keys(unknown []span) (keys []span, isSimple bool, mixed []span) {
 	if x.isAggregated(unknown) && !x.groupsByAll() {
 		keys, isSimple = x.groupKeys()
@@ -172,7 +179,8 @@ func (x *split) keys(unknown []span) (keys []span, isSimple bool, mixed []span) 
 	}
 	for _, it := range x.items {
 		switch {
-		case slices.ContainsFunc(x.calls, func(c call) bool { return c.within(it.span) }) || slices.ContainsFunc(unknown, func(c span) bool { return c.within(it.span) }):
+		case slices.ContainsFunc(x.calls, func(c call) bool { return c.within(it.span) }) ||
+			slices.ContainsFunc(unknown, func(c span) bool { return c.within(it.span) }):
 			mixed = append(mixed, it.span)
 		case it.value == nil || expr.Contains(it.value, isColumn) || x.groupBy.isEmpty():
 			keys = append(keys, it.span)
@@ -184,11 +192,12 @@ func (x *split) keys(unknown []span) (keys []span, isSimple bool, mixed []span) 
 // sortsBy reports whether the block's ORDER BY has only the given keys.
 func (x *split) sortsBy(keys []*expr.Expr) bool {
 	var sorted relation
-	return x.scope.addTail(&sorted, x.block) && all(sorted.orderBy, func(o expr.Order) bool { return indexOf(keys, o.Expr) >= 0 })
+	return x.scope.addTail(&sorted, x.block) &&
+		all(sorted.orderBy, func(o expr.Order) bool { return indexOf(keys, o.Expr) >= 0 })
 }
 
-// resolveKeys divides keys into those that the engine computes and the rest. A computed key must read a single column, so that
-// min returns an input of the group.
+// resolveKeys divides keys into those that the engine computes and the rest. A computed key must read a single column,
+// so that min returns an input of the group.
 func (x *split) resolveKeys(keys []span) (known []*expr.Expr, unknown []span) {
 	for _, key := range keys {
 		value := x.scope.groupKey(x.block, key)
@@ -258,8 +267,8 @@ func (x *split) addKey(key *expr.Expr) {
 	}
 }
 
-// makePartial reports whether DuckDB can merge the results of all calls. It leaves the calls with DISTINCT to DuckDB, and adds their
-// columns to raw.
+// makePartial reports whether DuckDB can merge the results of all calls. It leaves the calls with DISTINCT to DuckDB,
+// and adds their columns to raw.
 func (x *split) makePartial(raw *[]*column) bool {
 	calls := x.calls
 	x.calls = slices.DeleteFunc(slices.Clone(calls), func(c call) bool { return c.value.Distinct })
@@ -313,7 +322,8 @@ func (x *split) addCalls(partial bool) {
 	}
 }
 
-// addTop adds HAVING and then the top-N to a fragment that has the block's groups, as far as the engine can compute them.
+// addTop adds HAVING and then the top-N to a fragment that has the block's groups, as far as the engine can compute
+// them.
 func (x *split) addTop() {
 	top := *x.r
 	if !x.scope.addHaving(&top, x.block) {

@@ -73,7 +73,8 @@ func (t *Text) queryIn(in span) *block {
 	for s.Is(in.start, "with") && i < in.end && !s.Is(i, "select") {
 		i = s.Closing(i) + 1
 	}
-	if in.isEmpty() || !s.Is(i, "select") || (i > in.start && !s.IsSymbol(i-1, ")")) || t.blockAt(i).end != in.end || t.blockAt(i).unusual {
+	if in.isEmpty() || !s.Is(i, "select") || (i > in.start && !s.IsSymbol(i-1, ")")) || t.blockAt(i).end != in.end ||
+		t.blockAt(i).unusual {
 		return nil
 	}
 	return t.blockAt(i)
@@ -109,12 +110,14 @@ func (b *block) parse() {
 		b.unusual = b.unusual || s.IsSymbol(at.start+1, ":")
 	}
 	b.outermost = b.isOutermost()
-	hasPosition := slices.ContainsFunc(s.Tokens[b.start:b.end], func(t syntax.Token) bool { return t.Kind == syntax.Symbol && t.Text[0] == '#' })
+	hasPosition := slices.ContainsFunc(s.Tokens[b.start:b.end], func(t syntax.Token) bool {
+		return t.Kind == syntax.Symbol && t.Text[0] == '#'
+	})
 	b.unusual = b.unusual || b.from.isEmpty() || hasPosition || b.continuesOutside()
 }
 
-// hasEmptyOperand reports whether a list or condition of the block lacks an operand, which split would skip. DuckDB accepts only a
-// trailing comma, and only in some lists.
+// hasEmptyOperand reports whether a list or condition of the block lacks an operand, which split would skip. DuckDB
+// accepts only a trailing comma, and only in some lists.
 func (b *block) hasEmptyOperand() bool {
 	s := b.text.Original
 	separates := func(i int) bool {
@@ -123,8 +126,10 @@ func (b *block) hasEmptyOperand() bool {
 	for i := b.start; i < b.end; i++ {
 		clause, _ := b.clauseAt(i + 1)
 		_, joins := b.text.joinAt(i + 1)
-		opens := separates(i) || s.IsSymbol(i, "(") || slices.Contains([]string{"SELECT", "DISTINCT", "FROM", "WHERE", "BY", "ON"}, s.Word(i))
-		closes := (clause != nil && clause != &b.from) || joins > 0 || i+1 == b.end || s.IsSymbol(i+1, ")") || (s.Is(i, "and") && clause != nil)
+		opens := separates(i) || s.IsSymbol(i, "(") ||
+			slices.Contains([]string{"SELECT", "DISTINCT", "FROM", "WHERE", "BY", "ON"}, s.Word(i))
+		closes := (clause != nil && clause != &b.from) || joins > 0 || i+1 == b.end || s.IsSymbol(i+1, ")") ||
+			(s.Is(i, "and") && clause != nil)
 		if (opens && separates(i+1)) || (separates(i) && closes) {
 			return true
 		}
@@ -139,7 +144,8 @@ func (b *block) endsAt(i int) bool {
 		return true
 	}
 	if next, _ := b.clauseAt(i); next == &b.tail {
-		return b.start > 0 && slices.Contains([]string{"UNION", "EXCEPT", "INTERSECT", "ALL", "DISTINCT", "NAME"}, s.Word(b.start-1))
+		return b.start > 0 &&
+			slices.Contains([]string{"UNION", "EXCEPT", "INTERSECT", "ALL", "DISTINCT", "NAME"}, s.Word(b.start-1))
 	}
 	return b.isKeyword(i) && (s.Is(i, "union") || s.Is(i, "except") || s.Is(i, "intersect") || s.Is(i, "select"))
 }
@@ -187,7 +193,8 @@ func (b *block) continuesOutside() bool {
 			break
 		}
 	}
-	return open == 0 || s.IsSymbol(open-1, "(") || s.IsSymbol(open-1, ")") || s.Is(open-1, "explain") || s.Is(open-1, "analyze")
+	return open == 0 || s.IsSymbol(open-1, "(") || s.IsSymbol(open-1, ")") || s.Is(open-1, "explain") ||
+		s.Is(open-1, "analyze")
 }
 
 func (b *block) isOutermost() bool {
@@ -201,7 +208,9 @@ func (b *block) isOutermost() bool {
 			return false
 		}
 	}
-	return depth == 0 && (!b.text.isView || (len(b.text.Columns) >= len(b.items) && all(b.items, func(it item) bool { return !it.star })))
+	return depth == 0 &&
+		(!b.text.isView ||
+			(len(b.text.Columns) >= len(b.items) && all(b.items, func(it item) bool { return !it.star })))
 }
 
 func (t *Text) itemAt(at span) item {

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// If the engine lacks a function in the column of a merged subquery, the fragment has the function's inputs, and DuckDB computes the
-// column from them:
+// If the engine lacks a function in the column of a merged subquery, the fragment has the function's inputs, and DuckDB
+// computes the column from them:
 //
 //	SELECT k, count(*) FROM (SELECT md5(os) AS k FROM clicks) GROUP BY k
 //	SELECT k, sum(n) FROM (SELECT md5(os) AS k, n FROM (SELECT os, count(*) AS n FROM clicks GROUP BY os)) GROUP BY k
@@ -22,8 +22,8 @@ type origin struct {
 	item  item
 }
 
-// inputsOf returns the columns from which DuckDB can compute a column over the fragment. It is nil if a name in the column's
-// expression might mean something else there.
+// inputsOf returns the columns from which DuckDB can compute a column over the fragment. It is nil if a name in the
+// column's expression might mean something else there.
 func (x *split) inputsOf(c *column) (inputs []*column) {
 	o := c.origin
 	if o == nil {
@@ -41,7 +41,9 @@ func (x *split) inputsOf(c *column) (inputs []*column) {
 		_, isOuter := x.scope.find(path[:1])
 		_, isAlias := aliased(o.block.items, path[:1])
 		isQualified := o.scope.hasTable(path[0]) && len(*o.scope.tables) == 1
-		ok = ok && ((isInner && !o.scope.hasTable(path[0])) || (isQualified && !isInner) || (len(path) == 1 && !isInner && !isOuter && !isAlias))
+		ok = ok &&
+			((isInner && !o.scope.hasTable(path[0])) || (isQualified && !isInner) ||
+				(len(path) == 1 && !isInner && !isOuter && !isAlias))
 	})
 	for _, m := range alone.mentions(o.item.span) {
 		ok = ok && m.column.value != nil
@@ -76,5 +78,6 @@ func (x *split) source(f *Fragment) string {
 			}
 		}
 	}
-	return fmt.Sprintf("(SELECT %s FROM %s) AS %s", strings.Join(items, ", "), f.relation(cmp.Or(x.computedIn.columns[0].table, f.Name)), x.name)
+	return fmt.Sprintf("(SELECT %s FROM %s) AS %s",
+		strings.Join(items, ", "), f.relation(cmp.Or(x.computedIn.columns[0].table, f.Name)), x.name)
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 )
 
-// A scalar subquery with aggregates that is correlated by equality conditions becomes a left join to its groups (Kim, TODS 1982):
+// A scalar subquery with aggregates that is correlated by equality conditions becomes a left join to its groups (Kim,
+// TODS 1982):
 //
 //	FROM lines l WHERE qty < (SELECT 0.2 * avg(qty) FROM lines WHERE part = l.part)
 //	FROM lines l LEFT JOIN (SELECT part, avg(qty) AS a FROM lines GROUP BY part) s ON s.part = l.part WHERE qty < 0.2 * s.a
@@ -39,8 +40,8 @@ func (s *scope) decorrelate(b *block) *expr.Expr {
 	return joined(value)
 }
 
-// aggregateOf adds an aggregate to the columns of a left-joined side. It returns an expression that is also right for a key without
-// rows, or nil.
+// aggregateOf adds an aggregate to the columns of a left-joined side. It returns an expression that is also right for a
+// key without rows, or nil.
 func (p *Planner) aggregateOf(side *input, aggregate *expr.Expr) *expr.Expr {
 	value := p.addOutput(side, aggregate)
 	switch aggregate.Op {
@@ -52,8 +53,8 @@ func (p *Planner) aggregateOf(side *input, aggregate *expr.Expr) *expr.Expr {
 	return nil
 }
 
-// correlate returns the FROM and WHERE of a subquery as a side that can be joined to r, and its scope. Both are nil unless equality
-// conditions connect the subquery to r, and the subquery has no further clauses.
+// correlate returns the FROM and WHERE of a subquery as a side that can be joined to r, and its scope. Both are nil
+// unless equality conditions connect the subquery to r, and the subquery has no further clauses.
 func (p *Planner) correlate(r *relation, outer *scope, b *block, kind joinKind) (*input, *scope) {
 	t := b.text
 	if !b.groupBy.isEmpty() || !b.having.isEmpty() || !b.tail.isEmpty() || b.hasWindow() {

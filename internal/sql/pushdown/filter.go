@@ -6,7 +6,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 )
 
-// filter adds to r the conjuncts of a block's WHERE that the engine can compute. It returns the pushed and the residual conjuncts.
+// filter adds to r the conjuncts of a block's WHERE that the engine can compute. It returns the pushed and the residual
+// conjuncts.
 func (p *Planner) filter(r *relation, s *scope, b *block) (pushed, rest []span) {
 	s.filtered = r
 	defer func() { s.filtered = nil }()
@@ -42,7 +43,8 @@ func isPlainValue(c column) bool {
 	return v != nil && (v.Op == expr.Column || (v.Op == expr.Cast && v.Name == "INTEGER" && v.Args[0].IsInteger()))
 }
 
-// factored returns a condition, preceded by the conjuncts that all its alternatives share. These may be join conditions.
+// factored returns a condition, preceded by the conjuncts that all its alternatives share. These may be join
+// conditions.
 func factored(e *expr.Expr) (conditions []*expr.Expr) {
 	if e.Op != expr.Or || slices.ContainsFunc(e.Args, func(a *expr.Expr) bool { return a.Op != expr.And }) {
 		return []*expr.Expr{e}
@@ -55,7 +57,9 @@ func factored(e *expr.Expr) (conditions []*expr.Expr) {
 		}
 	}
 	rest := mapArgs(e, func(alternative *expr.Expr) *expr.Expr {
-		own := slices.DeleteFunc(slices.Clone(alternative.Args), func(c *expr.Expr) bool { return indexOf(conditions, c) >= 0 })
+		own := slices.DeleteFunc(slices.Clone(alternative.Args), func(c *expr.Expr) bool {
+			return indexOf(conditions, c) >= 0
+		})
 		return expr.AllOf(own)
 	})
 	if rest == nil { // an alternative has no conditions of its own
@@ -102,7 +106,8 @@ func (p *Planner) exists(r *relation, s *scope, part span) bool {
 func (p *Planner) in(r *relation, s *scope, part span) bool {
 	t := s.text
 	operands := t.split(part, "in")
-	if len(operands) != 2 || operands[0].start != part.start || operands[1] != (span{operands[0].end + 1, part.end}) || !t.Original.IsSymbol(operands[1].start, "(") {
+	if len(operands) != 2 || operands[0].start != part.start || operands[1] != (span{operands[0].end + 1, part.end}) ||
+		!t.Original.IsSymbol(operands[1].start, "(") {
 		return false
 	}
 	kind := semiJoin
@@ -131,10 +136,12 @@ func (p *Planner) in(r *relation, s *scope, part span) bool {
 }
 
 // bindsTighter are the operators whose whole expression is the left operand of a following IN, unlike NOT x or x = y.
-var bindsTighter = []expr.Op{expr.Column, expr.Call, expr.Cast, expr.Case, expr.Add, expr.Sub, expr.Mul, expr.Div, expr.Mod, expr.Neg}
+var bindsTighter = []expr.Op{
+	expr.Column, expr.Call, expr.Cast, expr.Case, expr.Add, expr.Sub, expr.Mul, expr.Div, expr.Mod, expr.Neg,
+}
 
-// isScalar reports whether a span has no aggregate, and no volatile or set-returning function. That includes its subqueries, whose
-// aggregates may belong to the outer query.
+// isScalar reports whether a span has no aggregate, and no volatile or set-returning function. That includes its
+// subqueries, whose aggregates may belong to the outer query.
 func (p *Planner) isScalar(t *Text, in span) bool {
 	for i := in.start; i < in.end; i++ {
 		if aggregate, volatile := p.functionAt(t, i); aggregate || volatile {

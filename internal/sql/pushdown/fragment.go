@@ -45,7 +45,8 @@ func fragmentName(index int) string { return fmt.Sprintf("fragment %d", index+1)
 // maxHeldBytes limits the rows that the fragments of a statement keep in memory.
 const maxHeldBytes = 16 << 20
 
-// run starts a block's fragment, and reads its first rows. Groups arrive only when they are complete, so errors come before them.
+// run starts a block's fragment, and reads its first rows. Groups arrive only when they are complete, so errors come
+// before them.
 func (p *Planner) run(ctx context.Context, x *split) (*Fragment, error) {
 	p.Sides = nil
 	q, err := p.lower(ctx, x.r, x.outputs, false)
@@ -187,7 +188,8 @@ func concatenate(s *arrow.Schema, all []arrow.RecordBatch) (_ arrow.RecordBatch,
 // sampleRows is the number of rows from which the number of groups is estimated.
 const sampleRows = 4096
 
-// checkGroups fails if most of the first rows of a grouped query have different keys, because grouping them would gain little.
+// checkGroups fails if most of the first rows of a grouped query have different keys, because grouping them would gain
+// little.
 func (p *Planner) checkGroups(ctx context.Context, q expr.Query) error {
 	q.Select = nil
 	for _, key := range q.GroupBy {
@@ -267,5 +269,6 @@ func (f *Fragment) relation(alias string) string {
 	if casts == nil {
 		return name + " AS " + syntax.QuoteName(alias)
 	}
-	return fmt.Sprintf("(SELECT * REPLACE (%s) FROM %s) AS %s", strings.Join(casts, ", "), name, syntax.QuoteName(alias))
+	return fmt.Sprintf("(SELECT * REPLACE (%s) FROM %s) AS %s",
+		strings.Join(casts, ", "), name, syntax.QuoteName(alias))
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// relation is a node of the plan tree: it joins and filters its inputs, and may then group, sort and limit the rows. Its
-// expressions name columns by the id of an input.
+// relation is a node of the plan tree: it joins and filters its inputs, and may then group, sort and limit the rows.
+// Its expressions name columns by the id of an input.
 type relation struct {
 	inputs []*input
 	where  []*expr.Expr
@@ -48,7 +48,8 @@ type input struct {
 	sub     *relation
 	outputs []*expr.Expr // over the inputs of sub
 
-	// The conditions of inner joins are in relation.where. For other kinds, probe over the other inputs must equal keys over sub.
+	// The conditions of inner joins are in relation.where. For other kinds, probe over the other inputs must equal keys
+	// over sub.
 	kind        joinKind
 	probe, keys []*expr.Expr
 	rows        arrow.RecordBatch // if not nil, these are its keys, and sub is empty
@@ -117,7 +118,13 @@ func (p *Planner) from(b *block, outer *scope) (*relation, *scope) {
 }
 
 var joinKinds = map[string]joinKind{
-	"JOIN": innerJoin, "INNER JOIN": innerJoin, "CROSS JOIN": innerJoin, "LEFT JOIN": leftJoin, "LEFT OUTER JOIN": leftJoin, "SEMI JOIN": semiJoin, "ANTI JOIN": antiJoin,
+	"JOIN":            innerJoin,
+	"INNER JOIN":      innerJoin,
+	"CROSS JOIN":      innerJoin,
+	"LEFT JOIN":       leftJoin,
+	"LEFT OUTER JOIN": leftJoin,
+	"SEMI JOIN":       semiJoin,
+	"ANTI JOIN":       antiJoin,
 }
 
 // joinAt returns the kind of the join whose keywords start at token i, and their number; 0 if there is no such join.
@@ -130,7 +137,8 @@ func (t *Text) joinAt(i int) (kind joinKind, keywords int) {
 	return innerJoin, 0
 }
 
-// join adds the first table of a span, with its join condition, to r and s. It returns the index of the next token, or -1.
+// join adds the first table of a span, with its join condition, to r and s. It returns the index of the next token, or
+// -1.
 func (p *Planner) join(r *relation, s *scope, in span) int {
 	kind, keywords := s.text.joinAt(in.start)
 	if isFirst := s.columns == nil; isFirst != (keywords == 0) {
@@ -206,8 +214,8 @@ func (s *scope) using(left int, name string) *expr.Expr {
 	return expr.New(expr.Eq, x.value, y.value)
 }
 
-// connect makes an input a side of r that is not an inner join, and reports whether that is possible: each condition must filter the
-// side, or compare it with r's inputs for equality.
+// connect makes an input a side of r that is not an inner join, and reports whether that is possible: each condition
+// must filter the side, or compare it with r's inputs for equality.
 func (in *input) connect(r *relation, kind joinKind, conditions []*expr.Expr) bool {
 	in.kind = kind
 	for _, c := range conditions {
@@ -252,8 +260,8 @@ func equality(e *expr.Expr, xs, ys []*input) (x, y *expr.Expr) {
 	return nil, nil
 }
 
-// source returns the plain relation and the columns of the table, view or subquery at token i, or nil, and the index of the token
-// after its alias.
+// source returns the plain relation and the columns of the table, view or subquery at token i, or nil, and the index of
+// the token after its alias.
 func (p *Planner) source(t *Text, i int) (r *relation, columns []column, end int) {
 	s := t.Original
 	p.inputs++
@@ -302,7 +310,9 @@ func (t *Text) isAlias(in span) bool {
 		return false
 	}
 	names := span{in.start + 2, in.end - 1}
-	return in.end == in.start+1 || (!names.isEmpty() && all(t.split(names, ","), func(name span) bool { return name.end == name.start+1 && t.isName(name.start) }))
+	return in.end == in.start+1 ||
+		(!names.isEmpty() &&
+			all(t.split(names, ","), func(name span) bool { return name.end == name.start+1 && t.isName(name.start) }))
 }
 
 func skipTimeTravel(table syntax.Table, i int) int {
@@ -321,7 +331,10 @@ func (p *Planner) relationAt(t *Text, i int, name string) (r *relation, columns 
 		in := p.newInput(name)
 		in.table = source.Table
 		for _, f := range in.table.Info.Schema.Fields {
-			columns = append(columns, column{name: f.Name, value: &expr.Expr{Op: expr.Column, Table: in.id, Name: f.Name}})
+			columns = append(columns, column{
+				name:  f.Name,
+				value: &expr.Expr{Op: expr.Column, Table: in.id, Name: f.Name},
+			})
 		}
 		return &relation{inputs: []*input{in}}, columns
 	case source.View != nil:
@@ -338,8 +351,8 @@ func (p *Planner) relationAt(t *Text, i int, name string) (r *relation, columns 
 	return nil, nil
 }
 
-// commonTable returns the relation of the WITH query whose name is token i. With several references it must be plain, because
-// two evaluations of a LIMIT or of a sum of floats may differ.
+// commonTable returns the relation of the WITH query whose name is token i. With several references it must be plain,
+// because two evaluations of a LIMIT or of a sum of floats may differ.
 func (p *Planner) commonTable(t *Text, i int) (r *relation, columns []column) {
 	s := t.Original
 	var names []string
@@ -364,7 +377,8 @@ func (p *Planner) commonTable(t *Text, i int) (r *relation, columns []column) {
 
 // summarizes reports whether r or a subquery of r groups or limits rows.
 func (r *relation) summarizes() bool {
-	return !r.isPlain() || slices.ContainsFunc(r.inputs, func(in *input) bool { return in.sub != nil && in.sub.summarizes() })
+	return !r.isPlain() ||
+		slices.ContainsFunc(r.inputs, func(in *input) bool { return in.sub != nil && in.sub.summarizes() })
 }
 
 // namesBefore returns the list of names in the parentheses that end before token end.

@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// needsImplied reports whether DuckDB's plan may show conditions for a fragment that its own blocks lack, or that the statement
-// does not read the fragment. Planning takes DuckDB several milliseconds.
+// needsImplied reports whether DuckDB's plan may show conditions for a fragment that its own blocks lack, or that the
+// statement does not read the fragment. Planning takes DuckDB several milliseconds.
 func (x *split) needsImplied() bool {
 	return len(x.rest) > 0 || slices.ContainsFunc(x.p.texts, x.mayRestrict) || sharesViews(x.p.texts)
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 )
 
-// The nodes scan the largest table of a relation, its root. The other inputs form small sides, which are read first and sent
-// with the query. A side with several tables is a relation of the same kind:
+// The nodes scan the largest table of a relation, its root. The other inputs form small sides, which are read first and
+// sent with the query. A side with several tables is a relation of the same kind:
 //
 //	lines ─ orders ─ customers        root: lines; side: orders, with the side customers
 //	      └ parts                     side: parts
@@ -45,8 +45,8 @@ type lowering struct {
 
 var errShape = errors.New("the tables are not joined to the largest table by equality conditions")
 
-// lower returns the query that computes outputs over r. It reads the small sides. Without a limit, the rows are sorted only if
-// ordered is set.
+// lower returns the query that computes outputs over r. It reads the small sides. Without a limit, the rows are sorted
+// only if ordered is set.
 func (p *Planner) lower(ctx context.Context, r *relation, outputs []expr.Item, ordered bool) (*expr.Query, error) {
 	r, outputs = r.unwrap(outputs)
 	l := &lowering{relation: r, root: r.largest()}
@@ -69,7 +69,8 @@ func (p *Planner) lower(ctx context.Context, r *relation, outputs []expr.Item, o
 // unwrap merges a relation that only filters or limits one subquery into that subquery.
 func (r *relation) unwrap(outputs []expr.Item) (*relation, []expr.Item) {
 	in := r.inputs[0]
-	if len(r.inputs) > 1 || in.sub == nil || r.grouped || ((in.sub.limit != nil || in.sub.offset > 0) && (len(r.where)+len(r.orderBy) > 0 || !r.isPlain())) {
+	if len(r.inputs) > 1 || in.sub == nil || r.grouped ||
+		((in.sub.limit != nil || in.sub.offset > 0) && (len(r.where)+len(r.orderBy) > 0 || !r.isPlain())) {
 		return r, outputs
 	}
 
@@ -122,17 +123,23 @@ func (r *relation) rows() (most int64) {
 	return most
 }
 
-// isWorthwhile reports whether the statement needs r's tables, and has no filtered table elsewhere whose keys would prune them.
+// isWorthwhile reports whether the statement needs r's tables, and has no filtered table elsewhere whose keys would
+// prune them.
 func (r *relation) isWorthwhile() bool {
 	tables := r.tables()
 	isOutside := func(t *Table) bool { return !slices.Contains(tables, t) }
-	return !slices.ContainsFunc(tables, func(t *Table) bool { return t.Unused || slices.ContainsFunc(t.Partners, isOutside) })
+	return !slices.ContainsFunc(tables, func(t *Table) bool {
+		return t.Unused || slices.ContainsFunc(t.Partners, isOutside)
+	})
 }
 
-// divide assigns the inputs other than the root, and their conditions, to sides. It reports whether all inputs are joined.
+// divide assigns the inputs other than the root, and their conditions, to sides. It reports whether all inputs are
+// joined.
 func (l *lowering) divide() bool {
 	const maxEqualities = 256
-	equalities := slices.DeleteFunc(slices.Clone(l.where), func(c *expr.Expr) bool { return c.Op != expr.Eq || isConstant(c.Args[1]) })
+	equalities := slices.DeleteFunc(slices.Clone(l.where), func(c *expr.Expr) bool {
+		return c.Op != expr.Eq || isConstant(c.Args[1])
+	})
 	l.equalities = equalities[:min(len(equalities), maxEqualities)]
 
 	var waiting, others []*input
@@ -152,7 +159,9 @@ func (l *lowering) divide() bool {
 	for len(waiting) > 0 {
 		before := len(waiting)
 		for _, s := range l.sides {
-			waiting = slices.DeleteFunc(waiting, func(in *input) bool { return s.adopt(in, l.connects([]*input{in}, s.r.inputs)) })
+			waiting = slices.DeleteFunc(waiting, func(in *input) bool {
+				return s.adopt(in, l.connects([]*input{in}, s.r.inputs))
+			})
 		}
 		if len(waiting) == before {
 			return false
@@ -163,7 +172,9 @@ func (l *lowering) divide() bool {
 	l.deriveFilters()
 	inner := slices.Clone(l.sides)
 	for _, in := range others {
-		filters := func(s *side) bool { return s.adopt(in, in.kind != leftJoin && only(expr.AllOf(in.probe), s.r.inputs)) }
+		filters := func(s *side) bool {
+			return s.adopt(in, in.kind != leftJoin && only(expr.AllOf(in.probe), s.r.inputs))
+		}
 		if !slices.ContainsFunc(inner, filters) {
 			l.sides = append(l.sides, newSide(in))
 		}
@@ -273,9 +284,12 @@ func (l *lowering) query(outputs []expr.Item, ordered bool) *expr.Query {
 	q.Limit = l.limit
 	q.Offset = l.offset
 	if ordered || l.limit != nil || l.offset > 0 {
-		q.OrderBy = mapOrder(slices.DeleteFunc(slices.Clone(l.orderBy), func(o expr.Order) bool { return isConstant(o.Expr) }), output)
+		q.OrderBy = mapOrder(
+			slices.DeleteFunc(slices.Clone(l.orderBy), func(o expr.Order) bool { return isConstant(o.Expr) }), output,
+		)
 	}
-	if l.grouped && len(q.GroupBy) == 0 && q.Having == nil && !slices.ContainsFunc(outputs, func(o expr.Item) bool { return expr.Contains(o.Expr, isAggregate) }) {
+	if l.grouped && len(q.GroupBy) == 0 && q.Having == nil &&
+		!slices.ContainsFunc(outputs, func(o expr.Item) bool { return expr.Contains(o.Expr, isAggregate) }) {
 		q.Having = expr.Lit(expr.Bool, "true") // makes it one group
 	}
 	return q
@@ -299,7 +313,8 @@ func (l *lowering) local() (conditions []*expr.Expr) {
 		return isColumn(e) && expr.Contains(written, func(o *expr.Expr) bool { return isColumn(o) && o.Name == e.Name })
 	}
 	for _, c := range l.root.table.Implied {
-		isRange := len(c.Args) == 2 && c.Op != expr.Like && c.Op != expr.Call && c.Op != expr.Or && c.Args[1].Op == expr.Literal
+		isRange := len(c.Args) == 2 && c.Op != expr.Like && c.Op != expr.Call && c.Op != expr.Or &&
+			c.Args[1].Op == expr.Literal
 		if (isRange && indexOf(conditions, c) < 0) || !expr.Contains(c, isFiltered) {
 			conditions = append(conditions, c)
 		}
@@ -307,7 +322,8 @@ func (l *lowering) local() (conditions []*expr.Expr) {
 	return conditions
 }
 
-// translate returns e over the root's columns. A part that reads only an inner side is computed there, once for each of its rows.
+// translate returns e over the root's columns. A part that reads only an inner side is computed there, once for each of
+// its rows.
 func (l *lowering) translate(e *expr.Expr) *expr.Expr {
 	if e.Op == expr.Lookup {
 		return e
@@ -340,7 +356,9 @@ func (s *side) lookup(value *expr.Expr) *expr.Expr {
 	if i < 0 {
 		i = len(s.outputs)
 		s.outputs = append(s.outputs, expr.Item{Expr: value, Name: fmt.Sprintf("column %d", i+1)})
-		if isColumn(value) && !slices.ContainsFunc(s.outputs, func(o expr.Item) bool { return strings.EqualFold(o.Name, value.Name) }) && !strings.Contains(value.Name, " ") {
+		if isColumn(value) &&
+			!slices.ContainsFunc(s.outputs, func(o expr.Item) bool { return strings.EqualFold(o.Name, value.Name) }) &&
+			!strings.Contains(value.Name, " ") {
 			s.outputs[i].Name = value.Name
 		}
 	}

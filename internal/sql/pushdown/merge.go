@@ -10,8 +10,9 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// DuckDB merges the partial aggregates of a fragment. If the engine lacks a function in an aggregate's FILTER clause, DuckDB filters the
-// partial results. If it lacks a function in the argument, DuckDB weights each value by its row count:
+// DuckDB merges the partial aggregates of a fragment. If the engine lacks a function in an aggregate's FILTER clause,
+// DuckDB filters the partial results. If it lacks a function in the argument, DuckDB weights each value by its row
+// count:
 //
 //	SELECT sum(total) FILTER (WHERE md5(os) < '8'), sum(bit_count(n)) FROM clicks
 //	SELECT sum(s) FILTER (WHERE md5(os) < '8'), sum(bit_count(n) * c) FROM (SELECT os, n, sum(total) AS s, count(*) AS c FROM clicks GROUP BY ALL)
@@ -21,8 +22,8 @@ var mergedBy = map[expr.Op]string{expr.Count: "sum", expr.Sum: "sum", expr.Avg: 
 
 func canMerge(aggregate *expr.Expr) bool { return !aggregate.Distinct && mergedBy[aggregate.Op] != "" }
 
-// divide splits an aggregate that the engine cannot compute into a partial aggregate and the text that is left to DuckDB. The call's
-// value is nil if that is impossible.
+// divide splits an aggregate that the engine cannot compute into a partial aggregate and the text that is left to
+// DuckDB. The call's value is nil if that is impossible.
 func (x *split) divide(at span) call {
 	s := x.text.Original
 	filter := min(s.Closing(at.start+1)+1, at.end)
@@ -33,7 +34,8 @@ func (x *split) divide(at span) call {
 
 	c := call{span: at, remainder: span{at.start + 1, at.end}}
 	hasOneArgument := !s.Is(filter, "within") && len(x.text.split(span{at.start + 2, filter - 1}, ",")) == 1
-	if slices.Contains([]string{"COUNT", "SUM", "AVG"}, s.Word(at.start)) && hasOneArgument && !slices.ContainsFunc(x.p.texts, (*Text).hasBignum) {
+	if slices.Contains([]string{"COUNT", "SUM", "AVG"}, s.Word(at.start)) && hasOneArgument &&
+		!slices.ContainsFunc(x.p.texts, (*Text).hasBignum) {
 		c.value = expr.New(expr.Count, expr.New(expr.Star))
 	}
 	return c
@@ -67,7 +69,11 @@ func (x *split) merge(c call, f *Fragment) string {
 	case op == expr.Count:
 		return countText(columns[0], filter)
 	case op == expr.Avg && decimal != nil && decimal.Scale > 0:
-		return decimalQuotientText(aggregateText("sum", columns[0], filter), aggregateText("sum", columns[1], filter), fmt.Sprint(decimal.Scale))
+		return decimalQuotientText(
+			aggregateText("sum", columns[0], filter),
+			aggregateText("sum", columns[1], filter),
+			fmt.Sprint(decimal.Scale),
+		)
 	case op == expr.Avg:
 		return quotientText(aggregateText("sum", columns[0], filter), aggregateText("sum", columns[1], filter))
 	}
@@ -82,7 +88,8 @@ func (x *split) weighted(c call, weight string) string {
 	filter := x.text.edited(span{end, c.end})
 
 	counted := fmt.Sprintf("CASE WHEN %s IS NOT NULL THEN %s END", argument, weight)
-	sum := aggregateText("sum", fmt.Sprintf("list_sum([%s]) * %s", argument, weight), filter) // list_sum widens the value as sum does
+	// list_sum widens the value as sum does
+	sum := aggregateText("sum", fmt.Sprintf("list_sum([%s]) * %s", argument, weight), filter)
 	switch s.Word(c.start) {
 	case "COUNT":
 		return countText(counted, filter)
@@ -91,7 +98,8 @@ func (x *split) weighted(c call, weight string) string {
 	}
 	count := aggregateText("sum", counted, filter)
 	scale := "length(split_part(CAST(" + sum + " AS VARCHAR), '.', 2))"
-	return fmt.Sprintf("CASE WHEN typeof(%s) LIKE 'DECIMAL%%' THEN %s ELSE %s END", sum, decimalQuotientText(sum, count, scale), quotientText(sum, count))
+	return fmt.Sprintf("CASE WHEN typeof(%s) LIKE 'DECIMAL%%' THEN %s ELSE %s END",
+		sum, decimalQuotientText(sum, count, scale), quotientText(sum, count))
 }
 
 func aggregateText(name, argument, filter string) string { return name + "(" + argument + ")" + filter }

@@ -1,7 +1,7 @@
-// Package pushdown plans statements with joins, subqueries and views for the node's engine, which scans one table and joins small
-// sides to it. Planner.Whole turns a statement into one such query. If the engine lacks a part, Planner.Run still moves the parts
-// that reduce many rows from DuckDB to the nodes: groups, DISTINCT, top-N, and the joins below them. It rewrites each SELECT by
-// itself, at any nesting level:
+// Package pushdown plans statements with joins, subqueries and views for the node's engine, which scans one table and
+// joins small sides to it. Planner.Whole turns a statement into one such query. If the engine lacks a part, Planner.Run
+// still moves the parts that reduce many rows from DuckDB to the nodes: groups, DISTINCT, top-N, and the joins below
+// them. It rewrites each SELECT by itself, at any nesting level:
 //
 //	SELECT sqrt(sum(l.qty)) FROM lines l JOIN parts p ON p.id = l.part WHERE l.day > $1 GROUP BY p.brand
 //
@@ -82,7 +82,8 @@ type Planner struct {
 	// Scan starts a query on the nodes. The planner ranges over the batches once.
 	Scan func(context.Context, *expr.Query) (*arrow.Schema, iter.Seq2[arrow.RecordBatch, error], error)
 
-	// Describe sets Unused, Implied and Partners of the tables. Run calls it before each fragment that they may concern.
+	// Describe sets Unused, Implied and Partners of the tables. Run calls it before each fragment that they may
+	// concern.
 	Describe func()
 
 	Database   Database // only for Run
@@ -99,7 +100,8 @@ type Planner struct {
 	Notes     []string    // for EXPLAIN: why DuckDB does a join
 	Sides     []string    // for EXPLAIN: the small sides of the last query
 
-	// Refusal is set by Run if a call of a ranking function is in no fragment, so that DuckDB must not run the statement.
+	// Refusal is set by Run if a call of a ranking function is in no fragment, so that DuckDB must not run the
+	// statement.
 	Refusal      error
 	rankingError error // of the last fragment with such a call
 
@@ -116,7 +118,8 @@ type Planner struct {
 	streams  bool               // a fragment's rows did not fit, and its scan is still open
 }
 
-// Run edits a statement and the views that it reads, which are ordered by dependency. Fragments read their remaining rows with ctx.
+// Run edits a statement and the views that it reads, which are ordered by dependency. Fragments read their remaining
+// rows with ctx.
 func (p *Planner) Run(ctx context.Context, statement *Text, views []*Text) {
 	p.begin(ctx)
 	for _, view := range views {
@@ -150,7 +153,8 @@ func (p *Planner) pushBlocks(ctx context.Context, t *Text) {
 	for _, b := range blocks {
 		erased := !t.Edited.Is(b.start, "select")
 		ranks := len(t.rankingsIn(b.span)) > 0
-		if b.consumed || erased || (p.streams && !ranks) || ctx.Err() != nil || (slices.ContainsFunc(named, b.within) && !ranks) {
+		if b.consumed || erased || (p.streams && !ranks) || ctx.Err() != nil ||
+			(slices.ContainsFunc(named, b.within) && !ranks) {
 			continue
 		}
 		p.terms = 0

@@ -11,17 +11,20 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// DuckDB cannot compute a ranking function, so the top-N that calls it must become a fragment, with a column for each call:
+// DuckDB cannot compute a ranking function, so the top-N that calls it must become a fragment, with a column for each
+// call:
 //
 //	SELECT md5(title), bm25(body, 'wing') AS score FROM papers ORDER BY score DESC LIMIT 10
 //	SELECT md5(title), f."1" AS score FROM f ORDER BY score DESC LIMIT 10
 
 // ranksAt reports whether token i starts a call of a ranking function.
 func (t *Text) ranksAt(i int) bool {
-	return t.Original.IsSymbol(i+1, "(") && slices.Contains(expr.Rankings, strings.ToLower(t.Original.Tokens[i].Name())) && !t.isDeclaredAt(i)
+	return t.Original.IsSymbol(i+1, "(") &&
+		slices.Contains(expr.Rankings, strings.ToLower(t.Original.Tokens[i].Name())) && !t.isDeclaredAt(i)
 }
 
-// isDeclaredAt reports whether token i is the name of a WITH query or a table alias, which a list of column names may follow.
+// isDeclaredAt reports whether token i is the name of a WITH query or a table alias, which a list of column names may
+// follow.
 func (t *Text) isDeclaredAt(i int) bool {
 	s := t.Original
 	end := s.Closing(i+1) + 1
@@ -68,11 +71,12 @@ func (x *split) ranks() bool {
 	return expr.Contains(expr.AllOf(all), expr.IsRanking)
 }
 
-// keepsNames reports whether the modifiers of a star leave the meaning of names in ORDER BY unchanged. It is only known for a block with
-// a ranking function, which has one table.
+// keepsNames reports whether the modifiers of a star leave the meaning of names in ORDER BY unchanged. It is only known
+// for a block with a ranking function, which has one table.
 func (b *block) keepsNames(star item) bool {
 	redefines := func(t syntax.Token) bool { return t.Is("replace") || t.Is("rename") }
-	return len(b.text.rankingsIn(b.span)) > 0 && !slices.ContainsFunc(b.text.Original.Tokens[star.start:star.end], redefines)
+	return len(b.text.rankingsIn(b.span)) > 0 &&
+		!slices.ContainsFunc(b.text.Original.Tokens[star.start:star.end], redefines)
 }
 
 // excludeScores keeps the fragment's columns for calls out of an item such as *.

@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// Semi-join reduction (Bernstein and Chiu, JACM 1981) makes a large side small: the side needs only the keys that the root's rows
-// have. They come from a filtered side with the same key, or from an additional scan of the root:
+// Semi-join reduction (Bernstein and Chiu, JACM 1981) makes a large side small: the side needs only the keys that the
+// root's rows have. They come from a filtered side with the same key, or from an additional scan of the root:
 //
 //	SELECT count(*) FROM orders o WHERE day = $1 AND EXISTS (SELECT 1 FROM lines WHERE order_id = o.id AND qty > 5)
 //
@@ -33,7 +33,9 @@ type keySet struct {
 
 // bySize returns the sides in the order in which they can reduce each other: small tables first.
 func (l *lowering) bySize() []*side {
-	return slices.SortedStableFunc(slices.Values(l.sides), func(a, b *side) int { return cmp.Compare(a.r.rows(), b.r.rows()) })
+	return slices.SortedStableFunc(slices.Values(l.sides), func(a, b *side) int {
+		return cmp.Compare(a.r.rows(), b.r.rows())
+	})
 }
 
 // canReduce reports whether removing unmatched keys from the side's tables leaves the join's result unchanged.
@@ -47,7 +49,8 @@ func (s *side) reducibleKeys() (keys []int) {
 	r, outputs := s.r.unwrap(s.outputs)
 	tables := slices.DeleteFunc(slices.Clone(r.inputs), func(in *input) bool { return in.table == nil })
 	for i, key := range outputs[:len(s.probe)] {
-		if r.limit == nil && r.offset == 0 && isVariable(key.Expr) && only(key.Expr, tables) && (!r.grouped || indexOf(r.groupBy, key.Expr) >= 0) {
+		if r.limit == nil && r.offset == 0 && isVariable(key.Expr) && only(key.Expr, tables) &&
+			(!r.grouped || indexOf(r.groupBy, key.Expr) >= 0) {
 			keys = append(keys, i)
 		}
 	}
@@ -70,7 +73,8 @@ func (l *lowering) reduceBySides(s *side) {
 
 // filters reports whether the side has been read, and its join probably removes rows from the root.
 func (s *side) filters() bool {
-	return s.rows != nil && (s.kind == innerJoin || s.kind == semiJoin) && (s.r.isFiltered() || s.r.summarizes() || len(s.r.inputs) == 0)
+	return s.rows != nil && (s.kind == innerJoin || s.kind == semiJoin) &&
+		(s.r.isFiltered() || s.r.summarizes() || len(s.r.inputs) == 0)
 }
 
 // columnOf returns the index of the side's column that has the value of e in all joined rows, or -1.
@@ -81,7 +85,8 @@ func (s *side) columnOf(e *expr.Expr) int {
 	return indexOf(s.probe, e)
 }
 
-// reduceByRoot scans the filtered root for the keys of a side. It changes nothing if they are too many, or after an error.
+// reduceByRoot scans the filtered root for the keys of a side. It changes nothing if they are too many, or after an
+// error.
 func (p *Planner) reduceByRoot(ctx context.Context, l *lowering, s *side) {
 	keys := s.reducibleKeys()
 	q := l.root.table.query()
@@ -104,20 +109,23 @@ func (p *Planner) reduceByRoot(ctx context.Context, l *lowering, s *side) {
 	if err != nil || rows.NumRows() > maxRootKeys {
 		return
 	}
-	p.Sides = append(p.Sides, fmt.Sprintf("keys of %s, %s: %s", l.root.id, fault.Count(rows.NumRows(), "row"), sql.Format(q)))
+	p.Sides = append(
+		p.Sides, fmt.Sprintf("keys of %s, %s: %s", l.root.id, fault.Count(rows.NumRows(), "row"), sql.Format(q)),
+	)
 	for i, key := range keys {
 		s.keys = append(s.keys, keySet{key, l.root.id, rows.Column(i)})
 	}
 }
 
-// isMuchLarger reports whether the keys of the unfiltered root would reduce the side. A larger table probably has duplicate keys, which
-// only a semi join or a grouped side allows. The keys of a tiny root are cheap enough to try.
+// isMuchLarger reports whether the keys of the unfiltered root would reduce the side. A larger table probably has
+// duplicate keys, which only a semi join or a grouped side allows. The keys of a tiny root are cheap enough to try.
 func (s *side) isMuchLarger(root *input) bool {
 	rows := root.table.Info.Rows
 	return rows <= min(maxRootKeys, s.r.rows()/2) && (rows <= tinySideRows || s.kind >= semiJoin || s.r.summarizes())
 }
 
-// sidesForKeys returns the sides that a scan for the root's keys joins: the sides that e reads, and the sides that filter the root.
+// sidesForKeys returns the sides that a scan for the root's keys joins: the sides that e reads, and the sides that
+// filter the root.
 func (l *lowering) sidesForKeys(e *expr.Expr) (sides []*side) {
 	for _, s := range slices.Backward(l.sides) { // a side probes only with earlier sides
 		isNeeded := expr.Contains(e, func(e *expr.Expr) bool { return e.Op == expr.Lookup && e.Table == s.id })

@@ -9,7 +9,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// A scalar subquery in WHERE or HAVING that reads no column of the enclosing query runs first, and becomes a constant that can prune:
+// A scalar subquery in WHERE or HAVING that reads no column of the enclosing query runs first, and becomes a constant
+// that can prune:
 //
 //	WHERE ts > (SELECT max(ts) FROM loaded) - INTERVAL 1 DAY
 

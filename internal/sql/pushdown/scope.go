@@ -17,7 +17,8 @@ type column struct {
 	hidden              bool       // by USING: it needs a qualifier
 }
 
-// scope resolves the column names of a block as DuckDB does. If a name is ambiguous or unknown, the expression is left to DuckDB.
+// scope resolves the column names of a block as DuckDB does. If a name is ambiguous or unknown, the expression is left
+// to DuckDB.
 type scope struct {
 	p       *Planner
 	text    *Text
@@ -32,7 +33,8 @@ type scope struct {
 	filtered *relation // whose WHERE is being resolved; otherwise nil
 }
 
-// find returns the column that a qualified name means. It is nil if there is none; exists says whether there are several.
+// find returns the column that a qualified name means. It is nil if there is none; exists says whether there are
+// several.
 func (s *scope) find(path []string) (found *column, exists bool) {
 	last := len(path) - 1
 	for i := range s.columns {
@@ -55,12 +57,14 @@ func (c *column) hasQualifier(qualifier []string) bool {
 	case 1:
 		return strings.EqualFold(c.table, qualifier[0])
 	case 2:
-		return c.schema != "" && strings.EqualFold(wire.JoinName(c.schema, c.table), wire.JoinName(qualifier[0], qualifier[1]))
+		return c.schema != "" &&
+			strings.EqualFold(wire.JoinName(c.schema, c.table), wire.JoinName(qualifier[0], qualifier[1]))
 	}
 	return false
 }
 
-// resolve returns a parsed expression over the inputs, or nil. A name that is not a column may be the alias of one of the items.
+// resolve returns a parsed expression over the inputs, or nil. A name that is not a column may be the alias of one of
+// the items.
 func (s *scope) resolve(e *expr.Expr, items []item) *expr.Expr {
 	if e != nil && e.Op == expr.Column {
 		return s.resolveName(s.text.parts.Path(e), items)
@@ -76,7 +80,8 @@ func (s *scope) resolve(e *expr.Expr, items []item) *expr.Expr {
 }
 
 func (s *scope) resolveName(path []string, items []item) *expr.Expr {
-	if c, exists := s.find(path); c != nil && (s.p.whole == nil || isVariable(c.value)) { // a constant column is not a valid constant argument
+	if c, exists := s.find(path); c != nil && (s.p.whole == nil || isVariable(c.value)) {
+		// a constant column is not a valid constant argument
 		s.read = append(s.read, c)
 		return s.repeat(c.value)
 	} else if exists || (len(path) == 1 && s.hasTable(path[0])) {
@@ -88,7 +93,14 @@ func (s *scope) resolveName(path []string, items []item) *expr.Expr {
 		return nil
 	}
 	if last := len(path) - 1; last > 0 && !s.hasTable(path[last-1]) && s.outer == nil { // a struct field
-		return mapArgs(&expr.Expr{Op: expr.Call, Name: "struct_extract", Args: []*expr.Expr{s.resolveName(path[:last], nil), expr.Str(path[last])}}, itself)
+		return mapArgs(
+			&expr.Expr{
+				Op:   expr.Call,
+				Name: "struct_extract",
+				Args: []*expr.Expr{s.resolveName(path[:last], nil), expr.Str(path[last])},
+			},
+			itself,
+		)
 	}
 	if s.outer != nil && !s.hasTable(path[0]) {
 		return s.outer.resolveName(path, nil)
@@ -111,8 +123,8 @@ func (s *scope) hasTable(name string) bool {
 	return false
 }
 
-// aliased returns the index of the item whose alias is the name. It is -1 if there is none; exists says whether there may be
-// several.
+// aliased returns the index of the item whose alias is the name. It is -1 if there is none; exists says whether there
+// may be several.
 func aliased(items []item, path []string) (index int, exists bool) {
 	index = -1
 	for i, it := range items {
@@ -128,7 +140,8 @@ func aliased(items []item, path []string) (index int, exists bool) {
 	return index, exists
 }
 
-// repeat returns an expression that replaces a name, or nil beyond a limit: nested queries can double its size at each level.
+// repeat returns an expression that replaces a name, or nil beyond a limit: nested queries can double its size at each
+// level.
 func (s *scope) repeat(e *expr.Expr) *expr.Expr {
 	if s.p.terms <= expr.MaxNodes {
 		s.p.terms += s.p.weight(e)
@@ -154,7 +167,8 @@ func equal(x, y *expr.Expr) bool {
 		return x == y
 	}
 	sameLiteral := x.Lit == y.Lit || (x.Lit != nil && y.Lit != nil && *x.Lit == *y.Lit)
-	return x.Op == y.Op && (x.Name == y.Name || x.Op == expr.Literal) && x.Table == y.Table && x.Distinct == y.Distinct && sameLiteral && slices.EqualFunc(x.Args, y.Args, equal)
+	return x.Op == y.Op && (x.Name == y.Name || x.Op == expr.Literal) && x.Table == y.Table &&
+		x.Distinct == y.Distinct && sameLiteral && slices.EqualFunc(x.Args, y.Args, equal)
 }
 
 // mapArgs returns a copy of e with f applied to its operands. It is nil if e or a result of f is nil.

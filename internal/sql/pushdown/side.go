@@ -36,8 +36,8 @@ func (s *side) errTooManyRows() error { return sizeError{s, fmt.Sprint(maxSideRo
 
 func (s *side) errTooWide() error { return sizeError{s, fmt.Sprint(maxSideBytes>>20, " MiB")} }
 
-// readSides reads all sides of l. A side that is large, or much larger than the filtered root, is read last, and only for the
-// root's keys; see reduce.go.
+// readSides reads all sides of l. A side that is large, or much larger than the filtered root, is read last, and only
+// for the root's keys; see reduce.go.
 func (p *Planner) readSides(ctx context.Context, l *lowering) error {
 	most, err := p.sideLimit(ctx, l)
 	if err != nil {
@@ -87,8 +87,8 @@ func (p *Planner) sideLimit(ctx context.Context, l *lowering) (int64, error) {
 	return min(max(rows*sideRowsPerRootRow, tinySideRows), maxSideRows), nil
 }
 
-// mayExceed reports whether row counts suggest that the side has more than the given number of rows, or too many bytes. A filter
-// probably makes a table small if the root is larger.
+// mayExceed reports whether row counts suggest that the side has more than the given number of rows, or too many bytes.
+// A filter probably makes a table small if the root is larger.
 func (s *side) mayExceed(most int64, root *input) bool {
 	const bytesPerValue = 8
 	rows := s.r.rows()
@@ -151,7 +151,9 @@ func (p *Planner) runSide(ctx context.Context, s *side) (arrow.RecordBatch, erro
 	case rows.NumRows() > maxSideRows:
 		return nil, s.errTooManyRows()
 	}
-	p.Sides = append(p.Sides, fmt.Sprintf("small side %s, %s: %s", s.id, fault.Count(rows.NumRows(), "row"), sql.Format(query)))
+	p.Sides = append(
+		p.Sides, fmt.Sprintf("small side %s, %s: %s", s.id, fault.Count(rows.NumRows(), "row"), sql.Format(query)),
+	)
 	return rows, nil
 }
 

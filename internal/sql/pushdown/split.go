@@ -22,9 +22,10 @@ type split struct {
 	calls        []call // the aggregates that the fragment computes
 	outputs      []expr.Item
 	names        map[*column]string // the columns of FROM that the fragment has
-	ungrouped    bool               // the fragment has one row for each row of the block, so GROUP BY and HAVING are removed
-	recomputes   bool               // DuckDB computes keys or conditions from the columns of the fragment
-	guessed      bool               // the fragment may have many more groups than the block
+	// the fragment has one row for each row of the block, so GROUP BY and HAVING are removed
+	ungrouped  bool
+	recomputes bool // DuckDB computes keys or conditions from the columns of the fragment
+	guessed    bool // the fragment may have many more groups than the block
 
 	computedIn *scope   // of the subquery whose columns DuckDB computes over the fragment; nil: none
 	selected   []string // the select list that does so, without the aggregates
@@ -42,7 +43,8 @@ const (
 	maxNameComparisons = 10_000_000 // columns times tokens; it bounds the time of name resolution
 )
 
-// push moves a block's joins, filters and groups, or its top-N, into a fragment. It changes nothing if that is impossible.
+// push moves a block's joins, filters and groups, or its top-N, into a fragment. It changes nothing if that is
+// impossible.
 func (p *Planner) push(ctx context.Context, b *block) {
 	if b.unusual {
 		return
@@ -134,7 +136,8 @@ func (x *split) planRows() bool {
 	return true
 }
 
-// widenLimit makes r return the rows that OFFSET skips too, because DuckDB applies it. It reports whether r has a small limit.
+// widenLimit makes r return the rows that OFFSET skips too, because DuckDB applies it. It reports whether r has a small
+// limit.
 func (r *relation) widenLimit() bool {
 	if r.limit == nil || *r.limit > maxRows || r.offset > maxRows-*r.limit {
 		return false
@@ -182,7 +185,8 @@ func (x *split) remaining() []span {
 	return parts
 }
 
-// mentions returns the columns that spans may name, outside the aggregates of calls. It may return too many: day in INTERVAL 1 DAY.
+// mentions returns the columns that spans may name, outside the aggregates of calls. It may return too many: day in
+// INTERVAL 1 DAY.
 func (x *split) mentions(spans ...span) (all []mention) {
 	x.eachName(spans, func(path []string, start int, inSubquery bool) {
 		for n := min(len(path), 3); n > 0; n-- { // the other parts are struct fields
@@ -195,7 +199,8 @@ func (x *split) mentions(spans ...span) (all []mention) {
 	return all
 }
 
-// eachName calls f for the qualified names in spans, outside the aggregates of calls, except for the names of functions and types.
+// eachName calls f for the qualified names in spans, outside the aggregates of calls, except for the names of functions
+// and types.
 func (x *split) eachName(spans []span, f func(path []string, start int, inSubquery bool)) {
 	s := x.text.Original
 	for _, in := range spans {
@@ -225,19 +230,24 @@ func (x *split) isComplete() bool {
 		seen[strings.ToLower(output.Name)] = true
 	}
 
-	inSubquery := func(m mention) bool { return m.inSubquery && x.names[m.column] != "" } // it may have a table of the same name
+	// it may have a table of the same name
+	inSubquery := func(m mention) bool { return m.inSubquery && x.names[m.column] != "" }
 	unnamed := func(it item) bool { return !x.outermost && it.value == nil && x.renames(it) }
-	return len(x.outputs) > 0 && !x.renamesFields() && !x.readsRows() && !slices.ContainsFunc(x.mentions(x.remaining()...), inSubquery) && !slices.ContainsFunc(x.items, unnamed)
+	return len(x.outputs) > 0 && !x.renamesFields() && !x.readsRows() &&
+		!slices.ContainsFunc(x.mentions(x.remaining()...), inSubquery) && !slices.ContainsFunc(x.items, unnamed)
 }
 
-// renamesFields reports whether a function such as struct_pack may derive a field name from a column that the fragment renames.
+// renamesFields reports whether a function such as struct_pack may derive a field name from a column that the fragment
+// renames.
 func (x *split) renamesFields() bool {
 	isRenamed := func(m mention) bool { return x.names[m.column] != "" && x.names[m.column] != m.column.name }
 	buildsStruct := func(t syntax.Token) bool { return strings.HasPrefix(strings.ToLower(t.Name()), "struct_") }
-	return slices.ContainsFunc(x.text.Original.Tokens[x.start:x.end], buildsStruct) && slices.ContainsFunc(x.mentions(x.remaining()...), isRenamed)
+	return slices.ContainsFunc(x.text.Original.Tokens[x.start:x.end], buildsStruct) &&
+		slices.ContainsFunc(x.mentions(x.remaining()...), isRenamed)
 }
 
-// readsRows reports whether the block reads all columns other than by an item such as table.*: to_json(table), GROUP BY *.
+// readsRows reports whether the block reads all columns other than by an item such as table.*: to_json(table), GROUP BY
+// *.
 func (x *split) readsRows() (found bool) {
 	s := x.text.Original
 	isStar := func(i int) bool {
@@ -247,7 +257,8 @@ func (x *split) readsRows() (found bool) {
 		_, isColumn := x.scope.find(path[:1])
 		_, isAlias := aliased(x.items, path)
 		isTable := x.scope.hasTable(path[len(path)-1]) && !isColumn
-		found = found || (isStar(start) && !isTable) || (!isStar(start) && isTable && !isAlias && len(x.mentions(span{start, start + 2*len(path) - 1})) == 0)
+		found = found || (isStar(start) && !isTable) ||
+			(!isStar(start) && isTable && !isAlias && len(x.mentions(span{start, start + 2*len(path) - 1})) == 0)
 	})
 	for _, in := range x.remaining() {
 		x.text.walk(in, func(i int, inSubquery bool) int {
@@ -268,7 +279,8 @@ func (x *split) renames(it item) bool {
 	changes := func(m mention) bool {
 		return m.end > m.start+1 && x.names[m.column] != "" && (!isColumn || x.names[m.column] != m.column.name)
 	}
-	return slices.ContainsFunc(x.mentions(it.span), changes) || slices.ContainsFunc(x.calls, func(c call) bool { return c.within(it.span) })
+	return slices.ContainsFunc(x.mentions(it.span), changes) ||
+		slices.ContainsFunc(x.calls, func(c call) bool { return c.within(it.span) })
 }
 
 // edit makes the block read the fragment.
@@ -314,7 +326,8 @@ func (p *Planner) note(r *relation, err error) {
 		names = append(names, t.Info.Name)
 	}
 	tables := "DuckDB joins " + strings.Join(names, ", ") + " on one node: "
-	if len(names) > 1 && !slices.ContainsFunc(p.Notes, func(note string) bool { return strings.HasPrefix(note, tables) }) {
+	if len(names) > 1 &&
+		!slices.ContainsFunc(p.Notes, func(note string) bool { return strings.HasPrefix(note, tables) }) {
 		p.Notes = append(p.Notes, tables+fault.FromError(err).Message)
 	}
 }

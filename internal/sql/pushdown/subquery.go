@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 )
 
-// subquery returns the relation and the columns of a block that the engine can run entirely, or nil. b may be nil. A plain block may
-// have columns that only DuckDB can compute.
+// subquery returns the relation and the columns of a block that the engine can run entirely, or nil. b may be nil. A
+// plain block may have columns that only DuckDB can compute.
 func (p *Planner) subquery(b *block) (*relation, []column) {
 	if b == nil || b.hasWindow() {
 		return nil, nil
@@ -84,7 +84,8 @@ func (s *scope) star(it item) (columns []column) {
 	return columns
 }
 
-// typed returns a literal with the type that it has as a column, where it no longer adapts to other operands. It may be nil.
+// typed returns a literal with the type that it has as a column, where it no longer adapts to other operands. It may be
+// nil.
 func typed(e *expr.Expr) *expr.Expr {
 	if e == nil || e.Op != expr.Literal {
 		return e
@@ -120,7 +121,8 @@ func (s *scope) summarize(r *relation, b *block, columns []column) bool {
 	}
 
 	r.grouped = len(r.groupBy) > 0 || hasAggregate || !b.having.isEmpty()
-	if !isSimple || slices.Contains(r.groupBy, nil) || (len(r.groupBy) > 0 && !slices.ContainsFunc(r.groupBy, isVariable)) {
+	if !isSimple || slices.Contains(r.groupBy, nil) ||
+		(len(r.groupBy) > 0 && !slices.ContainsFunc(r.groupBy, isVariable)) {
 		return false
 	}
 	if r.grouped && slices.ContainsFunc(columns, func(c column) bool { return c.value == nil }) {
@@ -129,20 +131,21 @@ func (s *scope) summarize(r *relation, b *block, columns []column) bool {
 	if slices.ContainsFunc(r.groupBy, s.p.mustBind) || !s.addHaving(r, b) || !s.addTail(r, b) {
 		return false
 	}
-	isKey := func(c *column) bool { return slices.Contains(keyColumns, c) } // inlining would hide a column that is missing from GROUP BY
+	// inlining would hide a column that is missing from GROUP BY
+	isKey := func(c *column) bool { return slices.Contains(keyColumns, c) }
 	return (!r.grouped || b.distinct || all(s.read, isKey)) && (!r.isPlain() || b.tail.isEmpty() || b == s.p.whole)
 }
 
-// mustBind reports whether a key is a constant expression that may be invalid. Constant keys are left out of queries, so only DuckDB
-// would notice.
+// mustBind reports whether a key is a constant expression that may be invalid. Constant keys are left out of queries,
+// so only DuckDB would notice.
 func (p *Planner) mustBind(key *expr.Expr) bool {
 	return p.whole != nil && isConstant(key) && key.Op != expr.Literal
 }
 
 func isVariable(e *expr.Expr) bool { return !isConstant(e) }
 
-// groupKeys returns the keys of GROUP BY, and whether they form a single grouping set. For GROUP BY ALL, these are the items
-// without aggregates.
+// groupKeys returns the keys of GROUP BY, and whether they form a single grouping set. For GROUP BY ALL, these are the
+// items without aggregates.
 func (b *block) groupKeys() (keys []span, isSimple bool) {
 	t := b.text
 	if b.groupsByAll() {
@@ -233,8 +236,8 @@ func (s *scope) addHaving(r *relation, b *block) bool {
 	return condition != nil
 }
 
-// afterGrouping resolves an expression of HAVING or ORDER BY. It is nil if a name outside aggregates is both a column and the
-// alias of another expression, because the clauses have different rules for that.
+// afterGrouping resolves an expression of HAVING or ORDER BY. It is nil if a name outside aggregates is both a column
+// and the alias of another expression, because the clauses have different rules for that.
 func (s *scope) afterGrouping(b *block, e *expr.Expr) *expr.Expr {
 	ambiguous := false
 	expr.Walk(e, func(e *expr.Expr) bool {
@@ -242,7 +245,8 @@ func (s *scope) afterGrouping(b *block, e *expr.Expr) *expr.Expr {
 			path := s.text.parts.Path(e)
 			c, isColumn := s.find(path)
 			i, isAlias := aliased(b.items, path)
-			ambiguous = ambiguous || (isColumn && isAlias && (c == nil || i < 0 || s.resolve(b.items[i].value, nil) != c.value))
+			ambiguous = ambiguous ||
+				(isColumn && isAlias && (c == nil || i < 0 || s.resolve(b.items[i].value, nil) != c.value))
 		}
 		return !e.Op.IsAggregate()
 	})
@@ -262,7 +266,8 @@ func (s *scope) addTail(r *relation, b *block) bool {
 	for i, o := range tail.OrderBy {
 		tail.OrderBy[i].Expr = s.orderKey(b, o.Expr)
 		key := tail.OrderBy[i].Expr
-		if key == nil || ((!r.grouped || (b.distinct && b.groupBy.isEmpty())) && expr.Contains(key, isAggregate)) || s.p.mustBind(key) {
+		if key == nil || ((!r.grouped || (b.distinct && b.groupBy.isEmpty())) && expr.Contains(key, isAggregate)) ||
+			s.p.mustBind(key) {
 			return false
 		}
 	}
@@ -272,7 +277,8 @@ func (s *scope) addTail(r *relation, b *block) bool {
 	return true
 }
 
-// orderKey returns a key of ORDER BY over the inputs, or nil. For a plain name, an output column comes before an input column.
+// orderKey returns a key of ORDER BY over the inputs, or nil. For a plain name, an output column comes before an input
+// column.
 func (s *scope) orderKey(b *block, e *expr.Expr) *expr.Expr {
 	if n, _ := strconv.Atoi(e.String()); e.IsInteger() && 1 <= n && n <= len(s.outputs) {
 		return s.outputs[n-1].value
@@ -285,7 +291,8 @@ func (s *scope) orderKey(b *block, e *expr.Expr) *expr.Expr {
 	switch {
 	case i >= 0:
 		return s.resolve(b.items[i].value, b.items[:i])
-	case isAlias || e.Op == expr.Literal || slices.ContainsFunc(b.items, func(it item) bool { return it.star && s.star(it) == nil && !b.keepsNames(it) }):
+	case isAlias || e.Op == expr.Literal ||
+		slices.ContainsFunc(b.items, func(it item) bool { return it.star && s.star(it) == nil && !b.keepsNames(it) }):
 		return nil
 	}
 	if named := s.outputsNamed(b, e); len(named) > 0 {
@@ -306,7 +313,8 @@ func (s *scope) outputsNamed(b *block, e *expr.Expr) (values []*expr.Expr) {
 		var columns []column
 		if it.star {
 			columns = s.star(it)
-		} else if it.alias == "" && it.value != nil && it.value.Op == expr.Column && strings.EqualFold(it.name, e.Name) {
+		} else if it.alias == "" && it.value != nil && it.value.Op == expr.Column &&
+			strings.EqualFold(it.name, e.Name) {
 			columns = []column{{name: it.name, value: s.resolve(it.value, nil)}}
 		}
 		for _, c := range columns {

@@ -9,14 +9,16 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 )
 
-// The engine runs a UNION ALL of small results with equal types, because planning it in DuckDB would cost more than the scans:
+// The engine runs a UNION ALL of small results with equal types, because planning it in DuckDB would cost more than the
+// scans:
 //
 //	SELECT 'today', sum(total) FROM orders WHERE day = $1 UNION ALL SELECT 'yesterday', sum(total) FROM orders WHERE day = $1 - 1
 
 // maxBranchRows limits the result of each branch.
 const maxBranchRows = tinySideRows
 
-// branches returns the SELECT that fills a span, or the SELECTs of a UNION ALL. It is nil if there is another operator or clause.
+// branches returns the SELECT that fills a span, or the SELECTs of a UNION ALL. It is nil if there is another operator
+// or clause.
 func (t *Text) branches(in span) (blocks []*block) {
 	if b := t.queryIn(in); b != nil {
 		return []*block{b}
@@ -64,7 +66,8 @@ func hasSameType(x, y arrow.Field) bool {
 	return x.Equal(y)
 }
 
-// Union runs the queries that Whole has returned for a UNION ALL, and concatenates their rows. It fails if a result is too large.
+// Union runs the queries that Whole has returned for a UNION ALL, and concatenates their rows. It fails if a result is
+// too large.
 func (p *Planner) Union(ctx context.Context, queries []*expr.Query) (_ arrow.RecordBatch, err error) {
 	all := make([]arrow.RecordBatch, len(queries))
 	for i, q := range queries {

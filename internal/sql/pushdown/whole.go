@@ -17,8 +17,8 @@ var ErrNeedsDuckDB = errors.New("the statement needs DuckDB")
 // maxTextBytes limits a statement with its views for Whole. It also ends a cycle of views.
 const maxTextBytes = 64 << 10
 
-// Resolve returns a statement with its tables and views, for Whole. It leaves out the names that find does not know, and references
-// to other versions.
+// Resolve returns a statement with its tables and views, for Whole. It leaves out the names that find does not know,
+// and references to other versions.
 func Resolve(statement string, find func(name string) (wire.TableInfo, bool)) *Text {
 	left := maxTextBytes
 	return resolve(statement, find, &left)
@@ -53,9 +53,9 @@ type nested struct {
 	columns []column
 }
 
-// Whole returns one query for the statement that starts at token first, with its small sides, or one query for each branch of a UNION
-// ALL. DuckDB does not see the statement, so every part must be valid, even a column that nothing reads. After any error, DuckDB must
-// decide.
+// Whole returns one query for the statement that starts at token first, with its small sides, or one query for each
+// branch of a UNION ALL. DuckDB does not see the statement, so every part must be valid, even a column that nothing
+// reads. After any error, DuckDB must decide.
 func (p *Planner) Whole(ctx context.Context, t *Text, first int) (queries []*expr.Query, err error) {
 	p.begin(ctx)
 	outermost := t.branches(span{first, len(t.Original.Tokens)})
@@ -110,8 +110,8 @@ func (t *Text) isCoveredBy(blocks []*block) bool {
 	return true
 }
 
-// isPlainWith reports whether the keyword WITH at token i is part of a type, or introduces a list of name AS (SELECT …) with
-// different names.
+// isPlainWith reports whether the keyword WITH at token i is part of a type, or introduces a list of name AS (SELECT …)
+// with different names.
 func (t *Text) isPlainWith(i int) bool {
 	s := t.Original
 	if s.Is(i+1, "time", "zone") {
@@ -119,7 +119,8 @@ func (t *Text) isPlainWith(i int) bool {
 	}
 	seen := map[string]bool{}
 	for ; s.Is(i, "with") || s.IsSymbol(i, ","); i = s.Closing(i+3) + 1 {
-		if !s.Is(i+2, "as") || !s.IsSymbol(i+3, "(") || (!s.Is(i+4, "select") && !s.Is(i+4, "with")) || !t.isName(i+1) || seen[strings.ToLower(s.Tokens[i+1].Value())] {
+		if !s.Is(i+2, "as") || !s.IsSymbol(i+3, "(") || (!s.Is(i+4, "select") && !s.Is(i+4, "with")) ||
+			!t.isName(i+1) || seen[strings.ToLower(s.Tokens[i+1].Value())] {
 			return false
 		}
 		seen[strings.ToLower(s.Tokens[i+1].Value())] = true

@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// WithoutComments replaces the comments and special white space in text by spaces, so that all offsets and line numbers are preserved.
+// WithoutComments replaces the comments and special white space in text by spaces, so that all offsets and line numbers
+// are preserved.
 //
-// It rejects input that would keep the parsers of DuckDB and PostgreSQL busy for minutes: unterminated comments, and overlong
-// runs of operator characters.
+// It rejects input that would keep the parsers of DuckDB and PostgreSQL busy for minutes: unterminated comments, and
+// overlong runs of operator characters.
 func WithoutComments(text string) (string, error) {
 	out := []byte(text)
 	operators := 0 // bytes since the last space or other token
@@ -38,14 +39,16 @@ func WithoutComments(text string) (string, error) {
 		}
 		operators += n
 		if operators > maxOperator {
-			return "", errors.New("an operator has more than " + fmt.Sprint(maxOperator) + " characters; write spaces between operators")
+			return "", errors.New(
+				"an operator has more than " + fmt.Sprint(maxOperator) + " characters; write spaces between operators",
+			)
 		}
 	}
 	return string(out), nil
 }
 
-// commentLength returns the length of the comment at the beginning of text, or 0 if there is none. closed is false if it
-// never ends.
+// commentLength returns the length of the comment at the beginning of text, or 0 if there is none. closed is false if
+// it never ends.
 func commentLength(text string) (n int, closed bool) {
 	switch {
 	case strings.HasPrefix(text, "--"):

@@ -26,11 +26,18 @@ const (
 )
 
 var actions = map[string]Action{
-	"BEGIN": Begin, "START": Begin, "COMMIT": Commit, "END": Commit, "ROLLBACK": Rollback, "ABORT": Rollback, "SAVEPOINT": Savepoint, "RELEASE": Release,
+	"BEGIN":     Begin,
+	"START":     Begin,
+	"COMMIT":    Commit,
+	"END":       Commit,
+	"ROLLBACK":  Rollback,
+	"ABORT":     Rollback,
+	"SAVEPOINT": Savepoint,
+	"RELEASE":   Release,
 }
 
-// ParseControl parses a transaction control statement. It returns nil for all other statements, and an error for a clause that
-// Tarn does not support.
+// ParseControl parses a transaction control statement. It returns nil for all other statements, and an error for a
+// clause that Tarn does not support.
 func ParseControl(s Statement) (*Control, error) {
 	verb := s.Word(0)
 	c := &Control{Action: actions[verb]}
@@ -66,7 +73,8 @@ func ParseControl(s Statement) (*Control, error) {
 	return c, nil
 }
 
-// modes consumes the transaction modes of BEGIN. Snapshot isolation satisfies every level, unless a SERIALIZABLE transaction writes.
+// modes consumes the transaction modes of BEGIN. Snapshot isolation satisfies every level, unless a SERIALIZABLE
+// transaction writes.
 func (c *Control) modes(s *Statement) error {
 	for serializable := false; ; {
 		switch {
@@ -78,9 +86,11 @@ func (c *Control) modes(s *Statement) error {
 			serializable = true
 		case s.IsSymbol(0, ","):
 			*s = s.From(1)
-		case s.accept("isolation", "level", "repeatable", "read"), s.accept("isolation", "level", "read", "committed"), s.accept("isolation", "level", "read", "uncommitted"):
+		case s.accept("isolation", "level", "repeatable", "read"), s.accept("isolation", "level", "read", "committed"),
+			s.accept("isolation", "level", "read", "uncommitted"):
 		case serializable && !c.ReadOnly:
-			return errors.New("isolation level SERIALIZABLE needs READ ONLY; other transactions have snapshot isolation, which is REPEATABLE READ")
+			return errors.New("isolation level SERIALIZABLE needs READ ONLY; " +
+				"other transactions have snapshot isolation, which is REPEATABLE READ")
 		default:
 			return nil
 		}

@@ -72,7 +72,8 @@ func unknownOption(option string) error {
 	return fmt.Errorf("the EXPLAIN option %s is not supported; the options are ANALYZE and FORMAT", option)
 }
 
-// String returns the prefix in a form that DuckDB honours, with a trailing space. DuckDB would read ANALYZE false as ANALYZE.
+// String returns the prefix in a form that DuckDB honours, with a trailing space. DuckDB would read ANALYZE false as
+// ANALYZE.
 func (e Explain) String() string {
 	prefix := "EXPLAIN "
 	if e.Analyze {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Value returns the content of a string literal or quoted identifier, the digits of X'…' or B'…', and the unchanged text of
-// any other token. The content of E'…' may be invalid UTF-8.
+// Value returns the content of a string literal or quoted identifier, the digits of X'…' or B'…', and the unchanged
+// text of any other token. The content of E'…' may be invalid UTF-8.
 func (t Token) Value() string {
 	switch {
 	case !t.isQuoted():

@@ -4,13 +4,13 @@ import "slices"
 
 // writes has the verbs of statements that change the lake or control a transaction.
 var writes = map[string]bool{
-	"ALTER": true, "CREATE": true, "DELETE": true, "DROP": true, "INSERT": true, "MERGE": true, "TRUNCATE": true, "UPDATE": true,
-	"COMMENT": true, "RESTORE": true, "UNDROP": true, "GRANT": true, "REVOKE": true, "REFRESH": true,
+	"ALTER": true, "CREATE": true, "DELETE": true, "DROP": true, "INSERT": true, "MERGE": true, "TRUNCATE": true,
+	"UPDATE": true, "COMMENT": true, "RESTORE": true, "UNDROP": true, "GRANT": true, "REVOKE": true, "REFRESH": true,
 	"ABORT": true, "BEGIN": true, "COMMIT": true, "END": true, "ROLLBACK": true, "START": true,
 }
 
-// Verb returns the statement's main keyword in upper case: DELETE for WITH x AS (…) DELETE FROM …. It is "" if the statement
-// does not start with a keyword.
+// Verb returns the statement's main keyword in upper case: DELETE for WITH x AS (…) DELETE FROM …. It is "" if the
+// statement does not start with a keyword.
 func (s Statement) Verb() string {
 	if !s.Is(0, "with") {
 		return s.Word(0)
@@ -62,7 +62,8 @@ func (s Statement) IsQuery() bool {
 	return !s.IsWrite() && (queryWords[s.Word(i)] || s.Is(i, "values") || s.Is(i, "explain"))
 }
 
-// ReturnsRows reports whether the result has rows, and not an affected row count: the statement only reads, or has RETURNING.
+// ReturnsRows reports whether the result has rows, and not an affected row count: the statement only reads, or has
+// RETURNING.
 func (s Statement) ReturnsRows() bool {
 	for i := range s.Tokens {
 		if s.Is(i, "returning") && !s.IsSymbol(i-1, ".") && !s.Is(i-1, "as") {

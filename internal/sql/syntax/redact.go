@@ -10,12 +10,13 @@ import (
 //	SELECT * FROM t WHERE name = 'Ada' LIMIT 10 -- by Bob
 //	SELECT * FROM t WHERE name = ? LIMIT ?
 //
-// A secret need not be a literal. So SET ends at its value, and other statements that are neither queries nor changes of rows end
-// after the words SECRET, PASSWORD and IDENTIFIED. The words in PIVOT … IN (…) are values too. The text may be invalid or truncated.
+// A secret need not be a literal. So SET ends at its value, and other statements that are neither queries nor changes
+// of rows end after the words SECRET, PASSWORD and IDENTIFIED. The words in PIVOT … IN (…) are values too. The text may
+// be invalid or truncated.
 func Redact(text string) string { return redact(text, false) }
 
-// RedactRejected is Redact for a statement that did not bind. Its values may have wrong quotes or none, so it ends where
-// the first value may begin:
+// RedactRejected is Redact for a statement that did not bind. Its values may have wrong quotes or none, so it ends
+// where the first value may begin:
 //
 //	SELECT * FROM t WHERE name = 'O'Brien' LIMIT 10
 //	SELECT * FROM t WHERE name = ?
@@ -89,7 +90,8 @@ var valueWords = WordSet("VALUES IN LIKE ILIKE BETWEEN")
 
 // precedesValue reports whether a value usually follows a token.
 func precedesValue(t Token) bool {
-	return (t.Kind == Symbol && strings.ContainsAny(t.Text, "=<>")) || (t.Kind == Word && valueWords[strings.ToUpper(t.Text)])
+	return (t.Kind == Symbol && strings.ContainsAny(t.Text, "=<>")) ||
+		(t.Kind == Word && valueWords[strings.ToUpper(t.Text)])
 }
 
 var rowVerbs = WordSet("SELECT WITH FROM INSERT UPDATE DELETE MERGE")

@@ -5,10 +5,12 @@ var (
 	rightsListings = WordSet("GRANTS ROLES USERS POLICIES TAGS MASKS")
 )
 
-// ChangesRights reports whether the statement is GRANT, REVOKE or ALTER DEFAULT PRIVILEGES, or defines a role, policy or mask.
+// ChangesRights reports whether the statement is GRANT, REVOKE or ALTER DEFAULT PRIVILEGES, or defines a role, policy
+// or mask.
 func (s Statement) ChangesRights() bool {
 	defines := (s.Is(0, "create") || s.Is(0, "alter") || s.Is(0, "drop")) && rightsObjects[s.Word(1)]
-	return defines || s.Is(0, "grant") || s.Is(0, "revoke") || s.Is(0, "alter", "default") || s.Is(0, "create", "or", "replace", "mask")
+	return defines || s.Is(0, "grant") || s.Is(0, "revoke") || s.Is(0, "alter", "default") ||
+		s.Is(0, "create", "or", "replace", "mask")
 }
 
 // ShowsRights reports whether the statement is SHOW GRANTS, or lists roles, policies, tags or masks.

@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// Scan yields the tokens of text, including semicolons. It accepts any text; an unterminated string, identifier or comment
-// extends to the end.
+// Scan yields the tokens of text, including semicolons. It accepts any text; an unterminated string, identifier or
+// comment extends to the end.
 func Scan(text string) iter.Seq[Token] {
 	return func(yield func(Token) bool) {
 		parameters := 0 // the highest number in the current statement
@@ -46,8 +46,8 @@ func skip(text string, at int) int {
 	return at
 }
 
-// spaceLength returns the length of the white space character at the start of text, or 0. Unicode's spaces count, because
-// they are common in pasted text.
+// spaceLength returns the length of the white space character at the start of text, or 0. Unicode's spaces count,
+// because they are common in pasted text.
 func spaceLength(text string) int {
 	if text[0] < utf8.RuneSelf {
 		return min(strings.IndexByte(" \t\r\n\f\v", text[0])+1, 1)
@@ -103,8 +103,8 @@ func wordEnd(text string) int {
 // maxOperator is the maximum operator length in bytes. PostgreSQL accepts no longer operators.
 const maxOperator = 64
 
-// operatorEnd returns the length of an operator, which ends before a comment. The lookahead is bounded to avoid quadratic time
-// on long runs of operator characters.
+// operatorEnd returns the length of an operator, which ends before a comment. The lookahead is bounded to avoid
+// quadratic time on long runs of operator characters.
 func operatorEnd(text string) int {
 	n := runEnd(text[:min(len(text), maxOperator)], isOperator)
 	for _, comment := range []string{"--", "/*"} {

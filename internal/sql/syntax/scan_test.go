@@ -33,7 +33,12 @@ func TestScan(t *testing.T) {
 
 func TestValue(t *testing.T) {
 	for text, want := range map[string]string{
-		"'it''s'": "it's", "$a$'$$$a$": "'$$", "N'a'": "a", "x'00Ff'": "00Ff", "`a``b`": "a`b", `E'a\'b''\n\x41\101\q\\'`: "a'b'\nAAq\\",
+		"'it''s'":                 "it's",
+		"$a$'$$$a$":               "'$$",
+		"N'a'":                    "a",
+		"x'00Ff'":                 "00Ff",
+		"`a``b`":                  "a`b",
+		`E'a\'b''\n\x41\101\q\\'`: "a'b'\nAAq\\",
 	} {
 		token := slices.Collect(Scan(text))[0]
 		if got := token.Value(); got != want || token.IsUnterminated() {
@@ -59,7 +64,10 @@ func TestParseControl(t *testing.T) {
 			t.Errorf("%s: got %+v, %v; want %+v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"BEGIN ISOLATION LEVEL SERIALIZABLE", "COMMIT AND CHAIN", "ROLLBACK PREPARED 'a'", "BEGIN DELETE FROM t", "SAVEPOINT", "ROLLBACK a"} {
+	for _, text := range []string{
+		"BEGIN ISOLATION LEVEL SERIALIZABLE", "COMMIT AND CHAIN", "ROLLBACK PREPARED 'a'", "BEGIN DELETE FROM t",
+		"SAVEPOINT", "ROLLBACK a",
+	} {
 		if got, err := ParseControl(First(text)); err == nil {
 			t.Errorf("%s: got %+v; want an error", text, got)
 		}

@@ -49,15 +49,16 @@ func appendStatement(all []Statement, s Statement) []Statement {
 	return append(all, s)
 }
 
-// String returns the statement with the current text of its tokens. It separates words that would otherwise merge, as in
-// id=ANY(x) after =ANY is replaced by IN.
+// String returns the statement with the current text of its tokens. It separates words that would otherwise merge, as
+// in id=ANY(x) after =ANY is replaced by IN.
 func (s Statement) String() string {
 	var b strings.Builder
 	last := byte(0)
 	for i, t := range s.Tokens {
 		if i > 0 {
 			between := s.text[s.Tokens[i-1].to:t.from]
-			if between == "" && t.Text != "" && isWordByte(last) && isWordByte(t.Text[0]) && !(isWordByte(s.text[t.from-1]) && isWordByte(s.text[t.from])) {
+			if between == "" && t.Text != "" && isWordByte(last) && isWordByte(t.Text[0]) &&
+				!(isWordByte(s.text[t.from-1]) && isWordByte(s.text[t.from])) {
 				between = " "
 			}
 			b.WriteString(between)

@@ -45,11 +45,12 @@ func TestWithoutComments(t *testing.T) {
 		"/* /* a\r\nb */ */ FROM t":      "       \r\n        FROM t",
 		"SELECT 1 /* a /* b */":          "never closed",
 		"SELECT -/*-/*":                  "never closed",
-		"SELECT " + strings.Repeat("- ", 100) + "1":             "SELECT " + strings.Repeat("- ", 100) + "1",
-		"SELECT 1" + strings.Repeat("+-", 100_000) + "1":        "an operator has more than 64 characters",
-		strings.Repeat("/*", 100_000) + " SELECT 1":             "never closed",
-		strings.Repeat("/*", 10) + strings.Repeat("*/", 10):     strings.Repeat(" ", 40),
-		"SELECT 1 " + strings.Repeat("=", 64) + " 1 AS \"ü--\"": "SELECT 1 " + strings.Repeat("=", 64) + " 1 AS \"ü--\"",
+		"SELECT " + strings.Repeat("- ", 100) + "1":         "SELECT " + strings.Repeat("- ", 100) + "1",
+		"SELECT 1" + strings.Repeat("+-", 100_000) + "1":    "an operator has more than 64 characters",
+		strings.Repeat("/*", 100_000) + " SELECT 1":         "never closed",
+		strings.Repeat("/*", 10) + strings.Repeat("*/", 10): strings.Repeat(" ", 40),
+		"SELECT 1 " + strings.Repeat("=", 64) +
+			" 1 AS \"ü--\"": "SELECT 1 " + strings.Repeat("=", 64) + " 1 AS \"ü--\"",
 	} {
 		got, err := WithoutComments(text)
 		if err != nil {

@@ -23,8 +23,8 @@ const (
 	Object                   // of ALTER, DROP, TRUNCATE, COPY, CLONE, RESTORE, COMMENT or CREATE INDEX
 )
 
-// TimeTravel is one of the clauses AS OF VERSION 42, AS OF TIMESTAMP '…', AT (VERSION => 42), AT (TIMESTAMP => …) and, for a change
-// feed, SINCE VERSION 42.
+// TimeTravel is one of the clauses AS OF VERSION 42, AS OF TIMESTAMP '…', AT (VERSION => 42), AT (TIMESTAMP => …) and,
+// for a change feed, SINCE VERSION 42.
 type TimeTravel struct {
 	Unit       string // VERSION, TIMESTAMP or SINCE
 	Value      Statement
@@ -84,10 +84,12 @@ var (
 	afterTarget = WordSet("BY DEFAULT OVERRIDING PARTITION SET TABLE VALUES")
 )
 
-// Alias returns the alias of a FROM item at token i, or "", and the index of the token after the alias and its column list.
+// Alias returns the alias of a FROM item at token i, or "", and the index of the token after the alias and its column
+// list.
 func (s Statement) Alias(i int) (alias string, end int) { return s.aliasAt(i, Source) }
 
-// aliasAt returns the alias at token i, if there is one, and the index of the token after the alias and its column list.
+// aliasAt returns the alias at token i, if there is one, and the index of the token after the alias and its column
+// list.
 func (s Statement) aliasAt(i int, role Role) (alias string, end int) {
 	word := s.Word(i)
 	switch {
@@ -95,7 +97,8 @@ func (s Statement) aliasAt(i int, role Role) (alias string, end int) {
 		i++
 	case !s.isName(i) || afterSource[word] || (role == Target && afterTarget[word]):
 		return "", i
-	case word == "AT" && s.IsSymbol(i+1, "("), s.Is(i, "since", "version"), s.isNearest(i), (word == "APPROX" || word == "EXACT") && s.isNearest(i+1):
+	case word == "AT" && s.IsSymbol(i+1, "("), s.Is(i, "since", "version"), s.isNearest(i),
+		(word == "APPROX" || word == "EXACT") && s.isNearest(i+1):
 		return "", i
 	}
 
@@ -131,7 +134,8 @@ func (s Statement) timeTravelAt(i int) *TimeTravel {
 
 // operandEnd returns the index of the token after the operand at token i, such as -1, DATE '…', now() or $1::BIGINT.
 func (s Statement) operandEnd(i int) int {
-	if s.IsSymbol(i, "-") || (s.Word(i) != "" && i+1 < len(s.Tokens) && (s.Tokens[i+1].Kind == Text || s.IsSymbol(i+1, "("))) {
+	if s.IsSymbol(i, "-") ||
+		(s.Word(i) != "" && i+1 < len(s.Tokens) && (s.Tokens[i+1].Kind == Text || s.IsSymbol(i+1, "("))) {
 		i++
 	}
 	i = s.Closing(i) + 1

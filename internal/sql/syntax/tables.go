@@ -7,8 +7,8 @@ import "strings"
 //	WITH c AS (FROM d) DELETE FROM a USING b, c WHERE a.id IN (TABLE e)
 //	                d              a       b                         e
 //
-// Common table expressions, table functions and the object that CREATE names are excluded. Only the keywords before a table
-// name are interpreted, so an invalid statement has an outline too.
+// Common table expressions, table functions and the object that CREATE names are excluded. Only the keywords before a
+// table name are interpreted, so an invalid statement has an outline too.
 func (s Statement) Tables() []Table {
 	if s.ChangesRights() || s.ShowsRights() {
 		return s.ruledTables()
@@ -80,7 +80,9 @@ func (f *tableFinder) read(i int) int {
 }
 
 // tableFunctions take a table name as their first argument.
-var tableFunctions = WordSet("DUCKDB_TABLE_SAMPLE HISTOGRAM HISTOGRAM_VALUES PRAGMA_SHOW PRAGMA_STORAGE_INFO PRAGMA_TABLE_INFO QUERY_TABLE")
+var tableFunctions = WordSet(
+	"DUCKDB_TABLE_SAMPLE HISTOGRAM HISTOGRAM_VALUES PRAGMA_SHOW PRAGMA_STORAGE_INFO PRAGMA_TABLE_INFO QUERY_TABLE",
+)
 
 // open enters the bracket at token i. role is the role that a name would have had in its place.
 func (f *tableFinder) open(i int, role Role) {
@@ -112,8 +114,8 @@ func (f *tableFinder) close(i int) {
 	}
 }
 
-// declare notes the common table expression whose name is token i. Unless it is recursive, its name still means the table
-// within its own query.
+// declare notes the common table expression whose name is token i. Unless it is recursive, its name still means the
+// table within its own query.
 func (f *tableFinder) declare(i int) {
 	c := f.scope()
 	c.with = f.isName(i) && (f.Is(i+1, "as") || f.Is(i+1, "using", "key") || f.IsSymbol(i+1, "("))
@@ -148,15 +150,18 @@ func (f *tableFinder) prefixLength(i int) int {
 	return 0
 }
 
-// isHistory reports whether the statement is DESCRIBE HISTORY t or SHOW HISTORY t, rather than about a table named history.
+// isHistory reports whether the statement is DESCRIBE HISTORY t or SHOW HISTORY t, rather than about a table named
+// history.
 func (f *tableFinder) isHistory() bool {
 	describes := f.Is(0, "describe") || f.Is(0, "desc") || f.Is(0, "show")
 	return describes && f.Is(1, "history") && f.isName(2) && f.timeTravelAt(2) == nil
 }
 
 var (
-	queryWords = WordSet("CREATE DESC DESCRIBE FROM PIVOT PIVOT_LONGER PIVOT_WIDER SELECT SHOW SUMMARIZE TABLE UNPIVOT WITH")
-	listings   = WordSet("ALL DATABASES SCHEMAS TABLES VARIABLES") // of SHOW and DESCRIBE
+	queryWords = WordSet(
+		"CREATE DESC DESCRIBE FROM PIVOT PIVOT_LONGER PIVOT_WIDER SELECT SHOW SUMMARIZE TABLE UNPIVOT WITH",
+	)
+	listings = WordSet("ALL DATABASES SCHEMAS TABLES VARIABLES") // of SHOW and DESCRIBE
 )
 
 // startsQuery reports whether token i, in the place of a table name, is a keyword.
@@ -169,7 +174,8 @@ func (f *tableFinder) isAlias(i int) bool {
 	return f.Is(i-1, "as") && !(f.Is(0, "create") && len(f.scopes) == 1 && f.startsQuery(i))
 }
 
-// table records the name at token i, unless it is a function or a common table expression. It returns the index after the name.
+// table records the name at token i, unless it is a function or a common table expression. It returns the index after
+// the name.
 func (f *tableFinder) table(i int, role Role) int {
 	t := f.tableAt(i, role)
 	declared := f.ctes[strings.ToLower(t.Name)]
@@ -182,7 +188,8 @@ func (f *tableFinder) table(i int, role Role) int {
 		if role == Source && tableFunctions[strings.ToUpper(t.Name)] {
 			f.scope().next = Argument
 		}
-	case role == Argument && !f.IsSymbol(t.End, ",") && !f.IsSymbol(t.End, ")") && !f.IsSymbol(t.End, "]"): // an expression
+	case role == Argument && !f.IsSymbol(t.End, ",") && !f.IsSymbol(t.End, ")") && !f.IsSymbol(t.End, "]"):
+		// an expression
 	case isCTE:
 		f.references[i] = declared[len(declared)-1]
 	default:
@@ -214,7 +221,8 @@ func (f *tableFinder) keyword(i int) {
 			c.using = false // the next USING belongs to a join
 		}
 	case "PIVOT", "PIVOT_WIDER", "PIVOT_LONGER", "UNPIVOT":
-		if i == c.start || (!f.IsSymbol(i+1, "(") && !f.Is(i+2, "nulls")) { // not t PIVOT (…) or t UNPIVOT INCLUDE NULLS (…)
+		if i == c.start || (!f.IsSymbol(i+1, "(") && !f.Is(i+2, "nulls")) {
+			// not t PIVOT (…) or t UNPIVOT INCLUDE NULLS (…)
 			c.next = Source
 		}
 	case "DESC", "DESCRIBE", "SHOW", "SUMMARIZE":
@@ -223,7 +231,8 @@ func (f *tableFinder) keyword(i int) {
 		}
 	case "VALUES":
 		c.values = true
-	case "SELECT", "WHERE", "GROUP", "HAVING", "WINDOW", "QUALIFY", "ORDER", "FOR", "UNION", "EXCEPT", "INTERSECT", "RETURNING":
+	case "SELECT", "WHERE", "GROUP", "HAVING", "WINDOW", "QUALIFY", "ORDER", "FOR", "UNION", "EXCEPT", "INTERSECT",
+		"RETURNING":
 		c.afterComma = 0
 	default:
 		f.command(i)
@@ -250,7 +259,8 @@ func (f *tableFinder) from(i int) {
 	}
 }
 
-// command interprets the word at token i as a keyword of a statement that writes. Most of these keywords are not reserved.
+// command interprets the word at token i as a keyword of a statement that writes. Most of these keywords are not
+// reserved.
 func (f *tableFinder) command(i int) {
 	c := f.scope()
 	isDefinition := c.start == 0 && (f.Is(0, "alter") || f.Is(0, "drop") || f.Is(0, "truncate") || f.Is(0, "comment"))
@@ -266,16 +276,21 @@ func (f *tableFinder) command(i int) {
 		c.next = Target
 	case f.Is(0, "refresh") && ((i == 2 && !f.Is(3, "concurrently")) || (i == 3 && word == "CONCURRENTLY")):
 		c.next = Object
-	case isDefinition && (word == "TABLE" || (word == "VIEW" && (i <= 2 || (i == 3 && f.Is(2, "materialized")))) || (word == "TRUNCATE" && i == 0) || f.Is(i-1, "on", "column")):
+	case isDefinition &&
+		(word == "TABLE" || (word == "VIEW" && (i <= 2 || (i == 3 && f.Is(2, "materialized")))) ||
+			(word == "TRUNCATE" && i == 0) || f.Is(i-1, "on", "column")):
 		c.next = Object
 		if f.Is(0, "drop") || f.Is(0, "truncate") {
 			c.afterComma = Object
 		}
 	case word == "CLONE" && f.isClone(i), word == "RESTORE" && i == 0:
 		c.next = Object
-	case word == "COPY" && i == 0, word == "ON" && c.start == 0 && (f.Is(0, "create", "index") || f.Is(0, "create", "unique", "index") || f.Is(0, "drop", "copy")):
+	case word == "COPY" && i == 0,
+		word == "ON" && c.start == 0 &&
+			(f.Is(0, "create", "index") || f.Is(0, "create", "unique", "index") || f.Is(0, "drop", "copy")):
 		c.next = Object
-	case word == "TABLE" && (!f.Is(0, "create") || i > 4 || f.Is(i-1, "as")), f.Is(i-2, "show", "create", "view"), f.Is(i-3, "show", "create", "materialized", "view"):
+	case word == "TABLE" && (!f.Is(0, "create") || i > 4 || f.Is(i-1, "as")), f.Is(i-2, "show", "create", "view"),
+		f.Is(i-3, "show", "create", "materialized", "view"):
 		c.next = Operand
 	}
 }

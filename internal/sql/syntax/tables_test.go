@@ -5,14 +5,17 @@ import (
 	"testing"
 )
 
-// TestTables covers the statements for which DuckDB has no syntax tree. TestOutline in cmd/tarn-sqld/duck compares queries with DuckDB.
+// TestTables covers the statements for which DuckDB has no syntax tree. TestOutline in cmd/tarn-sqld/duck compares
+// queries with DuckDB.
 func TestTables(t *testing.T) {
 	for text, want := range map[string]string{
-		`FROM db.shop."Or""ders" AS o (a), x: 't'`:                                          `db.shop.Or"ders=o t=x`,
-		"FROM a AS OF VERSION 42 o JOIN b n AS OF TIMESTAMP $1 ON true, c":                  "a=o@VERSION:42 b=n@TIMESTAMP:$1 c",
-		"FROM a x(i) AT (TIMESTAMP => now() - (1)), b AS OF TIMESTAMP DATE '1' y":           "a=x@TIMESTAMP:now() - (1) b=y@TIMESTAMP:DATE '1'",
-		"DESCRIBE a AS OF VERSION ?::BIGINT":                                                "a@VERSION:$1::BIGINT",
-		"FROM a at, b":                                                                      "a=at b",
+		`FROM db.shop."Or""ders" AS o (a), x: 't'`: `db.shop.Or"ders=o t=x`,
+		"FROM a AS OF VERSION 42 o JOIN b n AS OF TIMESTAMP $1 ON true, c": "a=o@VERSION:42 " +
+			"b=n@TIMESTAMP:$1 c",
+		"FROM a x(i) AT (TIMESTAMP => now() - (1)), b AS OF TIMESTAMP DATE '1' y": "a=x@TIMESTAMP:now() - " +
+			"(1) b=y@TIMESTAMP:DATE '1'",
+		"DESCRIBE a AS OF VERSION ?::BIGINT": "a@VERSION:$1::BIGINT",
+		"FROM a at, b":                       "a=at b",
 		"FROM query_table(['a', 's.b']), histogram(s.c, x), query_table('d' || 'e')":        "a s.b s.c",
 		"SELECT histogram(x), (y) update FROM a":                                            "a",
 		"PIVOT a x JOIN b USING (i) ON j, k USING sum(l), max(m)":                           "a=x b",
@@ -60,7 +63,10 @@ func TestTables(t *testing.T) {
 }
 
 func FuzzOutline(f *testing.F) {
-	for _, text := range []string{"FROM a AS OF VERSION", "FROM :a", "WITH RECURSIVE", "FROM a JOIN BY (", "FROM a b(", "EXPLAIN (a,", "UPDATE a.", "FROM query_table('')"} {
+	for _, text := range []string{
+		"FROM a AS OF VERSION", "FROM :a", "WITH RECURSIVE", "FROM a JOIN BY (", "FROM a b(", "EXPLAIN (a,",
+		"UPDATE a.", "FROM query_table('')",
+	} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -69,7 +75,8 @@ func FuzzOutline(f *testing.F) {
 			t.Errorf("%q: the prefix ends at token %d", text, e.End)
 		}
 		for _, table := range s.Tables() {
-			if table.Start >= table.End || table.End > len(s.Tokens) || (table.TimeTravel != nil && table.TimeTravel.End > len(s.Tokens)) {
+			if table.Start >= table.End || table.End > len(s.Tokens) ||
+				(table.TimeTravel != nil && table.TimeTravel.End > len(s.Tokens)) {
 				t.Errorf("%q: invalid token range in %+v", text, table)
 			}
 		}

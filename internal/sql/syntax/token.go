@@ -1,5 +1,6 @@
-// Package syntax is Tarn's only SQL scanner. It splits text into statements and tokens as DuckDB does, and reads a statement's
-// outline: its verb, tables and parameters. It accepts any text, and all functions are safe for concurrent use.
+// Package syntax is Tarn's only SQL scanner. It splits text into statements and tokens as DuckDB does, and reads a
+// statement's outline: its verb, tables and parameters. It accepts any text, and all functions are safe for concurrent
+// use.
 //
 //	for _, s := range syntax.Split("BEGIN; DELETE FROM orders WHERE id = ?") {
 //		s.Verb()       // BEGIN, DELETE
@@ -47,8 +48,8 @@ func (t Token) Is(word string) bool { return t.Kind == Word && strings.EqualFold
 // IsSymbol reports whether t is the given operator or punctuation mark.
 func (t Token) IsSymbol(text string) bool { return t.Kind == Symbol && t.Text == text }
 
-// Name returns t as an identifier by PostgreSQL's rules: unquoted if it is quoted, otherwise in lower case. It is "" for other
-// tokens.
+// Name returns t as an identifier by PostgreSQL's rules: unquoted if it is quoted, otherwise in lower case. It is ""
+// for other tokens.
 func (t Token) Name() string {
 	switch t.Kind {
 	case Word:

@@ -1,13 +1,13 @@
-// Package bank records the history of a bank's transfers, and checks states of its tables against that history. The cluster
-// tests and the simulation share it; see docs/decisions/0182-the-bank.md.
+// Package bank records the history of a bank's transfers, and checks states of its tables against that history. The
+// cluster tests and the simulation share it; see docs/decisions/0182-the-bank.md.
 //
 //	h := bank.NewHistory(1000)
 //	t := h.Begin(rng)                      // checking 7 pays 30 to savings 12, and the journal gets row 1000
 //	err := h.End(t, bank.Committed)        // the outcome that the client was given
 //	err = h.Check(bank.Read{Source: "backup", From: called, To: returned, State: state})
 //
-// Each transfer adds its id to the journal. So a state names its transfers, every other row follows from them, and no search
-// for a serial order is needed.
+// Each transfer adds its id to the journal. So a state names its transfers, every other row follows from them, and no
+// search for a serial order is needed.
 package bank
 
 import (
@@ -47,8 +47,8 @@ const (
 	Failed    Outcome = "failed" // it has no effect, and never will
 )
 
-// Transfer moves an amount from a checking account to a savings account, and adds the row (ID, Amount) to the journal. With the
-// amount 0 it is only that row, so one statement can make it.
+// Transfer moves an amount from a checking account to a savings account, and adds the row (ID, Amount) to the journal.
+// With the amount 0 it is only that row, so one statement can make it.
 type Transfer struct {
 	ID           int64
 	Payer, Payee int64
@@ -62,7 +62,8 @@ type Transfer struct {
 
 // String implements fmt.Stringer.
 func (t *Transfer) String() string {
-	return fmt.Sprintf("transfer %d (%d from %d to %d, called at %s)", t.ID, t.Amount, t.Payer, t.Payee, stamp(t.Called))
+	return fmt.Sprintf("transfer %d (%d from %d to %d, called at %s)",
+		t.ID, t.Amount, t.Payer, t.Payee, stamp(t.Called))
 }
 
 func stamp(t time.Time) string { return t.UTC().Format("15:04:05.000000") }
@@ -108,8 +109,8 @@ func (h *History) add(t *Transfer) *Transfer {
 	return t
 }
 
-// End records the outcome of a transfer. It may be called again, if a client asks again. The error wraps ErrFalseFailure if the
-// transfer is called failed, but was also read or acknowledged.
+// End records the outcome of a transfer. It may be called again, if a client asks again. The error wraps
+// ErrFalseFailure if the transfer is called failed, but was also read or acknowledged.
 func (h *History) End(t *Transfer, outcome Outcome) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -136,8 +137,8 @@ func (t *Transfer) show(witness string) {
 
 func (t *Transfer) isKnownBefore(at time.Time) bool { return t.witness != "" && t.visible.Before(at) }
 
-// Promised returns the call times of transfers, oldest first, after which at most n transfers can have changed the accounts.
-// Retention promises the accounts at these times, if it keeps the states before n statements.
+// Promised returns the call times of transfers, oldest first, after which at most n transfers can have changed the
+// accounts. Retention promises the accounts at these times, if it keeps the states before n statements.
 func (h *History) Promised(n int) (times []time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -29,8 +29,8 @@ type Read struct {
 	From, To time.Time
 	State    State
 
-	// NoJournal means that the journal has expired for that time, so only the total is checked. Retention promises less for a table
-	// from which no rows are removed.
+	// NoJournal means that the journal has expired for that time, so only the total is checked. Retention promises less
+	// for a table from which no rows are removed.
 	NoJournal bool
 }
 
@@ -40,8 +40,8 @@ type observed struct {
 	ids    *big.Int
 }
 
-// Check records a read, and returns an error if the bank cannot have had that state at that time. A transfer that it finds must be
-// in all later states, and must not be called failed later.
+// Check records a read, and returns an error if the bank cannot have had that state at that time. A transfer that it
+// finds must be in all later states, and must not be called failed later.
 func (h *History) Check(r Read) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

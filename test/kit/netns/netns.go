@@ -118,7 +118,8 @@ func (n *Network) Rejoin(i int) { n.ip("link", "set", n.Host(i), "up") }
 // that is not there. What comes back still arrives. (A blackhole route would
 // tell the sender.)
 func (n *Network) Cut(from, to int) {
-	n.ip("-n", n.Host(from), "neigh", "replace", n.Address(to), "lladdr", "02:00:00:00:00:01", "dev", "eth0", "nud", "permanent")
+	n.ip("-n", n.Host(from), "neigh", "replace", n.Address(to), "lladdr", "02:00:00:00:00:01", "dev", "eth0", "nud",
+		"permanent")
 	n.cuts[[2]int{from, to}] = true
 }
 

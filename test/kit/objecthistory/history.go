@@ -1,4 +1,5 @@
-// Package objecthistory has the workload and the checker that test whether a bucket is linearizable, in the simulation and on real nodes.
+// Package objecthistory has the workload and the checker that test whether a bucket is linearizable, in the simulation
+// and on real nodes.
 //
 // Clients run random PUTs, conditional PUTs, GETs, DELETEs and listings on three keys. Each PUT has a unique ETag.
 package objecthistory
@@ -65,7 +66,8 @@ type History struct {
 	ops []porcupine.Operation
 }
 
-// Record runs a call, and returns the results of run. A call that fails without Answer.IsUnknown must have had no effect.
+// Record runs a call, and returns the results of run. A call that fails without Answer.IsUnknown must have had no
+// effect.
 func (h *History) Record(call Call, run func() (Answer, error)) (Answer, error) {
 	began := h.clock.Add(1)
 	answer, err := run()

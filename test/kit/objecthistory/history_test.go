@@ -14,7 +14,14 @@ func TestCheck(t *testing.T) {
 		err    error
 	}
 	put := func(etag string, ifAbsent bool) Call {
-		return Call{"a", &wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: "a", ETag: etag}, If: wire.Conditions{Absent: ifAbsent}}}
+		return Call{
+			"a",
+			&wire.ObjectChange{
+				Op:     wire.PutObject,
+				Object: wire.Object{Key: "a", ETag: etag},
+				If:     wire.Conditions{Absent: ifAbsent},
+			},
+		}
 	}
 	get := func(etag string) step { return step{call: Call{Key: "a"}, answer: Answer{Seen: State{etag}}} }
 	failed := errors.New("failed")

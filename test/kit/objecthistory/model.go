@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// model applies a change with an unknown outcome only when a later answer requires it. Treating such changes as calls that never
-// return is equivalent, but makes the checker search all their subsets.
+// model applies a change with an unknown outcome only when a later answer requires it. Treating such changes as calls
+// that never return is equivalent, but makes the checker search all their subsets.
 var model = porcupine.NondeterministicModel{
 	Init: func() []any { return []any{bucket{}} },
 	Step: func(state, input, output any) (next []any) {
@@ -63,8 +63,8 @@ func (b bucket) read(key string, seen State) []bucket {
 	return states
 }
 
-// applyUntil returns the states after each sequence of pending changes that gives keys[i] a matching ETag. Only a sequence's first
-// change may be unconditional, because an unconditional change makes its predecessors redundant.
+// applyUntil returns the states after each sequence of pending changes that gives keys[i] a matching ETag. Only a
+// sequence's first change may be unconditional, because an unconditional change makes its predecessors redundant.
 func (b bucket) applyUntil(i int, isFirst bool, matches func(etag string) bool) (next []bucket) {
 	if matches(b.etags[i]) {
 		return []bucket{b}
@@ -72,7 +72,8 @@ func (b bucket) applyUntil(i int, isFirst bool, matches func(etag string) bool) 
 	tried := []string{b.etags[i]} // DELETEs are interchangeable
 	for n, c := range b.pending {
 		isConditional := c.If.Absent || c.If.ETag != ""
-		if c.Object.Key != keys[i] || (!isFirst && !isConditional) || !allows(c.If, b.etags[i]) || slices.Contains(tried, c.Object.ETag) {
+		if c.Object.Key != keys[i] || (!isFirst && !isConditional) || !allows(c.If, b.etags[i]) ||
+			slices.Contains(tried, c.Object.ETag) {
 			continue
 		}
 		tried = append(tried, c.Object.ETag)

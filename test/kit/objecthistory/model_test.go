@@ -46,7 +46,12 @@ func randomHistory(rng *rand.Rand, calls, unknownEvery int) (ops []porcupine.Ope
 			known = now
 		}
 
-		op := porcupine.Operation{Input: call, Output: answer, Call: int64(100*n - rng.IntN(150)), Return: int64(100*n + rng.IntN(150))}
+		op := porcupine.Operation{
+			Input:  call,
+			Output: answer,
+			Call:   int64(100*n - rng.IntN(150)),
+			Return: int64(100*n + rng.IntN(150)),
+		}
 		if answer.IsUnknown {
 			op.Return = op.Call
 		}
@@ -88,7 +93,12 @@ func TestManyUnknownOutcomes(t *testing.T) {
 		if err := h.Check(); err != nil {
 			t.Fatal(err)
 		}
-		h.ops = append(h.ops, porcupine.Operation{Input: Call{}, Output: Answer{Seen: State{"never written"}}, Call: 1e6, Return: 1e6})
+		h.ops = append(h.ops, porcupine.Operation{
+			Input:  Call{},
+			Output: Answer{Seen: State{"never written"}},
+			Call:   1e6,
+			Return: 1e6,
+		})
 		if h.Check() == nil {
 			t.Errorf("seed %d: a phantom object is accepted", seed)
 		}

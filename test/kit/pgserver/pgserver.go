@@ -18,7 +18,8 @@ import (
 // ErrNotInstalled is the error on a machine without a PostgreSQL server.
 var ErrNotInstalled = errors.New("PostgreSQL is not installed: apt-get install postgresql")
 
-// Program returns the path of a PostgreSQL program such as pg_dump, or ErrNotInstalled. TARN_PG_BIN may name the programs' directory.
+// Program returns the path of a PostgreSQL program such as pg_dump, or ErrNotInstalled. TARN_PG_BIN may name the
+// programs' directory.
 func Program(name string) (string, error) {
 	if dir := os.Getenv("TARN_PG_BIN"); dir != "" {
 		return filepath.Join(dir, name), nil
@@ -69,7 +70,10 @@ func (s *Server) create() error {
 // Restart ends the server as in a crash, if it is running, and starts it again.
 func (s *Server) Restart() error {
 	s.crash()
-	cmd, err := s.command("postgres", append([]string{"-k", s.dir, "-h", "", "-F", "-c", "timezone=UTC", "-c", "jit=off", "-c", "log_min_messages=log"}, s.options...)...)
+	cmd, err := s.command("postgres", append(
+		[]string{"-k", s.dir, "-h", "", "-F", "-c", "timezone=UTC", "-c", "jit=off", "-c", "log_min_messages=log"},
+		s.options...,
+	)...)
 	if err != nil {
 		return err
 	}
@@ -104,7 +108,8 @@ func (s *Server) command(name string, args ...string) (*exec.Cmd, error) {
 	return cmd, err
 }
 
-// unprivilegedOwner gives dir to the user nobody if this process runs as root, because PostgreSQL refuses root. Otherwise it returns nil.
+// unprivilegedOwner gives dir to the user nobody if this process runs as root, because PostgreSQL refuses root.
+// Otherwise it returns nil.
 func unprivilegedOwner(dir string) (*syscall.Credential, error) {
 	if os.Getuid() != 0 {
 		return nil, nil

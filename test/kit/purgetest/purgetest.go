@@ -22,8 +22,8 @@ import (
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
-// Find returns the sorted names of the files that have a marker: in their name, or in their content after decryption, decompression and
-// decoding. keys may be nil.
+// Find returns the sorted names of the files that have a marker: in their name, or in their content after decryption,
+// decompression and decoding. keys may be nil.
 func Find(files map[string][]byte, keys *crypt.Keyring, marker string) (found []string) {
 	s := search{keys, [][]byte{[]byte(marker), []byte(hex.EncodeToString([]byte(marker)))}}
 	for skip := range 3 {
@@ -38,8 +38,8 @@ func Find(files map[string][]byte, keys *crypt.Keyring, marker string) (found []
 	return found
 }
 
-// OldParity returns the base names of the parity files whose stripe a catalog state lacks. They could give back a deleted segment, whereas
-// other parity only gives back segments that Find has searched.
+// OldParity returns the base names of the parity files whose stripe a catalog state lacks. They could give back a
+// deleted segment, whereas other parity only gives back segments that Find has searched.
 func OldParity(files map[string][]byte, view *catalog.State) (found []string) {
 	for name := range files {
 		file, err := catalog.ParseShardFile(path.Base(name))
@@ -56,7 +56,8 @@ type search struct {
 }
 
 func (s search) has(content []byte) bool {
-	return slices.ContainsFunc(s.forms, func(form []byte) bool { return bytes.Contains(content, form) }) || slices.ContainsFunc(s.parts(content), s.has)
+	return slices.ContainsFunc(s.forms, func(form []byte) bool { return bytes.Contains(content, form) }) ||
+		slices.ContainsFunc(s.parts(content), s.has)
 }
 
 // parts returns the next layer of a file.
@@ -120,7 +121,8 @@ func rows(content []byte) (text []byte) {
 	r, err := format.Open(bytes.NewReader(content), int64(len(content)))
 	for block := 0; err == nil && block < r.Blocks(); block++ {
 		for _, f := range r.Schema().Fields {
-			columns, _ := r.ReadBlock(context.Background(), memory.DefaultAllocator, block, []int32{f.ID}) // none if damaged
+			// none if damaged
+			columns, _ := r.ReadBlock(context.Background(), memory.DefaultAllocator, block, []int32{f.ID})
 			for _, c := range columns {
 				for i := range c.Len() {
 					text = append(append(text, ' '), c.ValueStr(i)...)

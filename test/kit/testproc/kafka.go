@@ -13,7 +13,9 @@ func Java(t testing.TB, class string, args ...string) *exec.Cmd {
 	if jars == "" {
 		t.Skip("TARN_KAFKA_JARS is not set; run make test-kafka or make bench-sync")
 	}
-	return exec.CommandContext(t.Context(), "java", append([]string{"-Xmx2g", "-XX:+UseSerialGC", "-cp", jars + "/*", class}, args...)...)
+	return exec.CommandContext(
+		t.Context(), "java", append([]string{"-Xmx2g", "-XX:+UseSerialGC", "-cp", jars + "/*", class}, args...)...,
+	)
 }
 
 // Broker returns the address of the process's Kafka port.
@@ -33,7 +35,9 @@ offsets.topic.num.partitions=1
 group.initial.rebalance.delay.ms=0
 log.retention.ms=-1
 `, p.IP, p.TempDir))
-	out, err := Java(t, "kafka.tools.StorageTool", "format", "--standalone", "-t", "q1Sh-9_ISia_zwGINzRvyQ", "-c", config).CombinedOutput()
+	out, err := Java(
+		t, "kafka.tools.StorageTool", "format", "--standalone", "-t", "q1Sh-9_ISia_zwGINzRvyQ", "-c", config,
+	).CombinedOutput()
 	if err != nil {
 		t.Fatalf("cannot format Kafka's directory: %v\n%s", err, out)
 	}

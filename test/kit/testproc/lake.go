@@ -115,7 +115,8 @@ func sameCell(a, b string) bool {
 	return aIsNumber && bIsNumber && x.Cmp(y) == 0
 }
 
-// ServeSQL starts "tarn-sqld serve" as a client of the lake. It returns the address for a protocol, such as "PostgreSQL".
+// ServeSQL starts "tarn-sqld serve" as a client of the lake. It returns the address for a protocol, such as
+// "PostgreSQL".
 func (l *Lake) ServeSQL(protocol string, flags ...string) string {
 	l.T.Helper()
 	p := New(l.T)

@@ -3,10 +3,11 @@
 //	store, err := bucket.Open(ctx, "s3://company-backups/tarn?endpoint=https://s3.example.com&region=eu-1")
 //	v, err := vault.Open(store)
 //
-// Each object of the vault is an object of the bucket, under the prefix: tarn/volumes/20261223T003000.000000000Z.tar. Locks are
-// objects, too; see lock.go.
+// Each object of the vault is an object of the bucket, under the prefix: tarn/volumes/20261223T003000.000000000Z.tar.
+// Locks are objects, too; see lock.go.
 //
-// The package relies only on read-after-write and list-after-write consistency, because few S3-compatible servers offer more.
+// The package relies only on read-after-write and list-after-write consistency, because few S3-compatible servers offer
+// more.
 package bucket
 
 import (
@@ -40,7 +41,8 @@ var _ vault.Remote = (*Store)(nil)
 // openPatience is how long Open retries an unreachable S3 server. It is short, because the address may be mistyped.
 const openPatience = 10 * time.Second
 
-// Open opens a vault in a bucket, which must exist. Canceling ctx cancels all calls of the store. The form of the address is
+// Open opens a vault in a bucket, which must exist. Canceling ctx cancels all calls of the store. The form of the
+// address is
 //
 //	s3://BUCKET/FOLDER?endpoint=https://HOST:PORT&region=REGION
 //
@@ -110,7 +112,10 @@ func (s *Store) List(folder string) (names []string, err error) {
 func (s *Store) list(folder string, limit int) (objects []minio.ObjectInfo, err error) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
-	for o := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.key(folder) + "/", MaxKeys: limit}) {
+	for o := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{
+		Prefix:  s.key(folder) + "/",
+		MaxKeys: limit,
+	}) {
 		if o.Err != nil {
 			return nil, o.Err
 		}
@@ -136,7 +141,9 @@ func (s *Store) Remove(name string) error {
 }
 
 func (s *Store) remove(ctx context.Context, key string) error {
-	return s.retryIn(ctx, patience, func() error { return s.client.RemoveObject(ctx, s.bucket, key, minio.RemoveObjectOptions{}) })
+	return s.retryIn(ctx, patience, func() error {
+		return s.client.RemoveObject(ctx, s.bucket, key, minio.RemoveObjectOptions{})
+	})
 }
 
 func (s *Store) stat(name string) (info minio.ObjectInfo, err error) {

@@ -82,8 +82,8 @@ func begin(t *testing.T, s *Store, name string, content []byte) vault.Object {
 	return o
 }
 
-// TestUnfinished: an upload leaves nothing after Abort, and after the death of its process nothing that the next backup does not remove.
-// Uploads of other programs stay.
+// TestUnfinished: an upload leaves nothing after Abort, and after the death of its process nothing that the next backup
+// does not remove. Uploads of other programs stay.
 func TestUnfinished(t *testing.T) {
 	server := s3test.Start(t)
 	s := openStore(t, server, "tarn")
@@ -128,8 +128,8 @@ func TestCanceled(t *testing.T) {
 	}
 }
 
-// TestSecondWriter: of two writers of a name, the one that commits first wins. A server without conditional writes notices it only at the
-// beginning.
+// TestSecondWriter: of two writers of a name, the one that commits first wins. A server without conditional writes
+// notices it only at the beginning.
 func TestSecondWriter(t *testing.T) {
 	server := s3test.Start(t)
 	for _, size := range []int{10, partBytes + 1} {
@@ -165,7 +165,8 @@ func TestSecondWriter(t *testing.T) {
 	}
 }
 
-// TestRemovedUpload: the commit fails at once if another process has removed the upload, because it had the vault alone.
+// TestRemovedUpload: the commit fails at once if another process has removed the upload, because it had the vault
+// alone.
 func TestRemovedUpload(t *testing.T) {
 	server := s3test.Start(t)
 	s := openStore(t, server, "tarn")

@@ -32,9 +32,11 @@ func transient(err error) bool {
 
 func transientResponse(r minio.ErrorResponse) bool {
 	switch r.Code {
-	case "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "RequestTimeout", "SlowDown": // the first three mean corruption in transit
+	case "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "RequestTimeout", "SlowDown":
+		// the first three mean corruption in transit
 		return true
-	case "OperationAborted", "ConditionalRequestConflict", "ExistingObjectIsDirectory": // a race; the last if a DELETE has just removed the key's directory in versitygw
+	case "OperationAborted", "ConditionalRequestConflict", "ExistingObjectIsDirectory":
+		// a race; the last if a DELETE has just removed the key's directory in versitygw
 		return true
 	}
 	switch r.StatusCode {
@@ -64,21 +66,29 @@ func (s *Store) explain(op, name string, err error) error {
 	errors.As(err, &response)
 	switch {
 	case response.Code == minio.NoSuchBucket:
-		return fault.Errorf(fault.InvalidArgument, "there is no bucket %s at %s", s.bucket, s.server()).WithHint("create the bucket, or correct its name")
+		return fault.Errorf(fault.InvalidArgument, "there is no bucket %s at %s", s.bucket, s.server()).
+			WithHint("create the bucket, or correct its name")
 	case response.Code == minio.NoSuchUpload:
-		return fault.Errorf(fault.Conflict, "another process has removed the upload of %s", s.at(name)).WithHint("run the command again")
+		return fault.Errorf(fault.Conflict, "another process has removed the upload of %s", s.at(name)).
+			WithHint("run the command again")
 	case response.StatusCode == http.StatusNotFound:
 		return &fs.PathError{Op: op, Path: s.at(name), Err: fs.ErrNotExist}
 	case response.Code == minio.RequestTimeTooSkewed:
-		return fault.Errorf(fault.Unavailable, "%s rejects requests, because the clock of this machine is wrong", s.server()).WithHint("timedatectl")
+		return fault.Errorf(fault.Unavailable, "%s rejects requests, because the clock of this machine is wrong",
+			s.server()).
+			WithHint("timedatectl")
 	case response.Region != "" && response.Region != s.region && response.StatusCode == http.StatusBadRequest:
-		return fault.Errorf(fault.InvalidArgument, "bucket %s is in region %s", s.bucket, response.Region).WithHint("%s", s.address(response.Region))
+		return fault.Errorf(fault.InvalidArgument, "bucket %s is in region %s", s.bucket, response.Region).
+			WithHint("%s", s.address(response.Region))
 	case response.StatusCode == http.StatusForbidden:
-		return fault.Errorf(fault.PermissionDenied, "%s %s: %s denies access: %w", op, s.at(name), s.server(), err).WithHint("%s, and check the bucket policy", environment)
+		return fault.Errorf(fault.PermissionDenied, "%s %s: %s denies access: %w", op, s.at(name), s.server(), err).
+			WithHint("%s, and check the bucket policy", environment)
 	case response.StatusCode == http.StatusInsufficientStorage:
-		return fault.Errorf(fault.DiskFull, "%s %s: %s is full: %w", op, s.at(name), s.server(), err).WithHint("tarn backup prune VAULT --keep 30d")
+		return fault.Errorf(fault.DiskFull, "%s %s: %s is full: %w", op, s.at(name), s.server(), err).
+			WithHint("tarn backup prune VAULT --keep 30d")
 	}
-	return fault.Errorf(fault.Unavailable, "%s %s: %s: %w", op, s.at(name), s.server(), err).WithHint("check that this machine reaches the server, then try again")
+	return fault.Errorf(fault.Unavailable, "%s %s: %s: %w", op, s.at(name), s.server(), err).
+		WithHint("check that this machine reaches the server, then try again")
 }
 
 // address returns the address of the vault with another region.

@@ -42,7 +42,12 @@ func parse(address string) (at location, err error) {
 	if err := s3utils.CheckValidBucketName(u.Host); err != nil {
 		return at, invalid("bucket %q: %w", u.Host, err)
 	}
-	at = location{bucket: u.Host, folder: strings.Trim(path.Clean("/"+u.Path), "/"), endpoint: awsEndpoint, secure: true}
+	at = location{
+		bucket:   u.Host,
+		folder:   strings.Trim(path.Clean("/"+u.Path), "/"),
+		endpoint: awsEndpoint,
+		secure:   true,
+	}
 	if at.folder == "" {
 		return at, invalid("the address of bucket %s names no folder", at.bucket)
 	}
@@ -71,7 +76,8 @@ func (at *location) setEndpoint(text string) error {
 	if err == nil && u.User != nil {
 		return secretInAddress()
 	}
-	if err != nil || u.Host == "" || (u.Scheme != "https" && u.Scheme != "http") || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
+	if err != nil || u.Host == "" || (u.Scheme != "https" && u.Scheme != "http") || strings.Trim(u.Path, "/") != "" ||
+		u.RawQuery != "" {
 		return invalid("the endpoint of bucket %s is not of the form https://HOST:PORT", at.bucket)
 	}
 	at.endpoint = u.Host
@@ -84,7 +90,9 @@ func invalid(format string, args ...any) error {
 }
 
 func secretInAddress() error {
-	return fault.Errorf(fault.InvalidArgument, "a bucket address must not contain credentials, because it appears in logs and process lists").WithHint(environment)
+	return fault.Errorf(fault.InvalidArgument,
+		"a bucket address must not contain credentials, because it appears in logs and process lists").
+		WithHint(environment)
 }
 
 func unknownOption(name string) error {
@@ -130,13 +138,16 @@ func connect(ctx context.Context, at location, clock clock, keys *credentials.Cr
 	return client, nil
 }
 
-// keys is a credential chain that fails if it finds no credentials. A plain credentials.Chain would send unsigned requests,
-// which get misleading errors.
+// keys is a credential chain that fails if it finds no credentials. A plain credentials.Chain would send unsigned
+// requests, which get misleading errors.
 type keys struct{ credentials.Chain }
 
 func newKeys() *keys {
-	role := &credentials.IAM{Client: &http.Client{Timeout: 5 * time.Second}} // short timeout: machines outside AWS have no metadata service
-	return &keys{credentials.Chain{Providers: []credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, role}}}
+	// short timeout: machines outside AWS have no metadata service
+	role := &credentials.IAM{Client: &http.Client{Timeout: 5 * time.Second}}
+	return &keys{credentials.Chain{Providers: []credentials.Provider{
+		&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, role,
+	}}}
 }
 
 var errNoCredentials = errors.New("this machine has no credentials")

@@ -26,11 +26,14 @@ func TestParse(t *testing.T) {
 // TestRefusedAddresses: the errors say what to write instead, and never repeat a secret.
 func TestRefusedAddresses(t *testing.T) {
 	for _, address := range []string{
-		"s3://b/tarn", "s3://bucket", "s3://bucket/", "s3:///tarn", "/mnt/shelf", "s3://bucket/tarn?endpoint=host:9000", "s3://bucket/tarn?endpoint=ftp://host", "s3://bucket/tarn?endpoint=https://host/path",
-		"s3://bucket/tarn?regoin=eu", "s3://id:hush@bucket/tarn", "s3://bucket/tarn?secret_key=hush", "s3://bucket/tarn?endpoint=https://id:hush@host", "s3://bucket/%zz?hush", "s3://bucket/tarn?%zz=hush",
+		"s3://b/tarn", "s3://bucket", "s3://bucket/", "s3:///tarn", "/mnt/shelf", "s3://bucket/tarn?endpoint=host:9000",
+		"s3://bucket/tarn?endpoint=ftp://host", "s3://bucket/tarn?endpoint=https://host/path",
+		"s3://bucket/tarn?regoin=eu", "s3://id:hush@bucket/tarn", "s3://bucket/tarn?secret_key=hush",
+		"s3://bucket/tarn?endpoint=https://id:hush@host", "s3://bucket/%zz?hush", "s3://bucket/tarn?%zz=hush",
 	} {
 		_, err := Open(t.Context(), address)
-		if !fault.IsCode(err, fault.InvalidArgument) || strings.Contains(err.Error(), "hush") || fault.FromError(err).Hint == "" {
+		if !fault.IsCode(err, fault.InvalidArgument) || strings.Contains(err.Error(), "hush") ||
+			fault.FromError(err).Hint == "" {
 			t.Errorf("%s: %v", address, err)
 		}
 	}
@@ -51,7 +54,8 @@ func TestCredentials(t *testing.T) {
 	check := func(what, address string, code fault.Code) {
 		t.Helper()
 		_, err := Open(t.Context(), address)
-		if (code == "" && err != nil) || (code != "" && !fault.IsCode(err, code)) || (err != nil && strings.Contains(err.Error(), s3test.SecretKey)) {
+		if (code == "" && err != nil) || (code != "" && !fault.IsCode(err, code)) ||
+			(err != nil && strings.Contains(err.Error(), s3test.SecretKey)) {
 			t.Errorf("%s: %v; want code %q", what, err, code)
 		}
 	}
@@ -68,7 +72,8 @@ func TestCredentials(t *testing.T) {
 	check("file", address, "")
 }
 
-// TestRegion: the server names the region of the bucket if the address does not. A wrong one is an error with the right address.
+// TestRegion: the server names the region of the bucket if the address does not. A wrong one is an error with the right
+// address.
 func TestRegion(t *testing.T) {
 	t.Setenv("VGW_REGION", "eu-north-1")
 	server := s3test.StartReal(t)

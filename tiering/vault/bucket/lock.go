@@ -19,9 +19,9 @@ import (
 //	locks/alone-5TKQ…     renewed every 30 seconds
 //	locks/shared-B2XW…
 //
-// A process writes its lock, then lists all locks. On a conflict it removes its own lock and retries, because both may have
-// been written simultaneously. A lock that is two minutes older than the new lock is stale. Both timestamps come from the
-// server, so client clocks do not matter.
+// A process writes its lock, then lists all locks. On a conflict it removes its own lock and retries, because both may
+// have been written simultaneously. A lock that is two minutes older than the new lock is stale. Both timestamps come
+// from the server, so client clocks do not matter.
 const (
 	lockFolder   = "locks"
 	sharedPrefix = "shared-"
@@ -92,7 +92,8 @@ func (l *lock) write(limit time.Duration) error {
 	ctx := context.WithoutCancel(l.store.ctx)
 	began := l.store.clock.now()
 	err := l.store.retryIn(ctx, limit, func() error {
-		_, err := l.store.client.PutObject(ctx, l.store.bucket, l.store.key(l.name), http.NoBody, 0, "", hashOf(nil), minio.PutObjectOptions{DisableContentSha256: true})
+		_, err := l.store.client.PutObject(ctx, l.store.bucket, l.store.key(l.name), http.NoBody, 0, "", hashOf(nil),
+			minio.PutObjectOptions{DisableContentSha256: true})
 		return err
 	})
 	if err == nil {
@@ -178,13 +179,16 @@ func (s *Store) checkLocks() error {
 	defer s.mu.Unlock()
 	for l := range s.locks {
 		if !l.valid() {
-			return fault.Errorf(fault.Unavailable, "the lock of %s was lost, because the server could not be reached for %v", s.at(""), lostAfter).WithHint("run the command again")
+			return fault.Errorf(fault.Unavailable,
+				"the lock of %s was lost, because the server could not be reached for %v", s.at(""), lostAfter).
+				WithHint("run the command again")
 		}
 	}
 	return nil
 }
 
-// removeUploads aborts unfinished uploads in the vault's folders. Other uploads in the bucket may belong to another program.
+// removeUploads aborts unfinished uploads in the vault's folders. Other uploads in the bucket may belong to another
+// program.
 func (s *Store) removeUploads() {
 	after := ""
 	afterID := ""

@@ -87,7 +87,11 @@ func TestRenewal(t *testing.T) {
 	o := begin(t, s, "volumes/a.tar", []byte("rows"))
 	passed.Add(int64(lostAfter))
 	_, created := s.Create("volumes/b.tar")
-	for name, err := range map[string]error{"commit": o.Commit(), "create": created, "remove": s.Remove("volumes/c.tar")} {
+	for name, err := range map[string]error{
+		"commit": o.Commit(),
+		"create": created,
+		"remove": s.Remove("volumes/c.tar"),
+	} {
 		if !fault.IsCode(err, fault.Unavailable) {
 			t.Errorf("%s without the lock: %v", name, err)
 		}

@@ -11,24 +11,25 @@ import (
 )
 
 const (
-	// commitPatience is the retry limit for completing an upload. It is long, because some servers first copy all parts into
-	// one file.
+	// commitPatience is the retry limit for completing an upload. It is long, because some servers first copy all parts
+	// into one file.
 	commitPatience = 5 * time.Minute
 
-	// markHeader identifies the upload in its object's metadata. It distinguishes a commit whose response was lost from a
-	// commit that lost a race.
+	// markHeader identifies the upload in its object's metadata. It distinguishes a commit whose response was lost from
+	// a commit that lost a race.
 	markHeader = "Tarn-Upload"
 )
 
 func (u *upload) options() minio.PutObjectOptions {
-	return minio.PutObjectOptions{UserMetadata: map[string]string{markHeader: u.mark}, DisableContentSha256: true} // because we compute it
+	// because we compute it
+	return minio.PutObjectOptions{UserMetadata: map[string]string{markHeader: u.mark}, DisableContentSha256: true}
 }
 
 // errUnclear means that a request may or may not have created the object.
 var errUnclear = errors.New("the uploaded object is not visible yet")
 
-// publish completes an upload, which creates the S3 object, unless the name exists. Servers without conditional writes get an
-// unconditional write, which may replace an object that another process has written since Create.
+// publish completes an upload, which creates the S3 object, unless the name exists. Servers without conditional writes
+// get an unconditional write, which may replace an object that another process has written since Create.
 func (u *upload) publish(write func(minio.PutObjectOptions) error) error {
 	options := u.options()
 	options.SetMatchETagExcept("*")
@@ -43,15 +44,16 @@ func (u *upload) publish(write func(minio.PutObjectOptions) error) error {
 		case response.StatusCode == http.StatusNotImplemented:
 			options = u.options()
 			return errUnclear
-		case err == errUnclear, response.StatusCode == http.StatusPreconditionFailed, response.Code == minio.NoSuchUpload:
+		case err == errUnclear, response.StatusCode == http.StatusPreconditionFailed,
+			response.Code == minio.NoSuchUpload:
 			return u.checkPublished()
 		}
 		return err
 	})
 }
 
-// checkPublished checks after an ambiguous response that the S3 object exists and comes from this upload, not from another
-// writer.
+// checkPublished checks after an ambiguous response that the S3 object exists and comes from this upload, not from
+// another writer.
 func (u *upload) checkPublished() error {
 	info, err := u.store.client.StatObject(u.store.ctx, u.store.bucket, u.store.key(u.name), minio.StatObjectOptions{})
 	switch {
@@ -66,7 +68,8 @@ func (u *upload) checkPublished() error {
 }
 
 func (u *upload) putWhole(options minio.PutObjectOptions) error {
-	_, err := u.store.client.PutObject(u.store.ctx, u.store.bucket, u.store.key(u.name), bytes.NewReader(u.part), int64(len(u.part)), "", hashOf(u.part), options)
+	_, err := u.store.client.PutObject(u.store.ctx, u.store.bucket, u.store.key(u.name), bytes.NewReader(u.part),
+		int64(len(u.part)), "", hashOf(u.part), options)
 	return err
 }
 
@@ -76,7 +79,9 @@ func (u *upload) complete(options minio.PutObjectOptions) error {
 		parts[i] = *part
 	}
 	options.UserMetadata = nil // already set when the upload was created
-	_, err := u.store.client.CompleteMultipartUpload(u.store.ctx, u.store.bucket, u.store.key(u.name), u.id, parts, options)
+	_, err := u.store.client.CompleteMultipartUpload(
+		u.store.ctx, u.store.bucket, u.store.key(u.name), u.id, parts, options,
+	)
 	if err == nil { // a server may report success while an earlier request is still running
 		err = errUnclear
 	}

@@ -22,12 +22,14 @@ type Server struct {
 // Check rejects an invalid endpoint. The error does not quote it, because it may contain a password.
 func (s Server) Check() error {
 	if new(location).setEndpoint(s.Endpoint) != nil {
-		return fault.Errorf(fault.InvalidArgument, "an endpoint must have the form https://HOST:PORT, without credentials or a path")
+		return fault.Errorf(fault.InvalidArgument,
+			"an endpoint must have the form https://HOST:PORT, without credentials or a path")
 	}
 	return nil
 }
 
-// Remote is a bucket with ordinary objects instead of a vault. It never uses the machine's credentials. It is safe for concurrent use.
+// Remote is a bucket with ordinary objects instead of a vault. It never uses the machine's credentials. It is safe for
+// concurrent use.
 type Remote struct{ store *Store }
 
 // Entry is an object in a listing.
@@ -54,7 +56,12 @@ func (r *Remote) List(prefix, after string, limit int) (entries []Entry, _ error
 	s := r.store
 	err := s.retry(openPatience, func() error {
 		entries = nil
-		for o := range s.client.ListObjectsIter(s.ctx, s.bucket, minio.ListObjectsOptions{Prefix: prefix, StartAfter: after, Recursive: true, MaxKeys: limit}) {
+		for o := range s.client.ListObjectsIter(s.ctx, s.bucket, minio.ListObjectsOptions{
+			Prefix:     prefix,
+			StartAfter: after,
+			Recursive:  true,
+			MaxKeys:    limit,
+		}) {
 			entries = append(entries, Entry{o.Key, o.ETag, o.Size})
 			if o.Err != nil || len(entries) == limit {
 				return o.Err
@@ -74,12 +81,18 @@ func (r *Remote) Open(e Entry) vault.Source {
 // Put creates or overwrites an object. It ends only with body, so that it can abort the upload after a cancellation.
 func (r *Remote) Put(key, contentType string, body io.Reader) error {
 	s := r.store
-	options := minio.PutObjectOptions{ContentType: contentType, PartSize: partBytes, SendContentMd5: true, DisableContentSha256: true}
+	options := minio.PutObjectOptions{
+		ContentType:          contentType,
+		PartSize:             partBytes,
+		SendContentMd5:       true,
+		DisableContentSha256: true,
+	}
 	_, err := s.client.Client.PutObject(context.WithoutCancel(s.ctx), s.bucket, key, &limitedBody{r: body}, -1, options)
 	return s.explain("write", key, reason(err))
 }
 
-// limitedBody fails before the last possible part is full, because the client would complete the upload without the rest.
+// limitedBody fails before the last possible part is full, because the client would complete the upload without the
+// rest.
 type limitedBody struct {
 	r    io.Reader
 	read int64
@@ -101,11 +114,14 @@ func (s *Store) explainRemote(op, key string, err error) error {
 	case response.Code == minio.NoSuchBucket:
 		return fault.Errorf(fault.TableNotFound, "the remote has no bucket %q", s.bucket)
 	case op == "read" && (status == http.StatusNotFound || status == http.StatusPreconditionFailed):
-		return fault.Errorf(fault.Conflict, "%s was overwritten or deleted while it was read", s.at(key)).WithHint("run the statement again")
+		return fault.Errorf(fault.Conflict, "%s was overwritten or deleted while it was read", s.at(key)).
+			WithHint("run the statement again")
 	case status == http.StatusForbidden:
-		return fault.Errorf(fault.PermissionDenied, "%s %s: the remote denies access: %w", op, s.at(key), err).WithHint("an administrator can check its credentials: tarn remote list")
+		return fault.Errorf(fault.PermissionDenied, "%s %s: the remote denies access: %w", op, s.at(key), err).
+			WithHint("an administrator can check its credentials: tarn remote list")
 	case !transient(err):
 		return fault.Errorf(fault.InvalidArgument, "%s %s: the remote rejects the request: %w", op, s.at(key), err)
 	}
-	return fault.Errorf(fault.Unavailable, "%s %s: %w", op, s.at(key), err).WithHint("check that the node reaches the remote, then try again")
+	return fault.Errorf(fault.Unavailable, "%s %s: %w", op, s.at(key), err).
+		WithHint("check that the node reaches the remote, then try again")
 }

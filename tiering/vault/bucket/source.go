@@ -189,7 +189,8 @@ func (s *source) get(p []byte, offset int64) (int, error) {
 	}
 	defer body.Close()
 	if got := header.Get("Content-Range"); !strings.HasPrefix(got, fmt.Sprintf("bytes %d-", offset)) {
-		return 0, fault.Errorf(fault.Unsupported, "%s does not support range requests: Content-Range is %q", s.store.server(), got)
+		return 0, fault.Errorf(fault.Unsupported, "%s does not support range requests: Content-Range is %q",
+			s.store.server(), got)
 	}
 	return io.ReadFull(body, p)
 }

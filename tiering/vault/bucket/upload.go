@@ -23,8 +23,8 @@ const (
 	abortPatience = 10 * time.Second
 )
 
-// upload writes an S3 object as a multipart upload. It has at most partsInFlight+1 parts in memory. An object of at most one
-// part is sent in a single request.
+// upload writes an S3 object as a multipart upload. It has at most partsInFlight+1 parts in memory. An object of at
+// most one part is sent in a single request.
 type upload struct {
 	store *Store
 	name  string
@@ -124,14 +124,16 @@ func (u *upload) put(part *minio.CompletePart, body []byte) error {
 	return u.store.retryIn(u.ctx, patience, func() error {
 		r := &reader{rest: body}
 		defer r.end()
-		done, err := u.store.client.PutObjectPart(u.ctx, u.store.bucket, u.store.key(u.name), u.id, part.PartNumber, r, int64(len(body)), options)
+		done, err := u.store.client.PutObjectPart(
+			u.ctx, u.store.bucket, u.store.key(u.name), u.id, part.PartNumber, r, int64(len(body)), options,
+		)
 		part.ETag = done.ETag
 		return err
 	})
 }
 
-// reader is an HTTP request body that can be detached from its buffer by calling end. The HTTP transport may keep reading after
-// the response, when the buffer is already reused.
+// reader is an HTTP request body that can be detached from its buffer by calling end. The HTTP transport may keep
+// reading after the response, when the buffer is already reused.
 type reader struct {
 	mu   sync.Mutex
 	rest []byte

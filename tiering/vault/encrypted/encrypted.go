@@ -45,17 +45,19 @@ type store struct {
 	checked atomic.Bool // the key has been verified against the vault
 }
 
-// New returns a store that encrypts objects and writes them to s. Unencrypted objects are invisible. Errors never contain key
-// material.
+// New returns a store that encrypts objects and writes them to s. Unencrypted objects are invisible. Errors never
+// contain key material.
 func New(s vault.Store, key string) (vault.Store, error) {
 	parsed, err := age.ParseX25519Identity(strings.TrimSpace(key))
 	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "the vault's encryption key is malformed").WithHint("give the line that begins with AGE-SECRET-KEY-1")
+		return nil, fault.Errorf(fault.InvalidArgument, "the vault's encryption key is malformed").
+			WithHint("give the line that begins with AGE-SECRET-KEY-1")
 	}
 	return &store{Store: s, key: parsed}, nil
 }
 
-// MAC implements vault.Keyed with HMAC-SHA256. Encryption alone does not authenticate an object, because age encrypts to a public key.
+// MAC implements vault.Keyed with HMAC-SHA256. Encryption alone does not authenticate an object, because age encrypts
+// to a public key.
 func (s *store) MAC(text []byte) []byte {
 	mac := hmac.New(sha256.New, []byte("tarn vault mac\x00"+s.key.String()))
 	mac.Write(text)
@@ -159,13 +161,15 @@ func explain(name string, err error) error {
 	}
 	var other *age.NoIdentityMatchError
 	if errors.As(err, &other) {
-		return fault.Errorf(fault.InvalidArgument, "the key is wrong: %s was encrypted with a different key", name+Suffix).
+		return fault.Errorf(fault.InvalidArgument, "the key is wrong: %s was encrypted with a different key",
+			name+Suffix).
 			WithHint("use the key that the vault was created with, or use another folder for the new key")
 	}
 	return fault.Errorf(fault.Corrupt, "%s is damaged: %w", name+Suffix, err).WithHint("tarn backup verify VAULT")
 }
 
-// List implements vault.Store. The first call tries the key with an object, because a vault whose volumes cannot be read would look empty.
+// List implements vault.Store. The first call tries the key with an object, because a vault whose volumes cannot be
+// read would look empty.
 func (s *store) List(folder string) (names []string, err error) {
 	all, err := s.Store.List(folder)
 	if err != nil {

@@ -26,12 +26,13 @@ const (
 	Broken        // 500 InternalError
 	Unknown       // 501 NotImplemented
 	Denied        // 403 AccessDenied
-	Raced         // 409 ExistingObjectIsDirectory, which versitygw returns if a PUT races with a DELETE in the same directory
-	Reset         // the connection is reset before the server sees the request
-	Lost          // the server processes the request, but the connection is reset before the response
-	Cut           // the response is truncated
-	Silent        // no response
-	Slow          // the response arrives in small pieces
+	// 409 ExistingObjectIsDirectory, which versitygw returns if a PUT races with a DELETE in the same directory
+	Raced
+	Reset  // the connection is reset before the server sees the request
+	Lost   // the server processes the request, but the connection is reset before the response
+	Cut    // the response is truncated
+	Silent // no response
+	Slow   // the response arrives in small pieces
 )
 
 // proxy is a fault-injecting HTTP proxy in front of the S3 server.
@@ -43,7 +44,8 @@ type proxy struct {
 	sent     atomic.Int64
 }
 
-// Fail sets the function that chooses the fault for each request; nil injects none. The function may be called concurrently.
+// Fail sets the function that chooses the fault for each request; nil injects none. The function may be called
+// concurrently.
 func (p *proxy) Fail(fail func(*http.Request) Fault) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -117,7 +119,8 @@ func (p *proxy) start(t testing.TB) (endpoint string) {
 func refuse(w http.ResponseWriter, status int, code string) {
 	w.Header().Set("Content-Type", "application/xml")
 	w.WriteHeader(status)
-	_, _ = io.WriteString(w, "<Error><Code>"+code+"</Code><Message>a fault of the test</Message></Error>") // the client may be gone
+	// the client may be gone
+	_, _ = io.WriteString(w, "<Error><Code>"+code+"</Code><Message>a fault of the test</Message></Error>")
 }
 
 // reset ends a connection with RST.

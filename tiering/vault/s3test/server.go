@@ -88,7 +88,8 @@ func (s *Server) startProgram(t testing.TB, program string) {
 
 	socket := "@tarn-s3-" + rand.Text()
 	s.server = transportTo("unix", socket)
-	s.run(t, exec.Command(program, "--quiet", "--access", AccessKey, "--secret", SecretKey, "--port", socket, "--health", healthPath, "posix", root))
+	s.run(t, exec.Command(program, "--quiet", "--access", AccessKey, "--secret", SecretKey, "--port", socket,
+		"--health", healthPath, "posix", root))
 }
 
 func backdateFiles(root string, by time.Duration) error {

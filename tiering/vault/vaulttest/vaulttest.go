@@ -22,8 +22,8 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Place creates an empty location for a vault, and returns a function that opens it. Each opened store acts as a separate
-// process.
+// Place creates an empty location for a vault, and returns a function that opens it. Each opened store acts as a
+// separate process.
 type Place func(t *testing.T) (open func() vault.Store)
 
 // Run runs all conformance tests, each in a new location.
@@ -164,10 +164,16 @@ func testAppearance(t *testing.T, open func() vault.Store) {
 // testNames checks that List returns only a folder's own objects, sorted.
 func testNames(t *testing.T, open func() vault.Store) {
 	s := open()
-	for _, name := range []string{"volumes/b.tar", "volumes/a.tar", "volumes/a.json", "backups/2026.json", "volumes2/c.tar"} {
+	for _, name := range []string{
+		"volumes/b.tar", "volumes/a.tar", "volumes/a.json", "backups/2026.json", "volumes2/c.tar",
+	} {
 		Write(t, s, name, Bytes(10))
 	}
-	for folder, want := range map[string][]string{"volumes": {"a.json", "a.tar", "b.tar"}, "backups": {"2026.json"}, "other": nil} {
+	for folder, want := range map[string][]string{
+		"volumes": {"a.json", "a.tar", "b.tar"},
+		"backups": {"2026.json"},
+		"other":   nil,
+	} {
 		if names, err := open().List(folder); err != nil || !slices.Equal(names, want) {
 			t.Errorf("list %s: %v, %v; want %v", folder, names, err, want)
 		}

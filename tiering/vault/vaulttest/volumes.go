@@ -47,7 +47,11 @@ func openVault(t *testing.T, s vault.Store) *vault.Vault {
 }
 
 func fileOf(size int) vault.File {
-	return vault.File{Name: fmt.Sprintf("orders/%d.seg", size), Size: int64(size), Hash: tiering.HashText(xxh3.Hash128(Bytes(size)))}
+	return vault.File{
+		Name: fmt.Sprintf("orders/%d.seg", size),
+		Size: int64(size),
+		Hash: tiering.HashText(xxh3.Hash128(Bytes(size))),
+	}
 }
 
 // writeVolume writes a volume of files with these sizes.

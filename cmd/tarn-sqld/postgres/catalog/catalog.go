@@ -1,7 +1,8 @@
-// Package catalog emulates PostgreSQL's system catalogs, for commands such as \d in psql. DuckDB runs the queries on views that
-// have PostgreSQL's names and columns and describe the cluster's tables.
+// Package catalog emulates PostgreSQL's system catalogs, for commands such as \d in psql. DuckDB runs the queries on
+// views that have PostgreSQL's names and columns and describe the cluster's tables.
 //
-// The PostgreSQL port translates a query with a Catalog, and sends it to a node. The user's tarn-sqld process runs it with Extend.
+// The PostgreSQL port translates a query with a Catalog, and sends it to a node. The user's tarn-sqld process runs it
+// with Extend.
 package catalog
 
 import (
@@ -32,7 +33,13 @@ type Catalog struct {
 // Statement returns the request that runs a query in Tarn's dialect on the emulated system catalogs.
 func (c *Catalog) Statement(st syntax.Statement, parameters wire.Parameters) wire.Statement {
 	session := c.Session
-	return wire.Statement{SQL: translate(st, session), Parameters: parameters, TimeZone: c.TimeZone, ExactDecimals: true, Postgres: &session}
+	return wire.Statement{
+		SQL:           translate(st, session),
+		Parameters:    parameters,
+		TimeZone:      c.TimeZone,
+		ExactDecimals: true,
+		Postgres:      &session,
+	}
 }
 
 // Parameters returns the parameter types of a statement by number, as far as they can be inferred.
@@ -83,8 +90,11 @@ func (x extension) Extend(ctx context.Context, conn *duck.Conn, text string) err
 	})
 	d.load = sync.OnceValue(func() error {
 		all, err := x.tables.List(ctx)
-		if x.session.Settings["application_name"] == "pg_dump" { // it would fail at a large or archived object; the login warns it
-			all.Tables = slices.DeleteFunc(slices.Clone(all.Tables), func(t wire.TableInfo) bool { return t.Options.Bucket != nil })
+		if x.session.Settings["application_name"] == "pg_dump" {
+			// it would fail at a large or archived object; the login warns it
+			all.Tables = slices.DeleteFunc(slices.Clone(all.Tables), func(t wire.TableInfo) bool {
+				return t.Options.Bucket != nil
+			})
 		}
 		d.objects = newObjects(all)
 		d.views = sync.OnceValues(func() (map[string]*arrow.Schema, error) { return x.tables.ViewColumns(ctx, all) })
@@ -99,8 +109,8 @@ func (x extension) Extend(ctx context.Context, conn *duck.Conn, text string) err
 	return nil
 }
 
-// Knows reports whether the catalog should run a statement: it names a PostgreSQL system object, or it reads no table, like the
-// SELECT 1 with which tools test a connection.
+// Knows reports whether the catalog should run a statement: it names a PostgreSQL system object, or it reads no table,
+// like the SELECT 1 with which tools test a connection.
 func Knows(st syntax.Statement) bool {
 	if first := st.Word(0); first != "SELECT" && first != "WITH" && first != "VALUES" {
 		return false

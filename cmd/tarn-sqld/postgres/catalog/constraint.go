@@ -22,11 +22,15 @@ func (d *definer) constraintTable() duck.Table {
 	var rows [][]any
 	for _, o := range d.objects {
 		if key := o.info.Options.PrimaryKey; len(key) > 0 {
-			rows = append(rows, []any{o.constraints[0], o.oid, o.info.PrimaryKeyName(), "p", columnList(key), o.positions(key)})
+			rows = append(rows, []any{
+				o.constraints[0], o.oid, o.info.PrimaryKeyName(), "p", columnList(key), o.positions(key),
+			})
 		}
 		for i, check := range o.info.Options.Checks {
 			condition := portable(check.Condition.String())
-			rows = append(rows, []any{o.constraints[1+i], o.oid, check.Name, "c", condition, o.positions(columnsIn(check.Condition))})
+			rows = append(rows, []any{
+				o.constraints[1+i], o.oid, check.Name, "c", condition, o.positions(columnsIn(check.Condition)),
+			})
 		}
 	}
 	names := []string{"oid", "relid", "name", "kind", "condition", "keys"}
@@ -69,7 +73,8 @@ var reserved = strings.Fields(`all analyse analyze and any array as asc asymmetr
 
 // identifier quotes a name if PostgreSQL needs that.
 func identifier(name string) string {
-	if strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_0123456789") != "" || name < "_" || slices.Contains(reserved, name) {
+	if strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_0123456789") != "" || name < "_" ||
+		slices.Contains(reserved, name) {
 		return syntax.QuoteName(name)
 	}
 	return name
@@ -82,8 +87,8 @@ func tableOf(names []string, types []arrow.DataType, rows [][]any) duck.Table {
 // portable returns a stored expression in PostgreSQL's spelling.
 func portable(text string) string { return dialect.Portable(syntax.First(text)).String() }
 
-// portableDefault returns a column's default in PostgreSQL's spelling. Only DuckDB may have the syntax of a compound constant,
-// such as INTERVAL 1 DAY, so that is replaced by its value.
+// portableDefault returns a column's default in PostgreSQL's spelling. Only DuckDB may have the syntax of a compound
+// constant, such as INTERVAL 1 DAY, so that is replaced by its value.
 func portableDefault(f schema.Field) string {
 	st := syntax.First(f.Default.SQL)
 	isSimple := len(st.Tokens) == 1 || (len(st.Tokens) == 2 && st.IsSymbol(0, "-"))

@@ -14,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// The emulated system views and functions. Each line of empty.txt defines a view without rows: its name and its columns, which
-// are BIGINT unless a type follows the colon.
+// The emulated system views and functions. Each line of empty.txt defines a view without rows: its name and its
+// columns, which are BIGINT unless a type follows the colon.
 var (
 	//go:embed catalog.sql
 	catalogSQL string
@@ -43,7 +43,13 @@ var definitions = sync.OnceValue(func() map[string]definition {
 	return all
 })
 
-var columnTypes = map[string]string{"": "BIGINT", "text": "VARCHAR", "bool": "BOOLEAN", "list": "BIGINT[]", "texts": "VARCHAR[]"}
+var columnTypes = map[string]string{
+	"":      "BIGINT",
+	"text":  "VARCHAR",
+	"bool":  "BOOLEAN",
+	"list":  "BIGINT[]",
+	"texts": "VARCHAR[]",
+}
 
 func noRows(columns string) string {
 	var items []string
@@ -118,6 +124,7 @@ func (d *definer) add(name string) error {
 		path = append(path, syntax.QuoteText(schema))
 	}
 	texts := strings.NewReplacer("$catalogs", catalogMap(), "$pid", strconv.FormatInt(d.session.ID, 10),
-		"$user", syntax.QuoteText(d.session.User), "$database", syntax.QuoteText(d.session.Database), "$path", "["+strings.Join(path, ", ")+"]")
+		"$user", syntax.QuoteText(d.session.User), "$database", syntax.QuoteText(d.session.Database), "$path",
+		"["+strings.Join(path, ", ")+"]")
 	return d.conn.Define(texts.Replace(found.text))
 }

@@ -51,8 +51,8 @@ func newObjects(all wire.TableList) []object {
 // firstOID is the first OID that PostgreSQL does not reserve.
 const firstOID = 16384
 
-// number assigns each table, view and schema an OID. It is a hash of the object's id, so it is the same in all sessions and on
-// all nodes.
+// number assigns each table, view and schema an OID. It is a hash of the object's id, so it is the same in all sessions
+// and on all nodes.
 func number(all []object) {
 	slices.SortFunc(all, func(a, b object) int { return cmp.Compare(a.info.ID, b.info.ID) })
 	next := oids{}.next

@@ -23,8 +23,8 @@ func SearchPath(setting string) []string {
 	return path
 }
 
-// Qualify adds schemas to the unqualified table names of a statement. schemas maps lower-case table names to their schema, and
-// pg_temp to the session's temporary schema. If lines is in shop:
+// Qualify adds schemas to the unqualified table names of a statement. schemas maps lower-case table names to their
+// schema, and pg_temp to the session's temporary schema. If lines is in shop:
 //
 //	SELECT lines.id FROM lines JOIN orders USING (id)
 //	SELECT lines.id FROM "shop".lines JOIN orders USING (id)
@@ -60,7 +60,8 @@ func QualifyNew(st syntax.Statement, schema string) syntax.Statement {
 	return qualified
 }
 
-// NewName returns the index of the token that starts the new name in CREATE TABLE, CREATE VIEW or UNDROP TABLE … AS, and otherwise 0.
+// NewName returns the index of the token that starts the new name in CREATE TABLE, CREATE VIEW or UNDROP TABLE … AS,
+// and otherwise 0.
 func NewName(st syntax.Statement) int {
 	if last := len(st.Tokens) - 1; st.Is(0, "undrop") && st.Is(last-1, "as") {
 		return last

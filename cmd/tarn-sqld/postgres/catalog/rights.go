@@ -13,7 +13,8 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 )
 
-// rights is what SHOW ROLES, SHOW GRANTS and SHOW POLICIES tell the caller. It has all memberships and grants of each listed role.
+// rights is what SHOW ROLES, SHOW GRANTS and SHOW POLICIES tell the caller. It has all memberships and grants of each
+// listed role.
 type rights struct {
 	list   wire.RightsList
 	roles  map[string]*role // by the name in list
@@ -48,7 +49,12 @@ const (
 var includes = map[string][]string{admin: {writer}, writer: {reader}}
 
 func newRights(list wire.RightsList) *rights {
-	r := &rights{list: list, owners: map[objectKey]*role{}, grants: map[objectKey][]wire.GrantInfo{}, secured: map[string]bool{}}
+	r := &rights{
+		list:    list,
+		owners:  map[objectKey]*role{},
+		grants:  map[objectKey][]wire.GrantInfo{},
+		secured: map[string]bool{},
+	}
 	r.roles = map[string]*role{wire.Public: {name: wire.Public}, admin: {oid: 10, name: admin}} // OIDs as in PostgreSQL
 	ids := oids{}
 	add := func(name string) *role {
@@ -58,7 +64,8 @@ func newRights(list wire.RightsList) *rights {
 		return r.roles[name]
 	}
 
-	for _, info := range append(list.Roles, list.Caller) { // the caller is last, because a token may have the name of a role
+	// the caller is last, because a token may have the name of a role
+	for _, info := range append(list.Roles, list.Caller) {
 		next := add(info.Name)
 		if other := r.roles[next.name]; other != nil {
 			other.isListed = false
@@ -70,7 +77,8 @@ func newRights(list wire.RightsList) *rights {
 	for _, g := range list.Grants {
 		key := objectKey{g.Type == "schema", g.Object}
 		switch grantee := add(g.Grantee); {
-		case g.Privilege == "OWNER" && list.ReadOnly && g.Grantee == list.Caller.Name: // a former token of a writer had the same name
+		case g.Privilege == "OWNER" && list.ReadOnly && g.Grantee == list.Caller.Name:
+			// a former token of a writer had the same name
 			r.owners[key] = add(wire.CredentialOwner + g.Grantee)
 		case g.Privilege == "OWNER":
 			r.owners[key] = grantee
@@ -121,8 +129,8 @@ func (o object) privileges() wire.Privileges {
 // aclLetters has PostgreSQL's letters for wire.PrivilegeNames.
 const aclLetters = "rawdDUC"
 
-// acl returns the access control list of an object or column, with an aclitem on each line, or "" if there are no grants. The grantor
-// is always the owner, as in PostgreSQL for the grants of a superuser.
+// acl returns the access control list of an object or column, with an aclitem on each line, or "" if there are no
+// grants. The grantor is always the owner, as in PostgreSQL for the grants of a superuser.
 func (r *rights) acl(o object, column string) string {
 	letters := map[*role]string{}
 	var grantees []*role
@@ -157,10 +165,16 @@ func (r *role) aclName() string {
 func (d *definer) roleTable() duck.Table {
 	var rows [][]any
 	for name, r := range d.rights.roles {
-		rows = append(rows, []any{r.oid, r.name, r.aclName(), r.isListed, r.login, slices.Contains(d.rights.closure(name), admin)})
+		rows = append(rows, []any{
+			r.oid, r.name, r.aclName(), r.isListed, r.login, slices.Contains(d.rights.closure(name), admin),
+		})
 	}
 	slices.SortFunc(rows, func(a, b []any) int { return cmp.Compare(a[1].(string), b[1].(string)) })
-	return tableOf([]string{"oid", "name", "quoted", "listed", "login", "super"}, []arrow.DataType{integers, texts, texts, bools, bools, bools}, rows)
+	return tableOf(
+		[]string{"oid", "name", "quoted", "listed", "login", "super"},
+		[]arrow.DataType{integers, texts, texts, bools, bools, bools},
+		rows,
+	)
 }
 
 // memberTable pairs each listed role with the roles whose privileges it has.
@@ -174,7 +188,8 @@ func (d *definer) memberTable() duck.Table {
 	return tableOf([]string{"member", "roleid", "direct"}, []arrow.DataType{integers, integers, bools}, rows)
 }
 
-// grantTable has the privileges of grantees and owners, and the privileges that reader and writer have without a grant. num is 0 for a whole object.
+// grantTable has the privileges of grantees and owners, and the privileges that reader and writer have without a grant.
+// num is 0 for a whole object.
 func (d *definer) grantTable() duck.Table {
 	var rows [][]any
 	for _, o := range d.objects {
@@ -194,7 +209,11 @@ func (d *definer) grantTable() duck.Table {
 			}
 		}
 	}
-	return tableOf([]string{"objid", "num", "grantee", "privilege", "implied"}, []arrow.DataType{integers, integers, integers, texts, bools}, rows)
+	return tableOf(
+		[]string{"objid", "num", "grantee", "privilege", "implied"},
+		[]arrow.DataType{integers, integers, integers, texts, bools},
+		rows,
+	)
 }
 
 // position returns the number of a table's column, or 0.
@@ -213,7 +232,10 @@ func (d *definer) policyTable() duck.Table {
 	for _, p := range d.rights.list.Policies {
 		oid := ids.next(p.Table + " policy " + p.Name)
 		for _, name := range p.Roles {
-			rows = append(rows, []any{oid, tables[p.Table], p.Name, p.Command, !p.Restrictive, d.rights.roles[name].oid, portable(p.Using), portable(p.Check)})
+			rows = append(rows, []any{
+				oid, tables[p.Table], p.Name, p.Command, !p.Restrictive, d.rights.roles[name].oid, portable(p.Using),
+				portable(p.Check),
+			})
 		}
 	}
 	names := []string{"oid", "relid", "name", "command", "permissive", "roleid", "using_condition", "check_condition"}

@@ -10,8 +10,18 @@ import (
 
 // catalogOIDs has the OIDs of the system catalogs whose rows have comments or dependencies.
 var catalogOIDs = map[string]int{
-	"pg_type": 1247, "pg_attribute": 1249, "pg_proc": 1255, "pg_class": 1259, "pg_database": 1262, "pg_am": 2601, "pg_attrdef": 2604, "pg_constraint": 2606,
-	"pg_namespace": 2615, "pg_rewrite": 2618, "pg_extension": 3079, "pg_policy": 3256,
+	"pg_type":       1247,
+	"pg_attribute":  1249,
+	"pg_proc":       1255,
+	"pg_class":      1259,
+	"pg_database":   1262,
+	"pg_am":         2601,
+	"pg_attrdef":    2604,
+	"pg_constraint": 2606,
+	"pg_namespace":  2615,
+	"pg_rewrite":    2618,
+	"pg_extension":  3079,
+	"pg_policy":     3256,
 }
 
 // catalogMap returns catalogOIDs as a MAP literal.
@@ -46,7 +56,8 @@ func tableOIDs(st syntax.Statement, _ Session) {
 // ownerOID returns the OID of the catalog with an alias, or else of the outermost catalog, for the column at token i.
 func ownerOID(st syntax.Statement, tables []syntax.Table, i int, alias string) int {
 	for _, t := range tables {
-		if (alias != "" && (t.Alias == alias || t.Name == alias)) || (alias == "" && t.Start > i && depth(st, t.Start) == depth(st, i)) {
+		if (alias != "" && (t.Alias == alias || t.Name == alias)) ||
+			(alias == "" && t.Start > i && depth(st, t.Start) == depth(st, i)) {
 			return catalogOIDs[t.Name]
 		}
 	}
@@ -63,7 +74,9 @@ func depth(st syntax.Statement, i int) (n int) {
 // isResultColumn reports whether the tokens from first to last are a whole item of the outermost select list.
 func isResultColumn(st syntax.Statement, first, last int) bool {
 	isItem := (is(st, first-1, "select") || is(st, first-1, ",")) && (is(st, last+1, ",") || is(st, last+1, "from"))
-	from := slices.IndexFunc(st.Tables(), func(t syntax.Table) bool { return t.Start < first && depth(st, t.Start) == 0 })
+	from := slices.IndexFunc(st.Tables(), func(t syntax.Table) bool {
+		return t.Start < first && depth(st, t.Start) == 0
+	})
 	return isItem && from < 0 && depth(st, first) == 0
 }
 
@@ -73,7 +86,8 @@ var (
 	functionColumns = []string{"typinput", "typoutput", "typreceive", "typsend"}
 )
 
-// textForms formats the columns of the types int2vector, oidvector and regproc where they are results or are cast to text.
+// textForms formats the columns of the types int2vector, oidvector and regproc where they are results or are cast to
+// text.
 func textForms(st syntax.Statement, _ Session) {
 	for i, t := range st.Tokens {
 		prefix := "array_to_string("
@@ -100,8 +114,8 @@ func textForms(st syntax.Statement, _ Session) {
 	}
 }
 
-// typeIntrospection replaces asyncpg's recursive query for the types in $1. Its own result has array types, for which asyncpg
-// would run it again.
+// typeIntrospection replaces asyncpg's recursive query for the types in $1. Its own result has array types, for which
+// asyncpg would run it again.
 func typeIntrospection(st syntax.Statement, _ Session) {
 	if is(st, 0, "with", "recursive", "typeinfo_tree") {
 		st.Replace(0, len(st.Tokens), "SELECT * FROM tarn_typeinfo($1::BIGINT[])")

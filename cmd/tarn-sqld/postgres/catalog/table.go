@@ -28,9 +28,11 @@ var sources = map[string]func(*definer) duck.Table{
 	"tarn_policies":     (*definer).policyTable,
 }
 
-// table returns a DuckDB table of int64, string and bool values, whose rows are generated on read. Columns that are not read
-// may have any value.
-func table(names []string, types []arrow.DataType, count int, rows func(columns []int) (iter.Seq[[]any], error)) duck.Table {
+// table returns a DuckDB table of int64, string and bool values, whose rows are generated on read. Columns that are not
+// read may have any value.
+func table(
+	names []string, types []arrow.DataType, count int, rows func(columns []int) (iter.Seq[[]any], error),
+) duck.Table {
 	var fields []arrow.Field
 	for i, name := range names {
 		fields = append(fields, arrow.Field{Name: name, Type: types[i]})
@@ -84,8 +86,13 @@ func build(all *arrow.Schema, rows iter.Seq[[]any]) arrow.RecordBatch {
 }
 
 func (d *definer) objectTable() duck.Table {
-	names := []string{"oid", "kind", "schema", "name", "rows", "bytes", "query", "comment", "owner", "acl", "secured", "populated", "columns"}
-	types := []arrow.DataType{integers, texts, texts, texts, integers, integers, texts, texts, integers, texts, bools, bools, integers}
+	names := []string{
+		"oid", "kind", "schema", "name", "rows", "bytes", "query", "comment", "owner", "acl", "secured", "populated",
+		"columns",
+	}
+	types := []arrow.DataType{
+		integers, texts, texts, texts, integers, integers, texts, texts, integers, texts, bools, bools, integers,
+	}
 	return table(names, types, len(d.objects), func(columns []int) (iter.Seq[[]any], error) {
 		width := func(object) int { return 0 }
 		if slices.Contains(columns, len(names)-1) {
@@ -110,15 +117,17 @@ func (d *definer) objectTable() duck.Table {
 
 // rightsFor asks the node for the rights only if a scan reads a column that depends on them.
 func (d *definer) rightsFor(names []string, columns []int) (*rights, error) {
-	if !slices.ContainsFunc(columns, func(c int) bool { return names[c] == "owner" || names[c] == "acl" || names[c] == "secured" }) {
+	if !slices.ContainsFunc(columns, func(c int) bool {
+		return names[c] == "owner" || names[c] == "acl" || names[c] == "secured"
+	}) {
 		return newRights(wire.RightsList{}), nil
 	}
 	err := d.loadRights()
 	return d.rights, err
 }
 
-// columnsOf returns the columns of a table or view. That makes DuckDB bind all views, so it is not called for statements that
-// only list names, such as \d.
+// columnsOf returns the columns of a table or view. That makes DuckDB bind all views, so it is not called for
+// statements that only list names, such as \d.
 func (d *definer) columnsOf(o object) []schema.Field {
 	if o.kind != "v" {
 		return o.info.Schema.Schema().Fields
@@ -161,7 +170,10 @@ func (d *definer) columnRows(r *rights) (iter.Seq[[]any], error) {
 		for _, o := range d.objects {
 			for n, f := range d.columnsOf(o) {
 				t := typeOf(f.Type)
-				if !yield([]any{o.oid, int64(n + 1), f.Name, int64(t.OID), int64(t.Modifier), !f.Nullable, portableDefault(f), f.Doc, r.acl(o, f.Name)}) {
+				if !yield([]any{
+					o.oid, int64(n + 1), f.Name, int64(t.OID), int64(t.Modifier), !f.Nullable, portableDefault(f),
+					f.Doc, r.acl(o, f.Name),
+				}) {
 					return
 				}
 			}
@@ -178,13 +190,14 @@ func typeOf(t arrow.DataType) value.Type {
 
 func (d *definer) settingTable() duck.Table {
 	settings := d.session.Settings
-	return table([]string{"name", "setting"}, []arrow.DataType{texts, texts}, len(settings), func([]int) (iter.Seq[[]any], error) {
-		return func(yield func([]any) bool) {
-			for _, name := range slices.Sorted(maps.Keys(settings)) {
-				if !yield([]any{name, settings[name]}) {
-					return
+	return table([]string{"name", "setting"}, []arrow.DataType{texts, texts}, len(settings),
+		func([]int) (iter.Seq[[]any], error) {
+			return func(yield func([]any) bool) {
+				for _, name := range slices.Sorted(maps.Keys(settings)) {
+					if !yield([]any{name, settings[name]}) {
+						return
+					}
 				}
-			}
-		}, nil
-	})
+			}, nil
+		})
 }

@@ -9,10 +9,12 @@ import (
 
 // rules are the steps of translate.
 var rules = []func(syntax.Statement, Session){
-	typeIntrospection, dropSchemas, dropCollations, tableOIDs, textForms, nameSeries, unnestSeries, searchArrays, castObjects, castTypes, nameSession,
+	typeIntrospection, dropSchemas, dropCollations, tableOIDs, textForms, nameSeries, unnestSeries, searchArrays,
+	castObjects, castTypes, nameSession,
 }
 
-// translate rewrites a statement in Tarn's dialect for the emulated catalogs, because DuckDB lacks their schemas and OID types.
+// translate rewrites a statement in Tarn's dialect for the emulated catalogs, because DuckDB lacks their schemas and
+// OID types.
 func translate(st syntax.Statement, s Session) string {
 	text := st.String()
 	for _, rule := range rules {
@@ -66,9 +68,9 @@ func dropCollations(st syntax.Statement, _ Session) {
 	}
 }
 
-// nameSeries rewrites functions in FROM for DuckDB. generate_series(1, 3) s becomes generate_series(1, 3) s(s), because in
-// PostgreSQL the alias also names the column. string_to_array(…) s becomes (SELECT string_to_array(…)) s(s), because DuckDB
-// allows no scalar function there.
+// nameSeries rewrites functions in FROM for DuckDB. generate_series(1, 3) s becomes generate_series(1, 3) s(s), because
+// in PostgreSQL the alias also names the column. string_to_array(…) s becomes (SELECT string_to_array(…)) s(s), because
+// DuckDB allows no scalar function there.
 func nameSeries(st syntax.Statement, _ Session) {
 	for i := len(st.Tokens) - 1; i >= 0; i-- { // inFrom counts the brackets before i, which are not changed yet
 		isTable := is(st, i, "generate_series", "(")
@@ -93,7 +95,8 @@ func nameSeries(st syntax.Statement, _ Session) {
 	}
 }
 
-// unnestSeries wraps generate_series in unnest() outside FROM, because there it yields rows in PostgreSQL but a list in DuckDB.
+// unnestSeries wraps generate_series in unnest() outside FROM, because there it yields rows in PostgreSQL but a list in
+// DuckDB.
 func unnestSeries(st syntax.Statement, _ Session) {
 	if !slices.ContainsFunc(st.Tokens, func(t syntax.Token) bool { return t.Is("from") }) {
 		return
@@ -109,8 +112,8 @@ func unnestSeries(st syntax.Statement, _ Session) {
 	}
 }
 
-// searchArrays rewrites the translation of x = ANY(array_column) as x IN array_column, because DuckDB treats ANY as a subquery, which it rejects
-// in an outer join condition.
+// searchArrays rewrites the translation of x = ANY(array_column) as x IN array_column, because DuckDB treats ANY as a
+// subquery, which it rejects in an outer join condition.
 func searchArrays(st syntax.Statement, _ Session) {
 	for i := range st.Tokens {
 		if !is(st, i, "=", "any", "(", "coalesce", "(") {
@@ -138,7 +141,8 @@ func inFrom(st syntax.Statement, i int) bool {
 			depth++
 		case depth == 0 && (is(st, i, "from") || is(st, i, "join")):
 			return true
-		case depth == 0 && (is(st, i, "select") || is(st, i, "where") || is(st, i, "on") || is(st, i, "by") || is(st, i, "having")):
+		case depth == 0 &&
+			(is(st, i, "select") || is(st, i, "where") || is(st, i, "on") || is(st, i, "by") || is(st, i, "having")):
 			return false
 		}
 	}
@@ -200,12 +204,22 @@ func castObjects(st syntax.Statement, _ Session) {
 
 // types maps system catalog types that DuckDB lacks to replacements.
 var types = map[string]string{
-	"name": "VARCHAR", "cstring": "VARCHAR", "unknown": "VARCHAR", "pg_node_tree": "VARCHAR", "sql_identifier": "VARCHAR", "character_data": "VARCHAR", "yes_or_no": "VARCHAR",
-	"xid": "BIGINT", "cid": "BIGINT", "cardinal_number": "INTEGER", "int2vector": "BIGINT[]", "oidvector": "BIGINT[]",
+	"name":            "VARCHAR",
+	"cstring":         "VARCHAR",
+	"unknown":         "VARCHAR",
+	"pg_node_tree":    "VARCHAR",
+	"sql_identifier":  "VARCHAR",
+	"character_data":  "VARCHAR",
+	"yes_or_no":       "VARCHAR",
+	"xid":             "BIGINT",
+	"cid":             "BIGINT",
+	"cardinal_number": "INTEGER",
+	"int2vector":      "BIGINT[]",
+	"oidvector":       "BIGINT[]",
 }
 
-// castTypes replaces PostgreSQL types that DuckDB lacks in casts: 'orders'::name → 'orders'::VARCHAR, and likewise CAST(… AS
-// name).
+// castTypes replaces PostgreSQL types that DuckDB lacks in casts: 'orders'::name → 'orders'::VARCHAR, and likewise
+// CAST(… AS name).
 func castTypes(st syntax.Statement, _ Session) {
 	for i, t := range st.Tokens {
 		plain := types[t.Name()]
@@ -256,13 +270,15 @@ func opening(st syntax.Statement, i int) int {
 // isText reports whether the tokens [first, end) are a string literal, a parameter or a cast to text.
 func isText(st syntax.Statement, first, end int) bool {
 	last := st.Tokens[end-1]
-	return (end == first+1 && (last.Kind == syntax.Text || last.Kind == syntax.Parameter)) || (end > first+1 && is(st, end-2, "::") && (last.Is("text") || last.Is("varchar")))
+	return (end == first+1 && (last.Kind == syntax.Text || last.Kind == syntax.Parameter)) ||
+		(end > first+1 && is(st, end-2, "::") && (last.Is("text") || last.Is("varchar")))
 }
 
 // sessionWord reports whether token i is a session keyword, such as current_user.
 func sessionWord(st syntax.Statement, i int) bool {
 	t := st.Tokens[i]
-	known := t.Is("current_user") || t.Is("session_user") || t.Is("current_role") || t.Is("user") || t.Is("current_catalog") || t.Is("current_schema")
+	known := t.Is("current_user") || t.Is("session_user") || t.Is("current_role") || t.Is("user") ||
+		t.Is("current_catalog") || t.Is("current_schema")
 	return known && !is(st, i+1, "(") && !is(st, i-1, ".") && !is(st, i-1, "as")
 }
 

@@ -12,9 +12,15 @@ var session = Session{User: "ana", Database: "shop", Settings: map[string]string
 func TestTranslate(t *testing.T) {
 	for _, test := range []struct{ text, want string }{
 		{"SELECT relname FROM pg_catalog.pg_class c", "SELECT relname FROM pg_class c"},
-		{`SELECT * FROM information_schema.tables, "information_schema"."columns"`, "SELECT * FROM information_schema_tables, information_schema_columns"},
+		{
+			`SELECT * FROM information_schema.tables, "information_schema"."columns"`,
+			"SELECT * FROM information_schema_tables, information_schema_columns",
+		},
 		{"SELECT c.tableoid FROM pg_class c", "SELECT 1259 AS tableoid FROM pg_class c"},
-		{"SELECT i.indkey, indkey[0] FROM pg_index i", "SELECT array_to_string(i.indkey, ' ') AS indkey, indkey[1 + 0] FROM pg_index i"},
+		{
+			"SELECT i.indkey, indkey[0] FROM pg_index i",
+			"SELECT array_to_string(i.indkey, ' ') AS indkey, indkey[1 + 0] FROM pg_index i",
+		},
 		{"a.num=ANY(coalesce(i.keys,[NULL]))AND b", "a.num IN i.keys AND b"},
 		{"'a b'::regclass", "tarn_to_regclass('a b')"},
 		{"c.oid::pg_catalog.regclass::text", "tarn_from_regclass(c.oid)::text"},
@@ -22,12 +28,27 @@ func TestTranslate(t *testing.T) {
 		{"f(a, (b))::regtype", "tarn_from_regtype(f(a, (b)))"},
 		{"CAST('a' AS regclass), CAST(b AS regtype)", "tarn_to_regclass('a'  ), tarn_from_regtype(b  )"},
 		{"SELECT current_user, u.user, 1 AS user FROM t", `SELECT 'ana', u.user, 1 AS user FROM t`},
-		{"SELECT current_setting('search_path') AS a, current_setting($1, true) AS b", "SELECT 'public' AS a, tarn_setting($1, true) AS b"},
-		{"SELECT generate_series(1, 2) x FROM generate_series(1, 2) AS s", "SELECT unnest(generate_series(1, 2)) x FROM generate_series(1, 2) AS s(s)"},
-		{"SELECT s FROM t, pg_string_to_array('a', ',') s", "SELECT s FROM t, (SELECT pg_string_to_array('a', ',')) s(s)"},
-		{"SELECT s[i] FROM pg_string_to_array('a', ',') s, generate_series(1, 2) i", "SELECT s[i] FROM (SELECT pg_string_to_array('a', ',')) s(s), generate_series(1, 2) i(i)"},
+		{
+			"SELECT current_setting('search_path') AS a, current_setting($1, true) AS b",
+			"SELECT 'public' AS a, tarn_setting($1, true) AS b",
+		},
+		{
+			"SELECT generate_series(1, 2) x FROM generate_series(1, 2) AS s",
+			"SELECT unnest(generate_series(1, 2)) x FROM generate_series(1, 2) AS s(s)",
+		},
+		{
+			"SELECT s FROM t, pg_string_to_array('a', ',') s",
+			"SELECT s FROM t, (SELECT pg_string_to_array('a', ',')) s(s)",
+		},
+		{
+			"SELECT s[i] FROM pg_string_to_array('a', ',') s, generate_series(1, 2) i",
+			"SELECT s[i] FROM (SELECT pg_string_to_array('a', ',')) s(s), generate_series(1, 2) i(i)",
+		},
 		{"a = ANY(SELECT b) AND a = ANY(f(b))", "a = ANY(SELECT b) AND a = ANY(f(b))"},
-		{"SELECT name::name AS name, CAST(a AS information_schema.cardinal_number) FROM (SELECT 1 AS name)", "SELECT name::VARCHAR AS name, CAST(a AS INTEGER) FROM (SELECT 1 AS name)"},
+		{
+			"SELECT name::name AS name, CAST(a AS information_schema.cardinal_number) FROM (SELECT 1 AS name)",
+			"SELECT name::VARCHAR AS name, CAST(a AS INTEGER) FROM (SELECT 1 AS name)",
+		},
 		{"SELECT ')(' a -- ::regclass\n, 'pg_catalog.x' b", "SELECT ')(' a -- ::regclass\n, 'pg_catalog.x' b"},
 		{"::regclass", "::regclass"},
 		{"a ~", "a ~"},
@@ -61,7 +82,10 @@ func TestKnows(t *testing.T) {
 }
 
 func FuzzTranslate(f *testing.F) {
-	for _, text := range []string{"CAST(a AS regclass)", "x::regclass", "format('", "generate_series(", "OPERATOR(~)", "information_schema.tables", "limit '", "\"::regtype"} {
+	for _, text := range []string{
+		"CAST(a AS regclass)", "x::regclass", "format('", "generate_series(", "OPERATOR(~)",
+		"information_schema.tables", "limit '", "\"::regtype",
+	} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -74,9 +98,18 @@ func FuzzTranslate(f *testing.F) {
 
 func TestQualify(t *testing.T) {
 	for _, test := range []struct{ text, want string }{
-		{"SELECT a.x FROM a, b JOIN \"A\" c ON c.a = a.a", "SELECT a.x FROM \"s\".a, b JOIN \"s\".\"A\" c ON c.a = a.a"},
-		{"SELECT a, extract(day FROM a) FROM b WHERE a IS DISTINCT FROM a", "SELECT a, extract(day FROM a) FROM b WHERE a IS DISTINCT FROM a"},
-		{"SELECT * FROM (FROM a) WHERE x IN (SELECT a FROM a)", "SELECT * FROM (FROM \"s\".a) WHERE x IN (SELECT a FROM \"s\".a)"},
+		{
+			"SELECT a.x FROM a, b JOIN \"A\" c ON c.a = a.a",
+			"SELECT a.x FROM \"s\".a, b JOIN \"s\".\"A\" c ON c.a = a.a",
+		},
+		{
+			"SELECT a, extract(day FROM a) FROM b WHERE a IS DISTINCT FROM a",
+			"SELECT a, extract(day FROM a) FROM b WHERE a IS DISTINCT FROM a",
+		},
+		{
+			"SELECT * FROM (FROM a) WHERE x IN (SELECT a FROM a)",
+			"SELECT * FROM (FROM \"s\".a) WHERE x IN (SELECT a FROM \"s\".a)",
+		},
 		{"INSERT INTO b (a) (SELECT a FROM a)", "INSERT INTO b (a) (SELECT a FROM \"s\".a)"},
 		{"WITH a AS (SELECT 1) SELECT * FROM a", "WITH a AS (SELECT 1) SELECT * FROM a"},
 		{"SELECT * FROM pg_temp.a, shop.a", "SELECT * FROM \"s\".a, shop.a"},
@@ -87,21 +120,45 @@ func TestQualify(t *testing.T) {
 		{"COPY a FROM a", "COPY S.a FROM a"},
 		{"TRUNCATE a", "TRUNCATE S.a"},
 		{"TRUNCATE TABLE ONLY a", "TRUNCATE TABLE ONLY S.a"},
-		{"DELETE FROM a USING b, a JOIN a x USING (a) WHERE a.a IN (TABLE a)", "DELETE FROM S.a USING b, S.a JOIN S.a x USING (a) WHERE a.a IN (TABLE S.a)"},
-		{"MERGE INTO a USING a x USING (a) WHEN MATCHED THEN UPDATE SET a = 1, a = 2", "MERGE INTO S.a USING S.a x USING (a) WHEN MATCHED THEN UPDATE SET a = 1, a = 2"},
-		{"MERGE INTO b USING (a JOIN a c USING (a)) ON true WHEN MATCHED THEN DELETE", "MERGE INTO b USING (S.a JOIN S.a c USING (a)) ON true WHEN MATCHED THEN DELETE"},
-		{"WITH b AS (SELECT 1) UPDATE a SET a = 1, b = a FROM b, a x", "WITH b AS (SELECT 1) UPDATE S.a SET a = 1, b = a FROM b, S.a x"},
+		{
+			"DELETE FROM a USING b, a JOIN a x USING (a) WHERE a.a IN (TABLE a)",
+			"DELETE FROM S.a USING b, S.a JOIN S.a x USING (a) WHERE a.a IN (TABLE S.a)",
+		},
+		{
+			"MERGE INTO a USING a x USING (a) WHEN MATCHED THEN UPDATE SET a = 1, a = 2",
+			"MERGE INTO S.a USING S.a x USING (a) WHEN MATCHED THEN UPDATE SET a = 1, a = 2",
+		},
+		{
+			"MERGE INTO b USING (a JOIN a c USING (a)) ON true WHEN MATCHED THEN DELETE",
+			"MERGE INTO b USING (S.a JOIN S.a c USING (a)) ON true WHEN MATCHED THEN DELETE",
+		},
+		{
+			"WITH b AS (SELECT 1) UPDATE a SET a = 1, b = a FROM b, a x",
+			"WITH b AS (SELECT 1) UPDATE S.a SET a = 1, b = a FROM b, S.a x",
+		},
 		{"INSERT INTO a (a) TABLE a", "INSERT INTO S.a (a) TABLE S.a"},
-		{"INSERT INTO b SELECT a FROM c ON CONFLICT (a) DO UPDATE SET a = 1, a = 2 RETURNING b, a", "INSERT INTO b SELECT a FROM c ON CONFLICT (a) DO UPDATE SET a = 1, a = 2 RETURNING b, a"},
+		{
+			"INSERT INTO b SELECT a FROM c ON CONFLICT (a) DO UPDATE SET a = 1, a = 2 RETURNING b, a",
+			"INSERT INTO b SELECT a FROM c ON CONFLICT (a) DO UPDATE SET a = 1, a = 2 RETURNING b, a",
+		},
 		{"CREATE TABLE b AS TABLE a", "CREATE TABLE b AS TABLE S.a"},
 		{"CREATE VIEW a AS FROM a SELECT a, a", "CREATE VIEW a AS FROM S.a SELECT a, a"},
 		{"DESCRIBE a", "DESCRIBE S.a"},
 		{"SUMMARIZE a", "SUMMARIZE S.a"},
 		{"PIVOT a ON a", "PIVOT S.a ON a"},
-		{"SELECT * FROM b JOIN c ON b.a = c.a, a ORDER BY b, a", "SELECT * FROM b JOIN c ON b.a = c.a, S.a ORDER BY b, a"},
-		{"SELECT f(a) DESC, a FROM a(1), LATERAL (SELECT a) x(a), a", "SELECT f(a) DESC, a FROM a(1), LATERAL (SELECT a) x(a), S.a"},
+		{
+			"SELECT * FROM b JOIN c ON b.a = c.a, a ORDER BY b, a",
+			"SELECT * FROM b JOIN c ON b.a = c.a, S.a ORDER BY b, a",
+		},
+		{
+			"SELECT f(a) DESC, a FROM a(1), LATERAL (SELECT a) x(a), a",
+			"SELECT f(a) DESC, a FROM a(1), LATERAL (SELECT a) x(a), S.a",
+		},
 		{"WITH a AS (SELECT * FROM a) SELECT * FROM a", "WITH a AS (SELECT * FROM S.a) SELECT * FROM a"},
-		{"WITH RECURSIVE a(n) AS (SELECT 1 UNION SELECT n FROM a), b AS MATERIALIZED (FROM a) SELECT * FROM a", "WITH RECURSIVE a(n) AS (SELECT 1 UNION SELECT n FROM a), b AS MATERIALIZED (FROM a) SELECT * FROM a"},
+		{
+			"WITH RECURSIVE a(n) AS (SELECT 1 UNION SELECT n FROM a), b AS MATERIALIZED (FROM a) SELECT * FROM a",
+			"WITH RECURSIVE a(n) AS (SELECT 1 UNION SELECT n FROM a), b AS MATERIALIZED (FROM a) SELECT * FROM a",
+		},
 		{"SELECT * FROM (WITH a AS (SELECT 1) FROM a) b, a", "SELECT * FROM (WITH a AS (SELECT 1) FROM a) b, S.a"},
 		{"WITH a AS (SELECT 1) INSERT INTO a SELECT * FROM a", "WITH a AS (SELECT 1) INSERT INTO S.a SELECT * FROM a"},
 		{"FETCH 1 FROM a", "FETCH 1 FROM a"},

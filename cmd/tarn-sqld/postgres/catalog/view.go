@@ -18,8 +18,8 @@ func (o object) view() *wire.View {
 	return o.info.View
 }
 
-// viewDefinition returns a view's query as pg_get_viewdef does, or "" for other objects. Tables get the schema public if the
-// search path lacks it, as in pg_dump.
+// viewDefinition returns a view's query as pg_get_viewdef does, or "" for other objects. Tables get the schema public
+// if the search path lacks it, as in pg_dump.
 func (d *definer) viewDefinition(o object) string {
 	view := o.view()
 	if view == nil {
@@ -27,7 +27,8 @@ func (d *definer) viewDefinition(o object) string {
 	}
 	st := syntax.First(view.Query)
 	for _, t := range st.Tables() {
-		if t.Schema == "" && !strings.Contains(t.Name, ".") && !strings.Contains(d.session.Settings["search_path"], "public") {
+		if t.Schema == "" && !strings.Contains(t.Name, ".") &&
+			!strings.Contains(d.session.Settings["search_path"], "public") {
 			st.Tokens[t.Start].Text = "public." + st.Tokens[t.Start].Text
 		}
 	}
@@ -47,7 +48,9 @@ func (d *definer) dependencyTable() duck.Table {
 			continue
 		}
 		for _, name := range o.view().Dependencies {
-			i := slices.IndexFunc(d.objects, func(o object) bool { return strings.EqualFold(o.info.Name, wire.JoinName(wire.SplitName(name))) })
+			i := slices.IndexFunc(d.objects, func(o object) bool {
+				return strings.EqualFold(o.info.Name, wire.JoinName(wire.SplitName(name)))
+			})
 			if i >= 0 {
 				rows = append(rows, []any{o.oid, d.objects[i].oid})
 			}

@@ -1,6 +1,6 @@
-// Package dialect translates a closed list of PostgreSQL's constructs into Tarn's dialect, which is DuckDB's. All other tokens
-// stay as they are, and a translated statement means the same when it is translated again. docs/reference/postgresql.md has
-// the list; the pg_… functions in translations are macros of package duck.
+// Package dialect translates a closed list of PostgreSQL's constructs into Tarn's dialect, which is DuckDB's. All other
+// tokens stay as they are, and a translated statement means the same when it is translated again.
+// docs/reference/postgresql.md has the list; the pg_… functions in translations are macros of package duck.
 //
 //	st := syntax.First(`DELETE FROM t WHERE s LIKE 'a\_b' AND x > 1::float`)
 //	st, err := dialect.Translate(st, dialect.Session{Database: "shop"})
@@ -23,17 +23,19 @@ type Session struct {
 	Parameters wire.Parameters
 	IsUTC      bool // the session's time zone
 
-	// Infer returns the OID of each parameter's type, or 0 if the statement does not determine it. It is called only for
-	// statements whose translation depends on types.
+	// Infer returns the OID of each parameter's type, or 0 if the statement does not determine it. It is called only
+	// for statements whose translation depends on types.
 	Infer func(syntax.Statement) ([]uint32, error)
 
-	// Columns returns the OID of each column of the statement's tables, by its name in lower case. It is 0 if they disagree.
+	// Columns returns the OID of each column of the statement's tables, by its name in lower case. It is 0 if they
+	// disagree.
 	Columns func() map[string]uint32
 }
 
 // Translate returns the statement in Tarn's dialect, or an error if it would silently have another meaning there.
 func Translate(st syntax.Statement, s Session) (syntax.Statement, error) {
-	if end := st.Closing(1); st.Is(0, "copy") && st.IsSymbol(1, "(") && end > 2 && end < len(st.Tokens) { // its options are not expressions
+	if end := st.Closing(1); st.Is(0, "copy") && st.IsSymbol(1, "(") && end > 2 && end < len(st.Tokens) {
+		// its options are not expressions
 		query, err := Translate(syntax.First(st.Until(end).From(2).String()), s)
 		return syntax.First("COPY (" + query.String() + st.From(end).String()), err
 	}
@@ -58,8 +60,8 @@ func Translate(st syntax.Statement, s Session) (syntax.Statement, error) {
 	return rewrite(st, numericCasts, castModifiers, matchOperators, lockingClauses, bound)
 }
 
-// Signature returns the properties of parameters on which Translate depends: their types, and whether they are null. ok is false if
-// a value matters too.
+// Signature returns the properties of parameters on which Translate depends: their types, and whether they are null. ok
+// is false if a value matters too.
 func Signature(parameters wire.Parameters) (_ string, ok bool) {
 	var b strings.Builder
 	for _, p := range parameters {
@@ -72,7 +74,9 @@ func Signature(parameters wire.Parameters) (_ string, ok bool) {
 }
 
 // steps are the parts of a translation that depend on types.
-var steps = []func(syntax.Statement, Session) (syntax.Statement, error){jsonColumns, typeLiterals, typeOperands, typedOperators}
+var steps = []func(syntax.Statement, Session) (syntax.Statement, error){
+	jsonColumns, typeLiterals, typeOperands, typedOperators,
+}
 
 // Normalize is the first step of Translate. DuckDB can bind its result and infer the types of the parameters.
 func Normalize(st syntax.Statement, database string) (syntax.Statement, error) {
@@ -80,7 +84,8 @@ func Normalize(st syntax.Statement, database string) (syntax.Statement, error) {
 	if err != nil {
 		return st, err
 	}
-	st, err = rewrite(st, columnNames, typeNames, typedLiterals, quantifiedLiterals, quantifiedPatterns, jsonPaths, setFunctions, synonyms, counts)
+	st, err = rewrite(st, columnNames, typeNames, typedLiterals, quantifiedLiterals, quantifiedPatterns, jsonPaths,
+		setFunctions, synonyms, counts)
 	if err != nil {
 		return st, err
 	}

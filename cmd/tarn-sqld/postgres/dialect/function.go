@@ -9,10 +9,20 @@ import (
 
 // duckNames maps the names of PostgreSQL's functions to DuckDB's.
 var duckNames = map[string]string{
-	"json_build_object": "json_object", "jsonb_build_object": "json_object", "json_build_array": "json_array", "jsonb_build_array": "json_array",
-	"json_agg": "json_group_array", "jsonb_agg": "json_group_array", "json_object_agg": "json_group_object", "jsonb_object_agg": "json_group_object",
-	"to_jsonb": "to_json", "jsonb_array_length": "pg_json_array_length", "btrim": "trim",
-	"jsonb_exists": "pg_jsonb_exists", "jsonb_exists_any": "pg_jsonb_exists_any", "jsonb_exists_all": "pg_jsonb_exists_all",
+	"json_build_object":  "json_object",
+	"jsonb_build_object": "json_object",
+	"json_build_array":   "json_array",
+	"jsonb_build_array":  "json_array",
+	"json_agg":           "json_group_array",
+	"jsonb_agg":          "json_group_array",
+	"json_object_agg":    "json_group_object",
+	"jsonb_object_agg":   "json_group_object",
+	"to_jsonb":           "to_json",
+	"jsonb_array_length": "pg_json_array_length",
+	"btrim":              "trim",
+	"jsonb_exists":       "pg_jsonb_exists",
+	"jsonb_exists_any":   "pg_jsonb_exists_any",
+	"jsonb_exists_all":   "pg_jsonb_exists_all",
 }
 
 func synonyms(e *editor, i int) {
@@ -51,8 +61,9 @@ func setFunctions(e *editor, i int) {
 
 // macros has the argument counts with which a function is replaced by the macro pg_….
 var macros = map[string][]int{
-	"round": {1}, "to_hex": {1}, "reverse": {1}, "split_part": {3}, "string_to_array": {2}, "encode": {2}, "decode": {2}, "array_length": {2},
-	"regexp_replace": {3, 4}, "regexp_split_to_array": {2}, "date_trunc": {3}, "array_to_string": {2}, "json_array_length": {1},
+	"round": {1}, "to_hex": {1}, "reverse": {1}, "split_part": {3}, "string_to_array": {2}, "encode": {2},
+	"decode": {2}, "array_length": {2}, "regexp_replace": {3, 4}, "regexp_split_to_array": {2}, "date_trunc": {3},
+	"array_to_string": {2}, "json_array_length": {1},
 }
 
 // calls translates the functions that have the same name in DuckDB, but other results.
@@ -87,14 +98,16 @@ func calls(e *editor, i int) {
 	case name == "format" && isText && strings.Contains(first, "%"):
 		e.format(i, first, arguments)
 	case name == "regexp_matches" && !e.isOneOf(i-1, "where", "and", "or", "not", "when", "on", "having"):
-		e.err = unsupported("regexp_matches is supported only as a condition").WithHint("use substring(text FROM 'pattern') or regexp_extract_all")
+		e.err = unsupported("regexp_matches is supported only as a condition").
+			WithHint("use substring(text FROM 'pattern') or regexp_extract_all")
 	}
 }
 
 // isPlainSplit reports whether split_part has the same results in DuckDB, so that the node's engine can compute it.
 func (o *outline) isPlainSplit(delimiter, position span) bool {
 	text, isText := o.text(delimiter)
-	return isText && text != "" && !o.isNotPositive(position) && !strings.ContainsAny(o.Tokens[position.start].Text, ".eE")
+	return isText && text != "" && !o.isNotPositive(position) &&
+		!strings.ContainsAny(o.Tokens[position.start].Text, ".eE")
 }
 
 func (o *outline) hasPortableFlags(s span) bool {
@@ -150,7 +163,8 @@ func (e *editor) extract(i int) {
 func (e *editor) format(i int, template string, arguments []span) {
 	texts, verbs := splitTemplate(template)
 	if len(verbs) != len(arguments)-1 || strings.Trim(verbs, "sIL") != "" {
-		e.err = unsupported("format(%s, …) is not supported", syntax.QuoteText(template)).WithHint("use %%s, %%I and %%L, with one argument each")
+		e.err = unsupported("format(%s, …) is not supported", syntax.QuoteText(template)).
+			WithHint("use %%s, %%I and %%L, with one argument each")
 		return
 	}
 	e.set(i, "concat")

@@ -15,8 +15,16 @@ import (
 
 // jsonMacros maps PostgreSQL's JSON operators to macros.
 var jsonMacros = map[string]string{
-	"->": "pg_json_get", "->>": "pg_json_get_text", "#>": "pg_json_path", "#>>": "pg_json_path_text", "||": "pg_jsonb_concat",
-	"@>": "pg_jsonb_contains", "<@": "pg_jsonb_contained", "?": "pg_jsonb_exists", "?|": "pg_jsonb_exists_any", "?&": "pg_jsonb_exists_all",
+	"->":  "pg_json_get",
+	"->>": "pg_json_get_text",
+	"#>":  "pg_json_path",
+	"#>>": "pg_json_path_text",
+	"||":  "pg_jsonb_concat",
+	"@>":  "pg_jsonb_contains",
+	"<@":  "pg_jsonb_contained",
+	"?":   "pg_jsonb_exists",
+	"?|":  "pg_jsonb_exists_any",
+	"?&":  "pg_jsonb_exists_all",
 }
 
 // Split is like syntax.Split, but translates the operators ?, ?| and ?&, which would count as parameters.
@@ -89,8 +97,8 @@ func (e *editor) jsonbCast(c cast) {
 	}
 }
 
-// typedOperators translates the operators that have a JSON operand. DuckDB would apply them to its text. PostgreSQL has them only
-// for jsonb.
+// typedOperators translates the operators that have a JSON operand. DuckDB would apply them to its text. PostgreSQL has
+// them only for jsonb.
 func typedOperators(st syntax.Statement, s Session) (syntax.Statement, error) {
 	return rewrite(st, func(e *editor, i int) {
 		jsonbComparisons(e, i, s.Parameters)
@@ -184,12 +192,14 @@ func (o *outline) isJSON(s span, parameters wire.Parameters) bool {
 		return schema.IsJSON(p.DataType())
 	}
 	isCall := o.isCall(s.start) && o.after(s.start+1) == s.end
-	return (o.Is(s.end-1, "json") && o.IsSymbol(s.end-2, "::")) || (o.Is(s.start, "json") && o.isKind(s.start+1, syntax.Text)) ||
+	return (o.Is(s.end-1, "json") && o.IsSymbol(s.end-2, "::")) ||
+		(o.Is(s.start, "json") && o.isKind(s.start+1, syntax.Text)) ||
 		(isCall && (o.Is(s.end-3, "as", "json") || o.isOneOf(s.start, jsonFunctions...)))
 }
 
 // jsonFunctions return JSON.
-var jsonFunctions = strings.Fields("pg_jsonb pg_json_get pg_json_path pg_jsonb_concat to_json json_object json_array json_group_array json_group_object")
+var jsonFunctions = strings.Fields("pg_jsonb pg_json_get pg_json_path pg_jsonb_concat to_json json_object json_array " +
+	"json_group_array json_group_object")
 
 // isObject reports whether s is a string or a string parameter with a JSON document that is not an array literal.
 func (o *outline) isObject(s span, parameters wire.Parameters) bool {

@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// jsonColumns marks the JSON columns that are used in ways which only jsonb allows, because Tarn stores jsonb as JSON text:
+// jsonColumns marks the JSON columns that are used in ways which only jsonb allows, because Tarn stores jsonb as JSON
+// text:
 //
 //	SELECT j, count(*) FROM t WHERE j <> k GROUP BY j
 //	SELECT pg_jsonb(j) AS j, count(*) FROM t WHERE j::json <> k::json GROUP BY pg_jsonb(j)
@@ -49,8 +50,10 @@ func jsonColumns(st syntax.Statement, s Session) (syntax.Statement, error) {
 func (o *outline) groupsRows() bool {
 	for i := range o.Tokens {
 		isSetOperator := o.isOneOf(i, "intersect", "except") || (o.Is(i, "union") && !o.Is(i+1, "all"))
-		if isSetOperator || o.Is(i, "group", "by") || o.Is(i, "partition", "by") || (o.Is(i, "distinct") && !o.Is(i+1, "from")) {
-			return !o.isOneOf(0, "create", "alter") || slices.ContainsFunc(o.Tokens, func(t syntax.Token) bool { return t.Is("select") })
+		if isSetOperator || o.Is(i, "group", "by") || o.Is(i, "partition", "by") ||
+			(o.Is(i, "distinct") && !o.Is(i+1, "from")) {
+			return !o.isOneOf(0, "create", "alter") ||
+				slices.ContainsFunc(o.Tokens, func(t syntax.Token) bool { return t.Is("select") })
 		}
 	}
 	return false
@@ -65,7 +68,8 @@ func (o *outline) columnReferences() (all []span) {
 	for i := range o.Tokens {
 		c := o.termFrom(i)
 		isAlias := o.Is(i-1, "as") || o.termUpTo(i).len() > 0
-		if o.isColumn(c) && !isAlias && !o.isTarget[i] && !o.isInColumnList(i) && !isTable[i] && !o.isOneOf(i-1, "table", "view") {
+		if o.isColumn(c) && !isAlias && !o.isTarget[i] && !o.isInColumnList(i) && !isTable[i] &&
+			!o.isOneOf(i-1, "table", "view") {
 			all = append(all, c)
 		}
 	}
@@ -81,7 +85,8 @@ func (o *outline) isInColumnList(i int) bool {
 	open := o.parent[i]
 	table := o.termUpTo(open)
 	return open >= 0 && !o.isQuery(open+1) && (o.isOneOf(open-1, "using", "insert", "conflict") ||
-		(table.len() > 0 && (o.isOneOf(table.start-1, "into", "as", "with", "view") || o.termUpTo(table.start).len() > 0)))
+		(table.len() > 0 &&
+			(o.isOneOf(table.start-1, "into", "as", "with", "view") || o.termUpTo(table.start).len() > 0)))
 }
 
 func (o *outline) referencedName(column span) string {
@@ -93,13 +98,17 @@ func (o *outline) isJSONBOperand(c span) bool {
 	operators := []string{"=", "<>", "!=", "<", "<=", ">", ">=", "||"}
 	mayBeJSON := func(i int) bool { return o.isName(i) || o.isOneOf(i, "(", ")") || o.isDocumentOperand(i) }
 	isAssigned := o.IsSymbol(c.start-1, "=") && o.isTarget[o.chainUpTo(c.start-1).start]
-	return (o.isOneOf(c.end, operators...) && mayBeJSON(c.end+1)) || (o.isOneOf(c.start-1, operators...) && mayBeJSON(c.start-2) && !isAssigned) ||
-		o.isOneOf(c.end, "@>", "<@") || o.isOneOf(c.start-1, "@>", "<@") || o.Is(c.start-2, "distinct", "from") || (o.Is(c.end, "in") && o.isQuery(c.end+2))
+	return (o.isOneOf(c.end, operators...) && mayBeJSON(c.end+1)) ||
+		(o.isOneOf(c.start-1, operators...) && mayBeJSON(c.start-2) && !isAssigned) ||
+		o.isOneOf(c.end, "@>", "<@") || o.isOneOf(c.start-1, "@>", "<@") || o.Is(c.start-2, "distinct", "from") ||
+		(o.Is(c.end, "in") && o.isQuery(c.end+2))
 }
 
 func (o *outline) isListItem(c span) bool {
 	isArgument := o.isCall(o.parent[c.start]-1) && !o.isOneOf(o.parent[c.start]-1, "over", "rollup", "cube")
-	return o.Is(c.start-1, "distinct") || (!isArgument && o.isOneOf(c.start-1, "select", "by", ",") && (!o.isKind(c.end, syntax.Symbol) || o.isOneOf(c.end, ",", ")")))
+	return o.Is(c.start-1, "distinct") ||
+		(!isArgument && o.isOneOf(c.start-1, "select", "by", ",") &&
+			(!o.isKind(c.end, syntax.Symbol) || o.isOneOf(c.end, ",", ")")))
 }
 
 // selectItems returns the items of all select lists, with their aliases.

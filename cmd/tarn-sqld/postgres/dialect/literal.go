@@ -13,7 +13,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// typedLiterals translates strings that are cast to a type with another input format in DuckDB, or are the default of such a column.
+// typedLiterals translates strings that are cast to a type with another input format in DuckDB, or are the default of
+// such a column.
 func typedLiterals(e *editor, i int) {
 	c, isCast := e.castTo(i)
 	if !isCast && e.isColumnType(i) {
@@ -38,7 +39,12 @@ func typedLiterals(e *editor, i int) {
 
 // namedTypes has the types on which a translation depends, by their names in pg_type.
 var namedTypes = map[string]uint32{
-	"bool": value.Bool, "bytea": value.Bytea, "date": value.Date, "timestamp": value.Timestamp, "timestamptz": value.TimestampTZ, "interval": value.Interval,
+	"bool":        value.Bool,
+	"bytea":       value.Bytea,
+	"date":        value.Date,
+	"timestamp":   value.Timestamp,
+	"timestamptz": value.TimestampTZ,
+	"interval":    value.Interval,
 }
 
 // columnDefault returns the term after DEFAULT in the column definition whose type starts at token i.
@@ -51,8 +57,8 @@ func (o *outline) columnDefault(i int) span {
 	return span{}
 }
 
-// quantifiedLiterals rewrites x = ANY('{a,b}') as x IN ('a', 'b'), and <> ALL as NOT IN. Unlike array elements, the values of IN
-// take the left operand's type, and the node's engine supports them.
+// quantifiedLiterals rewrites x = ANY('{a,b}') as x IN ('a', 'b'), and <> ALL as NOT IN. Unlike array elements, the
+// values of IN take the left operand's type, and the node's engine supports them.
 func quantifiedLiterals(e *editor, i int) {
 	if !e.isQuantifier(i) || !e.isOneOf(i-1, "=", "<>", "!=") {
 		return
@@ -62,7 +68,8 @@ func quantifiedLiterals(e *editor, i int) {
 	if e.IsSymbol(i-1, "=") == e.Is(i, "all") {
 		return
 	}
-	if e.isInCheck(i) && e.Is(operand.start, "array") && e.after(operand.start+1) == operand.end { // as pg_dump writes IN
+	if e.isInCheck(i) && e.Is(operand.start, "array") && e.after(operand.start+1) == operand.end {
+		// as pg_dump writes IN
 		e.replace(i-1, operand.start+2, map[bool]string{false: "IN (", true: "NOT IN ("}[e.Is(i, "all")])
 		e.set(operand.end-1, "")
 	}
@@ -115,7 +122,8 @@ func typeLiterals(st syntax.Statement, s Session) (syntax.Statement, error) {
 
 // isAmbiguous reports whether token i is an untyped string that DuckDB would not read like PostgreSQL for some type.
 func (o *outline) isAmbiguous(i int) bool {
-	if !o.isKind(i, syntax.Text) || o.termFrom(i).len() != 1 || o.isOneOf(i-1, "like", "ilike", "escape", "to", "is", "~", "~*", "!~", "!~*") ||
+	if !o.isKind(i, syntax.Text) || o.termFrom(i).len() != 1 ||
+		o.isOneOf(i-1, "like", "ilike", "escape", "to", "is", "~", "~*", "!~", "!~*") ||
 		(o.Is(i+1, "as") && o.Is(i-2, "cast")) || o.isColumnDefault(i) {
 		return false
 	}
@@ -135,27 +143,31 @@ func (o *outline) isAmbiguous(i int) bool {
 	return err == nil
 }
 
-// isDocumentOperand reports whether token i is a string with a JSON document, and may be the operand of an operator on jsonb.
+// isDocumentOperand reports whether token i is a string with a JSON document, and may be the operand of an operator on
+// jsonb.
 func (o *outline) isDocumentOperand(i int) bool {
 	if !o.isKind(i, syntax.Text) || o.termFrom(i).len() != 1 || !isDocument(o.Tokens[i].Value()) {
 		return false
 	}
 	_, right := o.equated(max(i-1, 0))
 	return (right.start == i && right.len() > 0) || o.Is(i-2, "distinct", "from") || o.Is(o.parent[i]-1, "in") ||
-		o.isOneOf(i-1, "||", "@>", "<@", "<", "<=", ">", ">=") || o.isOneOf(i+1, "||", "@>", "<@", "=", "<>", "!=", "is", "in")
+		o.isOneOf(i-1, "||", "@>", "<@", "<", "<=", ">", ">=") ||
+		o.isOneOf(i+1, "||", "@>", "<@", "=", "<>", "!=", "is", "in")
 }
 
 // isColumnDefault reports whether token i is the default in a column definition, whose type typedLiterals has seen.
 func (o *outline) isColumnDefault(i int) bool { return o.Is(i-1, "default") && !o.Is(i-2, "set") }
 
-// asQuery returns a query with the expression of ALTER TABLE t ALTER COLUMN c SET DEFAULT x, and other statements unchanged.
+// asQuery returns a query with the expression of ALTER TABLE t ALTER COLUMN c SET DEFAULT x, and other statements
+// unchanged.
 func asQuery(st syntax.Statement) syntax.Statement {
 	last := len(st.Tokens) - 1
 	tables := st.Tables()
 	if !st.Is(0, "alter") || !st.Is(last-2, "set", "default") || len(tables) == 0 {
 		return st
 	}
-	return syntax.First("SELECT " + st.Tokens[last-3].Text + " = " + st.Tokens[last].Text + " FROM " + st.Until(tables[0].End).From(tables[0].Start).String())
+	return syntax.First("SELECT " + st.Tokens[last-3].Text + " = " + st.Tokens[last].Text + " FROM " +
+		st.Until(tables[0].End).From(tables[0].Start).String())
 }
 
 // typeLiteral translates the string at token i for a type, which is 0 if it is unknown.
@@ -172,7 +184,8 @@ func (e *editor) typeLiteral(i int, oid uint32) {
 		e.respell(i, oid)
 	case oid != 0 || !strings.HasPrefix(text, `\x`): // DuckDB rejects the other forms as a BLOB or a list
 	case e.IsWrite() || e.IsSymbol(i-1, "||") || e.IsSymbol(i+1, "||"):
-		e.err = unsupported("cannot determine whether %.40s is bytea or text", e.Tokens[i].Text).WithHint("add ::bytea or ::text")
+		e.err = unsupported("cannot determine whether %.40s is bytea or text", e.Tokens[i].Text).
+			WithHint("add ::bytea or ::text")
 	default:
 		e.wrap(span{i, i + 1}, "", "::text") // which cannot be compared with a BLOB
 	}
@@ -191,7 +204,8 @@ func (e *editor) typedArray(text string, oid uint32) string {
 func (e *editor) byteaLiteral(text string) string {
 	bytes, err := value.ParseBytea([]byte(text))
 	if err != nil {
-		e.err = fault.Errorf(fault.BadInput, "invalid input syntax for type bytea: %.40q", text).WithHint(`write '\x00ff'`)
+		e.err = fault.Errorf(fault.BadInput, "invalid input syntax for type bytea: %.40q", text).
+			WithHint(`write '\x00ff'`)
 	}
 	return "X'" + hex.EncodeToString(bytes) + "'"
 }
@@ -224,7 +238,8 @@ func exactNumber(text string) (constant string, ok bool) {
 		return "", false
 	}
 	_, ok = new(big.Int).SetString(whole+fraction, 10)
-	return syntax.QuoteText(text) + "::numeric(" + strconv.Itoa(max(digits, 1)) + "," + strconv.Itoa(len(fraction)) + ")", ok
+	return syntax.QuoteText(text) + "::numeric(" + strconv.Itoa(max(digits, 1)) + "," + strconv.Itoa(len(fraction)) +
+		")", ok
 }
 
 func isArray(text string) bool { return strings.HasPrefix(strings.TrimSpace(text), "{") }
@@ -237,7 +252,8 @@ func parseArray(text string) (arrow.Array, error) {
 func (e *editor) arrayLiteral(text string, element func(string) string) string {
 	list, err := parseArray(text)
 	if err != nil {
-		e.err = fault.Errorf(fault.BadInput, "malformed array literal: %.40q", text).WithHint(`write '{1,2}' or '{a,"b c"}'`)
+		e.err = fault.Errorf(fault.BadInput, "malformed array literal: %.40q", text).
+			WithHint(`write '{1,2}' or '{a,"b c"}'`)
 		return ""
 	}
 	return formatElement(list, 0, element)

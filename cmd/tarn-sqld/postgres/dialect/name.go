@@ -61,9 +61,12 @@ func columnNames(e *editor, i int) {
 }
 
 // valueKeywords look like column names.
-var valueKeywords = strings.Fields("null true false user current_user session_user current_role current_catalog current_schema")
+var valueKeywords = strings.Fields(
+	"null true false user current_user session_user current_role current_catalog current_schema",
+)
 
-// namesResult reports whether the names in the list after token i are visible to the client, to an outer query or in a table.
+// namesResult reports whether the names in the list after token i are visible to the client, to an outer query or in a
+// table.
 func (o *outline) namesResult(i int) bool {
 	open := o.parent[i]
 	if open >= 0 {
@@ -90,21 +93,25 @@ func (o *outline) selectList(i int) []span {
 
 func (o *outline) endsSelectList(i int) bool {
 	return !o.Is(i-1, "as") && !o.Is(i-1, "distinct", "from") &&
-		o.isOneOf(i, "select", "from", "into", "where", "group", "having", "window", "qualify", "order", "limit", "offset", "fetch", "for", "union",
+		o.isOneOf(i, "select", "from", "into", "where", "group", "having", "window", "qualify", "order", "limit",
+			"offset", "fetch", "for", "union",
 			"intersect", "except", "on", "returning", "with")
 }
 
 // lacksAlias reports whether a select item is one expression without an alias.
 func (o *outline) lacksAlias(item span) bool {
 	last := o.termUpTo(item.end)
-	if item.len() == 0 || last.len() == 0 || o.Is(last.start-1, "as") || o.termUpTo(last.start).len() > 0 || o.IsSymbol(item.start+1, ":") {
+	if item.len() == 0 || last.len() == 0 || o.Is(last.start-1, "as") || o.termUpTo(last.start).len() > 0 ||
+		o.IsSymbol(item.start+1, ":") {
 		return false
 	}
 	isStar := o.IsSymbol(item.start, "*") || o.IsSymbol(o.termFrom(item.start).end, ".")
-	return !isStar && !slices.ContainsFunc(o.Tokens[item.start:item.end], func(t syntax.Token) bool { return t.Is("columns") })
+	return !isStar &&
+		!slices.ContainsFunc(o.Tokens[item.start:item.end], func(t syntax.Token) bool { return t.Is("columns") })
 }
 
-// columnName returns PostgreSQL's name for an expression, or "". A weak name gives way to the type of an enclosing cast.
+// columnName returns PostgreSQL's name for an expression, or "". A weak name gives way to the type of an enclosing
+// cast.
 func (o *outline) columnName(s span) (name string, weak bool) {
 	s = o.bare(s)
 	switch {
@@ -157,7 +164,8 @@ func (o *outline) primaryName(s span) (name string, weak bool) {
 		return name, weak
 	case o.Is(i, "trim") && o.isCall(i):
 		return cmp.Or(map[string]string{"leading": "ltrim", "trailing": "rtrim"}[o.keyword(i+2)], "btrim"), false
-	case o.isOneOf(i, "null", "true", "false") || !o.isName(i) || strings.HasPrefix(o.keyword(i), "pg_jsonb_exists"): // was an operator; see Split
+	case o.isOneOf(i, "null", "true", "false") || !o.isName(i) || strings.HasPrefix(o.keyword(i), "pg_jsonb_exists"):
+		// was an operator; see Split
 		return "", true
 	case s.len() > 1:
 		return o.internalTypeName(i), true
@@ -167,8 +175,18 @@ func (o *outline) primaryName(s span) (name string, weak bool) {
 
 // internalTypes maps SQL's type names to the names in pg_type.
 var internalTypes = map[string]string{
-	"smallint": "int2", "int": "int4", "integer": "int4", "bigint": "int8", "real": "float4", "float": "float8", "double": "float8", "boolean": "bool",
-	"decimal": "numeric", "dec": "numeric", "char": "bpchar", "character": "bpchar",
+	"smallint":  "int2",
+	"int":       "int4",
+	"integer":   "int4",
+	"bigint":    "int8",
+	"real":      "float4",
+	"float":     "float8",
+	"double":    "float8",
+	"boolean":   "bool",
+	"decimal":   "numeric",
+	"dec":       "numeric",
+	"char":      "bpchar",
+	"character": "bpchar",
 }
 
 func (o *outline) internalTypeName(i int) string {

@@ -100,7 +100,8 @@ func (e *editor) escapeLike(pattern span) {
 
 func (e *editor) translateRegex(pattern span) {
 	text, isText := e.text(pattern)
-	isPortable := isText && !strings.ContainsAny(text, `\.`) && !strings.Contains(text, "(?") && !strings.Contains(text, "[:") && !strings.Contains(text, "[=")
+	isPortable := isText && !strings.ContainsAny(text, `\.`) && !strings.Contains(text, "(?") &&
+		!strings.Contains(text, "[:") && !strings.Contains(text, "[=")
 	if !isPortable && !e.Is(pattern.start, "pg_regex") {
 		e.wrap(pattern, "pg_regex(", ")")
 	}
@@ -120,7 +121,8 @@ func (e *editor) similarTo(operator, start int) {
 	text, isText := e.text(pattern)
 	switch {
 	case !isConstant || utf8.RuneCountInString(escape) > 1 || (!isText && escape != `\`):
-		e.err = unsupported("SIMILAR TO … ESCAPE needs a constant pattern and one constant character").WithHint("escape with backslashes")
+		e.err = unsupported("SIMILAR TO … ESCAPE needs a constant pattern and one constant character").
+			WithHint("escape with backslashes")
 	case escape != `\`:
 		e.replace(pattern.start, pattern.end, syntax.QuoteText(withBackslashes(text, escape)))
 	}

@@ -16,8 +16,8 @@ func (s span) len() int { return s.end - s.start }
 
 // outline locates the brackets and operands of a statement, in linear time.
 //
-// A term is a literal, name, call, CASE or bracket, with its casts, subscripts and fields. A chain is a run of terms whose
-// operators bind more tightly than LIKE and comparisons:
+// A term is a literal, name, call, CASE or bracket, with its casts, subscripts and fields. A chain is a run of terms
+// whose operators bind more tightly than LIKE and comparisons:
 //
 //	WHERE t.a[1]::text || f(b) ~ 'x' AND …
 //	      └─── term ──┘
@@ -132,7 +132,8 @@ func (o *outline) primaryEnd(i int) int {
 	switch end := o.typeEnd(i); {
 	case o.after(i) > i || o.isKind(i, syntax.Symbol):
 		return o.after(i)
-	case o.isOneOf(i, keywords...) || o.isAtTimeZone(i) || o.isAtTimeZone(i-1) || o.isAtTimeZone(i-2) || (o.Is(i, "all") && !o.IsSymbol(i+1, "(")):
+	case o.isOneOf(i, keywords...) || o.isAtTimeZone(i) || o.isAtTimeZone(i-1) || o.isAtTimeZone(i-2) ||
+		(o.Is(i, "all") && !o.IsSymbol(i+1, "(")):
 		return i
 	case o.Is(i, "interval") && o.isKind(end, syntax.Text):
 		return o.fieldsEnd(end + 1)
@@ -182,7 +183,8 @@ func (o *outline) typeEnd(i int) int {
 
 // fieldsEnd skips the fields of an interval, such as DAY TO SECOND.
 func (o *outline) fieldsEnd(i int) int {
-	for o.isOneOf(i, "year", "month", "day", "hour", "minute", "second") || (o.Is(i, "to") && o.isOneOf(i-1, "year", "day", "hour", "minute")) {
+	for o.isOneOf(i, "year", "month", "day", "hour", "minute", "second") ||
+		(o.Is(i, "to") && o.isOneOf(i-1, "year", "day", "hour", "minute")) {
 		i++
 	}
 	return i
@@ -192,7 +194,8 @@ func (o *outline) isAtTimeZone(i int) bool { return o.Is(i, "at", "time", "zone"
 
 // isTight reports whether token i is an operator that continues a chain.
 func (o *outline) isTight(i int) bool {
-	return (o.isKind(i, syntax.Symbol) && strings.ContainsAny(o.Tokens[i].Text, "+-*/%^&|~@")) || o.isPathOperator(i) || o.isPathOperator(i-1)
+	return (o.isKind(i, syntax.Symbol) && strings.ContainsAny(o.Tokens[i].Text, "+-*/%^&|~@")) || o.isPathOperator(i) ||
+		o.isPathOperator(i-1)
 }
 
 // chainBefore returns the start of the chain to which a term at token i belongs.
@@ -256,7 +259,8 @@ func (o *outline) inside(i int) span { return span{i + 1, max(i+1, o.after(i)-1)
 
 // isCall reports whether token i is an unqualified function name before its arguments.
 func (o *outline) isCall(i int) bool {
-	return o.isKind(i, syntax.Word) && o.IsSymbol(i+1, "(") && o.termEnd[i] > i+1 && !o.isOneOf(i-1, "into", "table", "view", "exists", "copy", "as", "with")
+	return o.isKind(i, syntax.Word) && o.IsSymbol(i+1, "(") && o.termEnd[i] > i+1 &&
+		!o.isOneOf(i-1, "into", "table", "view", "exists", "copy", "as", "with")
 }
 
 // bare returns s without enclosing parentheses.

@@ -7,16 +7,28 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Portable returns the stored text of a view, a check or a default in PostgreSQL's spelling, as far as it has one. The system
-// catalogs show it, so that a dump restores into PostgreSQL, and into Tarn with the same meaning.
+// Portable returns the stored text of a view, a check or a default in PostgreSQL's spelling, as far as it has one. The
+// system catalogs show it, so that a dump restores into PostgreSQL, and into Tarn with the same meaning.
 func Portable(st syntax.Statement) syntax.Statement {
-	st, _ = rewrite(st, portableTypes, portableLiterals, portableCalls, portableOperators, portablePatterns) // these rules never fail
+	// these rules never fail
+	st, _ = rewrite(st, portableTypes, portableLiterals, portableCalls, portableOperators, portablePatterns)
 	return st
 }
 
 var postgresTypes = map[string]string{
-	"float": "real", "double": "double precision", "blob": "bytea", "string": "text", "datetime": "timestamp", "tinyint": "smallint", "utinyint": "smallint",
-	"usmallint": "integer", "uinteger": "bigint", "ubigint": "numeric(20)", "hugeint": "numeric(38)", "timestamp_s": "timestamp(0)", "timestamp_ms": "timestamp(3)",
+	"float":        "real",
+	"double":       "double precision",
+	"blob":         "bytea",
+	"string":       "text",
+	"datetime":     "timestamp",
+	"tinyint":      "smallint",
+	"utinyint":     "smallint",
+	"usmallint":    "integer",
+	"uinteger":     "bigint",
+	"ubigint":      "numeric(20)",
+	"hugeint":      "numeric(38)",
+	"timestamp_s":  "timestamp(0)",
+	"timestamp_ms": "timestamp(3)",
 }
 
 func portableTypes(e *editor, i int) {
@@ -47,7 +59,9 @@ func portableCalls(e *editor, i int) {
 	arguments := e.split(e.inside(i+1), ",")
 	name, isMacro := strings.CutPrefix(e.keyword(i), "pg_")
 	switch {
-	case isMacro && (macros[name] != nil || strings.HasPrefix(name, "jsonb_exists") || slices.Contains([]string{"date_part", "quote_ident", "quote_nullable"}, name)):
+	case isMacro &&
+		(macros[name] != nil || strings.HasPrefix(name, "jsonb_exists") ||
+			slices.Contains([]string{"date_part", "quote_ident", "quote_nullable"}, name)):
 		e.set(i, name)
 	case isMacro && strings.HasSuffix(name, "substring"):
 		e.set(i, "substring")
@@ -71,7 +85,8 @@ func portableCalls(e *editor, i int) {
 	}
 }
 
-// portableOperators restores the operators that have become macros. Columns are dumped as json, so operands need a cast to jsonb.
+// portableOperators restores the operators that have become macros. Columns are dumped as json, so operands need a cast
+// to jsonb.
 func portableOperators(e *editor, i int) {
 	if !e.isCall(i) || !strings.HasPrefix(e.keyword(i), "pg_") {
 		return
@@ -103,7 +118,8 @@ func portableOperators(e *editor, i int) {
 	}
 }
 
-// portablePatterns restores SIMILAR TO and LIKE ANY, and keeps the backslash an ordinary character in a LIKE without ESCAPE.
+// portablePatterns restores SIMILAR TO and LIKE ANY, and keeps the backslash an ordinary character in a LIKE without
+// ESCAPE.
 func portablePatterns(e *editor, i int) {
 	not := map[bool]string{true: "NOT "}[strings.HasPrefix(e.spelling(i), "!")]
 	switch {

@@ -11,8 +11,9 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// typeOperands translates the constructs whose meaning depends on the type of an operand: length of bytea; greatest and least of
-// intervals, which DuckDB compares by months first; and the difference of timestamps with time zone, which counts calendar days there.
+// typeOperands translates the constructs whose meaning depends on the type of an operand: length of bytea; greatest and
+// least of intervals, which DuckDB compares by months first; and the difference of timestamps with time zone, which
+// counts calendar days there.
 func typeOperands(st syntax.Statement, s Session) (syntax.Statement, error) {
 	e := newEditor(st)
 	var constructs []int
@@ -33,7 +34,8 @@ func typeOperands(st syntax.Statement, s Session) (syntax.Statement, error) {
 		switch operands := e.typedOperands(i, s); {
 		case e.Is(i, "length") && typeOf(operands[0]) == value.Bytea:
 			e.set(i, "octet_length")
-		case extremes[e.keyword(i)] != "" && slices.ContainsFunc(operands, func(s span) bool { return typeOf(s) == value.Interval }):
+		case extremes[e.keyword(i)] != "" &&
+			slices.ContainsFunc(operands, func(s span) bool { return typeOf(s) == value.Interval }):
 			e.set(i, extremes[e.keyword(i)])
 			e.wrap(e.inside(i+1), "[", "]::interval[]")
 		case e.IsSymbol(i, "-") && isElapsedTime(typeOf(operands[0]), typeOf(operands[1])):
@@ -67,7 +69,8 @@ func (o *outline) typedOperands(i int, s Session) []span {
 
 func isElapsedTime(left, right uint32) bool {
 	instants := []uint32{value.Date, value.Timestamp, value.TimestampTZ}
-	return (left == value.TimestampTZ || right == value.TimestampTZ) && slices.Contains(instants, left) && slices.Contains(instants, right)
+	return (left == value.TimestampTZ || right == value.TimestampTZ) && slices.Contains(instants, left) &&
+		slices.Contains(instants, right)
 }
 
 // typesOf returns the types of expressions by their text, so that a select item and its copy in GROUP BY get the same
@@ -129,7 +132,8 @@ func (o *outline) columnTypes(s Session) map[string]uint32 {
 		endsTable[t.End] = true
 	}
 	for i := range o.Tokens {
-		isAlias := (o.Is(i-1, "as") && !endsTable[i-1]) || (o.termUpTo(i).len() > 0 && o.termFrom(i).len() > 0 && !endsTable[i])
+		isAlias := (o.Is(i-1, "as") && !endsTable[i-1]) ||
+			(o.termUpTo(i).len() > 0 && o.termFrom(i).len() > 0 && !endsTable[i])
 		if !o.isName(i) || !isAlias {
 			continue
 		}

@@ -12,7 +12,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// timeZones checks the zone in AT TIME ZONE and timezone(…), unless it is a constant that has the same meaning in DuckDB.
+// timeZones checks the zone in AT TIME ZONE and timezone(…), unless it is a constant that has the same meaning in
+// DuckDB.
 func timeZones(e *editor, i int) {
 	var zone span
 	switch {
@@ -55,16 +56,20 @@ func (e *editor) roundFraction(c cast, text string) {
 	}
 }
 
-// isTimeTravel reports whether the term at token i selects a table version. It keeps all digits, because commit times have nanoseconds.
+// isTimeTravel reports whether the term at token i selects a table version. It keeps all digits, because commit times
+// have nanoseconds.
 func (o *outline) isTimeTravel(i int) bool {
-	return o.Is(i-2, "as", "of") || o.Is(i-3, "as", "of", "timestamp") || (o.Is(i-2, "timestamp") && o.IsSymbol(i-1, "=>")) ||
+	return o.Is(i-2, "as", "of") || o.Is(i-3, "as", "of", "timestamp") ||
+		(o.Is(i-2, "timestamp") && o.IsSymbol(i-1, "=>")) ||
 		o.Is(0, "restore") || (o.Is(0, "create") && o.Is(o.termUpTo(i).start-1, "clone"))
 }
 
-// needsRespelling reports whether text is a boolean, a date, a timestamp or an interval that DuckDB rejects or reads differently.
+// needsRespelling reports whether text is a boolean, a date, a timestamp or an interval that DuckDB rejects or reads
+// differently.
 func needsRespelling(text string) bool {
 	_, isInterval := respellInterval(text)
-	return isInterval || strings.EqualFold(text, "on") || strings.EqualFold(text, "off") || (isTimestamp(text) && strings.HasSuffix(text, " BC")) || foreignZone(text) != ""
+	return isInterval || strings.EqualFold(text, "on") || strings.EqualFold(text, "off") ||
+		(isTimestamp(text) && strings.HasSuffix(text, " BC")) || foreignZone(text) != ""
 }
 
 // respell translates the string at token i for a type.
@@ -72,7 +77,8 @@ func (e *editor) respell(i int, oid uint32) {
 	text := e.Tokens[i].Value()
 	switch isDate := oid == value.Date || oid == value.Timestamp || oid == value.TimestampTZ; {
 	case oid == value.TimestampTZ && foreignZone(text) != "":
-		e.err = unsupported("the time zone %q in %s is not supported", foreignZone(text), e.Tokens[i].Text).WithHint("use an offset such as +01:00, or a name such as Europe/Berlin")
+		e.err = unsupported("the time zone %q in %s is not supported", foreignZone(text), e.Tokens[i].Text).
+			WithHint("use an offset such as +01:00, or a name such as Europe/Berlin")
 	case isDate && strings.HasSuffix(text, " BC"):
 		date, clock, _ := strings.Cut(strings.TrimSuffix(text, " BC"), " ")
 		e.set(i, syntax.QuoteText(strings.TrimSpace(date+" (BC) "+clock)))

@@ -52,9 +52,11 @@ func (o *outline) isColumnType(i int) bool {
 	case !o.isName(i) || !o.isName(i-1):
 		return false
 	case o.Is(0, "create"):
-		return open >= 0 && o.parent[open] < 0 && o.isOneOf(i-2, "(", ",") && o.isOneOf(o.termUpTo(open).start-1, "table", "exists")
+		return open >= 0 && o.parent[open] < 0 && o.isOneOf(i-2, "(", ",") &&
+			o.isOneOf(o.termUpTo(open).start-1, "table", "exists")
 	}
-	return o.Is(0, "alter") && open < 0 && (o.Is(i-1, "type") || o.isOneOf(i-2, "add", "exists") || o.Is(i-3, "add", "column")) && !o.Is(i-1, "column")
+	return o.Is(0, "alter") && open < 0 &&
+		(o.Is(i-1, "type") || o.isOneOf(i-2, "add", "exists") || o.Is(i-3, "add", "column")) && !o.Is(i-1, "column")
 }
 
 func (o *outline) isArrayType(s span) bool { return o.IsSymbol(s.end-1, "]") }
@@ -110,8 +112,10 @@ func numericCasts(e *editor, i int) {
 	text, _ := e.text(c.operand)
 	switch number, isNumber := exactNumber(text); {
 	case e.isColumnType(i):
-		e.err = unsupported("column %s: %s without a precision is not supported, because values would be rounded", e.Tokens[i-1].Text, e.Tokens[i].Text).
-			WithHint("give a precision and scale, as in numeric(38,9); if a driver creates the table, create it first and append")
+		e.err = unsupported("column %s: %s without a precision is not supported, because values would be rounded",
+			e.Tokens[i-1].Text, e.Tokens[i].Text).
+			WithHint("give a precision and scale, as in numeric(38,9); " +
+				"if a driver creates the table, create it first and append")
 	case !isCast:
 	case e.isArrayType(c.target):
 		e.replaceCast(c, "pg_numerics(", ")")
@@ -129,7 +133,8 @@ func byteaCasts(e *editor, i int, parameters wire.Parameters) {
 	}
 	c, isCast := e.castTo(i)
 	p := e.parameter(c.operand, parameters)
-	if isCast && c.target.len() == 1 && !e.Is(c.operand.start, "null") && (p == nil || p.DataType().ID() != arrow.BINARY) {
+	if isCast && c.target.len() == 1 && !e.Is(c.operand.start, "null") &&
+		(p == nil || p.DataType().ID() != arrow.BINARY) {
 		e.replaceCast(c, "pg_bytea(", ")")
 	}
 }

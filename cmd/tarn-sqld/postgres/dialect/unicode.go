@@ -17,7 +17,8 @@ func unicodeStrings(e *editor, i int) {
 	case t.IsUnterminated():
 	case t.Kind == syntax.Text && t.Text[0]|0x20 == 'e' && strings.Contains(strings.ToLower(t.Text), `\u`):
 		e.set(i, e.decodeEscapes(t.Text, `\`, map[string]int{"u": 4, "U": 8}, escapeBytes))
-	case (t.Kind == syntax.Text || t.Kind == syntax.Quoted) && e.Is(i-2, "u") && e.IsSymbol(i-1, "&") && e.Tokens[i-2].End()+1 == t.Start():
+	case (t.Kind == syntax.Text || t.Kind == syntax.Quoted) && e.Is(i-2, "u") && e.IsSymbol(i-1, "&") &&
+		e.Tokens[i-2].End()+1 == t.Start():
 		e.unicodeString(i)
 	}
 }
@@ -33,7 +34,9 @@ func (e *editor) unicodeString(i int) {
 
 	parts := strings.Split(e.Tokens[i].Value(), escape+escape)
 	for n, part := range parts {
-		parts[n] = e.decodeEscapes(part, escape, map[string]int{"": 4, "+": 6}, func(r rune) string { return string(r) })
+		parts[n] = e.decodeEscapes(
+			part, escape, map[string]int{"": 4, "+": 6}, func(r rune) string { return string(r) },
+		)
 	}
 	quote := syntax.QuoteText
 	if e.isKind(i, syntax.Quoted) {
@@ -42,8 +45,8 @@ func (e *editor) unicodeString(i int) {
 	e.replace(i-2, end, quote(strings.Join(parts, escape)))
 }
 
-// decodeEscapes replaces the Unicode escapes in text by format's result. digits maps the marker after the escape character to
-// the number of hexadecimal digits. Other escapes remain.
+// decodeEscapes replaces the Unicode escapes in text by format's result. digits maps the marker after the escape
+// character to the number of hexadecimal digits. Other escapes remain.
 func (e *editor) decodeEscapes(text, escape string, digits map[string]int, format func(rune) string) string {
 	var b strings.Builder
 	for text != "" {
@@ -58,7 +61,8 @@ func (e *editor) decodeEscapes(text, escape string, digits map[string]int, forma
 			continue
 		}
 
-		if low, after, found := cutCodePoint(rest, escape, digits); found && utf16.DecodeRune(r, low) != utf8.RuneError {
+		if low, after, found := cutCodePoint(rest, escape, digits); found &&
+			utf16.DecodeRune(r, low) != utf8.RuneError {
 			r = utf16.DecodeRune(r, low)
 			rest = after
 		}

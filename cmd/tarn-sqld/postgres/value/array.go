@@ -123,8 +123,8 @@ func (d *Decoder) appendBinaryArray(b *array.ListBuilder, v []byte) error {
 	return err
 }
 
-// takeBinaryArray decodes the cells of an array, and returns the bytes after them. bounds has the length and the lower bound of
-// each dimension.
+// takeBinaryArray decodes the cells of an array, and returns the bytes after them. bounds has the length and the lower
+// bound of each dimension.
 func (d *Decoder) takeBinaryArray(b array.Builder, bounds, cells []byte) (_ []byte, err error) {
 	list, isList := b.(*array.ListBuilder)
 	switch {
@@ -149,7 +149,8 @@ func (d *Decoder) takeBinaryArray(b array.Builder, bounds, cells []byte) (_ []by
 	return cells, err
 }
 
-// CutCell returns the length-prefixed value at the start of v, which is nil for a null. ok is false if v ends before the value.
+// CutCell returns the length-prefixed value at the start of v, which is nil for a null. ok is false if v ends before
+// the value.
 func CutCell(v []byte) (cell, rest []byte, ok bool) {
 	if len(v) < 4 {
 		return nil, nil, false

@@ -87,8 +87,8 @@ func timeBinary(a arrow.Array) schema.AppendText {
 	return schema.CellOf(a)
 }
 
-// arrayBinary returns the encoder for PostgreSQL's binary array format: dimension count, null flag, element type, length, first
-// index, and the length-prefixed elements.
+// arrayBinary returns the encoder for PostgreSQL's binary array format: dimension count, null flag, element type,
+// length, first index, and the length-prefixed elements.
 func arrayBinary(a *array.List, element uint32) schema.AppendText {
 	values := a.ListValues()
 	cell := binaryOf(values)

@@ -56,9 +56,11 @@ func (d *Decoder) Append(sent []byte) error {
 	}
 	switch {
 	case errors.Is(err, errBinary):
-		return fault.Errorf(fault.Unsupported, "the binary format of type %s is not supported", name).WithHint("send the value as text")
+		return fault.Errorf(fault.Unsupported, "the binary format of type %s is not supported", name).
+			WithHint("send the value as text")
 	case errors.Is(err, strconv.ErrRange):
-		return fault.Errorf(fault.BadInput, "value %.80q is out of range for type %s", sent, name).WithState(fault.OutOfRange)
+		return fault.Errorf(fault.BadInput, "value %.80q is out of range for type %s", sent, name).
+			WithState(fault.OutOfRange)
 	}
 	return fault.Errorf(fault.BadInput, "invalid input for type %s: %.80q: %w", name, sent, err)
 }

@@ -13,7 +13,9 @@ import (
 // appendInterval appends an interval in PostgreSQL's binary format: microseconds, days and months.
 func appendInterval(dst []byte, v arrow.MonthDayNanoInterval) []byte {
 	micros := microsOf(arrow.Nanosecond)(v.Nanoseconds)
-	return order.AppendUint32(order.AppendUint32(order.AppendUint64(dst, uint64(micros)), uint32(v.Days)), uint32(v.Months))
+	return order.AppendUint32(
+		order.AppendUint32(order.AppendUint64(dst, uint64(micros)), uint32(v.Days)), uint32(v.Months),
+	)
 }
 
 func (s Style) intervalText(a *array.MonthDayNanoInterval) schema.AppendText {
@@ -23,8 +25,8 @@ func (s Style) intervalText(a *array.MonthDayNanoInterval) schema.AppendText {
 	return func(dst []byte, i int) []byte { return appendIntervalText(dst, a.Value(i)) }
 }
 
-// appendIntervalText writes an interval in PostgreSQL's default style, which drivers parse: 1 year 2 mons 3 days 04:05:06.5.
-// The part after a negative part has an explicit sign: -1 days +02:00:00.
+// appendIntervalText writes an interval in PostgreSQL's default style, which drivers parse: 1 year 2 mons 3 days
+// 04:05:06.5. The part after a negative part has an explicit sign: -1 days +02:00:00.
 func appendIntervalText(dst []byte, v arrow.MonthDayNanoInterval) []byte {
 	start := len(dst)
 	before := int32(0)
@@ -94,7 +96,11 @@ func intervalFromBinary(v []byte) (arrow.MonthDayNanoInterval, error) {
 	if micros != micros*1000/1000 {
 		return arrow.MonthDayNanoInterval{}, strconv.ErrRange
 	}
-	return arrow.MonthDayNanoInterval{Nanoseconds: micros * 1000, Days: int32(order.Uint32(v[8:])), Months: int32(order.Uint32(v[12:]))}, nil
+	return arrow.MonthDayNanoInterval{
+		Nanoseconds: micros * 1000,
+		Days:        int32(order.Uint32(v[8:])),
+		Months:      int32(order.Uint32(v[12:])),
+	}, nil
 }
 
 // The designators of ISO 8601, before and after the T.

@@ -117,8 +117,8 @@ func numericText(v []byte) string {
 	return string(text) + "e" + strconv.Itoa(exponent)
 }
 
-// numericBinary returns the encoder for PostgreSQL's binary numeric format, which has base-10,000 digits: 12345.67 is 1, 2345,
-// 6700 with weight 1.
+// numericBinary returns the encoder for PostgreSQL's binary numeric format, which has base-10,000 digits: 12345.67 is
+// 1, 2345, 6700 with weight 1.
 func numericBinary(a arrow.Array) schema.AppendText {
 	text := schema.TextOf(a)
 	var buf []byte
@@ -147,7 +147,9 @@ func appendNumeric(dst, text []byte) []byte {
 
 	var groups []uint16
 	for ; len(digits) > 0; digits = digits[4:] {
-		groups = append(groups, uint16(digits[0]-'0')*1000+uint16(digits[1]-'0')*100+uint16(digits[2]-'0')*10+uint16(digits[3]-'0'))
+		groups = append(
+			groups, uint16(digits[0]-'0')*1000+uint16(digits[1]-'0')*100+uint16(digits[2]-'0')*10+uint16(digits[3]-'0'),
+		)
 	}
 
 	weight := (len(whole)+3)/4 - 1

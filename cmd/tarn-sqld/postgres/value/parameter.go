@@ -28,7 +28,8 @@ func ParameterOf(t arrow.DataType) Parameter {
 	return p
 }
 
-// Decode returns a parameter value as an array with one element; nil is null. zone applies to a timestamptz without an offset.
+// Decode returns a parameter value as an array with one element; nil is null. zone applies to a timestamptz without an
+// offset.
 func (p Parameter) Decode(format int16, sent []byte, zone *time.Location) (arrow.Array, error) {
 	if p.nested != nil {
 		return p.decodeNested(format, sent, zone)
@@ -81,8 +82,8 @@ func (p Parameter) Null() arrow.Array {
 	return null
 }
 
-// Sample returns a value of the type, with which a node can plan a statement before its parameters are bound. Nulls would not
-// do, because DuckDB folds an expression over a null into a constant of another type.
+// Sample returns a value of the type, with which a node can plan a statement before its parameters are bound. Nulls
+// would not do, because DuckDB folds an expression over a null into a constant of another type.
 func (p Parameter) Sample() arrow.Array {
 	text := types[elementOf(p.OID)].sample
 	if IsArray(p.OID) {

@@ -18,7 +18,8 @@ func inBerlin(t testing.TB) Style {
 	return Style{Zone: zone, ExtraFloatDigits: 1}
 }
 
-// TestParameterText decodes what drivers send, and writes it as PostgreSQL 15 does. The binary format must preserve the value.
+// TestParameterText decodes what drivers send, and writes it as PostgreSQL 15 does. The binary format must preserve the
+// value.
 func TestParameterText(t *testing.T) {
 	style := inBerlin(t)
 	for _, test := range []struct {
@@ -105,7 +106,10 @@ func TestParameterTypes(t *testing.T) {
 		{ParameterOf(lists), TextFormat, "[[1],[]]", "INTEGER[][] [[1],[]]"},
 		{Parameter{OID: Numeric}, TextFormat, "NaN", "DOUBLE NaN"},
 		{Parameter{OID: JSONB}, BinaryFormat, "\x01[1]", "JSON [1]"},
-		{Parameter{OID: Timestamp}, TextFormat, "2024-01-01 00:00:00.000000001", "TIMESTAMP_NS 2024-01-01 00:00:00.000000001"},
+		{
+			Parameter{OID: Timestamp}, TextFormat, "2024-01-01 00:00:00.000000001",
+			"TIMESTAMP_NS 2024-01-01 00:00:00.000000001",
+		},
 	} {
 		a, err := test.p.Decode(test.format, []byte(test.sent), time.UTC)
 		if err != nil {
@@ -118,9 +122,19 @@ func TestParameterTypes(t *testing.T) {
 
 func TestInvalidParameters(t *testing.T) {
 	for oid, texts := range map[uint32][]string{
-		Bool: {"o", ""}, Int2: {"32768"}, Int4: {"1.4", "1; DROP TABLE t"}, Float4: {"1e39"}, Numeric: {"1--", ".", "1e", "1e38", "1e999999999"},
-		Bytea: {`\x0`, `\9`}, Text: {"\xff"}, JSON: {"{"}, UUID: {"00"}, Interval: {"", "1 moon"},
-		Date: {"2023-02-29", "01-02-03"}, Time: {"24:00:01", "2024-01-01"}, TimestampTZ: {"2024-01-01 00:00 Mars/Olympus", "294276-01-01"},
+		Bool:          {"o", ""},
+		Int2:          {"32768"},
+		Int4:          {"1.4", "1; DROP TABLE t"},
+		Float4:        {"1e39"},
+		Numeric:       {"1--", ".", "1e", "1e38", "1e999999999"},
+		Bytea:         {`\x0`, `\9`},
+		Text:          {"\xff"},
+		JSON:          {"{"},
+		UUID:          {"00"},
+		Interval:      {"", "1 moon"},
+		Date:          {"2023-02-29", "01-02-03"},
+		Time:          {"24:00:01", "2024-01-01"},
+		TimestampTZ:   {"2024-01-01 00:00 Mars/Olympus", "294276-01-01"},
 		ArrayOf(Int4): {"1", "{1", "{1,}", "{,1}", "{1}}", "{1,{2}}", "{{1},2}", "[0:1]={1,2}", "{{{{{{{1}}}}}}}"},
 	} {
 		for _, text := range texts {
@@ -133,7 +147,11 @@ func TestInvalidParameters(t *testing.T) {
 
 // FuzzParameter sends arbitrary bytes as parameters.
 func FuzzParameter(f *testing.F) {
-	f.Add(uint32(TextArray), true, []byte("\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x19\x00\x00\x00\x01\x00\x00\x00\x01\x00\x00\x00\x01a"))
+	f.Add(
+		uint32(TextArray),
+		true,
+		[]byte("\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x19\x00\x00\x00\x01\x00\x00\x00\x01\x00\x00\x00\x01a"),
+	)
 	f.Add(uint32(Numeric), true, []byte("\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01"))
 	f.Add(ArrayOf(TimestampTZ), false, []byte(`{{"2024-01-01 00:00:00+01 BC"}}`))
 	f.Fuzz(func(t *testing.T, oid uint32, binary bool, sent []byte) {

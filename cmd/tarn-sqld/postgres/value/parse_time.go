@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema/tzdb"
 )
 
-// Drivers send one text for all temporal types, with the wall-clock time and the offset of the client's zone. As in PostgreSQL,
-// each type takes only its own fields from 2024-05-06T07:08:09+02:00.
+// Drivers send one text for all temporal types, with the wall-clock time and the offset of the client's zone. As in
+// PostgreSQL, each type takes only its own fields from 2024-05-06T07:08:09+02:00.
 
 var infinities = map[string]int64{"infinity": 1, "+infinity": 1, "-infinity": -1}
 
@@ -128,16 +128,18 @@ func parseZone(text string) (*time.Location, error) {
 	}
 
 	zone, err := schema.LoadZone(text)
-	if err == nil && !strings.Contains(text, "/") && strings.Contains(zone.String(), "/") { // PostgreSQL reads BST as British, and DuckDB as Dhaka
+	if err == nil && !strings.Contains(text, "/") && strings.Contains(zone.String(), "/") {
+		// PostgreSQL reads BST as British, and DuckDB as Dhaka
 		return nil, errSyntax
 	}
 	return zone, err
 }
 
-// IsZoneName reports whether a zone is neither an abbreviation nor a POSIX offset. PostgreSQL reads these differently from DuckDB
-// and the time zone database: its CET has no daylight saving time, and its GMT+2 is west.
+// IsZoneName reports whether a zone is neither an abbreviation nor a POSIX offset. PostgreSQL reads these differently
+// from DuckDB and the time zone database: its CET has no daylight saving time, and its GMT+2 is west.
 func IsZoneName(zone string) bool {
-	return strings.Contains(zone, "/") || (len(zone) > 4 && !strings.ContainsAny(zone, "+-")) || slices.Contains([]string{"Z", "UTC", "GMT"}, strings.ToUpper(zone))
+	return strings.Contains(zone, "/") || (len(zone) > 4 && !strings.ContainsAny(zone, "+-")) ||
+		slices.Contains([]string{"Z", "UTC", "GMT"}, strings.ToUpper(zone))
 }
 
 // ParseOffset parses ±h, ±hhmm, ±h:mm or ±h:mm:ss into seconds.

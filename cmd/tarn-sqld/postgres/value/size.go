@@ -9,15 +9,17 @@ import (
 )
 
 const (
-	// textGrowth is the most text for a stored byte, as in "\u0001", and for a value of less than a byte, as in "false,".
+	// textGrowth is the most text for a stored byte, as in "\u0001", and for a value of less than a byte, as in
+	// "false,".
 	textGrowth = 6
 
 	// shortText is the size in bytes below which NestedMemory does not look at single values.
 	shortText = 64 << 10
 )
 
-// NestedMemory estimates the bytes that encoding the largest value of a list, map or struct column needs. It is 0 for other columns.
-// That can be hundreds of times the column's size, because the text repeats the field names for each element.
+// NestedMemory estimates the bytes that encoding the largest value of a list, map or struct column needs. It is 0 for
+// other columns. That can be hundreds of times the column's size, because the text repeats the field names for each
+// element.
 func NestedMemory(a arrow.Array) int64 {
 	if !arrow.IsNested(a.DataType().ID()) {
 		return 0

@@ -25,8 +25,8 @@ type Style struct {
 	ExtraFloatDigits int            // above 0, floats have the shortest text that preserves them
 }
 
-// Cells returns a function that appends a column's non-null value in PostgreSQL's text or binary format. The array must have a
-// result type (see schema.ResultType).
+// Cells returns a function that appends a column's non-null value in PostgreSQL's text or binary format. The array must
+// have a result type (see schema.ResultType).
 func (s Style) Cells(a arrow.Array, format int16) schema.AppendText {
 	if format == BinaryFormat {
 		return binaryOf(a)
@@ -115,7 +115,8 @@ func (s Style) arrayText(a *array.List) schema.AppendText {
 	}
 }
 
-// quoteElement quotes the PostgreSQL array element in dst[start:] if it is empty, spells NULL or has special characters.
+// quoteElement quotes the PostgreSQL array element in dst[start:] if it is empty, spells NULL or has special
+// characters.
 func quoteElement(dst []byte, start int) []byte {
 	text := string(dst[start:])
 	if text != "" && !strings.ContainsAny(text, "{},\"\\ \t\r\n\v\f") && !strings.EqualFold(text, "null") {

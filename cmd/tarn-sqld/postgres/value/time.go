@@ -18,7 +18,8 @@ const (
 	epochMicros   = epochDays * secondsPerDay * 1_000_000
 )
 
-// Infinity in Arrow arrays, as in DuckDB. Negative infinity is its negation there, but the smallest integer in PostgreSQL.
+// Infinity in Arrow arrays, as in DuckDB. Negative infinity is its negation there, but the smallest integer in
+// PostgreSQL.
 const (
 	infiniteDate      = math.MaxInt32
 	infiniteTimestamp = math.MaxInt64
@@ -71,7 +72,10 @@ func timeFromBinary(micros int64, unit arrow.TimeUnit) (arrow.Time64, error) {
 
 // ticksOf returns the exact time since 1970 in a unit.
 func ticksOf(t time.Time, unit arrow.TimeUnit) (int64, error) {
-	at := schema.Timestamp{Clock: schema.Clock{Seconds: t.Unix() % secondsPerDay, Nanos: int64(t.Nanosecond())}, Days: t.Unix() / secondsPerDay}
+	at := schema.Timestamp{
+		Clock: schema.Clock{Seconds: t.Unix() % secondsPerDay, Nanos: int64(t.Nanosecond())},
+		Days:  t.Unix() / secondsPerDay,
+	}
 	if _, exact := at.Clock.Fraction(unit); !exact {
 		return 0, errPrecision
 	}
@@ -82,8 +86,8 @@ func ticksOf(t time.Time, unit arrow.TimeUnit) (int64, error) {
 	return ticks, nil
 }
 
-// microsOf returns a function that converts a time to microseconds, PostgreSQL's unit. It rounds down, keeps infinity, and
-// saturates to infinity beyond 292,000 years.
+// microsOf returns a function that converts a time to microseconds, PostgreSQL's unit. It rounds down, keeps infinity,
+// and saturates to infinity beyond 292,000 years.
 func microsOf(unit arrow.TimeUnit) func(int64) int64 {
 	factor := max(1, int64(unit.Multiplier()/time.Microsecond))
 	return func(v int64) int64 {

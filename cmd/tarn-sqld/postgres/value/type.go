@@ -145,7 +145,8 @@ var simple = map[arrow.Type]uint32{
 	arrow.UINT8: Int2, arrow.UINT16: Int4, arrow.UINT32: Int8, arrow.UINT64: Numeric,
 	arrow.FLOAT16: Float4, arrow.FLOAT32: Float4, arrow.FLOAT64: Float8,
 	arrow.STRING: Text, arrow.BINARY: Bytea, arrow.FIXED_SIZE_BINARY: Bytea, arrow.DURATION: Text,
-	arrow.DATE32: Date, arrow.TIME32: Time, arrow.TIME64: Time, arrow.INTERVAL_MONTH_DAY_NANO: Interval, arrow.DECIMAL256: Numeric,
+	arrow.DATE32: Date, arrow.TIME32: Time, arrow.TIME64: Time, arrow.INTERVAL_MONTH_DAY_NANO: Interval,
+	arrow.DECIMAL256: Numeric,
 }
 
 // numeric returns the type of decimals. PostgreSQL adds 4, the length of a header, to the modifier.
@@ -156,8 +157,8 @@ func numeric(precision, scale int32) Type {
 	return Type{OID: Numeric, Size: -1, Modifier: precision<<16 | scale + 4}
 }
 
-// listOf returns the type of a list. Nested lists are sent as JSON, because PostgreSQL's multidimensional arrays must be
-// rectangular.
+// listOf returns the type of a list. Nested lists are sent as JSON, because PostgreSQL's multidimensional arrays must
+// be rectangular.
 func listOf(element Type) Type {
 	if IsArray(element.OID) || element.OID == JSON {
 		return fixed(JSON)

@@ -31,21 +31,54 @@ var cases = []struct {
 	{arrow.PrimitiveTypes.Uint64, `[18446744073709551615, 0, 10000]`, []string{"18446744073709551615", "0", "10000"}},
 	{arrow.PrimitiveTypes.Float32, `[1.5, 1e30]`, []string{"1.5", "1e+30"}},
 	{arrow.PrimitiveTypes.Float64, `[0.1, 123456789, 1e-7]`, []string{"0.1", "123456789", "1e-07"}},
-	{&arrow.Decimal128Type{Precision: 20, Scale: 4}, `["1234567.8900", "-0.0001", "0", "10000"]`, []string{"1234567.8900", "-0.0001", "0.0000", "10000.0000"}},
+	{
+		&arrow.Decimal128Type{Precision: 20, Scale: 4},
+		`["1234567.8900", "-0.0001", "0", "10000"]`,
+		[]string{"1234567.8900", "-0.0001", "0.0000", "10000.0000"},
+	},
 	{arrow.BinaryTypes.String, `["", "a'b"]`, []string{"", "a'b"}},
 	{arrow.BinaryTypes.Binary, `["AP8="]`, []string{`\x00ff`}},
 	{arrow.FixedWidthTypes.Date32, `["1969-12-31", "2024-02-29"]`, []string{"1969-12-31", "2024-02-29"}},
 	{arrow.FixedWidthTypes.Time64us, `["07:08:09.5"]`, []string{"07:08:09.5"}},
-	{&arrow.TimestampType{Unit: arrow.Microsecond}, `["1969-12-31 23:59:59.999999"]`, []string{"1969-12-31 23:59:59.999999"}},
-	{&arrow.TimestampType{Unit: arrow.Nanosecond}, `["1969-12-31 23:59:59.999999999"]`, []string{"1969-12-31 23:59:59.999999"}},
-	{&arrow.TimestampType{Unit: arrow.Second, TimeZone: "UTC"}, `["2024-05-06 07:08:09Z"]`, []string{"2024-05-06 07:08:09+00"}},
-	{schema.Interval, `[{"months": 14, "days": 3, "nanoseconds": 14706500000000}, {"months": -25, "days": 3, "nanoseconds": 0}, {"months": 0, "days": -1, "nanoseconds": 1000}, {"months": 0, "days": 0, "nanoseconds": 0}]`,
-		[]string{"1 year 2 mons 3 days 04:05:06.5", "-2 years -1 mons +3 days", "-1 days +00:00:00.000001", "00:00:00"}},
-	{arrow.ListOf(schema.Interval), `[[{"months": 0, "days": 2, "nanoseconds": 0}, null]]`, []string{`{"2 days",NULL}`}},
-	{&arrow.Decimal256Type{Precision: 39}, `["340282366920938463463374607431768211455", "0"]`, []string{"340282366920938463463374607431768211455", "0"}},
-	{arrow.ListOf(arrow.BinaryTypes.String), `[["a", null, "b c", "null", ""], []]`, []string{`{a,NULL,"b c","null",""}`, "{}"}},
+	{
+		&arrow.TimestampType{Unit: arrow.Microsecond},
+		`["1969-12-31 23:59:59.999999"]`,
+		[]string{"1969-12-31 23:59:59.999999"},
+	},
+	{
+		&arrow.TimestampType{Unit: arrow.Nanosecond},
+		`["1969-12-31 23:59:59.999999999"]`,
+		[]string{"1969-12-31 23:59:59.999999"},
+	},
+	{
+		&arrow.TimestampType{Unit: arrow.Second, TimeZone: "UTC"},
+		`["2024-05-06 07:08:09Z"]`,
+		[]string{"2024-05-06 07:08:09+00"},
+	},
+	{
+		schema.Interval,
+		`[{"months": 14, "days": 3, "nanoseconds": 14706500000000}, {"months": -25, "days": 3, "nanoseconds": ` +
+			`0}, {"months": 0, "days": -1, "nanoseconds": 1000}, {"months": 0, "days": 0, "nanoseconds": 0}]`,
+		[]string{"1 year 2 mons 3 days 04:05:06.5", "-2 years -1 mons +3 days", "-1 days +00:00:00.000001", "00:00:00"},
+	},
+	{
+		arrow.ListOf(schema.Interval), `[[{"months": 0, "days": 2, "nanoseconds": 0}, null]]`,
+		[]string{`{"2 days",NULL}`},
+	},
+	{
+		&arrow.Decimal256Type{Precision: 39},
+		`["340282366920938463463374607431768211455", "0"]`,
+		[]string{"340282366920938463463374607431768211455", "0"},
+	},
+	{
+		arrow.ListOf(arrow.BinaryTypes.String), `[["a", null, "b c", "null", ""], []]`,
+		[]string{`{a,NULL,"b c","null",""}`, "{}"},
+	},
 	{arrow.ListOf(arrow.PrimitiveTypes.Int32), `[[1, -2]]`, []string{"{1,-2}"}},
-	{arrow.StructOf(arrow.Field{Name: "a", Type: arrow.PrimitiveTypes.Int64, Nullable: true}), `[{"a": 5}]`, []string{`{"a":5}`}},
+	{
+		arrow.StructOf(arrow.Field{Name: "a", Type: arrow.PrimitiveTypes.Int64, Nullable: true}), `[{"a": 5}]`,
+		[]string{`{"a":5}`},
+	},
 	{arrow.ListOf(arrow.ListOf(arrow.PrimitiveTypes.Int32)), `[[[1], []]]`, []string{"[[1],[]]"}},
 }
 
@@ -72,7 +105,8 @@ func TestCells(t *testing.T) {
 			fromText := decode(t, known, oid, TextFormat, text(nil, i))
 			fromBinary := decode(t, known, oid, BinaryFormat, binary(nil, i))
 			if fromText != fromBinary {
-				t.Errorf("%s: pgx reads the text %s as %s, but the binary value as %s", test.kind, want, fromText, fromBinary)
+				t.Errorf("%s: pgx reads the text %s as %s, but the binary value as %s",
+					test.kind, want, fromText, fromBinary)
 			}
 		}
 	}

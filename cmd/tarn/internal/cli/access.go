@@ -71,7 +71,9 @@ func nullWhere[R any](rows []R, isNull func(R) bool, c column) column {
 	for _, a := range []*arrow.Array{&c.values, &c.display} {
 		if *a != nil {
 			buffers := append([]*memory.Buffer{memory.NewBufferBytes(valid)}, (*a).Data().Buffers()[1:]...)
-			*a = array.MakeFromData(array.NewData((*a).DataType(), len(rows), buffers, nil, len(rows)-bitutil.CountSetBits(valid, 0, len(rows)), 0))
+			*a = array.MakeFromData(array.NewData(
+				(*a).DataType(), len(rows), buffers, nil, len(rows)-bitutil.CountSetBits(valid, 0, len(rows)), 0,
+			))
 		}
 	}
 	return c

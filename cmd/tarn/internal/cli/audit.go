@@ -64,14 +64,16 @@ func auditExport(conn *connection, out *output) *cobra.Command {
 	var after int64
 	var table string
 	c := &cobra.Command{
-		Use:     "export",
-		Short:   "Print the audit log as JSON lines",
-		Long:    "Print each audit entry as one line of JSON, oldest first. The keys are the columns of\nsystem.audit; null values are omitted.",
+		Use:   "export",
+		Short: "Print the audit log as JSON lines",
+		Long: "Print each audit entry as one line of JSON, oldest first. The keys are the columns of\n" +
+			"system.audit; null values are omitted.",
 		Example: "  tarn audit export > audit.jsonl\n  tarn audit export --after 5120 >> audit.jsonl",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
 			if after < 0 {
-				return fault.Errorf(fault.InvalidArgument, "--after is negative").WithHint("give the number of the last exported entry")
+				return fault.Errorf(fault.InvalidArgument, "--after is negative").
+					WithHint("give the number of the last exported entry")
 			}
 			w := bufio.NewWriter(out.dataOut())
 			lines := json.NewEncoder(w)
@@ -108,8 +110,9 @@ the end of a file is missing.
 
 After a restore, and on a second site, it also lists the audit logs of other clusters.
 Verify each with --table.`,
-		Example: "  tarn audit verify\n  tarn audit verify --anchor \"$(cat anchor.txt)\"\n  tarn audit verify audit.jsonl",
-		Args:    args(cobra.MaximumNArgs(1)),
+		Example: "  tarn audit verify\n  tarn audit verify --anchor \"$(cat anchor.txt)\"\n" +
+			"  tarn audit verify audit.jsonl",
+		Args: args(cobra.MaximumNArgs(1)),
 		RunE: func(c *cobra.Command, files []string) error {
 			anchor, err := parseAnchor(anchorText)
 			if err != nil {
@@ -128,7 +131,8 @@ Verify each with --table.`,
 			return verifyAudit(out, exportedPages(file), anchor)
 		},
 	}
-	c.Flags().StringVar(&anchorText, "anchor", "", "`NUMBER:HASH` from an earlier run; the log must still have this entry")
+	c.Flags().StringVar(&anchorText, "anchor", "",
+		"`NUMBER:HASH` from an earlier run; the log must still have this entry")
 	c.Flags().StringVar(&table, "table", "", restoredAuditUsage)
 	return out.reportFlag(c)
 }
@@ -136,7 +140,8 @@ Verify each with --table.`,
 func parseAnchor(text string) (anchor wire.AuditLink, _ error) {
 	_, err := fmt.Sscanf(text, "%d:%s", &anchor.Number, &anchor.Hash)
 	if text != "" && (err != nil || len(anchor.Hash) != 64) {
-		return anchor, fault.Errorf(fault.InvalidArgument, "invalid --anchor %q", text).WithHint("give NUMBER:HASH, as tarn audit verify prints it")
+		return anchor, fault.Errorf(fault.InvalidArgument, "invalid --anchor %q", text).
+			WithHint("give NUMBER:HASH, as tarn audit verify prints it")
 	}
 	return anchor, nil
 }
@@ -149,7 +154,8 @@ func verifyAudit(out *output, pages iter.Seq2[wire.AuditPage, error], anchor wir
 	return out.printMessage(v, func() error {
 		text := "the audit log is empty"
 		if v.Entries > 0 {
-			text = fmt.Sprintf("entries %d to %d are intact\nanchor %d:%s", v.Head.Number-v.Entries+1, v.Head.Number, v.Head.Number, v.Head.Hash)
+			text = fmt.Sprintf("entries %d to %d are intact\nanchor %d:%s",
+				v.Head.Number-v.Entries+1, v.Head.Number, v.Head.Number, v.Head.Hash)
 		}
 		for _, table := range v.Restored {
 			text += "\nfor the restored audit log of another cluster: tarn audit verify --table " + table
@@ -170,9 +176,14 @@ func exportedPages(r io.Reader) iter.Seq2[wire.AuditPage, error] {
 				return
 			}
 			if err != nil {
-				err = fault.Errorf(fault.BadInput, "line %d is not an audit entry: %w", line, err).WithHint("tarn audit export > FILE")
+				err = fault.Errorf(fault.BadInput, "line %d is not an audit entry: %w", line, err).
+					WithHint("tarn audit export > FILE")
 			}
-			page := wire.AuditPage{Entries: []wire.AuditEntry{e}, Expired: math.MaxInt64, Head: wire.AuditLink{Number: e.Number, Hash: e.Hash}}
+			page := wire.AuditPage{
+				Entries: []wire.AuditEntry{e},
+				Expired: math.MaxInt64,
+				Head:    wire.AuditLink{Number: e.Number, Hash: e.Hash},
+			}
 			if !yield(page, err) || err != nil {
 				return
 			}

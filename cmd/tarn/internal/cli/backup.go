@@ -17,7 +17,16 @@ import (
 
 func backupCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "backup", Short: "Back up and restore tables, and run a standby cluster"})
-	c.AddCommand(backupCreate(conn, out.terminal), backupList(conn, out), backupVerify(conn, out.terminal), backupPrune(conn, out.terminal), backupRestore(conn, out.terminal), backupFollow(conn, out.terminal), backupPromote(conn, out.terminal), backupSchedule(conn, out))
+	c.AddCommand(
+		backupCreate(conn, out.terminal),
+		backupList(conn, out),
+		backupVerify(conn, out.terminal),
+		backupPrune(conn, out.terminal),
+		backupRestore(conn, out.terminal),
+		backupFollow(conn, out.terminal),
+		backupPromote(conn, out.terminal),
+		backupSchedule(conn, out),
+	)
 	return group(c)
 }
 
@@ -38,12 +47,14 @@ into the mount point of an unmounted disk.
 
 With --every, the cluster runs the backup on a schedule: see "tarn backup schedule".
 The leader runs it, so every node must reach the vault.`,
-		Example: "  tarn backup create /mnt/shelf --new\n  tarn backup create tape\n  tarn backup create cloud --every 1h --keep 30d",
-		Args:    args(cobra.ExactArgs(1)),
+		Example: "  tarn backup create /mnt/shelf --new\n  tarn backup create tape\n" +
+			"  tarn backup create cloud --every 1h --keep 30d",
+		Args: args(cobra.ExactArgs(1)),
 	}
 	c.Flags().BoolVar(&req.New, "new", false, "allow the first backup into an empty directory")
 	c.Flags().StringVar(&every, "every", "", "`TIME` also store a schedule with this interval (default: back up once)")
-	c.Flags().StringVar(&keep, "keep", "", "`AGE` with --every: prune older backups after each scheduled backup (default: keep all)")
+	c.Flags().StringVar(&keep, "keep", "",
+		"`AGE` with --every: prune older backups after each scheduled backup (default: keep all)")
 	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
 		req.Vault = args[0]
 		schedule, err := parseSchedule(req.Vault, every, keep)
@@ -55,7 +66,8 @@ The leader runs it, so every node must reach the vault.`,
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(term.stdout, "backup %s has %s in %s; %s copied\n", b.Name, fault.Count(b.Rows, "row"), fault.Count(len(b.Tables), "table"), health.Bytes(b.CopiedBytes))
+		fmt.Fprintf(term.stdout, "backup %s has %s in %s; %s copied\n",
+			b.Name, fault.Count(b.Rows, "row"), fault.Count(len(b.Tables), "table"), health.Bytes(b.CopiedBytes))
 		printArchived(term, b.Archived, req.Vault)
 		return storeSchedule(ctx, n, term, schedule)
 	})
@@ -65,7 +77,8 @@ The leader runs it, so every node must reach the vault.`,
 // printArchived names the other vaults that hold archived rows of a backup.
 func printArchived(term *terminal, elsewhere wire.ArchivedElsewhere, vault string) {
 	if others := slices.DeleteFunc(elsewhere.Vaults, func(name string) bool { return name == vault }); len(others) > 0 {
-		fmt.Fprintf(term.stdout, "%s are archived: also keep the vaults %s\n", fault.Count(elsewhere.Rows, "row"), strings.Join(others, " and "))
+		fmt.Fprintf(term.stdout, "%s are archived: also keep the vaults %s\n",
+			fault.Count(elsewhere.Rows, "row"), strings.Join(others, " and "))
 	}
 }
 
@@ -99,12 +112,16 @@ On the primary cluster, run "tarn backup create VAULT --every 1m" with the same 
 
 		review := wire.ReviewBackup{RestoreBackup: wire.RestoreBackup{Vault: args[0]}, Follow: true}
 		f, err := confirmed(ctx, n, settings, review, func(digest string) (wire.Followed, error) {
-			return callWithProgress(ctx, n, term, wire.ActionFollow, wire.FollowBackups{Vault: args[0], Confirm: digest})
+			return callWithProgress(ctx, n, term, wire.ActionFollow, wire.FollowBackups{
+				Vault:   args[0],
+				Confirm: digest,
+			})
 		})
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(term.stdout, "applied backup %s: %s changed, %s copied\n", f.Backup, fault.Count(f.Tables, "table"), health.Bytes(f.Bytes))
+		fmt.Fprintf(term.stdout, "applied backup %s: %s changed, %s copied\n",
+			f.Backup, fault.Count(f.Tables, "table"), health.Bytes(f.Bytes))
 		return storeSchedule(ctx, n, term, schedule)
 	})
 	return c
@@ -121,14 +138,17 @@ func backupPromote(conn *connection, term *terminal) *cobra.Command {
 	c.Flags().BoolVar(&req.AsIs, "as-is", false, "do not apply the newest backup first")
 	settings := confirmationFlags(c, term)
 	c.RunE = conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-		p, err := confirmed(ctx, n, settings, wire.ReviewBackup{Follow: true}, func(digest string) (wire.Promoted, error) {
-			req.Confirm = digest
-			return callWithProgress(ctx, n, term, wire.ActionPromote, req)
-		})
+		p, err := confirmed(ctx, n, settings, wire.ReviewBackup{Follow: true},
+			func(digest string) (wire.Promoted, error) {
+				req.Confirm = digest
+				return callWithProgress(ctx, n, term, wire.ActionPromote, req)
+			})
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(term.stdout, "the tables are writable, as of backup %s\nmissing: commits of the last %.0f seconds, since %s\n", p.Backup, p.Missing.Seconds(), p.Time.Format(time.DateTime))
+		fmt.Fprintf(term.stdout,
+			"the tables are writable, as of backup %s\nmissing: commits of the last %.0f seconds, since %s\n",
+			p.Backup, p.Missing.Seconds(), p.Time.Format(time.DateTime))
 		if p.Problem != "" {
 			fmt.Fprintf(term.stderr, "no newer backup was applied: %s\n", p.Problem)
 		}
@@ -182,7 +202,9 @@ func verifyVault(c *cobra.Command, conn *connection, term *terminal, vault, back
 			fmt.Fprintln(term.stdout, p)
 		}
 		if len(r.Problems) > 0 {
-			return fault.Errorf(fault.Corrupt, "%s", fault.Count(len(r.Problems), "problem")).WithHint("tarn backup create %s rewrites damaged backup files; archived rows are copied from another connected vault", vault)
+			return fault.Errorf(fault.Corrupt, "%s", fault.Count(len(r.Problems), "problem")).
+				WithHint("tarn backup create %s rewrites damaged backup files; "+
+					"archived rows are copied from another connected vault", vault)
 		}
 		fmt.Fprintf(term.stdout, "%s with %s are intact\n", fault.Count(r.Files, "file"), health.Bytes(r.Bytes))
 		return nil
@@ -199,7 +221,8 @@ func backupPrune(conn *connection, term *terminal) *cobra.Command {
 		Args:    args(cobra.ExactArgs(1)),
 	}
 	c.Flags().StringVar(&keep, "keep", "", "`AGE` retention period for backups, such as 30d")
-	c.Flags().BoolVar(&req.Archives, "archives", false, "also delete archived rows that no table references; first check that no backup in another vault needs these rows")
+	c.Flags().BoolVar(&req.Archives, "archives", false, "also delete archived rows that no table references; "+
+		"first check that no backup in another vault needs these rows")
 	_ = c.MarkFlagRequired("keep")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		age, err := span.Parse(keep)
@@ -227,8 +250,9 @@ func backupRestore(conn *connection, term *terminal) *cobra.Command {
 		Long: `Restore all tables and views, or a single table, from a backup, in one commit.
 Existing tables are never overwritten: use --as to restore a table under another name.
 Vaults, storage policies and legal holds in the backup require confirmation.`,
-		Example: "  tarn backup restore /mnt/shelf\n  tarn backup restore /mnt/shelf --backup 2026-12-24 --table orders --as orders_before",
-		Args:    args(cobra.ExactArgs(1)),
+		Example: "  tarn backup restore /mnt/shelf\n  tarn backup restore /mnt/shelf --backup 2026-12-24 --table " +
+			"orders --as orders_before",
+		Args: args(cobra.ExactArgs(1)),
 	}
 	c.Flags().StringVar(&req.Backup, "backup", "", "`BACKUP` backup name or name prefix (default: the newest backup)")
 	c.Flags().StringVar(&req.Table, "table", "", "`TABLE` restore only this table")
@@ -237,10 +261,11 @@ Vaults, storage policies and legal holds in the backup require confirmation.`,
 	settings := confirmationFlags(c, term)
 	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
 		req.Vault = args[0]
-		done, err := confirmed(ctx, n, settings, wire.ReviewBackup{RestoreBackup: req}, func(digest string) (wire.RestoredBackup, error) {
-			req.Confirm = digest
-			return callWithProgress(ctx, n, term, wire.ActionRestoreBackup, req)
-		})
+		done, err := confirmed(ctx, n, settings, wire.ReviewBackup{RestoreBackup: req},
+			func(digest string) (wire.RestoredBackup, error) {
+				req.Confirm = digest
+				return callWithProgress(ctx, n, term, wire.ActionRestoreBackup, req)
+			})
 		for _, t := range done.Tables {
 			fmt.Fprintf(term.stdout, "%s: %s\n", t.Name, fault.Count(t.Rows, "row"))
 		}

@@ -21,14 +21,18 @@ type confirmation struct {
 
 func confirmationFlags(c *cobra.Command, term *terminal) *confirmation {
 	f := &confirmation{term: term}
-	c.Flags().StringVar(&f.digest, "confirm", "", "`DIGEST` install the vaults, storage policies and legal holds that an earlier run listed")
-	c.Flags().BoolVar(&f.yes, "yes", false, "install any vaults, storage policies and legal holds in the backup without asking")
+	c.Flags().StringVar(&f.digest, "confirm", "",
+		"`DIGEST` install the vaults, storage policies and legal holds that an earlier run listed")
+	c.Flags().BoolVar(&f.yes, "yes", false,
+		"install any vaults, storage policies and legal holds in the backup without asking")
 	return f
 }
 
-// confirmed calls apply. If the node requires a confirmation, it shows the settings and calls apply again with their digest, so the
-// node installs only what was shown.
-func confirmed[T any](ctx context.Context, n *client.Client, f *confirmation, req wire.ReviewBackup, apply func(digest string) (T, error)) (T, error) {
+// confirmed calls apply. If the node requires a confirmation, it shows the settings and calls apply again with their
+// digest, so the node installs only what was shown.
+func confirmed[T any](
+	ctx context.Context, n *client.Client, f *confirmation, req wire.ReviewBackup, apply func(digest string) (T, error),
+) (T, error) {
 	done, err := apply(f.digest)
 	if !fault.IsCode(err, fault.InvalidArgument) {
 		return done, err
@@ -53,12 +57,15 @@ func (f *confirmation) ask(r wire.BackupReview) error {
 	if f.term.inTerminal && f.term.prompt("Type yes to proceed: ") == "yes" {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "the settings of backup %s require confirmation; nothing was changed", r.Backup).
+	return fault.Errorf(fault.InvalidArgument, "the settings of backup %s require confirmation; nothing was changed",
+		r.Backup).
 		WithHint("to install exactly these settings, add --confirm %s; to install any settings, add --yes", r.Digest)
 }
 
 // callWithProgress calls an action and shows its progress meanwhile.
-func callWithProgress[Request, Response any](ctx context.Context, n *client.Client, term *terminal, a wire.Action[Request, Response], req Request) (Response, error) {
+func callWithProgress[Request, Response any](
+	ctx context.Context, n *client.Client, term *terminal, a wire.Action[Request, Response], req Request,
+) (Response, error) {
 	ctx, stop := shell.ShowProgress(ctx, n, term.progressWriter())
 	defer stop()
 	return client.Call(ctx, n, a, req)

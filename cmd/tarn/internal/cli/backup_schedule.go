@@ -15,7 +15,8 @@ import (
 func backupSchedule(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{Use: "schedule", Short: "List and remove the schedules that --every has stored"}
 	c.AddCommand(scheduleList(conn, out),
-		nameCommand(conn, "remove VAULT", "Stop scheduled backups to a vault, or stop following it", "  tarn backup schedule remove cloud",
+		nameCommand(conn, "remove VAULT", "Stop scheduled backups to a vault, or stop following it",
+			"  tarn backup schedule remove cloud",
 			func(ctx context.Context, n *client.Client, vault string) error {
 				return client.Do(ctx, n, wire.ActionRemoveSchedule, wire.VaultName{Vault: vault})
 			}))
@@ -58,7 +59,8 @@ func scheduleTask(s wire.Schedule) string {
 // parseSchedule reads the flags --every and --keep. Without --every, the schedule's interval is 0.
 func parseSchedule(vault, every, keep string) (s wire.Schedule, err error) {
 	if every == "" && keep != "" {
-		return s, fault.Errorf(fault.InvalidArgument, "--keep needs --every").WithHint("to prune once: tarn backup prune %s --keep %s", vault, keep)
+		return s, fault.Errorf(fault.InvalidArgument, "--keep needs --every").
+			WithHint("to prune once: tarn backup prune %s --keep %s", vault, keep)
 	}
 
 	s.Vault = vault

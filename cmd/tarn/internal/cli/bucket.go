@@ -29,7 +29,13 @@ func bucketCommand(conn *connection, out *output) *cobra.Command {
 "tarn server --s3". The bucket photos is also the table photos.objects: use that
 name for queries, grants, storage policies, change feeds and webhooks.`,
 	})
-	c.AddCommand(bucketCreate(conn, out.terminal), bucketList(conn, out), bucketShow(conn, out), bucketAlter(conn, out.terminal), bucketDrop(conn, out.terminal))
+	c.AddCommand(
+		bucketCreate(conn, out.terminal),
+		bucketList(conn, out),
+		bucketShow(conn, out),
+		bucketAlter(conn, out.terminal),
+		bucketDrop(conn, out.terminal),
+	)
 	return group(c)
 }
 
@@ -42,15 +48,20 @@ type bucketFlags struct {
 func (b *bucketFlags) addTo(c *cobra.Command) *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&b.versioning, "versioning", "", "`STATE` enabled or suspended")
-	f.StringVar(&b.lock, "object-lock", "", "`LOCK` on, or a default retention such as governance:30d or compliance:7y; enables versioning, and cannot be turned off")
+	f.StringVar(&b.lock, "object-lock", "", "`LOCK` on, or a default retention such as governance:30d or "+
+		"compliance:7y; enables versioning, and cannot be turned off")
 	f.StringVar(&b.lifecycle, "lifecycle", "", "`FILE` all lifecycle rules, as a JSON array; none removes them")
-	f.StringArrayVar(&b.tags, "tag", nil, "`KEY=VALUE` a tag; may be repeated, and replaces all earlier tags; none removes them")
+	f.StringArrayVar(&b.tags, "tag", nil,
+		"`KEY=VALUE` a tag; may be repeated, and replaces all earlier tags; none removes them")
 	_ = c.RegisterFlagCompletionFunc("versioning", oneOf("enabled", "suspended"))
 	return c
 }
 
 func (b *bucketFlags) parse() (o wire.BucketOptions, err error) {
-	o.Versioning = map[string]string{"enabled": wire.VersioningEnabled, "suspended": wire.VersioningSuspended}[strings.ToLower(b.versioning)]
+	o.Versioning = map[string]string{
+		"enabled":   wire.VersioningEnabled,
+		"suspended": wire.VersioningSuspended,
+	}[strings.ToLower(b.versioning)]
 	if o.Versioning == "" && b.versioning != "" {
 		return o, fault.Errorf(fault.InvalidArgument, "--versioning %q is not enabled or suspended", b.versioning)
 	}
@@ -72,7 +83,9 @@ var defaultRetention = regexp.MustCompile(`^(?:on|(governance|compliance):(?:(\d
 func parseObjectLock(text string) (*wire.DefaultRetention, error) {
 	found := defaultRetention.FindStringSubmatch(strings.ToLower(text))
 	if found == nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "--object-lock %q is neither on nor a mode with days or years", text).WithHint("--object-lock governance:30d, or compliance:7y")
+		return nil, fault.Errorf(fault.InvalidArgument, "--object-lock %q is neither on nor a mode with days or years",
+			text).
+			WithHint("--object-lock governance:30d, or compliance:7y")
 	}
 	lock := &wire.DefaultRetention{Mode: strings.ToUpper(found[1])}
 	lock.Days, _ = strconv.Atoi(found[2]) // 0 if it is absent
@@ -93,7 +106,8 @@ func readLifecycle(path string) ([]wire.LifecycleRule, error) {
 	d := json.NewDecoder(f)
 	d.DisallowUnknownFields()
 	if err := d.Decode(&rules); err != nil || rules == nil || d.More() {
-		return nil, fault.Errorf(fault.BadInput, "--lifecycle %s is not one JSON array of rules: %v", path, cmp.Or[any](err, "it has another value")).
+		return nil, fault.Errorf(fault.BadInput, "--lifecycle %s is not one JSON array of rules: %v",
+			path, cmp.Or[any](err, "it has another value")).
 			WithHint("tarn bucket alter --help")
 	}
 	return rules, nil
@@ -107,7 +121,8 @@ func parseTags(pairs []string) (map[string]string, error) {
 	for _, pair := range pairs {
 		key, value, found := strings.Cut(pair, "=")
 		if _, repeated := tags[key]; !found || key == "" || repeated {
-			return nil, fault.Errorf(fault.InvalidArgument, "--tag %q is not KEY=VALUE with a new key", pair).WithHint("--tag team=design")
+			return nil, fault.Errorf(fault.InvalidArgument, "--tag %q is not KEY=VALUE with a new key", pair).
+				WithHint("--tag team=design")
 		}
 		tags[key] = value
 	}
@@ -126,18 +141,21 @@ func bucketCreate(conn *connection, term *terminal) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return term.printDone("bucket %s is created; its table is %s", name, sql.FormatTableName(wire.BucketTable(name)))
+			return term.printDone("bucket %s is created; its table is %s",
+				name, sql.FormatTableName(wire.BucketTable(name)))
 		}))
 }
 
 func bucketAlter(conn *connection, term *terminal) *cobra.Command {
 	var options bucketFlags
 	c := options.addTo(nameCommand(conn, "alter NAME", "Change the options of a bucket",
-		"  tarn bucket alter photos --versioning enabled --tag team=design\n  tarn bucket alter photos --lifecycle rules.json",
+		"  tarn bucket alter photos --versioning enabled --tag team=design\n"+
+			"  tarn bucket alter photos --lifecycle rules.json",
 		func(ctx context.Context, n *client.Client, name string) error {
 			o, err := options.parse()
 			if err == nil && o.Versioning == "" && o.Lifecycle == nil && o.Tags == nil {
-				err = fault.Errorf(fault.InvalidArgument, "no option specified for bucket %s", name).WithHint("tarn bucket alter --help")
+				err = fault.Errorf(fault.InvalidArgument, "no option specified for bucket %s", name).
+					WithHint("tarn bucket alter --help")
 			}
 			if err == nil {
 				err = client.Do(ctx, n, wire.ActionAlterBucket, wire.AlterBucket{Name: name, Options: o})
@@ -203,7 +221,8 @@ func bucketSettings(b wire.Bucket) []pair {
 		stored = ""
 	}
 	all := []pair{
-		{"bucket", b.Name}, {"table", wire.BucketTable(b.Name)}, {"created", b.Created.UTC().Format(time.RFC3339)}, {"objects", objects}, {"stored", stored},
+		{"bucket", b.Name}, {"table", wire.BucketTable(b.Name)}, {"created", b.Created.UTC().Format(time.RFC3339)},
+		{"objects", objects}, {"stored", stored},
 		{"versioning", cmp.Or(b.Options.Versioning, "off")}, {"object lock", cmp.Or(b.Options.LockText(), "off")},
 	}
 	for _, key := range slices.Sorted(maps.Keys(b.Options.Tags)) {
@@ -217,12 +236,13 @@ func bucketSettings(b wire.Bucket) []pair {
 }
 
 func bucketDrop(conn *connection, term *terminal) *cobra.Command {
-	c := nameCommand(conn, "drop NAME", "Drop an empty bucket", "  tarn bucket drop photos", func(ctx context.Context, n *client.Client, name string) error {
-		if err := client.Do(ctx, n, wire.ActionDropBucket, wire.BucketName{Name: name}); err != nil {
-			return err
-		}
-		return term.printDone("bucket %s is dropped", name)
-	})
+	c := nameCommand(conn, "drop NAME", "Drop an empty bucket", "  tarn bucket drop photos",
+		func(ctx context.Context, n *client.Client, name string) error {
+			if err := client.Do(ctx, n, wire.ActionDropBucket, wire.BucketName{Name: name}); err != nil {
+				return err
+			}
+			return term.printDone("bucket %s is dropped", name)
+		})
 	c.Long = `Drop an empty bucket. "tarn table drop NAME.objects" drops a bucket with its objects,
 unless it has object lock, and "tarn table undrop NAME.objects" restores it.`
 	return c

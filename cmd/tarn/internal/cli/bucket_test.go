@@ -24,12 +24,17 @@ func (b *browser) put(folder, name, content string, cut bool, fields ...string) 
 	for i := 0; i < len(fields); i += 2 {
 		_ = form.WriteField(fields[i], fields[i+1])
 	}
-	file, _ := form.CreatePart(textproto.MIMEHeader{"Content-Disposition": {multipart.FileContentDisposition("file", name)}, "Content-Type": {"text/html"}})
+	file, _ := form.CreatePart(textproto.MIMEHeader{
+		"Content-Disposition": {multipart.FileContentDisposition("file", name)},
+		"Content-Type":        {"text/html"},
+	})
 	_, _ = io.WriteString(file, content)
 	if !cut {
 		form.Close()
 	}
-	res := kit.Must(b.Post(b.origin+"/put?bucket=photos&key="+url.QueryEscape(folder), form.FormDataContentType(), &body))
+	res := kit.Must(b.Post(
+		b.origin+"/put?bucket=photos&key="+url.QueryEscape(folder), form.FormDataContentType(), &body,
+	))
 	res.Body.Close()
 	return res.StatusCode
 }
@@ -65,12 +70,15 @@ func TestConsoleBuckets(t *testing.T) {
 	res := kit.Must(b.Get(b.origin + "/download" + object))
 	defer res.Body.Close()
 	h := res.Header
-	if string(kit.Must(io.ReadAll(res.Body))) != content || h.Get("Content-Type") != "application/octet-stream" || h.Get("X-Content-Type-Options") != "nosniff" ||
-		!strings.HasPrefix(h.Get("Content-Disposition"), "attachment") || !strings.Contains(h.Get("Content-Security-Policy"), "sandbox") {
+	if string(kit.Must(io.ReadAll(res.Body))) != content || h.Get("Content-Type") != "application/octet-stream" ||
+		h.Get("X-Content-Type-Options") != "nosniff" ||
+		!strings.HasPrefix(h.Get("Content-Disposition"), "attachment") ||
+		!strings.Contains(h.Get("Content-Security-Policy"), "sandbox") {
 		t.Errorf("the download has other bytes, or may run: %v", h)
 	}
 
-	sequence := regexp.MustCompile(`name="sequence" value="(\d+)"`).FindStringSubmatch(b.visit("/object"+object, nil, 200, "text/html"))[1]
+	sequence := regexp.MustCompile(`name="sequence" value="(\d+)"`).
+		FindStringSubmatch(b.visit("/object"+object, nil, 200, "text/html"))[1]
 	b.visit("/delete"+object, url.Values{"csrf": {b.csrf}, "sequence": {"1"}}, 400, "was overwritten")
 	b.visit("/delete"+object, url.Values{"csrf": {b.csrf}, "sequence": {sequence}}, 200, "no objects here")
 	b.visit("/download"+object, nil, http.StatusBadRequest, "no such key")
@@ -78,7 +86,8 @@ func TestConsoleBuckets(t *testing.T) {
 	for i := range 51 {
 		b.put("", string(rune('À'+i))+" & #", "x", false)
 	}
-	next := regexp.MustCompile(`href="([^"]+)" rel="next"`).FindStringSubmatch(b.visit("/bucket?bucket=photos", nil, 200, "Next"))[1]
+	next := regexp.MustCompile(`href="([^"]+)" rel="next"`).
+		FindStringSubmatch(b.visit("/bucket?bucket=photos", nil, 200, "Next"))[1]
 	if page := b.visit(html.UnescapeString(next), nil, 200, "First"); strings.Count(page, `href="/object`) != 1 {
 		t.Errorf("the second page is\n%s", page)
 	}

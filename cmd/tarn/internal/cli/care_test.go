@@ -20,7 +20,9 @@ func TestDoctor(t *testing.T) {
 	c := atRest(t)
 	dir := filepath.Join(t.TempDir(), "lake")
 	doctor := func(listen string) result { return c.run("doctor", "--dir", dir, "--listen", listen, "--http", "none") }
-	doctor("127.0.0.1:0").matches("disk: .* free", "fsync: ", "clock: ", "limits: ", "port: .* is free", "certificate: ")
+	doctor("127.0.0.1:0").matches(
+		"disk: .* free", "fsync: ", "clock: ", "limits: ", "port: .* is free", "certificate: ",
+	)
 
 	r := c.run("doctor", "--dir", dir, "--listen", "127.0.0.1:1", "--http", "127.0.0.1:1")
 	if !strings.Contains(r.out, "also the port of --listen") {
@@ -58,9 +60,12 @@ func TestBundleHasNoMarkers(t *testing.T) {
 	c.run("backup", "create", "shelf", "--every", "1h", "--keep", "30d").matches("repeats this every")
 
 	var log strings.Builder
-	slog.New(slog.NewTextHandler(&log, nil)).Warn("a call has failed", "table", "t", "error", failed.err+`" table=MARKER-forged`, "key", added.out)
+	slog.New(slog.NewTextHandler(&log, nil)).Warn(
+		"a call has failed", "table", "t", "error", failed.err+`" table=MARKER-forged`, "key", added.out,
+	)
 	c.write("node.log", log.String()+"panic: MARKER-panic\n")
-	c.run("debug", "bundle", "@b.tar.gz", "--log", "@node.log").matches("has audit.json, disks.json, jobs.json, log.txt, nodes.json, schedules.json, status.json")
+	c.run("debug", "bundle", "@b.tar.gz", "--log", "@node.log").
+		matches("has audit.json, disks.json, jobs.json, log.txt, nodes.json, schedules.json, status.json")
 
 	f, err := os.Open(filepath.Join(c.dir, "b.tar.gz"))
 	if err != nil {
@@ -73,7 +78,8 @@ func TestBundleHasNoMarkers(t *testing.T) {
 	}
 	content, err := io.ReadAll(zip)
 	text := string(content)
-	if err != nil || strings.Contains(text, "MARKER") || strings.Contains(text, "AGE-SECRET") || !strings.Contains(text, `msg="a call has failed" table=t error=(redacted)`) {
+	if err != nil || strings.Contains(text, "MARKER") || strings.Contains(text, "AGE-SECRET") ||
+		!strings.Contains(text, `msg="a call has failed" table=t error=(redacted)`) {
 		t.Errorf("%v; the bundle has:\n%s", err, strings.ReplaceAll(text, "\x00", ""))
 	}
 }
@@ -86,7 +92,8 @@ func TestListsForPeople(t *testing.T) {
 		texts("zone", rows, func(string) string { return "" }), texts("id", rows, same), texts("reason", rows, same),
 	}
 	shown, hidden := forPeople(columns, 60)
-	if tableWidth(shown) > 60 || !slices.Equal(hidden, []string{"id"}) || shown[1].values.ValueStr(0) != "3.0 MiB" || columns[1].values.ValueStr(0) != "3145728" {
+	if tableWidth(shown) > 60 || !slices.Equal(hidden, []string{"id"}) || shown[1].values.ValueStr(0) != "3.0 MiB" ||
+		columns[1].values.ValueStr(0) != "3145728" {
 		t.Errorf("shown %v, hidden %v", shown, hidden)
 	}
 }

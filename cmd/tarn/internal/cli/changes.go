@@ -22,21 +22,26 @@ func changesCommand(conn *connection, term *terminal) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{
 		Use:   "changes TABLE",
 		Short: "Print the change feed of a table as JSON lines",
-		Long: "Print the change feed of a table as JSON lines, in commit order. Without --since, the output begins with a snapshot of the table.\n" +
+		Long: "Print the change feed of a table as JSON lines, in commit order. " +
+			"Without --since, the output begins with a snapshot of the table.\n" +
 			"ALTER TABLE orders SET (changes = '7 days') creates a feed.",
-		Example: "  tarn changes orders --follow\n  tarn changes orders --since 42\n  tarn changes orders --position-file orders.position >> orders.ndjson",
-		Args:    args(cobra.ExactArgs(1)),
+		Example: "  tarn changes orders --follow\n  tarn changes orders --since 42\n" +
+			"  tarn changes orders --position-file orders.position >> orders.ndjson",
+		Args: args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
 			return printChanges(ctx, term, n, args[0], o, positionFile)
 		}),
 	})
 	c.Flags().StringVar(&o.Since, "since", "", "`POSITION` start after a feed position, a table version, or now")
 	c.Flags().BoolVarP(&o.Follow, "follow", "f", false, "wait for new changes")
-	c.Flags().StringVar(&positionFile, "position-file", "", "`FILE` store the position in this file; if it exists, resume from it and ignore --since")
+	c.Flags().StringVar(&positionFile, "position-file", "",
+		"`FILE` store the position in this file; if it exists, resume from it and ignore --since")
 	return c
 }
 
-func printChanges(ctx context.Context, term *terminal, n *client.Client, table string, o client.ChangesOptions, positionFile string) (failed error) {
+func printChanges(
+	ctx context.Context, term *terminal, n *client.Client, table string, o client.ChangesOptions, positionFile string,
+) (failed error) {
 	if saved, err := os.ReadFile(positionFile); err == nil {
 		o.Since = strings.TrimSpace(string(saved))
 	} else if !errors.Is(err, fs.ErrNotExist) {
@@ -48,7 +53,8 @@ func printChanges(ctx context.Context, term *terminal, n *client.Client, table s
 	var last client.ChangeBatch
 	defer func() {
 		if last.Position != "" && !fault.IsCode(failed, fault.VersionNotFound) {
-			fmt.Fprintf(term.stderr, "to continue: tarn changes %s --since %s (offset %d of topic %[1]s.changes)\n", table, last.Position, last.Offset)
+			fmt.Fprintf(term.stderr, "to continue: tarn changes %s --since %s (offset %d of topic %[1]s.changes)\n",
+				table, last.Position, last.Offset)
 		}
 	}()
 	var lines []byte
@@ -96,12 +102,14 @@ func topicCommand(conn *connection, term *terminal) *cobra.Command {
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
 			r, err := client.Call(ctx, n, wire.ActionReplay, wire.Replay{Topic: args[0], Overwrite: overwrite})
 			if err == nil {
-				fmt.Fprintf(term.stdout, "applied %s; %d superseded by later records, %d still rejected\n", fault.Count(int(r.Applied), "record"), r.Superseded, r.Rejected)
+				fmt.Fprintf(term.stdout, "applied %s; %d superseded by later records, %d still rejected\n",
+					fault.Count(int(r.Applied), "record"), r.Superseded, r.Rejected)
 			}
 			return err
 		}),
 	}
-	replay.Flags().BoolVar(&overwrite, "overwrite", false, "replay even if the table was changed directly after the rejections; records overwrite rows with the same key")
+	replay.Flags().BoolVar(&overwrite, "overwrite", false,
+		"replay even if the table was changed directly after the rejections; records overwrite rows with the same key")
 	c.AddCommand(replay)
 	return group(c)
 }

@@ -128,7 +128,11 @@ func dedent(s string) string {
 // TestVersionNamesKernels is not parallel, because it changes the kernels of the process.
 func TestVersionNamesKernels(t *testing.T) {
 	defer kern.SetTier(kern.Tier())
-	want := map[string]string{"scalar": "scalar kernels", "avx2": "SIMD kernels: avx2", "avx512": "SIMD kernels: avx512"}
+	want := map[string]string{
+		"scalar": "scalar kernels",
+		"avx2":   "SIMD kernels: avx2",
+		"avx512": "SIMD kernels: avx512",
+	}
 	for _, tier := range kern.Tiers() {
 		kit.NoError(t, kern.SetTier(tier))
 		atRest(t).run("version").matches(want[tier])
@@ -208,7 +212,12 @@ func TestBrokenPipe(t *testing.T) {
 	}
 	r.Close()
 	var errs bytes.Buffer
-	code := run(t.Context(), []string{"version"}, terminal{stdin: strings.NewReader(""), stdout: w, stderr: &errs, getenv: func(string) string { return "" }})
+	code := run(t.Context(), []string{"version"}, terminal{
+		stdin:  strings.NewReader(""),
+		stdout: w,
+		stderr: &errs,
+		getenv: func(string) string { return "" },
+	})
 	if code != exitBrokenPipe || errs.Len() > 0 {
 		t.Errorf("exit code %d, message %q; want %d and none", code, errs.String(), exitBrokenPipe)
 	}

@@ -14,8 +14,19 @@ import (
 )
 
 func clusterCommand(conn *connection, out *output) *cobra.Command {
-	c := conn.addFlags(&cobra.Command{Use: "cluster", Short: "Create a cluster, and manage join tokens, certificates and keys"})
-	c.AddCommand(clusterInit(out.terminal), clusterToken(conn, out), clusterRekey(conn), clusterClock(conn, out), clusterRotate(conn, out.terminal), clusterCA(conn, out.terminal), certCommand(conn, out))
+	c := conn.addFlags(&cobra.Command{
+		Use:   "cluster",
+		Short: "Create a cluster, and manage join tokens, certificates and keys",
+	})
+	c.AddCommand(
+		clusterInit(out.terminal),
+		clusterToken(conn, out),
+		clusterRekey(conn),
+		clusterClock(conn, out),
+		clusterRotate(conn, out.terminal),
+		clusterCA(conn, out.terminal),
+		certCommand(conn, out),
+	)
 	return group(c)
 }
 
@@ -33,7 +44,8 @@ func clusterToken(conn *connection, out *output) *cobra.Command {
 				return err
 			}
 			if req.Uses < 1 {
-				return fault.Errorf(fault.InvalidArgument, "--uses %d: must be 1 or more", req.Uses).WithHint("tarn cluster token --uses 1")
+				return fault.Errorf(fault.InvalidArgument, "--uses %d: must be 1 or more", req.Uses).
+					WithHint("tarn cluster token --uses 1")
 			}
 			return conn.withClient(c.Context(), func(n *client.Client) error {
 				secret, err := client.Call(c.Context(), n, wire.ActionJoinToken, req)
@@ -47,7 +59,8 @@ func clusterToken(conn *connection, out *output) *cobra.Command {
 	c.Flags().IntVar(&req.Uses, "uses", 1, "`N` number of nodes that can join with the token")
 	c.Flags().StringVar(&span, "for", "", "`TIME` token lifetime, such as 1h (default 1d)")
 	c.AddCommand(joinTokenList(conn, out),
-		nameCommand(conn, "revoke ID", "Revoke a join token; nodes that already joined are not affected", "  tarn cluster token revoke 4x7qz3",
+		nameCommand(conn, "revoke ID", "Revoke a join token; nodes that already joined are not affected",
+			"  tarn cluster token revoke 4x7qz3",
 			func(ctx context.Context, n *client.Client, id string) error {
 				return client.Do(ctx, n, wire.ActionRevokeJoin, wire.Revoke{Name: id})
 			}))
@@ -105,7 +118,9 @@ fixing the node clocks, reset the catalog clock with --set. This also corrects t
 timestamps of the affected versions.`,
 		Example: "  tarn cluster clock\n  tarn cluster clock --set",
 		Args:    args(cobra.NoArgs),
-		RunE:    conn.run(func(ctx context.Context, n *client.Client, _ []string) error { return showClock(ctx, out, n, set) }),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			return showClock(ctx, out, n, set)
+		}),
 	})
 	c.Flags().BoolVar(&set, "set", false, "reset the catalog clock to the time of the nodes")
 	return c
@@ -121,7 +136,10 @@ func showClock(ctx context.Context, out *output, n *client.Client, set bool) err
 		return err
 	}
 	return out.printMessage(at, func() error {
-		return out.printPairs([]pair{{"catalog", at.Catalog.UTC().Format(time.DateTime)}, {"nodes", at.Nodes.UTC().Format(time.DateTime)}})
+		return out.printPairs([]pair{
+			{"catalog", at.Catalog.UTC().Format(time.DateTime)},
+			{"nodes", at.Nodes.UTC().Format(time.DateTime)},
+		})
 	})
 }
 
@@ -166,12 +184,16 @@ func printRotation(term *terminal, r wire.Rotation, finished bool) error {
 		return printFinishedRotation(term, r.Exposed)
 	}
 	if len(r.Outdated) > 0 {
-		err := term.printLine("clients that need a new certificate: %s\nnext: tarn cluster cert issue NAME --role ROLE --out FILE", strings.Join(r.Outdated, ", "))
+		err := term.printLine(
+			"clients that need a new certificate: %s\nnext: tarn cluster cert issue NAME --role ROLE --out FILE",
+			strings.Join(r.Outdated, ", "))
 		if err != nil {
 			return err
 		}
 	}
-	return term.printLine("clients with tokens need a new file for --ca: tarn cluster ca\nthen: tarn cluster rotate-authority --finish")
+	return term.printLine(
+		"clients with tokens need a new file for --ca: tarn cluster ca\nthen: tarn cluster rotate-authority --finish",
+	)
 }
 
 func printFinishedRotation(term *terminal, exposed []wire.ExposedSecret) error {
@@ -239,7 +261,8 @@ TARN_CERT.`,
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(term.stdout, "cluster %s\nfirst node %s\nadmin certificate %s\nnext: %s --listen HOST:PORT\n", f.Cluster, f.Node, f.Admin, serverLine(*dir, master))
+		fmt.Fprintf(term.stdout, "cluster %s\nfirst node %s\nadmin certificate %s\nnext: %s --listen HOST:PORT\n",
+			f.Cluster, f.Node, f.Admin, serverLine(*dir, master))
 		if master != nil {
 			fmt.Fprintf(term.stdout, "the lake is encrypted, but %s is not: move it off this machine\n", f.Admin)
 		}

@@ -17,10 +17,12 @@ import (
 func certCommand(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{Use: "cert", Short: "Issue, list and revoke client certificates"}
 	c.AddCommand(certIssue(conn), certList(conn, out),
-		forceFlag(conn, nameCommand(conn, "revoke NAME", "Revoke client certificates, by client name or serial number", "  tarn cluster cert revoke etl",
-			func(ctx context.Context, n *client.Client, name string) error {
-				return client.Do(ctx, n, wire.ActionRevokeCert, wire.Revoke{Name: name})
-			}), noAdmin,
+		forceFlag(conn,
+			nameCommand(conn, "revoke NAME", "Revoke client certificates, by client name or serial number",
+				"  tarn cluster cert revoke etl",
+				func(ctx context.Context, n *client.Client, name string) error {
+					return client.Do(ctx, n, wire.ActionRevokeCert, wire.Revoke{Name: name})
+				}), noAdmin,
 			func(ctx context.Context, n *client.Client, name string) error {
 				return client.Do(ctx, n, wire.ActionRevokeCert, wire.Revoke{Name: name, Force: true})
 			}))
@@ -48,7 +50,9 @@ read it. The private key is generated locally and is never sent to the cluster.`
 			if path == "" {
 				return fault.Errorf(fault.InvalidArgument, "--out is missing").WithHint("--out %s.pem", args[0])
 			}
-			return conn.withClient(c.Context(), func(n *client.Client) error { return issueInto(c.Context(), n, path, args[0], role, life) })
+			return conn.withClient(c.Context(), func(n *client.Client) error {
+				return issueInto(c.Context(), n, path, args[0], role, life)
+			})
 		},
 	}
 	c.Flags().StringVar(&path, "out", "", "`FILE` output file; must not exist")
@@ -56,11 +60,13 @@ read it. The private key is generated locally and is never sent to the cluster.`
 	return withRole(c, &role)
 }
 
-// issueInto writes a new certificate to path. It creates the file first, so that no certificate is issued that cannot be saved.
+// issueInto writes a new certificate to path. It creates the file first, so that no certificate is issued that cannot
+// be saved.
 func issueInto(ctx context.Context, n *client.Client, path, name, role string, life time.Duration) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fault.Errorf(fault.InvalidArgument, "--out: %s exists already, and may hold a key in use", path).WithHint("choose another file name")
+		return fault.Errorf(fault.InvalidArgument, "--out: %s exists already, and may hold a key in use", path).
+			WithHint("choose another file name")
 	}
 	if err != nil {
 		return fault.Errorf(fault.InvalidArgument, "--out: %w", err)

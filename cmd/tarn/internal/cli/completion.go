@@ -55,7 +55,9 @@ func tableNames(ctx context.Context, c *client.Client) []string {
 
 // completeColumns completes a list of expressions with the columns of the
 // table that the first argument names.
-func (conn *connection) completeColumns(c *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+func (conn *connection) completeColumns(
+	c *cobra.Command, args []string, word string,
+) ([]string, cobra.ShellCompDirective) {
 	if len(args) == 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}

@@ -22,8 +22,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// serverFile is a node's configuration file. Every key is also a flag (--memory-limit for memory_limit) and an environment variable
-// (TARN_MEMORY_LIMIT). Flags override the environment, which overrides the file.
+// serverFile is a node's configuration file. Every key is also a flag (--memory-limit for memory_limit) and an
+// environment variable (TARN_MEMORY_LIMIT). Flags override the environment, which overrides the file.
 type serverFile struct {
 	Dir            string   `toml:"dir"`
 	Name           string   `toml:"name"`
@@ -79,20 +79,66 @@ type serverFile struct {
 }
 
 // serverKeys lists the valid keys in a node's configuration file.
-var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "http_cert", "http_key", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention", "audit_retention", "vault_roots", "master_key", "backup_key", "encrypted_temp_dir", "gossip", "advertise", "zone", "join", "kafka", "kafka_advertise", "kafka_cert", "kafka_key", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
+var serverKeys = []string{
+	"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "http_cert", "http_key", "profiles",
+	"memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks",
+	"stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention",
+	"audit_retention", "vault_roots", "master_key", "backup_key", "encrypted_temp_dir", "gossip", "advertise", "zone",
+	"join", "kafka", "kafka_advertise", "kafka_cert", "kafka_key", "postgres", "flight_sql", "sql_cert", "sql_key",
+	"s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log",
+}
 
 // value returns a configuration key's value as text.
 func (f *serverFile) value(key string) string {
 	return map[string]string{
-		"dir": f.Dir, "name": f.Name, "listen": f.Listen, "allow_users": f.AllowUsers, "http": f.HTTP, "http_hosts": f.HTTPHosts, "profiles": f.Profiles,
-		"memory_limit": sizeText(f.MemoryLimit), "trash_for": f.TrashFor, "send_timeout": f.SendTimeout, "repair_rate": sizeText(f.RepairRate), "merge": f.Merge, "merge_target": sizeText(f.MergeTarget), "log_level": f.LogLevel, "watermarks": f.Watermarks, "stall_after": f.StallAfter,
-		"sqld": f.SQLD, "sqld_memory": sizeText(f.SQLDMemory), "sqld_spill": sizeText(f.SQLDSpill), "read_cache": sizeText(f.ReadCache), "result_cache": sizeText(f.ResultCache),
-		"system_retention": f.SystemRetention, "audit_retention": f.AuditRetention, "vault_roots": f.VaultRoots, "gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
-		"master_key": f.MasterKey, "backup_key": f.BackupKey, "encrypted_temp_dir": f.EncryptedTempDir,
-		"http_cert": f.HTTPCert, "http_key": f.HTTPKey,
-		"kafka": f.Kafka, "kafka_advertise": f.KafkaAdvertise, "kafka_cert": f.KafkaCert, "kafka_key": f.KafkaKey,
-		"postgres": f.Postgres, "flight_sql": f.FlightSQL, "sql_cert": f.SQLCert, "sql_key": f.SQLKey,
-		"s3": f.S3, "s3_cert": f.S3Cert, "s3_key": f.S3Key, "s3_plain_http": f.S3PlainHTTP, "s3_url": f.S3URL, "s3_memory": sizeText(f.S3Memory), "s3_access_log": f.S3AccessLog,
+		"dir":                f.Dir,
+		"name":               f.Name,
+		"listen":             f.Listen,
+		"allow_users":        f.AllowUsers,
+		"http":               f.HTTP,
+		"http_hosts":         f.HTTPHosts,
+		"profiles":           f.Profiles,
+		"memory_limit":       sizeText(f.MemoryLimit),
+		"trash_for":          f.TrashFor,
+		"send_timeout":       f.SendTimeout,
+		"repair_rate":        sizeText(f.RepairRate),
+		"merge":              f.Merge,
+		"merge_target":       sizeText(f.MergeTarget),
+		"log_level":          f.LogLevel,
+		"watermarks":         f.Watermarks,
+		"stall_after":        f.StallAfter,
+		"sqld":               f.SQLD,
+		"sqld_memory":        sizeText(f.SQLDMemory),
+		"sqld_spill":         sizeText(f.SQLDSpill),
+		"read_cache":         sizeText(f.ReadCache),
+		"result_cache":       sizeText(f.ResultCache),
+		"system_retention":   f.SystemRetention,
+		"audit_retention":    f.AuditRetention,
+		"vault_roots":        f.VaultRoots,
+		"gossip":             f.Gossip,
+		"advertise":          f.Advertise,
+		"zone":               f.Zone,
+		"join":               f.Join,
+		"master_key":         f.MasterKey,
+		"backup_key":         f.BackupKey,
+		"encrypted_temp_dir": f.EncryptedTempDir,
+		"http_cert":          f.HTTPCert,
+		"http_key":           f.HTTPKey,
+		"kafka":              f.Kafka,
+		"kafka_advertise":    f.KafkaAdvertise,
+		"kafka_cert":         f.KafkaCert,
+		"kafka_key":          f.KafkaKey,
+		"postgres":           f.Postgres,
+		"flight_sql":         f.FlightSQL,
+		"sql_cert":           f.SQLCert,
+		"sql_key":            f.SQLKey,
+		"s3":                 f.S3,
+		"s3_cert":            f.S3Cert,
+		"s3_key":             f.S3Key,
+		"s3_plain_http":      f.S3PlainHTTP,
+		"s3_url":             f.S3URL,
+		"s3_memory":          sizeText(f.S3Memory),
+		"s3_access_log":      f.S3AccessLog,
 	}[key]
 }
 
@@ -128,7 +174,8 @@ func configError(path string, err error, keys []string) error {
 		first := unknown.Errors[0]
 		line, _ := first.Position()
 		key := strings.Join(first.Key(), ".")
-		return fault.Errorf(fault.InvalidArgument, "%s:%d: unknown key %q%s", path, line, key, fault.DidYouMean(key, keys)).
+		return fault.Errorf(fault.InvalidArgument, "%s:%d: unknown key %q%s",
+			path, line, key, fault.DidYouMean(key, keys)).
 			WithHint("valid keys: %s", strings.Join(keys, ", "))
 	}
 	var syntax *toml.DecodeError
@@ -150,7 +197,11 @@ func configError(path string, err error, keys []string) error {
 }
 
 // tomlTypes describes the Go types of configuration keys, other than strings.
-var tomlTypes = map[string]string{"[]string": "a list of quoted strings", "int": "a whole number", "bool": "true or false"}
+var tomlTypes = map[string]string{
+	"[]string": "a list of quoted strings",
+	"int":      "a whole number",
+	"bool":     "true or false",
+}
 
 // minMemoryLimit is the least memory in which a node can load and scan, in bytes.
 const minMemoryLimit = 64 << 20
@@ -162,13 +213,14 @@ func memoryLimit(text string) (int64, error) {
 	}
 	n, err := parseBytes(text)
 	if err == nil && n < minMemoryLimit {
-		err = fault.Errorf(fault.InvalidArgument, "%s is too little memory for a node", text).WithHint("use 64MiB or more, or auto")
+		err = fault.Errorf(fault.InvalidArgument, "%s is too little memory for a node", text).
+			WithHint("use 64MiB or more, or auto")
 	}
 	return n, err
 }
 
-// autoMemory returns a quarter of the machine's or container's memory, leaving the rest for the page cache. Machines under 2 GiB get
-// 512 MiB, but at most half. If the memory size is unknown, it returns the daemon's default.
+// autoMemory returns a quarter of the machine's or container's memory, leaving the rest for the page cache. Machines
+// under 2 GiB get 512 MiB, but at most half. If the memory size is unknown, it returns the daemon's default.
 func autoMemory(memory memlimit.Provider) int64 {
 	all, err := memory()
 	if err != nil {
@@ -237,7 +289,8 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	get := func(key string) string { return setting(c, term, file, key) }
 	cfg.Dir = get("dir")
 	if cfg.Dir == "" {
-		return cfg, fault.Errorf(fault.InvalidArgument, "--dir is missing").WithHint("give --dir DIR, or after a package installation --config /etc/tarn/tarn.toml")
+		return cfg, fault.Errorf(fault.InvalidArgument, "--dir is missing").
+			WithHint("give --dir DIR, or after a package installation --config /etc/tarn/tarn.toml")
 	}
 	cfg.Disks, err = diskSettings(c, term, file)
 	if err != nil {
@@ -349,7 +402,8 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	}
 	cfg.TempDir = get("encrypted_temp_dir")
 	if info, err := os.Stat(cfg.TempDir); cfg.TempDir != "" && (err != nil || !info.IsDir()) {
-		return cfg, fault.Errorf(fault.InvalidArgument, "encrypted_temp_dir: %s is not a directory", cfg.TempDir).WithHint("mount the encrypted volume, or create the directory")
+		return cfg, fault.Errorf(fault.InvalidArgument, "encrypted_temp_dir: %s is not a directory", cfg.TempDir).
+			WithHint("mount the encrypted volume, or create the directory")
 	}
 	cfg.Keys, err = keySettings(c, get, term.getenv)
 	if err != nil {
@@ -386,7 +440,8 @@ func auditRetention(text string) (time.Duration, error) {
 	}
 	d, err := span.Parse(text)
 	if err == nil && d < 24*time.Hour {
-		err = fault.Errorf(fault.InvalidArgument, "the audit log cannot be kept for less than a day").WithHint("give a time such as 365d, or forever")
+		err = fault.Errorf(fault.InvalidArgument, "the audit log cannot be kept for less than a day").
+			WithHint("give a time such as 365d, or forever")
 	}
 	return d, err
 }
@@ -404,7 +459,8 @@ func resultCacheSize(text string, memoryLimit int64) (int64, error) {
 	}
 	size, err := parseBytes(text)
 	if err == nil && size > memoryLimit/8 {
-		return 0, fault.Errorf(fault.InvalidArgument, "%s is more than an eighth of the memory limit", text).WithHint("raise --memory-limit")
+		return 0, fault.Errorf(fault.InvalidArgument, "%s is more than an eighth of the memory limit", text).
+			WithHint("raise --memory-limit")
 	}
 	return size, err
 }
@@ -436,20 +492,22 @@ func repairRate(text string) (int64, error) {
 	}
 	n, err := parseBytes(text)
 	if err == nil && n <= 0 {
-		err = fault.Errorf(fault.InvalidArgument, "%s is not a valid repair rate", text).WithHint("use auto, or 100MiB for 100 MiB per second")
+		err = fault.Errorf(fault.InvalidArgument, "%s is not a valid repair rate", text).
+			WithHint("use auto, or 100MiB for 100 MiB per second")
 	}
 	return n, err
 }
 
-// Size limits of merged segments, in bytes. Small segments bloat the catalog. Large segments slow down repairs, because rebuilding a
-// shard reads its whole stripe.
+// Size limits of merged segments, in bytes. Small segments bloat the catalog. Large segments slow down repairs, because
+// rebuilding a shard reads its whole stripe.
 const minMergeTarget = 4 << 10
 const maxMergeTarget = 4 << 30
 
 func mergeTarget(text string) (int64, error) {
 	n, err := parseBytes(text)
 	if err == nil && (n < minMergeTarget || n > maxMergeTarget) {
-		err = fault.Errorf(fault.InvalidArgument, "%s is out of range for merged segments", text).WithHint("use 4KiB to 4GiB; the default is 256MiB")
+		err = fault.Errorf(fault.InvalidArgument, "%s is out of range for merged segments", text).
+			WithHint("use 4KiB to 4GiB; the default is 256MiB")
 	}
 	return n, err
 }

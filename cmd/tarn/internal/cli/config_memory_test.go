@@ -8,7 +8,13 @@ import (
 )
 
 func TestAutoMemory(t *testing.T) {
-	for all, want := range map[uint64]int64{64 << 20: 64 << 20, 512 << 20: 256 << 20, 1 << 30: 512 << 20, 2 << 30: 512 << 20, 64 << 30: 16 << 30} {
+	for all, want := range map[uint64]int64{
+		64 << 20:  64 << 20,
+		512 << 20: 256 << 20,
+		1 << 30:   512 << 20,
+		2 << 30:   512 << 20,
+		64 << 30:  16 << 30,
+	} {
 		if got := autoMemory(memlimit.Limit(all)); got != want {
 			t.Errorf("%d MiB of memory: the limit is %d MiB; want %d", all>>20, got>>20, want>>20)
 		}

@@ -26,15 +26,20 @@ type connection struct {
 // addFlags adds --addr and the credential flags to a command and its subcommands.
 func (conn *connection) addFlags(c *cobra.Command) *cobra.Command {
 	f := c.PersistentFlags()
-	f.StringVar(&conn.addr, "addr", cmp.Or(conn.term.getenv("TARN_ADDR"), client.DefaultAddr), "`HOST:PORT` node address, or a comma-separated list; the first reachable node is used (TARN_ADDR)")
-	f.StringVar(&conn.cert, "cert", "", "`FILE` PEM file with the client key, the client certificate and the CA certificate (TARN_CERT)")
-	f.StringVar(&conn.token, "token", "", "`TOKEN` access token, or @FILE to read it from a file; requires --ca (TARN_TOKEN)")
+	f.StringVar(&conn.addr, "addr", cmp.Or(conn.term.getenv("TARN_ADDR"), client.DefaultAddr),
+		"`HOST:PORT` node address, or a comma-separated list; the first reachable node is used (TARN_ADDR)")
+	f.StringVar(&conn.cert, "cert", "",
+		"`FILE` PEM file with the client key, the client certificate and the CA certificate (TARN_CERT)")
+	f.StringVar(&conn.token, "token", "",
+		"`TOKEN` access token, or @FILE to read it from a file; requires --ca (TARN_TOKEN)")
 	f.StringVar(&conn.ca, "ca", "", "`FILE` CA certificate of the cluster (TARN_CA)")
 	return c
 }
 
 // run returns a cobra RunE function that calls f with a connected client.
-func (conn *connection) run(f func(ctx context.Context, n *client.Client, args []string) error) func(*cobra.Command, []string) error {
+func (conn *connection) run(
+	f func(ctx context.Context, n *client.Client, args []string) error,
+) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		return conn.withClient(c.Context(), func(n *client.Client) error { return f(c.Context(), n, args) })
 	}
@@ -64,8 +69,8 @@ func (conn *connection) dial(ctx context.Context, options ...client.Option) (*cl
 	return client.Dial(ctx, conn.addr, append(options, secrets...)...)
 }
 
-// credentials validates the address, and reads the certificate or the token, or else finds the saved login. If either flag is given, the
-// environment is ignored.
+// credentials validates the address, and reads the certificate or the token, or else finds the saved login. If either
+// flag is given, the environment is ignored.
 func (conn *connection) credentials(ctx context.Context) (c login.Credentials, err error) {
 	for addr := range strings.SplitSeq(conn.addr, ",") {
 		if err := checkAddr("--addr", strings.TrimSpace(addr)); err != nil {
@@ -79,7 +84,8 @@ func (conn *connection) credentials(ctx context.Context) (c login.Credentials, e
 	}
 	switch _, isLoggedIn := login.Find(conn.term.getenv, conn.addr); {
 	case cert != "" && token != "":
-		err = fault.Errorf(fault.InvalidArgument, "both a certificate and a token are set; only one can be used").WithHint("use either --cert, or --token and --ca")
+		err = fault.Errorf(fault.InvalidArgument, "both a certificate and a token are set; only one can be used").
+			WithHint("use either --cert, or --token and --ca")
 	case cert != "":
 		c.Certificate, err = conn.readCertificate(ctx, cert, ca)
 	case token != "":
@@ -88,7 +94,8 @@ func (conn *connection) credentials(ctx context.Context) (c login.Credentials, e
 		c.Saved = new(login.Cluster)
 		*c.Saved, err = conn.savedLogin(ctx)
 	case conn.ca != "":
-		err = fault.Errorf(fault.InvalidArgument, "--ca verifies the cluster, but does not authenticate the client").WithHint("add --token, or use --cert, or run tarn login")
+		err = fault.Errorf(fault.InvalidArgument, "--ca verifies the cluster, but does not authenticate the client").
+			WithHint("add --token, or use --cert, or run tarn login")
 	}
 	return c, err
 }
@@ -107,7 +114,8 @@ func (conn *connection) readCertificate(ctx context.Context, cert, ca string) ([
 
 func (conn *connection) readToken(ctx context.Context, token, ca string) (text string, pem []byte, err error) {
 	if ca == "" {
-		return "", nil, fault.Errorf(fault.InvalidArgument, "a token needs --ca, so that it is never sent to an unverified server").
+		return "", nil, fault.Errorf(fault.InvalidArgument,
+			"a token needs --ca, so that it is never sent to an unverified server").
 			WithHint("--ca FILE, or TARN_CA: the output of \"tarn cluster ca\"")
 	}
 	pem, err = conn.term.readSecret(ctx, "--ca", ca)

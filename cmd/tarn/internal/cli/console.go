@@ -50,7 +50,8 @@ func tunnelAdvice(ctx context.Context, n *client.Client, link string) string {
 	if host == "" || net.ParseIP(host).IsLoopback() {
 		return ""
 	}
-	return fmt.Sprintf("; open it on node %s, or first run: ssh -L %s:%s %s", node.Name, console.Port(), console.Host, host)
+	return fmt.Sprintf("; open it on node %s, or first run: ssh -L %s:%s %s",
+		node.Name, console.Port(), console.Host, host)
 }
 
 // portCertificate loads the certificate of the port with a flag. It returns nil if the port has no TLS.
@@ -59,11 +60,13 @@ func portCertificate(flag, addr, cert, key string) (*tls.Certificate, error) {
 	case cert == "" && key == "":
 		return nil, nil
 	case addr == "":
-		return nil, fault.Errorf(fault.InvalidArgument, "%s-cert and %[1]s-key cannot be used with %[1]s none", flag).WithHint("use %s HOST:PORT", flag)
+		return nil, fault.Errorf(fault.InvalidArgument, "%s-cert and %[1]s-key cannot be used with %[1]s none", flag).
+			WithHint("use %s HOST:PORT", flag)
 	}
 	pair, err := tls.LoadX509KeyPair(cert, key)
 	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s-cert, %[1]s-key: %w", flag, err).WithHint("give both files in PEM format, readable by the node's user")
+		return nil, fault.Errorf(fault.InvalidArgument, "%s-cert, %[1]s-key: %w", flag, err).
+			WithHint("give both files in PEM format, readable by the node's user")
 	}
 	return &pair, nil
 }

@@ -57,7 +57,8 @@ func newBrowser(t *testing.T, cfg daemon.Config) *browser {
 	}
 	b.visit(link, nil, 200, "Log in") // like HEAD, a link preview leaves the link valid
 	b.visit("/tables", nil, 401, "tarn console")
-	token := regexp.MustCompile(`name="csrf" value="(\w+)"`).FindStringSubmatch(b.visit(link, url.Values{}, 200, "tarn status"))
+	token := regexp.MustCompile(`name="csrf" value="(\w+)"`).
+		FindStringSubmatch(b.visit(link, url.Values{}, 200, "tarn status"))
 	if token == nil {
 		t.FailNow()
 	}
@@ -80,7 +81,8 @@ func (b *browser) visit(path string, form url.Values, status int, want string) s
 	defer res.Body.Close()
 	body, _ := io.ReadAll(res.Body)
 	page := string(body)
-	if res.StatusCode != status || !strings.Contains(page, want) || strings.Contains(page, "<script>") || res.Header.Get("Content-Security-Policy") == "" {
+	if res.StatusCode != status || !strings.Contains(page, want) || strings.Contains(page, "<script>") ||
+		res.Header.Get("Content-Security-Policy") == "" {
 		b.t.Errorf("%s %v: status %d, want %d and %q in:\n%s", path, form, res.StatusCode, status, want, page)
 	}
 	return page
@@ -117,7 +119,8 @@ func TestConsoleRunsTheSelection(t *testing.T) {
 func TestConsoleRunsScripts(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t, daemon.Config{})
-	b.run("table", "CREATE TABLE t (n BIGINT); BEGIN; INSERT INTO t VALUES (100); COMMIT; SELECT sum(n) FROM t", ">100</td>")
+	b.run("table", "CREATE TABLE t (n BIGINT); BEGIN; INSERT INTO t VALUES (100); COMMIT; SELECT sum(n) FROM t",
+		">100</td>")
 	b.run("table", "BEGIN; INSERT INTO t VALUES (20)", "rolled back")
 	b.run("table", "INSERT INTO t VALUES (3); SELECT nothing FROM t; INSERT INTO t VALUES (4000)", `class="error"`)
 	b.run("chart", "SELECT n FROM t; DELETE FROM t", "nothing was run")
@@ -158,7 +161,10 @@ func TestConsoleOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "http.pem")
-	blocks := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: source.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	blocks := append(
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: source.Certificate().Raw}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...,
+	)
 	if err := os.WriteFile(file, blocks, 0o600); err != nil {
 		t.Fatal(err)
 	}

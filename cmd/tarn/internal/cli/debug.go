@@ -31,8 +31,9 @@ func debugCommand(conn *connection, term *terminal) *cobra.Command {
 schedules and audit log, and with --log the log of a node. It has names, addresses and
 paths, but no rows, partition values, statements or secrets. Error texts are removed,
 because they may quote values. Parts that are unavailable are listed in missing.txt.`,
-		Example: "  tarn debug bundle bundle.tar.gz\n  journalctl -u tarn -o cat > tarn.log; tarn debug bundle bundle.tar.gz --log tarn.log",
-		Args:    args(cobra.ExactArgs(1)),
+		Example: "  tarn debug bundle bundle.tar.gz\n  journalctl -u tarn -o cat > tarn.log; " +
+			"tarn debug bundle bundle.tar.gz --log tarn.log",
+		Args: args(cobra.ExactArgs(1)),
 	}
 	bundle.Flags().StringVar(&logFile, "log", "", "`FILE` log of a node, to include in redacted form")
 	bundle.RunE = func(c *cobra.Command, args []string) error {
@@ -93,12 +94,27 @@ func hideError(text *string) {
 }
 
 // addResponse adds the response of an action as JSON. redact may be nil.
-func addResponse[Response any](ctx context.Context, b bundleFiles, n *client.Client, name string, a wire.Action[wire.None, Response], redact func(*Response)) {
+func addResponse[Response any](
+	ctx context.Context,
+	b bundleFiles,
+	n *client.Client,
+	name string,
+	a wire.Action[wire.None, Response],
+	redact func(*Response),
+) {
 	addResponseTo(ctx, b, n, name, a, wire.None{}, redact)
 }
 
 // addResponseTo is addResponse for an action with a request.
-func addResponseTo[Request, Response any](ctx context.Context, b bundleFiles, n *client.Client, name string, a wire.Action[Request, Response], req Request, redact func(*Response)) {
+func addResponseTo[Request, Response any](
+	ctx context.Context,
+	b bundleFiles,
+	n *client.Client,
+	name string,
+	a wire.Action[Request, Response],
+	req Request,
+	redact func(*Response),
+) {
 	ctx, cancel := context.WithTimeout(ctx, bundleCallTime)
 	defer cancel()
 	res, err := client.Call(ctx, n, a, req)
@@ -125,8 +141,10 @@ var (
 	logAttr = regexp.MustCompile(`(?:^| )([\w.]+)=("(?:[^"\\]|\\.)*"|\S*)`)
 
 	// safeLogKeys are the attributes whose values are never rows, statements or secrets.
-	safeLogKeys = []string{"time", "level", "msg", "self", "node", "peer", "name", "version", "address", "disk", "state", "tier", "job", "table",
-		"backup", "segments", "shards", "stripes", "bytes", "copied_bytes", "took", "after", "term", "fsync"}
+	safeLogKeys = []string{
+		"time", "level", "msg", "self", "node", "peer", "name", "version", "address", "disk", "state", "tier", "job",
+		"table", "backup", "segments", "shards", "stripes", "bytes", "copied_bytes", "took", "after", "term", "fsync",
+	}
 )
 
 // addLog adds the records of a node's log, with only the values of safeLogKeys. It drops all other lines.
@@ -164,7 +182,12 @@ func (b bundleFiles) write(path string) error {
 	zip := gzip.NewWriter(&archive)
 	w := tar.NewWriter(zip)
 	for _, name := range slices.Sorted(maps.Keys(b)) {
-		err := w.WriteHeader(&tar.Header{Name: "tarn-debug/" + name, Mode: 0o600, Size: int64(len(b[name])), ModTime: time.Now()})
+		err := w.WriteHeader(&tar.Header{
+			Name:    "tarn-debug/" + name,
+			Mode:    0o600,
+			Size:    int64(len(b[name])),
+			ModTime: time.Now(),
+		})
 		if err != nil {
 			return err
 		}

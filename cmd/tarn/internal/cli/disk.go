@@ -21,12 +21,14 @@ import (
 
 func diskCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "disk", Short: "Manage disks: add, replace, drain, evict and scrub"})
-	c.AddCommand(diskList(conn, out), diskAdd(conn, out.terminal), diskSet(conn), diskBench(conn, out.terminal), diskScrub(conn), diskUndelete(out), diskReplace(conn, out.terminal), diskEvict(conn),
+	c.AddCommand(diskList(conn, out), diskAdd(conn, out.terminal), diskSet(conn), diskBench(conn, out.terminal),
+		diskScrub(conn), diskUndelete(out), diskReplace(conn, out.terminal), diskEvict(conn),
 		diskChange(conn, "drain", wire.DiskDrain, "Move all data off a disk", `Move all data from a disk to other disks. The disk accepts no new data, and stays
 readable until it is empty.
 
 "tarn disk list" shows the progress. Then remove the disk: tarn disk remove ID`),
-		diskChange(conn, "use", wire.DiskUse, "Return a drained, evicted or suspect disk to service", `Return a disk to service after it was drained, evicted or marked as suspect.`),
+		diskChange(conn, "use", wire.DiskUse, "Return a drained, evicted or suspect disk to service",
+			`Return a disk to service after it was drained, evicted or marked as suspect.`),
 		diskRemove(conn, out.terminal))
 	return group(c)
 }
@@ -96,7 +98,8 @@ func speedText(s *wire.DiskSpeed) string {
 	if s == nil {
 		return ""
 	}
-	return fmt.Sprintf("writes %s/s, reads %s/s, %d small reads/s", health.Bytes(s.Write), health.Bytes(s.Read), s.Reads)
+	return fmt.Sprintf("writes %s/s, reads %s/s, %d small reads/s",
+		health.Bytes(s.Write), health.Bytes(s.Read), s.Reads)
 }
 
 func diskBench(conn *connection, term *terminal) *cobra.Command {
@@ -184,13 +187,21 @@ PRICE is the cost per TB and month, for "tarn tier report".`,
 			return err
 		}
 		return conn.withClient(c.Context(), func(n *client.Client) error {
-			added, err := client.Call(c.Context(), n, wire.ActionAddDisk, wire.AddDisk{Path: d.Path, Tier: d.Tier, Node: node})
+			added, err := client.Call(c.Context(), n, wire.ActionAddDisk, wire.AddDisk{
+				Path: d.Path,
+				Tier: d.Tier,
+				Node: node,
+			})
 			if err != nil {
 				return err
 			}
 			fmt.Fprintln(term.stdout, added.ID)
 			if priced {
-				return client.Do(c.Context(), n, wire.ActionSetDisk, wire.SetDisk{ID: added.ID, Change: wire.DiskDescribe, Cost: &cost})
+				return client.Do(c.Context(), n, wire.ActionSetDisk, wire.SetDisk{
+					ID:     added.ID,
+					Change: wire.DiskDescribe,
+					Cost:   &cost,
+				})
 			}
 			return nil
 		})
@@ -216,7 +227,12 @@ PRICE is the cost per TB and month, in any currency, for "tarn tier report".`,
 				return err
 			}
 			return conn.withClient(c.Context(), func(n *client.Client) error {
-				return client.Do(c.Context(), n, wire.ActionSetDisk, wire.SetDisk{ID: args[0], Change: wire.DiskDescribe, Tier: tier, Cost: cost})
+				return client.Do(c.Context(), n, wire.ActionSetDisk, wire.SetDisk{
+					ID:     args[0],
+					Change: wire.DiskDescribe,
+					Tier:   tier,
+					Cost:   cost,
+				})
 			})
 		},
 	}
@@ -228,7 +244,8 @@ func parseDiskOptions(options []string) (tier string, cost *float64, err error) 
 		switch name, value, _ := strings.Cut(o, "="); name {
 		case "tier":
 			if !slices.Contains(tiering.Tiers, value) {
-				return "", nil, fault.Errorf(fault.InvalidArgument, "unknown tier %q", value).WithHint("choose one of %s", strings.Join(tiering.Tiers, ", "))
+				return "", nil, fault.Errorf(fault.InvalidArgument, "unknown tier %q", value).
+					WithHint("choose one of %s", strings.Join(tiering.Tiers, ", "))
 			}
 			tier = value
 		case "cost":
@@ -238,7 +255,8 @@ func parseDiskOptions(options []string) (tier string, cost *float64, err error) 
 			}
 			cost = &price
 		default:
-			return "", nil, fault.Errorf(fault.InvalidArgument, "unknown disk option %q", name).WithHint("tarn disk set ID tier=cold cost=4")
+			return "", nil, fault.Errorf(fault.InvalidArgument, "unknown disk option %q", name).
+				WithHint("tarn disk set ID tier=cold cost=4")
 		}
 	}
 	return tier, cost, nil
@@ -278,7 +296,9 @@ new disk, or a disk id from "tarn disk list".
 		return client.Do(ctx, n, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: args[0], By: args[1], Node: node})
 	})
 	c.PostRun = func(_ *cobra.Command, args []string) {
-		fmt.Fprintf(term.stdout, "disk %s is being replaced by %s\nprogress: tarn status\nwhen it is empty: tarn disk remove %[1]s\n", args[0], args[1])
+		fmt.Fprintf(term.stdout,
+			"disk %s is being replaced by %s\nprogress: tarn status\nwhen it is empty: tarn disk remove %[1]s\n",
+			args[0], args[1])
 	}
 	return c
 }
@@ -306,8 +326,9 @@ deleted several times, its newest copy is restored; INDEX/FILE selects an older 
 
 The node may be running. Afterwards run "tarn stripe retry", so that repair finds the
 restored shards. Unreferenced files are deleted again when the node restarts.`,
-		Example: "  tarn disk undelete /mnt/a\n  tarn disk undelete /mnt/a 0000000a-0000002f.seg\n  tarn disk undelete /mnt/a 4711/0000000a-0000002f.seg",
-		Args:    args(cobra.MinimumNArgs(1)),
+		Example: "  tarn disk undelete /mnt/a\n  tarn disk undelete /mnt/a 0000000a-0000002f.seg\n" +
+			"  tarn disk undelete /mnt/a 4711/0000000a-0000002f.seg",
+		Args: args(cobra.MinimumNArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				return listTrash(out, args[0])

@@ -13,7 +13,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-var update = flag.Bool("update", false, "rewrite the reference in docs/reference/cli.md, and the files that scripts compare")
+var update = flag.Bool("update", false,
+	"rewrite the reference in docs/reference/cli.md, and the files that scripts compare")
 
 const (
 	cliDoc = "../../../../docs/reference/cli.md"
@@ -44,7 +45,8 @@ func TestReference(t *testing.T) {
 		return
 	}
 	if got != want {
-		t.Errorf("the reference of %s is not that of the program; run: go test ./cmd/tarn/internal/cli -run TestReference -update", cliDoc)
+		t.Errorf("the reference of %s is not that of the program; run: "+
+			"go test ./cmd/tarn/internal/cli -run TestReference -update", cliDoc)
 	}
 }
 

@@ -36,7 +36,9 @@ It writes one temporary file to each disk. It fails if a check finds an error.`,
 		Args:    args(cobra.NoArgs),
 	}
 	server := serverCommand(out.terminal)
-	for _, name := range []string{"config", "dir", "disk", "listen", "gossip", "http", "http-cert", "http-key", "master-key"} {
+	for _, name := range []string{
+		"config", "dir", "disk", "listen", "gossip", "http", "http-cert", "http-key", "master-key",
+	} {
 		c.Flags().AddFlag(server.Flags().Lookup(name))
 	}
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -63,7 +65,8 @@ func printFindings(out *output, all []finding) error {
 	}
 
 	if i := slices.IndexFunc(all, func(f finding) bool { return f.Level == findingError }); i >= 0 {
-		return fault.Errorf(fault.Conflict, "this machine cannot run the node: %s", all[i].Text).WithHint("%s", all[i].Next)
+		return fault.Errorf(fault.Conflict, "this machine cannot run the node: %s", all[i].Text).
+			WithHint("%s", all[i].Next)
 	}
 	return nil
 }

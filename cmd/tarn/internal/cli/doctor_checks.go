@@ -42,7 +42,10 @@ func checkMachine(cfg nodeConfig) (all []finding) {
 		err = json.Unmarshal(text, &id)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		all = append(all, finding{"disk", findingError, fmt.Sprintf("cannot read the node's identity: %v", err), "run this as the node's user; ls -l " + cfg.Dir})
+		all = append(all, finding{
+			"disk", findingError, fmt.Sprintf("cannot read the node's identity: %v", err),
+			"run this as the node's user; ls -l " + cfg.Dir,
+		})
 	}
 
 	checked := map[string]bool{}
@@ -60,13 +63,22 @@ func checkMachine(cfg nodeConfig) (all []finding) {
 	for _, d := range cfg.Disks {
 		check(d.Path, false)
 	}
-	return slices.Concat(all, []finding{checkClock(), checkOpenFiles()}, checkPorts(cfg, id), checkCertificates(cfg, id), checkKeys(cfg, id))
+	return slices.Concat(
+		all,
+		[]finding{checkClock(), checkOpenFiles()},
+		checkPorts(cfg, id),
+		checkCertificates(cfg, id),
+		checkKeys(cfg, id),
+	)
 }
 
-// checkDirectory checks the space and the fsync of a directory. For a directory that the node will create, it checks the nearest parent.
+// checkDirectory checks the space and the fsync of a directory. For a directory that the node will create, it checks
+// the nearest parent.
 func checkDirectory(path string, known bool) []finding {
 	if entries, _ := os.ReadDir(path); known && len(entries) == 0 {
-		return []finding{{"disk", findingError, path + " is a disk of this node, but is missing or empty", "mount " + path}}
+		return []finding{{
+			"disk", findingError, path + " is a disk of this node, but is missing or empty", "mount " + path,
+		}}
 	}
 
 	dir := path
@@ -83,9 +95,13 @@ func checkDirectory(path string, known bool) []finding {
 		return []finding{{"disk", findingError, fmt.Sprintf("cannot write to %s: %v", path, err), next}}
 	}
 
-	space := finding{"disk", findingOK, fmt.Sprintf("%s has %s free", path, health.Bytes(int64(stat.Bavail)*int64(stat.Bsize))), ""}
+	space := finding{
+		"disk", findingOK, fmt.Sprintf("%s has %s free", path, health.Bytes(int64(stat.Bavail)*int64(stat.Bsize))), "",
+	}
 	if stat.Bavail*100 < stat.Blocks*minFreePercent {
-		space = finding{"disk", findingWarning, fmt.Sprintf("%s, less than %d %%", space.Text, minFreePercent), "df -h " + dir}
+		space = finding{
+			"disk", findingWarning, fmt.Sprintf("%s, less than %d %%", space.Text, minFreePercent), "df -h " + dir,
+		}
 	}
 
 	sync := finding{"fsync", findingOK, fmt.Sprintf("%s takes %v", path, took.Round(time.Microsecond)), ""}
@@ -123,7 +139,10 @@ func checkClock() finding {
 	state, err := unix.Adjtimex(&unix.Timex{})
 	switch {
 	case err != nil:
-		return finding{"clock", findingWarning, fmt.Sprintf("cannot tell whether the clock is synchronized: %v", err), "timedatectl"}
+		return finding{
+			"clock", findingWarning, fmt.Sprintf("cannot tell whether the clock is synchronized: %v", err),
+			"timedatectl",
+		}
 	case state == unix.TIME_ERROR:
 		return finding{"clock", findingWarning, "the clock is not synchronized", "sudo timedatectl set-ntp true"}
 	}
@@ -133,7 +152,10 @@ func checkClock() finding {
 func checkOpenFiles() finding {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil || limit.Max < minOpenFiles {
-		return finding{"limits", findingWarning, fmt.Sprintf("a process may open only %d files", limit.Max), fmt.Sprintf("ulimit -n %d; with systemd: LimitNOFILE=%[1]d", minOpenFiles)}
+		return finding{
+			"limits", findingWarning, fmt.Sprintf("a process may open only %d files", limit.Max),
+			fmt.Sprintf("ulimit -n %d; with systemd: LimitNOFILE=%[1]d", minOpenFiles),
+		}
 	}
 	return finding{"limits", findingOK, fmt.Sprintf("a process may open %d files", limit.Max), ""}
 }
@@ -156,20 +178,29 @@ func checkPorts(cfg nodeConfig, id nodedir.Identity) (all []finding) {
 
 	ports = slices.DeleteFunc(ports, func(p port) bool { return p.addr == "" })
 	for i, p := range ports {
-		same := slices.IndexFunc(ports[:i], func(other port) bool { return other.network == p.network && overlap(other.addr, p.addr) })
+		same := slices.IndexFunc(ports[:i], func(other port) bool {
+			return other.network == p.network && overlap(other.addr, p.addr)
+		})
 		name := fmt.Sprintf("%s (%s, %s)", p.addr, p.flag, p.network)
 		_, number, _ := net.SplitHostPort(p.addr)
 		switch err := bindOnce(p.network, p.addr); {
 		case same >= 0:
-			all = append(all, finding{"port", findingError, name + " is also the port of --" + ports[same].flag, "choose another port for --" + p.flag})
+			all = append(all, finding{
+				"port", findingError, name + " is also the port of --" + ports[same].flag,
+				"choose another port for --" + p.flag,
+			})
 		case err == nil:
 			all = append(all, finding{"port", findingOK, name + " is free", ""})
 		case !errors.Is(err, unix.EADDRINUSE):
-			all = append(all, finding{"port", findingError, fmt.Sprintf("cannot listen on %s: %v", name, err), "ip address"})
+			all = append(all, finding{
+				"port", findingError, fmt.Sprintf("cannot listen on %s: %v", name, err), "ip address",
+			})
 		case id.Node != "" && isLocked(cfg.Dir):
 			all = append(all, finding{"port", findingOK, name + " is in use, and the node is running", ""})
 		default:
-			all = append(all, finding{"port", findingError, name + " is in use by another program", "ss -tulpn sport = :" + number})
+			all = append(all, finding{
+				"port", findingError, name + " is in use by another program", "ss -tulpn sport = :" + number,
+			})
 		}
 	}
 	return all
@@ -211,21 +242,28 @@ func checkCertificates(cfg nodeConfig, id nodedir.Identity) (all []finding) {
 		all = append(all, checkCertificate(path, path, renewHint))
 	}
 	if cfg.sql.cert != "" {
-		all = append(all, checkCertificate(cfg.sql.cert, cfg.sql.key, "replace the file: openssl x509 -noout -dates -in "+cfg.sql.cert))
+		all = append(all, checkCertificate(cfg.sql.cert, cfg.sql.key,
+			"replace the file: openssl x509 -noout -dates -in "+cfg.sql.cert))
 	}
 	if cfg.s3 != nil && cfg.s3.CertFile != "" {
-		all = append(all, checkCertificate(cfg.s3.CertFile, cfg.s3.KeyFile, "replace the file: openssl x509 -noout -dates -in "+cfg.s3.CertFile))
+		all = append(all, checkCertificate(cfg.s3.CertFile, cfg.s3.KeyFile,
+			"replace the file: openssl x509 -noout -dates -in "+cfg.s3.CertFile))
 	}
 	if cfg.HTTPCert != nil {
-		all = append(all, checkValidity("the certificate of --http-cert", cfg.HTTPCert.Leaf, "replace the file, and restart the node"))
+		all = append(all, checkValidity("the certificate of --http-cert", cfg.HTTPCert.Leaf,
+			"replace the file, and restart the node"))
 	}
 	host, _, _ := net.SplitHostPort(cfg.Listen)
 	if !id.Secured && cfg.Join.Address == "" && host != "localhost" && !net.ParseIP(host).IsLoopback() {
-		all = append(all, finding{"certificate", findingError, "the node has no certificate, so it cannot listen on " + cfg.Listen,
-			"join a cluster with --join and --token; only for a new cluster: tarn cluster init --dir " + cfg.Dir})
+		all = append(all, finding{
+			"certificate", findingError, "the node has no certificate, so it cannot listen on " + cfg.Listen,
+			"join a cluster with --join and --token; only for a new cluster: tarn cluster init --dir " + cfg.Dir,
+		})
 	}
 	if len(all) == 0 && !id.Secured {
-		return []finding{{"certificate", findingOK, "the node has no certificate, and needs none until it is part of a cluster", ""}}
+		return []finding{{
+			"certificate", findingOK, "the node has no certificate, and needs none until it is part of a cluster", "",
+		}}
 	}
 	return all
 }
@@ -279,7 +317,10 @@ func checkValidity(name string, cert *x509.Certificate, renew string) finding {
 	until := credential.Stamp(cert.NotAfter)
 	switch left := time.Until(cert.NotAfter); {
 	case time.Now().Before(cert.NotBefore):
-		return finding{"certificate", findingError, name + " is not valid before " + credential.Stamp(cert.NotBefore), "timedatectl"}
+		return finding{
+			"certificate", findingError, name + " is not valid before " + credential.Stamp(cert.NotBefore),
+			"timedatectl",
+		}
 	case left <= 0:
 		return finding{"certificate", findingError, name + " expired at " + until, renew}
 	case left < expiresSoon:

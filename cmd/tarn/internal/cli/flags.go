@@ -28,11 +28,12 @@ func splitLists(texts []string) []string {
 }
 
 func atFlag(c *cobra.Command, at *string) {
-	c.Flags().StringVar(at, "at", "", "`SNAPSHOT` table version to read: a version number (42) or name, a UTC time ('2024-05-06 07:08:09') or a duration ago (2h)")
+	c.Flags().StringVar(at, "at", "", "`SNAPSHOT` table version to read: "+
+		"a version number (42) or name, a UTC time ('2024-05-06 07:08:09') or a duration ago (2h)")
 }
 
-// parseAt parses the value of a flag such as --at: a version number (42) or name, a time (2024-05-06) or a duration before now
-// (2h). An empty text means the newest snapshot.
+// parseAt parses the value of a flag such as --at: a version number (42) or name, a time (2024-05-06) or a duration
+// before now (2h). An empty text means the newest snapshot.
 func parseAt(flag, text string, now time.Time) (expr.At, error) {
 	if text == "" {
 		return expr.At{}, nil
@@ -48,14 +49,16 @@ func parseAt(flag, text string, now time.Time) (expr.At, error) {
 	}
 	if ago, err := time.ParseDuration(text); err == nil {
 		if ago < 0 {
-			return expr.At{}, fault.Errorf(fault.InvalidArgument, "%s %s is in the future", flag, text).WithHint("%s %s means %[2]s ago", flag, -ago)
+			return expr.At{}, fault.Errorf(fault.InvalidArgument, "%s %s is in the future", flag, text).
+				WithHint("%s %s means %[2]s ago", flag, -ago)
 		}
 		return expr.At{Time: now.Add(-ago).UTC()}, nil
 	}
 	t, err := sql.ParseTime(text)
 	if err != nil {
 		return expr.At{}, fault.Errorf(fault.InvalidArgument, "%s %q is not a version, time or duration", flag, text).
-			WithHint("%s 42, %[1]s 2006-01-02, %[1]s '2006-01-02 15:04:05' (UTC unless a zone is given) or %[1]s 2h (two hours ago)", flag)
+			WithHint("%s 42, %[1]s 2006-01-02, %[1]s '2006-01-02 15:04:05' (UTC unless a zone is given) or %[1]s 2h "+
+				"(two hours ago)", flag)
 	}
 	return expr.At{Time: t}, nil
 }
@@ -79,9 +82,14 @@ func archivedFlag(c *cobra.Command) *cobra.Command {
 
 // withRole adds the flag --role to a command.
 func withRole(c *cobra.Command, role *string) *cobra.Command {
-	c.Flags().StringVar(role, "role", string(credential.Reader), "`ROLE` reader, writer, admin, gateway, write-gateway, or a user of CREATE USER")
-	roles := []cobra.Completion{string(credential.Reader), string(credential.Writer), string(credential.Admin), string(credential.Gateway), string(credential.WriteGateway)}
-	_ = c.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp)) // fails only for an unknown flag
+	c.Flags().StringVar(role, "role", string(credential.Reader),
+		"`ROLE` reader, writer, admin, gateway, write-gateway, or a user of CREATE USER")
+	roles := []cobra.Completion{
+		string(credential.Reader), string(credential.Writer), string(credential.Admin), string(credential.Gateway),
+		string(credential.WriteGateway),
+	}
+	// fails only for an unknown flag
+	_ = c.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
 	return c
 }
 
@@ -89,9 +97,11 @@ const rowsLost = "rows are lost"
 
 const noAdmin = "no admin remains"
 
-// forceFlag adds the flag --force, which runs force instead of the command's own action. consequence completes the help text
-// "proceed even if …".
-func forceFlag(conn *connection, c *cobra.Command, consequence string, force func(context.Context, *client.Client, string) error) *cobra.Command {
+// forceFlag adds the flag --force, which runs force instead of the command's own action. consequence completes the help
+// text "proceed even if …".
+func forceFlag(
+	conn *connection, c *cobra.Command, consequence string, force func(context.Context, *client.Client, string) error,
+) *cobra.Command {
 	forced := c.Flags().Bool("force", false, "proceed even if "+consequence)
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -123,7 +133,8 @@ func parseBytes(text string) (int64, error) {
 			return n * u.factor, nil
 		}
 	}
-	return 0, fault.Errorf(fault.InvalidArgument, "%q is not a size", text).WithHint("use 512MiB, 4GiB or a number of bytes")
+	return 0, fault.Errorf(fault.InvalidArgument, "%q is not a size", text).
+		WithHint("use 512MiB, 4GiB or a number of bytes")
 }
 
 // optionalSpan parses the value of a duration flag, such as 2h or 7d. An empty value is 0, which selects the default.
@@ -152,11 +163,17 @@ func checkAddr(flag, addr string) error {
 	if _, err := strconv.ParseUint(addr, 10, 16); err == nil { // only a port
 		example = example[:strings.IndexByte(example, ':')+1] + addr
 	}
-	return fault.Errorf(fault.InvalidArgument, "%s %q is not an address of the form HOST:PORT", flag, addr).WithHint("%s %s", flag, example)
+	return fault.Errorf(fault.InvalidArgument, "%s %q is not an address of the form HOST:PORT", flag, addr).
+		WithHint("%s %s", flag, example)
 }
 
 // exampleAddrs has a typical value for each address flag that is not about the node's own port.
-var exampleAddrs = map[string]string{"--postgres": ":5432", "--flight-sql": ":7464", "--http": "127.0.0.1:7461", "--s3": ":9000"}
+var exampleAddrs = map[string]string{
+	"--postgres":   ":5432",
+	"--flight-sql": ":7464",
+	"--http":       "127.0.0.1:7461",
+	"--s3":         ":9000",
+}
 
 // about prefixes an error's message with the name of a flag or configuration key.
 func about(what string, err error) error {

@@ -44,7 +44,8 @@ The exit status is 0 if no problem is found, and 1 otherwise.`,
 		if err != nil || len(found.Problems) == 0 {
 			return err
 		}
-		return fault.Errorf(fault.Internal, "%s", fault.Count(len(found.Problems), "problem")).WithHint("each problem is listed with its fix")
+		return fault.Errorf(fault.Internal, "%s", fault.Count(len(found.Problems), "problem")).
+			WithHint("each problem is listed with its fix")
 	}
 	return out.reportFlag(masterKeyFlag(c))
 }
@@ -71,7 +72,8 @@ func printCatalog(w io.Writer, c offline.CatalogReport) {
 		whole = "DAMAGED"
 	}
 	fmt.Fprintf(w, "catalog: %s; last entry %d of term %d, written %s; %s with %s and %s\n",
-		whole, c.Last, c.LastTerm, timeOrNever(c), fault.Count(c.Tables, "table"), fault.Count(c.Segments, "segment"), fault.Count(c.Rows, "row"))
+		whole, c.Last, c.LastTerm, timeOrNever(c), fault.Count(c.Tables, "table"), fault.Count(c.Segments, "segment"),
+		fault.Count(c.Rows, "row"))
 	fmt.Fprintf(w, "  voters, according to this node: %v\n", c.Voters)
 }
 

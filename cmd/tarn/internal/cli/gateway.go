@@ -65,7 +65,9 @@ with the role gateway if it should only read. Any number of gateways can run.
 		cfg.Logger, _ = term.logger("info") // the level is valid
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(cfg.MemoryBytes + programBytes))
 		go cpu.LimitLatency(c.Context())
-		return conn.withClient(c.Context(), func(n *client.Client) error { return runGateway(c.Context(), term, n, cfg) })
+		return conn.withClient(c.Context(), func(n *client.Client) error {
+			return runGateway(c.Context(), term, n, cfg)
+		})
 	}
 	return conn.addFlags(c)
 }
@@ -73,7 +75,8 @@ with the role gateway if it should only read. Any number of gateways can run.
 func gatewayMemory(setting, text string) (int64, error) {
 	n, err := parseBytes(text)
 	if err == nil && n < minMemoryLimit {
-		err = fault.Errorf(fault.InvalidArgument, "%s is too little memory for a gateway", text).WithHint("use 64MiB or more")
+		err = fault.Errorf(fault.InvalidArgument, "%s is too little memory for a gateway", text).
+			WithHint("use 64MiB or more")
 	}
 	if err != nil {
 		return 0, about(setting, err)
@@ -98,7 +101,10 @@ func s3Settings(get func(key string) string) (cfg *gatewayConfig, err error) {
 	if get("s3") == "none" {
 		return nil, nil
 	}
-	cfg = &gatewayConfig{gateway.Config{Listen: get("s3"), CertFile: get("s3_cert"), KeyFile: get("s3_key"), URL: get("s3_url")}, get("s3_access_log")}
+	cfg = &gatewayConfig{
+		gateway.Config{Listen: get("s3"), CertFile: get("s3_cert"), KeyFile: get("s3_key"), URL: get("s3_url")},
+		get("s3_access_log"),
+	}
 	err = checkAddr("--s3", cfg.Listen)
 	if err == nil {
 		cfg.PlainHTTP, err = isOn("s3_plain_http", get("s3_plain_http"))

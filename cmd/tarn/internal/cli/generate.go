@@ -63,7 +63,8 @@ func (f generateFlags) check() error {
 		return fault.Errorf(fault.InvalidArgument, "--rows and --file-rows must be 1 or more")
 	}
 	if !slices.Contains(lakeFormats, f.format) {
-		return fault.Errorf(fault.InvalidArgument, "--format %q is not one of parquet, csv, ndjson and arrow%s", f.format, fault.DidYouMean(f.format, lakeFormats))
+		return fault.Errorf(fault.InvalidArgument, "--format %q is not one of parquet, csv, ndjson and arrow%s",
+			f.format, fault.DidYouMean(f.format, lakeFormats))
 	}
 	return nil
 }
@@ -75,7 +76,13 @@ func generateFiles(term *terminal, dir string, f generateFlags) error {
 		if err != nil {
 			return err
 		}
-		err = term.printLine("%s: %s in %s, %s", table.Name, fault.Count(table.Rows, "row"), fault.Count(files, "file"), time.Since(started).Round(time.Millisecond))
+		err = term.printLine(
+			"%s: %s in %s, %s",
+			table.Name,
+			fault.Count(table.Rows, "row"),
+			fault.Count(files, "file"),
+			time.Since(started).Round(time.Millisecond),
+		)
 		if err != nil {
 			return err
 		}

@@ -67,7 +67,8 @@ func (g *guarded) answer(action *flight.Action, who auth.Principal) (any, error)
 		var req wire.CreateToken
 		read(&req)
 		text, token, err := auth.NewAccessToken(now, rand.Reader, req.Name, auth.Role(req.Role), req.For)
-		return wire.Secret{Text: text, ID: token.ID, Expires: token.Expires}, g.become(g.state.WithToken(now, token))(err)
+		return wire.Secret{Text: text, ID: token.ID, Expires: token.Expires},
+			g.become(g.state.WithToken(now, token))(err)
 	case wire.ActionJoinToken.Name:
 		var req wire.CreateJoinToken
 		read(&req)
@@ -81,7 +82,12 @@ func (g *guarded) answer(action *flight.Action, who auth.Principal) (any, error)
 	case wire.ActionListJoins.Name:
 		var list wire.JoinTokenList
 		for _, j := range g.state.JoinSecrets() {
-			list.Tokens = append(list.Tokens, wire.JoinToken{ID: j.ID, Created: j.Created, Expires: j.Expires, Uses: j.Uses})
+			list.Tokens = append(list.Tokens, wire.JoinToken{
+				ID:      j.ID,
+				Created: j.Created,
+				Expires: j.Expires,
+				Uses:    j.Uses,
+			})
 		}
 		return list, nil
 	case wire.ActionRevokeJoin.Name:
@@ -91,17 +97,33 @@ func (g *guarded) answer(action *flight.Action, who auth.Principal) (any, error)
 	case wire.ActionListTokens.Name:
 		var list wire.TokenList
 		for _, t := range g.state.AccessTokens() {
-			list.Tokens = append(list.Tokens, wire.Token{ID: t.ID, Name: t.Name, Role: string(t.Role), Created: t.Created, Expires: t.Expires})
+			list.Tokens = append(list.Tokens, wire.Token{
+				ID:      t.ID,
+				Name:    t.Name,
+				Role:    string(t.Role),
+				Created: t.Created,
+				Expires: t.Expires,
+			})
 		}
 		return list, nil
 	case wire.ActionListCerts.Name:
 		var list wire.CertificateList
 		for _, c := range g.state.ClientCertificates() {
-			list.Certificates = append(list.Certificates, wire.Certificate{Serial: c.Serial, Name: c.Name, Role: string(c.Role), Created: c.Created, Expires: c.Expires, Revoked: c.Revoked})
+			list.Certificates = append(list.Certificates, wire.Certificate{
+				Serial:  c.Serial,
+				Name:    c.Name,
+				Role:    string(c.Role),
+				Created: c.Created,
+				Expires: c.Expires,
+				Revoked: c.Revoked,
+			})
 		}
 		return list, nil
 	case wire.ActionNodes.Name:
-		return wire.NodeList{Nodes: []wire.Node{{ID: "17aa", Name: "n2", State: "down", Reason: "silent"}, {ID: "5f0c", Name: "n1", State: "up", Vote: "leader", Disks: 2, Protocols: "1-2"}}}, nil
+		return wire.NodeList{Nodes: []wire.Node{
+			{ID: "17aa", Name: "n2", State: "down", Reason: "silent"},
+			{ID: "5f0c", Name: "n1", State: "up", Vote: "leader", Disks: 2, Protocols: "1-2"},
+		}}, nil
 	case wire.ActionRevokeToken.Name:
 		var req wire.Revoke
 		read(&req)
@@ -178,7 +200,11 @@ func startGuarded(t testing.TB, dir string) *guarded {
 	port, err := net.Listen("tcp", "127.0.0.1:0")
 	kit.NoError(t, err)
 	refusals := auth.NewRefusals(slog.New(slog.DiscardHandler), time.Now)
-	side := auth.Side{Roots: func() *auth.Roots { return roots }, Certificate: func() *tls.Certificate { return node }, Now: time.Now}
+	side := auth.Side{
+		Roots:       func() *auth.Roots { return roots },
+		Certificate: func() *tls.Certificate { return node },
+		Now:         time.Now,
+	}
 	splitter := auth.NewSplitter(port, side, refusals, auth.SplitConfig{})
 	guard := &auth.Guard{State: g.State, Now: time.Now, Refusals: refusals}
 	s := grpc.NewServer(guard.ServerOptions()...)
@@ -188,7 +214,11 @@ func startGuarded(t testing.TB, dir string) *guarded {
 	t.Cleanup(func() { s.Stop(); splitter.Close() })
 
 	for name, content := range map[string]string{
-		"etl.pem": etl, "leaf.pem": pem1(etl), "admin.pem": admin, "token.txt": text + "\n", "ca.pem": string(roots.PEM()),
+		"etl.pem":   etl,
+		"leaf.pem":  pem1(etl),
+		"admin.pem": admin,
+		"token.txt": text + "\n",
+		"ca.pem":    string(roots.PEM()),
 	} {
 		kit.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}

@@ -18,8 +18,8 @@ func (t *terminal) help(c *cobra.Command, _ []string) {
 	_ = t.usage(c)
 }
 
-// fitted rewraps the paragraphs of a text if any line is wider than the terminal. Indented lines are lists or commands, and are left
-// unchanged.
+// fitted rewraps the paragraphs of a text if any line is wider than the terminal. Indented lines are lists or commands,
+// and are left unchanged.
 func (t *terminal) fitted(text string) string {
 	tooWide := func(line string) bool { return utf8.RuneCountInString(line) > t.width }
 	lines := strings.Split(text, "\n")

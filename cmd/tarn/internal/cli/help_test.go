@@ -39,7 +39,9 @@ func TestHelpFits(t *testing.T) {
 	term := &terminal{getenv: func(string) string { return "" }, width: 80}
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
-		for line := range strings.Lines(term.fitted(c.Long) + "\n" + term.commandLines(c) + term.flagLines(c.LocalFlags())) {
+		for line := range strings.Lines(
+			term.fitted(c.Long) + "\n" + term.commandLines(c) + term.flagLines(c.LocalFlags()),
+		) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > term.width {
 				t.Errorf("%s --help: %d columns: %s", c.CommandPath(), n, line)
 			}

@@ -44,9 +44,11 @@ command with a later expiry. A hold cannot be shortened.`,
 	c.Flags().Int64Var(&req.Version, "version", 0, "`N` hold only this table version; later versions can still change")
 	c.Flags().StringVar(&length, "for", "", "`AGE` duration of the hold, such as 90d or 7y")
 	c.Flags().StringVar(&end, "until", "", "`DATE` expiry date of the hold, in UTC")
-	c.Flags().StringSliceVar(&req.Vaults, "vault", nil, "`NAME` vault to which held rows may be archived; may be repeated (default: held rows stay on the disks)")
+	c.Flags().StringSliceVar(&req.Vaults, "vault", nil,
+		"`NAME` vault to which held rows may be archived; may be repeated (default: held rows stay on the disks)")
 	c.Flags().BoolVar(&req.Locked, "locked", false, "forbid releasing the hold before it expires")
-	c.Flags().StringVar(&req.Reason, "reason", "", "`TEXT` reason for the hold, shown in the error for each blocked change")
+	c.Flags().StringVar(&req.Reason, "reason", "",
+		"`TEXT` reason for the hold, shown in the error for each blocked change")
 	_ = c.MarkFlagRequired("table")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		req.Name = args[0]

@@ -57,7 +57,12 @@ func TestNamedPipes(t *testing.T) {
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		errs := &untilSaid{text: "x.csv is a named pipe: waiting", cancel: cancel}
-		code := run(ctx, args, terminal{stdin: strings.NewReader(""), stdout: &bytes.Buffer{}, stderr: errs, getenv: func(name string) string { return c.env[name] }})
+		code := run(ctx, args, terminal{
+			stdin:  strings.NewReader(""),
+			stdout: &bytes.Buffer{},
+			stderr: errs,
+			getenv: func(name string) string { return c.env[name] },
+		})
 		if want := fault.ExitCode(fault.Errorf(fault.Canceled, "")); code != want {
 			t.Errorf("tarn %s: status %d; want %d: %s", strings.Join(args, " "), code, want, errs.all.String())
 		}
@@ -69,7 +74,8 @@ func TestNamedPipes(t *testing.T) {
 		w.Close()
 	}
 
-	other := filepath.Join(c.dir, "y.csv") // because x.csv may still have a reader that was left behind, and it would take the rows
+	// because x.csv may still have a reader that was left behind, and it would take the rows
+	other := filepath.Join(c.dir, "y.csv")
 	if err := syscall.Mkfifo(other, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -108,14 +114,18 @@ func TestTerminalStaysSafe(t *testing.T) {
 			t.Errorf("%q: control characters in the output:\n%q", args, r.out+r.err)
 		}
 	}
-	c.run("query", "SELECT * FROM e", "--output", "csv").ok("a," + evil + "c\nx,y" + evil + "\nx,y" + evil) // for programs
+	// for programs
+	c.run("query", "SELECT * FROM e", "--output", "csv").ok("a," + evil + "c\nx,y" + evil + "\nx,y" + evil)
 }
 
 // TestNullColumnOfArrowFile: pandas writes a column whose values are all None with the type null.
 func TestNullColumnOfArrowFile(t *testing.T) {
 	t.Parallel()
 	c := newCLI(t)
-	s := arrow.NewSchema([]arrow.Field{{Name: "a", Type: arrow.PrimitiveTypes.Int64}, {Name: "n", Type: arrow.Null, Nullable: true}}, nil)
+	s := arrow.NewSchema(
+		[]arrow.Field{{Name: "a", Type: arrow.PrimitiveTypes.Int64}, {Name: "n", Type: arrow.Null, Nullable: true}},
+		nil,
+	)
 	a := array.NewInt64Builder(memory.DefaultAllocator)
 	a.AppendValues([]int64{1, 2}, nil)
 	var file bytes.Buffer

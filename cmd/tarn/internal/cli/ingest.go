@@ -81,28 +81,42 @@ loaded in one commit, without the rows that its delete files remove.`,
 		ValidArgsFunction: conn.completeTables(true),
 	}
 	flags := c.Flags()
-	flags.BoolVar(&f.Create, "create", false, "create the table if it does not exist, inferring its schema from all files")
-	flags.BoolVar(&f.Evolve, "evolve", false, "evolve the schema: add missing columns, and widen column types to fit the new values")
+	flags.BoolVar(&f.Create, "create", false,
+		"create the table if it does not exist, inferring its schema from all files")
+	flags.BoolVar(&f.Evolve, "evolve", false,
+		"evolve the schema: add missing columns, and widen column types to fit the new values")
 	flags.BoolVar(&f.Atomic, "atomic", false, "load all files in one commit")
 	flags.StringVar(&f.Mode, "mode", "append", "`MODE` write mode: append, upsert, delete or replace")
-	flags.StringVar(&f.Where, "replace-where", "", "`CONDITION` with --mode replace: replace the matching rows instead of whole partitions")
-	flags.StringVar(&f.SequenceBy, "sequence-by", "", "`COL` sequence column for --mode upsert or delete: for each primary key, the row with the highest value wins; also stored in a new table")
-	flags.StringArrayVar(&f.NewTable.PartitionBy, "partition-by", nil, "`EXPR,…` partition key of a new table, such as country or month(at)")
+	flags.StringVar(&f.Where, "replace-where", "",
+		"`CONDITION` with --mode replace: replace the matching rows instead of whole partitions")
+	flags.StringVar(&f.SequenceBy, "sequence-by", "", "`COL` sequence column for --mode upsert or delete: "+
+		"for each primary key, the row with the highest value wins; also stored in a new table")
+	flags.StringArrayVar(&f.NewTable.PartitionBy, "partition-by", nil,
+		"`EXPR,…` partition key of a new table, such as country or month(at)")
 	flags.StringArrayVar(&f.NewTable.SortBy, "sort-by", nil, "`COL,…` sort key of a new table")
-	flags.StringArrayVar(&f.NewTable.PrimaryKey, "primary-key", nil, "`COL,…` primary key of a new table: unique and not null")
-	flags.StringArrayVar(&f.NewTable.Lookup, "lookup", nil, "`COL,…` columns of a new table that get a point lookup index")
-	flags.StringArrayVar(&f.NewTable.Text, "text", nil, "`COL,…` columns of a new table that get a full-text index, for has_token")
-	flags.StringVar(&f.NewTable.Profile, "profile", "", "`PROFILE` compression profile of a new table: default, fast or compact")
+	flags.StringArrayVar(&f.NewTable.PrimaryKey, "primary-key", nil,
+		"`COL,…` primary key of a new table: unique and not null")
+	flags.StringArrayVar(&f.NewTable.Lookup, "lookup", nil,
+		"`COL,…` columns of a new table that get a point lookup index")
+	flags.StringArrayVar(&f.NewTable.Text, "text", nil,
+		"`COL,…` columns of a new table that get a full-text index, for has_token")
+	flags.StringVar(&f.NewTable.Profile, "profile", "",
+		"`PROFILE` compression profile of a new table: default, fast or compact")
 	flags.StringArrayVar(&f.types, "types", nil, "`COL=TYPE,…` override the inferred column types of a new table")
-	flags.StringVar(&f.Source.Format, "format", "", "`FORMAT` file format: csv, tsv, ndjson, json, parquet, avro or arrow (default: detected)")
+	flags.StringVar(&f.Source.Format, "format", "",
+		"`FORMAT` file format: csv, tsv, ndjson, json, parquet, avro or arrow (default: detected)")
 	f.csv.register(flags)
 	f.iceberg.register(flags)
-	flags.StringVar(&f.Key, "key", "", "`KEY` idempotency key, so that each file is loaded only once; a table remembers at least its last 10,000 files")
-	flags.Int64Var(&f.MaxRejects, "max-rejects", 0, "skip up to `N` bad rows in total, and write them to the reject file")
-	flags.BoolVar(&f.AllowMostlyRejected, "allow-mostly-rejected", false, "load a file even if most of its rows are rejected")
+	flags.StringVar(&f.Key, "key", "", "`KEY` idempotency key, so that each file is loaded only once; "+
+		"a table remembers at least its last 10,000 files")
+	flags.Int64Var(&f.MaxRejects, "max-rejects", 0,
+		"skip up to `N` bad rows in total, and write them to the reject file")
+	flags.BoolVar(&f.AllowMostlyRejected, "allow-mostly-rejected", false,
+		"load a file even if most of its rows are rejected")
 	flags.StringVar(&f.RejectFile, "reject-file", "", "`FILE` CSV file for rejected rows (default TABLE.rejects.csv)")
 	flags.BoolVar(&f.hive, "hive", true, "read missing columns from Hive-style paths such as country=IT/x.parquet")
-	flags.BoolVar(&f.explain, "explain", false, "show the inferred schema and CSV dialect, with reasons, without loading")
+	flags.BoolVar(&f.explain, "explain", false,
+		"show the inferred schema and CSV dialect, with reasons, without loading")
 	_ = c.RegisterFlagCompletionFunc("mode", oneOf(ingestModes...))
 	_ = c.RegisterFlagCompletionFunc("format", oneOf("csv", "tsv", "ndjson", "json", "parquet", "avro", "arrow"))
 	_ = c.RegisterFlagCompletionFunc("profile", oneOf(codec.Profiles...))
@@ -121,7 +135,9 @@ loaded in one commit, without the rows that its delete files remove.`,
 		if f.explain {
 			return explainFiles(c.Context(), out, f.Options)
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error { return runIngest(c.Context(), out.terminal, n, f.Options) })
+		return conn.withClient(c.Context(), func(n *client.Client) error {
+			return runIngest(c.Context(), out.terminal, n, f.Options)
+		})
 	}
 	return conn.addFlags(out.formatFlag(c))
 }
@@ -132,18 +148,21 @@ func (f *ingestFlags) check(c *cobra.Command) error {
 		return fault.Errorf(fault.InvalidArgument, "--max-rejects %d: must be 0 or more", f.MaxRejects)
 	}
 	if f.AllowMostlyRejected && f.MaxRejects == 0 {
-		return fault.Errorf(fault.InvalidArgument, "--allow-mostly-rejected requires --max-rejects").WithHint("add --max-rejects N")
+		return fault.Errorf(fault.InvalidArgument, "--allow-mostly-rejected requires --max-rejects").
+			WithHint("add --max-rejects N")
 	}
 	if err := f.checkMode(); err != nil {
 		return err
 	}
 	if f.Atomic && f.Key != "" {
-		return fault.Errorf(fault.InvalidArgument, "--atomic and --key cannot be combined, because keys are stored per file").
+		return fault.Errorf(fault.InvalidArgument,
+			"--atomic and --key cannot be combined, because keys are stored per file").
 			WithHint("omit --key: a failed --atomic load can safely be repeated")
 	}
 	for _, name := range []string{"partition-by", "sort-by", "primary-key", "lookup", "text", "profile", "types"} {
 		if c.Flags().Changed(name) && !f.Create && !f.explain {
-			return fault.Errorf(fault.InvalidArgument, "--%s is only for a new table", name).WithHint("add --create, or omit the flag")
+			return fault.Errorf(fault.InvalidArgument, "--%s is only for a new table", name).
+				WithHint("add --create, or omit the flag")
 		}
 	}
 	return nil
@@ -155,7 +174,8 @@ var ingestModes = []string{wire.ModeAppend, wire.ModeUpsert, wire.ModeDelete, wi
 func (f *ingestFlags) checkMode() error {
 	switch {
 	case !slices.Contains(ingestModes, f.Mode):
-		return fault.Errorf(fault.InvalidArgument, "--mode %q is not one of %s%s", f.Mode, strings.Join(ingestModes, ", "), fault.DidYouMean(f.Mode, ingestModes))
+		return fault.Errorf(fault.InvalidArgument, "--mode %q is not one of %s%s",
+			f.Mode, strings.Join(ingestModes, ", "), fault.DidYouMean(f.Mode, ingestModes))
 	case f.Where != "" && f.Mode != wire.ModeReplace:
 		return fault.Errorf(fault.InvalidArgument, "--replace-where requires --mode replace")
 	case f.SequenceBy != "" && !f.Create && f.Mode != wire.ModeUpsert && f.Mode != wire.ModeDelete:
@@ -164,7 +184,8 @@ func (f *ingestFlags) checkMode() error {
 	return nil
 }
 
-// complete fills in the load options that flag parsing does not set directly: table, CSV dialect, column lists and input files.
+// complete fills in the load options that flag parsing does not set directly: table, CSV dialect, column lists and
+// input files.
 func (f *ingestFlags) complete(ctx context.Context, flags *pflag.FlagSet, table string, paths []string) (err error) {
 	f.Table = table
 	f.RejectFile = cmp.Or(f.RejectFile, table+".rejects.csv")
@@ -207,7 +228,14 @@ func explainFiles(ctx context.Context, out *output, opts load.Options) error {
 	}
 	type row = load.Finding
 	for _, field := range s.Fields {
-		list = append(list, row{Path: "(table)", Finding: source.Finding{Column: field.Name, Found: schema.TypeText(field.Type), Why: "fits " + fault.Count(len(opts.Files), "file")}})
+		list = append(list, row{
+			Path: "(table)",
+			Finding: source.Finding{
+				Column: field.Name,
+				Found:  schema.TypeText(field.Type),
+				Why:    "fits " + fault.Count(len(opts.Files), "file"),
+			},
+		})
 	}
 	return out.printList(
 		texts("file", list, func(r row) string { return r.Path }),
@@ -217,8 +245,9 @@ func explainFiles(ctx context.Context, out *output, opts load.Options) error {
 	)
 }
 
-// ingestBallast is the size of an allocation that is never written, and so takes no memory. It makes the garbage collector wait for
-// that much more garbage; with the small heap of a load it would run after every few batches. A higher GOGC would also multiply a large heap.
+// ingestBallast is the size of an allocation that is never written, and so takes no memory. It makes the garbage
+// collector wait for that much more garbage; with the small heap of a load it would run after every few batches. A
+// higher GOGC would also multiply a large heap.
 const ingestBallast = 16 << 20
 
 // runIngest loads the files, and prints each commit and a summary.
@@ -257,7 +286,8 @@ func commitText(c load.Commit, opts load.Options) string {
 	}
 
 	text := fmt.Sprintf("%s: %s, version %d", name, rowsText(c.Receipt), c.Version)
-	if c.Path != "" && c.Rows+c.Deleted == 0 && cmp.Or(opts.Mode, wire.ModeAppend) == wire.ModeAppend { // the other modes may commit tombstones, or reset them
+	if c.Path != "" && c.Rows+c.Deleted == 0 && cmp.Or(opts.Mode, wire.ModeAppend) == wire.ModeAppend {
+		// the other modes may commit tombstones, or reset them
 		text = name + ": 0 rows, nothing to commit"
 	}
 	if c.Rejects > 0 {
@@ -282,8 +312,10 @@ func rowsText(r wire.Receipt) string {
 }
 
 func summaryText(opts load.Options, r load.Result, took time.Duration) string {
-	text := fmt.Sprintf("%s: %s from %s in %s (%.0f rows/s, %.1f MB/s)", opts.Table, rowsText(r.Total), fault.Count(r.Committed, "file"),
-		took.Round(time.Millisecond), float64(r.Total.Rows+r.Total.Deleted)/took.Seconds(), float64(r.Bytes)/1e6/took.Seconds())
+	text := fmt.Sprintf("%s: %s from %s in %s (%.0f rows/s, %.1f MB/s)",
+		opts.Table, rowsText(r.Total), fault.Count(r.Committed, "file"),
+		took.Round(time.Millisecond), float64(r.Total.Rows+r.Total.Deleted)/took.Seconds(),
+		float64(r.Bytes)/1e6/took.Seconds())
 	if r.Duplicates > 0 {
 		text += fmt.Sprintf("; %s loaded before", fault.Count(r.Duplicates, "file"))
 	}
@@ -306,16 +338,19 @@ func reportFailure(w io.Writer, opts load.Options, r load.Result, err error) {
 		return
 	}
 
-	fmt.Fprintf(w, "committed: %s\nnot committed: %s\n", namesText(opts.Files[:r.Committed]), namesText(opts.Files[r.Committed:]))
+	fmt.Fprintf(w, "committed: %s\nnot committed: %s\n",
+		namesText(opts.Files[:r.Committed]), namesText(opts.Files[r.Committed:]))
 	if opts.Key != "" && !errors.Is(err, client.ErrOtherContent) {
 		fmt.Fprintf(w, "run the same command again, with --key %s, to continue\n", opts.Key)
 	}
 }
 
-// reportUnknown prints the state of each file after the connection was lost during a commit. It returns err with a hint.
+// reportUnknown prints the state of each file after the connection was lost during a commit. It returns err with a
+// hint.
 func reportUnknown(w io.Writer, opts load.Options, r load.Result, err error) error {
 	if len(opts.Files) > 1 {
-		fmt.Fprintf(w, "committed: %s\nnot committed: %s\n", namesText(opts.Files[:r.Committed]), namesText(opts.Files[r.Committed+1:]))
+		fmt.Fprintf(w, "committed: %s\nnot committed: %s\n",
+			namesText(opts.Files[:r.Committed]), namesText(opts.Files[r.Committed+1:]))
 	}
 	fmt.Fprintf(w, "%s: either all rows were committed, or none\n", opts.Files[r.Committed])
 
@@ -323,7 +358,9 @@ func reportUnknown(w io.Writer, opts load.Options, r load.Result, err error) err
 	if opts.Key != "" {
 		return e.WithHint("run the same command again: with --key %s nothing is added twice", opts.Key)
 	}
-	return e.WithHint("tarn table history %s shows whether the rows were committed; with --key, a command can always be run again", opts.Table)
+	return e.WithHint(
+		"tarn table history %s shows whether the rows were committed; with --key, a command can always be run again",
+		opts.Table)
 }
 
 // namesText formats a list of file names, truncated if it is long.
@@ -350,13 +387,17 @@ type csvFlags struct {
 func (f *csvFlags) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.header, "header", false, "CSV: the first row is a header with column names (default: detected)")
 	flags.IntVar(&f.skip, "skip", 0, "CSV: skip the first `N` lines (default: detected)")
-	flags.StringVar(&f.delimiter, "delimiter", "", "`CHARACTER` CSV: field delimiter (default: detected from , ; tab |)")
+	flags.StringVar(&f.delimiter, "delimiter", "",
+		"`CHARACTER` CSV: field delimiter (default: detected from , ; tab |)")
 	flags.StringVar(&f.quote, "quote", "", "`CHARACTER` CSV: quote character, or none (default: detected from \" ')")
-	flags.StringVar(&f.escape, "escape", "", "`CHARACTER` CSV: escape character for quotes inside quoted fields (default: detected from \" \\)")
-	flags.StringVar(&f.comment, "comment", "", "`CHARACTER` CSV: prefix of comment lines, or none (default: # is detected)")
+	flags.StringVar(&f.escape, "escape", "",
+		"`CHARACTER` CSV: escape character for quotes inside quoted fields (default: detected from \" \\)")
+	flags.StringVar(&f.comment, "comment", "",
+		"`CHARACTER` CSV: prefix of comment lines, or none (default: # is detected)")
 	flags.BoolVar(&f.pad, "pad", false, "CSV: pad short rows with nulls (default: detected)")
 	flags.StringArrayVar(&f.null, "null", nil, "`TEXT` CSV: string that represents null; may be repeated")
-	flags.StringVar(&f.encoding, "encoding", "", "`ENCODING` character set of text files, such as latin1 or windows-1250 (default: utf-8; utf-16 is detected)")
+	flags.StringVar(&f.encoding, "encoding", "",
+		"`ENCODING` character set of text files, such as latin1 or windows-1250 (default: utf-8; utf-16 is detected)")
 }
 
 // options returns the CSV dialect of the flags. Unset options are detected.
@@ -374,7 +415,12 @@ func (f *csvFlags) options(flags *pflag.FlagSet) (o source.CSVOptions, err error
 	for _, c := range []struct {
 		flag, text string
 		to         *rune
-	}{{"--delimiter", strings.ReplaceAll(f.delimiter, `\t`, "\t"), &o.Delimiter}, {"--quote", f.quote, &o.Quote}, {"--escape", f.escape, &o.Escape}, {"--comment", f.comment, &o.Comment}} {
+	}{
+		{"--delimiter", strings.ReplaceAll(f.delimiter, `\t`, "\t"), &o.Delimiter},
+		{"--quote", f.quote, &o.Quote},
+		{"--escape", f.escape, &o.Escape},
+		{"--comment", f.comment, &o.Comment},
+	} {
 		*c.to, err = character(c.flag, c.text)
 		if err != nil {
 			return o, err

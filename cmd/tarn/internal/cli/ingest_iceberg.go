@@ -19,21 +19,27 @@ type icebergFlags struct {
 }
 
 func (f *icebergFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&f.catalog, "iceberg-catalog", "", "`URL` Iceberg REST catalog to read from; FILE is then one of its tables, as NAMESPACE.TABLE")
-	flags.StringArrayVar(&f.properties, "iceberg-property", nil, "`NAME=VALUE` property of that catalog, such as warehouse, token, credential or s3.endpoint; "+
-		"a VALUE of env:VARIABLE is read from the environment; may be repeated")
+	flags.StringVar(&f.catalog, "iceberg-catalog", "",
+		"`URL` Iceberg REST catalog to read from; FILE is then one of its tables, as NAMESPACE.TABLE")
+	flags.StringArrayVar(&f.properties, "iceberg-property", nil,
+		"`NAME=VALUE` property of that catalog, such as warehouse, token, credential or s3.endpoint; "+
+			"a VALUE of env:VARIABLE is read from the environment; may be repeated")
 }
 
 // fileFlags have no effect on a table of a catalog.
-var fileFlags = []string{"key", "format", "hive", "header", "skip", "delimiter", "quote", "escape", "comment", "pad", "null", "encoding"}
+var fileFlags = []string{
+	"key", "format", "hive", "header", "skip", "delimiter", "quote", "escape", "comment", "pad", "null", "encoding",
+}
 
 // table returns the table that the arguments name.
 func (f *icebergFlags) table(ctx context.Context, flags *pflag.FlagSet, names []string) (*source.Table, error) {
 	if i := slices.IndexFunc(fileFlags, flags.Changed); i >= 0 {
-		return nil, fault.Errorf(fault.InvalidArgument, "--%s is only for files, not for --iceberg-catalog", fileFlags[i])
+		return nil, fault.Errorf(fault.InvalidArgument, "--%s is only for files, not for --iceberg-catalog",
+			fileFlags[i])
 	}
 	if f.catalog == "" || len(names) != 1 {
-		return nil, fault.Errorf(fault.InvalidArgument, "an Iceberg source needs --iceberg-catalog and exactly one table").
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"an Iceberg source needs --iceberg-catalog and exactly one table").
 			WithHint("tarn ingest TABLE NAMESPACE.TABLE --iceberg-catalog URL")
 	}
 
@@ -41,12 +47,15 @@ func (f *icebergFlags) table(ctx context.Context, flags *pflag.FlagSet, names []
 	for _, text := range f.properties {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || !slices.Contains(icebergfile.CatalogProperties, name) {
-			return nil, fault.Errorf(fault.InvalidArgument, "--iceberg-property: want NAME=VALUE with one of the names %s", strings.Join(icebergfile.CatalogProperties, ", "))
+			return nil, fault.Errorf(fault.InvalidArgument,
+				"--iceberg-property: want NAME=VALUE with one of the names %s",
+				strings.Join(icebergfile.CatalogProperties, ", "))
 		}
 		if variable, is := strings.CutPrefix(value, "env:"); is {
 			value, ok = os.LookupEnv(variable)
 			if !ok {
-				return nil, fault.Errorf(fault.InvalidArgument, "--iceberg-property %s: the environment variable %s is not set", name, variable)
+				return nil, fault.Errorf(fault.InvalidArgument,
+					"--iceberg-property %s: the environment variable %s is not set", name, variable)
 			}
 		}
 		properties[name] = value

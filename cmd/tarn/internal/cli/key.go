@@ -21,7 +21,12 @@ import (
 
 func keyCommand(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{Use: "key", Short: "Manage the keys for encryption at rest"}
-	c.AddCommand(keyGenerate(out.terminal), conn.addFlags(keyConfirm(conn, out.terminal)), conn.addFlags(keyStatus(conn, out)), conn.addFlags(keyRotate(conn, out)))
+	c.AddCommand(
+		keyGenerate(out.terminal),
+		conn.addFlags(keyConfirm(conn, out.terminal)),
+		conn.addFlags(keyStatus(conn, out)),
+		conn.addFlags(keyRotate(conn, out)),
+	)
 	return group(c)
 }
 
@@ -33,13 +38,16 @@ func keyGenerate(term *terminal) *cobra.Command {
 rest if --master-key is specified when the lake is created. Keep the file on a
 different device from the lake, readable for the user of the node. Save a copy: without
 the key, neither disks nor backups can be read.`,
-		Example: "  tarn key generate /etc/tarn/master.key\n  tarn server --dir ./lake --master-key /etc/tarn/master.key",
-		Args:    args(cobra.ExactArgs(1)),
+		Example: "  tarn key generate /etc/tarn/master.key\n" +
+			"  tarn server --dir ./lake --master-key /etc/tarn/master.key",
+		Args: args(cobra.ExactArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
 			key := crypt.NewMasterKey()
 			f, err := os.OpenFile(args[0], os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 			if errors.Is(err, fs.ErrExist) {
-				return fault.Errorf(fault.InvalidArgument, "%s exists, and may be the key of a lake; it was left unchanged", args[0]).WithHint("name a new file")
+				return fault.Errorf(fault.InvalidArgument,
+					"%s exists, and may be the key of a lake; it was left unchanged", args[0]).
+					WithHint("name a new file")
 			}
 			if err != nil {
 				return fault.Errorf(fault.InvalidArgument, "%w", err)
@@ -48,7 +56,8 @@ the key, neither disks nor backups can be read.`,
 			if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 				return errors.Join(err, os.Remove(args[0]))
 			}
-			return term.printLine("master key %s is in %s\nnext: save a copy outside the cluster; when a node runs with the key: tarn key confirm COPY", crypt.Fingerprint(key.Proof()), args[0])
+			return term.printLine("master key %s is in %s\nnext: save a copy outside the cluster; "+
+				"when a node runs with the key: tarn key confirm COPY", crypt.Fingerprint(key.Proof()), args[0])
 		},
 	}
 }
@@ -85,7 +94,8 @@ func readKeyCopy(ctx context.Context, term *terminal, n *client.Client, path str
 	}
 	keys, err := crypt.ParseMasterKeys(string(text))
 	if err != nil {
-		return key, fault.Errorf(fault.InvalidArgument, "the copy of the master key is invalid: %w", err).WithHint("save the node's key file again")
+		return key, fault.Errorf(fault.InvalidArgument, "the copy of the master key is invalid: %w", err).
+			WithHint("save the node's key file again")
 	}
 	return keys[0], nil
 }
@@ -114,13 +124,15 @@ func lakeAbove(file string) string {
 
 func checkIsCopy(ctx context.Context, n *client.Client, path string) error {
 	if dir := lakeAbove(path); dir != "" {
-		return fault.Errorf(fault.InvalidArgument, "%s is in %s, beside the data that the key protects", path, dir).WithHint("move the copy out of the cluster")
+		return fault.Errorf(fault.InvalidArgument, "%s is in %s, beside the data that the key protects", path, dir).
+			WithHint("move the copy out of the cluster")
 	}
 	status, err := client.Call(ctx, n, wire.ActionKeyStatus, wire.None{})
 	given, _ := os.Stat(path) // reading the file reports the error
 	for _, file := range status.KeyFiles {
 		if own, err := os.Stat(file); err == nil && os.SameFile(own, given) {
-			return fault.Errorf(fault.InvalidArgument, "%s is the node's own key file, not a copy", path).WithHint("save a copy outside the cluster, and give that copy")
+			return fault.Errorf(fault.InvalidArgument, "%s is the node's own key file, not a copy", path).
+				WithHint("save a copy outside the cluster, and give that copy")
 		}
 	}
 	return err

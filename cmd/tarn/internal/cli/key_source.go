@@ -29,7 +29,8 @@ func (t *terminal) masterKey(c *cobra.Command) (crypt.Master, error) {
 	return crypt.ParseMaster(cmp.Or(given, t.getenv("TARN_MASTER_KEY")), t.getenv)
 }
 
-// checkNotEmpty rejects an empty --master-key, as from an unset shell variable, which would create a lake without encryption.
+// checkNotEmpty rejects an empty --master-key, as from an unset shell variable, which would create a lake without
+// encryption.
 func checkNotEmpty(c *cobra.Command) error {
 	if flag := c.Flags().Lookup("master-key"); flag != nil && flag.Changed && flag.Value.String() == "" {
 		return fault.Errorf(fault.InvalidArgument, "--master-key is empty").WithHint("specify %s", crypt.SourceSyntax)
@@ -37,7 +38,8 @@ func checkNotEmpty(c *cobra.Command) error {
 	return nil
 }
 
-// keySettings returns a node's key sources. It looks for the backup key files, so that a wrong path is noticed before a restore needs it.
+// keySettings returns a node's key sources. It looks for the backup key files, so that a wrong path is noticed before a
+// restore needs it.
 func keySettings(c *cobra.Command, get, getenv func(string) string) (cfg keystore.Config, err error) {
 	cfg.Master, err = crypt.ParseMaster(get("master_key"), getenv)
 	if err == nil {
@@ -59,14 +61,18 @@ func serverLine(dir string, master crypt.Master) string {
 	return "tarn server --dir " + dir + " --master-key SOURCE"
 }
 
-// decryptFile returns the content of a file of a lake, which may be encrypted. It looks for the key ring in the directories above the file.
-func decryptFile(ctx context.Context, master crypt.Master, path string, file io.ReaderAt, size int64) (*io.SectionReader, error) {
+// decryptFile returns the content of a file of a lake, which may be encrypted. It looks for the key ring in the
+// directories above the file.
+func decryptFile(
+	ctx context.Context, master crypt.Master, path string, file io.ReaderAt, size int64,
+) (*io.SectionReader, error) {
 	id, isEncrypted := crypt.KeyOf(file)
 	if !isEncrypted {
 		return io.NewSectionReader(file, 0, size), nil
 	}
 	if master == nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s is encrypted", path).WithHint("set TARN_MASTER_KEY to the master key of the lake: %s", crypt.SourceSyntax)
+		return nil, fault.Errorf(fault.InvalidArgument, "%s is encrypted", path).
+			WithHint("set TARN_MASTER_KEY to the master key of the lake: %s", crypt.SourceSyntax)
 	}
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -74,8 +80,10 @@ func decryptFile(ctx context.Context, master crypt.Master, path string, file io.
 	}
 	ring := keystore.RingAbove(path, id)
 	if ring.IsZero() {
-		return nil, fault.Errorf(fault.InvalidArgument, "could not find a key ring with lake key %s in the parent directories of %s", id, path).
-			WithHint("copy the directory %q from a node directory, a disk or a vault into the file's directory", keystore.Folder)
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"could not find a key ring with lake key %s in the parent directories of %s", id, path).
+			WithHint("copy the directory %q from a node directory, a disk or a vault into the file's directory",
+				keystore.Folder)
 	}
 	secrets, err := ring.Unwrap(ctx, master)
 	if err != nil {
@@ -86,7 +94,8 @@ func decryptFile(ctx context.Context, master crypt.Master, path string, file io.
 	return keys.NewReader(file, size, 0)
 }
 
-// decryptCertificate decrypts the node.pem of an encrypted lake, with which an operator on the node's machine can regain access.
+// decryptCertificate decrypts the node.pem of an encrypted lake, with which an operator on the node's machine can
+// regain access.
 func (t *terminal) decryptCertificate(ctx context.Context, path string, stored []byte) ([]byte, error) {
 	master, err := crypt.ParseMaster(t.getenv("TARN_MASTER_KEY"), t.getenv)
 	if err != nil {

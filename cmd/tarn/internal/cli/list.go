@@ -58,7 +58,10 @@ func flags[R any](name string, rows []R, value func(R) bool) column {
 
 // times makes a column of timestamps in UTC; a zero time is null.
 func times[R any](name string, rows []R, value func(R) time.Time) column {
-	b := array.NewTimestampBuilder(memory.DefaultAllocator, &arrow.TimestampType{Unit: arrow.Millisecond, TimeZone: "UTC"})
+	b := array.NewTimestampBuilder(memory.DefaultAllocator, &arrow.TimestampType{
+		Unit:     arrow.Millisecond,
+		TimeZone: "UTC",
+	})
 	for _, r := range rows {
 		if t := value(r); !t.IsZero() {
 			b.Append(arrow.Timestamp(t.UnixMilli()))

@@ -25,9 +25,9 @@ func sizes[R any](name string, rows []R, value func(R) int64) column {
 // essentialColumns explain a fault or identify a row, so they are never hidden for lack of space.
 var essentialColumns = []string{"state", "reason", "held", "maintenance_until", "problem", "error", "query"}
 
-// forPeople returns the columns for the table format. To fit a terminal's width (0: no limit), it drops the empty columns,
-// abbreviates disk ids, and then hides columns from the right, sizes last.
-// If that is not enough it hides none, and the table format prints one value on each line.
+// forPeople returns the columns for the table format. To fit a terminal's width (0: no limit), it drops the empty
+// columns, abbreviates disk ids, and then hides columns from the right, sizes last. If that is not enough it hides
+// none, and the table format prints one value on each line.
 func forPeople(columns []column, width int) (shown []column, hidden []string) {
 	columns = slices.Clone(columns)
 	for i, c := range columns {

@@ -37,9 +37,11 @@ func (conn *connection) login(ctx context.Context) error {
 	case err != nil:
 		return err
 	case cluster.File == "":
-		return fault.Errorf(fault.InvalidArgument, "there is no directory for the login").WithHint("set HOME or XDG_STATE_HOME")
+		return fault.Errorf(fault.InvalidArgument, "there is no directory for the login").
+			WithHint("set HOME or XDG_STATE_HOME")
 	case cluster.CA == nil:
-		return fault.Errorf(fault.InvalidArgument, "a login needs --ca, so that it is never sent to an unverified server").
+		return fault.Errorf(fault.InvalidArgument,
+			"a login needs --ca, so that it is never sent to an unverified server").
 			WithHint("--ca FILE, or TARN_CA: an administrator gets it from \"tarn cluster ca\"")
 	}
 
@@ -89,7 +91,9 @@ func logoutCommand(conn *connection) *cobra.Command {
 				return err
 			}
 			return cluster.End(c.Context(), func(err error) {
-				fmt.Fprintf(conn.term.stderr, "tarn: the refresh token was not revoked: %s; end the session at the identity provider\n", fault.FromError(err).Message)
+				fmt.Fprintf(conn.term.stderr,
+					"tarn: the refresh token was not revoked: %s; end the session at the identity provider\n",
+					fault.FromError(err).Message)
 			})
 		},
 	})

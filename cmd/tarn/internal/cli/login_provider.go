@@ -59,7 +59,8 @@ roles that are named like its groups. Another issuer or client id revokes all lo
 	f.StringVar(&scopes, "scopes", "profile,offline_access", "`SCOPE,…` scopes to request besides openid")
 	f.StringVar(&p.UserClaim, "user-claim", "preferred_username", "`CLAIM` claim with the name of a new user")
 	f.StringVar(&p.GroupsClaim, "groups-claim", "groups", "`CLAIM` claim with the user's groups")
-	f.StringArrayVar(&attributes, "attribute", nil, "`NAME[=CLAIM]` user attribute to set from a claim; can be repeated")
+	f.StringArrayVar(&attributes, "attribute", nil,
+		"`NAME[=CLAIM]` user attribute to set from a claim; can be repeated")
 	f.StringVar(&lifetime, "lifetime", "1h", "`TIME` lifetime of a login token after its last renewal")
 	return c
 }
@@ -79,7 +80,11 @@ func providerShow(conn *connection, out *output) *cobra.Command {
 				{"issuer", p.Issuer}, {"client id", p.ClientID}, {"scopes", strings.Join(p.Scopes, ", ")},
 				{"user claim", p.UserClaim}, {"groups claim", p.GroupsClaim}, {"lifetime", span.Text(p.Lifetime)},
 			}
-			pairs = append(pairs, section("attributes", slices.Sorted(maps.Keys(p.Attributes)), func(name string) string { return name + "=" + p.Attributes[name] })...)
+			pairs = append(pairs, section(
+				"attributes",
+				slices.Sorted(maps.Keys(p.Attributes)),
+				func(name string) string { return name + "=" + p.Attributes[name] },
+			)...)
 			return out.printMessage(p, func() error { return out.printPairs(pairs) })
 		}),
 	})

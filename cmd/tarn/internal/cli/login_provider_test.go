@@ -21,7 +21,8 @@ import (
 
 type claims = map[string]any
 
-// identityProvider is an OpenID Connect provider at which one account is always logged in. Each code and refresh token works once.
+// identityProvider is an OpenID Connect provider at which one account is always logged in. Each code and refresh token
+// works once.
 type identityProvider struct {
 	*httptest.Server
 	key      *ecdsa.PrivateKey
@@ -40,7 +41,12 @@ func newSigningKey() *ecdsa.PrivateKey {
 
 func newIdentityProvider(t *testing.T) *identityProvider {
 	p := &identityProvider{key: newSigningKey(), grants: map[string]url.Values{}}
-	p.account = claims{"sub": "1", "preferred_username": "ana", "groups": []string{"/analyst", "admin", "unknown"}, "address": claims{"country": "DE"}}
+	p.account = claims{
+		"sub":                "1",
+		"preferred_username": "ana",
+		"groups":             []string{"/analyst", "admin", "unknown"},
+		"address":            claims{"country": "DE"},
+	}
 	p.Server = httptest.NewServer(p)
 	t.Cleanup(p.Close)
 	return p
@@ -77,7 +83,9 @@ func (p *identityProvider) redeem(form url.Values) (request url.Values, ok bool)
 	code := form.Get("code") + form.Get("device_code") + form.Get("refresh_token")
 	request, ok = p.grants[code]
 	delete(p.grants, code)
-	return request, ok && (form.Has("refresh_token") || request.Get("code_challenge") == oauth2.S256ChallengeFromVerifier(form.Get("code_verifier")))
+	return request, ok &&
+		(form.Has("refresh_token") ||
+			request.Get("code_challenge") == oauth2.S256ChallengeFromVerifier(form.Get("code_verifier")))
 }
 
 func (p *identityProvider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -93,16 +101,35 @@ func (p *identityProvider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case p.isDown.Load():
 		http.Error(w, "maintenance", http.StatusServiceUnavailable)
 	case path == "/.well-known/openid-configuration":
-		answer(200, claims{"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token", "jwks_uri": p.URL + "/keys",
-			"device_authorization_endpoint": p.URL + "/device", "revocation_endpoint": p.URL + "/revoke", "id_token_signing_alg_values_supported": []string{oidc.ES256}})
+		answer(200, claims{
+			"issuer":                                p.URL,
+			"authorization_endpoint":                p.URL + "/authorize",
+			"token_endpoint":                        p.URL + "/token",
+			"jwks_uri":                              p.URL + "/keys",
+			"device_authorization_endpoint":         p.URL + "/device",
+			"revocation_endpoint":                   p.URL + "/revoke",
+			"id_token_signing_alg_values_supported": []string{oidc.ES256},
+		})
 	case path == "/device":
-		answer(200, claims{"device_code": p.grant(r.Form), "user_code": "WDJB-MJHT", "verification_uri": p.URL + "/confirm", "interval": 1, "expires_in": 600})
+		answer(200, claims{
+			"device_code":      p.grant(r.Form),
+			"user_code":        "WDJB-MJHT",
+			"verification_uri": p.URL + "/confirm",
+			"interval":         1,
+			"expires_in":       600,
+		})
 	case path == "/revoke" && r.PostForm.Get("client_id") == "tarn":
 		p.redeem(url.Values{"refresh_token": r.PostForm["token"]})
 	case path == "/authorize":
-		http.Redirect(w, r, r.Form.Get("redirect_uri")+"?state="+r.Form.Get("state")+"&code="+p.grant(r.Form), http.StatusFound)
+		http.Redirect(
+			w, r, r.Form.Get("redirect_uri")+"?state="+r.Form.Get("state")+"&code="+p.grant(r.Form), http.StatusFound,
+		)
 	case path != "/token":
-		keys := oidctest.Server{PublicKeys: []oidctest.PublicKey{{PublicKey: p.key.Public(), KeyID: "key", Algorithm: oidc.ES256}}}
+		keys := oidctest.Server{PublicKeys: []oidctest.PublicKey{{
+			PublicKey: p.key.Public(),
+			KeyID:     "key",
+			Algorithm: oidc.ES256,
+		}}}
 		keys.ServeHTTP(w, r)
 	default:
 		request, ok := p.redeem(r.Form)
@@ -110,6 +137,10 @@ func (p *identityProvider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			answer(400, claims{"error": "invalid_grant"})
 			return
 		}
-		answer(200, claims{"access_token": "unused", "refresh_token": p.grant(nil), "id_token": p.sign(p.key, claims{"nonce": request.Get("nonce")})})
+		answer(200, claims{
+			"access_token":  "unused",
+			"refresh_token": p.grant(nil),
+			"id_token":      p.sign(p.key, claims{"nonce": request.Get("nonce")}),
+		})
 	}
 }

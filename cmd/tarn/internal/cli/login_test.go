@@ -200,7 +200,10 @@ func TestLoginWhileProviderIsDown(t *testing.T) {
 func TestLoginIsRenewedInTheBackground(t *testing.T) {
 	l := newLoginLake(t)
 	l.logIn()
-	conn := &connection{addr: l.node.Addr(), term: &terminal{stderr: t.Output(), getenv: func(name string) string { return l.user.env[name] }}}
+	conn := &connection{
+		addr: l.node.Addr(),
+		term: &terminal{stderr: t.Output(), getenv: func(name string) string { return l.user.env[name] }},
+	}
 	c, err := conn.dial(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -272,11 +275,14 @@ func TestLoginRefusesIDTokens(t *testing.T) {
 	}
 
 	hourAgo := time.Now().Add(-time.Hour).Unix()
-	unsigned := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + strings.Split(valid, ".")[1] + "."
+	unsigned := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + strings.Split(valid, ".")[1] +
+		"."
 	stranger := func(name string) string { return p.sign(p.key, claims{"sub": "2", "preferred_username": name}) }
 	for want, req := range map[string]wire.Login{
-		"expected audience":          {IDToken: p.sign(p.key, claims{"aud": "other"})},
-		"issued to the client":       {IDToken: p.sign(p.key, claims{"aud": []string{"tarn", "other"}, "azp": "other"})},
+		"expected audience": {IDToken: p.sign(p.key, claims{"aud": "other"})},
+		"issued to the client": {
+			IDToken: p.sign(p.key, claims{"aud": []string{"tarn", "other"}, "azp": "other"}),
+		},
 		"different provider":         {IDToken: p.sign(p.key, claims{"iss": "https://other.example.com"})},
 		"failed to verify signature": {IDToken: p.sign(newSigningKey(), nil)},
 		"malformed":                  {IDToken: unsigned},

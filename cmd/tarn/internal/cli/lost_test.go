@@ -62,7 +62,11 @@ func (c *cli) forget(answer error, fences bool) {
 		c.t.Fatal(err)
 	}
 	s := grpc.NewServer()
-	flight.RegisterFlightServiceServer(s, &forgetful{behind: flight.NewClientFromConn(conn, nil), answer: answer, fences: fences})
+	flight.RegisterFlightServiceServer(s, &forgetful{
+		behind: flight.NewClientFromConn(conn, nil),
+		answer: answer,
+		fences: fences,
+	})
 	go s.Serve(l)
 	c.t.Cleanup(func() { s.Stop(); conn.Close() })
 	c.env["TARN_ADDR"] = l.Addr().String()
@@ -88,5 +92,6 @@ func TestLostReceipt(t *testing.T) {
 	c.run("ingest", "t", "@1.csv").fails(12, "nothing was committed", "connection reset", "run the same command again")
 	c.env["TARN_ADDR"] = node
 	c.forget(fault.Errorf(fault.Unavailable, "the node is stopping"), false)
-	c.run("ingest", "t", "@1.csv").fails(12, "nothing was committed", "the node is stopping", "run the same command again")
+	c.run("ingest", "t", "@1.csv").fails(12, "nothing was committed", "the node is stopping",
+		"run the same command again")
 }

@@ -1,6 +1,6 @@
-// Package cli implements the tarn command line. It parses flags, calls the client, loader, daemon, mount or gateway, and prints the
-// results. Each command group has its own file, in which its subcommands are declared and registered. A command is a function of the
-// parts that it needs: terminal, output and connection.
+// Package cli implements the tarn command line. It parses flags, calls the client, loader, daemon, mount or gateway,
+// and prints the results. Each command group has its own file, in which its subcommands are declared and registered. A
+// command is a function of the parts that it needs: terminal, output and connection.
 package cli
 
 import (
@@ -80,5 +80,6 @@ func versionText() string {
 	if tier := kern.Tier(); tier != "scalar" {
 		kernels = "SIMD kernels: " + tier
 	}
-	return fmt.Sprintf("tarn %s (%s, %s/%s, %s)", buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH, kernels)
+	return fmt.Sprintf("tarn %s (%s, %s/%s, %s)",
+		buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH, kernels)
 }

@@ -21,8 +21,8 @@ import (
 // programBytes is the memory that a mount may use beyond --memory-limit before the garbage collector works harder.
 const programBytes = 40 << 20
 
-// spareThreads is added to GOMAXPROCS for the goroutines that block in a read of /dev/fuse. Without an idle processor, Go's monitor
-// thread takes theirs away and wakes another thread, for almost every request.
+// spareThreads is added to GOMAXPROCS for the goroutines that block in a read of /dev/fuse. Without an idle processor,
+// Go's monitor thread takes theirs away and wakes another thread, for almost every request.
 const spareThreads = 6
 
 func mountCommand(conn *connection, out *output) *cobra.Command {
@@ -57,7 +57,8 @@ as soon as the mount is ready.`,
 		ValidArgsFunction: completeDirs,
 	}
 	f := c.Flags()
-	f.StringVar(&opts.CacheDir, "cache-dir", "", "`DIR` directory for cached file sizes and the drop box spool (default: tarn/mount in your cache directory)")
+	f.StringVar(&opts.CacheDir, "cache-dir", "",
+		"`DIR` directory for cached file sizes and the drop box spool (default: tarn/mount in your cache directory)")
 	f.StringVar(&memory, "memory-limit", "256MiB", "`SIZE` memory limit for cached file contents")
 	f.BoolVar(&opts.AllowOther, "allow-other", false, "allow other users to read the files")
 	f.BoolVar(&ingest, "ingest", false, "enable the drop box: load files written to DIR/.ingest/TABLE/")
@@ -73,7 +74,8 @@ as soon as the mount is ready.`,
 			return mountInBackground(c, conn, out.terminal, args[0], cmp.Or(logFile, service.DefaultLog(args[0])))
 		}
 		if logFile != "" {
-			return fault.Errorf(fault.InvalidArgument, "--log-file requires --background").WithHint("add --background, or redirect standard error")
+			return fault.Errorf(fault.InvalidArgument, "--log-file requires --background").
+				WithHint("add --background, or redirect standard error")
 		}
 		return serveMount(c.Context(), conn, out.terminal, args[0], opts, ingest)
 	}
@@ -82,7 +84,9 @@ as soon as the mount is ready.`,
 }
 
 // serveMount mounts the tables at dir, and serves them until they are unmounted.
-func serveMount(ctx context.Context, conn *connection, term *terminal, dir string, opts fuse.Options, ingest bool) error {
+func serveMount(
+	ctx context.Context, conn *connection, term *terminal, dir string, opts fuse.Options, ingest bool,
+) error {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(opts.MemoryBytes + programBytes))
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and the limit bounds it
 	defer prepareHeap(min(opts.MemoryBytes, fuse.DefaultMemoryBytes) / 2)()
@@ -99,11 +103,13 @@ func serveMount(ctx context.Context, conn *connection, term *terminal, dir strin
 		if err != nil {
 			return err
 		}
-		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + spareThreads)) // after Mount, which derives its readers from it
+		// after Mount, which derives its readers from it
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + spareThreads))
 		if err := supervisor.Ready(); err != nil {
 			return errors.Join(err, m.Unmount())
 		}
-		fmt.Fprintf(term.stdout, "tarn: the lake at %s is mounted at %s; unmount with Ctrl-C or: tarn umount %s\n", n.Addr(), dir, dir)
+		fmt.Fprintf(term.stdout, "tarn: the lake at %s is mounted at %s; unmount with Ctrl-C or: tarn umount %s\n",
+			n.Addr(), dir, dir)
 		return m.Wait()
 	})
 	supervisor.Failed(err)
@@ -117,7 +123,9 @@ func mountInBackground(c *cobra.Command, conn *connection, term *terminal, dir, 
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(term.stdout, "tarn: the lake at %s is mounted at %s by process %d; its log is %s; unmount with: tarn umount %[2]s\n", conn.addr, dir, pid, log)
+	fmt.Fprintf(term.stdout,
+		"tarn: the lake at %s is mounted at %s by process %d; its log is %s; unmount with: tarn umount %[2]s\n",
+		conn.addr, dir, pid, log)
 	return nil
 }
 
@@ -140,7 +148,10 @@ func mountHelperCommand(conn *connection, out *output) *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		mount := mountCommand(conn, out)
 		mount.SetContext(c.Context())
-		err := errors.Join(mount.ParseFlags([]string{"--background", "--addr", args[0]}), service.SetOptions(mount.Flags(), *options, *sloppy))
+		err := errors.Join(
+			mount.ParseFlags([]string{"--background", "--addr", args[0]}),
+			service.SetOptions(mount.Flags(), *options, *sloppy),
+		)
 		if err != nil {
 			return err
 		}

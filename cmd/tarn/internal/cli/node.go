@@ -28,7 +28,8 @@ func nodeCommand(conn *connection, out *output) *cobra.Command {
 }
 
 func nodeEvict(conn *connection) *cobra.Command {
-	c := nameCommand(conn, "evict NODE", "Mark a node as permanently failed and rebuild its data", "  tarn node evict n3",
+	c := nameCommand(conn, "evict NODE", "Mark a node as permanently failed and rebuild its data",
+		"  tarn node evict n3",
 		func(ctx context.Context, n *client.Client, node string) error {
 			return client.Do(ctx, n, wire.ActionEvictNode, wire.NodeName{Node: node})
 		})
@@ -65,7 +66,8 @@ While the node is down, rows have less redundancy; "tarn status" shows how much.
 	c.Flags().BoolVar(&end, "end", false, "end the maintenance now")
 	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
 		if end == (length != "") {
-			return fault.Errorf(fault.InvalidArgument, "maintenance needs either --for or --end").WithHint("tarn node maintenance %s --for 1h", args[0])
+			return fault.Errorf(fault.InvalidArgument, "maintenance needs either --for or --end").
+				WithHint("tarn node maintenance %s --for 1h", args[0])
 		}
 		window, err := optionalSpan("for", length)
 		if err != nil {

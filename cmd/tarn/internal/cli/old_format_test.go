@@ -18,7 +18,8 @@ func TestOldFormat(t *testing.T) {
 	t.Parallel()
 	c := newCLI(t)
 	testnode.Start(t, daemon.Config{Dir: filepath.Join(c.dir, "new")}).Stop()
-	c.write("old/node/node.json", `{"format_version":1,"node":"n","cluster":"c","disks":[{"id":"d","path":"../disk","tier":"hot"}],"settled":true}`)
+	c.write("old/node/node.json", `{"format_version":1,"node":"n","cluster":"c","disks":[{"id":"d","path":"../disk",`+
+		`"tier":"hot"}],"settled":true}`)
 	c.write("old/node/node.json.tmp", "unfinished")
 	c.write("old/disk/medium.json", `{"format":"tarn medium","version":1,"medium":"d","cluster":"c","checksum":"0"}`)
 	c.write("old/disk/tmp/00000001-00000001.seg", "unfinished")
@@ -47,10 +48,13 @@ func TestOldFormat(t *testing.T) {
 		},
 	} {
 		for _, command := range commands {
-			c.run(strings.Fields(command)...).fails(3, object, "before Tarn 0.1.0", "left unchanged", "tarn backup restore")
+			c.run(strings.Fields(command)...).fails(
+				3, object, "before Tarn 0.1.0", "left unchanged", "tarn backup restore",
+			)
 		}
 	}
-	c.run("recover", "--yes", "--from-checkpoint", "@old/checkpoint", "--dir", "@new").fails(11, "@old/checkpoint", "before Tarn 0.1.0")
+	c.run("recover", "--yes", "--from-checkpoint", "@old/checkpoint", "--dir", "@new").
+		fails(11, "@old/checkpoint", "before Tarn 0.1.0")
 
 	if after := describeFiles(t, filepath.Join(c.dir, "old")); after != before {
 		t.Errorf("the old files have changed:\n%s\nwant\n%s", after, before)

@@ -29,7 +29,8 @@ func (o *output) formatFlag(c *cobra.Command) *cobra.Command {
 	if output == "" {
 		output = "table"
 	}
-	c.Flags().StringVar(&o.format, "output", output, "`FORMAT` output format: "+strings.Join(sink.Formats(), ", ")+" (TARN_OUTPUT)")
+	c.Flags().StringVar(&o.format, "output", output,
+		"`FORMAT` output format: "+strings.Join(sink.Formats(), ", ")+" (TARN_OUTPUT)")
 	_ = c.RegisterFlagCompletionFunc("output", oneOf(sink.Formats()...))
 	return c
 }
@@ -51,7 +52,8 @@ func (o *output) reportFlag(c *cobra.Command) *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		o.format = output
 		if !slices.Contains(reportFormats, o.format) {
-			return fault.Errorf(fault.InvalidArgument, "%s cannot print %q", c.CommandPath(), o.format).WithHint("--output table or --output json")
+			return fault.Errorf(fault.InvalidArgument, "%s cannot print %q", c.CommandPath(), o.format).
+				WithHint("--output table or --output json")
 		}
 		return run(c, args)
 	}
@@ -61,18 +63,27 @@ func (o *output) reportFlag(c *cobra.Command) *cobra.Command {
 // all is the row limit that shows every row.
 const all = -1
 
-// printRows prints batches in the --output format and returns the row count. The table format shows at most maxRows rows (0: the
-// default of package sink).
-func (o *output) printRows(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error], maxRows int) (rows int64, err error) {
+// printRows prints batches in the --output format and returns the row count. The table format shows at most maxRows
+// rows (0: the default of package sink).
+func (o *output) printRows(
+	s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error], maxRows int,
+) (rows int64, err error) {
 	return o.printer().Print(s, batches, maxRows)
 }
 
 func (o *output) printer() sink.Printer {
-	return sink.Printer{Out: unescaped(o.stdout), Format: o.format, Terminal: o.outTerminal, Color: o.outTerminal && o.wantsColor(), Width: o.width, LocalTimes: o.localTimes}
+	return sink.Printer{
+		Out:        unescaped(o.stdout),
+		Format:     o.format,
+		Terminal:   o.outTerminal,
+		Color:      o.outTerminal && o.wantsColor(),
+		Width:      o.width,
+		LocalTimes: o.localTimes,
+	}
 }
 
-// dataOut returns the writer for data. Files and pipes get the data unchanged. On a terminal, control characters are escaped, unless
-// the format has done so.
+// dataOut returns the writer for data. Files and pipes get the data unchanged. On a terminal, control characters are
+// escaped, unless the format has done so.
 func (o *output) dataOut() io.Writer {
 	if o.outTerminal && o.format != "table" {
 		return o.stdout

@@ -100,10 +100,12 @@ func (m *progress) label() string {
 func (m *progress) speed() string {
 	rows, bytes := m.sums()
 	seconds := max(time.Since(m.started).Seconds(), 0.001)
-	return fmt.Sprintf(" %s  %.0f rows/s  %.1f MB/s", fault.Count(rows, "row"), float64(rows)/seconds, float64(bytes)/1e6/seconds)
+	return fmt.Sprintf(" %s  %.0f rows/s  %.1f MB/s",
+		fault.Count(rows, "row"), float64(rows)/seconds, float64(bytes)/1e6/seconds)
 }
 
-// watch switches the progress bar to the next input file, or to a retry of the current file. src is nil for a skipped file.
+// watch switches the progress bar to the next input file, or to a retry of the current file. src is nil for a skipped
+// file.
 func (m *progress) watch(path string, src *source.Source) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -31,7 +31,8 @@ of all users, and other users their own. Finished queries are in system.query_lo
 				return err
 			}
 			if len(list.Unreachable) > 0 {
-				fmt.Fprintf(out.terminal.stderr, "tarn: no response from %s; the list may be incomplete\n", strings.Join(list.Unreachable, ", "))
+				fmt.Fprintf(out.terminal.stderr, "tarn: no response from %s; the list may be incomplete\n",
+					strings.Join(list.Unreachable, ", "))
 			}
 			type row = wire.RunningQuery
 			s := list.Queries
@@ -39,7 +40,9 @@ of all users, and other users their own. Finished queries are in system.query_lo
 				texts("id", s, func(r row) string { return r.ID }),
 				texts("node", s, func(r row) string { return r.Node }),
 				texts("user", s, func(r row) string { return r.User }),
-				texts("elapsed", s, func(r row) string { return max(0, time.Since(r.Started)).Round(100 * time.Millisecond).String() }),
+				texts("elapsed", s, func(r row) string {
+					return max(0, time.Since(r.Started)).Round(100 * time.Millisecond).String()
+				}),
 				texts("progress", s, percentRead),
 				texts("query", s, func(r row) string { return strings.Join(strings.Fields(r.SQL), " ") }),
 			)

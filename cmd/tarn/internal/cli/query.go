@@ -52,16 +52,20 @@ flag does the same for queries that the built-in engine runs.`,
 	}
 	atFlag(c, &at)
 	c.Flags().BoolVar(&explain, "explain", false, "show the query plan without running the query")
-	c.Flags().BoolVar(&out.chart, "chart", false, "draw the result as a chart: bars for categories, columns or lines for time series")
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "count the rows that UPDATE, DELETE, MERGE or TRUNCATE would change, without changing them")
-	c.Flags().StringArrayVar(&values, "param", nil, "`VALUE` value for the next placeholder (? or $1) in the statement; may be repeated")
+	c.Flags().BoolVar(&out.chart, "chart", false,
+		"draw the result as a chart: bars for categories, columns or lines for time series")
+	c.Flags().BoolVar(&dryRun, "dry-run", false,
+		"count the rows that UPDATE, DELETE, MERGE or TRUNCATE would change, without changing them")
+	c.Flags().StringArrayVar(&values, "param", nil,
+		"`VALUE` value for the next placeholder (? or $1) in the statement; may be repeated")
 	c.Flags().StringVar(&zone, "time-zone", "UTC", "`ZONE` session time zone, such as Europe/Berlin")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 1 {
 			return unquoted(args)
 		}
 		if out.chart && explain {
-			return fault.Errorf(fault.InvalidArgument, "--chart and --explain cannot be combined").WithHint("omit one of the two flags")
+			return fault.Errorf(fault.InvalidArgument, "--chart and --explain cannot be combined").
+				WithHint("omit one of the two flags")
 		}
 		out.localTimes = true
 		s := parseLocally(args[0], zone, values)
@@ -72,10 +76,15 @@ flag does the same for queries that the built-in engine runs.`,
 			return runStatement(c, conn, out, s, explain)
 		}
 		if fault.IsCode(s.refusal, fault.Unsupported) {
-			return fault.FromError(s.refusal).WithHint("--at works only with the built-in engine; write the version after the table name instead: FROM orders AS OF VERSION 42")
+			return fault.FromError(s.refusal).
+				WithHint("--at works only with the built-in engine; write the version after the table name instead: " +
+					"FROM orders AS OF VERSION 42")
 		}
 		if s.query == nil {
-			return cmp.Or(s.refusal, error(fault.Errorf(fault.InvalidArgument, "--at applies only to queries").WithHint("omit --at")))
+			return cmp.Or(
+				s.refusal,
+				error(fault.Errorf(fault.InvalidArgument, "--at applies only to queries").WithHint("omit --at")),
+			)
 		}
 		if s.query.At != (expr.At{}) {
 			return fault.Errorf(fault.InvalidArgument, "the version is given twice, by --at and by AS OF")
@@ -85,7 +94,8 @@ flag does the same for queries that the built-in engine runs.`,
 	return conn.addFlags(out.formatFlag(archivedFlag(c)))
 }
 
-// statement is a statement with the result of parsing it locally. The node may support more syntax than the local parser.
+// statement is a statement with the result of parsing it locally. The node may support more syntax than the local
+// parser.
 type statement struct {
 	wire.Statement
 	query   *expr.Query // nil unless the local parser accepted the statement as a query
@@ -110,7 +120,8 @@ func parseLocally(text, zone string, values []string) *statement {
 	return s
 }
 
-// runStatement runs or explains a statement. If no node is reachable, it prefers a local syntax error to the connection error.
+// runStatement runs or explains a statement. If no node is reachable, it prefers a local syntax error to the connection
+// error.
 func runStatement(c *cobra.Command, conn *connection, out *output, s *statement, explain bool) error {
 	if err := out.checkFormat(); err != nil {
 		return err
@@ -159,7 +170,8 @@ func runStatement(c *cobra.Command, conn *connection, out *output, s *statement,
 // runDry prints how many rows a statement would change.
 func runDry(c *cobra.Command, conn *connection, term *terminal, s *statement) error {
 	if !syntax.First(s.SQL).IsWrite() {
-		return fault.Errorf(fault.InvalidArgument, "--dry-run applies only to UPDATE, DELETE, MERGE and TRUNCATE").WithHint("omit --dry-run")
+		return fault.Errorf(fault.InvalidArgument, "--dry-run applies only to UPDATE, DELETE, MERGE and TRUNCATE").
+			WithHint("omit --dry-run")
 	}
 	return conn.withClient(c.Context(), func(n *client.Client) error {
 		started := time.Now()
@@ -185,8 +197,8 @@ func printChange(term *terminal, result *client.Result, prefix string, started t
 	return nil
 }
 
-// explainStatement prints the result of EXPLAIN as plain text, because a plan has many lines. As JSON it prints only the plan,
-// without the row that names the engine.
+// explainStatement prints the result of EXPLAIN as plain text, because a plan has many lines. As JSON it prints only
+// the plan, without the row that names the engine.
 func explainStatement(c *cobra.Command, out *output, n *client.Client, s wire.Statement) error {
 	isJSON := out.format == "json" || out.format == "ndjson"
 	prefix := "EXPLAIN "
@@ -274,7 +286,8 @@ func printResult(out *output, result *client.Result, shown int, started time.Tim
 	return nil
 }
 
-// shown returns the row limit of the table format: all rows if the query has a LIMIT small enough to buffer, else the default.
+// shown returns the row limit of the table format: all rows if the query has a LIMIT small enough to buffer, else the
+// default.
 func shown(q *expr.Query) int {
 	const most = 100_000
 	if q.Limit != nil && *q.Limit <= most {
@@ -295,8 +308,8 @@ func explainQuery(c *cobra.Command, out *output, n *client.Client, q *expr.Query
 //
 //	tarn query SELECT * FROM orders
 //
-// the shell passes each word as an argument and expands the star to file names. The hint is the intended command, unless the shell
-// may also have removed the quotes of string literals.
+// the shell passes each word as an argument and expands the star to file names. The hint is the intended command,
+// unless the shell may also have removed the quotes of string literals.
 func unquoted(args []string) error {
 	restored := restoreStars(args, shellFiles("."))
 	message := "the query must be one argument in quotes"
@@ -307,7 +320,8 @@ func unquoted(args []string) error {
 	e := fault.Errorf(fault.InvalidArgument, "%s", message)
 	query := strings.Join(restored, " ")
 	if slices.ContainsFunc(syntax.First(query).Tokens, startsCondition) && !strings.Contains(query, "'") {
-		return e.WithHint(`put string literals in single quotes, and the query in double quotes: tarn query "SELECT … WHERE country = 'IT'"`)
+		return e.WithHint(`put string literals in single quotes, and the query in double quotes: ` +
+			`tarn query "SELECT … WHERE country = 'IT'"`)
 	}
 	return e.WithHint("tarn query '%s'", strings.ReplaceAll(query, "'", `'\''`))
 }
@@ -325,8 +339,8 @@ func shellFiles(dir string) (names []string) {
 	return names
 }
 
-// restoreStars undoes the shell's expansion of *: it replaces each sequence of arguments that lists all files, in any order,
-// with "*".
+// restoreStars undoes the shell's expansion of *: it replaces each sequence of arguments that lists all files, in any
+// order, with "*".
 func restoreStars(args, files []string) []string {
 	if len(files) == 0 {
 		return args

@@ -39,21 +39,24 @@ Rows that were stored only on the lost nodes are lost.
 --from-disks returns to the newest catalog checkpoint on any disk, and --from-checkpoint
 to an exported checkpoint. Before you confirm, each form lists the later changes that it
 found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
-		Example: "  tarn recover --dir ./lake\n  tarn recover --rejoin --dir ./lake\n  tarn recover --from-disks --dir ./lake --disk /mnt/a --disk /mnt/b\n  tarn recover --from-checkpoint lake.checkpoint --dir ./lake",
-		Args:    args(cobra.NoArgs),
+		Example: "  tarn recover --dir ./lake\n  tarn recover --rejoin --dir ./lake\n  tarn recover --from-disks " +
+			"--dir ./lake --disk /mnt/a --disk /mnt/b\n  tarn recover --from-checkpoint lake.checkpoint --dir ./lake",
+		Args: args(cobra.NoArgs),
 	}
 	c.Flags().StringVar(&dir, "dir", "", "`DIR` data directory of the node")
 	c.Flags().BoolVar(&rejoin, "rejoin", false, "discard this node's catalog and rejoin the recovered cluster")
 	c.Flags().BoolVar(&force, "force", false, "with --rejoin: proceed even if this node's catalog lists no other voter")
 	c.Flags().StringVar(&checkpoint, "from-checkpoint", "", "`FILE` restore the catalog from this checkpoint file")
 	c.Flags().BoolVar(&fromDisks, "from-disks", false, "restore the catalog from the newest checkpoint on the disks")
-	c.Flags().StringArrayVar(&disks, "disk", nil, "`PATH[,tier=TIER]` additional disk for --from-disks; may be repeated")
+	c.Flags().StringArrayVar(&disks, "disk", nil,
+		"`PATH[,tier=TIER]` additional disk for --from-disks; may be repeated")
 	c.Flags().BoolVar(&sure, "yes", false, "do not ask for confirmation")
 	_ = c.MarkFlagDirname("dir")
 	c.AddCommand(recoverRows(conn, out))
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if (rejoin && (fromDisks || checkpoint != "")) || (fromDisks && checkpoint != "") {
-			return fault.Errorf(fault.InvalidArgument, "--rejoin, --from-checkpoint and --from-disks cannot be combined")
+			return fault.Errorf(fault.InvalidArgument,
+				"--rejoin, --from-checkpoint and --from-disks cannot be combined")
 		}
 		if force && !rejoin {
 			return fault.Errorf(fault.InvalidArgument, "--force requires --rejoin")
@@ -69,7 +72,9 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 			if err != nil {
 				return err
 			}
-			return term.printLine("this node joins the recovered cluster at its next start; its old catalog is in %s\nnext: %s", before, serverLine(dir, master))
+			return term.printLine(
+				"this node joins the recovered cluster at its next start; its old catalog is in %s\nnext: %s",
+				before, serverLine(dir, master))
 		}
 		done, err := recovered(c.Context(), master, dir, checkpoint, fromDisks, disks, confirm)
 		if err != nil {
@@ -90,15 +95,25 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 			}
 		}
 		if done.NoTrust {
-			return term.printLine("next: tarn cluster init --dir %s, because the cluster's CA key is lost; other nodes must join again with empty directories", dir)
+			return term.printLine("next: tarn cluster init --dir %s, because the cluster's CA key is lost; "+
+				"other nodes must join again with empty directories", dir)
 		}
-		return term.printLine("next: %s, then on each node that comes back: tarn recover --rejoin --dir DIR", serverLine(dir, master))
+		return term.printLine("next: %s, then on each node that comes back: tarn recover --rejoin --dir DIR",
+			serverLine(dir, master))
 	}
 	return masterKeyFlag(c)
 }
 
-// recovered recovers a node's catalog from the source that the flags select: its disks, a checkpoint file, or its own replica.
-func recovered(ctx context.Context, master crypt.Master, dir, checkpoint string, fromDisks bool, disks []string, confirm func(offline.RecoveryPlan) (string, error)) (offline.RecoveryResult, error) {
+// recovered recovers a node's catalog from the source that the flags select: its disks, a checkpoint file, or its own
+// replica.
+func recovered(
+	ctx context.Context,
+	master crypt.Master,
+	dir, checkpoint string,
+	fromDisks bool,
+	disks []string,
+	confirm func(offline.RecoveryPlan) (string, error),
+) (offline.RecoveryResult, error) {
 	switch {
 	case fromDisks:
 		more, err := parseDisks(disks)
@@ -109,8 +124,10 @@ func recovered(ctx context.Context, master crypt.Master, dir, checkpoint string,
 	case len(disks) > 0:
 		return offline.RecoveryResult{}, fault.Errorf(fault.InvalidArgument, "--disk requires --from-disks")
 	case checkpoint != "":
-		if info, err := os.Stat(checkpoint); err == nil && !info.Mode().IsRegular() { // a named pipe would wait for ever
-			return offline.RecoveryResult{}, fault.Errorf(fault.BadInput, "%s is not a regular file: its mode is %s", checkpoint, info.Mode())
+		if info, err := os.Stat(checkpoint); err == nil && !info.Mode().IsRegular() {
+			// a named pipe would wait for ever
+			return offline.RecoveryResult{}, fault.Errorf(fault.BadInput, "%s is not a regular file: its mode is %s",
+				checkpoint, info.Mode())
 		}
 		return offline.RecoverFromCheckpoint(ctx, master, dir, checkpoint, confirm)
 	}
@@ -124,27 +141,32 @@ func printRecovered(w io.Writer, p offline.RecoveryPlan) {
 	case !p.Checkpoint:
 		printCatalog(w, c)
 	case c.Last == 0:
-		fmt.Fprintln(w, "catalog: lost, and no intact checkpoint was found; the lake will be empty until you load the later rows")
+		fmt.Fprintln(w,
+			"catalog: lost, and no intact checkpoint was found; the lake will be empty until you load the later rows")
 	default:
 		fmt.Fprintf(w, "catalog: returns to the checkpoint of entry %d, written %s; %s with %s and %s\n",
-			c.Last, timeOrNever(c), fault.Count(c.Tables, "table"), fault.Count(c.Segments, "segment"), fault.Count(c.Rows, "row"))
+			c.Last, timeOrNever(c), fault.Count(c.Tables, "table"), fault.Count(c.Segments, "segment"),
+			fault.Count(c.Rows, "row"))
 	}
 }
 
 // printLosses lists the omitted changes and unreadable rows of a recovery, by table.
 func printLosses(w io.Writer, p offline.RecoveryPlan) {
-	fmt.Fprintln(w, "  all later changes are lost; TRUNCATE, DROP, deletes of whole segments, and token and hold changes cannot be detected on the disks")
+	fmt.Fprintln(w, "  all later changes are lost; TRUNCATE, DROP, deletes of whole segments, "+
+		"and token and hold changes cannot be detected on the disks")
 	if len(p.Later) == 0 {
 		fmt.Fprintf(w, "  no later rows were found on %s\n", fault.Count(p.Disks, "disk"))
 	} else {
-		fmt.Fprintf(w, "  missing from this state, and found on %s (%s):\n", fault.Count(p.Disks, "disk"), uncommittedWarning)
+		fmt.Fprintf(w, "  missing from this state, and found on %s (%s):\n",
+			fault.Count(p.Disks, "disk"), uncommittedWarning)
 	}
 	for _, t := range p.Later {
 		fmt.Fprintf(w, "    %s\n", laterText(t))
 	}
 
 	for _, t := range p.Missing {
-		fmt.Fprintf(w, "  table %s: %s cannot be read from these disks; queries on these rows fail unless other disks have copies\n", t.Table, fault.Count(t.Rows, "row"))
+		fmt.Fprintf(w, "  table %s: %s cannot be read from these disks; "+
+			"queries on these rows fail unless other disks have copies\n", t.Table, fault.Count(t.Rows, "row"))
 	}
 	for _, problem := range p.Problems {
 		fmt.Fprintf(w, "  %s: %s: %s\n", problem.Kind, problem.Where, problem.What)
@@ -155,7 +177,8 @@ func printLosses(w io.Writer, p offline.RecoveryPlan) {
 }
 
 func laterText(t wire.LaterRows) string {
-	text := fmt.Sprintf("table %s: %s inserted, %d updated, %d deleted", t.Table, fault.Count(t.Inserted, "row"), t.Updated, t.Deleted)
+	text := fmt.Sprintf("table %s: %s inserted, %d updated, %d deleted",
+		t.Table, fault.Count(t.Inserted, "row"), t.Updated, t.Deleted)
 	if t.New {
 		text = "new " + text
 	}

@@ -34,14 +34,17 @@ key. Without a key, updated rows are skipped. Deletes are not repeated. --as cop
 later rows of one table to a new table, where you can inspect them first.
 
 The files of later rows are kept until --discard.`,
-		Example: "  tarn recover rows\n  tarn recover rows --table orders --as orders_later\n  tarn recover rows --load\n  tarn recover rows --discard",
-		Args:    args(cobra.NoArgs),
+		Example: "  tarn recover rows\n  tarn recover rows --table orders --as orders_later\n" +
+			"  tarn recover rows --load\n  tarn recover rows --discard",
+		Args: args(cobra.NoArgs),
 	}))
 	c.Flags().StringVar(&table, "table", "", "`TABLE` restrict the command to this table")
 	c.Flags().BoolVar(&load, "load", false, "load the later rows into their tables")
-	c.Flags().BoolVar(&req.Force, "force", false, "with --load: load even if the table has changed since the recovery, has a writer's position, or has later rows with decreasing sequence values")
+	c.Flags().BoolVar(&req.Force, "force", false, "with --load: load even if the table has changed since the "+
+		"recovery, has a writer's position, or has later rows with decreasing sequence values")
 	c.Flags().StringVar(&req.As, "as", "", "`NAME` with --table: copy the later rows to a new table")
-	c.Flags().BoolVar(&discard, "discard", false, "release the files of all later rows, including files on disks that the recovery did not scan")
+	c.Flags().BoolVar(&discard, "discard", false,
+		"release the files of all later rows, including files on disks that the recovery did not scan")
 	c.Flags().BoolVar(&yes, "yes", false, "with --discard: do not ask for confirmation")
 	c.MarkFlagsMutuallyExclusive("discard", "load")
 	c.MarkFlagsMutuallyExclusive("discard", "table")
@@ -74,7 +77,9 @@ func laterRowsOf(ctx context.Context, n *client.Client, table string) ([]wire.La
 	if err != nil || table == "" {
 		return list.Tables, err
 	}
-	named := slices.DeleteFunc(list.Tables, func(t wire.LaterRows) bool { return t.Table != table && wire.DefaultSchema+"."+t.Table != table })
+	named := slices.DeleteFunc(list.Tables, func(t wire.LaterRows) bool {
+		return t.Table != table && wire.DefaultSchema+"."+t.Table != table
+	})
 	if len(named) == 0 {
 		return nil, fault.Errorf(fault.TableNotFound, "table %q has no later rows", table).WithHint("tarn recover rows")
 	}
@@ -120,7 +125,9 @@ func discardLaterRows(ctx context.Context, n *client.Client, out *output, tables
 }
 
 // loadLaterRows loads each table's later rows. If one table fails, it continues with the rest.
-func loadLaterRows(ctx context.Context, n *client.Client, w io.Writer, tables []wire.LaterRows, req wire.LoadLaterRows) error {
+func loadLaterRows(
+	ctx context.Context, n *client.Client, w io.Writer, tables []wire.LaterRows, req wire.LoadLaterRows,
+) error {
 	var errs []error
 	for _, t := range tables {
 		req.ID = t.ID
@@ -129,7 +136,9 @@ func loadLaterRows(ctx context.Context, n *client.Client, w io.Writer, tables []
 			return err
 		}
 		if err != nil {
-			fmt.Fprintf(w, "table %s: failed: %s\n  to copy its later rows instead: tarn recover rows --table %[1]s --as NAME\n", t.Table, fault.FromError(err).Message)
+			fmt.Fprintf(w,
+				"table %s: failed: %s\n  to copy its later rows instead: tarn recover rows --table %[1]s --as NAME\n",
+				t.Table, fault.FromError(err).Message)
 			errs = append(errs, err)
 			continue
 		}
@@ -150,20 +159,25 @@ func printLoaded(w io.Writer, t wire.LaterRows, done wire.LoadedRows, copied boo
 		return
 	}
 	if done.IsBucket {
-		fmt.Fprintf(w, "bucket %s: %s loaded, %d skipped because of incomplete content\n", wire.BucketOf(done.Table), fault.Count(done.Rows, "object version"), done.Skipped)
+		fmt.Fprintf(w, "bucket %s: %s loaded, %d skipped because of incomplete content\n",
+			wire.BucketOf(done.Table), fault.Count(done.Rows, "object version"), done.Skipped)
 	} else {
-		fmt.Fprintf(w, "table %s: %s loaded, %s replaced\n", done.Table, fault.Count(done.Rows, "row"), fault.Count(done.Replaced, "row"))
+		fmt.Fprintf(w, "table %s: %s loaded, %s replaced\n",
+			done.Table, fault.Count(done.Rows, "row"), fault.Count(done.Replaced, "row"))
 	}
 	if done.Skipped > 0 && !done.IsBucket {
-		fmt.Fprintf(w, "  %s skipped, because the table has no primary key; to see them: tarn recover rows --table %s --as NAME\n",
+		fmt.Fprintf(w,
+			"  %s skipped, because the table has no primary key; to see them: tarn recover rows --table %s --as NAME\n",
 			fault.Count(done.Skipped, "updated row"), t.Table)
 	}
 	if done.Superseded > 0 {
-		fmt.Fprintf(w, "  %s superseded by sequence value, possibly including committed SQL changes; to see all rows: tarn recover rows --table %s --as NAME\n",
+		fmt.Fprintf(w, "  %s superseded by sequence value, possibly including committed SQL changes; "+
+			"to see all rows: tarn recover rows --table %s --as NAME\n",
 			fault.Count(done.Superseded, "row"), t.Table)
 	}
 	for _, key := range done.Keys {
-		fmt.Fprintf(w, "  includes rows of the load with key %q, which may be incomplete; repeating that load would write them again\n", key)
+		fmt.Fprintf(w, "  includes rows of the load with key %q, which may be incomplete; "+
+			"repeating that load would write them again\n", key)
 	}
 	if t.Deleted > 0 && !copied {
 		fmt.Fprintln(w, "  later deletes were not repeated")

@@ -13,7 +13,10 @@ import (
 )
 
 func remoteCommand(conn *connection, out *output) *cobra.Command {
-	c := conn.addFlags(&cobra.Command{Use: "remote", Short: "Manage the S3 servers that SQL may read and write (remotes)"})
+	c := conn.addFlags(&cobra.Command{
+		Use:   "remote",
+		Short: "Manage the S3 servers that SQL may read and write (remotes)",
+	})
 	c.AddCommand(remoteSet(conn, out.terminal), remoteList(conn, out), remoteRemove(conn))
 	return group(c)
 }
@@ -46,7 +49,9 @@ secret key, and backups do not contain it.`,
 		if err != nil {
 			return err
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error { return client.Do(c.Context(), n, wire.ActionSetRemote, req) })
+		return conn.withClient(c.Context(), func(n *client.Client) error {
+			return client.Do(c.Context(), n, wire.ActionSetRemote, req)
+		})
 	}
 	return c
 }

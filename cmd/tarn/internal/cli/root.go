@@ -34,7 +34,8 @@ func run(ctx context.Context, args []string, term terminal) int {
 		return 0
 	case errors.Is(err, syscall.EPIPE):
 		return exitBrokenPipe // the reader closed the pipe
-	case ctx.Err() != nil && !fault.IsCode(err, fault.OutcomeUnknown) && (errors.Is(err, context.Canceled) || fault.IsCode(err, fault.Canceled)):
+	case ctx.Err() != nil && !fault.IsCode(err, fault.OutcomeUnknown) &&
+		(errors.Is(err, context.Canceled) || fault.IsCode(err, fault.Canceled)):
 		fmt.Fprintln(term.stderr, "tarn: interrupted")
 		return fault.ExitCode(fault.Errorf(fault.Canceled, "interrupted"))
 	}
@@ -55,7 +56,8 @@ func systemError(err error) error {
 	if !full || (errors.As(err, &e) && e.Code != fault.Internal) {
 		return err
 	}
-	return fault.Errorf(fault.DiskFull, "%w", err).WithHint("free disk space, or write to another disk; the output is incomplete")
+	return fault.Errorf(fault.DiskFull, "%w", err).
+		WithHint("free disk space, or write to another disk; the output is incomplete")
 }
 
 // rootCommand returns the tree of commands.
@@ -87,13 +89,20 @@ run "tarn login", or add --cert, or --token and --ca.`,
 	root.SetUsageFunc(term.usage)
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddCommand(
-		ingestCommand(conn, out), syncCommand(conn, out), queryCommand(conn, out), sqlCommand(conn, out), scanCommand(conn, out), generateCommand(term),
-		tableCommand(conn, out), bucketCommand(conn, out), segmentCommand(conn, out), tierCommand(conn, out), vaultCommand(conn, out), backupCommand(conn, out), holdCommand(conn, out),
-		positionCommand(conn, out), changesCommand(conn, out.terminal), topicCommand(conn, out.terminal), webhookCommand(conn, out), remoteCommand(conn, out),
-		queriesCommand(conn, out), accessCommand(conn, out), auditCommand(conn, out), loginCommand(conn, out), logoutCommand(conn),
-		serverCommand(term), consoleCommand(conn), gatewayCommand(conn, term), mountCommand(conn, out), mountHelperCommand(conn, out), umountCommand(),
-		statusCommand(conn, out), clusterCommand(conn, out), nodeCommand(conn, out), diskCommand(conn, out), stripeCommand(conn, out), tokenCommand(conn, out), keyCommand(conn, out),
-		doctorCommand(out), debugCommand(conn, term), fsckCommand(out), recoverCommand(conn, out), checkpointCommand(term), versionCommand(term),
+		ingestCommand(conn, out), syncCommand(conn, out), queryCommand(conn, out), sqlCommand(conn, out),
+		scanCommand(conn, out), generateCommand(term),
+		tableCommand(conn, out), bucketCommand(conn, out), segmentCommand(conn, out), tierCommand(conn, out),
+		vaultCommand(conn, out), backupCommand(conn, out), holdCommand(conn, out),
+		positionCommand(conn, out), changesCommand(conn, out.terminal), topicCommand(conn, out.terminal),
+		webhookCommand(conn, out), remoteCommand(conn, out),
+		queriesCommand(conn, out), accessCommand(conn, out), auditCommand(conn, out), loginCommand(conn, out),
+		logoutCommand(conn),
+		serverCommand(term), consoleCommand(conn), gatewayCommand(conn, term), mountCommand(conn, out),
+		mountHelperCommand(conn, out), umountCommand(),
+		statusCommand(conn, out), clusterCommand(conn, out), nodeCommand(conn, out), diskCommand(conn, out),
+		stripeCommand(conn, out), tokenCommand(conn, out), keyCommand(conn, out),
+		doctorCommand(out), debugCommand(conn, term), fsckCommand(out), recoverCommand(conn, out),
+		checkpointCommand(term), versionCommand(term),
 	)
 	group(root)
 	return root
@@ -155,14 +164,18 @@ func valueText(f *pflag.Flag) string {
 func args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if err := check(c, args); err != nil {
-			return fault.Errorf(fault.InvalidArgument, "wrong number of arguments (%d); usage: %s", len(args), c.UseLine()).WithHint("%s --help", c.CommandPath())
+			return fault.Errorf(fault.InvalidArgument, "wrong number of arguments (%d); usage: %s",
+				len(args), c.UseLine()).
+				WithHint("%s --help", c.CommandPath())
 		}
 		return nil
 	}
 }
 
 // nameCommand returns a command that calls do with its only argument, an object name.
-func nameCommand(conn *connection, use, short, example string, do func(context.Context, *client.Client, string) error) *cobra.Command {
+func nameCommand(
+	conn *connection, use, short, example string, do func(context.Context, *client.Client, string) error,
+) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Example: example,
 		Args: args(cobra.ExactArgs(1)),

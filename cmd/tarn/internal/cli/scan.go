@@ -35,8 +35,10 @@ func scanCommand(conn *connection, out *output) *cobra.Command {
 	}
 	flags := c.Flags()
 	flags.StringVar(&f.where, "where", "", "`CONDITION` row filter, as in an SQL WHERE clause")
-	flags.StringVar(&f.items, "select", "", "`COLUMNS` output columns, as in an SQL SELECT list (default: all columns, or the --group-by keys and count(*))")
-	flags.StringVar(&f.groupBy, "group-by", "", "`KEYS` grouping keys: expressions, or names or positions of output columns")
+	flags.StringVar(&f.items, "select", "", "`COLUMNS` output columns, as in an SQL SELECT list (default: "+
+		"all columns, or the --group-by keys and count(*))")
+	flags.StringVar(&f.groupBy, "group-by", "",
+		"`KEYS` grouping keys: expressions, or names or positions of output columns")
 	flags.StringVar(&f.orderBy, "order-by", "", "`KEYS` sort order, as in 'country, 2 DESC NULLS FIRST'")
 	flags.Int64Var(&f.limit, "limit", -1, "return at most `N` rows")
 	flags.Int64Var(&f.offset, "offset", 0, "skip the first `N` rows")
@@ -67,8 +69,8 @@ func scanArgs(c *cobra.Command, given []string) error {
 	return args(cobra.ExactArgs(1))(c, given)
 }
 
-// query builds the query of "tarn scan" from its flags. It parses each flag alone, so that an error names that flag, and then
-// all flags as one statement, so that --group-by may name an output column.
+// query builds the query of "tarn scan" from its flags. It parses each flag alone, so that an error names that flag,
+// and then all flags as one statement, so that --group-by may name an output column.
 func (f scanFlags) query(table string) (*expr.Query, error) {
 	for _, check := range []struct {
 		flag, text string

@@ -20,7 +20,10 @@ func TestUnquoted(t *testing.T) {
 		{[]string{"SELECT", "A.csv", "b.csv", "FROM", "orders"}, "'SELECT * FROM orders'"},
 		{[]string{"SELECT", "b.csv", "A.csv", "FROM", "orders"}, "'SELECT * FROM orders'"},
 		{[]string{"SELECT", "id", "FROM", "b.csv"}, "'SELECT id FROM b.csv'"},
-		{[]string{"SELECT id FROM orders WHERE country =", "'IT'"}, `'SELECT id FROM orders WHERE country = '\''IT'\'''`},
+		{
+			[]string{"SELECT id FROM orders WHERE country =", "'IT'"},
+			`'SELECT id FROM orders WHERE country = '\''IT'\'''`,
+		},
 		{[]string{"select", "id", "from", "orders", "where", "country", "=", "IT"}, `"SELECT … WHERE country = 'IT'"`},
 	} {
 		out := c.run(append([]string{"query"}, test.args...)...)

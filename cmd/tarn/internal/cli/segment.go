@@ -33,11 +33,13 @@ func segmentCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "segment", Short: "List, verify and inspect segment files"})
 	c.PersistentPreRunE = func(*cobra.Command, []string) error { // segment files are decoded in this process
 		if err := kern.TierError(); err != nil {
-			return fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("unset TARN_KERN to use the best kernels of this CPU")
+			return fault.Errorf(fault.InvalidArgument, "%w", err).
+				WithHint("unset TARN_KERN to use the best kernels of this CPU")
 		}
 		return nil
 	}
-	c.AddCommand(segmentList(conn, out), masterKeyFlag(segmentDump(conn, out.terminal)), masterKeyFlag(segmentStats(conn, out)),
+	c.AddCommand(segmentList(conn, out), masterKeyFlag(segmentDump(conn, out.terminal)),
+		masterKeyFlag(segmentStats(conn, out)),
 		masterKeyFlag(segmentVerify(conn, out.terminal)), masterKeyFlag(segmentExport(conn, out)))
 	return group(c)
 }
@@ -57,7 +59,9 @@ func segmentList(conn *connection, out *output) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error { return listSegments(c.Context(), out, n, args[0], when) })
+		return conn.withClient(c.Context(), func(n *client.Client) error {
+			return listSegments(c.Context(), out, n, args[0], when)
+		})
 	}
 	return out.formatFlag(c)
 }
@@ -113,7 +117,8 @@ node reads the segments from its disks.
 
 An argument that contains a slash or ends in .seg is a local FILE. A file is verified
 without a node, and is not compared with the catalog.`,
-		Example:           "  tarn segment verify orders\n  tarn segment verify orders 0000000a-0000002f\n  tarn segment verify ./backup/0000000a-0000002f.seg",
+		Example: "  tarn segment verify orders\n  tarn segment verify orders 0000000a-0000002f\n" +
+			"  tarn segment verify ./backup/0000000a-0000002f.seg",
 		Args:              args(cobra.MinimumNArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -161,7 +166,8 @@ func verifyFiles(c *cobra.Command, term *terminal, names []string) error {
 func verifyFile(c *cobra.Command, term *terminal, name string) (size int64, err error) {
 	file, size, err := openRegular(name)
 	if errors.Is(err, os.ErrNotExist) {
-		return 0, fault.Errorf(fault.InvalidArgument, "file %s does not exist", name).WithHint("tarn segment verify TABLE")
+		return 0, fault.Errorf(fault.InvalidArgument, "file %s does not exist", name).
+			WithHint("tarn segment verify TABLE")
 	}
 	if err != nil {
 		return 0, err
@@ -183,7 +189,8 @@ func printVerdict(term *terminal, table string, r wire.SegmentReport) error {
 		}
 	}
 	if len(r.Problems) > 0 {
-		return fault.Errorf(fault.Corrupt, "%d of %d segments of table %s are damaged or missing", len(r.Problems), r.Checked, table)
+		return fault.Errorf(fault.Corrupt, "%d of %d segments of table %s are damaged or missing",
+			len(r.Problems), r.Checked, table)
 	}
 	return term.printLine("%s of %s, %s: intact", fault.Count(r.Checked, "segment"), table, health.Bytes(r.Bytes))
 }
@@ -197,7 +204,9 @@ is the id of a segment on a node that runs on this machine.`,
 		Example: "  tarn segment stats 0000000a-0000002f\n  tarn segment stats ./lake/…/0000000a-0000002f.seg",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
-			return withSegment(c, conn, args[0], func(file io.ReaderAt, size int64) error { return printStats(out, file, size) })
+			return withSegment(c, conn, args[0], func(file io.ReaderAt, size int64) error {
+				return printStats(out, file, size)
+			})
 		},
 	}
 	return out.formatFlag(c)
@@ -316,7 +325,9 @@ file. ID is the id of a segment on a node that runs on this machine.`,
 		Example: "  tarn segment dump 0000000a-0000002f",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
-			return withSegment(c, conn, args[0], func(r io.ReaderAt, size int64) error { return format.Dump(term.stdout, r, size) })
+			return withSegment(c, conn, args[0], func(r io.ReaderAt, size int64) error {
+				return format.Dump(term.stdout, r, size)
+			})
 		},
 	}
 }
@@ -339,7 +350,9 @@ func withSegment(c *cobra.Command, conn *connection, name string, f func(file io
 }
 
 // withContent calls f with the decrypted content of a segment file.
-func withContent(c *cobra.Command, term *terminal, file *os.File, size int64, f func(file io.ReaderAt, size int64) error) error {
+func withContent(
+	c *cobra.Command, term *terminal, file *os.File, size int64, f func(file io.ReaderAt, size int64) error,
+) error {
 	master, err := term.masterKey(c)
 	if err != nil {
 		return err
@@ -355,7 +368,8 @@ func isDamage(err error) bool {
 	return errors.Is(err, format.ErrCorrupt) || errors.Is(err, crypt.ErrDamaged)
 }
 
-// openRegular opens a regular file. It checks the file type first, because opening a named pipe blocks and cannot be interrupted.
+// openRegular opens a regular file. It checks the file type first, because opening a named pipe blocks and cannot be
+// interrupted.
 func openRegular(name string) (*os.File, int64, error) {
 	info, err := os.Stat(name)
 	switch {
@@ -364,7 +378,8 @@ func openRegular(name string) (*os.File, int64, error) {
 	case err != nil:
 		return nil, 0, fault.Errorf(fault.BadInput, "%w", err)
 	case !info.Mode().IsRegular():
-		return nil, 0, fault.Errorf(fault.BadInput, "%s is not a regular file: its mode is %s", name, info.Mode()).WithHint("copy the data to a regular file")
+		return nil, 0, fault.Errorf(fault.BadInput, "%s is not a regular file: its mode is %s", name, info.Mode()).
+			WithHint("copy the data to a regular file")
 	}
 	file, err := os.Open(name)
 	if err != nil {
@@ -382,7 +397,8 @@ func openSegmentOf(ctx context.Context, conn *connection, id string) (file *os.F
 		}
 		file, size, err = openRegular(path)
 		if errors.Is(err, fs.ErrPermission) {
-			return fault.Errorf(fault.PermissionDenied, "segment %s: %w", id, err).WithHint("run this as the user of the node, or as root")
+			return fault.Errorf(fault.PermissionDenied, "segment %s: %w", id, err).
+				WithHint("run this as the user of the node, or as root")
 		}
 		if err != nil {
 			return fault.Errorf(fault.Unavailable, "segment %s is on another machine: %w", id, err).
@@ -409,5 +425,6 @@ func findSegment(ctx context.Context, n *client.Client, id string) (path string,
 			}
 		}
 	}
-	return "", fault.Errorf(fault.InvalidArgument, "%q is neither a file nor the id of a live segment", id).WithHint("tarn segment list TABLE")
+	return "", fault.Errorf(fault.InvalidArgument, "%q is neither a file nor the id of a live segment", id).
+		WithHint("tarn segment list TABLE")
 }

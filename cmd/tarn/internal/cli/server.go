@@ -36,39 +36,63 @@ the file.`,
 	}
 	flags := c.Flags()
 	flags.String("dir", "", "`DIR` data directory of the node, created at the first start")
-	flags.StringArray("disk", nil, "`PATH[,tier=TIER]` storage directory on a disk; TIER is hot, warm, cold or archive; may be repeated (default: DIR). In TARN_DISK, separate disks with colons")
+	flags.StringArray("disk", nil, "`PATH[,tier=TIER]` storage directory on a disk; "+
+		"TIER is hot, warm, cold or archive; may be repeated (default: DIR). In TARN_DISK, separate disks with colons")
 	flags.String("name", "", "`NAME` node name (default: the host name)")
-	flags.String("listen", client.DefaultAddr, "`HOST:PORT` listen address for clients and other nodes; port 0 picks a free port")
+	flags.String("listen", client.DefaultAddr,
+		"`HOST:PORT` listen address for clients and other nodes; port 0 picks a free port")
 	flags.String(private.Flag, "", private.Usage)
 	flags.String("join", "", "`HOST:PORT` address of any node in the cluster to join; requires --token")
-	flags.String("token", "", "`TOKEN` join token from \"tarn cluster token\", or @FILE to read it from a file (TARN_JOIN_TOKEN)")
-	flags.String("advertise", "", "`HOST:PORT` address at which other nodes reach this node, if it differs from --listen")
-	flags.String("gossip", "", "`HOST:PORT` address for gossip between nodes, UDP and TCP (default: port "+daemon.DefaultGossip+" on the --listen host)")
-	flags.String("zone", "", "`ZONE` failure domain of the node, such as its rack; replicas are placed in different zones")
-	flags.String("http", "127.0.0.1:7461", "`HOST:PORT` listen address for the console, health checks and metrics, or none")
-	flags.String("http-cert", "", "`FILE` TLS certificate for --http, in PEM format; the console needs it beyond loopback")
+	flags.String("token", "",
+		"`TOKEN` join token from \"tarn cluster token\", or @FILE to read it from a file (TARN_JOIN_TOKEN)")
+	flags.String("advertise", "",
+		"`HOST:PORT` address at which other nodes reach this node, if it differs from --listen")
+	flags.String("gossip", "", "`HOST:PORT` address for gossip between nodes, UDP and TCP (default: port "+
+		daemon.DefaultGossip+" on the --listen host)")
+	flags.String("zone", "",
+		"`ZONE` failure domain of the node, such as its rack; replicas are placed in different zones")
+	flags.String("http", "127.0.0.1:7461",
+		"`HOST:PORT` listen address for the console, health checks and metrics, or none")
+	flags.String("http-cert", "",
+		"`FILE` TLS certificate for --http, in PEM format; the console needs it beyond loopback")
 	flags.String("http-key", "", "`FILE` private key of the --http-cert certificate")
 	flags.String("http-hosts", "", "`NAME,…`: additional host names accepted in the Host header of HTTP requests")
-	flags.String("profiles", "off", "`on|off`: serve pprof profiles to you and --allow-users, at /debug/pprof/ on the --http address")
-	flags.String("memory-limit", "auto", "`SIZE` memory limit of the process, or auto: a quarter of the machine's memory, at least 512MiB")
+	flags.String("profiles", "off",
+		"`on|off`: serve pprof profiles to you and --allow-users, at /debug/pprof/ on the --http address")
+	flags.String("memory-limit", "auto",
+		"`SIZE` memory limit of the process, or auto: a quarter of the machine's memory, at least 512MiB")
 	flags.String("trash-for", "24h", "`TIME` how long deleted files stay in the trash and can be restored")
-	flags.String("send-timeout", "5m", "cancel a query whose client reads no rows, or an incomplete multi-table write, after `TIME`")
-	flags.String("repair-rate", "auto", "`SIZE` repair bandwidth limit per second, or auto: based on disk speed, and unlimited for rows at risk")
+	flags.String("send-timeout", "5m",
+		"cancel a query whose client reads no rows, or an incomplete multi-table write, after `TIME`")
+	flags.String("repair-rate", "auto",
+		"`SIZE` repair bandwidth limit per second, or auto: based on disk speed, and unlimited for rows at risk")
 	flags.String("merge", "on", "`on|off`: merge (compact) small segments in the background")
 	flags.String("merge-target", "256MiB", "`SIZE` target size of merged segments")
-	flags.String("watermarks", "85,90,93,95", "`PERCENT` four disk usage thresholds, which stop new placement groups, merges, repairs and all writes; or none")
+	flags.String("watermarks", "85,90,93,95", "`PERCENT` four disk usage thresholds, "+
+		"which stop new placement groups, merges, repairs and all writes; or none")
 	flags.String("stall-after", "10s", "treat a disk as stalled, and avoid it, if it does not respond for `TIME`")
-	flags.String("sqld", "", "`FILE` path of tarn-sqld, which runs the SQL that the built-in engine lacks; or none (default: next to the tarn binary)")
-	flags.String("sqld-memory", "1GiB", "`SIZE` memory limit shared by the tarn-sqld processes of all users; a process is killed if the total exceeds twice this limit plus 256MiB")
-	flags.String("sqld-spill", "10GiB", "`SIZE` limit for the temporary spill files of all tarn-sqld processes, in DIR or --encrypted-temp-dir")
-	flags.String("read-cache", "10GiB", "`SIZE` size of the cache in DIR for frequently read data from slower tiers, or none")
-	flags.String("result-cache", "auto", "`SIZE` memory for the results of repeated queries; 0 disables the cache, and auto is 1/32 of --memory-limit")
-	flags.String("system-retention", "7d", "`TIME` how long system.query_log and system.metrics keep their rows, or none: write neither")
+	flags.String("sqld", "", "`FILE` path of tarn-sqld, which runs the SQL that the built-in engine lacks; "+
+		"or none (default: next to the tarn binary)")
+	flags.String("sqld-memory", "1GiB", "`SIZE` memory limit shared by the tarn-sqld processes of all users; "+
+		"a process is killed if the total exceeds twice this limit plus 256MiB")
+	flags.String("sqld-spill", "10GiB",
+		"`SIZE` limit for the temporary spill files of all tarn-sqld processes, in DIR or --encrypted-temp-dir")
+	flags.String("read-cache", "10GiB",
+		"`SIZE` size of the cache in DIR for frequently read data from slower tiers, or none")
+	flags.String("result-cache", "auto",
+		"`SIZE` memory for the results of repeated queries; 0 disables the cache, and auto is 1/32 of --memory-limit")
+	flags.String("system-retention", "7d",
+		"`TIME` how long system.query_log and system.metrics keep their rows, or none: write neither")
 	flags.String("audit-retention", "365d", "`TIME` how long system.audit keeps its entries, or forever")
-	flags.String("vault-roots", "", "`DIR,…` directories and s3:// addresses below which vaults are allowed (default: anywhere on a single node; in a cluster /mnt, /media, /run/media, /srv, the parent of DIR and any bucket)")
-	flags.String("master-key", "", "`SOURCE,…` encrypt a new lake at rest, or unlock an encrypted lake; SOURCE is "+crypt.SourceSyntax+". Additional sources are used only for decryption")
-	flags.String("backup-key", "", "`SOURCE,…` master keys of other encrypted lakes, to restore or follow their backups")
-	flags.String("encrypted-temp-dir", "", "`DIR` directory on encrypted storage for the spill files of tarn-sqld and the uploads of the console")
+	flags.String("vault-roots", "", "`DIR,…` directories and s3:// addresses below which vaults are allowed "+
+		"(default: anywhere on a single node; in a cluster /mnt, /media, /run/media, /srv, "+
+		"the parent of DIR and any bucket)")
+	flags.String("master-key", "", "`SOURCE,…` encrypt a new lake at rest, or unlock an encrypted lake; SOURCE is "+
+		crypt.SourceSyntax+". Additional sources are used only for decryption")
+	flags.String("backup-key", "",
+		"`SOURCE,…` master keys of other encrypted lakes, to restore or follow their backups")
+	flags.String("encrypted-temp-dir", "",
+		"`DIR` directory on encrypted storage for the spill files of tarn-sqld and the uploads of the console")
 	flags.String("log-level", "info", "`LEVEL` log level: debug, info, warn or error")
 	flags.String("config", term.getenv("TARN_CONFIG"), "`FILE` TOML configuration file (TARN_CONFIG)")
 	addKafkaFlags(c)

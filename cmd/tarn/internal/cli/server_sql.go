@@ -15,7 +15,8 @@ import (
 	"github.com/tarnlake/tarn/internal/supervise"
 )
 
-// sqlPorts configures the PostgreSQL and Flight SQL ports of a node. A tarn-sqld process serves them, as a client of the node.
+// sqlPorts configures the PostgreSQL and Flight SQL ports of a node. A tarn-sqld process serves them, as a client of
+// the node.
 type sqlPorts struct {
 	ports     []sqlPort
 	cert, key string // "": a certificate from the cluster's authority, or no TLS outside a cluster
@@ -31,16 +32,21 @@ type sqlPort struct {
 
 func addSQLFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.String("postgres", "none", "`HOST:PORT` listen address for PostgreSQL clients, or none; without HOST, loopback until \"tarn cluster init\", and then all interfaces")
+	f.String("postgres", "none", "`HOST:PORT` listen address for PostgreSQL clients, or none; "+
+		"without HOST, loopback until \"tarn cluster init\", and then all interfaces")
 	f.String("flight-sql", "none", "`HOST:PORT` listen address for Arrow Flight SQL clients, or none")
-	f.String("sql-cert", "", "`FILE` TLS certificate for --postgres and --flight-sql, in PEM format (default: issued by the cluster's certificate authority)")
+	f.String("sql-cert", "", "`FILE` TLS certificate for --postgres and --flight-sql, in PEM format (default: "+
+		"issued by the cluster's certificate authority)")
 	f.String("sql-key", "", "`FILE` private key of the --sql-cert certificate")
 }
 
 // sqlSettings returns the configuration of a node's SQL ports. program is the path of tarn-sqld.
 func sqlSettings(get func(key string) string, program string) (sqlPorts, error) {
 	s := sqlPorts{cert: get("sql_cert"), key: get("sql_key"), users: get("allow_users")}
-	for _, p := range []sqlPort{{"PostgreSQL", "--postgres", "--listen", get("postgres")}, {"Flight SQL", "--flight-sql", "--flight", get("flight_sql")}} {
+	for _, p := range []sqlPort{
+		{"PostgreSQL", "--postgres", "--listen", get("postgres")},
+		{"Flight SQL", "--flight-sql", "--flight", get("flight_sql")},
+	} {
 		if p.addr == "none" {
 			continue
 		}
@@ -48,10 +54,12 @@ func sqlSettings(get func(key string) string, program string) (sqlPorts, error) 
 			return s, err
 		}
 		if program == "" {
-			return s, fault.Errorf(fault.InvalidArgument, "%s cannot be used with --sqld none", p.flag).WithHint("omit one of the two flags")
+			return s, fault.Errorf(fault.InvalidArgument, "%s cannot be used with --sqld none", p.flag).
+				WithHint("omit one of the two flags")
 		}
 		if _, err := exec.LookPath(program); err != nil {
-			return s, fault.Errorf(fault.InvalidArgument, "%s needs the program tarn-sqld: %w", p.flag, err).WithHint("make sql, or --sqld PATH")
+			return s, fault.Errorf(fault.InvalidArgument, "%s needs the program tarn-sqld: %w", p.flag, err).
+				WithHint("make sql, or --sqld PATH")
 		}
 		s.ports = append(s.ports, p)
 	}
@@ -63,10 +71,12 @@ func (s sqlPorts) checkCertificate() error {
 	case s.cert == "" && s.key == "":
 		return nil
 	case len(s.ports) == 0:
-		return fault.Errorf(fault.InvalidArgument, "--sql-cert and --sql-key need --postgres or --flight-sql").WithHint("add --postgres :5432")
+		return fault.Errorf(fault.InvalidArgument, "--sql-cert and --sql-key need --postgres or --flight-sql").
+			WithHint("add --postgres :5432")
 	}
 	if _, err := tls.LoadX509KeyPair(s.cert, s.key); err != nil {
-		return fault.Errorf(fault.InvalidArgument, "--sql-cert, --sql-key: %w", err).WithHint("give both files in PEM format, readable by the node's user")
+		return fault.Errorf(fault.InvalidArgument, "--sql-cert, --sql-key: %w", err).
+			WithHint("give both files in PEM format, readable by the node's user")
 	}
 	return nil
 }
@@ -79,8 +89,12 @@ func runSQLPorts(ctx context.Context, term *terminal, node *daemon.Node, cfg nod
 	}
 
 	worker := supervise.Worker{Path: cfg.SQLD, Env: []string{"PATH=" + os.Getenv("PATH")}, Stderr: term.stderr}
-	worker.Args = []string{"serve", "--addr", node.Addr(), "--listen=", "--ca", files.Authorities, "--allow-users", cfg.sql.users}
-	worker.Args = append(worker.Args, "--tls-cert", cmp.Or(cfg.sql.cert, files.Server), "--tls-key", cmp.Or(cfg.sql.key, files.Server))
+	worker.Args = []string{
+		"serve", "--addr", node.Addr(), "--listen=", "--ca", files.Authorities, "--allow-users", cfg.sql.users,
+	}
+	worker.Args = append(
+		worker.Args, "--tls-cert", cmp.Or(cfg.sql.cert, files.Server), "--tls-key", cmp.Or(cfg.sql.key, files.Server),
+	)
 	for _, p := range cfg.sql.ports {
 		socket, addr, err := p.listen(secured)
 		if err != nil {
@@ -103,13 +117,15 @@ func (p sqlPort) listen(secured bool) (*os.File, *net.TCPAddr, error) {
 	case !secured && addr.IP == nil:
 		addr.IP = net.IPv4(127, 0, 0, 1)
 	case !secured && !addr.IP.IsLoopback():
-		return nil, nil, fault.Errorf(fault.InvalidArgument, "%s %s: a node without TLS has no logins, and listens on loopback only", p.flag, p.addr).
+		return nil, nil, fault.Errorf(fault.InvalidArgument,
+			"%s %s: a node without TLS has no logins, and listens on loopback only", p.flag, p.addr).
 			WithHint("use %s :%d, or create certificates first: tarn cluster init --dir DIR", p.flag, addr.Port)
 	}
 
 	socket, addr, err := supervise.Listen(addr.String())
 	if err != nil {
-		return nil, nil, fault.Errorf(fault.Unavailable, "%s: %w", p.flag, err).WithHint("choose another port, or %s :0 for any free port", p.flag)
+		return nil, nil, fault.Errorf(fault.Unavailable, "%s: %w", p.flag, err).
+			WithHint("choose another port, or %s :0 for any free port", p.flag)
 	}
 	return socket, addr, nil
 }

@@ -23,7 +23,10 @@ func TestServer(t *testing.T) {
 	done := make(chan int, 1)
 	var errs bytes.Buffer
 	go func() {
-		done <- run(ctx, []string{"server", "--dir", t.TempDir(), "--listen", "127.0.0.1:0", "--http", "none", "--log-level", "error"},
+		done <- run(ctx,
+			[]string{
+				"server", "--dir", t.TempDir(), "--listen", "127.0.0.1:0", "--http", "none", "--log-level", "error",
+			},
 			terminal{stdin: strings.NewReader(""), stdout: w, stderr: &errs, getenv: func(string) string { return "" }})
 		w.Close()
 	}()
@@ -61,7 +64,9 @@ func TestConfigPrecedence(t *testing.T) {
 	c := atRest(t)
 	c.write("tarn.toml", "dir = \"/file\"\nlisten = \"file:1\"\nhttp = \"file:2\"\nmemory_limit = \"1GiB\"\n")
 	file := c.dir + "/tarn.toml"
-	cfg, err := configOf(t, map[string]string{"TARN_LISTEN": "env:1", "TARN_HTTP": "env:2"}, "--config", file, "--http", "flag:2")
+	cfg, err := configOf(
+		t, map[string]string{"TARN_LISTEN": "env:1", "TARN_HTTP": "env:2"}, "--config", file, "--http", "flag:2",
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +96,12 @@ func TestDiskFull(t *testing.T) {
 	for _, output := range []string{"csv", "json", "table", "parquet", "arrow"} {
 		var errs bytes.Buffer
 		code := run(t.Context(), []string{"scan", "t", "--output", output},
-			terminal{stdin: strings.NewReader(""), stdout: full, stderr: &errs, getenv: func(name string) string { return c.env[name] }})
+			terminal{
+				stdin:  strings.NewReader(""),
+				stdout: full,
+				stderr: &errs,
+				getenv: func(name string) string { return c.env[name] },
+			})
 		if code != 10 || !strings.Contains(errs.String(), "no space left") {
 			t.Errorf("%s: got %d, %s; want 10", output, code, errs.String())
 		}
@@ -105,7 +115,12 @@ func TestDiskFull(t *testing.T) {
 		"do not run it again":     {"sql", "-c", "INSERT INTO t VALUES (3) RETURNING a"},
 	} {
 		var errs bytes.Buffer
-		code := run(t.Context(), args, terminal{stdin: strings.NewReader(""), stdout: full, stderr: &errs, getenv: func(name string) string { return c.env[name] }})
+		code := run(t.Context(), args, terminal{
+			stdin:  strings.NewReader(""),
+			stdout: full,
+			stderr: &errs,
+			getenv: func(name string) string { return c.env[name] },
+		})
 		if (code == 0) == strings.Contains(args[len(args)-1], "RETURNING") || !strings.Contains(errs.String(), want) {
 			t.Errorf("%v: got %d, %s; want %q", args, code, errs.String(), want)
 		}
@@ -128,7 +143,12 @@ func TestMount(t *testing.T) {
 	dir := c.dir + "/mnt"
 	go func() {
 		done <- run(t.Context(), []string{"mount", dir, "--cache-dir", c.dir + "/cache"},
-			terminal{stdin: strings.NewReader(""), stdout: w, stderr: &errs, getenv: func(name string) string { return c.env[name] }})
+			terminal{
+				stdin:  strings.NewReader(""),
+				stdout: w,
+				stderr: &errs,
+				getenv: func(name string) string { return c.env[name] },
+			})
 		w.Close()
 	}()
 	line, _ := bufio.NewReader(r).ReadString('\n')

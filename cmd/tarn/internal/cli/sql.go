@@ -32,11 +32,13 @@ the first error, reports its file and line, and exits with status 1.`,
   echo 'SELECT count(*) FROM orders;' | tarn sql`,
 		Args: args(cobra.MaximumNArgs(1)),
 	}
-	c.Flags().StringArrayVarP(&statements, "command", "c", nil, "`STATEMENTS` SQL statements separated by semicolons, or a shell command such as '\\d'; may be repeated")
+	c.Flags().StringArrayVarP(&statements, "command", "c", nil,
+		"`STATEMENTS` SQL statements separated by semicolons, or a shell command such as '\\d'; may be repeated")
 	c.Flags().StringVar(&zone, "time-zone", "UTC", "`ZONE` initial session time zone, such as Europe/Berlin")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 0 && len(statements) > 0 {
-			return fault.Errorf(fault.InvalidArgument, "FILE and --command cannot be combined").WithHint("tarn sql FILE, or tarn sql -c 'STATEMENTS'")
+			return fault.Errorf(fault.InvalidArgument, "FILE and --command cannot be combined").
+				WithHint("tarn sql FILE, or tarn sql -c 'STATEMENTS'")
 		}
 		if _, err := schema.LoadZone(zone); err != nil {
 			return fault.Errorf(fault.InvalidArgument, "--time-zone: %w", err).WithHint("--time-zone Europe/Berlin")
@@ -66,7 +68,8 @@ func runShell(c *cobra.Command, term *terminal, s *shell.Shell, args, statements
 		file, err := term.openInput(c.Context(), args[0])
 		switch {
 		case err != nil && strings.Contains(args[0], " "): // a statement instead of a file
-			return fault.Errorf(fault.BadInput, "%w", err).WithHint("tarn sql -c '%s'", strings.ReplaceAll(args[0], "'", `'\''`))
+			return fault.Errorf(fault.BadInput, "%w", err).
+				WithHint("tarn sql -c '%s'", strings.ReplaceAll(args[0], "'", `'\''`))
 		case err != nil:
 			return fault.Errorf(fault.BadInput, "%w", err)
 		}

@@ -86,7 +86,8 @@ func writingText(s wire.Status, now time.Time) string {
 	if s.Standby == nil {
 		return s.Health.Writing
 	}
-	return fmt.Sprintf("read-only standby of vault %s, at backup %s (%s old)", s.Standby.Vault, s.Standby.Backup, now.Sub(s.Standby.Time).Round(time.Second))
+	return fmt.Sprintf("read-only standby of vault %s, at backup %s (%s old)",
+		s.Standby.Vault, s.Standby.Backup, now.Sub(s.Standby.Time).Round(time.Second))
 }
 
 // backupText gives the age of the last backup, and the number of schedules.
@@ -170,7 +171,12 @@ func workText(w wire.Work) string {
 }
 
 var workUnits = map[string]string{
-	wire.WorkRebuild: "shard", wire.WorkReplace: "shard", wire.WorkDrain: "shard", wire.WorkRebalance: "shard", wire.WorkScrub: "disk", wire.WorkMerge: "fresh segment",
+	wire.WorkRebuild:   "shard",
+	wire.WorkReplace:   "shard",
+	wire.WorkDrain:     "shard",
+	wire.WorkRebalance: "shard",
+	wire.WorkScrub:     "disk",
+	wire.WorkMerge:     "fresh segment",
 }
 
 // ago formats a problem's start time and age as ", since TIME (DURATION)". A zero time gives "".

@@ -14,10 +14,23 @@ import (
 func TestStatusText(t *testing.T) {
 	now := time.Date(2026, 11, 21, 12, 0, 0, 0, time.UTC)
 	s := wire.Status{
-		Version: "1.2", Protocol: 3, Node: "5d0f", Cluster: "0c4e", Started: now.Add(-90 * time.Minute), Ready: true, Tables: 3, Redundancy: "any 1 disk or 1 node may be lost",
+		Version:    "1.2",
+		Protocol:   3,
+		Node:       "5d0f",
+		Cluster:    "0c4e",
+		Started:    now.Add(-90 * time.Minute),
+		Ready:      true,
+		Tables:     3,
+		Redundancy: "any 1 disk or 1 node may be lost",
 		Health: wire.Health{
-			Level: wire.LevelWarning, NextLoss: "if one more disk fails, nothing is lost", Survives: wire.Survives{Disks: 1, Nodes: 1},
-			Risk: []wire.Risk{{Spare: -1, Stripes: 1, Rows: 5, Bytes: 10}, {Spare: 0, Stripes: 2, Rows: 7, Bytes: 2048}, {Spare: 2, Stripes: 9, Rows: 70, Bytes: 1 << 20}},
+			Level:    wire.LevelWarning,
+			NextLoss: "if one more disk fails, nothing is lost",
+			Survives: wire.Survives{Disks: 1, Nodes: 1},
+			Risk: []wire.Risk{
+				{Spare: -1, Stripes: 1, Rows: 5, Bytes: 10},
+				{Spare: 0, Stripes: 2, Rows: 7, Bytes: 2048},
+				{Spare: 2, Stripes: 9, Rows: 70, Bytes: 1 << 20},
+			},
 			Work: []wire.Work{
 				{Kind: wire.WorkRebuild, Count: 310, Waiting: 3, Bytes: 2 << 30, Rate: 180 << 20, Seconds: 12},
 				{Kind: wire.WorkScrub, Count: 2, Bytes: 1 << 40}, {Kind: wire.WorkMerge, Count: 12},
@@ -56,7 +69,8 @@ voters    2 of 3 up, n1 leads
 	s.Redundancy = "a\x9bb"
 	out.Reset()
 	err := term.printPairs(statusPairs(s, "", now))
-	if err != nil || strings.Contains(out.String(), "\x1b") || strings.Contains(out.String(), "\x9b") || strings.Contains(out.String(), "\nvotes  9") {
+	if err != nil || strings.Contains(out.String(), "\x1b") || strings.Contains(out.String(), "\x9b") ||
+		strings.Contains(out.String(), "\nvotes  9") {
 		t.Errorf("%v; words of others talk to the terminal: %q", err, out.String())
 	}
 	s.Health.Votes.Leader = ""
@@ -68,10 +82,20 @@ voters    2 of 3 up, n1 leads
 
 // TestStatusIsShort expects a page that fits a screen, whatever has happened.
 func TestStatusIsShort(t *testing.T) {
-	s := wire.Status{Health: wire.Health{Level: wire.LevelDanger, NextLoss: "everything is lost", Risk: []wire.Risk{{Rows: 1}}}}
+	s := wire.Status{Health: wire.Health{
+		Level:    wire.LevelDanger,
+		NextLoss: "everything is lost",
+		Risk:     []wire.Risk{{Rows: 1}},
+	}}
 	for i := range 100 {
-		s.Health.Problems = append(s.Health.Problems, wire.Problem{Text: fmt.Sprint("problem ", i), Next: fmt.Sprint("answer ", i)})
-		s.Health.QuarantinedShards = append(s.Health.QuarantinedShards, wire.QuarantinedShard{Stripe: "0000000a-00000001", Reason: "no sources"})
+		s.Health.Problems = append(s.Health.Problems, wire.Problem{
+			Text: fmt.Sprint("problem ", i),
+			Next: fmt.Sprint("answer ", i),
+		})
+		s.Health.QuarantinedShards = append(s.Health.QuarantinedShards, wire.QuarantinedShard{
+			Stripe: "0000000a-00000001",
+			Reason: "no sources",
+		})
 	}
 	var out bytes.Buffer
 	term := &terminal{stdout: &out}

@@ -36,7 +36,8 @@ state. ID is the id of a stripe or of a segment, or the name of a file.
 	_ = c.RegisterFlagCompletionFunc("table", conn.completeTables(false))
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if (len(args) == 0) == (table == "") {
-			return fault.Errorf(fault.InvalidArgument, "specify either a stripe id or --table").WithHint("tarn stripe show --table TABLE")
+			return fault.Errorf(fault.InvalidArgument, "specify either a stripe id or --table").
+				WithHint("tarn stripe show --table TABLE")
 		}
 		return conn.withClient(c.Context(), func(n *client.Client) error {
 			if table != "" {

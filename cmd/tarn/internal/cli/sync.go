@@ -56,7 +56,9 @@ func syncProgram(conn *connection, command string, c *cobra.Command) *cobra.Comm
 	s.addFlags(c.Flags(), command)
 	c.Args = func(c *cobra.Command, given []string) error {
 		if c.HasSubCommands() && len(given) > 0 && !strings.ContainsAny(given[0], ":=@") {
-			return fault.Errorf(fault.InvalidArgument, "tarn sync has no command %q%s", given[0], fault.DidYouMean(given[0], commandNames(c))).WithHint("tarn sync --help")
+			return fault.Errorf(fault.InvalidArgument, "tarn sync has no command %q%s",
+				given[0], fault.DidYouMean(given[0], commandNames(c))).
+				WithHint("tarn sync --help")
 		}
 		return args(cobra.MaximumNArgs(1))(c, given)
 	}
@@ -67,7 +69,8 @@ func syncProgram(conn *connection, command string, c *cobra.Command) *cobra.Comm
 			return err
 		}
 		if req.Config.Source == "" {
-			return fault.Errorf(fault.InvalidArgument, "the source's URL is missing").WithHint("%s postgres://USER@HOST/DATABASE --into SCHEMA", c.CommandPath())
+			return fault.Errorf(fault.InvalidArgument, "the source's URL is missing").
+				WithHint("%s postgres://USER@HOST/DATABASE --into SCHEMA", c.CommandPath())
 		}
 		if req.Config.Into == "" && command != "check" {
 			return fault.Errorf(fault.InvalidArgument, "--into is missing").WithHint("add --into SCHEMA")
@@ -102,18 +105,22 @@ func (s *syncSettings) addFlags(f *pflag.FlagSet, command string) {
 		return
 	}
 	f.StringSliceVar(&s.ExcludeColumns, "exclude-columns", nil, "`PATTERN,…` columns to omit")
-	f.StringSliceVar(&s.TextColumns, "text-columns", nil, "`PATTERN,…` columns to store as VARCHAR, for values that their usual type cannot hold")
+	f.StringSliceVar(&s.TextColumns, "text-columns", nil,
+		"`PATTERN,…` columns to store as VARCHAR, for values that their usual type cannot hold")
 	if command == "check" {
 		f.BoolVar(&s.Once, "once", false, "check only what --once requires")
 	} else {
 		f.BoolVar(&s.Once, "once", false, "copy the tables and exit, without using the source's log")
-		f.StringSliceVar(&s.Recopy, "recopy", nil, "`PATTERN,…` tables to copy again; this also lifts earlier exclusions of their columns")
+		f.StringSliceVar(&s.Recopy, "recopy", nil,
+			"`PATTERN,…` tables to copy again; this also lifts earlier exclusions of their columns")
 		f.StringVar(&s.chunkSize, "chunk-size", s.chunkSize, "`SIZE` amount of source data to copy per commit")
 	}
 }
 
 // resolve combines the configuration file with the flags and the URL, which take precedence.
-func (s *syncSettings) resolve(ctx context.Context, term *terminal, f *pflag.FlagSet, args []string) (c replication.Config, err error) {
+func (s *syncSettings) resolve(
+	ctx context.Context, term *terminal, f *pflag.FlagSet, args []string,
+) (c replication.Config, err error) {
 	c.Jobs = s.Jobs
 	if s.file != "" {
 		if err := readTOML(ctx, term, s.file, &c, syncKeys); err != nil {
@@ -151,6 +158,10 @@ func execSync(req replication.Request) error {
 		return err
 	}
 	program := besideSelf("tarn-sync")
-	err = syscall.Exec(program, []string{program, req.Command, req.Config.Into}, append([]string{replication.RequestVariable + "=" + string(request)}, os.Environ()...))
+	err = syscall.Exec(
+		program,
+		[]string{program, req.Command, req.Config.Into},
+		append([]string{replication.RequestVariable + "=" + string(request)}, os.Environ()...),
+	)
 	return fault.Errorf(fault.InvalidArgument, "tarn sync needs the program %s: %w", program, err).WithHint("make sync")
 }

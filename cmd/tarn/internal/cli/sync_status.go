@@ -35,7 +35,8 @@ func syncStatus(conn *connection, out *output) *cobra.Command {
 				return err
 			}
 			if schema != "" && columns[0].values.Len() == 0 {
-				return fault.Errorf(fault.TableNotFound, "schema %q has no replicated tables", schema).WithHint("tarn sync status")
+				return fault.Errorf(fault.TableNotFound, "schema %q has no replicated tables", schema).
+					WithHint("tarn sync status")
 			}
 			return out.printList(columns...)
 		}),

@@ -21,7 +21,23 @@ import (
 
 func tableCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "table", Short: "Manage tables: create, alter, clone, roll back and drop"})
-	c.AddCommand(tableCreate(conn, out.terminal), tableList(conn, out), tableDescribe(conn, out), tableHistory(conn, out), tableVersion(conn, out), tableAlter(conn, out.terminal), tableRename(conn, out.terminal), tableDrop(conn, out.terminal), tableUndrop(conn, out.terminal), tableRollback(conn, out.terminal), tableClone(conn, out.terminal), tableDiff(conn, out), tableExpire(conn, out), tablePurge(conn, out), tableReceipts(conn, out))
+	c.AddCommand(
+		tableCreate(conn, out.terminal),
+		tableList(conn, out),
+		tableDescribe(conn, out),
+		tableHistory(conn, out),
+		tableVersion(conn, out),
+		tableAlter(conn, out.terminal),
+		tableRename(conn, out.terminal),
+		tableDrop(conn, out.terminal),
+		tableUndrop(conn, out.terminal),
+		tableRollback(conn, out.terminal),
+		tableClone(conn, out.terminal),
+		tableDiff(conn, out),
+		tableExpire(conn, out),
+		tablePurge(conn, out),
+		tableReceipts(conn, out),
+	)
 	return group(c)
 }
 
@@ -38,18 +54,25 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 	}
 	f := c.Flags()
 	f.StringVar(&columns, "schema", "", "`COLUMNS` column names and types, such as 'id BIGINT NOT NULL, name VARCHAR'")
-	f.StringArrayVar(&partitionBy, "partition-by", nil, "`EXPR,…` partition key: COL, year(COL), month(COL), day(COL), hour(COL), bucket(N, COL) or truncate(N, COL)")
+	f.StringArrayVar(&partitionBy, "partition-by", nil,
+		"`EXPR,…` partition key: COL, year(COL), month(COL), day(COL), hour(COL), bucket(N, COL) or truncate(N, COL)")
 	f.StringArrayVar(&sortBy, "sort-by", nil, "`COL,…` sort key; add desc after a column for descending order")
 	f.StringArrayVar(&key, "primary-key", nil, "`COL,…` primary key: unique and NOT NULL")
-	f.StringVar(&req.Options.SequenceBy, "sequence-by", "", "`COL` sequence column: for each primary key, the row with the highest value wins, regardless of arrival order")
+	f.StringVar(&req.Options.SequenceBy, "sequence-by", "",
+		"`COL` sequence column: for each primary key, the row with the highest value wins, regardless of arrival order")
 	f.StringArrayVar(&lookup, "lookup", nil, "`COL,…` columns that get a point lookup index")
 	f.StringArrayVar(&text, "text", nil, "`COL,…` columns that get a full-text index, for has_token")
 	f.StringVar(&req.Options.Profile, "profile", "", "`PROFILE` compression profile: default, fast or compact")
-	f.StringVar(&req.Options.Scheme, "scheme", "", "`K+M` erasure coding scheme: K data and M parity shards, tolerating M failures (default: based on the cluster size)")
-	f.StringVar(&req.Options.Tier, "tier", "", "`TIER` storage tier for merged rows: hot, warm, cold or archive (default: the same tier as new rows)")
-	f.Int64Var(&req.Options.RetainVersions, "retain-versions", 0, "`N` number of recent deletes, updates and overwrites that can be undone (default 1000)")
-	f.StringVar(&retainFor, "retain-for", "", "`TIME` retention period of old versions and hourly snapshots (default 7d)")
-	f.StringVar(&flush, "flush-interval", "", "`TIME` group commit window: how long appends are batched, 5ms to 5s (default 20ms)")
+	f.StringVar(&req.Options.Scheme, "scheme", "", "`K+M` erasure coding scheme: "+
+		"K data and M parity shards, tolerating M failures (default: based on the cluster size)")
+	f.StringVar(&req.Options.Tier, "tier", "",
+		"`TIER` storage tier for merged rows: hot, warm, cold or archive (default: the same tier as new rows)")
+	f.Int64Var(&req.Options.RetainVersions, "retain-versions", 0,
+		"`N` number of recent deletes, updates and overwrites that can be undone (default 1000)")
+	f.StringVar(&retainFor, "retain-for", "",
+		"`TIME` retention period of old versions and hourly snapshots (default 7d)")
+	f.StringVar(&flush, "flush-interval", "",
+		"`TIME` group commit window: how long appends are batched, 5ms to 5s (default 20ms)")
 	f.BoolVar(&req.IfNotExists, "if-not-exists", false, "do not fail if the table already exists")
 	_ = c.RegisterFlagCompletionFunc("profile", oneOf(codec.Profiles...))
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
@@ -58,7 +81,8 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 		req.Options.PrimaryKey = splitLists(key)
 		if columns == "" {
 			return fault.Errorf(fault.InvalidArgument, "a table needs columns").
-				WithHint("--schema \"id BIGINT NOT NULL, name VARCHAR\", or infer the columns from files: tarn ingest %s FILE… --create", req.Name)
+				WithHint("--schema \"id BIGINT NOT NULL, name VARCHAR\", or infer the columns from files: "+
+					"tarn ingest %s FILE… --create", req.Name)
 		}
 		req.Fields, err = parseColumns(columns)
 		if err != nil {
@@ -77,7 +101,8 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return term.printDone("table %s exists, version %d, %s", info.Name, info.Version, fault.Count(len(info.Schema.Fields), "column"))
+			return term.printDone("table %s exists, version %d, %s",
+				info.Name, info.Version, fault.Count(len(info.Schema.Fields), "column"))
 		})
 	}
 	return c
@@ -162,9 +187,10 @@ func kindOf(info wire.TableInfo) string {
 func tableDescribe(conn *connection, out *output) *cobra.Command {
 	var at string
 	c := &cobra.Command{
-		Use:               "describe TABLE",
-		Short:             "Show the columns and options of a table or view",
-		Long:              "Show the columns of a table or view. The default output format also shows the table's\noptions or the view's query.",
+		Use:   "describe TABLE",
+		Short: "Show the columns and options of a table or view",
+		Long: "Show the columns of a table or view. The default output format also shows the table's\n" +
+			"options or the view's query.",
 		Example:           "  tarn table describe orders\n  tarn table describe orders --at 3",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
@@ -211,7 +237,8 @@ func describe(out *output, info wire.TableInfo, more ...pair) error {
 func settings(info wire.TableInfo) []pair {
 	if v := info.View; v != nil {
 		return []pair{
-			{"view", v.Name}, {"comment", v.Comment}, {"created", v.Created.UTC().Format(time.RFC3339)}, {"by", v.By}, {"query", v.Query},
+			{"view", v.Name}, {"comment", v.Comment}, {"created", v.Created.UTC().Format(time.RFC3339)}, {"by", v.By},
+			{"query", v.Query},
 			{"dependencies", strings.Join(v.Dependencies, ", ")},
 		}
 	}
@@ -220,7 +247,12 @@ func settings(info wire.TableInfo) []pair {
 		checks = append(checks, fmt.Sprintf("%s (%s)", c.Name, c.Condition))
 	}
 	rows := fmt.Sprint(info.Rows)
-	stored := fmt.Sprintf("%s in %s, %s", health.Bytes(info.Bytes), fault.Count(info.Segments, "segment"), fault.Count(info.Partitions, "partition"))
+	stored := fmt.Sprintf(
+		"%s in %s, %s",
+		health.Bytes(info.Bytes),
+		fault.Count(info.Segments, "segment"),
+		fault.Count(info.Partitions, "partition"),
+	)
 	if info.Restricted {
 		rows = "hidden, because you may not read all of the table"
 		stored = ""
@@ -248,8 +280,11 @@ func settings(info wire.TableInfo) []pair {
 		{"scheme", cmp.Or(info.Options.Scheme, wire.Auto)},
 		{"storage policy", info.Options.StoragePolicy},
 		{"flush interval", span.Text(info.Options.FlushInterval)},
-		{"retained", fmt.Sprintf("for %s: hourly snapshots, and the state before the last %s that removed or changed rows",
-			span.Text(info.Options.RetainFor), fault.Count(info.Options.RetainVersions, "statement"))},
+		{
+			"retained",
+			fmt.Sprintf("for %s: hourly snapshots, and the state before the last %s that removed or changed rows",
+				span.Text(info.Options.RetainFor), fault.Count(info.Options.RetainVersions, "statement")),
+		},
 	}...)
 }
 
@@ -363,7 +398,8 @@ restore an earlier table.`,
 				if err != nil {
 					return err
 				}
-				return term.printDone("table %s is restored, version %d, %s", info.Name, info.Version, fault.Count(info.Rows, "row"))
+				return term.printDone("table %s is restored, version %d, %s",
+					info.Name, info.Version, fault.Count(info.Rows, "row"))
 			})
 		},
 	}
@@ -383,7 +419,8 @@ options do not change.`,
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
-	c.Flags().StringVar(&to, "to", "", "`VERSION|TIME`: version to roll back to: a version number (42) or name, a UTC time or a duration ago (2h)")
+	c.Flags().StringVar(&to, "to", "",
+		"`VERSION|TIME`: version to roll back to: a version number (42) or name, a UTC time or a duration ago (2h)")
 	c.MarkFlagRequired("to")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		at, err := parseAt("--to", to, time.Now())
@@ -391,7 +428,8 @@ options do not change.`,
 			return err
 		}
 		if at == (expr.At{}) {
-			return fault.Errorf(fault.InvalidArgument, "--to is empty").WithHint("tarn table history %s shows the versions", args[0])
+			return fault.Errorf(fault.InvalidArgument, "--to is empty").
+				WithHint("tarn table history %s shows the versions", args[0])
 		}
 		return conn.withClient(c.Context(), func(n *client.Client) error {
 			before, err := n.Table(c.Context(), args[0], at)
@@ -403,7 +441,8 @@ options do not change.`,
 				return err
 			}
 			warnOfDroppedColumns(term, before, info)
-			return term.printDone("table %s is at version %d, with %s", info.Name, info.Version, fault.Count(info.Rows, "row"))
+			return term.printDone("table %s is at version %d, with %s",
+				info.Name, info.Version, fault.Count(info.Rows, "row"))
 		})
 	}
 	return c
@@ -413,7 +452,8 @@ options do not change.`,
 func warnOfDroppedColumns(term *terminal, before, after wire.TableInfo) {
 	for _, f := range before.Schema.Fields {
 		if !slices.ContainsFunc(after.Schema.Fields, func(kept schema.Field) bool { return kept.ID == f.ID }) {
-			fmt.Fprintf(term.stderr, "warning: column %q was dropped later, and is not restored; a clone has it: tarn table clone %s NEW --at %d\n",
+			fmt.Fprintf(term.stderr, "warning: column %q was dropped later, and is not restored; a clone has it: "+
+				"tarn table clone %s NEW --at %d\n",
 				f.Name, after.Name, before.Version)
 		}
 	}
@@ -444,7 +484,8 @@ The clone's version numbers continue from the source table's version.`,
 			if err != nil {
 				return err
 			}
-			return term.printDone("table %s has %s of %s, at version %d", info.Name, fault.Count(info.Rows, "row"), args[0], info.Version)
+			return term.printDone("table %s has %s of %s, at version %d",
+				info.Name, fault.Count(info.Rows, "row"), args[0], info.Version)
 		})
 	}
 	return c
@@ -459,11 +500,13 @@ func tableDiff(conn *connection, out *output) *cobra.Command {
 		Long: `Show the rows that were removed and added between two versions. The first column is
 "-" for a removed row and "+" for an added row; an updated row appears as both. Only
 data that differs between the versions is read.`,
-		Example:           "  tarn table diff orders --from 42\n  tarn table diff orders --from 2h --to 42 --count\n  tarn table diff orders --from 42 --output parquet > changes.parquet",
+		Example: "  tarn table diff orders --from 42\n  tarn table diff orders --from 2h --to 42 --count\n" +
+			"  tarn table diff orders --from 42 --output parquet > changes.parquet",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
-	c.Flags().StringVar(&from, "from", "", "`VERSION|TIME`: earlier version: a version number (42) or name, a UTC time or a duration ago (2h)")
+	c.Flags().StringVar(&from, "from", "",
+		"`VERSION|TIME`: earlier version: a version number (42) or name, a UTC time or a duration ago (2h)")
 	c.Flags().StringVar(&to, "to", "", "`VERSION|TIME`: later version (default: the newest version)")
 	c.Flags().BoolVar(&count, "count", false, "print only the numbers of removed and added rows")
 	c.MarkFlagRequired("from")
@@ -477,7 +520,8 @@ data that differs between the versions is read.`,
 			return err
 		}
 		if earlier == (expr.At{}) {
-			return fault.Errorf(fault.InvalidArgument, "--from is empty").WithHint("tarn table history %s shows the versions", args[0])
+			return fault.Errorf(fault.InvalidArgument, "--from is empty").
+				WithHint("tarn table history %s shows the versions", args[0])
 		}
 		if err := out.checkFormat(); err != nil {
 			return err
@@ -509,7 +553,8 @@ func printDiffCount(out *output, diff *client.Diff) error {
 		Added   int64 `json:"added"`
 	}{diff.From, diff.To, removed, added}
 	return out.printMessage(counts, func() error {
-		return out.printLine("from version %d to %d: %s removed, %s added", diff.From, diff.To, fault.Count(removed, "row"), fault.Count(added, "row"))
+		return out.printLine("from version %d to %d: %s removed, %s added",
+			diff.From, diff.To, fault.Count(removed, "row"), fault.Count(added, "row"))
 	})
 }
 
@@ -531,15 +576,18 @@ func confirmDrop(ctx context.Context, term *terminal, n *client.Client, name str
 		return nil
 	}
 	if !term.inTerminal {
-		return fault.Errorf(fault.InvalidArgument, "dropping table %q needs a confirmation", name).WithHint("tarn table drop %s --yes", name)
+		return fault.Errorf(fault.InvalidArgument, "dropping table %q needs a confirmation", name).
+			WithHint("tarn table drop %s --yes", name)
 	}
 	info, err := n.Table(ctx, name, expr.At{})
 	if err != nil {
 		return err
 	}
-	typed := term.prompt("This deletes table %s with %s, version %d. Type its name to proceed: ", info.Name, fault.Count(info.Rows, "row"), info.Version)
+	typed := term.prompt("This deletes table %s with %s, version %d. Type its name to proceed: ",
+		info.Name, fault.Count(info.Rows, "row"), info.Version)
 	if typed != info.Name {
-		return fault.Errorf(fault.InvalidArgument, "table %s was not dropped: the confirmation %q does not match its name", info.Name, typed)
+		return fault.Errorf(fault.InvalidArgument,
+			"table %s was not dropped: the confirmation %q does not match its name", info.Name, typed)
 	}
 	return nil
 }

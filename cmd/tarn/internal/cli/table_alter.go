@@ -105,10 +105,12 @@ func alteration(ctx context.Context, n *client.Client, table, verb string, args 
 	case verb == "set":
 		req.Options, err = changedOptions(ctx, n, table, args)
 	case alterUsage[verb] != "":
-		return req, fault.Errorf(fault.InvalidArgument, "tarn table alter: %s takes %s; got %q", verb, alterUsage[verb], args).
+		return req, fault.Errorf(fault.InvalidArgument, "tarn table alter: %s takes %s; got %q",
+			verb, alterUsage[verb], args).
 			WithHint("make one change per command: tarn table alter %s %s %s", table, verb, alterUsage[verb])
 	default:
-		return req, fault.Errorf(fault.InvalidArgument, "tarn table alter: %q is not one of %s%s", verb, strings.Join(alterations, ", "), fault.DidYouMean(verb, alterations)).
+		return req, fault.Errorf(fault.InvalidArgument, "tarn table alter: %q is not one of %s%s",
+			verb, strings.Join(alterations, ", "), fault.DidYouMean(verb, alterations)).
 			WithHint("tarn table alter --help")
 	}
 	return req, err
@@ -123,7 +125,8 @@ func changedOptions(ctx context.Context, n *client.Client, table string, changes
 	for _, change := range changes {
 		name, value, ok := strings.Cut(change, "=")
 		if !ok {
-			return nil, fault.Errorf(fault.InvalidArgument, "%q is not of the form OPTION=VALUE", change).WithHint("tarn table alter --help")
+			return nil, fault.Errorf(fault.InvalidArgument, "%q is not of the form OPTION=VALUE", change).
+				WithHint("tarn table alter --help")
 		}
 		if err := sql.SetOption(&info.Options, name, value); err != nil {
 			return nil, err
@@ -141,7 +144,10 @@ func completeAlter(conn *connection) cobra.CompletionFunc {
 			return alterations, cobra.ShellCompDirectiveNoFileComp
 		case 2:
 			if args[1] == "set" {
-				return []string{"flush-interval=", "retain-versions=", "retain-for=", "profile=", "tier=", "scheme=", "lookup=", "text=", "primary-key=", "sequence-by="}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+				return []string{
+					"flush-interval=", "retain-versions=", "retain-for=", "profile=", "tier=", "scheme=", "lookup=",
+					"text=", "primary-key=", "sequence-by=",
+				}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 			}
 			return conn.completeColumns(c, args, word)
 		}

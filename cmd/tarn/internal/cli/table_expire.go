@@ -33,20 +33,23 @@ lists them. With --force, such a feed restarts, and such a position is lost.`,
 		ValidArgsFunction: conn.completeTables(false),
 	}
 	c.Flags().BoolVar(&req.All, "all", false, "expire all tables, and empty the trash")
-	c.Flags().StringVar(&olderThan, "older-than", "", "`TIME` expire only versions that were superseded at least this long ago, and keep the trash")
+	c.Flags().StringVar(&olderThan, "older-than", "",
+		"`TIME` expire only versions that were superseded at least this long ago, and keep the trash")
 	c.Flags().BoolVar(&req.Force, "force", false, "also expire the versions that change feeds and positions retain")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) (err error) {
 		req.Table = strings.Join(args, "")
 		if req.All == (req.Table != "") {
-			return fault.Errorf(fault.InvalidArgument, "specify either a table or --all").WithHint("tarn table list --old-versions")
+			return fault.Errorf(fault.InvalidArgument, "specify either a table or --all").
+				WithHint("tarn table list --old-versions")
 		}
 		req.OlderThan, err = optionalSpan("older-than", olderThan)
 		if err != nil {
 			return err
 		}
 		if !yes {
-			if err := confirmDeletion(out.terminal, "the old versions of "+cmp.Or(req.Table, "all tables")); err != nil {
+			if err := confirmDeletion(out.terminal,
+				"the old versions of "+cmp.Or(req.Table, "all tables")); err != nil {
 				return err
 			}
 		}
@@ -80,10 +83,13 @@ func printExpired(out *output, done wire.Expired) error {
 	}
 	err := out.printMessage(done, func() error {
 		return out.printDone("deleted %s and %s, freed %s; %s kept%s",
-			fault.Count(done.Versions, "old version"), fault.Count(done.Dropped, "dropped table"), health.Bytes(done.Bytes), fault.Count(done.Kept, "old version"), positions)
+			fault.Count(done.Versions, "old version"), fault.Count(done.Dropped, "dropped table"),
+			health.Bytes(done.Bytes), fault.Count(done.Kept, "old version"), positions)
 	})
 	if err == nil && len(done.Unreached) > 0 {
-		return fault.Errorf(fault.Unavailable, "the versions have expired, but their files may still be on these nodes: %s", strings.Join(done.Unreached, ", ")).
+		return fault.Errorf(fault.Unavailable,
+			"the versions have expired, but their files may still be on these nodes: %s",
+			strings.Join(done.Unreached, ", ")).
 			WithHint("when the nodes are up: tarn table expire --all")
 	}
 	return err

@@ -36,7 +36,8 @@ This cannot be undone, and needs the admin role. A legal hold or an object lock 
 The purge continues if the command is interrupted. Its receipt lists the open steps, such
 as a vault that is offline; "tarn table receipts" shows it again. Tarn keeps only keyed
 hashes of the values.`,
-		Example:           "  tarn table purge customers --column email --values emails.txt --dry-run\n  tarn table purge customers --column email --values emails.txt",
+		Example: "  tarn table purge customers --column email --values emails.txt --dry-run\n" +
+			"  tarn table purge customers --column email --values emails.txt",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
@@ -48,14 +49,16 @@ hashes of the values.`,
 	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) (err error) {
 		req.Table = args[0]
 		if req.Column == "" || file == "" {
-			return fault.Errorf(fault.InvalidArgument, "a purge needs --column and --values").WithHint("tarn table purge %s --column email --values emails.txt", req.Table)
+			return fault.Errorf(fault.InvalidArgument, "a purge needs --column and --values").
+				WithHint("tarn table purge %s --column email --values emails.txt", req.Table)
 		}
 		req.Values, err = readValues(file, c.InOrStdin())
 		action := wire.ActionPurge
 		if dryRun {
 			action = wire.ActionCountPurge
 		} else if err == nil && !yes {
-			err = confirmDeletion(out.terminal, "the rows that match "+fault.Count(len(req.Values), "value")+" from all versions and backups of "+req.Table)
+			err = confirmDeletion(out.terminal, "the rows that match "+fault.Count(len(req.Values), "value")+
+				" from all versions and backups of "+req.Table)
 		}
 		if err != nil {
 			return err
@@ -86,7 +89,9 @@ func readValues(file string, stdin io.Reader) ([]string, error) {
 	if !utf8.Valid(text) {
 		return nil, fault.Errorf(fault.InvalidArgument, "--values: %s is not UTF-8 text", file)
 	}
-	return strings.FieldsFunc(strings.TrimPrefix(string(text), "\ufeff"), func(r rune) bool { return r == '\n' || r == '\r' }), nil
+	return strings.FieldsFunc(strings.TrimPrefix(string(text), "\ufeff"), func(r rune) bool {
+		return r == '\n' || r == '\r'
+	}), nil
 }
 
 // awaitPurge returns the receipt of a purge when it no longer runs.
@@ -97,7 +102,8 @@ func awaitPurge(ctx context.Context, n *client.Client, r wire.PurgeReceipt) (wir
 			r, err = receiptOf(ctx, n, id)
 		}
 		if err != nil {
-			return r, fault.Errorf(fault.FromError(err).Code, "purge %d continues in the background: %w", id, err).WithHint("tarn table receipts %d", id)
+			return r, fault.Errorf(fault.FromError(err).Code, "purge %d continues in the background: %w", id, err).
+				WithHint("tarn table receipts %d", id)
 		}
 	}
 	return r, nil
@@ -108,7 +114,9 @@ func receiptOf(ctx context.Context, n *client.Client, id int64) (wire.PurgeRecei
 	if i := slices.IndexFunc(list.Receipts, func(r wire.PurgeReceipt) bool { return r.ID == id }); i >= 0 {
 		return list.Receipts[i], nil
 	}
-	return wire.PurgeReceipt{}, cmp.Or[error](err, fault.Errorf(fault.InvalidArgument, "there is no purge %d", id).WithHint("tarn table receipts"))
+	return wire.PurgeReceipt{}, cmp.Or[error](
+		err, fault.Errorf(fault.InvalidArgument, "there is no purge %d", id).WithHint("tarn table receipts"),
+	)
 }
 
 func printReceipt(out *output, r wire.PurgeReceipt) error {
@@ -127,7 +135,9 @@ func printReceipt(out *output, r wire.PurgeReceipt) error {
 			times("done", r.Steps, func(s row) time.Time { return s.Done }),
 			texts("problem", r.Steps, func(s row) string { return s.Problem }),
 		}
-		subject := fmt.Sprintf("%s.%s, %s, %s in %s", r.Table, r.Column, fault.Count(r.Values, "value"), fault.Count(int(erased), "stored row"), fault.Count(r.Stripes, "stripe"))
+		subject := fmt.Sprintf("%s.%s, %s, %s in %s",
+			r.Table, r.Column, fault.Count(r.Values, "value"), fault.Count(int(erased), "stored row"),
+			fault.Count(r.Stripes, "stripe"))
 		if r.State == wire.PurgeDryRun {
 			return cmp.Or(out.printList(slices.Delete(columns, 2, 3)...), out.printDone("dry run: %s", subject))
 		}
@@ -151,7 +161,8 @@ system.purges has the steps of all purges.`,
 		}
 		id, err := strconv.ParseInt(args[0], 10, 64)
 		if err != nil {
-			return fault.Errorf(fault.InvalidArgument, "%q is not the number of a purge", args[0]).WithHint("tarn table receipts")
+			return fault.Errorf(fault.InvalidArgument, "%q is not the number of a purge", args[0]).
+				WithHint("tarn table receipts")
 		}
 		r, err := receiptOf(ctx, n, id)
 		if err != nil {

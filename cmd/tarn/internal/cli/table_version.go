@@ -22,7 +22,8 @@ func versionName(conn *connection, term *terminal) *cobra.Command {
 		Short: "Name a table version, and keep it until the name expires",
 		Long: `Name a table version, and keep it until the name expires or is dropped. Read it with
 --at NAME or AS OF VERSION 'NAME'. To change the expiry, name the version again.`,
-		Example:           "  tarn table version name orders run-17 --for 90d\n  tarn table version name orders run-17 --at run-17 --for 365d",
+		Example: "  tarn table version name orders run-17 --for 90d\n" +
+			"  tarn table version name orders run-17 --at run-17 --for 365d",
 		Args:              args(cobra.ExactArgs(2)),
 		ValidArgsFunction: conn.completeTables(false),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) (err error) {
@@ -42,7 +43,8 @@ func versionName(conn *connection, term *terminal) *cobra.Command {
 		}),
 	}
 	c.Flags().StringVar(&at, "at", "", "`SNAPSHOT` version to name, as for tarn scan --at (default: the newest)")
-	c.Flags().StringVar(&lifetime, "for", "", "`DURATION` lifetime of the name, such as 90d (default: until it is dropped)")
+	c.Flags().StringVar(&lifetime, "for", "",
+		"`DURATION` lifetime of the name, such as 90d (default: until it is dropped)")
 	return c
 }
 
@@ -76,7 +78,11 @@ func versionDrop(conn *connection, term *terminal) *cobra.Command {
 		Args:              args(cobra.ExactArgs(2)),
 		ValidArgsFunction: conn.completeTables(false),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			named, err := client.Call(ctx, n, wire.ActionNameVersion, wire.NameVersion{Table: args[0], Name: args[1], Drop: true})
+			named, err := client.Call(ctx, n, wire.ActionNameVersion, wire.NameVersion{
+				Table: args[0],
+				Name:  args[1],
+				Drop:  true,
+			})
 			if err != nil {
 				return err
 			}

@@ -50,7 +50,8 @@ func (t *terminal) prompt(format string, args ...any) string {
 	return strings.TrimSpace(typed)
 }
 
-// printDone writes one line about a committed change. It always returns nil, because the command has succeeded; if stdout fails, it uses stderr.
+// printDone writes one line about a committed change. It always returns nil, because the command has succeeded; if
+// stdout fails, it uses stderr.
 func (t *terminal) printDone(format string, args ...any) error {
 	if err := t.printLine(format, args...); err != nil {
 		fmt.Fprintf(t.stderr, format+"\n", args...)
@@ -82,8 +83,8 @@ func (t *terminal) progressWriter() io.Writer {
 // pair is a name and a value in a two-column listing.
 type pair struct{ name, value string }
 
-// printPairs prints names and values in two columns, omitting empty values. It escapes control characters, because values may come
-// from other machines.
+// printPairs prints names and values in two columns, omitting empty values. It escapes control characters, because
+// values may come from other machines.
 func (t *terminal) printPairs(pairs []pair) error {
 	pairs = slices.DeleteFunc(pairs, func(p pair) bool { return p.value == "" })
 	for i := range pairs {
@@ -140,7 +141,8 @@ func (t *terminal) wantsColor() bool { return t.getenv("NO_COLOR") == "" && !t.i
 // isDumb reports whether the terminal lacks support for escape sequences, as in some editors.
 func (t *terminal) isDumb() bool { return t.getenv("TERM") == "dumb" }
 
-// unescaped returns the raw stream under stdout or stderr, for data, colors and progress bars. Untrusted text must not be written to it.
+// unescaped returns the raw stream under stdout or stderr, for data, colors and progress bars. Untrusted text must not
+// be written to it.
 func unescaped(w io.Writer) io.Writer {
 	if p, ok := w.(*sink.PrintableWriter); ok {
 		return p.Unwrap()

@@ -19,7 +19,14 @@ import (
 
 func tierCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "tier", Short: "Manage storage tiers and lifecycle policies"})
-	c.AddCommand(tierSet(conn, out.terminal), tierPlan(conn, out), tierExplain(conn, out), tierRestore(conn, out.terminal), tierReport(conn, out), tierForecast(conn, out))
+	c.AddCommand(
+		tierSet(conn, out.terminal),
+		tierPlan(conn, out),
+		tierExplain(conn, out),
+		tierRestore(conn, out.terminal),
+		tierReport(conn, out),
+		tierForecast(conn, out),
+	)
 	return group(c)
 }
 
@@ -39,7 +46,8 @@ the background. A policy consists of these clauses:
 
 A row's age comes from its date or timestamp column. If the table has several such
 columns, name the column: "…; by ordered_at". The policy "auto" removes the policy.`,
-		Example:           "  tarn tier set orders 'hot for 30 days, warm until 1 year, then cold; delete after 10 years'\n  tarn tier set orders auto",
+		Example: "  tarn tier set orders 'hot for 30 days, warm until 1 year, then cold; " +
+			"delete after 10 years'\n  tarn tier set orders auto",
 		Args:              args(cobra.ExactArgs(2)),
 		ValidArgsFunction: conn.completeTables(false),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -48,7 +56,9 @@ columns, name the column: "…; by ordered_at". The policy "auto" removes the po
 					return err
 				}
 			}
-			return conn.withClient(c.Context(), func(n *client.Client) error { return setPolicy(c.Context(), term, n, args[0], args[1]) })
+			return conn.withClient(c.Context(), func(n *client.Client) error {
+				return setPolicy(c.Context(), term, n, args[0], args[1])
+			})
 		},
 	}
 }
@@ -59,7 +69,9 @@ func setPolicy(ctx context.Context, term *terminal, n *client.Client, table, tex
 		return err
 	}
 	if info.Options.StoragePolicy == "" {
-		fmt.Fprintf(term.stdout, "%s has no storage policy any more, and its rows stay on their current tiers; to move them: tarn table alter %[1]s set tier=hot; to restore archived rows: tarn tier restore %[1]s\n", info.Name)
+		fmt.Fprintf(term.stdout, "%s has no storage policy any more, and its rows stay on their current tiers; "+
+			"to move them: tarn table alter %[1]s set tier=hot; to restore archived rows: tarn tier restore %[1]s\n",
+			info.Name)
 		return nil
 	}
 	fmt.Fprintf(term.stdout, "%s: %s\n", info.Name, info.Options.StoragePolicy)
@@ -80,7 +92,8 @@ background as soon as the vault is connected to a node.`,
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
-	c.Flags().StringVar(&where, "where", "", "`CONDITION` SQL condition that selects the rows to restore (default: all archived rows of the table)")
+	c.Flags().StringVar(&where, "where", "",
+		"`CONDITION` SQL condition that selects the rows to restore (default: all archived rows of the table)")
 	c.Flags().StringVar(&age, "for", "7d", "`AGE` how long the restored rows stay on disk")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		req.Table = args[0]
@@ -96,7 +109,8 @@ background as soon as the vault is connected to a node.`,
 			if err == nil && done.Rows == 0 {
 				fmt.Fprintln(term.stdout, "no matching rows are archived")
 			} else if err == nil {
-				fmt.Fprintf(term.stdout, "%s with %s are on the disks until %s\n", fault.Count(done.Rows, "row"), health.Bytes(done.Bytes), done.Until.Format(time.DateOnly))
+				fmt.Fprintf(term.stdout, "%s with %s are on the disks until %s\n",
+					fault.Count(done.Rows, "row"), health.Bytes(done.Bytes), done.Until.Format(time.DateOnly))
 			}
 			return err
 		})
@@ -112,7 +126,9 @@ func tierPlan(conn *connection, out *output) *cobra.Command {
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 		RunE: func(c *cobra.Command, args []string) error {
-			return listPlaces(c.Context(), conn, out, args[0], func(p wire.TierPlace) bool { return p.Tier != p.Target || p.Expired })
+			return listPlaces(c.Context(), conn, out, args[0], func(p wire.TierPlace) bool {
+				return p.Tier != p.Target || p.Expired
+			})
 		},
 	}
 	return out.formatFlag(c)
@@ -126,21 +142,26 @@ func tierExplain(conn *connection, out *output) *cobra.Command {
 		Args:              args(cobra.RangeArgs(1, 2)),
 		ValidArgsFunction: conn.completeTables(false),
 		RunE: func(c *cobra.Command, args []string) error {
-			return listPlaces(c.Context(), conn, out, args[0], func(p wire.TierPlace) bool { return len(args) == 1 || p.Partition == args[1] })
+			return listPlaces(c.Context(), conn, out, args[0], func(p wire.TierPlace) bool {
+				return len(args) == 1 || p.Partition == args[1]
+			})
 		},
 	}
 	return out.formatFlag(c)
 }
 
 // listPlaces prints the current and target tiers of a table's partitions, filtered by choose.
-func listPlaces(ctx context.Context, conn *connection, out *output, table string, choose func(wire.TierPlace) bool) error {
+func listPlaces(
+	ctx context.Context, conn *connection, out *output, table string, choose func(wire.TierPlace) bool,
+) error {
 	return conn.withClient(ctx, func(n *client.Client) error {
 		list, err := n.Tiers(ctx, table)
 		if err != nil {
 			return err
 		}
 		if len(list.Places) > 0 && !slices.ContainsFunc(list.Places, choose) {
-			fmt.Fprintln(out.stderr, "nothing to show: all rows are on their target tier, or the partition does not exist")
+			fmt.Fprintln(out.stderr,
+				"nothing to show: all rows are on their target tier, or the partition does not exist")
 		}
 		all := slices.DeleteFunc(list.Places, func(p wire.TierPlace) bool { return !choose(p) })
 		type row = wire.TierPlace
@@ -237,7 +258,8 @@ func printTierReport(out *output, r wire.TierReport) error {
 	}
 	fmt.Fprintln(out.stdout)
 	if len(r.Free) > 0 {
-		fmt.Fprintf(out.stdout, "%s without a price: tarn disk set %s cost=4\n", fault.Count(len(r.Free), "disk"), r.Free[0])
+		fmt.Fprintf(out.stdout, "%s without a price: tarn disk set %s cost=4\n",
+			fault.Count(len(r.Free), "disk"), r.Free[0])
 	}
 	return nil
 }

@@ -47,15 +47,18 @@ month. The column "fastest" is the cost if all rows stay on the fastest tier.
 
 With --policy, --new and --price, no table and no cluster is needed.`,
 		Example: "  tarn tier forecast orders --chart\n" +
-			"  tarn tier forecast --policy 'hot for 30 days, then cold' --new 800GB --price hot=25,cold=4 --months 120 --every 12 --svg cost.svg",
+			"  tarn tier forecast --policy 'hot for 30 days, " +
+			"then cold' --new 800GB --price hot=25,cold=4 --months 120 --every 12 --svg cost.svg",
 		Args:              args(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
 	c.Flags().IntVar(&months, "months", months, "`N` number of months to forecast")
 	c.Flags().IntVar(&every, "every", every, "`N` list only every Nth month")
 	c.Flags().StringVar(&text, "policy", "", "`POLICY` storage policy to simulate (default: the table's policy)")
-	c.Flags().StringVar(&arriving, "new", "", "`SIZE` growth per month on disk, including redundancy (default: last month's growth)")
-	c.Flags().StringToStringVar(&prices, "price", nil, "`TIER=PRICE,…` price per TB and month for each tier (default: the disk prices)")
+	c.Flags().StringVar(&arriving, "new", "",
+		"`SIZE` growth per month on disk, including redundancy (default: last month's growth)")
+	c.Flags().StringToStringVar(&prices, "price", nil,
+		"`TIER=PRICE,…` price per TB and month for each tier (default: the disk prices)")
 	c.Flags().StringVar(&svg, "svg", "", "`FILE` also write the chart to this SVG file")
 	c.Flags().BoolVar(&out.chart, "chart", false, "draw the costs as a chart")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -125,14 +128,16 @@ func (f *forecast) set(text, arriving string, prices map[string]string) (err err
 		}
 	}
 	if f.policy == nil {
-		return fault.Errorf(fault.InvalidArgument, "a table or --policy is required").WithHint("tarn tier forecast --policy '%s' --new 1TB --price hot=25,warm=12,cold=4", policy.Example)
+		return fault.Errorf(fault.InvalidArgument, "a table or --policy is required").
+			WithHint("tarn tier forecast --policy '%s' --new 1TB --price hot=25,warm=12,cold=4", policy.Example)
 	}
 	switch arriving {
 	case "0":
 		f.perMonth = 0
 	case "":
 		if f.perMonth == 0 && len(f.rows) == 0 {
-			return fault.Errorf(fault.InvalidArgument, "the growth rate is unknown, because there are no rows yet").WithHint("specify the growth per month: --new 1TB")
+			return fault.Errorf(fault.InvalidArgument, "the growth rate is unknown, because there are no rows yet").
+				WithHint("specify the growth per month: --new 1TB")
 		}
 	default:
 		bytes, err := parseBytes(arriving)
@@ -146,7 +151,8 @@ func (f *forecast) set(text, arriving string, prices map[string]string) (err err
 	}
 	for tier, price := range prices {
 		if !slices.Contains(tiering.Tiers, tier) {
-			return fault.Errorf(fault.InvalidArgument, "unknown tier %q; the tiers are %s", tier, strings.Join(tiering.Tiers, ", "))
+			return fault.Errorf(fault.InvalidArgument, "unknown tier %q; the tiers are %s",
+				tier, strings.Join(tiering.Tiers, ", "))
 		}
 		f.prices[tier], err = parsePrice(price)
 		if err != nil {
@@ -155,7 +161,8 @@ func (f *forecast) set(text, arriving string, prices map[string]string) (err err
 	}
 	for _, s := range f.policy.Steps {
 		if _, known := f.prices[s.Tier]; !known {
-			return fault.Errorf(fault.InvalidArgument, "the price of tier %s is not known", s.Tier).WithHint("--price %s=4, or tarn disk set ID cost=4", s.Tier)
+			return fault.Errorf(fault.InvalidArgument, "the price of tier %s is not known", s.Tier).
+				WithHint("--price %s=4, or tarn disk set ID cost=4", s.Tier)
 		}
 	}
 	return nil
@@ -178,7 +185,11 @@ func (f *forecast) costs(now time.Time, months int) []costs {
 // printForecast prints the costs as a list or a chart. If svg is set, it also writes the chart to that file.
 func printForecast(out *output, all []costs, every int, svg string) error {
 	month := func(c costs) time.Time { return c.month }
-	s, drawn := listOf(times("month", all, month), amounts("cost", all, func(c costs) float64 { return c.cost }), amounts("fastest", all, func(c costs) float64 { return c.fastest }))
+	s, drawn := listOf(
+		times("month", all, month),
+		amounts("cost", all, func(c costs) float64 { return c.cost }),
+		amounts("fastest", all, func(c costs) float64 { return c.fastest }),
+	)
 	if svg != "" {
 		text, err := chart.SVG(s, one(drawn))
 		if err == nil {
@@ -209,7 +220,8 @@ func printForecast(out *output, all []costs, every int, svg string) error {
 		amounts("fastest", some, func(c costs) float64 { return c.fastest }),
 	)
 	if err == nil && out.format == "table" {
-		fmt.Fprintf(out.stdout, "\nCost over %d months: %.0f. With all data on the fastest tier: %.0f.\n", len(all), cost, fastest)
+		fmt.Fprintf(out.stdout, "\nCost over %d months: %.0f. With all data on the fastest tier: %.0f.\n",
+			len(all), cost, fastest)
 	}
 	return err
 }

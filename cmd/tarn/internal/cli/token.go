@@ -35,7 +35,11 @@ does not store it. Clients use it with --token and --ca: see "tarn cluster ca".`
 				return about("--role", err)
 			}
 			return conn.withClient(c.Context(), func(n *client.Client) error {
-				secret, err := client.Call(c.Context(), n, wire.ActionCreateToken, wire.CreateToken{Name: args[0], Role: role, For: life})
+				secret, err := client.Call(c.Context(), n, wire.ActionCreateToken, wire.CreateToken{
+					Name: args[0],
+					Role: role,
+					For:  life,
+				})
 				if err != nil {
 					return err
 				}
@@ -66,7 +70,8 @@ authenticates with. Other tokens' keys require the admin role.`,
 	}
 }
 
-// printSecret prints only the token on standard output, so that it can be redirected to a file. Its id and expiry go to standard error.
+// printSecret prints only the token on standard output, so that it can be redirected to a file. Its id and expiry go to
+// standard error.
 func printSecret(term *terminal, s wire.Secret) error {
 	until := "forever"
 	if !s.Expires.IsZero() {
@@ -101,10 +106,11 @@ func tokenList(conn *connection, out *output) *cobra.Command {
 }
 
 func tokenRevoke(conn *connection) *cobra.Command {
-	return forceFlag(conn, nameCommand(conn, "revoke NAME", "Revoke an access token, by name or id", "  tarn token revoke dashboard",
-		func(ctx context.Context, n *client.Client, name string) error {
-			return client.Do(ctx, n, wire.ActionRevokeToken, wire.Revoke{Name: name})
-		}), noAdmin,
+	return forceFlag(conn,
+		nameCommand(conn, "revoke NAME", "Revoke an access token, by name or id", "  tarn token revoke dashboard",
+			func(ctx context.Context, n *client.Client, name string) error {
+				return client.Do(ctx, n, wire.ActionRevokeToken, wire.Revoke{Name: name})
+			}), noAdmin,
 		func(ctx context.Context, n *client.Client, name string) error {
 			return client.Do(ctx, n, wire.ActionRevokeToken, wire.Revoke{Name: name, Force: true})
 		})

@@ -38,7 +38,8 @@ AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.
   tarn vault add cloud 's3://lake/archive?region=eu-central-1' --durable`,
 		Args: args(cobra.ExactArgs(2)),
 	}
-	c.Flags().BoolVar(&req.Durable, "durable", false, "the vault is redundant itself, so it may hold the only copy of archived rows")
+	c.Flags().BoolVar(&req.Durable, "durable", false,
+		"the vault is redundant itself, so it may hold the only copy of archived rows")
 	c.Flags().BoolVar(&req.Encrypt, "encrypt", false, "encrypt all data in the vault")
 	c.Flags().StringVar(&keyFile, "key-file", "", "`FILE` file with the key of an existing encrypted vault")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -58,7 +59,8 @@ AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.
 			}
 			fmt.Fprintf(term.stderr, "vault %s is at %s\n", req.Name, req.Place)
 			if added.Foreign {
-				fmt.Fprintln(term.stderr, "the vault belongs to another cluster and is read-only here: tarn backup restore "+req.Name)
+				fmt.Fprintln(term.stderr,
+					"the vault belongs to another cluster and is read-only here: tarn backup restore "+req.Name)
 			}
 			if added.Key != "" && keyFile == "" {
 				fmt.Fprintln(term.stderr, "store this encryption key off-site; the vault cannot be read without it:")

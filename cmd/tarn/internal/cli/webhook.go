@@ -18,7 +18,8 @@ func webhookCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "webhook", Short: "Manage webhooks"})
 	c.AddCommand(
 		webhookCreate(conn, out.terminal), webhookList(conn, out),
-		webhookChange(conn, out.terminal, wire.ActionSkipWebhook, "skip", "Skip the failing batch of a webhook, or the gap that has stopped it", "resumed"),
+		webhookChange(conn, out.terminal, wire.ActionSkipWebhook, "skip",
+			"Skip the failing batch of a webhook, or the gap that has stopped it", "resumed"),
 		webhookChange(conn, out.terminal, wire.ActionDropWebhook, "drop", "Drop a webhook", "dropped"),
 	)
 	return group(c)
@@ -54,7 +55,8 @@ func webhookCreate(conn *connection, term *terminal) *cobra.Command {
 	c.Flags().StringVar(&req.URL, "url", "", "`URL` target of the POST requests")
 	c.Flags().StringVar(&req.Where, "where", "", "`CONDITION` send only the changes whose old or new row matches")
 	c.Flags().StringVar(&req.User, "as", "", "`USER` apply this user's grants, row policies and masks (default: admin)")
-	c.Flags().StringVar(&secretFile, "secret-file", "", "`FILE` read the signing secret (whsec_…) from this file instead of generating it")
+	c.Flags().StringVar(&secretFile, "secret-file", "",
+		"`FILE` read the signing secret (whsec_…) from this file instead of generating it")
 	return c
 }
 
@@ -86,7 +88,9 @@ func webhookList(conn *connection, out *output) *cobra.Command {
 	})
 }
 
-func webhookChange(conn *connection, term *terminal, action wire.Action[wire.WebhookName, wire.None], verb, help, done string) *cobra.Command {
+func webhookChange(
+	conn *connection, term *terminal, action wire.Action[wire.WebhookName, wire.None], verb, help, done string,
+) *cobra.Command {
 	return &cobra.Command{
 		Use:     verb + " TABLE NAME",
 		Short:   help,

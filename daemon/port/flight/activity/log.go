@@ -49,7 +49,8 @@ func (e *Entry) isValid() bool {
 	return e.Error == nil || (e.Plan.Kind != "" && slices.Contains(executionErrors, e.Error.Code))
 }
 
-// redactInvalid returns the text for the log of a statement that is not valid. Names are kept only if the error shows that it parsed.
+// redactInvalid returns the text for the log of a statement that is not valid. Names are kept only if the error shows
+// that it parsed.
 func (e *Entry) redactInvalid() string {
 	if (e.Plan.Kind != "" && e.Error.State != "") || slices.Contains(nameErrors, e.Error.Code) {
 		return RedactRejected(e.SQL)
@@ -57,8 +58,8 @@ func (e *Entry) redactInvalid() string {
 	return sql.RedactUnparsed(e.SQL)
 }
 
-// RedactRejected is syntax.RedactRejected, but keeps only the keywords of the query within a write. A node may reject a write before it
-// parses that query.
+// RedactRejected is syntax.RedactRejected, but keeps only the keywords of the query within a write. A node may reject a
+// write before it parses that query.
 func RedactRejected(text string) string {
 	text = syntax.RedactRejected(text)
 	if st := syntax.First(text); st.IsWrite() {
@@ -73,7 +74,8 @@ func RedactRejected(text string) string {
 
 // nameErrors are errors about the objects that a parsed statement names.
 var nameErrors = []fault.Code{
-	fault.TableNotFound, fault.TableExists, fault.ColumnNotFound, fault.VersionNotFound, fault.PermissionDenied, fault.Archived, fault.Held,
+	fault.TableNotFound, fault.TableExists, fault.ColumnNotFound, fault.VersionNotFound, fault.PermissionDenied,
+	fault.Archived, fault.Held,
 }
 
 // executionErrors are the errors of valid statements.
@@ -98,7 +100,8 @@ const (
 	maxLogBytes   = 16 << 20
 )
 
-// Log buffers finished statements until they are written. It drops statements while it has 16 MiB. It is safe for concurrent use.
+// Log buffers finished statements until they are written. It drops statements while it has 16 MiB. It is safe for
+// concurrent use.
 type Log struct {
 	Due     job.Signal   // is sent when a quarter of the buffer is used
 	Dropped atomic.Int64 // statements that were not stored

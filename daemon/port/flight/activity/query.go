@@ -127,8 +127,8 @@ func (q *Query) SetPlan(p Plan) {
 	}
 }
 
-// SetCommitted records that a write has taken effect, so that it is logged as a success even if its result is lost. A replay only
-// fetches the result of an earlier attempt, and is not logged.
+// SetCommitted records that a write has taken effect, so that it is logged as a success even if its result is lost. A
+// replay only fetches the result of an earlier attempt, and is not logged.
 func (q *Query) SetCommitted(isReplay bool) {
 	if q != nil {
 		q.isCommitted.Store(true)
@@ -164,7 +164,9 @@ func (q *Query) Text() string {
 }
 
 // Begin registers a statement, which Kill ends with cancel. key may be "". The caller must call End.
-func (r *Registry) Begin(ctx context.Context, user string, key wire.SessionKey, cancel context.CancelCauseFunc) (context.Context, *Query) {
+func (r *Registry) Begin(
+	ctx context.Context, user string, key wire.SessionKey, cancel context.CancelCauseFunc,
+) (context.Context, *Query) {
 	q := &Query{user: user, started: time.Now(), cancel: cancel}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -249,7 +251,8 @@ type Target struct {
 // killWait limits how long Kill waits for the outcome of a write.
 const killWait = 2 * time.Second
 
-// Kill cancels a statement with a reason, and waits for the outcome of a write. It returns nil if v does not see the statement.
+// Kill cancels a statement with a reason, and waits for the outcome of a write. It returns nil if v does not see the
+// statement.
 func (r *Registry) Kill(v Viewer, id string, reason error) *Target {
 	digits, isOwn := strings.CutPrefix(id, r.prefix)
 	number, _ := strconv.ParseInt(digits, 36, 64) // no query has the number 0

@@ -60,7 +60,8 @@ func (r *Registry) open(user string, key wire.SessionKey, state wire.SessionStat
 	case key == "" || len(key) > maxSessionText || (s != nil && s.user != user):
 		return nil, fault.Errorf(fault.InvalidArgument, "the header %s has no valid session key", wire.SessionHeader)
 	case s == nil && r.countSessions(user) >= maxUserSessions:
-		return nil, fault.Errorf(fault.LimitExceeded, "the user has %d sessions on this node", maxUserSessions).WithHint("close other sessions")
+		return nil, fault.Errorf(fault.LimitExceeded, "the user has %d sessions on this node", maxUserSessions).
+			WithHint("close other sessions")
 	case s == nil:
 		s = &session{user: user, wake: make(chan struct{}, 1)}
 		s.setState(state)
@@ -81,9 +82,11 @@ func (r *Registry) countSessions(user string) (n int) {
 	return n
 }
 
-// Await waits for a signal to a session, and registers the session if it is new. After half a minute it returns the zero signal.
-// If ctx ends, the session is removed.
-func (r *Registry) Await(ctx context.Context, user string, key wire.SessionKey, state wire.SessionState) (wire.Signal, error) {
+// Await waits for a signal to a session, and registers the session if it is new. After half a minute it returns the
+// zero signal. If ctx ends, the session is removed.
+func (r *Registry) Await(
+	ctx context.Context, user string, key wire.SessionKey, state wire.SessionState,
+) (wire.Signal, error) {
 	r.mu.Lock()
 	s, err := r.open(user, key, state)
 	if err == nil {
@@ -128,7 +131,8 @@ func (r *Registry) Signal(v Viewer, id int64, signal wire.Signal) (found *Target
 	return found
 }
 
-// Interrupt makes the port cancel a running statement of its session, because the statement may be waiting for its client.
+// Interrupt makes the port cancel a running statement of its session, because the statement may be waiting for its
+// client.
 func (r *Registry) Interrupt(q *Query) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

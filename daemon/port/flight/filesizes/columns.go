@@ -11,7 +11,8 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Columns returns a segment's per-block row counts and column sizes, from which clients size its Parquet and Arrow files.
+// Columns returns a segment's per-block row counts and column sizes, from which clients size its Parquet and Arrow
+// files.
 func (s Source) Columns(ctx context.Context, t *catalog.Snapshot, entry *catalog.Segment) (wire.Layout, error) {
 	seg, err := s.open(ctx, t, entry)
 	if err != nil {
@@ -30,8 +31,8 @@ func (s Source) Columns(ctx context.Context, t *catalog.Snapshot, entry *catalog
 	return out, err
 }
 
-// column returns a column's per-block sizes and statistics from the segment's metadata. Blocks for which the metadata is
-// insufficient are noted, to be measured from their rows later.
+// column returns a column's per-block sizes and statistics from the segment's metadata. Blocks for which the metadata
+// is insufficient are noted, to be measured from their rows later.
 func (s *segment) column(ctx context.Context, f schema.Field) (c wire.ColumnLayout, err error) {
 	if !s.r.Has(f.ID) {
 		return s.nullColumn(f), nil
@@ -96,8 +97,8 @@ func addLeaves(sum []wire.LeafSize, leaves []format.LeafSize) {
 	}
 }
 
-// measureColumn returns a callback that adds a column's null count and sizes in one block to c, computed from its values. With
-// dictionary, it also counts distinct values, because the exported file then uses dictionary encoding.
+// measureColumn returns a callback that adds a column's null count and sizes in one block to c, computed from its
+// values. With dictionary, it also counts distinct values, because the exported file then uses dictionary encoding.
 func measureColumn(f schema.Field, c wire.ColumnLayout, block int, dictionary bool) measure {
 	var leaves []wire.LeafSize
 	if c.Leaves != nil {

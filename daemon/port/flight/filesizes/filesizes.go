@@ -1,7 +1,8 @@
-// Package filesizes computes the uncompressed size of each block of a segment in other file formats, such as Parquet and CSV.
+// Package filesizes computes the uncompressed size of each block of a segment in other file formats, such as Parquet
+// and CSV.
 //
-// Segments store these sizes when they are written (format.Sizes), and the catalog has their sums. Sizes are measured by
-// reading rows only for blocks with deleted rows, columns whose type has changed, and segments without stored sizes.
+// Segments store these sizes when they are written (format.Sizes), and the catalog has their sums. Sizes are measured
+// by reading rows only for blocks with deleted rows, columns whose type has changed, and segments without stored sizes.
 package filesizes
 
 import (
@@ -17,8 +18,8 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Source gives the size computations access to segments. Open opens a segment file. Rows runs a query, whose batches are each
-// valid until the next.
+// Source gives the size computations access to segments. Open opens a segment file. Rows runs a query, whose batches
+// are each valid until the next.
 type Source struct {
 	Open func(context.Context, *catalog.Segment) (*format.Reader, error)
 	Rows func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
@@ -35,7 +36,8 @@ type segment struct {
 	unknown [][]measure // by block
 }
 
-// measure is a pending size computation for a column in a block: add is called with the column's values once they are read.
+// measure is a pending size computation for a column in a block: add is called with the column's values once they are
+// read.
 type measure struct {
 	column string
 	add    func(arrow.Array)
@@ -75,7 +77,8 @@ func (s *segment) keptType(f schema.Field) bool {
 	return arrow.TypeEqual(typeIn(s.r.Schema(), f.ID), f.Type)
 }
 
-// stored returns the per-block sizes that a segment file records for a column; nil if there are none for its current type.
+// stored returns the per-block sizes that a segment file records for a column; nil if there are none for its current
+// type.
 func (s *segment) stored(ctx context.Context, f schema.Field) ([]format.Sizes, error) {
 	if !s.keptType(f) {
 		return nil, nil
@@ -83,7 +86,8 @@ func (s *segment) stored(ctx context.Context, f schema.Field) ([]format.Sizes, e
 	return s.r.Sizes(ctx, f.ID)
 }
 
-// measure computes the block sizes that the segment's metadata lacks by reading the rows, and reports whether it read any.
+// measure computes the block sizes that the segment's metadata lacks by reading the rows, and reports whether it read
+// any.
 func (s *segment) measure(ctx context.Context) (measured bool, err error) {
 	for block, columns := range s.unknown {
 		if len(columns) == 0 || s.rows[block] == 0 {
@@ -92,8 +96,11 @@ func (s *segment) measure(ctx context.Context) (measured bool, err error) {
 		measured = true
 		s.unknown[block] = nil // frees the dictionaries after this block
 		q := &expr.Query{
-			Table: s.table.Name, At: expr.At{Version: int64(s.table.Version), Table: fmt.Sprint(s.table.ID)},
-			Segments: []string{s.entry.ID.String()}, Blocks: &expr.Blocks{First: block, End: block + 1}, RestrictionID: new(""),
+			Table:         s.table.Name,
+			At:            expr.At{Version: int64(s.table.Version), Table: fmt.Sprint(s.table.ID)},
+			Segments:      []string{s.entry.ID.String()},
+			Blocks:        &expr.Blocks{First: block, End: block + 1},
+			RestrictionID: new(""),
 		}
 		if s.table.Stored {
 			q.Stored = s.table.Schema.ID

@@ -28,7 +28,8 @@ func TestMeasureColumn(t *testing.T) {
 			m.add(a)
 		}
 		if c.Nulls[0] != 0 || c.Nulls[1] != 1 || c.Leaves[1][0] != want {
-			t.Errorf("dictionary %v: nulls %v, sizes %+v; want 1 null and %+v in block 1", dictionary, c.Nulls, c.Leaves, want)
+			t.Errorf("dictionary %v: nulls %v, sizes %+v; want 1 null and %+v in block 1",
+				dictionary, c.Nulls, c.Leaves, want)
 		}
 	}
 }

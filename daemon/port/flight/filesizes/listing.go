@@ -11,8 +11,17 @@ import (
 // Describe converts a segment's catalog entry to its API form, without commit time and path.
 func Describe(t *catalog.Snapshot, seg *catalog.Segment) wire.Segment {
 	out := wire.Segment{
-		ID: seg.ID.String(), Partition: seg.Partition, Rows: seg.LiveRows(), Bytes: seg.Bytes, Level: seg.Level, SchemaID: seg.SchemaID,
-		Added: int64(seg.Added), Hash: seg.Hash, Blocks: format.BlocksOf(seg.Rows), Bounds: Bounds(t, seg), Text: Text(t, seg),
+		ID:        seg.ID.String(),
+		Partition: seg.Partition,
+		Rows:      seg.LiveRows(),
+		Bytes:     seg.Bytes,
+		Level:     seg.Level,
+		SchemaID:  seg.SchemaID,
+		Added:     int64(seg.Added),
+		Hash:      seg.Hash,
+		Blocks:    format.BlocksOf(seg.Rows),
+		Bounds:    Bounds(t, seg),
+		Text:      Text(t, seg),
 	}
 	if seg.Deleted != nil {
 		out.Deleted = seg.Deleted.File.String()
@@ -24,8 +33,8 @@ func Describe(t *catalog.Snapshot, seg *catalog.Segment) wire.Segment {
 	return out
 }
 
-// Bounds returns upper bounds for the file size of the text and nested columns of a segment of t. It reads only the catalog,
-// and returns nil if the catalog lacks the sizes.
+// Bounds returns upper bounds for the file size of the text and nested columns of a segment of t. It reads only the
+// catalog, and returns nil if the catalog lacks the sizes.
 func Bounds(t *catalog.Snapshot, seg *catalog.Segment) *schema.FileBounds {
 	written := t.Schemas[seg.SchemaID]
 	if written == nil {
@@ -43,7 +52,9 @@ func Bounds(t *catalog.Snapshot, seg *catalog.Segment) *schema.FileBounds {
 		case before == nil: // all rows are null
 			sum = sum.Plus(format.BoundsOf(f.Type, format.LeafSize{Entries: rows}, blocks))
 		case !schema.HasLeaves(before):
-			sum = sum.Plus(format.BoundsOf(f.Type, format.LeafSize{Entries: rows, Values: rows, Bytes: rows * longestText(before)}, blocks))
+			sum = sum.Plus(format.BoundsOf(
+				f.Type, format.LeafSize{Entries: rows, Values: rows, Bytes: rows * longestText(before)}, blocks,
+			))
 		case seg.Sizes == schema.FileSizes{}, !arrow.TypeEqual(before, f.Type):
 			return nil
 		}
@@ -54,8 +65,8 @@ func Bounds(t *catalog.Snapshot, seg *catalog.Segment) *schema.FileBounds {
 // longestText returns an upper bound for the text length of a fixed-width value, even after its type is widened.
 func longestText(t arrow.DataType) int { return 48 + schema.BitWidth(t)/2 }
 
-// Text returns the total text length of the values in a segment of t. It reads only the catalog, and returns nil if the catalog
-// lacks the sizes.
+// Text returns the total text length of the values in a segment of t. It reads only the catalog, and returns nil if the
+// catalog lacks the sizes.
 func Text(t *catalog.Snapshot, seg *catalog.Segment) *schema.TextSize {
 	written := t.Schemas[seg.SchemaID]
 	if written == nil || seg.Sizes == (schema.FileSizes{}) || !seg.IsWhole() {

@@ -8,9 +8,11 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// Measure computes a layout only from the rows of each block, which have the given columns. With text it is like Source.Text, otherwise
-// like Source.Columns without dictionaries and bounds.
-func Measure(fields []schema.Field, blocks int, text bool, rowsOf func(block int) iter.Seq2[arrow.RecordBatch, error]) (wire.Layout, error) {
+// Measure computes a layout only from the rows of each block, which have the given columns. With text it is like
+// Source.Text, otherwise like Source.Columns without dictionaries and bounds.
+func Measure(
+	fields []schema.Field, blocks int, text bool, rowsOf func(block int) iter.Seq2[arrow.RecordBatch, error],
+) (wire.Layout, error) {
 	out := emptyLayout(fields, blocks, text)
 	for b := range blocks {
 		var measures []measure

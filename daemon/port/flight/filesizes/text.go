@@ -26,8 +26,8 @@ func (s Source) Text(ctx context.Context, t *catalog.Snapshot, entry *catalog.Se
 	return out, err
 }
 
-// addText adds a column's length as text to each block's total. Blocks without a recorded length are noted, to be measured from
-// their rows later.
+// addText adds a column's length as text to each block's total. Blocks without a recorded length are noted, to be
+// measured from their rows later.
 func (s *segment) addText(ctx context.Context, f schema.Field, blocks []schema.TextSize) error {
 	if !s.r.Has(f.ID) { // the column was added later
 		for b, rows := range s.rows {

@@ -1,7 +1,8 @@
-// Package filtered describes the files of a restricted caller, which have only visible, live rows, granted columns and masked values.
+// Package filtered describes the files of a restricted caller, which have only visible, live rows, granted columns and
+// masked values.
 //
-// Counts and sizes come from queries that run as the caller, never from the statistics of segments. A segment without a visible row
-// has no file. See docs/decisions/0222-filtered-files.md.
+// Counts and sizes come from queries that run as the caller, never from the statistics of segments. A segment without a
+// visible row has no file. See docs/decisions/0222-filtered-files.md.
 package filtered
 
 import (
@@ -45,7 +46,10 @@ const cacheBytes = 32 << 20
 
 // New returns a service with empty caches.
 func New(rows Rows, scan Scan) *Service {
-	return &Service{rows, scan, lru.New[fileKey, int64](cacheBytes), lru.New[fileKey, int64](cacheBytes), lru.New[fileKey, wire.Layout](cacheBytes)}
+	return &Service{
+		rows, scan, lru.New[fileKey, int64](cacheBytes), lru.New[fileKey, int64](cacheBytes),
+		lru.New[fileKey, wire.Layout](cacheBytes),
+	}
 }
 
 // Table is a table version as a restricted caller sees it.
@@ -61,8 +65,16 @@ type Table struct {
 // Describe returns the columns and partition expressions of a restricted caller's files. It has no counts.
 func Describe(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire.TableInfo {
 	info := wire.TableInfo{
-		Name: t.Name, ID: fmt.Sprint(t.ID), Schema: wire.SchemaInfo{ID: t.Schema.ID}, Version: int64(t.Version), Created: t.Created, Committed: t.Commit.Time,
-		LastPurge: int64(t.LastPurge), Restricted: true, Restriction: access.RestrictionID(ctx, view, t), Options: wire.TableOptions{Bucket: t.Options.Bucket},
+		Name:        t.Name,
+		ID:          fmt.Sprint(t.ID),
+		Schema:      wire.SchemaInfo{ID: t.Schema.ID},
+		Version:     int64(t.Version),
+		Created:     t.Created,
+		Committed:   t.Commit.Time,
+		LastPurge:   int64(t.LastPurge),
+		Restricted:  true,
+		Restriction: access.RestrictionID(ctx, view, t),
+		Options:     wire.TableOptions{Bucket: t.Options.Bucket},
 	}
 	a := access.Of(ctx, view, t)
 	for _, f := range t.Schema.Fields {
@@ -79,8 +91,8 @@ func Describe(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wir
 	return info
 }
 
-// Open returns the caller's part of a table version, or nil if the caller may read all of it. The caller must meet access.Select. It fails
-// with fault.PermissionDenied if that part cannot be presented as files.
+// Open returns the caller's part of a table version, or nil if the caller may read all of it. The caller must meet
+// access.Select. It fails with fault.PermissionDenied if that part cannot be presented as files.
 func (s *Service) Open(ctx context.Context, view *catalog.State, t *catalog.Snapshot) (*Table, error) {
 	r := access.Of(ctx, view, t).Restriction(t.Schema, time.Time{})
 	if r == nil {
@@ -96,17 +108,26 @@ func (s *Service) Open(ctx context.Context, view *catalog.State, t *catalog.Snap
 // checkImmutable rejects a restriction that cannot be bound without the current time, because a file must never change.
 func (t *Table) checkImmutable(ctx context.Context, r *expr.Restriction) error {
 	if len(t.Info.Schema.Fields) == 0 {
-		return rights.Denied("permission denied for table %q: version %d has none of the granted columns", t.Info.Name, t.Info.Version)
+		return rights.Denied("permission denied for table %q: version %d has none of the granted columns",
+			t.Info.Name, t.Info.Version)
 	}
 	bind := func(now time.Time) error {
 		r.Now = now
-		_, err := scan.New(ctx, t.snap.WithSegments(nil), &expr.Query{Table: t.Info.Name, Select: t.columns(), Restriction: r}, scan.Options{})
+		_, err := scan.New(
+			ctx,
+			t.snap.WithSegments(nil),
+			&expr.Query{Table: t.Info.Name, Select: t.columns(), Restriction: r},
+			scan.Options{},
+		)
 		return err
 	}
-	if err := bind(time.Time{}); err == nil || bind(time.Now()) != nil { // only a failure needs the second call, to find its cause
+	if err := bind(time.Time{}); err == nil || bind(time.Now()) != nil {
+		// only a failure needs the second call, to find its cause
 		return err
 	}
-	return rights.Denied("table %q cannot be read as files or by row number, because a row policy or mask depends on the current time", t.Info.Name).
+	return rights.Denied(
+		"table %q cannot be read as files or by row number, because a row policy or mask depends on the current time",
+		t.Info.Name).
 		WithHint("query the table with SQL, or ask its owner to replace now() by a constant")
 }
 

@@ -27,21 +27,31 @@ type fileKey struct {
 const keyBytes = 200 // of a cache entry without its value
 
 func (t *Table) keyOf(seg *catalog.Segment) fileKey {
-	return fileKey{restriction: t.Info.Restriction, schema: t.Info.Schema.ID, segment: seg.ID, deleted: seg.DeletedFile()}
+	return fileKey{
+		restriction: t.Info.Restriction,
+		schema:      t.Info.Schema.ID,
+		segment:     seg.ID,
+		deleted:     seg.DeletedFile(),
+	}
 }
 
 func (t *Table) query(seg *catalog.Segment, v catalog.Version, items []expr.Item) *expr.Query {
 	return &expr.Query{
-		Table: t.Info.Name, At: expr.At{Table: t.Info.ID, Version: int64(v)}, Segments: []string{seg.ID.String()}, Select: items, RestrictionID: &t.Info.Restriction,
+		Table:         t.Info.Name,
+		At:            expr.At{Table: t.Info.ID, Version: int64(v)},
+		Segments:      []string{seg.ID.String()},
+		Select:        items,
+		RestrictionID: &t.Info.Restriction,
 	}
 }
 
-// Count returns the visible, live rows of a segment entry. Version v must have the entry and the schema of t. It fails with fault.Archived
-// for an archived segment that the row policy does not rule out.
+// Count returns the visible, live rows of a segment entry. Version v must have the entry and the schema of t. It fails
+// with fault.Archived for an archived segment that the row policy does not rule out.
 func (t *Table) Count(ctx context.Context, seg *catalog.Segment, v catalog.Version) (int64, error) {
 	n, err := t.count(ctx, seg, v)
 	if err == nil && n > 0 && seg.IsArchived() {
-		return 0, fault.Errorf(fault.Archived, "the files of table %q need archived rows", t.Info.Name).WithHint("the owner can run: tarn tier restore %s", t.Info.Name)
+		return 0, fault.Errorf(fault.Archived, "the files of table %q need archived rows", t.Info.Name).
+			WithHint("the owner can run: tarn tier restore %s", t.Info.Name)
 	}
 	return n, err
 }
@@ -54,7 +64,11 @@ func (t *Table) count(ctx context.Context, seg *catalog.Segment, v catalog.Versi
 	if found {
 		return n, nil
 	}
-	for batch, err := range t.rows(context.WithValue(ctx, countingKey{}, true), t.view, t.query(seg, v, []expr.Item{{Expr: &expr.Expr{Op: expr.Count, Args: []*expr.Expr{{Op: expr.Star}}}}})) {
+	for batch, err := range t.rows(
+		context.WithValue(ctx, countingKey{}, true),
+		t.view,
+		t.query(seg, v, []expr.Item{{Expr: &expr.Expr{Op: expr.Count, Args: []*expr.Expr{{Op: expr.Star}}}}}),
+	) {
 		if err != nil {
 			return 0, err
 		}
@@ -69,7 +83,12 @@ func (t *Table) count(ctx context.Context, seg *catalog.Segment, v catalog.Versi
 // Segment describes the file of a segment entry with visible rows. Its size is unknown, so clients request its Layout.
 func (t *Table) Segment(ctx context.Context, seg *catalog.Segment, rows int64) (wire.Segment, error) {
 	out := wire.Segment{
-		ID: seg.ID.String(), Partition: t.partitionOf(seg), Rows: rows, SchemaID: t.Info.Schema.ID, Added: int64(seg.Added), Blocks: format.BlocksOf(seg.Rows),
+		ID:        seg.ID.String(),
+		Partition: t.partitionOf(seg),
+		Rows:      rows,
+		SchemaID:  t.Info.Schema.ID,
+		Added:     int64(seg.Added),
+		Blocks:    format.BlocksOf(seg.Rows),
 	}
 	state, err := t.State(ctx, seg)
 	if state != 0 {
@@ -80,7 +99,8 @@ func (t *Table) Segment(ctx context.Context, seg *catalog.Segment, rows int64) (
 
 // NoFile returns the error for a segment that does not exist or has no visible rows.
 func (t *Table) NoFile(segment string) error {
-	return fault.Errorf(fault.VersionNotFound, "table %q has no file for segment %.40q", t.Info.Name, segment).WithHint("list the table again")
+	return fault.Errorf(fault.VersionNotFound, "table %q has no file for segment %.40q", t.Info.Name, segment).
+		WithHint("list the table again")
 }
 
 // withFile returns the entry of a segment that has visible rows.
@@ -99,8 +119,9 @@ func (t *Table) withFile(ctx context.Context, segment string) (*catalog.Segment,
 // countingKey marks the queries that find out whether a segment has visible rows.
 type countingKey struct{}
 
-// CheckSegments rejects a query under a row policy that names a segment without visible rows, as if the segment did not exist. Otherwise
-// the caller could find the hidden segments and their numbers of blocks. snap is the result of access.Query.
+// CheckSegments rejects a query under a row policy that names a segment without visible rows, as if the segment did not
+// exist. Otherwise the caller could find the hidden segments and their numbers of blocks. snap is the result of
+// access.Query.
 func (s *Service) CheckSegments(ctx context.Context, view *catalog.State, snap *catalog.Snapshot, q *expr.Query) error {
 	if len(q.Segments) == 0 || q.Restriction == nil || q.Restriction.Where == nil || ctx.Value(countingKey{}) != nil {
 		return nil
@@ -133,11 +154,12 @@ func (t *Table) Layout(ctx context.Context, segment string, text bool) (wire.Lay
 		return layout, nil
 	}
 	blocks := format.BlocksOf(seg.Rows)
-	layout, err := filesizes.Measure(t.Info.Schema.Fields, blocks, text, func(block int) iter.Seq2[arrow.RecordBatch, error] {
-		q := t.query(seg, t.snap.Version, t.columns())
-		q.Blocks = &expr.Blocks{First: block, End: block + 1}
-		return t.rows(ctx, t.view, q)
-	})
+	layout, err := filesizes.Measure(t.Info.Schema.Fields, blocks, text,
+		func(block int) iter.Seq2[arrow.RecordBatch, error] {
+			q := t.query(seg, t.snap.Version, t.columns())
+			q.Blocks = &expr.Blocks{First: block, End: block + 1}
+			return t.rows(ctx, t.view, q)
+		})
 	if err == nil {
 		const columnBytes, blockBytes = 100, 80 // estimates; blockBytes is for each column
 		t.layouts.Put(key, layout, int64(keyBytes+len(t.Info.Schema.Fields)*(columnBytes+blocks*blockBytes)))

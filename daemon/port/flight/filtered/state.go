@@ -12,8 +12,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// State identifies the visible rows that were deleted from a segment entry, and is 0 if there are none. It is a hash of their ranks among
-// the segment's visible rows, so it depends neither on hidden rows nor on their deletion.
+// State identifies the visible rows that were deleted from a segment entry, and is 0 if there are none. It is a hash of
+// their ranks among the segment's visible rows, so it depends neither on hidden rows nor on their deletion.
 func (t *Table) State(ctx context.Context, seg *catalog.Segment) (int64, error) {
 	if t.policy == nil || seg.Deleted == nil {
 		return int64(seg.DeletedFile()), nil

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/port/flight/filtered"
 )
 
-// filteredHistory is the part of a table's history that a restricted caller gets: the retained versions since the last schema change.
-// So it has no former columns, and policies and masks are known to fit all its versions.
+// filteredHistory is the part of a table's history that a restricted caller gets: the retained versions since the last
+// schema change. So it has no former columns, and policies and masks are known to fit all its versions.
 type filteredHistory struct {
 	*filtered.Table
 	commits []catalog.Commit
@@ -44,13 +44,20 @@ func (h filteredHistory) rowsOf(ctx context.Context, seg *catalog.Segment) (int6
 	return h.Count(ctx, seg, h.commits[end-1].Version)
 }
 
-// entryOf returns the ledger entry of a segment entry, which has no rows unless it is a file. It names only versions of the history.
+// entryOf returns the ledger entry of a segment entry, which has no rows unless it is a file. It names only versions of
+// the history.
 func (h filteredHistory) entryOf(ctx context.Context, seg *catalog.Segment) (wire.Entry, error) {
 	rows, err := h.rowsOf(ctx, seg)
 	if rows == 0 || err != nil {
 		return wire.Entry{}, err
 	}
-	e := wire.Entry{Segment: uint64(seg.ID), Schema: int64(h.Info.Schema.ID), Added: int64(seg.Added), Since: h.firstFrom(seg.Since()), Rows: rows}
+	e := wire.Entry{
+		Segment: uint64(seg.ID),
+		Schema:  int64(h.Info.Schema.ID),
+		Added:   int64(seg.Added),
+		Since:   h.firstFrom(seg.Since()),
+		Rows:    rows,
+	}
 	if seg.Removed != 0 {
 		e.Until = h.firstFrom(seg.Removed)
 	}
@@ -79,14 +86,21 @@ func joined(entries []wire.Entry) (all []wire.Entry) {
 	return all
 }
 
-// filteredLedger is Ledger for a restricted caller. Each entry with visible rows is a data file of its own, without deleted rows.
-func (s Service) filteredLedger(ctx context.Context, view *catalog.State, t *catalog.Snapshot, f *filtered.Table, known string) (wire.Ledger, error) {
+// filteredLedger is Ledger for a restricted caller. Each entry with visible rows is a data file of its own, without
+// deleted rows.
+func (s Service) filteredLedger(
+	ctx context.Context, view *catalog.State, t *catalog.Snapshot, f *filtered.Table, known string,
+) (wire.Ledger, error) {
 	_, commits, entries, err := view.Entries(t.Name, f.Info.ID)
 	if err != nil {
 		return wire.Ledger{}, err
 	}
 	h := newFilteredHistory(f, commits)
-	out := wire.Ledger{Table: f.Info.ID, Name: t.Name, Tag: fmt.Sprint(t.Version, len(h.commits), " ", f.Info.Restriction)}
+	out := wire.Ledger{
+		Table: f.Info.ID,
+		Name:  t.Name,
+		Tag:   fmt.Sprint(t.Version, len(h.commits), " ", f.Info.Restriction),
+	}
 	if known == out.Tag {
 		return out, nil
 	}
@@ -120,8 +134,11 @@ func (s Service) filteredLedger(ctx context.Context, view *catalog.State, t *cat
 	return out, nil
 }
 
-// filteredStored is Stored for a restricted caller. It has no zone maps, and describes each segment's newest entry with visible rows.
-func filteredStored(ctx context.Context, view *catalog.State, t *catalog.Snapshot, f *filtered.Table, segments []string) (list wire.StoredList, _ error) {
+// filteredStored is Stored for a restricted caller. It has no zone maps, and describes each segment's newest entry with
+// visible rows.
+func filteredStored(
+	ctx context.Context, view *catalog.State, t *catalog.Snapshot, f *filtered.Table, segments []string,
+) (list wire.StoredList, _ error) {
 	commits, err := view.History(t.Name)
 	if err != nil {
 		return list, err

@@ -1,5 +1,5 @@
-// Package history gives gateways the facts from which they build Iceberg metadata: the segments of each retained table version,
-// their zone maps, and their deleted rows.
+// Package history gives gateways the facts from which they build Iceberg metadata: the segments of each retained table
+// version, their zone maps, and their deleted rows.
 package history
 
 import (
@@ -25,8 +25,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// Service answers the requests from which gateways build Iceberg metadata, using the newest catalog state. It is safe for
-// concurrent use.
+// Service answers the requests from which gateways build Iceberg metadata, using the newest catalog state. It is safe
+// for concurrent use.
 type Service struct {
 	Cluster string // UUID
 	Read    func(context.Context) (*catalog.State, error)
@@ -76,8 +76,13 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 	}
 	for seg := range changed {
 		out.Entries = append(out.Entries, wire.Entry{
-			Segment: uint64(seg.ID), Schema: int64(seg.SchemaID), Added: int64(seg.Added), Since: int64(seg.Since()), Until: int64(seg.Removed),
-			Rows: seg.Rows, Deleted: seg.Rows - seg.LiveRows(),
+			Segment: uint64(seg.ID),
+			Schema:  int64(seg.SchemaID),
+			Added:   int64(seg.Added),
+			Since:   int64(seg.Since()),
+			Until:   int64(seg.Removed),
+			Rows:    seg.Rows,
+			Deleted: seg.Rows - seg.LiveRows(),
 		})
 	}
 	return out, nil
@@ -85,7 +90,12 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 
 // Staged returns the ledger of a table from catalog.FutureTable.
 func (s Service) Staged(view *catalog.State, t *catalog.Snapshot) wire.Ledger {
-	out := wire.Ledger{Table: fmt.Sprint(t.ID), Name: t.Name, Cluster: s.Cluster, Kept: spans([]catalog.Commit{t.Commit})}
+	out := wire.Ledger{
+		Table:   fmt.Sprint(t.ID),
+		Name:    t.Name,
+		Cluster: s.Cluster,
+		Kept:    spans([]catalog.Commit{t.Commit}),
+	}
 	out.Commits = []wire.Commit{{Version: int64(t.Version), Time: view.Time(), SchemaID: t.Schema.ID}}
 	describe(&out, t)
 	return out
@@ -93,7 +103,11 @@ func (s Service) Staged(view *catalog.State, t *catalog.Snapshot) wire.Ledger {
 
 func describe(out *wire.Ledger, t *catalog.Snapshot) {
 	out.PartitionBy = t.PartitionBy
-	out.Options = wire.TableOptions{PrimaryKey: t.Options.PrimaryKey, Comment: t.Options.Comment, Properties: t.Options.Properties}
+	out.Options = wire.TableOptions{
+		PrimaryKey: t.Options.PrimaryKey,
+		Comment:    t.Options.Comment,
+		Properties: t.Options.Properties,
+	}
 	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
 		out.Schemas = append(out.Schemas, wire.SchemaInfo{ID: id, Fields: t.Schemas[id].Fields})
 	}
@@ -111,7 +125,10 @@ func setHistory(out *wire.Ledger, view *catalog.State, t *catalog.Snapshot, comm
 			out.SnapshotIDs[int64(c.Version)] = c.Snapshot.ID
 		}
 		if c.SnapshotFrom != 0 && endsSnapshot(commits, i) {
-			out.Transactions = append(out.Transactions, wire.VersionRange{First: int64(c.SnapshotFrom), Last: int64(c.Version)})
+			out.Transactions = append(out.Transactions, wire.VersionRange{
+				First: int64(c.SnapshotFrom),
+				Last:  int64(c.Version),
+			})
 		}
 	}
 	for _, p := range view.TableStore.PositionsWith(t.ID, wire.CheckpointPrefix) {
@@ -140,15 +157,21 @@ func spans(commits []catalog.Commit) (all []wire.Span) {
 	return all
 }
 
-// shown picks the commits that a gateway presents as Iceberg snapshots: at most 1,000, because engines read the whole list for each
-// query. For a time, engines take the last snapshot before it. So the list has no gap, and a merge that stands for an expired
-// commit has that commit's time.
+// shown picks the commits that a gateway presents as Iceberg snapshots: at most 1,000, because engines read the whole
+// list for each query. For a time, engines take the last snapshot before it. So the list has no gap, and a merge that
+// stands for an expired commit has that commit's time.
 func shown(commits []catalog.Commit, validity []wire.Validity) (some []wire.Commit) {
 	const most = 1000
 	for i := len(commits) - 1; i >= 0 && len(some) < most; i-- {
 		if c := commits[i]; endsSnapshot(commits, i) {
 			operation := cmp.Or(c.SnapshotOperation, c.Operation)
-			some = append(some, wire.Commit{Version: int64(c.Version), Time: c.Time, Operation: operation, SchemaID: c.SchemaID, Snapshot: c.Snapshot})
+			some = append(some, wire.Commit{
+				Version:   int64(c.Version),
+				Time:      c.Time,
+				Operation: operation,
+				SchemaID:  c.SchemaID,
+				Snapshot:  c.Snapshot,
+			})
 		}
 		if i > 0 && validity[i-1].From.Equal(validity[i].From) {
 			continue
@@ -202,7 +225,8 @@ func (s Service) Stored(ctx context.Context, req wire.GetStored) (list wire.Stor
 	return list, nil
 }
 
-var errTooMany = fault.Errorf(fault.LimitExceeded, "the request is for more than %d zone maps", wire.MaxStoredZones).WithHint("split the request")
+var errTooMany = fault.Errorf(fault.LimitExceeded, "the request is for more than %d zone maps", wire.MaxStoredZones).
+	WithHint("split the request")
 
 // zoneOf returns a column's zone map, converted to the column's type in t.
 func zoneOf(t *catalog.Snapshot, seg *catalog.Segment, f schema.Field) wire.Zone {
@@ -221,9 +245,9 @@ func zoneOf(t *catalog.Snapshot, seg *catalog.Segment, f schema.Field) wire.Zone
 	return wire.Zone{Known: known, Nulls: z.Nulls, Min: z.Min, Max: z.Max}
 }
 
-// Deleted returns a segment's deletion bitmap as of a table version. For an archived segment it returns a placeholder with the
-// same count, because DuckDB also reads the delete files of pruned partitions. The placeholder is never applied, because a
-// restored segment has another id.
+// Deleted returns a segment's deletion bitmap as of a table version. For an archived segment it returns a placeholder
+// with the same count, because DuckDB also reads the delete files of pruned partitions. The placeholder is never
+// applied, because a restored segment has another id.
 func (s Service) Deleted(ctx context.Context, req wire.GetDeleted) (out wire.DeletedRows, _ error) {
 	view, err := s.Read(ctx)
 	if err != nil {
@@ -238,10 +262,13 @@ func (s Service) Deleted(ctx context.Context, req wire.GetDeleted) (out wire.Del
 		return out, err
 	}
 
-	i := slices.IndexFunc(entries, func(seg *catalog.Segment) bool { return int64(seg.Since()) == req.Since && seg.Deleted != nil })
+	i := slices.IndexFunc(entries, func(seg *catalog.Segment) bool {
+		return int64(seg.Since()) == req.Since && seg.Deleted != nil
+	})
 	switch {
 	case i < 0:
-		return out, fault.Errorf(fault.VersionNotFound, "table %q does not keep rows of segment %s that were deleted in version %d", t.Name, req.Segment, req.Since)
+		return out, fault.Errorf(fault.VersionNotFound,
+			"table %q does not keep rows of segment %s that were deleted in version %d", t.Name, req.Segment, req.Since)
 	case entries[i].DeletedFile() == 0:
 		first := roaring.New()
 		first.AddRange(0, uint64(entries[i].Deleted.Rows))

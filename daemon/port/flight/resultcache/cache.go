@@ -1,4 +1,5 @@
-// Package resultcache keeps the results of deterministic queries in memory, as the messages that were sent to the client.
+// Package resultcache keeps the results of deterministic queries in memory, as the messages that were sent to the
+// client.
 //
 //	entry := cache.Open(key, sources)
 //	defer entry.Close()
@@ -7,8 +8,8 @@
 //	}
 //	// Run the query, call entry.Append for each message, and entry.Store at the end.
 //
-// Nothing is ever invalidated: an entry is a hit only if the query resolves to the same table versions and views as before. Decision
-// 0189 has the reasons.
+// Nothing is ever invalidated: an entry is a hit only if the query resolves to the same table versions and views as
+// before. Decision 0189 has the reasons.
 package resultcache
 
 import (
@@ -19,8 +20,8 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// Cache is a segmented LRU cache: results that were never hit are evicted first, so a stream of unique lookups does not displace
-// a dashboard. It is safe for concurrent use.
+// Cache is a segmented LRU cache: results that were never hit are evicted first, so a stream of unique lookups does not
+// displace a dashboard. It is safe for concurrent use.
 type Cache struct {
 	limit int64
 
@@ -72,7 +73,8 @@ type Entry struct {
 	element *list.Element
 }
 
-// Open returns the entry of a query: a hit, or else an empty entry in which to record the result. The caller must close it.
+// Open returns the entry of a query: a hit, or else an empty entry in which to record the result. The caller must close
+// it.
 func (c *Cache) Open(key string, sources Sources) *Entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,7 +141,8 @@ func (e *Entry) Close() {
 	e.release()
 }
 
-// grow accounts for more bytes of a recording, and evicts other entries to make room. If that fails, it drops the recording.
+// grow accounts for more bytes of a recording, and evicts other entries to make room. If that fails, it drops the
+// recording.
 func (e *Entry) grow(bytes int) bool {
 	c := e.cache
 	more := int64(bytes)

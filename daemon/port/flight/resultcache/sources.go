@@ -17,8 +17,9 @@ import (
 // Sources are the table versions and views that a query reads, directly or through views.
 type Sources []source
 
-// source identifies a table version or a view by its immutable catalog object. That is stricter than an id and a version number,
-// which also stay the same when rows are archived or a view is replaced. Weak pointers keep no old catalog state in memory.
+// source identifies a table version or a view by its immutable catalog object. That is stricter than an id and a
+// version number, which also stay the same when rows are archived or a view is replaced. Weak pointers keep no old
+// catalog state in memory.
 type source struct {
 	table weak.Pointer[catalog.Snapshot]
 	view  weak.Pointer[wire.View]
@@ -27,9 +28,9 @@ type source struct {
 // maxViewBytes limits the total text of a query's views, because each execution scans it.
 const maxViewBytes = 64 << 10
 
-// Resolve returns the sources of a query in a catalog state. ok is false if its result must not be cached: query is nil, or one of its views
-// is not deterministic, or a name is something other than the current version of a table or view of which the caller may read all.
-// A table with tags is not cached either, because its reads are audited.
+// Resolve returns the sources of a query in a catalog state. ok is false if its result must not be cached: query is
+// nil, or one of its views is not deterministic, or a name is something other than the current version of a table or
+// view of which the caller may read all. A table with tags is not cached either, because its reads are audited.
 func Resolve(ctx context.Context, state *catalog.State, query *sql.Cacheable) (_ Sources, ok bool) {
 	r := &resolver{ctx: ctx, state: state}
 	ok = r.addQuery(query)

@@ -36,8 +36,8 @@ func AuditEntries(batch arrow.RecordBatch) []wire.AuditEntry {
 	for row := range all {
 		e := &all[row]
 		for i, field := range []any{
-			&e.Time, &e.Last, &e.Number, &e.Times, &e.User, &e.Credential, &e.Via, &e.Change, &e.Object, &e.Columns, &e.Detail, &e.Query,
-			&e.Version, &e.Added, &e.Deleted, &e.Previous, &e.Hash,
+			&e.Time, &e.Last, &e.Number, &e.Times, &e.User, &e.Credential, &e.Via, &e.Change, &e.Object, &e.Columns,
+			&e.Detail, &e.Query, &e.Version, &e.Added, &e.Deleted, &e.Previous, &e.Hash,
 		} {
 			if !batch.Column(i).IsNull(row) {
 				readCell(batch.Column(i), row, field)

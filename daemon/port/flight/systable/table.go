@@ -55,7 +55,9 @@ func text[T any](name string, value func(T) string) column[T] {
 }
 
 func integer[T any](name string, value func(T) int64) column[T] {
-	return column[T]{name, arrow.PrimitiveTypes.Int64, func(b array.Builder, row T) { b.(*array.Int64Builder).Append(value(row)) }}
+	return column[T]{name, arrow.PrimitiveTypes.Int64, func(b array.Builder, row T) {
+		b.(*array.Int64Builder).Append(value(row))
+	}}
 }
 
 // nullable returns an integer column that is null where a value is not valid.
@@ -80,7 +82,9 @@ func statistic(name string, value func(wire.TableInfo) int64) column[wire.TableI
 }
 
 func float[T any](name string, value func(T) float64) column[T] {
-	return column[T]{name, arrow.PrimitiveTypes.Float64, func(b array.Builder, row T) { b.(*array.Float64Builder).Append(value(row)) }}
+	return column[T]{name, arrow.PrimitiveTypes.Float64, func(b array.Builder, row T) {
+		b.(*array.Float64Builder).Append(value(row))
+	}}
 }
 
 // nullableFloat is nullable for a floating-point column.
@@ -97,16 +101,20 @@ func millis[T any](name string, value func(T) time.Duration) column[T] {
 }
 
 func flag[T any](name string, value func(T) bool) column[T] {
-	return column[T]{name, arrow.FixedWidthTypes.Boolean, func(b array.Builder, row T) { b.(*array.BooleanBuilder).Append(value(row)) }}
+	return column[T]{name, arrow.FixedWidthTypes.Boolean, func(b array.Builder, row T) {
+		b.(*array.BooleanBuilder).Append(value(row))
+	}}
 }
 
 // instant returns a column in which the zero time is null.
 func instant[T any](name string, value func(T) time.Time) column[T] {
-	return column[T]{name, &arrow.TimestampType{Unit: arrow.Microsecond, TimeZone: "UTC"}, func(b array.Builder, row T) {
-		if v := value(row); !v.IsZero() {
-			b.(*array.TimestampBuilder).Append(arrow.Timestamp(v.UnixMicro()))
-		} else {
-			b.AppendNull()
-		}
-	}}
+	return column[T]{
+		name, &arrow.TimestampType{Unit: arrow.Microsecond, TimeZone: "UTC"}, func(b array.Builder, row T) {
+			if v := value(row); !v.IsZero() {
+				b.(*array.TimestampBuilder).Append(arrow.Timestamp(v.UnixMicro()))
+			} else {
+				b.AppendNull()
+			}
+		},
+	}
 }

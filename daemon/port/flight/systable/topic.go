@@ -22,7 +22,8 @@ type ConsumerOffset struct {
 	Committed   time.Time
 }
 
-// Lag returns the number of offsets that the group has not consumed, without deleted records at the start of the partition.
+// Lag returns the number of offsets that the group has not consumed, without deleted records at the start of the
+// partition.
 func (c ConsumerOffset) Lag() int64 { return max(0, c.End-max(c.Offset, c.Start)) }
 
 // Topics is the table system.topics.

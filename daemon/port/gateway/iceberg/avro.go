@@ -13,8 +13,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// avro is a buffer in the binary encoding of Apache Avro 1.12. No library is used, because they write random sync markers and
-// unordered maps, so files would differ between nodes.
+// avro is a buffer in the binary encoding of Apache Avro 1.12. No library is used, because they write random sync
+// markers and unordered maps, so files would differ between nodes.
 type avro []byte
 
 func (a *avro) long(v int64) { *a = binary.AppendVarint(*a, v) }
@@ -65,10 +65,12 @@ func (a *avro) someArray(m items) {
 	a.long(0)
 }
 
-// value writes a partition value, given as by partitionField.key, in Avro encoding. t is its Iceberg type (see FileType).
+// value writes a partition value, given as by partitionField.key, in Avro encoding. t is its Iceberg type (see
+// FileType).
 func (a *avro) value(t arrow.DataType, key []byte) {
 	switch t := t.(type) {
-	case *arrow.BooleanType, *arrow.Float32Type, *arrow.Float64Type, arrow.ExtensionType: // a UUID is the only extension type
+	case *arrow.BooleanType, *arrow.Float32Type, *arrow.Float64Type, arrow.ExtensionType:
+		// a UUID is the only extension type
 		*a = append(*a, key...)
 	case *arrow.StringType, *arrow.BinaryType:
 		a.text(string(key))
@@ -127,7 +129,9 @@ func arrayOf(id int, typ any) object { return object{"type": "array", "items": t
 
 // byField returns the Avro schema of an Iceberg map keyed by field id. The value's own field id is keyID+1.
 func byField(keyID int, typ string) object {
-	pair := record(fmt.Sprintf("k%d_v%d", keyID, keyID+1), required(keyID, "key", "int"), required(keyID+1, "value", typ))
+	pair := record(
+		fmt.Sprintf("k%d_v%d", keyID, keyID+1), required(keyID, "key", "int"), required(keyID+1, "value", typ),
+	)
 	return object{"type": "array", "logicalType": "map", "items": pair}
 }
 
@@ -150,7 +154,12 @@ func avroType(t arrow.DataType, id int) any {
 		return object{"type": "long", "logicalType": logical, "adjust-to-utc": t.TimeZone != ""}
 	case *arrow.Decimal128Type:
 		return object{
-			"type": "fixed", "name": fmt.Sprintf("decimal_%d", id), "size": part.DecimalWidth(t.Precision), "logicalType": "decimal", "precision": t.Precision, "scale": t.Scale,
+			"type":        "fixed",
+			"name":        fmt.Sprintf("decimal_%d", id),
+			"size":        part.DecimalWidth(t.Precision),
+			"logicalType": "decimal",
+			"precision":   t.Precision,
+			"scale":       t.Scale,
 		}
 	}
 	return primitiveName(t)

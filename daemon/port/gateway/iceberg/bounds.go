@@ -16,8 +16,8 @@ import (
 
 var be, le = binary.BigEndian, binary.LittleEndian
 
-// FileKey converts a zone map key from a column's stored type to its Iceberg type (see FileType). It returns nil if the key
-// cannot be converted.
+// FileKey converts a zone map key from a column's stored type to its Iceberg type (see FileType). It returns nil if the
+// key cannot be converted.
 func FileKey(stored arrow.DataType, key []byte) []byte {
 	if len(key) == 0 {
 		return key
@@ -101,8 +101,8 @@ func bounds(stored arrow.DataType, z wire.Zone) (lower, upper []byte) {
 	return single(t, low), single(t, high)
 }
 
-// floatBounds encodes a float column's Iceberg bounds. A column with NaN gets none, because its zone map then lacks the largest
-// number.
+// floatBounds encodes a float column's Iceberg bounds. A column with NaN gets none, because its zone map then lacks the
+// largest number.
 func floatBounds(t arrow.DataType, low, high float64) (lower, upper []byte) {
 	if math.IsNaN(high) {
 		return nil, nil
@@ -121,8 +121,8 @@ func floatBytes(t arrow.DataType, v float64) []byte {
 	return le.AppendUint64(nil, math.Float64bits(v))
 }
 
-// validPrefix returns the longest prefix of b that is valid UTF-8. Zone maps truncate strings at any byte, and Iceberg's Java
-// planner fails on such a bound.
+// validPrefix returns the longest prefix of b that is valid UTF-8. Zone maps truncate strings at any byte, and
+// Iceberg's Java planner fails on such a bound.
 func validPrefix(b []byte) []byte {
 	for !utf8.Valid(b) {
 		b = b[:len(b)-1]
@@ -130,7 +130,8 @@ func validPrefix(b []byte) []byte {
 	return b
 }
 
-// upperText turns a truncated string bound into a valid UTF-8 upper bound that is at least b, or returns nil if there is none.
+// upperText turns a truncated string bound into a valid UTF-8 upper bound that is at least b, or returns nil if there
+// is none.
 func upperText(b []byte) []byte {
 	prefix := validPrefix(b)
 	if len(prefix) == len(b) {

@@ -9,11 +9,12 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// After a restart, a streaming job walks back through the ancestors of the current snapshot until it finds its own last commit. Tarn shows
-// only the newest versions, so the job would commit its last checkpoint again. Therefore a position keeps that commit's summary, and the
-// metadata shows it as the oldest ancestor.
+// After a restart, a streaming job walks back through the ancestors of the current snapshot until it finds its own last
+// commit. Tarn shows only the newest versions, so the job would commit its last checkpoint again. Therefore a position
+// keeps that commit's summary, and the metadata shows it as the oldest ancestor.
 
-// streamingJobs lists, for each engine, the summary properties that identify a job, followed by its checkpoint property.
+// streamingJobs lists, for each engine, the summary properties that identify a job, followed by its checkpoint
+// property.
 var streamingJobs = [][]string{
 	{"flink.job-id", "flink.operator-id", "flink.max-committed-checkpoint-id"},
 	{"spark.sql.streaming.queryId", "spark.sql.streaming.epochId"},
@@ -38,7 +39,8 @@ func checkpointOf(summary wire.Properties) *wire.MovePosition {
 	return nil
 }
 
-// withCheckpoints inserts an ancestor without changes for each job whose last snapshot is not an ancestor of the newest snapshot.
+// withCheckpoints inserts an ancestor without changes for each job whose last snapshot is not an ancestor of the newest
+// snapshot.
 func (t *Table) withCheckpoints(snapshots []snapshotJSON) []snapshotJSON {
 	first := len(snapshots) - 1
 	for first > 0 && snapshots[first].Parent == snapshots[first-1].ID {

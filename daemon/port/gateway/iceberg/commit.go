@@ -62,14 +62,18 @@ type outcome struct {
 	isReset    bool       // the branch main is set before the first new snapshot
 }
 
-// upkeep has the updates without an effect, because Tarn computes statistics itself, and its retention decides which versions remain.
+// upkeep has the updates without an effect, because Tarn computes statistics itself, and its retention decides which
+// versions remain.
 var upkeep = []string{
-	"remove-snapshots", "remove-schemas", "remove-partition-specs", "set-statistics", "remove-statistics", "set-partition-statistics", "remove-partition-statistics",
+	"remove-snapshots", "remove-schemas", "remove-partition-specs", "set-statistics", "remove-statistics",
+	"set-partition-statistics", "remove-partition-statistics",
 }
 
 func (r CommitRequest) outcome(t *Table) (*outcome, error) {
 	o := &outcome{table: t, properties: wire.PropertyChanges{}}
-	if slices.ContainsFunc(r.Updates, func(u update) bool { return u.Action == "remove-snapshot-ref" && u.Ref == "main" }) {
+	if slices.ContainsFunc(r.Updates, func(u update) bool {
+		return u.Action == "remove-snapshot-ref" && u.Ref == "main"
+	}) {
 		return nil, errReplace
 	}
 	for _, u := range r.Updates {
@@ -160,7 +164,9 @@ func (o *outcome) setRef(u update) error {
 	return nil
 }
 
-var errReplace = unsupported("replacing a table through Iceberg; use INSERT OVERWRITE, or drop the table and create it again")
+var errReplace = unsupported(
+	"replacing a table through Iceberg; use INSERT OVERWRITE, or drop the table and create it again",
+)
 
 // setSchema selects the current schema. -1 is the last added schema.
 func (o *outcome) setSchema(id int) error {
@@ -203,7 +209,9 @@ func (r CommitRequest) Create(bucket, name string, read ReadFile) (c Change, _ e
 	}
 	o.definition.Schema = *o.schema
 	o.definition.Properties = wire.Properties{}.With(o.properties)
-	maps.DeleteFunc(o.definition.Properties, func(name, value string) bool { return value != "" && defaultProperties[name] == value })
+	maps.DeleteFunc(o.definition.Properties, func(name, value string) bool {
+		return value != "" && defaultProperties[name] == value
+	})
 	c.IcebergChange, err = o.definition.Definition(bucket, name)
 	if err != nil {
 		return c, err
@@ -216,7 +224,8 @@ func (r CommitRequest) Create(bucket, name string, read ReadFile) (c Change, _ e
 	return c, err
 }
 
-// Change translates a commit to the table. The error is fault.Conflict if the engine should load the table and try again.
+// Change translates a commit to the table. The error is fault.Conflict if the engine should load the table and try
+// again.
 func (t *Table) Change(r CommitRequest, read ReadFile) (c Change, _ error) {
 	c.IcebergChange = wire.IcebergChange{Name: t.Name, Table: t.Table}
 	o, err := r.outcome(t)
@@ -348,13 +357,18 @@ func (r CommitRequest) check(t *Table, isRollback bool) error {
 			holds   bool
 			failure string
 		}{
-			"assert-table-uuid":                 {strings.EqualFold(q.UUID, t.uuid()), "UUID does not match"},
-			"assert-ref-snapshot-id":            {(q.Ref == "main" && isOnMain) || (q.Ref != "main" && q.Snapshot == nil), "branch " + q.Ref + " has changed"},
-			"assert-last-assigned-field-id":     {q.LastField == s.lastID, "last assigned field id changed"},
-			"assert-current-schema-id":          {q.Schema == icebergID(s.ID), "current schema changed"},
-			"assert-last-assigned-partition-id": {q.LastPartition == t.lastPartitionID(), "last assigned partition id changed"},
-			"assert-default-spec-id":            {q.Spec == 0, "default partition spec changed"},
-			"assert-default-sort-order-id":      {q.Order == t.sortOrder(s).ID, "default sort order changed"},
+			"assert-table-uuid": {strings.EqualFold(q.UUID, t.uuid()), "UUID does not match"},
+			"assert-ref-snapshot-id": {
+				(q.Ref == "main" && isOnMain) || (q.Ref != "main" && q.Snapshot == nil),
+				"branch " + q.Ref + " has changed",
+			},
+			"assert-last-assigned-field-id": {q.LastField == s.lastID, "last assigned field id changed"},
+			"assert-current-schema-id":      {q.Schema == icebergID(s.ID), "current schema changed"},
+			"assert-last-assigned-partition-id": {
+				q.LastPartition == t.lastPartitionID(), "last assigned partition id changed",
+			},
+			"assert-default-spec-id":       {q.Spec == 0, "default partition spec changed"},
+			"assert-default-sort-order-id": {q.Order == t.sortOrder(s).ID, "default sort order changed"},
 		}[q.Type]
 		switch {
 		case !known:

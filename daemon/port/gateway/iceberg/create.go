@@ -37,7 +37,8 @@ func (r CreateRequest) Definition(bucket, name string) (wire.IcebergChange, erro
 	c, err := r.table(name)
 	change := wire.IcebergChange{Name: name, Create: &c}
 	for _, f := range r.Schema.Fields {
-		if r.IsStaged || f.InitialDefault == nil { // a staged table has only its first schema, and no rows that need an initial default
+		if r.IsStaged || f.InitialDefault == nil {
+			// a staged table has only its first schema, and no rows that need an initial default
 			f.InitialDefault = f.WriteDefault
 		}
 		column, later, invalid := newColumn(f, formatOf(r.Properties))
@@ -48,7 +49,8 @@ func (r CreateRequest) Definition(bucket, name string) (wire.IcebergChange, erro
 	return change, cmp.Or(err, CheckLocation(bucket, r.Location))
 }
 
-// table returns the table without its columns. The identifier fields become its primary key, and the leading columns of the sort order its sort key.
+// table returns the table without its columns. The identifier fields become its primary key, and the leading columns of
+// the sort order its sort key.
 func (r CreateRequest) table(name string) (c wire.CreateTable, err error) {
 	c.Name = name
 	c.Options.PrimaryKey, err = primaryKey(&r.Schema)
@@ -72,7 +74,8 @@ func primaryKey(s *icebergfile.Schema) (names []string, _ error) {
 	for _, id := range s.Identifiers {
 		f := s.Column(id)
 		if f == nil {
-			return nil, unsupported("the nested identifier field %q; use a top-level column", strings.Join(pathTo(s.Fields, id), "."))
+			return nil, unsupported("the nested identifier field %q; use a top-level column",
+				strings.Join(pathTo(s.Fields, id), "."))
 		}
 		names = append(names, f.Name)
 	}
@@ -86,7 +89,8 @@ func (r CreateRequest) partitionBy() (texts []string, _ error) {
 		}
 		path := pathTo(r.Schema.Fields, p.Source)
 		if path == nil {
-			return nil, invalid("the partition spec has the field %d, which is not a column or a struct field", p.Source)
+			return nil, invalid("the partition spec has the field %d, which is not a column or a struct field",
+				p.Source)
 		}
 		column, err := r.Schema.Fields[r.columnIndex(path[0])].Column()
 		if err != nil {
@@ -114,7 +118,8 @@ func parseTransform(name string, path schema.Path, column arrow.DataType) schema
 		t.Kind = schema.Identity
 	}
 	t.N, _ = strconv.ParseInt(argument, 10, 64)
-	if d, is := path.TypeIn(column).(*arrow.Decimal128Type); is && t.Kind == schema.Truncate { // Iceberg counts units of the last place
+	if d, is := path.TypeIn(column).(*arrow.Decimal128Type); is && t.Kind == schema.Truncate {
+		// Iceberg counts units of the last place
 		t.Scale = uint8(max(0, d.Scale))
 	}
 	return t

@@ -14,10 +14,12 @@ import (
 	"github.com/tarnlake/tarn/format/files/icebergfile"
 )
 
-// Format version 3 has default values. A column's write-default is its Tarn default. Its initial-default is the default with which it was
-// added, and which the existing rows received. Source: Iceberg Table Spec, "JSON single-value serialization".
+// Format version 3 has default values. A column's write-default is its Tarn default. Its initial-default is the default
+// with which it was added, and which the existing rows received. Source: Iceberg Table Spec, "JSON single-value
+// serialization".
 
-// newColumn returns a field as a column with its initial default, and the change that sets its write default if that differs.
+// newColumn returns a field as a column with its initial default, and the change that sets its write default if that
+// differs.
 func newColumn(f icebergfile.Field, format int) (column schema.Field, later []wire.AlterTable, err error) {
 	column, err = f.Column()
 	err = cmp.Or(checkNoDefaults(f.Type.Children), err)
@@ -50,7 +52,8 @@ func parseDefault(f icebergfile.Field, value json.RawMessage, format int) (schem
 	return d, err
 }
 
-// defaultJSON returns a default for a column of type t. It returns nil unless the default is a constant that Iceberg can represent.
+// defaultJSON returns a default for a column of type t. It returns nil unless the default is a constant that Iceberg
+// can represent.
 func defaultJSON(d schema.Default, t arrow.DataType) any {
 	if d.Value == "" || isNested(t) {
 		return nil

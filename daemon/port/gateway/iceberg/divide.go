@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// Manifests returns a table version's manifests. It fails with fault.VersionNotFound unless the version is a retained snapshot. It reads only
-// the entries of changed leaves.
+// Manifests returns a table version's manifests. It fails with fault.VersionNotFound unless the version is a retained
+// snapshot. It reads only the entries of changed leaves.
 func (t *Table) Manifests(version int64) (all []ManifestRef, _ error) {
 	s, err := t.snapshotSchema(version)
 	if err != nil {
@@ -36,8 +36,9 @@ func (t *Table) Manifests(version int64) (all []ManifestRef, _ error) {
 	return all, nil
 }
 
-// divide joins one group's manifests of leaves into manifests of at most manifestFiles files, and appends them to all. It splits at
-// the highest bit in which segment ids differ, so adding or removing files elsewhere does not move the boundaries.
+// divide joins one group's manifests of leaves into manifests of at most manifestFiles files, and appends them to all.
+// It splits at the highest bit in which segment ids differ, so adding or removing files elsewhere does not move the
+// boundaries.
 func divide(all, leaves []ManifestRef) []ManifestRef {
 	var m ManifestRef
 	for _, leaf := range leaves {
@@ -120,7 +121,8 @@ func (t *Table) filesOf(leaf *trie, versions wire.VersionRange, s *Schema) iter.
 			if fileSchemas[e.Schema] == nil {
 				fileSchemas[e.Schema] = t.Schema(s.fileSchema(t.Schema(int(e.Schema))))
 			}
-			if !emit(File{Data, e, fileSchemas[e.Schema]}) || (e.Deleted > 0 && !emit(File{deletes, e, fileSchemas[e.Schema]})) {
+			if !emit(File{Data, e, fileSchemas[e.Schema]}) ||
+				(e.Deleted > 0 && !emit(File{deletes, e, fileSchemas[e.Schema]})) {
 				return
 			}
 		}

@@ -12,7 +12,8 @@ import (
 	"github.com/tarnlake/tarn/format/files/icebergfile"
 )
 
-// evolution collects the changes that turn the current schema into an engine's new schema. Columns are matched by field id.
+// evolution collects the changes that turn the current schema into an engine's new schema. Columns are matched by field
+// id.
 type evolution struct {
 	current   *Schema
 	old, next *icebergfile.Schema
@@ -30,7 +31,9 @@ func (t *Table) alterations(next *icebergfile.Schema, format int) ([]wire.AlterT
 	if err != nil {
 		return nil, err
 	}
-	changesKey := !slices.Equal(slices.Sorted(slices.Values(e.old.Identifiers)), slices.Sorted(slices.Values(next.Identifiers)))
+	changesKey := !slices.Equal(
+		slices.Sorted(slices.Values(e.old.Identifiers)), slices.Sorted(slices.Values(next.Identifiers)),
+	)
 	if changesKey && e.old.Identifiers != nil {
 		e.alter(wire.AlterTable{Options: &wire.TableOptions{PrimaryKey: []string{}}})
 	}
@@ -63,8 +66,8 @@ func (e *evolution) keepIDs() error {
 	return err
 }
 
-// rename gives the remaining fields among siblings their new names, at any depth. A field whose name passes to another field gets a
-// temporary name first. path leads to the siblings.
+// rename gives the remaining fields among siblings their new names, at any depth. A field whose name passes to another
+// field gets a temporary name first. path leads to the siblings.
 func (e *evolution) rename(path []string, old, next []icebergfile.Field) {
 	to := func(f *icebergfile.Field, name string) {
 		if path == nil {
@@ -75,7 +78,9 @@ func (e *evolution) rename(path []string, old, next []icebergfile.Field) {
 		f.Name = name
 	}
 	for i, f := range old {
-		if slices.ContainsFunc(next, func(other icebergfile.Field) bool { return other.ID != f.ID && strings.EqualFold(other.Name, f.Name) }) {
+		if slices.ContainsFunc(next, func(other icebergfile.Field) bool {
+			return other.ID != f.ID && strings.EqualFold(other.Name, f.Name)
+		}) {
 			to(&old[i], fmt.Sprint("former_field_", f.ID))
 		}
 	}
@@ -202,8 +207,8 @@ func (e *evolution) addColumns() error {
 	return nil
 }
 
-// evolved returns a stored type after a change of its Iceberg type, still with the dropped fields. Unchanged parts keep their stored types,
-// which may be narrower.
+// evolved returns a stored type after a change of its Iceberg type, still with the dropped fields. Unchanged parts keep
+// their stored types, which may be narrower.
 func evolved(stored arrow.DataType, old, next icebergfile.Type) (arrow.DataType, error) {
 	switch {
 	case old.Name != next.Name:
@@ -236,8 +241,8 @@ func evolved(stored arrow.DataType, old, next icebergfile.Type) (arrow.DataType,
 	return next.Nested(children)
 }
 
-// columnNames returns wire.IcebergWrite.Columns. It includes the ids that columns had before an incompatible change of their types, so
-// that the values in older files are converted and not lost.
+// columnNames returns wire.IcebergWrite.Columns. It includes the ids that columns had before an incompatible change of
+// their types, so that the values in older files are converted and not lost.
 func (o *outcome) columnNames() map[int32]string {
 	names := map[int32]string{}
 	for _, s := range o.schemas {
@@ -271,7 +276,8 @@ func (o *outcome) columnNames() map[int32]string {
 	return names
 }
 
-// addNames adds a field and its nested fields. Unless they are retyped, they count as dropped until the final schema names them.
+// addNames adds a field and its nested fields. Unless they are retyped, they count as dropped until the final schema
+// names them.
 func (f field) addNames(to map[int32]string, isRetyped bool) {
 	to[f.id] = ""
 	if isRetyped {

@@ -10,8 +10,9 @@ import (
 	"github.com/tarnlake/tarn/format/files/icebergfile"
 )
 
-// A new field has the id after the highest earlier id, unless an engine has chosen another id. The engine's id must be kept, because Spark goes
-// on to write files with it. If the fields of a table got the ids 1, 2, 5, 3 and 6, in this order, then idsProperty is {"2":5,"3":3}.
+// A new field has the id after the highest earlier id, unless an engine has chosen another id. The engine's id must be
+// kept, because Spark goes on to write files with it. If the fields of a table got the ids 1, 2, 5, 3 and 6, in this
+// order, then idsProperty is {"2":5,"3":3}.
 
 // maxFieldID leaves room for later fields below the ids that Iceberg reserves.
 const maxFieldID = 1 << 30
@@ -45,7 +46,8 @@ func (n numbering) choices(ids []int32) (map[int]int32, error) {
 		case id > maxFieldID || (i > 0 && id == sorted[i-1]):
 			return nil, invalid("the field id %d is used twice, or is above %d", id, maxFieldID)
 		case id <= n.lastID:
-			return nil, unsupported("restoring a dropped field: a new field has the id %d, but needs an id above %d", id, n.lastID)
+			return nil, unsupported("restoring a dropped field: a new field has the id %d, but needs an id above %d",
+				id, n.lastID)
 		}
 	}
 

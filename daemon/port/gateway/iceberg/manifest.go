@@ -47,8 +47,8 @@ func (r *valueRange) add(key []byte) {
 	}
 }
 
-// Manifest encodes a manifest, given the details of each of its files. It fails with fault.Unsupported if Iceberg's type cannot
-// represent a partition value.
+// Manifest encodes a manifest, given the details of each of its files. It fails with fault.Unsupported if Iceberg's
+// type cannot represent a partition value.
 func (t *Table) Manifest(m Manifest, details []Details) ([]byte, Summary, error) {
 	s := m.Files[0].Schema
 	sum := Summary{partitions: make([]valueRange, len(t.spec))}
@@ -69,8 +69,12 @@ func (t *Table) Manifest(m Manifest, details []Details) ([]byte, Summary, error)
 	}
 
 	file := container(t.entrySchema(s, m.format), map[string]string{
-		"schema": jsonText(s.json()), "schema-id": fmt.Sprint(icebergID(s.ID)), "partition-spec": jsonText(t.specJSON(s)), "partition-spec-id": "0",
-		"format-version": fmt.Sprint(m.format), "content": []string{"data", "deletes"}[m.kind.content()],
+		"schema":            jsonText(s.json()),
+		"schema-id":         fmt.Sprint(icebergID(s.ID)),
+		"partition-spec":    jsonText(t.specJSON(s)),
+		"partition-spec-id": "0",
+		"format-version":    fmt.Sprint(m.format),
+		"content":           []string{"data", "deletes"}[m.kind.content()],
 	}, entries)
 	sum.length = len(file)
 	return file, sum, nil
@@ -86,12 +90,12 @@ func (f File) records() int64 {
 	return f.Entry.Deleted
 }
 
-// snapshotOf returns the snapshot id for a file's manifest entry: the snapshot that added the file. A data file rendered with a
-// newer schema than its segment's gets the nonexistent id 0, so that ClickHouse takes the schema from the manifest instead of
-// the snapshot.
+// snapshotOf returns the snapshot id for a file's manifest entry: the snapshot that added the file. A data file
+// rendered with a newer schema than its segment's gets the nonexistent id 0, so that ClickHouse takes the schema from
+// the manifest instead of the snapshot.
 //
-// An older file has the version number even if an engine has given that version another id, or the version is inside a transaction.
-// Both facts expire, and must not change the manifest.
+// An older file has the version number even if an engine has given that version another id, or the version is inside a
+// transaction. Both facts expire, and must not change the manifest.
 func (t *Table) snapshotOf(g group, f File) int64 {
 	switch {
 	case g.addedBy != 0:
@@ -117,17 +121,26 @@ func (t *Table) entrySchema(s *Schema, format int) object {
 
 	file := []object{
 		required(134, "content", "int"), required(100, "file_path", "string"), required(101, "file_format", "string"),
-		required(102, "partition", record("r102", partition...)), required(103, "record_count", "long"), required(104, "file_size_in_bytes", "long"),
+		required(102, "partition", record("r102", partition...)), required(103, "record_count", "long"),
+		required(104, "file_size_in_bytes", "long"),
 		optional(108, "column_sizes", byField(117, "long")), optional(109, "value_counts", byField(119, "long")),
-		optional(110, "null_value_counts", byField(121, "long")), optional(137, "nan_value_counts", byField(138, "long")),
+		optional(110, "null_value_counts", byField(121, "long")),
+		optional(137, "nan_value_counts", byField(138, "long")),
 		optional(125, "lower_bounds", byField(126, "bytes")), optional(128, "upper_bounds", byField(129, "bytes")),
 		optional(131, "key_metadata", "bytes"), optional(132, "split_offsets", arrayOf(133, "long")),
-		optional(135, "equality_ids", arrayOf(136, "int")), optional(140, "sort_order_id", "int"), optional(143, "referenced_data_file", "string"),
+		optional(135, "equality_ids", arrayOf(136, "int")), optional(140, "sort_order_id", "int"),
+		optional(143, "referenced_data_file", "string"),
 	}
 	if format == 3 {
-		file = append(file, optional(142, "first_row_id", "long"), optional(144, "content_offset", "long"), optional(145, "content_size_in_bytes", "long"))
+		file = append(
+			file,
+			optional(142, "first_row_id", "long"),
+			optional(144, "content_offset", "long"),
+			optional(145, "content_size_in_bytes", "long"),
+		)
 	}
-	return record("manifest_entry", required(0, "status", "int"), optional(1, "snapshot_id", "long"), optional(3, "sequence_number", "long"),
+	return record("manifest_entry", required(0, "status", "int"), optional(1, "snapshot_id", "long"),
+		optional(3, "sequence_number", "long"),
 		optional(4, "file_sequence_number", "long"), required(2, "data_file", record("r2", file...)))
 }
 
@@ -213,7 +226,10 @@ func (t *Table) ManifestList(version int64, manifests []ManifestRef, summaries [
 	}
 	parent := t.parentOf(version)
 	header := map[string]string{
-		"snapshot-id": fmt.Sprint(t.SnapshotID(version)), "parent-snapshot-id": fmt.Sprint(parent), "sequence-number": fmt.Sprint(version), "format-version": fmt.Sprint(s.Format),
+		"snapshot-id":        fmt.Sprint(t.SnapshotID(version)),
+		"parent-snapshot-id": fmt.Sprint(parent),
+		"sequence-number":    fmt.Sprint(version),
+		"format-version":     fmt.Sprint(s.Format),
 	}
 	if parent == 0 {
 		header["parent-snapshot-id"] = "null"
@@ -225,11 +241,15 @@ func listSchema(format int) object {
 	summary := record("r508", required(509, "contains_null", "boolean"), optional(518, "contains_nan", "boolean"),
 		optional(510, "lower_bound", "bytes"), optional(511, "upper_bound", "bytes"))
 	fields := []object{
-		required(500, "manifest_path", "string"), required(501, "manifest_length", "long"), required(502, "partition_spec_id", "int"),
-		required(517, "content", "int"), required(515, "sequence_number", "long"), required(516, "min_sequence_number", "long"),
+		required(500, "manifest_path", "string"), required(501, "manifest_length", "long"),
+		required(502, "partition_spec_id", "int"),
+		required(517, "content", "int"), required(515, "sequence_number", "long"),
+		required(516, "min_sequence_number", "long"),
 		required(503, "added_snapshot_id", "long"),
-		required(504, "added_files_count", "int"), required(505, "existing_files_count", "int"), required(506, "deleted_files_count", "int"),
-		required(512, "added_rows_count", "long"), required(513, "existing_rows_count", "long"), required(514, "deleted_rows_count", "long"),
+		required(504, "added_files_count", "int"), required(505, "existing_files_count", "int"),
+		required(506, "deleted_files_count", "int"),
+		required(512, "added_rows_count", "long"), required(513, "existing_rows_count", "long"),
+		required(514, "deleted_rows_count", "long"),
 		optional(507, "partitions", arrayOf(508, summary)), optional(519, "key_metadata", "bytes"),
 	}
 	if format == 3 {

@@ -13,8 +13,9 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// Metadata returns the table metadata JSON as of a version, and its file name below Dir. Content and name change as older
-// versions expire. It fails with fault.VersionNotFound unless the version is a retained snapshot. onlyNewest omits older snapshots.
+// Metadata returns the table metadata JSON as of a version, and its file name below Dir. Content and name change as
+// older versions expire. It fails with fault.VersionNotFound unless the version is a retained snapshot. onlyNewest
+// omits older snapshots.
 func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []byte, _ error) {
 	s, err := t.snapshotSchema(version)
 	if err != nil {
@@ -39,8 +40,11 @@ func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []by
 		}
 	}
 	maps.Copy(metadata, object{
-		"last-updated-ms": commits[len(commits)-1].Time.UnixMilli(), "snapshots": snapshots, "snapshot-log": log,
-		"current-snapshot-id": t.SnapshotID(version), "refs": object{"main": object{"snapshot-id": t.SnapshotID(version), "type": "branch"}},
+		"last-updated-ms":     commits[len(commits)-1].Time.UnixMilli(),
+		"snapshots":           snapshots,
+		"snapshot-log":        log,
+		"current-snapshot-id": t.SnapshotID(version),
+		"refs":                object{"main": object{"snapshot-id": t.SnapshotID(version), "type": "branch"}},
 	})
 	text = []byte(jsonText(metadata))
 	return fmt.Sprintf("metadata/%05d-%s.metadata.json", version, nameUUID(text)), text, nil
@@ -54,7 +58,8 @@ type metadataEntryJSON struct {
 	TimeMillis int64  `json:"timestamp-ms"`
 }
 
-// metadataLog lists the metadata files of the newest earlier commits. Files that leave the log need no deletion, because they are not stored.
+// metadataLog lists the metadata files of the newest earlier commits. Files that leave the log need no deletion,
+// because they are not stored.
 func (t *Table) metadataLog(earlier []wire.Commit) []metadataEntryJSON {
 	limit, err := strconv.Atoi(t.Options.Properties[logProperty])
 	if err != nil {
@@ -70,7 +75,13 @@ func (t *Table) metadataLog(earlier []wire.Commit) []metadataEntryJSON {
 // StagedMetadata returns the metadata JSON of a table that a later commit creates. It has no snapshot.
 func (t *Table) StagedMetadata() []byte {
 	metadata := t.definition(t.current())
-	maps.Copy(metadata, object{"last-sequence-number": 0, "last-updated-ms": t.Commits[0].Time.UnixMilli(), "snapshots": []object{}, "snapshot-log": []object{}, "refs": object{}})
+	maps.Copy(metadata, object{
+		"last-sequence-number": 0,
+		"last-updated-ms":      t.Commits[0].Time.UnixMilli(),
+		"snapshots":            []object{},
+		"snapshot-log":         []object{},
+		"refs":                 object{},
+	})
 	return []byte(jsonText(metadata))
 }
 
@@ -84,10 +95,19 @@ func (t *Table) definition(s *Schema) object {
 	}
 	order := t.sortOrder(s)
 	metadata := object{
-		"format-version": t.format(s), "table-uuid": t.uuid(), "location": t.Location(),
-		"last-column-id": s.lastID, "current-schema-id": icebergID(s.ID), "schemas": schemas,
-		"default-spec-id": 0, "partition-specs": []object{{"spec-id": 0, "fields": t.specJSON(s)}}, "last-partition-id": t.lastPartitionID(),
-		"default-sort-order-id": order.ID, "sort-orders": []sortOrder{order}, "properties": t.properties(), "metadata-log": []object{},
+		"format-version":        t.format(s),
+		"table-uuid":            t.uuid(),
+		"location":              t.Location(),
+		"last-column-id":        s.lastID,
+		"current-schema-id":     icebergID(s.ID),
+		"schemas":               schemas,
+		"default-spec-id":       0,
+		"partition-specs":       []object{{"spec-id": 0, "fields": t.specJSON(s)}},
+		"last-partition-id":     t.lastPartitionID(),
+		"default-sort-order-id": order.ID,
+		"sort-orders":           []sortOrder{order},
+		"properties":            t.properties(),
+		"metadata-log":          []object{},
 	}
 	switch t.format(s) {
 	case 1:
@@ -145,8 +165,8 @@ const HintName = "metadata/version-hint.text"
 // HintedName returns the name under which engines without a catalog look for the metadata of a version.
 func HintedName(version int64) string { return fmt.Sprintf("metadata/v%d.metadata.json", version) }
 
-// commitsUpTo returns the commits up to version, which become Iceberg snapshots. If the table's history no longer lists that
-// version's commit, it gets the time of the next listed commit.
+// commitsUpTo returns the commits up to version, which become Iceberg snapshots. If the table's history no longer lists
+// that version's commit, it gets the time of the next listed commit.
 func (t *Table) commitsUpTo(version int64, s *Schema) []wire.Commit {
 	i := sort.Search(len(t.Commits)-1, func(i int) bool { return t.Commits[i].Version >= version })
 	if t.Commits[i].Version == version {
@@ -156,7 +176,14 @@ func (t *Table) commitsUpTo(version int64, s *Schema) []wire.Commit {
 }
 
 // operations maps Tarn's commit operations to Iceberg's. The default is "overwrite".
-var operations = map[string]string{"create": "append", "append": "append", "alter": "append", "undrop": "append", "merge": "replace", "delete": "delete"}
+var operations = map[string]string{
+	"create": "append",
+	"append": "append",
+	"alter":  "append",
+	"undrop": "append",
+	"merge":  "replace",
+	"delete": "delete",
+}
 
 // operation returns the Iceberg operation of a snapshot with the totals n.
 func (t *Table) operation(c wire.Commit, n totals) string {
@@ -171,8 +198,9 @@ func (t *Table) operation(c wire.Commit, n totals) string {
 // missingSnapshot is an id that no snapshot has.
 const missingSnapshot = minSnapshotID - 1
 
-// parentID returns the id of a snapshot's parent. An incremental scan skips an "overwrite", but fails at a missing ancestor. So the parent
-// is missing if the snapshot may include appends: it is a backup that has other changes too, or its operation is unknown.
+// parentID returns the id of a snapshot's parent. An incremental scan skips an "overwrite", but fails at a missing
+// ancestor. So the parent is missing if the snapshot may include appends: it is a backup that has other changes too, or
+// its operation is unknown.
 func (t *Table) parentID(c wire.Commit) int64 {
 	if c.Operation == "restore" || c.Operation == "" {
 		return missingSnapshot
@@ -182,13 +210,14 @@ func (t *Table) parentID(c wire.Commit) int64 {
 
 // snapshotJSON and its parts are structs, unlike the rest of the metadata, because a table has up to 1,000 of them.
 type snapshotJSON struct {
-	List       string `json:"manifest-list"`
-	Parent     int64  `json:"parent-snapshot-id,omitempty"` // also if it is not shown, so that an incremental scan fails at a gap
-	Schema     int    `json:"schema-id"`
-	Sequence   int64  `json:"sequence-number,omitempty"` // format version 1 has none
-	ID         int64  `json:"snapshot-id"`
-	Summary    any    `json:"summary"` // a summaryJSON, or wire.Properties
-	TimeMillis int64  `json:"timestamp-ms"`
+	List string `json:"manifest-list"`
+	// also if it is not shown, so that an incremental scan fails at a gap
+	Parent     int64 `json:"parent-snapshot-id,omitempty"`
+	Schema     int   `json:"schema-id"`
+	Sequence   int64 `json:"sequence-number,omitempty"` // format version 1 has none
+	ID         int64 `json:"snapshot-id"`
+	Summary    any   `json:"summary"` // a summaryJSON, or wire.Properties
+	TimeMillis int64 `json:"timestamp-ms"`
 }
 
 type summaryJSON struct {
@@ -214,8 +243,13 @@ func (s summaryJSON) with(own *wire.IcebergSnapshot) any {
 	maps.Copy(all, own.Summary)
 	all["operation"] = s.Operation
 	for name, n := range map[string]int64{
-		"added-data-files": s.AddedFiles, "added-records": s.AddedRows, "total-data-files": s.Files, "total-delete-files": s.DeleteFiles,
-		"total-equality-deletes": s.EqualityDeletes, "total-position-deletes": s.Deleted, "total-records": s.Rows,
+		"added-data-files":       s.AddedFiles,
+		"added-records":          s.AddedRows,
+		"total-data-files":       s.Files,
+		"total-delete-files":     s.DeleteFiles,
+		"total-equality-deletes": s.EqualityDeletes,
+		"total-position-deletes": s.Deleted,
+		"total-records":          s.Rows,
 	} {
 		all[name] = strconv.FormatInt(n, 10)
 	}
@@ -227,8 +261,8 @@ type logEntryJSON struct {
 	TimeMillis int64 `json:"timestamp-ms"`
 }
 
-// snapshots returns a snapshot for each commit, and the snapshot log. The log has only the last snapshot of each millisecond, because
-// DuckDB's time travel breaks ties arbitrarily.
+// snapshots returns a snapshot for each commit, and the snapshot log. The log has only the last snapshot of each
+// millisecond, because DuckDB's time travel breaks ties arbitrarily.
 func (t *Table) snapshots(commits []wire.Commit) (snapshots []snapshotJSON, log []logEntryJSON) {
 	for i, n := range t.totalsOf(commits) {
 		c := commits[i]
@@ -237,8 +271,13 @@ func (t *Table) snapshots(commits []wire.Commit) (snapshots []snapshotJSON, log 
 			Files: n.files, Rows: n.rows, DeleteFiles: n.deleteFiles, Deleted: n.deleted,
 		}
 		snapshots = append(snapshots, snapshotJSON{
-			ID: t.SnapshotID(c.Version), Parent: t.parentID(c), Sequence: c.Version, TimeMillis: c.Time.UnixMilli(), Schema: icebergID(c.SchemaID),
-			List: t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)), Summary: summary.with(c.Snapshot),
+			ID:         t.SnapshotID(c.Version),
+			Parent:     t.parentID(c),
+			Sequence:   c.Version,
+			TimeMillis: c.Time.UnixMilli(),
+			Schema:     icebergID(c.SchemaID),
+			List:       t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)),
+			Summary:    summary.with(c.Snapshot),
 		})
 		if i == len(commits)-1 || commits[i+1].Time.UnixMilli() != c.Time.UnixMilli() {
 			log = append(log, logEntryJSON{t.SnapshotID(c.Version), c.Time.UnixMilli()})

@@ -24,7 +24,8 @@ func ancestors(table *Table, version int64) (found []snapshotJSON) {
 	}
 }
 
-// TestUnlistedVersionHasNoAncestor: the operation of an old version is unknown, so an incremental scan must fail instead of skipping it.
+// TestUnlistedVersionHasNoAncestor: the operation of an old version is unknown, so an incremental scan must fail
+// instead of skipping it.
 func TestUnlistedVersionHasNoAncestor(t *testing.T) {
 	h := newHistory(schemaOf(1, "1 a int32"))
 	h.append(1)

@@ -21,11 +21,11 @@ import (
 //
 // A SEAL is a hash of all other inputs to the content, because engines cache files by their names.
 //
-// The files of a restricted user are below .iceberg/7/RESTRICTION/. There are no delete files, so each deletion of visible rows gives a
-// segment a new data file, data/part-SEGMENT-3-STATE-SEAL.parquet; see wire.Entry.State.
+// The files of a restricted user are below .iceberg/7/RESTRICTION/. There are no delete files, so each deletion of
+// visible rows gives a segment a new data file, data/part-SEGMENT-3-STATE-SEAL.parquet; see wire.Entry.State.
 
-// revision versions the encoding of the generated Iceberg files, and is hashed into their names because engines cache by name.
-// Increment it whenever any file's content changes; TestFilesKeepTheirBytes detects that.
+// revision versions the encoding of the generated Iceberg files, and is hashed into their names because engines cache
+// by name. Increment it whenever any file's content changes; TestFilesKeepTheirBytes detects that.
 const revision = 3
 
 // Prefix returns the S3 key prefix for a table's Iceberg files, given the table id.
@@ -34,7 +34,8 @@ func Prefix(table string) string { return wire.IcebergRoot + table + "/" }
 var generated = regexp.MustCompile(`(^|/)(data/(part|deletes)-[0-9a-f]{8}-[0-9a-f]{8}-\d+-[^/]*|` +
 	`metadata/(snap-\d+-[0-9a-f]{12}(-v\d)?\.avro|manifest-\d-[^/]*|[^/]*\.metadata\.json(\.gz)?|version-hint\.text))$`)
 
-// IsUpload reports whether a key is in the location of a table, and cannot be one of the files above. Engines write such keys.
+// IsUpload reports whether a key is in the location of a table, and cannot be one of the files above. Engines write
+// such keys.
 func IsUpload(key string) bool {
 	_, name, ok := wire.SplitIcebergKey(key)
 	return ok && !generated.MatchString(name)
@@ -59,7 +60,8 @@ func (t *Table) ListName(version int64, s *Schema) string {
 	return fmt.Sprintf("metadata/snap-%d-%s.avro", version, s.seal())
 }
 
-// FindList returns the table version for a manifest list's file name. It returns false unless that version is a retained snapshot.
+// FindList returns the table version for a manifest list's file name. It returns false unless that version is a
+// retained snapshot.
 func (t *Table) FindList(name string) (version int64, ok bool) {
 	_, _ = fmt.Sscanf(name, "metadata/snap-%d-", &version) // no table has version 0
 	s, err := t.snapshotSchema(version)
@@ -69,7 +71,8 @@ func (t *Table) FindList(name string) (version int64, ok bool) {
 // Kind distinguishes data files from the two kinds of delete file.
 type Kind int
 
-// The kinds of files. Position deletes are Parquet files of format 2, and deletion vectors are Puffin files of format 3.
+// The kinds of files. Position deletes are Parquet files of format 2, and deletion vectors are Puffin files of format
+// 3.
 const (
 	Data Kind = iota
 	PositionDeletes
@@ -87,7 +90,8 @@ type File struct {
 func (t *Table) FileName(f File) string {
 	switch {
 	case f.Kind == Data && t.Restriction != "":
-		return fmt.Sprintf("data/part-%s-%d-%016x-%s.parquet", wire.SegmentID(f.Entry.Segment), f.Schema.ID, uint64(f.Entry.State), f.Schema.seal())
+		return fmt.Sprintf("data/part-%s-%d-%016x-%s.parquet",
+			wire.SegmentID(f.Entry.Segment), f.Schema.ID, uint64(f.Entry.State), f.Schema.seal())
 	case f.Kind == Data:
 		return fmt.Sprintf("data/part-%s-%d-%s.parquet", wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Schema.seal())
 	case f.Kind == PositionDeletes:
@@ -97,7 +101,8 @@ func (t *Table) FileName(f File) string {
 }
 
 func (t *Table) deletesName(f File) string {
-	return fmt.Sprintf("data/deletes-%s-%d-%d-%s", wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Entry.Since, f.Schema.seal())
+	return fmt.Sprintf("data/deletes-%s-%d-%d-%s",
+		wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Entry.Since, f.Schema.seal())
 }
 
 // segmentURLs returns the text before the segment id in the URL of a data file, and the possible texts after it.
@@ -115,8 +120,8 @@ func (t *Table) DataURL(f File) string {
 	return t.Location() + "/" + t.FileName(f)
 }
 
-// FindFile returns the data or delete file with the given name. It returns false unless a retained table version has its
-// segment.
+// FindFile returns the data or delete file with the given name. It returns false unless a retained table version has
+// its segment.
 func (t *Table) FindFile(name string) (File, bool) {
 	_, rest, _ := strings.Cut(name, "-")
 	segment, _ := ParseSegmentID(rest) // no segment has id 0

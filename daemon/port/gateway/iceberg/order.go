@@ -21,25 +21,28 @@ type sortField struct {
 // storedSortField is an element of orderProperty. Its Source is Tarn's field id of a column.
 type storedSortField struct {
 	sortField
-	Path []string `json:"path,omitempty"` // from the column to a nested field, with the names in the table's first schema
+	// from the column to a nested field, with the names in the table's first schema
+	Path []string `json:"path,omitempty"`
 }
 
-// sortOrder returns the order with which an engine has created the table. It is a hint for writers. Tarn's own sort key is not shown,
-// because engines would sort rows that Tarn sorts again, and DuckDB would refuse to write.
+// sortOrder returns the order with which an engine has created the table. It is a hint for writers. Tarn's own sort key
+// is not shown, because engines would sort rows that Tarn sorts again, and DuckDB would refuse to write.
 func (t *Table) sortOrder(s *Schema) sortOrder {
 	var stored []storedSortField
 	_ = json.Unmarshal([]byte(t.Options.Properties[orderProperty]), &stored) // most tables have none
 	order := sortOrder{Fields: []sortField{}}
 	for _, f := range stored {
 		f.Source = t.schemas[0].fieldAt(f.Source, f.Path).id
-		if slices.Contains(s.FieldIDs(), f.Source) { // not after a drop, or after a change to a type that the transform may not accept
+		if slices.Contains(s.FieldIDs(), f.Source) {
+			// not after a drop, or after a change to a type that the transform may not accept
 			order = sortOrder{1, append(order.Fields, f.sortField)}
 		}
 	}
 	return order
 }
 
-// fieldAt returns a column, given its id in Tarn, or the nested field at a path within the column. A missing field has the id 0.
+// fieldAt returns a column, given its id in Tarn, or the nested field at a path within the column. A missing field has
+// the id 0.
 func (s *Schema) fieldAt(column int32, path []string) field {
 	i := s.Stored.ByID(column)
 	if i < 0 {
@@ -62,7 +65,8 @@ func (r CreateRequest) sortBy() (texts []string, order *string, _ error) {
 	for i, key := range r.Order.Fields {
 		path := pathTo(r.Schema.Fields, key.Source)
 		if path == nil {
-			return nil, nil, invalid("the sort order has the field %d, which is not a column or a struct field", key.Source)
+			return nil, nil, invalid("the sort order has the field %d, which is not a column or a struct field",
+				key.Source)
 		}
 		if key.Transform == "identity" && len(path) == 1 && len(texts) == i {
 			texts = append(texts, `"`+path[0]+`" `+key.Direction)

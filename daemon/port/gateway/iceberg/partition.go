@@ -29,13 +29,14 @@ type partitionField struct {
 // periods are the time partition transforms, from coarse to fine.
 var periods = []schema.TransformKind{schema.Year, schema.Month, schema.Day, schema.Hour}
 
-// newSpec returns the Iceberg partition spec. It omits expressions that Iceberg cannot represent, and expressions implied by
-// another, which Iceberg forbids.
+// newSpec returns the Iceberg partition spec. It omits expressions that Iceberg cannot represent, and expressions
+// implied by another, which Iceberg forbids.
 func newSpec(s *schema.Schema, by []schema.Transform) (spec []partitionField) {
 	for i, t := range by {
 		period := slices.Index(periods, t.Kind)
 		finer := func(other schema.Transform) bool {
-			return other.FieldID == t.FieldID && other.Path == t.Path && period >= 0 && slices.Index(periods, other.Kind) > period
+			return other.FieldID == t.FieldID && other.Path == t.Path && period >= 0 &&
+				slices.Index(periods, other.Kind) > period
 		}
 		name := transformName(s, t)
 		if name != "" && !slices.Contains(by[:i], t) && !slices.ContainsFunc(by, finer) {
@@ -59,7 +60,8 @@ func transformName(s *schema.Schema, t schema.Transform) string {
 	stored := t.SourceType(s)
 	if d, is := stored.(*arrow.Decimal128Type); is { // Iceberg counts units of the last place
 		width *= math.Pow10(int(max(d.Scale, -d.Scale)) - int(t.Scale))
-		most = min(most, math.Pow10(int(FileType(d).(*arrow.Decimal128Type).Precision))/4) // so that every value fits the bytes of its type
+		// so that every value fits the bytes of its type
+		most = min(most, math.Pow10(int(FileType(d).(*arrow.Decimal128Type).Precision))/4)
 	}
 	if width > most {
 		return ""
@@ -72,7 +74,12 @@ func (t *Table) specJSON(s *Schema) []object {
 	fields := []object{}
 	for i, name := range t.partitionNames(s) {
 		p := t.spec[i]
-		fields = append(fields, object{"source-id": p.source(s).id, "field-id": p.id, "name": name, "transform": p.transform})
+		fields = append(fields, object{
+			"source-id": p.source(s).id,
+			"field-id":  p.id,
+			"name":      name,
+			"transform": p.transform,
+		})
 	}
 	return fields
 }
@@ -81,7 +88,8 @@ func (t *Table) specJSON(s *Schema) []object {
 func (t *Table) partitionNames(s *Schema) (names []string) {
 	for _, p := range t.spec {
 		name := p.Name(s.Stored)
-		for slices.Contains(names, name) || (s.Stored.Index(name) >= 0 && (p.Kind != schema.Identity || name != p.source(s).name)) {
+		for slices.Contains(names, name) ||
+			(s.Stored.Index(name) >= 0 && (p.Kind != schema.Identity || name != p.source(s).name)) {
 			name += "_"
 		}
 		names = append(names, name)
@@ -102,8 +110,8 @@ func (p partitionField) resultType(s *Schema) arrow.DataType {
 	return p.source(s).typ
 }
 
-// key converts a partition value to a zone map key of the field's result type, or nil for null. A float becomes its Avro encoding
-// instead, because a zone map key loses the sign of -0.
+// key converts a partition value to a zone map key of the field's result type, or nil for null. A float becomes its
+// Avro encoding instead, because a zone map key loses the sign of -0.
 func (p partitionField) key(s *Schema, v schema.PartitionValue) ([]byte, error) {
 	if v.Null {
 		return nil, nil
@@ -132,14 +140,16 @@ func (p partitionField) key(s *Schema, v schema.PartitionValue) ([]byte, error) 
 
 	switch {
 	case n == nil, n.BitLen() >= 128:
-		return nil, fmt.Errorf("partition %s=%s is not a valid value of Iceberg's type %s", p.Name(s.Stored), v.Text, primitiveName(t))
+		return nil, fmt.Errorf("partition %s=%s is not a valid value of Iceberg's type %s",
+			p.Name(s.Stored), v.Text, primitiveName(t))
 	case t.ID() == arrow.DECIMAL128:
 		return decimalKey(decimal128.FromBigInt(n)), nil
 	}
 	return index.IntKey(nil, nearest(n, schema.BitWidth(t))), nil
 }
 
-// timeKey converts a time of day to a zone map key in microseconds. The time may be any number of hours before or after midnight.
+// timeKey converts a time of day to a zone map key in microseconds. The time may be any number of hours before or after
+// midnight.
 func timeKey(text string) ([]byte, error) {
 	var hours, minutes int64
 	var seconds float64
@@ -151,14 +161,14 @@ func timeKey(text string) ([]byte, error) {
 	return index.IntKey(nil, micros), err
 }
 
-// hasNoBounds reports whether manifest lists omit the bounds of a partition field, because none are valid for all engines: Java compares
-// UUIDs as signed numbers, and -0 as less than 0.
+// hasNoBounds reports whether manifest lists omit the bounds of a partition field, because none are valid for all
+// engines: Java compares UUIDs as signed numbers, and -0 as less than 0.
 func (p partitionField) hasNoBounds(s *Schema) bool {
 	return schema.IsUUID(p.resultType(s)) || arrow.IsFloating(p.resultType(s).ID())
 }
 
-// nearest clamps a partition value to a signed integer of the given bit width, so that the hour of an "infinite" timestamp
-// still sorts last.
+// nearest clamps a partition value to a signed integer of the given bit width, so that the hour of an "infinite"
+// timestamp still sorts last.
 func nearest(n *big.Int, bits int) int64 {
 	most := int64(math.MaxInt64) >> (64 - bits)
 	switch {
@@ -170,7 +180,8 @@ func nearest(n *big.Int, bits int) int64 {
 	return n.Int64()
 }
 
-// count returns the years, months, days, hours or timestamp units from 1970 to the time in text, or nil if text is not a time.
+// count returns the years, months, days, hours or timestamp units from 1970 to the time in text, or nil if text is not
+// a time.
 func (p partitionField) count(t arrow.DataType, text string) *big.Int {
 	year, rest, ok := parseTime(text)
 	if !ok {
@@ -195,8 +206,8 @@ func (p partitionField) count(t arrow.DataType, text string) *big.Int {
 	return nanos.Div(nanos, big.NewInt(int64(unit)))
 }
 
-// parseTime reads a partition value such as -0044-03 or 2026-03-01T12:00:00.5Z. rest has the same date in a year near 2000, because
-// time.Time does not hold all years.
+// parseTime reads a partition value such as -0044-03 or 2026-03-01T12:00:00.5Z. rest has the same date in a year near
+// 2000, because time.Time does not hold all years.
 func parseTime(text string) (year int64, rest time.Time, ok bool) {
 	end := len(text)
 	if i := strings.IndexByte(text[min(1, end):], '-'); i >= 0 {

@@ -18,10 +18,13 @@ const (
 	logProperty     = "write.metadata.previous-versions-max"
 )
 
-// defaultProperties choose position deletes, which the node can follow through merges. With the granularity "file", Spark would replace
-// older delete files, and fail if a merge has removed them.
+// defaultProperties choose position deletes, which the node can follow through merges. With the granularity "file",
+// Spark would replace older delete files, and fail if a merge has removed them.
 var defaultProperties = wire.Properties{
-	"write.delete.mode": "merge-on-read", "write.update.mode": "merge-on-read", "write.merge.mode": "merge-on-read", "write.delete.granularity": "partition",
+	"write.delete.mode":        "merge-on-read",
+	"write.update.mode":        "merge-on-read",
+	"write.merge.mode":         "merge-on-read",
+	"write.delete.granularity": "partition",
 }
 
 func (t *Table) properties() wire.Properties {
@@ -39,8 +42,9 @@ func (t *Table) properties() wire.Properties {
 	return all
 }
 
-// format returns the format version of the metadata with the schema s. A table of version 1 has manifests of version 2, which have all the
-// fields that readers use, so that its files keep their names when the node upgrades the table for its first delete file.
+// format returns the format version of the metadata with the schema s. A table of version 1 has manifests of version 2,
+// which have all the fields that readers use, so that its files keep their names when the node upgrades the table for
+// its first delete file.
 func (t *Table) format(s *Schema) int {
 	if s.Format == 2 && t.Options.Properties[formatProperty] == "1" {
 		return 1
@@ -82,10 +86,12 @@ func checkProperty(name, value string) error {
 // RootURL returns the URL below which all tables have their locations. It ends with a slash.
 func RootURL(bucket string) string { return "s3://" + bucket + "/" + wire.IcebergRoot }
 
-// CheckLocation rejects the location of a new table or namespace unless an engine has derived it from the catalog's own.
+// CheckLocation rejects the location of a new table or namespace unless an engine has derived it from the catalog's
+// own.
 func CheckLocation(bucket, location string) error {
 	if location != "" && !strings.HasPrefix(location, RootURL(bucket)) {
-		return unsupported("the location %.300s, because it stores all tables on its own disks; omit the location", location)
+		return unsupported("the location %.300s, because it stores all tables on its own disks; omit the location",
+			location)
 	}
 	return nil
 }

@@ -9,22 +9,25 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Iceberg finds everything by field id, also within nested columns. The catalog of Tarn keeps all schemas that a table ever
-// had, so the ids follow from going through them in order. As in Iceberg's own library, new siblings get their ids before their children:
+// Iceberg finds everything by field id, also within nested columns. The catalog of Tarn keeps all schemas that a table
+// ever had, so the ids follow from going through them in order. As in Iceberg's own library, new siblings get their ids
+// before their children:
 //
 //	schema 1  a int32, s struct<x int32>             a 1, s 2, x 3
 //	schema 2  a int64, s struct<x int32, y string>   y 4; Iceberg reads an int as a long
 //	schema 3  a string, …                            a 5; Iceberg cannot read a long as a string
 //
-// So for Iceberg, schema 3 has dropped a column and added another one. Older segments get new data files that contain the new
-// column.
+// So for Iceberg, schema 3 has dropped a column and added another one. Older segments get new data files that contain
+// the new column.
 
 // Schema is one version of a table's schema, with Iceberg field ids. It is immutable.
 type Schema struct {
 	ID     int
 	Stored *schema.Schema // as Tarn has it
 	File   *schema.Schema // as data files have it
-	Format int            // Iceberg format version of the files: 3 if an engine has asked for it or the table ever had nanosecond timestamps, otherwise 2
+	// Iceberg format version of the files: 3 if an engine has asked for it or the table ever had nanosecond timestamps,
+	// otherwise 2
+	Format int
 
 	columns []column // in the order of Stored
 	numbering
@@ -58,7 +61,13 @@ func numberSchemas(all []wire.SchemaInfo, format int, ids numbering) (numbered [
 
 // next converts the table's next stored schema to an Iceberg schema, reusing the field ids in s where possible.
 func (s *Schema) next(stored *schema.Schema) *Schema {
-	next := &Schema{ID: stored.ID, Stored: stored, File: &schema.Schema{ID: stored.ID}, Format: s.Format, numbering: s.numbering}
+	next := &Schema{
+		ID:        stored.ID,
+		Stored:    stored,
+		File:      &schema.Schema{ID: stored.ID},
+		Format:    s.Format,
+		numbering: s.numbering,
+	}
 	next.hash = sync.OnceValue(func() uint64 { return xxh3.HashString(jsonText(next.json())) })
 	older := make(map[int32]int, len(s.columns))
 	for i, f := range s.Stored.Fields {
@@ -89,7 +98,8 @@ func (s *Schema) next(stored *schema.Schema) *Schema {
 	return next
 }
 
-// number assigns Iceberg field ids to siblings and their nested fields. olds has the previous version of each, whose ids it reuses, or nil.
+// number assigns Iceberg field ids to siblings and their nested fields. olds has the previous version of each, whose
+// ids it reuses, or nil.
 func (s *Schema) number(siblings []arrow.Field, olds []*field) (numbered []field) {
 	for i, f := range siblings {
 		if olds[i] == nil {
@@ -158,8 +168,9 @@ func countsUnits(t arrow.DataType) bool {
 	return !arrow.IsInteger(t.ID()) && FileType(t).ID() == arrow.INT64
 }
 
-// fileSchema returns the id of the schema with which a segment's data file is rendered in a snapshot with schema s. That is the
-// segment's original schema, unless an incompatible type change has since given one of its columns a new Iceberg field id.
+// fileSchema returns the id of the schema with which a segment's data file is rendered in a snapshot with schema s.
+// That is the segment's original schema, unless an incompatible type change has since given one of its columns a new
+// Iceberg field id.
 func (s *Schema) fileSchema(written *Schema) int {
 	id := written.ID
 	had := make(map[int32]bool, len(written.columns))
@@ -220,7 +231,14 @@ func (f field) typeJSON() any {
 	in := f.children
 	switch f.typ.ID() {
 	case arrow.MAP:
-		return object{"type": "map", "key-id": in[0].id, "key": in[0].typeJSON(), "value-id": in[1].id, "value": in[1].typeJSON(), "value-required": false}
+		return object{
+			"type":           "map",
+			"key-id":         in[0].id,
+			"key":            in[0].typeJSON(),
+			"value-id":       in[1].id,
+			"value":          in[1].typeJSON(),
+			"value-required": false,
+		}
 	case arrow.LIST:
 		return object{"type": "list", "element-id": in[0].id, "element": in[0].typeJSON(), "element-required": false}
 	case arrow.STRUCT:

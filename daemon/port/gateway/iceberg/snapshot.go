@@ -21,7 +21,8 @@ type Manifest struct {
 	Files []File // ordered by segment
 }
 
-// ManifestRef describes a manifest without its files. It determines the manifest's name and its counts in a manifest list.
+// ManifestRef describes a manifest without its files. It determines the manifest's name and its counts in a manifest
+// list.
 type ManifestRef struct {
 	group
 	first, last    uint64 // segments
@@ -32,7 +33,16 @@ type ManifestRef struct {
 
 // with returns the manifest of one file.
 func (g group) with(f File) ManifestRef {
-	return ManifestRef{group: g, first: f.Entry.Segment, last: f.Entry.Segment, oldest: f.sequence(), newest: f.sequence(), files: 1, rows: f.records(), hash: f.hash()}
+	return ManifestRef{
+		group:  g,
+		first:  f.Entry.Segment,
+		last:   f.Entry.Segment,
+		oldest: f.sequence(),
+		newest: f.sequence(),
+		files:  1,
+		rows:   f.records(),
+		hash:   f.hash(),
+	}
 }
 
 // extend adds the files of next, which have higher segment ids.
@@ -65,18 +75,22 @@ func (f File) sequence() int64 {
 	return f.Entry.Since
 }
 
-// hash identifies a file within a manifest. A manifest's hash is the sum of its file hashes, so that FindManifest can update it
-// incrementally from version to version.
+// hash identifies a file within a manifest. A manifest's hash is the sum of its file hashes, so that FindManifest can
+// update it incrementally from version to version.
 func (f File) hash() uint64 {
-	return xxh3.Hash(le.AppendUint64(le.AppendUint64(make([]byte, 0, 16), f.Entry.Segment), uint64(f.sequence()^f.Entry.State)))
+	return xxh3.Hash(le.AppendUint64(
+		le.AppendUint64(make([]byte, 0, 16), f.Entry.Segment), uint64(f.sequence()^f.Entry.State),
+	))
 }
 
 const manifestName = "metadata/manifest-%d-%d-%d-%d-%x-%x-%x-%s"
 
-// ManifestName returns a manifest's file name, relative to the table's location. The name encodes the files' kind and schema,
-// the segment id range and a hash, so that FindManifest can rebuild the manifest from it.
+// ManifestName returns a manifest's file name, relative to the table's location. The name encodes the files' kind and
+// schema, the segment id range and a hash, so that FindManifest can rebuild the manifest from it.
 func (t *Table) ManifestName(m ManifestRef) string {
-	return fmt.Sprintf(manifestName, m.kind, m.format, m.schema, m.addedBy, m.first, m.last, m.hash, t.Schema(m.schema).seal()+".avro")
+	return fmt.Sprintf(
+		manifestName, m.kind, m.format, m.schema, m.addedBy, m.first, m.last, m.hash, t.Schema(m.schema).seal()+".avro",
+	)
 }
 
 func has(e wire.Entry, version int64) bool {
@@ -92,8 +106,11 @@ type member struct {
 // FindManifest rebuilds a manifest from its file name. It returns false unless the table still retains all its files.
 func (t *Table) FindManifest(name string) (m Manifest, ok bool) {
 	var first, last, hash uint64
-	_, err := fmt.Sscanf(name, manifestName, &m.kind, &m.format, &m.schema, &m.addedBy, &first, &last, &hash, new(string))
-	valid := (m.format == 2 && (m.kind == Data || m.kind == PositionDeletes)) || (m.format == 3 && (m.kind == Data || m.kind == DeletionVector))
+	_, err := fmt.Sscanf(
+		name, manifestName, &m.kind, &m.format, &m.schema, &m.addedBy, &first, &last, &hash, new(string),
+	)
+	valid := (m.format == 2 && (m.kind == Data || m.kind == PositionDeletes)) ||
+		(m.format == 3 && (m.kind == Data || m.kind == DeletionVector))
 	if err != nil || !valid || t.Schema(m.schema) == nil {
 		return m, false
 	}
@@ -122,7 +139,8 @@ func (t *Table) FindManifest(name string) (m Manifest, ok bool) {
 	return m, false
 }
 
-// members returns the files of the given segments that a manifest with the attributes g lists in some retained table version.
+// members returns the files of the given segments that a manifest with the attributes g lists in some retained table
+// version.
 func (t *Table) members(g group, entries []wire.Entry) (members []member) {
 	spans := map[int64][]wire.Span{} // by written schema
 	for _, e := range entries {
@@ -150,8 +168,8 @@ func (t *Table) members(g group, entries []wire.Entry) (members []member) {
 	return members
 }
 
-// spansWith returns the table version ranges in which a segment that was written with schema id written is rendered with schema
-// id file.
+// spansWith returns the table version ranges in which a segment that was written with schema id written is rendered
+// with schema id file.
 func (t *Table) spansWith(written, file int) (spans []wire.Span) {
 	same := false
 	for i, span := range t.Kept {

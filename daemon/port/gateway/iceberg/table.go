@@ -1,5 +1,5 @@
-// Package iceberg presents a Tarn table as an Apache Iceberg table. It is a pure function from a ledger (the table's retained
-// versions and their segments) to metadata files, which are identical on every node.
+// Package iceberg presents a Tarn table as an Apache Iceberg table. It is a pure function from a ledger (the table's
+// retained versions and their segments) to metadata files, which are identical on every node.
 //
 //	t, err := iceberg.New(bucket, ledger)
 //	_, text, err := t.Metadata(version, false)     // names a manifest list for each version
@@ -7,10 +7,11 @@
 //	body, summary, err := t.Manifest(m, files)     // one of them, after t.Expand
 //	list, err := t.ManifestList(version, manifests, summaries)
 //
-// A transaction is a snapshot, a segment is a data file, and its deleted rows are a delete file. Nothing is stored: each file can
-// be regenerated from its name (see name.go).
+// A transaction is a snapshot, a segment is a data file, and its deleted rows are a delete file. Nothing is stored:
+// each file can be regenerated from its name (see name.go).
 //
-// In the other direction, Table.Change translates the commit of an engine into a change of the Tarn table (see commit.go).
+// In the other direction, Table.Change translates the commit of an engine into a change of the Tarn table (see
+// commit.go).
 //
 // Source: the Iceberg Table Spec, versions 1 to 3. docs/decisions/0154-iceberg-from-the-ledger.md has the reasons.
 package iceberg
@@ -36,8 +37,8 @@ type Table struct {
 	spec    []partitionField
 }
 
-// New builds the Iceberg table from a complete ledger (a table's retained versions and their segments), which it takes over.
-// The table's file URLs point into the given S3 bucket.
+// New builds the Iceberg table from a complete ledger (a table's retained versions and their segments), which it takes
+// over. The table's file URLs point into the given S3 bucket.
 func New(bucket string, ledger wire.Ledger) (*Table, error) {
 	return (&Table{bucket: bucket}).Update(ledger)
 }
@@ -78,7 +79,8 @@ func (t *Table) Schema(id int) *Schema {
 func (t *Table) SchemaAt(version int64) (*Schema, error) {
 	i := sort.Search(len(t.Kept), func(i int) bool { return t.Kept[i].Last >= version })
 	if i == len(t.Kept) || version < t.Kept[i].First {
-		return nil, fault.Errorf(fault.VersionNotFound, "table %q does not retain version %d", t.Name, version).WithHint("tarn table history %s", t.Name)
+		return nil, fault.Errorf(fault.VersionNotFound, "table %q does not retain version %d", t.Name, version).
+			WithHint("tarn table history %s", t.Name)
 	}
 	return t.Schema(t.Kept[i].Schema), nil
 }

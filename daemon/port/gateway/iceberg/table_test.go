@@ -38,7 +38,16 @@ type history struct {
 }
 
 func newHistory(first wire.SchemaInfo, by ...schema.Transform) *history {
-	h := &history{Ledger: wire.Ledger{Cluster: "cluster", Table: "7", Name: "t", Schemas: []wire.SchemaInfo{first}, PartitionBy: by}, rows: map[int64]map[uint64]int64{}}
+	h := &history{
+		Ledger: wire.Ledger{
+			Cluster:     "cluster",
+			Table:       "7",
+			Name:        "t",
+			Schemas:     []wire.SchemaInfo{first},
+			PartitionBy: by,
+		},
+		rows: map[int64]map[uint64]int64{},
+	}
 	h.commit("create", func(int64) {})
 	return h
 }
@@ -52,19 +61,31 @@ func (h *history) commit(operation string, change func(version int64)) {
 			h.rows[version][e.Segment] = e.Deleted
 		}
 	}
-	h.Commits = append(h.Commits, wire.Commit{Version: version, Time: time.Unix(version, 0), Operation: operation, SchemaID: len(h.Schemas)})
+	h.Commits = append(h.Commits, wire.Commit{
+		Version:   version,
+		Time:      time.Unix(version, 0),
+		Operation: operation,
+		SchemaID:  len(h.Schemas),
+	})
 	h.Kept = append(h.Kept, wire.Span{First: version, Last: version, Schema: len(h.Schemas)})
 }
 
 func (h *history) append(segments ...uint64) {
 	h.commit("append", func(version int64) {
 		for _, id := range segments {
-			h.Entries = append(h.Entries, wire.Entry{Segment: id, Schema: int64(len(h.Schemas)), Added: version, Since: version, Rows: 1000})
+			h.Entries = append(h.Entries, wire.Entry{
+				Segment: id,
+				Schema:  int64(len(h.Schemas)),
+				Added:   version,
+				Since:   version,
+				Rows:    1000,
+			})
 		}
 	})
 }
 
-// change ends entry i, or brings its segment back. deleted is the number of deleted rows from now on; -1: the segment is gone.
+// change ends entry i, or brings its segment back. deleted is the number of deleted rows from now on; -1: the segment
+// is gone.
 func (h *history) change(i int, deleted int64) {
 	h.commit("delete", func(version int64) {
 		e := h.Entries[i]
@@ -74,7 +95,14 @@ func (h *history) change(i int, deleted int64) {
 			}
 		}
 		if deleted >= 0 {
-			h.Entries = append(h.Entries, wire.Entry{Segment: e.Segment, Schema: e.Schema, Added: e.Added, Since: version, Rows: e.Rows, Deleted: deleted})
+			h.Entries = append(h.Entries, wire.Entry{
+				Segment: e.Segment,
+				Schema:  e.Schema,
+				Added:   e.Added,
+				Since:   version,
+				Rows:    e.Rows,
+				Deleted: deleted,
+			})
 		}
 	})
 }
@@ -126,7 +154,9 @@ func fileNames(t *Table, m Manifest) (names []string) {
 func randomHistory(seed uint64) *history {
 	random := rand.New(rand.NewPCG(seed, 0))
 	h := newHistory(schemaOf(1, "1 a int32"))
-	changes := [][]string{{"1 a int64"}, {"1 b int64", "2 c date"}, {"1 b string", "2 c date"}, {"1 b string", "2 c timestamp[ns]"}}
+	changes := [][]string{
+		{"1 a int64"}, {"1 b int64", "2 c date"}, {"1 b string", "2 c date"}, {"1 b string", "2 c timestamp[ns]"},
+	}
 	for n := range uint64(40) {
 		switch step := random.IntN(10); {
 		case step < 4 || len(h.Entries) == 0:
@@ -141,12 +171,15 @@ func randomHistory(seed uint64) *history {
 	return h
 }
 
-// TestSnapshots compares each version with its history, and finds each of its files by name after retention has dropped other versions.
+// TestSnapshots compares each version with its history, and finds each of its files by name after retention has dropped
+// other versions.
 func TestSnapshots(t *testing.T) {
 	for seed := range uint64(30) {
 		h := randomHistory(seed)
 		whole := h.table(t, none)
-		thinned := h.table(t, func(v int64) bool { return v != whole.Newest() && xxh3.HashString(fmt.Sprint(seed, v))%3 > 0 })
+		thinned := h.table(t, func(v int64) bool {
+			return v != whole.Newest() && xxh3.HashString(fmt.Sprint(seed, v))%3 > 0
+		})
 		for _, span := range thinned.Kept {
 			checkVersion(t, h, thinned, span.First)
 			before, _ := names(whole, span.First)
@@ -233,12 +266,18 @@ func TestManifestsAreReused(t *testing.T) {
 }
 
 func TestFieldIDs(t *testing.T) {
-	h := newHistory(schemaOf(1, "1 a int32", "2 s struct<x: int32, l: list<uint32>>", "3 m map<int32, date>", "4 d duration[s]"))
+	h := newHistory(schemaOf(1, "1 a int32", "2 s struct<x: int32, l: list<uint32>>", "3 m map<int32, date>",
+		"4 d duration[s]"))
 	h.alter("1 a int64", "2 s struct<y: string, l: list<int64>, x: int64>", "3 m map<int32, date>", "4 d duration[s]")
 	h.alter("1 a string", "2 r struct<y: string, l: list<int64>, x: int64>", "3 m map<int64, date>", "4 d duration[ms]")
 	h.alter("1 a string", "5 m timestamp[ns]")
 	table := h.table(t, none)
-	for id, want := range map[int]string{1: "[1 2 5 6 7 3 8 9 4] 2 1", 2: "[1 2 10 6 7 5 3 8 9 4] 2 1", 3: "[11 2 10 6 7 5 12 14 15 13] 2 3", 4: "[11 16] 3 3"} {
+	for id, want := range map[int]string{
+		1: "[1 2 5 6 7 3 8 9 4] 2 1",
+		2: "[1 2 10 6 7 5 3 8 9 4] 2 1",
+		3: "[11 2 10 6 7 5 12 14 15 13] 2 3",
+		4: "[11 16] 3 3",
+	} {
 		s := table.Schema(id)
 		if got := fmt.Sprint(s.FieldIDs(), s.Format, s.fileSchema(table.Schema(1))); got != want {
 			t.Errorf("schema %d has the ids, the format and the schema of the first files %s; want %s", id, got, want)
@@ -263,9 +302,13 @@ func records(t *testing.T, file []byte) (all []string) {
 	}
 }
 
-// TestFilesKeepTheirBytes fails if a release would give a name other bytes. Then raise revision in name.go, and replace the hash.
+// TestFilesKeepTheirBytes fails if a release would give a name other bytes. Then raise revision in name.go, and replace
+// the hash.
 func TestFilesKeepTheirBytes(t *testing.T) {
-	h := newHistory(schemaOf(1, "1 a int32", "2 größe decimal(9,2)"), schema.Transform{Kind: schema.Identity, FieldID: 2})
+	h := newHistory(schemaOf(1, "1 a int32", "2 größe decimal(9,2)"), schema.Transform{
+		Kind:    schema.Identity,
+		FieldID: 2,
+	})
 	h.append(1, 2)
 	h.change(0, 3)
 	h.alter("1 a int64", "2 größe decimal(20,2)", "3 t timestamp[ns]")
@@ -278,9 +321,16 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 		for _, m := range expanded(table, version) {
 			d := Details{Size: 99, Vector: 44}
 			d.Segment.Partition = []schema.PartitionValue{{Text: "-1.50"}}
-			d.Segment.Zones = []wire.Zone{{Known: true, Nulls: 5, Min: index.IntKey(nil, -1), Max: index.IntKey(nil, 258)}, {}}
+			d.Segment.Zones = []wire.Zone{
+				{Known: true, Nulls: 5, Min: index.IntKey(nil, -1), Max: index.IntKey(nil, 258)},
+				{},
+			}
 			file, summary, err := table.Manifest(m, slices.Repeat([]Details{d}, len(m.Files)))
-			want := map[Kind]string{Data: "upper_bounds:[map[key:1 value:[2 1 0 0]]]", PositionDeletes: "record_count:3", DeletionVector: "content_size_in_bytes:44"}[m.kind]
+			want := map[Kind]string{
+				Data:            "upper_bounds:[map[key:1 value:[2 1 0 0]]]",
+				PositionDeletes: "record_count:3",
+				DeletionVector:  "content_size_in_bytes:44",
+			}[m.kind]
 			if got := records(t, file); err != nil || len(got) != len(m.Files) || !strings.Contains(got[0], want) {
 				t.Errorf("%v, %v; want %s", got, err, want)
 			}
@@ -290,7 +340,8 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 
 		list := kit.Must(table.ManifestList(version, manifests, summaries))
 		got := records(t, list)
-		if len(got) != 2 || !strings.Contains(got[0], "existing_rows_count:2000") || !strings.Contains(got[0], "lower_bound:[255 106]") {
+		if len(got) != 2 || !strings.Contains(got[0], "existing_rows_count:2000") ||
+			!strings.Contains(got[0], "lower_bound:[255 106]") {
 			t.Errorf("manifest list: %v", got)
 		}
 		puffin, _ := table.Puffin(expanded(table, version)[1].Files[0], []byte("bitmap"))

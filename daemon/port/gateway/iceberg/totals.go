@@ -84,7 +84,9 @@ func (t *Table) totalsOf(snapshots []wire.Commit) []totals {
 	for i, c := range slices.Backward(snapshots) {
 		all[i] = sumAt(c.Version)
 		parent := sumAt(t.parentOf(c.Version))
-		all[i].add(totals{addedFiles: parent.addedFiles, addedRows: parent.addedRows, addedDeleted: parent.addedDeleted}, -1)
+		all[i].add(
+			totals{addedFiles: parent.addedFiles, addedRows: parent.addedRows, addedDeleted: parent.addedDeleted}, -1,
+		)
 	}
 	return all
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/tarnlake/tarn/test/kit"
 )
 
-// TestTransactions groups random histories into transactions, and expires their middle versions and some whole transactions.
+// TestTransactions groups random histories into transactions, and expires their middle versions and some whole
+// transactions.
 func TestTransactions(t *testing.T) {
 	for seed := range uint64(30) {
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -18,7 +19,9 @@ func TestTransactions(t *testing.T) {
 		for first := int64(1); first <= int64(len(h.rows)); {
 			last := min(first+random.Int64N(4), int64(len(h.rows)))
 			h.Transactions = append(h.Transactions, wire.VersionRange{First: first, Last: last})
-			h.Commits = slices.DeleteFunc(h.Commits, func(c wire.Commit) bool { return first <= c.Version && c.Version < last })
+			h.Commits = slices.DeleteFunc(h.Commits, func(c wire.Commit) bool {
+				return first <= c.Version && c.Version < last
+			})
 			first = last + 1
 		}
 		whole := h.table(t, none)
@@ -28,7 +31,9 @@ func TestTransactions(t *testing.T) {
 		}
 
 		isExpired := func(v int64) bool { return !whole.isSnapshot(v) || v%3 == 0 }
-		h.Transactions = slices.DeleteFunc(slices.Clone(h.Transactions), func(r wire.VersionRange) bool { return isExpired(r.Last) })
+		h.Transactions = slices.DeleteFunc(
+			slices.Clone(h.Transactions), func(r wire.VersionRange) bool { return isExpired(r.Last) },
+		)
 		thinned := h.table(t, isExpired)
 		for _, versions := range h.Transactions {
 			checkVersion(t, h, thinned, versions.Last)
@@ -39,7 +44,8 @@ func TestTransactions(t *testing.T) {
 	}
 }
 
-// checkTransaction expects that the snapshot adds the transaction's live segments, and that no other version is readable.
+// checkTransaction expects that the snapshot adds the transaction's live segments, and that no other version is
+// readable.
 func checkTransaction(t *testing.T, h *history, table *Table, versions wire.VersionRange) {
 	t.Helper()
 	isNew := map[uint64]bool{}

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// trie is an immutable binary trie of ledger entries by segment id. nil is empty. A leaf has at most manifestFiles segments, and
-// manifests are cut at the bits of ids too, so no cut goes through a leaf.
+// trie is an immutable binary trie of ledger entries by segment id. nil is empty. A leaf has at most manifestFiles
+// segments, and manifests are cut at the bits of ids too, so no cut goes through a leaf.
 type trie struct {
 	low, high *trie
 
@@ -60,7 +60,10 @@ func (n *trie) with(added, removed []wire.Entry, bit uint64) *trie {
 	case n == nil:
 		return newTrie(added, bit)
 	case n.entries != nil:
-		entries := append(slices.DeleteFunc(slices.Clone(n.entries), func(e wire.Entry) bool { return contains(removed, e) }), added...)
+		entries := append(
+			slices.DeleteFunc(slices.Clone(n.entries), func(e wire.Entry) bool { return contains(removed, e) }),
+			added...,
+		)
 		slices.SortFunc(entries, compareEntries)
 		return newTrie(entries, bit)
 	}

@@ -12,8 +12,8 @@ import (
 
 const maxDigits = 38
 
-// FileType maps a Tarn column type to the Arrow type that Iceberg data files use for it. Iceberg has no 8-bit, 16-bit or
-// unsigned integers, no negative scales, durations, intervals or JSON, and its times are in microseconds.
+// FileType maps a Tarn column type to the Arrow type that Iceberg data files use for it. Iceberg has no 8-bit, 16-bit
+// or unsigned integers, no negative scales, durations, intervals or JSON, and its times are in microseconds.
 func FileType(t arrow.DataType) arrow.DataType {
 	switch t := t.(type) {
 	case *arrow.Int8Type, *arrow.Int16Type, *arrow.Uint8Type, *arrow.Uint16Type:
@@ -79,14 +79,22 @@ func primitiveName(t arrow.DataType) string {
 }
 
 var primitiveNames = map[arrow.Type]string{
-	arrow.BOOL: "boolean", arrow.INT32: "int", arrow.INT64: "long", arrow.FLOAT32: "float", arrow.FLOAT64: "double", arrow.DATE32: "date",
-	arrow.TIME64: "time", arrow.STRING: "string", arrow.BINARY: "binary", arrow.EXTENSION: "uuid",
+	arrow.BOOL:      "boolean",
+	arrow.INT32:     "int",
+	arrow.INT64:     "long",
+	arrow.FLOAT32:   "float",
+	arrow.FLOAT64:   "double",
+	arrow.DATE32:    "date",
+	arrow.TIME64:    "time",
+	arrow.STRING:    "string",
+	arrow.BINARY:    "binary",
+	arrow.EXTENSION: "uuid",
 }
 
 func isNested(t arrow.DataType) bool { return arrow.IsNested(t.ID()) }
 
-// ToFile converts a column to the type that Iceberg data files use (see FileType). It fails for a value that is out of range,
-// such as a timestamp after the year 294,247. The caller releases the result.
+// ToFile converts a column to the type that Iceberg data files use (see FileType). It fails for a value that is out of
+// range, such as a timestamp after the year 294,247. The caller releases the result.
 func ToFile(a arrow.Array) (arrow.Array, error) {
 	from := a.DataType()
 	to := FileType(from)

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// Update returns the table of a newer ledger, which it takes over. A partial ledger must have the changes after t.Cursor; the two
-// tables then share all other entries.
+// Update returns the table of a newer ledger, which it takes over. A partial ledger must have the changes after
+// t.Cursor; the two tables then share all other entries.
 func (t *Table) Update(ledger wire.Ledger) (*Table, error) {
 	if len(ledger.Schemas) == 0 || len(ledger.Kept) == 0 || len(ledger.Commits) == 0 {
 		return nil, fault.Errorf(fault.Internal, "the ledger of table %q has no version", ledger.Name)
@@ -25,7 +25,11 @@ func (t *Table) Update(ledger wire.Ledger) (*Table, error) {
 		t = &Table{bucket: t.bucket}
 	}
 
-	next := &Table{Ledger: ledger, bucket: t.bucket, schemas: numberSchemas(ledger.Schemas, formatOf(ledger.Options.Properties), ids)}
+	next := &Table{
+		Ledger:  ledger,
+		bucket:  t.bucket,
+		schemas: numberSchemas(ledger.Schemas, formatOf(ledger.Options.Properties), ids),
+	}
 	next.spec = newSpec(next.schemas[0].Stored, ledger.PartitionBy)
 	next.Entries = nil
 	for _, s := range next.schemas {

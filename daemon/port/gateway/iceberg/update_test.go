@@ -30,9 +30,13 @@ func TestUpdate(t *testing.T) {
 
 			partial := h.ledger(isExpired)
 			partial.Partial = true
-			partial.Entries = slices.DeleteFunc(partial.Entries, func(e wire.Entry) bool { return max(e.Since, e.Until) <= table.Newest() })
+			partial.Entries = slices.DeleteFunc(partial.Entries, func(e wire.Entry) bool {
+				return max(e.Since, e.Until) <= table.Newest()
+			})
 			table = kit.Must(table.Update(partial))
-			for _, version := range []int64{table.Newest(), table.Kept[random.IntN(len(table.Kept))].First, table.Newest()} {
+			for _, version := range []int64{
+				table.Newest(), table.Kept[random.IntN(len(table.Kept))].First, table.Newest(),
+			} {
 				checkEqual(t, table, h.table(t, isExpired), version)
 			}
 		}
@@ -57,7 +61,8 @@ func (h *history) commitRandom(random *rand.Rand) {
 
 func checkEqual(t *testing.T, got, want *Table, version int64) {
 	t.Helper()
-	if !slices.Equal(got.EntriesOf(0, math.MaxUint64), want.EntriesOf(0, math.MaxUint64)) || got.EntryBytes() != want.EntryBytes() {
+	if !slices.Equal(got.EntriesOf(0, math.MaxUint64), want.EntriesOf(0, math.MaxUint64)) ||
+		got.EntryBytes() != want.EntryBytes() {
 		t.Fatalf("the entries differ at version %d", got.Newest())
 	}
 	if manifests := kit.Must(got.Manifests(version)); !slices.Equal(manifests, kit.Must(want.Manifests(version))) {

@@ -72,7 +72,8 @@ func TestNestedValues(t *testing.T) {
 }
 
 func TestJSONAndIntervalsAreStrings(t *testing.T) {
-	stored := arrayFrom("STRUCT(j JSON[], i INTERVAL)", `{"j": ["[1]", null], "i": {"months": -1, "nanoseconds": 1000}}`)
+	stored := arrayFrom("STRUCT(j JSON[], i INTERVAL)",
+		`{"j": ["[1]", null], "i": {"months": -1, "nanoseconds": 1000}}`)
 	want := arrayFrom("STRUCT(j VARCHAR[], i VARCHAR)", `{"j": ["[1]", null], "i": "-1 month 00:00:00.000001"}`)
 	if got := kit.Must(ToFile(stored)); !array.Equal(got, want) {
 		t.Errorf("%s: %v", got.DataType(), got)

@@ -18,14 +18,17 @@ type snapshot struct {
 	Summary wire.Properties `json:"summary"`
 }
 
-// write returns the difference between the last new snapshot and the parent of the first, or nil if there are no new snapshots. So a
-// commit is one table version, with the id of its last snapshot.
+// write returns the difference between the last new snapshot and the parent of the first, or nil if there are no new
+// snapshots. So a commit is one table version, with the id of its last snapshot.
 func (o *outcome) write(read ReadFile) (*wire.IcebergWrite, error) {
 	if o.snapshots == nil {
 		return nil, nil
 	}
 	last := o.snapshots[len(o.snapshots)-1]
-	w := &wire.IcebergWrite{Snapshot: wire.IcebergSnapshot{ID: last.ID, Summary: wire.Properties{}, IsCompaction: true}, Columns: o.columnNames()}
+	w := &wire.IcebergWrite{
+		Snapshot: wire.IcebergSnapshot{ID: last.ID, Summary: wire.Properties{}, IsCompaction: true},
+		Columns:  o.columnNames(),
+	}
 	for i, s := range o.snapshots {
 		if o.main != last.ID || (i > 0 && s.Parent != o.snapshots[i-1].ID) {
 			return nil, unsupported("snapshots outside the branch main, as for write-audit-publish")
@@ -52,11 +55,15 @@ func (o *outcome) write(read ReadFile) (*wire.IcebergWrite, error) {
 
 // isCount reports whether a summary property describes the engine's files, which Tarn does not keep.
 func isCount(name string) bool {
-	prefixes := []string{"operation", "added-", "removed-", "deleted-", "total-", "changed-partition-", "partition-summaries", "partitions.", "manifests-", "entries-"}
+	prefixes := []string{
+		"operation", "added-", "removed-", "deleted-", "total-", "changed-partition-", "partition-summaries",
+		"partitions.", "manifests-", "entries-",
+	}
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// setParent sets the fields that refer to the table, and returns the URL of the parent's manifest list, or "" for a new table.
+// setParent sets the fields that refer to the table, and returns the URL of the parent's manifest list, or "" for a new
+// table.
 func (o *outcome) setParent(w *wire.IcebergWrite) (string, error) {
 	t := o.table
 	parent := o.snapshots[0].Parent
@@ -66,7 +73,8 @@ func (o *outcome) setParent(w *wire.IcebergWrite) (string, error) {
 	case parent == 0:
 		return "", errReplace
 	case w.Snapshot.ID > 0 && w.Snapshot.ID < minSnapshotID:
-		return "", invalid("the snapshot id %d is too small: ids below %d are table versions", w.Snapshot.ID, minSnapshotID)
+		return "", invalid("the snapshot id %d is too small: ids below %d are table versions",
+			w.Snapshot.ID, minSnapshotID)
 	}
 	version, err := t.baseVersion(parent)
 	if err != nil {
@@ -81,8 +89,8 @@ func (o *outcome) setParent(w *wire.IcebergWrite) (string, error) {
 // minSnapshotID keeps the ids of engines apart from version numbers. Engines draw 63 random bits.
 const minSnapshotID int64 = 1 << 32
 
-// difference compares the files of two snapshots. It reads only the manifests that are not in both, and does not rely on the status of
-// their entries.
+// difference compares the files of two snapshots. It reads only the manifests that are not in both, and does not rely
+// on the status of their entries.
 type difference struct {
 	read          ReadFile
 	before, after map[fileID]wire.IcebergFile
@@ -126,7 +134,9 @@ func (d *difference) filesOnlyIn(manifests, other []icebergfile.Manifest) (map[f
 			continue
 		}
 		skipped[m.URL] = true
-		files, err := icebergfile.Decode(d.read, m.URL, func(file []byte) ([]wire.IcebergFile, error) { return icebergfile.ReadManifest(file, m) })
+		files, err := icebergfile.Decode(d.read, m.URL, func(file []byte) ([]wire.IcebergFile, error) {
+			return icebergfile.ReadManifest(file, m)
+		})
 		if err != nil {
 			return nil, err
 		}

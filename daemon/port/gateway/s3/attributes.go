@@ -19,7 +19,9 @@ const (
 )
 
 // storedHeaders are returned with an object as they were written.
-var storedHeaders = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Expires", redirectHeader}
+var storedHeaders = []string{
+	"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Expires", redirectHeader,
+}
 
 // newObject returns the attributes that the headers give a new object.
 func (q *Request) newObject() (o wire.Object, _ error) {
@@ -69,7 +71,9 @@ func (q *Request) readStoredHeaders(o *wire.Object) error {
 	for _, name := range storedHeaders {
 		value := strings.Join(q.header[name], ",")
 		if name == "Content-Encoding" && value != "" {
-			codings := slices.DeleteFunc(strings.Split(value, ","), func(coding string) bool { return strings.TrimSpace(coding) == "aws-chunked" })
+			codings := slices.DeleteFunc(strings.Split(value, ","), func(coding string) bool {
+				return strings.TrimSpace(coding) == "aws-chunked"
+			})
 			value = strings.TrimSpace(strings.Join(codings, ","))
 		}
 
@@ -77,7 +81,8 @@ func (q *Request) readStoredHeaders(o *wire.Object) error {
 		case value == "":
 		case !utf8.ValidString(value):
 			return notText(name)
-		case name == redirectHeader && value[0] != '/' && !strings.HasPrefix(value, "http://") && !strings.HasPrefix(value, "https://"):
+		case name == redirectHeader && value[0] != '/' && !strings.HasPrefix(value, "http://") &&
+			!strings.HasPrefix(value, "https://"):
 			return errRedirect
 		default:
 			put(&o.Headers, name, value)
@@ -114,6 +119,7 @@ func setAttributes(h http.Header, o *wire.Object) {
 	if o.IsRestoring {
 		h.Set("X-Amz-Restore", `ongoing-request="true"`)
 	} else if !o.RestoredUntil.IsZero() {
-		h.Set("X-Amz-Restore", `ongoing-request="false", expiry-date=`+quoted(o.RestoredUntil.UTC().Format(http.TimeFormat)))
+		h.Set("X-Amz-Restore",
+			`ongoing-request="false", expiry-date=`+quoted(o.RestoredUntil.UTC().Format(http.TimeFormat)))
 	}
 }

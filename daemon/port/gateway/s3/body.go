@@ -42,8 +42,10 @@ func checkPayload(payload string) error {
 	if sum, err := hex.DecodeString(payload); err == nil && len(sum) == sha256.Size {
 		return nil
 	}
-	return invalidArgument(payloadHeader, payload, "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-UNSIGNED-PAYLOAD-TRAILER, "+
-		"STREAMING-AWS4-HMAC-SHA256-PAYLOAD, STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER, STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD, "+
+	return invalidArgument(payloadHeader, payload, "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, "+
+		"STREAMING-UNSIGNED-PAYLOAD-TRAILER, "+
+		"STREAMING-AWS4-HMAC-SHA256-PAYLOAD, STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER, "+
+		"STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD, "+
 		"STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD-TRAILER or a valid sha256 value.")
 }
 
@@ -100,7 +102,8 @@ func (q *Request) openBody() (*body, error) {
 	return b, b.expectChecksum(q)
 }
 
-// verifyNoBody verifies the checksum of a request that needs no body, because the SDK for Java sends one even with a GET.
+// verifyNoBody verifies the checksum of a request that needs no body, because the SDK for Java sends one even with a
+// GET.
 func (q *Request) verifyNoBody() error {
 	if a, _, err := q.givenChecksum(); a == nil {
 		return err
@@ -143,7 +146,9 @@ func (q *Request) openPlainBody() (*body, error) {
 }
 
 func tooLarge(size int64) error {
-	return errTooLarge.with("ProposedSize", strconv.FormatInt(size, 10), "MaxSizeAllowed", strconv.FormatInt(wire.MaxPutBytes, 10)).hint("use a multipart upload")
+	return errTooLarge.with(
+		"ProposedSize", strconv.FormatInt(size, 10), "MaxSizeAllowed", strconv.FormatInt(wire.MaxPutBytes, 10),
+	).hint("use a multipart upload")
 }
 
 func (b *body) expectMD5(values []string) error {
@@ -180,7 +185,8 @@ func (b *body) expectChecksum(q *Request) error {
 	case err != nil:
 		return err
 	case named != nil && a == nil:
-		return Errorf(InvalidRequest, "x-amz-sdk-checksum-algorithm specified, but no corresponding x-amz-checksum-* or x-amz-trailer headers were found.")
+		return Errorf(InvalidRequest, "x-amz-sdk-checksum-algorithm specified, "+
+			"but no corresponding x-amz-checksum-* or x-amz-trailer headers were found.")
 	case named != nil && named != a:
 		return invalidHeader(sdkAlgorithmHeader)
 	case a != nil:

@@ -51,7 +51,9 @@ func (q *Request) listBuckets() error {
 	prefix := q.query.Get("prefix")
 	after := q.query.Get("continuation-token")
 	isHere := q.isRegion(q.query.Get("bucket-region"))
-	buckets = slices.DeleteFunc(buckets, func(b wire.Bucket) bool { return !isHere || b.Name <= after || !strings.HasPrefix(b.Name, prefix) })
+	buckets = slices.DeleteFunc(buckets, func(b wire.Bucket) bool {
+		return !isHere || b.Name <= after || !strings.HasPrefix(b.Name, prefix)
+	})
 
 	d := newDocument("ListAllMyBucketsResult")
 	if q.Signature == nil {
@@ -75,7 +77,8 @@ func (q *Request) listBuckets() error {
 	return d.send(q.w)
 }
 
-// isRegion reports whether a region means this cluster: it is empty, Tarn's, or the one that the client is configured with.
+// isRegion reports whether a region means this cluster: it is empty, Tarn's, or the one that the client is configured
+// with.
 func (q *Request) isRegion(name string) bool {
 	return name == "" || name == Region || q.Signature == nil || name == q.Signature.Region
 }
@@ -94,7 +97,8 @@ func (q *Request) createBucket() error {
 		q.w.Header().Set("X-Amz-Bucket-Arn", "arn:aws:s3:::"+q.bucket)
 	case fault.IsCode(err, fault.InvalidArgument):
 		return errBucketName.with("BucketName", q.bucket).hint("%s", ErrorOf(err).Message)
-	case fault.IsCode(err, fault.TableExists) || fault.IsCode(err, fault.PermissionDenied): // rclone creates a bucket to learn that it exists
+	case fault.IsCode(err, fault.TableExists) || fault.IsCode(err, fault.PermissionDenied):
+		// rclone creates a bucket to learn that it exists
 		switch b, missing := q.describeBucket(); {
 		case b.IsOwn:
 			return errBucketIsYours.with("BucketName", q.bucket)
@@ -192,7 +196,8 @@ func (q *Request) putVersioning() error {
 	case req.Status != wire.VersioningEnabled && req.Status != wire.VersioningSuspended:
 		return errMalformedXML.hint("the status is Enabled or Suspended")
 	case req.Status == wire.VersioningSuspended && b.Options.ObjectLock != nil:
-		return Errorf(InvalidBucketState, "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.")
+		return Errorf(InvalidBucketState,
+			"An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.")
 	}
 	return q.alterBucket(wire.BucketOptions{Versioning: req.Status})
 }

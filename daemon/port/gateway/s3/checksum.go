@@ -19,7 +19,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// The types of checksums. That of a multipart upload is a checksum of the checksums of its parts, or a CRC of all its bytes.
+// The types of checksums. That of a multipart upload is a checksum of the checksums of its parts, or a CRC of all its
+// bytes.
 const (
 	composite  = "COMPOSITE"
 	fullObject = "FULL_OBJECT"
@@ -40,7 +41,10 @@ type checksumAlgorithm struct {
 }
 
 func newAlgorithm[H hash.Hash](name string, polynomial uint64, create func() H) *checksumAlgorithm {
-	return &checksumAlgorithm{name, http.CanonicalHeaderKey("x-amz-checksum-" + name), create().Size(), func() hash.Hash { return create() }, polynomial}
+	return &checksumAlgorithm{
+		name, http.CanonicalHeaderKey("x-amz-checksum-" + name), create().Size(), func() hash.Hash { return create() },
+		polynomial,
+	}
 }
 
 // defaultAlgorithm is the checksum of objects whose writer has named none, as in S3.
@@ -86,7 +90,9 @@ func (q *Request) algorithmIn(header string) (*checksumAlgorithm, error) {
 	for _, a := range algorithms {
 		names = append(names, a.name)
 	}
-	return nil, Errorf(InvalidRequest, "Checksum algorithm provided is unsupported. Please try again with any of the valid types: [%s]", strings.Join(names, ", "))
+	return nil, Errorf(InvalidRequest,
+		"Checksum algorithm provided is unsupported. Please try again with any of the valid types: [%s]",
+		strings.Join(names, ", "))
 }
 
 // checksumType returns the header X-Amz-Checksum-Type, or "".
@@ -98,9 +104,11 @@ func (q *Request) checksumType() (string, error) {
 	return kind, nil
 }
 
-var errTwoChecksums = Errorf(InvalidRequest, "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.")
+var errTwoChecksums = Errorf(InvalidRequest,
+	"Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.")
 
-// givenChecksum returns the checksum in the request's headers, without validating its value. The algorithm is nil if there is none.
+// givenChecksum returns the checksum in the request's headers, without validating its value. The algorithm is nil if
+// there is none.
 func (q *Request) givenChecksum() (found *checksumAlgorithm, value string, _ error) {
 	for _, a := range algorithms {
 		values := q.header[a.header]
@@ -145,7 +153,8 @@ func setChecksum(h http.Header, c wire.Checksum) {
 	}
 }
 
-// ofParts returns the checksum of a multipart upload. It returns none if a part has none, because it was not written through a gateway.
+// ofParts returns the checksum of a multipart upload. It returns none if a part has none, because it was not written
+// through a gateway.
 func (a *checksumAlgorithm) ofParts(kind string, parts []wire.ObjectPart) wire.Checksum {
 	all := a.start()
 	var crc uint64
@@ -164,10 +173,15 @@ func (a *checksumAlgorithm) ofParts(kind string, parts []wire.ObjectPart) wire.C
 	if kind == composite {
 		return wire.Checksum{Algorithm: a.name, Type: kind, Value: fmt.Sprint(all.checksum().Value, "-", len(parts))}
 	}
-	return wire.Checksum{Algorithm: a.name, Type: kind, Value: base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint64(nil, crc)[8-a.size:])}
+	return wire.Checksum{
+		Algorithm: a.name,
+		Type:      kind,
+		Value:     base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint64(nil, crc)[8-a.size:]),
+	}
 }
 
-// shift returns crc times x^(8n), modulo the polynomial. So the CRC of A followed by B is shift(crc(A), len(B)) ^ crc(B).
+// shift returns crc times x^(8n), modulo the polynomial. So the CRC of A followed by B is shift(crc(A), len(B)) ^
+// crc(B).
 func (a *checksumAlgorithm) shift(crc uint64, n int64) uint64 {
 	one := uint64(1) << (8*a.size - 1) // the highest bit is the coefficient of x^0
 	multiply := func(p, q uint64) (product uint64) {

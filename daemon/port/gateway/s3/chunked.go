@@ -44,7 +44,11 @@ type chunkReader struct {
 
 // newChunkReader returns a decoder for one of the streaming values of X-Amz-Content-Sha256.
 func newChunkReader(r io.Reader, payload string, signer *Signature) *chunkReader {
-	c := &chunkReader{in: bufio.NewReaderSize(r, maxLineBytes), isSigned: payload != unsignedChunks, hasTrailer: payload != signedChunks}
+	c := &chunkReader{
+		in:         bufio.NewReaderSize(r, maxLineBytes),
+		isSigned:   payload != unsignedChunks,
+		hasTrailer: payload != signedChunks,
+	}
 	if c.isSigned && signer != nil {
 		c.signer = signer
 		c.previous = signer.value
@@ -131,14 +135,16 @@ func (c *chunkReader) verify(kind, lines string) error {
 		return nil
 	}
 	if !c.signer.signs(c.signature, algorithm+kind, c.previous+"\n"+lines, c.hash.Sum(nil)) {
-		return errSignature.with("AWSAccessKeyId", c.signer.KeyID).hint("the signature of a chunk or of the trailer does not match")
+		return errSignature.with("AWSAccessKeyId", c.signer.KeyID).
+			hint("the signature of a chunk or of the trailer does not match")
 	}
 	c.previous = c.signature
 	c.hash.Reset()
 	return nil
 }
 
-// finish reads all that follows the header of the last chunk. Clients differ in the empty lines between the fields of a trailer.
+// finish reads all that follows the header of the last chunk. Clients differ in the empty lines between the fields of a
+// trailer.
 func (c *chunkReader) finish() error {
 	rest, err := io.ReadAll(io.LimitReader(c.in, maxLineBytes))
 	if err != nil || len(rest) == maxLineBytes || !strings.HasSuffix("\r\n"+string(rest), "\r\n\r\n") {

@@ -8,36 +8,49 @@ import (
 	"testing/iotest"
 )
 
-// The examples of "Transferring Payload in Multiple Chunks" in the Amazon S3 API Reference, and the same content without signatures.
+// The examples of "Transferring Payload in Multiple Chunks" in the Amazon S3 API Reference, and the same content
+// without signatures.
 var (
 	exampleContent = strings.Repeat("a", 65*1024)
 
 	chunkedExamples = map[string]struct{ seed, body, trailer string }{
 		signedChunks: {
 			"4f232c4386841ef735655705268965c44a0e4690baa4adea153f7db9fa80a0a9",
-			"10000;chunk-signature=ad80c730a21e5b8d04586a2213dd63b9a0e99e0e2307b0ade35a65485a288648\r\n" + exampleContent[1024:] + "\r\n" +
-				"400;chunk-signature=0055627c9e194cb4542bae2aa5492e3c1575bbb81b612b7d234b86a503ef5497\r\n" + exampleContent[:1024] + "\r\n" +
+			"10000;chunk-signature=ad80c730a21e5b8d04586a2213dd63b9a0e99e0e2307b0ade35a65485a288648\r\n" +
+				exampleContent[1024:] + "\r\n" +
+				"400;chunk-signature=0055627c9e194cb4542bae2aa5492e3c1575bbb81b612b7d234b86a503ef5497\r\n" +
+				exampleContent[:1024] + "\r\n" +
 				"0;chunk-signature=b6c6ea8a5354eaf15b3cb7646744f4275b71ea724fed81ceb9323e279d449df9\r\n\r\n",
 			"",
 		},
 		signedTrailer: {
 			"106e2a8a18243abcf37539882f36619c00e2dfc72633413f02d3b74544bfeb8e",
-			"10000;chunk-signature=b474d8862b1487a5145d686f57f013e54db672cee1c953b3010fb58501ef5aa2\r\n" + exampleContent[1024:] + "\r\n" +
-				"400;chunk-signature=1c1344b170168f8e65b41376b44b20fe354e373826ccbbe2c1d40a8cae51e5c7\r\n" + exampleContent[:1024] + "\r\n" +
+			"10000;chunk-signature=b474d8862b1487a5145d686f57f013e54db672cee1c953b3010fb58501ef5aa2\r\n" +
+				exampleContent[1024:] + "\r\n" +
+				"400;chunk-signature=1c1344b170168f8e65b41376b44b20fe354e373826ccbbe2c1d40a8cae51e5c7\r\n" +
+				exampleContent[:1024] + "\r\n" +
 				"0;chunk-signature=2ca2aba2005185cf7159c6277faf83795951dd77a3a99e6e65d5c9f85863f992\r\n" +
 				"x-amz-checksum-crc32c:sOO8/Q==\r\nx-amz-trailer-signature:d81f82fc3505edab99d459891051a732e8730629a2e4a59689829ca17fe2e435\r\n\r\n",
 			"x-amz-checksum-crc32c:sOO8/Q==",
 		},
 		unsignedChunks: {
 			"",
-			"10000\r\n" + exampleContent[1024:] + "\r\n400\r\n" + exampleContent[:1024] + "\r\n0\r\nx-amz-checksum-crc32c:sOO8/Q==\r\n\r\n",
+			"10000\r\n" + exampleContent[1024:] + "\r\n400\r\n" + exampleContent[:1024] +
+				"\r\n0\r\nx-amz-checksum-crc32c:sOO8/Q==\r\n\r\n",
 			"x-amz-checksum-crc32c:sOO8/Q==",
 		},
 	}
 )
 
 func decodeChunks(payload string, body io.Reader) (content, trailer string, _ error) {
-	signer := &Signature{Date: "20130524", Region: "us-east-1", Service: "s3", time: "20130524T000000Z", value: chunkedExamples[payload].seed, key: exampleKey()}
+	signer := &Signature{
+		Date:    "20130524",
+		Region:  "us-east-1",
+		Service: "s3",
+		time:    "20130524T000000Z",
+		value:   chunkedExamples[payload].seed,
+		key:     exampleKey(),
+	}
 	c := newChunkReader(body, payload, signer)
 	all, err := io.ReadAll(c)
 	return string(all), c.trailer, err
@@ -50,7 +63,10 @@ func TestChunks(t *testing.T) {
 			t.Errorf("%s: %d bytes and the trailer %q: %v", payload, len(content), trailer, err)
 		}
 
-		for _, end := range []int{0, 3, 100, 65_600, len(example.body) - 1, len(example.body) - 2, len(example.body) - 4, len(example.body) - 40} {
+		for _, end := range []int{
+			0, 3, 100, 65_600, len(example.body) - 1, len(example.body) - 2, len(example.body) - 4,
+			len(example.body) - 40,
+		} {
 			_, _, err := decodeChunks(payload, strings.NewReader(example.body[:end]))
 			if err == nil || ErrorOf(err).Code != IncompleteBody {
 				t.Errorf("%s, cut off after %d bytes: %v", payload, end, err)
@@ -86,7 +102,8 @@ func FuzzChunks(f *testing.F) {
 	f.Fuzz(func(t *testing.T, from, length uint, replacement []byte) {
 		for payload, example := range chunkedExamples {
 			rest := example.body[min(from, uint(len(example.body))):]
-			body := example.body[:len(example.body)-len(rest)] + string(replacement) + rest[min(length, uint(len(rest))):]
+			body := example.body[:len(example.body)-len(rest)] + string(replacement) +
+				rest[min(length, uint(len(rest))):]
 
 			content, trailer, err := decodeChunks(payload, strings.NewReader(body))
 			if err == nil && payload != unsignedChunks && (content != exampleContent || trailer != example.trailer) {

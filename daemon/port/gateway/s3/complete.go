@@ -95,7 +95,8 @@ func (q *Request) complete(c *completion) (r wire.ObjectResult, _ error) {
 	return r, cmp.Or(err, refusedWrite(r))
 }
 
-// findCompleted returns the object that the upload has already become, because clients repeat a completion whose answer was lost.
+// findCompleted returns the object that the upload has already become, because clients repeat a completion whose answer
+// was lost.
 func (q *Request) findCompleted(c *completion) (wire.ObjectResult, error) {
 	s, err := q.open(q.bucket, wire.ObjectVersion{Key: q.key}, false)
 	if err != nil && ErrorOf(err).Code != AccessDenied {
@@ -183,7 +184,9 @@ func (c *completion) object(stored wire.PartList) (o wire.Object, _ error) {
 	upload := stored.Object.Checksum
 	kind := cmp.Or(upload.Type, fullObject)
 	if c.kind != "" && c.kind != kind {
-		return o, Errorf(InvalidRequest, "The upload was created using the %s checksum mode. The complete request must use the same checksum mode.", kind)
+		return o, Errorf(InvalidRequest,
+			"The upload was created using the %s checksum mode. The complete request must use the same checksum mode.",
+			kind)
 	}
 
 	var parts []wire.ObjectPart
@@ -193,7 +196,8 @@ func (c *completion) object(stored wire.PartList) (o wire.Object, _ error) {
 			return o, err
 		}
 		if part.Size < minPartBytes && i < len(c.parts)-1 {
-			return o, errPartTooSmall.with("ProposedSize", fmt.Sprint(part.Size), "MinSizeAllowed", fmt.Sprint(minPartBytes), "PartNumber", fmt.Sprint(part.Number))
+			return o, errPartTooSmall.with("ProposedSize", fmt.Sprint(part.Size), "MinSizeAllowed",
+				fmt.Sprint(minPartBytes), "PartNumber", fmt.Sprint(part.Number))
 		}
 		parts = append(parts, part)
 		o.Parts = append(o.Parts, wire.ObjectPart{Number: part.Number, Content: part.Content})
@@ -210,7 +214,8 @@ func (c *completion) checkObject(o *wire.Object) error {
 	sum, _, _ := strings.Cut(o.Checksum.Value, "-")
 	switch {
 	case c.size != nil && *c.size != o.Size:
-		return Errorf(InvalidRequest, "The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d", *c.size, o.Size)
+		return Errorf(InvalidRequest,
+			"The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d", *c.size, o.Size)
 	case given.algorithm == nil:
 		return nil
 	case given.algorithm.name != o.Checksum.Algorithm:
@@ -221,25 +226,29 @@ func (c *completion) checkObject(o *wire.Object) error {
 	return nil
 }
 
-// among returns the stored part for a listed one. In an upload without an algorithm the ETag alone identifies it, because a checksum that
-// the client has added is verified with the part but not stored.
+// among returns the stored part for a listed one. In an upload without an algorithm the ETag alone identifies it,
+// because a checksum that the client has added is verified with the part but not stored.
 func (p listedPart) among(stored []wire.ObjectPart, upload wire.Checksum) (part wire.ObjectPart, _ error) {
 	invalid := func() error {
 		return errInvalidPart.with("PartNumber", strconv.Itoa(*p.PartNumber), "ETag", shorten(*p.ETag))
 	}
-	i, found := slices.BinarySearchFunc(stored, *p.PartNumber, func(part wire.ObjectPart, number int) int { return cmp.Compare(part.Number, number) })
+	i, found := slices.BinarySearchFunc(stored, *p.PartNumber, func(part wire.ObjectPart, number int) int {
+		return cmp.Compare(part.Number, number)
+	})
 	if !found || stored[i].ETag != unquoted(*p.ETag) {
 		return part, invalid()
 	}
 
 	switch a := p.Checksum.algorithm; {
 	case a == nil && upload.Type == composite:
-		return part, Errorf(InvalidRequest, "The upload was created using a %s checksum. The complete request must include the checksum for each part. "+
+		return part, Errorf(InvalidRequest, "The upload was created using a %s checksum. "+
+			"The complete request must include the checksum for each part. "+
 			"It was missing for part %d in the request.", strings.ToLower(upload.Algorithm), *p.PartNumber)
 	case a == partAlgorithm(upload) && p.Checksum.value != stored[i].Checksum:
 		return part, invalid()
 	case a != nil && upload.Algorithm != "" && a.name != upload.Algorithm:
-		return part, Errorf(BadDigest, "The %s you specified for part %d did not match what we received.", strings.ToLower(a.name), *p.PartNumber)
+		return part, Errorf(BadDigest, "The %s you specified for part %d did not match what we received.",
+			strings.ToLower(a.name), *p.PartNumber)
 	}
 	return stored[i], nil
 }

@@ -12,7 +12,8 @@ func quoted(etag string) string { return `"` + etag + `"` }
 
 func unquoted(etag string) string { return strings.Trim(strings.TrimSpace(etag), `"`) }
 
-// precondition evaluates the conditional headers with a prefix, and returns the resulting status (RFC 9110, section 13.2.2).
+// precondition evaluates the conditional headers with a prefix, and returns the resulting status (RFC 9110, section
+// 13.2.2).
 func precondition(o *wire.Object, h http.Header, prefix string) int {
 	match := h.Get(prefix + "If-Match")
 	newer, valid := isNewer(o, h.Get(prefix+"If-Unmodified-Since"))
@@ -20,7 +21,8 @@ func precondition(o *wire.Object, h http.Header, prefix string) int {
 		return http.StatusPreconditionFailed
 	}
 	none := h.Get(prefix + "If-None-Match")
-	if newer, valid := isNewer(o, h.Get(prefix+"If-Modified-Since")); (none != "" && matches(o, none)) || (none == "" && valid && !newer) {
+	if newer, valid := isNewer(o, h.Get(prefix+"If-Modified-Since")); (none != "" && matches(o, none)) ||
+		(none == "" && valid && !newer) {
 		return http.StatusNotModified
 	}
 	return http.StatusOK
@@ -50,7 +52,8 @@ func (q *Request) writeConditions() (c wire.Conditions, err error) {
 	none := q.header["If-None-Match"]
 	switch {
 	case none != nil && match != nil:
-		return c, errHeaderValue.with("Header", "If-Match,If-None-Match").hint("a write can have only one of If-Match and If-None-Match")
+		return c, errHeaderValue.with("Header", "If-Match,If-None-Match").
+			hint("a write can have only one of If-Match and If-None-Match")
 	case none != nil && unquoted(none[0]) != "*":
 		return c, errHeaderValue.with("Header", "If-None-Match").hint("a write supports only If-None-Match: *")
 	case match != nil:
@@ -91,7 +94,8 @@ func rangeOf(o *wire.Object, h http.Header) span {
 	spec, isBytes := strings.CutPrefix(h.Get("Range"), "bytes=")
 	first, last, isRange := strings.Cut(spec, "-")
 	same := h.Get("If-Range")
-	if !isBytes || !isRange || (same != "" && same != quoted(o.ETag) && same != o.Modified.UTC().Format(http.TimeFormat)) {
+	if !isBytes || !isRange ||
+		(same != "" && same != quoted(o.ETag) && same != o.Modified.UTC().Format(http.TimeFormat)) {
 		return whole
 	}
 

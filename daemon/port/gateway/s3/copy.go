@@ -45,7 +45,8 @@ func (q *Request) openCopySource(from copySource) (*source, error) {
 
 	err = refused(s.ObjectResult)
 	if s.Refusal == wire.IsDeleteMarker {
-		err = Errorf(InvalidRequest, "The source of a copy request may not specifically refer to a delete marker by version id.")
+		err = Errorf(InvalidRequest,
+			"The source of a copy request may not specifically refer to a delete marker by version id.")
 	} else if err == nil && precondition(&s.Object, q.header, copyHeader+"-") != http.StatusOK {
 		err = errPrecondition
 	}
@@ -59,11 +60,16 @@ func (q *Request) openCopySource(from copySource) (*source, error) {
 	return s, nil
 }
 
-// copyBytes writes bytes of a source as an object or a part, with a checksum. Objects share no content, so all bytes pass through the gateway.
-func (q *Request) copyBytes(c wire.ObjectChange, s *source, bytes span, a *checksumAlgorithm) (wire.ObjectResult, error) {
+// copyBytes writes bytes of a source as an object or a part, with a checksum. Objects share no content, so all bytes
+// pass through the gateway.
+func (q *Request) copyBytes(
+	c wire.ObjectChange, s *source, bytes span, a *checksumAlgorithm,
+) (wire.ObjectResult, error) {
 	size := bytes.end - bytes.from
 	if size > wire.MaxPutBytes {
-		return wire.ObjectResult{}, Errorf(InvalidRequest, "The specified copy source is larger than the maximum allowable size for a copy source: %d", int64(wire.MaxPutBytes))
+		return wire.ObjectResult{}, Errorf(InvalidRequest,
+			"The specified copy source is larger than the maximum allowable size for a copy source: %d",
+			int64(wire.MaxPutBytes))
 	}
 	next, stop := iter.Pull2(s.pieces(bytes.from, size))
 	defer stop()
@@ -111,7 +117,8 @@ func (q *Request) copyObject() error {
 		return err
 	}
 	if from.bucket == q.bucket && from.Key == q.key && from.Version == nil && !hasMetadata && !hasTags && named == nil {
-		return Errorf(InvalidRequest, "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, "+
+		return Errorf(InvalidRequest, "This copy request is illegal because it is trying to copy an object to itself "+
+			"without changing the object's metadata, "+
 			"storage class, website redirect location or encryption attributes.")
 	}
 	s, err := q.openCopySource(from)
@@ -126,7 +133,9 @@ func (q *Request) copyObject() error {
 	if !hasTags {
 		c.Object.Tags = s.Object.Tags
 	}
-	r, err := q.copyBytes(c, s, span{end: s.Object.Size}, cmp.Or(named, algorithmNamed(s.Object.Checksum.Algorithm), defaultAlgorithm))
+	r, err := q.copyBytes(
+		c, s, span{end: s.Object.Size}, cmp.Or(named, algorithmNamed(s.Object.Checksum.Algorithm), defaultAlgorithm),
+	)
 	if err != nil {
 		return err
 	}
@@ -196,10 +205,12 @@ func (q *Request) copyRange(size int64) (span, error) {
 	case text == "":
 		return span{end: size}, nil
 	case !isBytes || !hasFirst || !hasLast || first > last:
-		return span{}, invalidArgument(header, text, "The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the "+
+		return span{}, invalidArgument(header, text, "The x-amz-copy-source-range value must be of the form "+
+			"bytes=first-last where first and last are the "+
 			"zero-based offsets of the first and last bytes to copy")
 	case last >= size:
-		return span{}, invalidArgument(header, text, "Range specified is not valid for source object of size: "+strconv.FormatInt(size, 10))
+		return span{}, invalidArgument(header, text,
+			"Range specified is not valid for source object of size: "+strconv.FormatInt(size, 10))
 	}
 	return span{first, last + 1, true}, nil
 }

@@ -44,7 +44,12 @@ type objectIdentifier struct {
 }
 
 func (o *objectIdentifier) change(bypass bool) (c wire.ObjectChange, err error) {
-	c = wire.ObjectChange{Op: wire.DeleteObject, Object: wire.Object{Key: o.Key}, If: wire.Conditions{ETag: unquoted(o.ETag), Size: o.Size}, BypassGovernance: bypass}
+	c = wire.ObjectChange{
+		Op:               wire.DeleteObject,
+		Object:           wire.Object{Key: o.Key},
+		If:               wire.Conditions{ETag: unquoted(o.ETag), Size: o.Size},
+		BypassGovernance: bypass,
+	}
 	if o.LastModifiedTime != "" {
 		c.If.Modified, err = http.ParseTime(o.LastModifiedTime)
 	}

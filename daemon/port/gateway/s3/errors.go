@@ -41,57 +41,80 @@ var (
 var (
 	errAccessDenied = newError("AccessDenied", 403, "Access Denied.")
 	errLocked       = newError("AccessDenied", 403, "Access Denied because object protected by object lock.")
-	errUnknownKey   = newError("InvalidAccessKeyId", 403, "The AWS Access Key Id you provided does not exist in our records.")
-	errSignature    = newError("SignatureDoesNotMatch", 403, "The request signature we calculated does not match the signature you provided. Check your key and signing method.")
-	errSkewed       = newError("RequestTimeTooSkewed", 403, "The difference between the request time and the current time is too large.")
-	errOldSignature = newError("InvalidRequest", 400, "The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.").
-			hint("some clients do so with the region %q", Region)
+	errUnknownKey   = newError("InvalidAccessKeyId", 403,
+		"The AWS Access Key Id you provided does not exist in our records.")
+	errSignature = newError("SignatureDoesNotMatch", 403,
+		"The request signature we calculated does not match the signature you provided. "+
+			"Check your key and signing method.")
+	errSkewed = newError("RequestTimeTooSkewed", 403,
+		"The difference between the request time and the current time is too large.")
+	errOldSignature = newError("InvalidRequest", 400,
+		"The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.").
+		hint("some clients do so with the region %q", Region)
 
 	errInvalidURI       = newError("InvalidURI", 400, "The specified URI couldn't be parsed.")
 	errKeyTooLong       = newError("KeyTooLongError", 400, "Your key is too long.")
-	errMethodNotAllowed = newError("MethodNotAllowed", 405, "The specified method is not allowed against this resource.")
-	errHeaderValue      = newError("NotImplemented", 501, "A header you provided implies functionality that is not implemented.")
-	errMalformedXML     = newError("MalformedXML", 400, "The XML you provided was not well-formed or did not validate against our published schema.")
-	errXMLTooLong       = newError("MaxMessageLengthExceeded", 400, "Your request was too big.")
-	errEmptyBody        = newError("MissingRequestBodyError", 400, "Request Body is empty")
+	errMethodNotAllowed = newError("MethodNotAllowed", 405,
+		"The specified method is not allowed against this resource.")
+	errHeaderValue = newError("NotImplemented", 501,
+		"A header you provided implies functionality that is not implemented.")
+	errMalformedXML = newError("MalformedXML", 400,
+		"The XML you provided was not well-formed or did not validate against our published schema.")
+	errXMLTooLong = newError("MaxMessageLengthExceeded", 400, "Your request was too big.")
+	errEmptyBody  = newError("MissingRequestBodyError", 400, "Request Body is empty")
 
-	errNoSuchBucket   = newError("NoSuchBucket", 404, "The specified bucket does not exist.")
-	errBucketName     = newError("InvalidBucketName", 400, "The specified bucket is not valid.")
-	errBucketExists   = newError("BucketAlreadyExists", 409, "The requested bucket name is not available. Please select a different name and try again.")
-	errBucketIsYours  = newError("BucketAlreadyOwnedByYou", 409, "Your previous request to create the named bucket succeeded and you already own it.")
+	errNoSuchBucket = newError("NoSuchBucket", 404, "The specified bucket does not exist.")
+	errBucketName   = newError("InvalidBucketName", 400, "The specified bucket is not valid.")
+	errBucketExists = newError("BucketAlreadyExists", 409,
+		"The requested bucket name is not available. Please select a different name and try again.")
+	errBucketIsYours = newError("BucketAlreadyOwnedByYou", 409,
+		"Your previous request to create the named bucket succeeded and you already own it.")
 	errBucketNotEmpty = newError("BucketNotEmpty", 409, "The bucket you tried to delete is not empty.")
 	errLocation       = newError("InvalidLocationConstraint", 400, "The specified location-constraint is not valid")
 	errNoTags         = newError("NoSuchTagSet", 404, "The TagSet does not exist.")
 	errNoLifecycle    = newError("NoSuchLifecycleConfiguration", 404, "The lifecycle configuration does not exist.")
-	errNoBucketLock   = newError("ObjectLockConfigurationNotFoundError", 404, "Object Lock configuration does not exist for this bucket.")
-	errNeedsLock      = newError("InvalidRequest", 400, "Bucket is missing Object Lock Configuration")
+	errNoBucketLock   = newError("ObjectLockConfigurationNotFoundError", 404,
+		"Object Lock configuration does not exist for this bucket.")
+	errNeedsLock = newError("InvalidRequest", 400, "Bucket is missing Object Lock Configuration")
 
-	errNoSuchKey        = newError("NoSuchKey", 404, "The specified key does not exist.")
-	errNoSuchVersion    = newError("NoSuchVersion", 404, "The specified version does not exist.")
-	errNoObjectLock     = newError("NoSuchObjectLockConfiguration", 400, "The specified object does not have a ObjectLock configuration.")
-	errPrecondition     = newError("PreconditionFailed", 412, "At least one of the pre-conditions you specified did not hold.")
+	errNoSuchKey     = newError("NoSuchKey", 404, "The specified key does not exist.")
+	errNoSuchVersion = newError("NoSuchVersion", 404, "The specified version does not exist.")
+	errNoObjectLock  = newError("NoSuchObjectLockConfiguration", 400,
+		"The specified object does not have a ObjectLock configuration.")
+	errPrecondition = newError("PreconditionFailed", 412,
+		"At least one of the pre-conditions you specified did not hold.")
 	errRange            = newError("InvalidRange", 416, "The requested range is not satisfiable")
 	errPartNumber       = newError("InvalidPartNumber", 416, "The requested partnumber is not satisfiable.")
-	errMetadataTooLarge = newError("MetadataTooLarge", 400, "Your metadata headers exceed the maximum allowed metadata size")
-	errRedirect         = newError("InvalidRedirectLocation", 400, "The website redirect location must have a prefix of 'http://' or 'https://' or '/'.")
-	errRestoring        = newError("RestoreAlreadyInProgress", 409, "Object restore is already in progress.")
+	errMetadataTooLarge = newError("MetadataTooLarge", 400,
+		"Your metadata headers exceed the maximum allowed metadata size")
+	errRedirect = newError("InvalidRedirectLocation", 400,
+		"The website redirect location must have a prefix of 'http://' or 'https://' or '/'.")
+	errRestoring = newError("RestoreAlreadyInProgress", 409, "Object restore is already in progress.")
 
-	errTooLarge      = newError("EntityTooLarge", 400, "Your proposed upload exceeds the maximum allowed object size.")
-	errNoLength      = newError("MissingContentLength", 411, "You must provide the Content-Length HTTP header.")
-	errCutOff        = newError("IncompleteBody", 400, "The request body terminated unexpectedly")
-	errLength        = newError("IncompleteBody", 400, "You did not provide the number of bytes specified by the Content-Length HTTP header")
-	errTimeout       = newError("RequestTimeout", 400, "Your socket connection to the server was not read from or written to within the timeout period.")
-	errChunkSize     = newError("InvalidChunkSizeError", 400, "Only the last chunk is allowed to have a size less than 8192 bytes")
-	errTrailer       = newError("MalformedTrailerError", 400, "The request contained trailing data that was not well-formed or did not conform to our published schema.")
+	errTooLarge = newError("EntityTooLarge", 400, "Your proposed upload exceeds the maximum allowed object size.")
+	errNoLength = newError("MissingContentLength", 411, "You must provide the Content-Length HTTP header.")
+	errCutOff   = newError("IncompleteBody", 400, "The request body terminated unexpectedly")
+	errLength   = newError("IncompleteBody", 400,
+		"You did not provide the number of bytes specified by the Content-Length HTTP header")
+	errTimeout = newError("RequestTimeout", 400,
+		"Your socket connection to the server was not read from or written to within the timeout period.")
+	errChunkSize = newError("InvalidChunkSizeError", 400,
+		"Only the last chunk is allowed to have a size less than 8192 bytes")
+	errTrailer = newError("MalformedTrailerError", 400,
+		"The request contained trailing data that was not well-formed or did not conform to our published schema.")
 	errInvalidDigest = newError("InvalidDigest", 400, "The Content-Md5 you specified is not valid.")
 	errMD5           = newError("BadDigest", 400, "The Content-MD5 you specified did not match what we received.")
-	errSHA256        = newError("XAmzContentSHA256Mismatch", 400, "The provided 'x-amz-content-sha256' header does not match what was computed.")
+	errSHA256        = newError("XAmzContentSHA256Mismatch", 400,
+		"The provided 'x-amz-content-sha256' header does not match what was computed.")
 
-	errNoSuchUpload = newError("NoSuchUpload", 404, "The specified multipart upload does not exist. The upload ID may be invalid, or the upload may have been aborted or completed.")
-	errPartOrder    = newError("InvalidPartOrder", 400, "The list of parts was not in ascending order. Parts must be ordered by part number.")
+	errNoSuchUpload = newError("NoSuchUpload", 404, "The specified multipart upload does not exist. "+
+		"The upload ID may be invalid, or the upload may have been aborted or completed.")
+	errPartOrder = newError("InvalidPartOrder", 400,
+		"The list of parts was not in ascending order. Parts must be ordered by part number.")
 	errPartTooSmall = newError("EntityTooSmall", 400, "Your proposed upload is smaller than the minimum allowed size")
 	errInvalidPart  = newError("InvalidPart", 400,
-		"One or more of the specified parts could not be found.  The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.")
+		"One or more of the specified parts could not be found. "+
+			" The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.")
 )
 
 // Error is an S3 error response. It is immutable.
@@ -120,7 +143,11 @@ func invalidArgument(name, value, message string) error {
 	if strings.HasPrefix(name, amzPrefix) {
 		name = strings.ToLower(name)
 	}
-	return &Error{Code: InvalidArgument, Message: message, details: []string{"ArgumentName", name, "ArgumentValue", value}}
+	return &Error{
+		Code:    InvalidArgument,
+		Message: message,
+		details: []string{"ArgumentName", name, "ArgumentValue", value},
+	}
 }
 
 func invalidHeader(name string) error {
@@ -153,14 +180,25 @@ type Broken struct{ Cause error }
 // Error implements error. The cause is not wrapped, because it is too late to handle it.
 func (b *Broken) Error() string { return b.Cause.Error() }
 
-// codes maps cluster errors to S3 codes. Unauthenticated concerns the gateway's own token, not the client's. Other errors are an InternalError,
-// which is also how S3 reports an unknown outcome: only a status below 500 says that a write had no effect.
+// codes maps cluster errors to S3 codes. Unauthenticated concerns the gateway's own token, not the client's. Other
+// errors are an InternalError, which is also how S3 reports an unknown outcome: only a status below 500 says that a
+// write had no effect.
 var codes = map[fault.Code]Code{
-	fault.TableNotFound: NoSuchKey, fault.VersionNotFound: NoSuchKey, fault.PermissionDenied: AccessDenied, fault.Held: AccessDenied,
-	fault.Archived: InvalidObjectState, fault.InvalidArgument: InvalidArgument, fault.Unsupported: NotImplemented,
-	fault.Unavailable: ServiceUnavailable, fault.Unauthenticated: ServiceUnavailable, fault.DeadlineExceeded: ServiceUnavailable,
-	fault.Canceled: ServiceUnavailable, fault.Conflict: ServiceUnavailable, fault.ReadOnly: AccessDenied,
-	fault.LimitExceeded: {"SlowDown", http.StatusServiceUnavailable}, fault.DiskFull: {"InsufficientStorage", http.StatusInsufficientStorage},
+	fault.TableNotFound:    NoSuchKey,
+	fault.VersionNotFound:  NoSuchKey,
+	fault.PermissionDenied: AccessDenied,
+	fault.Held:             AccessDenied,
+	fault.Archived:         InvalidObjectState,
+	fault.InvalidArgument:  InvalidArgument,
+	fault.Unsupported:      NotImplemented,
+	fault.Unavailable:      ServiceUnavailable,
+	fault.Unauthenticated:  ServiceUnavailable,
+	fault.DeadlineExceeded: ServiceUnavailable,
+	fault.Canceled:         ServiceUnavailable,
+	fault.Conflict:         ServiceUnavailable,
+	fault.ReadOnly:         AccessDenied,
+	fault.LimitExceeded:    {"SlowDown", http.StatusServiceUnavailable},
+	fault.DiskFull:         {"InsufficientStorage", http.StatusInsufficientStorage},
 }
 
 // ErrorOf converts any error to an S3 error.
@@ -182,17 +220,28 @@ func inBucket(bucket string, err error) error {
 		return errNoSuchKey
 	}
 	if fault.IsCode(err, fault.TableNotFound) {
-		return errNoSuchBucket.with("BucketName", bucket).hint("bucket %.80q does not exist, or you have no privilege on it; clients must use path-style addressing", bucket)
+		return errNoSuchBucket.with("BucketName", bucket).hint(
+			"bucket %.80q does not exist, or you have no privilege on it; clients must use path-style addressing",
+			bucket)
 	}
 	return err
 }
 
 // refusals has the errors for a wire.Refusal.
 var refusals = map[wire.Refusal]*Error{
-	wire.NoSuchKey: errNoSuchKey, wire.NoSuchVersion: errNoSuchVersion, wire.IsDeleteMarker: errMethodNotAllowed.hint("the version is a delete marker"),
-	wire.NoSuchUpload: errNoSuchUpload, wire.InvalidPart: errInvalidPart, wire.PreconditionFailed: errPrecondition, wire.ObjectLocked: errLocked,
-	wire.NoObjectLock: errNeedsLock, wire.AccessDenied: errAccessDenied.hint("%s", wire.AccessDenied),
-	wire.NotArchived: {Code: InvalidObjectState, Message: "Restore is not allowed for the object's current storage class"},
+	wire.NoSuchKey:          errNoSuchKey,
+	wire.NoSuchVersion:      errNoSuchVersion,
+	wire.IsDeleteMarker:     errMethodNotAllowed.hint("the version is a delete marker"),
+	wire.NoSuchUpload:       errNoSuchUpload,
+	wire.InvalidPart:        errInvalidPart,
+	wire.PreconditionFailed: errPrecondition,
+	wire.ObjectLocked:       errLocked,
+	wire.NoObjectLock:       errNeedsLock,
+	wire.AccessDenied:       errAccessDenied.hint("%s", wire.AccessDenied),
+	wire.NotArchived: {
+		Code:    InvalidObjectState,
+		Message: "Restore is not allowed for the object's current storage class",
+	},
 }
 
 // refused returns the error for a result with a refusal, or nil.

@@ -17,8 +17,8 @@ type Bucket interface {
 	// Open returns the object with a key.
 	Open(ctx context.Context, key string) (Object, error)
 
-	// IsUpload reports whether the user may use a key for a file of an Iceberg commit. The cluster stores such an object, and checks the
-	// user's privileges. All other keys are read-only.
+	// IsUpload reports whether the user may use a key for a file of an Iceberg commit. The cluster stores such an
+	// object, and checks the user's privileges. All other keys are read-only.
 	IsUpload(key string) bool
 }
 
@@ -36,11 +36,13 @@ type Object struct {
 	Info
 	Type string // content type
 
-	// BytesAt returns between 1 and most bytes at an offset in the object. They are valid until the next call, and must not be modified.
+	// BytesAt returns between 1 and most bytes at an offset in the object. They are valid until the next call, and must
+	// not be modified.
 	BytesAt func(ctx context.Context, off int64, most int) ([]byte, error)
 }
 
-// object returns a file's metadata. Its ETag has the form of a multipart upload, because clients take any other ETag for the MD5 of the content.
+// object returns a file's metadata. Its ETag has the form of a multipart upload, because clients take any other ETag
+// for the MD5 of the content.
 func (i *Info) object() wire.Object {
 	o := wire.Object{Key: i.Key, Size: i.Size, ETag: i.ETag + "-1", Modified: i.Modified}
 	if i.Archived {
@@ -56,15 +58,18 @@ func (q *Request) isUpload(key string) bool {
 
 func (q *Request) errReadOnly() error {
 	if q.User.Table != "" {
-		return Errorf(AccessDenied, "%s is denied: this temporary key may write only new files below %s%s/", q.op.name, wire.IcebergRoot, q.User.Table)
+		return Errorf(AccessDenied, "%s is denied: this temporary key may write only new files below %s%s/",
+			q.op.name, wire.IcebergRoot, q.User.Table)
 	}
-	return Errorf(NotImplemented, "Tarn does not support %s on the bucket %q: it has the files of tables, and is read-only; load rows with tarn ingest", q.op.name, q.bucket)
+	return Errorf(NotImplemented, "Tarn does not support %s on the bucket %q: "+
+		"it has the files of tables, and is read-only; load rows with tarn ingest", q.op.name, q.bucket)
 }
 
 // openFile opens an object of wire.TablesBucket.
 func (q *Request) openFile(v wire.ObjectVersion) (*source, error) {
 	if v.Version != nil && *v.Version != 0 {
-		return nil, Errorf(InvalidArgument, "the files of tables have no versions; older versions of a table are below TABLE@VERSION/")
+		return nil, Errorf(InvalidArgument,
+			"the files of tables have no versions; older versions of a table are below TABLE@VERSION/")
 	}
 	file, err := q.Files.Open(q.http.Context(), v.Key)
 	if fault.IsCode(err, fault.TableNotFound) {

@@ -10,7 +10,8 @@ import (
 	"github.com/tarnlake/tarn/client"
 )
 
-// lifecycle is a lifecycle configuration. It lacks what Tarn refuses: NoncurrentVersionTransition, and the Date of a Transition.
+// lifecycle is a lifecycle configuration. It lacks what Tarn refuses: NoncurrentVersionTransition, and the Date of a
+// Transition.
 type lifecycle struct {
 	strict
 	Rules repeated[lifecycleRule] `xml:"Rule"`
@@ -105,14 +106,23 @@ func (r *lifecycleRule) parse() (rule wire.LifecycleRule, _ error) {
 		return rule, errMalformedXML.hint("the status of a rule is Enabled or Disabled")
 	case e.Days != nil && e.Date != nil:
 		return rule, errMalformedXML.hint("an expiration has either Days or a Date")
-	case (e.Days != nil && *e.Days < 1) || (r.Noncurrent != nil && noncurrent.Days < 1) || (r.Abort != nil && abort.Days < 1):
+	case (e.Days != nil && *e.Days < 1) || (r.Noncurrent != nil && noncurrent.Days < 1) ||
+		(r.Abort != nil && abort.Days < 1):
 		return rule, Errorf(InvalidArgument, "The days of an expiration must be a positive integer.")
 	}
 
 	rule = wire.LifecycleRule{
-		ID: r.ID, Disabled: r.Status == "Disabled", Prefix: orZero(p.Prefix), LargerThan: p.LargerThan, SmallerThan: p.SmallerThan,
-		ExpireDays: orZero(e.Days), ExpireDate: orZero(e.Date), ExpireDeleteMarkers: e.DeleteMarkers,
-		NoncurrentDays: noncurrent.Days, NewerNoncurrent: noncurrent.Newer, AbortUploadDays: abort.Days,
+		ID:                  r.ID,
+		Disabled:            r.Status == "Disabled",
+		Prefix:              orZero(p.Prefix),
+		LargerThan:          p.LargerThan,
+		SmallerThan:         p.SmallerThan,
+		ExpireDays:          orZero(e.Days),
+		ExpireDate:          orZero(e.Date),
+		ExpireDeleteMarkers: e.DeleteMarkers,
+		NoncurrentDays:      noncurrent.Days,
+		NewerNoncurrent:     noncurrent.Newer,
+		AbortUploadDays:     abort.Days,
 	}
 	for _, t := range r.Transitions {
 		rule.Transitions = append(rule.Transitions, wire.Transition{Days: t.Days, StorageClass: t.StorageClass})
@@ -123,10 +133,19 @@ func (r *lifecycleRule) parse() (rule wire.LifecycleRule, _ error) {
 
 // ruleOf is the inverse of parse.
 func ruleOf(rule wire.LifecycleRule) lifecycleRule {
-	p := predicates{Prefix: unlessZero(rule.Prefix), Tags: tagsOf(rule.Tags), LargerThan: rule.LargerThan, SmallerThan: rule.SmallerThan}
+	p := predicates{
+		Prefix:      unlessZero(rule.Prefix),
+		Tags:        tagsOf(rule.Tags),
+		LargerThan:  rule.LargerThan,
+		SmallerThan: rule.SmallerThan,
+	}
 	r := lifecycleRule{
 		ID: rule.ID, Status: "Enabled", Filter: &filter{predicates: p},
-		Expiration: unlessZero(expiration{Date: unlessZero(rule.ExpireDate), Days: unlessZero(rule.ExpireDays), DeleteMarkers: rule.ExpireDeleteMarkers}),
+		Expiration: unlessZero(expiration{
+			Date:          unlessZero(rule.ExpireDate),
+			Days:          unlessZero(rule.ExpireDays),
+			DeleteMarkers: rule.ExpireDeleteMarkers,
+		}),
 		Noncurrent: unlessZero(noncurrentExpiration{Days: rule.NoncurrentDays, Newer: rule.NewerNoncurrent}),
 		Abort:      unlessZero(uploadExpiration{Days: rule.AbortUploadDays}),
 	}
@@ -205,7 +224,11 @@ func (q *Request) restoreObject() error {
 		return errMalformedXML.hint("the tier is Standard, Bulk or Expedited")
 	}
 
-	r, err := client.Call(q.ctx, q.Lake, wire.ActionRestoreObject, wire.RestoreObject{Bucket: q.bucket, ObjectVersion: v, Days: req.Days})
+	r, err := client.Call(q.ctx, q.Lake, wire.ActionRestoreObject, wire.RestoreObject{
+		Bucket:        q.bucket,
+		ObjectVersion: v,
+		Days:          req.Days,
+	})
 	switch err := cmp.Or(err, refused(r)); {
 	case err != nil:
 		return err

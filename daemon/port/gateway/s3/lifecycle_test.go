@@ -21,17 +21,30 @@ func parseRule(text string) (wire.LifecycleRule, error) {
 func TestLifecycleRules(t *testing.T) {
 	none := map[string]string{}
 	for text, want := range map[string]wire.LifecycleRule{
-		"<ID>a</ID><Prefix>logs/</Prefix><Expiration><Days>3</Days></Expiration>": {ID: "a", Prefix: "logs/", Tags: none, ExpireDays: 3},
+		"<ID>a</ID><Prefix>logs/</Prefix><Expiration><Days>3</Days></Expiration>": {
+			ID:         "a",
+			Prefix:     "logs/",
+			Tags:       none,
+			ExpireDays: 3,
+		},
 		"<Filter><Tag><Key>k</Key><Value>v</Value></Tag></Filter><Expiration><Date>2030-01-01T00:00:00.000Z</Date></Expiration>": {
 			Tags: map[string]string{"k": "v"}, ExpireDate: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC),
 		},
 		"<Filter><And><Prefix>p</Prefix><ObjectSizeGreaterThan>0</ObjectSizeGreaterThan><ObjectSizeLessThan>9</ObjectSizeLessThan></And></Filter>" +
 			"<NoncurrentVersionExpiration><NoncurrentDays>2</NoncurrentDays><NewerNoncurrentVersions>5</NewerNoncurrentVersions></NoncurrentVersionExpiration>": {
-			Prefix: "p", Tags: none, LargerThan: new(int64(0)), SmallerThan: new(int64(9)), NoncurrentDays: 2, NewerNoncurrent: 5,
+			Prefix:          "p",
+			Tags:            none,
+			LargerThan:      new(int64(0)),
+			SmallerThan:     new(int64(9)),
+			NoncurrentDays:  2,
+			NewerNoncurrent: 5,
 		},
 		"<Filter/><Transition><Days>30</Days><StorageClass>STANDARD_IA</StorageClass></Transition><Expiration><ExpiredObjectDeleteMarker>true" +
 			"</ExpiredObjectDeleteMarker></Expiration><AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>": {
-			Tags: none, Transitions: []wire.Transition{{Days: 30, StorageClass: "STANDARD_IA"}}, ExpireDeleteMarkers: true, AbortUploadDays: 1,
+			Tags:                none,
+			Transitions:         []wire.Transition{{Days: 30, StorageClass: "STANDARD_IA"}},
+			ExpireDeleteMarkers: true,
+			AbortUploadDays:     1,
 		},
 	} {
 		written, _ := xml.Marshal(ruleOf(want))

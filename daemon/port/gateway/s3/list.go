@@ -45,7 +45,14 @@ type keyListing struct {
 
 // list reads a page, and returns it with a response that has the elements which all listings share.
 func (q *Request) list(k keyListing) (l listing, page wire.ObjectList, err error) {
-	req := wire.ListObjects{Bucket: q.bucket, Of: k.of, Prefix: q.query.Get("prefix"), Delimiter: q.query.Get("delimiter"), After: k.after, AfterID: k.afterID}
+	req := wire.ListObjects{
+		Bucket:    q.bucket,
+		Of:        k.of,
+		Prefix:    q.query.Get("prefix"),
+		Delimiter: q.query.Get("delimiter"),
+		After:     k.after,
+		AfterID:   k.afterID,
+	}
 	req.Limit, err = count(k.limit, q.query.Get(k.limit), wire.MaxListed)
 	if err == nil {
 		l, err = q.newListing(k.root, k.bucket)
@@ -109,7 +116,13 @@ func (l listing) contents(page wire.ObjectList, withOwner bool) {
 // listObjects answers ListObjects.
 func (q *Request) listObjects() error {
 	marker := q.query.Get("marker")
-	l, page, err := q.list(keyListing{root: "ListBucketResult", bucket: "Name", limit: "max-keys", maximum: "MaxKeys", after: marker})
+	l, page, err := q.list(keyListing{
+		root:    "ListBucketResult",
+		bucket:  "Name",
+		limit:   "max-keys",
+		maximum: "MaxKeys",
+		after:   marker,
+	})
 	if err != nil {
 		return err
 	}
@@ -133,7 +146,12 @@ func (q *Request) listObjectsV2() error {
 		return invalidArgument("continuation-token", token, "The continuation token provided is incorrect")
 	}
 	l, page, err := q.list(keyListing{
-		root: "ListBucketResult", bucket: "Name", limit: "max-keys", maximum: "MaxKeys", after: cmp.Or(string(marker), start), isStartAfter: token == "",
+		root:         "ListBucketResult",
+		bucket:       "Name",
+		limit:        "max-keys",
+		maximum:      "MaxKeys",
+		after:        cmp.Or(string(marker), start),
+		isStartAfter: token == "",
 	})
 	if err != nil {
 		return err
@@ -167,10 +185,17 @@ func (q *Request) listVersions() error {
 	id := q.query.Get("version-id-marker")
 	version, err := parseVersion(id)
 	if err != nil || (version != nil && (key == "" || *version == unknownID)) {
-		return invalidArgument("version-id-marker", id, "A version-id marker must be a version id, and needs a key marker.")
+		return invalidArgument("version-id-marker", id,
+			"A version-id marker must be a version id, and needs a key marker.")
 	}
 	l, page, err := q.list(keyListing{
-		root: "ListVersionsResult", bucket: "Name", limit: "max-keys", maximum: "MaxKeys", of: wire.ListVersions, after: key, afterID: version,
+		root:    "ListVersionsResult",
+		bucket:  "Name",
+		limit:   "max-keys",
+		maximum: "MaxKeys",
+		of:      wire.ListVersions,
+		after:   key,
+		afterID: version,
 	})
 	if err != nil {
 		return err
@@ -195,7 +220,14 @@ func (q *Request) listVersions() error {
 func (q *Request) listUploads() error {
 	key := q.query.Get("key-marker")
 	id := q.query.Get("upload-id-marker")
-	k := keyListing{root: "ListMultipartUploadsResult", bucket: "Bucket", limit: "max-uploads", maximum: "MaxUploads", of: wire.ListUploads, after: key}
+	k := keyListing{
+		root:    "ListMultipartUploadsResult",
+		bucket:  "Bucket",
+		limit:   "max-uploads",
+		maximum: "MaxUploads",
+		of:      wire.ListUploads,
+		after:   key,
+	}
 	if key != "" && id != "" {
 		k.afterID = new(parseID(id))
 		if *k.afterID == unknownID {

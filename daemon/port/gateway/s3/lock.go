@@ -82,7 +82,11 @@ func (q *Request) getLockConfiguration() error {
 
 	c := lockConfiguration{ObjectLockEnabled: "Enabled"}
 	if lock.Mode != "" {
-		c.Rule = &lockRule{DefaultRetention: defaultRetention{Mode: lock.Mode, Days: unlessZero(lock.Days), Years: unlessZero(lock.Years)}}
+		c.Rule = &lockRule{DefaultRetention: defaultRetention{
+			Mode:  lock.Mode,
+			Days:  unlessZero(lock.Days),
+			Years: unlessZero(lock.Years),
+		}}
 	}
 	return q.sendXML("ObjectLockConfiguration", c)
 }
@@ -113,7 +117,8 @@ func (q *Request) putLockConfiguration() error {
 		return err
 	}
 	if b.Options.Versioning != wire.VersioningEnabled {
-		return Errorf(InvalidBucketState, "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration")
+		return Errorf(InvalidBucketState,
+			"Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration")
 	}
 	return q.alterBucket(wire.BucketOptions{ObjectLock: &lock})
 }
@@ -128,7 +133,9 @@ func (r *lockRule) retention() (lock wire.DefaultRetention, err error) {
 	lock.Mode = d.Mode
 	switch {
 	case !isMode(d.Mode) || (d.Days == nil) == (d.Years == nil):
-		return lock, errMalformedXML.hint("a default retention needs the mode GOVERNANCE or COMPLIANCE, and either Days or Years")
+		return lock, errMalformedXML.hint(
+			"a default retention needs the mode GOVERNANCE or COMPLIANCE, and either Days or Years",
+		)
 	case d.Days != nil:
 		lock.Days = *d.Days
 		return lock, checkPeriod("Days", lock.Days, 365*maxYears)
@@ -170,7 +177,10 @@ func (q *Request) getRetention() error {
 	if o.Retention.Mode == "" {
 		return errNoObjectLock
 	}
-	return q.sendXML("Retention", retention{Mode: o.Retention.Mode, RetainUntilDate: o.Retention.Until.UTC().Format(time.RFC3339Nano)})
+	return q.sendXML("Retention", retention{
+		Mode:            o.Retention.Mode,
+		RetainUntilDate: o.Retention.Until.UTC().Format(time.RFC3339Nano),
+	})
 }
 
 // putRetention answers PutObjectRetention. An empty element removes the retention.

@@ -42,9 +42,11 @@ func (q *Request) uploadChecksum() (c wire.Checksum, _ error) {
 	case err != nil || (a == nil && kind == ""):
 		return c, err
 	case a == nil:
-		return c, Errorf(InvalidRequest, "The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
+		return c, Errorf(InvalidRequest,
+			"The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
 	case (kind == fullObject && a.polynomial == 0) || (kind == composite && a == defaultAlgorithm):
-		return c, Errorf(InvalidRequest, "The %s checksum type cannot be used with the %s checksum algorithm.", kind, strings.ToLower(a.name))
+		return c, Errorf(InvalidRequest, "The %s checksum type cannot be used with the %s checksum algorithm.",
+			kind, strings.ToLower(a.name))
 	case a == defaultAlgorithm:
 		kind = fullObject
 	}
@@ -73,7 +75,13 @@ func (q *Request) partNumber() (int, error) {
 
 // findUpload returns the URL's upload, with up to limit of its parts.
 func (q *Request) findUpload(after, limit int) (wire.PartList, error) {
-	list, err := ask(q, wire.ActionListParts, wire.ListParts{Bucket: q.bucket, Key: q.key, Upload: q.uploadID(), After: after, Limit: limit})
+	list, err := ask(q, wire.ActionListParts, wire.ListParts{
+		Bucket: q.bucket,
+		Key:    q.key,
+		Upload: q.uploadID(),
+		After:  after,
+		Limit:  limit,
+	})
 	return list, cmp.Or(err, refused(list.ObjectResult))
 }
 
@@ -121,7 +129,8 @@ func (q *Request) uploadPart() error {
 }
 
 func typeMismatch(expected, actual string) error {
-	return Errorf(InvalidRequest, "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s", expected, actual)
+	return Errorf(InvalidRequest,
+		"Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s", expected, actual)
 }
 
 // abortUpload answers AbortMultipartUpload.

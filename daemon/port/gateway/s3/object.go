@@ -115,7 +115,9 @@ func (q *Request) selectBytes(o *wire.Object, part int) (s span, _ error) {
 	s = rangeOf(o, q.header)
 	if s.isPartial && s.from >= s.end {
 		q.w.Header().Set("Content-Range", fmt.Sprintf("bytes */%d", o.Size))
-		return s, errRange.with("RangeRequested", q.header.Get("Range"), "ActualObjectSize", strconv.FormatInt(o.Size, 10))
+		return s, errRange.with(
+			"RangeRequested", q.header.Get("Range"), "ActualObjectSize", strconv.FormatInt(o.Size, 10),
+		)
 	}
 	return s, nil
 }
@@ -130,7 +132,8 @@ func (q *Request) sendObject(s *source, bytes span) error {
 		case err != nil:
 			return err
 		case hasBegun:
-			_ = http.NewResponseController(q.w).SetWriteDeadline(time.Now().Add(stallTime)) // test recorders have no deadlines
+			// test recorders have no deadlines
+			_ = http.NewResponseController(q.w).SetWriteDeadline(time.Now().Add(stallTime))
 		default:
 			q.beginObject(&s.Object, bytes)
 			hasBegun = true
@@ -179,7 +182,8 @@ func (q *Request) getAttributes() error {
 	const header = "X-Amz-Object-Attributes"
 	names := strings.FieldsFunc(strings.Join(q.header[header], ","), func(r rune) bool { return r == ',' || r == ' ' })
 	if len(names) == 0 {
-		return Errorf(InvalidRequest, "The x-amz-object-attributes header specifying the attributes to be retrieved is either missing or empty")
+		return Errorf(InvalidRequest,
+			"The x-amz-object-attributes header specifying the attributes to be retrieved is either missing or empty")
 	}
 	for _, name := range names {
 		if !slices.Contains([]string{"ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"}, name) {
@@ -226,7 +230,12 @@ func (d *document) attribute(name string, o *wire.Object, after, limit int) {
 		rest := slices.DeleteFunc(slices.Clone(o.Parts), func(p wire.ObjectPart) bool { return p.Number <= after })
 		d.open(name)
 		d.number("PartsCount", int64(len(o.Parts)))
-		d.parts(wire.PartList{Parts: rest[:min(len(rest), limit)], IsTruncated: len(rest) > limit}, o.Checksum.Algorithm, after, limit)
+		d.parts(
+			wire.PartList{Parts: rest[:min(len(rest), limit)], IsTruncated: len(rest) > limit},
+			o.Checksum.Algorithm,
+			after,
+			limit,
+		)
 		d.close(name)
 	}
 }

@@ -7,11 +7,12 @@ import (
 
 // operation is a supported S3 operation.
 type operation struct {
-	name         string
-	serve        func(*Request) error
-	accepts      []string // parameters, and headers in canonical form; the headers of metadata are one entry, metadataPrefix
-	isForFiles   bool     // it works on wire.TablesBucket
-	isForUploads bool     // it works on the keys of that bucket for which Bucket.IsUpload is true
+	name  string
+	serve func(*Request) error
+	// parameters, and headers in canonical form; the headers of metadata are one entry, metadataPrefix
+	accepts      []string
+	isForFiles   bool // it works on wire.TablesBucket
+	isForUploads bool // it works on the keys of that bucket for which Bucket.IsUpload is true
 }
 
 func newOperation(name string, serve func(*Request) error, accepts ...string) *operation {
@@ -38,7 +39,8 @@ const (
 
 // Parameters and headers that several operations accept.
 var (
-	// The last four mean nothing to Tarn: SDKs name themselves, and offer to pay and to receive an MD5 after the content.
+	// The last four mean nothing to Tarn: SDKs name themselves, and offer to pay and to receive an MD5 after the
+	// content.
 	ofAnyRequest = strings.Fields(checksumHeaders() + ` X-Amz-Sdk-Checksum-Algorithm X-Amz-Algorithm X-Amz-Content-Sha256 X-Amz-Credential X-Amz-Date
 		X-Amz-Expires X-Amz-Security-Token X-Amz-Signature X-Amz-Signedheaders X-Amz-Expected-Bucket-Owner X-Amz-Checksum-Mode
 		X-Amz-Api-Version X-Amz-User-Agent X-Amz-Request-Payer X-Amz-Te`)
@@ -57,9 +59,11 @@ var (
 
 // operations has the operations by method, target and subresource. "copy" stands for the header X-Amz-Copy-Source.
 var operations = map[string]*operation{
-	"GET Service": newOperation("ListBuckets", (*Request).listBuckets, "prefix max-buckets continuation-token bucket-region"),
+	"GET Service": newOperation("ListBuckets", (*Request).listBuckets,
+		"prefix max-buckets continuation-token bucket-region"),
 
-	"PUT Bucket":             newOperation("CreateBucket", (*Request).createBucket, ofBody, "X-Amz-Acl X-Amz-Object-Ownership X-Amz-Bucket-Object-Lock-Enabled"),
+	"PUT Bucket": newOperation("CreateBucket", (*Request).createBucket, ofBody,
+		"X-Amz-Acl X-Amz-Object-Ownership X-Amz-Bucket-Object-Lock-Enabled"),
 	"DELETE Bucket":          newOperation("DeleteBucket", (*Request).deleteBucket),
 	"HEAD Bucket":            newOperation("HeadBucket", (*Request).headBucket).alsoForFiles(),
 	"GET Bucket location":    newOperation("GetBucketLocation", (*Request).getLocation).alsoForFiles(),
@@ -76,33 +80,50 @@ var operations = map[string]*operation{
 	"DELETE Bucket lifecycle": newOperation("DeleteBucketLifecycle", (*Request).deleteLifecycle),
 	"POST Object restore":     newOperation("RestoreObject", (*Request).restoreObject, ofBody, "versionId"),
 
-	"GET Bucket":           newOperation("ListObjects", (*Request).listObjects, ofListing, "max-keys marker").alsoForFiles(),
-	"GET Bucket list-type": newOperation("ListObjectsV2", (*Request).listObjectsV2, ofListing, "max-keys start-after continuation-token fetch-owner").alsoForFiles(),
-	"GET Bucket versions":  newOperation("ListObjectVersions", (*Request).listVersions, ofListing, "max-keys key-marker version-id-marker"),
-	"GET Bucket uploads":   newOperation("ListMultipartUploads", (*Request).listUploads, ofListing, "max-uploads key-marker upload-id-marker"),
+	"GET Bucket": newOperation("ListObjects", (*Request).listObjects, ofListing, "max-keys marker").
+		alsoForFiles(),
+	"GET Bucket list-type": newOperation("ListObjectsV2", (*Request).listObjectsV2, ofListing,
+		"max-keys start-after continuation-token fetch-owner").alsoForFiles(),
+	"GET Bucket versions": newOperation("ListObjectVersions", (*Request).listVersions, ofListing,
+		"max-keys key-marker version-id-marker"),
+	"GET Bucket uploads": newOperation("ListMultipartUploads", (*Request).listUploads, ofListing,
+		"max-uploads key-marker upload-id-marker"),
 
-	"GET Object":            newOperation("GetObject", (*Request).getObject, ofGet).alsoForFiles(),
-	"HEAD Object":           newOperation("HeadObject", (*Request).getObject, ofGet).alsoForFiles(),
-	"GET Object attributes": newOperation("GetObjectAttributes", (*Request).getAttributes, ofRead, "X-Amz-Object-Attributes X-Amz-Max-Parts X-Amz-Part-Number-Marker").alsoForFiles(),
-	"PUT Object":            newOperation("PutObject", (*Request).putObject, ofBody, ofObject, ofWrite).alsoForUploads(),
-	"PUT Object copy":       newOperation("CopyObject", (*Request).copyObject, ofCopy, ofObject, ofWrite, "X-Amz-Checksum-Algorithm X-Amz-Metadata-Directive X-Amz-Tagging-Directive"),
-	"DELETE Object":         newOperation("DeleteObject", (*Request).deleteObject, bypassHeader, "versionId If-Match X-Amz-If-Match-Size X-Amz-If-Match-Last-Modified-Time").alsoForUploads(),
-	"POST Bucket delete":    newOperation("DeleteObjects", (*Request).deleteObjects, ofBody, bypassHeader).alsoForUploads(),
+	"GET Object":  newOperation("GetObject", (*Request).getObject, ofGet).alsoForFiles(),
+	"HEAD Object": newOperation("HeadObject", (*Request).getObject, ofGet).alsoForFiles(),
+	"GET Object attributes": newOperation("GetObjectAttributes", (*Request).getAttributes, ofRead,
+		"X-Amz-Object-Attributes X-Amz-Max-Parts X-Amz-Part-Number-Marker").alsoForFiles(),
+	"PUT Object": newOperation("PutObject", (*Request).putObject, ofBody, ofObject, ofWrite).
+		alsoForUploads(),
+	"PUT Object copy": newOperation("CopyObject", (*Request).copyObject, ofCopy, ofObject, ofWrite,
+		"X-Amz-Checksum-Algorithm X-Amz-Metadata-Directive X-Amz-Tagging-Directive"),
+	"DELETE Object": newOperation("DeleteObject", (*Request).deleteObject, bypassHeader,
+		"versionId If-Match X-Amz-If-Match-Size X-Amz-If-Match-Last-Modified-Time").alsoForUploads(),
+	"POST Bucket delete": newOperation("DeleteObjects", (*Request).deleteObjects, ofBody, bypassHeader).
+		alsoForUploads(),
 
 	"GET Object tagging":    newOperation("GetObjectTagging", (*Request).getObjectTags, "versionId").alsoForFiles(),
 	"PUT Object tagging":    newOperation("PutObjectTagging", (*Request).putObjectTags, ofBody, "versionId"),
 	"DELETE Object tagging": newOperation("DeleteObjectTagging", (*Request).deleteObjectTags, "versionId"),
 	"GET Object retention":  newOperation("GetObjectRetention", (*Request).getRetention, "versionId"),
-	"PUT Object retention":  newOperation("PutObjectRetention", (*Request).putRetention, ofBody, bypassHeader, "versionId"),
+	"PUT Object retention": newOperation(
+		"PutObjectRetention", (*Request).putRetention, ofBody, bypassHeader, "versionId",
+	),
 	"GET Object legal-hold": newOperation("GetObjectLegalHold", (*Request).getLegalHold, "versionId"),
 	"PUT Object legal-hold": newOperation("PutObjectLegalHold", (*Request).putLegalHold, ofBody, "versionId"),
 
-	"POST Object uploads":      newOperation("CreateMultipartUpload", (*Request).createUpload, ofObject, "X-Amz-Checksum-Algorithm X-Amz-Checksum-Type").alsoForUploads(),
-	"PUT Object uploadId":      newOperation("UploadPart", (*Request).uploadPart, ofBody, "partNumber X-Amz-Checksum-Type").alsoForUploads(),
-	"PUT Object uploadId copy": newOperation("UploadPartCopy", (*Request).copyPart, ofCopy, "partNumber X-Amz-Copy-Source-Range"),
-	"GET Object uploadId":      newOperation("ListParts", (*Request).listParts, "max-parts part-number-marker encoding-type").alsoForUploads(),
-	"DELETE Object uploadId":   newOperation("AbortMultipartUpload", (*Request).abortUpload, "X-Amz-If-Match-Initiated-Time").alsoForUploads(),
-	"POST Object uploadId":     newOperation("CompleteMultipartUpload", (*Request).completeUpload, ofBody, ofWrite, "X-Amz-Checksum-Type X-Amz-Mp-Object-Size").alsoForUploads(),
+	"POST Object uploads": newOperation("CreateMultipartUpload", (*Request).createUpload, ofObject,
+		"X-Amz-Checksum-Algorithm X-Amz-Checksum-Type").alsoForUploads(),
+	"PUT Object uploadId": newOperation("UploadPart", (*Request).uploadPart, ofBody,
+		"partNumber X-Amz-Checksum-Type").alsoForUploads(),
+	"PUT Object uploadId copy": newOperation("UploadPartCopy", (*Request).copyPart, ofCopy,
+		"partNumber X-Amz-Copy-Source-Range"),
+	"GET Object uploadId": newOperation("ListParts", (*Request).listParts,
+		"max-parts part-number-marker encoding-type").alsoForUploads(),
+	"DELETE Object uploadId": newOperation("AbortMultipartUpload", (*Request).abortUpload,
+		"X-Amz-If-Match-Initiated-Time").alsoForUploads(),
+	"POST Object uploadId": newOperation("CompleteMultipartUpload", (*Request).completeUpload, ofBody, ofWrite,
+		"X-Amz-Checksum-Type X-Amz-Mp-Object-Size").alsoForUploads(),
 }
 
 // subresources are the parameters that select an operation, supported or not.
@@ -112,19 +133,29 @@ var subresources = strings.Fields(`abac accelerate acl analytics attributes cors
 
 // irregular names the unsupported operations whose name does not follow from method, target and subresource.
 var irregular = map[string]string{
-	"POST Bucket": "PostObject (HTML forms)", "POST Object select": "SelectObjectContent", "PUT Object renameObject": "RenameObject",
-	"GET Bucket session": "CreateSession", "OPTIONS Bucket": "CORS", "OPTIONS Object": "CORS", "OPTIONS Service": "CORS",
+	"POST Bucket":             "PostObject (HTML forms)",
+	"POST Object select":      "SelectObjectContent",
+	"PUT Object renameObject": "RenameObject",
+	"GET Bucket session":      "CreateSession",
+	"OPTIONS Bucket":          "CORS",
+	"OPTIONS Object":          "CORS",
+	"OPTIONS Service":         "CORS",
 }
 
 const useGrants = "use SQL privileges instead: GRANT SELECT ON photos.objects TO ana"
 
 // alternatives has Tarn's way for some unsupported subresources and headers.
 var alternatives = map[string]string{
-	"acl": useGrants, "policy": useGrants, "policyStatus": useGrants, "ownershipControls": useGrants, "publicAccessBlock": useGrants,
-	"X-Amz-Acl": useGrants, "X-Amz-Object-Ownership": useGrants,
-	"notification":        "use a webhook on the bucket's table",
-	"select":              "use SELECT … FROM 's3://bucket/key'",
-	"X-Amz-Storage-Class": "storage classes apply to whole buckets: use a lifecycle rule with a transition",
+	"acl":                    useGrants,
+	"policy":                 useGrants,
+	"policyStatus":           useGrants,
+	"ownershipControls":      useGrants,
+	"publicAccessBlock":      useGrants,
+	"X-Amz-Acl":              useGrants,
+	"X-Amz-Object-Ownership": useGrants,
+	"notification":           "use a webhook on the bucket's table",
+	"select":                 "use SELECT … FROM 's3://bucket/key'",
+	"X-Amz-Storage-Class":    "storage classes apply to whole buckets: use a lifecycle rule with a transition",
 }
 
 // harmless has the values of headers that ask for nothing but what Tarn does anyway.
@@ -142,7 +173,8 @@ func unsupported(what, topic string) error {
 	return Errorf(NotImplemented, "Tarn does not support %s", what)
 }
 
-// route returns the request's operation. It refuses unknown parameters, because one of them might select an operation of a newer S3.
+// route returns the request's operation. It refuses unknown parameters, because one of them might select an operation
+// of a newer S3.
 func (q *Request) route() (*operation, error) {
 	target := q.target()
 	sub := q.subresource()
@@ -157,7 +189,8 @@ func (q *Request) route() (*operation, error) {
 	if source := q.header.Get(copyHeader); source != "" || q.query.Has("x-amz-copy-source") {
 		op = operations[route+" copy"]
 		if op == nil {
-			return nil, invalidArgument(copyHeader, source, "You can only specify a copy source header for copy requests.")
+			return nil, invalidArgument(copyHeader, source,
+				"You can only specify a copy source header for copy requests.")
 		}
 	}
 
@@ -214,7 +247,8 @@ func (q *Request) checkParameters(op *operation, sub string) error {
 		return errOldSignature
 	}
 	for name := range q.query {
-		if name != sub && name != "" && !strings.HasPrefix(strings.ToLower(name), "x-") && !slices.Contains(op.accepts, name) {
+		if name != sub && name != "" && !strings.HasPrefix(strings.ToLower(name), "x-") &&
+			!slices.Contains(op.accepts, name) {
 			return unsupported("the parameter "+shorten(name)+" in "+op.name, name)
 		}
 	}

@@ -17,8 +17,8 @@ type Page struct {
 	After             string // only keys and common prefixes above it are listed
 	Max               int
 
-	// Pin is an opaque value of digits and "@" that the Bucket gets back with the next page, so that it can list the same
-	// snapshot. It is lost if a ListObjects client continues from the last key instead of NextMarker.
+	// Pin is an opaque value of digits and "@" that the Bucket gets back with the next page, so that it can list the
+	// same snapshot. It is lost if a ListObjects client continues from the last key instead of NextMarker.
 	Pin string
 
 	Objects []Info
@@ -29,8 +29,8 @@ type Page struct {
 	count    int
 }
 
-// Offer proposes a key for the listing page, and reports whether the caller must add its object. It returns false if the page
-// is full, or the key is filtered out or rolled up into a common prefix.
+// Offer proposes a key for the listing page, and reports whether the caller must add its object. It returns false if
+// the page is full, or the key is filtered out or rolled up into a common prefix.
 func (p *Page) Offer(key string) bool {
 	if !strings.HasPrefix(key, p.Prefix) {
 		return false
@@ -52,8 +52,8 @@ func (p *Page) Offer(key string) bool {
 	return !common
 }
 
-// Enter reports whether the listing page needs the individual keys below a directory prefix. If the directory is rolled up into
-// a common prefix, Enter lists that prefix itself.
+// Enter reports whether the listing page needs the individual keys below a directory prefix. If the directory is rolled
+// up into a common prefix, Enter lists that prefix itself.
 func (p *Page) Enter(dir string) bool {
 	if p.Full || (dir < p.After && !strings.HasPrefix(p.After, dir)) {
 		return false
@@ -76,7 +76,8 @@ func (p *Page) entryOf(key string) (name string, common bool) {
 	return key[:len(p.Prefix)+i+len(p.Delimiter)], true
 }
 
-// marker returns the pagination marker: the last key plus the listing's snapshot token (Pin). It sorts directly after that key.
+// marker returns the pagination marker: the last key plus the listing's snapshot token (Pin). It sorts directly after
+// that key.
 func (p *Page) marker() string {
 	if p.Pin == "" {
 		return p.Last

@@ -5,8 +5,8 @@
 //	…                                              // the caller finds the user, and verifies the signature
 //	err = q.Serve(s3.Backend{Lake: lake, Files: files, User: user, Signature: signature, Now: now})
 //
-// It serves the buckets of a cluster, and the read-only bucket wire.TablesBucket, whose objects a [Bucket] supplies. Source: the Amazon S3
-// API Reference.
+// It serves the buckets of a cluster, and the read-only bucket wire.TablesBucket, whose objects a [Bucket] supplies.
+// Source: the Amazon S3 API Reference.
 //
 //	operations.go                       the operations, with the parameters and headers that each accepts
 //	signature.go                        Signature Version 4
@@ -93,8 +93,8 @@ func areText(values map[string][]string) bool {
 // Operation returns the name of the request's operation, such as PutObject.
 func (q *Request) Operation() string { return q.op.name }
 
-// Serve answers the request. Pass a returned error to WriteError, unless it is a *Broken, which means that the response has already begun.
-// Only a GET or HEAD may be served again after an error.
+// Serve answers the request. Pass a returned error to WriteError, unless it is a *Broken, which means that the response
+// has already begun. Only a GET or HEAD may be served again after an error.
 func (q *Request) Serve(b Backend) error {
 	q.Backend = b
 	q.ctx = client.For(q.http.Context(), b.User)
@@ -107,7 +107,8 @@ func (q *Request) Serve(b Backend) error {
 	if err == nil || q.bucket == wire.TablesBucket {
 		return err
 	}
-	if e, is := errors.AsType[*Error](err); is && e.isAboutArguments() && q.key != "" { // as in S3, a missing bucket takes precedence
+	if e, is := errors.AsType[*Error](err); is && e.isAboutArguments() && q.key != "" {
+		// as in S3, a missing bucket takes precedence
 		if _, missing := q.describeBucket(); fault.IsCode(missing, fault.TableNotFound) {
 			err = missing
 		}
@@ -123,10 +124,12 @@ func (q *Request) admit() error {
 	q.hoistHeaders()
 
 	switch {
-	case q.bucket == wire.TablesBucket && !q.op.isForFiles && !(q.op.isForUploads && (q.key == "" || q.isUpload(q.key))):
+	case q.bucket == wire.TablesBucket && !q.op.isForFiles &&
+		!(q.op.isForUploads && (q.key == "" || q.isUpload(q.key))):
 		return q.errReadOnly()
 	case q.User.Table != "" && q.bucket != wire.TablesBucket && q.bucket != "":
-		return Errorf(AccessDenied, "this temporary key may use only the files of one table, in the bucket %q", wire.TablesBucket)
+		return Errorf(AccessDenied, "this temporary key may use only the files of one table, in the bucket %q",
+			wire.TablesBucket)
 	}
 	if err := cmp.Or(q.checkHeaders(), checkKey(q.key)); err != nil || q.op.readsBody() {
 		return err
@@ -134,7 +137,8 @@ func (q *Request) admit() error {
 	return q.verifyNoBody()
 }
 
-// hoistHeaders treats the x-amz- parameters of a URL as headers, because SDKs move headers there when they presign a request.
+// hoistHeaders treats the x-amz- parameters of a URL as headers, because SDKs move headers there when they presign a
+// request.
 func (q *Request) hoistHeaders() {
 	q.header = q.http.Header
 	if !hasAmzParameter(q.query) {
@@ -170,7 +174,8 @@ func checkKey(key string) error {
 // Patience is how long a request retries an unavailable cluster, for example during a leader election.
 const Patience = 20 * time.Second
 
-// Patiently repeats a read while the cluster is unavailable, because most engines abort the whole query after a few errors.
+// Patiently repeats a read while the cluster is unavailable, because most engines abort the whole query after a few
+// errors.
 func Patiently[T any](ctx context.Context, read func() (T, error)) (result T, err error) {
 	err = retry.Policy{Timeout: Patience, Delay: Patience / 100}.Do(ctx, func() (bool, error) {
 		result, err = read()

@@ -21,7 +21,8 @@ import (
 
 var then = time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC)
 
-// keys is a bucket whose objects have ten digits, and give them in pieces of three. Reading "lost" fails at its fourth byte.
+// keys is a bucket whose objects have ten digits, and give them in pieces of three. Reading "lost" fails at its fourth
+// byte.
 type keys []string
 
 func (k keys) List(_ context.Context, p *Page) error {
@@ -40,12 +41,15 @@ func (k keys) Open(_ context.Context, key string) (Object, error) {
 	if !slices.Contains(k, key) {
 		return Object{}, fault.Errorf(fault.TableNotFound, "no table")
 	}
-	return Object{Info: Info{Size: 10, ETag: "e", Modified: then}, BytesAt: func(_ context.Context, off int64, most int) ([]byte, error) {
-		if key == "lost" && off >= 3 {
-			return nil, fault.Errorf(fault.Unavailable, "no node")
-		}
-		return []byte("0123456789")[off:][:min(most, 3)], nil
-	}}, nil
+	return Object{
+		Info: Info{Size: 10, ETag: "e", Modified: then},
+		BytesAt: func(_ context.Context, off int64, most int) ([]byte, error) {
+			if key == "lost" && off >= 3 {
+				return nil, fault.Errorf(fault.Unavailable, "no node")
+			}
+			return []byte("0123456789")[off:][:min(most, 3)], nil
+		},
+	}, nil
 }
 
 // serveFiles serves a request with a temporary key, for which only the bucket of files exists.
@@ -115,10 +119,16 @@ func TestRequests(t *testing.T) {
 		{"OPTIONS /pond/a", nil, 501, "support CORS"},
 		{"PUT /pond/a?future", nil, 501, "the parameter future in PutObject"},
 		{"GET /lake/a?x-id=GetObject", nil, 200, "0123456789"},
-		{"GET /lake/a", []string{"X-Amz-Server-Side-Encryption-Customer-Key: k"}, 501, "header x-amz-server-side-encryption-customer-key in GetObject"},
+		{
+			"GET /lake/a", []string{"X-Amz-Server-Side-Encryption-Customer-Key: k"}, 501,
+			"header x-amz-server-side-encryption-customer-key in GetObject",
+		},
 		{"GET /lake/a?x-amz-future=1", nil, 501, "header x-amz-future in GetObject"},
 		{"GET /lake/a", []string{"X-Amz-Expected-Bucket-Owner: 1234"}, 403, "<Code>AccessDenied<"},
-		{"GET /lake/a", []string{"X-Amz-Checksum-Crc32: AAAAAA==", "X-Amz-Sdk-Checksum-Algorithm: CRC32"}, 200, "0123456789"},
+		{
+			"GET /lake/a", []string{"X-Amz-Checksum-Crc32: AAAAAA==", "X-Amz-Sdk-Checksum-Algorithm: CRC32"}, 200,
+			"0123456789",
+		},
 		{"GET /lake/a", []string{"X-Amz-Checksum-Crc32: AAAAAQ=="}, 400, "<Code>BadDigest<"},
 		{"GET /lake/%ff", nil, 400, "<Code>InvalidURI<"},
 		{"GET /lake?prefix=%ff", nil, 400, "<Code>InvalidURI<"},
@@ -126,7 +136,8 @@ func TestRequests(t *testing.T) {
 		method, target, _ := strings.Cut(c.request, " ")
 		w, _ := serve(keys{"a", "lost"}, method, target, c.headers...)
 		got := w.Body.String()
-		if w.Code != c.status || (got != c.body && !(strings.HasPrefix(got, "<?xml") && strings.Contains(got, c.body))) {
+		if w.Code != c.status ||
+			(got != c.body && !(strings.HasPrefix(got, "<?xml") && strings.Contains(got, c.body))) {
 			t.Errorf("%s %q: %d %s; want %d %s", c.request, c.headers, w.Code, got, c.status, c.body)
 		}
 	}
@@ -204,7 +215,8 @@ func listAll(t *rapid.T, b keys, query url.Values) (names []string) {
 const (
 	exampleHost       = "http://examplebucket.s3.amazonaws.com"
 	exampleCredential = "AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/aws4_request"
-	examplePresigned  = exampleHost + "/test.txt?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=" + exampleCredential +
+	examplePresigned  = exampleHost + "/test.txt?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=" +
+		exampleCredential +
 		"&X-Amz-Date=20130524T000000Z&X-Amz-Expires=86400&X-Amz-SignedHeaders=host&X-Amz-Signature=aeeed9bbccd4d02ee5c0109b86d86835f995330da4c265957d157751f604d404"
 )
 
@@ -214,7 +226,8 @@ func exampleRequest() *http.Request {
 	r.Header.Set("X-Amz-Content-Sha256", emptyHash)
 	r.Header.Set("X-Amz-Date", "20130524T000000Z")
 	r.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential="+exampleCredential+
-		",SignedHeaders=host;range;x-amz-content-sha256;x-amz-date,Signature=f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41")
+		",SignedHeaders=host;range;x-amz-content-sha256;x-amz-date,"+
+		"Signature=f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41")
 	return r
 }
 
@@ -250,12 +263,16 @@ func TestSignature(t *testing.T) {
 		later time.Duration
 		want  Code
 	}{
-		"header":          {exampleRequest(), time.Minute, Code{}},
-		"old header":      {exampleRequest(), time.Hour, errSkewed.Code},
-		"other range":     {changed(func(r *http.Request) { r.Header.Set("Range", "bytes=0-99") }), 0, errSignature.Code},
-		"other method":    {changed(func(r *http.Request) { r.Method = "HEAD" }), 0, errSignature.Code},
-		"unsigned":        {changed(func(r *http.Request) { r.Header.Del("Authorization") }), 0, AccessDenied},
-		"version 2":       {changed(func(r *http.Request) { r.Header.Set("Authorization", "AWS a:b") }), 0, InvalidRequest},
+		"header":     {exampleRequest(), time.Minute, Code{}},
+		"old header": {exampleRequest(), time.Hour, errSkewed.Code},
+		"other range": {
+			changed(func(r *http.Request) { r.Header.Set("Range", "bytes=0-99") }), 0, errSignature.Code,
+		},
+		"other method": {changed(func(r *http.Request) { r.Method = "HEAD" }), 0, errSignature.Code},
+		"unsigned":     {changed(func(r *http.Request) { r.Header.Del("Authorization") }), 0, AccessDenied},
+		"version 2": {
+			changed(func(r *http.Request) { r.Header.Set("Authorization", "AWS a:b") }), 0, InvalidRequest,
+		},
 		"URL":             {presigned("", ""), 23 * time.Hour, Code{}},
 		"expired URL":     {presigned("", ""), 25 * time.Hour, AccessDenied},
 		"early URL":       {presigned("", ""), -time.Hour, AccessDenied},

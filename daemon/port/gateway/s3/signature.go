@@ -35,7 +35,8 @@ type Signature struct {
 	key                  []byte // set by Verify
 }
 
-// ParseSignature parses the signature of a request and checks its time against now. An empty service allows any. Errors are *Error.
+// ParseSignature parses the signature of a request and checks its time against now. An empty service allows any. Errors
+// are *Error.
 func ParseSignature(r *http.Request, service string, now time.Time) (*Signature, error) {
 	header := r.Header.Get("Authorization")
 	scheme, fields, hasFields := strings.Cut(header, " ")
@@ -48,7 +49,8 @@ func ParseSignature(r *http.Request, service string, now time.Time) (*Signature,
 	case hasFields:
 		return nil, invalidArgument("Authorization", shorten(scheme), "Unsupported Authorization Type")
 	case header != "":
-		return nil, invalidArgument("Authorization", shorten(header), "Authorization header is invalid -- one and only one ' ' (space) required.")
+		return nil, invalidArgument("Authorization", shorten(header),
+			"Authorization header is invalid -- one and only one ' ' (space) required.")
 	case s.query.Has("X-Amz-Algorithm"):
 		return s, s.parsePresigned(now)
 	}
@@ -63,7 +65,9 @@ func malformedHeader(problem string) error {
 func components(text string) (values [3]string, _ error) {
 	names := []string{"Credential", "SignedHeaders", "Signature"}
 	if strings.Count(text, ",") != len(names)-1 {
-		return values, malformedHeader("the authorization header requires three components: Credential, SignedHeaders, and Signature.")
+		return values, malformedHeader(
+			"the authorization header requires three components: Credential, SignedHeaders, and Signature.",
+		)
 	}
 	for field := range strings.SplitSeq(text, ",") {
 		name, value, hasValue := strings.Cut(strings.TrimSpace(field), "=")
@@ -104,7 +108,8 @@ func (s *Signature) parseHeader(r *http.Request, text string, now time.Time) err
 	case !strings.HasPrefix(s.time, s.Date):
 		return malformedHeader("Invalid credential date. Date is not the same as X-Amz-Date.")
 	case now.Sub(signed).Abs() > maxSkew:
-		return errSkewed.with("RequestTime", s.time, "ServerTime", now.UTC().Format(time.RFC3339), "MaxAllowedSkewMilliseconds", fmt.Sprint(maxSkew.Milliseconds())).
+		return errSkewed.with("RequestTime", s.time, "ServerTime", now.UTC().Format(time.RFC3339),
+			"MaxAllowedSkewMilliseconds", fmt.Sprint(maxSkew.Milliseconds())).
 			hint("the request was signed at %s, but the server time is %s", s.time, now.UTC().Format(timeLayout))
 	}
 	return nil
@@ -123,7 +128,8 @@ func (s *Signature) parsePresigned(now time.Time) error {
 		return Errorf(MalformedPresignedURL, "X-Amz-Algorithm only supports %q", algorithm)
 	}
 	if slices.Contains([]string{s.value, s.time, credential, headers, expires}, "") {
-		return Errorf(MalformedPresignedURL, "Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, X-Amz-Signature, "+
+		return Errorf(MalformedPresignedURL, "Query-string authentication version 4 requires the X-Amz-Algorithm, "+
+			"X-Amz-Credential, X-Amz-Signature, "+
 			"X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.")
 	}
 	if problem := s.parseCredential(credential); problem != "" {
@@ -144,17 +150,22 @@ func (s *Signature) checkLifetime(expires string, now time.Time) error {
 	case timeErr != nil:
 		return Errorf(MalformedPresignedURL, `X-Amz-Date must be in the ISO8601 Long Format "yyyyMMdd'T'HHmmss'Z'"`)
 	case !strings.HasPrefix(s.time, s.Date):
-		return Errorf(MalformedPresignedURL, "Invalid credential date %q. This date is not the same as X-Amz-Date: %q.", s.Date, signed.Format(dayLayout))
+		return Errorf(MalformedPresignedURL, "Invalid credential date %q. This date is not the same as X-Amz-Date: %q.",
+			s.Date, signed.Format(dayLayout))
 	case err != nil:
 		return Errorf(MalformedPresignedURL, "X-Amz-Expires should be a number")
 	case lifetime < 0:
 		return Errorf(MalformedPresignedURL, "X-Amz-Expires must be non-negative")
 	case lifetime > maxLifetime:
-		return Errorf(MalformedPresignedURL, "X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be less than 604800 seconds")
+		return Errorf(MalformedPresignedURL, "X-Amz-Expires must be less than a week (in seconds); "+
+			"that is, the given X-Amz-Expires must be less than 604800 seconds")
 	case signed.After(now.Add(maxSkew)):
 		return Errorf(AccessDenied, "Request is not valid yet.")
 	case now.After(signed.Add(lifetime)):
-		details := []string{"X-Amz-Expires", expires, "Expires", signed.Add(lifetime).Format(time.RFC3339), "ServerTime", now.UTC().Format(time.RFC3339)}
+		details := []string{
+			"X-Amz-Expires", expires, "Expires", signed.Add(lifetime).Format(time.RFC3339), "ServerTime",
+			now.UTC().Format(time.RFC3339),
+		}
 		return &Error{Code: AccessDenied, Message: "Request has expired.", details: details}
 	}
 	return nil
@@ -173,7 +184,8 @@ func (s *Signature) parseCredential(credential string) (problem string) {
 		return fmt.Sprintf("incorrect service %q. This endpoint belongs to %q.", fields[3], s.Service)
 	}
 	if _, err := time.Parse(dayLayout, fields[1]); err != nil {
-		return fmt.Sprintf(`incorrect date format %q. This date in the credential must be in the format "yyyyMMdd".`, fields[1])
+		return fmt.Sprintf(`incorrect date format %q. This date in the credential must be in the format "yyyyMMdd".`,
+			fields[1])
 	}
 	s.KeyID = fields[0]
 	s.Date = fields[1]
@@ -196,7 +208,8 @@ func (s *Signature) parseHeaderNames(list string) (problem string) {
 	return ""
 }
 
-// Verify fails with SignatureDoesNotMatch unless the request was signed with the given signing key. The body is verified when it is read.
+// Verify fails with SignatureDoesNotMatch unless the request was signed with the given signing key. The body is
+// verified when it is read.
 func (s *Signature) Verify(r *http.Request, key []byte) error {
 	s.key = key
 	rest := s.canonicalRest(r)
@@ -210,27 +223,32 @@ func (s *Signature) Verify(r *http.Request, key []byte) error {
 		}
 	}
 	return errSignature.with("AWSAccessKeyId", s.KeyID).
-		hint("the signature does not match the request: check the secret of key %s, and that no proxy changes the Host header", s.KeyID)
+		hint("the signature does not match the request: check the secret of key %s, "+
+			"and that no proxy changes the Host header", s.KeyID)
 }
 
 // signs reports whether value is the signature of a string to sign, which ends with some lines and a hash.
 func (s *Signature) signs(value, kind, lines string, hash []byte) bool {
 	given, err := hex.DecodeString(value)
 	h := hmac.New(sha256.New, s.key)
-	h.Write(hex.AppendEncode([]byte(kind+"\n"+s.time+"\n"+s.Date+"/"+s.Region+"/"+s.Service+"/aws4_request\n"+lines), hash))
+	h.Write(hex.AppendEncode(
+		[]byte(kind+"\n"+s.time+"\n"+s.Date+"/"+s.Region+"/"+s.Service+"/aws4_request\n"+lines), hash,
+	))
 	return err == nil && len(s.key) > 0 && hmac.Equal(h.Sum(nil), given)
 }
 
-// checkHeaders rejects x-amz- headers that are not signed, because with them the holder of a presigned URL could copy any object.
-// s may be nil.
+// checkHeaders rejects x-amz- headers that are not signed, because with them the holder of a presigned URL could copy
+// any object. s may be nil.
 func (s *Signature) checkHeaders(h http.Header) error {
 	if s == nil {
 		return nil
 	}
 	var unsigned []string
 	for name := range h {
-		isCovered := name == payloadHeader || name == "X-Amz-Date" || name == "X-Amz-Security-Token" // by the string to sign, or by the key
-		if strings.HasPrefix(name, amzPrefix) && !isCovered && !slices.ContainsFunc(s.headers, func(signed string) bool { return strings.EqualFold(signed, name) }) {
+		// by the string to sign, or by the key
+		isCovered := name == payloadHeader || name == "X-Amz-Date" || name == "X-Amz-Security-Token"
+		if strings.HasPrefix(name, amzPrefix) && !isCovered &&
+			!slices.ContainsFunc(s.headers, func(signed string) bool { return strings.EqualFold(signed, name) }) {
 			unsigned = append(unsigned, strings.ToLower(name))
 		}
 	}
@@ -239,7 +257,11 @@ func (s *Signature) checkHeaders(h http.Header) error {
 	}
 	slices.Sort(unsigned)
 	details := []string{"HeadersNotSigned", strings.Join(unsigned, ", ")}
-	return &Error{Code: AccessDenied, Message: "There were headers present in the request which were not signed", details: details}
+	return &Error{
+		Code:    AccessDenied,
+		Message: "There were headers present in the request which were not signed",
+		details: details,
+	}
 }
 
 // canonicalRest returns the Signature Version 4 canonical request, without the method and path.
@@ -284,7 +306,8 @@ func escape(s, keep string) string {
 	const digits = "0123456789ABCDEF"
 	out := make([]byte, 0, len(s))
 	for _, c := range []byte(s) {
-		if ('a' <= c|0x20 && c|0x20 <= 'z') || ('0' <= c && c <= '9') || strings.IndexByte("-_.~", c) >= 0 || strings.IndexByte(keep, c) >= 0 {
+		if ('a' <= c|0x20 && c|0x20 <= 'z') || ('0' <= c && c <= '9') || strings.IndexByte("-_.~", c) >= 0 ||
+			strings.IndexByte(keep, c) >= 0 {
 			out = append(out, c)
 		} else {
 			out = append(out, '%', digits[c>>4], digits[c&15])

@@ -106,7 +106,8 @@ func parseTagHeader(text string) (map[string]string, error) {
 		}
 	}
 	if err != nil || len(list) < len(pairs) {
-		return nil, invalidArgument("X-Amz-Tagging", text, "The header 'x-amz-tagging' shall be encoded as UTF-8 then URLEncoded URL query parameters without tag name duplicates.")
+		return nil, invalidArgument("X-Amz-Tagging", text, "The header 'x-amz-tagging' shall be encoded as UTF-8 "+
+			"then URLEncoded URL query parameters without tag name duplicates.")
 	}
 	return list.ofObject()
 }

@@ -27,7 +27,8 @@ func parseID(text string) int64 {
 	return unknownID
 }
 
-// parseVersion returns nil for "". An id of letters and digits may come from another server, so it is a missing version and not an error.
+// parseVersion returns nil for "". An id of letters and digits may come from another server, so it is a missing version
+// and not an error.
 func parseVersion(text string) (*int64, error) {
 	switch {
 	case text == "":

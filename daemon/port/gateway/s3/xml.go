@@ -33,7 +33,8 @@ func (d *document) close(name string) {
 	d.bytes = append(append(append(d.bytes, '<', '/'), name...), '>')
 }
 
-// characters adds escaped text. Quotes are &quot;, as in S3, because DuckDB and some other clients understand no other form.
+// characters adds escaped text. Quotes are &quot;, as in S3, because DuckDB and some other clients understand no other
+// form.
 func (d *document) characters(text string) {
 	plain := 0 // start of the bytes that need no escape
 	for i := range len(text) {

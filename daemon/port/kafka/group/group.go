@@ -3,8 +3,8 @@
 //	Empty ─join─▶ PreparingRebalance ─all have joined─▶ CompletingRebalance ─the leader syncs─▶ Stable
 //	                      ▲──────────── a member joins, leaves, changes or expires ─────────────────┘
 //
-// The members compute the assignments, which are opaque here. The source is Kafka's "Client-side Assignment Proposal", with
-// KIP-345 (static members) and KIP-394 (member ids).
+// The members compute the assignments, which are opaque here. The source is Kafka's "Client-side Assignment Proposal",
+// with KIP-345 (static members) and KIP-394 (member ids).
 package group
 
 import (
@@ -41,8 +41,8 @@ const (
 	maxRebalance = 24 * time.Hour
 )
 
-// Group is a consumer group. It is not safe for concurrent use. A request that waits for other members is answered through a callback,
-// which is called exactly once and must not block.
+// Group is a consumer group. It is not safe for concurrent use. A request that waits for other members is answered
+// through a callback, which is called exactly once and must not block.
 type Group struct {
 	state        string
 	generation   int32
@@ -141,7 +141,8 @@ func (g *Group) Heartbeat(now time.Time, req *kmsg.HeartbeatRequest) code.Code {
 	return code.RebalanceInProgress
 }
 
-// CheckCommit rejects an offset commit from outside the current generation. A client that is not a member may commit for an empty group.
+// CheckCommit rejects an offset commit from outside the current generation. A client that is not a member may commit
+// for an empty group.
 func (g *Group) CheckCommit(now time.Time, req *kmsg.OffsetCommitRequest) code.Code {
 	if req.Generation < 0 && g.state == Empty {
 		return code.None
@@ -223,7 +224,12 @@ func (g *Group) Describe() kmsg.DescribeGroupsResponseGroup {
 	}
 	d.ProtocolType = g.protocolType
 	for _, m := range g.members {
-		described := kmsg.DescribeGroupsResponseGroupMember{MemberID: m.id, InstanceID: m.instance, ClientID: m.client.ID, ClientHost: m.client.Host}
+		described := kmsg.DescribeGroupsResponseGroupMember{
+			MemberID:   m.id,
+			InstanceID: m.instance,
+			ClientID:   m.client.ID,
+			ClientHost: m.client.Host,
+		}
 		if g.state == Stable {
 			d.Protocol = g.protocol
 			described.ProtocolMetadata, _ = m.metadata(g.protocol)

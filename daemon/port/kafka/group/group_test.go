@@ -34,8 +34,13 @@ func (w *world) join(c *consumer) {
 	w.ids++
 	w.waiting++
 	req := &kmsg.JoinGroupRequest{
-		Version: 8, MemberID: c.id, InstanceID: c.instance, SessionTimeoutMillis: int32(session.Milliseconds()), RebalanceTimeoutMillis: 30_000,
-		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range"}},
+		Version:                8,
+		MemberID:               c.id,
+		InstanceID:             c.instance,
+		SessionTimeoutMillis:   int32(session.Milliseconds()),
+		RebalanceTimeoutMillis: 30_000,
+		ProtocolType:           "consumer",
+		Protocols:              []kmsg.JoinGroupRequestProtocol{{Name: "range"}},
 	}
 	w.Join(w.now, req, Client{}, fmt.Sprint("member", w.ids), func(res *kmsg.JoinGroupResponse) {
 		w.waiting--
@@ -51,7 +56,10 @@ func (w *world) sync(c *consumer) {
 	w.waiting++
 	req := &kmsg.SyncGroupRequest{MemberID: c.id, InstanceID: c.instance, Generation: c.generation}
 	for i, m := range c.members {
-		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: m.MemberID, MemberAssignment: fmt.Append(nil, i, " of ", len(c.members))})
+		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{
+			MemberID:         m.MemberID,
+			MemberAssignment: fmt.Append(nil, i, " of ", len(c.members)),
+		})
 	}
 	w.Sync(w.now, req, func(res *kmsg.SyncGroupResponse) {
 		w.waiting--
@@ -61,7 +69,10 @@ func (w *world) sync(c *consumer) {
 }
 
 func (w *world) beat(c *consumer) {
-	c.proceed(w.Heartbeat(w.now, &kmsg.HeartbeatRequest{MemberID: c.id, InstanceID: c.instance, Generation: c.generation}), (*world).beat)
+	c.proceed(
+		w.Heartbeat(w.now, &kmsg.HeartbeatRequest{MemberID: c.id, InstanceID: c.instance, Generation: c.generation}),
+		(*world).beat,
+	)
 }
 
 func (c *consumer) proceed(result code.Code, next func(*world, *consumer)) {
@@ -101,19 +112,24 @@ func (w *world) wantAssigned(all []*consumer) {
 	}
 	for i := range all {
 		if !got[fmt.Sprint(i, " of ", len(all))] || w.waiting != 0 || w.State() != Stable {
-			w.t.Fatalf("%d consumers have the assignments %v; %d requests wait in the state %s", len(all), got, w.waiting, w.State())
+			w.t.Fatalf("%d consumers have the assignments %v; %d requests wait in the state %s",
+				len(all), got, w.waiting, w.State())
 		}
 	}
 }
 
-// TestGroupsBecomeStable crashes, restarts and delays consumers at random. Afterwards each consumer must have its own assignment.
+// TestGroupsBecomeStable crashes, restarts and delays consumers at random. Afterwards each consumer must have its own
+// assignment.
 func TestGroupsBecomeStable(t *testing.T) {
 	for seed := range uint64(2000) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		w := &world{Group: New(), t: t}
 		all := make([]*consumer, 1+rng.IntN(5))
 		for i := range all {
-			all[i] = &consumer{next: (*world).join, instance: []*string{nil, new(fmt.Sprint("instance", i))}[rng.IntN(2)]}
+			all[i] = &consumer{
+				next:     (*world).join,
+				instance: []*string{nil, new(fmt.Sprint("instance", i))}[rng.IntN(2)],
+			}
 		}
 		for range rng.IntN(200) {
 			switch i := rng.IntN(len(all)); rng.IntN(20) {

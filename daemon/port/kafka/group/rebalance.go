@@ -17,9 +17,11 @@ func joinError(id string, c code.Code) *kmsg.JoinGroupResponse {
 	return &kmsg.JoinGroupResponse{ErrorCode: c, Generation: -1, MemberID: id, Protocol: new("")}
 }
 
-// Join adds or updates a member, and answers when the next generation begins. newID is an unused member id. The group keeps the
-// request's protocols.
-func (g *Group) Join(now time.Time, req *kmsg.JoinGroupRequest, from Client, newID string, answer func(*kmsg.JoinGroupResponse)) {
+// Join adds or updates a member, and answers when the next generation begins. newID is an unused member id. The group
+// keeps the request's protocols.
+func (g *Group) Join(
+	now time.Time, req *kmsg.JoinGroupRequest, from Client, newID string, answer func(*kmsg.JoinGroupResponse),
+) {
 	session := time.Duration(req.SessionTimeoutMillis) * time.Millisecond
 	m, c := g.admit(now, req, session, newID)
 	if m == nil {
@@ -51,21 +53,27 @@ func (g *Group) Join(now time.Time, req *kmsg.JoinGroupRequest, from Client, new
 		r.LeaderID = "" // so that a former leader computes no assignment
 		r.Members = nil
 		m.answerJoin(r)
-	case !hasRestarted && isSame && (g.state == Completing || (g.state == Stable && m.id != g.leader)): // it has lost the response
+	case !hasRestarted && isSame && (g.state == Completing || (g.state == Stable && m.id != g.leader)):
+		// it has lost the response
 		m.answerJoin(g.joinResponse(m))
 	default:
 		g.rebalance(now)
 	}
 }
 
-// sameTopics reports whether two consumer subscriptions have the same topics. Their other fields change when a consumer restarts.
+// sameTopics reports whether two consumer subscriptions have the same topics. Their other fields change when a consumer
+// restarts.
 func sameTopics(a, b []byte) bool {
 	var x, y kmsg.ConsumerMemberMetadata
-	return bytes.Equal(a, b) || (x.ReadFrom(a) == nil && y.ReadFrom(b) == nil && slices.Equal(slices.Sorted(slices.Values(x.Topics)), slices.Sorted(slices.Values(y.Topics))))
+	return bytes.Equal(a, b) ||
+		(x.ReadFrom(a) == nil && y.ReadFrom(b) == nil &&
+			slices.Equal(slices.Sorted(slices.Values(x.Topics)), slices.Sorted(slices.Values(y.Topics))))
 }
 
 // admit returns the member that a join request stands for, and adds it if it is new.
-func (g *Group) admit(now time.Time, req *kmsg.JoinGroupRequest, session time.Duration, newID string) (*member, code.Code) {
+func (g *Group) admit(
+	now time.Time, req *kmsg.JoinGroupRequest, session time.Duration, newID string,
+) (*member, code.Code) {
 	static := g.withInstance(req.InstanceID)
 	_, isPending := g.pending[req.MemberID]
 	switch {
@@ -102,7 +110,9 @@ func (g *Group) supports(req *kmsg.JoinGroupRequest, self *member) bool {
 	if req.ProtocolType == "" || (len(others) > 0 && req.ProtocolType != g.protocolType) {
 		return false
 	}
-	return slices.ContainsFunc(req.Protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return allSupport(others, p.Name) })
+	return slices.ContainsFunc(req.Protocols, func(p kmsg.JoinGroupRequestProtocol) bool {
+		return allSupport(others, p.Name)
+	})
 }
 
 func allSupport(members []*member, protocol string) bool {
@@ -146,7 +156,8 @@ func (g *Group) enter(now time.Time, state string) {
 
 // completeJoin begins the next generation once all members have joined.
 func (g *Group) completeJoin(now time.Time) {
-	if g.state != Preparing || (len(g.pending) > 0 && len(g.members) > 0) || g.find(func(m *member) bool { return m.joined == nil }) != nil {
+	if g.state != Preparing || (len(g.pending) > 0 && len(g.members) > 0) ||
+		g.find(func(m *member) bool { return m.joined == nil }) != nil {
 		return
 	}
 	g.generation++
@@ -173,7 +184,9 @@ func (g *Group) vote() (best string) {
 		isCommon[p.Name] = allSupport(g.members, p.Name)
 	}
 	for _, m := range g.members {
-		name := m.protocols[slices.IndexFunc(m.protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return isCommon[p.Name] })].Name
+		name := m.protocols[slices.IndexFunc(
+			m.protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return isCommon[p.Name] },
+		)].Name
 		votes[name]++
 		if len(votes) == 1 || votes[name] > votes[best] {
 			best = name
@@ -183,23 +196,35 @@ func (g *Group) vote() (best string) {
 }
 
 func (g *Group) joinResponse(to *member) *kmsg.JoinGroupResponse {
-	r := &kmsg.JoinGroupResponse{Generation: g.generation, ProtocolType: new(g.protocolType), Protocol: new(g.protocol), LeaderID: g.leader, MemberID: to.id}
+	r := &kmsg.JoinGroupResponse{
+		Generation:   g.generation,
+		ProtocolType: new(g.protocolType),
+		Protocol:     new(g.protocol),
+		LeaderID:     g.leader,
+		MemberID:     to.id,
+	}
 	if to.id != g.leader {
 		return r
 	}
 	for _, m := range g.members {
 		metadata, _ := m.metadata(g.protocol)
-		r.Members = append(r.Members, kmsg.JoinGroupResponseMember{MemberID: m.id, InstanceID: m.instance, ProtocolMetadata: metadata})
+		r.Members = append(r.Members, kmsg.JoinGroupResponseMember{
+			MemberID:         m.id,
+			InstanceID:       m.instance,
+			ProtocolMetadata: metadata,
+		})
 	}
 	return r
 }
 
-// Sync answers with the member's assignment, once the leader has sent the assignments. The group keeps the request's assignments.
+// Sync answers with the member's assignment, once the leader has sent the assignments. The group keeps the request's
+// assignments.
 func (g *Group) Sync(now time.Time, req *kmsg.SyncGroupRequest, answer func(*kmsg.SyncGroupResponse)) {
 	m, c := g.current(now, req.MemberID, req.InstanceID, req.Generation)
 	switch {
 	case m == nil:
-	case req.ProtocolType != nil && *req.ProtocolType != g.protocolType, req.Protocol != nil && *req.Protocol != g.protocol:
+	case req.ProtocolType != nil && *req.ProtocolType != g.protocolType,
+		req.Protocol != nil && *req.Protocol != g.protocol:
 		c = code.InconsistentGroupProtocol
 	case g.state == Preparing:
 		c = code.RebalanceInProgress
@@ -222,7 +247,11 @@ func (g *Group) Sync(now time.Time, req *kmsg.SyncGroupRequest, answer func(*kms
 	for _, m := range g.members {
 		if g.state == Stable && m.synced != nil {
 			m.expires = now.Add(m.session)
-			m.answerSync(&kmsg.SyncGroupResponse{ProtocolType: new(g.protocolType), Protocol: new(g.protocol), MemberAssignment: m.assignment})
+			m.answerSync(&kmsg.SyncGroupResponse{
+				ProtocolType:     new(g.protocolType),
+				Protocol:         new(g.protocol),
+				MemberAssignment: m.assignment,
+			})
 		}
 	}
 }

@@ -14,7 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A location becomes a vault when a cluster claims it, by writing its id there. Before that, Tarn creates and removes nothing else.
+// A location becomes a vault when a cluster claims it, by writing its id there. Before that, Tarn creates and removes
+// nothing else.
 
 // ownerName is the vault object that stores the owning cluster's id.
 const ownerName = "cluster.txt"
@@ -51,8 +52,10 @@ func (p Places) ClaimNamed(ctx context.Context, view *catalog.State, name, clust
 	if err != nil || at.ID != "" { // a registered vault is claimed already, so an empty directory is the wrong disk
 		return err
 	}
-	if slices.ContainsFunc(view.Vaults.Schedules(), func(s wire.ScheduleState) bool { return s.Vault == name }) && !p.Reachable(ctx, at) {
-		return fault.Errorf(fault.Conflict, "%s has a schedule, so it is a vault already, but this node does not find that vault", name).
+	if slices.ContainsFunc(view.Vaults.Schedules(), func(s wire.ScheduleState) bool { return s.Vault == name }) &&
+		!p.Reachable(ctx, at) {
+		return fault.Errorf(fault.Conflict,
+			"%s has a schedule, so it is a vault already, but this node does not find that vault", name).
 			WithHint("mount the same storage on every node; or start anew: tarn backup schedule remove %s", name)
 	}
 	return p.Claim(ctx, at, cluster)
@@ -64,7 +67,8 @@ func (p Places) checkEmpty(ctx context.Context, at catalog.Vault, v *vault.Vault
 		err = dir.CheckEmpty(ownerName)
 	}
 	if errors.Is(err, unix.ENOTEMPTY) || !v.IsEmpty() {
-		return fault.Errorf(fault.Conflict, "%s is not a vault, because it has no %s, and it is not empty", at.Place, ownerName).
+		return fault.Errorf(fault.Conflict, "%s is not a vault, because it has no %s, and it is not empty",
+			at.Place, ownerName).
 			WithHint("use an empty directory; the existing files were left unchanged")
 	}
 	return err
@@ -84,25 +88,29 @@ func checkClaimed(store vault.Store) error {
 	return errUnclaimed
 }
 
-// CheckOwner ensures that a vault holds backups of this cluster only, because segment ids are not unique across clusters.
+// CheckOwner ensures that a vault holds backups of this cluster only, because segment ids are not unique across
+// clusters.
 func CheckOwner(v *vault.Vault, cluster string) error {
 	owner, err := readID(v, ownerName)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return errUnclaimed
 	case err == nil && owner != cluster:
-		return fault.Errorf(fault.Conflict, "%w, %s", ErrForeign, owner).WithHint("use a separate directory for each cluster")
+		return fault.Errorf(fault.Conflict, "%w, %s", ErrForeign, owner).
+			WithHint("use a separate directory for each cluster")
 	}
 	return err
 }
 
 var validID = regexp.MustCompile(`^[\w-]{1,36}$`)
 
-// readID reads the id of a cluster or vault. Errors do not quote other content, which may be a hard link to a private file.
+// readID reads the id of a cluster or vault. Errors do not quote other content, which may be a hard link to a private
+// file.
 func readID(v *vault.Vault, name string) (string, error) {
 	id, err := v.Read(name)
 	if err == nil && !validID.Match(id) {
-		return "", fault.Errorf(fault.Corrupt, "%s in the vault does not contain an id", name).WithHint("is the right disk mounted?")
+		return "", fault.Errorf(fault.Corrupt, "%s in the vault does not contain an id", name).
+			WithHint("is the right disk mounted?")
 	}
 	return string(id), err
 }

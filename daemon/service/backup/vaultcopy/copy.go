@@ -52,8 +52,8 @@ func RefOf(id catalog.SegmentID, hash string) vault.Ref {
 	return vault.Ref{Base: catalog.SegmentFile(id).String(), Hash: hash}
 }
 
-// Copy copies a segment or deletion file into a folder of the volume, unless the vault has it. After an error other than
-// ExpiredError or SourceError, only Abort may be called.
+// Copy copies a segment or deletion file into a folder of the volume, unless the vault has it. After an error other
+// than ExpiredError or SourceError, only Abort may be called.
 func (c *Copier) Copy(ctx context.Context, id catalog.SegmentID, folder string) (err error) {
 	at, ok := c.View.Topology.Locate(id)
 	if !ok {
@@ -81,7 +81,9 @@ func (c *Copier) Copy(ctx context.Context, id catalog.SegmentID, folder string) 
 		}
 		return &SourceError{err}
 	}
-	if err := c.add(ctx, vault.File{Name: path.Join(folder, ref.Base), Size: shard.Bytes, Hash: shard.Hash}, src); err != nil {
+	if err := c.add(
+		ctx, vault.File{Name: path.Join(folder, ref.Base), Size: shard.Bytes, Hash: shard.Hash}, src,
+	); err != nil {
 		return err
 	}
 	if c.copied == nil {
@@ -96,8 +98,8 @@ func (c *Copier) Copy(ctx context.Context, id catalog.SegmentID, folder string) 
 	return nil
 }
 
-// FolderOf returns a segment's folder within a vault's tar archive, such as "orders/country=DE". In an encrypted lake it has only the
-// table id, because partition names are values of rows.
+// FolderOf returns a segment's folder within a vault's tar archive, such as "orders/country=DE". In an encrypted lake
+// it has only the table id, because partition names are values of rows.
 func FolderOf(view *catalog.State, t *catalog.Snapshot, seg *catalog.Segment) string {
 	if view.Keys.IsEncrypted() {
 		return fmt.Sprintf("table-%d", t.ID)
@@ -126,10 +128,14 @@ func (c *Copier) add(ctx context.Context, f vault.File, src *shards.Segment) err
 		}
 		errs = append(errs, err)
 	}
-	return &SourceError{fault.Errorf(fault.Corrupt, "no copy of %s can be read: %w", f.Name, errors.Join(errs...)).WithHint("tarn status")}
+	return &SourceError{
+		fault.Errorf(fault.Corrupt, "no copy of %s can be read: %w", f.Name, errors.Join(errs...)).
+			WithHint("tarn status"),
+	}
 }
 
-// End finishes the current vault volume (tar archive) and makes it durable. Without End, the files in this volume are lost.
+// End finishes the current vault volume (tar archive) and makes it durable. Without End, the files in this volume are
+// lost.
 func (c *Copier) End() error {
 	if c.volume == nil {
 		return nil

@@ -30,7 +30,12 @@ type Fetcher struct {
 
 // NewFetcher returns a Fetcher that restores segments from vault v into table t, in one commit.
 func NewFetcher(e *engine.Engine, v *vault.Vault, t *catalog.Snapshot) *Fetcher {
-	return &Fetcher{Reader: NewReader(e.Keys, v), ingest: e.Ingester(), table: t, gone: map[catalog.SegmentID]*roaring.Bitmap{}}
+	return &Fetcher{
+		Reader: NewReader(e.Keys, v),
+		ingest: e.Ingester(),
+		table:  t,
+		gone:   map[catalog.SegmentID]*roaring.Bitmap{},
+	}
 }
 
 // Source is a segment in a vault.
@@ -44,7 +49,11 @@ type Source struct {
 
 // SourceOf returns the vault files of an archived segment.
 func SourceOf(seg *catalog.Segment) Source {
-	return Source{Segment: seg, File: catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}, Deleted: seg.Archived.DeletionFiles()}
+	return Source{
+		Segment: seg,
+		File:    catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash},
+		Deleted: seg.Archived.DeletionFiles(),
+	}
 }
 
 // Fetch writes a segment to the cluster's disks under a new id. The caller may change the result before the next call.
@@ -103,7 +112,8 @@ func (f *Fetcher) FetchDeleted(ctx context.Context, s Source, local catalog.Segm
 	return err
 }
 
-// AddTo adds the fetched segments and deleted rows to cmd, whose proposer then owns their files. After an error they are discarded.
+// AddTo adds the fetched segments and deleted rows to cmd, whose proposer then owns their files. After an error they
+// are discarded.
 func (f *Fetcher) AddTo(ctx context.Context, cmd *catalog.CommitSegments) error {
 	cmd.Segments = append(cmd.Segments, f.segments...)
 	cmd.Stripes = append(cmd.Stripes, f.stripes...)

@@ -11,8 +11,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// hashedSource hashes a vault file while it is copied, so that a slow vault is read only once. A segment's own checksums do not
-// detect that an intact segment was substituted for another.
+// hashedSource hashes a vault file while it is copied, so that a slow vault is read only once. A segment's own
+// checksums do not detect that an intact segment was substituted for another.
 type hashedSource struct {
 	vault.Source
 	want string

@@ -1,5 +1,5 @@
-// Package vaultcopy moves segments between the disks of a cluster and vaults, which are directories and buckets outside of it. Backups
-// and archives are built on it:
+// Package vaultcopy moves segments between the disks of a cluster and vaults, which are directories and buckets outside
+// of it. Backups and archives are built on it:
 //
 //	v, leave, err := vaultcopy.Places(roots.Store).Open(ctx, view, "shelf", false)
 //	c := &vaultcopy.Copier{Engine: e, Vault: v, View: view}
@@ -27,9 +27,11 @@ import (
 // Places maps a vault to its storage backend. A node uses Roots.Store; tests substitute their own.
 type Places func(context.Context, catalog.Vault) (vault.Store, error)
 
-// Open opens and locks a vault by name or location. A shared lock is for read-only use. The caller must call leave to unlock,
-// before ctx ends.
-func (p Places) Open(ctx context.Context, view *catalog.State, name string, shared bool) (v *vault.Vault, leave func(), err error) {
+// Open opens and locks a vault by name or location. A shared lock is for read-only use. The caller must call leave to
+// unlock, before ctx ends.
+func (p Places) Open(
+	ctx context.Context, view *catalog.State, name string, shared bool,
+) (v *vault.Vault, leave func(), err error) {
 	at, err := find(view, name)
 	if err != nil {
 		return nil, nil, err
@@ -37,15 +39,20 @@ func (p Places) Open(ctx context.Context, view *catalog.State, name string, shar
 	return p.OpenPlace(ctx, at, shared)
 }
 
-// OpenToVerify is Open for a caller that repairs damaged files. It also accepts a write-protected vault, which stays unchanged.
-func (p Places) OpenToVerify(ctx context.Context, view *catalog.State, name string) (v *vault.Vault, leave func(), err error) {
+// OpenToVerify is Open for a caller that repairs damaged files. It also accepts a write-protected vault, which stays
+// unchanged.
+func (p Places) OpenToVerify(
+	ctx context.Context, view *catalog.State, name string,
+) (v *vault.Vault, leave func(), err error) {
 	at, err := find(view, name)
 	if err != nil {
 		return nil, nil, err
 	}
 	if !p.Reachable(ctx, at) {
 		_, err := p.Read(ctx, view, name) // may return a more specific error
-		return nil, nil, cmp.Or(err, error(fault.Errorf(fault.Unavailable, "there is no vault at %s: it has no %s", at.Place, ownerName).WithHint("is the right disk mounted?")))
+		return nil, nil, cmp.Or(err,
+			error(fault.Errorf(fault.Unavailable, "there is no vault at %s: it has no %s", at.Place, ownerName).
+				WithHint("is the right disk mounted?")))
 	}
 	v, leave, err = p.Open(ctx, view, name, false)
 	if vault.IsReadOnly(err) {
@@ -70,8 +77,8 @@ func (p Places) Read(ctx context.Context, view *catalog.State, name string) (*va
 
 const idName = "id.txt"
 
-// Identify returns the id of a vault, and assigns an id if there is none. It returns "" for a write-protected vault without an
-// id.
+// Identify returns the id of a vault, and assigns an id if there is none. It returns "" for a write-protected vault
+// without an id.
 func Identify(v *vault.Vault) (string, error) {
 	id, err := readID(v, idName)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -95,7 +102,8 @@ func checkID(v *vault.Vault, wanted catalog.Vault) error {
 		return err
 	}
 	if string(id) != wanted.ID {
-		return fault.Errorf(fault.Unavailable, "the storage at %s is not vault %s", wanted.Place, wanted.Name).WithHint("is the right disk mounted? if the vault has moved: tarn vault add %s NEWPLACE", wanted.Name)
+		return fault.Errorf(fault.Unavailable, "the storage at %s is not vault %s", wanted.Place, wanted.Name).
+			WithHint("is the right disk mounted? if the vault has moved: tarn vault add %s NEWPLACE", wanted.Name)
 	}
 	return nil
 }
@@ -117,9 +125,11 @@ func (p Places) checkKey(ctx context.Context, at catalog.Vault) error {
 	case err != nil: // expected, or the next call reports the same error
 		return nil
 	case at.Key == "":
-		err = fault.Errorf(fault.InvalidArgument, "the vault at %s is encrypted", at.Place).WithHint("tarn vault add NAME %s --key-file FILE; then use its name", at.Place)
+		err = fault.Errorf(fault.InvalidArgument, "the vault at %s is encrypted", at.Place).
+			WithHint("tarn vault add NAME %s --key-file FILE; then use its name", at.Place)
 	default:
-		err = fault.Errorf(fault.InvalidArgument, "the vault at %s is not encrypted", at.Place).WithHint("omit the key, or use another directory")
+		err = fault.Errorf(fault.InvalidArgument, "the vault at %s is not encrypted", at.Place).
+			WithHint("omit the key, or use another directory")
 	}
 	src.Close()
 	return err
@@ -144,16 +154,22 @@ func explained(name string, err error) error {
 		return err
 	}
 	if errors.Is(err, vault.ErrNotRegular) {
-		return fault.Errorf(fault.InvalidArgument, "vault %s: %w", name, err).WithHint("replace it with a regular file or directory, or choose another vault")
+		return fault.Errorf(fault.InvalidArgument, "vault %s: %w", name, err).
+			WithHint("replace it with a regular file or directory, or choose another vault")
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		return fault.Errorf(fault.Unavailable, "vault %s: %w", name, err).WithHint("give the vault to the node's user, as in: sudo chown tarn: DIR")
+		return fault.Errorf(fault.Unavailable, "vault %s: %w", name, err).
+			WithHint("give the vault to the node's user, as in: sudo chown tarn: DIR")
 	}
-	return fault.Errorf(fault.Unavailable, "vault %s: %w", name, err).WithHint("mount the vault, or create the directory on the node")
+	return fault.Errorf(fault.Unavailable, "vault %s: %w", name, err).
+		WithHint("mount the vault, or create the directory on the node")
 }
 
-// OpenPlace is Open for a vault that may not be registered in the catalog. It changes nothing in a location that is not a vault yet.
-func (p Places) OpenPlace(ctx context.Context, at catalog.Vault, shared bool) (v *vault.Vault, leave func(), err error) {
+// OpenPlace is Open for a vault that may not be registered in the catalog. It changes nothing in a location that is not
+// a vault yet.
+func (p Places) OpenPlace(
+	ctx context.Context, at catalog.Vault, shared bool,
+) (v *vault.Vault, leave func(), err error) {
 	name := cmp.Or(at.Name, at.Place)
 	store, err := p.store(ctx, at)
 	if err != nil {
@@ -182,7 +198,8 @@ func (p Places) OpenPlace(ctx context.Context, at catalog.Vault, shared bool) (v
 	return v, leave, explained(name, err)
 }
 
-// openUnclaimed opens a location without an owner for reading only, so that the backups in a damaged vault can be restored.
+// openUnclaimed opens a location without an owner for reading only, so that the backups in a damaged vault can be
+// restored.
 func openUnclaimed(store vault.Store, at catalog.Vault, shared bool) (v *vault.Vault, leave func(), err error) {
 	v, err = open(store, at)
 	if err == nil && !shared {
@@ -216,8 +233,8 @@ const bucketPrefix = "s3://"
 // IsBucket reports whether a vault is a bucket, which all nodes reach.
 func IsBucket(v catalog.Vault) bool { return strings.HasPrefix(v.Place, bucketPrefix) }
 
-// Reachable reports whether this node can access a vault. A directory may be on a disk that is connected to another node, or
-// disconnected.
+// Reachable reports whether this node can access a vault. A directory may be on a disk that is connected to another
+// node, or disconnected.
 func (p Places) Reachable(ctx context.Context, v catalog.Vault) bool {
 	store, err := p(ctx, v)
 	return err == nil && checkClaimed(store) == nil

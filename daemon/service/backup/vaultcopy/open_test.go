@@ -43,7 +43,8 @@ func TestOwnership(t *testing.T) {
 	}
 }
 
-// TestHostileVault: the node neither prints, changes nor creates files outside a vault, and leaves a foreign directory unchanged.
+// TestHostileVault: the node neither prints, changes nor creates files outside a vault, and leaves a foreign directory
+// unchanged.
 func TestHostileVault(t *testing.T) {
 	const secret = "the user's private key"
 	claimed := func(dir string) error { return os.WriteFile(dir+"/cluster.txt", []byte("a"), 0o600) }
@@ -51,8 +52,12 @@ func TestHostileVault(t *testing.T) {
 		"link as owner":      func(dir, home string) error { return os.Symlink(home+"/key", dir+"/cluster.txt") },
 		"hard link as owner": func(dir, home string) error { return os.Link(home+"/key", dir+"/cluster.txt") },
 		"pipe as owner":      func(dir, _ string) error { return unix.Mkfifo(dir+"/cluster.txt", 0o600) },
-		"link as id":         func(dir, home string) error { return errors.Join(claimed(dir), os.Symlink(home+"/key", dir+"/id.txt")) },
-		"link as lock":       func(dir, home string) error { return errors.Join(claimed(dir), os.Symlink(home+"/new", dir+"/lock")) },
+		"link as id": func(dir, home string) error {
+			return errors.Join(claimed(dir), os.Symlink(home+"/key", dir+"/id.txt"))
+		},
+		"link as lock": func(dir, home string) error {
+			return errors.Join(claimed(dir), os.Symlink(home+"/new", dir+"/lock"))
+		},
 		"link as volumes": func(dir, home string) error {
 			return errors.Join(claimed(dir), os.Symlink(home+"/volumes", dir+"/volumes"))
 		},
@@ -63,7 +68,12 @@ func TestHostileVault(t *testing.T) {
 	} {
 		home := t.TempDir()
 		at := catalog.Vault{Place: t.TempDir()}
-		must(t, os.Mkdir(home+"/volumes", 0o700), os.WriteFile(home+"/volumes/download.part", nil, 0o600), os.WriteFile(home+"/key", []byte(secret), 0o600))
+		must(
+			t,
+			os.Mkdir(home+"/volumes", 0o700),
+			os.WriteFile(home+"/volumes/download.part", nil, 0o600),
+			os.WriteFile(home+"/key", []byte(secret), 0o600),
+		)
 		must(t, prepare(at.Place, home))
 		before := filesIn(t, home)
 
@@ -102,7 +112,12 @@ func TestRoots(t *testing.T) {
 	for _, file := range []string{"mnt/lake/node.json", "mnt/lake/LOCK", "mnt/disk/disk.json"} {
 		must(t, os.WriteFile(filepath.Join(top, file), nil, 0o600))
 	}
-	must(t, os.Symlink(top+"/mnt2", top+"/mnt/out"), os.Symlink(top+"/mnt/shelf", top+"/in"), os.Symlink(top+"/mnt/lake/spill", top+"/mnt/spill"))
+	must(
+		t,
+		os.Symlink(top+"/mnt2", top+"/mnt/out"),
+		os.Symlink(top+"/mnt/shelf", top+"/in"),
+		os.Symlink(top+"/mnt/lake/spill", top+"/mnt/spill"),
+	)
 
 	roots := Roots{top + "/mnt/", "s3://lake/tarn?endpoint=https://minio"}
 	for place, want := range map[string]string{
@@ -121,7 +136,8 @@ func TestRoots(t *testing.T) {
 		"s3://other/tarn/a?endpoint=https://minio":   "--vault-roots",
 	} {
 		store, err := roots.Store(t.Context(), catalog.Vault{Place: place})
-		if (want == "" && store != vault.Dir(top+"/mnt/shelf")) || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
+		if (want == "" && store != vault.Dir(top+"/mnt/shelf")) ||
+			(want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("%s: %v, %v; want the error %q", place, store, err, want)
 		}
 	}

@@ -59,7 +59,11 @@ func (r *Reader) DeletedRows(ctx context.Context, s Source) (*roaring.Bitmap, er
 	for _, d := range s.Deleted {
 		r.hashes[d.File] = d.Hash
 	}
-	entry := &catalog.Segment{ID: s.File.File, Rows: s.Segment.Rows, Deleted: &catalog.Deleted{File: s.Deleted[0].File, Rows: s.Segment.Rows - s.Segment.LiveRows()}}
+	entry := &catalog.Segment{
+		ID:      s.File.File,
+		Rows:    s.Segment.Rows,
+		Deleted: &catalog.Deleted{File: s.Deleted[0].File, Rows: s.Segment.Rows - s.Segment.LiveRows()},
+	}
 	rows, err := r.files.Rows(ctx, entry)
 	if err != nil {
 		return nil, damagedFile(s.Deleted[0].File, err)
@@ -72,7 +76,8 @@ func (r *Reader) DeletedRows(ctx context.Context, s Source) (*roaring.Bitmap, er
 func (r *Reader) openDeleted(ctx context.Context, seg *catalog.Segment) (*format.Reader, error) {
 	hash, listed := r.hashes[seg.ID]
 	if !listed {
-		return nil, fault.Errorf(fault.Corrupt, "the hash of deletion file %s is unknown", seg.ID).WithHint("%s", TryAnother)
+		return nil, fault.Errorf(fault.Corrupt, "the hash of deletion file %s is unknown", seg.ID).
+			WithHint("%s", TryAnother)
 	}
 	src, err := r.open(catalog.FileHash{File: seg.ID, Hash: hash})
 	if err != nil {
@@ -90,7 +95,9 @@ func (r *Reader) openDeleted(ctx context.Context, seg *catalog.Segment) (*format
 }
 
 // reader opens a segment of the vault, which may be encrypted with the keys of any lake.
-func (r *Reader) reader(ctx context.Context, id catalog.SegmentID, stored io.ReaderAt, size int64) (*format.Reader, error) {
+func (r *Reader) reader(
+	ctx context.Context, id catalog.SegmentID, stored io.ReaderAt, size int64,
+) (*format.Reader, error) {
 	keys, err := r.keys.KeysFor(ctx, r.vault, stored)
 	if err != nil {
 		return nil, err
@@ -119,5 +126,6 @@ func damagedFile(id catalog.SegmentID, err error) error {
 	if !errors.Is(err, format.ErrCorrupt) {
 		return err
 	}
-	return fault.Errorf(fault.Corrupt, "file %s in the vault is damaged: %w", catalog.SegmentFile(id), err).WithHint("%s", TryAnother)
+	return fault.Errorf(fault.Corrupt, "file %s in the vault is damaged: %w", catalog.SegmentFile(id), err).
+		WithHint("%s", TryAnother)
 }

@@ -23,8 +23,8 @@ import (
 //	s3://                                        any bucket
 type Roots []string
 
-// DefaultRoots returns the roots for a node in dir that has none configured. A node without logins serves only the owner of its
-// files. The administrators of a cluster get the usual mount points, and the directories beside dir.
+// DefaultRoots returns the roots for a node in dir that has none configured. A node without logins serves only the
+// owner of its files. The administrators of a cluster get the usual mount points, and the directories beside dir.
 func DefaultRoots(dir string, hasLogins bool) Roots {
 	if !hasLogins {
 		return Roots{"/", bucketPrefix}
@@ -65,7 +65,8 @@ func (roots Roots) bucket(ctx context.Context, place string) (vault.Store, error
 	allows := func(root string) bool {
 		top, err := url.Parse(root)
 		return root == bucketPrefix ||
-			(err == nil && top.Scheme == at.Scheme && top.Host == at.Host && top.Query().Encode() == at.Query().Encode() && isBelow(at.Path, top.Path))
+			(err == nil && top.Scheme == at.Scheme && top.Host == at.Host &&
+				top.Query().Encode() == at.Query().Encode() && isBelow(at.Path, top.Path))
 	}
 	if err == nil && !slices.ContainsFunc(roots, allows) { // bucket.Open rejects a malformed address
 		return nil, roots.refusal(bucketPrefix + at.Host + at.Path)
@@ -76,11 +77,14 @@ func (roots Roots) bucket(ctx context.Context, place string) (vault.Store, error
 // directory resolves the symbolic links in place first, so that the checks apply to the directory that is then used.
 func (roots Roots) directory(place string) (vault.Store, error) {
 	dir := resolved(place)
-	if !slices.ContainsFunc(roots, func(root string) bool { return filepath.IsAbs(root) && isBelow(dir, resolved(root)) }) {
+	if !slices.ContainsFunc(roots, func(root string) bool {
+		return filepath.IsAbs(root) && isBelow(dir, resolved(root))
+	}) {
 		return nil, roots.refusal(place)
 	}
 	if owner := nodedir.Enclosing(dir); owner != "" {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s cannot be a vault, because it is inside the node directory or disk %s", place, owner).
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"%s cannot be a vault, because it is inside the node directory or disk %s", place, owner).
 			WithHint("choose a directory on other media, such as /mnt/shelf")
 	}
 	return vault.Dir(dir), nil
@@ -100,7 +104,8 @@ func isBelow(at, root string) bool {
 }
 
 func (roots Roots) refusal(place string) error {
-	return fault.Errorf(fault.PermissionDenied, "the node does not allow a vault at %s; the allowed locations are %s", place, strings.Join(roots, ", ")).
+	return fault.Errorf(fault.PermissionDenied, "the node does not allow a vault at %s; the allowed locations are %s",
+		place, strings.Join(roots, ", ")).
 		WithHint("start the node with --vault-roots DIR,s3://BUCKET")
 }
 

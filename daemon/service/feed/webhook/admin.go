@@ -47,7 +47,11 @@ func (s *Service) Create(ctx context.Context, req wire.CreateWebhook) (created w
 	}
 
 	w := wire.Webhook{Name: req.Name, URL: req.URL, Where: where, User: req.User, Secret: req.Secret}
-	_, err = s.feeds.Engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.CreateWebhook{Table: f.Source.Name, Feed: f.Table.ID, Webhook: w}})
+	_, err = s.feeds.Engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.CreateWebhook{
+		Table:   f.Source.Name,
+		Feed:    f.Table.ID,
+		Webhook: w,
+	}})
 	return wire.WebhookSecret{Secret: req.Secret}, err
 }
 
@@ -55,13 +59,18 @@ func checkTarget(req wire.CreateWebhook) error {
 	u, err := url.Parse(req.URL)
 	switch key := keyOf(req.Secret); {
 	case req.URL == "":
-		return fault.Errorf(fault.InvalidArgument, "a webhook needs a URL").WithHint("--url https://example.com/hooks/orders")
+		return fault.Errorf(fault.InvalidArgument, "a webhook needs a URL").
+			WithHint("--url https://example.com/hooks/orders")
 	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "":
-		return fault.Errorf(fault.InvalidArgument, "the target of a webhook must be an HTTP or HTTPS URL").WithHint("--url https://example.com/hooks/orders")
+		return fault.Errorf(fault.InvalidArgument, "the target of a webhook must be an HTTP or HTTPS URL").
+			WithHint("--url https://example.com/hooks/orders")
 	case len(key) < minKeyBytes || len(key) > maxKeyBytes:
-		return fault.Errorf(fault.InvalidArgument, "the secret must be %s and %d to %d bytes in base64", secretPrefix, minKeyBytes, maxKeyBytes).WithHint("omit it, and the node generates a secret")
+		return fault.Errorf(fault.InvalidArgument, "the secret must be %s and %d to %d bytes in base64",
+			secretPrefix, minKeyBytes, maxKeyBytes).
+			WithHint("omit it, and the node generates a secret")
 	case len(req.URL) > maxTextBytes || len(req.Where) > maxTextBytes:
-		return fault.Errorf(fault.LimitExceeded, "the URL and the condition of a webhook may have %d bytes each", maxTextBytes)
+		return fault.Errorf(fault.LimitExceeded, "the URL and the condition of a webhook may have %d bytes each",
+			maxTextBytes)
 	}
 	if address, err := netip.ParseAddr(u.Hostname()); err == nil && checkAddress(address) != nil {
 		return fault.Errorf(fault.InvalidArgument, "a webhook cannot have this target: %w", checkAddress(address))
@@ -69,7 +78,8 @@ func checkTarget(req wire.CreateWebhook) error {
 	return nil
 }
 
-// bind returns the stored form of a webhook's condition. It runs the webhook's query on no rows, to check types and the user's privileges.
+// bind returns the stored form of a webhook's condition. It runs the webhook's query on no rows, to check types and the
+// user's privileges.
 func (s *Service) bind(f *catalog.Feed, req wire.CreateWebhook) (where *expr.Expr, err error) {
 	view := s.feeds.Engine.Catalog.View()
 	user := cmp.Or(req.User, rights.Admin)
@@ -83,7 +93,8 @@ func (s *Service) bind(f *catalog.Feed, req wire.CreateWebhook) (where *expr.Exp
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(auth.AsWebhook(context.Background(), req.Name, auth.Role(user)), time.Minute) // without the caller's credential
+	// without the caller's credential
+	ctx, cancel := context.WithTimeout(auth.AsWebhook(context.Background(), req.Name, auth.Role(user)), time.Minute)
 	defer cancel()
 	if _, err := feed.Resolve(ctx, view, f.Source.Name); err != nil {
 		return nil, err
@@ -117,7 +128,9 @@ func (s *Service) Skip(ctx context.Context, req wire.WebhookName) (wire.None, er
 		case h.Failures > 0:
 			skip.To = max(h.End, h.Next+1)
 		default:
-			return wire.None{}, fault.Errorf(fault.InvalidArgument, "webhook %q is neither failing nor stopped", h.Name).WithHint("tarn webhook list")
+			return wire.None{}, fault.Errorf(fault.InvalidArgument, "webhook %q is neither failing nor stopped",
+				h.Name).
+				WithHint("tarn webhook list")
 		}
 	}
 	_, err = s.feeds.Engine.Catalog.Change(ctx, catalog.Command{Change: skip})
@@ -146,8 +159,14 @@ func Describe(view *catalog.State) []wire.WebhookInfo {
 
 func (h *hook) describe() wire.WebhookInfo {
 	info := wire.WebhookInfo{
-		WebhookName: wire.WebhookName{Table: h.feed.Source.Name, Name: h.Name}, URL: wire.OriginOf(h.URL), User: cmp.Or(h.User, rights.Admin),
-		State: wire.WebhookActive, Lag: h.feed.End - max(h.Next, h.feed.Start), Failures: int64(h.Failures), Error: h.Error, Updated: h.position.Moved,
+		WebhookName: wire.WebhookName{Table: h.feed.Source.Name, Name: h.Name},
+		URL:         wire.OriginOf(h.URL),
+		User:        cmp.Or(h.User, rights.Admin),
+		State:       wire.WebhookActive,
+		Lag:         h.feed.End - max(h.Next, h.feed.Start),
+		Failures:    int64(h.Failures),
+		Error:       h.Error,
+		Updated:     h.position.Moved,
 	}
 	if h.Where != nil {
 		info.Where = rights.WithNames(h.Where, h.feed.Table.Schema).String()
@@ -155,7 +174,8 @@ func (h *hook) describe() wire.WebhookInfo {
 	switch {
 	case h.isStopped():
 		info.State = wire.WebhookStopped
-		info.Error = "undelivered changes have expired, or the feed has restarted; to continue with the remaining changes: tarn webhook skip " + info.Table + " " + h.Name
+		info.Error = "undelivered changes have expired, or the feed has restarted; " +
+			"to continue with the remaining changes: tarn webhook skip " + info.Table + " " + h.Name
 	case h.Failures > 0:
 		info.State = wire.WebhookRetrying
 	}

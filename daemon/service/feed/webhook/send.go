@@ -31,7 +31,11 @@ func newClient() *http.Client {
 		target, err := netip.ParseAddrPort(address)
 		return errors.Join(err, checkAddress(target.Addr()))
 	}}).DialContext
-	return &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	return &http.Client{
+		Transport:     transport,
+		Timeout:       requestTimeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 }
 
 // checkAddress rejects invalid destination addresses, such as a cloud metadata endpoint.
@@ -81,7 +85,9 @@ func (h *hook) identity() []byte {
 // bodyOf joins the events as text, because encoding/json refuses deeply nested values.
 func bodyOf(h *hook, events []feed.Event) []byte {
 	last := time.UnixMilli(events[len(events)-1].Millis).UTC().Format(time.RFC3339Nano)
-	body := fmt.Appendf(nil, `{"type":"table.changed","timestamp":%q,"data":{"webhook":%q,"table":%q,"changes":[`, last, h.Name, h.feed.Source.Name) // names are ASCII
+	// names are ASCII
+	body := fmt.Appendf(nil, `{"type":"table.changed","timestamp":%q,"data":{"webhook":%q,"table":%q,"changes":[`,
+		last, h.Name, h.feed.Source.Name)
 	for i, e := range events {
 		if i > 0 {
 			body = append(body, ',')

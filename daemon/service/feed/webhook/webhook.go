@@ -1,8 +1,8 @@
 // Package webhook sends the changes of feeds to URLs: in order, at least once, and signed as Standard Webhooks
 // (https://www.standardwebhooks.com).
 //
-// A webhook's progress is a position of its feed. The position names the next batch before the batch is sent, so that every retry has the
-// same id and the same changes, whichever node sends it.
+// A webhook's progress is a position of its feed. The position names the next batch before the batch is sent, so that
+// every retry has the same id and the same changes, whichever node sends it.
 package webhook
 
 import (
@@ -73,13 +73,18 @@ func (h *hook) isStopped() bool { return h.feed.IsBroken || h.Next < h.feed.Star
 var backoff = retry.Policy{Delay: time.Second, MaxDelay: 5 * time.Minute}
 
 func (h *hook) isDue(now time.Time) bool {
-	isWaiting := h.Failures > 0 && now.Sub(h.position.Moved).Abs() < max(backoff.Backoff(h.Failures), min(h.RetryAfter, time.Hour))
+	isWaiting := h.Failures > 0 &&
+		now.Sub(h.position.Moved).Abs() < max(backoff.Backoff(h.Failures), min(h.RetryAfter, time.Hour))
 	return !h.isStopped() && h.Next < h.feed.End && !isWaiting
 }
 
 // Job returns the job that delivers the changes.
 func (s *Service) Job() job.Job {
-	follower := &stream.Follower{Lake: s.feeds.Lake, Follows: func(t *catalog.Snapshot) bool { return wire.IsFeed(t.Name) }, Due: s.due}
+	follower := &stream.Follower{
+		Lake:    s.feeds.Lake,
+		Follows: func(t *catalog.Snapshot) bool { return wire.IsFeed(t.Name) },
+		Due:     s.due,
+	}
 	return follower.Job("webhooks")
 }
 
@@ -87,7 +92,10 @@ func (s *Service) due(view *catalog.State, t *catalog.Snapshot) (tasks []stream.
 	for _, h := range hooksOf(view, t) {
 		if h.isDue(s.feeds.Engine.Catalog.Now()) && s.feeds.Owns(view, t.ID) {
 			name := fmt.Sprintf("webhook %q of table %q", h.Name, h.feed.Source.Name)
-			tasks = append(tasks, stream.Task{Name: name, Run: func(ctx context.Context) error { return s.deliver(ctx, h) }})
+			tasks = append(tasks, stream.Task{
+				Name: name,
+				Run:  func(ctx context.Context) error { return s.deliver(ctx, h) },
+			})
 		}
 	}
 	return tasks
@@ -110,12 +118,19 @@ func (s *Service) deliver(ctx context.Context, h *hook) error {
 
 	if err != nil {
 		status, _ := errors.AsType[statusError](err)
-		return s.move(ctx, h, progress{Next: h.Next, End: h.End, Failures: h.Failures + 1, Error: fmt.Sprintf("%.500s", err), RetryAfter: status.retryAfter})
+		return s.move(ctx, h, progress{
+			Next:       h.Next,
+			End:        h.End,
+			Failures:   h.Failures + 1,
+			Error:      fmt.Sprintf("%.500s", err),
+			RetryAfter: status.retryAfter,
+		})
 	}
 	return s.move(ctx, h, progress{Next: end})
 }
 
-// read returns the events of the batch that may have been sent, or else of a new batch, as the webhook's user sees them.
+// read returns the events of the batch that may have been sent, or else of a new batch, as the webhook's user sees
+// them.
 func (s *Service) read(ctx context.Context, h *hook) (events []feed.Event, end int64, _ error) {
 	ctx = auth.AsWebhook(ctx, h.Name, auth.Role(cmp.Or(h.User, rights.Admin)))
 	where := rights.WithNames(h.Where, h.feed.Table.Schema)
@@ -132,7 +147,12 @@ func (s *Service) read(ctx context.Context, h *hook) (events []feed.Event, end i
 
 func (s *Service) move(ctx context.Context, h *hook, to progress) error {
 	value, _ := json.Marshal(to) // these types always have JSON
-	err := s.feeds.Move(ctx, catalog.MovePosition{Table: h.feed.Table.ID, Name: catalog.WebhookPrefix + h.Name, From: h.position.Value, To: string(value)})
+	err := s.feeds.Move(ctx, catalog.MovePosition{
+		Table: h.feed.Table.ID,
+		Name:  catalog.WebhookPrefix + h.Name,
+		From:  h.position.Value,
+		To:    string(value),
+	})
 	if err == nil {
 		h.progress = to
 		h.position.Value = string(value)

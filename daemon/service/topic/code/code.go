@@ -75,7 +75,8 @@ func (e *Error) Error() string { return e.Message }
 // Errorf returns an *Error.
 func Errorf(c Code, format string, args ...any) error { return &Error{c, fmt.Sprintf(format, args...)} }
 
-// Of returns the code for an error, which may be nil or from package fault. A temporary failure gets a code after which clients retry.
+// Of returns the code for an error, which may be nil or from package fault. A temporary failure gets a code after which
+// clients retry.
 func Of(err error) Code {
 	if err == nil {
 		return None
@@ -90,9 +91,21 @@ func Of(err error) Code {
 }
 
 var byFault = map[fault.Code]Code{
-	fault.TableNotFound: UnknownTopicOrPartition, fault.TableExists: TopicAlreadyExists, fault.PermissionDenied: TopicAuthorizationFailed,
-	fault.InvalidArgument: InvalidRequest, fault.Unsupported: InvalidRequest, fault.Held: PolicyViolation, fault.ReadOnly: PolicyViolation,
-	fault.Unavailable: NotLeaderOrFollower, fault.Conflict: NotLeaderOrFollower, fault.VersionNotFound: NotLeaderOrFollower, fault.Canceled: NotLeaderOrFollower,
-	fault.OutcomeUnknown: RequestTimedOut, fault.DeadlineExceeded: RequestTimedOut,
-	fault.DiskFull: StorageError, fault.Corrupt: StorageError, fault.Archived: StorageError, fault.LimitExceeded: StorageError,
+	fault.TableNotFound:    UnknownTopicOrPartition,
+	fault.TableExists:      TopicAlreadyExists,
+	fault.PermissionDenied: TopicAuthorizationFailed,
+	fault.InvalidArgument:  InvalidRequest,
+	fault.Unsupported:      InvalidRequest,
+	fault.Held:             PolicyViolation,
+	fault.ReadOnly:         PolicyViolation,
+	fault.Unavailable:      NotLeaderOrFollower,
+	fault.Conflict:         NotLeaderOrFollower,
+	fault.VersionNotFound:  NotLeaderOrFollower,
+	fault.Canceled:         NotLeaderOrFollower,
+	fault.OutcomeUnknown:   RequestTimedOut,
+	fault.DeadlineExceeded: RequestTimedOut,
+	fault.DiskFull:         StorageError,
+	fault.Corrupt:          StorageError,
+	fault.Archived:         StorageError,
+	fault.LimitExceeded:    StorageError,
 }

@@ -26,7 +26,8 @@ func ParseAvro(s *Schema) (*avro.Schema, error) {
 	return cache.Parse(s.Text)
 }
 
-// avroType writes the values of an Avro type as JSON. The library's decoder is not used, because it allocates a map for each record.
+// avroType writes the values of an Avro type as JSON. The library's decoder is not used, because it allocates a map for
+// each record.
 type avroType struct {
 	shape
 	write func(w *writer, in *avroInput) error
@@ -115,7 +116,9 @@ func (c *avroCompiler) compile(n *avro.SchemaNode, namespace string, into *targe
 	return t, err
 }
 
-var avroKeywords = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string", "array", "map", "union"}
+var avroKeywords = []string{
+	"null", "boolean", "int", "long", "float", "double", "bytes", "string", "array", "map", "union",
+}
 
 // lookup returns the definition that n refers to, or nil.
 func (c *avroCompiler) lookup(n *avro.SchemaNode, namespace string) *avro.SchemaNode {
@@ -174,7 +177,8 @@ func (c *avroCompiler) record(n *avro.SchemaNode, namespace string, into *target
 }
 
 func isAvroVariableDecimal(n *avro.SchemaNode) bool {
-	return qualify(n.Namespace, n.Name) == variableDecimal && len(n.Fields) == 2 && n.Fields[0].Type.Type == "int" && n.Fields[1].Type.Type == "bytes"
+	return qualify(n.Namespace, n.Name) == variableDecimal && len(n.Fields) == 2 && n.Fields[0].Type.Type == "int" &&
+		n.Fields[1].Type.Type == "bytes"
 }
 
 // writeNext writes a member or an element.
@@ -218,7 +222,9 @@ func (c *avroCompiler) union(n *avro.SchemaNode, namespace string, into *target)
 }
 
 // collection compiles an array or a map. Both are sequences of blocks, whose counts are never used to allocate memory.
-func (c *avroCompiler) collection(elemNode *avro.SchemaNode, namespace string, into *target, isMap bool) (avroType, error) {
+func (c *avroCompiler) collection(
+	elemNode *avro.SchemaNode, namespace string, into *target, isMap bool,
+) (avroType, error) {
 	elem, err := c.compile(elemNode, namespace, into)
 	if err != nil {
 		return avroType{}, err
@@ -260,9 +266,11 @@ func avroEntry(value *avroType) *avroType {
 func (c *avroCompiler) scalar(n *avro.SchemaNode) (avroType, error) {
 	isDecimal := n.LogicalType == "decimal" && (n.Type == "bytes" || n.Type == "fixed")
 	if isDecimal {
-		return avroType{leaf(schema.DecimalOrText(int64(n.Precision), int64(n.Scale))), func(w *writer, in *avroInput) error {
-			return w.decimal(in.bytesOf(n), int64(n.Scale))
-		}}, nil
+		return avroType{
+			leaf(schema.DecimalOrText(int64(n.Precision), int64(n.Scale))), func(w *writer, in *avroInput) error {
+				return w.decimal(in.bytesOf(n), int64(n.Scale))
+			},
+		}, nil
 	}
 
 	t, err := source.AvroScalarType(n)
@@ -323,7 +331,8 @@ func avroScalarWriter(n *avro.SchemaNode, meaning semantic) func(*writer, *avroI
 	if schema.IsInterval(meaning.declared) && n.Size == 12 {
 		return func(w *writer, in *avroInput) error {
 			b := in.word(12)
-			w.buf = fmt.Appendf(w.buf, `"%d months %d days %d milliseconds"`, le.Uint32(b), le.Uint32(b[4:]), le.Uint32(b[8:]))
+			w.buf = fmt.Appendf(w.buf, `"%d months %d days %d milliseconds"`,
+				le.Uint32(b), le.Uint32(b[4:]), le.Uint32(b[8:]))
 			return nil
 		}
 	}

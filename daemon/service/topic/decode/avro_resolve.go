@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/avro"
 )
 
-// Avro resolves a writer's schema against a reader's schema. Here the reader is the table, with the aliases of all versions of the
-// writer's subject, and the defaults of the newest version:
+// Avro resolves a writer's schema against a reader's schema. Here the reader is the table, with the aliases of all
+// versions of the writer's subject, and the defaults of the newest version:
 //
 //	version 1   {email}
 //	version 2   {mail aliases [email], country default "DE"}
@@ -162,8 +162,8 @@ func (r *recordHistory) names(f *avro.SchemaField) (names []string) {
 	return names
 }
 
-// choose returns the name under which a field with some names is written: that of its column, or else its newest name, so that all
-// versions add the same column. It avoids the names of other fields.
+// choose returns the name under which a field with some names is written: that of its column, or else its newest name,
+// so that all versions add the same column. It avoids the names of other fields.
 func (r *recordHistory) choose(names []string, into *target, isTaken func(string) bool) string {
 	chosen := names[0]
 	if into.member(chosen) != nil {
@@ -209,7 +209,8 @@ func (c *avroCompiler) resolve(n *avro.SchemaNode, into *target) (fields []resol
 		name := r.choose(names, into, isTaken)
 		if i < len(n.Fields) {
 			fields = append(fields, resolvedField{&n.Fields[i], name, false})
-		} else if m := into.member(name); m != nil && !m.hasDefault && f.Default != nil && !slices.ContainsFunc(names, isTaken) {
+		} else if m := into.member(name); m != nil && !m.hasDefault && f.Default != nil &&
+			!slices.ContainsFunc(names, isTaken) {
 			fields = append(fields, resolvedField{&f, m.name, true})
 		} else {
 			continue
@@ -226,7 +227,11 @@ func (c *avroCompiler) field(f resolvedField, namespace string, into *target) (*
 	}
 
 	// The library encodes the default of an omitted field, which is then read like any other value.
-	wrapper, err := (&avro.SchemaNode{Type: "record", Name: "tarn.Default", Fields: []avro.SchemaField{*f.SchemaField}}).Schema()
+	wrapper, err := (&avro.SchemaNode{
+		Type:   "record",
+		Name:   "tarn.Default",
+		Fields: []avro.SchemaField{*f.SchemaField},
+	}).Schema()
 	if err != nil {
 		return nil, err
 	}

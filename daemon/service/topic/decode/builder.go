@@ -32,14 +32,20 @@ type field struct {
 }
 
 func newBuilder(table *schema.Schema, c Config) *builder {
-	b := &builder{RowBuilder: source.NewRowBuilder(table), fields: table.Fields, formerNames: c.FormerNames, cells: make([]cell, len(table.Fields))}
+	b := &builder{
+		RowBuilder:  source.NewRowBuilder(table),
+		fields:      table.Fields,
+		formerNames: c.FormerNames,
+		cells:       make([]cell, len(table.Fields)),
+	}
 	if c.Format == Debezium {
 		b.schemaless = newSchemaless(table)
 	}
 	return b
 }
 
-// match begins a row with the members of an object. It returns the members without a column, which are valid until the next call.
+// match begins a row with the members of an object. It returns the members without a column, which are valid until the
+// next call.
 func (b *builder) match(object datum) ([]field, error) {
 	clear(b.cells)
 	b.hasUnchanged = false

@@ -30,10 +30,12 @@ type newColumn struct {
 	values   source.Inference
 }
 
-// propose adds the columns for one record's unknown fields: all of them, or none after an error. A null field adds a column only
-// if it has a declared type, and never causes an error.
+// propose adds the columns for one record's unknown fields: all of them, or none after an error. A null field adds a
+// column only if it has a declared type, and never causes an error.
 func (c *newColumns) propose(table *schema.Schema, unknown []field) error {
-	typed := slices.DeleteFunc(unknown, func(f field) bool { return f.IsNull() && (f.declared == nil || f.declared.ID() == arrow.NULL) })
+	typed := slices.DeleteFunc(unknown, func(f field) bool {
+		return f.IsNull() && (f.declared == nil || f.declared.ID() == arrow.NULL)
+	})
 	columns, err := c.check(table, typed)
 	if err != nil {
 		typed = slices.DeleteFunc(typed, field.IsNull)
@@ -71,7 +73,8 @@ func (c *newColumns) check(table *schema.Schema, fields []field) ([]schema.Field
 		return nil, nil
 	}
 	if len(fields) > MaxNewColumns {
-		return nil, fmt.Errorf("field %.60q and %d others are not columns; a record may add %d", fields[0].name, len(fields)-1, MaxNewColumns)
+		return nil, fmt.Errorf("field %.60q and %d others are not columns; a record may add %d",
+			fields[0].name, len(fields)-1, MaxNewColumns)
 	}
 
 	added := &schema.Schema{}
@@ -91,13 +94,22 @@ func (c *newColumns) check(table *schema.Schema, fields []field) ([]schema.Field
 		case strings.HasPrefix(name, "tarn.") || slices.Contains(c.reserved, name):
 			return nil, fmt.Errorf("field %.60q cannot become a column, because its name is reserved", f.name)
 		case total > MaxColumns:
-			return nil, fmt.Errorf("field %.60q is not a column, and records extend a table to at most %d columns", f.name, MaxColumns)
+			return nil, fmt.Errorf("field %.60q is not a column, and records extend a table to at most %d columns",
+				f.name, MaxColumns)
 		case leaves > maxLeaves:
-			return nil, fmt.Errorf("field %.60q is not a column, and a record may add at most %d nested fields", f.name, maxLeaves)
-		case slices.ContainsFunc(table.Fields, func(other schema.Field) bool { return strings.ToLower(other.Name) == name }):
+			return nil, fmt.Errorf("field %.60q is not a column, and a record may add at most %d nested fields",
+				f.name, maxLeaves)
+		case slices.ContainsFunc(table.Fields, func(other schema.Field) bool {
+			return strings.ToLower(other.Name) == name
+		}):
 			return nil, fmt.Errorf("field %.60q differs from a column only in case", f.name)
 		}
-		added.Fields = append(added.Fields, schema.Field{ID: int32(i + 1), Name: string(f.name), Type: t, Nullable: true})
+		added.Fields = append(added.Fields, schema.Field{
+			ID:       int32(i + 1),
+			Name:     string(f.name),
+			Type:     t,
+			Nullable: true,
+		})
 	}
 	return added.Fields, added.Validate()
 }
@@ -118,7 +130,8 @@ func columnType(v datum) (arrow.DataType, error) {
 	return t, err
 }
 
-// fields returns the new columns. A column has the first declared type, or else the type that holds all values of the batch.
+// fields returns the new columns. A column has the first declared type, or else the type that holds all values of the
+// batch.
 func (c *newColumns) fields() []schema.Field {
 	fields := make([]schema.Field, len(c.columns))
 	for i, column := range c.columns {

@@ -199,7 +199,9 @@ func connectArray(items source.Node, debezium bool) (*connectType, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &connectType{listShape(elem.shape), func(w *writer, n source.Node) error { return writeArray(w, n, elem.write) }}, nil
+	return &connectType{listShape(elem.shape), func(w *writer, n source.Node) error {
+		return writeArray(w, n, elem.write)
+	}}, nil
 }
 
 func writeArray(w *writer, n source.Node, write func(*writer, source.Node) error) error {

@@ -25,7 +25,8 @@ func (d *Decoder) event(index int32, r *Record, envelope datum) error {
 	op := envelope.Get("op")
 	switch name := string(op.Text()); {
 	case !op.IsString():
-		return errors.New(`field "op" is missing, so the value is not a Debezium event; flattened events have the format json or avro`)
+		return errors.New(`field "op" is missing, so the value is not a Debezium event; ` +
+			`flattened events have the format json or avro`)
 	case name == "t":
 		d.out.Truncates = append(d.out.Truncates, index)
 		return nil
@@ -33,7 +34,8 @@ func (d *Decoder) event(index int32, r *Record, envelope datum) error {
 		return fmt.Errorf(`field "op": %.60q is not c, r, u, d or t`, name)
 	case d.deletes == nil && (name == "u" || name == "d"):
 		return fmt.Errorf(`field "op" is %q, but updates and deletes need a table with a primary key`, name)
-	case name == "d": // without REPLICA IDENTITY FULL, PostgreSQL's connector fills the NOT NULL columns of the old row with zeros
+	case name == "d":
+		// without REPLICA IDENTITY FULL, PostgreSQL's connector fills the NOT NULL columns of the old row with zeros
 		return d.delete(index, r, envelope.get("before"), connector == "postgresql")
 	}
 
@@ -79,8 +81,8 @@ func (d *Decoder) addOldKey(r *Record) error {
 // placeholder stands for a large value that PostgreSQL does not send, because the update has not changed it.
 const placeholder = "__debezium_unavailable_value"
 
-// placeholders has the JSON text of the placeholder for each type: strings, bytes, hstore, and arrays of these, of UUIDs and of
-// integers. maxPlaceholder is the length of the longest.
+// placeholders has the JSON text of the placeholder for each type: strings, bytes, hstore, and arrays of these, of
+// UUIDs and of integers. maxPlaceholder is the length of the longest.
 var placeholders, maxPlaceholder = placeholderForms()
 
 func placeholderForms() (forms map[string]bool, longest int) {
@@ -91,7 +93,10 @@ func placeholderForms() (forms map[string]bool, longest int) {
 	codes := strings.ReplaceAll(fmt.Sprint([]byte(placeholder)), " ", ",")
 
 	forms = map[string]bool{hstore: true, codes: true, fmt.Sprintf(`["%s"]`, schema.AppendUUID(nil, id[:])): true}
-	for _, text := range []string{placeholder, hstore, hex.EncodeToString([]byte(placeholder)), base64.StdEncoding.EncodeToString([]byte(placeholder))} {
+	for _, text := range []string{
+		placeholder, hstore, hex.EncodeToString([]byte(placeholder)),
+		base64.StdEncoding.EncodeToString([]byte(placeholder)),
+	} {
 		forms[strconv.Quote(text)] = true
 		forms["["+strconv.Quote(text)+"]"] = true
 	}

@@ -5,8 +5,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// shape is a declared type with its size. A schema that uses a named type several times is a graph, whose tree may be exponentially
-// larger. A type that is too large, too deep or recursive is declared as JSON.
+// shape is a declared type with its size. A schema that uses a named type several times is a graph, whose tree may be
+// exponentially larger. A type that is too large, too deep or recursive is declared as JSON.
 type shape struct {
 	declared      arrow.DataType
 	leaves, depth int

@@ -1,12 +1,14 @@
-// Package decode converts Kafka records to changes of a table: rows, deletes, and rejected records with their reasons. It does no
-// I/O. docs/reference/topic-formats.md has the rules.
+// Package decode converts Kafka records to changes of a table: rows, deletes, and rejected records with their reasons.
+// It does no I/O. docs/reference/topic-formats.md has the rules.
 //
-// Avro, Protobuf and Kafka Connect's JSON are first rewritten as JSON in the form that Tarn exports, with a declared Arrow type:
+// Avro, Protobuf and Kafka Connect's JSON are first rewritten as JSON in the form that Tarn exports, with a declared
+// Arrow type:
 //
 //	Avro       02 04 04 D2                   record {id: long, total: decimal(9,2)}
 //	datum      {"id":1,"total":12.34}        STRUCT(id BIGINT, total DECIMAL(9,2))
 //
-// Package source then converts each field to its column's type, as it does for files. So all formats share one set of type rules.
+// Package source then converts each field to its column's type, as it does for files. So all formats share one set of
+// type rules.
 package decode
 
 import (
@@ -43,50 +45,55 @@ type Config struct {
 	PrimaryKey []string
 	SequenceBy string // a column of Table, or ""
 
-	// AddColumns reports fields without a column in Changes.NewColumns. Without it, such a field rejects its record unless it is null.
+	// AddColumns reports fields without a column in Changes.NewColumns. Without it, such a field rejects its record
+	// unless it is null.
 	AddColumns bool
 
 	// IgnoreFields skips the fields without a column. It excludes AddColumns.
 	IgnoreFields bool
 
-	// FormerNames maps the lower-case names that columns had before to their current names, or to "" if the column was dropped. A field with
-	// such a name goes to the renamed column, or is skipped. So it never returns as a new column, which would lack the column's tags.
+	// FormerNames maps the lower-case names that columns had before to their current names, or to "" if the column was
+	// dropped. A field with such a name goes to the renamed column, or is skipped. So it never returns as a new column,
+	// which would lack the column's tags.
 	FormerNames map[string]string
 
 	// ReservedNames are lower-case names that a new column cannot have.
 	ReservedNames []string
 
-	// Schemas returns the schema for an id in Confluent's prefix. An error rejects the record, and is not cached. It may be nil.
+	// Schemas returns the schema for an id in Confluent's prefix. An error rejects the record, and is not cached. It
+	// may be nil.
 	Schemas func(id int32) (*Schema, error)
 }
 
-// Changes is the result for a batch of records. Each record is in exactly one of RowRecords, DeleteRecords, Truncates and Rejects,
-// which are in ascending order. The caller owns all of it; nothing refers to the records' memory.
+// Changes is the result for a batch of records. Each record is in exactly one of RowRecords, DeleteRecords, Truncates
+// and Rejects, which are in ascending order. The caller owns all of it; nothing refers to the records' memory.
 type Changes struct {
 	Rows       arrow.RecordBatch // all columns of the table, not deduplicated by key; nil if there are none
 	RowRecords []int32           // the record of each row
 
-	// Absent has, for each column with a default, the ascending rows whose record lacks the field. Unchanged has, for each column,
-	// the rows with Debezium's placeholder for an unchanged value. Both kinds of cell are null in Rows, even in a NOT NULL column.
-	// Each slice is nil if there are no such cells, and otherwise has one entry for each column.
+	// Absent has, for each column with a default, the ascending rows whose record lacks the field. Unchanged has, for
+	// each column, the rows with Debezium's placeholder for an unchanged value. Both kinds of cell are null in Rows,
+	// even in a NOT NULL column. Each slice is nil if there are no such cells, and otherwise has one entry for each
+	// column.
 	Absent, Unchanged [][]int32
 
-	// OldKeys has the previous primary key of each row that has both unchanged cells and a changed key; nil if there are none.
+	// OldKeys has the previous primary key of each row that has both unchanged cells and a changed key; nil if there
+	// are none.
 	OldKeys    arrow.RecordBatch
 	OldKeyRows []int32 // the row of each old key
 
 	Deletes       arrow.RecordBatch // the columns of Config.PrimaryKey, in that order; nil if there are none
 	DeleteRecords []int32           // the record of each delete
 
-	// Sequences has the column Config.SequenceBy for each delete: its value in Debezium's old row, or null if that is unknown. It is nil
-	// for other formats.
+	// Sequences has the column Config.SequenceBy for each delete: its value in Debezium's old row, or null if that is
+	// unknown. It is nil for other formats.
 	Sequences arrow.RecordBatch
 
 	Truncates []int32 // records that delete all earlier rows
 	Rejects   []Reject
 
-	// NewColumns are nullable columns without ids. If there are any, all other results are empty: add the columns, and decode the
-	// records again with a new Decoder. That loop ends, because a table does not grow beyond MaxColumns.
+	// NewColumns are nullable columns without ids. If there are any, all other results are empty: add the columns, and
+	// decode the records again with a new Decoder. That loop ends, because a table does not grow beyond MaxColumns.
 	NewColumns []schema.Field
 }
 
@@ -252,7 +259,8 @@ func (d *Decoder) checkUnknown(unknown []field) error {
 		case !d.config.AddColumns:
 			return fmt.Errorf("field %.60q is not a column of the table", f.name)
 		case d.config.Format == Debezium && f.declared == nil:
-			return fmt.Errorf("field %.60q is not a column, and its type is unknown; add the column, or %s", f.name, enableSchemas)
+			return fmt.Errorf("field %.60q is not a column, and its type is unknown; add the column, or %s",
+				f.name, enableSchemas)
 		}
 	}
 	return nil

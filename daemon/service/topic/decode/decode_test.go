@@ -55,7 +55,8 @@ func values(texts ...string) (records []Record) {
 	return records
 }
 
-// decodeAll adds columns until the records fit, checks the invariants of the result, and returns it with the new columns.
+// decodeAll adds columns until the records fit, checks the invariants of the result, and returns it with the new
+// columns.
 func decodeAll(t testing.TB, c Config, records []Record) (Changes, string) {
 	t.Helper()
 	c.Table = &schema.Schema{Fields: slices.Clone(c.Table.Fields)}
@@ -91,7 +92,8 @@ func checkInvariants(t testing.TB, out Changes, records int) {
 	if len(all) != records || len(slices.Compact(all)) != records {
 		t.Fatalf("%d records have the outcomes %v", records, all)
 	}
-	if len(rowTexts(out.Rows)) != len(out.RowRecords) || len(rowTexts(out.Deletes)) != len(out.DeleteRecords) || len(rowTexts(out.OldKeys)) != len(out.OldKeyRows) {
+	if len(rowTexts(out.Rows)) != len(out.RowRecords) || len(rowTexts(out.Deletes)) != len(out.DeleteRecords) ||
+		len(rowTexts(out.OldKeys)) != len(out.OldKeyRows) {
 		t.Fatalf("batches and indexes differ in length: %+v", out)
 	}
 	for _, batch := range []arrow.RecordBatch{out.Rows, out.Deletes, out.OldKeys} {
@@ -159,33 +161,64 @@ func expectEqual(t *testing.T, got any, want string) {
 }
 
 func TestJSONRejectsOnlyBadRecords(t *testing.T) {
-	table := tableOf(t, "id INTEGER NOT NULL; total DECIMAL(5,2); m MAP(INTEGER, VARCHAR); s STRUCT(a INTEGER); at TIMESTAMP NOT NULL DEFAULT")
+	table := tableOf(t, "id INTEGER NOT NULL; total DECIMAL(5,2); m MAP(INTEGER, VARCHAR); s STRUCT(a INTEGER); "+
+		"at TIMESTAMP NOT NULL DEFAULT")
 	records := values(
-		`{"ID":1,"total":2.5,"m":{"1":"x"},"s":{"a":1,"b":null},"other":null}`, `{"id":3000000000}`, `{"id":2,"total":2.555}`, `{"id":null}`, `{}`,
-		`{"id":3,"m":{"x":"y"}}`, `{"id":3,"other":1}`, `{"id":3,"Id":4}`, "{\"id\":\"\xff\"}", `{"id":3} 4`, `[1]`, ``, strings.Repeat("[", 1000),
-		`{"id":4,"at":null}`, string(prefixed(1))+`{"id":5,"at":"2026-01-02 03:04:05"}`, string(prefixed(2))+`{"id":5}`, `{"id":6}`,
+		`{"ID":1,"total":2.5,"m":{"1":"x"},"s":{"a":1,"b":null},"other":null}`, `{"id":3000000000}`,
+		`{"id":2,"total":2.555}`, `{"id":null}`, `{}`,
+		`{"id":3,"m":{"x":"y"}}`, `{"id":3,"other":1}`, `{"id":3,"Id":4}`, "{\"id\":\"\xff\"}", `{"id":3} 4`, `[1]`, ``,
+		strings.Repeat("[", 1000),
+		`{"id":4,"at":null}`, string(prefixed(1))+`{"id":5,"at":"2026-01-02 03:04:05"}`, string(prefixed(2))+`{"id":5}`,
+		`{"id":6}`,
 		`{"schema":null,"payload":{"id":7}}`)
-	out, _ := decodeAll(t, Config{Format: JSON, Table: table, Schemas: registry(&Schema{Type: JSONSchema})}, append(records, Record{}))
-	expect(t, out, `1|2.50|[{"key":1,"value":"x"}]|{"a":1}|NULL`, `!field "id"`, `!field "total"`, `!"id" is null`, `!"id" is missing`,
-		`!field "m"`, `!"other" is not a column`, `!appears twice`, `!UTF-8`, `!text after`, `!not an object`, `!ends inside`, `!nested deeper`,
-		`!"at" is null`, `5|NULL|NULL|NULL|2026-01-02 03:04:05`, `!schema id 2`, `6|NULL|NULL|NULL|NULL`, `7|NULL|NULL|NULL|NULL`, `!no primary key`)
+	out, _ := decodeAll(
+		t, Config{Format: JSON, Table: table, Schemas: registry(&Schema{Type: JSONSchema})}, append(records, Record{}),
+	)
+	expect(t, out, `1|2.50|[{"key":1,"value":"x"}]|{"a":1}|NULL`, `!field "id"`, `!field "total"`, `!"id" is null`,
+		`!"id" is missing`,
+		`!field "m"`, `!"other" is not a column`, `!appears twice`, `!UTF-8`, `!text after`, `!not an object`,
+		`!ends inside`, `!nested deeper`,
+		`!"at" is null`, `5|NULL|NULL|NULL|2026-01-02 03:04:05`, `!schema id 2`, `6|NULL|NULL|NULL|NULL`,
+		`7|NULL|NULL|NULL|NULL`, `!no primary key`)
 	expectEqual(t, out.Absent, "[[] [] [] [] [0 2 3]]")
 }
 
 func TestKeys(t *testing.T) {
-	schemas := registry(&Schema{Type: AvroSchema, Text: `"string"`}, &Schema{Type: ProtobufSchema, Text: `syntax = "proto3"; message K { string id = 1; }`})
+	schemas := registry(&Schema{Type: AvroSchema, Text: `"string"`}, &Schema{
+		Type: ProtobufSchema,
+		Text: `syntax = "proto3"; message K { string id = 1; }`,
+	})
 	var records []Record
-	for _, key := range []string{`a b`, `"a"`, `1.50`, `null`, `{"id":"b","x":1}`, `{"schema":{"type":"string"},"payload":"c"}`,
-		string(prefixed(1, 2, 'd')), string(prefixed(2, 0, 10, 1, 'e')), `{"x":1}`, `{"id":null}`, "\xff", `{"id":`} {
+	for _, key := range []string{
+		`a b`, `"a"`, `1.50`, `null`, `{"id":"b","x":1}`, `{"schema":{"type":"string"},"payload":"c"}`,
+		string(prefixed(1, 2, 'd')), string(prefixed(2, 0, 10, 1, 'e')), `{"x":1}`, `{"id":null}`, "\xff", `{"id":`,
+	} {
 		records = append(records, Record{Key: []byte(key)})
 	}
-	records = append(records, Record{}, Record{Key: []byte("k"), Value: []byte(`{"v":1}`)}, Record{Key: []byte("\xff"), Value: []byte(`{"id":"own"}`)})
-	out, _ := decodeAll(t, Config{Format: JSON, Table: tableOf(t, "v INTEGER; id VARCHAR NOT NULL"), PrimaryKey: []string{"id"}, Schemas: schemas}, records)
-	expect(t, out, "delete a b", "delete a", "delete 1.50", "delete null", "delete b", "delete c", "delete d", "delete e",
+	records = append(records, Record{}, Record{Key: []byte("k"), Value: []byte(`{"v":1}`)}, Record{
+		Key:   []byte("\xff"),
+		Value: []byte(`{"id":"own"}`),
+	})
+	out, _ := decodeAll(
+		t,
+		Config{
+			Format:     JSON,
+			Table:      tableOf(t, "v INTEGER; id VARCHAR NOT NULL"),
+			PrimaryKey: []string{"id"},
+			Schemas:    schemas,
+		},
+		records,
+	)
+	expect(t, out, "delete a b", "delete a", "delete 1.50", "delete null", "delete b", "delete c", "delete d",
+		"delete e",
 		`!"id" is in neither`, `!"id" is null`, "!UTF-8", "!ends inside", `!"id" is in neither`, "1|k", "NULL|own")
 
 	c := Config{Format: JSON, Table: tableOf(t, "a INTEGER; b INTEGER"), PrimaryKey: []string{"b", "a"}}
-	out, _ = decodeAll(t, c, []Record{{Key: []byte(`{"a":1,"b":2}`)}, {Key: []byte(`1`)}, {Key: []byte(`{"a":1,"b":"x"}`)}})
+	out, _ = decodeAll(t, c, []Record{
+		{Key: []byte(`{"a":1,"b":2}`)},
+		{Key: []byte(`1`)},
+		{Key: []byte(`{"a":1,"b":"x"}`)},
+	})
 	expect(t, out, "delete 2|1", "!has 2 columns", `!field "b"`)
 }
 
@@ -199,12 +232,16 @@ func wideRecord(prefix string, fields int) string {
 
 func TestNewColumns(t *testing.T) {
 	c := Config{Format: JSON, Table: tableOf(t, ""), AddColumns: true}
-	out, added := decodeAll(t, c, values(`{"i":1,"n":1,"mixed":1,"never":null}`, `{"N":2.5,"mixed":[1],"at":"2026-01-02T03:04:05Z"}`,
-		`{"":1,"lost":1}`, `{"x":1,"X":2}`, `{"İ":1}`, wideRecord("c", 1000)))
+	out, added := decodeAll(t, c,
+		values(`{"i":1,"n":1,"mixed":1,"never":null}`, `{"N":2.5,"mixed":[1],"at":"2026-01-02T03:04:05Z"}`,
+			`{"":1,"lost":1}`, `{"x":1,"X":2}`, `{"İ":1}`, wideRecord("c", 1000)))
 	expectEqual(t, added, "i BIGINT; n DOUBLE; mixed VARCHAR; at TIMESTAMP WITH TIME ZONE")
-	expect(t, out, "1|1|1|NULL", "NULL|2.5|[1]|2026-01-02 03:04:05Z", "!no name", "!duplicate column", "!only in case", "!may add 300")
+	expect(t, out, "1|1|1|NULL", "NULL|2.5|[1]|2026-01-02 03:04:05Z", "!no name", "!duplicate column", "!only in case",
+		"!may add 300")
 
-	out, _ = decodeAll(t, c, values(wideRecord("a", 300), wideRecord("b", 300), wideRecord("c", 300), wideRecord("d", 300), `{"e":1}`))
+	out, _ = decodeAll(
+		t, c, values(wideRecord("a", 300), wideRecord("b", 300), wideRecord("c", 300), wideRecord("d", 300), `{"e":1}`),
+	)
 	expectEqual(t, out.RowRecords, "[0 4]")
 	out, _ = decodeAll(t, c, values(`{"a":null}`))
 	expect(t, out, "!no columns")
@@ -221,7 +258,11 @@ func TestInferredFractionsAcceptAnyScale(t *testing.T) {
 }
 
 func TestEmptyElementsAreLimited(t *testing.T) {
-	out, _ := decodeAll(t, Config{Format: JSON, Table: tableOf(t, "l BINARY(10000)[]")}, values(`{"l":[null]}`, `{"l":[`+strings.Repeat("null,", 1000)+`null]}`))
+	out, _ := decodeAll(
+		t,
+		Config{Format: JSON, Table: tableOf(t, "l BINARY(10000)[]")},
+		values(`{"l":[null]}`, `{"l":[`+strings.Repeat("null,", 1000)+`null]}`),
+	)
 	expect(t, out, "[null]", "!too many empty elements")
 }
 

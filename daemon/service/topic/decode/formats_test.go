@@ -43,10 +43,26 @@ func avroSample(t testing.TB) (*Schema, Record) {
 		{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}},{"name":"day","type":{"type":"int","logicalType":"date"}},
 		{"name":"e","type":{"type":"enum","name":"E","symbols":["A","B"]}},{"name":"es","type":{"type":"array","items":"E"}},
 		{"name":"m","type":{"type":"map","values":"double"}},{"name":"p","type":"o.P"},{"name":"u","type":["int","string"]},{"name":"next","type":["null","R"]}`)
-	s.References = []Reference{{"o.P", &Schema{Type: AvroSchema, Text: `{"type":"record","name":"o.P","fields":[{"name":"x","type":"int"}]}`}}}
+	s.References = []Reference{{
+		"o.P", &Schema{Type: AvroSchema, Text: `{"type":"record","name":"o.P","fields":[{"name":"x","type":"int"}]}`},
+	}}
 	at := time.Date(2026, 1, 2, 3, 4, 5, 6e6, time.UTC)
-	return s, encodeAvro(t, 1, s, object{"id": 1, "note": nil, "f": 0.1, "ok": true, "total": big.NewRat(-5, 100), "raw": []byte("hi"), "at": at, "day": at,
-		"e": "B", "es": []any{"A"}, "m": object{"k": math.Inf(-1)}, "p": object{"x": 7}, "u": "s", "next": nil})
+	return s, encodeAvro(t, 1, s, object{
+		"id":    1,
+		"note":  nil,
+		"f":     0.1,
+		"ok":    true,
+		"total": big.NewRat(-5, 100),
+		"raw":   []byte("hi"),
+		"at":    at,
+		"day":   at,
+		"e":     "B",
+		"es":    []any{"A"},
+		"m":     object{"k": math.Inf(-1)},
+		"p":     object{"x": 7},
+		"u":     "s",
+		"next":  nil,
+	})
 }
 
 func TestAvroTypes(t *testing.T) {
@@ -55,10 +71,13 @@ func TestAvroTypes(t *testing.T) {
 	c := Config{Format: Avro, Table: tableOf(t, ""), AddColumns: true, Schemas: registry(s, next)}
 	out, added := decodeAll(t, c, []Record{r, encodeAvro(t, 2, next, object{"id": 2, "more": "é\n"}),
 		{Value: r.Value[:8]}, {Value: prefixed(2, 2, 0, 0)}, {Value: prefixed(2, 2, 2, 0xff)}, {Value: []byte("{}")}})
-	expectEqual(t, added, "id BIGINT; note VARCHAR; f FLOAT; ok BOOLEAN; total DECIMAL(9,2); raw BLOB; at TIMESTAMPTZ_MS; day DATE; e VARCHAR; es VARCHAR[]; "+
+	expectEqual(t, added, "id BIGINT; note VARCHAR; f FLOAT; ok BOOLEAN; total DECIMAL(9,2); raw BLOB; "+
+		"at TIMESTAMPTZ_MS; day DATE; e VARCHAR; es VARCHAR[]; "+
 		"m MAP(VARCHAR, DOUBLE); p STRUCT(x INTEGER); u JSON; next JSON; more VARCHAR")
-	expect(t, out, `1|NULL|0.1|true|-0.05|6869|2026-01-02 03:04:05.006Z|2026-01-02|B|["A"]|{"k":"-inf"}|{"x":7}|"s"|NULL|NULL`,
-		"2"+strings.Repeat("|NULL", 13)+"|é\n", `!field "f": the Avro data is cut off`, "!bytes follow", `!field "more"`, "!wire format")
+	expect(t, out,
+		`1|NULL|0.1|true|-0.05|6869|2026-01-02 03:04:05.006Z|2026-01-02|B|["A"]|{"k":"-inf"}|{"x":7}|"s"|NULL|NULL`,
+		"2"+strings.Repeat("|NULL", 13)+"|é\n", `!field "f": the Avro data is cut off`, "!bytes follow",
+		`!field "more"`, "!wire format")
 }
 
 func TestDeclaredTypesAreCastLikeFiles(t *testing.T) {
@@ -86,7 +105,11 @@ func TestDeclaredTypesAreCastLikeFiles(t *testing.T) {
 		{`{"type":"array","items":"int"}`, []any{1}, "JSON", `[1]`},
 	} {
 		s := avroRecord(`{"name":"v","type":` + c.avro + `}`)
-		out, _ := decodeAll(t, Config{Format: Avro, Table: tableOf(t, "v "+c.column), Schemas: registry(s)}, []Record{encodeAvro(t, 1, s, object{"v": c.value})})
+		out, _ := decodeAll(t, Config{
+			Format:  Avro,
+			Table:   tableOf(t, "v "+c.column),
+			Schemas: registry(s),
+		}, []Record{encodeAvro(t, 1, s, object{"v": c.value})})
 		expect(t, out, c.want)
 	}
 }
@@ -94,12 +117,19 @@ func TestDeclaredTypesAreCastLikeFiles(t *testing.T) {
 func TestAvroBombs(t *testing.T) {
 	doubling := `{"type":"record","name":"T0","fields":[{"name":"a","type":"null"}]}`
 	for i := 1; i < 60; i++ {
-		doubling = fmt.Sprintf(`{"type":"record","name":"T%d","fields":[{"name":"a","type":%s},{"name":"b","type":"T%d"}]}`, i, doubling, i-1)
+		doubling = fmt.Sprintf(
+			`{"type":"record","name":"T%d","fields":[{"name":"a","type":%s},{"name":"b","type":"T%d"}]}`,
+			i, doubling, i-1)
 	}
-	schemas := registry(avroRecord(`{"name":"v","type":{"type":"array","items":"null"}}`), avroRecord(`{"name":"v","type":["null","R"]}`),
+	schemas := registry(avroRecord(`{"name":"v","type":{"type":"array","items":"null"}}`),
+		avroRecord(`{"name":"v","type":["null","R"]}`),
 		&Schema{Type: AvroSchema, Text: doubling})
 	out, _ := decodeAll(t, Config{Format: Avro, Table: tableOf(t, ""), AddColumns: true, Schemas: schemas},
-		[]Record{{Value: binary.AppendVarint(prefixed(1), math.MaxInt64)}, {Value: prefixed(2, []byte(strings.Repeat("\x02", 1000))...)}, {Value: prefixed(3)}})
+		[]Record{
+			{Value: binary.AppendVarint(prefixed(1), math.MaxInt64)},
+			{Value: prefixed(2, []byte(strings.Repeat("\x02", 1000))...)},
+			{Value: prefixed(3)},
+		})
 	expect(t, out, "!too many values", "!nested deeper", "!too many values")
 }
 
@@ -111,7 +141,10 @@ var protoSample = &Schema{Type: ProtobufSchema, Text: `syntax = "proto3";
 		uint64 id = 1; optional int32 opt = 2; E e = 3; map<int32, bytes> m = 4; oneof o { string s = 5; double d = 6; } repeated P ps = 7;
 		google.protobuf.Timestamp at = 8; google.protobuf.Duration took = 9; google.protobuf.BoolValue flag = 10; google.protobuf.Struct doc = 11;
 		confluent.type.Decimal total = 12; }`,
-	References: []Reference{{"p.proto", &Schema{Type: ProtobufSchema, Text: `syntax = "proto2"; message P { optional int32 x = 1 [default = 5]; }`}}}}
+	References: []Reference{{
+		"p.proto",
+		&Schema{Type: ProtobufSchema, Text: `syntax = "proto2"; message P { optional int32 x = 1 [default = 5]; }`},
+	}}}
 
 func protoRecord(t testing.TB, file protoreflect.FileDescriptor, id uint32, text string) Record {
 	m := dynamicpb.NewMessage(file.Messages().Get(1))
@@ -138,15 +171,30 @@ func TestProtobuf(t *testing.T) {
 		f.JsonName = nil
 	}
 	serialized, _ := proto.Marshal(asInPython)
-	descriptor := &Schema{Type: ProtobufSchema, Text: base64.StdEncoding.EncodeToString(serialized), References: protoSample.References}
+	descriptor := &Schema{
+		Type:       ProtobufSchema,
+		Text:       base64.StdEncoding.EncodeToString(serialized),
+		References: protoSample.References,
+	}
 
-	c := Config{Format: Protobuf, Table: tableOf(t, "total DECIMAL(9,2)"), AddColumns: true, Schemas: registry(protoSample, descriptor)}
-	out, added := decodeAll(t, c, []Record{protoRecord(t, file, 1, protoText), protoRecord(t, file, 2, `e: 7 s: ""`), {Value: prefixed(1, 4, 0, 0, 8, 3)},
-		{Value: prefixed(1, 2, 8)}, {Value: prefixed(1, 2, 2, 0xf8, 1, 1)}, protoRecord(t, file, 1, `at {nanos: -1}`), {Value: prefixed(1, 2, 2, 8)}})
-	expectEqual(t, added, "id UBIGINT; opt INTEGER; e VARCHAR; m MAP(INTEGER, BLOB); d DOUBLE; ps STRUCT(x INTEGER)[]; at TIMESTAMPTZ_NS; took DURATION_NS; "+
+	c := Config{
+		Format:     Protobuf,
+		Table:      tableOf(t, "total DECIMAL(9,2)"),
+		AddColumns: true,
+		Schemas:    registry(protoSample, descriptor),
+	}
+	out, added := decodeAll(t, c, []Record{
+		protoRecord(t, file, 1, protoText), protoRecord(t, file, 2, `e: 7 s: ""`), {Value: prefixed(1, 4, 0, 0, 8, 3)},
+		{Value: prefixed(1, 2, 8)}, {Value: prefixed(1, 2, 2, 0xf8, 1, 1)}, protoRecord(t, file, 1, `at {nanos: -1}`),
+		{Value: prefixed(1, 2, 2, 8)},
+	})
+	expectEqual(t, added, "id UBIGINT; opt INTEGER; e VARCHAR; m MAP(INTEGER, BLOB); d DOUBLE; "+
+		"ps STRUCT(x INTEGER)[]; at TIMESTAMPTZ_NS; took DURATION_NS; "+
 		"flag BOOLEAN; doc JSON; s VARCHAR")
-	expect(t, out, `12.34|18446744073709551615|0|B|[{"key":2,"value":"6869"}]|1.5|[{"x":5}]|1970-01-01 00:00:01.000000002Z|-5ns|false|{"k":[null,1]}|NULL`,
-		"NULL|0|NULL|7|[]|NULL|[]|NULL|NULL|NULL|NULL|", "NULL|3"+strings.Repeat("|NULL", 10), "!message index", "!field number 31", `!field "at"`, "!not a message")
+	expect(t, out, `12.34|18446744073709551615|0|B|[{"key":2,"value":"6869"}]|1.5|[{"x":5}]|1970-01-01 `+
+		`00:00:01.000000002Z|-5ns|false|{"k":[null,1]}|NULL`,
+		"NULL|0|NULL|7|[]|NULL|[]|NULL|NULL|NULL|NULL|", "NULL|3"+strings.Repeat("|NULL", 10), "!message index",
+		"!field number 31", `!field "at"`, "!not a message")
 }
 
 const connectRow = `{"type":"int32","field":"id"},
@@ -157,25 +205,34 @@ const connectRow = `{"type":"int32","field":"id"},
 	{"type":"array","items":{"type":"string","name":"io.debezium.data.Uuid"},"field":"ids"},{"type":"string","name":"io.debezium.time.Interval","field":"span"}`
 
 func connectEvent(op, before, after string) string {
-	return fmt.Sprintf(`{"schema":{"type":"struct","fields":[{"type":"struct","fields":[%s],"field":"before"},{"type":"struct","fields":[%[1]s],"field":"after"},`+
+	return fmt.Sprintf(`{"schema":{"type":"struct","fields":[{"type":"struct","fields":[%s],"field":"before"},`+
+		`{"type":"struct","fields":[%[1]s],"field":"after"},`+
 		`{"type":"string","field":"op"}]},"payload":{"before":%s,"after":%s,"op":%q}}`, connectRow, before, after, op)
 }
 
-const connectAfter = `{"id":1,"total":"BNI=","n":{"scale":3,"value":"/w=="},"day":1,"at":1000001,"tz":"2026-01-02T03:04:05.5Z","doc":"null","raw":"aGk=",` +
+const connectAfter = `{"id":1,"total":"BNI=","n":{"scale":3,"value":"/w=="},"day":1,"at":1000001,` +
+	`"tz":"2026-01-02T03:04:05.5Z","doc":"null","raw":"aGk=",` +
 	`"ids":[null],"span":"P1Y2M3DT4H5M6.5S"}`
 
 func TestDebeziumWithSchemas(t *testing.T) {
-	records := values(connectEvent("c", "null", connectAfter), connectEvent("d", `{"id":1,"at":9223372036825200000}`, "null"), connectEvent("t", "null", "null"),
-		connectEvent("c", "null", `{"id":2,"doc":"__debezium_unavailable_value","raw":"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==","ids":["b68a35a7-17ad-35b3-af2a-ae46edb4545a"]}`),
+	records := values(connectEvent("c", "null", connectAfter),
+		connectEvent("d", `{"id":1,"at":9223372036825200000}`, "null"), connectEvent("t", "null", "null"),
+		connectEvent("c", "null", `{"id":2,"doc":"__debezium_unavailable_value",`+
+			`"raw":"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==","ids":["b68a35a7-17ad-35b3-af2a-ae46edb4545a"]}`),
 		connectEvent("u", "null", `{"id":1,"day":2147483647}`), connectEvent("m", "null", "null"), `{"id":1}`)
 	records[3].Headers = func(yield func(name, value []byte) bool) { yield([]byte(oldKeyHeader), []byte(`{"id":1}`)) }
-	records = append(records, Record{Key: []byte(`{"schema":{"type":"struct","fields":[{"type":"int32","field":"id"}]},"payload":{"id":9}}`)})
+	records = append(records, Record{
+		Key: []byte(`{"schema":{"type":"struct","fields":[{"type":"int32","field":"id"}]},"payload":{"id":9}}`),
+	})
 
 	c := Config{Format: Debezium, Table: tableOf(t, "id BIGINT NOT NULL"), PrimaryKey: []string{"id"}, AddColumns: true}
 	out, added := decodeAll(t, c, records)
-	expectEqual(t, added, "total DECIMAL(9,2); n VARCHAR; day DATE; at TIMESTAMP; tz TIMESTAMP WITH TIME ZONE; doc JSON; raw BLOB; ids UUID[]; span INTERVAL")
-	expect(t, out, "1|12.34|-0.001|1970-01-02|1970-01-01 00:00:01.000001|2026-01-02 03:04:05.500000Z|null|6869|[null]|1 year 2 months 3 days 04:05:06.5",
-		"delete 1", "truncate", "2"+strings.Repeat("|NULL", 9), `!field "day": "infinite"`, `!"m" is not`, "!not a Debezium event", "delete 9")
+	expectEqual(t, added, "total DECIMAL(9,2); n VARCHAR; day DATE; at TIMESTAMP; tz TIMESTAMP WITH TIME ZONE; "+
+		"doc JSON; raw BLOB; ids UUID[]; span INTERVAL")
+	expect(t, out, "1|12.34|-0.001|1970-01-02|1970-01-01 00:00:01.000001|2026-01-02 "+
+		"03:04:05.500000Z|null|6869|[null]|1 year 2 months 3 days 04:05:06.5",
+		"delete 1", "truncate", "2"+strings.Repeat("|NULL", 9), `!field "day": "infinite"`, `!"m" is not`,
+		"!not a Debezium event", "delete 9")
 	expectEqual(t, out.Unchanged, "[[] [] [] [] [] [] [1] [1] [1] []]")
 	expectEqual(t, fmt.Sprint(rowTexts(out.OldKeys), out.OldKeyRows), "[1] [1]")
 
@@ -186,13 +243,25 @@ func TestDebeziumWithSchemas(t *testing.T) {
 
 func TestDebeziumWithoutSchemasNeverGuesses(t *testing.T) {
 	var records []Record
-	for _, after := range []string{`"total":"12.34","day":1,"at":"2026-01-02T03:04:05Z","raw":"aGk=","doc":"{}"`, `"total":{"scale":1,"value":"AQ=="}`,
-		`"total":"BNI="`, `"total":"1234"`, `"at":1000`, `"raw":"abcd"`, `"new":1`} {
+	for _, after := range []string{
+		`"total":"12.34","day":1,"at":"2026-01-02T03:04:05Z","raw":"aGk=","doc":"{}"`,
+		`"total":{"scale":1,"value":"AQ=="}`,
+		`"total":"BNI="`, `"total":"1234"`, `"at":1000`, `"raw":"abcd"`, `"new":1`,
+	} {
 		records = append(records, Record{Value: []byte(`{"op":"r","after":{` + after + `}}`)})
 	}
-	out, _ := decodeAll(t, Config{Format: Debezium, Table: tableOf(t, "total DECIMAL(9,2); day DATE; at TIMESTAMPTZ; raw BLOB; doc JSON"), AddColumns: true}, records)
+	out, _ := decodeAll(
+		t,
+		Config{
+			Format:     Debezium,
+			Table:      tableOf(t, "total DECIMAL(9,2); day DATE; at TIMESTAMPTZ; raw BLOB; doc JSON"),
+			AddColumns: true,
+		},
+		records,
+	)
 	const hint = "!value.converter.schemas.enable"
-	expect(t, out, "12.34|1970-01-02|2026-01-02 03:04:05Z|6869|{}", "0.10|NULL|NULL|NULL|NULL", hint, hint, hint, hint, hint)
+	expect(t, out, "12.34|1970-01-02|2026-01-02 03:04:05Z|6869|{}", "0.10|NULL|NULL|NULL|NULL", hint, hint, hint, hint,
+		hint)
 }
 
 func TestDebeziumWithAvro(t *testing.T) {
@@ -201,8 +270,16 @@ func TestDebeziumWithAvro(t *testing.T) {
 		"name":"VariableScaleDecimal","namespace":"io.debezium.data","fields":[{"name":"scale","type":"int"},{"name":"value","type":"bytes"}]}}]}]},
 		{"name":"after","type":["null","Value"]},{"name":"op","type":"string"}`)
 	row := object{"id": 1, "big": []byte(placeholder), "at": 1, "n": object{"scale": -1, "value": []byte{5}}}
-	c := Config{Format: Debezium, Table: tableOf(t, "id INTEGER"), PrimaryKey: []string{"id"}, AddColumns: true, Schemas: registry(s)}
-	out, _ := decodeAll(t, c, []Record{encodeAvro(t, 1, s, object{"after": row, "op": "u"}), encodeAvro(t, 1, s, object{"before": row, "op": "d"})})
+	c := Config{
+		Format:     Debezium,
+		Table:      tableOf(t, "id INTEGER"),
+		PrimaryKey: []string{"id"},
+		AddColumns: true,
+		Schemas:    registry(s),
+	}
+	out, _ := decodeAll(t, c, []Record{
+		encodeAvro(t, 1, s, object{"after": row, "op": "u"}), encodeAvro(t, 1, s, object{"before": row, "op": "d"}),
+	})
 	expect(t, out, "1|NULL|1970-01-01 00:00:00.000001|50", "delete 1")
 	expectEqual(t, out.Unchanged, "[[] [0] [] []]")
 }
@@ -212,7 +289,12 @@ func TestDebeziumInfinity(t *testing.T) {
 	c := Config{Format: Debezium, Table: tableOf(t, "id BIGINT NOT NULL"), PrimaryKey: []string{"id"}, AddColumns: true}
 	out, _ := decodeAll(t, c, values(connectEvent("c", "null", `{"id":1,"at":9223372036825200000,"tz":"-infinity"}`),
 		connectEvent("c", "null", `{"id":2,"at":-9223372036832400000,"tz":"infinity"}`)))
-	for name, want := range map[string][]arrow.Timestamp{"at": {math.MaxInt64, -math.MaxInt64}, "tz": {-math.MaxInt64, math.MaxInt64}} {
-		expectEqual(t, out.Rows.Column(out.Rows.Schema().FieldIndices(name)[0]).(*array.Timestamp).Values(), fmt.Sprint(want))
+	for name, want := range map[string][]arrow.Timestamp{
+		"at": {math.MaxInt64, -math.MaxInt64},
+		"tz": {-math.MaxInt64, math.MaxInt64},
+	} {
+		expectEqual(
+			t, out.Rows.Column(out.Rows.Schema().FieldIndices(name)[0]).(*array.Timestamp).Values(), fmt.Sprint(want),
+		)
 	}
 }

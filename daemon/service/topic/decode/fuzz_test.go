@@ -22,17 +22,21 @@ func fuzzFormat(f *testing.F, c Config, good Record, seeds ...[]byte) {
 	})
 }
 
-const fuzzColumns = "id DECIMAL(20,0) NOT NULL; total DECIMAL(9,2); raw BLOB; doc JSON; mm MAP(DATE, STRUCT(a TIME, b UUID[]))"
+const fuzzColumns = "id DECIMAL(20,0) NOT NULL; total DECIMAL(9,2); raw BLOB; doc JSON; " +
+	"mm MAP(DATE, STRUCT(a TIME, b UUID[]))"
 
 func FuzzJSON(f *testing.F) {
 	fuzzFormat(f, Config{Format: JSON, Table: tableOf(f, fuzzColumns)}, values(`{"id":1}`)[0],
 		[]byte(`{"id":2,"mm":{"2026-01-02":{"a":"10:00","b":[null]}},"new":[{"a":1e3}]}`),
-		[]byte(`{"schema":{"type":"struct","fields":[{"field":"m","type":"map","keys":{"type":"int8"},"values":{"type":"bytes"}}]},"payload":{"m":[[1,""]]}}`))
+		[]byte(`{"schema":{"type":"struct","fields":[{"field":"m","type":"map","keys":{"type":"int8"},`+
+			`"values":{"type":"bytes"}}]},"payload":{"m":[[1,""]]}}`))
 }
 
 func FuzzDebezium(f *testing.F) {
-	fuzzFormat(f, Config{Format: Debezium, Table: tableOf(f, fuzzColumns)}, values(connectEvent("c", "null", connectAfter))[0],
-		[]byte(`{"op":"u","after":{"id":1,"total":{"scale":1,"value":"AQ=="},"raw":"aGk=","doc":"__debezium_unavailable_value"}}`))
+	fuzzFormat(f, Config{Format: Debezium, Table: tableOf(f, fuzzColumns)},
+		values(connectEvent("c", "null", connectAfter))[0],
+		[]byte(`{"op":"u","after":{"id":1,"total":{"scale":1,"value":"AQ=="},"raw":"aGk=",`+
+			`"doc":"__debezium_unavailable_value"}}`))
 }
 
 func FuzzAvro(f *testing.F) {
@@ -45,16 +49,30 @@ func FuzzProtobuf(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	fuzzFormat(f, Config{Format: Protobuf, Table: tableOf(f, fuzzColumns), Schemas: registry(protoSample)}, protoRecord(f, file, 1, protoText))
+	fuzzFormat(
+		f,
+		Config{Format: Protobuf, Table: tableOf(f, fuzzColumns), Schemas: registry(protoSample)},
+		protoRecord(f, file, 1, protoText),
+	)
 }
 
 // FuzzSchema decodes arbitrary data with arbitrary schemas.
 func FuzzSchema(f *testing.F) {
-	f.Add(avroRecord(`{"name":"a","type":["null","R",{"type":"fixed","name":"F","size":12,"logicalType":"duration"}]}`).Text, []byte{2, 0})
+	f.Add(
+		avroRecord(
+			`{"name":"a","type":["null","R",{"type":"fixed","name":"F","size":12,"logicalType":"duration"}]}`,
+		).Text,
+		[]byte{2, 0},
+	)
 	f.Add(`syntax = "proto2"; message M { repeated M m = 1; map<bool, float> f = 2; }`, []byte{0, 10, 0})
 	f.Fuzz(func(t *testing.T, text string, data []byte) {
 		for format, schemaType := range map[string]string{Avro: AvroSchema, Protobuf: ProtobufSchema} {
-			c := Config{Format: format, Table: tableOf(t, ""), AddColumns: true, Schemas: registry(&Schema{Type: schemaType, Text: text})}
+			c := Config{
+				Format:     format,
+				Table:      tableOf(t, ""),
+				AddColumns: true,
+				Schemas:    registry(&Schema{Type: schemaType, Text: text}),
+			}
 			decodeAll(t, c, []Record{{Value: prefixed(1, data...)}})
 		}
 	})
@@ -62,7 +80,8 @@ func FuzzSchema(f *testing.F) {
 
 // BenchmarkDecode reports the time for each record, in batches of 1,000.
 func BenchmarkDecode(b *testing.B) {
-	const event = `{"id":%d,"ts":"2026-03-01T12:34:56.789Z","user":"user-48213","country":"DE","kind":"purchase","amount":129.95,"path":"/products/48213/reviews","mobile":true}`
+	const event = `{"id":%d,"ts":"2026-03-01T12:34:56.789Z","user":"user-48213","country":"DE","kind":"purchase",` +
+		`"amount":129.95,"path":"/products/48213/reviews","mobile":true}`
 	avroSchema, avroValue := avroSample(b)
 	file, err := ParseProtobuf(protoSample)
 	if err != nil {
@@ -73,8 +92,10 @@ func BenchmarkDecode(b *testing.B) {
 		schema *Schema
 		value  []byte
 	}{
-		{JSON, nil, fmt.Appendf(nil, event, 1234567890)}, {Avro, avroSchema, avroValue.Value},
-		{Protobuf, protoSample, protoRecord(b, file, 1, protoText).Value}, {Debezium, nil, []byte(connectEvent("c", "null", connectAfter))},
+		{JSON, nil, fmt.Appendf(nil, event, 1234567890)},
+		{Avro, avroSchema, avroValue.Value},
+		{Protobuf, protoSample, protoRecord(b, file, 1, protoText).Value},
+		{Debezium, nil, []byte(connectEvent("c", "null", connectAfter))},
 	} {
 		b.Run(c.format, func(b *testing.B) {
 			records := slices.Repeat([]Record{{Value: c.value}}, 1000)

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// delete adds a delete with the sequence value of the old row, if there is one. hasZeros says that the old row may have zeros for
-// unknown values.
+// delete adds a delete with the sequence value of the old row, if there is one. hasZeros says that the old row may have
+// zeros for unknown values.
 func (d *Decoder) delete(index int32, r *Record, old datum, hasZeros bool) error {
 	if d.sequences == nil {
 		return d.deleteKey(index, r, old)
@@ -50,7 +50,8 @@ func (d *Decoder) deleteKey(index int32, r *Record, old datum) error {
 	return nil
 }
 
-// matchKey begins a row of b, whose columns are the primary key, with a record's key. Other fields of the key are ignored.
+// matchKey begins a row of b, whose columns are the primary key, with a record's key. Other fields of the key are
+// ignored.
 func (d *Decoder) matchKey(b *builder, data []byte) error {
 	key, err := d.key.readKey(data, b.fields)
 	if err == nil {
@@ -61,7 +62,8 @@ func (d *Decoder) matchKey(b *builder, data []byte) error {
 		return fmt.Errorf("the record's key: %w", err)
 	case key.IsObject() || key.IsNull():
 	case len(b.cells) > 1:
-		return fmt.Errorf("the record's key %.60q is not an object, but the primary key has %d columns", key.Raw(), len(b.cells))
+		return fmt.Errorf("the record's key %.60q is not an object, but the primary key has %d columns",
+			key.Raw(), len(b.cells))
 	default:
 		b.cells[0] = cell{datum: key}
 	}
@@ -95,7 +97,8 @@ func checkKeyCell(column string, c cell) error {
 	case c.IsNull():
 		return fmt.Errorf("key column %q is null", column)
 	case c.unchanged:
-		return fmt.Errorf("key column %q has Debezium's placeholder; set REPLICA IDENTITY FULL on the source table", column)
+		return fmt.Errorf("key column %q has Debezium's placeholder; set REPLICA IDENTITY FULL on the source table",
+			column)
 	}
 	return nil
 }

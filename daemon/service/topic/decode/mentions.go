@@ -6,9 +6,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// Mentions returns each value that records have for the only column of Config.Table, under any of Config.FormerNames: in the key, in the value, or in the old and the new
-// row of a change event. of has the record of each value. A key that is not an object counts only if the column is the primary key.
-// undecoded lists the records whose value is not an object of the format.
+// Mentions returns each value that records have for the only column of Config.Table, under any of Config.FormerNames:
+// in the key, in the value, or in the old and the new row of a change event. of has the record of each value. A key
+// that is not an object counts only if the column is the primary key. undecoded lists the records whose value is not an
+// object of the format.
 func (d *Decoder) Mentions(records []Record) (values arrow.Array, of, undecoded []int32, _ error) {
 	add := func(record int, value datum) {
 		d.rows.cells[0] = cell{datum: value}

@@ -47,9 +47,11 @@ func compileProtobuf(s *Schema) (transcoder, error) {
 
 var errMessageIndex = errors.New("the message index after the schema id is not in the schema")
 
-// messageOf reads the path to a nested message type that follows Confluent's prefix: a count, and that many indexes. The count 0
-// and data without a prefix mean the first message.
-func messageOf(file protoreflect.FileDescriptor, data []byte) (m protoreflect.MessageDescriptor, rest []byte, err error) {
+// messageOf reads the path to a nested message type that follows Confluent's prefix: a count, and that many indexes.
+// The count 0 and data without a prefix mean the first message.
+func messageOf(
+	file protoreflect.FileDescriptor, data []byte,
+) (m protoreflect.MessageDescriptor, rest []byte, err error) {
 	in := avroInput{rest: data} // the same zigzag integers
 	count := in.long()
 
@@ -197,7 +199,9 @@ func (c protoCompiler) single(f protoreflect.FieldDescriptor) *protoType {
 
 	switch f.Kind() {
 	case protoreflect.BoolKind:
-		return scalar(arrow.FixedWidthTypes.Boolean, func(w *writer, v protoreflect.Value) { w.buf = strconv.AppendBool(w.buf, v.Bool()) })
+		return scalar(arrow.FixedWidthTypes.Boolean, func(w *writer, v protoreflect.Value) {
+			w.buf = strconv.AppendBool(w.buf, v.Bool())
+		})
 	case protoreflect.Int32Kind, protoreflect.Sint32Kind, protoreflect.Sfixed32Kind:
 		return scalar(arrow.PrimitiveTypes.Int32, signed)
 	case protoreflect.Int64Kind, protoreflect.Sint64Kind, protoreflect.Sfixed64Kind:
@@ -213,7 +217,9 @@ func (c protoCompiler) single(f protoreflect.FieldDescriptor) *protoType {
 	case protoreflect.BytesKind:
 		return scalar(arrow.BinaryTypes.Binary, func(w *writer, v protoreflect.Value) { w.hex(v.Bytes()) })
 	case protoreflect.StringKind:
-		return &protoType{leaf(arrow.BinaryTypes.String), func(w *writer, v protoreflect.Value) error { return w.string(v.String()) }}
+		return &protoType{leaf(arrow.BinaryTypes.String), func(w *writer, v protoreflect.Value) error {
+			return w.string(v.String())
+		}}
 	case protoreflect.EnumKind:
 		return &protoType{leaf(arrow.BinaryTypes.String), func(w *writer, v protoreflect.Value) error {
 			if symbol := f.Enum().Values().ByNumber(v.Enum()); symbol != nil {

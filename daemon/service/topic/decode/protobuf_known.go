@@ -19,15 +19,21 @@ type knownMessage struct {
 var knownMessages = map[protoreflect.FullName]knownMessage{
 	"google.protobuf.Timestamp": {"int64 int32", arrow.FixedWidthTypes.Timestamp_ns, writeProtoTimestamp},
 	"google.protobuf.Duration":  {"int64 int32", arrow.FixedWidthTypes.Duration_ns, writeProtoDuration},
-	"confluent.type.Decimal": {"bytes uint32 int32", arrow.BinaryTypes.String, func(w *writer, f []protoreflect.Value) error {
-		return w.decimal(f[0].Bytes(), f[2].Int())
-	}},
-	"google.type.Date": {"int32 int32 int32", arrow.FixedWidthTypes.Date32, func(w *writer, f []protoreflect.Value) error {
-		return w.string(fmt.Sprintf("%04d-%02d-%02d", f[0].Int(), f[1].Int(), f[2].Int()))
-	}},
-	"google.type.TimeOfDay": {"int32 int32 int32 int32", arrow.FixedWidthTypes.Time64ns, func(w *writer, f []protoreflect.Value) error {
-		return w.string(fmt.Sprintf("%02d:%02d:%02d.%09d", f[0].Int(), f[1].Int(), f[2].Int(), f[3].Int()))
-	}},
+	"confluent.type.Decimal": {
+		"bytes uint32 int32", arrow.BinaryTypes.String, func(w *writer, f []protoreflect.Value) error {
+			return w.decimal(f[0].Bytes(), f[2].Int())
+		},
+	},
+	"google.type.Date": {
+		"int32 int32 int32", arrow.FixedWidthTypes.Date32, func(w *writer, f []protoreflect.Value) error {
+			return w.string(fmt.Sprintf("%04d-%02d-%02d", f[0].Int(), f[1].Int(), f[2].Int()))
+		},
+	},
+	"google.type.TimeOfDay": {
+		"int32 int32 int32 int32", arrow.FixedWidthTypes.Time64ns, func(w *writer, f []protoreflect.Value) error {
+			return w.string(fmt.Sprintf("%02d:%02d:%02d.%09d", f[0].Int(), f[1].Int(), f[2].Int(), f[3].Int()))
+		},
+	},
 }
 
 // wellKnown compiles a message that stands for a scalar or a JSON document. It reports false for other messages.

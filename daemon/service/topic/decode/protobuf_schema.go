@@ -17,7 +17,8 @@ import (
 // rootFile is the name of a schema in the compiler's errors.
 const rootFile = "(schema)"
 
-// ParseProtobuf compiles a Protobuf schema with its references. It may also import google/protobuf/*.proto and builtinImports.
+// ParseProtobuf compiles a Protobuf schema with its references. It may also import google/protobuf/*.proto and
+// builtinImports.
 func ParseProtobuf(s *Schema) (protoreflect.FileDescriptor, error) {
 	texts := map[string]string{}
 	for _, r := range s.Imports() {
@@ -34,13 +35,17 @@ func ParseProtobuf(s *Schema) (protoreflect.FileDescriptor, error) {
 		return protocompile.SearchResult{}, fmt.Errorf("import %q is not among the schema's references", path)
 	}
 
-	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(protocompile.ResolverFunc(resolve)), MaxParallelism: 1}
+	compiler := protocompile.Compiler{
+		Resolver:       protocompile.WithStandardImports(protocompile.ResolverFunc(resolve)),
+		MaxParallelism: 1,
+	}
 	files, err := compiler.Compile(context.Background(), rootFile)
 	if err != nil {
 		return nil, err
 	}
 
-	// The runtime's descriptors are faster than the compiler's. It also validates descriptors that were not compiled from text.
+	// The runtime's descriptors are faster than the compiler's. It also validates descriptors that were not compiled
+	// from text.
 	validated, err := protodesc.NewFiles(fileSet(files[0]))
 	if err != nil {
 		return nil, err
@@ -66,14 +71,17 @@ func addJSONNames(messages []*descriptorpb.DescriptorProto) {
 	for _, m := range messages {
 		for _, f := range m.Field {
 			if f.JsonName == nil {
-				f.JsonName = new(wordStart.ReplaceAllStringFunc(f.GetName(), func(s string) string { return strings.ToUpper(strings.Trim(s, "_")) }))
+				f.JsonName = new(wordStart.ReplaceAllStringFunc(f.GetName(), func(s string) string {
+					return strings.ToUpper(strings.Trim(s, "_"))
+				}))
 			}
 		}
 		addJSONNames(m.NestedType)
 	}
 }
 
-const decimalProto = `package confluent.type; message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`
+const decimalProto = `package confluent.type; message Decimal { bytes value = 1; uint32 precision = 2; ` +
+	`int32 scale = 3; }`
 
 // builtinImports declares the messages that Confluent's serializers import without registering them.
 var builtinImports = map[string]string{
@@ -86,10 +94,13 @@ var builtinImports = map[string]string{
 		extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
 		extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
 		extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
-	"google/type/date.proto":      `package google.type; message Date { int32 year = 1; int32 month = 2; int32 day = 3; }`,
-	"google/type/timeofday.proto": `package google.type; message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }`,
-	"google/type/latlng.proto":    `package google.type; message LatLng { double latitude = 1; double longitude = 2; }`,
-	"google/type/money.proto":     `package google.type; message Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }`,
+	"google/type/date.proto": `package google.type; message Date { int32 year = 1; int32 month = 2; ` +
+		`int32 day = 3; }`,
+	"google/type/timeofday.proto": `package google.type; message TimeOfDay { int32 hours = 1; int32 minutes = 2; ` +
+		`int32 seconds = 3; int32 nanos = 4; }`,
+	"google/type/latlng.proto": `package google.type; message LatLng { double latitude = 1; double longitude = 2; }`,
+	"google/type/money.proto": `package google.type; message Money { string currency_code = 1; int64 units = 2; ` +
+		`int32 nanos = 3; }`,
 }
 
 // fileSet returns a file with its direct and indirect imports.

@@ -62,7 +62,8 @@ type compiled struct {
 	err        error
 }
 
-// textBytes returns the size of a schema with its imports, and with the newest version, whose defaults its records may get.
+// textBytes returns the size of a schema with its imports, and with the newest version, whose defaults its records may
+// get.
 func (s *Schema) textBytes() int {
 	total := len(s.Text)
 	for _, r := range s.Imports() {

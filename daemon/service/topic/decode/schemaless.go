@@ -11,8 +11,8 @@ import (
 
 const enableSchemas = "set key.converter.schemas.enable and value.converter.schemas.enable to true in the connector"
 
-// schemaless converts the values of Debezium events without a schema. The column's type must then tell what a value means. If the
-// meaning also depends on the connector's settings, the value is rejected.
+// schemaless converts the values of Debezium events without a schema. The column's type must then tell what a value
+// means. If the meaning also depends on the connector's settings, the value is rejected.
 type schemaless struct {
 	columns []schemalessColumn
 	w       writer
@@ -58,7 +58,8 @@ func schemalessOf(t arrow.DataType) schemalessColumn {
 		return schemalessColumn{write: writeSchemalessBytes}
 	case id == arrow.DATE32:
 		return schemalessColumn{write: writeSchemalessDate}
-	case id == arrow.TIMESTAMP || id == arrow.TIME32 || id == arrow.TIME64 || id == arrow.DURATION || schema.IsInterval(t):
+	case id == arrow.TIMESTAMP || id == arrow.TIME32 || id == arrow.TIME64 || id == arrow.DURATION ||
+		schema.IsInterval(t):
 		return schemalessColumn{write: writeSchemalessTime}
 	case arrow.IsNested(id) && !hasOnlyStrings(t):
 		return schemalessColumn{write: func(*writer, source.Node) error {
@@ -85,7 +86,8 @@ func schemalessList(elem schemalessColumn) (list schemalessColumn) {
 	return list
 }
 
-// writeSchemalessNumber rejects strings that are valid base64, even 1234, because they may be decimals with an unknown scale.
+// writeSchemalessNumber rejects strings that are valid base64, even 1234, because they may be decimals with an unknown
+// scale.
 func writeSchemalessNumber(w *writer, n source.Node) error {
 	if n.IsObject() {
 		return writeVariableDecimal(w, n)
@@ -101,7 +103,8 @@ func writeSchemalessNumber(w *writer, n source.Node) error {
 func writeSchemalessBytes(w *writer, n source.Node) error {
 	_, hexErr := hex.AppendDecode(nil, n.Text())
 	if hexErr == nil && len(n.Text()) > 0 {
-		return fmt.Errorf("%.60q may be base64 or hexadecimal; set binary.handling.mode=bytes, and %s", n.Text(), enableSchemas)
+		return fmt.Errorf("%.60q may be base64 or hexadecimal; set binary.handling.mode=bytes, and %s",
+			n.Text(), enableSchemas)
 	}
 	return writeBase64(w, n)
 }

@@ -49,7 +49,8 @@ var stringSemantics = map[string]semantic{
 	"io.debezium.data.Json":           {declared: source.QuotedJSON},
 }
 
-// semanticOf returns the meaning of a named Avro or Kafka Connect type. Other named types have the meaning of their base type.
+// semanticOf returns the meaning of a named Avro or Kafka Connect type. Other named types have the meaning of their
+// base type.
 func semanticOf(name, base string, debezium bool) (s semantic, ok bool) {
 	if debezium && name == connectTimestamp { // Debezium uses it for columns without a zone
 		name = "io.debezium.time.Timestamp"

@@ -30,8 +30,8 @@ var (
 	errTooLarge = errors.New("expands to too many values for its size")
 )
 
-// reset begins a new text. Its limit is proportional to the input, because Avro's null takes no bytes, and field names are not in
-// the data.
+// reset begins a new text. Its limit is proportional to the input, because Avro's null takes no bytes, and field names
+// are not in the data.
 func (w *writer) reset(dataBytes, schemaBytes int) {
 	w.buf = w.buf[:0]
 	w.depth = 0
@@ -102,8 +102,8 @@ func (w *writer) float(v float64, bits int) {
 	w.buf = strconv.AppendFloat(w.buf, v, 'g', -1, bits)
 }
 
-// integer writes an integer, or the date, time, timestamp or duration that it stands for. A time outside the day is written as a
-// text that no column accepts, so that it rejects the record only if the field is used.
+// integer writes an integer, or the date, time, timestamp or duration that it stands for. A time outside the day is
+// written as a text that no column accepts, so that it rejects the record only if the field is used.
 func (w *writer) integer(t arrow.DataType, v int64) {
 	switch t.ID() {
 	case arrow.DURATION:

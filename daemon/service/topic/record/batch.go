@@ -1,4 +1,5 @@
-// Package record reads and writes Kafka's record batches of message format 2 (https://kafka.apache.org/documentation/#recordbatch):
+// Package record reads and writes Kafka's record batches of message format 2
+// (https://kafka.apache.org/documentation/#recordbatch):
 //
 //	b, err := record.Parse(bytes)
 //	for r := range b.Records { … r.Key, r.Value … }
@@ -83,14 +84,20 @@ func Parse(bytes []byte) (*Batch, error) {
 		return nil, err
 	}
 	b := &Batch{
-		Bytes: bytes, Count: int32(order.Uint32(bytes[atCount:])), baseTimestamp: int64(order.Uint64(bytes[atBaseTimestamp:])),
-		ProducerID: int64(order.Uint64(bytes[atProducerID:])), ProducerEpoch: int16(order.Uint16(bytes[atProducerEpoch:])), BaseSequence: int32(order.Uint32(bytes[atBaseSequence:])),
+		Bytes:         bytes,
+		Count:         int32(order.Uint32(bytes[atCount:])),
+		baseTimestamp: int64(order.Uint64(bytes[atBaseTimestamp:])),
+		ProducerID:    int64(order.Uint64(bytes[atProducerID:])),
+		ProducerEpoch: int16(order.Uint16(bytes[atProducerEpoch:])),
+		BaseSequence:  int32(order.Uint32(bytes[atBaseSequence:])),
 	}
 	switch {
 	case b.Count < 1 || int32(order.Uint32(bytes[atLastOffsetDelta:])) != b.Count-1:
-		return nil, code.Errorf(code.InvalidRecord, "the record count %d does not match the offsets of the batch", b.Count)
+		return nil, code.Errorf(code.InvalidRecord, "the record count %d does not match the offsets of the batch",
+			b.Count)
 	case b.ProducerID >= 0 && (b.BaseSequence < 0 || b.ProducerEpoch < 0):
-		return nil, code.Errorf(code.InvalidRecord, "the batch of producer %d has no sequence number or epoch", b.ProducerID)
+		return nil, code.Errorf(code.InvalidRecord, "the batch of producer %d has no sequence number or epoch",
+			b.ProducerID)
 	}
 
 	var err error
@@ -103,10 +110,12 @@ func Parse(bytes []byte) (*Batch, error) {
 
 func checkHeader(bytes []byte) error {
 	if len(bytes) > atMagic && bytes[atMagic] != magic {
-		return code.Errorf(code.InvalidRecord, "message format %d is not supported; use a client for Kafka 0.11 or later", bytes[atMagic])
+		return code.Errorf(code.InvalidRecord,
+			"message format %d is not supported; use a client for Kafka 0.11 or later", bytes[atMagic])
 	}
 	if len(bytes) < headerBytes || int64(order.Uint32(bytes[atLength:])) != int64(len(bytes)-atLeaderEpoch) {
-		return code.Errorf(code.InvalidRecord, "a produce request must have exactly one record batch for each partition")
+		return code.Errorf(code.InvalidRecord,
+			"a produce request must have exactly one record batch for each partition")
 	}
 	switch attributes := order.Uint16(bytes[atAttributes:]); {
 	case crc32.Checksum(bytes[atAttributes:], castagnoli) != order.Uint32(bytes[atCRC:]):
@@ -129,9 +138,12 @@ func (b *Batch) checkRecords() error {
 		r, delta := in.record(b.baseTimestamp)
 		switch {
 		case in.failed || delta != int64(i) || !r.hasValidHeaders():
-			return code.Errorf(code.InvalidRecord, "record %d of the batch is malformed, or has a header name that is not UTF-8", i)
+			return code.Errorf(code.InvalidRecord,
+				"record %d of the batch is malformed, or has a header name that is not UTF-8", i)
 		case r.Timestamp < minTimestamp || r.Timestamp > MaxTimestamp:
-			return code.Errorf(code.InvalidTimestamp, "the timestamp %d of record %d is outside the years 1 to 9999; its unit is milliseconds", r.Timestamp, i)
+			return code.Errorf(code.InvalidTimestamp,
+				"the timestamp %d of record %d is outside the years 1 to 9999; its unit is milliseconds",
+				r.Timestamp, i)
 		}
 		b.Headers += r.HeaderCount
 		b.HasTimestamps = b.HasTimestamps && r.Timestamp != None

@@ -30,7 +30,8 @@ const (
 	withZstd
 )
 
-var errTooLarge = code.Errorf(code.MessageTooLarge, "the record batch has more than %d MiB after decompression", MaxRecordBytes>>20)
+var errTooLarge = code.Errorf(code.MessageTooLarge, "the record batch has more than %d MiB after decompression",
+	MaxRecordBytes>>20)
 
 func decompress(compression uint16, src []byte) (out []byte, err error) {
 	switch compression {
@@ -68,7 +69,8 @@ var zstdDecoder = sync.OnceValue(func() *zstd.Decoder {
 	return d
 })
 
-// xerialMagic begins the framing of Java's snappy library. Two version numbers follow, and then blocks with their lengths.
+// xerialMagic begins the framing of Java's snappy library. Two version numbers follow, and then blocks with their
+// lengths.
 const (
 	xerialMagic       = "\x82SNAPPY\x00"
 	xerialHeaderBytes = 16

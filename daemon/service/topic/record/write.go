@@ -10,8 +10,8 @@ import (
 type Stored struct {
 	Offset, Timestamp int64
 
-	// Fields are the key and the value from AppendField, the header count from AppendCount, and each header's name and value from
-	// AppendField.
+	// Fields are the key and the value from AppendField, the header count from AppendCount, and each header's name and
+	// value from AppendField.
 	Fields []byte
 }
 
@@ -29,8 +29,8 @@ func AppendCount(dst []byte, n int) []byte { return binary.AppendVarint(dst, int
 // MaxOffsets limits the offsets that one batch covers.
 const MaxOffsets = math.MaxInt32
 
-// AppendBatch appends an uncompressed batch that covers the offsets from first to end-1. records are ascending. They may have gaps, or be
-// empty, and a consumer still continues at end.
+// AppendBatch appends an uncompressed batch that covers the offsets from first to end-1. records are ascending. They
+// may have gaps, or be empty, and a consumer still continues at end.
 func AppendBatch(dst []byte, first, end int64, records []Stored) []byte {
 	start := len(dst)
 	base := int64(None)

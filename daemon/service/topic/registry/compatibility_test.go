@@ -21,7 +21,8 @@ func mustParse(t *testing.T, schemaType, text string) parsed {
 // checkReads takes triples of a writer, a reader, and a part of the error or "".
 func checkReads(t *testing.T, schemaType, template string, cases ...[3]string) {
 	for _, c := range cases {
-		err := mustParse(t, schemaType, fmt.Sprintf(template, c[1])).reads(mustParse(t, schemaType, fmt.Sprintf(template, c[0])))
+		err := mustParse(t, schemaType, fmt.Sprintf(template, c[1])).
+			reads(mustParse(t, schemaType, fmt.Sprintf(template, c[0])))
 		if (err == nil) != (c[2] == "") || (err != nil && !strings.Contains(err.Error(), c[2])) {
 			t.Errorf("writer %s, reader %s: got %v, want %q", c[0], c[1], err, c[2])
 		}
@@ -38,7 +39,10 @@ func TestAvroCompatibility(t *testing.T) {
 
 func TestProtobufCompatibility(t *testing.T) {
 	checkReads(t, decode.ProtobufSchema, `syntax = "proto3"; message M { %s }`, [][3]string{
-		{`int32 a = 1; string s = 2; M m = 3; bool gone = 4;`, `int64 renamed = 1; bytes s = 2; M m = 3; double added = 5;`, ""},
+		{
+			`int32 a = 1; string s = 2; M m = 3; bool gone = 4;`,
+			`int64 renamed = 1; bytes s = 2; M m = 3; double added = 5;`, "",
+		},
 		{`int32 a = 1;`, `sint32 a = 1;`, "has type sint32"},
 		{`repeated int32 a = 1;`, `int32 a = 1;`, "not repeated"},
 		{`message N {}`, ``, "M.N is missing"},
@@ -74,7 +78,10 @@ func TestJSONSchemaCompatibility(t *testing.T) {
 		{fmt.Sprintf(list, "integer"), fmt.Sprintf(list, "number"), ""},
 		{fmt.Sprintf(list, "number"), fmt.Sprintf(list, "integer"), "#/$defs/v"},
 		{`"type":"string","pattern":"a"`, `"type":"string","pattern":"b"`, "pattern cannot be checked"},
-		{`"type":"object","patternProperties":{"a":{}},"additionalProperties":false`, closed + `"title":""`, "cannot be checked"},
+		{
+			`"type":"object","patternProperties":{"a":{}},"additionalProperties":false`, closed + `"title":""`,
+			"cannot be checked",
+		},
 		{`"type":"string"`, `"$ref":"#"`, "too complex"},
 	}...)
 }
@@ -86,8 +93,14 @@ func TestNormalized(t *testing.T) {
 		{decode.AvroSchema, `{"type":"record","name":"n.R","fields":[{"name":"a","type":"int"}]}`,
 			`{"fields":[{"type":{"type":"int"},"name":"a"}], "name":"R","namespace":"n","type":"record"}`,
 			`{"type":"record","name":"n.R","fields":[{"name":"a","type":{"type":"int","logicalType":"date"}}]}`},
-		{decode.ProtobufSchema, proto + " // comment", base64.StdEncoding.EncodeToString(descriptor), strings.Replace(proto, "32", "64", 1)},
-		{decode.JSONSchema, `{"type":"string","maxLength":1}`, `{"maxLength": 1, "type": "string"}`, `{"type":"string"}`},
+		{
+			decode.ProtobufSchema, proto + " // comment", base64.StdEncoding.EncodeToString(descriptor),
+			strings.Replace(proto, "32", "64", 1),
+		},
+		{
+			decode.JSONSchema, `{"type":"string","maxLength":1}`, `{"maxLength": 1, "type": "string"}`,
+			`{"type":"string"}`,
+		},
 	} {
 		var forms []string
 		for _, text := range c[1:] {

@@ -25,11 +25,13 @@ func (c *call) deleteSubject() (any, error) {
 	case err != nil:
 		return nil, err
 	case permanent && len(versions) > 0:
-		return nil, errorf(subjectNotSoftDeleted, "Subject '%s' was not deleted first before being permanently deleted", subject.Name)
+		return nil, errorf(subjectNotSoftDeleted, "Subject '%s' was not deleted first before being permanently deleted",
+			subject.Name)
 	case permanent:
 		versions = subject.Versions
 	case len(versions) == 0:
-		return nil, errorf(subjectSoftDeleted, "Subject '%s' was soft deleted. Set permanent=true to delete permanently", subject.Name)
+		return nil, errorf(subjectSoftDeleted,
+			"Subject '%s' was soft deleted. Set permanent=true to delete permanently", subject.Name)
 	}
 	subject.Config = subjects.Config{}
 	return numbersOf(versions), c.delete(subject, versions)
@@ -50,9 +52,12 @@ func (c *call) deleteVersion() (any, error) {
 	case err != nil:
 		return nil, err
 	case permanent && !v.Deleted:
-		return nil, errorf(versionNotSoftDeleted, "Subject '%s' Version %d was not deleted first before being permanently deleted", subject.Name, v.Number)
+		return nil, errorf(versionNotSoftDeleted,
+			"Subject '%s' Version %d was not deleted first before being permanently deleted", subject.Name, v.Number)
 	case !permanent && v.Deleted:
-		return nil, errorf(versionSoftDeleted, "Subject '%s' Version %d was soft deleted. Set permanent=true to delete permanently", subject.Name, v.Number)
+		return nil, errorf(versionSoftDeleted,
+			"Subject '%s' Version %d was soft deleted. Set permanent=true to delete permanently",
+			subject.Name, v.Number)
 	}
 	return v.Number, c.delete(subject, []subjects.Version{v})
 }
@@ -62,7 +67,8 @@ func (c *call) delete(subject subjects.Subject, versions []subjects.Version) err
 	permanent := versions[0].Deleted
 	for _, v := range versions {
 		if len(c.importers(subject.Name, v, permanent)) > 0 {
-			return errorf(referenceExists, "other schemas refer to version %d of subject %q; delete them first", v.Number, subject.Name)
+			return errorf(referenceExists, "other schemas refer to version %d of subject %q; delete them first",
+				v.Number, subject.Name)
 		}
 	}
 
@@ -79,5 +85,7 @@ func (c *call) delete(subject subjects.Subject, versions []subjects.Version) err
 	if permanent {
 		action = "purge"
 	}
-	return c.commit(subjects.Edit{Subject: &subject}, action, fmt.Sprintf("versions %.500s", fmt.Sprint(numbersOf(versions))))
+	return c.commit(
+		subjects.Edit{Subject: &subject}, action, fmt.Sprintf("versions %.500s", fmt.Sprint(numbersOf(versions))),
+	)
 }

@@ -52,8 +52,14 @@ func (e apiError) status() int {
 }
 
 var faultCodes = map[fault.Code]int{
-	fault.Unauthenticated: http.StatusUnauthorized, fault.PermissionDenied: forbidden, fault.Unavailable: http.StatusServiceUnavailable,
-	fault.Conflict: notPermitted, fault.ReadOnly: notPermitted, fault.LimitExceeded: notPermitted, fault.InvalidArgument: notPermitted, fault.TableExists: forbidden,
+	fault.Unauthenticated:  http.StatusUnauthorized,
+	fault.PermissionDenied: forbidden,
+	fault.Unavailable:      http.StatusServiceUnavailable,
+	fault.Conflict:         notPermitted,
+	fault.ReadOnly:         notPermitted,
+	fault.LimitExceeded:    notPermitted,
+	fault.InvalidArgument:  notPermitted,
+	fault.TableExists:      forbidden,
 }
 
 func apiErrorOf(err error) apiError {

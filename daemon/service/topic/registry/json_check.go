@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// jsonCheck proves that a reader's JSON Schema accepts all documents that a writer's schema accepts. It fails if it finds no proof.
-// As in Confluent's registry, oneOf counts as anyOf.
+// jsonCheck proves that a reader's JSON Schema accepts all documents that a writer's schema accepts. It fails if it
+// finds no proof. As in Confluent's registry, oneOf counts as anyOf.
 type jsonCheck struct {
 	open  map[[2]string]bool // pairs of paths that are being compared, which recursive schemas may assume
 	work  int
@@ -50,7 +50,8 @@ func (c *jsonCheck) accepts(r, w subschema) error {
 	}
 
 	for _, keyword := range []string{"anyOf", "oneOf"} {
-		if w.keywords()[keyword] != nil && (r.keywords()[keyword] != nil || c.acceptsTypes(r, w.with(keyword, nil)) != nil) {
+		if w.keywords()[keyword] != nil &&
+			(r.keywords()[keyword] != nil || c.acceptsTypes(r, w.with(keyword, nil)) != nil) {
 			return c.writerUnion(r, w, keyword)
 		}
 	}
@@ -104,27 +105,33 @@ func (c *jsonCheck) acceptsBranches(r, w subschema) error {
 		}
 	}
 	for _, keyword := range []string{"anyOf", "oneOf"} {
-		if r.keywords()[keyword] != nil && !slices.ContainsFunc(r.branches(keyword), func(b subschema) bool { return c.accepts(b, w) == nil }) {
+		if r.keywords()[keyword] != nil &&
+			!slices.ContainsFunc(r.branches(keyword), func(b subschema) bool { return c.accepts(b, w) == nil }) {
 			return fmt.Errorf("%s: no branch of %s accepts all data of %s", r.path, keyword, w.path)
 		}
 	}
 	return nil
 }
 
-// Keywords by the type to which they apply; "" means all types. A bound may become wider. An opaque keyword must not change.
+// Keywords by the type to which they apply; "" means all types. A bound may become wider. An opaque keyword must not
+// change.
 var (
 	jsonBounds = map[string][]string{
 		"number": {"minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum"}, "string": {"minLength", "maxLength"},
 		"array": {"minItems", "maxItems"}, "object": {"minProperties", "maxProperties"},
 	}
 	jsonOpaque = map[string][]string{
-		"": {"not", "if", "then", "else", "$dynamicRef", "$recursiveRef"}, "number": {"multipleOf"}, "string": {"pattern", "format"},
+		"":       {"not", "if", "then", "else", "$dynamicRef", "$recursiveRef"},
+		"number": {"multipleOf"},
+		"string": {"pattern", "format"},
 		"array":  {"uniqueItems", "contains", "minContains", "maxContains"},
 		"object": {"propertyNames", "dependencies", "dependentRequired", "dependentSchemas"},
 	}
 
 	// These keywords change the meaning of other keywords, so that the whole subschema must not change.
-	jsonEntangled = []string{"patternProperties", "unevaluatedProperties", "prefixItems", "additionalItems", "unevaluatedItems"}
+	jsonEntangled = []string{
+		"patternProperties", "unevaluatedProperties", "prefixItems", "additionalItems", "unevaluatedItems",
+	}
 )
 
 // acceptsType compares the keywords for the writer's values of one type.
@@ -133,16 +140,23 @@ func (c *jsonCheck) acceptsType(r, w subschema, t string) error {
 	if !slices.Contains(r.types(), t) && !slices.Contains(r.types(), class) {
 		return fmt.Errorf("%s does not accept the type %s", r.path, t)
 	}
-	err := cmp.Or(c.checkValues(r, w), checkBounds(r, w, class), c.checkOpaque(r, w, slices.Concat(jsonOpaque[""], jsonOpaque[class])))
+	err := cmp.Or(
+		c.checkValues(r, w),
+		checkBounds(r, w, class),
+		c.checkOpaque(r, w, slices.Concat(jsonOpaque[""], jsonOpaque[class])),
+	)
 	if err != nil {
 		return err
 	}
-	if (t != "object" && t != "array") || (!r.hasAny("properties", "additionalProperties", "required", "items") && !r.hasAny(jsonEntangled...)) {
+	if (t != "object" && t != "array") ||
+		(!r.hasAny("properties", "additionalProperties", "required", "items") && !r.hasAny(jsonEntangled...)) {
 		return nil
 	}
 	_, isTuple := r.keywords()["items"].([]any)
 	if isTuple || r.hasAny(jsonEntangled...) || w.hasAny(jsonEntangled...) {
-		return c.checkSame(r, w, strings.Join(jsonEntangled, ", ")+" or a list of items", r.with("type", t).tree, w.tree)
+		return c.checkSame(
+			r, w, strings.Join(jsonEntangled, ", ")+" or a list of items", r.with("type", t).tree, w.tree,
+		)
 	}
 
 	pair := [2]string{r.path, w.path + " " + t}
@@ -240,7 +254,8 @@ func (c *jsonCheck) checkSame(r, w subschema, keyword string, read, written any)
 	other := textOfJSON(written)
 	c.work += (len(text) + len(other)) / 16
 	if text != other || refKeyword.MatchString(text) {
-		return fmt.Errorf("%s differs from %s, and a change with %s cannot be checked; set the compatibility to NONE", r.path, w.path, keyword)
+		return fmt.Errorf("%s differs from %s, and a change with %s cannot be checked; set the compatibility to NONE",
+			r.path, w.path, keyword)
 	}
 	return nil
 }
@@ -253,7 +268,9 @@ func (c *jsonCheck) acceptsObject(r, w subschema) error {
 		}
 	}
 
-	names := slices.AppendSeq(slices.Collect(maps.Keys(r.child("properties").keywords())), maps.Keys(w.child("properties").keywords()))
+	names := slices.AppendSeq(
+		slices.Collect(maps.Keys(r.child("properties").keywords())), maps.Keys(w.child("properties").keywords()),
+	)
 	slices.Sort(names)
 	c.work += len(names)
 	for _, name := range slices.Compact(names) {

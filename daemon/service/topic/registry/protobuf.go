@@ -42,7 +42,8 @@ func serializedProtobuf(s *decode.Schema) (string, error) {
 	return base64.StdEncoding.EncodeToString(descriptor), err
 }
 
-// reads applies the rules of Protobuf's language guide. As in Confluent's registry, packages and message types must also keep their names.
+// reads applies the rules of Protobuf's language guide. As in Confluent's registry, packages and message types must
+// also keep their names.
 func (s protobufSchema) reads(writer parsed) error {
 	written := writer.(protobufSchema).file
 	if written.Package() != s.file.Package() {
@@ -98,12 +99,14 @@ func (c protobufCheck) message(reader, writer protoreflect.MessageDescriptor) er
 // field compares the fields with one number. writer may be nil.
 func (c protobufCheck) field(reader, writer protoreflect.FieldDescriptor) error {
 	switch {
-	case reader.Cardinality() == protoreflect.Required && (writer == nil || writer.Cardinality() != protoreflect.Required):
+	case reader.Cardinality() == protoreflect.Required &&
+		(writer == nil || writer.Cardinality() != protoreflect.Required):
 		return fmt.Errorf("field %s is required, but the data may lack it", reader.FullName())
 	case writer == nil:
 		return nil
 	case wireClass(reader) != wireClass(writer):
-		return fmt.Errorf("field %s has type %s, but the data has type %s", reader.FullName(), typeName(reader), typeName(writer))
+		return fmt.Errorf("field %s has type %s, but the data has type %s",
+			reader.FullName(), typeName(reader), typeName(writer))
 	case writer.IsPacked() && !reader.IsList():
 		return fmt.Errorf("field %s is not repeated, but the data is", reader.FullName())
 	case reader.Message() != nil:
@@ -115,7 +118,8 @@ func (c protobufCheck) field(reader, writer protoreflect.FieldDescriptor) error 
 // wireClass returns the same text for types that can replace each other.
 func wireClass(f protoreflect.FieldDescriptor) string {
 	switch f.Kind() {
-	case protoreflect.Int32Kind, protoreflect.Int64Kind, protoreflect.Uint32Kind, protoreflect.Uint64Kind, protoreflect.BoolKind, protoreflect.EnumKind:
+	case protoreflect.Int32Kind, protoreflect.Int64Kind, protoreflect.Uint32Kind, protoreflect.Uint64Kind,
+		protoreflect.BoolKind, protoreflect.EnumKind:
 		return "varint"
 	case protoreflect.Sint32Kind:
 		return "sint64"
@@ -149,7 +153,8 @@ func oneofOf(f protoreflect.FieldDescriptor) protoreflect.OneofDescriptor {
 
 // checkOneofs rejects a oneof with two fields that the writer can set together, because the reader would lose a value.
 func checkOneofs(reader, writer protoreflect.MessageDescriptor) error {
-	first := map[protoreflect.OneofDescriptor]protoreflect.FieldDescriptor{} // a writer's field for each of the reader's oneofs
+	// a writer's field for each of the reader's oneofs
+	first := map[protoreflect.OneofDescriptor]protoreflect.FieldDescriptor{}
 	for i := range reader.Fields().Len() {
 		r := reader.Fields().Get(i)
 		w := writer.Fields().ByNumber(r.Number())
@@ -159,7 +164,8 @@ func checkOneofs(reader, writer protoreflect.MessageDescriptor) error {
 		case other == nil:
 			first[oneof] = w
 		case oneofOf(w) == nil || oneofOf(w) != oneofOf(other):
-			return fmt.Errorf("oneof %s has the fields %s and %s, but the data may have both", oneof.FullName(), other.Name(), w.Name())
+			return fmt.Errorf("oneof %s has the fields %s and %s, but the data may have both",
+				oneof.FullName(), other.Name(), w.Name())
 		}
 	}
 	return nil

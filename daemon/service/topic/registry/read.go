@@ -63,7 +63,9 @@ func (c *call) bodyOf(subject string, v subjects.Version) (schemaBody, error) {
 func (c *call) listed(s subjects.Subject) []subjects.Version {
 	deletedOnly := c.flag("deletedOnly") || c.flag("deleted_only")
 	withDeleted := deletedOnly || c.flag("deleted")
-	return slices.DeleteFunc(slices.Clone(s.Versions), func(v subjects.Version) bool { return (v.Deleted && !withDeleted) || (!v.Deleted && deletedOnly) })
+	return slices.DeleteFunc(slices.Clone(s.Versions), func(v subjects.Version) bool {
+		return (v.Deleted && !withDeleted) || (!v.Deleted && deletedOnly)
+	})
 }
 
 func noSubject(name string) error {
@@ -88,7 +90,8 @@ func (c *call) choose(versions []subjects.Version) (subjects.Version, error) {
 	}
 	number, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || number < 1 {
-		return subjects.Version{}, errorf(invalidVersion, `%.40q is not a version; use a positive number or "latest"`, text)
+		return subjects.Version{}, errorf(invalidVersion, `%.40q is not a version; use a positive number or "latest"`,
+			text)
 	}
 	for _, v := range versions {
 		if v.Number == int32(number) {
@@ -165,7 +168,8 @@ func (c *call) listSchemas() (any, error) {
 	return page(c, all), nil
 }
 
-// uses returns the id in the path, and its listed versions in readable subjects. A schema that is in no such subject is not found.
+// uses returns the id in the path, and its listed versions in readable subjects. A schema that is in no such subject is
+// not found.
 func (c *call) uses() (id int32, uses []use, err error) {
 	number, _ := strconv.ParseInt(c.PathValue("id"), 10, 32)
 	id = int32(number)

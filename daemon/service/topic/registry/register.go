@@ -38,9 +38,11 @@ func (c *call) candidate() (candidate, error) {
 	case len(body.Metadata) > 0 || len(body.RuleSet) > 0:
 		return candidate{}, errorf(notPermitted, "metadata and ruleSet are not supported")
 	case body.ID > 0 || body.Version > 0:
-		return candidate{}, errorf(notPermitted, "id and version cannot be chosen, because the mode IMPORT is not supported")
+		return candidate{}, errorf(notPermitted,
+			"id and version cannot be chosen, because the mode IMPORT is not supported")
 	case len(body.Text) > subjects.MaxSchemaBytes || len(body.References) > maxImports:
-		return candidate{}, errorf(schemaTooLarge, "a schema may have %d bytes and %d references", subjects.MaxSchemaBytes, maxImports)
+		return candidate{}, errorf(schemaTooLarge, "a schema may have %d bytes and %d references",
+			subjects.MaxSchemaBytes, maxImports)
 	}
 
 	s := &subjects.Schema{Type: cmp.Or(body.Type, decode.AvroSchema), Text: body.Text}
@@ -60,7 +62,8 @@ func (c *call) reference(r referenceBody) (subjects.Reference, error) {
 			return subjects.Reference{Name: r.Name, Subject: r.Subject, Version: v.Number, ID: v.ID}, nil
 		}
 	}
-	return subjects.Reference{}, errorf(invalidSchema, "reference %.100q: subject %.255q has no version %d", r.Name, r.Subject, r.Version)
+	return subjects.Reference{}, errorf(invalidSchema, "reference %.100q: subject %.255q has no version %d",
+		r.Name, r.Subject, r.Version)
 }
 
 // parse validates a new schema, and sets its digest.
@@ -71,11 +74,13 @@ func (c *call) parse(s *subjects.Schema) (candidate, error) {
 	for _, r := range imports {
 		bytes += len(r.Schema.Text)
 		if r.Schema.Type != s.Type {
-			return candidate{}, errorf(invalidSchema, "reference %.100q has type %s, not %.20s", r.Name, r.Schema.Type, s.Type)
+			return candidate{}, errorf(invalidSchema, "reference %.100q has type %s, not %.20s",
+				r.Name, r.Schema.Type, s.Type)
 		}
 	}
 	if len(imports) > maxImports || bytes > maxImportBytes {
-		return candidate{}, errorf(schemaTooLarge, "a schema may import %d schemas with %d bytes", maxImports, maxImportBytes)
+		return candidate{}, errorf(schemaTooLarge, "a schema may import %d schemas with %d bytes",
+			maxImports, maxImportBytes)
 	}
 
 	p, err := parse(resolved)
@@ -86,7 +91,9 @@ func (c *call) parse(s *subjects.Schema) (candidate, error) {
 	if err != nil {
 		return candidate{}, errorf(invalidSchema, "Invalid schema: %.1000v", err)
 	}
-	references := slices.SortedFunc(slices.Values(s.References), func(a, b subjects.Reference) int { return cmp.Compare(a.Name, b.Name) })
+	references := slices.SortedFunc(slices.Values(s.References), func(a, b subjects.Reference) int {
+		return cmp.Compare(a.Name, b.Name)
+	})
 	s.Digest = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(normalized, "\x00%s %s", s.Type, textOfJSON(references))))
 	return candidate{s, p}, nil
 }
@@ -135,7 +142,8 @@ func (c *call) register() (any, error) {
 		return nil, err
 	}
 	if err := c.checkCompatible(subject, s, nil); err != nil {
-		return nil, errorf(incompatible, "Schema being registered is incompatible with an earlier schema for subject %q: %v", subject.Name, err)
+		return nil, errorf(incompatible,
+			"Schema being registered is incompatible with an earlier schema for subject %q: %v", subject.Name, err)
 	}
 	return c.addVersion(subject, s)
 }
@@ -163,7 +171,8 @@ const maxSubjectBytes = 255
 func checkSubjectName(name string) error {
 	switch {
 	case len(name) > maxSubjectBytes || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl):
-		return errorf(invalidSubject, "a subject has at most %d bytes of UTF-8, without control characters", maxSubjectBytes)
+		return errorf(invalidSubject, "a subject has at most %d bytes of UTF-8, without control characters",
+			maxSubjectBytes)
 	case strings.HasPrefix(name, ":."):
 		return errorf(invalidSubject, "subject %q has a context, and contexts are not supported", name)
 	}
@@ -196,7 +205,8 @@ func (c *call) testCompatibility() (any, error) {
 	return map[string]any{"is_compatible": len(messages) == 0, "messages": messages}, nil
 }
 
-// checkCompatible checks a schema at the subject's compatibility level. versions overrides the versions that the level selects.
+// checkCompatible checks a schema at the subject's compatibility level. versions overrides the versions that the level
+// selects.
 func (c *call) checkCompatible(subject subjects.Subject, s candidate, versions []subjects.Version) error {
 	level, transitive := strings.CutSuffix(compatibility.effective(c.state, subject), "_TRANSITIVE")
 	if versions == nil {

@@ -1,5 +1,5 @@
-// Package registry serves the schema registry with Confluent's REST API, and gives its schemas to the decoders of topics. The state is
-// in package subjects. See docs/guides/schema-registry.md.
+// Package registry serves the schema registry with Confluent's REST API, and gives its schemas to the decoders of
+// topics. The state is in package subjects. See docs/guides/schema-registry.md.
 package registry
 
 import (
@@ -30,8 +30,8 @@ func Schemas(view *catalog.State, topic string) func(id int32) (*decode.Schema, 
 	}
 }
 
-// subjectOf returns the subject through which a topic uses a schema, or "": its own, or else one that is named after a record type. It is
-// never the subject of another topic, whose producers could then choose the defaults.
+// subjectOf returns the subject through which a topic uses a schema, or "": its own, or else one that is named after a
+// record type. It is never the subject of another topic, whose producers could then choose the defaults.
 func subjectOf(state *subjects.State, topic string, id int32) (name string) {
 	for _, s := range state.Subjects {
 		switch owner, isOfTopic := topicOf(s.Name); {

@@ -29,7 +29,9 @@ func Readable(ctx context.Context, view *catalog.State) []*subjects.Subject {
 }
 
 func (c *call) readable() []*subjects.Subject {
-	return slices.DeleteFunc(slices.Clone(c.state.Subjects), func(s *subjects.Subject) bool { return !c.mayRead(s.Name) })
+	return slices.DeleteFunc(
+		slices.Clone(c.state.Subjects), func(s *subjects.Subject) bool { return !c.mayRead(s.Name) },
+	)
 }
 
 func (c *call) mayRead(subject string) bool {
@@ -38,10 +40,13 @@ func (c *call) mayRead(subject string) bool {
 
 func (c *call) mayReadTopic(subject string) bool {
 	topic, ok := topicOf(subject)
-	return ok && (c.view.AccessTo(c.who, topic).IsVisible() || (!c.view.HasName(topic) && c.view.CheckCreates(c.who, topic) == nil))
+	return ok &&
+		(c.view.AccessTo(c.who, topic).IsVisible() ||
+			(!c.view.HasName(topic) && c.view.CheckCreates(c.who, topic) == nil))
 }
 
-// mayReadOther reports whether the caller has a built-in role, or needs the subject for a reference from a topic's schema.
+// mayReadOther reports whether the caller has a built-in role, or needs the subject for a reference from a topic's
+// schema.
 func (c *call) mayReadOther(subject string) bool {
 	if _, isTopic := topicOf(subject); isTopic || c.who.Rank != "" {
 		return !isTopic
@@ -101,7 +106,9 @@ func (c *call) checkWrites(subject string, onTopic func(rights.Access, string) e
 	topic, isTopic := topicOf(subject)
 	switch {
 	case !isTopic && !c.who.Rank.May(credential.Writer):
-		return rights.Denied("permission denied: %s needs the role writer to change subject %q, which is not named after a topic", c.who.User, subject)
+		return rights.Denied(
+			"permission denied: %s needs the role writer to change subject %q, which is not named after a topic",
+			c.who.User, subject)
 	case !isTopic:
 	case c.view.HasName(topic):
 		err = onTopic(c.view.AccessTo(c.who, topic), topic)
@@ -109,7 +116,8 @@ func (c *call) checkWrites(subject string, onTopic func(rights.Access, string) e
 		err = c.view.CheckCreates(c.who, topic)
 	}
 	if err != nil && !c.mayReadTopic(subject) { // the same error whether or not the topic exists
-		return rights.Denied("permission denied: %s has no privilege on topic %q, and may not create it", c.who.User, topic)
+		return rights.Denied("permission denied: %s has no privilege on topic %q, and may not create it",
+			c.who.User, topic)
 	}
 	return err
 }

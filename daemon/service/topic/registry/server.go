@@ -54,10 +54,17 @@ var routes = map[string]handler{
 	"POST /compatibility/subjects/{subject}/versions":           (*call).testCompatibility,
 	"POST /compatibility/subjects/{subject}/versions/{version}": (*call).testCompatibility,
 
-	"GET /config": compatibility.get, "PUT /config": compatibility.put, "DELETE /config": compatibility.reset,
-	"GET /config/{subject}": compatibility.get, "PUT /config/{subject}": compatibility.put, "DELETE /config/{subject}": compatibility.reset,
-	"GET /mode": mode.get, "PUT /mode": mode.put,
-	"GET /mode/{subject}": mode.get, "PUT /mode/{subject}": mode.put, "DELETE /mode/{subject}": mode.reset,
+	"GET /config":              compatibility.get,
+	"PUT /config":              compatibility.put,
+	"DELETE /config":           compatibility.reset,
+	"GET /config/{subject}":    compatibility.get,
+	"PUT /config/{subject}":    compatibility.put,
+	"DELETE /config/{subject}": compatibility.reset,
+	"GET /mode":                mode.get,
+	"PUT /mode":                mode.put,
+	"GET /mode/{subject}":      mode.get,
+	"PUT /mode/{subject}":      mode.put,
+	"DELETE /mode/{subject}":   mode.reset,
 
 	"/": func(c *call) (any, error) {
 		return nil, errorf(http.StatusNotFound, "%s %.100q is not supported", c.Method, c.URL.Path)
@@ -176,7 +183,11 @@ func (c *call) run(h handler) (result any, err error) {
 // commit applies an edit, unless the registry has changed since the call has read it.
 func (c *call) commit(e subjects.Edit, action, detail string) error {
 	e.Revision = c.state.Revision
-	_, err := c.catalog.Change(c.ctx, catalog.Command{Change: &catalog.EditRegistry{Edit: e, Action: action, Detail: detail}})
+	_, err := c.catalog.Change(c.ctx, catalog.Command{Change: &catalog.EditRegistry{
+		Edit:   e,
+		Action: action,
+		Detail: detail,
+	}})
 	return err
 }
 

@@ -19,10 +19,14 @@ type setting struct {
 
 var (
 	compatibility = setting{
-		"compatibility", "compatibilityLevel", []string{"BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE"},
+		"compatibility", "compatibilityLevel",
+		[]string{"BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE"},
 		func(c *subjects.Config) *string { return &c.Compatibility }, invalidCompatibility, noCompatibility,
 	}
-	mode = setting{"mode", "mode", []string{"READWRITE", readOnly}, func(c *subjects.Config) *string { return &c.Mode }, invalidMode, noMode}
+	mode = setting{
+		"mode", "mode", []string{"READWRITE", readOnly}, func(c *subjects.Config) *string { return &c.Mode },
+		invalidMode, noMode,
+	}
 )
 
 const readOnly = "READONLY"

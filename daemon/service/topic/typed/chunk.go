@@ -39,10 +39,13 @@ func (c *chunk) apply(ctx context.Context) error {
 	}
 	for _, record := range c.Truncates {
 		if c.table.Options.Topic.Partitions > 1 {
-			c.rejects[record] = "a truncate event needs a topic with one partition, because the order of several partitions is undefined"
+			c.rejects[record] = "a truncate event needs a topic with one partition, " +
+				"because the order of several partitions is undefined"
 		}
 	}
-	for _, step := range []func(context.Context) error{c.fillDefaults, c.fillUnchanged, c.checkConstraints, c.checkSequence, c.writeAll, c.writeRejects} {
+	for _, step := range []func(context.Context) error{
+		c.fillDefaults, c.fillUnchanged, c.checkConstraints, c.checkSequence, c.writeAll, c.writeRejects,
+	} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -85,8 +88,8 @@ func (c *chunk) checkSequence(context.Context) error {
 // isCausedByRecords reports whether a write would fail again with the same records, but may succeed with other records.
 func isCausedByRecords(err error) bool {
 	return err != nil && slices.Contains([]fault.Code{
-		fault.InvalidArgument, fault.Unsupported, fault.SchemaMismatch, fault.NotNullViolation, fault.CheckViolation, fault.BadInput,
-		fault.KeyExists, fault.Held, fault.Archived, fault.LimitExceeded,
+		fault.InvalidArgument, fault.Unsupported, fault.SchemaMismatch, fault.NotNullViolation, fault.CheckViolation,
+		fault.BadInput, fault.KeyExists, fault.Held, fault.Archived, fault.LimitExceeded,
 	}, fault.FromError(err).Code)
 }
 
@@ -94,8 +97,8 @@ func (c *chunk) writeAll(ctx context.Context) error {
 	return c.isolate(ctx, 0, int32(c.records.NumRows()))
 }
 
-// maxFailures limits the search for the records that make a write fail. Beyond it, the neighbours of such a record are rejected with it, so
-// that a legal hold on a busy table does not stall its topic.
+// maxFailures limits the search for the records that make a write fail. Beyond it, the neighbours of such a record are
+// rejected with it, so that a legal hold on a busy table does not stall its topic.
 const maxFailures = 64
 
 // isolate writes the records from first to end-1. If the table refuses them, it writes each half separately.
@@ -143,8 +146,8 @@ func (c *chunk) write(ctx context.Context, first, end int32) error {
 	return nil
 }
 
-// endOfRun returns the end of the records from first on whose deletes may follow all their rows. With a sequence column, a row after a
-// delete of its key does not cancel the delete, because the row may be older.
+// endOfRun returns the end of the records from first on whose deletes may follow all their rows. With a sequence
+// column, a row after a delete of its key does not cancel the delete, because the row may be older.
 func (c *chunk) endOfRun(first, end int32) int32 {
 	if c.table.Options.SequenceBy == "" {
 		return end
@@ -258,6 +261,8 @@ func (c *chunk) writeRejects(ctx context.Context) error {
 		own.Field(1).(*array.TimestampBuilder).Append(now)
 	}
 	rejects := array.NewRecordBatch(all, append(columns, own.NewRecordBatch().Columns()...), int64(len(records)))
-	_, err = c.Lake.Engine.Ingester().Change(ctx, wire.Put{Table: c.table.Name + wire.RejectsSuffix, Mode: wire.ModeAppend}, rejects, wire.Sent{})
+	_, err = c.Lake.Engine.Ingester().Change(
+		ctx, wire.Put{Table: c.table.Name + wire.RejectsSuffix, Mode: wire.ModeAppend}, rejects, wire.Sent{},
+	)
 	return err
 }

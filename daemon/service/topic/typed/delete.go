@@ -27,11 +27,14 @@ func (c *chunk) deleteStored(ctx context.Context, deletes []int32) error {
 	if err != nil || stored == nil {
 		return err
 	}
-	_, err = c.Lake.Engine.Ingester().Change(ctx, wire.Put{Table: c.table.Name, Mode: wire.ModeDelete}, stored, wire.Sent{})
+	_, err = c.Lake.Engine.Ingester().Change(
+		ctx, wire.Put{Table: c.table.Name, Mode: wire.ModeDelete}, stored, wire.Sent{},
+	)
 	return err
 }
 
-// deleteInSequence applies Debezium's deletes. A tombstone deletes nothing, because it repeats a delete event, which may have been late.
+// deleteInSequence applies Debezium's deletes. A tombstone deletes nothing, because it repeats a delete event, which
+// may have been late.
 func (c *chunk) deleteInSequence(ctx context.Context, deletes []int32) error {
 	var known, unknown, tombstones []int32
 	for _, d := range deletes {
@@ -46,7 +49,9 @@ func (c *chunk) deleteInSequence(ctx context.Context, deletes []int32) error {
 	}
 
 	fields := arrow.NewSchema(append(c.Deletes.Schema().Fields(), c.Sequences.Schema().Field(0)), nil)
-	sequenced := array.NewRecordBatch(fields, slices.Concat(c.Deletes.Columns(), c.Sequences.Columns()), c.Deletes.NumRows())
+	sequenced := array.NewRecordBatch(
+		fields, slices.Concat(c.Deletes.Columns(), c.Sequences.Columns()), c.Deletes.NumRows(),
+	)
 	if err := c.change(ctx, c.table.Name, wire.ModeDelete, sequenced, known); err != nil {
 		return err
 	}
@@ -56,12 +61,13 @@ func (c *chunk) deleteInSequence(ctx context.Context, deletes []int32) error {
 	return c.rejectIneffective(ctx, slices.Concat(known, tombstones))
 }
 
-// rejectIneffective rejects the deletes whose row still exists. They are not dropped like late upserts, because a source that does not
-// log old rows sends the column's default, which looks the same.
+// rejectIneffective rejects the deletes whose row still exists. They are not dropped like late upserts, because a
+// source that does not log old rows sends the column's default, which looks the same.
 func (c *chunk) rejectIneffective(ctx context.Context, deletes []int32) error {
 	_, remaining, err := c.lookUp(ctx, c.Deletes.Columns(), deletes)
 	for d := range remaining {
-		c.rejects[c.DeleteRecords[d]] = fmt.Sprintf("the row was not deleted, because the record has a lower value for the sequence column %q, or is a tombstone; "+
+		c.rejects[c.DeleteRecords[d]] = fmt.Sprintf("the row was not deleted, "+
+			"because the record has a lower value for the sequence column %q, or is a tombstone; "+
 			"unless the delete is late, set REPLICA IDENTITY FULL on the source table", c.table.Options.SequenceBy)
 	}
 	return err

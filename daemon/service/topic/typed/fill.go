@@ -51,7 +51,8 @@ func firstNumbers(n int) []int32 {
 	return all
 }
 
-// rebuild replaces a column of Rows. sources has for each row an index into the old column followed by more, which may be nil.
+// rebuild replaces a column of Rows. sources has for each row an index into the old column followed by more, which may
+// be nil.
 func (c *chunk) rebuild(column int, more arrow.Array, sources []int32) (err error) {
 	columns := slices.Clone(c.Rows.Columns())
 	columns[column], err = schema.TakeEither(mem, columns[column], more, sources)
@@ -64,7 +65,8 @@ func (c *chunk) rebuild(column int, more arrow.Array, sources []int32) (err erro
 // missing is the predecessor of a row whose key is neither in the table nor in an earlier record.
 const missing = -1
 
-// fillUnchanged replaces Debezium's placeholders by the values that the key had before, in an earlier record or else in the table.
+// fillUnchanged replaces Debezium's placeholders by the values that the key had before, in an earlier record or else in
+// the table.
 func (c *chunk) fillUnchanged(ctx context.Context) error {
 	if c.Unchanged == nil {
 		return nil
@@ -88,7 +90,8 @@ func (c *chunk) fillUnchanged(ctx context.Context) error {
 				sources[row] = sources[before]
 			}
 			if sources[row] == missing {
-				c.rejects[c.RowRecords[row]] = fmt.Sprintf("field %q is a placeholder for an unchanged value, but the table has no previous row; "+
+				c.rejects[c.RowRecords[row]] = fmt.Sprintf("field %q is a placeholder for an unchanged value, "+
+					"but the table has no previous row; "+
 					"set REPLICA IDENTITY FULL on the source table", c.table.Schema.Fields[column].Name)
 			}
 		}
@@ -103,8 +106,8 @@ func (c *chunk) fillUnchanged(ctx context.Context) error {
 	return nil
 }
 
-// predecessors returns for each row with placeholders the previous version of the row: an index into Rows followed by stored, or missing.
-// stored has rows of the table, or is nil.
+// predecessors returns for each row with placeholders the previous version of the row: an index into Rows followed by
+// stored, or missing. stored has rows of the table, or is nil.
 func (c *chunk) predecessors(ctx context.Context) (_ map[int32]int32, stored arrow.RecordBatch, _ error) {
 	found := map[int32]int32{}
 	for _, row := range slices.Concat(c.Unchanged...) {
@@ -158,9 +161,11 @@ func (c *chunk) previousKeys() ([]arrow.Array, error) {
 	return keys, nil
 }
 
-// lookUp reads the table's rows for some rows of key columns. stored is nil if no key exists, and indexes maps the rows whose key exists to
-// rows of stored.
-func (c *chunk) lookUp(ctx context.Context, keys []arrow.Array, rows []int32) (stored arrow.RecordBatch, indexes map[int32]int32, _ error) {
+// lookUp reads the table's rows for some rows of key columns. stored is nil if no key exists, and indexes maps the rows
+// whose key exists to rows of stored.
+func (c *chunk) lookUp(
+	ctx context.Context, keys []arrow.Array, rows []int32,
+) (stored arrow.RecordBatch, indexes map[int32]int32, _ error) {
 	if len(rows) == 0 {
 		return nil, nil, nil
 	}

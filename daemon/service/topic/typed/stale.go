@@ -17,8 +17,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/topic/decode"
 )
 
-// rejectAfterRejected rejects the rows with placeholders that follow a rejected record of their key. That record may have changed the value,
-// so the value in the table is stale. A replay applies both records in order.
+// rejectAfterRejected rejects the rows with placeholders that follow a rejected record of their key. That record may
+// have changed the value, so the value in the table is stale. A replay applies both records in order.
 func (c *chunk) rejectAfterRejected(ctx context.Context) error {
 	rejects, err := c.Lake.Engine.Catalog.ViewIn(ctx).Table(c.table.Name + wire.RejectsSuffix)
 	if err != nil {
@@ -37,10 +37,12 @@ func (c *chunk) rejectAfterRejected(ctx context.Context) error {
 	for _, row := range rows {
 		switch record := c.RowRecords[row]; {
 		case changes.isStale(row):
-			c.rejects[record] = "a field is a placeholder for an unchanged value, but a record with the previous key was rejected; " +
+			c.rejects[record] = "a field is a placeholder for an unchanged value, " +
+				"but a record with the previous key was rejected; " +
 				"set REPLICA IDENTITY FULL on the source table"
 		case first.precedes(c.keyOf(record), c.offsetOf(record)):
-			c.rejects[record] = "a field is a placeholder for an unchanged value, but an earlier record with this key was rejected; " +
+			c.rejects[record] = "a field is a placeholder for an unchanged value, " +
+				"but an earlier record with this key was rejected; " +
 				"fix the cause of that rejection, and run: tarn topic replay " + c.table.Name
 		default:
 			continue
@@ -51,8 +53,9 @@ func (c *chunk) rejectAfterRejected(ctx context.Context) error {
 	return nil
 }
 
-// keyChanges finds the rows whose previous primary key has a rejected record. It compares decoded keys, because that record may be in
-// another partition, and the delete event with its Kafka key in another commit. The zero value has no key changes.
+// keyChanges finds the rows whose previous primary key has a rejected record. It compares decoded keys, because that
+// record may be in another partition, and the delete event with its Kafka key in another commit. The zero value has no
+// key changes.
 type keyChanges struct {
 	previous map[int32]schema.RowHash // by row
 	current  []schema.RowHash
@@ -75,7 +78,11 @@ func (c *chunk) keyChanges(ctx context.Context, rejects *catalog.Snapshot) (k ke
 	if c.OldKeys == nil {
 		return k, nil
 	}
-	k = keyChanges{previous: map[int32]schema.RowHash{}, current: schema.HashRows(keyColumns(c.table, c.Rows)), rejected: map[schema.RowHash]bool{}}
+	k = keyChanges{
+		previous: map[int32]schema.RowHash{},
+		current:  schema.HashRows(keyColumns(c.table, c.Rows)),
+		rejected: map[schema.RowHash]bool{},
+	}
 	for i, key := range schema.HashRows(c.OldKeys.Columns()) {
 		k.previous[c.OldKeyRows[i]] = key
 	}
@@ -123,7 +130,8 @@ func (f firstOffsets) precedes(key string, offset int64) bool {
 	return ok && first < offset
 }
 
-// firstRejected returns the rejected records of the chunk, and those in t$rejects that have the Kafka keys of some rows.
+// firstRejected returns the rejected records of the chunk, and those in t$rejects that have the Kafka keys of some
+// rows.
 func (c *chunk) firstRejected(ctx context.Context, rejects *catalog.Snapshot, rows []int32) (firstOffsets, error) {
 	first := firstOffsets{}
 	for record := range c.rejects {
@@ -137,7 +145,9 @@ func (c *chunk) firstRejected(ctx context.Context, rejects *catalog.Snapshot, ro
 		for _, row := range some {
 			in = append(in, expr.Lit(expr.Bytes, hex.EncodeToString([]byte(c.keyOf(c.RowRecords[row])))))
 		}
-		for batch, err := range c.Lake.Rows(ctx, stream.Query(rejects, expr.New(expr.In, in...), expr.Col("key"), expr.Col("offset"))) {
+		for batch, err := range c.Lake.Rows(
+			ctx, stream.Query(rejects, expr.New(expr.In, in...), expr.Col("key"), expr.Col("offset")),
+		) {
 			if err != nil {
 				return nil, err
 			}

@@ -29,9 +29,15 @@ const (
 // laterOffsets has for each Staleness the last offset of a record that gives earlier records that staleness.
 type laterOffsets [Superseded + 1]int64
 
-// Compare returns the staleness of some old records of a partition. later yields the partition's records from the first old record on, in
-// any order; counts selects the records that are not waiting for a replay. With a sequence column the table itself orders upserts.
-func (w *Writer) Compare(t *catalog.Snapshot, old arrow.RecordBatch, later iter.Seq2[arrow.RecordBatch, error], counts func(offset int64) bool) ([]Staleness, error) {
+// Compare returns the staleness of some old records of a partition. later yields the partition's records from the first
+// old record on, in any order; counts selects the records that are not waiting for a replay. With a sequence column the
+// table itself orders upserts.
+func (w *Writer) Compare(
+	t *catalog.Snapshot,
+	old arrow.RecordBatch,
+	later iter.Seq2[arrow.RecordBatch, error],
+	counts func(offset int64) bool,
+) ([]Staleness, error) {
 	keys, err := w.newKeyReader(t)
 	if err != nil {
 		return nil, err

@@ -1,5 +1,6 @@
-// Package typed applies the records of a typed topic to its table. Each record becomes a row, an upsert or a delete, or else a row of
-// t$rejects with the reason. Package decode has the rules for single records, and package topic decides which records are next.
+// Package typed applies the records of a typed topic to its table. Each record becomes a row, an upsert or a delete, or
+// else a row of t$rejects with the reason. Package decode has the rules for single records, and package topic decides
+// which records are next.
 //
 // A batch of records has the first six columns of wire.TopicFields, in the order of their offsets.
 package typed
@@ -54,9 +55,12 @@ func (m missingColumns) Error() string {
 	return fmt.Sprintf("the table lacks %s", fault.Count(len(m), "column"))
 }
 
-// Atomically runs a transaction that calls Apply, with the table at the start of the transaction. If records have new fields, it adds
-// their columns in a commit of its own, because a producer may not alter the table, and runs the transaction again.
-func (w *Writer) Atomically(ctx context.Context, run func(context.Context, *catalog.State, *catalog.Snapshot) error) error {
+// Atomically runs a transaction that calls Apply, with the table at the start of the transaction. If records have new
+// fields, it adds their columns in a commit of its own, because a producer may not alter the table, and runs the
+// transaction again.
+func (w *Writer) Atomically(
+	ctx context.Context, run func(context.Context, *catalog.State, *catalog.Snapshot) error,
+) error {
 	w.refusal = nil
 	for {
 		var t *catalog.Snapshot
@@ -115,8 +119,13 @@ func (w *Writer) decoderConfig(t *catalog.Snapshot) decode.Config {
 	newFields := t.Options.Topic.NewFields
 	name := t.Name // a cached decoder must not keep t, which pins its manifests
 	c := decode.Config{
-		Format: t.Options.Topic.Format, Table: t.Schema, PrimaryKey: t.Options.PrimaryKey, SequenceBy: t.Options.SequenceBy, FormerNames: formerNames(t),
-		AddColumns: newFields == "" || newFields == wire.NewFieldsAdd, IgnoreFields: newFields == wire.NewFieldsIgnore,
+		Format:       t.Options.Topic.Format,
+		Table:        t.Schema,
+		PrimaryKey:   t.Options.PrimaryKey,
+		SequenceBy:   t.Options.SequenceBy,
+		FormerNames:  formerNames(t),
+		AddColumns:   newFields == "" || newFields == wire.NewFieldsAdd,
+		IgnoreFields: newFields == wire.NewFieldsIgnore,
 		Schemas: func(id int32) (*decode.Schema, error) {
 			return registry.Schemas(w.Lake.Engine.Catalog.View(), name)(id)
 		},
@@ -156,7 +165,13 @@ func (w *Writer) Apply(ctx context.Context, t *catalog.Snapshot, records arrow.R
 		return 0, err
 	}
 	for part := range chunks(records, chunkCells/len(t.Schema.Fields)) {
-		c := &chunk{Writer: w, table: t, records: part, Changes: decoder.Decode(RecordsOf(part)), rejects: map[int32]string{}}
+		c := &chunk{
+			Writer:  w,
+			table:   t,
+			records: part,
+			Changes: decoder.Decode(RecordsOf(part)),
+			rejects: map[int32]string{},
+		}
 		if len(c.NewColumns) > 0 {
 			return 0, missingColumns(c.NewColumns)
 		}
@@ -198,7 +213,9 @@ func RecordsOf(batch arrow.RecordBatch) []decode.Record {
 		records[i] = decode.Record{Key: bytesAt(keys, i), Value: bytesAt(values, i)}
 		if first, end := headers.ValueOffsets(i); first < end {
 			records[i].Headers = func(yield func(name, value []byte) bool) {
-				for h := int(first); h < int(end) && yield([]byte(header.Field(0).(*array.String).Value(h)), bytesAt(header.Field(1).(*array.Binary), h)); h++ {
+				for h := int(first); h < int(end) &&
+					yield([]byte(header.Field(0).(*array.String).Value(h)),
+						bytesAt(header.Field(1).(*array.Binary), h)); h++ {
 				}
 			}
 		}
@@ -217,9 +234,11 @@ func bytesAt(column *array.Binary, row int) []byte {
 	return column.Value(row)
 }
 
-// InferColumns returns the columns of a new table for a sample of records. t has the table's name and options. The result is empty if no
-// record can be decoded.
-func (w *Writer) InferColumns(t *catalog.Snapshot, sample iter.Seq2[arrow.RecordBatch, error]) (columns []schema.Field, _ error) {
+// InferColumns returns the columns of a new table for a sample of records. t has the table's name and options. The
+// result is empty if no record can be decoded.
+func (w *Writer) InferColumns(
+	t *catalog.Snapshot, sample iter.Seq2[arrow.RecordBatch, error],
+) (columns []schema.Field, _ error) {
 	for records, err := range sample {
 		if err != nil {
 			return nil, err

@@ -55,7 +55,12 @@ type TestCluster struct {
 // test.
 func New(t testing.TB, nodes, disks int) *TestCluster {
 	t.Helper()
-	r := &TestCluster{t: t, stores: map[string]*shards.Store{}, disks: map[string]*crashfs.FS{}, view: catalog.NewState()}
+	r := &TestCluster{
+		t:      t,
+		stores: map[string]*shards.Store{},
+		disks:  map[string]*crashfs.FS{},
+		view:   catalog.NewState(),
+	}
 	for n := range nodes {
 		node := fmt.Sprint("n", n+1)
 		r.nodes = append(r.nodes, node)
@@ -69,7 +74,10 @@ func New(t testing.TB, nodes, disks int) *TestCluster {
 		r.Apply(catalog.Command{Change: &catalog.OpenEpoch{Node: node}})
 		r.mount(node)
 	}
-	r.Apply(catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}}}})
+	r.Apply(catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{
+		Name:   "t",
+		Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
+	}}})
 	return r
 }
 
@@ -247,10 +255,22 @@ func (r *TestCluster) Flip(disk string, file catalog.ShardFile, bit int64) {
 
 // CommitOf returns the command that commits stripes to the test table.
 func (r *TestCluster) CommitOf(stripes ...catalog.NewStripe) catalog.Command {
-	c := &catalog.CommitSegments{Txn: fmt.Sprint(stripes[0].ID), Epoch: stripes[0].ID.Epoch(), Table: 1, SchemaID: 1, Stripes: stripes}
+	c := &catalog.CommitSegments{
+		Txn:      fmt.Sprint(stripes[0].ID),
+		Epoch:    stripes[0].ID.Epoch(),
+		Table:    1,
+		SchemaID: 1,
+		Stripes:  stripes,
+	}
 	for _, st := range stripes {
 		for _, m := range st.Data {
-			c.Segments = append(c.Segments, catalog.Segment{ID: m.Segment, SchemaID: 1, Rows: 1, Bytes: m.Bytes, Hash: m.Hash})
+			c.Segments = append(c.Segments, catalog.Segment{
+				ID:       m.Segment,
+				SchemaID: 1,
+				Rows:     1,
+				Bytes:    m.Bytes,
+				Hash:     m.Hash,
+			})
 		}
 	}
 	return catalog.Command{Change: c}
@@ -299,7 +319,11 @@ func (r *TestCluster) encode(scheme tiering.Scheme, st catalog.Stripe, contents 
 	var data []tiering.Shard
 	var sources []tiering.Source
 	for i, b := range contents {
-		data = append(data, tiering.Shard{Name: catalog.SegmentFile(st.Data[i].Segment).String(), Size: int64(len(b)), Hash: Hash(b)})
+		data = append(data, tiering.Shard{
+			Name: catalog.SegmentFile(st.Data[i].Segment).String(),
+			Size: int64(len(b)),
+			Hash: Hash(b),
+		})
 		sources = append(sources, bytes.NewReader(b))
 	}
 	own := tiering.Scheme{Data: len(contents), Parity: scheme.Parity}

@@ -20,10 +20,17 @@ func StateWith(t testing.TB, disk string, segments ...catalog.Segment) *catalog.
 	}
 	s := catalog.NewState()
 	for i, cmd := range []catalog.Command{
-		{Change: &catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: disk, Tier: "hot", Bytes: 1}}}},
+		{Change: &catalog.RegisterNode{
+			Node:  "n",
+			Name:  "n",
+			Disks: []catalog.DiskFacts{{ID: disk, Tier: "hot", Bytes: 1}},
+		}},
 		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{disk}}},
 		{Change: &catalog.OpenEpoch{Node: "n"}},
-		{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}}}},
+		{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{
+			Name:   "t",
+			Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
+		}}},
 		{Change: commit},
 	} {
 		var r catalog.Result

@@ -1,6 +1,7 @@
 // Package charset transcodes streams to UTF-8 from UTF-16 and from single-byte code pages such as Windows-1252.
 //
-// Bytes that an encoding does not define become invalid UTF-8, never another character, so that the reader rejects them.
+// Bytes that an encoding does not define become invalid UTF-8, never another character, so that the reader rejects
+// them.
 package charset
 
 import (
@@ -25,11 +26,21 @@ const (
 // Names lists some supported character encodings, for error hints.
 const Names = "utf-8, utf-16, latin1, windows-1252, windows-1250, iso-8859-15, koi8-r, cp437 and other code pages"
 
-// aliases maps common encoding names to their code page names. Latin-1 is read as Windows-1252, as browsers do, because files
-// with that label use its quotes and its euro sign.
+// aliases maps common encoding names to their code page names. Latin-1 is read as Windows-1252, as browsers do, because
+// files with that label use its quotes and its euro sign.
 var aliases = map[string]string{
-	"utf8": UTF8, "ascii": UTF8, "usascii": UTF8, "utf16": utf16LE, "utf16le": utf16LE, "utf16be": utf16BE,
-	"latin1": "windows1252", "iso88591": "windows1252", "ansi": "windows1252", "latin2": "iso88592", "latin9": "iso885915", "macroman": "macintosh",
+	"utf8":     UTF8,
+	"ascii":    UTF8,
+	"usascii":  UTF8,
+	"utf16":    utf16LE,
+	"utf16le":  utf16LE,
+	"utf16be":  utf16BE,
+	"latin1":   "windows1252",
+	"iso88591": "windows1252",
+	"ansi":     "windows1252",
+	"latin2":   "iso88592",
+	"latin9":   "iso885915",
+	"macroman": "macintosh",
 }
 
 // Find returns the canonical name of an encoding, or false.
@@ -113,7 +124,8 @@ func NewReader(r io.Reader, name string) (io.Reader, error) {
 	return newReader(r, decodePage(page)), nil
 }
 
-// decodePage returns the decoder for a code page. An undefined byte is passed through, which makes the output invalid UTF-8.
+// decodePage returns the decoder for a code page. An undefined byte is passed through, which makes the output invalid
+// UTF-8.
 func decodePage(page *charmap.Charmap) decoder {
 	var table [256][]byte
 	for b := range table {

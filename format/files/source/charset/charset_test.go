@@ -91,7 +91,9 @@ func TestCodePages(t *testing.T) {
 }
 
 func TestSniffLeavesOthersAlone(t *testing.T) {
-	for _, head := range []string{"", "a", "a,b\n1,2\n", "\xef\xbb\xbfa", "a\x00b\x00\x00c", "\x00\x00\x00\x00\x00\x00"} {
+	for _, head := range []string{
+		"", "a", "a,b\n1,2\n", "\xef\xbb\xbfa", "a\x00b\x00\x00c", "\x00\x00\x00\x00\x00\x00",
+	} {
 		if name, _ := Sniff([]byte(head)); name != "" {
 			t.Errorf("%q: got %s", head, name)
 		}

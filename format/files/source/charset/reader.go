@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// A decoder appends src to dst as UTF-8, and returns the number of source bytes consumed. At the end of the stream, it consumes
-// all of src.
+// A decoder appends src to dst as UTF-8, and returns the number of source bytes consumed. At the end of the stream, it
+// consumes all of src.
 type decoder func(dst, src []byte, atEnd bool) (out []byte, used int)
 
 const chunkBytes = 32 << 10
@@ -49,8 +49,8 @@ func (r *reader) fill() {
 	r.pending = copy(r.in, r.in[used:n])
 }
 
-// decodeUTF16 returns the decoder for units whose high byte comes first (bigEndian 1) or last (0). The byte order mark is
-// decoded like any other character.
+// decodeUTF16 returns the decoder for units whose high byte comes first (bigEndian 1) or last (0). The byte order mark
+// is decoded like any other character.
 func decodeUTF16(bigEndian int) decoder {
 	unit := func(b []byte) rune { return rune(b[bigEndian]) | rune(b[1-bigEndian])<<8 }
 	return func(dst, src []byte, atEnd bool) ([]byte, int) {
@@ -84,8 +84,8 @@ func pair(first rune, rest []byte, unit func([]byte) rune) (rune, int) {
 	return first, 2
 }
 
-// appendRune appends r as UTF-8. An unpaired surrogate becomes an invalid byte, so that the row is rejected; utf8.AppendRune
-// would write U+FFFD.
+// appendRune appends r as UTF-8. An unpaired surrogate becomes an invalid byte, so that the row is rejected;
+// utf8.AppendRune would write U+FFFD.
 func appendRune(dst []byte, r rune) []byte {
 	if utf16.IsSurrogate(r) {
 		return append(dst, 0xff)

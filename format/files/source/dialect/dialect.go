@@ -1,7 +1,7 @@
 // Package dialect detects the dialect of a CSV file, and splits it into rows.
 //
-// A cut is the file's sample as split by one candidate dialect. A look is the rough class of a field, such as number or word,
-// before types are inferred. A preamble is the lines above the header or the first row.
+// A cut is the file's sample as split by one candidate dialect. A look is the rough class of a field, such as number or
+// word, before types are inferred. A preamble is the lines above the header or the first row.
 package dialect
 
 import (
@@ -64,8 +64,9 @@ func (d Dialect) Columns() int {
 	return d.Fields
 }
 
-// Align adjusts a CSV row to the file's field count: it drops or adds the empty field after a trailing delimiter, and pads a
-// short row with nulls if the dialect allows that. It returns false if the row does not fit. It may modify row's backing array.
+// Align adjusts a CSV row to the file's field count: it drops or adds the empty field after a trailing delimiter, and
+// pads a short row with nulls if the dialect allows that. It returns false if the row does not fit. It may modify row's
+// backing array.
 func (d Dialect) Align(row []Field) ([]Field, bool) {
 	n := len(row)
 	switch {
@@ -97,18 +98,24 @@ func IsBlank(row []Field) bool {
 
 var delimiters = []byte{',', ';', '\t', '|'}
 
-// characters validates the delimiter, quote, escape and comment characters in the options, and returns them as a Dialect.
-// Characters still to be detected are 0.
+// characters validates the delimiter, quote, escape and comment characters in the options, and returns them as a
+// Dialect. Characters still to be detected are 0.
 func (o Options) characters() (d Dialect, err error) {
 	for _, c := range []struct {
 		name  string
 		asked rune
 		to    *byte
-	}{{"delimiter", o.Delimiter, &d.Delimiter}, {"quote", o.Quote, &d.Quote}, {"escape", o.Escape, &d.Escape}, {"comment", o.Comment, &d.Comment}} {
+	}{
+		{"delimiter", o.Delimiter, &d.Delimiter},
+		{"quote", o.Quote, &d.Quote},
+		{"escape", o.Escape, &d.Escape},
+		{"comment", o.Comment, &d.Comment},
+	} {
 		switch r := c.asked; {
 		case r == 0 || (r == None && c.to != &d.Delimiter):
 		case r < 0 || r > 126 || r == '\n' || r == '\r':
-			return d, fault.Errorf(fault.InvalidArgument, "%s %q: expected one ASCII character that is not a line end", c.name, r)
+			return d, fault.Errorf(fault.InvalidArgument, "%s %q: expected one ASCII character that is not a line end",
+				c.name, r)
 		default:
 			*c.to = byte(r)
 		}

@@ -16,12 +16,13 @@ func lookRoughly(text []byte) Look {
 	return LookOfText(string(text))
 }
 
-// FuzzFind finds a table in whatever bytes. Its rows must be all of the text from its start on, and the same characters must
-// be found again if they are asked for.
+// FuzzFind finds a table in whatever bytes. Its rows must be all of the text from its start on, and the same characters
+// must be found again if they are asked for.
 func FuzzFind(f *testing.F) {
 	for _, seed := range []string{
-		"a,b\n1,2\n", "Title\n\na;b\n1;'x;y'\n", "# c\na\tb\n1\t\"x\\\"y\"\n", "a,b,\r1,2,\r3,4,\r", "x\n1,\"y,3\n2,z,4", "a,b,c\n1\n2,3\n",
-		"a|b\n1|\"x\n\ny\"\n", ",,x\na,1,5\nb,2,6", "\"", "'", "\r", "\n", ",", "#", "\\",
+		"a,b\n1,2\n", "Title\n\na;b\n1;'x;y'\n", "# c\na\tb\n1\t\"x\\\"y\"\n", "a,b,\r1,2,\r3,4,\r",
+		"x\n1,\"y,3\n2,z,4", "a,b,c\n1\n2,3\n", "a|b\n1|\"x\n\ny\"\n", ",,x\na,1,5\nb,2,6", "\"", "'", "\r", "\n", ",",
+		"#", "\\",
 	} {
 		f.Add([]byte(seed), true)
 	}
@@ -35,7 +36,10 @@ func FuzzFind(f *testing.F) {
 		}
 		wantAllRows(t, text, whole, table)
 		again, err := Find(text, whole, table.asked())
-		if err != nil || (table.First != nil && ((again.Delimiter != table.Delimiter && table.Delimiter != 0) || again.Quote != table.Quote || again.Escape != table.Escape || again.Start != table.Start)) {
+		if err != nil ||
+			(table.First != nil &&
+				((again.Delimiter != table.Delimiter && table.Delimiter != 0) || again.Quote != table.Quote ||
+					again.Escape != table.Escape || again.Start != table.Start)) {
 			t.Fatalf("%q: got %+v, %v; want %+v", text, again, err, table)
 		}
 	})
@@ -71,7 +75,15 @@ func (t *Table) asked() Options {
 		}
 		return rune(c)
 	}
-	o := Options{Look: lookRoughly, Delimiter: rune(t.Delimiter), Quote: character(t.Quote), Escape: character(t.Escape), Comment: character(t.Comment), Header: &t.Header, Pad: &t.Pad}
+	o := Options{
+		Look:      lookRoughly,
+		Delimiter: rune(t.Delimiter),
+		Quote:     character(t.Quote),
+		Escape:    character(t.Escape),
+		Comment:   character(t.Comment),
+		Header:    &t.Header,
+		Pad:       &t.Pad,
+	}
 	lines := int(max(1, t.Line) - 1)
 	o.Skip = &lines
 	return o

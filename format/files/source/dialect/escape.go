@@ -38,8 +38,8 @@ func (s *Splitter) unescape(text []byte, quoted bool) {
 	}
 }
 
-// copyPlain copies text's first character, which is unescaped, and returns the bytes consumed. A doubled quote inside quotes is
-// copied once.
+// copyPlain copies text's first character, which is unescaped, and returns the bytes consumed. A doubled quote inside
+// quotes is copied once.
 func (s *Splitter) copyPlain(text []byte, quoted bool) int {
 	s.scratch = append(s.scratch, text[0])
 	if quoted && len(text) > 1 && text[0] == s.Quote && text[1] == s.Quote {
@@ -64,8 +64,9 @@ func (s *Splitter) seeLone(text []byte, at int) {
 	s.Lone++
 }
 
-// loneEscape returns the reason for rejecting a row with a single backslash before an ordinary character, in a file that
-// otherwise doubles literal backslashes. There, \\ and \ would be indistinguishable.
+// loneEscape returns the reason for rejecting a row with a single backslash before an ordinary character, in a file
+// that otherwise doubles literal backslashes. There, \\ and \ would be indistinguishable.
 func (s *Splitter) loneEscape() string {
-	return fmt.Sprintf("has a single %c before %q, but earlier rows double a literal %c", s.Escape, rune(s.loneBefore), s.Escape)
+	return fmt.Sprintf("has a single %c before %q, but earlier rows double a literal %c",
+		s.Escape, rune(s.loneBefore), s.Escape)
 }

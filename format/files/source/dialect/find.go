@@ -7,7 +7,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// Table is the result of CSV dialect detection: the dialect, and where the header or first row starts after any title lines.
+// Table is the result of CSV dialect detection: the dialect, and where the header or first row starts after any title
+// lines.
 type Table struct {
 	Dialect
 	Start       int  // of the header or the first row in the sample; its length if there is no row
@@ -25,8 +26,8 @@ const (
 	sniffBytes = 1 << 20
 )
 
-// Find detects a CSV file's dialect and where its header or first row starts. sample is the start of the file, or all of it if
-// whole is set.
+// Find detects a CSV file's dialect and where its header or first row starts. sample is the start of the file, or all
+// of it if whole is set.
 func Find(sample []byte, whole bool, o Options) (*Table, error) {
 	t := &Table{}
 	if c := excelDelimiter(sample); c != 0 && o.Skip == nil && o.Delimiter == 0 {
@@ -78,7 +79,8 @@ func Find(sample []byte, whole bool, o Options) (*Table, error) {
 func excelDelimiter(sample []byte) rune {
 	line, _, _ := bytes.Cut(sample, []byte{'\n'})
 	line = bytes.TrimSuffix(line, []byte{'\r'})
-	if len(line) != len("sep=;") || !bytes.EqualFold(line[:4], []byte("sep=")) || !bytes.Contains(delimiters, line[4:]) {
+	if len(line) != len("sep=;") || !bytes.EqualFold(line[:4], []byte("sep=")) ||
+		!bytes.Contains(delimiters, line[4:]) {
 		return 0
 	}
 	return rune(line[4])
@@ -94,9 +96,9 @@ func newSniffer(o Options, asked Dialect, sample []byte, whole bool) *sniffer {
 	return n
 }
 
-// takeEscape makes the backslash the CSV escape character if it precedes a quote anywhere in the sample and more rows parse
-// with it. If other files of the same export use it (Options.Parts), it is enough that as many rows parse; otherwise C:\\dir
-// would keep both backslashes in some files.
+// takeEscape makes the backslash the CSV escape character if it precedes a quote anywhere in the sample and more rows
+// parse with it. If other files of the same export use it (Options.Parts), it is enough that as many rows parse;
+// otherwise C:\\dir would keep both backslashes in some files.
 func (n *sniffer) takeEscape(c *cut, sample []byte, whole bool) {
 	shown := bytes.Contains(sample, []byte{'\\', c.Quote})
 	part := n.opts.Parts && bytes.IndexByte(sample, '\\') >= 0
@@ -140,8 +142,8 @@ func hasLoneEscapes(sample []byte, whole bool, d Dialect) bool {
 	return true
 }
 
-// withCR repeats dialect detection with carriage returns as line ends. If more rows parse than in best, it returns the new
-// detector and its result; otherwise nil.
+// withCR repeats dialect detection with carriage returns as line ends. If more rows parse than in best, it returns the
+// new detector and its result; otherwise nil.
 func (n *sniffer) withCR(best *cut) (other *sniffer, table *cut) {
 	if bytes.Count(n.text, []byte{'\r'}) == bytes.Count(n.text, []byte("\r\n")) {
 		return nil, nil
@@ -163,8 +165,8 @@ func (n *sniffer) withCR(best *cut) (other *sniffer, table *cut) {
 	return other, table
 }
 
-// quotings returns the candidate pairs of CSV quote and escape characters, for finding out which carriage returns are inside
-// quotes.
+// quotings returns the candidate pairs of CSV quote and escape characters, for finding out which carriage returns are
+// inside quotes.
 func (n *sniffer) quotings() []Dialect {
 	if n.opts.Quote != 0 {
 		return []Dialect{{Quote: n.asked.Quote, Escape: n.asked.Escape}, {Quote: n.asked.Quote, Escape: '\\'}}
@@ -178,7 +180,8 @@ func (n *sniffer) quotings() []Dialect {
 // skipLines returns the offset in sample after the given number of lines.
 func skipLines(sample []byte, lines int) (int, error) {
 	if lines < 0 {
-		return 0, fault.Errorf(fault.InvalidArgument, "cannot skip %d lines: the number of lines must not be negative", lines)
+		return 0, fault.Errorf(fault.InvalidArgument, "cannot skip %d lines: the number of lines must not be negative",
+			lines)
 	}
 	lineEnd := []byte{'\n'}
 	if bytes.IndexByte(sample, '\n') < 0 {

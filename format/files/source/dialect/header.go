@@ -10,8 +10,8 @@ import (
 
 const lookRows = 200 // rows that are compared with the first row
 
-// columnLooks returns each column's value class, such as number or time: the class shared by at least 90% of its values, or
-// else words. Rows with a different field count are ignored.
+// columnLooks returns each column's value class, such as number or time: the class shared by at least 90% of its
+// values, or else words. Rows with a different field count are ignored.
 func (n *sniffer) columnLooks(rows []Row, width int) []Look {
 	seen := make([][looks]int, width)
 	for _, r := range rows[:min(len(rows), lookRows)] {
@@ -47,8 +47,8 @@ type verdict struct {
 	why    string
 }
 
-// evaluate decides whether the first row is a header by comparing it with the rows below. A word or a date above numbers is a
-// column name; a number above numbers or text is a value. Empty fields are neither.
+// evaluate decides whether the first row is a header by comparing it with the rows below. A word or a date above
+// numbers is a column name; a number above numbers or text is a value. Empty fields are neither.
 func (n *sniffer) evaluate(rows []Row, width int) verdict {
 	if len(rows) == 0 {
 		return verdict{why: "no rows"}
@@ -86,16 +86,16 @@ func (n *sniffer) evaluate(rows []Row, width int) verdict {
 	return verdict{header: true, why: ByLook}
 }
 
-// recurs reports whether a first-row cell occurs again in its column, which makes it a value, such as "unknown" among numbers,
-// and not a column name.
+// recurs reports whether a first-row cell occurs again in its column, which makes it a value, such as "unknown" among
+// numbers, and not a column name.
 func recurs(rows []Row, column int, text []byte) bool {
 	return slices.ContainsFunc(rows, func(r Row) bool {
 		return column < len(r.Fields) && bytes.Equal(r.Fields[column].Text, text)
 	})
 }
 
-// ByLook is the reason (Finding.Why) reported when a CSV header was assumed only because the first row has no number, date or
-// empty cell. The guess may be wrong if all rows are text.
+// ByLook is the reason (Finding.Why) reported when a CSV header was assumed only because the first row has no number,
+// date or empty cell. The guess may be wrong if all rows are text.
 const ByLook = "all cells of the first row look like names"
 
 // knownName returns a first-row cell that names a target table column, provided that at least half of the cells do.
@@ -150,8 +150,9 @@ func parseYear(text []byte) (int, bool) {
 	return n, err == nil && n >= 1800 && n <= 2200
 }
 
-// gap looks for evidence that the first row is not a header: it returns the index of an empty cell that follows a non-empty
-// cell and is above a column with values, or 0. Leading empty cells do not count, because row numbers often have no name.
+// gap looks for evidence that the first row is not a header: it returns the index of an empty cell that follows a
+// non-empty cell and is above a column with values, or 0. Leading empty cells do not count, because row numbers often
+// have no name.
 func gap(first []Field, below []Look) int {
 	named := false
 	for i, f := range first[:min(len(first), len(below))] {

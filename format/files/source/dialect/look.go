@@ -6,8 +6,8 @@ import (
 	"unicode"
 )
 
-// Look is a CSV field's rough class, such as word, number or time, for header detection. It is looser than a type: 1.234,50 is
-// numeric, although no type accepts it.
+// Look is a CSV field's rough class, such as word, number or time, for header detection. It is looser than a type:
+// 1.234,50 is numeric, although no type accepts it.
 type Look int
 
 // The rough classes of CSV fields, for header detection.
@@ -26,7 +26,8 @@ var lookNames = [looks]string{"nothing", "text", "number", "time", "bool", "figu
 // LookOfText classifies a CSV field that parses as no type: Figure if it has digits and no letters, such as $9.99, and
 // otherwise Word.
 func LookOfText(text string) Look {
-	if strings.ContainsAny(text, "0123456789") && !strings.ContainsFunc(text, unicode.IsLetter) && !strings.Contains(text, "_") {
+	if strings.ContainsAny(text, "0123456789") && !strings.ContainsFunc(text, unicode.IsLetter) &&
+		!strings.Contains(text, "_") {
 		return Figure
 	}
 	return Word

@@ -20,14 +20,14 @@ type Row struct {
 	Broken string // why the row's quoting is invalid, or ""
 }
 
-// NewSample returns a row iterator over the start of a CSV file, or over all of it if whole is set. Line numbers start at
-// d.Line.
+// NewSample returns a row iterator over the start of a CSV file, or over all of it if whole is set. Line numbers start
+// at d.Line.
 func NewSample(text []byte, whole bool, d Dialect) *Sample {
 	return &Sample{Splitter: Splitter{Dialect: d}, text: text, whole: whole, line: max(1, d.Line)}
 }
 
-// maxSampleQuote is the maximum length of a quoted field that is cut off by the end of the sample. A longer field most likely
-// has an unclosed quote.
+// maxSampleQuote is the maximum length of a quoted field that is cut off by the end of the sample. A longer field most
+// likely has an unclosed quote.
 const maxSampleQuote = 256 << 10
 
 // Next returns the next row, or false at the end. It leaves out a row that the sample cuts off, unless the

@@ -22,8 +22,8 @@ type sniffer struct {
 	whole bool // text is the whole file
 }
 
-// goodScore is the minimum score for trusting a candidate CSV delimiter. It is reached when half of the sampled rows have the
-// same field count.
+// goodScore is the minimum score for trusting a candidate CSV delimiter. It is reached when half of the sampled rows
+// have the same field count.
 const goodScore = 0.25
 
 // A cut is the sample as split into rows by one candidate dialect.
@@ -70,8 +70,8 @@ func (n *sniffer) best() *cut {
 	return best
 }
 
-// quoting splits the sample at delim, with the quote and escape characters that fit best. The default quote is ", unless
-// another choice parses more rows.
+// quoting splits the sample at delim, with the quote and escape characters that fit best. The default quote is ",
+// unless another choice parses more rows.
 func (n *sniffer) quoting(delim byte) *cut {
 	d := n.asked
 	d.Delimiter = delim
@@ -96,8 +96,8 @@ func (n *sniffer) quoting(delim byte) *cut {
 	return best
 }
 
-// quotesAllWords reports whether all text fields below the first row are quoted, as some programs write them. Otherwise the
-// apostrophes in 'q' may be literal.
+// quotesAllWords reports whether all text fields below the first row are quoted, as some programs write them. Otherwise
+// the apostrophes in 'q' may be literal.
 func (n *sniffer) quotesAllWords(c *cut) bool {
 	for i := range c.rows[min(len(c.rows), c.from+1):] {
 		r := &c.rows[c.from+1+i]
@@ -111,11 +111,12 @@ func (n *sniffer) quotesAllWords(c *cut) bool {
 
 // opens reports whether some field begins with a quote.
 func (n *sniffer) opens(quote, delim byte) bool {
-	return n.text[0] == quote || bytes.Contains(n.text, []byte{'\n', quote}) || (delim != 0 && bytes.Contains(n.text, []byte{delim, quote}))
+	return n.text[0] == quote || bytes.Contains(n.text, []byte{'\n', quote}) ||
+		(delim != 0 && bytes.Contains(n.text, []byte{delim, quote}))
 }
 
-// escaping tries backslash as the escape, if none is configured and a backslash precedes a quote, delimiter or line end. It is
-// chosen only if it repairs otherwise invalid rows: "[""\""""]" is the JSON ["\""].
+// escaping tries backslash as the escape, if none is configured and a backslash precedes a quote, delimiter or line
+// end. It is chosen only if it repairs otherwise invalid rows: "[""\""""]" is the JSON ["\""].
 func (n *sniffer) escaping(d Dialect) *cut {
 	best := n.cut(d)
 	before := func(c byte) bool { return c != 0 && bytes.Contains(n.text, []byte{'\\', c}) }
@@ -160,8 +161,8 @@ func (c *cut) add(r Row) {
 	}
 }
 
-// findTable picks the CSV sample's most common field count, and starts the table at the first row with that count. Earlier
-// lines are titles or bad rows.
+// findTable picks the CSV sample's most common field count, and starts the table at the first row with that count.
+// Earlier lines are titles or bad rows.
 func (n *sniffer) findTable(c *cut) {
 	c.width = 1
 	first := map[int]int{}
@@ -190,8 +191,8 @@ func (n *sniffer) findTable(c *cut) {
 	c.score *= c.score * (1 + c.tidy()) / 2
 }
 
-// measure scores the hypothesis that the CSV data has width columns and starts at row from, and records it in c if it is the
-// best so far. Short rows count half if the first row is complete, because they may omit empty fields.
+// measure scores the hypothesis that the CSV data has width columns and starts at row from, and records it in c if it
+// is the best so far. Short rows count half if the first row is complete, because they may omit empty fields.
 func (n *sniffer) measure(c *cut, width, from int) {
 	fit := 0
 	short := 0
@@ -227,8 +228,8 @@ func (n *sniffer) measure(c *cut, width, from int) {
 	}
 }
 
-// tidy returns the fraction of sampled CSV fields that do not contain another likely delimiter. A low value suggests a wrong
-// delimiter.
+// tidy returns the fraction of sampled CSV fields that do not contain another likely delimiter. A low value suggests a
+// wrong delimiter.
 func (c *cut) tidy() float64 {
 	all := 0
 	tidy := 0
@@ -243,8 +244,8 @@ func (c *cut) tidy() float64 {
 	return float64(tidy) / float64(max(1, all))
 }
 
-// isLump reports whether a field looks like several unsplit fields: it contains another delimiter that is neither punctuation,
-// as in "Rome, Italy", nor part of a number.
+// isLump reports whether a field looks like several unsplit fields: it contains another delimiter that is neither
+// punctuation, as in "Rome, Italy", nor part of a number.
 func (c *cut) isLump(text []byte) bool {
 	if len(bytes.Trim(text, "0123456789.,+-% $€£")) == 0 {
 		return false

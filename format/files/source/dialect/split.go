@@ -25,8 +25,8 @@ type Splitter struct {
 	loneBefore byte   // the character after the first lone escape
 }
 
-// Broken is the error for a CSV row with invalid quoting. It covers one line, even if the quotes span several, because the
-// lines after a stray quote are probably rows.
+// Broken is the error for a CSV row with invalid quoting. It covers one line, even if the quotes span several, because
+// the lines after a stray quote are probably rows.
 type Broken struct{ Reason string }
 
 // Error returns the reason.
@@ -51,8 +51,8 @@ func TrimEOL(b []byte) []byte {
 	return b
 }
 
-// Incomplete handles a CSV row that is still unfinished at the end of a full buffer, which suggests an unclosed quote. It
-// returns the first line's length with a Broken error, or ErrMore if data has no line end.
+// Incomplete handles a CSV row that is still unfinished at the end of a full buffer, which suggests an unclosed quote.
+// It returns the first line's length with a Broken error, or ErrMore if data has no line end.
 func (s *Splitter) Incomplete(data []byte) (int, error) {
 	if bytes.IndexByte(data, '\n') < 0 {
 		return 0, ErrMore
@@ -64,9 +64,9 @@ func (s *Splitter) neverCloses() string {
 	return fmt.Sprintf("the quote that opens field %d never closes", len(s.Fields)+1)
 }
 
-// Split parses the first CSV row in data into s.Fields, and returns its length, including the line end. atEnd means that the
-// file ends with data. The error is io.EOF if there is no row, ErrMore if the row continues past data, or, with the length to
-// skip, Broken for invalid quoting and ErrComment for a comment line.
+// Split parses the first CSV row in data into s.Fields, and returns its length, including the line end. atEnd means
+// that the file ends with data. The error is io.EOF if there is no row, ErrMore if the row continues past data, or,
+// with the length to skip, Broken for invalid quoting and ErrComment for a comment line.
 func (s *Splitter) Split(data []byte, atEnd bool) (int, error) {
 	s.atEnd = atEnd
 	s.Fields = s.Fields[:0]
@@ -96,8 +96,8 @@ func (s *Splitter) Split(data []byte, atEnd bool) (int, error) {
 	return end + 1, nil
 }
 
-// comment classifies a line that begins with the comment character. It returns ErrComment, or a Broken error if the character
-// was only guessed and the line could also be a data row.
+// comment classifies a line that begins with the comment character. It returns ErrComment, or a Broken error if the
+// character was only guessed and the line could also be a data row.
 func (s *Splitter) comment(line []byte) error {
 	spaced := s.SpacedComments && len(line) > 1 && line[1] == ' '
 	if !s.Strict || !s.GuessedComment || s.Dialect.Fields < 2 || spaced {
@@ -166,7 +166,8 @@ func lineEnd(data []byte) int {
 	return len(data)
 }
 
-// splitField adds the first field of data and returns its length, up to the delimiter, the line end or the end of the stream.
+// splitField adds the first field of data and returns its length, up to the delimiter, the line end or the end of the
+// stream.
 func (s *Splitter) splitField(data []byte) (int, error) {
 	if n, ok, err := s.splitIndented(data); ok {
 		return n, err
@@ -200,8 +201,8 @@ func (s *Splitter) splitField(data []byte) (int, error) {
 	return next, nil
 }
 
-// splitIndented adds a quoted field that follows spaces, as in 1, "a, b". If text follows the closing quote, the quotes are
-// literal.
+// splitIndented adds a quoted field that follows spaces, as in 1, "a, b". If text follows the closing quote, the quotes
+// are literal.
 func (s *Splitter) splitIndented(data []byte) (n int, ok bool, err error) {
 	spaces := 0
 	for spaces < len(data) && data[spaces] == ' ' && s.Delimiter != ' ' {
@@ -242,11 +243,12 @@ func (s *Splitter) behindQuote(data []byte, end int) (int, error) {
 	return 0, errStray
 }
 
-// laterQuote looks on the same line for a later closing quote, because the quote at end did not close the field. It returns
-// that quote and the end of the field.
+// laterQuote looks on the same line for a later closing quote, because the quote at end did not close the field. It
+// returns that quote and the end of the field.
 func (s *Splitter) laterQuote(data []byte, end int) (quote, next int, err error) {
 	if bytes.IndexByte(data[:end], '\n') >= 0 || data[end-1] == '\\' {
-		return 0, 0, Broken{s.afterQuote(data[:end])} // the quote may open a field of another row, or the backslash escape it
+		// the quote may open a field of another row, or the backslash escape it
+		return 0, 0, Broken{s.afterQuote(data[:end])}
 	}
 	lineEnd := end + bytes.IndexByte(data[end:], '\n')
 	if lineEnd < end {
@@ -270,9 +272,11 @@ func (s *Splitter) laterQuote(data []byte, end int) (quote, next int, err error)
 // afterQuote returns the reject reason for a row with text after a quoted field.
 func (s *Splitter) afterQuote(quoted []byte) string {
 	if lines := bytes.Count(quoted, newline); lines > 0 {
-		return fmt.Sprintf("the quote that opens field %d closes only %d lines below, and text follows it", len(s.Fields)+1, lines)
+		return fmt.Sprintf("the quote that opens field %d closes only %d lines below, and text follows it",
+			len(s.Fields)+1, lines)
 	}
-	return fmt.Sprintf("text after the closing quote of field %d (a quote inside quotes is written twice)", len(s.Fields)+1)
+	return fmt.Sprintf("text after the closing quote of field %d (a quote inside quotes is written twice)",
+		len(s.Fields)+1)
 }
 
 // unquotedEnd returns the length of the field that data begins with, and

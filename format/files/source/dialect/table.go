@@ -6,15 +6,16 @@ import (
 	"slices"
 )
 
-// isComment reports whether a line may be a comment: it begins with #, and the user has configured no comment character.
+// isComment reports whether a line may be a comment: it begins with #, and the user has configured no comment
+// character.
 func (n *sniffer) isComment(c *cut, r *Row) bool {
 	return n.opts.Comment == 0 && c.Delimiter != 0 && bytes.HasPrefix(r.Raw, []byte{'#'})
 }
 
 const maxTitles = 20 // maximum of non-comment lines above a table
 
-// isPreamble reports whether the lines above a table are titles and notes. They are not if they form another table, or if a
-// line has as many delimiters as a row, which suggests a row with a stray quote.
+// isPreamble reports whether the lines above a table are titles and notes. They are not if they form another table, or
+// if a line has as many delimiters as a row, which suggests a row with a stray quote.
 func (n *sniffer) isPreamble(c *cut, from, width int) bool {
 	if n.opts.Skip != nil {
 		return false
@@ -43,12 +44,13 @@ func (n *sniffer) isPreamble(c *cut, from, width int) bool {
 	case n.evaluate(c.rows[from:], width).sure || n.isShortHeader(c, from, width):
 		return true
 	}
-	short := func(r Row) bool { return len(r.Fields) == 1 && !n.isComment(c, &r) } // so the lines above may be rows, too
+	// so the lines above may be rows, too
+	short := func(r Row) bool { return len(r.Fields) == 1 && !n.isComment(c, &r) }
 	return prose && width > 2 && rows >= 3 && rows >= titles && !slices.ContainsFunc(c.rows[from:], short)
 }
 
-// hasHeader reports whether the lines above the main CSV data form a separate table with its own header. Key-value lines such
-// as "From,2024-01-01" do not.
+// hasHeader reports whether the lines above the main CSV data form a separate table with its own header. Key-value
+// lines such as "From,2024-01-01" do not.
 func (n *sniffer) hasHeader(rows []Row) bool {
 	i := slices.IndexFunc(rows, func(r Row) bool { return len(r.Fields) > 1 })
 	if i < 0 {
@@ -58,13 +60,14 @@ func (n *sniffer) hasHeader(rows []Row) bool {
 	return n.evaluate(rows[i:], width).sure && (width > 2 || n.columnLooks(rows[i+1:], width)[0] > Word)
 }
 
-// hasValue reports whether a CSV row has a field that looks like data rather than a name: a number, a time or a boolean.
+// hasValue reports whether a CSV row has a field that looks like data rather than a name: a number, a time or a
+// boolean.
 func (n *sniffer) hasValue(r *Row) bool {
 	return slices.ContainsFunc(r.Fields, func(f Field) bool { return n.opts.Look(f.Text) > Word })
 }
 
-// finish detects the remaining dialect properties: comments, titles padded with delimiters, trailing delimiters, short rows,
-// and the header.
+// finish detects the remaining dialect properties: comments, titles padded with delimiters, trailing delimiters, short
+// rows, and the header.
 func (n *sniffer) finish(c *cut) verdict {
 	n.takeComments(c)
 	n.skipTitles(c)
@@ -99,11 +102,13 @@ func (n *sniffer) isShortHeader(c *cut, from, width int) bool {
 	}
 	header := c.rows[from-1].Fields
 	notWord := func(f Field) bool { return n.opts.Look(f.Text) != Word }
-	return len(header) == width-1 && !slices.ContainsFunc(header, notWord) && (from == 1 || len(c.rows[from-2].Fields) < width-1)
+	return len(header) == width-1 && !slices.ContainsFunc(header, notWord) &&
+		(from == 1 || len(c.rows[from-2].Fields) < width-1)
 }
 
-// takeShortHeader handles a CSV header with one name too few. The unnamed column is either a mostly empty last column, or a
-// first column of quoted row names as R writes them. Otherwise the header is not used, because wrong names are worse than none.
+// takeShortHeader handles a CSV header with one name too few. The unnamed column is either a mostly empty last column,
+// or a first column of quoted row names as R writes them. Otherwise the header is not used, because wrong names are
+// worse than none.
 func (n *sniffer) takeShortHeader(c *cut) verdict {
 	rows := 0
 	empty := 0
@@ -135,10 +140,11 @@ func (n *sniffer) takeShortHeader(c *cut) verdict {
 	return verdict{header: true, why: why}
 }
 
-// takeComments skips comments above the table. It makes # the comment character if lines in the table begin with # and hardly
-// any of them parse as rows.
+// takeComments skips comments above the table. It makes # the comment character if lines in the table begin with # and
+// hardly any of them parse as rows.
 func (n *sniffer) takeComments(c *cut) {
-	for c.from < len(c.rows) && n.isComment(c, &c.rows[c.from]) && (!c.rows[c.from].has(c.width) || n.isAboveHeader(c)) {
+	for c.from < len(c.rows) && n.isComment(c, &c.rows[c.from]) &&
+		(!c.rows[c.from].has(c.width) || n.isAboveHeader(c)) {
 		c.from++
 	}
 	if c.from == len(c.rows) || n.isComment(c, &c.rows[c.from]) {
@@ -233,8 +239,9 @@ func (c *cut) takeTrailing() {
 	}
 }
 
-// takeShortRows detects whether rows omit trailing empty fields. That requires a complete first row, several short rows and no
-// longer row. The values must also fit their columns, because an unquoted line break produces two short rows as well.
+// takeShortRows detects whether rows omit trailing empty fields. That requires a complete first row, several short rows
+// and no longer row. The values must also fit their columns, because an unquoted line break produces two short rows as
+// well.
 func (n *sniffer) takeShortRows(c *cut) {
 	rows := c.rows[c.from:]
 	width := len(rows[0].Fields)
@@ -264,7 +271,8 @@ func (n *sniffer) takeShortRows(c *cut) {
 	}
 }
 
-// isTorn reports whether short rows have words in numeric columns, which suggests a row split by an unquoted line break.
+// isTorn reports whether short rows have words in numeric columns, which suggests a row split by an unquoted line
+// break.
 func (n *sniffer) isTorn(rows []Row, width int) bool {
 	looks := n.columnLooks(rows, width)
 	for i := range rows {

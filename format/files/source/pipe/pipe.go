@@ -1,5 +1,5 @@
-// Package pipe opens files that may be named pipes. A plain open of a named pipe blocks until another process opens the other
-// end, and signals do not interrupt it:
+// Package pipe opens files that may be named pipes. A plain open of a named pipe blocks until another process opens the
+// other end, and signals do not interrupt it:
 //
 //	mkfifo rows.csv
 //	tarn ingest t rows.csv   # waits for: cat data.csv > rows.csv
@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// noticeAfter is how long opening a named pipe may block before the user is notified. Usually both ends are opened at about the
-// same time.
+// noticeAfter is how long opening a named pipe may block before the user is notified. Usually both ends are opened at
+// about the same time.
 const noticeAfter = time.Second
 
 // Open is os.Open that returns when ctx is canceled. It calls waiting once if path is a named pipe without a writer.
@@ -23,8 +23,8 @@ func Open(ctx context.Context, path string, waiting func()) (*os.File, error) {
 	return OpenFile(ctx, path, os.O_RDONLY, 0, waiting)
 }
 
-// OpenFile is os.OpenFile that returns when ctx is canceled. It calls waiting once if path is a named pipe without a process at
-// the other end.
+// OpenFile is os.OpenFile that returns when ctx is canceled. It calls waiting once if path is a named pipe without a
+// process at the other end.
 func OpenFile(ctx context.Context, path string, flag int, mode fs.FileMode, waiting func()) (*os.File, error) {
 	info, err := os.Stat(path)
 	if err != nil || info.Mode()&fs.ModeNamedPipe == 0 {
@@ -53,8 +53,8 @@ type result struct {
 	err  error
 }
 
-// open opens a named pipe and sends the result to opened, or closes the file if ctx has been canceled. It blocks until a
-// process opens the other end, even after cancellation.
+// open opens a named pipe and sends the result to opened, or closes the file if ctx has been canceled. It blocks until
+// a process opens the other end, even after cancellation.
 func open(ctx context.Context, path string, flag int, mode fs.FileMode, opened chan<- result) {
 	file, err := os.OpenFile(path, flag, mode)
 	select {

@@ -19,8 +19,8 @@ const (
 	unusedType         = 9
 )
 
-// WithKnownTypes returns a Parquet file without the logical types that arrow-go does not know, because it panics on them. Their
-// columns then have their physical type, as the format demands of older readers.
+// WithKnownTypes returns a Parquet file without the logical types that arrow-go does not know, because it panics on
+// them. Their columns then have their physical type, as the format demands of older readers.
 func WithKnownTypes(at io.ReaderAt, size int64) (io.ReaderAt, error) {
 	const tail = 8 // length of the footer and "PAR1"
 	end := make([]byte, tail)
@@ -50,8 +50,8 @@ func WithKnownTypes(at io.ReaderAt, size int64) (io.ReaderAt, error) {
 	return &patchedFile{at, start, footer}, nil
 }
 
-// hide makes readers skip the Parquet logicalType field whose header is at offset head, by changing its field id to an unknown
-// id. The footer length stays the same.
+// hide makes readers skip the Parquet logicalType field whose header is at offset head, by changing its field id to an
+// unknown id. The footer length stays the same.
 func hide(footer []byte, head int) {
 	if footer[head]>>4 != 0 { // the difference to the id before
 		footer[head] += 1 << 4
@@ -83,8 +83,8 @@ func unknownTypes(footer []byte) (heads []int) {
 	return nil // the footer is damaged; arrow-go reports the error
 }
 
-// unknownTypeOf reads one Parquet SchemaElement, and returns the footer offset of its logical type if arrow-go does not know
-// that type.
+// unknownTypeOf reads one Parquet SchemaElement, and returns the footer offset of its logical type if arrow-go does not
+// know that type.
 func (t *reader) unknownTypeOf(length int) (head []int) {
 	for id := int16(0); t.err == nil; {
 		at := length - t.left

@@ -22,8 +22,8 @@ const (
 	kindStruct = 12
 )
 
-// A reader decodes the Thrift compact protocol. After its first error, it returns only zeros. left limits the bytes that it may
-// consume.
+// A reader decodes the Thrift compact protocol. After its first error, it returns only zeros. left limits the bytes
+// that it may consume.
 type reader struct {
 	r    *bufio.Reader
 	left int
@@ -66,7 +66,8 @@ func (t *reader) zigzag() int64 {
 	return int64(v>>1) ^ -int64(v&1)
 }
 
-// field reads the next Thrift field header: it updates id, and returns the field's type code, or 0 at the end of the struct.
+// field reads the next Thrift field header: it updates id, and returns the field's type code, or 0 at the end of the
+// struct.
 func (t *reader) field(id *int16) (kind byte) {
 	b := t.byte()
 	if b == 0 {
