@@ -49,6 +49,7 @@ type kept struct {
 	old   bool // in the main queue
 }
 
+// cacheShard is one part of the cache's hash map. Its lock guards parts.
 type cacheShard struct {
 	sync.RWMutex
 	parts map[partKey]*kept
@@ -92,10 +93,11 @@ func Derived[T any](r *Reader, key uint64, compute func() (T, int, error)) (T, e
 		return *known, nil
 	}
 	value, bytes, err := compute()
-	if err == nil {
-		r.cache.put(key, &value, bytes)
+	if err != nil {
+		return value, err
 	}
-	return value, err
+	r.cache.put(key, &value, bytes)
+	return value, nil
 }
 
 // CacheStats counts the hits and misses of a cache. Bytes is its current size.
@@ -118,6 +120,7 @@ func (c *Cache) Drop(segment uint64) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	stays := func(k *kept) bool {
 		if k.key.segment == segment {
 			c.forget(k)
@@ -186,6 +189,7 @@ func (c *Cache) grow(key partKey, value any, bytes int64) {
 	if k == nil || k.value != value {
 		return
 	}
+
 	k.bytes += bytes
 	c.held += bytes
 	if !k.old {
@@ -194,7 +198,7 @@ func (c *Cache) grow(key partKey, value any, bytes int64) {
 	c.shrink()
 }
 
-// shrink evicts entries until the cache is within its capacity.
+// shrink evicts entries until the cache is within its capacity. The caller holds c.mu.
 func (c *Cache) shrink() {
 	for limit := c.limit(); c.held > limit; {
 		if c.smallBytes > limit*smallShare/100 || c.main.len() == 0 {

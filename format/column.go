@@ -41,7 +41,7 @@ type keptPage struct {
 	bytes   []byte
 	opened  atomic.Pointer[opened]
 	array   atomic.Pointer[arrow.Array] // the values of a hot page whose type has no view
-	lookups atomic.Int32                // that had to parse or decode the page
+	lookups atomic.Int32                // number of lookups that had to parse or decode the page
 }
 
 // A lookup reads at most maxLookupRows of a page. From its hotLookups-th lookup on, a page is hot: the cache also keeps
@@ -82,9 +82,13 @@ func (c *Column) OpenFor(rows []int32) error {
 	return c.openAnd(func(t *codec.Text) error { return t.CheckRows(rows) })
 }
 
+// openAnd parses the page and, if it holds strings, verifies them with check.
 func (c *Column) openAnd(check func(*codec.Text) error) error {
-	if err := c.look(); err != nil || c.text == nil {
+	if err := c.look(); err != nil {
 		return err
+	}
+	if c.text == nil {
+		return nil
 	}
 	if err := check(c.text); err != nil {
 		return c.r.corruptPage(c.at, "%w", err)
@@ -98,9 +102,13 @@ func (c *Column) look() error {
 		return nil
 	}
 	if c.kept != nil {
-		if known := c.kept.opened.Load(); known != nil && (c.isLookup || known.text == nil || !known.text.IsPartial()) {
-			c.opened = *known
-			return nil
+		if known := c.kept.opened.Load(); known != nil {
+			// A partial view can read single rows, but a scan cannot search it.
+			isPartial := known.text != nil && known.text.IsPartial()
+			if c.isLookup || !isPartial {
+				c.opened = *known
+				return nil
+			}
 		}
 		if c.isLookup && c.kept.lookups.Load() < hotLookups {
 			c.kept.lookups.Add(1)
@@ -115,10 +123,8 @@ func (c *Column) look() error {
 		return nil // the page is verified when it is decoded
 	}
 
-	_, nullable := c.r.typeOf(c.at.place)
-	if int64(c.nulls) != c.at.zone.Nulls || (c.nulls > 0 && !nullable) || used != c.at.encodings {
-		return c.r.corruptPage(c.at, "the page has %d nulls and encodings %v, but the column meta records %d and %v",
-			c.nulls, used.List(), c.at.zone.Nulls, c.at.encodings.List())
+	if err := c.r.checkAgainstMeta(c.at, int64(c.nulls), used); err != nil {
+		return err
 	}
 
 	c.keep(spent)
@@ -135,9 +141,14 @@ const (
 // keep stores a page's parsed structure, which took spent bytes, in the page's cache entry, so that later readers skip
 // parsing.
 func (c *Column) keep(spent int64) {
-	if c.kept == nil || (spent > int64(len(c.bytes))+openedSpare && !c.isHot(spent)) {
+	if c.kept == nil {
 		return
 	}
+	isSmall := spent <= int64(len(c.bytes))+openedSpare
+	if !isSmall && !c.isHot(spent) {
+		return
+	}
+
 	known := c.opened
 	if c.kept.opened.CompareAndSwap(nil, &known) {
 		c.r.cache.grow(c.at.off, c.kept, spent+openedOverhead)
@@ -218,6 +229,7 @@ func (r *Reader) readInto(ctx context.Context, columns []*Column, block int, fie
 	if err := r.loadAll(ctx, block, fieldIDs); err != nil {
 		return err
 	}
+
 	var missing []int
 	for i, id := range fieldIDs {
 		place, _ := r.columns.find(id)
@@ -235,18 +247,20 @@ func (r *Reader) readInto(ctx context.Context, columns []*Column, block int, fie
 // loadAll reads the page index (meta) of each given field, unless it is in memory. It returns an error if the block
 // does not exist.
 func (r *Reader) loadAll(ctx context.Context, block int, fieldIDs []int32) error {
-	there := block >= 0 && block < r.Blocks()
+	allLoaded := block >= 0 && block < r.Blocks()
 	for _, id := range fieldIDs {
 		place, ok := r.columns.find(id)
-		there = there && ok && r.metas[place].Load() != nil
+		allLoaded = allLoaded && ok && r.metas[place].Load() != nil
 	}
-	if there {
+	if allLoaded { // the usual case, without allocations
 		return nil
 	}
+
 	places, err := r.find(fieldIDs, block)
-	if err == nil {
-		_, err = r.load(ctx, places)
+	if err != nil {
+		return err
 	}
+	_, err = r.load(ctx, places)
 	return err
 }
 

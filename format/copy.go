@@ -16,10 +16,12 @@ func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, erro
 
 	out := &output{w: w}
 	out.write(appendHead(nil))
+
+	// The file-level sections and the footer come last. They are written anew, because the info changes.
 	parts := r.parts(metas)
-	// then sections and footer
-	for ends := len(parts) - len(r.footer.sections) - 1; ends > 0; ends = len(parts) - len(r.footer.sections) - 1 {
-		n, err := r.copyParts(ctx, out, parts[:ends])
+	parts = parts[:len(parts)-len(r.footer.sections)-1]
+	for len(parts) > 0 {
+		n, err := r.copyParts(ctx, out, parts)
 		if err != nil {
 			return Summary{}, err
 		}

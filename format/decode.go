@@ -230,10 +230,13 @@ func (c columnReader) offsets(bufs []*memory.Buffer, n int) ([]*memory.Buffer, i
 		return nil, 0, err
 	}
 	total, err := c.GetOffsets(wordsOf[int32](b))
-	if err == nil && total > codec.MaxElements {
-		err = fmt.Errorf("the page has %d list elements; the limit is %d", total, codec.MaxElements)
+	if err != nil {
+		return nil, 0, err
 	}
-	return append(bufs, b), total, err
+	if total > codec.MaxElements {
+		return nil, 0, fmt.Errorf("the page has %d list elements; the limit is %d", total, codec.MaxElements)
+	}
+	return append(bufs, b), total, nil
 }
 
 func (c columnReader) list(
@@ -259,10 +262,10 @@ func (c columnReader) entries(
 	}
 	entry := t.Elem().(*arrow.StructType)
 	children, err := c.children(entry, total)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, nil, err
-	case children[0].NullN() > 0:
+	}
+	if children[0].NullN() > 0 {
 		return nil, nil, fmt.Errorf("a map key is null")
 	}
 	entries := owned(entry, total, []*memory.Buffer{nil}, children, 0)

@@ -42,6 +42,7 @@ func (w *Writer) putDictionaries() {
 	m := takeMaker(w.opts.Profile)
 	defer makers[w.opts.Profile].Put(m)
 	for i, b := range w.dictionaries {
+
 		if b == nil {
 			continue
 		}
@@ -79,6 +80,7 @@ func (r *Reader) dictionaryAt(place int, m *meta) (*codec.SharedTexts, error) {
 	if d := r.knownDictionary(place, s); d != nil {
 		return d, nil
 	}
+
 	b := make([]byte, s.len)
 	if err := readFull(r.index, b, int64(s.off)); err != nil {
 		return nil, err
@@ -103,17 +105,19 @@ func (r *Reader) knownDictionary(place int, s span) *codec.SharedTexts {
 
 // openDictionary verifies, decodes and caches a column dictionary.
 func (r *Reader) openDictionary(place int, s span, b []byte) (*codec.SharedTexts, error) {
-	err := s.check(r.file, sectionDictionary.String(), b)
-	if err != nil {
+	if err := s.check(r.file, sectionDictionary.String(), b); err != nil {
 		return nil, err
 	}
+
 	d, used, err := codec.OpenSharedTexts(b)
-	if err == nil && Features(used)&^r.trailer.required != 0 {
-		err = fmt.Errorf("the dictionary uses encodings %v that the trailer does not declare", used.List())
-	}
 	if err != nil {
 		return nil, r.badIndex(place, sectionDictionary, err)
 	}
+	if undeclared := Features(used) &^ r.trailer.required; undeclared != 0 {
+		err := fmt.Errorf("the dictionary uses encodings %v that the trailer does not declare", used.List())
+		return nil, r.badIndex(place, sectionDictionary, err)
+	}
+
 	known := weak.Make(d)
 	r.dictionaries[place].Store(&known)
 	r.cache.put(s.off, d, d.Bytes())

@@ -169,11 +169,8 @@ func (d *dumper) pageBody() {
 	d.field(4, "buffers", "")
 	d.field(8, "reserved", "zero")
 	for i, n := range layout.Nodes {
-		d.field(
-			16,
-			fmt.Sprintf("node %d", i),
-			fmt.Sprintf("%s of %d %s, parameter %d", n.Encoding, n.Count, n.Shape, n.Param),
-		)
+		meaning := fmt.Sprintf("%s of %d %s, parameter %d", n.Encoding, n.Count, n.Shape, n.Param)
+		d.field(16, fmt.Sprintf("node %d", i), meaning)
 	}
 
 	for i := range layout.Buffers {

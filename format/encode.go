@@ -170,8 +170,7 @@ func firstValid(a arrow.Array) int {
 	return 0
 }
 
-// filledWide returns the values of a decimal or interval array, with each null replaced by a neighbouring value (see
-// filled).
+// filledWide is like fillNulls for a decimal or interval array, which has two words in each row.
 func filledWide(a arrow.Array) []uint64 {
 	v := rowsIn[uint64](a, 2)
 	if a.NullN() == 0 {

@@ -33,11 +33,20 @@ func (r *Reader) Expect(block int, fieldIDs []int32) {
 		if !ok {
 			continue
 		}
-		if m := r.metas[place].Load(); m != nil && !m.pages[block].isFramed() && !r.cache.has(m.pages[block].off) {
-			spans = append(spans, m.pages[block].span)
-			if s, ok := m.dictionarySpan(); ok && m.pages[block].encodings.Has(codec.Shared) && !r.cache.has(s.off) {
-				spans = append(spans, s)
-			}
+		m := r.metas[place].Load()
+		if m == nil {
+			continue
+		}
+		p := &m.pages[block]
+		if p.isFramed() || r.cache.has(p.off) {
+			continue
+		}
+		spans = append(spans, p.span)
+
+		dictionary, ok := m.dictionarySpan()
+		needsDictionary := ok && p.encodings.Has(codec.Shared)
+		if needsDictionary && !r.cache.has(dictionary.off) {
+			spans = append(spans, dictionary)
 		}
 	}
 
@@ -99,7 +108,8 @@ func fetch(ctx context.Context, file io.ReaderAt, spans []span) ([][]byte, error
 			return nil, err
 		}
 		for _, i := range order[:n] {
-			out[i] = b[spans[i].off-start:][:spans[i].len:spans[i].len]
+			s := spans[i]
+			out[i] = b[s.off-start:][:s.len:s.len]
 		}
 		order = order[n:]
 	}

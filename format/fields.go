@@ -44,12 +44,14 @@ func parseFields(b []byte) (*fields, error) {
 	for i := range f.starts {
 		f.starts[i] = uint32(at)
 		name, typ, end, err := fieldAt(b, at)
-		if err == nil && !bytes.Equal(typ, last) {
-			last = typ
-			err = f.learn(typ)
-		}
 		if err != nil {
 			return nil, fmt.Errorf("field %d: %w", i, err)
+		}
+		if !bytes.Equal(typ, last) {
+			if err := f.learn(typ); err != nil {
+				return nil, fmt.Errorf("field %d: %w", i, err)
+			}
+			last = typ
 		}
 		ambiguous = ambiguous || !names.add(name)
 		at = end
@@ -83,11 +85,18 @@ func fieldAt(b []byte, at int) (name, typ []byte, end int, err error) {
 		return nil, nil, 0, fmt.Errorf("the nullable and reserved bytes have the invalid value %#x", flags)
 	case id <= 0:
 		return nil, nil, 0, fmt.Errorf("field id %d is not positive", id)
-	case len(name) == 0 || len(name) > schema.MaxNameBytes || bytes.IndexByte(name, 0) >= 0 || !utf8.Valid(name):
+	case !isValidName(name):
 		return nil, nil, 0, fmt.Errorf("%.40q is not a valid column name", name)
 	}
 
 	return name, typ, at, nil
+}
+
+func isValidName(name []byte) bool {
+	if len(name) == 0 || len(name) > schema.MaxNameBytes {
+		return false
+	}
+	return bytes.IndexByte(name, 0) < 0 && utf8.Valid(name)
 }
 
 // textAt returns the length-prefixed string at an offset of b, and its end offset. The end is -1 after an error, or if
@@ -202,7 +211,11 @@ func (d directory) idOf(i int) int32 { return int32(le.Uint32(d[i*columnSize:]))
 
 func (d directory) at(i int) column {
 	b := d[i*columnSize:][:columnSize]
-	return column{int32(le.Uint32(b)), le.Uint32(b[4:]), span{le.Uint64(b[8:]), le.Uint64(b[16:]), le.Uint64(b[24:])}}
+	return column{
+		fieldID:  int32(le.Uint32(b)),
+		position: le.Uint32(b[4:]),
+		meta:     span{off: le.Uint64(b[8:]), len: le.Uint64(b[16:]), sum: le.Uint64(b[24:])},
+	}
 }
 
 // parseDirectory verifies a segment's column directory against the schema fields. All column metadata must end before
@@ -213,13 +226,15 @@ func parseDirectory(b []byte, f *fields, limit uint64) (directory, error) {
 		return nil, fmt.Errorf("invalid column directory size: %d bytes for %d columns", len(b), f.len())
 	}
 	for i := range d.len() {
-		switch col := d.at(i); {
-		case i > 0 && col.fieldID <= d.idOf(i-1):
+		col := d.at(i)
+		if i > 0 && col.fieldID <= d.idOf(i-1) {
 			return nil, fmt.Errorf("field id %d is out of order", col.fieldID)
-		case int64(col.position) >= int64(f.len()) || f.idOf(col.position) != col.fieldID:
+		}
+		if int64(col.position) >= int64(f.len()) || f.idOf(col.position) != col.fieldID {
 			return nil, fmt.Errorf("field id %d is not at position %d of the schema", col.fieldID, col.position)
-		case col.meta.inside(limit) != nil:
-			return nil, fmt.Errorf("meta of field %d: %w", col.fieldID, col.meta.inside(limit))
+		}
+		if err := col.meta.inside(limit); err != nil {
+			return nil, fmt.Errorf("meta of field %d: %w", col.fieldID, err)
 		}
 	}
 	return d, nil

@@ -34,9 +34,9 @@ func (p page) isFramed() bool { return p.encodings == framedSet }
 
 // frameIndex has the parsed tables of a framed page. It is immutable.
 type frameIndex struct {
-	offsets []int32 // of each row among the concatenated values, and their total size
-	valid   []byte  // bitmap
-	frames  []span  // in the file
+	offsets []int32 // start of each row in the concatenated values, then their total size
+	valid   []byte  // validity bitmap
+	frames  []span  // position of each frame in the file
 
 	frameSize int // plain bytes of each frame but the last
 }
@@ -56,6 +56,7 @@ func parseFrameIndex(p page, t arrow.DataType, read pageBytes) (*frameIndex, err
 	if err != nil {
 		return nil, err
 	}
+
 	x := &frameIndex{offsets: make([]int32, rows+1), valid: make([]byte, (rows+7)/8), frameSize: frameSizeOf(t)}
 	vectorSize := uint32(4 * schema.Dimensions(t))
 	total := int64(0)
@@ -69,23 +70,28 @@ func parseFrameIndex(p page, t arrow.DataType, read pageBytes) (*frameIndex, err
 		}
 		x.offsets[row+1] = int32(total)
 	}
-	if nulls := rows - codec.CountOnes(x.valid, rows); total > MaxBlockBytes || int64(nulls) != p.zone.Nulls {
+
+	nulls := rows - codec.CountOnes(x.valid, rows)
+	if total > MaxBlockBytes || int64(nulls) != p.zone.Nulls {
 		return nil, fmt.Errorf("the page has %d bytes of values and %d nulls, but the column meta records %d nulls",
 			total, nulls, p.zone.Nulls)
 	}
 	return x, x.parseFrames(p, int(p.len)-len(lengths)-8, read)
 }
 
+// parseFrames reads the table of frames, which ends at offset end of the page.
 func (x *frameIndex) parseFrames(p page, end int, read pageBytes) error {
 	count := (x.total() + x.frameSize - 1) / x.frameSize
 	table, err := read(end, frameEntry*count+8)
 	if err != nil {
 		return err
 	}
+
 	at := p.off
 	x.frames = make([]span, count)
 	for i := range x.frames {
-		x.frames[i] = span{at, uint64(le.Uint32(table[frameEntry*i:])), le.Uint64(table[frameEntry*i+4:])}
+		entry := table[frameEntry*i:]
+		x.frames[i] = span{off: at, len: uint64(le.Uint32(entry)), sum: le.Uint64(entry[4:])}
 		if n := x.frames[i].len; n == 0 || n > uint64(x.plainSize(i)) {
 			return fmt.Errorf("frame %d has the invalid size %d", i, n)
 		}
@@ -106,6 +112,7 @@ func (x *frameIndex) expand(stored []byte, first, end int) ([]byte, error) {
 	if len(stored) == size {
 		return stored, nil
 	}
+
 	plain := Unzeroed.Allocate(size)
 	for i := first; i < end; i++ {
 		frame := stored[x.frames[i].off-x.frames[first].off:][:x.frames[i].len]
@@ -138,7 +145,9 @@ func errShortPage(n int) error { return fmt.Errorf("the page is too short for a 
 // framedType returns the type of a framed page's column.
 func (r *Reader) framedType(p pageAt) (arrow.DataType, error) {
 	typ, nullable := r.typeOf(p.place)
-	if (typ.ID() != arrow.BINARY && schema.Dimensions(typ) == 0) || (p.zone.Nulls > 0 && !nullable) {
+	canBeFramed := typ.ID() == arrow.BINARY || schema.Dimensions(typ) != 0
+	hasForbiddenNulls := p.zone.Nulls > 0 && !nullable
+	if !canBeFramed || hasForbiddenNulls {
 		return nil, r.corruptPage(p, "a framed page with %d nulls does not fit its column of type %s",
 			p.zone.Nulls, typ)
 	}
@@ -152,19 +161,25 @@ func (r *Reader) decodeFramed(p pageAt, b []byte) (arrow.Array, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	x, err := parseFrameIndex(p.page, typ, func(end, n int) ([]byte, error) {
 		if n > end || !hasOwnChecksum(b[end-n:end]) {
 			return nil, errShortPage(n)
 		}
 		return b[end-n : end-8], nil
 	})
-	if err == nil && int64(x.total()) > r.budget {
-		err = ErrTooLarge
+	if err != nil {
+		return nil, r.corruptPage(p, "%w", err)
 	}
-	var values []byte
-	if err == nil && len(x.frames) > 0 {
-		values, err = x.expand(b[:x.frames[len(x.frames)-1].end()-p.off], 0, len(x.frames))
+	if int64(x.total()) > r.budget {
+		return nil, r.corruptPage(p, "%w", ErrTooLarge)
 	}
+	if len(x.frames) == 0 {
+		return framedArray(typ, x.valid, x.offsets, nil), nil
+	}
+
+	last := x.frames[len(x.frames)-1]
+	values, err := x.expand(b[:last.end()-p.off], 0, len(x.frames))
 	if err != nil {
 		return nil, r.corruptPage(p, "%w", err)
 	}
@@ -182,36 +197,49 @@ func (r *Reader) frameIndex(p pageAt) (*frameIndex, error) {
 		return nil, err
 	}
 
-	var unread error
+	// An error from reading a table is returned as it is, because an I/O error does not mean that the page is damaged.
+	var readErr error
 	x, err := parseFrameIndex(p.page, typ, func(end, n int) ([]byte, error) {
 		if n > end {
 			return nil, errShortPage(n)
 		}
 		b := make([]byte, n)
-		at := int64(p.off) + int64(end-n)
-		unread = readFull(r.index, b, at)
-		wrong := r.corruptPage(p, "checksum does not match")
-		if unread == nil && !hasOwnChecksum(b) && !reread(r.file, b, at, wrong, hasOwnChecksum) {
-			unread = wrong
-		}
-		return b[:n-8], unread
+		readErr = r.readFrameTable(p, b, int64(p.off)+int64(end-n))
+		return b[:n-8], readErr
 	})
-	switch {
-	case unread != nil:
-		return nil, unread
-	case err != nil:
+	if readErr != nil {
+		return nil, readErr
+	}
+	if err != nil {
 		return nil, r.corruptPage(p, "%w", err)
 	}
+
 	r.cache.put(key, x, x.size())
 	return x, nil
 }
 
-// readFrames returns the bytes from from to to-1 of a page's concatenated values. It reads into buffer, if that is
-// large enough.
+// readFrameTable fills b with the table at a file offset, and verifies the checksum at its end.
+func (r *Reader) readFrameTable(p pageAt, b []byte, at int64) error {
+	if err := readFull(r.index, b, at); err != nil {
+		return err
+	}
+	if hasOwnChecksum(b) {
+		return nil
+	}
+	err := r.corruptPage(p, "checksum does not match")
+	if reread(r.file, b, at, err, hasOwnChecksum) {
+		return nil
+	}
+	return err
+}
+
+// readFrames returns the range [from, to) of a page's concatenated values. It reads into buffer, if that is large
+// enough.
 func (r *Reader) readFrames(buffer []byte, p pageAt, x *frameIndex, from, to int) ([]byte, error) {
 	if from == to {
 		return nil, nil
 	}
+
 	first := from / x.frameSize
 	end := (to + x.frameSize - 1) / x.frameSize
 	start := x.frames[first].off
@@ -219,11 +247,13 @@ func (r *Reader) readFrames(buffer []byte, p pageAt, x *frameIndex, from, to int
 	if err := readFull(r.file, stored, int64(start)); err != nil {
 		return nil, err
 	}
+
 	for _, frame := range x.frames[first:end] {
 		if err := frame.check(r.file, "frame", stored[frame.off-start:][:frame.len]); err != nil {
 			return nil, err
 		}
 	}
+
 	plain, err := x.expand(stored, first, end)
 	if err != nil {
 		return nil, r.corruptPage(p, "%w", err)
@@ -258,6 +288,7 @@ func (c *Column) Take(ctx context.Context, rows []int32) (arrow.Array, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	offsets := make([]int32, len(rows)+1)
 	valid := make([]byte, (len(rows)+7)/8)
 	total := 0
@@ -275,12 +306,14 @@ func (c *Column) Take(ctx context.Context, rows []int32) (arrow.Array, error) {
 	defer Recycled.Free(buffer)
 	for len(rows) > 0 {
 		n := x.nearby(rows)
-		read, err := c.r.readFrames(buffer, c.at, x, int(x.offsets[rows[0]]), int(x.offsets[rows[n-1]+1]))
+		from := x.offsets[rows[0]]
+		to := x.offsets[rows[n-1]+1]
+		read, err := c.r.readFrames(buffer, c.at, x, int(from), int(to))
 		if err != nil {
 			return nil, err
 		}
 		for _, row := range rows[:n] {
-			values.Write(read[x.offsets[row]-x.offsets[rows[0]] : x.offsets[row+1]-x.offsets[rows[0]]])
+			values.Write(read[x.offsets[row]-from : x.offsets[row+1]-from])
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -293,8 +326,13 @@ func (c *Column) Take(ctx context.Context, rows []int32) (arrow.Array, error) {
 // nearby returns how many leading rows are read together: they ascend, and no whole frame lies between them.
 func (x *frameIndex) nearby(rows []int32) (n int) {
 	for n = 1; n < len(rows); n++ {
-		if rows[n] < rows[n-1] || x.offsets[rows[n]]-x.offsets[rows[n-1]+1] >= int32(x.frameSize) ||
-			x.offsets[rows[n]+1]-x.offsets[rows[0]] > copyBytes {
+		previous, row := rows[n-1], rows[n]
+		if row < previous {
+			break
+		}
+		gap := x.offsets[row] - x.offsets[previous+1]
+		readSize := x.offsets[row+1] - x.offsets[rows[0]]
+		if gap >= int32(x.frameSize) || readSize > copyBytes {
 			break
 		}
 	}

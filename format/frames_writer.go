@@ -56,6 +56,7 @@ func (w *Writer) endFramed(i int, f *framer) error {
 		return fmt.Errorf("column %q: a block of %d rows has %d bytes; the limit is %d",
 			w.schema.Fields[i].Name, f.leaf.Entries, f.leaf.Bytes, MaxBlockBytes)
 	}
+
 	w.metas[i].pages = append(w.metas[i].pages, f.finish())
 	w.sizes[i] = append(w.sizes[i], Sizes{Text: f.text, Leaves: []LeafSize{f.leaf}})
 	w.used |= framedSet
@@ -71,13 +72,13 @@ func (w *Writer) endFramed(i int, f *framer) error {
 type framer struct {
 	out     *output
 	profile Profile
-	size    int // of a frame
-	start   int64
-	sum     *xxh3.Hasher
+	size    int          // uncompressed bytes in a full frame
+	start   int64        // file offset of the page
+	sum     *xxh3.Hasher // checksum of the page so far
 
 	partial         []byte // the start of the next frame
-	frames, lengths []byte // the tables
-	skip            int
+	frames, lengths []byte // the two tables that end the page
+	skip            int    // frames left to store without trying compression; see skippedFrames
 
 	least, greatest []byte // prefixes that are long enough for a zone map
 	leaf            LeafSize
@@ -138,6 +139,7 @@ func (f *framer) addBytes(b []byte) {
 		}
 		f.putFrames(f.partial)
 	}
+
 	whole := len(b) / f.size * f.size
 	f.putFrames(b[:whole])
 	f.partial = append(f.partial[:0], b[whole:]...)
@@ -149,7 +151,8 @@ func (f *framer) putFrames(b []byte) {
 	for at := 0; at < len(b); at += f.size {
 		plain := b[at:min(at+f.size, len(b))]
 		stored := f.compress(plain)
-		f.frames = le.AppendUint64(le.AppendUint32(f.frames, uint32(len(stored))), xxh3.Hash(stored))
+		f.frames = le.AppendUint32(f.frames, uint32(len(stored)))
+		f.frames = le.AppendUint64(f.frames, xxh3.Hash(stored))
 		if len(stored) < len(plain) {
 			f.write(b[written:at])
 			f.write(stored)
@@ -173,10 +176,13 @@ func (f *framer) compress(plain []byte) []byte {
 	return plain
 }
 
+// finish writes the last frame and the tables, and returns the page's entry for the column meta.
 func (f *framer) finish() page {
 	f.putFrames(f.partial)
 	tables := le.AppendUint64(f.frames, xxh3.Hash(f.frames))
-	f.write(le.AppendUint64(append(tables, f.lengths...), xxh3.Hash(f.lengths)))
+	tables = append(tables, f.lengths...)
+	tables = le.AppendUint64(tables, xxh3.Hash(f.lengths))
+	f.write(tables)
 
 	var zone index.Zone
 	if f.leaf.Values > 0 {
@@ -186,5 +192,10 @@ func (f *framer) finish() page {
 	}
 	zone.Rows = int64(f.leaf.Entries)
 	zone.Nulls = int64(f.leaf.Entries - f.leaf.Values)
-	return page{span{uint64(f.start), uint64(f.out.at - f.start), f.sum.Sum64()}, zone, framedSet}
+
+	return page{
+		span:      span{off: uint64(f.start), len: uint64(f.out.at - f.start), sum: f.sum.Sum64()},
+		zone:      zone,
+		encodings: framedSet,
+	}
 }

@@ -39,8 +39,10 @@ func (o Options) check(s *schema.Schema) error {
 			return fmt.Errorf("lookup index on field %d: the column does not exist, or its type has no order", id)
 		}
 	}
-	if i := s.ByID(o.Streamed); o.Streamed != 0 && (i < 0 || s.Fields[i].Type.ID() != arrow.BINARY) {
-		return fmt.Errorf("streamed field %d: the column does not exist or is not binary", o.Streamed)
+	if o.Streamed != 0 {
+		if i := s.ByID(o.Streamed); i < 0 || s.Fields[i].Type.ID() != arrow.BINARY {
+			return fmt.Errorf("streamed field %d: the column does not exist or is not binary", o.Streamed)
+		}
 	}
 	for _, id := range o.Text {
 		if i := s.ByID(id); i < 0 || s.Fields[i].Type.ID() != arrow.STRING {
@@ -98,6 +100,7 @@ func (w *Writer) index(s *index.Scratch, i int, col arrow.Array) index.Zone {
 	if c.text != nil && !c.text.Add(col.(*array.String)) {
 		c.text = nil
 	}
+
 	if c.values != nil {
 		return c.values.Zone(col)
 	}
@@ -139,12 +142,18 @@ func (w *Writer) boundValues(c *columnIndexes) {
 	}
 }
 
+// addValues adds a block to the value directory, and abandons the directory if it becomes too large.
 func (c *columnIndexes) addValues(s *index.Scratch, col arrow.Array, m meta) {
 	if c.values == nil {
 		return
 	}
-	more := c.values.Add(s, col, m.bytes()*listedShare/100, directoryBytes(m.bytes()))
-	if !more || hopeless(c.values, col.Len(), int64(m.pages[len(m.pages)-1].len)) {
+	columnBytes := m.bytes()
+	if !c.values.Add(s, col, columnBytes*listedShare/100, directoryBytes(columnBytes)) {
+		c.values = nil
+		return
+	}
+	lastPage := m.pages[len(m.pages)-1]
+	if hopeless(c.values, col.Len(), int64(lastPage.len)) {
 		c.values = nil
 	}
 }
@@ -165,16 +174,22 @@ func (m meta) bytes() (n int64) {
 
 // putIndexes writes the index sections of all columns.
 func (w *Writer) putIndexes() error {
-	return inOrder(len(w.indexes), w.goroutines(int(min(w.rows, BlockRows))), w.opts.Profile,
-		func(_ *maker, i int) (func() error, error) {
-			made, err := w.indexes[i].finish(w.metas[i].bytes())
-			if err != nil {
-				return nil, fmt.Errorf("index of column %q: %w", w.schema.Fields[i].Name, err)
-			}
-			w.unlisted[i] = w.indexes[i] != nil && w.rows >= minIndexRows && len(made[0].bytes) == 0
-			w.indexes[i] = nil
-			return func() error { return w.putSections(i, made) }, nil
-		})
+	goroutines := w.goroutines(int(min(w.rows, BlockRows)))
+	return inOrder(len(w.indexes), goroutines, w.opts.Profile, w.encodeIndexes)
+}
+
+// encodeIndexes serializes the indexes of column i, and returns the function that writes them.
+func (w *Writer) encodeIndexes(_ *maker, i int) (put func() error, _ error) {
+	sections, err := w.indexes[i].finish(w.metas[i].bytes())
+	if err != nil {
+		return nil, fmt.Errorf("index of column %q: %w", w.schema.Fields[i].Name, err)
+	}
+
+	// The first section is the value directory.
+	hasEnoughRows := w.indexes[i] != nil && w.rows >= minIndexRows
+	w.unlisted[i] = hasEnoughRows && len(sections[0].bytes) == 0
+	w.indexes[i] = nil
+	return func() error { return w.putSections(i, sections) }, nil
 }
 
 // sectionBytes is a serialized index section. It is empty if the index was not built.
@@ -208,7 +223,10 @@ func (c *columnIndexes) finish(pages int64) (made []sectionBytes, err error) {
 	}
 
 	return []sectionBytes{
-		{sectionValues, values}, {sectionBloom, bloom}, {sectionLocate, locator}, {sectionTokens, tokens},
+		{sectionValues, values},
+		{sectionBloom, bloom},
+		{sectionLocate, locator},
+		{sectionTokens, tokens},
 		{sectionVectors, c.vectors},
 	}, nil
 }
@@ -217,7 +235,8 @@ func (c *columnIndexes) finish(pages int64) (made []sectionBytes, err error) {
 func (w *Writer) putSections(i int, made []sectionBytes) error {
 	for _, s := range made {
 		if len(s.bytes) > 0 {
-			w.metas[i].sections = append(w.metas[i].sections, section{id: s.id, span: w.out.put(s.bytes, partAlign)})
+			written := w.out.put(s.bytes, partAlign)
+			w.metas[i].sections = append(w.metas[i].sections, section{id: s.id, span: written})
 		}
 	}
 	return w.out.err
@@ -306,14 +325,17 @@ func (b indexBytes) read(off, n uint64, check func([]byte) error) ([]byte, error
 	if err := readFull(b.r.index, out, int64(at)); err != nil {
 		return nil, &readError{err}
 	}
-	if check != nil {
-		right := func(out []byte) bool { return check(out) == nil }
-		if err := check(out); err != nil && !reread(b.r.file, out, int64(at), err, right) {
-			return nil, err
-		}
-		b.r.cache.put(at, out, len(out))
+	if check == nil {
+		return out, nil
 	}
 
+	if err := check(out); err != nil {
+		isIntact := func(out []byte) bool { return check(out) == nil }
+		if !reread(b.r.file, out, int64(at), err, isIntact) {
+			return nil, err
+		}
+	}
+	b.r.cache.put(at, out, len(out))
 	return out, nil
 }
 
@@ -368,6 +390,7 @@ func (r *Reader) Probes(ctx context.Context, leaf *index.Pred) ([]index.Probe, e
 	if err != nil {
 		return nil, err
 	}
+
 	var out []index.Probe
 	for _, kind := range probeKinds {
 		p, err := kind.probe(r, ctx, places[0], leaf)

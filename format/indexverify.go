@@ -29,22 +29,11 @@ type indexCheck struct {
 // newIndexCheck reads a column's indexes, verifies their structure, and returns a checker that compares them with the
 // column's rows.
 func (r *Reader) newIndexCheck(ctx context.Context, place int, m *meta) (*indexCheck, error) {
-	f := r.field(place)
-	c := &indexCheck{columns: m.sections}
-	for _, s := range m.sections {
-		if (s.id == sectionTokens && f.Type.ID() != arrow.STRING) ||
-			(s.id >= sectionValues && s.id <= sectionTokens && !index.Bounded(f.Type)) {
-			return nil, r.badIndex(place, s.id, fmt.Errorf("a column of type %s cannot have this index", f.Type))
-		}
-	}
-	if d, err := r.dictionaryAt(place, m); err != nil {
+	if err := r.checkSectionTypes(place, m); err != nil {
 		return nil, err
-	} else if d != nil && !isText(f.Type) {
-		return nil, r.badIndex(
-			place, sectionDictionary, fmt.Errorf("a column of type %s cannot have a dictionary", f.Type),
-		)
 	}
 
+	c := &indexCheck{columns: m.sections}
 	var err error
 	c.sizes, err = r.sizes(ctx, place)
 	if err != nil {
@@ -59,40 +48,78 @@ func (r *Reader) newIndexCheck(ctx context.Context, place int, m *meta) (*indexC
 		return nil, err
 	}
 	if v != nil {
-		c.values, err = index.NewValuesCheck(v, f.Type)
+		c.values, err = index.NewValuesCheck(v, r.field(place).Type)
 		if err != nil {
 			return nil, r.badIndex(place, sectionValues, err)
 		}
 	}
 
-	bloom, err := r.bloom(ctx, place)
-	if err == nil && bloom != nil {
-		err = bloom.Check()
-		c.lookup = index.NewLookupBuilder()
+	if err := c.openLookup(ctx, r, place); err != nil {
+		return nil, err
 	}
+	if err := c.openText(ctx, r, place); err != nil {
+		return nil, r.badIndex(place, sectionTokens, err)
+	}
+	return c, nil
+}
+
+// checkSectionTypes verifies that a column's type allows its indexes and its dictionary.
+func (r *Reader) checkSectionTypes(place int, m *meta) error {
+	t, _ := r.typeOf(place)
+	for _, s := range m.sections {
+		needsString := s.id == sectionTokens
+		needsOrder := s.id >= sectionValues && s.id <= sectionTokens
+		if (needsString && t.ID() != arrow.STRING) || (needsOrder && !index.Bounded(t)) {
+			return r.badIndex(place, s.id, fmt.Errorf("a column of type %s cannot have this index", t))
+		}
+	}
+
+	dictionary, err := r.dictionaryAt(place, m)
 	if err != nil {
-		return nil, r.badIndex(place, sectionBloom, err)
+		return err
+	}
+	if dictionary != nil && !isText(t) {
+		return r.badIndex(place, sectionDictionary, fmt.Errorf("a column of type %s cannot have a dictionary", t))
+	}
+	return nil
+}
+
+// openLookup verifies the structure of a column's Bloom filter and locator, if any, and prepares to rebuild them.
+func (c *indexCheck) openLookup(ctx context.Context, r *Reader, place int) error {
+	bloom, err := r.bloom(ctx, place)
+	if err != nil {
+		return r.badIndex(place, sectionBloom, err)
+	}
+	if bloom != nil {
+		if err := bloom.Check(); err != nil {
+			return r.badIndex(place, sectionBloom, err)
+		}
 	}
 
 	locator, err := r.locator(ctx, place)
-	if err == nil && locator != nil {
-		err = locator.Check()
+	if err != nil {
+		return r.badIndex(place, sectionLocate, err)
+	}
+	if locator != nil {
+		if err := locator.Check(); err != nil {
+			return r.badIndex(place, sectionLocate, err)
+		}
+	}
+
+	if bloom != nil || locator != nil {
 		c.lookup = index.NewLookupBuilder()
 	}
-	if err != nil {
-		return nil, r.badIndex(place, sectionLocate, err)
-	}
+	return nil
+}
 
+// openText verifies the structure of a column's text index, if any, and prepares to rebuild it.
+func (c *indexCheck) openText(ctx context.Context, r *Reader, place int) error {
 	text, err := r.text(ctx, place)
-	if err == nil && text != nil {
-		err = text.Check()
-		c.text = index.NewTextIndexBuilder()
+	if text == nil || err != nil {
+		return err
 	}
-	if err != nil {
-		return nil, r.badIndex(place, sectionTokens, err)
-	}
-
-	return c, nil
+	c.text = index.NewTextIndexBuilder()
+	return text.Check()
 }
 
 // add checks a column's next block against its indexes and stored export sizes. The check ends without an error if the

@@ -42,6 +42,7 @@ func inOrder(n, goroutines int, p Profile, do making) error {
 	}
 	l.work(p, do)
 	others.Wait()
+
 	if l.panicked != nil {
 		panic(l.panicked)
 	}
@@ -50,12 +51,12 @@ func inOrder(n, goroutines int, p Profile, do making) error {
 
 // line orders the writes of columns that are encoded concurrently.
 type line struct {
-	n    int
+	n    int          // number of columns
 	next atomic.Int64 // next column to encode
 
-	mu       sync.Mutex
-	moved    sync.Cond
-	at       int // next column to write
+	mu       sync.Mutex // guards the fields below
+	moved    sync.Cond  // signaled when at changes or a column fails
+	at       int        // next column to write
 	err      error
 	panicked any
 }
@@ -67,6 +68,7 @@ func (l *line) work(p Profile, do making) {
 			l.leave(l.n, nil, x)
 		}
 	}()
+
 	m := takeMaker(p)
 	for {
 		i := int(l.next.Add(1)) - 1
@@ -74,13 +76,18 @@ func (l *line) work(p Profile, do making) {
 			makers[p].Put(m)
 			return
 		}
+
+		// Even a failed column waits for its turn, so that the first error in column order wins.
 		put, err := do(m, i)
 		if !l.enter(i) {
 			return
 		}
-		if err == nil {
-			err = put()
+		if err != nil {
+			l.leave(i+1, err, nil)
+			return
 		}
+
+		err = put()
 		l.leave(i+1, err, nil)
 		if err != nil {
 			return

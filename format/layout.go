@@ -45,13 +45,15 @@ func checkHead(b []byte) error {
 	c := cursor{b: b}
 	name := string(c.bytes(4))
 	major := c.u16()
-	_ = c.u16()
+	_ = c.u16() // any minor version is accepted
 	rows := c.u32()
 	c.zero(44)
 	sum := c.u64()
-	switch err := c.done(); {
-	case err != nil:
+
+	if err := c.done(); err != nil {
 		return corrupt("head", 0, "%w", err)
+	}
+	switch {
 	case name != magic:
 		return corrupt("head", 0, "magic is %q, expected %q", name, magic)
 	case sum != xxh3.Hash(b[:headSize-8]):
@@ -111,7 +113,7 @@ func (t trailer) append(b []byte) []byte {
 func parseTrailer(b []byte, size int64) (t trailer, err error) {
 	at := size - trailerSize
 	c := cursor{b: b}
-	t.footer = span{c.u64(), c.u64(), c.u64()}
+	t.footer = span{off: c.u64(), len: c.u64(), sum: c.u64()}
 	t.fileSize = c.u64()
 	t.required = Features(c.u64())
 	t.optional = Features(c.u64())
@@ -119,9 +121,11 @@ func parseTrailer(b []byte, size int64) (t trailer, err error) {
 	major := c.u16()
 	t.minor = c.u16()
 	sum := c.u64()
-	switch err := c.done(); {
-	case err != nil:
+
+	if err := c.done(); err != nil {
 		return t, corrupt("trailer", at, "%w", err)
+	}
+	switch {
 	case name != magic:
 		return t, corrupt("trailer", at, "magic is %q, expected %q (not a segment, or its end is missing)", name, magic)
 	case sum != xxh3.Hash(b[:trailerSize-8]):
@@ -238,10 +242,10 @@ func parseFooter(b []byte, at span) (f footer, err error) {
 	f.rows = c.u64()
 	f.columns = c.u32()
 	f.sections = c.sections(c.u32(), at.off)
-	switch err := c.done(); {
-	case err != nil:
+	if err := c.done(); err != nil {
 		return f, corrupt("footer", int64(at.off), "%w", err)
-	case f.rows > MaxBlocks*BlockRows:
+	}
+	if f.rows > MaxBlocks*BlockRows {
 		return f, corrupt("footer", int64(at.off), "%d rows exceed the limit of %d blocks", f.rows, MaxBlocks)
 	}
 	return f, nil
@@ -256,7 +260,7 @@ func (c *cursor) sections(n uint32, limit uint64) []section {
 	for i := uint32(0); i < n && c.err == nil; i++ {
 		s := section{id: sectionID(c.u16()), flags: c.u16()}
 		c.zero(4)
-		s.span = span{c.u64(), c.u64(), c.u64()}
+		s.span = span{off: c.u64(), len: c.u64(), sum: c.u64()}
 		if err := s.inside(limit); err != nil && c.err == nil {
 			c.err = fmt.Errorf("%s: %w", s.id, err)
 		}

@@ -51,7 +51,7 @@ var Recycled memory.Allocator = new(recycled)
 
 // recycled is an Arrow allocator with a buffer pool for each size class. The garbage collector empties idle pools.
 type recycled struct {
-	classes [bits.UintSize * classesPerDoubling]sync.Pool // of *byte
+	classes [bits.UintSize * classesPerDoubling]sync.Pool // each holds pointers to the first bytes of buffers
 }
 
 const classesPerDoubling = 8

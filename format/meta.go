@@ -122,8 +122,8 @@ func parseMeta(b []byte, rows int64, limit uint64, required Features) (*meta, er
 
 	for i := range m.pages {
 		z := &m.pages[i].zone
-		z.Min = c.bound(z.Min, lens[i][0])
-		z.Max = c.bound(z.Max, lens[i][1])
+		z.Min = c.bound(z.Min != nil, lens[i][0])
+		z.Max = c.bound(z.Max != nil, lens[i][1])
 	}
 
 	return m, c.done()
@@ -147,7 +147,8 @@ func (c *cursor) page(p *page) (lens [2]uint8) {
 		p.zone.Max = []byte{}
 	}
 
-	p.zone.MinExact, p.zone.MaxExact = flags&minExact != 0, flags&maxExact != 0
+	p.zone.MinExact = flags&minExact != 0
+	p.zone.MaxExact = flags&maxExact != 0
 	if c.err == nil && zoneFlags(p.zone) != flags {
 		c.err = fmt.Errorf("unknown page flags %#x", flags)
 	}
@@ -156,15 +157,19 @@ func (c *cursor) page(p *page) (lens [2]uint8) {
 }
 
 // bound reads a page's min/max bound of n bytes. It returns nil if the page has no such bound.
-func (c *cursor) bound(has []byte, n uint8) []byte {
-	switch b := c.bytes(uint64(n)); {
-	case c.err != nil:
-	case has == nil && n != 0, n > index.MaxBoundBytes:
-		c.err = fmt.Errorf("invalid min/max bound of %d bytes", n)
-	case has != nil:
-		return b
+func (c *cursor) bound(exists bool, n uint8) []byte {
+	b := c.bytes(uint64(n))
+	if c.err != nil {
+		return nil
 	}
-	return nil
+	if (!exists && n != 0) || n > index.MaxBoundBytes {
+		c.err = fmt.Errorf("invalid min/max bound of %d bytes", n)
+		return nil
+	}
+	if !exists {
+		return nil
+	}
+	return b
 }
 
 func (p page) check(rows int, limit uint64, required Features) error {

@@ -49,9 +49,9 @@ func openCopies(cache cachedSegment, m Mirrored, size int64) (*Reader, error) {
 	return nil, errors.Join(errs...)
 }
 
-// reread replaces the corrupt bytes in b with bytes from the first replica that passes the check right, and reports
-// whether it found such a replica. It reports damaged replicas to the file.
-func reread(file io.ReaderAt, b []byte, off int64, wrong error, right func([]byte) bool) bool {
+// reread replaces the corrupt bytes in b with bytes from the first replica that passes isIntact, and reports whether
+// it found such a replica. It reports damaged replicas to the file, with the error cause.
+func reread(file io.ReaderAt, b []byte, off int64, cause error, isIntact func([]byte) bool) bool {
 	m, ok := file.(Mirrored)
 	if !ok {
 		return false
@@ -60,10 +60,10 @@ func reread(file io.ReaderAt, b []byte, off int64, wrong error, right func([]byt
 		if err := readFull(oneCopy{m, n}, b, off); err != nil {
 			continue
 		}
-		if right(b) {
+		if isIntact(b) {
 			return true
 		}
-		m.Damaged(n, wrong)
+		m.Damaged(n, cause)
 	}
 	return false
 }

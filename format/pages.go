@@ -219,9 +219,8 @@ func decodePages(
 // withTypesOf returns schema s, or a copy with the arrays' actual types if DecodeUnexpanded left an array
 // dictionary-encoded or as 64-bit decimals.
 func withTypesOf(columns []arrow.Array, s *arrow.Schema) *arrow.Schema {
-	if !slices.ContainsFunc(columns, func(a arrow.Array) bool {
-		return Expanded(a.DataType()).ID() != a.DataType().ID()
-	}) {
+	isUnexpanded := func(a arrow.Array) bool { return Expanded(a.DataType()).ID() != a.DataType().ID() }
+	if !slices.ContainsFunc(columns, isUnexpanded) {
 		return s
 	}
 	fields := s.Fields()

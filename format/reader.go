@@ -27,11 +27,13 @@ type Reader struct {
 	fields  *fields
 	info    Info
 	columns directory
-	metas   []atomic.Pointer[meta]
-	budget  int64 // bytes of values that one page may decode to
+	metas   []atomic.Pointer[meta] // by directory position; nil until first use
+	budget  int64                  // bytes of values that one page may decode to
 	cache   cachedSegment
 
-	dictionaries []atomic.Pointer[weak.Pointer[codec.SharedTexts]] // by directory position, while in use
+	// dictionaries has the decoded dictionaries by directory position. The pointers are weak, so that a dictionary
+	// stays in memory only while it is cached or in use.
+	dictionaries []atomic.Pointer[weak.Pointer[codec.SharedTexts]]
 }
 
 // tailSize is the number of bytes that Open reads at once from the end of a segment file. With few columns, that covers
@@ -54,6 +56,7 @@ func openFrom(cache cachedSegment, r io.ReaderAt, size int64) (*Reader, error) {
 	if size < headSize+trailerSize {
 		return nil, corrupt("file", 0, "%d bytes are too few for a segment", size)
 	}
+
 	index := indexesOf(r)
 	t := tail{file: index, size: size, at: max(0, size-tailSize)}
 	t.bytes = make([]byte, size-t.at)
@@ -62,6 +65,7 @@ func openFrom(cache cachedSegment, r io.ReaderAt, size int64) (*Reader, error) {
 			return nil, err
 		}
 	}
+
 	s := &Reader{file: r, index: index, size: size, budget: codec.MaxPageValues, cache: cache}
 	return s, s.open(t)
 }
@@ -121,7 +125,7 @@ type tail struct {
 
 // read returns a byte range of the segment file after verifying its checksum, from the buffered file tail if possible.
 func (t tail) read(part string, s span) ([]byte, error) {
-	b := []byte(nil)
+	var b []byte
 	if int64(s.off) >= t.at {
 		b = t.bytes[int64(s.off)-t.at:][:s.len]
 	} else {
@@ -169,8 +173,11 @@ func (r *Reader) parseSection(id sectionID, b []byte) (err error) {
 	switch id {
 	case sectionSchema:
 		r.fields, err = parseFields(b)
-		if err == nil && r.fields.len() != int(r.footer.columns) {
-			err = fmt.Errorf("the schema has %d fields, but the footer records %d", r.fields.len(), r.footer.columns)
+		if err != nil {
+			return err
+		}
+		if r.fields.len() != int(r.footer.columns) {
+			return fmt.Errorf("the schema has %d fields, but the footer records %d", r.fields.len(), r.footer.columns)
 		}
 	case sectionColumns:
 		r.columns, err = parseDirectory(b, r.fields, r.trailer.footer.off)
@@ -205,6 +212,7 @@ func (r *Reader) Zone(fieldID int32, block int) (index.Zone, error) {
 			return m.pages[block].zone, nil
 		}
 	}
+
 	at, err := r.find([]int32{fieldID}, block)
 	if err != nil {
 		return index.Zone{}, err
@@ -357,9 +365,8 @@ type pageAt struct {
 
 // corruptPage returns an ErrCorrupt that names a page.
 func (r *Reader) corruptPage(p pageAt, format string, args ...any) error {
-	return corrupt(
-		fmt.Sprintf("page of column %q, block %d,", r.field(p.place).Name, p.block), int64(p.off), format, args...,
-	)
+	name := fmt.Sprintf("page of column %q, block %d,", r.field(p.place).Name, p.block)
+	return corrupt(name, int64(p.off), format, args...)
 }
 
 // checkPage verifies the checksum of a page.
@@ -386,22 +393,33 @@ func (r *Reader) decode(mem memory.Allocator, p pageAt, b []byte) (arrow.Array, 
 	return r.decodeChecked(mem, p, shared, b)
 }
 
+// decodeChecked decodes a page whose checksum has been verified.
 func (r *Reader) decodeChecked(
 	mem memory.Allocator, p pageAt, shared *codec.SharedTexts, b []byte,
 ) (arrow.Array, error) {
 	if p.isFramed() {
 		return r.decodeFramed(p, b)
 	}
-	typ, nullable := r.typeOf(p.place)
+
+	typ, _ := r.typeOf(p.place)
 	a, d, err := decodePage(mem, b, shared, typ, int(p.zone.Rows), r.budget)
 	if err != nil {
 		return nil, r.corruptPage(p, "%w", err)
 	}
-	used := d.Used()
-	if nulls := int64(a.NullN()); nulls != p.zone.Nulls || (nulls > 0 && !nullable) || used != p.encodings {
+	if err := r.checkAgainstMeta(p, int64(a.NullN()), d.Used()); err != nil {
 		a.Release()
-		return nil, r.corruptPage(p, "the page has %d nulls and encodings %v, but the column meta records %d and %v",
-			nulls, used.List(), p.zone.Nulls, p.encodings.List())
+		return nil, err
 	}
 	return a, nil
+}
+
+// checkAgainstMeta compares the null count and the encodings that were found in a page with the column's metadata.
+func (r *Reader) checkAgainstMeta(p pageAt, nulls int64, used codec.Set) error {
+	_, nullable := r.typeOf(p.place)
+	hasForbiddenNulls := nulls > 0 && !nullable
+	if nulls != p.zone.Nulls || hasForbiddenNulls || used != p.encodings {
+		return r.corruptPage(p, "the page has %d nulls and encodings %v, but the column meta records %d and %v",
+			nulls, used.List(), p.zone.Nulls, p.encodings.List())
+	}
+	return nil
 }

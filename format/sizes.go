@@ -55,7 +55,9 @@ func (l LeafSize) bounds(t arrow.DataType, depth, blocks int) schema.FileBounds 
 		inParquet += l.Values * max(4, width)
 		inArrow += l.Entries * width
 	case l.Distinct.Values > 0:
-		inParquet += 4*l.Distinct.Values + l.Distinct.Bytes + l.Values*bits.Len(uint(l.Distinct.Values))/8
+		dictionaryBytes := 4*l.Distinct.Values + l.Distinct.Bytes
+		codeBits := bits.Len(uint(l.Distinct.Values))
+		inParquet += dictionaryBytes + l.Values*codeBits/8
 	default:
 		inParquet += 4*l.Values + l.Bytes
 	}
@@ -65,7 +67,9 @@ func (l LeafSize) bounds(t arrow.DataType, depth, blocks int) schema.FileBounds 
 // BoundsOf returns a text or nested column's maximum size in Parquet and Arrow exports, if each leaf column has the
 // total size l across all blocks.
 func BoundsOf(t arrow.DataType, l LeafSize, blocks int) (sum schema.FileBounds) {
-	schema.EachLeaf(t, func(leaf arrow.DataType, depth int) { sum = sum.Plus(l.bounds(leaf, depth, blocks)) })
+	schema.EachLeaf(t, func(leaf arrow.DataType, depth int) {
+		sum = sum.Plus(l.bounds(leaf, depth, blocks))
+	})
 	return sum
 }
 
@@ -185,7 +189,8 @@ func parseSizes(b []byte, blocks, leaves int) ([]Sizes, error) {
 	c := cursor{b: b}
 	stored := int(c.u32())
 	c.zero(4)
-	if c.err == nil && (stored != leaves || len(c.b) != blocks*(2*8+leaves*5*4)) {
+	bytesPerBlock := 2*8 + leaves*5*4 // see appendSizes
+	if c.err == nil && (stored != leaves || len(c.b) != blocks*bytesPerBlock) {
 		return nil, fmt.Errorf(
 			"the size section has %d bytes for %d leaf columns; expected %d leaf columns and %d blocks",
 			len(c.b), stored, leaves, blocks)

@@ -47,7 +47,8 @@ func (t *TextIndex) FindStem(
 	stem string, prefix []byte, hasStem func(term []byte) bool,
 ) (lists []index.PostingList, _ error) {
 	key := xxh3.HashStringSeed(stem, uint64(t.place)) | 1<<63 // no part of a file has such an offset
-	if known, ok := t.r.cache.get(key).(*variants); ok && known.place == t.place && known.stem == stem {
+	known, ok := t.r.cache.get(key).(*variants)
+	if ok && known.place == t.place && known.stem == stem { // the key is a hash, which may collide
 		for _, term := range known.terms {
 			found, err := t.Find(term)
 			if err != nil {
@@ -66,10 +67,11 @@ func (t *TextIndex) FindStem(
 		}
 		return isVariant
 	})
-	if err == nil {
-		t.r.cache.put(key, found, (1+len(found.terms))*index.MaxTokenBytes)
+	if err != nil {
+		return lists, t.wrap(err)
 	}
-	return lists, t.wrap(err)
+	t.r.cache.put(key, found, (1+len(found.terms))*index.MaxTokenBytes)
+	return lists, nil
 }
 
 // Postings calls index.TextIndex.Postings.

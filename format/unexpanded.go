@@ -14,8 +14,9 @@ import (
 // DecodeUnexpanded is DecodePages for a caller that would re-encode the values anyway. It keeps two kinds of columns in
 // their compact form:
 //
-//	string, binary    an *array.Dictionary with uint16 codes, if the page has codes. Some of its values may have no row.
-//	decimal(p, s)     an *array.Decimal64, if p is at most 18, and s is from 0 to p
+//   - A string or binary column is an *array.Dictionary with uint16 codes, if the page has codes. Some of its values
+//     may have no row.
+//   - A decimal(p, s) column is an *array.Decimal64, if p is at most 18, and s is from 0 to p.
 //
 // So the schema of the batch may differ from s, and from block to block. [Expanded] gives the types of s. The expanded
 // text of all rows counts toward the budget, because the caller will write it. Short text may count with up to 16 bytes
@@ -45,10 +46,11 @@ func (c columnReader) unexpanded(t arrow.DataType, n int) (*array.Data, error) {
 	}
 
 	d, isDecimal := t.(*arrow.Decimal128Type)
+	fitsDecimal64 := isDecimal && 0 <= d.Scale && d.Scale <= d.Precision && d.Precision <= 18
 	switch {
 	case isText(t) && c.NextHasCodes():
 		return c.coded(t, n, validity, nulls)
-	case isDecimal && 0 <= d.Scale && d.Scale <= d.Precision && d.Precision <= 18 && c.NextIsNarrow():
+	case fitsDecimal64 && c.NextIsNarrow():
 		return c.narrow(d, n, validity, nulls)
 	}
 	return c.values(t, n, validity, nulls)
@@ -62,9 +64,8 @@ func (c columnReader) narrow(t *arrow.Decimal128Type, n int, validity *memory.Bu
 	if err := c.GetNarrow(wordsOf[uint64](b)); err != nil {
 		return nil, err
 	}
-	return owned(
-		&arrow.Decimal64Type{Precision: t.Precision, Scale: t.Scale}, n, []*memory.Buffer{validity, b}, nil, nulls,
-	), nil
+	narrowType := &arrow.Decimal64Type{Precision: t.Precision, Scale: t.Scale}
+	return owned(narrowType, n, []*memory.Buffer{validity, b}, nil, nulls), nil
 }
 
 func (c columnReader) coded(t arrow.DataType, n int, validity *memory.Buffer, nulls int) (*array.Data, error) {
@@ -86,30 +87,21 @@ func (c columnReader) coded(t arrow.DataType, n int, validity *memory.Buffer, nu
 	if err != nil {
 		return nil, err
 	}
+	indices := wordsOf[uint16](b)
 	for k := range vectors {
-		codes.ReadCodes((*[kern.Vector]uint16)(wordsOf[uint16](b)[k*kern.Vector:]), k, 0)
+		codes.ReadCodes((*[kern.Vector]uint16)(indices[k*kern.Vector:]), k, 0)
 	}
-	if err := c.Spend(values.MaxSizeOf(wordsOf[uint16](b)[:n])); err != nil {
+	if err := c.Spend(values.MaxSizeOf(indices[:n])); err != nil {
 		return nil, err
 	}
 
-	dictionary := owned(
-		t,
-		distinct,
-		[]*memory.Buffer{
-			nil, memory.NewBufferBytes(arrow.GetBytes(values.Offsets)), memory.NewBufferBytes(values.Data),
-		},
-		nil,
-		0,
-	)
+	valueOffsets := memory.NewBufferBytes(arrow.GetBytes(values.Offsets))
+	valueBytes := memory.NewBufferBytes(values.Data)
+	dictionary := owned(t, distinct, []*memory.Buffer{nil, valueOffsets, valueBytes}, nil, 0)
 	defer dictionary.Release()
-	data := owned(
-		&arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Uint16, ValueType: t},
-		n,
-		[]*memory.Buffer{validity, b},
-		nil,
-		nulls,
-	)
+
+	codedType := &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Uint16, ValueType: t}
+	data := owned(codedType, n, []*memory.Buffer{validity, b}, nil, nulls)
 	data.SetDictionary(dictionary)
 	return data, nil
 }

@@ -38,6 +38,7 @@ func vectorsOf(a arrow.Array) [][]float32 {
 // makeVectors indexes the pending rows of vector column i, and returns the function that writes their page.
 func (w *Writer) makeVectors(i int) (put func() error, _ error) {
 	f := w.schema.Fields[i]
+	dimensions := schema.Dimensions(f.Type)
 	var vectors [][]float32
 	var sizes Sizes
 	for _, part := range w.pending[i] {
@@ -45,17 +46,17 @@ func (w *Writer) makeVectors(i int) (put func() error, _ error) {
 			return nil, fmt.Errorf("column %q: %w", f.Name, err)
 		}
 		vectors = append(vectors, vectorsOf(part)...)
-		sizes = sizes.plusVectors(part, schema.Dimensions(f.Type))
+		sizes = sizes.plusVectors(part, dimensions)
 	}
 	w.sizes[i] = append(w.sizes[i], sizes)
 
 	if w.indexes[i] == nil {
-		w.indexes[i] = &columnIndexes{
-			hasVectors: w.waiting >= w.opts.indexRows() && schema.Dimensions(f.Type) >= ivf.MinDimensions,
-		}
+		worthIndexing := w.waiting >= w.opts.indexRows() && dimensions >= ivf.MinDimensions
+		w.indexes[i] = &columnIndexes{hasVectors: worthIndexing}
 	}
 	if c := w.indexes[i]; c.hasVectors {
-		c.vectors = ivf.Build(vectors, schema.Dimensions(f.Type), w.opts.Profile != ProfileFast).Append(c.vectors)
+		clustered := w.opts.Profile != ProfileFast
+		c.vectors = ivf.Build(vectors, dimensions, clustered).Append(c.vectors)
 	}
 	return func() error { return w.putVectors(i, vectors) }, nil
 }
@@ -101,9 +102,9 @@ func vectorData(t arrow.DataType, validity *memory.Buffer, nulls int, offsets []
 	for i, at := range offsets {
 		starts[i] = at / 4
 	}
-	elements := array.NewData(
-		arrow.PrimitiveTypes.Float32, len(values)/4, []*memory.Buffer{nil, memory.NewBufferBytes(values)}, nil, 0, 0,
-	)
+
+	elementBuffers := []*memory.Buffer{nil, memory.NewBufferBytes(values)}
+	elements := array.NewData(arrow.PrimitiveTypes.Float32, len(values)/4, elementBuffers, nil, 0, 0)
 	buffers := []*memory.Buffer{validity, memory.NewBufferBytes(arrow.GetBytes(starts))}
 	return array.NewListData(array.NewData(t, len(offsets)-1, buffers, []arrow.ArrayData{elements}, nulls, 0))
 }
@@ -146,6 +147,7 @@ func (c *Column) Vectors(ctx context.Context) (ivf.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	buffer := make([]byte, x.frameSize)
 	return func(rows []int32, visit func(int32, []float32)) error {
 		for _, row := range rows {

@@ -119,16 +119,13 @@ func (r *Reader) verifyHead() error {
 // verifyGaps verifies that each page, section or other part of a segment file starts at the first offset that its
 // alignment allows, and that the padding is zero.
 func (r *Reader) verifyGaps(parts []part) error {
+	last := part{span: span{off: uint64(r.size - trailerSize)}, name: "trailer", align: partAlign}
 	end := int64(headSize)
-	for _, p := range append(parts, part{
-		span:  span{off: uint64(r.size - trailerSize)},
-		name:  "trailer",
-		align: partAlign,
-	}) {
-		if int64(p.off) != alignUp(end, p.align) {
-			return corrupt(p.name, int64(p.off), "expected at byte %d: parts overlap, or bytes belong to no part",
-				alignUp(end, p.align))
+	for _, p := range append(parts, last) {
+		if want := alignUp(end, p.align); int64(p.off) != want {
+			return corrupt(p.name, int64(p.off), "expected at byte %d: parts overlap, or bytes belong to no part", want)
 		}
+
 		gap := make([]byte, int64(p.off)-end)
 		if len(gap) > 0 {
 			if err := readFull(r.file, gap, end); err != nil {
@@ -157,8 +154,8 @@ func (r *Reader) verifyPart(ctx context.Context, p part, checks []*indexCheck) e
 	if err != nil {
 		return err
 	}
-
 	defer a.Release()
+
 	if c := checks[p.place]; c != nil {
 		if err := c.add(p.block, a); err != nil {
 			return r.badIndex(p.place, sectionValues, err)

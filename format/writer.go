@@ -111,9 +111,9 @@ type Writer struct {
 	indexes      []*columnIndexes // by column
 	valuesHeld   int64            // bytes held by value directories
 	unlisted     []bool           // by column, after Close: it has no value directory
-	memory       []codec.Memory   // by column
-	used         codec.Set
-	stream       *framer // the current page of Options.Streamed; nil between blocks
+	memory       []codec.Memory   // by column: encoding choices of the earlier blocks
+	used         codec.Set        // encodings written so far, which the trailer declares
+	stream       *framer          // the current page of Options.Streamed; nil between blocks
 	err          error
 
 	dictionaries []*codec.SharedBuilder // by column; nil unless it is text
@@ -142,7 +142,7 @@ func (o *output) align(n int64) { o.write(make([]byte, alignUp(o.at, n)-o.at)) }
 // put writes b to the segment file at the next multiple of align, and returns its byte range and checksum.
 func (o *output) put(b []byte, align int64) span {
 	o.align(align)
-	s := span{uint64(o.at), uint64(len(b)), xxh3.Hash(b)}
+	s := span{off: uint64(o.at), len: uint64(len(b)), sum: xxh3.Hash(b)}
 	o.write(b)
 	return s
 }
@@ -153,15 +153,23 @@ func NewWriter(w io.Writer, s *schema.Schema, info Info, opts Options) (*Writer,
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
-	sw := &Writer{
-		out: output{w: w}, schema: s, info: info,
-		pending: make([][]arrow.Array, len(s.Fields)), metas: make([]meta, len(s.Fields)),
-		memory:  opts.Choices.clone(len(s.Fields)),
-		indexes: make([]*columnIndexes, len(s.Fields)), unlisted: make([]bool, len(s.Fields)), opts: opts,
-		dictionaries: newDictionaries(s), sizes: make([][]Sizes, len(s.Fields)),
-	}
 	if err := opts.check(s); err != nil {
 		return nil, err
+	}
+
+	columns := len(s.Fields)
+	sw := &Writer{
+		out:          output{w: w},
+		schema:       s,
+		info:         info,
+		opts:         opts,
+		pending:      make([][]arrow.Array, columns),
+		metas:        make([]meta, columns),
+		indexes:      make([]*columnIndexes, columns),
+		unlisted:     make([]bool, columns),
+		memory:       opts.Choices.clone(columns),
+		dictionaries: newDictionaries(s),
+		sizes:        make([][]Sizes, columns),
 	}
 	sw.out.write(appendHead(nil))
 	return sw, sw.out.err
@@ -172,9 +180,10 @@ func NewWriter(w io.Writer, s *schema.Schema, info Info, opts Options) (*Writer,
 // error. The Writer retains the arrays until their block is complete, so
 // callers must not change them until then.
 func (w *Writer) Write(batch arrow.RecordBatch) error {
-	if w.err == nil {
-		w.err = w.add(batch)
+	if w.err != nil {
+		return w.err
 	}
+	w.err = w.add(batch)
 	return w.err
 }
 
@@ -254,26 +263,32 @@ func (w *Writer) writeBlock() error {
 		}
 		w.stream = nil
 	}
-	err := inOrder(len(w.pending), w.goroutines(w.waiting), w.opts.Profile,
-		func(m *maker, i int) (func() error, error) {
-			if w.schema.Fields[i].ID == w.opts.Streamed {
-				return func() error { return nil }, nil
-			}
-			if schema.Dimensions(w.schema.Fields[i].Type) > 0 {
-				return w.makeVectors(i)
-			}
-			if w.hasLargeValues(i) {
-				return func() error { return w.putFramed(i) }, nil
-			}
-			if err := w.makePage(m, i); err != nil {
-				return nil, fmt.Errorf("column %q, rows from %d: %w", w.schema.Fields[i].Name, w.rows, err)
-			}
-			return func() error { return w.putPage(m, i) }, nil
-		})
+
+	err := inOrder(len(w.pending), w.goroutines(w.waiting), w.opts.Profile, w.encodeColumn)
 	w.rows += int64(w.waiting)
 	w.waiting = 0
 	w.waitingBytes = 0
 	return err
+}
+
+// encodeColumn encodes the pending rows of column i, and returns the function that writes their page. It runs
+// concurrently with other columns, so only put may change state that the columns share.
+func (w *Writer) encodeColumn(m *maker, i int) (put func() error, _ error) {
+	f := w.schema.Fields[i]
+	if f.ID == w.opts.Streamed { // the page is already written
+		return func() error { return nil }, nil
+	}
+	if schema.Dimensions(f.Type) > 0 {
+		return w.makeVectors(i)
+	}
+	if w.hasLargeValues(i) {
+		return func() error { return w.putFramed(i) }, nil
+	}
+
+	if err := w.makePage(m, i); err != nil {
+		return nil, fmt.Errorf("column %q, rows from %d: %w", f.Name, w.rows, err)
+	}
+	return func() error { return w.putPage(m, i) }, nil
 }
 
 // Rows returns the number of rows passed to Write so far.
@@ -328,7 +343,11 @@ func (w *Writer) makePage(m *maker, i int) error {
 	m.page, p.encodings = m.encoder.Page(m.page[:0])
 	p.len = uint64(len(m.page))
 	w.metas[i].pages = append(w.metas[i].pages, p)
-	w.metas[i].pages[len(w.metas[i].pages)-1].zone = w.index(&m.scratch, i, col)
+
+	// The size limits of the indexes depend on the column's pages, including this one.
+	block := len(w.metas[i].pages) - 1
+	w.metas[i].pages[block].zone = w.index(&m.scratch, i, col)
+
 	release(w.pending[i])
 	w.pending[i] = w.pending[i][:0]
 	return nil
@@ -360,18 +379,10 @@ func release(arrays []arrow.Array) {
 // Close writes the rest of the file: the last block, column metadata, sections, footer and trailer. A file without them
 // is not a valid segment. Close neither closes nor syncs the io.Writer.
 func (w *Writer) Close() (Summary, error) {
-	if w.err == nil && w.waiting > 0 {
-		w.err = w.writeBlock()
+	if w.err != nil {
+		return Summary{}, w.err
 	}
-	if w.err == nil {
-		w.putDictionaries()
-		w.err = w.putIndexes()
-		w.putSizes()
-	}
-	if w.err == nil {
-		w.finish()
-		w.err = w.out.err
-	}
+	w.err = w.writeRemainder()
 	if w.err != nil {
 		return Summary{}, w.err
 	}
@@ -380,10 +391,29 @@ func (w *Writer) Close() (Summary, error) {
 	return w.summary(), nil
 }
 
+// writeRemainder writes everything that follows the last full block.
+func (w *Writer) writeRemainder() error {
+	if w.waiting > 0 {
+		if err := w.writeBlock(); err != nil {
+			return err
+		}
+	}
+
+	w.putDictionaries()
+	if err := w.putIndexes(); err != nil {
+		return err
+	}
+	w.putSizes()
+	w.finish()
+	return w.out.err
+}
+
+// finish writes the column metas, the file-level sections, the footer and the trailer.
 func (w *Writer) finish() {
 	columns := make([]column, len(w.metas))
 	for i, m := range w.metas {
-		columns[i] = column{w.schema.Fields[i].ID, uint32(i), w.out.put(m.append(nil), partAlign)}
+		written := w.out.put(m.append(nil), partAlign)
+		columns[i] = column{fieldID: w.schema.Fields[i].ID, position: uint32(i), meta: written}
 	}
 
 	slices.SortFunc(columns, func(a, b column) int { return int(a.fieldID) - int(b.fieldID) })
@@ -392,11 +422,13 @@ func (w *Writer) finish() {
 		directory = appendColumn(directory, c)
 	}
 
-	foot := footer{rows: uint64(w.rows), columns: uint32(len(columns)), sections: []section{
+	sections := []section{
 		{id: sectionSchema, flags: mustKnow, span: w.out.put(appendSchema(nil, w.schema), partAlign)},
 		{id: sectionColumns, flags: mustKnow, span: w.out.put(directory, partAlign)},
 		{id: sectionInfo, flags: mustKnow, span: w.out.put(appendInfo(nil, w.info), partAlign)},
-	}}
+	}
+	foot := footer{rows: uint64(w.rows), columns: uint32(len(columns)), sections: sections}
+
 	end := trailer{required: Features(w.used), minor: Minor}
 	end.footer = w.out.put(foot.append(nil), partAlign)
 	w.out.align(partAlign)

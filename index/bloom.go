@@ -34,7 +34,8 @@ func bloomBlocks(n int) uint64 {
 	return max(1, uint64(math.Ceil(bits/(8*bloomBlockBytes))))
 }
 
-func bloomBlock(hash, blocks uint64) uint64 { return hash >> 32 * blocks >> 32 }
+// bloomBlock maps the high half of a hash to one of the filter's blocks, without a division.
+func bloomBlock(hash, blocks uint64) uint64 { return ((hash >> 32) * blocks) >> 32 }
 
 // bloomBit returns the bit that a hash sets in word i of its Bloom filter block.
 func bloomBit(hash uint64, i int) uint32 { return 1 << (uint32(hash) * bloomSalt[i] >> 27) }
@@ -79,13 +80,16 @@ func OpenBloom(read ReadFunc, size uint64) (*Bloom, error) {
 	if p == nil || err != nil {
 		return nil, err
 	}
+
 	f := &Bloom{p, uint64(c.u32())}
 	c.zero(4)
 	if err := c.done(); err != nil {
 		return nil, err
 	}
-	if f.blocks == 0 || p.n != int((f.blocks+bloomPageBlocks-1)/bloomPageBlocks) ||
-		p.end(p.n-1) != f.blocks*bloomBlockBytes {
+
+	wantPages := int((f.blocks + bloomPageBlocks - 1) / bloomPageBlocks)
+	wantBytes := f.blocks * bloomBlockBytes
+	if f.blocks == 0 || p.n != wantPages || p.end(p.n-1) != wantBytes {
 		return nil, fmt.Errorf("invalid Bloom filter: %d blocks in %d pages", f.blocks, p.n)
 	}
 	return f, nil
@@ -106,6 +110,7 @@ func (f *Bloom) MayHold(hash uint64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	at := block % bloomPageBlocks * bloomBlockBytes
 	if at+bloomBlockBytes > uint64(len(page)) {
 		return false, fmt.Errorf("block %d of the Bloom filter is beyond the end of its page", block)

@@ -78,7 +78,8 @@ func boundsOf(z Zone, t arrow.DataType) arrow.Array {
 		}
 	}
 
-	return array.MakeFromData(array.NewData(t, 2, []*memory.Buffer{nil, memory.NewBufferBytes(values)}, nil, 0, 0))
+	buffers := []*memory.Buffer{nil, memory.NewBufferBytes(values)}
+	return array.MakeFromData(array.NewData(t, 2, buffers, nil, 0, 0))
 }
 
 // WithoutFields returns filter p with each comparison on the selected fields replaced by an Opaque leaf, which indexes

@@ -160,7 +160,7 @@ const guessSlots = 1 << 14
 // coder is a hash table that assigns dictionary codes to distinct values, nulls included, in the order of their first
 // appearance.
 type coder struct {
-	slots []uint32 // code + 1, found by hash; a power of two
+	slots []uint32 // code + 1, found by hash; the length is a power of two
 	words []uint64 // by code: the key as a number, the low half of a decimal, or the hash of a key
 	highs []int64  // by code: the high half of a decimal, if keys are decimals
 	keys  [][]byte // by code, if keys are bytes
@@ -310,17 +310,20 @@ func (c *coder) sorted(t arrow.DataType) (codes []uint32, keys [][]byte) {
 func (c *coder) order(t arrow.DataType) (compare func(a, b uint32) int, appendKey func([]byte, uint32) []byte) {
 	switch {
 	case t.ID() == arrow.DECIMAL128:
-		return func(a, b uint32) int {
-				return cmp.Or(cmp.Compare(c.highs[a], c.highs[b]), cmp.Compare(c.words[a], c.words[b]))
-			}, func(b []byte, code uint32) []byte {
-				return binary.BigEndian.AppendUint64(IntKey(b, c.highs[code]), c.words[code])
-			}
+		compare = func(a, b uint32) int {
+			return cmp.Or(cmp.Compare(c.highs[a], c.highs[b]), cmp.Compare(c.words[a], c.words[b]))
+		}
+		appendKey = func(b []byte, code uint32) []byte {
+			return binary.BigEndian.AppendUint64(IntKey(b, c.highs[code]), c.words[code])
+		}
 	case isWord(t):
-		return func(a, b uint32) int { return cmp.Compare(c.words[a], c.words[b]) },
-			func(b []byte, code uint32) []byte { return appendWordKey(b, c.words[code], t) }
+		compare = func(a, b uint32) int { return cmp.Compare(c.words[a], c.words[b]) }
+		appendKey = func(b []byte, code uint32) []byte { return appendWordKey(b, c.words[code], t) }
+	default:
+		compare = func(a, b uint32) int { return bytes.Compare(c.keys[a], c.keys[b]) }
+		appendKey = func(b []byte, code uint32) []byte { return append(b, c.keys[code]...) }
 	}
-	return func(a, b uint32) int { return bytes.Compare(c.keys[a], c.keys[b]) },
-		func(b []byte, code uint32) []byte { return append(b, c.keys[code]...) }
+	return compare, appendKey
 }
 
 // isWord reports whether the index keys of type t fit in a uint64 (see appendWords).

@@ -34,7 +34,8 @@ func NewLengths(lengths []uint64) Lengths {
 func (l Lengths) page() []byte {
 	b := le.AppendUint32(nil, uint32(l.total.Documents))
 	b = le.AppendUint64(b, uint64(l.total.Tokens))
-	return append(append(b, byte(l.packed.width)), l.packed.b...)
+	b = append(b, byte(l.packed.width))
+	return append(b, l.packed.b...)
 }
 
 // Lengths reads the lengths of a block's rows.
@@ -44,7 +45,9 @@ func (x *TextIndex) Lengths(block int) (Lengths, error) {
 		return Lengths{}, err
 	}
 	c := cursor{b: b}
-	l := Lengths{total: TextTotals{int64(c.u32()), int64(c.u64())}, rows: x.blockRows(block)}
+	l := Lengths{rows: x.blockRows(block)}
+	l.total.Documents = int64(c.u32())
+	l.total.Tokens = int64(c.u64())
 	l.packed = c.packed(l.rows, c.width())
 	return l, c.done()
 }

@@ -47,12 +47,16 @@ func OpenLocator(read ReadFunc, size uint64, rows int64) (*Locator, error) {
 	if p == nil || err != nil {
 		return nil, err
 	}
+
 	l := &Locator{pages: p, entries: c.u64(), rows: c.u64(), bits: uint(c.u8()), width: c.width()}
 	c.zero(6)
 	if err := c.done(); err != nil {
 		return nil, err
 	}
-	if l.bits > locatorBitsMost || p.n != 1<<l.bits || l.rows != uint64(rows) || l.entries > l.rows {
+
+	pagesMatch := l.bits <= locatorBitsMost && p.n == 1<<l.bits
+	rowsMatch := l.rows == uint64(rows) && l.entries <= l.rows
+	if !pagesMatch || !rowsMatch {
 		return nil, fmt.Errorf("the lookup index has %d entries for %d rows in %d pages; the segment has %d rows",
 			l.entries, l.rows, p.n, rows)
 	}
@@ -177,10 +181,11 @@ func ProbeLookup(leaf *Pred, filter *Bloom, locator *Locator) (Probe, error) {
 	for _, key := range leaf.Keys {
 		hash := HashKey(key)
 		if filter != nil {
-			switch may, err := filter.MayHold(hash); {
-			case err != nil:
+			mayHold, err := filter.MayHold(hash)
+			if err != nil {
 				return nil, err
-			case !may:
+			}
+			if !mayHold {
 				continue
 			}
 		}
@@ -206,6 +211,7 @@ func (s someRows) Block(block int, m *Mask) (Match, error) {
 		}
 		return 1
 	})
+
 	found := NoRow
 	for ; at < len(s) && uint64(s[at]) < first+BlockRows; at++ {
 		if found == NoRow {

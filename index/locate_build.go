@@ -175,10 +175,11 @@ func newLocatorWriter(l *LookupBuilder) *locatorWriter {
 	fields := le.AppendUint64(nil, uint64(l.entries))
 	fields = le.AppendUint64(fields, l.rows)
 	fields = append(fields, byte(w.pageBits), byte(w.width), 0, 0, 0, 0, 0, 0)
+
 	const spare = 4*locatorParts + 1 // per page: the part ends, and a partial byte
-	w.pages = newPagesWriter(
-		fields, 1<<w.pageBits, packedBytes(l.entries, locatorKept+w.width)+spare<<w.pageBits+packedSpare,
-	)
+	pageCount := 1 << w.pageBits
+	entryBytes := packedBytes(l.entries, locatorKept+w.width)
+	w.pages = newPagesWriter(fields, pageCount, entryBytes+spare*pageCount+packedSpare)
 	return w
 }
 
@@ -186,7 +187,8 @@ func newLocatorWriter(l *LookupBuilder) *locatorWriter {
 func (w *locatorWriter) writePages() {
 	order, starts := w.byPage()
 	for i, start := range starts[:len(starts)-1] {
-		w.writePage(w.sorter.sort(w.from, order[start:starts[i+1]], w.pageBits))
+		entries := order[start:starts[i+1]]
+		w.writePage(w.sorter.sort(w.from, entries, w.pageBits))
 		w.pages.endPage()
 	}
 }

@@ -31,8 +31,8 @@ type ReadFunc func(off, n uint64, check func([]byte) error) ([]byte, error)
 // times, then call finish.
 type pagesWriter struct {
 	b    []byte
-	head int // bytes
-	n    int // pages ended
+	head int // size of the header in bytes
+	n    int // number of finished pages
 }
 
 // newPagesWriter starts an index section of n pages with the given header fields. room is the expected total page size
@@ -85,13 +85,13 @@ func pagesOf(fields []byte, pages [][]byte) []byte {
 // ReadFunc is.
 type pages struct {
 	read  ReadFunc
-	head  uint64 // bytes
-	n     int
-	table []byte
+	head  uint64 // size of the header in bytes
+	n     int    // number of pages
+	table []byte // end offset and checksum of each page
 }
 
 // openPages reads and verifies the header of a paged index section of size bytes, and returns a cursor over the header
-// fields. For an unknown version, pages is nil.
+// fields. For an unknown version, the reader is nil.
 func openPages(read ReadFunc, size uint64) (*pages, *cursor, error) {
 	b, err := read(0, min(size, firstRead), nil)
 	if err != nil {
@@ -122,7 +122,8 @@ func openPages(read ReadFunc, size uint64) (*pages, *cursor, error) {
 
 	c.zero(2)
 	fields := uint64(c.u32())
-	if c.err == nil && p.head != pagesFixed+fields+pageEntry*uint64(p.n)+8 {
+	wantHead := pagesFixed + fields + pageEntry*uint64(p.n) + 8
+	if p.head != wantHead {
 		c.fail("an index header of %d bytes does not match %d bytes of fields and %d pages", p.head, fields, p.n)
 	}
 	if c.err != nil {

@@ -83,6 +83,7 @@ func (p *Postings) Repeated(w int) (rows uint64) {
 	}
 	at := p.first + int(p.ranks[w])
 	for word := p.Rows[w]; word != 0 && p.repeats.width > 0; word &= word - 1 {
+		// word&-word is the next row's bit. The shift gives all ones if the term repeats there, without a branch.
 		rows |= word & -word & uint64(int64(-p.repeats.at(at))>>63)
 		at++
 	}
@@ -115,18 +116,28 @@ func (m *Mask) All(yield func(int) bool) {
 }
 
 // Postings decodes one block of the lists, which come from Find, as if they were the list of a single term.
+// After an error, the contents of into are undefined.
 func (x *TextIndex) Postings(lists []PostingList, block int, into *Postings) error {
 	if len(lists) < 2 {
 		return x.merged(lists, block, into)
 	}
-	lists = slices.SortedFunc(slices.Values(lists), func(a, b PostingList) int { return cmp.Compare(a.count, b.count) })
+
+	// The longest list keeps its own frequencies, so that only the shorter ones are copied.
+	byCount := func(a, b PostingList) int { return cmp.Compare(a.count, b.count) }
+	lists = slices.SortedFunc(slices.Values(lists), byCount)
 	last := len(lists) - 1
 	into.parts = slices.Grow(into.parts[:0], 2)[:2]
-	err := cmp.Or(x.decode(lists[last], block, &into.parts[0]), x.merged(lists[:last], block, &into.parts[1]))
+	if err := x.decode(lists[last], block, &into.parts[0]); err != nil {
+		return err
+	}
+	if err := x.merged(lists[:last], block, &into.parts[1]); err != nil {
+		return err
+	}
+
 	for i := range into.Rows {
 		into.Rows[i] = into.parts[0].Rows[i] | into.parts[1].Rows[i]
 	}
-	return err
+	return nil
 }
 
 // merged is like Postings, and copies all frequencies into one list.
@@ -135,8 +146,11 @@ func (x *TextIndex) merged(lists []PostingList, block int, into *Postings) error
 		into.Set(nil)
 		return nil
 	}
-	if err := x.decode(lists[0], block, into); err != nil || len(lists) == 1 {
+	if err := x.decode(lists[0], block, into); err != nil {
 		return err
+	}
+	if len(lists) == 1 {
+		return nil
 	}
 
 	var other Postings
@@ -157,12 +171,16 @@ func (x *TextIndex) decode(list PostingList, block int, into *Postings) (err err
 	} else {
 		first, n, err = x.addListed(list, block, &into.Rows)
 	}
-	if err == nil && uint64(first+n) > list.count {
-		err = fmt.Errorf("a posting list has more than %d rows", list.count)
+	if err != nil {
+		return err
 	}
+	if uint64(first+n) > list.count {
+		return fmt.Errorf("a posting list has more than %d rows", list.count)
+	}
+
 	into.Rows.trim(x.blockRows(block))
 	into.setRepeats(first, list.repeats)
-	return err
+	return nil
 }
 
 // addListed is like addRowsAt for packed row ids.
@@ -170,6 +188,7 @@ func (x *TextIndex) addListed(list PostingList, block int, m *Mask) (before, n i
 	ids := packedUints{list.data, x.width}
 	start := uint64(block) * BlockRows
 	before = sort.Search(int(list.count), func(i int) bool { return ids.at(i) >= start })
+
 	for next := start; before+n < int(list.count); n++ {
 		id := ids.at(before + n)
 		if id >= start+BlockRows {

@@ -122,13 +122,19 @@ func negate(o outcomes) outcomes {
 
 // both evaluates a AND b in three-valued logic.
 func both(a, b outcomes) outcomes {
-	out := a & b & canTrue
-	out |= (a | b) & canFalse
-	if (a&canNull != 0 && b&(canNull|canTrue) != 0) || (b&canNull != 0 && a&(canNull|canTrue) != 0) {
-		out |= canNull
-	}
 	if a == 0 || b == 0 {
 		return 0 // no rows, no outcome
+	}
+
+	out := a & b & canTrue
+	out |= (a | b) & canFalse
+
+	// The result is null if one side is null and the other is not false.
+	const notFalse = canNull | canTrue
+	nullFromA := a&canNull != 0 && b&notFalse != 0
+	nullFromB := b&canNull != 0 && a&notFalse != 0
+	if nullFromA || nullFromB {
+		out |= canNull
 	}
 	return out
 }
@@ -162,30 +168,32 @@ func compareZone(p *Pred, z Zone) outcomes {
 	case Within:
 		lo := p.Keys[0]
 		hi := p.Keys[1]
-		return split((above(z, lo) || reaches(z, lo)) && below(z, hi), below(z, lo) || above(z, hi) || reaches(z, hi))
+		mayBeInside := mayHaveAtLeast(z, lo) && below(z, hi)
+		mayBeOutside := below(z, lo) || mayHaveAtLeast(z, hi)
+		return split(mayBeInside, mayBeOutside)
 	case Eq, In:
 		return among(p.Keys, z)
 	case Ne:
 		return negate(among(p.Keys, z))
 	case Lt:
-		return split(below(z, p.Keys[0]), above(z, p.Keys[0]) || reaches(z, p.Keys[0]))
+		return split(below(z, p.Keys[0]), mayHaveAtLeast(z, p.Keys[0]))
 	case Ge:
-		return split(above(z, p.Keys[0]) || reaches(z, p.Keys[0]), below(z, p.Keys[0]))
+		return split(mayHaveAtLeast(z, p.Keys[0]), below(z, p.Keys[0]))
 	case Gt:
-		return split(above(z, p.Keys[0]), below(z, p.Keys[0]) || reaches(z, p.Keys[0]))
+		return split(above(z, p.Keys[0]), mayHaveAtMost(z, p.Keys[0]))
 	case Le:
-		return split(below(z, p.Keys[0]) || reaches(z, p.Keys[0]), above(z, p.Keys[0]))
+		return split(mayHaveAtMost(z, p.Keys[0]), above(z, p.Keys[0]))
 	}
 
 	panic("BUG: no zone map rule for the predicate")
 }
 
-func split(t, f bool) outcomes {
+func split(mayBeTrue, mayBeFalse bool) outcomes {
 	var out outcomes
-	if t {
+	if mayBeTrue {
 		out |= canTrue
 	}
-	if f {
+	if mayBeFalse {
 		out |= canFalse
 	}
 	return out
@@ -215,6 +223,10 @@ func below(z Zone, k []byte) bool { return z.Min == nil || bytes.Compare(z.Min, 
 
 // above reports whether zone map z may hold a value greater than k.
 func above(z Zone, k []byte) bool { return z.Max == nil || bytes.Compare(z.Max, k) > 0 }
+
+func mayHaveAtLeast(z Zone, k []byte) bool { return above(z, k) || reaches(z, k) }
+
+func mayHaveAtMost(z Zone, k []byte) bool { return below(z, k) || reaches(z, k) }
 
 // reaches reports whether zone map z may contain the value k. Inexact bounds count as possible values, because a merged
 // zone map can mark the bound of a real value as inexact.

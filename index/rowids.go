@@ -23,17 +23,20 @@ const (
 // container is a roaring bitmap container, which holds one block's rows.
 type container struct {
 	block int
-	card  int
-	runs  bool
+	card  int    // cardinality: the number of rows
+	runs  bool   // it is a run container
 	data  []byte // without the leading number of runs
 }
 
 // containerWalk reads the containers of a serialized roaring bitmap in order.
 type containerWalk struct {
-	keys, starts, rest []byte
-	runBits            []byte
-	size, n, i         int
-	last               int
+	keys    []byte // block and cardinality of each container
+	starts  []byte // offset of each container; nil if the bitmap has no such table
+	rest    []byte // containers that are not read yet
+	runBits []byte // a bit for each container, set if it has runs; may be nil
+	size    int    // size of the whole bitmap in bytes
+	n, i    int    // number of containers, and index of the next one
+	last    int    // block of the previous container, or -1
 }
 
 func walkContainers(b []byte) (*containerWalk, error) {
@@ -73,8 +76,9 @@ func (w *containerWalk) next() (k container, ok bool, err error) {
 	}
 
 	k = container{
-		block: int(le.Uint16(w.keys[4*w.i:])), card: int(le.Uint16(w.keys[4*w.i+2:])) + 1,
-		runs: w.runBits != nil && w.runBits[w.i/8]>>(w.i%8)&1 == 1,
+		block: int(le.Uint16(w.keys[4*w.i:])),
+		card:  int(le.Uint16(w.keys[4*w.i+2:])) + 1,
+		runs:  w.runBits != nil && w.runBits[w.i/8]>>(w.i%8)&1 == 1,
 	}
 	if k.block <= w.last {
 		return k, false, fmt.Errorf("roaring bitmap containers are out of order: block %d follows block %d",
@@ -149,7 +153,7 @@ func (k container) addRuns(m *Mask) (n int) {
 			return -1
 		}
 		m.setRange(lo, hi)
-		n = n + hi - lo
+		n += hi - lo
 		end = hi
 	}
 	return n

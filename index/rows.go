@@ -73,6 +73,7 @@ func FindRows(ctx context.Context, p *Pred, source Source) (*Rows, error) {
 	return &Rows{root: root, source: source}, nil
 }
 
+// ask returns the tree of p, with the probes that source has for each leaf.
 func ask(ctx context.Context, p *Pred, source Source) (*rowsNode, error) {
 	n := &rowsNode{pred: p}
 	var err error
@@ -108,11 +109,17 @@ func askAll(ctx context.Context, args []*Pred, source Source) ([]*rowsNode, erro
 func withRanges(args []*Pred) []*Pred {
 	out := slices.Clone(args)
 	for _, lower := range args {
+		if lower.Op != Ge && lower.Op != Gt {
+			continue
+		}
 		for _, upper := range args {
-			if lower.Field == upper.Field && (lower.Op == Ge || lower.Op == Gt) && (upper.Op == Le || upper.Op == Lt) {
-				keys := [][]byte{atOrAfter(lower.Keys[0], lower.Op == Gt), atOrAfter(upper.Keys[0], upper.Op == Le)}
-				out = append(out, &Pred{Op: Within, Field: lower.Field, Keys: keys})
+			isUpperBound := upper.Op == Le || upper.Op == Lt
+			if !isUpperBound || upper.Field != lower.Field {
+				continue
 			}
+			from := atOrAfter(lower.Keys[0], lower.Op == Gt)
+			to := atOrAfter(upper.Keys[0], upper.Op == Le)
+			out = append(out, &Pred{Op: Within, Field: lower.Field, Keys: [][]byte{from, to}})
 		}
 	}
 	return out
@@ -145,7 +152,9 @@ func (r *Rows) Block(block int, m *Mask) (Match, error) {
 	defer freeMasks.Put(s)
 	s.rows = r.source.BlockRows(block)
 	s.used = 0
-	got, err := (&blockRows{r.source, block, s}).of(r.root)
+
+	evaluator := blockRows{r.source, block, s}
+	got, err := evaluator.of(r.root)
 	if err != nil {
 		return Unknown, err
 	}
@@ -172,6 +181,9 @@ func (r *Rows) Block(block int, m *Mask) (Match, error) {
 // and null.
 type results struct{ yes, no, null rowset }
 
+// not evaluates NOT in three-valued logic.
+func (r results) not() results { return results{yes: r.no, no: r.yes, null: r.null} }
+
 // blockRows evaluates a filter on one block, with zone maps and indexes.
 type blockRows struct {
 	source Source
@@ -183,37 +195,39 @@ func (b *blockRows) of(n *rowsNode) (results, error) {
 	switch n.pred.Op {
 	case Not:
 		r, err := b.of(n.args[0])
-		return results{r.no, r.yes, r.null}, err
+		return r.not(), err
 	case And:
 		return b.every(n.args, func(r results) results { return r })
 	case Or: // by De Morgan
-		r, err := b.every(n.args, func(r results) results { return results{r.no, r.yes, r.null} })
-		return results{r.no, r.yes, r.null}, err
+		r, err := b.every(n.args, results.not)
+		return r.not(), err
 	}
 	return b.leaf(n)
 }
 
-// every evaluates the AND of the predicates args on a block. It first applies turned to each result, which lets OR use
-// De Morgan's law.
-func (b *blockRows) every(args []*rowsNode, turned func(results) results) (results, error) {
+// every evaluates the AND of the predicates args on a block. It first applies transform to each result, which lets
+// OR use De Morgan's law.
+func (b *blockRows) every(args []*rowsNode, transform func(results) results) (results, error) {
 	out := results{yes: rowset{kind: all}}
 	for _, a := range args {
 		r, err := b.of(a)
 		if err != nil {
 			return r, err
 		}
-		out = b.both(out, turned(r))
+		out = b.both(out, transform(r))
 	}
 	return out, nil
 }
 
 // both evaluates x AND y in three-valued logic.
 func (b *blockRows) both(x, y results) results {
+	// The result is null if one side is null and the other is not false.
+	nullFromX := b.intersect(x.null, b.union(y.null, y.yes))
+	nullFromY := b.intersect(y.null, b.union(x.null, x.yes))
 	return results{
-		yes: b.intersect(x.yes, y.yes),
-		no:  b.union(x.no, y.no),
-		null: b.union(b.intersect(x.null, b.union(y.null, y.yes)),
-			b.intersect(y.null, b.union(x.null, x.yes))),
+		yes:  b.intersect(x.yes, y.yes),
+		no:   b.union(x.no, y.no),
+		null: b.union(nullFromX, nullFromY),
 	}
 }
 
@@ -223,7 +237,11 @@ func (b *blockRows) leaf(n *rowsNode) (results, error) {
 		return results{}, err
 	}
 
-	r := results{wholeIf(possible & canTrue), wholeIf(possible & canFalse), wholeIf(possible & canNull)}
+	r := results{
+		yes:  wholeIf(possible & canTrue),
+		no:   wholeIf(possible & canFalse),
+		null: wholeIf(possible & canNull),
+	}
 	for _, p := range n.probes {
 		if r.yes.kind == none {
 			return r, nil
@@ -258,7 +276,9 @@ func (b *blockRows) narrow(r results, found Match, m *Mask) results {
 	case Exact:
 		these := of(m)
 		others := b.others(these)
-		r = results{b.intersect(r.yes, these), b.intersect(r.no, others), b.intersect(r.null, others)}
+		r.yes = b.intersect(r.yes, these)
+		r.no = b.intersect(r.no, others)
+		r.null = b.intersect(r.null, others)
 	}
 	return r
 }

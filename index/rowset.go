@@ -21,12 +21,12 @@ type masks struct {
 	used int
 }
 
-func (a *masks) get() *Mask {
-	if a.used == len(a.all) {
-		a.all = append(a.all, new(Mask))
+func (s *masks) get() *Mask {
+	if s.used == len(s.all) {
+		s.all = append(s.all, new(Mask))
 	}
-	a.used++
-	return a.all[a.used-1]
+	s.used++
+	return s.all[s.used-1]
 }
 
 // intersect returns the rows that are in both a and b.

@@ -22,7 +22,8 @@ func (o Order) IsSorted(batches []arrow.RecordBatch) bool {
 			continue
 		}
 		cols := batch.Columns()
-		if bytes.Compare(last, o.AppendKey(nil, cols, 0)) > 0 || !o.isSorted(cols, nil) {
+		first := o.AppendKey(nil, cols, 0)
+		if bytes.Compare(last, first) > 0 || !o.isSorted(cols, nil) {
 			return false
 		}
 		last = o.AppendKey(last[:0], cols, int(batch.NumRows())-1)
@@ -52,16 +53,22 @@ func (o Order) isSorted(cols []arrow.Array, rows []int32) bool {
 			ties = append(ties, row)
 		}
 	}
-	if exact || len(ties) == 0 {
-		return len(ties) == 0 || len(o) == 1 || o[1:].isSorted(cols, ties)
+	if len(ties) == 0 {
+		return true
+	}
+	if exact { // the next sort column decides
+		return len(o) == 1 || o[1:].isSorted(cols, ties)
 	}
 
 	var last, key []byte
-	return !slices.ContainsFunc(ties, func(row int32) bool {
+	for _, row := range ties {
 		last = o.AppendKey(last[:0], cols, int(row)-1)
 		key = o.AppendKey(key[:0], cols, int(row))
-		return bytes.Compare(last, key) > 0
-	})
+		if bytes.Compare(last, key) > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // Sort returns the row numbers of batches in sort key order. The rows of all batches are numbered consecutively. The
@@ -150,8 +157,12 @@ func adaptiveSort(keys []uint64) []int32 {
 		rows = rows[:last]
 	}
 
+	slices.SortFunc(removed, func(a, b int32) int {
+		return cmp.Or(cmp.Compare(keys[a], keys[b]), cmp.Compare(a, b))
+	})
+
+	// Merge from the end, so that no row is overwritten before it has moved.
 	isBefore := func(a, b int32) bool { return keys[a] < keys[b] || (keys[a] == keys[b] && a < b) }
-	slices.SortFunc(removed, func(a, b int32) int { return cmp.Or(cmp.Compare(keys[a], keys[b]), cmp.Compare(a, b)) })
 	kept := len(rows)
 	rows = rows[:len(keys)]
 	for i, row := range slices.Backward(removed) {

@@ -35,7 +35,8 @@ func appendTerms(b []byte, all [][]byte) []byte {
 
 	b = le.AppendUint32(b, uint32(len(all)))
 	b = le.AppendUint32(b, uint32(len(data)))
-	return append(append(b, starts...), data...)
+	b = append(b, starts...)
+	return append(b, data...)
 }
 
 func commonPrefix(a, b []byte) int {
@@ -62,7 +63,7 @@ func (c *cursor) terms() terms {
 		c.fail("invalid index term count %d", n)
 	}
 	runs := (uint64(n) + termRun - 1) / termRun
-	return terms{int(n), c.bytes(4 * runs), c.bytes(uint64(size))}
+	return terms{n: int(n), starts: c.bytes(4 * runs), data: c.bytes(uint64(size))}
 }
 
 // check reads all front-coded index terms and verifies that they ascend and leave no gaps.
@@ -101,17 +102,20 @@ func (t terms) walk(run int) (termWalk, error) {
 
 // search returns the position of the first index term that is not below key, and whether it equals key.
 func (t terms) search(key []byte) (place int, found bool, err error) {
-	runs := len(t.starts) / 4
-	run := sort.Search(runs, func(r int) bool { // the first run that starts above key
-		w, werr := t.walk(r)
-		if werr == nil {
-			werr = w.next(true)
+	startsAboveKey := func(run int) bool {
+		w, walkErr := t.walk(run)
+		if walkErr != nil {
+			err = walkErr
+			return false
 		}
-		if werr != nil {
-			err = werr
+		if walkErr := w.next(true); walkErr != nil {
+			err = walkErr
+			return false
 		}
 		return bytes.Compare(w.term, key) > 0
-	}) - 1
+	}
+	runs := len(t.starts) / 4
+	run := sort.Search(runs, startsAboveKey) - 1
 	if err != nil || run < 0 {
 		return 0, false, err
 	}
@@ -121,7 +125,8 @@ func (t terms) search(key []byte) (place int, found bool, err error) {
 		return 0, false, err
 	}
 
-	for i := run * termRun; i < min(t.n, (run+1)*termRun); i++ {
+	end := min(t.n, (run+1)*termRun)
+	for i := run * termRun; i < end; i++ {
 		if err := w.next(i%termRun == 0); err != nil {
 			return 0, false, err
 		}
@@ -130,7 +135,7 @@ func (t terms) search(key []byte) (place int, found bool, err error) {
 		}
 	}
 
-	return min(t.n, (run+1)*termRun), false, nil
+	return end, false, nil
 }
 
 // each calls f for all index terms in order. The bytes are valid until f returns.

@@ -2,7 +2,6 @@ package index
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"unicode"
 )
@@ -21,17 +20,17 @@ import (
 // One page for each block follows the term pages: see Lengths.
 type TextIndex struct {
 	pages  *pages
-	firsts terms
+	firsts terms // first term of each term page
 	rows   int64
-	terms  uint64
-	width  uint
+	terms  uint64 // number of distinct terms
+	width  uint   // bit width of a row id
 }
 
 const (
 	tokenizerID   = 1
 	textVersion   = 2
 	textPageBytes = 16 << 10 // target page size
-	widthBits     = 5        // of the width of a term's frequencies
+	widthBits     = 5        // bits that store the width of a term's frequencies
 	// MaxTokenBytes is the length of the longest token that is indexed.
 	MaxTokenBytes = 128
 )
@@ -48,8 +47,9 @@ func OpenTextIndex(read ReadFunc, size uint64, rows int64) (*TextIndex, error) {
 	version := c.u16()
 	c.zero(4)
 	x := &TextIndex{pages: p, rows: int64(c.u64()), terms: c.u64(), width: c.width()}
-	letters := string(c.bytes(uint64(c.u8())))
-	if c.err == nil && (tokenizer != tokenizerID || version != textVersion || letters != unicode.Version) {
+	unicodeVersion := string(c.bytes(uint64(c.u8())))
+	isSupported := tokenizer == tokenizerID && version == textVersion && unicodeVersion == unicode.Version
+	if c.err == nil && !isSupported {
 		return nil, nil
 	}
 
@@ -98,6 +98,7 @@ func (x *TextIndex) page(i int) (p textPage, err error) {
 	if err != nil {
 		return p, err
 	}
+
 	c := cursor{b: b}
 	p.terms = c.terms()
 	counts := c.width()
@@ -136,7 +137,8 @@ func (x *TextIndex) posting(p textPage, i int) (t PostingList, err error) {
 	c := cursor{b: p.data[from:to]}
 	t.repeats = c.packed(int(t.count), uint(p.widths.at(i)))
 	t.data = c.b
-	if c.err != nil || (!t.isBitmap && len(t.data) != packedBytes(int(t.count), x.width)) {
+	sizeMatches := t.isBitmap || len(t.data) == packedBytes(int(t.count), x.width)
+	if c.err != nil || !sizeMatches {
 		return t, fmt.Errorf("invalid posting list: %d bytes for %d rows", to-from, t.count)
 	}
 
@@ -220,11 +222,17 @@ func (x *TextIndex) Find(prefix []byte, accept func(term []byte) bool) (lists []
 	}
 
 	first, err := x.pageOf(prefix)
-	more := true
-	for page := max(first, 0); page < x.firsts.n && more && err == nil; page++ {
-		lists, more, err = x.findInPage(lists, page, prefix, accept)
+	if err != nil {
+		return nil, err
 	}
-	return lists, err
+	more := true
+	for page := max(first, 0); page < x.firsts.n && more; page++ {
+		lists, more, err = x.findInPage(lists, page, prefix, accept)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return lists, nil
 }
 
 // findInPage appends the results of Find in one page to lists. more reports whether the next page may have the prefix
@@ -237,24 +245,40 @@ func (x *TextIndex) findInPage(
 		return nil, false, err
 	}
 	first, _, err := p.terms.search(prefix)
-	if err != nil || first == p.terms.n {
-		return lists, true, err
+	if err != nil {
+		return nil, false, err
+	}
+	if first == p.terms.n {
+		return lists, true, nil
 	}
 
-	w, err := p.terms.walk(first / termRun)
-	for i := first / termRun * termRun; i < p.terms.n && err == nil; i++ {
-		err = w.next(i%termRun == 0)
-		switch {
-		case err != nil || i < first:
-		case !bytes.HasPrefix(w.term, prefix):
-			return lists, false, nil
-		case accept(w.term):
-			var list PostingList
-			list, err = x.posting(p, i)
-			lists = append(lists, list)
-		}
+	// Front-coded terms can only be decoded from the start of their run.
+	run := first / termRun
+	w, err := p.terms.walk(run)
+	if err != nil {
+		return nil, false, err
 	}
-	return lists, true, err
+	for i := run * termRun; i < p.terms.n; i++ {
+		if err := w.next(i%termRun == 0); err != nil {
+			return nil, false, err
+		}
+		if i < first {
+			continue
+		}
+		if !bytes.HasPrefix(w.term, prefix) {
+			return lists, false, nil
+		}
+		if !accept(w.term) {
+			continue
+		}
+
+		list, err := x.posting(p, i)
+		if err != nil {
+			return nil, false, err
+		}
+		lists = append(lists, list)
+	}
+	return lists, true, nil
 }
 
 // exactRows is an ascending list of exactly the rows that match a comparison.
@@ -287,28 +311,29 @@ func (x *TextIndex) Check() error {
 	n := uint64(0)
 	for i := range x.firsts.n {
 		p, err := x.page(i)
-		if err == nil {
-			err = p.terms.check()
-		}
 		if err != nil {
+			return fmt.Errorf("page %d: %w", i, err)
+		}
+		if err := p.terms.check(); err != nil {
 			return fmt.Errorf("page %d: %w", i, err)
 		}
 		if p.terms.n == 0 {
 			return fmt.Errorf("text index page %d has no terms", i)
 		}
-		var bad error
-		err = p.terms.each(func(k int, term []byte) {
-			if bad == nil && n > 0 && bytes.Compare(last, term) >= 0 {
-				bad = fmt.Errorf("text index page %d starts with a term that is out of order", i)
+
+		w := termWalk{rest: p.terms.data}
+		for k := range p.terms.n {
+			if err := w.next(k%termRun == 0); err != nil {
+				return fmt.Errorf("page %d: %w", i, err)
 			}
-			if bad == nil {
-				bad = x.checkPosting(p, k)
+			if n > 0 && bytes.Compare(last, w.term) >= 0 {
+				return fmt.Errorf("page %d: text index page %d starts with a term that is out of order", i, i)
 			}
-			last = append(last[:0], term...)
+			if err := x.checkPosting(p, k); err != nil {
+				return fmt.Errorf("page %d: %w", i, err)
+			}
+			last = append(last[:0], w.term...)
 			n++
-		})
-		if err != nil || bad != nil {
-			return fmt.Errorf("page %d: %w", i, cmp.Or(err, bad))
 		}
 	}
 	if n != x.terms {
@@ -327,9 +352,13 @@ func (x *TextIndex) checkPosting(p textPage, i int) error {
 		_, err = x.list(t)
 		return err
 	}
+
 	n, err := checkRows(t.data, x.rows)
-	if err == nil && uint64(n) != t.count {
-		err = fmt.Errorf("a posting list has %d rows, expected %d", n, t.count)
+	if err != nil {
+		return err
 	}
-	return err
+	if uint64(n) != t.count {
+		return fmt.Errorf("a posting list has %d rows, expected %d", n, t.count)
+	}
+	return nil
 }

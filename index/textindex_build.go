@@ -116,8 +116,8 @@ func (x *TextIndexBuilder) Finish() ([]byte, error) {
 			return nil, err
 		}
 	}
-
 	w.closePage()
+
 	fields := le.AppendUint16(nil, tokenizerID)
 	fields = le.AppendUint16(fields, textVersion)
 	fields = le.AppendUint32(fields, 0)
@@ -185,6 +185,7 @@ func (w *textWriter) closePage() {
 	if len(w.keys) == 0 {
 		return
 	}
+
 	counts := widthOf(slices.Max(w.counts))
 	ends := widthOf(uint64(len(w.data)))
 	b := appendTerms(nil, w.keys)

@@ -61,7 +61,9 @@ func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 
 	c.zero(2)
 	n := int(c.u32())
-	v := &Values{rows: int64(c.u64()), nulls: int64(c.u64()), blocks: int((rows + BlockRows - 1) / BlockRows)}
+	v := &Values{blocks: int((rows + BlockRows - 1) / BlockRows)}
+	v.rows = int64(c.u64())
+	v.nulls = int64(c.u64())
 	counts := c.width()
 	ranks := c.width()
 	ends := c.width()
@@ -79,16 +81,22 @@ func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 		v.keys = sharedKeys{shared, int(nullRank)}
 	}
 
+	// Version 1 stores the rank of null with the other ranks. Version 2 has only that rank, in the header.
+	ranksAreValid := nullRank == 0
+	if own == nil {
+		ranksAreValid = ranks == 0 && int64(nullRank) <= int64(n)
+	}
 	switch {
 	case c.err != nil:
 		return nil, c.err
 	case v.keys == nil || v.keys.len() != n:
 		return nil, fmt.Errorf("the value directory does not have the %d keys that its header declares", n)
-	case own != nil && nullRank != 0, own == nil && ranks != 0, own == nil && int64(nullRank) > int64(n):
+	case !ranksAreValid:
 		return nil, fmt.Errorf("invalid null rank %d in a value directory of version %d", nullRank, version)
 	}
 
-	v.places, v.counts = c.packed(n+1, 2), c.packed(n, counts)
+	v.places = c.packed(n+1, 2)
+	v.counts = c.packed(n, counts)
 	if own != nil {
 		own.ranks = c.packed(n+1, ranks)
 	}
@@ -153,8 +161,9 @@ func (v *Values) checkValue(i int, from uint64, ranks []uint64) error {
 
 	place := v.place(i)
 	isNull := i == v.Len()
+	hasNoRows := isNull && v.nulls == 0
 	switch size := to - from; {
-	case (place == nowhere) != (isNull && v.nulls == 0):
+	case (place == nowhere) != hasNoRows:
 		return fmt.Errorf("the storage form of a value's row set contradicts its row count")
 	case (place == nowhere || place == everywhere) && size != 0:
 		return fmt.Errorf("%d unexpected bytes for a value that stores no row set", size)
@@ -241,10 +250,12 @@ func (v *Values) Probe(leaf *Pred) (Probe, error) {
 	if err != nil || in == nil {
 		return nil, err
 	}
+
 	out := v.others(in)
 	if count(in) > maxSide && count(out) > maxSide {
 		return nil, nil
 	}
+
 	p := &valuesProbe{v: v}
 	p.in, err = v.side(in)
 	if err != nil {
@@ -322,7 +333,8 @@ func (v *Values) among(keys [][]byte) ([]span, error) {
 func (v *Values) otherValues(s []span) []span {
 	out := []span{}
 	from := 0
-	for _, r := range append(slices.Clip(s), span{v.Len(), v.Len()}) {
+	end := span{v.Len(), v.Len()}
+	for _, r := range append(slices.Clip(s), end) {
 		if r.lo > from {
 			out = append(out, span{from, r.lo})
 		}
@@ -423,7 +435,8 @@ type valuesProbe struct {
 }
 
 func (p *valuesProbe) Block(block int, m *Mask) (Match, error) {
-	switch has := func(blocks []uint64) bool { return blocks[block/64]>>(block%64)&1 == 1 }; {
+	has := func(blocks []uint64) bool { return blocks[block/64]>>(block%64)&1 == 1 }
+	switch {
 	case !has(p.in.present):
 		return NoRow, nil
 	case !has(p.out.present):
@@ -444,6 +457,7 @@ func (p *valuesProbe) allBut(block int, m *Mask) (Match, error) {
 	if err := p.v.rowsOf(p.out.listed, block, m); err != nil {
 		return Unknown, err
 	}
+
 	found := Exact
 	switch null := p.v.Len(); p.v.place(null) {
 	case inRows:
@@ -453,7 +467,9 @@ func (p *valuesProbe) allBut(block int, m *Mask) (Match, error) {
 	case everywhere, inBlocks:
 		found = Candidates
 	}
-	m.invert(int(min(BlockRows, p.v.rows-int64(block)*BlockRows)))
+
+	rows := min(BlockRows, p.v.rows-int64(block)*BlockRows)
+	m.invert(int(rows))
 	return found, nil
 }
 

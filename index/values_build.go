@@ -73,7 +73,7 @@ const (
 	listedBlockBytes = bitmapBytes
 	listedFixed      = 16 // approximate size of a bitmap's header
 	listedContainer  = 8  // bytes of a container before its rows
-	// If a column's values rarely repeat within this many rows, it gets no value directory.
+	// tryRows is the size of a sample. If a column's values rarely repeat within it, there is no value directory.
 	tryRows = 1 << 13
 	// Keys longer than this are not indexed.
 	maxValueBytes = 1 << 12
@@ -193,11 +193,16 @@ func (v *ValuesBuilder) code(arr arrow.Array, most int64) bool {
 	codeRows := v.coderOf(arr)
 	for from := 0; from < n; from += tryRows {
 		before := v.coder.len()
-		if !codeRows(valid, from, min(from+tryRows, n)) || v.coder.len() > MaxValues ||
-			v.leastBytes(hasDictionary(v.t)) > most {
+		if !codeRows(valid, from, min(from+tryRows, n)) {
 			return false
 		}
-		if from == 0 && v.rows == 0 && n > tryRows && v.coder.len() > tryRows/16*15 {
+		if v.coder.len() > MaxValues || v.leastBytes(hasDictionary(v.t)) > most {
+			return false
+		}
+
+		isFirstSample := from == 0 && v.rows == 0 && n > tryRows
+		isNearlyUnique := v.coder.len() > tryRows/16*15
+		if isFirstSample && isNearlyUnique {
 			return false
 		}
 		v.late = v.coder.len() - before
@@ -452,6 +457,7 @@ func (v *ValuesBuilder) Finish(most int64) ([]byte, error) {
 	if v.gone || v.rows == 0 || v.leastBytes(v.shared) > most {
 		return nil, nil
 	}
+
 	w := &valuesWriter{b: v}
 	w.order, w.keys = v.coder.sorted(v.t)
 	if err := w.entries(); err != nil {
@@ -467,9 +473,9 @@ func (v *ValuesBuilder) Finish(most int64) ([]byte, error) {
 // valuesWriter serializes a column's distinct-value index (see Values).
 type valuesWriter struct {
 	b      *ValuesBuilder
-	order  []uint32 // codes
+	order  []uint32 // dictionary codes, in the order of their keys
 	keys   [][]byte // keys of the codes in order
-	listed int      // bytes of rows
+	listed int      // total size of the row bitmaps in bytes
 
 	places []uint64
 	counts []uint64

@@ -75,7 +75,8 @@ func sameKeys(v, want *Values) error {
 	}
 
 	keys := make([][]byte, 0, v.Len())
-	if err := v.Each(func(_ int, key []byte) { keys = append(keys, bytes.Clone(key)) }); err != nil {
+	collect := func(_ int, key []byte) { keys = append(keys, bytes.Clone(key)) }
+	if err := v.Each(collect); err != nil {
 		return err
 	}
 
@@ -85,9 +86,11 @@ func sameKeys(v, want *Values) error {
 			other = i
 		}
 	})
-	if err == nil && other >= 0 {
-		err = fmt.Errorf("key %d of the value directory does not match the rows", other)
+	if err != nil {
+		return err
 	}
-
-	return err
+	if other >= 0 {
+		return fmt.Errorf("key %d of the value directory does not match the rows", other)
+	}
+	return nil
 }

@@ -63,11 +63,12 @@ func (c *ValuesCheck) listed(i int, arr arrow.Array, m *Mask) error {
 	for word, w := range m {
 		for ; w != 0; w &= w - 1 {
 			row := word<<6 + bits.TrailingZeros64(w)
-			isNull := row < arr.Len() && arr.IsNull(row)
-			if row < arr.Len() && !isNull && !wantNull {
+			matches := row < arr.Len() && arr.IsNull(row) == wantNull
+			if matches && !wantNull {
 				key = AppendKey(key[:0], arr, row)
+				matches = bytes.Equal(key, c.keys[i])
 			}
-			if row >= arr.Len() || isNull != wantNull || (!isNull && !bytes.Equal(key, c.keys[i])) {
+			if !matches {
 				return fmt.Errorf("the value directory wrongly lists value %d in row %d of block %d", i, row, c.block)
 			}
 		}

@@ -78,11 +78,12 @@ func (z Zone) Merge(o Zone) Zone {
 	return m
 }
 
+// pick returns the lower (sign -1) or the higher (sign +1) of two zone maps' bounds, and whether it is exact.
 func pick(a, b Zone, bound func(Zone) ([]byte, bool), sign int) ([]byte, bool) {
 	ak, aExact := bound(a)
 	bk, bExact := bound(b)
 	switch {
-	case ak == nil && a.Nulls < a.Rows, bk == nil && b.Nulls < b.Rows:
+	case ak == nil && a.Nulls < a.Rows, bk == nil && b.Nulls < b.Rows: // one side has values, but no bound
 		return nil, false
 	case ak == nil:
 		return bk, bExact

@@ -48,6 +48,7 @@ func (z Zones) MarshalJSON() ([]byte, error) {
 		of[keys[i]] = f.Zone
 	}
 	slices.Sort(keys) // as encoding/json orders a map
+
 	b := []byte{'{'}
 	for i, key := range keys {
 		if i > 0 {
@@ -67,14 +68,8 @@ func (z Zone) appendJSON(b []byte) []byte {
 	if z.Nulls != 0 {
 		b = strconv.AppendInt(append(b, `,"nulls":`...), z.Nulls, 10)
 	}
-	for _, bound := range []struct {
-		name  string
-		value []byte
-	}{{`,"min":"`, z.Min}, {`,"max":"`, z.Max}} {
-		if len(bound.value) > 0 {
-			b = append(base64.StdEncoding.AppendEncode(append(b, bound.name...), bound.value), '"')
-		}
-	}
+	b = appendJSONBound(b, `,"min":"`, z.Min)
+	b = appendJSONBound(b, `,"max":"`, z.Max)
 	if z.MinExact {
 		b = append(b, `,"min_exact":true`...)
 	}
@@ -84,6 +79,16 @@ func (z Zone) appendJSON(b []byte) []byte {
 	return append(b, '}')
 }
 
+// appendJSONBound appends opening, a bound in base64 and the closing quote. An empty bound is omitted.
+func appendJSONBound(b []byte, opening string, bound []byte) []byte {
+	if len(bound) == 0 {
+		return b
+	}
+	b = append(b, opening...)
+	b = base64.StdEncoding.AppendEncode(b, bound)
+	return append(b, '"')
+}
+
 // UnmarshalJSON implements json.Unmarshaler. Unknown fields are an error. The exact output of MarshalJSON has a fast
 // parser, because it dominates commits of thousands of segments; other input goes through encoding/json.
 func (z *Zones) UnmarshalJSON(b []byte) error {
@@ -91,6 +96,7 @@ func (z *Zones) UnmarshalJSON(b []byte) error {
 		*z = all
 		return nil
 	}
+
 	var zones map[int32]Zone
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
@@ -120,12 +126,13 @@ func parseZones(b []byte) (Zones, bool) {
 		p.zone(&f.Zone)
 		all = append(all, f)
 	}
+
 	byField := func(a, b FieldZone) int { return cmp.Compare(a.Field, b.Field) }
 	if !slices.IsSortedFunc(all, byField) {
 		slices.SortFunc(all, byField)
 	}
-	for i := range all[:max(len(all)-1, 0)] {
-		p.failed = p.failed || all[i].Field == all[i+1].Field
+	for i := 1; i < len(all); i++ {
+		p.failed = p.failed || all[i-1].Field == all[i].Field
 	}
 	return all, !p.failed && len(p.b) == 0
 }
@@ -149,10 +156,11 @@ func (p *zoneParser) take(c byte) { p.failed = p.failed || !p.next(c) }
 
 func (p *zoneParser) word(w string) bool {
 	rest, ok := bytes.CutPrefix(p.b, []byte(w))
-	if ok && !p.failed {
-		p.b = rest
+	if !ok || p.failed {
+		return false
 	}
-	return ok && !p.failed
+	p.b = rest
+	return true
 }
 
 func (p *zoneParser) number() int64 {

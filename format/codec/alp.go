@@ -41,10 +41,12 @@ func planFloats[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r limits) {
 }
 
 func planReals[F real, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r limits) {
+	// All sizes are in bits, for the sample. A candidate must save a sixteenth.
 	s := sample(v)
 	limit := plan.cost * 8 * len(s) / len(v) * 15 / 16
-	combos, alp := searchPowers[F, T](thinned(s))
-	alp = alp * len(s) / len(thinned(s))
+	thin := thinned(s)
+	combos, alp := searchPowers[F, T](thin)
+	alp = alp * len(s) / len(thin)
 	digits, dec := sampleDecimal[F, T](s)
 	switch {
 	case alp <= dec && alp < limit && r.has(ALP):
@@ -98,22 +100,22 @@ func toInteger[F real](v F, p power, powers, unders []F) (int64, bool) {
 // searchPowers returns the five best ALP exponent/factor pairs for sample s, best first, and the smallest encoded size
 // in bits.
 func searchPowers[F real, T kern.Uint](s []T) (best []power, least int) {
-	type scored struct {
+	type scoredPower struct {
 		power
 		bits int
 	}
 
-	var all []scored
+	var all []scoredPower
 	for e := range len(unders[F]()) {
 		for f := range e + 1 {
 			p := power{uint8(e), uint8(f)}
 			if n, ok := powerBits[F](s, p); ok {
-				all = append(all, scored{p, n})
+				all = append(all, scoredPower{p, n})
 			}
 		}
 	}
 
-	slices.SortStableFunc(all, func(a, b scored) int { return a.bits - b.bits })
+	slices.SortStableFunc(all, func(a, b scoredPower) int { return a.bits - b.bits })
 	for _, c := range all[:min(len(all), 5)] {
 		best = append(best, c.power)
 	}
@@ -145,7 +147,9 @@ func powerBits[F real, T kern.Uint](s []T, p power) (int, bool) {
 		hi = max(hi, m)
 	}
 
-	return (len(s)-bad)*bits.Len64(uint64(hi-lo)) + bad*(kern.Bits[T]()+16), true
+	width := bits.Len64(uint64(hi - lo))
+	exceptionBits := kern.Bits[T]() + 16 // the value and its position
+	return (len(s)-bad)*width + bad*exceptionBits, true
 }
 
 // alpOf converts v to ALP integers, choosing the best exponent/factor pair in combos for each vector.
@@ -243,21 +247,20 @@ func getALPOf[T uint32 | uint64](d *Decoder, n node, dst []T, most, depth int) e
 		return err
 	}
 	if ints.enc == Packed { // the usual case: unpack and scale in one pass
-		err = getPackedALP(d, ints, dst, exponents, factors)
-	} else {
-		err = getNode(d, ints, dst, depth+1)
-		if err == nil {
-			var last [kern.Vector]T
-			for k, e := range exponents {
-				kern.ScaleALP(vectorAt(dst, k, &last), int(e), int(factors[k]))
-			}
-			copy(tail(dst), last[:])
+		if err := getPackedALP(d, ints, dst, exponents, factors); err != nil {
+			return err
 		}
-	}
-	if err != nil {
-		return err
+		return x.restore(dst)
 	}
 
+	if err := getNode(d, ints, dst, depth+1); err != nil {
+		return err
+	}
+	var last [kern.Vector]T
+	for k, e := range exponents {
+		kern.ScaleALP(vectorAt(dst, k, &last), int(e), int(factors[k]))
+	}
+	copy(tail(dst), last[:])
 	return x.restore(dst)
 }
 

@@ -32,12 +32,14 @@ func (e *Encoder) putBits(b []byte, n int, r limits) {
 func (e *Encoder) putMixedBits(b []byte, n int, r limits) {
 	raw := (n + 7) / 8
 	if lengths := bitRuns(b, n, raw/4); lengths != nil && r.has(Runs) {
-		if size := min(len(lengths)*4, scanInts(lengths, unsigned, false).packed); size*costRuns < raw*costRaw {
+		size := min(len(lengths)*4, scanInts(lengths, unsigned, false).packed)
+		if size*costRuns < raw*costRaw {
 			e.node(Runs, Bits, n, uint64(len(lengths))<<1|uint64(b[0]&1))
 			putInts(e, lengths, unsigned, r.below())
 			return
 		}
 	}
+
 	e.node(Raw, Bits, n, 0)
 	dst := e.grow(raw)
 	copy(dst, b)
@@ -119,11 +121,14 @@ func (d *Decoder) GetBits(dst []byte, n int) error { return getBits(d, dst, n, 1
 
 func getBits(d *Decoder, dst []byte, n, depth int) error {
 	value, constant, err := d.constantBits(n, depth)
-	if err != nil || constant {
+	if err != nil {
+		return err
+	}
+	if constant {
 		if value {
 			setBits(dst, 0, n)
 		}
-		return err
+		return nil
 	}
 
 	next, err := d.node(Bits, n, depth)

@@ -139,8 +139,14 @@ const (
 )
 
 var shapeNames = [...]string{
-	Bits: "bits", Word8: "word8", Word16: "word16", Word32: "word32", Word64: "word64",
-	Wide: "wide", Bytes: "bytes", Blob: "blob",
+	Bits:   "bits",
+	Word8:  "word8",
+	Word16: "word16",
+	Word32: "word32",
+	Word64: "word64",
+	Wide:   "wide",
+	Bytes:  "bytes",
+	Blob:   "blob",
 }
 
 // String returns the name of the physical value type, or its number if unknown.

@@ -43,7 +43,8 @@ func sampleDecimal[F real, T kern.Uint](s []T) (digits, least int) {
 			continue
 		}
 		looks++
-		if n := significant(strconv.AppendFloat(text[:0], v, 'e', -1, kern.Bits[T]())); n <= maxDigits[F]() {
+		shortest := strconv.AppendFloat(text[:0], v, 'e', -1, kern.Bits[T]())
+		if n := significant(shortest); n <= maxDigits[F]() {
 			wanted++
 			digits = max(digits, n)
 		}
@@ -53,10 +54,10 @@ func sampleDecimal[F real, T kern.Uint](s []T) (digits, least int) {
 	}
 
 	c := decimalOf[F](s, digits)
-	x := scanInts(c.digits, signed, true)
-	y := scanInts(c.places, unsigned, true)
-	return digits, (x.patched+y.patched)*8*len(s)/(vectors(len(s))*kern.Vector) +
-		len(c.exceptions.values)*(kern.Bits[T]()+16)
+	packedBytes := scanInts(c.digits, signed, true).patched + scanInts(c.places, unsigned, true).patched
+	paddedRows := vectors(len(s)) * kern.Vector
+	exceptionBits := len(c.exceptions.values) * (kern.Bits[T]() + 16)
+	return digits, packedBytes*8*len(s)/paddedRows + exceptionBits
 }
 
 // significant counts the significant digits of a number in scientific notation, such as 1.23e+4.
@@ -74,13 +75,13 @@ func significant(text []byte) (n int) {
 
 func planDecimal[F real, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, digits int, r limits) {
 	c := decimalOf[F](v, digits)
-	a := planInts(e, c.digits, signed, r.below(Patched, Sparse))
-	b := planInts(e, c.places, unsigned, r.below(Patched, Sparse))
-	plan.offer(a.cost+b.cost+c.bytes()+nodeSize, costDecimal, func() {
+	digitsPlan := planInts(e, c.digits, signed, r.below(Patched, Sparse))
+	placesPlan := planInts(e, c.places, unsigned, r.below(Patched, Sparse))
+	plan.offer(digitsPlan.cost+placesPlan.cost+c.bytes()+nodeSize, costDecimal, func() {
 		e.node(Decimal, shapeOf[T](), len(v), 0)
 		c.put(e)
-		a.write()
-		b.write()
+		digitsPlan.write()
+		placesPlan.write()
 	})
 }
 

@@ -29,6 +29,7 @@ func NewDecoder(page []byte, budget int64) (*Decoder, error) {
 	if len(page) < headerSize {
 		return nil, fmt.Errorf("page of %d bytes is shorter than its header", len(page))
 	}
+
 	nodes := int64(binary.LittleEndian.Uint32(page[0:])) * nodeSize
 	lens := int64(binary.LittleEndian.Uint32(page[4:])) * 4
 	if binary.LittleEndian.Uint64(page[8:]) != 0 {
@@ -38,6 +39,7 @@ func NewDecoder(page []byte, budget int64) (*Decoder, error) {
 		return nil, fmt.Errorf("%d nodes and %d buffers do not fit a page of %d bytes",
 			nodes/nodeSize, lens/4, len(page))
 	}
+
 	endNodes := headerSize + int(nodes)
 	endLens := endNodes + int(lens)
 	return &Decoder{
@@ -81,6 +83,7 @@ func (d *Decoder) afford(n int64) error {
 // Left returns the decoder's remaining memory budget in bytes.
 func (d *Decoder) Left() int64 { return d.budget }
 
+// node is one step in the encoding of a page. Each encoding's source file gives the meaning of param.
 type node struct {
 	enc   Encoding
 	shape Shape
@@ -107,11 +110,12 @@ func (d *Decoder) node(shape Shape, count, depth int) (node, error) {
 // anyNode reads the page's next encoding node, without checking its value type or count.
 func (d *Decoder) anyNode() (node, error) {
 	n, err := d.peek()
-	if err == nil {
-		d.nodes = d.nodes[nodeSize:]
-		d.used |= 1 << (n.enc % MaxEncodings)
+	if err != nil {
+		return n, err
 	}
-	return n, err
+	d.nodes = d.nodes[nodeSize:]
+	d.used |= 1 << (n.enc % MaxEncodings)
+	return n, nil
 }
 
 // peek returns the page's next encoding node without consuming it.
@@ -119,8 +123,14 @@ func (d *Decoder) peek() (node, error) {
 	if len(d.nodes) == 0 {
 		return node{}, fmt.Errorf("page has too few encoding nodes for its column")
 	}
+
 	b := d.nodes
-	n := node{Encoding(b[0]), Shape(b[1]), int(binary.LittleEndian.Uint32(b[4:])), binary.LittleEndian.Uint64(b[8:])}
+	n := node{
+		enc:   Encoding(b[0]),
+		shape: Shape(b[1]),
+		count: int(binary.LittleEndian.Uint32(b[4:])),
+		param: binary.LittleEndian.Uint64(b[8:]),
+	}
 	if b[2] != 0 || b[3] != 0 {
 		return n, fmt.Errorf("reserved node bytes are not zero")
 	}
@@ -133,10 +143,13 @@ func (d *Decoder) peek() (node, error) {
 // buffer reads the page's next data buffer, which must have exactly n bytes.
 func (d *Decoder) buffer(n int) ([]byte, error) {
 	b, err := d.anyBuffer()
-	if err == nil && len(b) != n {
+	if err != nil {
+		return nil, err
+	}
+	if len(b) != n {
 		return nil, fmt.Errorf("page buffer has %d bytes, expected %d", len(b), n)
 	}
-	return b, err
+	return b, nil
 }
 
 // anyBuffer reads the page's next data buffer, of any length, and verifies that the padding before it is zero.

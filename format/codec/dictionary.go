@@ -10,17 +10,22 @@ import (
 	"github.com/tarnlake/tarn/internal/seeded"
 )
 
-// Dictionary: the distinct values in ascending order, then a code for each row. The parameter is the number of values.
-// Two nodes: the values (of the node's own shape) and the codes (Word8, Word16 or Word32, the narrowest that the number
-// of values allows). Because the values are sorted, codes compare like values.
+// Dictionary: a code for each row, and the distinct values in ascending order. The parameter is the number of values.
+// Two nodes: the codes (Word8, Word16 or Word32, the narrowest that the number of values allows), then the values (of
+// the node's own shape). Because the values are sorted, codes compare like values.
 
 // planDictionary adds dictionary encoding as a candidate for an integer column. It stops as soon as there are too many
 // distinct values to beat the best candidate so far.
 func planDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	limit := dictionaryLimit(plan.cost, len(v))
-	if limit < 2 || !e.words.build(len(v), limit, func(t *wordTable) bool { return addWords(t, v) }) {
+	if limit < 2 {
 		return
 	}
+	addValues := func(t *wordTable) bool { return addWords(t, v) }
+	if !e.words.build(len(v), limit, addValues) {
+		return
+	}
+
 	codes := min(packedCodes(len(v), len(e.words.keys)), s.runs*3)
 	if codes*costDictionary/100 < plan.cost {
 		priceDictionary(e, plan, v, s, r)
@@ -37,12 +42,13 @@ func priceDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStat
 	for i, k := range order {
 		values[i] = T(keys[k])
 	}
-	a := planCodes(e, new(choice), e.words.codes, rank, len(rank), r)
-	b := planInts(e, values, s.kind, r.below(Patched, Delta, Scaled, ALP, Decimal))
-	plan.offer(a.cost+b.cost+nodeSize, costDictionary, func() {
+
+	codesPlan := planCodes(e, new(choice), e.words.codes, rank, len(rank), r)
+	valuesPlan := planInts(e, values, s.kind, r.below(Patched, Delta, Scaled, ALP, Decimal))
+	plan.offer(codesPlan.cost+valuesPlan.cost+nodeSize, costDictionary, func() {
 		e.node(Dictionary, shapeOf[T](), len(v), uint64(len(values)))
-		a.write()
-		b.write()
+		codesPlan.write()
+		valuesPlan.write()
 	})
 }
 

@@ -42,8 +42,8 @@ type part struct {
 	class   partKind // partText, partNumber or partLetters
 	numbers []uint64
 	text    Strings
-	zeroes  bool // a number has leading zeros
-	widths  [2]int
+	zeroes  bool   // a number has leading zeros
+	widths  [2]int // shortest and longest length in bytes
 }
 
 // classOf returns the character class of byte c: digit, lower-case letter or other.
@@ -197,13 +197,14 @@ func planFields(e *Encoder, c *choice, s Strings) (write func(), cost int) {
 		writers[i] = plan.write
 	}
 
-	return func() {
+	write = func() {
 		e.node(Fields, Bytes, s.rows(), uint64(len(parts)))
 		e.buffer(kinds)
 		for _, w := range writers {
 			w()
 		}
-	}, cost * costFields / 100
+	}
+	return write, cost * costFields / 100
 }
 
 // textGuess estimates the encoded size of a text pattern's separator column: a constant if all rows are equal,
@@ -223,10 +224,11 @@ func getFields(d *Decoder, n node, offsets []int32, alloc func(int) []byte) erro
 		return err
 	}
 	dst, err := d.allocBytes(f.ends(offsets), alloc)
-	if err == nil {
-		f.write(dst, offsets)
+	if err != nil {
+		return err
 	}
-	return err
+	f.write(dst, offsets)
+	return nil
 }
 
 // fieldsText is a string column in the Fields encoding, which stores each component of a pattern like "order-0815" as a
@@ -269,7 +271,8 @@ func (d *Decoder) eachPart(n node, read func(partKind) error) error {
 
 	for i, b := range kinds {
 		kind := partKind(b)
-		if kind > partLetters && (kind <= partPadded || kind > partPadded+maxNumber) {
+		isPadded := kind > partPadded && kind <= partPadded+maxNumber
+		if kind > partLetters && !isPadded {
 			return fmt.Errorf("unknown kind of text pattern part: %d", kind)
 		}
 		if i > 0 && kind.class() == partKind(kinds[i-1]).class() {

@@ -67,9 +67,11 @@ func (p partView) decode(c *partColumn, rows []int32) error {
 		c.text = p.text.Read(rows)
 		return c.checkText()
 	}
+
 	c.text.Offsets = make([]int32, len(rows)+1)
 	for i, row := range rows {
-		c.text.Data = append(c.text.Data, values.value(int(codes.row(int(row))))...)
+		code := int(codes.row(int(row)))
+		c.text.Data = append(c.text.Data, values.value(code)...)
 		c.text.Offsets[i+1] = int32(len(c.text.Data))
 	}
 	return c.checkText()

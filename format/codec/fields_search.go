@@ -22,12 +22,12 @@ func (f *fieldsText) Equal(m []kern.Mask, s []byte) {
 		clear(m)
 		return
 	}
-	f.keep(m, runs, 0, 0, false, false)
+	f.keep(m, runs, 0, 0, false /* openLeft */, false /* openRight */)
 }
 
 // HasPrefix clears the mask bits of the rows that do not begin with s.
 func (f *fieldsText) HasPrefix(m []kern.Mask, s []byte) {
-	f.keep(m, classRuns(s), 0, 0, false, true)
+	f.keep(m, classRuns(s), 0, 0, false /* openLeft */, true /* openRight */)
 }
 
 // HasSuffix clears the mask bits of the rows that do not end with s.
@@ -38,13 +38,13 @@ func (f *fieldsText) HasSuffix(m []kern.Mask, s []byte) {
 		clear(m)
 		return
 	}
-	f.keep(m, runs, last, last, true, false)
+	f.keep(m, runs, last, last, true /* openLeft */, false /* openRight */)
 }
 
 // Contains clears the mask bits of the rows that do not contain s.
 func (f *fieldsText) Contains(m []kern.Mask, s []byte) {
 	runs := classRuns(s)
-	f.keep(m, runs, 0, len(f.parts)-len(runs), true, true)
+	f.keep(m, runs, 0, len(f.parts)-len(runs), true /* openLeft */, true /* openRight */)
 }
 
 // classRuns splits s into maximal runs of digits, of lower-case letters, and of other bytes.
@@ -118,8 +118,9 @@ func (w *partWriter) keepLong(m *kern.Mask, from, n int) {
 		*m = kern.Mask{}
 		return
 	}
+	numbers := (*[kern.Vector]uint64)(w.numbers[from : from+kern.Vector : from+kern.Vector])
 	var long kern.Mask
-	kern.CompareTo(&long, kern.Ge, (*[kern.Vector]uint64)(w.numbers[from:from+kern.Vector:from+kern.Vector]), least)
+	kern.CompareTo(&long, kern.Ge, numbers, least)
 	m.And(&long)
 }
 

@@ -87,8 +87,8 @@ type symbolText struct {
 	rows    *textRows // positions of rows in codes
 	size    int       // bytes of text of all rows
 
-	once    sync.Once
-	wrong   error       // the error found by once
+	once    sync.Once   // verifies all rows
+	wrong   error       // the result of that verification
 	checked atomic.Bool // all rows were verified
 	escapes int         // number of escapes, set by once
 }
@@ -215,17 +215,19 @@ func getFSST(d *Decoder, n node, offsets []int32, alloc func(int) []byte, depth 
 		_, err := getOffsets(d, offsets, depth+1)
 		return rowsAt(offsets), err
 	})
-	if err == nil {
-		err = t.check()
-	}
 	if err != nil {
 		return err
 	}
-	dst, err := d.allocBytes(int64(n.param), alloc)
-	if err == nil {
-		t.decode(dst, offsets)
+	if err := t.check(); err != nil {
+		return err
 	}
-	return err
+
+	dst, err := d.allocBytes(int64(n.param), alloc)
+	if err != nil {
+		return err
+	}
+	t.decode(dst, offsets)
+	return nil
 }
 
 // stretch is the number of FSST codes that are decoded in one batch.

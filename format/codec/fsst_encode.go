@@ -117,9 +117,9 @@ const (
 // trainer holds reusable memory for building FSST symbol tables.
 type trainer struct {
 	finder symbolFinder
-	sample []byte  // strings one after another, and padding
-	ends   []int32 // end offset of each string
-	ones   [512]int32
+	sample []byte     // strings one after another, and padding
+	ends   []int32    // end offset of each string
+	ones   [512]int32 // occurrences of each code in the sample
 	pairs  pairCounts
 	wanted candidates
 	codes  []byte // scratch of encodeAll
@@ -255,7 +255,8 @@ func (t *trainer) propose() {
 		if p.n < 2 || a.len+b.len > maxSymbol {
 			continue
 		}
-		t.wanted.add(symbol{a.bytes | b.bytes<<(8*a.len), a.len + b.len}, int(p.n)*int(a.len+b.len))
+		joined := symbol{bytes: a.bytes | b.bytes<<(8*a.len), len: a.len + b.len}
+		t.wanted.add(joined, int(p.n)*int(joined.len))
 	}
 }
 
@@ -360,7 +361,8 @@ func (t *trainer) encodeAll(s Strings) (codes []byte, lengths []uint32) {
 		to := int(s.Offsets[i+1])
 		text := s.Data[from:]
 		if len(text) < to-from+maxSymbol { // near the end of the data
-			text = append(append(make([]byte, 0, to-from+maxSymbol), s.Data[from:to]...), zeros[:maxSymbol]...)
+			text = make([]byte, to-from+maxSymbol)
+			copy(text, s.Data[from:to])
 		}
 		if need := total + 2*(to-from); need > len(t.codes) {
 			codes := make([]byte, max(need, len(t.codes)+len(t.codes)/4))

@@ -21,19 +21,23 @@ func (t *symbolText) Equal(m []kern.Mask, s []byte) {
 		return
 	}
 	first := t.codesThat(func(symbol []byte) bool { return bytes.HasPrefix(s, symbol) })
-	t.keepByEnd(m, s, &first, false, bytes.Equal)
+	t.keepByEnd(m, s, &first, false /* last */, bytes.Equal)
 }
 
 // HasPrefix clears the mask bits of the rows that do not begin with s.
 func (t *symbolText) HasPrefix(m []kern.Mask, s []byte) {
-	first := t.codesThat(func(symbol []byte) bool { return bytes.HasPrefix(s, symbol) || bytes.HasPrefix(symbol, s) })
-	t.keepByEnd(m, s, &first, false, bytes.HasPrefix)
+	first := t.codesThat(func(symbol []byte) bool {
+		return bytes.HasPrefix(s, symbol) || bytes.HasPrefix(symbol, s)
+	})
+	t.keepByEnd(m, s, &first, false /* last */, bytes.HasPrefix)
 }
 
 // HasSuffix clears the mask bits of the rows that do not end with s.
 func (t *symbolText) HasSuffix(m []kern.Mask, s []byte) {
-	last := t.codesThat(func(symbol []byte) bool { return bytes.HasSuffix(s, symbol) || bytes.HasSuffix(symbol, s) })
-	t.keepByEnd(m, s, &last, true, bytes.HasSuffix)
+	last := t.codesThat(func(symbol []byte) bool {
+		return bytes.HasSuffix(s, symbol) || bytes.HasSuffix(symbol, s)
+	})
+	t.keepByEnd(m, s, &last, true /* last */, bytes.HasSuffix)
 }
 
 // codesThat returns the FSST codes whose symbols satisfy fit, plus the escape code.
@@ -94,8 +98,9 @@ func (t *symbolText) Contains(m []kern.Mask, s []byte) {
 		return
 	}
 
-	set, place, share := t.rarest(s)
-	if share*float64(len(t.codes)) > float64(t.Rows()/4) {
+	set, rareByte, share := t.rarest(s)
+	expectedHits := share * float64(len(t.codes))
+	if expectedHits > float64(t.Rows()/4) { // too many rows to decode one by one
 		t.eachVector(m, scratch, func(text kern.Strings, one []kern.Mask) { text.Contains(one, s) })
 		return
 	}
@@ -104,13 +109,13 @@ func (t *symbolText) Contains(m []kern.Mask, s []byte) {
 	rows := t.rows.finder(scratch)
 	end := 0
 	for at := range places(t.codes, &set) {
-		if at < end || (t.escapes > 0 && t.escapesOther(at, place)) {
+		if at < end || (t.escapes > 0 && t.escapesOther(at, rareByte)) {
 			continue
 		}
 		row, to := rows.find(at)
 		end = to
-		if m[row/kern.Vector][row%kern.Vector/64]>>(row%64)&1 == 1 &&
-			bytes.Contains(scratch.text(t, t.codes[rows.start():end]), s) {
+		isSelected := m[row/kern.Vector][row%kern.Vector/64]>>(row%64)&1 == 1
+		if isSelected && bytes.Contains(scratch.text(t, t.codes[rows.start():end]), s) {
 			keeper.Keep(row)
 		}
 	}
@@ -144,9 +149,9 @@ func (t *symbolText) escapesOther(at int, b byte) bool {
 	return t.codes[at] == escape && b != escape && at+1 < len(t.codes) && t.codes[at+1] != b
 }
 
-// rarest picks the byte of search text s (returned as place) that the least frequent FSST codes can encode. It returns
-// these codes and their approximate share of all codes. Every occurrence of s contains one of them.
-func (t *symbolText) rarest(s []byte) (set byteSet, place byte, share float64) {
+// rarest picks the byte of search text s that the least frequent FSST codes can encode. It returns these codes
+// and their approximate share of all codes. Every occurrence of s contains one of them.
+func (t *symbolText) rarest(s []byte) (set byteSet, rareByte byte, share float64) {
 	s = s[:min(len(s), window)]
 	counts, literals, total := t.sampleCounts()
 	var sets [window]byteSet
@@ -157,8 +162,12 @@ func (t *symbolText) rarest(s []byte) (set byteSet, place byte, share float64) {
 		for at := 1 - int(n); n > 0 && at < len(s); at++ { // the symbol's place in s
 			from := max(at, 0)
 			to := min(at+int(n), len(s))
-			word := binary.LittleEndian.Uint64(padded[maxSymbol+at:]) ^ t.symbols.Bytes[code]
-			if word<<(64-8*(to-at))>>(64-8*(to-at))>>(8*(from-at)) != 0 {
+
+			// Compare the bytes in which the symbol overlaps s, by shifting out the others.
+			diff := binary.LittleEndian.Uint64(padded[maxSymbol+at:]) ^ t.symbols.Bytes[code]
+			bitsBefore := 8 * (from - at)
+			bitsAfter := 64 - 8*(to-at)
+			if diff<<bitsAfter>>bitsAfter>>bitsBefore != 0 {
 				continue
 			}
 			for i := from; i < to; i++ {

@@ -79,12 +79,15 @@ func planRoot[T kern.Uint](e *Encoder, c *choice, v []T, k kind) intPlan[T] {
 // column's previous block.
 func planKnown[T kern.Uint](e *Encoder, c *choice, v []T, k kind, r limits) intPlan[T] {
 	if c.trusted() {
-		plan := planInts(e, v, k, limits{r.may & c.used, r.depth, c.top})
-		if c.holds(plan.cost, len(v), drift) && math.Abs(float64(plan.runs)/float64(len(v))-c.runs) < 0.1 {
+		remembered := limits{may: r.may & c.used, depth: r.depth, top: c.top}
+		plan := planInts(e, v, k, remembered)
+		hasSimilarRuns := math.Abs(float64(plan.runs)/float64(len(v))-c.runs) < 0.1
+		if c.holds(plan.cost, len(v), drift) && hasSimilarRuns {
 			c.age++
 			return plan
 		}
 	}
+
 	plan := planInts(e, v, k, r)
 	write := plan.write
 	plan.write = func() {
@@ -118,7 +121,10 @@ func (r limits) has(enc Encoding) bool {
 }
 
 // without returns a copy of the allowed encodings that excludes enc.
-func (r limits) without(enc Encoding) limits { r.may &^= 1 << enc; return r }
+func (r limits) without(enc Encoding) limits {
+	r.may &^= 1 << enc
+	return r
+}
 
 // below returns the limits for the next level of an encoding cascade: one level less, and only the allowed encodings
 // that are in list.
@@ -137,6 +143,7 @@ type intPlan[T kern.Uint] struct {
 	runs  int // number of runs in the values
 }
 
+// offer replaces the plan if a candidate is cheaper. Its cost is its size in bytes, weighted by percent (see costRaw).
 func (p *intPlan[T]) offer(size, percent int, write func()) {
 	if cost := size * percent / 100; p.write == nil || cost < p.cost {
 		p.cost = cost
@@ -149,7 +156,8 @@ func putInts[T kern.Uint](e *Encoder, v []T, k kind, r limits) { planInts(e, v, 
 // planInts finds the cheapest encoding for integers v. If two candidates have the same cost, the first one wins. Later
 // candidates compare with the best cost so far, and stop early if they cannot beat it.
 func planInts[T kern.Uint](e *Encoder, v []T, k kind, r limits) (plan intPlan[T]) {
-	s := scanInts(v, k, r.may.Has(Patched) && (r.top == 0 || r.top == Patched))
+	mayPatch := r.may.Has(Patched) && (r.top == 0 || r.top == Patched)
+	s := scanInts(v, k, mayPatch)
 	plan.runs = s.runs
 	if s.constant {
 		plan.offer(nodeSize, costRaw, func() { e.putConstantInt(shapeOf[T](), len(v), uint64(s.lo)) })
@@ -238,8 +246,10 @@ func sample[T kern.Uint](v []T) []T {
 	return out
 }
 
-const sampleRuns = 16
-const sampleRun = 64
+const (
+	sampleRuns = 16 // ranges in a sample
+	sampleRun  = 64 // values in a range
+)
 
 // GetInts decodes the page's next len(dst) integers into dst.
 func GetInts[T kern.Uint](d *Decoder, dst []T) error { return getInts(d, dst, 1) }

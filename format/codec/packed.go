@@ -27,7 +27,8 @@ func putPacked[T kern.Uint](e *Encoder, v []T, flip T) {
 	bases := make([]T, vectors(len(v)))
 	size := 0
 	for k := range widths {
-		lo, hi := kern.MinMax(v[k*kern.Vector:min((k+1)*kern.Vector, len(v))], flip)
+		vec := v[k*kern.Vector : min((k+1)*kern.Vector, len(v))]
+		lo, hi := kern.MinMax(vec, flip)
 		widths[k] = uint8(bits.Len64(uint64(hi - lo)))
 		bases[k] = lo
 		size += int(widths[k]) * kern.VectorBytes
@@ -65,8 +66,7 @@ func getPacked[T kern.Uint](d *Decoder, n node, dst []T) error {
 
 // getFrames reads a frame-of-reference (Packed) node: each vector's bit width and base, and the bit-packed data.
 func getFrames[T kern.Uint](d *Decoder, n node) (widths []uint8, bases, packed []T, err error) {
-	err = n.noParam()
-	if err != nil {
+	if err := n.noParam(); err != nil {
 		return nil, nil, nil, err
 	}
 	widths, bases, err = frames[T](d, n.count)

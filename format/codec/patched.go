@@ -76,7 +76,7 @@ func (h *widthHistogram) best(full, n, below, belowBits int) (p frame) {
 			extra = extraBytes(max(full, belowBits) + 1 - w)
 		}
 		if bits := w*kern.Vector + above*(patchBits+8*extra); bits < p.bits {
-			p = frame{w, above, extra, bits}
+			p = frame{width: w, patches: above, extra: extra, bits: bits}
 		}
 	}
 
@@ -104,6 +104,8 @@ func planPatchedVector[T kern.Uint](vec []T, lo, hi T) patchedVector[T] {
 	if full < 2 {
 		return p
 	}
+
+	// The histogram is not worth computing if saving a single bit already needs too many patches.
 	if len(vec) < kern.Vector || countPatches((*[kern.Vector]T)(vec), lo, full-1) <= kern.Vector/patchOne {
 		h := histogramOf(vec, lo)
 		p.frame = h.best(full, len(vec), 0, 0)
@@ -123,7 +125,9 @@ func trimmedBase[T kern.Uint](vec []T, lo T, width int) (T, bool) {
 	if len(vec) < 2*looks || width < 3 {
 		return 0, false
 	}
-	var high, highest T // of the sample; low and high are the second lowest and the second highest value
+
+	// low and high are the second lowest and the second highest value of the sample.
+	var high, highest T
 	low := ^T(0)
 	lowest := low
 	for i := range looks {
@@ -148,7 +152,10 @@ func planAbove[T kern.Uint](vec []T, base, lo, hi T) patchedVector[T] {
 			h[bits.Len64(uint64(x-base))]++
 		}
 	}
-	return patchedVector[T]{base, h.best(bits.Len64(uint64(hi-base)), len(vec), below, bits.Len64(uint64(base-lo)))}
+
+	aboveBits := bits.Len64(uint64(hi - base))
+	belowBits := bits.Len64(uint64(base - lo))
+	return patchedVector[T]{base, h.best(aboveBits, len(vec), below, belowBits)}
 }
 
 // bytes returns the bit-packed vector's stored size, including its exceptions.
@@ -275,11 +282,13 @@ func patchBuffers[T kern.Uint](d *Decoder, patches []uint16) (places []uint16, e
 	count := 0
 	bytes := 0
 	for _, p := range patches {
-		count += int(p & 0xfff)
-		bytes += int(p&0xfff) * int(p>>12)
-		if int(p>>12) > wordBytes[T]() {
+		n := int(p & 0xfff)
+		extra := int(p >> 12)
+		count += n
+		bytes += n * extra
+		if extra > wordBytes[T]() {
 			return nil, nil, fmt.Errorf("a bit-packing exception has %d extra bytes, but its integer type has only %d",
-				p>>12, wordBytes[T]())
+				extra, wordBytes[T]())
 		}
 	}
 	places, err = words[uint16](d, count)

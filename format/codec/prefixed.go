@@ -20,7 +20,8 @@ func (e *Encoder) putValues(c *choice, values Strings, r limits) {
 	}
 
 	shared, rest := cutPrefixes(values)
-	if saved := values.size() - rest.size(); saved < values.size()/4 || saved < values.rows()+overhead {
+	saved := values.size() - rest.size()
+	if saved < values.size()/4 || saved < values.rows()+overhead {
 		e.putText(c, values, r)
 		return
 	}
@@ -54,11 +55,15 @@ func cutPrefixes(values Strings) (shared []uint32, rest Strings) {
 
 // restOf returns the storage form of front-coded suffixes: FSST-compressed, or unchanged.
 func (e *Encoder) restOf(c *choice, rest Strings) (table, codes []byte, lengths []uint32) {
-	const most = 1 << 10 // maximum size of a symbol table
-	if rest.size() > 2*most && int(e.textRatio(c, rest)*float64(rest.size()))+most < rest.size()*costRaw/costFSST {
-		codes, lengths = e.trainer.encodeAll(rest)
-		return appendSymbols(nil, e.trainer.finder.symbols), codes, lengths
+	const tableBytes = 1 << 10 // estimated size of a symbol table
+	if rest.size() > 2*tableBytes {
+		compressed := int(e.textRatio(c, rest)*float64(rest.size())) + tableBytes
+		if compressed < rest.size()*costRaw/costFSST {
+			codes, lengths = e.trainer.encodeAll(rest)
+			return appendSymbols(nil, e.trainer.finder.symbols), codes, lengths
+		}
 	}
+
 	lengths = make([]uint32, rest.rows())
 	for i := range lengths {
 		lengths[i] = uint32(len(rest.value(i)))
@@ -134,10 +139,10 @@ func (d *Decoder) expandRest(rest *Strings, table []byte, size int64) error {
 	}
 
 	t, err := newSymbolText(table, rest.Data, rowsAt(rest.Offsets), int(size))
-	if err == nil {
-		err = t.check()
-	}
 	if err != nil {
+		return err
+	}
+	if err := t.check(); err != nil {
 		return err
 	}
 	if err := d.Spend(size); err != nil {

@@ -19,13 +19,15 @@ func planRuns[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r
 	if s.runs > len(v)/4 && guess > plan.cost*15/16 {
 		return
 	}
+
 	values, lengths := runsOf(e, v, s.runs)
-	a := planInts(e, values, s.kind, r.below(Patched, Delta, Scaled, ALP, Decimal))
-	b := planInts(e, lengths, unsigned, r.below(Patched))
-	plan.offer(a.cost+b.cost+nodeSize+e.extraOfRuns(s.runs), costRuns, func() {
+	valuesPlan := planInts(e, values, s.kind, r.below(Patched, Delta, Scaled, ALP, Decimal))
+	lengthsPlan := planInts(e, lengths, unsigned, r.below(Patched))
+	size := valuesPlan.cost + lengthsPlan.cost + nodeSize + e.extraOfRuns(s.runs)
+	plan.offer(size, costRuns, func() {
 		e.node(Runs, shapeOf[T](), len(v), uint64(len(values)))
-		a.write()
-		b.write()
+		valuesPlan.write()
+		lengthsPlan.write()
 	})
 }
 

@@ -174,12 +174,16 @@ func (d *Decoder) viewSharedValues(n int) ([]uint32, error) {
 		return nil, err
 	}
 	numbers, err := getNumbers(d, n, below, 3)
+	if err != nil {
+		return nil, err
+	}
+
 	for i := 1; i < len(numbers); i++ {
 		if numbers[i] <= numbers[i-1] {
 			return nil, fmt.Errorf("shared dictionary codes are out of order at position %d", i)
 		}
 	}
-	return numbers, err
+	return numbers, nil
 }
 
 // getNumbers reads n dictionary codes and verifies that they are below a limit.

@@ -15,11 +15,11 @@ import (
 type SharedBuilder struct {
 	slots
 	keys  []stringKey // by number; copied once a page uses them
-	seen  []uint32    // by number: the last block that has it
+	seen  []uint32    // by number: the last block that has the value
 	arena []byte
 	bytes int    // total length of all keys
 	room  int    // limit for the memory of texts and keys, in bytes
-	block uint32 // counts blocks
+	block uint32 // number of the current block, from 1
 	whole uint32 // blocks whose values are all shared
 	pages int    // number of pages with shared values
 }
@@ -68,6 +68,12 @@ type blockValues struct {
 	many     bool // too many new values for any dictionary
 }
 
+// A dictionary is abandoned early if the first trialRows rows of a block add more than maxTrialValues values to it.
+const (
+	trialRows      = 1 << 13
+	maxTrialValues = trialRows * 17 / 20
+)
+
 // most returns the maximum number of distinct values for which a dictionary is useful, for the given row count.
 func most(rows int) int { return max(1, rows/3) }
 
@@ -78,24 +84,32 @@ func (e *Encoder) putShared(b *SharedBuilder, c *choice, s Strings) bool {
 	t.codes = resized(t.codes, s.rows())
 	v, ok := b.number(s, t.codes)
 	all := len(b.keys)
-	if ok && v.sharePays(all, e.more) && e.dictionaryPays(c, s, v.numbers(all)+v.freshNumbers(all), v.fresh) {
-		b.keep(v)
-		e.putNumbers(b, c, v)
-		e.texts = Distinct{v.distinct, v.text}
-		return true
+	if ok && v.sharePays(all, e.more) {
+		codeBytes := v.numbers(all) + v.freshNumbers(all)
+		if e.dictionaryPays(c, s, codeBytes, v.fresh) {
+			b.keep(v)
+			e.putNumbers(b, c, v)
+			e.texts = Distinct{v.distinct, v.text}
+			return true
+		}
 	}
 
+	// The page does not use the shared dictionary, so its new values must not stay there.
 	defer b.forget(v)
-	switch {
-	case !v.many && (!ok || v.distinct == 1):
+	if !v.many && (!ok || v.distinct == 1) {
 		return false
-	case ok && v.distinct <= most(v.rows) && e.dictionaryPays(c, s, packedCodes(v.rows, v.distinct)+v.distinct, v.text):
-		b.own(t, v)
-		e.putDictionaryStrings(c, v.rows)
-	default:
-		e.putText(c, s, e.root())
 	}
 
+	if ok && v.distinct <= most(v.rows) {
+		codeBytes := packedCodes(v.rows, v.distinct) + v.distinct
+		if e.dictionaryPays(c, s, codeBytes, v.text) {
+			b.own(t, v)
+			e.putDictionaryStrings(c, v.rows)
+			return true
+		}
+	}
+
+	e.putText(c, s, e.root())
 	return true
 }
 
@@ -131,7 +145,7 @@ func (b *SharedBuilder) number(s Strings, rows []uint32) (v blockValues, ok bool
 			}
 			code = e.code
 		}
-		if i == 1<<13 && len(b.keys)-v.from > i*17/20 {
+		if i == trialRows && len(b.keys)-v.from > maxTrialValues {
 			v.many = true
 			return v, false
 		}
@@ -175,7 +189,9 @@ func shortKeyOf(x []byte) shortKey {
 	mask := uint64(1)<<(8*uint(n)) - 1
 	end := max(n, 8)
 	return shortKey{
-		binary.LittleEndian.Uint64(x[:8]) & mask, binary.LittleEndian.Uint64(x[end-8:end:end]) & mask, n + 1,
+		first: binary.LittleEndian.Uint64(x[:8]) & mask,
+		last:  binary.LittleEndian.Uint64(x[end-8:end:end]) & mask,
+		size:  n + 1,
 	}
 }
 
@@ -216,9 +232,13 @@ func (v *blockValues) freshNumbers(all int) int { return packedCodes(all-v.from,
 // sharePays reports whether the block is smaller with the shared dictionary than with a local dictionary. It discounts
 // the cost of sharing, because later blocks can reuse the values.
 func (v *blockValues) sharePays(all int, more bool) bool {
-	if (v.distinct == 1 && v.from < all) || (v.from == 0 && !more) {
-		return false // a single value needs no number, and a single block needs no shared dictionary
+	if v.distinct == 1 && v.from < all {
+		return false // a single new value is stored as a constant
 	}
+	if v.from == 0 && !more {
+		return false // no other block would use the dictionary
+	}
+
 	own := v.text/2 + v.codes(v.distinct)
 	shared := v.fresh/2 + v.freshNumbers(all) + v.numbers(all)
 	if again := v.distinct - v.late*v.rows/lateRows; more && again > 0 {
@@ -239,7 +259,8 @@ func (b *SharedBuilder) add(x []byte) (uint32, bool) {
 	if found {
 		return b.table[at] - 1, true
 	}
-	if n := len(b.keys); n == MaxShared || b.bytes+len(x) > min(MaxSharedBytes, b.room-(n+1)*keyBytes) {
+	byteLimit := min(MaxSharedBytes, b.room-(len(b.keys)+1)*keyBytes)
+	if len(b.keys) == MaxShared || b.bytes+len(x) > byteLimit {
 		return 0, false
 	}
 
@@ -342,7 +363,8 @@ func (e *Encoder) putNumbers(b *SharedBuilder, c *choice, v blockValues) {
 	rows := e.strings.codes
 	all := len(b.keys)
 	direct := planCodes(e, nth(&c.parts, 1), rows, nil, all, e.root())
-	if packedCodes(v.rows, v.distinct)+packedCodes(v.distinct, all) < packedCodes(v.rows, all) {
+	indirectBytes := packedCodes(v.rows, v.distinct) + packedCodes(v.distinct, all)
+	if indirectBytes < packedCodes(v.rows, all) {
 		numbers, local := b.present(v)
 		codes := planCodes(e, nth(&c.parts, 3), rows, local, v.distinct, e.root())
 		list := planCodes(e, nth(&c.parts, 4), numbers, nil, all, e.root().below(Patched))
@@ -365,12 +387,14 @@ func (e *Encoder) AppendShared(dst []byte, b *SharedBuilder) ([]byte, Set) {
 	if b.pages == 0 {
 		return dst, 0
 	}
+
 	order, _ := ranks(len(b.keys), func(x, y uint32) int { return bytes.Compare(b.keys[x].value, b.keys[y].value) })
 	values := Strings{Offsets: make([]int32, 1, len(order)+1), Data: make([]byte, 0, b.bytes)}
 	for _, k := range order {
 		values.Data = append(values.Data, b.keys[k].value...)
 		values.Offsets = append(values.Offsets, int32(len(values.Data)))
 	}
+
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(order)))
 	dst = binary.LittleEndian.AppendUint32(dst, 0)
 	planCodes(e, new(choice), order, nil, len(order), e.root()).write()

@@ -20,7 +20,9 @@ func planSparse[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T],
 	}
 
 	others := len(v) - count(v, top)
-	if guess := len(v)/8 + int(float64(plan.cost)*float64(others)/float64(len(v))); guess >= plan.cost*9/10 {
+	bitmapBytes := len(v) / 8
+	othersCost := int(float64(plan.cost) * float64(others) / float64(len(v)))
+	if bitmapBytes+othersCost >= plan.cost*9/10 {
 		return
 	}
 
@@ -108,8 +110,11 @@ func getSparse[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 // scatter expands a sparse column: it moves the exceptions in rest, which aliases the end of dst, to the marked rows.
 // The other rows get the common value top.
 func scatter[T kern.Uint](dst []T, marked []uint64, rest []T, top T) {
-	for ; len(dst) >= kern.Vector; dst, marked = dst[kern.Vector:], marked[kern.MaskWords:] {
-		rest = rest[kern.Expand((*[kern.Vector]T)(dst), rest, (*kern.Mask)(marked), top):]
+	for len(dst) >= kern.Vector {
+		used := kern.Expand((*[kern.Vector]T)(dst), rest, (*kern.Mask)(marked), top)
+		rest = rest[used:]
+		dst = dst[kern.Vector:]
+		marked = marked[kern.MaskWords:]
 	}
 	for i := range dst {
 		if marked[i/64]>>(i%64)&1 == 1 {

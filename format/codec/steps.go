@@ -72,6 +72,7 @@ func planScaled[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T],
 	if guess*costScaled/100 >= plan.cost {
 		return
 	}
+
 	x := temporary[T](e, len(v))
 	shift, inverse := reciprocal(unit)
 	for i := range v {
@@ -114,9 +115,15 @@ func unitOf[T kern.Uint](n node) (T, error) {
 // planDelta adds delta encoding as a candidate for an integer column, if a sample shows it to be a fifth smaller than
 // the best so far.
 func planDelta[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, unit T, r limits) {
-	if len(v) < 4 || sampleDeltas(v, unit)*len(v)/(8*kern.Vector)+vectors(len(v))*(3+2*wordBytes[T]()) > plan.cost*4/5 {
+	if len(v) < 4 {
 		return
 	}
+	packedBytes := sampleDeltas(v, unit) * len(v) / (8 * kern.Vector)
+	headerBytes := vectors(len(v)) * (3 + 2*wordBytes[T]())
+	if packedBytes+headerBytes > plan.cost*4/5 {
+		return
+	}
+
 	x, bases := deltas(e, v, unit)
 	child := planInts(e, x, signed, r.below(Patched))
 	plan.offer(child.cost+nodeSize+len(bases)*wordBytes[T](), costDelta, func() {

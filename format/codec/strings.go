@@ -34,6 +34,7 @@ func (s Strings) withoutGarbage() Strings {
 	if clean {
 		return s
 	}
+
 	out := Strings{Offsets: make([]int32, 1, len(s.Offsets)), Data: make([]byte, 0, s.size()), Null: s.Null}
 	for i := range s.rows() {
 		if !s.null(i) {
@@ -55,6 +56,7 @@ func (e *Encoder) PutStrings(s Strings) error {
 		e.putConstantBytes(0, nil)
 		return nil
 	}
+
 	top := len(e.nodes)
 	e.putStrings(e.recall(), s.withoutGarbage(), e.root())
 	switch Encoding(e.nodes[top]) {
@@ -84,7 +86,8 @@ func (e *Encoder) putStrings(c *choice, s Strings, r limits) {
 			e.texts = Distinct{1, len(t.keys[0].value)}
 			return
 		}
-		if e.dictionaryPays(c, s, packedCodes(s.rows(), len(t.keys))+len(t.keys), t.stored) {
+		codeBytes := packedCodes(s.rows(), len(t.keys)) + len(t.keys)
+		if e.dictionaryPays(c, s, codeBytes, t.stored) {
 			e.putDictionaryStrings(c, s.rows())
 			return
 		}
@@ -137,7 +140,7 @@ func (t *stringTable) fill(s Strings) bool {
 			prev = v
 		}
 		t.codes[i] = code
-		if i == 1<<13 && len(t.keys) > i*17/20 {
+		if i == trialRows && len(t.keys) > maxTrialValues {
 			return false
 		}
 	}
@@ -161,12 +164,16 @@ func (t *stringTable) first(s Strings) (uint32, []byte) {
 // dictionaryPays reports whether dictionary encoding, with the given bytes of codes and values, is smaller than plain
 // text. If further compression could change the result, it is estimated from a sample.
 func (e *Encoder) dictionaryPays(c *choice, s Strings, codes, stored int) bool {
-	plain := s.rows() * 3 / 4
-	if (codes+stored)*4 <= plain+s.size() || codes+stored <= s.rows()+s.size()/8 {
+	lengthBytes := s.rows() * 3 / 4
+	uncompressed := codes + stored
+	if uncompressed*4 <= lengthBytes+s.size() || uncompressed <= s.rows()+s.size()/8 {
 		return true
 	}
+
 	ratio := e.textRatio(c, s)
-	return (codes+int(float64(stored)*ratio))*costDictionary <= (plain+int(float64(s.size())*ratio))*costFSST
+	asDictionary := codes + int(float64(stored)*ratio)
+	asText := lengthBytes + int(float64(s.size())*ratio)
+	return asDictionary*costDictionary <= asText*costFSST
 }
 
 // textRatio estimates the compression ratio of s under the encoder's profile. In the default profile it leaves an FSST
@@ -186,7 +193,9 @@ func (e *Encoder) textRatio(c *choice, s Strings) float64 {
 	t.take(s)
 	if c.symbols != nil && c.ratio < 0.9 {
 		t.finder.set(c.symbols)
-		if ratio := t.ratio(); math.Abs(ratio-c.ratio) <= drift*c.ratio && c.age < maxAge {
+		ratio := t.ratio()
+		isStable := math.Abs(ratio-c.ratio) <= drift*c.ratio
+		if isStable && c.age < maxAge {
 			return ratio
 		}
 	}
@@ -223,6 +232,7 @@ func (e *Encoder) putDictionaryStrings(c *choice, rows int) {
 		values.Data = append(values.Data, t.keys[k].value...)
 		values.Offsets = append(values.Offsets, int32(len(values.Data)))
 	}
+
 	e.node(Dictionary, Bytes, rows, uint64(len(order)))
 	planCodes(e, nth(&c.parts, 1), t.codes, rank, len(rank), e.root()).write()
 	e.putValues(nth(&c.parts, 0), values, e.root().below(Patched, FSST))
@@ -255,8 +265,10 @@ func (e *Encoder) putText(c *choice, s Strings, r limits) {
 
 // symbolsCost estimates the FSST-compressed size of s, weighted by decoding cost.
 func (e *Encoder) symbolsCost(s Strings, ratio float64) int {
-	const table = 1 << 10
-	return (int(float64(s.size())*ratio)+s.rows()*3/4+table)*costFSST/100 + nodeSize
+	const tableBytes = 1 << 10
+	codeBytes := int(float64(s.size()) * ratio)
+	lengthBytes := s.rows() * 3 / 4
+	return (codeBytes+lengthBytes+tableBytes)*costFSST/100 + nodeSize
 }
 
 // putSymbols writes s FSST-compressed, with the symbol table that the encoder trained last.
@@ -292,7 +304,7 @@ func (e *Encoder) putPlainStrings(c *choice, s Strings, r limits) {
 // putBlob writes b unchanged or, in the compact profile, as a zstd frame if
 // that is a sixth smaller.
 func (e *Encoder) putBlob(b []byte) {
-	if e.profile == Compact && len(b) >= minZstd && (len(b) < 1<<17 || saves(int(e.sampleRatio(b)*100), 100)) {
+	if e.shouldTryZstd(b) {
 		if frame := e.compress(b); saves(len(frame), len(b)) {
 			e.node(Zstd, Blob, len(b), 0)
 			e.buffer(frame)
@@ -301,6 +313,19 @@ func (e *Encoder) putBlob(b []byte) {
 	}
 	e.node(Raw, Blob, len(b), 0)
 	e.buffer(b)
+}
+
+// shouldTryZstd reports whether b may be worth compressing. A large input is judged by a sample.
+func (e *Encoder) shouldTryZstd(b []byte) bool {
+	const minSampled = 1 << 17
+	if e.profile != Compact || len(b) < minZstd {
+		return false
+	}
+	if len(b) < minSampled {
+		return true
+	}
+	percent := int(e.sampleRatio(b) * 100)
+	return saves(percent, 100)
 }
 
 // GetStrings decodes the page's next len(offsets)-1 byte strings. It fills offsets, starting from 0, and a data buffer,
@@ -429,10 +454,11 @@ func lookupCodes[C kern.Uint](
 		return err
 	}
 	data, err := d.allocBytes(sizeOfCodes(codes, values), alloc)
-	if err == nil {
-		gather(data, offsets, codes, values)
+	if err != nil {
+		return err
 	}
-	return err
+	gather(data, offsets, codes, values)
+	return nil
 }
 
 // getValues decodes the given number of strings, such as a dictionary's values, into newly allocated memory.
@@ -441,10 +467,11 @@ func getValues(d *Decoder, distinct, depth int) (Strings, error) {
 		return Strings{}, err
 	}
 	values := Strings{Offsets: make([]int32, distinct+1)}
-	err := getStrings(d, values.Offsets, func(n int) []byte {
+	alloc := func(n int) []byte {
 		values.Data = make([]byte, n, n+chunk)
 		return values.Data
-	}, depth)
+	}
+	err := getStrings(d, values.Offsets, alloc, depth)
 	return values, err
 }
 

@@ -153,6 +153,7 @@ func (r *textRows) spans(rows []int32, scratch *textScratch) []rowSpan {
 	if len(rows) > vectors(r.n) && !slices.IsSorted(rows) {
 		return r.spansAnywhere(rows, scratch)
 	}
+
 	last := -1
 	var offsets []int32
 	for _, row := range rows {
@@ -191,7 +192,8 @@ func (r *textRows) finder(scratch *textScratch) rowFinder {
 // find returns the row that contains a byte position, and the row's end offset.
 func (f *rowFinder) find(at int) (row, end int) {
 	if f.k < 0 || int(f.rows.starts[f.k+1]) <= at {
-		for f.k++; int(f.rows.starts[f.k+1]) <= at; {
+		f.k++
+		for int(f.rows.starts[f.k+1]) <= at {
 			f.k++
 		}
 		f.offsets = f.rows.vector(&f.scratch.offsets, f.k)

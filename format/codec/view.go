@@ -36,14 +36,21 @@ type coder interface {
 	codes(dst *[kern.Vector]uint16, k int, base int64)
 }
 
+// exactBoundsView is an integer view whose bounds are estimates, and that can find the exact ones by decoding.
+type exactBoundsView interface {
+	decodedBounds(limit uint64) (lo, hi int64, ok bool)
+}
+
 // Len returns the number of values.
 func (x *Ints) Len() int { return x.n }
 
 // Within clears the bits of rows whose values are outside [lo, hi]. masks has one mask for each vector.
 func (x *Ints) Within(masks []kern.Mask, lo, hi int64) {
-	if from, to := x.v.bounds(); lo <= from && to <= hi {
+	from, to := x.v.bounds()
+	if lo <= from && to <= hi { // every row matches
 		return
-	} else if hi < lo || hi < from || to < lo {
+	}
+	if hi < lo || hi < from || to < lo { // no row matches
 		clear(masks)
 		return
 	}
@@ -111,9 +118,7 @@ func (x *Ints) BoundsWithin(limit uint64) (lo, hi int64, ok bool) {
 	if uint64(hi)-uint64(lo) < limit {
 		return lo, hi, true
 	}
-	if v, estimates := x.v.(interface {
-		decodedBounds(limit uint64) (lo, hi int64, ok bool)
-	}); estimates {
+	if v, ok := x.v.(exactBoundsView); ok {
 		return v.decodedBounds(limit)
 	}
 	return lo, hi, false
@@ -249,7 +254,13 @@ func viewPacked[T kern.Uint](d *Decoder, n node, signed bool) (intView, error) {
 }
 
 func packedViewOf[T kern.Uint](widths []uint8, bases, packed []T, signed bool) packedView[T] {
-	v := packedView[T]{signed: signed, widths: widths, bases: bases, packed: packed, starts: make([]int32, len(widths))}
+	v := packedView[T]{
+		signed: signed,
+		widths: widths,
+		bases:  bases,
+		packed: packed,
+		starts: make([]int32, len(widths)),
+	}
 	at := 0
 	for k, w := range widths {
 		v.starts[k] = int32(at)
@@ -289,7 +300,7 @@ func (p *packedView[T]) withinVector(m *kern.Mask, k int, lo, hi int64) {
 	switch {
 	case hi < least || most < lo:
 		*m = kern.Mask{}
-	case lo <= least && most <= hi:
+	case lo <= least && most <= hi: // every row matches
 	default:
 		from, to := extent[T](p.signed)
 		lo = max(lo, from)
@@ -390,10 +401,13 @@ func viewCodes(d *Decoder, n, distinct, depth int) (codes *Ints, err error) {
 	default:
 		codes, err = viewInts[uint32](d, n, false, depth+1)
 	}
-	if err == nil && codes.exceeds(int64(distinct)-1) {
-		err = fmt.Errorf("a code is out of range for a dictionary of %d values", distinct)
+	if err != nil {
+		return nil, err
 	}
-	return codes, err
+	if codes.exceeds(int64(distinct) - 1) {
+		return nil, fmt.Errorf("a code is out of range for a dictionary of %d values", distinct)
+	}
+	return codes, nil
 }
 
 // exceeds reports whether any value of the column is above top or below 0.
@@ -436,7 +450,8 @@ func lowerBound(v []int64, x int64) int {
 func (c *codedView) in(masks []kern.Mask, set []uint64) {
 	codes := make([]uint64, (len(c.values)+63)/64)
 	for i, v := range c.values {
-		codes[i>>6] |= set[v>>6] >> (v & 63) & 1 << (i & 63)
+		inSet := (set[v>>6] >> (v & 63)) & 1
+		codes[i>>6] |= inSet << (i & 63)
 	}
 	c.codes.In(masks, codes)
 }

@@ -34,8 +34,8 @@ type wholeView interface{ all(dst []float64) }
 // Len returns the number of values.
 func (x *Floats) Len() int { return x.n }
 
-// Within clears the mask bits of rows whose floats have ranks (order-preserving integers, see kern.Rank) outside [lo,
-// hi]. masks has one mask for each vector.
+// Within clears the mask bits of rows whose floats have ranks (order-preserving integers, see kern.Rank) outside
+// [lo, hi]. masks has one mask for each vector.
 func (x *Floats) Within(masks []kern.Mask, lo, hi int64) {
 	lo = max(lo, kern.BottomRank)
 	if hi < math.MaxInt64 {
@@ -97,10 +97,12 @@ func ViewFloats(d *Decoder, n int) (*Floats, error) { return viewFloats(d, n, 1)
 
 func viewFloats(d *Decoder, n, depth int) (*Floats, error) {
 	next, err := d.peek()
+	if err != nil {
+		return nil, err
+	}
+
 	var v floatView
 	switch {
-	case err != nil:
-		return nil, err
 	case n > 0 && next.enc == ALP:
 		v, err = viewALP(d, n, depth)
 	case n > 0 && next.enc == Decimal:
@@ -202,10 +204,12 @@ func (v *sparseFloats) vector(dst *[kern.Vector]float64, k int) {
 func (v *sparseFloats) all(dst []float64) {
 	room := floatPool.Get().(*[]float64)
 	defer floatPool.Put(room)
-	if n := kern.MasksFor(v.rest.n) * kern.Vector; len(*room) < n {
+	n := kern.MasksFor(v.rest.n) * kern.Vector
+	if len(*room) < n {
 		*room = make([]float64, n)
 	}
-	v.rest.Read((*room)[:kern.MasksFor(v.rest.n)*kern.Vector])
+	v.rest.Read((*room)[:n])
+
 	rest := unsafe.Slice((*uint64)(unsafe.Pointer(unsafe.SliceData(*room))), len(*room))
 	for k := range v.marks {
 		to := (*[kern.Vector]uint64)(unsafe.Pointer(vectorOf(dst, k)))
@@ -255,13 +259,14 @@ func viewDigits(d *Decoder, n int, x exceptions[uint64], digits *Ints, scale sca
 	if err := d.Spend(int64(len(x.counts)+1) * 4); err != nil {
 		return nil, err
 	}
+
 	v.first = make([]int32, 1, len(x.counts)+1)
 	for k, c := range x.counts {
 		from := v.first[k]
+		rows := min(kern.Vector, n-k*kern.Vector)
 		for _, at := range x.places[from:][:c] {
-			if int(at) >= min(kern.Vector, n-k*kern.Vector) {
-				return nil, fmt.Errorf("float exception at position %d is outside a vector of %d values",
-					at, min(kern.Vector, n-k*kern.Vector))
+			if int(at) >= rows {
+				return nil, fmt.Errorf("float exception at position %d is outside a vector of %d values", at, rows)
 			}
 		}
 		v.first = append(v.first, from+int32(c))
@@ -322,7 +327,8 @@ func firstDigits(value func(int64) float64, r int64) (first int64, some bool) {
 	lo := int64(math.MinInt64)
 	hi := int64(math.MaxInt64)
 	for lo < hi {
-		if mid := lo&hi + (lo^hi)>>1; kern.Rank(value(mid)) >= r { // the middle, rounded down
+		mid := lo&hi + (lo^hi)>>1 // rounded down, and without overflow
+		if kern.Rank(value(mid)) >= r {
 			hi = mid
 		} else {
 			lo = mid + 1

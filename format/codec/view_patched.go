@@ -51,8 +51,8 @@ func viewPatched[T kern.Uint](d *Decoder, n node, signed bool) (intView, error) 
 	for k, p := range patches {
 		count := int(p & 0xfff)
 		extra := int(p >> 12)
-		err := v.addPatches(k, min(kern.Vector, n.count-k*kern.Vector), places[:count], extras[:count*extra], extra)
-		if err != nil {
+		rows := min(kern.Vector, n.count-k*kern.Vector)
+		if err := v.addPatches(k, rows, places[:count], extras[:count*extra], extra); err != nil {
 			return nil, err
 		}
 		places = places[count:]
@@ -70,6 +70,8 @@ func (v *patchedView[T]) addPatches(k, n int, places []uint16, extras []byte, ex
 		if at >= n {
 			return fmt.Errorf("bit-packing exception at position %d is outside a vector of %d values", at, n)
 		}
+
+		// Apply the patch to a vector of one value, so with its position cleared.
 		one := [1]T{v.bases[k] + packedAt(v.packed[v.starts[k]:], width, at)}
 		if err := patch(one[:], uint(width), []uint16{place &^ 1023}, extras[i*extra:][:extra], extra); err != nil {
 			return err

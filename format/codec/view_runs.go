@@ -99,7 +99,7 @@ func (v *runsView) vector(dst *[kern.Vector]int64, k int) {
 		i := run % kern.Vector
 		to := min(end, at+int(lengths[i]-past))
 		past = 0
-		// later runs overwrite the excess, so a short run needs no branch on its length
+		// Later runs overwrite the excess, so a short run needs no branch on its length.
 		for x := values[i]; at < to; at += 8 {
 			if at > kern.Vector-8 {
 				for ; at < to; at++ {
@@ -180,8 +180,9 @@ func getSparseMarks(d *Decoder, n, depth int) (s sparseMarks, others int, err er
 	if err := d.Spend(int64(vectors(n)) * (kern.VectorBytes + 4)); err != nil {
 		return s, 0, err
 	}
-	s = sparseMarks{make([]kern.Mask, vectors(n)), make([]int32, vectors(n))}
-	if err := getBits(d, bytesOf(kern.MaskWordsOf(s.marks))[:(n+7)/8], n, depth+1); err != nil {
+	s = sparseMarks{marks: make([]kern.Mask, vectors(n)), before: make([]int32, vectors(n))}
+	bitmap := bytesOf(kern.MaskWordsOf(s.marks))[:(n+7)/8]
+	if err := getBits(d, bitmap, n, depth+1); err != nil {
 		return s, 0, err
 	}
 	for k := range s.marks {
@@ -220,12 +221,12 @@ func (s *sparseMarks) deposit(passed []kern.Mask, k int, top bool) (m kern.Mask)
 		}
 		n := bits.OnesCount64(marks)
 		switch some := bitsAt(kern.MaskWordsOf(passed), next, n); some {
-		case 0:
-		case 1<<n - 1:
+		case 0: // no exception passes
+		case 1<<n - 1: // all exceptions pass
 			m[w] |= marks
 		default:
 			for ; some != 0; some, marks = some>>1, marks&(marks-1) {
-				m[w] |= some & 1 << bits.TrailingZeros64(marks)
+				m[w] |= (some & 1) << bits.TrailingZeros64(marks)
 			}
 		}
 		next += n

@@ -49,7 +49,7 @@ func asWords(vec *[kern.Vector]int64) []uint64 {
 
 // scaledView is a view of integers in the Scaled encoding: each value is a base plus a multiple of a common divisor.
 type scaledView[T kern.Uint] struct {
-	x          *Ints
+	x          *Ints // the multiples of unit
 	base, unit T
 	signed     bool
 	plain      bool // no sum wraps, so values are in the order of x
@@ -119,7 +119,7 @@ func (v *scaledView[T]) vector(dst *[kern.Vector]int64, k int) {
 
 // deltaView is a view of delta-encoded integers. The running sum restarts in each vector.
 type deltaView[T kern.Uint] struct {
-	x          *Ints
+	x          *Ints // the steps, in multiples of unit
 	bases      []T
 	unit       T
 	signed     bool
@@ -200,7 +200,8 @@ func (v *deltaView[T]) vectorRange(k int) (lo, hi int64, wraps bool) {
 	down, up := v.reach(k)
 	lo = base + down*int64(v.unit)
 	hi = base + up*int64(v.unit)
-	if v.far || (lo > base && down < 0) || (hi < base && up > 0) || lo < from || hi > to {
+	overflows := v.far || (lo > base && down < 0) || (hi < base && up > 0)
+	if overflows || lo < from || hi > to {
 		return from, to, true
 	}
 	return lo, hi, false

@@ -18,7 +18,7 @@ type Text struct {
 	codes  *Ints    // nil unless dictionary-encoded
 	plain  textView // nil if dictionary-encoded
 
-	partial fieldsView // instead of plain; see IsPartial
+	partial fieldsView // replaces plain in a view for lookups; see IsPartial
 
 	shared  *SharedTexts // the column's shared dictionary, or nil
 	numbers []uint32     // number in shared of each code; nil: codes are numbers

@@ -27,9 +27,14 @@ var (
 )
 
 func newZstd(level zstd.EncoderLevel) *zstd.Encoder {
-	w, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderConcurrency(1),
-		zstd.WithEncoderCRC(false), zstd.WithAllLitEntropyCompression(true), zstd.WithWindowSize(1<<20),
-		zstd.WithZeroFrames(true))
+	w, err := zstd.NewWriter(nil,
+		zstd.WithEncoderLevel(level),
+		zstd.WithEncoderConcurrency(1),
+		zstd.WithEncoderCRC(false),
+		zstd.WithAllLitEntropyCompression(true),
+		zstd.WithWindowSize(1<<20),
+		zstd.WithZeroFrames(true),
+	)
 	if err != nil {
 		panic(fmt.Sprintf("BUG: zstd encoder: %v", err))
 	}
@@ -38,8 +43,11 @@ func newZstd(level zstd.EncoderLevel) *zstd.Encoder {
 
 // newUnzstd returns a zstd decoder that never writes beyond its output buffer's capacity.
 func newUnzstd() *zstd.Decoder {
-	r, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true),
-		zstd.WithDecoderMaxMemory(MaxPageValues))
+	r, err := zstd.NewReader(nil,
+		zstd.WithDecoderConcurrency(1),
+		zstd.WithDecodeAllCapLimit(true),
+		zstd.WithDecoderMaxMemory(MaxPageValues),
+	)
 	if err != nil {
 		panic(fmt.Sprintf("BUG: zstd decoder: %v", err))
 	}

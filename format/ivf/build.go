@@ -38,6 +38,7 @@ func (b *Block) Matches(vectors [][]float32) bool {
 	if len(b.lists) == 0 {
 		return len(fresh.present) == 0
 	}
+
 	fresh.centroids = b.centroids
 	fresh.lists = make([]list, len(b.lists))
 	listOf := make([]int, len(vectors))
@@ -60,6 +61,7 @@ func newBuilder(vectors [][]float32, width int) *builder {
 	return b
 }
 
+// builder clusters and encodes the vectors of one block.
 type builder struct {
 	Block
 	rotation *rotation
@@ -73,10 +75,10 @@ func (b *builder) train(lists int) {
 	random := rand.NewPCG(0, 0)
 	stratum := uint64(len(b.present) / len(samples))
 	for i := range samples {
+		start := i * len(b.present) / len(samples)
+		row := b.present[start+int(random.Uint64()%stratum)]
 		samples[i] = make([]float32, b.width)
-		b.rotation.direction(
-			samples[i], b.vectors[b.present[i*len(b.present)/len(samples)+int(random.Uint64()%stratum)]],
-		)
+		b.rotation.direction(samples[i], b.vectors[row])
 	}
 
 	b.lists = make([]list, lists)

@@ -27,7 +27,7 @@ const MinDimensions = 64
 // Block is the index of one block. It is immutable and safe for concurrent use.
 type Block struct {
 	width     int       // dimensions, padded to a multiple of 64
-	centroids []float32 // width for each list, rotated
+	centroids []float32 // the rotated centroid of each list, with width elements
 	lists     []list
 
 	// Each list starts at a multiple of 8 entries.
@@ -42,6 +42,7 @@ type list struct {
 	minNorm, maxNorm float32
 }
 
+// factors are the numbers that a search needs besides a vector's code, to estimate its distance.
 type factors struct {
 	residual float32 // length of the residual
 	scale    float32 // residual² / sum of its absolute values
@@ -59,12 +60,11 @@ func (b *Block) Lists() int { return len(b.lists) }
 func (b *Block) Append(out []byte) []byte {
 	out = binary.LittleEndian.AppendUint32(out, uint32(len(b.lists)))
 	out = binary.LittleEndian.AppendUint32(out, uint32(len(b.rows)))
-	for _, part := range [][]byte{
-		bytesOf(b.centroids), bytesOf(b.lists), bytesOf(b.codes), bytesOf(b.factors), bytesOf(b.rows),
-	} {
-		out = append(out, part...)
-	}
-	return out
+	out = append(out, bytesOf(b.centroids)...)
+	out = append(out, bytesOf(b.lists)...)
+	out = append(out, bytesOf(b.codes)...)
+	out = append(out, bytesOf(b.factors)...)
+	return append(out, bytesOf(b.rows)...)
 }
 
 func bytesOf[T any](s []T) []byte {
@@ -92,15 +92,21 @@ func take[T any](data *[]byte, n int) []T {
 func Parse(data []byte, dimensions int, rows int64) (blocks []*Block, _ error) {
 	for ; rows > 0; rows -= index.BlockRows {
 		head := take[uint32](&data, 2)
-		if head == nil || head[0] > math.MaxUint16 || head[1]%8 != 0 {
+		if head == nil {
 			return nil, errTruncated
 		}
+		lists, entries := head[0], head[1]
+		if lists > math.MaxUint16 || entries%8 != 0 {
+			return nil, errTruncated
+		}
+
 		b := &Block{width: widthOf(dimensions)}
-		b.centroids = take[float32](&data, int(head[0])*b.width)
-		b.lists = take[list](&data, int(head[0]))
-		b.codes = take[kern.CodeGroup](&data, int(head[1]/8)*(b.width/64))
-		b.factors = take[factors](&data, int(head[1]))
-		b.rows = take[uint16](&data, int(head[1]))
+		b.centroids = take[float32](&data, int(lists)*b.width)
+		b.lists = take[list](&data, int(lists))
+		b.codes = take[kern.CodeGroup](&data, int(entries/8)*(b.width/64))
+		b.factors = take[factors](&data, int(entries))
+		b.rows = take[uint16](&data, int(entries))
+
 		if data == nil {
 			return nil, errTruncated
 		}

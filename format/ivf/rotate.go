@@ -12,6 +12,7 @@ type rotation struct {
 	scratch []float32
 }
 
+// move says where one coordinate comes from in a round of the rotation, and with which sign.
 type move struct {
 	from   int32
 	factor float32 // ±1/8, which also normalizes the Walsh-Hadamard transform
@@ -26,9 +27,10 @@ func newRotation(width int) *rotation {
 		moves := make([]move, width)
 		for i := range moves {
 			bits := random.Uint64()
-			j := bits >> 1 % uint64(i+1)
+			j := (bits >> 1) % uint64(i+1)
+			sign := int(bits&1)*2 - 1
 			moves[i] = moves[j]
-			moves[j] = move{int32(i), float32(int(bits&1)*2-1) / 8}
+			moves[j] = move{from: int32(i), factor: float32(sign) / 8}
 		}
 		r.rounds[k] = moves
 	}

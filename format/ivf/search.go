@@ -52,7 +52,8 @@ func sortByRank(all []ranked) {
 	slices.SortFunc(all, func(a, b ranked) int {
 		if a.rank < b.rank {
 			return -1
-		} else if a.rank > b.rank {
+		}
+		if a.rank > b.rank {
 			return 1
 		}
 		return cmp.Compare(a.id, b.id)
@@ -62,7 +63,13 @@ func sortByRank(all []ranked) {
 // Search returns the approximate q.K nearest of the allowed rows, in ascending order of row number, including ties. It
 // returns fewer rows only if fewer allowed rows have a vector. It fails only if read fails.
 func (b *Block) Search(q *Query, allowed *index.Mask, read Reader) ([]int32, error) {
-	s := &search{Block: b, q: q, allowed: allowed, limit: math.Inf(1), planes: make([]kern.BitPlanes, b.width/64)}
+	s := &search{
+		Block:   b,
+		q:       q,
+		allowed: allowed,
+		limit:   math.Inf(1),
+		planes:  make([]kern.BitPlanes, b.width/64),
+	}
 	for _, l := range s.rankLists() {
 		if s.passed >= probedRows+probedPerRank*q.K {
 			break
@@ -74,6 +81,7 @@ func (b *Block) Search(q *Query, allowed *index.Mask, read Reader) ([]int32, err
 	return s.rerank(read)
 }
 
+// search is the state of one query in one block.
 type search struct {
 	*Block
 	q       *Query
@@ -94,7 +102,8 @@ func (s *search) rankLists() []ranked {
 	s.chords = make([]float32, len(s.lists))
 	for i, l := range s.lists {
 		s.chords[i] = kern.SquaredDistance(s.q.direction, s.centroid(i))
-		order[i] = ranked{s.q.metric.bestRank(s.q.norm, l, float64(s.chords[i])), int32(i)}
+		rank := s.q.metric.bestRank(s.q.norm, l, float64(s.chords[i]))
+		order[i] = ranked{rank, int32(i)}
 	}
 	sortByRank(order)
 	return order
@@ -106,12 +115,15 @@ func (s *search) rankLists() []ranked {
 func (s *search) probe(i int) {
 	l := s.lists[i]
 	rows := s.rows[l.start:l.end]
-	if !slices.ContainsFunc(rows, func(row uint16) bool { return s.allowed.Has(int(row)) }) {
+	isAllowed := func(row uint16) bool { return s.allowed.Has(int(row)) }
+	if !slices.ContainsFunc(rows, isAllowed) {
 		return
 	}
+
 	low, step, total := kern.Quantize(s.planes, s.q.direction, s.centroid(i))
 	sum := low*float32(s.width) + step*float32(total)
-	s.dots = slices.Grow(s.dots[:0], (len(rows)+7)/8)[:(len(rows)+7)/8]
+	groups := (len(rows) + 7) / 8
+	s.dots = slices.Grow(s.dots[:0], groups)[:groups]
 	kern.BitDots(s.dots, s.codes[int(l.start)/8*len(s.planes):], s.planes)
 
 	// The estimate of the product has the standard deviation 0.75 |q−c| |x−c| / √width.
@@ -124,12 +136,13 @@ func (s *search) probe(i int) {
 		dot := s.dots[k>>3][k&7]
 		product := 2*(low*float32(int32(dot>>32))+step*float32(int32(dot))) - sum
 		chord := s.chords[i] + f.residual*f.residual - 2*f.scale*product
-		if lower := s.q.metric.rank(s.q.norm, float64(f.norm), float64(chord-spread*f.residual)); !(lower > s.limit) {
-			s.add(
-				ranked{lower, int32(rows[k])},
-				s.q.metric.rank(s.q.norm, float64(f.norm), float64(chord+spread*f.residual)),
-			)
+
+		lower := s.q.metric.rank(s.q.norm, float64(f.norm), float64(chord-spread*f.residual))
+		if lower > s.limit { // false for NaN, so that such a row stays a candidate
+			continue
 		}
+		upper := s.q.metric.rank(s.q.norm, float64(f.norm), float64(chord+spread*f.residual))
+		s.add(ranked{lower, int32(rows[k])}, upper)
 	}
 }
 

@@ -12,11 +12,12 @@ const (
 // negative ones are the nearest floats.
 var (
 	power64 = [...]float64{
-		1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18,
+		1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9,
+		1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18,
 	}
 	inverse64 = [...]float64{
-		1e-0, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9, 1e-10, 1e-11, 1e-12, 1e-13, 1e-14, 1e-15, 1e-16,
-		1e-17, 1e-18,
+		1e-0, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9,
+		1e-10, 1e-11, 1e-12, 1e-13, 1e-14, 1e-15, 1e-16, 1e-17, 1e-18,
 	}
 	power32   = [...]float32{1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10}
 	inverse32 = [...]float32{1e-0, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9, 1e-10}
@@ -32,8 +33,8 @@ func DecodeALP[T uint32 | uint64](dst *[Vector]T, src []T, base T, width, expone
 }
 
 // ScaleALP replaces each signed integer by the bits of value * 10^factor * 10^-exponent, a float of the same width. It
-// uses two multiplications in this order, like ALP in Parquet, so that every SIMD tier gives the same bits. 0 <= factor
-// <= exponent <= MaxExponent64 (or MaxExponent32) must hold.
+// uses two multiplications in this order, like ALP in Parquet, so that every SIMD tier gives the same bits.
+// It requires 0 <= factor <= exponent <= MaxExponent64 (or MaxExponent32).
 func ScaleALP[T uint32 | uint64](v *[Vector]T, exponent, factor int) {
 	if scaleFast(v, exponent, factor) {
 		return

@@ -127,6 +127,7 @@ func compareAs[T Number](m *Mask, op Op, a, b operand) {
 	for k := range m {
 		word := uint64(0)
 		for i := range 64 {
+			// The mask -(step/64) keeps the offset for a vector, and makes it 0 for a repeated value.
 			at := uintptr(k*64+i) * size
 			x := *(*T)(unsafe.Add(a.at, at&-(a.step/64)))
 			y := *(*T)(unsafe.Add(b.at, at&-(b.step/64)))

@@ -63,10 +63,13 @@ type BitPlanes = [4]uint64
 // vectors have 64 × len(planes) finite elements. total is the sum of the levels.
 func Quantize(planes []BitPlanes, a, b []float32) (low, step float32, total int) {
 	low, high, isFast := differenceRangeFast(a, b)
-	for i := 0; i < len(a) && !isFast; i++ {
-		low = min(low, a[i]-b[i])
-		high = max(high, a[i]-b[i])
+	if !isFast {
+		for i := range a {
+			low = min(low, a[i]-b[i])
+			high = max(high, a[i]-b[i])
+		}
 	}
+
 	step = max(high-low, 1e-30) / 15
 	inverse := 1 / step
 	if !levelsFast(planes, a, b, low, inverse) {
@@ -74,7 +77,7 @@ func Quantize(planes []BitPlanes, a, b []float32) (low, step float32, total int)
 		for i, x := range a {
 			level := uint64(int32(float32((x-b[i]-low)*inverse) + 0.5))
 			for bit := range 4 {
-				planes[i/64][bit] |= level >> bit & 1 << (i % 64)
+				planes[i/64][bit] |= ((level >> bit) & 1) << (i % 64)
 			}
 		}
 	}
@@ -97,9 +100,11 @@ func BitDots(dots [][8]uint64, codes []CodeGroup, planes []BitPlanes) {
 		dots[g] = [8]uint64{}
 		for w, p := range planes {
 			for i, code := range &codes[g*len(planes)+w] {
-				dots[g][i] += uint64(bits.OnesCount64(code))<<32 +
-					uint64(bits.OnesCount64(code&p[0])+2*bits.OnesCount64(code&p[1])+
-						4*bits.OnesCount64(code&p[2])+8*bits.OnesCount64(code&p[3]))
+				product := bits.OnesCount64(code & p[0])
+				product += 2 * bits.OnesCount64(code&p[1])
+				product += 4 * bits.OnesCount64(code&p[2])
+				product += 8 * bits.OnesCount64(code&p[3])
+				dots[g][i] += uint64(bits.OnesCount64(code))<<32 + uint64(product)
 			}
 		}
 	}

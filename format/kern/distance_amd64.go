@@ -112,8 +112,8 @@ func bitDotsFast(dots [][8]uint64, codes []CodeGroup, planes []BitPlanes) bool {
 			s2 = s2.Add(code.And(archsimd.BroadcastUint64x8(p[2])).OnesCount())
 			s3 = s3.Add(code.And(archsimd.BroadcastUint64x8(p[3])).OnesCount())
 		}
-		ones.ShiftAllLeft(32).Add(s0).Add(s1.ShiftAllLeft(1)).Add(s2.ShiftAllLeft(2)).Add(s3.ShiftAllLeft(3)).
-			Store(&dots[g])
+		products := s0.Add(s1.ShiftAllLeft(1)).Add(s2.ShiftAllLeft(2)).Add(s3.ShiftAllLeft(3))
+		ones.ShiftAllLeft(32).Add(products).Store(&dots[g])
 	}
 	archsimd.ClearAVXUpperBits()
 	return true

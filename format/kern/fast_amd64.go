@@ -11,6 +11,8 @@ import (
 // The fast paths of the SIMD build. Each calls the kernel for the active instruction set, or returns false if there is
 // none. The calls are static instead of through function tables, so that escape analysis can see that no argument is
 // retained, and buffers of callers stay on the stack.
+//
+// The name of a generated kernel ends in z for AVX-512 (ZMM registers), and in y for AVX2 (YMM registers).
 
 func unpackFast[T Uint](dst *[Vector]T, src []T, base T, width int) bool {
 	d := unsafe.Pointer(dst)
@@ -248,8 +250,9 @@ func alpFast[T uint32 | uint64](dst *[Vector]T, src []T, base T, width, exponent
 	if now != avx512 || Bits[T]() != 64 || width > 51 || less < 1<<51 || less > 3<<51 {
 		return false
 	}
-	packed.UnpackALPAVX512(unsafe.Pointer(dst), unsafe.Pointer(unsafe.SliceData(src)), float64(less), power64[factor],
-		inverse64[exponent], width)
+	d := unsafe.Pointer(dst)
+	s := unsafe.Pointer(unsafe.SliceData(src))
+	packed.UnpackALPAVX512(d, s, float64(less), power64[factor], inverse64[exponent], width)
 	return true
 }
 

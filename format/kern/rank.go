@@ -44,6 +44,6 @@ func WithinRanks(m *Mask, v *[Vector]float64, lo, hi int64) {
 	}
 	if hi < math.MaxInt64 {
 		CompareTo(&other, Le, v, Unrank(hi))
-		m.And(&other) // nor as less or equal
+		m.And(&other) // NaN never compares as less or equal
 	}
 }

@@ -48,7 +48,7 @@ func (t *Symbols) Expand(dst []byte, out int, codes []byte, ends []int32) (done,
 		c := (*[octet]uint8)(unsafe.Add(from, done))
 		e := (*[octet]int32)(unsafe.Add(last, done*4))
 		if w := *(*uint64)(unsafe.Pointer(c)); (^w-lowBits)&w&highBits != 0 {
-			break
+			break // one of the eight codes is Escape
 		}
 		out = t.put(to, out, c[0])
 		e[0] = int32(out)

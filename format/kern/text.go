@@ -74,7 +74,8 @@ func (t Strings) lengths(m []Mask, low, high int) {
 func (t Strings) fits(m *Mask, from, low, high int) {
 	offsets := t.Offsets[from:min(from+Vector+1, len(t.Offsets))]
 	done := 0
-	if whole := (len(offsets) - 1) / 64; low <= maxLength && lengthsFast(m, offsets, whole, int32(low), int32(high)) {
+	whole := (len(offsets) - 1) / 64
+	if low <= maxLength && lengthsFast(m, offsets, whole, int32(low), int32(high)) {
 		done = whole * 64
 	}
 	for i := done; i < len(offsets)-1; i++ {
@@ -195,15 +196,21 @@ type finder struct {
 // try checks a candidate byte position of a substring search. A match that lies within one row keeps that row selected.
 func (f *finder) try(at int) {
 	next := f.text.Offsets[1:]
-	if f.row >= len(next) || at+len(f.head.s) > f.end || at < int(f.text.Offsets[f.row]) ||
-		!f.head.at(f.text.Data, at) {
+	if f.row >= len(next) || at+len(f.head.s) > f.end {
+		return // past the last row
+	}
+	if at < int(f.text.Offsets[f.row]) {
+		return // in a row that is finished
+	}
+	if !f.head.at(f.text.Data, at) {
 		return
 	}
+
 	for int(next[f.row]) <= at {
 		f.row++
 	}
 	if at+len(f.head.s) > int(next[f.row]) {
-		return
+		return // the match crosses the end of the row
 	}
 	f.keeper.Keep(f.row)
 	f.row++

@@ -2,8 +2,8 @@ package kern
 
 // Within is a range filter on bit-packed values. It sets bit i of m to whether p-lo <= span, in unsigned wrapping
 // arithmetic of T, where p is the i-th packed value without its base. To search for lo <= v <= hi among values with a
-// base, pass lo-base and hi-lo, for signed and unsigned values. src must have at least Words[T](width) words; 0 <=
-// width <= Bits[T](). Values that are not packed can be passed with the full width.
+// base, pass lo-base and hi-lo, for signed and unsigned values. src must have at least Words[T](width) words, and
+// 0 <= width <= Bits[T](). Values that are not packed can be passed with the full width.
 func Within[T Uint](m *Mask, src []T, width int, lo, span T) {
 	first, most, verdict := clip(lo, span, width)
 	if verdict != some {
@@ -12,7 +12,7 @@ func Within[T Uint](m *Mask, src []T, width int, lo, span T) {
 	}
 	src = src[:Words[T](width)]
 	if !withinFast(m, src, width, first, most) {
-		withinScalar(m, src, width, lo, span) // whose arithmetic is that of T
+		withinScalar(m, src, width, lo, span) // it computes in the full width of T, so it needs the unclipped range
 	}
 }
 

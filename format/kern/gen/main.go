@@ -167,7 +167,8 @@ func (t tier) as(kind string, bits int) string {
 // Types returns the integer and float types for which comparison kernels are generated.
 func (tier) Types() []numbers {
 	var all []numbers
-	for _, kind := range []struct{ vec, name string }{{"Uint", "unsigned"}, {"Int", "signed"}, {"Float", "floating"}} {
+	kinds := []struct{ vec, name string }{{"Uint", "unsigned"}, {"Int", "signed"}, {"Float", "floating"}}
+	for _, kind := range kinds {
 		for size, bits := range []int{8, 16, 32, 64} {
 			switch {
 			case size == 0 && kind.vec != "Float":

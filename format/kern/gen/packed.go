@@ -66,7 +66,12 @@ type field struct{ Lo, Hi, From, To int }
 func (k kernel) field(row int) field {
 	start := row * k.Width
 	end := (row + 1) * k.Width
-	return field{start / k.Bits, (end - 1) / k.Bits, start % k.Bits, (end-1)%k.Bits + 1}
+	return field{
+		Lo:   start / k.Bits,
+		Hi:   (end - 1) / k.Bits,
+		From: start % k.Bits,
+		To:   (end-1)%k.Bits + 1,
+	}
 }
 
 func (k kernel) load(word, part int) string {
@@ -96,8 +101,9 @@ func (k kernel) value(f field, part int) string {
 		return and(k.right(lo, f.From), bytesMask(0xff>>f.From&ones)) + k.asBytes()
 	case k.Bits == 8:
 		up := 8 - f.From
-		return and(k.right(lo, f.From), bytesMask(0xff>>f.From&ones)) + ".Or(" +
-			and(left(hi, up), bytesMask(0xff<<up&ones)) + ")" + k.asBytes()
+		lowPart := and(k.right(lo, f.From), bytesMask(0xff>>f.From&ones))
+		highPart := and(left(hi, up), bytesMask(0xff<<up&ones))
+		return lowPart + ".Or(" + highPart + ")" + k.asBytes()
 	case k.Width == k.Bits:
 		return lo
 	case f.Lo == f.Hi:
@@ -114,9 +120,9 @@ func (k kernel) ALP() string {
 	var b strings.Builder
 	for row := range k.Bits {
 		for part := 0; part < rowBytes; part += k.Bytes {
-			fmt.Fprintf(&b, "%s.ShiftAllRightConcat(%d, "+
-				"e).AsFloat64x8().Sub(c).Mul(x).Mul(y).Store((*[8]float64)(unsafe.Add(d, %d)))\n",
-				k.top(k.field(row), part), k.Bits-k.Width, row*rowBytes+part)
+			mantissa := fmt.Sprintf("%s.ShiftAllRightConcat(%d, e)", k.top(k.field(row), part), k.Bits-k.Width)
+			fmt.Fprintf(&b, "%s.AsFloat64x8().Sub(c).Mul(x).Mul(y).Store((*[8]float64)(unsafe.Add(d, %d)))\n",
+				mantissa, row*rowBytes+part)
 		}
 	}
 	return b.String()
@@ -156,8 +162,9 @@ func (k kernel) top(f field, part int) string {
 	case k.Bits == 8 && f.Lo == f.Hi:
 		return left(hi, up) + k.asBytes()
 	case k.Bits == 8:
-		return and(left(hi, up), bytesMask(0xff<<up)) + ".Or(" + and(k.right(lo, f.To), bytesMask(1<<up-1)) + ")" +
-			k.asBytes()
+		highPart := and(left(hi, up), bytesMask(0xff<<up))
+		lowPart := and(k.right(lo, f.To), bytesMask(1<<up-1))
+		return highPart + ".Or(" + lowPart + ")" + k.asBytes()
 	case f.Lo == f.Hi:
 		return left(hi, up)
 	case k.Funnel:
