@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -39,11 +38,16 @@ func (c *AlterTable) audit(_ *State, r Result) audit.Entry {
 
 func (c *AlterTable) apply(s *State) (Result, error) {
 	a := wire.AlterTable(*c)
-	if err := cmp.Or(s.checkManages(a.Name), s.checkNotCompanion(a.Name, "altered")); err != nil {
+	if err := s.checkManages(a.Name); err != nil {
 		return Result{}, err
 	}
-	if err := s.CheckCreates(s.caller(), a.RenameTo); err != nil && a.RenameTo != "" {
+	if err := s.checkNotCompanion(a.Name, "altered"); err != nil {
 		return Result{}, err
+	}
+	if a.RenameTo != "" {
+		if err := s.CheckCreates(s.caller(), a.RenameTo); err != nil {
+			return Result{}, err
+		}
 	}
 
 	v, isView := s.Namespace.views.Get(a.Name)
@@ -70,23 +74,36 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	} else {
 		detail, err = s.alterDefinition(&t, a)
 	}
-	if err == nil {
-		next := t.preview()
-		err = cmp.Or(
-			old.checkTopicAlter(a, &t),
-			old.checkBucketAlter(a, &t),
-			old.checkViewAlter(a, &t),
-			old.newest.checkOrders(next),
-			old.checkValidated(next, Version(a.ValidatedAt)),
-		)
-	}
 	if err != nil {
 		return Result{}, err
 	}
+	if err := old.checkAlter(a, &t); err != nil {
+		return Result{}, err
+	}
+
 	if t.name != old.name || t.options.Changes == "" {
 		s.TableStore.retireFeed(old)
 	}
 	return s.commitTo(&t, Commit{Operation: "alter", Detail: detail, SchemaID: t.lastSchema()}), nil
+}
+
+// checkAlter rejects a change that the table's kind or its rows do not allow. altered is the changed copy of t.
+func (t *table) checkAlter(a wire.AlterTable, altered *table) error {
+	if err := t.checkTopicAlter(a, altered); err != nil {
+		return err
+	}
+	if err := t.checkBucketAlter(a, altered); err != nil {
+		return err
+	}
+	if err := t.checkViewAlter(a, altered); err != nil {
+		return err
+	}
+
+	next := altered.preview()
+	if err := t.newest.checkOrders(next); err != nil {
+		return err
+	}
+	return t.checkValidated(next, Version(a.ValidatedAt))
 }
 
 // Preview returns a table's definition after a change other than a rename (a.Name is not used), so that a node can
@@ -128,8 +145,10 @@ func (s *State) alterDefinition(t *table, a wire.AlterTable) (string, error) {
 	case a.DropConstraint != "":
 		return "drop constraint " + a.DropConstraint, t.dropConstraint(a.DropConstraint)
 	case a.Drop != "":
-		err := cmp.Or(t.checkHeldColumn(s.time, a.Drop, "dropped"), t.checkUnprotected(a.Drop, "dropped"))
-		if err != nil {
+		if err := t.checkHeldColumn(s.time, a.Drop, "dropped"); err != nil {
+			return "", err
+		}
+		if err := t.checkUnprotected(a.Drop, "dropped"); err != nil {
 			return "", err
 		}
 	case a.Widen != nil:
@@ -137,11 +156,10 @@ func (s *State) alterDefinition(t *table, a wire.AlterTable) (string, error) {
 			return "", err
 		}
 	case a.Field != nil:
-		err := cmp.Or(
-			t.checkHeldColumn(s.time, a.Field.Column, "altered"),
-			t.checkUnprotected(a.Field.Column, "changed to another type"),
-		)
-		if err != nil {
+		if err := t.checkHeldColumn(s.time, a.Field.Column, "altered"); err != nil {
+			return "", err
+		}
+		if err := t.checkUnprotected(a.Field.Column, "changed to another type"); err != nil {
 			return "", err
 		}
 	case a.Rename != nil:
@@ -187,12 +205,13 @@ func (t *table) alterOptions(a wire.AlterTable) (err error) {
 
 // changes counts the alterations in an ALTER TABLE request.
 func changes(a wire.AlterTable) int {
-	n := 0
-	for _, set := range []bool{
+	isSet := []bool{
 		a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Options != nil, a.RenameTo != "",
 		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil, a.Properties != nil,
 		a.Field != nil, a.RefreshEvery != nil,
-	} {
+	}
+	n := 0
+	for _, set := range isSet {
 		if set {
 			n++
 		}
@@ -301,14 +320,18 @@ func (t *table) alterField(next *schema.Schema, a wire.AlterField) (string, erro
 	}
 	f := &next.Fields[i]
 	path := f.Name + "." + strings.Join(a.Path, ".")
+	reject := func(reason error) error {
+		return fault.Errorf(fault.InvalidArgument, "table %q: field %.300s cannot be altered: %w", t.name, path, reason)
+	}
+
 	to, err := schema.AlterField(f.Type, a.Path, a.RenameTo)
-	if err == nil && t.changesPartitions(*f, to) {
-		err = errors.New("the table is partitioned by it")
-	}
 	if err != nil {
-		return "", fault.Errorf(fault.InvalidArgument, "table %q: field %.300s cannot be altered: %w",
-			t.name, path, err)
+		return "", reject(err)
 	}
+	if t.changesPartitions(*f, to) {
+		return "", reject(errors.New("the table is partitioned by it"))
+	}
+
 	f.Type = to
 	t.revalidateChecks(f.Name, next.ID)
 	if a.RenameTo == "" {
@@ -322,7 +345,8 @@ func (t *table) addColumn(next *schema.Schema, f schema.Field, filled bool) (str
 	if err := checkType(f); err != nil {
 		return "", err
 	}
-	if !filled && t.newest.Commit.TotalRows > 0 && (!f.Nullable || f.HasDefault()) {
+	needsValue := !f.Nullable || f.HasDefault()
+	if needsValue && !filled && t.newest.Commit.TotalRows > 0 {
 		return "", fault.Errorf(fault.InvalidArgument,
 			"table %q: column %q must be nullable and have no default, because existing rows have no value for it",
 			t.name, f.Name).
@@ -369,13 +393,15 @@ func (t *table) useOf(s *schema.Schema, id int32) string {
 			return "the table is sorted by it"
 		}
 	}
-	if slices.Contains(t.options.PrimaryKey, s.Fields[s.ByID(id)].Name) {
+
+	name := s.Fields[s.ByID(id)].Name
+	if slices.Contains(t.options.PrimaryKey, name) {
 		return "it is in the primary key"
 	}
-	if t.options.SequenceBy == s.Fields[s.ByID(id)].Name {
+	if t.options.SequenceBy == name {
 		return "it is the sequence column"
 	}
-	if p := PolicyOf(t.options); p != nil && p.By == s.Fields[s.ByID(id)].Name {
+	if p := PolicyOf(t.options); p != nil && p.By == name {
 		return "the storage policy uses it"
 	}
 	return ""

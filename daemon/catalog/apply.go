@@ -49,7 +49,8 @@ func (s *State) WithPlacement(newer *State, stripes []NewStripe) *State {
 			g.load = old.load
 		}
 		oldSlots := len(g.load.Missing)
-		g.load.Missing = append(slices.Clone(g.load.Missing), make([]int, max(0, len(g.Slots)-oldSlots))...)
+		newSlots := max(0, len(g.Slots)-oldSlots)
+		g.load.Missing = append(slices.Clone(g.load.Missing), make([]int, newSlots)...)
 		edit(&top.groups).Set(g.ID, g)
 		for i := oldSlots; i < len(g.Slots); i++ {
 			top.markSlotMissing(g, i)
@@ -64,7 +65,10 @@ func (s *State) execute(cmd Command) (*State, Result) {
 	if cmd.Change == nil {
 		return s, Result{Index: s.index, Err: fault.Errorf(fault.InvalidArgument, "the catalog command has no change")}
 	}
-	if err := cmp.Or(s.CheckNeeds(cmd), s.checkFollowing(cmd)); err != nil {
+	if err := s.CheckNeeds(cmd); err != nil {
+		return s, Result{Index: s.index, Err: fault.FromError(err)}
+	}
+	if err := s.checkFollowing(cmd); err != nil {
 		return s, Result{Index: s.index, Err: fault.FromError(err)}
 	}
 	if r, ok := s.repeatedStatement(cmd.Statement); ok {
@@ -76,13 +80,16 @@ func (s *State) execute(cmd Command) (*State, Result) {
 
 	next := *s
 	r, err := cmd.Change.apply(&next)
-	if err == nil && !s.isPrivate {
-		err = next.finish(s)
-	}
 	r.Index = cmp.Or(r.Index, s.index) // a retry has the index of its first entry
 	if err != nil {
 		r.Err = fault.FromError(err)
 		return s, r
+	}
+	if !s.isPrivate {
+		if err := next.finish(s); err != nil {
+			r.Err = fault.FromError(err)
+			return s, r
+		}
 	}
 
 	next.rememberStatement(cmd.Statement, r)

@@ -34,7 +34,7 @@ type Archived struct {
 	Deleted *FileHash `json:"deleted,omitempty"` // the newest deletion file in the vaults; nil: no deleted rows
 
 	DeletedRows int64      `json:"deleted_rows,omitempty"`
-	Bases       []FileHash `json:"bases,omitempty"` // of Deleted, if it is a delta
+	Bases       []FileHash `json:"bases,omitempty"` // the files that Deleted extends, if it is a delta
 }
 
 // DeletionFiles returns the chain of deletion files in the vaults, the newest first.
@@ -126,11 +126,14 @@ func (c *WantSegments) apply(s *State) (Result, error) {
 // IsCopied reports whether a segment that was restored from vaults still matches its copy there: no rows were deleted
 // since.
 func (s *Segment) IsCopied() bool {
+	if s.Archived == nil {
+		return false
+	}
 	deleted := int64(0)
-	if s.Archived != nil && s.Archived.Deleted != nil {
+	if s.Archived.Deleted != nil {
 		deleted = s.Archived.DeletedRows
 	}
-	return s.Archived != nil && s.Rows-s.LiveRows() == deleted
+	return s.Rows-s.LiveRows() == deleted
 }
 
 // IsArchived reports whether the rows of a segment are in vaults only.
@@ -151,21 +154,22 @@ func (ts *TableStore) WithRestored(t *Snapshot) *Snapshot {
 	if !ok || t.Totals().Archived == 0 {
 		return t
 	}
-	type files struct{ rows, deleted FileHash }
-	filesOf := func(seg *Segment) (f files) {
+
+	type archivedFiles struct{ rows, deleted FileHash }
+	filesOf := func(seg *Segment) (f archivedFiles) {
 		f.rows = FileHash{seg.Archived.File, seg.Archived.Hash}
 		if seg.Archived.Deleted != nil {
 			f.deleted = *seg.Archived.Deleted
 		}
 		return f
 	}
-	back := map[files]*Segment{}
+	restored := map[archivedFiles]*Segment{}
 	for seg := range now.newest.InVaults() {
 		if !seg.IsArchived() && seg.IsCopied() {
-			back[filesOf(seg)] = seg
+			restored[filesOf(seg)] = seg
 		}
 	}
-	if len(back) == 0 {
+	if len(restored) == 0 {
 		return t
 	}
 
@@ -174,8 +178,8 @@ func (ts *TableStore) WithRestored(t *Snapshot) *Snapshot {
 		if !seg.IsArchived() {
 			continue
 		}
-		if there := back[filesOf(seg)]; there != nil {
-			segments[i] = there
+		if onDisk := restored[filesOf(seg)]; onDisk != nil {
+			segments[i] = onDisk
 		}
 	}
 	return t.WithSegments(segments)
@@ -239,14 +243,17 @@ func (c *CommitSegments) checkArchived(s *State) error {
 		if !seg.IsArchived() {
 			continue
 		}
-		if c.Restore == nil && (len(c.Remove) == 0 || c.Operation != OperationMerge) {
+		replacesSegments := len(c.Remove) > 0 && c.Operation == OperationMerge
+		if c.Restore == nil && !replacesSegments {
 			return fault.Errorf(fault.InvalidArgument, "segment %s is archived, but replaces nothing", seg.ID)
 		}
 		if err := s.Vaults.checkSafe(seg.Archived.Vaults); err != nil {
 			return err
 		}
-		if err := s.CheckMayArchive(c.Table, &seg, seg.Archived.Vaults); err != nil && c.Restore == nil {
-			return err
+		if c.Restore == nil {
+			if err := s.CheckMayArchive(c.Table, &seg, seg.Archived.Vaults); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -272,11 +279,7 @@ func (c *CommitSegments) checkKeepsArchived(s *State, t *table, changes map[Segm
 // checkKnown rejects a table version with archived rows whose vaults were all removed since.
 func (vs *Vaults) checkKnown(t *Snapshot) error {
 	for seg := range t.InVaults() {
-		if seg.IsArchived() &&
-			!slices.ContainsFunc(seg.Archived.Vaults, func(name string) bool {
-				_, err := vs.Named(name)
-				return err == nil
-			}) {
+		if seg.IsArchived() && !slices.ContainsFunc(seg.Archived.Vaults, vs.isRegistered) {
 			return fault.Errorf(fault.Archived, "version %d of table %q has rows in vault %s, which was removed",
 				t.Version, t.Name, strings.Join(seg.Archived.Vaults, " and ")).
 				WithHint("tarn vault add %s PLACE", seg.Archived.Vaults[0])

@@ -55,8 +55,10 @@ func (s *State) record(c Change, before *State, r Result) {
 // isInternal reports whether an entry is about a temporary object, or about the stored form of a system table. A clone
 // is not, because its source may be permanent.
 func isInternal(e audit.Entry) bool {
-	if (!wire.IsTemporary(e.Object) && !wire.IsSystemTable(e.Object)) || e.Change == "table rights" ||
-		e.Change == "table clone" {
+	if !wire.IsTemporary(e.Object) && !wire.IsSystemTable(e.Object) {
+		return false
+	}
+	if e.Change == "table rights" || e.Change == "table clone" {
 		return false
 	}
 	subject, _, _ := strings.Cut(e.Change, " ")
@@ -66,7 +68,8 @@ func isInternal(e audit.Entry) bool {
 // RecordAudit adds events to the audit log that are not changes of the catalog, such as reads and refusals.
 type RecordAudit struct {
 	Entries []audit.Entry `json:"entries"`
-	// fail with ErrAuditFull instead of omitting the particulars of an event
+
+	// Whole makes the command fail with ErrAuditFull instead of omitting the particulars of an event.
 	Whole bool `json:"whole,omitempty"`
 }
 

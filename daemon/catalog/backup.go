@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -24,11 +23,11 @@ type ApplyBackup struct {
 	Follow *Follow `json:"follow,omitempty"` // the new state of a second site; nil: a restore, which only adds objects
 	After  string  `json:"after,omitempty"`  // the expected Follow.Backup; "": the cluster becomes a second site
 
-	Vaults []Vault           `json:"vaults,omitempty"` // to register
-	Drop   []string          `json:"drop,omitempty"`   // tables
+	Vaults []Vault           `json:"vaults,omitempty"` // the vaults to register
+	Drop   []string          `json:"drop,omitempty"`   // the names of the tables to drop
 	Tables []*CommitSegments `json:"tables,omitempty"` // new and changed tables; each has Restore set
-	Holds  []wire.Hold       `json:"holds,omitempty"`  // to set
-	Purges []BeginPurge      `json:"purges,omitempty"` // to repeat, because the backup is older
+	Holds  []wire.Hold       `json:"holds,omitempty"`  // the legal holds to set
+	Purges []BeginPurge      `json:"purges,omitempty"` // the purges to repeat, because the backup is older
 
 	// Replaced has the tables of a second site that were replaced on the primary cluster, by the name of their
 	// successor.
@@ -54,7 +53,8 @@ type ApplyBackup struct {
 // TableCopy is the part of a commit that creates or updates a table from a backup.
 type TableCopy struct {
 	TableDefinition
-	// a second site has the table, perhaps dropped; otherwise its id is reserved
+
+	// Exists is set if a second site has the table, perhaps dropped. Otherwise its id is reserved.
 	Exists       bool  `json:"exists,omitempty"`
 	TotalDeleted int64 `json:"total_deleted,omitempty"` // Commit.TotalDeleted in the backed-up cluster
 
@@ -94,7 +94,10 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 	default:
 		s.editRights().Add(c.Rights)
 	}
-	if err := cmp.Or(s.Rights.CheckMemberships(), c.setRegistry(s)); err != nil {
+	if err := s.Rights.CheckMemberships(); err != nil {
+		return Result{}, err
+	}
+	if err := c.setRegistry(s); err != nil {
 		return Result{}, err
 	}
 	if c.Follow != nil {
@@ -123,9 +126,9 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 
 // admit rejects a command that was planned before a concurrent step or promotion.
 func (c *ApplyBackup) admit(s *State) error {
+	isUndefined := func(t *CommitSegments) bool { return t == nil || t.Restore == nil }
 	switch {
-	case slices.ContainsFunc(c.Tables, func(t *CommitSegments) bool { return t == nil || t.Restore == nil }),
-		slices.Contains(c.Views, nil), slices.Contains(c.Tasks, nil):
+	case slices.ContainsFunc(c.Tables, isUndefined), slices.Contains(c.Views, nil), slices.Contains(c.Tasks, nil):
 		return fault.Errorf(fault.InvalidArgument, "a table or view of backup %s has no definition", c.Backup)
 	case c.Follow == nil && s.follow != nil:
 		return s.follow.readOnly()
@@ -177,17 +180,21 @@ func (c *ApplyBackup) changes() (all []Change) {
 func (s *State) applyNested(c Change) error {
 	before := *s
 	r, err := c.apply(s)
-	if err == nil {
-		r.Index = s.index
-		s.record(c, &before, r)
+	if err != nil {
+		return err
 	}
-	return err
+	r.Index = s.index
+	s.record(c, &before, r)
+	return nil
 }
 
 // setViews stores the backup's schemas and views.
 func (c *ApplyBackup) setViews(s *State) error {
 	for _, name := range c.Schemas {
-		if err := cmp.Or(checkSchemaName(name), checkProperties(c.SchemaProperties[name])); err != nil {
+		if err := checkSchemaName(name); err != nil {
+			return err
+		}
+		if err := checkProperties(c.SchemaProperties[name]); err != nil {
 			return err
 		}
 		edit(&s.Namespace.schemas).Set(name, schemaEntry{properties: c.SchemaProperties[name]})
@@ -200,9 +207,10 @@ func (c *ApplyBackup) setViews(s *State) error {
 		old, exists := s.Namespace.views.Get(v.Name)
 		if exists && c.Follow != nil {
 			v.ID = old.ID
-		} else if err := s.Namespace.checkFree(v.Name); err != nil {
-			return err
 		} else {
+			if err := s.Namespace.checkFree(v.Name); err != nil {
+				return err
+			}
 			s.TableStore.lastID++
 			v.ID = fmt.Sprint(s.TableStore.lastID)
 		}
@@ -213,7 +221,10 @@ func (c *ApplyBackup) setViews(s *State) error {
 	}
 
 	for _, v := range changed {
-		if err := cmp.Or(checkView(v), s.Namespace.checkCycle(v, "")); err != nil {
+		if err := checkView(v); err != nil {
+			return err
+		}
+		if err := s.Namespace.checkCycle(v, ""); err != nil {
 			return err
 		}
 	}
@@ -242,16 +253,23 @@ func (c *CommitSegments) restoreFor(s *State) error {
 	old := s.TableStore.tableEvenDropped(c.Table)
 	switch {
 	case !c.Restore.Exists:
-		err = s.TableStore.checkReserved(c.Table)
+		if err := s.TableStore.checkReserved(c.Table); err != nil {
+			return err
+		}
 	case old == nil || s.follow == nil:
-		err = fault.Errorf(fault.Conflict, "dropped table %q was purged concurrently", t.name).WithHint("try again")
+		return fault.Errorf(fault.Conflict, "dropped table %q was purged concurrently", t.name).WithHint("try again")
 	default:
 		t = old.redefined(t)
 	}
 	if id, _ := s.Namespace.tables.Get(t.name); id != t.id {
-		err = cmp.Or(err, s.Namespace.checkFree(t.name))
+		if err := s.Namespace.checkFree(t.name); err != nil {
+			return err
+		}
 	}
-	if err := cmp.Or(err, c.Restore.Remember.check(), t.restorePositions(c.Restore.Positions, s.index)); err != nil {
+	if err := c.Restore.Remember.check(); err != nil {
+		return err
+	}
+	if err := t.restorePositions(c.Restore.Positions, s.index); err != nil {
 		return err
 	}
 
@@ -299,8 +317,8 @@ func (t *Snapshot) keyFields() (ids []int32) {
 // can write to an unencrypted vault can forge a newer manifest.
 type NoteBackup struct {
 	Vault  string `json:"vault"`           // Vault.ID
-	Place  string `json:"place,omitempty"` // of the vault
-	Digest string `json:"digest"`          // of the manifest, which includes its name
+	Place  string `json:"place,omitempty"` // the location of the vault
+	Digest string `json:"digest"`          // the digest of the manifest, which includes its name
 
 	Replaces string `json:"replaces,omitempty"` // the digest before a purge has rewritten the manifest
 
@@ -321,19 +339,23 @@ func (c *NoteBackup) audit(*State, Result) audit.Entry {
 }
 
 func (c *NoteBackup) apply(s *State) (Result, error) {
-	err := cmp.Or(CheckText("vault id", c.Vault, MaxIDBytes), CheckText("manifest digest", c.Digest, MaxIDBytes))
-	if err != nil {
+	if err := CheckText("vault id", c.Vault, MaxIDBytes); err != nil {
 		return Result{}, err
 	}
+	if err := CheckText("manifest digest", c.Digest, MaxIDBytes); err != nil {
+		return Result{}, err
+	}
+
 	if c.Replaces != "" {
 		s.Vaults.backups = slices.Clone(s.Vaults.backups)
-		if i := slices.IndexFunc(s.Vaults.backups, func(n NoteBackup) bool { return n.Digest == c.Replaces }); i >= 0 {
+		i := slices.IndexFunc(s.Vaults.backups, func(n NoteBackup) bool { return n.Digest == c.Replaces })
+		if i >= 0 {
 			s.Vaults.backups[i].Digest = c.Digest
 		}
 		return Result{}, nil
 	}
 	others := slices.DeleteFunc(slices.Clone(s.Vaults.backups), func(n NoteBackup) bool { return n.Vault == c.Vault })
-	s.Vaults.backups = append(others[max(0, len(others)+1-maxBackupNotes):], *c)
+	s.Vaults.backups = append(lastN(others, maxBackupNotes-1), *c)
 	return Result{}, nil
 }
 

@@ -17,7 +17,7 @@ import (
 
 // A bucket is the table photos.objects with four companions; see wire.VersionsSuffix. The catalog cannot see keys,
 // chunks or locks, so it accepts only the commits of package bucket, which keep the five tables consistent. See
-// docs/decisions/0240-buckets.md.
+// docs/internals/gateway.md.
 
 // OperationObjects is the CommitSegments.Operation of writes to a bucket.
 const OperationObjects = "objects"
@@ -57,7 +57,9 @@ var bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
 
 // CheckBucketName rejects a name that S3 does not allow, or whose schema is reserved.
 func CheckBucketName(name string) error {
-	if _, err := netip.ParseAddr(name); err == nil || !bucketName.MatchString(name) || strings.Contains(name, "..") {
+	_, err := netip.ParseAddr(name)
+	isAddress := err == nil
+	if isAddress || !bucketName.MatchString(name) || strings.Contains(name, "..") {
 		return fault.Errorf(fault.InvalidArgument, "bucket name %.80q: "+
 			"want 3 to 63 lowercase letters, digits, '-' or '.', with a letter or digit at both ends", name)
 	}
@@ -144,17 +146,21 @@ func mergeBucketOptions(old, changed *wire.BucketOptions) *wire.BucketOptions {
 
 func checkBucketOptions(o wire.TableOptions) error {
 	b := o.Bucket
-	switch by := parsePolicy(o.StoragePolicy); {
-	case b == nil:
+	if b == nil {
 		return nil
+	}
+
+	storagePolicy := parsePolicy(o.StoragePolicy)
+	hasObjectKey := len(o.PrimaryKey) == 1 && o.PrimaryKey[0] == "key"
+	switch {
 	case !slices.Contains([]string{"", wire.VersioningEnabled, wire.VersioningSuspended}, b.Versioning):
 		return fault.Errorf(fault.InvalidArgument, "versioning is %.40q; want Enabled or Suspended", b.Versioning)
 	case b.ObjectLock != nil && b.Versioning != wire.VersioningEnabled:
 		return fault.Errorf(fault.InvalidArgument, "object lock needs versioning to be enabled")
-	case o.Topic != wire.TopicOptions{} || o.SequenceBy != "" || len(o.PrimaryKey) != 1 || o.PrimaryKey[0] != "key":
+	case o.Topic != wire.TopicOptions{} || o.SequenceBy != "" || !hasObjectKey:
 		return fault.Errorf(fault.InvalidArgument,
 			"a bucket cannot be a topic, or have a sequence column or another primary key")
-	case by != nil && by.Delete != 0:
+	case storagePolicy != nil && storagePolicy.Delete != 0:
 		return fault.Errorf(fault.InvalidArgument, "the storage policy of a bucket cannot delete objects").
 			WithHint("use a lifecycle rule with an expiration")
 	}
@@ -207,8 +213,12 @@ func (t *table) checkBucketCommit(c *CommitSegments) error {
 
 // checkBucketDrop rejects the drop of a bucket with objects if it has object lock, or if it must be empty.
 func (s *State) checkBucketDrop(t *table, ifEmpty bool) error {
+	if t.options.Bucket == nil {
+		return nil
+	}
 	versions, ok := s.findTable(t.name + wire.VersionsSuffix)
-	if t.options.Bucket == nil || (t.newest.Commit.TotalRows == 0 && (!ok || versions.newest.Commit.TotalRows == 0)) {
+	hasVersions := ok && versions.newest.Commit.TotalRows != 0
+	if t.newest.Commit.TotalRows == 0 && !hasVersions {
 		return nil
 	}
 	if ifEmpty || t.options.Bucket.ObjectLock != nil {

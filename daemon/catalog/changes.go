@@ -101,12 +101,13 @@ func (s *State) TablesChangedSince(before *State) (changed []*Snapshot) {
 // changeLog lists the latest changes of tables, newest first. It is local to a process: Raft snapshots omit it, and no
 // command reads it.
 type changeLog struct {
-	index         uint64 // of the command that is being applied
+	index         uint64 // the Raft index of the command that is being applied
 	horizon       uint64 // changes up to this index may be missing
 	recent, older *tableChange
-	len           int // of recent
+	len           int // the number of changes in recent
 }
 
+// tableChange is an element of a changeLog's linked lists, which successive states share.
 type tableChange struct {
 	table    TableID
 	index    uint64
@@ -139,7 +140,7 @@ func (l *changeLog) add(table TableID, changesAccess bool) {
 		}
 		*l = changeLog{index: l.index, horizon: l.horizon, older: l.recent}
 	}
-	l.recent = &tableChange{table, l.index, l.recent, changesAccess}
+	l.recent = &tableChange{table: table, index: l.index, previous: l.recent, changesAccess: changesAccess}
 	l.len++
 }
 

@@ -16,13 +16,17 @@ func (s *State) Check() error {
 	references := 0
 	for t := range s.TableStore.referrers {
 		files, err := s.checkEntries(t)
-		if err == nil && !s.TableStore.purging.Contains(t.id) {
-			err = t.checkTrees()
-		}
 		if err != nil {
 			return fmt.Errorf("table %q: %w", t.name, err)
 		}
 		references += files
+
+		if s.TableStore.purging.Contains(t.id) { // it has no live trees any more
+			continue
+		}
+		if err := t.checkTrees(); err != nil {
+			return fmt.Errorf("table %q: %w", t.name, err)
+		}
 	}
 
 	for _, tables := range s.TableStore.shared.Scan {
@@ -39,9 +43,10 @@ func (s *State) checkEntries(t *table) (files int, _ error) {
 	deletions := map[SegmentID]bool{}
 	var last *Segment
 	for seg := range t.all.All() {
-		again := last != nil && last.ID == seg.ID
-		if (last != nil && compareSegments(last, seg) >= 0) ||
-			(again && (last.Removed == 0 || last.Removed > seg.Since())) {
+		isSameSegment := last != nil && last.ID == seg.ID
+		isUnsorted := last != nil && compareSegments(last, seg) >= 0
+		overlaps := isSameSegment && (last.Removed == 0 || last.Removed > seg.Since())
+		if isUnsorted || overlaps {
 			return 0, fmt.Errorf("segment %s is out of order after segment %s", seg.ID, last.ID)
 		}
 		if ref, _ := s.TableStore.segments.Get(seg.ID); !t.fits(seg) || ref.added != seg.Added {
@@ -49,14 +54,15 @@ func (s *State) checkEntries(t *table) (files int, _ error) {
 		}
 		for _, id := range seg.Files() {
 			_, onDisks := s.Topology.Locate(id)
-			if (!onDisks && !seg.IsArchived()) || !slices.Contains(s.TableStore.tablesOf(id), t.id) {
+			isStored := onDisks || seg.IsArchived()
+			if !isStored || !slices.Contains(s.TableStore.tablesOf(id), t.id) {
 				return 0, fmt.Errorf("file %s is in no stripe, or is not referenced", id)
 			}
 		}
 		for d := range seg.Deleted.Chain() {
 			deletions[d.File] = true
 		}
-		files += btoi(!again)
+		files += btoi(!isSameSegment)
 		last = seg
 	}
 	return files + len(deletions), nil
@@ -64,14 +70,24 @@ func (s *State) checkEntries(t *table) (files int, _ error) {
 
 // fits reports whether an entry's versions, schema and partition are possible in the table.
 func (t *table) fits(s *Segment) bool {
-	switch newest := t.newest.Version; {
-	case s.Added < 1 || s.Added > newest,
-		(s.From != 0 && s.From <= s.Added) || s.From > newest,
-		s.Removed != 0 && (s.Removed <= s.Since() || s.Removed > newest),
-		s.Deleted != nil &&
-			(s.Deleted.Version < s.Added || s.Deleted.Version > s.Since() || (s.Deleted.File == 0 && !s.IsArchived())),
-		s.Deleted != nil && (s.Deleted.Rows < 1 || s.Deleted.Rows > s.Rows):
+	newest := t.newest.Version
+	if s.Added < 1 || s.Added > newest || s.From > newest {
 		return false
+	}
+	if s.From != 0 && s.From <= s.Added {
+		return false
+	}
+	if s.Removed != 0 && (s.Removed <= s.Since() || s.Removed > newest) {
+		return false
+	}
+
+	if d := s.Deleted; d != nil {
+		hasValidVersion := s.Added <= d.Version && d.Version <= s.Since()
+		hasValidRows := 1 <= d.Rows && d.Rows <= s.Rows
+		hasFile := d.File != 0 || s.IsArchived()
+		if !hasValidVersion || !hasValidRows || !hasFile {
+			return false
+		}
 	}
 	return t.schemas[s.SchemaID] != nil && len(s.Partition) == len(t.partition)
 }
@@ -106,8 +122,8 @@ func (s *State) checkStripes() error {
 		load := groupLoad{Missing: make([]int, len(g.Slots))}
 		for id := range top.members.of(g.ID, 0) {
 			st, ok := top.stripes.Get(id)
-			if !ok || st.ID != id || st.Group != g.ID || !s.isValid(&st.Stripe, st.live, retired) ||
-				!top.hasValidShards(g, st) {
+			isMember := ok && st.ID == id && st.Group == g.ID
+			if !isMember || !s.isValid(&st.Stripe, st.live, retired) || !top.hasValidShards(g, st) {
 				return fmt.Errorf("stripe %s of group %d is invalid", id, g.ID)
 			}
 			load.count(st, 1)
@@ -128,8 +144,9 @@ func (s *State) checkStripes() error {
 		}
 		shards += len(d.Data)
 	}
-	if stripes != top.stripes.Len() || stripes != top.members.root.Entries || incomplete != top.incomplete.Len() ||
-		shards != top.shards.Len() {
+
+	hasAllStripes := stripes == top.stripes.Len() && stripes == top.members.root.Entries
+	if !hasAllStripes || incomplete != top.incomplete.Len() || shards != top.shards.Len() {
 		return fmt.Errorf("the catalog lists more than the %d stripes of its placement groups", stripes)
 	}
 	return nil
@@ -148,7 +165,8 @@ func (s *State) isValid(st *Stripe, live int, retired map[SegmentID]bool) bool {
 		}
 		live -= btoi(s.TableStore.IsReferenced(m.Segment) || retired[m.Segment])
 	}
-	return live == 0 && (len(st.Parity) == g.Scheme.Parity || (g.Scheme.Copies() && len(st.Parity) == 0))
+	hasValidParity := len(st.Parity) == g.Scheme.Parity || (g.Scheme.Copies() && len(st.Parity) == 0)
+	return live == 0 && hasValidParity
 }
 
 // hasValidShards reports whether the missing, moving and quarantined shards of a live stripe are possible in its
@@ -159,7 +177,13 @@ func (top *Topology) hasValidShards(g *group, st *stripe) bool {
 			return false
 		}
 	}
-	return st.live > 0 && (st.missing|st.gone)&^st.used(g.Scheme) == 0 &&
-		top.incomplete.Contains(st.ID) == (st.missing != 0) &&
-		!slices.ContainsFunc(st.quarantined, func(q Quarantined) bool { return q.Slot < 0 || !st.missing.Has(q.Slot) })
+	for _, q := range st.quarantined {
+		if q.Slot < 0 || !st.missing.Has(q.Slot) {
+			return false
+		}
+	}
+
+	unusedSlots := (st.missing | st.gone) &^ st.used(g.Scheme)
+	isIncomplete := st.missing != 0
+	return st.live > 0 && unusedSlots == 0 && top.incomplete.Contains(st.ID) == isIncomplete
 }

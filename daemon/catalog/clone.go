@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -43,13 +42,19 @@ func (*CloneTable) audit(_ *State, r Result) audit.Entry {
 // version numbers, so that the entries keep their order and their commits.
 func (c *CloneTable) apply(s *State) (Result, error) {
 	who := s.caller()
-	err := cmp.Or(checkTableName(c.As), s.require(who, c.Name, rights.Access.ReadsAll), s.CheckCreates(who, c.As))
-	if err != nil {
+	if err := checkTableName(c.As); err != nil {
+		return Result{}, err
+	}
+	if err := s.require(who, c.Name, rights.Access.ReadsAll); err != nil {
+		return Result{}, err
+	}
+	if err := s.CheckCreates(who, c.As); err != nil {
 		return Result{}, err
 	}
 	if err := s.Namespace.checkFree(c.As); err != nil {
 		return Result{}, err
 	}
+
 	before, err := s.Snapshot(c.Name, expr.At{Version: int64(c.At)})
 	if err != nil {
 		return Result{}, err
@@ -61,8 +66,13 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	err = cmp.Or(from.checkComplete(before), before.checkCopyable("a clone"), before.CheckNotBucket("a clone"))
-	if err != nil {
+	if err := from.checkComplete(before); err != nil {
+		return Result{}, err
+	}
+	if err := before.checkCopyable("a clone"); err != nil {
+		return Result{}, err
+	}
+	if err := before.CheckNotBucket("a clone"); err != nil {
 		return Result{}, err
 	}
 
@@ -128,8 +138,9 @@ func (t *table) branch(at *Snapshot) *table {
 
 // optionsFor returns the table's options for one of its older schemas, in which columns may have other names.
 func (t *table) optionsFor(older *schema.Schema) wire.TableOptions {
+	// named translates column names to the older schema. It omits the columns that the option could not use there.
 	named := func(option string, names []string) []string {
-		var there []string
+		var olderNames []string
 		for _, name := range names {
 			now := t.newest.Schema.Index(name)
 			if now < 0 {
@@ -137,10 +148,10 @@ func (t *table) optionsFor(older *schema.Schema) wire.TableOptions {
 			}
 			i := older.ByID(t.newest.Schema.Fields[now].ID)
 			if i >= 0 && (option == "" || checkIndexed(option, older.Fields[i]) == nil) {
-				there = append(there, older.Fields[i].Name)
+				olderNames = append(olderNames, older.Fields[i].Name)
 			}
 		}
-		return there
+		return olderNames
 	}
 
 	if older == t.newest.Schema {

@@ -33,7 +33,7 @@ type Command struct {
 }
 
 // Change is a transition of the catalog state, such as *DropTable. Each type must be passed to register, so that it can
-// be decoded. See docs/decisions/0161-catalog-commands-and-parts.md.
+// be decoded. See docs/internals/catalog.md.
 type Change interface {
 	kind() kind
 
@@ -46,8 +46,9 @@ type Change interface {
 	audit(before *State, r Result) audit.Entry
 }
 
+// kind is the name of a Change in the Raft log, and the situations that allow it.
 type kind struct {
-	name   string // in the Raft log
+	name   string
 	traits traits
 }
 
@@ -93,7 +94,7 @@ func register(changes ...Change) {
 
 // Result is the outcome of a catalog command.
 type Result struct {
-	Index      uint64       // of the log entry with the effect
+	Index      uint64       // the index of the log entry with the effect
 	Err        *fault.Error // why the command was rejected; nil: success
 	Epoch      Epoch        // result of OpenEpoch
 	Table      *Snapshot    // newest snapshot of the command's table; nil if the table does not exist

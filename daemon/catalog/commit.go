@@ -28,7 +28,7 @@ func init() { register(&CommitSegments{}) }
 // In the last two cases no version refers to the new segments. Only then may their files be deleted.
 type CommitSegments struct {
 	Txn      string    `json:"txn"`   // the same for all retries of the commit; unique within the epoch
-	Epoch    Epoch     `json:"epoch"` // that allocated the segment ids; must be open
+	Epoch    Epoch     `json:"epoch"` // the epoch that allocated the segment ids; must be open
 	Table    TableID   `json:"table"`
 	SchemaID int       `json:"schema"` // schema of the segments; current or earlier
 	Segments []Segment `json:"segments,omitempty"`
@@ -108,11 +108,15 @@ func (c *CommitSegments) kind() kind {
 }
 
 func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
-	if r.Table == nil || c.Operation == OperationMerge ||
-		((wire.IsFeed(r.Table.Name) || wire.IsChunks(r.Table.Name) ||
-			strings.HasSuffix(r.Table.Name, wire.StateSuffix)) && c.Restore == nil) {
+	if r.Table == nil || c.Operation == OperationMerge {
 		return audit.Entry{}
 	}
+	name := r.Table.Name
+	followsParent := wire.IsFeed(name) || wire.IsChunks(name) || strings.HasSuffix(name, wire.StateSuffix)
+	if followsParent && c.Restore == nil {
+		return audit.Entry{}
+	}
+
 	commit := r.Table.Commit
 	e := audit.Entry{
 		Change:  "table " + commit.Operation,
@@ -226,6 +230,9 @@ func (c *CommitSegments) check() error {
 
 	ids := map[SegmentID]bool{}
 	for _, seg := range c.Segments {
+		// Only an archived segment arrives with deleted rows. For other segments they are in c.Delete.
+		d := seg.Deleted
+		hasInvalidDeletion := d != nil && (!seg.IsArchived() || d.Rows < 1 || d.Rows > seg.Rows)
 		switch {
 		case ids[seg.ID]:
 			return fault.Errorf(fault.InvalidArgument, "segment %s is in the commit twice", seg.ID)
@@ -235,8 +242,7 @@ func (c *CommitSegments) check() error {
 		case seg.SchemaID != c.SchemaID && c.Restore == nil && seg.Archived == nil:
 			return fault.Errorf(fault.InvalidArgument, "segment %s has schema %d, its commit has schema %d",
 				seg.ID, seg.SchemaID, c.SchemaID)
-		case seg.Deleted != nil && !seg.IsArchived(),
-			seg.Deleted != nil && (seg.Deleted.Rows < 1 || seg.Deleted.Rows > seg.Rows), seg.Rows < 0, seg.Bytes < 0:
+		case hasInvalidDeletion, seg.Rows < 0, seg.Bytes < 0:
 			return fault.Errorf(fault.InvalidArgument, "segment %s has an invalid size: %d rows in %d bytes",
 				seg.ID, seg.Rows, seg.Bytes)
 		}
@@ -319,19 +325,36 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 		}
 	}
 
-	if err := cmp.Or(c.checkArchived(s), c.checkPurges(s)); err != nil {
+	if err := c.checkArchived(s); err != nil {
 		return nil, err
 	}
-	if err := t.checkNoncanonical(c); err != nil {
+	if err := c.checkPurges(s); err != nil {
 		return nil, err
 	}
-	err := cmp.Or(
-		t.checkTopicCommit(c), t.checkBucketCommit(c), t.checkWriter(c), t.checkKeysAt(c), c.Snapshot.Check(t.newest),
-	)
-	if err != nil {
+	if err := t.checkCommit(c); err != nil {
 		return nil, err
 	}
 	return t, s.Topology.admitStripes(c.Stripes)
+}
+
+// checkCommit rejects a commit that the table's kind does not allow, or whose writer has missed a concurrent change.
+func (t *table) checkCommit(c *CommitSegments) error {
+	if err := t.checkNoncanonical(c); err != nil {
+		return err
+	}
+	if err := t.checkTopicCommit(c); err != nil {
+		return err
+	}
+	if err := t.checkBucketCommit(c); err != nil {
+		return err
+	}
+	if err := t.checkWriter(c); err != nil {
+		return err
+	}
+	if err := t.checkKeysAt(c); err != nil {
+		return err
+	}
+	return c.Snapshot.Check(t.newest)
 }
 
 func (ts *TableStore) duplicates(table TableID, batches []wire.BatchID) []Duplicate {
@@ -351,10 +374,10 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	err = s.TableStore.checkFreeOfHolds(
-		s.time, &t, c.Hold, slices.Sorted(maps.Keys(changes)), c.Operation == OperationMerge,
-	)
-	if err != nil {
+
+	isMerge := c.Operation == OperationMerge
+	changedIDs := slices.Sorted(maps.Keys(changes))
+	if err := s.TableStore.checkFreeOfHolds(s.time, &t, c.Hold, changedIDs, isMerge); err != nil {
 		return Result{}, err
 	}
 	for _, move := range c.Positions {
@@ -368,6 +391,8 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	if err := c.checkKeepsArchived(s, &t, changes); err != nil {
 		return Result{}, err
 	}
+
+	// Replace the segment entries, and record the new files.
 	removed, err := s.TableStore.changeSegments(&t, changes, version)
 	if err != nil {
 		return Result{}, err
@@ -386,11 +411,18 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 		}
 	}
 	added := s.TableStore.add(&t, c.newSegments(version), version)
+
+	// Describe the version in the table's history.
 	entry := Commit{
-		Version: version, Operation: cmp.Or(c.Operation, "append"), Detail: c.Detail, Key: c.Key,
-		Segments: len(added), SchemaID: t.newest.Schema.ID, TotalRows: -removed,
+		Version:   version,
+		Operation: cmp.Or(c.Operation, "append"),
+		Detail:    c.Detail,
+		Key:       c.Key,
+		Segments:  len(added),
+		SchemaID:  t.newest.Schema.ID,
+		TotalRows: -removed,
 	}
-	if c.Operation != OperationMerge {
+	if !isMerge {
 		entry.Deleted = removed
 		entry.TotalDeleted = removed
 	}
@@ -414,21 +446,24 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 			return Result{}, err
 		}
 	}
-	if c.Operation != OperationMerge && !c.FromRecords && !c.Expired && entry.Rows+entry.Deleted > 0 {
+	isDirectWrite := !isMerge && !c.FromRecords && !c.Expired
+	if isDirectWrite && entry.Rows+entry.Deleted > 0 {
 		entry.DirectWrite = t.directWriteAt(s.time)
 	}
 	entry.TotalRows += entry.Rows // commitTo adds the rows of the version before
 	c.Snapshot.addTo(&entry)
+
 	t.noteNoncanonical(c.Noncanonical)
 	t.remember(c, version, s.time)
 	r := s.commitTo(&t, entry)
 
+	// Remember the outcome for a retry.
 	e, open := s.Epochs.open.Get(c.Epoch)
 	if failpoint.On(failpoint.CommitAnyEpoch) && !open {
 		return r, nil
 	}
 	txns := e.txns.Edit()
-	txns.Put(c.Txn, txn{s.index, t.id, version})
+	txns.Put(c.Txn, txn{index: s.index, table: t.id, version: version})
 	txns.Trim(txnWindow, func(txn) bool { return false })
 	edit(&s.Epochs.open).Set(c.Epoch, &epoch{e.node, txns})
 	return r, nil
@@ -441,7 +476,7 @@ func (c *CommitSegments) newSegments(version Version) []Segment {
 	for i := range all {
 		if rows, some := deleted[all[i].ID]; some {
 			all[i].Deleted = c.Delete.entry(all[i].ID, rows, version)
-		} else if all[i].Deleted != nil { // of an archived segment
+		} else if all[i].Deleted != nil { // the segment is archived
 			all[i].Deleted = &Deleted{Version: version, Rows: all[i].Deleted.Rows}
 		}
 	}
@@ -476,7 +511,12 @@ func (t *table) remember(c *CommitSegments, version Version, at time.Time) {
 		for _, b := range c.Producers {
 			last, known := t.producers.Get(b.Producer)
 			if !known || b.Seq > last.seq {
-				t.producers.Put(b.Producer, producer{b.Seq, version, at, c.Affected[b.Producer]})
+				t.producers.Put(b.Producer, producer{
+					seq:      b.Seq,
+					version:  version,
+					at:       at,
+					affected: c.Affected[b.Producer],
+				})
 			}
 		}
 		t.producers.Trim(producerWindow, func(p producer) bool {

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"maps"
 	"reflect"
 	"slices"
@@ -25,7 +24,7 @@ import (
 //
 // No command alters a companion directly. After each command, syncCompanions derives its name, columns, options and
 // rules from the parent. Otherwise it is an ordinary table, so merges, repair and backups need no special case. See
-// docs/decisions/0231-companion-tables.md.
+// docs/internals/streams.md.
 
 // companionSuffixes returns the suffixes of the companions that a table, which may be nil, must have.
 func (t *table) companionSuffixes() (suffixes []string) {
@@ -59,10 +58,16 @@ func (c parentChange) affectsCompanions() bool {
 	if old == nil && now == nil {
 		return false
 	}
-	return !slices.Equal(old, now) || c.old.name != c.now.name || c.old.rules != c.now.rules ||
-		c.old.newest.Schema != c.now.newest.Schema || !reflect.DeepEqual(c.old.options, c.now.options)
+	if !slices.Equal(old, now) {
+		return true
+	}
+	return c.old.name != c.now.name ||
+		c.old.rules != c.now.rules ||
+		c.old.newest.Schema != c.now.newest.Schema ||
+		!reflect.DeepEqual(c.old.options, c.now.options)
 }
 
+// companionOf identifies a companion regardless of its parent's name.
 type companionOf struct {
 	parent TableID
 	suffix string
@@ -85,7 +90,8 @@ func (s *State) syncCompanions(before *State, changed []TableID) error {
 	for _, id := range changed {
 		old, _ := before.TableStore.tables.Get(id)
 		now, _ := s.TableStore.tables.Get(id)
-		if c := (parentChange{old, now}); c.affectsCompanions() {
+		c := parentChange{old, now}
+		if c.affectsCompanions() {
 			changes = append(changes, c)
 		}
 	}
@@ -93,7 +99,7 @@ func (s *State) syncCompanions(before *State, changed []TableID) error {
 		return nil
 	}
 
-	sync := companionSync{s, before, map[companionOf]*table{}}
+	sync := companionSync{State: s, before: before, detached: map[companionOf]*table{}}
 	for _, c := range changes {
 		sync.detach(c.old)
 	}
@@ -143,9 +149,9 @@ func (s companionSync) attach(id TableID, suffix string) error {
 	edit(&s.Namespace.tables).Set(want.name, old.id)
 	if suffix == wire.FeedSuffix {
 		old, err = s.replaySchemas(parent, old)
-	}
-	if err != nil {
-		return err
+		if err != nil {
+			return err
+		}
 	}
 	return s.mirror(old, want)
 }
@@ -162,10 +168,10 @@ func (s companionSync) replaySchemas(parent, feed *table) (*table, error) {
 		step := *parent
 		step.newest = parent.snapshot(Commit{SchemaID: id}, nil)
 		want, err := step.companion(wire.FeedSuffix)
-		if err == nil {
-			err = s.mirror(feed, want)
-		}
 		if err != nil {
+			return nil, err
+		}
+		if err := s.mirror(feed, want); err != nil {
 			return nil, err
 		}
 		feed, _ = s.TableStore.tables.Get(feed.id)
@@ -181,7 +187,10 @@ func (t *table) checkParentName() error {
 	if err := checkTopicName(t.name); err != nil {
 		return err
 	}
-	if err := CheckBucketName(wire.BucketOf(t.name)); err != nil && t.options.Bucket != nil {
+	if t.options.Bucket == nil {
+		return nil
+	}
+	if err := CheckBucketName(wire.BucketOf(t.name)); err != nil {
 		return fault.Errorf(fault.InvalidArgument,
 			"table %q is a bucket, so its name must have the form BUCKET.objects: %w", t.name, err)
 	}
@@ -211,11 +220,10 @@ func (s companionSync) find(parent *table, suffix string) *table {
 		return nil
 	}
 	if d, undropped := s.before.TableStore.dropped.Get(parent.id); undropped {
-		i := slices.IndexFunc(s.TableStore.dropped.Values(), func(c *droppedTable) bool {
-			return c.name == d.name+suffix && c.at.Equal(d.at)
-		})
-		if i >= 0 {
-			return s.undrop(s.TableStore.dropped.Values()[i])
+		for _, c := range s.TableStore.dropped.Values() {
+			if c.name == d.name+suffix && c.at.Equal(d.at) {
+				return s.undrop(c)
+			}
 		}
 	}
 	if suffix == wire.LogSuffix {
@@ -260,7 +268,10 @@ func (s companionSync) dropDetached(changes []parentChange) error {
 			c = c.withRules(rights.OwnerOnly(c.rules, c.rules)) // later rules of the parent will not reach it
 			c = new(*c)
 			c.inputs = []TableID{change.old.id}
-			if err := cmp.Or(s.endCompanion(change, c), s.drop(c, false, false)); err != nil {
+			if err := s.endCompanion(change, c); err != nil {
+				return err
+			}
+			if err := s.drop(c, false /* replaced */, false /* purge */); err != nil {
 				return err
 			}
 		}
@@ -270,7 +281,9 @@ func (s companionSync) dropDetached(changes []parentChange) error {
 
 // endCompanion removes the positions that a parent had for a companion.
 func (s *State) endCompanion(change parentChange, c *table) error {
-	if _, isNameTaken := s.findTable(change.old.name); len(c.webhooks) > 0 && (change.now != nil || isNameTaken) {
+	_, isNameTaken := s.findTable(change.old.name)
+	parentContinues := change.now != nil || isNameTaken
+	if len(c.webhooks) > 0 && parentContinues {
 		return c.neededByWebhook(c.webhooks[0], "its change feed")
 	}
 	if change.now == nil {
@@ -319,11 +332,13 @@ func (t *table) companion(suffix string) (*table, error) {
 	default:
 		t.bucketCompanion(&c, suffix)
 	}
+
 	companion, err := newTable(c)
-	if err == nil {
-		companion.rules = rules
+	if err != nil {
+		return nil, err
 	}
-	return companion, err
+	companion.rules = rules
+	return companion, nil
 }
 
 // mirror gives a companion the definition of want.
@@ -385,7 +400,8 @@ func (s *State) checkNotCompanion(name, operation string) error {
 func (s *State) checkParentHolds(t *table) error {
 	name, suffix := wire.SplitCompanion(t.name)
 	parent, exists := s.findTable(name)
-	if suffix != "" && suffix != wire.UploadsSuffix && suffix != wire.PartsSuffix && exists {
+	hasUnfinishedUploads := suffix == wire.UploadsSuffix || suffix == wire.PartsSuffix
+	if exists && suffix != "" && !hasUnfinishedUploads {
 		return parent.checkHolds(s.time, t.removal(), anyHold)
 	}
 	return nil

@@ -36,14 +36,16 @@ func (c Constraints) IsEmpty() bool { return len(c.NotNull)+len(c.Checks)+len(c.
 func (c Constraints) first() (name, removal string) {
 	switch {
 	case len(c.Checks) > 0:
-		return fmt.Sprintf("check constraint %q", c.Checks[0].Name),
-			"DROP CONSTRAINT " + expr.Col(c.Checks[0].Name).String()
+		name = fmt.Sprintf("check constraint %q", c.Checks[0].Name)
+		removal = "DROP CONSTRAINT " + expr.Col(c.Checks[0].Name).String()
 	case len(c.Filled) > 0:
-		return fmt.Sprintf("column %q, whose default filled the existing rows", c.Filled[0].Name),
-			"DROP COLUMN " + expr.Col(c.Filled[0].Name).String()
+		name = fmt.Sprintf("column %q, whose default filled the existing rows", c.Filled[0].Name)
+		removal = "DROP COLUMN " + expr.Col(c.Filled[0].Name).String()
+	default:
+		name = fmt.Sprintf("NOT NULL on column %q", c.NotNull[0].Name)
+		removal = fmt.Sprintf("ALTER COLUMN %s DROP NOT NULL", expr.Col(c.NotNull[0].Name))
 	}
-	return fmt.Sprintf("NOT NULL on column %q", c.NotNull[0].Name),
-		fmt.Sprintf("ALTER COLUMN %s DROP NOT NULL", expr.Col(c.NotNull[0].Name))
+	return name, removal
 }
 
 // ConstraintsAfter returns the table's constraints that rows of an earlier schema may violate.
@@ -236,7 +238,8 @@ func checksWithout(all []wire.Check, unwanted func(wire.Check) bool) (kept []wir
 
 // resolveCheck returns a check constraint with its columns spelled as in s.
 func resolveCheck(s *schema.Schema, c wire.Check) (wire.Check, error) {
-	if err := expr.Check(&expr.Query{Table: "t", Select: []expr.Item{{Expr: c.Condition}}}); err != nil {
+	query := &expr.Query{Table: "t", Select: []expr.Item{{Expr: c.Condition}}}
+	if err := expr.Check(query); err != nil {
 		return c, fault.Errorf(fault.InvalidArgument, "check constraint: %w", err)
 	}
 	for _, name := range CheckedColumns(c) {

@@ -14,7 +14,7 @@ import (
 func init() { register(&NoteFiles{}, &SetCopyJob{}, &DropCopyJob{}, &NoteCopyJob{}) }
 
 // FilesPosition is the position of a table that has a load history, its companion with wire.FilesSuffix. Each commit of
-// COPY moves it, which rules out a rollback past that commit. See docs/decisions/0241-files-in-buckets.md.
+// COPY moves it, which rules out a rollback past that commit. See docs/internals/gateway.md.
 const FilesPosition = "$files"
 
 // NoteFiles creates or moves a table's FilesPosition. It is no compare-and-set, so that concurrent loads of different
@@ -49,13 +49,13 @@ type CopyJob struct {
 	Options map[string]string `json:"options,omitempty"`
 	Every   time.Duration     `json:"every"`
 
-	// The name and the role of its creator's credential, whose privileges it has.
+	// Name and Role identify the creator's credential, whose privileges the job has.
 	Name string          `json:"name"`
 	Role credential.Role `json:"role"`
 
-	Failures int       `json:"failures,omitempty"` // in a row
+	Failures int       `json:"failures,omitempty"` // the number of consecutive failed runs
 	Error    string    `json:"error,omitempty"`
-	Updated  time.Time `json:"updated,omitzero"` // of the definition or the state
+	Updated  time.Time `json:"updated,omitzero"` // when the definition or the state last changed
 }
 
 const maxCopyJobs = 1000
@@ -71,15 +71,17 @@ func (c *SetCopyJob) audit(_ *State, r Result) audit.Entry {
 
 func (c *SetCopyJob) apply(s *State) (Result, error) {
 	t, err := s.TableByID(c.Table)
-	if err == nil {
-		err = s.checkManages(t.Name)
-	}
 	if err != nil {
+		return Result{}, err
+	}
+	if err := s.checkManages(t.Name); err != nil {
 		return Result{}, err
 	}
 
 	s.External.removeJobs(func(j CopyJob) bool {
-		return (j.Table == c.Table && j.URL == c.URL) || s.TableStore.tableEvenDropped(j.Table) == nil
+		isReplaced := j.Table == c.Table && j.URL == c.URL
+		isOrphaned := s.TableStore.tableEvenDropped(j.Table) == nil
+		return isReplaced || isOrphaned
 	})
 	if len(s.External.Jobs) >= maxCopyJobs {
 		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d copy jobs",

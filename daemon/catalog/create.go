@@ -91,7 +91,8 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *table) (Resul
 		return Result{}, err
 	}
 	if replaced != nil {
-		if r, err := (&DropTable{Name: c.Name, replaced: true}).apply(s); err != nil {
+		drop := &DropTable{Name: c.Name, replaced: true}
+		if r, err := drop.apply(s); err != nil {
 			return r, err
 		}
 	}
@@ -99,11 +100,13 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *table) (Resul
 		return Result{}, err
 	}
 	t, err := newTable(c)
-	if err == nil && replaced.passesLogTo(c) {
-		err = t.inheritTopic(replaced)
-	}
 	if err != nil {
 		return Result{}, err
+	}
+	if replaced.passesLogTo(c) {
+		if err := t.inheritTopic(replaced); err != nil {
+			return Result{}, err
+		}
 	}
 
 	if err := s.Vaults.checkPolicy(t); err != nil {
@@ -117,12 +120,14 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *table) (Resul
 	if replaced != nil {
 		t.predecessors = replaced.lineageAfter()
 		t.rules, err = s.Rights.Carry(t.name, replaced.rules, replaced.newest.Schema, t.schemas[1])
+		if err != nil {
+			return Result{}, err
+		}
 	}
-	if err == nil && replaced.passesLogTo(c) {
-		err = t.checkKeepsTags(replaced)
-	}
-	if err != nil {
-		return Result{}, err
+	if replaced.passesLogTo(c) {
+		if err := t.checkKeepsTags(replaced); err != nil {
+			return Result{}, err
+		}
 	}
 
 	if replaced != nil && c.Options.View != nil { // its query runs as its owner
@@ -201,9 +206,10 @@ func FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
 
 func newTable(c wire.CreateTable) (*table, error) {
 	c, err := withTopicLayout(c)
-	if err == nil {
-		c, err = withBucketLayout(c)
+	if err != nil {
+		return nil, err
 	}
+	c, err = withBucketLayout(c)
 	if err != nil {
 		return nil, err
 	}
@@ -216,9 +222,13 @@ func newTable(c wire.CreateTable) (*table, error) {
 	}
 
 	t := &table{
-		name: c.Name, options: c.Options, lastField: int32(len(first.Fields)),
+		name:      c.Name,
+		options:   c.Options,
+		lastField: int32(len(first.Fields)),
 		schemas:   map[int]*schema.Schema{1: first},
-		producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](), positions: newPositions(),
+		producers: collections.NewWindow[producer](),
+		keys:      collections.NewWindow[Keyed](),
+		positions: newPositions(),
 	}
 	t.setSegments(nil)
 
@@ -252,16 +262,19 @@ func newTable(c wire.CreateTable) (*table, error) {
 // the command line.
 func checkTableName(name string) error {
 	in, table := wire.SplitName(name)
-	bad := strings.IndexFunc(withoutLevels(in)+table, func(r rune) bool {
-		return !(('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') || ('0' <= r && r <= '9') || r == '_' || r == '-' ||
-			r == '.')
-	})
-	if name == "" || len(name) > schema.MaxNameBytes || bad >= 0 || name[0] == '.' {
+	hasInvalidRune := strings.ContainsFunc(withoutLevels(in)+table, func(r rune) bool { return !isNameRune(r) })
+	if name == "" || len(name) > schema.MaxNameBytes || hasInvalidRune || name[0] == '.' {
 		return fault.Errorf(fault.InvalidArgument,
 			"table name %.80q: want 1 to %d letters, digits, '_', '-' or '.', without a leading '.'",
 			name, schema.MaxNameBytes)
 	}
 	return nil
+}
+
+func isNameRune(r rune) bool {
+	isLetter := ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z')
+	isDigit := '0' <= r && r <= '9'
+	return isLetter || isDigit || r == '_' || r == '-' || r == '.'
 }
 
 func firstSchema(fields []schema.Field) (*schema.Schema, error) {

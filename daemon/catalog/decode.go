@@ -211,9 +211,9 @@ func (d *decoder) takePart(r record) error {
 		d.trees = r.Trees
 		return nil
 	case r.Producer != nil:
-		return takeEntry(d.table.producers, r.Producer.ID, producer{
-			r.Producer.Seq, r.Producer.Version, r.Producer.At, r.Producer.Affected,
-		})
+		p := r.Producer
+		last := producer{seq: p.Seq, version: p.Version, at: p.At, affected: p.Affected}
+		return takeEntry(d.table.producers, p.ID, last)
 	case r.Key != nil:
 		return takeEntry(d.table.keys, r.Key.Key, r.Key.Keyed)
 	}
@@ -221,7 +221,7 @@ func (d *decoder) takePart(r record) error {
 }
 
 func takeEntry[V any](w collections.Window[V], key string, value V) error {
-	if _, there := w.Get(key); there || key == "" {
+	if _, exists := w.Get(key); exists || key == "" {
 		return fmt.Errorf("the entry key %q is empty or a duplicate", key)
 	}
 	w.Put(key, value)
@@ -229,7 +229,8 @@ func takeEntry[V any](w collections.Window[V], key string, value V) error {
 }
 
 func (d *decoder) takeProposal(r proposalRecord) error {
-	if r.Index <= d.proposed || r.Index > d.s.index || d.s.index-r.Index >= ProposalWindow || len(r.ID) > MaxIDBytes {
+	isInWindow := r.Index <= d.s.index && d.s.index-r.Index < ProposalWindow
+	if r.Index <= d.proposed || !isInWindow || len(r.ID) > MaxIDBytes {
 		return fmt.Errorf("proposal %q at index %d of %d is invalid", r.ID, r.Index, d.s.index)
 	}
 	d.proposed = r.Index
@@ -237,7 +238,8 @@ func (d *decoder) takeProposal(r proposalRecord) error {
 }
 
 func (d *decoder) takeEpoch(r epochRecord) error {
-	if _, there := d.s.Epochs.open.Get(r.ID); there || r.ID == 0 || r.ID > d.s.Epochs.last || r.Node == "" {
+	isAssigned := r.ID != 0 && r.ID <= d.s.Epochs.last
+	if d.s.Epochs.open.Contains(r.ID) || !isAssigned || r.Node == "" {
 		return fmt.Errorf("epoch %d of node %q is invalid or a duplicate", r.ID, r.Node)
 	}
 	d.epoch = &epoch{r.Node, collections.NewWindow[txn]()}
@@ -257,9 +259,10 @@ func (d *decoder) takeTable(r tableRecord) error {
 		return err
 	}
 
-	_, nameThere := d.s.Namespace.tables.Get(r.Name)
-	nameThere = nameThere && r.Dropped == nil
-	if d.s.TableStore.referrer(r.ID) != nil || nameThere || r.ID <= 0 || r.ID > d.s.TableStore.lastID {
+	isNameTaken := r.Dropped == nil && d.s.Namespace.tables.Contains(r.Name)
+	isIDTaken := d.s.TableStore.referrer(r.ID) != nil
+	isAssigned := 0 < r.ID && r.ID <= d.s.TableStore.lastID
+	if isNameTaken || isIDTaken || !isAssigned {
 		return fmt.Errorf("table %d, %q, is invalid or a duplicate", r.ID, r.Name)
 	}
 
@@ -359,8 +362,11 @@ func (d *decoder) takeEnd(r endRecord) error {
 		return errors.New("the number or hash of the records does not match: the snapshot is damaged")
 	}
 	d.ended = true
-	if err := d.finishTable(); err != nil || d.s.manifests.Len() > 0 {
+	if err := d.finishTable(); err != nil {
 		return err
+	}
+	if d.s.manifests.Len() > 0 { // Check would read them
+		return nil
 	}
 	return d.s.Check()
 }

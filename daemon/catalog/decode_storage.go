@@ -24,14 +24,13 @@ func (d *decoder) takeStorage(r record) error {
 	case r.Incomplete != 0:
 		return takeStripe(d.s.Topology.incomplete, r.Incomplete, struct{}{})
 	}
-	return takeStripe(d.s.Topology.garbage, r.Garbage.ID, &garbageStripe{
-		r.Garbage.Stripe, r.Garbage.Slots, r.Garbage.Replaced,
-	})
+	garbage := &garbageStripe{Stripe: r.Garbage.Stripe, slots: r.Garbage.Slots, replaced: r.Garbage.Replaced}
+	return takeStripe(d.s.Topology.garbage, garbage.ID, garbage)
 }
 
 func (d *decoder) takeNode(n *Node) error {
 	_, twice := d.s.Topology.nodes.Set(n.ID, n)
-	if twice || n.ID == "" || (n.State != NodeUp && n.State != NodeDown && n.State != NodeLost) {
+	if twice || n.ID == "" || !n.State.isValid() {
 		return fmt.Errorf("node %q in state %q is invalid or a duplicate", n.ID, n.State)
 	}
 	return nil
@@ -51,16 +50,16 @@ func (d *decoder) takeGroup(g groupRecord) error {
 	if err := checkScheme(g.Scheme); err != nil {
 		return err
 	}
-	if g.ID == 0 || len(g.Slots) != g.Scheme.Width() || len(g.Missing) != len(g.Slots) || g.Index == 0 ||
-		g.Index > d.s.index {
+	matchesScheme := len(g.Slots) == g.Scheme.Width() && len(g.Missing) == len(g.Slots)
+	hasValidIndex := g.Index != 0 && g.Index <= d.s.index
+	if g.ID == 0 || !matchesScheme || !hasValidIndex {
 		return fmt.Errorf("placement group %d of scheme %s with %d slots is invalid", g.ID, g.Scheme, len(g.Slots))
 	}
 
 	seen := map[string]bool{"": true}
+	isFree := func(disk string) bool { return d.s.Topology.disks.Contains(disk) && !seen[disk] }
 	for _, slot := range g.Slots {
-		_, there := d.s.Topology.disks.Get(slot.Disk)
-		_, thereFrom := d.s.Topology.disks.Get(slot.From)
-		if !there || seen[slot.Disk] || (slot.From != "" && (!thereFrom || seen[slot.From])) {
+		if !isFree(slot.Disk) || (slot.From != "" && !isFree(slot.From)) {
 			return fmt.Errorf("placement group %d: slot %+v is invalid", g.ID, slot)
 		}
 		seen[slot.Disk] = true

@@ -18,13 +18,14 @@ type TableDefinition struct {
 	Name      string            `json:"name"`
 	Options   wire.TableOptions `json:"options,omitzero"`
 	LastField int32             `json:"last_field"`
-	// ascending by id: the schemas of older segments, and the current schema
+
+	// Schemas has the schemas of older segments and the current schema, in ascending order of id.
 	Schemas     []wire.SchemaInfo  `json:"schemas"`
 	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
 	SortBy      []schema.SortKey   `json:"sort_by,omitempty"`
 	Rules       *wire.Rules        `json:"rules,omitempty"`
 	Webhooks    []wire.Webhook     `json:"webhooks,omitempty"`
-	Originals   []Original         `json:"originals,omitempty"` // of a restored table, oldest first
+	Originals   []Original         `json:"originals,omitempty"` // the sources of a restored table, oldest first
 }
 
 func (t *table) definition() TableDefinition {
@@ -76,7 +77,10 @@ func (s *State) WithCurrentRules(id TableID, d TableDefinition) TableDefinition 
 		if all := s.TableStore.successors(); all[id] != nil {
 			d.Rules = all.rulesOf(s, id, d.Rules, last.Schema())
 		}
-	} else if t.schemas[last.ID] != nil && reflect.DeepEqual(t.schemas[last.ID].Fields, last.Fields) {
+		return d
+	}
+
+	if own := t.schemas[last.ID]; own != nil && reflect.DeepEqual(own.Fields, last.Fields) {
 		d.Rules = s.EvenDropped(id).Rules
 		d.LastField = max(d.LastField, t.lastField) // so that no new column gets the rules of a later column
 	}
@@ -182,16 +186,15 @@ const (
 // DefinitionBytes estimates the memory used by the definitions of all tables and views, including dropped tables.
 // Earlier schemas count in full, because a restart decodes each separately.
 func (s *State) DefinitionBytes() (total int64) {
-	add := func(t *table) {
+	for t := range s.TableStore.eachTable {
 		total += tableBytes + int64(t.options.Properties.Bytes())
 		for _, schema := range t.schemas {
 			total += SchemaBytes(schema.Fields)
 		}
 	}
-
-	s.TableStore.tables.Scan(func(_ TableID, t *table) bool { add(t); return true })
-	s.TableStore.dropped.Scan(func(_ TableID, d *droppedTable) bool { add(d.table); return true })
-	s.Namespace.views.Scan(func(_ string, v *wire.View) bool { total += ViewBytes(v.Query); return true })
+	for _, v := range s.Namespace.views.Scan {
+		total += ViewBytes(v.Query)
+	}
 	return total + int64(s.Namespace.schemas.Len())*columnBytes
 }
 

@@ -93,14 +93,14 @@ func (c *CommitSegments) changes(version Version) (map[SegmentID]segmentChange, 
 		all[id] = change
 	}
 
-	rows := 0
+	partlyDeleted := 0
 	if c.Delete != nil {
 		added := c.deletedFromNew()
 		for _, from := range c.Delete.From {
 			if _, isNew := added[from.Segment]; isNew {
 				continue
 			}
-			rows++
+			partlyDeleted++
 			all[from.Segment] = segmentChange{
 				seen:    from.Seen,
 				base:    from.Base,
@@ -108,7 +108,7 @@ func (c *CommitSegments) changes(version Version) (map[SegmentID]segmentChange, 
 			}
 		}
 	}
-	if len(all) < len(c.Remove)+rows {
+	if len(all) < len(c.Remove)+partlyDeleted {
 		return nil, fault.Errorf(fault.InvalidArgument, "the commit changes a segment twice")
 	}
 	for _, seg := range c.Segments {

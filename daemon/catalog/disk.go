@@ -82,7 +82,8 @@ type SetDiskState struct {
 func (*SetDiskState) kind() kind { return kind{"set_disk_state", onFollower} }
 
 func (c *SetDiskState) audit(before *State, _ Result) audit.Entry {
-	if len(before.by) == 0 && c.Reason != OperatorSaid && c.State != DiskLost {
+	isAutomatic := len(before.by) == 0 && c.Reason != OperatorSaid
+	if isAutomatic && c.State != DiskLost {
 		return audit.Entry{}
 	}
 	return audit.Entry{Change: diskChanges[c.State], Object: c.Disk, Detail: c.Reason}
@@ -169,7 +170,11 @@ func (c DescribeDisk) String() string {
 
 // CheckAttach returns fault.Conflict if the disk is attached to another node that is up.
 func (top *Topology) CheckAttach(node, disk string) error {
-	if d, ok := top.disks.Get(disk); ok && d.Node != node && top.nodeIs(d.Node, NodeUp) && d.State != DiskDown {
+	d, ok := top.disks.Get(disk)
+	if !ok || d.Node == node {
+		return nil
+	}
+	if top.nodeIs(d.Node, NodeUp) && d.State != DiskDown {
 		return fault.Errorf(fault.Conflict, "disk %s is attached to node %s, which is up: this disk is a copy",
 			disk, top.nodeName(d.Node)).
 			WithHint("remove one of the two disks, or stop that node if the disk has moved")

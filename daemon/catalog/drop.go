@@ -25,7 +25,7 @@ type DropTable struct {
 
 	IsEmptyBucket bool `json:"is_empty_bucket,omitempty"` // a bucket with objects is not dropped
 
-	replaced bool // by CREATE OR REPLACE
+	replaced bool // the drop is part of CREATE OR REPLACE
 	copied   bool // a second site repeats the primary's drop
 }
 
@@ -46,28 +46,34 @@ func (c *DropTable) apply(s *State) (Result, error) {
 	if c.IfVersion != 0 && (t.id != c.ID || t.newest.Version != c.IfVersion) {
 		return Result{}, fault.Errorf(fault.Conflict, "table %q has changed since version %d", t.name, c.IfVersion)
 	}
-	err = cmp.Or(s.checkNotCompanion(t.name, "dropped"), s.checkBucketDrop(t, c.IsEmptyBucket))
-	if err != nil && !c.copied {
-		return Result{}, err
+	if !c.copied {
+		if err := s.checkNotCompanion(t.name, "dropped"); err != nil {
+			return Result{}, err
+		}
+		if err := s.checkBucketDrop(t, c.IsEmptyBucket); err != nil {
+			return Result{}, err
+		}
 	}
+
 	edit(&s.Namespace.tables).Delete(t.name)
-	return Result{Version: t.newest.Version}, s.drop(
-		t, c.replaced, (c.IfVersion != 0 && !t.hasRows()) || wire.IsTemporary(t.name),
-	)
+	isFailedLoad := c.IfVersion != 0 && !t.hasRows()
+	purge := isFailedLoad || wire.IsTemporary(t.name)
+	return Result{Version: t.newest.Version}, s.drop(t, c.replaced, purge)
 }
 
 // drop drops or purges a table whose name was removed.
 func (s *State) drop(t *table, replaced, purge bool) error {
-	err := cmp.Or(
-		t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), anyHold), t.checkNoNames(s.time),
-	)
-	if err != nil {
+	if err := t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), anyHold); err != nil {
 		return err
 	}
+	if err := t.checkNoNames(s.time); err != nil {
+		return err
+	}
+
 	s.TableStore.retireFeed(t)
 	edit(&s.TableStore.tables).Delete(t.id)
-	s.TableStore.index(t, false)
-	s.TableStore.changes.add(t.id, true)
+	s.TableStore.index(t, false /* exists */)
+	s.TableStore.changes.add(t.id, true /* changesAccess */)
 	if purge {
 		s.purgeEntries(t)
 		return nil
@@ -94,7 +100,10 @@ func (s *State) limitDropped(name string) {
 	})
 	if len(replaced) > maxDropped {
 		s.purge(replaced[0])
-	} else if i := slices.IndexFunc(all, func(d *droppedTable) bool { return !d.hasRows() }); i >= 0 {
+		return
+	}
+	i := slices.IndexFunc(all, func(d *droppedTable) bool { return !d.hasRows() })
+	if i >= 0 {
 		s.purge(all[i])
 	}
 }
@@ -122,8 +131,10 @@ func (*UndropTable) audit(_ *State, r Result) audit.Entry {
 func (c *UndropTable) apply(s *State) (Result, error) {
 	who := s.caller()
 	d, err := s.droppedNamed(c.Name)
-	if (err != nil && who.Rank == "") ||
-		(err == nil && !s.Rights.Access(who, d.name, s.EvenDropped(d.id).Rules).Manages()) {
+	// A caller who does not see all tables gets the same error for a missing table as for another owner's table.
+	hidesMissing := err != nil && who.Rank == ""
+	isForeign := err == nil && !s.Rights.Access(who, d.name, s.EvenDropped(d.id).Rules).Manages()
+	if hidesMissing || isForeign {
 		return Result{}, fault.Errorf(fault.TableNotFound, "there is no dropped table %q that %s owns",
 			c.Name, who.User).
 			WithHint("tarn table list --dropped")
@@ -148,7 +159,10 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 			"table %q is restored together with table %q, or under another name", t.name, parent).
 			WithHint("tarn table undrop '%s' --as NAME", c.Name)
 	}
-	if err := cmp.Or(checkTableName(t.name), s.CheckCreates(who, t.name)); err != nil {
+	if err := checkTableName(t.name); err != nil {
+		return Result{}, err
+	}
+	if err := s.CheckCreates(who, t.name); err != nil {
 		return Result{}, err
 	}
 	if kind := s.Namespace.kindOf(t.name); kind != "" {
@@ -226,7 +240,7 @@ type Dropped struct {
 	Table *Snapshot // its newest version
 	Time  time.Time
 	By    string
-	Bytes int64     // of all retained versions, without segments shared with other tables
+	Bytes int64     // the size of all retained versions, without segments shared with other tables
 	Until time.Time // when it is deleted, unless a full disk needs its space earlier
 }
 
@@ -234,7 +248,13 @@ type Dropped struct {
 func (ts *TableStore) Dropped() []Dropped {
 	var all []Dropped
 	for _, d := range ts.droppedByAge() {
-		all = append(all, Dropped{d.newest, d.at, d.by, ts.bytesOnlyOf(d.table), d.until()})
+		all = append(all, Dropped{
+			Table: d.newest,
+			Time:  d.at,
+			By:    d.by,
+			Bytes: ts.bytesOnlyOf(d.table),
+			Until: d.until(),
+		})
 	}
 	slices.Reverse(all)
 	return all
@@ -242,8 +262,8 @@ func (ts *TableStore) Dropped() []Dropped {
 
 // HasPurgeable reports whether PurgeDropped would delete anything.
 func (ts *TableStore) HasPurgeable() bool {
-	return ts.purging.Len() > 0 ||
-		slices.ContainsFunc(ts.dropped.Values(), func(d *droppedTable) bool { return !d.replaced })
+	isPurgeable := func(d *droppedTable) bool { return !d.replaced }
+	return ts.purging.Len() > 0 || slices.ContainsFunc(ts.dropped.Values(), isPurgeable)
 }
 
 // droppedByAge returns the dropped tables in the order in which they were dropped.
@@ -291,7 +311,7 @@ func (s *State) droppedNamed(name string) (*droppedTable, error) {
 			return d, nil
 		}
 	}
-	if _, there := s.Namespace.tables.Get(name); there {
+	if _, exists := s.Namespace.tables.Get(name); exists {
 		return nil, fault.Errorf(fault.TableExists, "table %q exists: it was not dropped", name).
 			WithHint("tarn table list")
 	}

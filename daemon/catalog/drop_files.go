@@ -24,7 +24,7 @@ func (s *State) purgeEntries(t *table) {
 	rest := *t
 	rest.setSegments(nil)
 	rest.all = t.all.update(gone, nil)
-	s.discard(t.id, unreferenced(gone, rest.sharingFiles(gone)), false)
+	s.discard(t.id, unreferenced(gone, rest.sharingFiles(gone)), false /* replaced */)
 	if rest.hasRows() {
 		edit(&s.TableStore.purging).Set(t.id, rest.publish())
 	} else {

@@ -255,12 +255,17 @@ func newEncoder(w io.Writer) *encoder {
 }
 
 func (e *encoder) put(r record) {
-	line, err := json.Marshal(r)
-	if err == nil && len(line) > maxRecordBytes { // DecodeState would reject it
-		err = fmt.Errorf("a record of the catalog has %d bytes; the limit is %d", len(line), maxRecordBytes)
+	if e.err != nil {
+		return
 	}
-	if e.err == nil {
+	line, err := json.Marshal(r)
+	if err != nil {
 		e.err = err
+		return
+	}
+	if len(line) > maxRecordBytes { // DecodeState would reject it
+		e.err = fmt.Errorf("a record of the catalog has %d bytes; the limit is %d", len(line), maxRecordBytes)
+		return
 	}
 	e.line(append(line, '\n'))
 }
@@ -283,16 +288,29 @@ func (e *encoder) end() {
 
 func (e *encoder) state(s *State) {
 	meta := metaRecord{
-		s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups,
-		s.Vaults.schedules, s.External, s.Tasks, s.Keys, s.TableStore.formerFeeds, s.manifests.Listing(),
-		s.TableStore.unspilled,
+		Index:       s.index,
+		Time:        s.time,
+		LastEpoch:   s.Epochs.last,
+		LastTable:   s.TableStore.lastID,
+		Protocol:    s.protocol,
+		Follow:      s.follow,
+		Backups:     s.Vaults.backups,
+		Schedules:   s.Vaults.schedules,
+		External:    s.External,
+		Tasks:       s.Tasks,
+		Keys:        s.Keys,
+		FormerFeeds: s.TableStore.formerFeeds,
+		Manifests:   s.manifests.Listing(),
+		Unspilled:   s.TableStore.unspilled,
 	}
 	if s.recovery.Number > 0 {
 		meta.Recovery = &s.recovery
 	}
 
 	e.put(record{Meta: &meta})
-	s.Proposals.Each(func(id string, index uint64) { e.put(record{Proposal: &proposalRecord{id, index}}) })
+	s.Proposals.Each(func(id string, index uint64) {
+		e.put(record{Proposal: &proposalRecord{id, index}})
+	})
 	s.Epochs.open.Scan(func(id Epoch, o *epoch) bool {
 		e.put(record{Epoch: &epochRecord{id, o.node}})
 		o.txns.Each(func(name string, x txn) {
@@ -316,7 +334,7 @@ func (e *encoder) state(s *State) {
 	})
 
 	s.TableStore.dropped.Scan(func(_ TableID, d *droppedTable) bool {
-		e.table(d.table, &dropRecord{d.at, d.by, d.replaced, false})
+		e.table(d.table, &dropRecord{At: d.at, By: d.by, Replaced: d.replaced})
 		return e.err == nil
 	})
 
@@ -352,7 +370,9 @@ func (e *encoder) names(s *State) {
 	for _, v := range s.Namespace.Views() {
 		e.put(record{View: v})
 	}
-	s.statements.Each(func(id string, done statement) { e.put(record{Statement: &statementRecord{id, done}}) })
+	s.statements.Each(func(id string, done statement) {
+		e.put(record{Statement: &statementRecord{id, done}})
+	})
 	if s.fences.Len() > 0 || !s.forgot.IsZero() {
 		e.put(record{Outcomes: &outcomesRecord{s.forgot, s.horizon, s.fences.Keys()}})
 	}
@@ -392,7 +412,9 @@ func (e *encoder) table(t *table, dropped *dropRecord) {
 	t.producers.Each(func(id string, p producer) {
 		e.put(record{Producer: &producerRecord{id, p.seq, p.version, p.at, p.affected}})
 	})
-	t.keys.Each(func(key string, k Keyed) { e.put(record{Key: &keyRecord{key, k}}) })
+	t.keys.Each(func(key string, k Keyed) {
+		e.put(record{Key: &keyRecord{key, k}})
+	})
 }
 
 func hashText(h *xxh3.Hasher) string {

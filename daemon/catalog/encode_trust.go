@@ -73,7 +73,7 @@ var errTrust = fault.Errorf(fault.Corrupt, "the record with the cluster's CAs an
 // takeNew adds a decoded token or certificate to a map, which it creates if necessary. It rejects empty and duplicate
 // keys.
 func takeNew[V any](m *map[string]V, key string, v V) error {
-	if _, there := (*m)[key]; there || key == "" {
+	if _, exists := (*m)[key]; exists || key == "" {
 		return fault.Errorf(fault.Corrupt, "entry %q of the cluster's tokens and certificates is empty or a duplicate",
 			key)
 	}

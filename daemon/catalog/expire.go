@@ -30,7 +30,8 @@ func (*ExpireVersions) audit(*State, Result) audit.Entry { return audit.Entry{} 
 
 func (c *ExpireVersions) apply(s *State) (Result, error) {
 	for _, name := range s.abandonedSchemas(s.time) {
-		if _, err := (&DropSchema{Name: name, Cascade: true}).apply(s); err != nil {
+		drop := &DropSchema{Name: name, Cascade: true}
+		if _, err := drop.apply(s); err != nil {
 			return Result{}, err
 		}
 	}
@@ -54,8 +55,10 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 	if now.Before(s.time) {
 		now = s.time
 	}
-	purges := s.purgeIsDue() || len(s.TableStore.outdated(now))+len(s.abandonedSchemas(now)) > 0
-	return purges || slices.ContainsFunc(s.TableStore.tables.Values(), func(t *table) bool {
+	if s.purgeIsDue() || len(s.TableStore.outdated(now)) > 0 || len(s.abandonedSchemas(now)) > 0 {
+		return true
+	}
+	return slices.ContainsFunc(s.TableStore.tables.Values(), func(t *table) bool {
 		return t.mayExpire() && s.retained(t, now, inUse).changesTable(now, inUse)
 	})
 }
@@ -87,7 +90,8 @@ func (s *State) retained(t *table, now time.Time, inUse []TableVersion) *selecti
 // versions, and versions that a position or a legal hold retains, stay.
 type ExpireEarly struct {
 	Table string `json:"table,omitempty"` // name; "": all tables
-	// versions that were replaced later stay, and tables that were dropped later
+
+	// Before is the cutoff. Versions that were replaced later stay, and so do tables that were dropped later.
 	Before time.Time      `json:"before"`
 	InUse  []TableVersion `json:"in_use,omitempty"` // versions that queries read, which are kept
 	Force  bool           `json:"force,omitempty"`  // readers' positions retain nothing
@@ -108,8 +112,10 @@ func (c *ExpireEarly) audit(*State, Result) audit.Entry {
 }
 
 func (c *ExpireEarly) apply(s *State) (Result, error) {
-	if _, err := s.tableNamed(c.Table); err != nil && c.Table != "" && s.TableStore.lastDropped(c.Table) == nil {
-		return Result{}, err
+	if c.Table != "" && s.TableStore.lastDropped(c.Table) == nil {
+		if _, err := s.tableNamed(c.Table); err != nil {
+			return Result{}, err
+		}
 	}
 
 	s.continuePurge()
@@ -119,17 +125,18 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 		}
 	}
 	for _, t := range s.TableStore.tables.Values() {
-		if c.covers(t) {
-			kept := newSelection(t, c.InUse)
-			kept.keepFrom(kept.currentAt(c.Before))
-			kept.keepNamed(s.time)
-			if !c.Force {
-				kept.keepPositions(s.time)
-			}
-			kept.keepRollbacks()
-			kept.expireInherited(c.Before)
-			s.expire(kept, c.InUse)
+		if !c.covers(t) {
+			continue
 		}
+		kept := newSelection(t, c.InUse)
+		kept.keepFrom(kept.currentAt(c.Before))
+		kept.keepNamed(s.time)
+		if !c.Force {
+			kept.keepPositions(s.time)
+		}
+		kept.keepRollbacks()
+		kept.expireInherited(c.Before)
+		s.expire(kept, c.InUse)
 	}
 	return Result{}, nil
 }
@@ -141,9 +148,13 @@ func (c *ExpireEarly) covers(t *table) bool {
 
 // changesTable reports whether State.expire would change the table at a time.
 func (s *selection) changesTable(now time.Time, inUse []TableVersion) bool {
+	if s.dropsInherited || slices.Contains(s.kept, false) {
+		return true
+	}
 	t := s.table
-	return s.dropsInherited || slices.Contains(s.kept, false) || len(t.lastingHolds(now, inUse)) < len(t.legal) ||
-		len(t.lastingNames(now)) < len(t.named)
+	dropsHolds := len(t.lastingHolds(now, inUse)) < len(t.legal)
+	dropsNames := len(t.lastingNames(now)) < len(t.named)
+	return dropsHolds || dropsNames
 }
 
 // expire drops a table's versions that are not selected, and its legal holds that have ended.
@@ -165,14 +176,15 @@ func (s *State) expire(kept *selection, inUse []TableVersion) {
 // dropUnreferenced turns the segments of t that no retained version contains into garbage.
 func (s *State) dropUnreferenced(t *table, dropsInherited bool) {
 	var gone []*Segment
-	for seg := range t.all.where(func(sum Totals) bool { return sum.removed > 0 }) {
+	hasRemoved := func(sum Totals) bool { return sum.removed > 0 }
+	for seg := range t.all.where(hasRemoved) {
 		if !t.sees(seg) && (dropsInherited || !t.isInherited(seg)) {
 			gone = append(gone, seg)
 		}
 	}
 	if len(gone) > 0 {
 		t.all = t.all.update(gone, nil)
-		s.discard(t.id, unreferenced(gone, t.sharingFiles(gone)), true)
+		s.discard(t.id, unreferenced(gone, t.sharingFiles(gone)), true /* replaced */)
 	}
 }
 
@@ -187,7 +199,8 @@ func (t *table) sharingFiles(entries []*Segment) iter.Seq[*Segment] {
 			deletions = append(deletions, seg.Files()[1:]...)
 		}
 		slices.Sort(deletions)
-		t.all.where(func(sum Totals) bool { return sum.deletions.containsAny(deletions) })(yield)
+		mayShareDeletion := func(sum Totals) bool { return sum.deletions.containsAny(deletions) }
+		t.all.where(mayShareDeletion)(yield)
 	}
 }
 

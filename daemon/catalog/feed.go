@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -137,9 +138,8 @@ func (f *Feed) Restart(now time.Time) (moves []MovePosition) {
 		reach.From = ""
 	}
 	next := max(f.End+1, now.UnixMicro())
-	return slices.Concat(moves, f.Expire(f.Source.Version, next), []MovePosition{
-		reach, f.move(feedEnd, next), f.move(feedOrigin, int64(f.state.recovery.Number)),
-	})
+	moves = append(moves, f.Expire(f.Source.Version, next)...)
+	return append(moves, reach, f.move(feedEnd, next), f.move(feedOrigin, int64(f.state.recovery.Number)))
 }
 
 // CheckSince returns fault.VersionNotFound unless the feed has, or will have, all changes after a version.
@@ -149,11 +149,9 @@ func (f *Feed) CheckSince(v Version) error {
 		return fault.Errorf(fault.VersionNotFound, "table %q has no version %d; the newest is %d",
 			f.Source.Name, v, f.Source.Version)
 	case f.IsBroken:
-		return f.Gap("after version " + strconv.FormatInt(int64(v), 10))
+		return f.Gap(fmt.Sprintf("after version %d", v))
 	case v < f.Since:
-		return f.Gap(
-			"between versions " + strconv.FormatInt(int64(v), 10) + " and " + strconv.FormatInt(int64(f.Since), 10),
-		)
+		return f.Gap(fmt.Sprintf("between versions %d and %d", v, f.Since))
 	case v <= f.state.TableStore.lastFormerVersion(f.Source.Name, f.Source.ID):
 		return fault.Errorf(fault.VersionNotFound, "version %d of table %q is ambiguous, "+
 			"because another table with a change feed has had this name and version", v, f.Source.Name).
@@ -185,10 +183,8 @@ func (f *Feed) Gap(which string) *fault.Error {
 func (s *State) beginFeed(source, feed *table) {
 	version := int64(source.newest.Version)
 	set := func(t *table, name string, value, retain int64) {
-		edit(&t.positions).Set(name, position{
-			wire.Position{Name: name, Value: strconv.FormatInt(value, 10), Moved: s.time, Retain: retain},
-			s.index,
-		})
+		p := wire.Position{Name: name, Value: strconv.FormatInt(value, 10), Moved: s.time, Retain: retain}
+		edit(&t.positions).Set(name, position{Position: p, Index: s.index})
 	}
 	set(source, feedPosition, version, version)
 	set(feed, feedSince, version, 0)
@@ -213,8 +209,9 @@ func (t *table) feed(c wire.CreateTable) (*table, error) {
 
 	columns := &schema.Schema{ID: 1, Fields: slices.Clone(own)}
 	for _, f := range t.newest.StoredFields() {
-		if columns.Index(f.Name) >= 0 || columns.ByID(f.ID) >= 0 ||
-			strings.HasPrefix(strings.ToLower(f.Name), "tarn.") {
+		isTaken := columns.Index(f.Name) >= 0 || columns.ByID(f.ID) >= 0
+		isReserved := strings.HasPrefix(strings.ToLower(f.Name), "tarn.")
+		if isTaken || isReserved {
 			return nil, fault.Errorf(fault.InvalidArgument,
 				"table %q cannot have both a change feed and the column %q, because the feed reserves that name",
 				t.name, f.Name).
@@ -238,14 +235,19 @@ func (t *table) feed(c wire.CreateTable) (*table, error) {
 func (t *table) checkFollows(fields []schema.Field) error {
 	next := &schema.Schema{Fields: fields}
 	for _, f := range t.newest.Schema.Fields {
-		var err error
-		if i := next.ByID(f.ID); i < 0 || schema.IsReshaped(f.Type, fields[i].Type) {
-			err = t.checkNoWebhookReads(f)
-		} else if !arrow.TypeEqual(f.Type, fields[i].Type) {
-			err = cmp.Or(t.checkNoWebhookReads(f), t.checkWiden(t.newest.Schema, f, fields[i].Type))
-		}
-		if err != nil {
-			return err
+		i := next.ByID(f.ID)
+		switch {
+		case i < 0 || schema.IsReshaped(f.Type, fields[i].Type):
+			if err := t.checkNoWebhookReads(f); err != nil {
+				return err
+			}
+		case !arrow.TypeEqual(f.Type, fields[i].Type):
+			if err := t.checkNoWebhookReads(f); err != nil {
+				return err
+			}
+			if err := t.checkWiden(t.newest.Schema, f, fields[i].Type); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -256,7 +258,9 @@ func checkFeedOption(o wire.TableOptions) error {
 		return fault.Errorf(fault.InvalidArgument, "changes: %w", err).
 			WithHint("changes = '7 days' is how long the change feed keeps a change")
 	}
-	if by := PolicyOf(o); o.Changes != "" && by != nil && by.Delete != 0 && len(by.Vaults) > 0 {
+	p := PolicyOf(o)
+	deletesArchived := p != nil && p.Delete != 0 && len(p.Vaults) > 0
+	if o.Changes != "" && deletesArchived {
 		return fault.Errorf(fault.InvalidArgument,
 			"a table with a change feed cannot delete archived rows, because the feed would have to read them").
 			WithHint("remove the archive or the delete rule from its storage policy")

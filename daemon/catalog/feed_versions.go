@@ -31,7 +31,7 @@ const (
 // retireFeed records the last version of a table that loses its name or its change feed.
 func (ts *TableStore) retireFeed(t *table) {
 	if t.options.Changes != "" {
-		kept := ts.formerFeeds[max(0, len(ts.formerFeeds)+1-maxFormerFeeds):]
+		kept := lastN(ts.formerFeeds, maxFormerFeeds-1)
 		ts.formerFeeds = append(slices.Clip(kept), formerFeed{t.name, t.id, t.newest.Version})
 	}
 }

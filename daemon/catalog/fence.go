@@ -19,7 +19,7 @@ func init() { register(&Fence{}) }
 //
 // Ids sort by time (wire.NewID). When the oldest fence is evicted, its id becomes the horizon, and all ids up to the
 // horizon count as fenced. So a fence holds forever in bounded memory, whatever the clocks show. See
-// docs/decisions/0175-true-outcomes.md.
+// docs/internals/writes.md.
 
 // Fence decides the outcome of a write. Result.Duplicate means that the write has been committed; otherwise it never
 // will be. The error is fault.OutcomeUnknown if the catalog cannot tell, or cannot record the fence.
@@ -97,12 +97,17 @@ func (c *Fence) mayBeForgotten(s *State, sent time.Time) bool {
 		sent = sent.Add(-ClockSlack)
 	}
 
-	forgotten := !s.forgot.Before(sent)
-	s.TableStore.eachTable(func(t *table) bool {
-		forgotten = forgotten || (c.Seq > 0 && !t.forgot.Before(sent))
-		return !forgotten
-	})
-	return forgotten
+	if !s.forgot.Before(sent) {
+		return true
+	}
+	if c.Seq > 0 { // tables remember the statements and loads
+		for t := range s.TableStore.eachTable {
+			if !t.forgot.Before(sent) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (s *State) addFence(id string) error {
@@ -129,8 +134,11 @@ func (s *State) HasStatement(id string) bool {
 
 // IsFenced reports whether a write with this id is rejected, unless it was committed before.
 func (s *State) IsFenced(id string) bool {
-	if _, ok := s.fences.Get(id); ok || id > s.horizon {
-		return ok
+	if s.fences.Contains(id) {
+		return true
+	}
+	if id > s.horizon {
+		return false
 	}
 	_, isDated := wire.TimeOfID(id)
 	return isDated

@@ -15,7 +15,7 @@ type fileMap[V any] struct{ root *fileNode }
 
 type fileNode = btree.Node[fileEntry, struct{}]
 
-// fileEntry has one type for all maps, so that the tree is compiled once (docs/decisions/0160-build-time.md).
+// fileEntry has one type for all maps, so that the tree is compiled once (docs/internals/build.md).
 type fileEntry struct {
 	group GroupID // only in Topology.members
 	id    SegmentID
@@ -28,13 +28,14 @@ type fileLayout struct {
 }
 
 func newFileMap[V any](code func(*V, *manifest.Codec)) fileMap[V] {
-	return fileMap[V]{btree.New(&fileLayout{func(c *manifest.Codec, value *any) {
+	codeValue := func(c *manifest.Codec, value *any) {
 		v, _ := (*value).(*V)
 		code(manifest.Pointer(c, &v), c)
 		if c.Decoding() {
 			*value = v
 		}
-	}}, nil)}
+	}
+	return fileMap[V]{root: btree.New(&fileLayout{codeValue}, nil)}
 }
 
 // Compare implements btree.Layout.
@@ -100,7 +101,8 @@ func (m *fileMap[V]) Delete(id SegmentID) {
 type groupMembers struct{ root *fileNode }
 
 func newGroupMembers() groupMembers {
-	return groupMembers{btree.New(&fileLayout{func(*manifest.Codec, *any) {}}, nil)}
+	noValue := func(*manifest.Codec, *any) {}
+	return groupMembers{root: btree.New(&fileLayout{noValue}, nil)}
 }
 
 func (m *groupMembers) add(st *stripe) {

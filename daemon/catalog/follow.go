@@ -21,8 +21,9 @@ type Follow struct {
 	Time      time.Time `json:"time"`                // when Backup was taken
 
 	Tables map[TableID]TableID `json:"tables,omitempty"` // local ids by the primary's ids, also of dropped tables
-	Purged map[string]bool     `json:"purged,omitempty"` // see State.Purged; of the backup
-	// legal holds of the primary, which take effect here at promotion
+	Purged map[string]bool     `json:"purged,omitempty"` // State.Purged as of the backup
+
+	// Holds are the legal holds of the primary, which take effect here at promotion.
 	Holds []wire.Hold `json:"holds,omitempty"`
 }
 
@@ -38,7 +39,7 @@ func (s *State) Following() *Follow { return s.follow }
 // Promote makes a second site writable and atomically sets the primary cluster's legal holds.
 type Promote struct {
 	Backup string       `json:"backup"`           // the expected Follow.Backup
-	Purges []BeginPurge `json:"purges,omitempty"` // of the primary cluster, which that backup predates
+	Purges []BeginPurge `json:"purges,omitempty"` // the primary cluster's purges after that backup
 }
 
 func (*Promote) kind() kind { return kind{"promote", onFollower} }
@@ -85,7 +86,11 @@ func (s *State) CheckMayFollow() error {
 // checkFollowing rejects writes on a second site. It also rejects merges, because the next backup would copy their
 // inputs again. Archived segments may move to and from their vaults, because they keep their Source.
 func (s *State) checkFollowing(cmd Command) error {
-	if s.follow == nil || (cmd.has(onFollower) && !mergesSources(cmd.Change)) || s.changesSystemTable(cmd.Change) {
+	if s.follow == nil {
+		return nil
+	}
+	isAllowed := cmd.has(onFollower) && !mergesSources(cmd.Change)
+	if isAllowed || s.changesSystemTable(cmd.Change) {
 		return nil
 	}
 	return s.follow.readOnly()
@@ -104,11 +109,14 @@ func (s *State) changesSystemTable(change Change) bool {
 	return false
 }
 
+// mergesSources reports whether a change is a commit that does not replace segments one for one, each with a Source.
 func mergesSources(change Change) bool {
 	c, ok := change.(*CommitSegments)
-	return ok &&
-		(len(c.Segments) != len(c.Remove) ||
-			slices.ContainsFunc(c.Segments, func(seg Segment) bool { return seg.Source == nil }))
+	if !ok {
+		return false
+	}
+	lacksSource := func(seg Segment) bool { return seg.Source == nil }
+	return len(c.Segments) != len(c.Remove) || slices.ContainsFunc(c.Segments, lacksSource)
 }
 
 func (f *Follow) readOnly() error {

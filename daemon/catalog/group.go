@@ -29,13 +29,13 @@ func (*SetGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
 // apply creates a placement group, or changes its disks. Shards count as missing on a new disk until they were copied
 // there.
 func (c *SetGroup) apply(s *State) (Result, error) {
-	old, there := s.Topology.groups.Get(c.ID)
+	old, exists := s.Topology.groups.Get(c.ID)
 	if err := c.check(s, old); err != nil {
 		return Result{}, err
 	}
 
 	var g *group
-	if there {
+	if exists {
 		g = s.Topology.editGroup(c.ID)
 	} else {
 		g = &group{Group: Group{ID: c.ID, Tier: c.Tier}}
@@ -115,18 +115,20 @@ func (c *SetGroup) checkSlots(s *State, old *group) error {
 			return fault.Errorf(fault.InvalidArgument, "slot %d of placement group %d has no disk", i, c.ID)
 		}
 		seen[id] = true
-		if old != nil && i < len(old.Slots) && (id == old.Slots[i].Disk || id == old.Slots[i].From) {
+
+		hadSlot := old != nil && i < len(old.Slots)
+		if hadSlot && (id == old.Slots[i].Disk || id == old.Slots[i].From) {
 			continue
 		}
 		if d, ok := s.Topology.disks.Get(id); !ok || d.State != DiskUp || d.Tier != c.Tier {
 			return fault.Errorf(fault.Conflict,
 				"placement group %d: disk %s does not exist, is not up or is not in tier %s", c.ID, id, c.Tier)
 		}
-		if old != nil && i < len(old.Slots) && old.Slots[i].From != "" {
+		if hadSlot && old.Slots[i].From != "" {
 			return fault.Errorf(fault.Conflict, "placement group %d: slot %d is still moving from disk %s",
 				c.ID, i, old.Slots[i].From)
 		}
-		if old != nil && slices.ContainsFunc(old.Slots, func(s Slot) bool { return s.Disk == id || s.From == id }) {
+		if old != nil && old.usesDisk(id) {
 			return fault.Errorf(fault.Conflict, "placement group %d: disk %s already has another slot", c.ID, id)
 		}
 	}
@@ -167,7 +169,7 @@ func (top *Topology) moveSlot(g *group, i int, disk string) {
 func (top *Topology) revertSlot(g *group, i int) {
 	g.Slots[i] = Slot{Disk: g.Slots[i].From}
 	top.eachStripe(g, i, func(st *stripe) {
-		st.missing = st.missing&^slotBit(i) | st.gone&slotBit(i)
+		st.missing = (st.missing &^ slotBit(i)) | (st.gone & slotBit(i))
 		st.gone &^= slotBit(i)
 	})
 }
@@ -227,11 +229,15 @@ func (top *Topology) markDiskMissing(id string) {
 func (top *Topology) groupsOn(disk string) []*group {
 	var on []*group
 	for _, g := range top.groups.Values() {
-		if slices.ContainsFunc(g.Slots, func(s Slot) bool { return s.Disk == disk || s.From == disk }) {
+		if g.usesDisk(disk) {
 			on = append(on, g)
 		}
 	}
 	return on
+}
+
+func (g *group) usesDisk(disk string) bool {
+	return slices.ContainsFunc(g.Slots, func(s Slot) bool { return s.Disk == disk || s.From == disk })
 }
 
 // Groups returns all placement groups, ordered by id. Do not change their disk lists (Slots), which are shared.

@@ -84,10 +84,14 @@ func (t *table) undoneAt(at *Snapshot) func(*Segment) bool {
 		}
 	}
 	return func(seg *Segment) bool {
+		if seg.Removed == 0 {
+			return false
+		}
+		if seg.Removed <= at.Commit.LastTruncate || t.operationOf(seg.Removed) == OperationRestore {
+			return true
+		}
 		undoes := func(r [2]Version) bool { return r[0] < seg.Since() && seg.Removed <= r[1] }
-		return seg.Removed != 0 &&
-			(seg.Removed <= at.Commit.LastTruncate || t.operationOf(seg.Removed) == OperationRestore ||
-				slices.ContainsFunc(rollbacks, undoes))
+		return slices.ContainsFunc(rollbacks, undoes)
 	}
 }
 

@@ -22,7 +22,8 @@ func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions,
 	if err != nil {
 		return o, err
 	}
-	aging := s
+
+	aging := s // the schema with the storage policy's time column
 	if o.Bucket != nil {
 		aging = &schema.Schema{Fields: wire.ChunkFields()}
 	}
@@ -35,6 +36,7 @@ func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions,
 			return o, err
 		}
 	}
+
 	key, err := indexedColumns(s, "primary key", o.PrimaryKey)
 	if o.PrimaryKey != nil {
 		o.PrimaryKey = append([]string{}, key...)
@@ -48,10 +50,11 @@ func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions,
 			WithHint("define a primary key; before dropping a primary key: ALTER TABLE … RESET (sequence_by)")
 	}
 	sequence, err := indexedColumns(s, "sequence", []string{o.SequenceBy})
-	if err == nil {
-		o.SequenceBy = sequence[0]
+	if err != nil {
+		return o, err
 	}
-	return o, err
+	o.SequenceBy = sequence[0]
+	return o, nil
 }
 
 func indexedColumns(s *schema.Schema, option string, names []string) ([]string, error) {

@@ -68,16 +68,16 @@ func (c *AdmitNode) admit(s *State) (auth.State, error) {
 		return s.trust, err
 	}
 
-	_, there := s.Topology.nodes.Get(c.Node.Node)
-	again := len(next.Joins[c.Join].Used) == len(s.trust.Joins[c.Join].Used)
+	_, exists := s.Topology.nodes.Get(c.Node.Node)
+	isRetry := len(next.Joins[c.Join].Used) == len(s.trust.Joins[c.Join].Used)
 	switch {
-	case !there && again:
+	case !exists && isRetry:
 		return s.trust, fault.Errorf(fault.Unauthenticated, "node %s was removed from the cluster", c.Node.Node).
 			WithHint("to add the machine again, start it in an empty directory with a new join token")
-	case !there:
+	case !exists:
 		_, err := c.Node.apply(s)
 		return next, err
-	case again:
+	case isRetry:
 		return next, nil
 	}
 

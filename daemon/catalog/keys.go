@@ -20,12 +20,13 @@ func init() { register(&SetKeyRing{}, &NoteKeyRing{}, &NoteArchiveKeyRing{}, &Co
 type Keys struct {
 	Ring    crypt.Ring  `json:"ring"`
 	Active  crypt.KeyID `json:"active"`  // encrypts new files
-	Changed time.Time   `json:"changed"` // of the ring
-	// fingerprints of the master keys that the operator has confirmed
+	Changed time.Time   `json:"changed"` // when the ring last changed
+
+	// Saved has the fingerprints of the master keys that the operator has confirmed.
 	Saved []string            `json:"saved,omitempty"`
 	Nodes map[string]NodeKeys `json:"nodes,omitempty"` // by node id
 
-	// the revision of the ring in each vault with archived rows, by name
+	// Archives has the revision of the ring in each vault with archived rows, by name.
 	Archives map[string]int64 `json:"archives,omitempty"`
 }
 

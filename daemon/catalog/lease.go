@@ -55,7 +55,13 @@ func (c *HoldSegments) apply(s *State) (Result, error) {
 		if err := c.check(s, &t); err != nil && !renewed {
 			return Result{}, err
 		}
-		t.holds = append(t.holds, hold{c.ID, s.time.Add(c.For), c.Version, c.Segments, c.IsCommitLease})
+		t.holds = append(t.holds, hold{
+			ID:            c.ID,
+			Until:         s.time.Add(c.For),
+			Version:       c.Version,
+			Segments:      c.Segments,
+			IsCommitLease: c.IsCommitLease,
+		})
 	}
 	s.TableStore.set(&t)
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
@@ -81,7 +87,7 @@ type hold struct {
 
 // against reports whether the lease blocks a commit that changes a segment.
 func (h hold) against(seg *Segment, merges bool) bool {
-	if h.Version == 0 {
+	if h.Version == 0 { // a merge holds the lease
 		return slices.Contains(h.Segments, seg.ID)
 	}
 	return merges && seg.Added <= h.Version
@@ -111,7 +117,7 @@ func (c *HoldSegments) check(s *State, t *table) error {
 		}
 		return nil
 	}
-	return s.TableStore.checkFreeOfHolds(s.time, t, c.ID, c.Segments, true)
+	return s.TableStore.checkFreeOfHolds(s.time, t, c.ID, c.Segments, true /* merges */)
 }
 
 // checkFreeOfHolds rejects a commit or lease that affects segments under another lease.
@@ -122,8 +128,13 @@ func (ts *TableStore) checkFreeOfHolds(now time.Time, t *table, id string, chang
 	}
 	for _, segment := range changed {
 		seg := ts.liveEntry(t, segment)
-		if seg != nil && slices.ContainsFunc(others, func(h hold) bool { return h.against(seg, merges) }) {
-			return ErrLeased
+		if seg == nil {
+			continue
+		}
+		for _, lease := range others {
+			if lease.against(seg, merges) {
+				return ErrLeased
+			}
 		}
 	}
 	return nil

@@ -90,8 +90,14 @@ func (c *SetHold) check() error {
 
 func (c *SetHold) newHold(s *State, t *table) (h legalHold, err error) {
 	h.Hold = legal.Hold{
-		Name: c.Name, Version: c.Version, Until: c.end(s.time), Locked: c.Locked, Reason: c.Reason,
-		Set: s.time, Since: int64(t.newest.Version), By: audit.Names(s.by),
+		Name:    c.Name,
+		Version: c.Version,
+		Until:   c.end(s.time),
+		Locked:  c.Locked,
+		Reason:  c.Reason,
+		Set:     s.time,
+		Since:   int64(t.newest.Version),
+		By:      audit.Names(s.by),
 	}
 	if c.Partition != "" {
 		h.Partition, err = t.partitionNamed(c.Partition)
@@ -225,12 +231,21 @@ func (s *State) LegalHolds() []wire.Hold {
 	all := []wire.Hold{}
 	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
 		for _, h := range t.legal {
-			if h.Active(s.time) {
-				all = append(all, wire.Hold{
-					Name: h.Name, Table: t.name, Partition: t.newest.PartitionText(h.Partition), Version: h.Version,
-					Until: h.Until, Locked: h.Locked, Reason: h.Reason, Set: h.Set, By: h.By, Vaults: h.VaultNames(),
-				})
+			if !h.Active(s.time) {
+				continue
 			}
+			all = append(all, wire.Hold{
+				Name:      h.Name,
+				Table:     t.name,
+				Partition: t.newest.PartitionText(h.Partition),
+				Version:   h.Version,
+				Until:     h.Until,
+				Locked:    h.Locked,
+				Reason:    h.Reason,
+				Set:       h.Set,
+				By:        h.By,
+				Vaults:    h.VaultNames(),
+			})
 		}
 		return true
 	})
@@ -238,10 +253,10 @@ func (s *State) LegalHolds() []wire.Hold {
 	return all
 }
 
-// checkHolds rejects a change to a table if an active legal hold forbids it, as the function against decides.
-func (t *table) checkHolds(now time.Time, change string, against func(legalHold) bool) error {
+// checkHolds rejects a change to a table if an active legal hold forbids it, as the function forbids decides.
+func (t *table) checkHolds(now time.Time, change string, forbids func(legalHold) bool) error {
 	for _, h := range t.legal {
-		if h.Active(now) && against(h) {
+		if h.Active(now) && forbids(h) {
 			return h.Refusal(change)
 		}
 	}

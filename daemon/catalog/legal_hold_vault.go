@@ -17,10 +17,11 @@ func (s *State) CheckMayArchive(table TableID, seg *Segment, vaults []string) er
 	}
 	change := fmt.Sprintf("rows of table %q cannot be archived to vault %s", t.name, strings.Join(vaults, " and "))
 	return t.checkHolds(s.time, change, func(h legalHold) bool {
-		return h.Covers(seg.Partition) && slices.ContainsFunc(vaults, func(name string) bool {
+		isUnapproved := func(name string) bool {
 			v, err := s.Vaults.Named(name)
 			return err != nil || h.Vaults[name] != v.Place
-		})
+		}
+		return h.Covers(seg.Partition) && slices.ContainsFunc(vaults, isUnapproved)
 	})
 }
 
@@ -29,7 +30,7 @@ func (t *table) vaultsOf(h legalHold) (names []string) {
 	for seg := range t.all.inVaults() {
 		isHeld := seg.Removed == 0 && h.Covers(seg.Partition)
 		if h.Commit != nil {
-			isHeld = seg.Since() <= h.Commit.Version && (seg.Removed == 0 || h.Commit.Version < seg.Removed)
+			isHeld = seg.isIn(h.Commit.Version)
 		}
 		if isHeld && seg.IsArchived() {
 			names = append(names, seg.Archived.Vaults...)
@@ -41,18 +42,20 @@ func (t *table) vaultsOf(h legalHold) (names []string) {
 
 // checkVaultIsNotHeld rejects the removal of a vault that a legal hold names, while the vault has held rows.
 func (s *State) checkVaultIsNotHeld(t *table, vault string) error {
-	return t.checkHolds(s.time, fmt.Sprintf("vault %q has rows of table %q and cannot be removed", vault, t.name),
-		func(h legalHold) bool {
-			return h.Vaults[vault] != "" && slices.Contains(t.vaultsOf(h), vault)
-		})
+	change := fmt.Sprintf("vault %q has rows of table %q and cannot be removed", vault, t.name)
+	return t.checkHolds(s.time, change, func(h legalHold) bool {
+		return h.Vaults[vault] != "" && slices.Contains(t.vaultsOf(h), vault)
+	})
 }
 
 // known returns the names that are registered vaults.
 func (vs *Vaults) known(names []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		_, err := vs.Named(name)
-		return err != nil
-	})
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !vs.isRegistered(name) })
+}
+
+func (vs *Vaults) isRegistered(name string) bool {
+	_, err := vs.Named(name)
+	return err == nil
 }
 
 // placesOf maps the names of vaults to their locations. It returns nil for no names.

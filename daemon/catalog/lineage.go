@@ -46,8 +46,7 @@ const (
 
 // Recovered returns the state with which the catalog starts after a recovery from quorum loss. Only the given node is
 // up. All epochs (node incarnations) are closed, but their uncommitted files are kept: see Verdict. seen is the newest
-// epoch of a file on any disk, or
-// 0. It is not a command, because a recovery bypasses the Raft log.
+// epoch of a file on any disk, or 0. It is not a command, because a recovery bypasses the Raft log.
 func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	next := *s
 	next.index++
@@ -73,9 +72,13 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	next.skipReservedVersions()
 	next.Epochs.open = collections.NewMap[Epoch, *epoch]()
 	next.recovery = Recovery{
-		Number: s.recovery.Number + 1, ID: id, Node: node, Time: next.time,
-		InDoubt: append(slices.Clone(s.recovery.InDoubt), EpochRange{first, next.Epochs.last}), Later: s.recovery.Later,
-		Gaps: append(slices.Clone(s.recovery.Gaps), TimeRange{s.time, next.time}),
+		Number:  s.recovery.Number + 1,
+		ID:      id,
+		Node:    node,
+		Time:    next.time,
+		InDoubt: append(slices.Clone(s.recovery.InDoubt), EpochRange{first, next.Epochs.last}),
+		Later:   s.recovery.Later,
+		Gaps:    append(slices.Clone(s.recovery.Gaps), TimeRange{s.time, next.time}),
 	}
 
 	for _, n := range s.Topology.Nodes() {

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -99,17 +98,21 @@ func difference[T comparable](all, except []T) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(x T) bool { return skip[x] })
 }
 
-func (l Loads) check() (err error) {
-	for _, k := range l.Keys {
-		err = cmp.Or(err, CheckText("idempotency key", k.Key, maxKeyBytes))
-	}
-	for _, b := range l.Producers {
-		err = cmp.Or(err, CheckText("producer id", b.Producer, MaxIDBytes))
-	}
+func (l Loads) check() error {
 	if !encodable(l.Evicted.UTC()) {
 		return fault.Errorf(fault.InvalidArgument, "the eviction time %s is out of range", l.Evicted)
 	}
-	return err
+	for _, k := range l.Keys {
+		if err := CheckText("idempotency key", k.Key, maxKeyBytes); err != nil {
+			return err
+		}
+	}
+	for _, b := range l.Producers {
+		if err := CheckText("producer id", b.Producer, MaxIDBytes); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // replaceLoads changes the records of t, a copy of the table. The new records refer to the version that copies their
@@ -128,7 +131,8 @@ func (t *table) replaceLoads(forget, remember Loads, version Version) {
 		t.producers.Delete(b.Producer)
 	}
 	for _, b := range remember.Producers {
-		t.producers.Put(b.Producer, producer{seq: b.Seq, version: version, at: time.Unix(0, b.UnixNanos).UTC()})
+		at := time.Unix(0, b.UnixNanos).UTC()
+		t.producers.Put(b.Producer, producer{seq: b.Seq, version: version, at: at})
 	}
 	t.forgot = remember.Evicted.UTC()
 }

@@ -60,7 +60,7 @@ func ParseShardFile(name string) (ShardFile, error) {
 type Location struct {
 	*Stripe           // shared, not to be changed
 	Group       Group // its slots are shared, too
-	Slot        int   // of the requested segment
+	Slot        int   // the slot of the requested segment
 	Missing     Slots // shards that are not on the slot's Disk
 	Gone        Slots // shards that are not on the slot's old disk (From)
 	Quarantined []Quarantined
@@ -222,7 +222,8 @@ func (s *State) Verdict(disk string, f ShardFile) Verdict {
 
 // HasEnded reports whether an epoch (node incarnation) is certainly closed, so that its uncommitted files are garbage.
 func (s *State) HasEnded(e Epoch) bool {
-	return !s.Epochs.open.Contains(e) && !s.recovery.inDoubt(e) && e != 0 && e <= s.Epochs.last
+	isAssigned := e != 0 && e <= s.Epochs.last
+	return isAssigned && !s.Epochs.open.Contains(e) && !s.recovery.inDoubt(e)
 }
 
 // OwnedBy reports whether a file is uncommitted and was created by a node in its current incarnation (epoch e). Only

@@ -48,10 +48,14 @@ func (c *Login) audit(before *State, _ Result) audit.Entry {
 
 func (c *Login) apply(s *State) (Result, error) {
 	user, err := s.Rights.UserFor(c.Claims)
-	switch p := s.trust.Provider; {
-	case err != nil:
+	if err != nil {
 		return Result{}, err
-	case p == nil || p.Issuer != c.Claims.Account.Issuer || p.ClientID != c.ClientID || user != string(c.Token.Role):
+	}
+
+	p := s.trust.Provider
+	isSameProvider := p != nil && p.Issuer == c.Claims.Account.Issuer && p.ClientID == c.ClientID
+	switch {
+	case !isSameProvider || user != string(c.Token.Role):
 		return Result{}, fault.Errorf(fault.Conflict, "the identity provider or the user was changed during the login").
 			WithHint("try again")
 	case c.Renews != "" && s.trust.Tokens[c.Renews].Role != c.Token.Role:

@@ -1,8 +1,6 @@
 package catalog
 
 import (
-	"cmp"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 )
@@ -28,11 +26,14 @@ func (s *State) IsAdditiveView(name string) bool {
 
 // checkViewOptions rejects the options of a materialized view that would change or reject its rows.
 func checkViewOptions(o wire.TableOptions) error {
-	switch {
-	case o.View == nil:
+	if o.View == nil {
 		return nil
-	case len(o.PrimaryKey)+len(o.Checks) > 0 || o.SequenceBy != "" || o.Topic != (wire.TopicOptions{}) ||
-		o.Bucket != nil:
+	}
+
+	hasConstraints := len(o.PrimaryKey) > 0 || len(o.Checks) > 0
+	isTopic := o.Topic != wire.TopicOptions{}
+	switch {
+	case hasConstraints || o.SequenceBy != "" || isTopic || o.Bucket != nil:
 		return fault.Errorf(fault.Unsupported,
 			"a materialized view cannot have constraints or a sequence column, and cannot be a topic or a bucket")
 	case removesRows(o):
@@ -65,7 +66,10 @@ func (t *table) checkReplaces(c wire.CreateTable) error {
 	if t == nil || (t.options.View == nil) == (c.Options.View == nil) {
 		return nil
 	}
-	return cmp.Or(t.newest.CheckNotMaterialized("CREATE OR REPLACE TABLE"), NotMaterializedError(t.name))
+	if err := t.newest.CheckNotMaterialized("CREATE OR REPLACE TABLE"); err != nil {
+		return err
+	}
+	return NotMaterializedError(t.name)
 }
 
 // NotMaterializedError returns the error for a table or view in the place of a materialized view.

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"time"
@@ -20,8 +19,8 @@ type NameVersion struct{ wire.NameVersion }
 
 const maxNamedVersions = 1000 // per table
 
-// A name begins with a letter, so that it differs from a number, a time and a duration.
-// a counted repetition would take milliseconds to compile, in every process
+// versionName requires a leading letter, so that a name differs from a number, a time and a duration. It does not limit
+// the length, because a counted repetition would take milliseconds to compile, in every process.
 var versionName = regexp.MustCompile(`^\pL[\pL\pN_.-]*$`)
 
 const maxVersionName = 128 // characters
@@ -47,9 +46,10 @@ func (c *NameVersion) apply(s *State) (Result, error) {
 	}
 	t := *old
 	t.named = slices.DeleteFunc(t.lastingNames(s.time), func(n wire.NamedVersion) bool { return n.Name == c.Name })
-	named, missing := old.versionNamed(c.Name, s.time)
+
+	var named wire.NamedVersion
 	if c.Drop {
-		err = missing
+		named, err = old.versionNamed(c.Name, s.time)
 	} else {
 		named, err = c.resolve(s, old)
 		t.named = append(t.named, named)
@@ -72,31 +72,40 @@ func (c *NameVersion) resolve(s *State, t *table) (named wire.NamedVersion, _ er
 		named.Until = s.time.Add(c.For)
 	}
 
+	return named, c.check(s, t, at)
+}
+
+// check rejects an invalid name, and a table or version that cannot get it.
+func (c *NameVersion) check(s *State, t *table, at *Snapshot) error {
 	old, missing := t.versionNamed(c.Name, s.time)
 	_, isRetained := findVersion(t.commits.View(), at.Version)
 	switch {
 	case !versionName.MatchString(c.Name) || utf8.RuneCountInString(c.Name) > maxVersionName:
-		err = fault.Errorf(fault.InvalidArgument, "invalid version name %.200q", c.Name).
+		return fault.Errorf(fault.InvalidArgument, "invalid version name %.200q", c.Name).
 			WithHint("use up to 128 letters, digits, '_', '.' and '-', beginning with a letter")
 	case c.For < 0:
-		err = fault.Errorf(fault.InvalidArgument, "the lifetime of version %q is negative", c.Name)
+		return fault.Errorf(fault.InvalidArgument, "the lifetime of version %q is negative", c.Name)
 	case wire.IsTemporary(t.name) || wire.IsOfBucket(t.name, t.options) || t.options.View != nil:
-		err = fault.Errorf(fault.Unsupported,
+		return fault.Errorf(fault.Unsupported,
 			"temporary tables, buckets and materialized views have no named versions").
 			WithHint("copy the rows: CREATE TABLE NEW AS FROM %s", expr.Col(t.name))
 	case !isRetained: // only a running statement holds it
-		err = fault.Errorf(fault.VersionNotFound, "version %d of table %q has expired", at.Version, t.name).
+		return fault.Errorf(fault.VersionNotFound, "version %d of table %q has expired", at.Version, t.name).
 			WithHint("tarn table history %s", t.name)
-	case missing == nil && old.Version != named.Version:
-		err = fault.Errorf(fault.Conflict, "version %d of table %q already has the name %q",
+	case missing == nil && old.Version != int64(at.Version):
+		return fault.Errorf(fault.Conflict, "version %d of table %q already has the name %q",
 			old.Version, t.name, c.Name).
 			WithHint("tarn table version drop %s %s", t.name, c.Name)
 	case missing != nil && len(t.lastingNames(s.time)) >= maxNamedVersions:
-		err = fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d named versions",
+		return fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d named versions",
 			t.name, maxNamedVersions).
 			WithHint("tarn table version list %s", t.name)
 	}
-	return named, cmp.Or(err, s.checkNotCompanion(t.name, "given named versions"), t.checkComplete(at))
+
+	if err := s.checkNotCompanion(t.name, "given named versions"); err != nil {
+		return err
+	}
+	return t.checkComplete(at)
 }
 
 func (t *table) versionNamed(name string, now time.Time) (wire.NamedVersion, error) {
@@ -131,12 +140,14 @@ func (s *selection) keepNamed(now time.Time) {
 
 // checkNoNames rejects dropping a table with named versions, which would be deleted with it.
 func (t *table) checkNoNames(now time.Time) error {
-	for _, n := range t.lastingNames(now) {
-		return fault.Errorf(fault.InvalidArgument,
-			"table %q cannot be dropped or replaced, because it has the named version %q", t.name, n.Name).
-			WithState(fault.DependentObjects).WithHint("tarn table version drop %s %s", t.name, n.Name)
+	lasting := t.lastingNames(now)
+	if len(lasting) == 0 {
+		return nil
 	}
-	return nil
+	n := lasting[0]
+	return fault.Errorf(fault.InvalidArgument,
+		"table %q cannot be dropped or replaced, because it has the named version %q", t.name, n.Name).
+		WithState(fault.DependentObjects).WithHint("tarn table version drop %s %s", t.name, n.Name)
 }
 
 // NamedVersions returns the named versions of a table that have not expired at a time, in the order of naming.

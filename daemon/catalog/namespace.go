@@ -14,7 +14,7 @@ import (
 
 // Namespace has the names of tables, views and schemas. Tables and views share one set of names. The part before the
 // first dot is the schema: "shop.orders" is the table orders in the schema shop. A schema exists if it was created or
-// contains a table or view. See docs/decisions/0134-views-and-schemas.md.
+// contains a table or view. See docs/internals/sql.md.
 type Namespace struct {
 	tables  collections.Map[string, TableID]
 	views   collections.Map[string, *wire.View]
@@ -121,7 +121,9 @@ func (s *State) Definitions() Definitions {
 func (s *State) WithoutTemporary() *State {
 	next := *s
 	next.Namespace = Namespace{
-		permanent(s.Namespace.tables), permanent(s.Namespace.views), permanent(s.Namespace.schemas),
+		tables:  permanent(s.Namespace.tables),
+		views:   permanent(s.Namespace.views),
+		schemas: permanent(s.Namespace.schemas),
 	}
 	return &next
 }
@@ -140,9 +142,10 @@ func permanent[V any](all collections.Map[string, V]) collections.Map[string, V]
 // suggest is fault.DidYouMean without hidden tables and the temporary objects of other sessions. It modifies names.
 func suggest(name string, names []string) string {
 	own := wire.TemporarySchema(name)
-	return fault.DidYouMean(name, slices.DeleteFunc(names, func(other string) bool {
+	visible := slices.DeleteFunc(names, func(other string) bool {
 		return wire.TemporarySchema(other) != own || wire.IsSyncInternal(other)
-	}))
+	})
+	return fault.DidYouMean(name, visible)
 }
 
 // checkFree rejects a name that a table or view already uses.

@@ -22,7 +22,8 @@ func matchingKeys[V any](m collections.Map[string, V], prefix, rest string) (key
 	switch {
 	case next == "" || !strings.HasPrefix(next, prefix):
 	case rest != "":
-		for _, letter := range slices.Compact([]string{strings.ToUpper(rest[:1]), strings.ToLower(rest[:1])}) {
+		letters := slices.Compact([]string{strings.ToUpper(rest[:1]), strings.ToLower(rest[:1])})
+		for _, letter := range letters {
 			keys = append(keys, matchingKeys(m, prefix+letter, rest[1:])...)
 		}
 	case next == prefix:

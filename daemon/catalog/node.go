@@ -55,14 +55,14 @@ func (c *RegisterNode) apply(s *State) (Result, error) {
 	}
 
 	edit(&s.Topology.nodes).Set(n.ID, n)
-	there := map[string]bool{}
+	attached := map[string]bool{}
 	for _, facts := range c.Disks {
-		there[facts.ID] = true
+		attached[facts.ID] = true
 		s.Topology.attachDisk(s.time, c.Node, facts)
 	}
 
 	for _, d := range s.Topology.disksOf(c.Node) {
-		if !there[d.ID] && d.State != DiskLost {
+		if !attached[d.ID] && d.State != DiskLost {
 			s.Topology.setDisk(s.time, d, DiskDown, "it was missing when its node started")
 		}
 	}
@@ -131,7 +131,7 @@ func (c *SetNodeState) apply(s *State) (Result, error) {
 	}
 
 	switch {
-	case c.State != NodeUp && c.State != NodeDown && c.State != NodeLost:
+	case !c.State.isValid():
 		return Result{}, fault.Errorf(fault.InvalidArgument, "invalid node state %q", c.State)
 	case n.State == NodeLost && c.State != NodeLost:
 		return Result{}, fault.Errorf(fault.Conflict, "node %q was evicted; start it to rejoin the cluster", n.Name)
@@ -196,6 +196,8 @@ func (top *Topology) evictNode(now time.Time, id string) {
 		top.markDiskMissing(d.ID)
 	}
 }
+
+func (st NodeState) isValid() bool { return st == NodeUp || st == NodeDown || st == NodeLost }
 
 func noSuchNode(id string) error {
 	return fault.Errorf(fault.InvalidArgument, "node %q does not exist", id).WithHint("tarn node list")

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,6 +24,9 @@ const (
 var Profiles = []string{"default", "fast", "compact"}
 
 func checkOptions(o wire.TableOptions) error {
+	hasTier := o.Tier != "" && o.Tier != wire.Auto
+	hasPolicy := o.StoragePolicy != "" && o.StoragePolicy != wire.Auto
+
 	var err error
 	switch {
 	case o.FlushInterval != 0 && (o.FlushInterval < MinFlushInterval || o.FlushInterval > MaxFlushInterval):
@@ -33,9 +35,9 @@ func checkOptions(o wire.TableOptions) error {
 		err = fmt.Errorf("retain_versions is %d; want 1 or more", o.RetainVersions)
 	case o.Profile != "" && !slices.Contains(Profiles, o.Profile):
 		err = fmt.Errorf("profile is %q; want %s", o.Profile, strings.Join(Profiles, ", "))
-	case o.Tier != "" && o.Tier != wire.Auto && !slices.Contains(tiering.Tiers, o.Tier):
+	case hasTier && !slices.Contains(tiering.Tiers, o.Tier):
 		err = fmt.Errorf("tier is %q; want %s or %s", o.Tier, strings.Join(tiering.Tiers, ", "), wire.Auto)
-	case o.Tier != "" && o.Tier != wire.Auto && o.StoragePolicy != "" && o.StoragePolicy != wire.Auto:
+	case hasTier && hasPolicy:
 		err = fmt.Errorf("a table has either a tier (%s) or a storage policy (%s); set one of them to %s",
 			o.Tier, o.StoragePolicy, wire.Auto)
 	case o.RetainFor < 0:
@@ -46,23 +48,33 @@ func checkOptions(o wire.TableOptions) error {
 	if err != nil {
 		return invalid(err)
 	}
-	return cmp.Or(
-		checkTopicOptions(o),
-		checkFeedOption(o),
-		checkBucketOptions(o),
-		checkViewOptions(o),
-		checkProperties(o.Properties),
-	)
+
+	if err := checkTopicOptions(o); err != nil {
+		return err
+	}
+	if err := checkFeedOption(o); err != nil {
+		return err
+	}
+	if err := checkBucketOptions(o); err != nil {
+		return err
+	}
+	if err := checkViewOptions(o); err != nil {
+		return err
+	}
+	return checkProperties(o.Properties)
 }
 
 func checkOwnScheme(text string) error {
 	sc, err := tiering.ParseScheme(text)
-	if err == nil && sc.Copies() {
-		err = fmt.Errorf(
+	if err != nil {
+		return err
+	}
+	if sc.Copies() {
+		return fmt.Errorf(
 			"scheme %v makes copies, as for fresh segments; merged segments need at least two data shards, as in 4+2",
 			sc)
 	}
-	return err
+	return nil
 }
 
 func withDefaults(o wire.TableOptions) wire.TableOptions {

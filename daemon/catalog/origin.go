@@ -51,8 +51,13 @@ func (t *Snapshot) Origin(values []schema.PartitionValue, merged *Merged) Origin
 		options.Bucket = &wire.BucketOptions{}
 	}
 	o := Origin{
-		Table: t.Name, Version: t.Version, PartitionBy: t.PartitionBy, SortBy: t.SortBy,
-		Options: options, Partition: values, Merged: merged,
+		Table:       t.Name,
+		Version:     t.Version,
+		PartitionBy: t.PartitionBy,
+		SortBy:      t.SortBy,
+		Options:     options,
+		Partition:   values,
+		Merged:      merged,
 	}
 	if !slices.ContainsFunc(t.Schema.Fields, schema.Field.HasDefault) {
 		return o
@@ -87,11 +92,10 @@ func (o Origin) String() string {
 
 // ParseOrigin parses and validates the table metadata that a segment file stores for catalog recovery.
 func ParseOrigin(text string) (o Origin, err error) {
-	err = strictJSON([]byte(text), &o)
-	if err == nil {
-		err = o.check()
+	if err := strictJSON([]byte(text), &o); err != nil {
+		return Origin{}, fmt.Errorf("table metadata in a segment file: %w", err)
 	}
-	if err != nil {
+	if err := o.check(); err != nil {
 		return Origin{}, fmt.Errorf("table metadata in a segment file: %w", err)
 	}
 	return o, nil
@@ -118,8 +122,8 @@ func (o Origin) CheckColumns(s *schema.Schema) error {
 	unknownInPartition := slices.ContainsFunc(o.PartitionBy, func(p schema.Transform) bool {
 		return p.SourceType(s) == nil
 	})
-	if unknownInPartition ||
-		slices.ContainsFunc(o.SortBy, func(k schema.SortKey) bool { return s.ByID(k.FieldID) < 0 }) {
+	unknownInSortKey := slices.ContainsFunc(o.SortBy, func(k schema.SortKey) bool { return s.ByID(k.FieldID) < 0 })
+	if unknownInPartition || unknownInSortKey {
 		return errors.New("the table is partitioned or sorted by a column that the segment lacks")
 	}
 	return nil

@@ -44,10 +44,9 @@ func (c *CommandPart) apply(s *State) (Result, error) {
 	all.Delete(c.Of)
 	whole, err := decodeCommand(slices.Concat(p.bytes...), maxWholeBytes)
 	if err != nil {
-		return Result{
-			Err: fault.Errorf(fault.Conflict, "the parts of a large command have expired or are invalid: %w", err).
-				WithHint("try again"),
-		}, nil
+		rejection := fault.Errorf(fault.Conflict, "the parts of a large command have expired or are invalid: %w", err).
+			WithHint("try again")
+		return Result{Err: rejection}, nil
 	}
 	next, r := s.execute(whole)
 	*s = *next

@@ -15,7 +15,7 @@ import (
 func init() { register(&MovePosition{}) }
 
 // MovePosition changes a named value of a table by compare-and-set; see wire.MovePosition. It adds no table version. A
-// Transaction commits it together with rows. See docs/decisions/0195-positions.md.
+// Transaction commits it together with rows. See docs/internals/streams.md.
 type MovePosition struct {
 	Table  TableID `json:"table"`
 	Name   string  `json:"name"`
@@ -31,8 +31,8 @@ type MovePosition struct {
 // Limits for positions.
 const (
 	maxPositions     = 1000     // per table
-	maxPositionBytes = 4096     // of a value
-	maxSyncLogBytes  = 64 << 10 // of wire.SyncLog, because a GTID set can be long
+	maxPositionBytes = 4096     // per value
+	maxSyncLogBytes  = 64 << 10 // for the value of wire.SyncLog, because a GTID set can be long
 	maxPositionLag   = 100_000  // versions that a position retains
 )
 
@@ -76,10 +76,11 @@ func (c *MovePosition) kind() kind {
 }
 
 func (c *MovePosition) audit(_ *State, r Result) audit.Entry {
+	isOffset := r.Table.Options.IsTopic() || wire.IsFeed(r.Table.Name)
+	isAutomatic := IsOwnPosition(c.Name) && c.Name != FilesPosition
 	switch {
-	case r.Table.Options.IsTopic() || wire.IsFeed(r.Table.Name) || (IsOwnPosition(c.Name) && c.Name != FilesPosition):
-		// offsets
-	case wire.IsSyncInternal(r.Table.Name):
+	case isOffset || isAutomatic || wire.IsSyncInternal(r.Table.Name):
+		return audit.Entry{}
 	case c.From == "":
 		return audit.Entry{Change: "position create", Object: r.Table.Name, Detail: c.Name}
 	case c.To == "":
@@ -104,24 +105,27 @@ func (c *MovePosition) apply(s *State) (Result, error) {
 
 // applyTo moves the position in t, a copy of a table.
 func (c *MovePosition) applyTo(s *State, t *table) error {
-	current, _ := t.positions.Get(c.Name)
-	if err := cmp.Or(c.check(), c.admit(t, current)); err != nil {
+	if err := c.check(); err != nil {
 		return err
 	}
-	if c.To == "" && c.Name == FilesPosition &&
-		slices.ContainsFunc(s.External.Jobs, func(j CopyJob) bool { return j.Table == t.id }) {
+	current, _ := t.positions.Get(c.Name)
+	if err := c.admit(t, current); err != nil {
+		return err
+	}
+
+	if c.To != "" {
+		moved := wire.Position{Name: c.Name, Value: c.To, Moved: s.time, Retain: int64(c.Retain)}
+		edit(&t.positions).Set(c.Name, position{Position: moved, Index: s.index})
+		return nil
+	}
+
+	loadsTable := func(j CopyJob) bool { return j.Table == t.id }
+	if c.Name == FilesPosition && slices.ContainsFunc(s.External.Jobs, loadsTable) {
 		return fault.Errorf(fault.InvalidArgument, "a copy job of table %q needs its load history", t.name).
 			WithState(fault.DependentObjects).
 			WithHint("DROP COPY JOB")
 	}
-	if c.To == "" {
-		edit(&t.positions).Delete(c.Name)
-	} else {
-		edit(&t.positions).Set(c.Name, position{
-			wire.Position{Name: c.Name, Value: c.To, Moved: s.time, Retain: int64(c.Retain)},
-			s.index,
-		})
-	}
+	edit(&t.positions).Delete(c.Name)
 	return nil
 }
 
@@ -129,13 +133,15 @@ func (c *MovePosition) check() error {
 	if c.To == "" && c.Retain != 0 {
 		return fault.Errorf(fault.InvalidArgument, "a dropped position cannot retain a version")
 	}
+	if err := CheckText("position name", c.Name, MaxIDBytes); err != nil {
+		return err
+	}
+
 	limit := maxPositionBytes
 	if c.Name == wire.SyncLog {
 		limit = maxSyncLogBytes
 	}
-	return cmp.Or(
-		CheckText("position name", c.Name, MaxIDBytes), CheckText("position value", cmp.Or(c.To, c.From), limit),
-	)
+	return CheckText("position value", cmp.Or(c.To, c.From), limit)
 }
 
 // admit compares the move with the current position, which is zero if it does not exist.
@@ -194,7 +200,11 @@ func (s *selection) keepPositions(now time.Time) {
 			keep = max(keep, feedRetention(o))
 		}
 		i, found := findVersion(s.versions, Version(p.Retain))
-		if found && !p.Lost && i >= max(s.newest(maxPositionLag), s.currentAt(now.Add(-keep))) {
+		if !found || p.Lost {
+			continue
+		}
+		oldestAllowed := max(s.newest(maxPositionLag), s.currentAt(now.Add(-keep)))
+		if i >= oldestAllowed {
 			first = min(first, i)
 		}
 	}
@@ -260,17 +270,24 @@ func (t *table) restorePositions(all []wire.Position, index uint64) error {
 }
 
 // setPositions validates positions from a backup or a Raft snapshot, and gives them to t, a copy of a table.
-func (t *table) setPositions(all []position) (err error) {
+func (t *table) setPositions(all []position) error {
 	t.positions = newPositions()
 	for i, p := range all { // a former topic, or a table with a change feed, may have more than maxPositions
-		if (i > 0 && p.Name <= all[i-1].Name) || !encodable(p.Moved) {
+		isUnsorted := i > 0 && p.Name <= all[i-1].Name
+		if isUnsorted || !encodable(p.Moved) {
 			return fault.Errorf(fault.InvalidArgument, "position %.100q of table %q is invalid or out of order",
 				p.Name, t.name)
 		}
-		err = cmp.Or(err, (&MovePosition{Name: p.Name, To: p.Value}).check())
+	}
+
+	for _, p := range all {
+		move := MovePosition{Name: p.Name, To: p.Value}
+		if err := move.check(); err != nil {
+			return err
+		}
 		t.positions.Set(p.Name, p)
 	}
-	return err
+	return nil
 }
 
 // Position returns a position of a table, which may be dropped or missing. The result is zero if there is no such

@@ -14,7 +14,7 @@ import (
 // that it knows, and the commit names that version:
 //
 //	version 7   append              node A has looked at version 6
-//	version 8   append              node B has looked at version 6, too: rejected, because it may have added the same keys
+//	version 8   append              node B has looked at version 6, too: rejected, because its keys may collide
 //	version 8   merge
 //	version 9   append              node B has looked at version 7
 //
@@ -47,8 +47,9 @@ func requireValues(s *schema.Schema, columns []string) {
 
 // checkKeysAt rejects new rows whose primary keys were not checked against all current rows of the table.
 func (t *table) checkKeysAt(c *CommitSegments) error {
-	if (len(t.options.PrimaryKey) == 0 && c.KeysAt == 0) || len(c.Segments) == 0 || c.Operation == OperationMerge ||
-		c.KeysAt == KeysKept {
+	hasKey := len(t.options.PrimaryKey) > 0 || c.KeysAt != 0
+	addsKeys := len(c.Segments) > 0 && c.Operation != OperationMerge && c.KeysAt != KeysKept
+	if !hasKey || !addsKeys {
 		return nil
 	}
 	if c.KeysAt > 0 && !t.mayHaveNewKeys(c.KeysAt) {

@@ -1,8 +1,6 @@
 package catalog
 
 import (
-	"cmp"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -35,15 +33,19 @@ func (c *AlterSchema) audit(*State, Result) audit.Entry {
 }
 
 func (c *AlterSchema) apply(s *State) (Result, error) {
+	if err := s.checkSchemaVisible(s.caller(), c.Name); err != nil {
+		return Result{}, err
+	}
+	if err := s.checkOwnsSchema(c.Name); err != nil {
+		return Result{}, err
+	}
+	if err := checkSchemaName(c.Name); err != nil {
+		return Result{}, err
+	}
+
 	e, _ := s.Namespace.schemas.Get(c.Name)
 	e.properties = e.properties.With(c.Properties)
-	err := cmp.Or(
-		s.checkSchemaVisible(s.caller(), c.Name),
-		s.checkOwnsSchema(c.Name),
-		checkSchemaName(c.Name),
-		checkProperties(e.properties),
-	)
-	if err != nil {
+	if err := checkProperties(e.properties); err != nil {
 		return Result{}, err
 	}
 	edit(&s.Namespace.schemas).Set(c.Name, e)

@@ -51,8 +51,8 @@ func (s ProtocolRange) String() string {
 
 // ParseProtocolRange parses a range of protocol versions, such as "1-2".
 func ParseProtocolRange(text string) (s ProtocolRange, err error) {
-	if _, err := fmt.Sscanf(text, "%d-%d", &s.Oldest, &s.Newest); err != nil || s.String() != text ||
-		s.Oldest > s.Newest {
+	_, err = fmt.Sscanf(text, "%d-%d", &s.Oldest, &s.Newest)
+	if err != nil || s.String() != text || s.Oldest > s.Newest {
 		return ProtocolRange{}, fmt.Errorf("protocols %.40q: want oldest-newest, as in 1-2", text)
 	}
 	return s, nil

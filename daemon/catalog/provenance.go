@@ -22,7 +22,8 @@ type Original struct {
 type Provenance struct {
 	Sources  []TableID `json:"sources,omitempty"`  // clone ancestry
 	Replaces []TableID `json:"replaces,omitempty"` // see TableStore.Predecessors
-	// sorted: the tables that a materialized view has ever read; the parent of a dropped companion
+
+	// Inputs has the tables that a materialized view has ever read, sorted, or the parent of a dropped companion.
 	Inputs []TableID `json:"inputs,omitempty"`
 }
 

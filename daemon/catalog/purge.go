@@ -15,7 +15,7 @@ func init() { register(&BeginPurge{}, &AdvancePurge{}) }
 // Stage is the progress of a purge on the cluster's disks. Each RewriteSegments returns the purge to Rewriting.
 type Stage int
 
-// The stages of a purge, in order. See docs/decisions/0281-purge.md.
+// The stages of a purge, in order. See docs/internals/security.md.
 const (
 	Rewriting  Stage = iota // the leader rewrites segments, and rebuilds materialized views
 	Draining                // each node waits for the queries, transactions and merges that read the replaced segments
@@ -29,18 +29,19 @@ const (
 // vault format.
 type Erasure struct {
 	UID     string   `json:"uid"`     // random
-	Cluster string   `json:"cluster"` // to which the table ids belong
+	Cluster string   `json:"cluster"` // the cluster to which the table ids belong
 	Table   string   `json:"table"`
 	Column  string   `json:"column"`
 	Field   int32    `json:"field"`
-	Names   []string `json:"names"` // that the column has had, oldest first
-	Type    string   `json:"type"`  // of the column, as schema.ArrowText
+	Names   []string `json:"names"` // the names that the column has had, oldest first
+	Type    string   `json:"type"`  // the type of the column, as schema.ArrowText
 	Key     []byte   `json:"key"`
 	Hashes  []byte   `json:"hashes"` // for each value, HashBytes of the HMAC-SHA256 of its text
 
 	Targets   []Target   `json:"targets"`             // see Erasure.TargetsIn
-	Originals []Original `json:"originals,omitempty"` // of the targets
-	// see wire.PurgeReceipt; such a purge concerns only the restored tables
+	Originals []Original `json:"originals,omitempty"` // the tables from which the targets were restored
+
+	// Repeats is as in wire.PurgeReceipt. A repeated purge concerns only the restored tables.
 	Repeats string `json:"repeats,omitempty"`
 }
 
@@ -58,17 +59,20 @@ type Purge struct {
 	Steps     []Step    `json:"steps"`
 
 	Stage Stage  `json:"stage"`
-	Index uint64 `json:"index"` // of the last rewrite or change of the stage
+	Index uint64 `json:"index"` // the Raft index of the last rewrite or change of the stage
 
 	// Searched is set once no segment on the disks has the rows. Later rows with the same values stay.
 	Searched bool `json:"searched,omitempty"`
 
-	// sorted: the archived segments that have yet to be searched
+	// Archived has the archived segments that have yet to be searched, sorted.
 	Archived []SegmentID `json:"archived,omitempty"`
-	// replaced files, which stay on the disks until the end of Draining
+
+	// Retired has the replaced files, which stay on the disks until the end of Draining.
 	Retired []SegmentID `json:"retired,omitempty"`
-	// uncommitted files with the rows, which can no longer be committed
-	Abandoned []SegmentID         `json:"abandoned,omitempty"`
+
+	// Abandoned has the uncommitted files with the rows, which can no longer be committed.
+	Abandoned []SegmentID `json:"abandoned,omitempty"`
+
 	Rebuilt   map[TableID]Version `json:"rebuilt,omitempty"`   // the first version of each view that lacks the rows
 	Manifests int                 `json:"manifests,omitempty"` // the number of the first manifest that lacks the rows
 }
@@ -166,7 +170,11 @@ func (s *State) addTargets(p *Purge) {
 	p.Targets = s.PurgeTargets(p)
 	for _, target := range p.Targets {
 		t := s.TableStore.tableEvenDropped(target.Table)
-		if t == nil || !p.addStep(TableStep, fmt.Sprint(t.id), s.TableStore.PlaceOf(t.id)) {
+		if t == nil {
+			continue
+		}
+		isNew := p.addStep(TableStep, fmt.Sprint(t.id), s.TableStore.PlaceOf(t.id))
+		if !isNew {
 			continue
 		}
 		if p.Repeats == "" {
@@ -244,7 +252,7 @@ func (p *Purge) enter(stage Stage, index uint64) {
 // releaseRetired turns the replaced files and the old versions of views into garbage.
 func (s *State) releaseRetired(p *Purge) {
 	for _, id := range p.Retired {
-		s.Topology.release(id, true)
+		s.Topology.release(id, true /* replaced */)
 	}
 	p.Retired = nil
 
@@ -270,8 +278,12 @@ func (c *CommitSegments) checkPurges(s *State) error {
 		if p.IsComplete() || p.Stage == Refused || c.Operation != OperationMerge {
 			continue
 		}
-		isPending := func(id SegmentID) bool { _, is := slices.BinarySearch(p.Archived, id); return is }
-		if slices.ContainsFunc(c.Remove, isPending) || (archives && !p.Searched && p.HasTarget(c.Table)) {
+		restoresUnsearched := slices.ContainsFunc(c.Remove, func(id SegmentID) bool {
+			_, isPending := slices.BinarySearch(p.Archived, id)
+			return isPending
+		})
+		archivesUnsearched := archives && !p.Searched && p.HasTarget(c.Table)
+		if restoresUnsearched || archivesUnsearched {
 			return fault.Errorf(fault.Conflict, "rows cannot be archived or restored until purge %d has searched them",
 				p.ID).
 				WithHint("tarn table receipts %d", p.ID)

@@ -32,7 +32,7 @@ type RewriteSegments struct {
 	Epoch    Epoch       `json:"epoch"`
 	Segments []Rewritten `json:"segments"`
 	Replaces int         `json:"replaces"`          // the number of stripes and archived segments
-	Stripes  []NewStripe `json:"stripes,omitempty"` // of the new segments and deletion files
+	Stripes  []NewStripe `json:"stripes,omitempty"` // they hold the new segments and deletion files
 	Hold     string      `json:"hold,omitempty"`    // a segment lease to release
 }
 
@@ -103,7 +103,7 @@ func (c *RewriteSegments) apply(s *State) (Result, error) {
 
 	for _, st := range c.Stripes {
 		if !s.TableStore.IsReferenced(st.ID) { // a deletion file whose versions have expired
-			s.Topology.release(st.ID, true)
+			s.Topology.release(st.ID, true /* replaced */)
 		}
 	}
 	p.Stripes += c.Replaces
@@ -126,7 +126,10 @@ func (c *RewriteSegments) admit(s *State) error {
 			return fault.Errorf(fault.InvalidArgument, "stripe %s is not a new stripe of epoch %d", st.ID, c.Epoch)
 		}
 	}
-	return cmp.Or(s.checkNotAbandoned(c.Stripes), s.Topology.admitStripes(c.Stripes))
+	if err := s.checkNotAbandoned(c.Stripes); err != nil {
+		return err
+	}
+	return s.Topology.admitStripes(c.Stripes)
 }
 
 // rewriteTable replaces segments in t, a copy of a table, and stores it.
@@ -143,8 +146,10 @@ func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t table, all []Rewrit
 			}
 			left := cmp.Or(successor, &Segment{})
 			purged = seg.Rows - left.Rows
-			if err := s.checkPurgeHolds(&t, seg); err != nil && purged > 0 {
-				return err
+			if purged > 0 {
+				if err := s.checkPurgeHolds(&t, seg); err != nil {
+					return err
+				}
 			}
 			subtractRows(commits, seg, seg.LiveRows()-left.LiveRows())
 			old = append(old, seg)
@@ -184,7 +189,8 @@ func (s *State) replaceEntries(p *Purge, t *table, old, next []*Segment) {
 			s.TableStore.refer(seg.Deleted.File, t.id, seg.Deleted.Version)
 		}
 	}
-	p.Retired = append(p.Retired, s.unrefer(t.id, unreferenced(old, t.sharingFiles(old)))...)
+	files := unreferenced(old, t.sharingFiles(old))
+	p.Retired = append(p.Retired, s.unrefer(t.id, files)...)
 }
 
 // storePurged stores a table with corrected commits. Commit.TotalDeleted grows in all versions, because caches and
@@ -193,7 +199,9 @@ func (s *State) storePurged(p *Purge, t *table, commits []Commit) {
 	t.commits = collections.List[Commit]{}
 	commits[len(commits)-1].LastPurge = t.newest.Version + 1
 	for _, c := range commits {
-		c.TotalDeleted += int64(btoi(s.follow == nil))
+		if s.follow == nil {
+			c.TotalDeleted++
+		}
 		t.commits = t.commits.Append(c)
 	}
 
@@ -261,7 +269,8 @@ func (s *State) checkPurgeHolds(t *table, seg *Segment) error {
 			return err
 		}
 	}
-	return t.checkHolds(s.time, fmt.Sprintf("rows of table %q cannot be purged", t.name), func(h legalHold) bool {
+	change := fmt.Sprintf("rows of table %q cannot be purged", t.name)
+	return t.checkHolds(s.time, change, func(h legalHold) bool {
 		return h.Covers(seg.Partition) || (h.Version != 0 && seg.isIn(Version(h.Version)))
 	})
 }

@@ -20,7 +20,9 @@ type StepKind string
 // The kinds of steps. Step.ID is the id of a table, node, disk or vault.
 const (
 	TableStep StepKind = "table"
-	// while Draining: its readers have ended; while Cleaning: its Raft log, snapshots and caches
+
+	// NodeStep means, while Draining, that the node's readers have ended. While Cleaning, it covers the node's Raft
+	// log, snapshots and caches.
 	NodeStep    StepKind = "node"
 	DiskStep    StepKind = "disk"    // trash, uncommitted files, checkpoints and manifests
 	BackupsStep StepKind = "backups" // the vault has the Erasure, and its backups were rewritten
@@ -101,21 +103,27 @@ func (s *State) PurgedVaults() (all []Vault) {
 func (s *State) addManualSteps(p *Purge) {
 	add := func(place, problem string, args ...any) {
 		p.Steps = append(p.Steps, Step{
-			wire.PurgeStep{Place: place, Problem: fmt.Sprintf(problem, args...)},
-			ManualStep,
-			place,
+			PurgeStep: wire.PurgeStep{Place: place, Problem: fmt.Sprintf(problem, args...)},
+			Kind:      ManualStep,
+			ID:        place,
 		})
 	}
 	for _, target := range p.Targets {
 		t := s.TableStore.EvenDropped(target.Table)
+		if t == nil {
+			continue
+		}
+		other := ""
+		if target.Match == MatchColumn && !wire.IsCompanion(t.Name) {
+			other = t.formerlyNamed(p.Column, target.Fields)
+		}
+
 		switch {
-		case t == nil:
 		case target.IsDerived:
 			add("derived values in table "+t.Name,
 				"the table has rows of a materialized view or a companion table, and only its column %s was searched",
 				p.Column)
-		case target.Match == MatchColumn && !wire.IsCompanion(t.Name) && t.formerlyNamed(p.Column, target.Fields) != "":
-			other := t.formerlyNamed(p.Column, target.Fields)
+		case other != "":
 			add("column "+other+" of table "+t.Name,
 				"it was named %s before, and was not searched; purge it too if it has such values", p.Column)
 		case s.IsReplica(t.Name):
@@ -151,8 +159,11 @@ func (ts *TableStore) PlaceOf(id TableID) string {
 func (p *Purge) finishTables(now time.Time) {
 	for _, target := range p.Targets {
 		step := p.step(TableStep, fmt.Sprint(target.Table))
-		if step != nil && step.Done.IsZero() &&
-			(target.Match != MatchView || p.Rebuilt[target.Table] != 0 || step.Problem == "") {
+		if step == nil || !step.Done.IsZero() {
+			continue
+		}
+		isFailedView := target.Match == MatchView && p.Rebuilt[target.Table] == 0 && step.Problem != ""
+		if !isFailedView {
 			step.Done = now
 			step.Problem = ""
 		}
@@ -188,8 +199,8 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 	s.addTargets(p)
 	s.addSteps(p)
 	p.noteSearched(c.Archived)
-	if slices.ContainsFunc(c.Archived, func(id SegmentID) bool { return !s.TableStore.IsReferenced(id) }) {
-		// manifests have its zone maps
+	isGone := func(id SegmentID) bool { return !s.TableStore.IsReferenced(id) }
+	if slices.ContainsFunc(c.Archived, isGone) { // manifests still have the zone maps of such a segment
 		p.enter(Rewriting, s.index)
 	}
 	p.Abandoned = omit(slices.Concat(p.Abandoned, c.Abandon), func(id SegmentID) bool {
@@ -197,12 +208,21 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 		// after a recovery, such a file may have acknowledged rows
 		return isCommitted || !s.Epochs.open.Contains(id.Epoch())
 	})
+
+	hasBegun := p.Stripes != 0 || p.Rebuilt != nil || p.Searched
 	step := p.step(c.Kind, c.Step)
 	switch {
 	case step == nil:
-	case c.IsHeld && p.Stripes == 0 && p.Rebuilt == nil && !p.Searched && p.Repeats == "":
+	case c.IsHeld && !hasBegun && p.Repeats == "":
 		step.Problem = c.Problem
-		*p = Purge{Erasure: p.Erasure, ID: p.ID, By: p.By, Requested: p.Requested, Steps: []Step{*step}, Stage: Refused}
+		*p = Purge{
+			Erasure:   p.Erasure,
+			ID:        p.ID,
+			By:        p.By,
+			Requested: p.Requested,
+			Steps:     []Step{*step},
+			Stage:     Refused,
+		}
 		p.Hashes = make([]byte, len(p.Hashes))
 	case c.Problem != "":
 		step.Problem = c.Problem
@@ -214,14 +234,24 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 }
 
 func (p *Purge) noteSearched(archived []SegmentID) {
-	p.Archived = omit(p.Archived, func(id SegmentID) bool { _, is := slices.BinarySearch(archived, id); return is })
+	p.Archived = omit(p.Archived, func(id SegmentID) bool {
+		_, isSearched := slices.BinarySearch(archived, id)
+		return isSearched
+	})
 }
 
 // Receipt describes a purge.
 func (s *State) Receipt(p *Purge) wire.PurgeReceipt {
 	r := wire.PurgeReceipt{
-		ID: p.ID, Table: p.Table, Column: p.Column, Values: len(p.Hashes) / HashBytes, By: p.By, Requested: p.Requested,
-		State: wire.PurgeDone, Repeats: p.Repeats, Stripes: p.Stripes,
+		ID:        p.ID,
+		Table:     p.Table,
+		Column:    p.Column,
+		Values:    len(p.Hashes) / HashBytes,
+		By:        p.By,
+		Requested: p.Requested,
+		State:     wire.PurgeDone,
+		Repeats:   p.Repeats,
+		Stripes:   p.Stripes,
 	}
 	for _, step := range p.Steps {
 		if step.Kind == NodeStep && p.Stage != Cleaning {
@@ -294,9 +324,10 @@ func (s *State) archiveStep(p *Purge) wire.PurgeStep {
 	}
 	slices.Sort(vaults)
 	step := wire.PurgeStep{Place: fault.Count(len(p.Archived), "archived segment")}
-	if !slices.ContainsFunc(s.PurgedVaults(), func(v Vault) bool {
+	isUsable := func(v Vault) bool {
 		return slices.Contains(vaults, v.Name) && p.Problem(BackupsStep, v.ID) == ""
-	}) {
+	}
+	if !slices.ContainsFunc(s.PurgedVaults(), isUsable) {
 		step.Problem = "waits for vault " + strings.Join(slices.Compact(vaults), " or ")
 	}
 	return step

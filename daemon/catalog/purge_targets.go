@@ -30,7 +30,7 @@ type Target struct {
 
 	// For records:
 	Format string   `json:"format,omitempty"`
-	Names  []string `json:"names,omitempty"`  // of the column, except for former names that other columns have taken
+	Names  []string `json:"names,omitempty"`  // the column's names, except those that other columns have taken
 	IsKey  bool     `json:"is_key,omitempty"` // the column is the whole key
 }
 
@@ -51,7 +51,10 @@ func (s *State) PurgeTargets(p *Purge) []Target {
 			s.noteInputs(t)
 		}
 		tables = append(tables, Relative{
-			t.definition(), Provenance{t.sources, t.predecessors, t.inputs}, t.id, s.ParentOf(t.id),
+			TableDefinition: t.definition(),
+			Provenance:      Provenance{t.sources, t.predecessors, t.inputs},
+			ID:              t.id,
+			Parent:          s.ParentOf(t.id),
 		})
 	}
 	return p.TargetsIn(tables)
@@ -77,16 +80,18 @@ func (e Erasure) Of(cluster string) (_ Erasure, ok bool) {
 // clones, restored copies, the sources of both, companions, and materialized views. A view comes after the views that
 // it reads.
 func (e *Erasure) TargetsIn(tables []Relative) []Target {
-	f := family{e, map[TableID]Relative{}, slices.Clone(e.Targets)}
+	f := family{Erasure: e, tables: map[TableID]Relative{}, all: slices.Clone(e.Targets)}
 	for _, t := range tables {
 		f.tables[t.ID] = t
 	}
 	for _, id := range f.tables[e.Targets[0].Table].Replaces {
 		f.add(id)
 	}
-	for before := []Target(nil); !slices.EqualFunc(
-		before, f.all, func(a, b Target) bool { return a.Match == b.Match },
-	); {
+
+	// A new target may have relatives of its own, so repeat until nothing changes.
+	hasSameMatch := func(a, b Target) bool { return a.Match == b.Match }
+	var before []Target
+	for !slices.EqualFunc(before, f.all, hasSameMatch) {
 		before = slices.Clone(f.all)
 		for _, t := range tables {
 			f.consider(t)
@@ -139,7 +144,8 @@ func (f *family) consider(t Relative) {
 	isCopy := slices.ContainsFunc(f.sourcesOf(t), f.has)
 	isDerived := slices.ContainsFunc(t.Inputs, f.has)
 	isNamesake := t.Name == f.Table && t.Options.View == nil && f.Repeats == ""
-	if isCopy || isDerived || isNamesake || (f.has(t.Parent) && !isLoadHistory(t.Name)) {
+	isCompanion := f.has(t.Parent) && !isLoadHistory(t.Name)
+	if isCopy || isDerived || isNamesake || isCompanion {
 		f.add(t.ID)
 	}
 	target := f.find(t.ID)
@@ -181,8 +187,8 @@ func (f *family) describeCompanion(target *Target, name string, parent Relative)
 		target.Match = MatchRecords
 		target.Format = parent.Options.Topic.Format
 		target.Names = f.recordNames(parent)
-		target.IsKey = len(parent.Options.PrimaryKey) == 1 &&
-			slices.Contains(target.Names, parent.Options.PrimaryKey[0])
+		key := parent.Options.PrimaryKey
+		target.IsKey = len(key) == 1 && slices.Contains(target.Names, key[0])
 	}
 }
 
@@ -247,7 +253,9 @@ func (e *Erasure) fieldsOf(t Relative) (ids []int32) {
 			ids = append(ids, current.Fields[i].ID)
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(append(ids, dropped...))))
+	ids = append(ids, dropped...)
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // formerlyNamed returns a column that is not among fields and has had a name, or "".

@@ -38,6 +38,7 @@ func (c *SetRemote) audit(*State, Result) audit.Entry {
 func (c *SetRemote) apply(s *State) (Result, error) {
 	others := s.External.remotesBut(c.Name)
 	roles := slices.Concat(c.Readers, c.Writers)
+	size := len(c.Endpoint + c.Region + c.KeyID + c.Secret + strings.Join(roles, ","))
 	switch {
 	case checkTableName(c.Name) != nil:
 		return Result{}, fault.Errorf(fault.InvalidArgument, "remote name %.80q: want letters, digits, '_', '-' or '.'",
@@ -45,7 +46,7 @@ func (c *SetRemote) apply(s *State) (Result, error) {
 	case (c.KeyID == "") != (c.Secret == ""):
 		return Result{}, fault.Errorf(fault.InvalidArgument,
 			"remote %q needs both an access key id and a secret key, or neither", c.Name)
-	case len(c.Endpoint+c.Region+c.KeyID+c.Secret+strings.Join(roles, ",")) > 4*maxKeyBytes:
+	case size > 4*maxKeyBytes:
 		return Result{}, fault.Errorf(fault.LimitExceeded, "the definition of remote %q exceeds %d bytes",
 			c.Name, 4*maxKeyBytes)
 	case len(others) >= maxRemotes:
@@ -95,6 +96,9 @@ func (e External) remotesBut(name string) []wire.Remote {
 func omit[T any](all []T, match func(T) bool) []T {
 	return append([]T(nil), slices.DeleteFunc(slices.Clone(all), match)...)
 }
+
+// lastN returns the last n elements of a slice, or all if it has fewer. The result shares its memory.
+func lastN[T any](all []T, n int) []T { return all[max(0, len(all)-n):] }
 
 // WithoutSecrets returns a copy of e whose remotes have no secret keys.
 func (e External) WithoutSecrets() External {

@@ -22,7 +22,7 @@ import (
 //
 // Other recent versions stay as far as a space budget allows. They are expensive because they keep the inputs of
 // merges: a row that is appended alone takes 4 KiB in its first segment, and after merges a few bytes. See
-// docs/decisions/0176-retention-is-a-promise.md.
+// docs/internals/catalog.md.
 const (
 	thinAfter   = 16 * time.Minute // versions are recent for this long; the lease of a mount is 15 minutes
 	hourlyAfter = 6 * time.Hour
@@ -152,7 +152,8 @@ func (s *selection) retain(files versionedFiles, now time.Time) {
 	_, others := files.costs(s.kept)
 
 	// These versions stay in any case too, but they use up the budget.
-	recent := min(s.newest(o.RetainVersions), s.currentAt(now.Add(-min(thinAfter, o.RetainFor))))
+	recentSince := now.Add(-min(thinAfter, o.RetainFor))
+	recent := min(s.newest(o.RetainVersions), s.currentAt(recentSince))
 	s.keepFrom(s.newest(s.table.options.RetainVersions))
 	s.keepFrom(max(recent, s.currentAt(now.Add(-readersKeep))))
 	s.keepFrom(max(recent, s.newest(minRecentVersions)))
@@ -173,14 +174,16 @@ func (s *selection) retain(files versionedFiles, now time.Time) {
 	oldest := s.currentAt(now.Add(-o.RetainFor))
 	for i := len(s.versions) - 2; i >= recent; i-- {
 		affordable := each[i] == 0 || (i >= oldest && from[i] <= budget)
-		s.kept[i] = s.kept[i] || (affordable && (s.kept[i+1] || !s.isPartial(i)))
+		if affordable && (s.kept[i+1] || !s.isPartial(i)) { // a version stays only with the rest of its transaction
+			s.kept[i] = true
+		}
 	}
 }
 
 // keepRollbacks selects the rollbacks of selected versions, because nothing else records that a version was undone; see
 // undoneAt.
 func (s *selection) keepRollbacks() {
-	last := Version(0) // selected
+	last := Version(0) // the newest selected version so far
 	for i := range s.versions {
 		c := &s.versions[i]
 		if to, ok := c.rolledBackTo(); ok && to < last {
@@ -229,10 +232,13 @@ func (s *selection) commits() collections.List[Commit] {
 				stay = append(stay, s.versions[i])
 			}
 		}
-		if len(stay) > first && !s.kept[p.first] {
+		if len(stay) == first {
+			continue
+		}
+		if !s.kept[p.first] {
 			stay[first].Since = new(p.since)
 		}
-		if len(stay) > first && !p.isCurrent() && !(s.kept[p.last] && s.kept[p.last+1]) {
+		if !p.isCurrent() && (!s.kept[p.last] || !s.kept[p.last+1]) {
 			stay[len(stay)-1].Until = new(p.until)
 		}
 	}

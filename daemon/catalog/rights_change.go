@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -48,15 +47,24 @@ func (c *ChangeRights) apply(s *State) (Result, error) {
 	all := s.editRights()
 	switch {
 	case c.CreateRole != nil:
-		return Result{}, cmp.Or(all.CreateRole(*c.CreateRole), s.checkUserName(c.CreateRole.Name))
+		if err := all.CreateRole(*c.CreateRole); err != nil {
+			return Result{}, err
+		}
+		return Result{}, s.checkUserName(c.CreateRole.Name)
 	case c.AlterRole != nil:
-		return Result{}, cmp.Or(all.AlterRole(*c.AlterRole), s.checkUserName(c.AlterRole.Name))
+		if err := all.AlterRole(*c.AlterRole); err != nil {
+			return Result{}, err
+		}
+		return Result{}, s.checkUserName(c.AlterRole.Name)
 	case c.DropRoles != nil:
 		return Result{}, s.dropRoles(*c.DropRoles)
 	case c.Membership != nil:
 		return Result{}, all.ChangeMembers(*c.Membership)
 	case c.CreateMask != nil:
-		return Result{}, cmp.Or(all.CreateMask(*c.CreateMask), s.checkMasks())
+		if err := all.CreateMask(*c.CreateMask); err != nil {
+			return Result{}, err
+		}
+		return Result{}, s.checkMasks()
 	case c.DropMasks != nil:
 		return Result{}, all.DropMasks(*c.DropMasks)
 	}
@@ -72,26 +80,28 @@ func (s *State) editRights() *rights.State {
 }
 
 // checkMasks rejects two masks on one column of any table, including the tables that can be undropped.
-func (s *State) checkMasks() (err error) {
+func (s *State) checkMasks() error {
 	for _, t := range s.TableStore.evenDropped() {
-		if !wire.IsCompanion(t.name) {
-			err = cmp.Or(err, s.Rights.CheckMasks(t.name, t.rules))
+		if wire.IsCompanion(t.name) {
+			continue
+		}
+		if err := s.Rights.CheckMasks(t.name, t.rules); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 	if err := s.Rights.CheckRoles(c.Roles...); err != nil {
 		return err
 	}
-	i := slices.IndexFunc(c.Roles, func(role string) bool {
-		return !credential.Role(role).IsUser() && role != wire.Public
-	})
-	if i >= 0 {
-		return fault.Errorf(fault.InvalidArgument, "the privileges of the built-in role %q cannot be changed",
-			c.Roles[i]).
-			WithHint("CREATE ROLE, and grant privileges to that role")
+	for _, role := range c.Roles {
+		if !credential.Role(role).IsUser() && role != wire.Public {
+			return fault.Errorf(fault.InvalidArgument, "the privileges of the built-in role %q cannot be changed",
+				role).
+				WithHint("CREATE ROLE, and grant privileges to that role")
+		}
 	}
 
 	change := func(e *rights.Editor) error { return e.Grant(c) }
@@ -101,16 +111,18 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 	c.Names = slices.Clone(c.Names)
 	for i, name := range c.Names {
 		c.Names[i] = rights.SchemaName(name)
-		err := s.checkSchemaVisible(who, c.Names[i])
-		switch {
-		case err != nil:
-		case c.On == wire.OnSchemas:
-			err = s.editSchemaRules(who, c.Names[i], change)
-		case c.On == wire.OnAllTables:
-			err = s.editAll(who, c.Names[i], change)
-		}
-		if err != nil {
+		if err := s.checkSchemaVisible(who, c.Names[i]); err != nil {
 			return err
+		}
+		switch c.On {
+		case wire.OnSchemas:
+			if err := s.editSchemaRules(who, c.Names[i], change); err != nil {
+				return err
+			}
+		case wire.OnAllTables:
+			if err := s.editAll(who, c.Names[i], change); err != nil {
+				return err
+			}
 		}
 	}
 	if c.On == wire.OnFuture || c.On == wire.OnDefault {
@@ -121,10 +133,10 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 
 // editAll changes the rules of all tables and views of a schema, which the subject must own.
 func (s *State) editAll(who rights.Subject, schema string, change func(*rights.Editor) error) error {
-	names := slices.DeleteFunc(slices.Concat(s.Namespace.tables.Keys(), s.Namespace.views.Keys()),
-		func(name string) bool {
-			return rights.SchemaOf(name) != schema || wire.IsCompanion(name)
-		})
+	names := slices.Concat(s.Namespace.tables.Keys(), s.Namespace.views.Keys())
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return rights.SchemaOf(name) != schema || wire.IsCompanion(name)
+	})
 	if err := s.checkNoneHidden(schema, names); err != nil {
 		return err
 	}
@@ -165,7 +177,8 @@ func (s *State) editRules(who rights.Subject, name string, change func(*rights.E
 		return fault.Errorf(fault.Unsupported,
 			"temporary tables, and system tables other than system.audit, have no privileges, policies or tags")
 	}
-	if err := s.require(who, name, func(a rights.Access) bool { return a.IsOwner && a.Manages() }); err != nil {
+	isOwner := func(a rights.Access) bool { return a.IsOwner && a.Manages() }
+	if err := s.require(who, name, isOwner); err != nil {
 		return err
 	}
 	if err := s.checkNotCompanion(name, "given its own privileges, policies or tags"); err != nil {
@@ -174,16 +187,22 @@ func (s *State) editRules(who rights.Subject, name string, change func(*rights.E
 
 	if v, ok := s.Namespace.views.Get(name); ok {
 		rules, err := edited(s.Rights.Edit(name, v.Rules, nil), change)
+		if err != nil {
+			return err
+		}
 		s.setViewRules(v, rules)
-		return err
+		return nil
 	}
 	t, err := s.tableNamed(name)
 	if err != nil {
 		return err
 	}
 	rules, err := edited(s.Rights.Edit(name, t.rules, t.newest.Schema), change)
+	if err != nil {
+		return err
+	}
 	s.TableStore.set(t.withRules(rules))
-	return err
+	return nil
 }
 
 func edited(e *rights.Editor, change func(*rights.Editor) error) (*wire.Rules, error) {
@@ -212,45 +231,66 @@ func (s *State) editSchemaRules(who rights.Subject, name string, change func(*ri
 		return rights.Denied("permission denied: %s must be the owner of schema %q", who.User, name)
 	}
 	rules, err := edited(s.Rights.Edit(name, s.Rights.Schema(name), nil), change)
+	if err != nil {
+		return err
+	}
 	s.editRights().SetSchema(name, rules)
 	if _, created := s.Namespace.schemas.Get(name); !created && name != wire.Public {
 		edit(&s.Namespace.schemas).Set(name, schemaEntry{})
 	}
-	return err
+	return nil
 }
 
 func (s *State) dropRoles(c wire.DropNames) error {
 	for _, name := range c.Names {
-		missing := s.Rights.CheckRoles(name)
-		if missing != nil && c.IfExists {
-			continue
+		if err := s.Rights.CheckRoles(name); err != nil {
+			if c.IfExists {
+				continue
+			}
+			return err
 		}
-		err := cmp.Or(
-			missing,
-			s.Rights.DropRole(name),
-			s.trust.CheckUnused(s.time, credential.Role(name)),
-			s.forgetRole(name),
-			s.forgetExternalRole(name),
-			s.checkOwnsNoTask(name),
-		)
-		if err != nil {
+		if err := s.dropRole(name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// dropRole removes a role that nothing depends on. s.Rights must be an unpublished copy.
+func (s *State) dropRole(name string) error {
+	if err := s.Rights.DropRole(name); err != nil {
+		return err
+	}
+	if err := s.trust.CheckUnused(s.time, credential.Role(name)); err != nil {
+		return err
+	}
+	if err := s.forgetRole(name); err != nil {
+		return err
+	}
+	if err := s.forgetExternalRole(name); err != nil {
+		return err
+	}
+	return s.checkOwnsNoTask(name)
+}
+
 // forgetRole removes a role from the rules of all tables and views, so that a later role with its name gets no
 // privileges.
-func (s *State) forgetRole(role string) (err error) {
+func (s *State) forgetRole(role string) error {
 	for _, v := range s.Namespace.Views() {
-		err = cmp.Or(err, rights.CheckUnused(v.Rules, role, "view", v.Name))
+		if err := rights.CheckUnused(v.Rules, role, "view", v.Name); err != nil {
+			return err
+		}
 		if rules := rights.WithoutRole(v.Rules, role); rules != v.Rules {
 			s.setViewRules(v, rules)
 		}
 	}
 	for _, t := range s.TableStore.tables.Values() {
-		err = cmp.Or(err, rights.CheckUnused(t.rules, role, "table", t.name), t.checkNoWebhookRunsAs(role))
+		if err := rights.CheckUnused(t.rules, role, "table", t.name); err != nil {
+			return err
+		}
+		if err := t.checkNoWebhookRunsAs(role); err != nil {
+			return err
+		}
 		if rules := rights.WithoutRole(t.rules, role); rules != t.rules {
 			s.TableStore.set(t.withRules(rules))
 		}
@@ -260,7 +300,7 @@ func (s *State) forgetRole(role string) (err error) {
 			edit(&s.TableStore.dropped).Set(d.id, &droppedTable{d.withRules(rules), d.at, d.by, d.replaced})
 		}
 	}
-	return err
+	return nil
 }
 
 // evenDropped returns all tables, including those that can be undropped.

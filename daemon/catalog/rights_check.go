@@ -73,7 +73,8 @@ func (s *State) SeesSchema(who rights.Subject, name string) bool {
 
 // checkSchemaVisible rejects a schema that is missing, reserved or hidden from a subject.
 func (s *State) checkSchemaVisible(who rights.Subject, name string) error {
-	if !s.Namespace.HasSchema(name) || !s.SeesSchema(who, name) || wire.IsSystemSchema(name) || wire.IsTemporary(name) {
+	isReserved := wire.IsSystemSchema(name) || wire.IsTemporary(name)
+	if !s.Namespace.HasSchema(name) || !s.SeesSchema(who, name) || isReserved {
 		return fault.Errorf(fault.TableNotFound, "schema %q does not exist, or %s has no privilege on it",
 			name, who.User).
 			WithHint("tarn table list")
@@ -98,7 +99,8 @@ func (s *State) checkOwnsSchema(name string) error {
 // naming them.
 func (s *State) checkNoneHidden(schema string, inside []string) error {
 	who := s.caller()
-	if slices.ContainsFunc(inside, func(name string) bool { return !s.AccessTo(who, name).IsVisible() }) {
+	isHidden := func(name string) bool { return !s.AccessTo(who, name).IsVisible() }
+	if slices.ContainsFunc(inside, isHidden) {
 		return rights.Denied("permission denied: schema %q contains tables or views of other owners", schema).
 			WithHint("ask an administrator, or name the tables")
 	}
@@ -110,8 +112,7 @@ func (s *State) setSchemaOwner(name, owner string) error {
 	who := s.caller()
 	if wire.IsTemporary(name) && !s.Rights.CreatesTables(who) {
 		return rights.Denied(
-			"permission denied: temporary tables need the privilege CREATE on a schema, which %s lacks", who.User,
-		).
+			"permission denied: temporary tables need the privilege CREATE on a schema, which %s lacks", who.User).
 			WithHint("an administrator can run: CREATE SCHEMA scratch; GRANT USAGE, CREATE ON SCHEMA scratch TO %s",
 				who.User)
 	}
@@ -122,14 +123,19 @@ func (s *State) setSchemaOwner(name, owner string) error {
 	if wire.IsTemporary(name) || s.Namespace.HasSchema(name) || (who.Owner == "" && owner == "") {
 		return nil
 	}
-	rules, err := edited(s.Rights.Edit(name, &wire.Rules{Owner: who.Owner}, nil), func(e *rights.Editor) error {
+
+	editor := s.Rights.Edit(name, &wire.Rules{Owner: who.Owner}, nil)
+	rules, err := edited(editor, func(e *rights.Editor) error {
 		if owner == "" {
 			return nil
 		}
 		return e.Alter(who, wire.AlterRules{Owner: owner})
 	})
+	if err != nil {
+		return err
+	}
 	s.editRights().SetSchema(name, rules)
-	return err
+	return nil
 }
 
 // checkUnprotected rejects a change of a column that a policy reads.

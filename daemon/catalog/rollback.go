@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -17,7 +16,8 @@ func init() { register(&RollbackTable{}) }
 type RollbackTable struct {
 	Name string  `json:"name"`
 	To   Version `json:"to"`
-	// the rollback fails with fault.Conflict if the table has a newer version; 0: no condition
+
+	// IfVersion, unless it is 0, makes the rollback fail with fault.Conflict if the table has a newer version.
 	IfVersion Version `json:"if_version,omitempty"`
 
 	ByEngine bool `json:"by_engine,omitempty"` // an Iceberg engine resets its branch main; see SnapshotRequirement
@@ -34,7 +34,10 @@ func (*RollbackTable) audit(_ *State, r Result) audit.Entry {
 // apply removes the segments that the earlier table version lacks, and adds its other segments back. No data is
 // rewritten, because retention has kept these segments.
 func (c *RollbackTable) apply(s *State) (Result, error) {
-	if err := cmp.Or(s.checkManages(c.Name), s.checkNotCompanion(c.Name, "rolled back")); err != nil {
+	if err := s.checkManages(c.Name); err != nil {
+		return Result{}, err
+	}
+	if err := s.checkNotCompanion(c.Name, "rolled back"); err != nil {
 		return Result{}, err
 	}
 	before, err := s.Snapshot(c.Name, expr.At{Version: int64(c.To)})
@@ -50,23 +53,11 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 			c.Name)
 	}
 
-	err = cmp.Or(
-		old.newest.CheckNotTopic("a rollback"),
-		old.newest.CheckNotBucket("a rollback"),
-		old.newest.CheckNotMaterialized("a rollback"),
-		old.checkRollbackPositions(before),
-	)
-	if err != nil {
+	before = s.TableStore.WithRestored(before)
+	if err := old.checkRollbackTo(before); err != nil {
 		return Result{}, err
 	}
-	before = s.TableStore.WithRestored(before)
-	err = cmp.Or(
-		old.checkRollback(before),
-		old.checkRollbackConstraints(before),
-		old.checkComplete(before),
-		s.Vaults.checkKnown(before),
-	)
-	if err != nil {
+	if err := s.Vaults.checkKnown(before); err != nil {
 		return Result{}, err
 	}
 
@@ -115,6 +106,29 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	t.rollBackKeys(before.Version, version)
 	entry.DirectWrite = t.directWriteAt(s.time)
 	return s.commitTo(&t, entry), nil
+}
+
+// checkRollbackTo rejects a rollback that the table's kind, positions or constraints do not allow.
+func (t *table) checkRollbackTo(to *Snapshot) error {
+	if err := t.newest.CheckNotTopic("a rollback"); err != nil {
+		return err
+	}
+	if err := t.newest.CheckNotBucket("a rollback"); err != nil {
+		return err
+	}
+	if err := t.newest.CheckNotMaterialized("a rollback"); err != nil {
+		return err
+	}
+	if err := t.checkRollbackPositions(to); err != nil {
+		return err
+	}
+	if err := t.checkRollback(to); err != nil {
+		return err
+	}
+	if err := t.checkRollbackConstraints(to); err != nil {
+		return err
+	}
+	return t.checkComplete(to)
 }
 
 // OperationRollback is the Commit.Operation of a rollback.

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -41,7 +40,10 @@ func (c *SetSchedule) audit(*State, Result) audit.Entry {
 }
 
 func (c *SetSchedule) apply(s *State) (Result, error) {
-	if err := cmp.Or(CheckText("vault", c.Vault, maxKeyBytes), c.check(s)); err != nil {
+	if err := CheckText("vault", c.Vault, maxKeyBytes); err != nil {
+		return Result{}, err
+	}
+	if err := c.check(s); err != nil {
 		return Result{}, err
 	}
 

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -32,9 +31,14 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	case (created && s.SeesSchema(s.caller(), c.Name)) || wire.IsDefaultSchema(c.Name):
 		return Result{Duplicate: true}, nil
 	}
-	if err := cmp.Or(checkSchemaName(c.Name), s.setSchemaOwner(c.Name, c.Owner)); err != nil {
+
+	if err := checkSchemaName(c.Name); err != nil {
 		return Result{}, err
 	}
+	if err := s.setSchemaOwner(c.Name, c.Owner); err != nil {
+		return Result{}, err
+	}
+
 	token := ""
 	if wire.IsTemporary(c.Name) && len(s.by) == 1 {
 		token = s.by[0].Token()
@@ -69,9 +73,10 @@ func (c *DropSchema) audit(*State, Result) audit.Entry {
 }
 
 func (c *DropSchema) apply(s *State) (Result, error) {
-	if err := s.checkOwnsSchema(c.Name); err != nil && c.IfExists && fault.IsCode(err, fault.TableNotFound) {
-		return Result{Duplicate: true}, nil
-	} else if err != nil {
+	if err := s.checkOwnsSchema(c.Name); err != nil {
+		if c.IfExists && fault.IsCode(err, fault.TableNotFound) {
+			return Result{Duplicate: true}, nil
+		}
 		return Result{}, err
 	}
 

@@ -15,7 +15,7 @@ import (
 const (
 	byPosition  = iota // table order
 	byID               // segment id
-	byPartition        // then by sort key
+	byPartition        // partition, then sort key
 	byKey              // primary key
 	treeKinds
 )
@@ -78,7 +78,7 @@ type segmentSet struct {
 
 	table     *table // nil: the segments were listed, see Snapshot.WithSegments
 	list      []*Segment
-	positions func() map[SegmentID]int // of listed segments, which may have any order
+	positions func() map[SegmentID]int // the indexes of listed segments, which may have any order
 }
 
 // segmentsAt returns the segments of a retained version. An old version's trees are the newest trees with the later
@@ -215,7 +215,8 @@ func (t *Snapshot) Search(fields ...int32) *Tree {
 
 // InPartition returns a partition's segments that match a monotonic predicate (see Where), in table order.
 func (t *Snapshot) InPartition(values []schema.PartitionValue, holds func(Totals) bool) (found []*Segment) {
-	for seg := range t.WalkPartition(values, func(sub *Tree) bool { return holds(*sub.Totals()) }) {
+	mayMatch := func(sub *Tree) bool { return holds(*sub.Totals()) }
+	for seg := range t.WalkPartition(values, mayMatch) {
 		if holds(totalsOf(seg)) {
 			found = append(found, seg)
 		}
@@ -226,12 +227,16 @@ func (t *Snapshot) InPartition(values []schema.PartitionValue, holds func(Totals
 
 // WalkPartition is Tree.Walk for the segments of one partition. The subtrees at its ends may include other partitions.
 func (t *Snapshot) WalkPartition(values []schema.PartitionValue, enter func(*Tree) bool) iter.Seq[*Segment] {
-	inside := Walker(t.set().tree(byPartition).Walk).Only(func(seg *Segment) bool {
-		return slices.Equal(seg.Partition, values)
-	})
-	return inside(func(sub *Tree) bool {
-		return comparePartitions(sub.First.Partition, values) <= 0 &&
-			comparePartitions(values, sub.Totals().last.Partition) <= 0 && enter(sub)
+	isInside := func(seg *Segment) bool { return slices.Equal(seg.Partition, values) }
+	walk := Walker(t.set().tree(byPartition).Walk).Only(isInside)
+	return walk(func(sub *Tree) bool {
+		if comparePartitions(sub.First.Partition, values) > 0 {
+			return false
+		}
+		if comparePartitions(values, sub.Totals().last.Partition) > 0 {
+			return false
+		}
+		return enter(sub)
 	})
 }
 

@@ -32,7 +32,10 @@ func (*PlaceShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 func (c *PlaceShards) apply(s *State) (Result, error) {
 	for _, m := range c.Shards {
 		st, g := s.Topology.shardAt(m)
-		if st == nil || !st.missing.Has(m.Slot) || g.Slots[m.Slot].Disk != m.Disk || !s.Topology.diskHolds(m.Disk) {
+		if st == nil || !st.missing.Has(m.Slot) {
+			continue
+		}
+		if g.Slots[m.Slot].Disk != m.Disk || !s.Topology.diskHolds(m.Disk) {
 			continue
 		}
 		g = s.Topology.editGroup(g.ID)
@@ -92,9 +95,8 @@ func (c *QuarantineShard) apply(s *State) (Result, error) {
 		reason = strings.ToValidUTF8(reason[:maxKeyBytes], "")
 	}
 	next := *st
-	next.quarantined = slices.DeleteFunc(
-		slices.Clone(st.quarantined), func(p Quarantined) bool { return p.Slot == c.Slot },
-	)
+	isSameSlot := func(q Quarantined) bool { return q.Slot == c.Slot }
+	next.quarantined = slices.DeleteFunc(slices.Clone(st.quarantined), isSameSlot)
 	next.quarantined = append(next.quarantined, Quarantined{Slot: c.Slot, Reason: reason, Since: s.time})
 	s.Topology.stripes.Set(next.ID, &next)
 	return Result{}, nil

@@ -26,7 +26,7 @@ type Snapshot struct {
 	SortBy      []schema.SortKey
 	Options     wire.TableOptions
 	Rules       *wire.Rules // the current rules, whatever the version; nil: none
-	LastPurge   Version     // of the newest commit, whatever the version
+	LastPurge   Version     // as in the newest commit, whatever the version
 	Stored      bool        // the snapshot comes from State.Stored and includes deleted rows
 
 	segments *segmentSet        // nil: none

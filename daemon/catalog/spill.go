@@ -52,7 +52,11 @@ func (s *State) Spill(store *manifest.Store, limit int) *State {
 func (s *State) fileMaps() [6]**fileNode {
 	top := &s.Topology
 	return [...]**fileNode{
-		&top.stripes.root, &top.shards.root, &top.members.root, &s.TableStore.segments.root, &s.TableStore.shared.root,
+		&top.stripes.root,
+		&top.shards.root,
+		&top.members.root,
+		&s.TableStore.segments.root,
+		&s.TableStore.shared.root,
 		&s.Vaults.copies.root,
 	}
 }

@@ -53,7 +53,7 @@ type State struct {
 	// Proposals has the newest proposals by id, with the index of their entry.
 	Proposals  collections.Window[uint64]
 	statements collections.Window[statement]     // newest DDL statements and transactions, by id
-	forgot     time.Time                         // of the newest statement that was evicted from statements
+	forgot     time.Time                         // the time of the newest statement that was evicted
 	fences     collections.Map[string, struct{}] // ids of writes that must not be committed; see Fence
 	horizon    string                            // the highest id that was evicted from fences
 	parts      collections.Map[string, parts]    // incomplete large commands, by id
@@ -202,8 +202,10 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 	switch {
 	case at.Name != "" && at.Version == 0 && at.Time.IsZero():
 		named, missing := t.versionNamed(at.Name, s.time)
+		if missing != nil {
+			return nil, missing
+		}
 		c, err = t.commitOf(Version(named.Version))
-		err = cmp.Or(missing, err)
 	case at.Name != "" || (at.Version != 0 && !at.Time.IsZero()):
 		err = fault.Errorf(fault.InvalidArgument, "the query has both a version and a time for table %q", name).
 			WithHint("use only one of them")

@@ -59,7 +59,7 @@ func (top *Topology) admitStripes(stripes []NewStripe) error {
 		}
 		parity := g.Scheme.Parity
 		if g.Scheme.Copies() {
-			parity = 0 // equals data
+			parity = 0 // copies are not listed as parity shards
 		}
 		fits := len(st.Data) <= g.Scheme.Data && (g.Scheme.Copies() || len(st.Data) > 1)
 		if !fits || len(st.Parity) != parity || len(st.Placed) > len(g.Slots) {
@@ -93,8 +93,7 @@ func (top *Topology) checkDurable(g *group, st NewStripe) error {
 	}
 	if durable.Len() < want || nodes < wantNodes {
 		return fault.Errorf(fault.Unavailable, "stripe %s is durable on %s of %s; a commit needs %d disks on %d nodes",
-			st.ID,
-			fault.Count(durable.Len(), "disk"), fault.Count(nodes, "node"), want, wantNodes)
+			st.ID, fault.Count(durable.Len(), "disk"), fault.Count(nodes, "node"), want, wantNodes)
 	}
 
 	return nil
@@ -123,7 +122,11 @@ func (top *Topology) durable(g *group, st NewStripe) (slots Slots, nodes int) {
 	on := map[string]bool{}
 	used := st.used(g.Scheme)
 	for i, disk := range st.Placed {
-		if disk == "" || !used.Has(i) || (disk != g.Slots[i].Disk && disk != g.Slots[i].From) || !top.diskHolds(disk) {
+		if disk == "" || !used.Has(i) {
+			continue
+		}
+		isAssigned := disk == g.Slots[i].Disk || disk == g.Slots[i].From
+		if !isAssigned || !top.diskHolds(disk) {
 			continue
 		}
 		d, _ := top.disks.Get(disk)
@@ -157,7 +160,8 @@ func (top *Topology) addStripes(stripes []NewStripe) {
 				if !st.used(g.Scheme).Has(i) {
 					continue
 				}
-				if (!ns.placedOn(i, slot.Disk) || !top.diskHolds(slot.Disk)) && !failpoint.On(failpoint.IgnoreLate) {
+				isDurable := ns.placedOn(i, slot.Disk) && top.diskHolds(slot.Disk)
+				if !isDurable && !failpoint.On(failpoint.IgnoreLate) {
 					st.missing |= slotBit(i)
 				}
 				if slot.From != "" && !ns.placedOn(i, slot.From) {

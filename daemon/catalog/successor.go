@@ -17,7 +17,8 @@ const maxPredecessors = 10_000
 
 // lineageAfter returns the predecessors of the table that replaces t.
 func (t *table) lineageAfter() []TableID {
-	return append(slices.Clip(t.predecessors[max(0, len(t.predecessors)+1-maxPredecessors):]), t.id)
+	kept := lastN(t.predecessors, maxPredecessors-1)
+	return append(slices.Clip(kept), t.id)
 }
 
 // Predecessors returns the ids of the tables that a table has replaced. The table must exist or be dropped. Do not
@@ -36,7 +37,7 @@ func (s *State) setPredecessors(name string, ids []TableID) error {
 		if d, ok := s.TableStore.dropped.Get(id); ok && !d.replaced {
 			old := *d.table
 			old.predecessors = nil
-			edit(&s.TableStore.dropped).Set(id, &droppedTable{&old, d.at, d.by, true})
+			edit(&s.TableStore.dropped).Set(id, &droppedTable{table: &old, at: d.at, by: d.by, replaced: true})
 		}
 	}
 	next := *t

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
-// A replica is a table with the position wire.SyncLock. See docs/decisions/0270-sync.md.
+// A replica is a table with the position wire.SyncLock. See docs/internals/streams.md.
 
 // checkReplicas rejects a command that has changed a replica without moving or dropping its lock. A second site copies
 // replicas instead.
@@ -30,7 +30,8 @@ func (s *State) checkReplicas(before *State, changed []TableID) error {
 		if !isReplica || lock != oldLock {
 			continue
 		}
-		if !s.TableStore.tables.Contains(id) || now.changedRowsAfter(old.newest.Version) || !now.isDefinedLike(old) {
+		isDropped := !s.TableStore.tables.Contains(id)
+		if isDropped || now.changedRowsAfter(old.newest.Version) || !now.isDefinedLike(old) {
 			return fault.Errorf(fault.Unsupported, "table %q is a replica, and only tarn sync changes it", old.name).
 				WithHint("tarn sync detach %s", old.name)
 		}
@@ -49,15 +50,18 @@ func (t *table) changedRowsAfter(v Version) bool {
 func (t *table) isDefinedLike(old *table) bool {
 	a := old.options
 	b := t.options
-	return t.name == old.name &&
-		slices.EqualFunc(t.newest.Schema.Fields, old.newest.Schema.Fields, isSameExceptComment) &&
-		slices.Equal(a.PrimaryKey, b.PrimaryKey) && reflect.DeepEqual(a.Checks, b.Checks) &&
-		a.SequenceBy == b.SequenceBy && a.Topic == b.Topic &&
-		(a.StoragePolicy == b.StoragePolicy || !removesRows(b))
+	sameColumns := slices.EqualFunc(t.newest.Schema.Fields, old.newest.Schema.Fields, isSameExceptComment)
+	sameConstraints := slices.Equal(a.PrimaryKey, b.PrimaryKey) && reflect.DeepEqual(a.Checks, b.Checks)
+	sameOptions := a.SequenceBy == b.SequenceBy && a.Topic == b.Topic
+	keepsRows := a.StoragePolicy == b.StoragePolicy || !removesRows(b)
+	return t.name == old.name && sameColumns && sameConstraints && sameOptions && keepsRows
 }
 
 func isSameExceptComment(a, b schema.Field) bool {
-	return a.ID == b.ID && a.Name == b.Name && a.Nullable == b.Nullable && a.Default == b.Default &&
+	return a.ID == b.ID &&
+		a.Name == b.Name &&
+		a.Nullable == b.Nullable &&
+		a.Default == b.Default &&
 		arrow.TypeEqual(a.Type, b.Type)
 }
 
@@ -74,7 +78,10 @@ func (ts *TableStore) SyncStates() []*Snapshot { return ts.snapshotsOf(ts.syncSt
 // Only its creator and administrators may read the copy. A creator with the role writer owns nothing, but then no
 // writer is restricted on the replica.
 func (s *State) rulesOfCopy(replica string, own *wire.Rules) *wire.Rules {
-	if _, exists := s.findTable(replica); !exists || (s.caller().Owner == "" && !s.caller().IsAdmin()) {
+	if _, exists := s.findTable(replica); !exists {
+		return own
+	}
+	if who := s.caller(); who.Owner == "" && !who.IsAdmin() {
 		return own
 	}
 	return rights.OwnerOnly(own, nil)

@@ -13,7 +13,7 @@ import (
 )
 
 // table is one table at its newest version, with the history that retention has kept. It is
-// immutable.
+// immutable once it is in a State: a command changes a copy, and stores that with TableStore.set.
 type table struct {
 	id        TableID
 	name      string
@@ -28,18 +28,19 @@ type table struct {
 	legal     []legalHold
 	named     []wire.NamedVersion
 	positions collections.Map[string, position] // by name
-	webhooks  []wire.Webhook                    // of a change feed, sorted by name
+	webhooks  []wire.Webhook                    // only in a change feed; sorted by name
 	sources   []TableID                         // clone ancestry: the source table, its source, and so on
 	inputs    []TableID                         // see Provenance
-	originals []Original                        // of a restored table, oldest first
+	originals []Original                        // the sources of a restored table, oldest first
 
-	// the tables that it has replaced, directly or not, oldest first; nil once it is replaced itself
+	// predecessors are the tables that this table has replaced, directly or not, oldest first. It is nil once the table
+	// is replaced itself.
 	predecessors []TableID
 
 	keyedSince int // the first schema whose versions have the primary key; 0: all have it
 
 	commits   collections.List[Commit] // kept versions, oldest first
-	all       *Tree                    // referenced by a kept version, in the order of compareSegments
+	all       *Tree                    // the entries of all kept versions, in the order of compareSegments
 	live      forest                   // the segment entries in the newest version
 	producers collections.Window[producer]
 	keys      collections.Window[Keyed]
@@ -78,10 +79,19 @@ func (t *table) snapshot(c Commit, segments *segmentSet) *Snapshot {
 		lastPurge = t.lastCommit().LastPurge
 	}
 	return &Snapshot{
-		LastPurge: lastPurge, ID: t.id, Name: t.name, Created: t.created, Version: c.Version, Commit: c,
-		Schema: t.schemas[c.SchemaID], Schemas: t.schemas,
-		PartitionBy: t.partition, SortBy: t.sort, Options: withDefaults(t.options), Rules: t.rules,
-		segments: segments,
+		LastPurge:   lastPurge,
+		ID:          t.id,
+		Name:        t.name,
+		Created:     t.created,
+		Version:     c.Version,
+		Commit:      c,
+		Schema:      t.schemas[c.SchemaID],
+		Schemas:     t.schemas,
+		PartitionBy: t.partition,
+		SortBy:      t.sort,
+		Options:     withDefaults(t.options),
+		Rules:       t.rules,
+		segments:    segments,
 	}
 }
 

@@ -45,12 +45,13 @@ func newTableStore() TableStore {
 // set stores a table under its id, replacing its previous state.
 func (ts *TableStore) set(t *table) {
 	old, ok := edit(&ts.tables).Set(t.id, t)
-	ts.changes.add(t.id, ok && (old.name != t.name || old.rules != t.rules))
+	changesAccess := ok && (old.name != t.name || old.rules != t.rules)
+	ts.changes.add(t.id, changesAccess)
 	ts.unspilled += max(0, t.unspilled()-old.unspilled())
 	if ok && (old.newest.Schema != t.newest.Schema || old.rules != t.rules) {
 		ts.altered = new(bool)
 	}
-	ts.index(t, true)
+	ts.index(t, true /* exists */)
 }
 
 // tableSet has the ids of the tables of one kind.
@@ -149,13 +150,20 @@ func (ts *TableStore) Current(table TableID, id SegmentID) (seg *Segment, moved 
 		return nil, true
 	}
 	last := t.lastEntry(id, ref.added)
-	if last == nil || last.Removed == 0 {
-		return last, last == nil
+	if last == nil {
+		return nil, true
+	}
+	if last.Removed == 0 {
+		return last, false
 	}
 
 	commits := t.commits.View()
 	i, kept := findVersion(commits, last.Removed)
-	return nil, !kept || slices.Contains([]string{OperationMerge, OperationRollback}, commits[i].Operation)
+	if !kept {
+		return nil, true
+	}
+	operation := commits[i].Operation
+	return nil, operation == OperationMerge || operation == OperationRollback
 }
 
 // CommittedBatch reports whether a batch was committed to a table. It returns the version of the producer's newest

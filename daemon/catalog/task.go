@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -23,7 +22,8 @@ type Task struct {
 	IsSuspended bool      `json:"is_suspended,omitempty"`
 	IsRequested bool      `json:"is_requested,omitempty"` // EXECUTE TASK waits for the next run
 	Since       time.Time `json:"since"`                  // scheduled times up to here need no run
-	// the tasks in After that have succeeded since the last run began
+
+	// Ready has the tasks in After that have succeeded since the last run began.
 	Ready []string  `json:"ready,omitempty"`
 	Runs  []TaskRun `json:"runs,omitempty"` // oldest first
 }
@@ -43,7 +43,7 @@ type TaskRun struct {
 const (
 	maxTasks     = 1000
 	maxTaskRuns  = 100
-	maxTaskBytes = 64 << 10 // of the statement
+	maxTaskBytes = 64 << 10 // per statement
 )
 
 // LastRun returns the newest run, or the zero value.
@@ -119,16 +119,22 @@ func (c *CreateTask) audit(*State, Result) audit.Entry {
 
 func (c *CreateTask) apply(s *State) (Result, error) {
 	owner, err := c.owner(s)
-	err = cmp.Or(
-		err,
-		checkTableName(c.Name),
-		CheckText("task statement", c.Statement, maxTaskBytes),
-		s.CheckCreates(s.caller(), c.Name),
-		c.checkAfter(s),
-	)
 	if err != nil {
 		return Result{}, err
 	}
+	if err := checkTableName(c.Name); err != nil {
+		return Result{}, err
+	}
+	if err := CheckText("task statement", c.Statement, maxTaskBytes); err != nil {
+		return Result{}, err
+	}
+	if err := s.CheckCreates(s.caller(), c.Name); err != nil {
+		return Result{}, err
+	}
+	if err := c.checkAfter(s); err != nil {
+		return Result{}, err
+	}
+
 	_, exists := s.Tasks.find(c.Name)
 	t, foreign := s.ownTask(c.Name)
 	switch {
@@ -227,7 +233,8 @@ func (s *State) dropTask(t Task) error {
 	if t.IsRunning() {
 		return errRunning(t.Name)
 	}
-	if i := slices.IndexFunc(s.Tasks, func(other *Task) bool { return slices.Contains(other.After, t.Name) }); i >= 0 {
+	isDependent := func(other *Task) bool { return slices.Contains(other.After, t.Name) }
+	if i := slices.IndexFunc(s.Tasks, isDependent); i >= 0 {
 		return fault.Errorf(fault.InvalidArgument, "task %q cannot be dropped, because task %q depends on it",
 			t.Name, s.Tasks[i].Name).
 			WithState(fault.DependentObjects).WithHint("DROP TASK %s", s.Tasks[i].Name)
@@ -249,11 +256,13 @@ func (*StartTask) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *StartTask) apply(s *State) (Result, error) {
 	t, err := s.ownTask(c.Name)
-	if err != nil || t.ID != c.ID || t.IsRunning() || t.LastRun().Number+1 != c.Run.Number ||
-		(t.IsSuspended && !t.IsRequested) {
+	isSameTask := err == nil && t.ID == c.ID
+	isNextRun := !t.IsRunning() && t.LastRun().Number+1 == c.Run.Number
+	mayRun := !t.IsSuspended || t.IsRequested
+	if !isSameTask || !isNextRun || !mayRun {
 		return Result{}, fault.Errorf(fault.Conflict, "task %q was changed or started concurrently", c.Name)
 	}
-	t.Runs = slices.Concat(t.Runs[max(0, len(t.Runs)+1-maxTaskRuns):], []TaskRun{c.Run})
+	t.Runs = slices.Concat(lastN(t.Runs, maxTaskRuns-1), []TaskRun{c.Run})
 	t.Since = c.Run.Started
 	t.Ready = nil
 	t.IsRequested = false

@@ -27,7 +27,8 @@ import (
 type Bound struct {
 	Version Version   `json:"version"`
 	Time    time.Time `json:"time"`
-	// its statement or transaction removed or changed rows, or dropped a column
+
+	// Removes is set if the commit's statement or transaction removed or changed rows, or dropped a column.
 	Removes bool `json:"removes,omitempty"`
 }
 
@@ -97,10 +98,11 @@ func (t *table) removesAfter(i int) bool {
 }
 
 func (t *table) dropsColumn(before, after int) bool {
-	return before != after &&
-		slices.ContainsFunc(t.schemas[before].Fields, func(f schema.Field) bool {
-			return t.schemas[after].ByID(f.ID) < 0
-		})
+	if before == after {
+		return false
+	}
+	isDropped := func(f schema.Field) bool { return t.schemas[after].ByID(f.ID) < 0 }
+	return slices.ContainsFunc(t.schemas[before].Fields, isDropped)
 }
 
 // isAtomicWith reports whether two versions were committed by the same catalog command, such as a transaction.
@@ -113,7 +115,9 @@ func (c Commit) isAtomicWith(other Commit) bool {
 func (t *table) endPeriod(at time.Time) {
 	last := t.lastCommit()
 	last.Until = &Bound{Version: last.Version + 1, Time: at}
-	t.commits = collections.ListOf(append(slices.Clone(t.commits.View()[:t.commits.Len()-1]), last))
+	commits := slices.Clone(t.commits.View())
+	commits[len(commits)-1] = last
+	t.commits = collections.ListOf(commits)
 }
 
 // commitAt returns a retained version with exactly the rows that the table had at a time, or fault.VersionNotFound.
@@ -138,7 +142,10 @@ func (s *State) commitAt(t *table, at time.Time) (Commit, error) {
 	commits := t.commits.View()
 	next := sort.Search(len(commits), func(i int) bool { return commits[i].Time.After(at) })
 	for _, i := range []int{next - 1, next} {
-		if 0 <= i && i < len(commits) && (t.periodOf(i).contains(at) || failpoint.On(failpoint.AnswerInexactly)) {
+		if i < 0 || i >= len(commits) {
+			continue
+		}
+		if t.periodOf(i).contains(at) || failpoint.On(failpoint.AnswerInexactly) {
 			return commits[i], nil
 		}
 	}
@@ -172,11 +179,12 @@ func (t *table) nearestTimes(at, now time.Time) string {
 		case !p.contains(p.since.Time): // the next commit has the same time
 		case p.since.Time.Before(at):
 			before = timeText(p.prefer(lastInstant(p.until.Time, now), now))
-		case before == "":
-			return "the nearest kept time is " + timeText(p.prefer(firstInstant(p.since.Time, now), now))
 		default:
-			return fmt.Sprintf("the nearest kept times are %s and %s",
-				before, timeText(p.prefer(firstInstant(p.since.Time, now), now)))
+			after := timeText(p.prefer(firstInstant(p.since.Time, now), now))
+			if before == "" {
+				return "the nearest kept time is " + after
+			}
+			return fmt.Sprintf("the nearest kept times are %s and %s", before, after)
 		}
 	}
 	panic("BUG: catalog: a table has no current period")
@@ -209,7 +217,9 @@ func (t *table) commitOf(v Version) (Commit, error) {
 func (t *table) notRetained(v Version, next int) *fault.Error {
 	commits := t.commits.View()
 	for i := max(0, next-1); i <= next && next < len(commits); i++ {
-		if p := t.periodOf(i); p.since.Version <= v && (p.isCurrent() || v < p.until.Version) {
+		p := t.periodOf(i)
+		isInPeriod := p.since.Version <= v && (p.isCurrent() || v < p.until.Version)
+		if isInPeriod {
 			return fault.Errorf(fault.VersionNotFound,
 				"version %d of table %q has expired; version %d has the same rows", v, t.name, commits[i].Version)
 		}

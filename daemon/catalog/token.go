@@ -41,9 +41,8 @@ func (c *RevokeToken) audit(*State, Result) audit.Entry {
 }
 
 func (c *RevokeToken) apply(s *State) (Result, error) {
-	return s.changeTrust(keepingAdmin(s.time, c.Force, func(t auth.State) (auth.State, error) {
-		return t.WithoutToken(c.Token)
-	}))
+	revoke := func(t auth.State) (auth.State, error) { return t.WithoutToken(c.Token) }
+	return s.changeTrust(keepingAdmin(s.time, c.Force, revoke))
 }
 
 // IssueCertificate records a client certificate that was signed before.
@@ -78,9 +77,8 @@ func (c *RevokeCertificate) audit(*State, Result) audit.Entry {
 }
 
 func (c *RevokeCertificate) apply(s *State) (Result, error) {
-	return s.changeTrust(keepingAdmin(s.time, c.Force, func(t auth.State) (auth.State, error) {
-		return t.WithoutCertificate(c.Certificate)
-	}))
+	revoke := func(t auth.State) (auth.State, error) { return t.WithoutCertificate(c.Certificate) }
+	return s.changeTrust(keepingAdmin(s.time, c.Force, revoke))
 }
 
 // checkCredential rejects a new token or certificate whose role cannot log in, or whose name stands for another
@@ -101,8 +99,8 @@ func (s *State) checkCredential(name string, role auth.Role) error {
 
 // checkUserName rejects a user with the name of a credential that has a built-in role; see checkCredential.
 func (s *State) checkUserName(name string) error {
-	if s.Rights.Roles[name].Login &&
-		slices.ContainsFunc(s.trust.RolesNamed(s.time, name), func(role auth.Role) bool { return !role.IsUser() }) {
+	isBuiltIn := func(role auth.Role) bool { return !role.IsUser() }
+	if s.Rights.Roles[name].Login && slices.ContainsFunc(s.trust.RolesNamed(s.time, name), isBuiltIn) {
 		return fault.Errorf(fault.InvalidArgument, "%q is the name of a token or certificate with a built-in role",
 			name).
 			WithState(fault.DuplicateObject).
@@ -113,9 +111,7 @@ func (s *State) checkUserName(name string) error {
 
 // keepingAdmin wraps the revocation of a token or certificate, so that it fails if no admin is left, unless force is
 // set.
-func keepingAdmin(
-	now time.Time, force bool, revoke func(auth.State) (auth.State, error),
-) func(auth.State) (auth.State, error) {
+func keepingAdmin(now time.Time, force bool, revoke trustChange) trustChange {
 	return func(t auth.State) (auth.State, error) {
 		next, err := revoke(t)
 		if err != nil || force {

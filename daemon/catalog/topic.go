@@ -15,7 +15,7 @@ import (
 
 // A topic is a table whose rows have offsets. Package topic assigns them, and keeps the bounds of the partitions in
 // positions. The rules here reject every other change that could give two records the same offset. See
-// docs/decisions/0230-topics.md.
+// docs/internals/streams.md.
 
 // Topic is the parsed form of wire.TopicOptions, with defaults.
 type Topic struct {
@@ -52,15 +52,14 @@ func ParseTopic(o wire.TopicOptions) (t Topic, err error) {
 		return n
 	}
 
-	t.Partitions = int32(number(
-		"topic_partitions", strconv.FormatInt(cmp.Or(o.Partitions, 1), 10), wire.MaxTopicPartitions,
-	))
+	partitions := strconv.FormatInt(cmp.Or(o.Partitions, 1), 10)
+	t.Partitions = int32(number("topic_partitions", partitions, wire.MaxTopicPartitions))
 	t.Retention = duration("topic_retention", o.Retention)
 	t.RetentionBytes = number("topic_retention_bytes", o.RetentionBytes, 1<<63-1)
 	t.TombstoneRetention = cmp.Or(duration("topic_tombstone_retention", o.TombstoneRetention), 24*time.Hour)
-	t.MaxBatchBytes = cmp.Or(
-		number("topic_max_batch_bytes", o.MaxBatchBytes, wire.MaxTopicBatchBytes), wire.MaxTopicBatchBytes,
-	)
+	maxBatchBytes := number("topic_max_batch_bytes", o.MaxBatchBytes, wire.MaxTopicBatchBytes)
+	t.MaxBatchBytes = cmp.Or(maxBatchBytes, wire.MaxTopicBatchBytes)
+
 	for policy := range strings.SplitSeq(cmp.Or(o.Cleanup, wire.CleanupDelete), ",") {
 		switch strings.TrimSpace(policy) {
 		case wire.CleanupDelete:
@@ -77,7 +76,7 @@ func ParseTopic(o wire.TopicOptions) (t Topic, err error) {
 
 // checkTopicOptions validates a table's topic options, and its other options if it is a topic.
 func checkTopicOptions(o wire.TableOptions) error {
-	switch by := PolicyOf(o); {
+	switch {
 	case o.Topic == wire.TopicOptions{}:
 		return nil
 	case o.Topic.Format == "":
@@ -94,12 +93,15 @@ func checkTopicOptions(o wire.TableOptions) error {
 	case len(o.PrimaryKey) > 0 || len(o.Checks) > 0:
 		return fault.Errorf(fault.InvalidArgument, "a raw topic cannot have constraints").
 			WithHint("to keep only the last record of each key: topic_cleanup = 'compact'")
-	case by != nil && (by.Delete != 0 || len(by.Vaults) > 0):
+	case removesRows(o):
 		return fault.Errorf(fault.InvalidArgument, "the storage policy of a topic cannot archive or delete rows").
 			WithHint("to delete old records, use the option topic_retention")
 	}
-	_, err := ParseTopic(o.Topic)
-	return cmp.Or(err, CheckTopicConfig(o.Topic.Config))
+
+	if _, err := ParseTopic(o.Topic); err != nil {
+		return err
+	}
+	return CheckTopicConfig(o.Topic.Config)
 }
 
 func mergeTopicOptions(old, changed wire.TopicOptions) wire.TopicOptions {
@@ -125,18 +127,20 @@ func withTopicLayout(c wire.CreateTable) (wire.CreateTable, error) {
 	if !c.Options.IsTopic() {
 		return c, nil
 	}
-	fields := wire.TopicFields()
-	isSame := func(a, b schema.Field) bool {
-		return a.Name == b.Name && a.Type != nil && schema.TypeText(a.Type) == schema.TypeText(b.Type) &&
-			a.Nullable == b.Nullable && !a.HasDefault()
-	}
-	sortBy := []string{fields[0].Name, fields[1].Name}
-	isSorted := len(c.SortBy) == 0 ||
-		slices.EqualFunc(c.SortBy, sortBy, func(a, b string) bool { return strings.Trim(a, `"`) == b })
 	if err := checkTopicOptions(c.Options); err != nil {
 		return c, err
 	}
-	if (len(c.Fields) > 0 && !slices.EqualFunc(c.Fields, fields, isSame)) || len(c.PartitionBy) > 0 || !isSorted {
+
+	fields := wire.TopicFields()
+	sortBy := []string{fields[0].Name, fields[1].Name}
+	isSameField := func(a, b schema.Field) bool {
+		isSameType := a.Type != nil && schema.TypeText(a.Type) == schema.TypeText(b.Type)
+		return a.Name == b.Name && isSameType && a.Nullable == b.Nullable && !a.HasDefault()
+	}
+	isSameName := func(a, b string) bool { return strings.Trim(a, `"`) == b }
+	hasOtherFields := len(c.Fields) > 0 && !slices.EqualFunc(c.Fields, fields, isSameField)
+	hasOtherSortKey := len(c.SortBy) > 0 && !slices.EqualFunc(c.SortBy, sortBy, isSameName)
+	if hasOtherFields || hasOtherSortKey || len(c.PartitionBy) > 0 {
 		return c, fault.Errorf(fault.InvalidArgument,
 			"a raw topic has fixed columns and a fixed sort key, and no partition expressions").
 			WithHint("CREATE TABLE %s WITH (topic = 'raw')", c.Name)

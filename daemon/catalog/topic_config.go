@@ -66,7 +66,8 @@ func CheckTopicConfig(text string) error {
 		if c.isInteger {
 			_, err = strconv.ParseInt(all[name], 10, 64)
 		}
-		if err != nil || !(c.min <= n && n <= c.max) || len(all[name]) > maxValueBytes {
+		isInRange := c.min <= n && n <= c.max // false for NaN
+		if err != nil || !isInRange || len(all[name]) > maxValueBytes {
 			return fault.Errorf(fault.InvalidArgument, "%s is %.40q; want a number from %.0f to %.10g",
 				name, all[name], c.min, c.max)
 		}

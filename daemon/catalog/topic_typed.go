@@ -40,7 +40,8 @@ func (t *table) inheritTopic(old *table) error {
 	if t.options.Topic.Partitions < old.options.Topic.Partitions {
 		return errFewerPartitions(old)
 	}
-	if r := old.rules; old.options.IsTopic() && r != nil && len(r.Tags)+len(r.Policies) > 0 {
+	isProtected := old.rules != nil && len(old.rules.Tags)+len(old.rules.Policies) > 0
+	if old.options.IsTopic() && isProtected {
 		return fault.Errorf(fault.InvalidArgument,
 			"topic %q cannot be given a format, because its tags and policies would not protect the new columns",
 			t.name).

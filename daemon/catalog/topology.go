@@ -9,7 +9,7 @@ import (
 )
 
 // Topology is the cluster's physical layout: nodes have disks, placement groups are lists of disks, stripes belong to
-// placement groups, and a stripe's shards are segments or parity. See docs/decisions/0100-cluster.md.
+// placement groups, and a stripe's shards are segments or parity. See docs/internals/cluster.md.
 type Topology struct {
 	nodes      collections.Map[string, *Node]
 	disks      collections.Map[string, *Disk]
@@ -137,7 +137,8 @@ type Group struct {
 // Slot is one shard position in a placement group, with the disk that holds the shards at this position.
 type Slot struct {
 	Disk string `json:"disk"` // holds the slot's shards
-	// the old disk while the slot moves, which keeps its shards until all have moved
+
+	// From is the old disk while the slot moves. It keeps its shards until all have moved.
 	From string `json:"from,omitempty"`
 }
 
@@ -158,7 +159,8 @@ type Stripe struct {
 type Shard struct {
 	Segment SegmentID `json:"segment,omitempty"` // 0: parity
 	Bytes   int64     `json:"bytes"`
-	// xxh3-128 of the file in hexadecimal, computed by the node that wrote it to its disk
+
+	// Hash is the xxh3-128 of the file in hexadecimal, computed by the node that wrote it to its disk.
 	Hash string `json:"hash"`
 }
 
@@ -181,7 +183,7 @@ func (s *Stripe) used(scheme tiering.Scheme) Slots {
 	if scheme.Copies() {
 		return slotBit(scheme.Width()) - 1
 	}
-	return slotBit(len(s.Data)) - 1 | (slotBit(scheme.Parity)-1)<<scheme.Data
+	return (slotBit(len(s.Data)) - 1) | ((slotBit(scheme.Parity) - 1) << scheme.Data)
 }
 
 // Shard returns the stripe's shard at a position (slot) in a placement group with this scheme. ok is false if the
@@ -249,6 +251,7 @@ type group struct {
 	load groupLoad
 }
 
+// groupLoad has the totals of a placement group's stripes. Its JSON is part of the disk format.
 type groupLoad struct {
 	Stripes int   `json:"stripes"`
 	Missing []int `json:"missing"` // number of missing shards, by slot

@@ -11,7 +11,7 @@ import (
 // entries that it changes.
 //
 // A Tree is safe for concurrent use. Two reads of an entry may return different pointers. See
-// docs/decisions/0193-segment-trees.md.
+// docs/internals/catalog.md.
 type Tree treeNode
 
 type treeNode = btree.Node[*Segment, summary]

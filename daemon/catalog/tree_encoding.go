@@ -33,11 +33,12 @@ func codeTree(c *manifest.Codec, o order, tree **Tree) {
 func (order) CodeEntry(c *manifest.Codec, entry **Segment) {
 	s := manifest.Pointer(c, entry)
 	s.codeKey(c)
-	for _, n := range []*int64{
-		&s.Rows, &s.Bytes, &s.Sizes.Bounds.Parquet, &s.Sizes.Bounds.Arrow, &s.Sizes.Text.CSV, &s.Sizes.Text.JSON,
-	} {
-		manifest.Int(c, n)
-	}
+	manifest.Int(c, &s.Rows)
+	manifest.Int(c, &s.Bytes)
+	manifest.Int(c, &s.Sizes.Bounds.Parquet)
+	manifest.Int(c, &s.Sizes.Bounds.Arrow)
+	manifest.Int(c, &s.Sizes.Text.CSV)
+	manifest.Int(c, &s.Sizes.Text.JSON)
 	manifest.Int(c, &s.SchemaID)
 	manifest.Int(c, &s.Level)
 	manifest.Int(c, &s.Removed)

@@ -114,7 +114,8 @@ func (t *Totals) add(first *Segment, next Totals) {
 	t.Fresh += next.Fresh
 	t.Final += next.Final
 	t.Smallest = min(t.Smallest, next.Smallest)
-	t.partitions += next.partitions - btoi(t.last != nil && slices.Equal(t.last.Partition, first.Partition))
+	continuesPartition := t.last != nil && slices.Equal(t.last.Partition, first.Partition)
+	t.partitions += next.partitions - btoi(continuesPartition)
 	t.last = next.last
 	t.changed = max(t.changed, next.changed)
 	t.revised += next.revised

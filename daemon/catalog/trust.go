@@ -87,8 +87,11 @@ func (c *SetS3Root) apply(s *State) (Result, error) {
 	return s.changeTrust(func(t auth.State) (auth.State, error) { return t.WithS3Root(c.Root) })
 }
 
+// trustChange returns the cluster's tokens, certificates and keys after a change.
+type trustChange func(auth.State) (auth.State, error)
+
 // changeTrust applies a change to tokens, certificates or keys, and removes entries that expired long ago.
-func (s *State) changeTrust(change func(auth.State) (auth.State, error)) (Result, error) {
+func (s *State) changeTrust(change trustChange) (Result, error) {
 	if s.trust.Cluster == "" {
 		return Result{}, fault.Errorf(fault.Unavailable, "the cluster has no certificate authority yet").
 			WithHint("wait until the node has caught up; on a single node that was never part of a cluster: " +

@@ -1,24 +1,3 @@
-// Package catalog is the metadata that all nodes of a cluster agree on: tables, versions, segments, stripes, nodes,
-// disks and access rights.
-//
-// [State] is an immutable value, and [State.Apply] returns the next state for a [Command]. Apply is a pure function
-// without clock or randomness, whose only I/O is to read the state's immutable manifests, so every node computes the
-// same state. For example, a [CommitSegments] with two segments adds a table version in which both are live; a retry of
-// the same transaction returns the first result and changes nothing.
-//
-// Each kind of command is a type that implements [Change]. The state's parts are [Topology], [TableStore], [Namespace],
-// [Vaults] and [Epochs]. [Restore] rebuilds a lost catalog from segment files.
-//
-// Terms:
-//
-//   - A table has versions, numbered from 1. A version is a set of segments, and a [Snapshot] is a
-//     table at one version.
-//   - A [Stripe] protects segments with copies or parity. Its files are shards; each lies in one
-//     slot of a placement [Group], on the disk of that slot.
-//   - An [Epoch] is one run of one node. It allocates segment ids, and files of a closed epoch
-//     cannot be committed.
-//
-// The package does not store or replicate anything: see the package replica.
 package catalog
 
 import (
@@ -77,7 +56,8 @@ type Segment struct {
 	Partition []schema.PartitionValue `json:"partition,omitempty"` // one for each partition expression of the table
 	Rows      int64                   `json:"rows"`
 	Bytes     int64                   `json:"bytes"`
-	// xxh3-128 of the file in hexadecimal, computed by the node that wrote it to its disk
+
+	// Hash is the xxh3-128 of the file in hexadecimal, computed by the node that wrote it to its disk.
 	Hash     string      `json:"hash"`
 	Level    int         `json:"level"`
 	Zones    index.Zones `json:"zones,omitempty"` // a missing zone map is unknown

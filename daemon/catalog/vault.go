@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -42,7 +41,8 @@ type Vault struct {
 
 	Encrypted bool      `json:"encrypted,omitempty"`
 	Added     time.Time `json:"added"`
-	// stored in the vault itself, to detect a different vault at the same location; "": unknown
+
+	// ID is also stored in the vault itself, to detect a different vault at the same location. It is "" if unknown.
 	ID      string `json:"id,omitempty"`
 	Removed bool   `json:"removed,omitempty"` // only old versions and dropped tables may name it
 }
@@ -64,8 +64,12 @@ func (c *AddVault) apply(s *State) (Result, error) {
 	if err := CheckText("vault location", v.Place, maxKeyBytes); err != nil {
 		return Result{}, err
 	}
+
 	old, exists := s.Vaults.byName.Get(v.Name)
-	isSame := exists && ((v.ID != "" && old.ID == v.ID) || (v.ID == "" && old.Place == v.Place))
+	matchesByID := v.ID != "" && old.ID == v.ID
+	matchesByPlace := v.ID == "" && old.Place == v.Place
+	isSame := exists && (matchesByID || matchesByPlace)
+	restoresKey := old.Encrypted && old.Key == "" && v.Key != ""
 	switch {
 	case !exists || (isSame && old.Removed):
 	case old.Removed:
@@ -78,7 +82,7 @@ func (c *AddVault) apply(s *State) (Result, error) {
 	case !isSame:
 		return Result{}, fault.Errorf(fault.Conflict, "a different vault named %q exists at %s", old.Name, old.Place).
 			WithHint("choose another name; tarn vault list")
-	case old.Place == v.Place && (!old.Encrypted || old.Key != "" || v.Key == ""):
+	case old.Place == v.Place && !restoresKey:
 		return Result{}, fault.Errorf(fault.Conflict, "vault %q already exists at %s", old.Name, old.Place).
 			WithHint("tarn vault list")
 	}
@@ -88,7 +92,8 @@ func (c *AddVault) apply(s *State) (Result, error) {
 				WithHint("use its name; or another disk, directory or bucket")
 		}
 	}
-	if exists && v.Key == "" && isSame { // it has moved
+
+	if isSame && v.Key == "" { // it has moved
 		v.Key = old.Key
 		v.Encrypted = old.Encrypted
 	}
@@ -167,31 +172,35 @@ func (vs *Vaults) Wanted() map[SegmentID]time.Time {
 }
 
 // check rejects the removal of a vault that a schedule or a storage policy names, or that has archived rows.
-func (c *RemoveVault) check(s *State) (err error) {
+func (c *RemoveVault) check(s *State) error {
 	if s.Vaults.scheduleOf(c.Name) >= 0 {
 		return fault.Errorf(fault.Conflict, "vault %q has a schedule", c.Name).
 			WithHint("tarn backup schedule remove %s", c.Name)
 	}
-	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
+
+	for _, t := range s.TableStore.tables.Scan {
 		if by := PolicyOf(t.newest.Options); by != nil && slices.Contains(by.Vaults, c.Name) {
-			err = fault.Errorf(fault.Conflict, "the storage policy of table %q names vault %q",
+			return fault.Errorf(fault.Conflict, "the storage policy of table %q names vault %q",
 				wire.BucketParent(t.name), c.Name).
 				WithHint("give it another policy first: tarn tier set %s POLICY; or tarn tier set %[1]s auto",
 					wire.BucketParent(t.name))
-			return false
 		}
-		err = cmp.Or(s.checkVaultIsNotHeld(t, c.Name), s.Vaults.checkRowsIn(t, c.Name))
-		return err == nil
-	})
-	s.TableStore.dropped.Scan(func(_ TableID, d *droppedTable) bool {
-		if err == nil && s.Vaults.checkRowsIn(d.table, c.Name) != nil {
-			err = fault.Errorf(fault.Conflict, "table %q was dropped and has rows in vault %q; it is kept until %s",
+		if err := s.checkVaultIsNotHeld(t, c.Name); err != nil {
+			return err
+		}
+		if err := s.Vaults.checkRowsIn(t, c.Name); err != nil {
+			return err
+		}
+	}
+
+	for _, d := range s.TableStore.dropped.Scan {
+		if s.Vaults.checkRowsIn(d.table, c.Name) != nil {
+			return fault.Errorf(fault.Conflict, "table %q was dropped and has rows in vault %q; it is kept until %s",
 				d.name, c.Name, d.until().Format(time.DateTime)).
 				WithHint("remove the vault after that")
 		}
-		return err == nil
-	})
-	return err
+	}
+	return nil
 }
 
 // refersTo returns a table, dropped or not, with a version that references a vault, or "".

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -30,11 +29,11 @@ func (c *CreateView) apply(s *State) (Result, error) {
 	if exists && c.IfNotExists {
 		return Result{Duplicate: true}, nil
 	}
-	err := s.Namespace.checkFree(c.Name)
 	if exists && c.Replace {
-		err = s.checkManages(c.Name)
-	}
-	if err != nil {
+		if err := s.checkManages(c.Name); err != nil {
+			return Result{}, err
+		}
+	} else if err := s.Namespace.checkFree(c.Name); err != nil {
 		return Result{}, err
 	}
 
@@ -47,9 +46,13 @@ func (c *CreateView) apply(s *State) (Result, error) {
 		Created:      s.time,
 		By:           audit.Names(s.by),
 	}
-	if err := cmp.Or(s.Namespace.checkCycle(v, ""), checkPermanent(v)); err != nil {
+	if err := s.Namespace.checkCycle(v, ""); err != nil {
 		return Result{}, err
 	}
+	if err := checkPermanent(v); err != nil {
+		return Result{}, err
+	}
+
 	if exists {
 		v.ID = old.ID
 		v.Comment = old.Comment

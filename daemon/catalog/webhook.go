@@ -68,9 +68,11 @@ func (c *CreateWebhook) apply(s *State) (Result, error) {
 func (s *State) moveWebhook(t *table, webhook string, offset int64) error {
 	old, _ := t.positions.Get(WebhookPrefix + webhook)
 	move := MovePosition{Name: WebhookPrefix + webhook, From: old.Value, To: strconv.FormatInt(offset, 10)}
-	err := move.applyTo(s, t)
+	if err := move.applyTo(s, t); err != nil {
+		return err
+	}
 	s.TableStore.set(t)
-	return err
+	return nil
 }
 
 // SkipWebhook discards the undelivered changes of a webhook before an offset.

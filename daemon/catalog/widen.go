@@ -29,8 +29,9 @@ func (t *table) widenColumn(next *schema.Schema, w wire.Widen) (string, error) {
 		return "", invalid(err)
 	}
 	f := &next.Fields[i]
-	if w.Exact && slices.Contains(t.options.Noncanonical, f.Name) &&
-		schema.BecomesText(f.Type, to, func(arrow.DataType) bool { return true }) {
+	anyType := func(arrow.DataType) bool { return true }
+	isNoncanonical := slices.Contains(t.options.Noncanonical, f.Name)
+	if w.Exact && isNoncanonical && schema.BecomesText(f.Type, to, anyType) {
 		return "", fault.Errorf(fault.SchemaMismatch, "table %q: column %q is not converted to text automatically, "+
 			"because a loaded file had integers such as 17850.0, which would become 17850", t.name, f.Name).
 			WithHint("to convert it anyway: tarn table alter %s widen %s %q", t.name, f.Name, schema.TypeText(to))
@@ -91,10 +92,15 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) 
 // other values.
 func (t *table) changesPartitions(f schema.Field, to arrow.DataType) bool {
 	return slices.ContainsFunc(t.partition, func(p schema.Transform) bool {
+		if p.FieldID != f.ID {
+			return false
+		}
 		from := p.Path.TypeIn(f.Type)
 		next := p.Path.TypeIn(to)
-		return p.FieldID == f.ID &&
-			(from == nil || next == nil || (!arrow.TypeEqual(from, next) && !schema.Widens(from, next)))
+		if from == nil || next == nil {
+			return true
+		}
+		return !arrow.TypeEqual(from, next) && !schema.Widens(from, next)
 	})
 }
 

@@ -27,10 +27,13 @@ func (t *Snapshot) Whole() *Snapshot { return cmp.Or(t.whole, t) }
 // nil. first may be from another version; nil is the start of the table. holds is a monotonic predicate (see Where), or
 // nil.
 func (t *Snapshot) Window(first *Segment, holds func(Totals) bool) (window *Snapshot, next *Segment) {
+	matches := func(sum Totals) bool {
+		reachesFirst := first == nil || compareSegments(sum.last, first) >= 0
+		return reachesFirst && (holds == nil || holds(sum))
+	}
+
 	var segments []*Segment
-	for seg := range t.Where(func(sum Totals) bool {
-		return (first == nil || compareSegments(sum.last, first) >= 0) && (holds == nil || holds(sum))
-	}) {
+	for seg := range t.Where(matches) {
 		if len(segments) == WindowSize {
 			return t.Subset(segments), seg
 		}
@@ -45,7 +48,8 @@ func (t *Snapshot) Windows(yield func(*Snapshot) bool) {
 		yield(t)
 		return
 	}
-	for window, next := t.Window(nil, nil); yield(window) && next != nil; {
+	window, next := t.Window(nil, nil)
+	for yield(window) && next != nil {
 		window, next = t.Window(next, nil)
 	}
 }
