@@ -14,14 +14,14 @@ import (
 // there move to the main queue. A scan of a table larger than the cache therefore displaces only a tenth of it. A hit
 // moves nothing and takes no exclusive lock.
 type Cache struct {
-	most         int64        // capacity in bytes
+	capacity     int64        // capacity in bytes
 	lent         atomic.Int64 // capacity lent to queries, see Lend
 	shards       [cacheShards]cacheShard
 	hits, misses atomic.Int64
 
 	mu         sync.Mutex // guards the fields below; locked before a shard
-	small      fifo[*kept]
-	main       fifo[*kept]
+	small      fifo[*cacheEntry]
+	main       fifo[*cacheEntry]
 	held       int64 // bytes in both queues
 	smallBytes int64
 	ghosts     map[partKey]struct{} // keys recently evicted from the small queue; reinserted keys enter the main queue
@@ -29,37 +29,37 @@ type Cache struct {
 }
 
 const (
-	cacheShards  = 32
-	smallShare   = 10  // percent of the cache
-	largestShare = 25  // percent of the cache that one part may take
-	keptShare    = 25  // percent of the cache that is never lent
-	keptOverhead = 160 // overhead in bytes for each part
-	maxUses      = 3   // limit of the use counter: rounds that a part may stay in the main queue
+	cacheShards   = 32
+	smallShare    = 10  // percent of the cache
+	largestShare  = 25  // percent of the cache that one part may take
+	reservedShare = 25  // percent of the cache that is never lent
+	entryOverhead = 160 // overhead in bytes for each part
+	maxUses       = 3   // limit of the use counter: rounds that a part may stay in the main queue
 )
 
 // partKey identifies a cached page or index by its segment number and file offset.
 type partKey struct{ segment, off uint64 }
 
-// kept is a cache entry: one segment page or index, with its size and hit count.
-type kept struct {
-	key   partKey
-	value any // []byte, or a pointer to a page or an index
-	bytes int64
-	uses  atomic.Int32
-	old   bool // in the main queue
+// cacheEntry is a cache entry: one segment page or index, with its size and hit count.
+type cacheEntry struct {
+	key    partKey
+	value  any // []byte, or a pointer to a page or an index
+	bytes  int64
+	uses   atomic.Int32
+	inMain bool // in the main queue
 }
 
 // cacheShard is one part of the cache's hash map. Its lock guards parts.
 type cacheShard struct {
 	sync.RWMutex
-	parts map[partKey]*kept
+	parts map[partKey]*cacheEntry
 }
 
 // NewCache returns a cache with a capacity of limit bytes.
 func NewCache(limit int64) *Cache {
-	c := &Cache{most: limit, ghosts: map[partKey]struct{}{}}
+	c := &Cache{capacity: limit, ghosts: map[partKey]struct{}{}}
 	for i := range c.shards {
-		c.shards[i].parts = map[partKey]*kept{}
+		c.shards[i].parts = map[partKey]*cacheEntry{}
 	}
 	return c
 }
@@ -76,7 +76,7 @@ func (c *Cache) Lend(bytes int64) {
 }
 
 // limit returns the cache's current capacity in bytes, excluding the memory lent to queries.
-func (c *Cache) limit() int64 { return max(c.most-c.lent.Load(), c.most*keptShare/100) }
+func (c *Cache) limit() int64 { return max(c.capacity-c.lent.Load(), c.capacity*reservedShare/100) }
 
 // Open opens a segment file like the package-level Open, but the reader keeps pages and indexes in this cache. The
 // segment number is part of the cache key and must be unique.
@@ -121,9 +121,9 @@ func (c *Cache) Drop(segment uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	stays := func(k *kept) bool {
-		if k.key.segment == segment {
-			c.forget(k)
+	stays := func(e *cacheEntry) bool {
+		if e.key.segment == segment {
+			c.remove(e)
 			return false
 		}
 		return true
@@ -140,39 +140,39 @@ func (c *Cache) shard(key partKey) *cacheShard {
 func (c *Cache) get(key partKey) any {
 	s := c.shard(key)
 	s.RLock()
-	k := s.parts[key]
+	e := s.parts[key]
 	s.RUnlock()
-	if k == nil {
+	if e == nil {
 		c.misses.Add(1)
 		return nil
 	}
 	c.hits.Add(1)
-	if n := k.uses.Load(); n < maxUses {
-		k.uses.Store(n + 1) // concurrent increments may be lost
+	if n := e.uses.Load(); n < maxUses {
+		e.uses.Store(n + 1) // concurrent increments may be lost
 	}
-	return k.value
+	return e.value
 }
 
 func (c *Cache) put(key partKey, value any, bytes int64) {
-	k := &kept{key: key, value: value, bytes: bytes + keptOverhead}
-	if k.bytes > c.most*largestShare/100 {
+	e := &cacheEntry{key: key, value: value, bytes: bytes + entryOverhead}
+	if e.bytes > c.capacity*largestShare/100 {
 		return
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.enter(k) {
+	if !c.insert(e) {
 		return // another goroutine has stored it
 	}
 
-	c.held += k.bytes
-	_, k.old = c.ghosts[key]
-	if k.old {
+	c.held += e.bytes
+	_, e.inMain = c.ghosts[key]
+	if e.inMain {
 		delete(c.ghosts, key)
-		c.main.push(k)
+		c.main.push(e)
 	} else {
-		c.small.push(k)
-		c.smallBytes += k.bytes
+		c.small.push(e)
+		c.smallBytes += e.bytes
 	}
 
 	c.shrink()
@@ -184,15 +184,15 @@ func (c *Cache) grow(key partKey, value any, bytes int64) {
 	defer c.mu.Unlock()
 	s := c.shard(key)
 	s.RLock()
-	k := s.parts[key]
+	e := s.parts[key]
 	s.RUnlock()
-	if k == nil || k.value != value {
+	if e == nil || e.value != value {
 		return
 	}
 
-	k.bytes += bytes
+	e.bytes += bytes
 	c.held += bytes
-	if !k.old {
+	if !e.inMain {
 		c.smallBytes += bytes
 	}
 	c.shrink()
@@ -202,66 +202,66 @@ func (c *Cache) grow(key partKey, value any, bytes int64) {
 func (c *Cache) shrink() {
 	for limit := c.limit(); c.held > limit; {
 		if c.smallBytes > limit*smallShare/100 || c.main.len() == 0 {
-			c.leaveSmall()
+			c.evictFromSmall()
 		} else {
-			c.leaveMain()
+			c.evictFromMain()
 		}
 	}
 }
 
-// enter inserts cache entry k into the cache's sharded hash map. It returns false if the key already exists.
-func (c *Cache) enter(k *kept) bool {
-	s := c.shard(k.key)
+// insert inserts cache entry e into the cache's sharded hash map. It returns false if the key already exists.
+func (c *Cache) insert(e *cacheEntry) bool {
+	s := c.shard(e.key)
 	s.Lock()
 	defer s.Unlock()
-	if s.parts[k.key] != nil {
+	if s.parts[e.key] != nil {
 		return false
 	}
-	s.parts[k.key] = k
+	s.parts[e.key] = e
 	return true
 }
 
-// forget removes cache entry k from the sharded hash map and subtracts its size. The entry stays in its eviction queue.
-func (c *Cache) forget(k *kept) {
-	s := c.shard(k.key)
+// remove removes cache entry e from the sharded hash map and subtracts its size. The entry stays in its eviction queue.
+func (c *Cache) remove(e *cacheEntry) {
+	s := c.shard(e.key)
 	s.Lock()
-	delete(s.parts, k.key)
+	delete(s.parts, e.key)
 	s.Unlock()
-	c.held -= k.bytes
-	if !k.old {
-		c.smallBytes -= k.bytes
+	c.held -= e.bytes
+	if !e.inMain {
+		c.smallBytes -= e.bytes
 	}
 }
 
-// leaveSmall pops the oldest entry from S3-FIFO's small queue. The entry moves to the main queue if it had a hit;
+// evictFromSmall pops the oldest entry from S3-FIFO's small queue. The entry moves to the main queue if it had a hit;
 // otherwise it is evicted.
-func (c *Cache) leaveSmall() {
-	k := c.small.pop()
-	if k.uses.Load() > 0 {
-		c.smallBytes -= k.bytes
-		k.old = true
-		k.uses.Store(0)
-		c.main.push(k)
+func (c *Cache) evictFromSmall() {
+	e := c.small.pop()
+	if e.uses.Load() > 0 {
+		c.smallBytes -= e.bytes
+		e.inMain = true
+		e.uses.Store(0)
+		c.main.push(e)
 		return
 	}
-	c.forget(k)
-	c.ghosts[k.key] = struct{}{}
-	c.ghostOrder.push(k.key)
+	c.remove(e)
+	c.ghosts[e.key] = struct{}{}
+	c.ghostOrder.push(e.key)
 	for c.ghostOrder.len() > c.small.len()+c.main.len() {
 		delete(c.ghosts, c.ghostOrder.pop())
 	}
 }
 
-// leaveMain pops the oldest entry from S3-FIFO's main queue. The entry is requeued once per hit; otherwise it is
+// evictFromMain pops the oldest entry from S3-FIFO's main queue. The entry is requeued once per hit; otherwise it is
 // evicted.
-func (c *Cache) leaveMain() {
-	k := c.main.pop()
-	if n := k.uses.Load(); n > 0 {
-		k.uses.Store(n - 1)
-		c.main.push(k)
+func (c *Cache) evictFromMain() {
+	e := c.main.pop()
+	if n := e.uses.Load(); n > 0 {
+		e.uses.Store(n - 1)
+		c.main.push(e)
 		return
 	}
-	c.forget(k)
+	c.remove(e)
 }
 
 // cachedSegment gives access to one segment's cached pages and indexes. The zero value caches nothing.

@@ -24,7 +24,7 @@ func checkBooks(t *testing.T, c *Cache) {
 		for key, k := range c.shards[i].parts {
 			parts++
 			held += k.bytes
-			if !k.old {
+			if !k.inMain {
 				small += k.bytes
 			}
 			if key != k.key || c.shard(key) != &c.shards[i] {
@@ -45,7 +45,7 @@ func checkBooks(t *testing.T, c *Cache) {
 // the size of the cache.
 func TestCacheKeepsWhatIsUsed(t *testing.T) {
 	const size = 1000
-	c := NewCache(100 * (size + keptOverhead))
+	c := NewCache(100 * (size + entryOverhead))
 	ask := func(segment, off uint64) (hit bool) {
 		s := cachedSegment{c, segment}
 		hit = s.bytes(off) != nil
@@ -85,7 +85,7 @@ func TestCacheRefusesWhatIsTooLarge(t *testing.T) {
 func TestCacheLends(t *testing.T) {
 	const parts = 100
 	const size = 1000
-	c := NewCache(parts * (size + keptOverhead))
+	c := NewCache(parts * (size + entryOverhead))
 	fill := func(segment uint64) {
 		for off := range uint64(parts) {
 			cachedSegment{c, segment}.put(off, make([]byte, size), size)
@@ -94,11 +94,11 @@ func TestCacheLends(t *testing.T) {
 	for i, test := range []struct{ lent, most int64 }{
 		{0, 100}, {40, 60}, {30, 30}, {1000, 25}, {-1000, 30}, {-70, 100},
 	} {
-		c.Lend(test.lent * (size + keptOverhead))
+		c.Lend(test.lent * (size + entryOverhead))
 		checkBooks(t, c)
 		fill(uint64(i))
 		checkBooks(t, c)
-		if got := c.Stats().Bytes / (size + keptOverhead); got != test.most {
+		if got := c.Stats().Bytes / (size + entryOverhead); got != test.most {
 			t.Errorf("step %d, lent %d more: %d parts are held; want %d", i, test.lent, got, test.most)
 		}
 	}

@@ -13,21 +13,21 @@ import (
 // Column is one column of one block, as a scan reads it: the page checksum is verified, and values are decoded only on
 // demand. After Open it is safe for concurrent use.
 type Column struct {
-	opened
-	typ   arrow.DataType
-	r     *Reader
-	at    pageAt
-	bytes []byte
-	kept  *keptPage // nil: there is no cache
+	parsedPage
+	typ    arrow.DataType
+	r      *Reader
+	at     pageRef
+	bytes  []byte
+	cached *cachedPage // nil: there is no cache
 
 	isLookup bool // it was opened for a few rows
 
 	shared *codec.SharedTexts // the column's dictionary, if the page needs it
 }
 
-// opened is a column page's parsed structure, as set by Column.Open: its validity bitmap and a searchable view of its
-// encoded values.
-type opened struct {
+// parsedPage is a column page's parsed structure, as set by Column.Open: its validity bitmap and a searchable view of
+// its encoded values.
+type parsedPage struct {
 	valid []byte // bitmap; nil: no nulls
 	nulls int
 
@@ -36,10 +36,10 @@ type opened struct {
 	text   *codec.Text   // strings and bytes
 }
 
-// keptPage is a cached page: its bytes and, if that needs little extra memory or the page is hot, its parsed structure.
-type keptPage struct {
+// cachedPage holds a page's bytes and, if that needs little extra memory or the page is hot, its parsed structure.
+type cachedPage struct {
 	bytes   []byte
-	opened  atomic.Pointer[opened]
+	parsed  atomic.Pointer[parsedPage]
 	array   atomic.Pointer[arrow.Array] // the values of a hot page whose type has no view
 	lookups atomic.Int32                // number of lookups that had to parse or decode the page
 }
@@ -54,7 +54,7 @@ const (
 
 // isHot reports whether a lookup should cache a decoded form of the page with the given size.
 func (c *Column) isHot(bytes int64) bool {
-	return c.isLookup && c.kept != nil && bytes <= maxHotBytes && c.kept.lookups.Load() >= hotLookups
+	return c.isLookup && c.cached != nil && bytes <= maxHotBytes && c.cached.lookups.Load() >= hotLookups
 }
 
 // Rows returns the number of rows.
@@ -72,19 +72,19 @@ func (c *Column) Validity() (bitmap []byte, nulls int) { return c.valid, c.nulls
 // concurrent use.
 func (c *Column) Open() error {
 	c.isLookup = false
-	return c.openAnd((*codec.Text).Check)
+	return c.openAndCheck((*codec.Text).Check)
 }
 
 // OpenFor is like Open, but only for reading the given rows: other rows are not
 // verified, and the column must not be searched.
 func (c *Column) OpenFor(rows []int32) error {
 	c.isLookup = len(rows) > 0 && len(rows) <= maxLookupRows
-	return c.openAnd(func(t *codec.Text) error { return t.CheckRows(rows) })
+	return c.openAndCheck(func(t *codec.Text) error { return t.CheckRows(rows) })
 }
 
-// openAnd parses the page and, if it holds strings, verifies them with check.
-func (c *Column) openAnd(check func(*codec.Text) error) error {
-	if err := c.look(); err != nil {
+// openAndCheck parses the page and, if it holds strings, verifies them with check.
+func (c *Column) openAndCheck(check func(*codec.Text) error) error {
+	if err := c.parseOnce(); err != nil {
 		return err
 	}
 	if c.text == nil {
@@ -96,30 +96,30 @@ func (c *Column) openAnd(check func(*codec.Text) error) error {
 	return nil
 }
 
-// look parses the column's page into c.opened, or reuses the parsed structure from the cache.
-func (c *Column) look() error {
+// parseOnce parses the column's page into c.parsedPage, or reuses the parsed structure from the cache.
+func (c *Column) parseOnce() error {
 	if c.IsFramed() {
 		return nil
 	}
-	if c.kept != nil {
-		if known := c.kept.opened.Load(); known != nil {
+	if c.cached != nil {
+		if known := c.cached.parsed.Load(); known != nil {
 			// A partial view can read single rows, but a scan cannot search it.
 			isPartial := known.text != nil && known.text.IsPartial()
 			if c.isLookup || !isPartial {
-				c.opened = *known
+				c.parsedPage = *known
 				return nil
 			}
 		}
-		if c.isLookup && c.kept.lookups.Load() < hotLookups {
-			c.kept.lookups.Add(1)
+		if c.isLookup && c.cached.lookups.Load() < hotLookups {
+			c.cached.lookups.Add(1)
 		}
 	}
 
-	used, spent, err := c.view(c.bytes, c.r.budget)
+	used, spent, err := c.parsePage(c.bytes, c.r.budget)
 	if err != nil {
 		return c.r.corruptPage(c.at, "%w", err)
 	}
-	if !c.lazy() {
+	if !c.hasView() {
 		return nil // the page is verified when it is decoded
 	}
 
@@ -127,31 +127,31 @@ func (c *Column) look() error {
 		return err
 	}
 
-	c.keep(spent)
+	c.cacheParsed(spent)
 	return nil
 }
 
-// A page's parsed structure is cached if it takes at most openedSpare bytes more than the page itself. Its accounted
-// size is its buffers plus openedOverhead.
+// A page's parsed structure is cached if it takes at most parsedSpare bytes more than the page itself. Its accounted
+// size is its buffers plus parsedOverhead.
 const (
-	openedSpare    = 16 << 10
-	openedOverhead = 1 << 10
+	parsedSpare    = 16 << 10
+	parsedOverhead = 1 << 10
 )
 
-// keep stores a page's parsed structure, which took spent bytes, in the page's cache entry, so that later readers skip
-// parsing.
-func (c *Column) keep(spent int64) {
-	if c.kept == nil {
+// cacheParsed stores a page's parsed structure, which took spent bytes, in the page's cache entry, so that later
+// readers skip parsing.
+func (c *Column) cacheParsed(spent int64) {
+	if c.cached == nil {
 		return
 	}
-	isSmall := spent <= int64(len(c.bytes))+openedSpare
+	isSmall := spent <= int64(len(c.bytes))+parsedSpare
 	if !isSmall && !c.isHot(spent) {
 		return
 	}
 
-	known := c.opened
-	if c.kept.opened.CompareAndSwap(nil, &known) {
-		c.r.cache.grow(c.at.off, c.kept, spent+openedOverhead)
+	known := c.parsedPage
+	if c.cached.parsed.CompareAndSwap(nil, &known) {
+		c.r.cache.grow(c.at.off, c.cached, spent+parsedOverhead)
 	}
 }
 
@@ -174,7 +174,7 @@ func (c *Column) Array(mem memory.Allocator) (arrow.Array, error) {
 	if !c.isHot(0) {
 		return c.r.decodeChecked(mem, c.at, c.shared, c.bytes)
 	}
-	if known := c.kept.array.Load(); known != nil {
+	if known := c.cached.array.Load(); known != nil {
 		(*known).Retain()
 		return *known, nil
 	}
@@ -185,8 +185,8 @@ func (c *Column) Array(mem memory.Allocator) (arrow.Array, error) {
 	}
 	if size := int64(a.Data().SizeInBytes()); c.isHot(size) {
 		a.Retain() // for the cache, before other readers can release it
-		if c.kept.array.CompareAndSwap(nil, &a) {
-			c.r.cache.grow(c.at.off, c.kept, size+openedOverhead)
+		if c.cached.array.CompareAndSwap(nil, &a) {
+			c.r.cache.grow(c.at.off, c.cached, size+parsedOverhead)
 		}
 	}
 	return a, nil
@@ -226,27 +226,27 @@ func (r *Reader) ReadInto(ctx context.Context, columns []*Column, block int, fie
 // readInto fetches a block's pages into the caller's columns like ReadInto, but does not load the shared column
 // dictionaries.
 func (r *Reader) readInto(ctx context.Context, columns []*Column, block int, fieldIDs []int32) error {
-	if err := r.loadAll(ctx, block, fieldIDs); err != nil {
+	if err := r.ensureMetas(ctx, block, fieldIDs); err != nil {
 		return err
 	}
 
 	var missing []int
 	for i, id := range fieldIDs {
 		place, _ := r.columns.find(id)
-		r.setColumn(columns[i], pageAt{place, block, r.metas[place].Load().pages[block]})
-		if columns[i].kept == nil && !columns[i].IsFramed() {
+		r.setColumn(columns[i], pageRef{place, block, r.metas[place].Load().pages[block]})
+		if columns[i].cached == nil && !columns[i].IsFramed() {
 			missing = append(missing, i)
 		}
 	}
 	if len(missing) == 0 {
 		return nil
 	}
-	return r.fill(ctx, columns, missing)
+	return r.readMissingPages(ctx, columns, missing)
 }
 
-// loadAll reads the page index (meta) of each given field, unless it is in memory. It returns an error if the block
+// ensureMetas reads the page index (meta) of each given field, unless it is in memory. It returns an error if the block
 // does not exist.
-func (r *Reader) loadAll(ctx context.Context, block int, fieldIDs []int32) error {
+func (r *Reader) ensureMetas(ctx context.Context, block int, fieldIDs []int32) error {
 	allLoaded := block >= 0 && block < r.Blocks()
 	for _, id := range fieldIDs {
 		place, ok := r.columns.find(id)
@@ -256,29 +256,29 @@ func (r *Reader) loadAll(ctx context.Context, block int, fieldIDs []int32) error
 		return nil
 	}
 
-	places, err := r.find(fieldIDs, block)
+	places, err := r.placesInBlock(fieldIDs, block)
 	if err != nil {
 		return err
 	}
-	_, err = r.load(ctx, places)
+	_, err = r.loadMetas(ctx, places)
 	return err
 }
 
 // setColumn initializes column c for one page of the segment, including the page's bytes if they are cached.
-func (r *Reader) setColumn(c *Column, at pageAt) {
+func (r *Reader) setColumn(c *Column, at pageRef) {
 	*c = Column{r: r, at: at}
 	c.typ, _ = r.typeOf(at.place)
-	if kept, ok := r.cache.get(at.off).(*keptPage); ok {
-		c.kept = kept
-		c.bytes = kept.bytes
+	if cached, ok := r.cache.get(at.off).(*cachedPage); ok {
+		c.cached = cached
+		c.bytes = cached.bytes
 	}
 }
 
-// fill reads, verifies and caches the pages of the columns listed in missing, which were cache misses.
-func (r *Reader) fill(ctx context.Context, columns []*Column, missing []int) error {
-	spans := make([]span, len(missing))
+// readMissingPages reads, verifies and caches the pages of the columns listed in missing, which were cache misses.
+func (r *Reader) readMissingPages(ctx context.Context, columns []*Column, missing []int) error {
+	spans := make([]fileSpan, len(missing))
 	for k, i := range missing {
-		spans[k] = columns[i].at.span
+		spans[k] = columns[i].at.fileSpan
 	}
 
 	read, err := r.fetchPages(ctx, spans)
@@ -293,8 +293,8 @@ func (r *Reader) fill(ctx context.Context, columns []*Column, missing []int) err
 		}
 		c.bytes = read[k]
 		if r.cache.cache != nil {
-			c.kept = &keptPage{bytes: c.bytes}
-			r.cache.put(c.at.off, c.kept, len(c.bytes))
+			c.cached = &cachedPage{bytes: c.bytes}
+			r.cache.put(c.at.off, c.cached, len(c.bytes))
 		}
 	}
 
@@ -303,11 +303,11 @@ func (r *Reader) fill(ctx context.Context, columns []*Column, missing []int) err
 
 // fetchPages reads pages from the segment file. With a cache, each page gets a separate allocation, so that one cached
 // page does not keep the buffer of a coalesced read alive.
-func (r *Reader) fetchPages(ctx context.Context, spans []span) ([][]byte, error) {
+func (r *Reader) fetchPages(ctx context.Context, spans []fileSpan) ([][]byte, error) {
 	if r.cache.cache == nil {
 		return fetch(ctx, r.file, spans)
 	}
-	if file, ok := r.file.(expecter); ok {
+	if file, ok := r.file.(prefetchFile); ok {
 		return fetchApart(ctx, r.file, file, spans)
 	}
 	read, err := fetch(ctx, r.file, spans)
@@ -317,11 +317,11 @@ func (r *Reader) fetchPages(ctx context.Context, spans []span) ([][]byte, error)
 	return read, err
 }
 
-func (c *Column) lazy() bool { return c.ints != nil || c.floats != nil || c.text != nil }
+func (c *Column) hasView() bool { return c.ints != nil || c.floats != nil || c.text != nil }
 
-// view parses a page's validity bitmap and encoded values, for types that can be searched without decoding. It returns
-// the encodings used and the bytes allocated.
-func (c *Column) view(b []byte, budget int64) (used codec.Set, spent int64, err error) {
+// parsePage parses a page's validity bitmap and encoded values, for types that can be searched without decoding. It
+// returns the encodings used and the bytes allocated.
+func (c *Column) parsePage(b []byte, budget int64) (used codec.Set, spent int64, err error) {
 	d, err := codec.NewDecoder(b, budget)
 	if err != nil {
 		return 0, 0, err
@@ -351,7 +351,7 @@ func (c *Column) view(b []byte, budget int64) (used codec.Set, spent int64, err 
 	case arrow.FixedWidthDataType:
 		c.ints, err = viewInts(d, t, rows)
 	}
-	if err != nil || !c.lazy() {
+	if err != nil || !c.hasView() {
 		return 0, 0, err
 	}
 

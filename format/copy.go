@@ -9,12 +9,12 @@ import (
 // checksums but decodes no values, so it is I/O-bound. The copy has the same rows, encodings and indexes. It returns
 // the same Summary as a Writer would.
 func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, error) {
-	metas, err := r.load(ctx, r.all())
+	metas, err := r.loadMetas(ctx, r.allPlaces())
 	if err != nil {
 		return Summary{}, err
 	}
 
-	out := &output{w: w}
+	out := &segmentOutput{w: w}
 	out.write(appendHead(nil))
 
 	// The file-level sections and the footer come last. They are written anew, because the info changes.
@@ -39,7 +39,7 @@ func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, erro
 	out.write(end.append(nil))
 
 	columns := r.Schema()
-	s := summaryOf(columns, r.Rows(), out.at, func(i int) []page {
+	s := summaryOf(columns, r.Rows(), out.at, func(i int) []pageEntry {
 		place, _ := r.columns.find(columns.Fields[i].ID)
 		return metas[place].pages
 	})
@@ -55,12 +55,12 @@ func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, erro
 
 // copySections copies a segment's file-level sections, including unknown ones, and replaces the info section. It
 // returns the new footer.
-func (r *Reader) copySections(ctx context.Context, out *output, info Info) (footer, error) {
-	foot := footer{rows: r.footer.rows, columns: r.footer.columns}
+func (r *Reader) copySections(ctx context.Context, out *segmentOutput, info Info) (fileFooter, error) {
+	foot := fileFooter{rows: r.footer.rows, columns: r.footer.columns}
 	for _, s := range r.footer.sections {
 		text := appendInfo(nil, info)
 		if s.id != sectionInfo {
-			read, err := fetch(ctx, r.file, []span{s.span})
+			read, err := fetch(ctx, r.file, []fileSpan{s.fileSpan})
 			if err != nil {
 				return foot, err
 			}
@@ -69,7 +69,11 @@ func (r *Reader) copySections(ctx context.Context, out *output, info Info) (foot
 				return foot, err
 			}
 		}
-		foot.sections = append(foot.sections, section{id: s.id, flags: s.flags, span: out.put(text, partAlign)})
+		foot.sections = append(foot.sections, sectionEntry{
+			id:       s.id,
+			flags:    s.flags,
+			fileSpan: out.put(text, partAlign),
+		})
 	}
 	return foot, nil
 }
@@ -79,10 +83,10 @@ const copyBytes = 4 << 20
 
 // copyParts copies as many leading file parts (pages, indexes, column metadata) as fit in one read, and returns their
 // count. Parts keep their offsets, because other parts refer to them.
-func (r *Reader) copyParts(ctx context.Context, out *output, parts []part) (n int, err error) {
-	var spans []span
+func (r *Reader) copyParts(ctx context.Context, out *segmentOutput, parts []filePart) (n int, err error) {
+	var spans []fileSpan
 	for n < len(parts) && (n == 0 || parts[n].end()-parts[0].off <= copyBytes) {
-		spans = append(spans, parts[n].span)
+		spans = append(spans, parts[n].fileSpan)
 		n++
 	}
 	read, err := fetch(ctx, r.file, spans)

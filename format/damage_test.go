@@ -90,8 +90,8 @@ func TestTruncatedAndExtended(t *testing.T) {
 }
 
 // parts finds what reseal has to seal, without trusting anything.
-func inFile(file []byte, s span) []byte {
-	if s.inside(uint64(len(file))) != nil {
+func inFile(file []byte, s fileSpan) []byte {
+	if s.checkWithin(uint64(len(file))) != nil {
 		return nil
 	}
 	return file[s.off:s.end()]
@@ -105,7 +105,7 @@ func reseal(file []byte) {
 	}
 	le.PutUint64(file[headSize-8:], xxh3.Hash(file[:headSize-8]))
 	end := file[len(file)-trailerSize:]
-	foot := inFile(file, span{off: le.Uint64(end), len: le.Uint64(end[8:])})
+	foot := inFile(file, fileSpan{off: le.Uint64(end), len: le.Uint64(end[8:])})
 	for at := footerFixed; at+sectionSize <= len(foot); at += sectionSize {
 		resealSection(file, foot[at:])
 	}
@@ -114,7 +114,7 @@ func reseal(file []byte) {
 }
 
 func resealSection(file, entry []byte) {
-	b := inFile(file, span{off: le.Uint64(entry[8:]), len: le.Uint64(entry[16:])})
+	b := inFile(file, fileSpan{off: le.Uint64(entry[8:]), len: le.Uint64(entry[16:])})
 	if sectionID(le.Uint16(entry)) == sectionColumns {
 		for at := 0; at+columnSize <= len(b); at += columnSize {
 			resealMeta(file, b[at:])
@@ -124,10 +124,10 @@ func resealSection(file, entry []byte) {
 }
 
 func resealMeta(file, column []byte) {
-	b := inFile(file, span{off: le.Uint64(column[8:]), len: le.Uint64(column[16:])})
+	b := inFile(file, fileSpan{off: le.Uint64(column[8:]), len: le.Uint64(column[16:])})
 	for at := metaFixed; at+pageSize <= len(b) && len(b) > 0 &&
 		(at-metaFixed)/pageSize < int(le.Uint32(b)); at += pageSize {
-		page := inFile(file, span{off: le.Uint64(b[at:]), len: uint64(le.Uint32(b[at+8:]))})
+		page := inFile(file, fileSpan{off: le.Uint64(b[at:]), len: uint64(le.Uint32(b[at+8:]))})
 		le.PutUint64(b[at+32:], xxh3.Hash(page))
 	}
 	if len(b) >= metaFixed {
@@ -139,7 +139,7 @@ func resealMeta(file, column []byte) {
 // resealIndexes takes the entries of n sections of a column.
 func resealIndexes(file, entries []byte, n uint32) {
 	for ; n > 0 && len(entries) >= sectionSize; n-- {
-		part := inFile(file, span{off: le.Uint64(entries[8:]), len: le.Uint64(entries[16:])})
+		part := inFile(file, fileSpan{off: le.Uint64(entries[8:]), len: le.Uint64(entries[16:])})
 		if id := sectionID(le.Uint16(entries)); id != sectionValues && id != sectionDictionary {
 			resealPages(part)
 		}
@@ -239,9 +239,9 @@ func withSection(t *testing.T, flags uint16) []byte {
 	s := smallSchema(t)
 	file, _ := write(t, s, Options{}, batchOf(s, 3, 60, true))
 	r := open(t, file)
-	out := output{w: new(bytes.Buffer)}
+	out := segmentOutput{w: new(bytes.Buffer)}
 	out.write(file[:r.trailer.footer.off])
-	extra := section{id: 99, flags: flags, span: out.put([]byte("from the future"), partAlign)}
+	extra := sectionEntry{id: 99, flags: flags, fileSpan: out.put([]byte("from the future"), partAlign)}
 	foot := r.footer
 	end := r.trailer
 	foot.sections = append(foot.sections, extra)

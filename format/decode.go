@@ -85,11 +85,11 @@ func (c columnReader) values(t arrow.DataType, n int, validity *memory.Buffer, n
 		return nil, err
 	}
 
-	return owned(t, n, bufs, children, nulls), nil
+	return newOwningData(t, n, bufs, children, nulls), nil
 }
 
-// owned returns Arrow array data that takes ownership of the given buffers and children.
-func owned(t arrow.DataType, n int, bufs []*memory.Buffer, children []arrow.ArrayData, nulls int) *array.Data {
+// newOwningData returns Arrow array data that takes ownership of the given buffers and children.
+func newOwningData(t arrow.DataType, n int, bufs []*memory.Buffer, children []arrow.ArrayData, nulls int) *array.Data {
 	data := array.NewData(t, n, bufs, children, nulls, 0)
 	for _, b := range bufs {
 		if b != nil {
@@ -107,11 +107,11 @@ func (c columnReader) buffer(n int) (*memory.Buffer, error) {
 	if err := c.Spend(int64(n)); err != nil {
 		return nil, err
 	}
-	return c.paid(n), nil
+	return c.prepaidBuffer(n), nil
 }
 
-// paid allocates an Arrow buffer of n bytes that were already charged to the page's memory budget.
-func (c columnReader) paid(n int) *memory.Buffer {
+// prepaidBuffer allocates an Arrow buffer of n bytes that were already charged to the page's memory budget.
+func (c columnReader) prepaidBuffer(n int) *memory.Buffer {
 	b := memory.NewResizableBuffer(c.mem)
 	b.Resize(n)
 	return b
@@ -190,7 +190,7 @@ func (c columnReader) strings(bufs []*memory.Buffer, n int) ([]*memory.Buffer, e
 	}
 	data := memory.NewBufferBytes(nil)
 	err = c.GetStrings(wordsOf[int32](offsets), func(n int) []byte {
-		data = c.paid(n)
+		data = c.prepaidBuffer(n)
 		return data.Bytes()
 	})
 	return append(bufs, offsets, data), err
@@ -268,6 +268,6 @@ func (c columnReader) entries(
 	if children[0].NullN() > 0 {
 		return nil, nil, fmt.Errorf("a map key is null")
 	}
-	entries := owned(entry, total, []*memory.Buffer{nil}, children, 0)
+	entries := newOwningData(entry, total, []*memory.Buffer{nil}, children, 0)
 	return bufs, []arrow.ArrayData{entries}, nil
 }

@@ -39,22 +39,21 @@ func isText(t arrow.DataType) bool { return t.ID() == arrow.STRING || t.ID() == 
 
 // putDictionaries writes all column dictionaries contiguously.
 func (w *Writer) putDictionaries() {
-	m := takeMaker(w.opts.Profile)
-	defer makers[w.opts.Profile].Put(m)
+	state := takeEncoderState(w.opts.Profile)
+	defer encoderPools[w.opts.Profile].Put(state)
 	for i, b := range w.dictionaries {
-
 		if b == nil {
 			continue
 		}
-		bytes, used := m.encoder.AppendShared(nil, b)
+		bytes, used := state.encoder.AppendShared(nil, b)
 		if len(bytes) == 0 {
 			continue
 		}
 		w.used |= used
-		w.metas[i].sections = append(w.metas[i].sections, section{
-			id:    sectionDictionary,
-			flags: mustKnow,
-			span:  w.out.put(bytes, partAlign),
+		w.metas[i].sections = append(w.metas[i].sections, sectionEntry{
+			id:       sectionDictionary,
+			flags:    mustKnow,
+			fileSpan: w.out.put(bytes, partAlign),
 		})
 		if c := w.indexes[i]; c != nil && c.values != nil && b.Complete() {
 			c.values.ShareKeys()
@@ -63,16 +62,16 @@ func (w *Writer) putDictionaries() {
 }
 
 // dictionarySpan returns the file range of the column's dictionary, and false if it has none.
-func (m *meta) dictionarySpan() (span, bool) {
-	at := slices.IndexFunc(m.sections, func(s section) bool { return s.id == sectionDictionary })
+func (m *columnMeta) dictionarySpan() (fileSpan, bool) {
+	at := slices.IndexFunc(m.sections, func(s sectionEntry) bool { return s.id == sectionDictionary })
 	if at < 0 {
-		return span{}, false
+		return fileSpan{}, false
 	}
-	return m.sections[at].span, true
+	return m.sections[at].fileSpan, true
 }
 
 // dictionaryAt returns the dictionary of the column at a position in the column directory, or nil if it has none.
-func (r *Reader) dictionaryAt(place int, m *meta) (*codec.SharedTexts, error) {
+func (r *Reader) dictionaryAt(place int, m *columnMeta) (*codec.SharedTexts, error) {
 	s, ok := m.dictionarySpan()
 	if !ok {
 		return nil, nil
@@ -90,7 +89,7 @@ func (r *Reader) dictionaryAt(place int, m *meta) (*codec.SharedTexts, error) {
 
 // knownDictionary returns a column's shared dictionary if it is cached or still in use, and otherwise nil. This keeps a
 // dictionary from being in memory twice.
-func (r *Reader) knownDictionary(place int, s span) *codec.SharedTexts {
+func (r *Reader) knownDictionary(place int, s fileSpan) *codec.SharedTexts {
 	if d, ok := r.cache.get(s.off).(*codec.SharedTexts); ok {
 		return d
 	}
@@ -104,7 +103,7 @@ func (r *Reader) knownDictionary(place int, s span) *codec.SharedTexts {
 }
 
 // openDictionary verifies, decodes and caches a column dictionary.
-func (r *Reader) openDictionary(place int, s span, b []byte) (*codec.SharedTexts, error) {
+func (r *Reader) openDictionary(place int, s fileSpan, b []byte) (*codec.SharedTexts, error) {
 	if err := s.check(r.file, sectionDictionary.String(), b); err != nil {
 		return nil, err
 	}
@@ -125,7 +124,7 @@ func (r *Reader) openDictionary(place int, s span, b []byte) (*codec.SharedTexts
 }
 
 // dictionaryOf returns the shared column dictionary that a page refers to, or nil. The column metadata must be loaded.
-func (r *Reader) dictionaryOf(p pageAt) (*codec.SharedTexts, error) {
+func (r *Reader) dictionaryOf(p pageRef) (*codec.SharedTexts, error) {
 	if !p.encodings.Has(codec.Shared) {
 		return nil, nil
 	}
@@ -136,7 +135,7 @@ func (r *Reader) dictionaryOf(p pageAt) (*codec.SharedTexts, error) {
 // because they are adjacent in the file.
 func (r *Reader) shareDictionaries(ctx context.Context, columns []*Column) error {
 	var missing []*Column
-	var spans []span
+	var spans []fileSpan
 	for _, c := range columns {
 		if !c.at.encodings.Has(codec.Shared) {
 			continue
@@ -176,7 +175,7 @@ func (r *Reader) shareDictionaries(ctx context.Context, columns []*Column) error
 
 // keysOf returns a column's shared dictionary, or nil, as the key list for the column's distinct-value index
 // (index.Values).
-func (r *Reader) keysOf(place int, m *meta) (index.Keys, error) {
+func (r *Reader) keysOf(place int, m *columnMeta) (index.Keys, error) {
 	d, err := r.dictionaryAt(place, m)
 	if d == nil {
 		return nil, err

@@ -144,7 +144,7 @@ func TestDictionaries(t *testing.T) {
 // checkShared compares which pages share values, and how many there are.
 func checkShared(t *testing.T, r *Reader, want []bool, values int) {
 	t.Helper()
-	metas, err := r.load(t.Context(), []int{0})
+	metas, err := r.loadMetas(t.Context(), []int{0})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +224,7 @@ func TestDictionaryFile(t *testing.T) {
 	file := dictionaryFile(t)
 	r := open(t, file)
 	checkShared(t, r, []bool{true, true}, 41)
-	metas, _ := r.load(t.Context(), []int{0})
+	metas, _ := r.loadMetas(t.Context(), []int{0})
 	if p := metas[0].pages[1]; !p.encodings.Has(codec.Dictionary) {
 		t.Errorf("the second page has encodings %v; want a dictionary of its own numbers", p.encodings.List())
 	}
@@ -274,7 +274,7 @@ func TestDictionaryIsOpenedOnce(t *testing.T) {
 func TestDictionaryTooSmall(t *testing.T) {
 	file := dictionaryFile(t)
 	r := open(t, file)
-	metas, err := r.load(t.Context(), []int{0})
+	metas, err := r.loadMetas(t.Context(), []int{0})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -289,7 +289,7 @@ func TestDictionaryTooSmall(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "codes below 41 in a dictionary of only 40") {
 		t.Errorf("got %v, %v; want an error about numbers", a, err)
 	}
-	c := &Column{r: r, at: pageAt{0, 0, p}, typ: arrow.BinaryTypes.String, bytes: page, shared: fewer}
+	c := &Column{r: r, at: pageRef{0, 0, p}, typ: arrow.BinaryTypes.String, bytes: page, shared: fewer}
 	if err := c.Open(); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("opened as a view: got %v; want ErrCorrupt", err)
 	}
@@ -301,7 +301,7 @@ func fewerTexts(t *testing.T, d *codec.SharedTexts) *codec.SharedTexts {
 	s := textSchema(arrow.BinaryTypes.String)
 	column := textColumn(func(row int) *string { return &d.Texts()[row%(d.Len()-1)] })
 	r := open(t, func() []byte { f, _ := write(t, s, Options{}, column.batch(s, BlockRows)); return f }())
-	metas, err := r.load(t.Context(), []int{0})
+	metas, err := r.loadMetas(t.Context(), []int{0})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -321,7 +321,7 @@ func TestDictionariesArePrefetched(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	metas, err := r.load(t.Context(), []int{0})
+	metas, err := r.loadMetas(t.Context(), []int{0})
 	if err != nil {
 		t.Fatal(err)
 	}

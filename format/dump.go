@@ -12,23 +12,23 @@ import (
 // Dump writes the structures of a segment file as annotated hex, one field per line, in file order. For data buffers it
 // shows only the position and the first bytes. A damaged file is shown up to the damage; then Dump returns the error.
 func Dump(w io.Writer, r io.ReaderAt, size int64) error {
-	d := &dumper{w: w, file: r}
+	d := &hexDumper{w: w, file: r}
 	d.head()
 	if size < headSize+trailerSize {
-		return d.or(corrupt("file", 0, "%d bytes are too few for a segment", size))
+		return d.firstError(corrupt("file", 0, "%d bytes are too few for a segment", size))
 	}
 
 	s, err := Open(r, size)
 	if err != nil {
 		d.trailer(size)
-		return d.or(err)
+		return d.firstError(err)
 	}
 
-	metas, err := s.load(context.Background(), s.all())
+	metas, err := s.loadMetas(context.Background(), s.allPlaces())
 	if err != nil {
 		d.footer(s)
 		d.trailer(size)
-		return d.or(err)
+		return d.firstError(err)
 	}
 
 	for _, p := range s.parts(metas) {
@@ -39,8 +39,8 @@ func Dump(w io.Writer, r io.ReaderAt, size int64) error {
 	return d.err
 }
 
-// dumper writes the lines of a hex dump and keeps the first error.
-type dumper struct {
+// hexDumper writes the lines of a hex dump and keeps the first error.
+type hexDumper struct {
 	w    io.Writer
 	file io.ReaderAt
 	at   int64  // offset of the next field
@@ -48,8 +48,8 @@ type dumper struct {
 	err  error
 }
 
-// or returns the dumper's first error, or err if there was none.
-func (d *dumper) or(err error) error {
+// firstError returns the dumper's first error, or err if there was none.
+func (d *hexDumper) firstError(err error) error {
 	if d.err != nil {
 		return d.err
 	}
@@ -57,7 +57,7 @@ func (d *dumper) or(err error) error {
 }
 
 // open starts the hex dump of a file structure: it writes a heading and loads the n bytes at offset at.
-func (d *dumper) open(at int64, n int, heading string, args ...any) {
+func (d *hexDumper) open(at int64, n int, heading string, args ...any) {
 	d.at = at
 	d.b = make([]byte, n)
 	if err := readFull(d.file, d.b, at); err != nil && d.err == nil {
@@ -66,7 +66,7 @@ func (d *dumper) open(at int64, n int, heading string, args ...any) {
 	d.printf("\n%s\n", fmt.Sprintf(heading, args...))
 }
 
-func (d *dumper) printf(text string, args ...any) {
+func (d *hexDumper) printf(text string, args ...any) {
 	if d.err == nil {
 		_, d.err = fmt.Fprintf(d.w, text, args...)
 	}
@@ -76,7 +76,7 @@ func (d *dumper) printf(text string, args ...any) {
 const maxHex = 16
 
 // field dumps the next n bytes in hex, with their name and meaning: text, or the little-endian number if text is empty.
-func (d *dumper) field(n int, name, text string) {
+func (d *hexDumper) field(n int, name, text string) {
 	n = min(n, len(d.b))
 	if text == "" {
 		text = fmt.Sprint(number(d.b[:n]))
@@ -97,9 +97,9 @@ func number(b []byte) (v uint64) {
 	return v
 }
 
-func (d *dumper) sum(name string) { d.field(8, name, "xxh3") }
+func (d *hexDumper) sum(name string) { d.field(8, name, "xxh3") }
 
-func (d *dumper) head() {
+func (d *hexDumper) head() {
 	d.open(0, headSize, "head")
 	d.field(4, "magic", fmt.Sprintf("%q", d.b[:4]))
 	d.field(2, "major version", "")
@@ -109,7 +109,7 @@ func (d *dumper) head() {
 	d.sum("head checksum")
 }
 
-func (d *dumper) trailer(size int64) {
+func (d *hexDumper) trailer(size int64) {
 	d.open(size-trailerSize, trailerSize, "trailer")
 	d.field(8, "footer offset", "")
 	d.field(8, "footer length", "")
@@ -131,7 +131,7 @@ func encodingNames(set uint64) string {
 	return strings.Join(names, ", ")
 }
 
-func (d *dumper) part(s *Reader, metas []*meta, p part) {
+func (d *hexDumper) part(s *Reader, metas []*columnMeta, p filePart) {
 	switch {
 	case p.page != nil:
 		d.page(s, p)
@@ -146,7 +146,7 @@ func (d *dumper) part(s *Reader, metas []*meta, p part) {
 	}
 }
 
-func (d *dumper) page(s *Reader, p part) {
+func (d *hexDumper) page(s *Reader, p filePart) {
 	f := s.field(p.place)
 	d.open(int64(p.off), int(p.len), "page of %q (field %d), block %d: %d rows, %d nulls",
 		f.Name, f.ID, p.block, p.page.zone.Rows, p.page.zone.Nulls)
@@ -158,7 +158,7 @@ func (d *dumper) page(s *Reader, p part) {
 }
 
 // pageBody dumps a page's header, encoding nodes and data buffers.
-func (d *dumper) pageBody() {
+func (d *hexDumper) pageBody() {
 	start := d.at
 	layout, err := codec.LayoutOf(d.b)
 	if err != nil {
@@ -185,9 +185,9 @@ func (d *dumper) pageBody() {
 	}
 }
 
-func (d *dumper) meta(s *Reader, metas []*meta, p part) {
+func (d *hexDumper) meta(s *Reader, metas []*columnMeta, p filePart) {
 	for i, m := range metas {
-		if s.columns.at(i).meta != p.span {
+		if s.columns.at(i).meta != p.fileSpan {
 			continue
 		}
 		f := s.field(i)
@@ -208,7 +208,7 @@ func (d *dumper) meta(s *Reader, metas []*meta, p part) {
 	}
 }
 
-func (d *dumper) pageEntry(b int, p page) {
+func (d *hexDumper) pageEntry(b int, p pageEntry) {
 	d.field(8, fmt.Sprintf("page %d offset", b), "")
 	d.field(4, "length", "")
 	d.field(4, "rows", "")
@@ -221,7 +221,7 @@ func (d *dumper) pageEntry(b int, p page) {
 	d.sum("page checksum")
 }
 
-func (d *dumper) footer(s *Reader) {
+func (d *hexDumper) footer(s *Reader) {
 	d.open(int64(s.trailer.footer.off), int(s.trailer.footer.len), "footer")
 	d.field(8, "rows", "")
 	d.field(4, "columns", "")
@@ -229,7 +229,7 @@ func (d *dumper) footer(s *Reader) {
 	d.sections(s.footer.sections)
 }
 
-func (d *dumper) sections(sections []section) {
+func (d *hexDumper) sections(sections []sectionEntry) {
 	for _, s := range sections {
 		d.field(2, "section", s.id.String())
 		d.field(2, "flags", "")
@@ -240,7 +240,7 @@ func (d *dumper) sections(sections []section) {
 	}
 }
 
-func (d *dumper) section(s *Reader, p part) {
+func (d *hexDumper) section(s *Reader, p filePart) {
 	d.open(int64(p.off), int(p.len), "section %s", p.name)
 	switch p.name {
 	case sectionSchema.String():
@@ -261,9 +261,9 @@ func (d *dumper) section(s *Reader, p part) {
 }
 
 // index dumps an index header and describes the index's contents.
-func (d *dumper) index(s *Reader, p part) {
+func (d *hexDumper) index(s *Reader, p filePart) {
 	f := s.field(p.place)
-	holds, err := s.holds(p.place, p.index)
+	holds, err := s.describeIndex(p.place, p.index)
 	if err != nil && d.err == nil {
 		d.err = err
 	}
@@ -312,13 +312,13 @@ func (d *dumper) index(s *Reader, p part) {
 	d.field(len(d.b), "contents", fmt.Sprintf("%d bytes", len(d.b)))
 }
 
-func (d *dumper) text(name string) {
+func (d *hexDumper) text(name string) {
 	n := int(number(d.b[:min(4, len(d.b))]))
 	d.field(4, "length", "")
 	d.field(n, name, fmt.Sprintf("%q", d.b[:min(n, len(d.b), 64)]))
 }
 
-func (d *dumper) schema(s *Reader) {
+func (d *hexDumper) schema(s *Reader) {
 	d.field(4, "schema id", "")
 	d.field(4, "fields", "")
 	for range s.fields.len() {
@@ -331,7 +331,7 @@ func (d *dumper) schema(s *Reader) {
 	}
 }
 
-func (d *dumper) info(s *Reader) {
+func (d *hexDumper) info(s *Reader) {
 	d.text("segment")
 	d.text("table")
 	d.field(4, "properties", "")
@@ -342,7 +342,7 @@ func (d *dumper) info(s *Reader) {
 }
 
 // sizes dumps the section with a column's sizes in the export formats (CSV, JSON, Parquet, Arrow).
-func (d *dumper) sizes(blocks, leaves int) {
+func (d *hexDumper) sizes(blocks, leaves int) {
 	d.field(4, "leaves", "")
 	d.field(4, "reserved", "zero")
 	for range blocks {

@@ -43,7 +43,7 @@ func putColumn(e *codec.Encoder, a arrow.Array) error {
 	case *array.FixedSizeBinary:
 		return putFixed(e, a)
 	case *array.Decimal128, *array.MonthDayNanoInterval:
-		return e.PutWide(filledWide(a))
+		return e.PutWide(fillNullsWide(a))
 	case *array.Struct:
 		return putChildren(e, a)
 	case *array.Map:
@@ -107,29 +107,29 @@ func putWords(e *codec.Encoder, a arrow.Array) error {
 	signed := true
 	switch a.DataType().ID() {
 	case arrow.FLOAT32:
-		return codec.PutFloats(e, filled[uint32](a))
+		return codec.PutFloats(e, fillNulls[uint32](a))
 	case arrow.FLOAT64:
-		return codec.PutFloats(e, filled[uint64](a))
+		return codec.PutFloats(e, fillNulls[uint64](a))
 	case arrow.UINT8, arrow.UINT16, arrow.UINT32, arrow.UINT64, arrow.FLOAT16:
 		signed = false
 	}
 
 	switch a.DataType().(arrow.FixedWidthDataType).BitWidth() {
 	case 8:
-		return codec.PutInts(e, filled[uint8](a), signed)
+		return codec.PutInts(e, fillNulls[uint8](a), signed)
 	case 16:
-		return codec.PutInts(e, filled[uint16](a), signed)
+		return codec.PutInts(e, fillNulls[uint16](a), signed)
 	case 32:
-		return codec.PutInts(e, filled[uint32](a), signed)
+		return codec.PutInts(e, fillNulls[uint32](a), signed)
 	}
 
-	return codec.PutInts(e, filled[uint64](a), signed)
+	return codec.PutInts(e, fillNulls[uint64](a), signed)
 }
 
-// filled returns a fixed-width array's values with the nulls filled in. A null repeats the previous value, and leading
-// nulls take the first value, so that nulls compress well. The result may share the memory of a.
-func filled[T kern.Uint](a arrow.Array) []T {
-	v := rowsIn[T](a, 1)
+// fillNulls returns a fixed-width array's values with the nulls filled in. A null repeats the previous value, and
+// leading nulls take the first value, so that nulls compress well. The result may share the memory of a.
+func fillNulls[T kern.Uint](a arrow.Array) []T {
+	v := valueWords[T](a, 1)
 	if a.NullN() == 0 {
 		return v
 	}
@@ -150,8 +150,8 @@ func filled[T kern.Uint](a arrow.Array) []T {
 	return v
 }
 
-// rowsIn returns Arrow array a's value buffer as a slice of T; per is the number of elements in each row.
-func rowsIn[T kern.Uint](a arrow.Array, per int) []T {
+// valueWords returns Arrow array a's value buffer as a slice of T; per is the number of elements in each row.
+func valueWords[T kern.Uint](a arrow.Array, per int) []T {
 	if a.Len() == 0 {
 		return nil
 	}
@@ -170,9 +170,9 @@ func firstValid(a arrow.Array) int {
 	return 0
 }
 
-// filledWide is like fillNulls for a decimal or interval array, which has two words in each row.
-func filledWide(a arrow.Array) []uint64 {
-	v := rowsIn[uint64](a, 2)
+// fillNullsWide is like fillNulls for a decimal or interval array, which has two words in each row.
+func fillNullsWide(a arrow.Array) []uint64 {
+	v := valueWords[uint64](a, 2)
 	if a.NullN() == 0 {
 		return v
 	}

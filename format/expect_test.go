@@ -8,11 +8,11 @@ import (
 // expecting is a file that records the ranges passed to WillNeed.
 type expecting struct {
 	*bytes.Reader
-	ranges []span
+	ranges []fileSpan
 }
 
 func (e *expecting) WillNeed(off, n int64) {
-	e.ranges = append(e.ranges, span{off: uint64(off), len: uint64(n)})
+	e.ranges = append(e.ranges, fileSpan{off: uint64(off), len: uint64(n)})
 }
 
 // TestExpect: the pages of a block are announced in few ranges, without pages

@@ -15,19 +15,19 @@ const (
 	fetchMax = 16 << 20 // largest coalesced read, in bytes
 )
 
-// expecter is a file that supports prefetching.
-type expecter interface{ WillNeed(off, n int64) }
+// prefetchFile is a file that supports prefetching.
+type prefetchFile interface{ WillNeed(off, n int64) }
 
 // Expect prefetches the given columns of a block. If the reader's file has a method WillNeed(off, n int64), Expect
 // calls it for the uncached pages; the method should start to read and return without waiting. Expect itself reads
 // nothing and allocates no page, so it skips columns whose metadata is not loaded yet.
 func (r *Reader) Expect(block int, fieldIDs []int32) {
-	file, ok := r.file.(expecter)
+	file, ok := r.file.(prefetchFile)
 	if !ok || block < 0 || block >= r.Blocks() {
 		return
 	}
 
-	var spans []span
+	var spans []fileSpan
 	for _, id := range fieldIDs {
 		place, ok := r.columns.find(id)
 		if !ok {
@@ -41,7 +41,7 @@ func (r *Reader) Expect(block int, fieldIDs []int32) {
 		if p.isFramed() || r.cache.has(p.off) {
 			continue
 		}
-		spans = append(spans, p.span)
+		spans = append(spans, p.fileSpan)
 
 		dictionary, ok := m.dictionarySpan()
 		needsDictionary := ok && p.encodings.Has(codec.Shared)
@@ -50,13 +50,13 @@ func (r *Reader) Expect(block int, fieldIDs []int32) {
 		}
 	}
 
-	announce(file, spans)
+	prefetchSpans(file, spans)
 }
 
-// announce issues prefetch hints for byte ranges, merging adjacent ranges.
-func announce(file expecter, spans []span) {
-	for order := ordered(spans); len(order) > 0; {
-		n, end := together(spans, order)
+// prefetchSpans issues prefetch hints for byte ranges, merging adjacent ranges.
+func prefetchSpans(file prefetchFile, spans []fileSpan) {
+	for order := orderByOffset(spans); len(order) > 0; {
+		n, end := coalesceSpans(spans, order)
 		start := spans[order[0]].off
 		file.WillNeed(int64(start), int64(end-start))
 		order = order[n:]
@@ -65,12 +65,12 @@ func announce(file expecter, spans []span) {
 
 // fetchApart reads byte ranges like fetch, from a file that supports prefetching. Each range gets a separate
 // allocation, while prefetching still coalesces the disk reads.
-func fetchApart(ctx context.Context, file io.ReaderAt, ahead expecter, spans []span) ([][]byte, error) {
+func fetchApart(ctx context.Context, file io.ReaderAt, ahead prefetchFile, spans []fileSpan) ([][]byte, error) {
 	if len(spans) > 1 {
-		announce(ahead, spans)
+		prefetchSpans(ahead, spans)
 	}
 	out := make([][]byte, len(spans))
-	for _, i := range ordered(spans) {
+	for _, i := range orderByOffset(spans) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -82,8 +82,8 @@ func fetchApart(ctx context.Context, file io.ReaderAt, ahead expecter, spans []s
 	return out, nil
 }
 
-// ordered returns the indexes of byte ranges, sorted by file offset.
-func ordered(spans []span) []int {
+// orderByOffset returns the indexes of byte ranges, sorted by file offset.
+func orderByOffset(spans []fileSpan) []int {
 	order := make([]int, len(spans))
 	for i := range order {
 		order[i] = i
@@ -94,14 +94,14 @@ func ordered(spans []span) []int {
 
 // fetch reads the given byte ranges and returns them in the same order. It coalesces nearby reads, and does not verify
 // checksums.
-func fetch(ctx context.Context, file io.ReaderAt, spans []span) ([][]byte, error) {
-	order := ordered(spans)
+func fetch(ctx context.Context, file io.ReaderAt, spans []fileSpan) ([][]byte, error) {
+	order := orderByOffset(spans)
 	out := make([][]byte, len(spans))
 	for len(order) > 0 {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		n, end := together(spans, order)
+		n, end := coalesceSpans(spans, order)
 		start := spans[order[0]].off
 		b := make([]byte, end-start)
 		if err := readFull(file, b, int64(start)); err != nil {
@@ -117,8 +117,8 @@ func fetch(ctx context.Context, file io.ReaderAt, spans []span) ([][]byte, error
 	return out, nil
 }
 
-// together returns how many leading byte ranges can be coalesced into one read, and that read's end offset.
-func together(spans []span, order []int) (n int, end uint64) {
+// coalesceSpans returns how many leading byte ranges can be coalesced into one read, and that read's end offset.
+func coalesceSpans(spans []fileSpan, order []int) (n int, end uint64) {
 	start := spans[order[0]].off
 	end = spans[order[0]].end()
 	for n = 1; n < len(order); n++ {

@@ -13,10 +13,10 @@ import (
 	"github.com/tarnlake/tarn/internal/seeded"
 )
 
-// fields is a segment's schema in serialized form. Opening a file verifies all of it, but decodes a field only when it
-// is used, and the whole schema only when Schema is called, because wide files have thousands of fields and queries
-// read few of them.
-type fields struct {
+// encodedSchema is a segment's schema in serialized form. Opening a file verifies all of it, but decodes a field only
+// when it is used, and the whole schema only when Schema is called, because wide files have thousands of fields and
+// queries read few of them.
+type encodedSchema struct {
 	id     int
 	b      []byte
 	starts []uint32 // offset of each field in b
@@ -28,9 +28,9 @@ type fields struct {
 // fieldFixed is the minimum encoded size of a schema field in bytes. It bounds the field count.
 const fieldFixed = 4 + 4 + 3*4
 
-func parseFields(b []byte) (*fields, error) {
-	c := cursor{b: b}
-	f := &fields{b: b, id: int(c.u32()), types: map[string]arrow.DataType{}}
+func parseSchema(b []byte) (*encodedSchema, error) {
+	c := byteCursor{b: b}
+	f := &encodedSchema{b: b, id: int(c.u32()), types: map[string]arrow.DataType{}}
 	n := c.u32()
 	if c.err != nil || uint64(n)*fieldFixed > uint64(len(c.b)) {
 		return nil, fmt.Errorf("%d fields do not fit in %d bytes", n, len(b))
@@ -48,7 +48,7 @@ func parseFields(b []byte) (*fields, error) {
 			return nil, fmt.Errorf("field %d: %w", i, err)
 		}
 		if !bytes.Equal(typ, last) {
-			if err := f.learn(typ); err != nil {
+			if err := f.parseType(typ); err != nil {
 				return nil, fmt.Errorf("field %d: %w", i, err)
 			}
 			last = typ
@@ -113,8 +113,8 @@ func textAt(b []byte, at int) (text []byte, end int) {
 	return b[at : at+n], at + n
 }
 
-// learn parses and validates a column type from its text form, and caches the result for other schema fields.
-func (f *fields) learn(text []byte) error {
+// parseType parses and validates a column type from its text form, and caches the result for other schema fields.
+func (f *encodedSchema) parseType(text []byte) error {
 	if f.types[string(text)] != nil {
 		return nil
 	}
@@ -130,13 +130,13 @@ func (f *fields) learn(text []byte) error {
 	return nil
 }
 
-func (f *fields) len() int { return len(f.starts) }
+func (f *encodedSchema) len() int { return len(f.starts) }
 
 // idOf returns the id of the i-th schema field.
-func (f *fields) idOf(i uint32) int32 { return int32(le.Uint32(f.b[f.starts[i]:])) }
+func (f *encodedSchema) idOf(i uint32) int32 { return int32(le.Uint32(f.b[f.starts[i]:])) }
 
 // at decodes the i-th schema field.
-func (f *fields) at(i uint32) schema.Field {
+func (f *encodedSchema) at(i uint32) schema.Field {
 	b := f.b
 	at := int(f.starts[i])
 	id := int32(le.Uint32(b[at:]))
@@ -148,7 +148,7 @@ func (f *fields) at(i uint32) schema.Field {
 }
 
 // typeOf returns the type of the i-th schema field, and whether it may be null.
-func (f *fields) typeOf(i uint32) (t arrow.DataType, nullable bool) {
+func (f *encodedSchema) typeOf(i uint32) (t arrow.DataType, nullable bool) {
 	at := int(f.starts[i])
 	_, end := textAt(f.b, at+8)
 	typ, _ := textAt(f.b, end)
@@ -156,7 +156,7 @@ func (f *fields) typeOf(i uint32) (t arrow.DataType, nullable bool) {
 }
 
 // schema returns the segment's whole schema, which it decodes on first use.
-func (f *fields) schema() *schema.Schema {
+func (f *encodedSchema) schema() *schema.Schema {
 	f.once.Do(func() {
 		f.whole = &schema.Schema{ID: f.id, Fields: make([]schema.Field, len(f.starts))}
 		for i := range f.whole.Fields {
@@ -202,26 +202,26 @@ func (s nameSet) add(name []byte) bool {
 	}
 }
 
-// directory is a segment's encoded column list: 32 bytes per column, sorted by field id.
-type directory []byte
+// columnDirectory is a segment's encoded column list: 32 bytes per column, sorted by field id.
+type columnDirectory []byte
 
-func (d directory) len() int { return len(d) / columnSize }
+func (d columnDirectory) len() int { return len(d) / columnSize }
 
-func (d directory) idOf(i int) int32 { return int32(le.Uint32(d[i*columnSize:])) }
+func (d columnDirectory) idOf(i int) int32 { return int32(le.Uint32(d[i*columnSize:])) }
 
-func (d directory) at(i int) column {
+func (d columnDirectory) at(i int) directoryEntry {
 	b := d[i*columnSize:][:columnSize]
-	return column{
+	return directoryEntry{
 		fieldID:  int32(le.Uint32(b)),
 		position: le.Uint32(b[4:]),
-		meta:     span{off: le.Uint64(b[8:]), len: le.Uint64(b[16:]), sum: le.Uint64(b[24:])},
+		meta:     fileSpan{off: le.Uint64(b[8:]), len: le.Uint64(b[16:]), sum: le.Uint64(b[24:])},
 	}
 }
 
 // parseDirectory verifies a segment's column directory against the schema fields. All column metadata must end before
 // offset limit.
-func parseDirectory(b []byte, f *fields, limit uint64) (directory, error) {
-	d := directory(b)
+func parseDirectory(b []byte, f *encodedSchema, limit uint64) (columnDirectory, error) {
+	d := columnDirectory(b)
 	if len(b) != f.len()*columnSize {
 		return nil, fmt.Errorf("invalid column directory size: %d bytes for %d columns", len(b), f.len())
 	}
@@ -233,7 +233,7 @@ func parseDirectory(b []byte, f *fields, limit uint64) (directory, error) {
 		if int64(col.position) >= int64(f.len()) || f.idOf(col.position) != col.fieldID {
 			return nil, fmt.Errorf("field id %d is not at position %d of the schema", col.fieldID, col.position)
 		}
-		if err := col.meta.inside(limit); err != nil {
+		if err := col.meta.checkWithin(limit); err != nil {
 			return nil, fmt.Errorf("meta of field %d: %w", col.fieldID, err)
 		}
 	}
@@ -241,7 +241,7 @@ func parseDirectory(b []byte, f *fields, limit uint64) (directory, error) {
 }
 
 // find returns a field's position in the column directory, or false if it is absent.
-func (d directory) find(fieldID int32) (place int, ok bool) {
+func (d columnDirectory) find(fieldID int32) (place int, ok bool) {
 	lo := 0
 	hi := d.len()
 	for lo < hi {

@@ -15,7 +15,7 @@ func TestFieldsComeBack(t *testing.T) {
 	for i := range s.Fields {
 		s.Fields[i].Doc = fmt.Sprintf("what %d is", i)
 	}
-	f, err := parseFields(appendSchema(nil, s))
+	f, err := parseSchema(appendSchema(nil, s))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestInvalidFields(t *testing.T) {
 		return of(fields...)
 	}
 	good := named("a", "B", "ä", "Ö")
-	if _, err := parseFields(good); err != nil {
+	if _, err := parseSchema(good); err != nil {
 		t.Fatal(err)
 	}
 	bad := map[string][]byte{
@@ -66,7 +66,7 @@ func TestInvalidFields(t *testing.T) {
 		bad[fmt.Sprintf("first %d bytes", n)] = good[:n]
 	}
 	for name, b := range bad {
-		if _, err := parseFields(b); err == nil {
+		if _, err := parseSchema(b); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}

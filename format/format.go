@@ -1,22 +1,3 @@
-// Package format reads and writes segment files. A segment is one immutable columnar file, which can be read without
-// any other file. A Writer turns record batches into a segment; a Reader returns any column of any block. Checksums
-// cover every byte.
-//
-// Terms, from small to large:
-//
-//	page       the bytes of one column in one block, with the children of nested types
-//	block      65,536 rows of all columns
-//	meta       the index of one column: offsets, null counts and bounds of its pages
-//	section    any other named byte range, such as an index
-//	directory  the section with the offsets of the metas
-//	footer     the list of sections
-//	head       the first 64 bytes, with a fixed layout
-//	trailer    the last 64 bytes, with a fixed layout
-//
-//	head | pages of block 0 | pages of block 1 | … | metas | sections | footer | trailer
-//
-// docs/internals/segment-format.md describes every byte. Package index and the scan decide which blocks a query reads;
-// package tiering decides where files are stored.
 package format
 
 import (
@@ -59,8 +40,8 @@ const (
 // use encoding number n. Higher bits are assigned one by one; none is in use yet.
 type Features uint64
 
-// known is the set of segment format features that this reader supports.
-const known = Features(codec.Known | framedSet)
+// knownFeatures is the set of segment format features that this reader supports.
+const knownFeatures = Features(codec.Known | framedSet)
 
 // Info identifies the table of a segment, so that a lost catalog can be rebuilt from the segments alone. This package
 // does not interpret the strings.

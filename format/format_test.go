@@ -90,11 +90,11 @@ func identical(a, b arrow.Array) bool {
 	}
 	switch a.(type) {
 	case *array.Float16:
-		return slices.Equal(filled[uint16](a), filled[uint16](b))
+		return slices.Equal(fillNulls[uint16](a), fillNulls[uint16](b))
 	case *array.Float32:
-		return slices.Equal(filled[uint32](a), filled[uint32](b))
+		return slices.Equal(fillNulls[uint32](a), fillNulls[uint32](b))
 	case *array.Float64:
-		return slices.Equal(filled[uint64](a), filled[uint64](b))
+		return slices.Equal(fillNulls[uint64](a), fillNulls[uint64](b))
 	}
 	return array.ApproxEqual(a, b, array.WithNaNsEqual(true), array.WithAbsTolerance(0))
 }

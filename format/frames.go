@@ -30,13 +30,13 @@ const (
 	framedSet = codec.Set(1 << codec.Framed)
 )
 
-func (p page) isFramed() bool { return p.encodings == framedSet }
+func (p pageEntry) isFramed() bool { return p.encodings == framedSet }
 
 // frameIndex has the parsed tables of a framed page. It is immutable.
 type frameIndex struct {
-	offsets []int32 // start of each row in the concatenated values, then their total size
-	valid   []byte  // validity bitmap
-	frames  []span  // position of each frame in the file
+	offsets []int32    // start of each row in the concatenated values, then their total size
+	valid   []byte     // validity bitmap
+	frames  []fileSpan // position of each frame in the file
 
 	frameSize int // plain bytes of each frame but the last
 }
@@ -50,7 +50,7 @@ type pageBytes func(end, n int) ([]byte, error)
 
 func hasOwnChecksum(b []byte) bool { return xxh3.Hash(b[:len(b)-8]) == le.Uint64(b[len(b)-8:]) }
 
-func parseFrameIndex(p page, t arrow.DataType, read pageBytes) (*frameIndex, error) {
+func parseFrameIndex(p pageEntry, t arrow.DataType, read pageBytes) (*frameIndex, error) {
 	rows := int(p.zone.Rows)
 	lengths, err := read(int(p.len), 4*rows+8)
 	if err != nil {
@@ -80,7 +80,7 @@ func parseFrameIndex(p page, t arrow.DataType, read pageBytes) (*frameIndex, err
 }
 
 // parseFrames reads the table of frames, which ends at offset end of the page.
-func (x *frameIndex) parseFrames(p page, end int, read pageBytes) error {
+func (x *frameIndex) parseFrames(p pageEntry, end int, read pageBytes) error {
 	count := (x.total() + x.frameSize - 1) / x.frameSize
 	table, err := read(end, frameEntry*count+8)
 	if err != nil {
@@ -88,10 +88,10 @@ func (x *frameIndex) parseFrames(p page, end int, read pageBytes) error {
 	}
 
 	at := p.off
-	x.frames = make([]span, count)
+	x.frames = make([]fileSpan, count)
 	for i := range x.frames {
 		entry := table[frameEntry*i:]
-		x.frames[i] = span{off: at, len: uint64(le.Uint32(entry)), sum: le.Uint64(entry[4:])}
+		x.frames[i] = fileSpan{off: at, len: uint64(le.Uint32(entry)), sum: le.Uint64(entry[4:])}
 		if n := x.frames[i].len; n == 0 || n > uint64(x.plainSize(i)) {
 			return fmt.Errorf("frame %d has the invalid size %d", i, n)
 		}
@@ -143,7 +143,7 @@ func framedArray(t arrow.DataType, valid []byte, offsets []int32, values []byte)
 func errShortPage(n int) error { return fmt.Errorf("the page is too short for a table of %d bytes", n) }
 
 // framedType returns the type of a framed page's column.
-func (r *Reader) framedType(p pageAt) (arrow.DataType, error) {
+func (r *Reader) framedType(p pageRef) (arrow.DataType, error) {
 	typ, nullable := r.typeOf(p.place)
 	canBeFramed := typ.ID() == arrow.BINARY || schema.Dimensions(typ) != 0
 	hasForbiddenNulls := p.zone.Nulls > 0 && !nullable
@@ -156,13 +156,13 @@ func (r *Reader) framedType(p pageAt) (arrow.DataType, error) {
 
 // decodeFramed decodes a whole page, whose checksum was verified. The array is in garbage-collected memory, and may
 // share b.
-func (r *Reader) decodeFramed(p pageAt, b []byte) (arrow.Array, error) {
+func (r *Reader) decodeFramed(p pageRef, b []byte) (arrow.Array, error) {
 	typ, err := r.framedType(p)
 	if err != nil {
 		return nil, err
 	}
 
-	x, err := parseFrameIndex(p.page, typ, func(end, n int) ([]byte, error) {
+	x, err := parseFrameIndex(p.pageEntry, typ, func(end, n int) ([]byte, error) {
 		if n > end || !hasOwnChecksum(b[end-n:end]) {
 			return nil, errShortPage(n)
 		}
@@ -187,7 +187,7 @@ func (r *Reader) decodeFramed(p pageAt, b []byte) (arrow.Array, error) {
 }
 
 // frameIndex reads the tables of a framed page, unless they are cached.
-func (r *Reader) frameIndex(p pageAt) (*frameIndex, error) {
+func (r *Reader) frameIndex(p pageRef) (*frameIndex, error) {
 	key := p.off + 1 // no part of a file has an odd offset
 	if known, ok := r.cache.get(key).(*frameIndex); ok {
 		return known, nil
@@ -199,7 +199,7 @@ func (r *Reader) frameIndex(p pageAt) (*frameIndex, error) {
 
 	// An error from reading a table is returned as it is, because an I/O error does not mean that the page is damaged.
 	var readErr error
-	x, err := parseFrameIndex(p.page, typ, func(end, n int) ([]byte, error) {
+	x, err := parseFrameIndex(p.pageEntry, typ, func(end, n int) ([]byte, error) {
 		if n > end {
 			return nil, errShortPage(n)
 		}
@@ -219,7 +219,7 @@ func (r *Reader) frameIndex(p pageAt) (*frameIndex, error) {
 }
 
 // readFrameTable fills b with the table at a file offset, and verifies the checksum at its end.
-func (r *Reader) readFrameTable(p pageAt, b []byte, at int64) error {
+func (r *Reader) readFrameTable(p pageRef, b []byte, at int64) error {
 	if err := readFull(r.index, b, at); err != nil {
 		return err
 	}
@@ -235,7 +235,7 @@ func (r *Reader) readFrameTable(p pageAt, b []byte, at int64) error {
 
 // readFrames returns the range [from, to) of a page's concatenated values. It reads into buffer, if that is large
 // enough.
-func (r *Reader) readFrames(buffer []byte, p pageAt, x *frameIndex, from, to int) ([]byte, error) {
+func (r *Reader) readFrames(buffer []byte, p pageRef, x *frameIndex, from, to int) ([]byte, error) {
 	if from == to {
 		return nil, nil
 	}
@@ -305,7 +305,7 @@ func (c *Column) Take(ctx context.Context, rows []int32) (arrow.Array, error) {
 	buffer := Recycled.Allocate(min(total, copyBytes) + 2*x.frameSize)
 	defer Recycled.Free(buffer)
 	for len(rows) > 0 {
-		n := x.nearby(rows)
+		n := x.rowsInOneRead(rows)
 		from := x.offsets[rows[0]]
 		to := x.offsets[rows[n-1]+1]
 		read, err := c.r.readFrames(buffer, c.at, x, int(from), int(to))
@@ -323,8 +323,8 @@ func (c *Column) Take(ctx context.Context, rows []int32) (arrow.Array, error) {
 	return framedArray(c.typ, valid, offsets, values.Bytes()), nil
 }
 
-// nearby returns how many leading rows are read together: they ascend, and no whole frame lies between them.
-func (x *frameIndex) nearby(rows []int32) (n int) {
+// rowsInOneRead returns how many leading rows are read together: they ascend, and no whole frame lies between them.
+func (x *frameIndex) rowsInOneRead(rows []int32) (n int) {
 	for n = 1; n < len(rows); n++ {
 		previous, row := rows[n-1], rows[n]
 		if row < previous {

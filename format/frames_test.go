@@ -131,11 +131,11 @@ func readFramed(t *testing.T, file []byte) (all []byte, _ error) {
 	return all, err
 }
 
-func smallFramedFile(t testing.TB) (file []byte, at page) {
+func smallFramedFile(t testing.TB) (file []byte, at pageEntry) {
 	file, _ = write(
 		t, blobSchema, Options{Streamed: 1}, blobBatch([][]byte{make([]byte, frameBytes+9), nil, []byte("abc")}),
 	)
-	metas, err := open(t, file).load(t.Context(), []int{0})
+	metas, err := open(t, file).loadMetas(t.Context(), []int{0})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,7 +158,7 @@ func FuzzFramedPage(f *testing.F) {
 	file, p := smallFramedFile(f)
 	f.Add(file[p.off:p.end()])
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		p := page{span: span{len: uint64(len(b))}, zone: p.zone}
+		p := pageEntry{fileSpan: fileSpan{len: uint64(len(b))}, zone: p.zone}
 		x, err := parseFrameIndex(p, arrow.BinaryTypes.Binary, func(end, n int) ([]byte, error) {
 			if n > end {
 				return nil, errShortPage(n)

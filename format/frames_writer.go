@@ -41,7 +41,7 @@ func (w *Writer) hasLargeValues(i int) bool {
 
 // putFramed writes the pending rows of column i as a framed page.
 func (w *Writer) putFramed(i int) error {
-	f := newFramer(&w.out, w.opts.Profile, frameBytes)
+	f := newFrameWriter(&w.out, w.opts.Profile, frameBytes)
 	for _, part := range w.pending[i] {
 		f.add(part.(*array.Binary))
 	}
@@ -51,7 +51,7 @@ func (w *Writer) putFramed(i int) error {
 }
 
 // endFramed ends a framed page of column i. The column loses its value directory, which would lack these rows.
-func (w *Writer) endFramed(i int, f *framer) error {
+func (w *Writer) endFramed(i int, f *frameWriter) error {
 	if f.leaf.Bytes > MaxBlockBytes {
 		return fmt.Errorf("column %q: a block of %d rows has %d bytes; the limit is %d",
 			w.schema.Fields[i].Name, f.leaf.Entries, f.leaf.Bytes, MaxBlockBytes)
@@ -64,13 +64,13 @@ func (w *Writer) endFramed(i int, f *framer) error {
 		w.indexes[i] = &columnIndexes{}
 	}
 	w.indexes[i].values = nil
-	w.boundValues(w.indexes[i])
+	w.limitValuesMemory(w.indexes[i])
 	return w.out.err
 }
 
-// framer writes a framed page as its values arrive. Nothing else may be written to its output before finish.
-type framer struct {
-	out     *output
+// frameWriter writes a framed page as its values arrive. Nothing else may be written to its output before finish.
+type frameWriter struct {
+	out     *segmentOutput
 	profile Profile
 	size    int          // uncompressed bytes in a full frame
 	start   int64        // file offset of the page
@@ -85,12 +85,12 @@ type framer struct {
 	text            schema.TextSize
 }
 
-func newFramer(out *output, p Profile, frameSize int) *framer {
+func newFrameWriter(out *segmentOutput, p Profile, frameSize int) *frameWriter {
 	out.align(pageAlign)
-	return &framer{out: out, profile: p, size: frameSize, start: out.at, sum: xxh3.New()}
+	return &frameWriter{out: out, profile: p, size: frameSize, start: out.at, sum: xxh3.New()}
 }
 
-func (f *framer) write(b []byte) {
+func (f *frameWriter) write(b []byte) {
 	if len(b) > 0 {
 		f.sum.Write(b)
 		f.out.write(b)
@@ -98,7 +98,7 @@ func (f *framer) write(b []byte) {
 }
 
 // add appends values. It does not retain them.
-func (f *framer) add(a *array.Binary) {
+func (f *frameWriter) add(a *array.Binary) {
 	f.text = f.text.Plus(schema.TextSizeOf(a))
 	f.leaf.Entries += a.Len()
 	for i := range a.Len() {
@@ -108,7 +108,7 @@ func (f *framer) add(a *array.Binary) {
 		}
 		value := a.Value(i)
 		f.lengths = le.AppendUint32(f.lengths, uint32(len(value)))
-		f.bound(value[:min(len(value), index.MaxBoundBytes+1)])
+		f.updateBounds(value[:min(len(value), index.MaxBoundBytes+1)])
 		f.leaf.Values++
 		f.leaf.Bytes += len(value)
 		if a.NullN() > 0 {
@@ -120,7 +120,7 @@ func (f *framer) add(a *array.Binary) {
 	}
 }
 
-func (f *framer) bound(prefix []byte) {
+func (f *frameWriter) updateBounds(prefix []byte) {
 	if f.leaf.Values == 0 || bytes.Compare(prefix, f.least) < 0 {
 		f.least = append(f.least[:0], prefix...)
 	}
@@ -129,7 +129,7 @@ func (f *framer) bound(prefix []byte) {
 	}
 }
 
-func (f *framer) addBytes(b []byte) {
+func (f *frameWriter) addBytes(b []byte) {
 	if len(f.partial) > 0 {
 		n := min(len(b), f.size-len(f.partial))
 		f.partial = append(f.partial, b[:n]...)
@@ -146,7 +146,7 @@ func (f *framer) addBytes(b []byte) {
 }
 
 // putFrames writes b as frames. Adjacent uncompressed frames are one write.
-func (f *framer) putFrames(b []byte) {
+func (f *frameWriter) putFrames(b []byte) {
 	written := 0
 	for at := 0; at < len(b); at += f.size {
 		plain := b[at:min(at+f.size, len(b))]
@@ -164,7 +164,7 @@ func (f *framer) putFrames(b []byte) {
 
 // compress returns a compressed frame, or plain itself. Images and archives are incompressible, so a failure skips the
 // next frames.
-func (f *framer) compress(plain []byte) []byte {
+func (f *frameWriter) compress(plain []byte) []byte {
 	if f.profile == ProfileFast || f.skip > 0 {
 		f.skip--
 		return plain
@@ -177,7 +177,7 @@ func (f *framer) compress(plain []byte) []byte {
 }
 
 // finish writes the last frame and the tables, and returns the page's entry for the column meta.
-func (f *framer) finish() page {
+func (f *frameWriter) finish() pageEntry {
 	f.putFrames(f.partial)
 	tables := le.AppendUint64(f.frames, xxh3.Hash(f.frames))
 	tables = append(tables, f.lengths...)
@@ -193,8 +193,8 @@ func (f *framer) finish() page {
 	zone.Rows = int64(f.leaf.Entries)
 	zone.Nulls = int64(f.leaf.Entries - f.leaf.Values)
 
-	return page{
-		span:      span{off: uint64(f.start), len: uint64(f.out.at - f.start), sum: f.sum.Sum64()},
+	return pageEntry{
+		fileSpan:  fileSpan{off: uint64(f.start), len: uint64(f.out.at - f.start), sum: f.sum.Sum64()},
 		zone:      zone,
 		encodings: framedSet,
 	}

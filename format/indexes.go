@@ -69,7 +69,7 @@ func (o Options) indexRows() int { return cmp.Or(o.IndexRows, minIndexRows) }
 func (w *Writer) newIndexes(i int) *columnIndexes {
 	f := w.schema.Fields[i]
 	c := &columnIndexes{}
-	if w.waiting < w.opts.indexRows() || !index.Bounded(f.Type) {
+	if w.pendingRows < w.opts.indexRows() || !index.Bounded(f.Type) {
 		return c
 	}
 
@@ -86,9 +86,9 @@ func (w *Writer) newIndexes(i int) *columnIndexes {
 	return c
 }
 
-// index adds a block of column i to its indexes and returns the block's zone map. The block's page must already be
+// indexBlock adds a block of column i to its indexes and returns the block's zone map. The block's page must already be
 // encoded.
-func (w *Writer) index(s *index.Scratch, i int, col arrow.Array) index.Zone {
+func (w *Writer) indexBlock(s *index.Scratch, i int, col arrow.Array) index.Zone {
 	if w.indexes[i] == nil {
 		w.indexes[i] = w.newIndexes(i)
 	}
@@ -126,9 +126,9 @@ func (c *columnIndexes) bytesHeld() (n int64) {
 	return n
 }
 
-// boundValues stops building a column's distinct-value index if these indexes together exceed the memory limit
+// limitValuesMemory stops building a column's distinct-value index if these indexes together exceed the memory limit
 // maxValuesHeld. It is called in column order, so that the outcome does not depend on goroutine scheduling.
-func (w *Writer) boundValues(c *columnIndexes) {
+func (w *Writer) limitValuesMemory(c *columnIndexes) {
 	w.valuesHeld -= c.held
 	c.held = 0
 	if c.values != nil {
@@ -143,7 +143,7 @@ func (w *Writer) boundValues(c *columnIndexes) {
 }
 
 // addValues adds a block to the value directory, and abandons the directory if it becomes too large.
-func (c *columnIndexes) addValues(s *index.Scratch, col arrow.Array, m meta) {
+func (c *columnIndexes) addValues(s *index.Scratch, col arrow.Array, m columnMeta) {
 	if c.values == nil {
 		return
 	}
@@ -153,19 +153,19 @@ func (c *columnIndexes) addValues(s *index.Scratch, col arrow.Array, m meta) {
 		return
 	}
 	lastPage := m.pages[len(m.pages)-1]
-	if hopeless(c.values, col.Len(), int64(lastPage.len)) {
+	if willOutgrowLimit(c.values, col.Len(), int64(lastPage.len)) {
 		c.values = nil
 	}
 }
 
-// hopeless reports whether a column's distinct-value index, extrapolated from one full block, would exceed twice its
-// size limit. This is true of most key and amount columns.
-func hopeless(values *index.ValuesBuilder, rows int, page int64) bool {
+// willOutgrowLimit reports whether a column's distinct-value index, extrapolated from one full block, would exceed
+// twice its size limit. This is true of most key and amount columns.
+func willOutgrowLimit(values *index.ValuesBuilder, rows int, page int64) bool {
 	return rows == BlockRows && values.Growth(rows) > 2*directoryBytes(page)
 }
 
 // bytes returns the total size of a column's pages.
-func (m meta) bytes() (n int64) {
+func (m columnMeta) bytes() (n int64) {
 	for _, p := range m.pages {
 		n += int64(p.len)
 	}
@@ -175,11 +175,11 @@ func (m meta) bytes() (n int64) {
 // putIndexes writes the index sections of all columns.
 func (w *Writer) putIndexes() error {
 	goroutines := w.goroutines(int(min(w.rows, BlockRows)))
-	return inOrder(len(w.indexes), goroutines, w.opts.Profile, w.encodeIndexes)
+	return encodeInOrder(len(w.indexes), goroutines, w.opts.Profile, w.encodeIndexes)
 }
 
 // encodeIndexes serializes the indexes of column i, and returns the function that writes them.
-func (w *Writer) encodeIndexes(_ *maker, i int) (put func() error, _ error) {
+func (w *Writer) encodeIndexes(_ *encoderState, i int) (put func() error, _ error) {
 	sections, err := w.indexes[i].finish(w.metas[i].bytes())
 	if err != nil {
 		return nil, fmt.Errorf("index of column %q: %w", w.schema.Fields[i].Name, err)
@@ -236,23 +236,24 @@ func (w *Writer) putSections(i int, made []sectionBytes) error {
 	for _, s := range made {
 		if len(s.bytes) > 0 {
 			written := w.out.put(s.bytes, partAlign)
-			w.metas[i].sections = append(w.metas[i].sections, section{id: s.id, span: written})
+			w.metas[i].sections = append(w.metas[i].sections, sectionEntry{id: s.id, fileSpan: written})
 		}
 	}
 	return w.out.err
 }
 
-// indexOf returns an index of the column at a position in the column directory, or nil if there is no such index. On a
-// cache miss it calls parse, which also returns the index's memory use in bytes.
-func indexOf[T any](
-	ctx context.Context, r *Reader, place int, id sectionID, parse func(*meta, indexBytes) (x *T, bytes int, err error),
+// loadIndex returns an index of the column at a position in the column directory, or nil if there is no such index. On
+// a cache miss it calls parse, which also returns the index's memory use in bytes.
+func loadIndex[T any](
+	ctx context.Context, r *Reader, place int, id sectionID,
+	parse func(*columnMeta, indexBytes) (x *T, bytes int, err error),
 ) (*T, error) {
-	metas, err := r.load(ctx, []int{place})
+	metas, err := r.loadMetas(ctx, []int{place})
 	if err != nil {
 		return nil, err
 	}
 
-	at := slices.IndexFunc(metas[0].sections, func(s section) bool { return s.id == id })
+	at := slices.IndexFunc(metas[0].sections, func(s sectionEntry) bool { return s.id == id })
 	if at < 0 {
 		return nil, nil
 	}
@@ -295,7 +296,7 @@ func (e *readError) Unwrap() error { return e.error }
 // indexBytes reads one index's bytes from a segment file.
 type indexBytes struct {
 	r *Reader
-	section
+	sectionEntry
 }
 
 // all returns the whole index section after verifying its checksum.
@@ -350,7 +351,7 @@ func (r *Reader) Values(ctx context.Context, fieldID int32) (*index.Values, erro
 }
 
 func (r *Reader) values(ctx context.Context, place int) (*index.Values, error) {
-	return indexOf(ctx, r, place, sectionValues, func(m *meta, s indexBytes) (*index.Values, int, error) {
+	return loadIndex(ctx, r, place, sectionValues, func(m *columnMeta, s indexBytes) (*index.Values, int, error) {
 		b, err := s.all()
 		if err != nil {
 			return nil, 0, err
@@ -364,7 +365,7 @@ func (r *Reader) values(ctx context.Context, place int) (*index.Values, error) {
 	})
 }
 
-func (m meta) nulls() (n int64) {
+func (m columnMeta) nulls() (n int64) {
 	for _, p := range m.pages {
 		n += p.zone.Nulls
 	}
@@ -449,29 +450,29 @@ func (r *Reader) probeText(ctx context.Context, place int, leaf *index.Pred) (in
 	if leaf.Op != index.HasToken {
 		return nil, nil
 	}
-	x, err := r.text(ctx, place)
+	x, err := r.textIndex(ctx, place)
 	if x == nil || err != nil {
 		return nil, err
 	}
 	return x.Probe(leaf)
 }
 
-func (r *Reader) text(ctx context.Context, place int) (*index.TextIndex, error) {
-	return indexOf(ctx, r, place, sectionTokens, func(_ *meta, s indexBytes) (*index.TextIndex, int, error) {
+func (r *Reader) textIndex(ctx context.Context, place int) (*index.TextIndex, error) {
+	return loadIndex(ctx, r, place, sectionTokens, func(_ *columnMeta, s indexBytes) (*index.TextIndex, int, error) {
 		x, err := index.OpenTextIndex(s.read, s.len, r.Rows())
 		return x, x.Held(), err
 	})
 }
 
 func (r *Reader) bloom(ctx context.Context, place int) (*index.Bloom, error) {
-	return indexOf(ctx, r, place, sectionBloom, func(_ *meta, s indexBytes) (*index.Bloom, int, error) {
+	return loadIndex(ctx, r, place, sectionBloom, func(_ *columnMeta, s indexBytes) (*index.Bloom, int, error) {
 		x, err := index.OpenBloom(s.read, s.len)
 		return x, x.Held(), err
 	})
 }
 
 func (r *Reader) locator(ctx context.Context, place int) (*index.Locator, error) {
-	return indexOf(ctx, r, place, sectionLocate, func(_ *meta, s indexBytes) (*index.Locator, int, error) {
+	return loadIndex(ctx, r, place, sectionLocate, func(_ *columnMeta, s indexBytes) (*index.Locator, int, error) {
 		x, err := index.OpenLocator(s.read, s.len, r.Rows())
 		return x, x.Held(), err
 	})

@@ -235,20 +235,20 @@ func TestIndexesOfOtherRows(t *testing.T) {
 	}
 }
 
-func hasSection(m meta, kind string) bool {
-	return slices.ContainsFunc(m.sections, func(s section) bool { return s.id.String() == kind })
+func hasSection(m columnMeta, kind string) bool {
+	return slices.ContainsFunc(m.sections, func(s sectionEntry) bool { return s.id.String() == kind })
 }
 
 // swapIndex builds one index of a column from other values.
 func swapIndex(w *Writer, i int, kind string, other arrow.Array) bool {
 	lie := &Writer{
-		schema:  w.schema,
-		opts:    w.opts,
-		metas:   w.metas,
-		waiting: other.Len(),
-		indexes: make([]*columnIndexes, len(w.indexes)),
+		schema:      w.schema,
+		opts:        w.opts,
+		metas:       w.metas,
+		pendingRows: other.Len(),
+		indexes:     make([]*columnIndexes, len(w.indexes)),
 	}
-	lie.index(new(index.Scratch), i, other)
+	lie.indexBlock(new(index.Scratch), i, other)
 	c := w.indexes[i]
 	l := lie.indexes[i]
 	switch {
@@ -300,7 +300,7 @@ func TestDamagedIndex(t *testing.T) {
 	}
 	sound := open(t, file)
 	for i, p := range preds {
-		metas, err := sound.load(t.Context(), []int{int(p.Field) - 1})
+		metas, err := sound.loadMetas(t.Context(), []int{int(p.Field) - 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -329,7 +329,7 @@ func TestDamagedIndex(t *testing.T) {
 }
 
 // flipsIn returns offsets all over sections, every byte of their beginnings.
-func flipsIn(sections []section) (out []uint64) {
+func flipsIn(sections []sectionEntry) (out []uint64) {
 	for _, s := range sections {
 		for at := s.off; at < s.end(); at++ {
 			if at < s.off+200 || at%97 == 0 {

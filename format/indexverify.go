@@ -16,24 +16,24 @@ import (
 // indexCheck compares the indexes of one column with its rows. Indexes that
 // depend on the rows alone are built again and compared byte by byte.
 type indexCheck struct {
-	values  *index.ValuesCheck
-	lookup  *index.LookupBuilder
-	text    *index.TextIndexBuilder
-	vectors []*ivf.Block // as stored
-	columns []section    // sections of the column
-	next    int          // next block
-	sizes   []Sizes      // nil if the segment has no such section
-	scratch index.Scratch
+	values   *index.ValuesCheck
+	lookup   *index.LookupBuilder
+	text     *index.TextIndexBuilder
+	vectors  []*ivf.Block   // as stored
+	sections []sectionEntry // sections of the column
+	next     int            // next block
+	sizes    []Sizes        // nil if the segment has no such section
+	scratch  index.Scratch
 }
 
 // newIndexCheck reads a column's indexes, verifies their structure, and returns a checker that compares them with the
 // column's rows.
-func (r *Reader) newIndexCheck(ctx context.Context, place int, m *meta) (*indexCheck, error) {
+func (r *Reader) newIndexCheck(ctx context.Context, place int, m *columnMeta) (*indexCheck, error) {
 	if err := r.checkSectionTypes(place, m); err != nil {
 		return nil, err
 	}
 
-	c := &indexCheck{columns: m.sections}
+	c := &indexCheck{sections: m.sections}
 	var err error
 	c.sizes, err = r.sizes(ctx, place)
 	if err != nil {
@@ -64,7 +64,7 @@ func (r *Reader) newIndexCheck(ctx context.Context, place int, m *meta) (*indexC
 }
 
 // checkSectionTypes verifies that a column's type allows its indexes and its dictionary.
-func (r *Reader) checkSectionTypes(place int, m *meta) error {
+func (r *Reader) checkSectionTypes(place int, m *columnMeta) error {
 	t, _ := r.typeOf(place)
 	for _, s := range m.sections {
 		needsString := s.id == sectionTokens
@@ -114,7 +114,7 @@ func (c *indexCheck) openLookup(ctx context.Context, r *Reader, place int) error
 
 // openText verifies the structure of a column's text index, if any, and prepares to rebuild it.
 func (c *indexCheck) openText(ctx context.Context, r *Reader, place int) error {
-	text, err := r.text(ctx, place)
+	text, err := r.textIndex(ctx, place)
 	if text == nil || err != nil {
 		return err
 	}
@@ -173,9 +173,9 @@ func (c *indexCheck) finish(r *Reader, place int) error {
 		want[sectionTokens] = b
 	}
 
-	for _, s := range c.columns {
+	for _, s := range c.sections {
 		if b := want[s.id]; b != nil {
-			if err := r.sameBytes(place, s, b); err != nil {
+			if err := r.checkSectionBytes(place, s, b); err != nil {
 				return err
 			}
 		}
@@ -184,7 +184,7 @@ func (c *indexCheck) finish(r *Reader, place int) error {
 	return nil
 }
 
-func (r *Reader) sameBytes(place int, s section, want []byte) error {
+func (r *Reader) checkSectionBytes(place int, s sectionEntry, want []byte) error {
 	got, err := indexBytes{r, s}.all()
 	if err != nil {
 		return err

@@ -11,46 +11,46 @@ import (
 // Goroutines encode columns and their indexes in parallel, but write them in order, one at a time. The file's bytes
 // therefore do not depend on the number or scheduling of goroutines.
 
-// maker is the reusable state of one goroutine that encodes columns.
-type maker struct {
+// encoderState is the reusable state of one goroutine that encodes columns.
+type encoderState struct {
 	encoder *codec.Encoder
 	page    []byte
 	scratch index.Scratch
 }
 
-// makers pools encoder state across blocks and writers, because many writers may be open while few are active.
-var makers [ProfileCompact + 1]sync.Pool // by profile
+// encoderPools pools encoder state across blocks and writers, because many writers may be open while few are active.
+var encoderPools [ProfileCompact + 1]sync.Pool // by profile
 
-func takeMaker(p Profile) *maker {
-	if m, ok := makers[p].Get().(*maker); ok {
-		return m
+func takeEncoderState(p Profile) *encoderState {
+	if state, ok := encoderPools[p].Get().(*encoderState); ok {
+		return state
 	}
-	return &maker{encoder: codec.NewEncoder(p)}
+	return &encoderState{encoder: codec.NewEncoder(p)}
 }
 
-// making is a function that encodes a column and returns a function that writes the result.
-type making func(m *maker, column int) (put func() error, err error)
+// encodeFunc is a function that encodes a column and returns a function that writes the result.
+type encodeFunc func(state *encoderState, column int) (put func() error, err error)
 
-// inOrder calls do for the columns 0 to n-1 on the given number of goroutines, and calls the returned functions in
-// column order. It returns the first error in that order, and panics if do panics.
-func inOrder(n, goroutines int, p Profile, do making) error {
-	l := line{n: n}
-	l.moved.L = &l.mu
+// encodeInOrder calls encode for the columns 0 to n-1 on the given number of goroutines, and calls the returned
+// functions in column order. It returns the first error in that order, and panics if encode panics.
+func encodeInOrder(n, goroutines int, p Profile, encode encodeFunc) error {
+	s := writeSequencer{n: n}
+	s.moved.L = &s.mu
 	var others sync.WaitGroup
 	for range min(goroutines, n) - 1 {
-		others.Go(func() { l.work(p, do) })
+		others.Go(func() { s.work(p, encode) })
 	}
-	l.work(p, do)
+	s.work(p, encode)
 	others.Wait()
 
-	if l.panicked != nil {
-		panic(l.panicked)
+	if s.panicked != nil {
+		panic(s.panicked)
 	}
-	return l.err
+	return s.err
 }
 
-// line orders the writes of columns that are encoded concurrently.
-type line struct {
+// writeSequencer orders the writes of columns that are encoded concurrently.
+type writeSequencer struct {
 	n    int          // number of columns
 	next atomic.Int64 // next column to encode
 
@@ -62,61 +62,61 @@ type line struct {
 }
 
 // work encodes and writes columns until none is left. Encoder state is not reused after an error.
-func (l *line) work(p Profile, do making) {
+func (s *writeSequencer) work(p Profile, encode encodeFunc) {
 	defer func() {
 		if x := recover(); x != nil {
-			l.leave(l.n, nil, x)
+			s.endTurn(s.n, nil, x)
 		}
 	}()
 
-	m := takeMaker(p)
+	state := takeEncoderState(p)
 	for {
-		i := int(l.next.Add(1)) - 1
-		if i >= l.n {
-			makers[p].Put(m)
+		i := int(s.next.Add(1)) - 1
+		if i >= s.n {
+			encoderPools[p].Put(state)
 			return
 		}
 
 		// Even a failed column waits for its turn, so that the first error in column order wins.
-		put, err := do(m, i)
-		if !l.enter(i) {
+		put, err := encode(state, i)
+		if !s.awaitTurn(i) {
 			return
 		}
 		if err != nil {
-			l.leave(i+1, err, nil)
+			s.endTurn(i+1, err, nil)
 			return
 		}
 
 		err = put()
-		l.leave(i+1, err, nil)
+		s.endTurn(i+1, err, nil)
 		if err != nil {
 			return
 		}
 	}
 }
 
-// enter waits until all earlier columns are in the segment file, so that column i may be written. It returns false if
-// an earlier column has failed.
-func (l *line) enter(i int) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for l.at != i && !l.failed() {
-		l.moved.Wait()
+// awaitTurn waits until all earlier columns are in the segment file, so that column i may be written. It returns false
+// if an earlier column has failed.
+func (s *writeSequencer) awaitTurn(i int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for s.at != i && !s.failed() {
+		s.moved.Wait()
 	}
-	return !l.failed()
+	return !s.failed()
 }
 
-func (l *line) failed() bool { return l.err != nil || l.panicked != nil }
+func (s *writeSequencer) failed() bool { return s.err != nil || s.panicked != nil }
 
-// leave records the result of writing a column to the segment file, and wakes the goroutine that waits to write column
-// next.
-func (l *line) leave(next int, err error, panicked any) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.at = next
-	if !l.failed() {
-		l.err = err
-		l.panicked = panicked
+// endTurn records the result of writing a column to the segment file, and wakes the goroutine that waits to write
+// column next.
+func (s *writeSequencer) endTurn(next int, err error, panicked any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.at = next
+	if !s.failed() {
+		s.err = err
+		s.panicked = panicked
 	}
-	l.moved.Broadcast()
+	s.moved.Broadcast()
 }

@@ -15,7 +15,7 @@ func TestInOrderPutsInOrder(t *testing.T) {
 	for _, goroutines := range []int{1, 2, 3, 8, 100} {
 		for _, n := range []int{0, 1, 2, 50} {
 			var got []int
-			err := inOrder(n, goroutines, ProfileDefault, func(m *maker, i int) (func() error, error) {
+			err := encodeInOrder(n, goroutines, ProfileDefault, func(m *encoderState, i int) (func() error, error) {
 				m.page = append(m.page[:0], byte(i))
 				return func() error {
 					got = append(got, int(m.page[0]))
@@ -41,7 +41,7 @@ func TestInOrderFails(t *testing.T) {
 	late := errors.New("late")
 	for _, goroutines := range []int{1, 2, 5} {
 		var puts atomic.Int64
-		err := inOrder(30, goroutines, ProfileDefault, func(_ *maker, i int) (func() error, error) {
+		err := encodeInOrder(30, goroutines, ProfileDefault, func(_ *encoderState, i int) (func() error, error) {
 			switch i {
 			case 7:
 				return func() error { return early }, nil
@@ -59,7 +59,7 @@ func TestInOrderFails(t *testing.T) {
 					t.Errorf("%d goroutines: recovered %v; want the panic of column 3", goroutines, x)
 				}
 			}()
-			_ = inOrder(30, goroutines, ProfileDefault, func(_ *maker, i int) (func() error, error) {
+			_ = encodeInOrder(30, goroutines, ProfileDefault, func(_ *encoderState, i int) (func() error, error) {
 				if i == 3 {
 					panic("BUG: third")
 				}

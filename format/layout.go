@@ -42,7 +42,7 @@ func appendHead(b []byte) []byte {
 }
 
 func checkHead(b []byte) error {
-	c := cursor{b: b}
+	c := byteCursor{b: b}
 	name := string(c.bytes(4))
 	major := c.u16()
 	_ = c.u16() // any minor version is accepted
@@ -66,37 +66,37 @@ func checkHead(b []byte) error {
 	return nil
 }
 
-// trailer is the last 64 bytes of a segment file, which locate the footer. Its size, its last 16 bytes and the position
-// of its checksum are the same in all versions.
+// fileTrailer is the last 64 bytes of a segment file, which locate the footer. Its size, its last 16 bytes and the
+// position of its checksum are the same in all versions.
 //
 //	0  8  footer offset      8  8  footer length      16  8  footer xxh3
 //	24 8  file size         32  8  required features  40  8  optional features
 //	48 4  "TARN"            52  2  major version      54  2  minor version
 //	56 8  xxh3 of bytes 0 to 55
-type trailer struct {
-	footer             span
+type fileTrailer struct {
+	footer             fileSpan
 	fileSize           uint64
 	required, optional Features
 	minor              uint16
 }
 
-// span is a byte range of a segment file with its checksum.
-type span struct {
+// fileSpan is a byte range of a segment file with its checksum.
+type fileSpan struct {
 	off, len uint64
 	sum      uint64
 }
 
-func (s span) end() uint64 { return s.off + s.len }
+func (s fileSpan) end() uint64 { return s.off + s.len }
 
-// inside checks that a byte range lies within the file's first limit bytes.
-func (s span) inside(limit uint64) error {
+// checkWithin checks that a byte range lies within the file's first limit bytes.
+func (s fileSpan) checkWithin(limit uint64) error {
 	if s.off > limit || s.len > limit-s.off {
 		return fmt.Errorf("the range of %d bytes at offset %d extends past byte %d", s.len, s.off, limit)
 	}
 	return nil
 }
 
-func (t trailer) append(b []byte) []byte {
+func (t fileTrailer) append(b []byte) []byte {
 	start := len(b)
 	b = le.AppendUint64(b, t.footer.off)
 	b = le.AppendUint64(b, t.footer.len)
@@ -110,10 +110,10 @@ func (t trailer) append(b []byte) []byte {
 	return le.AppendUint64(b, xxh3.Hash(b[start:]))
 }
 
-func parseTrailer(b []byte, size int64) (t trailer, err error) {
+func parseTrailer(b []byte, size int64) (t fileTrailer, err error) {
 	at := size - trailerSize
-	c := cursor{b: b}
-	t.footer = span{off: c.u64(), len: c.u64(), sum: c.u64()}
+	c := byteCursor{b: b}
+	t.footer = fileSpan{off: c.u64(), len: c.u64(), sum: c.u64()}
 	t.fileSize = c.u64()
 	t.required = Features(c.u64())
 	t.optional = Features(c.u64())
@@ -133,38 +133,38 @@ func parseTrailer(b []byte, size int64) (t trailer, err error) {
 	case major != Major:
 		return t, fmt.Errorf("%w: the file has format version %d.%d; this reader supports version %d",
 			ErrUnsupported, major, t.minor, Major)
-	case t.required&^known != 0:
+	case t.required&^knownFeatures != 0:
 		return t, fmt.Errorf("%w: the file has format version %d.%d and needs the unknown feature bits %#x",
-			ErrUnsupported, major, t.minor, uint64(t.required&^known))
+			ErrUnsupported, major, t.minor, uint64(t.required&^knownFeatures))
 	case t.fileSize != uint64(size):
 		return t, corrupt("trailer", at, "file has %d bytes, expected %d", size, t.fileSize)
 	}
-	if err := t.footer.inside(uint64(at)); err != nil {
+	if err := t.footer.checkWithin(uint64(at)); err != nil {
 		return t, corrupt("trailer", at, "footer: %w", err)
 	}
 
 	return t, nil
 }
 
-// footer holds a segment file's row and column counts, and lists its file-level sections: schema, column directory and
-// info.
+// fileFooter holds a segment file's row and column counts, and lists its file-level sections: schema, column directory
+// and info.
 //
 //	0  8  rows      8  4  columns     12  4  sections     16  32 × n  sections
-type footer struct {
+type fileFooter struct {
 	rows     uint64
 	columns  uint32
-	sections []section
+	sections []sectionEntry
 }
 
-// section is a named byte range of a segment file, such as the schema or an index. A reader skips unknown sections,
-// unless the flag mustKnow is set.
+// sectionEntry is a named byte range of a segment file, such as the schema or an index. A reader skips unknown
+// sections, unless the flag mustKnow is set.
 //
 //	0  2  id     2  2  flags     4  4  zero
 //	8  8  offset     16  8  length     24  8  xxh3
-type section struct {
+type sectionEntry struct {
 	id    sectionID
 	flags uint16
-	span
+	fileSpan
 }
 
 type sectionID uint16
@@ -218,14 +218,14 @@ func (id sectionID) String() string {
 // Readers that do not support the section reject the file.
 const mustKnow = 1 << 0
 
-func (f footer) append(b []byte) []byte {
+func (f fileFooter) append(b []byte) []byte {
 	b = le.AppendUint64(b, f.rows)
 	b = le.AppendUint32(b, f.columns)
 	b = le.AppendUint32(b, uint32(len(f.sections)))
 	return appendSections(b, f.sections)
 }
 
-func appendSections(b []byte, sections []section) []byte {
+func appendSections(b []byte, sections []sectionEntry) []byte {
 	for _, s := range sections {
 		b = le.AppendUint16(b, uint16(s.id))
 		b = le.AppendUint16(b, s.flags)
@@ -237,8 +237,8 @@ func appendSections(b []byte, sections []section) []byte {
 	return b
 }
 
-func parseFooter(b []byte, at span) (f footer, err error) {
-	c := cursor{b: b}
+func parseFooter(b []byte, at fileSpan) (f fileFooter, err error) {
+	c := byteCursor{b: b}
 	f.rows = c.u64()
 	f.columns = c.u32()
 	f.sections = c.sections(c.u32(), at.off)
@@ -252,16 +252,16 @@ func parseFooter(b []byte, at span) (f footer, err error) {
 }
 
 // sections reads n section entries from a footer or from column metadata. Each section must end before offset limit.
-func (c *cursor) sections(n uint32, limit uint64) []section {
+func (c *byteCursor) sections(n uint32, limit uint64) []sectionEntry {
 	if c.err == nil && n > maxSections {
 		c.err = fmt.Errorf("too many sections: %d; the limit is %d", n, maxSections)
 	}
-	var out []section
+	var out []sectionEntry
 	for i := uint32(0); i < n && c.err == nil; i++ {
-		s := section{id: sectionID(c.u16()), flags: c.u16()}
+		s := sectionEntry{id: sectionID(c.u16()), flags: c.u16()}
 		c.zero(4)
-		s.span = span{off: c.u64(), len: c.u64(), sum: c.u64()}
-		if err := s.inside(limit); err != nil && c.err == nil {
+		s.fileSpan = fileSpan{off: c.u64(), len: c.u64(), sum: c.u64()}
+		if err := s.checkWithin(limit); err != nil && c.err == nil {
 			c.err = fmt.Errorf("%s: %w", s.id, err)
 		}
 		out = append(out, s)

@@ -13,18 +13,18 @@ import (
 // garbage collector, like Arrow's Go allocator, but does not fill large buffers
 // with zeros first, because that takes as long as decoding into them. Builders
 // must not use it, because they expect zeros. Safe for concurrent use.
-var Unzeroed memory.Allocator = unzeroed{memory.NewGoAllocator()}
+var Unzeroed memory.Allocator = unzeroedAllocator{memory.NewGoAllocator()}
 
 // zeroedBelow is the size in bytes below which buffers come zeroed from Arrow's allocator. Go aligns larger allocations
 // to a memory page, which satisfies Arrow's alignment.
 const zeroedBelow = 64 << 10
 
-type unzeroed struct{ *memory.GoAllocator }
+type unzeroedAllocator struct{ *memory.GoAllocator }
 
 // Allocate implements memory.Allocator. It uses a strings.Builder because
 // nothing else in the standard library grows without writing zeros. The text of
 // a Builder starts at the beginning of its buffer.
-func (u unzeroed) Allocate(size int) []byte {
+func (u unzeroedAllocator) Allocate(size int) []byte {
 	if size < zeroedBelow {
 		return u.GoAllocator.Allocate(size)
 	}
@@ -35,7 +35,7 @@ func (u unzeroed) Allocate(size int) []byte {
 }
 
 // Reallocate implements memory.Allocator.
-func (u unzeroed) Reallocate(size int, old []byte) []byte {
+func (u unzeroedAllocator) Reallocate(size int, old []byte) []byte {
 	if size <= cap(old) {
 		return old[:size]
 	}
@@ -47,10 +47,11 @@ func (u unzeroed) Reallocate(size int, old []byte) []byte {
 // Recycled is an Arrow allocator that does not zero large buffers (see Unzeroed), for a program that releases its
 // arrays. It reuses freed buffers, which are still in the CPU cache and cause no page faults. A buffer must not be used
 // after it is freed. It is safe for concurrent use.
-var Recycled memory.Allocator = new(recycled)
+var Recycled memory.Allocator = new(recyclingAllocator)
 
-// recycled is an Arrow allocator with a buffer pool for each size class. The garbage collector empties idle pools.
-type recycled struct {
+// recyclingAllocator is an Arrow allocator with a buffer pool for each size class. The garbage collector empties idle
+// pools.
+type recyclingAllocator struct {
 	classes [bits.UintSize * classesPerDoubling]sync.Pool // each holds pointers to the first bytes of buffers
 }
 
@@ -64,7 +65,7 @@ func classOf(size int) (class, bytes int) {
 }
 
 // Allocate implements memory.Allocator.
-func (r *recycled) Allocate(size int) []byte {
+func (r *recyclingAllocator) Allocate(size int) []byte {
 	if size < zeroedBelow {
 		return Unzeroed.Allocate(size)
 	}
@@ -76,7 +77,7 @@ func (r *recycled) Allocate(size int) []byte {
 }
 
 // Reallocate implements memory.Allocator.
-func (r *recycled) Reallocate(size int, old []byte) []byte {
+func (r *recyclingAllocator) Reallocate(size int, old []byte) []byte {
 	if size <= cap(old) {
 		return old[:size]
 	}
@@ -87,7 +88,7 @@ func (r *recycled) Reallocate(size int, old []byte) []byte {
 }
 
 // Free implements memory.Allocator.
-func (r *recycled) Free(b []byte) {
+func (r *recyclingAllocator) Free(b []byte) {
 	if cap(b) < zeroedBelow {
 		return
 	}

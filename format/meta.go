@@ -7,25 +7,25 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// meta is one column's page index in a segment: each page's offset, null count and min/max bounds.
+// columnMeta is one column's page index in a segment: each page's offset, null count and min/max bounds.
 //
 //	0  4  pages     4  4  sections     8  4  bytes of bounds     12  4  zero
 //	…  40 × pages      entries
 //	…  32 × sections   sections of this column alone (indexes), as in the footer
 //	…                  bounds: least, then greatest key of each page in turn
-type meta struct {
-	pages    []page
-	sections []section
+type columnMeta struct {
+	pages    []pageEntry
+	sections []sectionEntry
 }
 
-// page is one entry in a column's page index.
+// pageEntry is one entry in a column's page index.
 //
 //	0  8  offset     8  4  length     12  4  rows     16  4  nulls
 //	20 1  length of the least key     21  1  of the greatest
 //	22 1  flags: 1 has least, 2 has greatest, 4 least exact, 8 greatest exact
 //	23 1  zero     24  8  encodings used, bit n for encoding n     32  8  xxh3
-type page struct {
-	span
+type pageEntry struct {
+	fileSpan
 	zone      index.Zone
 	encodings codec.Set
 }
@@ -43,7 +43,7 @@ const (
 	maxExact
 )
 
-func (m meta) append(b []byte) []byte {
+func (m columnMeta) append(b []byte) []byte {
 	bounds := 0
 	for _, p := range m.pages {
 		bounds += len(p.zone.Min) + len(p.zone.Max)
@@ -66,7 +66,7 @@ func (m meta) append(b []byte) []byte {
 	return b
 }
 
-func (p page) append(b []byte) []byte {
+func (p pageEntry) append(b []byte) []byte {
 	b = le.AppendUint64(b, p.off)
 	b = le.AppendUint32(b, uint32(p.len))
 	b = le.AppendUint32(b, uint32(p.zone.Rows))
@@ -93,8 +93,8 @@ func zoneFlags(z index.Zone) (flags byte) {
 }
 
 // parseMeta parses a column's page index, for a file with the given row count. Its pages must end before offset limit.
-func parseMeta(b []byte, rows int64, limit uint64, required Features) (*meta, error) {
-	c := cursor{b: b}
+func parseMeta(b []byte, rows int64, limit uint64, required Features) (*columnMeta, error) {
+	c := byteCursor{b: b}
 	pages := c.u32()
 	sections := c.u32()
 	bounds := c.u32()
@@ -106,7 +106,7 @@ func parseMeta(b []byte, rows int64, limit uint64, required Features) (*meta, er
 		return nil, fmt.Errorf("%d pages do not fit in %d bytes", pages, len(b))
 	}
 
-	m := &meta{pages: make([]page, pages)}
+	m := &columnMeta{pages: make([]pageEntry, pages)}
 	lens := make([][2]uint8, pages)
 	for i := range m.pages {
 		lens[i] = c.page(&m.pages[i])
@@ -131,7 +131,7 @@ func parseMeta(b []byte, rows int64, limit uint64, required Features) (*meta, er
 
 // page reads a page index entry and returns the lengths of its min/max bounds. A bound that exists is set to a non-nil
 // slice.
-func (c *cursor) page(p *page) (lens [2]uint8) {
+func (c *byteCursor) page(p *pageEntry) (lens [2]uint8) {
 	p.off = c.u64()
 	p.len = uint64(c.u32())
 	p.zone = index.Zone{Rows: int64(c.u32()), Nulls: int64(c.u32())}
@@ -157,7 +157,7 @@ func (c *cursor) page(p *page) (lens [2]uint8) {
 }
 
 // bound reads a page's min/max bound of n bytes. It returns nil if the page has no such bound.
-func (c *cursor) bound(exists bool, n uint8) []byte {
+func (c *byteCursor) bound(exists bool, n uint8) []byte {
 	b := c.bytes(uint64(n))
 	if c.err != nil {
 		return nil
@@ -172,7 +172,7 @@ func (c *cursor) bound(exists bool, n uint8) []byte {
 	return b
 }
 
-func (p page) check(rows int, limit uint64, required Features) error {
+func (p pageEntry) check(rows int, limit uint64, required Features) error {
 	switch {
 	case p.zone.Rows != int64(rows):
 		return fmt.Errorf("page has %d rows, expected %d", p.zone.Rows, rows)
@@ -183,7 +183,7 @@ func (p page) check(rows int, limit uint64, required Features) error {
 	case Features(p.encodings)&^required != 0:
 		return fmt.Errorf("page uses encodings %v that the trailer does not declare", p.encodings.List())
 	}
-	return p.inside(limit)
+	return p.checkWithin(limit)
 }
 
 func blocksOf(rows int64) int64 { return (rows + BlockRows - 1) / BlockRows }

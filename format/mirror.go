@@ -68,16 +68,16 @@ func reread(file io.ReaderAt, b []byte, off int64, cause error, isIntact func([]
 	return false
 }
 
-func (s span) right(b []byte) bool { return xxh3.Hash(b) == s.sum }
+func (s fileSpan) matchesChecksum(b []byte) bool { return xxh3.Hash(b) == s.sum }
 
 // check verifies the checksum of bytes that were read from byte range s. On a mismatch it refills b from an intact
 // replica, if the file has one.
-func (s span) check(file io.ReaderAt, part string, b []byte) error {
-	if s.right(b) {
+func (s fileSpan) check(file io.ReaderAt, part string, b []byte) error {
+	if s.matchesChecksum(b) {
 		return nil
 	}
 	err := corrupt(part, int64(s.off), "checksum does not match")
-	if reread(file, b, int64(s.off), err, s.right) {
+	if reread(file, b, int64(s.off), err, s.matchesChecksum) {
 		return nil
 	}
 	return err

@@ -18,7 +18,7 @@ var ErrTooLarge = codec.ErrTooLarge
 
 // PageAbilities is the set of encodings that a client can decode with DecodePages when it receives encoded pages. Such
 // a page must need nothing but its column's dictionary; check that before adding an encoding.
-const PageAbilities = known & (1<<(codec.Prefixed+1) - 1)
+const PageAbilities = knownFeatures & (1<<(codec.Prefixed+1) - 1)
 
 // Masks is a protocol feature bit, never stored in files. A receiver of encoded pages that sets it accepts a whole
 // block together with a row selection bitmap (schema.Mask).
@@ -36,12 +36,12 @@ type Stored struct {
 // Stored describes a column's page in a block, without reading the page. It returns an error if the field or the block
 // does not exist.
 func (r *Reader) Stored(ctx context.Context, fieldID int32, block int) (Stored, error) {
-	places, err := r.find([]int32{fieldID}, block)
+	places, err := r.placesInBlock([]int32{fieldID}, block)
 	if err != nil {
 		return Stored{}, err
 	}
 
-	metas, err := r.load(ctx, places)
+	metas, err := r.loadMetas(ctx, places)
 	if err != nil {
 		return Stored{}, err
 	}
@@ -85,13 +85,13 @@ func (r *Reader) Dictionaries(ctx context.Context, fieldIDs []int32) ([][]byte, 
 		return nil, err
 	}
 
-	metas, err := r.load(ctx, places)
+	metas, err := r.loadMetas(ctx, places)
 	if err != nil {
 		return nil, err
 	}
 
 	var have []int
-	var spans []span
+	var spans []fileSpan
 	for i, m := range metas {
 		if s, ok := m.dictionarySpan(); ok {
 			have = append(have, i)

@@ -223,7 +223,7 @@ func TestDictionariesRefused(t *testing.T) {
 func TestDictionariesDamaged(t *testing.T) {
 	file := dictionaryFile(t)
 	r := open(t, file)
-	metas, err := r.load(t.Context(), []int{0})
+	metas, err := r.loadMetas(t.Context(), []int{0})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,13 +22,13 @@ type Reader struct {
 	file    io.ReaderAt
 	index   io.ReaderAt // the same file, for its footer, zone maps and indexes
 	size    int64
-	trailer trailer
-	footer  footer
-	fields  *fields
+	trailer fileTrailer
+	footer  fileFooter
+	fields  *encodedSchema
 	info    Info
-	columns directory
-	metas   []atomic.Pointer[meta] // by directory position; nil until first use
-	budget  int64                  // bytes of values that one page may decode to
+	columns columnDirectory
+	metas   []atomic.Pointer[columnMeta] // by directory position; nil until first use
+	budget  int64                        // bytes of values that one page may decode to
 	cache   cachedSegment
 
 	// dictionaries has the decoded dictionaries by directory position. The pointers are weak, so that a dictionary
@@ -58,7 +58,7 @@ func openFrom(cache cachedSegment, r io.ReaderAt, size int64) (*Reader, error) {
 	}
 
 	index := indexesOf(r)
-	t := tail{file: index, size: size, at: max(0, size-tailSize)}
+	t := fileTail{file: index, size: size, at: max(0, size-tailSize)}
 	t.bytes = make([]byte, size-t.at)
 	if len(t.bytes) > 0 {
 		if err := readFull(index, t.bytes, t.at); err != nil {
@@ -99,7 +99,7 @@ func readFull(r io.ReaderAt, b []byte, at int64) error {
 	return fmt.Errorf("read %d bytes at %d: %w", len(b), at, err)
 }
 
-func (r *Reader) open(t tail) (err error) {
+func (r *Reader) open(t fileTail) (err error) {
 	r.trailer, err = parseTrailer(t.bytes[len(t.bytes)-trailerSize:], r.size)
 	if err != nil {
 		return err
@@ -115,8 +115,8 @@ func (r *Reader) open(t tail) (err error) {
 	return r.openSections(t)
 }
 
-// tail holds the last bytes of a segment file, which Open reads at once to get the footer and schema.
-type tail struct {
+// fileTail holds the last bytes of a segment file, which Open reads at once to get the footer and schema.
+type fileTail struct {
 	file  io.ReaderAt
 	size  int64
 	at    int64
@@ -124,7 +124,7 @@ type tail struct {
 }
 
 // read returns a byte range of the segment file after verifying its checksum, from the buffered file tail if possible.
-func (t tail) read(part string, s span) ([]byte, error) {
+func (t fileTail) read(part string, s fileSpan) ([]byte, error) {
 	var b []byte
 	if int64(s.off) >= t.at {
 		b = t.bytes[int64(s.off)-t.at:][:s.len]
@@ -137,8 +137,8 @@ func (t tail) read(part string, s span) ([]byte, error) {
 	return b, s.check(t.file, part, b)
 }
 
-func (r *Reader) openSections(t tail) error {
-	found := map[sectionID]section{}
+func (r *Reader) openSections(t fileTail) error {
+	found := map[sectionID]sectionEntry{}
 	for _, s := range r.footer.sections {
 		if _, twice := found[s.id]; twice {
 			return corrupt("footer", int64(r.trailer.footer.off), "%s occurs twice", s.id)
@@ -154,7 +154,7 @@ func (r *Reader) openSections(t tail) error {
 		if !ok {
 			return corrupt("footer", int64(r.trailer.footer.off), "%s is missing", id)
 		}
-		b, err := t.read(id.String(), s.span)
+		b, err := t.read(id.String(), s.fileSpan)
 		if err != nil {
 			return err
 		}
@@ -172,7 +172,7 @@ func (r *Reader) openSections(t tail) error {
 func (r *Reader) parseSection(id sectionID, b []byte) (err error) {
 	switch id {
 	case sectionSchema:
-		r.fields, err = parseFields(b)
+		r.fields, err = parseSchema(b)
 		if err != nil {
 			return err
 		}
@@ -181,7 +181,7 @@ func (r *Reader) parseSection(id sectionID, b []byte) (err error) {
 		}
 	case sectionColumns:
 		r.columns, err = parseDirectory(b, r.fields, r.trailer.footer.off)
-		r.metas = make([]atomic.Pointer[meta], r.columns.len())
+		r.metas = make([]atomic.Pointer[columnMeta], r.columns.len())
 		r.dictionaries = make([]atomic.Pointer[weak.Pointer[codec.SharedTexts]], r.columns.len())
 	case sectionInfo:
 		r.info, err = parseInfo(b)
@@ -213,11 +213,11 @@ func (r *Reader) Zone(fieldID int32, block int) (index.Zone, error) {
 		}
 	}
 
-	at, err := r.find([]int32{fieldID}, block)
+	at, err := r.placesInBlock([]int32{fieldID}, block)
 	if err != nil {
 		return index.Zone{}, err
 	}
-	metas, err := r.load(context.Background(), at)
+	metas, err := r.loadMetas(context.Background(), at)
 	if err != nil {
 		return index.Zone{}, err
 	}
@@ -232,8 +232,8 @@ func (r *Reader) typeOf(place int) (t arrow.DataType, nullable bool) {
 	return r.fields.typeOf(r.columns.at(place).position)
 }
 
-// find returns the fields' positions in the column directory. It returns an error if the block does not exist.
-func (r *Reader) find(fieldIDs []int32, block int) ([]int, error) {
+// placesInBlock returns the fields' positions in the column directory. It returns an error if the block does not exist.
+func (r *Reader) placesInBlock(fieldIDs []int32, block int) ([]int, error) {
 	if block < 0 || block >= r.Blocks() {
 		return nil, fmt.Errorf("the segment has no block %d, only %d blocks", block, r.Blocks())
 	}
@@ -253,12 +253,12 @@ func (r *Reader) places(fieldIDs []int32) ([]int, error) {
 	return places, nil
 }
 
-// load returns the page indexes of the columns at the given positions in the column directory, and reads them on first
-// use.
-func (r *Reader) load(ctx context.Context, places []int) ([]*meta, error) {
-	metas := make([]*meta, len(places))
+// loadMetas returns the page indexes of the columns at the given positions in the column directory, and reads them on
+// first use.
+func (r *Reader) loadMetas(ctx context.Context, places []int) ([]*columnMeta, error) {
+	metas := make([]*columnMeta, len(places))
 	var missing []int
-	var spans []span
+	var spans []fileSpan
 	for i, at := range places {
 		metas[i] = r.metas[at].Load()
 		if metas[i] == nil {
@@ -285,7 +285,7 @@ func (r *Reader) load(ctx context.Context, places []int) ([]*meta, error) {
 	return metas, nil
 }
 
-func (r *Reader) parseMeta(at int, b []byte) (*meta, error) {
+func (r *Reader) parseMeta(at int, b []byte) (*columnMeta, error) {
 	c := r.columns.at(at)
 	part := fmt.Sprintf("meta of column %q", r.field(at).Name)
 	if err := c.meta.check(r.file, part, b); err != nil {
@@ -320,19 +320,19 @@ func (r *Reader) parseMeta(at int, b []byte) (*meta, error) {
 func (r *Reader) ReadBlock(
 	ctx context.Context, mem memory.Allocator, block int, fieldIDs []int32,
 ) ([]arrow.Array, error) {
-	places, err := r.find(fieldIDs, block)
+	places, err := r.placesInBlock(fieldIDs, block)
 	if err != nil {
 		return nil, err
 	}
 
-	metas, err := r.load(ctx, places)
+	metas, err := r.loadMetas(ctx, places)
 	if err != nil {
 		return nil, err
 	}
 
-	spans := make([]span, len(metas))
+	spans := make([]fileSpan, len(metas))
 	for i, m := range metas {
-		spans[i] = m.pages[block].span
+		spans[i] = m.pages[block].fileSpan
 	}
 
 	bufs, err := fetch(ctx, r.file, spans)
@@ -346,7 +346,7 @@ func (r *Reader) ReadBlock(
 			release(out)
 			return nil, err
 		}
-		a, err := r.decode(mem, pageAt{places[i], block, m.pages[block]}, bufs[i])
+		a, err := r.decode(mem, pageRef{places[i], block, m.pages[block]}, bufs[i])
 		if err != nil {
 			release(out)
 			return nil, err
@@ -357,32 +357,32 @@ func (r *Reader) ReadBlock(
 	return out, nil
 }
 
-// pageAt is a page index entry with its column's directory position and its block number.
-type pageAt struct {
+// pageRef is a page index entry with its column's directory position and its block number.
+type pageRef struct {
 	place, block int
-	page
+	pageEntry
 }
 
 // corruptPage returns an ErrCorrupt that names a page.
-func (r *Reader) corruptPage(p pageAt, format string, args ...any) error {
+func (r *Reader) corruptPage(p pageRef, format string, args ...any) error {
 	name := fmt.Sprintf("page of column %q, block %d,", r.field(p.place).Name, p.block)
 	return corrupt(name, int64(p.off), format, args...)
 }
 
 // checkPage verifies the checksum of a page.
-func (r *Reader) checkPage(p pageAt, b []byte) error {
-	if p.right(b) {
+func (r *Reader) checkPage(p pageRef, b []byte) error {
+	if p.matchesChecksum(b) {
 		return nil
 	}
 	err := r.corruptPage(p, "checksum does not match")
-	if reread(r.file, b, int64(p.off), err, p.right) {
+	if reread(r.file, b, int64(p.off), err, p.matchesChecksum) {
 		return nil
 	}
 	return err
 }
 
 // decode verifies the bytes of a page and decodes them into an array.
-func (r *Reader) decode(mem memory.Allocator, p pageAt, b []byte) (arrow.Array, error) {
+func (r *Reader) decode(mem memory.Allocator, p pageRef, b []byte) (arrow.Array, error) {
 	if err := r.checkPage(p, b); err != nil {
 		return nil, err
 	}
@@ -395,7 +395,7 @@ func (r *Reader) decode(mem memory.Allocator, p pageAt, b []byte) (arrow.Array, 
 
 // decodeChecked decodes a page whose checksum has been verified.
 func (r *Reader) decodeChecked(
-	mem memory.Allocator, p pageAt, shared *codec.SharedTexts, b []byte,
+	mem memory.Allocator, p pageRef, shared *codec.SharedTexts, b []byte,
 ) (arrow.Array, error) {
 	if p.isFramed() {
 		return r.decodeFramed(p, b)
@@ -414,7 +414,7 @@ func (r *Reader) decodeChecked(
 }
 
 // checkAgainstMeta compares the null count and the encodings that were found in a page with the column's metadata.
-func (r *Reader) checkAgainstMeta(p pageAt, nulls int64, used codec.Set) error {
+func (r *Reader) checkAgainstMeta(p pageRef, nulls int64, used codec.Set) error {
 	_, nullable := r.typeOf(p.place)
 	hasForbiddenNulls := nulls > 0 && !nullable
 	if nulls != p.zone.Nulls || hasForbiddenNulls || used != p.encodings {

@@ -46,7 +46,7 @@ func appendInfo(b []byte, info Info) []byte {
 }
 
 func parseInfo(b []byte) (Info, error) {
-	c := cursor{b: b}
+	c := byteCursor{b: b}
 	info := Info{Segment: c.text(), Table: c.text()}
 	n := c.u32()
 	last := ""
@@ -66,19 +66,19 @@ func parseInfo(b []byte) (Info, error) {
 	return info, c.done()
 }
 
-// column is one entry of a segment's column directory, which locates each column's metadata.
+// directoryEntry is one entry of a segment's column directory, which locates each column's metadata.
 //
 //	0  4  field id     4  4  position in the schema
 //	8  8  meta offset     16  8  meta length     24  8  meta xxh3
-type column struct {
+type directoryEntry struct {
 	fieldID  int32
 	position uint32
-	meta     span
+	meta     fileSpan
 }
 
 const columnSize = 32
 
-func appendColumn(b []byte, c column) []byte {
+func appendColumn(b []byte, c directoryEntry) []byte {
 	b = le.AppendUint32(b, uint32(c.fieldID))
 	b = le.AppendUint32(b, c.position)
 	b = le.AppendUint64(b, c.meta.off)

@@ -186,7 +186,7 @@ func storedLeaves(t arrow.DataType) int {
 }
 
 func parseSizes(b []byte, blocks, leaves int) ([]Sizes, error) {
-	c := cursor{b: b}
+	c := byteCursor{b: b}
 	stored := int(c.u32())
 	c.zero(4)
 	bytesPerBlock := 2*8 + leaves*5*4 // see appendSizes
@@ -212,9 +212,9 @@ func parseSizes(b []byte, blocks, leaves int) ([]Sizes, error) {
 func (w *Writer) putSizes() {
 	for i, blocks := range w.sizes {
 		if len(blocks) > 0 {
-			w.metas[i].sections = append(w.metas[i].sections, section{
-				id:   sectionSizes,
-				span: w.out.put(appendSizes(nil, blocks), partAlign),
+			w.metas[i].sections = append(w.metas[i].sections, sectionEntry{
+				id:       sectionSizes,
+				fileSpan: w.out.put(appendSizes(nil, blocks), partAlign),
 			})
 		}
 	}
@@ -231,7 +231,7 @@ func (r *Reader) Sizes(ctx context.Context, fieldID int32) ([]Sizes, error) {
 }
 
 func (r *Reader) sizes(ctx context.Context, place int) ([]Sizes, error) {
-	all, err := indexOf(ctx, r, place, sectionSizes, func(_ *meta, s indexBytes) (*[]Sizes, int, error) {
+	all, err := loadIndex(ctx, r, place, sectionSizes, func(_ *columnMeta, s indexBytes) (*[]Sizes, int, error) {
 		b, err := s.all()
 		if err != nil {
 			return nil, 0, err

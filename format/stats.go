@@ -32,7 +32,7 @@ type IndexStats struct {
 // Stats describes every column, in schema order. It reads all column metadata and parts of the indexes, but no data
 // page.
 func (r *Reader) Stats() ([]ColumnStats, error) {
-	metas, err := r.load(context.Background(), r.all())
+	metas, err := r.loadMetas(context.Background(), r.allPlaces())
 	if err != nil {
 		return nil, err
 	}
@@ -66,13 +66,13 @@ func (r *Reader) Stats() ([]ColumnStats, error) {
 	return out, nil
 }
 
-func (r *Reader) indexStats(place int, m *meta) (out []IndexStats, err error) {
+func (r *Reader) indexStats(place int, m *columnMeta) (out []IndexStats, err error) {
 	for _, s := range m.sections {
 		if s.id == sectionSizes {
 			continue
 		}
 		x := IndexStats{Name: s.id.String(), Bytes: int64(s.len)}
-		x.Holds, err = r.holds(place, s.id)
+		x.Holds, err = r.describeIndex(place, s.id)
 		if err != nil {
 			return nil, err
 		}
@@ -81,8 +81,9 @@ func (r *Reader) indexStats(place int, m *meta) (out []IndexStats, err error) {
 	return out, nil
 }
 
-// holds returns a human-readable summary of an index's contents, such as "120 tokens", or "" for an unknown index kind.
-func (r *Reader) holds(place int, id sectionID) (string, error) {
+// describeIndex returns a human-readable summary of an index's contents, such as "120 tokens", or "" for an unknown
+// index kind.
+func (r *Reader) describeIndex(place int, id sectionID) (string, error) {
 	ctx := context.Background()
 	switch id {
 	case sectionValues:
@@ -99,7 +100,7 @@ func (r *Reader) holds(place int, id sectionID) (string, error) {
 		}
 		return fmt.Sprintf("%d rows", l.Entries()), nil
 	case sectionTokens:
-		x, err := r.text(ctx, place)
+		x, err := r.textIndex(ctx, place)
 		if x == nil || err != nil {
 			return "", err
 		}
@@ -122,8 +123,8 @@ func (r *Reader) holds(place int, id sectionID) (string, error) {
 	return "", nil
 }
 
-// all returns the position of every column in the segment's column directory: 0 to n-1.
-func (r *Reader) all() []int {
+// allPlaces returns the position of every column in the segment's column directory: 0 to n-1.
+func (r *Reader) allPlaces() []int {
 	places := make([]int, r.columns.len())
 	for i := range places {
 		places[i] = i

@@ -21,7 +21,7 @@ func (r *Reader) TextIndex(ctx context.Context, fieldID int32) (*TextIndex, erro
 	if err != nil {
 		return nil, err
 	}
-	x, err := r.text(ctx, places[0])
+	x, err := r.textIndex(ctx, places[0])
 	if x == nil || err != nil {
 		return nil, err
 	}
@@ -34,8 +34,8 @@ func (t *TextIndex) Find(term []byte) ([]index.PostingList, error) {
 	return lists, t.wrap(err)
 }
 
-// variants are the terms of a column's index with one stem.
-type variants struct {
+// stemVariants are the terms of a column's index with one stem.
+type stemVariants struct {
 	place int
 	stem  string
 	terms [][]byte
@@ -47,7 +47,7 @@ func (t *TextIndex) FindStem(
 	stem string, prefix []byte, hasStem func(term []byte) bool,
 ) (lists []index.PostingList, _ error) {
 	key := xxh3.HashStringSeed(stem, uint64(t.place)) | 1<<63 // no part of a file has such an offset
-	known, ok := t.r.cache.get(key).(*variants)
+	known, ok := t.r.cache.get(key).(*stemVariants)
 	if ok && known.place == t.place && known.stem == stem { // the key is a hash, which may collide
 		for _, term := range known.terms {
 			found, err := t.Find(term)
@@ -59,7 +59,7 @@ func (t *TextIndex) FindStem(
 		return lists, nil
 	}
 
-	found := &variants{place: t.place, stem: stem}
+	found := &stemVariants{place: t.place, stem: stem}
 	lists, err := t.x.Find(prefix, func(term []byte) bool {
 		isVariant := hasStem(term)
 		if isVariant {

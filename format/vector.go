@@ -35,8 +35,8 @@ func vectorsOf(a arrow.Array) [][]float32 {
 	return vectors
 }
 
-// makeVectors indexes the pending rows of vector column i, and returns the function that writes their page.
-func (w *Writer) makeVectors(i int) (put func() error, _ error) {
+// encodeVectors indexes the pending rows of vector column i, and returns the function that writes their page.
+func (w *Writer) encodeVectors(i int) (put func() error, _ error) {
 	f := w.schema.Fields[i]
 	dimensions := schema.Dimensions(f.Type)
 	var vectors [][]float32
@@ -51,7 +51,7 @@ func (w *Writer) makeVectors(i int) (put func() error, _ error) {
 	w.sizes[i] = append(w.sizes[i], sizes)
 
 	if w.indexes[i] == nil {
-		worthIndexing := w.waiting >= w.opts.indexRows() && dimensions >= ivf.MinDimensions
+		worthIndexing := w.pendingRows >= w.opts.indexRows() && dimensions >= ivf.MinDimensions
 		w.indexes[i] = &columnIndexes{hasVectors: worthIndexing}
 	}
 	if c := w.indexes[i]; c.hasVectors {
@@ -74,7 +74,7 @@ func (s Sizes) plusVectors(a arrow.Array, dimensions int) Sizes {
 }
 
 func (w *Writer) putVectors(i int, vectors [][]float32) error {
-	f := newFramer(&w.out, ProfileFast, frameSizeOf(w.schema.Fields[i].Type))
+	f := newFrameWriter(&w.out, ProfileFast, frameSizeOf(w.schema.Fields[i].Type))
 	nulls := 0
 	for _, v := range vectors {
 		length := uint32(4 * len(v))
@@ -119,7 +119,7 @@ func (r *Reader) VectorIndex(ctx context.Context, fieldID int32) ([]*ivf.Block, 
 }
 
 func (r *Reader) vectorIndex(ctx context.Context, place int) ([]*ivf.Block, error) {
-	blocks, err := indexOf(ctx, r, place, sectionVectors, func(_ *meta, s indexBytes) (*[]*ivf.Block, int, error) {
+	parse := func(_ *columnMeta, s indexBytes) (*[]*ivf.Block, int, error) {
 		t, _ := r.typeOf(place)
 		if schema.Dimensions(t) == 0 {
 			return nil, 0, fmt.Errorf("a column of type %s cannot have this index", t)
@@ -130,7 +130,9 @@ func (r *Reader) vectorIndex(ctx context.Context, place int) ([]*ivf.Block, erro
 		}
 		blocks, err := ivf.Parse(b, schema.Dimensions(t), r.Rows())
 		return &blocks, len(b), err
-	})
+	}
+
+	blocks, err := loadIndex(ctx, r, place, sectionVectors, parse)
 	if blocks == nil || err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ import (
 //
 // If it returns nil, the file is intact.
 func (r *Reader) Verify(ctx context.Context) error {
-	metas, err := r.load(ctx, r.all())
+	metas, err := r.loadMetas(ctx, r.allPlaces())
 	if err != nil {
 		return err
 	}
@@ -65,46 +65,46 @@ func (r *Reader) Verify(ctx context.Context) error {
 	return nil
 }
 
-// part is one checksummed byte range of a segment file: a page, a section, a column's metadata or the footer.
-type part struct {
-	span
+// filePart is one checksummed byte range of a segment file: a page, a section, a column's metadata or the footer.
+type filePart struct {
+	fileSpan
 	name  string
 	align int64
-	page  *page
+	page  *pageEntry
 	index sectionID // kind, for a section of a column
 	place int       // the column's directory position, for a page or an index
 	block int
 }
 
 // parts lists a segment's pages, sections, column metadata and footer, in file order.
-func (r *Reader) parts(metas []*meta) []part {
-	parts := []part{{span: r.trailer.footer, name: "footer", align: partAlign}}
+func (r *Reader) parts(metas []*columnMeta) []filePart {
+	parts := []filePart{{fileSpan: r.trailer.footer, name: "footer", align: partAlign}}
 	for _, s := range r.footer.sections {
-		parts = append(parts, part{span: s.span, name: s.id.String(), align: partAlign})
+		parts = append(parts, filePart{fileSpan: s.fileSpan, name: s.id.String(), align: partAlign})
 	}
 	for i, m := range metas {
-		parts = append(parts, part{span: r.columns.at(i).meta, name: "meta", align: partAlign})
+		parts = append(parts, filePart{fileSpan: r.columns.at(i).meta, name: "meta", align: partAlign})
 		for _, s := range m.sections {
-			parts = append(parts, part{
-				span:  s.span,
-				name:  "column " + s.id.String(),
-				align: partAlign,
-				index: s.id,
-				place: i,
+			parts = append(parts, filePart{
+				fileSpan: s.fileSpan,
+				name:     "column " + s.id.String(),
+				align:    partAlign,
+				index:    s.id,
+				place:    i,
 			})
 		}
 		for b := range m.pages {
-			parts = append(parts, part{
-				span:  m.pages[b].span,
-				name:  "page",
-				align: pageAlign,
-				page:  &m.pages[b],
-				place: i,
-				block: b,
+			parts = append(parts, filePart{
+				fileSpan: m.pages[b].fileSpan,
+				name:     "page",
+				align:    pageAlign,
+				page:     &m.pages[b],
+				place:    i,
+				block:    b,
 			})
 		}
 	}
-	slices.SortStableFunc(parts, func(a, b part) int { return cmp.Compare(a.off, b.off) })
+	slices.SortStableFunc(parts, func(a, b filePart) int { return cmp.Compare(a.off, b.off) })
 	return parts
 }
 
@@ -118,8 +118,8 @@ func (r *Reader) verifyHead() error {
 
 // verifyGaps verifies that each page, section or other part of a segment file starts at the first offset that its
 // alignment allows, and that the padding is zero.
-func (r *Reader) verifyGaps(parts []part) error {
-	last := part{span: span{off: uint64(r.size - trailerSize)}, name: "trailer", align: partAlign}
+func (r *Reader) verifyGaps(parts []filePart) error {
+	last := filePart{fileSpan: fileSpan{off: uint64(r.size - trailerSize)}, name: "trailer", align: partAlign}
 	end := int64(headSize)
 	for _, p := range append(parts, last) {
 		if want := alignUp(end, p.align); int64(p.off) != want {
@@ -141,8 +141,8 @@ func (r *Reader) verifyGaps(parts []part) error {
 	return nil
 }
 
-func (r *Reader) verifyPart(ctx context.Context, p part, checks []*indexCheck) error {
-	bufs, err := fetch(ctx, r.file, []span{p.span})
+func (r *Reader) verifyPart(ctx context.Context, p filePart, checks []*indexCheck) error {
+	bufs, err := fetch(ctx, r.file, []fileSpan{p.fileSpan})
 	if err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (r *Reader) verifyPart(ctx context.Context, p part, checks []*indexCheck) e
 		return p.check(r.file, p.name, bufs[0])
 	}
 
-	a, err := r.decode(memory.DefaultAllocator, pageAt{p.place, p.block, *p.page}, bufs[0])
+	a, err := r.decode(memory.DefaultAllocator, pageRef{p.place, p.block, *p.page}, bufs[0])
 	if err != nil {
 		return err
 	}
@@ -167,7 +167,7 @@ func (r *Reader) verifyPart(ctx context.Context, p part, checks []*indexCheck) e
 
 // verifyZone verifies that the values lie within the page's min/max bounds, which may be looser than the bounds that
 // index.ZoneOf computes today.
-func verifyZone(p part, a arrow.Array) error {
+func verifyZone(p filePart, a arrow.Array) error {
 	got, want := p.page.zone, index.ZoneOf(a)
 	lowOK := got.Min == nil || (want.Min != nil && bytes.Compare(got.Min, want.Min) <= 0)
 	highOK := got.Max == nil || (want.Max != nil && bytes.Compare(got.Max, want.Max) >= 0)

@@ -98,36 +98,36 @@ type ColumnSummary struct {
 // the same bytes, however they are divided into batches. It is not safe for
 // concurrent use. After an error, every call returns that error.
 type Writer struct {
-	out    output
+	out    segmentOutput
 	schema *schema.Schema
 	info   Info
 	opts   Options
 
 	pending      [][]arrow.Array  // by column: rows of the incomplete block
-	waiting      int              // rows in pending
-	waitingBytes int64            // size of the pending rows
+	pendingRows  int              // rows in pending
+	pendingBytes int64            // size of the pending rows
 	rows         int64            // rows in blocks written
-	metas        []meta           // by column
+	metas        []columnMeta     // by column
 	indexes      []*columnIndexes // by column
 	valuesHeld   int64            // bytes held by value directories
 	unlisted     []bool           // by column, after Close: it has no value directory
 	memory       []codec.Memory   // by column: encoding choices of the earlier blocks
 	used         codec.Set        // encodings written so far, which the trailer declares
-	stream       *framer          // the current page of Options.Streamed; nil between blocks
+	stream       *frameWriter     // the current page of Options.Streamed; nil between blocks
 	err          error
 
 	dictionaries []*codec.SharedBuilder // by column; nil unless it is text
 	sizes        [][]Sizes              // by column and block
 }
 
-// output wraps a segment's io.Writer. It tracks the file offset and keeps the first write error.
-type output struct {
+// segmentOutput wraps a segment's io.Writer. It tracks the file offset and keeps the first write error.
+type segmentOutput struct {
 	w   io.Writer
 	at  int64
 	err error
 }
 
-func (o *output) write(b []byte) {
+func (o *segmentOutput) write(b []byte) {
 	if o.err != nil {
 		return
 	}
@@ -137,12 +137,12 @@ func (o *output) write(b []byte) {
 }
 
 // align pads the segment file with zeros up to a multiple of n bytes.
-func (o *output) align(n int64) { o.write(make([]byte, alignUp(o.at, n)-o.at)) }
+func (o *segmentOutput) align(n int64) { o.write(make([]byte, alignUp(o.at, n)-o.at)) }
 
 // put writes b to the segment file at the next multiple of align, and returns its byte range and checksum.
-func (o *output) put(b []byte, align int64) span {
+func (o *segmentOutput) put(b []byte, align int64) fileSpan {
 	o.align(align)
-	s := span{off: uint64(o.at), len: uint64(len(b)), sum: xxh3.Hash(b)}
+	s := fileSpan{off: uint64(o.at), len: uint64(len(b)), sum: xxh3.Hash(b)}
 	o.write(b)
 	return s
 }
@@ -159,12 +159,12 @@ func NewWriter(w io.Writer, s *schema.Schema, info Info, opts Options) (*Writer,
 
 	columns := len(s.Fields)
 	sw := &Writer{
-		out:          output{w: w},
+		out:          segmentOutput{w: w},
 		schema:       s,
 		info:         info,
 		opts:         opts,
 		pending:      make([][]arrow.Array, columns),
-		metas:        make([]meta, columns),
+		metas:        make([]columnMeta, columns),
 		indexes:      make([]*columnIndexes, columns),
 		unlisted:     make([]bool, columns),
 		memory:       opts.Choices.clone(columns),
@@ -195,14 +195,14 @@ func (w *Writer) add(batch arrow.RecordBatch) error {
 	rows := int(batch.NumRows())
 	bytes := schema.BatchBytes(batch)
 	for from := 0; from < rows; {
-		to := min(rows, from+BlockRows-w.waiting)
+		to := min(rows, from+BlockRows-w.pendingRows)
 		for i, col := range batch.Columns() {
 			w.addSlice(i, array.NewSlice(col, int64(from), int64(to)))
 		}
-		w.waiting += to - from
-		w.waitingBytes += bytes * int64(to-from) / int64(rows)
+		w.pendingRows += to - from
+		w.pendingBytes += bytes * int64(to-from) / int64(rows)
 		from = to
-		if w.waiting == BlockRows {
+		if w.pendingRows == BlockRows {
 			if err := w.writeBlock(); err != nil {
 				return err
 			}
@@ -218,7 +218,7 @@ func (w *Writer) addSlice(i int, rows arrow.Array) {
 		return
 	}
 	if w.stream == nil {
-		w.stream = newFramer(&w.out, w.opts.Profile, frameBytes)
+		w.stream = newFrameWriter(&w.out, w.opts.Profile, frameBytes)
 	}
 	w.stream.add(rows.(*array.Binary))
 	rows.Release()
@@ -229,7 +229,7 @@ func (w *Writer) check(batch arrow.RecordBatch) error {
 	if int(batch.NumCols()) != len(w.schema.Fields) {
 		return fmt.Errorf("the batch has %d columns, but the segment has %d", batch.NumCols(), len(w.schema.Fields))
 	}
-	if w.rows+int64(w.waiting)+batch.NumRows() > MaxBlocks*BlockRows {
+	if w.rows+int64(w.pendingRows)+batch.NumRows() > MaxBlocks*BlockRows {
 		return fmt.Errorf("a segment has at most %d rows", int64(MaxBlocks)*BlockRows)
 	}
 
@@ -264,35 +264,35 @@ func (w *Writer) writeBlock() error {
 		w.stream = nil
 	}
 
-	err := inOrder(len(w.pending), w.goroutines(w.waiting), w.opts.Profile, w.encodeColumn)
-	w.rows += int64(w.waiting)
-	w.waiting = 0
-	w.waitingBytes = 0
+	err := encodeInOrder(len(w.pending), w.goroutines(w.pendingRows), w.opts.Profile, w.encodeColumn)
+	w.rows += int64(w.pendingRows)
+	w.pendingRows = 0
+	w.pendingBytes = 0
 	return err
 }
 
 // encodeColumn encodes the pending rows of column i, and returns the function that writes their page. It runs
 // concurrently with other columns, so only put may change state that the columns share.
-func (w *Writer) encodeColumn(m *maker, i int) (put func() error, _ error) {
+func (w *Writer) encodeColumn(state *encoderState, i int) (put func() error, _ error) {
 	f := w.schema.Fields[i]
 	if f.ID == w.opts.Streamed { // the page is already written
 		return func() error { return nil }, nil
 	}
 	if schema.Dimensions(f.Type) > 0 {
-		return w.makeVectors(i)
+		return w.encodeVectors(i)
 	}
 	if w.hasLargeValues(i) {
 		return func() error { return w.putFramed(i) }, nil
 	}
 
-	if err := w.makePage(m, i); err != nil {
+	if err := w.encodePage(state, i); err != nil {
 		return nil, fmt.Errorf("column %q, rows from %d: %w", f.Name, w.rows, err)
 	}
-	return func() error { return w.putPage(m, i) }, nil
+	return func() error { return w.putPage(state, i) }, nil
 }
 
 // Rows returns the number of rows passed to Write so far.
-func (w *Writer) Rows() int64 { return w.rows + int64(w.waiting) }
+func (w *Writer) Rows() int64 { return w.rows + int64(w.pendingRows) }
 
 // Size returns the number of bytes written to the io.Writer so far.
 func (w *Writer) Size() int64 { return w.out.at }
@@ -303,7 +303,7 @@ func (w *Writer) Size() int64 { return w.out.at }
 func (w *Writer) Held() int64 {
 	const column = 2 << 10
 	const page = 256 // bytes for each page in the meta
-	held := w.waitingBytes
+	held := w.pendingBytes
 	for i, c := range w.indexes {
 		held += column + page*int64(len(w.metas[i].pages)) + c.bytesHeld()
 		if b := w.dictionaries[i]; b != nil {
@@ -313,10 +313,10 @@ func (w *Writer) Held() int64 {
 	return held
 }
 
-// makePage encodes column i's page into m's buffer, fills its page index entry except for the offset, and adds its
-// values to the indexes.
-func (w *Writer) makePage(m *maker, i int) error {
-	col, err := joined(w.pending[i])
+// encodePage encodes column i's page into state's buffer, fills its page index entry except for the offset, and adds
+// its values to the indexes.
+func (w *Writer) encodePage(state *encoderState, i int) error {
+	col, err := concatArrays(w.pending[i])
 	if err != nil {
 		return err
 	}
@@ -325,28 +325,28 @@ func (w *Writer) makePage(m *maker, i int) error {
 			col.Len(), n, MaxBlockBytes)
 	}
 
-	m.encoder.Remember(&w.memory[i])
+	state.encoder.Remember(&w.memory[i])
 	if b := w.dictionaries[i]; b != nil {
-		m.encoder.Share(b, w.waiting == BlockRows)
+		state.encoder.Share(b, w.pendingRows == BlockRows)
 	}
-	if err := putColumn(m.encoder, col); err != nil {
+	if err := putColumn(state.encoder, col); err != nil {
 		return err
 	}
-	w.sizes[i] = append(w.sizes[i], sizesOf(col, m.encoder.Distinct()))
+	w.sizes[i] = append(w.sizes[i], sizesOf(col, state.encoder.Distinct()))
 
-	m.scratch.PageCodes = nil
+	state.scratch.PageCodes = nil
 	if isText(col.DataType()) {
-		m.scratch.PageCodes = m.encoder.Codes()
+		state.scratch.PageCodes = state.encoder.Codes()
 	}
 
-	var p page
-	m.page, p.encodings = m.encoder.Page(m.page[:0])
-	p.len = uint64(len(m.page))
+	var p pageEntry
+	state.page, p.encodings = state.encoder.Page(state.page[:0])
+	p.len = uint64(len(state.page))
 	w.metas[i].pages = append(w.metas[i].pages, p)
 
 	// The size limits of the indexes depend on the column's pages, including this one.
 	block := len(w.metas[i].pages) - 1
-	w.metas[i].pages[block].zone = w.index(&m.scratch, i, col)
+	w.metas[i].pages[block].zone = w.indexBlock(&state.scratch, i, col)
 
 	release(w.pending[i])
 	w.pending[i] = w.pending[i][:0]
@@ -354,15 +354,15 @@ func (w *Writer) makePage(m *maker, i int) error {
 }
 
 // putPage writes the encoded page of column i.
-func (w *Writer) putPage(m *maker, i int) error {
+func (w *Writer) putPage(state *encoderState, i int) error {
 	p := &w.metas[i].pages[len(w.metas[i].pages)-1]
-	p.span = w.out.put(m.page, pageAlign)
+	p.fileSpan = w.out.put(state.page, pageAlign)
 	w.used |= p.encodings
-	w.boundValues(w.indexes[i])
+	w.limitValuesMemory(w.indexes[i])
 	return w.out.err
 }
 
-func joined(parts []arrow.Array) (arrow.Array, error) {
+func concatArrays(parts []arrow.Array) (arrow.Array, error) {
 	if len(parts) == 1 {
 		return parts[0], nil
 	}
@@ -393,7 +393,7 @@ func (w *Writer) Close() (Summary, error) {
 
 // writeRemainder writes everything that follows the last full block.
 func (w *Writer) writeRemainder() error {
-	if w.waiting > 0 {
+	if w.pendingRows > 0 {
 		if err := w.writeBlock(); err != nil {
 			return err
 		}
@@ -404,32 +404,32 @@ func (w *Writer) writeRemainder() error {
 		return err
 	}
 	w.putSizes()
-	w.finish()
+	w.putMetadata()
 	return w.out.err
 }
 
-// finish writes the column metas, the file-level sections, the footer and the trailer.
-func (w *Writer) finish() {
-	columns := make([]column, len(w.metas))
+// putMetadata writes the column metas, the file-level sections, the footer and the trailer.
+func (w *Writer) putMetadata() {
+	columns := make([]directoryEntry, len(w.metas))
 	for i, m := range w.metas {
 		written := w.out.put(m.append(nil), partAlign)
-		columns[i] = column{fieldID: w.schema.Fields[i].ID, position: uint32(i), meta: written}
+		columns[i] = directoryEntry{fieldID: w.schema.Fields[i].ID, position: uint32(i), meta: written}
 	}
 
-	slices.SortFunc(columns, func(a, b column) int { return int(a.fieldID) - int(b.fieldID) })
+	slices.SortFunc(columns, func(a, b directoryEntry) int { return int(a.fieldID) - int(b.fieldID) })
 	var directory []byte
 	for _, c := range columns {
 		directory = appendColumn(directory, c)
 	}
 
-	sections := []section{
-		{id: sectionSchema, flags: mustKnow, span: w.out.put(appendSchema(nil, w.schema), partAlign)},
-		{id: sectionColumns, flags: mustKnow, span: w.out.put(directory, partAlign)},
-		{id: sectionInfo, flags: mustKnow, span: w.out.put(appendInfo(nil, w.info), partAlign)},
+	sections := []sectionEntry{
+		{id: sectionSchema, flags: mustKnow, fileSpan: w.out.put(appendSchema(nil, w.schema), partAlign)},
+		{id: sectionColumns, flags: mustKnow, fileSpan: w.out.put(directory, partAlign)},
+		{id: sectionInfo, flags: mustKnow, fileSpan: w.out.put(appendInfo(nil, w.info), partAlign)},
 	}
-	foot := footer{rows: uint64(w.rows), columns: uint32(len(columns)), sections: sections}
+	foot := fileFooter{rows: uint64(w.rows), columns: uint32(len(columns)), sections: sections}
 
-	end := trailer{required: Features(w.used), minor: Minor}
+	end := fileTrailer{required: Features(w.used), minor: Minor}
 	end.footer = w.out.put(foot.append(nil), partAlign)
 	w.out.align(partAlign)
 	end.fileSize = uint64(w.out.at + trailerSize)
@@ -437,7 +437,7 @@ func (w *Writer) finish() {
 }
 
 func (w *Writer) summary() Summary {
-	s := summaryOf(w.schema, w.rows, w.out.at, func(i int) []page { return w.metas[i].pages })
+	s := summaryOf(w.schema, w.rows, w.out.at, func(i int) []pageEntry { return w.metas[i].pages })
 	for i, f := range w.schema.Fields {
 		s.Columns[i].Sizes = sumSizes(f.Type, w.sizes[i])
 	}
@@ -446,7 +446,7 @@ func (w *Writer) summary() Summary {
 
 // summaryOf returns a segment's row count and size, and each column's zone map and size. pagesOf returns the pages of
 // the column at a position in the schema.
-func summaryOf(columns *schema.Schema, rows, bytes int64, pagesOf func(i int) []page) Summary {
+func summaryOf(columns *schema.Schema, rows, bytes int64, pagesOf func(i int) []pageEntry) Summary {
 	s := Summary{Rows: rows, Bytes: bytes}
 	for i, f := range columns.Fields {
 		c := ColumnSummary{FieldID: f.ID}

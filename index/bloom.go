@@ -12,7 +12,7 @@ import (
 //
 // Header fields: blocks u32, zero u32.
 type Bloom struct {
-	pages  *pages
+	pages  *pagesReader
 	blocks uint64
 }
 
@@ -126,7 +126,7 @@ func (f *Bloom) MayHold(hash uint64) (bool, error) {
 // Check reads every page of the Bloom filter and verifies its checksum.
 func (f *Bloom) Check() error { return f.pages.checkAll() }
 
-func (p *pages) checkAll() error {
+func (p *pagesReader) checkAll() error {
 	for i := range p.n {
 		if _, err := p.page(i); err != nil {
 			return err

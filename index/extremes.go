@@ -16,53 +16,53 @@ import (
 func extremes(arr arrow.Array) (lo, hi int) {
 	switch a := arr.(type) {
 	case *array.Int8:
-		return ofOrdered(arr, a.Int8Values())
+		return intExtremes(arr, a.Int8Values())
 	case *array.Int16:
-		return ofOrdered(arr, a.Int16Values())
+		return intExtremes(arr, a.Int16Values())
 	case *array.Int32:
-		return ofOrdered(arr, a.Int32Values())
+		return intExtremes(arr, a.Int32Values())
 	case *array.Int64:
-		return ofOrdered(arr, a.Int64Values())
+		return intExtremes(arr, a.Int64Values())
 	case *array.Uint8:
-		return ofOrdered(arr, a.Uint8Values())
+		return intExtremes(arr, a.Uint8Values())
 	case *array.Uint16:
-		return ofOrdered(arr, a.Uint16Values())
+		return intExtremes(arr, a.Uint16Values())
 	case *array.Uint32:
-		return ofOrdered(arr, a.Uint32Values())
+		return intExtremes(arr, a.Uint32Values())
 	case *array.Uint64:
-		return ofOrdered(arr, a.Uint64Values())
+		return intExtremes(arr, a.Uint64Values())
 	case *array.Date32:
-		return ofOrdered(arr, a.Date32Values())
+		return intExtremes(arr, a.Date32Values())
 	case *array.Time32:
-		return ofOrdered(arr, a.Time32Values())
+		return intExtremes(arr, a.Time32Values())
 	case *array.Time64:
-		return ofOrdered(arr, a.Time64Values())
+		return intExtremes(arr, a.Time64Values())
 	case *array.Timestamp:
-		return ofOrdered(arr, a.TimestampValues())
+		return intExtremes(arr, a.TimestampValues())
 	case *array.Duration:
-		return ofOrdered(arr, a.DurationValues())
+		return intExtremes(arr, a.DurationValues())
 	case *array.Float32:
-		return ofFloats(arr, a.Float32Values())
+		return floatExtremes(arr, a.Float32Values())
 	case *array.Float64:
-		return ofFloats(arr, a.Float64Values())
+		return floatExtremes(arr, a.Float64Values())
 	case *array.String:
-		return ofStrings(arr, a.ValueOffsets(), a.ValueBytes())
+		return stringExtremes(arr, a.ValueOffsets(), a.ValueBytes())
 	case *array.Binary:
-		return ofStrings(arr, a.ValueOffsets(), a.ValueBytes())
+		return stringExtremes(arr, a.ValueOffsets(), a.ValueBytes())
 	case *array.Decimal128:
-		return ofDecimals(a)
+		return decimalExtremes(a)
 	case array.ExtensionArray:
 		return extremes(a.Storage())
 	}
 
-	return ofKeys(arr)
+	return keyExtremes(arr)
 }
 
-type ordered interface {
+type integerValue interface {
 	~int8 | ~int16 | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~uint64
 }
 
-func ofOrdered[T ordered](arr arrow.Array, v []T) (lo, hi int) {
+func intExtremes[T integerValue](arr arrow.Array, v []T) (lo, hi int) {
 	if arr.NullN() == 0 && slices.IsSorted(v) {
 		return 0, len(v) - 1
 	}
@@ -86,7 +86,7 @@ func ofOrdered[T ordered](arr arrow.Array, v []T) (lo, hi int) {
 	return lo, hi
 }
 
-func ofFloats[T float32 | float64](arr arrow.Array, v []T) (lo, hi int) {
+func floatExtremes[T float32 | float64](arr arrow.Array, v []T) (lo, hi int) {
 	valid := validity(arr)
 	lo = valid.first()
 	least := floatOrder(float64(v[lo]))
@@ -122,20 +122,20 @@ func floatOrder(v float64) uint64 {
 	return bits | 1<<63
 }
 
-// ofStrings returns the rows with the minimum and maximum string; data starts at the first offset. A prefix comparison
-// rejects most values.
-func ofStrings(arr arrow.Array, offsets []int32, data []byte) (lo, hi int) {
+// stringExtremes returns the rows with the minimum and maximum string; data starts at the first offset. A prefix
+// comparison rejects most values.
+func stringExtremes(arr arrow.Array, offsets []int32, data []byte) (lo, hi int) {
 	valid := validity(arr)
 	value := textsOf(offsets, data)
 	lo = valid.first()
 	least := value(lo)
 	greatest := value(lo)
-	low := prefix(least)
-	high := prefix(greatest)
+	low := prefixWord(least)
+	high := prefixWord(greatest)
 	hi = lo
 	for i := range arr.Len() {
 		x := value(i)
-		p := prefix(x)
+		p := prefixWord(x)
 		if p > low && p < high {
 			continue
 		}
@@ -153,9 +153,9 @@ func ofStrings(arr arrow.Array, offsets []int32, data []byte) (lo, hi int) {
 	return lo, hi
 }
 
-// prefix returns the first eight bytes of b as a number, filled up with zeros.
+// prefixWord returns the first eight bytes of b as a number, filled up with zeros.
 // Unequal prefixes have the same order as their values.
-func prefix(b []byte) (p uint64) {
+func prefixWord(b []byte) (p uint64) {
 	if len(b) >= 8 {
 		return binary.BigEndian.Uint64(b)
 	}
@@ -165,7 +165,7 @@ func prefix(b []byte) (p uint64) {
 	return p
 }
 
-func ofDecimals(a *array.Decimal128) (lo, hi int) {
+func decimalExtremes(a *array.Decimal128) (lo, hi int) {
 	valid := validity(a)
 	v := a.Values()
 	lo = valid.first()
@@ -181,8 +181,8 @@ func ofDecimals(a *array.Decimal128) (lo, hi int) {
 	return lo, hi
 }
 
-// ofKeys returns the rows with the minimum and maximum value of any type, by comparing their byte-comparable keys.
-func ofKeys(arr arrow.Array) (lo, hi int) {
+// keyExtremes returns the rows with the minimum and maximum value of any type, by comparing their byte-comparable keys.
+func keyExtremes(arr arrow.Array) (lo, hi int) {
 	lo = -1
 	hi = -1
 	var key, least, greatest []byte

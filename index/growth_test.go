@@ -94,7 +94,7 @@ func TestZoneOfPrefixes(t *testing.T) {
 				b.AppendValues([]string{first, second, third, texts[(i+j)%len(texts)]}, nil)
 				arr := array.NewSlice(b.NewArray(), 1, 5)
 				lo, hi := extremes(arr)
-				wantLo, wantHi := ofKeys(arr)
+				wantLo, wantHi := keyExtremes(arr)
 				s := arr.(*array.String)
 				if s.Value(lo) != s.Value(wantLo) || s.Value(hi) != s.Value(wantHi) {
 					t.Errorf("%q: extremes %q and %q; want %q and %q",

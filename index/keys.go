@@ -67,7 +67,7 @@ func appendWords(dst []uint64, arr arrow.Array) (words []uint64, ok bool) {
 	return dst, true
 }
 
-func signedWords[T ordered](dst []uint64, values []T) []uint64 {
+func signedWords[T integerValue](dst []uint64, values []T) []uint64 {
 	dst = slices.Grow(dst, len(values))
 	words := dst[len(dst):][:len(values)]
 	for i, v := range values {
@@ -147,7 +147,7 @@ type Scratch struct {
 	codes []uint32
 	words []uint64
 	key   []byte
-	here  []inBlock // by code; zero between blocks
+	here  []blockCounts // by code; zero between blocks
 	rows  []uint32
 
 	// guesses has the code that was last seen for the low bits of a number. A guess may be from another column, so it
@@ -157,9 +157,9 @@ type Scratch struct {
 
 const guessSlots = 1 << 14
 
-// coder is a hash table that assigns dictionary codes to distinct values, nulls included, in the order of their first
-// appearance.
-type coder struct {
+// keyDictionary is a hash table that assigns dictionary codes to distinct values, nulls included, in the order of their
+// first appearance.
+type keyDictionary struct {
 	slots []uint32 // code + 1, found by hash; the length is a power of two
 	words []uint64 // by code: the key as a number, the low half of a decimal, or the hash of a key
 	highs []int64  // by code: the high half of a decimal, if keys are decimals
@@ -169,17 +169,17 @@ type coder struct {
 	held  int64 // total bytes of all arenas
 }
 
-func newCoder() *coder { return &coder{slots: make([]uint32, 64), null: -1} }
+func newKeyDictionary() *keyDictionary { return &keyDictionary{slots: make([]uint32, 64), null: -1} }
 
-func (c *coder) len() int { return len(c.words) }
+func (c *keyDictionary) len() int { return len(c.words) }
 
 // bytes returns the memory use of the dictionary's hash table and keys.
-func (c *coder) bytes() int64 {
+func (c *keyDictionary) bytes() int64 {
 	return c.held + int64(4*cap(c.slots)+8*cap(c.words)+8*cap(c.highs)+24*cap(c.keys))
 }
 
 // nullCode returns the dictionary code of null, which it assigns on first use.
-func (c *coder) nullCode() uint32 {
+func (c *keyDictionary) nullCode() uint32 {
 	if c.null < 0 {
 		c.null = c.len() // null has no entry in the table
 		c.words = append(c.words, 0)
@@ -189,59 +189,59 @@ func (c *coder) nullCode() uint32 {
 	return uint32(c.null)
 }
 
-func (c *coder) place(word uint64) uint64 {
+func (c *keyDictionary) homeSlot(word uint64) uint64 {
 	return seeded.Word(word) >> (64 - uint(bits.Len(uint(len(c.slots)-1))))
 }
 
 // hasWord reports whether code is the dictionary code of a numeric key, or of a decimal key with this low half.
-func (c *coder) hasWord(code uint32, word uint64) bool {
+func (c *keyDictionary) hasWord(code uint32, word uint64) bool {
 	return int(code) < len(c.words) && c.words[code] == word && int(code) != c.null
 }
 
-// ofWord returns the dictionary code of a numeric key.
-func (c *coder) ofWord(word uint64) uint32 {
+// wordCode returns the dictionary code of a numeric key.
+func (c *keyDictionary) wordCode(word uint64) uint32 {
 	mask := uint64(len(c.slots) - 1)
-	for at := c.place(word); ; at = (at + 1) & mask {
+	for at := c.homeSlot(word); ; at = (at + 1) & mask {
 		switch s := c.slots[at]; {
 		case s == 0:
-			return c.enter(at, word)
+			return c.insert(at, word)
 		case c.words[s-1] == word:
 			return s - 1
 		}
 	}
 }
 
-// ofDecimal returns the dictionary code of a decimal key.
-func (c *coder) ofDecimal(low uint64, high int64) uint32 {
+// decimalCode returns the dictionary code of a decimal key.
+func (c *keyDictionary) decimalCode(low uint64, high int64) uint32 {
 	mask := uint64(len(c.slots) - 1)
-	for at := c.place(low ^ seeded.Mixed(uint64(high))); ; at = (at + 1) & mask {
+	for at := c.homeSlot(low ^ seeded.Mixed(uint64(high))); ; at = (at + 1) & mask {
 		switch s := c.slots[at]; {
 		case s == 0:
 			c.highs = append(c.highs, high)
-			return c.enter(at, low)
+			return c.insert(at, low)
 		case c.words[s-1] == low && c.highs[s-1] == high:
 			return s - 1
 		}
 	}
 }
 
-// ofKey returns the dictionary code of a byte string key.
-func (c *coder) ofKey(key []byte) uint32 {
+// keyCode returns the dictionary code of a byte string key.
+func (c *keyDictionary) keyCode(key []byte) uint32 {
 	word := seeded.Bytes(key)
 	mask := uint64(len(c.slots) - 1)
-	for at := c.place(word); ; at = (at + 1) & mask {
+	for at := c.homeSlot(word); ; at = (at + 1) & mask {
 		switch s := c.slots[at]; {
 		case s == 0:
-			c.keys = append(c.keys, c.keep(key))
-			return c.enter(at, word)
+			c.keys = append(c.keys, c.copyKey(key))
+			return c.insert(at, word)
 		case c.words[s-1] == word && string(c.keys[s-1]) == string(key):
 			return s - 1
 		}
 	}
 }
 
-// keep copies a key into the dictionary's own arena, so that the key outlives its Arrow array.
-func (c *coder) keep(key []byte) []byte {
+// copyKey copies a key into the dictionary's own arena, so that the key outlives its Arrow array.
+func (c *keyDictionary) copyKey(key []byte) []byte {
 	if len(key) > cap(c.arena)-len(c.arena) {
 		c.arena = make([]byte, 0, max(1<<8, len(key), min(2*cap(c.arena), 1<<20)))
 		c.held += int64(cap(c.arena))
@@ -251,8 +251,8 @@ func (c *coder) keep(key []byte) []byte {
 	return c.arena[from:len(c.arena):len(c.arena)]
 }
 
-// enter assigns a dictionary code to a new value and adds it to the hash table, which is at most half full.
-func (c *coder) enter(at, word uint64) (code uint32) {
+// insert assigns a dictionary code to a new value and adds it to the hash table, which is at most half full.
+func (c *keyDictionary) insert(at, word uint64) (code uint32) {
 	c.words = append(c.words, word)
 	c.slots[at] = uint32(len(c.words))
 	if 2*(len(c.words)+1) > len(c.slots) {
@@ -261,7 +261,7 @@ func (c *coder) enter(at, word uint64) (code uint32) {
 	return uint32(len(c.words) - 1)
 }
 
-func (c *coder) grow() {
+func (c *keyDictionary) grow() {
 	c.slots = make([]uint32, 2*len(c.slots))
 	mask := uint64(len(c.slots) - 1)
 	for code, word := range c.words {
@@ -271,7 +271,7 @@ func (c *coder) grow() {
 		if len(c.highs) == len(c.words) { // decimals
 			word ^= seeded.Mixed(uint64(c.highs[code]))
 		}
-		at := c.place(word)
+		at := c.homeSlot(word)
 		for c.slots[at] != 0 {
 			at = (at + 1) & mask
 		}
@@ -280,7 +280,7 @@ func (c *coder) grow() {
 }
 
 // sorted returns the dictionary codes and keys of all non-null values, in key order.
-func (c *coder) sorted(t arrow.DataType) (codes []uint32, keys [][]byte) {
+func (c *keyDictionary) sorted(t arrow.DataType) (codes []uint32, keys [][]byte) {
 	compare, appendKey := c.order(t)
 	codes = make([]uint32, c.len())
 	if isWord(t) {
@@ -307,7 +307,7 @@ func (c *coder) sorted(t arrow.DataType) (codes []uint32, keys [][]byte) {
 }
 
 // order returns two functions: compare orders two dictionary codes by their keys, and appendKey appends a code's key.
-func (c *coder) order(t arrow.DataType) (compare func(a, b uint32) int, appendKey func([]byte, uint32) []byte) {
+func (c *keyDictionary) order(t arrow.DataType) (compare func(a, b uint32) int, appendKey func([]byte, uint32) []byte) {
 	switch {
 	case t.ID() == arrow.DECIMAL128:
 		compare = func(a, b uint32) int {

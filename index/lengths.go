@@ -44,7 +44,7 @@ func (x *TextIndex) Lengths(block int) (Lengths, error) {
 	if err != nil {
 		return Lengths{}, err
 	}
-	c := cursor{b: b}
+	c := byteCursor{b: b}
 	l := Lengths{rows: x.blockRows(block)}
 	l.total.Documents = int64(c.u32())
 	l.total.Tokens = int64(c.u64())

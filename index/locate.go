@@ -15,7 +15,7 @@ import (
 //
 // Header fields: entries u64, rows u64, bits of a page u8, width of row ids u8, six zero.
 type Locator struct {
-	pages   *pages
+	pages   *pagesReader
 	entries uint64
 	rows    uint64
 	bits    uint // bits of the hash that select the page
@@ -74,20 +74,20 @@ func (l *Locator) Held() int {
 // Entries returns the number of indexed rows: all rows whose key is not null.
 func (l *Locator) Entries() int64 { return int64(l.entries) }
 
-// locatorPart is a decoded lookup index page.
-type locatorPart struct {
+// locatorPage is a decoded lookup index page.
+type locatorPage struct {
 	ends, kept []byte
 	n          int
 	rows       packedUints
 }
 
-func (l *Locator) page(i int) (p locatorPart, err error) {
+func (l *Locator) page(i int) (p locatorPage, err error) {
 	b, err := l.pages.page(i)
 	if err != nil || len(b) == 0 {
 		return p, err
 	}
 
-	c := cursor{b: b}
+	c := byteCursor{b: b}
 	p.ends = c.bytes(4 * locatorParts)
 	if c.err == nil {
 		p.n = p.end(locatorParts - 1)
@@ -112,7 +112,7 @@ func (l *Locator) page(i int) (p locatorPart, err error) {
 	return p, nil
 }
 
-func (p locatorPart) end(part int) int { return int(le.Uint32(p.ends[4*part:])) }
+func (p locatorPage) end(part int) int { return int(le.Uint32(p.ends[4*part:])) }
 
 // Append searches the lookup index and appends the rows whose key may have the given hash.
 func (l *Locator) Append(rows []uint32, hash uint64) ([]uint32, error) {
@@ -197,13 +197,14 @@ func ProbeLookup(leaf *Pred, filter *Bloom, locator *Locator) (Probe, error) {
 	}
 
 	slices.Sort(rows)
-	return someRows(rows), nil
+	return candidateRows(rows), nil
 }
 
-// someRows is an ascending list of the rows that may match a comparison, according to an index. No other row matches.
-type someRows []uint32
+// candidateRows is an ascending list of the rows that may match a comparison, according to an index. No other row
+// matches.
+type candidateRows []uint32
 
-func (s someRows) Block(block int, m *Mask) (Match, error) {
+func (s candidateRows) Block(block int, m *Mask) (Match, error) {
 	first := uint64(block) * BlockRows
 	at, _ := slices.BinarySearchFunc(s, first, func(row uint32, from uint64) int {
 		if uint64(row) < from {

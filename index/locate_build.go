@@ -156,8 +156,8 @@ type locatorWriter struct {
 	rows     []uint64 // scratch
 }
 
-// located is a lookup index entry with its key hash.
-type located struct {
+// locatorEntry is a lookup index entry with its key hash.
+type locatorEntry struct {
 	hash  uint64
 	entry uint32
 }
@@ -221,7 +221,7 @@ func (w *locatorWriter) byPage() (order []uint32, starts []int) {
 	return order, starts
 }
 
-func (w *locatorWriter) writePage(found []located) {
+func (w *locatorWriter) writePage(found []locatorEntry) {
 	if len(found) == 0 {
 		return
 	}
@@ -253,19 +253,19 @@ func (w *locatorWriter) writePage(found []located) {
 // bits after the page number put nearly every entry in its final position.
 type pageSorter struct {
 	ends [1<<sortBits + 1]uint32
-	out  []located
+	out  []locatorEntry
 }
 
 const sortBits = 10
 
 // sort returns one lookup index page's entries, sorted by hash and row. They are valid until the next call.
-func (s *pageSorter) sort(l *LookupBuilder, entries []uint32, pageBits uint) []located {
+func (s *pageSorter) sort(l *LookupBuilder, entries []uint32, pageBits uint) []locatorEntry {
 	s.out = slices.Grow(s.out[:0], 2*len(entries))[:2*len(entries)]
 	in := s.out[len(entries):]
 	out := s.out[:len(entries)]
 	clear(s.ends[:])
 	for i, e := range entries {
-		in[i] = located{l.hash(e), e}
+		in[i] = locatorEntry{l.hash(e), e}
 		s.ends[topBits(in[i].hash<<pageBits, sortBits)+1]++
 	}
 
@@ -282,7 +282,7 @@ func (s *pageSorter) sort(l *LookupBuilder, entries []uint32, pageBits uint) []l
 	start := uint32(0)
 	for _, end := range s.ends[:1<<sortBits] {
 		if end-start > 1 {
-			slices.SortFunc(out[start:end], compareLocated)
+			slices.SortFunc(out[start:end], compareLocatorEntries)
 		}
 		start = end
 	}
@@ -290,7 +290,7 @@ func (s *pageSorter) sort(l *LookupBuilder, entries []uint32, pageBits uint) []l
 	return out
 }
 
-func compareLocated(a, b located) int {
+func compareLocatorEntries(a, b locatorEntry) int {
 	if a.hash != b.hash {
 		return cmp.Compare(a.hash, b.hash)
 	}

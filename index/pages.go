@@ -81,9 +81,9 @@ func pagesOf(fields []byte, pages [][]byte) []byte {
 	return w.finish()
 }
 
-// pages reads a serialized index page by page, verifying each page's checksum. It is safe for concurrent use if its
-// ReadFunc is.
-type pages struct {
+// pagesReader reads a serialized index page by page, verifying each page's checksum. It is safe for concurrent use if
+// its ReadFunc is.
+type pagesReader struct {
 	read  ReadFunc
 	head  uint64 // size of the header in bytes
 	n     int    // number of pages
@@ -92,14 +92,14 @@ type pages struct {
 
 // openPages reads and verifies the header of a paged index section of size bytes, and returns a cursor over the header
 // fields. For an unknown version, the reader is nil.
-func openPages(read ReadFunc, size uint64) (*pages, *cursor, error) {
+func openPages(read ReadFunc, size uint64) (*pagesReader, *byteCursor, error) {
 	b, err := read(0, min(size, firstRead), nil)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	c := cursor{b: b}
-	p := &pages{read: read, head: uint64(c.u32()), n: int(c.u32())}
+	c := byteCursor{b: b}
+	p := &pagesReader{read: read, head: uint64(c.u32()), n: int(c.u32())}
 	if c.err != nil || p.head > size || p.head < pagesFixed+8 {
 		return nil, nil, fmt.Errorf("an index header of %d bytes does not fit a section of %d bytes", p.head, size)
 	}
@@ -115,7 +115,7 @@ func openPages(read ReadFunc, size uint64) (*pages, *cursor, error) {
 		return nil, nil, fmt.Errorf("index header checksum does not match")
 	}
 
-	c = cursor{b: b[8:]}
+	c = byteCursor{b: b[8:]}
 	if version := c.u16(); version != pagesVersion {
 		return nil, nil, nil
 	}
@@ -132,11 +132,11 @@ func openPages(read ReadFunc, size uint64) (*pages, *cursor, error) {
 
 	b = bytes.Clone(b) // do not keep the rest of the read alive
 	p.table = b[pagesFixed+fields : p.head-8]
-	return p, &cursor{b: b[pagesFixed : pagesFixed+fields]}, p.check(size - p.head)
+	return p, &byteCursor{b: b[pagesFixed : pagesFixed+fields]}, p.check(size - p.head)
 }
 
 // check verifies that an index's pages exactly fill the bytes after its header.
-func (p *pages) check(rest uint64) error {
+func (p *pagesReader) check(rest uint64) error {
 	last := uint64(0)
 	for i := range p.n {
 		if p.end(i) < last {
@@ -150,10 +150,10 @@ func (p *pages) check(rest uint64) error {
 	return nil
 }
 
-func (p *pages) end(i int) uint64 { return le.Uint64(p.table[pageEntry*i:]) }
+func (p *pagesReader) end(i int) uint64 { return le.Uint64(p.table[pageEntry*i:]) }
 
 // page returns index page i after verifying its checksum.
-func (p *pages) page(i int) ([]byte, error) {
+func (p *pagesReader) page(i int) ([]byte, error) {
 	from := uint64(0)
 	if i > 0 {
 		from = p.end(i - 1)
@@ -170,4 +170,4 @@ func (p *pages) page(i int) ([]byte, error) {
 }
 
 // held returns the memory use of a paged index in bytes.
-func (p *pages) held() int { return int(p.head) + 256 }
+func (p *pagesReader) held() int { return int(p.head) + 256 }

@@ -119,7 +119,7 @@ func (m *Mask) All(yield func(int) bool) {
 // After an error, the contents of into are undefined.
 func (x *TextIndex) Postings(lists []PostingList, block int, into *Postings) error {
 	if len(lists) < 2 {
-		return x.merged(lists, block, into)
+		return x.decodeMerged(lists, block, into)
 	}
 
 	// The longest list keeps its own frequencies, so that only the shorter ones are copied.
@@ -130,7 +130,7 @@ func (x *TextIndex) Postings(lists []PostingList, block int, into *Postings) err
 	if err := x.decode(lists[last], block, &into.parts[0]); err != nil {
 		return err
 	}
-	if err := x.merged(lists[:last], block, &into.parts[1]); err != nil {
+	if err := x.decodeMerged(lists[:last], block, &into.parts[1]); err != nil {
 		return err
 	}
 
@@ -140,8 +140,8 @@ func (x *TextIndex) Postings(lists []PostingList, block int, into *Postings) err
 	return nil
 }
 
-// merged is like Postings, and copies all frequencies into one list.
-func (x *TextIndex) merged(lists []PostingList, block int, into *Postings) error {
+// decodeMerged is like Postings, and copies all frequencies into one list.
+func (x *TextIndex) decodeMerged(lists []PostingList, block int, into *Postings) error {
 	if len(lists) == 0 {
 		into.Set(nil)
 		return nil

@@ -61,18 +61,18 @@ func Prune(p *Pred, zone func(field int32) (Zone, bool)) Verdict {
 	return Some
 }
 
-// outcomes is the set of a predicate's possible results (true, false, null) for some rows. It may contain results that
-// do not occur, but never misses one.
-type outcomes uint8
+// outcomeSet is the set of a predicate's possible results (true, false, null) for some rows. It may contain results
+// that do not occur, but never misses one.
+type outcomeSet uint8
 
 const (
-	canTrue outcomes = 1 << iota
+	canTrue outcomeSet = 1 << iota
 	canFalse
 	canNull
 	anything = canTrue | canFalse | canNull
 )
 
-func outcomesOf(p *Pred, zone func(int32) (Zone, bool)) outcomes {
+func outcomesOf(p *Pred, zone func(int32) (Zone, bool)) outcomeSet {
 	switch p.Op {
 	case Opaque:
 		return anything
@@ -87,13 +87,13 @@ func outcomesOf(p *Pred, zone func(int32) (Zone, bool)) outcomes {
 	case And:
 		all := canTrue
 		for _, a := range p.Args {
-			all = both(all, outcomesOf(a, zone))
+			all = andOutcomes(all, outcomesOf(a, zone))
 		}
 		return all
 	case Or: // by De Morgan
 		none := canTrue
 		for _, a := range p.Args {
-			none = both(none, negate(outcomesOf(a, zone)))
+			none = andOutcomes(none, negate(outcomesOf(a, zone)))
 		}
 		return negate(none)
 	}
@@ -101,7 +101,7 @@ func outcomesOf(p *Pred, zone func(int32) (Zone, bool)) outcomes {
 	z, ok := zone(p.Field)
 	switch {
 	case ok:
-		return leaf(p, z)
+		return leafOutcomes(p, z)
 	case p.Op == In && len(p.Keys) == 0:
 		return canFalse | canNull
 	}
@@ -109,7 +109,7 @@ func outcomesOf(p *Pred, zone func(int32) (Zone, bool)) outcomes {
 	return anything
 }
 
-func negate(o outcomes) outcomes {
+func negate(o outcomeSet) outcomeSet {
 	n := o & canNull
 	if o&canTrue != 0 {
 		n |= canFalse
@@ -120,8 +120,8 @@ func negate(o outcomes) outcomes {
 	return n
 }
 
-// both evaluates a AND b in three-valued logic.
-func both(a, b outcomes) outcomes {
+// andOutcomes evaluates a AND b in three-valued logic.
+func andOutcomes(a, b outcomeSet) outcomeSet {
 	if a == 0 || b == 0 {
 		return 0 // no rows, no outcome
 	}
@@ -139,8 +139,8 @@ func both(a, b outcomes) outcomes {
 	return out
 }
 
-func leaf(p *Pred, z Zone) outcomes {
-	var out outcomes
+func leafOutcomes(p *Pred, z Zone) outcomeSet {
+	var out outcomeSet
 	if p.Op == IsNull {
 		if z.Nulls > 0 {
 			out |= canTrue
@@ -161,35 +161,35 @@ func leaf(p *Pred, z Zone) outcomes {
 }
 
 // compareZone returns a comparison's possible results for the non-null rows of zone map z.
-func compareZone(p *Pred, z Zone) outcomes {
+func compareZone(p *Pred, z Zone) outcomeSet {
 	switch p.Op {
 	case HasToken:
 		return canTrue | canFalse
 	case Within:
 		lo := p.Keys[0]
 		hi := p.Keys[1]
-		mayBeInside := mayHaveAtLeast(z, lo) && below(z, hi)
-		mayBeOutside := below(z, lo) || mayHaveAtLeast(z, hi)
-		return split(mayBeInside, mayBeOutside)
+		mayBeInside := mayHaveAtLeast(z, lo) && mayHaveBelow(z, hi)
+		mayBeOutside := mayHaveBelow(z, lo) || mayHaveAtLeast(z, hi)
+		return newOutcomeSet(mayBeInside, mayBeOutside)
 	case Eq, In:
-		return among(p.Keys, z)
+		return inListOutcomes(p.Keys, z)
 	case Ne:
-		return negate(among(p.Keys, z))
+		return negate(inListOutcomes(p.Keys, z))
 	case Lt:
-		return split(below(z, p.Keys[0]), mayHaveAtLeast(z, p.Keys[0]))
+		return newOutcomeSet(mayHaveBelow(z, p.Keys[0]), mayHaveAtLeast(z, p.Keys[0]))
 	case Ge:
-		return split(mayHaveAtLeast(z, p.Keys[0]), below(z, p.Keys[0]))
+		return newOutcomeSet(mayHaveAtLeast(z, p.Keys[0]), mayHaveBelow(z, p.Keys[0]))
 	case Gt:
-		return split(above(z, p.Keys[0]), mayHaveAtMost(z, p.Keys[0]))
+		return newOutcomeSet(mayHaveAbove(z, p.Keys[0]), mayHaveAtMost(z, p.Keys[0]))
 	case Le:
-		return split(mayHaveAtMost(z, p.Keys[0]), above(z, p.Keys[0]))
+		return newOutcomeSet(mayHaveAtMost(z, p.Keys[0]), mayHaveAbove(z, p.Keys[0]))
 	}
 
 	panic("BUG: no zone map rule for the predicate")
 }
 
-func split(mayBeTrue, mayBeFalse bool) outcomes {
-	var out outcomes
+func newOutcomeSet(mayBeTrue, mayBeFalse bool) outcomeSet {
+	var out outcomeSet
 	if mayBeTrue {
 		out |= canTrue
 	}
@@ -199,37 +199,37 @@ func split(mayBeTrue, mayBeFalse bool) outcomes {
 	return out
 }
 
-func among(keys [][]byte, z Zone) outcomes {
+func inListOutcomes(keys [][]byte, z Zone) outcomeSet {
 	out := canFalse
 	for _, k := range keys {
-		if !reaches(z, k) {
+		if !mayContain(z, k) {
 			continue
 		}
 		out |= canTrue
-		if constant(z) {
+		if isConstant(z) {
 			return canTrue
 		}
 	}
 	return out
 }
 
-// constant reports whether all non-null values of zone map z are equal.
-func constant(z Zone) bool {
+// isConstant reports whether all non-null values of zone map z are equal.
+func isConstant(z Zone) bool {
 	return z.MinExact && z.MaxExact && z.Min != nil && bytes.Equal(z.Min, z.Max)
 }
 
-// below reports whether zone map z may hold a value less than k.
-func below(z Zone, k []byte) bool { return z.Min == nil || bytes.Compare(z.Min, k) < 0 }
+// mayHaveBelow reports whether zone map z may hold a value less than k.
+func mayHaveBelow(z Zone, k []byte) bool { return z.Min == nil || bytes.Compare(z.Min, k) < 0 }
 
-// above reports whether zone map z may hold a value greater than k.
-func above(z Zone, k []byte) bool { return z.Max == nil || bytes.Compare(z.Max, k) > 0 }
+// mayHaveAbove reports whether zone map z may hold a value greater than k.
+func mayHaveAbove(z Zone, k []byte) bool { return z.Max == nil || bytes.Compare(z.Max, k) > 0 }
 
-func mayHaveAtLeast(z Zone, k []byte) bool { return above(z, k) || reaches(z, k) }
+func mayHaveAtLeast(z Zone, k []byte) bool { return mayHaveAbove(z, k) || mayContain(z, k) }
 
-func mayHaveAtMost(z Zone, k []byte) bool { return below(z, k) || reaches(z, k) }
+func mayHaveAtMost(z Zone, k []byte) bool { return mayHaveBelow(z, k) || mayContain(z, k) }
 
-// reaches reports whether zone map z may contain the value k. Inexact bounds count as possible values, because a merged
-// zone map can mark the bound of a real value as inexact.
-func reaches(z Zone, k []byte) bool {
+// mayContain reports whether zone map z may contain the value k. Inexact bounds count as possible values, because a
+// merged zone map can mark the bound of a real value as inexact.
+func mayContain(z Zone, k []byte) bool {
 	return (z.Min == nil || bytes.Compare(z.Min, k) <= 0) && (z.Max == nil || bytes.Compare(k, z.Max) <= 0)
 }

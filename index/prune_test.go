@@ -182,7 +182,7 @@ func drawPred(t *rapid.T, text *rapid.Generator[string], depth int) *Pred {
 
 // evaluate is the predicate over one row; Unknown counts as true, which any
 // verdict but None must allow.
-func evaluate(p *Pred, row [2]*string) outcomes {
+func evaluate(p *Pred, row [2]*string) outcomeSet {
 	switch p.Op {
 	case Opaque, Always:
 		return canTrue
@@ -215,7 +215,7 @@ func evaluate(p *Pred, row [2]*string) outcomes {
 	return truth(matches(p, *v))
 }
 
-func and3(a, b outcomes) outcomes {
+func and3(a, b outcomeSet) outcomeSet {
 	switch {
 	case a == canFalse || b == canFalse:
 		return canFalse
@@ -225,7 +225,7 @@ func and3(a, b outcomes) outcomes {
 	return canTrue
 }
 
-func truth(b bool) outcomes {
+func truth(b bool) outcomeSet {
 	if b {
 		return canTrue
 	}

@@ -20,8 +20,8 @@ const (
 	withoutStarts = 4 // a bitmap with runs and fewer containers has no offset table
 )
 
-// container is a roaring bitmap container, which holds one block's rows.
-type container struct {
+// roaringContainer is a roaring bitmap container, which holds one block's rows.
+type roaringContainer struct {
 	block int
 	card  int    // cardinality: the number of rows
 	runs  bool   // it is a run container
@@ -40,7 +40,7 @@ type containerWalk struct {
 }
 
 func walkContainers(b []byte) (*containerWalk, error) {
-	c := cursor{b: b}
+	c := byteCursor{b: b}
 	w := &containerWalk{size: len(b), last: -1}
 	switch cookie := c.u32(); {
 	case cookie == cookiePlain:
@@ -67,72 +67,73 @@ func walkContainers(b []byte) (*containerWalk, error) {
 
 // next returns the next roaring bitmap container after verifying its size, but not its values. ok is false at the end,
 // where no bytes may be left.
-func (w *containerWalk) next() (k container, ok bool, err error) {
+func (w *containerWalk) next() (rc roaringContainer, ok bool, err error) {
 	if w.i == w.n {
 		if len(w.rest) != 0 {
-			return k, false, fmt.Errorf("%d unexpected bytes after the last roaring bitmap container", len(w.rest))
+			return rc, false, fmt.Errorf("%d unexpected bytes after the last roaring bitmap container", len(w.rest))
 		}
-		return k, false, nil
+		return rc, false, nil
 	}
 
-	k = container{
+	rc = roaringContainer{
 		block: int(le.Uint16(w.keys[4*w.i:])),
 		card:  int(le.Uint16(w.keys[4*w.i+2:])) + 1,
 		runs:  w.runBits != nil && w.runBits[w.i/8]>>(w.i%8)&1 == 1,
 	}
-	if k.block <= w.last {
-		return k, false, fmt.Errorf("roaring bitmap containers are out of order: block %d follows block %d",
-			k.block, w.last)
+	if rc.block <= w.last {
+		return rc, false, fmt.Errorf("roaring bitmap containers are out of order: block %d follows block %d",
+			rc.block, w.last)
 	}
 	if w.starts != nil && int(le.Uint32(w.starts[4*w.i:])) != w.size-len(w.rest) {
-		return k, false, fmt.Errorf("the roaring bitmap container of block %d starts at the wrong offset", k.block)
+		return rc, false, fmt.Errorf("the roaring bitmap container of block %d starts at the wrong offset", rc.block)
 	}
 
-	c := cursor{b: w.rest}
-	k.data = c.bytes(k.bytes(&c))
+	c := byteCursor{b: w.rest}
+	rc.data = c.bytes(rc.bytes(&c))
 	w.i++
-	w.last = k.block
+	w.last = rc.block
 	w.rest = c.b
-	return k, c.err == nil, c.err
+	return rc, c.err == nil, c.err
 }
 
 // bytes returns a roaring bitmap container's data size. For a run container it first reads the run count.
-func (k container) bytes(c *cursor) uint64 {
+func (rc roaringContainer) bytes(c *byteCursor) uint64 {
 	switch {
-	case k.runs:
+	case rc.runs:
 		return 4 * uint64(c.u16())
-	case k.card > arrayMost:
+	case rc.card > arrayMost:
 		return bitmapBytes
 	}
-	return 2 * uint64(k.card)
+	return 2 * uint64(rc.card)
 }
 
 // addTo adds a roaring bitmap container's rows to m and verifies their order and count.
-func (k container) addTo(m *Mask) error {
+func (rc roaringContainer) addTo(m *Mask) error {
 	n := 0
 	switch {
-	case k.runs:
-		n = k.addRuns(m)
-	case k.card > arrayMost:
+	case rc.runs:
+		n = rc.addRuns(m)
+	case rc.card > arrayMost:
 		for i := range m {
-			w := le.Uint64(k.data[8*i:])
+			w := le.Uint64(rc.data[8*i:])
 			n += bits.OnesCount64(w)
 			m[i] |= w
 		}
 	default:
-		n = k.addArray(m)
+		n = rc.addArray(m)
 	}
-	if n != k.card {
-		return fmt.Errorf("the roaring bitmap container of block %d has %d valid rows, expected %d", k.block, n, k.card)
+	if n != rc.card {
+		return fmt.Errorf("the roaring bitmap container of block %d has %d valid rows, expected %d",
+			rc.block, n, rc.card)
 	}
 
 	return nil
 }
 
-func (k container) addArray(m *Mask) (n int) {
+func (rc roaringContainer) addArray(m *Mask) (n int) {
 	last := -1
-	for i := 0; i < len(k.data); i += 2 {
-		row := int(le.Uint16(k.data[i:]))
+	for i := 0; i < len(rc.data); i += 2 {
+		row := int(le.Uint16(rc.data[i:]))
 		if row > last {
 			n++
 		}
@@ -144,11 +145,11 @@ func (k container) addArray(m *Mask) (n int) {
 
 // addRuns adds a roaring run container's rows to m and returns their row count, or -1 if runs overlap, touch or exceed
 // the block.
-func (k container) addRuns(m *Mask) (n int) {
+func (rc roaringContainer) addRuns(m *Mask) (n int) {
 	end := -1 // end of the previous run
-	for i := 0; i < len(k.data); i += 4 {
-		lo := int(le.Uint16(k.data[i:]))
-		hi := lo + int(le.Uint16(k.data[i+2:])) + 1
+	for i := 0; i < len(rc.data); i += 4 {
+		lo := int(le.Uint16(rc.data[i:]))
+		hi := lo + int(le.Uint16(rc.data[i+2:])) + 1
 		if lo <= end || hi > BlockRows {
 			return -1
 		}
@@ -172,14 +173,14 @@ func addRowsAt(b []byte, block int, m *Mask) (before, n int, err error) {
 		return 0, 0, err
 	}
 	for {
-		k, ok, err := w.next()
+		rc, ok, err := w.next()
 		switch {
-		case err != nil || !ok || k.block > block:
+		case err != nil || !ok || rc.block > block:
 			return before, 0, err
-		case k.block == block:
-			return before, k.card, k.addTo(m)
+		case rc.block == block:
+			return before, rc.card, rc.addTo(m)
 		}
-		before += k.card
+		before += rc.card
 	}
 }
 
@@ -191,15 +192,15 @@ func checkRows(b []byte, rows int64) (card int64, err error) {
 	}
 
 	for {
-		k, ok, err := w.next()
+		rc, ok, err := w.next()
 		if err != nil || !ok {
 			return card, err
 		}
 		var m Mask
-		if err := k.addTo(&m); err != nil {
+		if err := rc.addTo(&m); err != nil {
 			return 0, err
 		}
-		left := rows - int64(k.block)*BlockRows
+		left := rows - int64(rc.block)*BlockRows
 		if left < BlockRows {
 			before := m.Count()
 			m.trim(int(max(left, 0)))
@@ -207,6 +208,6 @@ func checkRows(b []byte, rows int64) (card int64, err error) {
 				return 0, fmt.Errorf("row ids exceed the last row, %d", rows-1)
 			}
 		}
-		card += int64(k.card)
+		card += int64(rc.card)
 	}
 }

@@ -50,8 +50,8 @@ type Rows struct {
 	source Source
 }
 
-// freeMasks pools the scratch row bitmaps that Rows.Block needs to evaluate a filter.
-var freeMasks = sync.Pool{New: func() any { return new(masks) }}
+// maskArenas pools the scratch row bitmaps that Rows.Block needs to evaluate a filter.
+var maskArenas = sync.Pool{New: func() any { return new(maskArena) }}
 
 type rowsNode struct {
 	pred   *Pred
@@ -66,23 +66,23 @@ func FindRows(ctx context.Context, p *Pred, source Source) (*Rows, error) {
 	if p == nil {
 		p = &Pred{Op: Always}
 	}
-	root, err := ask(ctx, p, source)
+	root, err := bindPred(ctx, p, source)
 	if err != nil {
 		return nil, err
 	}
 	return &Rows{root: root, source: source}, nil
 }
 
-// ask returns the tree of p, with the probes that source has for each leaf.
-func ask(ctx context.Context, p *Pred, source Source) (*rowsNode, error) {
+// bindPred returns the tree of p, with the probes that source has for each leaf.
+func bindPred(ctx context.Context, p *Pred, source Source) (*rowsNode, error) {
 	n := &rowsNode{pred: p}
 	var err error
 	switch p.Op {
 	case Opaque, Never, Always, NullRow:
 	case And:
-		n.args, err = askAll(ctx, withRanges(p.Args), source)
+		n.args, err = bindPreds(ctx, withRanges(p.Args), source)
 	case Or, Not:
-		n.args, err = askAll(ctx, p.Args, source)
+		n.args, err = bindPreds(ctx, p.Args, source)
 	default:
 		n.absent = !source.Has(p.Field)
 		if !n.absent {
@@ -92,11 +92,11 @@ func ask(ctx context.Context, p *Pred, source Source) (*rowsNode, error) {
 	return n, err
 }
 
-func askAll(ctx context.Context, args []*Pred, source Source) ([]*rowsNode, error) {
+func bindPreds(ctx context.Context, args []*Pred, source Source) ([]*rowsNode, error) {
 	out := make([]*rowsNode, len(args))
 	for i, a := range args {
 		var err error
-		out[i], err = ask(ctx, a, source)
+		out[i], err = bindPred(ctx, a, source)
 		if err != nil {
 			return nil, err
 		}
@@ -148,13 +148,13 @@ func (n *rowsNode) indexed() bool {
 // Block returns which rows of a block pass the filter. For Candidates and Exact
 // it overwrites m; otherwise the contents of m are undefined.
 func (r *Rows) Block(block int, m *Mask) (Match, error) {
-	s := freeMasks.Get().(*masks)
-	defer freeMasks.Put(s)
+	s := maskArenas.Get().(*maskArena)
+	defer maskArenas.Put(s)
 	s.rows = r.source.BlockRows(block)
 	s.used = 0
 
-	evaluator := blockRows{r.source, block, s}
-	got, err := evaluator.of(r.root)
+	evaluator := blockEvaluator{r.source, block, s}
+	got, err := evaluator.eval(r.root)
 	if err != nil {
 		return Unknown, err
 	}
@@ -177,67 +177,67 @@ func (r *Rows) Block(block int, m *Mask) (Match, error) {
 	return Candidates, nil
 }
 
-// results holds the rows of a block for which a predicate may be true, false
+// rowOutcomes holds the rows of a block for which a predicate may be true, false
 // and null.
-type results struct{ yes, no, null rowset }
+type rowOutcomes struct{ yes, no, null rowSet }
 
 // not evaluates NOT in three-valued logic.
-func (r results) not() results { return results{yes: r.no, no: r.yes, null: r.null} }
+func (r rowOutcomes) not() rowOutcomes { return rowOutcomes{yes: r.no, no: r.yes, null: r.null} }
 
-// blockRows evaluates a filter on one block, with zone maps and indexes.
-type blockRows struct {
+// blockEvaluator evaluates a filter on one block, with zone maps and indexes.
+type blockEvaluator struct {
 	source Source
 	block  int
-	*masks
+	*maskArena
 }
 
-func (b *blockRows) of(n *rowsNode) (results, error) {
+func (b *blockEvaluator) eval(n *rowsNode) (rowOutcomes, error) {
 	switch n.pred.Op {
 	case Not:
-		r, err := b.of(n.args[0])
+		r, err := b.eval(n.args[0])
 		return r.not(), err
 	case And:
-		return b.every(n.args, func(r results) results { return r })
+		return b.evalAll(n.args, func(r rowOutcomes) rowOutcomes { return r })
 	case Or: // by De Morgan
-		r, err := b.every(n.args, results.not)
+		r, err := b.evalAll(n.args, rowOutcomes.not)
 		return r.not(), err
 	}
-	return b.leaf(n)
+	return b.evalLeaf(n)
 }
 
-// every evaluates the AND of the predicates args on a block. It first applies transform to each result, which lets
+// evalAll evaluates the AND of the predicates args on a block. It first applies transform to each result, which lets
 // OR use De Morgan's law.
-func (b *blockRows) every(args []*rowsNode, transform func(results) results) (results, error) {
-	out := results{yes: rowset{kind: all}}
+func (b *blockEvaluator) evalAll(args []*rowsNode, transform func(rowOutcomes) rowOutcomes) (rowOutcomes, error) {
+	out := rowOutcomes{yes: rowSet{kind: all}}
 	for _, a := range args {
-		r, err := b.of(a)
+		r, err := b.eval(a)
 		if err != nil {
 			return r, err
 		}
-		out = b.both(out, transform(r))
+		out = b.and(out, transform(r))
 	}
 	return out, nil
 }
 
-// both evaluates x AND y in three-valued logic.
-func (b *blockRows) both(x, y results) results {
+// and evaluates x AND y in three-valued logic.
+func (b *blockEvaluator) and(x, y rowOutcomes) rowOutcomes {
 	// The result is null if one side is null and the other is not false.
 	nullFromX := b.intersect(x.null, b.union(y.null, y.yes))
 	nullFromY := b.intersect(y.null, b.union(x.null, x.yes))
-	return results{
+	return rowOutcomes{
 		yes:  b.intersect(x.yes, y.yes),
 		no:   b.union(x.no, y.no),
 		null: b.union(nullFromX, nullFromY),
 	}
 }
 
-func (b *blockRows) leaf(n *rowsNode) (results, error) {
+func (b *blockEvaluator) evalLeaf(n *rowsNode) (rowOutcomes, error) {
 	possible, err := b.fromZone(n)
 	if err != nil {
-		return results{}, err
+		return rowOutcomes{}, err
 	}
 
-	r := results{
+	r := rowOutcomes{
 		yes:  wholeIf(possible & canTrue),
 		no:   wholeIf(possible & canFalse),
 		null: wholeIf(possible & canNull),
@@ -249,7 +249,7 @@ func (b *blockRows) leaf(n *rowsNode) (results, error) {
 		m := b.get()
 		found, err := p.Block(b.block, m)
 		if err != nil {
-			return results{}, err
+			return rowOutcomes{}, err
 		}
 		r = b.narrow(r, found, m)
 	}
@@ -257,25 +257,25 @@ func (b *blockRows) leaf(n *rowsNode) (results, error) {
 	return r, nil
 }
 
-func wholeIf(o outcomes) rowset {
+func wholeIf(o outcomeSet) rowSet {
 	if o != 0 {
-		return rowset{kind: all}
+		return rowSet{kind: all}
 	}
-	return rowset{}
+	return rowSet{}
 }
 
 // narrow refines r, the rows for which a comparison may be true, false or null, with an index's answer for the block.
-func (b *blockRows) narrow(r results, found Match, m *Mask) results {
+func (b *blockEvaluator) narrow(r rowOutcomes, found Match, m *Mask) rowOutcomes {
 	switch found {
 	case NoRow:
-		r.yes = rowset{}
+		r.yes = rowSet{}
 	case EveryRow:
-		r.no = rowset{}
+		r.no = rowSet{}
 	case Candidates:
-		r.yes = b.intersect(r.yes, of(m))
+		r.yes = b.intersect(r.yes, rowSetOf(m))
 	case Exact:
-		these := of(m)
-		others := b.others(these)
+		these := rowSetOf(m)
+		others := b.complement(these)
 		r.yes = b.intersect(r.yes, these)
 		r.no = b.intersect(r.no, others)
 		r.null = b.intersect(r.null, others)
@@ -284,7 +284,7 @@ func (b *blockRows) narrow(r results, found Match, m *Mask) results {
 }
 
 // fromZone returns the results (true, false, null) that the block's zone map allows for a comparison.
-func (b *blockRows) fromZone(n *rowsNode) (got outcomes, err error) {
+func (b *blockEvaluator) fromZone(n *rowsNode) (got outcomeSet, err error) {
 	got = outcomesOf(n.pred, func(field int32) (z Zone, ok bool) {
 		if n.absent {
 			return Zone{Rows: int64(b.rows), Nulls: int64(b.rows)}, true

@@ -1,7 +1,7 @@
 package index
 
-// rowset is a set of rows of one block. Empty and full sets need no mask.
-type rowset struct {
+// rowSet is a set of rows of one block. Empty and full sets need no mask.
+type rowSet struct {
 	kind setKind
 	mask *Mask // only for a partial set
 }
@@ -14,14 +14,14 @@ const (
 	some
 )
 
-// masks is an arena of row bitmaps for evaluating a filter on one block. They are all released together.
-type masks struct {
+// maskArena is an arena of row bitmaps for evaluating a filter on one block. They are all released together.
+type maskArena struct {
 	rows int // row count of the block
 	all  []*Mask
 	used int
 }
 
-func (s *masks) get() *Mask {
+func (s *maskArena) get() *Mask {
 	if s.used == len(s.all) {
 		s.all = append(s.all, new(Mask))
 	}
@@ -30,7 +30,7 @@ func (s *masks) get() *Mask {
 }
 
 // intersect returns the rows that are in both a and b.
-func (s *masks) intersect(a, b rowset) rowset {
+func (s *maskArena) intersect(a, b rowSet) rowSet {
 	switch {
 	case a.kind == none || b.kind == all:
 		return a
@@ -41,11 +41,11 @@ func (s *masks) intersect(a, b rowset) rowset {
 	for i := range m {
 		m[i] = a.mask[i] & b.mask[i]
 	}
-	return of(m)
+	return rowSetOf(m)
 }
 
 // union returns the rows of a or b.
-func (s *masks) union(a, b rowset) rowset {
+func (s *maskArena) union(a, b rowSet) rowSet {
 	switch {
 	case a.kind == all || b.kind == none:
 		return a
@@ -56,26 +56,26 @@ func (s *masks) union(a, b rowset) rowset {
 	for i := range m {
 		m[i] = a.mask[i] | b.mask[i]
 	}
-	return rowset{some, m}
+	return rowSet{some, m}
 }
 
-// others returns the complement of row set a within the block.
-func (s *masks) others(a rowset) rowset {
+// complement returns the complement of row set a within the block.
+func (s *maskArena) complement(a rowSet) rowSet {
 	switch a.kind {
 	case none:
-		return rowset{kind: all}
+		return rowSet{kind: all}
 	case all:
-		return rowset{}
+		return rowSet{}
 	}
 	m := s.get()
 	*m = *a.mask
 	m.invert(s.rows)
-	return of(m)
+	return rowSetOf(m)
 }
 
-func of(m *Mask) rowset {
+func rowSetOf(m *Mask) rowSet {
 	if m.Empty() {
-		return rowset{}
+		return rowSet{}
 	}
-	return rowset{some, m}
+	return rowSet{some, m}
 }

@@ -49,25 +49,25 @@ func commonPrefix(a, b []byte) int {
 	return n
 }
 
-// terms is a sorted, front-coded list of byte strings, such as an index's keys or tokens, as written by appendTerms.
-type terms struct {
+// termList is a sorted, front-coded list of byte strings, such as an index's keys or tokens, as written by appendTerms.
+type termList struct {
 	n      int
 	starts []byte
 	data   []byte
 }
 
-func (c *cursor) terms() terms {
+func (c *byteCursor) terms() termList {
 	n := c.u32()
 	size := c.u32()
 	if n >= maxTerms {
 		c.fail("invalid index term count %d", n)
 	}
 	runs := (uint64(n) + termRun - 1) / termRun
-	return terms{n: int(n), starts: c.bytes(4 * runs), data: c.bytes(uint64(size))}
+	return termList{n: int(n), starts: c.bytes(4 * runs), data: c.bytes(uint64(size))}
 }
 
 // check reads all front-coded index terms and verifies that they ascend and leave no gaps.
-func (t terms) check() error {
+func (t termList) check() error {
 	w := termWalk{rest: t.data}
 	var last []byte
 	for i := range t.n {
@@ -89,10 +89,10 @@ func (t terms) check() error {
 	return nil
 }
 
-func (t terms) start(run int) int { return int(le.Uint32(t.starts[4*run:])) }
+func (t termList) start(run int) int { return int(le.Uint32(t.starts[4*run:])) }
 
 // walk returns an iterator that starts at the given restart point of a front-coded term list; every 16th term is one.
-func (t terms) walk(run int) (termWalk, error) {
+func (t termList) walk(run int) (termWalk, error) {
 	at := t.start(run)
 	if at > len(t.data) {
 		return termWalk{}, fmt.Errorf("term offset %d is out of range for %d bytes", at, len(t.data))
@@ -101,7 +101,7 @@ func (t terms) walk(run int) (termWalk, error) {
 }
 
 // search returns the position of the first index term that is not below key, and whether it equals key.
-func (t terms) search(key []byte) (place int, found bool, err error) {
+func (t termList) search(key []byte) (place int, found bool, err error) {
 	startsAboveKey := func(run int) bool {
 		w, walkErr := t.walk(run)
 		if walkErr != nil {
@@ -139,7 +139,7 @@ func (t terms) search(key []byte) (place int, found bool, err error) {
 }
 
 // each calls f for all index terms in order. The bytes are valid until f returns.
-func (t terms) each(f func(i int, term []byte)) error {
+func (t termList) each(f func(i int, term []byte)) error {
 	w := termWalk{rest: t.data}
 	for i := range t.n {
 		if err := w.next(i%termRun == 0); err != nil {

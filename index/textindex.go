@@ -19,8 +19,8 @@ import (
 //
 // One page for each block follows the term pages: see Lengths.
 type TextIndex struct {
-	pages  *pages
-	firsts terms // first term of each term page
+	pages  *pagesReader
+	firsts termList // first term of each term page
 	rows   int64
 	terms  uint64 // number of distinct terms
 	width  uint   // bit width of a row id
@@ -87,7 +87,7 @@ func (x *TextIndex) Terms() int64 { return int64(x.terms) }
 
 // textPage is a decoded page of an inverted index: its terms and their posting lists.
 type textPage struct {
-	terms            terms
+	terms            termList
 	isBitmap, widths packedUints
 	counts, ends     packedUints
 	data             []byte
@@ -99,7 +99,7 @@ func (x *TextIndex) page(i int) (p textPage, err error) {
 		return p, err
 	}
 
-	c := cursor{b: b}
+	c := byteCursor{b: b}
 	p.terms = c.terms()
 	counts := c.width()
 	ends := c.width()
@@ -134,7 +134,7 @@ func (x *TextIndex) posting(p textPage, i int) (t PostingList, err error) {
 		return t, fmt.Errorf("invalid posting list: %d of %d rows", t.count, x.rows)
 	}
 
-	c := cursor{b: p.data[from:to]}
+	c := byteCursor{b: p.data[from:to]}
 	t.repeats = c.packed(int(t.count), uint(p.widths.at(i)))
 	t.data = c.b
 	sizeMatches := t.isBitmap || len(t.data) == packedBytes(int(t.count), x.width)
@@ -145,9 +145,9 @@ func (x *TextIndex) posting(p textPage, i int) (t PostingList, err error) {
 	return t, nil
 }
 
-// list decodes a posting list and verifies that its rows ascend.
-func (x *TextIndex) list(t PostingList) (someRows, error) {
-	out := make(someRows, t.count)
+// decodeRows decodes a posting list and verifies that its rows ascend.
+func (x *TextIndex) decodeRows(t PostingList) (candidateRows, error) {
+	out := make(candidateRows, t.count)
 	ids := packedUints{t.data, x.width}
 	for i := range out {
 		id := ids.at(i)
@@ -177,7 +177,7 @@ func (x *TextIndex) Probe(leaf *Pred) (Probe, error) {
 		return bitmapRows(t.data), nil
 	}
 
-	rows, err := x.list(t)
+	rows, err := x.decodeRows(t)
 	return exactRows(rows), err
 }
 
@@ -282,10 +282,10 @@ func (x *TextIndex) findInPage(
 }
 
 // exactRows is an ascending list of exactly the rows that match a comparison.
-type exactRows someRows
+type exactRows candidateRows
 
 func (e exactRows) Block(block int, m *Mask) (Match, error) {
-	found, err := someRows(e).Block(block, m)
+	found, err := candidateRows(e).Block(block, m)
 	if found == Candidates {
 		found = Exact
 	}
@@ -349,7 +349,7 @@ func (x *TextIndex) checkPosting(p textPage, i int) error {
 		return err
 	}
 	if !t.isBitmap {
-		_, err = x.list(t)
+		_, err = x.decodeRows(t)
 		return err
 	}
 

@@ -13,15 +13,15 @@ import (
 // TextIndexBuilder builds a column's inverted index (TextIndex) from its blocks, which are added in order. The output
 // is deterministic. It is not safe for concurrent use.
 type TextIndexBuilder struct {
-	coder   *coder
-	terms   []gathered // by code
-	lengths [][]byte   // a page for each block
+	dict    *keyDictionary
+	terms   []pendingPostings // by code
+	lengths [][]byte          // a page for each block
 	rows    int64
 	bytes   int // approximate memory use
 }
 
-// gathered is a term's posting list under construction.
-type gathered struct {
+// pendingPostings is a term's posting list under construction.
+type pendingPostings struct {
 	last   uint32 // the last row added
 	deltas []byte // a uvarint for each occurrence: its row minus the previous row
 }
@@ -32,7 +32,7 @@ const (
 )
 
 // NewTextIndexBuilder returns a builder for a string column's inverted index.
-func NewTextIndexBuilder() *TextIndexBuilder { return &TextIndexBuilder{coder: newCoder()} }
+func NewTextIndexBuilder() *TextIndexBuilder { return &TextIndexBuilder{dict: newKeyDictionary()} }
 
 // Add adds the tokens of the column's next block to the inverted index. It returns false if the column will have no
 // index, because it would take too much memory; then further calls are useless.
@@ -65,9 +65,9 @@ func (x *TextIndexBuilder) add(token []byte, row uint32) {
 		return
 	}
 
-	code := int(x.coder.ofKey(token))
+	code := int(x.dict.keyCode(token))
 	if code == len(x.terms) {
-		x.terms = append(x.terms, gathered{})
+		x.terms = append(x.terms, pendingPostings{})
 		x.bytes += termBytes + len(token)
 	}
 
@@ -82,7 +82,7 @@ func (x *TextIndexBuilder) add(token []byte, row uint32) {
 func (x *TextIndexBuilder) Held() int64 { return int64(x.bytes) }
 
 // decode returns a term's rows, and its frequency in each row minus 1.
-func (t *gathered) decode() (rows []uint32, repeats []uint64) {
+func (t *pendingPostings) decode() (rows []uint32, repeats []uint64) {
 	row := uint32(0)
 	for rest := t.deltas; len(rest) > 0; {
 		d, n := binary.Uvarint(rest)
@@ -109,10 +109,10 @@ func (x *TextIndexBuilder) Finish() ([]byte, error) {
 		order[i] = i
 	}
 
-	slices.SortFunc(order, func(a, b int) int { return bytes.Compare(x.coder.keys[a], x.coder.keys[b]) })
+	slices.SortFunc(order, func(a, b int) int { return bytes.Compare(x.dict.keys[a], x.dict.keys[b]) })
 	w := textWriter{width: widthOf(uint64(x.rows - 1))}
 	for _, code := range order {
-		if err := w.add(x.coder.keys[code], &x.terms[code]); err != nil {
+		if err := w.add(x.dict.keys[code], &x.terms[code]); err != nil {
 			return nil, err
 		}
 	}
@@ -141,7 +141,7 @@ type textWriter struct {
 	data                           []byte
 }
 
-func (w *textWriter) add(key []byte, t *gathered) error {
+func (w *textWriter) add(key []byte, t *pendingPostings) error {
 	rows, repeats := t.decode()
 	width := widthOf(slices.Max(repeats))
 	data, isBitmap, err := w.appendRows(appendPacked(nil, repeats, width), rows)

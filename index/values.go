@@ -53,7 +53,7 @@ const (
 // retains b. Row bitmaps are verified only when they are used. It returns nil for an unknown version. shared is the
 // dictionary of the column, or nil; a directory can use the keys of the dictionary instead of its own.
 func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
-	c := cursor{b: b}
+	c := byteCursor{b: b}
 	version := c.u16()
 	if version != valuesVersion && version != valuesVersionShared && c.err == nil {
 		return nil, nil
@@ -75,7 +75,7 @@ func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 
 	var own *ownKeys
 	if version == valuesVersion {
-		own = &ownKeys{terms: c.terms()}
+		own = &ownKeys{termList: c.terms()}
 		v.keys = own
 	} else if shared != nil {
 		v.keys = sharedKeys{shared, int(nullRank)}
@@ -111,7 +111,7 @@ func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 			v.rows, v.nulls, rows, nulls)
 	}
 	if own != nil {
-		if err := own.terms.check(); err != nil {
+		if err := own.termList.check(); err != nil {
 			return nil, err
 		}
 	}
@@ -194,7 +194,7 @@ func (v *Values) Check() error {
 		if i < v.Len() {
 			want = v.Count(i)
 		}
-		card, err := checkRows(v.of(i), v.rows)
+		card, err := checkRows(v.bitmapOf(i), v.rows)
 		if err != nil {
 			return fmt.Errorf("value %d: %w", i, err)
 		}
@@ -227,7 +227,7 @@ func (v *Values) Listed() (values, bytes int) {
 	for i := range v.Len() + 1 {
 		if v.place(i) == inRows {
 			values++
-			bytes += len(v.of(i))
+			bytes += len(v.bitmapOf(i))
 		}
 	}
 	return values, bytes
@@ -235,8 +235,8 @@ func (v *Values) Listed() (values, bytes int) {
 
 func (v *Values) place(i int) valuePlace { return valuePlace(v.places.at(i)) }
 
-// of returns the stored block bitmap or row bitmap that locates the column's i-th distinct value.
-func (v *Values) of(i int) []byte {
+// bitmapOf returns the stored block bitmap or row bitmap that locates the column's i-th distinct value.
+func (v *Values) bitmapOf(i int) []byte {
 	from := uint64(0)
 	if i > 0 {
 		from = v.ends.at(i - 1)
@@ -251,24 +251,24 @@ func (v *Values) Probe(leaf *Pred) (Probe, error) {
 		return nil, err
 	}
 
-	out := v.others(in)
-	if count(in) > maxSide && count(out) > maxSide {
+	out := v.nonMatching(in)
+	if countValues(in) > maxLocatedValues && countValues(out) > maxLocatedValues {
 		return nil, nil
 	}
 
 	p := &valuesProbe{v: v}
-	p.in, err = v.side(in)
+	p.in, err = v.locate(in)
 	if err != nil {
 		return nil, err
 	}
-	p.out, err = v.side(out)
+	p.out, err = v.locate(out)
 	return p, err
 }
 
-// span is the range [lo, hi) of positions in a column's sorted distinct values.
-type span struct{ lo, hi int }
+// valueRange is the range [lo, hi) of positions in a column's sorted distinct values.
+type valueRange struct{ lo, hi int }
 
-func count(runs []span) (n int) {
+func countValues(runs []valueRange) (n int) {
 	for _, r := range runs {
 		n += r.hi - r.lo
 	}
@@ -277,7 +277,7 @@ func count(runs []span) (n int) {
 
 // matching returns the distinct values that match a comparison, as ascending disjoint position ranges, or nil if the
 // index cannot evaluate it.
-func (v *Values) matching(leaf *Pred) ([]span, error) {
+func (v *Values) matching(leaf *Pred) ([]valueRange, error) {
 	n := v.Len()
 	switch leaf.Op {
 	case Eq, In:
@@ -286,7 +286,7 @@ func (v *Values) matching(leaf *Pred) ([]span, error) {
 		eq, err := v.among(leaf.Keys)
 		return v.otherValues(eq), err
 	case IsNull:
-		return []span{{n, n + 1}}, nil
+		return []valueRange{{n, n + 1}}, nil
 	case Within:
 		return v.within(leaf.Keys[0], leaf.Keys[1])
 	case Lt, Le, Gt, Ge:
@@ -299,76 +299,76 @@ func (v *Values) matching(leaf *Pred) ([]span, error) {
 		at++
 	}
 	if leaf.Op == Lt || leaf.Op == Le {
-		return []span{{0, at}}, err
+		return []valueRange{{0, at}}, err
 	}
 
-	return []span{{at, n}}, err
+	return []valueRange{{at, n}}, err
 }
 
-func (v *Values) within(from, to []byte) ([]span, error) {
+func (v *Values) within(from, to []byte) ([]valueRange, error) {
 	lo, _, err := v.keys.search(from)
 	if err != nil {
 		return nil, err
 	}
 	hi, _, err := v.keys.search(to)
-	return []span{{lo, max(lo, hi)}}, err
+	return []valueRange{{lo, max(lo, hi)}}, err
 }
 
-func (v *Values) among(keys [][]byte) ([]span, error) {
-	out := []span{}
+func (v *Values) among(keys [][]byte) ([]valueRange, error) {
+	out := []valueRange{}
 	for _, k := range keys {
 		i, found, err := v.keys.search(k)
 		if err != nil {
 			return nil, err
 		}
 		if found {
-			out = append(out, span{i, i + 1})
+			out = append(out, valueRange{i, i + 1})
 		}
 	}
-	slices.SortFunc(out, func(a, b span) int { return a.lo - b.lo })
+	slices.SortFunc(out, func(a, b valueRange) int { return a.lo - b.lo })
 	return slices.Compact(out), nil
 }
 
 // otherValues returns the position ranges of a column's distinct non-null values that are outside the ranges s.
-func (v *Values) otherValues(s []span) []span {
-	out := []span{}
+func (v *Values) otherValues(s []valueRange) []valueRange {
+	out := []valueRange{}
 	from := 0
-	end := span{v.Len(), v.Len()}
+	end := valueRange{v.Len(), v.Len()}
 	for _, r := range append(slices.Clip(s), end) {
 		if r.lo > from {
-			out = append(out, span{from, r.lo})
+			out = append(out, valueRange{from, r.lo})
 		}
 		from = r.hi
 	}
 	return out
 }
 
-// others returns the distinct values that fail a comparison, given the values s that match it. Null belongs to neither
-// set, except for IS NULL.
-func (v *Values) others(s []span) []span {
+// nonMatching returns the distinct values that fail a comparison, given the values s that match it. Null belongs to
+// neither set, except for IS NULL.
+func (v *Values) nonMatching(s []valueRange) []valueRange {
 	if len(s) == 1 && s[0].lo == v.Len() {
-		return []span{{0, v.Len()}}
+		return []valueRange{{0, v.Len()}}
 	}
 	return v.otherValues(s)
 }
 
-// side locates one side of a comparison: the blocks and row bitmaps of the distinct values that match it, or of those
-// that do not.
-type side struct {
+// valueLocations locates one side of a comparison: the blocks and row bitmaps of the distinct values that match it, or
+// of those that do not.
+type valueLocations struct {
 	listed  []int    // values that have a row bitmap
 	present []uint64 // blocks that have a value of the set
 	dense   []uint64 // blocks that contain a value without a row bitmap
 }
 
-// maxSide is the largest number of distinct values whose locations are looked up for a comparison. A larger set is
-// treated as if it were in every block, because with some hundred values that is nearly always true, and zone maps are
-// as precise.
-const maxSide = 512
+// maxLocatedValues is the largest number of distinct values whose locations are looked up for a comparison. A larger
+// set is treated as if it were in every block, because with some hundred values that is nearly always true, and zone
+// maps are as precise.
+const maxLocatedValues = 512
 
-func (v *Values) side(runs []span) (side, error) {
+func (v *Values) locate(runs []valueRange) (valueLocations, error) {
 	words := (v.blocks + 63) / 64
-	s := side{present: make([]uint64, words), dense: make([]uint64, words)}
-	if count(runs) > maxSide {
+	s := valueLocations{present: make([]uint64, words), dense: make([]uint64, words)}
+	if countValues(runs) > maxLocatedValues {
 		s.addEverywhere(v.blocks)
 		runs = nil
 	}
@@ -388,18 +388,18 @@ func (v *Values) side(runs []span) (side, error) {
 	return s, nil
 }
 
-func (s *side) addEverywhere(blocks int) {
+func (s *valueLocations) addEverywhere(blocks int) {
 	for b := range blocks {
 		s.dense[b/64] |= 1 << (b % 64)
 	}
 }
 
-func (v *Values) addTo(s *side, i int) error {
+func (v *Values) addTo(s *valueLocations, i int) error {
 	switch v.place(i) {
 	case everywhere:
 		s.addEverywhere(v.blocks)
 	case inBlocks:
-		for k, b := range v.of(i) {
+		for k, b := range v.bitmapOf(i) {
 			s.dense[k/8] |= uint64(b) << (k % 8 * 8)
 		}
 	case inRows:
@@ -411,7 +411,7 @@ func (v *Values) addTo(s *side, i int) error {
 
 // markBlocks sets the bits of the blocks that occur in the row bitmap of the i-th distinct value.
 func (v *Values) markBlocks(i int, blocks []uint64) error {
-	w, err := walkContainers(v.of(i))
+	w, err := walkContainers(v.bitmapOf(i))
 	if err != nil {
 		return err
 	}
@@ -431,7 +431,7 @@ func (v *Values) markBlocks(i int, blocks []uint64) error {
 // for the values in p.out.
 type valuesProbe struct {
 	v       *Values
-	in, out side
+	in, out valueLocations
 }
 
 func (p *valuesProbe) Block(block int, m *Mask) (Match, error) {
@@ -476,7 +476,7 @@ func (p *valuesProbe) allBut(block int, m *Mask) (Match, error) {
 // rowsOf adds one block's rows from the given values' row bitmaps to m.
 func (v *Values) rowsOf(listed []int, block int, m *Mask) error {
 	for _, i := range listed {
-		if _, err := addRows(v.of(i), block, m); err != nil {
+		if _, err := addRows(v.bitmapOf(i), block, m); err != nil {
 			return fmt.Errorf("value %d: %w", i, err)
 		}
 	}

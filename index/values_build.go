@@ -16,12 +16,12 @@ import (
 // given space. The output is deterministic. It is not safe for concurrent use.
 type ValuesBuilder struct {
 	t           arrow.DataType
-	coder       *coder
+	dict        *keyDictionary
 	rows        int64
 	blocks      int
-	occurrences []occurrence // by code
+	occurrences []valueStats // by code
 	spent       int64        // approximate bytes of all listed rows
-	gone        bool         // the column gets no directory
+	abandoned   bool         // the column gets no directory
 	late        int          // values first seen in the last tryRows rows of a block
 	least       int          // code of the least value of the last block, or -1 if that is not known
 	most        int          // code of the greatest value, likewise
@@ -29,8 +29,8 @@ type ValuesBuilder struct {
 	*Scratch                 // set only during Add
 }
 
-// occurrence tracks the rows and blocks in which a value has occurred so far.
-type occurrence struct {
+// valueStats tracks the rows and blocks in which a value has occurred so far.
+type valueStats struct {
 	count  int64
 	rows   *roaring.Bitmap // nil before the first listed row, and for common values
 	common bool            // too many rows: they are not listed
@@ -38,14 +38,14 @@ type occurrence struct {
 	more   []uint64        // bitmap of the later blocks
 }
 
-// inBlock counts one distinct value's rows and runs in the block that is being indexed.
-type inBlock struct {
+// blockCounts counts one distinct value's rows and runs in the block that is being indexed.
+type blockCounts struct {
 	count, runs uint32
 	end         uint32 // end of the value's rows in the gathered row list
 }
 
-// see records that the distinct value occurs in a block.
-func (t *occurrence) see(block int) {
+// addBlock records that the distinct value occurs in a block.
+func (t *valueStats) addBlock(block int) {
 	if block < 64 {
 		t.first |= 1 << block
 		return
@@ -57,14 +57,14 @@ func (t *occurrence) see(block int) {
 }
 
 // present returns a bitmap of the blocks that contain the value.
-func (t *occurrence) present(blocks int) []uint64 {
+func (t *valueStats) present(blocks int) []uint64 {
 	out := make([]uint64, 1, 1+len(t.more))
 	out[0] = t.first
 	out = append(out, t.more...)
 	return append(out, make([]uint64, max(0, (blocks+63)/64-len(out)))...)
 }
 
-func (t *occurrence) everywhere(blocks int) bool {
+func (t *valueStats) everywhere(blocks int) bool {
 	return bits.OnesCount64(t.first)+countBits(t.more) == blocks
 }
 
@@ -82,15 +82,15 @@ const (
 // NewValuesBuilder returns a builder for the distinct-value index of a column of type t, which must not be nested (see
 // Bounded).
 func NewValuesBuilder(t arrow.DataType) *ValuesBuilder {
-	return &ValuesBuilder{t: t, coder: newCoder()}
+	return &ValuesBuilder{t: t, dict: newKeyDictionary()}
 }
 
 // Held returns the builder's approximate memory use between blocks, in bytes.
 func (v *ValuesBuilder) Held() int64 {
-	if v.gone {
+	if v.abandoned {
 		return 0
 	}
-	return v.coder.bytes() + occurrenceBytes*int64(cap(v.occurrences)) + 2*v.spent
+	return v.dict.bytes() + occurrenceBytes*int64(cap(v.occurrences)) + 2*v.spent
 }
 
 // occurrenceBytes is the memory in bytes for tracking one distinct value during an index build, including its block
@@ -101,7 +101,7 @@ const occurrenceBytes = 64
 // room limits the total size of the row bitmaps, and most limits the rest of the finished section, in bytes. Add
 // returns false if the column will have no such index; further calls are then useless.
 func (v *ValuesBuilder) Add(s *Scratch, arr arrow.Array, room, most int64) bool {
-	if v.gone {
+	if v.abandoned {
 		return false
 	}
 
@@ -110,34 +110,34 @@ func (v *ValuesBuilder) Add(s *Scratch, arr arrow.Array, room, most int64) bool 
 	if arr.Len() == BlockRows {
 		most = math.MaxInt64 // more blocks may follow, and more room with them
 	}
-	v.gone = !v.code(arr, most)
-	if v.gone {
-		v.coder = nil
+	v.abandoned = !v.assignCodes(arr, most)
+	if v.abandoned {
+		v.dict = nil
 		v.occurrences = nil
 		return false
 	}
 
 	here := v.countCodes()
-	v.bound(here)
-	v.choose(here, room)
-	v.list(here)
+	v.findBounds(here)
+	v.dropCommonBitmaps(here, room)
+	v.extendBitmaps(here)
 	v.rows += int64(arr.Len())
 	v.blocks++
 	return true
 }
 
-// bound finds the smallest and the largest value of the block, for its zone map, if it has few distinct values. With
-// many, scanning the rows is faster.
-func (v *ValuesBuilder) bound(here []uint32) {
+// findBounds finds the smallest and the largest value of the block, for its zone map, if it has few distinct values.
+// With many, scanning the rows is faster.
+func (v *ValuesBuilder) findBounds(here []uint32) {
 	v.least = -1
 	v.most = -1
 	if len(here)*boundRows > len(v.codes) {
 		return
 	}
 
-	compare, _ := v.coder.order(v.t)
+	compare, _ := v.dict.order(v.t)
 	for _, c := range here {
-		if int(c) == v.coder.null {
+		if int(c) == v.dict.null {
 			continue
 		}
 		if v.least < 0 || compare(c, uint32(v.least)) < 0 {
@@ -155,10 +155,10 @@ const boundRows = 16
 
 // Zone returns the zone map of arr, which must be the last block added.
 func (v *ValuesBuilder) Zone(arr arrow.Array) Zone {
-	if v.gone || v.least < 0 {
+	if v.abandoned || v.least < 0 {
 		return ZoneOf(arr)
 	}
-	_, appendKey := v.coder.order(v.t)
+	_, appendKey := v.dict.order(v.t)
 	return zoneBetween(arr, appendKey(nil, uint32(v.least)), appendKey(nil, uint32(v.most)))
 }
 
@@ -173,7 +173,7 @@ func (v *ValuesBuilder) Growth(rows int) int64 {
 // storage form, one for its count and, unless the column's dictionary has the keys, at least three bytes for its key
 // and rank.
 func (v *ValuesBuilder) leastBytes(sharesKeys bool) int64 {
-	values := int64(v.coder.len())
+	values := int64(v.dict.len())
 	bits := int64(3)
 	if !sharesKeys {
 		bits += 3*8 + int64(widthOf(uint64(values)))
@@ -184,28 +184,28 @@ func (v *ValuesBuilder) leastBytes(sharesKeys bool) int64 {
 // hasDictionary reports whether a column of type t may have a dictionary in its segment.
 func hasDictionary(t arrow.DataType) bool { return t.ID() == arrow.STRING || t.ID() == arrow.BINARY }
 
-// code assigns a dictionary code to every row of a block. It returns false if there are too many distinct values, or if
-// the index would take more than most bytes.
-func (v *ValuesBuilder) code(arr arrow.Array, most int64) bool {
+// assignCodes assigns a dictionary code to every row of a block. It returns false if there are too many distinct
+// values, or if the index would take more than most bytes.
+func (v *ValuesBuilder) assignCodes(arr arrow.Array, most int64) bool {
 	n := arr.Len()
 	valid := validity(arr)
 	v.codes = slices.Grow(v.codes[:0], n)[:n]
 	codeRows := v.coderOf(arr)
 	for from := 0; from < n; from += tryRows {
-		before := v.coder.len()
+		before := v.dict.len()
 		if !codeRows(valid, from, min(from+tryRows, n)) {
 			return false
 		}
-		if v.coder.len() > MaxValues || v.leastBytes(hasDictionary(v.t)) > most {
+		if v.dict.len() > MaxValues || v.leastBytes(hasDictionary(v.t)) > most {
 			return false
 		}
 
 		isFirstSample := from == 0 && v.rows == 0 && n > tryRows
-		isNearlyUnique := v.coder.len() > tryRows/16*15
+		isNearlyUnique := v.dict.len() > tryRows/16*15
 		if isFirstSample && isNearlyUnique {
 			return false
 		}
-		v.late = v.coder.len() - before
+		v.late = v.dict.len() - before
 	}
 	return true
 }
@@ -232,7 +232,7 @@ func (v *ValuesBuilder) codeWords(arr arrow.Array, valid rowBits, from, to int) 
 	defer part.Release()
 	v.words, _ = appendWords(v.words[:0], part)
 
-	c := v.coder
+	c := v.dict
 	codes := v.codes[from:to]
 	guesses := &v.guesses
 	for i, word := range v.words {
@@ -242,7 +242,7 @@ func (v *ValuesBuilder) codeWords(arr arrow.Array, valid rowBits, from, to int) 
 		}
 		guess := &guesses[word%guessSlots]
 		if !c.hasWord(*guess, word) {
-			*guess = c.ofWord(word)
+			*guess = c.wordCode(word)
 		}
 		codes[i] = *guess
 	}
@@ -250,7 +250,7 @@ func (v *ValuesBuilder) codeWords(arr arrow.Array, valid rowBits, from, to int) 
 }
 
 func (v *ValuesBuilder) codeDecimals(values []decimal128.Num, valid rowBits, from, to int) bool {
-	c := v.coder
+	c := v.dict
 	for i := from; i < to; i++ {
 		if !valid.at(i) {
 			v.codes[i] = c.nullCode()
@@ -260,7 +260,7 @@ func (v *ValuesBuilder) codeDecimals(values []decimal128.Num, valid rowBits, fro
 		high := values[i].HighBits()
 		guess := &v.guesses[low%guessSlots]
 		if !c.hasWord(*guess, low) || c.highs[*guess] != high {
-			*guess = c.ofDecimal(low, high)
+			*guess = c.decimalCode(low, high)
 		}
 		v.codes[i] = *guess
 	}
@@ -270,14 +270,14 @@ func (v *ValuesBuilder) codeDecimals(values []decimal128.Num, valid rowBits, fro
 func (v *ValuesBuilder) codeKeys(value func(row int) []byte, valid rowBits, from, to int) bool {
 	for i := from; i < to; i++ {
 		if !valid.at(i) {
-			v.codes[i] = v.coder.nullCode()
+			v.codes[i] = v.dict.nullCode()
 			continue
 		}
 		key := value(i)
 		if len(key) > maxValueBytes {
 			return false
 		}
-		v.codes[i] = v.coder.ofKey(key)
+		v.codes[i] = v.dict.keyCode(key)
 	}
 	return true
 }
@@ -290,7 +290,7 @@ func (v *ValuesBuilder) recode(value func(row int) []byte, valid rowBits, from, 
 		row := from + i
 		switch {
 		case !valid.at(row):
-			codes[row] = v.coder.nullCode()
+			codes[row] = v.dict.nullCode()
 		case known[page] != 0:
 			codes[row] = known[page] - 1
 		case v.codeKeys(value, valid, row, row+1):
@@ -304,8 +304,8 @@ func (v *ValuesBuilder) recode(value func(row int) []byte, valid rowBits, from, 
 
 // countCodes counts the rows of each dictionary code in the block, and returns the codes that occur.
 func (v *ValuesBuilder) countCodes() (here []uint32) {
-	v.occurrences = append(v.occurrences, make([]occurrence, v.coder.len()-len(v.occurrences))...)
-	v.here = append(v.here, make([]inBlock, max(0, v.coder.len()-len(v.here)))...)
+	v.occurrences = append(v.occurrences, make([]valueStats, v.dict.len()-len(v.occurrences))...)
+	v.here = append(v.here, make([]blockCounts, max(0, v.dict.len()-len(v.here)))...)
 	last := ^uint32(0)
 	counts := v.here
 	for _, c := range v.codes {
@@ -315,12 +315,12 @@ func (v *ValuesBuilder) countCodes() (here []uint32) {
 		last = c
 	}
 
-	for c, h := range counts[:v.coder.len()] {
+	for c, h := range counts[:v.dict.len()] {
 		if h.count > 0 {
 			here = append(here, uint32(c))
 			t := &v.occurrences[c]
 			t.count += int64(h.count)
-			t.see(v.blocks)
+			t.addBlock(v.blocks)
 		}
 	}
 
@@ -329,11 +329,11 @@ func (v *ValuesBuilder) countCodes() (here []uint32) {
 
 // bytes returns the size of a distinct value's row bitmap for one block, as a roaring array or run container, whichever
 // is smaller.
-func (b inBlock) bytes() int64 { return min(2*int64(b.count), 4*int64(b.runs)+2) }
+func (b blockCounts) bytes() int64 { return min(2*int64(b.count), 4*int64(b.runs)+2) }
 
-// choose drops the row bitmaps of distinct values that are frequent in this block, and then those of the most frequent
-// values until all bitmaps fit in room bytes.
-func (v *ValuesBuilder) choose(here []uint32, room int64) {
+// dropCommonBitmaps drops the row bitmaps of distinct values that are frequent in this block, and then those of the
+// most frequent values until all bitmaps fit in room bytes.
+func (v *ValuesBuilder) dropCommonBitmaps(here []uint32, room int64) {
 	for _, c := range here {
 		t := &v.occurrences[c]
 		h := v.here[c]
@@ -359,7 +359,7 @@ func (v *ValuesBuilder) choose(here []uint32, room int64) {
 }
 
 // bytesWith returns the estimated bytes that the current block adds to a distinct value's row bitmap.
-func (t *occurrence) bytesWith(h inBlock) (n int64) {
+func (t *valueStats) bytesWith(h blockCounts) (n int64) {
 	if h.count > 0 {
 		n = h.bytes() + listedContainer
 	}
@@ -370,7 +370,7 @@ func (t *occurrence) bytesWith(h inBlock) (n int64) {
 }
 
 // drop permanently discards a distinct value's row bitmap, so that the index records only its blocks.
-func (v *ValuesBuilder) drop(t *occurrence) {
+func (v *ValuesBuilder) drop(t *valueStats) {
 	if t.rows != nil {
 		v.spent -= listedBytes(t.rows)
 	}
@@ -397,8 +397,8 @@ func (v *ValuesBuilder) byCount() []uint32 {
 	return out
 }
 
-// list adds the block's rows to the row bitmaps of the distinct values that still have one.
-func (v *ValuesBuilder) list(here []uint32) {
+// extendBitmaps adds the block's rows to the row bitmaps of the distinct values that still have one.
+func (v *ValuesBuilder) extendBitmaps(here []uint32) {
 	wanted := uint32(0)
 	for _, c := range here {
 		if !v.occurrences[c].common {
@@ -410,7 +410,7 @@ func (v *ValuesBuilder) list(here []uint32) {
 		v.gather(here, wanted)
 	}
 	for _, c := range here {
-		v.here[c] = inBlock{}
+		v.here[c] = blockCounts{}
 	}
 }
 
@@ -433,7 +433,7 @@ func (v *ValuesBuilder) gather(here []uint32, wanted uint32) {
 }
 
 // append adds a block's rows to a value's row bitmap, and replaces the estimated size with the actual size.
-func (v *ValuesBuilder) append(t *occurrence, h inBlock, rows []uint32) {
+func (v *ValuesBuilder) append(t *valueStats, h blockCounts, rows []uint32) {
 	v.spent -= t.bytesWith(h)
 	block := roaring.BitmapOf(rows...)
 	block.RunOptimize()
@@ -454,12 +454,12 @@ func (v *ValuesBuilder) ShareKeys() { v.shared = true }
 // Finish returns the serialized distinct-value index, or nil if the column has too many values or the index without row
 // bitmaps would exceed most bytes.
 func (v *ValuesBuilder) Finish(most int64) ([]byte, error) {
-	if v.gone || v.rows == 0 || v.leastBytes(v.shared) > most {
+	if v.abandoned || v.rows == 0 || v.leastBytes(v.shared) > most {
 		return nil, nil
 	}
 
 	w := &valuesWriter{b: v}
-	w.order, w.keys = v.coder.sorted(v.t)
+	w.order, w.keys = v.dict.sorted(v.t)
 	if err := w.entries(); err != nil {
 		return nil, err
 	}
@@ -492,14 +492,14 @@ func (w *valuesWriter) entries() error {
 			return err
 		}
 	}
-	if null := w.b.coder.null; null >= 0 {
+	if null := w.b.dict.null; null >= 0 {
 		return w.entry(&w.b.occurrences[null], uint64(null))
 	}
-	return w.entry(&occurrence{}, uint64(len(w.order)))
+	return w.entry(&valueStats{}, uint64(len(w.order)))
 }
 
 // entry writes where a distinct value occurs: in a row bitmap, in a block bitmap, in every block, or nowhere.
-func (w *valuesWriter) entry(t *occurrence, rank uint64) error {
+func (w *valuesWriter) entry(t *valueStats, rank uint64) error {
 	place := inBlocks
 	switch {
 	case t.count == 0:
@@ -526,7 +526,7 @@ func (w *valuesWriter) entry(t *occurrence, rank uint64) error {
 
 func (w *valuesWriter) append(b []byte) []byte {
 	nulls := int64(0)
-	if null := w.b.coder.null; null >= 0 {
+	if null := w.b.dict.null; null >= 0 {
 		nulls = w.b.occurrences[null].count
 	}
 

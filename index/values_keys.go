@@ -30,11 +30,11 @@ type valueKeys interface {
 
 // ownKeys are sorted keys that a distinct-value index stores itself, because it cannot use a column dictionary.
 type ownKeys struct {
-	terms
+	termList
 	ranks packedUints
 }
 
-func (k *ownKeys) len() int       { return k.terms.n }
+func (k *ownKeys) len() int       { return k.termList.n }
 func (k *ownKeys) rank(i int) int { return int(k.ranks.at(i)) }
 
 // sharedKeys are the keys of a distinct-value index that reuses the column's dictionary instead of storing them.
@@ -68,8 +68,8 @@ func (k sharedKeys) each(f func(i int, key []byte)) error {
 	return nil
 }
 
-// sameKeys verifies that a stored and a rebuilt distinct-value index have the same keys.
-func sameKeys(v, want *Values) error {
+// checkSameKeys verifies that a stored and a rebuilt distinct-value index have the same keys.
+func checkSameKeys(v, want *Values) error {
 	if v.Len() != want.Len() {
 		return fmt.Errorf("the value directory has %d distinct values; the rows have %d", v.Len(), want.Len())
 	}

@@ -232,7 +232,7 @@ func sameRows(t *testing.T, want *roaring.Bitmap, stored []byte, blocks int) {
 }
 
 // rowTruth is a predicate's three-valued result for one row.
-func rowTruth(p *Pred, s *segment, row int) outcomes {
+func rowTruth(p *Pred, s *segment, row int) outcomeSet {
 	switch p.Op {
 	case Opaque:
 		return anything
@@ -241,13 +241,13 @@ func rowTruth(p *Pred, s *segment, row int) outcomes {
 	case And:
 		out := canTrue
 		for _, a := range p.Args {
-			out = both(out, rowTruth(a, s, row))
+			out = andOutcomes(out, rowTruth(a, s, row))
 		}
 		return out
 	case Or:
 		out := canTrue
 		for _, a := range p.Args {
-			out = both(out, negate(rowTruth(a, s, row)))
+			out = andOutcomes(out, negate(rowTruth(a, s, row)))
 		}
 		return negate(out)
 	}
@@ -482,9 +482,9 @@ func TestZoneOfValues(t *testing.T) {
 				t.Errorf("column %d, %d rows: got %s; want %s", i, block.Len(), got, want)
 			}
 			for row, code := range scratch.codes[:block.Len()] {
-				if block.IsNull(row) != (int(code) == v.coder.null) ||
-					(block.IsValid(row) && v.coder.keys != nil &&
-						string(v.coder.keys[code]) != string(keyAt(nil, block, row))) {
+				if block.IsNull(row) != (int(code) == v.dict.null) ||
+					(block.IsValid(row) && v.dict.keys != nil &&
+						string(v.dict.keys[code]) != string(keyAt(nil, block, row))) {
 					t.Fatalf("column %d: row %d has code %d", i, row, code)
 				}
 			}

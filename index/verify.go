@@ -40,12 +40,12 @@ func (c *ValuesCheck) Add(arr arrow.Array) error {
 		if c.v.place(i) != inRows {
 			continue
 		}
-		n, err := addRows(c.v.of(i), c.block, &m)
+		n, err := addRows(c.v.bitmapOf(i), c.block, &m)
 		if err != nil {
 			return err
 		}
 		if n > 0 {
-			if err := c.listed(i, arr, &m); err != nil {
+			if err := c.checkListedRows(i, arr, &m); err != nil {
 				return err
 			}
 			m = Mask{}
@@ -56,8 +56,8 @@ func (c *ValuesCheck) Add(arr arrow.Array) error {
 	return nil
 }
 
-// listed verifies that every row in mask m holds the i-th distinct value, as the index claims.
-func (c *ValuesCheck) listed(i int, arr arrow.Array, m *Mask) error {
+// checkListedRows verifies that every row in mask m holds the i-th distinct value, as the index claims.
+func (c *ValuesCheck) checkListedRows(i int, arr arrow.Array, m *Mask) error {
 	var key []byte
 	wantNull := i == c.v.Len()
 	for word, w := range m {
@@ -87,12 +87,12 @@ func (c *ValuesCheck) Finish() error {
 	if err != nil {
 		return err
 	}
-	if err := sameKeys(c.v, want); err != nil {
+	if err := checkSameKeys(c.v, want); err != nil {
 		return err
 	}
 
 	for i := range want.Len() + 1 {
-		if err := c.same(want, i); err != nil {
+		if err := c.checkValue(want, i); err != nil {
 			return fmt.Errorf("value %d: %w", i, err)
 		}
 	}
@@ -100,8 +100,9 @@ func (c *ValuesCheck) Finish() error {
 	return nil
 }
 
-// same compares the i-th distinct value's row count, first-appearance rank and blocks with the rebuilt index want.
-func (c *ValuesCheck) same(want *Values, i int) error {
+// checkValue compares the i-th distinct value's row count, first-appearance rank and blocks with the rebuilt index
+// want.
+func (c *ValuesCheck) checkValue(want *Values, i int) error {
 	if i < want.Len() && want.Count(i) != c.v.Count(i) {
 		return fmt.Errorf("the recorded row count is %d, expected %d", c.v.Count(i), want.Count(i))
 	}
@@ -109,12 +110,12 @@ func (c *ValuesCheck) same(want *Values, i int) error {
 		return fmt.Errorf("first-appearance rank is %d, expected %d", c.v.Rank(i), want.Rank(i))
 	}
 
-	got, err := c.v.side([]span{{i, i + 1}})
+	got, err := c.v.locate([]valueRange{{i, i + 1}})
 	if err != nil {
 		return err
 	}
 
-	has, err := want.side([]span{{i, i + 1}})
+	has, err := want.locate([]valueRange{{i, i + 1}})
 	if err != nil {
 		return err
 	}

@@ -1,20 +1,3 @@
-// Package index finds out which rows of a segment can match a filter, before any data is read.
-//
-// For example, country = 'DE' AND amount > 100 is first checked against the zone maps of a block, the smallest and
-// largest value of each column. If no amount is above 100, the block is skipped. Otherwise the value directory of
-// country may return exactly the rows with DE.
-//
-// Kinds of indexes, by question:
-//
-//	Zone       can a block or segment have a value of this range?
-//	Values     which blocks or rows have this value, and how many?
-//	Bloom      can the segment have this key at all?
-//	Locator    which rows have this key?
-//	TextIndex  which rows have this word?
-//
-// A filter is a Pred. Prune evaluates it with zone maps alone, FindRows with all indexes of a segment; the result is a
-// Match for each block. Values are compared by their keys, byte strings of the same order (see AppendKey). The package
-// does no I/O: package format stores the indexes in segment files, and the scan reads the rows.
 package index
 
 import (
@@ -73,13 +56,13 @@ func (z Zone) Merge(o Zone) Zone {
 		return z
 	}
 	m := Zone{Rows: z.Rows + o.Rows, Nulls: z.Nulls + o.Nulls}
-	m.Min, m.MinExact = pick(z, o, func(z Zone) ([]byte, bool) { return z.Min, z.MinExact }, -1)
-	m.Max, m.MaxExact = pick(z, o, func(z Zone) ([]byte, bool) { return z.Max, z.MaxExact }, +1)
+	m.Min, m.MinExact = outerBound(z, o, func(z Zone) ([]byte, bool) { return z.Min, z.MinExact }, -1)
+	m.Max, m.MaxExact = outerBound(z, o, func(z Zone) ([]byte, bool) { return z.Max, z.MaxExact }, +1)
 	return m
 }
 
-// pick returns the lower (sign -1) or the higher (sign +1) of two zone maps' bounds, and whether it is exact.
-func pick(a, b Zone, bound func(Zone) ([]byte, bool), sign int) ([]byte, bool) {
+// outerBound returns the lower (sign -1) or the higher (sign +1) of two zone maps' bounds, and whether it is exact.
+func outerBound(a, b Zone, bound func(Zone) ([]byte, bool), sign int) ([]byte, bool) {
 	ak, aExact := bound(a)
 	bk, bExact := bound(b)
 	switch {

@@ -19,19 +19,19 @@ import (
 // node of the same shape, the integers (signed). The integer of an exception is
 // that of the value before it.
 
-// power is the exponent and factor (both powers of ten) with which ALP converts a vector's floats to integers.
-type power struct{ e, f uint8 }
+// alpPower is the exponent and factor (both powers of ten) with which ALP converts a vector's floats to integers.
+type alpPower struct{ e, f uint8 }
 
 // alpColumn is a float column converted to ALP integers.
 type alpColumn[T kern.Uint] struct {
-	powers []power // by vector
+	powers []alpPower // by vector
 	ints   []T
-	exceptions[T]
+	floatExceptions[T]
 }
 
 // planFloats estimates a float column's size in the ALP and Decimal encodings from a sample. It encodes the column with
 // the smaller encoding if that should be smaller than the best plan so far.
-func planFloats[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r limits) {
+func planFloats[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r planLimits) {
 	switch wordBytes[T]() {
 	case 8:
 		planReals[float64](e, plan, v, r)
@@ -40,7 +40,7 @@ func planFloats[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r limits) {
 	}
 }
 
-func planReals[F real, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r limits) {
+func planReals[F floatType, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r planLimits) {
 	// All sizes are in bits, for the sample. A candidate must save a sixteenth.
 	s := sample(v)
 	limit := plan.cost * 8 * len(s) / len(v) * 15 / 16
@@ -69,7 +69,7 @@ func thinned[T kern.Uint](s []T) []T {
 	return out
 }
 
-func planALP[F real, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, combos []power, r limits) {
+func planALP[F floatType, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, combos []alpPower, r planLimits) {
 	c := alpOf[F](v, combos)
 	child := planInts(e, c.ints, signed, r.below(Patched, Delta, Sparse))
 	plan.offer(child.cost+2*len(c.powers)+c.bytes()+nodeSize, costALP, func() {
@@ -88,27 +88,27 @@ func planALP[F real, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, combos []
 }
 
 // toInteger returns the ALP integer for float v, and whether it converts back to exactly v.
-func toInteger[F real](v F, p power, powers, unders []F) (int64, bool) {
+func toInteger[F floatType](v F, p alpPower, powers, unders []F) (int64, bool) {
 	x := float64(v * powers[p.e] * unders[p.f])
 	if !(math.Abs(x) < wholeLimit[F]()) { // too large, or NaN
 		return 0, false
 	}
 	m := int64(math.RoundToEven(x))
-	return m, same(v, F(m)*powers[p.f]*unders[p.e], m)
+	return m, roundTrips(v, F(m)*powers[p.f]*unders[p.e], m)
 }
 
 // searchPowers returns the five best ALP exponent/factor pairs for sample s, best first, and the smallest encoded size
 // in bits.
-func searchPowers[F real, T kern.Uint](s []T) (best []power, least int) {
+func searchPowers[F floatType, T kern.Uint](s []T) (best []alpPower, least int) {
 	type scoredPower struct {
-		power
+		alpPower
 		bits int
 	}
 
 	var all []scoredPower
-	for e := range len(unders[F]()) {
+	for e := range len(inversePowers[F]()) {
 		for f := range e + 1 {
-			p := power{uint8(e), uint8(f)}
+			p := alpPower{uint8(e), uint8(f)}
 			if n, ok := powerBits[F](s, p); ok {
 				all = append(all, scoredPower{p, n})
 			}
@@ -117,7 +117,7 @@ func searchPowers[F real, T kern.Uint](s []T) (best []power, least int) {
 
 	slices.SortStableFunc(all, func(a, b scoredPower) int { return a.bits - b.bits })
 	for _, c := range all[:min(len(all), 5)] {
-		best = append(best, c.power)
+		best = append(best, c.alpPower)
 	}
 	if len(all) == 0 {
 		return nil, math.MaxInt32
@@ -128,9 +128,9 @@ func searchPowers[F real, T kern.Uint](s []T) (best []power, least int) {
 
 // powerBits returns the ALP-encoded size of sample s with exponent/factor pair p, in bits. It returns false if at least
 // half of the values are exceptions.
-func powerBits[F real, T kern.Uint](s []T, p power) (int, bool) {
+func powerBits[F floatType, T kern.Uint](s []T, p alpPower) (int, bool) {
 	powers := powers[F]()
-	unders := unders[F]()
+	unders := inversePowers[F]()
 	lo := int64(math.MaxInt64)
 	hi := int64(math.MinInt64)
 	bad := 0
@@ -153,10 +153,10 @@ func powerBits[F real, T kern.Uint](s []T, p power) (int, bool) {
 }
 
 // alpOf converts v to ALP integers, choosing the best exponent/factor pair in combos for each vector.
-func alpOf[F real, T kern.Uint](v []T, combos []power) *alpColumn[T] {
-	c := &alpColumn[T]{ints: make([]T, len(v)), exceptions: newExceptions[T](len(v))}
+func alpOf[F floatType, T kern.Uint](v []T, combos []alpPower) *alpColumn[T] {
+	c := &alpColumn[T]{ints: make([]T, len(v)), floatExceptions: newFloatExceptions[T](len(v))}
 	powers := powers[F]()
-	unders := unders[F]()
+	unders := inversePowers[F]()
 	for at := 0; at < len(v); at += kern.Vector {
 		vec := v[at:min(at+kern.Vector, len(v))]
 		p := bestPower[F](vec, combos)
@@ -194,7 +194,7 @@ func (c *alpColumn[T]) fillFirst() {
 	}
 }
 
-func bestPower[F real, T kern.Uint](vec []T, combos []power) power {
+func bestPower[F floatType, T kern.Uint](vec []T, combos []alpPower) alpPower {
 	if len(combos) == 1 {
 		return combos[0]
 	}
@@ -217,18 +217,18 @@ func bestPower[F real, T kern.Uint](vec []T, combos []power) power {
 	return best
 }
 
-func getALP[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
+func getALP[T kern.Uint](d *Decoder, n pageNode, dst []T, depth int) error {
 	switch dst := any(dst).(type) {
 	case []uint64:
 		return getALPOf(d, n, dst, kern.MaxExponent64, depth)
 	case []uint32:
 		return getALPOf(d, n, dst, kern.MaxExponent32, depth)
 	}
-	return n.unknown()
+	return n.invalidEncoding()
 }
 
-func getALPOf[T uint32 | uint64](d *Decoder, n node, dst []T, most, depth int) error {
-	if err := n.noParam(); err != nil {
+func getALPOf[T uint32 | uint64](d *Decoder, n pageNode, dst []T, most, depth int) error {
+	if err := n.checkNoParam(); err != nil {
 		return err
 	}
 
@@ -282,7 +282,7 @@ func alpPowers(d *Decoder, n, most int) (exponents, factors []uint8, err error) 
 	return exponents, factors, nil
 }
 
-func getPackedALP[T uint32 | uint64](d *Decoder, n node, dst []T, exponents, factors []uint8) error {
+func getPackedALP[T uint32 | uint64](d *Decoder, n pageNode, dst []T, exponents, factors []uint8) error {
 	widths, bases, packed, err := getFrames[T](d, n)
 	if err != nil {
 		return err

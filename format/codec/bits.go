@@ -18,7 +18,7 @@ func (e *Encoder) PutBits(b []byte, n int) error {
 	return nil
 }
 
-func (e *Encoder) putBits(b []byte, n int, r limits) {
+func (e *Encoder) putBits(b []byte, n int, r planLimits) {
 	switch ones := CountOnes(b, n); {
 	case ones == 0:
 		e.node(Constant, Bits, n, 0)
@@ -29,7 +29,7 @@ func (e *Encoder) putBits(b []byte, n int, r limits) {
 	}
 }
 
-func (e *Encoder) putMixedBits(b []byte, n int, r limits) {
+func (e *Encoder) putMixedBits(b []byte, n int, r planLimits) {
 	raw := (n + 7) / 8
 	if lengths := bitRuns(b, n, raw/4); lengths != nil && r.has(Runs) {
 		size := min(len(lengths)*4, scanInts(lengths, unsigned, false).packed)
@@ -143,11 +143,11 @@ func getBits(d *Decoder, dst []byte, n, depth int) error {
 		return getBitRuns(d, next, dst, depth)
 	}
 
-	return next.unknown()
+	return next.invalidEncoding()
 }
 
-func getRawBits(d *Decoder, n node, dst []byte) error {
-	if err := n.noParam(); err != nil {
+func getRawBits(d *Decoder, n pageNode, dst []byte) error {
+	if err := n.checkNoParam(); err != nil {
 		return err
 	}
 	if err := getRaw(d, dst); err != nil {
@@ -159,7 +159,7 @@ func getRawBits(d *Decoder, n node, dst []byte) error {
 	return nil
 }
 
-func getBitRuns(d *Decoder, n node, dst []byte, depth int) error {
+func getBitRuns(d *Decoder, n pageNode, dst []byte, depth int) error {
 	runs, err := n.runs(d, n.param>>1, 0)
 	if err != nil {
 		return err

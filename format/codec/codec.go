@@ -1,29 +1,3 @@
-// Package codec encodes columns of values into pages, and decodes them. Each encoding has its own source file.
-//
-// For example, a column of countries becomes a dictionary: the distinct values, and a code for each row. The codes are
-// integers, so they are encoded again, as packed bits or as runs. An Encoder estimates the size of each alternative and
-// chooses the cheapest.
-//
-// A page has the bytes of one column in one block. A node is one step of encoding, with its encoding, its shape (the
-// kind of values) and their count. A buffer is a byte range that belongs to a node. Nodes are stored in preorder: the
-// parts of a node, such as the codes of a dictionary, follow it. Encoding and shape define how many nodes and buffers
-// belong to a node, so a decoder reads both lists once.
-//
-// The package is independent of segment files and schemas. The caller gets the values in the order in which they were
-// put, with the same types.
-//
-// A page, little-endian:
-//
-//	offset  size    field
-//	0       4       nodes
-//	4       4       buffers
-//	8       8       zero
-//	16      16 × n  nodes: encoding u8, shape u8, zero u16, count u32, param u64
-//	…       4 × b   buffer lengths
-//	…               buffers, in order, each at the next multiple of its
-//	                alignment (64 from 256 bytes up, else 8); gaps are zero
-//
-// The page ends with the last byte of its last buffer.
 package codec
 
 import (

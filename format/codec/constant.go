@@ -14,7 +14,7 @@ func (e *Encoder) putConstantInt(shape Shape, count int, v uint64) {
 	e.node(Constant, shape, count, v)
 }
 
-func getConstantInt[T kern.Uint](n node, dst []T) error {
+func getConstantInt[T kern.Uint](n pageNode, dst []T) error {
 	if uint64(T(n.param)) != n.param {
 		return fmt.Errorf("constant %#x does not fit value shape %s", n.param, n.shape)
 	}
@@ -28,12 +28,12 @@ func (e *Encoder) putConstantBytes(count int, v []byte) {
 }
 
 // getConstantBytes decodes a constant string node by repeating its value for each row.
-func getConstantBytes(d *Decoder, n node, offsets []int32, alloc func(int) []byte) error {
+func getConstantBytes(d *Decoder, n pageNode, offsets []int32, alloc func(int) []byte) error {
 	v, err := d.anyBuffer()
 	if err != nil {
 		return err
 	}
-	if err := n.noParam(); err != nil {
+	if err := n.checkNoParam(); err != nil {
 		return err
 	}
 

@@ -20,11 +20,11 @@ import (
 type decimalColumn[T kern.Uint] struct {
 	digits []T
 	places []uint8
-	exceptions[T]
+	floatExceptions[T]
 }
 
 // maxDigits returns how many decimal digits float type F always represents exactly.
-func maxDigits[F real]() int {
+func maxDigits[F floatType]() int {
 	if wholeLimit[F]() > 1<<24 {
 		return 15
 	}
@@ -33,7 +33,7 @@ func maxDigits[F real]() int {
 
 // sampleDecimal returns the significant digit count that the Decimal encoding needs for float sample s, and the
 // sample's encoded size, in bits.
-func sampleDecimal[F real, T kern.Uint](s []T) (digits, least int) {
+func sampleDecimal[F floatType, T kern.Uint](s []T) (digits, least int) {
 	var text [32]byte
 	wanted := 0
 	looks := 0
@@ -44,7 +44,7 @@ func sampleDecimal[F real, T kern.Uint](s []T) (digits, least int) {
 		}
 		looks++
 		shortest := strconv.AppendFloat(text[:0], v, 'e', -1, kern.Bits[T]())
-		if n := significant(shortest); n <= maxDigits[F]() {
+		if n := significantDigits(shortest); n <= maxDigits[F]() {
 			wanted++
 			digits = max(digits, n)
 		}
@@ -56,12 +56,12 @@ func sampleDecimal[F real, T kern.Uint](s []T) (digits, least int) {
 	c := decimalOf[F](s, digits)
 	packedBytes := scanInts(c.digits, signed, true).patched + scanInts(c.places, unsigned, true).patched
 	paddedRows := vectors(len(s)) * kern.Vector
-	exceptionBits := len(c.exceptions.values) * (kern.Bits[T]() + 16)
+	exceptionBits := len(c.floatExceptions.values) * (kern.Bits[T]() + 16)
 	return digits, packedBytes*8*len(s)/paddedRows + exceptionBits
 }
 
-// significant counts the significant digits of a number in scientific notation, such as 1.23e+4.
-func significant(text []byte) (n int) {
+// significantDigits counts the significant digits of a number in scientific notation, such as 1.23e+4.
+func significantDigits(text []byte) (n int) {
 	for _, c := range text {
 		if c == 'e' {
 			break
@@ -73,7 +73,7 @@ func significant(text []byte) (n int) {
 	return n
 }
 
-func planDecimal[F real, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, digits int, r limits) {
+func planDecimal[F floatType, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, digits int, r planLimits) {
 	c := decimalOf[F](v, digits)
 	digitsPlan := planInts(e, c.digits, signed, r.below(Patched, Sparse))
 	placesPlan := planInts(e, c.places, unsigned, r.below(Patched, Sparse))
@@ -87,11 +87,11 @@ func planDecimal[F real, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, digit
 
 // decimalOf converts every float in v to an integer with the given digit count and a number of decimal places: 1.25 is
 // 125 with 2 places.
-func decimalOf[F real, T kern.Uint](v []T, digits int) *decimalColumn[T] {
+func decimalOf[F floatType, T kern.Uint](v []T, digits int) *decimalColumn[T] {
 	c := &decimalColumn[T]{
-		digits:     make([]T, len(v)),
-		places:     make([]uint8, len(v)),
-		exceptions: newExceptions[T](len(v)),
+		digits:          make([]T, len(v)),
+		places:          make([]uint8, len(v)),
+		floatExceptions: newFloatExceptions[T](len(v)),
 	}
 	powers := powers[F]()
 	lastDigits := T(0)
@@ -113,10 +113,10 @@ func decimalOf[F real, T kern.Uint](v []T, digits int) *decimalColumn[T] {
 
 // toDecimal returns the digits and decimal places of v, and whether they convert back to exactly v. Zero reuses last,
 // the previous value's places.
-func toDecimal[F real](v F, digits, last int, powers []F) (m int64, places int, ok bool) {
+func toDecimal[F floatType](v F, digits, last int, powers []F) (m int64, places int, ok bool) {
 	size := math.Abs(float64(v))
 	if size == 0 {
-		return 0, last, same(v, 0, 0)
+		return 0, last, roundTrips(v, 0, 0)
 	}
 	places = min(digits-beforePoint(size), len(powers)-1)
 	if places < 0 || size > wholeLimit[F]() { // also true for NaN
@@ -127,7 +127,7 @@ func toDecimal[F real](v F, digits, last int, powers []F) (m int64, places int, 
 		return 0, 0, false
 	}
 	m = int64(math.RoundToEven(x))
-	return m, places, same(v, F(m)/powers[places], m)
+	return m, places, roundTrips(v, F(m)/powers[places], m)
 }
 
 // beforePoint returns the number of digits of x before the decimal point. For x below 0.1 it is negative: minus the
@@ -144,18 +144,18 @@ func beforePoint(x float64) int {
 	return n
 }
 
-func getDecimal[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
+func getDecimal[T kern.Uint](d *Decoder, n pageNode, dst []T, depth int) error {
 	switch wordBytes[T]() {
 	case 8:
 		return getDecimalOf[float64](d, n, dst, depth)
 	case 4:
 		return getDecimalOf[float32](d, n, dst, depth)
 	}
-	return n.unknown()
+	return n.invalidEncoding()
 }
 
-func getDecimalOf[F real, T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
-	if err := n.noParam(); err != nil {
+func getDecimalOf[F floatType, T kern.Uint](d *Decoder, n pageNode, dst []T, depth int) error {
+	if err := n.checkNoParam(); err != nil {
 		return err
 	}
 
@@ -194,7 +194,7 @@ func getDecimalOf[F real, T kern.Uint](d *Decoder, n node, dst []T, depth int) e
 
 // decimalDecode converts integers to floats by dividing each by 10^places. It works in place: dst and src are the same
 // memory.
-func decimalDecode[F real, T kern.Uint](dst []F, src []T, places []uint8, powers []F) {
+func decimalDecode[F floatType, T kern.Uint](dst []F, src []T, places []uint8, powers []F) {
 	for i, p := range places {
 		dst[i] = F(int64Of(src[i])) / powers[p]
 	}

@@ -66,14 +66,14 @@ func (d *Decoder) Used() Set { return d.used }
 // Spend charges n bytes to the decoder's memory budget. Callers must call it before they allocate memory for the
 // decoder's output.
 func (d *Decoder) Spend(n int64) error {
-	err := d.afford(n)
+	err := d.checkBudget(n)
 	d.budget -= n
 	return err
 }
 
-// afford returns an error unless n bytes are left in the decoder's memory budget. It charges nothing, because the
+// checkBudget returns an error unless n bytes are left in the decoder's memory budget. It charges nothing, because the
 // memory may never be allocated.
-func (d *Decoder) afford(n int64) error {
+func (d *Decoder) checkBudget(n int64) error {
 	if n > d.budget {
 		return fmt.Errorf("page decodes to more than its memory budget: %w", ErrTooLarge)
 	}
@@ -83,8 +83,8 @@ func (d *Decoder) afford(n int64) error {
 // Left returns the decoder's remaining memory budget in bytes.
 func (d *Decoder) Left() int64 { return d.budget }
 
-// node is one step in the encoding of a page. Each encoding's source file gives the meaning of param.
-type node struct {
+// pageNode is one step in the encoding of a page. Each encoding's source file gives the meaning of param.
+type pageNode struct {
 	enc   Encoding
 	shape Shape
 	count int
@@ -92,7 +92,7 @@ type node struct {
 }
 
 // node reads the page's next encoding node and checks its value type, value count and nesting depth.
-func (d *Decoder) node(shape Shape, count, depth int) (node, error) {
+func (d *Decoder) node(shape Shape, count, depth int) (pageNode, error) {
 	n, err := d.anyNode()
 	switch {
 	case err != nil:
@@ -108,7 +108,7 @@ func (d *Decoder) node(shape Shape, count, depth int) (node, error) {
 }
 
 // anyNode reads the page's next encoding node, without checking its value type or count.
-func (d *Decoder) anyNode() (node, error) {
+func (d *Decoder) anyNode() (pageNode, error) {
 	n, err := d.peek()
 	if err != nil {
 		return n, err
@@ -119,13 +119,13 @@ func (d *Decoder) anyNode() (node, error) {
 }
 
 // peek returns the page's next encoding node without consuming it.
-func (d *Decoder) peek() (node, error) {
+func (d *Decoder) peek() (pageNode, error) {
 	if len(d.nodes) == 0 {
-		return node{}, fmt.Errorf("page has too few encoding nodes for its column")
+		return pageNode{}, fmt.Errorf("page has too few encoding nodes for its column")
 	}
 
 	b := d.nodes
-	n := node{
+	n := pageNode{
 		enc:   Encoding(b[0]),
 		shape: Shape(b[1]),
 		count: int(binary.LittleEndian.Uint32(b[4:])),
@@ -185,13 +185,13 @@ func words[T kern.Uint](d *Decoder, n int) ([]T, error) {
 	return wordsOf[T](b), err
 }
 
-func (n node) noParam() error {
+func (n pageNode) checkNoParam() error {
 	if n.param != 0 {
 		return fmt.Errorf("%s node has an unexpected parameter", n.enc)
 	}
 	return nil
 }
 
-func (n node) unknown() error {
+func (n pageNode) invalidEncoding() error {
 	return fmt.Errorf("%s is not a valid encoding for value shape %s", n.enc, n.shape)
 }

@@ -16,7 +16,7 @@ import (
 
 // planDictionary adds dictionary encoding as a candidate for an integer column. It stops as soon as there are too many
 // distinct values to beat the best candidate so far.
-func planDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
+func planDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r planLimits) {
 	limit := dictionaryLimit(plan.cost, len(v))
 	if limit < 2 {
 		return
@@ -33,7 +33,7 @@ func planDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats
 }
 
 // priceDictionary computes the encoded size of the dictionary in the encoder's hash table: its values plus its codes.
-func priceDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
+func priceDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r planLimits) {
 	keys := e.words.keys
 	order, rank := ranks(len(keys), func(a, b uint32) int {
 		return cmp.Compare(keys[a]^uint64(s.flip), keys[b]^uint64(s.flip))
@@ -43,7 +43,7 @@ func priceDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStat
 		values[i] = T(keys[k])
 	}
 
-	codesPlan := planCodes(e, new(choice), e.words.codes, rank, len(rank), r)
+	codesPlan := planCodes(e, new(pastChoice), e.words.codes, rank, len(rank), r)
 	valuesPlan := planInts(e, values, s.kind, r.below(Patched, Delta, Scaled, ALP, Decimal))
 	plan.offer(codesPlan.cost+valuesPlan.cost+nodeSize, costDictionary, func() {
 		e.node(Dictionary, shapeOf[T](), len(v), uint64(len(values)))
@@ -105,7 +105,7 @@ type codePlan struct {
 
 // planCodes plans the encoding of dictionary codes, remapped through rank unless rank is nil. It uses the narrowest
 // integer type for the distinct count.
-func planCodes(e *Encoder, c *choice, codes, rank []uint32, distinct int, r limits) codePlan {
+func planCodes(e *Encoder, c *pastChoice, codes, rank []uint32, distinct int, r planLimits) codePlan {
 	r = r.below(Runs, Sparse, Patched)
 	switch {
 	case distinct <= 1<<8:
@@ -131,14 +131,14 @@ func mapCodes[C kern.Uint](e *Encoder, codes, rank []uint32) []C {
 }
 
 // distinct validates and returns a dictionary node's value count.
-func (n node) distinct() (int, error) {
+func (n pageNode) distinct() (int, error) {
 	if n.param == 0 || n.param > uint64(n.count) {
 		return 0, fmt.Errorf("invalid dictionary of %d values for %d rows", n.param, n.count)
 	}
 	return int(n.param), nil
 }
 
-func getDictionaryInts[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
+func getDictionaryInts[T kern.Uint](d *Decoder, n pageNode, dst []T, depth int) error {
 	distinct, err := n.distinct()
 	if err != nil {
 		return err
@@ -148,14 +148,14 @@ func getDictionaryInts[T kern.Uint](d *Decoder, n node, dst []T, depth int) erro
 	}
 	switch {
 	case distinct <= 1<<8:
-		return lookup[uint8](d, dst, distinct, depth+1)
+		return lookupInts[uint8](d, dst, distinct, depth+1)
 	case distinct <= 1<<16:
-		return lookup[uint16](d, dst, distinct, depth+1)
+		return lookupInts[uint16](d, dst, distinct, depth+1)
 	}
-	return lookup[uint32](d, dst, distinct, depth+1)
+	return lookupInts[uint32](d, dst, distinct, depth+1)
 }
 
-func lookup[C, T kern.Uint](d *Decoder, dst []T, distinct, depth int) error {
+func lookupInts[C, T kern.Uint](d *Decoder, dst []T, distinct, depth int) error {
 	codes, err := getCodes[C](d, len(dst), distinct, depth)
 	if err != nil {
 		return err

@@ -13,13 +13,13 @@ import (
 type Encoder struct {
 	profile Profile
 	nodes   []byte
-	bufs    []span
+	bufs    []arenaSpan
 	arena   []byte
 	used    Set
 	words   wordTable
 	strings stringTable
-	trainer *trainer // created on first use
-	scratch []uint64 // see temporary; the length is the part in use
+	trainer *fsstTrainer // created on first use
+	scratch []uint64     // see temporary; the length is the part in use
 
 	memory *Memory        // the column's earlier choices, or nil
 	puts   int            // number of puts into this page
@@ -47,8 +47,8 @@ func (e *Encoder) Codes() []uint32 {
 	return e.strings.codes
 }
 
-// span locates a page buffer in the encoder's arena.
-type span struct{ off, n int }
+// arenaSpan locates a page buffer in the encoder's arena.
+type arenaSpan struct{ off, n int }
 
 // NewEncoder returns an encoder that chooses encodings according to profile.
 func NewEncoder(profile Profile) *Encoder { return &Encoder{profile: profile} }
@@ -118,7 +118,7 @@ func (e *Encoder) reserve(n int) []byte {
 		e.arena = arena
 	}
 	e.arena = e.arena[:off+n]
-	e.bufs = append(e.bufs, span{off, n})
+	e.bufs = append(e.bufs, arenaSpan{off, n})
 	return e.arena[off:]
 }
 

@@ -37,8 +37,8 @@ const (
 	maxRendered = 20
 )
 
-// part is one component of a text pattern, such as the number in "order-0815", for all rows.
-type part struct {
+// partBuilder is one component of a text pattern, such as the number in "order-0815", for all rows.
+type partBuilder struct {
 	class   partKind // partText, partNumber or partLetters
 	numbers []uint64
 	text    Strings
@@ -57,8 +57,8 @@ func classOf(c byte) partKind {
 	return partText
 }
 
-// run returns the number of leading bytes of v that are in a character class.
-func run(v []byte, class partKind) int {
+// classRunLength returns the number of leading bytes of v that are in a character class.
+func classRunLength(v []byte, class partKind) int {
 	for i, c := range v {
 		if classOf(c) != class {
 			return i
@@ -69,13 +69,13 @@ func run(v []byte, class partKind) int {
 
 // patternOf splits v into runs of digits, letters and other bytes, and returns an empty column with the given capacity
 // for each run. It returns nil if there are too many runs, or no digits or letters.
-func patternOf(v []byte, rows int) (parts []part) {
+func patternOf(v []byte, rows int) (parts []partBuilder) {
 	numbers := false
 	for len(v) > 0 {
 		if len(parts) == maxParts || len(parts)*rows > maxPartValues {
 			return nil
 		}
-		p := part{class: classOf(v[0]), widths: [2]int{math.MaxInt, 0}}
+		p := partBuilder{class: classOf(v[0]), widths: [2]int{math.MaxInt, 0}}
 		if p.class == partText {
 			p.text.Offsets = make([]int32, 1, rows+1)
 		} else {
@@ -83,7 +83,7 @@ func patternOf(v []byte, rows int) (parts []part) {
 			numbers = true
 		}
 		parts = append(parts, p)
-		v = v[run(v, p.class):]
+		v = v[classRunLength(v, p.class):]
 	}
 	if !numbers {
 		return nil
@@ -92,9 +92,9 @@ func patternOf(v []byte, rows int) (parts []part) {
 	return parts
 }
 
-// split divides all strings into columns along the first string's pattern of digit, letter and other runs, for the
-// Fields encoding. It returns nil if a string has another pattern. A null row repeats the previous row.
-func split(s Strings) []part {
+// splitFields divides all strings into columns along the first string's pattern of digit, letter and other runs, for
+// the Fields encoding. It returns nil if a string has another pattern. A null row repeats the previous row.
+func splitFields(s Strings) []partBuilder {
 	var v []byte
 	first := 0
 	for first < s.rows() && s.null(first) {
@@ -111,7 +111,7 @@ func split(s Strings) []part {
 		}
 		rest := v
 		for k := range parts {
-			n := parts[k].take(rest, i)
+			n := parts[k].parseRow(rest, i)
 			if n == 0 {
 				return nil
 			}
@@ -125,13 +125,13 @@ func split(s Strings) []part {
 	return parts
 }
 
-// take parses the start of v as row i's value for one component of a text pattern, and returns the bytes consumed. It
-// returns 0 if the character class differs or the component is too long.
-func (p *part) take(v []byte, i int) (n int) {
+// parseRow parses the start of v as row i's value for one component of a text pattern, and returns the bytes consumed.
+// It returns 0 if the character class differs or the component is too long.
+func (p *partBuilder) parseRow(v []byte, i int) (n int) {
 	x := uint64(0)
 	switch p.class {
 	case partText:
-		n = run(v, partText)
+		n = classRunLength(v, partText)
 		p.text.Data = append(p.text.Data, v[:n]...)
 		p.text.Offsets = append(p.text.Offsets, int32(len(p.text.Data)))
 		return n
@@ -160,7 +160,7 @@ func (p *part) take(v []byte, i int) (n int) {
 }
 
 // kind returns the storage form of a text pattern's component, or false if its numbers have inconsistent zero padding.
-func (p *part) kind() (partKind, bool) {
+func (p *partBuilder) kind() (partKind, bool) {
 	switch {
 	case p.class != partNumber || !p.zeroes:
 		return p.class, true
@@ -172,8 +172,8 @@ func (p *part) kind() (partKind, bool) {
 
 // planFields returns a function that writes s in the Fields encoding (one column per component of a common text
 // pattern), and its cost; nil if the strings have no common pattern.
-func planFields(e *Encoder, c *choice, s Strings) (write func(), cost int) {
-	parts := split(s)
+func planFields(e *Encoder, c *pastChoice, s Strings) (write func(), cost int) {
+	parts := splitFields(s)
 	if parts == nil {
 		return nil, 0
 	}
@@ -189,10 +189,10 @@ func planFields(e *Encoder, c *choice, s Strings) (write func(), cost int) {
 		kinds[i] = uint8(kind)
 		if p.class == partText {
 			cost += textGuess(p.text)
-			writers[i] = func() { e.putStrings(nth(&c.parts, i), p.text, e.root().without(Fields)) }
+			writers[i] = func() { e.putStrings(choiceAt(&c.parts, i), p.text, e.root().without(Fields)) }
 			continue
 		}
-		plan := planRoot(e, nth(&c.parts, i), p.numbers, unsigned)
+		plan := planRoot(e, choiceAt(&c.parts, i), p.numbers, unsigned)
 		cost += plan.cost
 		writers[i] = plan.write
 	}
@@ -218,7 +218,7 @@ func textGuess(s Strings) int {
 	return nodeSize
 }
 
-func getFields(d *Decoder, n node, offsets []int32, alloc func(int) []byte) error {
+func getFields(d *Decoder, n pageNode, offsets []int32, alloc func(int) []byte) error {
 	f, err := readFields(d, n)
 	if err != nil {
 		return err
@@ -247,7 +247,7 @@ type partColumn struct {
 	top     uint64 // the largest number
 }
 
-func readFields(d *Decoder, n node) (*fieldsText, error) {
+func readFields(d *Decoder, n pageNode) (*fieldsText, error) {
 	f := &fieldsText{rows: n.count}
 	err := d.eachPart(n, func(kind partKind) error {
 		f.parts = append(f.parts, partColumn{kind: kind})
@@ -257,7 +257,7 @@ func readFields(d *Decoder, n node) (*fieldsText, error) {
 }
 
 // eachPart verifies the kinds of a Fields node's parts, and calls read for each part's column.
-func (d *Decoder) eachPart(n node, read func(partKind) error) error {
+func (d *Decoder) eachPart(n pageNode, read func(partKind) error) error {
 	if d.inFields || n.param == 0 || n.param > maxParts {
 		return fmt.Errorf("invalid fields node: %d parts, or nested in another fields node", n.param)
 	}
@@ -327,7 +327,7 @@ func (c *partColumn) checkText() error {
 			return fmt.Errorf("a literal part of a text pattern is empty")
 		}
 	}
-	for at := range places(c.text.Data, &digitsAndLetters) {
+	for at := range positionsInSet(c.text.Data, &digitsAndLetters) {
 		return fmt.Errorf("invalid byte %d in a literal part of a text pattern", c.text.Data[at])
 	}
 	return nil
@@ -351,8 +351,8 @@ func (k partKind) class() partKind {
 	return k
 }
 
-// atMost returns an upper bound on the length of any string in a Fields-encoded column, in bytes.
-func (f *fieldsText) atMost() (bytes int) {
+// maxLength returns an upper bound on the length of any string in a Fields-encoded column, in bytes.
+func (f *fieldsText) maxLength() (bytes int) {
 	for i := range f.parts {
 		if p := &f.parts[i]; p.kind == partText {
 			bytes += longest(p.text)

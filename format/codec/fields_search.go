@@ -50,7 +50,7 @@ func (f *fieldsText) Contains(m []kern.Mask, s []byte) {
 // classRuns splits s into maximal runs of digits, of lower-case letters, and of other bytes.
 func classRuns(s []byte) (runs [][]byte) {
 	for len(s) > 0 {
-		n := run(s, classOf(s[0]))
+		n := classRunLength(s, classOf(s[0]))
 		runs = append(runs, s[:n])
 		s = s[n:]
 	}
@@ -171,7 +171,7 @@ func (f *fieldsText) read(rows []int32) Strings {
 
 	writers := f.writers()
 	out := Strings{Offsets: make([]int32, len(rows)+1), Data: make([]byte, 0, len(rows)*8)}
-	room := f.atMost() + maxRendered
+	room := f.maxLength() + maxRendered
 	for i, r := range rows {
 		at := len(out.Data)
 		if cap(out.Data)-at < room {

@@ -15,18 +15,18 @@ import (
 // Exceptions are three buffers: their number in each vector (u16), their
 // positions in the vector (u16 each), and their bits (a word each).
 
-type real interface{ float32 | float64 }
+type floatType interface{ float32 | float64 }
 
 // The powers of ten from 10^0 that floats represent exactly, and their inverses.
 var (
-	powers64 = powersOf[float64](22)
-	powers32 = powersOf[float32](10)
-	under64  = [...]float64{1e0, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9,
+	powers64   = powersOf[float64](22)
+	powers32   = powersOf[float32](10)
+	inverses64 = [...]float64{1e0, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9,
 		1e-10, 1e-11, 1e-12, 1e-13, 1e-14, 1e-15, 1e-16, 1e-17, 1e-18}
-	under32 = [...]float32{1e0, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9, 1e-10}
+	inverses32 = [...]float32{1e0, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9, 1e-10}
 )
 
-func powersOf[F real](n int) []F {
+func powersOf[F floatType](n int) []F {
 	p := make([]F, n+1)
 	p[0] = 1
 	for i := range n {
@@ -36,7 +36,7 @@ func powersOf[F real](n int) []F {
 }
 
 // powers returns the powers of ten from 10^0 that float type F represents exactly.
-func powers[F real]() []F {
+func powers[F floatType]() []F {
 	var f F
 	if unsafe.Sizeof(f) == 8 {
 		return any(powers64).([]F)
@@ -44,17 +44,17 @@ func powers[F real]() []F {
 	return any(powers32).([]F)
 }
 
-// unders returns the powers 10^0, 10^-1 and so on, by which ALP multiplies.
-func unders[F real]() []F {
+// inversePowers returns the powers 10^0, 10^-1 and so on, by which ALP multiplies.
+func inversePowers[F floatType]() []F {
 	var f F
 	if unsafe.Sizeof(f) == 8 {
-		return any(under64[:]).([]F)
+		return any(inverses64[:]).([]F)
 	}
-	return any(under32[:]).([]F)
+	return any(inverses32[:]).([]F)
 }
 
 // wholeLimit returns the limit below which float type F represents all integers exactly.
-func wholeLimit[F real]() float64 {
+func wholeLimit[F floatType]() float64 {
 	var f F
 	if unsafe.Sizeof(f) == 8 {
 		return 1 << 53
@@ -63,46 +63,46 @@ func wholeLimit[F real]() float64 {
 }
 
 // floatsOf reinterprets unsigned integers as floats; F must have the size of T.
-func floatsOf[F real, T kern.Uint](v []T) []F {
+func floatsOf[F floatType, T kern.Uint](v []T) []F {
 	return unsafe.Slice((*F)(unsafe.Pointer(unsafe.SliceData(v))), len(v))
 }
 
-// same reports whether float v survives encoding as the integer m: the decoded float back must equal v bit by bit. NaN
-// and -0 cannot be computed from an integer.
-func same[F real](v, back F, m int64) bool {
+// roundTrips reports whether float v survives encoding as the integer m: the decoded float back must equal v bit by
+// bit. NaN and -0 cannot be computed from an integer.
+func roundTrips[F floatType](v, back F, m int64) bool {
 	return v == back && (m != 0 || !math.Signbit(float64(v)))
 }
 
-// exceptions collects the floats that ALP or Decimal cannot convert to integers, and that are stored unencoded.
-type exceptions[T kern.Uint] struct {
+// floatExceptions collects the floats that ALP or Decimal cannot convert to integers, and that are stored unencoded.
+type floatExceptions[T kern.Uint] struct {
 	counts []uint16 // by vector
 	places []uint16
 	values []T
 }
 
-func newExceptions[T kern.Uint](n int) exceptions[T] {
-	return exceptions[T]{counts: make([]uint16, vectors(n))}
+func newFloatExceptions[T kern.Uint](n int) floatExceptions[T] {
+	return floatExceptions[T]{counts: make([]uint16, vectors(n))}
 }
 
-func (x *exceptions[T]) add(i int, v T) {
+func (x *floatExceptions[T]) add(i int, v T) {
 	x.counts[i/kern.Vector]++
 	x.places = append(x.places, uint16(i%kern.Vector))
 	x.values = append(x.values, v)
 }
 
 // bytes returns the stored size of a float column's exceptions (unencoded values), including their positions.
-func (x *exceptions[T]) bytes() int {
+func (x *floatExceptions[T]) bytes() int {
 	return 2*len(x.counts) + len(x.places)*(2+wordBytes[T]()) + 24
 }
 
-func (x *exceptions[T]) put(e *Encoder) {
+func (x *floatExceptions[T]) put(e *Encoder) {
 	e.buffer(bytesOf(x.counts))
 	e.buffer(bytesOf(x.places))
 	e.buffer(bytesOf(x.values))
 }
 
 // getExceptions reads the exceptions (floats stored unencoded) of a node with n values.
-func getExceptions[T kern.Uint](d *Decoder, n int) (x exceptions[T], err error) {
+func getExceptions[T kern.Uint](d *Decoder, n int) (x floatExceptions[T], err error) {
 	x.counts, err = words[uint16](d, vectors(n))
 	if err != nil {
 		return x, err
@@ -120,7 +120,7 @@ func getExceptions[T kern.Uint](d *Decoder, n int) (x exceptions[T], err error) 
 }
 
 // restore writes a float column's exceptions (unencoded values) to their rows in dst.
-func (x *exceptions[T]) restore(dst []T) error {
+func (x *floatExceptions[T]) restore(dst []T) error {
 	places := x.places
 	values := x.values
 	for k, c := range x.counts {

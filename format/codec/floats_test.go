@@ -98,7 +98,7 @@ func TestDecimalIsWhatParsingGives(t *testing.T) {
 		v = append(v, math.Float64bits(x*float64(1-i%2*2)))
 	}
 	c := decimalOf[float64](v, 15)
-	if n := len(c.exceptions.values); n != 0 {
-		t.Errorf("%d exceptions, the first %v; want none", n, math.Float64frombits(c.exceptions.values[0]))
+	if n := len(c.floatExceptions.values); n != 0 {
+		t.Errorf("%d exceptions, the first %v; want none", n, math.Float64frombits(c.floatExceptions.values[0]))
 	}
 }

@@ -32,14 +32,14 @@ const (
 	maxExpansion = maxSymbol
 )
 
-// symbol is an FSST symbol of up to eight bytes, packed little-endian.
-type symbol struct {
+// fsstSymbol is an FSST symbol of up to eight bytes, packed little-endian.
+type fsstSymbol struct {
 	bytes uint64
 	len   uint8
 }
 
 // appendSymbols serializes an FSST symbol table.
-func appendSymbols(b []byte, symbols []symbol) []byte {
+func appendSymbols(b []byte, symbols []fsstSymbol) []byte {
 	b = append(b, byte(len(symbols)))
 	for _, s := range symbols {
 		b = append(b, s.len)
@@ -87,14 +87,14 @@ type symbolText struct {
 	rows    *textRows // positions of rows in codes
 	size    int       // bytes of text of all rows
 
-	once    sync.Once   // verifies all rows
-	wrong   error       // the result of that verification
-	checked atomic.Bool // all rows were verified
-	escapes int         // number of escapes, set by once
+	once     sync.Once   // verifies all rows
+	checkErr error       // the result of that verification
+	checked  atomic.Bool // all rows were verified
+	escapes  int         // number of escapes, set by once
 }
 
 // readSymbolText reads an FSST node; the callback rows reads each string's position in the codes.
-func readSymbolText(d *Decoder, n node, rows func() (*textRows, error)) (*symbolText, error) {
+func readSymbolText(d *Decoder, n pageNode, rows func() (*textRows, error)) (*symbolText, error) {
 	table, err := d.anyBuffer()
 	if err != nil {
 		return nil, err
@@ -131,10 +131,10 @@ func newSymbolText(table, codes []byte, rows *textRows, size int) (*symbolText, 
 // check verifies all FSST codes of the text on the first call, and returns the same result afterwards.
 func (t *symbolText) check() error {
 	t.once.Do(func() {
-		t.wrong = t.checkAll()
-		t.checked.Store(t.wrong == nil)
+		t.checkErr = t.checkAll()
+		t.checked.Store(t.checkErr == nil)
 	})
-	return t.wrong
+	return t.checkErr
 }
 
 func (t *symbolText) checkAll() error {
@@ -156,7 +156,7 @@ func (t *symbolText) checkRows(rows []int32) error {
 	scratch := takeScratch()
 	defer scratch.release()
 	for i, span := range t.rows.spans(rows, scratch) {
-		if at := t.firstWrong(t.codes[span.from:span.to]); at >= 0 {
+		if at := t.firstInvalid(t.codes[span.from:span.to]); at >= 0 {
 			return fmt.Errorf("string %d: FSST code %d at byte %d has no symbol, or is an incomplete escape",
 				rows[i], t.codes[int(span.from)+at], int(span.from)+at)
 		}
@@ -164,9 +164,9 @@ func (t *symbolText) checkRows(rows []int32) error {
 	return nil
 }
 
-// firstWrong returns the position of the first invalid FSST code of a row: a code without a symbol, or an escape
+// firstInvalid returns the position of the first invalid FSST code of a row: a code without a symbol, or an escape
 // without a byte. It returns -1 if all are valid.
-func (t *symbolText) firstWrong(codes []byte) int {
+func (t *symbolText) firstInvalid(codes []byte) int {
 	for i := 0; i < len(codes); i++ {
 		switch code := codes[i]; {
 		case int(code) < t.known:
@@ -192,7 +192,7 @@ func (t *symbolText) findEscapes() (literals int, err error) {
 	defer scratch.release()
 	literal := -1
 	rows := t.rows.finder(scratch)
-	for at := range places(t.codes, &others) {
+	for at := range positionsInSet(t.codes, &others) {
 		switch code := t.codes[at]; {
 		case at == literal:
 		case code != escape || at+1 == len(t.codes):
@@ -210,7 +210,7 @@ func (t *symbolText) findEscapes() (literals int, err error) {
 	return literals, nil
 }
 
-func getFSST(d *Decoder, n node, offsets []int32, alloc func(int) []byte, depth int) error {
+func getFSST(d *Decoder, n pageNode, offsets []int32, alloc func(int) []byte, depth int) error {
 	t, err := readSymbolText(d, n, func() (*textRows, error) {
 		_, err := getOffsets(d, offsets, depth+1)
 		return rowsAt(offsets), err
@@ -230,21 +230,21 @@ func getFSST(d *Decoder, n node, offsets []int32, alloc func(int) []byte, depth 
 	return nil
 }
 
-// stretch is the number of FSST codes that are decoded in one batch.
-const stretch = 2048
+// fsstBatch is the number of FSST codes that are decoded in one batch.
+const fsstBatch = 2048
 
 // decode decompresses the FSST text of the rows given by offsets to dst, and converts offsets from positions in the
 // codes to positions in dst. dst must have room for the text; bytes after the text may be overwritten. Codes are
 // decoded in large batches, ignoring row boundaries, which are looked up afterwards from the end position of each code.
 func (t *symbolText) decode(dst []byte, offsets []int32) {
-	var ends [stretch]int32
+	var ends [fsstBatch]int32
 	at := int(offsets[0])
 	out := 0
 	row := 1
 	stop := int(offsets[len(offsets)-1])
 	offsets[0] = 0
 	for at < stop {
-		n, to := t.decodeStretch(dst, t.codes[at:min(at+stretch, stop)], out, &ends)
+		n, to := t.decodeBatch(dst, t.codes[at:min(at+fsstBatch, stop)], out, &ends)
 		for row < len(offsets) && int(offsets[row]) <= at+n {
 			end := out
 			if used := int(offsets[row]) - at; used > 0 {
@@ -262,10 +262,10 @@ func (t *symbolText) decode(dst []byte, offsets []int32) {
 	}
 }
 
-// decodeStretch decompresses a batch of FSST codes into dst from offset out, and writes each code's end offset to ends.
+// decodeBatch decompresses a batch of FSST codes into dst from offset out, and writes each code's end offset to ends.
 // It returns the number of decoded codes and the end of their text. It decodes all codes, except for an escape at the
 // end.
-func (t *symbolText) decodeStretch(dst, codes []byte, out int, ends *[stretch]int32) (int, int) {
+func (t *symbolText) decodeBatch(dst, codes []byte, out int, ends *[fsstBatch]int32) (int, int) {
 	i := 0
 	for i < len(codes) {
 		n, to := t.symbols.Expand(dst, out, codes[i:], ends[i:len(codes)])
@@ -275,7 +275,7 @@ func (t *symbolText) decodeStretch(dst, codes []byte, out int, ends *[stretch]in
 			code := codes[i]
 			if code == escape {
 				if i+1 == len(codes) {
-					return i, out // its byte is in the next stretch
+					return i, out // its byte is in the next batch
 				}
 				i++
 				dst[out] = codes[i]

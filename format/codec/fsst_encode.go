@@ -10,7 +10,7 @@ import (
 // symbolFinder finds the longest FSST symbol at the start of a text. Symbols of three bytes and more are in a hash
 // table by their first three bytes. If two symbols have the same hash slot, the one that saves more is used.
 type symbolFinder struct {
-	symbols []symbol // by code
+	symbols []fsstSymbol // by code
 	long    [longSlots]longSymbol
 	short   [1 << 16]uint16 // by the first two bytes: code, and 1<<8 if its symbol has two, 1<<9 if there is none
 	single  [256]uint16     // by the first byte: code, or 1<<9
@@ -32,7 +32,7 @@ func longSlot(word uint64) uint64 {
 }
 
 // set fills the symbol lookup tables with the first 255 FSST symbols that do not collide in the hash table.
-func (f *symbolFinder) set(symbols []symbol) {
+func (f *symbolFinder) set(symbols []fsstSymbol) {
 	f.symbols = f.symbols[:0]
 	clear(f.long[:])
 	for b := range f.single {
@@ -114,19 +114,19 @@ const (
 	maxPairs      = 1 << 14
 )
 
-// trainer holds reusable memory for building FSST symbol tables.
-type trainer struct {
+// fsstTrainer holds reusable memory for building FSST symbol tables.
+type fsstTrainer struct {
 	finder symbolFinder
 	sample []byte     // strings one after another, and padding
 	ends   []int32    // end offset of each string
 	ones   [512]int32 // occurrences of each code in the sample
 	pairs  pairCounts
-	wanted candidates
+	wanted symbolCandidates
 	codes  []byte // scratch of encodeAll
 }
 
-// take samples strings evenly from s for FSST training, truncating long strings.
-func (t *trainer) take(s Strings) {
+// takeSample samples strings evenly from s for FSST training, truncating long strings.
+func (t *fsstTrainer) takeSample(s Strings) {
 	t.sample = t.sample[:0]
 	t.ends = t.ends[:0]
 	rows := s.rows()
@@ -144,34 +144,34 @@ func (t *trainer) take(s Strings) {
 }
 
 // train builds the FSST symbol table from the sample.
-func (t *trainer) train() {
+func (t *fsstTrainer) train() {
 	t.finder.set(nil)
 	for range generations {
 		t.count()
 		t.propose()
-		t.finder.set(append(t.wanted.best(2*escape), t.bytes()...))
+		t.finder.set(append(t.wanted.best(2*escape), t.singleByteSymbols()...))
 	}
 }
 
-// bytes returns the training sample's bytes as one-byte FSST symbols, the most frequent first. They fill unused entries
-// in the symbol table, because a byte without a symbol needs an escape.
-func (t *trainer) bytes() []symbol {
+// singleByteSymbols returns the training sample's bytes as one-byte FSST symbols, the most frequent first. They fill
+// unused entries in the symbol table, because a byte without a symbol needs an escape.
+func (t *fsstTrainer) singleByteSymbols() []fsstSymbol {
 	var counts [256]int
 	for _, b := range t.sample[:len(t.sample)-maxSymbol] {
 		counts[b]++
 	}
-	var out []symbol
+	var out []fsstSymbol
 	for b, n := range counts {
 		if n > 0 {
-			out = append(out, symbol{uint64(b), 1})
+			out = append(out, fsstSymbol{uint64(b), 1})
 		}
 	}
-	slices.SortStableFunc(out, func(a, b symbol) int { return counts[b.bytes] - counts[a.bytes] })
+	slices.SortStableFunc(out, func(a, b fsstSymbol) int { return counts[b.bytes] - counts[a.bytes] })
 	return out
 }
 
-// coded returns the training sample's size in bytes after compression with the current FSST symbol table.
-func (t *trainer) coded() int {
+// compressedSize returns the training sample's size in bytes after compression with the current FSST symbol table.
+func (t *fsstTrainer) compressedSize() int {
 	n := 0
 	start := 0
 	var buf [2 * trainingLimit]byte
@@ -183,13 +183,13 @@ func (t *trainer) coded() int {
 }
 
 // ratio returns the training sample's FSST-compressed size divided by its original size, at most 1.
-func (t *trainer) ratio() float64 {
-	return min(1, float64(t.coded())/float64(max(1, len(t.sample)-maxSymbol)))
+func (t *fsstTrainer) ratio() float64 {
+	return min(1, float64(t.compressedSize())/float64(max(1, len(t.sample)-maxSymbol)))
 }
 
 // count compresses the training sample, and counts FSST codes and adjacent code pairs. Codes from 256 on are bytes
 // without a symbol.
-func (t *trainer) count() {
+func (t *fsstTrainer) count() {
 	clear(t.ones[:])
 	t.pairs.reset()
 	f := &t.finder
@@ -227,15 +227,15 @@ func (f *symbolFinder) next(padded []byte, n int) (code, length int) {
 }
 
 // symbolOf returns an FSST code's symbol. Codes from 256 on stand for single bytes without a symbol.
-func (f *symbolFinder) symbolOf(code uint32) symbol {
+func (f *symbolFinder) symbolOf(code uint32) fsstSymbol {
 	if code >= 256 {
-		return symbol{uint64(code - 256), 1}
+		return fsstSymbol{uint64(code - 256), 1}
 	}
 	return f.symbols[code]
 }
 
 // propose adds the used codes and adjacent code pairs as candidate FSST symbols for the next training round.
-func (t *trainer) propose() {
+func (t *fsstTrainer) propose() {
 	t.wanted.reset()
 	for code, n := range t.ones {
 		if n == 0 {
@@ -255,7 +255,7 @@ func (t *trainer) propose() {
 		if p.n < 2 || a.len+b.len > maxSymbol {
 			continue
 		}
-		joined := symbol{bytes: a.bytes | b.bytes<<(8*a.len), len: a.len + b.len}
+		joined := fsstSymbol{bytes: a.bytes | b.bytes<<(8*a.len), len: a.len + b.len}
 		t.wanted.add(joined, int(p.n)*int(joined.len))
 	}
 }
@@ -292,32 +292,32 @@ func (c *pairCounts) add(key uint32) {
 	}
 }
 
-// candidates totals the bytes that each candidate FSST symbol would save, because several code pairs can produce the
-// same symbol.
-type candidates struct {
+// symbolCandidates totals the bytes that each candidate FSST symbol would save, because several code pairs can produce
+// the same symbol.
+type symbolCandidates struct {
 	slots [2 * maxPairs]uint16 // place in list plus one
-	list  []candidate
+	list  []symbolCandidate
 }
 
-type candidate struct {
-	symbol
+type symbolCandidate struct {
+	fsstSymbol
 	gain int
 }
 
-func (c *candidates) reset() {
+func (c *symbolCandidates) reset() {
 	clear(c.slots[:])
 	c.list = c.list[:0]
 }
 
-func (c *candidates) add(s symbol, gain int) {
+func (c *symbolCandidates) add(s fsstSymbol, gain int) {
 	h := (s.bytes ^ uint64(s.len)) * 0x9e3779b97f4a7c15
 	for at := h >> (64 - 15); ; at = (at + 1) % (2 * maxPairs) {
 		switch k := c.slots[at]; {
 		case k == 0:
-			c.list = append(c.list, candidate{s, gain})
+			c.list = append(c.list, symbolCandidate{s, gain})
 			c.slots[at] = uint16(len(c.list))
 			return
-		case c.list[k-1].symbol == s:
+		case c.list[k-1].fsstSymbol == s:
 			c.list[k-1].gain += gain
 			return
 		}
@@ -326,7 +326,7 @@ func (c *candidates) add(s symbol, gain int) {
 
 // promising prefilters candidate FSST symbols before sorting: it keeps each candidate whose gain (bytes saved) has at
 // least the bit length of the n-th best gain, and thus the best n.
-func (c *candidates) promising(n int) []candidate {
+func (c *symbolCandidates) promising(n int) []symbolCandidate {
 	var sizes [65]int
 	for _, s := range c.list {
 		sizes[bits.Len(uint(s.gain))]++
@@ -335,25 +335,25 @@ func (c *candidates) promising(n int) []candidate {
 	for n -= sizes[least]; n > 0 && least > 0; n -= sizes[least] {
 		least--
 	}
-	return slices.DeleteFunc(c.list, func(s candidate) bool { return bits.Len(uint(s.gain)) < least })
+	return slices.DeleteFunc(c.list, func(s symbolCandidate) bool { return bits.Len(uint(s.gain)) < least })
 }
 
 // best returns the n candidate FSST symbols that save the most bytes, best first.
-func (c *candidates) best(n int) []symbol {
+func (c *symbolCandidates) best(n int) []fsstSymbol {
 	c.list = c.promising(n)
-	slices.SortFunc(c.list, func(a, b candidate) int {
+	slices.SortFunc(c.list, func(a, b symbolCandidate) int {
 		return cmp.Or(cmp.Compare(b.gain, a.gain), cmp.Compare(a.bytes, b.bytes), cmp.Compare(a.len, b.len))
 	})
-	out := make([]symbol, 0, n)
+	out := make([]fsstSymbol, 0, n)
 	for _, s := range c.list[:min(n, len(c.list))] {
-		out = append(out, s.symbol)
+		out = append(out, s.fsstSymbol)
 	}
 	return out
 }
 
 // encodeAll FSST-compresses all strings of s, and returns the codes and each string's code count. The codes are valid
 // until the next call.
-func (t *trainer) encodeAll(s Strings) (codes []byte, lengths []uint32) {
+func (t *fsstTrainer) encodeAll(s Strings) (codes []byte, lengths []uint32) {
 	lengths = make([]uint32, s.rows())
 	total := 0
 	for i := range lengths {

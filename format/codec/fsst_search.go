@@ -108,7 +108,7 @@ func (t *symbolText) Contains(m []kern.Mask, s []byte) {
 	keeper := kern.Keeper{Masks: m}
 	rows := t.rows.finder(scratch)
 	end := 0
-	for at := range places(t.codes, &set) {
+	for at := range positionsInSet(t.codes, &set) {
 		if at < end || (t.escapes > 0 && t.escapesOther(at, rareByte)) {
 			continue
 		}

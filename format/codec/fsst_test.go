@@ -30,9 +30,9 @@ func noiseBytes(seed, n int) []byte {
 // coded returns s as FSST, chosen or not.
 func coded(e *Encoder, s Strings) (table []byte, codes []byte, lengths []uint32) {
 	if e.trainer == nil {
-		e.trainer = new(trainer)
+		e.trainer = new(fsstTrainer)
 	}
-	e.trainer.take(s)
+	e.trainer.takeSample(s)
 	e.trainer.train()
 	codes, lengths = e.trainer.encodeAll(s)
 	return appendSymbols(nil, e.trainer.finder.symbols), codes, lengths
@@ -123,8 +123,9 @@ func TestFSSTDamage(t *testing.T) {
 		{"too little", table, []byte{0, 1}, []int32{0, 2}, 4, "decode to 3 bytes"},
 		{"split escape", table, []byte{0, 255, 7}, []int32{0, 2, 3}, 2, "middle of an FSST escape"},
 		{
-			"split escape far on", table, append(make([]byte, stretch-1), 255, 7), []int32{0, stretch, stretch + 1},
-			stretch, "middle of an FSST escape",
+			"split escape far on", table, append(make([]byte, fsstBatch-1), 255, 7),
+			[]int32{0, fsstBatch, fsstBatch + 1},
+			fsstBatch, "middle of an FSST escape",
 		},
 	} {
 		_, err := checkedText(c.table, c.codes, rowsAt(c.offsets), c.size)
@@ -246,10 +247,10 @@ func BenchmarkFSSTDecode(b *testing.B) {
 
 func BenchmarkFSSTEncode(b *testing.B) {
 	in := benchTexts("digits")
-	e := &Encoder{trainer: new(trainer)}
+	e := &Encoder{trainer: new(fsstTrainer)}
 	b.SetBytes(int64(in.size()))
 	for b.Loop() {
-		e.trainer.take(in)
+		e.trainer.takeSample(in)
 		e.trainer.train()
 		e.trainer.encodeAll(in)
 	}
@@ -257,9 +258,9 @@ func BenchmarkFSSTEncode(b *testing.B) {
 
 func BenchmarkFSSTTrain(b *testing.B) {
 	in := benchTexts("digits")
-	e := &Encoder{trainer: new(trainer)}
+	e := &Encoder{trainer: new(fsstTrainer)}
 	for b.Loop() {
-		e.trainer.take(in)
+		e.trainer.takeSample(in)
 		e.trainer.train()
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// chunk is the padding in bytes that gather may read past the last dictionary value.
-const chunk = 32
+// gatherPadding is the padding in bytes that gather may read past the last dictionary value.
+const gatherPadding = 32
 
 // sizeOfCodes returns the total size of the dictionary values that codes refer to, in bytes.
 func sizeOfCodes[C kern.Uint](codes []C, values Strings) (total int64) {
@@ -42,12 +42,12 @@ func sizeOfBytes(codes []uint8, values Strings) int64 {
 	return int64(t.Size(codes))
 }
 
-// padded returns the bytes of all strings, followed by 32 bytes (chunk) of padding for fixed-width copies.
+// padded returns the bytes of all strings, followed by gatherPadding bytes for fixed-width copies.
 func (s Strings) padded() []byte {
-	if n := len(s.Data) + chunk; n <= cap(s.Data) {
+	if n := len(s.Data) + gatherPadding; n <= cap(s.Data) {
 		return s.Data[:n]
 	}
-	return append(slices.Clone(s.Data), make([]byte, chunk)...)
+	return append(slices.Clone(s.Data), make([]byte, gatherPadding)...)
 }
 
 // longest returns the length of the longest string.
@@ -60,7 +60,7 @@ func (s Strings) longest() (n int32) {
 
 // gather decodes dictionary codes: it writes their strings to dst, which they fill exactly, and their positions to
 // offsets. Each value is copied with a fixed number of bytes that is enough for most; the next value overwrites the
-// surplus. values needs a chunk of padding, and all codes must be valid.
+// surplus. values needs gatherPadding bytes of padding, and all codes must be valid.
 func gather[C kern.Uint](dst []byte, offsets []int32, codes []C, values Strings) {
 	if len(dst) == 0 { // the values may have no memory at all
 		clear(offsets)
@@ -74,13 +74,15 @@ func gather[C kern.Uint](dst []byte, offsets []int32, codes []C, values Strings)
 	case longest <= 16:
 		gatherBy[[16]byte](dst, offsets, codes, values)
 	default:
-		gatherBy[[chunk]byte](dst, offsets, codes, values)
+		gatherBy[[gatherPadding]byte](dst, offsets, codes, values)
 	}
 }
 
 // gatherBy copies each dictionary code's string to dst (see gather), with a fixed copy width. The rest of a longer
 // value is copied separately. Near the end of dst, values are copied byte by byte.
-func gatherBy[W [8]byte | [16]byte | [chunk]byte, C kern.Uint](dst []byte, offsets []int32, codes []C, values Strings) {
+func gatherBy[W [8]byte | [16]byte | [gatherPadding]byte, C kern.Uint](
+	dst []byte, offsets []int32, codes []C, values Strings,
+) {
 	room := int(unsafe.Sizeof(*new(W)))
 	from := unsafe.Pointer(unsafe.SliceData(values.Data))
 	to := unsafe.Pointer(unsafe.SliceData(dst))

@@ -22,7 +22,7 @@ func TestGather(t *testing.T) {
 				values.Offsets = append(values.Offsets, int32(len(values.Data)))
 			}
 			if values.Data != nil {
-				values.Data = append(make([]byte, 0, len(values.Data)+chunk), values.Data...)
+				values.Data = append(make([]byte, 0, len(values.Data)+gatherPadding), values.Data...)
 			}
 			checkGather[uint8](t, rng, values, rows)
 			checkGather[uint16](t, rng, values, rows)

@@ -106,7 +106,7 @@ func (w *partWriter) addFirst(first []uint64, lengths []uint8, from int) {
 		for i := range first {
 			at := int(w.text.Offsets[from+i])
 			n := int(w.text.Offsets[from+i+1]) - at
-			add(&first[i], &lengths[i], firstBytes(w.text.Data[at:], n), n)
+			appendToHead(&first[i], &lengths[i], firstBytes(w.text.Data[at:], n), n)
 		}
 		return
 	}
@@ -119,12 +119,12 @@ func (w *partWriter) addFirst(first []uint64, lengths []uint8, from int) {
 			begin = firstBytes(w.rendered[:], w.length)
 			last = x
 		}
-		add(&first[i], &lengths[i], begin, w.length)
+		appendToHead(&first[i], &lengths[i], begin, w.length)
 	}
 }
 
-// add appends a pattern part of length n to a text's eight-byte prefix.
-func add(first *uint64, length *uint8, part uint64, n int) {
+// appendToHead appends a pattern part of length n to a text's eight-byte prefix.
+func appendToHead(first *uint64, length *uint8, part uint64, n int) {
 	*first |= part << (8 * *length) // no effect past headSize
 	*length = uint8(min(int(*length)+n, headSize))
 }

@@ -28,18 +28,18 @@ const (
 	costZstdSmall  = 105 // for the profile Compact
 )
 
-// kind says whether a word is an unsigned integer, a signed integer or a float.
-type kind uint8
+// wordKind says whether a word is an unsigned integer, a signed integer or a float.
+type wordKind uint8
 
 const (
-	unsigned kind = iota
+	unsigned wordKind = iota
 	signed
 	float // IEEE 754, of 32 or 64 bits
 )
 
 // flipOf returns the XOR mask that makes values compare as unsigned: the sign bit for signed integers. Floats are
 // compared by their bits.
-func flipOf[T kern.Uint](k kind) T {
+func flipOf[T kern.Uint](k wordKind) T {
 	if k == signed {
 		return 1 << (kern.Bits[T]() - 1)
 	}
@@ -71,18 +71,18 @@ func PutFloats[T uint32 | uint64](e *Encoder, v []T) error {
 }
 
 // planRoot chooses the encoding of a top-level integer column.
-func planRoot[T kern.Uint](e *Encoder, c *choice, v []T, k kind) intPlan[T] {
+func planRoot[T kern.Uint](e *Encoder, c *pastChoice, v []T, k wordKind) intPlan[T] {
 	return planKnown(e, c, v, k, e.root())
 }
 
 // planKnown chooses an encoding for integers v among the encodings that r allows. It first tries c, the choice for the
 // column's previous block.
-func planKnown[T kern.Uint](e *Encoder, c *choice, v []T, k kind, r limits) intPlan[T] {
-	if c.trusted() {
-		remembered := limits{may: r.may & c.used, depth: r.depth, top: c.top}
+func planKnown[T kern.Uint](e *Encoder, c *pastChoice, v []T, k wordKind, r planLimits) intPlan[T] {
+	if c.isWorthTrying() {
+		remembered := planLimits{allowed: r.allowed & c.used, depth: r.depth, top: c.top}
 		plan := planInts(e, v, k, remembered)
 		hasSimilarRuns := math.Abs(float64(plan.runs)/float64(len(v))-c.runs) < 0.1
-		if c.holds(plan.cost, len(v), drift) && hasSimilarRuns {
+		if c.isCostStable(plan.cost, len(v), drift) && hasSimilarRuns {
 			c.age++
 			return plan
 		}
@@ -97,43 +97,43 @@ func planKnown[T kern.Uint](e *Encoder, c *choice, v []T, k kind, r limits) intP
 	return plan
 }
 
-// limits restricts the encoding search: it lists the cascading encodings (encodings whose output is encoded again) that
-// are allowed, and the remaining nesting depth. It keeps cascades within MaxDepth, and the search short.
-type limits struct {
-	may   Set
-	depth int
-	top   Encoding // if not 0, the only encoding with child nodes allowed for this node
+// planLimits restricts the encoding search: it lists the cascading encodings (encodings whose output is encoded again)
+// that are allowed, and the remaining nesting depth. It keeps cascades within MaxDepth, and the search short.
+type planLimits struct {
+	allowed Set
+	depth   int
+	top     Encoding // if not 0, the only encoding with child nodes allowed for this node
 }
 
 // root returns the encodings and nesting depth that the encoder's profile allows at the top of a column's encoding
 // cascade.
-func (e *Encoder) root() limits {
+func (e *Encoder) root() planLimits {
 	may := Set(1<<Runs | 1<<Dictionary | 1<<Sparse | 1<<Patched)
 	if e.profile != Fast {
 		may |= 1<<Delta | 1<<Scaled | 1<<ALP | 1<<Decimal | 1<<FSST | 1<<Fields
 	}
-	return limits{may: may, depth: MaxDepth}
+	return planLimits{allowed: may, depth: MaxDepth}
 }
 
 // has reports whether the cascading encoding enc is allowed at this level of an encoding cascade.
-func (r limits) has(enc Encoding) bool {
-	return r.depth > 1 && r.may.Has(enc) && (r.top == 0 || r.top == enc)
+func (r planLimits) has(enc Encoding) bool {
+	return r.depth > 1 && r.allowed.Has(enc) && (r.top == 0 || r.top == enc)
 }
 
 // without returns a copy of the allowed encodings that excludes enc.
-func (r limits) without(enc Encoding) limits {
-	r.may &^= 1 << enc
+func (r planLimits) without(enc Encoding) planLimits {
+	r.allowed &^= 1 << enc
 	return r
 }
 
 // below returns the limits for the next level of an encoding cascade: one level less, and only the allowed encodings
 // that are in list.
-func (r limits) below(list ...Encoding) limits {
+func (r planLimits) below(list ...Encoding) planLimits {
 	may := Set(0)
 	for _, enc := range list {
 		may |= 1 << enc
 	}
-	return limits{may: r.may & may, depth: r.depth - 1}
+	return planLimits{allowed: r.allowed & may, depth: r.depth - 1}
 }
 
 // intPlan is the cheapest encoding found so far for an integer column: its weighted size and a function that writes it.
@@ -151,12 +151,12 @@ func (p *intPlan[T]) offer(size, percent int, write func()) {
 	}
 }
 
-func putInts[T kern.Uint](e *Encoder, v []T, k kind, r limits) { planInts(e, v, k, r).write() }
+func putInts[T kern.Uint](e *Encoder, v []T, k wordKind, r planLimits) { planInts(e, v, k, r).write() }
 
 // planInts finds the cheapest encoding for integers v. If two candidates have the same cost, the first one wins. Later
 // candidates compare with the best cost so far, and stop early if they cannot beat it.
-func planInts[T kern.Uint](e *Encoder, v []T, k kind, r limits) (plan intPlan[T]) {
-	mayPatch := r.may.Has(Patched) && (r.top == 0 || r.top == Patched)
+func planInts[T kern.Uint](e *Encoder, v []T, k wordKind, r planLimits) (plan intPlan[T]) {
+	mayPatch := r.allowed.Has(Patched) && (r.top == 0 || r.top == Patched)
 	s := scanInts(v, k, mayPatch)
 	plan.runs = s.runs
 	if s.constant {
@@ -193,7 +193,7 @@ func planInts[T kern.Uint](e *Encoder, v []T, k kind, r limits) (plan intPlan[T]
 
 // intStats holds the statistics from one pass over an integer column.
 type intStats[T kern.Uint] struct {
-	kind     kind
+	kind     wordKind
 	flip     T // see flipOf
 	lo, hi   T // in the order of the values
 	constant bool
@@ -203,7 +203,7 @@ type intStats[T kern.Uint] struct {
 	runs     int
 }
 
-func scanInts[T kern.Uint](v []T, k kind, patches bool) intStats[T] {
+func scanInts[T kern.Uint](v []T, k wordKind, patches bool) intStats[T] {
 	s := intStats[T]{kind: k, flip: flipOf[T](k), constant: true}
 	if len(v) == 0 {
 		return s
@@ -262,7 +262,7 @@ func getInts[T kern.Uint](d *Decoder, dst []T, depth int) error {
 	return getNode(d, n, dst, depth)
 }
 
-func getNode[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
+func getNode[T kern.Uint](d *Decoder, n pageNode, dst []T, depth int) error {
 	switch n.enc {
 	case Constant:
 		return getConstantInt(n, dst)
@@ -290,5 +290,5 @@ func getNode[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 		return getDecimal(d, n, dst, depth)
 	}
 
-	return n.unknown()
+	return n.invalidEncoding()
 }

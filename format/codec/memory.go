@@ -5,15 +5,15 @@ import "math"
 // Memory carries a column's choice of encodings, and their cost, from one block to the next. While the cost is stable,
 // the next block reuses the choice without a search. The zero value is empty. It is not safe for concurrent use.
 type Memory struct {
-	choices []*choice
+	choices []*pastChoice
 }
 
 // Clone copies the remembered encoding choices for another column with similar values, such as the same column of
 // another segment. Its first block tries the choices of m. Calls may be concurrent while no block is encoded with m.
 func (m *Memory) Clone() Memory { return Memory{cloneChoices(m.choices)} }
 
-func cloneChoices(all []*choice) []*choice {
-	out := make([]*choice, len(all))
+func cloneChoices(all []*pastChoice) []*pastChoice {
+	out := make([]*pastChoice, len(all))
 	for i, c := range all {
 		copied := *c // its symbols never change
 		copied.age = 0
@@ -23,17 +23,17 @@ func cloneChoices(all []*choice) []*choice {
 	return out
 }
 
-// choice records the encodings chosen for one value stream (one Put call) of a column's page, so that the next block
-// can reuse them.
-type choice struct {
+// pastChoice records the encodings chosen for one value stream (one Put call) of a column's page, so that the next
+// block can reuse them.
+type pastChoice struct {
 	used    Set      // encodings of the tree; 0 if nothing was chosen yet
 	top     Encoding // its root
 	cost    float64  // per value
 	runs    float64  // runs of equal adjacent values, per value
 	age     int      // blocks since the last search
-	symbols []symbol
-	ratio   float64   // compression ratio of the symbols
-	parts   []*choice // for fields the parts; otherwise values, codes and lengths
+	symbols []fsstSymbol
+	ratio   float64       // compression ratio of the symbols
+	parts   []*pastChoice // for fields the parts; otherwise values, codes and lengths
 }
 
 const (
@@ -55,34 +55,34 @@ func (e *Encoder) Remember(m *Memory) {
 }
 
 // recall returns the encoding that the column's previous block chose for the page's next value stream (Put call).
-func (e *Encoder) recall() *choice {
+func (e *Encoder) recall() *pastChoice {
 	if e.memory == nil {
-		return new(choice)
+		return new(pastChoice)
 	}
 	e.puts++
-	return nth(&e.memory.choices, e.puts-1)
+	return choiceAt(&e.memory.choices, e.puts-1)
 }
 
-// nth returns the i-th remembered encoding choice of a list, and extends the list if necessary.
-func nth(choices *[]*choice, i int) *choice {
+// choiceAt returns the i-th remembered encoding choice of a list, and extends the list if necessary.
+func choiceAt(choices *[]*pastChoice, i int) *pastChoice {
 	for len(*choices) <= i {
-		*choices = append(*choices, new(choice))
+		*choices = append(*choices, new(pastChoice))
 	}
 	return (*choices)[i]
 }
 
-// holds reports whether a remembered encoding choice is still good: the encoded size per value (cost/n) differs from
-// the remembered size by at most the fraction drift.
-func (c *choice) holds(cost, n int, drift float64) bool {
+// isCostStable reports whether a remembered encoding choice is still good: the encoded size per value (cost/n) differs
+// from the remembered size by at most the fraction drift.
+func (c *pastChoice) isCostStable(cost, n int, drift float64) bool {
 	return math.Abs(float64(cost)/float64(n)-c.cost) <= drift*c.cost
 }
 
-// trusted reports whether the previous block's encoding choice should be tried before a full search. Raw values always
-// cost the same, so a choice of Raw gives no information.
-func (c *choice) trusted() bool { return c.used != 0 && c.top != Raw && c.age < maxAge }
+// isWorthTrying reports whether the previous block's encoding choice should be tried before a full search. Raw values
+// always cost the same, so a choice of Raw gives no information.
+func (c *pastChoice) isWorthTrying() bool { return c.used != 0 && c.top != Raw && c.age < maxAge }
 
 // learn calls write to encode n values, and remembers the encodings used and their cost for the column's next block.
-func (c *choice) learn(e *Encoder, cost, n int, write func()) {
+func (c *pastChoice) learn(e *Encoder, cost, n int, write func()) {
 	before := e.used
 	root := len(e.nodes)
 	e.used = 0

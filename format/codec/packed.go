@@ -55,7 +55,7 @@ func wholeVector[T kern.Uint](v []T, base T) *[kern.Vector]T {
 	return &whole
 }
 
-func getPacked[T kern.Uint](d *Decoder, n node, dst []T) error {
+func getPacked[T kern.Uint](d *Decoder, n pageNode, dst []T) error {
 	widths, bases, packed, err := getFrames[T](d, n)
 	if err != nil {
 		return err
@@ -65,11 +65,11 @@ func getPacked[T kern.Uint](d *Decoder, n node, dst []T) error {
 }
 
 // getFrames reads a frame-of-reference (Packed) node: each vector's bit width and base, and the bit-packed data.
-func getFrames[T kern.Uint](d *Decoder, n node) (widths []uint8, bases, packed []T, err error) {
-	if err := n.noParam(); err != nil {
+func getFrames[T kern.Uint](d *Decoder, n pageNode) (widths []uint8, bases, packed []T, err error) {
+	if err := n.checkNoParam(); err != nil {
 		return nil, nil, nil, err
 	}
-	widths, bases, err = frames[T](d, n.count)
+	widths, bases, err = getWidthsAndBases[T](d, n.count)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -77,8 +77,8 @@ func getFrames[T kern.Uint](d *Decoder, n node) (widths []uint8, bases, packed [
 	return widths, bases, packed, err
 }
 
-// frames reads each vector's bit width and base for n frame-of-reference encoded values.
-func frames[T kern.Uint](d *Decoder, n int) (widths []uint8, bases []T, err error) {
+// getWidthsAndBases reads each vector's bit width and base for n frame-of-reference encoded values.
+func getWidthsAndBases[T kern.Uint](d *Decoder, n int) (widths []uint8, bases []T, err error) {
 	widths, err = d.buffer(vectors(n))
 	if err != nil {
 		return nil, nil, err

@@ -60,7 +60,7 @@ func extraBytes(n int) int { return max(0, n-6+7) / 8 }
 // best returns the bit width that minimizes a bit-packed vector's size, including patches for values that do not fit.
 // The largest of its n differences has full bits. below is the number of negative differences, which need a patch of
 // belowBits at any width.
-func (h *widthHistogram) best(full, n, below, belowBits int) (p frame) {
+func (h *widthHistogram) best(full, n, below, belowBits int) (p patchLayout) {
 	p.width = full
 	p.bits = math.MaxInt
 	above := below
@@ -76,16 +76,16 @@ func (h *widthHistogram) best(full, n, below, belowBits int) (p frame) {
 			extra = extraBytes(max(full, belowBits) + 1 - w)
 		}
 		if bits := w*kern.Vector + above*(patchBits+8*extra); bits < p.bits {
-			p = frame{width: w, patches: above, extra: extra, bits: bits}
+			p = patchLayout{width: w, patches: above, extra: extra, bits: bits}
 		}
 	}
 
 	return p
 }
 
-// frame is a bit-packed vector's layout: bit width, number of exceptions (patches), extra bytes per exception, and
-// total size.
-type frame struct {
+// patchLayout is a bit-packed vector's layout: bit width, number of exceptions (patches), extra bytes per exception,
+// and total size.
+type patchLayout struct {
 	width, patches, extra int
 	bits                  int // total size
 }
@@ -93,14 +93,14 @@ type frame struct {
 // patchedVector is a vector's layout in patched frame-of-reference (PFOR) encoding: its base, bit width and exceptions.
 type patchedVector[T kern.Uint] struct {
 	base T
-	frame
+	patchLayout
 }
 
 // planPatchedVector finds the base and bit width that minimize a vector's size in patched frame-of-reference encoding.
 // It tries the smallest value as the base and, if a few low values are far from the others, a value above them.
 func planPatchedVector[T kern.Uint](vec []T, lo, hi T) patchedVector[T] {
 	full := bits.Len64(uint64(hi - lo))
-	p := patchedVector[T]{lo, frame{width: full, bits: full * kern.Vector}}
+	p := patchedVector[T]{lo, patchLayout{width: full, bits: full * kern.Vector}}
 	if full < 2 {
 		return p
 	}
@@ -108,7 +108,7 @@ func planPatchedVector[T kern.Uint](vec []T, lo, hi T) patchedVector[T] {
 	// The histogram is not worth computing if saving a single bit already needs too many patches.
 	if len(vec) < kern.Vector || countPatches((*[kern.Vector]T)(vec), lo, full-1) <= kern.Vector/patchOne {
 		h := histogramOf(vec, lo)
-		p.frame = h.best(full, len(vec), 0, 0)
+		p.patchLayout = h.best(full, len(vec), 0, 0)
 	}
 	if base, ok := trimmedBase(vec, lo, p.width); ok {
 		if q := planAbove(vec, base, lo, hi); q.bits < p.bits {
@@ -237,12 +237,12 @@ func splitPatches[T kern.Uint](
 	return places, extras
 }
 
-func getPatched[T kern.Uint](d *Decoder, n node, dst []T) error {
-	if err := n.noParam(); err != nil {
+func getPatched[T kern.Uint](d *Decoder, n pageNode, dst []T) error {
+	if err := n.checkNoParam(); err != nil {
 		return err
 	}
 
-	widths, bases, err := frames[T](d, len(dst))
+	widths, bases, err := getWidthsAndBases[T](d, len(dst))
 	if err != nil {
 		return err
 	}
@@ -267,7 +267,7 @@ func getPatched[T kern.Uint](d *Decoder, n node, dst []T) error {
 		count := int(p & 0xfff)
 		extra := int(p >> 12)
 		vec := dst[k*kern.Vector : min(len(dst), (k+1)*kern.Vector)]
-		if err := patch(vec, uint(widths[k]), places[:count], extras[:count*extra], extra); err != nil {
+		if err := applyPatches(vec, uint(widths[k]), places[:count], extras[:count*extra], extra); err != nil {
 			return err
 		}
 		places = places[count:]
@@ -299,8 +299,8 @@ func patchBuffers[T kern.Uint](d *Decoder, patches []uint16) (places []uint16, e
 	return places, extras, err
 }
 
-// patch adds the high bits of the bit-packing exceptions to a vector that was unpacked with the given bit width.
-func patch[T kern.Uint](vec []T, width uint, places []uint16, extras []byte, extra int) error {
+// applyPatches adds the high bits of the bit-packing exceptions to a vector that was unpacked with the given bit width.
+func applyPatches[T kern.Uint](vec []T, width uint, places []uint16, extras []byte, extra int) error {
 	var b [8]byte
 	for i, place := range places {
 		at := int(place & 1023)

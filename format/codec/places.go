@@ -13,8 +13,8 @@ type byteSet [4]uint64
 func (s *byteSet) add(b byte)      { s[b>>6] |= 1 << (b & 63) }
 func (s *byteSet) has(b byte) bool { return s[b>>6]>>(b&63)&1 == 1 }
 
-// places yields the positions in b whose bytes are in set, in ascending order.
-func places(b []byte, set *byteSet) iter.Seq[int] {
+// positionsInSet yields the positions in b whose bytes are in set, in ascending order.
+func positionsInSet(b []byte, set *byteSet) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		var found kern.Mask
 		for at := 0; at < len(b); at += kern.Vector {

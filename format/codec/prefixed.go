@@ -12,7 +12,7 @@ import (
 // as a whole.
 
 // putValues encodes a dictionary's sorted strings, with front coding if that saves at least a quarter of their size.
-func (e *Encoder) putValues(c *choice, values Strings, r limits) {
+func (e *Encoder) putValues(c *pastChoice, values Strings, r planLimits) {
 	const overhead = 4 * nodeSize
 	if e.profile != Default {
 		e.putText(c, values, r)
@@ -26,12 +26,12 @@ func (e *Encoder) putValues(c *choice, values Strings, r limits) {
 		return
 	}
 
-	table, codes, lengths := e.restOf(c, rest)
+	table, codes, lengths := e.encodeSuffixes(c, rest)
 	e.node(Prefixed, Bytes, values.rows(), uint64(values.size()))
 	e.buffer(table)
 	e.buffer(codes)
-	e.putLengths(nth(&c.parts, 1), shared, r)
-	e.putLengths(nth(&c.parts, 2), lengths, r)
+	e.putLengths(choiceAt(&c.parts, 1), shared, r)
+	e.putLengths(choiceAt(&c.parts, 2), lengths, r)
 }
 
 // cutPrefixes removes from each value the prefix that it shares with the previous value.
@@ -53,8 +53,8 @@ func cutPrefixes(values Strings) (shared []uint32, rest Strings) {
 	return shared, rest
 }
 
-// restOf returns the storage form of front-coded suffixes: FSST-compressed, or unchanged.
-func (e *Encoder) restOf(c *choice, rest Strings) (table, codes []byte, lengths []uint32) {
+// encodeSuffixes returns the storage form of front-coded suffixes: FSST-compressed, or unchanged.
+func (e *Encoder) encodeSuffixes(c *pastChoice, rest Strings) (table, codes []byte, lengths []uint32) {
 	const tableBytes = 1 << 10 // estimated size of a symbol table
 	if rest.size() > 2*tableBytes {
 		compressed := int(e.textRatio(c, rest)*float64(rest.size())) + tableBytes
@@ -84,7 +84,7 @@ func getDistinct(d *Decoder, distinct, depth int) (Strings, error) {
 	return getPrefixed(d, next, depth)
 }
 
-func getPrefixed(d *Decoder, n node, depth int) (Strings, error) {
+func getPrefixed(d *Decoder, n pageNode, depth int) (Strings, error) {
 	if n.param > math.MaxInt32 {
 		return Strings{}, fmt.Errorf("%d bytes of strings: %w", n.param, ErrTooLarge)
 	}
@@ -115,7 +115,7 @@ func getPrefixed(d *Decoder, n node, depth int) (Strings, error) {
 	if total != int64(len(codes)) {
 		return Strings{}, fmt.Errorf("dictionary suffixes have %d stored bytes, expected %d", total, len(codes))
 	}
-	if err := d.expandRest(&rest, table, int64(n.param)-sumOf(shared)); err != nil {
+	if err := d.decodeSuffixes(&rest, table, int64(n.param)-sumOf(shared)); err != nil {
 		return Strings{}, err
 	}
 
@@ -129,8 +129,8 @@ func sumOf(lengths []uint32) (total int64) {
 	return total
 }
 
-// expandRest decompresses the front-coded suffixes, which total size bytes.
-func (d *Decoder) expandRest(rest *Strings, table []byte, size int64) error {
+// decodeSuffixes decompresses the front-coded suffixes, which total size bytes.
+func (d *Decoder) decodeSuffixes(rest *Strings, table []byte, size int64) error {
 	switch {
 	case len(table) == 0 && size == int64(len(rest.Data)):
 		return nil
@@ -160,7 +160,7 @@ func (d *Decoder) joinPrefixes(shared []uint32, rest Strings, size int) (Strings
 		return Strings{}, err
 	}
 
-	out := Strings{Offsets: make([]int32, 1, len(shared)+1), Data: make([]byte, 0, size+chunk)}
+	out := Strings{Offsets: make([]int32, 1, len(shared)+1), Data: make([]byte, 0, size+gatherPadding)}
 	from := 0 // start of the previous value
 	for i, n := range shared {
 		at := len(out.Data)

@@ -30,7 +30,7 @@ func prefixedCases() map[string][]string {
 func prefixedPage(t *testing.T, values []string) []byte {
 	t.Helper()
 	e := NewEncoder(Default)
-	e.putValues(new(choice), stringsFrom(values), e.root())
+	e.putValues(new(pastChoice), stringsFrom(values), e.root())
 	page, _ := e.Page(nil)
 	return page
 }

@@ -11,8 +11,8 @@ func putRawInts[T kern.Uint](e *Encoder, v []T) {
 	e.buffer(bytesOf(v))
 }
 
-func getRawInts[T kern.Uint](d *Decoder, n node, dst []T) error {
-	if err := n.noParam(); err != nil {
+func getRawInts[T kern.Uint](d *Decoder, n pageNode, dst []T) error {
+	if err := n.checkNoParam(); err != nil {
 		return err
 	}
 	return getRaw(d, bytesOf(dst))

@@ -14,7 +14,7 @@ import (
 
 // planRuns computes an integer column's run-length encoded size from the sizes of its run values and run lengths. If
 // runs are short, it does so only if the saved values are likely to outweigh the lengths.
-func planRuns[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
+func planRuns[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r planLimits) {
 	guess := int(float64(plan.cost)*float64(s.runs)/float64(len(v))) + s.runs/4
 	if s.runs > len(v)/4 && guess > plan.cost*15/16 {
 		return
@@ -60,7 +60,7 @@ func runsOf[T kern.Uint](e *Encoder, v []T, runs int) (values []T, lengths []uin
 	return values, lengths
 }
 
-func getRuns[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
+func getRuns[T kern.Uint](d *Decoder, n pageNode, dst []T, depth int) error {
 	runs, err := n.runs(d, n.param, int64(wordBytes[T]()))
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func getRuns[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 }
 
 // runs verifies a run-length node's run count and charges the scratch memory for decoding to the memory budget.
-func (n node) runs(d *Decoder, runs uint64, valueBytes int64) (int, error) {
+func (n pageNode) runs(d *Decoder, runs uint64, valueBytes int64) (int, error) {
 	if runs == 0 || runs > uint64(n.count) {
 		return 0, fmt.Errorf("invalid run count: %d values in %d runs", n.count, runs)
 	}

@@ -83,7 +83,7 @@ func (s *SharedTexts) arrange(sorted Strings) error {
 		}
 	}
 
-	s.texts = Strings{Offsets: make([]int32, 1, n+1), Data: make([]byte, 0, sorted.size()+chunk)}
+	s.texts = Strings{Offsets: make([]int32, 1, n+1), Data: make([]byte, 0, sorted.size()+gatherPadding)}
 	for _, place := range places {
 		s.texts.Data = append(s.texts.Data, sorted.value(int(place-1))...)
 		s.texts.Offsets = append(s.texts.Offsets, int32(len(s.texts.Data)))
@@ -131,7 +131,7 @@ func (d *Decoder) Share(s *SharedTexts) { d.shared = s }
 
 // sharedNumbers validates and returns the upper bound on the codes with which a page refers to its column's shared
 // dictionary.
-func (d *Decoder) sharedNumbers(n node) (int, error) {
+func (d *Decoder) sharedNumbers(n pageNode) (int, error) {
 	if d.shared == nil {
 		return 0, fmt.Errorf("page refers to a dictionary that the column does not have")
 	}
@@ -141,7 +141,7 @@ func (d *Decoder) sharedNumbers(n node) (int, error) {
 	return int(n.param), nil
 }
 
-func getSharedStrings(d *Decoder, n node, offsets []int32, alloc func(int) []byte, depth int) error {
+func getSharedStrings(d *Decoder, n pageNode, offsets []int32, alloc func(int) []byte, depth int) error {
 	below, err := d.sharedNumbers(n)
 	if err != nil {
 		return err

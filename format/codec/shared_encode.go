@@ -13,7 +13,7 @@ import (
 // of first appearance. For each block it decides whether sharing is cheaper than a dictionary in the page. The output
 // is deterministic. It is not safe for concurrent use.
 type SharedBuilder struct {
-	slots
+	hashSlots
 	keys  []stringKey // by number; copied once a page uses them
 	seen  []uint32    // by number: the last block that has the value
 	arena []byte
@@ -65,7 +65,7 @@ type blockValues struct {
 	fresh    int  // bytes of the new values
 	late     int  // values that first came in the last rows of the block
 	runs     int  // number of runs of equal values
-	many     bool // too many new values for any dictionary
+	tooMany  bool // too many new values for any dictionary
 }
 
 // A dictionary is abandoned early if the first trialRows rows of a block add more than maxTrialValues values to it.
@@ -74,20 +74,20 @@ const (
 	maxTrialValues = trialRows * 17 / 20
 )
 
-// most returns the maximum number of distinct values for which a dictionary is useful, for the given row count.
-func most(rows int) int { return max(1, rows/3) }
+// maxDistinct returns the maximum number of distinct values for which a dictionary is useful, for the given row count.
+func maxDistinct(rows int) int { return max(1, rows/3) }
 
 // putShared writes s with shared dictionary codes, with a page-local dictionary, or as text, and reports whether it
 // did. It does not handle blocks with a single value, or blocks that do not fit in the dictionary.
-func (e *Encoder) putShared(b *SharedBuilder, c *choice, s Strings) bool {
+func (e *Encoder) putShared(b *SharedBuilder, c *pastChoice, s Strings) bool {
 	t := &e.strings
 	t.codes = resized(t.codes, s.rows())
-	v, ok := b.number(s, t.codes)
+	v, ok := b.assignCodes(s, t.codes)
 	all := len(b.keys)
 	if ok && v.sharePays(all, e.more) {
-		codeBytes := v.numbers(all) + v.freshNumbers(all)
+		codeBytes := v.sharedCodesSize(all) + v.freshCodesSize(all)
 		if e.dictionaryPays(c, s, codeBytes, v.fresh) {
-			b.keep(v)
+			b.commit(v)
 			e.putNumbers(b, c, v)
 			e.texts = Distinct{v.distinct, v.text}
 			return true
@@ -95,15 +95,15 @@ func (e *Encoder) putShared(b *SharedBuilder, c *choice, s Strings) bool {
 	}
 
 	// The page does not use the shared dictionary, so its new values must not stay there.
-	defer b.forget(v)
-	if !v.many && (!ok || v.distinct == 1) {
+	defer b.rollBack(v)
+	if !v.tooMany && (!ok || v.distinct == 1) {
 		return false
 	}
 
-	if ok && v.distinct <= most(v.rows) {
+	if ok && v.distinct <= maxDistinct(v.rows) {
 		codeBytes := packedCodes(v.rows, v.distinct) + v.distinct
 		if e.dictionaryPays(c, s, codeBytes, v.text) {
-			b.own(t, v)
+			b.buildLocal(t, v)
 			e.putDictionaryStrings(c, v.rows)
 			return true
 		}
@@ -113,9 +113,9 @@ func (e *Encoder) putShared(b *SharedBuilder, c *choice, s Strings) bool {
 	return true
 }
 
-// number sets rows to each string's shared dictionary code, assigning codes to new values. It returns false if there
-// are too many new values for a dictionary, or if all rows are null. Null rows must be empty.
-func (b *SharedBuilder) number(s Strings, rows []uint32) (v blockValues, ok bool) {
+// assignCodes sets rows to each string's shared dictionary code, assigning codes to new values. It returns false if
+// there are too many new values for a dictionary, or if all rows are null. Null rows must be empty.
+func (b *SharedBuilder) assignCodes(s Strings, rows []uint32) (v blockValues, ok bool) {
 	v = blockValues{rows: s.rows(), from: len(b.keys)}
 	first := 0
 	for first < v.rows && s.null(first) {
@@ -125,7 +125,7 @@ func (b *SharedBuilder) number(s Strings, rows []uint32) (v blockValues, ok bool
 		b.whole++
 		return v, false
 	}
-	code, ok := b.see(&v, 0, s.value(first)) // leading nulls get this code
+	code, ok := b.codeOf(&v, 0, s.value(first)) // leading nulls get this code
 	if !ok {
 		return v, false
 	}
@@ -138,7 +138,7 @@ func (b *SharedBuilder) number(s Strings, rows []uint32) (v blockValues, ok bool
 			e := &recent[key.slot()]
 			if e.key != key || (len(x) > 16 && !bytes.Equal(b.keys[e.code].value, x)) {
 				e.key = key
-				e.code, ok = b.see(&v, i, x)
+				e.code, ok = b.codeOf(&v, i, x)
 				if !ok {
 					return v, false
 				}
@@ -146,7 +146,7 @@ func (b *SharedBuilder) number(s Strings, rows []uint32) (v blockValues, ok bool
 			code = e.code
 		}
 		if i == trialRows && len(b.keys)-v.from > maxTrialValues {
-			v.many = true
+			v.tooMany = true
 			return v, false
 		}
 		rows[i] = code
@@ -156,16 +156,16 @@ func (b *SharedBuilder) number(s Strings, rows []uint32) (v blockValues, ok bool
 	return v, true
 }
 
-// see returns the code of x, the value of a row, and counts x if the block did not have it yet. It returns false if
+// codeOf returns the code of x, the value of a row, and counts x if the block did not have it yet. It returns false if
 // there are too many values.
-func (b *SharedBuilder) see(v *blockValues, row int, x []byte) (code uint32, ok bool) {
+func (b *SharedBuilder) codeOf(v *blockValues, row int, x []byte) (code uint32, ok bool) {
 	code, ok = b.add(x)
 	if ok && b.seen[code] != b.block {
 		b.seen[code] = b.block
 		v.add(row, len(x), int(code) >= v.from)
-		v.many = len(b.keys)-v.from > most(v.rows)
+		v.tooMany = len(b.keys)-v.from > maxDistinct(v.rows)
 	}
-	return code, ok && !v.many
+	return code, ok && !v.tooMany
 }
 
 // recentStrings is a direct-mapped cache of the dictionary codes of a block.
@@ -214,20 +214,20 @@ func (v *blockValues) add(i, size int, fresh bool) {
 
 // The estimates below count text at half its size, its approximate size after FSST.
 
-// codes estimates the size of a block's dictionary codes, bit-packed or run-length encoded, for the given number of
+// codesSize estimates the size of a block's dictionary codes, bit-packed or run-length encoded, for the given number of
 // distinct values.
-func (v *blockValues) codes(distinct int) int {
+func (v *blockValues) codesSize(distinct int) int {
 	return min(packedCodes(v.rows, distinct), packedCodes(v.runs, distinct)+v.runs)
 }
 
-// numbers estimates the size of a block's dictionary codes for a shared dictionary of the given size: either shared
-// codes directly, or local codes into a list of the block's shared codes.
-func (v *blockValues) numbers(all int) int {
-	return min(v.codes(all), v.codes(v.distinct)+packedCodes(v.distinct, all))
+// sharedCodesSize estimates the size of a block's dictionary codes for a shared dictionary of the given size: either
+// shared codes directly, or local codes into a list of the block's shared codes.
+func (v *blockValues) sharedCodesSize(all int) int {
+	return min(v.codesSize(all), v.codesSize(v.distinct)+packedCodes(v.distinct, all))
 }
 
-// freshNumbers returns the bytes that the codes of the block's new values add to the shared dictionary.
-func (v *blockValues) freshNumbers(all int) int { return packedCodes(all-v.from, all) }
+// freshCodesSize returns the bytes that the codes of the block's new values add to the shared dictionary.
+func (v *blockValues) freshCodesSize(all int) int { return packedCodes(all-v.from, all) }
 
 // sharePays reports whether the block is smaller with the shared dictionary than with a local dictionary. It discounts
 // the cost of sharing, because later blocks can reuse the values.
@@ -239,20 +239,20 @@ func (v *blockValues) sharePays(all int, more bool) bool {
 		return false // no other block would use the dictionary
 	}
 
-	own := v.text/2 + v.codes(v.distinct)
-	shared := v.fresh/2 + v.freshNumbers(all) + v.numbers(all)
+	own := v.text/2 + v.codesSize(v.distinct)
+	shared := v.fresh/2 + v.freshCodesSize(all) + v.sharedCodesSize(all)
 	if again := v.distinct - v.late*v.rows/lateRows; more && again > 0 {
 		shared -= v.fresh / 2 * again / v.distinct
 	}
 	return shared <= own
 }
 
-// add returns a value's dictionary code, or false if the dictionary is full. A new value is copied only when keep is
+// add returns a value's dictionary code, or false if the dictionary is full. A new value is copied only when commit is
 // called.
 func (b *SharedBuilder) add(x []byte) (uint32, bool) {
 	hash := seeded.Bytes(x)
 	if len(b.table) == 0 {
-		b.refill(1 << 6)
+		b.rehash(1 << 6)
 	}
 
 	at, found := b.find(hash, x)
@@ -269,7 +269,7 @@ func (b *SharedBuilder) add(x []byte) (uint32, bool) {
 	b.bytes += len(x)
 	b.table[at] = uint32(len(b.keys))
 	if 2*len(b.keys) > len(b.table) {
-		b.refill(2 * len(b.keys))
+		b.rehash(2 * len(b.keys))
 	}
 
 	return uint32(len(b.keys) - 1), true
@@ -285,9 +285,9 @@ func (b *SharedBuilder) find(hash uint64, x []byte) (at uint64, found bool) {
 	return at, false
 }
 
-// refill grows the shared dictionary's hash table to hold limit values.
-func (b *SharedBuilder) refill(limit int) {
-	b.slots.reset(limit)
+// rehash grows the shared dictionary's hash table to hold limit values.
+func (b *SharedBuilder) rehash(limit int) {
+	b.hashSlots.reset(limit)
 	for i, key := range b.keys {
 		at := key.hash >> b.shift
 		for b.table[at] != 0 {
@@ -297,8 +297,8 @@ func (b *SharedBuilder) refill(limit int) {
 	}
 }
 
-// keep commits a block's new strings to the shared dictionary, by copying them into the builder's own memory.
-func (b *SharedBuilder) keep(v blockValues) {
+// commit commits a block's new strings to the shared dictionary, by copying them into the builder's own memory.
+func (b *SharedBuilder) commit(v blockValues) {
 	for i := range b.keys[v.from:] {
 		key := &b.keys[v.from+i]
 		if len(key.value) > cap(b.arena)-len(b.arena) {
@@ -312,9 +312,9 @@ func (b *SharedBuilder) keep(v blockValues) {
 	b.whole++
 }
 
-// forget rolls back a block's additions to the shared dictionary, in reverse order so that the hash table stays
+// rollBack rolls back a block's additions to the shared dictionary, in reverse order so that the hash table stays
 // consistent.
-func (b *SharedBuilder) forget(v blockValues) {
+func (b *SharedBuilder) rollBack(v blockValues) {
 	for i := len(b.keys) - 1; i >= v.from; i-- {
 		at, _ := b.find(b.keys[i].hash, b.keys[i].value)
 		b.table[at] = 0
@@ -326,12 +326,12 @@ func (b *SharedBuilder) forget(v blockValues) {
 	if v.from == 0 { // a column without shared values needs no memory
 		b.keys = nil
 		b.seen = nil
-		b.slots = slots{}
+		b.hashSlots = hashSlots{}
 	}
 }
 
-// own fills t with a page-local dictionary: the block's distinct values, and a local code for each row.
-func (b *SharedBuilder) own(t *stringTable, v blockValues) {
+// buildLocal fills t with a page-local dictionary: the block's distinct values, and a local code for each row.
+func (b *SharedBuilder) buildLocal(t *stringTable, v blockValues) {
 	numbers, local := b.present(v)
 	t.keys = t.keys[:0]
 	t.stored = v.text
@@ -359,15 +359,15 @@ func (b *SharedBuilder) present(v blockValues) (numbers, local []uint32) {
 
 // putNumbers writes each row's shared dictionary code, either directly or through a list of the block's codes,
 // whichever is smaller.
-func (e *Encoder) putNumbers(b *SharedBuilder, c *choice, v blockValues) {
+func (e *Encoder) putNumbers(b *SharedBuilder, c *pastChoice, v blockValues) {
 	rows := e.strings.codes
 	all := len(b.keys)
-	direct := planCodes(e, nth(&c.parts, 1), rows, nil, all, e.root())
+	direct := planCodes(e, choiceAt(&c.parts, 1), rows, nil, all, e.root())
 	indirectBytes := packedCodes(v.rows, v.distinct) + packedCodes(v.distinct, all)
 	if indirectBytes < packedCodes(v.rows, all) {
 		numbers, local := b.present(v)
-		codes := planCodes(e, nth(&c.parts, 3), rows, local, v.distinct, e.root())
-		list := planCodes(e, nth(&c.parts, 4), numbers, nil, all, e.root().below(Patched))
+		codes := planCodes(e, choiceAt(&c.parts, 3), rows, local, v.distinct, e.root())
+		list := planCodes(e, choiceAt(&c.parts, 4), numbers, nil, all, e.root().below(Patched))
 		if codes.cost+list.cost+2*nodeSize < direct.cost {
 			e.node(Dictionary, Bytes, v.rows, uint64(v.distinct))
 			codes.write()
@@ -397,8 +397,8 @@ func (e *Encoder) AppendShared(dst []byte, b *SharedBuilder) ([]byte, Set) {
 
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(order)))
 	dst = binary.LittleEndian.AppendUint32(dst, 0)
-	planCodes(e, new(choice), order, nil, len(order), e.root()).write()
-	e.putValues(new(choice), values, e.root())
+	planCodes(e, new(pastChoice), order, nil, len(order), e.root()).write()
+	e.putValues(new(pastChoice), values, e.root())
 	page, used := e.Page(nil)
 	return append(dst, page...), used
 }

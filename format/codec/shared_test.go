@@ -223,7 +223,7 @@ func TestSharedBuilderCodes(t *testing.T) {
 	b := NewSharedBuilder(1 << 20)
 	NewEncoder(Default).Share(b, false)
 	codes := make([]uint32, s.rows())
-	if v, ok := b.number(s, codes); !ok || v.distinct != len(distinct) {
+	if v, ok := b.assignCodes(s, codes); !ok || v.distinct != len(distinct) {
 		t.Fatalf("got %d distinct values, %t; want %d", v.distinct, ok, len(distinct))
 	}
 	for row, code := range codes {

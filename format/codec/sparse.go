@@ -13,7 +13,7 @@ import (
 
 // planSparse adds the Sparse encoding (one common value plus exceptions) as a candidate for an integer column, if
 // omitting the most frequent value saves more than one bit per row.
-func planSparse[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
+func planSparse[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r planLimits) {
 	top, ok := commonest(v)
 	if !ok {
 		return
@@ -38,7 +38,7 @@ func planSparse[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T],
 	child := planInts(e, rest, s.kind, r.below(Patched, Delta, Scaled, Dictionary, ALP, Decimal))
 	plan.offer(len(marks)+child.cost+2*nodeSize, costSparse, func() {
 		e.node(Sparse, shapeOf[T](), len(v), uint64(top))
-		e.putBits(marks, len(v), limits{may: 1 << Runs, depth: r.depth - 1})
+		e.putBits(marks, len(v), planLimits{allowed: 1 << Runs, depth: r.depth - 1})
 		child.write()
 	})
 }
@@ -81,7 +81,7 @@ func count[T kern.Uint](v []T, x T) (n int) {
 	return n
 }
 
-func getSparse[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
+func getSparse[T kern.Uint](d *Decoder, n pageNode, dst []T, depth int) error {
 	if uint64(T(n.param)) != n.param {
 		return fmt.Errorf("sparse value %#x does not fit value shape %s", n.param, n.shape)
 	}

@@ -20,7 +20,7 @@ import (
 
 // planSteps adds the Scaled (divide by a common divisor) and Delta encodings as candidates for an integer column. Both
 // need the values' common divisor.
-func planSteps[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
+func planSteps[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r planLimits) {
 	if s.kind == float || s.hi-s.lo < 2 || wordBytes[T]() < 2 {
 		return
 	}
@@ -67,7 +67,7 @@ func reciprocal[T kern.Uint](unit T) (shift uint, inverse T) {
 	return shift, inverse
 }
 
-func planScaled[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], unit T, r limits) {
+func planScaled[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], unit T, r planLimits) {
 	guess := s.patched - len(v)*(bits.Len64(uint64(unit))-1)/8
 	if guess*costScaled/100 >= plan.cost {
 		return
@@ -86,7 +86,7 @@ func planScaled[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T],
 	})
 }
 
-func getScaled[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
+func getScaled[T kern.Uint](d *Decoder, n pageNode, dst []T, depth int) error {
 	unit, err := unitOf[T](n)
 	if err != nil {
 		return err
@@ -105,7 +105,7 @@ func getScaled[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 }
 
 // unitOf validates and returns the divisor of a Scaled or Delta node.
-func unitOf[T kern.Uint](n node) (T, error) {
+func unitOf[T kern.Uint](n pageNode) (T, error) {
 	if n.param == 0 || uint64(T(n.param)) != n.param {
 		return 0, fmt.Errorf("invalid %s divisor %d for %s", n.enc, n.param, n.shape)
 	}
@@ -114,7 +114,7 @@ func unitOf[T kern.Uint](n node) (T, error) {
 
 // planDelta adds delta encoding as a candidate for an integer column, if a sample shows it to be a fifth smaller than
 // the best so far.
-func planDelta[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, unit T, r limits) {
+func planDelta[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, unit T, r planLimits) {
 	if len(v) < 4 {
 		return
 	}
@@ -173,7 +173,7 @@ func int64Of[T kern.Uint](x T) int64 {
 	return int64(uint64(x)<<shift) >> shift
 }
 
-func getDelta[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
+func getDelta[T kern.Uint](d *Decoder, n pageNode, dst []T, depth int) error {
 	unit, err := unitOf[T](n)
 	if err != nil {
 		return err

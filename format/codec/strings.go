@@ -69,8 +69,8 @@ func (e *Encoder) PutStrings(s Strings) error {
 
 // putStrings writes s with the previous block's encoding c if its cost is unchanged, and otherwise with the cheapest
 // encoding.
-func (e *Encoder) putStrings(c *choice, s Strings, r limits) {
-	if c.trusted() && e.putRemembered(c, s, r) {
+func (e *Encoder) putStrings(c *pastChoice, s Strings, r planLimits) {
+	if c.isWorthTrying() && e.putRemembered(c, s, r) {
 		c.age++
 		return
 	}
@@ -98,17 +98,17 @@ func (e *Encoder) putStrings(c *choice, s Strings, r limits) {
 
 // putRemembered writes s in the Fields (text pattern) or FSST encoding, if the column's previous block used it and the
 // cost is unchanged. Other encodings need a pass over all values anyway.
-func (e *Encoder) putRemembered(c *choice, s Strings, r limits) bool {
+func (e *Encoder) putRemembered(c *pastChoice, s Strings, r planLimits) bool {
 	switch {
 	case c.used.Has(Fields) && r.has(Fields):
 		write, cost := planFields(e, c, s)
-		if write == nil || !c.holds(cost, s.rows(), fieldsDrift) {
+		if write == nil || !c.isCostStable(cost, s.rows(), fieldsDrift) {
 			return false
 		}
 		write()
 	case c.used.Has(FSST) && !c.used.Has(Dictionary) && s.size() >= minFSST:
 		cost := e.symbolsCost(s, e.textRatio(c, s))
-		if !c.holds(cost, s.rows(), drift) {
+		if !c.isCostStable(cost, s.rows(), drift) {
 			return false
 		}
 		e.putSymbols(c, s, r)
@@ -123,7 +123,7 @@ func (e *Encoder) putRemembered(c *choice, s Strings, r limits) bool {
 // values than a third of the rows.
 func (t *stringTable) fill(s Strings) bool {
 	n := s.rows()
-	t.reset(n, most(n))
+	t.reset(n, maxDistinct(n))
 	code := uint32(0)
 	var prev []byte
 	if n > 0 && s.null(0) {
@@ -163,7 +163,7 @@ func (t *stringTable) first(s Strings) (uint32, []byte) {
 
 // dictionaryPays reports whether dictionary encoding, with the given bytes of codes and values, is smaller than plain
 // text. If further compression could change the result, it is estimated from a sample.
-func (e *Encoder) dictionaryPays(c *choice, s Strings, codes, stored int) bool {
+func (e *Encoder) dictionaryPays(c *pastChoice, s Strings, codes, stored int) bool {
 	lengthBytes := s.rows() * 3 / 4
 	uncompressed := codes + stored
 	if uncompressed*4 <= lengthBytes+s.size() || uncompressed <= s.rows()+s.size()/8 {
@@ -178,7 +178,7 @@ func (e *Encoder) dictionaryPays(c *choice, s Strings, codes, stored int) bool {
 
 // textRatio estimates the compression ratio of s under the encoder's profile. In the default profile it leaves an FSST
 // symbol table for s in e.trainer, reusing the table in c if that still compresses well.
-func (e *Encoder) textRatio(c *choice, s Strings) float64 {
+func (e *Encoder) textRatio(c *pastChoice, s Strings) float64 {
 	switch {
 	case e.profile == Compact:
 		return e.sampleRatio(s.text())
@@ -186,11 +186,11 @@ func (e *Encoder) textRatio(c *choice, s Strings) float64 {
 		return 1
 	}
 	if e.trainer == nil {
-		e.trainer = new(trainer)
+		e.trainer = new(fsstTrainer)
 	}
 
 	t := e.trainer
-	t.take(s)
+	t.takeSample(s)
 	if c.symbols != nil && c.ratio < 0.9 {
 		t.finder.set(c.symbols)
 		ratio := t.ratio()
@@ -224,7 +224,7 @@ func (e *Encoder) sampleRatio(b []byte) float64 {
 	return min(1, float64(len(e.compress(part)))/float64(len(part)))
 }
 
-func (e *Encoder) putDictionaryStrings(c *choice, rows int) {
+func (e *Encoder) putDictionaryStrings(c *pastChoice, rows int) {
 	t := &e.strings
 	order, rank := ranks(len(t.keys), func(a, b uint32) int { return bytes.Compare(t.keys[a].value, t.keys[b].value) })
 	values := Strings{Offsets: make([]int32, 1, len(order)+1), Data: make([]byte, 0, t.stored)}
@@ -234,14 +234,14 @@ func (e *Encoder) putDictionaryStrings(c *choice, rows int) {
 	}
 
 	e.node(Dictionary, Bytes, rows, uint64(len(order)))
-	planCodes(e, nth(&c.parts, 1), t.codes, rank, len(rank), e.root()).write()
-	e.putValues(nth(&c.parts, 0), values, e.root().below(Patched, FSST))
+	planCodes(e, choiceAt(&c.parts, 1), t.codes, rank, len(rank), e.root()).write()
+	e.putValues(choiceAt(&c.parts, 0), values, e.root().below(Patched, FSST))
 	e.texts = Distinct{len(t.keys), len(values.Data)}
 }
 
 // putText writes strings with many distinct values in the cheapest of three encodings: Fields (text pattern), FSST or
 // Raw.
-func (e *Encoder) putText(c *choice, s Strings, r limits) {
+func (e *Encoder) putText(c *pastChoice, s Strings, r planLimits) {
 	plain := (s.size()+s.rows()*3/4)*costRaw/100 + nodeSize
 	if s.size() < minFSST || !r.has(FSST) {
 		e.putPlainStrings(c, s, r)
@@ -272,7 +272,7 @@ func (e *Encoder) symbolsCost(s Strings, ratio float64) int {
 }
 
 // putSymbols writes s FSST-compressed, with the symbol table that the encoder trained last.
-func (e *Encoder) putSymbols(c *choice, s Strings, r limits) {
+func (e *Encoder) putSymbols(c *pastChoice, s Strings, r planLimits) {
 	codes, lengths := e.trainer.encodeAll(s)
 	e.node(FSST, Bytes, s.rows(), uint64(s.size()))
 	e.buffer(appendSymbols(nil, e.trainer.finder.symbols))
@@ -280,24 +280,24 @@ func (e *Encoder) putSymbols(c *choice, s Strings, r limits) {
 	if len(codes) > maxKeptCodes {
 		e.trainer.codes = nil
 	}
-	e.putLengths(nth(&c.parts, 2), lengths, r)
+	e.putLengths(choiceAt(&c.parts, 2), lengths, r)
 }
 
 // maxKeptCodes is the size in bytes of the largest FSST output buffer that the encoder retains for the next page.
 const maxKeptCodes = 8 << 20
 
-func (e *Encoder) putLengths(c *choice, lengths []uint32, r limits) {
+func (e *Encoder) putLengths(c *pastChoice, lengths []uint32, r planLimits) {
 	planKnown(e, c, lengths, unsigned, r.below(Runs, Sparse, Patched, Delta)).write()
 }
 
 // putPlainStrings writes strings without a dictionary or FSST: their lengths, then their concatenated bytes.
-func (e *Encoder) putPlainStrings(c *choice, s Strings, r limits) {
+func (e *Encoder) putPlainStrings(c *pastChoice, s Strings, r planLimits) {
 	e.node(Raw, Bytes, s.rows(), 0)
 	lengths := make([]uint32, s.rows())
 	for i := range lengths {
 		lengths[i] = uint32(s.Offsets[i+1] - s.Offsets[i])
 	}
-	e.putLengths(nth(&c.parts, 2), lengths, r)
+	e.putLengths(choiceAt(&c.parts, 2), lengths, r)
 	e.putBlob(s.text())
 }
 
@@ -305,7 +305,7 @@ func (e *Encoder) putPlainStrings(c *choice, s Strings, r limits) {
 // that is a sixth smaller.
 func (e *Encoder) putBlob(b []byte) {
 	if e.shouldTryZstd(b) {
-		if frame := e.compress(b); saves(len(frame), len(b)) {
+		if frame := e.compress(b); savesEnough(len(frame), len(b)) {
 			e.node(Zstd, Blob, len(b), 0)
 			e.buffer(frame)
 			return
@@ -325,7 +325,7 @@ func (e *Encoder) shouldTryZstd(b []byte) bool {
 		return true
 	}
 	percent := int(e.sampleRatio(b) * 100)
-	return saves(percent, 100)
+	return savesEnough(percent, 100)
 }
 
 // GetStrings decodes the page's next len(offsets)-1 byte strings. It fills offsets, starting from 0, and a data buffer,
@@ -355,7 +355,7 @@ func getStrings(d *Decoder, offsets []int32, alloc func(int) []byte, depth int) 
 		return getFields(d, n, offsets, alloc)
 	}
 
-	return n.unknown()
+	return n.invalidEncoding()
 }
 
 // allocBytes allocates n bytes for decoded strings and charges them to the decoder's memory budget.
@@ -369,8 +369,8 @@ func (d *Decoder) allocBytes(n int64, alloc func(int) []byte) ([]byte, error) {
 	return alloc(int(n)), nil
 }
 
-func getPlainStrings(d *Decoder, n node, offsets []int32, alloc func(int) []byte, depth int) error {
-	if err := n.noParam(); err != nil {
+func getPlainStrings(d *Decoder, n pageNode, offsets []int32, alloc func(int) []byte, depth int) error {
+	if err := n.checkNoParam(); err != nil {
 		return err
 	}
 	total, err := getOffsets(d, offsets, depth+1)
@@ -409,17 +409,17 @@ func getBlob(d *Decoder, dst []byte, depth int) error {
 	}
 	switch n.enc {
 	case Raw:
-		if err := n.noParam(); err != nil {
+		if err := n.checkNoParam(); err != nil {
 			return err
 		}
 		return getRaw(d, dst)
 	case Zstd:
 		return getZstd(d, n, dst)
 	}
-	return n.unknown()
+	return n.invalidEncoding()
 }
 
-func getDictionaryStrings(d *Decoder, n node, offsets []int32, alloc func(int) []byte, depth int) error {
+func getDictionaryStrings(d *Decoder, n pageNode, offsets []int32, alloc func(int) []byte, depth int) error {
 	distinct, err := n.distinct()
 	if err != nil {
 		return err
@@ -468,7 +468,7 @@ func getValues(d *Decoder, distinct, depth int) (Strings, error) {
 	}
 	values := Strings{Offsets: make([]int32, distinct+1)}
 	alloc := func(n int) []byte {
-		values.Data = make([]byte, n, n+chunk)
+		values.Data = make([]byte, n, n+gatherPadding)
 		return values.Data
 	}
 	err := getStrings(d, values.Offsets, alloc, depth)

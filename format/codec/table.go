@@ -11,15 +11,15 @@ import (
 // appearance. They are reused from block to block. They stop when there are too
 // many values for a dictionary.
 
-// slots is an open-addressing hash table for building a dictionary. An element is a dictionary code plus one; 0 is
+// hashSlots is an open-addressing hash table for building a dictionary. An element is a dictionary code plus one; 0 is
 // free.
-type slots struct {
+type hashSlots struct {
 	table []uint32
 	shift uint
 }
 
 // reset empties the hash table and sizes it so that limit values fill at most half of it.
-func (s *slots) reset(limit int) {
+func (s *hashSlots) reset(limit int) {
 	size := 1 << bits.Len(uint(2*limit-1))
 	if cap(s.table) < size {
 		s.table = make([]uint32, size)
@@ -31,7 +31,7 @@ func (s *slots) reset(limit int) {
 
 // wordTable is a hash table that assigns dictionary codes to distinct integers.
 type wordTable struct {
-	slots
+	hashSlots
 	keys  []uint64 // by number
 	codes []uint32 // by row: a number
 	limit int
@@ -75,7 +75,7 @@ func (t *wordTable) add(x uint64) (uint32, bool) {
 
 // stringTable is a hash table that assigns dictionary codes to distinct byte strings.
 type stringTable struct {
-	slots
+	hashSlots
 	keys   []stringKey // by number
 	codes  []uint32    // by row
 	limit  int
@@ -88,7 +88,7 @@ type stringKey struct {
 }
 
 func (t *stringTable) reset(n, limit int) {
-	t.slots.reset(limit)
+	t.hashSlots.reset(limit)
 	t.limit = limit
 	t.stored = 0
 	clear(t.keys) // do not keep the memory of the last block alive

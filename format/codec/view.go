@@ -31,8 +31,8 @@ type intView interface {
 	bounds() (lo, hi int64)
 }
 
-// coder is an integer view with a fast path for decoding to 16-bit codes.
-type coder interface {
+// codesReader is an integer view with a fast path for decoding to 16-bit codes.
+type codesReader interface {
 	codes(dst *[kern.Vector]uint16, k int, base int64)
 }
 
@@ -98,7 +98,7 @@ func (x *Ints) SumVector(k int) (sum int64, ok bool) {
 // ReadCodes sets dst to the values of vector k minus base. The caller must know
 // from Bounds that all differences fit in 16 bits.
 func (x *Ints) ReadCodes(dst *[kern.Vector]uint16, k int, base int64) {
-	if c, ok := x.v.(coder); ok {
+	if c, ok := x.v.(codesReader); ok {
 		c.codes(dst, k, base)
 		return
 	}
@@ -206,7 +206,7 @@ func extent[T kern.Uint](signed bool) (lo, hi int64) {
 // constantView is a view of an integer column with the same value in every row.
 type constantView int64
 
-func viewConstant[T kern.Uint](n node, signed bool) (intView, error) {
+func viewConstant[T kern.Uint](n pageNode, signed bool) (intView, error) {
 	var one [1]T
 	err := getConstantInt(n, one[:])
 	return constantView(widened(one[0], signed)), err
@@ -237,11 +237,11 @@ type packedView[T kern.Uint] struct {
 	lo, hi int64
 }
 
-func viewPacked[T kern.Uint](d *Decoder, n node, signed bool) (intView, error) {
-	if err := n.noParam(); err != nil {
+func viewPacked[T kern.Uint](d *Decoder, n pageNode, signed bool) (intView, error) {
+	if err := n.checkNoParam(); err != nil {
 		return nil, err
 	}
-	widths, bases, err := frames[T](d, n.count)
+	widths, bases, err := getWidthsAndBases[T](d, n.count)
 	if err != nil {
 		return nil, err
 	}
@@ -359,7 +359,7 @@ type codedView struct {
 	codes  *Ints
 }
 
-func viewCoded[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView, error) {
+func viewCoded[T kern.Uint](d *Decoder, n pageNode, signed bool, depth int) (intView, error) {
 	words, codes, err := dictionaryAt[T](d, n, depth)
 	if err != nil {
 		return nil, err
@@ -375,7 +375,7 @@ func viewCoded[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView
 }
 
 // dictionaryAt reads an integer dictionary and each row's code.
-func dictionaryAt[T kern.Uint](d *Decoder, n node, depth int) (words []T, codes *Ints, err error) {
+func dictionaryAt[T kern.Uint](d *Decoder, n pageNode, depth int) (words []T, codes *Ints, err error) {
 	distinct, err := n.distinct()
 	if err != nil {
 		return nil, nil, err
@@ -482,8 +482,8 @@ type wordsView[T kern.Uint] struct {
 }
 
 // viewRaw returns a view of unencoded integers. It aliases the page, unless the last vector is short and needs padding.
-func viewRaw[T kern.Uint](d *Decoder, n node, signed bool) (intView, error) {
-	if err := n.noParam(); err != nil {
+func viewRaw[T kern.Uint](d *Decoder, n pageNode, signed bool) (intView, error) {
+	if err := n.checkNoParam(); err != nil {
 		return nil, err
 	}
 
@@ -573,7 +573,7 @@ func (d *Decoder) ViewNarrow(n int) (*Ints, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := next.noParam(); err != nil {
+	if err := next.checkNoParam(); err != nil {
 		return nil, err
 	}
 	return viewInts[uint64](d, n, true, 1)

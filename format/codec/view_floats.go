@@ -240,13 +240,13 @@ func (v *sparseFloats) within(masks []kern.Mask, lo, hi int64) {
 // represents.
 type digitsView struct {
 	digits *Ints
-	scale  scaling
-	exceptions[uint64]
+	scale  floatScaler
+	floatExceptions[uint64]
 	first []int32 // index of each vector's first exception, plus an end entry
 }
 
-// scaling converts the integers of the ALP or Decimal encoding back to floats.
-type scaling interface {
+// floatScaler converts the integers of the ALP or Decimal encoding back to floats.
+type floatScaler interface {
 	// alike calls f once for each set of values with the same scale, passing the monotonic function that converts an
 	// integer to its float. f clears bits in part, which covers all vectors.
 	alike(masks []kern.Mask, f func(part []kern.Mask, value func(int64) float64))
@@ -254,8 +254,8 @@ type scaling interface {
 	vector(v *[kern.Vector]float64, k int)
 }
 
-func viewDigits(d *Decoder, n int, x exceptions[uint64], digits *Ints, scale scaling) (floatView, error) {
-	v := &digitsView{digits: digits, scale: scale, exceptions: x}
+func viewDigits(d *Decoder, n int, x floatExceptions[uint64], digits *Ints, scale floatScaler) (floatView, error) {
+	v := &digitsView{digits: digits, scale: scale, floatExceptions: x}
 	if err := d.Spend(int64(len(x.counts)+1) * 4); err != nil {
 		return nil, err
 	}
@@ -339,8 +339,8 @@ func firstDigits(value func(int64) float64, r int64) (first int64, some bool) {
 
 // alpScale converts ALP integers to floats: it multiplies by two powers of ten, which are the same for a whole vector.
 type alpScale struct {
-	of    []power // by vector
-	kinds []power // the distinct powers
+	of    []alpPower // by vector
+	kinds []alpPower // the distinct powers
 }
 
 func viewALP(d *Decoder, n, depth int) (floatView, error) {
@@ -348,7 +348,7 @@ func viewALP(d *Decoder, n, depth int) (floatView, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := node.noParam(); err != nil {
+	if err := node.checkNoParam(); err != nil {
 		return nil, err
 	}
 
@@ -367,9 +367,9 @@ func viewALP(d *Decoder, n, depth int) (floatView, error) {
 		return nil, err
 	}
 
-	s := &alpScale{of: make([]power, len(exponents))}
+	s := &alpScale{of: make([]alpPower, len(exponents))}
 	for k, e := range exponents {
-		s.of[k] = power{e, factors[k]}
+		s.of[k] = alpPower{e, factors[k]}
 		if !slices.Contains(s.kinds, s.of[k]) {
 			s.kinds = append(s.kinds, s.of[k])
 		}
@@ -408,9 +408,9 @@ func (s *alpScale) alike(masks []kern.Mask, f func([]kern.Mask, func(int64) floa
 }
 
 // value converts an ALP integer to its float.
-func (p power) value(m int64) float64 {
+func (p alpPower) value(m int64) float64 {
 	up := float64(m) * powers64[p.f] // rounded before the second product
-	return up * under64[p.e]
+	return up * inverses64[p.e]
 }
 
 // decimalScale converts Decimal-encoded integers to floats: it divides each value by its own power of ten. The
@@ -426,7 +426,7 @@ func viewDecimal(d *Decoder, n, depth int) (floatView, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := node.noParam(); err != nil {
+	if err := node.checkNoParam(); err != nil {
 		return nil, err
 	}
 

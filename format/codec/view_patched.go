@@ -15,12 +15,12 @@ type patchedView[T kern.Uint] struct {
 	values []int64
 }
 
-func viewPatched[T kern.Uint](d *Decoder, n node, signed bool) (intView, error) {
-	if err := n.noParam(); err != nil {
+func viewPatched[T kern.Uint](d *Decoder, n pageNode, signed bool) (intView, error) {
+	if err := n.checkNoParam(); err != nil {
 		return nil, err
 	}
 
-	widths, bases, err := frames[T](d, n.count)
+	widths, bases, err := getWidthsAndBases[T](d, n.count)
 	if err != nil {
 		return nil, err
 	}
@@ -71,9 +71,10 @@ func (v *patchedView[T]) addPatches(k, n int, places []uint16, extras []byte, ex
 			return fmt.Errorf("bit-packing exception at position %d is outside a vector of %d values", at, n)
 		}
 
-		// Apply the patch to a vector of one value, so with its position cleared.
+		// The patch is applied to a vector of one value, so its position becomes 0.
 		one := [1]T{v.bases[k] + packedAt(v.packed[v.starts[k]:], width, at)}
-		if err := patch(one[:], uint(width), []uint16{place &^ 1023}, extras[i*extra:][:extra], extra); err != nil {
+		atStart := []uint16{place &^ 1023}
+		if err := applyPatches(one[:], uint(width), atStart, extras[i*extra:][:extra], extra); err != nil {
 			return err
 		}
 		value := widened(one[0], v.signed)

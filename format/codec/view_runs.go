@@ -22,7 +22,7 @@ type runsView struct {
 // runStart locates a row in run-length encoded data: the index of its run, and its offset within that run.
 type runStart struct{ run, past int32 }
 
-func viewRuns[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView, error) {
+func viewRuns[T kern.Uint](d *Decoder, n pageNode, signed bool, depth int) (intView, error) {
 	if n.param == 0 || n.param > uint64(n.count) {
 		return nil, fmt.Errorf("invalid run count: %d values in %d runs", n.count, n.param)
 	}
@@ -132,7 +132,7 @@ type sparseView struct {
 	rest *Ints
 }
 
-func viewSparse[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView, error) {
+func viewSparse[T kern.Uint](d *Decoder, n pageNode, signed bool, depth int) (intView, error) {
 	if uint64(T(n.param)) != n.param {
 		return nil, fmt.Errorf("sparse value %#x does not fit value shape %s", n.param, n.shape)
 	}

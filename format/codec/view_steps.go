@@ -56,7 +56,7 @@ type scaledView[T kern.Uint] struct {
 	lo, hi     int64
 }
 
-func viewScaled[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView, error) {
+func viewScaled[T kern.Uint](d *Decoder, n pageNode, signed bool, depth int) (intView, error) {
 	unit, err := unitOf[T](n)
 	if err != nil {
 		return nil, err
@@ -135,7 +135,7 @@ type valueRange struct{ lo, hi int64 }
 // damaged page.
 const maxBoundedStep = 1 << 49
 
-func viewDelta[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView, error) {
+func viewDelta[T kern.Uint](d *Decoder, n pageNode, signed bool, depth int) (intView, error) {
 	unit, err := unitOf[T](n)
 	if err != nil {
 		return nil, err

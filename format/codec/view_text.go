@@ -134,7 +134,7 @@ func (d *Decoder) ViewStrings(n int) (*Text, error) {
 	case Raw:
 		v, err = d.viewPlainStrings(next)
 	default:
-		err = next.unknown()
+		err = next.invalidEncoding()
 	}
 	if err != nil {
 		return nil, err
@@ -145,7 +145,7 @@ func (d *Decoder) ViewStrings(n int) (*Text, error) {
 
 // viewSymbols returns a view of FSST text and charges it to the memory budget. The decoded text must also fit in the
 // budget, but is not charged.
-func (d *Decoder) viewSymbols(n node) (textView, error) {
+func (d *Decoder) viewSymbols(n pageNode) (textView, error) {
 	if err := d.Spend(int64(unsafe.Sizeof(kern.Symbols{}))); err != nil {
 		return nil, err
 	}
@@ -153,20 +153,20 @@ func (d *Decoder) viewSymbols(n node) (textView, error) {
 	if err != nil {
 		return nil, err
 	}
-	return t, d.afford(int64(n.count+1)*4 + int64(t.size))
+	return t, d.checkBudget(int64(n.count+1)*4 + int64(t.size))
 }
 
 // viewPlainStrings returns a view of strings without dictionary or FSST encoding. It aliases the page, unless the bytes
 // are compressed.
-func (d *Decoder) viewPlainStrings(n node) (textView, error) {
-	if err := n.noParam(); err != nil {
+func (d *Decoder) viewPlainStrings(n pageNode) (textView, error) {
+	if err := n.checkNoParam(); err != nil {
 		return nil, err
 	}
 	rows, err := viewRows(d, n.count, 2)
 	if err != nil {
 		return nil, err
 	}
-	if err := d.afford(int64(n.count+1) * 4); err != nil {
+	if err := d.checkBudget(int64(n.count+1) * 4); err != nil {
 		return nil, err
 	}
 	data, err := d.viewBlob(rows.total(), 2)
@@ -191,7 +191,7 @@ func (d *Decoder) viewBlob(n, depth int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := blob.noParam(); err != nil {
+	if err := blob.checkNoParam(); err != nil {
 		return nil, err
 	}
 
@@ -211,7 +211,7 @@ func (d *Decoder) viewFields(n int) (*Text, error) {
 		return nil, err
 	}
 
-	bytes := int64(f.atMost()) * int64(n)
+	bytes := int64(f.maxLength()) * int64(n)
 	if bytes > min(d.budget, math.MaxInt32) {
 		bytes = f.size()
 	}
@@ -331,7 +331,7 @@ func (d *Decoder) viewConstantBytes(n int) (*Text, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := next.noParam(); err != nil {
+	if err := next.checkNoParam(); err != nil {
 		return nil, err
 	}
 	v, err := d.anyBuffer()

@@ -42,7 +42,7 @@ func (d *Decoder) GetWide(dst []uint64) error {
 	if err != nil {
 		return err
 	}
-	if err := n.noParam(); err != nil {
+	if err := n.checkNoParam(); err != nil {
 		return err
 	}
 	switch n.enc {
@@ -51,7 +51,7 @@ func (d *Decoder) GetWide(dst []uint64) error {
 	case Split:
 		return getSplit(d, dst)
 	}
-	return n.unknown()
+	return n.invalidEncoding()
 }
 
 // getNarrow decodes 128-bit integers that are stored in 64 bits. It decodes into the upper half of dst and then widens
@@ -96,7 +96,7 @@ func (d *Decoder) GetNarrow(dst []uint64) error {
 	if err != nil {
 		return err
 	}
-	if err := n.noParam(); err != nil {
+	if err := n.checkNoParam(); err != nil {
 		return err
 	}
 	return getInts(d, dst, 1)

@@ -14,9 +14,9 @@ import (
 // minZstd is the minimum input size in bytes for trying zstd.
 const minZstd = 256
 
-// saves reports whether a zstd frame of n bytes is at least a sixth smaller than the raw size, which justifies the cost
-// of decompression.
-func saves(n, raw int) bool { return n <= raw-raw/6 }
+// savesEnough reports whether a zstd frame of n bytes is at least a sixth smaller than the raw size, which justifies
+// the cost of decompression.
+func savesEnough(n, raw int) bool { return n <= raw-raw/6 }
 
 // Encoders and decoders are reused, because each takes megabytes to create.
 // They use one goroutine each, because pages are processed in parallel.
@@ -62,7 +62,7 @@ func Compress(b []byte, p Profile) []byte {
 	if len(b) < minZstd {
 		return nil
 	}
-	if frame := compress(b, p); saves(len(frame), len(b)) {
+	if frame := compress(b, p); savesEnough(len(frame), len(b)) {
 		return frame
 	}
 	return nil
@@ -82,7 +82,7 @@ func compress(b []byte, p Profile) []byte {
 // the best so far.
 func planZstd[T kern.Uint](e *Encoder, plan *intPlan[T], v []T) {
 	frame := e.compress(bytesOf(v))
-	if !saves(len(frame), plan.cost) {
+	if !savesEnough(len(frame), plan.cost) {
 		return
 	}
 	plan.offer(len(frame), costZstdSmall, func() {
@@ -92,8 +92,8 @@ func planZstd[T kern.Uint](e *Encoder, plan *intPlan[T], v []T) {
 }
 
 // getZstd decompresses the zstd frame in the page's next buffer into dst.
-func getZstd(d *Decoder, n node, dst []byte) error {
-	if err := n.noParam(); err != nil {
+func getZstd(d *Decoder, n pageNode, dst []byte) error {
+	if err := n.checkNoParam(); err != nil {
 		return err
 	}
 

@@ -18,7 +18,7 @@ const (
 // Build returns the index of a block. vectors has an element for each row, which is nil for a null; the index does not
 // retain them. Without clustered, the index has one list, which is faster to build and slower to search.
 func Build(vectors [][]float32, dimensions int, clustered bool) *Block {
-	b := newBuilder(vectors, widthOf(dimensions))
+	b := newBlockBuilder(vectors, widthOf(dimensions))
 	if len(b.present) == 0 {
 		return &b.Block
 	}
@@ -34,13 +34,13 @@ func Build(vectors [][]float32, dimensions int, clustered bool) *Block {
 
 // Matches reports whether the index has the codes of exactly these vectors. It does not repeat the clustering.
 func (b *Block) Matches(vectors [][]float32) bool {
-	fresh := newBuilder(vectors, b.width)
+	fresh := newBlockBuilder(vectors, b.width)
 	if len(b.lists) == 0 {
 		return len(fresh.present) == 0
 	}
 
 	fresh.centroids = b.centroids
-	fresh.lists = make([]list, len(b.lists))
+	fresh.lists = make([]invertedList, len(b.lists))
 	listOf := make([]int, len(vectors))
 	for i, l := range b.lists {
 		for _, row := range b.rows[l.start:l.end] {
@@ -51,8 +51,8 @@ func (b *Block) Matches(vectors [][]float32) bool {
 	return bytes.Equal(fresh.Append(nil), b.Append(nil))
 }
 
-func newBuilder(vectors [][]float32, width int) *builder {
-	b := &builder{Block: Block{width: width}, rotation: newRotation(width), vectors: vectors}
+func newBlockBuilder(vectors [][]float32, width int) *blockBuilder {
+	b := &blockBuilder{Block: Block{width: width}, rotation: newRandomRotation(width), vectors: vectors}
 	for row, v := range vectors {
 		if v != nil {
 			b.present = append(b.present, uint16(row))
@@ -61,16 +61,16 @@ func newBuilder(vectors [][]float32, width int) *builder {
 	return b
 }
 
-// builder clusters and encodes the vectors of one block.
-type builder struct {
+// blockBuilder clusters and encodes the vectors of one block.
+type blockBuilder struct {
 	Block
-	rotation *rotation
+	rotation *randomRotation
 	vectors  [][]float32
 	present  []uint16 // the rows that are not null
 }
 
 // train sets the centroids by Lloyd's algorithm, on one random row from each stratum of the block.
-func (b *builder) train(lists int) {
+func (b *blockBuilder) train(lists int) {
 	samples := make([][]float32, min(len(b.present), max(lists*samplesPerList, minSamples)))
 	random := rand.NewPCG(0, 0)
 	stratum := uint64(len(b.present) / len(samples))
@@ -81,7 +81,7 @@ func (b *builder) train(lists int) {
 		b.rotation.direction(samples[i], b.vectors[row])
 	}
 
-	b.lists = make([]list, lists)
+	b.lists = make([]invertedList, lists)
 	for i := range lists {
 		b.centroids = append(b.centroids, samples[i*len(samples)/lists]...)
 	}
@@ -91,7 +91,7 @@ func (b *builder) train(lists int) {
 }
 
 // moveCentroids moves each centroid to the mean of its samples. A centroid without samples stays.
-func (b *builder) moveCentroids(samples [][]float32) {
+func (b *blockBuilder) moveCentroids(samples [][]float32) {
 	sums := make([]float32, len(b.centroids))
 	counts := make([]float32, len(b.lists))
 	for _, v := range samples {
@@ -108,7 +108,7 @@ func (b *builder) moveCentroids(samples [][]float32) {
 	}
 }
 
-func (b *builder) nearest(v []float32) (best int) {
+func (b *blockBuilder) nearest(v []float32) (best int) {
 	least := float32(math.Inf(1))
 	for i := range b.lists {
 		if d := kern.SquaredDistance(v, b.centroid(i)); d < least {
@@ -119,21 +119,21 @@ func (b *builder) nearest(v []float32) (best int) {
 	return best
 }
 
-// entry is an encoded vector.
-type entry struct {
-	factors
+// encodedVector is an encoded vector.
+type encodedVector struct {
+	codeFactors
 	row  uint16
 	code []uint64
 }
 
 // fill encodes all vectors, and stores them by list.
-func (b *builder) fill(listOf func(row uint16, direction []float32) int) {
+func (b *blockBuilder) fill(listOf func(row uint16, direction []float32) int) {
 	words := b.width / 64
-	entries := make([][]entry, len(b.lists))
+	entries := make([][]encodedVector, len(b.lists))
 	codes := make([]uint64, len(b.present)*words)
 	direction := make([]float32, b.width)
 	for i, row := range b.present {
-		e := entry{row: row, code: codes[i*words:][:words]}
+		e := encodedVector{row: row, code: codes[i*words:][:words]}
 		e.norm = float32(b.rotation.direction(direction, b.vectors[row]))
 		nearest := listOf(row, direction)
 		e.encode(direction, b.centroid(nearest))
@@ -144,7 +144,7 @@ func (b *builder) fill(listOf func(row uint16, direction []float32) int) {
 	}
 }
 
-func (e *entry) encode(direction, centroid []float32) {
+func (e *encodedVector) encode(direction, centroid []float32) {
 	var absolute float32
 	for i, x := range direction {
 		bits := math.Float32bits(x - centroid[i])
@@ -157,19 +157,19 @@ func (e *entry) encode(direction, centroid []float32) {
 	}
 }
 
-func (b *builder) appendList(entries []entry) list {
+func (b *blockBuilder) appendList(entries []encodedVector) invertedList {
 	words := b.width / 64
 	start := len(b.rows)
 	padded := (len(entries) + 7) &^ 7
 	b.rows = append(b.rows, make([]uint16, padded)...)
-	b.factors = append(b.factors, make([]factors, padded)...)
+	b.factors = append(b.factors, make([]codeFactors, padded)...)
 	b.codes = append(b.codes, make([]kern.CodeGroup, padded/8*words)...)
 
-	l := list{start: uint32(start), end: uint32(start + len(entries)), minNorm: math.MaxFloat32}
+	l := invertedList{start: uint32(start), end: uint32(start + len(entries)), minNorm: math.MaxFloat32}
 	for i, e := range entries {
 		at := start + i
 		b.rows[at] = e.row
-		b.factors[at] = e.factors
+		b.factors[at] = e.codeFactors
 		for w, word := range e.code {
 			b.codes[at/8*words+w][at%8] = word
 		}

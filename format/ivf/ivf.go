@@ -5,6 +5,7 @@
 //
 // The codes describe directions, and the norms are stored exactly, so one index serves all three metrics. A search
 // estimates a lower bound for each distance, and computes exact distances until no bound can beat the k-th result.
+// See docs/internals/indexes.md.
 //
 // docs/internals/segment-format.md describes the bytes. They depend only on the vectors, not on the CPU. An expression
 // such as float32(x*y) keeps the compiler from fusing a multiplication with an addition.
@@ -28,22 +29,22 @@ const MinDimensions = 64
 type Block struct {
 	width     int       // dimensions, padded to a multiple of 64
 	centroids []float32 // the rotated centroid of each list, with width elements
-	lists     []list
+	lists     []invertedList
 
 	// Each list starts at a multiple of 8 entries.
 	codes   []kern.CodeGroup // width/64 for each 8 entries; a bit is set if the residual is positive
-	factors []factors
+	factors []codeFactors
 	rows    []uint16
 }
 
-// list is the range of the entries that are nearest to one centroid.
-type list struct {
+// invertedList is the range of the entries that are nearest to one centroid.
+type invertedList struct {
 	start, end       uint32
 	minNorm, maxNorm float32
 }
 
-// factors are the numbers that a search needs besides a vector's code, to estimate its distance.
-type factors struct {
+// codeFactors are the numbers that a search needs besides a vector's code, to estimate its distance.
+type codeFactors struct {
 	residual float32 // length of the residual
 	scale    float32 // residual² / sum of its absolute values
 	norm     float32 // length of the vector
@@ -102,11 +103,10 @@ func Parse(data []byte, dimensions int, rows int64) (blocks []*Block, _ error) {
 
 		b := &Block{width: widthOf(dimensions)}
 		b.centroids = take[float32](&data, int(lists)*b.width)
-		b.lists = take[list](&data, int(lists))
+		b.lists = take[invertedList](&data, int(lists))
 		b.codes = take[kern.CodeGroup](&data, int(entries/8)*(b.width/64))
-		b.factors = take[factors](&data, int(entries))
+		b.factors = take[codeFactors](&data, int(entries))
 		b.rows = take[uint16](&data, int(entries))
-
 		if data == nil {
 			return nil, errTruncated
 		}

@@ -80,7 +80,7 @@ func (m Metric) rankOf(distance float32) float64 {
 }
 
 // bestRank is like rank for the most favourable norm in a list.
-func (m Metric) bestRank(norm float64, l list, chord float64) float64 {
+func (m Metric) bestRank(norm float64, l invertedList, chord float64) float64 {
 	b := float64(l.maxNorm)
 	if m == Euclidean {
 		b = min(b, max(float64(l.minNorm), norm*(1-chord/2)))

@@ -5,32 +5,32 @@ import (
 	"math/rand/v2"
 )
 
-// rotation is a fixed pseudorandom orthogonal transform. Each round flips signs, shuffles the coordinates, and applies
-// a Walsh-Hadamard transform to each 64 of them. It is not safe for concurrent use.
-type rotation struct {
-	rounds  [3][]move
+// randomRotation is a fixed pseudorandom orthogonal transform. Each round flips signs, shuffles the coordinates, and
+// applies a Walsh-Hadamard transform to each 64 of them. It is not safe for concurrent use.
+type randomRotation struct {
+	rounds  [3][]rotationStep
 	scratch []float32
 }
 
-// move says where one coordinate comes from in a round of the rotation, and with which sign.
-type move struct {
+// rotationStep says where one coordinate comes from in a round of the rotation, and with which sign.
+type rotationStep struct {
 	from   int32
 	factor float32 // ±1/8, which also normalizes the Walsh-Hadamard transform
 }
 
-// newRotation returns the rotation of all vectors with this width. Files depend on it, so it uses only the specified
-// output of PCG.
-func newRotation(width int) *rotation {
-	r := &rotation{scratch: make([]float32, width)}
+// newRandomRotation returns the rotation of all vectors with this width. Files depend on it, so it uses only the
+// specified output of PCG.
+func newRandomRotation(width int) *randomRotation {
+	r := &randomRotation{scratch: make([]float32, width)}
 	random := rand.NewPCG(0, uint64(width))
 	for k := range r.rounds {
-		moves := make([]move, width)
+		moves := make([]rotationStep, width)
 		for i := range moves {
 			bits := random.Uint64()
 			j := (bits >> 1) % uint64(i+1)
 			sign := int(bits&1)*2 - 1
 			moves[i] = moves[j]
-			moves[j] = move{from: int32(i), factor: float32(sign) / 8}
+			moves[j] = rotationStep{from: int32(i), factor: float32(sign) / 8}
 		}
 		r.rounds[k] = moves
 	}
@@ -38,7 +38,7 @@ func newRotation(width int) *rotation {
 }
 
 // direction writes v, rotated and with length 1, to out, and returns the length of v. The zero vector stays zero.
-func (r *rotation) direction(out, v []float32) (norm float64) {
+func (r *randomRotation) direction(out, v []float32) (norm float64) {
 	for _, x := range v {
 		norm += float64(x) * float64(x) // the product is exact
 	}

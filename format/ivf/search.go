@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// Settings of a search. make test-search measures their recall.
+// Settings of a search. `make integration SUITE=search` measures their recall.
 const (
 	probedRows    = 16384 // lists are probed until this many rows have passed the filter,
 	probedPerRank = 32    // and this many for each requested row
@@ -35,21 +35,21 @@ func NewQuery(vector []float32, metric Metric, k int) *Query {
 		distance:  metric.Distance(vector),
 		direction: make([]float32, widthOf(len(vector))),
 	}
-	q.norm = newRotation(len(q.direction)).direction(q.direction, vector)
+	q.norm = newRandomRotation(len(q.direction)).direction(q.direction, vector)
 	return q
 }
 
 // Reader calls visit with the vector of each given row. Search does not retain the vectors.
 type Reader func(rows []int32, visit func(row int32, vector []float32)) error
 
-// ranked is a row or a list, with a Metric.rank.
-type ranked struct {
+// rankedID is a row or a list, with a Metric.rank.
+type rankedID struct {
 	rank float64
 	id   int32
 }
 
-func sortByRank(all []ranked) {
-	slices.SortFunc(all, func(a, b ranked) int {
+func sortByRank(all []rankedID) {
+	slices.SortFunc(all, func(a, b rankedID) int {
 		if a.rank < b.rank {
 			return -1
 		}
@@ -63,7 +63,7 @@ func sortByRank(all []ranked) {
 // Search returns the approximate q.K nearest of the allowed rows, in ascending order of row number, including ties. It
 // returns fewer rows only if fewer allowed rows have a vector. It fails only if read fails.
 func (b *Block) Search(q *Query, allowed *index.Mask, read Reader) ([]int32, error) {
-	s := &search{
+	s := &blockSearch{
 		Block:   b,
 		q:       q,
 		allowed: allowed,
@@ -81,29 +81,29 @@ func (b *Block) Search(q *Query, allowed *index.Mask, read Reader) ([]int32, err
 	return s.rerank(read)
 }
 
-// search is the state of one query in one block.
-type search struct {
+// blockSearch is the state of one query in one block.
+type blockSearch struct {
 	*Block
 	q       *Query
 	allowed *index.Mask
 	passed  int // allowed rows in the probed lists
 
-	candidates []ranked  // rows, with lower bounds
-	upper      []float64 // the smallest upper bounds
-	limit      float64   // K rows have an upper bound of at most this rank
+	candidates []rankedID // rows, with lower bounds
+	upper      []float64  // the smallest upper bounds
+	limit      float64    // K rows have an upper bound of at most this rank
 
 	chords []float32 // by list: squared distance of the query's direction from the centroid
 	planes []kern.BitPlanes
 	dots   [][8]uint64
 }
 
-func (s *search) rankLists() []ranked {
-	order := make([]ranked, len(s.lists))
+func (s *blockSearch) rankLists() []rankedID {
+	order := make([]rankedID, len(s.lists))
 	s.chords = make([]float32, len(s.lists))
 	for i, l := range s.lists {
 		s.chords[i] = kern.SquaredDistance(s.q.direction, s.centroid(i))
 		rank := s.q.metric.bestRank(s.q.norm, l, float64(s.chords[i]))
-		order[i] = ranked{rank, int32(i)}
+		order[i] = rankedID{rank, int32(i)}
 	}
 	sortByRank(order)
 	return order
@@ -112,7 +112,7 @@ func (s *search) rankLists() []ranked {
 // probe adds the allowed rows of a list that may be among the nearest. With q, x and c for query, vector and centroid:
 //
 //	|q−x|² = |q−c|² + |x−c|² − 2 (q−c)·(x−c)        (q−c)·(x−c) ≈ scale × (q−c)·signs(x−c)
-func (s *search) probe(i int) {
+func (s *blockSearch) probe(i int) {
 	l := s.lists[i]
 	rows := s.rows[l.start:l.end]
 	isAllowed := func(row uint16) bool { return s.allowed.Has(int(row)) }
@@ -142,11 +142,11 @@ func (s *search) probe(i int) {
 			continue
 		}
 		upper := s.q.metric.rank(s.q.norm, float64(f.norm), float64(chord+spread*f.residual))
-		s.add(ranked{lower, int32(rows[k])}, upper)
+		s.add(rankedID{lower, int32(rows[k])}, upper)
 	}
 }
 
-func (s *search) add(row ranked, upper float64) {
+func (s *blockSearch) add(row rankedID, upper float64) {
 	s.candidates = append(s.candidates, row)
 	if upper < s.limit {
 		s.upper = append(s.upper, upper)
@@ -157,19 +157,19 @@ func (s *search) add(row ranked, upper float64) {
 }
 
 // tighten lowers the limit to the K-th upper bound, and drops the candidates beyond it.
-func (s *search) tighten() {
+func (s *blockSearch) tighten() {
 	if len(s.upper) < s.q.K {
 		return
 	}
 	slices.Sort(s.upper)
 	s.upper = s.upper[:s.q.K]
 	s.limit = s.upper[s.q.K-1]
-	s.candidates = slices.DeleteFunc(s.candidates, func(c ranked) bool { return c.rank > s.limit })
+	s.candidates = slices.DeleteFunc(s.candidates, func(c rankedID) bool { return c.rank > s.limit })
 }
 
 // rerank computes the exact distances of the sorted candidates, until the next lower bound exceeds the K-th distance.
-func (s *search) rerank(read Reader) (rows []int32, _ error) {
-	var best []ranked
+func (s *blockSearch) rerank(read Reader) (rows []int32, _ error) {
+	var best []rankedID
 	kth := math.Inf(1)
 	for chunk := range slices.Chunk(s.candidates, max(rerankRows, s.q.K/2)) {
 		if chunk[0].rank > kth {
@@ -177,7 +177,7 @@ func (s *search) rerank(read Reader) (rows []int32, _ error) {
 		}
 		rows = appendIDs(rows[:0], chunk)
 		err := read(rows, func(row int32, v []float32) {
-			best = append(best, ranked{s.q.metric.rankOf(s.q.distance(v)), row})
+			best = append(best, rankedID{s.q.metric.rankOf(s.q.distance(v)), row})
 		})
 		if err != nil {
 			return nil, err
@@ -185,14 +185,14 @@ func (s *search) rerank(read Reader) (rows []int32, _ error) {
 		if len(best) >= s.q.K && best[len(best)-1].rank != kth { // sorting many ties again would take quadratic time
 			sortByRank(best)
 			kth = best[s.q.K-1].rank
-			best = slices.DeleteFunc(best, func(r ranked) bool { return r.rank > kth })
+			best = slices.DeleteFunc(best, func(r rankedID) bool { return r.rank > kth })
 		}
 	}
 	return appendIDs(rows[:0], best), nil
 }
 
 // appendIDs appends the rows of some candidates, and sorts the result.
-func appendIDs(rows []int32, candidates []ranked) []int32 {
+func appendIDs(rows []int32, candidates []rankedID) []int32 {
 	for _, c := range candidates {
 		rows = append(rows, c.id)
 	}

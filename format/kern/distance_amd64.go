@@ -14,7 +14,7 @@ func eight(v *[floatLanes]float32, at int) archsimd.Float32x8 {
 }
 
 func dotFast(sums *[8]float32, a, b []float32) bool {
-	if now == scalar {
+	if activeTier == scalar {
 		return false
 	}
 	var s0, s1, s2, s3 archsimd.Float32x8
@@ -34,7 +34,7 @@ func dotFast(sums *[8]float32, a, b []float32) bool {
 func square(x archsimd.Float32x8) archsimd.Float32x8 { return x.Mul(x) }
 
 func squaredDistanceFast(sums *[8]float32, a, b []float32) bool {
-	if now == scalar {
+	if activeTier == scalar {
 		return false
 	}
 	var s0, s1, s2, s3 archsimd.Float32x8
@@ -57,7 +57,7 @@ func differenceAt(a, b []float32, i int) archsimd.Float32x8 {
 
 // differenceRangeFast returns the bounds of a−b and 0.
 func differenceRangeFast(a, b []float32) (low, high float32, ok bool) {
-	if now == scalar {
+	if activeTier == scalar {
 		return 0, 0, false
 	}
 	var least, most archsimd.Float32x8
@@ -74,7 +74,7 @@ func differenceRangeFast(a, b []float32) (low, high float32, ok bool) {
 }
 
 func levelsFast(planes []BitPlanes, a, b []float32, low, inverse float32) bool {
-	if now == scalar {
+	if activeTier == scalar {
 		return false
 	}
 	lows := archsimd.BroadcastFloat32x8(low)
@@ -98,7 +98,7 @@ func levelsFast(planes []BitPlanes, a, b []float32, low, inverse float32) bool {
 
 // bitDotsFast needs the population count of AVX-512.
 func bitDotsFast(dots [][8]uint64, codes []CodeGroup, planes []BitPlanes) bool {
-	if now != avx512 {
+	if activeTier != avx512 {
 		return false
 	}
 	for g := range dots {

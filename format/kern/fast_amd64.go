@@ -17,7 +17,7 @@ import (
 func unpackFast[T Uint](dst *[Vector]T, src []T, base T, width int) bool {
 	d := unsafe.Pointer(dst)
 	s := unsafe.Pointer(unsafe.SliceData(src))
-	switch now {
+	switch activeTier {
 	case avx512:
 		switch unsafe.Sizeof(base) {
 		case 1:
@@ -55,7 +55,7 @@ func withinFast[T Uint](m *Mask, src []T, width int, lo, span T) bool {
 	up := Bits[T]() - width
 	lo <<= up
 	span = span<<up | (1<<up - 1)
-	switch now {
+	switch activeTier {
 	case avx512:
 		switch unsafe.Sizeof(lo) {
 		case 1:
@@ -91,7 +91,7 @@ func orFast(m, o []Mask) bool {
 	}
 	d := unsafe.Pointer(&m[0])
 	s := unsafe.Pointer(&o[0])
-	switch now {
+	switch activeTier {
 	case avx512:
 		orz(d, s, len(m))
 	case avx2:
@@ -103,7 +103,7 @@ func orFast(m, o []Mask) bool {
 }
 
 func countFast(m []Mask) (int, bool) {
-	if now != avx512 || len(m) == 0 {
+	if activeTier != avx512 || len(m) == 0 {
 		return 0, false
 	}
 	return countz(unsafe.Pointer(&m[0]), len(m)), true
@@ -114,13 +114,13 @@ func rowsFast[R uint16 | uint32 | int32](dst *[Vector]R, m *Mask, first R) (int,
 	s := unsafe.Pointer(m)
 	small := unsafe.Sizeof(first) == 2
 	switch {
-	case now == avx512 && small:
+	case activeTier == avx512 && small:
 		return rows16z(d, s, uint16(first)), true
-	case now == avx512:
+	case activeTier == avx512:
 		return rows32z(d, s, uint32(first)), true
-	case now == avx2 && small:
+	case activeTier == avx2 && small:
 		return rows16y(d, s, uint16(first)), true
-	case now == avx2:
+	case activeTier == avx2:
 		return rows32y(d, s, uint32(first)), true
 	}
 	return 0, false
@@ -140,17 +140,17 @@ func compressFast[T Uint](dst, src *[Vector]T, m *Mask) (int, bool) {
 	}
 
 	switch {
-	case now == avx512 && size == 1:
+	case activeTier == avx512 && size == 1:
 		return compress8z(d, s, at), true
-	case now == avx512 && size == 2:
+	case activeTier == avx512 && size == 2:
 		return compress16z(d, s, at), true
-	case now == avx512 && size == 4:
+	case activeTier == avx512 && size == 4:
 		return compress32z(d, s, at), true
-	case now == avx512:
+	case activeTier == avx512:
 		return compress64z(d, s, at), true
-	case now == avx2 && size == 2:
+	case activeTier == avx2 && size == 2:
 		return compress16y(d, s, at), true
-	case now == avx2 && size == 4:
+	case activeTier == avx2 && size == 4:
 		return compress32y(d, s, at), true
 	}
 
@@ -161,7 +161,7 @@ func compressFast[T Uint](dst, src *[Vector]T, m *Mask) (int, bool) {
 // needs padding after the values that are consumed.
 func expandFast[T Uint](dst *[Vector]T, src []T, m *Mask, other T, taken int) bool {
 	size := int(unsafe.Sizeof(other))
-	if now != avx512 || len(src) < taken+64/size {
+	if activeTier != avx512 || len(src) < taken+64/size {
 		return false
 	}
 
@@ -187,11 +187,11 @@ func inFast[T Uint](m *Mask, v *[Vector]T, set []uint64) bool {
 	var x T
 	size := unsafe.Sizeof(x)
 	switch {
-	case now == scalar:
+	case activeTier == scalar:
 		return false
-	case len(set) <= 4 && (size == 1 || now == avx512):
+	case len(set) <= 4 && (size == 1 || activeTier == avx512):
 		inBytes(m, unsafe.Pointer(v), size, set)
-	case len(set) <= 16 && size == 2 && now == avx512:
+	case len(set) <= 16 && size == 2 && activeTier == avx512:
 		var words [16]uint64
 		copy(words[:], set)
 		in16z(unsafe.Pointer(m), unsafe.Pointer(v), (*[64]uint16)(unsafe.Pointer(&words)))
@@ -205,7 +205,7 @@ func inBytes(m *Mask, v unsafe.Pointer, size uintptr, set []uint64) {
 	var words [4]uint64
 	copy(words[:], set)
 	bytes := (*[32]uint8)(unsafe.Pointer(&words))
-	if now == avx2 {
+	if activeTier == avx2 {
 		in8y(unsafe.Pointer(m), v, bytes)
 		return
 	}
@@ -231,11 +231,11 @@ func prefixFast[T uint32 | uint64](dst, src *[Vector]T, start T) bool {
 	s := unsafe.Pointer(src)
 	narrow := unsafe.Sizeof(start) == 4
 	switch {
-	case now == avx512 && narrow:
+	case activeTier == avx512 && narrow:
 		prefix32z(d, s, uint32(start))
-	case now == avx512:
+	case activeTier == avx512:
 		prefix64z(d, s, uint64(start))
-	case now == avx2 && narrow:
+	case activeTier == avx2 && narrow:
 		prefix32y(d, s, uint32(start))
 	default:
 		return false
@@ -247,7 +247,7 @@ func prefixFast[T uint32 | uint64](dst, src *[Vector]T, start T) bool {
 // fit in the mantissa.
 func alpFast[T uint32 | uint64](dst *[Vector]T, src []T, base T, width, exponent, factor int) bool {
 	less := 1<<52 - int64(base)
-	if now != avx512 || Bits[T]() != 64 || width > 51 || less < 1<<51 || less > 3<<51 {
+	if activeTier != avx512 || Bits[T]() != 64 || width > 51 || less < 1<<51 || less > 3<<51 {
 		return false
 	}
 	d := unsafe.Pointer(dst)
@@ -260,13 +260,13 @@ func scaleFast[T uint32 | uint64](v *[Vector]T, exponent, factor int) bool {
 	at := unsafe.Pointer(v)
 	wide := Bits[T]() == 64
 	switch {
-	case now == avx512 && wide:
+	case activeTier == avx512 && wide:
 		alp64z(at, power64[factor], inverse64[exponent])
-	case now == avx512:
+	case activeTier == avx512:
 		alp32z(at, power32[factor], inverse32[exponent])
-	case now == avx2 && wide:
+	case activeTier == avx2 && wide:
 		alp64y(at, power64[factor], inverse64[exponent])
-	case now == avx2:
+	case activeTier == avx2:
 		alp32y(at, power32[factor], inverse32[exponent])
 	default:
 		return false
@@ -275,7 +275,7 @@ func scaleFast[T uint32 | uint64](v *[Vector]T, exponent, factor int) bool {
 }
 
 func decimalFast(v *[Vector]uint64, places *[Vector]uint8) bool {
-	if now != avx512 {
+	if activeTier != avx512 {
 		return false
 	}
 	decimal64z(unsafe.Pointer(v), unsafe.Pointer(places))
@@ -286,7 +286,7 @@ func decimalFast(v *[Vector]uint64, places *[Vector]uint8) bool {
 // archsimd has no gather instruction.
 func lookupFast[C uint8 | uint16 | uint32, T uint32 | uint64](dst *[Vector]T, codes *[Vector]C, dict []T) bool {
 	size := unsafe.Sizeof(dst[0])
-	if now != avx512 || unsafe.Sizeof(codes[0]) != 1 || len(dict) > 128/int(size) {
+	if activeTier != avx512 || unsafe.Sizeof(codes[0]) != 1 || len(dict) > 128/int(size) {
 		return false
 	}
 	var all [16]uint64
@@ -300,7 +300,7 @@ func lookupFast[C uint8 | uint16 | uint32, T uint32 | uint64](dst *[Vector]T, co
 }
 
 func compareFast(m *Mask, op Op, a, b operand, k kind) bool {
-	switch now {
+	switch activeTier {
 	case avx512:
 		compareFastz(unsafe.Pointer(m), op, a, b, k)
 	case avx2:
@@ -314,7 +314,7 @@ func compareFast(m *Mask, op Op, a, b operand, k kind) bool {
 // sumFast is the SIMD path of Sum. It adds signed values as unsigned ones with inverted sign bits, and corrects the sum
 // afterwards.
 func sumFast(v unsafe.Pointer, m *Mask, k kind) (Total, bool) {
-	if now == scalar {
+	if activeTier == scalar {
 		return Total{}, false
 	}
 	bits := 8 << (k & 3)
@@ -331,7 +331,7 @@ func sumFast(v unsafe.Pointer, m *Mask, k kind) (Total, bool) {
 }
 
 func sumHalves(v, m unsafe.Pointer, bits int, flip uint64) (even, odd uint64) {
-	z := now == avx512
+	z := activeTier == avx512
 	switch {
 	case bits == 8 && z:
 		return sum8z(v, m, uint8(flip))
@@ -355,12 +355,12 @@ func sumHalves(v, m unsafe.Pointer, bits int, flip uint64) (even, odd uint64) {
 // minMaxFast is the SIMD path of MinMaxOf. Its kernels compare signed integers, so it inverts the sign bits of unsigned
 // values, and all other bits of negative floats.
 func minMaxFast(v unsafe.Pointer, m *Mask, k kind) (lo, hi int64, ok bool) {
-	if now == scalar {
+	if activeTier == scalar {
 		return 0, 0, false
 	}
 
 	at := unsafe.Pointer(m)
-	z := now == avx512
+	z := activeTier == avx512
 	bits := 8 << (k & 3)
 	var flip, fold uint64
 	switch k &^ 3 {
@@ -403,7 +403,7 @@ func minMaxFast(v unsafe.Pointer, m *Mask, k kind) (lo, hi int64, ok bool) {
 func widen[T Integer](lo, hi T) (int64, int64) { return int64(lo), int64(hi) }
 
 func sumNarrowFast(v *[Vector]int64, m *Mask) (int64, bool) {
-	switch now {
+	switch activeTier {
 	case avx512:
 		return sumNarrowz(unsafe.Pointer(v), unsafe.Pointer(m)), true
 	case avx2:
@@ -413,7 +413,7 @@ func sumNarrowFast(v *[Vector]int64, m *Mask) (int64, bool) {
 }
 
 func sumSmallFast(v *[Vector]uint32) (uint32, bool) {
-	switch now {
+	switch activeTier {
 	case avx512:
 		return sumSmallz(unsafe.Pointer(v)), true
 	case avx2:
@@ -427,7 +427,7 @@ func sumSmallFast(v *[Vector]uint32) (uint32, bool) {
 const countPasses = 24
 
 func groupCountFast[C Code](counts []int64, codes *[Vector]C, m *Mask) bool {
-	if now != avx512 || unsafe.Sizeof(codes[0]) != 1 || len(counts) > countPasses {
+	if activeTier != avx512 || unsafe.Sizeof(codes[0]) != 1 || len(counts) > countPasses {
 		return false
 	}
 	for c := range counts {
@@ -438,12 +438,12 @@ func groupCountFast[C Code](counts []int64, codes *[Vector]C, m *Mask) bool {
 
 // lengthsFast filters the first 64*words strings by length, with SIMD.
 func lengthsFast(m *Mask, offsets []int32, words int, low, high int32) bool {
-	if now == scalar || words == 0 {
+	if activeTier == scalar || words == 0 {
 		return false
 	}
 	d := unsafe.Pointer(m)
 	s := unsafe.Pointer(unsafe.SliceData(offsets))
-	if now == avx512 {
+	if activeTier == avx512 {
 		lengthsz(d, s, words, low, high)
 	} else {
 		lengthsy(d, s, words, low, high)
@@ -454,7 +454,7 @@ func lengthsFast(m *Mask, offsets []int32, words int, low, high int32) bool {
 // pairFast finds candidates for a substring search with SIMD: it sets bit b of hits[k] if p[64*k+b] == x and q[64*k+b]
 // == y.
 func pairFast(hits *[pairChunks]uint64, p, q unsafe.Pointer, chunks int, x, y byte) {
-	if now == avx512 {
+	if activeTier == avx512 {
 		pairz(unsafe.Pointer(hits), p, q, chunks, x, y)
 	} else {
 		pairy(unsafe.Pointer(hits), p, q, chunks, x, y)
@@ -463,9 +463,9 @@ func pairFast(hits *[pairChunks]uint64, p, q unsafe.Pointer, chunks int, x, y by
 
 func affineFast(dst, a *[Vector]int64, by, plus int64) bool {
 	switch {
-	case now == avx512:
+	case activeTier == avx512:
 		affinez(unsafe.Pointer(dst), unsafe.Pointer(a), by, plus)
-	case now == avx2 && by == 1: // AVX2 cannot multiply 64 bits
+	case activeTier == avx2 && by == 1: // AVX2 cannot multiply 64 bits
 		shifty(unsafe.Pointer(dst), unsafe.Pointer(a), plus)
 	default:
 		return false
@@ -474,32 +474,32 @@ func affineFast(dst, a *[Vector]int64, by, plus int64) bool {
 }
 
 func addFast(dst, a, b *[Vector]int64) bool {
-	switch now {
+	switch activeTier {
 	case avx512:
 		addz(unsafe.Pointer(dst), unsafe.Pointer(a), unsafe.Pointer(b))
 	case avx2:
 		addy(unsafe.Pointer(dst), unsafe.Pointer(a), unsafe.Pointer(b))
 	}
-	return now != scalar
+	return activeTier != scalar
 }
 
 func mulFast(dst, a, b *[Vector]int64) bool {
-	if now == avx512 {
+	if activeTier == avx512 {
 		mulz(unsafe.Pointer(dst), unsafe.Pointer(a), unsafe.Pointer(b))
 	}
-	return now == avx512
+	return activeTier == avx512
 }
 
 // widenFast is the SIMD path of Widen, which converts integers of up to 32 bits to int64.
 func widenFast[T Uint](dst *[Vector]int64, src *[Vector]T, isSigned bool) bool {
-	if now == scalar {
+	if activeTier == scalar {
 		return false
 	}
 
 	d := unsafe.Pointer(dst)
 	s := unsafe.Pointer(src)
 	size := unsafe.Sizeof(src[0])
-	if now == avx2 {
+	if activeTier == avx2 {
 		widenAVX2(d, s, size, isSigned)
 		return true
 	}
@@ -543,11 +543,11 @@ func codesFast[T Uint](dst *[Vector]uint16, src *[Vector]T, base T) bool {
 	d := unsafe.Pointer(dst)
 	s := unsafe.Pointer(src)
 	switch size := unsafe.Sizeof(base); {
-	case now == avx2 && size == 1:
+	case activeTier == avx2 && size == 1:
 		codes8y(d, s, uint8(base))
-	case now == avx2 && size == 2:
+	case activeTier == avx2 && size == 2:
 		codes16y(d, s, uint16(base))
-	case now != avx512:
+	case activeTier != avx512:
 		return false
 	case size == 1:
 		codes8z(d, s, uint8(base))
@@ -562,18 +562,18 @@ func codesFast[T Uint](dst *[Vector]uint16, src *[Vector]T, base T) bool {
 }
 
 func combineCodesFast(codes, more *[Vector]uint16, by uint16) bool {
-	switch now {
+	switch activeTier {
 	case avx512:
 		combineCodesz(unsafe.Pointer(codes), unsafe.Pointer(more), by)
 	case avx2:
 		combineCodesy(unsafe.Pointer(codes), unsafe.Pointer(more), by)
 	}
-	return now != scalar
+	return activeTier != scalar
 }
 
 // sizeFast adds up FSST symbol lengths with SIMD, in chunks of 64 codes. It also returns the number of codes processed.
 func sizeFast(codes []byte, lens *[256]uint8) (size, done int) {
-	if now != avx512 || len(codes) < 64 {
+	if activeTier != avx512 || len(codes) < 64 {
 		return 0, 0
 	}
 	chunks := len(codes) / 64

@@ -20,7 +20,7 @@ func GroupCount[C Code](counts []int64, codes *[Vector]C, m *Mask) {
 			}
 			continue
 		}
-		if bits.OnesCount64(w) > dense {
+		if bits.OnesCount64(w) > denseBits {
 			for _, c := range at {
 				counts[c] += int64(w & 1)
 				w >>= 1
@@ -51,7 +51,7 @@ func GroupCountSum[C Code](both []int64, codes *[Vector]C, v *[Vector]int64, m *
 			}
 			continue
 		}
-		if bits.OnesCount64(w) > dense {
+		if bits.OnesCount64(w) > denseBits {
 			for i, c := range at {
 				both[c] += (x[i]<<CountBits + 1) & -int64(w&1)
 				w >>= 1
@@ -71,9 +71,9 @@ func CountOf(both int64) int64 { return both & (1<<CountBits - 1) }
 // SumOf extracts the sum from a combined GroupCountSum accumulator.
 func SumOf(both int64) int64 { return both >> CountBits }
 
-// dense is the number of set bits per mask word above which all 64 rows of a grouped aggregate are added without
+// denseBits is the number of set bits per mask word above which all 64 rows of a grouped aggregate are added without
 // branches, using zero for unselected rows.
-const dense = 40
+const denseBits = 40
 
 // GroupSumNarrow adds to sums[c], for every group c, the values of its rows whose bits are set in m. Every code
 // must be less than len(sums), and the caller must know from the bounds of v that no sum can overflow.
@@ -87,7 +87,7 @@ func GroupSumNarrow[C Code](sums []int64, codes *[Vector]C, v *[Vector]int64, m 
 			}
 			continue
 		}
-		if bits.OnesCount64(w) > dense {
+		if bits.OnesCount64(w) > denseBits {
 			for i, c := range at {
 				sums[c] += x[i] & -int64(w&1)
 				w >>= 1

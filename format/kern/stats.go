@@ -33,7 +33,7 @@ func Runs[T Uint](v []T) int {
 		return 0
 	}
 	n := 1
-	for ; now != scalar && len(v) > Vector; v = v[Vector:] {
+	for ; activeTier != scalar && len(v) > Vector; v = v[Vector:] {
 		var same Mask
 		Compare(&same, Eq, (*[Vector]T)(v), (*[Vector]T)(v[1:]))
 		n += Vector - same.Count()

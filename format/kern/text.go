@@ -38,40 +38,40 @@ func MasksFor(n int) int { return (n + Vector - 1) / Vector }
 
 // Equal clears the mask bits of the rows that differ from s.
 func (t Strings) Equal(m []Mask, s []byte) {
-	t.lengths(m, len(s), len(s))
-	t.keep(m, s, t.Offsets, 0)
+	t.keepLengths(m, len(s), len(s))
+	t.keepMatchesAt(m, s, t.Offsets, 0)
 }
 
 // HasPrefix clears the mask bits of the rows that do not begin with s.
 func (t Strings) HasPrefix(m []Mask, s []byte) {
-	t.lengths(m, len(s), maxLength)
-	t.keep(m, s, t.Offsets, 0)
+	t.keepLengths(m, len(s), maxLength)
+	t.keepMatchesAt(m, s, t.Offsets, 0)
 }
 
 // HasSuffix clears the mask bits of the rows that do not end with s.
 func (t Strings) HasSuffix(m []Mask, s []byte) {
-	t.lengths(m, len(s), maxLength)
-	t.keep(m, s, t.Offsets[min(1, len(t.Offsets)):], len(s))
+	t.keepLengths(m, len(s), maxLength)
+	t.keepMatchesAt(m, s, t.Offsets[min(1, len(t.Offsets)):], len(s))
 }
 
 const maxLength = 1<<31 - 1
 
-// lengths clears the mask bits of the strings whose length is outside [low, high].
-func (t Strings) lengths(m []Mask, low, high int) {
+// keepLengths clears the mask bits of the strings whose length is outside [low, high].
+func (t Strings) keepLengths(m []Mask, low, high int) {
 	if low == 0 && high == maxLength {
 		return
 	}
 	for k := range m {
 		if m[k].Any() {
 			var fits Mask
-			t.fits(&fits, k*Vector, low, high)
+			t.markLengths(&fits, k*Vector, low, high)
 			m[k].And(&fits)
 		}
 	}
 }
 
-// fits sets the mask bits of the strings with a length from low to high, in the vector that starts at row from.
-func (t Strings) fits(m *Mask, from, low, high int) {
+// markLengths sets the mask bits of the strings with a length from low to high, in the vector that starts at row from.
+func (t Strings) markLengths(m *Mask, from, low, high int) {
 	offsets := t.Offsets[from:min(from+Vector+1, len(t.Offsets))]
 	done := 0
 	whole := (len(offsets) - 1) / 64
@@ -84,9 +84,9 @@ func (t Strings) fits(m *Mask, from, low, high int) {
 	}
 }
 
-// keep deselects each row i that does not contain s at byte offset from[i]-back. All rows must be long enough.
-func (t Strings) keep(m []Mask, s []byte, from []int32, back int) {
-	head := headOf(s)
+// keepMatchesAt deselects each row i that does not contain s at byte offset from[i]-back. All rows must be long enough.
+func (t Strings) keepMatchesAt(m []Mask, s []byte, from []int32, back int) {
+	head := newSearchPattern(s)
 	for k := range m {
 		for j, w := range m[k] {
 			if w == 0 {
@@ -95,27 +95,27 @@ func (t Strings) keep(m []Mask, s []byte, from []int32, back int) {
 			at := from[k*Vector+j*64:]
 			for left := w; left != 0; left &= left - 1 {
 				b := bits.TrailingZeros64(left)
-				w ^= (1 - bit(head.at(t.Data, int(at[b])-back))) << b
+				w ^= (1 - bit(head.matchesAt(t.Data, int(at[b])-back))) << b
 			}
 			m[k][j] = w
 		}
 	}
 }
 
-// head is a search string whose first eight bytes are compared as one integer.
-type head struct {
+// searchPattern is a search string whose first eight bytes are compared as one integer.
+type searchPattern struct {
 	word, mask uint64
 	s          []byte
 }
 
-func headOf(s []byte) head {
+func newSearchPattern(s []byte) searchPattern {
 	var first [8]byte
 	n := copy(first[:], s)
-	return head{binary.LittleEndian.Uint64(first[:]), 1<<(8*n) - 1, s}
+	return searchPattern{binary.LittleEndian.Uint64(first[:]), 1<<(8*n) - 1, s}
 }
 
-// at reports whether the search string occurs at a position in data, which must be long enough.
-func (h *head) at(data []byte, at int) bool {
+// matchesAt reports whether the search string occurs at a position in data, which must be long enough.
+func (h *searchPattern) matchesAt(data []byte, at int) bool {
 	if at+8 > len(data) {
 		return bytes.Equal(data[at:at+len(h.s)], h.s)
 	}
@@ -129,7 +129,7 @@ func (h *head) at(data []byte, at int) bool {
 func (t Strings) Contains(m []Mask, s []byte) {
 	switch {
 	case len(s) == 0 || t.Rows() == 0:
-	case now == scalar:
+	case activeTier == scalar:
 		t.containsScalar(m, s)
 	default:
 		t.containsFast(m, s)
@@ -152,7 +152,7 @@ func (t Strings) containsScalar(m []Mask, s []byte) {
 // containsFast is the SIMD substring search, over the bytes of all rows at once. It finds the positions that have two
 // rare bytes of s at the right distance, then compares the whole of s, and then finds the row.
 func (t Strings) containsFast(m []Mask, s []byte) {
-	f := finder{text: t, keeper: Keeper{Masks: m}, head: headOf(s), end: int(t.Offsets[t.Rows()])}
+	f := substringFinder{text: t, keeper: Keeper{Masks: m}, pattern: newSearchPattern(s), end: int(t.Offsets[t.Rows()])}
 	i, j := rareBytes(s)
 	var hits [pairChunks]uint64
 	at := int(t.Offsets[0])
@@ -184,32 +184,33 @@ func (t Strings) containsFast(m []Mask, s []byte) {
 // make the overhead of the call small, and few enough for the L1 cache.
 const pairChunks = 64
 
-// finder verifies a substring search's candidate byte positions, which must ascend, and maps the matches to rows.
-type finder struct {
-	text   Strings
-	keeper Keeper
-	head   head
-	row    int // all positions before it are finished
-	end    int
+// substringFinder verifies a substring search's candidate byte positions, which must ascend, and maps the matches to
+// rows.
+type substringFinder struct {
+	text    Strings
+	keeper  Keeper
+	pattern searchPattern
+	row     int // all positions before it are finished
+	end     int
 }
 
 // try checks a candidate byte position of a substring search. A match that lies within one row keeps that row selected.
-func (f *finder) try(at int) {
+func (f *substringFinder) try(at int) {
 	next := f.text.Offsets[1:]
-	if f.row >= len(next) || at+len(f.head.s) > f.end {
+	if f.row >= len(next) || at+len(f.pattern.s) > f.end {
 		return // past the last row
 	}
 	if at < int(f.text.Offsets[f.row]) {
 		return // in a row that is finished
 	}
-	if !f.head.at(f.text.Data, at) {
+	if !f.pattern.matchesAt(f.text.Data, at) {
 		return
 	}
 
 	for int(next[f.row]) <= at {
 		f.row++
 	}
-	if at+len(f.head.s) > int(next[f.row]) {
+	if at+len(f.pattern.s) > int(next[f.row]) {
 		return // the match crosses the end of the row
 	}
 	f.keeper.Keep(f.row)
@@ -250,8 +251,8 @@ func (k *Keeper) Keep(row int) {
 
 func (k *Keeper) clear(word int, bits uint64) { k.Masks[word/MaskWords][word%MaskWords] &^= bits }
 
-// common lists bytes in descending order of frequency in text.
-const common = " etaoinsrhldcumfpgwybvk,.0123456789-TSAIC"
+// bytesByFrequency lists bytes in descending order of frequency in text.
+const bytesByFrequency = " etaoinsrhldcumfpgwybvk,.0123456789-TSAIC"
 
 // rareBytes returns the positions of two bytes of search string s that are probably rare in text, to prefilter a
 // substring search.
@@ -272,10 +273,10 @@ func rareBytes(s []byte) (int, int) {
 }
 
 func rarity(c byte) int {
-	for i := range len(common) {
-		if common[i] == c {
+	for i := range len(bytesByFrequency) {
+		if bytesByFrequency[i] == c {
 			return i
 		}
 	}
-	return len(common)
+	return len(bytesByFrequency)
 }

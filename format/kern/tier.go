@@ -20,14 +20,14 @@ const (
 
 var tierNames = [...]string{scalar: "scalar", avx2: "avx2", avx512: "avx512"}
 
-// now is the active SIMD instruction set. Only init and SetTier modify it.
-var now tier
+// activeTier is the active SIMD instruction set. Only init and SetTier modify it.
+var activeTier tier
 
 // errTier is the reason why the instruction set named in the environment variable TARN_KERN is not used.
 var errTier error
 
 func init() {
-	now = best()
+	activeTier = fastestTier()
 	if name := os.Getenv("TARN_KERN"); name != "" {
 		errTier = SetTier(name)
 		if errTier != nil {
@@ -36,10 +36,10 @@ func init() {
 	}
 }
 
-func best() tier { return slices.Max(available()) }
+func fastestTier() tier { return slices.Max(available()) }
 
 // Tier returns the name of the active SIMD instruction set: scalar, avx2 or avx512.
-func Tier() string { return tierNames[now] }
+func Tier() string { return tierNames[activeTier] }
 
 // Tiers returns the names of the SIMD instruction sets that this build and this CPU support, slowest first. The first
 // is always scalar.
@@ -67,6 +67,6 @@ func SetTier(name string) error {
 		return fmt.Errorf("kernel tier %q is not available here (%s); use one of %s",
 			name, missing, strings.Join(Tiers(), ", "))
 	}
-	now = tier(t)
+	activeTier = tier(t)
 	return nil
 }

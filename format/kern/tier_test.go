@@ -20,9 +20,9 @@ func eachTier(t *testing.T, f func(t *testing.T)) {
 
 // onScalar runs f on the reference tier.
 func onScalar(f func()) {
-	was := now
-	now = scalar
-	defer func() { now = was }()
+	was := activeTier
+	activeTier = scalar
+	defer func() { activeTier = was }()
 	f()
 }
 

@@ -40,18 +40,18 @@ func withinScalar[T Uint](m *Mask, src []T, width int, lo, span T) {
 	}
 }
 
-// verdict says whether all, some or no values of a vector are within a range.
-type verdict int
+// rangeVerdict says whether all, some or no values of a vector are within a range.
+type rangeVerdict int
 
 const (
-	none verdict = iota
+	none rangeVerdict = iota
 	some
 	all
 )
 
 // clip intersects the wrapping range [lo, lo+span] with the values that fit in width bits. The returned lo and span are
 // less than 1<<width.
-func clip[T Uint](lo, span T, width int) (T, T, verdict) {
+func clip[T Uint](lo, span T, width int) (T, T, rangeVerdict) {
 	top := T(1)<<width - 1 // all ones for the full width
 	hi := lo + span
 	if wraps := hi < lo; wraps && lo <= top {
@@ -66,7 +66,7 @@ func clip[T Uint](lo, span T, width int) (T, T, verdict) {
 	return lo, hi - lo, someUnless(hi-lo == top)
 }
 
-func someUnless(everything bool) verdict {
+func someUnless(everything bool) rangeVerdict {
 	if everything {
 		return all
 	}

@@ -105,17 +105,17 @@ func (t tier) Feature() string { return strings.ToUpper(t.Name) }
 func (tier) Words() []int { return []int{8, 16, 32, 64} }
 
 // Kernels returns one kernel for each packed bit width, for words of the given size.
-func (t tier) Kernels(bits int) []kernel {
-	var ks []kernel
+func (t tier) Kernels(bits int) []packedKernel {
+	var ks []packedKernel
 	for w := 1; w <= bits; w++ {
-		ks = append(ks, kernel{t, bits, w})
+		ks = append(ks, packedKernel{t, bits, w})
 	}
 	return ks
 }
 
 // ALPKernels returns the ALP float decoding kernels to generate: one for each bit width that fits a float64 mantissa,
 // with room for the base.
-func (t tier) ALPKernels() []kernel { return t.Kernels(64)[:51] }
+func (t tier) ALPKernels() []packedKernel { return t.Kernels(64)[:51] }
 
 // Lanes returns how many values of the given bit size fit in a register.
 func (t tier) Lanes(bits int) int { return t.Bytes * 8 / bits }
@@ -165,24 +165,24 @@ func (t tier) as(kind string, bits int) string {
 }
 
 // Types returns the integer and float types for which comparison kernels are generated.
-func (tier) Types() []numbers {
-	var all []numbers
+func (tier) Types() []numberType {
+	var all []numberType
 	kinds := []struct{ vec, name string }{{"Uint", "unsigned"}, {"Int", "signed"}, {"Float", "floating"}}
 	for _, kind := range kinds {
 		for size, bits := range []int{8, 16, 32, 64} {
 			switch {
 			case size == 0 && kind.vec != "Float":
-				all = append(all, numbers{kind.vec, bits, kind.name})
+				all = append(all, numberType{kind.vec, bits, kind.name})
 			case kind.vec != "Float" || bits >= 32:
-				all = append(all, numbers{kind.vec, bits, fmt.Sprintf("%s | %d", kind.name, size)})
+				all = append(all, numberType{kind.vec, bits, fmt.Sprintf("%s | %d", kind.name, size)})
 			}
 		}
 	}
 	return all
 }
 
-// numbers describes an integer or float type for the kernel template; Name is its kind constant in package kern.
-type numbers struct {
+// numberType describes an integer or float type for the kernel template; Name is its kind constant in package kern.
+type numberType struct {
 	Kind string
 	Bits int
 	Name string

@@ -12,15 +12,15 @@ import (
 const rowBytes = 128
 const halfBytes = 64
 
-// kernel describes the generated function for one packed bit width and word type.
-type kernel struct {
+// packedKernel describes the generated function for one packed bit width and word type.
+type packedKernel struct {
 	tier
 	Bits, Width int
 }
 
 // Period returns how many 128-byte rows a kernel's loop body unrolls: the bit shifts repeat after that many. It is at
 // least 8, to make the loop cheap.
-func (k kernel) Period() int {
+func (k packedKernel) Period() int {
 	p := k.Bits
 	if k.Funnel { // the kernels are bound by vector ports, so every loop has a cost
 		return p
@@ -32,13 +32,13 @@ func (k kernel) Period() int {
 }
 
 // Repeat returns how often the kernel's unrolled loop body runs per vector.
-func (k kernel) Repeat() int { return k.Bits / k.Period() }
+func (k packedKernel) Repeat() int { return k.Bits / k.Period() }
 
 // Halves returns the number of passes, each over a subset of the SIMD lanes, that a generated kernel makes: 1 for
 // AVX-512, 2 for AVX2.
-func (k kernel) Halves() int { return rowBytes / k.span() }
+func (k packedKernel) Halves() int { return rowBytes / k.span() }
 
-func (k kernel) span() int {
+func (k packedKernel) span() int {
 	if k.Funnel {
 		return rowBytes
 	}
@@ -46,27 +46,28 @@ func (k kernel) span() int {
 }
 
 // Source returns how many bit-packed bytes one loop iteration of a generated kernel reads.
-func (k kernel) Source() int { return k.Period() * k.Width / k.Bits * rowBytes }
+func (k packedKernel) Source() int { return k.Period() * k.Width / k.Bits * rowBytes }
 
 // Dest returns how many unpacked bytes one loop iteration of a generated kernel writes.
-func (k kernel) Dest() int { return k.Period() * rowBytes }
+func (k packedKernel) Dest() int { return k.Period() * rowBytes }
 
 // MaskStep returns how many result bitmap bytes one loop iteration of a generated filter kernel writes.
-func (k kernel) MaskStep() int { return k.Period() * k.MaskBytes() }
+func (k packedKernel) MaskStep() int { return k.Period() * k.MaskBytes() }
 
 // MaskHalf returns how many result bitmap bytes a filter kernel writes for 64 bytes of unpacked values.
-func (k kernel) MaskHalf() int { return k.MaskBytes() / 2 }
+func (k packedKernel) MaskHalf() int { return k.MaskBytes() / 2 }
 
 // MaskBytes returns how many result bitmap bytes a filter kernel writes for 128 bytes of unpacked values.
-func (k kernel) MaskBytes() int { return rowBytes * 8 / k.Bits / 8 }
+func (k packedKernel) MaskBytes() int { return rowBytes * 8 / k.Bits / 8 }
 
-// field locates one bit-packed value within its SIMD lane: from bit From of word Lo to bit To (exclusive) of word Hi.
-type field struct{ Lo, Hi, From, To int }
+// bitField locates one bit-packed value within its SIMD lane: from bit From of word Lo to bit To (exclusive) of word
+// Hi.
+type bitField struct{ Lo, Hi, From, To int }
 
-func (k kernel) field(row int) field {
+func (k packedKernel) field(row int) bitField {
 	start := row * k.Width
 	end := (row + 1) * k.Width
-	return field{
+	return bitField{
 		Lo:   start / k.Bits,
 		Hi:   (end - 1) / k.Bits,
 		From: start % k.Bits,
@@ -74,13 +75,13 @@ func (k kernel) field(row int) field {
 	}
 }
 
-func (k kernel) load(word, part int) string {
+func (k packedKernel) load(word, part int) string {
 	bits := max(k.Bits, 16) // bytes are shifted as pairs
 	return fmt.Sprintf("load%d%s(s, %d)", bits, k.Suffix, word*rowBytes+part)
 }
 
 // Unpack generates the unpacking loop body, with one line of Go per SIMD register.
-func (k kernel) Unpack() string {
+func (k packedKernel) Unpack() string {
 	var b strings.Builder
 	for row := range k.Period() {
 		for part := 0; part < k.span(); part += k.Bytes {
@@ -92,7 +93,7 @@ func (k kernel) Unpack() string {
 }
 
 // value generates a Go expression that extracts one register of bit-packed values into the low bits of its lanes.
-func (k kernel) value(f field, part int) string {
+func (k packedKernel) value(f bitField, part int) string {
 	lo := k.load(f.Lo, part)
 	hi := k.load(f.Hi, part)
 	ones := uint64(1)<<k.Width - 1
@@ -116,7 +117,7 @@ func (k kernel) value(f field, part int) string {
 
 // ALP generates the ALP decoding loop body, with one line of Go per register: it shifts each packed value to the top,
 // then down into the mantissa of 2^52.
-func (k kernel) ALP() string {
+func (k packedKernel) ALP() string {
 	var b strings.Builder
 	for row := range k.Bits {
 		for part := 0; part < rowBytes; part += k.Bytes {
@@ -130,7 +131,7 @@ func (k kernel) ALP() string {
 
 // Within generates the range filter's loop body, with one line of Go per half row. Values and bounds are shifted to the
 // top bits, so that the lower bits need no masking.
-func (k kernel) Within() string {
+func (k packedKernel) Within() string {
 	var b strings.Builder
 	for row := range k.Period() {
 		for half := 0; half < k.span(); half += halfBytes {
@@ -145,7 +146,7 @@ func (k kernel) Within() string {
 	return b.String()
 }
 
-func (k kernel) compare(parts []string) string {
+func (k packedKernel) compare(parts []string) string {
 	if k.Funnel {
 		return parts[0] + ".Sub(lo).LessEqual(span).ToBits()"
 	}
@@ -154,7 +155,7 @@ func (k kernel) compare(parts []string) string {
 }
 
 // top generates a Go expression that shifts one register of bit-packed values into the high bits of its lanes.
-func (k kernel) top(f field, part int) string {
+func (k packedKernel) top(f bitField, part int) string {
 	lo := k.load(f.Lo, part)
 	hi := k.load(f.Hi, part)
 	up := k.Bits - f.To
@@ -173,11 +174,11 @@ func (k kernel) top(f field, part int) string {
 	return fmt.Sprintf("%s.Or(%s)", left(hi, up), k.right(lo, f.To))
 }
 
-func (k kernel) asBytes() string { return fmt.Sprintf(".AsUint8x%d()", k.Bytes) }
+func (k packedKernel) asBytes() string { return fmt.Sprintf(".AsUint8x%d()", k.Bytes) }
 
 // Loops wraps a kernel's unrolled body in the loops that cover a whole vector. dest is the destination stride per
 // iteration, and half the stride per half of the lanes.
-func (k kernel) Loops(code string, dest, half int) string {
+func (k packedKernel) Loops(code string, dest, half int) string {
 	if n := k.Repeat(); n > 1 {
 		code = fmt.Sprintf("for i := range %d {\nif i > 0 {\nd, s = unsafe.Add(d, %d), unsafe.Add(s, %d)\n}\n%s}\n",
 			n, dest, k.Source(), code)
@@ -192,7 +193,7 @@ func (k kernel) Loops(code string, dest, half int) string {
 }
 
 // Masks returns Go declarations for the byte masks that the generated code of an 8-bit kernel uses.
-func (k kernel) Masks(code string) string {
+func (k packedKernel) Masks(code string) string {
 	var b strings.Builder
 	for m := range 256 {
 		if strings.Contains(code, bytesMask(uint64(m))+")") {
@@ -216,7 +217,7 @@ func left(x string, by int) string {
 // right returns an expression that shifts x right; bits that a funnel shift brings in must be masked. The compiler has
 // no immediate form of ShiftAllRight for unsigned registers, and emits a MOVQ that stalls on the AVX-SSE transition.
 // AVX2 therefore uses variable shifts, or a multiplication for 16-bit words, which have no variable shift.
-func (k kernel) right(x string, by int) string {
+func (k packedKernel) right(x string, by int) string {
 	bits := max(k.Bits, 16)
 	switch {
 	case by == 0:
